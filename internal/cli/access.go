@@ -21,7 +21,7 @@ delete, manage and view. None implies another, and anything not granted is denie
 * matches one word and # any number of words. $cluster (nodes, users, backups) and $events.#
 must be granted by name. A connection that loses a permission is closed.`
 
-// editAccess changes what a user has, and shows what came of it.
+// editAccess changes the roles, grants or limits of the user in the first argument, and prints the result.
 func (c *call) editAccess(edit func(*admin.Access) error) error {
 	a := admin.Access{Grants: map[string][]string{}}
 	path := admin.Path("users", c.args[0], "access")
@@ -37,7 +37,7 @@ func (c *call) editAccess(edit func(*admin.Access) error) error {
 	return c.details(a, "roles grants limits")
 }
 
-// addGrants reads PATTERN=RIGHT,RIGHT into a.
+// addGrants parses arguments of the form PATTERN=PERMISSION,PERMISSION into a.
 func addGrants(a *admin.Access, args []string) error {
 	for _, arg := range args {
 		at := strings.LastIndex(arg, "=")
@@ -64,7 +64,7 @@ func grantCommand() *cobra.Command {
 			aboutGrants, func(c *call) error {
 			return c.editAccess(func(a *admin.Access) error { return addGrants(a, c.args[1:]) })
 		}),
-		destroys(remote("rm USER PATTERN", "Revoke a grant", func(c *call) error {
+		destructive(remote("rm USER PATTERN", "Revoke a grant", func(c *call) error {
 			return c.editAccess(func(a *admin.Access) error {
 				if a.Grants[c.args[1]] == nil {
 					return fmt.Errorf("user %s has no direct grant for %q; see oncemq grant ls", c.args[0], c.args[1])
@@ -91,7 +91,7 @@ func listGrants(c *call, address, right string) error {
 	case err != nil:
 		return err
 	case len(rows) == 0 && address != "":
-		return cmp.Or(c.say(object{"grants": rows}, "denied: %s has no matching grant", c.args[0]), errCheck)
+		return cmp.Or(c.printResult(object{"grants": rows}, "denied: %s has no matching grant", c.args[0]), errCheck)
 	}
 	return c.table("grants", rows, "pattern permissions of")
 }
@@ -101,7 +101,7 @@ func roleCommand() *cobra.Command {
 		"Assign roles with \"oncemq user roles\".",
 		lister("roles", "List the roles", "name builtin grants"),
 		inspector("ROLE", "role", "roles", "name", "name builtin grants"),
-		puts(remote("set ROLE GRANT...", "Create a role, or replace all its grants\n"+aboutGrants, func(c *call) error {
+		withNew(remote("set ROLE GRANT...", "Create a role, or replace all its grants\n"+aboutGrants, func(c *call) error {
 			a := admin.Access{Grants: map[string][]string{}}
 			err := addGrants(&a, c.args[1:])
 			if err == nil {
@@ -112,22 +112,22 @@ func roleCommand() *cobra.Command {
 			}
 			return c.details(a, "grants")
 		})),
-		destroys(remote("rm ROLE", "Delete a role that no user has",
+		destructive(remote("rm ROLE", "Delete a role that no user has",
 			func(c *call) error { return c.remove("role", "roles", "name") })))
 }
 
-// puts gives a verb --new, for call.put.
-func puts(c *cobra.Command) *cobra.Command {
+// withNew adds --new to a command, for call.put.
+func withNew(c *cobra.Command) *cobra.Command {
 	c.Flags().Bool("new", false, "only create it; fail if it exists")
 	return c
 }
 
-// put creates or replaces the thing of that kind at path. With --new it does not replace one.
+// put creates or replaces the object at path. With --new it refuses to replace one.
 func (c *call) put(kind, path string, body any) error {
 	if !c.is("new") {
 		return c.do(http.MethodPut, path, body, nil)
 	}
-	// The read is for the first release, which ignores the condition.
+	// The first release ignores If-None-Match, so the object is read first.
 	err := c.get(path, nil)
 	if status := admin.StatusOf(err); status == http.StatusNotFound || status == http.StatusForbidden {
 		if err = c.api.OnlyNew().Call(c.Context(), http.MethodPut, path, body, nil); err == nil {
@@ -140,15 +140,15 @@ func (c *call) put(kind, path string, body any) error {
 	return err
 }
 
-// remove deletes the item of a list whose field has the first argument.
+// remove deletes the item of a list whose field equals the first argument.
 func (c *call) remove(kind, list, field string) error {
 	what := kind + " " + c.args[0]
 	if c.is("dry-run") {
-		if _, err := one[object](c, what, list, field+"="+c.args[0]); err != nil {
+		if _, err := findOne[object](c, what, list, field+"="+c.args[0]); err != nil {
 			return err
 		}
 	}
-	return c.destroy(http.MethodDelete, admin.Path(list, c.args[0]), what, "deleted")
+	return c.change(http.MethodDelete, admin.Path(list, c.args[0]), what, "deleted")
 }
 
 func tokenCommand() *cobra.Command {
@@ -159,19 +159,19 @@ func tokenCommand() *cobra.Command {
 			if err := c.do(http.MethodPost, path(c), object{"lifetime": c.text("expires")}, &t); err != nil {
 				return err
 			}
-			return c.say(t, "%s", t.Token)
+			return c.printResult(t, "%s", t.Token)
 		})
 	add.Flags().Duration("expires", 0, "`TIME` until the token expires (default: valid until revoked)")
 	return noun("token", "Manage API tokens for the admin API\nA token has the permissions of its user. "+
 		"The cluster stores only its hash.", add,
 		remote("ls USER", "List a user's tokens", func(c *call) error {
-			u, err := one[admin.User](c, "user "+c.args[0], "users", "name="+c.args[0])
+			u, err := findOne[admin.User](c, "user "+c.args[0], "users", "name="+c.args[0])
 			if err != nil {
 				return err
 			}
 			return c.table("tokens", u.Tokens, "name expires")
 		}),
-		destroys(remote("rm USER NAME", "Revoke an API token", func(c *call) error {
-			return c.destroy(http.MethodDelete, path(c), "token "+c.args[1]+" of "+c.args[0], "revoked")
+		destructive(remote("rm USER NAME", "Revoke an API token", func(c *call) error {
+			return c.change(http.MethodDelete, path(c), "token "+c.args[1]+" of "+c.args[0], "revoked")
 		})))
 }

@@ -30,7 +30,8 @@ func linkCommand() *cobra.Command {
 			"address role connection user credit unsettled blocked | session client name node"))
 }
 
-// activityLister is a lister for what only the node of a client knows. key is sessions, links or transactions.
+// activityLister returns the ls command for objects that only the client's node knows. key is sessions, links
+// or transactions.
 func activityLister(key, about, columns string) *cobra.Command {
 	c := listing(about+aboutActivity, columns, nil, func(c *call, query url.Values) (shown, total int, err error) {
 		if !c.is("local") {
@@ -49,7 +50,7 @@ func activityLister(key, about, columns string) *cobra.Command {
 	return c
 }
 
-// activityList is all pages of a list for the whole cluster.
+// activityList holds all pages of a cluster-wide list.
 type activityList struct {
 	rows        []object
 	total       int
@@ -68,13 +69,13 @@ func (c *call) clusterActivity(key string, query url.Values) (activityList, erro
 		if err := c.get(admin.Path("cluster", key)+"?"+q.Encode(), &page); err != nil {
 			return list, err
 		}
-		list.rows, list.total = append(list.rows, loosely[[]object](page[key])...), loosely[int](page["total"])
-		for _, u := range loosely[[]admin.Unreachable](page["unreachable"]) {
+		list.rows, list.total = append(list.rows, viaJSON[[]object](page[key])...), viaJSON[int](page["total"])
+		for _, u := range viaJSON[[]admin.Unreachable](page["unreachable"]) {
 			if !slices.ContainsFunc(list.unreachable, func(x admin.Unreachable) bool { return x.Node == u.Node }) {
 				list.unreachable = append(list.unreachable, u)
 			}
 		}
-		next := loosely[int](page["next"])
+		next := viaJSON[int](page["next"])
 		if next == 0 || query.Has("limit") {
 			return list, nil
 		}
@@ -86,8 +87,8 @@ func (l *activityList) show(c *call, key, columns string) error {
 	err := show(c.Command, object{key: l.rows, "unreachable": l.unreachable},
 		func(out io.Writer) error { return c.writeTable(out, l.rows, columns) })
 	for _, u := range l.unreachable {
-		node := strings.TrimSuffix(fmt.Sprintf("node %d (%s)", u.Node, harmless(u.Name)), " ()")
-		c.PrintErrf("warning: the list is incomplete: %s could not be asked: %s\n", node, harmless(u.Error))
+		node := strings.TrimSuffix(fmt.Sprintf("node %d (%s)", u.Node, quoteIfUnsafe(u.Name)), " ()")
+		c.PrintErrf("warning: the list is incomplete: %s could not be asked: %s\n", node, quoteIfUnsafe(u.Error))
 	}
 	return err
 }

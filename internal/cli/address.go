@@ -6,7 +6,8 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 )
 
-// addressPath is the path of an address, or of a part of it, for a request that applies only if it is of that kind.
+// addressPath returns the API path of an address, or of a part of it, for a request that must fail unless the
+// address is of the given kind.
 func addressPath(kind, name string, part ...string) string {
 	return admin.Path(append([]string{"queues", name}, part...)...) + "?kind=" + kind
 }
@@ -43,7 +44,7 @@ func (c *call) deleteAddress(kind, name string) error {
 	case err != nil:
 		return err
 	case c.is("dry-run"):
-		return c.sayDryRun(name, "deleted", q.Depth)
+		return c.printDryRun(name, "deleted", q.Depth)
 	case q == nil:
 		err = c.confirm("Delete %s %s with everything in it? You may not view how much that is.", kind, name)
 	case kind == admin.KindTopic && (q.Subscriptions > 0 || q.Depth > 0):
@@ -68,7 +69,7 @@ func (c *call) purgeAddress(kind, name string) error {
 	if q != nil {
 		waiting := q.Depth - min(q.Depth, q.InFlight)
 		if c.is("dry-run") {
-			return c.sayDryRun(name, "purged", waiting)
+			return c.printDryRun(name, "purged", waiting)
 		}
 		if what = counted(waiting, "message"); kind == admin.KindTopic {
 			// A message that one subscription's consumer holds may still wait in another.
@@ -84,8 +85,8 @@ func (c *call) purgeAddress(kind, name string) error {
 	return c.removeMessages(http.MethodPost, addressPath(kind, name, "purge"), "purged")
 }
 
-func (c *call) sayDryRun(name, done string, messages uint64) error {
-	return c.say(object{"name": name, "removed": messages, "dry_run": true},
+func (c *call) printDryRun(name, done string, messages uint64) error {
+	return c.printResult(object{"name": name, "removed": messages, "dry_run": true},
 		"%s would be %s: %d messages", name, done, messages)
 }
 
@@ -94,5 +95,5 @@ func (c *call) removeMessages(method, path, done string) error {
 	if err := c.do(method, path, nil, &answer); err != nil {
 		return err
 	}
-	return c.say(answer, "%s was %s: %d messages", answer.Name, done, answer.Removed)
+	return c.printResult(answer, "%s was %s: %d messages", answer.Name, done, answer.Removed)
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/oncemq/oncemq/internal/config"
 )
 
-// backlogCommand is one of the benchmarks, with flags of its own.
+// backlogCommand returns "bench backlog", which has flags of its own.
 func backlogCommand(f *benchFlags) *cobra.Command {
 	cfg := bench.BacklogConfig{}
 	var nodeFlags string
@@ -60,7 +60,7 @@ Exit status: 0 all targets met, 2 a target was missed, 1 the benchmark could not
 	return c
 }
 
-// backlog runs it and prints the figures.
+// backlog runs the benchmark and prints its results.
 func (f *benchFlags) backlog(c *cobra.Command, cfg bench.BacklogConfig) error {
 	begin := time.Now()
 	res, err := bench.RunBacklog(c.Context(), cfg)

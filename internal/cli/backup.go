@@ -13,7 +13,7 @@ import (
 	"github.com/oncemq/oncemq/internal/input"
 )
 
-// backupFlags are what the backup commands were given.
+// backupFlags holds the flags of the backup commands.
 type backupFlags struct {
 	rate, keepFree    string
 	stale             bool
@@ -41,7 +41,7 @@ FILE, it is named after the current time.`,
 		Args: oneFile(true),
 		RunE: func(c *cobra.Command, args []string) error { return createBackup(c, f, append(args, "")[0]) },
 	}
-	targeted(create)
+	withTarget(create)
 	create.Flags().StringVar(&f.rate, "rate", "128MiB",
 		"maximum `BYTES` per second to read from the node's disk; 0 means no limit")
 	create.Flags().StringVar(&f.keepFree, "keep-free", "256MiB",
@@ -61,7 +61,7 @@ FILE, it is named after the current time.`,
 		},
 	}
 	for _, x := range []*cobra.Command{create, verify, restoreCommand()} {
-		c.AddCommand(formatted(x))
+		c.AddCommand(withOutput(x))
 	}
 	return c
 }
@@ -88,7 +88,7 @@ unsettled are redelivered. Do not let the old and the new cluster serve the same
 	return restore
 }
 
-// oneFile wants the name of a file, perhaps.
+// oneFile accepts one FILE argument, or also none if optional is set.
 func oneFile(optional bool) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
 		if len(args) == 1 && args[0] != "" || len(args) == 0 && optional {
@@ -98,7 +98,7 @@ func oneFile(optional bool) cobra.PositionalArgs {
 	}
 }
 
-// createBackup gets a backup from a node.
+// createBackup downloads a backup from a node.
 func createBackup(c *cobra.Command, f backupFlags, file string) error {
 	api, err := clientOf(c)
 	if err != nil {
@@ -108,7 +108,7 @@ func createBackup(c *cobra.Command, f backupFlags, file string) error {
 	if err != nil {
 		return config.Fault("rate", f.rate, err.Error(), "a number of bytes a second such as 128MiB, or 0")
 	}
-	room, err := config.ParseBytes(f.keepFree)
+	keepFree, err := config.ParseBytes(f.keepFree)
 	if err != nil {
 		return config.Fault("keep-free", f.keepFree, err.Error(), "a number of bytes such as 256MiB, or 0")
 	}
@@ -121,7 +121,7 @@ func createBackup(c *cobra.Command, f backupFlags, file string) error {
 	}
 	if file != "-" {
 		if err := backup.Absent(file); err != nil {
-			return err // the node hasn't begun anything
+			return err // fail before the node starts the backup
 		}
 	}
 	body, err := api.OpenBackup(c.Context(), rate, f.stale)
@@ -132,7 +132,7 @@ func createBackup(c *cobra.Command, f backupFlags, file string) error {
 	var got meter
 	stream, end := io.TeeReader(body, &got), progress(c, "MiB", 0, func() uint64 { return got.bytes.Load() >> 20 })
 	if file == "-" {
-		info, err := backup.Copy(terminal.Raw(c.OutOrStdout()), stream, uint64(room))
+		info, err := backup.Copy(terminal.Raw(c.OutOrStdout()), stream, uint64(keepFree))
 		end()
 		if err != nil {
 			return err
@@ -140,7 +140,7 @@ func createBackup(c *cobra.Command, f backupFlags, file string) error {
 		c.SetOut(c.ErrOrStderr())
 		return printBackup(c, "created", "standard output", &info)
 	}
-	info, err := backup.Save(stream, file, uint64(room))
+	info, err := backup.Save(stream, file, uint64(keepFree))
 	end()
 	if err != nil {
 		return err
@@ -148,7 +148,7 @@ func createBackup(c *cobra.Command, f backupFlags, file string) error {
 	return printBackup(c, "created", file, &info)
 }
 
-// fromFile opens a file, or standard input, for fn.
+// fromFile calls fn with a file, or with standard input if file is "-". It adds a file's name to fn's error.
 func fromFile(c *cobra.Command, file string, fn func(io.Reader) error) error {
 	if file == "-" {
 		return fn(c.InOrStdin())
@@ -181,14 +181,14 @@ func restoreBackup(c *cobra.Command, f backupFlags, file string) error {
 	})
 }
 
-// printBackup says what a backup is.
+// printBackup prints the summary of a backup.
 func printBackup(c *cobra.Command, what, file string, i *backup.Info) error {
 	if i.Unchecked != nil {
 		c.PrintErrf("warning: the backup is complete, but was not checked for data that was corrupt on the node: %v; "+
 			"run \"oncemq backup verify\" on it\n", i.Unchecked)
 	}
 	m, created := &i.Manifest, i.Made.UTC().Format(time.RFC3339Nano)
-	return say(c, object{
+	return printResult(c, object{
 		"file": file, "id": fmt.Sprintf("%x", i.ID), "created": created, "bytes": i.Bytes, "files": len(m.Files),
 		"cluster": fmt.Sprintf("%x", m.Cluster), "timeline": m.History, "node": m.Node, "entry": m.Index,
 		"made": created, "history": m.History, // old names

@@ -18,20 +18,20 @@ import (
 	"github.com/oncemq/oncemq/internal/node"
 )
 
-// served is a lone node that runs in this process: where its clients and its admin API are.
-type served struct{ url, admin string }
+// testNode holds the addresses of a single node that runs in this process.
+type testNode struct{ url, admin string }
 
-// startNode starts a node in a directory; it ends with the test.
-func startNode(t *testing.T, data string) served {
+// startNode starts a node in a directory, and stops it when the test ends.
+func startNode(t *testing.T, data string) testNode {
 	t.Helper()
 	addrs, err := localcluster.FreeAddrs(3)
 	if err != nil {
 		t.Fatal(err)
 	}
-	ready, said := io.Pipe()
+	ready, readyWriter := io.Pipe()
 	n, err := node.Open(node.Options{
 		Config:  config.Serve{Node: 1, Data: data, Listen: addrs[0], Admin: addrs[1], PeerListen: addrs[2], Dev: true},
-		Version: "test", Ready: said, Logger: slog.New(slog.DiscardHandler), Fatal: func(err error) { t.Error(err) },
+		Version: "test", Ready: readyWriter, Logger: slog.New(slog.DiscardHandler), Fatal: func(err error) { t.Error(err) },
 		DevRoutes: bench.Routes,
 	})
 	if err != nil {
@@ -41,7 +41,7 @@ func startNode(t *testing.T, data string) served {
 	ended := make(chan error, 1)
 	go func() {
 		err := n.Run(ctx)
-		said.CloseWithError(io.ErrUnexpectedEOF)
+		readyWriter.CloseWithError(io.ErrUnexpectedEOF)
 		ended <- err
 	}()
 	t.Cleanup(func() {
@@ -54,10 +54,10 @@ func startNode(t *testing.T, data string) served {
 		t.Fatalf("the node isn't ready: %v", err)
 	}
 	go io.Copy(io.Discard, ready)
-	return served{"amqp://" + addrs[0], addrs[1]}
+	return testNode{"amqp://" + addrs[0], addrs[1]}
 }
 
-// execute runs a command line and wants an exit status; stdin may be nil.
+// execute runs a command line and expects the given exit status.
 func execute(t *testing.T, status int, args ...string) (out, errs string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -78,9 +78,9 @@ func wantText(t *testing.T, what, text string, parts ...string) {
 	}
 }
 
-// TestBackupCommands: a backup of a running node, to a file and to standard output, is verified and restored once; what is wrong with a
-// file, a directory or a node ends with status 1, says what, and leaves nothing behind.
-func TestBackupCommands(t *testing.T) {
+// A backup of a running node, to a file or to standard output, can be verified and restored. A bad file,
+// directory or node causes exit status 1 with an explanation, and leaves no files.
+func TestBackupsAreCreatedVerifiedAndRestored(t *testing.T) {
 	dir := t.TempDir()
 	in := func(name string) string { return filepath.Join(dir, name) }
 	n := startNode(t, in("n1"))
@@ -93,7 +93,7 @@ func TestBackupCommands(t *testing.T) {
 	wantText(t, "a file that is there", errs, in("b"), "exist")
 
 	out, errs = execute(t, exitOK, "backup", "create", "-", "--admin", n.admin, "--rate", "0")
-	wantText(t, "what is said beside the backup", errs, "standard output: created; ")
+	wantText(t, "the summary on standard error", errs, "standard output: created; ")
 	if err := os.WriteFile(in("copy"), []byte(out), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -111,7 +111,7 @@ func TestBackupCommands(t *testing.T) {
 
 	b, err := os.ReadFile(in("b"))
 	if err != nil || int64(len(b)) != int64(shown.Bytes) {
-		t.Fatalf("%d bytes, %d said, %v", len(b), shown.Bytes, err)
+		t.Fatalf("%d bytes, %d reported, %v", len(b), shown.Bytes, err)
 	}
 	for name, bad := range map[string][]byte{"cut": b[:len(b)-1], "flipped": append([]byte{b[0] ^ 1}, b[1:]...), "empty": nil} {
 		if err := os.WriteFile(in(name), bad, 0o600); err != nil {
@@ -133,7 +133,7 @@ func TestBackupCommands(t *testing.T) {
 	_, errs = execute(t, exitFailed, "backup", "create", in("new"), "--admin", "127.0.0.1:1")
 	wantText(t, "no node", errs, "is a node running there?")
 	_, errs = execute(t, exitFailed, "backup", "create", in("new"), "--admin", n.admin, "--keep-free", "1000000TiB")
-	wantText(t, "no room", errs, "free")
+	wantText(t, "too little free space", errs, "free")
 	if names, err := filepath.Glob(in("new*")); err != nil || len(names) > 0 {
 		t.Errorf("%v is left of backups that failed, %v", names, err)
 	}

@@ -74,19 +74,22 @@ relative to the disk and to raw replication, measured in the same run. The machi
 
 Exit status: 0 all targets met, 2 a target was missed or an operation failed, 1 the benchmark
 could not run.`,
-		RunE: func(c *cobra.Command, _ []string) error { return f.all(c) },
+		RunE: func(c *cobra.Command, _ []string) error { return f.runAll(c) },
 	}
 	all.Flags().BoolVar(&f.short, "short", false,
 		"run one round of one second each; targets are shown but not enforced")
 	all.Flags().IntVar(&f.rounds, "rounds", 5, "number of rounds; medians are shown")
 	c.AddCommand(append(f.runs(), all, backlogCommand(f))...)
-	return logsIn(c, "urls")
+	return withLogin(c, "urls")
 }
 
-// runs are the verbs that make one run, and the one that compares two.
+// runs returns the subcommands that run one benchmark, and the one that compares two results.
 func (f *benchFlags) runs() []*cobra.Command {
 	verb := func(name, short string, run func(context.Context, bench.Config) (bench.Result, error)) *cobra.Command {
-		return &cobra.Command{Use: name, Short: short, Args: noArgs, RunE: func(c *cobra.Command, _ []string) error { return f.one(c, run) }}
+		return &cobra.Command{
+			Use: name, Short: short, Args: noArgs,
+			RunE: func(c *cobra.Command, _ []string) error { return f.runOne(c, run) },
+		}
 	}
 	send, tx := verb("send", "Send without transactions", bench.Send), verb("tx", "Send in transactions", bench.Tx)
 	fanOut := verb("fanout", "Publish to a topic with many subscribers", bench.FanOut)
@@ -101,7 +104,7 @@ func (f *benchFlags) runs() []*cobra.Command {
 	}
 	for _, c := range verbs {
 		if consumes(c) {
-			confirms(c)
+			withYes(c)
 		}
 		c.Flags().IntVar(&f.Rate, "rate", 0, "target operations per second across all connections")
 	}
@@ -136,13 +139,13 @@ func writeReport(c *cobra.Command, runs ...bench.Result) error {
 	return nil
 }
 
-// live shows a run's figures so far, until end is called.
+// live shows the results so far on a terminal, until end is called.
 func (f *benchFlags) live(c *cobra.Command) (end func()) {
 	var meter atomic.Pointer[bench.Meter]
 	f.Watch = meter.Store
 	return redraw(c, func(since time.Duration) string {
 		m := meter.Load()
-		if m == nil { // a queue is being filled, or the run is the leader's
+		if m == nil { // a queue is still being filled, or the benchmark runs inside the leader
 			return since.Round(time.Second).String()
 		}
 		r := m.Result("")
@@ -150,7 +153,7 @@ func (f *benchFlags) live(c *cobra.Command) (end func()) {
 	})
 }
 
-// validate checks what can be checked before anything runs.
+// validate checks the flags before anything runs.
 func (f *benchFlags) validate() error {
 	if err := f.Validate(); err != nil {
 		return fmt.Errorf("%w: %w", config.ErrUsage, err)
@@ -158,11 +161,11 @@ func (f *benchFlags) validate() error {
 	return nil
 }
 
-// aim points the benchmark at the cluster that the flags, the context or the settings select, and checks that it
-// answers.
-func (f *benchFlags) aim(c *call) error {
+// selectCluster points the benchmark at the cluster that the flags, the context or the settings select, and
+// checks that it responds.
+func (f *benchFlags) selectCluster(c *call) error {
 	if c.Name() == "raw" {
-		return f.aimRaw(c)
+		return f.selectRawCluster(c)
 	}
 	b, err := brokerOf(c.Command, "urls")
 	if err != nil {
@@ -174,7 +177,7 @@ func (f *benchFlags) aim(c *call) error {
 	}
 	defer disconnect(client)
 	f.URLs, f.Login = b.urls, &b.login
-	if !consumes(c.Command) || !c.asks() || f.Queue == c.Flag("queue").DefValue {
+	if !consumes(c.Command) || !c.willConfirm() || f.Queue == c.Flag("queue").DefValue {
 		return nil
 	}
 	what := "every message"
@@ -189,11 +192,11 @@ func (f *benchFlags) aim(c *call) error {
 			what = counted(q.Depth, "message")
 		}
 	}
-	return c.confirm("Consume and discard %s in %s?", what, harmless(f.Queue))
+	return c.confirm("Consume and discard %s in %s?", what, quoteIfUnsafe(f.Queue))
 }
 
-// aimRaw collects the admin addresses among which the benchmark looks for the leader.
-func (f *benchFlags) aimRaw(c *call) (err error) {
+// selectRawCluster collects the admin addresses among which the benchmark looks for the leader.
+func (f *benchFlags) selectRawCluster(c *call) (err error) {
 	if c.api, err = clientOf(c.Command); err != nil {
 		return err
 	}
@@ -219,13 +222,15 @@ func consumes(c *cobra.Command) bool {
 	return slices.Contains([]string{"recv", "transfer", "e2e"}, c.Name())
 }
 
-// one runs one benchmark.
-func (f *benchFlags) one(c *cobra.Command, run func(context.Context, bench.Config) (bench.Result, error)) (err error) {
+// runOne runs one benchmark.
+func (f *benchFlags) runOne(c *cobra.Command,
+	run func(context.Context, bench.Config) (bench.Result, error),
+) (err error) {
 	if err := f.validate(); err != nil {
 		return err
 	}
 	if !f.cluster {
-		if err := f.aim(&call{Command: c}); err != nil {
+		if err := f.selectCluster(&call{Command: c}); err != nil {
 			return err
 		}
 	} else {
@@ -259,8 +264,8 @@ func (f *benchFlags) one(c *cobra.Command, run func(context.Context, bench.Confi
 	return errors.Join(err, writeReport(c, res))
 }
 
-// all runs the comparison.
-func (f *benchFlags) all(c *cobra.Command) (err error) {
+// runAll runs all benchmarks and compares them with their targets.
+func (f *benchFlags) runAll(c *cobra.Command) (err error) {
 	if err := f.validate(); err != nil {
 		return err
 	}

@@ -21,16 +21,17 @@ import (
 	"github.com/oncemq/oncemq/internal/config"
 )
 
-// call is one run of a command.
+// call is one invocation of a command.
 type call struct {
 	*cobra.Command
 	args []string
-	api  admin.Client // of a remote one
-	// fit is the number of columns that tables and wrapped lines may take; 0 means any number.
-	fit int
+	api  admin.Client // set only for remote commands
+	// maxWidth is the number of columns that tables and wrapped lines may take. 0 means no limit.
+	maxWidth int
 }
 
-// noun is a command that has verbs. The first line of about is its short help.
+// noun returns a command that groups subcommands, which this package calls verbs. The first line of about is
+// its short help.
 func noun(name, about string, verbs ...*cobra.Command) *cobra.Command {
 	c := &cobra.Command{Use: name, Args: noVerb, SuggestionsMinimumDistance: 2, RunE: func(c *cobra.Command, _ []string) error { return c.Help() }}
 	c.AddCommand(verbs...)
@@ -56,7 +57,8 @@ func described(c *cobra.Command, about string) *cobra.Command {
 	return c
 }
 
-// local is a verb that needs no node. It takes the arguments that use names: [OPTIONAL] and MANY... too.
+// local returns a verb that needs no node. It accepts the arguments that use lists, where [NAME] is optional
+// and NAME... may be repeated.
 func local(use, about string, run func(*call) error) *cobra.Command {
 	words := strings.Fields(use)
 	c := &cobra.Command{
@@ -64,7 +66,7 @@ func local(use, about string, run func(*call) error) *cobra.Command {
 		Args: func(c *cobra.Command, args []string) error {
 			most := len(words) - 1
 			if len(args) < most-strings.Count(use, "[") || len(args) > most && !strings.Contains(use, "...") || slices.Contains(args, "") {
-				// Not the arguments: one may be a password.
+				// The error does not quote the arguments, because one may be a password.
 				return fmt.Errorf("%w: want %s %s; quote arguments that contain *, # or $",
 					config.ErrUsage, c.Parent().CommandPath(), use)
 			}
@@ -72,12 +74,12 @@ func local(use, about string, run func(*call) error) *cobra.Command {
 		},
 		RunE: func(c *cobra.Command, args []string) error { return run(&call{Command: c, args: args}) },
 	}
-	return described(formatted(c), about)
+	return described(withOutput(c), about)
 }
 
-// remote is a verb that asks a node.
+// remote returns a verb that uses a node's admin API.
 func remote(use, about string, run func(*call) error) *cobra.Command {
-	c := targeted(local(use, about, func(c *call) (err error) {
+	c := withTarget(local(use, about, func(c *call) (err error) {
 		if c.api, err = clientOf(c.Command); err != nil {
 			return err
 		}
@@ -87,7 +89,7 @@ func remote(use, about string, run func(*call) error) *cobra.Command {
 	return c
 }
 
-// complete offers the names that a node has for the next argument.
+// complete is the shell completion for the next argument. It gets the candidate names from a node.
 func complete(c *cobra.Command, args []string, begun string) (names []string, _ cobra.ShellCompDirective) {
 	words := strings.Fields(c.Use)
 	word := strings.Trim(words[min(len(args)+1, len(words)-1)], "[].")
@@ -104,7 +106,7 @@ func complete(c *cobra.Command, args []string, begun string) (names []string, _ 
 	return names, cobra.ShellCompDirectiveNoFileComp
 }
 
-// flagOf is a flag's value as text; empty where the command has none of that name.
+// flagOf returns a flag's value as text, or "" if the command has no such flag.
 func flagOf(c *cobra.Command, name string) string {
 	if f := c.Flag(name); f != nil {
 		return f.Value.String()
@@ -126,23 +128,23 @@ func (c *call) do(method, path string, body, answer any) error {
 	return c.api.Call(c.Context(), method, path, body, answer)
 }
 
-// list is all of one of the API's lists that meet the conditions.
+// list returns all items of one of the API's lists that meet the conditions.
 func list[T any](c *call, name string, where ...string) ([]T, error) {
 	all, _, err := admin.List[T](c.Context(), c.api, admin.Path(name), name, url.Values{"where": where})
 	return all, err
 }
 
-// errNone is wrapped by the error of one for a list that has no such item.
-var errNone = errors.New("there is no")
+// errNoItem is wrapped by the error of findOne if no item matches.
+var errNoItem = errors.New("there is no")
 
-// one is the one of them, which is called what.
-func one[T any](c *call, what, name string, where ...string) (v T, err error) {
+// findOne returns the only item of a list that meets the conditions. what describes the item in errors.
+func findOne[T any](c *call, what, name string, where ...string) (v T, err error) {
 	all, err := list[T](c, name, where...)
 	switch {
 	case err != nil:
 		return v, err
 	case len(all) == 0:
-		return v, fmt.Errorf("%w %s; see %s ls", errNone, what, c.Parent().CommandPath())
+		return v, fmt.Errorf("%w %s; see %s ls", errNoItem, what, c.Parent().CommandPath())
 	case len(all) > 1:
 		return v, fmt.Errorf("%w: there are %d matches for %s: select one with the flags in --help",
 			config.ErrUsage, len(all), what)
@@ -150,25 +152,26 @@ func one[T any](c *call, what, name string, where ...string) (v T, err error) {
 	return all[0], nil
 }
 
-// destroys gives a verb --dry-run and --yes.
-func destroys(c *cobra.Command) *cobra.Command {
+// destructive adds --dry-run and --yes to a command.
+func destructive(c *cobra.Command) *cobra.Command {
 	c.Flags().Bool("dry-run", false, "show what would happen without changing anything")
-	return confirms(c)
+	return withYes(c)
 }
 
-// destroy makes a request, but for a dry run, and says "subject was done".
-func (c *call) destroy(method, path, subject, done string) error {
+// change sends a request, unless this is a dry run, and prints "SUBJECT was DONE".
+func (c *call) change(method, path, subject, done string) error {
 	if c.is("dry-run") {
-		return c.say(object{"name": c.args[0], "dry_run": true}, "%s would be %s", subject, done)
+		return c.printResult(object{"name": c.args[0], "dry_run": true}, "%s would be %s", subject, done)
 	}
 	var answer object
 	if err := c.do(method, path, nil, &answer); err != nil {
 		return err
 	}
-	return c.say(answer, "%s was %s", subject, done)
+	return c.printResult(answer, "%s was %s", subject, done)
 }
 
-// lister is the verb ls of one of the API's lists, such as queues or node/links; columns are as for call.table.
+// lister returns the ls command for one of the API's lists, such as queues or node/links. columns is as for
+// call.table.
 func lister(name, about, columns string, where ...string) *cobra.Command {
 	return listing(about, columns, where, func(c *call, query url.Values) (shown, total int, err error) {
 		return c.showList(name, columns, query)
@@ -193,12 +196,12 @@ func (c *call) showList(name, columns string, query url.Values) (shown, total in
 // listHelp ends the help text of every list command.
 const listHelp = "REGEXP filters on the first column. --where and --sort take the field names that -o json shows."
 
-// listing is a verb ls that turns its flags into a query, and has display get and print the rows.
+// listing returns an ls command that turns its flags into a query. display fetches and prints the rows.
 func listing(
 	about, columns string, where []string, display func(*call, url.Values) (shown, total int, err error),
 ) *cobra.Command {
 	var more []string
-	c := watched(remote("ls [REGEXP]", about+"\n"+listHelp,
+	c := withWatch(remote("ls [REGEXP]", about+"\n"+listHelp,
 		func(c *call) error {
 			query := url.Values{"where": slices.Concat(where, more), "sort": {c.text("sort")}}
 			for _, re := range c.args {
@@ -227,8 +230,8 @@ func listing(
 	return c
 }
 
-// watched gives a verb --watch.
-func watched(c *cobra.Command) *cobra.Command {
+// withWatch adds --watch and --every to a command.
+func withWatch(c *cobra.Command) *cobra.Command {
 	on := c.Flags().BoolP("watch", "w", false, "refresh until q or Ctrl-C")
 	every := c.Flags().Duration("every", time.Second, "`TIME` between refreshes")
 	once := c.RunE
@@ -241,8 +244,9 @@ func watched(c *cobra.Command) *cobra.Command {
 	return c
 }
 
-// watch repeats once until the command is interrupted. It draws the output over a terminal's screen; elsewhere it
-// appends the output whenever that has changed. Only an error of the first round ends it, because nodes come back.
+// watch calls once repeatedly until the command is interrupted. On a terminal it redraws the screen; elsewhere
+// it appends the output whenever that has changed. Only an error in the first round ends it, because a node
+// that fails later may come back.
 func watch(c *cobra.Command, every time.Duration, once func() error) error {
 	out, last := c.OutOrStdout(), ""
 	draws := isTerminal(out)
@@ -251,7 +255,7 @@ func watch(c *cobra.Command, every time.Duration, once func() error) error {
 		defer stop()
 		c.SetContext(ctx)
 	}
-	for first := true; first || rest(c.Context(), every); first = false {
+	for first := true; first || sleep(c.Context(), every); first = false {
 		var frame bytes.Buffer
 		c.SetOut(&frame)
 		err := once()
@@ -278,8 +282,8 @@ func watch(c *cobra.Command, every time.Duration, once func() error) error {
 	return nil
 }
 
-// rest waits; false: ctx has ended.
-func rest(ctx context.Context, d time.Duration) bool {
+// sleep waits for d, but at least 10 ms. It returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-time.After(max(d, 10*time.Millisecond)):
 		return true

@@ -22,7 +22,7 @@ import (
 	"github.com/oncemq/oncemq/internal/config"
 )
 
-// errUnknown ends a check that couldn't look.
+// errUnknown is returned by a check that could not determine its result.
 var errUnknown = errors.New("oncemq: a check could not be run")
 
 func checkCommand() *cobra.Command {
@@ -43,9 +43,9 @@ func checkCommand() *cobra.Command {
 			checkProbe))
 }
 
-func checker(use, about string, look func(*call) admin.Finding) *cobra.Command {
+func checker(use, about string, check func(*call) admin.Finding) *cobra.Command {
 	var wait time.Duration
-	c := targeted(local(use, about, func(c *call) (err error) {
+	c := withTarget(local(use, about, func(c *call) (err error) {
 		format := c.text("format")
 		if !slices.Contains([]string{"text", "nagios", "prometheus", "json"}, format) {
 			return config.Fault("format", format, "not a format", "text, nagios, prometheus or json")
@@ -58,13 +58,13 @@ func checker(use, about string, look func(*call) admin.Finding) *cobra.Command {
 		for end := time.Now().Add(wait); ; {
 			var f admin.Finding
 			if c.api, err = clientOf(c.Command); err == nil {
-				f = look(c)
+				f = check(c)
 			} else {
 				f = diagnose.Failed(c.Name(), err)
 			}
 			f.Text = withoutPrefixes(f.Text)
 			last.Store(&f)
-			if f.Status == admin.CheckOK || time.Now().After(end) || !rest(c.Context(), pollEvery) {
+			if f.Status == admin.CheckOK || time.Now().After(end) || !sleep(c.Context(), pollEvery) {
 				failure := map[string]error{admin.CheckCritical: errCheck, admin.CheckUnknown: errUnknown}[f.Status]
 				return cmp.Or(printFinding(c, &f, format), failure)
 			}
@@ -76,7 +76,7 @@ func checker(use, about string, look func(*call) admin.Finding) *cobra.Command {
 }
 
 func printFinding(c *call, f *admin.Finding, format string) error {
-	names, text := slices.Sorted(maps.Keys(f.Values)), fmt.Sprintf("%s %s: %s", f.Status, f.Check, harmless(f.Text))
+	names, text := slices.Sorted(maps.Keys(f.Values)), fmt.Sprintf("%s %s: %s", f.Status, f.Check, quoteIfUnsafe(f.Text))
 	switch format {
 	case "json":
 		return json.NewEncoder(c.OutOrStdout()).Encode(f)
@@ -99,7 +99,7 @@ func printFinding(c *call, f *admin.Finding, format string) error {
 			text += "\n" + series(name, "Value measured by the check.", f.Values[name])
 		}
 	}
-	return c.say(f, "%s", text)
+	return c.printResult(f, "%s", text)
 }
 
 // diagnoseHealth runs the check that has the command's name.
@@ -117,7 +117,8 @@ func diagnoseHealth(c *call) admin.Finding {
 
 const probeQueue = "oncemq.probe"
 
-// checkProbe is no route of the admin API, because it measures the whole path from this machine.
+// checkProbe runs in the command rather than in the admin API, because it measures the whole path from this
+// machine.
 func checkProbe(c *call) admin.Finding {
 	if err := c.do(http.MethodPut, admin.Path("queues", probeQueue), nil, nil); err != nil {
 		return diagnose.Failed(c.Name(), err)
@@ -132,9 +133,9 @@ func checkProbe(c *call) admin.Finding {
 	err := c.scan(browse, func(m *admin.Message) (bool, error) {
 		positions = append(positions, m.Position)
 		return true, errEnough
-	}, func(life uint64) (err error) {
+	}, func(incarnation uint64) (err error) {
 		if positions != nil {
-			removed, err = c.moveOnce(probeQueue, admin.Move{Life: life, Positions: positions})
+			removed, err = c.moveOnce(probeQueue, admin.Move{Life: incarnation, Positions: positions})
 		}
 		return err
 	})

@@ -23,7 +23,7 @@ import (
 	"github.com/oncemq/oncemq/internal/config"
 )
 
-// The exit statuses.
+// These are the exit statuses.
 const (
 	// exitOK means that the command succeeded.
 	exitOK = 0
@@ -41,15 +41,16 @@ const (
 func Main(release string) int {
 	version = release
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
-	// The first signal stops in order; a second one kills, as it would without us.
+	// The first signal starts a graceful stop. Restoring the default handlers lets a second one kill the
+	// process.
 	context.AfterFunc(ctx, stop)
 	return run(ctx, os.Args[1:], os.Stdout, os.Stderr)
 }
 
-// errCheck is returned by a command whose checks failed; what failed is printed.
+// errCheck is returned by a command whose checks failed, after it has printed the failures.
 var errCheck = errors.New("oncemq: a check failed")
 
-// rootCommand is the whole tree.
+// rootCommand returns the whole command tree.
 func rootCommand(stdout io.Writer) *cobra.Command {
 	root := noun("oncemq", "A highly available transactional message broker that never leaves a commit in doubt",
 		versionCommand(), manCommand(), contextCommand())
@@ -142,7 +143,8 @@ func executePromptly(ctx context.Context, root *cobra.Command, args []string, fl
 	}
 }
 
-// runsNodes reports whether a command may run nodes, which it must shut down in order. A second signal still kills it.
+// runsNodes reports whether a command may run nodes, which it must shut down gracefully. A second signal still
+// kills it.
 func runsNodes(c *cobra.Command, args []string) bool {
 	// The flags are not parsed yet.
 	temporary := slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "--cluster") })

@@ -9,9 +9,9 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// TestWrongUsage: exit status 2, and a message that says which value, why, what is allowed.
+// Wrong usage causes exit status 2, and a message that names the wrong value.
 func TestWrongUsage(t *testing.T) {
-	for _, tc := range []struct{ args, says string }{
+	for _, tc := range []struct{ args, want string }{
 		{"serve --listen off", `--listen "off"`},
 		{"serve --listen 0.0.0.0:5672", `--listen "0.0.0.0:5672"`},
 		{"serve --listen-tls 0.0.0.0:5671", `--tls-cert ""`},
@@ -76,8 +76,8 @@ func TestWrongUsage(t *testing.T) {
 	} {
 		var out, errs bytes.Buffer
 		code := run(t.Context(), strings.Fields(tc.args), &out, &errs)
-		if code != exitWrong || !strings.Contains(errs.String(), tc.says) || out.Len() > 0 {
-			t.Errorf("oncemq %s: status %d, stdout %q, stderr %q; want status 2 and %s", tc.args, code, &out, &errs, tc.says)
+		if code != exitWrong || !strings.Contains(errs.String(), tc.want) || out.Len() > 0 {
+			t.Errorf("oncemq %s: status %d, stdout %q, stderr %q; want status 2 and %s", tc.args, code, &out, &errs, tc.want)
 		}
 	}
 }
@@ -89,16 +89,16 @@ func TestVersion(t *testing.T) {
 	}
 }
 
-// TestEveryCommandHasAnExample: of examples.sh, which test/operate runs.
+// The examples come from examples.sh, which test/operate runs.
 func TestEveryCommandHasAnExample(t *testing.T) {
 	for todo := []*cobra.Command{rootCommand(io.Discard)}; len(todo) > 0; todo = append(todo[1:], todo[0].Commands()...) {
 		c := todo[0]
 		if !c.Hidden && !strings.Contains(c.Example, c.CommandPath()) {
-			t.Errorf("%s has none", c.CommandPath())
+			t.Errorf("%s has no example", c.CommandPath())
 		}
 		for line := range strings.Lines(c.Example) {
 			if !strings.Contains(examples, "\n"+strings.TrimSpace(line)+"\n") {
-				t.Errorf("nobody runs %s", line)
+				t.Errorf("examples.sh lacks %s", line)
 			}
 		}
 	}

@@ -34,22 +34,22 @@ All commands except init, join and certify use the admin API of a running node.`
 		Args: noVerb,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	asking := []*cobra.Command{
+	remotes := []*cobra.Command{
 		joinTokenCommand(),
-		destroys(removeCommand()), transferCommand(), finalizeCommand(), setTimeCommand(),
+		destructive(removeCommand()), transferCommand(), finalizeCommand(), setTimeCommand(),
 		{
 			Use: "step-down", Short: "Move leadership to another node", Args: noArgs,
 			RunE: func(c *cobra.Command, _ []string) error { return moveLeader(c, "/api/v1/cluster/step-down", nil) },
 		},
-		awaitQuorumCommand(), drainCommand(), reviveCommand(), rebalanceCommand(),
+		awaitQuorumCommand(), drainCommand(), undrainCommand(), rebalanceCommand(),
 	}
-	for _, x := range asking {
-		c.AddCommand(targeted(formatted(x)))
+	for _, x := range remotes {
+		c.AddCommand(withTarget(withOutput(x)))
 	}
 	for _, x := range []*cobra.Command{initCommand(), joinCommand(), certifyCommand()} {
-		c.AddCommand(configured(formatted(x)))
+		c.AddCommand(defaultToSettings(withOutput(x)))
 	}
-	c.AddCommand(watched(remote("status", "Show the members, with their memory and disk space", clusterStatus)))
+	c.AddCommand(withWatch(remote("status", "Show the members, with their memory and disk space", clusterStatus)))
 	return c
 }
 
@@ -67,8 +67,8 @@ func someNodes(c *cobra.Command, args []string) error {
 	return nil
 }
 
-// ask makes one request to the admin API.
-func ask(c *cobra.Command, method, path string, body, answer any) error {
+// callAPI sends one request to the admin API.
+func callAPI(c *cobra.Command, method, path string, body, answer any) error {
 	api, err := clientOf(c)
 	if err != nil {
 		return err
@@ -77,7 +77,7 @@ func ask(c *cobra.Command, method, path string, body, answer any) error {
 }
 
 func (c *call) writeMembers(out io.Writer, cl *admin.Cluster, resources []admin.Resources, columns string) error {
-	rows := loosely[[]object](cl.Members)
+	rows := viaJSON[[]object](cl.Members)
 	for i := range rows {
 		rows[i]["state"], rows[i]["clients"] = stateOf(&cl.Members[i], cl.Leader), clientsOf(&cl.Members[i])
 		for _, r := range resources {
@@ -90,7 +90,7 @@ func (c *call) writeMembers(out io.Writer, cl *admin.Cluster, resources []admin.
 	return c.writeTable(out, rows, columns)
 }
 
-// shareOf writes two sizes in bytes as "used/total", or nothing if the total is unknown.
+// shareOf formats two sizes in bytes as "used/total". It returns "" if the total is unknown.
 func shareOf(used, total uint64) string {
 	if total == 0 {
 		return ""
@@ -108,7 +108,8 @@ func clusterStatus(c *call) error {
 	if err := c.get(admin.Path("cluster"), &cl); err != nil {
 		return err
 	}
-	// The members are worth showing without these, and an older node has no such route.
+	// The error is ignored: the members are worth showing without their resources, and an older node lacks the
+	// route.
 	resources, _, _ := admin.List[admin.Resources](c.Context(), c.api, admin.Path("cluster", admin.ResourcesList),
 		admin.ResourcesList, nil)
 	answer := struct {
@@ -138,7 +139,7 @@ func clusterStatus(c *call) error {
 	})
 }
 
-// stateOf is how a member stands, in a word or two.
+// stateOf returns a member's entry in the column STATE.
 func stateOf(m *admin.Member, leader uint64) string {
 	s := "down"
 	switch {
@@ -153,7 +154,7 @@ func stateOf(m *admin.Member, leader uint64) string {
 	return s
 }
 
-// clientsOf are a member's addresses for clients.
+// clientsOf returns a member's client URLs.
 func clientsOf(m *admin.Member) string {
 	var urls []string
 	if m.AMQP != "" {
@@ -165,13 +166,13 @@ func clientsOf(m *admin.Member) string {
 	return strings.Join(urls, " ")
 }
 
-// nodeID is the member of that id or name.
+// nodeID resolves a member's ID or name to its ID.
 func nodeID(c *cobra.Command, text string) (uint64, error) {
 	if id, err := strconv.ParseUint(text, 10, 64); err == nil {
 		return id, nil
 	}
 	var cl admin.Cluster
-	if err := ask(c, http.MethodGet, "/api/v1/cluster", nil, &cl); err != nil {
+	if err := callAPI(c, http.MethodGet, "/api/v1/cluster", nil, &cl); err != nil {
 		return 0, err
 	}
 	var ids []uint64
@@ -229,22 +230,24 @@ func removeMembers(c *cobra.Command, args []string) error {
 		return err
 	}
 	if x.is("dry-run") {
-		return x.say(object{"leaving": ids, "dry_run": true}, "nodes %v would be removed from the cluster", ids)
+		return x.printResult(object{"leaving": ids, "dry_run": true}, "nodes %v would be removed from the cluster", ids)
 	}
 	var answer struct {
 		Leaving []uint64 `json:"leaving"`
 	}
-	if err := ask(c, http.MethodPost, "/api/v1/cluster/remove", map[string][]uint64{"nodes": ids}, &answer); err != nil {
+	if err := callAPI(c, http.MethodPost, "/api/v1/cluster/remove", map[string][]uint64{"nodes": ids},
+		&answer); err != nil {
 		return err
 	}
-	return say(c, answer, "removing nodes %v; \"oncemq cluster status\" lists them until they are gone", answer.Leaving)
+	return printResult(c, answer, "removing nodes %v; \"oncemq cluster status\" lists them until they are gone",
+		answer.Leaving)
 }
 
 // confirmRemaining warns, and asks on a terminal, if too few of the members that would remain are up to form a
 // majority. A removal cannot be taken back, and that one is probably a mistake.
 func (c *call) confirmRemaining(removed []uint64) error {
 	var cl admin.Cluster
-	if ask(c.Command, http.MethodGet, admin.Path("cluster"), nil, &cl) != nil {
+	if callAPI(c.Command, http.MethodGet, admin.Path("cluster"), nil, &cl) != nil {
 		return nil // the removal needs another permission, and reports its own errors
 	}
 	down, stuck := downAfterRemoval(cl.Members, removed)
@@ -253,7 +256,7 @@ func (c *call) confirmRemaining(removed []uint64) error {
 	}
 	c.PrintErrf("warning: the remaining members have no majority while these are down: %s; "+
 		"the removal cannot finish until they return or are replaced\n", strings.Join(down, ", "))
-	return c.confirm("Remove nodes %v for good?", removed)
+	return c.confirm("Remove nodes %v permanently?", removed)
 }
 
 // downAfterRemoval returns the names of the remaining members that are down, and whether the others are too few for a
@@ -276,10 +279,10 @@ func moveLeader(c *cobra.Command, path string, body any) error {
 	var answer struct {
 		Leader uint64 `json:"leader"`
 	}
-	if err := ask(c, http.MethodPost, path, body, &answer); err != nil {
+	if err := callAPI(c, http.MethodPost, path, body, &answer); err != nil {
 		return err
 	}
-	return say(c, answer, "node %d leads", answer.Leader)
+	return printResult(c, answer, "node %d leads", answer.Leader)
 }
 
 func awaitQuorumCommand() *cobra.Command {
@@ -287,7 +290,7 @@ func awaitQuorumCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "await-quorum", Short: "Wait until this node can be stopped without losing the quorum", Args: noArgs,
 		Long: `Wait until this node can be stopped without losing the quorum, that is, until enough other nodes
-are up and have everything that was acknowledged. On a single node it says so and returns
+are up and have everything that was acknowledged. On a single node it reports that and returns
 immediately.
 
 Exit status 1 means that the timeout expired.`,
@@ -297,7 +300,7 @@ Exit status 1 means that the timeout expired.`,
 	return c
 }
 
-// pollEvery is how often a command asks again for what it waits for.
+// pollEvery is how often a command polls while it waits.
 const pollEvery = 200 * time.Millisecond
 
 func awaitQuorum(c *cobra.Command, timeout time.Duration) error {
@@ -305,10 +308,10 @@ func awaitQuorum(c *cobra.Command, timeout time.Duration) error {
 	defer waiting(c.ErrOrStderr(), func() string { return "a majority of the other voters to be up to date" })()
 	for {
 		var q admin.Quorum
-		err := ask(c, http.MethodGet, "/api/v1/node/quorum", nil, &q)
+		err := callAPI(c, http.MethodGet, "/api/v1/node/quorum", nil, &q)
 		switch {
 		case err == nil && q.MayStop:
-			return say(c, q, "%s", q.Why)
+			return printResult(c, q, "%s", q.Why)
 		case err != nil && admin.StatusOf(err) != http.StatusServiceUnavailable:
 			return err
 		case err != nil:
@@ -342,10 +345,10 @@ still votes and replicates the log.`,
 
 func drain(c *cobra.Command, over, timeout time.Duration) error {
 	var s admin.NodeService
-	err := ask(c, http.MethodPost, "/api/v1/node/drain", map[string]string{"over": over.String()}, &s)
+	err := callAPI(c, http.MethodPost, "/api/v1/node/drain", map[string]string{"over": over.String()}, &s)
 	late := time.After(over + timeout)
 	defer waiting(c.ErrOrStderr(), func() string { return "clients and leadership to move to other nodes" })()
-	for err == nil && timeout > 0 && (s.Connections > 0 || s.Leads && !alone(c)) {
+	for err == nil && timeout > 0 && (s.Connections > 0 || s.Leads && !onlyCandidate(c)) {
 		select {
 		case <-time.After(pollEvery):
 		case <-late:
@@ -354,20 +357,20 @@ func drain(c *cobra.Command, over, timeout time.Duration) error {
 		case <-c.Context().Done():
 			return c.Context().Err()
 		}
-		if err = ask(c, http.MethodGet, "/api/v1/node", nil, &s); err == nil && !s.Drained {
+		if err = callAPI(c, http.MethodGet, "/api/v1/node", nil, &s); err == nil && !s.Drained {
 			return fmt.Errorf("node %d was undrained in the meantime", s.Node)
 		}
 	}
 	if err != nil {
 		return err
 	}
-	return say(c, s, "node %d is drained, %d connections are left", s.Node, s.Connections)
+	return printResult(c, s, "node %d is drained, %d connections are left", s.Node, s.Connections)
 }
 
-// alone says that no other node could lead.
-func alone(c *cobra.Command) bool {
+// onlyCandidate reports whether no other voter is up, so that leadership cannot move.
+func onlyCandidate(c *cobra.Command) bool {
 	var cl admin.Cluster
-	if ask(c, http.MethodGet, "/api/v1/cluster", nil, &cl) != nil {
+	if callAPI(c, http.MethodGet, "/api/v1/cluster", nil, &cl) != nil {
 		return false
 	}
 	for i := range cl.Members {
@@ -378,15 +381,15 @@ func alone(c *cobra.Command) bool {
 	return true
 }
 
-func reviveCommand() *cobra.Command {
+func undrainCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "undrain", Aliases: []string{"revive"}, Short: "Let a drained node accept clients again", Args: noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			var s admin.NodeService
-			if err := ask(c, http.MethodPost, "/api/v1/node/revive", nil, &s); err != nil {
+			if err := callAPI(c, http.MethodPost, "/api/v1/node/revive", nil, &s); err != nil {
 				return err
 			}
-			return say(c, s, "node %d is open to clients", s.Node)
+			return printResult(c, s, "node %d is open to clients", s.Node)
 		},
 	}
 }
@@ -401,10 +404,11 @@ clients reconnect elsewhere. Use it after a rolling restart has left most client
 that is above the average.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			var r admin.Rebalanced
-			if err := ask(c, http.MethodPost, "/api/v1/node/rebalance", map[string]string{"over": over.String()}, &r); err != nil {
+			if err := callAPI(c, http.MethodPost, "/api/v1/node/rebalance", map[string]string{"over": over.String()},
+				&r); err != nil {
 				return err
 			}
-			return say(c, r, "%d connections, %d on average; %d are being closed", r.Connections, r.Average, r.Closing)
+			return printResult(c, r, "%d connections, %d on average; %d are being closed", r.Connections, r.Average, r.Closing)
 		},
 	}
 	c.Flags().DurationVar(&over, "over", 10*time.Second, "period over which to close the connections")

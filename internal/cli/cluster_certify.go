@@ -31,7 +31,7 @@ seconds.`,
 			shown := map[string]any{
 				"cluster": hex.EncodeToString(id.Cluster[:]), "node": id.Node, "expires": expires.UTC().Format(time.RFC3339),
 			}
-			return say(c, shown, "installed the certificate for node %d of cluster %x, valid until %s",
+			return printResult(c, shown, "installed the certificate for node %d of cluster %x, valid until %s",
 				id.Node, id.Cluster, expires.Local().Format(time.DateTime))
 		},
 	}

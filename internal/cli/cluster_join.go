@@ -36,7 +36,7 @@ DIR/pki contains the cluster's private keys. Protect it like the rest of DIR.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			return node.Init(c.Context(), node.InitOptions{
 				Data: data, User: user, OwnCA: ownCA, Logger: quietLogger(c),
-				Show: func(made node.Founded) error { return showFounded(c, &made, data) },
+				Show: func(made node.Founded) error { return showBootstrapped(c, &made, data) },
 			})
 		},
 	}
@@ -61,37 +61,38 @@ func serveLine(c *cobra.Command) string {
 	return line
 }
 
-// signing says how a node gets a certificate that others sign.
-func signing(data, identity string) string {
+// signingHelp explains how to get a node's certificate signed by an external CA.
+func signingHelp(data, identity string) string {
 	return fmt.Sprintf("Have your CA sign %s/pki/node.csr, with the URI name %s, "+
 		"for server and client authentication.\nThen: oncemq cluster certify --data %s --cert FILE\n",
 		data, identity, data)
 }
 
-// quietLogger shows what goes wrong.
+// quietLogger returns a logger that prints only warnings and errors.
 func quietLogger(c *cobra.Command) *slog.Logger {
 	return slog.New(slog.NewTextHandler(c.ErrOrStderr(), &slog.HandlerOptions{Level: slog.LevelWarn}))
 }
 
-func showFounded(c *cobra.Command, made *node.Founded, data string) error {
-	fingerprint := hex.EncodeToString(made.Authority[:])
+func showBootstrapped(c *cobra.Command, cluster *node.Founded, data string) error {
+	fingerprint := hex.EncodeToString(cluster.Authority[:])
 	shown := map[string]any{
-		"cluster": hex.EncodeToString(made.Cluster[:]), "node": made.Node, "ca_fingerprint": fingerprint,
+		"cluster": hex.EncodeToString(cluster.Cluster[:]), "node": cluster.Node, "ca_fingerprint": fingerprint,
 		"authority": fingerprint, // the old name
 	}
-	if made.User != "" {
-		shown["user"], shown["password"] = made.User, string(made.Password)
+	if cluster.User != "" {
+		shown["user"], shown["password"] = cluster.User, string(cluster.Password)
 	}
-	if made.Uncertified != "" {
-		shown["uncertified"] = made.Uncertified
+	if cluster.Uncertified != "" {
+		shown["uncertified"] = cluster.Uncertified
 	}
 	return show(c, shown, func(out io.Writer) error {
-		fmt.Fprintf(out, "created cluster %x; its CA fingerprint (SHA-256) is %x\n", made.Cluster, made.Authority)
-		if made.User != "" {
-			fmt.Fprintf(out, "user:     %s\npassword: %s\nThe password is shown once; \"oncemq user passwd\" changes it.\n", made.User, string(made.Password))
+		fmt.Fprintf(out, "created cluster %x; its CA fingerprint (SHA-256) is %x\n", cluster.Cluster, cluster.Authority)
+		if cluster.User != "" {
+			fmt.Fprintf(out, "user:     %s\npassword: %s\nThe password is shown once; \"oncemq user passwd\" changes it.\n",
+				cluster.User, string(cluster.Password))
 		}
-		if made.Uncertified != "" {
-			io.WriteString(out, signing(data, made.Uncertified))
+		if cluster.Uncertified != "" {
+			io.WriteString(out, signingHelp(data, cluster.Uncertified))
 		}
 		next := "oncemq serve --data " + data + " --peer-listen ADDR, where ADDR is"
 		if configFile(c) != "" {
@@ -120,10 +121,10 @@ that the new node can verify the cluster. The cluster stores only its hash.`,
 				want["replace"] = id
 			}
 			var t admin.JoinToken
-			if err := ask(c, http.MethodPost, "/api/v1/cluster/tokens", want, &t); err != nil {
+			if err := callAPI(c, http.MethodPost, "/api/v1/cluster/tokens", want, &t); err != nil {
 				return err
 			}
-			return say(c, t, "%s", t.Token)
+			return printResult(c, t, "%s", t.Token)
 		},
 	}
 	c.Flags().DurationVar(&expires, "expires", 24*time.Hour, "how long the token is valid, 1m to 720h")
@@ -131,7 +132,7 @@ that the new node can verify the cluster. The cluster stores only its hash.`,
 	return c
 }
 
-// joinFlags are what `cluster join` was given.
+// joinFlags holds the flags of `cluster join`.
 type joinFlags struct {
 	tokenFile, data, name, peerListen, advertise, ownCA string
 	timeout                                             time.Duration
@@ -196,14 +197,14 @@ func join(c *cobra.Command, j *joinFlags, args []string) error {
 		fmt.Fprintf(out, "this is node %d of cluster %x\n", joined.Node, joined.Cluster)
 		if joined.Unsigned {
 			fmt.Fprint(out, "This cluster uses an external CA. "+
-				signing(j.data, certs.Identity{Cluster: joined.Cluster, Node: joined.Node}.String()))
+				signingHelp(j.data, certs.Identity{Cluster: joined.Cluster, Node: joined.Node}.String()))
 		}
 		_, err := fmt.Fprintf(out, "Next: %s\n", serveLine(c))
 		return err
 	})
 }
 
-// tokenText is the token as it was given.
+// tokenText returns the join token from the argument or from the file.
 func tokenText(c *cobra.Command, file string, args []string) (string, error) {
 	if len(args) == 1 {
 		return input.Clean(args[0]), nil

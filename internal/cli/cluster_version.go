@@ -21,10 +21,10 @@ version.
 Until you finalize, the nodes behave like the previous version and can be downgraded one by one.
 Afterwards they cannot: the previous version refuses the data directory.
 
-If the cluster is already at the highest level, the command says so and changes nothing.`,
+If the cluster is already at the highest level, the command reports that and changes nothing.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			var done admin.Finalized
-			if err := ask(c, http.MethodPost, "/api/v1/cluster/finalize", nil, &done); err != nil {
+			if err := callAPI(c, http.MethodPost, "/api/v1/cluster/finalize", nil, &done); err != nil {
 				return err
 			}
 			return show(c, done, func(out io.Writer) error {
@@ -58,10 +58,10 @@ revoked. The cluster records who set the time, and every node logs it.`,
 			}
 			var done admin.TimeSet
 			body := map[string]string{"to": to, "by": admin.WhoAmI()}
-			if err := ask(c, http.MethodPost, "/api/v1/cluster/set-time", body, &done); err != nil {
+			if err := callAPI(c, http.MethodPost, "/api/v1/cluster/set-time", body, &done); err != nil {
 				return err
 			}
-			return say(c, done, "the cluster's time was %s and is now %s",
+			return printResult(c, done, "the cluster's time was %s and is now %s",
 				done.From.Format(time.RFC3339), done.To.Format(time.RFC3339))
 		},
 	}

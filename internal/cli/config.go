@@ -17,20 +17,21 @@ import (
 	"github.com/oncemq/oncemq/internal/node"
 )
 
-// packagedConfig is where the package has its node's settings.
+// packagedConfig is the settings file that the Debian package installs.
 const packagedConfig = "/etc/oncemq/oncemq.yaml"
 
-// configFile has the settings of the node that a command is about; empty for none. serve itself reads only what it is given.
+// configFile returns the settings file of the node that a command refers to, or "". It falls back to
+// packagedConfig, except for serve or if the default data directory is in the working directory.
 func configFile(c *cobra.Command) string {
 	_, here := os.Stat(config.DefaultData)
 	if _, err := os.Stat(packagedConfig); err == nil && here != nil && c.Name() != "serve" {
-		return cmp.Or(given(c, "config"), packagedConfig)
+		return cmp.Or(flagOrEnv(c, "config"), packagedConfig)
 	}
-	return given(c, "config")
+	return flagOrEnv(c, "config")
 }
 
-// settable gives a command --set, and a flag for each setting.
-func settable(c *cobra.Command, shown bool) *cobra.Command {
+// withSettings adds --set and a flag for each setting to a command.
+func withSettings(c *cobra.Command, shown bool) *cobra.Command {
 	c.Flags().StringArray("set", nil, "a setting as `NAME=VALUE`; may be repeated")
 	for _, s := range config.Settings() {
 		for _, name := range s.Names() {
@@ -47,7 +48,7 @@ func settable(c *cobra.Command, shown bool) *cobra.Command {
 
 func sourcesOf(c *cobra.Command) config.Sources {
 	s := config.Sources{File: configFile(c), Env: os.LookupEnv, Flags: map[string]string{}}
-	s.Set, _ = c.Flags().GetStringArray("set") // none where there is no such flag
+	s.Set, _ = c.Flags().GetStringArray("set") // empty if the command has no such flag
 	for _, x := range config.Settings() {
 		for _, name := range x.Names() {
 			if c.Flags().Changed(name) {
@@ -58,8 +59,9 @@ func sourcesOf(c *cobra.Command) config.Sources {
 	return s
 }
 
-// configured has those flags of a command that are settings too, such as --data, default to what the node's settings say.
-func configured(c *cobra.Command) *cobra.Command {
+// defaultToSettings makes those flags of a command that are also settings, such as --data, default to the
+// node's settings.
+func defaultToSettings(c *cobra.Command) *cobra.Command {
 	run := c.RunE
 	c.RunE = func(c *cobra.Command, args []string) error {
 		values, err := sourcesOf(c).LoadContext(c.Context())
@@ -90,13 +92,14 @@ func ignoredSettings(values config.Values, cfg *config.Serve, starting bool) []s
 }
 
 func configCommand() *cobra.Command {
-	show := settable(local("show", "Show the settings that \"serve\" would use with the same flags", showConfig), false)
+	show := withSettings(local("show", "Show the settings that \"serve\" would use with the same flags", showConfig),
+		false)
 	show.Flags().Bool("effective", false, "include settings that have their default value")
 	show.Flags().Bool("origin", false, "show where each value comes from, and whether it can be reloaded")
 	return noun("config", "Check, show and reload a node's settings\nSettings come from the -c file, ONCEMQ_* "+
 		"variables, --set and flags; later sources override\nearlier ones. \"oncemq serve --help\" lists them all.",
 		show,
-		settable(local("check", "Validate the settings and the certificate files that they name", checkConfig), false),
+		withSettings(local("check", "Validate the settings and the certificate files that they name", checkConfig), false),
 		local("schema", "Print the JSON Schema of the settings file, for editors", func(c *call) error {
 			e := json.NewEncoder(c.OutOrStdout())
 			e.SetIndent("", "  ")
@@ -116,7 +119,7 @@ func configCommand() *cobra.Command {
 				if err := c.do(http.MethodPost, admin.Path("reload"), nil, &done); err != nil {
 					return err
 				}
-				return c.say(done, "changed: %s\nneeds a restart: %s", cmp.Or(strings.Join(done.Changed, ", "),
+				return c.printResult(done, "changed: %s\nneeds a restart: %s", cmp.Or(strings.Join(done.Changed, ", "),
 					"nothing"), cmp.Or(strings.Join(done.Restart, ", "), "nothing"))
 			}))
 }
@@ -162,7 +165,7 @@ func checkConfig(c *call) error {
 	if _, err := node.CheckFiles(&cfg, quietLogger(c.Command)); err != nil {
 		return fmt.Errorf("%w: %w", config.ErrUsage, err)
 	}
-	return c.say(object{"file": sources.File, "valid": true, "warnings": warnings},
+	return c.printResult(object{"file": sources.File, "valid": true, "warnings": warnings},
 		"%s: the settings are valid", cmp.Or(sources.File, "no file"))
 }
 

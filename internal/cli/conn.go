@@ -19,7 +19,7 @@ const (
 func connCommand() *cobra.Command {
 	verb := func(use, about string, run func(*call, object) error) *cobra.Command {
 		return remote(use, about, func(c *call) error {
-			x, err := one[object](c, "connection "+c.args[0], "connections", "id="+c.args[0])
+			x, err := findOne[object](c, "connection "+c.args[0], "connections", "id="+c.args[0])
 			if err != nil {
 				return err
 			}
@@ -37,9 +37,9 @@ func connCommand() *cobra.Command {
 				return errors.Join(c.details(x, connColumns), c.writeTable(out, consumers, consumerColumns))
 			})
 		}),
-		destroys(verb("close ID", "Close a connection as if its node had failed; clients with failover reconnect",
+		destructive(verb("close ID", "Close a connection as if its node had failed; clients with failover reconnect",
 			func(c *call, x object) error {
-				return c.destroy(http.MethodDelete, admin.Path("connections", c.args[0]), fmt.Sprintf(
+				return c.change(http.MethodDelete, admin.Path("connections", c.args[0]), fmt.Sprintf(
 					"the connection of %s, client %q,", x["user"], x["client"]), "closed")
 			})))
 }
@@ -49,7 +49,7 @@ func consumerCommand() *cobra.Command {
 		lister("consumers", "List the consumers", consumerColumns))
 }
 
-// exactly is the condition that a field has a value; without one, all meet it.
+// exactly returns the condition that a field equals value. If value is empty, every item meets it.
 func exactly(field, value string) string {
 	if value == "" {
 		return field + "~"

@@ -31,9 +31,9 @@ var loginFlags = [][2]string{
 	{"ca", "PEM `FILE` with the CAs that sign the nodes' certificates, for amqps (default: --admin-ca)"},
 }
 
-// logsIn gives a command the loginFlags. urlFlag is the name that its help shows for the addresses; it accepts both
-// --url and --urls.
-func logsIn(c *cobra.Command, urlFlag string) *cobra.Command {
+// withLogin adds the loginFlags to a command. It accepts both --url and --urls; urlFlag is the one that its
+// help shows.
+func withLogin(c *cobra.Command, urlFlag string) *cobra.Command {
 	c.PersistentFlags().String(urlFlag, "", loginFlags[0][1])
 	showLastResort(c.Flag(urlFlag), "amqp://"+config.DefaultListen)
 	for _, f := range loginFlags[1:] {
@@ -56,7 +56,7 @@ func showLastResort(f *pflag.Flag, address string) {
 	f.Usage, f.DefValue = about+"; a context or the node's settings replace the default", address
 }
 
-// broker says how to connect to a cluster over AMQP.
+// broker holds what is needed to connect to a cluster over AMQP.
 type broker struct {
 	urls  string
 	login oncemq.Config
@@ -69,13 +69,13 @@ func brokerOf(c *cobra.Command, urlFlag string) (b broker, err error) {
 	t := target{}
 	b.urls = flagOf(c, urlFlag)
 	// The selected context's credentials are not meant for a cluster that is named otherwise.
-	if b.sameAsAdmin = b.urls == "" || given(c, "context")+flagOf(c, "admin") != ""; b.sameAsAdmin {
+	if b.sameAsAdmin = b.urls == "" || flagOrEnv(c, "context")+flagOf(c, "admin") != ""; b.sameAsAdmin {
 		if t, err = targetOf(c); err != nil {
 			return b, err
 		}
 	}
 	if flagOf(c, "user") != "" && flagOf(c, "user") != t["user"] {
-		delete(t, "password-file") // another user's
+		delete(t, "password-file") // it belongs to the context's user
 	}
 	for _, f := range loginFlags[1:] {
 		t[f[0]] = cmp.Or(flagOf(c, f[0]), t[f[0]])
@@ -101,8 +101,9 @@ func brokerOf(c *cobra.Command, urlFlag string) (b broker, err error) {
 	return b, nil
 }
 
-// findListeners returns the AMQP addresses of the node in the local settings, or those of the cluster behind t's admin
-// API. It never falls back to the default address for another cluster: that could be an unrelated broker.
+// findListeners returns the AMQP addresses of the node in the local settings, or those of the cluster that t's
+// admin API belongs to. It never falls back to the default address for another cluster: that could be an
+// unrelated broker.
 func findListeners(c *cobra.Command, t target) (string, error) {
 	own, fault := localSettings(c)
 	listen := own.Of("listen")
@@ -178,12 +179,12 @@ func (b *broker) connect(c *cobra.Command) (*oncemq.Client, error) {
 	return client, err
 }
 
-// dial makes one attempt to log in. Unlike oncemq.Dial, it gives up: after patience if nothing listens at any address,
-// and otherwise after adminTimeout.
+// dial makes one attempt to log in. Unlike oncemq.Dial, it gives up: after half of noticeDelay if nothing
+// listens at any address, and otherwise after adminTimeout.
 func (b *broker) dial(c *cobra.Command) (*oncemq.Client, error) {
 	ctx, cancel := context.WithTimeout(c.Context(), adminTimeout)
 	defer cancel()
-	// The password may stand before an @ in the address list.
+	// The address list may contain a password before an @.
 	addrs, began := b.urls[strings.LastIndexByte(b.urls, '@')+1:], time.Now()
 	var (
 		refusal  atomic.Pointer[error]
@@ -196,7 +197,7 @@ func (b *broker) dial(c *cobra.Command) (*oncemq.Client, error) {
 		conn, err := new(net.Dialer).DialContext(dialing, network, addr)
 		if err == nil {
 			reached.Store(true)
-		} else if int(failures.Add(1)) > strings.Count(addrs, ",") && !reached.Load() && time.Since(began) > patience/2 {
+		} else if int(failures.Add(1)) > strings.Count(addrs, ",") && !reached.Load() && time.Since(began) > noticeDelay/2 {
 			refusal.Store(&err)
 			cancel()
 		}

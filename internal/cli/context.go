@@ -20,7 +20,7 @@ import (
 	"github.com/oncemq/oncemq/internal/security/certs"
 )
 
-// contexts is the user's file of them. It has the names of files with secrets, never a secret.
+// contexts is the user's contexts file. It holds the names of files with secrets, but never a secret.
 type contexts struct {
 	Selected string
 	Contexts map[string]target
@@ -31,7 +31,7 @@ func readContexts(c *cobra.Command) (*contexts, error) {
 	all := &contexts{}
 	dir, err := os.UserConfigDir()
 	if err != nil {
-		return all, nil // as in a container
+		return all, nil // there is no configuration directory, as in a container
 	}
 	all.file = filepath.Join(dir, "oncemq", "contexts.yaml")
 	text, err := input.ReadFile(commandContext(c), all.file, input.MaxSettings)
@@ -81,12 +81,12 @@ func (all *contexts) named(name string) (target, error) {
 }
 
 func (all *contexts) row(name string) object {
-	row := loosely[object](all.Contexts[name])
+	row := viaJSON[object](all.Contexts[name])
 	row["name"], row["selected"] = name, name == all.Selected
 	return row
 }
 
-// save writes the file, and says what was done.
+// save writes the file, and prints what was done.
 func (all *contexts) save(c *call, done string) error {
 	if all.file == "" {
 		return errors.New("cannot save contexts: set $XDG_CONFIG_HOME or $HOME")
@@ -98,7 +98,7 @@ func (all *contexts) save(c *call, done string) error {
 	if err != nil {
 		return err
 	}
-	return c.say(object{"name": c.args[0]}, "context %s %s", c.args[0], done)
+	return c.printResult(object{"name": c.args[0]}, "context %s %s", c.args[0], done)
 }
 
 const aboutFailover = `A context can list several nodes. A command uses the first that is ready, and moves to another if

@@ -14,7 +14,7 @@ import (
 
 func dedupCommand() *cobra.Command {
 	path := func(c *call) string { return admin.Path("queues", c.args[0], "duplicates") }
-	look := remote("show ADDRESS", "Show how many duplicate IDs an address remembers, or look one up",
+	lookup := remote("show ADDRESS", "Show how many duplicate IDs an address remembers, or look one up",
 		func(c *call) error {
 			var d admin.DuplicateIDs
 			if err := c.get(path(c)+"?id="+url.QueryEscape(c.text("id")), &d); err != nil {
@@ -22,26 +22,26 @@ func dedupCommand() *cobra.Command {
 			}
 			return show(c.Command, d, func(out io.Writer) error { return printDuplicates(out, &d, c.text("id")) })
 		})
-	look.Flags().String("id", "", "report whether a message with this `ID` would be a duplicate")
+	lookup.Flags().String("id", "", "report whether a message with this `ID` would be a duplicate")
 	return noun("dedup", `Show and clear an address's duplicate IDs
 A message with the application property _AMQ_DUPL_ID is stored only once. The address remembers
 the ID, and accepts later messages with that ID without storing them. Policies set how many IDs
-it remembers, for how long, and whether it rejects duplicates instead; see "oncemq policy".`, look,
-		destroys(remote("clear ADDRESS", "Forget all of an address's duplicate IDs, so that they can be stored again",
+it remembers, for how long, and whether it rejects duplicates instead; see "oncemq policy".`, lookup,
+		destructive(remote("clear ADDRESS", "Forget all of an address's duplicate IDs, so that they can be stored again",
 			func(c *call) error {
 				var d admin.DuplicateIDs
 				if c.is("dry-run") {
 					if err := c.get(path(c), &d); err != nil {
 						return err
 					}
-					return c.say(object{"removed": d.IDs, "dry_run": true}, "%s would forget %d duplicate ids",
+					return c.printResult(object{"removed": d.IDs, "dry_run": true}, "%s would forget %d duplicate ids",
 						c.args[0], d.IDs)
 				}
 				var done admin.Done
 				if err := c.do(http.MethodDelete, path(c), nil, &done); err != nil {
 					return err
 				}
-				return c.say(done, "%s has forgotten %d duplicate ids", c.args[0], done.Removed)
+				return c.printResult(done, "%s has forgotten %d duplicate ids", c.args[0], done.Removed)
 			})))
 }
 

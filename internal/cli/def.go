@@ -18,7 +18,7 @@ import (
 func defCommand() *cobra.Command {
 	diff := remote("diff FILE", "Show what apply would change", func(c *call) error { return applyDefinitions(c, false) })
 	diff.Flags().Bool("exit-code", false, "exit with status 2 if there is a difference")
-	apply := destroys(remote("apply FILE", "Change the cluster to match a definitions file\nChanges are applied one "+
+	apply := destructive(remote("apply FILE", "Change the cluster to match a definitions file\nChanges are applied one "+
 		"by one; if the command is interrupted, run it again. A new user has no\npassword until you run \"oncemq "+
 		"user passwd\".",
 		func(c *call) error { return applyDefinitions(c, !c.is("dry-run")) }))
@@ -40,7 +40,7 @@ func defCommand() *cobra.Command {
 			if _, err := readDefinitions(c); err != nil {
 				return err
 			}
-			return c.say(object{"file": c.args[0], "valid": true}, "%s: the definitions are valid", c.args[0])
+			return c.printResult(object{"file": c.args[0], "valid": true}, "%s: the definitions are valid", c.args[0])
 		}))
 }
 

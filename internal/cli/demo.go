@@ -75,7 +75,7 @@ are kept), 1 the demo could not run.`,
 	return c
 }
 
-// runDemo runs the demo. With --json standard output has the summary alone.
+// runDemo runs the demo. With --json, standard output gets only the summary.
 func runDemo(c *cobra.Command, cfg demo.Config, asJSON bool) error {
 	var err error
 	if cfg.Binary, err = os.Executable(); err != nil {

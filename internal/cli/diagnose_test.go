@@ -10,7 +10,7 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 )
 
-func diagnosisRoutesMatchTheCommands(o operator, n served) {
+func diagnosisRoutesMatchTheCommands(o operator, n testNode) {
 	o.all("queue create diag.a", "queue create diag.b", "policy set diag.b max-failures=3", "topic create diag.t",
 		"msg send diag.a figs --id it's -p n=1", "msg send diag.a pears", "msg move diag.a diag.b", "queue pause diag.b")
 	for _, c := range []struct {
@@ -56,7 +56,7 @@ func diagnosisRoutesMatchTheCommands(o operator, n served) {
 	}
 }
 
-func diagnosisRoutesRefuseBadRequests(o operator, n served) {
+func diagnosisRoutesRefuseBadRequests(o operator, n testNode) {
 	o.all("queue create bad.q")
 	for path, want := range map[string]int{
 		"queues/bad.none/why": 404, "queues/bad.q/why?kind=topic": 409, "queues/bad.q/why?kind=qeue": 400,

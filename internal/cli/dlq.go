@@ -16,7 +16,7 @@ import (
 )
 
 func dlqCommand() *cobra.Command {
-	retry := destroys(selects(remote("retry QUEUE",
+	retry := destructive(withSelection(remote("retry QUEUE",
 		"Move dead letters back to the queue or subscription that they came from"+aboutMoves+`
 The failure count restarts at 0. A topic's dead letter goes back to its own subscription only.
 Dead letters from a deleted queue or subscription are skipped; use "oncemq msg move" for those.`, retry), 0))
@@ -26,10 +26,10 @@ Dead letters from a deleted queue or subscription are skipped; use "oncemq msg m
 		"as shown by \"dlq explain\", it may have * in place of every number and ID")
 	return noun("dlq", "Inspect and retry dead letters\nQUEUE is the dead-letter queue, such as DLQ.orders.", retry,
 		lister("queues", "List the queues whose names start with \"DLQ.\"", queueColumns, `name~^DLQ\.`),
-		selects(remote("browse QUEUE", "List dead letters", func(c *call) error {
+		withSelection(remote("browse QUEUE", "List dead letters", func(c *call) error {
 			return c.browse(c.args[0], "position id from reason description body | properties bytes arrived")
 		}), 20),
-		selects(remote("explain QUEUE", "Count dead letters by source queue, reason and description\n"+
+		withSelection(remote("explain QUEUE", "Count dead letters by source queue, reason and description\n"+
 			"Descriptions that differ only in numbers and IDs count as one, and have * in their place.", explain), 0),
 		dlqPurgeCommand())
 }
@@ -62,7 +62,7 @@ func retry(c *call) error {
 		if to.address == "" && d.Queue != "" && d.Queue != c.args[0] && !warned[d.Queue] {
 			warned[d.Queue] = true
 			c.PrintErrf("warning: skipping dead letters from %s, which was deleted or cannot be identified; "+
-				"use \"oncemq msg move\" for those\n", harmless(d.Queue))
+				"use \"oncemq msg move\" for those\n", quoteIfUnsafe(d.Queue))
 		}
 		return to
 	})
@@ -72,7 +72,8 @@ func retry(c *call) error {
 	return err
 }
 
-// warnOfNoMatch says that the filters of a retry, if it has any, matched nothing, and which values it came across.
+// warnOfNoMatch warns that the filters of a retry, if it has any, matched nothing, and lists the values that it
+// found instead.
 func (c *call) warnOfNoMatch(reasons, sources map[string]bool) {
 	var filters []string
 	for _, name := range []string{"reason", "from", "description", "selector"} {
@@ -97,7 +98,7 @@ func (c *call) warnOfNoMatch(reasons, sources map[string]bool) {
 		list("sources", sources)
 	}
 	c.PrintErrf("warning: no message in %s matches %s%s; see oncemq dlq explain\n",
-		harmless(c.args[0]), strings.Join(filters, " "), harmless(found))
+		quoteIfUnsafe(c.args[0]), strings.Join(filters, " "), quoteIfUnsafe(found))
 }
 
 func traceCommand() *cobra.Command {
@@ -115,7 +116,7 @@ func trace(c *call) error {
 	if err != nil {
 		return err
 	}
-	found := loosely[[]object](result.Messages)
+	found := viaJSON[[]object](result.Messages)
 	if len(found) == 0 {
 		return fmt.Errorf("no queue has a message %q: it was consumed, expired or removed, "+
 			"its transaction isn't committed, or it never arrived", c.args[0])
@@ -127,7 +128,7 @@ func trace(c *call) error {
 			}
 			for _, d := range result.Messages[i].Deaths {
 				fmt.Fprintln(out, d.Time.Local().Format(time.DateTime), " left",
-					harmless(strings.TrimSpace(d.Queue+" ("+d.Reason+") "+d.Description)))
+					quoteIfUnsafe(strings.TrimSpace(d.Queue+" ("+d.Reason+") "+d.Description)))
 			}
 			fmt.Fprintf(out, "%-19s  %s %s at position %s, delivery-count %s\n", "now",
 				map[any]string{true: "is held by a consumer of", false: "waits in"}[m["held"]],

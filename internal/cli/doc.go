@@ -1,8 +1,9 @@
-// Package cli implements the commands of the oncemq binary. They run a node, the demo and the benchmarks, and operate
-// a cluster through the admin API of any node.
+// Package cli implements the commands of the oncemq binary. They run a node, the demo and the benchmarks, and
+// operate a cluster through the admin API of any node.
 //
-// The package parses arguments, validates them, waits and prints. The exit status is 0 for success, 1 for a failure,
-// 2 for wrong usage or a failed check, and 3 for a check that could not be made.
+// The package parses arguments, validates them, waits and prints. The exit status is 0 for success, 1 for a
+// failure, 2 for wrong usage or a failed check, and 3 for a check that could not be run.
 //
-// Only cmd/oncemq calls it.
+// Commands also work with nodes of earlier releases, so they use the old names of routes and JSON keys in their
+// requests. Only cmd/oncemq calls this package.
 package cli

@@ -11,15 +11,15 @@ import (
 	"github.com/spf13/cobra/doc"
 )
 
-// examples is a script that test/operate runs. So no help has an example that doesn't work.
+// examples is a script that test/operate runs, so every example in the help is known to work.
 //
 //go:embed examples.sh
 var examples string
 
-// exampleOf finds the words behind oncemq in a line that isn't indented.
+// exampleOf matches a line that is not indented, and captures the words after oncemq.
 var exampleOf = regexp.MustCompile(`(?m)^(?:[a-z].*? )??oncemq ([a-z0-9 -]+).*`)
 
-// addExamples gives each command its lines, and each noun the first of each of its verbs.
+// addExamples gives each command its example lines. A noun gets the first example of each of its verbs.
 func addExamples(root *cobra.Command) {
 	add := func(c *cobra.Command, line string) { c.Example = strings.TrimPrefix(c.Example+"\n  "+line, "\n") }
 	for _, m := range exampleOf.FindAllStringSubmatch(examples, -1) {

@@ -11,8 +11,8 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 )
 
-// errDamaged is the end of an fsck that found damage, which is printed by then.
-var errDamaged = errors.New("oncemq: the data directory is corrupt")
+// errCorrupt is returned by fsck after it has printed the corruption that it found.
+var errCorrupt = errors.New("oncemq: the data directory is corrupt")
 
 func fsckCommand() *cobra.Command {
 	c := &cobra.Command{
@@ -42,10 +42,10 @@ Exit status: 0 intact, 1 corrupt or could not be checked, 2 wrong usage.`,
 			}
 			err = show(c, r, r.Print)
 			if err == nil && !r.Sound {
-				err = fmt.Errorf("%w: %s", errDamaged, args[0])
+				err = fmt.Errorf("%w: %s", errCorrupt, args[0])
 			}
 			return err
 		},
 	}
-	return formatted(c)
+	return withOutput(c)
 }

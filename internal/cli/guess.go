@@ -60,7 +60,8 @@ func addGuesses(parent *cobra.Command) {
 	}
 }
 
-// flagError makes a usage error of a flag that cannot be parsed, and suggests the nearest name for an unknown one.
+// flagError turns a flag that cannot be parsed into a usage error, and suggests the nearest name for an unknown
+// flag.
 func flagError(c *cobra.Command, err error) error {
 	suggestion := ""
 	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok && unknown.GetSpecifiedShortnames() == "" {
@@ -77,13 +78,13 @@ func flagError(c *cobra.Command, err error) error {
 
 // statusCommand is "cluster status" at the top level.
 func statusCommand() *cobra.Command {
-	return watched(remote("status", `Show the cluster's members, like "cluster status"`, clusterStatus))
+	return withWatch(remote("status", `Show the cluster's members, like "cluster status"`, clusterStatus))
 }
 
-// inspector is the verb info for one item of one of the API's lists, whose field names it.
+// inspector returns the info command for one of the API's lists. Its argument is matched against field.
 func inspector(arg, kind, list, field, columns string) *cobra.Command {
 	return remote("info "+arg, "Show a "+kind, func(c *call) error {
-		item, err := one[object](c, kind+" "+c.args[0], list, field+"="+c.args[0])
+		item, err := findOne[object](c, kind+" "+c.args[0], list, field+"="+c.args[0])
 		if err != nil {
 			return err
 		}

@@ -40,11 +40,11 @@ func newDesk(t *testing.T) *desk {
 	t.Setenv("GOMEMLIMIT", "off")
 	d.write(t, "node.yaml", fmt.Sprintf("data: mq\nlisten: %s\nadmin: %s\npeer-listen: %s\ndisk-reserve: 1MiB\n",
 		addrs[0], addrs[1], addrs[2]))
-	ready, said := io.Pipe()
+	ready, readyWriter := io.Pipe()
 	ended := make(chan int)
 	go func() {
-		status := run(t.Context(), []string{"serve", "-c", "~/node.yaml"}, said, io.Discard)
-		_ = said.Close()
+		status := run(t.Context(), []string{"serve", "-c", "~/node.yaml"}, readyWriter, io.Discard)
+		_ = readyWriter.Close()
 		ended <- status
 	}()
 	t.Cleanup(func() { <-ended })
@@ -73,7 +73,8 @@ func (d *desk) write(t *testing.T, name, text string) string {
 	return "~/" + name
 }
 
-// try runs a command line, with more arguments that may have spaces. The error has what the command complained of.
+// try runs a command line, with more arguments that may have spaces. The error includes the command's standard
+// error.
 func (*desk) try(ctx context.Context, line string, more ...string) (string, error) {
 	var out, errs bytes.Buffer
 	if status := runWith(ctx, append(strings.Fields(line), more...), strings.NewReader(""), &out, &errs); status != 0 {

@@ -112,7 +112,7 @@ func TestEveryValueIsReadTheSameWay(t *testing.T) {
 
 func TestMistakesAreExplained(t *testing.T) {
 	d := newDesk(t)
-	for text, says := range map[string]string{
+	for text, want := range map[string]string{
 		`{"value":"a"}`:                      `{"value":{"is":"text"}}`,
 		`{"text":"a"}`:                       "the keys are queue,",
 		`[{"value":{"is":"a"}}]`:             "not a JSON object",
@@ -126,9 +126,9 @@ func TestMistakesAreExplained(t *testing.T) {
 		`{"application-properties":{"a":1}}`: "a list of pairs",
 	} {
 		_, err := d.importAndExport(t.Context(), d.write(t, "i.jsonl", "\n"+text))
-		wantRefusal(t, err, "i.jsonl: line 2", says)
+		wantRefusal(t, err, "i.jsonl: line 2", want)
 	}
-	for line, says := range map[string]string{
+	for line, want := range map[string]string{
 		"policy set queue://a max-messages=1": `write "a"`,
 		"grant set shop topic://a.#=send":     `write "a.#"`,
 		"policy set a max-ttl=400d":           "at most 366d",
@@ -140,7 +140,7 @@ func TestMistakesAreExplained(t *testing.T) {
 		"queue ls --limit 1e30":               "too large",
 	} {
 		_, err := d.try(t.Context(), line+" -c ~/node.yaml")
-		wantRefusal(t, err, "status 2", says)
+		wantRefusal(t, err, "status 2", want)
 	}
 }
 

@@ -43,7 +43,7 @@ func (o operator) wantBodies(queue, want string) {
 }
 
 // session connects a client until the test ends.
-func (o operator) session(n served, clientID string) *oncemq.Session {
+func (o operator) session(n testNode, clientID string) *oncemq.Session {
 	o.Helper()
 	client, err := oncemq.Dial(o.Context(), n.url, &oncemq.Config{ClientID: clientID})
 	o.must(err)
@@ -53,7 +53,7 @@ func (o operator) session(n served, clientID string) *oncemq.Session {
 	return session
 }
 
-func positionsNameTheirMessages(o operator, n served) {
+func positionsNameTheirMessages(o operator, n testNode) {
 	o.all("queue create at.q", "queue create at.to")
 	to, err := o.session(n, "at").Sender(o.Context(), "at.q")
 	o.must(err)
@@ -61,7 +61,7 @@ func positionsNameTheirMessages(o operator, n served) {
 		o.must(to.Send(o.Context(), oncemq.NewText(body)))
 	}
 	o.must(to.Send(o.Context(), &oncemq.Message{Value: "urgent", Priority: 9}))
-	wantText(o.T, "behind a higher priority", o.run(exitOK, "msg get at.q 1 -o json"), `"a"`)
+	wantText(o.T, "after a higher priority", o.run(exitOK, "msg get at.q 1 -o json"), `"a"`)
 	if m := decoded[struct{ Arrived time.Time }](o, "msg get at.q 1"); time.Since(m.Arrived).Abs() > time.Hour {
 		o.Errorf("it arrived at %v", m.Arrived)
 	}
@@ -80,7 +80,7 @@ func positionsNameTheirMessages(o operator, n served) {
 	o.wantBodies("at.q", "a")
 }
 
-func positionsOfAnotherIncarnationAreRefused(o operator, n served) {
+func positionsOfAnotherIncarnationAreRefused(o operator, n testNode) {
 	o.all("queue create again", "msg send again old")
 	var page admin.Previews
 	o.must(admin.Call(o.Context(), n.admin, http.MethodGet, admin.Path("queues", "again", "previews"), nil, &page))
@@ -90,7 +90,7 @@ func positionsOfAnotherIncarnationAreRefused(o operator, n served) {
 	o.wantBodies("again", "new")
 }
 
-func listsShowSocketsAndSelectors(o operator, n served) {
+func listsShowSocketsAndSelectors(o operator, n testNode) {
 	s := o.session(n, "socket")
 	r, err := s.NewReceiver(o.Context(), "socket.q", &oncemq.ReceiverOptions{Selector: "n>1 and m is null"})
 	o.must(err)
@@ -111,7 +111,7 @@ func listsShowSocketsAndSelectors(o operator, n served) {
 	wantText(o.T, "cluster status", o.run(exitOK, "cluster status"), "MEMORY", "iB/")
 }
 
-func missingRecordIsExplained(o operator, n served) {
+func missingRecordIsExplained(o operator, n testNode) {
 	s := o.session(n, "record")
 	to, err := s.Sender(o.Context(), "record.q")
 	o.must(err)
@@ -137,7 +137,7 @@ func missingRecordIsExplained(o operator, n served) {
 	wantText(o.T, "an XID", o.run(exitFailed, "tx show sale-0"), "An XID is listed from its prepare")
 }
 
-func definitionsEscapeOverrides(o operator, _ served) {
+func definitionsEscapeOverrides(o operator, _ testNode) {
 	o.all("queue create safe\u202egnp.exe", "policy set \u2066p max-failures=2")
 	text := o.run(exitOK, "def export")
 	wantText(o.T, "the export", text, `"safe\u202egnp.exe"`, `"\u2066p"`)
@@ -146,7 +146,7 @@ func definitionsEscapeOverrides(o operator, _ served) {
 	wantText(o.T, "the diff", o.run(exitOK, fmt.Sprint("def diff ", file)), "nothing to change")
 }
 
-func retryThatMatchesNothingWarns(o operator, n served) {
+func retryThatMatchesNothingWarns(o operator, n testNode) {
 	o.all("queue create typo", "msg send typo a")
 	rejectOne(o, n, "typo")
 	for filter, want := range map[string]string{
@@ -164,7 +164,7 @@ func retryThatMatchesNothingWarns(o operator, n served) {
 	o.wantCount("typo", "1")
 }
 
-func mistakenMoveNamesTheMistake(o operator, _ served) {
+func mistakenMoveNamesTheMistake(o operator, _ testNode) {
 	o.all("queue create slip.q", "topic create slip.t", "msg send slip.q a")
 	for _, flags := range []string{"", " --position 1", " --dry-run"} {
 		for _, verb := range []string{"msg move", "msg copy"} {

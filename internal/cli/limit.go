@@ -36,7 +36,7 @@ func limitCommand() *cobra.Command {
 				return nil
 			})
 		}),
-		destroys(remote("rm USER", "Remove all of a user's limits", func(c *call) error {
+		destructive(remote("rm USER", "Remove all of a user's limits", func(c *call) error {
 			return c.editAccess(func(a *admin.Access) error { a.Limits = admin.Limits{}; return nil })
 		})))
 	c.Aliases = []string{"quota"}

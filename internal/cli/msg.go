@@ -45,21 +45,22 @@ func msgCommand() *cobra.Command {
 		return c.move(c.args[0], func(*admin.Message) destination { return d })
 	}
 	mover := func(use, about string) *cobra.Command {
-		c := positioned(destroys(selects(remote(use, about, to), 0)))
+		c := withPositions(destructive(withSelection(remote(use, about, to), 0)))
 		c.Flags().String("id", "", "the `ID` of a subscription of the topic TO, from \"sub ls -o wide\"")
 		return c
 	}
-	count := selects(remote("count QUEUE", "Count messages", countMessages), 0)
+	count := withSelection(remote("count QUEUE", "Count messages", countMessages), 0)
 	count.Flags().String("by", "", "count per value of this application `PROPERTY`")
 	c := noun("msg", "Send, inspect, move and remove messages", sendCommand(), count,
-		selects(remote("browse QUEUE", "List messages without consuming them",
+		withSelection(remote("browse QUEUE", "List messages without consuming them",
 			func(c *call) error { return c.browse(c.args[0], messageColumns) }), 20),
 		remote("get QUEUE POSITION", "Show one message in full", getMessage),
-		selects(remote("recv QUEUE", "Consume waiting messages and print their bodies\nEach message is removed "+
+		withSelection(remote("recv QUEUE", "Consume waiting messages and print their bodies\nEach message is removed "+
 			"before it is printed. Use this for experiments; programs should use AMQP.", receive), 1),
 		mover("move QUEUE TO", "Move messages to another queue, or to the subscription TOPIC::NAME"+aboutMoves),
 		mover("copy QUEUE TO", "Copy messages to another queue, or to the subscription TOPIC::NAME"),
-		positioned(destroys(selects(remote("rm QUEUE", "Remove messages by position or selector", removeSelected), 0))))
+		withPositions(destructive(withSelection(remote("rm QUEUE", "Remove messages by position or selector",
+			removeSelected), 0))))
 	c.AddCommand(exportCommands()...)
 	return c
 }
@@ -78,8 +79,8 @@ func removeSelected(c *call) error {
 	return c.move(c.args[0], nil)
 }
 
-// selects gives a verb the flags of call.scan.
-func selects(c *cobra.Command, limit uint) *cobra.Command {
+// withSelection adds the flags of call.scan to a command.
+func withSelection(c *cobra.Command, limit uint) *cobra.Command {
 	c.Flags().StringP("selector", "s", "", "only messages that match this JMS `SELECTOR`, such as \"region = 'EU'\"")
 	c.Flags().Uint("limit", limit, "at most `N` messages; 0 means all")
 	return c
@@ -88,10 +89,10 @@ func selects(c *cobra.Command, limit uint) *cobra.Command {
 // errEnough ends a scan.
 var errEnough = errors.New("enough")
 
-// scan calls each for the messages that b and --selector ask for, until it has taken --limit, and flush,
-// which may be nil, behind each slice.
+// scan calls each for the messages that b and --selector select, until each has taken --limit of them. It calls
+// flush, which may be nil, after each slice.
 func (c *call) scan(
-	b admin.Browse, each func(*admin.Message) (taken bool, err error), flush func(life uint64) error,
+	b admin.Browse, each func(*admin.Message) (taken bool, err error), flush func(incarnation uint64) error,
 ) error {
 	b.Selector = cmp.Or(b.Selector, c.text("selector"))
 	for left := cmp.Or(c.number("limit"), math.MaxUint64); left > 0; {
@@ -163,7 +164,7 @@ func countMessages(c *call) error {
 		return err
 	}
 	if by == "" {
-		return c.say(object{"messages": counts[""]}, "%d", counts[""])
+		return c.printResult(object{"messages": counts[""]}, "%d", counts[""])
 	}
 	var rows []any
 	for _, value := range slices.Sorted(maps.Keys(counts)) {
@@ -191,15 +192,15 @@ func receive(c *call) error {
 		}
 		removed, err := c.moveOnce(b.Queue, admin.Move{Life: b.Life, Positions: []uint64{m.Position}})
 		if removed.Messages == 0 {
-			return false, err // or a consumer was faster
+			return false, err // without an error, a consumer took it first
 		}
 		body := cmp.Or(diagnose.BodyText(diagnose.Parse(m)), string(line))
 		if none = nil; terminal.Is(c.OutOrStdout()) {
-			body = harmless(body)
+			body = quoteIfUnsafe(body)
 		} else {
 			c.SetOut(terminal.Raw(c.OutOrStdout())) // a file or a program gets the body byte for byte
 		}
-		return true, c.say(json.RawMessage(line), "%s", body)
+		return true, c.printResult(json.RawMessage(line), "%s", body)
 	}, nil)
 	return cmp.Or(err, none)
 }
@@ -230,7 +231,7 @@ func sendCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return c.say(object{"id": m.ID, "duplicate": done.Existed}, "%s %s", harmless(fmt.Sprint(m.ID)),
+			return c.printResult(object{"id": m.ID, "duplicate": done.Existed}, "%s %s", quoteIfUnsafe(fmt.Sprint(m.ID)),
 				map[bool]string{false: "was accepted", true: "is a duplicate, and wasn't stored again"}[done.Existed])
 		})
 	c.Flags().String("id", "", "message `ID` (default: random)")

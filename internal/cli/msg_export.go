@@ -13,7 +13,7 @@ import (
 	"github.com/oncemq/oncemq/internal/config"
 )
 
-// msgFlags are what export and import were given.
+// msgFlags holds the flags of export and import.
 type msgFlags struct {
 	after uint64
 	// skipDuplicates leaves duplicate detection on for an import.
@@ -33,7 +33,7 @@ relative delay, rather than a delivery time, waits for the full delay again when
 		Args: queueAndFile,
 		RunE: func(c *cobra.Command, args []string) error { return exportQueue(c, f, args) },
 	}
-	targeted(out).Flags().StringP("selector", "s", "", "only messages that match this JMS `SELECTOR`")
+	withTarget(out).Flags().StringP("selector", "s", "", "only messages that match this JMS `SELECTOR`")
 	out.Flags().Uint64Var(&f.after, "after", 0,
 		"only messages after this `POSITION`, such as the end of an earlier export")
 	in := &cobra.Command{
@@ -53,10 +53,10 @@ The import connects over AMQP, so it needs a user rather than an API token.`,
 	in.Flags().Uint64Var(&f.after, "after", 0, "skip up to and including this `LINE`, counted from 1")
 	in.Flags().BoolVar(&f.skipDuplicates, "skip-duplicates", false,
 		"apply duplicate detection; skipped messages still count as committed")
-	return []*cobra.Command{out, logsIn(targeted(in), "url")}
+	return []*cobra.Command{out, withLogin(withTarget(in), "url")}
 }
 
-// queueAndFile wants a queue and perhaps a file.
+// queueAndFile accepts a queue and an optional file.
 func queueAndFile(c *cobra.Command, args []string) error {
 	if len(args) < 1 || len(args) > 2 || args[0] == "" {
 		return fmt.Errorf("%w: %s takes a QUEUE and optionally a FILE or -", config.ErrUsage, c.CommandPath())
@@ -73,14 +73,14 @@ func exportQueue(c *cobra.Command, f msgFlags, args []string) (err error) {
 	var r export.Result
 	w, file, end := c.OutOrStdout(), append(args, "-")[1], func() {}
 	if file != "-" {
-		out, opening := os.OpenFile(file, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
-		if opening != nil {
-			return opening
+		out, openErr := os.OpenFile(file, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+		if openErr != nil {
+			return openErr
 		}
-		defer func() { // of the named err: one that shadows it would be told to nobody
+		defer func() { // This assigns to the named result err, so nothing in this block may shadow it.
 			err = errors.Join(err, out.Sync(), out.Close())
 			if err != nil && r.Messages == 0 {
-				err = errors.Join(err, os.Remove(file)) // there is nothing in it, and it would stand in the way of the next try
+				err = errors.Join(err, os.Remove(file)) // an empty file would block the next attempt
 			}
 		}()
 		var q admin.Queue
@@ -96,9 +96,9 @@ func exportQueue(c *cobra.Command, f msgFlags, args []string) (err error) {
 	if err != nil && r.Messages == 0 {
 		return err
 	}
-	_, said := fmt.Fprintf(c.ErrOrStderr(), "%d messages of queue %s, up to position %d\n",
+	_, printErr := fmt.Fprintf(c.ErrOrStderr(), "%d messages of queue %s, up to position %d\n",
 		r.Messages, args[0], r.Position)
-	return errors.Join(err, said)
+	return errors.Join(err, printErr)
 }
 
 // importQueue reads a file or standard input.

@@ -13,8 +13,8 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 )
 
-// errNoRoom says that a move's destination is at its limit.
-var errNoRoom = errors.New("is too full for the next message: consume some, or raise its limit")
+// errFull reports that a move's destination is at its limit.
+var errFull = errors.New("is too full for the next message: consume some, or raise its limit")
 
 // destination is where a message is moved to: a queue or topic::name, or a topic and the ID of one subscription.
 type destination struct{ address, subscription string }
@@ -43,14 +43,15 @@ type mover struct {
 	*call
 	queue string
 	batch map[destination][]uint64
-	// closed has the destinations that take nothing more, with the error to report or nil. A retry goes on with the
-	// others.
+	// closed has the destinations that take nothing more, with the error to report or nil. "dlq retry"
+	// continues with the other destinations.
 	closed map[destination]error
 	total  admin.Moved
 }
 
-// move takes the selected messages of a queue to where to says, and leaves those for which it returns the zero
-// destination. If to is nil they are removed. It looks at no more than the queue had at first, or it might never end.
+// move moves each selected message of a queue to the destination that to returns, and skips it if that is zero.
+// If to is nil, the messages are removed. It examines no more messages than the queue had at the start, so that
+// senders cannot keep it running.
 func (c *call) move(queue string, to func(*admin.Message) destination) error {
 	q, err := c.address(admin.KindQueue, queue)
 	if err != nil {
@@ -82,7 +83,7 @@ func (c *call) move(queue string, to func(*admin.Message) destination) error {
 
 // confirmRemoval asks before "msg rm". Counting the messages that match takes a scan of its own.
 func (c *call) confirmRemoval(queue string) error {
-	if !c.asks() {
+	if !c.willConfirm() {
 		return nil
 	}
 	q, err := c.address(admin.KindQueue, queue)
@@ -103,23 +104,23 @@ func (c *call) confirmRemoval(queue string) error {
 	return c.confirm("Remove %s from queue %s?", counted(matching.Load(), "message"), queue)
 }
 
-func (x *mover) flush(life uint64) error {
+func (x *mover) flush(incarnation uint64) error {
 	defer clear(x.batch)
 	for _, d := range slices.SortedFunc(maps.Keys(x.batch), destination.compare) {
 		done, err := x.moveOnce(x.queue, admin.Move{
-			Life: life, Positions: x.batch[d], To: d.address, Subscription: d.subscription, Keep: x.Name() == "copy",
+			Life: incarnation, Positions: x.batch[d], To: d.address, Subscription: d.subscription, Keep: x.Name() == "copy",
 		})
 		x.total.Messages += done.Messages
 		x.total.Displaced += done.Displaced
 		switch status := admin.StatusOf(err); {
 		case x.Name() != "retry" && err != nil:
 			return err
-		case errors.Is(err, errNoRoom):
+		case errors.Is(err, errFull):
 			x.closed[d] = err
 		case d.subscription != "" && (status == http.StatusNotImplemented || status == http.StatusBadRequest):
 			x.closed[d] = nil
 			x.PrintErrf("warning: dead letters of topic %s were skipped: this needs feature level 3; "+
-				"upgrade all nodes, then run \"oncemq cluster finalize\"\n", harmless(d.address))
+				"upgrade all nodes, then run \"oncemq cluster finalize\"\n", quoteIfUnsafe(d.address))
 		case err != nil:
 			return err
 		}
@@ -138,7 +139,7 @@ func (x *mover) report(seen uint64, err error) error {
 	if err != nil {
 		return fmt.Errorf("%w; %d messages %s %s before the error%s", err, moved, were, done, displaced)
 	}
-	return x.say(object{"messages": moved, "displaced": x.total.Displaced, "passed_over": skipped, "dry_run": dry},
+	return x.printResult(object{"messages": moved, "displaced": x.total.Displaced, "passed_over": skipped, "dry_run": dry},
 		"%d messages %s %s%s, %d skipped", moved, were, done, displaced, skipped)
 }
 
@@ -148,7 +149,7 @@ func (c *call) moveOnce(queue string, m admin.Move) (done admin.Moved, err error
 	}
 	err = c.do(http.MethodPost, admin.Path("queues", queue, "move"), m, &done)
 	if err == nil && done.Full {
-		err = fmt.Errorf("%s %s %w", map[bool]string{true: "queue", false: "topic"}[m.Subscription == ""], m.To, errNoRoom)
+		err = fmt.Errorf("%s %s %w", map[bool]string{true: "queue", false: "topic"}[m.Subscription == ""], m.To, errFull)
 	}
 	return done, err
 }

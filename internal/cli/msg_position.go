@@ -13,8 +13,8 @@ import (
 	"github.com/oncemq/oncemq/internal/config"
 )
 
-// positioned gives a verb the flags of call.movePositions.
-func positioned(c *cobra.Command) *cobra.Command {
+// withPositions adds the flags of call.movePositions to a command.
+func withPositions(c *cobra.Command) *cobra.Command {
 	c.Flags().StringSlice("position", nil, "only the messages at these `POSITIONS`, from \"msg browse\"; "+
 		"exit status 1 if one is gone or held by a consumer")
 	c.Flags().Uint64("incarnation", 0, "with --position, fail unless the queue still has this incarnation `NUMBER`, "+
@@ -45,7 +45,7 @@ func parsePosition(text string) (uint64, error) {
 	return position, nil
 }
 
-// positions returns those of --position in their order, each once.
+// positions returns the values of --position in order, without repeats.
 func (c *call) positions() (all []uint64, err error) {
 	texts, err := c.Flags().GetStringSlice("position")
 	switch {
@@ -79,9 +79,9 @@ func (c *call) movePositions(queue string, to destination) error {
 	if _, err := c.peek(admin.KindQueue, queue); err != nil {
 		return err
 	}
-	named, life := uint64(len(positions)), c.number("incarnation")
-	if life == 0 || c.is("dry-run") || c.asks() {
-		if positions, life, err = c.waitingAt(queue, life, positions); err != nil {
+	named, incarnation := uint64(len(positions)), c.number("incarnation")
+	if incarnation == 0 || c.is("dry-run") || c.willConfirm() {
+		if positions, incarnation, err = c.waitingAt(queue, incarnation, positions); err != nil {
 			return err
 		}
 	}
@@ -93,7 +93,7 @@ func (c *call) movePositions(queue string, to destination) error {
 	x := mover{call: c, queue: queue, batch: map[destination][]uint64{}}
 	for batch := range slices.Chunk(positions, command.MaxMoved) {
 		x.batch[to] = batch
-		if err = x.flush(life); err != nil {
+		if err = x.flush(incarnation); err != nil {
 			break
 		}
 	}
@@ -104,12 +104,13 @@ func (c *call) movePositions(queue string, to destination) error {
 	return x.report(named, err)
 }
 
-// waitingAt returns those positions at which a message waits, and the queue's incarnation. life is 0 for any.
-func (c *call) waitingAt(queue string, life uint64, positions []uint64) (waiting []uint64, _ uint64, err error) {
+// waitingAt returns those positions at which a message is waiting, and the queue's incarnation. An incarnation
+// of 0 matches any.
+func (c *call) waitingAt(queue string, incarnation uint64, positions []uint64) (waiting []uint64, _ uint64, err error) {
 	movable := map[uint64]bool{} // by position, for every message that was seen
 	for _, position := range positions {
 		if _, seen := movable[position]; !seen {
-			b := admin.Browse{Queue: queue, Life: life, After: admin.Before(position), NoBodies: true}
+			b := admin.Browse{Queue: queue, Life: incarnation, After: admin.Before(position), NoBodies: true}
 			slice, err := c.api.Browse(c.Context(), b, func(m *admin.Message) error {
 				movable[m.Position] = !m.Held
 				return nil
@@ -117,11 +118,11 @@ func (c *call) waitingAt(queue string, life uint64, positions []uint64) (waiting
 			if err != nil {
 				return nil, 0, err
 			}
-			life = slice.Life
+			incarnation = slice.Life
 		}
 		if movable[position] {
 			waiting = append(waiting, position)
 		}
 	}
-	return waiting, life, nil
+	return waiting, incarnation, nil
 }

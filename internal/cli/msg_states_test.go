@@ -56,7 +56,7 @@ func TestMsgCommandsFollowTheQueueRules(t *testing.T) {
 		}
 		wantText(t, "move", o.run(exitFailed, "msg move large small"), "small is too full", "1 messages were moved")
 		o.run(exitOK, "policy set large max-messages=1")
-		restore(o, "small") // its history is now in the message itself
+		restore(o, "small") // the import moves the death annotations into the message itself
 		wantText(t, "retry", o.run(exitFailed, "dlq retry small"), "large is too full")
 		o.run(exitOK, "policy rm large")
 		o.run(exitOK, "dlq retry small")

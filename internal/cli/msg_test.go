@@ -9,9 +9,9 @@ import (
 	"github.com/oncemq/oncemq"
 )
 
-// TestMsgCommands: messages go out and in again by the two commands, from any line on; a queue that isn't there, a line that is none and a
-// node that isn't there end with status 1 and say what to do.
-func TestMsgCommands(t *testing.T) {
+// Messages can be exported and imported, starting at any line. A missing queue, an invalid line and an invalid
+// URL cause exit status 1 with advice.
+func TestExportAndImportResumeAndExplainErrors(t *testing.T) {
 	dir := t.TempDir()
 	in := func(name string) string { return filepath.Join(dir, name) }
 	n := startNode(t, in("n1"))
@@ -67,17 +67,17 @@ func TestMsgCommands(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, errs = execute(t, exitFailed, "msg", "import", "bad", in("bad"), "--url", n.url)
-	wantText(t, "a line that is none", errs, in("bad")+": ", "line 4", "resume with --after 0")
+	wantText(t, "an invalid line", errs, in("bad")+": ", "line 4", "resume with --after 0")
 	_, errs = execute(t, exitFailed, "msg", "import", "$refused", in("f"), "--after", "2", "--url", n.url)
-	wantText(t, "a queue that can't be", errs, "resume with --after 2")
+	wantText(t, "an invalid queue name", errs, "resume with --after 2")
 
 	_, errs = execute(t, exitFailed, "msg", "export", "none", in("left"), "--admin", n.admin)
 	wantText(t, "no queue", errs, "no queue")
 	if _, err := os.Stat(in("left")); !os.IsNotExist(err) {
-		t.Errorf("an empty file is left, over which the next try would stumble: %v", err)
+		t.Errorf("an empty file is left, which would block the next attempt: %v", err)
 	}
 	_, errs = execute(t, exitFailed, "msg", "import", "to", in("none"), "--url", n.url)
 	wantText(t, "no file", errs, in("none"))
 	_, errs = execute(t, exitFailed, "msg", "import", "to", in("f"), "--url", "http://here")
-	wantText(t, "a url that is none", errs, "scheme")
+	wantText(t, "an invalid URL", errs, "scheme")
 }

@@ -40,7 +40,7 @@ func TestDocumentedPairsWorkUnderBothNames(t *testing.T) {
 	o := operator{t, startNode(t, filepath.Join(dir, "running")).admin}
 	o.all("queue create NAME", "msg send NAME text", "user add NAME --no-password --role client")
 	// The commands run once, in this order: fsck checks the directory that init creates.
-	outputs := map[string]any{"oncemq demo": loosely[object](demo.Result{HomeFailover: demo.Millis{N: 1}})}
+	outputs := map[string]any{"oncemq demo": viaJSON[object](demo.Result{HomeFailover: demo.Millis{N: 1}})}
 	for _, c := range [][]string{
 		{"cluster init", "--data", filepath.Join(dir, "stopped")},
 		{"fsck", filepath.Join(dir, "stopped")},
@@ -48,7 +48,7 @@ func TestDocumentedPairsWorkUnderBothNames(t *testing.T) {
 		{"top", "--once", "--every", "10ms", "--admin", o.admin},
 	} {
 		out, _ := execute(t, exitOK, slices.Concat(strings.Fields(c[0]), c[1:], []string{"-o", "json"})...)
-		outputs["oncemq "+c[0]] = loosely[object](json.RawMessage(out))
+		outputs["oncemq "+c[0]] = viaJSON[object](json.RawMessage(out))
 	}
 	for _, p := range namePairs(t) {
 		t.Run(p.kind+" "+p.name, func(t *testing.T) {
@@ -114,7 +114,7 @@ func (o operator) wantSetting(p namePair, name string) {
 				t.Setenv(config.EnvName(name), "true")
 			}
 			out, _ := execute(t, exitOK, append([]string{"config", "show", "-o", "json"}, args...)...)
-			rows := loosely[struct{ Settings []admin.Setting }](json.RawMessage(out)).Settings
+			rows := viaJSON[struct{ Settings []admin.Setting }](json.RawMessage(out)).Settings
 			if len(rows) != 2 || rows[0].Name != p.name || rows[1].Name != p.old ||
 				rows[0].Value != "true" || rows[1].Value != "true" {
 				t.Errorf("config show %v printed %s", args, out)
@@ -132,7 +132,7 @@ func (o operator) wantRoute(p namePair, name string) {
 func (o operator) wantIncarnationChecked(p namePair, name string) {
 	page, err := o.request("GET queues/NAME/previews", nil)
 	o.must(err)
-	current := loosely[admin.Previews](page).Life
+	current := viaJSON[admin.Previews](page).Life
 	for incarnation, want := range map[string]int{current: 0, current + "0": http.StatusNotFound} {
 		route, body := p.where+"?"+name+"="+incarnation, any(nil)
 		if p.kind == "request key" {

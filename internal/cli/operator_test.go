@@ -28,7 +28,7 @@ func (o operator) all(lines ...string) {
 func TestOperatorCommands(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, filepath.Join(t.TempDir(), "n1"))
-	for name, test := range map[string]func(operator, served){
+	for name, test := range map[string]func(operator, testNode){
 		"commands refuse the other kind":                             commandsRefuseTheOtherKind,
 		"the admin API refuses the other kind":                       apiRefusesTheOtherKind,
 		"dlq purge spares live messages":                             dlqPurgeSparesLiveMessages,
@@ -51,7 +51,7 @@ func TestOperatorCommands(t *testing.T) {
 	}
 }
 
-func commandsRefuseTheOtherKind(o operator, _ served) {
+func commandsRefuseTheOtherKind(o operator, _ testNode) {
 	o.all("queue create kind.q", "msg send kind.q hello", "topic create kind.t", "sub create kind.t kind",
 		"msg send kind.t hello")
 	for _, verb := range []string{
@@ -80,7 +80,7 @@ func commandsRefuseTheOtherKind(o operator, _ served) {
 	}
 }
 
-func dlqPurgeSparesLiveMessages(o operator, n served) {
+func dlqPurgeSparesLiveMessages(o operator, n testNode) {
 	o.all("queue create live", "queue create live.parked", "msg send live a")
 	refused := func() {
 		o.Helper()
@@ -103,7 +103,7 @@ func dlqPurgeSparesLiveMessages(o operator, n served) {
 }
 
 // rejectOne dead-letters the first message of a queue.
-func rejectOne(o operator, n served, queue string) {
+func rejectOne(o operator, n testNode, queue string) {
 	o.Helper()
 	check := func(err error) {
 		o.Helper()
@@ -123,7 +123,7 @@ func rejectOne(o operator, n served, queue string) {
 	check(d.Reject(o.Context(), "poison"))
 }
 
-func typosGetUsefulHints(o operator, _ served) {
+func typosGetUsefulHints(o operator, _ testNode) {
 	wantText(o.T, "a flag", o.run(exitWrong, "queue ls --contxt x"),
 		`did you mean "--context"?`, "See oncemq queue ls --help")
 	wantText(o.T, "a name", o.run(exitFailed, "queue rm ordrs"), "see oncemq queue ls")
@@ -131,7 +131,7 @@ func typosGetUsefulHints(o operator, _ served) {
 	wantText(o.T, "a member", o.run(exitFailed, "node rm mq9"), `no member has the name "mq9"`)
 }
 
-func apiRefusesTheOtherKind(o operator, n served) {
+func apiRefusesTheOtherKind(o operator, n testNode) {
 	o.all("queue create api.q", "msg send api.q hello")
 	for request, want := range map[string]int{
 		"DELETE ?kind=topic": 409, "POST /purge?kind=topic": 409, "PUT /pause?kind=topic": 409,
@@ -149,7 +149,7 @@ func apiRefusesTheOtherKind(o operator, n served) {
 	}
 }
 
-func noOutputContainsEscapes(o operator, _ served) {
+func noOutputContainsEscapes(o operator, _ testNode) {
 	const evil = "\x1b]0;x\a\u009b2J"
 	o.all("queue create evil", "topic create evil.t")
 	for line, status := range map[string]int{
@@ -171,7 +171,7 @@ func noOutputContainsEscapes(o operator, _ served) {
 	}
 }
 
-func guessedCommandsWork(o operator, _ served) {
+func guessedCommandsWork(o operator, _ testNode) {
 	o.all("queue add guess", "policy add guess max-failures=3", "msg send guess pears", "topics create guess.t",
 		"subscription add guess.t s")
 	for line, want := range map[string]string{
@@ -187,7 +187,7 @@ func guessedCommandsWork(o operator, _ served) {
 	}
 }
 
-func topFits80Columns(o operator, _ served) {
+func topFits80Columns(o operator, _ testNode) {
 	long := strings.Repeat("orders.", 20) + "eu"
 	o.all("queue create "+long, "queue create "+strings.Repeat("注文", 30))
 	screen := o.run(exitOK, "top --once --every 10ms --limit 100")
@@ -200,7 +200,7 @@ func topFits80Columns(o operator, _ served) {
 	wantText(o.T, "top -o wide", o.run(exitOK, "top --once --every 10ms --limit 100 -o wide"), long)
 }
 
-func createdSubscriptionKeepsMessages(o operator, n served) {
+func createdSubscriptionKeepsMessages(o operator, n testNode) {
 	o.all("topic create news", "sub create news all", "sub create news big --client-id desk --selector n>1",
 		"msg send news one -p n=1", "msg send news two -p n=2")
 	wantText(o.T, "a repeat", o.run(exitOK, "sub create news all"), "already there")

@@ -27,12 +27,12 @@ type object = map[string]any
 
 var formats = []string{"table", "json", "yaml", "wide", "name"}
 
-// formatted gives a command --output.
-func formatted(c *cobra.Command) *cobra.Command {
+// withOutput adds --output to a command.
+func withOutput(c *cobra.Command) *cobra.Command {
 	format := c.Flags().StringP("output", "o", "table", "output `FORMAT`: "+strings.Join(formats, ", "))
 	asJSON := c.Flags().Bool("json", false, "-o json")
 	c.Flag("json").Hidden = true
-	// the flag is there
+	// This cannot fail, because the flag exists.
 	_ = c.RegisterFlagCompletionFunc("output", cobra.FixedCompletions(formats, cobra.ShellCompDirectiveNoFileComp))
 	c.PreRunE = func(*cobra.Command, []string) error {
 		if *asJSON {
@@ -46,7 +46,7 @@ func formatted(c *cobra.Command) *cobra.Command {
 	return c
 }
 
-// show prints v as JSON or YAML, or as text does.
+// show prints v as JSON or YAML if --output asks for that, and otherwise calls text.
 func show(c *cobra.Command, v any, text func(io.Writer) error) error {
 	switch out := c.OutOrStdout(); flagOf(c, "output") {
 	case "json":
@@ -58,39 +58,40 @@ func show(c *cobra.Command, v any, text func(io.Writer) error) error {
 	}
 }
 
-// writeYAML goes by way of JSON, for its names and its order.
+// writeYAML converts through JSON, so that both formats have the same keys in the same order.
 func writeYAML(out io.Writer, v any) error {
 	text, err := json.Marshal(v)
 	return cmp.Or(err, yamldoc.FromJSON(out, terminal.Escape(string(text))))
 }
 
-func (c *call) say(v any, format string, args ...any) error {
-	return say(c.Command, v, format, args...)
+func (c *call) printResult(v any, format string, args ...any) error {
+	return printResult(c.Command, v, format, args...)
 }
 
-// say prints v, or a line.
-func say(c *cobra.Command, v any, format string, args ...any) error {
+// printResult prints v as JSON or YAML if --output asks for that, and otherwise the formatted line.
+func printResult(c *cobra.Command, v any, format string, args ...any) error {
 	return show(c, v, func(out io.Writer) error {
 		_, err := fmt.Fprintf(out, format+"\n", args...)
 		return err
 	})
 }
 
-// loosely is v as JSON has it.
-func loosely[T any](v any) (x T) {
+// viaJSON converts v to a T by encoding and decoding it, unless v already is a T.
+func viaJSON[T any](v any) (x T) {
 	if x, ok := v.(T); ok {
 		return x
 	}
-	text, _ := json.Marshal(admin.WithPlainKeys(v)) // it came as such
+	text, _ := json.Marshal(admin.WithPlainKeys(v)) // v was decoded from JSON, or is made to be encoded
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.UseNumber()
 	_ = d.Decode(&x)
 	return x
 }
 
-// table prints a slice. columns are names of its JSON: the first is that of -o name, those behind | are of -o wide.
+// table prints a slice of items. columns lists their JSON keys. -o name shows only the first, and those after |
+// appear only with -o wide.
 func (c *call) table(key string, items any, columns string) error {
-	rows := append([]object{}, loosely[[]object](items)...)
+	rows := append([]object{}, viaJSON[[]object](items)...)
 	return show(c.Command, object{key: rows}, func(out io.Writer) error { return c.writeTable(out, rows, columns) })
 }
 
@@ -116,14 +117,14 @@ func (c *call) writeTable(to io.Writer, rows []object, columns string) error {
 	for _, row := range rows {
 		add(func(name string) string { return cell(name, row[name]) })
 	}
-	return terminal.Table{Rows: lines, Fit: c.fit, Flexible: slices.Index(names, "name")}.Write(to)
+	return terminal.Table{Rows: lines, Fit: c.maxWidth, Flexible: slices.Index(names, "name")}.Write(to)
 }
 
 // writeWrapped prints parts with a separator between them, on as many lines as c.fit requires.
 func (c *call) writeWrapped(out io.Writer, separator string, parts ...string) {
 	line := ""
 	for _, part := range parts {
-		if line != "" && c.fit > 0 && terminal.Width(line+separator+part) > c.fit {
+		if line != "" && c.maxWidth > 0 && terminal.Width(line+separator+part) > c.maxWidth {
 			fmt.Fprintln(out, line)
 			line = ""
 		}
@@ -132,9 +133,9 @@ func (c *call) writeWrapped(out io.Writer, separator string, parts ...string) {
 	fmt.Fprintln(out, line)
 }
 
-// details prints one item, a field a line.
+// details prints one item, with one field on each line.
 func (c *call) details(item any, columns string) error {
-	row := loosely[object](item)
+	row := viaJSON[object](item)
 	return show(c.Command, item, func(out io.Writer) error {
 		if c.text("output") == "name" {
 			return c.writeTable(out, []object{row}, columns)
@@ -149,7 +150,7 @@ func (c *call) details(item any, columns string) error {
 
 func heading(name string) string { return strings.ReplaceAll(strings.TrimSuffix(name, "_s"), "_", "-") }
 
-// cell is a value of JSON for people.
+// cell formats a JSON value for a table.
 func cell(name string, v any) string {
 	var parts []string
 	switch v := v.(type) {
@@ -171,7 +172,7 @@ func cell(name string, v any) string {
 				return t.Local().Format(time.DateTime)
 			}
 		}
-		return cmp.Or(harmless(v), "-")
+		return cmp.Or(quoteIfUnsafe(v), "-")
 	case []any:
 		for _, x := range v {
 			parts = append(parts, cell("", x))
@@ -181,16 +182,17 @@ func cell(name string, v any) string {
 		for _, key := range slices.Sorted(maps.Keys(v)) {
 			text := cell("", v[key])
 			if on, ok := v[key].(bool); ok {
-				text = strconv.FormatBool(on) // as it is typed
+				text = strconv.FormatBool(on) // as a policy's value is typed
 			}
-			parts = append(parts, harmless(key)+"="+text)
+			parts = append(parts, quoteIfUnsafe(key)+"="+text)
 		}
 	}
 	return cmp.Or(strings.Join(parts, " "), "-")
 }
 
-// harmless quotes a text that has what a terminal would obey: clients choose their names and bodies.
-func harmless(text string) string {
+// quoteIfUnsafe quotes text that has characters which a terminal could interpret. Clients choose their own
+// names and message bodies.
+func quoteIfUnsafe(text string) string {
 	if !utf8.ValidString(text) || strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsGraphic(r) }) {
 		return strconv.Quote(text)
 	}

@@ -26,8 +26,8 @@ merged, and the more specific pattern wins. Settings:
 `+settingsHelp(),
 		lister("policies", "List the policies, the least specific first", "pattern settings | changed"),
 		inspector("PATTERN", "policy", "policies", "pattern", "pattern settings changed"),
-		puts(confirms(remote("set PATTERN SETTING=VALUE...", "Create or replace a policy\n"+settingsHelp(), setPolicy))),
-		destroys(remote("rm PATTERN", "Delete a policy", func(c *call) error {
+		withNew(withYes(remote("set PATTERN SETTING=VALUE...", "Create or replace a policy\n"+settingsHelp(), setPolicy))),
+		destructive(remote("rm PATTERN", "Delete a policy", func(c *call) error {
 			// A less specific policy takes over, and may be stricter.
 			if err := c.confirmPolicy(c.args[0], nil); err != nil {
 				return err
@@ -44,7 +44,7 @@ merged, and the more specific pattern wins. Settings:
 			}))
 }
 
-// settingsHelp lists the settings with what they mean.
+// settingsHelp lists the policy settings with their descriptions.
 func settingsHelp() string {
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 8, 2, ' ', 0)
@@ -60,7 +60,7 @@ func (c *call) policyOf(address string) ([]object, error) {
 	return rows, err
 }
 
-// putPolicy checks the settings of the arguments, and has put bring them to the node.
+// putPolicy validates the settings in the arguments, and calls put to send them to the node.
 func putPolicy(c *call, put func(path string, s admin.Settings) error) error {
 	s, err := admin.ParseAssignments(c.args[1:])
 	if err == nil {
@@ -72,7 +72,7 @@ func putPolicy(c *call, put func(path string, s admin.Settings) error) error {
 	if err := put(admin.Path("policies", c.args[0]), s); err != nil {
 		return err
 	}
-	return c.say(admin.Policy{Pattern: c.args[0], Settings: s}, "policy %s was set", c.args[0])
+	return c.printResult(admin.Policy{Pattern: c.args[0], Settings: s}, "policy %s was set", c.args[0])
 }
 
 func setPolicy(c *call) error {
@@ -84,8 +84,8 @@ func setPolicy(c *call) error {
 	})
 }
 
-// confirmPolicy asks before the policy of a pattern gets new settings, or is deleted if they are nil, where that may
-// drop stored messages.
+// confirmPolicy asks for confirmation if giving a pattern's policy these settings, or deleting it if they are
+// nil, may drop stored messages.
 func (c *call) confirmPolicy(pattern string, s admin.Settings) error {
 	return c.confirmPolicies(func(all []admin.Policy) []admin.Policy {
 		all = slices.DeleteFunc(all, func(p admin.Policy) bool { return p.Pattern == pattern })
@@ -93,9 +93,10 @@ func (c *call) confirmPolicy(pattern string, s admin.Settings) error {
 	})
 }
 
-// confirmPolicies asks before the cluster's policies become what change returns, where that may drop stored messages.
+// confirmPolicies asks for confirmation if replacing the cluster's policies with the result of change may drop
+// stored messages.
 func (c *call) confirmPolicies(change func([]admin.Policy) []admin.Policy) error {
-	if !c.asks() {
+	if !c.willConfirm() {
 		return nil
 	}
 	before, err := list[admin.Policy](c, "policies")

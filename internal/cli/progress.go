@@ -14,7 +14,8 @@ import (
 	"github.com/oncemq/oncemq/internal/cli/terminal"
 )
 
-// progress shows on a terminal how far something is, until end is called. done is asked from another goroutine; a total of 0 isn't known.
+// progress shows a progress bar on a terminal until end is called. done is called from another goroutine. A
+// total of 0 means unknown.
 func progress(c *cobra.Command, unit string, total uint64, done func() uint64) (end func()) {
 	return redraw(c, func(since time.Duration) string {
 		n := done()
@@ -37,7 +38,7 @@ func redraw(c *cobra.Command, line func(since time.Duration) string) (end func()
 	var drawing sync.WaitGroup
 	if out := terminal.Raw(c.ErrOrStderr()); isTerminal(out) {
 		drawing.Go(func() {
-			for began := time.Now(); rest(ctx, 200*time.Millisecond); {
+			for began := time.Now(); sleep(ctx, 200*time.Millisecond); {
 				fmt.Fprint(out, terminal.Escape(line(time.Since(began)))+"\x1b[K\r")
 			}
 			fmt.Fprint(out, "\x1b[K")

@@ -15,13 +15,13 @@ import (
 	"github.com/oncemq/oncemq/internal/security/auth"
 )
 
-// ownTerminal is the terminal of whoever runs the command, whatever its standard input is.
+// ownTerminal is the controlling terminal, which may differ from standard input.
 const ownTerminal = "/dev/tty"
 
-// errMistyped says that two inputs differ.
+// errMistyped reports that the repeated password differs from the first.
 var errMistyped = errors.New("oncemq: the two passwords differ; nothing was changed")
 
-// promptTwice asks for a new password on the terminal tty, twice, without showing it.
+// promptTwice asks for a new password twice on the terminal tty, without echo.
 func promptTwice(ctx context.Context, tty, name string) (auth.Password, error) {
 	t, err := os.OpenFile(tty, os.O_RDWR|syscall.O_NOCTTY, 0)
 	if err != nil {
@@ -43,17 +43,18 @@ func promptTwice(ctx context.Context, tty, name string) (auth.Password, error) {
 // errDeclined ends a command that the user did not confirm.
 var errDeclined = errors.New("not confirmed; nothing was changed")
 
-// confirms gives a command --yes, which skips call.confirm.
-func confirms(c *cobra.Command) *cobra.Command {
+// withYes adds --yes to a command, which skips call.confirm.
+func withYes(c *cobra.Command) *cobra.Command {
 	c.Flags().BoolP("yes", "y", false, "do not ask for confirmation on a terminal")
 	return c
 }
 
-// asks reports whether confirm would ask. Call it first if counting what would be lost takes requests, so that scripts
-// neither wait for those nor need the permissions for them.
-func (c *call) asks() bool { return c.questionOutput() != nil }
+// willConfirm reports whether confirm would ask. Call it first if counting what would be lost takes requests,
+// so that scripts neither wait for those nor need the permissions for them.
+func (c *call) willConfirm() bool { return c.questionOutput() != nil }
 
-// questionOutput returns the terminal on which to ask, or nil if no person is there or wants to be asked.
+// questionOutput returns the terminal on which to ask, or nil if the command is not interactive or must not
+// ask.
 func (c *call) questionOutput() io.Writer {
 	if c.is("yes") || c.is("dry-run") || !terminal.Interactive(c.InOrStdin()) {
 		return nil

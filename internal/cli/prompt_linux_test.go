@@ -14,8 +14,8 @@ import (
 	"github.com/oncemq/oncemq/internal/security/auth"
 )
 
-// pty makes a terminal: what is typed goes to the first, which shows what a screen would;
-// the second is its name for the program.
+// pty opens a pseudo-terminal. Writing to keyboard simulates typing, and reading it returns the screen's
+// output. name is the device that the program opens.
 func pty(t *testing.T) (keyboard *os.File, name string) {
 	t.Helper()
 	m, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
@@ -38,8 +38,8 @@ func pty(t *testing.T) (keyboard *os.File, name string) {
 	return m, fmt.Sprintf("/dev/pts/%d", number)
 }
 
-// typed answers each prompt with the next line, and gives all that the screen showed.
-func typed(keyboard *os.File, lines ...string) (screen chan string) {
+// typeLines answers each prompt with the next line, and returns everything that the screen showed.
+func typeLines(keyboard *os.File, lines ...string) (screen chan string) {
 	screen = make(chan string, 1)
 	go func() {
 		r, shown := bufio.NewReader(keyboard), ""
@@ -68,7 +68,7 @@ func typed(keyboard *os.File, lines ...string) (screen chan string) {
 	return screen
 }
 
-func TestPrompt(t *testing.T) {
+func TestPasswordPromptHidesInputAndComparesIt(t *testing.T) {
 	for _, tc := range []struct {
 		lines []string
 		want  auth.Password
@@ -78,7 +78,7 @@ func TestPrompt(t *testing.T) {
 		{[]string{"hunter2", "hunter3"}, "", errMistyped},
 	} {
 		keyboard, name := pty(t)
-		screen := typed(keyboard, tc.lines...)
+		screen := typeLines(keyboard, tc.lines...)
 		got, err := promptTwice(t.Context(), name, "alice")
 		if got != tc.want || !errors.Is(err, tc.err) {
 			t.Errorf("%q: %q, %v", tc.lines, string(got), err)
@@ -89,7 +89,7 @@ func TestPrompt(t *testing.T) {
 	}
 }
 
-// TestPromptEndsWithItsContext and leaves the terminal as it was.
+// A cancelled prompt also restores the terminal's echo.
 func TestPromptEndsWithItsContext(t *testing.T) {
 	keyboard, name := pty(t)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -97,7 +97,8 @@ func TestPromptEndsWithItsContext(t *testing.T) {
 	defer timer.Stop()
 	go func() {
 		b := make([]byte, 100)
-		for shown := 0; shown < len("Password for alice: "); { // it waits for input now
+		for shown := 0; shown < len("Password for alice: "); {
+			// once the prompt is complete, the program is waiting for input
 			n, err := keyboard.Read(b)
 			if err != nil {
 				break

@@ -19,7 +19,7 @@ const (
 		"in_flight bytes unsettled_s stored delivered consumed"
 )
 
-// addressCommand is the noun queue, or topic.
+// addressCommand returns the command queue or topic, according to kind.
 func addressCommand(kind, columns string) *cobra.Command {
 	arg := " " + strings.ToUpper(kind)
 	pause := func(method, is string) func(*call) error {
@@ -27,12 +27,12 @@ func addressCommand(kind, columns string) *cobra.Command {
 			if _, err := c.peek(kind, c.args[0]); err != nil {
 				return err
 			}
-			return c.destroy(method, addressPath(kind, c.args[0], "pause"), kind+" "+c.args[0], is)
+			return c.change(method, addressPath(kind, c.args[0], "pause"), kind+" "+c.args[0], is)
 		}
 	}
 	return noun(kind, "Create, inspect, pause and purge "+kind+"s",
 		lister("queues", "List the "+kind+"s", columns, "kind="+kind),
-		watched(remote("info"+arg, "Show a "+kind+"'s statistics", func(c *call) error {
+		withWatch(remote("info"+arg, "Show a "+kind+"'s statistics", func(c *call) error {
 			q, err := c.address(kind, c.args[0])
 			if err != nil {
 				return err
@@ -44,15 +44,15 @@ func addressCommand(kind, columns string) *cobra.Command {
 			if err := c.do(http.MethodPut, addressPath(kind, c.args[0]), nil, &done); err != nil {
 				return err
 			}
-			return c.say(done, "%s %s was %s",
+			return c.printResult(done, "%s %s was %s",
 				kind, done.Name, map[bool]string{false: "created", true: "already there"}[done.Existed])
 		}),
-		confirms(remote("update"+arg+" SETTING=VALUE...",
+		withYes(remote("update"+arg+" SETTING=VALUE...",
 			"Change the policy for exactly this "+kind+"; see oncemq policy",
 			func(c *call) error { return updatePolicy(c, kind) })),
-		destroys(remote("rm"+arg, "Delete a "+kind+" and its messages",
+		destructive(remote("rm"+arg, "Delete a "+kind+" and its messages",
 			func(c *call) error { return c.deleteAddress(kind, c.args[0]) })),
-		destroys(remote("purge"+arg, "Remove the messages that no consumer holds",
+		destructive(remote("purge"+arg, "Remove the messages that no consumer holds",
 			func(c *call) error { return c.purgeAddress(kind, c.args[0]) })),
 		remote("pause"+arg, "Stop delivery until resumed, even across restarts; sends are still accepted",
 			pause(http.MethodPut, "paused")),
@@ -72,7 +72,7 @@ func why(c *call, kind string) error {
 	if err != nil {
 		return err
 	}
-	reasons, settings := e.Reasons, loosely[[]object](e.Settings)
+	reasons, settings := e.Reasons, viaJSON[[]object](e.Settings)
 	answer := object{"name": e.Name, "reasons": reasons, "settings": settings}
 	return show(c.Command, answer, func(out io.Writer) error {
 		fmt.Fprintf(out, "%s has %d messages, %d of them in flight, and %d consumers\n",

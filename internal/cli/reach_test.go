@@ -72,12 +72,13 @@ func TestCommandsFollowTheContextAndFailOver(t *testing.T) {
 		wantText(t, line, do(exitFailed, line+" --context down"), "no node answers", deadAddr, "localhost:0")
 	}
 	do(exitOK, "context add last --admin "+deadAddr+" --admin "+n.admin)
-	if said := do(exitOK, "context show last"); strings.Contains(said, deadAddr) || !strings.Contains(said, n.admin) {
-		t.Errorf("the last --admin must replace an earlier one: %s", said)
+	if output := do(exitOK, "context show last"); strings.Contains(output, deadAddr) ||
+		!strings.Contains(output, n.admin) {
+		t.Errorf("the last --admin must replace an earlier one: %s", output)
 	}
 	for _, flags := range []string{"--admin mq1:8161", "--admin 127.0.0.1:1,", "--url amqp://u:secret@mq1"} {
-		if said := do(exitWrong, "context add bad "+flags); strings.Contains(said, "secret") {
-			t.Errorf("the error shows the password: %s", said)
+		if output := do(exitWrong, "context add bad "+flags); strings.Contains(output, "secret") {
+			t.Errorf("the error shows the password: %s", output)
 		}
 	}
 }
@@ -139,10 +140,10 @@ func interruptOn(t *testing.T, text string, stdin io.Reader, args ...string) str
 	errs, w := io.Pipe()
 	go func() { _ = w.CloseWithError(fmt.Errorf("status %d", runWith(ctx, args, stdin, io.Discard, w))) }()
 	r := bufio.NewReader(errs)
-	for said := ""; !strings.Contains(said, text); {
+	for output := ""; !strings.Contains(output, text); {
 		line, err := r.ReadString('\n')
-		if said += line; err != nil {
-			t.Fatalf("%v ended with %v without saying %q: %s", args, err, text, said)
+		if output += line; err != nil {
+			t.Fatalf("%v ended with %v without saying %q: %s", args, err, text, output)
 		}
 	}
 	interrupt()
@@ -158,16 +159,16 @@ func TestWaitsAreAnnounced(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = frozen.Close() })
 	addr := frozen.Addr().String()
-	for _, tc := range []struct{ line, says, then string }{
+	for _, tc := range []struct{ line, notice, then string }{
 		{"msg send q pears --admin " + addr, "waiting for " + addr, "may have taken effect"},
 		{"msg import q --url " + addr, "waiting for " + addr, "interrupted"},
 		{"check ready --wait 1h --admin " + deadAddr, "waiting for the check to pass", ""},
 		{"msg send q --admin " + addr, "waiting for standard input", "interrupted"},
 	} {
-		t.Run(tc.says, func(t *testing.T) {
+		t.Run(tc.notice, func(t *testing.T) {
 			t.Parallel()
 			stdin := stuck{func() {}, t.Context().Done()}
-			wantText(t, tc.line, interruptOn(t, tc.says, stdin, strings.Fields(tc.line)...), tc.then)
+			wantText(t, tc.line, interruptOn(t, tc.notice, stdin, strings.Fields(tc.line)...), tc.then)
 		})
 	}
 }

@@ -77,7 +77,7 @@ afterwards.`,
 	flags.Uint64Var(&o.Index, "index", 0, "index `N` of the entry")
 	flags.Uint64Var(&o.Term, "term", 0, "`TERM` of the entry (default: its term in this directory's log)")
 	flags.StringVar(&o.Dir, "data", "", "data `DIR` of a stopped node")
-	return formatted(c)
+	return withOutput(c)
 }
 
 func printSkip(out io.Writer, r *offline.SkipReport) error {

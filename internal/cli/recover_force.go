@@ -12,7 +12,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 )
 
-// errUnconfirmed ends a forced recovery that nobody has confirmed.
+// errUnconfirmed ends a forced recovery that was run without --yes.
 var errUnconfirmed = errors.New("nothing was changed; copy the directory, then run again with --yes")
 
 func forceNewCluster(c *cobra.Command, data string, yes bool) error {
@@ -35,7 +35,7 @@ func forceNewCluster(c *cobra.Command, data string, yes bool) error {
 		"\nNode %d is the only node of cluster %x, timeline %d. Start it without --peers: oncemq serve --data %s\n",
 		f.Node, f.Cluster, f.History, data)
 	if err == nil && f.Uncertified != "" {
-		_, err = fmt.Fprint(c.OutOrStdout(), "It needs a new peer certificate first. "+signing(data, f.Uncertified))
+		_, err = fmt.Fprint(c.OutOrStdout(), "It needs a new peer certificate first. "+signingHelp(data, f.Uncertified))
 	}
 	return err
 }

@@ -26,7 +26,7 @@ type commandPage struct {
 	described map[string]*cobra.Command
 }
 
-// commandSections returns an index, the table of shared flags, and a section for every command.
+// commandSections returns the list of shared flags, an index, and a section for every command.
 func commandSections(*testing.T) string {
 	root := rootCommand(io.Discard)
 	p := &commandPage{shared: sharedFlags(root), described: map[string]*cobra.Command{}}

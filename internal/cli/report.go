@@ -17,8 +17,10 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 )
 
-// reported are the paths of a report. None needs more than the right view, which shows neither secrets nor messages.
-var reported = strings.Fields("status node node/config node/events node/goroutines ../../metrics cluster queues subscriptions consumers connections transactions policies roles users")
+// reportPaths are the API paths that a report includes. They need only the view permission, which reveals
+// neither secrets nor messages.
+var reportPaths = strings.Fields("status node node/config node/events node/goroutines ../../metrics cluster " +
+	"queues subscriptions consumers connections transactions policies roles users")
 
 func reportCommand() *cobra.Command {
 	return remote("report [FILE]", `Write a zip file of diagnostics for a support request
@@ -37,7 +39,7 @@ func report(c *call) error {
 		return err
 	}
 	bundle, missing := zip.NewWriter(file), []string{}
-	for _, part := range reported {
+	for _, part := range reportPaths {
 		body, suffix, failed := c.fetch(path.Join(admin.Path(), part))
 		if failed != nil {
 			body, suffix, missing = []byte(failed.Error()), ".error", append(missing, path.Base(part))
@@ -53,7 +55,8 @@ func report(c *call) error {
 	if err = errors.Join(err, bundle.Close(), file.Close()); err != nil {
 		return errors.Join(err, os.Remove(name))
 	}
-	return c.say(object{"file": name, "missing": missing}, "%s has %d of %d parts", name, len(reported)-len(missing), len(reported))
+	return c.printResult(object{"file": name, "missing": missing}, "%s has %d of %d parts", name,
+		len(reportPaths)-len(missing), len(reportPaths))
 }
 
 func (c *call) fetch(path string) (body []byte, suffix string, err error) {

@@ -46,7 +46,7 @@ ends by SIGABRT, which a shell reports as 134.`,
 		Args: noArgs,
 		RunE: serve,
 	}
-	return settable(c, true)
+	return withSettings(c, true)
 }
 
 // serve runs the node.
@@ -79,7 +79,7 @@ func serve(c *cobra.Command, _ []string) error {
 		Fatal: func(err error) {
 			logger.Error("fatal error; the node is exiting", "event", "node.failed", "error", err)
 			if errors.Is(err, replica.ErrDiverged) {
-				err = beginAnew()
+				err = restartProcess()
 				logger.Error("restarting the process failed", "event", "node.again", "error", err)
 			}
 			os.Exit(exitFailed)
@@ -91,10 +91,10 @@ func serve(c *cobra.Command, _ []string) error {
 	return nil
 }
 
-// beginAnew replaces this process by a new one of the same command line. It returns
-// only with an error. With safety off a node that answered what the cluster never got
-// comes back so, with the cluster's state.
-func beginAnew() error {
+// restartProcess replaces this process with a new one that has the same command line. It returns only on error.
+// With safety off, a node may have acknowledged operations that the cluster never got; restarting discards them
+// and loads the cluster's state.
+func restartProcess() error {
 	binary, err := os.Executable()
 	if err != nil {
 		return err
@@ -102,10 +102,9 @@ func beginAnew() error {
 	return syscall.Exec(binary, os.Args, os.Environ())
 }
 
-// tuneMemory trades memory for less collecting: the live heap of a node is small and
-// pointer-free, so at Go's default the collector would run for every few megabytes
-// of traffic; a deep backlog gets less. What --memory allows bounds it. GOGC and GOMEMLIMIT in the environment have
-// the last word.
+// tuneMemory trades memory for fewer garbage collections. A node's live heap is usually small and free of
+// pointers, so with Go's default the collector would run after every few megabytes of traffic. A deep backlog
+// gets less headroom, and --memory is the upper limit. GOGC and GOMEMLIMIT in the environment override this.
 func tuneMemory(m node.Memory) {
 	if os.Getenv("GOGC") == "" {
 		node.PaceCollector()

@@ -18,8 +18,8 @@ func subCommand() *cobra.Command {
 		createSubCommand(),
 		subVerb("info TOPIC NAME", "Show a subscription",
 			func(c *call, x admin.Subscription) error { return c.details(x, subColumns) }),
-		destroys(subVerb("rm TOPIC NAME", "Delete a subscription that has no consumers, with its messages", deleteSub)),
-		destroys(subVerb("purge TOPIC NAME", "Remove a subscription's waiting messages; other subscriptions keep theirs",
+		destructive(subVerb("rm TOPIC NAME", "Delete a subscription that has no consumers, with its messages", deleteSub)),
+		destructive(subVerb("purge TOPIC NAME", "Remove a subscription's waiting messages; other subscriptions keep theirs",
 			purgeSub)),
 		subVerb("pause TOPIC NAME", "Stop delivering to a subscription's consumers; it still receives messages",
 			func(c *call, x admin.Subscription) error { return c.changeSub(x, http.MethodPut, "paused", "pause") }),
@@ -29,7 +29,7 @@ func subCommand() *cobra.Command {
 			}))
 }
 
-// subVerb is a verb about one existing subscription.
+// subVerb returns a verb that acts on one existing subscription.
 func subVerb(use, about string, run func(*call, admin.Subscription) error) *cobra.Command {
 	c := remote(use, about, func(c *call) error {
 		if _, err := c.peek(admin.KindTopic, c.args[0]); err != nil {
@@ -39,7 +39,7 @@ func subVerb(use, about string, run func(*call, admin.Subscription) error) *cobr
 		if c.args[1] == "-" && c.text("id") != "" {
 			name = "name~^-?$"
 		}
-		x, err := one[admin.Subscription](c, "subscription "+c.args[1], "subscriptions",
+		x, err := findOne[admin.Subscription](c, "subscription "+c.args[1], "subscriptions",
 			"topic="+c.args[0], name, exactly("id", c.text("id")))
 		if err != nil {
 			return err
@@ -71,7 +71,7 @@ func purgeSub(c *call, x admin.Subscription) error {
 
 func (c *call) changeSub(x admin.Subscription, method, done string, part ...string) error {
 	path := admin.Path(append([]string{"queues", x.Topic, "subscriptions", x.ID}, part...)...)
-	return c.destroy(method, path, fmt.Sprintf("subscription %q with %d messages", x.Name, x.Depth), done)
+	return c.change(method, path, fmt.Sprintf("subscription %q with %d messages", x.Name, x.Depth), done)
 }
 
 func createSubCommand() *cobra.Command {
@@ -93,7 +93,7 @@ The command never replaces a subscription. It needs feature level 3.`, func(c *c
 		if err := c.do(http.MethodPost, admin.Path("queues", c.args[0], "subscriptions"), s, &done); err != nil {
 			return err
 		}
-		return c.say(done, "subscription %q of topic %s was %s for user %s", done.Name, done.Topic,
+		return c.printResult(done, "subscription %q of topic %s was %s for user %s", done.Name, done.Topic,
 			map[bool]string{false: "created", true: "already there"}[done.Existed], done.User)
 	})
 	c.Flags().StringVar(&s.User, "user", "", "`NAME` of the owner (default: the API token's user, or the only user)")

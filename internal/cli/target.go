@@ -21,8 +21,8 @@ import (
 	"github.com/oncemq/oncemq/internal/security/certs"
 )
 
-// A target says how to reach a cluster. Its keys are the names in targetFlags and loginFlags. A context is a target
-// with a name.
+// A target describes how to reach a cluster. Its keys are the names in targetFlags and loginFlags. A context is
+// a target with a name.
 type target map[string]string
 
 var targetFlags = [][2]string{
@@ -37,16 +37,16 @@ var targetFlags = [][2]string{
 // adminTimeout is how long a node's admin API may be silent.
 const adminTimeout = 15 * time.Second
 
-// oneNodeCommands are about the node that they ask, so they never fail over: draining another node, or reporting its
-// health, would be worse than an error.
+// oneNodeCommands act on the node that they contact, so they never fail over: draining another node, or
+// reporting its health, would be worse than an error.
 var oneNodeCommands = []string{
 	"cluster drain", "cluster undrain", "cluster rebalance", "cluster await-quorum",
 	"check node", "check ready", "check disk", "check cert",
 	"config running", "config diff", "config reload",
 }
 
-// targeted gives a command the flags of a target.
-func targeted(c *cobra.Command) *cobra.Command {
+// withTarget adds the flags of a target to a command.
+func withTarget(c *cobra.Command) *cobra.Command {
 	addTargetFlags(c.Flags())
 	return c
 }
@@ -60,8 +60,8 @@ func addTargetFlags(flags *pflag.FlagSet) {
 	flags.String("context", "", "`NAME` of the context to use (default: the selected one)")
 }
 
-// given is a flag's value, or its variable's.
-func given(c *cobra.Command, flag string) string {
+// flagOrEnv returns a flag's value, or else that of its environment variable.
+func flagOrEnv(c *cobra.Command, flag string) string {
 	text := os.Getenv(config.EnvName(flag))
 	if !exists(text) { // a file's name may have spaces around it
 		text = input.Clean(text)
@@ -76,7 +76,7 @@ func targetOf(c *cobra.Command) (target, error) {
 		return nil, err
 	}
 	for _, f := range targetFlags {
-		t[f[0]] = cmp.Or(flagOf(c, f[0]), t[f[0]], given(c, f[0]))
+		t[f[0]] = cmp.Or(flagOf(c, f[0]), t[f[0]], flagOrEnv(c, f[0]))
 	}
 	return t, nil
 }
@@ -84,8 +84,8 @@ func targetOf(c *cobra.Command) (target, error) {
 // contextOf returns the context that applies to a command, or an empty one. The selected context does not apply if the
 // command names another node, because its credentials are not meant for that.
 func contextOf(c *cobra.Command) (target, error) {
-	name, node := given(c, "context"), given(c, "admin")
-	if name == "" && given(c, "config") != "" {
+	name, node := flagOrEnv(c, "context"), flagOrEnv(c, "admin")
+	if name == "" && flagOrEnv(c, "config") != "" {
 		return target{}, nil
 	}
 	all, err := readContexts(c)
@@ -153,7 +153,7 @@ func localSettings(c *cobra.Command) (config.Values, error) {
 // clientKey is the key of a command's admin.Client in its context.
 type clientKey struct{}
 
-// clientOf returns the admin API that a command is to ask. Later calls return the same client, which stays with the
+// clientOf returns the admin API client for a command. Later calls return the same client, which stays with the
 // node that it has picked.
 func clientOf(c *cobra.Command) (admin.Client, error) {
 	if api, ok := commandContext(c).Value(clientKey{}).(admin.Client); ok {
@@ -184,8 +184,8 @@ func endpointsOf(c *cobra.Command) (nodes []admin.Endpoint, err error) {
 	if err != nil {
 		return nil, err
 	}
-	// A fault elsewhere in the node's settings must not lock its operator out. One that hides the address must not
-	// lead to another node.
+	// An error elsewhere in the node's settings must not lock its operator out. But if the error hides the
+	// admin address, the default address might belong to another node.
 	own, fault := localSettings(c)
 	if fault != nil && t["admin"] == "" && own.Of("admin").Origin == config.FromDefault {
 		return nil, fault

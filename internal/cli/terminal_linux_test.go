@@ -120,7 +120,7 @@ func TestQEndsTop(t *testing.T) {
 	}
 }
 
-func TestUserRemovalSaysWhatStaysAndAsks(t *testing.T) {
+func TestUserRemovalListsWhatStaysAndAsks(t *testing.T) {
 	t.Parallel()
 	o := operator{t, startNode(t, filepath.Join(t.TempDir(), "n1")).admin}
 	o.all("user add root --no-password --role admin", "token add root t", "user add spare --no-password --role admin",

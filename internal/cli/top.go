@@ -18,24 +18,25 @@ import (
 
 const topColumns = "name in/s out/s redelivered/s depth in_flight consumers oldest_s | unsettled_s bytes"
 
-// busy is a queue with its rates, in messages a second.
-type busy struct {
+// queueRates is a queue with its rates, in messages per second.
+type queueRates struct {
 	admin.Queue
-	In    uint64 `json:"in/s"`
-	Out   uint64 `json:"out/s"`
-	Again uint64 `json:"again/s"`
+	In             uint64 `json:"in/s"`
+	Out            uint64 `json:"out/s"`
+	RedeliveryRate uint64 `json:"again/s"`
 }
 
-// rates remembers the last look.
+// rates remembers the previous sample.
 type rates struct {
 	at     time.Time
 	queues map[string]admin.Queue
-	// node is the one that answered. Each counts from its own start, so two nodes' counts cannot be compared.
+	// node is the node that responded. Each node counts from its own start, so the counts of two nodes cannot
+	// be compared.
 	node string
 }
 
-// look gives all queues, the busiest first, and their sum.
-func (r *rates) look(c *call) (all []busy, sum busy, err error) {
+// sample returns all queues with their rates since the previous sample, busiest first, and their sum.
+func (r *rates) sample(c *call) (all []queueRates, sum queueRates, err error) {
 	queues, err := list[admin.Queue](c, "queues")
 	if err != nil {
 		return nil, sum, err
@@ -49,11 +50,11 @@ func (r *rates) look(c *call) (all []busy, sum busy, err error) {
 		if moved {
 			was = q
 		}
-		b := busy{q, rate(q.Stored, was.Stored), rate(q.Consumed, was.Consumed), rate(q.Redelivered, was.Redelivered)}
+		b := queueRates{q, rate(q.Stored, was.Stored), rate(q.Consumed, was.Consumed), rate(q.Redelivered, was.Redelivered)}
 		r.queues[q.Name], all = q, append(all, b)
 		sum.In, sum.Out, sum.Depth, sum.Waiting = sum.In+b.In, sum.Out+b.Out, sum.Depth+q.Depth, max(sum.Waiting, q.Waiting)
 	}
-	slices.SortStableFunc(all, func(a, b busy) int {
+	slices.SortStableFunc(all, func(a, b queueRates) int {
 		return cmp.Or(cmp.Compare(b.In+b.Out, a.In+a.Out), cmp.Compare(b.Depth, a.Depth))
 	})
 	return all, sum, nil
@@ -65,15 +66,15 @@ func topCommand() *cobra.Command {
 		"shortened to fit the terminal, or 80 columns; -o wide shows them in full.", func(c *call) error {
 		var r rates
 		out := c.OutOrStdout()
-		if _, _, err := r.look(c); err != nil {
+		if _, _, err := r.sample(c); err != nil {
 			return err
 		}
-		// Rates need two looks. The first screen must not take a long --every to appear.
+		// Rates need two samples. The first screen must not take a long --every to appear.
 		first := every
 		if !c.is("once") {
 			first = min(every, time.Second)
 		}
-		if !rest(c.Context(), first) {
+		if !sleep(c.Context(), first) {
 			return nil
 		}
 		draw := func() error {
@@ -93,7 +94,7 @@ func topCommand() *cobra.Command {
 
 // draw prints one screen that is at most the given number of columns wide.
 func (r *rates) draw(c *call, columns int) error {
-	all, sum, err := r.look(c)
+	all, sum, err := r.sample(c)
 	if err != nil {
 		return err
 	}
@@ -107,7 +108,7 @@ func (r *rates) draw(c *call, columns int) error {
 	answer := object{"cluster": cl, "status": st, "prepared": len(prepared), "queues": first}
 	return show(c.Command, answer, func(out io.Writer) error {
 		if c.text("output") != "wide" && c.text("output") != "name" {
-			c.fit = columns
+			c.maxWidth = columns
 		}
 		c.writeWrapped(out, "  ", r.at.Format(time.TimeOnly),
 			fmt.Sprintf("%d in/s", sum.In), fmt.Sprintf("%d out/s", sum.Out),
@@ -125,7 +126,7 @@ func (r *rates) draw(c *call, columns int) error {
 		fmt.Fprintln(out)
 		err := c.writeMembers(out, &cl, nil, "node name role state connections")
 		fmt.Fprintln(out)
-		return cmp.Or(err, c.writeTable(out, loosely[[]object](first), topColumns))
+		return cmp.Or(err, c.writeTable(out, viaJSON[[]object](first), topColumns))
 	})
 }
 
@@ -135,7 +136,7 @@ func eventsCommand() *cobra.Command {
 		func(c *call) error {
 			var seen events.Event
 			failing := false
-			for first := true; first || c.is("watch") && rest(c.Context(), time.Second); first = false {
+			for first := true; first || c.is("watch") && sleep(c.Context(), time.Second); first = false {
 				all, _, err := admin.List[events.Event](c.Context(), c.api, admin.Path("node", "events"), "events",
 					url.Values{"where": {"event~" + append(c.args, "")[0]}})
 				if err != nil && first {
@@ -146,12 +147,12 @@ func eventsCommand() *cobra.Command {
 				}
 				failing = err != nil
 				for _, e := range all {
-					if e.Number <= seen.Number && !e.Time.After(seen.Time) { // a node that has restarted counts anew
+					if e.Number <= seen.Number && !e.Time.After(seen.Time) { // a restarted node numbers its events from 1 again
 						continue
 					}
 					seen = e
-					if err := c.say(e, "%s %-5s %-17s %s  %s", e.Time.Local().Format(time.DateTime), e.Level, e.Code,
-						harmless(e.Text), cell("", loosely[object](e.Attributes))); err != nil {
+					if err := c.printResult(e, "%s %-5s %-17s %s  %s", e.Time.Local().Format(time.DateTime), e.Level, e.Code,
+						quoteIfUnsafe(e.Text), cell("", viaJSON[object](e.Attributes))); err != nil {
 						return err
 					}
 				}

@@ -38,7 +38,7 @@ next asks. Until then the transaction stays in the list, unless you use "tx forg
 }
 
 func (c *call) transaction() (admin.Transaction, error) {
-	return one[admin.Transaction](c, "prepared transaction "+c.args[0], "transactions", "xid="+c.args[0],
+	return findOne[admin.Transaction](c, "prepared transaction "+c.args[0], "transactions", "xid="+c.args[0],
 		exactly("user", c.text("user")))
 }
 
@@ -47,7 +47,7 @@ func showTx(c *call) error {
 	if err == nil {
 		return c.details(x, txColumns)
 	}
-	if _, _, noID := command.ParseTokenTx(c.args[0]); noID != nil && errors.Is(err, errNone) {
+	if _, _, noID := command.ParseTokenTx(c.args[0]); noID != nil && errors.Is(err, errNoItem) {
 		return fmt.Errorf("%w. An XID is listed from its prepare until its owner has decided it, or has learned of an "+
 			"operator's decision. A transaction ID is kept longer: it has 32 hex digits, a slash and a number", err)
 	} else if noID != nil {
@@ -58,7 +58,7 @@ func showTx(c *call) error {
 		return err
 	}
 	if outcome.State == command.TxOpen.String() {
-		outcome.Why = cmp.Or(outcome.Why, admin.WhyOpen) // an older node does not say
+		outcome.Why = cmp.Or(outcome.Why, admin.WhyOpen) // an older node omits it
 		return c.details(outcome, "id state why")
 	}
 	if outcome.State != command.TxExpired.String() {
@@ -70,7 +70,7 @@ func showTx(c *call) error {
 }
 
 func decideCommand(action, about, done string) *cobra.Command {
-	return destroys(remote(action+" XID", about, func(c *call) error {
+	return destructive(remote(action+" XID", about, func(c *call) error {
 		x, err := c.transaction()
 		if err != nil {
 			return err
@@ -86,6 +86,6 @@ func decideCommand(action, about, done string) *cobra.Command {
 			}
 		}
 		query := url.Values{"user": {x.User}, "xid": {x.XID}}.Encode()
-		return c.destroy(http.MethodPost, admin.Path("transactions", action)+"?"+query, x.XID+" of "+x.User, done)
+		return c.change(http.MethodPost, admin.Path("transactions", action)+"?"+query, x.XID+" of "+x.User, done)
 	}))
 }

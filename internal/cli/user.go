@@ -29,7 +29,8 @@ func userCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return c.say(object{"name": c.args[0]}, "user %s has a new password; existing connections stay open", c.args[0])
+		return c.printResult(object{"name": c.args[0]}, "user %s has a new password; existing connections stay open",
+			c.args[0])
 	})
 	for _, x := range []*cobra.Command{add, passwd} {
 		x.Args = oneName
@@ -45,13 +46,13 @@ are never taken from the command line, where other users could see them. The clu
 salted hashes, unless you give --openmq-digest.`, add, passwd,
 		lister("users", "List the users", "name password roles grants | limits openmq_digest changed"),
 		inspector("USER", "user", "users", "name", "name password openmq_digest roles grants limits changed"),
-		destroys(remote("roles USER ROLE...", "Replace a user's roles; - removes all", func(c *call) error {
+		destructive(remote("roles USER ROLE...", "Replace a user's roles; - removes all", func(c *call) error {
 			return c.editAccess(func(a *admin.Access) error {
 				a.Roles = slices.DeleteFunc(c.args[1:], func(role string) bool { return role == "-" })
 				return nil
 			})
 		})),
-		destroys(remote("rm USER", `Delete a user with its grants and tokens, and close its connections
+		destructive(remote("rm USER", `Delete a user with its grants and tokens, and close its connections
 Its durable subscriptions and prepared transactions stay, and a new user of the same name inherits
 them. The command names them, and on a terminal it asks first, as it does for the last administrator.`, removeUser)))
 }
@@ -67,7 +68,7 @@ func removeUser(c *call) error {
 		return err
 	}
 	for _, warning := range r.Warnings {
-		c.PrintErrln("warning:", harmless(warning))
+		c.PrintErrln("warning:", quoteIfUnsafe(warning))
 	}
 	if len(r.Warnings) > 0 {
 		if err := c.confirm("Delete user %s?", c.args[0]); err != nil {
@@ -77,7 +78,7 @@ func removeUser(c *call) error {
 	return c.remove("user", "users", "name")
 }
 
-// oneName wants one argument.
+// oneName accepts exactly one argument. Its error explains that a password is not one.
 func oneName(c *cobra.Command, args []string) error {
 	if len(args) != 1 {
 		return fmt.Errorf("%w: %s takes one NAME, and no password: it prompts for that",
@@ -88,7 +89,7 @@ func oneName(c *cobra.Command, args []string) error {
 
 func addUser(c *call, roles []string) error {
 	body, err := passwordBody(c)
-	for _, role := range roles { // before anything is made
+	for _, role := range roles { // check the roles before creating the user
 		err = cmp.Or(err, c.get(admin.Path("roles", role), nil))
 	}
 	if err == nil {
@@ -97,15 +98,16 @@ func addUser(c *call, roles []string) error {
 	if err != nil {
 		return err
 	}
-	made := object{"name": c.args[0], "roles": roles}
+	result := object{"name": c.args[0], "roles": roles}
 	if len(roles) == 0 {
-		return c.say(made, `user %s was created; give it permissions with "oncemq grant set" or "oncemq user roles"`,
+		return c.printResult(result,
+			`user %s was created; give it permissions with "oncemq grant set" or "oncemq user roles"`,
 			c.args[0])
 	}
 	if err := c.do(http.MethodPut, admin.Path("users", c.args[0], "access"), admin.Access{Roles: roles}, nil); err != nil {
 		return fmt.Errorf("user %s was created, but setting its roles failed: %w", c.args[0], err)
 	}
-	return c.say(made, "user %s was created with roles: %s", c.args[0], strings.Join(roles, ", "))
+	return c.printResult(result, "user %s was created with roles: %s", c.args[0], strings.Join(roles, ", "))
 }
 
 func passwordBody(c *call) (object, error) {

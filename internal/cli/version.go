@@ -11,7 +11,7 @@ import (
 // version is the release that Main was given.
 var version string
 
-// versionText is the release, else what the Go tool recorded of the source.
+// versionText returns the release, or else the version that the Go tool recorded in the binary.
 func versionText() string {
 	if version != "" {
 		return version
@@ -32,7 +32,7 @@ func versionText() string {
 	return text
 }
 
-// versionLine is what "version" and --version print.
+// versionLine returns the output of "version" and --version.
 func versionLine() string {
 	return fmt.Sprintf("oncemq %s %s %s/%s", versionText(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
 }

@@ -11,23 +11,23 @@ import (
 )
 
 const (
-	// patience is how long a command waits before it says what it is waiting for.
-	patience = 2 * time.Second
-	// remindEvery is how often it says so again.
+	// noticeDelay is how long a command waits before it prints what it is waiting for.
+	noticeDelay = 2 * time.Second
+	// remindEvery is how often it repeats that notice.
 	remindEvery = 30 * time.Second
 )
 
-// waiting writes "waiting for WHAT" to out if end is not called within patience, and repeats it every remindEvery. what
-// is called from another goroutine.
+// waiting writes "waiting for WHAT" to out if end is not called within noticeDelay, and repeats it every
+// remindEvery. what is called from another goroutine.
 func waiting(out io.Writer, what func() string) (end func()) {
 	ctx, cancel := context.WithCancel(context.Background())
-	var telling sync.WaitGroup
-	telling.Go(func() {
-		for delay := patience; rest(ctx, delay); delay = remindEvery {
+	var notifier sync.WaitGroup
+	notifier.Go(func() {
+		for delay := noticeDelay; sleep(ctx, delay); delay = remindEvery {
 			notice(out, "waiting for %s", what())
 		}
 	})
-	return func() { cancel(); telling.Wait() }
+	return func() { cancel(); notifier.Wait() }
 }
 
 // notice writes a line that is neither a command's result nor its error.
@@ -38,7 +38,8 @@ func notice(out io.Writer, format string, args ...any) {
 	_, _ = fmt.Fprintln(out, "oncemq: "+withoutPrefixes(fmt.Sprintf(format, args...)))
 }
 
-// standardInput makes reads from in end with ctx, and says so on stderr if a command is waiting for them.
+// standardInput makes reads from in end with ctx, and prints a notice on stderr if a command is waiting for
+// input.
 func standardInput(ctx context.Context, in io.Reader, stderr io.Writer) io.Reader {
 	r := terminal.NewReader(ctx, in)
 	r.OnFirstRead = func() func() {
