@@ -1,19 +1,21 @@
-// Package peer is the connections between nodes: who may speak (a handshake with a stamp
-// of cluster, history, node and voters), what a byte means (frames with a checksum, drawn
-// in docs/format/peer.md), and whether the other side is alive.
+// Package peer connects the nodes of a cluster. It authenticates peers in a handshake, sends checksummed frames
+// (see docs/format/peer.md), and reports whether each peer is reachable. Raft messages and records are opaque
+// bytes here. Package replica uses it, and implements [Handler].
 //
-// Every node dials every other node twice and sends on what it dialled: the urgent stream
-// carries what is small and must not wait (heartbeats, votes, acknowledgements, notes), the
-// bulk stream carries log entries and records. Within one stream order holds; a stream
-// that is lost begins anew, empty.
+// Every node dials every other node twice, and sends only on the connections that it has dialled. The urgent
+// stream carries small messages that must not wait: heartbeats, votes, acknowledgements and notes, which are
+// control messages outside Raft. The bulk stream carries log entries and records. Each stream preserves order.
+// A broken stream is replaced by an empty one, so whatever was in flight is lost.
 //
-// A connection of a third kind brings the files of a checkpoint to the node that dialled it ([Network.Fetch], [Source]).
+// Separate connections fetch checkpoints and carry queries ([Network.Fetch], [Source]), and let new nodes join
+// ([Join]).
 //
-// Invariants: nothing is dropped silently: Send reports false; a frame with a bad checksum
-// or length ends its connection; a stranger's first frame is at most 1 KiB; a node of another
-// cluster, history, version or list of voters is refused with a message that both sides log.
+// Invariants:
 //
-// package replica calls it and implements [Handler]. The package knows nothing of raft
-// (messages are bytes) nor of commands (records are bytes). New starts no goroutine, Run
-// does, and returns when all are gone.
+//   - A Send method returns false if it cannot queue its message.
+//   - A frame with a bad checksum or length closes its connection.
+//   - At most 1 KiB is read as the first frame of a peer that has not been admitted yet.
+//   - A node with another cluster, timeline, protocol version or list of initial voters is refused, and both
+//     sides log why.
+//   - New starts no goroutine. Run starts them all, and returns when they have exited.
 package peer

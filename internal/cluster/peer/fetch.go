@@ -11,32 +11,33 @@ import (
 	"time"
 )
 
-// A connection of purpose "fetch" goes the other way: who dialled asks, for the files of a checkpoint by number and offset, and
-// the other side sends them, in chunks, at a bounded rate. It has its own connection, so that nothing waits behind it; one
-// that breaks is dialled anew, and the next request begins where the last one ended.
+// On a fetch connection the data flows towards the node that dialled. That node requests the files of a
+// checkpoint by number and offset, and the other sends them in chunks at a limited rate. The connection is
+// separate from the streams, so that it delays no other traffic. If it breaks, the caller dials again and
+// continues at the offset that it has reached.
 
 const (
-	// chunkBytes is the most of a file in one frame, and with that what each side holds of it in memory.
+	// chunkBytes is the maximum amount of file data in one frame, and so in either side's memory.
 	chunkBytes = 128 << 10
 	// maxFetches is how many connections may fetch files at once.
 	maxFetches = 2
-	// fetchTimeout ends a fetch whose other side stands still.
+	// fetchTimeout ends a fetch whose other side makes no progress.
 	fetchTimeout = 10 * time.Second
-	// maxRequest is the longest body of a request.
+	// maxRequest is the maximum size of a request's body.
 	maxRequest = 256
 )
 
-// Source is what other nodes may fetch here.
+// Source provides the data that other nodes fetch from this one. Its methods must be safe for concurrent use.
+// The text of their errors is sent to the other node.
 type Source interface {
-	// OpenFetch opens a file of a checkpoint at an offset, for reading up to its end; the caller closes it. It is called by
-	// several goroutines. Its error is told to the other node.
+	// OpenFetch opens a file of a checkpoint for reading from offset. The caller closes it.
 	OpenFetch(checkpoint [16]byte, file uint64, offset int64) (io.ReadCloser, error)
-	// OpenQuery answers a question of another node, the bytes of which are its caller's and mean nothing here; the caller closes
-	// the answer. It is called by several goroutines. Its error is told to the other node.
-	OpenQuery(from uint64, question []byte) (io.ReadCloser, error)
+	// OpenQuery answers another node's query, whose bytes this package does not interpret. The caller closes
+	// the answer.
+	OpenQuery(from uint64, query []byte) (io.ReadCloser, error)
 }
 
-// fetchRequest asks for a file from an offset on.
+// fetchRequest asks for a file from an offset to its end.
 type fetchRequest struct {
 	checkpoint   [16]byte
 	file, offset uint64
@@ -55,15 +56,16 @@ func decodeFetchRequest(body []byte) (r fetchRequest, err error) {
 	return r, d.err("request")
 }
 
-// Fetching is a connection on which files are fetched from a peer. One goroutine uses it.
+// FetchConn is a connection for fetching files from a peer. It is not safe for concurrent use.
 type Fetching struct {
 	conn net.Conn
 	r    *bufio.Reader
 	buf  []byte
-	stop func() bool // of the context's end
+	stop func() bool // unregisters the callback that closes conn when the context ends
 }
 
-// Fetch dials a peer to fetch files from it; the end of ctx ends the connection. Errors: ErrRefused, and the dial's.
+// Fetch opens a fetch connection to a peer, which is closed when ctx ends. It returns ErrRefused or a dial
+// error.
 func (n *Network) Fetch(ctx context.Context, peer uint64) (*Fetching, error) {
 	conn, err := n.open(ctx, peer, purposeFetch)
 	if err != nil {
@@ -73,20 +75,20 @@ func (n *Network) Fetch(ctx context.Context, peer uint64) (*Fetching, error) {
 	return &Fetching{conn: conn, r: bufio.NewReaderSize(conn, 64<<10), stop: stop}, nil
 }
 
-// Get fetches a file from an offset on, up to its end, and gives it to take piece by piece; each is borrowed for the call. An
-// error of take ends it and the connection. Errors: ErrRefused where the peer doesn't have it, ErrFrame, the connection's, and
-// take's.
+// Get fetches a file from offset to its end, and passes it to take in pieces, which take must not keep. An
+// error from take closes the connection. Get returns ErrRefused if the peer does not have the file, ErrFrame, a
+// network error, or the error of take.
 func (f *Fetching) Get(checkpoint [16]byte, file uint64, offset int64, take func(piece []byte) error) error {
 	request := fetchRequest{checkpoint, file, uint64(offset)}
 	return f.get(frameFetch, request.appendTo(nil), take)
 }
 
-// Query puts a question of at most 256 bytes to the peer and gives its answer to take, as Get does.
-func (f *Fetching) Query(question []byte, take func(piece []byte) error) error {
-	return f.get(frameQuery, question, take)
+// Query sends a query of at most 256 bytes to the peer, and passes the answer to take as Get does.
+func (f *Fetching) Query(query []byte, take func(piece []byte) error) error {
+	return f.get(frameQuery, query, take)
 }
 
-// get sends a request and takes what comes.
+// get sends a request and passes the chunks of the answer to take.
 func (f *Fetching) get(request byte, body []byte, take func(piece []byte) error) error {
 	f.conn.SetDeadline(time.Now().Add(fetchTimeout))
 	if err := writeFrame(f.conn, request, body); err != nil {
@@ -114,13 +116,13 @@ func (f *Fetching) get(request byte, body []byte, take func(piece []byte) error)
 	}
 }
 
-// Close ends the connection.
+// Close closes the connection.
 func (f *Fetching) Close() error {
 	f.stop()
 	return f.conn.Close()
 }
 
-// serveFetch answers the requests of a connection until it ends.
+// serveFetch answers the requests on a fetch connection until it is closed.
 func (n *Network) serveFetch(ctx context.Context, conn net.Conn, r *bufio.Reader, from uint64) error {
 	var buf, out []byte
 	counted := false
@@ -136,7 +138,7 @@ func (n *Network) serveFetch(ctx context.Context, conn net.Conn, r *bufio.Reader
 			return err
 		}
 		buf = grown
-		if kind == frameFetch && !counted { // questions are brief, and must not wait for a transfer of files
+		if kind == frameFetch && !counted { // queries are short, so they do not count against maxFetches
 			select {
 			case n.fetches <- struct{}{}:
 				counted = true
@@ -145,7 +147,7 @@ func (n *Network) serveFetch(ctx context.Context, conn net.Conn, r *bufio.Reader
 				return writeFrame(conn, frameRefusal, busy)
 			}
 		}
-		open, err := n.requested(kind, body, from)
+		open, err := n.decodeRequest(kind, body, from)
 		if err != nil {
 			return err
 		}
@@ -155,8 +157,8 @@ func (n *Network) serveFetch(ctx context.Context, conn net.Conn, r *bufio.Reader
 	}
 }
 
-// requested reads a request, and returns what opens the answer.
-func (n *Network) requested(kind byte, body []byte, from uint64) (open func() (io.ReadCloser, error), err error) {
+// decodeRequest decodes a request, and returns a function that opens its answer.
+func (n *Network) decodeRequest(kind byte, body []byte, from uint64) (open func() (io.ReadCloser, error), err error) {
 	switch kind {
 	case frameFetch:
 		r, err := decodeFetchRequest(body)
@@ -167,8 +169,8 @@ func (n *Network) requested(kind byte, body []byte, from uint64) (open func() (i
 	return nil, fmt.Errorf("%w: kind %d instead of a request", ErrFrame, kind)
 }
 
-// sendFile sends what was asked for. A file that can't be read is refused, and the connection goes on: it is for the other node
-// to decide.
+// sendFile sends the answer to one request. If the file cannot be read, it sends a refusal and keeps the
+// connection open, so that the other node decides how to continue.
 func (n *Network) sendFile(
 	ctx context.Context, conn net.Conn, open func() (io.ReadCloser, error), out []byte,
 ) ([]byte, error) {

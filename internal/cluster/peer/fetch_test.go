@@ -15,39 +15,39 @@ import (
 	"github.com/oncemq/oncemq/internal/transport/throttle"
 )
 
-// shelf is a Source of files in memory.
-type shelf struct {
+// memSource is a Source of files in memory.
+type memSource struct {
 	id    [16]byte
 	files [][]byte
 	open  atomic.Int64
 }
 
-type shelved struct {
+type memFile struct {
 	*bytes.Reader
-	of *shelf
+	of *memSource
 }
 
-func (s *shelved) Close() error { s.of.open.Add(-1); return nil }
+func (s *memFile) Close() error { s.of.open.Add(-1); return nil }
 
-func (s *shelf) OpenFetch(id [16]byte, file uint64, offset int64) (io.ReadCloser, error) {
+func (s *memSource) OpenFetch(id [16]byte, file uint64, offset int64) (io.ReadCloser, error) {
 	if id != s.id || file >= uint64(len(s.files)) || offset > int64(len(s.files[file])) {
 		return nil, errors.New("there is no such thing")
 	}
 	s.open.Add(1)
-	return &shelved{bytes.NewReader(s.files[file][offset:]), s}, nil
+	return &memFile{bytes.NewReader(s.files[file][offset:]), s}, nil
 }
 
-// OpenQuery answers with the question, twice, and who put it.
-func (s *shelf) OpenQuery(from uint64, question []byte) (io.ReadCloser, error) {
-	if len(question) == 0 {
+// OpenQuery answers with two copies of the query, followed by the requester's ID.
+func (s *memSource) OpenQuery(from uint64, query []byte) (io.ReadCloser, error) {
+	if len(query) == 0 {
 		return nil, errors.New("nothing was asked")
 	}
 	s.open.Add(1)
-	return &shelved{bytes.NewReader(append(append(bytes.Clone(question), question...), byte(from))), s}, nil
+	return &memFile{bytes.NewReader(append(append(bytes.Clone(query), query...), byte(from))), s}, nil
 }
 
-func newShelf() *shelf {
-	s := &shelf{id: [16]byte{42}}
+func newMemSource() *memSource {
+	s := &memSource{id: [16]byte{42}}
 	for _, n := range []int{0, 1, chunkBytes, 5*chunkBytes + 17} {
 		b := make([]byte, n)
 		for i := range b {
@@ -58,13 +58,14 @@ func newShelf() *shelf {
 	return s
 }
 
-// fetchPair is two nodes, the second of which offers a shelf. dial, where given, dials for the first.
-func fetchPair(t *testing.T, dial func(ctx context.Context, address string) (net.Conn, error)) (*node, *shelf) {
+// fetchPair starts two nodes, of which the second serves a memSource. If dial is not nil, the first node uses
+// it.
+func fetchPair(t *testing.T, dial func(ctx context.Context, address string) (net.Conn, error)) (*node, *memSource) {
 	t.Helper()
-	s := newShelf()
+	s := newMemSource()
 	ls := map[uint64]net.Listener{1: listen(t, ""), 2: listen(t, "")}
-	a := start(t, stampOf(1), ls, func(c *Config) { c.Dial = dial })
-	start(t, stampOf(2), ls, func(c *Config) { c.Source = s })
+	a := start(t, identityOf(1), ls, func(c *Config) { c.Dial = dial })
+	start(t, identityOf(2), ls, func(c *Config) { c.Source = s })
 	return a, s
 }
 
@@ -85,7 +86,7 @@ func TestFetch(t *testing.T) {
 			}
 		}
 	}
-	// A no is told, and the connection goes on.
+	// A refusal is reported, and the connection stays usable.
 	for _, c := range []struct {
 		id           [16]byte
 		file, offset int64
@@ -106,13 +107,13 @@ func TestFetch(t *testing.T) {
 	}
 }
 
-// breaking is a connection that is cut after so many bytes were read.
-type breaking struct {
+// breakingConn is a connection that closes after a number of bytes have been read.
+type breakingConn struct {
 	net.Conn
 	left int
 }
 
-func (b *breaking) Read(p []byte) (int, error) {
+func (b *breakingConn) Read(p []byte) (int, error) {
 	if b.left <= 0 {
 		b.Close()
 		return 0, net.ErrClosed
@@ -122,7 +123,7 @@ func (b *breaking) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// TestFetchResumes: a fetch that is cut within each chunk, and between two, goes on where it was (faults 76).
+// A fetch that is interrupted inside a chunk or between two chunks continues where it stopped. Row 76.
 func TestFetchResumes(t *testing.T) {
 	for _, cut := range []int{90, 1000, chunkBytes, chunkBytes + frameHeaderBytes + 90, 3*chunkBytes + 5} {
 		var left atomic.Int64
@@ -133,8 +134,8 @@ func TestFetchResumes(t *testing.T) {
 			if err != nil {
 				return nil, err
 			}
-			// Each connection lives a little longer, so that it gets over the handshake in the end.
-			return &breaking{conn, int(left.Add(chunkBytes/3)) - chunkBytes/3}, nil
+			// Each connection lasts a little longer, so that one finally gets past the handshake.
+			return &breakingConn{conn, int(left.Add(chunkBytes/3)) - chunkBytes/3}, nil
 		})
 		want := s.files[3]
 		var got []byte
@@ -157,7 +158,7 @@ func TestFetchResumes(t *testing.T) {
 	}
 }
 
-// TestFetchIsBounded: no more than so many are served at once; the others are told.
+// At most maxFetches are served at once, and further ones are refused. Queries are not limited.
 func TestFetchIsBounded(t *testing.T) {
 	a, s := fetchPair(t, nil)
 	var open []*Fetching
@@ -183,10 +184,10 @@ func TestFetchIsBounded(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := f.Query([]byte("?"), func([]byte) error { return nil }); err != nil {
-		t.Errorf("a question beside the fetches: %v", err)
+		t.Errorf("a query during the fetches: %v", err)
 	}
 	_ = f.Close()
-	// Who takes nothing any more doesn't keep what was opened for him.
+	// When the fetching node gives up, the source closes the file.
 	failed := errors.New("the disk is full")
 	if err := open[0].Get(s.id, 3, 0, func([]byte) error { return failed }); !errors.Is(err, failed) {
 		t.Errorf("%v", err)
@@ -201,18 +202,19 @@ func TestFetchIsBounded(t *testing.T) {
 	}
 }
 
-// isReset: the refusal may be lost where the request came behind the other side's close.
+// isReset reports whether the connection was reset. A refusal can be lost that way if the request arrives after
+// the other side has closed.
 func isReset(err error) bool {
 	return err != nil && (strings.Contains(err.Error(), "reset") || errors.Is(err, io.EOF) || strings.Contains(err.Error(), "broken pipe"))
 }
 
-// TestFetchRate: what is sent is held back.
+// A fetch does not exceed the rate limit.
 func TestFetchRate(t *testing.T) {
-	s := newShelf()
+	s := newMemSource()
 	ls := map[uint64]net.Listener{1: listen(t, ""), 2: listen(t, "")}
-	a := start(t, stampOf(1), ls, nil)
+	a := start(t, identityOf(1), ls, nil)
 	const rate = 2 << 20
-	start(t, stampOf(2), ls, func(c *Config) { c.Source, c.FetchBytes = s, rate })
+	start(t, identityOf(2), ls, func(c *Config) { c.Source, c.FetchBytes = s, rate })
 	f, err := a.Fetch(t.Context(), 2)
 	if err != nil {
 		t.Fatal(err)
@@ -227,7 +229,7 @@ func TestFetchRate(t *testing.T) {
 	}
 }
 
-// FuzzFetch: whatever the other side sends for an answer or for a request, it ends, and no more memory is taken than a frame's.
+// Whatever bytes arrive as an answer or a request, decoding terminates and needs no more memory than one frame.
 func FuzzFetch(f *testing.F) {
 	var answer []byte
 	for _, body := range []string{"some bytes", ""} {

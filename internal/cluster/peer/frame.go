@@ -9,7 +9,7 @@ import (
 	"slices"
 )
 
-// The kinds of frames. Values are on the wire: never renumber.
+// The kinds of frames. These values are on the wire, so never renumber them.
 const (
 	frameHello   = 1
 	frameWelcome = 2
@@ -21,7 +21,7 @@ const (
 	frameChunk   = 8
 	frameQuery   = 9
 
-	// Of the join protocol alone.
+	// These are used only by the join protocol.
 	frameJoin     = 32
 	frameAdmitted = 33
 	frameLater    = 34
@@ -30,25 +30,24 @@ const (
 const (
 	frameHeaderBytes = 12
 
-	// maxHandshake is the longest body that is read from a stranger.
-	maxHandshake = 1 << 10
-	// maxBody is the longest body of a frame: a raft message of one entry above the usual
-	// size, with room to spare.
+	// maxHelloBytes is the maximum size of a frame body before the peer has been admitted.
+	maxHelloBytes = 1 << 10
+	// maxBody is the maximum size of a frame body. It holds a Raft message with one oversized entry, with a
+	// wide margin.
 	maxBody = 4 << 20
-	// readStep is how much is read before more memory is taken, so that a declared length
-	// alone costs nothing.
+	// readStep is how much is read before more memory is allocated, so that a declared length alone costs
+	// nothing.
 	readStep = 256 << 10
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// beginFrame adds a frame's header to dst; endFrame fills it in once the body stands
-// behind it.
+// beginFrame appends an incomplete frame header to dst. Call endFrame after appending the body.
 func beginFrame(dst []byte, kind byte) []byte {
 	return append(dst, 0, 0, 0, 0, 0, 0, 0, 0, kind, 0, 0, 0)
 }
 
-// endFrame completes the frame that begins at start.
+// endFrame fills in the length and checksum of the frame that begins at start.
 func endFrame(dst []byte, start int) {
 	frame := dst[start:]
 	le := binary.LittleEndian
@@ -63,8 +62,8 @@ func checksum(header, body []byte) uint32 {
 	return crc32.Update(sum, castagnoli, body)
 }
 
-// readFrame reads one frame, its body into buf where that is large enough. The body is
-// valid until buf is used again.
+// readFrame reads one frame whose body has at most limit bytes. It reuses buf if that is large enough, and
+// returns the buffer for the next call as grown. The body is valid until that buffer is reused.
 func readFrame(r *bufio.Reader, buf []byte, limit int) (kind byte, body, grown []byte, err error) {
 	var header [frameHeaderBytes]byte
 	if _, err := io.ReadFull(r, header[:]); err != nil {
@@ -97,7 +96,7 @@ func appendRecords(dst []byte, r Records) []byte {
 	return append(dst, r.Data...)
 }
 
-// decodeRecords reads a records frame; Data aliases body.
+// decodeRecords decodes a records frame. Data aliases body.
 func decodeRecords(body []byte) (Records, error) {
 	d := decoder{buf: body}
 	r := Records{Term: d.uint(), Stream: d.uint(), Data: d.buf}

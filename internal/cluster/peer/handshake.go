@@ -10,29 +10,29 @@ import (
 	"time"
 )
 
-// purpose is what a connection is dialled for.
+// purpose is the reason for which a connection was dialled.
 type purpose byte
 
 const (
-	purposeAsk    purpose = 1 // only the stamps are exchanged
+	purposeAsk    purpose = 1 // only exchange identities
 	purposeUrgent purpose = 2
 	purposeBulk   purpose = 3
-	purposeFetch  purpose = 4 // the dialling side asks, the other one sends
+	purposeFetch  purpose = 4 // the dialling side requests data, and the other side sends it
 )
 
-// maxAddress is the longest address that a node tells of itself.
+// maxAddress is the maximum length of the address that a node announces.
 const maxAddress = 255
 
-// helloMagic begins a hello's body, so that another protocol's client is told apart.
+// helloMagic starts the body of a hello, to tell it from the bytes of other protocols.
 const helloMagic = "OMQP"
 
-// hello is the first frame of the dialling side; a welcome is the same without purpose.
+// hello is the first frame from the dialling side. The other side's welcome has the same form.
 type hello struct {
-	version uint64
-	purpose purpose
-	to      uint64
-	stamp   Stamp
-	address string // where the sender says that it is reached; empty: it doesn't
+	version  uint64
+	purpose  purpose
+	to       uint64
+	identity Stamp
+	address  string // the sender's own peer address, or empty
 }
 
 func (h *hello) appendTo(dst []byte) []byte {
@@ -40,18 +40,18 @@ func (h *hello) appendTo(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, h.version)
 	dst = append(dst, byte(h.purpose))
 	dst = binary.AppendUvarint(dst, h.to)
-	dst = append(dst, h.stamp.Cluster[:]...)
-	dst = binary.AppendUvarint(dst, uint64(h.stamp.History))
-	dst = binary.AppendUvarint(dst, h.stamp.Node)
-	dst = append(dst, h.stamp.Birth[:]...)
-	dst = binary.AppendUvarint(dst, uint64(len(h.stamp.Voters)))
-	for _, v := range h.stamp.Voters {
+	dst = append(dst, h.identity.Cluster[:]...)
+	dst = binary.AppendUvarint(dst, uint64(h.identity.History))
+	dst = binary.AppendUvarint(dst, h.identity.Node)
+	dst = append(dst, h.identity.Birth[:]...)
+	dst = binary.AppendUvarint(dst, uint64(len(h.identity.Voters)))
+	for _, v := range h.identity.Voters {
 		dst = binary.AppendUvarint(dst, v)
 	}
 	return append(binary.AppendUvarint(dst, uint64(len(h.address))), h.address...)
 }
 
-// decodeHello reads a hello or welcome. Of another version only the version is read.
+// decodeHello decodes a hello or a welcome. If it is of another version, only the version is decoded.
 func decodeHello(body []byte) (h hello, err error) {
 	d := decoder{buf: body}
 	if string(d.take(len(helloMagic))) != helloMagic {
@@ -63,17 +63,17 @@ func decodeHello(body []byte) (h hello, err error) {
 	}
 	h.purpose = purpose(d.byte())
 	h.to = d.uint()
-	d.fixed(h.stamp.Cluster[:])
-	h.stamp.History = uint16(d.uint())
-	h.stamp.Node = d.uint()
-	d.fixed(h.stamp.Birth[:])
+	d.fixed(h.identity.Cluster[:])
+	h.identity.History = uint16(d.uint())
+	h.identity.Node = d.uint()
+	d.fixed(h.identity.Birth[:])
 	n := d.uint()
 	if n > uint64(len(d.buf)) {
 		d.bad = true
 		n = 0
 	}
 	for range n {
-		h.stamp.Voters = append(h.stamp.Voters, d.uint())
+		h.identity.Voters = append(h.identity.Voters, d.uint())
 	}
 	if n = d.uint(); n > maxAddress {
 		d.bad = true
@@ -83,48 +83,52 @@ func decodeHello(body []byte) (h hello, err error) {
 	return h, d.err("hello")
 }
 
-// errNotFounded is quiet: the other side is about to found the cluster, or we are.
-var errNotFounded = errors.New("this node hasn't bootstrapped the cluster yet")
+// errNotBootstrapped means that one side has not bootstrapped the cluster yet. It is temporary, and is not
+// logged. Its text is compared on the wire.
+var errNotBootstrapped = errors.New("this node hasn't bootstrapped the cluster yet")
 
-// errRecovering is quiet as well: the other side's directory is damaged, and it takes no part before it is whole.
+// errRecovering means that the other side is recovering from corruption. It is temporary, and is not logged.
+// Its text is compared on the wire.
 var errRecovering = errors.New("this node is recovering and isn't participating yet")
 
-// checkStamps is nil where two nodes are of one cluster, or of one list of founders; asking is true for the bootstrap question,
-// which a node with an empty directory may put and answer.
-func checkStamps(own, other Stamp, asking bool) error {
+// checkIdentities returns nil if two nodes belong to the same cluster and timeline. If either has no cluster
+// yet, their initial voters must match, and they may only exchange identities, which the caller indicates with
+// identityOnly.
+func checkIdentities(own, other Stamp, identityOnly bool) error {
 	switch {
 	case own.Cluster == other.Cluster && own.Cluster == [16]byte{} && own.History != other.History:
-		return fmt.Errorf("node %d has history %d, node %d has history %d, and neither has a cluster: restore the same backup on every node, or on none",
+		return fmt.Errorf("node %d has timeline %d, node %d has timeline %d, and neither has a cluster: "+
+			"restore the same backup on every node, or on none",
 			own.Node, own.History, other.Node, other.History)
 	case own.Cluster == [16]byte{} || other.Cluster == [16]byte{}:
 		if !slices.Equal(own.Voters, other.Voters) {
 			return fmt.Errorf("node %d lists the nodes %v, node %d lists %v; give all nodes the same --peers",
 				own.Node, own.Voters, other.Node, other.Voters)
 		}
-		if asking {
+		if identityOnly {
 			return nil
 		}
-		return errNotFounded
+		return errNotBootstrapped
 	case own.Cluster != other.Cluster:
 		return fmt.Errorf("node %d belongs to cluster %x, node %d to cluster %x; check --peers and the data directories",
 			own.Node, own.Cluster, other.Node, other.Cluster)
 	case own.History != other.History:
-		return fmt.Errorf("node %d has history %d, node %d has history %d; one of them was restored or recovered, "+
+		return fmt.Errorf("node %d has timeline %d, node %d has timeline %d; one of them was restored or recovered, "+
 			"so the other must join with an empty directory",
 			own.Node, own.History, other.Node, other.History)
 	}
 	return nil
 }
 
-// greet is the dialling side's handshake.
+// greet performs the handshake on the dialling side, and returns the peer's identity.
 func (n *Network) greet(conn net.Conn, peer uint64, what purpose) (Stamp, error) {
 	conn.SetDeadline(time.Now().Add(n.config.DialTimeout))
-	own := n.currentStamp()
-	h := hello{version: Version, purpose: what, to: peer, stamp: own, address: n.config.Address}
+	own := n.currentIdentity()
+	h := hello{version: Version, purpose: what, to: peer, identity: own, address: n.config.Address}
 	if err := writeFrame(conn, frameHello, h.appendTo(nil)); err != nil {
 		return Stamp{}, err
 	}
-	kind, body, _, err := readFrame(bufio.NewReaderSize(conn, maxHandshake), nil, maxHandshake)
+	kind, body, _, err := readFrame(bufio.NewReaderSize(conn, maxHelloBytes), nil, maxHelloBytes)
 	if err != nil {
 		return Stamp{}, err
 	}
@@ -139,21 +143,21 @@ func (n *Network) greet(conn net.Conn, peer uint64, what purpose) (Stamp, error)
 	if err != nil {
 		return Stamp{}, err
 	}
-	if w.version != Version || w.stamp.Node != peer {
+	if w.version != Version || w.identity.Node != peer {
 		return Stamp{}, fmt.Errorf("%w: node %d answered with version %d where node %d with version %d was dialled",
-			ErrRefused, w.stamp.Node, w.version, peer, Version)
+			ErrRefused, w.identity.Node, w.version, peer, Version)
 	}
-	if err := checkStamps(own, w.stamp, what == purposeAsk); err != nil {
+	if err := checkIdentities(own, w.identity, what == purposeAsk); err != nil {
 		return Stamp{}, fmt.Errorf("%w: %w", ErrRefused, err)
 	}
-	return w.stamp, conn.SetDeadline(time.Time{})
+	return w.identity, conn.SetDeadline(time.Time{})
 }
 
-// admit is the accepting side's handshake; certified is whose certificate the other side has shown, 0 where there is no TLS. The reader may
-// already hold frames that followed.
+// admit performs the handshake on the accepting side. certified is the node ID in the peer's certificate, or 0
+// without TLS. Afterwards r may already hold the frames that followed the hello.
 func (n *Network) admit(conn net.Conn, r *bufio.Reader, certified uint64) (hello, error) {
 	conn.SetDeadline(time.Now().Add(n.config.DialTimeout))
-	kind, body, _, err := readFrame(r, nil, maxHandshake)
+	kind, body, _, err := readFrame(r, nil, maxHelloBytes)
 	if err != nil {
 		return hello{}, err
 	}
@@ -164,24 +168,24 @@ func (n *Network) admit(conn net.Conn, r *bufio.Reader, certified uint64) (hello
 	if err != nil {
 		return hello{}, err
 	}
-	if n.config.Security != nil && h.stamp.Node != certified {
+	if n.config.Security != nil && h.identity.Node != certified {
 		return h, fmt.Errorf("%w: the certificate is for node %d, but the hello is from node %d",
-			ErrFrame, certified, h.stamp.Node)
+			ErrFrame, certified, h.identity.Node)
 	}
-	own := n.currentStamp()
-	if no := n.judge(own, h); no != nil {
-		writeFrame(conn, frameRefusal, []byte(no.Error()))
-		return h, no
+	own := n.currentIdentity()
+	if refused := n.checkHello(own, h); refused != nil {
+		writeFrame(conn, frameRefusal, []byte(refused.Error()))
+		return h, refused
 	}
-	w := hello{version: Version, purpose: h.purpose, to: h.stamp.Node, stamp: own, address: n.config.Address}
+	w := hello{version: Version, purpose: h.purpose, to: h.identity.Node, identity: own, address: n.config.Address}
 	if err := writeFrame(conn, frameWelcome, w.appendTo(nil)); err != nil {
 		return h, err
 	}
 	return h, conn.SetDeadline(time.Time{})
 }
 
-// judge is why a hello is refused, or nil.
-func (n *Network) judge(own Stamp, h hello) error {
+// checkHello returns the reason for refusing a hello, or nil.
+func (n *Network) checkHello(own Stamp, h hello) error {
 	switch {
 	case h.version != Version:
 		return fmt.Errorf("this is version %d of the peer protocol, you speak %d; run the same release on all nodes", Version, h.version)
@@ -190,17 +194,17 @@ func (n *Network) judge(own Stamp, h hello) error {
 	case h.purpose < purposeAsk || h.purpose > purposeFetch:
 		return fmt.Errorf("unknown purpose %d", h.purpose)
 	}
-	if no := checkStamps(own, h.stamp, h.purpose == purposeAsk); no != nil {
-		return no
+	if refused := checkIdentities(own, h.identity, h.purpose == purposeAsk); refused != nil {
+		return refused
 	}
-	no := n.meet(&h)
-	if no == nil {
-		n.located(h.stamp.Node, h.address) // a recovering node needs that too, to ask its questions
+	refused := n.checkMember(&h)
+	if refused == nil {
+		n.confirmAddress(h.identity.Node, h.address) // a recovering node needs the address too, for its queries
 	}
 	if n.config.FetchOnly && (h.purpose == purposeUrgent || h.purpose == purposeBulk) {
 		return errRecovering
 	}
-	return no
+	return refused
 }
 
 func writeFrame(conn net.Conn, kind byte, body []byte) error {

@@ -11,64 +11,66 @@ import (
 	"time"
 )
 
-// Who wants to become a node of a cluster dials the listener for nodes, with the join protocol of TLS, and proves there that it has
-// the key that its certificate will be for. It sends one request, gets one answer, and that is all. docs/format/peer.md draws both.
+// A new node joins by dialling a member's peer listener with a TLS protocol name reserved for joins. In the TLS
+// handshake it proves that it holds the key for which it will get a certificate. It then sends one request and
+// gets one answer. docs/format/peer.md describes both.
 
 const (
-	// maxJoin is the longest body of a request to join, maxAdmitted of the answer.
+	// maxJoin and maxAdmitted are the maximum sizes of a join request and of its answer.
 	maxJoin     = 8 << 10
 	maxAdmitted = 64 << 10
-	// maxJoins is how many are served at once.
+	// maxJoins is how many joins are served at once.
 	maxJoins = 2
-	// joinTimeout bounds all of it, the log's part included.
+	// joinTimeout limits a whole join, including the commit of the new member.
 	joinTimeout = 20 * time.Second
 )
 
-// JoinRequest is what a new node sends.
+// JoinRequest is the request of a new node.
 type JoinRequest struct {
-	// Secret is the token's.
+	// Secret is the secret from the join token.
 	Secret []byte `json:"secret"`
-	// Name is what people call the node.
+	// Name is the node's display name.
 	Name string `json:"name"`
-	// Peer is where others reach it, host:port.
+	// Peer is the host:port at which other nodes reach it.
 	Peer string `json:"peer"`
 }
 
-// JoinMember is a node that a new one finds.
+// JoinMember tells a new node the ID and peer address of one member.
 type JoinMember struct {
 	Node uint64 `json:"node"`
 	Peer string `json:"peer"`
 }
 
-// JoinAnswer makes a new node one of the cluster.
+// JoinAnswer holds everything that a new node needs to become a member.
 type JoinAnswer struct {
-	// Node is its raft id.
+	// Node is the new node's Raft ID.
 	Node uint64 `json:"node"`
-	// Cluster and History are the cluster's.
+	// Cluster is the cluster's ID, and History its timeline.
 	Cluster []byte `json:"cluster"`
 	History uint16 `json:"history"`
-	// Voters are the nodes that the cluster was founded with, Members those of now, the new one included.
+	// Voters are the cluster's initial voters. Members are its current members, including the new one.
 	Voters  []uint64     `json:"voters"`
 	Members []JoinMember `json:"members"`
-	// Authority and Certificate are DER; Key is the authority's, PKCS #8. All three are empty where the cluster's certificates come from
-	// somebody else.
+	// Authority is the CA's certificate and Certificate the new node's, both in DER. Key is the CA's private
+	// key in PKCS #8. All three are empty if the cluster uses an external CA.
 	Authority   []byte `json:"authority,omitempty"`
 	Key         []byte `json:"key,omitempty"`
 	Certificate []byte `json:"certificate,omitempty"`
 }
 
-// ErrLater means that the node that was asked can say neither yes nor no now; another one, or later, may.
+// ErrLater means that a node cannot decide on a join now. The caller should retry, there or on another node.
 var ErrLater = errors.New("oncemq: temporarily unavailable")
 
-// Joiner lets nodes in.
+// Joiner admits new nodes to the cluster.
 type Joiner interface {
-	// Join answers a request; state is the connection's, with the certificate that proves which key the other side has. An error that wraps
-	// ErrLater is no refusal. The text of an error is told to the other side; logging it is the Joiner's.
+	// Join answers a request. state holds the certificate that proves which key the new node has. An error is a
+	// refusal unless it wraps ErrLater. Its text is sent to the new node, and the Joiner is responsible for
+	// logging it.
 	Join(ctx context.Context, state tls.ConnectionState, request JoinRequest) (JoinAnswer, error)
 }
 
-// serveJoin answers who wants to join.
-func (n *Network) serveJoin(ctx context.Context, v visitor) error {
+// serveJoin answers one join request.
+func (n *Network) serveJoin(ctx context.Context, v incoming) error {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
 	v.conn.SetDeadline(time.Now().Add(n.config.DialTimeout + joinTimeout))
@@ -81,7 +83,7 @@ func (n *Network) serveJoin(ctx context.Context, v visitor) error {
 	default:
 		return writeFrame(v.conn, frameLater, []byte("other nodes are joining here; retry, here or on another node"))
 	}
-	kind, body, _, err := readFrame(bufio.NewReaderSize(v.conn, maxHandshake), nil, maxJoin)
+	kind, body, _, err := readFrame(bufio.NewReaderSize(v.conn, maxHelloBytes), nil, maxJoin)
 	if err != nil {
 		return err
 	}
@@ -110,8 +112,9 @@ func decodeJoin(kind byte, body []byte) (r JoinRequest, err error) {
 	return r, nil
 }
 
-// Join asks the node at address to become a node of its cluster; secure is made for that (certs.Join). Errors: ErrRefused where the cluster
-// says no, ErrLater where this node can't say; those of the connection, and what TLS says of the certificate, as ErrRefused too.
+// Join asks the member at address to admit this node to its cluster. secure must come from certs.Join. It
+// returns ErrRefused if the cluster refuses or TLS rejects a certificate, ErrLater if that member cannot decide
+// now, or a network error.
 func Join(ctx context.Context, address string, secure *tls.Config, request JoinRequest) (JoinAnswer, error) {
 	ctx, cancel := context.WithTimeout(ctx, secureTimeout+joinTimeout)
 	defer cancel()
@@ -122,14 +125,14 @@ func Join(ctx context.Context, address string, secure *tls.Config, request JoinR
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	secured := tls.Client(conn, secure)
-	answer, err := ask(ctx, secured, request)
+	answer, err := requestJoin(ctx, secured, request)
 	if err != nil && ctx.Err() != nil {
 		return answer, ctx.Err()
 	}
 	return answer, secureError(err)
 }
 
-func ask(ctx context.Context, conn *tls.Conn, request JoinRequest) (answer JoinAnswer, err error) {
+func requestJoin(ctx context.Context, conn *tls.Conn, request JoinRequest) (answer JoinAnswer, err error) {
 	if err := conn.HandshakeContext(ctx); err != nil {
 		return answer, err
 	}
@@ -140,7 +143,7 @@ func ask(ctx context.Context, conn *tls.Conn, request JoinRequest) (answer JoinA
 	if err := writeFrame(conn, frameJoin, body); err != nil {
 		return answer, err
 	}
-	kind, body, _, err := readFrame(bufio.NewReaderSize(conn, maxHandshake), nil, maxAdmitted)
+	kind, body, _, err := readFrame(bufio.NewReaderSize(conn, maxHelloBytes), nil, maxAdmitted)
 	switch {
 	case err != nil:
 		return answer, err

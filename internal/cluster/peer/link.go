@@ -12,24 +12,25 @@ import (
 const (
 	minRedial = 20 * time.Millisecond
 	maxRedial = 250 * time.Millisecond
-	// quickRedials times quickRedial is how long after a loss a dial that gets through and
-	// is then cut counts as "the process is just ending", before it is told as gone.
+	// A process that is exiting can still accept a connection and then close it. Such a dial is retried every
+	// quickRedial, up to quickRedials times, before the peer is reported as gone.
 	quickRedial  = 5 * time.Millisecond
 	quickRedials = 20
-	// refusalPause is the pause after a handshake was refused: only people can mend that.
+	// refusalPause is the pause after a refused handshake. It is long, because only an operator can fix the
+	// cause.
 	refusalPause = time.Second
 )
 
-// link is the outgoing side towards one peer: both streams, up or down together.
+// link is the outgoing side of the connection to one peer. Its two streams open and close together.
 type link struct {
 	net    *Network
 	peer   uint64
-	kick   chan struct{} // capacity 1: the peer dialled us, so it is there
+	kick   chan struct{} // capacity 1; ends the pause between dials when the peer is known to be up
 	ctx    context.Context
 	cancel context.CancelFunc
 
 	mu     sync.Mutex
-	urgent *queue // nil while down; guarded by mu
+	urgent *queue // nil while the link is down; guarded by mu
 	bulk   *queue // guarded by mu
 }
 
@@ -48,23 +49,23 @@ func (l *link) set(urgent, bulk *queue) {
 	l.urgent, l.bulk = urgent, bulk
 }
 
-// run keeps the streams up until ctx ends.
+// run keeps the streams open until ctx ends.
 func (l *link) run(ctx context.Context) {
-	var gone goneState
+	var failures dialFailures
 	for ctx.Err() == nil {
 		urgent, bulk, err := l.dial(ctx)
 		if err != nil {
 			if ctx.Err() == nil {
-				l.pause(ctx, gone.failed(l, err))
+				l.pause(ctx, failures.failed(l, err))
 			}
 			continue
 		}
-		gone = goneState{}
+		failures = dialFailures{}
 		l.serve(ctx, urgent, bulk)
 	}
 }
 
-// serve runs both streams until one of them is lost.
+// serve runs both streams until one of them breaks.
 func (l *link) serve(ctx context.Context, urgent, bulk net.Conn) {
 	uq, bq := newQueue(l.net.config.QueueBytes), newQueue(l.net.config.QueueBytes)
 	lost := make(chan struct{})
@@ -77,7 +78,7 @@ func (l *link) serve(ctx context.Context, urgent, bulk net.Conn) {
 	}{{urgent, uq}, {bulk, bq}} {
 		s.q.conn = s.conn.(outgoing)
 		wg.Go(func() { s.q.writeLoop(lost); lose() })
-		wg.Go(func() { watch(s.conn); lose() })
+		wg.Go(func() { awaitClose(s.conn); lose() })
 	}
 	l.set(uq, bq)
 	l.net.shareAddresses(l.peer)
@@ -96,8 +97,8 @@ func (l *link) serve(ctx context.Context, urgent, bulk net.Conn) {
 	}
 }
 
-// watch returns when the connection is lost: the peer never sends on it.
-func watch(conn net.Conn) {
+// awaitClose returns when the connection breaks. The peer never sends on it, so any result of Read means that.
+func awaitClose(conn net.Conn) {
 	var b [1]byte
 	conn.Read(b[:])
 }
@@ -122,7 +123,7 @@ func (l *link) wake() {
 	}
 }
 
-// pause waits for d, or until the peer shows a sign of life.
+// pause waits for d, or until wake is called.
 func (l *link) pause(ctx context.Context, d time.Duration) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -133,20 +134,20 @@ func (l *link) pause(ctx context.Context, d time.Duration) {
 	}
 }
 
-// goneState follows the failed dials since the streams were last up.
-type goneState struct {
-	tries   int
-	told    bool // PeerGone was called
-	refused bool // with refused
+// dialFailures tracks the failed dials since the streams were last open.
+type dialFailures struct {
+	tries    int
+	reported bool // PeerGone has been called
+	refused  bool // PeerGone has been called with refused set
 }
 
-// failed takes the error of a dial, tells the handler what it means, and returns how long
-// to wait before the next.
-func (g *goneState) failed(l *link, err error) time.Duration {
+// failed classifies the error of a dial, informs the handler if necessary, and returns how long to wait before
+// the next dial.
+func (g *dialFailures) failed(l *link, err error) time.Duration {
 	g.tries++
 	handler := l.net.config.Handler
 	switch {
-	case errors.Is(err, errNotFounded):
+	case errors.Is(err, errNotBootstrapped):
 		return minRedial
 	case errors.Is(err, errRecovering):
 		return maxRedial
@@ -156,18 +157,18 @@ func (g *goneState) failed(l *link, err error) time.Duration {
 		handler.Removed(l.peer)
 		return refusalPause
 	case errors.Is(err, ErrRefused):
-		// It lives; it only doesn't want us (yet).
-		l.net.complain(l.peer, "dialling", err)
+		// The peer is alive, but does not accept this node.
+		l.net.warn(l.peer, "dialling", err)
 		return refusalPause
 	case errors.Is(err, syscall.ECONNREFUSED):
 		if !g.refused {
-			g.told, g.refused = true, true
+			g.reported, g.refused = true, true
 			handler.PeerGone(l.peer, true)
 		}
 	case g.tries < quickRedials && !isTimeout(err):
 		return quickRedial
-	case !g.told:
-		g.told = true
+	case !g.reported:
+		g.reported = true
 		handler.PeerGone(l.peer, false)
 	}
 	return min(minRedial<<min(g.tries, 10), maxRedial)

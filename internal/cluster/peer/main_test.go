@@ -6,5 +6,5 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/leaktest"
 )
 
-// TestMain: whoever starts a goroutine stops it and waits.
+// TestMain fails the run if a test leaks a goroutine.
 func TestMain(m *testing.M) { leaktest.Main(m) }

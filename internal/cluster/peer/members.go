@@ -11,49 +11,50 @@ import (
 	"sync"
 )
 
-// Members are the nodes of the cluster, as far as a node knows; they come and go while it runs.
+// Members lists the nodes of the cluster, as far as this node knows them.
 type Members struct {
-	// Addresses are their peer addresses by id, empty where one isn't known.
+	// Addresses holds each member's peer address by ID. An address that is not known is empty.
 	Addresses map[uint64]string
-	// Last is the highest id ever given: who is at or below it and no member was removed. Zero: not known.
+	// Last is the highest ID ever assigned, or 0 if that is not known. A node with an ID up to Last that is not
+	// in Addresses has been removed.
 	Last uint64
 }
 
-// ErrRemoved says that the other node knows that this one was removed from the cluster. It wraps ErrRefused.
+// ErrRemoved means that a peer reports that this node was removed from the cluster. It wraps ErrRefused.
 var ErrRemoved = fmt.Errorf("%w: this node was removed from the cluster", ErrRefused)
 
-// errNoAddress: who it is is known, and not yet where.
+// errNoAddress means that a member's address is not known yet.
 var errNoAddress = errors.New("its address isn't known yet")
 
-// removedText begins the refusal that a removed node gets.
+// removedText is the prefix of the refusal that a removed node gets.
 const removedText = "removed: "
 
-// book is who the peers are and where they are found.
-type book struct {
-	mu      sync.RWMutex
-	links   map[uint64]*link  // guarded by mu
-	members Members           // guarded by mu
-	heard   map[uint64]string // addresses that nodes have told in a hello; guarded by mu
-	run     func(l *link)     // starts a link; nil before Run; guarded by mu
+// addressBook holds the known peers, their addresses and their links.
+type addressBook struct {
+	mu        sync.RWMutex
+	links     map[uint64]*link  // guarded by mu
+	members   Members           // guarded by mu
+	announced map[uint64]string // addresses from hellos, or from hints that worked; guarded by mu
+	run       func(l *link)     // starts a link; nil before Run; guarded by mu
 
-	// hints are addresses at which a node has not been reached yet: by that node, then by the node that passed them
-	// on, or 0 for the operator. Guarded by mu.
+	// hints holds addresses that have not been confirmed. hints[n][from] is the address that the node from has
+	// reported for node n, and from is 0 for the operator. Guarded by mu.
 	hints map[uint64]map[uint64]string
 }
 
-// link is the outgoing side towards a peer, or nil.
+// link returns the link to a peer, or nil.
 func (n *Network) link(peer uint64) *link {
 	n.book.mu.RLock()
 	defer n.book.mu.RUnlock()
 	return n.book.links[peer]
 }
 
-// address is where a peer is dialled: where the operator has said, else where it has said itself, else where the state
-// says.
+// address returns the address at which to dial a peer. The operator's setting takes precedence over what the
+// peer has announced, and that over the replicated member list.
 func (n *Network) address(peer uint64) (string, error) {
 	n.book.mu.RLock()
 	defer n.book.mu.RUnlock()
-	for _, from := range []map[uint64]string{n.config.Addresses, n.book.heard, n.book.members.Addresses} {
+	for _, from := range []map[uint64]string{n.config.Addresses, n.book.announced, n.book.members.Addresses} {
 		if a := from[peer]; a != "" {
 			return a, nil
 		}
@@ -61,8 +62,8 @@ func (n *Network) address(peer uint64) (string, error) {
 	return "", fmt.Errorf("node %d: %w", peer, errNoAddress)
 }
 
-// Addresses are the members' peer addresses by id, for the next start: by the newest that SetMembers was told, else by the operator's word;
-// empty where neither names one. The map is the caller's.
+// Addresses returns the members' peer addresses by ID, to be saved for the next start. Each comes from the
+// latest SetMembers, or else from Config.Addresses, or is empty. The caller owns the map.
 func (n *Network) Addresses() map[uint64]string {
 	n.book.mu.RLock()
 	defer n.book.mu.RUnlock()
@@ -73,20 +74,20 @@ func (n *Network) Addresses() map[uint64]string {
 	return all
 }
 
-// SetMembers changes who the members are. Streams to and from a node that was removed end; to a new one they begin. m is
-// the Network's from then on. A member without an address keeps the one that it had.
+// SetMembers updates the member list, and takes ownership of m. It dials new members, and closes all
+// connections to and from removed ones. A member without an address keeps its previous one.
 func (n *Network) SetMembers(m Members) {
 	b := &n.book
 	b.mu.Lock()
 	if m.Last < b.members.Last {
 		b.mu.Unlock()
-		return // what a start finds in its files is older than what was applied since
+		return // m comes from replayed entries, and is older than the current list
 	}
 	for id, address := range m.Addresses {
 		if known := b.members.Addresses[id]; address == "" {
 			m.Addresses[id] = known
 		} else if address != known {
-			delete(b.heard, id) // the newer word
+			delete(b.announced, id) // the new address is more recent than the announced one
 		}
 	}
 	b.members = m
@@ -98,7 +99,7 @@ func (n *Network) SetMembers(m Members) {
 		if n.removed(id) {
 			gone = append(gone, l)
 			delete(b.links, id)
-			delete(b.heard, id)
+			delete(b.announced, id)
 			delete(b.hints, id)
 		}
 	}
@@ -109,13 +110,13 @@ func (n *Network) SetMembers(m Members) {
 	}
 }
 
-// removed says that a node was a member and is none. b.mu is held.
+// removed reports whether a node was a member and no longer is. The caller holds n.book.mu.
 func (n *Network) removed(id uint64) bool {
 	_, member := n.book.members.Addresses[id]
 	return !member && id <= n.book.members.Last
 }
 
-// addLink makes the link to a peer where there is none. b.mu is held.
+// addLink creates the link to a peer unless it exists. The caller holds n.book.mu.
 func (n *Network) addLink(id uint64) {
 	if id == n.config.Stamp.Node || n.book.links[id] != nil {
 		return
@@ -128,7 +129,8 @@ func (n *Network) addLink(id uint64) {
 	}
 }
 
-// runLinks starts all links, those that come later included; ctx ends them. It returns what keeps new ones from starting.
+// runLinks starts all links, including those that are added later, and runs them until ctx ends. Calling stop
+// prevents further links from starting.
 func (n *Network) runLinks(ctx context.Context, wg *sync.WaitGroup) (stop func()) {
 	b := &n.book
 	b.mu.Lock()
@@ -137,7 +139,7 @@ func (n *Network) runLinks(ctx context.Context, wg *sync.WaitGroup) (stop func()
 		wg.Go(func() {
 			defer context.AfterFunc(ctx, l.cancel)()
 			select {
-			case <-n.founded:
+			case <-n.bootstrapped:
 				l.run(l.ctx)
 			case <-l.ctx.Done():
 			}
@@ -153,31 +155,32 @@ func (n *Network) runLinks(ctx context.Context, wg *sync.WaitGroup) (stop func()
 	}
 }
 
-// meet judges whether a node of the same cluster may talk to this one. One that isn't known
-// here yet is let in: it may be the leader that this node needs to hear of it.
-func (n *Network) meet(h *hello) error {
+// checkMember decides whether a node of the same cluster may talk to this one. A node that is not known here
+// yet is admitted, because it may be the leader from which this node has to learn about it.
+func (n *Network) checkMember(h *hello) error {
 	b := &n.book
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	id := h.stamp.Node
+	id := h.identity.Node
 	switch {
 	case n.removed(id) && n.removed(n.config.Stamp.Node):
-		// Both were, and perhaps no member knows it yet: then it needs their votes to find out. Only a member sends them away.
+		// Both nodes were removed, but the remaining members may not know that yet, and may need their votes to
+		// find out. So only a member tells a removed node to exit.
 		return fmt.Errorf("node %d was removed from the cluster, and so was node %d", id, n.config.Stamp.Node)
 	case n.removed(id):
 		return fmt.Errorf("%snode %d was removed from the cluster; empty its directory and join again", removedText, id)
 	case b.links[id] == nil && b.members.Last == 0:
-		return fmt.Errorf("node %d isn't among the nodes %v; check --peers", id, h.stamp.Voters)
+		return fmt.Errorf("node %d isn't among the nodes %v; check --peers", id, h.identity.Voters)
 	}
 	n.addLink(id)
 	return nil
 }
 
-// refusal is the error for the text that a handshake was refused with.
+// refusal converts the text of a refused handshake to an error.
 func refusal(text string) error {
 	switch {
-	case text == errNotFounded.Error():
-		return errNotFounded
+	case text == errNotBootstrapped.Error():
+		return errNotBootstrapped
 	case text == errRecovering.Error():
 		return errRecovering
 	case strings.HasPrefix(text, removedText):
@@ -186,7 +189,7 @@ func refusal(text string) error {
 	return fmt.Errorf("%w: %s", ErrRefused, text)
 }
 
-// dropAccepted ends the connections that a node has dialled.
+// dropAccepted closes all connections that the given node has dialled.
 func (n *Network) dropAccepted(node uint64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -197,8 +200,9 @@ func (n *Network) dropAccepted(node uint64) {
 	}
 }
 
-// accredit notes whose connection it is, and ends it where that node was removed since its hello was judged.
-func (n *Network) accredit(conn net.Conn, node uint64) {
+// assignConn records which node an accepted connection belongs to. It closes the connection if that node has
+// been removed since its hello was checked.
+func (n *Network) assignConn(conn net.Conn, node uint64) {
 	n.mu.Lock()
 	if _, open := n.accepted[conn]; open {
 		n.accepted[conn] = node
@@ -211,9 +215,9 @@ func (n *Network) accredit(conn net.Conn, node uint64) {
 	}
 }
 
-// newBook has links to the nodes that the configuration names.
-func newBook(n *Network, config *Config) {
-	n.book.links, n.book.heard = map[uint64]*link{}, map[uint64]string{}
+// initBook fills the address book from the configuration, and creates a link to each node that it names.
+func initBook(n *Network, config *Config) {
+	n.book.links, n.book.announced = map[uint64]*link{}, map[uint64]string{}
 	n.book.hints = map[uint64]map[uint64]string{}
 	for id, address := range config.Hints {
 		n.book.hints[id] = map[uint64]string{0: address}

@@ -9,18 +9,18 @@ import (
 	"testing"
 )
 
-// memberOf is a node that knows others from the state, not from its operator.
-func memberOf(t *testing.T, node uint64, ls map[uint64]net.Listener, m Members) *knowing {
+// memberOf starts a node that knows its peers from the member list, not from the operator.
+func memberOf(t *testing.T, node uint64, ls map[uint64]net.Listener, m Members) *memberNode {
 	t.Helper()
-	s := stampOf(node)
-	return &knowing{start(t, s, nil, func(c *Config) {
+	s := identityOf(node)
+	return &memberNode{start(t, s, nil, func(c *Config) {
 		c.Members, c.Listener, c.Address = m, ls[node], ls[node].Addr().String()
 	})}
 }
 
-type knowing struct{ *node }
+type memberNode struct{ *node }
 
-func (n *knowing) wait(t *testing.T, what string, from uint64) {
+func (n *memberNode) wait(t *testing.T, what string, from uint64) {
 	t.Helper()
 	n.want(t, event{what, from, ""})
 }
@@ -41,9 +41,9 @@ func listeners(t *testing.T, n uint64) map[uint64]net.Listener {
 	return ls
 }
 
-// A node that the others don't know yet is let in, since it may be the leader that tells them of itself, and they find it
-// where it says it is.
-func TestUnknownMemberIsLetIn(t *testing.T) {
+// An unknown node with a new ID is admitted, because it may be the leader. The others then dial it at the
+// address that it announces.
+func TestUnknownNewMemberIsAdmitted(t *testing.T) {
 	ls := listeners(t, 3)
 	a := memberOf(t, 1, ls, members(2, ls, 1))
 	c := memberOf(t, 3, ls, members(3, ls, 1, 3))
@@ -59,8 +59,8 @@ func TestUnknownMemberIsLetIn(t *testing.T) {
 	}
 }
 
-// Nobody below the highest id is let in who is no member: not even one that a hello was never judged for.
-func TestStrangerWithoutMembers(t *testing.T) {
+// A node that does not know the highest assigned ID yet admits only the nodes that it knows.
+func TestUnknownNodeIsRefusedWithoutAMemberList(t *testing.T) {
 	ls := listeners(t, 3)
 	memberOf(t, 1, ls, Members{Addresses: map[uint64]string{2: ls[2].Addr().String()}})
 	c := memberOf(t, 3, ls, members(3, ls, 1, 3))
@@ -69,7 +69,8 @@ func TestStrangerWithoutMembers(t *testing.T) {
 	}
 }
 
-// 8.2: a removed node's streams end, it is told so when it dials, and it is dialled no more.
+// A removed node's streams are closed, it is told of its removal when it dials, and it is no longer dialled
+// [8.2].
 func TestRemovedMember(t *testing.T) {
 	ls := listeners(t, 2)
 	a, b := memberOf(t, 1, ls, members(2, ls, 1, 2)), memberOf(t, 2, ls, members(2, ls, 1, 2))
@@ -84,13 +85,14 @@ func TestRemovedMember(t *testing.T) {
 	if a.Connected(2) || a.SendNote(2, Note{Kind: NoteCut}) {
 		t.Error("the removed node is still a peer")
 	}
-	a.SetMembers(members(1, ls, 1, 2)) // older than what is known
+	a.SetMembers(members(1, ls, 1, 2)) // older than the current list, so it is ignored
 	if _, err := b.Ask(t.Context(), 1); !errors.Is(err, ErrRemoved) {
 		t.Errorf("%v", err)
 	}
 }
 
-// 8.2: of two removed nodes none sends the other away: a member that doesn't know of it yet may need both to find out.
+// A removed node does not tell another removed node to exit. A member that does not know of the change yet may
+// need both of their votes [8.2].
 func TestRemovedTogether(t *testing.T) {
 	ls := listeners(t, 3)
 	memberOf(t, 1, ls, members(3, ls, 3))
@@ -100,7 +102,8 @@ func TestRemovedTogether(t *testing.T) {
 	}
 }
 
-// A member's address may change: its hello, or the state, says where it is now; what the operator has said stands above both.
+// A member's new address is learned from its hello or from the member list. The operator's setting overrides
+// both.
 func TestAddressChanges(t *testing.T) {
 	ls := listeners(t, 3)
 	a := memberOf(t, 1, ls, Members{Addresses: map[uint64]string{2: "", 1: ls[1].Addr().String()}, Last: 2})
@@ -116,18 +119,18 @@ func TestAddressChanges(t *testing.T) {
 	memberOf(t, 2, moved, Members{Addresses: map[uint64]string{1: ""}, Last: 2})
 	a.wait(t, "up", 2)
 
-	fixed := start(t, stampOf(1), map[uint64]net.Listener{2: ls[1]}, nil)
+	fixed := start(t, identityOf(1), map[uint64]net.Listener{2: ls[1]}, nil)
 	fixed.SetMembers(members(2, ls, 1, 2))
 	if got, err := fixed.address(2); err != nil || got != ls[1].Addr().String() {
 		t.Errorf("%s, %v; the operator said %s", got, err, ls[1].Addr())
 	}
 }
 
-// Members that come before Run, or after its end, start nothing that outlives it.
+// Members that are set before Run or after it has returned start no goroutine that outlives it.
 func TestMembersAroundRun(t *testing.T) {
 	ls := listeners(t, 2)
 	r := &recorder{events: make(chan event, 100)}
-	n := New(Config{Stamp: stampOf(1), Listener: ls[1], Handler: r})
+	n := New(Config{Stamp: identityOf(1), Listener: ls[1], Handler: r})
 	n.SetMembers(members(2, ls, 1, 2))
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
@@ -139,9 +142,9 @@ func TestMembersAroundRun(t *testing.T) {
 	n.SetMembers(members(9, ls, 1, 2))
 }
 
-// A start applies old entries again, of a time when members had not said yet where they are, or had not joined. What was known stays known: a node
-// that nobody dials, since it was removed, would never find anybody to tell it.
-func TestOldEntriesTakeNoAddressAway(t *testing.T) {
+// After a restart, replayed entries give member lists that lack addresses or members. They must not erase known
+// addresses. Otherwise a removed node, which no peer dials, could never learn of its removal.
+func TestReplayedMemberListsKeepKnownAddresses(t *testing.T) {
 	ls := listeners(t, 3)
 	memberOf(t, 1, ls, members(3, ls, 1))
 	c := memberOf(t, 3, ls, members(3, ls, 1, 3))

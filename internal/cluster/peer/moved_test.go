@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// moving starts nodes that know each other at old addresses, where nothing listens. Those in moved listen elsewhere.
+// moving starts nodes that know each other's old addresses. Those in moved listen at a new address instead.
 func moving(t *testing.T, size uint64, moved []uint64, change func(id uint64, now map[uint64]net.Listener, c *Config),
 ) map[uint64]*node {
 	t.Helper()
@@ -22,7 +22,7 @@ func moving(t *testing.T, size uint64, moved []uint64, change func(id uint64, no
 	}
 	nodes := map[uint64]*node{}
 	for _, id := range ids {
-		nodes[id] = start(t, stampOf(id), nil, func(c *Config) {
+		nodes[id] = start(t, identityOf(id), nil, func(c *Config) {
 			c.Members, c.Listener, c.Address = members(size, old, ids...), now[id], now[id].Addr().String()
 			if change != nil {
 				change(id, now, c)
@@ -64,7 +64,7 @@ func TestHintsOnOneNodeReuniteAClusterThatHasMoved(t *testing.T) {
 	}))
 }
 
-// A recovering node opens no streams, so no note reaches it. The others have to come to it.
+// A recovering node opens no streams, so it gets no address notes. The others have to dial it.
 func TestRecoveringNodeThatMovedFindsAnotherThatMoved(t *testing.T) {
 	t.Parallel()
 	nodes := moving(t, 3, []uint64{1, 2}, func(id uint64, _ map[uint64]net.Listener, c *Config) {
@@ -92,7 +92,7 @@ func TestHintsNeverOverrideAFixedAddress(t *testing.T) {
 	ls := listeners(t, 3)
 	memberOf(t, 2, ls, members(2, ls, 1, 2))
 	_ = ls[3].Close()
-	a := start(t, stampOf(1), map[uint64]net.Listener{1: ls[1], 2: ls[3]}, func(c *Config) {
+	a := start(t, identityOf(1), map[uint64]net.Listener{1: ls[1], 2: ls[3]}, func(c *Config) {
 		c.Hints = members(2, ls, 2).Addresses
 	})
 	if _, err := a.Ask(t.Context(), 2); err == nil {

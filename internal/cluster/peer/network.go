@@ -16,26 +16,26 @@ import (
 	"github.com/oncemq/oncemq/internal/transport/throttle"
 )
 
-// Network is a node's connections to all its peers. Methods are safe for concurrent use.
+// Network holds a node's connections to all of its peers. Its methods are safe for concurrent use.
 type Network struct {
-	config  Config
-	book    book
-	founded chan struct{} // closed once the stamp names a cluster
-	fetches chan struct{} // one for each fetch that is served
-	joins   chan struct{} // one for each that is joining
-	doors   strangers
-	port    *sniff.Port
-	// throttle limits what all fetches get together.
+	config       Config
+	book         addressBook
+	bootstrapped chan struct{} // closed once the identity names a cluster
+	fetches      chan struct{} // a semaphore for the fetches being served
+	joins        chan struct{} // a semaphore for the joins being served
+	handshakes   handshakeLimiter
+	port         *sniff.Port
+	// throttle limits the total rate of all fetches.
 	throttle throttle.Limiter
 
 	mu       sync.Mutex
-	stamp    Stamp                // guarded by mu
-	accepted map[net.Conn]uint64  // open accepted connections, and whose they are; 0: not known yet; guarded by mu
+	identity Stamp                // guarded by mu
+	accepted map[net.Conn]uint64  // open accepted connections, with their node ID or 0; guarded by mu
 	closed   bool                 // guarded by mu
-	said     map[string]time.Time // when a complaint was logged last; guarded by mu
+	warnedAt map[string]time.Time // when each warning was last logged; guarded by mu
 }
 
-// New checks the configuration; it starts nothing.
+// New returns a Network with defaults filled in. It starts nothing.
 func New(config Config) *Network {
 	if config.Dial == nil {
 		dialer := &net.Dialer{Control: tune}
@@ -56,22 +56,22 @@ func New(config Config) *Network {
 		config.FetchBytes = 100 << 20
 	}
 	n := &Network{
-		config:   config,
-		fetches:  make(chan struct{}, maxFetches),
-		joins:    make(chan struct{}, maxJoins),
-		throttle: throttle.New(float64(config.FetchBytes)),
-		founded:  make(chan struct{}),
-		accepted: map[net.Conn]uint64{},
-		said:     map[string]time.Time{},
+		config:       config,
+		fetches:      make(chan struct{}, maxFetches),
+		joins:        make(chan struct{}, maxJoins),
+		throttle:     throttle.New(float64(config.FetchBytes)),
+		bootstrapped: make(chan struct{}),
+		accepted:     map[net.Conn]uint64{},
+		warnedAt:     map[string]time.Time{},
 	}
 	n.port = &sniff.Port{Role: sniff.Peers, Secure: config.Security != nil, Logger: config.Logger}
-	newBook(n, &config)
+	initBook(n, &config)
 	n.SetStamp(config.Stamp)
 	return n
 }
 
-// Run serves and dials until ctx ends; it returns when all its goroutines are gone. Streams
-// are dialled only once the stamp names a cluster; Ask is answered from the start.
+// Run accepts and dials connections until ctx ends, and returns when all its goroutines have exited. It opens
+// streams only once the identity names a cluster, but answers Ask from the start.
 func (n *Network) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	if n.config.Listener != nil {
@@ -95,39 +95,39 @@ func (n *Network) Run(ctx context.Context) {
 	wg.Wait()
 }
 
-// SetStamp changes the stamp when the cluster is founded.
+// SetIdentity replaces this node's identity after the cluster has been bootstrapped.
 func (n *Network) SetStamp(s Stamp) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.stamp.Cluster == [16]byte{} && s.Cluster != [16]byte{} {
-		close(n.founded)
+	if n.identity.Cluster == [16]byte{} && s.Cluster != [16]byte{} {
+		close(n.bootstrapped)
 	}
-	n.stamp = s
+	n.identity = s
 }
 
-func (n *Network) currentStamp() Stamp {
+func (n *Network) currentIdentity() Stamp {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.stamp
+	return n.identity
 }
 
-// Ask asks a peer for its stamp: the bootstrap question "are you empty?" [8.2]. ErrRefused
-// where it won't talk to this node.
+// Ask returns a peer's identity. A bootstrapping node uses it to find out whether the peer's directory is empty
+// too [8.2]. Ask returns ErrRefused if the peer does not accept this node.
 func (n *Network) Ask(ctx context.Context, peer uint64) (Stamp, error) {
-	conn, stamp, err := n.dialAndGreet(ctx, peer, purposeAsk)
+	conn, identity, err := n.dialAndGreet(ctx, peer, purposeAsk)
 	if err != nil {
 		return Stamp{}, err
 	}
-	return stamp, conn.Close()
+	return identity, conn.Close()
 }
 
-// open dials a stream.
+// open dials a peer for the given purpose.
 func (n *Network) open(ctx context.Context, peer uint64, what purpose) (net.Conn, error) {
 	conn, _, err := n.dialAndGreet(ctx, peer, what)
 	return conn, err
 }
 
-// dialAt connects to a peer at one address and takes the handshake.
+// dialAt connects to a peer at one address and performs the handshake.
 func (n *Network) dialAt(ctx context.Context, address string, peer uint64, what purpose) (net.Conn, Stamp, error) {
 	dialCtx, cancel := context.WithTimeout(ctx, n.config.DialTimeout)
 	defer cancel()
@@ -135,13 +135,13 @@ func (n *Network) dialAt(ctx context.Context, address string, peer uint64, what 
 	if err != nil {
 		return nil, Stamp{}, err
 	}
-	// The end of ctx must end a handshake too.
+	// Closing the connection makes the end of ctx interrupt the handshake too.
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
-	var stamp Stamp
+	var identity Stamp
 	socket := nowait.Wrap(conn)
 	secured, err := n.secureDial(dialCtx, socket, peer)
 	if err == nil {
-		stamp, err = n.greet(secured, peer, what)
+		identity, err = n.greet(secured, peer, what)
 	}
 	if !stop() && err == nil {
 		err = ctx.Err()
@@ -150,10 +150,10 @@ func (n *Network) dialAt(ctx context.Context, address string, peer uint64, what 
 		conn.Close()
 		return nil, Stamp{}, secureError(err)
 	}
-	return outgoing{secured, socket}, stamp, nil
+	return outgoing{secured, socket}, identity, nil
 }
 
-// accept takes connections until the listener is closed.
+// accept accepts connections until the listener is closed.
 func (n *Network) accept(ctx context.Context, wg *sync.WaitGroup) {
 	for {
 		conn, err := n.config.Listener.Accept()
@@ -161,7 +161,7 @@ func (n *Network) accept(ctx context.Context, wg *sync.WaitGroup) {
 			if ctx.Err() != nil || errors.Is(err, net.ErrClosed) {
 				return
 			}
-			n.complain(0, "accepting", err)
+			n.warn(0, "accepting", err)
 			select {
 			case <-time.After(minRedial):
 			case <-ctx.Done():
@@ -169,7 +169,7 @@ func (n *Network) accept(ctx context.Context, wg *sync.WaitGroup) {
 			}
 			continue
 		}
-		leave, ok := n.doors.enter(conn)
+		leave, ok := n.handshakes.enter(conn)
 		if !ok {
 			conn.Close()
 			continue
@@ -186,14 +186,15 @@ func (n *Network) accept(ctx context.Context, wg *sync.WaitGroup) {
 	}
 }
 
-// receive finds out who has connected, and serves it until it is gone; admitted is called once that is known.
-func (n *Network) receive(ctx context.Context, conn net.Conn, admitted func()) {
+// receive authenticates an accepted connection, and serves it until it ends. It calls handshakeDone after the
+// handshake.
+func (n *Network) receive(ctx context.Context, conn net.Conn, handshakeDone func()) {
 	v, err := n.secureAccept(ctx, n.port.Guard(conn))
 	if err == nil && v.joining {
 		err = n.serveJoin(ctx, v)
 	}
 	if err != nil {
-		n.complain(0, "accepting a connection", err)
+		n.warn(0, "accepting a connection", err)
 		return
 	}
 	if v.joining {
@@ -203,16 +204,17 @@ func (n *Network) receive(ctx context.Context, conn net.Conn, admitted func()) {
 	defer in.endBatch()
 	r := bufio.NewReaderSize(in, 64<<10)
 	h, err := n.admit(v.conn, r, v.node)
-	admitted()
+	handshakeDone()
 	if err != nil {
-		n.complain(h.stamp.Node, "answering", err)
+		n.warn(h.identity.Node, "answering", err)
 		return
 	}
-	n.accredit(conn, h.stamp.Node)
+	n.assignConn(conn, h.identity.Node)
 	n.serve(ctx, in, r, h)
 }
 
-// batchReader reads a stream, and calls Config.Drained between the batches of frames.
+// batchReader reads a stream. Before each read from the socket, it calls Config.Drained if frames have been
+// handled.
 type batchReader struct {
 	conn    net.Conn
 	drained func()
@@ -231,18 +233,18 @@ func (b *batchReader) endBatch() {
 	b.handled = false
 }
 
-// serve reads a stream until it ends.
+// serve serves an admitted connection until it ends.
 func (n *Network) serve(ctx context.Context, in *batchReader, r *bufio.Reader, h hello) {
-	from := h.stamp.Node
+	from := h.identity.Node
 	switch h.purpose {
 	case purposeAsk:
 		return
 	case purposeFetch:
 		if err := n.serveFetch(ctx, in.conn, r, from); errors.Is(err, ErrFrame) {
-			n.complain(from, "serving a fetch", err)
+			n.warn(from, "serving a fetch", err)
 		}
 		return
-	default: // frames come
+	default: // a stream, which is read below
 	}
 	if l := n.link(from); l != nil {
 		l.wake()
@@ -256,7 +258,7 @@ func (n *Network) serve(ctx context.Context, in *batchReader, r *bufio.Reader, h
 		}
 		if err != nil {
 			if errors.Is(err, ErrFrame) {
-				n.complain(from, "reading", err)
+				n.warn(from, "reading", err)
 			}
 			return
 		}
@@ -267,7 +269,7 @@ func (n *Network) serve(ctx context.Context, in *batchReader, r *bufio.Reader, h
 	}
 }
 
-// dispatch hands one frame to the handler.
+// dispatch decodes one frame and passes it to the handler.
 func dispatch(h Handler, from uint64, kind byte, body []byte) error {
 	switch kind {
 	case frameRaft:
@@ -290,19 +292,19 @@ func dispatch(h Handler, from uint64, kind byte, body []byte) error {
 	return nil
 }
 
-// SendRaft queues a raft message, on the urgent or the bulk stream. false: not connected, or
-// the queue is full; the message is dropped.
+// SendRaft queues a Raft message on the urgent or the bulk stream. It drops the message and returns false if
+// the peer is not connected or the queue is full.
 func (n *Network) SendRaft(to uint64, urgent bool, p Payload) bool {
 	return n.send(to, urgent, item{kind: frameRaft, payload: p})
 }
 
-// SendRecords queues records on the bulk stream; Data is owned by the Network from then on.
-// false: nothing was queued; send again later.
+// SendRecords queues records on the bulk stream, and takes ownership of r.Data. If it returns false, nothing
+// was queued and the caller should send them again later.
 func (n *Network) SendRecords(to uint64, r Records) bool {
 	return n.send(to, false, item{kind: frameRecords, records: r})
 }
 
-// SendNote queues a note on the urgent stream. false: it was not.
+// SendNote queues a note on the urgent stream, and reports whether it did.
 func (n *Network) SendNote(to uint64, note Note) bool {
 	return n.send(to, true, item{kind: frameNote, note: note})
 }
@@ -316,7 +318,7 @@ func (n *Network) send(to uint64, urgent bool, it item) bool {
 	return q != nil && q.put(it)
 }
 
-// Connected reports that both streams to the peer are open.
+// Connected reports whether both streams to the peer are open.
 func (n *Network) Connected(peer uint64) bool {
 	l := n.link(peer)
 	return l != nil && l.queue(true) != nil
@@ -339,9 +341,11 @@ func (n *Network) untrack(conn net.Conn) {
 	conn.Close()
 }
 
-// complain logs what only people can mend, each text at most every 10 s; of strangers (peer 0), who can bring ever new ones, any one.
-func (n *Network) complain(peer uint64, doing string, err error) {
-	if errors.Is(err, errNotFounded) || errors.Is(err, errRecovering) || errors.Is(err, net.ErrClosed) || errors.Is(err, io.EOF) {
+// warn logs a problem that needs an operator, each distinct message at most every 10 s. For unidentified peers,
+// where peer is 0, the limit applies per activity, because they could vary the error text at will.
+func (n *Network) warn(peer uint64, doing string, err error) {
+	if errors.Is(err, errNotBootstrapped) || errors.Is(err, errRecovering) || errors.Is(err, net.ErrClosed) ||
+		errors.Is(err, io.EOF) {
 		return
 	}
 	text := fmt.Sprint(peer, doing, err)
@@ -349,15 +353,15 @@ func (n *Network) complain(peer uint64, doing string, err error) {
 		text = doing
 	}
 	n.mu.Lock()
-	again := time.Since(n.said[text]) < 10*time.Second
-	if !again {
-		if len(n.said) > 100 {
-			clear(n.said)
+	recent := time.Since(n.warnedAt[text]) < 10*time.Second
+	if !recent {
+		if len(n.warnedAt) > 100 {
+			clear(n.warnedAt)
 		}
-		n.said[text] = time.Now()
+		n.warnedAt[text] = time.Now()
 	}
 	n.mu.Unlock()
-	if !again {
+	if !recent {
 		n.config.Logger.Warn("peer connection", "event", "cluster.peer", "peer", peer, "while", doing, "error", err)
 	}
 }

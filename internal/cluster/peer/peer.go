@@ -8,99 +8,101 @@ import (
 	"time"
 )
 
-// Version is the version of the protocol; another one is refused.
+// Version is the version of the peer protocol. A node with another version is refused.
 const Version = 1
 
 // The errors of this package.
 var (
-	// ErrRefused: the other node answered the handshake with a "no"; its reason is in the text.
+	// ErrRefused means that the other node has refused the handshake or a request. The error's text gives the
+	// reason.
 	ErrRefused = errors.New("oncemq: the peer refused the connection")
-	// ErrFrame: bytes that are no valid frame.
+	// ErrFrame means that the other node has sent an invalid frame.
 	ErrFrame = errors.New("oncemq: bad frame from a peer")
 )
 
-// Stamp says who a node is. Both sides of a handshake must agree in Cluster and History, and in Voters while one of them
-// belongs to no cluster yet.
+// Identity identifies a node in the handshake. Both sides must have the same Cluster and Timeline. While one of
+// them has no cluster yet, they must have the same Voters instead.
 type Stamp struct {
-	// Cluster is the cluster's id, zero for a node with an empty directory [8.2].
+	// Cluster is the cluster's ID, or zero if the node's directory has no cluster yet [8.2].
 	Cluster [16]byte
-	// History is changed by restore and forced recovery (C1).
+	// Timeline rises with every restore and forced recovery (C1).
 	History uint16
-	// Node is the node's raft id.
+	// Node is the node's Raft ID.
 	Node uint64
-	// Birth was drawn when the node's directory was made.
+	// Birth is a random ID that was chosen when the node's directory was created.
 	Birth [16]byte
-	// Voters are the ids of the nodes that the cluster was founded with, ascending.
+	// Voters are the IDs of the cluster's initial voters, ascending.
 	Voters []uint64
 }
 
-// Payload is bytes to be sent, encoded on the writer's goroutine.
+// Payload is a message that is encoded only when it is written, possibly on another goroutine.
 type Payload interface {
-	// AppendTo adds the encoding to dst.
+	// AppendTo appends the encoding to dst.
 	AppendTo(dst []byte) []byte
-	// Size is about the length of the encoding, for the queue's bound.
+	// Size estimates the length of the encoding, for the queue's limit.
 	Size() int
 }
 
-// Handler takes what comes from peers. Methods are called on the readers' goroutines, those
-// of one stream of one peer one at a time; blocking holds that stream back.
+// Handler receives messages and connection events from peers. Its methods are called on several goroutines, but
+// one at a time for each stream. A method that blocks stops the reading of its stream.
 type Handler interface {
-	// Raft takes a raft message; message is borrowed for the call.
+	// Raft receives a Raft message, which is valid only during the call.
 	Raft(from uint64, message []byte)
-	// Records takes records of a home; Data is borrowed for the call.
+	// Records receives a peer's records, whose Data is valid only during the call.
 	Records(from uint64, records Records)
-	// Note takes a small message.
+	// Note receives a note, whose Data is valid only during the call.
 	Note(from uint64, note Note)
-	// PeerUp: both streams to the peer are open, again; they begin empty.
+	// PeerUp reports that both streams to the peer are open. They start empty.
 	PeerUp(peer uint64)
-	// PeerLost: a stream to the peer was lost; what was queued or sent may not arrive. A
-	// fresh dial follows by itself.
+	// PeerLost reports that a stream to the peer has broken, so messages that were queued or sent may not
+	// arrive. The Network dials again by itself.
 	PeerLost(peer uint64)
-	// PeerGone: after a loss, a fresh dial failed. refused: the peer's machine answers that
-	// nobody listens there: its process is gone [3.8]. Called once per loss, again if a
-	// dial that timed out is refused later.
+	// PeerGone reports that redialling a lost peer has failed. refused means that the peer's host refused the
+	// connection, so its process is gone [3.8]. PeerGone is called once per loss, and a second time if a dial
+	// is refused after an earlier one failed in another way.
 	PeerGone(peer uint64, refused bool)
-	// Removed: the peer knows that this node was removed from the cluster.
+	// Removed reports that, according to the peer, this node was removed from the cluster.
 	Removed(peer uint64)
 }
 
-// Records is a run of encoded records from a home for the leader of Term.
+// Records holds consecutive encoded records that a node forwards to the leader of Term.
 type Records struct {
 	Term uint64
-	// Stream rises whenever the home starts anew from its oldest unapplied record.
+	// Stream rises whenever the node starts resending from its oldest unapplied record.
 	Stream uint64
 	Data   []byte
 }
 
-// NoteKind tells notes apart. Values are on the wire: never renumber.
+// NoteKind is the type of a note. The values are on the wire, so never renumber them.
 type NoteKind uint8
 
-// The notes.
+// The kinds of notes. Each comment names the fields of Note that the kind uses.
 const (
-	// NoteNodeUp asks the leader for an epoch for the sender: Nonce, Data = its announcement [1.2].
+	// NoteNodeUp asks the leader for a new epoch. Nonce identifies the request, and Data is the sender's
+	// announcement [1.2].
 	NoteNodeUp NoteKind = 1 + iota
-	// NoteNodeDown tells the leader that the sender's epoch Index ends of its own will.
+	// NoteNodeDown asks the leader to end the sender's epoch, which is in Index.
 	NoteNodeDown
-	// NoteRefused tells everyone that the sender's dial of Node was refused [3.8].
+	// NoteRefused tells all nodes that the sender dialled Node and was refused [3.8].
 	NoteRefused
-	// NoteClock tells the leader the sender's civil clock, in ms: Clock [4.5].
+	// NoteClock tells the leader the sender's wall-clock time, in milliseconds in Clock [4.5].
 	NoteClock
-	// NoteCut tells that every node has the log up to Index on disk [6.2].
+	// NoteSynced announces that every node has the log on disk up to Index [6.2].
 	NoteCut
-	// NoteDigest tells the leader the sender's digest Number after entry Index [7.2].
+	// NoteDigest tells the leader that the sender's digest after entry Index is Number [7.2].
 	NoteDigest
-	// NoteRoom tells everyone the sender's room: Number = command.Room of its disk, Index = bytes of state that it has memory
-	// for [8.5].
+	// NoteCapacity tells all nodes the sender's capacity. Number is the free-space level of its disk, and Index
+	// is its memory budget in bytes [8.5].
 	NoteRoom
-	// NoteTransfer asks the leader to hand leadership over, to Node or, where that is 0, to whom it likes.
+	// NoteTransfer asks the leader to transfer leadership to Node, or to any voter if Node is 0.
 	NoteTransfer
-	// NoteCommit tells who asks for a vote that the entry Index, of the term Number, is committed. With Index 0 it
-	// carries an address instead, and never reaches the Handler: see addressNote.
+	// NoteCommit tells a candidate that entry Index, whose term is Number, is committed. With an Index of 0 it
+	// carries an address instead, and never reaches the Handler (see addressNote).
 	NoteCommit
 	noteEnd
 )
 
-// Note is a small message; which fields are set stands at the kind.
+// Note is a small control message outside Raft. Its Kind determines which fields are used.
 type Note struct {
 	Kind   NoteKind
 	Node   uint64
@@ -108,48 +110,49 @@ type Note struct {
 	Number uint64
 	Clock  int64
 	Nonce  [16]byte
-	// Data is borrowed from what came, at most MaxNoteData bytes.
+	// Data has at most MaxNoteData bytes. In a received note it aliases the read buffer.
 	Data []byte
 }
 
-// MaxNoteData is the most bytes that a note carries beside its numbers.
+// MaxNoteData is the maximum length of Note.Data.
 const MaxNoteData = 4 << 10
 
 // Config configures a Network.
 type Config struct {
-	// Stamp is this node's; SetStamp changes it once the cluster is founded.
+	// Identity is this node's identity. SetIdentity replaces it once the cluster is bootstrapped.
 	Stamp Stamp
-	// Addresses are those that the operator has said, by id: nothing that nodes say of themselves overrides them.
+	// Addresses are the peer addresses that the operator has set, by ID. They override the addresses that nodes
+	// announce.
 	Addresses map[uint64]string
 	// Hints are addresses to try, by id, if a member is not at its known address. They never override Addresses.
 	Hints map[uint64]string
-	// Members are the others that are known at the start; SetMembers changes them.
+	// Members are the members that are known at startup. SetMembers updates them.
 	Members Members
-	// Address is where this node says that it is reached; empty: nowhere.
+	// Address is the peer address that this node announces. It may be empty.
 	Address string
-	// Drained, if not nil, is called on a stream's reader after frames went to the Handler, before it reads more from
-	// the socket. The Handler may put its work off until then, and so do it in batches.
+	// Drained, if not nil, is called on a stream's goroutine after frames were passed to the Handler, before
+	// more are read from the socket. The Handler may defer its work until then, and so do it in batches.
 	Drained func()
-	// Listener takes connections; Run closes it. Nil for a lone node.
+	// Listener accepts connections from peers, and Run closes it. It may be nil for a single node.
 	Listener net.Listener
-	// Dial reaches an address; nil: TCP.
+	// Dial connects to an address. The default uses TCP.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
-	// Security protects all connections; nil: plaintext, for loopback.
+	// Security protects all connections. If it is nil they use plaintext, which is meant for loopback.
 	Security Security
-	// Joiner lets new nodes in, where there is Security; nil: nobody.
+	// Joiner admits new nodes, and needs Security. If it is nil, no node can join through this one.
 	Joiner Joiner
-	// Handler takes what comes.
+	// Handler receives the messages from peers.
 	Handler Handler
-	// Source is what other nodes may fetch here; nil: nothing.
+	// Source serves fetches and queries. If it is nil, they are refused.
 	Source Source
-	// FetchBytes is how many bytes a second are sent to all who fetch; 100 MiB where 0.
+	// FetchBytes limits the total bytes per second sent to fetching nodes. The default is 100 MiB.
 	FetchBytes int64
-	// FetchOnly is for a node that recovers: it asks and fetches, and others may do so here, but there are no streams.
+	// FetchOnly disables the streams, for a recovering node. Fetches and queries still work in both directions.
 	FetchOnly bool
-	// Logger is slog.Default() where nil.
+	// Logger defaults to slog.Default().
 	Logger *slog.Logger
-	// QueueBytes bounds what waits for one stream; 16 MiB where 0.
+	// QueueBytes limits the send queue of each stream. The default is 16 MiB.
 	QueueBytes int
-	// DialTimeout bounds a dial with its handshake; 1 s where 0.
+	// DialTimeout limits a dial and its handshake. The default is 1 s.
 	DialTimeout time.Duration
 }

@@ -24,7 +24,7 @@ type event struct {
 	data string
 }
 
-// recorder is a Handler that hands every call to a channel.
+// recorder is a Handler that sends every call to a channel.
 type recorder struct{ events chan event }
 
 func (r *recorder) Raft(from uint64, m []byte) { r.events <- event{"raft", from, string(m)} }
@@ -71,14 +71,14 @@ type node struct {
 	stop func()
 }
 
-func start(t *testing.T, stamp Stamp, ls map[uint64]net.Listener, change func(*Config)) *node {
+func start(t *testing.T, identity Stamp, ls map[uint64]net.Listener, change func(*Config)) *node {
 	t.Helper()
 	addrs := map[uint64]string{}
 	for id, l := range ls {
 		addrs[id] = l.Addr().String()
 	}
 	r := &recorder{events: make(chan event, 1000)}
-	config := Config{Stamp: stamp, Addresses: addrs, Listener: ls[stamp.Node], Handler: r}
+	config := Config{Stamp: identity, Addresses: addrs, Listener: ls[identity.Node], Handler: r}
 	if change != nil {
 		change(&config)
 	}
@@ -91,8 +91,8 @@ func start(t *testing.T, stamp Stamp, ls map[uint64]net.Listener, change func(*C
 	return &node{n, r, stop}
 }
 
-// listen listens on addr; on a free one if it is empty, outside of what the kernel gives to
-// outgoing connections: a test may listen there again.
+// listen listens on addr. If addr is empty, it picks a free port outside the ephemeral range, so that a test
+// can listen there again later.
 func listen(t *testing.T, addr string) net.Listener {
 	t.Helper()
 	if addr == "" {
@@ -110,13 +110,13 @@ func listen(t *testing.T, addr string) net.Listener {
 	return l
 }
 
-func stampOf(node uint64) Stamp {
+func identityOf(node uint64) Stamp {
 	return Stamp{Cluster: [16]byte{7}, Node: node, Birth: [16]byte{byte(node)}, Voters: []uint64{1, 2}}
 }
 
 func pair(t *testing.T) (map[uint64]net.Listener, *node, *node) {
 	ls := map[uint64]net.Listener{1: listen(t, ""), 2: listen(t, "")}
-	a, b := start(t, stampOf(1), ls, nil), start(t, stampOf(2), ls, nil)
+	a, b := start(t, identityOf(1), ls, nil), start(t, identityOf(2), ls, nil)
 	a.want(t, event{"up", 2, ""})
 	b.want(t, event{"up", 1, ""})
 	return ls, a, b
@@ -140,13 +140,13 @@ func TestSend(t *testing.T) {
 	}
 }
 
-// A process that is gone is told at once; a connection that was merely cut is not a death
-// [3.8].
+// A peer whose process has exited is reported as gone at once. A connection that merely broke is only reported
+// as lost [3.8].
 func TestGoneAndLost(t *testing.T) {
 	ls, a, b := pair(t)
 	a.mu.Lock()
 	for conn := range a.accepted {
-		conn.Close() // b's streams to a are cut
+		conn.Close() // breaks b's streams to a
 	}
 	a.mu.Unlock()
 	b.want(t, event{"lost", 1, ""})
@@ -164,12 +164,12 @@ func TestGoneAndLost(t *testing.T) {
 		t.Error("still connected")
 	}
 	ls[1] = listen(t, ls[1].Addr().String())
-	again := start(t, stampOf(1), ls, nil)
+	again := start(t, identityOf(1), ls, nil)
 	b.want(t, event{"up", 1, ""})
 	again.want(t, event{"up", 2, ""})
 }
 
-// A full queue refuses and loses nothing that it took.
+// A full queue refuses new items, and keeps those that it has accepted.
 func TestFullQueue(t *testing.T) {
 	q := newQueue(1000)
 	if !q.put(item{kind: frameRaft, payload: text(strings.Repeat("x", 2000))}) {
@@ -184,25 +184,25 @@ func TestFullQueue(t *testing.T) {
 }
 
 func TestRefusals(t *testing.T) {
-	other := func(change func(*Stamp)) Stamp { s := stampOf(2); change(&s); return s }
+	other := func(change func(*Stamp)) Stamp { s := identityOf(2); change(&s); return s }
 	for name, tc := range map[string]struct {
 		stamp Stamp
 		want  string
 	}{
-		"cluster": {other(func(s *Stamp) { s.Cluster = [16]byte{8} }), "belongs to cluster"},
-		"history": {other(func(s *Stamp) { s.History = 3 }), "history"},
-		"voters":  {other(func(s *Stamp) { s.Cluster, s.Voters = [16]byte{}, []uint64{2} }), "same --peers"},
+		"cluster":  {other(func(s *Stamp) { s.Cluster = [16]byte{8} }), "belongs to cluster"},
+		"timeline": {other(func(s *Stamp) { s.History = 3 }), "timeline"},
+		"voters":   {other(func(s *Stamp) { s.Cluster, s.Voters = [16]byte{}, []uint64{2} }), "same --peers"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			ls := map[uint64]net.Listener{1: listen(t, ""), 2: listen(t, "")}
 			var mu sync.Mutex
-			var said [3]bytes.Buffer
+			var logged [3]bytes.Buffer
 			logTo := func(i int) func(*Config) {
 				return func(c *Config) {
-					c.Logger = slog.New(slog.NewTextHandler(&lockedWriter{&mu, &said[i]}, nil))
+					c.Logger = slog.New(slog.NewTextHandler(&lockedWriter{&mu, &logged[i]}, nil))
 				}
 			}
-			a := start(t, stampOf(1), ls, logTo(1))
+			a := start(t, identityOf(1), ls, logTo(1))
 			b := start(t, tc.stamp, ls, logTo(2))
 			_, err := b.Ask(t.Context(), 1)
 			if !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), tc.want) {
@@ -211,7 +211,7 @@ func TestRefusals(t *testing.T) {
 			waitFor(t, func() bool { // both sides log it
 				mu.Lock()
 				defer mu.Unlock()
-				return strings.Contains(said[1].String(), tc.want) && strings.Contains(said[2].String(), tc.want)
+				return strings.Contains(logged[1].String(), tc.want) && strings.Contains(logged[2].String(), tc.want)
 			})
 			if a.Connected(2) || b.Connected(1) {
 				t.Error("connected")
@@ -220,24 +220,23 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-// Nodes with an empty directory answer the bootstrap question and open streams once both
-// know their cluster [8.2].
-func TestAskBeforeFounding(t *testing.T) {
+// Nodes without a cluster exchange their identities, and open streams once both have bootstrapped [8.2].
+func TestAskBeforeBootstrap(t *testing.T) {
 	ls := map[uint64]net.Listener{1: listen(t, ""), 2: listen(t, "")}
-	empty := func(node uint64) Stamp { s := stampOf(node); s.Cluster = [16]byte{}; return s }
+	empty := func(node uint64) Stamp { s := identityOf(node); s.Cluster = [16]byte{}; return s }
 	a, b := start(t, empty(1), ls, nil), start(t, empty(2), ls, nil)
 	got, err := a.Ask(t.Context(), 2)
-	if err != nil || got.Node != 2 || got.Birth != stampOf(2).Birth || got.Cluster != [16]byte{} {
+	if err != nil || got.Node != 2 || got.Birth != identityOf(2).Birth || got.Cluster != [16]byte{} {
 		t.Fatalf("answer %+v, %v", got, err)
 	}
-	a.SetStamp(stampOf(1))
-	b.SetStamp(stampOf(2))
+	a.SetStamp(identityOf(1))
+	b.SetStamp(identityOf(2))
 	a.want(t, event{"up", 2, ""})
 	b.want(t, event{"up", 1, ""})
 }
 
-// A stranger's bytes end its own connection only.
-func TestStranger(t *testing.T) {
+// Invalid bytes from an unknown client close only that client's connection.
+func TestInvalidBytesCloseOnlyTheirConnection(t *testing.T) {
 	ls, a, b := pair(t)
 	for _, junk := range []string{"SSH-2.0-OpenSSH_9.2\r\n", "\xff\xff\xff\xff\xff\xff\xff\xff", ""} {
 		conn, err := net.Dial("tcp", ls[2].Addr().String())
@@ -264,7 +263,7 @@ func FuzzFrame(f *testing.F) {
 	} {
 		f.Add(it.appendTo(nil))
 	}
-	h := hello{version: Version, purpose: purposeBulk, to: 2, stamp: stampOf(1)}
+	h := hello{version: Version, purpose: purposeBulk, to: 2, identity: identityOf(1)}
 	f.Add(h.appendTo(nil))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if h, err := decodeHello(data); err == nil && h.version == Version {

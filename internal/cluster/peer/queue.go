@@ -9,17 +9,17 @@ import (
 )
 
 const (
-	// writeBytes is about how much goes into one write.
+	// writeBytes is roughly the maximum size of one write.
 	writeBytes = 256 << 10
-	// writeTimeout ends a stream whose other side takes nothing.
+	// writeTimeout closes a stream whose other side has stopped reading.
 	writeTimeout = 10 * time.Second
-	// directBytes is the largest item that is written by whoever puts it.
+	// directBytes is the size of the largest item that put writes on the caller's goroutine.
 	directBytes = 32 << 10
-	// itemBytes is what a queued item counts beside its payload.
+	// itemBytes is the overhead that each queued item adds to the queue's size.
 	itemBytes = 64
 )
 
-// item is one thing to be sent.
+// item is one queued message.
 type item struct {
 	kind    byte
 	payload Payload
@@ -52,11 +52,11 @@ func (it *item) appendTo(dst []byte) []byte {
 // outgoing is a connection that this node has dialed.
 type outgoing struct {
 	net.Conn              // socket, or TLS on top of it
-	socket   *nowait.Conn // nil: every item goes to the writer
+	socket   *nowait.Conn // if nil, every item goes to the writer goroutine
 }
 
-// queue is what waits for one stream's writer, which takes all of it at once. While the stream is idle, a small item
-// is written by whoever puts it, which saves the writer's wake-up.
+// queue holds the items for one stream's writer goroutine, which takes all of them at once. While the stream is
+// idle, put writes a small item itself, which saves waking the writer.
 type queue struct {
 	limit int
 	wake  chan struct{} // capacity 1
@@ -64,14 +64,15 @@ type queue struct {
 
 	mu    sync.Mutex
 	items []item // guarded by mu
-	bytes int    // of items; guarded by mu
+	bytes int    // the size of items; guarded by mu
 	busy  bool   // the writer has work; guarded by mu
 	frame []byte // reused for direct writes; guarded by mu
 }
 
 func newQueue(limit int) *queue { return &queue{limit: limit, wake: make(chan struct{}, 1)} }
 
-// put reports false where the queue is full. One item always fits.
+// put queues or writes an item, and returns false if the queue is full. An empty queue accepts an item of any
+// size.
 func (q *queue) put(it item) bool {
 	size := it.size()
 	q.mu.Lock()
@@ -95,7 +96,8 @@ func (q *queue) put(it item) bool {
 	return true
 }
 
-// take returns everything queued and leaves into in its place. If that is nothing, the stream is idle.
+// take returns all queued items, and reuses the memory of into for the next ones. If there are none, the stream
+// becomes idle.
 func (q *queue) take(into []item) []item {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -104,8 +106,7 @@ func (q *queue) take(into []item) []item {
 	return items
 }
 
-// writeLoop writes what is queued until the connection fails or stop is closed. It flushes
-// whenever the queue is empty.
+// writeLoop writes the queued items in batches, until the connection fails or stop is closed.
 func (q *queue) writeLoop(stop <-chan struct{}) {
 	var buf []byte
 	var items []item
@@ -116,7 +117,7 @@ func (q *queue) writeLoop(stop <-chan struct{}) {
 			return
 		}
 		q.mu.Lock()
-		q.busy = true // the signal may be an old one
+		q.busy = true // the signal may be stale, so put may not have set this
 		q.mu.Unlock()
 		if !q.write(nil) {
 			return
@@ -139,7 +140,7 @@ func (q *queue) writeLoop(stop <-chan struct{}) {
 	}
 }
 
-// write writes the rest of a direct write, and then b. It closes the connection if that fails.
+// write writes whatever a direct write has left over, and then b. It closes the connection if that fails.
 func (q *queue) write(b []byte) bool {
 	_ = q.conn.SetWriteDeadline(time.Now().Add(writeTimeout))
 	err := q.conn.socket.Flush()

@@ -13,47 +13,48 @@ import (
 	"github.com/oncemq/oncemq/internal/transport/tlsconn"
 )
 
-// secureTimeout bounds the TLS handshake of who connects.
+// secureTimeout limits the TLS handshake of an accepted connection, and the dial of a join.
 const secureTimeout = 5 * time.Second
 
-// Security makes connections between nodes private and mutual. Package certs has it; its methods are safe for concurrent use.
+// Security provides mutual TLS between nodes. Package certs implements it. Its methods must be safe for
+// concurrent use.
 type Security interface {
-	// Server is for who connects, Client for a dial of a node.
+	// Server returns the configuration for accepted connections, and Client the one for dialling a node.
 	Server() *tls.Config
 	Client(node uint64) *tls.Config
-	// Node is the node that a connection of Server is of, by its verified certificate.
+	// Node returns the node ID in the verified certificate of an accepted connection.
 	Node(tls.ConnectionState) (uint64, error)
-	// Joining says that a connection of Server is of somebody who wants to become a node, and is none yet.
+	// Joining reports whether an accepted connection comes from a new node that wants to join.
 	Joining(tls.ConnectionState) bool
 }
 
-// secureDial puts TLS around a dialled connection.
+// secureDial wraps a dialled connection in TLS, if that is configured.
 func (n *Network) secureDial(ctx context.Context, conn net.Conn, peer uint64) (net.Conn, error) {
 	if n.config.Security == nil {
 		return conn, nil
 	}
 	secured := tlsconn.Client(conn, n.config.Security.Client(peer))
-	return abrupt{secured}, secured.HandshakeContext(ctx)
+	return abruptConn{secured}, secured.HandshakeContext(ctx)
 }
 
-// abrupt closes without a farewell, which a stuck socket would make wait for seconds: every frame has its length, so nobody takes
-// a cut for an end.
-type abrupt struct{ *tlsconn.Conn }
+// abruptConn closes a TLS connection without sending close_notify, which can block for seconds on a stuck
+// socket. That is safe, because every frame has a length and so truncation is detected.
+type abruptConn struct{ *tlsconn.Conn }
 
 // Close implements net.Conn.
-func (a abrupt) Close() error { return a.NetConn().Close() }
+func (a abruptConn) Close() error { return a.NetConn().Close() }
 
-// visitor is who connected.
-type visitor struct {
+// incoming is an accepted connection and what TLS has established about it.
+type incoming struct {
 	conn    net.Conn
-	node    uint64              // by its certificate; 0 where there is no TLS
-	joining bool                // it is no node yet
-	state   tls.ConnectionState // with TLS
+	node    uint64              // the node ID in its certificate, or 0 without TLS
+	joining bool                // it comes from a new node that wants to join
+	state   tls.ConnectionState // zero without TLS
 }
 
-// secureAccept puts TLS around a connection that was accepted.
-func (n *Network) secureAccept(ctx context.Context, conn net.Conn) (visitor, error) {
-	v := visitor{conn: conn}
+// secureAccept wraps an accepted connection in TLS, if that is configured.
+func (n *Network) secureAccept(ctx context.Context, conn net.Conn) (incoming, error) {
+	v := incoming{conn: conn}
 	if n.config.Security == nil {
 		return v, nil
 	}
@@ -63,7 +64,7 @@ func (n *Network) secureAccept(ctx context.Context, conn net.Conn) (visitor, err
 	if err := secured.HandshakeContext(ctx); err != nil {
 		return v, fmt.Errorf("TLS: %w", err)
 	}
-	v.conn, v.state = abrupt{secured}, secured.ConnectionState()
+	v.conn, v.state = abruptConn{secured}, secured.ConnectionState()
 	if v.joining = n.config.Security.Joining(v.state); v.joining {
 		return v, nil
 	}
@@ -72,12 +73,12 @@ func (n *Network) secureAccept(ctx context.Context, conn net.Conn) (visitor, err
 	return v, err
 }
 
-// secureError makes a refusal of what TLS says about certificates and protocols: the other side lives, and only people can mend
-// it. A connection that just ended says nothing of the kind.
+// secureError wraps TLS errors about certificates and protocols in ErrRefused, because the other side is alive
+// and only an operator can fix the cause. It leaves the errors of a connection that merely broke unchanged.
 func secureError(err error) error {
 	lost := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, context.Canceled) ||
 		errors.Is(err, context.DeadlineExceeded) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) || isTimeout(err)
-	if err == nil || lost || errors.Is(err, ErrRefused) || errors.Is(err, ErrFrame) || errors.Is(err, errNotFounded) {
+	if err == nil || lost || errors.Is(err, ErrRefused) || errors.Is(err, ErrFrame) || errors.Is(err, errNotBootstrapped) {
 		return err
 	}
 	return fmt.Errorf("%w: %w", ErrRefused, err)

@@ -19,14 +19,14 @@ import (
 	"github.com/oncemq/oncemq/internal/security/certs"
 )
 
-// family is the certificates of nodes of one cluster.
-type family struct {
+// testCA issues certificates for the nodes of one cluster.
+type testCA struct {
 	t     *testing.T
 	first certs.Directory
 	ca    *certs.Authority
 }
 
-func newFamily(t *testing.T) *family {
+func newTestCA(t *testing.T) *testCA {
 	t.Helper()
 	d := certs.Directory(filepath.Join(t.TempDir(), "pki"))
 	if err := d.Found(certs.Identity{Cluster: [16]byte{7}, Node: 1}, time.Now()); err != nil {
@@ -36,11 +36,11 @@ func newFamily(t *testing.T) *family {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &family{t, d, ca}
+	return &testCA{t, d, ca}
 }
 
-// node is the certificates of a node of cluster 7.
-func (f *family) node(id uint64) *certs.Peers {
+// node returns the certificates of a node of cluster 7.
+func (f *testCA) node(id uint64) *certs.Peers {
 	f.t.Helper()
 	d := certs.Directory(filepath.Join(f.t.TempDir(), "pki"))
 	who := certs.Identity{Cluster: [16]byte{7}, Node: id}
@@ -63,9 +63,9 @@ func (f *family) node(id uint64) *certs.Peers {
 }
 
 // secured starts a node with its certificate.
-func (f *family) secured(id uint64, ls map[uint64]net.Listener, change func(*Config)) *node {
+func (f *testCA) secured(id uint64, ls map[uint64]net.Listener, change func(*Config)) *node {
 	f.t.Helper()
-	return start(f.t, stampOf(id), ls, func(c *Config) {
+	return start(f.t, identityOf(id), ls, func(c *Config) {
 		c.Security = f.node(id)
 		c.Logger = slog.New(slog.DiscardHandler)
 		if change != nil {
@@ -78,9 +78,9 @@ func twoListeners(t *testing.T) map[uint64]net.Listener {
 	return map[uint64]net.Listener{1: listen(t, ""), 2: listen(t, "")}
 }
 
-// TestSecure: all that nodes say goes through TLS, a loss and a death are told as without it.
+// With TLS, no message is visible on the network, and lost and dead peers are reported as they are without it.
 func TestSecure(t *testing.T) {
-	f := newFamily(t)
+	f := newTestCA(t)
 	ls := twoListeners(t)
 	var seen wiretap
 	ls[2] = &tapped{ls[2], &seen}
@@ -108,7 +108,7 @@ func TestSecure(t *testing.T) {
 	b.want(t, event{"gone", 1, "true"})
 }
 
-// wiretap has the bytes that came over a listener's connections.
+// wiretap records the bytes that arrive on a listener's connections.
 type wiretap struct {
 	mu  sync.Mutex
 	all bytes.Buffer
@@ -143,25 +143,28 @@ func (c *tappedConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// TestCertificateOfAnotherNode: node 3 can't speak as node 2, nor a node without a certificate, nor one of another authority.
+// A node is not accepted as node 2 with the certificate of node 3, with one from another CA, or with none.
 func TestCertificateOfAnotherNode(t *testing.T) {
-	f, other := newFamily(t), newFamily(t)
-	for name, security := range map[string]Security{"another node's": f.node(3), "another authority's": other.node(2), "none": nil} {
+	f, other := newTestCA(t), newTestCA(t)
+	for name, security := range map[string]Security{
+		"another node's": f.node(3), "another CA's": other.node(2),
+		"none": nil,
+	} {
 		t.Run(name, func(t *testing.T) {
 			ls := twoListeners(t)
 			a := f.secured(1, ls, nil)
-			b := start(t, stampOf(2), ls, func(c *Config) {
+			b := start(t, identityOf(2), ls, func(c *Config) {
 				c.Security, c.Logger = security, slog.New(slog.DiscardHandler)
 			})
 			if _, err := b.Ask(t.Context(), 1); err == nil {
 				t.Error("node 1 has let it in as node 2")
 			} else if security != nil && name != "another node's" && !errors.Is(err, ErrRefused) {
-				t.Errorf("%v: only people can mend that", err)
+				t.Errorf("%v: want ErrRefused", err)
 			}
 			if _, err := a.Ask(t.Context(), 2); err == nil {
 				t.Error("node 1 takes it for node 2")
 			} else if security != nil && !errors.Is(err, ErrRefused) {
-				t.Errorf("%v: only people can mend that", err)
+				t.Errorf("%v: want ErrRefused", err)
 			}
 			a.stop()
 			for {
@@ -179,7 +182,7 @@ func TestCertificateOfAnotherNode(t *testing.T) {
 	}
 }
 
-// joiner is a Joiner that answers as a test says.
+// joiner is a Joiner that calls a function of the test.
 type joiner func(JoinRequest) (JoinAnswer, error)
 
 func (j joiner) Join(_ context.Context, st tls.ConnectionState, r JoinRequest) (JoinAnswer, error) {
@@ -189,10 +192,10 @@ func (j joiner) Join(_ context.Context, st tls.ConnectionState, r JoinRequest) (
 	return j(r)
 }
 
-// joining starts a node with a Joiner, and gives what a new node dials it with.
+// joining starts a node with a Joiner, and returns the address and TLS configuration for a new node.
 func joining(t *testing.T, j joiner) (n *node, address string, secure *tls.Config) {
 	t.Helper()
-	f := newFamily(t)
+	f := newTestCA(t)
 	ls := twoListeners(t)
 	n = f.secured(1, ls, func(c *Config) { c.Joiner = j })
 	key, err := certs.Directory(t.TempDir()).Key()
@@ -208,7 +211,7 @@ func joining(t *testing.T, j joiner) (n *node, address string, secure *tls.Confi
 
 var goodAnswer = JoinAnswer{Node: 4, Cluster: make([]byte, 16), Voters: []uint64{1}}
 
-// TestJoinExchange: each answer arrives as what it is.
+// Each kind of answer to a join reaches the new node as the matching result or error.
 func TestJoinExchange(t *testing.T) {
 	for name, tc := range map[string]struct {
 		answer JoinAnswer
@@ -236,7 +239,7 @@ func TestJoinExchange(t *testing.T) {
 	}
 }
 
-// TestHostileJoinFrames: bytes that are no request end their connection, and nothing of them reaches the Joiner.
+// An invalid join request closes its connection, and never reaches the Joiner.
 func TestHostileJoinFrames(t *testing.T) {
 	var asked atomic.Int32
 	_, address, secure := joining(t, func(JoinRequest) (JoinAnswer, error) { asked.Add(1); return goodAnswer, nil })
@@ -268,19 +271,19 @@ func TestHostileJoinFrames(t *testing.T) {
 	}
 }
 
-// TestFlood: who only connects, or joins by the dozen, keeps no node from speaking to others.
+// A flood of silent connections or of joins does not keep nodes from connecting to each other.
 func TestFlood(t *testing.T) {
 	hold := make(chan struct{})
 	defer close(hold)
 	var inside atomic.Int32
-	f := newFamily(t)
+	f := newTestCA(t)
 	ls := twoListeners(t)
 	far := &farListener{Listener: ls[1]}
 	ls[1] = far
 	a := f.secured(1, ls, func(c *Config) {
 		c.Joiner = joiner(func(JoinRequest) (JoinAnswer, error) { inside.Add(1); <-hold; return goodAnswer, nil })
 	})
-	for range 2 * maxStrangers {
+	for range 2 * maxHandshakes {
 		conn, err := net.Dial("tcp", far.Addr().String())
 		if err != nil {
 			t.Fatal(err)
@@ -295,8 +298,8 @@ func TestFlood(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	waitFor(t, func() bool { return far.floods.Load() == 2*maxStrangers })
-	far.near.Store(true) // the others come from other addresses
+	waitFor(t, func() bool { return far.floods.Load() == 2*maxHandshakes })
+	far.near.Store(true) // later connections come from another address
 	ctx, cancel := context.WithCancel(t.Context())
 	var joins sync.WaitGroup
 	defer joins.Wait()
@@ -313,11 +316,11 @@ func TestFlood(t *testing.T) {
 	b.want(t, event{"up", 1, ""})
 }
 
-// farListener gives connections from one address elsewhere until near is set.
+// farListener makes its connections appear to come from one remote address, until near is set.
 type farListener struct {
 	net.Listener
 	near   atomic.Bool
-	floods atomic.Int32 // connections given as from elsewhere
+	floods atomic.Int32 // the number of such connections
 }
 
 func (l *farListener) Accept() (net.Conn, error) {
@@ -333,7 +336,7 @@ type farConn struct{ net.Conn }
 
 func (farConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(10, 9, 8, 7), Port: 1} }
 
-// FuzzJoinRequest: no bytes in a request's frame make the decoder panic.
+// No body of a join request makes the decoder panic.
 func FuzzJoinRequest(f *testing.F) {
 	f.Add([]byte(`{"secret":"AAAA","name":"n","peer":"p"}`))
 	f.Fuzz(func(t *testing.T, body []byte) {

@@ -2,8 +2,8 @@ package peer
 
 import "syscall"
 
-// deadMillis is after how long without an acknowledgement the kernel gives a connection up,
-// so that a healed partition isn't waited out by TCP's back-off.
+// deadMillis is how long the kernel waits for an acknowledgement before it drops a connection. Without it,
+// TCP's back-off would keep a link down long after a partition has ended.
 const deadMillis = 3000
 
 const tcpUserTimeout = 0x12 // TCP_USER_TIMEOUT

@@ -4,5 +4,5 @@ package peer
 
 import "syscall"
 
-// tune has nothing to set here: the write deadline ends a dead connection.
+// tune sets nothing on this system, where the write deadline ends a dead connection.
 func tune(_, _ string, _ syscall.RawConn) error { return nil }

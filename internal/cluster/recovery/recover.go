@@ -16,17 +16,18 @@ import (
 )
 
 const (
-	// askAgain is the pause between two questions to the same nodes; up to maxAskAgain behind what has failed.
-	askAgain    = 100 * time.Millisecond
-	maxAskAgain = 30 * time.Second
-	// FreeRecoveries is how many may follow on each other without a pause; maxRecoverPause is the longest, in
-	// Config.Pause.
+	// retryPause is the pause between two rounds of queries. It doubles after each failed repair, up to
+	// maxRetryPause.
+	retryPause    = 100 * time.Millisecond
+	maxRetryPause = 30 * time.Second
+	// FreeRecoveries is how many recoveries in a row start without a delay. maxRecoverPause is the longest
+	// delay, as a multiple of Config.Pause.
 	FreeRecoveries  = 2
 	maxRecoverPause = 300
-	// resumeFor is for how long a recovering node that starts anew tries to go on with what it was fetching.
+	// resumeFor is how long a restarted node tries to reach the source of the checkpoint that it was fetching.
 	resumeFor = 2 * time.Second
-	// complainEvery is how often the same failure is logged.
-	complainEvery = 10 * time.Second
+	// logRepeatEvery is how often a recurring failure is logged.
+	logRepeatEvery = 10 * time.Second
 )
 
 // Config is everything that a Recoverer uses of its node. All fields are required.
@@ -38,22 +39,25 @@ type Config struct {
 	SegmentBytes int64
 	Logger       *slog.Logger
 
-	// Peers carries the questions, and Others returns the IDs of the nodes to ask.
+	// Peers carries the queries, and Others returns the IDs of the nodes to ask.
 	Peers  *peer.Network
 	Others func() []uint64
-	// Fetcher downloads checkpoints. Shelf takes the checkpoint that this node offers to another recovering node.
+	// Fetcher downloads checkpoints. Provider serves the checkpoint that this node offers to another recovering
+	// node.
 	Fetcher *snapshot.Fetcher
 	Shelf   *snapshot.Shelf
 
-	// Random fills a slice with random bytes. Civil returns the wall-clock time in milliseconds since 1970.
+	// Random fills a slice with random bytes. WallClock returns the time in milliseconds since 1970.
 	Random func([]byte)
 	Civil  func() int64
 	// Pause is the first delay when recoveries follow each other closely. It doubles with each further one.
 	Pause time.Duration
-	// LeaderWait is how long no leader must be known before any node is asked. It is longer than an election takes.
+	// LeaderWait is how long there must be no leader before a repair without one is tried. It is longer than an
+	// election takes.
 	LeaderWait time.Duration
 
-	// Readable reports why a state cannot be loaded. Describe fills in a checkpoint's voters and digest.
+	// Readable returns an error if a state cannot be loaded. Describe fills in a checkpoint's voters and
+	// digest.
 	Readable func(*kv.State) error
 	Describe func(*datadir.Manifest, *kv.State) error
 	// Paused is told why the recovery is delayed.
@@ -74,68 +78,71 @@ func New(config Config) *Recoverer { return &Recoverer{Config: config} }
 // Close closes the files of the corrupt directory that were opened for reading.
 func (r *Recoverer) Close() error { return r.salvaged.close() }
 
-// Run asks and fetches until the node has what it needs: from a leader, which is the cheapest for everybody, but for a
-// directory that needs nobody; without one from whoever has it.
+// Run recovers the directory, and returns when ctx ends. It first tries a repair that needs no other node. Then
+// it asks for a leader's checkpoint, which is the cheapest way for the cluster. If there is no leader, it
+// fetches the missing parts from any node that has them.
 func (r *Recoverer) Run(ctx context.Context) {
 	query := ConfirmQuery{}
-	r.Random(query.asking[:])
-	if !r.awaitTurn(ctx) {
+	r.Random(query.requestID[:])
+	if !r.backOff(ctx) {
 		return
 	}
 	r.resume(ctx)
-	said, led, rest := time.Time{}, time.Now(), askAgain
+	loggedAt, leaderSeenAt, pause := time.Time{}, time.Now(), retryPause
 	if r.Dir.Loss()&storage.LostPromise == 0 && ctx.Err() == nil {
-		if err := r.mendAlone(); err != nil {
+		if err := r.repairAlone(); err != nil {
 			r.Logger.Warn("the intact data in the directory isn't enough to repair it", "event", "disk.recovering",
 				"error", err)
 		}
 	}
 	for ctx.Err() == nil {
-		leads, asked := r.recoverFrom(ctx, &query)
-		if leads {
-			led = time.Now()
+		hasLeader, askErr := r.askLeader(ctx, &query)
+		if hasLeader {
+			leaderSeenAt = time.Now()
 		}
-		var mended error
-		if time.Since(led) > r.LeaderWait && ctx.Err() == nil {
-			mended = r.mendWithOthers(ctx)
+		var repairErr error
+		if time.Since(leaderSeenAt) > r.LeaderWait && ctx.Err() == nil {
+			repairErr = r.repairWithPeers(ctx)
 		}
-		if err := errors.Join(asked, mended); err != nil && ctx.Err() == nil && time.Since(said) > complainEvery {
-			said = time.Now()
+		if err := errors.Join(askErr, repairErr); err != nil && ctx.Err() == nil && time.Since(loggedAt) > logRepeatEvery {
+			loggedAt = time.Now()
 			r.Logger.Warn("this node can't recover yet; retrying", "event", "disk.recovering", "error", err)
 		}
-		if rest = min(2*rest, maxAskAgain); mended == nil {
-			rest = askAgain
+		if pause = min(2*pause, maxRetryPause); repairErr == nil {
+			pause = retryPause
 		}
-		throttle.Pause(ctx, rest)
+		throttle.Pause(ctx, pause)
 	}
 }
 
-// awaitTurn waits before a recovery that follows on others that didn't last, the longer the more there were: what is
-// wrong is most likely the disk, and fetching again and again helps nobody. It reports false at the end of ctx.
-func (r *Recoverer) awaitTurn(ctx context.Context) bool {
+// backOff delays a recovery that closely follows earlier ones, the longer the more there were. The cause is
+// then most likely the disk, and fetching the data again would only load the cluster. It returns false if ctx
+// ends.
+func (r *Recoverer) backOff(ctx context.Context) bool {
 	n := r.Dir.Recoveries(r.Civil())
 	if n < FreeRecoveries {
 		return ctx.Err() == nil
 	}
-	rest := r.Pause << min(n-FreeRecoveries, 10)
-	rest = min(rest, maxRecoverPause*r.Pause)
-	why := fmt.Sprintf("the data was damaged again after %d recoveries in a row; check the disk that holds %s, "+
+	pause := r.Pause << min(n-FreeRecoveries, 10)
+	pause = min(pause, maxRecoverPause*r.Pause)
+	why := fmt.Sprintf("the data was corrupted again after %d recoveries in a row; check the disk that holds %s, "+
 		"or join again with another disk; the next attempt is in %v",
-		n, r.Path, rest)
-	r.Logger.Error("this node's data keeps getting damaged", "event", "disk.damaged", "error", why)
+		n, r.Path, pause)
+	r.Logger.Error("this node's data keeps getting corrupted", "event", "disk.damaged", "error", why)
 	r.Paused(why)
-	return throttle.Pause(ctx, rest)
+	return throttle.Pause(ctx, pause)
 }
 
-// again ends the recovery so that the next Open finds what was installed, or installs what was fetched.
-func (r *Recoverer) again(format string, args ...any) {
+// finish ends the recovery. The node then reopens its directory, and finds it repaired or installs the fetched
+// checkpoint.
+func (r *Recoverer) finish(format string, args ...any) {
 	if err := r.Dir.NoteRecovery(r.Civil()); err != nil {
 		r.Logger.Warn("cannot record that the node has recovered", "event", "disk.recovering", "error", err)
 	}
 	r.Done(fmt.Sprintf(format, args...))
 }
 
-// resume goes on with the checkpoint that was being fetched when the process died.
+// resume continues to fetch the confirmed checkpoint that was in progress when the process last stopped.
 func (r *Recoverer) resume(ctx context.Context) {
 	confirmed, m, ok := r.Dir.Confirmed()
 	if !ok {
@@ -155,21 +162,22 @@ func (r *Recoverer) resume(ctx context.Context) {
 	}
 }
 
-// recoverFrom asks every other node once for what a leader confirms. leads: somebody leads, or knows who does.
-func (r *Recoverer) recoverFrom(ctx context.Context, query *ConfirmQuery) (leads bool, err error) {
+// askLeader asks every other node once for a confirmed checkpoint, and fetches one if it is offered. hasLeader
+// reports whether any node is the leader or knows one.
+func (r *Recoverer) askLeader(ctx context.Context, query *ConfirmQuery) (hasLeader bool, err error) {
 	for _, id := range r.Others() {
 		c, e := Ask(ctx, r.Peers, id, query)
 		if e == nil {
-			leads = leads || c.Term > 0 || c.Leader > 0
+			hasLeader = hasLeader || c.Term > 0 || c.Leader > 0
 		}
 		if e == nil && c.Offer.Index > 0 {
 			if e = r.fetchConfirmed(ctx, c); e != nil {
-				r.Random(query.asking[:]) // another checkpoint, since that one may be what is wrong
+				r.Random(query.requestID[:]) // make a new request, because that checkpoint may be the problem
 			}
 		}
 		err = errors.Join(err, e)
 	}
-	return leads, err
+	return hasLeader, err
 }
 
 // Ask asks one node for a confirmed checkpoint.
@@ -187,7 +195,7 @@ func Ask(ctx context.Context, peers *peer.Network, node uint64, query *ConfirmQu
 	return c, nil
 }
 
-// maxAnswer is the longest answer to a question that is read into memory, but for one with entries.
+// maxAnswer is the maximum size of an answer that carries no entries.
 const maxAnswer = 1 << 10
 
 // fetchConfirmed fetches a confirmed checkpoint, and ends the recovery so that the next Open installs it.
@@ -200,6 +208,6 @@ func (r *Recoverer) fetchConfirmed(ctx context.Context, c Confirmation) error {
 	}
 	r.Logger.Info("a checkpoint was fetched; reopening to install it", "event", "snapshot.progress", "entry",
 		c.Offer.Index)
-	r.again("up to entry %d, of node %d", c.Offer.Index, c.Offer.Node)
+	r.finish("up to entry %d, of node %d", c.Offer.Index, c.Offer.Node)
 	return nil
 }

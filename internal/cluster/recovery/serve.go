@@ -10,28 +10,28 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
-// Helper is a node as a recovering node sees it. A healthy replica is one, and so is a [Recoverer].
+// Helper answers the queries of recovering nodes. A healthy replica implements it, and so does a [Recoverer].
 type Helper interface {
-	// Confirm answers the node from, which asks a leader for a checkpoint that holds everything it ever acknowledged.
-	// asking identifies the question when it is repeated.
-	Confirm(from uint64, asking [16]byte) (Confirmation, error)
-	// Checkpoint answers a node that asks for a state that has applied at least the entry least.
+	// Confirm answers the node from, which asks the leader for a checkpoint that holds everything it ever
+	// acknowledged. requestID stays the same when the request is repeated.
+	Confirm(from uint64, requestID [16]byte) (Confirmation, error)
+	// Checkpoint answers a request for a state whose applied index is at least least.
 	Checkpoint(least uint64) CheckpointAnswer
-	// Stretch answers a node that asks for entries, as [wal.Log.Stretch] does.
+	// Stretch answers a request for a range of entries, as the log's method of the same name does.
 	Stretch(q wal.StretchQuery) (s wal.Stretch, ok bool, err error)
 }
 
-// Answer decodes a question of the recovering node from, has h answer it, and encodes the answer.
-func Answer(h Helper, from uint64, question []byte) ([]byte, error) {
-	q := queryReader{b: question}
+// Answer decodes a query from the recovering node from, lets h answer it, and returns the encoded answer.
+func Answer(h Helper, from uint64, request []byte) ([]byte, error) {
+	q := queryReader{b: request}
 	switch kind := q.byte(); kind {
 	case queryConfirm:
 		var query ConfirmQuery
-		q.fixed(query.asking[:])
+		q.fixed(query.requestID[:])
 		if err := q.err("question"); err != nil {
 			return nil, err
 		}
-		c, err := h.Confirm(from, query.asking)
+		c, err := h.Confirm(from, query.requestID)
 		if err != nil {
 			return nil, err
 		}
@@ -43,12 +43,12 @@ func Answer(h Helper, from uint64, question []byte) ([]byte, error) {
 		}
 		a := h.Checkpoint(least)
 		return a.appendTo(nil), nil
-	case queryStretch:
+	case queryRange:
 		s := wal.StretchQuery{Lowest: q.uint(), Last: q.uint(), Anchor: q.uint()}
 		if err := q.err("question"); err != nil {
 			return nil, err
 		}
-		return answerStretch(h, s)
+		return answerRange(h, s)
 	default:
 		return nil, fmt.Errorf("unknown request kind %d; run the same release on all nodes", kind)
 	}
@@ -57,8 +57,8 @@ func Answer(h Helper, from uint64, question []byte) ([]byte, error) {
 // errNotScanned means that a recovering node has not yet looked for intact data in its directory.
 var errNotScanned = errors.New("the directory has not been scanned yet")
 
-// answerStretch encodes the answer of h to a question for entries.
-func answerStretch(h Helper, q wal.StretchQuery) ([]byte, error) {
+// answerRange encodes the answer of h to a query for entries.
+func answerRange(h Helper, q wal.StretchQuery) ([]byte, error) {
 	s, ok, err := h.Stretch(q)
 	switch {
 	case errors.Is(err, errNotScanned):
@@ -69,16 +69,16 @@ func answerStretch(h Helper, q wal.StretchQuery) ([]byte, error) {
 	return s.AppendTo([]byte{answerOffer}), nil
 }
 
-// salvage is what a node that recovers has read of its own damaged directory. It answers other nodes from it: a mend
-// needs sound bytes, not a sound node.
+// salvage holds the intact data that a recovering node has found in its own directory. The node answers other
+// nodes from it, because a repair needs only intact bytes, not a healthy node.
 type salvage struct {
 	mu     sync.RWMutex
-	found  *repair.Salvage // guarded by mu: read-locked while somebody reads from it
-	wanted bool            // a checkpoint is asked for; guarded by mu
+	found  *repair.Salvage // guarded by mu, which readers hold while they use it
+	wanted bool            // another node has asked for a checkpoint; guarded by mu
 	made   *snapshot.Offer // guarded by mu
 }
 
-// close closes what was found, if anything was.
+// close closes the result of the scan, if there is one.
 func (s *salvage) close() (err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -92,7 +92,8 @@ func (s *salvage) close() (err error) {
 // Confirm implements Helper. A recovering node does not lead, and knows no leader.
 func (*Recoverer) Confirm(uint64, [16]byte) (Confirmation, error) { return Confirmation{}, nil }
 
-// Checkpoint implements Helper. Run makes the checkpoint, so the first answer is to ask again.
+// Checkpoint implements Helper. Run creates the checkpoint, so the first answer tells the other node to ask
+// again.
 func (r *Recoverer) Checkpoint(least uint64) CheckpointAnswer {
 	s := &r.salvaged
 	s.mu.Lock()

@@ -9,37 +9,39 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
-// What a node that recovers asks of others, drawn in docs/format/peer.md.
+// The kinds of queries that a recovering node sends. docs/format/peer.md describes their bytes.
 const (
-	queryConfirm    = 1 // a checkpoint that a leader confirms
-	queryCheckpoint = 2 // one of any node's state, from an entry on
-	queryStretch    = 3 // entries before one that the asker has
+	queryConfirm    = 1 // a checkpoint that the leader has confirmed
+	queryCheckpoint = 2 // any node's checkpoint that reaches a given index
+	queryRange      = 3 // the entries that precede one that the requester has
 	// Kind 4 is taken by package replica.
 )
 
 // The kinds of answers.
 const (
-	answerElsewhere = 1 // this node doesn't lead, or hasn't what is asked for
+	answerElsewhere = 1 // this node is not the leader, or lacks the requested data
 	answerLater     = 2 // ask again
-	answerOffer     = 3 // here it is
+	answerOffer     = 3 // the requested offer or entries follow
 )
 
-// ConfirmQuery asks a leader for a checkpoint with everything that the asker may ever have acknowledged.
+// ConfirmQuery asks the leader for a checkpoint with everything that the requester may ever have acknowledged.
 type ConfirmQuery struct {
-	// Asking is drawn by the asker, once for each life: what it acknowledged lies before it.
-	asking [16]byte
+	// requestID is chosen at random after the recovery has started, so all of the node's acknowledgements
+	// precede the first request with this ID.
+	requestID [16]byte
 }
 
 func (q *ConfirmQuery) appendTo(dst []byte) []byte {
-	return append(append(dst, queryConfirm), q.asking[:]...)
+	return append(append(dst, queryConfirm), q.requestID[:]...)
 }
 
-// Confirmation is the answer to a node that asks a leader for a checkpoint.
+// Confirmation is the answer to a ConfirmQuery.
 type Confirmation struct {
-	// Offer is the checkpoint; its Index is 0 where there is none yet: ask again.
+	// Offer is the confirmed checkpoint. If its Index is 0, there is none yet and the requester should ask
+	// again.
 	Offer snapshot.Offer
-	// Term and Leader are of the leader that has confirmed it; Term is 0 where the asked node doesn't lead. Leader is the one that it
-	// knows then, 0 for none.
+	// Term and Leader identify the leader that has confirmed the offer. If the node that was asked is not the
+	// leader, Term is 0 and Leader is the leader that it knows, or 0.
 	Term, Leader uint64
 }
 
@@ -63,7 +65,7 @@ func decodeConfirmation(b []byte) (c Confirmation, err error) {
 	case answerElsewhere:
 		c.Leader = r.uint()
 	case answerLater:
-		c.Term = 1 // of some leader
+		c.Term = 1 // the term is not sent, and any non-zero value means "a leader"
 	case answerOffer:
 		r.fixed(c.Offer.ID[:])
 		c.Offer.Node, c.Offer.Index, c.Offer.Term, c.Term, c.Leader = r.uint(), r.uint(), r.uint(), r.uint(), r.uint()
@@ -74,17 +76,17 @@ func decodeConfirmation(b []byte) (c Confirmation, err error) {
 	return c, r.err("confirmation")
 }
 
-// appendCheckpointQuery asks for a checkpoint with at least an entry.
+// appendCheckpointQuery encodes a query for a checkpoint whose index is at least least.
 func appendCheckpointQuery(dst []byte, least uint64) []byte {
 	return binary.AppendUvarint(append(dst, queryCheckpoint), least)
 }
 
-// CheckpointAnswer is the answer: Offer, if its Index isn't 0; otherwise later, or how far the state goes that the node
-// has.
+// CheckpointAnswer is the answer to a query for any node's checkpoint. It holds an Offer with a non-zero Index,
+// or Later if the requester should ask again, or else only Has.
 type CheckpointAnswer struct {
 	Offer snapshot.Offer
 	Later bool
-	// Has is the entry up to which the node's state goes, 0 where it has none that can be used.
+	// Has is the applied index of the node's state, or 0 if it has no usable state.
 	Has uint64
 }
 
@@ -119,17 +121,18 @@ func decodeCheckpointAnswer(b []byte) (a CheckpointAnswer, err error) {
 	return a, r.err("offer of a checkpoint")
 }
 
-// appendStretchQuery asks for entries.
-func appendStretchQuery(dst []byte, q wal.StretchQuery) []byte {
-	dst = append(dst, queryStretch)
+// appendRangeQuery encodes a query for entries.
+func appendRangeQuery(dst []byte, q wal.StretchQuery) []byte {
+	dst = append(dst, queryRange)
 	for _, v := range []uint64{q.Lowest, q.Last, q.Anchor} {
 		dst = binary.AppendUvarint(dst, v)
 	}
 	return dst
 }
 
-// decodeStretchAnswer reads the answer: ok is false where the node hasn't all of it.
-func decodeStretchAnswer(b []byte) (s wal.Stretch, ok bool, err error) {
+// decodeRangeAnswer decodes the answer to a query for entries. ok is false if the node does not have all of
+// them.
+func decodeRangeAnswer(b []byte) (s wal.Stretch, ok bool, err error) {
 	switch {
 	case len(b) == 1 && (b[0] == answerElsewhere || b[0] == answerLater):
 		return s, false, nil

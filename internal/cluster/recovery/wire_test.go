@@ -9,7 +9,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
-// TestConfirmation: answers come over as they are, and no other bytes are taken for one.
+// A confirmation survives encoding and decoding, and truncated or inconsistent ones are rejected.
 func TestConfirmation(t *testing.T) {
 	offer := Confirmation{
 		Offer: snapshot.Offer{ID: [16]byte{7, 15: 9}, Node: 2, Index: 1 << 40, Term: 300}, Term: 301,
@@ -30,14 +30,13 @@ func TestConfirmation(t *testing.T) {
 		}
 	}
 	bad := offer
-	bad.Term = 299 // below the last entry's
+	bad.Term = 299 // below the term of the checkpoint's last entry
 	if _, err := decodeConfirmation(bad.appendTo(nil)); !errors.Is(err, peer.ErrFrame) {
 		t.Errorf("%+v: %v", bad, err)
 	}
 }
 
-// TestRecoverAnswers: questions and answers without a leader come over as they are, and no other bytes are taken for
-// one.
+// The answers for a repair without a leader survive encoding and decoding, and malformed ones are rejected.
 func TestRecoverAnswers(t *testing.T) {
 	for _, a := range []CheckpointAnswer{
 		{},
@@ -56,14 +55,14 @@ func TestRecoverAnswers(t *testing.T) {
 		}
 	}
 	for _, b := range [][]byte{nil, {0}, {answerElsewhere, 0}, {9, 9}} {
-		if _, _, err := decodeStretchAnswer(b); !errors.Is(err, peer.ErrFrame) {
+		if _, _, err := decodeRangeAnswer(b); !errors.Is(err, peer.ErrFrame) {
 			t.Errorf("%x: %v", b, err)
 		}
 	}
-	if _, _, err := decodeStretchAnswer([]byte{answerOffer, 1}); !errors.Is(err, wal.ErrStretch) {
+	if _, _, err := decodeRangeAnswer([]byte{answerOffer, 1}); !errors.Is(err, wal.ErrStretch) {
 		t.Errorf("half an answer: %v", err)
 	}
-	if _, ok, err := decodeStretchAnswer([]byte{answerElsewhere}); ok || err != nil {
+	if _, ok, err := decodeRangeAnswer([]byte{answerElsewhere}); ok || err != nil {
 		t.Errorf("none: %v, %v", ok, err)
 	}
 }

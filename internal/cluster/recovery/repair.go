@@ -12,13 +12,14 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
-// A node whose directory has lost no promise, as repair.Salvage finds, needs no leader: what is missing are ranges of
-// its log, which any node's log or what is left of one gives, and a state, which any node's is. So two nodes that are
-// damaged in different places, or all three, make each other whole. A leader that is there is asked first, since what
-// it sends is newer.
+// A node that still has its vote and the end of its log can be repaired without a leader. It lacks only ranges
+// of its log, or its state. Any node can supply those, even from the intact parts of a corrupt directory. So
+// two nodes that are corrupt in different places, or all three, can repair each other. If there is a leader, it
+// is asked first, because its data is newer.
 
-// salvageDir looks into the directory, once, and again behind a mend that failed. What it has found others may fetch.
-func (r *Recoverer) salvageDir() (*repair.Salvage, error) {
+// scan finds the intact data in the directory, and makes it available to other nodes. The result is cached
+// until a repair fails.
+func (r *Recoverer) scan() (*repair.Salvage, error) {
 	s := &r.salvaged
 	s.mu.RLock()
 	found := s.found
@@ -34,7 +35,7 @@ func (r *Recoverer) salvageDir() (*repair.Salvage, error) {
 	if err != nil {
 		return nil, fmt.Errorf("scanning for intact data: %w", err)
 	}
-	r.Logger.Info("scanned the damaged directory for intact data", "event", "disk.recovering", "leader needed",
+	r.Logger.Info("scanned the corrupt directory for intact data", "event", "disk.recovering", "leader needed",
 		found.Unsure(), "offers the state of entry", found.Offers(), "took", time.Since(began))
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -42,56 +43,57 @@ func (r *Recoverer) salvageDir() (*repair.Salvage, error) {
 	return found, nil
 }
 
-// mendAlone mends the directory if nothing is missing.
-func (r *Recoverer) mendAlone() error {
-	s, err := r.salvageDir()
+// repairAlone repairs the directory if that needs nothing from other nodes.
+func (r *Recoverer) repairAlone() error {
+	s, err := r.scan()
 	if err != nil {
 		return err
 	}
-	return r.mend(s)
+	return r.finishRepair(s)
 }
 
-// mend makes the directory whole, if everything for that is there, and ends the recovery.
-func (r *Recoverer) mend(s *repair.Salvage) error {
+// finishRepair repairs the directory and ends the recovery, if everything that it needs is there.
+func (r *Recoverer) finishRepair(s *repair.Salvage) error {
 	done, err := s.Mend(wal.LogOptions{Group: stored.Group, SegmentBytes: r.SegmentBytes})
 	if err != nil {
-		return errors.Join(err, r.salvaged.close()) // what could be read may be damaged by now
+		return errors.Join(err, r.salvaged.close()) // scan again, because data that was readable may be corrupt by now
 	}
 	if done != nil {
-		r.Logger.Info("the damaged directory was repaired", "event", "disk.recovering", "log from", done.Base+1, "to",
+		r.Logger.Info("the corrupt directory was repaired", "event", "disk.recovering", "log from", done.Base+1, "to",
 			done.Last, "state of entry", done.Applied, "from node", done.Node)
-		r.again("repaired, with the entries %d to %d after the state of entry %d", done.Base+1, done.Last, done.Applied)
+		r.finish("repaired, with the entries %d to %d after the state of entry %d", done.Base+1, done.Last, done.Applied)
 	}
 	return nil
 }
 
-// mendWithOthers makes one round: it offers what others may need, and asks them for what is missing here.
-func (r *Recoverer) mendWithOthers(ctx context.Context) error {
-	s, err := r.salvageDir()
+// repairWithPeers makes one attempt at a repair without a leader. It offers this node's state if another node
+// has asked for it, and asks the others for what is missing here.
+func (r *Recoverer) repairWithPeers(ctx context.Context) error {
+	s, err := r.scan()
 	if err != nil {
 		return err
 	}
 	r.offerSalvaged(s)
 	if s.Unsure() != nil {
-		return nil // the warning about nobody that leads says enough
+		return nil // this node needs a leader, which Run keeps asking for
 	}
-	var failed error // a checkpoint may still do, if nobody that answers has the entries
+	var failed error // if no node has the entries, a checkpoint may still be enough
 	if floor, own := s.Floor(); own {
 		failed = r.fetchEntries(ctx, s, floor)
 	}
 	if !s.Whole() {
 		has, err := r.fetchState(ctx, s)
-		if err == nil || has > 0 { // where nobody has a state, all entries there ever were make one
+		if err == nil || has > 0 { // if no node has a state, the whole log from the first entry rebuilds one
 			err = r.fetchEntries(ctx, s, has)
 		}
 		if err != nil {
 			return errors.Join(failed, err)
 		}
 	}
-	return r.mend(s)
+	return r.finishRepair(s)
 }
 
-// offerSalvaged makes a checkpoint of the state of a node that recovers, if another node has asked for one.
+// offerSalvaged creates a checkpoint of this recovering node's state, if another node has asked for one.
 func (r *Recoverer) offerSalvaged(s *repair.Salvage) {
 	v := &r.salvaged
 	v.mu.Lock()
@@ -113,7 +115,7 @@ func (r *Recoverer) offerSalvaged(s *repair.Salvage) {
 	v.made = new(snapshot.OfferOf(m))
 }
 
-// fetchEntries asks for entries until the log goes down to entry floor, or nobody has more.
+// fetchEntries fetches missing entries until the log reaches back to entry floor, or no node has any more.
 func (r *Recoverer) fetchEntries(ctx context.Context, s *repair.Salvage, floor uint64) error {
 	var failed error
 	for more := true; more && ctx.Err() == nil; {
@@ -123,7 +125,7 @@ func (r *Recoverer) fetchEntries(ctx context.Context, s *repair.Salvage, floor u
 			if !ok {
 				return nil
 			}
-			err := r.fetchStretch(ctx, s, id, q)
+			err := r.fetchRange(ctx, s, id, q)
 			switch {
 			case errors.Is(err, errNotHere):
 			case err != nil:
@@ -139,16 +141,16 @@ func (r *Recoverer) fetchEntries(ctx context.Context, s *repair.Salvage, floor u
 	return failed
 }
 
-// errNotHere: the node that was asked hasn't what is needed.
+// errNotHere means that the node that was asked does not have all of the requested entries.
 var errNotHere = errors.New("the node doesn't have all of it")
 
-// fetchStretch asks one node for entries.
-func (r *Recoverer) fetchStretch(ctx context.Context, s *repair.Salvage, node uint64, q wal.StretchQuery) error {
-	answer, err := r.Peers.Query(ctx, node, appendStretchQuery(nil, q), wal.MaxStretchBytes)
+// fetchRange asks one node for a range of entries.
+func (r *Recoverer) fetchRange(ctx context.Context, s *repair.Salvage, node uint64, q wal.StretchQuery) error {
+	answer, err := r.Peers.Query(ctx, node, appendRangeQuery(nil, q), wal.MaxStretchBytes)
 	if err != nil {
 		return err
 	}
-	x, ok, err := decodeStretchAnswer(answer)
+	x, ok, err := decodeRangeAnswer(answer)
 	switch {
 	case err != nil:
 		return err
@@ -163,8 +165,8 @@ func (r *Recoverer) fetchStretch(ctx context.Context, s *repair.Salvage, node ui
 	return nil
 }
 
-// fetchState fetches a checkpoint that the log follows on, of any node. Where nobody has one it returns how far the
-// newest state goes that there is.
+// fetchState fetches, from any node, a checkpoint from which this node's log can continue. If no node has one,
+// it returns the applied index of the newest state that exists.
 func (r *Recoverer) fetchState(ctx context.Context, s *repair.Salvage) (has uint64, err error) {
 	for _, id := range r.Others() {
 		var a CheckpointAnswer

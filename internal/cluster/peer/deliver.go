@@ -5,29 +5,29 @@ import (
 	"fmt"
 )
 
-// Who carries the bytes between nodes himself, as a simulator does, makes and takes the same
-// frames as a stream's writer and reader. A frame is whole, and is one call's.
+// The functions in this file let a caller, such as the simulator, transport frames itself. They encode and
+// decode the same frames as the streams do, one complete frame per call.
 
-// AppendRaft adds the frame of a raft message to dst.
+// AppendRaft appends the frame of a Raft message to dst.
 func AppendRaft(dst []byte, p Payload) []byte {
 	it := item{kind: frameRaft, payload: p}
 	return it.appendTo(dst)
 }
 
-// AppendRecords adds the frame of a home's records to dst.
+// AppendRecords appends the frame of a node's records to dst.
 func AppendRecords(dst []byte, r Records) []byte {
 	it := item{kind: frameRecords, records: r}
 	return it.appendTo(dst)
 }
 
-// AppendNote adds the frame of a note to dst.
+// AppendNote appends the frame of a note to dst.
 func AppendNote(dst []byte, n Note) []byte {
 	it := item{kind: frameNote, note: n}
 	return it.appendTo(dst)
 }
 
-// Deliver checks a whole frame and hands what is in it to h, which borrows it for the call.
-// ErrFrame: these bytes are no frame; a stream that brings them ends.
+// Deliver verifies one complete frame and passes its content to h, which must not keep it. It returns ErrFrame
+// if the bytes are not a valid frame. A real stream would then be closed.
 func Deliver(h Handler, from uint64, frame []byte) error {
 	if len(frame) < frameHeaderBytes {
 		return fmt.Errorf("%w: %d bytes", ErrFrame, len(frame))
