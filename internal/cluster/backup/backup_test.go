@@ -22,13 +22,13 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
-// TestRoundTrip: what is restored is what the source had when the backup began, for any node and any number of them, again and again.
+// A restore gives the source's state as of the start of the backup, for any node ID and any number of voters.
 func TestRoundTrip(t *testing.T) {
 	src := newSource(t)
 	c := src.checkpoint(t)
 	defer c.Remove()
 	want, index := values(t, src.state), src.index
-	src.apply(t, 0, &command.Tick{}) // the backup stands still
+	src.apply(t, 0, &command.Tick{}) // later changes must not reach the backup
 	src.apply(t, 3, &command.QueuePurge{Request: 3, Name: "orders"})
 	var stream bytes.Buffer
 	if err := Write(t.Context(), &stream, &c.Manifest, c, time.UnixMilli(1_700_000_000_123), 0); err != nil {
@@ -39,15 +39,16 @@ func TestRoundTrip(t *testing.T) {
 		t.Fatal(err)
 	}
 	if m := &info.Manifest; info.Bytes != int64(stream.Len()) || info.Made.UnixMilli() != 1_700_000_000_123 || m.Index != index || m.Term != sourceTerm ||
-		m.History != sourceHistory || m.Node != 3 || m.Cluster != [16]byte{8} {
-		t.Errorf("it says of itself: %+v", info)
+		m.History != sourceTimeline || m.Node != 3 || m.Cluster != [16]byte{8} {
+		t.Errorf("its info is: %+v", info)
 	}
 	for _, tc := range []struct {
 		node   uint64
 		voters []uint64
 	}{{1, []uint64{1}}, {12, []uint64{12}}, {1, []uint64{1, 2, 3}}, {40, []uint64{5, 40, 41}}} {
 		files := testdisk.NewMemFS()
-		if _, err := Restore(slow{bytes.NewReader(stream.Bytes())}, RestoreOptions{Dir: "/a/b", FS: files, Node: tc.node, Voters: tc.voters}); err != nil {
+		if _, err := Restore(oneByteReader{bytes.NewReader(stream.Bytes())},
+			RestoreOptions{Dir: "/a/b", FS: files, Node: tc.node, Voters: tc.voters}); err != nil {
 			t.Fatal(err)
 		}
 		if got := contents(t, files, "/a/b", tc.node, tc.voters, index); !maps.Equal(got, want) {
@@ -60,29 +61,30 @@ func TestRoundTrip(t *testing.T) {
 	}
 }
 
-// streamOnly is so much space to keep free that Copy checks only the stream, which is quick.
+// streamOnly is a value for keepFree that is so large that Copy checks only the stream, which is quick.
 const streamOnly = 1 << 60
 
-// readers are all that read a stream, with what they must not leave behind.
+// readers passes a stream to Save, Verify and Restore, and returns their errors. It checks that a failure
+// leaves no usable result.
 func readers(t *testing.T, stream []byte) map[string]error {
 	t.Helper()
 	dir := t.TempDir()
 	file := filepath.Join(dir, "backup")
 	_, saved := Save(bytes.NewReader(stream), file, 0)
 	if left, err := os.ReadDir(dir); saved != nil && (err != nil || len(left) != 0) {
-		t.Fatalf("a backup that wasn't whole has left %v, %v", left, err)
+		t.Fatalf("a backup that was incomplete has left %v, %v", left, err)
 	}
 	_, verified := Verify(bytes.NewReader(stream))
 	files := testdisk.NewMemFS()
 	_, restored := Restore(bytes.NewReader(stream), RestoreOptions{Dir: "/d", FS: files, Node: 1, Voters: []uint64{1}})
 	if _, err := files.Stat("/d/STAMP"); restored != nil && err == nil {
-		t.Fatal("a backup that wasn't whole has become a node's directory")
+		t.Fatal("a backup that was incomplete has become a node's directory")
 	}
 	return map[string]error{"save": saved, "verify": verified, "restore": restored}
 }
 
-// wantDamaged wants every reader to find a stream damaged.
-func wantDamaged(t *testing.T, what string, at int, stream []byte) {
+// wantCorrupt checks that every reader rejects a stream as corrupt.
+func wantCorrupt(t *testing.T, what string, at int, stream []byte) {
 	t.Helper()
 	for who, err := range readers(t, stream) {
 		if !errors.Is(err, ErrDamaged) {
@@ -91,12 +93,12 @@ func wantDamaged(t *testing.T, what string, at int, stream []byte) {
 	}
 }
 
-// TestCut: a stream that ends early, at any block and in any part of one, is no backup.
+// A stream that ends early is rejected, in whichever part of whichever block it ends.
 func TestCut(t *testing.T) {
 	stream := newSource(t).backup(t)
 	for _, b := range blocks(t, stream) {
 		for _, at := range []int{b.from, b.from + 1, b.from + blockHead, (b.from + blockHead + b.to) / 2, b.to - 1} {
-			wantDamaged(t, "cut", at, stream[:at])
+			wantCorrupt(t, "cut", at, stream[:at])
 		}
 	}
 	for at := range headerBytes {
@@ -106,7 +108,7 @@ func TestCut(t *testing.T) {
 	}
 }
 
-// TestFlipped: a stream in which any bit is another is no backup.
+// A stream with any bit flipped is rejected.
 func TestFlipped(t *testing.T) {
 	stream := newSource(t).backup(t)
 	rng := rand.New(rand.NewPCG(1, 2))
@@ -127,33 +129,34 @@ func TestFlipped(t *testing.T) {
 				t.Fatalf("flipped at %d, byte %d of a block: %v", at, at-b.from, err)
 			}
 		}
-		wantDamaged(t, "flipped", b.from, flip(b.from+blockHead+rng.IntN(b.to-b.from-blockHead)))
+		wantCorrupt(t, "flipped", b.from, flip(b.from+blockHead+rng.IntN(b.to-b.from-blockHead)))
 	}
 }
 
-// TestShuffled: blocks in another order, twice, left out, of another backup, and what follows the end.
+// A stream is rejected if blocks are swapped, repeated, missing or from another backup, or if data follows its
+// end.
 func TestShuffled(t *testing.T) {
 	src := newSource(t)
 	stream := src.backup(t)
-	other := src.backup(t) // of the same state: only its id is another
+	other := src.backup(t) // the same state, with another ID
 	all := blocks(t, stream)
 	cut := func(b block) []byte { return stream[b.from:b.to] }
 	for i := 1; i < len(all); i++ {
 		a, b := all[i-1], all[i]
-		wantDamaged(t, "swapped", a.from, slices.Concat(stream[:a.from], cut(b), cut(a), stream[b.to:]))
-		wantDamaged(t, "doubled", a.from, slices.Concat(stream[:a.to], cut(a), stream[a.to:]))
-		wantDamaged(t, "left out", a.from, slices.Concat(stream[:a.from], stream[a.to:]))
+		wantCorrupt(t, "swapped", a.from, slices.Concat(stream[:a.from], cut(b), cut(a), stream[b.to:]))
+		wantCorrupt(t, "doubled", a.from, slices.Concat(stream[:a.to], cut(a), stream[a.to:]))
+		wantCorrupt(t, "left out", a.from, slices.Concat(stream[:a.from], stream[a.to:]))
 	}
 	for i, x := range blocks(t, other) {
 		b := all[i]
-		wantDamaged(t, "another's block", b.from, slices.Concat(stream[:b.from], other[x.from:x.to], stream[b.to:]))
+		wantCorrupt(t, "another's block", b.from, slices.Concat(stream[:b.from], other[x.from:x.to], stream[b.to:]))
 	}
-	wantDamaged(t, "more", len(stream), append(bytes.Clone(stream), 0))
-	wantDamaged(t, "twice", len(stream), slices.Concat(stream, stream))
-	wantDamaged(t, "none", 0, []byte("this is no backup, whatever its name says, and it is long enough to have a header"))
+	wantCorrupt(t, "more", len(stream), append(bytes.Clone(stream), 0))
+	wantCorrupt(t, "twice", len(stream), slices.Concat(stream, stream))
+	wantCorrupt(t, "none", 0, []byte("this is no backup, whatever its name says, and it is long enough to have a header"))
 }
 
-// TestNewerVersion is refused as what it is.
+// A backup in a newer format is reported as newer, not as corrupt.
 func TestNewerVersion(t *testing.T) {
 	i := Info{ID: [16]byte{1}, Made: time.UnixMilli(5)}
 	head := i.header()
@@ -166,8 +169,7 @@ func TestNewerVersion(t *testing.T) {
 	}
 }
 
-// TestDamagedSource: a table that was damaged before the backup was made has the right checksums in the stream, and is found
-// nevertheless by every reader.
+// A table that was corrupt before the backup has valid checksums in the stream. Every reader still detects it.
 func TestDamagedSource(t *testing.T) {
 	src := newSource(t)
 	c := src.checkpoint(t)
@@ -176,7 +178,8 @@ func TestDamagedSource(t *testing.T) {
 		return strings.HasSuffix(f.Name, ".sst")
 	})
 	var stream bytes.Buffer
-	if err := Write(t.Context(), &stream, &c.Manifest, rotten{c, uint64(at) + 1, false}, time.Now(), 0); err != nil {
+	if err := Write(t.Context(), &stream, &c.Manifest, corruptSource{c, uint64(at) + 1, false}, time.Now(),
+		0); err != nil {
 		t.Fatal(err)
 	}
 	for who, err := range readers(t, stream.Bytes()) {
@@ -186,12 +189,12 @@ func TestDamagedSource(t *testing.T) {
 	}
 }
 
-func TestDamagedValueFileInABackupIsFound(t *testing.T) {
+func TestCorruptValueFileInABackupIsFound(t *testing.T) {
 	c := newSource(t).checkpoint(t)
 	defer func() { _ = c.Remove() }()
 	at := slices.IndexFunc(c.Manifest.Files, func(f datadir.CheckpointFile) bool { return kv.IsValueFile(f.Name) })
 	var stream bytes.Buffer
-	if err := Write(t.Context(), &stream, &c.Manifest, rotten{c, uint64(at) + 1, true}, time.Now(), 0); err != nil {
+	if err := Write(t.Context(), &stream, &c.Manifest, corruptSource{c, uint64(at) + 1, true}, time.Now(), 0); err != nil {
 		t.Fatal(err)
 	}
 	for who, err := range readers(t, stream.Bytes()) {
@@ -201,14 +204,14 @@ func TestDamagedValueFileInABackupIsFound(t *testing.T) {
 	}
 }
 
-// rotten is a source with a wrong byte in one file.
-type rotten struct {
+// corruptSource is a source with a wrong byte in one file.
+type corruptSource struct {
 	Source
 	file uint64
 	last bool // the wrong byte is the last one
 }
 
-func (r rotten) Open(file uint64, offset int64) (io.ReadCloser, error) {
+func (r corruptSource) Open(file uint64, offset int64) (io.ReadCloser, error) {
 	f, err := r.Source.Open(file, offset)
 	if err != nil || file != r.file {
 		return f, err
@@ -223,14 +226,14 @@ func (r rotten) Open(file uint64, offset int64) (io.ReadCloser, error) {
 	return io.NopCloser(bytes.NewReader(b)), err
 }
 
-// TestSaveRoom: a backup that would fill the disk isn't begun, and one that breaks off for want of room leaves nothing.
+// Save refuses a backup that would fill the disk, and leaves no file. It also never overwrites a file.
 func TestSaveRoom(t *testing.T) {
 	stream := newSource(t).backup(t)
 	dir := t.TempDir()
 	file := filepath.Join(dir, "backup")
 	_, err := Save(bytes.NewReader(stream), file, 1<<60)
 	if err == nil || !strings.Contains(err.Error(), "name a file on another disk") {
-		t.Errorf("no room: %v", err)
+		t.Errorf("no space: %v", err)
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) != 0 {
 		t.Errorf("left: %v, %v", left, err)
@@ -243,7 +246,7 @@ func TestSaveRoom(t *testing.T) {
 		t.Errorf("saved %d bytes of %d, %v", len(got), len(stream), err)
 	}
 	if mode, err := os.Stat(file); err != nil || mode.Mode().Perm() != 0o600 {
-		t.Errorf("everybody can read it: %v, %v", mode.Mode(), err)
+		t.Errorf("other users can read it: %v, %v", mode.Mode(), err)
 	}
 	if _, err := Save(bytes.NewReader(stream), file, 0); !errors.Is(err, errExists) {
 		t.Errorf("over a file that exists: %v", err)
@@ -253,12 +256,13 @@ func TestSaveRoom(t *testing.T) {
 	}
 }
 
-// TestWriteEnds: a stream that nobody takes any more, and a context that has ended, end the writing.
-func TestWriteEnds(t *testing.T) {
+// Write stops when its destination fails or its context ends.
+func TestWriteStopsOnAnErrorOrCancellation(t *testing.T) {
 	src := newSource(t)
 	c := src.checkpoint(t)
 	defer c.Remove()
-	if err := Write(t.Context(), &full{left: 300 << 10}, &c.Manifest, c, time.Now(), 0); !errors.Is(err, syscall.ENOSPC) {
+	if err := Write(t.Context(), &fullWriter{left: 300 << 10}, &c.Manifest, c, time.Now(), 0); !errors.Is(err,
+		syscall.ENOSPC) {
 		t.Errorf("%v", err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -268,17 +272,17 @@ func TestWriteEnds(t *testing.T) {
 	}
 }
 
-// full is a disk that becomes full.
-type full struct{ left int }
+// fullWriter fails with ENOSPC after a number of bytes.
+type fullWriter struct{ left int }
 
-func (f *full) Write(b []byte) (int, error) {
+func (f *fullWriter) Write(b []byte) (int, error) {
 	if f.left -= len(b); f.left < 0 {
 		return 0, syscall.ENOSPC
 	}
 	return len(b), nil
 }
 
-// TestRate: no more bytes a second than were said.
+// Write does not exceed its rate limit.
 func TestRate(t *testing.T) {
 	stream := newSource(t)
 	c := stream.checkpoint(t)
@@ -294,8 +298,8 @@ func TestRate(t *testing.T) {
 	}
 }
 
-// TestRestoreBrokenOff: whatever write of a restore a disk refuses, and whatever is left of it by a loss of power at that
-// moment, no node begins with it, or the whole is there; and the next restore makes the whole.
+// A restore fails at each of its writes in turn, followed by a loss of power. A node then either refuses the
+// directory or finds the complete backup, and the next restore succeeds.
 func TestRestoreBrokenOff(t *testing.T) {
 	src := newSource(t)
 	stream, want := src.backup(t), values(t, src.state)
@@ -321,7 +325,7 @@ func TestRestoreBrokenOff(t *testing.T) {
 			return testdisk.Fault{}
 		})
 		if _, err := Restore(bytes.NewReader(stream), broken); err == nil {
-			t.Fatalf("write %d failed, and nobody noticed", fail)
+			t.Fatalf("write %d failed, but Restore returned no error", fail)
 		}
 		for _, percent := range []int{0, 50, 100} {
 			files := testdisk.CrashFS(mem, uint64(fail), percent)
@@ -329,9 +333,9 @@ func TestRestoreBrokenOff(t *testing.T) {
 			var whole bool
 			switch {
 			case opened == nil:
-				whole = d.Stamp().History == sourceHistory+1
+				whole = d.Stamp().History == sourceTimeline+1
 				d.Close()
-				if !whole && fail >= 2 { // the mark of a restore was written and synced
+				if !whole && fail >= 2 { // the restore's marker has been written and synced
 					t.Fatalf("write %d, %d %% kept: a node begins with nothing of the backup", fail, percent)
 				}
 			case errors.Is(opened, storage.ErrUnfinished):

@@ -10,11 +10,11 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 )
 
-// The errors of this package, wrapped with where and what.
+// The errors of this package. They are returned wrapped, with details.
 var (
-	// ErrDamaged: the stream is not what was written: cut off, changed, or no backup at all.
-	ErrDamaged = errors.New("oncemq: the backup is damaged or cut off")
-	// ErrVersion: the stream was written by a newer version.
+	// ErrCorrupt means that the stream is truncated, has been modified, or is not a backup.
+	ErrDamaged = errors.New("oncemq: the backup is corrupt or truncated")
+	// ErrVersion means that the stream was written by a newer version.
 	ErrVersion = errors.New("oncemq: the backup was written by a newer version")
 )
 
@@ -24,33 +24,35 @@ const (
 	headerBytes   = 64
 
 	blockHead = 16
-	// dataBytes is the most of a file that one block has.
+	// dataBytes is the maximum amount of file data in one block.
 	dataBytes = 256 << 10
 )
 
 // The kinds of blocks.
 const (
-	blockManifest = 1 + iota // what comes; the first block, and only that
-	blockData                // the next bytes of the file at hand
-	blockFileEnd             // its xxHash64
-	blockEnd                 // number of blocks before, xxHash64 of all bytes before
+	blockManifest = 1 + iota // the manifest; always the first block
+	blockData                // the next bytes of the current file
+	blockFileEnd             // the current file's xxHash64
+	blockEnd                 // the number of preceding blocks, and the xxHash64 of all preceding bytes
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 func crc(b []byte) uint32 { return crc32.Checksum(b, castagnoli) }
 
-// Info is what a backup says of itself.
+// Info describes a backup.
 type Info struct {
-	// ID is random: no two backups have the same.
+	// ID is random, and unique to this backup.
 	ID [16]byte
-	// Made is when it was made, by the clock of the node that made it.
+	// Made is when the backup was created, by the clock of the node that created it.
 	Made time.Time
-	// Manifest is of the state in it. The checksums in it are zeros: each stands behind its file.
+	// Manifest describes the state in the backup. Its file checksums are zero, because each checksum follows
+	// its file in the stream.
 	Manifest datadir.Manifest
-	// Bytes is the length of the stream, known at its end.
+	// Bytes is the length of the stream. It is final only once the whole stream has been read.
 	Bytes int64
-	// Unchecked says why Save or Copy could verify only the stream, and not the contents of its files. Else it is nil.
+	// Unchecked is nil, or the reason why Save or Copy could verify only the stream and not the contents of its
+	// files.
 	Unchecked error
 }
 
@@ -65,7 +67,7 @@ func (i *Info) header() []byte {
 	return b
 }
 
-// decodeHeader reads what header made.
+// decodeHeader is the inverse of Info.header.
 func decodeHeader(b []byte) (i Info, err error) {
 	le := binary.LittleEndian
 	if le.Uint64(b) != magic {
@@ -82,7 +84,8 @@ func decodeHeader(b []byte) (i Info, err error) {
 	return i, nil
 }
 
-// salt begins the crc of a block: a block of another backup, or at another place, is a damaged one.
+// salt returns the initial CRC of a block. It makes a block from another backup or another position fail its
+// checksum.
 func salt(id [16]byte, number uint64) uint32 {
 	var b [24]byte
 	copy(b[:], id[:])
@@ -90,7 +93,7 @@ func salt(id [16]byte, number uint64) uint32 {
 	return crc(b[:])
 }
 
-// seal fills in the head of a block, whose data stands behind it.
+// seal fills in the header at the start of b, which already holds the block's data.
 func seal(b []byte, kind byte, id [16]byte, number uint64) {
 	le := binary.LittleEndian
 	le.PutUint32(b[4:], uint32(len(b)-blockHead))
@@ -99,7 +102,7 @@ func seal(b []byte, kind byte, id [16]byte, number uint64) {
 	le.PutUint32(b, crc32.Update(salt(id, number), castagnoli, b[4:]))
 }
 
-// limit is the most data that a block of a kind has; 0: there is no such kind.
+// limit returns the maximum data size for a kind of block, or 0 for an unknown kind.
 func limit(kind byte) int {
 	switch kind {
 	case blockManifest:

@@ -11,12 +11,13 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/kv"
 )
 
-// precheck is the target for a backup that is being created. It checks the files' contents as [Verify] does, because
-// the stream's own checksums also match bytes that were already corrupt on the node's disk. If it has no place for its
-// temporary copies, it gives up and sets Info.Unchecked: a backup that is not checked is better than none.
+// precheck is the target for a backup that is being created. It checks the files' contents as [Verify] does,
+// because the stream's own checksums also match bytes that were already corrupt on the node's disk. If it has
+// no space for its temporary copies, it gives up and sets Info.Unchecked, because an unchecked backup is better
+// than none.
 type precheck struct {
-	parent   string // the directory for the temporary one
-	keepFree uint64 // bytes of parent's disk
+	parent   string // where to create the temporary directory
+	keepFree uint64 // how many bytes must stay free on parent's disk
 	shared   bool   // the backup is written to the same disk
 
 	info *Info
@@ -64,7 +65,7 @@ func (p *precheck) Write(b []byte) error {
 	if p.v == nil {
 		return nil
 	}
-	return p.judge(p.v.Write(b))
+	return p.classify(p.v.Write(b))
 }
 
 // Done implements target.
@@ -72,11 +73,12 @@ func (p *precheck) Done(sum uint64) error {
 	if p.v == nil {
 		return nil
 	}
-	return p.judge(p.v.Done(sum))
+	return p.classify(p.v.Done(sum))
 }
 
-// judge returns an error that shows corruption, and gives up on any other, such as a newer node's format.
-func (p *precheck) judge(err error) error {
+// classify returns err if it shows corruption. On any other error, such as a newer node's format, it gives up
+// the check and returns nil.
+func (p *precheck) classify(err error) error {
 	switch {
 	case err == nil:
 	case errors.Is(err, ErrDamaged) && !errors.Is(err, storage.ErrVersion):

@@ -13,18 +13,18 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 )
 
-// target takes what a stream brings, file by file in the order of its manifest. What it is given was verified up to there;
-// the whole is verified when read returns nil.
+// target receives the files of a stream, in the order of the manifest. Each block has been verified when it is
+// passed on, but the backup as a whole is valid only once read has returned nil.
 type target interface {
-	// begin comes first, once.
+	// begin is called once, before the other methods.
 	begin(info *Info) error
-	// Write has the next bytes of the file at hand, borrowed for the call. It may change them.
+	// Write receives the next bytes of the current file. It may modify b, but must not keep it.
 	Write(b []byte) error
-	// Done ends the file at hand, with its xxHash64.
+	// Done ends the current file, whose xxHash64 is sum.
 	Done(sum uint64) error
 }
 
-// reader reads a stream.
+// reader decodes and verifies a stream.
 type reader struct {
 	r      io.Reader
 	info   Info
@@ -33,7 +33,8 @@ type reader struct {
 	buf    []byte
 }
 
-// read reads a whole stream and hands to t what is in it. Errors: ErrDamaged, ErrVersion, those of t and of reading.
+// read reads a whole stream and passes its files to t. It returns ErrCorrupt, ErrVersion, or an error of r or
+// t.
 func read(r io.Reader, t target) (Info, error) {
 	s := &reader{r: r, hash: xxhash.New(), buf: make([]byte, blockHead+dataBytes)}
 	err := s.begin(t)
@@ -67,13 +68,13 @@ func (s *reader) begin(t target) error {
 		return fmt.Errorf("%w: %w", ErrVersion, err)
 	}
 	if err != nil || m.ID != s.info.ID {
-		return s.damaged("its manifest is invalid")
+		return s.corrupt("its manifest is invalid")
 	}
 	s.info.Manifest = m
 	return t.begin(&s.info)
 }
 
-// file reads one file.
+// file reads one file and its checksum.
 func (s *reader) file(want *datadir.CheckpointFile, t target) error {
 	sum := xxhash.New()
 	for left := want.Bytes; left > 0; {
@@ -82,7 +83,7 @@ func (s *reader) file(want *datadir.CheckpointFile, t target) error {
 			return err
 		}
 		if int64(len(data)) > left || len(data) == 0 {
-			return s.damaged(fmt.Sprintf("%d bytes where %s has %d left", len(data), want.Name, left))
+			return s.corrupt(fmt.Sprintf("%d bytes where %s has %d left", len(data), want.Name, left))
 		}
 		left -= int64(len(data))
 		_, _ = sum.Write(data)
@@ -95,12 +96,12 @@ func (s *reader) file(want *datadir.CheckpointFile, t target) error {
 		return err
 	}
 	if len(data) != 8 || binary.LittleEndian.Uint64(data) != sum.Sum64() {
-		return s.damaged("the checksum of " + want.Name + " is wrong")
+		return s.corrupt("the checksum of " + want.Name + " is wrong")
 	}
 	return t.Done(sum.Sum64())
 }
 
-// end reads the last block, and that nothing follows.
+// end reads the last block, and checks that nothing follows it.
 func (s *reader) end() error {
 	sum, blocks := s.hash.Sum64(), s.blocks
 	data, err := s.block(blockEnd)
@@ -108,18 +109,18 @@ func (s *reader) end() error {
 		return err
 	}
 	if len(data) != 16 || binary.LittleEndian.Uint64(data) != blocks || binary.LittleEndian.Uint64(data[8:]) != sum {
-		return s.damaged("the overall checksum is wrong")
+		return s.corrupt("the overall checksum is wrong")
 	}
 	switch n, err := io.ReadFull(s.r, s.buf[:1]); {
 	case n > 0:
-		return s.damaged("there is data after its end")
+		return s.corrupt("there is data after its end")
 	case !errors.Is(err, io.EOF):
 		return fmt.Errorf("reading the backup: %w", err)
 	}
 	return nil
 }
 
-// block reads the next block, which must be of that kind; its data is borrowed until the next call.
+// block reads the next block, which must be of the given kind. The data is valid until the next call.
 func (s *reader) block(kind byte) ([]byte, error) {
 	if err := s.fill(s.buf[:blockHead]); err != nil {
 		return nil, err
@@ -127,7 +128,7 @@ func (s *reader) block(kind byte) ([]byte, error) {
 	le := binary.LittleEndian
 	n := int64(le.Uint32(s.buf[4:]))
 	if s.buf[8] != kind || n > int64(limit(kind)) {
-		return nil, s.damaged(fmt.Sprintf("a block of kind %d with %d bytes, where kind %d was expected",
+		return nil, s.corrupt(fmt.Sprintf("a block of kind %d with %d bytes, where kind %d was expected",
 			s.buf[8], n, kind))
 	}
 	b := s.buf[:blockHead]
@@ -136,18 +137,18 @@ func (s *reader) block(kind byte) ([]byte, error) {
 		if err := s.fill(b[blockHead:]); err != nil {
 			return nil, err
 		}
-	} else { // a manifest; what comes tells how long it really is
+	} else { // a large manifest; allocate only for the bytes that really arrive
 		rest, err := io.ReadAll(io.LimitReader(s.r, n))
 		if err != nil {
 			return nil, fmt.Errorf("reading the backup: %w", err)
 		}
 		if int64(len(rest)) < n {
-			return nil, s.damaged("it ends here")
+			return nil, s.corrupt("it ends here")
 		}
 		b = append(b[:blockHead:blockHead], rest...)
 	}
 	if le.Uint32(b) != crc32.Update(salt(s.info.ID, s.blocks), castagnoli, b[4:]) {
-		return nil, s.damaged("the checksum of a block is wrong")
+		return nil, s.corrupt("the checksum of a block is wrong")
 	}
 	_, _ = s.hash.Write(b)
 	s.blocks++
@@ -155,11 +156,11 @@ func (s *reader) block(kind byte) ([]byte, error) {
 	return b[blockHead:], nil
 }
 
-// fill reads len(b) bytes.
+// fill reads exactly len(b) bytes.
 func (s *reader) fill(b []byte) error {
 	_, err := io.ReadFull(s.r, b)
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return s.damaged("it ends here")
+		return s.corrupt("it ends here")
 	}
 	if err != nil {
 		return fmt.Errorf("reading the backup: %w", err)
@@ -167,7 +168,7 @@ func (s *reader) fill(b []byte) error {
 	return nil
 }
 
-// damaged says what is wrong behind how many bytes.
-func (s *reader) damaged(what string) error {
+// corrupt returns an ErrCorrupt that names the problem and the current position.
+func (s *reader) corrupt(what string) error {
 	return fmt.Errorf("%w: after byte %d, block %d: %s", ErrDamaged, s.info.Bytes, s.blocks, what)
 }

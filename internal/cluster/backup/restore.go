@@ -11,21 +11,23 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
-// RestoreOptions says what a backup becomes.
+// RestoreOptions describes the data directory that Restore creates.
 type RestoreOptions struct {
-	// Dir is the data directory: empty, or not there, or what an earlier restore that was broken off has left.
+	// Dir is the data directory. It must be empty, missing, or left by an interrupted restore.
 	Dir string
-	// FS is the file system, the operating system's where nil.
+	// FS defaults to the operating system's file system.
 	FS fsys.FS
-	// Node is the id of the node that the directory is for, Voters the ids of all nodes of the cluster that is to be, ascending.
+	// Node is the ID of the directory's node. Voters are the IDs of all nodes of the new cluster, ascending.
 	Node   uint64
 	Voters []uint64
 }
 
-// Restore makes a node's data directory of the backup in r. The same backup, restored with the same Voters for each of them, is
-// one cluster, of a new id and a new history, once its nodes have met; it needs all of them for that, once. What broke off is begun
-// anew by the next Restore, and no node begins with it. Errors: ErrDamaged, ErrVersion, those of datadir.BeginRestore,
-// of writing.
+// Restore creates a node's data directory from the backup in r. Nodes that are restored from the same backup
+// with the same Voters form a cluster with a new ID and a new timeline. All of them must be running for its
+// first start.
+//
+// No node starts from an interrupted restore, and the next Restore begins again. Restore returns ErrCorrupt,
+// ErrVersion, an error of datadir.BeginRestore, or an I/O error.
 func Restore(r io.Reader, opts RestoreOptions) (Info, error) {
 	t := &restorer{opts: opts}
 	info, err := read(r, t)
@@ -44,7 +46,7 @@ func Restore(r io.Reader, opts RestoreOptions) (Info, error) {
 // restorer is the target of a restore.
 type restorer struct {
 	opts RestoreOptions
-	dir  *datadir.Restore // nil: not begun
+	dir  *datadir.Restore // nil until begin has succeeded
 }
 
 func (t *restorer) begin(info *Info) (err error) {

@@ -20,11 +20,11 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
-// Of the source that backups are made of.
+// The properties of the source for backups.
 const (
-	sourceHistory = 4
-	sourceTerm    = 7
-	// sourceMessages have 1 KiB each: several blocks in several tables.
+	sourceTimeline = 4
+	sourceTerm     = 7
+	// sourceMessages is the number of 1 KiB messages, enough for several blocks in several tables.
 	sourceMessages = 1200
 )
 
@@ -43,7 +43,7 @@ func newSource(t testing.TB) *source {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := d.SetCluster([16]byte{8}, sourceHistory); err != nil {
+	if err := d.SetCluster([16]byte{8}, sourceTimeline); err != nil {
 		t.Fatal(err)
 	}
 	log, err := d.OpenLog(wal.LogOptions{Group: stored.Group, SegmentBytes: 256 << 10})
@@ -57,7 +57,10 @@ func newSource(t testing.TB) *source {
 	src := &source{dir: d, log: log, state: s, m: state.New(stored.Group)}
 	t.Cleanup(func() { _, _, _ = s.Close(), log.Close(), d.Close() })
 	src.apply(t, 0,
-		&command.ClusterInit{Cluster: [16]byte{8}, History: sourceHistory, Level: command.Level, Voters: []command.NodeID{1, 2, 3}},
+		&command.ClusterInit{
+			Cluster: [16]byte{8}, History: sourceTimeline, Level: command.Level,
+			Voters: []command.NodeID{1, 2, 3},
+		},
 		&command.NodeUp{Node: 3, Nonce: [16]byte{1}, Announcement: command.Announcement{Level: command.Level}})
 	src.apply(t, 3,
 		&command.UserPut{Request: 1, Rule: command.UserNew, Name: "alice", Seed: [32]byte{5}},
@@ -104,7 +107,7 @@ func (s *source) apply(t testing.TB, node command.NodeID, cs ...command.Command)
 	}
 }
 
-// logAt appends an entry at the present index, after empty ones in place of those that were not logged.
+// logAt appends an entry at the current index, after empty ones in place of those that were not logged.
 func (s *source) logAt(t testing.TB, data []byte) {
 	t.Helper()
 	var entries []wal.Entry
@@ -117,7 +120,7 @@ func (s *source) logAt(t testing.TB, data []byte) {
 	}
 }
 
-// checkpoint makes what a node backs up.
+// checkpoint creates the checkpoint that a node would back up.
 func (s *source) checkpoint(t testing.TB) *datadir.Checkpoint {
 	t.Helper()
 	digest := s.m.Digest()
@@ -131,7 +134,7 @@ func (s *source) checkpoint(t testing.TB) *datadir.Checkpoint {
 	return c
 }
 
-// backup is a whole backup of s.
+// backup returns a complete backup of s.
 func (s *source) backup(t testing.TB) []byte {
 	t.Helper()
 	c := s.checkpoint(t)
@@ -143,13 +146,13 @@ func (s *source) backup(t testing.TB) []byte {
 	return b.Bytes()
 }
 
-// block is where a block of a stream lies.
+// block is the position of one block in a stream.
 type block struct {
 	from, to int
 	kind     byte
 }
 
-// blocks are those of a stream.
+// blocks returns the positions of all blocks in a stream.
 func blocks(t testing.TB, b []byte) (all []block) {
 	t.Helper()
 	for at := headerBytes; at < len(b); {
@@ -163,7 +166,8 @@ func blocks(t testing.TB, b []byte) (all []block) {
 	return all
 }
 
-// contents are the keys and values of a restored directory's state, and checks what else belongs to it.
+// contents checks a restored directory's identity, voters and log, and returns the keys and values of its
+// state.
 func contents(t testing.TB, files fsys.FS, dir string, node uint64, voters []uint64, index uint64) map[string]string {
 	t.Helper()
 	d, err := datadir.Open(datadir.Options{Dir: dir, FS: files, Node: node})
@@ -171,8 +175,8 @@ func contents(t testing.TB, files fsys.FS, dir string, node uint64, voters []uin
 		t.Fatal(err)
 	}
 	defer d.Close()
-	if s := d.Stamp(); s.History != sourceHistory+1 || s.Cluster != [16]byte{} || s.Node != node {
-		t.Errorf("stamp %+v", s)
+	if s := d.Stamp(); s.History != sourceTimeline+1 || s.Cluster != [16]byte{} || s.Node != node {
+		t.Errorf("identity %+v", s)
 	}
 	if got, err := d.Voters(); err != nil || !slices.Equal(got, voters) {
 		t.Errorf("voters %v, %v; want %v", got, err, voters)
@@ -190,7 +194,7 @@ func contents(t testing.TB, files fsys.FS, dir string, node uint64, voters []uin
 	start, err := datadir.Begin(l, s)
 	if want := (wal.HardState{Term: sourceTerm, Commit: index}); err != nil || start.State != want ||
 		start.First != index+1 || start.Last != index || start.Applied != index {
-		t.Errorf("the start is %+v, %v; want %+v behind entry %d", start, err, want, index)
+		t.Errorf("the start is %+v, %v; want %+v after entry %d", start, err, want, index)
 	}
 	if term, err := l.Term(index); err != nil || term != sourceTerm {
 		t.Errorf("term of the log's base: %d, %v", term, err)
@@ -198,7 +202,7 @@ func contents(t testing.TB, files fsys.FS, dir string, node uint64, voters []uin
 	return values(t, s)
 }
 
-// values are a state's keys and values.
+// values returns a state's keys and values.
 func values(t testing.TB, s *kv.State) map[string]string {
 	t.Helper()
 	all := map[string]string{}
@@ -208,7 +212,7 @@ func values(t testing.TB, s *kv.State) map[string]string {
 	return all
 }
 
-// slow is a reader that gives a byte at a time.
-type slow struct{ io.Reader }
+// oneByteReader returns one byte per read.
+type oneByteReader struct{ io.Reader }
 
-func (s slow) Read(b []byte) (int, error) { return s.Reader.Read(b[:min(len(b), 1)]) }
+func (s oneByteReader) Read(b []byte) (int, error) { return s.Reader.Read(b[:min(len(b), 1)]) }

@@ -12,7 +12,8 @@ import (
 
 var errExists = errors.New("it exists already; name another file, or remove this one")
 
-// Absent is an error where there is something at path: Save would refuse it, when a node has begun to make the backup.
+// Absent returns an error if path exists. Callers use it to fail early, before a node has begun a backup that
+// Save would refuse.
 func Absent(path string) error {
 	if _, err := os.Lstat(path); err == nil {
 		return fmt.Errorf("%s: %w", path, errExists)
@@ -20,10 +21,10 @@ func Absent(path string) error {
 	return nil
 }
 
-// Save writes a backup that comes from r to a new file, which is there when the whole has come and was verified as it came, or not at all.
-// Its mode is 0600. room is how many bytes are to stay free of the disk that it lies on. Errors: ErrDamaged (it broke off), of writing.
-// A backup of corrupt data is ErrDamaged too.
-func Save(r io.Reader, path string, room uint64) (Info, error) {
+// Save writes the backup in r to a new file with mode 0600. The file appears at path only once the whole backup
+// has arrived and been verified. keepFree is how many bytes must stay free on its disk. Save returns ErrCorrupt
+// if the stream breaks off or the node's data was corrupt, or an I/O error.
+func Save(r io.Reader, path string, keepFree uint64) (Info, error) {
 	if err := Absent(path); err != nil {
 		return Info{}, err
 	}
@@ -32,17 +33,17 @@ func Save(r io.Reader, path string, room uint64) (Info, error) {
 	if err != nil {
 		return Info{}, err
 	}
-	check := &precheck{parent: filepath.Dir(path), keepFree: room, shared: true}
-	info, err := read(io.TeeReader(r, &stepped{file: f}), check)
+	check := &precheck{parent: filepath.Dir(path), keepFree: keepFree, shared: true}
+	info, err := read(io.TeeReader(r, &syncingWriter{file: f}), check)
 	check.close()
 	if err == nil {
 		err = f.Sync()
 	}
 	err = errors.Join(err, f.Close())
 	if err == nil {
-		err = os.Link(temp, path) // unlike a renaming it never replaces one that came meanwhile
+		err = os.Link(temp, path) // unlike a rename, this never replaces a file that has appeared meanwhile
 		if err != nil {
-			// It exists, or the file system has no links.
+			// Either path exists, or the file system has no hard links.
 			if err = Absent(path); err == nil {
 				err = os.Rename(temp, path)
 			}
@@ -57,27 +58,27 @@ func Save(r io.Reader, path string, room uint64) (Info, error) {
 	return info, err
 }
 
-// Copy passes a backup from r on to w and verifies it on the way, with temporary files under os.TempDir. room is how
-// many bytes are to stay free there. Errors: ErrDamaged, ErrVersion, of writing.
-func Copy(w io.Writer, r io.Reader, room uint64) (Info, error) {
-	check := &precheck{parent: os.TempDir(), keepFree: room}
+// Copy copies a backup from r to w and verifies it on the way, using temporary files under os.TempDir. keepFree
+// is how many bytes must stay free there. Copy returns ErrCorrupt, ErrVersion or an I/O error.
+func Copy(w io.Writer, r io.Reader, keepFree uint64) (Info, error) {
+	check := &precheck{parent: os.TempDir(), keepFree: keepFree}
 	defer check.close()
 	return read(io.TeeReader(r, w), check)
 }
 
-// saveStep is after how many bytes they are synced, so that the last sync isn't a long one for others on the disk.
-const saveStep = 32 << 20
+// syncEvery is the number of bytes between two syncs. One large final sync would stall other users of the disk.
+const syncEvery = 32 << 20
 
-// stepped is a file that is synced as it grows.
-type stepped struct {
+// syncingWriter writes to a file and syncs it every syncEvery bytes.
+type syncingWriter struct {
 	file    *os.File
 	written int64
 }
 
 // Write implements io.Writer.
-func (s *stepped) Write(b []byte) (int, error) {
+func (s *syncingWriter) Write(b []byte) (int, error) {
 	n, err := s.file.Write(b)
-	if before := s.written; err == nil && before/saveStep != (before+int64(n))/saveStep {
+	if before := s.written; err == nil && before/syncEvery != (before+int64(n))/syncEvery {
 		err = s.file.Sync()
 	}
 	s.written += int64(n)

@@ -14,10 +14,12 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/kv"
 )
 
-// Verify reads a whole backup and checks all of its checksums: those of the stream, those inside the state's tables,
-// and those of the values in its value files. It works in a directory of its own under os.TempDir, which holds one file
-// at a time, and all of Pebble's files if there are value files. That the state can be loaded, [Restore] finds out
-// alone. Errors: ErrDamaged, ErrVersion.
+// Verify reads a whole backup and checks all of its checksums: those of the stream, those inside the state's
+// tables, and those of the values in its value files. It returns ErrCorrupt or ErrVersion for a bad backup.
+// Only [Restore] also checks that the state can be loaded.
+//
+// Verify uses a temporary directory under os.TempDir. That holds one file at a time, plus all of Pebble's files
+// if the backup has value files.
 func Verify(r io.Reader) (info Info, err error) {
 	dir, err := os.MkdirTemp("", "oncemq-verify-")
 	if err != nil {
@@ -32,7 +34,7 @@ func Verify(r io.Reader) (info Info, err error) {
 type verifier struct {
 	dir  string
 	info *Info
-	at   int // the file at hand
+	at   int // the index of the current file in the manifest
 	file *os.File
 
 	// hasValues means that Pebble's files are kept, because they hold the checksums of the value files that follow.
@@ -56,7 +58,7 @@ func (v *verifier) close() {
 	_ = os.RemoveAll(v.dir)
 }
 
-// name is the name of the file at hand.
+// name returns the name of the current file.
 func (v *verifier) name() string { return v.info.Manifest.Files[v.at].Name }
 
 // Write implements target.
@@ -92,7 +94,7 @@ func (v *verifier) Done(uint64) error {
 	if unreadable := storage.Unreadable(err); unreadable != nil {
 		return unreadable
 	} else if err != nil {
-		return fmt.Errorf("%w: %s was damaged before the backup was made: %w", ErrDamaged, name, err)
+		return fmt.Errorf("%w: %s was corrupt before the backup was made: %w", ErrDamaged, name, err)
 	}
 	if v.hasValues && !kv.IsValueFile(name) {
 		return nil

@@ -14,26 +14,26 @@ import (
 	"github.com/oncemq/oncemq/internal/transport/throttle"
 )
 
-// Source is a checkpoint that is written as a backup: [datadir.Checkpoint] is one.
+// Source provides the files of a checkpoint. [datadir.Checkpoint] implements it.
 type Source interface {
-	// Open opens a file for reading: n is the n-th of the manifest's, from 1.
+	// Open opens a file for reading at offset. Files are numbered from 1, in the order of the manifest.
 	Open(file uint64, offset int64) (io.ReadCloser, error)
 }
 
-// writer writes a stream.
+// writer encodes a stream.
 type writer struct {
 	ctx    context.Context
 	w      io.Writer
 	id     [16]byte
 	blocks uint64
 	hash   *xxhash.Digest
-	buf    []byte // a block
+	buf    []byte // space for one block
 
 	throttle throttle.Limiter
 }
 
-// Write writes the checkpoint of manifest m as a backup that was made at that moment, at no more than rate bytes a second (0: as
-// fast as it goes). An error leaves a stream that every reader finds cut off.
+// Write writes the checkpoint that m describes as a backup with the creation time made. rate limits the bytes
+// per second, and 0 means no limit. After an error, every reader rejects the stream as truncated.
 func Write(ctx context.Context, w io.Writer, m *datadir.Manifest, from Source, made time.Time, rate int64) error {
 	s := &writer{
 		ctx: ctx, w: w, id: m.ID, hash: xxhash.New(), buf: make([]byte, blockHead+dataBytes),
@@ -55,7 +55,7 @@ func Write(ctx context.Context, w io.Writer, m *datadir.Manifest, from Source, m
 	return s.block(blockEnd, le.AppendUint64(le.AppendUint64(nil, s.blocks), s.hash.Sum64()))
 }
 
-// file writes one file.
+// file writes one file and its checksum.
 func (s *writer) file(from Source, number uint64, want *datadir.CheckpointFile) error {
 	f, err := from.Open(number, 0)
 	if err != nil {
@@ -82,7 +82,7 @@ func (s *writer) file(from Source, number uint64, want *datadir.CheckpointFile) 
 	return s.block(blockFileEnd, binary.LittleEndian.AppendUint64(nil, sum.Sum64()))
 }
 
-// block writes a block of any kind but data.
+// block writes a block of any kind except blockData.
 func (s *writer) block(kind byte, data []byte) error {
 	b := append(make([]byte, blockHead, blockHead+len(data)), data...)
 	seal(b, kind, s.id, s.blocks)
@@ -90,7 +90,7 @@ func (s *writer) block(kind byte, data []byte) error {
 	return s.write(b)
 }
 
-// write writes bytes of the stream, and waits where that goes too fast.
+// write writes bytes of the stream, and then waits as the rate limit requires.
 func (s *writer) write(b []byte) error {
 	_, _ = s.hash.Write(b)
 	if _, err := s.w.Write(b); err != nil {

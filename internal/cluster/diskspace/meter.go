@@ -16,9 +16,10 @@ const (
 	RetryEvery = 250 * time.Millisecond
 	// measureEvery is how often the disk is measured and the Watchdog is checked.
 	measureEvery = time.Second
-	// complainEvery is how often the same failure is logged.
-	complainEvery = 10 * time.Second
-	// The start reserve is this part of the headroom. It holds Pebble's manifest and a few small files.
+	// logRepeatEvery is how often the same failure is logged.
+	logRepeatEvery = 10 * time.Second
+	// The start reserve is the headroom divided by startReserveShare. It lets a node start on a full disk,
+	// which needs space for Pebble's manifest and a few small files.
 	startReserveShare = 48
 	minStartReserve   = 64 << 10
 )
@@ -28,7 +29,8 @@ type Config struct {
 	// Dir is the data directory. Path names it in messages.
 	Dir  *datadir.Dir
 	Path string
-	// Plan gives the levels, the floors and the size of the reserve. With NoReserve no file is created.
+	// Plan gives the levels, the floors and the size of the reserve. With NoReserve, no reserve file is
+	// created.
 	Plan      Plan
 	NoReserve bool
 	Logger    *slog.Logger
@@ -49,8 +51,9 @@ type Status struct {
 	Held, Waiting bool
 }
 
-// Meter measures the free space, and shares it out as its [Plan] says. It holds a reserve file while there is enough,
-// and releases it when the disk is full. One goroutine calls Run; any may call the other methods.
+// Meter measures the free space, and divides it according to its [Plan]. It keeps a reserve file while there is
+// enough space, and releases it when the disk is full. One goroutine calls Run, and any may call the other
+// methods.
 type Meter struct {
 	config Config
 
@@ -59,12 +62,12 @@ type Meter struct {
 	reserve, startReserve *datadir.Reserve
 	started               bool
 	level                 command.Room
-	complained, holdAt    time.Time
+	loggedAt, holdAt      time.Time
 
 	waiting atomic.Int32  // writes of the state that are waiting for space
-	lent    atomic.Bool   // the log's next segment may come from below its floor
+	lent    atomic.Bool   // the log's next segment may use space below the log's floor
 	kick    chan struct{} // capacity 1: measure now
-	shown   atomic.Pointer[Status]
+	status  atomic.Pointer[Status]
 }
 
 // Open measures the disk once. If it is full, both reserves are released, so that the node can open its files. Call
@@ -74,16 +77,16 @@ func Open(config Config) *Meter {
 	if config.Plan.Disk > 0 && !config.NoReserve {
 		m.reserve, m.startReserve = config.Dir.Reserve(datadir.ReserveFile), config.Dir.Reserve(datadir.StartReserveFile)
 		if m.reserve.Held() {
-			m.complain(m.reserve.Hold(config.Plan.Reserve)) // it may have been smaller
+			m.logFailure(m.reserve.Hold(config.Plan.Reserve)) // the file may be smaller than the current plan requires
 		}
 	}
 	if m.Available(); m.startReserve != nil && m.level == command.RoomFull {
-		m.complain(m.startReserve.Release())
+		m.logFailure(m.startReserve.Release())
 	}
 	return m
 }
 
-// Started sets space aside for the next start, as much of it as there is.
+// Started sets space aside for the next start, or as much of it as is available.
 func (m *Meter) Started() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -119,7 +122,7 @@ func (m *Meter) LogAllowance() int64 {
 func (m *Meter) Lend() { m.lent.Store(true) }
 
 // Status returns the latest measurement.
-func (m *Meter) Status() Status { return *m.shown.Load() }
+func (m *Meter) Status() Status { return *m.status.Load() }
 
 // Run measures until stop is closed, or until w finds a hung write. It reports which of the two happened.
 func (m *Meter) Run(stop <-chan struct{}, w *Watchdog) (hung bool) {
@@ -186,7 +189,7 @@ func (m *Meter) Available() int64 {
 	if m.reserve != nil {
 		switch held := m.reserve.Held(); {
 		case held && m.level == command.RoomFull:
-			m.complain(m.reserve.Release())
+			m.logFailure(m.reserve.Release())
 		case !held && m.level < command.RoomFull && !time.Now().Before(m.holdAt):
 			m.holdReserves()
 		}
@@ -194,7 +197,7 @@ func (m *Meter) Available() int64 {
 	if m.level != before {
 		m.announce(total, free)
 	}
-	m.shown.Store(&Status{
+	m.status.Store(&Status{
 		Level: m.level, Total: total, Free: free, Reserve: uint64(plan.Reserve),
 		Held: m.reserve != nil && m.reserve.Held(), Waiting: stuck,
 	})
@@ -205,16 +208,16 @@ func (m *Meter) Available() int64 {
 func (m *Meter) holdReserves() {
 	if err := m.reserve.Hold(m.config.Plan.Reserve); err != nil {
 		m.holdAt = time.Now().Add(measureEvery)
-		m.complain(err)
+		m.logFailure(err)
 		return
 	}
 	m.holdStartReserve()
 }
 
-// complain logs a failure to hold or release a reserve. err may be nil.
-func (m *Meter) complain(err error) {
-	if err != nil && time.Since(m.complained) > complainEvery {
-		m.complained = time.Now()
+// logFailure logs a failure to create or release a reserve, at most once per logRepeatEvery. err may be nil.
+func (m *Meter) logFailure(err error) {
+	if err != nil && time.Since(m.loggedAt) > logRepeatEvery {
+		m.loggedAt = time.Now()
 		m.config.Logger.Warn("cannot adjust the disk reserve", "event", "disk.full", "error", err)
 	}
 }
@@ -232,8 +235,9 @@ func (m *Meter) announce(total, free uint64) {
 	m.config.Changed(m.level)
 }
 
-// levelOf is the level of a disk with so many bytes available. The level so far, before, is left only with a sixth of
-// the headroom to spare. stuck says that a write is waiting for space.
+// levelOf returns the level of a disk with the given available bytes. To avoid flapping, the previous level,
+// before, improves only with a margin of a sixth of the headroom. stuck means that a write is waiting for
+// space.
 func levelOf(before command.Room, available, headroom int64, stuck bool) command.Room {
 	full, low := headroom/2, headroom
 	if before == command.RoomFull {

@@ -7,102 +7,102 @@ import (
 	"github.com/oncemq/oncemq/internal/storage"
 )
 
-// has says whether something of a part is damaged.
+// has reports whether any corruption was found in the given part.
 func (c *checker) has(part storage.Part) bool {
 	return slices.ContainsFunc(c.in.Damage, func(d storage.Damage) bool { return d.Part == part })
 }
 
-// lost says what the damage has cost this directory; other nodes have it still, most likely.
-func (c *checker) lost() {
+// describeLoss lists what the corruption has cost this directory. Other nodes most likely still have that data.
+func (c *checker) describeLoss() {
 	l := c.in.Log
-	say := func(format string, args ...any) { c.out.Lost = append(c.out.Lost, fmt.Sprintf(format, args...)) }
+	addf := func(format string, args ...any) { c.out.Lost = append(c.out.Lost, fmt.Sprintf(format, args...)) }
 	if c.has(storage.PartStamp) {
-		say("the directory's identity, and the key needed to verify the log's checksums")
+		addf("the directory's identity, and the key needed to verify the log's checksums")
 	}
 	if c.has(storage.PartLog) {
 		for i, gap := range l.Missing() {
 			switch {
 			case gap.Last >= gap.First:
-				say("entries %d to %d of the log", gap.First, gap.Last)
+				addf("entries %d to %d of the log", gap.First, gap.Last)
 			case !l.Pieces[i+1].Joined:
-				say("an append after entry %d of the log: a term, a vote, or entries that replaced others", gap.Last)
+				addf("an append after entry %d of the log: a term, a vote, or entries that replaced others", gap.Last)
 			}
 		}
 		if len(l.Pieces) > 0 && l.Pieces[0].First() > c.in.State.Applied+1 && c.in.State.Opened {
-			say("entries %d to %d of the log", c.in.State.Applied+1, l.Pieces[0].First()-1)
+			addf("entries %d to %d of the log", c.in.State.Applied+1, l.Pieces[0].First()-1)
 		}
 		if l.TailLost {
 			last := uint64(0)
 			if n := len(l.Pieces); n > 0 {
 				last = l.Pieces[n-1].Last()
 			}
-			say("the end of the log after entry %d: this directory doesn't show how far it went", last)
+			addf("the end of the log after entry %d: this directory doesn't show how far it went", last)
 		}
 		if !l.StateSound {
-			say("the newest term and vote: the node can't know whom it voted for")
+			addf("the newest term and vote: the node can't know whom it voted for")
 		}
 	}
 	if c.has(storage.PartState) {
-		say("the state (queues, messages, sessions, outcomes), except what the log can rebuild")
+		addf("the state (queues, messages, sessions, outcomes), except what the log can rebuild")
 	}
 	if c.has(storage.PartBounds) && !c.has(storage.PartLog) && !c.has(storage.PartState) {
-		say("the entries between the state and the start of the log")
+		addf("the entries between the state and the start of the log")
 	}
 }
 
-// advise says what is safe to do.
+// advise lists what the operator can safely do.
 func (c *checker) advise() {
-	say := func(format string, args ...any) { c.out.Advice = append(c.out.Advice, fmt.Sprintf(format, args...)) }
+	addf := func(format string, args ...any) { c.out.Advice = append(c.out.Advice, fmt.Sprintf(format, args...)) }
 	switch {
 	case c.out.Sound && c.out.SafetyOff:
-		say("The directory was created with safety off, so its data was never durable. It can be started.")
+		addf("The directory was created with safety off, so its data was never durable. It can be started.")
 		return
 	case c.out.Sound:
-		say("The node can be started.")
+		addf("The node can be started.")
 		return
 	case c.out.Newer:
-		say("Run fsck from the version that wrote it; nothing was changed.")
+		addf("Run fsck from the version that wrote it; nothing was changed.")
 		return
 	}
-	say("Copy the whole directory to another disk before anything else, and delete nothing in it.")
+	addf("Copy the whole directory to another disk before anything else, and delete nothing in it.")
 	if c.has(storage.PartStamp) {
-		say("Restore STAMP from a copy of this directory. The copy can be of any age, " +
+		addf("Restore STAMP from a copy of this directory. The copy can be of any age, " +
 			"because the key in it never changes. If it names an older generation, fsck reports that.")
 	}
 	if c.has(storage.PartVoters) {
-		say("Copy VOTERS from any other node of the cluster: it is the same on all of them.")
+		addf("Copy VOTERS from any other node of the cluster: it is the same on all of them.")
 	}
 	if c.has(storage.PartStamp) || !c.has(storage.PartLog) && !c.has(storage.PartState) && !c.has(storage.PartBounds) {
 		return
 	}
-	c.adviseRecovery(say)
+	c.adviseRecovery(addf)
 }
 
-// adviseRecovery is for damage of log or state.
-func (c *checker) adviseRecovery(say func(string, ...any)) {
+// adviseRecovery gives the advice for a corrupt log or state.
+func (c *checker) adviseRecovery(addf func(string, ...any)) {
 	l := c.in.Log
 	if c.in.Alone {
 		if !c.has(storage.PartLog) && len(l.Pieces) == 1 && l.Pieces[0].First() == 1 {
-			say("The log is intact from its first entry: move %s away, and the node rebuilds the state from the log "+
+			addf("The log is intact from its first entry: move %s away, and the node rebuilds the state from the log "+
 				"when it starts.", c.in.State.Path)
 			return
 		}
-		say("A single node has no replica to repair from: restore the last backup into another directory. " +
+		addf("A single node has no replica to repair from: restore the last backup into another directory. " +
 			"Anything accepted after that backup is lost.")
 		return
 	}
 	switch {
 	case !c.has(storage.PartLog):
-		say("Start the node while its cluster is running. Its log is intact, " +
+		addf("Start the node while its cluster is running. Its log is intact, " +
 			"and it fetches the state from any other node. Until then it neither votes nor serves clients.")
 	case l.StateSound && !l.TailLost:
-		say("Start the node while its cluster is running. Its newest term and vote are intact, and it fetches the " +
-			"missing entries from any node that has them, even a damaged one. " +
+		addf("Start the node while its cluster is running. Its newest term and vote are intact, and it fetches the " +
+			"missing entries from any node that has them, even a corrupt one. " +
 			"Until then it neither votes nor serves clients.")
 	default:
-		say("Start the node while a majority of its cluster is running, not counting this node. " +
+		addf("Start the node while a majority of its cluster is running, not counting this node. " +
 			"The leader gives it a copy of the state. Until then it neither votes nor serves clients.")
 	}
-	say("If the cluster has lost its majority permanently, run fsck on each surviving node, " +
+	addf("If the cluster has lost its majority permanently, run fsck on each surviving node, " +
 		"and oncemq recover --force-new-cluster on the one whose log ends with the highest term and entry.")
 }

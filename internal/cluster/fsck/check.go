@@ -15,25 +15,26 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
-// group is the one raft group.
+// group is the ID of the only Raft group.
 const group = 0
 
-// Options says which directory is looked into.
+// Options configures Check.
 type Options struct {
 	// Dir is the data directory.
 	Dir string
 }
 
-// checker is a check under way.
+// checker holds the state of one check.
 type checker struct {
 	in      *datadir.Inspection
 	out     *Report
-	machine *state.Machine // nil where it couldn't be loaded
-	bodies  []string       // what is wrong with them
+	machine *state.Machine // nil if the state could not be loaded
+	bodies  []string       // the problems found in message bodies
 }
 
-// Check looks into a directory and changes nothing. The node must not be running. What is damaged is no error, but stands in
-// the report. Errors: datadir.ErrNothing, storage.ErrLocked.
+// Check inspects the data directory of a stopped node, and changes nothing. Corruption is not an error; it is
+// listed in the report. Check returns datadir.ErrNothing if there is no data directory, and storage.ErrLocked
+// if the node is running.
 func Check(opts Options) (*Report, error) {
 	c := &checker{out: &Report{Directory: opts.Dir}}
 	in, err := datadir.Inspect(datadir.InspectOptions{Dir: opts.Dir, Group: group, State: c.load})
@@ -48,15 +49,15 @@ func Check(opts Options) (*Report, error) {
 	for _, what := range c.bodies {
 		c.add(storage.Damage{Part: storage.PartState, Path: in.State.Path, What: what})
 	}
-	c.entries()
-	c.identity()
-	c.damages()
-	c.lost()
+	c.checkEntries()
+	c.checkIdentity()
+	c.reportCorruption()
+	c.describeLoss()
 	c.advise()
 	return c.out, in.Close()
 }
 
-// load loads the state as a start does.
+// load loads the state as a starting node would, and checks the message bodies.
 func (c *checker) load(s *kv.State) error {
 	m, err := stored.LoadMachine(s)
 	if err != nil {
@@ -82,7 +83,7 @@ func (c *checker) load(s *kv.State) error {
 	return nil
 }
 
-// reader is a state.KeyReader.
+// reader implements state.KeyReader.
 type reader struct{ *kv.State }
 
 // Range implements state.KeyReader.
@@ -92,7 +93,7 @@ func (r reader) Range(from, to []byte) (state.Cursor, func() error) {
 	return next, func() error { stop(); return err }
 }
 
-// describe puts into the report what is there.
+// describe copies the facts of the inspection into the report.
 func (c *checker) describe() {
 	in, out := c.in, c.out
 	if in.StampRead {
@@ -119,11 +120,11 @@ func (c *checker) describe() {
 	out.State.Applied, out.State.Tables, out.State.Bytes = in.State.Applied, in.State.Tables, in.State.Bytes
 }
 
-// readBytes is about how much of the log is read at once.
+// readBytes is roughly how much of the log is read at once.
 const readBytes = 4 << 20
 
-// entries reads and decodes every entry of the log.
-func (c *checker) entries() {
+// checkEntries reads and decodes every entry of the log.
+func (c *checker) checkEntries() {
 	for _, p := range c.in.Log.Pieces {
 		for next := p.First(); next <= p.Last(); {
 			entries, err := p.Entries(nil, next, p.Last()+1, readBytes)
@@ -146,7 +147,7 @@ func (c *checker) entries() {
 	}
 }
 
-// decode decodes an entry and the records in it. Changes of the configuration are raft's.
+// decode decodes an entry and its records. It ignores configuration changes, which are in Raft's own format.
 func decode(e *wal.Entry) error {
 	if e.Type != 0 || len(e.Data) == 0 {
 		return nil
@@ -160,23 +161,23 @@ func decode(e *wal.Entry) error {
 
 func (c *checker) add(d storage.Damage) { c.in.Damage = append(c.in.Damage, d) }
 
-// identity compares the stamp with what the state says of itself.
-func (c *checker) identity() {
+// checkIdentity compares the identity file with the cluster and timeline in the state.
+func (c *checker) checkIdentity() {
 	if c.machine == nil || !c.in.StampRead {
 		return
 	}
-	cluster, history, ok := c.machine.Cluster()
-	stamp := c.in.Stamp
-	if !ok || history == stamp.History && cluster == stamp.Cluster || history < stamp.History {
-		return // not founded yet, or a new history has not begun yet
+	cluster, timeline, ok := c.machine.Cluster()
+	identity := c.in.Stamp
+	if !ok || timeline == identity.History && cluster == identity.Cluster || timeline < identity.History {
+		return // they match, the cluster is not bootstrapped, or its new timeline has not started
 	}
 	c.add(storage.Damage{Part: storage.PartBounds, Path: c.in.Base, What: fmt.Sprintf(
-		"the identity file (STAMP) is for cluster %x, history %d, but the state is for cluster %x, history %d",
-		stamp.Cluster, stamp.History, cluster, history)})
+		"the identity file (STAMP) is for cluster %x, timeline %d, but the state is for cluster %x, timeline %d",
+		identity.Cluster, identity.History, cluster, timeline)})
 }
 
-// damages puts what is wrong into the report.
-func (c *checker) damages() {
+// reportCorruption copies the corruption that was found into the report.
+func (c *checker) reportCorruption() {
 	for _, d := range c.in.Damage {
 		c.out.Damage = append(c.out.Damage, Damage{
 			Part: string(d.Part), Path: d.Path, Offset: d.Offset, Bytes: d.Bytes, What: d.What,

@@ -20,16 +20,16 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/kv"
 )
 
-type nobody struct{}
+type nopMailbox struct{}
 
-func (nobody) Deliver(uint64, []command.Effect) {}
-func (nobody) EpochBegun(command.Epoch)         {}
-func (nobody) EpochEnded(string)                {}
+func (nopMailbox) Deliver(uint64, []command.Effect) {}
+func (nopMailbox) EpochBegun(command.Epoch)         {}
+func (nopMailbox) EpochEnded(string)                {}
 
-// directory makes the directory of a lone node that was stopped in order, with some queues and a log of several segments.
+// directory returns the directory of a cleanly stopped single node, with some queues and several log segments.
 func directory(t *testing.T) string {
 	t.Helper()
-	return directoryOf(t, nobody{}, func(r *replica.Replica) {
+	return directoryOf(t, nopMailbox{}, func(r *replica.Replica) {
 		for i := range 60 {
 			if _, err := r.Request(t.Context(), &command.QueueCreate{Name: fmt.Sprint("queue ", i, strings.Repeat("x", 150))}); err != nil {
 				t.Fatal(err)
@@ -38,7 +38,7 @@ func directory(t *testing.T) string {
 	})
 }
 
-// directoryOf makes the directory of a lone node that did something and was stopped in order.
+// directoryOf starts a single node, calls do, stops the node cleanly, and returns its directory.
 func directoryOf(t *testing.T, mailbox replica.Mailbox, do func(r *replica.Replica)) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -65,8 +65,8 @@ func directoryOf(t *testing.T, mailbox replica.Mailbox, do func(r *replica.Repli
 	return dir
 }
 
-// spoil changes one byte of a file in a copy of the directory.
-func spoil(t *testing.T, dir, file string, offset int64) string {
+// corruptCopy returns a copy of the directory in which one byte of a file is changed.
+func corruptCopy(t *testing.T, dir, file string, offset int64) string {
 	t.Helper()
 	copied := t.TempDir()
 	if err := os.CopyFS(copied, os.DirFS(dir)); err != nil {
@@ -100,8 +100,8 @@ func check(t *testing.T, dir string) *Report {
 	return r
 }
 
-// TestSound: a directory that nothing is wrong with is called so, and described.
-func TestSound(t *testing.T) {
+// An intact directory is reported as intact, with a description of its contents.
+func TestIntactDirectoryIsDescribed(t *testing.T) {
 	r := check(t, directory(t))
 	if !r.Sound || len(r.Damage) > 0 || r.Node != 1 || r.State.Queues != 60 || r.State.Applied < 60 || !slices.Equal(r.Voters, []uint64{1}) {
 		t.Fatalf("%+v, state %+v", r, r.State)
@@ -113,15 +113,15 @@ func TestSound(t *testing.T) {
 	if err := r.Print(&text); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"node 1", "verdict: sound", "60 queues", "can be started"} {
+	for _, want := range []string{"node 1", "result: intact", "60 queues", "can be started"} {
 		if !strings.Contains(text.String(), want) {
 			t.Errorf("no %q in:\n%s", want, &text)
 		}
 	}
 }
 
-// TestDamaged: each kind of damage is found, named with its place, and comes with what is lost and what is safe to do.
-func TestDamaged(t *testing.T) {
+// Each kind of corruption is reported with its place, the data that is lost, and advice.
+func TestCorruptionIsReportedWithAdvice(t *testing.T) {
 	dir := directory(t)
 	tables, err := filepath.Glob(filepath.Join(dir, "state", "*.sst"))
 	if err != nil || len(tables) == 0 {
@@ -139,7 +139,7 @@ func TestDamaged(t *testing.T) {
 		{"log/0000000000000002.seg", 20, "log", "", "single node"},
 		{"state/" + filepath.Base(tables[0]), 30, "state", "the state", "intact from its first entry"},
 	} {
-		copied := spoil(t, dir, tc.path, tc.offset)
+		copied := corruptCopy(t, dir, tc.path, tc.offset)
 		r := check(t, copied)
 		if r.Sound || len(r.Damage) == 0 || r.Damage[0].Part != tc.part || !slices.ContainsFunc(r.Damage, func(d Damage) bool { return d.Path == filepath.Join(copied, tc.path) }) {
 			t.Errorf("%s: %+v", tc.path, r.Damage)
@@ -153,7 +153,7 @@ func TestDamaged(t *testing.T) {
 	}
 }
 
-// sender takes what a node says to one connection.
+// sender is a mailbox that passes one connection's effects to a channel.
 type sender struct{ effects chan command.Effect }
 
 func (s sender) Deliver(_ uint64, effects []command.Effect) {
@@ -164,7 +164,8 @@ func (s sender) Deliver(_ uint64, effects []command.Effect) {
 func (sender) EpochBegun(command.Epoch) {}
 func (sender) EpochEnded(string)        {}
 
-// TestBodies: a message whose body is gone or cut is damage, though every block is sound; a body too many is none, and said.
+// A missing or truncated message body is corruption, although all checksums match. A body without a message is
+// only noted.
 func TestBodies(t *testing.T) {
 	from := sender{make(chan command.Effect, 100)}
 	dir := directoryOf(t, from, func(r *replica.Replica) {
@@ -209,8 +210,8 @@ func TestBodies(t *testing.T) {
 		}
 		var keys [][]byte
 		b := s.NewBatch()
-		first, behind := state.BodyRange(group)
-		err = s.IterateRange(first, behind, func(key, _ []byte) bool { keys = append(keys, slices.Clone(key)); return true })
+		first, end := state.BodyRange(group)
+		err = s.IterateRange(first, end, func(key, _ []byte) bool { keys = append(keys, slices.Clone(key)); return true })
 		if err == nil {
 			change(b, keys)
 			err = s.Apply(b, s.AppliedIndex()+1)
@@ -237,8 +238,8 @@ func TestBodies(t *testing.T) {
 	}
 }
 
-// TestNotThere: what isn't a data directory is said to be none.
-func TestNotThere(t *testing.T) {
+// A path that is not a data directory gives ErrNothing.
+func TestMissingDirectoryIsAnError(t *testing.T) {
 	if _, err := Check(Options{Dir: t.TempDir()}); !errors.Is(err, datadir.ErrNothing) {
 		t.Errorf("an empty directory: %v", err)
 	}
@@ -247,7 +248,8 @@ func TestNotThere(t *testing.T) {
 	}
 }
 
-// A cluster that was bootstrapped with one node and has grown repairs a node; it needs no backup.
+// A cluster that was bootstrapped with one node and has since grown can repair a node, so the advice names no
+// backup.
 func TestAdviceFollowsThePresentMembers(t *testing.T) {
 	dir := directory(t)
 	d, err := datadir.Open(datadir.Options{Dir: dir, Node: 1})
@@ -257,7 +259,7 @@ func TestAdviceFollowsThePresentMembers(t *testing.T) {
 	if err := errors.Join(d.SetMembers(map[uint64]string{1: "a:1", 2: "b:1", 3: "c:1"}), d.Close()); err != nil {
 		t.Fatal(err)
 	}
-	advice := strings.Join(check(t, spoil(t, dir, "log/0000000000000001.seg", 3*4096+20)).Advice, "\n")
+	advice := strings.Join(check(t, corruptCopy(t, dir, "log/0000000000000001.seg", 3*4096+20)).Advice, "\n")
 	if strings.Contains(advice, "backup") || !strings.Contains(advice, "its cluster is running") {
 		t.Errorf("the advice is: %s", advice)
 	}

@@ -1,7 +1,8 @@
-// Package fsck says whether the data directory of a node that isn't running is sound: what is damaged, what is lost by
-// it, and what is safe to do. It changes nothing.
+// Package fsck checks the data directory of a stopped node. It reports what is corrupt, what data that has
+// cost, and what the operator can safely do. It changes nothing.
 //
-// What can be read of the files is package datadir's to say ([datadir.Inspect]). On top of it the state is loaded as a
-// start would load it, every entry of the log is decoded, and log, state and stamp are compared. The rules of what a
-// node does with a damaged directory are those of the contract (C14).
+// [datadir.Inspect] determines which parts of the files are readable. On top of that, this package loads the
+// state as a starting node would, decodes every log entry, and compares the log, the state and the identity
+// file. Its advice follows what a node does with a corrupt directory: it recovers from its peers before it
+// votes or serves (C14).
 package fsck

@@ -6,10 +6,11 @@ import (
 	"strings"
 )
 
-// Report is what Check found. It is what fsck -o json prints.
+// Report is the result of Check, and the output of fsck -o json.
 type Report struct {
 	Directory string `json:"directory"`
-	// Sound: nothing is damaged. Newer: a part is of a newer version, and this one can't judge it.
+	// Sound is set if nothing is corrupt. Newer is set if a part was written by a newer version, so that this
+	// one cannot check it.
 	Sound bool `json:"sound"`
 	Newer bool `json:"newer,omitempty"`
 
@@ -18,19 +19,19 @@ type Report struct {
 	History    uint16   `json:"history"`
 	Generation uint32   `json:"generation"`
 	SafetyOff  bool     `json:"safety_off,omitempty"`
-	Voters     []uint64 `json:"voters,omitempty"` // of the founding
+	Voters     []uint64 `json:"voters,omitempty"` // the cluster's initial voters
 
 	Log   *LogReport   `json:"log"`
 	State *StateReport `json:"state"`
 
 	Damage []Damage `json:"damage"`
-	// Lost says what the damage has cost, Notes what else lies in the directory, Advice what is safe to do.
+	// Lost lists the data that the corruption has cost, Notes other findings, and Advice what is safe to do.
 	Lost   []string `json:"lost,omitempty"`
 	Notes  []string `json:"notes,omitempty"`
 	Advice []string `json:"advice"`
 }
 
-// Range is a range of entries, both ends included.
+// Range is an inclusive range of log indexes.
 type Range struct {
 	First uint64 `json:"first"`
 	Last  uint64 `json:"last"`
@@ -39,8 +40,8 @@ type Range struct {
 // LogReport is the log's part of a report.
 type LogReport struct {
 	Segments int   `json:"segments"`
-	Bytes    int64 `json:"bytes"` // of whole appends
-	// Pieces are what can be read of it: one where it is sound.
+	Bytes    int64 `json:"bytes"` // counting only complete appends
+	// Pieces are the readable ranges of the log. An intact log has exactly one.
 	Pieces         []Range `json:"pieces"`
 	TailLost       bool    `json:"tail_lost"`
 	Term           uint64  `json:"term"`
@@ -56,7 +57,7 @@ type StateReport struct {
 	Bytes    int64  `json:"bytes"`
 	Queues   int    `json:"queues"`
 	Messages uint64 `json:"messages"`
-	// Bodies of messages, and their bytes; Orphans is how many of them belong to no message.
+	// Bodies and BodyBytes count the message bodies. Orphans is how many of them belong to no message.
 	Bodies    uint64 `json:"bodies"`
 	BodyBytes uint64 `json:"body_bytes"`
 	Orphans   uint64 `json:"orphan_bodies"`
@@ -64,19 +65,20 @@ type StateReport struct {
 	Sessions  int    `json:"sessions"`
 }
 
-// Damage is one place that isn't what was once written there.
+// Damage describes one corrupt place in a file.
 type Damage struct {
-	Part   string `json:"part"` // stamp, voters, log, state, bounds
+	Part   string `json:"part"` // "stamp" (the identity file), "voters", "log", "state" or "bounds"
 	Path   string `json:"path"`
 	Offset int64  `json:"offset"`
-	Bytes  int64  `json:"bytes"` // 0: not known how many
+	Bytes  int64  `json:"bytes"` // 0 if the length is not known
 	What   string `json:"what"`
 }
 
-// Print writes the report for people.
+// Print writes the report as text.
 func (r *Report) Print(w io.Writer) error {
 	p := &printer{w: w}
-	p.line("%s: node %d of cluster %s, history %d, generation %d", r.Directory, r.Node, orNone(strings.TrimLeft(r.Cluster, "0"), r.Cluster), r.History, r.Generation)
+	p.line("%s: node %d of cluster %s, timeline %d, generation %d", r.Directory, r.Node,
+		orNone(strings.TrimLeft(r.Cluster, "0"), r.Cluster), r.History, r.Generation)
 	p.line("log:   %s in %d segments, %d bytes; term %d, vote %d, commit %d", entriesText(r.Log), r.Log.Segments, r.Log.Bytes, r.Log.Term, r.Log.Vote, r.Log.Commit)
 	p.line("state: entry %d applied, %d tables, %d bytes; %d queues, %d messages with bodies of %d bytes, %d users, %d sessions",
 		r.State.Applied, r.State.Tables, r.State.Bytes, r.State.Queues, r.State.Messages, r.State.BodyBytes, r.State.Users, r.State.Sessions)
@@ -84,18 +86,18 @@ func (r *Report) Print(w io.Writer) error {
 		p.line("note:  %s", n)
 	}
 	for _, d := range r.Damage {
-		p.line("DAMAGE %s", d.String())
+		p.line("CORRUPT %s", d.String())
 	}
 	for _, l := range r.Lost {
 		p.line("lost:  %s", l)
 	}
 	switch {
 	case r.Sound:
-		p.line("verdict: sound")
+		p.line("result: intact")
 	case r.Newer:
-		p.line("verdict: written by a newer version; this one can't judge it")
+		p.line("result: written by a newer version; this one can't check it")
 	default:
-		p.line("verdict: DAMAGED")
+		p.line("result: CORRUPT")
 	}
 	for _, a := range r.Advice {
 		p.line("  - %s", a)
@@ -103,7 +105,7 @@ func (r *Report) Print(w io.Writer) error {
 	return p.err
 }
 
-// String is the damage in one line.
+// String describes the corruption in one line.
 func (d *Damage) String() string {
 	at := ""
 	switch {
@@ -122,7 +124,7 @@ func orNone(part, whole string) string {
 	return whole
 }
 
-// entriesText says which entries can be read.
+// entriesText describes which entries are readable.
 func entriesText(l *LogReport) string {
 	var parts []string
 	for _, p := range l.Pieces {
@@ -136,7 +138,7 @@ func entriesText(l *LogReport) string {
 	return "entries " + strings.Join(parts, ", ")
 }
 
-// printer writes lines; the first error sticks.
+// printer writes lines, and keeps the first error.
 type printer struct {
 	w   io.Writer
 	err error

@@ -15,35 +15,37 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
-// A cluster that has lost its majority for good can't go on: nobody may say what it has committed. An operator may let one of the
-// nodes that are left go on as another cluster, of that node alone [8.7]: with everything that its log has, committed or not, and in a
-// new history, in which nothing is believed that the old one has promised and this node doesn't know.
+// A cluster that has permanently lost its majority cannot continue, because no remaining node can know what was
+// committed. An operator can let one survivor continue as a new cluster of one node [8.7]. That cluster keeps
+// everything in the survivor's log, committed or not. It starts a new timeline, so that it never answers for
+// transactions of the old cluster that it may have missed.
 
-// Forecast is what the new cluster of a survivor begins with, and what may be lost.
+// Forecast describes what a forced recovery would keep, and what it may lose.
 type Forecast struct {
-	// Owner and Voters are those of the directory as it is.
+	// Owner and Voters are the directory's current identity and initial voters.
 	stored.Owner
 	Voters []uint64
-	// Last and Term are the entry up to which everything is there. Commit is the last one known to be committed; those behind it may never have been
-	// accepted anywhere, and hold from then on.
+	// Last and Term identify the last entry that is kept. Commit is the last entry known to be committed. The
+	// entries after Commit may never have been confirmed to any client, but they take effect too.
 	Last, Term, Commit uint64
-	// LogLast is where the log ends as far as it can be read, above Last where something before it can't be; TailLost: its end is
-	// lost as well.
+	// LogLast is the last readable entry of the log. It is above Last if an earlier part is unreadable.
+	// TailLost is set if the log originally went even further.
 	LogLast  uint64
 	TailLost bool
-	// Damage is what is wrong with the directory.
+	// Damage lists the corruption in the directory.
 	Damage []storage.Damage
-	// Queues, Messages, Users and Sessions are those of the state as it is, before the entries that it lacks.
+	// Queues, Users, Sessions and Messages describe the stored state, before the remaining entries are applied.
 	Queues, Users, Sessions int
 	Messages                uint64
 }
 
-// ForceOptions are what ForceNewCluster makes of a directory.
+// ForceOptions configures ForceNewCluster.
 type ForceOptions struct {
-	// Dir is the data directory of the survivor, which isn't running; in FS (nil: the operating system's).
+	// Dir is the data directory of the stopped survivor in FS, which defaults to the operating system's file
+	// system.
 	Dir string
 	FS  fsys.FS
-	// Cluster is the new cluster's id, History the next of its directory's.
+	// Cluster is the new cluster's ID. History is its timeline, one above the directory's current one.
 	Cluster [16]byte
 	History uint16
 }
@@ -51,27 +53,27 @@ type ForceOptions struct {
 // readBytes is how much of the log is read and applied at once.
 const readBytes = 1 << 20
 
-// survivor is a directory that is looked into for a forced recovery.
+// survivor is a data directory that has been inspected for a forced recovery.
 type survivor struct {
 	Forecast
 	in    *datadir.Inspection
-	fresh bool // the state is made from the log alone
+	fresh bool // the state is unusable, and is rebuilt from the log
 	from  uint64
-	skips []datadir.Skip // entries to be passed over [4.4]
+	skips []datadir.Skip // entries that the operator has asked to skip [4.4]
 }
 
-// Foresee says what a forced recovery of a directory would keep and lose, and changes nothing. Errors: those of
-// datadir.Inspect, and of a directory that can't be the survivor's.
+// Preview reports what a forced recovery of a directory would keep and lose, and changes nothing. It returns
+// the errors of datadir.Inspect, and an error if the directory cannot be recovered.
 func Foresee(files fsys.FS, dir string) (*Forecast, error) {
-	s, err := survey(files, dir, false)
+	s, err := inspect(files, dir, false)
 	if err != nil {
 		return nil, err
 	}
 	return &s.Forecast, s.in.Close()
 }
 
-// survey looks into a directory; the caller closes in.
-func survey(files fsys.FS, dir string, locked bool) (*survivor, error) {
+// inspect examines a directory. The caller must close the result's in.
+func inspect(files fsys.FS, dir string, locked bool) (*survivor, error) {
 	s := &survivor{}
 	in, err := datadir.Inspect(datadir.InspectOptions{
 		Dir: dir, FS: files, Group: stored.Group, Locked: locked,
@@ -88,7 +90,7 @@ func survey(files fsys.FS, dir string, locked bool) (*survivor, error) {
 	return s, nil
 }
 
-// count loads the state and counts what is in it.
+// count loads the state and counts its contents.
 func (s *survivor) count(in *kv.State) error {
 	m, err := stored.LoadMachine(in)
 	if err != nil {
@@ -102,7 +104,7 @@ func (s *survivor) count(in *kv.State) error {
 	return nil
 }
 
-// plan finds up to which entry everything is there.
+// plan finds the last entry that can be reached from the state without a gap.
 func (s *survivor) plan() error {
 	in := s.in
 	if !in.StampRead {
@@ -126,7 +128,7 @@ func (s *survivor) plan() error {
 	s.Last, s.Term = s.from, in.Log.State.Term
 	for _, p := range pieces {
 		if p.First() > s.Last+1 {
-			break // what lies between is lost, and with it what follows
+			break // entries are missing here, so all later ones are unusable
 		}
 		if p.Last() < s.Last {
 			continue
@@ -140,14 +142,14 @@ func (s *survivor) plan() error {
 		return fmt.Errorf("%w: nothing was ever accepted in %s", datadir.ErrNothing, in.Path)
 	}
 	if s.History == 1<<16-1 {
-		return fmt.Errorf("oncemq: %s has the last of 65,536 history numbers, so no new one can be started", in.Path)
+		return fmt.Errorf("oncemq: %s has the last of 65,536 timelines, so no new one can be started", in.Path)
 	}
 	return nil
 }
 
-// ForceNewCluster makes the directory of a survivor that of the only node of a new cluster: everything that its log has is applied, and
-// a new history begins. One atomic write decides; before it, nothing of the directory is changed. The node must not be running.
-// Errors: those of Foresee, storage.ErrDisk, and of entries that can't be applied.
+// ForceNewCluster turns a stopped survivor into the only node of a new cluster. It applies the survivor's whole
+// log and starts a new timeline. One atomic write makes the switch, and the old data is unchanged until then.
+// It returns the errors of Preview, storage.ErrDisk, or the error of an entry that cannot be applied.
 func ForceNewCluster(o ForceOptions) error {
 	owner, _, err := datadir.Whose(o.FS, o.Dir)
 	if err != nil {
@@ -158,7 +160,7 @@ func ForceNewCluster(o ForceOptions) error {
 		return err
 	}
 	defer d.Close()
-	s, err := survey(o.FS, o.Dir, true)
+	s, err := inspect(o.FS, o.Dir, true)
 	if err != nil {
 		return err
 	}
@@ -168,13 +170,14 @@ func ForceNewCluster(o ForceOptions) error {
 	}
 	return d.Renew(datadir.Renewal{
 		Cluster: o.Cluster, History: o.History, Index: s.Last, Term: s.Term, Fresh: s.fresh, Segment: s.in.Log.LastSegment + 1,
-		// Nobody else is there who could know of a vote that this node has forgotten.
+		// A forgotten vote cannot matter, because the new cluster has no other node.
 		Hard: wal.HardState{Term: max(s.Term, s.in.Log.State.Term)},
-	}, wal.LogOptions{Group: stored.Group}, kv.StateOptions{Group: stored.Group}, s.bring)
+	}, wal.LogOptions{Group: stored.Group}, kv.StateOptions{Group: stored.Group}, s.replay)
 }
 
-// bring applies what the state lacks. Changes of the configuration are passed over: the new history has its own.
-func (s *survivor) bring(to *kv.State) error {
+// replay applies the entries that the state lacks. It ignores configuration changes, because the new timeline
+// has its own configuration.
+func (s *survivor) replay(to *kv.State) error {
 	m, err := stored.LoadMachine(to)
 	if err != nil {
 		return err
@@ -187,7 +190,7 @@ func (s *survivor) bring(to *kv.State) error {
 				return err
 			}
 			for i := range entries {
-				if err := s.bringEntry(m, &entries[i], batch); err != nil {
+				if err := s.replayEntry(m, &entries[i], batch); err != nil {
 					return err
 				}
 			}
@@ -205,8 +208,8 @@ type machine interface {
 	Skip(index uint64, entry []byte, out state.Changes) error
 }
 
-// bringEntry applies an entry, for its changes alone, or passes over it, where the directory says so.
-func (s *survivor) bringEntry(m machine, e *wal.Entry, batch *kv.Batch) error {
+// replayEntry applies one entry and drops its effects, or skips the entry if the operator has asked for that.
+func (s *survivor) replayEntry(m machine, e *wal.Entry, batch *kv.Batch) error {
 	if e.Type != entryNormal || len(e.Data) == 0 {
 		return nil
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
-// panicking is a machine that panics on every entry that it applies, and passes over any that it is told to skip.
+// panicking is a state machine that panics on every entry that it applies.
 type panicking struct{}
 
 func (panicking) Apply(uint64, []byte, state.Changes, []command.Effect) ([]command.Effect, error) {
@@ -22,18 +22,18 @@ func (panicking) Apply(uint64, []byte, state.Changes, []command.Effect) ([]comma
 
 func (panicking) Skip(uint64, []byte, state.Changes) error { return nil }
 
-// An entry that makes the machine panic ends a forced recovery with where it was.
-func TestForceMeetsAPanic(t *testing.T) {
+// A panic of the state machine ends a forced recovery with an error that names the entry.
+func TestForcedRecoveryReportsAPanic(t *testing.T) {
 	e := &wal.Entry{Index: 7, Term: 2, Data: command.AppendRecord(command.AppendEntry(nil, command.EntryHeader{}),
 		command.Record{Body: []byte("death")})}
 	s := &survivor{}
-	err := s.bringEntry(panicking{}, e, new(kv.Batch))
+	err := s.replayEntry(panicking{}, e, new(kv.Batch))
 	if !errors.Is(err, stored.ErrApplyPanicked) || !strings.Contains(err.Error(), "entry 7, term 2") ||
 		!strings.Contains(err.Error(), "goroutine") {
 		t.Errorf("%v", err)
 	}
 	s.skips = []datadir.Skip{{Index: 7, Term: 3}}
-	if err := s.bringEntry(panicking{}, e, new(kv.Batch)); !errors.Is(err, stored.ErrApplyPanicked) {
+	if err := s.replayEntry(panicking{}, e, new(kv.Batch)); !errors.Is(err, stored.ErrApplyPanicked) {
 		t.Errorf("skipped by another term: %v", err)
 	}
 }

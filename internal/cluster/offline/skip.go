@@ -13,37 +13,40 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
-// SkipOptions name an entry to be skipped in the directory of a node that isn't running.
+// SkipOptions identifies an entry to skip on a stopped node.
 type SkipOptions struct {
-	// Dir is the data directory, in FS (nil: the operating system's).
+	// Dir is the data directory in FS, which defaults to the operating system's file system.
 	Dir string
 	FS  fsys.FS
-	// Index and Term are the entry's. Term 0: that of the entry in this directory's log.
+	// Index and Term identify the entry. If Term is 0, it is taken from this directory's log.
 	Index, Term uint64
 }
 
-// SkipReport says what will be skipped.
+// SkipReport describes the entry that will be skipped.
 type SkipReport struct {
 	Node        command.NodeID
 	Index, Term uint64
-	// InLog: this directory's log has the entry, of Bytes, with these commands: how many of each kind.
+	// InLog is set if this directory's log has the entry. Bytes is then its size, and Commands counts its
+	// commands by kind.
 	InLog    bool
 	Bytes    int
 	Commands map[string]int
-	// Applied and Last are what the node's state has, and the end of its log; Commit is what it knows to be committed.
+	// Applied, Commit and Last are the node's applied index, commit index and last log index.
 	Applied, Commit, Last uint64
 }
 
-// SkipEntry notes in the directory that its node passes over an entry [4.4]: when it comes to apply it, none of its commands
-// is carried out, and the state remembers so. Every node has to do the same. Errors: those of opening the
-// directory; an entry that the state has already, that changes the configuration, or whose term nobody knows here.
+// SkipEntry records in a data directory that its node must skip an entry [4.4]. The node then runs none of the
+// entry's commands, and notes the skip in its state. The operator must do the same on every node.
+//
+// SkipEntry fails if the directory cannot be opened, if the entry is already applied or is internal to Raft, or
+// if its term is neither given nor in the log.
 func SkipEntry(o SkipOptions) (report SkipReport, err error) {
-	stamp, err := datadir.StampOf(o.FS, o.Dir)
+	identity, err := datadir.StampOf(o.FS, o.Dir)
 	if err != nil {
 		return report, err
 	}
 	d, err := datadir.Open(datadir.Options{
-		Dir: o.Dir, FS: o.FS, Node: stamp.Node, SafetyOff: stamp.SafetyOff,
+		Dir: o.Dir, FS: o.FS, Node: identity.Node, SafetyOff: identity.SafetyOff,
 		CheckLevel: command.CheckLevel,
 	})
 	if err != nil {
@@ -61,7 +64,7 @@ func SkipEntry(o SkipOptions) (report SkipReport, err error) {
 	}
 	defer func() { err = errors.Join(err, disk.Close()) }()
 	report = SkipReport{
-		Node: command.NodeID(stamp.Node), Index: o.Index, Term: o.Term,
+		Node: command.NodeID(identity.Node), Index: o.Index, Term: o.Term,
 		Applied: disk.AppliedIndex(), Commit: log.HardState().Commit, Last: log.LastIndex(),
 	}
 	if err := report.find(log); err != nil {
@@ -77,7 +80,7 @@ func SkipEntry(o SkipOptions) (report SkipReport, err error) {
 // entryNormal is the type of the Raft entries that carry commands.
 const entryNormal = 0
 
-// find looks at the entry.
+// find checks that the entry can be skipped, and fills in what the log knows about it.
 func (r *SkipReport) find(log *wal.Log) error {
 	if r.Index <= r.Applied {
 		return fmt.Errorf(
@@ -100,7 +103,7 @@ func (r *SkipReport) find(log *wal.Log) error {
 	}
 	e := &entries[0]
 	if r.Term != 0 && r.Term != e.Term {
-		return nil // the leader will replace what is here by the one of that term
+		return nil // the leader will replace this entry with the one of the given term
 	}
 	if e.Type != entryNormal || len(e.Data) == 0 {
 		return fmt.Errorf("entry %d is internal to Raft and can't be skipped", r.Index)
@@ -109,7 +112,7 @@ func (r *SkipReport) find(log *wal.Log) error {
 	return nil
 }
 
-// commandsIn counts an entry's commands by kind, as far as they can be read.
+// commandsIn counts an entry's commands by kind, as far as they can be decoded.
 func commandsIn(entry []byte) map[string]int {
 	found := map[string]int{}
 	_, records, err := command.DecodeEntry(entry)

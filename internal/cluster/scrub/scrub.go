@@ -11,7 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/transport/throttle"
 )
 
-// firstPass is the fraction of the interval that passes before the first scrub: one minute of a day.
+// The first scrub starts after the interval divided by firstPass: one minute, for an interval of a day.
 const firstPass = 24 * 60
 
 // Target is something on disk that can be scrubbed: the log or the state.
@@ -35,12 +35,12 @@ type Scrubber struct {
 	logger  *slog.Logger
 
 	passes, bytes atomic.Int64
-	damage        atomic.Pointer[error]
+	corruption    atomic.Pointer[error]
 	kick          chan struct{} // capacity 1: start the next pass now
 }
 
-// New returns a Scrubber that starts a pass at the interval every. It reads at minRate bytes per second, or as much
-// faster as it takes to finish within the interval.
+// New returns a Scrubber that starts a pass at the interval every. It reads at minRate bytes per second, or
+// faster if that is needed to finish within the interval.
 func New(every time.Duration, minRate float64, logger *slog.Logger) *Scrubber {
 	return &Scrubber{every: every, minRate: minRate, logger: logger, kick: make(chan struct{}, 1)}
 }
@@ -48,7 +48,7 @@ func New(every time.Duration, minRate float64, logger *slog.Logger) *Scrubber {
 // Status returns the progress so far.
 func (s *Scrubber) Status() Status {
 	status := Status{Passes: s.passes.Load(), Bytes: s.bytes.Load()}
-	if err := s.damage.Load(); err != nil {
+	if err := s.corruption.Load(); err != nil {
 		status.Damage = (*err).Error()
 	}
 	return status
@@ -57,18 +57,18 @@ func (s *Scrubber) Status() Status {
 // Suspect records corruption that was found elsewhere, and has it confirmed or cleared as fast as the disk reads: the
 // current pass and the next one, which starts at once, are not paced.
 func (s *Scrubber) Suspect(err error) {
-	s.damage.Store(&err)
+	s.corruption.Store(&err)
 	select {
 	case s.kick <- struct{}{}:
 	default:
 	}
 }
 
-// Run scrubs the targets in order, again and again, until ctx ends. It calls found with any corruption, and continues
-// when that returns.
+// Run scrubs the targets in order, pass after pass, until ctx ends. It calls found with any corruption, and
+// continues when that returns.
 func (s *Scrubber) Run(ctx context.Context, found func(context.Context, error), targets ...Target) {
-	for rest := s.every / firstPass; ; {
-		urgent := s.wait(ctx, rest)
+	for pause := s.every / firstPass; ; {
+		urgent := s.wait(ctx, pause)
 		if ctx.Err() != nil {
 			return
 		}
@@ -76,27 +76,27 @@ func (s *Scrubber) Run(ctx context.Context, found func(context.Context, error), 
 		err := s.pass(ctx, targets, urgent)
 		switch {
 		case err == nil:
-			if s.passes.Add(1); !s.kicked() { // or this pass may have read the place before it was corrupt
-				s.damage.Store(nil)
+			if s.passes.Add(1); !s.kicked() { // after a new Suspect, this pass may predate the corruption
+				s.corruption.Store(nil)
 			}
 		case errors.Is(err, storage.ErrCorrupt):
-			s.damage.Store(&err)
+			s.corruption.Store(&err)
 			s.logger.Error("the background scrub found corruption", "event", "disk.damaged", "error", err)
 			found(ctx, err)
 		case ctx.Err() == nil:
 			s.logger.Warn("the background scrub can't read the log or state; it will retry", "event", "disk.damaged",
 				"error", err)
 		}
-		rest = max(s.every-time.Since(began), s.every/firstPass)
+		pause = max(s.every-time.Since(began), s.every/firstPass)
 	}
 }
 
-// kicked reports whether a call of Suspect waits for its pass.
+// kicked reports whether a call of Suspect is waiting for its pass.
 func (s *Scrubber) kicked() bool { return len(s.kick) > 0 }
 
 // wait waits until the next pass is due or ctx has ended. It reports whether Suspect has asked for the pass.
-func (s *Scrubber) wait(ctx context.Context, rest time.Duration) (urgent bool) {
-	timer := time.NewTimer(rest)
+func (s *Scrubber) wait(ctx context.Context, pause time.Duration) (urgent bool) {
+	timer := time.NewTimer(pause)
 	defer timer.Stop()
 	select {
 	case <-timer.C:

@@ -20,8 +20,9 @@ import (
 const (
 	// RetryPause is the pause after a fetch that failed.
 	RetryPause = 200 * time.Millisecond
-	// fetchPatience is for how long a fetch is tried that brings nothing more; then the newest offer is taken.
-	fetchPatience = 15 * time.Second
+	// stallTimeout is how long a fetch is retried without receiving any data. The caller then tries the newest
+	// offer.
+	stallTimeout = 15 * time.Second
 )
 
 // Fetcher downloads checkpoints of other nodes into the data directory, where [datadir.Dir.Install] finds them. One
@@ -39,12 +40,12 @@ type Fetcher struct {
 // ErrOvertaken means that the log has brought the node past the checkpoint that it was fetching.
 var ErrOvertaken = errors.New("the checkpoint isn't needed any more")
 
-// Fetch fetches a checkpoint; what breaks goes on where it was. note, where given, adds to what is fetched before it is
-// complete.
-func (r *Fetcher) Fetch(ctx context.Context, o *Offer, note func(*datadir.Fetch) error) error {
+// Fetch downloads and verifies a checkpoint, and resumes after a broken connection. If annotate is not nil, it
+// is called on each attempt before any file is fetched, and can store additional data with the checkpoint.
+func (r *Fetcher) Fetch(ctx context.Context, o *Offer, annotate func(*datadir.Fetch) error) error {
 	began, moved, have := time.Now(), time.Now(), int64(-1)
 	for {
-		f, err := r.fetchSome(ctx, o, note)
+		f, err := r.fetchMissing(ctx, o, annotate)
 		if err == nil {
 			r.Logger.Info("a checkpoint was fetched and verified", "event", "snapshot.progress", "entry", o.Index,
 				"bytes", f.Bytes(), "took", time.Since(began))
@@ -61,7 +62,7 @@ func (r *Fetcher) Fetch(ctx context.Context, o *Offer, note func(*datadir.Fetch)
 		if now := r.fetched.Load(); now != have {
 			moved, have = time.Now(), now
 		}
-		if time.Since(moved) > fetchPatience {
+		if time.Since(moved) > stallTimeout {
 			return err
 		}
 		r.Logger.Debug("a fetch was interrupted", "event", "snapshot.failed", "entry", o.Index, "node", o.Node, "error",
@@ -70,8 +71,10 @@ func (r *Fetcher) Fetch(ctx context.Context, o *Offer, note func(*datadir.Fetch)
 	}
 }
 
-// fetchSome fetches on one connection what is missing, and verifies the whole.
-func (r *Fetcher) fetchSome(ctx context.Context, o *Offer, note func(*datadir.Fetch) error) (*datadir.Manifest, error) {
+// fetchMissing fetches the missing parts of a checkpoint over one connection, and then verifies all of it.
+func (r *Fetcher) fetchMissing(ctx context.Context, o *Offer,
+	annotate func(*datadir.Fetch) error,
+) (*datadir.Manifest, error) {
 	conn, err := r.Peers.Fetch(ctx, o.Node)
 	if err != nil {
 		return nil, err
@@ -96,8 +99,8 @@ func (r *Fetcher) fetchSome(ctx context.Context, o *Offer, note func(*datadir.Fe
 		return nil, fmt.Errorf("%w: it is for entry %d, term %d, but the offer was for entry %d, term %d",
 			storage.ErrFetched, m.Index, m.Term, o.Index, o.Term)
 	}
-	if note != nil {
-		if err := note(f); err != nil {
+	if annotate != nil {
+		if err := annotate(f); err != nil {
 			return nil, err
 		}
 	}

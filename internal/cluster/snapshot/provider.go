@@ -9,12 +9,12 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 )
 
-// Offer is a checkpoint that a node has made for those that are too far behind.
+// Offer identifies a checkpoint that a node has created for lagging or recovering nodes.
 type Offer struct {
-	// ID is the checkpoint's, Node the one that made it and has it.
+	// ID identifies the checkpoint, and Node is the node that has it.
 	ID   [16]byte
 	Node uint64
-	// Index is the entry up to which it goes, Term that entry's.
+	// Index and Term identify the last entry that the checkpoint includes.
 	Index, Term uint64
 }
 
@@ -23,27 +23,28 @@ func OfferOf(m *datadir.Manifest) Offer {
 	return Offer{ID: m.ID, Node: m.Node, Index: m.Index, Term: m.Term}
 }
 
-// errNotOffered is told to a node that asks for a checkpoint which is gone.
+// errNotOffered is sent to a node that asks for a checkpoint which no longer exists.
 var errNotOffered = errors.New("this checkpoint isn't offered here any more")
 
-// Shelf is the checkpoint that others may fetch. The zero value is empty. It is safe for concurrent use.
+// Provider holds the checkpoint that other nodes may fetch. The zero value holds none. It is safe for
+// concurrent use.
 type Shelf struct {
 	mu         sync.Mutex
 	checkpoint *datadir.Checkpoint // guarded by mu
 	sent       atomic.Int64
 }
 
-// SentBytes is how many bytes have been read from the files of all checkpoints, without their manifests.
+// SentBytes returns how many bytes have been read from the files of all checkpoints, not counting manifests.
 func (s *Shelf) SentBytes() int64 { return s.sent.Load() }
 
-// Put offers another checkpoint, or none, and removes the one before.
+// Put replaces the offered checkpoint with c, which may be nil, and deletes the previous one.
 func (s *Shelf) Put(c *datadir.Checkpoint) {
 	s.mu.Lock()
 	old := s.checkpoint
 	s.checkpoint = c
 	s.mu.Unlock()
 	if old != nil {
-		_ = old.Remove() // what stays is removed by the next start
+		_ = old.Remove() // the next start removes any leftovers
 	}
 }
 
@@ -69,19 +70,19 @@ func (s *Shelf) Open(id [16]byte, file uint64, offset int64, inUse *atomic.Bool)
 		return nil, err
 	}
 	if file == 0 {
-		return &touching{f, inUse, new(atomic.Int64)}, nil
+		return &trackingReader{f, inUse, new(atomic.Int64)}, nil
 	}
-	return &touching{f, inUse, &s.sent}, nil
+	return &trackingReader{f, inUse, &s.sent}, nil
 }
 
-// touching sets a flag on every read, and counts the bytes.
-type touching struct {
+// trackingReader sets a flag on every read, and counts the bytes.
+type trackingReader struct {
 	io.ReadCloser
 	inUse *atomic.Bool
 	sent  *atomic.Int64
 }
 
-func (t *touching) Read(b []byte) (int, error) {
+func (t *trackingReader) Read(b []byte) (int, error) {
 	t.inUse.Store(true)
 	n, err := t.ReadCloser.Read(b)
 	t.sent.Add(int64(n))

@@ -18,7 +18,7 @@ type Applier interface {
 	Apply(index uint64, entry []byte, out state.Changes, effects []command.Effect) ([]command.Effect, error)
 }
 
-// ApplyPanic is an ErrApplyPanicked.
+// ApplyPanic is the error for a panic of the state machine. It wraps ErrApplyPanicked.
 type ApplyPanic struct {
 	// Index and Term name the entry, and Value is what the machine panicked with.
 	Index, Term uint64
@@ -35,8 +35,8 @@ func (p *ApplyPanic) Error() string {
 // Unwrap returns ErrApplyPanicked.
 func (p *ApplyPanic) Unwrap() error { return ErrApplyPanicked }
 
-// Apply applies an entry. A panic of the machine becomes an ApplyPanic: what it has half
-// changed must not be used any more, and this node must stop [4.4].
+// Apply applies an entry, and turns a panic of the state machine into an *ApplyPanic. The machine may then be
+// half changed, so the caller must not use it again and must stop the node [4.4].
 func Apply(
 	m Applier, index, term uint64, data []byte, to state.Changes, effects []command.Effect,
 ) (out []command.Effect, err error) {

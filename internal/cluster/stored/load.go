@@ -22,7 +22,8 @@ func Layout() kv.Layout {
 	return layout
 }
 
-// The machine finds this out at run time, and would silently store large bodies twice without it.
+// The state machine checks for this interface at run time, and would silently store large bodies twice without
+// it.
 var _ state.Joiner = (*kv.Batch)(nil)
 
 // Keys is a state on disk that can be read in key order, such as a *[kv.State].
@@ -31,17 +32,18 @@ type Keys interface {
 	IterateRange(start, end []byte, fn func(key, value []byte) bool) error
 }
 
-// LoadMachine rebuilds the machine from the stored keys, without the bodies: those are
-// never read to decide. The machine reads messages that it has paged out from s, which must stay open while it is used.
+// LoadMachine rebuilds the state machine from the stored keys. It skips message bodies, on which no decision
+// depends. The machine reads paged-out messages from s, which must stay open while the machine is in use.
 func LoadMachine(s Keys) (*state.Machine, error) { return LoadMachineWithCache(s, 0) }
 
 // LoadMachineWithCache is LoadMachine with a value for [state.Paging.CacheBytes].
 func LoadMachineWithCache(s Keys, cacheBytes uint64) (*state.Machine, error) {
-	bodies, behind := state.BodyRange(Group)
-	return loadRanges(s, cacheBytes, [2][]byte{{Group >> 8, Group}, bodies}, [2][]byte{behind, {Group >> 8, Group + 1}})
+	bodies, afterBodies := state.BodyRange(Group)
+	return loadRanges(s, cacheBytes, [2][]byte{{Group >> 8, Group}, bodies},
+		[2][]byte{afterBodies, {Group >> 8, Group + 1}})
 }
 
-// Digest is the digest of a state on disk.
+// Digest returns the digest of a stored state, without loading all of it.
 func Digest(s Keys) (uint64, error) {
 	from, to := state.ClockRange(Group)
 	m, err := loadRanges(s, 0, [2][]byte{from, to})
@@ -51,7 +53,7 @@ func Digest(s Keys) (uint64, error) {
 	return m.Digest(), nil
 }
 
-// loadRanges makes a machine of what lies in some ranges of keys.
+// loadRanges loads a state machine from the given key ranges.
 func loadRanges(s Keys, cacheBytes uint64, ranges ...[2][]byte) (*state.Machine, error) {
 	var err error
 	keys := func(yield func(k, v []byte) bool) {
@@ -80,8 +82,8 @@ func MarkCorrupt(err error) error {
 		fmt.Errorf("%w: %w; the node must not serve from it", storage.ErrCorrupt, err))
 }
 
-// CheckState loads what lies in a state that a checkpoint or a backup brought, and compares its digest with what the
-// maker of m found. An error means that no node can begin with it.
+// CheckState loads the state of a checkpoint or backup, and compares its digest and timeline with the manifest
+// m. An error means that no node can start from it.
 func CheckState(m *datadir.Manifest, in *kv.State) error {
 	machine, err := LoadMachine(in)
 	if err != nil {
@@ -90,13 +92,13 @@ func CheckState(m *datadir.Manifest, in *kv.State) error {
 	if sum := machine.Digest(); sum != m.Digest {
 		return fmt.Errorf("%w: its digest is %016x, its manifest says %016x", storage.ErrFetched, sum, m.Digest)
 	}
-	if _, history, _ := machine.Cluster(); history > m.History {
-		return fmt.Errorf("%w: its state has history %d, its manifest says %d", storage.ErrFetched, history, m.History)
+	if _, timeline, _ := machine.Cluster(); timeline > m.History {
+		return fmt.Errorf("%w: its state has timeline %d, its manifest says %d", storage.ErrFetched, timeline, m.History)
 	}
 	return nil
 }
 
-// CheckDigest compares the digest of a fetched state with what its maker found.
+// CheckDigest compares the digest of a fetched state with the one in its manifest.
 func CheckDigest(m *datadir.Manifest, in *kv.State) error {
 	sum, err := Digest(in)
 	if err == nil && sum != m.Digest {

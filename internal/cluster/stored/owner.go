@@ -8,32 +8,33 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 )
 
-// Owner is whose a data directory is.
+// Owner identifies the node and cluster that a data directory belongs to.
 type Owner struct {
-	// Node is 0 where the directory is nobody's yet.
+	// Node is 0 if the directory belongs to no node yet.
 	Node command.NodeID
-	// Cluster is zero as long as the node has founded or joined none.
+	// Cluster is zero until the node has bootstrapped or joined a cluster. History is the cluster's timeline.
 	Cluster [16]byte
 	History uint16
 }
 
-// Whose reads whose a data directory is, without locking it. Errors: storage.ErrCorrupt, storage.ErrVersion.
+// ReadOwner reads the identity file of a data directory without locking it. It can return storage.ErrCorrupt or
+// storage.ErrVersion.
 func Whose(dir string) (Owner, error) {
-	stamp, _, err := datadir.Whose(nil, dir)
-	return Owner{Node: command.NodeID(stamp.Node), Cluster: stamp.Cluster, History: stamp.History}, err
+	identity, _, err := datadir.Whose(nil, dir)
+	return Owner{Node: command.NodeID(identity.Node), Cluster: identity.Cluster, History: identity.History}, err
 }
 
-// WhoseToStart is Whose for a node that is about to start. Of a directory whose stamp is gone or damaged it says whose
-// the log is: Open makes the stamp anew from that, where there are others to recover from, and gives the error
-// otherwise.
+// ReadOwnerForStart is ReadOwner for a node that is about to start. If the identity file is missing or corrupt,
+// it takes the owner from the log. Opening the directory then rebuilds the file if there are other nodes to
+// recover from, and fails otherwise.
 func WhoseToStart(dir string) (Owner, error) {
 	owner, err := Whose(dir)
 	if !errors.Is(err, storage.ErrCorrupt) {
 		return owner, err
 	}
-	stamp, ok, logErr := datadir.WhoseLog(nil, dir)
+	identity, ok, logErr := datadir.WhoseLog(nil, dir)
 	if logErr != nil || !ok {
 		return owner, errors.Join(err, logErr)
 	}
-	return Owner{Node: command.NodeID(stamp.Node), Cluster: stamp.Cluster, History: stamp.History}, nil
+	return Owner{Node: command.NodeID(identity.Node), Cluster: identity.Cluster, History: identity.History}, nil
 }
