@@ -9,11 +9,12 @@ import (
 	"github.com/oncemq/oncemq/internal/gateway"
 )
 
-// Activity asks every connection what it has open, in the order of their coming; each answers between two of its turns. The error is ctx's.
+// Activity asks every connection what it has open, and returns the answers in the order of login. Each
+// connection answers between two of its turns. Activity fails only if ctx ends.
 func (s *Server) Activity(ctx context.Context) (all gateway.Activity, err error) {
-	asked := map[uint64]*question{}
+	asked := map[uint64]*activityRequest{}
 	for local, c := range s.table.Range {
-		if q := c.(*conn).mail.ask(); q != nil {
+		if q := c.(*conn).mail.requestActivity(); q != nil {
 			asked[local.(uint64)] = q
 		}
 	}
@@ -32,33 +33,34 @@ func (s *Server) Activity(ctx context.Context) (all gateway.Activity, err error)
 	return all, nil
 }
 
-// question is shared by all who ask a connection before it answers.
-type question struct {
+// activityRequest is shared by all callers that ask a connection before it answers.
+type activityRequest struct {
 	done   chan struct{}
 	answer gateway.Activity
 }
 
-// ask is nil where nobody will look any more.
-func (m *mailbox) ask() *question {
+// requestActivity returns the pending request, which it creates if necessary. It returns nil if the mailbox is
+// closed and has none.
+func (m *mailbox) requestActivity() *activityRequest {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.mail.question == nil && !m.closed {
-		m.mail.question = &question{done: make(chan struct{})}
+	if m.mail.activity == nil && !m.closed {
+		m.mail.activity = &activityRequest{done: make(chan struct{})}
 		m.wake()
 	}
-	return m.mail.question
+	return m.mail.activity
 }
 
-// answer answers the question that came with the mail, if one did.
-func (c *conn) answer(now time.Time) {
-	if q := c.got.question; q != nil {
+// answerActivity answers the activity request in the collected mail, if there is one.
+func (c *conn) answerActivity(now time.Time) {
+	if q := c.collected.activity; q != nil {
 		defer close(q.done)
-		if c.fe != nil {
-			q.answer = c.fe.Activity(now)
+		if c.driver != nil {
+			q.answer = c.driver.Activity(now)
 		}
 		for i := range q.answer.Connections {
 			x := &q.answer.Connections[i]
-			x.Address, x.Since, x.BytesIn, x.BytesOut = c.socket.RemoteAddr().String(), c.came, c.bytesIn, c.bytesOut
+			x.Address, x.Since, x.BytesIn, x.BytesOut = c.socket.RemoteAddr().String(), c.acceptedAt, c.bytesIn, c.bytesOut
 		}
 	}
 }

@@ -7,9 +7,10 @@ import (
 )
 
 const (
-	// highestDescriptor is well above those of the connections, and keeps the process's table of them small.
+	// highestDescriptor is well above the descriptors of connections, but keeps the process's descriptor table
+	// small.
 	highestDescriptor = 1 << 15
-	// highDescriptors is how many are left below that for the listeners.
+	// highDescriptors is how many descriptors below that are left for the listeners.
 	highDescriptors = 16
 )
 

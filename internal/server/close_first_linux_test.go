@@ -19,7 +19,7 @@ func descriptorsOf(t *testing.T, inode uint64) (fds []int) {
 		t.Fatal(err)
 	}
 	for _, path := range paths {
-		target, _ := os.Readlink(path) // other tests close theirs meanwhile
+		target, _ := os.Readlink(path) // other tests may close descriptors meanwhile
 		if fd, err := strconv.Atoi(filepath.Base(path)); err == nil && target == fmt.Sprintf("socket:[%d]", inode) {
 			fds = append(fds, fd)
 		}

@@ -20,56 +20,57 @@ import (
 	"github.com/oncemq/oncemq/internal/transport/websocket"
 )
 
-// lingerTime is how long a closed connection's last bytes may take to be seen before the socket is torn down: closing a
-// socket with unread input would reset it, and the last bytes could be lost.
+// lingerTime is how long a closing connection waits for the peer to read its last bytes. Closing a socket with
+// unread input resets it, and those bytes could then be lost.
 const lingerTime = time.Second
 
-// conn is one accepted socket. run is its loop goroutine; it starts and waits for the reader and the writer.
+// conn is one accepted client connection. run is its main goroutine, which starts the reader and the writer and
+// waits for them.
 type conn struct {
-	s         *Server
-	nc        net.Conn      // what is read and written: socket, tls, or ws
-	socket    net.Conn      // the accepted socket
-	tls       *tlsconn.Conn // nil: plaintext
-	web       bool          // the listener is for WebSocket
-	port      *sniff.Port
-	listener  *listener
-	protocol  command.Protocol
-	ws        *websocket.Conn // nil: none, or not yet
-	host      string          // see origin.Of
-	loopback  bool            // the peer is on this machine
-	cancel    context.CancelFunc
-	pending   *list.Element // of Server.waiting, nil once it is open; guarded by Server.mu
-	came      time.Time
-	spoke     atomic.Bool // it has begun to log in
-	principal string
-	told      bool // to end, by a drain; guarded by Server.mu
-	local     uint64
-	fe        *gateway.Driver
+	s            *Server
+	nc           net.Conn      // the top layer, which is read and written: socket, tls or ws
+	socket       net.Conn      // the accepted socket
+	tls          *tlsconn.Conn // nil for plaintext
+	web          bool          // the listener is for WebSocket
+	port         *sniff.Port
+	listener     *listener
+	protocol     command.Protocol
+	ws           *websocket.Conn // nil until the WebSocket handshake is done
+	host         string          // see origin.Of
+	loopback     bool            // the peer is on this machine
+	cancel       context.CancelFunc
+	pending      *list.Element // its element in Server.waiting, or nil once it is open; guarded by Server.mu
+	acceptedAt   time.Time
+	loginStarted atomic.Bool // the client has begun to log in
+	principal    string
+	toldToEnd    bool // a drain has told it to end; guarded by Server.mu
+	local        uint64
+	driver       *gateway.Driver
 	// maxRequest is the size in bytes to which the read buffer may grow.
 	maxRequest int
 	mail       mailbox
-	got        mail
+	collected  mail
 
-	input   chan chunk  // reader → loop, unless the reader can take the turn itself
-	eaten   chan int    // loop → reader: bytes consumed of the chunk
-	output  chan pieces // loop → writer
-	written chan error  // writer → loop
+	input    chan chunk        // reader → loop, unless the reader can take the turn itself
+	consumed chan int          // loop → reader: how many bytes of the chunk were consumed, or -1 to stop
+	output   chan pendingWrite // loop → writer
+	written  chan error        // writer → loop
 
 	bytesIn, bytesOut uint64 // see gateway.ConnInfo
 
-	holding  bool // the reader waits for Consumed
-	writing  bool // the writer has something to write
-	readOver bool // the reader has ended, or is told to
-	greeted  bool
-	direct   nowait.Writer
-	turns    turns
+	holding   bool // the driver holds input, and the reader is waiting for Consumed
+	writing   bool // the writer has something to write
+	readEnded bool // the reader has ended
+	opened    bool
+	direct    nowait.Writer
+	turns     turns
 	liveness
 
-	lingering sync.Mutex // guards limit and the deadlines of writes
-	limit     time.Time  // of a connection that is over
+	deadlineMu    sync.Mutex // guards closeDeadline and the write deadlines
+	closeDeadline time.Time  // the final deadline of a connection that is closing
 }
 
-// chunk is what the reader has: all bytes that are not consumed, or its end.
+// chunk is a message from the reader: all bytes that are not consumed yet, or the error that ended reading.
 type chunk struct {
 	b   []byte
 	err error
@@ -77,14 +78,15 @@ type chunk struct {
 
 func newConn(s *Server, nc net.Conn, l *listener) *conn {
 	c := &conn{
-		s: s, nc: nc, socket: nc, web: l.web, port: l.port, listener: l, came: time.Now(),
+		s: s, nc: nc, socket: nc, web: l.web, port: l.port, listener: l, acceptedAt: time.Now(),
 		mail:  mailbox{signal: make(chan struct{}, 1)},
-		input: make(chan chunk), eaten: make(chan int, 1),
-		output: make(chan pieces, 1), written: make(chan error, 1),
+		input: make(chan chunk), consumed: make(chan int, 1),
+		output: make(chan pendingWrite, 1), written: make(chan error, 1),
 	}
 	c.turns.c = c
 	c.host, c.loopback = origin.Of(nc.RemoteAddr())
-	// The guards refuse what does not belong to the TLS and WebSocket layers. Inside those, recognise decides.
+	// The guards refuse clients that do not speak the TLS or WebSocket layer that the port expects. Inside
+	// those layers, recognise chooses the protocol.
 	if l.tls != nil {
 		guarded := l.port.Guard(nc)
 		if !c.web {
@@ -101,13 +103,13 @@ func newConn(s *Server, nc net.Conn, l *listener) *conn {
 	return c
 }
 
-// run is the connection's life.
+// run serves the connection from its handshake to its close.
 func (c *conn) run(ctx context.Context) {
 	defer c.s.remove(c)
 	defer c.cancel()
-	// The socket, never the TLS layer: closing that would write first, to a peer that perhaps reads nothing.
+	// Close the socket, never the TLS layer, which would first write to a peer that may not be reading.
 	defer func() { _ = c.socket.Close() }()
-	defer c.recovered("connection", func() { c.abandon() })
+	defer c.recoverPanic("connection", func() { c.abandon() })
 	if !c.secure(ctx) || !c.upgrade() {
 		return
 	}
@@ -121,23 +123,23 @@ func (c *conn) run(ctx context.Context) {
 		return
 	}
 	defer c.retire()
-	c.fe = gateway.NewDriver(node.Accept(h.Codec, gateway.Options{
+	c.driver = gateway.NewDriver(node.Accept(h.Codec, gateway.Options{
 		Peer: gateway.Peer{
 			Local: c.local, Principal: c.principal, Host: c.host, Secure: c.tls != nil, Web: c.web, Protocol: c.protocol,
 		},
 		Barrier: c.mail.barrier, Browsed: c.mail.browsed, Fault: c.fault, Refused: c.refused,
-	}, time.Now()), (*driven)(c))
+	}, time.Now()), (*driverSocket)(c))
 	_ = c.nc.SetDeadline(time.Time{})
 	_ = c.nc.SetReadDeadline(time.Now().Add(c.s.cfg.OpenTimeout))
 	done := make(chan struct{}, 2)
 	go func() { defer func() { done <- struct{}{} }(); c.read(rest) }()
 	go func() { defer func() { done <- struct{}{} }(); c.write() }()
 	defer func() {
-		// The socket's end wakes the reader wherever it is; closing output ends the writer.
+		// Closing the socket wakes the reader wherever it is blocked, and closing output stops the writer.
 		_ = c.socket.Close()
 		close(c.output)
 		if c.holding {
-			c.eaten <- -1
+			c.consumed <- -1
 		}
 		for n := 0; n < 2; {
 			select {
@@ -145,7 +147,7 @@ func (c *conn) run(ctx context.Context) {
 				n++
 			case ck := <-c.input:
 				if ck.err == nil {
-					c.eaten <- -1
+					c.consumed <- -1
 				}
 			case <-c.written:
 			}
@@ -156,48 +158,49 @@ func (c *conn) run(ctx context.Context) {
 	}
 }
 
-// retire takes the connection out of the table. What came for it meanwhile may be the answer to a ConnOpen that was given
-// up: the gateway ends it then.
+// retire removes the connection from the table and handles its remaining mail. That may hold the answer to a
+// ConnOpen that the connection no longer waits for, and the gateway then ends that connection in the state.
 func (c *conn) retire() {
 	c.s.table.Delete(c.local)
 	c.mail.close()
-	c.mail.take(&c.got)
-	defer c.recovered("retire", nil)
-	c.answer(time.Now())
-	if c.fe != nil && c.fe.Done() {
-		c.fe.Effects(c.got.Effects, time.Now())
+	c.mail.take(&c.collected)
+	defer c.recoverPanic("retire", nil)
+	c.answerActivity(time.Now())
+	if c.driver != nil && c.driver.Done() {
+		c.driver.Effects(c.collected.Effects, time.Now())
 	}
 }
 
-// recovered is deferred: a panic closes this connection only, and is counted.
-func (c *conn) recovered(where string, then func()) {
+// recoverPanic must be deferred. It logs and counts a panic and calls then, so that only this connection is
+// closed.
+func (c *conn) recoverPanic(where string, then func()) {
 	r := recover()
 	if r == nil {
 		return
 	}
 	c.s.panics.Add(1)
 	c.s.log.Error("panic: the connection is closed", "event", "connection.panic", "where", where, "peer", c.nc.RemoteAddr(), "panic", r, "stack", string(debug.Stack()))
-	defer func() { _ = recover() }() // the connection's state may be broken
+	defer func() { _ = recover() }() // then may panic too, because the connection's state may be broken
 	if then != nil {
 		then()
 	}
 }
 
-// abandon puts the end of a connection into the log whose loop has panicked.
+// abandon ends the connection in the replicated state after its loop has panicked.
 func (c *conn) abandon() {
-	if c.fe == nil {
+	if c.driver == nil {
 		return
 	}
 	defer func() {
 		if recover() != nil {
-			c.fe.GiveUp()
+			c.driver.GiveUp()
 		}
 	}()
-	c.fe.Lost(command.EndForced, time.Now())
+	c.driver.Lost(command.EndForced, time.Now())
 }
 
 func (c *conn) nextWake() time.Time {
-	wake := c.fe.Wake()
+	wake := c.driver.Wake()
 	if wake.IsZero() {
 		wake = time.Now().Add(time.Second)
 	}
@@ -207,93 +210,95 @@ func (c *conn) nextWake() time.Time {
 	return wake
 }
 
-// driven is a conn as the gateway.Socket of its driver.
-type driven conn
+// driverSocket is a conn in its role as the gateway.Socket of its driver.
+type driverSocket conn
 
-func (*driven) Now() time.Time { return time.Now() }
-func (d *driven) Again()       { d.mail.wake() }
+func (*driverSocket) Now() time.Time { return time.Now() }
+func (d *driverSocket) Again()       { d.mail.wake() }
 
-func (d *driven) Consumed(n int) {
+func (d *driverSocket) Consumed(n int) {
 	d.holding = false
 	d.bytesIn += uint64(n)
-	d.eaten <- n
+	d.consumed <- n
 }
 
-// Write writes what the socket takes at once, which saves the writer's wake-up. Only the rest goes to the writer.
-func (d *driven) Write(b []byte) (done bool) {
+// Write writes as much as the socket takes without blocking, which saves waking the writer. Only the rest goes
+// to the writer.
+func (d *driverSocket) Write(b []byte) (done bool) {
 	d.bytesOut += uint64(len(b))
 	n := d.direct.Write(b)
 	if d.writing = n < len(b); d.writing {
-		d.output <- pieces{b, n}
+		d.output <- pendingWrite{b, n}
 	}
 	return !d.writing
 }
 
-func (d *driven) Check(now time.Time) {
+func (d *driverSocket) Check(now time.Time) {
 	c := (*conn)(d)
-	if !c.greeted && c.fe.Greeted() {
-		c.greeted = true
+	if !c.opened && c.driver.Greeted() {
+		c.opened = true
 		c.s.opened(c)
 		_ = c.nc.SetReadDeadline(time.Time{})
 	}
-	c.judge(now)
+	c.probe(now)
 	c.extendWrite(now)
 }
 
-// take passes on what the reader has got.
+// take passes a chunk from the reader to the driver.
 func (c *conn) take(ck chunk, now time.Time) {
 	if ck.err != nil {
-		c.readOver = true
-		c.fe.Lost(causeOf(ck.err), now)
+		c.readEnded = true
+		c.driver.Lost(causeOf(ck.err), now)
 		return
 	}
 	c.holding, c.alive = true, true
-	c.fe.Read(ck.b, now)
+	c.driver.Read(ck.b, now)
 }
 
-// collect takes what others put into the mailbox.
+// collect passes the contents of the mailbox to the driver.
 func (c *conn) collect(now time.Time) {
-	c.mail.take(&c.got)
-	c.answer(now)
-	c.fe.Collect(&c.got.Mail, now)
+	c.mail.take(&c.collected)
+	c.answerActivity(now)
+	c.driver.Collect(&c.collected.Mail, now)
 }
 
 func (c *conn) wrote(err error, now time.Time) {
 	c.writing = false
-	if c.fe.Wrote(); err != nil {
-		c.fe.Lost(causeOf(err), now)
+	if c.driver.Wrote(); err != nil {
+		c.driver.Lost(causeOf(err), now)
 	}
 }
 
-// finish writes the last bytes, says that no more come, and lets the peer read them.
+// finish writes the last bytes, half-closes the connection, and gives the peer time to read them.
 func (c *conn) finish() {
 	c.linger(lingerTime)
 	if c.writing && <-c.written != nil {
 		return
 	}
-	// The writer would give these bytes more time than the peer has, and it may have ended by a panic.
+	// Write directly. The writer would allow more time than lingerTime, and may have exited after a panic.
 	write := func(b []byte) bool {
 		_, err := c.nc.Write(b)
 		return err == nil
 	}
-	if !c.fe.Finish(write) {
+	if !c.driver.Finish(write) {
 		return
 	}
 	if !c.closeWrite() {
 		return
 	}
-	c.fe.Discard()
-	for !c.readOver {
+	c.driver.Discard()
+	for !c.readEnded {
 		ck := <-c.input
 		if ck.err != nil {
-			c.readOver = true
+			c.readEnded = true
 			return
 		}
-		c.eaten <- len(ck.b)
+		c.consumed <- len(ck.b)
 	}
 }
 
-// closeWrite says that nothing more comes: in the WebSocket or TLS layer, so that the peer can tell it from a cut, and on the socket.
+// closeWrite signals the end of the output. It does so in the WebSocket or TLS layer first, so that the peer
+// can tell it from a broken connection.
 func (c *conn) closeWrite() bool {
 	if c.ws != nil {
 		return c.ws.CloseWrite() == nil
@@ -305,7 +310,7 @@ func (c *conn) closeWrite() bool {
 	return ok && half.CloseWrite() == nil
 }
 
-// causeOf tells a silent peer from a broken socket.
+// causeOf distinguishes a silent peer from a broken socket.
 func causeOf(err error) command.EndCause {
 	if errors.Is(err, os.ErrDeadlineExceeded) || isTimeout(err) {
 		return command.EndSilent

@@ -14,10 +14,10 @@ import (
 // whenever it is offered. So a --dev node offers it only once there are users. From then on, a name without a user
 // gets in by PLAIN, or by SCRAM if the password equals the name, as in guest/guest.
 
-// usersTimeout bounds the check for users, which needs a quorum.
+// usersTimeout limits the check for users, which needs a majority.
 const usersTimeout = time.Second
 
-// offersScram reports whether anybody could log in by SCRAM. In doubt it says yes.
+// offersScram reports whether any user could log in by SCRAM. It returns true if it cannot find out.
 func (c *conn) offersScram(ctx context.Context) bool {
 	cfg := &c.s.cfg
 	if cfg.Users == nil || !cfg.Guests {

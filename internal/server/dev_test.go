@@ -22,16 +22,16 @@ func TestDevNodeAcceptsAnyNameAndPassword(t *testing.T) {
 			t.Errorf("%s: SASL code %d, want %d", mechanisms[0].Name(), got, want)
 		}
 	}
-	empty := start(t, func(c *Config) { c.Guests, c.Users = true, &book{} })
+	empty := start(t, func(c *Config) { c.Guests, c.Users = true, &fakeUsers{} })
 	// Clients prefer SCRAM, which cannot accept an unknown password, so it must not be offered.
 	try(empty, amqp.SASLCodeOK, scramOf(t, auth.ScramSHA256, "anybody", "any"), engine.Plain("anybody", "any"))
 
-	withUsers := start(t, func(c *Config) { c.Guests, c.Users = true, newBook(t) })
+	withUsers := start(t, func(c *Config) { c.Guests, c.Users = true, newFakeUsers(t) })
 	try(withUsers, amqp.SASLCodeOK, engine.Plain("anybody", "any"))
 	try(withUsers, amqp.SASLCodeOK, scramOf(t, auth.ScramSHA256, "guest", "guest"))
 	try(withUsers, amqp.SASLCodeOK, scramOf(t, auth.ScramSHA256, "alice", "secret"))
 	try(withUsers, amqp.SASLCodeAuth, engine.Plain("bob", "wrong"))
 
-	production := guarded(t, newBook(t), func(c *Config) { c.Guests = true })
+	production := guarded(t, newFakeUsers(t), func(c *Config) { c.Guests = true })
 	try(production, amqp.SASLCodeAuth, scramOf(t, auth.ScramSHA256, "guest", "guest"))
 }

@@ -10,17 +10,18 @@ import (
 )
 
 const (
-	// paceStep is the most time between two connections that are told to end.
+	// paceStep is the maximum pause between ending two connections.
 	paceStep = 50 * time.Millisecond
-	// awayFor is how long after a Shed the node still refuses connections.
-	awayFor = time.Second
-	// settleTime is how long a client may need from its connect until its sessions are restored.
+	// refuseAfterShed is how long the node keeps refusing connections after Shed has returned.
+	refuseAfterShed = time.Second
+	// settleTime is how long a client may need after connecting to restore its sessions.
 	settleTime = time.Second
 )
 
-// Drain admits no more connections, and ends the open ones evenly over a time, so that other nodes do not get them all
-// at once. Decisions in flight are answered first, and a protocol may redirect its clients. It returns nil when all are
-// gone, or ctx's error. The node stays closed in both cases, until Revive.
+// Drain stops accepting connections, and ends the open ones evenly over the given time, so that other nodes do
+// not get them all at once. Commits in flight are answered first, and a protocol may redirect its clients.
+// Drain returns nil when all connections are gone, or the error of ctx. In both cases the node refuses
+// connections until Undrain.
 func (s *Server) Drain(ctx context.Context, over time.Duration) error {
 	s.Bar()
 	s.mu.Lock()
@@ -29,10 +30,10 @@ func (s *Server) Drain(ctx context.Context, over time.Duration) error {
 	if err := s.end(ctx, n, over, "this node is drained: connect to another node"); err != nil {
 		return err
 	}
-	return s.gone(ctx, func() bool { return s.sockets == 0 })
+	return s.waitUntil(ctx, func() bool { return s.sockets == 0 })
 }
 
-// Bar lets no connection in from now on, as Drain does, and ends none yet.
+// StopAccepting refuses new connections as Drain does, but leaves the open ones alone.
 func (s *Server) Bar() {
 	s.mu.Lock()
 	s.drained = true
@@ -40,7 +41,7 @@ func (s *Server) Bar() {
 	s.mu.Unlock()
 }
 
-// Revive lets connections in again.
+// Undrain accepts connections again after Drain or StopAccepting.
 func (s *Server) Revive() {
 	s.mu.Lock()
 	s.drained = false
@@ -48,15 +49,16 @@ func (s *Server) Revive() {
 	s.mu.Unlock()
 }
 
-// Drained says whether Drain was called, and no Revive since.
+// Drained reports whether Drain or StopAccepting is in effect.
 func (s *Server) Drained() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.drained
 }
 
-// Shed tells n connections to end, as Drain does, and returns when all have been told. Meanwhile, and for a second
-// more, the node refuses connections: a client whose list of addresses begins with it would else be back at once.
+// Shed tells n connections to end, as Drain does, and returns when all have been told. The node refuses
+// connections meanwhile and for another second. Otherwise a client whose address list starts with this node
+// would come straight back.
 func (s *Server) Shed(ctx context.Context, n int, over time.Duration) error {
 	s.mu.Lock()
 	n = min(n, s.sockets)
@@ -65,7 +67,7 @@ func (s *Server) Shed(ctx context.Context, n int, over time.Duration) error {
 		return nil
 	}
 	s.countShedding(1)
-	defer time.AfterFunc(awayFor, func() { s.countShedding(-1) })
+	defer time.AfterFunc(refuseAfterShed, func() { s.countShedding(-1) })
 	return s.end(ctx, n, over, "this node has more connections than others: connect to another node")
 }
 
@@ -76,7 +78,7 @@ func (s *Server) countShedding(by int) {
 	s.updateListening()
 }
 
-// end tells n connections to end, one after the other.
+// end tells n connections to end, spread over the given time.
 func (s *Server) end(ctx context.Context, n int, over time.Duration, reason string) error {
 	if n == 0 {
 		return nil
@@ -95,30 +97,32 @@ func (s *Server) end(ctx context.Context, n int, over time.Duration, reason stri
 	return nil
 }
 
-// endOne tells a connection that wasn't told yet to end; false: there is none.
+// endOne tells one more connection to end. It returns false if all have been told.
 func (s *Server) endOne(reason string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for c := range s.all { // in no order: no client is chosen for its age
-		if c.told {
+	for c := range s.all { // map order is random, so no client is chosen by its age
+		if c.toldToEnd {
 			continue
 		}
-		c.told = true
+		c.toldToEnd = true
 		s.tellToEnd(c, reason, true)
-		// A commit that gets no answer must not hold the connection for ever.
+		// A commit that gets no answer must not keep the connection open forever.
 		time.AfterFunc(s.cfg.StopTimeout, func() { c.mail.stop(reason, true) })
 		return true
 	}
 	return false
 }
 
-// tellToEnd ends a connection. One that is not logged in has nothing to lose, and is just closed. s.mu is held.
+// tellToEnd ends a connection. One that has not logged in has nothing to lose, and is simply closed. The caller
+// holds s.mu.
 //
-// The clients of HornetQ and Artemis do not notice a closed socket while they restore their sessions, and wait for
-// their whole call time-out. So a new connection that may be one of theirs first gets settleTime. At a stop, all
-// of theirs do: if the other nodes are stopping too, they have then closed their listeners before the clients come.
+// The clients of HornetQ and Artemis do not notice a closed socket while they restore their sessions, and wait
+// for their whole call timeout. So a new connection that may be one of theirs first gets settleTime. When the
+// node stops, all of their connections get that time. If the other nodes are stopping too, they have then
+// closed their listeners before the clients arrive.
 func (s *Server) tellToEnd(c *conn, reason string, moved bool) {
-	wait, core := settleTime-time.Since(c.came), c.local != 0 && c.protocol == command.ProtocolCore
+	wait, core := settleTime-time.Since(c.acceptedAt), c.local != 0 && c.protocol == command.ProtocolCore
 	if core {
 		wait = max(wait, settleTime-time.Since(s.stoppedAt))
 	}
@@ -137,8 +141,8 @@ func (s *Server) tellToEnd(c *conn, reason string, moved bool) {
 	}
 }
 
-// gone waits for a condition under s.mu.
-func (s *Server) gone(ctx context.Context, ok func() bool) error {
+// waitUntil polls ok, with s.mu held, until it returns true or ctx ends.
+func (s *Server) waitUntil(ctx context.Context, ok func() bool) error {
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
 	for {

@@ -14,7 +14,7 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// refuses says whether the listener refuses a new connection, or hangs up on it at once.
+// refuses reports whether the listener refuses a new connection, or closes it at once.
 func (n *node) refuses() bool {
 	n.t.Helper()
 	nc, err := net.Dial("tcp", n.s.Addr().String())
@@ -22,13 +22,14 @@ func (n *node) refuses() bool {
 		return errors.Is(err, syscall.ECONNREFUSED)
 	}
 	defer nc.Close()
-	_ = nc.SetReadDeadline(time.Now().Add(patience))
-	_, _ = nc.Write(amqp.AppendProtoHeader(nil, amqp.ProtoSASL)) // who is let in gets an answer
+	_ = nc.SetReadDeadline(time.Now().Add(testTimeout))
+	_, _ = nc.Write(amqp.AppendProtoHeader(nil, amqp.ProtoSASL)) // an admitted client would get an answer
 	_, err = nc.Read(make([]byte, 1))
 	return err != nil && !isTimeout(err)
 }
 
-// TestDrain: all connections end by amqp:connection:forced, spread over the time, nobody is let in until Revive.
+// A drain closes all connections with amqp:connection:forced, spread over the given time, and admits no client
+// until it is undone.
 func TestDrain(t *testing.T) {
 	const count, over = 4, 80 * time.Millisecond
 	n := start(t)
@@ -36,8 +37,8 @@ func TestDrain(t *testing.T) {
 	for i := range count {
 		all = append(all, n.connect(fmt.Sprint("c", i)))
 	}
-	n.dial() // in its SASL layer
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	n.dial() // this one stays in the SASL handshake
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	n.waiting(1)
 	began := time.Now()
@@ -62,7 +63,7 @@ func TestDrain(t *testing.T) {
 	n.connect("again")
 }
 
-// TestShed: so many connections end, they cannot come back at once, and the rest goes on.
+// Shed ends the given number of connections, which cannot come back at once. The others stay open.
 func TestShed(t *testing.T) {
 	n := start(t)
 	for i := range 5 {
@@ -74,7 +75,7 @@ func TestShed(t *testing.T) {
 	told := 0
 	n.s.mu.Lock()
 	for c := range n.s.all {
-		if c.told {
+		if c.toldToEnd {
 			told++
 		}
 	}
@@ -92,16 +93,16 @@ func TestShed(t *testing.T) {
 	}
 }
 
-// TestDrainOfNobody ends at once.
-func TestDrainOfNobody(t *testing.T) {
+// A drain without connections returns at once.
+func TestDrainWithoutConnections(t *testing.T) {
 	n := start(t)
 	if err := n.s.Drain(t.Context(), time.Hour); err != nil {
 		t.Error(err)
 	}
 }
 
-// TestRow019Redirect: a client that is known to follow a redirect is told a node to go to, the others that they have to go; a node that
-// stops names nobody, for it may be that all do.
+// A drain redirects a client that is known to follow redirects, and only closes the others. A stopping node
+// redirects no client, because all nodes may be stopping. Rows 19.
 func TestRow019Redirect(t *testing.T) {
 	n := start(t, withServers)
 	product := func(name string) *client {
@@ -116,7 +117,7 @@ func TestRow019Redirect(t *testing.T) {
 	}
 	jms, other := product("QpidJMS"), product("go-amqp")
 	drained := make(chan error, 1)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	go func() { drained <- n.s.Drain(ctx, 0) }()
 	ev := jms.await(engine.Closed)
@@ -143,12 +144,12 @@ func TestRow019Redirect(t *testing.T) {
 	}
 }
 
-// awaitServing returns when the node takes connections again.
+// awaitServing waits until the node accepts connections again.
 func (n *node) awaitServing() {
 	n.t.Helper()
-	ctx, cancel := context.WithTimeout(n.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(n.t.Context(), testTimeout)
 	defer cancel()
-	if err := n.s.gone(ctx, n.s.canServe); err != nil {
+	if err := n.s.waitUntil(ctx, n.s.canServe); err != nil {
 		n.t.Fatalf("the node does not take connections again: %v", err)
 	}
 }

@@ -9,7 +9,7 @@ import (
 
 // gate switches a listener off and on. While it is off, the kernel refuses connections. It is safe for concurrent use.
 type gate struct {
-	socket *net.TCPListener // nil: it cannot be switched
+	socket *net.TCPListener // nil if the listener cannot be switched
 
 	mu      sync.Mutex
 	changed sync.Cond
@@ -17,7 +17,7 @@ type gate struct {
 	ended   bool
 }
 
-// newGate takes a listener of bindSocket, which is off.
+// newGate returns the gate for a listener from bindSocket, which starts switched off.
 func newGate(ln net.Listener) *gate {
 	g := &gate{off: true}
 	g.socket, _ = ln.(*net.TCPListener)
@@ -25,7 +25,7 @@ func newGate(ln net.Listener) *gate {
 	return g
 }
 
-// set switches the listener. An error means that it cannot accept connections any more.
+// set switches the listener on or off. An error means that it can no longer accept connections.
 func (g *gate) set(on bool) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -54,7 +54,7 @@ func (g *gate) wait(err error) bool {
 	return true
 }
 
-// end releases wait for good. Call it after closing the listener.
+// end releases all current and future calls of wait. Call it after closing the listener.
 func (g *gate) end() {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -11,19 +11,20 @@ import (
 	"github.com/oncemq/oncemq/internal/security/auth"
 )
 
-// Users is where a listener looks users up.
+// Users looks up the users that may log in.
 type Users interface {
-	// FindUser finds a user by its prepared name, behind a read barrier; auth.Unknown where there is none, or none with a
-	// password. An error means that no barrier could be had: the client is told to try another node (C16). It ends with ctx.
+	// FindUser finds a user by its normalised name, after a read barrier. It returns auth.Unknown if there is
+	// no such user, or none with a password. An error means that the barrier failed or ctx ended, and the
+	// client is then told to try another node (C16).
 	FindUser(ctx context.Context, name string) (auth.User, error)
-	// AnyUser reports whether there is at least one user, behind a read barrier.
+	// AnyUser reports whether at least one user exists, after a read barrier.
 	AnyUser(ctx context.Context) (bool, error)
 }
 
-// guard is what all connections of a node share in checking passwords.
+// guard holds the state that all of a node's connections share for checking passwords.
 type guard struct {
-	// rounds holds a value for each check that runs through PBKDF2 now.
-	rounds chan struct{}
+	// hashing is a semaphore for the checks that are running PBKDF2.
+	hashing chan struct{}
 
 	mu      sync.Mutex // guards everything below
 	lockout *auth.Lockout
@@ -34,12 +35,12 @@ func newGuard() *guard {
 	var key [32]byte
 	_, _ = rand.Read(key[:]) // never fails
 	return &guard{
-		rounds: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)), lockout: auth.NewLockout(), known: auth.NewKnown(key),
+		hashing: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)), lockout: auth.NewLockout(), known: auth.NewKnown(key),
 	}
 }
 
-// check is nil if p is the password of u, else auth.ErrDenied or, where ctx ends first, auth.ErrLater. An unknown user costs as
-// much as a wrong password.
+// check returns nil if p is the password of u, and auth.ErrDenied if it is not. It returns auth.ErrLater if ctx
+// ends while it waits for its turn. An unknown user takes as long as a wrong password.
 func (g *guard) check(ctx context.Context, u *auth.User, p auth.Password) error {
 	g.mu.Lock()
 	known := u.Exists && g.known.Has(u, p)
@@ -48,12 +49,12 @@ func (g *guard) check(ctx context.Context, u *auth.User, p auth.Password) error 
 		return nil
 	}
 	select {
-	case g.rounds <- struct{}{}:
+	case g.hashing <- struct{}{}:
 	case <-ctx.Done():
 		return fmt.Errorf("%w: too many passwords are being checked", auth.ErrLater)
 	}
 	matches := auth.Matches(p, &u.Keys)
-	<-g.rounds
+	<-g.hashing
 	if !matches || !u.Exists {
 		return fmt.Errorf("%w: wrong password", auth.ErrDenied)
 	}

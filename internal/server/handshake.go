@@ -7,14 +7,14 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol"
 )
 
-// secure takes the TLS handshake, where the listener has TLS.
+// secure performs the TLS handshake if the listener has TLS, and returns false if that fails.
 func (c *conn) secure(ctx context.Context) bool {
 	if c.tls == nil {
 		return true
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.s.cfg.TLSTimeout)
 	defer cancel()
-	_ = c.nc.SetDeadline(time.Now().Add(c.s.cfg.TLSTimeout)) // bounds the alert of a refusal, too
+	_ = c.nc.SetDeadline(time.Now().Add(c.s.cfg.TLSTimeout)) // also limits sending the alert of a refusal
 	if err := c.tls.HandshakeContext(ctx); err != nil {
 		c.s.log.Debug("TLS handshake failed", "event", "connection.handshake", "peer", c.host, "error", err)
 		return false
@@ -66,7 +66,7 @@ func (c *conn) handshake(ctx context.Context) (h protocol.Handshake, rest []byte
 			if step.Fault != nil {
 				c.fault(step.Fault.Error())
 			}
-			c.farewell()
+			c.lingerAndDiscard()
 			return nil, nil
 		}
 	}
@@ -76,7 +76,7 @@ func (c *conn) handshake(ctx context.Context) (h protocol.Handshake, rest []byte
 func (c *conn) dismiss(h protocol.Handshake) {
 	if d, ok := h.(protocol.Dismisser); ok {
 		_, _ = c.nc.Write(d.Dismiss()) // a client that has gone needs no answer
-		c.farewell()
+		c.lingerAndDiscard()
 	}
 }
 
@@ -89,14 +89,15 @@ func (c *conn) fault(reason string) {
 	c.s.faults[c.protocol.String()]++
 }
 
-// refused logs a refusal whose reason the client does not show.
+// refused logs a refusal whose reason the client's library does not show.
 func (c *conn) refused(reason string) {
 	c.s.log.Warn("a request was refused, and the client cannot show why", "event", "connection.refusal",
 		"protocol", c.protocol.String(), "user", c.principal, "peer", c.socket.RemoteAddr().String(), "error", reason)
 }
 
-// farewell lets a refused peer read why: closing a socket with unread input would reset it.
-func (c *conn) farewell() {
+// lingerAndDiscard gives a refused peer time to read the reason. It discards the peer's input, because closing
+// a socket with unread input would reset it.
+func (c *conn) lingerAndDiscard() {
 	c.linger(lingerTime)
 	c.closeWrite()
 	scratch := make([]byte, 1<<10)

@@ -15,8 +15,8 @@ import (
 	"github.com/oncemq/oncemq/internal/transport/sniff"
 )
 
-// toy is a second protocol. Its client sends "STOMP\nname password\n" and then a client ID, and is told its user. It is
-// careless: it claims a login whatever the Login has answered.
+// toy is a second protocol. Its client sends "STOMP\nname password\n" and then a client ID, and is told its
+// user. It is deliberately careless, and reports a successful login whatever the Login has answered.
 type toy struct{ login protocol.Login }
 
 func (toy) Speaks() sniff.Protocol            { return sniff.STOMP }
@@ -40,7 +40,7 @@ func (l toy) Step(ctx context.Context, input []byte) protocol.Step {
 func (toy) Codec(c *gateway.Conn) gateway.Codec { return &toyCodec{c: c} }
 
 type toyCodec struct {
-	gateway.Codec // the methods that a connection without links never needs
+	gateway.Codec // for the methods that a connection without links never needs
 	c             *gateway.Conn
 	out           []byte
 }
@@ -63,7 +63,8 @@ func (l *toyCodec) Closed(*gateway.Refusal, bool)  {}
 func (l *toyCodec) Held() bool                     { return false }
 func (l *toyCodec) Tick(time.Time, bool) time.Time { return time.Time{} }
 
-// greet returns the line that the protocol toy answers with, which is empty if the server closes the connection.
+// greet logs in with the toy protocol and returns the answer, which is empty if the server closes the
+// connection.
 func (n *node) greet(credentials string) string {
 	n.t.Helper()
 	nc := n.dial()
@@ -92,8 +93,8 @@ func TestOneListenerServesSeveralProtocols(t *testing.T) {
 }
 
 func TestProtocolCannotAdmitWhomTheLoginRefuses(t *testing.T) {
-	plain := guarded(t, newBook(t), withToy, func(c *Config) { c.Plain = true })
-	scramOnly := guarded(t, newBook(t), withToy)
+	plain := guarded(t, newFakeUsers(t), withToy, func(c *Config) { c.Plain = true })
+	scramOnly := guarded(t, newFakeUsers(t), withToy)
 	for _, c := range []struct {
 		n           *node
 		credentials string

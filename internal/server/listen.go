@@ -13,12 +13,13 @@ import (
 // listener is one bound address.
 type listener struct {
 	net.Listener
-	tls  *tls.Config // nil: plaintext
+	tls  *tls.Config // nil for plaintext
 	web  bool        // WebSocket
 	port *sniff.Port
 	// only is the one protocol that it serves, or sniff.Unknown for all.
 	only sniff.Protocol
-	// directoryOnly means that other machines can reach it in plaintext, so they get only the port mapper.
+	// directoryOnly means that other machines can reach the listener in plaintext, so they get only the port
+	// mapper.
 	directoryOnly bool
 	advertised    string // host:port, or empty
 	gate          *gate
@@ -31,7 +32,7 @@ func (l listener) Close() error {
 	return l.Listener.Close()
 }
 
-// bind binds the addresses of cfg; on an error none stays bound.
+// bind binds all addresses in cfg. After an error, none stays bound.
 func bind(cfg *Config) (all []listener, err error) {
 	for _, a := range []struct {
 		address string
@@ -58,10 +59,10 @@ func bind(cfg *Config) (all []listener, err error) {
 	return all, nil
 }
 
-// bind opens the socket of l. After an error there is none.
+// bind opens the socket of l. After an error, it is closed.
 func (l *listener) bind(address string, cfg *Config) (err error) {
-	inside := cfg.Dev || l.tls == nil && !cfg.Insecure && !l.directoryOnly // for this machine alone
-	if inside {
+	loopbackOnly := cfg.Dev || l.tls == nil && !cfg.Insecure && !l.directoryOnly
+	if loopbackOnly {
 		if err := checkLoopback(address); err != nil {
 			return err
 		}
@@ -70,8 +71,8 @@ func (l *listener) bind(address string, cfg *Config) (err error) {
 		return fmt.Errorf("%w %s: %w", ErrConfig, address, err)
 	}
 	l.release = closeFirst(l.Listener)
-	// A name may have resolved to anything: what counts is where the socket is.
-	if inside && !l.loopback() {
+	// A host name can resolve to any address, so check where the socket is really bound.
+	if loopbackOnly && !l.loopback() {
 		_ = l.Close()
 		return notLoopback(address)
 	}
@@ -83,13 +84,13 @@ func (l *listener) bind(address string, cfg *Config) (err error) {
 	return nil
 }
 
-// loopback says whether only this machine can reach it.
+// loopback reports whether only this machine can reach the listener.
 func (l *listener) loopback() bool {
 	a, ok := l.Addr().(*net.TCPAddr)
 	return ok && a.IP.IsLoopback()
 }
 
-// checkLoopback refuses an address that isn't on loopback before anything is bound.
+// checkLoopback refuses an address that is not on loopback, before anything is bound.
 func checkLoopback(address string) error {
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
@@ -105,7 +106,8 @@ func notLoopback(address string) error {
 	return fmt.Errorf("%w %s: plaintext and --dev are for loopback only: listen on 127.0.0.1 or ::1, or with TLS and users", ErrConfig, address)
 }
 
-// acceptAll accepts on all listeners until one fails or all are closed; it gives the first error.
+// acceptAll accepts on all listeners until one fails or is closed. It then closes all of them, and returns the
+// first error.
 func (s *Server) acceptAll() error {
 	ended := make(chan error, len(s.listeners))
 	for _, l := range s.listeners {
@@ -137,16 +139,18 @@ func (s *Server) SetCutOff(cutOff bool) {
 	s.updateListening()
 }
 
-// canServe reports whether a new connection could be served now. s.mu is held.
+// canServe reports whether a new connection could be served now. The caller holds s.mu.
 func (s *Server) canServe() bool {
 	return s.epoch != 0 && !s.cutOff && !s.drained && s.shedding == 0 && !s.full()
 }
 
-// full reports that the limit of connections is reached, and that none of them could give way. s.mu is held.
+// full reports whether the connection limit is reached and no unopened connection could be evicted. The caller
+// holds s.mu.
 func (s *Server) full() bool { return s.sockets >= s.cfg.MaxConnections && s.waiting.Len() == 0 }
 
-// updateListening makes the kernel refuse connections while the node can serve none. Accepting and closing them is not
-// enough: HornetQ's and Artemis's clients move to another node only if the TCP connection fails. s.mu is held.
+// updateListening makes the kernel refuse connections while the node can serve none. Accepting and closing them
+// is not enough, because HornetQ's and Artemis's clients move to another node only if the TCP connection fails.
+// The caller holds s.mu.
 func (s *Server) updateListening() {
 	for _, l := range s.listeners {
 		if err := l.gate.set(s.canServe()); err != nil {
@@ -159,7 +163,7 @@ func (s *Server) updateListening() {
 
 // accept runs until the listener is closed.
 func (s *Server) accept(l listener) error {
-	var complained time.Time
+	var loggedAt time.Time
 	for {
 		nc, err := l.Accept()
 		switch {
@@ -169,9 +173,9 @@ func (s *Server) accept(l listener) error {
 			return err
 		case l.gate.wait(err):
 		default:
-			// Out of file descriptors, mostly: it passes.
-			if now := time.Now(); now.Sub(complained) >= time.Second {
-				complained = now
+			// The process has most likely run out of file descriptors, which is temporary.
+			if now := time.Now(); now.Sub(loggedAt) >= time.Second {
+				loggedAt = now
 				s.log.Warn("cannot accept connections", "event", "connection.limit", "error", err)
 			}
 			time.Sleep(10 * time.Millisecond)

@@ -18,13 +18,13 @@ type attempt struct {
 	c         *conn
 	methods   protocol.Methods
 	scram     *auth.ScramServer
-	user      string // who the client claims to be, for the log
-	principal string // who it is
-	guest     bool   // it names no user of a --dev node
-	unknown   bool   // the user that it claims to be does not exist
+	user      string // the name that the client claims, for the log
+	principal string // the authenticated user
+	guest     bool   // on a --dev node, the name belongs to no user
+	unknown   bool   // the claimed user does not exist
 }
 
-// newLogin decides which methods the client may use. A password in clear needs TLS or a peer on this machine.
+// newLogin decides which methods the client may use. A cleartext password needs TLS or a peer on this machine.
 func (c *conn) newLogin(ctx context.Context) *attempt {
 	cfg, scram := &c.s.cfg, c.offersScram(ctx)
 	return &attempt{c: c, methods: protocol.Methods{
@@ -37,7 +37,7 @@ func (c *conn) newLogin(ctx context.Context) *attempt {
 
 func (x *attempt) Methods() protocol.Methods { return x.methods }
 func (x *attempt) Socket() protocol.Socket   { return x.c.describe() }
-func (x *attempt) Started()                  { x.c.spoke.Store(true) }
+func (x *attempt) Started()                  { x.c.loginStarted.Store(true) }
 
 func (x *attempt) Anonymous() error {
 	if !x.methods.Anonymous {
@@ -76,7 +76,7 @@ func (x *attempt) Scram(ctx context.Context, mechanism string, message []byte) (
 	if !done {
 		return answer, false, err
 	}
-	if x.judged(err); err == nil {
+	if x.recordResult(err); err == nil {
 		x.principal = x.scram.User().Name
 		if x.guest {
 			x.principal = gateway.Anonymous
@@ -85,8 +85,8 @@ func (x *attempt) Scram(ctx context.Context, mechanism string, message []byte) (
 	return answer, true, err
 }
 
-// Password runs the rounds of PBKDF2 only if the password is not known to be right, and only a few at a time in the
-// whole process [8.4].
+// Password runs PBKDF2 only if the password has not been verified before, and only for a few clients at a time
+// [8.4].
 func (x *attempt) Password(ctx context.Context, c protocol.Credentials) error {
 	if !x.methods.Password {
 		x.user, _ = auth.Name(c.Name)
@@ -109,7 +109,7 @@ func (x *attempt) Password(ctx context.Context, c protocol.Credentials) error {
 		return fmt.Errorf("%w: %w", auth.ErrLater, err)
 	}
 	err = x.c.s.guard.check(ctx, &u, auth.Password(c.Password))
-	if x.judged(err); err == nil {
+	if x.recordResult(err); err == nil {
 		x.principal = u.Name
 	}
 	return err
@@ -133,16 +133,16 @@ func (x *attempt) Digest(ctx context.Context, claimed string, matches func(key [
 	if err != nil {
 		return fmt.Errorf("%w: %w", auth.ErrLater, err)
 	}
-	switch right := matches(u.Keys.Digest); {
+	switch correct := matches(u.Keys.Digest); {
 	case u.Exists && !u.Keys.HasDigest():
 		err = fmt.Errorf(`%w: digest login is off for this user; enable it with "oncemq user passwd --openmq-digest"`,
 			auth.ErrDenied)
-	case !u.Exists || !right:
+	case !u.Exists || !correct:
 		err = fmt.Errorf("%w: wrong password", auth.ErrDenied)
 	default:
 		x.principal = u.Name
 	}
-	x.judged(err)
+	x.recordResult(err)
 	return err
 }
 
@@ -178,7 +178,8 @@ func (x *attempt) find(ctx context.Context, name string) (auth.User, error) {
 	return u, err
 }
 
-// mayTry is an error while the user, existing or not, is locked out at this address.
+// mayTry returns an error while the name is locked out for this client's host, whether or not such a user
+// exists.
 func (x *attempt) mayTry(name string) error {
 	if wait := x.c.s.guard.wait(name, x.c.host, time.Now()); wait > 0 {
 		return fmt.Errorf("%w: too many failures for this user from this host; try again in %v",
@@ -187,8 +188,8 @@ func (x *attempt) mayTry(name string) error {
 	return nil
 }
 
-// judged notes a failure or a success for the lock-out. "Later" is neither.
-func (x *attempt) judged(err error) {
+// recordResult records a success or a wrong password for the lock-out. Other errors count as neither.
+func (x *attempt) recordResult(err error) {
 	switch {
 	case x.user == "":
 	case err == nil:
@@ -198,7 +199,7 @@ func (x *attempt) judged(err error) {
 	}
 }
 
-// binding is what the TLS layer exports for SCRAM.
+// binding returns the TLS channel binding for SCRAM, or nil without TLS.
 func (c *conn) binding() []byte {
 	if c.tls == nil {
 		return nil
@@ -206,7 +207,7 @@ func (c *conn) binding() []byte {
 	return certs.Binding(c.tls.ConnectionState())
 }
 
-// names are those of the client's certificate.
+// names returns the names in the client's certificate.
 func (c *conn) names() []string {
 	if c.tls == nil {
 		return nil

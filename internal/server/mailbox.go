@@ -7,10 +7,11 @@ import (
 	"github.com/oncemq/oncemq/internal/gateway"
 )
 
-// mailbox is how other goroutines reach a connection's loop. Putting never blocks: an effect's place is reserved by the
-// command or the allowance that caused it, a barrier's by its asking, and the rest are flags [4.8].
+// mailbox is how other goroutines reach a connection's loop. Adding to it never blocks, but its size is
+// bounded. Each effect results from a command or from credit of this connection, each barrier result from its
+// own request, and the rest are flags [4.8].
 type mailbox struct {
-	signal chan struct{} // holds one: something is there
+	signal chan struct{} // capacity 1; signals that there is mail
 
 	mu     sync.Mutex
 	mail   mail
@@ -20,7 +21,7 @@ type mailbox struct {
 // mail is the content of a mailbox.
 type mail struct {
 	gateway.Mail
-	question *question
+	activity *activityRequest
 }
 
 func (m *mailbox) wake() {
@@ -30,7 +31,7 @@ func (m *mailbox) wake() {
 	}
 }
 
-// deliver copies effects in, and wakes nobody; false if nobody will look any more.
+// deliver copies effects into the mailbox without waking the loop. It returns false if the mailbox is closed.
 func (m *mailbox) deliver(effects []command.Effect) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -41,7 +42,7 @@ func (m *mailbox) deliver(effects []command.Effect) bool {
 	return true
 }
 
-// close makes deliver refuse.
+// close makes deliver refuse further effects.
 func (m *mailbox) close() {
 	m.mu.Lock()
 	m.closed = true
@@ -55,7 +56,7 @@ func (m *mailbox) barrier(id uint64, ok bool) {
 	m.wake()
 }
 
-// browsed brings the answer to a browser's question, of which it has one at a time.
+// browsed delivers the answer to a browser's request. Each browser has at most one request pending.
 func (m *mailbox) browsed(s *command.BrowseSlice) {
 	m.mu.Lock()
 	if !m.closed {
@@ -65,7 +66,8 @@ func (m *mailbox) browsed(s *command.BrowseSlice) {
 	m.wake()
 }
 
-// stop asks for a graceful end, perhaps so that another node takes the connection; a second call for one at once.
+// stop asks the connection to end gracefully. move means that the client should go to another node. A second
+// call ends the connection at once.
 func (m *mailbox) stop(reason string, move bool) {
 	m.mu.Lock()
 	m.mail.Stops++
@@ -82,8 +84,9 @@ func (m *mailbox) endEpoch(reason string) {
 	m.wake()
 }
 
-// orphans are answers to ConnOpen whose connection was given up meanwhile: it has to be ended in the log, but not on the
-// goroutine that delivers.
+// orphans collects the answers to ConnOpen commands whose connections have closed meanwhile. Each such
+// connection must still be ended in the replicated state, but not on the apply goroutine that delivers the
+// answer.
 type orphans struct {
 	mu     sync.Mutex
 	list   []command.Effect
@@ -100,8 +103,8 @@ func (o *orphans) add(e command.Effect) {
 	}
 }
 
-// tend ends orphans until done is closed.
-func (o *orphans) tend(node *gateway.Node, done <-chan struct{}) {
+// run ends the orphaned connections as they arrive, until done is closed.
+func (o *orphans) run(node *gateway.Node, done <-chan struct{}) {
 	for {
 		select {
 		case <-done:
@@ -118,10 +121,10 @@ func (o *orphans) tend(node *gateway.Node, done <-chan struct{}) {
 	}
 }
 
-// take empties the mailbox into old, whose slices become the mailbox's.
+// take swaps the mailbox's content with old, whose slices the mailbox then reuses.
 func (m *mailbox) take(old *mail) {
 	old.Reset()
-	old.question = nil
+	old.activity = nil
 	m.mu.Lock()
 	m.mail, *old = *old, m.mail
 	m.mu.Unlock()

@@ -11,7 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/transport/sniff"
 )
 
-// adapted lists the protocols that have an adapter, by their first bytes.
+// adapted maps the protocols that sniff detects to those that have an adapter.
 var adapted = map[sniff.Protocol]command.Protocol{
 	sniff.AMQP: command.ProtocolAMQP, sniff.Core: command.ProtocolCore,
 	sniff.OpenMQ: command.ProtocolOpenMQ, sniff.OpenMQPortMapper: command.ProtocolOpenMQ,
@@ -58,7 +58,8 @@ func (c *conn) recognise() (p protocol.Protocol, first []byte) {
 	return nil, nil
 }
 
-// answerDirectory tells a client which port to use, if speaks is such a question and this listener serves its protocol.
+// answerDirectory tells a client which port to use, and returns true, if speaks is a port query for a protocol
+// that this listener serves.
 func (c *conn) answerDirectory(nc net.Conn, speaks sniff.Protocol) bool {
 	for _, p := range c.s.cfg.Protocols {
 		d, ok := p.(protocol.Directory)

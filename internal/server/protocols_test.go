@@ -26,7 +26,7 @@ const (
 	amqpHeader  = "AMQP\x03\x01\x00\x00"
 )
 
-// greeter stands in for a protocol: it names itself and the dialed port, and then reports a fault.
+// greeter is a fake protocol. It answers with its name and the dialed port, and then reports a fault.
 type greeter struct {
 	speaks sniff.Protocol
 	login  protocol.Login
@@ -66,7 +66,7 @@ func withAllProtocols(log io.Writer) func(*Config) {
 func ask(t *testing.T, nc net.Conn, first string) string {
 	t.Helper()
 	defer func() { _ = nc.Close() }()
-	_ = nc.SetDeadline(time.Now().Add(patience))
+	_ = nc.SetDeadline(time.Now().Add(testTimeout))
 	if _, err := io.WriteString(nc, first); err != nil {
 		t.Fatal(err)
 	}
@@ -90,8 +90,8 @@ func portOf(l *listener) int { return l.Addr().(*net.TCPAddr).Port }
 
 func TestEachPortServesItsProtocols(t *testing.T) {
 	t.Parallel()
-	var log lines
-	n, ca := secured(t, newBook(t), withAllProtocols(&log))
+	var log logBuffer
+	n, ca := secured(t, newFakeUsers(t), withAllProtocols(&log))
 	plain, secure, openMQ, core := &n.s.listeners[0], &n.s.listeners[1], &n.s.listeners[2], &n.s.listeners[3]
 	for _, tc := range []struct {
 		port        *listener
@@ -129,7 +129,7 @@ func TestEachPortServesItsProtocols(t *testing.T) {
 
 func TestPortMapperNamesTheAdvertisedPorts(t *testing.T) {
 	t.Parallel()
-	n, _ := secured(t, newBook(t), withAllProtocols(io.Discard), func(c *Config) {
+	n, _ := secured(t, newFakeUsers(t), withAllProtocols(io.Discard), func(c *Config) {
 		c.Advertise, c.AdvertiseTLS = "mq.example.org:15672", "mq.example.org:15671"
 	})
 	if got := ask(t, n.dial(), portQuery); got != "15672 15671" {
@@ -139,11 +139,11 @@ func TestPortMapperNamesTheAdvertisedPorts(t *testing.T) {
 
 func TestOtherMachinesGetOnlyThePortMapperWithoutTLS(t *testing.T) {
 	t.Parallel()
-	var log lines
-	n, _ := secured(t, newBook(t), withAllProtocols(&log))
+	var log logBuffer
+	n, _ := secured(t, newFakeUsers(t), withAllProtocols(&log))
 	remote := func() net.Conn {
 		ours, theirs := net.Pipe()
-		n.s.admit(from{theirs, &net.TCPAddr{IP: net.IPv4(192, 0, 2, 7)}}, &n.s.listeners[2])
+		n.s.admit(remoteConn{theirs, &net.TCPAddr{IP: net.IPv4(192, 0, 2, 7)}}, &n.s.listeners[2])
 		return ours
 	}
 	if got, want := ask(t, remote(), portQuery), fmt.Sprint(0, portOf(&n.s.listeners[1])); got != want {
@@ -156,7 +156,7 @@ func TestOtherMachinesGetOnlyThePortMapperWithoutTLS(t *testing.T) {
 
 func TestClientOfASwitchedOffProtocolIsRefusedByName(t *testing.T) {
 	t.Parallel()
-	var log lines
+	var log logBuffer
 	n := start(t, withAllProtocols(&log), func(c *Config) { c.Protocols = c.Protocols[2:] })
 	for first, want := range map[string]string{
 		portQuery: "protocols lacks openmq", openMQMagic: "protocols lacks openmq",
@@ -196,18 +196,18 @@ func TestNodeThatCannotServeRefusesTCPConnections(t *testing.T) {
 			t.Errorf("%s: afterwards the node answered %q, %v", name, header, err)
 		}
 	}
-	n.s.Bar() // the clean-up shows that a node stops in this state too
+	n.s.Bar() // the cleanup checks that a node can stop in this state too
 }
 
 func TestDigestLoginNeedsTheUsersDigestKey(t *testing.T) {
 	t.Parallel()
-	b := newBook(t)
+	b := newFakeUsers(t)
 	alice := b.users["alice"]
 	alice.Keys.Digest = auth.DigestKey("alice", "secret")
 	b.users["alice"] = alice
 	s := &Server{cfg: Config{Users: b}, guard: newGuard()}
 	login := func(name string, key [16]byte) (string, error) {
-		x := newConn(s, from{addr: &net.TCPAddr{IP: net.IPv4(192, 0, 2, 7)}}, &listener{}).newLogin(t.Context())
+		x := newConn(s, remoteConn{addr: &net.TCPAddr{IP: net.IPv4(192, 0, 2, 7)}}, &listener{}).newLogin(t.Context())
 		err := x.Digest(t.Context(), name, func(stored [16]byte) bool { return stored == key })
 		return x.principal, err
 	}
@@ -224,7 +224,7 @@ func TestDigestLoginNeedsTheUsersDigestKey(t *testing.T) {
 	for range 3 {
 		_, _ = login("alice", [16]byte{1})
 	}
-	if wait := s.guard.wait("alice", "192.0.2.7", time.Now().Add(-patience)); wait <= patience {
+	if wait := s.guard.wait("alice", "192.0.2.7", time.Now().Add(-testTimeout)); wait <= testTimeout {
 		t.Error("four wrong passwords have not locked the user out")
 	}
 }

@@ -2,33 +2,35 @@ package server
 
 import "io"
 
-// The sizes of a connection's read buffer. It grows while requests don't fit or the socket fills it.
+// A connection's read buffer starts at readStart bytes. It grows to readBusy if reads fill it, and further only
+// for a request that does not fit.
 const (
 	readStart = 4 << 10
 	readBusy  = 64 << 10
 )
 
-// read moves bytes from the socket to the loop, one chunk at a time: the connection uses it until it says how much it
-// has consumed. rest came after the login.
+// read is the reader goroutine. It passes bytes from the socket to the driver one chunk at a time, and waits
+// until the driver reports how much it has consumed. rest holds the bytes that followed the login.
 func (c *conn) read(rest []byte) {
-	defer c.recovered("reader", func() { c.end(io.ErrUnexpectedEOF) })
+	defer c.recoverPanic("reader", func() { c.end(io.ErrUnexpectedEOF) })
 	buf := make([]byte, max(readStart, len(rest)))
 	n := copy(buf, rest)
-	fresh := n > 0 // there are bytes that the loop hasn't seen
+	fresh := n > 0 // the buffer has bytes that the driver has not seen
 	for {
 		if fresh {
 			c.turns.read(buf[:n])
-			eaten := <-c.eaten
-			if eaten < 0 {
+			consumed := <-c.consumed
+			if consumed < 0 {
 				return
 			}
 			full := n == len(buf)
-			n = copy(buf, buf[eaten:n])
-			if full && (len(buf) < readBusy || n > 0 && eaten == 0 && len(buf) < c.maxRequest) {
+			n = copy(buf, buf[consumed:n])
+			if full && (len(buf) < readBusy || n > 0 && consumed == 0 && len(buf) < c.maxRequest) {
 				buf = append(make([]byte, 0, 2*len(buf)), buf[:n]...)
 				buf = buf[:cap(buf)]
 			} else if n == len(buf) {
-				// A whole request always fits: a protocol refuses larger ones by their first bytes.
+				// This cannot happen with a valid request, because a protocol refuses an oversized one by its
+				// first bytes.
 				c.end(io.ErrShortBuffer)
 				return
 			}
@@ -39,7 +41,7 @@ func (c *conn) read(rest []byte) {
 		if err != nil {
 			if fresh {
 				c.turns.read(buf[:n])
-				if <-c.eaten < 0 {
+				if <-c.consumed < 0 {
 					return
 				}
 			}
@@ -49,5 +51,5 @@ func (c *conn) read(rest []byte) {
 	}
 }
 
-// end tells the loop that nothing more comes.
+// end tells the loop that reading has ended.
 func (c *conn) end(err error) { c.input <- chunk{err: err} }

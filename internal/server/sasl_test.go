@@ -24,15 +24,15 @@ import (
 	"github.com/oncemq/oncemq/internal/transport/sniff"
 )
 
-// book is a Users of a few passwords.
-type book struct {
+// fakeUsers implements Users with a few fixed users.
+type fakeUsers struct {
 	users map[string]auth.User
-	down  atomic.Bool  // no barrier can be had
-	asked atomic.Int64 // how often
+	down  atomic.Bool  // the read barrier fails
+	asked atomic.Int64 // the number of lookups
 }
 
-func newBook(t testing.TB) *book {
-	b := &book{users: map[string]auth.User{}}
+func newFakeUsers(t testing.TB) *fakeUsers {
+	b := &fakeUsers{users: map[string]auth.User{}}
 	for name, p := range map[string]auth.Password{"alice": "secret", "bob": "hunter2"} {
 		k, err := auth.NewKeys(p, [16]byte{1}, 4096)
 		if err != nil {
@@ -42,11 +42,11 @@ func newBook(t testing.TB) *book {
 	}
 	u := auth.Unknown([32]byte{1}, "app.example.org")
 	u.Exists = true
-	b.users[u.Name] = u // has a certificate only
+	b.users[u.Name] = u // this user has only a certificate
 	return b
 }
 
-func (b *book) FindUser(_ context.Context, name string) (auth.User, error) {
+func (b *fakeUsers) FindUser(_ context.Context, name string) (auth.User, error) {
 	b.asked.Add(1)
 	if b.down.Load() {
 		return auth.User{}, errors.New("no majority")
@@ -57,15 +57,15 @@ func (b *book) FindUser(_ context.Context, name string) (auth.User, error) {
 	return auth.Unknown([32]byte{1}, name), nil
 }
 
-func (b *book) AnyUser(context.Context) (bool, error) { return len(b.users) > 0, nil }
+func (b *fakeUsers) AnyUser(context.Context) (bool, error) { return len(b.users) > 0, nil }
 
-// guarded is a node with users and no --dev.
-func guarded(t testing.TB, b *book, change ...func(*Config)) *node {
+// guarded starts a node with users and without --dev.
+func guarded(t testing.TB, b *fakeUsers, change ...func(*Config)) *node {
 	t.Helper()
 	n := start(t, append([]func(*Config){func(c *Config) {
 		c.Dev, c.Users = false, b
 	}}, change...)...)
-	for name := range b.users { // what they may do, the state says
+	for name := range b.users { // their permissions must be in the replicated state
 		for _, c := range []command.Command{
 			&command.UserPut{Rule: command.UserNew, Name: name},
 			&command.AccessPut{Subject: command.Subject{Name: name}, Access: command.Access{Roles: []string{command.RoleClient}}},
@@ -78,7 +78,7 @@ func guarded(t testing.TB, b *book, change ...func(*Config)) *node {
 	return n
 }
 
-// login runs the SASL layer on a socket and gives its outcome.
+// login runs the SASL handshake on a socket and returns its result.
 func login(t testing.TB, nc net.Conn, ms ...engine.SASLMechanism) error {
 	t.Helper()
 	layer := engine.NewSASLClient(engine.SASLClientConfig{Mechanisms: ms})
@@ -113,7 +113,7 @@ func scramOf(t testing.TB, mechanism, user string, p auth.Password) engine.SASLM
 	return s.Begin(nil)
 }
 
-// code is the outcome that err stands for.
+// code returns the SASL code that err represents.
 func code(t testing.TB, err error) amqp.SASLCode {
 	t.Helper()
 	var no *engine.SASLError
@@ -127,7 +127,7 @@ func code(t testing.TB, err error) amqp.SASLCode {
 	return 0
 }
 
-// principals are those of the open connections, as the log has them.
+// principals returns the users of the open connections, according to the replicated state.
 func (n *node) principals() (names []string) {
 	n.t.Helper()
 	if err := n.rep.Read(n.t.Context(), func(m *state.Machine) {
@@ -140,9 +140,9 @@ func (n *node) principals() (names []string) {
 	return names
 }
 
-// Checklist 3, 5: TestUsersLogIn by each mechanism; the principal is the user's name from there on.
+// A user can log in with each mechanism, and the connection then has that user's name. Checklist 3, 5.
 func TestUsersLogIn(t *testing.T) {
-	n := guarded(t, newBook(t), func(c *Config) { c.Plain = true })
+	n := guarded(t, newFakeUsers(t), func(c *Config) { c.Plain = true })
 	for _, m := range []engine.SASLMechanism{
 		scramOf(t, auth.ScramSHA256, "alice", "secret"), scramOf(t, auth.ScramSHA512, "alice", "secret"), engine.Plain("alice", "secret"),
 	} {
@@ -162,9 +162,10 @@ func TestUsersLogIn(t *testing.T) {
 	}
 }
 
-// Checklist 3, 7, 112: TestUsersAreRefused with code 1 after a barrier, and with code 4, "try another", without one (C16).
+// A wrong login is refused with code 1 after a read barrier. Without a barrier, the code is 4, "try another"
+// (C16). Checklist 3, 7, 112.
 func TestUsersAreRefused(t *testing.T) {
-	b := newBook(t)
+	b := newFakeUsers(t)
 	n := guarded(t, b, func(c *Config) { c.Plain = true })
 	mechanisms := func(user string, p auth.Password) []engine.SASLMechanism {
 		return []engine.SASLMechanism{scramOf(t, auth.ScramSHA256, user, p), scramOf(t, auth.ScramSHA512, user, p), engine.Plain(user, string(p))}
@@ -192,9 +193,10 @@ func TestUsersAreRefused(t *testing.T) {
 	}
 }
 
-// TestLockedOut: who guesses gets no check after three failures, hence no "no" either; others go on. A right password says so.
+// After repeated failures, a user's passwords are no longer checked, and even the right one gets "try later".
+// Other users are not affected.
 func TestLockedOut(t *testing.T) {
-	n := guarded(t, newBook(t), func(c *Config) { c.Plain = true })
+	n := guarded(t, newFakeUsers(t), func(c *Config) { c.Plain = true })
 	if err := login(t, n.dial(), engine.Plain("alice", "secret")); err != nil {
 		t.Fatal(err)
 	}
@@ -222,9 +224,9 @@ func TestLockedOut(t *testing.T) {
 	}
 }
 
-// TestLockOutMeetsThoseUnderWay: exchanges begun before the failures don't get around the wait.
-func TestLockOutMeetsThoseUnderWay(t *testing.T) {
-	n := guarded(t, newBook(t))
+// SCRAM exchanges that began before the failures cannot bypass the lock-out.
+func TestLockOutAppliesToExchangesInFlight(t *testing.T) {
+	n := guarded(t, newFakeUsers(t))
 	var guesses []net.Conn
 	for range 6 {
 		nc := n.dial()
@@ -251,7 +253,7 @@ func TestLockOutMeetsThoseUnderWay(t *testing.T) {
 	}
 }
 
-// outcome reads frames until the outcome.
+// outcome reads frames until the SASL outcome, and returns its code.
 func outcome(t testing.TB, nc net.Conn) amqp.SASLCode {
 	t.Helper()
 	var buf []byte
@@ -275,29 +277,29 @@ func outcome(t testing.TB, nc net.Conn) amqp.SASLCode {
 	}
 }
 
-// TestPasswordsAreCheckedFewAtATime: a password that was right before costs no rounds; another waits its turn, and gets "later",
-// never "no", when its time is over.
+// A password that was verified before needs no hashing. Any other waits for its turn, and gets "later" rather
+// than "denied" if it times out.
 func TestPasswordsAreCheckedFewAtATime(t *testing.T) {
-	n := guarded(t, newBook(t), func(c *Config) { c.Plain = true })
+	n := guarded(t, newFakeUsers(t), func(c *Config) { c.Plain = true })
 	if err := login(t, n.dial(), engine.Plain("alice", "secret")); err != nil {
 		t.Fatal(err)
 	}
-	for range cap(n.s.guard.rounds) {
-		n.s.guard.rounds <- struct{}{} // others are being checked
+	for range cap(n.s.guard.hashing) {
+		n.s.guard.hashing <- struct{}{} // occupy every slot
 	}
 	if err := login(t, n.dial(), engine.Plain("alice", "secret")); err != nil {
 		t.Errorf("a known password: %v", err)
 	}
-	u := n.s.cfg.Users.(*book).users["bob"]
+	u := n.s.cfg.Users.(*fakeUsers).users["bob"]
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := n.s.guard.check(ctx, &u, "hunter2"); !errors.Is(err, auth.ErrLater) || errors.Is(err, auth.ErrDenied) {
 		t.Errorf("no turn: %v", err)
 	}
-	<-n.s.guard.rounds
-	nobody := u
-	nobody.Exists = false
-	if err := n.s.guard.check(t.Context(), &nobody, "hunter2"); !errors.Is(err, auth.ErrDenied) {
+	<-n.s.guard.hashing
+	unknown := u
+	unknown.Exists = false
+	if err := n.s.guard.check(t.Context(), &unknown, "hunter2"); !errors.Is(err, auth.ErrDenied) {
 		t.Errorf("a user that doesn't exist, with the right password: %v", err)
 	}
 	if err := login(t, n.dial(), engine.Plain("bob", "hunter2")); err != nil {
@@ -305,9 +307,9 @@ func TestPasswordsAreCheckedFewAtATime(t *testing.T) {
 	}
 }
 
-// TestOffers: what is offered hangs on the listener, and what isn't offered is refused.
+// The offered mechanisms depend on the configuration, and any other mechanism is refused.
 func TestOffers(t *testing.T) {
-	b := newBook(t)
+	b := newFakeUsers(t)
 	for _, tc := range []struct {
 		name   string
 		change func(*Config)
@@ -359,10 +361,10 @@ func TestOffers(t *testing.T) {
 	}
 }
 
-// TestPlainFromElsewhere: without TLS a peer on another machine isn't offered PLAIN; with it, it is. What counts is the peer's
-// address, never the listener's (SECURITY.md).
-func TestPlainFromElsewhere(t *testing.T) {
-	b := newBook(t)
+// A peer on another machine is offered PLAIN only over TLS. The peer's address decides, never the listener's
+// (SECURITY.md).
+func TestRemotePeerGetsPlainOnlyOverTLS(t *testing.T) {
+	b := newFakeUsers(t)
 	s := &Server{cfg: Config{Users: b, Plain: true}}
 	for _, tc := range []struct {
 		peer   net.Addr
@@ -379,7 +381,7 @@ func TestPlainFromElsewhere(t *testing.T) {
 		if tc.secure {
 			secure = certs.Strict(&tls.Config{})
 		}
-		c := newConn(s, from{addr: tc.peer}, &listener{tls: secure, port: &sniff.Port{}})
+		c := newConn(s, remoteConn{addr: tc.peer}, &listener{tls: secure, port: &sniff.Port{}})
 		got := c.newLogin(t.Context()).Methods().Password
 		if got != tc.want {
 			t.Errorf("%v, TLS %v: PLAIN offered %v", tc.peer, tc.secure, got)
@@ -387,16 +389,16 @@ func TestPlainFromElsewhere(t *testing.T) {
 	}
 }
 
-// TestExposed: who can reach which listener.
+// Exposed is true only if a listener is reachable from other machines.
 func TestExposed(t *testing.T) {
 	for _, tc := range []struct {
 		cfg  Config
 		want bool
 	}{
-		{Config{Listen: "127.0.0.1:0", Users: &book{}}, false},
-		{Config{ListenTLS: "127.0.0.1:0", TLS: certs.Strict(&tls.Config{}), Users: &book{}}, false},
-		{Config{Listen: "127.0.0.1:0", ListenTLS: "0.0.0.0:0", TLS: certs.Strict(&tls.Config{}), Users: &book{}}, true},
-		{Config{Listen: "0.0.0.0:0", Insecure: true, Users: &book{}}, true},
+		{Config{Listen: "127.0.0.1:0", Users: &fakeUsers{}}, false},
+		{Config{ListenTLS: "127.0.0.1:0", TLS: certs.Strict(&tls.Config{}), Users: &fakeUsers{}}, false},
+		{Config{Listen: "127.0.0.1:0", ListenTLS: "0.0.0.0:0", TLS: certs.Strict(&tls.Config{}), Users: &fakeUsers{}}, true},
+		{Config{Listen: "0.0.0.0:0", Insecure: true, Users: &fakeUsers{}}, true},
 	} {
 		s, err := New(tc.cfg)
 		if err != nil {
@@ -412,29 +414,29 @@ func TestExposed(t *testing.T) {
 	}
 }
 
-// lines takes a log.
-type lines struct {
+// logBuffer collects log output.
+type logBuffer struct {
 	mu   sync.Mutex
 	text string
 }
 
-func (l *lines) Write(b []byte) (int, error) {
+func (l *logBuffer) Write(b []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.text += string(b)
 	return len(b), nil
 }
 
-func (l *lines) String() string {
+func (l *logBuffer) String() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.text
 }
 
-// TestRefusalsAreLogged with who, how, from where and why; never with a password.
+// A refused login is logged with its user, mechanism, address and reason, but never with the password.
 func TestRefusalsAreLogged(t *testing.T) {
-	log := &lines{}
-	b := newBook(t)
+	log := &logBuffer{}
+	b := newFakeUsers(t)
 	n := guarded(t, b, func(c *Config) {
 		c.Plain, c.Logger = true, slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	})
@@ -454,8 +456,8 @@ func TestRefusalsAreLogged(t *testing.T) {
 		before := len(log.String())
 		b.down.Store(tc.down)
 		_ = login(t, n.dial(), tc.m)
-		for end := time.Now().Add(patience); len(log.String()) == before && time.Now().Before(end); {
-			<-time.After(time.Millisecond) // it is logged behind the outcome
+		for end := time.Now().Add(testTimeout); len(log.String()) == before && time.Now().Before(end); {
+			<-time.After(time.Millisecond) // the refusal is logged after the outcome is sent
 		}
 		got := log.String()[before:]
 		for _, want := range tc.want {
@@ -469,17 +471,17 @@ func TestRefusalsAreLogged(t *testing.T) {
 	}
 }
 
-// from is a socket of a peer at addr.
-type from struct {
+// remoteConn is a connection that appears to come from addr.
+type remoteConn struct {
 	net.Conn
 	addr net.Addr
 }
 
-func (f from) RemoteAddr() net.Addr { return f.addr }
+func (f remoteConn) RemoteAddr() net.Addr { return f.addr }
 
-// TestWithoutDev: nobody gets past without SASL, or by asking late.
-func TestWithoutDev(t *testing.T) {
-	n := guarded(t, newBook(t))
+// Without --dev, no client gets in by skipping SASL or by sending frames out of order.
+func TestSASLCannotBeBypassed(t *testing.T) {
+	n := guarded(t, newFakeUsers(t))
 	frame := func(p amqp.Performative) []byte { return amqp.AppendFrame(nil, 0, p, nil) }
 	header := amqp.AppendProtoHeader(nil, amqp.ProtoSASL)
 	init := frame(&amqp.SASLInit{Mechanism: auth.ScramSHA256, InitialResponse: []byte("n,,n=alice,r=x")})
@@ -513,13 +515,13 @@ func TestWithoutDev(t *testing.T) {
 		}
 	}
 	if got := n.principals(); len(got) != 0 {
-		t.Errorf("somebody got in: %v", got)
+		t.Errorf("these clients got in: %v", got)
 	}
 }
 
-// TestNoInitialResponse: a client that waits to be asked is asked, once.
+// A client that sends no initial response gets one empty challenge.
 func TestNoInitialResponse(t *testing.T) {
-	n := guarded(t, newBook(t), func(c *Config) { c.Plain = true })
+	n := guarded(t, newFakeUsers(t), func(c *Config) { c.Plain = true })
 	nc := n.dial()
 	b := amqp.AppendProtoHeader(nil, amqp.ProtoSASL)
 	b = amqp.AppendFrame(b, 0, &amqp.SASLInit{Mechanism: auth.Plain}, nil)
@@ -535,9 +537,9 @@ func TestNoInitialResponse(t *testing.T) {
 	}
 }
 
-// TestPlainIsStrict: NULs too many, nobody, and acting as another.
+// PLAIN rejects extra NULs, empty fields, and a request to act as another user.
 func TestPlainIsStrict(t *testing.T) {
-	n := guarded(t, newBook(t), func(c *Config) { c.Plain = true })
+	n := guarded(t, newFakeUsers(t), func(c *Config) { c.Plain = true })
 	for _, response := range []string{"", "\x00alice\x00", "\x00\x00secret", "alice\x00secret", "\x00alice\x00secret\x00", "\x00alice\x00sec\x00ret", "bob\x00alice\x00secret", "\x00ANONYMOUS\x00secret"} {
 		nc := n.dial()
 		b := amqp.AppendProtoHeader(nil, amqp.ProtoSASL)
@@ -551,9 +553,9 @@ func TestPlainIsStrict(t *testing.T) {
 	}
 }
 
-// TestNewCertificate: once the files have changed it is shown, without a restart; who is connected stays.
+// A changed certificate is served without a restart, and existing connections stay open.
 func TestNewCertificate(t *testing.T) {
-	n, ca := secured(t, newBook(t))
+	n, ca := secured(t, newFakeUsers(t))
 	shown := func() string {
 		nc := n.dialTLS(ca, "", "")
 		defer nc.Close()
@@ -562,7 +564,7 @@ func TestNewCertificate(t *testing.T) {
 	before := n.dialTLS(ca, "", "")
 	first := shown()
 	ca.Issue("server", "127.0.0.1")
-	for end := time.Now().Add(patience); shown() == first; {
+	for end := time.Now().Add(testTimeout); shown() == first; {
 		if time.Now().After(end) {
 			t.Fatal("the former certificate is still shown")
 		}
@@ -576,8 +578,8 @@ func TestNewCertificate(t *testing.T) {
 	}
 }
 
-// secured is a node that also listens with TLS; it gives its authority.
-func secured(t testing.TB, b *book, change ...func(*Config)) (*node, *certstest.Authority) {
+// secured starts a node that also listens with TLS, and returns it with its CA.
+func secured(t testing.TB, b *fakeUsers, change ...func(*Config)) (*node, *certstest.Authority) {
 	t.Helper()
 	ca := certstest.New(t)
 	cert, key := ca.Issue("server", "127.0.0.1")
@@ -602,13 +604,13 @@ func (n *node) dialTLS(ca *certstest.Authority, cert, key string) *tls.Conn {
 		n.t.Fatal(err)
 	}
 	n.t.Cleanup(func() { _ = nc.Close() })
-	_ = nc.SetDeadline(time.Now().Add(patience))
+	_ = nc.SetDeadline(time.Now().Add(testTimeout))
 	return nc
 }
 
-// TestTLS: all mechanisms work over it, EXTERNAL by a name in the client's certificate; and an orderly end is seen as one.
+// SCRAM, PLAIN and EXTERNAL all work over TLS. EXTERNAL uses a name in the client's certificate.
 func TestTLS(t *testing.T) {
-	n, ca := secured(t, newBook(t), func(c *Config) { c.Plain = true })
+	n, ca := secured(t, newFakeUsers(t), func(c *Config) { c.Plain = true })
 	cert, key := ca.Issue("client", "app.example.org", "other.example.org")
 	for _, m := range []engine.SASLMechanism{
 		scramOf(t, auth.ScramSHA512, "alice", "secret"), engine.Plain("bob", "hunter2"), engine.External(""),
@@ -630,9 +632,9 @@ func TestTLS(t *testing.T) {
 	n.stop()
 }
 
-// TestBoundToTLS: SCRAM's proof holds for its own TLS connection; without TLS none is offered.
+// A channel-bound SCRAM proof is valid only on its own TLS connection, and is not offered without TLS.
 func TestBoundToTLS(t *testing.T) {
-	n, ca := secured(t, newBook(t))
+	n, ca := secured(t, newFakeUsers(t))
 	keys, err := auth.NewScram(auth.ScramSHA256, "alice", "secret")
 	if err != nil {
 		t.Fatal(err)
@@ -645,16 +647,17 @@ func TestBoundToTLS(t *testing.T) {
 		t.Errorf("bound to another connection: code %d", got)
 	}
 	if got := code(t, login(t, n.dialTLS(ca, "", ""), keys.Begin(certs.Binding(nc.ConnectionState())))); got != amqp.SASLCodeAuth {
-		t.Errorf("somebody took the offer away: code %d", got)
+		t.Errorf("after a downgrade of the offer: code %d", got)
 	}
 	if err := login(t, n.dial(), keys.BeginBound([]byte("x"))); !errors.Is(err, engine.ErrMechanism) {
 		t.Errorf("without TLS: %v", err)
 	}
 }
 
-// Checklist 6, 7: TestCertificates that are no user's, or nobody's, or the wrong one's.
+// EXTERNAL accepts a certificate only if it identifies exactly one user, or the user that the client asks for.
+// Checklist 6, 7.
 func TestCertificates(t *testing.T) {
-	n, ca := secured(t, newBook(t))
+	n, ca := secured(t, newFakeUsers(t))
 	for _, tc := range []struct {
 		names []string
 		asked string
@@ -678,7 +681,7 @@ func TestCertificates(t *testing.T) {
 	if err := login(t, n.dial(), engine.External("alice")); !errors.Is(err, engine.ErrMechanism) {
 		t.Errorf("EXTERNAL is offered without TLS: %v", err)
 	}
-	b := n.s.cfg.Users.(*book)
+	b := n.s.cfg.Users.(*fakeUsers)
 	b.down.Store(true)
 	cert, key := ca.Issue("client", "alice")
 	if got := code(t, login(t, n.dialTLS(ca, cert, key), engine.External(""))); got != amqp.SASLCodeSysTemp {
@@ -686,15 +689,15 @@ func TestCertificates(t *testing.T) {
 	}
 }
 
-// TestSilentTLSPeers are cut off.
+// Peers that stall in the TLS handshake are disconnected.
 func TestSilentTLSPeers(t *testing.T) {
-	n, _ := secured(t, newBook(t), func(c *Config) { c.TLSTimeout = 50 * time.Millisecond })
+	n, _ := secured(t, newFakeUsers(t), func(c *Config) { c.TLSTimeout = 50 * time.Millisecond })
 	for _, hello := range [][]byte{nil, {0x16, 3, 1}, []byte("AMQP")} {
 		nc, err := net.Dial("tcp", n.s.AddrTLS().String())
 		if err != nil {
 			t.Fatal(err)
 		}
-		_ = nc.SetDeadline(time.Now().Add(patience))
+		_ = nc.SetDeadline(time.Now().Add(testTimeout))
 		_, _ = nc.Write(hello)
 		got := readUntil(t, nc, func([]string) bool { return false })
 		if s := strings.Join(got, " "); s != "end" {

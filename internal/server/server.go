@@ -20,16 +20,17 @@ import (
 	"github.com/oncemq/oncemq/internal/transport/sniff"
 )
 
-// Config is the client listeners of a node. A zero field stands for its default.
+// Config configures a node's client listeners. A field that is zero gets its default.
 type Config struct {
-	// Listen is host:port of the plaintext listener, empty for none (default, where there is no other: 127.0.0.1:5672).
-	// One elsewhere than on loopback is refused.
+	// Listen is the host:port of the plaintext listener, or empty for none. If no listener is configured, it
+	// defaults to 127.0.0.1:5672. It must be on loopback unless Insecure is set.
 	Listen string
-	// ListenTLS is host:port of the listener with TLS, empty for none. TLS is its configuration.
+	// ListenTLS is the host:port of the TLS listener, or empty for none. TLS is its configuration.
 	ListenTLS string
 	TLS       *tls.Config
-	// ListenWS and ListenWSS are host:port of the listeners for WebSocket, in plaintext and with TLS, empty for none. What
-	// holds for Listen and ListenTLS holds for them. Origins are the hosts whose web pages may connect (websocket.Accept).
+	// ListenWS and ListenWSS are the host:port of the WebSocket listeners without and with TLS, or empty. They
+	// follow the same rules as Listen and ListenTLS. Origins are the hosts whose web pages may connect (see
+	// websocket.Accept).
 	ListenWS, ListenWSS string
 	Origins             []string
 	// ListenOpenMQ and ListenCore are host:port of further plaintext listeners, each for one protocol, or empty. Other
@@ -39,43 +40,45 @@ type Config struct {
 	Advertise, AdvertiseTLS string
 	// Dev admits anonymous clients, on loopback only.
 	Dev bool
-	// Guests accepts any password for a name that is no user's. It has no effect without Dev.
+	// Guests accepts any password for a name that belongs to no user. It has no effect without Dev.
 	Guests bool
-	// Users are who may connect, by password or certificate; nil: only with Dev, and nobody has a name.
+	// Users looks up the users that may connect by password or certificate. It may be nil only with Dev, and
+	// all clients are then anonymous.
 	Users Users
-	// Plain permits passwords in clear, over TLS or from this machine.
+	// Plain permits cleartext passwords, over TLS or from this machine.
 	Plain bool
-	// Insecure permits a plaintext listener that others can reach; never with Dev.
+	// Insecure permits a plaintext listener that other machines can reach. It has no effect with Dev.
 	Insecure bool
 	// Protocols are served on every listener, and are told apart by their first bytes. The first one also takes
 	// WebSocket connections and bytes that are not recognised.
 	Protocols []protocol.Protocol
-	// Gateway holds the settings of all connections; its Dev follows Dev.
+	// Gateway holds the settings of all connections. Its Dev field is overwritten with Dev.
 	Gateway gateway.Config
-	// Logger gets what goes wrong (default: discarded).
+	// Logger receives the server's log messages. By default they are discarded.
 	Logger *slog.Logger
-	// OnBusy is called with true when the first connection is accepted and with false when the last one is gone, in order.
-	// It must not block.
+	// OnBusy is called with true when the first connection is accepted, and with false when the last one is
+	// gone. The calls are in order. It must not block.
 	OnBusy func(busy bool)
 
 	// TLSTimeout limits the TLS handshake, and then the WebSocket's (default 5 s each). LoginTimeout limits the login
 	// after them, and OpenTimeout the wait for the client to open the connection (default 10 s each).
 	TLSTimeout, LoginTimeout, OpenTimeout time.Duration
-	// WriteTimeout ends a connection whose socket takes nothing for so long (default 40 s). It should equal the
-	// protocols' idle time-out, because a client that may be silent for that long may also stop reading.
+	// WriteTimeout ends a connection whose socket accepts no bytes for this long (default 40 s). It should
+	// equal the protocols' idle timeout, because a client that may be silent for that long may also stop
+	// reading.
 	WriteTimeout time.Duration
-	// StopTimeout bounds the wait for commits in flight when Run is told to end (default 5 s).
+	// StopTimeout limits the wait for commits in flight when a connection is told to end (default 5 s).
 	StopTimeout time.Duration
-	// MaxPending and MaxPendingPeer bound the connections, in all and of one IP address, that have not been opened yet
-	// (default 1,000 and 200; this machine's own addresses have no bound of their own). MaxConnections bounds all (default
-	// 10,000).
+	// MaxPending limits the connections that are accepted and not yet opened (default 1,000). MaxPendingPeer
+	// limits those from one IP address other than loopback (default 200). MaxConnections limits all connections
+	// (default 10,000).
 	MaxPending, MaxPendingPeer, MaxConnections int
 }
 
-// ErrConfig is wrapped by New's refusals of a configuration.
+// ErrConfig is wrapped by the errors that New returns for an invalid configuration.
 var ErrConfig = errors.New("oncemq: client listener")
 
-// withDefaults is c with every zero field replaced.
+// withDefaults returns c with the defaults filled in.
 func (c Config) withDefaults() Config {
 	def := func(v *time.Duration, d time.Duration) {
 		if *v == 0 {
@@ -112,34 +115,35 @@ type Server struct {
 	log       *slog.Logger
 	guard     *guard
 
-	mu        sync.Mutex
-	node      *gateway.Node // nil until Run
-	epoch     command.Epoch // 0: none, nobody is accepted
-	stopped   bool
-	stoppedAt time.Time
-	last      uint64 // local keys, never used twice
-	all       map[*conn]struct{}
-	sockets   int            // all that are accepted, opened or not
-	pending   map[string]int // of them, not opened, by address
-	waiting   list.List      // those as *conn, the oldest first
-	closed    map[string]uint64
-	logins    map[Login]uint64
-	speaks    map[string]uint64 // the connections that have logged in, by protocol
-	faults    map[string]uint64 // those closed for bad input, by protocol
-	drained   bool              // Drain was called
-	cutOff    bool              // see SetCutOff
+	mu         sync.Mutex
+	node       *gateway.Node // nil until Run
+	epoch      command.Epoch // 0 while the node has no epoch, and accepts no connections
+	stopped    bool
+	stoppedAt  time.Time
+	last       uint64 // the last local connection ID; IDs are never reused
+	all        map[*conn]struct{}
+	sockets    int            // the number of accepted connections, opened or not
+	pending    map[string]int // the number of unopened connections, by host
+	waiting    list.List      // the unopened connections as *conn, oldest first
+	closed     map[string]uint64
+	logins     map[Login]uint64
+	byProtocol map[string]uint64 // the number of logged-in connections, by protocol
+	faults     map[string]uint64 // the number of connections closed for bad input, by protocol
+	drained    bool              // Drain was called
+	cutOff     bool              // see SetCutOff
 	// shedding counts the calls of Shed that still keep clients away.
 	shedding int
 	warnedAt time.Time // when the limit of connections was last logged
 
-	table    sync.Map // local → *conn, for Deliver
+	table    sync.Map // local ID → *conn, for Deliver
 	orphans  orphans
 	accepted atomic.Uint64
 	panics   atomic.Uint64
 	wg       sync.WaitGroup
 }
 
-// New checks the configuration and binds the listeners; it starts no goroutine. Close what isn't Run.
+// New checks the configuration and binds the listeners, but starts no goroutine. If Run is never called, call
+// Close.
 func New(cfg Config) (*Server, error) {
 	cfg = cfg.withDefaults()
 	if !cfg.Dev && cfg.Users == nil {
@@ -155,27 +159,26 @@ func New(cfg Config) (*Server, error) {
 	s := &Server{
 		cfg: cfg, listeners: listeners, log: cfg.Logger, guard: newGuard(), all: make(map[*conn]struct{}), pending: make(map[string]int),
 		closed: map[string]uint64{"refused": 0, "unopened": 0, "ended": 0}, logins: map[Login]uint64{},
-		speaks: map[string]uint64{}, faults: map[string]uint64{},
+		byProtocol: map[string]uint64{}, faults: map[string]uint64{},
 		orphans: orphans{signal: make(chan struct{}, 1)},
 	}
 	for _, p := range cfg.Protocols {
 		name := ProtocolName(p)
-		s.speaks[name], s.faults[name] = 0, 0
+		s.byProtocol[name], s.faults[name] = 0, 0
 	}
 	return s, nil
 }
 
-// Addr is the plaintext listener's bound address, or the only one's; AddrTLS, AddrWS and AddrWSS those of the others,
-// nil without one.
+// Addr returns the bound address of the plaintext listener, or of the first listener if there is none.
 func (s *Server) Addr() net.Addr { return s.listeners[0].Addr() }
 
-// AddrTLS see Addr.
+// AddrTLS returns the bound address of the TLS listener, or nil.
 func (s *Server) AddrTLS() net.Addr { return s.addr(true, false) }
 
-// AddrWS see Addr.
+// AddrWS returns the bound address of the plaintext WebSocket listener, or nil.
 func (s *Server) AddrWS() net.Addr { return s.addr(false, true) }
 
-// AddrWSS see Addr.
+// AddrWSS returns the bound address of the WebSocket listener with TLS, or nil.
 func (s *Server) AddrWSS() net.Addr { return s.addr(true, true) }
 
 func (s *Server) addr(secure, web bool) net.Addr {
@@ -187,7 +190,7 @@ func (s *Server) addr(secure, web bool) net.Addr {
 	return nil
 }
 
-// Exposed says whether others than this machine can reach a listener: there must be users then.
+// Exposed reports whether other machines can connect as clients. Such a node must have users.
 func (s *Server) Exposed() bool {
 	for _, l := range s.listeners {
 		if !l.loopback() && !l.directoryOnly {
@@ -197,9 +200,9 @@ func (s *Server) Exposed() bool {
 	return false
 }
 
-// Run accepts connections, which propose to log, until ctx is done; then it answers the commits in flight, closes its
-// connections, and returns nil when all its goroutines have ended. While the node has no epoch
-// connections are refused.
+// Run accepts connections, whose commands go to log, until ctx ends. It then answers the commits in flight,
+// closes all connections, and returns nil once its goroutines have exited. Connections are refused while the
+// node has no epoch.
 func (s *Server) Run(ctx context.Context, log gateway.Log) error {
 	if len(s.cfg.Protocols) == 0 {
 		return errors.Join(fmt.Errorf("%w: it serves no protocol", ErrConfig), s.Close())
@@ -210,13 +213,15 @@ func (s *Server) Run(ctx context.Context, log gateway.Log) error {
 	node.EpochBegun(s.epoch)
 	s.mu.Unlock()
 	done := make(chan struct{})
-	tended := make(chan struct{})
-	go func() { defer close(tended); s.orphans.tend(node, done) }()
+	orphansDone := make(chan struct{})
+	go func() { defer close(orphansDone); s.orphans.run(node, done) }()
 	closed := make(chan struct{})
 	unhook := context.AfterFunc(ctx, func() { defer close(closed); s.closeListeners() })
 	err := s.acceptAll()
 	if !unhook() {
-		<-closed // or the address is still in use when Run has returned: who closes a listener that is being closed doesn't wait for the other
+		// Wait for the other Close, or the address could still be in use when Run returns. A second Close of a
+		// listener does not wait for the first.
+		<-closed
 	}
 	reason := "this node's listener failed: connect to another node"
 	if ctx.Err() != nil {
@@ -227,19 +232,19 @@ func (s *Server) Run(ctx context.Context, log gateway.Log) error {
 	s.wg.Wait()
 	timer.Stop()
 	close(done)
-	<-tended
+	<-orphansDone
 	return err
 }
 
-// admit starts a connection, unless there are too many or the node can't serve any. A refused TCP connection is the
-// only "not now" that no client takes for final (conformance.md row 112).
+// admit starts serving a connection, unless there are too many or the node cannot serve any. It refuses at the
+// TCP level, because that is the only refusal that no client treats as permanent (conformance.md, row 112).
 func (s *Server) admit(nc net.Conn, l *listener) {
 	s.accepted.Add(1)
 	c := newConn(s, nc, l)
 	ctx, cancel := context.WithCancel(context.Background())
 	c.cancel = cancel
 	s.mu.Lock()
-	refused := s.stopped || s.node == nil || !s.canServe() || !s.makeRoom(c)
+	refused := s.stopped || s.node == nil || !s.canServe() || !s.reserveSlot(c)
 	if refused {
 		s.closed["refused"]++
 	} else {
@@ -248,7 +253,7 @@ func (s *Server) admit(nc net.Conn, l *listener) {
 		s.pending[c.host]++
 		s.all[c] = struct{}{}
 		s.wg.Add(1)
-		s.busy(s.sockets == 1)
+		s.notifyBusy(s.sockets == 1)
 	}
 	s.mu.Unlock()
 	if refused {
@@ -259,14 +264,15 @@ func (s *Server) admit(nc net.Conn, l *listener) {
 	go c.run(ctx)
 }
 
-// busy tells OnBusy, under mu, so that the calls are in order.
-func (s *Server) busy(changed bool) {
+// notifyBusy calls OnBusy if changed is set. The caller holds s.mu, which keeps the calls in order.
+func (s *Server) notifyBusy(changed bool) {
 	if changed && s.cfg.OnBusy != nil {
 		s.cfg.OnBusy(s.sockets > 0)
 	}
 }
 
-// register gives a connection that has logged in its key; nil if the node can't serve it any more.
+// register assigns a local ID to a connection that has logged in. It returns nil if the node can no longer
+// serve it.
 func (s *Server) register(c *conn) *gateway.Node {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -276,15 +282,15 @@ func (s *Server) register(c *conn) *gateway.Node {
 	s.last++
 	c.local = s.last
 	s.table.Store(s.last, c)
-	s.speaks[c.protocol.String()]++
+	s.byProtocol[c.protocol.String()]++
 	return s.node
 }
 
-// opened takes a connection out of the count of pending ones, once.
+// opened removes a connection from the unopened ones.
 func (s *Server) opened(c *conn) {
 	s.log.Debug("a client has connected", "event", "connection.opened", "user", c.principal, "peer", c.socket.RemoteAddr().String())
 	s.mu.Lock()
-	s.settle(c)
+	s.removePending(c)
 	s.updateListening()
 	if s.full() && time.Since(s.warnedAt) >= time.Minute {
 		s.warnedAt = time.Now()
@@ -294,7 +300,7 @@ func (s *Server) opened(c *conn) {
 	s.mu.Unlock()
 }
 
-func (s *Server) settle(c *conn) {
+func (s *Server) removePending(c *conn) {
 	if c.pending == nil {
 		return
 	}
@@ -305,28 +311,29 @@ func (s *Server) settle(c *conn) {
 	}
 }
 
-// remove forgets a connection whose goroutines have ended.
+// remove forgets a connection whose goroutines have exited.
 func (s *Server) remove(c *conn) {
 	how := "unopened"
-	if c.greeted {
+	if c.opened {
 		how = "ended"
 		s.log.Debug("a client's connection has ended", "event", "connection.closed", "user", c.principal, "peer", c.socket.RemoteAddr().String())
 	}
 	s.mu.Lock()
 	s.closed[how]++
 	if c.local != 0 {
-		s.speaks[c.protocol.String()]--
+		s.byProtocol[c.protocol.String()]--
 	}
-	s.settle(c)
+	s.removePending(c)
 	delete(s.all, c)
 	s.sockets--
 	s.updateListening()
-	s.busy(s.sockets == 0)
+	s.notifyBusy(s.sockets == 0)
 	s.mu.Unlock()
 	s.wg.Done()
 }
 
-// stop closes the listener and tells all connections to end; the second time they don't wait for anything.
+// stop closes the listeners and tells all connections to end. After a second call they no longer wait for
+// commits in flight.
 func (s *Server) stop(reason string) {
 	s.closeListeners()
 	s.mu.Lock()
@@ -339,7 +346,7 @@ func (s *Server) stop(reason string) {
 	}
 }
 
-// Close frees the listeners of a Server that is not Run.
+// Close frees the listeners of a Server whose Run was never called.
 func (s *Server) Close() error {
 	var errs []error
 	for _, l := range s.listeners {
@@ -348,7 +355,7 @@ func (s *Server) Close() error {
 	return errors.Join(errs...)
 }
 
-// Deliver implements replica's Mailbox: effects of one connection, in order; they are copied, and nothing blocks.
+// Deliver implements replica's Mailbox. It copies one connection's effects, and never blocks.
 func (s *Server) Deliver(local uint64, effects []command.Effect) {
 	if c := s.post(local, effects); c != nil {
 		c.mail.wake()
@@ -378,7 +385,7 @@ func (s *Server) post(local uint64, effects []command.Effect) *conn {
 	return nil
 }
 
-// EpochBegun implements replica's Mailbox: connections are accepted from now on.
+// EpochBegun implements replica's Mailbox. The server accepts connections from now on.
 func (s *Server) EpochBegun(epoch command.Epoch) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -389,8 +396,8 @@ func (s *Server) EpochBegun(epoch command.Epoch) {
 	}
 }
 
-// EpochEnded implements replica's Mailbox: all connections are closed, and none is accepted until
-// the next epoch.
+// EpochEnded implements replica's Mailbox. The server closes all connections, and accepts none until the next
+// epoch.
 func (s *Server) EpochEnded(reason string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -398,36 +405,37 @@ func (s *Server) EpochEnded(reason string) {
 	if s.node != nil {
 		s.node.EpochEnded()
 	}
-	s.updateListening() // first, or the clients would come straight back
+	s.updateListening() // before closing them, or the clients would come straight back
 	for c := range s.all {
 		c.mail.endEpoch(reason)
 	}
 }
 
-// Stats counts what happened since the start.
+// Stats holds the server's counters. The caller owns its maps.
 type Stats struct {
 	Connections int    // open now
 	Accepted    uint64 // since the start
 	Panics      uint64 // connections closed by a recovered panic
-	// Closed counts connections that were refused, stayed unopened, or ended; Logins login attempts. Both are the
-	// caller's.
+	// Closed counts the closed connections as "refused", "unopened" or "ended". Logins counts the login
+	// attempts.
 	Closed map[string]uint64
 	Logins map[Login]uint64
-	// Protocols counts the connections that are logged in now, and Faults those that were closed for bad input, by the
-	// name of their protocol. Both are the caller's.
+	// Protocols counts the connections that are logged in now, and Faults those that were closed for bad input,
+	// by protocol name.
 	Protocols, Faults map[string]uint64
 	gateway.Census
 }
 
-// Login is a kind of login attempt: an offered mechanism or none, and ok, denied or later.
+// Login classifies a login attempt. Mechanism is an offered mechanism or "none", and Result is "ok", "denied"
+// or "later".
 type Login struct{ Mechanism, Result string }
 
-// Stats is safe for concurrent use.
+// Stats returns the current counters. It is safe for concurrent use.
 func (s *Server) Stats() Stats {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	st := Stats{Connections: s.sockets, Accepted: s.accepted.Load(), Panics: s.panics.Load(), Closed: maps.Clone(s.closed), Logins: maps.Clone(s.logins)}
-	st.Protocols, st.Faults = maps.Clone(s.speaks), maps.Clone(s.faults)
+	st.Protocols, st.Faults = maps.Clone(s.byProtocol), maps.Clone(s.faults)
 	if s.node != nil {
 		st.Census = s.node.Census()
 	}

@@ -26,10 +26,10 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/leaktest"
 )
 
-// patience is how long a test waits for what must come.
-const patience = 10 * time.Second
+// testTimeout is how long a test waits for something that must happen.
+const testTimeout = 10 * time.Second
 
-// node is a lone node: a real replica and its listener.
+// node is a single node with a real replica and its listener.
 type node struct {
 	t    testing.TB
 	s    *Server
@@ -42,7 +42,7 @@ func start(t testing.TB, change ...func(*Config)) *node {
 	return startWith(t, func(*Server) {}, change...)
 }
 
-// startWith starts a node whose server is changed before it runs.
+// startWith starts a node, and calls before on its server before that runs.
 func startWith(t testing.TB, before func(*Server), change ...func(*Config)) *node {
 	t.Helper()
 	cfg := Config{Listen: "127.0.0.1:0", Dev: true, Protocols: []protocol.Protocol{frontend.New(frontend.Config{})}}
@@ -95,10 +95,10 @@ func startWith(t testing.TB, before func(*Server), change ...func(*Config)) *nod
 	return n
 }
 
-// ready waits until the node takes connections.
+// ready waits until the node accepts connections.
 func (n *node) ready() {
 	n.t.Helper()
-	for end := time.Now().Add(patience); time.Now().Before(end); {
+	for end := time.Now().Add(testTimeout); time.Now().Before(end); {
 		n.s.mu.Lock()
 		ok := n.s.epoch != 0 && n.s.node != nil
 		n.s.mu.Unlock()
@@ -129,7 +129,7 @@ func (n *node) dial() net.Conn {
 		n.t.Fatal(err)
 	}
 	n.t.Cleanup(func() { _ = nc.Close() })
-	_ = nc.SetDeadline(time.Now().Add(patience))
+	_ = nc.SetDeadline(time.Now().Add(testTimeout))
 	return nc
 }
 
@@ -152,12 +152,12 @@ func (c *client) flush() {
 			return
 		}
 		if _, err := c.nc.Write(b); err != nil {
-			return // what the node said comes from the read
+			return // the next read reports the node's reason
 		}
 	}
 }
 
-// read reads once and gathers events.
+// read reads once and collects the resulting events.
 func (c *client) read() error {
 	b := make([]byte, 64<<10)
 	n, err := c.nc.Read(b)
@@ -174,7 +174,7 @@ func (c *client) read() error {
 	return err
 }
 
-// until reads until ok.
+// until reads until ok returns true.
 func (c *client) until(what string, ok func() bool) {
 	c.t.Helper()
 	c.flush()
@@ -258,7 +258,7 @@ func text(s string) []byte { return message.AppendAMQPValue(nil, s) }
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// One way through a real node on a real socket: send, receive, accept; small and large.
+// A small and a large message are sent, received and accepted through a real node on a real socket.
 func TestThroughARealNode(t *testing.T) {
 	n := start(t)
 	p := n.connect("p")
@@ -276,12 +276,12 @@ func TestThroughARealNode(t *testing.T) {
 		}
 		d.Dispose(&amqp.Accepted{}, true)
 	}
-	// Everything is accepted before the drain's answer, so nothing is left for the next one.
+	// Both messages are accepted before the drain is answered, so none is delivered again.
 	_ = r.SetCredit(10, true)
 	c.await(engine.Drained)
 }
 
-// Checklist 1, 4: SASL ANONYMOUS, with an initial-response and without.
+// SASL ANONYMOUS works with and without an initial response. Checklist 1, 4.
 func TestSASLAnonymous(t *testing.T) {
 	n := start(t)
 	for _, response := range [][]byte{nil, {}, []byte("trace")} {
@@ -300,7 +300,8 @@ func TestSASLAnonymous(t *testing.T) {
 	}
 }
 
-// readUntil reads frames and headers and names them.
+// readUntil reads headers and frames until enough returns true, and returns their names. The last name is "end"
+// if the connection closed first.
 func readUntil(t testing.TB, nc net.Conn, enough func([]string) bool) (names []string) {
 	t.Helper()
 	var buf []byte
@@ -326,7 +327,7 @@ func readUntil(t testing.TB, nc net.Conn, enough func([]string) bool) (names []s
 	return names
 }
 
-// Checklist 1, 2: other protocol headers are answered with what we speak, and the socket closed.
+// An unsupported protocol header is answered with a supported one, and the socket is closed. Checklist 1, 2.
 func TestWrongHeader(t *testing.T) {
 	n := start(t)
 	for _, hello := range []string{
@@ -343,7 +344,7 @@ func TestWrongHeader(t *testing.T) {
 	}
 }
 
-// Checklist 8: python-proton pipelines Open, Begin, Attach and Flow in one write.
+// python-proton pipelines Open, Begin, Attach and Flow in one write. Checklist 8.
 func TestPipelinedOpen(t *testing.T) {
 	n := start(t)
 	nc := n.dial()
@@ -368,7 +369,7 @@ func TestPipelinedOpen(t *testing.T) {
 	}
 }
 
-// Wrong configurations are refused before anything is served, and say what is allowed.
+// An invalid configuration is refused before anything is served, with an error that explains what is allowed.
 func TestRefusedListeners(t *testing.T) {
 	for _, tc := range []struct {
 		cfg  Config
@@ -380,10 +381,10 @@ func TestRefusedListeners(t *testing.T) {
 		{Config{Listen: "192.0.2.1:0", Dev: true}, "loopback"},
 		{Config{Listen: "[::]:0", Dev: true}, "loopback"},
 		{Config{Listen: "nonsense", Dev: true}, "host:port"},
-		{Config{Listen: "0.0.0.0:0", Users: &book{}}, "loopback"},
+		{Config{Listen: "0.0.0.0:0", Users: &fakeUsers{}}, "loopback"},
 		{Config{Listen: "0.0.0.0:0", Dev: true, Insecure: true}, "loopback"},
 		{Config{ListenTLS: "0.0.0.0:0", TLS: certs.Strict(&tls.Config{}), Dev: true}, "loopback"},
-		{Config{ListenTLS: "127.0.0.1:0", Users: &book{}}, "certificate"},
+		{Config{ListenTLS: "127.0.0.1:0", Users: &fakeUsers{}}, "certificate"},
 	} {
 		s, err := New(tc.cfg)
 		if err == nil {
@@ -397,7 +398,7 @@ func TestRefusedListeners(t *testing.T) {
 	}
 }
 
-// Slow and silent beginners are cut off (faults.md row 101), and make room for others.
+// Clients that stall before opening are disconnected, and can be evicted for new ones (faults.md, row 101).
 func TestDeadlines(t *testing.T) {
 	n := start(t, func(c *Config) {
 		c.LoginTimeout, c.OpenTimeout, c.MaxPending = 100*time.Millisecond, 100*time.Millisecond, 2
@@ -409,14 +410,15 @@ func TestDeadlines(t *testing.T) {
 			t.Fatalf("%q: %v", hello, err)
 		}
 	}
-	// While two wait, a third is refused; unless one of them is late: it takes that one's place.
+	// With two connections pending, a third is refused, unless the oldest is past its grace period and is
+	// evicted.
 	slow := start(t, func(c *Config) { c.MaxPending, c.LoginTimeout = 2, time.Hour })
 	first := slow.dial()
 	slow.dial()
 	slow.waiting(2)
 	for _, age := range []time.Duration{-time.Hour, silentGrace} {
 		slow.s.mu.Lock()
-		slow.s.waiting.Front().Value.(*conn).came = time.Now().Add(-age)
+		slow.s.waiting.Front().Value.(*conn).acceptedAt = time.Now().Add(-age)
 		slow.s.mu.Unlock()
 		goes := slow.dial()
 		if age > 0 {
@@ -430,7 +432,7 @@ func TestDeadlines(t *testing.T) {
 
 func (n *node) waiting(want int) {
 	n.t.Helper()
-	for end := time.Now().Add(patience); ; {
+	for end := time.Now().Add(testTimeout); ; {
 		n.s.mu.Lock()
 		got := n.s.waiting.Len()
 		n.s.mu.Unlock()
@@ -444,7 +446,8 @@ func (n *node) waiting(want int) {
 	}
 }
 
-// Graceful stop, checklist 20: Close(amqp:connection:forced) reaches the client, and Run ends with all its goroutines.
+// A graceful stop sends amqp:connection:forced to the client, and Run returns with all its goroutines gone.
+// Checklist 20.
 func TestStop(t *testing.T) {
 	var busy atomic.Int32
 	n := start(t, func(c *Config) {
@@ -458,7 +461,7 @@ func TestStop(t *testing.T) {
 	})
 	c := n.connect("c")
 	c.receiver(c.begin(), "r", "q", 10)
-	n.dial() // still in its SASL layer
+	n.dial() // this one stays in the SASL handshake
 	if busy.Load() != 1 {
 		t.Fatal("not busy with two connections")
 	}
@@ -477,15 +480,15 @@ func TestStop(t *testing.T) {
 	}
 }
 
-// lateListener is a listener whose first Close takes until finish is closed, although it listens no more and a second one returns at once: as the
-// system's do.
-type lateListener struct {
+// slowCloseListener stops listening at once, but its first Close blocks until finish is closed. A second Close
+// returns immediately, as with a real listener.
+type slowCloseListener struct {
 	net.Listener
 	closing       atomic.Bool
 	begun, finish chan struct{}
 }
 
-func (l *lateListener) Close() error {
+func (l *slowCloseListener) Close() error {
 	first := l.closing.CompareAndSwap(false, true)
 	err := l.Listener.Close()
 	if first {
@@ -495,9 +498,9 @@ func (l *lateListener) Close() error {
 	return err
 }
 
-// Run returns when its addresses are free: a node that begins anew binds them again at once.
+// Run returns only when its addresses are free, because a node that reopens binds them again at once.
 func TestStopFreesTheAddress(t *testing.T) {
-	l := &lateListener{begun: make(chan struct{}), finish: make(chan struct{})}
+	l := &slowCloseListener{begun: make(chan struct{}), finish: make(chan struct{})}
 	n := startWith(t, func(s *Server) {
 		l.Listener = s.listeners[0].Listener
 		s.listeners[0].Listener = l
@@ -514,10 +517,10 @@ func TestStopFreesTheAddress(t *testing.T) {
 	<-stopped
 }
 
-// A peer that reads nothing doesn't keep a node from stopping.
+// A peer that reads nothing does not keep a node from stopping.
 func TestStopWithoutAReader(t *testing.T) {
 	n := start(t)
-	ours, theirs := net.Pipe() // takes not one byte that isn't read
+	ours, theirs := net.Pipe() // a write blocks until it is read
 	n.s.admit(theirs, &n.s.listeners[0])
 	c := &client{t: t, nc: ours, eng: engine.New(engine.Config{})}
 	if err := c.eng.Open(*amqp.NewOpen("c")); err != nil {
@@ -532,7 +535,7 @@ func TestStopWithoutAReader(t *testing.T) {
 	_ = ours.Close()
 }
 
-// C12, checklist 112: the end of the epoch closes connections; new ones are refused until the next.
+// The end of the epoch closes all connections, and new ones are refused until the next (C12). Checklist 112.
 func TestEndOfEpoch(t *testing.T) {
 	n := start(t)
 	c := n.connect("c")
@@ -545,14 +548,14 @@ func TestEndOfEpoch(t *testing.T) {
 	}
 }
 
-// fragile is a log that panics for one kind of client.
-type fragile struct {
+// panickingLog is a gateway.Log that, once broken is set, panics on proposals that contain "poison".
+type panickingLog struct {
 	gateway.Log
 	broken atomic.Bool
-	times  int // it panics so often for everything that follows, too
+	times  int // how many proposals panic whatever they contain
 }
 
-func (f *fragile) Propose(body []byte) bool {
+func (f *panickingLog) Propose(body []byte) bool {
 	if f.broken.Load() && (f.times > 0 || bytes.Contains(body, []byte("poison"))) {
 		f.times--
 		panic("poison")
@@ -560,13 +563,13 @@ func (f *fragile) Propose(body []byte) bool {
 	return f.Log.Propose(body)
 }
 
-// A panic closes its own connection, is counted, and the others go on.
-func TestPanicIsOneConnections(t *testing.T) {
+// A panic closes only its own connection, and is counted.
+func TestPanicClosesOnlyItsConnection(t *testing.T) {
 	n := start(t)
 	good := n.connect("good")
 	l := good.sender(good.begin(), "s", "q")
 	n.s.mu.Lock()
-	f := &fragile{Log: n.s.node.Log()}
+	f := &panickingLog{Log: n.s.node.Log()}
 	f.broken.Store(true)
 	n.s.node = gateway.NewNode(n.s.cfg.Gateway, f)
 	n.s.node.EpochBegun(n.s.epoch)
@@ -581,21 +584,22 @@ func TestPanicIsOneConnections(t *testing.T) {
 	}
 	good.send(l, text("fine"))
 	// The socket is closed while the panic unwinds, before it is counted.
-	for end := time.Now().Add(patience); n.s.Stats().Panics != 1; <-time.After(time.Millisecond) {
+	for end := time.Now().Add(testTimeout); n.s.Stats().Panics != 1; <-time.After(time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("%+v", n.s.Stats())
 		}
 	}
 }
 
-// Neither does it leave its connection in the log where its end can't be made either: what it held is free again.
-func TestPanicAtTheEnd(t *testing.T) {
+// If proposing the connection's end panics too, the connection is still ended in the state, and its messages
+// are released.
+func TestSecondPanicStillEndsTheConnection(t *testing.T) {
 	n := start(t)
 	good := n.connect("good")
 	s := good.begin()
 	good.send(good.sender(s, "s", "q"), text("1"))
 	n.s.mu.Lock()
-	f := &fragile{Log: n.s.node.Log(), times: 2}
+	f := &panickingLog{Log: n.s.node.Log(), times: 2}
 	n.s.node = gateway.NewNode(n.s.cfg.Gateway, f)
 	n.s.node.EpochBegun(n.s.epoch)
 	n.s.mu.Unlock()
@@ -615,7 +619,7 @@ func TestPanicAtTheEnd(t *testing.T) {
 	good.await(engine.Received)
 }
 
-// A client that asks for answers and doesn't read them is held back, and gets all of them once it does.
+// A client that asks for answers without reading them is slowed down, and gets all of them once it reads.
 func TestEchoFlood(t *testing.T) {
 	n := start(t)
 	c := n.connect("c")
@@ -632,7 +636,7 @@ func TestEchoFlood(t *testing.T) {
 	answers := 0
 	for buf := []byte(nil); answers < flows; {
 		b := make([]byte, 64<<10)
-		if err := c.nc.SetDeadline(time.Now().Add(patience)); err != nil { // only a stall is a failure
+		if err := c.nc.SetDeadline(time.Now().Add(testTimeout)); err != nil { // only a stall is a failure
 			t.Fatal(err)
 		}
 		k, err := c.nc.Read(b)
@@ -652,7 +656,7 @@ func TestEchoFlood(t *testing.T) {
 	}
 }
 
-// A client that vanishes without a word leaves nothing in the log.
+// If a client's socket is reset, its unsettled message is redelivered with the failure counted.
 func TestResetSocket(t *testing.T) {
 	n := start(t)
 	c := n.connect("c")
@@ -671,7 +675,7 @@ func TestResetSocket(t *testing.T) {
 	}
 }
 
-// Garbage closes its own connection with the right error (checklist 118).
+// An invalid frame closes its connection with the matching error. Checklist 118.
 func TestGarbage(t *testing.T) {
 	n := start(t)
 	for _, tc := range []struct {

@@ -13,7 +13,7 @@ import (
 	"github.com/oncemq/oncemq/internal/transport/sniff"
 )
 
-// coreToy is toy in the place of the core protocol.
+// coreToy is the toy protocol, posing as the core protocol.
 type coreToy struct{ toy }
 
 func (coreToy) Speaks() sniff.Protocol { return sniff.Core }
@@ -31,7 +31,7 @@ func TestCoreClientThatHasJustConnectedGetsAnAnswer(t *testing.T) {
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			c := s.waiting.Front().Value.(*conn)
-			c.came, s.stopped = time.Now().Add(time.Hour), true // it stays new, however slow the test is
+			c.acceptedAt, s.stopped = time.Now().Add(time.Hour), true // the connection stays new, however slow the test is
 			s.tellToEnd(c, "test", false)
 		},
 	} {

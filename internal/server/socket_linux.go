@@ -16,8 +16,9 @@ const (
 	ioctlOutq      = 0x5411 // SIOCOUTQ
 )
 
-// bindSocket returns a listener that has its port but does not listen yet, so that the kernel refuses connections until
-// setListening. The kernel gives a connection up whose peer has taken none of its bytes for stalled.
+// bindSocket returns a listener that has its port but does not listen yet, so that the kernel refuses
+// connections until setListening is called. The kernel drops a connection whose peer has acknowledged nothing
+// for the duration stalled.
 func bindSocket(address string, stalled time.Duration) (net.Listener, error) {
 	tcp, err := net.ResolveTCPAddr("tcp", address)
 	if err != nil {
@@ -29,7 +30,7 @@ func bindSocket(address string, stalled time.Duration) (net.Listener, error) {
 	}
 	file := os.NewFile(uintptr(fd), address)
 	defer func() { _ = file.Close() }() // the listener has a descriptor of its own
-	// Accepted sockets inherit it.
+	// Accepted sockets inherit this option.
 	_ = syscall.SetsockoptInt(fd, syscall.IPPROTO_TCP, optUserTimeout, int(stalled.Milliseconds()))
 	if err := bindExclusively(fd, local); err != nil {
 		return nil, os.NewSyscallError("bind", err)
@@ -37,14 +38,15 @@ func bindSocket(address string, stalled time.Duration) (net.Listener, error) {
 	return net.FileListener(file)
 }
 
-// newSocket returns a TCP socket for an address. As with net.Listen, a wildcard address stands for IPv4 and IPv6.
+// newSocket returns a TCP socket for an address. As with net.Listen, a wildcard address covers both IPv4 and
+// IPv6.
 func newSocket(a *net.TCPAddr) (fd int, local syscall.Sockaddr, err error) {
 	const kind = syscall.SOCK_STREAM | syscall.SOCK_CLOEXEC
 	v4, v6 := &syscall.SockaddrInet4{Port: a.Port}, &syscall.SockaddrInet6{Port: a.Port}
 	switch {
 	case a.IP == nil || a.IP.IsUnspecified():
 		if fd, err = syscall.Socket(syscall.AF_INET6, kind, 0); err == nil {
-			_ = syscall.SetsockoptInt(fd, syscall.IPPROTO_IPV6, syscall.IPV6_V6ONLY, 0) // an unbound socket takes it
+			_ = syscall.SetsockoptInt(fd, syscall.IPPROTO_IPV6, syscall.IPV6_V6ONLY, 0) // cannot fail on an unbound socket
 			return fd, v6, nil
 		}
 	case a.IP.To4() == nil:
@@ -93,7 +95,8 @@ func stopListening(fd int) error {
 	if err != nil {
 		return err
 	}
-	// A port that the kernel chose has just been released. For any other, this fails and changes nothing.
+	// If the kernel chose the port, the shutdown has released it, so bind it again. For any other port, this
+	// fails and changes nothing.
 	_ = syscall.Bind(fd, address)
 	return reuseAddress(fd, 0)
 }
@@ -105,7 +108,7 @@ func resumeListening(fd int) error {
 	return syscall.Listen(fd, math.MaxUint16) // the kernel lowers it to net.core.somaxconn
 }
 
-// unacknowledged is how many bytes the peer's TCP has not acknowledged.
+// unacknowledged returns how many written bytes the peer's TCP stack has not acknowledged.
 func unacknowledged(nc net.Conn) int {
 	tcp, ok := nc.(*net.TCPConn)
 	if !ok {

@@ -11,7 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/transport/nowait"
 )
 
-// socketPair is two ends of a TCP connection.
+// socketPair returns the two ends of a TCP connection.
 func socketPair(t *testing.T) (a, b net.Conn) {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -29,18 +29,18 @@ func socketPair(t *testing.T) (a, b net.Conn) {
 	return a, b
 }
 
-// [1.5]: a probe is judged by what the peer's TCP has acknowledged, whether its program reads or not.
+// A probe depends on what the peer's TCP stack has acknowledged, whether or not its program reads [1.5].
 func TestUnacknowledged(t *testing.T) {
 	a, b := socketPair(t)
 	if _, err := b.Write(make([]byte, 8)); err != nil {
 		t.Fatal(err)
 	}
-	for end := time.Now().Add(patience); unacknowledged(b) > 0; <-time.After(time.Millisecond) {
+	for end := time.Now().Add(testTimeout); unacknowledged(b) > 0; <-time.After(time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatal("a living TCP doesn't acknowledge")
 		}
 	}
-	// A peer that takes nothing any more: its window is closed, so that bytes stay here.
+	// Fill the peer's receive window, so that further bytes stay unacknowledged.
 	d := nowait.NewWriter(b)
 	chunk := make([]byte, 1<<20)
 	for i := 0; ; i++ {
@@ -57,7 +57,7 @@ func TestUnacknowledged(t *testing.T) {
 	_ = a
 }
 
-// A direct write never waits, and what it takes arrives.
+// A direct write never blocks, and the bytes that it takes arrive.
 func TestDirectWrite(t *testing.T) {
 	a, b := socketPair(t)
 	d := nowait.NewWriter(b)

@@ -7,28 +7,29 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// The most that the apply goroutine does for a connection itself. Other connections wait meanwhile.
+// These limit the work that the apply goroutine does for one connection, because other connections wait
+// meanwhile.
 const (
 	quickEffects = 32
-	quickBytes   = 16 << 10 // of messages to deliver
+	quickBytes   = 16 << 10 // the total size of the messages to deliver
 )
 
-// turns decides which goroutine drives a connection. Whoever has an event for it does, so that an operation needs no
-// wake-up: the reader for input, and the apply goroutine for a few effects. The connection's own goroutine takes all
-// other events, and ends the connection.
+// turns decides which goroutine drives a connection. A turn is the handling of one event and its output. To
+// save wake-ups, the goroutine that has an event takes the turn: the reader for input, and the apply goroutine
+// for a few effects. The connection's own goroutine handles all other events, and closes the connection.
 type turns struct {
 	c *conn
 
 	mu     sync.Mutex // held while the driver is in use
-	open   bool       // other goroutines may drive
-	broken bool       // one of them has panicked
+	open   bool       // other goroutines may take turns
+	broken bool       // a turn on another goroutine has panicked
 	timer  *time.Timer
-	armed  time.Time // when timer fires; zero: it does not
+	armed  time.Time // when timer fires, or zero if it is not set
 }
 
-// loop drives the gateway until the connection is over. It returns false after a panic on another goroutine. After its
-// return, only the caller uses the driver.
-func (t *turns) loop() (sound bool) {
+// loop drives the connection until it is done. It returns false after a panic on another goroutine. Once it has
+// returned, only the caller uses the driver.
+func (t *turns) loop() (ok bool) {
 	c := t.c
 	t.timer = time.NewTimer(time.Hour)
 	defer t.timer.Stop()
@@ -47,26 +48,27 @@ func (t *turns) loop() (sound bool) {
 	return !t.broken
 }
 
-// own takes a turn on the connection's goroutine, and reports whether more follow.
+// own takes a turn on the connection's goroutine, and reports whether the connection is still running.
 func (t *turns) own(event func(now time.Time)) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.open = false // stays so after a panic
+	t.open = false // stays false if the turn panics
 	t.open = !t.broken && t.turn(event)
 	return t.open
 }
 
 func (t *turns) tick(now time.Time) {
 	t.armed = time.Time{}
-	t.c.fe.Tick(now)
+	t.c.driver.Tick(now)
 }
 
-// turn handles an event and writes the output. It returns false once the connection is over. t.mu is held.
+// turn handles an event and writes the output. It returns false once the connection is done. The caller holds
+// t.mu.
 func (t *turns) turn(event func(now time.Time)) bool {
 	event(time.Now())
 	now := time.Now()
-	t.c.fe.Turn(now)
-	if t.c.fe.Done() {
+	t.c.driver.Turn(now)
+	if t.c.driver.Done() {
 		return false
 	}
 	if wake := t.c.nextWake(); t.armed.IsZero() || wake.Before(t.armed) {
@@ -76,9 +78,9 @@ func (t *turns) turn(event func(now time.Time)) bool {
 	return true
 }
 
-// borrow takes a turn on another goroutine, which has locked t.mu, and unlocks it. It returns false, and does nothing,
-// if only the connection's goroutine may drive.
-func (t *turns) borrow(event func(now time.Time)) (taken bool) {
+// runInline takes a turn on another goroutine. The caller has locked t.mu, and runInline unlocks it. It does
+// nothing and returns false if only the connection's goroutine may take turns.
+func (t *turns) runInline(event func(now time.Time)) (taken bool) {
 	defer t.mu.Unlock()
 	if taken = t.open; !taken {
 		return false
@@ -88,25 +90,26 @@ func (t *turns) borrow(event func(now time.Time)) (taken bool) {
 			t.c.mail.wake()
 		}
 	}()
-	defer t.c.recovered("connection", func() { t.open, t.broken = false, true; t.c.abandon() })
+	defer t.c.recoverPanic("connection", func() { t.open, t.broken = false, true; t.c.abandon() })
 	t.open = t.turn(event)
 	return true
 }
 
-// read passes on the reader's bytes.
+// read passes the reader's bytes to the driver, on the reader's goroutine if possible.
 func (t *turns) read(b []byte) {
 	t.mu.Lock()
-	if !t.borrow(func(now time.Time) { t.c.take(chunk{b: b}, now) }) {
+	if !t.runInline(func(now time.Time) { t.c.take(chunk{b: b}, now) }) {
 		t.c.input <- chunk{b: b}
 	}
 }
 
-// Finish handles the mail on the caller's goroutine if nobody drives the connection and it holds no input, of which
-// there could be much. Otherwise it wakes the connection's goroutine.
+// Finish handles the mail on the caller's goroutine, unless another goroutine is taking a turn or the
+// connection holds unprocessed input, which could take long. In those cases it wakes the connection's
+// goroutine.
 func (t *turns) Finish() {
 	if t.mu.TryLock() {
 		if t.open && !t.c.holding {
-			t.borrow(t.c.collect)
+			t.runInline(t.c.collect)
 			return
 		}
 		t.mu.Unlock()

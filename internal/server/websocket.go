@@ -8,8 +8,8 @@ import (
 	"github.com/oncemq/oncemq/internal/transport/websocket"
 )
 
-// upgrade takes the WebSocket handshake, where the listener is for that, before the login and in the same bounds as the
-// TLS handshake.
+// upgrade performs the WebSocket handshake if the listener is for WebSocket, and returns false if that fails.
+// It has the same timeout as the TLS handshake.
 func (c *conn) upgrade() bool {
 	if !c.web {
 		return true
@@ -21,7 +21,7 @@ func (c *conn) upgrade() bool {
 	}
 	if err != nil {
 		c.s.log.Debug("WebSocket handshake failed", "event", "connection.handshake", "peer", c.host, "error", err)
-		c.farewell()
+		c.lingerAndDiscard()
 		return false
 	}
 	c.ws, c.nc = ws, ws

@@ -49,7 +49,7 @@ func (n *node) dialWSS(ca *certstest.Authority, cert, key string) (*websocket.Co
 func (n *node) overWS(nc net.Conn) *websocket.Conn {
 	n.t.Helper()
 	n.t.Cleanup(func() { _ = nc.Close() })
-	_ = nc.SetDeadline(time.Now().Add(6 * patience)) // for the whole test, which may move megabytes
+	_ = nc.SetDeadline(time.Now().Add(6 * testTimeout)) // for the whole test, which may move megabytes
 	ws, err := websocket.Connect(n.t.Context(), nc, nc.RemoteAddr().String(), "/")
 	if err != nil {
 		n.t.Fatal(err)
@@ -57,8 +57,7 @@ func (n *node) overWS(nc net.Conn) *websocket.Conn {
 	return ws
 }
 
-// TestOverWebSocket: what a client does over WebSocket is what it does over TCP: it sends, receives, and closes; the node ends the
-// WebSocket in order.
+// A client can send, receive and close over WebSocket as over TCP, and the node closes the WebSocket properly.
 func TestOverWebSocket(t *testing.T) {
 	n := start(t, withWS)
 	nc := n.dialWS()
@@ -93,12 +92,13 @@ func TestOverWebSocket(t *testing.T) {
 	}
 	c.await(engine.Closed)
 	if _, err := nc.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
-		t.Errorf("behind Close: %v", err)
+		t.Errorf("after Close: %v", err)
 	}
 	n.stop()
 }
 
-// TestOpenOverWebSocket names no other nodes: it would be their listeners for TCP, at which such a client finds nobody.
+// The open frame over WebSocket lists no failover servers, because their TCP listeners are useless to such a
+// client.
 func TestOpenOverWebSocket(t *testing.T) {
 	n := start(t, withWS, withServers)
 	for _, web := range []bool{false, true} {
@@ -116,7 +116,7 @@ func TestOpenOverWebSocket(t *testing.T) {
 	}
 }
 
-// withServers has two other nodes.
+// withServers configures two other nodes as failover servers.
 func withServers(c *Config) {
 	servers := func(secure bool) []frontend.Server {
 		if secure {
@@ -127,9 +127,9 @@ func withServers(c *Config) {
 	c.Protocols = []protocol.Protocol{frontend.New(frontend.Config{Servers: servers})}
 }
 
-// TestWebSocketWithTLS: who may log in, how it is bound to TLS, and the files that are read anew, are those of the listener with TLS.
+// WebSocket with TLS has the same logins, channel binding and certificate reloading as the TLS listener.
 func TestWebSocketWithTLS(t *testing.T) {
-	n, ca := secured(t, newBook(t), withWS, func(c *Config) { c.ListenTLS, c.ListenWSS = "", "127.0.0.1:0" })
+	n, ca := secured(t, newFakeUsers(t), withWS, func(c *Config) { c.ListenTLS, c.ListenWSS = "", "127.0.0.1:0" })
 	keys, err := auth.NewScram(auth.ScramSHA256, "alice", "secret")
 	if err != nil {
 		t.Fatal(err)
@@ -148,7 +148,7 @@ func TestWebSocketWithTLS(t *testing.T) {
 		t.Errorf("EXTERNAL: %v", err)
 	}
 	ca.Issue("server", "127.0.0.1")
-	for end := time.Now().Add(patience); ; {
+	for end := time.Now().Add(testTimeout); ; {
 		_, secure := n.dialWSS(ca, "", "")
 		if secure.ConnectionState().PeerCertificates[0].SerialNumber.String() != before {
 			break
@@ -160,7 +160,8 @@ func TestWebSocketWithTLS(t *testing.T) {
 	}
 }
 
-// TestSilentWebSocketPeers: the handshake has its time, and what comes behind it has its own; a peer that isn't opened counts as pending.
+// The WebSocket handshake and the login each have their own timeout, and a peer counts as pending until it has
+// opened.
 func TestSilentWebSocketPeers(t *testing.T) {
 	n := start(t, withWS, func(c *Config) { c.TLSTimeout = 50 * time.Millisecond })
 	for _, hello := range []string{"", "GET / HTTP/1.1\r\nHost:", "AMQP\x00\x01\x00\x00"} {
@@ -168,7 +169,7 @@ func TestSilentWebSocketPeers(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_ = nc.SetDeadline(time.Now().Add(patience))
+		_ = nc.SetDeadline(time.Now().Add(testTimeout))
 		_, _ = io.WriteString(nc, hello)
 		if _, err := io.Copy(io.Discard, nc); isTimeout(err) {
 			t.Errorf("%q: %v", hello, err)
@@ -176,7 +177,7 @@ func TestSilentWebSocketPeers(t *testing.T) {
 		_ = nc.Close()
 		n.waiting(0)
 	}
-	// Another node, whose handshake has time enough for a test that is held up.
+	// Use another node, whose handshake timeout is long enough for a slow test.
 	n = start(t, withWS, func(c *Config) { c.LoginTimeout, c.OpenTimeout = 50*time.Millisecond, 50*time.Millisecond })
 	silent, err := net.Dial("tcp", n.s.AddrWS().String())
 	if err != nil {
@@ -194,7 +195,7 @@ func TestSilentWebSocketPeers(t *testing.T) {
 	}
 }
 
-// TestWebSocketOrigin: a web page of another host gets nothing, unless it is permitted.
+// A web page from another host is refused unless its origin is permitted.
 func TestWebSocketOrigin(t *testing.T) {
 	n := start(t, withWS, func(c *Config) { c.Origins = []string{"app.example.org"} })
 	for origin, want := range map[string]string{"https://app.example.org": "HTTP/1.1 101", "https://other.example.org": "HTTP/1.1 403"} {
@@ -202,7 +203,7 @@ func TestWebSocketOrigin(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_ = nc.SetDeadline(time.Now().Add(patience))
+		_ = nc.SetDeadline(time.Now().Add(testTimeout))
 		_, _ = io.WriteString(nc, "GET / HTTP/1.1\r\nHost: mq1\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n"+
 			"Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Protocol: amqp\r\nOrigin: "+origin+"\r\n\r\n")
 		got := make([]byte, len(want))

@@ -5,37 +5,38 @@ import (
 	"time"
 )
 
-// pieces is a buffer of which the first done bytes are written.
-type pieces struct {
+// pendingWrite is a buffer whose first done bytes are already written.
+type pendingWrite struct {
 	b    []byte
 	done int
 }
 
-// write moves buffers from the loop to the socket, one write each, waiting for it. It ends when output is closed.
+// write is the writer goroutine. It writes each buffer from the loop with one blocking call, until output is
+// closed.
 func (c *conn) write() {
-	defer c.recovered("writer", func() { c.written <- io.ErrClosedPipe })
+	defer c.recoverPanic("writer", func() { c.written <- io.ErrClosedPipe })
 	for p := range c.output {
-		c.mayWrite(c.s.cfg.WriteTimeout)
+		c.allowWrite(c.s.cfg.WriteTimeout)
 		_, err := c.nc.Write(p.b[p.done:])
 		c.written <- err
 	}
 }
 
-// mayWrite gives the next write its time, which ends with the linger of a connection that is over.
-func (c *conn) mayWrite(d time.Duration) {
-	c.lingering.Lock()
-	defer c.lingering.Unlock()
+// allowWrite sets the write deadline to d from now, but not past the final deadline of a closing connection.
+func (c *conn) allowWrite(d time.Duration) {
+	c.deadlineMu.Lock()
+	defer c.deadlineMu.Unlock()
 	limit := time.Now().Add(d)
-	if !c.limit.IsZero() && c.limit.Before(limit) {
-		limit = c.limit
+	if !c.closeDeadline.IsZero() && c.closeDeadline.Before(limit) {
+		limit = c.closeDeadline
 	}
 	_ = c.nc.SetWriteDeadline(limit)
 }
 
-// linger bounds everything that is still to be read or written, a write that is about to begin included.
+// linger sets a final deadline for all remaining reads and writes, including a write that is about to start.
 func (c *conn) linger(d time.Duration) {
-	c.lingering.Lock()
-	defer c.lingering.Unlock()
-	c.limit = time.Now().Add(d)
-	_ = c.nc.SetDeadline(c.limit)
+	c.deadlineMu.Lock()
+	defer c.deadlineMu.Unlock()
+	c.closeDeadline = time.Now().Add(d)
+	_ = c.nc.SetDeadline(c.closeDeadline)
 }

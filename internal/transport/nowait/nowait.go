@@ -15,7 +15,7 @@ type Conn struct {
 	mu     sync.Mutex
 	writer Writer
 	hurry  bool   // Write must not block
-	kept   []byte // written in a hurry, and not taken by the socket
+	kept   []byte // bytes from Hurry that the socket has not taken yet
 }
 
 // Wrap returns nc as a Conn, which owns it.
@@ -31,7 +31,7 @@ func (c *Conn) Hurry(top net.Conn, b []byte) (done bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.hurry = false
-	if err != nil { // a layer has lost bytes, so nothing may follow them
+	if err != nil { // an upper layer has lost bytes, so nothing may follow them
 		_ = c.Close()
 	}
 	return err == nil && len(c.kept) == 0

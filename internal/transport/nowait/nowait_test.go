@@ -31,7 +31,7 @@ func TestBytesKeepTheirOrderWhenTheSocketFills(t *testing.T) {
 		sent = append(sent, b...)
 		return b
 	}
-	for c.Hurry(c, next()) { // nobody reads yet, so a blocking write would hang here
+	for c.Hurry(c, next()) { // the other side is not reading yet, so a blocking write would hang
 		if len(sent) > 1<<28 {
 			t.Fatal("the socket never fills")
 		}

@@ -11,7 +11,7 @@ import (
 // Writer writes to a TCP socket without blocking. One goroutine at a time may use it. The zero value takes no bytes.
 type Writer struct {
 	raw  syscall.RawConn
-	call func(fd uintptr) bool // made once, so that a write allocates nothing
+	call func(fd uintptr) bool // created once, so that a write allocates nothing
 	job  *job
 }
 

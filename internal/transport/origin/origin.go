@@ -1,10 +1,12 @@
-// Package origin says who a connection comes from, for all listeners' bounds on strangers.
+// Package origin identifies the host that a connection comes from, for the listeners' limits on unauthenticated
+// peers.
 package origin
 
 import "net"
 
-// Of is what counts as one peer for limits and lock-outs, and whether it is this machine: the address without its port; of IPv6
-// the network of 64 bits, all of whose addresses one machine can have.
+// Of returns the key under which a peer counts for limits and lock-outs, and whether the peer is on this
+// machine. The key is the IP address. For IPv6 it is the /64 network, because one machine can use all of its
+// addresses.
 func Of(peer net.Addr) (host string, loopback bool) {
 	a, ok := peer.(*net.TCPAddr)
 	if !ok {

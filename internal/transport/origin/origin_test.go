@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestOrigin: who has a network of IPv6 addresses isn't a thousand peers.
+// All addresses of one IPv6 /64 network count as one peer.
 func TestOrigin(t *testing.T) {
 	for _, tc := range []struct {
 		ip       string

@@ -40,7 +40,7 @@ func (port *Port) answer(conn io.ReadWriter, p Protocol, first []byte, text stri
 	return err
 }
 
-// mqttRefusal is a CONNACK that refuses the protocol version. Only MQTT 5 has room for text.
+// mqttRefusal returns a CONNACK that refuses the protocol version. Only MQTT 5 can carry the text.
 func mqttRefusal(first []byte, text string) []byte {
 	const connAck, unacceptableVersion, unsupportedVersion, reasonString = 0x20, 1, 0x84, 0x1f
 	if level, _ := mqttLevel(first); level != 5 {
@@ -88,9 +88,9 @@ func (port *Port) answerAMQP(conn io.ReadWriter, first []byte, text string) erro
 
 const anonymous message.Symbol = "ANONYMOUS"
 
-// mechanisms is the SASL offer of a wrong port. The Go client of v0.2.0 gives up on all its addresses if one offers
-// nothing that it can use, so the offer has a mechanism for each kind of its credentials. A client that still finds
-// none prints the offer, and with it the hint.
+// mechanisms returns the SASL offer of a wrong port. The Go client of v0.2.0 gives up on all its addresses if
+// one offers nothing that it can use, so the offer has a mechanism for each kind of its credentials. A client
+// that still finds none prints the offer, and with it the hint.
 func (port *Port) mechanisms(conn io.ReadWriter) []message.Symbol {
 	offer := []message.Symbol{anonymous, port.hint(), "SCRAM-SHA-256"}
 	if _, encrypted := conn.(interface{ ConnectionState() tls.ConnectionState }); encrypted {

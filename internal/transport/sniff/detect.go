@@ -5,7 +5,7 @@ import (
 	"io"
 )
 
-// Protocol is what a client speaks.
+// Protocol is a wire protocol that a client may speak.
 type Protocol uint8
 
 // The protocols that are recognized.
@@ -18,11 +18,11 @@ const (
 	HTTP // including a WebSocket handshake
 	TLS
 	OpenMQ           // the packets of Open Message Queue
-	OpenMQPortMapper // its question for the port of a service
+	OpenMQPortMapper // Open MQ's query for the port of a service
 	Core             // the core protocol of HornetQ and Artemis
 )
 
-// String is the protocol's usual name.
+// String returns the protocol's usual name.
 func (p Protocol) String() string {
 	return [...]string{
 		"an unknown protocol", "AMQP 1.0", "AMQP 0-9-1", "MQTT", "STOMP", "HTTP", "TLS",
@@ -77,9 +77,9 @@ func Detect(first []byte) (p Protocol, certain bool) {
 // mqttConnect is the first byte of a CONNECT packet.
 const mqttConnect = 0x10
 
-// mqttLevel is the protocol level of a CONNECT packet, or 0 if first is not one or is too short to tell.
+// mqttLevel returns the protocol level of a CONNECT packet, or 0 if first is not one or is too short to tell.
 func mqttLevel(first []byte) (level byte, certain bool) {
-	end := 1 // of the packet's length, which takes one to four bytes
+	end := 1 // the last byte of the packet's length, which takes one to four bytes
 	for end < min(len(first), 4) && first[end]&0x80 != 0 {
 		end++
 	}
@@ -95,11 +95,11 @@ func mqttLevel(first []byte) (level byte, certain bool) {
 	return 0, true
 }
 
-// firstBytes is the most that Read takes from a connection.
+// firstBytes is the maximum that Read takes from a connection.
 const firstBytes = 512
 
-// Read reads from r until its protocol is certain, and returns all the bytes that it took. The caller bounds the wait.
-// With an error the protocol is Unknown.
+// Read reads from r until its protocol is certain, and returns all the bytes that it took. The caller must set
+// a deadline. After an error the protocol is Unknown.
 func Read(r io.Reader) (p Protocol, first []byte, err error) {
 	first = make([]byte, 0, firstBytes)
 	for {

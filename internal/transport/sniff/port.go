@@ -13,17 +13,17 @@ import (
 )
 
 const (
-	// refusalTime and drainBytes bound what a refused client costs.
+	// refusalTime and drainBytes limit the time and input spent on a refused client.
 	refusalTime = 2 * time.Second
 	drainBytes  = 64 << 10
 	// maxLogged is how many pairs of host and protocol a port logs. Later ones are logged at debug level.
 	maxLogged = 256
 )
 
-// ErrRefused is what reading from a guarded connection returns once its client was refused. It wraps io.EOF.
+// ErrRefused is returned by reads from a guarded connection whose client was refused. It wraps io.EOF.
 var ErrRefused = fmt.Errorf("the client speaks another protocol: %w", io.EOF)
 
-// Role is whom a port serves.
+// Role is the kind of client that a port serves.
 type Role uint8
 
 // The roles of a node's ports.
@@ -38,7 +38,7 @@ const (
 // copied.
 type Port struct {
 	Role Role
-	// Secure says that the port expects TLS.
+	// Secure is set if the port expects TLS.
 	Secure bool
 	// Logger gets one warning for each host and protocol.
 	Logger *slog.Logger
@@ -52,12 +52,12 @@ type visitor struct {
 	protocol Protocol
 }
 
-// speaks is the port's protocol, inside TLS if it has any.
+// speaks returns the port's protocol, inside TLS if it uses that.
 func (port *Port) speaks() Protocol {
 	return [...]Protocol{Clients: AMQP, WebSocketClients: HTTP, Admin: HTTP, Peers: Unknown}[port.Role]
 }
 
-// explain is what a client of protocol p is told.
+// explain returns the message for a client of protocol p.
 func (port *Port) explain(p Protocol) string {
 	about := [...]struct{ serves, plain, secure string }{
 		Clients:          {"AMQP 1.0", "amqp", "amqps"},
@@ -87,7 +87,8 @@ func (port *Port) explain(p Protocol) string {
 	return fmt.Sprintf("this OncemQ port serves %s (%s://), not %s", a.serves, scheme, p)
 }
 
-// explainJMS says why a client of Open MQ, HornetQ or Artemis is not served. Only the node's log shows it.
+// explainJMS returns the reason why a client of Open MQ, HornetQ or Artemis is not served. Only the node's log
+// shows it.
 func (port *Port) explainJMS(p Protocol) string {
 	if port.Role != Clients {
 		return fmt.Sprintf("%s clients must connect to the port of listen or listen-tls", p)
@@ -96,7 +97,7 @@ func (port *Port) explainJMS(p Protocol) string {
 		"use mq://HOST:PORT/ssljms for Open MQ, or sslEnabled=true for Artemis", p)
 }
 
-// hint is explain as the name of a SASL mechanism, which has at most 20 characters.
+// hint returns a short explanation in the form of a SASL mechanism name, which has at most 20 characters.
 func (port *Port) hint() message.Symbol {
 	return "WRONG-PORT-" + [...]message.Symbol{
 		Clients: "NEEDS-TLS", WebSocketClients: "WEBSOCKET", Admin: "ADMIN", Peers: "PEER",
@@ -160,16 +161,16 @@ type Conn struct {
 	want Protocol
 	// Divert, if set before the first Read, is offered a client of another protocol. If it returns true, it has
 	// served the client, and Read returns ErrRefused.
-	Divert func(p Protocol) bool
-	judged bool
-	first  []byte // read for the verdict, and not passed on yet
-	err    error  // returned once first is passed on
+	Divert   func(p Protocol) bool
+	detected bool
+	first    []byte // bytes read to detect the protocol, and not passed on yet
+	err      error  // returned once first has been passed on
 }
 
 // Read implements net.Conn.
 func (c *Conn) Read(b []byte) (int, error) {
-	if !c.judged {
-		c.judged = true
+	if !c.detected {
+		c.detected = true
 		var p Protocol
 		if p, c.first, c.err = Read(c.Conn); p != Unknown && p != c.want {
 			if c.Divert == nil || !c.Divert(p) {

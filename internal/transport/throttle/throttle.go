@@ -10,7 +10,7 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// Burst is the longest idle time that a Limiter lets its callers make up for.
+// Burst is the most idle time for which a Limiter saves up credit.
 const Burst = 50 * time.Millisecond
 
 // Limiter lets bytes pass at a rate, for all its callers together. It is safe for concurrent use.
@@ -23,12 +23,12 @@ func New(bytesPerSecond float64) Limiter {
 	}
 	burst := int(min(max(1, bytesPerSecond*Burst.Seconds()), math.MaxInt32))
 	bucket := rate.NewLimiter(rate.Limit(bytesPerSecond), burst)
-	bucket.ReserveN(time.Now(), burst) // there has been no idle time yet
+	bucket.ReserveN(time.Now(), burst) // start without saved credit
 	return Limiter{bucket}
 }
 
-// Wait returns when so many bytes may pass, or with ctx's error. Unlike [rate.Limiter.WaitN], it takes any amount, and
-// does not fail ahead of ctx's deadline.
+// Wait blocks until the given number of bytes may pass, or returns the error of ctx. Unlike
+// [rate.Limiter.WaitN], it accepts any amount, and does not fail before the deadline of ctx.
 func (l Limiter) Wait(ctx context.Context, bytes int) error {
 	now := time.Now()
 	var delay time.Duration

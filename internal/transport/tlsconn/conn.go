@@ -1,5 +1,6 @@
-// Package tlsconn is crypto/tls for connections that carry much. That package makes a system call for each record of 16 KiB, and a Read gives one
-// record at most, so whoever batches by reads has small batches. Here many records share a call. The bytes on the wire are the same.
+// Package tlsconn wraps crypto/tls for connections with heavy traffic. crypto/tls makes one system call for
+// each 16 KiB record, and its Read returns at most one record, so a caller that batches by reads gets small
+// batches. Here many records share one call. The bytes on the wire are the same.
 package tlsconn
 
 import (
@@ -12,7 +13,8 @@ import (
 	"syscall"
 )
 
-// Sizes in bytes: the most that a record carries (RFC 8446 5.1), and that one write and one read of the socket move.
+// The maximum sizes of a TLS record's payload (RFC 8446, 5.1), of one write to the socket, and of one read from
+// it.
 const (
 	recordBytes = 16 << 10
 	writeBytes  = 256 << 10
@@ -37,9 +39,9 @@ func wrap(conn net.Conn, config *tls.Config, side func(net.Conn, *tls.Config) *t
 	return c
 }
 
-// Write implements net.Conn. What it counts has reached the socket.
+// Write implements net.Conn. The count that it returns includes only bytes that have reached the socket.
 func (c *Conn) Write(b []byte) (n int, err error) {
-	if err := c.Handshake(); err != nil { // its messages must not be held
+	if err := c.Handshake(); err != nil { // handshake messages must not be buffered
 		return 0, err
 	}
 	for n < len(b) {
@@ -52,7 +54,8 @@ func (c *Conn) Write(b []byte) (n int, err error) {
 				return n, err
 			}
 		}
-		// The last record takes the others along, within crypto/tls: that sees the error, and its lock keeps alerts in their order.
+		// Writing the last record also flushes the buffered ones. That happens inside crypto/tls, so that it
+		// sees any error, and its lock keeps alerts in order.
 		if _, err := c.Conn.Write(b[last:end]); err != nil {
 			return n, err
 		}
@@ -61,46 +64,47 @@ func (c *Conn) Write(b []byte) (n int, err error) {
 	return n, nil
 }
 
-// Read implements net.Conn. It waits for one record, and adds those that have come with it.
+// Read implements net.Conn. It waits for one record, and then adds any others that have already arrived.
 func (c *Conn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	s := &c.socket
 	if s.in == nil {
-		if n == recordBytes { // a connection that carries little has no buffer
+		if n == recordBytes { // allocate the buffer only for a connection that sends full records
 			s.in = bufio.NewReaderSize(s.Conn, readBytes)
 		}
 		return n, err
 	}
-	for s.hasty = true; err == nil && n < len(b); {
+	for s.nonblocking = true; err == nil && n < len(b); {
 		var more int
 		more, err = c.Conn.Read(b[n:])
 		n += more
 	}
-	if s.hasty = false; n > 0 && errors.Is(err, errEmpty) {
+	if s.nonblocking = false; n > 0 && errors.Is(err, errEmpty) {
 		err = nil
 	}
 	return n, err
 }
 
-// errEmpty is a temporary net.Error, as that of a deadline is: behind such, crypto/tls goes on in the middle of a record.
+// errEmpty is a temporary net.Error, like a timeout. After such an error, crypto/tls can resume in the middle
+// of a record.
 var errEmpty net.Error = syscall.EAGAIN
 
 var buffers = sync.Pool{New: func() any { return new([]byte) }}
 
-// socket is what crypto/tls reads and writes.
+// socket is the buffering layer between crypto/tls and the real connection.
 type socket struct {
 	net.Conn
-	in      *bufio.Reader
-	hasty   bool // Read gives only what in has
-	holding atomic.Bool
-	held    *[]byte // of buffers, or nil; guarded by the lock under which crypto/tls writes
+	in          *bufio.Reader
+	nonblocking bool // Read must not block, and returns only buffered bytes
+	holding     atomic.Bool
+	held        *[]byte // buffered output from the pool, or nil; guarded by crypto/tls's write lock
 }
 
 func (s *socket) Read(b []byte) (int, error) {
 	switch {
 	case s.in == nil:
 		return s.Conn.Read(b)
-	case s.hasty && s.in.Buffered() == 0:
+	case s.nonblocking && s.in.Buffered() == 0:
 		return 0, errEmpty
 	}
 	return s.in.Read(b)

@@ -12,7 +12,7 @@ import (
 	"github.com/oncemq/oncemq/internal/security/certs/certstest"
 )
 
-// wire counts writes, and gives reads at most so many bytes.
+// wire counts writes, and limits each read to most bytes.
 type wire struct {
 	net.Conn
 	most, writes int
@@ -32,7 +32,7 @@ func pair(t *testing.T, most int) (client, server *Conn, out *wire) {
 	return Client(out, &tls.Config{InsecureSkipVerify: true}), Server(&wire{Conn: b, most: most}, &tls.Config{Certificates: []tls.Certificate{cert}}), out
 }
 
-// Wherever the socket's reads cut the records, each write arrives whole, without another behind it.
+// However the socket's reads split the records, each write arrives completely without waiting for a later one.
 func TestBytesArrive(t *testing.T) {
 	for _, most := range []int{333, recordBytes + 24, 1 << 20} {
 		client, server, _ := pair(t, most)

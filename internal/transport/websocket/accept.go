@@ -13,19 +13,22 @@ import (
 )
 
 const (
-	// maxRequest bounds a handshake's request, in bytes: nobody is known yet who sends it.
+	// maxRequest limits the size of a handshake request, in bytes, because its sender is not authenticated yet.
 	maxRequest = 8 << 10
 	// buffered is the size of a connection's buffers, in bytes.
 	buffered = 4 << 10
 )
 
-// Accept answers a client's handshake on a socket, whose deadlines bound it. origins are hosts, with a port where it isn't the
-// scheme's own, or patterns such as *.example.org, whose web pages may connect, besides pages of the host that was asked for. An error
-// was told to the client, and wraps ErrHandshake: close the socket then. It belongs to the Conn otherwise.
+// Accept performs the server's handshake on a socket, within the socket's deadlines. Web pages may connect if
+// they come from the requested host or from one in origins. An origin is a host, with a port unless that is the
+// scheme's default, or a pattern such as *.example.org.
+//
+// On success the Conn owns the socket. An error wraps ErrHandshake and has been reported to the client, and the
+// caller must then close the socket.
 func Accept(socket net.Conn, origins []string) (*Conn, error) {
 	limited := &io.LimitedReader{R: socket, N: maxRequest}
 	in := bufio.NewReaderSize(limited, buffered)
-	w := &answer{socket: socket, in: in, header: http.Header{}}
+	w := &responseWriter{socket: socket, in: in, header: http.Header{}}
 	r, err := http.ReadRequest(in)
 	switch {
 	case err != nil && limited.N <= 0:
@@ -46,7 +49,8 @@ func Accept(socket net.Conn, origins []string) (*Conn, error) {
 	return newConn(socket, ws), nil
 }
 
-// offers says whether a client names our subprotocol. A request that asks for no WebSocket at all is the library's to refuse.
+// offers reports whether the client offers the AMQP subprotocol. It also returns true for a request without an
+// upgrade, which the library refuses with its own status.
 func offers(r *http.Request) bool {
 	for _, line := range r.Header.Values("Sec-WebSocket-Protocol") {
 		for name := range bytes.SplitSeq([]byte(line), []byte{','}) {
@@ -58,9 +62,10 @@ func offers(r *http.Request) bool {
 	return r.Header.Get("Upgrade") == ""
 }
 
-// answer is the http.ResponseWriter and http.Hijacker of one request. A server of net/http would have connections, goroutines and
-// deadlines of its own, past those that all of a node's sockets have.
-type answer struct {
+// responseWriter is the http.ResponseWriter and http.Hijacker for one request. A net/http server is not used,
+// because it would manage connections, goroutines and deadlines outside the limits that apply to all of a
+// node's sockets.
+type responseWriter struct {
 	socket net.Conn
 	in     *bufio.Reader
 	header http.Header
@@ -69,16 +74,16 @@ type answer struct {
 }
 
 // Header implements http.ResponseWriter.
-func (w *answer) Header() http.Header { return w.header }
+func (w *responseWriter) Header() http.Header { return w.header }
 
-// WriteHeader implements http.ResponseWriter; nothing is sent before Hijack or send.
-func (w *answer) WriteHeader(status int) { w.status = status }
+// WriteHeader implements http.ResponseWriter. Nothing is sent before Hijack or send.
+func (w *responseWriter) WriteHeader(status int) { w.status = status }
 
 // Write implements http.ResponseWriter.
-func (w *answer) Write(b []byte) (int, error) { return w.body.Write(b) }
+func (w *responseWriter) Write(b []byte) (int, error) { return w.body.Write(b) }
 
-// Hijack implements http.Hijacker: it sends the 101, and hands the socket over.
-func (w *answer) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+// Hijack implements http.Hijacker. It sends the 101 response and returns the socket.
+func (w *responseWriter) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	out := bufio.NewWriterSize(w.socket, buffered)
 	_, _ = fmt.Fprintf(out, "HTTP/1.1 %d %s\r\n", w.status, http.StatusText(w.status))
 	_ = w.header.Write(out)
@@ -89,14 +94,14 @@ func (w *answer) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	return w.socket, bufio.NewReadWriter(w.in, out), nil
 }
 
-// refuse sends an answer of ours.
-func (w *answer) refuse(status int, text string) {
+// refuse sends an error response.
+func (w *responseWriter) refuse(status int, text string) {
 	http.Error(w, text, status)
 	w.send()
 }
 
-// send sends what was gathered; its errors would change nothing.
-func (w *answer) send() {
+// send writes the buffered response. It ignores errors, because the connection is closed next.
+func (w *responseWriter) send() {
 	w.header.Set("Connection", "close")
 	w.header.Set("Content-Length", strconv.Itoa(w.body.Len()))
 	var b bytes.Buffer

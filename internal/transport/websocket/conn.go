@@ -15,33 +15,35 @@ import (
 const Subprotocol = "amqp"
 
 const (
-	// maxRead bounds what one Read waits for: the library fills what it is given, or has a whole message, before it returns.
+	// maxRead limits how many bytes one Read waits for. The library returns only when the buffer is full or the
+	// message is complete.
 	maxRead = 16 << 10
-	// maxMessage bounds the messages that are written, in bytes: some clients refuse larger ones than 32 or 64 KiB.
+	// maxMessage limits the size of written messages, because some clients refuse those above 32 or 64 KiB.
 	maxMessage = 32 << 10
 )
 
-// ErrHandshake is wrapped by refusals of a handshake, on either side.
+// ErrHandshake is wrapped by the errors of a failed handshake, on either side.
 var ErrHandshake = errors.New("oncemq: WebSocket handshake")
 
 // ErrText ends a connection whose peer sent a text message.
 var ErrText = errors.New("oncemq: a WebSocket message that isn't binary")
 
-// Conn is one end. Read by one goroutine and Write by another may run at once; deadlines, Close and CloseWrite may be called from
-// any goroutine.
+// Conn is one end of a WebSocket. One goroutine may read while another writes. Any goroutine may set deadlines,
+// and call Close or CloseWrite.
 type Conn struct {
-	net.Conn              // the socket: addresses, deadlines, Close, which says nothing to the peer
+	net.Conn              // the socket, for addresses, deadlines and Close, which sends no close frame
 	ws        *coder.Conn // over the socket
-	message   io.Reader   // of which Read gives the next bytes; nil: none is begun
+	message   io.Reader   // the message being read, or nil between messages
 	readError error
 }
 
 func newConn(socket net.Conn, ws *coder.Conn) *Conn {
-	ws.SetReadLimit(-1) // of a message; nothing holds a whole one
+	ws.SetReadLimit(-1) // messages need no limit, because none is held in memory as a whole
 	return &Conn{Conn: socket, ws: ws}
 }
 
-// Read gives bytes of binary messages. The peer's proper close of the WebSocket is io.EOF, the socket's end io.ErrUnexpectedEOF. An error is for good.
+// Read returns the next bytes of the binary messages. It returns io.EOF after a proper WebSocket close, and
+// io.ErrUnexpectedEOF if the socket ends without one. Every error is permanent.
 func (c *Conn) Read(p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
@@ -53,7 +55,7 @@ func (c *Conn) Read(p []byte) (int, error) {
 			}
 		}
 		n, err := c.message.Read(p[:min(len(p), maxRead)])
-		if errors.Is(err, io.EOF) { // of the message; where it is the socket's, the next message tells
+		if errors.Is(err, io.EOF) { // the message has ended; if the socket has too, next reports that
 			c.message, err = nil, nil
 		}
 		c.readError = err
@@ -64,20 +66,20 @@ func (c *Conn) Read(p []byte) (int, error) {
 	return 0, c.readError
 }
 
-// next begins the next message.
+// next starts reading the next message.
 func (c *Conn) next() error {
 	kind, r, err := c.ws.Reader(context.Background())
 	if status := coder.CloseStatus(err); status == coder.StatusNormalClosure || status == coder.StatusGoingAway || status == coder.StatusNoStatusRcvd {
 		return io.EOF
 	}
 	if errors.Is(err, io.EOF) {
-		return io.ErrUnexpectedEOF // of the socket
+		return io.ErrUnexpectedEOF // the socket ended without a close frame
 	}
 	if err != nil {
 		return err
 	}
 	if kind != coder.MessageBinary {
-		_ = c.SetDeadline(time.Now().Add(time.Second)) // of saying so
+		_ = c.SetDeadline(time.Now().Add(time.Second)) // for sending the close frame
 		_ = c.ws.Close(coder.StatusUnsupportedData, "AMQP requires binary messages")
 		return ErrText
 	}
@@ -96,8 +98,8 @@ func (c *Conn) Write(b []byte) (n int, err error) {
 	return n, err
 }
 
-// CloseWrite says that nothing more comes, by a close frame, waits for the peer's as long as the socket's deadlines permit, 10 s at
-// most, and closes the socket. What comes meanwhile is dropped.
+// CloseWrite sends a close frame, waits for the peer's, and closes the socket. It waits until the socket's
+// deadline, but at most 10 s, and discards any data that arrives meanwhile.
 func (c *Conn) CloseWrite() error {
 	if err := c.ws.Close(coder.StatusNormalClosure, ""); err != nil {
 		return fmt.Errorf("closing the WebSocket: %w", err)

@@ -9,20 +9,23 @@ import (
 	coder "github.com/coder/websocket"
 )
 
-// maxResponse bounds the headers of a handshake's answer, in bytes.
+// maxResponse limits the size of the headers in a handshake response, in bytes.
 const maxResponse = 16 << 10
 
-// Connect makes the client's handshake on a connected socket, behind its TLS layer where it has one, until ctx ends. host is who is
-// asked, with a port where it isn't the scheme's own; path begins with a slash. On an error, which wraps ErrHandshake, the socket is
-// closed. It belongs to the Conn otherwise.
+// Connect performs the client's handshake on a connected socket or TLS connection, until ctx ends. host is the
+// server's name, with a port unless that is the scheme's default, and path begins with a slash. On success the
+// Conn owns the socket. After an error, which wraps ErrHandshake, the socket is closed.
 func Connect(ctx context.Context, socket net.Conn, host, path string) (*Conn, error) {
 	transport := &http.Transport{
 		DialContext:       func(context.Context, string, string) (net.Conn, error) { return socket, nil },
 		DisableKeepAlives: true, MaxResponseHeaderBytes: maxResponse,
 	}
-	asker := &http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	client := &http.Client{
+		Transport:     transport,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
 	ws, _, err := coder.Dial(ctx, "ws://"+host+path, &coder.DialOptions{
-		HTTPClient: asker, Subprotocols: []string{Subprotocol}, CompressionMode: coder.CompressionDisabled,
+		HTTPClient: client, Subprotocols: []string{Subprotocol}, CompressionMode: coder.CompressionDisabled,
 	})
 	if err == nil && ws.Subprotocol() != Subprotocol {
 		_ = ws.CloseNow()

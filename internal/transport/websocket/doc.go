@@ -1,13 +1,12 @@
-// Package websocket carries AMQP over WebSocket (RFC 6455), subprotocol "amqp": it makes of a socket, behind its TLS layer where there is
-// one, another net.Conn whose bytes are the payload of binary messages. Both sides are here, for package server and for the Go client.
+// Package websocket carries AMQP over WebSocket (RFC 6455) with the subprotocol "amqp". It wraps a socket or a
+// TLS connection in a net.Conn whose bytes are the payload of binary messages. It implements both sides, for
+// package server and for the Go client, and knows nothing about AMQP, SASL or TLS.
 //
 // # Invariants
 //
-//   - Messages are nothing but pieces of one stream of bytes: their bounds mean nothing, neither way.
-//   - Nothing is compressed, so no peer can make much of little; no size that a peer declares is allocated.
-//   - Time is the caller's: the deadlines of a Conn are those of its socket, in the handshake too.
-//   - A request from a web page of another host is refused, unless it is among the origins that were permitted: a browser sends it with
-//     whatever its user may do, in particular on this machine.
-//
-// It must not know AMQP, SASL or TLS.
+//   - Messages are only pieces of one byte stream. Their boundaries mean nothing, in either direction.
+//   - Nothing is compressed, and no memory is allocated for a size that a peer merely declares.
+//   - The caller controls all timeouts through the deadlines of the socket, during the handshake too.
+//   - A request from a web page of another host is refused unless that origin is permitted. A browser would
+//     otherwise give any page its user's access, in particular to this machine.
 package websocket

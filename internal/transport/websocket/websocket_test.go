@@ -20,9 +20,9 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-const patience = 10 * time.Second
+const testTimeout = 10 * time.Second
 
-// sockets are the two ends of one TCP connection.
+// sockets returns the two ends of one TCP connection.
 func sockets(t testing.TB) (client, server net.Conn) {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -39,13 +39,13 @@ func sockets(t testing.TB) (client, server net.Conn) {
 		t.Fatal(err)
 	}
 	for _, c := range []net.Conn{client, server} {
-		_ = c.SetDeadline(time.Now().Add(patience))
+		_ = c.SetDeadline(time.Now().Add(testTimeout))
 		t.Cleanup(func() { _ = c.Close() })
 	}
 	return client, server
 }
 
-// pair are the two ends of one WebSocket.
+// pair returns the two ends of one WebSocket.
 func pair(t testing.TB) (client, server *Conn) {
 	t.Helper()
 	near, far := sockets(t)
@@ -64,7 +64,8 @@ func pair(t testing.TB) (client, server *Conn) {
 	return client, <-accepted
 }
 
-// TestStream: bytes come as they were written, both ways, whatever the sizes of writes and reads; a proper close is their end.
+// Bytes arrive unchanged in both directions, whatever the sizes of writes and reads. A proper close gives
+// io.EOF.
 func TestStream(t *testing.T) {
 	client, server := pair(t)
 	for _, ends := range [][2]*Conn{{client, server}, {server, client}} {
@@ -97,7 +98,7 @@ func TestStream(t *testing.T) {
 	go func() { closed <- client.CloseWrite() }()
 	for range 2 {
 		if n, err := server.Read(make([]byte, 9)); n != 0 || !errors.Is(err, io.EOF) {
-			t.Errorf("behind the close: %d bytes, %v", n, err)
+			t.Errorf("after the close: %d bytes, %v", n, err)
 		}
 	}
 	if err := <-closed; err != nil {
@@ -105,7 +106,8 @@ func TestStream(t *testing.T) {
 	}
 }
 
-// TestReadsAreBounded: one Read never waits for more than maxRead bytes, or a slow peer with a large message would seem silent.
+// One Read never waits for more than maxRead bytes. Otherwise a slow peer with a large message would seem
+// silent.
 func TestReadsAreBounded(t *testing.T) {
 	client, server := pair(t)
 	go func() { _, _ = client.Write(make([]byte, maxMessage)) }()
@@ -114,8 +116,8 @@ func TestReadsAreBounded(t *testing.T) {
 	}
 }
 
-// TestCutIsNoEnd: a socket that breaks isn't io.EOF of a stream, inside a message or between two.
-func TestCutIsNoEnd(t *testing.T) {
+// A broken socket is never reported as io.EOF, inside a message or between two.
+func TestBrokenSocketIsNotEOF(t *testing.T) {
 	for _, header := range [][]byte{nil, {0x82, 0x85}, {0x82, 0x85, 1, 2, 3, 4, 9}} {
 		client, server := pair(t)
 		if _, err := client.Conn.Write(header); err != nil {
@@ -128,7 +130,7 @@ func TestCutIsNoEnd(t *testing.T) {
 	}
 }
 
-// TestDeadline: a deadline of the socket ends a read and a write, and says that it was the time.
+// A deadline of the socket ends a read or a write with a timeout error.
 func TestDeadline(t *testing.T) {
 	client, _ := pair(t)
 	_ = client.SetDeadline(time.Now().Add(20 * time.Millisecond))
@@ -146,7 +148,7 @@ func TestDeadline(t *testing.T) {
 	}
 }
 
-// TestText: a text message ends the connection, and the peer is told why.
+// A text message closes the connection, and the peer is told why.
 func TestText(t *testing.T) {
 	client, server := pair(t)
 	told := make(chan error, 1)
@@ -163,7 +165,7 @@ func TestText(t *testing.T) {
 	}
 }
 
-// ask sends raw bytes and gives the status of the answer and Accept's error.
+// ask sends a raw request, and returns the response's status and the error of Accept.
 func ask(t *testing.T, request string, origins ...string) (int, error) {
 	t.Helper()
 	client, server := sockets(t)
@@ -192,7 +194,7 @@ func ask(t *testing.T, request string, origins ...string) (int, error) {
 	return r.StatusCode, <-failed
 }
 
-// TestHandshakes: who is let in, and what the others are told.
+// Each valid handshake is accepted, and each invalid one gets the matching HTTP status.
 func TestHandshakes(t *testing.T) {
 	request := func(lines ...string) string {
 		return "GET /any HTTP/1.1\r\nHost: mq1:5670\r\n" + strings.Join(lines, "\r\n") + "\r\n\r\n"
@@ -213,7 +215,8 @@ func TestHandshakes(t *testing.T) {
 		{"another subprotocol", request(append(upgrade, "Sec-WebSocket-Protocol: mqtt, amqpx")...), nil, 400},
 		{"no subprotocol", request(upgrade...), nil, 400},
 		{"no WebSocket", request(), nil, 426},
-		{"another version", request(append(good, "Sec-WebSocket-Version: 8")...), nil, 101}, // the first counts
+		// the first version header counts
+		{"another version", request(append(good, "Sec-WebSocket-Version: 8")...), nil, 101},
 		{"HTTP/1.0", strings.Replace(request(good...), "HTTP/1.1", "HTTP/1.0", 1), nil, 426},
 		{"POST", strings.Replace(request(good...), "GET", "POST", 1), nil, 405},
 		{"no key", request(append(upgrade[:3:3], "Sec-WebSocket-Protocol: amqp")...), nil, 400},
@@ -230,7 +233,7 @@ func TestHandshakes(t *testing.T) {
 	}
 }
 
-// TestRefusedByServer: a client says who refused it, and leaves nothing behind.
+// A refused client gets an error that names the server, and its socket is closed.
 func TestRefusedByServer(t *testing.T) {
 	for _, answer := range []string{
 		"HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n", "HTTP/1.1 302 Found\r\nLocation: ws://127.0.0.1:1/\r\nContent-Length: 0\r\n\r\n",
@@ -259,7 +262,7 @@ func TestRefusedByServer(t *testing.T) {
 	}
 }
 
-// TestHostileFrames end the connection with an error, whatever is declared.
+// Invalid frames end the connection with an error.
 func TestHostileFrames(t *testing.T) {
 	for name, b := range map[string][]byte{
 		"unmasked":               {0x82, 0x01, 'x'},
@@ -280,7 +283,7 @@ func TestHostileFrames(t *testing.T) {
 			t.Errorf("%s: %d bytes, error %v", name, n, err)
 		}
 	}
-	// A length that nobody has allocates nothing: what is there is read.
+	// A huge declared length allocates nothing, and the bytes that did arrive can be read.
 	client, server := pair(t)
 	if _, err := client.Conn.Write([]byte{0x82, 0xFF, 0x7F, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0, 0, 0, 0, 'x'}); err != nil {
 		t.Fatal(err)
