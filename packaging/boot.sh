@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Installs the package of dist/ in a new Debian under its own systemd, without a network, and does there what README.md says. As root; make boot calls it.
+# Installs the package from dist/ in a fresh Debian with its own systemd and no network, and follows README.md there.
+# Run it as root, through `make boot`.
 set -euo pipefail
 command -v mmdebstrap systemd-nspawn | wc -l | grep -q 2 || { apt-get update -qq && apt-get install -y -qq --no-install-recommends mmdebstrap systemd-container; }
 root=$(mktemp -d)

@@ -1,7 +1,7 @@
 // Package console serves the files of the web console and of the demo's live page, which are embedded in the binary.
 //
 // The files are plain ES modules with no build step and no third-party code. They get all data from the admin API, so
-// this package knows nothing about the broker, and serves the same bytes to everybody.
+// this package knows nothing about the broker, and serves the same bytes to every client.
 //
 // The pages create elements only through web/lib/dom.js, which never parses markup. The content security policy makes
 // the browser enforce that, so a name or a message body cannot become code.
@@ -43,7 +43,7 @@ func Handler() http.Handler { return site("index.html") }
 // DemoHandler serves the demo's live page at /, and its files below.
 func DemoHandler() http.Handler { return site("demo.html") }
 
-// site is the name of the file that / stands for.
+// site is the name of the file that is served for /.
 type site string
 
 // version is a directory name that changes with the files. The pages load their files through it, so a browser can

@@ -43,7 +43,7 @@ func toUTF8(r io.Reader) io.Reader {
 }
 
 // wideReader converts UTF-16 or UTF-32 to UTF-8. Half a character becomes a byte that is invalid in UTF-8, so that its
-// line is refused. The decoders of golang.org/x/text would substitute U+FFFD, and the damage would be stored.
+// line is refused. The decoders of golang.org/x/text would substitute U+FFFD, and corrupt text would be stored.
 type wideReader struct {
 	in    *bufio.Reader
 	order binary.ByteOrder

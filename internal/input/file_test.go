@@ -58,17 +58,17 @@ func TestUTF16WithoutMarkMayBeginWithAnAccent(t *testing.T) {
 	}
 }
 
-func TestDamagedTextIsRefusedWithItsLine(t *testing.T) {
+func TestCorruptTextIsRefusedWithItsLine(t *testing.T) {
 	head := wide("\ufeffa\nb", binary.LittleEndian, 2)
-	for saved, says := range map[string]string{
+	for saved, wantText := range map[string]string{
 		"a\nK\xf6ln\n":         "line 2: not UTF-8 at column 2",
 		"a\n" + head:           "line 2: not UTF-8 text: it has zero bytes",
 		head + "\x3d\xd8c\x00": "line 2: not UTF-8", // half a surrogate pair
 		head + "c":             "line 2: not UTF-8", // half a code unit
 	} {
 		_, err := Read(strings.NewReader(saved), 100)
-		if !errors.Is(err, ErrEncoding) || !strings.Contains(err.Error(), says) {
-			t.Errorf("%q: %v; want %s", saved, err, says)
+		if !errors.Is(err, ErrEncoding) || !strings.Contains(err.Error(), wantText) {
+			t.Errorf("%q: %v; want %s", saved, err, wantText)
 		}
 	}
 }
@@ -151,7 +151,7 @@ func TestJSONErrorsNameNoGoType(t *testing.T) {
 	type inner struct {
 		Is uint8 `json:"is"`
 	}
-	for text, says := range map[string]string{
+	for text, wantText := range map[string]string{
 		`{"value":"x"}`:                   `"value" must be an object with the keys is, not a JSON string`,
 		`{"value":{"is":300}}`:            `"value.is" must be a whole number from 0 to 255`,
 		`{"body":1}`:                      `no key "body" here; the keys are value {is}, text`,
@@ -167,8 +167,8 @@ func TestJSONErrorsNameNoGoType(t *testing.T) {
 			Text  string `json:"text"`
 		}
 		err := JSON([]byte(text), &into)
-		if (err == nil) != (says == "") || err != nil && !strings.Contains(err.Error(), says) {
-			t.Errorf("%s: %v; want %s", text, err, says)
+		if (err == nil) != (wantText == "") || err != nil && !strings.Contains(err.Error(), wantText) {
+			t.Errorf("%s: %v; want %s", text, err, wantText)
 		}
 	}
 }

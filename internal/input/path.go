@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Path returns the file name that text stands for. If a file has exactly that name, it is text itself. Otherwise it
+// Path returns the file name that text represents. If a file has exactly that name, it is text itself. Otherwise it
 // is [Expand] of text.
 func Path(text string) (string, error) {
 	name, err := Expand(text)

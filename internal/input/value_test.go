@@ -12,7 +12,7 @@ func check[T any](t *testing.T, read func(string) (T, error), cases map[string]a
 	t.Helper()
 	for text, want := range cases {
 		got, err := read(text)
-		if says, refused := want.(string); refused && (err == nil || !strings.Contains(err.Error(), says)) ||
+		if wantText, refused := want.(string); refused && (err == nil || !strings.Contains(err.Error(), wantText)) ||
 			!refused && (err != nil || fmt.Sprint(got) != fmt.Sprint(want)) {
 			t.Errorf("%q: %v, %v; want %v", text, got, err, want)
 		}

@@ -14,7 +14,8 @@ import (
 const (
 	// batchTries is how often a transaction is sent if it is rolled back, for example because a node was lost.
 	batchTries = 10
-	// commitGrace is how long a commit in flight may continue after an interruption. Its outcome says where to resume.
+	// commitGrace is how long a commit in flight may continue after an interruption. Its outcome determines
+	// where to resume.
 	commitGrace = 1500 * time.Millisecond
 	// closeTimeout limits the cleanup after an import. The broker rolls back whatever a closed connection leaves open.
 	closeTimeout = 300 * time.Millisecond
@@ -26,8 +27,8 @@ type numbered struct {
 	line    uint64
 }
 
-// store commits messages in one transaction. If the broker has no room for them, it commits as many as fit, in smaller
-// transactions. Otherwise a queue whose limit is below the batch size could never be filled.
+// store commits messages in one transaction. If the broker lacks capacity for them, it commits as many as fit,
+// in smaller transactions. Otherwise a queue whose limit is below the batch size could never be filled.
 func (i *importer) store(ctx context.Context, messages []numbered) error {
 	for size := len(messages); len(messages) > 0; {
 		part := messages[:min(size, len(messages))]

@@ -1,9 +1,10 @@
-// Package export is messages as JSON lines: out of a queue, through the admin API and without any effect on it, and into one, over AMQP
-// in transactions.
+// Package export converts messages to and from JSON lines. An export reads a queue through the admin API
+// without changing it. An import sends the messages over AMQP, in transactions.
 //
-// Invariants: a line holds all of a message, whatever AMQP types are in it (a message that the sections of a line can't say exactly stands in it
-// encoded as well); a queue's messages come in its order, each that is there throughout exactly once; what an import says is
-// in, is committed.
+// A line preserves the whole message, whatever AMQP types it contains. If the JSON sections cannot represent a
+// message exactly, the line also carries its encoded form. Messages are exported in queue order, and each
+// message that stays in the queue during the export appears exactly once. Whatever an import reports as
+// imported is committed.
 //
-// Package cli calls it. It must not know storage, raft or the state.
+// Package cli is the caller. This package must not depend on storage, raft or the broker state.
 package export

@@ -11,36 +11,39 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 )
 
-// Result is how far an export or an import has come.
+// Result reports the progress of an export or import.
 type Result struct {
-	// Messages is how many.
+	// Messages is the number of messages exported or imported.
 	Messages uint64
-	// Position is the last message's: of an export its position in the queue, of an import the line that it stands in, from 1.
+	// Position identifies the last message: its queue position in an export, or its line number, from 1, in an
+	// import.
 	Position uint64
 }
 
-// askAgain is how long an export goes on asking a node that doesn't answer.
-const askAgain = 30 * time.Second
+// retryTimeout is how long an export keeps retrying a node that does not answer.
+const retryTimeout = 30 * time.Second
 
-// Export writes the messages that b asks for to w, a line each, in the queue's order. What consumers hold is among
-// them; what is settled meanwhile may be missing, and what comes meanwhile may be there. The result says how far it came, also
-// with an error: *admin.StatusError where the queue is gone. Once a node has answered, Export outlasts its restart.
+// Export writes the messages that b selects to w, one per line, in queue order. Messages that consumers have
+// acquired are included. Messages that are settled during the export may be missing, and ones that arrive may
+// be included. Once a node has answered, Export survives a restart of that node.
+//
+// The result is valid even with an error. If the queue is gone, the error is an *admin.StatusError.
 func Export(ctx context.Context, node admin.Client, b admin.Browse, w io.Writer) (r Result, err error) {
 	out := bufio.NewWriterSize(w, 256<<10)
 	r.Position = b.After
-	// answered is when a node last did. It is zero at first: a wrong address is an error at once.
+	// answered is the time of the last response. It starts at zero so that a wrong address fails at once.
 	var answered time.Time
 	var endWait func() // nil unless the last request failed
-	heard := func() {
+	markAnswered := func() {
 		if answered = time.Now(); endWait != nil {
 			endWait()
 			endWait = nil
 		}
 	}
-	defer heard()
+	defer markAnswered()
 	for {
 		slice, err := node.Browse(ctx, b, func(m *admin.Message) error {
-			heard()
+			markAnswered()
 			text, err := Line(b.Queue, m)
 			if err != nil {
 				return fmt.Errorf("message %d: %w", m.Position, err)
@@ -53,16 +56,16 @@ func Export(ctx context.Context, node admin.Client, b admin.Browse, w io.Writer)
 			return nil
 		})
 		var failed *writeError
-		var said *admin.StatusError
+		var status *admin.StatusError
 		switch {
 		case err == nil:
-			heard()
+			markAnswered()
 			if b.Life, b.After = slice.Life, slice.Next; !slice.More {
 				return r, out.Flush()
 			}
 			continue
 		case errors.As(err, &failed), errors.Is(err, errValue), ctx.Err() != nil,
-			errors.As(err, &said) && said.Code < 500, time.Since(answered) > askAgain:
+			errors.As(err, &status) && status.Code < 500, time.Since(answered) > retryTimeout:
 			return r, errors.Join(err, out.Flush())
 		}
 		if endWait == nil && node.Waiting != nil {
@@ -74,9 +77,9 @@ func Export(ctx context.Context, node admin.Client, b admin.Browse, w io.Writer)
 	}
 }
 
-// Line is a message of a queue as one line of JSON, without its end.
+// Line returns a message as one line of JSON, without the newline.
 func Line(queue string, m *admin.Message) ([]byte, error) {
-	return placeOf(queue, m).write(m.Encoded, m.Overlay)
+	return placeOf(queue, m).encode(m.Encoded, m.Overlay)
 }
 
 // LineWithArrival is [Line] with the time at which the message entered the queue, if that is known. An export leaves
@@ -86,19 +89,19 @@ func LineWithArrival(queue string, m *admin.Message) ([]byte, error) {
 	if !m.Arrived.IsZero() {
 		l.Arrived = m.Arrived.Format(time.RFC3339)
 	}
-	return l.write(m.Encoded, m.Overlay)
+	return l.encode(m.Encoded, m.Overlay)
 }
 
 func placeOf(queue string, m *admin.Message) line {
 	return line{Queue: queue, Position: count(m.Position), DeliveryCount: count(m.Count), Held: m.Held}
 }
 
-// writeError is an error of the output.
+// writeError marks a failure to write the output, which is not retried.
 type writeError struct{ error }
 
 func (e *writeError) Unwrap() error { return e.error }
 
-// pause is between two tries.
+// pause waits between two attempts.
 func pause(ctx context.Context) error {
 	timer := time.NewTimer(200 * time.Millisecond)
 	defer timer.Stop()

@@ -12,15 +12,16 @@ import (
 )
 
 const (
-	// batchMessages and batchBytes are about what one transaction of an import has at most.
+	// batchMessages and batchBytes are the approximate limits of one import transaction.
 	batchMessages = 1000
 	batchBytes    = 8 << 20
 )
 
-// ErrUnknown says that it isn't known whether the last transaction was committed; the error that wraps it names it.
+// ErrUnknown means that the outcome of the last transaction is unknown. The wrapping error names the
+// transaction.
 var ErrUnknown = errors.New("oncemq: it isn't known whether the last lines were committed")
 
-// ImportOptions say what an import leaves out.
+// ImportOptions configures [Import].
 type ImportOptions struct {
 	// After is the last line to skip, counted from 1.
 	After uint64
@@ -31,11 +32,13 @@ type ImportOptions struct {
 	Waiting func(what func() string) (end func())
 }
 
-// Import sends the messages of the lines of r to a queue, in their order, in transactions of about a thousand.
-// progress is called when one is committed: all lines up to its Position are in then, exactly once, and none behind it.
+// Import sends the messages in the lines of r to a queue, in order, in transactions of about a thousand. It
+// calls progress after each commit. At that point all lines up to Position are imported exactly once, and no
+// later line is.
 //
-// The same holds of the result with an error, but for ErrUnknown: then the lines behind it, as many as one
-// transaction has, are all in or none, and the error has the transaction's id for [oncemq.Client.Outcome].
+// The same holds for the result that is returned with an error, except for ErrUnknown. In that case the lines
+// of the next transaction are either all imported or not at all, and the error contains the transaction ID for
+// [oncemq.Client.Outcome].
 func Import(ctx context.Context, client *oncemq.Client, queue string, r io.Reader, opts ImportOptions,
 	progress func(Result),
 ) (done Result, err error) {
@@ -71,11 +74,11 @@ type importer struct {
 	in   *input.Lines
 	at   uint64 // the last line that was read
 	done Result
-	// restores: messages are marked to bypass duplicate detection.
+	// restores marks messages to bypass duplicate detection.
 	restores bool
 }
 
-// next is the next line; io.EOF behind the last.
+// next returns the next line, or io.EOF after the last.
 func (i *importer) next() ([]byte, error) {
 	text, err := i.in.Next()
 	i.at = i.in.Number()
@@ -119,7 +122,7 @@ func (i *importer) read(ctx context.Context) (messages []numbered, more bool, er
 	return messages, true, nil
 }
 
-// committed says how far the import has come.
+// committed describes the import's progress for an error message.
 func (i *importer) committed() string {
 	if i.done.Position == 0 {
 		return "nothing was imported"

@@ -14,9 +14,10 @@ import (
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
-// line is a message as a line of JSON. Sections that the message doesn't have are left out.
+// line is the JSON form of a message. Absent sections are omitted.
 type line struct {
-	// Queue, Position, DeliveryCount, Held and Arrived say where it was; an import passes over them.
+	// Queue, Position, DeliveryCount, Held and Arrived describe the message's place in its queue. An import
+	// ignores them.
 	Queue         string `json:"queue,omitempty"`
 	Position      count  `json:"position,omitempty"`
 	DeliveryCount count  `json:"delivery-count,omitempty"`
@@ -28,12 +29,14 @@ type line struct {
 	MessageAnnotations    any            `json:"message-annotations,omitempty"`
 	Properties            map[string]any `json:"properties,omitempty"`
 	ApplicationProperties any            `json:"application-properties,omitempty"`
-	// Data has an element for each section, in base64; Sequence likewise; Value is an object around the value, as null is one.
-	Data     []string `json:"data,omitempty"`
-	Sequence []any    `json:"sequence,omitempty"`
-	Value    *valued  `json:"value,omitempty"`
-	Footer   any      `json:"footer,omitempty"`
-	// Encoded is the message as it stood on the wire, where the sections above don't say it exactly. It counts, and they don't.
+	// Data (in base64) and Sequence have one element per section. Value wraps its value in an object, because
+	// null is a valid body.
+	Data     []string   `json:"data,omitempty"`
+	Sequence []any      `json:"sequence,omitempty"`
+	Value    *valueBody `json:"value,omitempty"`
+	Footer   any        `json:"footer,omitempty"`
+	// Encoded is the message in wire format. It is set if the sections above cannot represent the message
+	// exactly, and then takes precedence over them.
 	Encoded string `json:"encoded,omitempty"`
 }
 
@@ -50,12 +53,12 @@ func (c *count) UnmarshalJSON(text []byte) error {
 	return nil
 }
 
-// valued is the body that is one value.
-type valued struct {
+// valueBody is an amqp-value body.
+type valueBody struct {
 	Is any `json:"is"`
 }
 
-// The names of the fields of the two sections that are lists, in their order.
+// The field names of the two sections that are lists, in wire order.
 var (
 	headerFields     = []string{"durable", "priority", "ttl", "first-acquirer", "delivery-count"}
 	propertiesFields = []string{
@@ -64,7 +67,7 @@ var (
 	}
 )
 
-// limits are for messages that the broker has taken.
+// limits is generous, because the broker has already accepted these messages.
 var limits = msgcodec.Limits{MaxBytes: 256 << 20, MaxElements: 1 << 24}
 
 // section is one section of a message, decoded.
@@ -73,7 +76,8 @@ type section struct {
 	value any
 }
 
-// sections decodes a message; absent fields at the end of a list are cut, so that equal messages are equal.
+// sections decodes a message. Trailing null fields of a list are removed, so that equivalent messages compare
+// equal.
 func sections(message []byte) (all []section, err error) {
 	for len(message) > 0 {
 		v, n, err := msgcodec.DecodeValue(message, limits)
@@ -100,8 +104,9 @@ func sections(message []byte) (all []section, err error) {
 	return all, nil
 }
 
-// write is the line of a message: l says where it was. What the sections of a line can't say exactly is added as it is.
-func (l line) write(message, overlay []byte) ([]byte, error) {
+// encode returns the JSON line for a message whose place in the queue is in l. It adds the wire format if the
+// JSON sections cannot represent the message exactly.
+func (l line) encode(message, overlay []byte) ([]byte, error) {
 	message = unmarkRestored(message)
 	if len(overlay) > 0 {
 		var err error
@@ -115,7 +120,7 @@ func (l line) write(message, overlay []byte) ([]byte, error) {
 		err = exact.setSections(all)
 	}
 	if err == nil {
-		if text, same := exact.same(message, all); same {
+		if text, same := exact.roundTrips(message, all); same {
 			return text, nil
 		}
 	} else {
@@ -125,8 +130,8 @@ func (l line) write(message, overlay []byte) ([]byte, error) {
 	return json.Marshal(&exact)
 }
 
-// same is the line's text, and whether it means the same message.
-func (l *line) same(message []byte, all []section) (text []byte, same bool) {
+// roundTrips returns the line's JSON text and reports whether it decodes to the same message.
+func (l *line) roundTrips(message []byte, all []section) (text []byte, same bool) {
 	text, err := json.Marshal(l)
 	if err != nil {
 		return nil, false
@@ -143,8 +148,9 @@ func (l *line) same(message []byte, all []section) (text []byte, same bool) {
 	return text, err == nil && reflect.DeepEqual(all, back)
 }
 
-// annotated merges annotations that came later over those of the message. One that the broker has moved loses the
-// expiry that it was sent with, as it does for consumers: otherwise it would expire as soon as it is imported.
+// annotated merges the broker's later annotations over those of the message. A message that the broker has
+// moved loses its original expiry, as it does for consumers. Otherwise it would expire as soon as it is
+// imported.
 func annotated(message, overlay []byte) ([]byte, error) {
 	s, err := msgcodec.ParseSections(message, limits)
 	if err != nil {
@@ -207,7 +213,7 @@ func (l *line) setSections(all []section) error {
 		case msgcodec.SectionAMQPSequence:
 			l.Sequence = append(l.Sequence, typedList(list))
 		case msgcodec.SectionAMQPValue:
-			l.Value = &valued{typed(s.value)}
+			l.Value = &valueBody{typed(s.value)}
 		case msgcodec.SectionData:
 			b, ok := s.value.([]byte)
 			if !ok {
@@ -224,7 +230,7 @@ func (l *line) setSections(all []section) error {
 	return nil
 }
 
-// named gives a list's fields their names; an empty list is an empty object.
+// named returns the fields of a list by name. An empty list gives an empty object.
 func named(names []string, list msgcodec.List) (map[string]any, error) {
 	if len(list) > len(names) {
 		return nil, fmt.Errorf("%w: %d fields of %d", errValue, len(list), len(names))
@@ -281,7 +287,7 @@ func (l *line) message() ([]byte, error) {
 	return e.b, e.err
 }
 
-// encoder encodes sections; the first error sticks.
+// encoder encodes sections and keeps the first error.
 type encoder struct {
 	b   []byte
 	err error

@@ -19,7 +19,7 @@ func described(code uint64, v any) []byte {
 	return msgcodec.AppendValue(nil, &msgcodec.Described{Descriptor: code, Value: v})
 }
 
-// everyType has a value of every AMQP type, and those that JSON would spoil.
+// everyType has a value of every AMQP type, including values that plain JSON would corrupt.
 var everyType = msgcodec.List{
 	nil, true, false, uint8(200), uint16(60000), uint32(math.MaxUint32), uint64(math.MaxUint64), uint64(0), int8(-128),
 	int16(-32768), int32(math.MinInt32),
@@ -44,7 +44,7 @@ var everyType = msgcodec.List{
 	&msgcodec.Described{Descriptor: uint64(1 << 40), Value: "x"},
 }
 
-// messages are whole messages, by what is special about them.
+// messages holds complete messages, keyed by what is special about them.
 var messages = map[string][]byte{
 	"all sections": bytes.Join([][]byte{
 		described(msgcodec.SectionHeader, msgcodec.List{true, uint8(7), uint32(60000), nil, uint32(3)}),
@@ -86,11 +86,10 @@ func slicesOf(code uint64, values ...any) (b []byte) {
 	return b
 }
 
-// TestLossless: a message that went through a line is the one that it was: the same sections with the same
-// values of the same types.
-func TestLossless(t *testing.T) {
+// A message that is exported and imported keeps the same sections, values and types.
+func TestLineRoundTripIsLossless(t *testing.T) {
 	for what, message := range messages {
-		text, err := line{Queue: "q", Position: 9}.write(message, nil)
+		text, err := line{Queue: "q", Position: 9}.encode(message, nil)
 		if err != nil {
 			t.Fatalf("%s: %v", what, err)
 		}
@@ -111,30 +110,30 @@ func TestLossless(t *testing.T) {
 		if b := l.Encoded; (what == "an empty header") != (b != "") {
 			t.Errorf("%s: encoded as well: %v\n%s", what, b != "", text)
 		}
-		if !bytes.Equal(got, message) && what != "symbolic descriptors" { // ours is the smallest encoding, as are these
+		if !bytes.Equal(got, message) && what != "symbolic descriptors" { // both use the smallest encoding
 			t.Errorf("%s: other bytes\n%x\n%x", what, message, got)
 		}
 	}
 }
 
-// TestLineOfOtherEncodings: larger encodings of the same values are the same message; whatever can't be read
-// is there as it is.
+// A longer encoding of the same values gives the same line. A message that cannot be decoded is exported in
+// wire format.
 func TestLineOfOtherEncodings(t *testing.T) {
 	large := []byte{0x00, 0x80, 0, 0, 0, 0, 0, 0, 0, msgcodec.SectionData, 0xb0, 0, 0, 0, 1, 'x'} // ulong, vbin32
-	text, err := line{}.write(large, nil)
+	text, err := line{}.encode(large, nil)
 	if want := `{"data":["eA=="]}`; err != nil || string(text) != want {
 		t.Errorf("%s, %v; want %s", text, err, want)
 	}
 	strange := described(0x99, "no section of ours")
-	text, err = line{}.write(strange, nil)
+	text, err = line{}.encode(strange, nil)
 	if want := fmt.Sprintf(`{"encoded":%q}`, base64.StdEncoding.EncodeToString(strange)); err != nil ||
 		string(text) != want {
 		t.Errorf("%s, %v; want %s", text, err, want)
 	}
 }
 
-// TestOverlay: what the broker has noted of a message is part of what comes out.
-func TestOverlay(t *testing.T) {
+// The export includes the annotations that the broker has added to a message.
+func TestLineIncludesBrokerAnnotations(t *testing.T) {
 	message := slicesOf(msgcodec.SectionMessageAnnotations,
 		msgcodec.Map{{Key: msgcodec.Symbol("a"), Value: "old"}, {Key: msgcodec.Symbol("b"), Value: "kept"}})
 	message = append(described(msgcodec.SectionHeader, msgcodec.List{true}),
@@ -142,7 +141,7 @@ func TestOverlay(t *testing.T) {
 	over := msgcodec.AppendValue(nil, msgcodec.Map{
 		{Key: msgcodec.Symbol("a"), Value: "new"}, {Key: msgcodec.Symbol("c"), Value: uint32(1)},
 	})
-	text, err := line{}.write(message, over)
+	text, err := line{}.encode(message, over)
 	want := `{"header":{"durable":true},"message-annotations":[[{"symbol":"a"},"new"],[{"symbol":"b"},` +
 		`"kept"],[{"symbol":"c"},{"uint":1}]],"data":["eA=="]}`
 	if err != nil || string(text) != want {
@@ -150,8 +149,8 @@ func TestOverlay(t *testing.T) {
 	}
 }
 
-// TestHostileLines: nothing but a line is read as one, and nothing panics.
-func TestHostileLines(t *testing.T) {
+// Invalid lines are rejected, and corrupted lines cause no panic.
+func TestInvalidLinesAreRejected(t *testing.T) {
 	for _, text := range []string{
 		``, `{`, `null x`, `[]`, `{"data":[5]}`, `{"data":["!"]}`, `{"unknown":1}`, `{"value":{"is":{"int":1.5}}}`,
 		`{"value":{"is":{"int":99999999999}}}`,
@@ -172,14 +171,14 @@ func TestHostileLines(t *testing.T) {
 	}
 	rng := rand.New(rand.NewPCG(1, 2))
 	for _, message := range messages {
-		text, err := line{}.write(message, nil)
+		text, err := line{}.encode(message, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for range 300 {
-			spoilt := bytes.Clone(text)
-			spoilt[rng.IntN(len(spoilt))] ^= 1 << rng.IntN(8)
-			if l, err := parse(spoilt); err == nil {
+			corrupted := bytes.Clone(text)
+			corrupted[rng.IntN(len(corrupted))] ^= 1 << rng.IntN(8)
+			if l, err := parse(corrupted); err == nil {
 				_, _ = l.message()
 			}
 		}
@@ -199,7 +198,7 @@ func TestMovedMessageIsExportedWithoutItsOldExpiry(t *testing.T) {
 		"moved":                {nil, false},
 		"sent with its deaths": {msgcodec.AppendMessageAnnotations(nil, deaths), true},
 	} {
-		text, err := line{}.write(slices.Concat(header, c.annotations, rest), msgcodec.AppendValue(nil, deaths))
+		text, err := line{}.encode(slices.Concat(header, c.annotations, rest), msgcodec.AppendValue(nil, deaths))
 		has := func(part string) bool { return bytes.Contains(text, []byte(part)) }
 		if err != nil || !has("kept") || !has("body") || has(`"ttl"`) != c.expires || has("expiry") != c.expires {
 			t.Errorf("%s: %s, %v", name, text, err)

@@ -14,14 +14,15 @@ import (
 	"github.com/oncemq/oncemq/internal/message"
 )
 
-// errValue is a value that isn't one of a line.
+// errValue reports an AMQP value that is invalid in a line.
 var errValue = errors.New("oncemq: invalid AMQP value")
 
-// exact is the highest whole number that every JSON reader takes exactly; those beyond are written as strings.
-const exact = 1 << 53
+// maxExactInteger is the largest integer that every JSON reader handles exactly. Larger ones are written as
+// strings.
+const maxExactInteger = 1 << 53
 
-// typed is an AMQP value as JSON: null, booleans and strings are those of JSON; anything else is an object whose one key is the
-// type's name.
+// typed converts an AMQP value to its JSON form. Null, booleans and strings map directly. Any other value
+// becomes an object whose only key is the type name.
 func typed(v any) any {
 	is := func(name string, v any) any { return map[string]any{name: v} }
 	switch x := v.(type) {
@@ -32,9 +33,9 @@ func typed(v any) any {
 	case []byte:
 		return is("binary", base64.StdEncoding.EncodeToString(x))
 	case float32:
-		return is("float", real(float64(x), 32, uint64(math.Float32bits(x))))
+		return is("float", floatToJSON(float64(x), 32, uint64(math.Float32bits(x))))
 	case float64:
-		return is("double", real(x, 64, math.Float64bits(x)))
+		return is("double", floatToJSON(x, 64, math.Float64bits(x)))
 	case message.UUID:
 		return is("uuid", hex.EncodeToString(x[:]))
 	case message.Decimal32:
@@ -55,7 +56,7 @@ func typed(v any) any {
 	return typedInteger(v)
 }
 
-// integers are the types of whole numbers: name, bits, whether they have a sign, and the Go value.
+// integers describes the integer types by name: their width, signedness and conversion to a Go value.
 var integers = map[string]struct {
 	bits   int
 	signed bool
@@ -83,7 +84,7 @@ func typedInteger(v any) any {
 	case uint32:
 		name = "uint"
 	case uint64:
-		name, small = "ulong", x <= exact
+		name, small = "ulong", x <= maxExactInteger
 	case int8:
 		name = "byte"
 	case int16:
@@ -91,12 +92,12 @@ func typedInteger(v any) any {
 	case int32:
 		name = "int"
 	case int64:
-		name, small = "long", x <= exact && x >= -exact
+		name, small = "long", x <= maxExactInteger && x >= -maxExactInteger
 	case message.Char:
 		name, text = "char", fmt.Sprint(int32(x))
 	case message.Timestamp:
-		name, text, small = "timestamp", fmt.Sprint(int64(x)), x <= exact && x >= -exact
-	default: // what a later decoder brings; the message is then written encoded as well
+		name, text, small = "timestamp", fmt.Sprint(int64(x)), x <= maxExactInteger && x >= -maxExactInteger
+	default: // a type added to the decoder later; the line then includes the wire format
 		return map[string]any{"unknown": text}
 	}
 	if small {
@@ -105,8 +106,8 @@ func typedInteger(v any) any {
 	return map[string]any{name: text}
 }
 
-// real is a number, or the bits of one that JSON has no number for.
-func real(f float64, bits int, raw uint64) any {
+// floatToJSON returns f as a JSON number, or its bits in hexadecimal if it is NaN or infinite.
+func floatToJSON(f float64, bits int, raw uint64) any {
 	if math.IsNaN(f) || math.IsInf(f, 0) {
 		return fmt.Sprintf("%0*x", bits/4, raw)
 	}
@@ -129,7 +130,7 @@ func typedMap(m message.Map) [][2]any {
 	return all
 }
 
-// untyped is the inverse of typed, of JSON whose numbers are json.Number.
+// untyped is the inverse of typed. Numbers in v must be json.Number.
 func untyped(v any) (any, error) {
 	switch x := v.(type) {
 	case nil, bool, string:
@@ -149,7 +150,7 @@ func untyped(v any) (any, error) {
 func ofType(name string, v any) (any, error) {
 	if of, ok := integers[name]; ok {
 		i, u, err := untypedInteger(v, of.bits, of.signed)
-		return of.of(i, u), wrong(name, v, err)
+		return of.of(i, u), invalidValue(name, v, err)
 	}
 	switch name {
 	case "list":
@@ -165,7 +166,7 @@ func ofType(name string, v any) (any, error) {
 			err = errValue
 		}
 		if err != nil {
-			return nil, wrong(name, v, err)
+			return nil, invalidValue(name, v, err)
 		}
 		return &message.Described{Descriptor: l[0], Value: l[1]}, nil
 	case "float", "double":
@@ -173,7 +174,7 @@ func ofType(name string, v any) (any, error) {
 	}
 	text, ok := v.(string)
 	if !ok {
-		return nil, wrong(name, v, errValue)
+		return nil, invalidValue(name, v, errValue)
 	}
 	return ofText(name, text)
 }
@@ -204,14 +205,14 @@ func ofText(name, text string) (any, error) {
 		if err == nil && copy(into, b) != len(b) || len(b) != len(into) {
 			err = errValue
 		}
-		return wrong(name, text, err)
+		return invalidValue(name, text, err)
 	}
 	switch name {
 	case "symbol":
 		return message.Symbol(text), nil
 	case "binary":
 		b, err := base64.StdEncoding.DecodeString(text)
-		return b, wrong(name, text, err)
+		return b, invalidValue(name, text, err)
 	case "uuid":
 		var x message.UUID
 		err := fixed(x[:])
@@ -244,20 +245,20 @@ func untypedReal(name string, v any) (any, error) {
 	// A string has the bits in hexadecimal, or else it is a number in quotes.
 	if text, ok := v.(string); ok && len(text) == bits/4 && strings.Trim(text, "0123456789abcdefABCDEF") == "" {
 		if raw, err = strconv.ParseUint(text, 16, bits); bits == 32 {
-			return math.Float32frombits(uint32(raw)), wrong(name, v, err)
+			return math.Float32frombits(uint32(raw)), invalidValue(name, v, err)
 		}
-		return math.Float64frombits(raw), wrong(name, v, err)
+		return math.Float64frombits(raw), invalidValue(name, v, err)
 	}
 	if f, err = strconv.ParseFloat(input.Trim(fmt.Sprint(v)), bits); bits == 32 {
-		return float32(f), wrong(name, v, err)
+		return float32(f), invalidValue(name, v, err)
 	}
-	return f, wrong(name, v, err)
+	return f, invalidValue(name, v, err)
 }
 
 func untypedList(v any) ([]any, error) {
 	l, ok := v.([]any)
 	if !ok {
-		return nil, wrong("list", v, errValue)
+		return nil, invalidValue("list", v, errValue)
 	}
 	all := make([]any, len(l))
 	var err error
@@ -272,13 +273,13 @@ func untypedList(v any) ([]any, error) {
 func untypedMap(v any) (message.Map, error) {
 	l, ok := v.([]any)
 	if !ok {
-		return nil, wrong("map", v, errValue)
+		return nil, invalidValue("map", v, errValue)
 	}
 	m := make(message.Map, len(l))
 	for i := range l {
 		pair, err := untypedList(l[i])
 		if raw, _ := l[i].([]any); len(raw) != 2 {
-			return nil, wrong("map", l[i], errValue)
+			return nil, invalidValue("map", l[i], errValue)
 		} else if err != nil {
 			return nil, err
 		}
@@ -291,7 +292,7 @@ func untypedArray(v any) (any, error) {
 	o, _ := v.(map[string]any)
 	kind, err := strconv.ParseUint(fmt.Sprint(o["type"]), 16, 8)
 	if err != nil {
-		return nil, wrong("array", v, err)
+		return nil, invalidValue("array", v, err)
 	}
 	descriptor, err := untyped(o["descriptor"])
 	if err != nil {
@@ -301,8 +302,9 @@ func untypedArray(v any) (any, error) {
 	return message.Array{Type: message.Type(kind), Descriptor: descriptor, Items: items}, err
 }
 
-// wrong says what is no value of a type; nil where err is.
-func wrong(name string, v any, err error) error {
+// invalidValue returns an error that explains why v is not a valid value of the named type, or nil if err is
+// nil.
+func invalidValue(name string, v any, err error) error {
 	if err == nil {
 		return nil
 	}

@@ -16,7 +16,7 @@ import (
 type oldAddress struct {
 	// name is what the old broker's rules saw, which may have a prefix such as "jms.queue.".
 	name, kind string
-	// queues has the declarations with settings of their own. A nil one stands for queues that clients create.
+	// queues has the declarations with settings of their own. A nil one represents queues that clients create.
 	queues []*element
 }
 
@@ -42,7 +42,7 @@ func (a *addresses) names(kind string) []string {
 }
 
 // declare adds an address, and returns it with its name in OncemQ. If it cannot have that name, or another address has
-// it, declare says why in a note that covers e, and returns no name.
+// it, declare explains why in a note that covers e, and returns no name.
 func (a *addresses) declare(e *element, oldName, kind string) (old *oldAddress, name string) {
 	old = &oldAddress{name: oldName, kind: kind}
 	name, _ = command.CutPrefix(oldName)

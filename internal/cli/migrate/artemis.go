@@ -78,7 +78,7 @@ func withoutPrefixes(p string) (patterns []string) {
 // prefixes has the prefixes that OncemQ removes from a name. Read only.
 var prefixes = []string{"jms.queue.", "jms.topic.", "queue://", "topic://", "/queue/", "/topic/"}
 
-// artemisNames knows which addresses of the old broker a name of OncemQ stands for.
+// artemisNames knows which addresses of the old broker a name of OncemQ represents.
 type artemisNames struct {
 	syntax   syntax
 	declared *addresses
@@ -132,7 +132,7 @@ func (n *artemisNames) isManagement(name string) bool {
 		strings.HasPrefix(name, "$") || strings.HasPrefix(name, n.operationPrefix)
 }
 
-// oldAddresses returns the addresses whose clients reach a name. An undeclared name stands for itself, and also for
+// oldAddresses returns the addresses whose clients reach a name. An undeclared name represents itself, and also
 // itself with a prefix if one of the rules was written for that. Where JMS destinations have a prefix, it is the
 // other way round.
 func (n *artemisNames) oldAddresses(name string, rules []*rule) (all []*oldAddress) {

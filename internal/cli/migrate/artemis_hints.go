@@ -36,7 +36,8 @@ var artemisHints = []hint{
 	newHint(Unsupported, "(default-)?purge-on-no-consumers|auto-delete-.*",
 		"a queue keeps its messages; auto-delete removes only an empty, unused address that a client created"),
 	newHint(Unsupported, "(temporary-queue|uuid)-namespace", "temporary addresses follow only the policies for * and #"),
-	newHint(Unsupported, "default-(queue|address)-routing-type", "the client specifies whether it means a queue or a topic"),
+	newHint(Unsupported, "default-(queue|address)-routing-type",
+		"the client specifies whether it means a queue or a topic"),
 	newHint(Unsupported, "mqtt-.*", "OncemQ does not speak MQTT"),
 	newHint(Unsupported, "(default-)?(group-(rebalance|rebalance-pause-dispatch|buckets|first-key)|"+
 		"(consumers|delay)-before-dispatch)|enable-ingress-timestamp|(populate|reject-empty)-validated-user|"+

@@ -20,7 +20,7 @@ var (
 // syntax is the old broker's wildcard syntax.
 type syntax struct {
 	delimiter, one, many string
-	// hornetQ is set for HornetQ, whose # stands for at least one character.
+	// hornetQ is set for HornetQ, whose # represents at least one character.
 	hornetQ bool
 }
 

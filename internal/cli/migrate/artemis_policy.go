@@ -97,7 +97,7 @@ func (pr *policyReader) readBackOff(p policy, s inherited) {
 	}
 }
 
-// target returns the queue that a dead-letter or expiry address stands for, or fallback if it cannot be a queue.
+// target returns the queue that a dead-letter or expiry address represents, or fallback if it cannot be a queue.
 func (pr *policyReader) target(e *element, fallback, shown string) string {
 	name, routing := command.CutPrefix(pr.r.text(e))
 	switch {
@@ -150,7 +150,7 @@ func (pr *policyReader) readExpiry(p policy, s inherited) {
 }
 
 // readLimits translates the limit at which Artemis stops taking messages. Under the policy PAGE, the max-size settings
-// only say when messages move to disk, and the page limits count only if there is a page-full-policy.
+// only control when messages move to disk, and the page limits count only if there is a page-full-policy.
 func (pr *policyReader) readLimits(p policy, s inherited) {
 	whenFull, bytes, messages := s["address-full-policy"], s["max-size-bytes"], s["max-size-messages"]
 	if cmp.Or(pr.r.text(whenFull), "PAGE") == "PAGE" {

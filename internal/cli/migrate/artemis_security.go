@@ -37,9 +37,9 @@ type securitySettings struct {
 	security []*rule
 	// perQueue has the rules for ADDRESS::QUEUE, by address and queue. They replace the address's rule for that queue.
 	perQueue map[string]map[string]*rule
-	// holders has the roles by permission type, and rights OncemQ's permissions by role.
+	// holders has the roles by permission type, and granted has OncemQ's permissions by role.
 	holders map[*rule]map[string][]string
-	rights  map[*rule]map[string]command.Right
+	granted map[*rule]map[string]command.Right
 	// temporary is the name under which a temporary address without a prefix is checked.
 	temporary string
 	// checksOperations is set if a management message needs view or edit as well as manage.
@@ -51,7 +51,7 @@ type securitySettings struct {
 func readSecurity(r *report, config *element, names *artemisNames, settings *addressSettings) *securitySettings {
 	s := &securitySettings{
 		r: r, names: names, perQueue: map[string]map[string]*rule{}, holders: map[*rule]map[string][]string{},
-		rights: map[*rule]map[string]command.Right{}, temporary: anyWord, shared: settings.sharedDeadLetterAddresses,
+		granted: map[*rule]map[string]command.Right{}, temporary: anyWord, shared: settings.sharedDeadLetterAddresses,
 		checksOperations: r.boolean(config.peek("management-message-rbac")),
 	}
 	if namespace := r.text(config.peek("uuid-namespace")); namespace != "" {
@@ -96,18 +96,18 @@ func (s *securitySettings) readPermissions(x *rule) {
 	if s.names.syntax.hornetQ {
 		holders["browse"] = holders["consume"]
 	}
-	s.holders[x], s.rights[x] = holders, map[string]command.Right{}
-	for _, right := range slices.Sorted(maps.Keys(addressPermissions)) {
-		kinds := addressPermissions[right]
+	s.holders[x], s.granted[x] = holders, map[string]command.Right{}
+	for _, permission := range slices.Sorted(maps.Keys(addressPermissions)) {
+		kinds := addressPermissions[permission]
 		if s.names.prefixed { // these versions had no permissions for addresses
 			kinds = kinds[:1]
 		}
 		first, last := holders[kinds[0]], holders[kinds[len(kinds)-1]]
 		for _, role := range slices.Concat(first, last) {
 			if slices.Contains(first, role) && slices.Contains(last, role) {
-				s.rights[x][role] |= right
+				s.granted[x][role] |= permission
 			} else if !s.names.isForManagement(x) {
-				s.r.note(Changed, x.e, "the role %q does not get %s, which covers both %s", role, right,
+				s.r.note(Changed, x.e, "the role %q does not get %s, which covers both %s", role, permission,
 					strings.Join(kinds, " and "))
 			}
 		}
@@ -149,7 +149,7 @@ func (s *securitySettings) permissions(name string) (all []ruling) {
 			answer := ruling{scope: strconv.Quote(showWitness(address.name))}
 			if x != nil {
 				answer = ruling{
-					from: x.e, scope: strconv.Quote(x.text), rights: s.rights[x],
+					from: x.e, scope: strconv.Quote(x.text), permissions: s.granted[x],
 					namesDeadLetters: x.namesDeadLetters(), confined: s.confined(x, address, name),
 				}
 			}
@@ -236,7 +236,7 @@ func (s *securitySettings) management() ruling {
 	granted := map[string]command.Right{
 		"manage": command.RightManage | command.RightView, "view": command.RightView, "edit": command.RightManage,
 	}
-	all := ruling{rights: map[string]command.Right{}}
+	all := ruling{permissions: map[string]command.Right{}}
 	for _, x := range s.security {
 		for _, e := range x.e.all("permission") {
 			kind := s.r.required(e, "type")
@@ -250,7 +250,7 @@ func (s *securitySettings) management() ruling {
 				case slices.ContainsFunc(governing[kind], lacks):
 					s.r.note(Changed, e, "the role %q had it for only some operations, so it does not get it", role)
 				default:
-					all.rights[role] |= granted[kind]
+					all.permissions[role] |= granted[kind]
 					all.from = cmp.Or(all.from, x.e)
 				}
 			}

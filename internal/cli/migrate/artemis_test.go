@@ -261,7 +261,10 @@ func TestSettingsThatNoPolicyCanHoldAreRefused(t *testing.T) {
 func TestTheFinalCheckRefusesAWiderGrant(t *testing.T) {
 	t.Parallel()
 	file := &definitions.File{Roles: map[string]admin.Access{"r": {Grants: map[string][]string{"#": {"send"}}}}}
-	p := &probe{witness: witness{name: "a"}, rulings: []ruling{{rights: map[string]command.Right{"r": command.RightView}}}}
+	p := &probe{
+		witness: witness{name: "a"},
+		rulings: []ruling{{permissions: map[string]command.Right{"r": command.RightView}}},
+	}
 	err := verify(file, map[string][]string{"r": {"r"}}, []*probe{p}, ruling{})
 	if err == nil || err.Error() != `the role "r" would gain send on "a"` {
 		t.Error(err)

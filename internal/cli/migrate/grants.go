@@ -16,23 +16,23 @@ import (
 // roles is the translation of the old broker's roles.
 type roles struct {
 	access map[string]admin.Access
-	// names has the roles that stand for each role of the old broker.
+	// names has the roles that represent each role of the old broker.
 	names map[string][]string
 }
 
-// allowed returns the permissions that a role had on every address that p stands for. On a temporary address only
+// allowed returns the permissions that a role had on every address that p represents. On a temporary address only
 // send can be granted, so the others are harmless.
 func (p *probe) allowed(role string, management ruling) command.Right {
-	rights := command.AllRights
+	permissions := command.AllRights
 	for _, x := range p.rulings {
-		if rights &= x.rights[role]; x.confined[role] {
-			rights &^= command.RightConsume
+		if permissions &= x.permissions[role]; x.confined[role] {
+			permissions &^= command.RightConsume
 		}
 	}
 	if p.temporary() {
-		rights |= command.AllRights &^ command.RightSend
+		permissions |= command.AllRights &^ command.RightSend
 	}
-	return rights | management.rights[role]
+	return permissions | management.permissions[role]
 }
 
 // grantable returns the permissions that a grant on the pattern of p is made for. OncemQ creates dead-letter queues
@@ -78,7 +78,7 @@ func writeRoles(r *report, probes []*probe, management ruling) roles {
 	}
 	for _, p := range probes {
 		for _, x := range []ruling{p.rulings[0], management} {
-			for role := range x.rights {
+			for role := range x.permissions {
 				g.grant(p, role, x.from)
 			}
 		}
@@ -92,9 +92,9 @@ func writeRoles(r *report, probes []*probe, management ruling) roles {
 
 // grant gives a role what it may have on the whole pattern of p, and does not have yet.
 func (g *granter) grant(p *probe, role string, from *element) {
-	rights := p.grantable() &^ g.granted[p][role]
+	permissions := p.grantable() &^ g.granted[p][role]
 	for _, other := range g.matched[p] {
-		if rights &= other.allowed(role, g.management); rights == 0 {
+		if permissions &= other.allowed(role, g.management); permissions == 0 {
 			return
 		}
 	}
@@ -102,11 +102,11 @@ func (g *granter) grant(p *probe, role string, from *element) {
 		g.r.note(Unsupported, from, "no grant can name the address %.300q", p.pattern)
 		return
 	}
-	permit := command.Permit{Grants: []command.Grant{{Pattern: p.pattern, Rights: rights}}}
+	permit := command.Permit{Grants: []command.Grant{{Pattern: p.pattern, Rights: permissions}}}
 	g.grants[role], g.first[role] = append(g.grants[role], permit.Grants...), cmp.Or(g.first[role], from)
 	for _, other := range g.matched[p] {
-		if permit.Allows(rights, other.name) {
-			g.granted[other][role] |= rights
+		if permit.Allows(permissions, other.name) {
+			g.granted[other][role] |= permissions
 		}
 	}
 }
@@ -125,8 +125,8 @@ func (g *granter) reportWithheld(probes []*probe) {
 			advice = "add a grant if it needs one"
 		}
 		for _, x := range p.rulings {
-			for _, role := range slices.Sorted(maps.Keys(x.rights)) {
-				lost := x.rights[role] & p.grantable() &^ g.granted[p][role] &^ reported[holder{x.from, role}]
+			for _, role := range slices.Sorted(maps.Keys(x.permissions)) {
+				lost := x.permissions[role] & p.grantable() &^ g.granted[p][role] &^ reported[holder{x.from, role}]
 				for scope, part := g.obstacle(p, role, lost); part != 0; scope, part = g.obstacle(p, role, lost) {
 					lost &^= part
 					reported[holder{x.from, role}] |= part
@@ -139,14 +139,14 @@ func (g *granter) reportWithheld(probes []*probe) {
 }
 
 // obstacle names addresses within the pattern of p on which a role lacked some of the permissions, and returns those.
-func (g *granter) obstacle(p *probe, role string, rights command.Right) (scope string, lacking command.Right) {
-	for i := 0; rights != 0 && i < len(g.matched[p]); i++ {
+func (g *granter) obstacle(p *probe, role string, permissions command.Right) (scope string, lacking command.Right) {
+	for i := 0; permissions != 0 && i < len(g.matched[p]); i++ {
 		other := g.matched[p][i]
 		for _, x := range other.rulings {
-			if lacking = rights &^ other.allowed(role, g.management) &^ x.rights[role]; lacking != 0 {
+			if lacking = permissions &^ other.allowed(role, g.management) &^ x.permissions[role]; lacking != 0 {
 				return x.scope, lacking
 			}
-			if other != p && x.confined[role] && rights&command.RightConsume != 0 {
+			if other != p && x.confined[role] && permissions&command.RightConsume != 0 {
 				return "all messages of " + strconv.Quote(other.name), command.RightConsume
 			}
 		}

@@ -19,7 +19,7 @@ const anyWord = "anyʘword"
 // maxWitnesses limits the work for patterns that overlap in very many ways.
 const maxWitnesses = 100_000
 
-// certainty says whether a match applies to the names that a witness stands for.
+// certainty indicates whether a match applies to the names that a witness represents.
 type certainty int
 
 const (
@@ -54,7 +54,7 @@ func (m *match) test(name string) certainty {
 	return never
 }
 
-// patternOf joins words. It returns the empty string unless they form a pattern for a match, with room for ".#".
+// patternOf joins words. It returns the empty string unless they form a pattern short enough to append ".#".
 func patternOf(words []string) string {
 	for i, word := range words {
 		wildcard := word == pattern.One || word == pattern.Many && i == len(words)-1
@@ -80,7 +80,7 @@ func showWitness(name string) string {
 	return strings.ReplaceAll(name, anyWord, pattern.One)
 }
 
-// witness is a name that stands for all names whose most specific pattern, among those of all witnesses, is pattern.
+// witness is a name that represents all names whose most specific pattern, among those of all witnesses, is pattern.
 type witness struct {
 	pattern, name string
 	// incidental is set if pattern is a name on the way to a longer pattern, or adds a # that no pattern has there.

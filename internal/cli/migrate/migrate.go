@@ -19,7 +19,7 @@ import (
 	"github.com/oncemq/oncemq/internal/admin/definitions"
 )
 
-// Kind says what a Note asks of its reader.
+// Kind classifies a Note by what its reader must do.
 type Kind string
 
 // The kinds of notes, from the most to the least important.
@@ -65,7 +65,7 @@ type Source struct {
 // maxFaults limits the lines of an error.
 const maxFaults = 20
 
-// report collects what the readers and translators have to say, without repeats, and reads values for them.
+// report collects the notes of the readers and translators, without repeats, and reads values for them.
 type report struct {
 	property func(name string) (string, bool)
 	notes    []Note

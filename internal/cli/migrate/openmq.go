@@ -148,7 +148,7 @@ func (o *openMQ) readConfiguration(file string) {
 	}
 }
 
-// declareNamed declares the destinations that only a rule names. As an undeclared name, each would also stand for a
+// declareNamed declares the destinations that only a rule names. As an undeclared name, each would also represent a
 // destination of the other kind, which the rule is not for.
 func (o *openMQ) declareNamed() {
 	if o.declared.byName[deadMessageQueue] == nil {
@@ -225,16 +225,16 @@ func (o *openMQ) permissions(name string) (all []ruling) {
 	for _, old := range o.oldAddresses(name) {
 		x := ruling{
 			from: o.unrestricted, scope: "the " + old.kind + " " + strconv.Quote(showWitness(old.name)),
-			rights: map[string]command.Right{},
+			permissions: map[string]command.Right{},
 		}
 		for role, who := range o.principals {
 			if o.unrestricted != nil {
-				x.rights[role] = command.ClientRights
+				x.permissions[role] = command.ClientRights
 			} else if o.access != nil {
-				x.from, x.rights[role] = o.access.rules, o.access.rights(who, old)
+				x.from, x.permissions[role] = o.access.rules, o.access.permissions(who, old)
 			}
 			if !o.autoCreate[old.kind] {
-				x.rights[role] &^= command.RightCreate
+				x.permissions[role] &^= command.RightCreate
 			}
 		}
 		all = append(all, x)
@@ -244,11 +244,11 @@ func (o *openMQ) permissions(name string) (all []ruling) {
 
 // management gives those who could connect to the admin service what imqcmd does to destinations.
 func (o *openMQ) management() ruling {
-	all := ruling{rights: map[string]command.Right{}}
+	all := ruling{permissions: map[string]command.Right{}}
 	for _, role := range slices.Sorted(maps.Keys(o.principals)) {
 		if o.access != nil && o.access.mayConnect(o.principals[role], "ADMIN") {
 			all.from = o.access.rules
-			all.rights[role] = command.RightManage | command.RightView | command.RightCreate | command.RightDelete
+			all.permissions[role] = command.RightManage | command.RightView | command.RightCreate | command.RightDelete
 			o.r.note(Manual, all.from, "the role %q manages addresses; to manage the cluster, a user needs the "+
 				"built-in role admin", role)
 		}

@@ -32,7 +32,7 @@ const (
 	deny
 )
 
-// destinationRule stands for the rules that name one destination, or one wildcard for topics.
+// destinationRule represents the rules that name one destination, or one wildcard for topics.
 type destinationRule struct {
 	match
 	from *element
@@ -47,7 +47,7 @@ type accessControl struct {
 	destinations map[string]map[string]*destinationRule
 	// principals has the first line that names each user and each group, by "user" or "group".
 	principals map[string]map[string]*element
-	// rules stands for all rules, in notes.
+	// rules represents all rules, in notes.
 	rules *element
 }
 
@@ -171,8 +171,8 @@ func (a *accessControl) mayConnect(who account, service string) bool {
 	return cmp.Or(a.decide("connection."+service, who), a.decide("connection.*", who)) == allow
 }
 
-// rights returns what a user may do with a destination. A topic has no browsers, so consume stands in for browse.
-func (a *accessControl) rights(who account, old *oldAddress) (rights command.Right) {
+// permissions returns what a user may do with a destination. A topic has no browsers, so consume covers browse.
+func (a *accessControl) permissions(who account, old *oldAddress) (permissions command.Right) {
 	if !a.mayConnect(who, "NORMAL") {
 		return 0
 	}
@@ -182,15 +182,15 @@ func (a *accessControl) rights(who account, old *oldAddress) (rights command.Rig
 	if old.kind == admin.KindTopic {
 		operations[command.RightBrowse] = "consume"
 	}
-	for right, operation := range operations {
+	for permission, operation := range operations {
 		if a.allows(who, old, operation) {
-			rights |= right
+			permissions |= permission
 		}
 	}
 	if a.decide(old.kind+".create", who) == allow {
-		rights |= command.RightCreate
+		permissions |= command.RightCreate
 	}
-	return rights
+	return permissions
 }
 
 // allows lets the rules that match a name override those for *. Open MQ applies several that match in no fixed order,

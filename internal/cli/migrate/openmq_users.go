@@ -10,7 +10,7 @@ import (
 // accountLine is a line of Open MQ's user file: name, password hash, group, and 1 if the user is active.
 var accountLine = regexp.MustCompile(`(?m)^[ \t]*([^:#\s][^:\n]*):[^:\n]+:([^:\n]+):([01])[ \t]*$`)
 
-// account is a user of Open MQ. Without a name it stands for the members of a group that no rule names.
+// account is a user of Open MQ. Without a name it represents the members of a group that no rule names.
 type account struct {
 	name, group string
 	active      bool

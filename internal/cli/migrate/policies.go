@@ -71,7 +71,7 @@ func difference(wanted, inherited policy) policy {
 	return own
 }
 
-// reportGivenUp reports, once for each element, the values that apply to only some of what a probe stands for.
+// reportGivenUp reports, once for each element, the values that apply to only some of what a probe represents.
 func reportGivenUp(r *report, p *probe, chosen policy, reported map[*element]bool) {
 	for _, old := range p.policies {
 		for _, info := range command.Settings {

@@ -108,7 +108,7 @@ func safer(a, b policy) policy {
 	if !a[command.LastValueKey].equals(b[command.LastValueKey]) {
 		delete(p, command.LastValueKey)
 	}
-	// The readers of one address's dead or expired messages may have no right to see the other's.
+	// The readers of one address's dead or expired messages may not be allowed to see the other's.
 	neutral := map[command.Setting]string{command.DeadLetterAddress: "", command.ExpiryAddress: expiredQueue}
 	for s, queue := range neutral {
 		if a[s].text != b[s].text {

@@ -16,7 +16,7 @@ const (
 )
 
 // oldBroker answers what the old broker did with an address. A name is one of OncemQ's, and may be a witness. There
-// are several answers if it stands for several old addresses, or if the files leave the answer open; never none.
+// are several answers if it represents several old addresses, or if the files leave the answer open; never none.
 type oldBroker interface {
 	// patterns returns the patterns that tell apart all names with different answers, except for declared names.
 	patterns() []string
@@ -33,8 +33,8 @@ type ruling struct {
 	// from is the rule that applied, or nil. scope names its addresses for a note.
 	from  *element
 	scope string
-	// rights is by role, and may be shared.
-	rights map[string]command.Right
+	// permissions is by role, and may be shared.
+	permissions map[string]command.Right
 	// namesDeadLetters is set if the rule was written for names that begin with DLQ.
 	namesDeadLetters bool
 	// confined has the roles that had consume on a topic, but no way to all its messages. They do not get consume,

@@ -114,7 +114,7 @@ func (u *users) limit(e *element) uint32 {
 	return uint32(min(u.r.count(e), math.MaxUint32))
 }
 
-// finish returns the users with the roles that stand for their old ones.
+// finish returns the users with the roles that represent their old ones.
 func (u *users) finish(roles roles) map[string]admin.Access {
 	all := map[string]admin.Access{}
 	for _, name := range slices.Sorted(maps.Keys(u.byName)) {

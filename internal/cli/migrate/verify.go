@@ -14,7 +14,7 @@ import (
 )
 
 // verify reads the finished definitions as "def apply" does. It returns an error if they grant more, or keep less,
-// than the old broker did for one of the probes. names has the roles that stand for each old one.
+// than the old broker did for one of the probes. names has the roles that represent each old one.
 func verify(written *definitions.File, names map[string][]string, probes []*probe, management ruling) error {
 	if len(written.Policies) > maxPolicies {
 		return fmt.Errorf("the settings need more than %d policies, which is the limit; replace settings for single "+
@@ -45,9 +45,9 @@ func verify(written *definitions.File, names map[string][]string, probes []*prob
 		}
 		for _, p := range probes {
 			denied := command.AllRights &^ p.allowed(old, management)
-			for right := command.RightSend; right&command.AllRights != 0; right <<= 1 {
-				if denied&right != 0 && permit.Allows(right, p.name) {
-					return fmt.Errorf("the role %q would gain %s on %.300q", old, right, showWitness(p.name))
+			for permission := command.RightSend; permission&command.AllRights != 0; permission <<= 1 {
+				if denied&permission != 0 && permit.Allows(permission, p.name) {
+					return fmt.Errorf("the role %q would gain %s on %.300q", old, permission, showWitness(p.name))
 				}
 			}
 		}

@@ -7,7 +7,7 @@ import (
 	"github.com/oncemq/oncemq/internal/input"
 )
 
-// Reader makes reads end with a context, like input.Interruptible, but [Is] still sees the terminal behind it. It is
+// Reader makes reads end with a context, like input.Interruptible, but [Is] still sees the underlying terminal. It is
 // not safe for concurrent use.
 type Reader struct {
 	// OnFirstRead, if not nil, is called before the first read. The function that it returns is called after that read.

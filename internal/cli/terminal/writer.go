@@ -59,7 +59,7 @@ func (w *Writer) Flush() error {
 	return err
 }
 
-// Raw returns the writer behind a [Writer], or w itself if it is none. Use it for binary data and for the command's own
+// Raw returns the writer that a [Writer] wraps, or else w itself. Use it for binary data and for the command's own
 // escape sequences, and pass any text between those through [Escape].
 func Raw(w io.Writer) io.Writer {
 	if safe, ok := w.(*Writer); ok {
@@ -85,7 +85,7 @@ func escape(text []byte, bidi, crlf bool) []byte {
 		case r < ' ' || r == utf8.RuneError && size == 1:
 			out = fmt.Appendf(out, `\x%02x`, text[0])
 		case unicode.IsControl(r) || bidi && unicode.Is(unicode.Bidi_Control, r):
-			// encoding/json leaves these in strings, where this form stands for the same character.
+			// encoding/json leaves these in strings, where this form represents the same character.
 			out = fmt.Appendf(out, `\u%04x`, r)
 		default:
 			out = append(out, text[:size]...)
@@ -95,7 +95,7 @@ func escape(text []byte, bidi, crlf bool) []byte {
 	return out
 }
 
-// Is reports whether a reader or writer is a terminal. It looks behind a [Writer] and a [Reader].
+// Is reports whether a reader or writer is a terminal. It unwraps a [Writer] and a [Reader].
 func Is(stream any) bool {
 	fd, ok := descriptor(stream)
 	return ok && term.IsTerminal(fd)

@@ -14,7 +14,7 @@ import { failure } from "./ui/parts.js";
 import { Shell } from "./ui/shell.js";
 import { toasts } from "./ui/toast.js";
 
-/** @type {Shell | undefined} It is undefined while nobody is logged in. */
+/** @type {Shell | undefined} It is undefined while no user is logged in. */
 let shell;
 /**
  * The page that was open when the session ended. It may hold text that the user has typed.
@@ -72,7 +72,7 @@ async function start() {
 let waited = 0;
 
 function refresh() {
-  if (document.hidden || !shell) return; // a page that nobody looks at costs the node nothing
+  if (document.hidden || !shell) return; // a hidden page sends no requests
   waited = 0;
   void shell.watch();
   poll();

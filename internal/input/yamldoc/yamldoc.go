@@ -126,7 +126,7 @@ type checker struct {
 	aliased int
 }
 
-// check returns the number of values that n stands for.
+// check returns the number of values that n represents.
 func (c *checker) check(n *yaml.Node) (size int, err error) {
 	if n.Kind == yaml.AliasNode {
 		size, complete := c.sizes[n.Alias]

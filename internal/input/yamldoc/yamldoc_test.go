@@ -46,7 +46,7 @@ func TestFaultsNameLineAndRemedy(t *testing.T) {
 	for i := 1; i < 12; i++ {
 		bomb += fmt.Sprintf("  a%d: &a%[1]d [%s]\n", i, strings.Repeat(fmt.Sprintf("*a%d,", i-1), 10))
 	}
-	for text, says := range map[string]string{
+	for text, wantText := range map[string]string{
 		"names:\n- name: a":             "line 2: names is a list of names",
 		"\nnames: a":                    "line 2: names is a list of names",
 		"names:\n- a\n  - b\n":          "line 2: a list item below it is indented further",
@@ -71,8 +71,8 @@ func TestFaultsNameLineAndRemedy(t *testing.T) {
 		bomb:                            "aliases repeat",
 		"names: [" + strings.Repeat("a,", MaxItems) + "]": "limit of 500000",
 	} {
-		if _, err := decode(text); err == nil || !strings.Contains(err.Error(), says) {
-			t.Errorf("%.60q: %v; want %s", text, err, says)
+		if _, err := decode(text); err == nil || !strings.Contains(err.Error(), wantText) {
+			t.Errorf("%.60q: %v; want %s", text, err, wantText)
 		}
 	}
 }

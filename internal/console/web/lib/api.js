@@ -4,7 +4,7 @@
 /** @typedef {{query?: Query, body?: unknown, json?: string, headers?: Record<string, string>}} Options */
 
 const csrfKey = "oncemq-csrf";
-/** A node answers within 10 s, also when it fails. A frozen one accepts connections and says nothing. */
+/** A node answers within 10 s, also when it fails. A frozen one accepts connections but never answers. */
 const changeTimeout = 15_000;
 const readTimeout = 12_000;
 

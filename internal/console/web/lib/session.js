@@ -40,16 +40,16 @@ export async function logOut() {
  * @param {string} address
  * @returns {Promise<string[]>}
  */
-export async function rightsOn(address) {
+export async function permissionsOn(address) {
   return (await get(["session"], { address })).permissions;
 }
 
 /**
- * Says which permission is missing, or returns "" if none is.
- * @param {string} right
- * @param {string[]} [rights] those on the address; by default those on the cluster
+ * Names the missing permission, or returns "" if none is.
+ * @param {string} permission
+ * @param {string[]} [granted] the permissions on the address; by default those on the cluster
  */
-export function lacks(right, rights) {
-  if ((rights ?? me.cluster_permissions).includes(right)) return "";
-  return `You need the ${right} permission${rights ? "" : " on $cluster"} for this.`;
+export function lacks(permission, granted) {
+  if ((granted ?? me.cluster_permissions).includes(permission)) return "";
+  return `You need the ${permission} permission${granted ? "" : " on $cluster"} for this.`;
 }

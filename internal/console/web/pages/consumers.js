@@ -66,9 +66,9 @@ function askChange(s, verb) {
 
 /** @param {API.Subscription} s */
 function subscriptionActions(s) {
-  /** @type {(verb: Parameters<typeof askChange>[1], right: string, kind?: "danger") => HTMLElement} */
-  const action = (verb, right, kind) =>
-    button(verb, () => askChange(s, verb), { small: true, kind, lacks: lacks(right, me.any_permissions) });
+  /** @type {(verb: Parameters<typeof askChange>[1], permission: string, kind?: "danger") => HTMLElement} */
+  const action = (verb, permission, kind) =>
+    button(verb, () => askChange(s, verb), { small: true, kind, lacks: lacks(permission, me.any_permissions) });
   return [action(s.paused ? "Resume" : "Pause", "manage"), action("Purge", "manage", "danger"),
     action("Delete", "delete", "danger")];
 }

@@ -6,7 +6,7 @@ import { h } from "../lib/dom.js";
 import { bytes, count, duration, moment, number } from "../lib/format.js";
 import { region } from "../lib/live.js";
 import { go, href } from "../lib/route.js";
-import { lacks, rightsOn } from "../lib/session.js";
+import { lacks, permissionsOn } from "../lib/session.js";
 import { ask } from "../ui/dialog.js";
 import { form } from "../ui/form.js";
 import { list } from "../ui/list.js";
@@ -58,9 +58,9 @@ function askRetry(queue, messages, group) {
 /** @param {string} queue */
 async function causes(queue) {
   /** @type {[API.Queue, API.DeadLetters, string[]]} */
-  const [q, { groups }, rights] = await Promise.all([
-    get(["queues", queue]), get(["queues", queue, "dead-letters"], { "max-messages": counted }), rightsOn(queue)]);
-  const missing = lacks("consume", rights);
+  const [q, { groups }, granted] = await Promise.all([
+    get(["queues", queue]), get(["queues", queue, "dead-letters"], { "max-messages": counted }), permissionsOn(queue)]);
+  const missing = lacks("consume", granted);
   const seen = groups.reduce((sum, g) => sum + g.messages, 0);
   const content = groups.length === 0 ? empty("No dead letters", "This queue is empty.", "ok") : table("Causes", [
     { title: "From", cell: (g) => (g.from ? name(g.from, href(["queues", g.from])) : muted("sent here directly")) },
@@ -83,7 +83,7 @@ async function causes(queue) {
       up: [["Dead letters", href(["dead-letters"])]], about: count(q.depth, "message"),
       actions: [
         h("a", { class: "button", href: href(["queues", queue, "messages"]) }, "Browse"),
-        button("Purge", () => askPurge(q), { kind: "danger", lacks: lacks("manage", rights) }),
+        button("Purge", () => askPurge(q), { kind: "danger", lacks: lacks("manage", granted) }),
         button("Retry all", () => askRetry(queue, q.depth),
           { kind: "primary", lacks: q.depth ? missing : "There is nothing to retry." }),
       ],

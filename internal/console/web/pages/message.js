@@ -6,7 +6,7 @@ import { h } from "../lib/dom.js";
 import { bytes, moment, number } from "../lib/format.js";
 import { region } from "../lib/live.js";
 import { href, param } from "../lib/route.js";
-import { lacks, rightsOn } from "../lib/session.js";
+import { lacks, permissionsOn } from "../lib/session.js";
 import { bodyCard } from "../ui/body.js";
 import { card, columns, empty, facts, heading, mono, name, padded } from "../ui/parts.js";
 import { table } from "../ui/table.js";
@@ -24,9 +24,10 @@ const asFacts = (entries) => facts(entries.map(([key, value]) => [key, mono(valu
 async function load(queue, position) {
   const query = { incarnation: param("incarnation") || param("life"), "body-offset": param("offset") };
   /** @type {[API.MessageDetail, string[]]} */
-  const [detail, rights] = await Promise.all([get(["queues", queue, "previews", position], query), rightsOn(queue)]);
+  const [detail, granted] = await Promise.all([
+    get(["queues", queue, "previews", position], query), permissionsOn(queue)]);
   const m = detail.message;
-  const missing = m.held ? "A consumer holds this message." : lacks("consume", rights);
+  const missing = m.held ? "A consumer holds this message." : lacks("consume", granted);
   const extras = [...Object.entries(m.properties), ...Object.entries(detail.annotations)];
   return [
     heading(`Message ${position}`, {

@@ -6,7 +6,7 @@ import { h, patch } from "../lib/dom.js";
 import { bytes, count, moment, number } from "../lib/format.js";
 import { region, reload, setParams } from "../lib/live.js";
 import { href, param, withParams } from "../lib/route.js";
-import { lacks, rightsOn } from "../lib/session.js";
+import { lacks, permissionsOn } from "../lib/session.js";
 import { form } from "../ui/form.js";
 import { badge, button, empty, mono, muted, name, padded, turn } from "../ui/parts.js";
 import { figure, table } from "../ui/table.js";
@@ -69,8 +69,9 @@ function columnsOf(incarnation) {
 async function load(queue) {
   const [selector, after] = [param("selector"), param("after")];
   /** @type {[API.Previews, string[]]} */
-  const [page, rights] = await Promise.all([get(["queues", queue, "previews"], { selector, after }), rightsOn(queue)]);
-  let content = selectable(queue, page, lacks("consume", rights));
+  const [page, granted] = await Promise.all([
+    get(["queues", queue, "previews"], { selector, after }), permissionsOn(queue)]);
+  let content = selectable(queue, page, lacks("consume", granted));
   if (page.messages.length === 0 && page.next) {
     content = empty("No match so far", "A request searches only a part of a long queue. Continue with Next.", "search");
   } else if (page.messages.length === 0) {

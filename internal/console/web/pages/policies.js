@@ -44,7 +44,7 @@ export async function settingTexts() {
 const entriesOf = (p) => Object.entries(p.settings).map(([setting, value]) => [setting, settingText(setting, value)]);
 
 /**
- * Says what a change of policies may drop, or returns "".
+ * Describes what a change of policies may drop, or returns "".
  * @param {API.Risk} risk
  */
 export function riskText({ messages, addresses }) {
@@ -62,7 +62,7 @@ const preview = (pattern, assignments) => change("POST", ["policies", pattern, "
 
 /** @param {string} [pattern] the dialog asks for it if it is missing */
 async function askEdit(pattern) {
-  // The condition keeps this dialog from overwriting what somebody else has saved meanwhile.
+  // The condition keeps this dialog from overwriting what another user has saved meanwhile.
   const old = pattern ? await unless(request("GET", ["policies", pattern]), 404) : undefined;
   /** @type {Record<string, string>} */
   const headers = old ? { "If-Match": old.tag } : { "If-None-Match": "*" };

@@ -55,13 +55,13 @@ function askDelete(q) {
 
 /**
  * @param {API.Queue} q
- * @param {string[]} rights the user's on it
+ * @param {string[]} granted the permissions that the user has on the queue
  */
-export function queueActions(q, rights) {
+export function queueActions(q, granted) {
   return [
-    button("Send a message", () => go(href(["send"], { to: q.name })), { lacks: lacks("send", rights) }),
-    button(q.paused ? "Resume" : "Pause", () => askPause(q), { lacks: lacks("manage", rights) }),
-    button("Purge", () => askPurge(q), { kind: "danger", lacks: lacks("manage", rights) }),
-    button("Delete", () => askDelete(q), { kind: "danger", lacks: lacks("delete", rights) }),
+    button("Send a message", () => go(href(["send"], { to: q.name })), { lacks: lacks("send", granted) }),
+    button(q.paused ? "Resume" : "Pause", () => askPause(q), { lacks: lacks("manage", granted) }),
+    button("Purge", () => askPurge(q), { kind: "danger", lacks: lacks("manage", granted) }),
+    button("Delete", () => askDelete(q), { kind: "danger", lacks: lacks("delete", granted) }),
   ];
 }

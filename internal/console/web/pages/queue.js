@@ -6,7 +6,7 @@ import { h } from "../lib/dom.js";
 import { bytes, count, duration, number, sentence } from "../lib/format.js";
 import { region } from "../lib/live.js";
 import { href } from "../lib/route.js";
-import { rightsOn } from "../lib/session.js";
+import { permissionsOn } from "../lib/session.js";
 import { depthChart, historyCharts, rateChart } from "../ui/history.js";
 import { card, columns, empty, heading, mono, name, notice, padded, stats, tabs } from "../ui/parts.js";
 import { table } from "../ui/table.js";
@@ -58,7 +58,7 @@ async function diagnosis(address) {
  */
 async function top(address, tab, below) {
   /** @type {[API.Queue, string[]]} */
-  const [q, rights] = await Promise.all([get(["queues", address]), rightsOn(address)]).catch((error) => {
+  const [q, granted] = await Promise.all([get(["queues", address]), permissionsOn(address)]).catch((error) => {
     below.hidden = error.status === 403 || error.status === 404;
     throw error;
   });
@@ -66,7 +66,7 @@ async function top(address, tab, below) {
   const names = ["", q.kind === "topic" ? "subscriptions" : "messages", "consumers"];
   return [
     heading(address, {
-      up: [["Queues and topics", href(["queues"])]], badges: stateBadges(q), actions: queueActions(q, rights),
+      up: [["Queues and topics", href(["queues"])]], badges: stateBadges(q), actions: queueActions(q, granted),
     }),
     tabs(`Views of the ${q.kind}`, names.map((t) => [
       t ? t[0].toUpperCase() + t.slice(1) : "Summary", href(t ? ["queues", address, t] : ["queues", address]),

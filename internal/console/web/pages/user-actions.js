@@ -32,7 +32,7 @@ function patternOf(text) {
 }
 
 /**
- * Changes a user's access, unless somebody else changes it between the read and the write.
+ * Changes a user's access, unless another client changes it between the read and the write.
  * @param {string} user
  * @param {(access: API.Access) => Partial<API.Access>} edit returns the parts to replace
  */
@@ -175,7 +175,7 @@ export function askSetRole(role) {
     fields: [...role ? [] : [{ name: "name", label: "Name", required: true }], {
       name: "grants", label: "Grants", rows: 4, required: true, placeholder: "orders.#=send,consume",
       hint: `One pattern=permissions on each line. The permissions are ${permissions.join(", ")}.`,
-      value: Object.entries(role?.grants ?? {}).map(([pattern, rights]) => `${pattern}=${rights}`).join("\n"),
+      value: Object.entries(role?.grants ?? {}).map(([pattern, granted]) => `${pattern}=${granted}`).join("\n"),
     }],
     command: (v) => command("role set", [role?.name ?? (v.name || "NAME"), ...lines(v.grants)], { new: !role }),
     run: async (v) => {
