@@ -62,27 +62,27 @@ func AppendAccess(dst []byte, a *Access) []byte {
 
 // DecodeAccess is the inverse of AppendAccess. Errors wrap ErrEncoding.
 func DecodeAccess(src []byte) (Access, error) {
-	r := reader{buf: src}
+	r := newReader(src)
 	a := r.access()
-	return a, r.err
+	return a, r.Err()
 }
 
 func (r *reader) access() (a Access) {
-	for n := r.uint(); n > 0 && r.err == nil; n-- {
-		a.Roles = append(a.Roles, r.string())
+	for n := r.Uint(); n > 0 && r.Err() == nil; n-- {
+		a.Roles = append(a.Roles, r.Text())
 	}
-	for n := r.uint(); n > 0 && r.err == nil; n-- {
-		a.Grants = append(a.Grants, Grant{r.string(), Right(r.byte())})
+	for n := r.Uint(); n > 0 && r.Err() == nil; n-- {
+		a.Grants = append(a.Grants, Grant{r.Text(), Right(r.Byte())})
 	}
 	a.Limits = Limits{Connections: r.uint32(), Links: r.uint32(), MessageBytes: r.uint32()}
-	for n := r.uint(); n > 0 && r.err == nil; n-- {
-		t := APIToken{Name: r.string()}
-		r.fixed(t.Hash[:])
-		t.Expires = r.int()
+	for n := r.Uint(); n > 0 && r.Err() == nil; n-- {
+		t := APIToken{Name: r.Text()}
+		r.Fill(t.Hash[:])
+		t.Expires = r.Int()
 		a.Tokens = append(a.Tokens, t)
 	}
 	if r.more() {
-		a.Limits.Quotas = Quotas{r.uint32(), r.uint(), r.uint32()}
+		a.Limits.Quotas = Quotas{r.uint32(), r.Uint(), r.uint32()}
 		r.needed(a.Limits.Quotas != Quotas{})
 	}
 	return a
@@ -111,5 +111,5 @@ func (c *AccessPut) append(dst []byte) []byte {
 }
 
 func (c *AccessPut) decode(r *reader) {
-	*c = AccessPut{r.uint(), Subject{r.bool(), r.string()}, r.uint(), r.bool(), r.access()}
+	*c = AccessPut{r.Uint(), Subject{r.bool(), r.Text()}, r.Uint(), r.bool(), r.access()}
 }

@@ -14,7 +14,7 @@ func TestSettlementByCauseNeedsLevel3(t *testing.T) {
 				t.Errorf("%T with ByCause %v needs level %d", c, byCause, got)
 			}
 		}
-		r := reader{buf: appendTxSettles(nil, settles)}
+		r := newReader(appendTxSettles(nil, settles))
 		if got := r.txSettles(nil); !reflect.DeepEqual(got, settles) {
 			t.Errorf("decoded %+v, want %+v", got, settles)
 		}

@@ -22,7 +22,7 @@ func (a *Asker) appendAsker(dst []byte) []byte {
 	return appendUint(appendUint(dst, uint64(a.Conn)), a.Request)
 }
 
-func (r *reader) asker() Asker { return Asker{ConnID(r.uint()), r.uint()} }
+func (r *reader) asker() Asker { return Asker{ConnID(r.Uint()), r.Uint()} }
 
 // ClientIDClaim gives an open connection a client ID, which replaces its container ID in the identity of subscriptions.
 // An empty ID gives the claim up. It is refused if another connection of the user has claimed the ID, unless both
@@ -40,7 +40,7 @@ func (c *ClientIDClaim) append(dst []byte) []byte {
 	return appendBool(appendString(c.appendAsker(dst), c.ID), c.Shared)
 }
 
-func (c *ClientIDClaim) decode(r *reader) { *c = ClientIDClaim{r.asker(), r.string(), r.bool()} }
+func (c *ClientIDClaim) decode(r *reader) { *c = ClientIDClaim{r.asker(), r.Text(), r.bool()} }
 
 // TemporaryCreate creates a temporary queue or topic under a name from TemporaryAddress. It belongs to the client
 // process, and waits for that to reconnect if the connection is lost. Existed is set if the connection has it already.
@@ -56,7 +56,7 @@ func (c *TemporaryCreate) append(dst []byte) []byte {
 	return appendString(c.appendAsker(dst), c.Address)
 }
 
-func (c *TemporaryCreate) decode(r *reader) { *c = TemporaryCreate{r.asker(), r.string()} }
+func (c *TemporaryCreate) decode(r *reader) { *c = TemporaryCreate{r.asker(), r.Text()} }
 
 // AddressDelete deletes a queue or topic that has no consumers. A temporary one must be the connection's own.
 type AddressDelete struct {
@@ -72,7 +72,7 @@ func (c *AddressDelete) append(dst []byte) []byte {
 	return append(appendString(c.appendAsker(dst), c.Address), byte(c.Routing))
 }
 
-func (c *AddressDelete) decode(r *reader) { *c = AddressDelete{r.asker(), r.string(), r.routing()} }
+func (c *AddressDelete) decode(r *reader) { *c = AddressDelete{r.asker(), r.Text(), r.routing()} }
 
 // AddressQuery describes the address of that name, or else the temporary address that a client calls so. It changes
 // nothing. The answer's Detail is *AddressInfo.
@@ -85,7 +85,7 @@ type AddressQuery struct {
 func (*AddressQuery) Kind() Kind { return KindAddressQuery }
 
 func (c *AddressQuery) append(dst []byte) []byte { return appendString(c.appendAsker(dst), c.Name) }
-func (c *AddressQuery) decode(r *reader)         { *c = AddressQuery{r.asker(), r.string()} }
+func (c *AddressQuery) decode(r *reader)         { *c = AddressQuery{r.asker(), r.Text()} }
 
 // MaxListedSubscriptions limits AddressInfo.Subscriptions.
 const MaxListedSubscriptions = 256

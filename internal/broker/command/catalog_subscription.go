@@ -13,7 +13,7 @@ func (n *SubscriptionName) appendName(dst []byte) []byte {
 }
 
 func (r *reader) subscriptionName() SubscriptionName {
-	return SubscriptionName{r.string(), r.string(), r.bool()}
+	return SubscriptionName{r.Text(), r.Text(), r.bool()}
 }
 
 // SubscriptionDeclare creates a subscription of the connection's user that has no consumer yet. It never replaces one:
@@ -45,7 +45,7 @@ func (c *SubscriptionDeclare) append(dst []byte) []byte {
 
 func (c *SubscriptionDeclare) decode(r *reader) {
 	*c = SubscriptionDeclare{
-		r.asker(), r.subscriptionName(), r.string(), r.bool(), r.bool(), r.bool(), r.bytes(), r.string(),
+		r.asker(), r.subscriptionName(), r.Text(), r.bool(), r.bool(), r.bool(), r.Bytes(), r.Text(),
 	}
 }
 

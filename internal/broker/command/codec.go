@@ -3,7 +3,8 @@ package command
 import (
 	"encoding/binary"
 	"errors"
-	"fmt"
+
+	"github.com/oncemq/oncemq/internal/varint"
 )
 
 // ErrEncoding is wrapped by every error about bytes that are no valid entry,
@@ -29,89 +30,29 @@ func appendString(dst []byte, v string) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(v))), v...)
 }
 
-// reader walks over an encoding. The first fault sticks: later reads yield zero
-// values, so decoders check err once, at the end. It allocates only for strings.
-type reader struct {
-	buf []byte
-	err error
-}
+// reader adds the field types of commands to varint.Reader.
+type reader struct{ varint.Reader }
 
-func (r *reader) fail(what string) {
-	if r.err == nil {
-		r.err = fmt.Errorf("%w: %s, %d bytes left", ErrEncoding, what, len(r.buf))
-	}
-	r.buf = nil
-}
+func newReader(src []byte) reader { return reader{varint.NewReader(src, ErrEncoding)} }
 
-func (r *reader) uint() uint64 {
-	v, n := binary.Uvarint(r.buf)
-	if n <= 0 {
-		r.fail("unsigned number")
-		return 0
-	}
-	r.buf = r.buf[n:]
-	return v
-}
-
-func (r *reader) uint32() uint32 {
-	v := r.uint()
-	if v > 1<<32-1 {
-		r.fail("32-bit number out of range")
-		return 0
-	}
-	return uint32(v)
-}
-
-func (r *reader) int() int64 {
-	v, n := binary.Varint(r.buf)
-	if n <= 0 {
-		r.fail("signed number")
-		return 0
-	}
-	r.buf = r.buf[n:]
-	return v
-}
-
-func (r *reader) byte() byte {
-	if len(r.buf) == 0 {
-		r.fail("byte")
-		return 0
-	}
-	b := r.buf[0]
-	r.buf = r.buf[1:]
-	return b
-}
+func (r *reader) uint32() uint32 { return uint32(r.UintUpTo(1<<32 - 1)) }
 
 func (r *reader) bool() bool {
-	b := r.byte()
+	b := r.Byte()
 	if b > 1 {
-		r.fail("boolean")
+		r.Failf("invalid boolean")
 	}
 	return b == 1
 }
 
-// bytes yields a slice of the encoding itself, never a copy.
-func (r *reader) bytes() []byte {
-	n := r.uint()
-	if n > uint64(len(r.buf)) {
-		r.fail("length beyond the end")
-		return nil
-	}
-	b := r.buf[:n:n]
-	r.buf = r.buf[n:]
-	return b
-}
-
-func (r *reader) string() string { return string(r.bytes()) }
-
 // more reports whether optional fields follow at the end of an encoding.
-func (r *reader) more() bool { return len(r.buf) > 0 }
+func (r *reader) more() bool { return r.Len() > 0 }
 
 // needed rejects optional fields that are present but all zero. An older binary could not read them, although
 // [LevelOf] would say that it can.
 func (r *reader) needed(used bool) {
 	if !used {
-		r.fail("optional fields without a value")
+		r.Failf("optional fields without a value")
 	}
 }
 
@@ -125,30 +66,10 @@ func appendUser(dst []byte, user string) []byte {
 
 func (r *reader) user() (name string) {
 	if r.more() {
-		name = r.string()
+		name = r.Text()
 		r.needed(name != "")
 	}
 	return name
-}
-
-func (r *reader) fixed(dst []byte) {
-	if len(dst) > len(r.buf) {
-		r.fail("fixed field beyond the end")
-		return
-	}
-	copy(dst, r.buf)
-	r.buf = r.buf[len(dst):]
-}
-
-// count reads a number of elements of at least size bytes each and refuses one
-// that the remaining bytes can't hold, so that nobody allocates declared sizes.
-func (r *reader) count(size int) int {
-	n := r.uint()
-	if n > uint64(len(r.buf)/size) {
-		r.fail("count beyond the end")
-		return 0
-	}
-	return int(n)
 }
 
 // appendRefs writes references as message-number differences and attempts, since
@@ -165,11 +86,11 @@ func appendRefs(dst []byte, refs []DeliveryRef) []byte {
 }
 
 func (r *reader) refs(into []DeliveryRef) []DeliveryRef {
-	n := r.count(2)
+	n := r.Count(2)
 	into = into[:0]
 	var last uint64
 	for range n {
-		last += uint64(r.int())
+		last += uint64(r.Int())
 		into = append(into, DeliveryRef{Message: last, Attempt: r.uint32()})
 	}
 	return into

@@ -107,41 +107,36 @@ type Decoder struct {
 }
 
 // Reset points the decoder at a body.
-func (d *Decoder) Reset(body []byte) { d.r = reader{buf: body} }
+func (d *Decoder) Reset(body []byte) { d.r = newReader(body) }
 
 // Next returns the next command, or nil at the end of the body or at a fault,
 // which Err then holds.
 func (d *Decoder) Next() Command {
-	if d.r.err != nil || len(d.r.buf) == 0 {
+	if d.r.Len() == 0 {
 		return nil
 	}
-	kind := Kind(d.r.byte())
-	body := d.r.bytes()
-	if d.r.err != nil {
+	kind := Kind(d.r.Byte())
+	body := d.r.Bytes()
+	if d.r.Err() != nil {
 		return nil
 	}
 	c := d.value(kind)
 	if c == nil {
-		d.r.err, d.r.buf = fmt.Errorf(
-			"%w: %w: there is no command of kind %d in this one, which knows feature levels %d to %d",
-			ErrEncoding, ErrNewer, kind, Level1, Level), nil
+		d.r.Fail(fmt.Errorf("%w: %w: unknown command kind %d; this binary knows feature levels %d to %d",
+			ErrEncoding, ErrNewer, kind, Level1, Level))
 		return nil
 	}
-	d.one = reader{buf: body}
-	br := &d.one
-	c.decode(br)
-	if br.err == nil && len(br.buf) != 0 {
-		br.fail("bytes behind the command")
-	}
-	if br.err != nil {
-		d.r.err, d.r.buf = fmt.Errorf("command kind %d: %w", kind, br.err), nil
+	d.one = newReader(body)
+	c.decode(&d.one)
+	if err := d.one.End(); err != nil {
+		d.r.Fail(fmt.Errorf("command kind %d: %w", kind, err))
 		return nil
 	}
 	return c
 }
 
 // Err is the fault that ended the walk, or nil. It wraps ErrEncoding.
-func (d *Decoder) Err() error { return d.r.err }
+func (d *Decoder) Err() error { return d.r.Err() }
 
 func (d *Decoder) value(kind Kind) Command {
 	if kind == 0 || kind >= kinds {

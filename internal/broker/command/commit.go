@@ -72,19 +72,19 @@ func (c *Commit) append(dst []byte) []byte {
 }
 
 func (c *Commit) decode(r *reader) {
-	c.Conn = ConnID(r.uint())
-	c.Request = r.uint()
+	c.Conn = ConnID(r.Uint())
+	c.Request = r.Uint()
 	c.Tx = r.tx()
 	c.Named = r.bool()
-	c.Operations = r.int()
+	c.Operations = r.Int()
 	c.Counted = r.uint32()
 	c.Known.decode(r)
-	n := r.count(3)
+	n := r.Count(3)
 	c.Sends = c.Sends[:0]
 	for range n {
-		s := TxSend{Target: Incarnation(r.uint())}
+		s := TxSend{Target: Incarnation(r.Uint())}
 		s.Address, s.Routing, s.Create = r.relayed()
-		s.Message = r.bytes()
+		s.Message = r.Bytes()
 		c.Sends = append(c.Sends, s)
 	}
 	c.Settles = r.txSettles(c.Settles)
@@ -117,11 +117,11 @@ func (c *Rollback) append(dst []byte) []byte {
 }
 
 func (c *Rollback) decode(r *reader) {
-	c.Conn = ConnID(r.uint())
-	c.Request = r.uint()
+	c.Conn = ConnID(r.Uint())
+	c.Request = r.Uint()
 	c.Tx = r.tx()
 	c.Named = r.bool()
-	c.Reason = r.string()
+	c.Reason = r.Text()
 	c.Known.decode(r)
 	c.Settles = r.txSettles(c.Settles)
 }
@@ -175,7 +175,7 @@ func appendTx(dst []byte, t TxID) []byte {
 
 func (r *reader) tx() (t TxID) {
 	if r.bool() {
-		r.fixed(t[:])
+		r.Fill(t[:])
 	}
 	return t
 }
@@ -224,18 +224,18 @@ func appendTxSettles(dst []byte, v []TxSettle) []byte {
 }
 
 func (r *reader) txSettles(into []TxSettle) []TxSettle {
-	n := r.count(5)
+	n := r.Count(5)
 	into = into[:0]
 	for range n {
 		s := TxSettle{Link: r.uint32()}
-		s.Ref = DeliveryRef{Message: r.uint(), Attempt: r.uint32()}
-		flags := r.byte()
+		s.Ref = DeliveryRef{Message: r.Uint(), Attempt: r.uint32()}
+		flags := r.Byte()
 		if flags&^(txSettled|txByCause|txOtherConn) != 0 {
-			r.fail("settlement flags")
+			r.Failf("unknown settlement flags")
 		}
 		s.Settled, s.ByCause = flags&txSettled != 0, flags&txByCause != 0
 		if flags&txOtherConn != 0 {
-			s.Conn = ConnID(r.uint())
+			s.Conn = ConnID(r.Uint())
 			r.needed(s.Conn != 0)
 		}
 		s.Disposition.decode(r)

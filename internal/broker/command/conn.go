@@ -55,15 +55,15 @@ func (c *ConnOpen) append(dst []byte) []byte {
 }
 
 func (c *ConnOpen) decode(r *reader) {
-	c.Local = r.uint()
-	c.Principal = r.string()
-	c.ContainerID = r.string()
-	r.fixed(c.Nonce[:])
+	c.Local = r.Uint()
+	c.Principal = r.Text()
+	c.ContainerID = r.Text()
+	r.Fill(c.Nonce[:])
 	c.Attempt = r.uint32()
 	c.SoleConnection = r.bool()
 	c.Protocol, c.Expect = ProtocolAMQP, ExpectAny
 	if r.more() {
-		c.Protocol, c.Expect = Protocol(r.byte()), Expect(r.byte())
+		c.Protocol, c.Expect = Protocol(r.Byte()), Expect(r.Byte())
 		r.needed(c.extended())
 	}
 }
@@ -125,11 +125,11 @@ func (c *ConnEnd) append(dst []byte) []byte {
 }
 
 func (c *ConnEnd) decode(r *reader) {
-	c.Conn = ConnID(r.uint())
-	c.Cause = EndCause(r.byte())
-	n := r.count(3)
+	c.Conn = ConnID(r.Uint())
+	c.Cause = EndCause(r.Byte())
+	n := r.Count(3)
 	c.Links = c.Links[:0]
 	for range n {
-		c.Links = append(c.Links, LinkUnwritten{Link: r.uint32(), Received: r.uint(), Unwritten: r.refs(nil)})
+		c.Links = append(c.Links, LinkUnwritten{Link: r.uint32(), Received: r.Uint(), Unwritten: r.refs(nil)})
 	}
 }

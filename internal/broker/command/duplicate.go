@@ -12,4 +12,4 @@ func (*DuplicatesClear) Kind() Kind { return KindDuplicatesClear }
 func (c *DuplicatesClear) append(dst []byte) []byte {
 	return appendString(appendUint(dst, c.Request), c.Address)
 }
-func (c *DuplicatesClear) decode(r *reader) { c.Request, c.Address = r.uint(), r.string() }
+func (c *DuplicatesClear) decode(r *reader) { c.Request, c.Address = r.Uint(), r.Text() }

@@ -28,9 +28,9 @@ func AppendRecord(dst []byte, r Record) []byte {
 // DecodeRecord reads one record from the front of src and returns the rest. Body
 // aliases src. Errors wrap ErrEncoding.
 func DecodeRecord(src []byte) (rec Record, rest []byte, err error) {
-	r := reader{buf: src}
-	rec = Record{Node: NodeID(r.uint()), Epoch: Epoch(r.uint()), Number: r.uint(), Body: r.bytes()}
-	return rec, r.buf, r.err
+	r := newReader(src)
+	rec = Record{Node: NodeID(r.Uint()), Epoch: Epoch(r.Uint()), Number: r.Uint(), Body: r.Bytes()}
+	return rec, r.Rest(), r.Err()
 }
 
 // EntryHeader is the stamp that the leader puts on an entry [4.5].
@@ -53,13 +53,14 @@ func AppendEntry(dst []byte, h EntryHeader) []byte {
 // DecodeEntry reads an entry's stamp and returns its records' bytes, to be walked
 // with DecodeRecord until none are left.
 func DecodeEntry(src []byte) (h EntryHeader, records []byte, err error) {
-	r := reader{buf: src}
-	if v := r.byte(); r.err == nil && v != entryVersion {
-		return h, nil, fmt.Errorf("%w: %w: an entry of version %d, this one knows version %d: run the version of oncemq that wrote it",
+	r := newReader(src)
+	if v := r.Byte(); r.Err() == nil && v != entryVersion {
+		return h, nil, fmt.Errorf("%w: %w: the entry has format %d, and this binary knows format %d: "+
+			"run the version of oncemq that wrote it",
 			ErrEncoding, ErrNewer, v, entryVersion)
 	}
-	h.Civil = r.int()
-	h.Running = r.int()
-	h.Sets = r.uint()
-	return h, r.buf, r.err
+	h.Civil = r.Int()
+	h.Running = r.Int()
+	h.Sets = r.Uint()
+	return h, r.Rest(), r.Err()
 }

@@ -113,7 +113,7 @@ func (c *Finalize) append(dst []byte) []byte {
 }
 
 func (c *Finalize) decode(r *reader) {
-	c.Request, c.Level, c.Version = r.uint(), r.uint32(), r.string()
+	c.Request, c.Level, c.Version = r.Uint(), r.uint32(), r.Text()
 }
 
 // CheckLevel says whether this binary can go on with a state at that level, to which the

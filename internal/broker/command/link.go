@@ -124,29 +124,29 @@ func (c *LinkOpen) append(dst []byte) []byte {
 }
 
 func (c *LinkOpen) decode(r *reader) {
-	c.Conn = ConnID(r.uint())
-	c.Request = r.uint()
+	c.Conn = ConnID(r.Uint())
+	c.Request = r.Uint()
 	c.Link = r.uint32()
-	r.fixed(c.Session[:])
-	c.Name = r.string()
-	c.Address = r.string()
+	r.Fill(c.Session[:])
+	c.Name = r.Text()
+	c.Address = r.Text()
 	c.Create = r.bool()
 	c.Presettled = r.bool()
 	c.Resume = r.bool()
-	n := r.count(3)
+	n := r.Count(3)
 	c.Unsettled = c.Unsettled[:0]
 	for range n {
-		u := Unsettled{Incarnation: Incarnation(r.uint())}
-		u.Ref = DeliveryRef{Message: r.uint(), Attempt: r.uint32()}
+		u := Unsettled{Incarnation: Incarnation(r.Uint())}
+		u.Ref = DeliveryRef{Message: r.Uint(), Attempt: r.uint32()}
 		c.Unsettled = append(c.Unsettled, u)
 	}
-	c.Filter = r.bytes()
+	c.Filter = r.Bytes()
 	c.Routing = r.routing()
 	c.Subscription.decode(r)
-	c.Dynamic, c.Lifetime = Dynamic(r.byte()), Lifetime(r.byte())
+	c.Dynamic, c.Lifetime = Dynamic(r.Byte()), Lifetime(r.Byte())
 	c.SubscriptionID, c.FilterText, c.NoTakeOver = 0, "", false
 	if r.more() {
-		c.SubscriptionID, c.FilterText, c.NoTakeOver = r.uint(), r.string(), r.bool()
+		c.SubscriptionID, c.FilterText, c.NoTakeOver = r.Uint(), r.Text(), r.bool()
 		r.needed(c.extended())
 	}
 }
@@ -182,11 +182,11 @@ func (c *LinkEnd) append(dst []byte) []byte {
 }
 
 func (c *LinkEnd) decode(r *reader) {
-	c.Conn = ConnID(r.uint())
+	c.Conn = ConnID(r.Uint())
 	c.Link = r.uint32()
 	c.Closed = r.bool()
 	c.Terminus = r.bool()
-	c.Received = r.uint()
+	c.Received = r.Uint()
 	c.Unwritten = r.refs(c.Unwritten)
 	c.Enlisted = r.refs(c.Enlisted)
 }
@@ -236,18 +236,18 @@ func (c *SenderOpen) append(dst []byte) []byte {
 }
 
 func (c *SenderOpen) decode(r *reader) {
-	c.Conn = ConnID(r.uint())
-	c.Request = r.uint()
+	c.Conn = ConnID(r.Uint())
+	c.Request = r.Uint()
 	c.Link = r.uint32()
-	r.fixed(c.Session[:])
-	c.Name = r.string()
-	c.Address = r.string()
+	r.Fill(c.Session[:])
+	c.Name = r.Text()
+	c.Address = r.Text()
 	c.Create = r.bool()
 	c.Routing = r.routing()
 	c.Numbered = r.bool()
 	c.Held = r.uints(c.Held)
 	c.Resends = r.bool()
-	c.Dynamic, c.Lifetime = Dynamic(r.byte()), Lifetime(r.byte())
+	c.Dynamic, c.Lifetime = Dynamic(r.Byte()), Lifetime(r.Byte())
 }
 
 // SenderEnd ends a sender link. One that is Closed never comes back, so its numbers or its resend window are forgotten; of a
@@ -266,7 +266,7 @@ func (c *SenderEnd) append(dst []byte) []byte {
 }
 
 func (c *SenderEnd) decode(r *reader) {
-	c.Conn, c.Link, c.Closed = ConnID(r.uint()), r.uint32(), r.bool()
+	c.Conn, c.Link, c.Closed = ConnID(r.Uint()), r.uint32(), r.bool()
 }
 
 // Allow adds to a link's allowance [3.4]: what may be handed out to it. No answer
@@ -289,7 +289,7 @@ func (c *Allow) append(dst []byte) []byte {
 }
 
 func (c *Allow) decode(r *reader) {
-	c.Conn, c.Link, c.Messages, c.Bytes = ConnID(r.uint()), r.uint32(), r.uint32(), r.uint()
+	c.Conn, c.Link, c.Messages, c.Bytes = ConnID(r.Uint()), r.uint32(), r.uint32(), r.Uint()
 }
 
 // Withdraw takes a link's whole allowance back and returns, untouched, what its
@@ -317,7 +317,7 @@ func (c *Withdraw) append(dst []byte) []byte {
 }
 
 func (c *Withdraw) decode(r *reader) {
-	c.Conn, c.Link, c.Request, c.Received = ConnID(r.uint()), r.uint32(), r.uint(), r.uint()
+	c.Conn, c.Link, c.Request, c.Received = ConnID(r.Uint()), r.uint32(), r.Uint(), r.Uint()
 	c.Unwritten = r.refs(c.Unwritten)
 }
 
@@ -333,11 +333,11 @@ func appendUints(dst []byte, v []uint64) []byte {
 }
 
 func (r *reader) uints(into []uint64) []uint64 {
-	n := r.count(1)
+	n := r.Count(1)
 	into = into[:0]
 	var last uint64
 	for range n {
-		last += uint64(r.int())
+		last += uint64(r.Int())
 		into = append(into, last)
 	}
 	return into

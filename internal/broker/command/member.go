@@ -42,14 +42,14 @@ func AppendAddresses(dst []byte, a *Addresses) []byte {
 // DecodeAddresses reads what AppendAddresses wrote from the front of src and returns the rest. Errors wrap
 // ErrEncoding.
 func DecodeAddresses(src []byte) (a Addresses, rest []byte, err error) {
-	r := reader{buf: src}
+	r := newReader(src)
 	r.addresses(&a)
-	return a, r.buf, r.err
+	return a, r.Rest(), r.Err()
 }
 
 func (r *reader) addresses(a *Addresses) {
 	for _, s := range a.list() {
-		*s = r.string()
+		*s = r.Text()
 	}
 }
 
@@ -73,19 +73,16 @@ func AppendAnnouncement(dst []byte, a *Announcement) []byte {
 
 // DecodeAnnouncement is the inverse of AppendAnnouncement; a comes from another node. Errors wrap ErrEncoding.
 func DecodeAnnouncement(src []byte) (a Announcement, err error) {
-	r := reader{buf: src}
+	r := newReader(src)
 	r.announcement(&a)
-	if r.err == nil && len(r.buf) != 0 {
-		r.fail("bytes behind the announcement")
+	if len(a.Name) > MaxMemberName || !a.Addresses.Valid() {
+		r.Failf("a name or address that is too long")
 	}
-	if r.err == nil && (len(a.Name) > MaxMemberName || !a.Addresses.Valid()) {
-		r.fail("a name or address that is too long")
-	}
-	return a, r.err
+	return a, r.End()
 }
 
 func (r *reader) announcement(a *Announcement) {
-	a.Level, a.Name = r.uint32(), r.string()
+	a.Level, a.Name = r.uint32(), r.Text()
 	r.addresses(&a.Addresses)
 }
 
@@ -112,9 +109,9 @@ func (c *TokenPut) append(dst []byte) []byte {
 }
 
 func (c *TokenPut) decode(r *reader) {
-	c.Request = r.uint()
-	r.fixed(c.Hash[:])
-	c.Expires, c.Replace = r.int(), NodeID(r.uint())
+	c.Request = r.Uint()
+	r.Fill(c.Hash[:])
+	c.Expires, c.Replace = r.Int(), NodeID(r.Uint())
 }
 
 // MemberAdd uses a token up and makes a member, whose id state draws: one above the highest ever [8.2]. The member
@@ -143,10 +140,10 @@ func (c *MemberAdd) append(dst []byte) []byte {
 }
 
 func (c *MemberAdd) decode(r *reader) {
-	c.Request = r.uint()
-	r.fixed(c.Token[:])
-	r.fixed(c.Key[:])
-	c.Name = r.string()
+	c.Request = r.Uint()
+	r.Fill(c.Token[:])
+	r.Fill(c.Key[:])
+	c.Name = r.Text()
 	r.addresses(&c.Addresses)
 }
 
@@ -166,9 +163,9 @@ func (c *MemberRemove) append(dst []byte) []byte {
 }
 
 func (c *MemberRemove) decode(r *reader) {
-	c.Request = r.uint()
+	c.Request = r.Uint()
 	if c.Nodes = r.nodes(c.Nodes); len(c.Nodes) > MaxRemoved {
-		r.fail("too many nodes to be removed")
+		r.Failf("too many nodes to remove")
 	}
 }
 
@@ -184,13 +181,13 @@ func appendNodes(dst []byte, nodes []NodeID) []byte {
 }
 
 func (r *reader) nodes(into []NodeID) []NodeID {
-	n := r.count(1)
+	n := r.Count(1)
 	into = into[:0]
 	var last NodeID
 	for range n {
-		step := NodeID(r.uint())
+		step := NodeID(r.Uint())
 		if step == 0 || last+step < last {
-			r.fail("node ids that don't ascend")
+			r.Failf("node IDs are not in ascending order")
 			return nil
 		}
 		last += step
@@ -212,4 +209,4 @@ func (*MemberGone) Kind() Kind { return KindMemberGone }
 
 func (c *MemberGone) append(dst []byte) []byte { return appendUint(dst, uint64(c.Node)) }
 
-func (c *MemberGone) decode(r *reader) { c.Node = NodeID(r.uint()) }
+func (c *MemberGone) decode(r *reader) { c.Node = NodeID(r.Uint()) }

@@ -20,8 +20,8 @@ func (c *NodeUp) append(dst []byte) []byte {
 }
 
 func (c *NodeUp) decode(r *reader) {
-	c.Node = NodeID(r.uint())
-	r.fixed(c.Nonce[:])
+	c.Node = NodeID(r.Uint())
+	r.Fill(c.Nonce[:])
 	r.announcement(&c.Announcement)
 }
 
@@ -39,7 +39,7 @@ func (c *NodeDown) append(dst []byte) []byte {
 	return appendUint(appendUint(dst, uint64(c.Node)), uint64(c.Epoch))
 }
 
-func (c *NodeDown) decode(r *reader) { c.Node, c.Epoch = NodeID(r.uint()), Epoch(r.uint()) }
+func (c *NodeDown) decode(r *reader) { c.Node, c.Epoch = NodeID(r.Uint()), Epoch(r.Uint()) }
 
 // Tick moves time on and lets due work and jobs proceed [4.2, 4.5]; the leader
 // proposes one when Machine.Next is due. Only in system records.
@@ -74,10 +74,10 @@ func (c *ClusterInit) append(dst []byte) []byte {
 }
 
 func (c *ClusterInit) decode(r *reader) {
-	r.fixed(c.Cluster[:])
+	r.Fill(c.Cluster[:])
 	c.History = uint16(r.uint32())
 	c.Voters = r.nodes(c.Voters)
-	c.Level, c.Version = r.uint32(), r.string()
+	c.Level, c.Version = r.uint32(), r.Text()
 }
 
 // Digest reports a node's running digest after entry Index, so that state can
@@ -97,4 +97,4 @@ func (c *Digest) append(dst []byte) []byte {
 	return appendUint(dst, c.Sum)
 }
 
-func (c *Digest) decode(r *reader) { c.Node, c.Index, c.Sum = NodeID(r.uint()), r.uint(), r.uint() }
+func (c *Digest) decode(r *reader) { c.Node, c.Index, c.Sum = NodeID(r.Uint()), r.Uint(), r.Uint() }

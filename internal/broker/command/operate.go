@@ -14,7 +14,7 @@ func (*ConnClose) Kind() Kind { return KindConnClose }
 func (c *ConnClose) append(dst []byte) []byte {
 	return appendUint(appendUint(dst, c.Request), uint64(c.Target))
 }
-func (c *ConnClose) decode(r *reader) { *c = ConnClose{r.uint(), ConnID(r.uint())} }
+func (c *ConnClose) decode(r *reader) { *c = ConnClose{r.Uint(), ConnID(r.Uint())} }
 
 // SubscriptionAction is what an operator does to a subscription.
 type SubscriptionAction uint8
@@ -43,7 +43,7 @@ func (c *SubscriptionChange) append(dst []byte) []byte {
 }
 
 func (c *SubscriptionChange) decode(r *reader) {
-	*c = SubscriptionChange{r.uint(), r.string(), r.uint(), SubscriptionAction(r.byte())}
+	*c = SubscriptionChange{r.Uint(), r.Text(), r.Uint(), SubscriptionAction(r.Byte())}
 }
 
 // QueuePause stops the hand-outs of a queue or a topic, or lets them go on. It takes messages all the same.
@@ -59,7 +59,7 @@ func (*QueuePause) Kind() Kind { return KindQueuePause }
 func (c *QueuePause) append(dst []byte) []byte {
 	return appendBool(appendString(appendUint(dst, c.Request), c.Name), c.Paused)
 }
-func (c *QueuePause) decode(r *reader) { *c = QueuePause{r.uint(), r.string(), r.bool()} }
+func (c *QueuePause) decode(r *reader) { *c = QueuePause{r.Uint(), r.Text(), r.bool()} }
 
 // Publish stores a message that came by no link: an operator's, at an address that is there, or an event (EventsPrefix).
 type Publish struct {
@@ -76,7 +76,7 @@ func (*Publish) Kind() Kind { return KindPublish }
 func (c *Publish) append(dst []byte) []byte {
 	return appendUser(appendBytes(appendString(appendUint(dst, c.Request), c.Address), c.Message), c.User)
 }
-func (c *Publish) decode(r *reader) { *c = Publish{r.uint(), r.string(), r.bytes(), r.user()} }
+func (c *Publish) decode(r *reader) { *c = Publish{r.Uint(), r.Text(), r.Bytes(), r.user()} }
 
 // MaxMoved bounds the positions of a Move [4.2].
 const MaxMoved = 256
@@ -113,9 +113,9 @@ func (c *Move) append(dst []byte) []byte {
 }
 
 func (c *Move) decode(r *reader) {
-	*c = Move{r.uint(), r.string(), Incarnation(r.uint()), r.string(), r.bool(), r.uints(c.Positions), 0, ""}
+	*c = Move{r.Uint(), r.Text(), Incarnation(r.Uint()), r.Text(), r.bool(), r.uints(c.Positions), 0, ""}
 	if r.more() {
-		c.Subscription, c.User = r.uint(), r.string()
+		c.Subscription, c.User = r.Uint(), r.Text()
 		r.needed(c.level() == Level3)
 	}
 }

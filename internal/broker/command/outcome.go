@@ -60,13 +60,13 @@ func (c *Outcome) append(dst []byte) []byte {
 }
 
 func (c *Outcome) decode(r *reader) {
-	c.Conn = ConnID(r.uint())
-	c.Request = r.uint()
-	r.fixed(c.Tx[:])
+	c.Conn = ConnID(r.Uint())
+	c.Request = r.Uint()
+	r.Fill(c.Tx[:])
 	c.Decide = r.bool()
 	c.SessionNonce = [16]byte{}
 	if c.ByNonce = r.more(); c.ByNonce {
-		r.fixed(c.SessionNonce[:])
+		r.Fill(c.SessionNonce[:])
 	}
 }
 
@@ -89,7 +89,7 @@ func (c *TokenOpen) append(dst []byte) []byte {
 }
 
 func (c *TokenOpen) decode(r *reader) {
-	c.Conn = ConnID(r.uint())
-	c.Request = r.uint()
-	r.fixed(c.Nonce[:])
+	c.Conn = ConnID(r.Uint())
+	c.Request = r.Uint()
+	r.Fill(c.Nonce[:])
 }

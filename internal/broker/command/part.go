@@ -27,8 +27,8 @@ func (c *Part) append(dst []byte) []byte {
 }
 
 func (c *Part) decode(r *reader) {
-	c.Command = r.uint()
-	c.Offset = r.uint()
+	c.Command = r.Uint()
+	c.Offset = r.Uint()
 	c.Last = r.bool()
-	c.Data = r.bytes()
+	c.Data = r.Bytes()
 }

@@ -197,11 +197,9 @@ func (c *PolicyPut) append(dst []byte) []byte {
 }
 
 func (c *PolicyPut) decode(r *reader) {
-	c.Request, c.Pattern = r.uint(), r.string()
-	values, err := DecodePolicyValues(r.bytes())
-	if err != nil && r.err == nil {
-		r.err, r.buf = err, nil
-	}
+	c.Request, c.Pattern = r.Uint(), r.Text()
+	values, err := DecodePolicyValues(r.Bytes())
+	r.Fail(err)
 	c.Values = values
 }
 
@@ -217,7 +215,7 @@ func (*PolicyDelete) Kind() Kind { return KindPolicyDelete }
 func (c *PolicyDelete) append(dst []byte) []byte {
 	return appendString(appendUint(dst, c.Request), c.Pattern)
 }
-func (c *PolicyDelete) decode(r *reader) { c.Request, c.Pattern = r.uint(), r.string() }
+func (c *PolicyDelete) decode(r *reader) { c.Request, c.Pattern = r.Uint(), r.Text() }
 
 // AppendPolicyValues adds the encoding of a policy's values to dst: each its setting (1 byte) and its number, or its text with the length before it.
 func AppendPolicyValues(dst []byte, values []PolicyValue) []byte {
@@ -234,25 +232,25 @@ func AppendPolicyValues(dst []byte, values []PolicyValue) []byte {
 
 // DecodePolicyValues is the inverse of AppendPolicyValues. Errors wrap ErrEncoding: also where settings don't rise, or one isn't known.
 func DecodePolicyValues(src []byte) (values []PolicyValue, err error) {
-	r := reader{buf: src}
-	for last := Setting(0); len(r.buf) > 0; {
-		v := PolicyValue{Setting: Setting(r.byte())}
+	r := newReader(src)
+	for last := Setting(0); r.Len() > 0; {
+		v := PolicyValue{Setting: Setting(r.Byte())}
 		info := v.Setting.Info()
 		switch {
 		case info == nil:
-			r.fail("a setting of a newer version")
+			r.Failf("a setting of a newer version")
 		case v.Setting <= last:
-			r.fail("settings of a policy out of order")
+			r.Failf("settings of a policy out of order")
 		case info.Kind == SettingText:
-			v.Text = r.string()
+			v.Text = r.Text()
 		default:
-			v.Number = r.uint()
+			v.Number = r.Uint()
 		}
 		last = v.Setting
 		values = append(values, v)
 	}
-	if r.err != nil {
-		return nil, r.err
+	if r.Err() != nil {
+		return nil, r.Err()
 	}
 	return values, nil
 }

@@ -65,20 +65,20 @@ func (c *Prepare) append(dst []byte) []byte {
 
 func (c *Prepare) decode(r *reader) {
 	c.Commit.decode(r)
-	c.XID, c.Mode, c.Joined = r.string(), 0, nil
+	c.XID, c.Mode, c.Joined = r.Text(), 0, nil
 	if r.more() {
-		if c.Mode = PrepareMode(r.byte()); c.Mode < PrepareXA || c.Mode > PrepareUnconfirmed {
-			r.fail("mode of a prepare")
+		if c.Mode = PrepareMode(r.Byte()); c.Mode < PrepareXA || c.Mode > PrepareUnconfirmed {
+			r.Failf("unknown prepare mode")
 		}
 	}
 	if r.more() {
 		var total uint64
-		for range r.count(2) {
-			j := JoinedSends{r.string(), r.uint32()}
+		for range r.Count(2) {
+			j := JoinedSends{r.Text(), r.uint32()}
 			c.Joined, total = append(c.Joined, j), total+uint64(j.Count)
 		}
 		if r.needed(len(c.Joined) > 0); total > uint64(len(c.Sends)) {
-			r.fail("more joined sends than sends")
+			r.Failf("more joined sends than sends")
 		}
 	}
 }
@@ -135,11 +135,11 @@ func (c *Branch) append(dst []byte) []byte {
 }
 
 func (c *Branch) decode(r *reader) {
-	c.Conn, c.Request = ConnID(r.uint()), r.uint()
-	if c.Action = BranchAction(r.byte()); c.Action < BranchCommit || c.Action > BranchAsk {
-		r.fail("action on a prepared transaction")
+	c.Conn, c.Request = ConnID(r.Uint()), r.Uint()
+	if c.Action = BranchAction(r.Byte()); c.Action < BranchCommit || c.Action > BranchAsk {
+		r.Failf("unknown action on a prepared transaction")
 	}
-	c.Principal, c.XID = r.string(), r.string()
+	c.Principal, c.XID = r.Text(), r.Text()
 	if c.XA = r.more(); c.XA {
 		r.needed(r.bool())
 	}

@@ -59,5 +59,5 @@ func appendQueue(dst []byte, conn ConnID, request uint64, name string) []byte {
 }
 
 func (r *reader) queue() (ConnID, uint64, string) {
-	return ConnID(r.uint()), r.uint(), r.string()
+	return ConnID(r.Uint()), r.Uint(), r.Text()
 }

@@ -48,9 +48,9 @@ func (c *NodeRoom) append(dst []byte) []byte {
 }
 
 func (c *NodeRoom) decode(r *reader) {
-	c.Node = NodeID(r.uint())
-	if c.Disk = Room(r.byte()); c.Disk > RoomFull {
-		r.fail("room on a disk")
+	c.Node = NodeID(r.Uint())
+	if c.Disk = Room(r.Byte()); c.Disk > RoomFull {
+		r.Failf("unknown disk space level")
 	}
-	c.Memory = r.uint()
+	c.Memory = r.Uint()
 }

@@ -33,13 +33,13 @@ func (c *Send) append(dst []byte) []byte {
 }
 
 func (c *Send) decode(r *reader) {
-	c.Conn = ConnID(r.uint())
+	c.Conn = ConnID(r.Uint())
 	c.Link = r.uint32()
-	c.Request = r.uint()
-	c.Number = r.uint()
-	c.Target = Incarnation(r.uint())
+	c.Request = r.Uint()
+	c.Number = r.Uint()
+	c.Target = Incarnation(r.Uint())
 	c.Address, c.Routing, c.Create = r.relayed()
-	c.Message = r.bytes()
+	c.Message = r.Bytes()
 }
 
 // appendRelayed writes where a message goes that names its address: one byte more than the name, and none where there is no name.
@@ -52,7 +52,7 @@ func appendRelayed(dst []byte, address string, routing Routing, create bool) []b
 }
 
 func (r *reader) relayed() (address string, routing Routing, create bool) {
-	if address = r.string(); address == "" {
+	if address = r.Text(); address == "" {
 		return "", AnyRouting, false
 	}
 	return address, r.routing(), r.bool()
@@ -76,6 +76,6 @@ func (c *SendForget) append(dst []byte) []byte {
 }
 
 func (c *SendForget) decode(r *reader) {
-	c.Conn, c.Link = ConnID(r.uint()), r.uint32()
+	c.Conn, c.Link = ConnID(r.Uint()), r.uint32()
 	c.Numbers = r.uints(c.Numbers)
 }

@@ -24,12 +24,12 @@ func (k *Known) append(dst []byte) []byte {
 }
 
 func (k *Known) decode(r *reader) {
-	k.Through = r.uint()
-	n := r.count(1)
+	k.Through = r.Uint()
+	n := r.Count(1)
 	k.Unknown = k.Unknown[:0]
 	var last uint64
 	for range n {
-		last += r.uint()
+		last += r.Uint()
 		k.Unknown = append(k.Unknown, last)
 	}
 }
@@ -61,10 +61,10 @@ func (c *SessionOpen) append(dst []byte) []byte {
 }
 
 func (c *SessionOpen) decode(r *reader) {
-	c.Conn = ConnID(r.uint())
-	c.Request = r.uint()
-	r.fixed(c.Session[:])
-	r.fixed(c.Nonce[:])
+	c.Conn = ConnID(r.Uint())
+	c.Request = r.Uint()
+	r.Fill(c.Session[:])
+	r.Fill(c.Nonce[:])
 	c.Rollback = r.bool()
 }
 
@@ -86,7 +86,7 @@ func (c *SessionEnd) append(dst []byte) []byte {
 }
 
 func (c *SessionEnd) decode(r *reader) {
-	c.Conn = ConnID(r.uint())
-	r.fixed(c.Session[:])
+	c.Conn = ConnID(r.Uint())
+	r.Fill(c.Session[:])
 	c.Known.decode(r)
 }

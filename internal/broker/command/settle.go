@@ -46,14 +46,14 @@ func (d *Disposition) append(dst []byte) []byte {
 }
 
 func (d *Disposition) decode(r *reader) {
-	flags := r.byte()
+	flags := r.Byte()
 	*d = Disposition{Outcome: Disposed(flags & 0x0f), Failed: flags&0x10 != 0, UndeliverableHere: flags&0x20 != 0}
 	if d.Outcome < Accepted || d.Outcome > Modified || flags&0x80 != 0 {
-		r.fail("delivery outcome")
+		r.Failf("unknown delivery outcome")
 	}
 	if flags&0x40 != 0 {
-		d.Reason = r.string()
-		d.Annotations = r.bytes()
+		d.Reason = r.Text()
+		d.Annotations = r.Bytes()
 	}
 }
 
@@ -85,9 +85,9 @@ func (c *Settle) append(dst []byte) []byte {
 }
 
 func (c *Settle) decode(r *reader) {
-	c.Conn = ConnID(r.uint())
+	c.Conn = ConnID(r.Uint())
 	c.Link = r.uint32()
-	c.Request = r.uint()
+	c.Request = r.Uint()
 	c.Keep = r.bool()
 	c.Disposition.decode(r)
 	c.Refs = r.refs(c.Refs)
@@ -111,6 +111,6 @@ func (c *Forget) append(dst []byte) []byte {
 }
 
 func (c *Forget) decode(r *reader) {
-	c.Conn, c.Link = ConnID(r.uint()), r.uint32()
+	c.Conn, c.Link = ConnID(r.Uint()), r.uint32()
 	c.Refs = r.refs(c.Refs)
 }

@@ -29,5 +29,5 @@ func (c *SubscriptionCreate) append(dst []byte) []byte {
 }
 
 func (c *SubscriptionCreate) decode(r *reader) {
-	*c = SubscriptionCreate{r.uint(), r.string(), r.string(), r.string(), r.string(), r.bool(), r.bytes(), r.string()}
+	*c = SubscriptionCreate{r.Uint(), r.Text(), r.Text(), r.Text(), r.Text(), r.bool(), r.Bytes(), r.Text()}
 }

@@ -22,4 +22,4 @@ func (c *SetTime) append(dst []byte) []byte {
 	return appendString(appendInt(appendUint(dst, c.Request), c.Civil), c.By)
 }
 
-func (c *SetTime) decode(r *reader) { c.Request, c.Civil, c.By = r.uint(), r.int(), r.string() }
+func (c *SetTime) decode(r *reader) { c.Request, c.Civil, c.By = r.Uint(), r.Int(), r.Text() }

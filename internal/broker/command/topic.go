@@ -56,19 +56,19 @@ func (s *Subscription) append(dst []byte) []byte {
 }
 
 func (s *Subscription) decode(r *reader) {
-	flags := r.byte()
+	flags := r.Byte()
 	if flags > 31 {
-		r.fail("flags of a subscription that there are not")
+		r.Failf("unknown subscription flags")
 	}
 	s.Durable, s.Shared, s.Global, s.NoLocal = flags&1 != 0, flags&2 != 0, flags&4 != 0, flags&8 != 0
 	s.Existing = flags&16 != 0
-	s.Name = r.string()
+	s.Name = r.Text()
 }
 
 func (r *reader) routing() Routing {
-	x := Routing(r.byte())
+	x := Routing(r.Byte())
 	if x > Multicast {
-		r.fail("a routing that there is not")
+		r.Failf("unknown routing type")
 	}
 	return x
 }

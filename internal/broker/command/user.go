@@ -63,23 +63,23 @@ func DecodeScramKeys(src []byte) (k ScramKeys, err error) {
 	if len(src) == 0 {
 		return k, nil
 	}
-	r := reader{buf: src}
-	v := r.byte()
+	r := newReader(src)
+	v := r.Byte()
 	if v != scramVersion && v != digestVersion {
-		r.fail(fmt.Sprintf("version %d of a user's keys: written by a newer version", v))
+		r.Failf("version %d of a user's keys: written by a newer version", v)
 	}
 	k.Iterations = r.uint32()
 	for _, b := range [][]byte{k.Salt[:], k.Stored256[:], k.Server256[:], k.Stored512[:], k.Server512[:]} {
-		r.fixed(b)
+		r.Fill(b)
 	}
 	if v == digestVersion {
-		r.fixed(k.Digest[:])
+		r.Fill(k.Digest[:])
 	}
-	if r.err == nil && (k.Iterations == 0 || len(r.buf) != 0 || k.HasDigest() != (v == digestVersion)) {
-		r.fail("a user's keys")
+	if k.Iterations == 0 || r.more() || k.HasDigest() != (v == digestVersion) {
+		r.Failf("invalid user keys")
 	}
-	if r.err != nil {
-		return ScramKeys{}, r.err
+	if r.Err() != nil {
+		return ScramKeys{}, r.Err()
 	}
 	return k, nil
 }
@@ -122,16 +122,14 @@ func (c *UserPut) append(dst []byte) []byte {
 }
 
 func (c *UserPut) decode(r *reader) {
-	c.Request = r.uint()
-	if c.Rule = UserRule(r.byte()); c.Rule != UserNew && c.Rule != UserChange {
-		r.fail("rule of a user command")
+	c.Request = r.Uint()
+	if c.Rule = UserRule(r.Byte()); c.Rule != UserNew && c.Rule != UserChange {
+		r.Failf("unknown rule for a user")
 	}
-	c.Name = r.string()
-	r.fixed(c.Seed[:])
-	keys, err := DecodeScramKeys(r.bytes())
-	if err != nil && r.err == nil {
-		r.err, r.buf = err, nil
-	}
+	c.Name = r.Text()
+	r.Fill(c.Seed[:])
+	keys, err := DecodeScramKeys(r.Bytes())
+	r.Fail(err)
 	c.Keys = keys
 }
 
@@ -149,4 +147,4 @@ func (*UserDelete) Kind() Kind { return KindUserDelete }
 func (c *UserDelete) append(dst []byte) []byte {
 	return appendString(appendUint(dst, c.Request), c.Name)
 }
-func (c *UserDelete) decode(r *reader) { c.Request, c.Name = r.uint(), r.string() }
+func (c *UserDelete) decode(r *reader) { c.Request, c.Name = r.Uint(), r.Text() }
