@@ -28,8 +28,8 @@ func benchLog(b *testing.B, opts wal.LogOptions) (*datadir.Dir, *wal.Log) {
 	return d, l
 }
 
-// BenchmarkAppend is one writer on the real disk: one entry an append, on prepared blocks ("ahead") and without
-// preparation; p50 beside the mean.
+// BenchmarkAppend appends one entry at a time to the real disk, with and without zeros written ahead. It
+// reports the median and the 99th percentile as well as the mean.
 func BenchmarkAppend(b *testing.B) {
 	for _, size := range []int{1 << 10, 4 << 10, 64 << 10, 256 << 10} {
 		for _, ahead := range []bool{true, false} {
@@ -74,7 +74,7 @@ func BenchmarkAppend(b *testing.B) {
 	}
 }
 
-// BenchmarkEncode is what an append costs beside the disk.
+// BenchmarkEncode measures the CPU cost of an append, without the disk.
 func BenchmarkEncode(b *testing.B) {
 	for _, size := range []int{1 << 10, 64 << 10} {
 		b.Run(fmt.Sprintf("%dKiB", size>>10), func(b *testing.B) {
@@ -125,7 +125,7 @@ func BenchmarkRead(b *testing.B) {
 	}
 }
 
-// BenchmarkOpen is a start: an empty directory, and a log of 256 MiB.
+// BenchmarkOpen measures startup with an empty directory, and with a log of 256 MiB.
 func BenchmarkOpen(b *testing.B) {
 	b.Run("new", func(b *testing.B) {
 		dir := b.TempDir()

@@ -6,8 +6,8 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
-// How far zeros are written ahead of the appends: Prepare begins below lowAhead and goes on up to highAhead, a step at a
-// time.
+// Prepare starts writing zeros when fewer than lowAhead zeroed bytes lie ahead of the appends. It continues in
+// steps of zeroStep until there are highAhead.
 const (
 	lowAhead  = 4 << 20
 	highAhead = 12 << 20
@@ -18,18 +18,21 @@ const (
 // the file system's journal, but double the bytes written. That pays only if the syncs are small and many.
 const largeAppend = 32 << 10
 
-// zeros is what is written ahead, and padding.
+// zeros is the source of both padding and the zeros that are written ahead.
 var zeros [zeroStep]byte
 
-// Cut recycles the segments whose entries all lie below index; index itself stays readable. Pass at most
-// State.DurableIndex()+1, and at most what every peer has. FirstIndex tells what is left; the term of FirstIndex-1 stays
-// known. Nothing of the active segment is ever cut.
+// Cut discards a prefix of the log: it recycles the segments whose entries are all below index. The entry at
+// index stays readable, and the active segment is never cut. Afterwards FirstIndex returns the first remaining
+// entry, and Term still works for the entry before it.
+//
+// The caller must pass at most the state's DurableIndex()+1, and should keep the entries that a peer still
+// needs.
 func (l *Log) Cut(index uint64) error {
 	if l.failed != nil {
 		return l.failed
 	}
-	if l.tight.Load() || l.idle.Load() {
-		if err := l.giveSpare(); err != nil {
+	if l.lowSpace.Load() || l.idle.Load() {
+		if err := l.trimSpares(); err != nil {
 			return err
 		}
 	}
@@ -40,7 +43,7 @@ func (l *Log) Cut(index uint64) error {
 				return nil
 			}
 			l.mu.Lock()
-			l.rise(old.last())
+			l.advanceBase(old.last())
 			l.mu.Unlock()
 		}
 		if err := l.recycle(); err != nil {
@@ -50,8 +53,8 @@ func (l *Log) Cut(index uint64) error {
 	return nil
 }
 
-// rise makes base the index before the first entry.
-func (l *Log) rise(base uint64) {
+// advanceBase drops the entries up to and including base from the index. The caller must hold l.mu.
+func (l *Log) advanceBase(base uint64) {
 	term := l.termOf(base)
 	l.count -= base - l.base()
 	for len(l.terms) > 1 && l.terms[1].from <= base {
@@ -66,18 +69,18 @@ func (l *Log) rise(base uint64) {
 	l.tail = l.tail[n:]
 }
 
-// Prepare does one small step (a few milliseconds) of work ahead: it writes zeros before the place where appends will
-// come, so that they meet allocated blocks, or readies the next segment. It reports whether a further step would help.
-// The append goroutine calls it while it has nothing to append, one step at a time. Leaving it out costs speed only.
+// Prepare does a few milliseconds of work that speeds up later appends: it writes zeros ahead of the end of the
+// log, or creates the next segment. It reports whether another call would help. The appending goroutine calls
+// it when it is idle. Correctness never depends on it.
 func (l *Log) Prepare() (more bool, err error) {
 	if l.failed != nil {
 		return false, l.failed
 	}
-	seg, ahead := l.ahead()
+	seg, ahead := l.zeroedAhead()
 	if ahead < min(lowAhead, l.opts.SegmentBytes/2) {
 		l.zeroing = true
 	}
-	useless := l.opts.NoSync || l.tight.Load() || l.typical >= largeAppend
+	useless := l.opts.NoSync || l.lowSpace.Load() || l.avgAppend >= largeAppend
 	if !l.zeroing || useless || ahead >= min(highAhead, l.opts.SegmentBytes) {
 		l.zeroing = false
 		return false, nil
@@ -85,7 +88,7 @@ func (l *Log) Prepare() (more bool, err error) {
 	if seg == nil {
 		if _, err = l.createSegment(l.opts.SegmentBytes); err != nil {
 			if _, final := errors.AsType[*syncError](err); !final && (fsys.IsFull(err) || fsys.IsOutOfFiles(err)) {
-				return false, nil // appends say so when they need it
+				return false, nil // Append reports the error once it needs the segment
 			}
 			return false, l.fail("preparing a segment in", nil, err)
 		}
@@ -101,9 +104,9 @@ func (l *Log) Prepare() (more bool, err error) {
 	return true, nil
 }
 
-// ahead says how many bytes of allocated blocks lie before the appends, and in which segment the next ones are to be
-// written: nil where a new segment is needed.
-func (l *Log) ahead() (seg *segment, bytes int64) {
+// zeroedAhead returns the number of zeroed bytes after the end of the log, and the segment in which to write
+// more zeros. The segment is nil if a new one must be created.
+func (l *Log) zeroedAhead() (seg *segment, bytes int64) {
 	if n := len(l.live); n > 0 && !l.full {
 		seg = l.live[n-1]
 		bytes = seg.zeroed - seg.end
@@ -120,8 +123,8 @@ func (l *Log) ahead() (seg *segment, bytes int64) {
 	return nil, bytes
 }
 
-// writeZeros makes the blocks of a segment from zeroed up to end really there, and synced: a block that was only reserved
-// costs an append's sync a commit of the file system's journal.
+// writeZeros writes and syncs zeros from seg.zeroed up to end. Reserving the space is not enough: the first
+// write to a reserved block makes the append's sync commit the file system's journal.
 func (l *Log) writeZeros(seg *segment, end int64) error {
 	end = min(end, seg.size)
 	for seg.zeroed < end {

@@ -1,12 +1,28 @@
-// Package wal is the Raft log on disk: a sequence of segment files that hold entries and hard states. It touches only
-// its own directory, and learns everything else from a [Location]. It starts no goroutines.
+// Package wal stores a Raft log on disk, as a sequence of numbered segment files that hold entries and hard
+// states. It touches only its own directory, learns everything else from a [Location], and starts no
+// goroutines.
+//
+// Each [Log.Append] writes one batch of records, padded to whole blocks, and syncs it. Every batch header holds
+// the checksum of the previous one, so the batches form a chain. It also holds the durable mark: the position
+// up to which the log had been synced when the batch was written. At startup the log follows the chain to its
+// end. If any durable mark lies beyond that end, synced data was lost. Otherwise whatever follows is a torn
+// append that was never acknowledged.
 //
 // Invariants:
 //
 //   - If [Log.Append] returns nil, the data is on disk, unless [LogOptions.NoSync] is set.
-//   - Corruption below the highest position that is known to have been synced is [storage.ErrCorrupt]. It is never
-//     taken for the end of the log.
-//   - The log holds every entry above the state's durable index, if the caller of [Log.Cut] passes no more than that.
+//   - An unreadable position below the highest durable mark is [storage.ErrCorrupt]. It is never mistaken for
+//     the end of the log.
+//   - The log holds every entry above the state's durable index, provided that the caller of [Log.Cut] respects
+//     that limit.
 //
-// [Inspect] reads what is left of a corrupt log. docs/format/log.md describes the bytes.
+// Where to find things:
+//
+//   - log.go, encode.go and format.go: appending, and the bytes that docs/format/log.md describes.
+//   - read.go and index.go: reading, and the index in memory.
+//   - recover.go: finding the end of the log at startup.
+//   - segment.go, cut.go and space.go: creating, zeroing, recycling and removing segment files.
+//   - share.go: sharing segment files with the state, which leaves large values in them.
+//   - scrub.go, inspect_log.go and inspect_piece.go: finding corruption, and reading what is left around it.
+//   - entry_range.go: the entries that nodes exchange to repair a log.
 package wal

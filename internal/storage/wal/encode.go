@@ -5,8 +5,8 @@ import (
 	"hash/crc32"
 )
 
-// encode puts into l.buf what is to be written for an append, whole blocks: the segment's header where begin is set, and
-// the batch. l.starts gets the offsets in l.buf at which the entries' records begin.
+// encode fills l.buf with the blocks for one append: the segment header if begin is true, and then the batch.
+// It sets l.starts to the offsets of the entries' records in l.buf.
 func (l *Log) encode(seg *segment, a Append, state HardState, begin bool) {
 	l.buf, l.starts = l.buf[:0], l.starts[:0]
 	before := l.lastIndex()
@@ -43,12 +43,12 @@ func (l *Log) encode(seg *segment, a Append, state HardState, begin bool) {
 	l.pad()
 }
 
-// encodeSegmentHeader begins l.buf with a segment's first block and returns the header's checksum.
+// encodeSegmentHeader writes a segment's first block to the empty l.buf, and returns the header's checksum.
 func (l *Log) encodeSegmentHeader(seg *segment, first uint64) uint32 {
-	stamp := l.at.Owner()
+	owner := l.loc.Owner()
 	h := segmentHeader{
-		version: logVersion, seq: seg.seq, cluster: stamp.Cluster, node: stamp.Node, history: stamp.History,
-		first: first, prevCRC: l.prev, mark: l.mark, nonce: l.at.Random(),
+		version: logVersion, seq: seg.seq, cluster: owner.Cluster, node: owner.Node, timeline: owner.History,
+		first: first, prevCRC: l.prev, mark: l.mark, nonce: l.loc.Random(),
 	}
 	if n := len(l.live); n > 0 {
 		h.prevEnd = position{l.live[n-1].seq, uint32(l.live[n-1].end)}
@@ -59,14 +59,14 @@ func (l *Log) encodeSegmentHeader(seg *segment, first uint64) uint32 {
 	return h.crc
 }
 
-// pad fills l.buf up to a whole block. Whole blocks mean that no synced block is ever written again, and that the
-// operating system need not read a recycled block in order to change a part of it.
+// pad extends l.buf to a whole number of blocks. An append therefore never rewrites a synced block, and the
+// operating system never has to read a recycled block in order to change part of it.
 func (l *Log) pad() {
 	n := int(roundUp(int64(len(l.buf)))) - len(l.buf)
 	l.buf = append(l.buf, zeros[:n]...)
 }
 
-// batchCRC is the checksum of the batch header in what encode made.
+// batchCRC returns the checksum of the batch header in buf, which encode has filled.
 func batchCRC(buf []byte, begin bool) uint32 {
 	if begin {
 		buf = buf[blockBytes:]

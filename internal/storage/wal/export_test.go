@@ -7,7 +7,7 @@ const (
 	BatchHeaderBytes   = batchHeaderBytes
 	BatchMagic         = batchMagic
 	BlockBytes         = blockBytes
-	LeastSegment       = leastSegment
+	MinSegmentBytes    = minSegmentBytes
 	SegmentHeaderBytes = segmentHeaderBytes
 	SegmentMagic       = segmentMagic
 )

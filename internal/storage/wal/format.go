@@ -7,10 +7,10 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// The bytes of the log, drawn in docs/format/log.md. All integers are little-endian.
+// The constants of the log's format, which docs/format/log.md describes. All integers are little-endian.
 const (
 	logVersion = 1
-	blockBytes = 4096 // batches begin and end at multiples of it
+	blockBytes = 4096 // batches start and end at multiples of this size
 
 	segmentMagic = 0x0A31474F4C514D4F // "OMQLOG1\n"
 	batchMagic   = 0x42514D4F         // "OMQB"
@@ -24,7 +24,7 @@ const (
 const (
 	kindEntry = 1
 	kindState = 2 // hard state: term = Term, index = Commit, data = Vote
-	kindBase  = 3 // what follows comes after (index, term): first in every segment, and where a suffix is replaced
+	kindBase  = 3 // the log continues after (index, term); starts every segment and every replaced suffix
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -39,8 +39,9 @@ func (p position) after(q position) bool {
 	return p.seq > q.seq || p.seq == q.seq && p.offset > q.offset
 }
 
-// salt is what the checksums of a segment begin with. The directory's random key keeps a client from forging records in
-// the body of a message, the segment's number keeps the old records of a recycled segment from validating.
+// salt returns the initial value of a segment's checksums. Including the directory's random key keeps a client
+// from forging records inside a message body. Including the segment number invalidates the old records of a
+// recycled file.
 func salt(key, seq uint64) uint32 {
 	var b [16]byte
 	binary.LittleEndian.PutUint64(b[0:], key)
@@ -50,18 +51,18 @@ func salt(key, seq uint64) uint32 {
 
 // segmentHeader is the first block of a segment, written together with its first batch.
 type segmentHeader struct {
-	version uint32
-	seq     uint64
-	cluster [16]byte
-	node    uint64
-	history uint16
-	first   uint64   // index of the first entry to come, for people who look at the file
-	prevEnd position // where the segment before ended
-	prevCRC uint32   // checksum of the last batch header before this segment, 0 for none
-	mark    position // known synced when this was written
-	nonce   uint64   // random: a file that is begun twice has another checksum here, and so other batches
+	version  uint32
+	seq      uint64
+	cluster  [16]byte
+	node     uint64
+	timeline uint16
+	first    uint64   // index of the next entry, for information only
+	prevEnd  position // where the log ended in the previous segment
+	prevCRC  uint32   // checksum of the last batch header before this segment, or 0
+	mark     position // the log was synced up to here when this header was written
+	nonce    uint64   // random, so that batches from two starts of the same segment never form one chain
 
-	crc uint32 // of all this; the first batch names it
+	crc uint32 // checksum of this header, which the first batch repeats
 }
 
 func (h *segmentHeader) encode(b []byte) {
@@ -72,7 +73,7 @@ func (h *segmentHeader) encode(b []byte) {
 	le.PutUint64(b[16:], h.seq)
 	copy(b[24:40], h.cluster[:])
 	le.PutUint64(b[40:], h.node)
-	le.PutUint16(b[48:], h.history)
+	le.PutUint16(b[48:], h.timeline)
 	le.PutUint64(b[56:], h.first)
 	le.PutUint64(b[64:], h.prevEnd.seq)
 	le.PutUint32(b[72:], h.prevEnd.offset)
@@ -84,8 +85,9 @@ func (h *segmentHeader) encode(b []byte) {
 	le.PutUint32(b[8:], h.crc)
 }
 
-// decode reports whether b begins with a header that is whole. Its checksum is not salted, so that the header of another
-// node's, an older or a newer segment can be told from damage.
+// decode parses the header at the start of b and reports whether it is intact. The checksum is not salted, so
+// that a header from another node, an earlier use of the file or a newer version can be told apart from
+// corruption.
 func (h *segmentHeader) decode(b []byte) bool {
 	le := binary.LittleEndian
 	if len(b) < segmentHeaderBytes || le.Uint64(b) != segmentMagic ||
@@ -94,24 +96,24 @@ func (h *segmentHeader) decode(b []byte) bool {
 	}
 	*h = segmentHeader{
 		version: le.Uint32(b[12:]), seq: le.Uint64(b[16:]), cluster: [16]byte(b[24:40]), node: le.Uint64(b[40:]),
-		history: le.Uint16(b[48:]), first: le.Uint64(b[56:]),
+		timeline: le.Uint16(b[48:]), first: le.Uint64(b[56:]),
 		prevEnd: position{le.Uint64(b[64:]), le.Uint32(b[72:])}, prevCRC: le.Uint32(b[76:]),
 		mark: position{le.Uint64(b[80:]), le.Uint32(b[88:])}, nonce: le.Uint64(b[96:]), crc: le.Uint32(b[8:]),
 	}
 	return true
 }
 
-// batchHeader begins a batch: what one Append wrote, at a multiple of blockBytes.
+// batchHeader starts a batch, which holds the records of one Append and is aligned to blockBytes.
 type batchHeader struct {
 	crc     uint32
-	mark    position // known synced when the batch was written
-	length  uint32   // of the records behind this header
+	mark    position // the log was synced up to here when this batch was written
+	length  uint32   // total length of the records after this header
 	records uint32
 	sum     uint32 // checksum of the records' checksums
-	prev    uint32 // checksum of the batch header before, of the segment's header in its first batch
+	prev    uint32 // checksum of the previous batch header, or of the segment header in the first batch
 }
 
-// encode fills the header in and returns its checksum.
+// encode writes the header to b and returns its checksum.
 func (h *batchHeader) encode(b []byte, seq uint64, salt uint32) uint32 {
 	le := binary.LittleEndian
 	le.PutUint32(b[0:], batchMagic)
@@ -128,7 +130,7 @@ func (h *batchHeader) encode(b []byte, seq uint64, salt uint32) uint32 {
 	return h.crc
 }
 
-// decode reports whether b begins with a batch header of this segment.
+// decode parses the header at the start of b, and reports whether it is an intact batch header of segment seq.
 func (h *batchHeader) decode(b []byte, seq uint64, salt uint32) bool {
 	le := binary.LittleEndian
 	if len(b) < batchHeaderBytes || le.Uint32(b) != batchMagic || le.Uint64(b[8:]) != seq {
@@ -141,7 +143,7 @@ func (h *batchHeader) decode(b []byte, seq uint64, salt uint32) bool {
 	return h.crc == crc32.Update(salt, castagnoli, b[8:batchHeaderBytes])
 }
 
-// record is one record; data aliases what it was decoded from.
+// record is an entry, a hard state or a base. After decode, data shares memory with the input.
 type record struct {
 	crc         uint32
 	kind, typ   uint8
@@ -150,7 +152,7 @@ type record struct {
 	data        []byte
 }
 
-// appendRecord encodes a record behind b.
+// appendRecord appends the encoding of r to b.
 func appendRecord(b []byte, r *record, salt uint32) []byte {
 	le := binary.LittleEndian
 	start := len(b)
@@ -167,7 +169,8 @@ func appendRecord(b []byte, r *record, salt uint32) []byte {
 	return b
 }
 
-// recordBytes is the length of the record that b begins with, header included; 0 where b is too short for a header.
+// recordBytes returns the length, including the header, of the record at the start of b. It returns 0 if b is
+// too short for a header.
 func recordBytes(b []byte) int64 {
 	if len(b) < recordHeaderBytes {
 		return 0
@@ -175,7 +178,7 @@ func recordBytes(b []byte) int64 {
 	return recordHeaderBytes + int64(binary.LittleEndian.Uint32(b[4:]))
 }
 
-// decode reads the record that b begins with and returns its length; 0 where there is none that is whole.
+// decode parses the record at the start of b and returns its length, or 0 if it is incomplete or corrupt.
 func (r *record) decode(b []byte, salt uint32) int {
 	n := recordBytes(b)
 	if n == 0 || n > int64(len(b)) {
@@ -192,9 +195,9 @@ func (r *record) decode(b []byte, salt uint32) int {
 	return int(n)
 }
 
-// decodeRecords calls fn with each record of a batch's body and its offset in it. It reports whether the body is whole: as
-// many records as the header says, each with its checksum, and nothing behind them. fn is called before that is known;
-// pass nil to check first.
+// decodeRecords calls fn with each record of a batch's body and the record's offset in the body. It reports
+// whether the body is intact: it has as many records as h announces, all checksums match, and no bytes are left
+// over. fn runs before that is known, so call decodeRecords with a nil fn first.
 func (h *batchHeader) decodeRecords(body []byte, salt uint32, fn func(r *record, offset int)) bool {
 	var r record
 	var sum uint32

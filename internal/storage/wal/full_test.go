@@ -14,10 +14,10 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
-// TestAppendGoesOn: an append that finds no room, or room for a part, changes nothing; the same one again is done when
-// there is room; and a crash in between, or behind it, finds what was appended (fault 49).
-func TestAppendGoesOn(t *testing.T) {
-	for _, begins := range []bool{false, true} { // within a segment; at the begin of one
+// An append that runs out of space, even halfway, changes nothing and succeeds when it is retried. A crash at
+// any point leaves exactly the successful appends (fault 49).
+func TestAppendSucceedsAfterDiskWasFull(t *testing.T) {
+	for _, begins := range []bool{false, true} { // within a segment, and at the start of one
 		for _, percent := range []int{0, 50, 100} {
 			fs := &testdisk.FailingDisk{FS: vfs.NewCrashableMem()}
 			d, l, err := dirtest.OpenDirLog(fs, dirtest.SmallLog)
@@ -30,12 +30,12 @@ func TestAppendGoesOn(t *testing.T) {
 				next.Entries = dirtest.Run(2, 4, 2, 20<<10)
 			}
 			for range 3 {
-				fs.OnWrite = fmt.Errorf("writing: %w", syscall.ENOSPC) // half of it is written
+				fs.OnWrite = fmt.Errorf("writing: %w", syscall.ENOSPC) // half of the batch is written
 				if err := l.Append(next); !errors.Is(err, storage.ErrFull) || errors.Is(err, storage.ErrDisk) {
-					t.Fatalf("append without room: %v", err)
+					t.Fatalf("append on a full disk: %v", err)
 				}
 				if _, err := l.Prepare(); err != nil {
-					t.Fatalf("prepare without room: %v", err)
+					t.Fatalf("prepare on a full disk: %v", err)
 				}
 				fs.OnWrite = nil
 				wantCrashed(t, fs, percent, 1)
@@ -45,7 +45,7 @@ func TestAppendGoesOn(t *testing.T) {
 			}
 			dirtest.MustAppend(t, l, next)
 			dirtest.MustAppend(t, l, wal.Append{Entries: dirtest.Run(5, 5, 2, 100)})
-			want(t, l, append(dirtest.Run(1, 1, 1, 100), append(next.Entries, dirtest.Run(5, 5, 2, 100)...)...))
+			wantEntries(t, l, append(dirtest.Run(1, 1, 1, 100), append(next.Entries, dirtest.Run(5, 5, 2, 100)...)...))
 			wantCrashed(t, fs, percent, 5)
 			_ = l.Close()
 			_ = d.Close()
@@ -53,7 +53,7 @@ func TestAppendGoesOn(t *testing.T) {
 	}
 }
 
-// wantCrashed opens what a loss of power leaves.
+// wantCrashed simulates a power loss, and checks that the log then ends with last.
 func wantCrashed(t *testing.T, fs *testdisk.FailingDisk, percent int, last uint64) {
 	t.Helper()
 	d, l, err := dirtest.OpenDirLog(testdisk.CrashFS(fs.FS, 1, percent), dirtest.SmallLog)
@@ -64,8 +64,8 @@ func wantCrashed(t *testing.T, fs *testdisk.FailingDisk, percent int, last uint6
 	_ = d.Close()
 }
 
-// A sync that fails for want of room is as final as any other (C14).
-func TestSyncWithoutRoomIsFinal(t *testing.T) {
+// A sync that fails with ENOSPC is as final as any other failed sync (C14).
+func TestSyncOnFullDiskIsFinal(t *testing.T) {
 	fail := false
 	fs := testdisk.FaultFS(vfs.NewCrashableMem(), func(_ string, bytes int) testdisk.Fault {
 		if fail && bytes == 0 {
@@ -86,9 +86,8 @@ func TestSyncWithoutRoomIsFinal(t *testing.T) {
 	}
 }
 
-// A log on a disk that is nearly full takes what room there is, in smaller segments, and gives back what it has set
-// aside.
-func TestTightLog(t *testing.T) {
+// On a nearly full disk, the log uses the remaining space for smaller segments, and removes its spares.
+func TestLowDiskSpaceShrinksSegmentsAndRemovesSpares(t *testing.T) {
 	fs := &dirtest.LittleRoom{FS: vfs.NewCrashableMem(), Left: 5 << 20}
 	d, l, err := dirtest.OpenDirLog(fs, wal.LogOptions{SegmentBytes: 2 << 20})
 	if err != nil {
@@ -108,8 +107,8 @@ func TestTightLog(t *testing.T) {
 		}
 		last++
 	}
-	if fs.Left >= wal.LeastSegment || last < 20 {
-		t.Errorf("the disk is full behind %d entries, with room for %d bytes", last, fs.Left)
+	if fs.Left >= wal.MinSegmentBytes || last < 20 {
+		t.Errorf("the disk is full after %d entries, with space for %d bytes", last, fs.Left)
 	}
 	names, err := fs.List("/data/log")
 	if err != nil || len(names) != len(l.Live()) {
@@ -123,7 +122,7 @@ func TestTightLog(t *testing.T) {
 	if len(l.Ready()) > 1 || len(l.Live()) > 2 {
 		t.Errorf("%d segments are ready, %d in use", len(l.Ready()), len(l.Live()))
 	}
-	// With room again, and without: what was made ready meanwhile goes.
+	// Spares that were created while there was space are removed when space is low again.
 	l.Tight(false)
 	for i := last + 2; i <= last+40; i++ {
 		dirtest.MustAppend(t, l, wal.Append{Entries: dirtest.Run(i, i, 1, 200<<10)})
@@ -144,7 +143,7 @@ func TestTightLog(t *testing.T) {
 	dirtest.MustAppend(t, l, wal.Append{Entries: dirtest.Run(last+41, last+60, 1, 200<<10)})
 }
 
-func TestLogTakesNoMoreThanItsAllowance(t *testing.T) {
+func TestNewSegmentsRespectTheLimit(t *testing.T) {
 	allowed := int64(600 << 10)
 	d, l, err := dirtest.OpenDirLog(testdisk.NewCrashDisk(),
 		wal.LogOptions{SegmentBytes: 1 << 20, Allowance: func() int64 { return allowed }})

@@ -16,12 +16,12 @@ import (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// FuzzRecord: arbitrary bytes as a segment. The decoder and the recovery don't panic, allocate no more than the file is
-// large, and give an error that has a name. The checksums are put right first where a batch says it is one, so that the
-// fuzzer gets behind them.
+// FuzzRecord opens arbitrary bytes as a segment. Open must not panic, and must fail only with one of the
+// storage errors. The checksums are optionally fixed first, so that the fuzzer reaches the code after the
+// checksum checks.
 func FuzzRecord(f *testing.F) {
 	recordSeeds(f)
-	f.Fuzz(func(t *testing.T, b []byte, mend bool) {
+	f.Fuzz(func(t *testing.T, b []byte, fix bool) {
 		if len(b) > 16<<10 {
 			return
 		}
@@ -32,8 +32,8 @@ func FuzzRecord(f *testing.F) {
 		}
 		defer d.Close()
 		b = expand(b)
-		if mend {
-			mendSegment(b, 1, wal.Salt(1, 1))
+		if fix {
+			fixChecksums(b, 1, wal.Salt(1, 1))
 		}
 		if err := mem.MkdirAll("/data/log", 0o700); err != nil {
 			t.Fatal(err)
@@ -77,7 +77,7 @@ func recordSeeds(f *testing.F) {
 	for seq := uint64(1); seq <= 3; seq += 2 {
 		w.edit(f, seq, func(b []byte) []byte {
 			compact := append([]byte(nil), b[:wal.SegmentHeaderBytes]...)
-			for _, p := range w.places {
+			for _, p := range w.batches {
 				if p.seq == seq && p.used < 600 {
 					compact = append(compact, b[p.start:p.start+p.used]...)
 				}
@@ -90,7 +90,7 @@ func recordSeeds(f *testing.F) {
 	f.Add([]byte{}, false)
 }
 
-// expand lays a segment out in blocks whose padding was left away, for short inputs.
+// expand restores the padding that the fuzzer's inputs leave out in order to stay short.
 func expand(b []byte) (out []byte) {
 	n := min(len(b), wal.SegmentHeaderBytes)
 	for {
@@ -107,8 +107,8 @@ func expand(b []byte) (out []byte) {
 	}
 }
 
-// mendSegment puts the checksums of what looks like a segment right.
-func mendSegment(b []byte, seq uint64, salt uint32) {
+// fixChecksums gives the headers and records in b valid checksums.
+func fixChecksums(b []byte, seq uint64, salt uint32) {
 	le := binary.LittleEndian
 	if len(b) >= wal.SegmentHeaderBytes {
 		le.PutUint64(b, wal.SegmentMagic)

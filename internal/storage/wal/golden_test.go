@@ -6,12 +6,12 @@ import (
 	"testing"
 )
 
-// TestGolden: the bytes of docs/format/log.md, for ever.
+// The encodings in docs/format/log.md must never change.
 func TestGolden(t *testing.T) {
 	cluster := [16]byte{0xC1, 15: 0xC2}
 	head := make([]byte, segmentHeaderBytes)
 	(&segmentHeader{
-		version: 1, seq: 2, cluster: cluster, node: 3, history: 4, first: 5, prevEnd: position{1, 0x6000},
+		version: 1, seq: 2, cluster: cluster, node: 3, timeline: 4, first: 5, prevEnd: position{1, 0x6000},
 		prevCRC: 0xDEADBEEF, mark: position{1, 0x5000}, nonce: 7,
 	}).encode(head)
 	batch := make([]byte, batchHeaderBytes)
@@ -37,7 +37,7 @@ const (
 	goldenRecord  = "2acb9fdb0400000001020201000000000b0a000000000000060000000000000064617461"
 )
 
-// TestBatchOfAnotherDirectory: a batch header with the same segment number but another key does not validate.
+// A batch header with the right segment number but another directory's key does not validate.
 func TestBatchOfAnotherDirectory(t *testing.T) {
 	key, seq := uint64(7), uint64(3)
 	b := make([]byte, batchHeaderBytes)
@@ -48,8 +48,8 @@ func TestBatchOfAnotherDirectory(t *testing.T) {
 	}
 }
 
-// TestBatchSum: records that are whole but not the ones of this batch are refused.
-func TestBatchSum(t *testing.T) {
+// A batch refuses records that are intact but were not written with it.
+func TestBatchRefusesForeignRecords(t *testing.T) {
 	body := func(index uint64) []byte {
 		return appendRecord(nil, &record{kind: kindEntry, index: index, term: 1, data: []byte("abc")}, 5)
 	}
@@ -64,5 +64,5 @@ func TestBatchSum(t *testing.T) {
 	}
 }
 
-// sumOf is a batch's sum over one record.
+// sumOf returns batchHeader.sum for a batch of one record.
 func sumOf(record []byte) uint32 { return crc32.Checksum(record[:4], castagnoli) }

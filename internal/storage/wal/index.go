@@ -2,42 +2,42 @@ package wal
 
 import "sort"
 
-// index is what the log knows in memory: terms, the newest entries, the hard state. Where older entries lie is in the
-// segments. Log.mu guards it.
+// index is the log's data in memory: the terms, the newest entries and the hard state. The file offsets of the
+// entries are kept in each segment. Log.mu guards the index.
 type index struct {
-	// terms holds where each term begins: terms[i].term is that of the entries from terms[i].from up to the next one's
-	// from. terms[0].from is the base, the index before the first entry; never empty.
+	// terms has one element for each run of entries with the same term, in ascending order. It is never empty,
+	// because terms[0].from is the base: the index just before the first entry.
 	terms []termRun
-	count uint64  // how many entries follow the base
-	tail  []Entry // the newest entries, without gap up to the last
-	bytes int64   // of the tail
+	count uint64  // number of entries after the base
+	tail  []Entry // cache of the newest entries, consecutive up to the last one
+	bytes int64   // memory used by tail
 	state HardState
-	// replaced counts how often entries were dropped at the end, so that a reader sees that it happened under its hands.
+	// replaced counts truncations at the end of the log. A reader compares it to detect one during its read.
 	replaced uint64
 }
 
-// termRun says that a term begins at an index.
+// termRun records that the entries have the given term from index from up to the next termRun.
 type termRun struct{ from, term uint64 }
 
-// entryOverhead is what an entry in the tail costs beside its data.
+// entryOverhead is the memory that a cached entry uses in addition to its data.
 const entryOverhead = 64
 
 func (x *index) base() uint64      { return x.terms[0].from }
 func (x *index) lastIndex() uint64 { return x.terms[0].from + x.count }
 
-// termOf is the term at an index between base and last.
+// termOf returns the term at index i, which must be between the base and the last index.
 func (x *index) termOf(i uint64) uint64 {
 	n := sort.Search(len(x.terms), func(n int) bool { return x.terms[n].from > i })
 	return x.terms[n-1].term
 }
 
-// reset makes the log empty behind (index, term).
+// reset drops all entries from the index, and makes (index, term) the base.
 func (l *Log) reset(index, term uint64) {
 	l.truncate(l.base())
 	l.terms = append(l.terms[:0], termRun{index, term})
 }
 
-// truncate drops the entries above last.
+// truncate drops the entries above last from the index.
 func (l *Log) truncate(last uint64) {
 	if last >= l.lastIndex() {
 		return
@@ -63,7 +63,7 @@ func (l *Log) truncate(last uint64) {
 	}
 }
 
-// push notes that the next entry's record lies at an offset in a segment.
+// push adds the next entry to the index. Its record starts at offset in seg.
 func (l *Log) push(seg *segment, e *Entry, offset uint32) {
 	if len(seg.offsets) == 0 {
 		seg.first = e.Index
@@ -75,8 +75,8 @@ func (l *Log) push(seg *segment, e *Entry, offset uint32) {
 	}
 }
 
-// keepTail adds entries to the tail and drops its oldest ones above limit bytes.
-func (l *Log) keepTail(entries []Entry, limit int64) {
+// cacheTail adds entries to the tail, and evicts the oldest ones while the tail exceeds limit bytes.
+func (l *Log) cacheTail(entries []Entry, limit int64) {
 	l.tail = append(l.tail, entries...)
 	for i := range entries {
 		l.bytes += int64(len(entries[i].Data)) + entryOverhead
@@ -84,7 +84,7 @@ func (l *Log) keepTail(entries []Entry, limit int64) {
 	n := 0
 	for ; l.bytes > limit && n < len(l.tail)-1; n++ {
 		l.bytes -= int64(len(l.tail[n].Data)) + entryOverhead
-		l.tail[n] = Entry{} // free the data; the slice's beginning goes when append moves it
+		l.tail[n] = Entry{} // free the data now; the slot is freed when append reallocates the slice
 	}
 	l.tail = l.tail[n:]
 }

@@ -6,64 +6,69 @@ import (
 	"github.com/oncemq/oncemq/internal/storage"
 )
 
-// Piece is a stretch of a log that can be read, up to the Close of its Inspection. Its methods may be called by any goroutine.
+// Piece is a readable range of entries in an inspected log. It is valid until its LogInspection is closed, and
+// is safe for concurrent use.
 type Piece struct {
-	// Joined: it goes on exactly where the piece before ends: of what lies between nothing was lost that the log needs.
+	// Contiguous is true if the piece starts exactly where the previous one ends, so that the hole between them
+	// contained no entries.
 	Joined bool
 
-	log *Log // for reading only
-	// blank: neither an entry nor a base was found yet, so that it isn't known where in the log it lies.
-	blank    bool
-	baseless bool // the term of the entry before the first isn't known
-	state    HardState
-	stateAt  position         // where the newest hard state was found; 0, 0 where none was
-	wrong    []storage.Damage // whole batches say what can't be
+	log *Log // used only for reading
+	// unplaced is true until an entry or a base record reveals the piece's position in the log.
+	unplaced        bool
+	baseTermUnknown bool // the term of the entry before the first is unknown
+	state           HardState
+	stateAt         position         // position of the newest hard state, or zero if there is none
+	findings        []storage.Damage // batches with valid checksums but impossible contents
 }
 
-// First is the index of its first entry.
+// First returns the index of the piece's first entry.
 func (p *Piece) First() uint64 { return p.log.FirstIndex() }
 
-// Last is the index of its last entry; First-1 where it has none.
+// Last returns the index of the piece's last entry, or First()-1 if it has none.
 func (p *Piece) Last() uint64 { return p.log.LastIndex() }
 
-// Term is the term of an entry of the piece, or of the one before it where that is known. Errors: ErrCut, ErrUnavailable.
+// Term returns the term of an entry in the piece, or of the entry just before it if that term is known. For
+// other indexes it returns ErrCut or ErrUnavailable.
 func (p *Piece) Term(index uint64) (uint64, error) {
-	if (p.baseless || p.blank) && index < p.First() {
+	if (p.baseTermUnknown || p.unplaced) && index < p.First() {
 		return 0, fmt.Errorf("term of entry %d: %w", index, storage.ErrCut)
 	}
 	return p.log.Term(index)
 }
 
-// Commit is the commit index of the newest hard state in the piece, 0 if it has none.
+// Commit returns the commit index of the newest hard state in the piece, or 0 if it has none.
 func (p *Piece) Commit() uint64 { return p.state.Commit }
 
-// Entries is Log.Entries for the piece.
+// Entries is like [Log.Entries], but reads from the piece.
 func (p *Piece) Entries(dst []Entry, lo, hi, maxBytes uint64) ([]Entry, error) {
 	return p.log.Entries(dst, lo, hi, maxBytes)
 }
 
-// begin begins a piece with the batch at hand.
-func (s *logScan) begin(seg *segment, body []byte) {
-	p := &Piece{blank: true, log: &Log{
-		at: s.at, fs: s.at.FS, dirPath: s.Path, opts: LogOptions{Group: s.group},
+// startPiece starts a new piece. body holds the records of its first batch.
+func (s *logScan) startPiece(seg *segment, body []byte) {
+	p := &Piece{unplaced: true, log: &Log{
+		loc: s.loc, fs: s.loc.FS, dirPath: s.Path, opts: LogOptions{Group: s.group},
 		index: index{terms: []termRun{{}}},
 	}}
 	var r record
 	if n := r.decode(body, seg.salt); n > 0 && r.kind == kindBase && s.Newest() != nil {
-		// A segment's first batch says where the one before ended: perhaps only its header is lost.
+		// A segment's first batch has a base record with the previous entry. If the previous piece ends with
+		// that entry, only the segment header was lost.
 		before := s.Newest()
 		live := before.log.live
-		p.Joined = !before.blank && live[len(live)-1].seq != seg.seq && r.index == before.Last() && before.log.termOf(r.index) == r.term
+		p.Joined = !before.unplaced && live[len(live)-1].seq != seg.seq && r.index == before.Last() &&
+			before.log.termOf(r.index) == r.term
 	}
 	s.Pieces = append(s.Pieces, p)
-	s.open = false
+	s.inHole = false
 }
 
-// learn takes from a whole batch, before it is replayed, where the piece lies and what the entry before its first is. Behind a place that
-// can't be read the first that comes may be a vote, which says nothing of that; then an entry, which says its own index; or a new leader's
-// base, which says both, also later.
-func (p *Piece) learn(body []byte, salt uint32) {
-	if !p.blank && !p.baseless {
+// findBase looks for the piece's base in an intact batch, before the batch is replayed. The records after a
+// hole reveal it in steps. A hard state reveals nothing. An entry reveals the base's index, but not its term. A
+// base record, which a new leader may also cause in a later batch, reveals both.
+func (p *Piece) findBase(body []byte, salt uint32) {
+	if !p.unplaced && !p.baseTermUnknown {
 		return
 	}
 	var r record
@@ -74,21 +79,21 @@ func (p *Piece) learn(body []byte, salt uint32) {
 		}
 		at += n
 		switch {
-		case r.kind == kindBase && (p.blank || r.index == p.log.base()):
+		case r.kind == kindBase && (p.unplaced || r.index == p.log.base()):
 			p.log.terms[0] = termRun{r.index, r.term}
-			p.blank, p.baseless = false, false
+			p.unplaced, p.baseTermUnknown = false, false
 			return
 		case r.kind == kindBase && r.index < p.log.base():
-			p.baseless = false // the replay begins the piece anew there
+			p.baseTermUnknown = false // replaying the record resets the piece to this lower base
 			return
-		case r.kind == kindEntry && p.blank && r.index > 0:
+		case r.kind == kindEntry && p.unplaced && r.index > 0:
 			p.log.terms[0] = termRun{from: r.index - 1}
-			p.blank, p.baseless = false, true
+			p.unplaced, p.baseTermUnknown = false, true
 		}
 	}
 }
 
-// Before is the term of the entry before the first one, 0 where it isn't known.
+// PrevTerm returns the term of the entry before the piece's first one, or 0 if it is unknown.
 func (p *Piece) Before() uint64 {
 	term, err := p.Term(p.First() - 1)
 	if err != nil {

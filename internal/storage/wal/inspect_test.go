@@ -13,11 +13,12 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
-// TestInspectPieces: what is left around each kind of damage, and whether the hard state is sound, is said exactly.
+// For each kind of corruption, Inspect reports exactly the readable pieces, and whether the hard state is
+// certain.
 func TestInspectPieces(t *testing.T) {
 	w := writeLog(t)
 	last := uint64(len(w.model.Entries))
-	batch := func(i uint64) place { return w.places[i-1] } // one entry each
+	batch := func(i uint64) batchPos { return w.batches[i-1] } // one entry each
 	firstOf3 := uint64(0)
 	for i := uint64(1); i <= last && firstOf3 == 0; i++ {
 		if batch(i).seq == 3 {
@@ -41,10 +42,10 @@ func TestInspectPieces(t *testing.T) {
 		}
 	}
 	for _, tc := range []struct {
-		name  string
-		fs    fsys.FS
-		want  string
-		sound bool
+		name    string
+		fs      fsys.FS
+		want    string
+		certain bool
 	}{
 		{"nothing", w.mem, fmt.Sprintf("1-%d", last), true},
 		{
@@ -74,8 +75,9 @@ func TestInspectPieces(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := dirtest.Pieces(x.Log); got != tc.want || x.Log.StateSound != tc.sound {
-			t.Errorf("%s: %s, hard state sound: %v; want %s, %v; %+v", tc.name, got, x.Log.StateSound, tc.want, tc.sound, x.Damage)
+		if got := dirtest.Pieces(x.Log); got != tc.want || x.Log.StateSound != tc.certain {
+			t.Errorf("%s: %s, hard state certain: %v; want %s, %v; %+v", tc.name, got, x.Log.StateSound, tc.want, tc.certain,
+				x.Damage)
 		}
 		if err := w.model.EntriesOf(x.Log); err != nil {
 			t.Errorf("%s: %v", tc.name, err)
@@ -84,9 +86,10 @@ func TestInspectPieces(t *testing.T) {
 	}
 }
 
-// TestInspectBehindHole: what stands first behind a place that can't be read says where the log goes on, also where that is a vote, or a
-// new leader replaces entries down to there or below; where nothing says it, the end of the log is lost.
-func TestInspectBehindHole(t *testing.T) {
+// The first entry or base record after a hole places the next piece, even if votes come before it, or a new
+// leader has replaced entries down to the hole or below. If only votes follow the hole, the end of the log is
+// lost.
+func TestInspectPlacesThePieceAfterAHole(t *testing.T) {
 	entry := func(term uint64, indexes ...uint64) (list []wal.Append) {
 		for _, i := range indexes {
 			list = append(list, wal.Append{
@@ -98,12 +101,12 @@ func TestInspectBehindHole(t *testing.T) {
 	}
 	vote := func(term uint64) []wal.Append { return []wal.Append{{State: wal.HardState{Term: term, Vote: 2}}} }
 	for _, c := range []struct {
-		name  string
-		log   []wal.Append
-		lose  []int // appends, from 0
-		want  string
-		sound bool
-		term  uint64 // of the entry before the last piece, 0: not known
+		name    string
+		log     []wal.Append
+		lose    []int // indexes into log of the appends to corrupt
+		want    string
+		certain bool
+		term    uint64 // term of the entry before the last piece, or 0 if unknown
 	}{
 		{"a vote, then entries", slices.Concat(entry(1, 1, 2, 3, 4), vote(2), entry(2, 5, 6)), []int{2, 3}, "1-2 5-6", true, 0},
 		{"two votes, then entries", slices.Concat(entry(1, 1, 2, 3, 4), vote(2), vote(3), entry(3, 5, 6)), []int{2, 3}, "1-2 5-6", true, 0},
@@ -132,8 +135,9 @@ func TestInspectBehindHole(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := dirtest.Pieces(x.Log); got != c.want || x.Log.StateSound != c.sound {
-			t.Errorf("%s: %s, hard state sound: %v; want %s, %v; %+v", c.name, got, x.Log.StateSound, c.want, c.sound, x.Damage)
+		if got := dirtest.Pieces(x.Log); got != c.want || x.Log.StateSound != c.certain {
+			t.Errorf("%s: %s, hard state certain: %v; want %s, %v; %+v", c.name, got, x.Log.StateSound, c.want, c.certain,
+				x.Damage)
 		}
 		if last := x.Log.Newest(); last.Before() != c.term && !x.Log.TailLost {
 			t.Errorf("%s: the entry before the last piece is of term %d, want %d", c.name, last.Before(), c.term)

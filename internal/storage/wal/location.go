@@ -17,7 +17,7 @@ type Location struct {
 	Parent string
 	// Key salts the checksums. A log can be read only with the key that it was written with.
 	Key uint64
-	// Random draws the nonces of segments.
+	// Random generates the nonces of segment headers.
 	Random func() uint64
 	// Owner returns the identity that segment headers carry. It is called for each new segment, because a node learns
 	// its cluster after the log is opened.
@@ -44,7 +44,8 @@ type Header struct {
 	Segment uint64
 }
 
-// ReadHeader reads a segment's header, whosever it is; nil where there is none that is whole, or it can't be read.
+// ReadHeader reads a segment's header, regardless of which node wrote it. It returns nil and no error if the
+// header is unreadable, corrupt or from a newer version.
 func ReadHeader(files fsys.FS, path string) (*Header, error) {
 	f, err := files.Open(path, fsys.SequentialReadsOption)
 	if err != nil {
@@ -56,5 +57,5 @@ func ReadHeader(files fsys.FS, path string) (*Header, error) {
 	if _, err := io.ReadFull(f, b[:]); err != nil || !h.decode(b[:]) || h.version > logVersion {
 		return nil, nil
 	}
-	return &Header{Identity{Cluster: h.cluster, Node: h.node, History: h.history}, h.seq}, nil
+	return &Header{Identity{Cluster: h.cluster, Node: h.node, History: h.timeline}, h.seq}, nil
 }

@@ -11,88 +11,93 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// Entry is one raft entry. Entries of one append are consecutive.
+// Entry is a Raft log entry.
 type Entry struct {
-	// Index and Term are raft's.
 	Index, Term uint64
-	// Type is raft's entry type (0 normal, 1 configuration change, 2 configuration change v2); the log only keeps it.
+	// Type is Raft's entry type: 0 for a normal entry, 1 and 2 for configuration changes. The log only stores
+	// it.
 	Type uint8
-	// Data belongs to the log once appended, and to it and its other readers when it came out of it: never modify it.
+	// Data is shared with the log once it is appended, and with other readers when it is read. Never modify it.
 	Data []byte
 }
 
-// HardState is raft's: what must survive a crash beside the entries. The zero value means "unchanged" in an Append.
+// HardState is the Raft state, other than entries, that must survive a crash.
 type HardState struct {
-	// Term is the highest term seen, Vote the node voted for in it (0: none), Commit the highest index known committed.
+	// Term is the highest term seen. Vote is the node voted for in that term, or 0. Commit is the highest index
+	// known to be committed.
 	Term, Vote, Commit uint64
 }
 
-// Append is what one call of Log.Append writes.
+// Append holds the data for one call of Log.Append.
 type Append struct {
-	// Group is the raft group; only the group the log was opened for is accepted.
+	// Group is the Raft group. It must be the one for which the log was opened.
 	Group uint16
-	// State is the new hard state, or zero where it has not changed.
+	// State is the new hard state, or zero if it has not changed.
 	State HardState
-	// Entries are consecutive. The first may lie at or below LastIndex: then everything from there on is replaced.
+	// Entries must be consecutive. If the first is at or below LastIndex, they replace the log from that index
+	// on.
 	Entries []Entry
-	// Commit: a State that differs in Commit alone is written and synced too, without entries.
+	// Commit forces a write and a sync even if there are no entries and only State.Commit has changed.
 	Commit bool
 }
 
 // LogOptions tunes a Log. The zero value is usable.
 type LogOptions struct {
-	// Group is the raft group that the log holds.
+	// Group is the Raft group that the log holds.
 	Group uint16
-	// SegmentBytes is the size of a segment file, 64 MiB where 0; at least 16 KiB, at most 1 GiB. An append that is larger
-	// gets a larger file.
+	// SegmentBytes is the size of a segment file, from 16 KiB to 1 GiB. The default is 64 MiB. An append that
+	// does not fit into an empty segment gets a larger file.
 	SegmentBytes int64
-	// TailBytes is how much of the newest entries is kept in memory, 8 MiB where 0.
+	// TailBytes is the size of the cache of the newest entries. The default is 8 MiB.
 	TailBytes int64
-	// SpareSegments is how many recycled segments are kept for reuse, 4 where 0; more are deleted.
+	// SpareSegments is the number of recycled segments to keep for reuse; further ones are deleted. The default
+	// is 4.
 	SpareSegments int
-	// Allowance returns how many bytes a new segment may take. An append that needs more fails as on a full disk. If it
-	// is nil, the disk is the only limit.
+	// NewSegmentLimit returns how many bytes a new segment may take. An append that needs more fails as on a
+	// full disk. If NewSegmentLimit is nil, the disk is the only limit.
 	Allowance func() int64
-	// NoSync leaves out every sync: for a directory marked "safety off", where it is always set, and for tests.
+	// NoSync skips the syncs of appended data. It is for tests, and is always set in a directory with safety
+	// off.
 	NoSync bool
 }
 
-// Log is the segmented log of one raft group on disk. One goroutine calls Append, Cut, Prepare and Close; the reading
-// methods may be called by any goroutine at any time.
+// Log is the log of one Raft group on disk. A single goroutine, the appending goroutine, calls Append, Cut,
+// Prepare and Close. Any goroutine may call the reading methods at any time.
 type Log struct {
-	at      Location
+	loc     Location
 	fs      fsys.FS
 	dirPath string
 	opts    LogOptions
 
-	// Of the appending goroutine:
-	ready   []*segment // made or recycled, not begun; numbered on from lastSeq
-	lastSeq uint64     // number of the active segment, 0 before the first
-	full    bool       // the active segment takes no more
-	mark    position   // everything below is known synced
-	prev    uint32     // checksum of the last batch header
-	written HardState  // what the last state record says
-	buf     []byte     // the batch being encoded
-	starts  []uint32   // where its entries begin, in the batch
-	vote    [8]byte    // scratch
-	zeroing bool       // Prepare is catching up
-	typical int64      // moving average of the bytes of an append
-	tight   atomic.Bool
-	idle    atomic.Bool
-	failed  error // the ErrDisk that ended it all
+	// These fields belong to the appending goroutine, except for the atomic ones.
+	ready     []*segment // spare segments, new or recycled, numbered consecutively after lastSeq
+	lastSeq   uint64     // number of the active segment, or 0 if there is none yet
+	full      bool       // the next append must start a new segment
+	mark      position   // the durable mark: everything before it is synced
+	prev      uint32     // checksum of the last batch header
+	written   HardState  // the last hard state written to disk
+	buf       []byte     // the batch being encoded
+	starts    []uint32   // offsets of the entries' records in that batch
+	vote      [8]byte    // scratch space for encoding a hard state
+	zeroing   bool       // Prepare has started writing zeros and has not reached highAhead
+	avgAppend int64      // moving average of the size of an append
+	lowSpace  atomic.Bool
+	idle      atomic.Bool
+	failed    error // the first ErrDisk, which all later writes return
 
 	mu    sync.RWMutex
-	live  []*segment // guarded by mu: begun, oldest first; the last is the active one
+	live  []*segment // segments in use, oldest first, ending with the active one; guarded by mu
 	index            // guarded by mu
 }
 
-// Open opens or creates the log and reads it through. Damage is ErrCorrupt; a torn or missing tail
-// that was never acknowledged is dropped. Open a log only once.
+// Open opens or creates the log, and reads all of it. It drops a torn append at the end, which was never
+// acknowledged, and returns ErrCorrupt if synced data is unreadable. A log must not be open twice at the same
+// time.
 func Open(at Location, opts LogOptions) (*Log, error) {
 	if err := opts.SetDefaults(); err != nil {
 		return nil, err
 	}
-	l := &Log{at: at, fs: at.FS, dirPath: at.Path(), opts: opts}
+	l := &Log{loc: at, fs: at.FS, dirPath: at.Path(), opts: opts}
 	if err := l.recover(); err != nil {
 		l.closeFiles()
 		return nil, err
@@ -103,7 +108,7 @@ func Open(at Location, opts LogOptions) (*Log, error) {
 // Create writes a new log that continues after the entry base, and closes it. Its first segment gets the given number.
 // fill appends what the log starts with, at least a hard state. opts must have passed SetDefaults.
 func Create(at Location, opts LogOptions, base Anchor, firstSegment uint64, fill func(*Log) error) error {
-	l := &Log{at: at, fs: at.FS, dirPath: at.Path(), opts: opts, lastSeq: firstSegment - 1}
+	l := &Log{loc: at, fs: at.FS, dirPath: at.Path(), opts: opts, lastSeq: firstSegment - 1}
 	l.index = index{terms: []termRun{{base.Index, base.Term}}}
 	err := fsys.MakeDirs(l.fs, l.dirPath)
 	if err == nil {
@@ -130,11 +135,14 @@ func (o *LogOptions) SetDefaults() error {
 	return nil
 }
 
-// Append writes entries and hard state in one write and one sync and returns when both are done: nil means "on disk".
-// A hard state that differs in Commit alone, without entries (and without Append.Commit), is remembered and written with the next append, without a
-// write of its own (raft needs no more). Entry data is kept, not copied. An error is ErrFull, and then
-// the next append has to be this same one, or ErrDisk; a caller that breaks raft's rules (a gap, a suffix replaced below
-// FirstIndex, another group) panics.
+// Append writes entries and a hard state with one write and one sync. If it returns nil, they are on disk. It
+// keeps the entries' data without copying it.
+//
+// If there are no entries, only the commit index has changed and a.Commit is false, Append writes nothing. The
+// commit index then goes to disk with the next batch, which is all that Raft requires.
+//
+// The error is ErrDisk or ErrFull. After ErrFull, the next call must retry the same append. Append panics if
+// the entries leave a gap, start below FirstIndex, or belong to another group.
 func (l *Log) Append(a Append) error {
 	if l.failed != nil {
 		return l.failed
@@ -165,20 +173,21 @@ func (l *Log) Append(a Append) error {
 		for i := range a.Entries {
 			l.push(seg, &a.Entries[i], l.starts[i])
 		}
-		l.keepTail(a.Entries, l.opts.TailBytes)
+		l.cacheTail(a.Entries, l.opts.TailBytes)
 	}
 	l.mu.Unlock()
 	return nil
 }
 
-// checkAppend panics where raft's rules are broken. It reads the index without its lock: only this goroutine writes it.
+// checkAppend panics if a breaks Raft's rules. It needs no lock, because only the appending goroutine changes
+// the index.
 func (l *Log) checkAppend(a Append) {
 	if a.Group != l.opts.Group {
 		panic(fmt.Sprintf("oncemq: append of group %d to the log of group %d", a.Group, l.opts.Group))
 	}
 	for i := range a.Entries {
 		if a.Entries[i].Index != a.Entries[0].Index+uint64(i) {
-			panic(fmt.Sprintf("oncemq: append of entry %d behind %d", a.Entries[i].Index, a.Entries[i-1].Index))
+			panic(fmt.Sprintf("oncemq: append of entry %d after entry %d", a.Entries[i].Index, a.Entries[i-1].Index))
 		}
 	}
 	if len(a.Entries) > 0 {
@@ -188,13 +197,14 @@ func (l *Log) checkAppend(a Append) {
 	}
 }
 
-// syncError is a sync that failed: what it was for may be lost, whatever the reason (C14).
+// syncError marks a failure after which the contents of the disk are unknown, such as a failed sync. It is
+// final even if its cause is a full disk (C14).
 type syncError struct{ error }
 
-// Unwrap is its cause.
+// Unwrap returns the cause.
 func (e *syncError) Unwrap() error { return e.error }
 
-// write encodes a batch, finds the segment for it, writes and syncs it.
+// write encodes a batch, writes it to the active segment or a new one, and syncs it.
 func (l *Log) write(a Append, state HardState) (*segment, error) {
 	var seg *segment
 	if n := len(l.live); n > 0 && !l.full {
@@ -207,7 +217,7 @@ func (l *Log) write(a Append, state HardState) (*segment, error) {
 	begin := seg == nil
 	if begin {
 		var err error
-		if seg, err = l.segmentToBegin(); err != nil {
+		if seg, err = l.takeSpare(); err != nil {
 			return seg, err
 		}
 		l.encode(seg, a, state, true)
@@ -242,25 +252,26 @@ func (l *Log) write(a Append, state HardState) (*segment, error) {
 		l.lastSeq, l.full = seg.seq, false
 	}
 	seg.zeroed = max(seg.zeroed, seg.end)
-	l.typical += (int64(len(l.buf)) - l.typical) / 16
+	l.avgAppend += (int64(len(l.buf)) - l.avgAppend) / 16
 	if !l.opts.NoSync {
 		l.mark = position{seg.seq, uint32(seg.end)}
 	}
 	if cap(l.buf) > 4<<20 {
-		l.buf = nil // one huge append is no reason to hold its memory
+		l.buf = nil // do not hold on to the memory of one huge append
 	}
 	return seg, nil
 }
 
-// segmentToBegin is the segment to begin now: the one made ready, or one made on the spot.
-func (l *Log) segmentToBegin() (*segment, error) {
+// takeSpare returns the next spare segment, and creates one if there is none. The segment stays in l.ready
+// until its first batch is synced.
+func (l *Log) takeSpare() (*segment, error) {
 	if len(l.ready) > 0 {
 		return l.ready[0], nil
 	}
-	return l.createSegment(min(leastSegment, l.opts.SegmentBytes))
+	return l.createSegment(min(minSegmentBytes, l.opts.SegmentBytes))
 }
 
-// fail makes the first failure final.
+// fail wraps err in ErrDisk and stores it, so that all later writes fail too.
 func (l *Log) fail(doing string, seg *segment, err error) error {
 	path := l.dirPath
 	if seg != nil {
@@ -271,7 +282,7 @@ func (l *Log) fail(doing string, seg *segment, err error) error {
 	return l.failed
 }
 
-// Close syncs and closes the files. No other method may be running.
+// Close closes the files, after syncing them if NoSync is set. No other method may be running.
 func (l *Log) Close() error {
 	var err error
 	if l.opts.NoSync && l.failed == nil {

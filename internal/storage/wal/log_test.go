@@ -20,8 +20,8 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
-// TestRecycle: a log that is cut regularly lives in the same few files.
-func TestRecycle(t *testing.T) {
+// A log that is cut regularly keeps reusing the same few files.
+func TestCutSegmentsAreReused(t *testing.T) {
 	mem := vfs.NewCrashableMem()
 	fs := &testdisk.WatchedFS{FS: mem}
 	d, l, err := dirtest.OpenDirLog(fs, dirtest.SmallLog)
@@ -49,8 +49,8 @@ func TestRecycle(t *testing.T) {
 	}
 }
 
-// TestPrepare: Prepare stops when there is enough, and appends into what it prepared make no file grow.
-func TestPrepare(t *testing.T) {
+// Prepare stops when enough is zeroed, and appends into the zeroed space make no file grow.
+func TestPrepareZeroesAheadOfSmallAppends(t *testing.T) {
 	dir := t.TempDir()
 	d, err := datadir.Open(datadir.Options{Dir: dir, Node: 1})
 	if err != nil {
@@ -107,11 +107,11 @@ func TestPrepare(t *testing.T) {
 	if prepare(); size() == before {
 		t.Error("no zeros are written once the appends are small again")
 	}
-	want(t, l, all)
+	wantEntries(t, l, all)
 }
 
-// TestFullDisk: a full disk is ErrFull for an append, and for Prepare no error at all (fault 49).
-func TestFullDisk(t *testing.T) {
+// On a full disk Append returns ErrFull, and Prepare returns no error (fault 49).
+func TestFullDiskFailsAppendButNotPrepare(t *testing.T) {
 	fs := &testdisk.FailingDisk{FS: vfs.NewCrashableMem()}
 	d, l, err := dirtest.OpenDirLog(fs, dirtest.SmallLog)
 	if err != nil {
@@ -136,7 +136,7 @@ func TestFullDisk(t *testing.T) {
 	_ = d2.Close()
 }
 
-// TestShortWrite: half a batch written is an error now and no entry later (fault 47).
+// A half-written batch fails the append, and its entry is absent after a restart (fault 47).
 func TestShortWrite(t *testing.T) {
 	fs := &testdisk.FailingDisk{FS: vfs.NewCrashableMem()}
 	d, l, err := dirtest.OpenDirLog(fs, dirtest.SmallLog)
@@ -159,13 +159,12 @@ func TestShortWrite(t *testing.T) {
 		t.Fatalf("opened again: %v", err)
 	}
 	dirtest.MustAppend(t, l, wal.Append{Entries: dirtest.Run(2, 2, 1, 50)})
-	want(t, l, append(dirtest.Run(1, 1, 1, 100), dirtest.Run(2, 2, 1, 50)...))
+	wantEntries(t, l, append(dirtest.Run(1, 1, 1, 100), dirtest.Run(2, 2, 1, 50)...))
 	_ = l.Close()
 	_ = d.Close()
 }
 
-// TestConcurrentReads: readers see every entry as it was appended, or that it was cut, while the log is appended to,
-// cut and recycled.
+// While the log is appended to, cut and recycled, a reader gets either the entry as it was appended or ErrCut.
 func TestConcurrentReads(t *testing.T) {
 	d, l, err := dirtest.OpenDirLog(vfs.NewCrashableMem(), dirtest.SmallLog)
 	if err != nil {
@@ -216,7 +215,8 @@ func TestConcurrentReads(t *testing.T) {
 	}
 }
 
-// TestForeignSegments: a log of another node or a newer format is refused, and nothing is written (faults 62, 65).
+// Open refuses a segment of another node, another cluster or a newer format, and writes nothing (faults 62,
+// 65).
 func TestForeignSegments(t *testing.T) {
 	w := writeLog(t)
 	header := func(change func(h *wal.SegmentHeader)) fsys.FS {
@@ -248,8 +248,8 @@ func TestForeignSegments(t *testing.T) {
 	}
 }
 
-// want reads entries and compares.
-func want(t *testing.T, l *wal.Log, entries []wal.Entry) {
+// wantEntries fails the test unless the log contains entries.
+func wantEntries(t *testing.T, l *wal.Log, entries []wal.Entry) {
 	t.Helper()
 	got, err := l.Entries(nil, entries[0].Index, entries[len(entries)-1].Index+1, 0)
 	same := func(x, y wal.Entry) bool {
@@ -260,8 +260,7 @@ func want(t *testing.T, l *wal.Log, entries []wal.Entry) {
 	}
 }
 
-// TestSegmentSizes: sizes that make no sense are refused.
-func TestSegmentSizes(t *testing.T) {
+func TestInvalidSegmentSizesAreRefused(t *testing.T) {
 	d, l, err := dirtest.OpenDirLog(vfs.NewCrashableMem(), dirtest.SmallLog)
 	if err != nil {
 		t.Fatal(err)
@@ -275,7 +274,7 @@ func TestSegmentSizes(t *testing.T) {
 	}
 }
 
-// TestSafetyOff: the mark stays, and a marked directory is never opened as a safe one.
+// A directory that was created with safety off never syncs its log, and cannot be opened with safety on.
 func TestSafetyOff(t *testing.T) {
 	mem := vfs.NewCrashableMem()
 	d, err := datadir.Open(datadir.Options{Dir: "/d", FS: mem, Node: 1, SafetyOff: true})
@@ -296,8 +295,8 @@ func TestSafetyOff(t *testing.T) {
 	}
 }
 
-// TestStretchOfLog: a running node's log answers with as much as fits, from the upper end on.
-func TestStretchOfLog(t *testing.T) {
+// ReadRange returns as many entries as fit into an answer, counting down from the last one requested.
+func TestReadRangeReturnsWhatFits(t *testing.T) {
 	d, l, err := dirtest.OpenDirLog(vfs.NewCrashableMem(), wal.LogOptions{})
 	if err != nil {
 		t.Fatal(err)

@@ -13,15 +13,15 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
-// A log on a disk that tears, reorders and loses has all that it acknowledged after each loss of power within an
-// append, and no more than the append besides.
+// The power fails during an append, on a disk that tears, reorders and loses unsynced writes. The log keeps all
+// acknowledged entries, and either all or none of that append.
 func TestLogOnCrashDisk(t *testing.T) {
 	torn := 0
 	for seed := range uint64(50) {
 		rng := rand.New(rand.NewPCG(seed, 2))
 		d, tear := testdisk.NewCrashDisk(), false
 		last := uint64(0)
-		for life := range 6 {
+		for restart := range 6 {
 			dir, l, err := dirtest.OpenDirLog(testdisk.FaultFS(d, func(_ string, bytes int) testdisk.Fault {
 				if bytes == 0 && tear {
 					return testdisk.Fault{Lie: true}
@@ -29,11 +29,11 @@ func TestLogOnCrashDisk(t *testing.T) {
 				return testdisk.Fault{}
 			}), dirtest.SmallLog)
 			if err != nil {
-				t.Fatalf("seed %d, life %d: %v", seed, life, err)
+				t.Fatalf("seed %d, restart %d: %v", seed, restart, err)
 			}
 			if at := l.LastIndex(); at != last && at != last+3 {
-				t.Fatalf("seed %d, life %d: the log ends with %d, %d were acknowledged, and an append of 3 was under way", seed,
-					life, at, last)
+				t.Fatalf("seed %d, restart %d: the log ends with %d, %d were acknowledged, and an append of 3 was in flight", seed,
+					restart, at, last)
 			}
 			last = l.LastIndex()
 			for range rng.IntN(20) {
@@ -62,15 +62,15 @@ func TestLogOnCrashDisk(t *testing.T) {
 	}
 }
 
-// A log that loses its power before any of the things that it does to its files, of segments made and recycled too, has
-// all that it acknowledged.
+// The power fails before each file operation in turn, including those that create and recycle segments. The log
+// keeps all acknowledged entries.
 func TestLogLosesPower(t *testing.T) {
 	names := 0
 	for ops := range 120 {
 		rng := rand.New(rand.NewPCG(uint64(ops), 4))
 		d := testdisk.NewCrashDisk()
 		last, cut := uint64(0), uint64(0)
-		for life := range 3 {
+		for restart := range 3 {
 			left := ops + 1
 			d.Unplug(func() bool { left--; return left <= 0 })
 			dir, l, err := dirtest.OpenDirLog(d, dirtest.SmallLog)
@@ -87,7 +87,7 @@ func TestLogLosesPower(t *testing.T) {
 				}
 			}
 			if !errors.Is(err, syscall.EIO) {
-				t.Fatalf("%d operations, life %d: %v", ops, life, err)
+				t.Fatalf("%d operations, restart %d: %v", ops, restart, err)
 			}
 			if l != nil {
 				_ = l.Close()
@@ -100,10 +100,11 @@ func TestLogLosesPower(t *testing.T) {
 				names++
 			}
 			if dir, l, err = dirtest.OpenDirLog(d, dirtest.SmallLog); err != nil {
-				t.Fatalf("%d operations, life %d: %v", ops, life, err)
+				t.Fatalf("%d operations, restart %d: %v", ops, restart, err)
 			}
 			if at := l.LastIndex(); at != last && at != last+3 || l.FirstIndex() > max(cut, 1) {
-				t.Fatalf("%d operations, life %d: the log has %d to %d, %d were acknowledged", ops, life, l.FirstIndex(), at, last)
+				t.Fatalf("%d operations, restart %d: the log has %d to %d, %d were acknowledged", ops, restart, l.FirstIndex(),
+					at, last)
 			}
 			last = l.LastIndex()
 			_ = l.Close()
@@ -115,8 +116,8 @@ func TestLogLosesPower(t *testing.T) {
 	}
 }
 
-// A changed bit of what was acknowledged is found: the log doesn't open, or has lost nothing but its last append.
-func TestLogWithChangedBit(t *testing.T) {
+// After a random bit flip, the log either refuses to open or has lost at most its last append.
+func TestFlippedBitLosesAtMostTheLastAppend(t *testing.T) {
 	refused := 0
 	for seed := range uint64(100) {
 		rng := rand.New(rand.NewPCG(seed, 3))
@@ -157,17 +158,17 @@ func TestLogWithChangedBit(t *testing.T) {
 	}
 }
 
-// A crash that cuts the file within the last batch's padding leaves the batch whole: what is prepared ahead goes behind
-// it.
-func TestPrepareBehindCutPadding(t *testing.T) {
+// A crash that shortens the file within the last batch's padding leaves the batch intact. Prepare must then
+// write its zeros after the batch, not over it.
+func TestPrepareKeepsBatchWithTruncatedPadding(t *testing.T) {
 	d := testdisk.NewCrashDisk()
-	for life := range 2 {
+	for restart := range 2 {
 		dir, l, err := dirtest.OpenDirLog(d, dirtest.SmallLog)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if life == 0 {
-			for i := range uint64(8) { // into the second segment, which has no zeros ahead
+		if restart == 0 {
+			for i := range uint64(8) { // reach the second segment, which has no zeros ahead
 				dirtest.MustAppend(t, l, wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.Run(i+1, i+1, 1, 100)})
 			}
 			d.DropLastSector(l.SegmentPath(l.LastSeq()))

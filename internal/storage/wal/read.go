@@ -9,38 +9,38 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
-// FirstIndex is the lowest index that can be read; LastIndex+1 where the log is empty.
+// FirstIndex returns the lowest index that can be read, or LastIndex()+1 if the log has no entries.
 func (l *Log) FirstIndex() uint64 {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	return l.base() + 1
 }
 
-// LastIndex is the highest index appended and synced; 0 where nothing ever was.
+// LastIndex returns the highest index that was appended and synced, or 0 for a new log.
 func (l *Log) LastIndex() uint64 {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	return l.lastIndex()
 }
 
-// HardState is the newest hard state appended.
+// HardState returns the most recently appended hard state.
 func (l *Log) HardState() HardState {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	return l.index.state
 }
 
-// Empty reports that nothing was ever appended: no entry, no hard state.
+// Empty reports whether neither an entry nor a hard state was ever appended.
 func (l *Log) Empty() bool {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	return l.lastIndex() == 0 && l.index.state == (HardState{})
 }
 
-// Path is the directory of the log's segments.
+// Path returns the directory of the log's segments.
 func (l *Log) Path() string { return l.dirPath }
 
-// SizeBytes is what the log's segments in use hold, without spares: what Cut could free, and the 256 MiB rule is about.
+// SizeBytes returns the bytes written to the segments in use. It does not count spare segments.
 func (l *Log) SizeBytes() int64 {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -51,7 +51,8 @@ func (l *Log) SizeBytes() int64 {
 	return n
 }
 
-// Suffix is the first index of the newest entries that hold at most bytes of the log: cutting there leaves about so much of it.
+// SuffixStart returns the first index of the longest suffix of whole segments that has at most the given size.
+// Cutting at that index leaves about so many bytes.
 func (l *Log) Suffix(bytes int64) uint64 {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -68,8 +69,8 @@ func (l *Log) Suffix(bytes int64) uint64 {
 	return index
 }
 
-// Term is the term of the entry at index, for FirstIndex-1 <= index <= LastIndex; it is answered from memory. Otherwise
-// ErrCut or ErrUnavailable. Term(0) is 0 where nothing was cut.
+// Term returns the term of the entry at index, from memory. It returns ErrCut below FirstIndex()-1, and
+// ErrUnavailable above LastIndex. Term(0) is 0 if nothing was cut.
 func (l *Log) Term(index uint64) (uint64, error) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -82,16 +83,18 @@ func (l *Log) Term(index uint64) (uint64, error) {
 	return l.termOf(index), nil
 }
 
-// Entries appends the entries lo <= index < hi to dst and returns it: at most maxBytes of data in all (0: no limit), but
-// at least one entry. Recent ones come from memory and share their Data with the log, older ones are read from disk
-// into fresh memory and checked. Errors: ErrCut, ErrUnavailable, ErrCorrupt.
+// Entries appends the entries with lo <= index < hi to dst. It stops before their data would exceed maxBytes,
+// but always appends at least one entry. A maxBytes of 0 means no limit.
+//
+// Recent entries come from memory and share their Data with the log. Older ones are read from disk into new
+// memory and verified. The errors are ErrCut, ErrUnavailable and ErrCorrupt.
 func (l *Log) Entries(dst []Entry, lo, hi, maxBytes uint64) ([]Entry, error) {
 	if maxBytes == 0 {
 		maxBytes = 1<<64 - 1
 	}
 	count, bytes := len(dst), uint64(0)
 	for next := lo; next < hi; {
-		more, done, err := l.some(dst, next, hi, maxBytes-bytes, len(dst) > count)
+		more, done, err := l.readChunk(dst, next, hi, maxBytes-bytes, len(dst) > count)
 		if err != nil {
 			return dst[:count], err
 		}
@@ -107,41 +110,41 @@ func (l *Log) Entries(dst []Entry, lo, hi, maxBytes uint64) ([]Entry, error) {
 	return dst, nil
 }
 
-// some appends entries from lo on to dst, from one source: memory, or one read of a segment. done says that maxBytes is
-// reached. Unless have is set (dst has one already), it gives
-// at least one entry.
-func (l *Log) some(dst []Entry, lo, hi, maxBytes uint64, have bool) (out []Entry, done bool, err error) {
+// readChunk appends entries from lo on to dst, either from the cache or from one read of a segment. done is
+// true if the next entry would exceed maxBytes. If have is false, the caller has no entry yet, and readChunk
+// appends at least one.
+func (l *Log) readChunk(dst []Entry, lo, hi, maxBytes uint64, have bool) (out []Entry, done bool, err error) {
 	l.mu.RLock()
-	if err := l.bounds(lo, hi); err != nil {
+	if err := l.checkBounds(lo, hi); err != nil {
 		l.mu.RUnlock()
 		return dst, true, err
 	}
 	if len(l.tail) > 0 && l.tail[0].Index <= lo {
 		defer l.mu.RUnlock()
-		dst, done = take(dst, l.tail[lo-l.tail[0].Index:][:hi-lo], maxBytes, have)
+		dst, done = appendUpTo(dst, l.tail[lo-l.tail[0].Index:][:hi-lo], maxBytes, have)
 		return dst, done, nil
 	}
 	if len(l.tail) > 0 {
 		hi = min(hi, l.tail[0].Index)
 	}
-	part := l.locate(lo, hi)
-	if part.seg == nil {
+	c := l.findChunk(lo, hi)
+	if c.seg == nil {
 		l.mu.RUnlock()
 		panic(fmt.Sprintf("oncemq: the log's index has no entry %d of %d to %d", lo, l.base()+1, l.lastIndex()))
 	}
-	part.seg.inUse.RLock() // so that it isn't closed meanwhile
+	c.seg.inUse.RLock() // keeps the file open during the read
 	l.mu.RUnlock()
-	got, err := part.read(lo)
-	part.seg.inUse.RUnlock()
+	got, err := c.read(lo)
+	c.seg.inUse.RUnlock()
 	if err != nil {
-		return dst, true, l.readError(part.seg.seq, lo, hi, err)
+		return dst, true, l.readError(c.seg.seq, lo, hi, err)
 	}
-	dst, done = take(dst, got, maxBytes, have)
+	dst, done = appendUpTo(dst, got, maxBytes, have)
 	return dst, done, nil
 }
 
-// bounds checks a range of entries. l.mu is held.
-func (l *Log) bounds(lo, hi uint64) error {
+// checkBounds returns an error unless the log has all entries with lo <= index < hi. The caller must hold l.mu.
+func (l *Log) checkBounds(lo, hi uint64) error {
 	if lo <= l.base() {
 		return fmt.Errorf("entries %d to %d: %w; the log begins at %d", lo, hi-1, storage.ErrCut, l.base()+1)
 	}
@@ -151,11 +154,12 @@ func (l *Log) bounds(lo, hi uint64) error {
 	return nil
 }
 
-// readError tells an entry that was cut or replaced while it was being read from damage.
+// readError classifies a failed read. It is corruption only if the entries were not cut or truncated during the
+// read.
 func (l *Log) readError(seq, lo, hi uint64, err error) error {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
-	if e := l.bounds(lo, hi); e != nil {
+	if e := l.checkBounds(lo, hi); e != nil {
 		return e
 	}
 	return storage.Damaged(storage.LostLog, fmt.Errorf("%w: reading entry %d from log segment %s: %w; "+
@@ -163,8 +167,9 @@ func (l *Log) readError(seq, lo, hi uint64, err error) error {
 		storage.ErrCorrupt, lo, l.path(seq), err))
 }
 
-// take appends entries to dst until maxBytes would be passed; the first one anyway unless have is set.
-func take(dst, from []Entry, maxBytes uint64, have bool) (out []Entry, done bool) {
+// appendUpTo appends entries to dst while their data fits into maxBytes. If have is false, it appends the first
+// entry regardless of its size.
+func appendUpTo(dst, from []Entry, maxBytes uint64, have bool) (out []Entry, done bool) {
 	bytes := uint64(0)
 	for i := range from {
 		bytes += uint64(len(from[i].Data))
@@ -176,48 +181,48 @@ func take(dst, from []Entry, maxBytes uint64, have bool) (out []Entry, done bool
 	return dst, false
 }
 
-// part is a run of entries in one segment that is read at once.
-type part struct {
+// chunk is a run of entries in one segment that is read at once.
+type chunk struct {
 	seg    *segment
-	end    int64    // of what the segment holds
-	starts []uint32 // of the records; the read goes up to the end of the last
+	end    int64    // end of the segment's written data
+	starts []uint32 // file offsets of the entries' records
 }
 
-// readBytes is about how much is read from a segment at once.
+// readBytes is the approximate size of a chunk.
 const readBytes = 1 << 20
 
-// locate finds where entries from lo on lie, for one read. l.mu is held.
-func (l *Log) locate(lo, hi uint64) part {
+// findChunk returns the chunk that starts with entry lo and ends before hi. The caller must hold l.mu.
+func (l *Log) findChunk(lo, hi uint64) chunk {
 	for _, seg := range l.live {
 		if len(seg.offsets) == 0 || lo < seg.first || lo > seg.last() {
 			continue
 		}
 		starts := seg.offsets[lo-seg.first : min(hi, seg.last()+1)-seg.first]
 		k := sort.Search(len(starts), func(i int) bool { return int64(starts[i])-int64(starts[0]) > readBytes })
-		return part{seg, seg.end, slices.Clone(starts[:max(k, 1)])}
+		return chunk{seg, seg.end, slices.Clone(starts[:max(k, 1)])}
 	}
-	return part{}
+	return chunk{}
 }
 
-// read reads and checks the entries of a part; lo is the index of the first.
-func (p part) read(lo uint64) ([]Entry, error) {
-	first, last := int64(p.starts[0]), int64(p.starts[len(p.starts)-1])
+// read reads and verifies the chunk's entries. lo is the index of the first.
+func (c chunk) read(lo uint64) ([]Entry, error) {
+	first, last := int64(c.starts[0]), int64(c.starts[len(c.starts)-1])
 	var head [recordHeaderBytes]byte
-	if _, err := fsys.ReadFull(p.seg.file, head[:], last); err != nil {
+	if _, err := fsys.ReadFull(c.seg.file, head[:], last); err != nil {
 		return nil, err
 	}
 	end := last + recordBytes(head[:])
-	if end > p.end {
+	if end > c.end {
 		return nil, fmt.Errorf("record at offset %d: bad length", last)
 	}
 	buf := make([]byte, end-first)
-	if _, err := fsys.ReadFull(p.seg.file, buf, first); err != nil {
+	if _, err := fsys.ReadFull(c.seg.file, buf, first); err != nil {
 		return nil, err
 	}
-	entries := make([]Entry, len(p.starts))
-	for i, start := range p.starts {
+	entries := make([]Entry, len(c.starts))
+	for i, start := range c.starts {
 		var r record
-		n := r.decode(buf[int64(start)-first:], p.seg.salt)
+		n := r.decode(buf[int64(start)-first:], c.seg.salt)
 		if n == 0 || r.kind != kindEntry || r.index != lo+uint64(i) {
 			return nil, fmt.Errorf("record at offset %d: bad checksum or not entry %d", start, lo+uint64(i))
 		}

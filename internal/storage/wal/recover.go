@@ -10,26 +10,26 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// recovery is the reading of a log from its beginning to its end.
+// recovery is the state of reading a log from start to end when it is opened.
 type recovery struct {
 	*Log
-	segs []*segment // all files, in order
+	segs []*segment // the segments not yet moved to Log.live, in order
 	win  window
 
-	tip      position // behind the last whole batch
-	lastAt   position // where that batch begins
-	evidence position // the highest position that anything says was synced
-	unclean  bool     // whole batches lie behind tip
-	stopped  bool     // tip will not move any more
+	tip     position // end of the last intact batch of the chain
+	lastAt  position // start of that batch
+	maxMark position // highest durable mark: the log was once synced up to here
+	unclean bool     // intact batch headers lie after tip, so appends must continue in a new segment
+	stopped bool     // the chain has ended, so tip is final
 }
 
-// recover reads the segments, decides where the log ends (docs/format/log.md, "Where the log ends"), and makes the first
-// segment of a new log. Damage is LostLog.
-func (l *Log) recover() error { return storage.Damaged(storage.LostLog, l.readThrough()) }
+// recover reads the segments and finds the end of the log (docs/format/log.md, "Where the log ends"). If there
+// are no segments, it creates the first. It reports corruption as LostLog.
+func (l *Log) recover() error { return storage.Damaged(storage.LostLog, l.readAll()) }
 
-func (l *Log) readThrough() error {
+func (l *Log) readAll() error {
 	l.index = index{terms: []termRun{{}}}
-	seqs, err := l.list()
+	seqs, err := l.listSegments()
 	if err != nil {
 		return err
 	}
@@ -37,7 +37,7 @@ func (l *Log) readThrough() error {
 		return l.create()
 	}
 	r := &recovery{Log: l, tip: position{seqs[0], 0}}
-	defer func() { l.ready = append(l.ready, r.segs...) }() // what is not live
+	defer func() { l.ready = append(l.ready, r.segs...) }() // segments after the end of the log are spares
 	for _, seq := range seqs {
 		seg, err := l.openSegment(seq)
 		if err != nil {
@@ -47,31 +47,32 @@ func (l *Log) readThrough() error {
 	}
 	l.lastSeq = seqs[0] - 1
 	for _, seg := range slices.Clone(r.segs) {
-		if err := r.segment(seg); err != nil {
+		if err := r.scanSegment(seg); err != nil {
 			return err
 		}
 	}
-	if r.evidence.after(r.tip) && !mutant.On(mutant.DamageIsEnd) {
+	if r.maxMark.after(r.tip) && !mutant.On(mutant.DamageIsEnd) {
 		return fmt.Errorf("%w: log segment %s at offset %d can't be read, and what follows up to segment %d, offset "+
 			"%d had been synced; the node must not vote: keep the directory, and let the node rejoin from its peers",
-			storage.ErrCorrupt, l.path(r.tip.seq), r.tip.offset, r.evidence.seq, r.evidence.offset)
+			storage.ErrCorrupt, l.path(r.tip.seq), r.tip.offset, r.maxMark.seq, r.maxMark.offset)
 	}
 	if first := seqs[0]; len(r.live) == 0 && first > 1 && !mutant.On(mutant.DamageIsEnd) {
-		// Only the first append of all may be torn in the oldest segment: what is older is cut behind the next one's first sync.
+		// The oldest segment has no intact first batch. That can be a torn append only in segment 1, because
+		// older segments are cut only after their successor's first batch is synced.
 		return fmt.Errorf("%w: log segment %s can't be read from its first batch on, though what came before it was "+
 			"cut; the node must not vote: keep the directory, and let the node rejoin from its peers",
 			storage.ErrCorrupt, l.path(first))
 	}
-	return r.settle()
+	return r.makeDurable()
 }
 
-// list returns the numbers of the segments there are. A hole between them is damage: files are made and recycled so that
-// no crash leaves one.
-func (l *Log) list() ([]uint64, error) {
+// listSegments returns the segment numbers in ascending order. A gap is corruption, because files are created,
+// recycled and removed in an order in which no crash leaves one.
+func (l *Log) listSegments() ([]uint64, error) {
 	if err := l.fs.MkdirAll(l.dirPath, 0o700); err != nil {
 		return nil, fmt.Errorf("creating the log directory %s: %w", l.dirPath, err)
 	}
-	for _, dir := range []string{l.at.Parent, l.dirPath} { // a killed process may have left names that are not durable
+	for _, dir := range []string{l.loc.Parent, l.dirPath} { // a killed process may not have synced these
 		if err := fsys.SyncDir(l.fs, dir); err != nil {
 			return nil, fmt.Errorf("%w: syncing %s: %w", storage.ErrDisk, dir, err)
 		}
@@ -93,7 +94,7 @@ func (l *Log) list() ([]uint64, error) {
 				storage.ErrCorrupt, l.path(seqs[i-1]+1))
 		}
 	}
-	if len(seqs) == 0 && l.at.Exists {
+	if len(seqs) == 0 && l.loc.Exists {
 		return nil, fmt.Errorf(
 			"%w: all log segments in %s are gone; put them back, or rejoin the cluster with an empty directory",
 			storage.ErrCorrupt, l.dirPath)
@@ -101,8 +102,8 @@ func (l *Log) list() ([]uint64, error) {
 	return seqs, nil
 }
 
-// create makes the first segment, with enough zeros written for the first seconds, and notes in the stamp that from now on
-// there is a log.
+// create creates the first segment, with enough zeros for the first seconds of appends. It then has the data
+// directory record that a log exists.
 func (l *Log) create() error {
 	seg, err := l.createSegment(l.opts.SegmentBytes)
 	if err == nil {
@@ -111,11 +112,12 @@ func (l *Log) create() error {
 	if err != nil {
 		return l.fail("creating the first log segment in", nil, err)
 	}
-	return l.at.Created()
+	return l.loc.Created()
 }
 
-// segment reads one segment: its batches where the log goes on in it, otherwise for evidence.
-func (r *recovery) segment(seg *segment) error {
+// scanSegment replays a segment's batches if the segment continues the chain. Otherwise it only collects
+// durable marks.
+func (r *recovery) scanSegment(seg *segment) error {
 	r.win = window{file: seg.file, buf: r.win.buf}
 	block, err := r.win.at(0, blockBytes)
 	if err != nil {
@@ -130,42 +132,45 @@ func (r *recovery) segment(seg *segment) error {
 	}
 	begun := known && h.seq == seg.seq
 	if begun {
-		r.note(h.mark)
+		r.noteMark(h.mark)
 	}
 	if !r.stopped && begun && r.continues(&h) {
-		return r.batches(seg, &h)
+		return r.replayBatches(seg, &h)
 	}
-	// A file that was recycled or only prepared has an older header or none. One look through the first such file
-	// tells it from a begun one whose header is damaged.
+	// The chain has ended, but later files may prove that more was synced. A spare file has an old header or
+	// none, and so can a used file whose header is corrupt. So scan the first file after the chain, and any
+	// other whose header is its own or is garbage.
 	first := !r.stopped
 	r.stopped = true
 	if first || begun || !known && !isZero(block) {
-		return r.probe(seg, blockBytes)
+		return r.collectMarks(seg, blockBytes)
 	}
 	return nil
 }
 
-// checkHeader refuses a segment of a newer format, another node or another cluster.
+// checkHeader refuses a segment that has a newer format, or is from another node or cluster.
 func (r *recovery) checkHeader(seg *segment, h *segmentHeader) error {
 	if h.version > logVersion {
 		return fmt.Errorf("%w: log segment %s has format %d, and this version supports %d; run a newer version",
 			storage.ErrVersion, r.path(seg.seq), h.version, logVersion)
 	}
-	stamp := r.at.Owner()
-	if h.node != stamp.Node || h.cluster != [16]byte{} && h.cluster != stamp.Cluster {
-		return fmt.Errorf("%w: log segment %s was written by node %d of cluster %x, the directory is that of node %d of cluster %x; somebody copied files between directories: put the right ones back",
-			storage.ErrForeign, r.path(seg.seq), h.node, h.cluster, stamp.Node, stamp.Cluster)
+	owner := r.loc.Owner()
+	if h.node != owner.Node || h.cluster != [16]byte{} && h.cluster != owner.Cluster {
+		return fmt.Errorf("%w: log segment %s was written by node %d of cluster %x, but the directory belongs to "+
+			"node %d of cluster %x; files were copied between directories: put the right ones back",
+			storage.ErrForeign, r.path(seg.seq), h.node, h.cluster, owner.Node, owner.Cluster)
 	}
 	return nil
 }
 
-// continues reports that a begun segment follows on what was read up to now.
+// continues reports whether the segment with header h continues the chain that was read so far.
 func (r *recovery) continues(h *segmentHeader) bool {
 	return len(r.live) == 0 || h.prevEnd == r.tip && h.prevCRC == r.prev
 }
 
-// batches reads the batches of a segment up to the first that is not whole, and looks behind it for evidence.
-func (r *recovery) batches(seg *segment, h *segmentHeader) error {
+// replayBatches replays a segment's batches until one is not intact or breaks the chain. It then collects the
+// durable marks in the rest of the file.
+func (r *recovery) replayBatches(seg *segment, h *segmentHeader) error {
 	prev, offset := h.crc, int64(blockBytes)
 	for {
 		b, body, err := r.win.batch(seg.seq, seg.salt, offset)
@@ -184,23 +189,25 @@ func (r *recovery) batches(seg *segment, h *segmentHeader) error {
 		if err := r.replay(seg, &b, body, offset); err != nil {
 			return err
 		}
-		r.note(b.mark)
+		r.noteMark(b.mark)
 		prev, r.prev = b.crc, b.crc
 		r.lastAt = position{seg.seq, uint32(offset)}
 		offset += roundUp(batchHeaderBytes + int64(b.length))
 		r.tip = position{seg.seq, uint32(offset)}
 		seg.end = offset
-		seg.zeroed = max(seg.zeroed, offset) // a crash may have cut the file within the padding: zeros go behind it
+		// If a crash shortened the file within the batch's padding, zeroed is too low, and Prepare would
+		// overwrite the batch.
+		seg.zeroed = max(seg.zeroed, offset)
 	}
 	if offset == blockBytes {
-		r.stopped = true // only the header is there: not begun
+		r.stopped = true // a segment with only a header counts as unused
 	}
-	return r.probe(seg, offset)
+	return r.collectMarks(seg, offset)
 }
 
-// probe looks from offset on for the headers of batches of this segment. What follows a place that can't be read says
-// whether that place was synced.
-func (r *recovery) probe(seg *segment, offset int64) error {
+// collectMarks scans a segment from offset on for intact batch headers. Their durable marks show whether the
+// unreadable data before them had been synced.
+func (r *recovery) collectMarks(seg *segment, offset int64) error {
 	var h batchHeader
 	for ; offset < r.win.size; offset += blockBytes {
 		b, err := r.win.at(offset, batchHeaderBytes)
@@ -208,28 +215,28 @@ func (r *recovery) probe(seg *segment, offset int64) error {
 			return r.unreadable(seg, offset, err)
 		}
 		if h.decode(b, seg.seq, seg.salt) {
-			r.note(h.mark)
+			r.noteMark(h.mark)
 			r.unclean = true
 		}
 	}
 	return nil
 }
 
-// note takes a durable mark as evidence.
-func (r *recovery) note(mark position) {
-	if mark.after(r.evidence) {
-		r.evidence = mark
+// noteMark keeps the highest durable mark.
+func (r *recovery) noteMark(mark position) {
+	if mark.after(r.maxMark) {
+		r.maxMark = mark
 	}
 }
 
-// unreadable is an error of the disk while reading: never taken for an empty place.
+// unreadable reports a read error as corruption, so that it is never mistaken for the end of the log.
 func (r *recovery) unreadable(seg *segment, offset int64, err error) error {
 	return fmt.Errorf(
 		"%w: reading log segment %s at offset %d: %w; keep the directory, and let the node rejoin from its peers",
 		storage.ErrCorrupt, r.path(seg.seq), offset, err)
 }
 
-// replay enters the records of a whole batch into the index.
+// replay applies the records of an intact batch to the index.
 func (r *recovery) replay(seg *segment, b *batchHeader, body []byte, offset int64) (err error) {
 	wrong := func(rec *record, what string) {
 		if err == nil {
@@ -264,10 +271,11 @@ func (r *recovery) replay(seg *segment, b *batchHeader, body []byte, offset int6
 	return err
 }
 
-// rebase carries a base record out: what follows comes after (index, term). It reports whether that can be.
+// rebase applies a base record: the log continues after (index, term). It returns false if that contradicts the
+// entries read so far.
 func (r *recovery) rebase(index, term uint64) bool {
 	if len(r.live) == 1 && r.count == 0 || index < r.base() {
-		// The first record of all, or a suffix replaced from below where the remaining files begin.
+		// This is the log's first record, or the replaced suffix starts in a segment that was cut since.
 		r.reset(index, term)
 		return true
 	}
@@ -278,10 +286,10 @@ func (r *recovery) rebase(index, term uint64) bool {
 	return true
 }
 
-// settle makes what was read durable and sets the log up to be appended to. What was read may still be in the page cache
-// only: of a killed process, or of one whose last sync failed and which therefore never acknowledged it; the last batch
-// is written once more, so that this sync can't pass over it.
-func (r *recovery) settle() error {
+// makeDurable syncs everything that was read, before the node relies on it. The data may exist only in the page
+// cache, if the previous process was killed or its last sync failed. After a failed sync the kernel may
+// consider those pages clean, so makeDurable first writes the last batch again.
+func (r *recovery) makeDurable() error {
 	l := r.Log
 	l.full = r.unclean
 	if l.opts.NoSync || len(l.live) == 0 {
@@ -290,7 +298,7 @@ func (r *recovery) settle() error {
 	last := l.live[len(l.live)-1]
 	from := int64(r.lastAt.offset)
 	if from == blockBytes {
-		from = 0 // with its segment's header
+		from = 0 // include the segment header, which was part of the same write
 	}
 	buf := make([]byte, last.end-from)
 	if _, err := fsys.ReadFull(last.file, buf, from); err != nil {
@@ -311,7 +319,7 @@ func (r *recovery) settle() error {
 	return nil
 }
 
-// isZero reports that b holds zeros only.
+// isZero reports whether b holds only zeros.
 func isZero(b []byte) bool {
 	for _, c := range b {
 		if c != 0 {

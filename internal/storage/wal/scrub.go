@@ -8,8 +8,8 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
-// Scrub reads all of the log once, from its first segment in use on, and checks every checksum. Damage is ErrCorrupt.
-// It may be called by any goroutine, and stands in nobody's way but that of a file's removal, for one read.
+// Scrub reads all segments in use and verifies every checksum. It returns ErrCorrupt on a mismatch. Any
+// goroutine may call it. It blocks only the removal of a file, and only for the duration of one read.
 func (l *Log) Scrub(pace storage.Pace) error {
 	l.mu.RLock()
 	var seqs []uint64
@@ -24,7 +24,7 @@ func (l *Log) Scrub(pace storage.Pace) error {
 				return err
 			}
 			var err error
-			if offset, buf, err = l.scrubSome(seq, offset, buf); err != nil {
+			if offset, buf, err = l.scrubWindow(seq, offset, buf); err != nil {
 				return err
 			}
 		}
@@ -32,9 +32,9 @@ func (l *Log) Scrub(pace storage.Pace) error {
 	return nil
 }
 
-// use finds a segment in use and keeps its file open until inUse is unlocked; nil: it isn't in use any more. end is how
-// much of it was appended to.
-func (l *Log) use(seq uint64) (seg *segment, end int64) {
+// pin returns the live segment seq and the end of its data, or nil if the segment was cut. The file stays open
+// until the caller calls seg.inUse.RUnlock.
+func (l *Log) pin(seq uint64) (seg *segment, end int64) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	for _, seg := range l.live {
@@ -46,10 +46,10 @@ func (l *Log) use(seq uint64) (seg *segment, end int64) {
 	return nil, 0
 }
 
-// scrubSome checks batches from offset on, about as many as are read at once, and returns the offset behind them: -1 at
-// the end.
-func (l *Log) scrubSome(seq uint64, offset int64, buf []byte) (next int64, _ []byte, err error) {
-	seg, end := l.use(seq)
+// scrubWindow verifies about windowBytes of batches from offset on. It returns the offset at which to continue,
+// or -1 at the end of the segment.
+func (l *Log) scrubWindow(seq uint64, offset int64, buf []byte) (next int64, _ []byte, err error) {
+	seg, end := l.pin(seq)
 	if seg == nil {
 		return -1, buf, nil
 	}
@@ -66,8 +66,8 @@ func (l *Log) scrubSome(seq uint64, offset int64, buf []byte) (next int64, _ []b
 	}
 	seg.inUse.RUnlock()
 	if bad >= 0 {
-		if now, _ := l.use(seq); now == nil {
-			return -1, w.buf, nil // it was cut, and overwritten while it was read
+		if now, _ := l.pin(seq); now == nil {
+			return -1, w.buf, nil // the segment was cut and reused during the read
 		}
 		seg.inUse.RUnlock()
 		if err == nil {
@@ -82,8 +82,8 @@ func (l *Log) scrubSome(seq uint64, offset int64, buf []byte) (next int64, _ []b
 	return next, w.buf, nil
 }
 
-// scrubBatch checks what lies at offset, the header or a batch, and returns how many bytes it takes with its padding; 0
-// where it is damaged.
+// scrubBatch verifies the segment header or batch at offset. It returns the size including padding, or 0 if the
+// data is corrupt.
 func (w *window) scrubBatch(seg *segment, offset int64) (int64, error) {
 	if offset == 0 {
 		block, err := w.at(0, blockBytes)

@@ -13,7 +13,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
-// scrubbedLog is a log of several segments.
+// scrubbedLog returns an open log of several segments.
 func scrubbedLog(t *testing.T, files fsys.FS) *wal.Log {
 	t.Helper()
 	d, l, err := dirtest.OpenBare(files, dirtest.SmallLog)
@@ -30,13 +30,13 @@ func scrubbedLog(t *testing.T, files fsys.FS) *wal.Log {
 	return l
 }
 
-// TestScrubLog: a bit that is another, in whatever segment, is found while the log is in use (C14; fault 56).
+// Scrub finds a flipped bit in any segment of an open log (C14; fault 56).
 func TestScrubLog(t *testing.T) {
 	mem := vfs.NewCrashableMem()
 	l := scrubbedLog(t, mem)
 	read := 0
 	if err := l.Scrub(func(n int) error { read += n; return nil }); err != nil || read == 0 {
-		t.Fatalf("a sound log: %v, %d bytes", err, read)
+		t.Fatalf("an intact log: %v, %d bytes", err, read)
 	}
 	for _, seg := range l.Live() {
 		for _, at := range []int64{
@@ -60,8 +60,8 @@ func TestScrubLog(t *testing.T) {
 	}
 }
 
-// TestScrubBesideWork: segments that are cut and written over while they are read are no damage.
-func TestScrubBesideWork(t *testing.T) {
+// Segments that are cut and reused during a scrub are not reported as corrupt.
+func TestScrubIgnoresRecycledSegments(t *testing.T) {
 	files := &hookFS{FS: vfs.NewCrashableMem()}
 	l := scrubbedLog(t, files)
 	next := l.LastIndex() + 1
@@ -77,7 +77,7 @@ func TestScrubBesideWork(t *testing.T) {
 	if err := l.Scrub(func(int) error { work(); return nil }); err != nil {
 		t.Errorf("cut between two reads: %v", err)
 	}
-	files.read = func() { files.read = nil; work(); work() } // the file that is being read holds other batches then
+	files.read = func() { files.read = nil; work(); work() } // overwrites the file that is being read
 	if err := l.Scrub(dirtest.Unpaced); err != nil {
 		t.Errorf("cut and written over before a read: %v", err)
 	}

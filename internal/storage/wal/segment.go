@@ -9,32 +9,32 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// segment is one file of the log. Its number never comes again; a recycled file gets a new one.
+// segment is one file of the log. Segment numbers are never reused: a recycled file gets a new one.
 type segment struct {
 	seq  uint64
 	path string
 	salt uint32
 	file fsys.File
-	// inUse is read-locked while somebody reads the file outside Log.mu, and locked to close it.
+	// inUse is read-locked during reads that do not hold Log.mu, and locked to close the file.
 	inUse *sync.RWMutex
 
-	size   int64 // appends stop here
-	zeroed int64 // up to here the file's blocks were written before, so that overwriting them is quick
-	end    int64 // where the next batch goes; 0 in a segment that nothing was appended to
+	size   int64 // capacity; an append that would exceed it goes to the next segment
+	zeroed int64 // the blocks up to here were written before, so overwriting them is fast
+	end    int64 // offset of the next batch, or 0 if the segment is unused
 
-	// first is the index of the first of offsets; offsets[i] is where the record of entry first+i begins. Only entries
-	// that were not replaced by a later append. Guarded by Log.mu.
+	// offsets[i] is the file offset of the record of entry first+i. Entries that a later append has replaced
+	// are not included. Log.mu guards both fields.
 	first   uint64
 	offsets []uint32
 }
 
-// last is the index of the segment's last entry, first-1 where it has none.
+// last returns the index of the segment's last entry, or first-1 if it has none.
 func (s *segment) last() uint64 { return s.first + uint64(len(s.offsets)) - 1 }
 
-// SegmentName is the name of a segment's file.
+// SegmentName returns the file name of segment seq.
 func SegmentName(seq uint64) string { return fmt.Sprintf("%016x.seg", seq) }
 
-// ParseSegmentName is its inverse; ok is false for any other name.
+// ParseSegmentName is the inverse of SegmentName. ok is false for any other name.
 func ParseSegmentName(name string) (seq uint64, ok bool) {
 	if _, err := fmt.Sscanf(name, "%016x.seg", &seq); err != nil || SegmentName(seq) != name {
 		return 0, false
@@ -42,7 +42,7 @@ func ParseSegmentName(name string) (seq uint64, ok bool) {
 	return seq, true
 }
 
-// openSegment opens the file of a segment, or makes it.
+// openSegment opens or creates the file of a segment.
 func (l *Log) openSegment(seq uint64) (*segment, error) {
 	f, err := l.fs.OpenReadWrite(l.path(seq), fsys.WriteCategoryUnspecified)
 	if err != nil {
@@ -54,21 +54,22 @@ func (l *Log) openSegment(seq uint64) (*segment, error) {
 		return nil, err
 	}
 	return &segment{
-		seq: seq, path: l.path(seq), salt: salt(l.at.Key, seq), file: f, inUse: new(sync.RWMutex),
+		seq: seq, path: l.path(seq), salt: salt(l.loc.Key, seq), file: f, inUse: new(sync.RWMutex),
 		size:   max(l.opts.SegmentBytes, roundUp(info.Size())),
 		zeroed: info.Size() &^ (blockBytes - 1),
 	}, nil
 }
 
-// createSegment makes the file of a new segment behind all others, and its name durable. Space is reserved, for a smaller
-// segment where there is not enough, but for least bytes; writing zeros ahead is Prepare's. An error of want of room leaves nothing.
+// createSegment creates a spare segment with the next number, reserves its space and syncs the directory. If
+// space is short, the segment is smaller than usual, but has at least least bytes. If even that fails, no file
+// is left. Prepare writes the zeros later.
 func (l *Log) createSegment(least int64) (*segment, error) {
 	seg, err := l.openSegment(l.NextSegment())
 	if err != nil {
 		return nil, err
 	}
 	if err = l.allocate(seg, least); err != nil && !fsys.IsUnsupported(err) {
-		// What it could reserve would be in the way of everything else.
+		// Remove the file, or a partial reservation would take the last free space.
 		return nil, errors.Join(fmt.Errorf("reserving %d bytes: %w", seg.size, err), l.remove(seg))
 	}
 	if mutant.On(mutant.NameNotSynced) {
@@ -83,15 +84,16 @@ func (l *Log) createSegment(least int64) (*segment, error) {
 	return seg, nil
 }
 
-// recycle gives the oldest segment's file a new number behind all others, or removes it if there are enough or it is
-// shared. One rename and one sync of the directory, so that after a crash the numbers have no gap.
+// recycle turns the oldest segment into a spare by renaming it to the next number. It removes the file instead
+// if there are enough spares, or if the file has an unusual size or is shared. Each rename is followed by its
+// own sync of the directory, so that no crash leaves a gap in the numbers.
 func (l *Log) recycle() error {
 	l.mu.Lock()
 	old := l.live[0]
 	l.live = append(l.live[:0], l.live[1:]...)
 	l.mu.Unlock()
 
-	if len(l.ready) >= l.spare() || old.size != l.opts.SegmentBytes || old.shared() {
+	if len(l.ready) >= l.maxSpares() || old.size != l.opts.SegmentBytes || old.shared() {
 		return l.remove(old)
 	}
 	seq := l.NextSegment()
@@ -103,10 +105,10 @@ func (l *Log) recycle() error {
 	if err := fsys.SyncDir(l.fs, l.dirPath); err != nil {
 		return err
 	}
-	// A reader may still hold old and read the file: the new number is in every checksum, so it can't take a new record
-	// for an old one.
+	// A reader may still be reading the file as old. The segment number salts every checksum, so that reader
+	// cannot mistake a new record for an old one.
 	l.ready = append(l.ready, &segment{
-		seq: seq, path: l.path(seq), salt: salt(l.at.Key, seq), file: old.file, inUse: old.inUse,
+		seq: seq, path: l.path(seq), salt: salt(l.loc.Key, seq), file: old.file, inUse: old.inUse,
 		size: old.size, zeroed: max(old.zeroed, old.end),
 	})
 	return nil
@@ -115,7 +117,7 @@ func (l *Log) recycle() error {
 // remove deletes the oldest or the newest segment, durably. Removals that shared one sync of the directory could reach
 // the disk in any order, and a crash would leave a gap in the numbers.
 func (l *Log) remove(seg *segment) error {
-	seg.inUse.Lock() // until the last reader is gone
+	seg.inUse.Lock() // wait for readers
 	err := seg.file.Close()
 	seg.inUse.Unlock()
 	if err == nil {
@@ -130,9 +132,9 @@ func (l *Log) remove(seg *segment) error {
 	return nil
 }
 
-// giveSpare removes the segments that are ready beyond those to be kept, the newest first, so that the numbers have no gap.
-func (l *Log) giveSpare() error {
-	for n := len(l.ready); n > l.spare(); n = len(l.ready) {
+// trimSpares removes surplus spare segments. It removes the newest first, so that the numbers have no gap.
+func (l *Log) trimSpares() error {
+	for n := len(l.ready); n > l.maxSpares(); n = len(l.ready) {
 		seg := l.ready[n-1]
 		l.ready = l.ready[:n-1]
 		if err := l.remove(seg); err != nil {
@@ -142,7 +144,7 @@ func (l *Log) giveSpare() error {
 	return nil
 }
 
-// NextSegment is the number of the next new segment. Only the appending goroutine may call it.
+// NextSegment returns the number of the next new segment. Only the appending goroutine may call it.
 func (l *Log) NextSegment() uint64 {
 	if n := len(l.ready); n > 0 {
 		return l.ready[n-1].seq + 1
@@ -150,5 +152,4 @@ func (l *Log) NextSegment() uint64 {
 	return l.lastSeq + 1
 }
 
-// path is the path of a segment's file.
 func (l *Log) path(seq uint64) string { return l.fs.PathJoin(l.dirPath, SegmentName(seq)) }

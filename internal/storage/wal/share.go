@@ -5,10 +5,11 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// Locate finds the data of an entry on disk: the path and the number of its segment, and the offset in that file. ok is
-// false if the log has no entry with this index and term, or does not sync.
+// Locate finds the data of an entry on disk: the path and the number of its segment, and the offset in that
+// file. ok is false if the log has no entry with this index and term, or does not sync.
 //
-// The caller may give the file a second name, as long as the entry is not cut. The log then never overwrites the entry.
+// The caller may hard-link the file, as long as the entry has not been cut. The log then never overwrites the
+// entry.
 func (l *Log) Locate(index, term uint64) (path string, segment uint64, offset int64, ok bool) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -23,7 +24,7 @@ func (l *Log) Locate(index, term uint64) (path string, segment uint64, offset in
 	return "", 0, 0, false
 }
 
-// ActiveSegment is the number of the segment that was last appended to, or 0 if there is none.
+// ActiveSegment returns the number of the segment that was last appended to, or 0 if there is none.
 func (l *Log) ActiveSegment() uint64 {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -33,8 +34,8 @@ func (l *Log) ActiveSegment() uint64 {
 	return 0
 }
 
-// shared reports that the segment's file may have another name, in the state or in a checkpoint. It must then not be
-// reused.
+// shared reports whether the segment's file may have another hard link, in the state or in a checkpoint. Such a
+// file must not be reused.
 func (s *segment) shared() bool {
 	info, err := s.file.Stat()
 	return (err != nil || fsys.Links(info) > 1) && !mutant.On(mutant.SharedSegmentReused)

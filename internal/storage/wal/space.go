@@ -2,23 +2,24 @@ package wal
 
 import "github.com/oncemq/oncemq/internal/storage/fsys"
 
-// leastSegment is the size of the smallest segment that is created on a disk that is nearly full.
-const leastSegment = 256 << 10
+// minSegmentBytes is the size of the smallest segment that is created on a disk that is nearly full.
+const minSegmentBytes = 256 << 10
 
-// Tight says whether disk space is low. The log then prepares nothing ahead, and Cut leaves one spare segment. Any
+// SetLowDiskSpace tells the log whether disk space is low. If it is, Prepare does nothing, and Cut keeps at
+// most one spare segment. Any goroutine may call it.
+func (l *Log) Tight(on bool) { l.lowSpace.Store(on) }
+
+// SetIdle tells the log whether it grows too slowly to need spare segments. If so, Cut removes them. Any
 // goroutine may call it.
-func (l *Log) Tight(on bool) { l.tight.Store(on) }
-
-// Idle says whether the log grows too slowly to need spare segments. Cut then removes them. Any goroutine may call it.
 func (l *Log) Idle(on bool) { l.idle.Store(on) }
 
-// spare is how many segments are kept ready.
-func (l *Log) spare() int {
-	idle, tight := l.idle.Load(), l.tight.Load()
-	if n := len(l.live); idle && n > 0 && (tight || l.live[n-1].size-l.live[n-1].end >= highAhead) {
-		return 0 // otherwise Prepare would create it again
+// maxSpares returns the number of spare segments to keep.
+func (l *Log) maxSpares() int {
+	idle, lowSpace := l.idle.Load(), l.lowSpace.Load()
+	if n := len(l.live); idle && n > 0 && (lowSpace || l.live[n-1].size-l.live[n-1].end >= highAhead) {
+		return 0 // in the other cases Prepare would only create the spare again
 	}
-	if idle || tight {
+	if idle || lowSpace {
 		return 1
 	}
 	return l.opts.SpareSegments

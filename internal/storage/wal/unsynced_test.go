@@ -17,63 +17,64 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
-// TestCrashUnsynced: with safety off nothing is promised but this: what a crash leaves, in whatever order the blocks went
-// to the disk, opens as one whole earlier state, and goes on from there, crash after crash (fault 41).
-func TestCrashUnsynced(t *testing.T) {
+// Safety off promises only this: in whatever order the blocks reached the disk, the log opens as some earlier
+// version of itself and can be appended to, crash after crash (fault 41).
+func TestUnsyncedLogOpensAsAnEarlierVersion(t *testing.T) {
 	opts := dirtest.SmallLog
 	opts.NoSync = true
 	ends := map[string]int{}
 	for seed := range uint64(60) {
 		rng := rand.New(rand.NewPCG(seed, 3))
 		var fs fsys.FS = vfs.NewCrashableMem()
-		history := []dirtest.Model{{}}
-		for life := range 4 {
-			d, l, err := dirtest.OpenBare(fs, opts) // Inspect makes more of what was never synced than opening does
+		versions := []dirtest.Model{{}}
+		for restart := range 4 {
+			d, l, err := dirtest.OpenBare(fs, opts) // no comparison with Inspect, which finds more unsynced data
 			if err != nil {
-				t.Fatalf("seed %d, life %d: %v", seed, life, err)
+				t.Fatalf("seed %d, restart %d: %v", seed, restart, err)
 			}
-			at := slices.IndexFunc(history, func(m dirtest.Model) bool { return m.Check(l) == nil })
+			at := slices.IndexFunc(versions, func(m dirtest.Model) bool { return m.Check(l) == nil })
 			if at < 0 {
-				t.Fatalf("seed %d, life %d: the log (%d to %d) is none that ever was", seed, life, l.FirstIndex(), l.LastIndex())
+				t.Fatalf("seed %d, restart %d: the log (%d to %d) matches no earlier version", seed, restart, l.FirstIndex(),
+					l.LastIndex())
 			}
 			if l.Full() {
 				ends["unclean"]++
 			}
-			if at < len(history)-1 {
+			if at < len(versions)-1 {
 				ends["lost some"]++
 			}
 			if l.LastSeq() > 1 {
 				ends["several segments"]++
 			}
-			// What is gone may come again with other bytes, so it must not be taken for the old.
-			history = history[:at+1]
+			// Forget the lost versions. Their indexes get new data, and the old data must never reappear.
+			versions = versions[:at+1]
 			for range 4 + rng.IntN(20) {
-				now := history[len(history)-1]
+				now := versions[len(versions)-1]
 				next := uint64(len(now.Entries)) + 1
 				if rng.IntN(6) == 0 && next > 3 {
 					next -= 2
 				}
 				a := wal.Append{
-					State:   wal.HardState{Term: uint64(len(history))},
-					Entries: dirtest.Run(next, next+rng.Uint64N(3), uint64(life), rng.IntN(4000)),
+					State:   wal.HardState{Term: uint64(len(versions))},
+					Entries: dirtest.Run(next, next+rng.Uint64N(3), uint64(restart), rng.IntN(4000)),
 				}
 				dirtest.MustAppend(t, l, a)
-				history = append(history, now.With(a))
+				versions = append(versions, now.With(a))
 			}
-			fs = testdisk.CrashFS(fs, seed*10+uint64(life), []int{30, 70, 95, 100}[rng.IntN(4)])
-			// Names are synced in either mode.
+			fs = testdisk.CrashFS(fs, seed*10+uint64(restart), []int{30, 70, 95, 100}[rng.IntN(4)])
+			// Directories are synced even with safety off.
 			l.Close()
 			d.Close()
 		}
 	}
 	if ends["unclean"] < 20 || ends["lost some"] < 20 || ends["several segments"] < 20 {
-		t.Errorf("too tame: %v", ends)
+		t.Errorf("too little coverage: %v", ends)
 	}
 }
 
-// TestSettleWritesAgain: after a failed sync the kernel may take a page for clean; the last batch is written once more
-// before the sync that the log relies on.
-func TestSettleWritesAgain(t *testing.T) {
+// After a failed sync the kernel may consider a page clean, so Open must write the last batch again before it
+// syncs.
+func TestOpenRewritesTheLastBatch(t *testing.T) {
 	w := writeLog(t)
 	fs := &testdisk.WatchedFS{FS: w.mem}
 	var ops []string
@@ -84,21 +85,21 @@ func TestSettleWritesAgain(t *testing.T) {
 	}
 	defer d.Close()
 	defer l.Close()
-	last := w.places[len(w.places)-1]
+	last := w.batches[len(w.batches)-1]
 	i := slices.Index(ops, fmt.Sprintf("write at %d of %s", last.start, wal.SegmentName(last.seq)))
 	if i < 0 || !slices.Contains(ops[i:], "syncdata "+wal.SegmentName(last.seq)) {
 		t.Errorf("the last batch, at %d, is not written and synced again:\n%s", last.start, strings.Join(ops, "\n"))
 	}
 }
 
-// TestHeaderIsEvidence: damage at the end of a segment is found out by the next one's header, also where nothing else of
-// it can be read.
+// The durable mark in a segment header reveals corruption at the end of the previous segment, even if the rest
+// of the newer segment is unreadable.
 func TestHeaderIsEvidence(t *testing.T) {
 	w := writeLog(t)
 	fs := w.edit(t, 3, func(b []byte) []byte { clear(b[wal.BlockBytes:]); return b })
-	w2 := &written{mem: fs.(*vfs.MemFS), model: w.model, places: w.places}
-	var at place
-	for _, p := range w.places {
+	w2 := &writtenLog{mem: fs.(*vfs.MemFS), model: w.model, batches: w.batches}
+	var at batchPos
+	for _, p := range w.batches {
 		if p.seq == 2 {
 			at = p
 		}
@@ -108,7 +109,7 @@ func TestHeaderIsEvidence(t *testing.T) {
 	}
 }
 
-// TestReadFault: a disk that can't read is damage, never an empty log (fault 48).
+// A read error is corruption, never an empty log (fault 48).
 func TestReadFault(t *testing.T) {
 	w := writeLog(t)
 	for nth := range 6 {
@@ -127,7 +128,7 @@ func TestReadFault(t *testing.T) {
 	}
 }
 
-// readFault fails the reads of segments behind the first few.
+// readFault fails all reads of segments after the first left reads.
 type readFault struct {
 	fsys.FS
 	left int

@@ -5,17 +5,17 @@ import "github.com/oncemq/oncemq/internal/storage/fsys"
 // window reads a file from front to back through one buffer.
 type window struct {
 	file  fsys.File
-	size  int64 // of the file, rounded up to whole blocks
+	size  int64 // file size, rounded up to whole blocks
 	buf   []byte
-	start int64 // where buf begins in the file
-	n     int64 // how much of buf is read
+	start int64 // file offset of buf[0]
+	n     int64 // number of valid bytes in buf
 }
 
-// windowBytes is how much is read at once.
+// windowBytes is the size of one read.
 const windowBytes = 1 << 20
 
-// at returns n bytes at offset, valid until the next call. What lies behind the end of the file is zeros; ask for no
-// more than the file may hold, since n is allocated.
+// at returns the n bytes at offset, which are valid until the next call. Bytes beyond the end of the file read
+// as zeros. at may allocate n bytes, so the caller must check an untrusted n against the file size.
 func (w *window) at(offset, n int64) ([]byte, error) {
 	if w.n == 0 && w.size == 0 {
 		info, err := w.file.Stat()
@@ -31,7 +31,7 @@ func (w *window) at(offset, n int64) ([]byte, error) {
 		}
 		w.start, w.n = offset, want
 		if _, err := fsys.ReadFull(w.file, w.buf[:want], offset); err != nil {
-			// The bad place may lie further on.
+			// The error may come from the read-ahead, so retry with only the requested bytes.
 			w.n = n
 			if _, err := fsys.ReadFull(w.file, w.buf[:n], offset); err != nil {
 				w.n = 0
@@ -42,8 +42,8 @@ func (w *window) at(offset, n int64) ([]byte, error) {
 	return w.buf[offset-w.start:][:n], nil
 }
 
-// batch reads the batch at offset of the segment seq; body is nil where there is none that is whole, and then h says whether at
-// least its header is (h.records > 0).
+// batch reads the batch at offset in segment seq. body is nil unless the whole batch is intact. h.records is
+// above 0 if at least the header is intact.
 func (w *window) batch(seq uint64, salt uint32, offset int64) (h batchHeader, body []byte, err error) {
 	b, err := w.at(offset, batchHeaderBytes)
 	if err != nil {

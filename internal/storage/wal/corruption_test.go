@@ -17,28 +17,28 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
-// place is where a batch lies, without its padding.
-type place struct {
+// batchPos is the position and the size of a batch, without its padding.
+type batchPos struct {
 	seq         uint64
 	start, used int64
 }
 
-// written is a log on a memory file system and where its batches are.
-type written struct {
-	mem    *vfs.MemFS
-	model  dirtest.Model
-	places []place
+// writtenLog is a log on an in-memory file system, with the positions of its batches.
+type writtenLog struct {
+	mem     *vfs.MemFS
+	model   dirtest.Model
+	batches []batchPos
 }
 
-// writeLog makes a log of three segments, of which the last holds several batches.
-func writeLog(t testing.TB) *written {
-	w := &written{mem: vfs.NewCrashableMem()}
+// writeLog writes a log of three segments, the last of which holds several batches.
+func writeLog(t testing.TB) *writtenLog {
+	w := &writtenLog{mem: vfs.NewCrashableMem()}
 	d, l, err := dirtest.OpenDirLog(w.mem, dirtest.SmallLog)
 	if err != nil {
 		t.Fatal(err)
 	}
 	state := wal.HardState{Term: 2, Vote: 1}
-	for i := uint64(1); l.LastSeq() < 3 || w.places[len(w.places)-3].seq != 3; i++ {
+	for i := uint64(1); l.LastSeq() < 3 || w.batches[len(w.batches)-3].seq != 3; i++ {
 		a := wal.Append{
 			State:   state,
 			Entries: []wal.Entry{{Index: i, Term: 2, Data: []byte(strings.Repeat(fmt.Sprint("entry ", i), int(i%7)*150))}},
@@ -57,7 +57,7 @@ func writeLog(t testing.TB) *written {
 		if start == wal.BlockBytes {
 			used = used[wal.BlockBytes:]
 		}
-		w.places = append(w.places, place{
+		w.batches = append(w.batches, batchPos{
 			l.LastSeq(), start,
 			wal.BatchHeaderBytes + int64(binary.LittleEndian.Uint32(used[28:])),
 		})
@@ -68,7 +68,7 @@ func writeLog(t testing.TB) *written {
 }
 
 // edit returns a copy of the file system in which one file was changed.
-func (w *written) edit(t testing.TB, seq uint64, change func([]byte) []byte) fsys.FS {
+func (w *writtenLog) edit(t testing.TB, seq uint64, change func([]byte) []byte) fsys.FS {
 	t.Helper()
 	fs := testdisk.CrashFS(w.mem, 1, 100)
 	path := "/data/log/" + wal.SegmentName(seq)
@@ -92,8 +92,8 @@ func (w *written) edit(t testing.TB, seq uint64, change func([]byte) []byte) fsy
 	return fs
 }
 
-// outcome is what opening gives: "whole", "end" (the last batch is gone, all else there), "corrupt".
-func (w *written) outcome(fs fsys.FS) (string, error) {
+// outcome opens the log and returns "intact", "end" if only the last batch is missing, or "corrupt".
+func (w *writtenLog) outcome(fs fsys.FS) (string, error) {
 	d, l, err := dirtest.OpenDirLog(fs, dirtest.SmallLog)
 	if errors.Is(err, storage.ErrCorrupt) {
 		return "corrupt", nil
@@ -104,18 +104,18 @@ func (w *written) outcome(fs fsys.FS) (string, error) {
 	defer d.Close()
 	defer l.Close()
 	if err = w.model.Check(l); err == nil {
-		return "whole", nil
+		return "intact", nil
 	}
 	less := w.model
 	less.Entries = less.Entries[:len(less.Entries)-1]
 	return "end", less.Check(l)
 }
 
-// TestBitFlips: a flipped bit in a batch that something later says was synced is corruption; in the last one it is the
-// end; where nothing lies it changes nothing (C14; faults 40, 42, 56).
+// A flipped bit is corruption if a later durable mark covers its batch. In the last batch it looks like a torn
+// append and ends the log. In padding it has no effect (C14; faults 40, 42, 56).
 func TestBitFlips(t *testing.T) {
 	w := writeLog(t)
-	last := w.places[len(w.places)-1]
+	last := w.batches[len(w.batches)-1]
 	seen := map[string]int{}
 	flip := func(seq uint64, offset int64, want string) {
 		fs := w.edit(t, seq, func(b []byte) []byte { b[offset] ^= 1 << (offset % 8); return b })
@@ -129,9 +129,9 @@ func TestBitFlips(t *testing.T) {
 		for offset := int64(0); offset < wal.SegmentHeaderBytes; offset++ {
 			flip(seq, offset, "corrupt")
 		}
-		flip(seq, wal.SegmentHeaderBytes, "whole")
+		flip(seq, wal.SegmentHeaderBytes, "intact")
 	}
-	for _, p := range w.places {
+	for _, p := range w.batches {
 		want := "corrupt"
 		if p == last {
 			want = "end"
@@ -141,17 +141,18 @@ func TestBitFlips(t *testing.T) {
 		}
 		flip(p.seq, p.start+p.used-1, want)
 		if p.used%wal.BlockBytes != 0 {
-			flip(p.seq, p.start+p.used, "whole")
+			flip(p.seq, p.start+p.used, "intact")
 		}
 	}
-	if seen["corrupt"] < 500 || seen["end"] < 50 || seen["whole"] < 10 {
+	if seen["corrupt"] < 500 || seen["end"] < 50 || seen["intact"] < 10 {
 		t.Errorf("tried too little: %v", seen)
 	}
 }
 
-// TestOnlyBatchDamaged: where all older segments are cut, the only batch that is left was synced: else they would be there still.
-func TestOnlyBatchDamaged(t *testing.T) {
-	w := &written{mem: vfs.NewCrashableMem()}
+// Older segments are cut only after the next one's first batch is synced. So if that batch is the only one left
+// and is unreadable, it is corrupt and not torn.
+func TestCorruptOnlyBatchIsNotTakenForTorn(t *testing.T) {
+	w := &writtenLog{mem: vfs.NewCrashableMem()}
 	d, l, err := dirtest.OpenDirLog(w.mem, dirtest.SmallLog)
 	if err != nil {
 		t.Fatal(err)
@@ -186,27 +187,27 @@ func TestOnlyBatchDamaged(t *testing.T) {
 	}
 }
 
-// TestTornTail: the last batch may be torn anywhere, at its end or before, with zeros or old bytes behind; what was
-// acknowledged before stays (faults 40–42).
+// The last batch may be torn at any offset, and be followed by the end of the file, by zeros or by old bytes.
+// All earlier batches survive (faults 40–42).
 func TestTornTail(t *testing.T) {
 	w := writeLog(t)
-	last := w.places[len(w.places)-1]
+	last := w.batches[len(w.batches)-1]
 	for keep := int64(0); keep <= last.used; keep = keep + 1 + keep/100*3 {
 		want := "end"
 		if keep == last.used {
-			want = "whole"
+			want = "intact"
 		}
 		tails := map[string]func(b []byte) []byte{
 			"cut off": func(b []byte) []byte { return b[:last.start+keep] },
 			"zeros":   func(b []byte) []byte { clear(b[last.start+keep:]); return b },
 			"old bytes": func(b []byte) []byte {
-				copy(b[last.start+keep:], b[w.places[len(w.places)-2].start+keep:last.start])
+				copy(b[last.start+keep:], b[w.batches[len(w.batches)-2].start+keep:last.start])
 				return b
 			},
 		}
 		for name, tear := range tails {
 			if keep == 0 && name == "old bytes" || keep < last.used && name == "old bytes" && keep > last.used-4 {
-				continue // may by chance be the same bytes
+				continue // the old bytes may equal the new ones by chance
 			}
 			if got, err := w.outcome(w.edit(t, last.seq, tear)); err != nil || got != want {
 				t.Fatalf("%d of %d bytes and %s: %s, %v; want %s", keep, last.used, name, got, err, want)
@@ -215,16 +216,16 @@ func TestTornTail(t *testing.T) {
 	}
 }
 
-// TestTruncation: a file that is cut off below the durable mark, emptied or gone is damage; an empty last one that was
-// never begun is not (faults 58, 64).
+// A segment that is truncated below the durable mark, emptied or removed is corruption. An empty spare segment
+// is not (faults 58, 64).
 func TestTruncation(t *testing.T) {
 	w := writeLog(t)
-	last := w.places[len(w.places)-1]
+	last := w.batches[len(w.batches)-1]
 	for seq := uint64(1); seq <= 2; seq++ {
 		for size := int64(0); size <= dirtest.SmallLog.SegmentBytes; size += 1536 {
 			want := "corrupt"
-			if covered(w.places, seq, size) {
-				want = "whole"
+			if covered(w.batches, seq, size) {
+				want = "intact"
 			}
 			fs := w.edit(t, seq, func(b []byte) []byte { return b[:min(size, int64(len(b)))] })
 			if got, err := w.outcome(fs); err != nil || got != want {
@@ -233,7 +234,8 @@ func TestTruncation(t *testing.T) {
 		}
 	}
 	for size := int64(0); size < last.start+last.used; size += 512 {
-		// Nothing is left that could say so: Begin and the peers find out. It must be a whole beginning all the same.
+		// No later durable mark can reveal this loss; only datadir.CheckBounds and the peers can. The log must
+		// still open as a valid prefix.
 		d, l, err := dirtest.OpenDirLog(w.edit(t, 3, func(b []byte) []byte { return b[:size] }), dirtest.SmallLog)
 		if err != nil {
 			t.Fatalf("last segment cut off at %d: %v", size, err)
@@ -264,13 +266,13 @@ func TestTruncation(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.Close()
-	if got, err := w.outcome(testdisk.CrashFS(w.mem, 1, 100)); err != nil || got != "whole" {
-		t.Errorf("an empty segment behind: %s, %v", got, err)
+	if got, err := w.outcome(testdisk.CrashFS(w.mem, 1, 100)); err != nil || got != "intact" {
+		t.Errorf("an empty spare segment: %s, %v", got, err)
 	}
 }
 
-// covered reports that all batches of a segment lie below size.
-func covered(places []place, seq uint64, size int64) bool {
+// covered reports whether all batches of segment seq end at or before size.
+func covered(places []batchPos, seq uint64, size int64) bool {
 	for _, p := range places {
 		if p.seq == seq && p.start+p.used > size {
 			return false
@@ -279,13 +281,13 @@ func covered(places []place, seq uint64, size int64) bool {
 	return true
 }
 
-// TestStaleRecords: bytes of another segment, in its place or as a recycled file has them, never validate [6.3].
+// Bytes that were written for another segment number, as a recycled file holds them, never validate [6.3].
 func TestStaleRecords(t *testing.T) {
 	w := writeLog(t)
 	var old []byte
 	w.edit(t, 2, func(b []byte) []byte { old = append([]byte(nil), b...); return b })
-	last := w.places[len(w.places)-1]
-	// The whole old file as the next, prepared one.
+	last := w.batches[len(w.batches)-1]
+	// Use a whole old file as the next spare segment.
 	fs := testdisk.CrashFS(w.mem, 1, 100)
 	f, err := fs.Create("/data/log/"+wal.SegmentName(4), vfs.WriteCategoryUnspecified)
 	if err != nil {
@@ -293,18 +295,18 @@ func TestStaleRecords(t *testing.T) {
 	}
 	f.Write(old)
 	f.Close()
-	if got, err := w.outcome(fs); err != nil || got != "whole" {
+	if got, err := w.outcome(fs); err != nil || got != "intact" {
 		t.Errorf("an old file as the next one: %s, %v", got, err)
 	}
-	// Old batches right behind the last one of the active segment.
+	// Put old batches directly after the last batch of the active segment.
 	end := last.start + wal.RoundUp(last.used)
 	fs = w.edit(t, 3, func(b []byte) []byte { return append(b[:end:end], old[wal.BlockBytes:]...) })
-	if got, err := w.outcome(fs); err != nil || got != "whole" {
-		t.Errorf("old batches behind the last: %s, %v", got, err)
+	if got, err := w.outcome(fs); err != nil || got != "intact" {
+		t.Errorf("old batches after the last: %s, %v", got, err)
 	}
 }
 
-// TestReadDamage: an entry that went bad after opening is told when it is read, not served (fault 48).
+// Reading an entry that became corrupt after Open returns an error, not the data (fault 48).
 func TestReadDamage(t *testing.T) {
 	w := writeLog(t)
 	d, l, err := dirtest.OpenDirLog(w.mem, dirtest.SmallLog)
@@ -317,19 +319,19 @@ func TestReadDamage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f.WriteAt([]byte{0xAA, 0xAA}, w.places[3].start+w.places[3].used-2)
+	f.WriteAt([]byte{0xAA, 0xAA}, w.batches[3].start+w.batches[3].used-2)
 	f.Close()
 	if _, err := l.Entries(nil, 4, 5, 0); !errors.Is(err, storage.ErrCorrupt) {
-		t.Errorf("reading a damaged entry: %v", err)
+		t.Errorf("reading a corrupt entry: %v", err)
 	}
 	if _, err := l.Entries(nil, 5, 6, 0); err != nil {
-		t.Errorf("reading the one behind: %v", err)
+		t.Errorf("reading the next entry: %v", err)
 	}
 }
 
-// TestKilledProcess: what a new process finds in the page cache is durable before the log counts on it, also where the
-// sync had failed or never came (fault 44).
-func TestKilledProcess(t *testing.T) {
+// Open makes durable whatever it finds in the page cache, even if the previous process's sync failed (fault
+// 44).
+func TestOpenSyncsDataLeftInPageCache(t *testing.T) {
 	mem := vfs.NewCrashableMem()
 	fs := &testdisk.FailingDisk{FS: mem}
 	d, l, err := dirtest.OpenDirLog(fs, dirtest.SmallLog)

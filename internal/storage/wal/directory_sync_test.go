@@ -11,7 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
-// wantEnd opens the log that a power loss has left.
+// wantEnd checks that the log in a crash image ends with last.
 func wantEnd(t *testing.T, image fsys.FS, last uint64, when string) {
 	t.Helper()
 	d, l, err := dirtest.OpenDirLog(image, dirtest.SmallLog)
@@ -67,7 +67,7 @@ func TestSegmentThatAKilledProcessCreatedSurvivesAPowerLoss(t *testing.T) {
 		t.Fatal(err)
 	}
 	appendSegment(t, l)
-	// The process gets no further than this with its next segment.
+	// The process is killed after it creates the next segment, before it syncs the directory.
 	if _, err := disk.Create(l.SegmentPath(l.NextSegment()), fsys.WriteCategoryUnspecified); err != nil {
 		t.Fatal(err)
 	}
