@@ -16,13 +16,13 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/kv"
 )
 
-// checkpointName is the directory of the checkpoints that are offered; a start empties it.
+// checkpointName is the directory of the checkpoints that this node offers. It is removed at startup.
 const checkpointName = "checkpoint"
 
-// Checkpoint is a copy of the state at one applied index, hard-linked, that stands still while the state goes on. Its
-// methods may be called by any goroutine.
+// Checkpoint is a hard-linked copy of the state at one applied index. It stays the same while the state
+// changes, and is safe for concurrent use.
 type Checkpoint struct {
-	// Manifest describes it; never changed.
+	// Manifest describes the checkpoint. It must not be modified.
 	Manifest Manifest
 
 	encoded []byte
@@ -30,10 +30,12 @@ type Checkpoint struct {
 	path    string
 }
 
-// MakeCheckpoint makes a checkpoint of the state, with the checksum of each file. about fills in what only its caller
-// knows of the state in it: term, digest and voters; the state is open for reading during the call. It reads all files:
-// about two seconds for each gigabyte. ErrCorrupt: a block of a table or a value is damaged, and nobody could use the
-// checkpoint.
+// MakeCheckpoint creates a checkpoint of s and computes the checksum of each file. It reads all files, which
+// takes about two seconds per gigabyte. It returns ErrCorrupt if a table block or a value is corrupt, because
+// no node could use such a checkpoint.
+//
+// about must fill in the manifest's Term, Digest and Voters, which this package cannot determine. It gets a
+// read-only view of the checkpoint that is valid during the call.
 func (d *Dir) MakeCheckpoint(s *kv.State, about func(m *Manifest, in *kv.State) error) (*Checkpoint, error) {
 	verified := func(m *Manifest, in *kv.State) error {
 		if err := in.VerifyValues(); err != nil {
@@ -52,32 +54,32 @@ func (d *Dir) MakeCheckpoint(s *kv.State, about func(m *Manifest, in *kv.State) 
 	})
 }
 
-// MakeBackup is MakeCheckpoint without the checksums, which are zero: whoever reads the files once sees what is in
-// them. It takes as long as flushing does.
+// MakeBackup is like MakeCheckpoint, but does not read the files and leaves their checksums zero. The caller
+// computes them while it copies the files. MakeBackup takes as long as a flush of the state.
 func (d *Dir) MakeBackup(s *kv.State, about func(m *Manifest, in *kv.State) error) (*Checkpoint, error) {
 	return d.makeCheckpoint(s, about, func(fsys.FS, string, int64) (uint64, error) { return 0, nil })
 }
 
-// summer returns the checksum of the first bytes of a file.
-type summer func(fs fsys.FS, path string, bytes int64) (uint64, error)
+// sumFunc returns the checksum of the first bytes bytes of a file.
+type sumFunc func(fs fsys.FS, path string, bytes int64) (uint64, error)
 
-// makeCheckpoint is MakeCheckpoint with sum for the checksums of the files.
-func (d *Dir) makeCheckpoint(s *kv.State, about func(*Manifest, *kv.State) error, sum summer) (*Checkpoint, error) {
-	stamp := d.Stamp()
-	c := &Checkpoint{fs: d.fs, Manifest: Manifest{Cluster: stamp.Cluster, History: stamp.History, Node: stamp.Node}}
+// makeCheckpoint creates a checkpoint, and uses sum for the checksums of its files.
+func (d *Dir) makeCheckpoint(s *kv.State, about func(*Manifest, *kv.State) error, sum sumFunc) (*Checkpoint, error) {
+	id := d.Stamp()
+	c := &Checkpoint{fs: d.fs, Manifest: Manifest{Cluster: id.Cluster, History: id.History, Node: id.Node}}
 	rand.Read(c.Manifest.ID[:])
 	c.path = d.fs.PathJoin(d.Path(checkpointName), hex.EncodeToString(c.Manifest.ID[:]))
 	if _, err := s.Checkpoint(c.path); err != nil {
 		return nil, err
 	}
-	if err := c.describe(s.Group(), about, sum); err != nil {
+	if err := c.fillManifest(s.Group(), about, sum); err != nil {
 		return nil, errors.Join(err, c.Remove())
 	}
 	return c, nil
 }
 
-// describe fills the manifest in.
-func (c *Checkpoint) describe(group uint16, about func(*Manifest, *kv.State) error, sum summer) error {
+// fillManifest completes and encodes the manifest.
+func (c *Checkpoint) fillManifest(group uint16, about func(*Manifest, *kv.State) error, sum sumFunc) error {
 	view, err := kv.View(c.fs, c.path, group)
 	if err != nil {
 		return err
@@ -91,13 +93,13 @@ func (c *Checkpoint) describe(group uint16, about func(*Manifest, *kv.State) err
 		return err
 	}
 	c.encoded = m.Encode()
-	_, err = DecodeManifest(c.encoded) // nobody could fetch it otherwise
+	_, err = DecodeManifest(c.encoded) // fail now if other nodes would refuse it
 	return err
 }
 
 // listFiles puts the files into the manifest. Of a value file it takes only the part that ends with its last value,
 // because the log may still be appending to it.
-func (c *Checkpoint) listFiles(view *kv.State, sum summer) error {
+func (c *Checkpoint) listFiles(view *kv.State, sum sumFunc) error {
 	names, err := c.fs.List(c.path)
 	if err != nil {
 		return fmt.Errorf("listing %s: %w", c.path, err)
@@ -110,7 +112,7 @@ func (c *Checkpoint) listFiles(view *kv.State, sum summer) error {
 	for _, name := range names {
 		path, f := c.fs.PathJoin(c.path, name), CheckpointFile{Name: name, Bytes: used[name]}
 		switch {
-		case !flatName(name), kv.IsValueFile(name) && f.Bytes == 0: // the lock, or an unused value file
+		case !validFileName(name), kv.IsValueFile(name) && f.Bytes == 0: // the lock, or an unused value file
 			continue
 		case !kv.IsValueFile(name):
 			info, err := c.fs.Stat(path)
@@ -127,7 +129,7 @@ func (c *Checkpoint) listFiles(view *kv.State, sum summer) error {
 	return nil
 }
 
-// sumFile is a summer.
+// sumFile is the sumFunc that computes an xxHash64.
 func sumFile(fs fsys.FS, path string, bytes int64) (uint64, error) {
 	f, err := fs.Open(path, fsys.SequentialReadsOption)
 	if err != nil {
@@ -141,7 +143,8 @@ func sumFile(fs fsys.FS, path string, bytes int64) (uint64, error) {
 	return h.Sum64(), nil
 }
 
-// Open opens a file for reading from offset on: 0 is the manifest, n the n-th of its files. The caller closes it.
+// Open opens one of the checkpoint's files for reading from offset on. File 0 is the encoded manifest, and file
+// n is Manifest.Files[n-1]. The caller must close the result.
 func (c *Checkpoint) Open(file uint64, offset int64) (io.ReadCloser, error) {
 	size := int64(len(c.encoded))
 	if file > uint64(len(c.Manifest.Files)) {
@@ -154,7 +157,7 @@ func (c *Checkpoint) Open(file uint64, offset int64) (io.ReadCloser, error) {
 		return nil, fmt.Errorf("oncemq: file %d of the checkpoint has %d bytes, none at %d", file, size, offset)
 	}
 	if file == 0 {
-		return io.NopCloser(&section{at: memory(c.encoded), offset: offset, end: size}), nil
+		return io.NopCloser(&section{at: bytesFile(c.encoded), offset: offset, end: size}), nil
 	}
 	name := c.Manifest.Files[file-1].Name
 	path := c.fs.PathJoin(c.path, name)
@@ -169,7 +172,8 @@ func (c *Checkpoint) Open(file uint64, offset int64) (io.ReadCloser, error) {
 	return &sectionFile{section{at: at, offset: offset, end: size}, f}, nil
 }
 
-// linkedFile reads a value file only while it has its name. Without that, the log may reuse the file.
+// linkedFile reads a value file, and fails once the checkpoint's link to it is removed. Without that link, the
+// log may recycle and overwrite the file.
 type linkedFile struct {
 	file io.ReaderAt
 	fs   fsys.FS
@@ -188,7 +192,7 @@ func (f linkedFile) ReadAt(b []byte, offset int64) (int, error) {
 // Remove deletes the checkpoint. Reading an open value file then fails; other open files can still be read.
 func (c *Checkpoint) Remove() error { return c.fs.RemoveAll(c.path) }
 
-// section reads a file up to the length that the manifest says.
+// section reads a file up to the length given in the manifest.
 type section struct {
 	at          io.ReaderAt
 	offset, end int64
@@ -212,10 +216,10 @@ type sectionFile struct {
 	io.Closer
 }
 
-// memory is bytes as a file.
-type memory []byte
+// bytesFile is an io.ReaderAt for a byte slice.
+type bytesFile []byte
 
-func (m memory) ReadAt(b []byte, offset int64) (int, error) {
+func (m bytesFile) ReadAt(b []byte, offset int64) (int, error) {
 	n := copy(b, m[offset:])
 	if n < len(b) {
 		return n, io.EOF
@@ -223,7 +227,7 @@ func (m memory) ReadAt(b []byte, offset int64) (int, error) {
 	return n, nil
 }
 
-// DropCheckpoints removes the checkpoints that an earlier life of a damaged node has offered.
+// DropCheckpoints removes all checkpoints that this node has offered, including those of an earlier process.
 func (d *Dir) DropCheckpoints() error {
 	if err := d.fs.RemoveAll(d.Path(checkpointName)); err != nil {
 		return fmt.Errorf("removing %s: %w", d.Path(checkpointName), err)
@@ -231,13 +235,13 @@ func (d *Dir) DropCheckpoints() error {
 	return nil
 }
 
-// verifyState verifies the files of a checkpoint as a whole: every block of every table, every value, the applied
-// index, and what check finds in the state, which is open for reading during the call.
+// verifyState verifies the files of a received checkpoint: every block of every table, every value, and the
+// applied index. It also calls check, if that is not nil, with a read-only view of the state.
 func verifyState(
 	files fsys.FS, path string, group uint16, m *Manifest, check func(m *Manifest, in *kv.State) error,
 ) (err error) {
 	defer func() {
-		if p := recover(); p != nil { // of Pebble, over what should never be in a file
+		if p := recover(); p != nil { // Pebble may panic on malformed files
 			err = fmt.Errorf("%w: %v", storage.ErrFetched, p)
 		}
 	}()
@@ -260,7 +264,8 @@ func verifyState(
 		err = check(m, view)
 	}
 	if err == nil {
-		if bad := view.VerifyValues(); bad != nil { // not wrapped: it is not this node's directory that is corrupt
+		if bad := view.VerifyValues(); bad != nil {
+			// Do not wrap bad. It is ErrCorrupt, which would mark this node's own directory as corrupt.
 			err = fmt.Errorf("%w: %s", storage.ErrFetched, storage.Describe(bad))
 		}
 	}

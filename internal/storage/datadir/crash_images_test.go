@@ -22,17 +22,19 @@ import (
 
 var (
 	images    = flag.Int64("images", 3000, "how many crash images TestCrashImages looks at")
-	imageSeed = flag.Uint64("seed", 1, "the first world of TestCrashImages")
+	imageSeed = flag.Uint64("seed", 1, "the seed of the first simulation of TestCrashImages")
 )
 
-// TestCrashImages: power is lost behind every write, sync and change of a name that a node's directory sees, of log and Pebble
-// together, with nothing, everything and any part of what wasn't synced kept. Whatever is left, a node starts on it: with all that was
-// acknowledged and of what was under way everything or nothing, in log, hard state, state, generation, stamp and voters (faults 37 to 43,
-// 51, 76; C14, [6.1], [6.2]). make crash IMAGES=100000 is the long form.
+// A script uses a directory as a node does, and the power fails after every write, sync, rename and removal, of
+// both the log and Pebble. Each crash image keeps none, all or a random part of the unsynced data.
+//
+// A node must start from every image. It must find everything that was acknowledged, and all or nothing of the
+// operation in flight, in the log, hard state, state, generation, identity and voters (faults 37 to 43, 51, 76;
+// C14, [6.1], [6.2]). For a longer run, use make crash IMAGES=100000.
 func TestCrashImages(t *testing.T) {
-	defer debug.SetGCPercent(debug.SetGCPercent(400)) // starts are small and many
+	defer debug.SetGCPercent(debug.SetGCPercent(400)) // the many starts create much short-lived garbage
 	began := time.Now()
-	worlds, total, seen, err := crashImages(*imageSeed, *images)
+	sims, total, seen, err := crashImages(*imageSeed, *images)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,14 +43,15 @@ func TestCrashImages(t *testing.T) {
 		"offer", "link a value file", "remove a value file",
 	} {
 		if seen[what] == 0 && *images >= 3000 {
-			t.Errorf("never: %s; the script is too tame", what)
+			t.Errorf("step %s never ran; the script covers too little", what)
 		}
 	}
-	t.Logf("%d crash images of %d worlds, no violation, %v; steps: %v", total, worlds, time.Since(began).Round(time.Second), seen)
+	t.Logf("%d crash images of %d simulations, no violation, %v; steps: %v", total, sims,
+		time.Since(began).Round(time.Second), seen)
 }
 
-// crashImages runs worlds from a seed on until so many images were looked at, or one is a violation.
-func crashImages(seed uint64, limit int64) (worlds, total int64, seen map[string]int, err error) {
+// crashImages runs simulations with consecutive seeds until it has checked limit images, or one of them fails.
+func crashImages(seed uint64, limit int64) (sims, total int64, seen map[string]int, err error) {
 	var next, count atomic.Int64
 	var mu sync.Mutex
 	var wg sync.WaitGroup
@@ -56,11 +59,11 @@ func crashImages(seed uint64, limit int64) (worlds, total int64, seen map[string
 	for range runtime.GOMAXPROCS(0) {
 		wg.Go(func() {
 			for count.Load() < limit {
-				w := newCrashWorld(seed+uint64(next.Add(1))-1, &count, limit)
+				w := newCrashSim(seed+uint64(next.Add(1))-1, &count, limit)
 				if limit < 20_000 {
 					w.sparse = 20
 				}
-				e := w.play(40)
+				e := w.run(40)
 				mu.Lock()
 				for what, n := range w.seen {
 					seen[what] += n
@@ -83,16 +86,16 @@ func crashImages(seed uint64, limit int64) (worlds, total int64, seen map[string
 	return next.Load(), count.Load(), seen, err
 }
 
-// play runs the script.
-func (w *crashWorld) play(steps int) error {
-	w.under("making the directory", func(*crashModel) {})
+// run creates the directory and performs random steps on it.
+func (w *crashSim) run(steps int) error {
+	w.begin("making the directory", func(*crashModel) {})
 	var err error
 	if w.o, err = w.start(w.fs); err == nil {
 		w.acknowledged()
 		err = w.voters()
 	}
 	if err == nil {
-		w.under("founding", func(m *crashModel) { m.cluster = [16]byte{9} })
+		w.begin("bootstrap", func(m *crashModel) { m.cluster = [16]byte{9} })
 		err = w.done(w.o.D.SetCluster(w.next.cluster, 0))
 	}
 	for range steps {
@@ -102,7 +105,7 @@ func (w *crashWorld) play(steps int) error {
 		err = w.step()
 	}
 	w.mu.Lock()
-	w.disk = nil // nobody looks any more
+	w.disk = nil // take no more images
 	w.mu.Unlock()
 	w.o.Close()
 	if w.failed != nil {
@@ -114,8 +117,9 @@ func (w *crashWorld) play(steps int) error {
 	return nil
 }
 
-// under says what is done now, and what it leads to.
-func (w *crashWorld) under(what string, change func(m *crashModel)) {
+// begin starts an operation. change applies the operation's effect to the model, which crash images may show
+// from now on.
+func (w *crashSim) begin(what string, change func(m *crashModel)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	next := w.now
@@ -123,23 +127,23 @@ func (w *crashWorld) under(what string, change func(m *crashModel)) {
 	w.doing, w.next = what, &next
 }
 
-// acknowledged: it is done.
-func (w *crashWorld) acknowledged() {
+// acknowledged ends the operation in flight. Every crash image must show its effect from now on.
+func (w *crashSim) acknowledged() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.now, w.next = *w.next, nil
 }
 
-// done is an end of a step that may have failed.
-func (w *crashWorld) done(err error) error {
+// done acknowledges the operation in flight if err is nil, and returns err.
+func (w *crashSim) done(err error) error {
 	if err == nil {
 		w.acknowledged()
 	}
 	return err
 }
 
-// step does one thing.
-func (w *crashWorld) step() error {
+// step performs one random action.
+func (w *crashSim) step() error {
 	type action struct {
 		name   string
 		weight int
@@ -153,7 +157,7 @@ func (w *crashWorld) step() error {
 		{"flush", 8, w.flush},
 		{"compact", 2, w.compact},
 		{"cut", 8, w.cut},
-		{"give back", 3, w.giveBack},
+		{"give back", 3, w.cutWithLowSpace},
 		{"prepare", 4, w.prepare},
 		{"clean", 5, w.clean},
 		{"turn over", 5, w.turnOver},
@@ -161,7 +165,7 @@ func (w *crashWorld) step() error {
 		{"reserve", 2, w.reserve},
 		{"offer", 2, w.offer},
 		{"install", 4, w.install},
-		{"renew", 2, w.renew},
+		{"renew", 2, w.forceNewCluster},
 		{"restart", 3, w.restart},
 		{"crash", 6, w.powerLoss},
 	}
@@ -179,8 +183,8 @@ func (w *crashWorld) step() error {
 	return nil
 }
 
-// entry is a new entry of the present term.
-func (w *crashWorld) entry(index uint64) wal.Entry {
+// entry returns an entry of the current term with random data.
+func (w *crashSim) entry(index uint64) wal.Entry {
 	e := wal.Entry{Index: index, Term: w.now.state.Term, Data: make([]byte, 8+w.rng.IntN(1<<(6+w.rng.IntN(7))))}
 	for i := range e.Data {
 		e.Data[i] = byte(w.rng.Uint32())
@@ -188,10 +192,10 @@ func (w *crashWorld) entry(index uint64) wal.Entry {
 	return e
 }
 
-// extend appends entries above last.
-func (w *crashWorld) extend(what string, last uint64, state wal.HardState) error {
+// extend appends up to three entries after index last.
+func (w *crashSim) extend(what string, last uint64, state wal.HardState) error {
 	a := wal.Append{State: state}
-	w.under(what, func(m *crashModel) {
+	w.begin(what, func(m *crashModel) {
 		m.state = state
 		for range 1 + w.rng.IntN(3) {
 			e := w.entry(last + uint64(len(a.Entries)) + 1)
@@ -203,85 +207,85 @@ func (w *crashWorld) extend(what string, last uint64, state wal.HardState) error
 	return w.done(w.o.L.Append(a))
 }
 
-func (w *crashWorld) append() error {
+func (w *crashSim) append() error {
 	state := w.now.state
 	state.Term = max(state.Term, 1)
 	return w.extend("append", w.now.last(), state)
 }
 
-// conflict is a new leader that replaces what was never committed.
-func (w *crashWorld) conflict() error {
+// conflict simulates a new leader that replaces uncommitted entries.
+func (w *crashSim) conflict() error {
 	state := w.now.state
 	state.Term++
 	floor := max(w.now.applied, state.Commit, w.now.base)
 	return w.extend("conflict", w.now.last()-w.rng.Uint64N(w.now.last()-floor+1), state)
 }
 
-func (w *crashWorld) vote() error {
+func (w *crashSim) vote() error {
 	state := w.now.state
 	state.Term, state.Vote = state.Term+1, w.rng.Uint64N(3)
-	w.under("vote", func(m *crashModel) { m.state = state })
+	w.begin("vote", func(m *crashModel) { m.state = state })
 	return w.done(w.o.L.Append(wal.Append{State: state}))
 }
 
-// apply applies some more entries, in one batch: they are committed by then.
-func (w *crashWorld) apply() error {
+// apply treats a few more entries as committed, and applies them in one batch.
+func (w *crashSim) apply() error {
 	from := w.o.S.AppliedIndex()
 	to := min(from+1+w.rng.Uint64N(4), w.now.last())
 	if to == from {
 		return nil
 	}
-	w.under("apply", func(m *crashModel) { m.applied = to })
-	w.acknowledged() // a state may have it from now on
+	w.begin("apply", func(m *crashModel) { m.applied = to })
+	w.acknowledged() // applied is an upper bound, so raise it before the state can reach it
 	return w.o.S.Apply(w.now.batch(from+1, to), to)
 }
 
-func (w *crashWorld) flush() error {
+func (w *crashSim) flush() error {
 	at := w.o.S.AppliedIndex()
-	w.under("flush", func(*crashModel) {})
+	w.begin("flush", func(*crashModel) {})
 	if err := w.o.S.Flush(); err != nil {
 		return err
 	}
-	w.under("flush", func(m *crashModel) { m.flushed = at })
+	w.begin("flush", func(m *crashModel) { m.flushed = at })
 	return w.done(nil)
 }
 
-func (w *crashWorld) compact() error {
-	w.under("compact", func(*crashModel) {})
+func (w *crashSim) compact() error {
+	w.begin("compact", func(*crashModel) {})
 	return w.done(w.o.S.Compact())
 }
 
-func (w *crashWorld) cut() error {
+func (w *crashSim) cut() error {
 	durable, err := w.o.S.DurableIndex()
 	if err != nil {
 		return err
 	}
-	w.under("cut", func(m *crashModel) { m.cut = max(m.cut, durable+1) })
+	w.begin("cut", func(m *crashModel) { m.cut = max(m.cut, durable+1) })
 	w.acknowledged()
 	return w.o.L.Cut(durable + 1)
 }
 
-// giveBack is a cut on a disk that is nearly full: the log removes its spare segments.
-func (w *crashWorld) giveBack() error {
+// cutWithLowSpace cuts the log as on a nearly full disk, which also removes spare segments.
+func (w *crashSim) cutWithLowSpace() error {
 	w.o.L.Tight(true)
 	defer w.o.L.Tight(false)
 	return w.cut()
 }
 
-func (w *crashWorld) prepare() error {
-	w.under("prepare", func(*crashModel) {})
+func (w *crashSim) prepare() error {
+	w.begin("prepare", func(*crashModel) {})
 	_, err := w.o.L.Prepare()
 	return w.done(err)
 }
 
-func (w *crashWorld) voters() error {
+func (w *crashSim) voters() error {
 	voters := []uint64{1, 2 + w.rng.Uint64N(5), 9 + w.rng.Uint64N(5)}
-	w.under("voters", func(m *crashModel) { m.voters = voters })
+	w.begin("voters", func(m *crashModel) { m.voters = voters })
 	return w.done(w.o.D.SetVoters(voters))
 }
 
-func (w *crashWorld) reserve() error {
-	w.under("reserve", func(*crashModel) {})
+func (w *crashSim) reserve() error {
+	w.begin("reserve", func(*crashModel) {})
 	r := w.o.D.Reserve(datadir.ReserveFile)
 	err := r.Hold(1 << 20)
 	if err == nil && w.rng.IntN(2) == 0 {
@@ -290,12 +294,12 @@ func (w *crashWorld) reserve() error {
 	return w.done(err)
 }
 
-// offer makes a checkpoint for others and removes it.
-func (w *crashWorld) offer() error {
+// offer creates a checkpoint and removes it.
+func (w *crashSim) offer() error {
 	if w.o.S.AppliedIndex() == 0 {
 		return nil
 	}
-	w.under("offer", func(m *crashModel) {})
+	w.begin("offer", func(m *crashModel) {})
 	c, err := w.o.D.MakeCheckpoint(w.o.S, func(m *datadir.Manifest, _ *kv.State) error { m.Term = 1; return nil })
 	if err == nil {
 		err = c.Remove()
@@ -303,8 +307,8 @@ func (w *crashWorld) offer() error {
 	return w.done(err)
 }
 
-// install fetches a checkpoint from a node that is far ahead, and begins anew with it.
-func (w *crashWorld) install() error {
+// install fetches a checkpoint from a node that is further ahead, and restarts with it.
+func (w *crashSim) install() error {
 	next := w.now
 	from := max(w.now.applied, w.now.state.Commit, w.now.base)
 	next.state.Term, next.state.Vote = next.state.Term+1, 0
@@ -316,15 +320,15 @@ func (w *crashWorld) install() error {
 	}
 	next.base, next.applied, next.flushed, next.cut, next.state.Commit = at, at, at, at+1, at
 	next.generation++
-	src, err := w.ahead(&next, at)
+	src, err := w.sourceAt(&next, at)
 	if err != nil {
 		return err
 	}
-	w.under("fetch", func(m *crashModel) { *m = next }) // a start installs what is complete
+	w.begin("fetch", func(m *crashModel) { *m = next }) // a start installs a complete fetch
 	if err := src.FetchAll(w.o.D, 1<<20); err != nil {
 		return err
 	}
-	w.under("install", func(m *crashModel) { *m = next })
+	w.begin("install", func(m *crashModel) { *m = next })
 	w.o.Close()
 	if w.o, err = w.start(w.fs); err == nil && w.o.D.Stamp().Generation != next.generation {
 		err = errors.New("the checkpoint wasn't installed")
@@ -332,14 +336,14 @@ func (w *crashWorld) install() error {
 	return w.done(err)
 }
 
-// ahead is another node, whose state has entry at applied.
-func (w *crashWorld) ahead(m *crashModel, at uint64) (*dirtest.Source, error) {
+// sourceAt returns another node's checkpoint with the applied index at.
+func (w *crashSim) sourceAt(m *crashModel, at uint64) (*dirtest.Source, error) {
 	d, err := datadir.Open(datadir.Options{Dir: "/source", FS: testdisk.NewCrashDisk(), Node: 2, Cluster: m.cluster})
 	if err != nil {
 		return nil, err
 	}
 	defer d.Close()
-	if err := d.SetCluster(m.cluster, m.history); err != nil {
+	if err := d.SetCluster(m.cluster, m.timeline); err != nil {
 		return nil, err
 	}
 	log, err := d.OpenLog(dirtest.SmallLog)
@@ -367,25 +371,25 @@ func (w *crashWorld) ahead(m *crashModel, at uint64) (*dirtest.Source, error) {
 	return &dirtest.Source{Checkpoint: c}, err
 }
 
-// renew makes the directory that of the only node of another cluster, with all that its log has.
-func (w *crashWorld) renew() error {
+// forceNewCluster performs a forced recovery that applies the whole log.
+func (w *crashSim) forceNewCluster() error {
 	at := w.now.last()
 	if at == 0 {
 		return nil
 	}
 	next := w.now
-	next.history, next.cluster[0] = next.history+1, byte(100+next.history)
+	next.timeline, next.cluster[0] = next.timeline+1, byte(100+next.timeline)
 	next.voters, next.generation = []uint64{1}, next.generation+1
 	next.base, next.applied, next.flushed, next.cut, next.state.Commit = at, at, at, at+1, at
 	r := datadir.Renewal{
-		Cluster: next.cluster, History: next.history, Index: at, Hard: next.state,
+		Cluster: next.cluster, History: next.timeline, Index: at, Hard: next.state,
 		Segment: w.o.L.NextSegment(),
 	}
 	var err error
 	if r.Term, err = w.o.L.Term(at); err != nil {
 		return err
 	}
-	w.under("renew", func(m *crashModel) { *m = next })
+	w.begin("renew", func(m *crashModel) { *m = next })
 	w.o.Close()
 	d, err := datadir.Open(datadir.Options{Dir: "/data", FS: w.fs, Node: 1})
 	if err != nil {
@@ -403,18 +407,18 @@ func (w *crashWorld) renew() error {
 	return w.done(err)
 }
 
-// restart stops and starts in order.
-func (w *crashWorld) restart() error {
-	w.under("restart", func(*crashModel) {})
+// restart stops the node cleanly and starts it again.
+func (w *crashSim) restart() error {
+	w.begin("restart", func(*crashModel) {})
 	w.o.Close()
 	var err error
 	w.o, err = w.start(w.fs)
 	return w.done(err)
 }
 
-// powerLoss goes on with what a crash leaves.
-func (w *crashWorld) powerLoss() error {
-	w.under("crash", func(*crashModel) {})
+// powerLoss continues the script from a crash image.
+func (w *crashSim) powerLoss() error {
+	w.begin("crash", func(*crashModel) {})
 	w.mu.Lock()
 	past := w.o
 	w.use(w.disk.CrashKeeping([]int{0, 50, 50, 100}[w.rng.IntN(4)], w.rng))
@@ -424,12 +428,13 @@ func (w *crashWorld) powerLoss() error {
 	if w.o, err = w.start(w.fs); err != nil {
 		return err
 	}
-	w.under("crash", func(m *crashModel) { m.applied = w.o.S.AppliedIndex() })
+	w.begin("crash", func(m *crashModel) { m.applied = w.o.S.AppliedIndex() })
 	return w.done(nil)
 }
 
-// TestCrashImagesFind: faults that a loss of power brings to light are found. (An applied index in a batch of its own is not among them: it
-// needs a memtable that is full between the two, which the simulator's scenario has.)
+// The crash images must catch each mutant that only a power loss reveals. The mutant that writes the applied
+// index in a separate batch is left to the simulator, because it needs the memtable to fill up between the two
+// batches.
 func TestCrashImagesFind(t *testing.T) {
 	if !mutant.Enabled {
 		t.Skip("without the build tag mutants nothing can be broken")

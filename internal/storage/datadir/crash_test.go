@@ -13,18 +13,19 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
-// crashes is a log under a script of appends and cuts, with a crash after each operation.
-type crashes struct {
+// logCrasher runs a script of appends and cuts on a log, and simulates a crash after each file operation.
+type logCrasher struct {
 	t        *testing.T
 	mem      *vfs.MemFS
-	acked    dirtest.Model  // what was acknowledged
-	inFlight *dirtest.Model // what is being written: a crash may leave it, wholly
+	acked    dirtest.Model  // the log as acknowledged
+	inFlight *dirtest.Model // the log with the append in flight, which a crash may leave instead
 	count    int
 	nested   bool
 }
 
-// recovers opens the log in what a crash left and compares it.
-func (c *crashes) recovers(fs fsys.FS, where string, goOn bool) {
+// checkImage opens the log in a crash image and compares it with the model. If goOn is true, it also appends to
+// it.
+func (c *logCrasher) checkImage(fs fsys.FS, where string, goOn bool) {
 	d, l, err := dirtest.OpenDirLog(fs, dirtest.SmallLog)
 	if err != nil {
 		c.t.Fatalf("%s: %v", where, err)
@@ -44,7 +45,7 @@ func (c *crashes) recovers(fs fsys.FS, where string, goOn bool) {
 	if !goOn {
 		return
 	}
-	// It must be usable, and what is appended now must be there after the next start.
+	// The log must accept an append, and that append must survive another crash.
 	a := wal.Append{
 		State:   wal.HardState{Term: now.State.Term + 1, Vote: 3},
 		Entries: []wal.Entry{{Index: uint64(len(now.Entries)) + 1, Term: now.State.Term + 1, Data: []byte(where)}},
@@ -70,8 +71,8 @@ func unwrap(fs fsys.FS) fsys.FS {
 	return fs
 }
 
-// crash recovers from a crash right now, in several ways: unsynced data lost, kept, and some of it.
-func (c *crashes) crash(op string) {
+// crash checks several crash images of this moment, which keep none, all or some of the unsynced data.
+func (c *logCrasher) crash(op string) {
 	c.count++
 	for i, percent := range []int{0, 100, 50, 50, 20, 80} {
 		where := fmt.Sprintf("crash %d (%s), %d %% (%d)", c.count, op, percent, i)
@@ -80,22 +81,22 @@ func (c *crashes) crash(op string) {
 			// Crash again at every operation of the recovery.
 			again := &testdisk.WatchedFS{FS: clone}
 			again.After = func(op string) {
-				c.recovers(testdisk.CrashFS(clone, uint64(c.count), 50), where+", then ("+op+")", false)
+				c.checkImage(testdisk.CrashFS(clone, uint64(c.count), 50), where+", then ("+op+")", false)
 			}
-			c.recovers(again, where, false)
+			c.checkImage(again, where, false)
 			continue
 		}
-		c.recovers(clone, where, c.count%3 == 0)
+		c.checkImage(clone, where, c.count%3 == 0)
 	}
 }
 
-// TestCrashEverywhere: whatever a crash behind any operation leaves of the unsynced data, the log opens with all that
-// was acknowledged, and of the append in flight everything or nothing (faults 37–43; C14).
+// After a crash at any file operation, the log opens with all acknowledged entries, and all or nothing of the
+// append in flight (faults 37–43; C14).
 func TestCrashEverywhere(t *testing.T) {
 	for seed := range uint64(6) {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
 			t.Parallel()
-			c := &crashes{t: t, mem: vfs.NewCrashableMem(), nested: true}
+			c := &logCrasher{t: t, mem: vfs.NewCrashableMem(), nested: true}
 			fs := &testdisk.WatchedFS{FS: c.mem}
 			d, l, err := dirtest.OpenDirLog(fs, dirtest.SmallLog)
 			if err != nil {
@@ -108,7 +109,7 @@ func TestCrashEverywhere(t *testing.T) {
 			}
 			fs.After = nil
 			if l.FirstIndex() == 1 || c.count < 50 {
-				t.Fatalf("the script is too tame: first index %d, %d crashes", l.FirstIndex(), c.count)
+				t.Fatalf("the script covers too little: first index %d, %d crashes", l.FirstIndex(), c.count)
 			}
 			_ = l.Close()
 			_ = d.Close()
@@ -116,8 +117,8 @@ func TestCrashEverywhere(t *testing.T) {
 	}
 }
 
-// script makes random appends, conflicts, cuts and preparations.
-func (c *crashes) script(l *wal.Log, rng *rand.Rand, steps int) {
+// script performs random appends, votes, conflicts, cuts and calls of Prepare.
+func (c *logCrasher) script(l *wal.Log, rng *rand.Rand, steps int) {
 	state := wal.HardState{Term: 1, Vote: 1}
 	for range steps {
 		switch n := rng.IntN(10); {
@@ -153,7 +154,7 @@ func (c *crashes) script(l *wal.Log, rng *rand.Rand, steps int) {
 	}
 }
 
-func (c *crashes) append(l *wal.Log, a wal.Append) {
+func (c *logCrasher) append(l *wal.Log, a wal.Append) {
 	then := c.acked.With(a)
 	c.inFlight = &then
 	if err := l.Append(a); err != nil {
@@ -162,9 +163,9 @@ func (c *crashes) append(l *wal.Log, a wal.Append) {
 	c.acked, c.inFlight = then, nil
 }
 
-// TestCrashBeforeFirstAppend: a node may die at any moment of making its directory, and starts all the same.
+// A node can start after a crash at any moment of creating its directory.
 func TestCrashBeforeFirstAppend(t *testing.T) {
-	c := &crashes{t: t, mem: vfs.NewCrashableMem(), nested: true}
+	c := &logCrasher{t: t, mem: vfs.NewCrashableMem(), nested: true}
 	fs := &testdisk.WatchedFS{FS: c.mem, After: c.crash}
 	d, l, err := dirtest.OpenDirLog(fs, dirtest.SmallLog)
 	if err != nil {

@@ -14,13 +14,13 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
-// bulkKeys is how many keys of a crash world have values that stay in the log.
+// bulkKeys is the number of keys in the simulation whose values stay in the log.
 const bulkKeys = 48
 
-// consumes reports that an entry deletes all or most of the values that stay in the log.
+// consumes reports whether an entry deletes all or most of the values that stay in the log.
 func consumes(e *wal.Entry) bool { return e.Data[1]%8 == 0 }
 
-// bulkChanges are the changes of an entry whose values are parts of its data.
+// bulkChanges makes those changes of an entry whose values are slices of its data.
 func bulkChanges(e *wal.Entry, put func(key string, value []byte), remove func(key string)) {
 	rng := rand.New(rand.NewPCG(binary.LittleEndian.Uint64(e.Data), 6))
 	if consumes(e) {
@@ -33,14 +33,15 @@ func bulkChanges(e *wal.Entry, put func(key string, value []byte), remove func(k
 	}
 }
 
-// queueChanges takes the changes of queueStep. *kv.Batch is one.
+// queueChanges receives the changes of queueStep. *kv.Batch implements it.
 type queueChanges interface {
 	kv.Changes
-	Joined(whole []byte, pieces []kv.Piece)
+	Joined(complete []byte, pieces []kv.Piece)
 }
 
-// queueStep makes the changes of the last of the entries to keys that are used like a queue's, and so lie in runs. Each
-// entry inserts its own numbers. Some of the values are joined from it and the entry before it.
+// queueStep makes the last entry's changes to keys that are used like a queue's, and are therefore stored in
+// runs. Each entry inserts its own range of numbers. Some values are joined from the data of this entry and the
+// previous one.
 func queueStep(entries []wal.Entry, to queueChanges) {
 	const perEntry = 11
 	e := &entries[len(entries)-1]
@@ -61,12 +62,12 @@ func queueStep(entries []wal.Entry, to queueChanges) {
 	if len(entries) > 1 && !consumes(e) && rng.IntN(2) == 0 {
 		before := &entries[len(entries)-2]
 		first, second := before.Data[len(before.Data)/2:], e.Data[:len(e.Data)/2]
-		whole := slices.Concat(first, []byte("from nowhere"), second)
-		to.Joined(whole, []kv.Piece{
+		complete := slices.Concat(first, []byte("from nowhere"), second)
+		to.Joined(complete, []kv.Piece{
 			{Length: len(first), Index: before.Index, Term: before.Term, Offset: len(before.Data) / 2},
-			{At: len(whole) - len(second), Length: len(second), Index: e.Index, Term: e.Term},
+			{At: len(complete) - len(second), Length: len(second), Index: e.Index, Term: e.Term},
 		})
-		to.Insert(dirtest.BulkKey(next+perEntry-1), whole[1:])
+		to.Insert(dirtest.BulkKey(next+perEntry-1), complete[1:])
 	}
 }
 
@@ -83,34 +84,34 @@ func (h hashes) DeleteRange(from, to []byte) {
 }
 
 // stateOver returns the options of a state that leaves values in log.
-func (w *crashWorld) stateOver(log *wal.Log) kv.StateOptions {
+func (w *crashSim) stateOver(log *wal.Log) kv.StateOptions {
 	opts := w.state
 	opts.Layout, opts.Log = dirtest.BulkLayout, log
 	return opts
 }
 
 // countValueFiles notes that a value file was linked or removed. w.mu is held.
-func (w *crashWorld) countValueFiles(op string) {
+func (w *crashSim) countValueFiles(op string) {
 	if verb, name, _ := strings.Cut(op, " "); kv.IsValueFile(name) && (w.doing == "clean" || w.doing == "apply") {
 		w.files[verb+" a value file"]++
 	}
 }
 
-// clean runs the cleaner for a while. With tight space it flushes and moves values at once.
-func (w *crashWorld) clean() error {
-	w.under("clean", func(*crashModel) {})
-	tight := w.rng.IntN(2) == 0
+// clean runs three steps of the cleaner. With low disk space, the cleaner flushes and moves values at once.
+func (w *crashSim) clean() error {
+	w.begin("clean", func(*crashModel) {})
+	lowSpace := w.rng.IntN(2) == 0
 	for range 3 {
-		if err := w.o.S.Clean(tight); err != nil {
+		if err := w.o.S.Clean(lowSpace); err != nil {
 			return err
 		}
 	}
 	return w.done(nil)
 }
 
-// turnOver takes a segment through its whole life: filled, consumed, cleaned and cut. The cleaner also runs at the
-// worst moments, when references or their deletions are not flushed yet.
-func (w *crashWorld) turnOver() error {
+// turnOver fills a segment, consumes its values, cleans it and cuts it. The cleaner also runs at the worst
+// moments, when references or their deletions are not flushed yet.
+func (w *crashSim) turnOver() error {
 	fill := func() error { return w.commit(20_000, false) } // two do not fit into one segment
 	consume := func() error { return w.commit(100, true) }
 	steps := []func() error{
@@ -124,8 +125,8 @@ func (w *crashWorld) turnOver() error {
 	return nil
 }
 
-// commit appends an entry of some bytes, which consumes or does not, and applies the whole log.
-func (w *crashWorld) commit(bytes int, consume bool) error {
+// commit appends an entry of the given size for which consumes returns consume, and applies the whole log.
+func (w *crashSim) commit(bytes int, consume bool) error {
 	state := w.now.state
 	state.Term = max(state.Term, 1)
 	e := wal.Entry{Index: w.now.last() + 1, Term: state.Term, Data: make([]byte, bytes)}
@@ -134,7 +135,7 @@ func (w *crashWorld) commit(bytes int, consume bool) error {
 			e.Data[i] = byte(w.rng.Uint32())
 		}
 	}
-	w.under("append", func(m *crashModel) {
+	w.begin("append", func(m *crashModel) {
 		m.state = state
 		m.grow(e.Index-1, e)
 	})
@@ -145,12 +146,12 @@ func (w *crashWorld) commit(bytes int, consume bool) error {
 	return err
 }
 
-// readAndClean compares the running state with the model, which takes the buffer to Pebble's memtable. Then it runs one
-// step of the cleaner.
-func (w *crashWorld) readAndClean() error {
+// readAndClean compares the running state with the model, which moves the write buffer into Pebble's memtable.
+// Then it runs one step of the cleaner.
+func (w *crashSim) readAndClean() error {
 	if err := w.now.check(&w.o); err != nil {
 		return err
 	}
-	w.under("clean", func(*crashModel) {})
+	w.begin("clean", func(*crashModel) {})
 	return w.done(w.o.S.Clean(false))
 }

@@ -19,56 +19,60 @@ import (
 
 // Names in a data directory.
 const (
-	lockName  = "LOCK"
-	stampName = fsys.StampFile
+	lockName     = "LOCK"
+	identityName = fsys.StampFile
 )
 
-// Options says which directory is opened, by whom.
+// Options specifies the directory to open, and the identity of the node that opens it.
 type Options struct {
-	// Dir is the data directory; it is made where it does not exist.
+	// Dir is the path of the data directory. Open creates it if necessary.
 	Dir string
-	// FS is the file system, the operating system's where nil.
+	// FS is the file system. The default is the operating system's.
 	FS fsys.FS
-	// Node is the node's raft id; a directory of another node is refused.
+	// Node is the node's Raft ID. Open refuses another node's directory.
 	Node uint64
-	// Cluster is the cluster id that the caller expects, zero where it does not know any.
+	// Cluster is the cluster ID that the caller expects, or zero to accept any.
 	Cluster [16]byte
-	// CheckLevel refuses a state's feature level, and says by which version it was raised; it is asked before anything is
-	// written. Nil: every level is taken.
+	// CheckLevel returns an error if this binary cannot run the state's feature level. version names the binary
+	// that raised the level. Open calls it before it touches the log or the state. If it is nil, every level is
+	// accepted.
 	CheckLevel func(level uint32, version string) error
-	// SafetyOff opens or makes a directory marked "safety off": nothing is synced. A directory with the other mark is
-	// refused either way.
+	// SafetyOff selects a directory whose log is never synced. The setting is stored when the directory is
+	// created, and Open refuses a different one later.
 	SafetyOff bool
-	// Recover has a stamp that is gone or damaged made anew from what the log says of itself; the directory is marked with
-	// LostPromise then.
+	// Recover makes Open rebuild a missing or corrupt identity file from the log's segment headers. The
+	// directory is then marked with LostPromise.
 	Recover bool
-	// Random draws the directory's key and the nonces of segments, crypto/rand where nil. For simulators.
+	// Random generates the directory's key and the nonces of segments. The default is crypto/rand; simulators
+	// set it.
 	Random func() uint64
 }
 
-// Dir is an opened data directory, locked against other processes. Its methods may be called by any goroutine.
+// Dir is an open data directory, locked against other processes. It is safe for concurrent use.
 type Dir struct {
-	fs   fsys.FS
-	path string
-	lock io.Closer
-	draw func() uint64 // Options.Random
+	fs     fsys.FS
+	path   string
+	lock   io.Closer
+	random func() uint64 // Options.Random
 
-	marking sync.Mutex // one SetLost at a time
+	marking sync.Mutex // serializes MarkLoss
 
 	mu    sync.Mutex
-	stamp Stamp  // guarded by mu
+	id    Stamp  // guarded by mu
 	key   uint64 // salts the log's checksums; never changes
-	level uint32 // of the LEVEL file, if levelRead; guarded by mu
+	level uint32 // contents of the LEVEL file if levelRead is true; guarded by mu
 
 	levelRead bool
 }
 
-// Open locks the directory, makes it and its stamp where they do not exist, and checks the stamp. Errors: ErrLocked,
-// ErrForeign, ErrVersion, ErrSafety, ErrCorrupt (a log without a stamp, a stamp that can't be read), ErrDisk.
+// Open locks the directory and checks its identity file against opts. It creates both if they do not exist.
+//
+// It returns ErrCorrupt if the identity file is unreadable, or is missing although there is a log or a state.
+// The other errors are ErrLocked, ErrForeign, ErrVersion, ErrSafety, ErrUnfinished and ErrDisk.
 func Open(opts Options) (*Dir, error) {
-	d := &Dir{fs: opts.FS, path: opts.Dir, draw: opts.Random}
-	if d.draw == nil {
-		d.draw = random64
+	d := &Dir{fs: opts.FS, path: opts.Dir, random: opts.Random}
+	if d.random == nil {
+		d.random = random64
 	}
 	if d.fs == nil {
 		d.fs = fsys.Default
@@ -88,11 +92,12 @@ func Open(opts Options) (*Dir, error) {
 	return d, nil
 }
 
-// lockError tells a lock that someone holds from a directory that can't be written to.
+// lockError returns ErrLocked if another process holds the lock. Otherwise it explains the real cause, such as
+// a read-only directory.
 func lockError(path string, err error) error {
 	errno, isErrno := errors.AsType[syscall.Errno](err)
 	_, opening := errors.AsType[*fs.PathError](err)
-	switch held := errno == syscall.EAGAIN || errno == syscall.EACCES && !opening; { // fcntl may answer either
+	switch held := errno == syscall.EAGAIN || errno == syscall.EACCES && !opening; { // fcntl may return either
 	case !isErrno || held:
 	case errno == syscall.ENOLCK || errors.Is(errno, errors.ErrUnsupported):
 		return fmt.Errorf("locking %s/%s: %w; the file system must support POSIX locks", path, lockName, err)
@@ -106,7 +111,7 @@ func lockError(path string, err error) error {
 		path, err)
 }
 
-// load reads and checks the stamp, or writes the first one into an empty directory.
+// load reads and checks the identity file, or writes the first one into an empty directory.
 func (d *Dir) load(opts Options) error {
 	empty, err := Empty(d.fs, d.path)
 	if err != nil {
@@ -119,31 +124,31 @@ func (d *Dir) load(opts Options) error {
 		}
 		if marked, err := restoring(d.fs, d.path); err != nil {
 			return err
-		} else if marked { // its last step is missing
+		} else if marked { // a restore finished, but crashed before it removed its marker
 			if err := d.endRestore(); err != nil {
 				return err
 			}
 		}
-		stamp, key, err := readStamp(d.fs, d.Path(stampName))
+		id, key, err := readIdentityFile(d.fs, d.Path(identityName))
 		if opts.Recover && errors.Is(err, storage.ErrCorrupt) {
-			stamp, key, err = d.rebirth(opts, err)
+			id, key, err = d.rebuildIdentity(opts, err)
 		}
 		if err != nil {
 			return err
 		}
-		d.stamp, d.key = stamp, key
-		if err := stamp.check(d.path, opts); err != nil {
+		d.id, d.key = id, key
+		if err := id.check(d.path, opts); err != nil {
 			return err
 		}
 		return d.checkLevel(opts.CheckLevel)
 	}
-	d.key = d.draw()
-	d.stamp = Stamp{Cluster: opts.Cluster, Node: opts.Node, SafetyOff: opts.SafetyOff}
-	return writeStamp(d.fs, d.path, d.stamp, d.key)
+	d.key = d.random()
+	d.id = Stamp{Cluster: opts.Cluster, Node: opts.Node, SafetyOff: opts.SafetyOff}
+	return writeIdentityFile(d.fs, d.path, d.id, d.key)
 }
 
-// Empty reports that the directory does not exist or holds nothing of a node yet (no stamp, no log, no state). A nil file
-// system is the operating system's. ErrUnfinished: a backup was being restored into it.
+// Empty reports whether dir is missing, or has no identity file, log or state yet. It returns ErrUnfinished if
+// a restore into dir was interrupted. A nil files means the operating system's file system.
 func Empty(files fsys.FS, dir string) (bool, error) {
 	if files == nil {
 		files = fsys.Default
@@ -157,75 +162,76 @@ func Empty(files fsys.FS, dir string) (bool, error) {
 	}
 	for _, name := range names {
 		_, generation := parseGenerationName(name)
-		if generation || slices.Contains([]string{stampName, badStampName, wal.DirName, kv.DirName}, name) {
+		if generation || slices.Contains([]string{identityName, corruptIdentityName, wal.DirName, kv.DirName}, name) {
 			return false, nil
 		}
 	}
 	return err == nil, err
 }
 
-// Stamp is the directory's stamp.
+// Identity returns the contents of the identity file.
 func (d *Dir) Stamp() Stamp {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.stamp
+	return d.id
 }
 
-// SetCluster writes the cluster id and history into the stamp, atomically and synced. An id once set is never changed
-// (ErrForeign), and history never goes back.
-func (d *Dir) SetCluster(cluster [16]byte, history uint16) error {
+// SetCluster stores the cluster ID and the timeline in the identity file, atomically and durably. It returns
+// ErrForeign if that would change an ID that is already set, or lower the timeline.
+func (d *Dir) SetCluster(cluster [16]byte, timeline uint16) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	stamp := d.stamp
-	if stamp.Cluster != [16]byte{} && stamp.Cluster != cluster {
+	id := d.id
+	if id.Cluster != [16]byte{} && id.Cluster != cluster {
 		return fmt.Errorf("%w: %s belongs to cluster %x and can't join %x; use an empty directory for another cluster",
-			storage.ErrForeign, d.path, stamp.Cluster, cluster)
+			storage.ErrForeign, d.path, id.Cluster, cluster)
 	}
-	if history < stamp.History {
-		return fmt.Errorf("%w: %s has history %d, the cluster says %d; it was restored from something older: join with an empty directory",
-			storage.ErrForeign, d.path, stamp.History, history)
+	if timeline < id.History {
+		return fmt.Errorf("%w: %s is on timeline %d, but the cluster is on timeline %d; "+
+			"the cluster was restored from older data: join with an empty directory",
+			storage.ErrForeign, d.path, id.History, timeline)
 	}
-	stamp.Cluster, stamp.History = cluster, history
-	return d.restamp(stamp)
+	id.Cluster, id.History = cluster, timeline
+	return d.setIdentity(id)
 }
 
-// setHasLog notes that the directory's log was begun.
+// setHasLog records that the log was created, so that a missing log counts as corruption from now on.
 func (d *Dir) setHasLog() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	stamp := d.stamp
-	stamp.HasLog = true
-	return d.restamp(stamp)
+	id := d.id
+	id.HasLog = true
+	return d.setIdentity(id)
 }
 
-// restamp replaces the stamp. d.mu is held.
-func (d *Dir) restamp(stamp Stamp) error {
-	if stamp == d.stamp {
+// setIdentity replaces the identity file if id differs from it. The caller must hold d.mu.
+func (d *Dir) setIdentity(id Stamp) error {
+	if id == d.id {
 		return nil
 	}
-	if err := writeStamp(d.fs, d.path, stamp, d.key); err != nil {
+	if err := writeIdentityFile(d.fs, d.path, id, d.key); err != nil {
 		return err
 	}
-	d.stamp = stamp
+	d.id = id
 	return nil
 }
 
-// Path is the path of a file or directory of the given name in the data directory, for a caller that keeps more there.
+// Path returns the path of name inside the data directory.
 func (d *Dir) Path(name string) string { return d.fs.PathJoin(d.path, name) }
 
-// Close releases the lock. Close Log and State first.
+// Close releases the lock. Close the log and the state first.
 func (d *Dir) Close() error { return d.lock.Close() }
 
 // OpenLog opens or creates the log of the current generation, as [wal.Open] does. Open a directory's log only once.
 func (d *Dir) OpenLog(opts wal.LogOptions) (*wal.Log, error) {
 	opts.NoSync = opts.NoSync || d.Stamp().SafetyOff
-	return wal.Open(d.logIn(d.base()), opts)
+	return wal.Open(d.logLocation(d.currentDir()), opts)
 }
 
-// logIn describes the log of the generation in the directory parent.
-func (d *Dir) logIn(parent string) wal.Location {
+// logLocation returns the location of the log of the generation in the directory parent.
+func (d *Dir) logLocation(parent string) wal.Location {
 	return wal.Location{
-		FS: d.fs, Parent: parent, Key: d.key, Random: d.draw, Exists: d.Stamp().HasLog, Created: d.setHasLog,
+		FS: d.fs, Parent: parent, Key: d.key, Random: d.random, Exists: d.Stamp().HasLog, Created: d.setHasLog,
 		Owner: func() wal.Identity {
 			s := d.Stamp()
 			return wal.Identity{Cluster: s.Cluster, Node: s.Node, History: s.History}
@@ -233,16 +239,16 @@ func (d *Dir) logIn(parent string) wal.Location {
 	}
 }
 
-// OpenState opens or creates the state of the current generation. Errors: ErrCorrupt, ErrVersion.
+// OpenState opens or creates the state of the current generation, as [kv.Open] does.
 func (d *Dir) OpenState(opts kv.StateOptions) (*kv.State, error) {
-	opts.Random = d.draw
-	return kv.Open(d.fs, d.base(), opts)
+	opts.Random = d.random
+	return kv.Open(d.fs, d.currentDir(), opts)
 }
 
-// FS is the file system that holds the directory.
+// FS returns the file system that holds the directory.
 func (d *Dir) FS() fsys.FS { return d.fs }
 
-// random64 is a number that nobody can foresee.
+// random64 returns a cryptographically random number.
 func random64() uint64 {
 	var b [8]byte
 	rand.Read(b[:])

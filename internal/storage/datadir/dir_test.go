@@ -16,8 +16,8 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
-// TestStamp: a directory of another node, cluster or safety setting is refused, and the message names both (faults 62,
-// 65).
+// Open refuses a directory of another node, cluster or safety setting, and the error names the mismatch (faults
+// 62, 65).
 func TestStamp(t *testing.T) {
 	mem := vfs.NewCrashableMem()
 	one, two := [16]byte{1}, [16]byte{2}
@@ -42,7 +42,7 @@ func TestStamp(t *testing.T) {
 		t.Errorf("another cluster: %v", err)
 	}
 	if err := d.SetCluster(one, 3); !errors.Is(err, storage.ErrForeign) {
-		t.Errorf("an older history: %v", err)
+		t.Errorf("an older timeline: %v", err)
 	}
 	_ = d.Close()
 	if empty, err := datadir.Empty(mem, "/d"); err != nil || empty {
@@ -51,7 +51,7 @@ func TestStamp(t *testing.T) {
 	for _, c := range []struct {
 		o    datadir.Options
 		want error
-		says string
+		text string
 	}{
 		{datadir.Options{Node: 3}, nil, ""},
 		{datadir.Options{Node: 3, Cluster: one}, nil, ""},
@@ -60,32 +60,32 @@ func TestStamp(t *testing.T) {
 		{datadir.Options{Node: 3, SafetyOff: true}, storage.ErrSafety, "needs an empty directory"},
 	} {
 		d, err := open(c.o)
-		if !errors.Is(err, c.want) || err != nil && !strings.Contains(err.Error(), c.says) {
+		if !errors.Is(err, c.want) || err != nil && !strings.Contains(err.Error(), c.text) {
 			t.Errorf("%+v: %v", c.o, err)
 		}
 		if err == nil {
 			if s := d.Stamp(); s != (datadir.Stamp{Cluster: one, Node: 3, History: 4}) {
-				t.Errorf("stamp %+v", s)
+				t.Errorf("identity %+v", s)
 			}
 			_ = d.Close()
 		}
 	}
 }
 
-// TestStampDamage: a stamp that can't be read, is newer or missing is never replaced.
+// Without Options.Recover, a corrupt or missing identity file is an error and is never replaced.
 func TestStampDamage(t *testing.T) {
 	good := datadir.Stamp{Cluster: [16]byte{9}, Node: 1, History: 7, SafetyOff: true, HasLog: true}
 	b := good.Encode(77)
-	if s, key, err := datadir.DecodeStamp(b, "x"); err != nil || s != good || key != 77 {
+	if s, key, err := datadir.DecodeIdentity(b, "x"); err != nil || s != good || key != 77 {
 		t.Errorf("round trip: %+v, %d, %v", s, key, err)
 	}
 	for i := range b {
 		bad := append([]byte(nil), b...)
 		bad[i] ^= 4
-		if _, _, err := datadir.DecodeStamp(bad, "x"); !errors.Is(err, storage.ErrCorrupt) {
+		if _, _, err := datadir.DecodeIdentity(bad, "x"); !errors.Is(err, storage.ErrCorrupt) {
 			t.Errorf("byte %d flipped: %v", i, err)
 		}
-		if _, _, err := datadir.DecodeStamp(b[:i], "x"); !errors.Is(err, storage.ErrCorrupt) {
+		if _, _, err := datadir.DecodeIdentity(b[:i], "x"); !errors.Is(err, storage.ErrCorrupt) {
 			t.Errorf("%d bytes: %v", i, err)
 		}
 	}
@@ -100,14 +100,14 @@ func TestStampDamage(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := datadir.Open(datadir.Options{Dir: "/data", FS: mem, Node: 1}); !errors.Is(err, storage.ErrCorrupt) {
-		t.Errorf("a log without a stamp: %v", err)
+		t.Errorf("a log without an identity file: %v", err)
 	}
 	if _, err := mem.Stat("/data/STAMP"); err == nil {
-		t.Error("a new stamp was written over a log of unknown origin")
+		t.Error("a new identity file was written over a log of unknown origin")
 	}
 }
 
-// TestSecondProcess: another process that opens the same directory is refused (fault 63).
+// A second process cannot open the same directory (fault 63).
 func TestSecondProcess(t *testing.T) {
 	if dir := os.Getenv("STORE_TEST_DIR"); dir != "" {
 		_, err := datadir.Open(datadir.Options{Dir: dir, Node: 1})
@@ -129,7 +129,7 @@ func TestSecondProcess(t *testing.T) {
 	}
 }
 
-// Directories made above the data directory survive a loss of power as well.
+// The parent directories that Open creates survive a power loss too.
 func TestDeepDirectorySurvives(t *testing.T) {
 	fs := testdisk.NewMemFS()
 	dir := "/var/lib/oncemq/node1"
@@ -143,8 +143,8 @@ func TestDeepDirectorySurvives(t *testing.T) {
 	}
 }
 
-// TestReserve: the reserve takes its room, gives it back, and isn't held in part.
-func TestReserve(t *testing.T) {
+// A reserve takes its space, can be released, and is never held in part.
+func TestReserveIsHeldWhollyOrNotAtAll(t *testing.T) {
 	fs := &dirtest.LittleRoom{FS: vfs.NewCrashableMem(), Left: 1 << 20}
 	d, err := datadir.Open(datadir.Options{Dir: "/data", FS: fs, Node: 1})
 	if err != nil {
@@ -165,15 +165,15 @@ func TestReserve(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := r.Hold(1 << 20); !errors.Is(err, syscall.ENOSPC) || r.Held() {
-		t.Fatalf("without room: %v", err)
+		t.Fatalf("on a full disk: %v", err)
 	}
 	if names, err := fs.List("/data"); err != nil || len(names) != 2 { // LOCK and STAMP
 		t.Errorf("%v, %v", names, err)
 	}
 }
 
-// TestRecoveries: recoveries are counted while they follow on each other; a file that can't be read counts none.
-func TestRecoveries(t *testing.T) {
+// Recoveries counts recoveries in quick succession, and treats a corrupt file as 0.
+func TestRecoveriesInQuickSuccessionAreCounted(t *testing.T) {
 	mem := vfs.NewCrashableMem()
 	d, err := datadir.Open(datadir.Options{Dir: "/data", FS: mem, Node: 1})
 	if err != nil {
@@ -188,13 +188,13 @@ func TestRecoveries(t *testing.T) {
 		if err := d.NoteRecovery(now); err != nil {
 			t.Fatal(err)
 		}
-		now += datadir.RecoveryLasts.Milliseconds()
+		now += datadir.RecoveryWindow.Milliseconds()
 	}
 	if n := d.Recoveries(now + 1); n != 0 {
 		t.Errorf("%d much later", n)
 	}
 	dirtest.FlipByte(t, mem, "/data/RECOVERIES", 12)
 	if n := d.Recoveries(now); n != 0 {
-		t.Errorf("%d of a damaged file", n)
+		t.Errorf("%d of a corrupt file", n)
 	}
 }

@@ -1,13 +1,25 @@
-// Package datadir is a node's data directory ([Dir]). It owns the lock, the identity file and the other small files,
-// and decides which generation of log and state is current. It also creates, fetches, installs and restores
-// checkpoints.
+// Package datadir manages a node's data directory ([Dir]): its lock, its identity file (STAMP), the other small
+// files, and the log and state inside it.
+//
+// A log and the state that belongs to it form a generation, and the identity file names the current one. To
+// replace them, the node writes a complete new generation beside the old one, and then switches to it with one
+// atomic write of the identity file. A checkpoint is a frozen copy of a state, which another node can fetch and
+// turn into a generation.
 //
 // Invariants:
 //
-//   - Log and state are replaced together, by one atomic write of the identity file ([Dir.Install], [Dir.Rebuild],
-//     [Dir.Renew]). A start finds one complete generation, and term and vote never go back.
-//   - Only such a switch clears the mark of a corrupt directory: to a checkpoint that a leader has confirmed
-//     ([Confirmed]), or to a generation that package repair has put together.
+//   - Log and state are only replaced together ([Dir.Install], [Dir.Rebuild], [Dir.ForceNewCluster]). After a
+//     crash the node finds one complete generation, and its term and vote never go back.
+//   - Only such a switch clears the loss flags of a corrupt directory. The new generation then comes from a
+//     checkpoint that a leader has confirmed ([Confirmation]), from package repair, or from a forced recovery.
 //
-// [Inspect] changes nothing, and reports what is left of a directory. docs/format/log.md describes the bytes.
+// A node starts by calling [Open], [Dir.Install], [Dir.OpenLog], [Dir.OpenState] and [CheckBounds], in that
+// order. The other operations are:
+//
+//   - Catching up: [Dir.MakeCheckpoint] on one node, then [Dir.BeginFetch] and [Dir.Install] on the other.
+//   - Creating a directory: [BeginJoin] for a node that joins, and [BeginRestore] from a backup.
+//   - Corruption: [Dir.MarkLoss] records it, and [Inspect] reports what is still readable without changing
+//     anything.
+//
+// docs/format/log.md describes every file.
 package datadir

@@ -11,24 +11,24 @@ const (
 	ConfirmedBytes = confirmedBytes
 	FetchName      = fetchName
 	LevelName      = levelName
-	RecoveryLasts  = recoveryLasts
+	RecoveryWindow = recoveryWindow
 	SkipName       = skipName
-	WhyName        = whyName
+	CauseName      = causeName
 )
 
 var (
-	DecodeStamp    = decodeStamp
-	GenerationName = generationName
-	Seal           = seal
-	SumFile        = sumFile
+	DecodeIdentity     = decodeIdentity
+	GenerationName     = generationName
+	AppendChecksumLine = appendChecksumLine
+	SumFile            = sumFile
 )
 
 func (c *Checkpoint) FS() fsys.FS  { return c.fs }
 func (c *Checkpoint) Path() string { return c.path }
 
-func (d *Dir) FetchedPath(f *CheckpointFile) string { return d.fetched(f) }
+func (d *Dir) FetchedPath(f *CheckpointFile) string { return d.fetchedPath(f) }
 func (d *Dir) Key() uint64                          { return d.key }
 func (d *Dir) SetFS(fs fsys.FS)                     { d.fs = fs }
 func (d *Dir) SwitchTo(generation uint32) error     { return d.switchTo(generation) }
 
-func (s Stamp) Encode(key uint64) []byte { return s.encode(key) }
+func (id Stamp) Encode(key uint64) []byte { return id.encode(key) }

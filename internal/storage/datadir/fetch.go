@@ -12,51 +12,55 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/kv"
 )
 
-// Names in the directory of a fetch.
+// The directory into which a checkpoint is fetched, and the two names of its manifest.
 const (
 	fetchName    = "fetch"
-	manifestName = "MANIFEST" // of a checkpoint of which files are still missing
-	completeName = "COMPLETE" // the same, once all are there and verified: renamed
+	manifestName = "MANIFEST" // while files are missing or unverified
+	completeName = "COMPLETE" // after all files are verified
 )
 
-// syncStep is after how many bytes of a file their writing out is begun, so that the last sync isn't a long one.
+// syncStep is the number of bytes after which writeback of a file is started, to keep its final sync short.
 const syncStep = 4 << 20
 
-// Fetch is a checkpoint of another node that is being fetched into the directory, file by file. What is there stays over a
-// break and over a restart, and is gone on with. One goroutine uses it. Errors of writing don't harm the node: a full disk is
-// one.
+// Fetch receives another node's checkpoint, file by file. The caller repeats Next, Write and Done until Next
+// returns 0, and then calls Finish. The received data stays on disk, so a fetch resumes after an interruption
+// or a restart.
+//
+// A failed write, for example on a full disk, does not affect the node's own data. A Fetch is not safe for
+// concurrent use.
 type Fetch struct {
-	// Manifest is the other node's; never changed.
+	// Manifest describes the checkpoint. It must not be modified.
 	Manifest Manifest
 
-	dir   *Dir
-	path  string
-	state string // the directory of the files
-	at    int    // the file that is fetched now
-	again bool   // it was whole once, and wrong
+	dir      *Dir
+	path     string
+	stateDir string // directory that receives the files
+	current  int    // index in Manifest.Files of the current file
+	retried  bool   // the current file has already failed its checksum once
 
-	file   fsys.File // nil between files
-	offset int64     // its length as yet
-	begun  int64     // how much of it is being written out
-	hash   *xxhash.Digest
+	file    fsys.File // the current file, or nil between files
+	offset  int64     // bytes of the current file received so far
+	flushed int64     // offset up to which writeback was started
+	hash    *xxhash.Digest
 }
 
-// BeginFetch begins to fetch the checkpoint of an encoded manifest, or goes on where an earlier fetch of the same one ended.
-// What is there of another one is removed. Errors: those of DecodeManifest, ErrForeign, and of writing.
+// BeginFetch starts fetching the checkpoint with the given encoded manifest, or resumes an earlier fetch of it.
+// It removes the files of any other checkpoint. It fails if the manifest is invalid, if it is from another
+// cluster or timeline (ErrForeign), or if the disk is too full.
 func (d *Dir) BeginFetch(manifest []byte) (*Fetch, error) {
 	m, err := DecodeManifest(manifest)
 	if err != nil {
 		return nil, err
 	}
-	if stamp := d.Stamp(); m.Cluster != stamp.Cluster || m.History != stamp.History {
-		return nil, fmt.Errorf("%w: a checkpoint of cluster %x, history %d is offered to a node of cluster %x, history %d",
-			storage.ErrForeign, m.Cluster, m.History, stamp.Cluster, stamp.History)
+	if id := d.Stamp(); m.Cluster != id.Cluster || m.History != id.History {
+		return nil, fmt.Errorf("%w: a checkpoint of cluster %x, timeline %d is offered to a node of cluster %x, timeline %d",
+			storage.ErrForeign, m.Cluster, m.History, id.Cluster, id.History)
 	}
 	f := &Fetch{Manifest: m, dir: d, path: d.Path(fetchName)}
-	f.state = d.fs.PathJoin(f.path, kv.DirName)
+	f.stateDir = d.fs.PathJoin(f.path, kv.DirName)
 	if old, err := fsys.ReadFile(d.fs, d.fs.PathJoin(f.path, manifestName), MaxManifestBytes); err == nil &&
 		bytes.Equal(old, manifest) {
-		return f, fsys.MakeDirs(d.fs, f.state) // a crash may have interrupted DropFetch
+		return f, fsys.MakeDirs(d.fs, f.stateDir) // a crash may have interrupted DropFetch
 	}
 	if err := d.DropFetch(); err != nil {
 		return nil, err
@@ -66,13 +70,13 @@ func (d *Dir) BeginFetch(manifest []byte) (*Fetch, error) {
 			"the checkpoint needs %d bytes, and %d are free in %s: %w; free some space, and the node will retry",
 			m.Bytes(), free, d.path, fsys.ErrNoSpace)
 	}
-	if err := fsys.MakeDirs(d.fs, f.state); err != nil {
-		return nil, fmt.Errorf("making %s: %w", f.state, err)
+	if err := fsys.MakeDirs(d.fs, f.stateDir); err != nil {
+		return nil, fmt.Errorf("creating %s: %w", f.stateDir, err)
 	}
-	return f, fsys.ReplaceFile(d.fs, f.path, manifestName, bytes.Clone(manifest)) // a fsys.File may change what it writes
+	return f, fsys.ReplaceFile(d.fs, f.path, manifestName, bytes.Clone(manifest)) // a fsys.File may modify the buffer
 }
 
-// DropFetch removes what was fetched, if anything was.
+// DropFetch removes the fetched checkpoint, if there is one.
 func (d *Dir) DropFetch() error {
 	if err := d.fs.RemoveAll(d.Path(fetchName)); err != nil {
 		return fmt.Errorf("removing %s: %w", d.Path(fetchName), err)
@@ -80,65 +84,68 @@ func (d *Dir) DropFetch() error {
 	return nil
 }
 
-// Next is the file that is to be fetched next (1: the manifest's first), and from which byte on; 0: all are there. What is
-// fetched goes to Write, then to Done.
+// Next returns the next file to fetch and the offset at which to resume it. Files are numbered from 1, as in
+// Checkpoint.Open. It returns file 0 when all files are present.
 func (f *Fetch) Next() (file uint64, offset int64, err error) {
 	f.closeFile()
-	for ; f.at < len(f.Manifest.Files); f.at++ {
-		whole, err := f.resume(&f.Manifest.Files[f.at])
+	for ; f.current < len(f.Manifest.Files); f.current++ {
+		complete, err := f.resume(&f.Manifest.Files[f.current])
 		if err != nil {
-			return 0, 0, fmt.Errorf("fetching %s: %w", f.name(), err)
+			return 0, 0, fmt.Errorf("fetching %s: %w", f.currentPath(), err)
 		}
-		if !whole {
-			return uint64(f.at) + 1, f.offset, nil
+		if !complete {
+			return uint64(f.current) + 1, f.offset, nil
 		}
-		f.again = false
+		f.retried = false
 	}
 	return 0, 0, nil
 }
 
-// name is the path of the file at hand.
-func (f *Fetch) name() string { return f.dir.fs.PathJoin(f.state, f.Manifest.Files[f.at].Name) }
+// currentPath returns the path of the current file.
+func (f *Fetch) currentPath() string {
+	return f.dir.fs.PathJoin(f.stateDir, f.Manifest.Files[f.current].Name)
+}
 
-// resume opens the file at hand and looks at what is there of it; whole: all, and it is right.
-func (f *Fetch) resume(want *CheckpointFile) (whole bool, err error) {
-	if f.file, err = f.dir.fs.OpenReadWrite(f.name(), fsys.WriteCategoryUnspecified); err != nil {
+// resume opens the current file and hashes the bytes that it already has. It reports whether the file is
+// complete and has the right checksum.
+func (f *Fetch) resume(want *CheckpointFile) (complete bool, err error) {
+	if f.file, err = f.dir.fs.OpenReadWrite(f.currentPath(), fsys.WriteCategoryUnspecified); err != nil {
 		return false, err
 	}
 	f.hash = xxhash.New()
 	if f.offset, err = fsys.Copy(f.hash, f.file); err != nil {
 		return false, err
 	}
-	f.begun = f.offset
+	f.flushed = f.offset
 	if f.offset < want.Bytes {
 		return false, nil
 	}
 	if f.offset == want.Bytes && f.hash.Sum64() == want.Sum {
 		return true, f.syncAndClose()
 	}
-	// Behind a loss of power a file may have its length and not its bytes.
+	// After a power loss, a file may have its full length but not its contents. Start it again.
 	f.closeFile()
-	if err := f.dir.fs.Remove(f.name()); err != nil {
+	if err := f.dir.fs.Remove(f.currentPath()); err != nil {
 		return false, err
 	}
 	return f.resume(want)
 }
 
-// Write takes the next bytes of the file that Next named; they are borrowed for the call, and may be changed. More than the manifest says is
-// ErrFetched.
+// Write appends b to the file that Next returned. It may modify b, but does not keep it. It returns ErrFetched
+// if the file would be longer than the manifest specifies.
 func (f *Fetch) Write(b []byte) error {
-	want := f.Manifest.Files[f.at]
+	want := f.Manifest.Files[f.current]
 	if f.offset+int64(len(b)) > want.Bytes {
 		return fmt.Errorf("%w: file %s should have %d bytes, but %d arrived at offset %d",
 			storage.ErrFetched, want.Name, want.Bytes, len(b), f.offset)
 	}
-	_, _ = f.hash.Write(b) // before it is written: a fsys.File may change it
+	_, _ = f.hash.Write(b) // hash first, because a fsys.File may modify the buffer
 	if _, err := f.file.WriteAt(b, f.offset); err != nil {
-		return fmt.Errorf("writing %s: %w", f.name(), err) // and Next reads again what is there
+		return fmt.Errorf("writing %s: %w", f.currentPath(), err) // Next hashes the file again
 	}
 	f.offset += int64(len(b))
-	if f.offset-f.begun >= syncStep {
-		f.begun = f.offset
+	if f.offset-f.flushed >= syncStep {
+		f.flushed = f.offset
 		if _, err := f.file.SyncTo(f.offset); err != nil {
 			return f.discard(err)
 		}
@@ -146,7 +153,7 @@ func (f *Fetch) Write(b []byte) error {
 	return nil
 }
 
-// syncAndClose makes the file at hand durable, or removes it.
+// syncAndClose makes the current file durable, or removes it if that fails.
 func (f *Fetch) syncAndClose() error {
 	if err := f.file.Sync(); err != nil {
 		return f.discard(err)
@@ -155,49 +162,51 @@ func (f *Fetch) syncAndClose() error {
 	return nil
 }
 
-// discard removes the file at hand after a failed sync. Its bytes could still be read from the page cache, and the next
-// sync would succeed without writing them.
+// discard removes the current file after a failed sync. Its bytes could still be read from the page cache, and
+// the next sync would succeed without writing them.
 func (f *Fetch) discard(why error) error {
 	f.closeFile()
-	return errors.Join(fmt.Errorf("syncing %s: %w", f.name(), why), f.dir.fs.Remove(f.name()))
+	return errors.Join(fmt.Errorf("syncing %s: %w", f.currentPath(), why), f.dir.fs.Remove(f.currentPath()))
 }
 
-// Done says that the sender has sent all of the file that Next named. It is ErrFetched if that is not all, or wrong for the
-// second time; once, the file is fetched anew.
+// Done completes the file that Next returned, after the sender has sent all of it. If the checksum is wrong,
+// Done removes the file, so that Next returns it again. It returns ErrFetched if that happens twice, or if
+// bytes are missing.
 func (f *Fetch) Done() error {
-	want := f.Manifest.Files[f.at]
+	want := f.Manifest.Files[f.current]
 	if f.offset != want.Bytes {
 		return fmt.Errorf("%w: file %s should have %d bytes, but %d arrived",
 			storage.ErrFetched, want.Name, want.Bytes, f.offset)
 	}
-	right := f.hash.Sum64() == want.Sum
+	valid := f.hash.Sum64() == want.Sum
 	if err := f.syncAndClose(); err != nil {
 		return err
 	}
-	if right {
-		f.at, f.again = f.at+1, false
+	if valid {
+		f.current, f.retried = f.current+1, false
 		return nil
 	}
-	if err := f.dir.fs.Remove(f.name()); err != nil {
+	if err := f.dir.fs.Remove(f.currentPath()); err != nil {
 		return err
 	}
-	if f.again {
+	if f.retried {
 		return fmt.Errorf("%w: file %s failed its manifest's checksum twice", storage.ErrFetched, want.Name)
 	}
-	f.again = true
+	f.retried = true
 	return nil
 }
 
-// Finish verifies the whole: every block of every table, the applied index, and what check finds in the state, which is open
-// for reading during the call. Then the next Dir.Install installs it. An ErrFetched means that it is no use: drop it.
+// Finish verifies every table block, every value and the applied index, and calls check with a read-only view
+// of the state. It then marks the checkpoint as complete, for the next Dir.Install. After ErrFetched the
+// checkpoint is unusable, and the caller should drop it.
 func (f *Fetch) Finish(group uint16, check func(m *Manifest, in *kv.State) error) error {
-	if f.at < len(f.Manifest.Files) {
-		return fmt.Errorf("%w: file %s is missing", storage.ErrFetched, f.Manifest.Files[f.at].Name)
+	if f.current < len(f.Manifest.Files) {
+		return fmt.Errorf("%w: file %s is missing", storage.ErrFetched, f.Manifest.Files[f.current].Name)
 	}
-	if err := fsys.SyncDir(f.dir.fs, f.state); err != nil {
+	if err := fsys.SyncDir(f.dir.fs, f.stateDir); err != nil {
 		return err
 	}
-	if err := verifyState(f.dir.fs, f.state, group, &f.Manifest, check); err != nil {
+	if err := verifyState(f.dir.fs, f.stateDir, group, &f.Manifest, check); err != nil {
 		return err
 	}
 	if err := f.dir.fs.Rename(f.dir.fs.PathJoin(f.path, manifestName), f.dir.fs.PathJoin(f.path, completeName)); err != nil {
@@ -206,7 +215,7 @@ func (f *Fetch) Finish(group uint16, check func(m *Manifest, in *kv.State) error
 	return fsys.SyncDir(f.dir.fs, f.path)
 }
 
-// Close ends the fetch; what is there stays.
+// Close stops the fetch. The received data stays on disk.
 func (f *Fetch) Close() { f.closeFile() }
 
 func (f *Fetch) closeFile() {

@@ -32,9 +32,9 @@ func flip(t *testing.T, fs fsys.FS, path string, offset int64) {
 	}
 }
 
-// TestFetchDamage: a byte that changes on the way, or that was wrong at its source before the checksums were taken, is
-// found before anything is installed.
-func TestFetchDamage(t *testing.T) {
+// A corrupt byte is found before anything is installed, whether it changed in transit or was already wrong when
+// the source computed the checksums.
+func TestFetchDetectsCorruptFiles(t *testing.T) {
 	for name, sumAgain := range map[string]bool{"on the way": false, "at the source": true} {
 		t.Run(name, func(t *testing.T) {
 			src := newSource(t)
@@ -43,7 +43,7 @@ func TestFetchDamage(t *testing.T) {
 			for i := range c.Manifest.Files {
 				file := c.Manifest.Files[i]
 				if sumAgain && !strings.HasSuffix(file.Name, ".sst") {
-					continue // its maker has no other checksum to find that with
+					continue // other files have no inner checksums that could reveal it
 				}
 				path := c.FS().PathJoin(c.Path(), file.Name)
 				for k := int64(0); k < 8 && file.Bytes > 0; k++ {
@@ -73,14 +73,14 @@ func TestFetchDamage(t *testing.T) {
 				}
 			}
 			if found < 8 {
-				t.Errorf("%d damages tried", found)
+				t.Errorf("%d corruptions tried", found)
 			}
 		})
 	}
 }
 
-// TestFetchWrong: more than the manifest says, less, and another checkpoint's files.
-func TestFetchWrong(t *testing.T) {
+// A fetch refuses a file that is too long or too short, and a checkpoint of another timeline.
+func TestFetchRefusesWrongLengthsAndTimelines(t *testing.T) {
 	src := newSource(t)
 	mem := vfs.NewCrashableMem()
 	dirtest.NewTarget(t, mem)
@@ -93,7 +93,7 @@ func TestFetchWrong(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	file, offset, err := f.Next() // not the first: an empty file is there as soon as it is looked for
+	file, offset, err := f.Next() // may skip empty files, which Next itself creates
 	if file == 0 || offset != 0 || err != nil {
 		t.Fatalf("next: file %d from %d, %v", file, offset, err)
 	}
@@ -111,13 +111,13 @@ func TestFetchWrong(t *testing.T) {
 		t.Errorf("finished without its files: %v", err)
 	}
 	f.Close()
-	// It goes on where it was, and finds that what is there is wrong.
+	// The next fetch resumes, finds that the stored bytes are wrong, and fetches them again.
 	if err := src.FetchAll(o.D, 777); err != nil {
 		t.Fatal(err)
 	}
 	m := src.Checkpoint.Manifest
 	m.History = 3
 	if _, err := o.D.BeginFetch(m.Encode()); !errors.Is(err, storage.ErrForeign) {
-		t.Errorf("of another history: %v", err)
+		t.Errorf("of another timeline: %v", err)
 	}
 }

@@ -14,52 +14,54 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
-// InspectOptions says which directory is looked into.
+// InspectOptions specifies the directory to inspect.
 type InspectOptions struct {
-	// Dir is the data directory, in FS (nil: the operating system's).
+	// Dir is the path of the data directory in FS. A nil FS means the operating system's file system.
 	Dir string
 	FS  fsys.FS
-	// Group is the raft group of log and state.
+	// Group is the Raft group of log and state.
 	Group uint16
-	// State is called with the state, open for reading, where it could be opened; it is closed behind the call. What it returns is
-	// damage of the state. Nil: nothing is looked at but this package's own keys.
+	// State is called with a read-only view of the state, if that can be opened. The view is valid during the
+	// call, and a returned error counts as corruption of the state. If State is nil, only the storage layer's
+	// own keys are checked.
 	State func(s *kv.State) error
-	// LogOnly leaves the state and everything but stamp and log out.
+	// LogOnly restricts the inspection to the identity file and the log.
 	LogOnly bool
-	// Locked says that the caller has the directory open, and so its lock.
+	// Locked is true if the caller has the directory open, and therefore already holds its lock.
 	Locked bool
 }
 
-// Inspection is what Inspect found. Close it.
+// Inspection is the result of Inspect. The caller must close it.
 type Inspection struct {
 	Path string
-	// Stamp is the directory's, if StampRead.
+	// Identity is the contents of the identity file, if IdentityRead is true.
 	Stamp     Stamp
 	StampRead bool
-	// Generation counts the checkpoints that were installed; Base is the directory that holds its log and state.
+	// Generation is the number of the current generation. Base is the directory that holds its log and state.
 	Generation uint32
 	Base       string
-	// Voters are those of the file; nil where there is none.
+	// Voters is the contents of the VOTERS file, or nil if that is missing or unreadable.
 	Voters []uint64
-	// Alone says that the node is the only member of its cluster, which may have grown or shrunk since Voters.
+	// SingleNode is true if the node is the only member of its cluster, which may have grown or shrunk since
+	// Voters was written.
 	Alone bool
-	// Log and State are never nil; empty where there is nothing to read.
+	// Log and State are never nil. They are empty if there was nothing to read.
 	Log   *wal.LogInspection
 	State *kv.StateInspection
-	// Damage is everything that is wrong, those of log and state included.
+	// Corruption lists all findings, including those in Log and State.
 	Damage []storage.Damage
-	// Notes say what lies there beside log and state, and is no damage: what a start goes on with or removes.
+	// Notes describe harmless extra files, which the next start resumes or removes.
 	Notes []string
 
 	lock interface{ Close() error }
 }
 
-// ErrNothing is Inspect's error of a directory that holds nothing of a node.
+// ErrNotDataDir means that Inspect found no node's data in the directory.
 var ErrNothing = errors.New("oncemq: not a node's data directory")
 
-// Inspect looks into the data directory of a node that isn't running, and changes nothing in it. What is damaged is no error, but
-// described in what it returns. Errors: ErrNothing, ErrLocked, ErrUnreadable, and those of a directory that can't be
-// listed.
+// Inspect examines the data directory of a stopped node without changing it. It describes corruption in the
+// result instead of failing. It fails with ErrNotDataDir, ErrLocked or ErrUnreadable, or if the directory
+// cannot be listed.
 func Inspect(opts InspectOptions) (*Inspection, error) {
 	if opts.FS == nil {
 		opts.FS = fsys.Default
@@ -83,7 +85,7 @@ func Inspect(opts InspectOptions) (*Inspection, error) {
 	return x, nil
 }
 
-// Close closes the files that the pieces of the log are read from, and lets a node start.
+// Close closes the log's files and releases the lock, so that a node can start.
 func (x *Inspection) Close() error {
 	x.Log.Close()
 	if x.lock == nil {
@@ -106,36 +108,37 @@ func (x *Inspection) inspect(files fsys.FS, opts InspectOptions) error {
 		return fmt.Errorf("%w: there is no identity file (STAMP), no log and no state in %s", ErrNothing, x.Path)
 	}
 	d := &Dir{fs: files, path: x.Path}
-	stamp, key, err := readStamp(files, d.Path(stampName))
+	id, key, err := readIdentityFile(files, d.Path(identityName))
 	if err != nil {
-		x.damage(storage.PartStamp, d.Path(stampName), err)
-		x.unstamped(files, opts)
+		x.addError(storage.PartStamp, d.Path(identityName), err)
+		x.inspectWithoutIdentity(files, opts)
 		return nil
 	}
-	d.stamp, d.key, d.draw = stamp, key, func() uint64 { return 0 }
-	x.Stamp, x.StampRead, x.Generation, x.Base = stamp, true, stamp.Generation, d.base()
+	d.id, d.key, d.random = id, key, func() uint64 { return 0 }
+	x.Stamp, x.StampRead, x.Generation, x.Base = id, true, id.Generation, d.currentDir()
 	if _, err := files.Stat(x.Base); err != nil {
 		x.add(storage.Damage{
 			Part: storage.PartLog, Path: x.Base,
 			What: "the generation of log and state that STAMP names is missing",
 		})
 	} else {
-		x.Log = wal.Inspect(d.logIn(x.Base), opts.Group)
+		x.Log = wal.Inspect(d.logLocation(x.Base), opts.Group)
 	}
 	x.Damage = append(x.Damage, x.Log.Damage...)
 	if opts.LogOnly {
 		return nil
 	}
-	x.voters(d)
+	x.inspectVoters(d)
 	x.State = kv.Inspect(files, files.PathJoin(x.Base, kv.DirName), opts.Group, opts.State)
 	x.Damage = append(x.Damage, x.State.Damage...)
-	x.bounds()
-	x.notes(d, names)
+	x.inspectBounds()
+	x.addNotes(d, names)
 	return nil
 }
 
-// unstamped looks at what can be judged without the stamp: the tables have checksums without a key.
-func (x *Inspection) unstamped(files fsys.FS, opts InspectOptions) {
+// inspectWithoutIdentity checks only the state of generation 0. Its checksums do not depend on the key in the
+// identity file, as the log's do.
+func (x *Inspection) inspectWithoutIdentity(files fsys.FS, opts InspectOptions) {
 	if opts.LogOnly {
 		return
 	}
@@ -150,21 +153,21 @@ func (x *Inspection) unstamped(files fsys.FS, opts InspectOptions) {
 
 func (x *Inspection) add(d storage.Damage) { x.Damage = append(x.Damage, d) }
 
-// damage adds what an error says.
-func (x *Inspection) damage(part storage.Part, path string, err error) {
+// addError records err as a finding.
+func (x *Inspection) addError(part storage.Part, path string, err error) {
 	x.add(storage.Damage{Part: part, Path: path, What: storage.Describe(err), Newer: errors.Is(err, storage.ErrVersion)})
 }
 
-// voters looks at the list of nodes.
-func (x *Inspection) voters(d *Dir) {
+// inspectVoters reads and checks the lists of nodes.
+func (x *Inspection) inspectVoters(d *Dir) {
 	voters, err := d.Voters()
 	x.Voters, x.Alone = voters, len(voters) == 1
-	if members, _ := d.Members(); len(members) > 0 { // a file that cannot be read names nobody
+	if members, _ := d.Members(); len(members) > 0 { // an unreadable file counts as empty
 		x.Alone = len(members) == 1
 	}
 	switch path := d.Path(votersName); {
 	case err != nil:
-		x.damage(storage.PartVoters, path, err)
+		x.addError(storage.PartVoters, path, err)
 	case voters == nil && x.Stamp.Cluster != [16]byte{}:
 		x.add(storage.Damage{
 			Part: storage.PartVoters, Path: path,
@@ -173,34 +176,34 @@ func (x *Inspection) voters(d *Dir) {
 	}
 }
 
-// bounds compares log and state, each of which must be sound.
-func (x *Inspection) bounds() {
+// inspectBounds checks that log and state fit together, if both are intact.
+func (x *Inspection) inspectBounds() {
 	if len(x.Damage) > 0 || x.Log.Newest() == nil {
 		return
 	}
-	if _, err := Begin(beginLog{x.Log}, beginState{x.State}); err != nil {
-		x.damage(storage.PartBounds, x.Base, err)
+	if _, err := Begin(inspectedLog{x.Log}, inspectedState{x.State}); err != nil {
+		x.addError(storage.PartBounds, x.Base, err)
 	}
 }
 
-// beginLog and beginState are what Begin wants.
+// inspectedLog and inspectedState adapt the inspections to CheckBounds.
 type (
-	beginLog   struct{ *wal.LogInspection }
-	beginState struct{ *kv.StateInspection }
+	inspectedLog   struct{ *wal.LogInspection }
+	inspectedState struct{ *kv.StateInspection }
 )
 
-func (l beginLog) HardState() wal.HardState { return l.State }
-func (l beginLog) FirstIndex() uint64       { return l.Newest().First() }
-func (l beginLog) LastIndex() uint64        { return l.Newest().Last() }
-func (l beginLog) Path() string             { return l.LogInspection.Path }
+func (l inspectedLog) HardState() wal.HardState { return l.State }
+func (l inspectedLog) FirstIndex() uint64       { return l.Newest().First() }
+func (l inspectedLog) LastIndex() uint64        { return l.Newest().Last() }
+func (l inspectedLog) Path() string             { return l.LogInspection.Path }
 
-func (s beginState) AppliedIndex() uint64 { return s.Applied }
-func (s beginState) Path() string         { return s.StateInspection.Path }
+func (s inspectedState) AppliedIndex() uint64 { return s.Applied }
+func (s inspectedState) Path() string         { return s.StateInspection.Path }
 
-// notes looks at what lies beside log and state.
-func (x *Inspection) notes(d *Dir, names []string) {
+// addNotes describes the files other than the current log and state.
+func (x *Inspection) addNotes(d *Dir, names []string) {
 	if x.Stamp.Loss != 0 {
-		x.Notes = append(x.Notes, stampName+": an earlier start found corruption and marked the directory; "+
+		x.Notes = append(x.Notes, identityName+": an earlier start found corruption and marked the directory; "+
 			"the node stays out of the cluster until it has recovered from the others")
 	}
 	for _, name := range names {
@@ -220,7 +223,7 @@ func (x *Inspection) notes(d *Dir, names []string) {
 	}
 }
 
-// fetchNote says how far the fetch of a checkpoint has come.
+// fetchNote describes the progress of a checkpoint fetch.
 func (d *Dir) fetchNote() string {
 	for _, name := range []string{completeName, manifestName} {
 		b, err := fsys.ReadFile(d.fs, d.fs.PathJoin(d.Path(fetchName), name), MaxManifestBytes)
@@ -241,7 +244,7 @@ func (d *Dir) fetchNote() string {
 		}
 		have := int64(0)
 		for i := range m.Files {
-			if info, err := d.fs.Stat(d.fetched(&m.Files[i])); err == nil {
+			if info, err := d.fs.Stat(d.fetchedPath(&m.Files[i])); err == nil {
 				have += info.Size()
 			}
 		}

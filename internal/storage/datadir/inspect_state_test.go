@@ -32,7 +32,7 @@ func inspectAll(t *testing.T, fs fsys.FS) *datadir.Inspection {
 	return x
 }
 
-// snapshotOf is every file of a directory with what is in it.
+// snapshotOf returns the contents of every file below dir, by path.
 func snapshotOf(t *testing.T, fs fsys.FS, dir string) map[string]string {
 	t.Helper()
 	all := map[string]string{}
@@ -57,7 +57,7 @@ func snapshotOf(t *testing.T, fs fsys.FS, dir string) map[string]string {
 	return all
 }
 
-// TestInspectDirectory: a sound directory, with the halves of an installation in it, is called sound and left as it is.
+// Inspect reports no corruption in a directory with a fetched but uninstalled checkpoint, and changes nothing.
 func TestInspectDirectory(t *testing.T) {
 	mem := vfs.NewCrashableMem()
 	dirtest.NewTarget(t, mem)
@@ -73,7 +73,7 @@ func TestInspectDirectory(t *testing.T) {
 	x := inspectAll(t, mem)
 	if len(x.Damage) > 0 || x.State.Applied != dirtest.TargetApplied || !x.State.Opened || x.State.Tables == 0 ||
 		dirtest.Pieces(x.Log) != fmt.Sprintf("1-%d", dirtest.TargetLast) {
-		t.Errorf("a sound directory: %+v, log %s, state %+v", x.Damage, dirtest.Pieces(x.Log), x.State)
+		t.Errorf("an intact directory: %+v, log %s, state %+v", x.Damage, dirtest.Pieces(x.Log), x.State)
 	}
 	if len(x.Notes) != 1 || !strings.Contains(x.Notes[0],
 		"a complete checkpoint of entry 50") || !slices.Equal(x.Voters, []uint64{1, 2, 3}) {
@@ -99,11 +99,11 @@ func TestInspectDirectory(t *testing.T) {
 	o.Close()
 	if x := inspectAll(t, mem); len(x.Damage) > 0 || x.Generation != 1 || x.State.Applied != dirtest.SourceIndex ||
 		len(x.Notes) != 0 {
-		t.Errorf("behind the installation: %+v, generation %d, state %+v, %q", x.Damage, x.Generation, x.State, x.Notes)
+		t.Errorf("after the installation: %+v, generation %d, state %+v, %q", x.Damage, x.Generation, x.State, x.Notes)
 	}
 }
 
-// TestInspectFindsFlips: a changed bit in any file of a directory is found, but where it is in nothing that is ever read.
+// Inspect finds a flipped bit in any file, unless the bit is in data that is never read.
 func TestInspectFindsFlips(t *testing.T) {
 	mem := vfs.NewCrashableMem()
 	dirtest.NewTarget(t, mem)
@@ -124,7 +124,7 @@ func TestInspectFindsFlips(t *testing.T) {
 		}
 		times := 40
 		if kind == ".sst" {
-			times = 5 // Pebble looks long for the bit
+			times = 5 // Pebble spends a long time searching for the flipped bit
 		}
 		for range times {
 			fs := testdisk.CrashFS(mem, 1, 100)
@@ -144,19 +144,19 @@ func TestInspectFindsFlips(t *testing.T) {
 			t.Errorf("%s: %d of %d changed bits were found", kind, found[kind], tried[kind])
 		}
 	}
-	if found["MANIFEST"] < tried["MANIFEST"]/4 { // of its last record Pebble can't say whether it was written whole
+	if found["MANIFEST"] < tried["MANIFEST"]/4 { // Pebble treats a corrupt last record as torn
 		t.Errorf("%d of %d changed bits of manifests were found", found["MANIFEST"], tried["MANIFEST"])
 	}
 }
 
-// TestInspectLost: what is missing is named.
-func TestInspectLost(t *testing.T) {
+// Inspect names the part of the directory that is missing.
+func TestInspectNamesTheMissingPart(t *testing.T) {
 	for _, tc := range []struct {
 		name, gone string
 		part       storage.Part
 		want       string
 	}{
-		{"stamp", "STAMP", storage.PartStamp, "no /data/STAMP"},
+		{"identity", "STAMP", storage.PartStamp, "no /data/STAMP"},
 		{"segments", "log/0", storage.PartLog, "all segments of the log are gone"},
 		{"log", "log", storage.PartLog, "the log can't be listed"},
 		{"manifest", "state/MANIFEST-", storage.PartState, "could not open manifest"},
@@ -170,7 +170,7 @@ func TestInspectLost(t *testing.T) {
 			t.Fatal(err)
 		}
 		err = d.SetVoters([]uint64{1, 2, 3})
-		if tc.part == storage.PartBounds { // so that the log can't bring the state back
+		if tc.part == storage.PartBounds { // so that the state cannot be rebuilt from the log
 			err = errors.Join(err, l.Cut(dirtest.TargetLast))
 		}
 		if err := errors.Join(err, l.Close(), d.Close()); err != nil {

@@ -42,7 +42,7 @@ func newSource(t *testing.T) *dirtest.Source {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// the checkpoint stands still
+	// Later changes to the state must not affect the checkpoint.
 	dirtest.Fill(t, s, maps.Clone(src.Values), "later", dirtest.SourceIndex+1, dirtest.SourceIndex+20)
 	if err := s.Flush(); err != nil {
 		t.Fatal(err)
@@ -51,9 +51,9 @@ func newSource(t *testing.T) *dirtest.Source {
 	return src
 }
 
-// TestCrashWhileInstalling: power is lost behind every operation of fetching and installing a checkpoint, with none,
-// half and all of the unsynced data kept, and the process is killed there. A start finds the old generation or the new
-// one, whole; term and vote never go back; and what is missing is fetched and installed then (faults 51, 76; [6.2]).
+// After each file operation of fetching and installing a checkpoint, the process is killed, or the power fails
+// with none, half or all of the unsynced data kept. A start finds the old or the new generation intact, term
+// and vote never go back, and the fetch can be completed (faults 51, 76; [6.2]).
 func TestCrashWhileInstalling(t *testing.T) {
 	src := newSource(t)
 	mem := vfs.NewCrashableMem()
@@ -61,7 +61,7 @@ func TestCrashWhileInstalling(t *testing.T) {
 	old := dirtest.NewTarget(t, mem)
 	var images, olds, news int
 	switched := false
-	var mu sync.Mutex // Pebble has goroutines; none of them may be ended by a Fatal
+	var mu sync.Mutex // Pebble writes from its own goroutines, which must not call t.Fatal
 	crash := func(op string) {
 		mu.Lock()
 		defer mu.Unlock()
@@ -84,7 +84,7 @@ func TestCrashWhileInstalling(t *testing.T) {
 				olds++
 			}
 			if err == nil && i == images/5%5 {
-				err = goOn(src, clone, &o, isNew, where)
+				err = continueAfterCrash(src, clone, &o, isNew, where)
 			}
 			o.Close()
 			if err != nil && !t.Failed() {
@@ -92,7 +92,8 @@ func TestCrashWhileInstalling(t *testing.T) {
 			}
 		}
 	}
-	// Pebble's own opening is left out: in this file system a name may outlive an older one of the same directory.
+	// Do not crash while Pebble opens. It relies on directory changes becoming durable in order, which this
+	// file system does not guarantee.
 	o, err := dirtest.Start(mem)
 	if err != nil {
 		t.Fatal(err)
@@ -133,9 +134,9 @@ func TestCrashWhileInstalling(t *testing.T) {
 	t.Logf("%d crash images: %d old, %d new", images, olds, news)
 }
 
-// goOn goes on from a crash: what is missing is fetched and installed, the new log is appended to, and power fails once
-// more.
-func goOn(src *dirtest.Source, clone fsys.FS, o *dirtest.Opened, isNew bool, where string) (err error) {
+// continueAfterCrash completes the fetch and the installation, appends to the new log, and checks that the
+// entry survives another power loss.
+func continueAfterCrash(src *dirtest.Source, clone fsys.FS, o *dirtest.Opened, isNew bool, where string) (err error) {
 	if !isNew {
 		if err = src.FetchAll(o.D, 1<<20); err != nil {
 			return fmt.Errorf("fetching again: %w", err)
@@ -167,9 +168,9 @@ func goOn(src *dirtest.Source, clone fsys.FS, o *dirtest.Opened, isNew bool, whe
 	return nil
 }
 
-// TestInstallNot: a checkpoint that the log has overtaken is dropped, since entries behind it may have been
-// acknowledged; so is one that lacks a file, or is another cluster's.
-func TestInstallNot(t *testing.T) {
+// Install drops a checkpoint whose last entry the log already has, because later entries may have been
+// acknowledged. It also drops one that lacks a file, or is from another cluster.
+func TestInstallDropsUnusableCheckpoints(t *testing.T) {
 	src := newSource(t)
 	prepare := func(t *testing.T) (*vfs.MemFS, dirtest.Opened) {
 		mem := vfs.NewCrashableMem()
@@ -231,9 +232,9 @@ func TestInstallNot(t *testing.T) {
 	}
 }
 
-// TestInstallConflict: entries of the log at and behind the checkpoint's that are of another term were never
-// acknowledged to a leader that could commit them; they go.
-func TestInstallConflict(t *testing.T) {
+// If the log has another term at the checkpoint's index, its entries from there on can never be committed, and
+// Install discards them.
+func TestInstallDiscardsConflictingEntries(t *testing.T) {
 	src := newSource(t)
 	mem := vfs.NewCrashableMem()
 	dirtest.NewTarget(t, mem)
@@ -259,8 +260,8 @@ func TestInstallConflict(t *testing.T) {
 	}
 }
 
-// TestGenerationGone: where the generation that the stamp names isn't there nothing is removed, and the start fails.
-func TestGenerationGone(t *testing.T) {
+// If the generation that the identity file names is missing, the start fails and removes nothing.
+func TestMissingGenerationFailsTheStart(t *testing.T) {
 	mem := vfs.NewCrashableMem()
 	dirtest.NewTarget(t, mem)
 	d, err := datadir.Open(datadir.Options{Dir: "/data", FS: mem, Node: 1})
@@ -281,8 +282,8 @@ func TestGenerationGone(t *testing.T) {
 	}
 }
 
-// TestInstallFullDisk: where the disk is too full for the new generation, what was fetched is given up and the node
-// goes on with what it had (faults 51).
+// If the disk is too full for the new generation, Install drops the checkpoint, and the node continues with the
+// old generation (faults 51).
 func TestInstallFullDisk(t *testing.T) {
 	src := newSource(t)
 	for _, full := range []string{"/" + wal.SegmentName(3), "/" + datadir.GenerationName(1)} {

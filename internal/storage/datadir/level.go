@@ -8,12 +8,13 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
-// levelName is the file that says at which feature level the state is [7.1], for a program that must not touch
-// what it doesn't know.
+// levelName is the file that holds the state's feature level. It lets a binary that does not know the level
+// refuse the directory without opening the state [7.1].
 const levelName = "LEVEL"
 
-// SetLevel writes down the feature level to which the named version raised the state, atomically and synced, where it
-// isn't written already. Call it before any change of that level gets into the state.
+// SetLevel atomically and durably stores the state's feature level, and the version of the binary that raised
+// it. It does nothing if the level is already stored. Call it before any change of that level reaches the
+// state.
 func (d *Dir) SetLevel(level uint32, version string) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -27,10 +28,10 @@ func (d *Dir) SetLevel(level uint32, version string) error {
 	return nil
 }
 
-// checkLevel has the opener look at the level. A file that isn't whole says nothing: the state itself has the level, and the
-// file is written anew when that is loaded.
+// checkLevel reads the LEVEL file and passes its contents to check. It ignores a corrupt file, because the
+// state holds the level too, and the file is rewritten when the state is loaded.
 func (d *Dir) checkLevel(check func(level uint32, version string) error) error {
-	lines, found, ok, err := d.readSealed(levelName)
+	lines, found, ok, err := d.readCheckedLines(levelName)
 	if err != nil || !found || !ok {
 		return err
 	}
@@ -49,7 +50,7 @@ func (d *Dir) checkLevel(check func(level uint32, version string) error) error {
 }
 
 func encodeLevel(level uint32, version string) []byte {
-	return seal(fmt.Appendf(nil, "level %d\nversion %s\n", level, strconv.Quote(version)))
+	return appendChecksumLine(fmt.Appendf(nil, "level %d\nversion %s\n", level, strconv.Quote(version)))
 }
 
 func decodeLevel(lines []string) (level uint32, version string, ok bool) {

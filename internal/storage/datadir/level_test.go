@@ -13,7 +13,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 )
 
-// filesIn are the files of a directory and what is in them.
+// filesIn returns the contents of every file below dir, by path.
 func filesIn(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	all := map[string]string{}
@@ -31,7 +31,8 @@ func filesIn(t *testing.T, dir string) map[string]string {
 	return all
 }
 
-// 7.1: a program that doesn't know the state's level touches nothing; a file that isn't whole says nothing.
+// A binary that does not know the state's level writes nothing. A corrupt LEVEL file is ignored and rewritten
+// [7.1].
 func TestLevelFile(t *testing.T) {
 	dir := t.TempDir()
 	d, err := datadir.Open(datadir.Options{Dir: dir, Node: 1})
@@ -70,11 +71,12 @@ func TestLevelFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	if b, err := os.ReadFile(path); err != nil || string(b) != before[path] {
-		t.Errorf("not written anew: %q %v", b, err)
+		t.Errorf("not written again: %q %v", b, err)
 	}
 }
 
-// 4.4: the list of entries to be skipped; one that isn't whole is damage, since a node must not apply what all others skip.
+// The skip list can be read back. A corrupt list is ErrCorrupt, because a node must not apply an entry that all
+// others skip [4.4].
 func TestSkipFile(t *testing.T) {
 	dir := t.TempDir()
 	d, err := datadir.Open(datadir.Options{Dir: dir, Node: 1})
@@ -99,7 +101,7 @@ func TestSkipFile(t *testing.T) {
 	}
 	for _, bad := range []string{
 		"", string(b[:len(b)-1]), strings.Replace(string(b), "7", "8", 1),
-		string(datadir.Seal([]byte("index x term 1\n"))),
+		string(datadir.AppendChecksumLine([]byte("index x term 1\n"))),
 	} {
 		if err := os.WriteFile(path, []byte(bad), 0o666); err != nil {
 			t.Fatal(err)

@@ -6,31 +6,32 @@ import (
 	"hash/crc32"
 
 	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/varint"
 )
 
-// Manifest says what a checkpoint is and which files it has. docs/format/log.md draws its bytes.
+// Manifest describes a checkpoint and lists its files. docs/format/log.md describes its encoding.
 type Manifest struct {
-	// ID is drawn when the checkpoint is made: no two have the same.
+	// ID is random, and unique to the checkpoint.
 	ID [16]byte
-	// Cluster, History and Node are those of the directory that it was made in.
+	// Cluster, Timeline and Node identify the directory in which the checkpoint was created.
 	Cluster [16]byte
 	History uint16
 	Node    uint64
-	// Index is the applied index of the state, Term that entry's.
+	// Index is the state's applied index, and Term is the term of that entry.
 	Index, Term uint64
-	// Digest is the state's, as package state computes it.
+	// Digest is the state's digest, as package state computes it.
 	Digest uint64
-	// Voters are the ids of the cluster's nodes at Index, ascending.
+	// Voters are the IDs of the cluster's voters at Index, in ascending order.
 	Voters []uint64
-	// Files are those of the Pebble database, in the order of their names.
+	// Files are the state's files, sorted by name.
 	Files []CheckpointFile
 }
 
 // CheckpointFile is one file of a checkpoint.
 type CheckpointFile struct {
-	// Name is that of a file in one flat directory: letters, digits, '.', '-' and '_', at most 64 of them.
+	// Name is a file name without a directory. It has at most 64 letters, digits, '.', '-' and '_'.
 	Name string
-	// Bytes is its length, Sum the xxHash64 of what is in it.
+	// Bytes is the file's length, and Sum is the xxHash64 of its contents.
 	Bytes int64
 	Sum   uint64
 }
@@ -38,14 +39,14 @@ type CheckpointFile struct {
 const (
 	manifestMagic   = 0x0A31504B43514D4F // "OMQCKP1\n"
 	manifestVersion = 1
-	// MaxManifestBytes is the longest encoding that is read.
+	// MaxManifestBytes is the longest encoding that DecodeManifest accepts.
 	MaxManifestBytes = 8 << 20
 	maxFiles         = 1 << 16
 	maxFileBytes     = 1 << 44
 	maxVoters        = 64
 )
 
-// Bytes is the length of all files.
+// Bytes returns the total length of the files.
 func (m *Manifest) Bytes() (n int64) {
 	for i := range m.Files {
 		n += m.Files[i].Bytes
@@ -79,7 +80,8 @@ func (m *Manifest) Encode() []byte {
 	return b
 }
 
-// DecodeManifest reads what Encode made, from wherever it comes: nothing in it is trusted. Errors: ErrFetched, ErrVersion.
+// DecodeManifest decodes and validates the untrusted output of Encode. Its errors are ErrFetched and
+// ErrVersion.
 func DecodeManifest(b []byte) (m Manifest, err error) {
 	le := binary.LittleEndian
 	bad := func(what string) (Manifest, error) {
@@ -92,25 +94,25 @@ func DecodeManifest(b []byte) (m Manifest, err error) {
 		return Manifest{}, fmt.Errorf("%w: the manifest of a checkpoint has format %d, "+
 			"and this version supports %d; run the same release on all nodes", storage.ErrVersion, v, manifestVersion)
 	}
-	d := storage.NewFieldReader(b[16:])
-	copy(m.ID[:], d.Take(16))
-	copy(m.Cluster[:], d.Take(16))
-	history := d.Uint(1<<16 - 1)
-	m.History, m.Node, m.Index, m.Term, m.Digest = uint16(history), d.Uint(0), d.Uint(0), d.Uint(0), d.Fixed()
-	for range d.Uint(maxVoters) {
-		m.Voters = append(m.Voters, d.Uint(0))
+	r := varint.NewReader(b[16:], storage.ErrFetched)
+	r.Fill(m.ID[:])
+	r.Fill(m.Cluster[:])
+	m.History = uint16(r.UintUpTo(1<<16 - 1))
+	m.Node, m.Index, m.Term, m.Digest = r.Uint(), r.Uint(), r.Uint(), r.LittleEndian64()
+	for range r.UintUpTo(maxVoters) {
+		m.Voters = append(m.Voters, r.Uint())
 	}
-	for n := d.Uint(maxFiles); n > 0 && !d.Failed(); n-- {
+	for n := r.UintUpTo(maxFiles); n > 0 && r.Err() == nil; n-- {
 		f := CheckpointFile{
-			Name: string(d.Take(int(d.Uint(maxNameBytes)))), Bytes: int64(d.Uint(maxFileBytes)),
-			Sum: d.Fixed(),
+			Name: string(r.Take(int(r.UintUpTo(maxNameBytes)))), Bytes: int64(r.UintUpTo(maxFileBytes)),
+			Sum: r.LittleEndian64(),
 		}
-		if !flatName(f.Name) || len(m.Files) > 0 && f.Name <= m.Files[len(m.Files)-1].Name {
+		if !validFileName(f.Name) || len(m.Files) > 0 && f.Name <= m.Files[len(m.Files)-1].Name {
 			return bad(fmt.Sprintf("the invalid file name %q", f.Name))
 		}
 		m.Files = append(m.Files, f)
 	}
-	if !d.Done() || m.Index == 0 || m.Term == 0 || len(m.Files) == 0 {
+	if r.End() != nil || m.Index == 0 || m.Term == 0 || len(m.Files) == 0 {
 		return bad("invalid fields")
 	}
 	return m, nil
@@ -118,9 +120,9 @@ func DecodeManifest(b []byte) (m Manifest, err error) {
 
 const maxNameBytes = 64
 
-// flatName reports that a name is that of a file that a checkpoint may bring: nothing that leads out of its directory, and
-// not the lock.
-func flatName(name string) bool {
+// validFileName reports whether a checkpoint may contain a file with this name. It refuses names that could
+// escape the directory, and the name of the lock file.
+func validFileName(name string) bool {
 	if name == "" || len(name) > maxNameBytes || name[0] == '.' || name == lockName {
 		return false
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage"
 )
 
-// TestManifestRefuses: names that lead out of the directory, and numbers that can't be.
+// DecodeManifest refuses file names that could escape the directory, and numbers that are out of range.
 func TestManifestRefuses(t *testing.T) {
 	good := func() Manifest {
 		return Manifest{
@@ -50,7 +50,8 @@ func TestManifestRefuses(t *testing.T) {
 
 func manifestOf(m Manifest) []byte { return m.Encode() }
 
-// FuzzManifest: whatever a peer sends for a manifest, decoding ends, and what is taken encodes as it came.
+// FuzzManifest decodes arbitrary bytes as a manifest. An accepted one must have valid files, and survive a
+// round trip.
 func FuzzManifest(f *testing.F) {
 	m := Manifest{
 		ID: [16]byte{1}, Cluster: [16]byte{2}, Node: 2, Index: 3, Term: 4, Digest: 5, Voters: []uint64{1, 2, 3},
@@ -59,13 +60,13 @@ func FuzzManifest(f *testing.F) {
 	f.Add(m.Encode()[16:])
 	f.Fuzz(func(t *testing.T, body []byte) {
 		b := append(m.Encode()[:16:16], body...)
-		resum(b)
+		fixChecksum(b)
 		got, err := DecodeManifest(b)
 		if err != nil {
 			return
 		}
 		for _, file := range got.Files {
-			if !flatName(file.Name) || file.Bytes < 0 {
+			if !validFileName(file.Name) || file.Bytes < 0 {
 				t.Errorf("file %+v", file)
 			}
 		}
@@ -76,5 +77,5 @@ func FuzzManifest(f *testing.F) {
 	})
 }
 
-// resum puts the right checksum into a manifest.
-func resum(b []byte) { binary.LittleEndian.PutUint32(b[8:], crc32.Checksum(b[12:], castagnoli)) }
+// fixChecksum gives an encoded manifest a valid checksum.
+func fixChecksum(b []byte) { binary.LittleEndian.PutUint32(b[8:], crc32.Checksum(b[12:], castagnoli)) }

@@ -13,17 +13,18 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
-// membersName is the file that says where the members of the cluster are found, as this node knew last.
+// membersName is the file with the last known peer addresses of the cluster's members.
 const membersName = "MEMBERS"
 
 const (
 	maxMembersBytes = 64 << 10
-	// maxLineBytes bounds an address in the file.
+	// maxLineBytes limits the length of an address in the file.
 	maxLineBytes = 255
 )
 
-// Members are the nodes' peer addresses that SetMembers wrote, by id; nil before. They are a help for the start alone: what the
-// state says overrides them, so a file that can't be read is no damage but a file without a word (nil, and an error to be logged).
+// Members returns the peer addresses that SetMembers stored, by node ID, or nil if there are none. They are
+// only a hint for startup, and the addresses in the state override them. An unreadable file is therefore not
+// corruption, and the caller should just log the error.
 func (d *Dir) Members() (map[uint64]string, error) {
 	path := d.Path(membersName)
 	b, err := fsys.ReadFile(d.fs, path, maxMembersBytes)
@@ -41,8 +42,8 @@ func (d *Dir) Members() (map[uint64]string, error) {
 	return members, nil
 }
 
-// SetMembers writes where the members are found, atomically and synced. Who joins a cluster writes it before SetCluster, beside
-// the founding voters.
+// SetMembers stores the members' peer addresses, atomically and durably. A joining node must store them and the
+// bootstrap voters before it stores the cluster ID.
 func (d *Dir) SetMembers(members map[uint64]string) error {
 	for id, address := range members {
 		if id == 0 || len(address) > maxLineBytes || strings.ContainsAny(address, "\n ") {
@@ -52,18 +53,18 @@ func (d *Dir) SetMembers(members map[uint64]string) error {
 	return fsys.ReplaceFile(d.fs, d.path, membersName, encodeMembers(members))
 }
 
-// encodeMembers is a line with id and address for each, ascending, and a line with the checksum of those before it.
+// encodeMembers returns one line with ID and address per member, in ascending order, and then a checksum line.
 func encodeMembers(members map[uint64]string) []byte {
 	var b []byte
 	for _, id := range slices.Sorted(maps.Keys(members)) {
 		b = fmt.Appendf(b, "%d %s\n", id, members[id])
 	}
-	return seal(b)
+	return appendChecksumLine(b)
 }
 
 func decodeMembers(b []byte) (members map[uint64]string, ok bool) {
 	members = map[uint64]string{}
-	lines, ok := unseal(b)
+	lines, ok := checkedLines(b)
 	for _, line := range lines {
 		number, address, _ := strings.Cut(line, " ")
 		id, err := strconv.ParseUint(number, 10, 64)

@@ -9,7 +9,7 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
-// The list of members comes back as it was written; one that was damaged is passed over, with a word.
+// The members can be read back. A corrupt file gives no members, and an error to log.
 func TestMembersFile(t *testing.T) {
 	files := testdisk.NewMemFS()
 	d, err := Open(Options{Dir: "/data", FS: files, Node: 4})
@@ -31,7 +31,7 @@ func TestMembersFile(t *testing.T) {
 	}
 	for _, bad := range []string{"a\nb", "a b", string(bytes.Repeat([]byte("x"), maxLineBytes+1))} {
 		if err := d.SetMembers(map[uint64]string{1: bad}); err == nil {
-			t.Errorf("%.20q is taken", bad)
+			t.Errorf("%.20q is accepted", bad)
 		}
 	}
 	enc := encodeMembers(want)
@@ -39,10 +39,10 @@ func TestMembersFile(t *testing.T) {
 		bad := bytes.Clone(enc)
 		bad[i] ^= 4
 		if got, ok := decodeMembers(bad); ok {
-			t.Fatalf("byte %d changed is taken: %v", i, got)
+			t.Fatalf("byte %d changed is accepted: %v", i, got)
 		}
 		if got, ok := decodeMembers(enc[:i]); ok {
-			t.Fatalf("the first %d bytes are taken: %v", i, got)
+			t.Fatalf("the first %d bytes are accepted: %v", i, got)
 		}
 	}
 	if err := fsys.ReplaceFile(d.fs, d.path, membersName, enc[1:]); err != nil {

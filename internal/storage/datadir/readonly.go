@@ -8,8 +8,8 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
-// lockShared locks a directory against a node, and not against others that only look; the directory must not be open in
-// this process. It changes nothing. A directory that has no lock file was never opened.
+// lockShared takes a lock that excludes a node but not other readers, and writes nothing. The directory must
+// not be open in this process. A directory without a lock file was never opened, and needs no lock.
 func lockShared(fs fsys.FS, dir string) (io.Closer, error) {
 	path := fs.PathJoin(dir, lockName)
 	if _, err := fs.Stat(path); errors.Is(err, os.ErrNotExist) {

@@ -8,7 +8,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
-// lockRead takes the lock of a node: there is no other here.
+// lockRead takes the same exclusive lock as a node, because no shared lock is implemented for this system.
 func lockRead(dir, path string) (io.Closer, error) {
 	lock, err := fsys.Default.Lock(path)
 	if err != nil {

@@ -31,25 +31,25 @@ type Rebuild struct {
 	Fill func(*wal.Log) error
 }
 
-// Rebuild writes a new generation beside the corrupt one, and switches to it with one write of the identity file, which
-// also clears the directory's marks. It refuses to switch if the directory is marked with LostPromise by then. Log and
-// state must be closed. If switched is true, an error means only that old files could not be removed.
-// Errors: ErrFull, ErrDisk, ErrCorrupt, and those of Fill.
+// Rebuild writes a new generation beside the corrupt one, and switches to it with one write of the identity
+// file, which also clears the loss flags. It refuses to switch if the directory is marked with LostPromise by
+// then. Log and state must be closed. If switched is true, an error means only that old files could not be
+// removed. The errors are ErrFull, ErrDisk, ErrCorrupt, and those of Fill.
 func (d *Dir) Rebuild(r Rebuild) (switched bool, err error) {
 	next := d.Stamp().Generation + 1
-	if err := d.build(d.generation(next), r); err != nil {
+	if err := d.build(d.generationDir(next), r); err != nil {
 		if fsys.IsFull(err) && !errors.Is(err, storage.ErrFull) {
 			err = fmt.Errorf("%w: %w", storage.ErrFull, err)
 		}
-		return false, errors.Join(fmt.Errorf("mending %s: %w", d.path, err), d.fs.RemoveAll(d.generation(next)))
+		return false, errors.Join(fmt.Errorf("repairing %s: %w", d.path, err), d.fs.RemoveAll(d.generationDir(next)))
 	}
-	if d.Loss()&storage.LostPromise != 0 { // found meanwhile
+	if d.Loss()&storage.LostPromise != 0 { // may have been set during build
 		return false, d.Why()
 	}
 	if err := d.switchTo(next); err != nil {
 		return false, err
 	}
-	return true, errors.Join(d.sweep(), d.DropFetch(), d.forgetDamage())
+	return true, errors.Join(d.removeUnused(), d.DropFetch(), d.removeCorruptionFiles())
 }
 
 // build writes a complete and durable generation to path.
@@ -65,16 +65,16 @@ func (d *Dir) build(path string, r Rebuild) error {
 	case r.Checkpoint != nil:
 		err = d.linkFetched(r.Checkpoint, state)
 	case r.KeepState:
-		err = kv.Copy(d.fs, d.fs.PathJoin(d.base(), kv.DirName), state)
+		err = kv.Copy(d.fs, d.fs.PathJoin(d.currentDir(), kv.DirName), state)
 	}
 	if err != nil {
 		return err
 	}
-	seq, err := d.nextSeqOfAll()
+	seq, err := d.nextUnusedSegment()
 	if err != nil {
 		return err
 	}
-	return wal.Create(d.logIn(path), r.Log, r.Base, seq, func(l *wal.Log) error {
+	return wal.Create(d.logLocation(path), r.Log, r.Base, seq, func(l *wal.Log) error {
 		if err := r.Fill(l); err != nil || r.Checkpoint != nil || !r.KeepState {
 			return err
 		}
@@ -88,14 +88,14 @@ func (d *Dir) build(path string, r Rebuild) error {
 	})
 }
 
-// CheckpointClosed is MakeCheckpoint for a state that is closed, and whose last applied entry the caller knows. It does
-// not verify the blocks of the tables.
+// CheckpointClosed is like MakeCheckpoint, for a closed state whose last applied entry the caller knows. It
+// does not verify the blocks of the tables.
 func (d *Dir) CheckpointClosed(
 	group uint16, applied wal.Anchor, about func(*Manifest, *kv.State) error,
 ) (*Checkpoint, error) {
-	stamp, state := d.Stamp(), d.fs.PathJoin(d.base(), kv.DirName)
+	id, state := d.Stamp(), d.fs.PathJoin(d.currentDir(), kv.DirName)
 	c := &Checkpoint{fs: d.fs, Manifest: Manifest{
-		Cluster: stamp.Cluster, History: stamp.History, Node: stamp.Node, Term: applied.Term,
+		Cluster: id.Cluster, History: id.History, Node: id.Node, Term: applied.Term,
 	}}
 	rand.Read(c.Manifest.ID[:])
 	c.path = d.fs.PathJoin(d.Path(checkpointName), hex.EncodeToString(c.Manifest.ID[:]))
@@ -104,7 +104,7 @@ func (d *Dir) CheckpointClosed(
 		err = kv.Copy(d.fs, state, c.path)
 	}
 	if err == nil {
-		err = c.describe(group, about, sumFile)
+		err = c.fillManifest(group, about, sumFile)
 	}
 	if err == nil && c.Manifest.Index != applied.Index {
 		err = fmt.Errorf("%w: the copy of the state in %s goes up to entry %d instead of %d",
@@ -116,7 +116,7 @@ func (d *Dir) CheckpointClosed(
 	return c, nil
 }
 
-// Inspect is the function Inspect for a directory that is open, but whose log and state are closed.
+// Inspect is like the function [Inspect], for a directory that is open but whose log and state are closed.
 func (d *Dir) Inspect(group uint16, look func(*kv.State) error) (*Inspection, error) {
 	return Inspect(InspectOptions{Dir: d.path, FS: d.fs, Group: group, State: look, Locked: true})
 }

@@ -8,16 +8,17 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
-// recoveriesName is the file that counts recoveries that followed on each other.
+// recoveriesName is the file that counts recoveries in quick succession.
 const recoveriesName = "RECOVERIES"
 
-// recoveryLasts is for how long a directory has to be whole so that its recovery counts no more.
-const recoveryLasts = 10 * time.Minute
+// recoveryWindow is how long after the last recovery the count returns to 0.
+const recoveryWindow = 10 * time.Minute
 
-// Recoveries is how often the directory has recovered without staying whole for long, up to nowMillis, ms since 1970. A file that can't be read
-// says 0: it is about pauses only.
+// Recoveries returns the number of consecutive recoveries that were at most recoveryWindow apart, counting back
+// from nowMillis (ms since 1970). An unreadable file counts as 0, because the number only determines how long
+// the node pauses.
 func (d *Dir) Recoveries(nowMillis int64) int {
-	lines, found, ok, err := d.readSealed(recoveriesName)
+	lines, found, ok, err := d.readCheckedLines(recoveriesName)
 	if err != nil || !found || !ok || len(lines) != 1 {
 		return 0
 	}
@@ -26,15 +27,15 @@ func (d *Dir) Recoveries(nowMillis int64) int {
 	if _, err := fmt.Sscanf(lines[0], "recoveries %d until %d", &n, &at); err != nil || n < 0 {
 		return 0
 	}
-	if since := nowMillis - at; since < 0 || since > recoveryLasts.Milliseconds() {
+	if since := nowMillis - at; since < 0 || since > recoveryWindow.Milliseconds() {
 		return 0
 	}
 	return n
 }
 
-// NoteRecovery counts one more. An error is ErrDisk.
+// NoteRecovery adds one to the count of Recoveries. Its only error is ErrDisk.
 func (d *Dir) NoteRecovery(nowMillis int64) error {
 	n := d.Recoveries(nowMillis) + 1
 	line := "recoveries " + strconv.Itoa(n) + " until " + strconv.FormatInt(nowMillis, 10) + "\n"
-	return fsys.ReplaceFile(d.fs, d.path, recoveriesName, seal([]byte(line)))
+	return fsys.ReplaceFile(d.fs, d.path, recoveriesName, appendChecksumLine([]byte(line)))
 }

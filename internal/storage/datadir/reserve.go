@@ -9,7 +9,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/kv"
 )
 
-// The files that keep disk space from other programs.
+// The files that hold disk space in reserve, so that other programs cannot take it.
 const (
 	// ReserveFile is released when the disk is full, for the writes that free space.
 	ReserveFile = "RESERVE"
@@ -30,11 +30,11 @@ func (d *Dir) Reserve(name string) *Reserve {
 	return &Reserve{dir: d, path: d.Path(name), held: err == nil}
 }
 
-// Held reports that the file exists.
+// Held reports whether the file exists.
 func (r *Reserve) Held() bool { return r.held }
 
-// Hold creates the file, or enlarges it. If the space is not there, or the file system cannot set space aside, none is
-// held and the error says why.
+// Hold creates or enlarges the file to reserve the given size. If the disk is too full or the file system
+// cannot reserve space, it releases the whole reserve and returns the reason.
 func (r *Reserve) Hold(bytes int64) error {
 	f, err := r.dir.fs.OpenReadWrite(r.path, fsys.WriteCategoryUnspecified)
 	if err == nil {
@@ -58,4 +58,6 @@ func (r *Reserve) Release() error {
 }
 
 // RemoveLeftovers is [kv.RemoveLeftovers] for the state of the current generation.
-func (d *Dir) RemoveLeftovers(group uint16) error { return kv.RemoveLeftovers(d.fs, d.base(), group) }
+func (d *Dir) RemoveLeftovers(group uint16) error {
+	return kv.RemoveLeftovers(d.fs, d.currentDir(), group)
+}

@@ -14,52 +14,58 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
-// restoreName is the file that says that a directory is being made from a backup: until the stamp is there, which is the last
-// that is written, there is nothing in it that a node could begin with.
+// restoreName is the marker file of a restore in progress. The restore writes the identity file last, so no
+// node may start from a directory that has the marker but no identity file.
 const restoreName = "RESTORE"
 
-// restoreText is what it holds, for people.
-const restoreText = "A backup is being restored into this directory. If nothing does so any more, restore it again: it begins anew.\n"
+// restoreText is the contents of the marker, for operators.
+const restoreText = "A backup is being restored into this directory. " +
+	"If no restore is running, it was interrupted: run it again.\n"
 
-// RestoreOptions says which directory a backup becomes.
+// RestoreOptions specifies the directory that a restore creates.
 type RestoreOptions struct {
-	// Dir is the directory. It must be empty, or hold what an earlier restore that was broken off has left.
+	// Dir must be missing or empty, or hold the remains of an interrupted restore.
 	Dir string
-	// FS is the file system, the operating system's where nil.
+	// FS is the file system. The default is the operating system's.
 	FS fsys.FS
-	// Node is the id of the node that the directory will be of, Voters are the ids of all nodes of the cluster that is to be,
-	// ascending.
+	// Node is the ID of the node that will own the directory. Voters are the IDs of all nodes of the new
+	// cluster, in ascending order.
 	Node   uint64
 	Voters []uint64
-	// Group is the raft group.
+	// Group is the Raft group.
 	Group uint16
 }
 
-// Restore is a data directory that is being made from a backup: the state of the backup, a log that begins behind it, and a stamp of
-// the next history (C1) that belongs to no cluster yet; the nodes find that out among themselves, as for a new cluster. One goroutine uses it.
+// Restore creates a data directory from a backup. The directory gets the backup's state, an empty log that
+// starts after it, and the next timeline (C1). It gets no cluster ID; the restored nodes agree on one as they
+// do at a bootstrap.
+//
+// The caller passes each of the manifest's files to Write and Done, in order, and then calls Finish. A Restore
+// is not safe for concurrent use.
 type Restore struct {
 	opts     RestoreOptions
 	manifest Manifest
 	dir      *Dir
-	state    string
+	stateDir string
 
-	at    int // the file at hand
-	file  fsys.File
-	bytes int64
-	begun int64 // how much of it is being written out
-	hash  *xxhash.Digest
+	current int // index in manifest.Files of the current file
+	file    fsys.File
+	bytes   int64
+	flushed int64 // offset up to which writeback was started
+	hash    *xxhash.Digest
 }
 
-// BeginRestore locks the directory, makes it where it doesn't exist, and removes what an earlier restore has left. The sums of
-// the manifest's files aren't used: Done brings each. Errors: ErrLocked, ErrNotEmpty, and of writing.
+// BeginRestore creates the directory if necessary, locks it, and removes the remains of an interrupted restore.
+// It ignores the checksums in m, because the caller passes each to Done. It fails with ErrLocked or
+// ErrNotEmpty, or if the disk is too full or a write fails.
 func BeginRestore(opts RestoreOptions, m Manifest) (r *Restore, err error) {
-	d := &Dir{fs: opts.FS, path: opts.Dir, draw: random64}
+	d := &Dir{fs: opts.FS, path: opts.Dir, random: random64}
 	if d.fs == nil {
 		d.fs = fsys.Default
 	}
 	if m.History == 1<<16-1 {
 		return nil, errors.New(
-			"oncemq: the backup has the last of 65,536 history numbers, so no new one can be started")
+			"oncemq: the backup has the last of 65,536 timeline numbers, so no new one can be started")
 	}
 	if err := fsys.MakeDirs(d.fs, d.path); err != nil {
 		return nil, fmt.Errorf("creating the data directory %s: %w", d.path, err)
@@ -72,57 +78,58 @@ func BeginRestore(opts RestoreOptions, m Manifest) (r *Restore, err error) {
 			d.lock.Close()
 		}
 	}()
-	r = &Restore{opts: opts, manifest: m, dir: d, state: d.Path(kv.DirName)}
+	r = &Restore{opts: opts, manifest: m, dir: d, stateDir: d.Path(kv.DirName)}
 	r.manifest.Files = slices.Clone(m.Files)
-	if err := r.clear(); err != nil {
+	if err := r.ensureEmpty(); err != nil {
 		return nil, err
 	}
 	if _, free := d.DiskBytes(); free > 0 && uint64(m.Bytes())+restoreSlack > free {
 		return nil, fmt.Errorf("the backup's state has %d bytes, and %d are free in %s: %w; free some, or restore to another disk",
 			m.Bytes(), free, d.path, fsys.ErrNoSpace)
 	}
-	d.key = d.draw()
-	d.stamp = Stamp{Node: opts.Node, History: m.History + 1, HasLog: true} // written by Finish
+	d.key = d.random()
+	d.id = Stamp{Node: opts.Node, History: m.History + 1, HasLog: true} // written by Finish
 	if err := fsys.ReplaceFile(d.fs, d.path, restoreName, []byte(restoreText)); err != nil {
 		return nil, err
 	}
-	return r, fsys.MakeDirs(d.fs, r.state)
+	return r, fsys.MakeDirs(d.fs, r.stateDir)
 }
 
-// restoreSlack is what a restore needs beside the files: the first segment of the log.
+// restoreSlack is the space that a restore needs in addition to the backup's files, for the log's first
+// segment.
 const restoreSlack = 128 << 20
 
-// clear refuses a directory that holds anything, and empties one in which a restore was broken off.
-func (r *Restore) clear() error {
+// ensureEmpty removes the remains of an interrupted restore, and refuses a directory with any other contents.
+func (r *Restore) ensureEmpty() error {
 	d := r.dir
 	names, err := d.fs.List(d.path)
 	if err != nil {
 		return fmt.Errorf("listing %s: %w", d.path, err)
 	}
-	if slices.Contains(names, restoreName) && !slices.Contains(names, stampName) {
+	if slices.Contains(names, restoreName) && !slices.Contains(names, identityName) {
 		for _, name := range []string{wal.DirName, kv.DirName, votersName} {
 			if err := d.fs.RemoveAll(d.Path(name)); err != nil {
-				return fmt.Errorf("removing what an earlier restore left: %w", err)
+				return fmt.Errorf("removing the files of an interrupted restore: %w", err)
 			}
 		}
 		return nil
 	}
 	for _, name := range names {
 		if name != lockName && name != restoreName+".tmp" && name != "lost+found" {
-			return fmt.Errorf("%w: %s holds %s; name another directory, or empty this one if what is in it isn't needed",
+			return fmt.Errorf("%w: %s holds %s; use another directory, or empty this one if its contents aren't needed",
 				storage.ErrNotEmpty, d.path, name)
 		}
 	}
 	return nil
 }
 
-// Write takes the next bytes of the file at hand, the first of the manifest at first; they are borrowed for the call, and may
-// be changed. More than the manifest says is ErrFetched.
+// Write appends b to the current file. It may modify b, but does not keep it. It returns ErrFetched if the file
+// would be longer than the manifest specifies.
 func (r *Restore) Write(b []byte) error {
-	if r.at >= len(r.manifest.Files) {
+	if r.current >= len(r.manifest.Files) {
 		return fmt.Errorf("%w: %d bytes after its last file", storage.ErrFetched, len(b))
 	}
-	want := &r.manifest.Files[r.at]
+	want := &r.manifest.Files[r.current]
 	if r.bytes+int64(len(b)) > want.Bytes {
 		return fmt.Errorf("%w: file %s should have %d bytes, but %d arrived at offset %d",
 			storage.ErrFetched, want.Name, want.Bytes, len(b), r.bytes)
@@ -130,45 +137,46 @@ func (r *Restore) Write(b []byte) error {
 	if err := r.create(); err != nil {
 		return err
 	}
-	_, _ = r.hash.Write(b) // before it is written: a fsys.File may change it
+	_, _ = r.hash.Write(b) // hash first, because a fsys.File may modify the buffer
 	if _, err := r.file.WriteAt(b, r.bytes); err != nil {
-		return fmt.Errorf("writing %s: %w", r.name(), err)
+		return fmt.Errorf("writing %s: %w", r.currentPath(), err)
 	}
 	r.bytes += int64(len(b))
-	if r.bytes-r.begun >= syncStep {
-		r.begun = r.bytes
+	if r.bytes-r.flushed >= syncStep {
+		r.flushed = r.bytes
 		if _, err := r.file.SyncTo(r.bytes); err != nil {
-			return fmt.Errorf("writing %s: %w", r.name(), err)
+			return fmt.Errorf("writing %s: %w", r.currentPath(), err)
 		}
 	}
 	return nil
 }
 
-// create makes the file at hand, once.
+// create creates the current file unless it is already open.
 func (r *Restore) create() (err error) {
 	if r.file == nil {
-		r.hash, r.bytes, r.begun = xxhash.New(), 0, 0
-		if r.file, err = r.dir.fs.Create(r.name(), fsys.WriteCategoryUnspecified); err != nil {
-			return fmt.Errorf("making %s: %w", r.name(), err)
+		r.hash, r.bytes, r.flushed = xxhash.New(), 0, 0
+		if r.file, err = r.dir.fs.Create(r.currentPath(), fsys.WriteCategoryUnspecified); err != nil {
+			return fmt.Errorf("creating %s: %w", r.currentPath(), err)
 		}
 	}
 	return nil
 }
 
-// name is the path of the file at hand.
-func (r *Restore) name() string {
-	return r.dir.fs.PathJoin(r.state, r.manifest.Files[r.at].Name)
+// currentPath returns the path of the current file.
+func (r *Restore) currentPath() string {
+	return r.dir.fs.PathJoin(r.stateDir, r.manifest.Files[r.current].Name)
 }
 
-// Done ends the file at hand, whose checksum is to be sum. ErrFetched: it is another, or bytes are missing.
+// Done syncs the current file and moves on to the next. It returns ErrFetched if bytes are missing, or if the
+// checksum is not sum.
 func (r *Restore) Done(sum uint64) error {
-	if r.at >= len(r.manifest.Files) {
+	if r.current >= len(r.manifest.Files) {
 		return fmt.Errorf("%w: an end-of-file marker after its last file", storage.ErrFetched)
 	}
-	if err := r.create(); err != nil { // an empty file
+	if err := r.create(); err != nil { // Write was not called for an empty file
 		return err
 	}
-	want := &r.manifest.Files[r.at]
+	want := &r.manifest.Files[r.current]
 	if r.bytes != want.Bytes || r.hash.Sum64() != sum {
 		return fmt.Errorf("%w: file %s has %d bytes with checksum %016x; it should have %d with %016x",
 			storage.ErrFetched, want.Name, r.bytes, r.hash.Sum64(), want.Bytes, sum)
@@ -177,44 +185,46 @@ func (r *Restore) Done(sum uint64) error {
 	err := errors.Join(r.file.Sync(), r.file.Close())
 	r.file = nil
 	if err != nil {
-		return fmt.Errorf("syncing %s: %w", r.name(), err)
+		return fmt.Errorf("syncing %s: %w", r.currentPath(), err)
 	}
-	r.at, r.bytes = r.at+1, 0
+	r.current, r.bytes = r.current+1, 0
 	return nil
 }
 
-// Finish verifies the whole as [Fetch.Finish] does, with check, and makes the directory that of a node: log, list of nodes, and at
-// last the stamp. What it finds wrong is ErrFetched.
+// Finish verifies the state as [Fetch.Finish] does, and returns ErrFetched if that fails. It then writes the
+// log, the voters and, last, the identity file.
 func (r *Restore) Finish(check func(m *Manifest, in *kv.State) error) error {
 	d, m := r.dir, &r.manifest
-	if r.at < len(m.Files) {
-		return fmt.Errorf("%w: file %s is missing", storage.ErrFetched, m.Files[r.at].Name)
+	if r.current < len(m.Files) {
+		return fmt.Errorf("%w: file %s is missing", storage.ErrFetched, m.Files[r.current].Name)
 	}
-	if err := verifyState(d.fs, r.state, r.opts.Group, m, check); err != nil {
+	if err := verifyState(d.fs, r.stateDir, r.opts.Group, m, check); err != nil {
 		return err
 	}
-	if err := fsys.SyncDir(d.fs, r.state); err != nil {
+	if err := fsys.SyncDir(d.fs, r.stateDir); err != nil {
 		return err
 	}
-	// The next leader's term is a higher one; nobody has voted in this one, in this history.
+	// The vote is empty, because no node has voted in this term in the new timeline. The first leader will have
+	// a higher term.
 	state := wal.HardState{Term: m.Term, Commit: m.Index}
 	opts := wal.LogOptions{Group: r.opts.Group}
 	if err := opts.SetDefaults(); err != nil {
 		return err
 	}
-	if err := d.beginLog(d.path, opts, wal.Anchor{Index: m.Index, Term: m.Term}, 1, state); err != nil {
-		return fmt.Errorf("beginning the log in %s: %w", d.Path(wal.DirName), err)
+	if err := d.createEmptyLog(d.path, opts, wal.Anchor{Index: m.Index, Term: m.Term}, 1, state); err != nil {
+		return fmt.Errorf("creating the log in %s: %w", d.Path(wal.DirName), err)
 	}
 	if err := d.SetVoters(r.opts.Voters); err != nil {
 		return err
 	}
-	if err := writeStamp(d.fs, d.path, d.stamp, d.key); err != nil { // this decides
+	if err := writeIdentityFile(d.fs, d.path, d.id, d.key); err != nil { // this commits the restore
 		return err
 	}
 	return d.endRestore()
 }
 
-// Close ends the restore and gives the directory free. Without a Finish before, what is there is of no use but to the next restore.
+// Close releases the directory's lock. Unless Finish has succeeded, the directory is unusable until it is
+// restored again.
 func (r *Restore) Close() error {
 	var err error
 	if r.file != nil {
@@ -223,7 +233,7 @@ func (r *Restore) Close() error {
 	return errors.Join(err, r.dir.lock.Close())
 }
 
-// endRestore removes the mark of a restore.
+// endRestore removes the restore marker.
 func (d *Dir) endRestore() error {
 	if err := d.fs.Remove(d.Path(restoreName)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("removing %s: %w", d.Path(restoreName), err)
@@ -231,18 +241,19 @@ func (d *Dir) endRestore() error {
 	return fsys.SyncDir(d.fs, d.path)
 }
 
-// restoring reports that a directory has the mark of a restore; without a stamp beside it, it is ErrUnfinished.
+// restoring reports whether dir has the restore marker. It also returns ErrUnfinished if there is no identity
+// file beside the marker.
 func restoring(files fsys.FS, dir string) (bool, error) {
-	mark, stamp := files.PathJoin(dir, restoreName), files.PathJoin(dir, stampName)
+	mark, id := files.PathJoin(dir, restoreName), files.PathJoin(dir, identityName)
 	if _, err := files.Stat(mark); errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	} else if err != nil {
 		return false, fmt.Errorf("looking for %s: %w", mark, err)
 	}
-	if _, err := files.Stat(stamp); errors.Is(err, fs.ErrNotExist) {
+	if _, err := files.Stat(id); errors.Is(err, fs.ErrNotExist) {
 		return true, fmt.Errorf("%w: %s; restore the backup again, or empty the directory", storage.ErrUnfinished, dir)
 	} else if err != nil {
-		return true, fmt.Errorf("looking for %s: %w", stamp, err)
+		return true, fmt.Errorf("looking for %s: %w", id, err)
 	}
 	return true, nil
 }

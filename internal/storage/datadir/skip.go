@@ -8,16 +8,17 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
-// skipName is the file that lists the entries that this node passes over [4.4].
+// skipName is the file that lists the entries that this node skips instead of applying [4.4].
 const skipName = "SKIP"
 
-// Skip names an entry that a node passes over: the one of that index and term, and no other, since only that is the same
-// on all nodes.
+// Skip identifies an entry to skip. It includes the term, because only index and term together identify the
+// same entry on all nodes.
 type Skip struct{ Index, Term uint64 }
 
-// Skips are those that SetSkips wrote; nil where there are none. A list that can't be read is ErrCorrupt.
+// Skips returns the list that SetSkips stored, or nil if there is none. It returns ErrCorrupt if the list is
+// unreadable.
 func (d *Dir) Skips() (skips []Skip, err error) {
-	lines, found, ok, err := d.readSealed(skipName)
+	lines, found, ok, err := d.readCheckedLines(skipName)
 	if err != nil || !found {
 		return nil, err
 	}
@@ -34,7 +35,7 @@ func (d *Dir) Skips() (skips []Skip, err error) {
 	return skips, nil
 }
 
-// SetSkips writes the list, atomically and synced; an empty one takes the file away.
+// SetSkips stores the list atomically and durably. An empty list removes the file.
 func (d *Dir) SetSkips(skips []Skip) error {
 	if len(skips) == 0 {
 		if err := d.fs.RemoveAll(d.Path(skipName)); err != nil {
@@ -53,5 +54,5 @@ func (d *Dir) SetSkips(skips []Skip) error {
 	for _, s := range slices.Compact(skips) {
 		lines = fmt.Appendf(lines, "index %d term %d\n", s.Index, s.Term)
 	}
-	return fsys.ReplaceFile(d.fs, d.path, skipName, seal(lines))
+	return fsys.ReplaceFile(d.fs, d.path, skipName, appendChecksumLine(lines))
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
-// disk is a data directory in memory that crashes.
+// disk is a data directory in memory that can simulate crashes.
 type disk struct {
 	t     *testing.T
 	files fsys.FS
@@ -28,7 +28,7 @@ func newDisk(t *testing.T) *disk {
 	return d
 }
 
-// open opens the directory anew.
+// open closes the directory and opens it again.
 func (d *disk) open() *datadir.Dir {
 	d.end()
 	var err error
@@ -38,7 +38,7 @@ func (d *disk) open() *datadir.Dir {
 	return d.dir
 }
 
-// end closes the directory, after what was in use of it.
+// end closes the directory. The log or state must already be closed.
 func (d *disk) end() {
 	if d.dir != nil {
 		_ = d.dir.Close()
@@ -46,7 +46,8 @@ func (d *disk) end() {
 	d.dir = nil
 }
 
-// crash leaves what is in use to the past; closing it there only ends its goroutines.
+// crash switches to a crash image. It closes the log or state on the old file system, only to stop its
+// goroutines.
 func (d *disk) crash(seed uint64) {
 	past := d.files
 	d.files = testdisk.CrashFS(past, seed, int(seed%3)*50)

@@ -88,13 +88,13 @@ func catchUp(t *testing.T, files fsys.FS) {
 	}
 	checkpoint, err := ahead.D.MakeCheckpoint(ahead.S, setTerm)
 	ahead.Must(err)
-	behind := dirtest.OpenBulk(t, files, "/behind")
-	behind.Must((&dirtest.Source{Checkpoint: checkpoint}).FetchAll(behind.D, 32<<10))
-	behind.Close()
-	dirtest.OpenBulk(t, files, "/behind").Holds(dirtest.Numbers(0, 60)...)
+	lagging := dirtest.OpenBulk(t, files, "/lagging")
+	lagging.Must((&dirtest.Source{Checkpoint: checkpoint}).FetchAll(lagging.D, 32<<10))
+	lagging.Close()
+	dirtest.OpenBulk(t, files, "/lagging").Holds(dirtest.Numbers(0, 60)...)
 }
 
-// readAll starts a directory and reads all of it, in every way that a node and fsck do.
+// readAll opens a directory and reads all of it, in every way that a node and fsck do.
 func readAll(files fsys.FS) (errs []error) {
 	x, err := datadir.Inspect(datadir.InspectOptions{Dir: "/data", FS: files})
 	if errs = append(errs, err); err == nil {

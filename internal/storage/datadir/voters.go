@@ -14,10 +14,11 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
-// votersName is the file that lists the ids of the nodes that the cluster was founded with.
+// votersName is the file that lists the IDs of the nodes that bootstrapped the cluster.
 const votersName = "VOTERS"
 
-// Birth is an id drawn when the directory was made; it tells a directory from the emptied one in its place [8.2].
+// BirthID returns an ID derived from the random key that was chosen when the directory was created. It
+// distinguishes the directory from an emptied one at the same path [8.2].
 func (d *Dir) Birth() (birth [16]byte) {
 	var b [16]byte
 	copy(b[:], "birth of")
@@ -27,9 +28,10 @@ func (d *Dir) Birth() (birth [16]byte) {
 	return birth
 }
 
-// Voters are the ids that SetVoters wrote, ascending; nil before. A list that can't be read is ErrCorrupt.
+// Voters returns the IDs that SetVoters stored, in ascending order, or nil if there are none. It returns
+// ErrCorrupt if the list is unreadable.
 func (d *Dir) Voters() ([]uint64, error) {
-	path := d.fs.PathJoin(d.base(), votersName) // of a cluster that began with this generation
+	path := d.fs.PathJoin(d.currentDir(), votersName) // exists only after a forced recovery; see adoptVoters
 	f, err := d.fs.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		path = d.Path(votersName)
@@ -54,22 +56,23 @@ func (d *Dir) Voters() ([]uint64, error) {
 	return voters, nil
 }
 
-// SetVoters writes the ids of the cluster's nodes, ascending, atomically and synced. Write them before SetCluster.
+// SetVoters atomically and durably stores the IDs of the bootstrap voters, which must be in ascending order.
+// Call it before SetCluster.
 func (d *Dir) SetVoters(voters []uint64) error {
 	return fsys.ReplaceFile(d.fs, d.path, votersName, encodeVoters(voters))
 }
 
-// encodeVoters is one id a line, and a line with the checksum of those before it.
+// encodeVoters returns one line per ID, and then a checksum line.
 func encodeVoters(voters []uint64) []byte {
 	var b []byte
 	for _, v := range voters {
 		b = append(strconv.AppendUint(b, v, 10), '\n')
 	}
-	return seal(b)
+	return appendChecksumLine(b)
 }
 
 func decodeVoters(b []byte) (voters []uint64, ok bool) {
-	lines, ok := unseal(b)
+	lines, ok := checkedLines(b)
 	for _, line := range lines {
 		v, err := strconv.ParseUint(line, 10, 64)
 		if err != nil || len(voters) > 0 && v <= voters[len(voters)-1] {

@@ -14,7 +14,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
-// BulkPrefix begins every BulkKey.
+// BulkPrefix is the prefix of every BulkKey.
 var BulkPrefix = []byte("\x00\x00b")
 
 // BulkLayout lets the values of BulkKey stay in the log, and stores them in runs.
@@ -22,23 +22,24 @@ var BulkLayout = kv.Layout{
 	Bulk: [][]byte{BulkPrefix}, MinBulkBytes: 32, Numbered: []kv.Numbered{{Prefix: BulkPrefix, KeyBytes: 3 + 8}},
 }
 
-// BulkKey is the key of the value number n.
+// BulkKey returns the key of value number n.
 func BulkKey(n uint64) []byte { return binary.BigEndian.AppendUint64(bytes.Clone(BulkPrefix), n) }
 
-// BulkValue is the value number n: 1,000 random bytes.
+// BulkValue returns value number n, which consists of 1,000 pseudo-random bytes.
 func BulkValue(n uint64) []byte {
 	value := make([]byte, 1000)
 	_, _ = rand.NewChaCha8([32]byte{byte(n), byte(n >> 8), byte(n >> 16)}).Read(value) // never fails
 	return value
 }
 
-// Bulk is a started directory whose state leaves values in the log. Its methods fail the test on any error.
+// Bulk is an open directory whose state leaves values in the log. Its methods fail the test on any error.
 type Bulk struct {
 	Opened
 	t testing.TB
 }
 
-// OpenBulk starts the directory at path. It is closed when the test ends, unless Close was called.
+// OpenBulk opens the directory at path as a starting node does. It is closed when the test ends, unless Close
+// was called.
 func OpenBulk(t testing.TB, files fsys.FS, path string) *Bulk {
 	t.Helper()
 	b := &Bulk{t: t}

@@ -31,7 +31,7 @@ func (src *Source) FetchConfirmed(d *datadir.Dir, c datadir.Confirmed) error {
 	return src.FetchAll(d, 20_000)
 }
 
-// Names lists a directory of /data.
+// Names returns the sorted file names in /data.
 func Names(t *testing.T, files fsys.FS) []string {
 	t.Helper()
 	list, err := files.List("/data")
@@ -42,7 +42,7 @@ func Names(t *testing.T, files fsys.FS) []string {
 	return list
 }
 
-// SmallState lets tables be small and many.
+// SmallState makes the state write many small tables.
 var SmallState = kv.StateOptions{MemTableBytes: 256 << 10, SpillInApply: true}
 
 // Source is a node with a checkpoint to offer.
@@ -57,7 +57,8 @@ const (
 	SourceTerm  = 7
 )
 
-// Fill applies entries from to to, and flushes some of them.
+// Fill applies the entries in the inclusive range, each of which stores one key, and flushes after every
+// twentieth. It records the keys in values.
 func Fill(t *testing.T, s *kv.State, values map[string]string, what string, from, to uint64) {
 	t.Helper()
 	b := s.NewBatch()
@@ -76,7 +77,7 @@ func Fill(t *testing.T, s *kv.State, values map[string]string, what string, from
 	}
 }
 
-// FetchAll fetches what is missing, in chunks of some bytes.
+// FetchAll fetches the rest of the checkpoint into d, in writes of chunk bytes, and verifies it.
 func (src *Source) FetchAll(d *datadir.Dir, chunk int) error {
 	f, err := d.BeginFetch(src.Checkpoint.Manifest.Encode())
 	if err != nil {
@@ -111,7 +112,7 @@ func (src *Source) FetchAll(d *datadir.Dir, chunk int) error {
 	}
 }
 
-// FetchUnsynced fetches one whole file and dies before it is synced.
+// FetchUnsynced writes one whole file of the checkpoint, and stops before syncing it.
 func (src *Source) FetchUnsynced(t *testing.T, d *datadir.Dir) {
 	f, err := d.BeginFetch(src.Checkpoint.Manifest.Encode())
 	if err != nil {
@@ -133,7 +134,8 @@ func (src *Source) FetchUnsynced(t *testing.T, d *datadir.Dir) {
 	}
 }
 
-// target is the node that is behind: its log has 20 entries, its state ten.
+// TargetLast is the last index in the log that NewTarget writes, and TargetApplied is the applied index of its
+// state.
 const (
 	TargetLast    = 20
 	TargetApplied = 10
@@ -172,14 +174,14 @@ func NewTarget(t *testing.T, fs fsys.FS) (values map[string]string) {
 	return values
 }
 
-// Opened is a started directory.
+// Opened is an open directory with its log and state.
 type Opened struct {
 	D *datadir.Dir
 	L *wal.Log
 	S *kv.State
 }
 
-// Start opens a directory as a node does.
+// Start opens /data as a starting node does.
 func Start(fs fsys.FS) (o Opened, err error) {
 	if o.D, err = datadir.Open(datadir.Options{Dir: "/data", FS: fs, Node: 1}); err != nil {
 		return o, err
@@ -211,7 +213,8 @@ func (o *Opened) Close() {
 	*o = Opened{}
 }
 
-// Which says which generation was found, and that it is whole: the old or the new one.
+// CheckGeneration checks that the directory holds exactly the generation of NewTarget, with the keys old, or
+// that of the installed checkpoint, with the keys fresh. It reports which one.
 func (o *Opened) Which(old, fresh map[string]string) (isNew bool, err error) {
 	h := o.L.HardState()
 	want, last, first := old, uint64(TargetLast), uint64(1)
@@ -237,10 +240,11 @@ func (o *Opened) Which(old, fresh map[string]string) (isNew bool, err error) {
 	return isNew, nil
 }
 
-// Killed stands for the end of the process alone: all that was written is there, and what was removed is not.
+// Killed is the percent for CrashImage that simulates a killed process instead of a power loss. All writes and
+// removals survive.
 const Killed = -1
 
-// ImageOf is what a crash leaves.
+// CrashImage returns the file system after a crash that keeps percent of the unsynced data.
 func ImageOf(t *testing.T, mem fsys.FS, seed uint64, percent int) fsys.FS {
 	if percent != Killed {
 		return testdisk.CrashFS(mem, seed, percent)

@@ -14,11 +14,11 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
-// Model is what a log has to hold.
+// Model is the expected contents of a log.
 type Model struct {
-	Entries []wal.Entry // entries[i].Index == i+1; data of those below cut may be gone
+	Entries []wal.Entry // Entries[i] has index i+1
 	State   wal.HardState
-	Cut     uint64 // nothing from here on may be gone
+	Cut     uint64 // the log may lack the entries below this index, but no others
 }
 
 // With returns the model after an append.
@@ -71,7 +71,7 @@ func (m Model) Check(l *wal.Log) error {
 // SmallLog makes rollovers, cuts and recycling frequent.
 var SmallLog = wal.LogOptions{SegmentBytes: 32 << 10, TailBytes: 6 << 10, SpareSegments: 2}
 
-// OpenDirLog opens the tests' directory, and has Inspect say of it what opening does.
+// OpenDirLog opens the directory /data and its log. It also inspects the log, and fails if the two disagree.
 func OpenDirLog(fs fsys.FS, opts wal.LogOptions) (*datadir.Dir, *wal.Log, error) {
 	x, err := Look(fs)
 	if err != nil {
@@ -79,14 +79,14 @@ func OpenDirLog(fs fsys.FS, opts wal.LogOptions) (*datadir.Dir, *wal.Log, error)
 	}
 	d, l, err := OpenBare(fs, opts)
 	if x != nil {
-		if e := inspected(x, l, err); e != nil {
+		if e := compareInspection(x, l, err); e != nil {
 			return nil, nil, fmt.Errorf("inspected: %w", e)
 		}
 	}
 	return d, l, err
 }
 
-// OpenBare is OpenDirLog without the comparison with an inspection.
+// OpenBare is like OpenDirLog, but does not inspect the log.
 func OpenBare(fs fsys.FS, opts wal.LogOptions) (*datadir.Dir, *wal.Log, error) {
 	d, err := datadir.Open(datadir.Options{Dir: "/data", FS: fs, Node: 1})
 	if err != nil {
@@ -100,13 +100,13 @@ func OpenBare(fs fsys.FS, opts wal.LogOptions) (*datadir.Dir, *wal.Log, error) {
 	return d, l, nil
 }
 
-// LittleRoom has room for so many bytes that are set aside.
+// LimitedSpace is a file system on which Preallocate fails once Left bytes are reserved.
 type LittleRoom struct {
 	fsys.FS
 	Left int64
 }
 
-type littleRoomFile struct {
+type limitedFile struct {
 	fsys.File
 	fs *LittleRoom
 }
@@ -117,10 +117,10 @@ func (fs *LittleRoom) OpenReadWrite(name string, c fsys.DiskWriteCategory, o ...
 	if err != nil {
 		return nil, err
 	}
-	return &littleRoomFile{f, fs}, nil
+	return &limitedFile{f, fs}, nil
 }
 
-func (f *littleRoomFile) Preallocate(at, size int64) error {
+func (f *limitedFile) Preallocate(at, size int64) error {
 	if size > f.fs.Left {
 		return syscall.ENOSPC
 	}
@@ -128,19 +128,20 @@ func (f *littleRoomFile) Preallocate(at, size int64) error {
 	return nil
 }
 
-// inspected compares what Inspect says of a log with what OpenLog made of the same files: the one calls damaged what
-// the other refuses, and where it isn't both see the same entries and hard state.
-func inspected(x *datadir.Inspection, l *wal.Log, openErr error) error {
+// compareInspection checks that Inspect and OpenLog agree. Inspect must report corruption exactly if OpenLog
+// refuses the log. Otherwise both must find the same range of entries and the same hard state.
+func compareInspection(x *datadir.Inspection, l *wal.Log, openErr error) error {
 	in := x.Log
 	if openErr != nil {
 		if refused := errors.Is(openErr, storage.ErrCorrupt) || errors.Is(openErr, storage.ErrForeign) ||
 			errors.Is(openErr, storage.ErrVersion); refused != (len(x.Damage) > 0) {
-			return fmt.Errorf("found %+v, and opening said: %w", x.Damage, openErr)
+			return fmt.Errorf("found %+v, and opening failed with: %w", x.Damage, openErr)
 		}
 		return nil
 	}
 	if len(x.Damage) > 0 || len(in.Pieces) > 1 || !in.StateSound || in.TailLost {
-		return fmt.Errorf("opened, and found %+v in %d pieces, hard state sound: %v", x.Damage, len(in.Pieces), in.StateSound)
+		return fmt.Errorf("opened, and found %+v in %d pieces, hard state certain: %v", x.Damage, len(in.Pieces),
+			in.StateSound)
 	}
 	h := l.HardState()
 	if len(in.Pieces) == 0 {
@@ -157,7 +158,7 @@ func inspected(x *datadir.Inspection, l *wal.Log, openErr error) error {
 	return nil
 }
 
-// Look inspects the log of the tests' directory; nil where there is none.
+// InspectLog inspects the log in /data. It returns nil if there is no data directory.
 func Look(fs fsys.FS) (*datadir.Inspection, error) {
 	x, err := datadir.Inspect(datadir.InspectOptions{Dir: "/data", FS: fs, LogOnly: true, Locked: true})
 	if errors.Is(err, datadir.ErrNothing) {
@@ -166,7 +167,8 @@ func Look(fs fsys.FS) (*datadir.Inspection, error) {
 	return x, err
 }
 
-// Pieces says what is left of a log: "1-5 7-9", a bar before a piece that is joined, and "…" behind a lost tail.
+// Pieces formats the readable pieces of a log, as in "1-5 7-9". A "|" replaces the space before a contiguous
+// piece, and a final "…" marks a lost tail.
 func Pieces(in *wal.LogInspection) string {
 	var b strings.Builder
 	for i, p := range in.Pieces {
@@ -181,7 +183,7 @@ func Pieces(in *wal.LogInspection) string {
 	return b.String()
 }
 
-// EntriesOf reads all pieces and compares them with what was written.
+// CheckPieces reads the entries of all pieces, and compares them with the model.
 func (m Model) EntriesOf(in *wal.LogInspection) error {
 	for _, p := range in.Pieces {
 		got, err := p.Entries(nil, p.First(), p.Last()+1, 0)
@@ -199,7 +201,7 @@ func (m Model) EntriesOf(in *wal.LogInspection) error {
 	return nil
 }
 
-// Run makes entries lo to hi, of some size each.
+// MakeEntries returns the entries lo to hi inclusive, each with about size bytes of data.
 func Run(lo, hi, term uint64, size int) (entries []wal.Entry) {
 	for i := lo; i <= hi; i++ {
 		entries = append(entries, wal.Entry{
@@ -218,5 +220,5 @@ func MustAppend(t *testing.T, l *wal.Log, a wal.Append) {
 	}
 }
 
-// Unpaced is the Pace of who doesn't wait.
+// Unpaced is a storage.Pace that never waits.
 func Unpaced(int) error { return nil }

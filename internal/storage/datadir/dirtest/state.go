@@ -28,7 +28,7 @@ func OpenState(t testing.TB, fs fsys.FS, opts kv.StateOptions) (*datadir.Dir, *k
 	return d, s
 }
 
-// FlipByte changes a byte of a file in memory.
+// FlipByte flips one bit of the byte at offset at, and syncs the file.
 func FlipByte(t *testing.T, files fsys.FS, path string, at int64) {
 	t.Helper()
 	f, err := files.OpenReadWrite(path, fsys.WriteCategoryUnspecified)

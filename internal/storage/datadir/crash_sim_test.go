@@ -23,54 +23,57 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
-// crashWorld is one node's directory under a script that does to it all that a node does: appends, conflicts, cuts, changes of the
-// state, flushes, compactions, checkpoints made, fetched and installed, lists of voters, the reserve, restarts, a new history. Behind every
-// write, sync and change of a name, Pebble's too, it looks at what a loss of power would leave.
-type crashWorld struct {
+// crashSim runs a script that uses a directory as a node does: it appends, replaces and cuts entries, changes,
+// flushes and compacts the state, creates and installs checkpoints, writes the small files, restarts, and
+// forces a new timeline. After every write, sync, rename and removal, including Pebble's, it checks the disk
+// images that a power loss could leave.
+type crashSim struct {
 	seed  uint64
 	rng   *rand.Rand
 	disk  *testdisk.CrashDisk
 	state kv.StateOptions
 	fs    *testdisk.WatchedFS
 	o     dirtest.Opened
-	total *atomic.Int64 // images, over all worlds
+	total *atomic.Int64 // images checked by all simulations
 	limit int64
-	// sparse leaves all but one in so many places out, so that a short run gets further than the first steps; 0: none.
+	// If sparse is above 0, only one in sparse file operations is checked, so that a short run gets beyond the
+	// first steps.
 	sparse int
 
-	mu     sync.Mutex // Pebble has goroutines
-	now    crashModel // what was acknowledged; guarded by mu
+	mu     sync.Mutex // Pebble writes from its own goroutines
+	now    crashModel // the directory as acknowledged; guarded by mu
 	next   *crashModel
 	doing  string
-	count  uint64     // images of this world
-	crash  *rand.Rand // what a crash leaves
+	count  uint64     // images checked by this simulation
+	crash  *rand.Rand // chooses the data that survives a crash
 	failed error
 	seen   map[string]int
-	files  map[string]int // what was done to value files; guarded by mu
+	files  map[string]int // counts of operations on value files; guarded by mu
 }
 
-// crashModel is what a directory has to hold.
+// crashModel is the expected contents of a directory.
 type crashModel struct {
-	entries    []wal.Entry         // the history: entries[i] has index i+1
-	contents   []map[string]uint64 // contents[i]: keys of the state behind entry i, and the hashes of their values
+	entries    []wal.Entry         // entries[i] has index i+1
+	contents   []map[string]uint64 // contents[i] maps each key to the hash of its value after entry i
 	state      wal.HardState
 	base, cut  uint64 // entries up to base came with a checkpoint; those below cut may be gone
-	flushed    uint64 // the state has at least this applied
-	applied    uint64 // and at most this
+	flushed    uint64 // lower bound of the state's applied index
+	applied    uint64 // upper bound of the state's applied index
 	voters     []uint64
 	cluster    [16]byte
-	history    uint16
+	timeline   uint16
 	generation uint32
 }
 
-// changes are the changes of the state that an entry stands for: its data's first bytes say which.
+// changes makes an entry's changes to the state. The first bytes of its data seed them.
 func changes(e *wal.Entry, put func(key string, value []byte), remove func(key string), clear func(from, to string)) {
 	rng := rand.New(rand.NewPCG(binary.LittleEndian.Uint64(e.Data), 5))
-	large := binary.LittleEndian.Uint64(e.Data)%4 == 0 // so that Pebble has to begin a new memtable in the middle of it
+	// large values make Pebble start a new memtable in the middle of the entry
+	large := binary.LittleEndian.Uint64(e.Data)%4 == 0
 	for range 1 + rng.IntN(4) {
 		key := fmt.Sprintf("\x00\x00%02d", rng.IntN(30))
 		switch n := rng.IntN(20); {
-		case n == 0, n < 4 && large: // goes to Pebble at once, without a flush
+		case n == 0, n < 4 && large: // a range deletion reaches Pebble at once, without a flush
 			clear("\x00\x0010", fmt.Sprintf("\x00\x00%02d", 10+rng.IntN(15)))
 		case n < 6:
 			remove(key)
@@ -87,7 +90,7 @@ func changes(e *wal.Entry, put func(key string, value []byte), remove func(key s
 	bulkChanges(e, put, remove)
 }
 
-// grow adds an entry to the history, above last.
+// grow makes e the entry after index last, and drops any later entries.
 func (m *crashModel) grow(last uint64, e wal.Entry) {
 	m.entries = append(m.entries[:last:last], e)
 	content := maps.Clone(m.contents[last])
@@ -99,10 +102,9 @@ func (m *crashModel) grow(last uint64, e wal.Entry) {
 	m.contents = append(m.contents[:last+1:last+1], content)
 }
 
-// last is the index of the newest entry.
 func (m *crashModel) last() uint64 { return uint64(len(m.entries)) }
 
-// batch is the changes of the entries from to to.
+// batch returns the changes of the entries in the inclusive range.
 func (m *crashModel) batch(from, to uint64) *kv.Batch {
 	b := new(kv.Batch)
 	for i := from; i <= to; i++ {
@@ -114,7 +116,7 @@ func (m *crashModel) batch(from, to uint64) *kv.Batch {
 	return b
 }
 
-// contentOf is what a state has.
+// contentOf maps each key of a state to the hash of its value.
 func contentOf(s *kv.State) (map[string]uint64, error) {
 	got := map[string]uint64{}
 	err := s.IterateRange([]byte{0}, []byte{1}, func(k, v []byte) bool { got[string(k)] = xxhash.Sum64(v); return true })
@@ -123,10 +125,10 @@ func contentOf(s *kv.State) (map[string]uint64, error) {
 
 // check compares an opened directory with the model.
 func (m *crashModel) check(o *dirtest.Opened) error {
-	stamp := o.D.Stamp()
-	if stamp.Cluster != m.cluster || stamp.History != m.history || stamp.Generation != m.generation {
-		return fmt.Errorf("cluster %x, history %d, generation %d; want %x, %d, %d", stamp.Cluster[:2], stamp.History,
-			stamp.Generation, m.cluster[:2], m.history, m.generation)
+	id := o.D.Stamp()
+	if id.Cluster != m.cluster || id.History != m.timeline || id.Generation != m.generation {
+		return fmt.Errorf("cluster %x, timeline %d, generation %d; want %x, %d, %d", id.Cluster[:2], id.History,
+			id.Generation, m.cluster[:2], m.timeline, m.generation)
 	}
 	if voters, err := o.D.Voters(); err != nil || !slices.Equal(voters, m.voters) {
 		return fmt.Errorf("voters %v, %w; want %v", voters, err, m.voters)
@@ -144,7 +146,8 @@ func (m *crashModel) check(o *dirtest.Opened) error {
 	return nil
 }
 
-// replay applies what the log has above the state, as a start does, and compares.
+// replay applies the entries above the applied index, as a starting node does, and compares the state with the
+// model.
 func (m *crashModel) replay(o *dirtest.Opened) error {
 	at := o.S.AppliedIndex()
 	entries, err := o.L.Entries(nil, at+1, o.L.LastIndex()+1, 0)
@@ -161,16 +164,16 @@ func (m *crashModel) replay(o *dirtest.Opened) error {
 	return nil
 }
 
-// imageCache is one block cache for all states: making one costs more than a start. What is read from it under a file number of another
-// world is another one's, since each state has a part of its own.
+// imageCache is one block cache for all states, because creating a cache costs more than a start. States cannot
+// see each other's blocks, even under equal file numbers, because each has its own namespace in the cache.
 var imageCache = sync.OnceValue(func() *pebble.Cache { return pebble.NewCache(4 << 20) })
 
-// newCrashWorld is a world before the directory is made.
-func newCrashWorld(seed uint64, total *atomic.Int64, limit int64) *crashWorld {
-	w := &crashWorld{
+// newCrashSim returns a simulation whose directory does not exist yet.
+func newCrashSim(seed uint64, total *atomic.Int64, limit int64) *crashSim {
+	w := &crashSim{
 		seed: seed, rng: rand.New(rand.NewPCG(seed, 11)), crash: rand.New(rand.NewPCG(seed, 12)), total: total, limit: limit,
 		disk: testdisk.NewCrashDisk(), seen: map[string]int{}, files: map[string]int{},
-		// In every other world Pebble's goroutines do what they like.
+		// With an odd seed, the state writes to Pebble from a background goroutine.
 		state: kv.StateOptions{
 			MemTableBytes: 256 << 10, SpillInApply: seed%2 == 0, Fatal: func(error) {},
 			Cache: imageCache(),
@@ -181,19 +184,19 @@ func newCrashWorld(seed uint64, total *atomic.Int64, limit int64) *crashWorld {
 	return w
 }
 
-// use makes a disk the one that the node works on. Pebble relies on a file system that keeps the order of names in a directory; the
-// rest of the directory does not.
-func (w *crashWorld) use(disk *testdisk.CrashDisk) {
+// use moves the node to disk. Pebble relies on the changes to a directory becoming durable in order, so the
+// disk guarantees that for the state's directory, but for no other.
+func (w *crashSim) use(disk *testdisk.CrashDisk) {
 	disk.InOrder(func(dir string) bool { return strings.HasSuffix(dir, "/"+kv.DirName) })
 	w.disk = disk
-	w.fs = &testdisk.WatchedFS{FS: disk, After: func(op string) { w.look(op, disk) }}
+	w.fs = &testdisk.WatchedFS{FS: disk, After: func(op string) { w.checkCrashNow(op, disk) }}
 }
 
 // crashLog keeps enough spare segments for several to be removed at once.
 var crashLog = wal.LogOptions{SegmentBytes: dirtest.SmallLog.SegmentBytes, TailBytes: dirtest.SmallLog.TailBytes}
 
 // start opens a directory as a node does.
-func (w *crashWorld) start(fs fsys.FS) (o dirtest.Opened, err error) {
+func (w *crashSim) start(fs fsys.FS) (o dirtest.Opened, err error) {
 	if o.D, err = datadir.Open(datadir.Options{
 		Dir: "/data", FS: fs, Node: 1,
 		Random: rand.New(rand.NewPCG(w.seed, 13)).Uint64,
@@ -213,8 +216,8 @@ func (w *crashWorld) start(fs fsys.FS) (o dirtest.Opened, err error) {
 	return o, err
 }
 
-// look takes the images of a crash right now.
-func (w *crashWorld) look(op string, disk *testdisk.CrashDisk) {
+// checkCrashNow checks several crash images of this moment.
+func (w *crashSim) checkCrashNow(op string, disk *testdisk.CrashDisk) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.countValueFiles(op)
@@ -224,49 +227,49 @@ func (w *crashWorld) look(op string, disk *testdisk.CrashDisk) {
 	for i, percent := range []int{0, 100, 50, 50} {
 		w.count++
 		w.total.Add(1)
-		where := fmt.Sprintf("%s, behind %q, %d %% (%d)", w.doing, op, percent, i)
+		where := fmt.Sprintf("%s, after %q, %d %% (%d)", w.doing, op, percent, i)
 		image := disk.CrashKeeping(percent, w.crash)
-		if err := w.image(image, where); err != nil {
+		if err := w.checkImage(image, where); err != nil {
 			w.failed = fmt.Errorf("seed %d, image %d (%s): %w", w.seed, w.count, where, err)
 			return
 		}
 	}
 }
 
-func (w *crashWorld) over() bool { return w.failed != nil || w.total.Load() >= w.limit }
+func (w *crashSim) over() bool { return w.failed != nil || w.total.Load() >= w.limit }
 
-// image checks what a crash left: it is what was acknowledged, or that with what is under way. Some images are gone on from, others
-// lose their power again while they start.
-func (w *crashWorld) image(image *testdisk.CrashDisk, where string) error {
+// checkImage checks that a crash image holds the acknowledged data, with or without the operation in flight. It
+// also continues from some images, and crashes others again while they start.
+func (w *crashSim) checkImage(image *testdisk.CrashDisk, where string) error {
 	if w.count%37 == 0 {
 		again := &testdisk.WatchedFS{FS: image}
 		var inner error
-		var one sync.Mutex // Pebble has goroutines
+		var one sync.Mutex // Pebble writes from its own goroutines
 		again.After = func(op string) {
 			one.Lock()
 			defer one.Unlock()
 			w.total.Add(1)
 			if inner == nil {
-				_, _, inner = w.recovers(image.CrashKeeping(50, w.crash), false)
+				_, _, inner = w.startAndCheck(image.CrashKeeping(50, w.crash), false)
 				if inner != nil {
-					inner = fmt.Errorf("started, and again behind %q: %w", op, inner)
+					inner = fmt.Errorf("started, and again after %q: %w", op, inner)
 				}
 			}
 		}
-		_, _, err := w.recovers(again, false)
+		_, _, err := w.startAndCheck(again, false)
 		return errors.Join(err, inner)
 	}
 	if w.count%16 == 0 {
-		if err := sound(image); err != nil {
+		if err := checkIntact(image); err != nil {
 			return err
 		}
 	}
-	_, _, err := w.recovers(image, w.count%8 == 0)
+	_, _, err := w.startAndCheck(image, w.count%8 == 0)
 	return err
 }
 
-// sound is what fsck says of every image.
-func sound(image fsys.FS) error {
+// checkIntact returns an error if Inspect reports corruption in image.
+func checkIntact(image fsys.FS) error {
 	x, err := datadir.Inspect(datadir.InspectOptions{Dir: "/data", FS: image, Locked: true})
 	if errors.Is(err, datadir.ErrNothing) {
 		return nil
@@ -277,8 +280,9 @@ func sound(image fsys.FS) error {
 	return errors.Join(err, x.Close())
 }
 
-// recovers starts on what a crash left, and says what was found: the applied index, and whether what was under way is there.
-func (w *crashWorld) recovers(fs fsys.FS, goOn bool) (applied uint64, isNext bool, err error) {
+// startAndCheck starts from a crash image and compares it with the model. It returns the applied index, and
+// whether the operation in flight took effect. If goOn is true, it also replays the log and appends to it.
+func (w *crashSim) startAndCheck(fs fsys.FS, goOn bool) (applied uint64, isNext bool, err error) {
 	o, err := w.start(fs)
 	defer func() { o.Close() }()
 	if err != nil {
@@ -288,7 +292,7 @@ func (w *crashWorld) recovers(fs fsys.FS, goOn bool) (applied uint64, isNext boo
 	if err = m.check(&o); err != nil && w.next != nil {
 		m, isNext = w.next, true
 		if e := m.check(&o); e != nil {
-			err = fmt.Errorf("neither what was acknowledged (%w) nor what was under way (%w)", err, e)
+			err = fmt.Errorf("neither what was acknowledged (%w) nor what was in flight (%w)", err, e)
 		} else {
 			err = nil
 		}
@@ -300,7 +304,7 @@ func (w *crashWorld) recovers(fs fsys.FS, goOn bool) (applied uint64, isNext boo
 	if err = m.replay(&o); err != nil {
 		return applied, isNext, err
 	}
-	// What is acknowledged now is there after another crash.
+	// An append that is acknowledged now must survive another crash.
 	a := wal.Append{
 		State:   wal.HardState{Term: m.state.Term + 1, Vote: 3},
 		Entries: []wal.Entry{{Index: m.last() + 1, Term: m.state.Term + 1, Data: []byte("one more")}},

@@ -12,13 +12,15 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
-// badStampName is where a stamp goes that can't be read and was made anew.
-const badStampName = "STAMP.damaged"
+// corruptIdentityName is the name under which a corrupt identity file is kept after it was rebuilt.
+const corruptIdentityName = "STAMP.damaged"
 
-// rebirth makes the stamp anew where it is gone or damaged, from what the headers of the log's segments say: they name the cluster
-// and the node, in the clear. The log itself can't be read without the key that the old stamp had, so the directory is marked as one whose
-// promise is gone. why is what is wrong with the stamp, and comes back where no segment says whose the directory is.
-func (d *Dir) rebirth(opts Options, why error) (Stamp, uint64, error) {
+// rebuildIdentity replaces a missing or corrupt identity file, and returns the new identity and key. It takes
+// the cluster and node IDs from the segment headers, whose checksums need no key. The rest of the log is
+// unreadable without the old key, so the directory is marked with LostPromise.
+//
+// why is the error from reading the identity file. It is returned if no segment header names the cluster.
+func (d *Dir) rebuildIdentity(opts Options, why error) (Stamp, uint64, error) {
 	s := Stamp{SafetyOff: opts.SafetyOff, HasLog: true, Loss: storage.LostPromise}
 	h, generation, err := d.newestHeader()
 	if err != nil {
@@ -31,20 +33,21 @@ func (d *Dir) rebirth(opts Options, why error) (Stamp, uint64, error) {
 	if err := s.check(d.path, opts); err != nil {
 		return s, 0, err
 	}
-	if _, err := d.fs.Stat(d.Path(stampName)); err == nil {
-		if err := d.fs.Rename(d.Path(stampName), d.Path(badStampName)); err != nil {
-			return s, 0, fmt.Errorf("%w: renaming %s: %w", storage.ErrDisk, d.Path(stampName), err)
+	if _, err := d.fs.Stat(d.Path(identityName)); err == nil {
+		if err := d.fs.Rename(d.Path(identityName), d.Path(corruptIdentityName)); err != nil {
+			return s, 0, fmt.Errorf("%w: renaming %s: %w", storage.ErrDisk, d.Path(identityName), err)
 		}
 	}
-	if err := fsys.ReplaceFile(d.fs, d.path, whyName, fmt.Appendf(nil, "%v\n", why)); err != nil {
+	if err := fsys.ReplaceFile(d.fs, d.path, causeName, fmt.Appendf(nil, "%v\n", why)); err != nil {
 		return s, 0, err
 	}
-	key := d.draw()
-	return s, key, writeStamp(d.fs, d.path, s, key)
+	key := d.random()
+	return s, key, writeIdentityFile(d.fs, d.path, s, key)
 }
 
-// WhoseLog is whose a directory is by what its log says of itself: a stamp that is gone or damaged is made anew from that (Options.Recover). false: the
-// log doesn't say. It writes nothing and locks nothing. A nil file system is the operating system's.
+// IdentityFromLog reads the cluster ID, node ID and timeline from the newest segment header, as Options.Recover
+// does. It returns false if that header is missing or names no cluster. It neither writes nor locks. A nil
+// files means the operating system's file system.
 func WhoseLog(files fsys.FS, dir string) (Stamp, bool, error) {
 	d := unopened(files, dir)
 	h, _, err := d.newestHeader()
@@ -54,16 +57,17 @@ func WhoseLog(files fsys.FS, dir string) (Stamp, bool, error) {
 	return Stamp{Cluster: h.Cluster, Node: h.Node, History: h.History}, true, nil
 }
 
-// KnowsOthers says that a directory names other nodes than this one, among the members or the founding voters, whatever its stamp is like.
+// KnowsOthers reports whether the directory's MEMBERS or VOTERS file lists any node other than node. It does
+// not need the identity file.
 func KnowsOthers(files fsys.FS, dir string, node uint64) bool {
 	d := unopened(files, dir)
-	members, _ := d.Members() // a file that can't be read names nobody
+	members, _ := d.Members() // an unreadable file counts as empty
 	voters, _ := d.Voters()
 	ids := slices.AppendSeq(voters, maps.Keys(members))
 	return slices.ContainsFunc(ids, func(id uint64) bool { return id != node })
 }
 
-// unopened is a directory to be looked into.
+// unopened returns a Dir without a lock or an identity, for reading single files.
 func unopened(files fsys.FS, dir string) *Dir {
 	if files == nil {
 		files = fsys.Default
@@ -71,10 +75,10 @@ func unopened(files fsys.FS, dir string) *Dir {
 	return &Dir{fs: files, path: dir}
 }
 
-// newestHeader is the header of the segment that was begun last, and the newest generation that there is; nil where no segment
-// has one.
+// newestHeader returns the intact segment header with the highest number, or nil if there is none. It also
+// returns the highest generation that exists.
 func (d *Dir) newestHeader() (newest *wal.Header, generation uint32, err error) {
-	logs, err := d.logs()
+	logs, err := d.segmentPaths()
 	if err != nil {
 		return nil, 0, err
 	}
@@ -93,8 +97,8 @@ func (d *Dir) newestHeader() (newest *wal.Header, generation uint32, err error) 
 	return newest, generation, nil
 }
 
-// logs lists the segments of every generation that there is.
-func (d *Dir) logs() (map[uint32][]string, error) {
+// segmentPaths returns the paths of the segments of every existing generation, by generation number.
+func (d *Dir) segmentPaths() (map[uint32][]string, error) {
 	names, err := d.fs.List(d.path)
 	if err != nil {
 		return nil, fmt.Errorf("listing %s: %w", d.path, err)
@@ -105,7 +109,7 @@ func (d *Dir) logs() (map[uint32][]string, error) {
 		if !ok && name != wal.DirName {
 			continue
 		}
-		dir := d.fs.PathJoin(d.generation(n), wal.DirName)
+		dir := d.fs.PathJoin(d.generationDir(n), wal.DirName)
 		files, err := d.fs.List(dir)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, fmt.Errorf("listing %s: %w", dir, err)
@@ -120,9 +124,9 @@ func (d *Dir) logs() (map[uint32][]string, error) {
 	return logs, nil
 }
 
-// nextSeqOfAll is a number above those of all segments that there are.
-func (d *Dir) nextSeqOfAll() (seq uint64, err error) {
-	logs, err := d.logs()
+// nextUnusedSegment returns a segment number above all those in any generation.
+func (d *Dir) nextUnusedSegment() (seq uint64, err error) {
+	logs, err := d.segmentPaths()
 	for _, segments := range logs {
 		for _, path := range segments {
 			n, _ := wal.ParseSegmentName(d.fs.PathBase(path))

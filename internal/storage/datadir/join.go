@@ -8,21 +8,21 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
-// Joined is what the directory of a node begins with that has joined a cluster.
+// JoinInfo is the initial contents of the directory of a node that has joined a cluster.
 type Joined struct {
-	// Node is its raft id.
+	// Node is the new node's Raft ID.
 	Node uint64
-	// Cluster and History are the cluster's.
+	// Cluster and Timeline identify the cluster.
 	Cluster [16]byte
 	History uint16
-	// Voters are those that the cluster was founded with, ascending.
+	// Voters are the nodes that bootstrapped the cluster, in ascending order.
 	Voters []uint64
-	// Members are the addresses of the nodes of now, this one included.
+	// Members are the peer addresses of the current members, including the new node.
 	Members map[uint64]string
 }
 
-// Whose reads the stamp of a directory without locking it; false where it belongs to nobody. A nil file system is the operating
-// system's. Errors: ErrCorrupt, ErrVersion.
+// LookupIdentity reads a directory's identity file without locking it. It returns false if the directory is
+// empty. The errors are ErrCorrupt and ErrVersion. A nil files means the operating system's file system.
 func Whose(files fsys.FS, dir string) (Stamp, bool, error) {
 	if files == nil {
 		files = fsys.Default
@@ -31,20 +31,21 @@ func Whose(files fsys.FS, dir string) (Stamp, bool, error) {
 	if err != nil || empty {
 		return Stamp{}, false, err
 	}
-	stamp, _, err := readStamp(files, files.PathJoin(dir, stampName))
-	return stamp, err == nil, err
+	id, _, err := readIdentityFile(files, files.PathJoin(dir, identityName))
+	return id, err == nil, err
 }
 
-// Preparation is a directory that is being made for a node that joins: locked, with or without a stamp. One goroutine uses it.
+// PendingJoin is the locked directory of a node that is joining a cluster. It may not have an identity file
+// yet. It is not safe for concurrent use.
 type Preparation struct {
 	dir  *Dir
 	lock io.Closer
 }
 
-// Prepare locks a directory, and makes it where it does not exist. A nil file system is the operating system's. Errors: ErrLocked,
-// and of the disk.
+// BeginJoin creates dir if necessary and locks it, or returns ErrLocked. A nil files means the operating
+// system's file system.
 func Prepare(files fsys.FS, dir string) (*Preparation, error) {
-	p := &Preparation{dir: &Dir{fs: files, path: dir, draw: random64}}
+	p := &Preparation{dir: &Dir{fs: files, path: dir, random: random64}}
 	if files == nil {
 		p.dir.fs = fsys.Default
 	}
@@ -59,9 +60,9 @@ func Prepare(files fsys.FS, dir string) (*Preparation, error) {
 	return p, nil
 }
 
-// Finish makes it the directory of a node that has joined: Open finds it with the cluster's stamp and an empty log. The stamp is
-// written last, and makes it whole: after a crash before it, Finish is called again. Errors: ErrForeign where the directory is somebody's
-// (of this very node: nil), and of the disk.
+// Finish writes the files with which Open finds a member of the cluster with an empty log. It writes the
+// identity file last, so after a crash the caller can simply call Finish again. If an identity file exists
+// already, Finish writes nothing, and returns ErrForeign unless that file matches j.
 func (p *Preparation) Finish(j Joined) error {
 	d := p.dir
 	if old, ok, err := Whose(d.fs, d.path); err != nil || ok {
@@ -77,7 +78,7 @@ func (p *Preparation) Finish(j Joined) error {
 	if err := d.SetMembers(j.Members); err != nil {
 		return err
 	}
-	return writeStamp(d.fs, d.path, Stamp{Node: j.Node, Cluster: j.Cluster, History: j.History}, d.draw())
+	return writeIdentityFile(d.fs, d.path, Stamp{Node: j.Node, Cluster: j.Cluster, History: j.History}, d.random())
 }
 
 // Close releases the lock.

@@ -14,8 +14,8 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
-// prepare makes a directory in one go.
-func prepare(files fsys.FS, dir string, j datadir.Joined) error {
+// join calls BeginJoin, Finish and Close.
+func join(files fsys.FS, dir string, j datadir.Joined) error {
 	p, err := datadir.Prepare(files, dir)
 	if err != nil {
 		return err
@@ -28,25 +28,25 @@ var testJoined = datadir.Joined{
 	Members: map[uint64]string{1: "10.0.0.1:7000", 4: "mq4.example.org:7000"},
 }
 
-// TestPrepareDirectory: the directory of a node that has joined is opened as such, and as no other's.
-func TestPrepareDirectory(t *testing.T) {
+// After a join, the directory opens with the new node's identity, and cannot be joined as another node.
+func TestJoinCreatesTheNewNodesDirectory(t *testing.T) {
 	mem := testdisk.NewMemFS()
 	if _, ok, err := datadir.Whose(mem, "/d"); ok || err != nil {
 		t.Fatalf("before: %v, %v", ok, err)
 	}
-	for range 2 { // again, as after a crash behind it
-		if err := prepare(mem, "/d", testJoined); err != nil {
+	for range 2 { // repeat the join, as a node does after a crash
+		if err := join(mem, "/d", testJoined); err != nil {
 			t.Fatal(err)
 		}
 	}
 	other := testJoined
 	other.Node = 5
-	if err := prepare(mem, "/d", other); !errors.Is(err, storage.ErrForeign) || !strings.Contains(err.Error(), "node 4") {
+	if err := join(mem, "/d", other); !errors.Is(err, storage.ErrForeign) || !strings.Contains(err.Error(), "node 4") {
 		t.Errorf("another node: %v", err)
 	}
 	s, ok, err := datadir.Whose(mem, "/d")
 	if !ok || err != nil || s.Node != 4 || s.Cluster != testJoined.Cluster || s.History != 3 {
-		t.Errorf("stamp %+v, %v, %v", s, ok, err)
+		t.Errorf("identity %+v, %v, %v", s, ok, err)
 	}
 	d, err := datadir.Open(datadir.Options{Dir: "/d", FS: mem, Node: 4, Cluster: testJoined.Cluster})
 	if err != nil {
@@ -58,27 +58,28 @@ func TestPrepareDirectory(t *testing.T) {
 	if !slices.Equal(voters, testJoined.Voters) || !maps.Equal(members, testJoined.Members) || err != nil || err2 != nil {
 		t.Errorf("voters %v, members %v, %v, %v", voters, members, err, err2)
 	}
-	if err := prepare(mem, "/d", testJoined); !errors.Is(err, storage.ErrLocked) {
+	if err := join(mem, "/d", testJoined); !errors.Is(err, storage.ErrLocked) {
 		t.Errorf("while it is open: %v", err)
 	}
 }
 
-// TestPrepareDirectoryCrash: whatever of it survives a loss of power, the directory is whole or nobody's, and it can be made again.
-func TestPrepareDirectoryCrash(t *testing.T) {
-	whole, not := 0, 0
+// After a power loss during a join, the directory is either complete or has no identity, and the join can be
+// repeated.
+func TestJoinCanBeRepeatedAfterACrash(t *testing.T) {
+	complete, not := 0, 0
 	for seed := range uint64(400) {
 		before, step := testdisk.NewCrashDisk(), 0
 		before.Unplug(func() bool { step++; return step > int(seed%40) })
-		_ = prepare(before, "/d", testJoined)
+		_ = join(before, "/d", testJoined)
 		disk, _ := before.Crash(rand.New(rand.NewPCG(seed, 1)))
 		if _, ok, err := datadir.Whose(disk, "/d"); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
 		} else if ok {
-			whole++
+			complete++
 		} else {
 			not++
 		}
-		if err := prepare(disk, "/d", testJoined); err != nil {
+		if err := join(disk, "/d", testJoined); err != nil {
 			t.Fatalf("seed %d: again: %v", seed, err)
 		}
 		d, err := datadir.Open(datadir.Options{Dir: "/d", FS: disk, Node: 4, Cluster: testJoined.Cluster})
@@ -93,7 +94,7 @@ func TestPrepareDirectoryCrash(t *testing.T) {
 		}
 		d.Close()
 	}
-	if whole == 0 || not == 0 {
-		t.Errorf("%d whole, %d not: nothing was cut", whole, not)
+	if complete == 0 || not == 0 {
+		t.Errorf("%d complete and %d incomplete directories, want some of each", complete, not)
 	}
 }

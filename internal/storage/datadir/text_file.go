@@ -12,15 +12,15 @@ import (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// seal ends the lines of a small text file with one that has their checksum.
-func seal(lines []byte) []byte {
+// appendChecksumLine ends the lines of a small text file with a line that holds their checksum.
+func appendChecksumLine(lines []byte) []byte {
 	return fmt.Appendf(lines, "crc32c %08x\n", crc32.Checksum(lines, castagnoli))
 }
 
-// unseal is the inverse: the lines without the last one.
-func unseal(b []byte) (lines []string, ok bool) {
+// checkedLines verifies the checksum line at the end of b, and returns the lines before it.
+func checkedLines(b []byte) (lines []string, ok bool) {
 	at := bytes.LastIndex(b, []byte("crc32c "))
-	if at < 0 || !bytes.Equal(seal(bytes.Clone(b[:at])), b) {
+	if at < 0 || !bytes.Equal(appendChecksumLine(bytes.Clone(b[:at])), b) {
 		return nil, false
 	}
 	text := strings.TrimSuffix(string(b[:at]), "\n")
@@ -30,8 +30,9 @@ func unseal(b []byte) (lines []string, ok bool) {
 	return strings.Split(text, "\n"), true
 }
 
-// readSealed reads a sealed file of the directory; found is false where there is none, ok where it isn't whole.
-func (d *Dir) readSealed(name string) (lines []string, found, ok bool, err error) {
+// readCheckedLines reads a text file that ends with a checksum line. found is false if the file does not exist,
+// and ok is false if it is corrupt.
+func (d *Dir) readCheckedLines(name string) (lines []string, found, ok bool, err error) {
 	path := d.Path(name)
 	f, err := d.fs.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -43,8 +44,8 @@ func (d *Dir) readSealed(name string) (lines []string, found, ok bool, err error
 	defer f.Close()
 	b, err := io.ReadAll(io.LimitReader(f, 64<<10))
 	if err != nil {
-		return nil, true, false, nil //nolint:nilerr // what can't be read isn't whole
+		return nil, true, false, nil //nolint:nilerr // an unreadable file counts as corrupt
 	}
-	lines, ok = unseal(b)
+	lines, ok = checkedLines(b)
 	return lines, true, ok, nil
 }

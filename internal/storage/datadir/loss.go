@@ -10,15 +10,16 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
-// whyName is the file that says why a directory is marked as damaged. Nothing hangs on it.
-const whyName = "DAMAGED"
+// causeName is the file that tells operators why the directory is marked as corrupt. No decision depends on it.
+const causeName = "DAMAGED"
 
-// Why is what was found when the directory was marked, nil for a whole one. It is ErrCorrupt.
+// CorruptionCause returns an ErrCorrupt with the finding for which the directory was marked, or nil if it is
+// not marked.
 func (d *Dir) Why() error {
 	if d.Loss() == 0 {
 		return nil
 	}
-	b, err := fsys.ReadFile(d.fs, d.Path(whyName), 64<<10)
+	b, err := fsys.ReadFile(d.fs, d.Path(causeName), 64<<10)
 	text := strings.TrimPrefix(strings.TrimSpace(string(b)), storage.ErrCorrupt.Error()+": ")
 	if err != nil || text == "" {
 		text = "corruption was found earlier and hasn't been repaired yet"
@@ -26,18 +27,19 @@ func (d *Dir) Why() error {
 	return storage.Damaged(d.Loss(), fmt.Errorf("%w: %s", storage.ErrCorrupt, text))
 }
 
-// Loss is what the directory is marked with, 0 for a whole one.
+// Loss returns the directory's loss flags, which are 0 if it is intact.
 func (d *Dir) Loss() storage.Loss { return d.Stamp().Loss }
 
-// SetLost marks the directory, atomically and synced, in addition to what it is marked with; why is for people, and for
-// Why. What a leader has confirmed before was about an earlier damage, and is dropped. An error is ErrDisk.
+// MarkLoss atomically and durably adds more to the directory's loss flags, and stores why for CorruptionCause.
+// If that sets a new flag, it also removes any stored Confirmation, which covered only the earlier loss. Its
+// only error is ErrDisk.
 func (d *Dir) SetLost(more storage.Loss, why error) error {
 	d.marking.Lock()
 	defer d.marking.Unlock()
 	if d.Loss()|more == d.Loss() {
 		return nil
 	}
-	if err := fsys.ReplaceFile(d.fs, d.path, whyName, fmt.Appendf(nil, "%v\n", why)); err != nil {
+	if err := fsys.ReplaceFile(d.fs, d.path, causeName, fmt.Appendf(nil, "%v\n", why)); err != nil {
 		return err
 	}
 	path := d.fs.PathJoin(d.Path(fetchName), confirmedName)
@@ -51,7 +53,7 @@ func (d *Dir) SetLost(more storage.Loss, why error) error {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	stamp := d.stamp
-	stamp.Loss |= more
-	return d.restamp(stamp)
+	id := d.id
+	id.Loss |= more
+	return d.setIdentity(id)
 }

@@ -18,9 +18,9 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
-// TestCrashWhileHealing: power is lost behind every operation of marking a damaged directory and making it whole. A
-// start finds it marked, with all that was there, or whole, with the confirmed term and vote; never something that
-// could vote as it is (C14).
+// The power fails after each file operation of marking a directory as corrupt and installing a confirmed
+// checkpoint. Once marked, the directory is either still marked and has all its old files, or recovered with
+// the confirmed term and vote. The node can never vote from the old data (C14).
 func TestCrashWhileHealing(t *testing.T) {
 	src := newSource(t)
 	mem := vfs.NewCrashableMem()
@@ -30,7 +30,7 @@ func TestCrashWhileHealing(t *testing.T) {
 	confirmed := datadir.Confirmed{ID: src.Checkpoint.Manifest.ID, Term: want.Term, Leader: want.Vote}
 	var images, olds, news int
 	marked, switched := false, false
-	var mu sync.Mutex // Pebble has goroutines
+	var mu sync.Mutex // Pebble writes from its own goroutines
 	crash := func(op string) {
 		mu.Lock()
 		defer mu.Unlock()
@@ -38,16 +38,16 @@ func TestCrashWhileHealing(t *testing.T) {
 			images++
 			clone := dirtest.ImageOf(t, mem, uint64(images), percent)
 			o, err := dirtest.Start(clone)
-			damage := storage.Loss(0)
+			loss := storage.Loss(0)
 			if o.D != nil {
-				damage = o.D.Loss()
+				loss = o.D.Loss()
 			}
 			switch {
-			case err == nil && damage == 0 && o.L.HardState() == want && o.S.AppliedIndex() == dirtest.SourceIndex &&
+			case err == nil && loss == 0 && o.L.HardState() == want && o.S.AppliedIndex() == dirtest.SourceIndex &&
 				o.L.FirstIndex() == dirtest.SourceIndex+1:
 				news++
-			case switched, marked && damage != storage.LostPromise, !marked && err != nil:
-				t.Errorf("image %d (%s), %d %%: damage %d, error %v", images, op, percent, damage, err)
+			case switched, marked && loss != storage.LostPromise, !marked && err != nil:
+				t.Errorf("image %d (%s), %d %%: loss %d, error %v", images, op, percent, loss, err)
 			default:
 				olds++
 				if kept := dirtest.Names(t, clone); !slices.Contains(kept, wal.DirName) || !slices.Contains(kept, kv.DirName) {
@@ -67,7 +67,7 @@ func TestCrashWhileHealing(t *testing.T) {
 	}
 	marked = true
 	if why := d.Why(); !errors.Is(why, storage.ErrCorrupt) || !strings.Contains(why.Error(), "found out") {
-		t.Errorf("it is damaged since %v", why)
+		t.Errorf("the cause is %v", why)
 	}
 	if err := src.FetchConfirmed(d, confirmed); err != nil {
 		t.Fatal(err)
@@ -81,28 +81,28 @@ func TestCrashWhileHealing(t *testing.T) {
 	if c, _, ok := d.Confirmed(); ok {
 		t.Errorf("the confirmation %+v is left", c)
 	}
-	if left := dirtest.Names(t, mem); d.Why() != nil || slices.Contains(left, datadir.WhyName) {
+	if left := dirtest.Names(t, mem); d.Why() != nil || slices.Contains(left, datadir.CauseName) {
 		t.Errorf("%v, and %v is left", d.Why(), left)
 	}
 	_ = d.Close()
 	if olds < 100 || news < 20 {
-		t.Errorf("%d images were damaged, %d whole: too few", olds, news)
+		t.Errorf("%d images were corrupt, %d recovered: too few", olds, news)
 	}
 }
 
-// TestHealNot: what isn't confirmed, or was before the damage, makes nothing whole.
-func TestHealNot(t *testing.T) {
+// With LostPromise, a checkpoint is installed only if it was confirmed after the directory was marked.
+func TestLostPromiseNeedsALaterConfirmation(t *testing.T) {
 	src := newSource(t)
 	id := src.Checkpoint.Manifest.ID
 	for _, c := range []struct {
-		what   string
-		before *datadir.Confirmed // fetched with before the directory is marked
-		after  *datadir.Confirmed // … after
-		whole  bool
+		what      string
+		before    *datadir.Confirmed // confirmation of a fetch before the directory is marked
+		after     *datadir.Confirmed // confirmation of a fetch afterwards
+		recovered bool
 	}{
 		{"nothing", nil, nil, false},
 		{"not confirmed", nil, &datadir.Confirmed{}, false},
-		{"confirmed before the damage", &datadir.Confirmed{id, dirtest.SourceTerm, 2}, nil, false},
+		{"confirmed before the loss", &datadir.Confirmed{id, dirtest.SourceTerm, 2}, nil, false},
 		{"confirmed", nil, &datadir.Confirmed{id, dirtest.SourceTerm, 2}, true},
 	} {
 		mem := vfs.NewCrashableMem()
@@ -129,15 +129,16 @@ func TestHealNot(t *testing.T) {
 		}
 		fetch(c.after)
 		m, err := d.Install(dirtest.SmallLog)
-		if err != nil || (m != nil) != c.whole || (d.Loss() == 0) != c.whole {
-			t.Errorf("%s: installed %v, damage %d, %v", c.what, m, d.Loss(), err)
+		if err != nil || (m != nil) != c.recovered || (d.Loss() == 0) != c.recovered {
+			t.Errorf("%s: installed %v, loss %d, %v", c.what, m, d.Loss(), err)
 		}
 		_ = d.Close()
 	}
 }
 
-// TestConfirm: a confirmation is of one checkpoint, and of a term that can have its last entry; a damaged one is none.
-func TestConfirm(t *testing.T) {
+// A confirmation must name the fetched checkpoint, and a term no older than the checkpoint's. A corrupt one is
+// ignored.
+func TestConfirmationMustMatchItsCheckpoint(t *testing.T) {
 	src := newSource(t)
 	id := src.Checkpoint.Manifest.ID
 	mem := vfs.NewCrashableMem()
@@ -168,8 +169,7 @@ func TestConfirm(t *testing.T) {
 	}
 }
 
-// TestKnowsOthers: members or founding voters that aren't the node itself, also where the stamp or one of the lists
-// can't be read.
+// KnowsOthers finds other nodes in either list, even if the identity file or the other list is corrupt.
 func TestKnowsOthers(t *testing.T) {
 	mem := vfs.NewCrashableMem()
 	d, err := datadir.Open(datadir.Options{Dir: "/data", FS: mem, Node: 1})
@@ -194,17 +194,17 @@ func TestKnowsOthers(t *testing.T) {
 	knows(true, "a member")
 	dirtest.FlipByte(t, mem, "/data/STAMP", 30)
 	dirtest.FlipByte(t, mem, "/data/VOTERS", 0)
-	knows(true, "a member, and the rest is damaged")
+	knows(true, "a member, and the rest is corrupt")
 	dirtest.FlipByte(t, mem, "/data/MEMBERS", 0)
-	knows(false, "all is damaged")
+	knows(false, "all is corrupt")
 	if err := d.SetVoters([]uint64{1, 2, 3}); err != nil {
 		t.Fatal(err)
 	}
-	knows(true, "voters, and the members are damaged")
+	knows(true, "voters, and the members are corrupt")
 }
 
-// TestRebirth: a stamp that is gone or damaged is made anew from the segments, marked as damaged, under another key;
-// for a node that recovers only, and where they say that the directory is its own.
+// A missing or corrupt identity file is rebuilt from the segment headers, with a new key and LostPromise. That
+// happens only with Options.Recover, and only if the headers name this node.
 func TestRebirth(t *testing.T) {
 	for _, c := range []struct {
 		what string
@@ -218,7 +218,7 @@ func TestRebirth(t *testing.T) {
 			nil,
 		},
 		{
-			"damaged", func(files fsys.FS) error { dirtest.FlipByte(t, files, "/data/STAMP", 30); return nil },
+			"corrupt", func(files fsys.FS) error { dirtest.FlipByte(t, files, "/data/STAMP", 30); return nil },
 			datadir.Options{Node: 1, Recover: true},
 			nil,
 		},
@@ -258,14 +258,14 @@ func TestRebirth(t *testing.T) {
 		if err := c.do(mem); err != nil {
 			t.Fatal(err)
 		}
-		whose, ok, err := datadir.WhoseLog(mem, "/data")
+		owner, ok, err := datadir.WhoseLog(mem, "/data")
 		if want := (datadir.Stamp{Cluster: [16]byte{9}, Node: 1, History: 4}); err != nil || ok != (c.what != "no segment") ||
-			ok && whose != want {
-			t.Errorf("%s: the log is %+v's: %v, %v", c.what, whose, ok, err)
+			ok && owner != want {
+			t.Errorf("%s: the log is %+v's: %v, %v", c.what, owner, ok, err)
 		}
 		opts := c.opts
 		opts.Dir, opts.FS = "/data", mem
-		for round := range 2 { // and so it stays
+		for round := range 2 { // the second Open must give the same result
 			d, err := datadir.Open(opts)
 			if !errors.Is(err, c.want) {
 				t.Fatalf("%s: %v", c.what, err)

@@ -11,7 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
-// confirmedName is the file beside a checkpoint that is fetched, with what a leader has confirmed about it.
+// confirmedName is the file in the fetch directory that holds a leader's Confirmation.
 const confirmedName = "CONFIRMED"
 
 const (
@@ -19,17 +19,22 @@ const (
 	confirmedBytes = 44
 )
 
-// Confirmed is what makes up for a lost promise. The leader of Term has heard from a majority that doesn't count this node, after
-// this node had said that it doesn't know any more what it promised; and the checkpoint goes at least as far as the leader's
-// log went at that moment. So every entry that this node has ever acknowledged and that counts is in it. And it can't have voted in a
-// later term for anybody who could still be elected: he would have been in that term before, and so would have been one of
-// the majority, which then would have refused. With the vote for that leader nobody gets a second one.
-// With more than three voters a candidate can be outside that majority, so the leader first waits until its candidacy
-// has expired.
+// Confirmation is a leader's statement that a checkpoint can replace everything that this node may have lost:
+// its acknowledged entries and its vote (storage.LostPromise).
+//
+// After this node has reported the loss, the leader of Term confirms its leadership with a majority that does
+// not include this node. The checkpoint reaches at least to the end of the leader's log at that moment. This is
+// safe for three reasons:
+//
+//   - The checkpoint contains every entry that this node acknowledged and that is or can still be committed.
+//   - This node cannot have voted in a later term for a candidate that can still win. With three voters, such a
+//     candidate would be in the confirming majority, and would have rejected the leader's older term. With more
+//     voters it can be outside that majority, so the leader first waits until any such candidacy has expired.
+//   - The new log records a vote for Leader in Term, so this node cannot vote for a second node in that term.
 type Confirmed struct {
-	// ID is the checkpoint's.
+	// ID is the checkpoint's ID.
 	ID [16]byte
-	// Term and Leader are of the leader that confirmed it.
+	// Term and Leader identify the leader that confirmed the checkpoint.
 	Term, Leader uint64
 }
 
@@ -53,7 +58,7 @@ func decodeConfirmed(b []byte) (c Confirmed, ok bool) {
 	return c, c.Term > 0 && c.Leader > 0
 }
 
-// Confirm notes, synced, what a leader has confirmed about the checkpoint that is fetched. Call it before Finish.
+// Confirm durably stores a leader's confirmation of the checkpoint. Call it before Finish.
 func (f *Fetch) Confirm(c Confirmed) error {
 	if c.ID != f.Manifest.ID || c.Term < f.Manifest.Term {
 		return fmt.Errorf("%w: its last entry is of term %d, and the leader of term %d confirmed it", storage.ErrFetched,
@@ -62,8 +67,8 @@ func (f *Fetch) Confirm(c Confirmed) error {
 	return fsys.ReplaceFile(f.dir.fs, f.path, confirmedName, c.encode())
 }
 
-// Confirmed is what a leader has confirmed about the checkpoint that is or was being fetched, and that checkpoint's manifest; ok is
-// false where there is none. A restart goes on with it.
+// Confirmation returns the stored confirmation of the checkpoint that is being fetched or is complete, and that
+// checkpoint's manifest. ok is false if there is no valid one. A node uses it to resume after a restart.
 func (d *Dir) Confirmed() (c Confirmed, m Manifest, ok bool) {
 	path := d.Path(fetchName)
 	b, err := fsys.ReadFile(d.fs, d.fs.PathJoin(path, confirmedName), confirmedBytes)

@@ -7,16 +7,17 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
-// Start is what raft needs to know when a node starts.
+// StartInfo holds what Raft needs to know about log and state when a node starts.
 type Start struct {
-	// State is the hard state. Its Commit is raised to Applied where it was lower: what was applied was committed, and a
-	// commit index is not synced by itself.
+	// State is the log's hard state, with Commit raised to at least Applied. The stored commit index can lag,
+	// because a change of it alone is not synced, but every applied entry was committed.
 	State wal.HardState
-	// First and Last are the log's; Applied is the state's. Entries Applied+1 … State.Commit come again.
+	// First and Last are the log's bounds, and Applied is the state's applied index. The node must apply the
+	// entries from Applied+1 to State.Commit again.
 	First, Last, Applied uint64
 }
 
-// BeginLog is what Begin needs of a log; *Log is one.
+// LogBounds is the part of a [wal.Log] that CheckBounds uses.
 type BeginLog interface {
 	HardState() wal.HardState
 	FirstIndex() uint64
@@ -24,14 +25,15 @@ type BeginLog interface {
 	Path() string
 }
 
-// BeginState is what Begin needs of a state; *State is one.
+// StateBounds is the part of a [kv.State] that CheckBounds uses.
 type BeginState interface {
 	AppliedIndex() uint64
 	Path() string
 }
 
-// Begin checks log and state against each other and returns what a start needs. A log that does not reach the state's
-// applied index, or begins above the one after it, is ErrCorrupt: somebody took a part of the directory away.
+// CheckBounds checks that log and state fit together. It returns ErrCorrupt if the log ends before the applied
+// index or the commit index, or if there is a gap between the applied index and the log's first entry. Each of
+// these means that part of the directory is missing.
 func Begin(l BeginLog, s BeginState) (Start, error) {
 	start := Start{State: l.HardState(), First: l.FirstIndex(), Last: l.LastIndex(), Applied: s.AppliedIndex()}
 	if start.Applied > start.Last {

@@ -9,37 +9,38 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
-// heal installs what makes a damaged directory whole in any case: a checkpoint that is complete and confirmed by a
-// leader. Before that, nothing is removed. It returns nil where there is none yet: the directory stays marked.
-func (d *Dir) heal(opts wal.LogOptions) (*Manifest, error) {
+// installConfirmed is Install for a corrupt directory. It installs the fetched checkpoint only if that is
+// complete and confirmed by a leader, which makes up for any kind of loss. Otherwise it returns nil, and the
+// directory keeps its loss flags and all of its own files.
+func (d *Dir) installConfirmed(opts wal.LogOptions) (*Manifest, error) {
 	m, err := d.CompleteFetch()
 	if err != nil || m == nil {
 		return nil, err
 	}
-	c, about, ok := d.Confirmed()
+	c, confirmed, ok := d.Confirmed()
 	switch {
-	case ok && about.ID == m.ID:
+	case ok && confirmed.ID == m.ID:
 	case d.Loss()&storage.LostPromise == 0:
-		return nil, nil // one of any node, which package repair uses
+		return nil, nil // keep the unconfirmed checkpoint for package repair
 	default:
 		return nil, d.DropFetch()
 	}
-	seq, err := d.nextSeqOfAll()
+	seq, err := d.nextUnusedSegment()
 	if err != nil {
 		return nil, err
 	}
-	if err := d.mendVoters(m); err != nil {
+	if err := d.restoreVoters(m); err != nil {
 		return nil, err
 	}
 	if m, err = d.install(m, wal.HardState{Term: c.Term, Vote: c.Leader, Commit: m.Index}, seq, opts); err == nil {
-		err = d.forgetDamage()
+		err = d.removeCorruptionFiles()
 	}
 	return m, err
 }
 
-// forgetDamage removes what is only there to be looked at.
-func (d *Dir) forgetDamage() error {
-	for _, name := range []string{whyName, badStampName} {
+// removeCorruptionFiles removes the diagnostic files and the fetched entries that a finished recovery leaves.
+func (d *Dir) removeCorruptionFiles() error {
+	for _, name := range []string{causeName, corruptIdentityName} {
 		if err := d.fs.Remove(d.Path(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("removing %s: %w", d.Path(name), err)
 		}
@@ -50,8 +51,8 @@ func (d *Dir) forgetDamage() error {
 	return nil
 }
 
-// mendVoters writes the list of nodes anew where it is gone or damaged.
-func (d *Dir) mendVoters(m *Manifest) error {
+// restoreVoters rewrites a missing or corrupt VOTERS file from the manifest.
+func (d *Dir) restoreVoters(m *Manifest) error {
 	voters, err := d.Voters()
 	if voters != nil || err != nil && !errors.Is(err, storage.ErrCorrupt) {
 		return err

@@ -13,8 +13,9 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
-// TestBegin: what a start needs, and the parts of a directory that don't fit each other (faults 58, 61).
-func TestBegin(t *testing.T) {
+// CheckBounds raises the commit index to the applied index, and refuses a log that ends too early (faults 58,
+// 61).
+func TestCheckBoundsRefusesALogThatEndsEarly(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		last    uint64 // entries in the log
@@ -27,7 +28,7 @@ func TestBegin(t *testing.T) {
 		{"replay", 9, 7, 3, nil, 7},
 		{"commit index not synced", 9, 2, 5, nil, 5},
 		{"end of the log gone", 4, 4, 5, storage.ErrCorrupt, 0},
-		{"commit behind the end", 4, 6, 3, storage.ErrCorrupt, 0},
+		{"commit after the end", 4, 6, 3, storage.ErrCorrupt, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			d, s := dirtest.OpenState(t, vfs.NewCrashableMem(), kv.StateOptions{})
