@@ -1,4 +1,4 @@
 package repair
 
-// StretchName lets the external tests find the file of fetched entries.
-var StretchName = stretchName
+// RangeFileName lets the external tests find the file of fetched entries.
+var RangeFileName = rangeFileName

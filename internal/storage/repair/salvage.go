@@ -13,65 +13,73 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// A damaged directory may be mended without anybody's leave where it is certain that its node has lost no promise. That it may vote again then,
-// and be counted for what it acknowledged, rests on this:
+// Salvage holds the readable remains of a corrupt directory, and the entries that other nodes have sent to
+// repair it. One goroutine calls AddRange and Repair. Other methods may run concurrently with each other, but
+// not with those two.
 //
-//   - Its hard state is certain: behind the last place that can't be read there is a newer one, and behind that nothing was synced once
-//     (LogInspection.StateSound). So it votes as it would have voted.
-//   - The end of its log is certain: the last piece goes up to it, and says itself where in the log it lies (not TailLost). What is
-//     lost lies before that piece. So every entry that it has ever acknowledged, and that a later leader hasn't replaced, is in the mended log or under
-//     its base; neither ends before the old one did.
-//   - What goes before the last piece is the log's: a stretch of any log, present or past, of any node, is taken only where that log
-//     has, directly at its upper end, an entry with the index and the term that the lowest one known here has, or where the stretch's last entry is the
-//     one before that and of the same term: one leader made both. Raft's log matching says that all before
-//     such an entry is the same everywhere. So are pieces of this log that lie lower: what is left there may have been replaced in the
-//     part that is lost, and is taken only from an entry on downwards that matches.
-//   - The state is one that was applied, so it holds committed entries only, and belongs at an index c that the log reaches down to. Where a
-//     checkpoint goes beyond the log, or has another term at c, nothing that was here from c on was ever committed, or can be: the log
-//     begins empty behind c, as raft does with a snapshot. What was committed up to c is in the checkpoint.
-//   - A value that the state has left in a log segment is corrupt together with its entry. It is restored from the
-//     same entry in the mended log, and must then have the checksum that the state holds for it.
-//   - The commit index only rises, to c, and the term to that of entry c; then the vote is free, as it is in a term that the node has never heard of.
+// A directory can be repaired without a leader if its node has certainly lost no vote and no acknowledged
+// entry. The repaired node may then vote again, and its earlier acknowledgements still count, for these
+// reasons:
 //
-// What isn't certain stays LostPromise, and only a leader makes up for it (Confirmed): two of three nodes with lost tails may be the only ones
-// that had acknowledged an entry, and nobody can tell. So does what files can't say: that the disk has forgotten synced bytes at the very
-// end. The next leader finds that out as for a node that was never damaged, and so does the state, whose applied index the log has to reach.
+//   - The hard state is certain. A hard state was written after the last unreadable place, and no synced data
+//     is missing after it (LogInspection.StateCertain). So the node votes as it would have voted before.
+//   - The end of the log is certain. The last piece reaches the end and knows its own indexes (TailLost is
+//     false), so all lost data precedes it. Every entry that the node acknowledged, and that no later leader
+//     replaced, is therefore in the repaired log or at or below its base.
+//   - Earlier entries are accepted only if they match the anchor, which is the lowest entry known so far. They
+//     must come from a log that has the anchor's index and term, or end just before the anchor with an entry of
+//     the anchor's term. Raft's log matching property then guarantees that they are the right ones; see
+//     [wal.Anchor]. The same test applies to this log's own earlier pieces, because the lost part may have
+//     replaced their entries.
+//   - The state holds only committed entries, and the log reaches down to its applied index c. A checkpoint may
+//     be ahead of the log, or have a different term at c. In that case none of the log's entries from c on was
+//     or can be committed, and the log restarts empty after c, as Raft does with a snapshot. The checkpoint
+//     holds everything committed up to c.
+//   - A value that the state left in a log segment is corrupt together with its entry. It is restored from the
+//     same entry in the repaired log, and must then match the checksum that the state holds for it.
+//   - The commit index can only rise to c, and the term to that of entry c. A higher term clears the vote, as
+//     always in Raft.
 //
-// Everything is put together in a new generation, beside what is there, and one write of the stamp decides, as for a checkpoint.
-
-// Salvage is what is left of a damaged directory, and what other nodes have given to mend it. Stretch, Checkpoint and their like may be called by any
-// goroutine, but not beside Take, Drop and Mend, which one goroutine calls.
+// If the hard state or the end of the log is uncertain, the directory is marked with LostPromise and needs a
+// checkpoint that a leader has confirmed ([datadir.Confirmation]). Peers alone are not enough: two of three
+// nodes that lost the ends of their logs may be the only ones that acknowledged a committed entry, and no node
+// could tell.
+//
+// The files cannot reveal that the disk has silently dropped the last synced appends. That is detected as on
+// any other node: by the next leader, or because the log ends before the state's applied index.
 type Salvage struct {
 	dir   *datadir.Dir
-	in    *datadir.Inspection
+	found *datadir.Inspection
 	group uint16
-	// parts are where the entries of the new log come from, the highest first; all from low up to last.
+	// parts are the sources of the new log's entries, highest first. Together they cover the indexes low to
+	// last.
 	parts     []salvagePart
 	low, last uint64
-	// anchor is the lowest entry that is known: low, or the one before.
-	anchor wal.Anchor
-	unsure error // why the directory can't be mended without a leader
+	// anchor is the lowest entry whose term is known. Its index is low or low-1.
+	anchor       wal.Anchor
+	leaderReason error // why a repair without a leader is unsafe, or nil
 }
 
-// salvagePart is some consecutive entries: of a piece, or of a file of a stretch.
+// salvagePart is a run of consecutive entries. It is read from piece, or else from the file of fetched entries
+// at path.
 type salvagePart struct {
 	first, last uint64
 	piece       *wal.Piece
 	path        string
 }
 
-// Open looks into the directory, whose log and state are closed, and marks it with what it finds beyond what it is
-// marked with. look is called with the state where it can be read, as InspectOptions.State. The caller closes what is
-// returned. Errors: ErrDisk, and of a directory that can't be listed.
+// Open inspects a directory whose log and state are closed, and adds what it finds to the directory's loss
+// flags. If the state can be opened, Open passes it to look, as for InspectOptions.State. The caller must close
+// the result. Open fails with ErrDisk, or if the directory cannot be listed.
 func Open(d *datadir.Dir, group uint16, look func(*kv.State) error) (*Salvage, error) {
 	in, err := d.Inspect(group, look)
 	if err != nil {
 		return nil, err
 	}
-	s := &Salvage{dir: d, in: in, group: group, unsure: unsure(in, d.Loss())}
-	if err = s.mark(); err == nil && s.unsure == nil {
-		s.begin()
-		err = s.descend()
+	s := &Salvage{dir: d, found: in, group: group, leaderReason: needsLeader(in, d.Loss())}
+	if err = s.recordLoss(); err == nil && s.leaderReason == nil {
+		s.addLastPiece()
+		err = s.extendDown()
 	}
 	if err != nil {
 		return nil, errors.Join(err, in.Close())
@@ -79,14 +87,15 @@ func Open(d *datadir.Dir, group uint16, look func(*kv.State) error) (*Salvage, e
 	return s, nil
 }
 
-// Close closes the files that it reads.
-func (s *Salvage) Close() error { return s.in.Close() }
+// Close closes the files of the corrupt log.
+func (s *Salvage) Close() error { return s.found.Close() }
 
-// unsure says why a directory's promise may be lost; nil where it isn't.
-func unsure(in *datadir.Inspection, mark storage.Loss) error {
+// needsLeader returns the reason why the node may have lost its vote or an acknowledged entry, or nil if it has
+// not.
+func needsLeader(in *datadir.Inspection, loss storage.Loss) error {
 	log, last := in.Log, in.Log.Newest()
 	switch {
-	case mark&storage.LostPromise != 0:
+	case loss&storage.LostPromise != 0:
 		return errors.New("entries that the node has acknowledged, or its vote, may be lost")
 	case !in.StampRead || in.Voters == nil:
 		return errors.New("the identity file (STAMP) or the list of nodes can't be read")
@@ -100,40 +109,42 @@ func unsure(in *datadir.Inspection, mark storage.Loss) error {
 	return nil
 }
 
-// mark adds to the directory's marks what was found.
-func (s *Salvage) mark() error {
+// recordLoss adds the inspection's findings to the directory's loss flags.
+func (s *Salvage) recordLoss() error {
 	more := storage.Loss(0)
-	if s.unsure != nil {
+	if s.leaderReason != nil {
 		more |= storage.LostPromise
 	}
-	if !s.in.State.Opened || len(s.in.State.Damage) > 0 && s.in.State.Lost.Empty() {
+	if !s.found.State.Opened || len(s.found.State.Damage) > 0 && s.found.State.Lost.Empty() {
 		more |= storage.LostState
 	}
-	if len(s.in.Log.Damage) > 0 || !s.in.State.Lost.Empty() {
+	if len(s.found.Log.Damage) > 0 || !s.found.State.Lost.Empty() {
 		more |= storage.LostLog
 	}
-	why := s.unsure
+	why := s.leaderReason
 	if why == nil {
 		why = errors.New("the state is gone")
 	}
-	if n := len(s.in.Damage); n > 0 {
-		why = fmt.Errorf("%s: %s", s.in.Damage[n-1].Path, s.in.Damage[n-1].What)
+	if n := len(s.found.Damage); n > 0 {
+		why = fmt.Errorf("%s: %s", s.found.Damage[n-1].Path, s.found.Damage[n-1].What)
 	}
 	return s.dir.SetLost(more, why)
 }
 
-// Unsure is nil where the directory can be mended with the help of any node, or of none; otherwise it says why only a leader can help.
-func (s *Salvage) Unsure() error { return s.unsure }
+// NeedsLeader returns the reason why only a leader can repair the directory. It returns nil if the directory
+// can be repaired alone, or with data from any node.
+func (s *Salvage) Unsure() error { return s.leaderReason }
 
-// begin takes the last piece.
-func (s *Salvage) begin() {
-	p := s.in.Log.Newest()
+// addLastPiece starts the new log with the last piece, the only one that certainly belongs to it.
+func (s *Salvage) addLastPiece() {
+	p := s.found.Log.Newest()
 	s.low, s.last = p.Last()+1, p.Last()
-	s.take(salvagePart{first: p.First(), last: p.Last(), piece: p}, p.Before())
+	s.addPart(salvagePart{first: p.First(), last: p.Last(), piece: p}, p.Before())
 }
 
-// take adds a part whose entries go up to low-1, and of which the term of the one before may be known.
-func (s *Salvage) take(part salvagePart, before uint64) {
+// addPart extends the new log downwards with a part that ends at s.low-1, and lowers the anchor. before is the
+// term of the entry before the part, or 0 if it is unknown.
+func (s *Salvage) addPart(part salvagePart, before uint64) {
 	if part.first <= part.last {
 		s.parts = append(s.parts, part)
 	}
@@ -151,7 +162,7 @@ func (s *Salvage) take(part salvagePart, before uint64) {
 	}
 }
 
-// term is that of an entry of the new log, or of the anchor.
+// term returns the term of the anchor, or of an entry of the new log.
 func (s *Salvage) term(index uint64) (uint64, error) {
 	if index == s.anchor.Index {
 		return s.anchor.Term, nil
@@ -163,7 +174,7 @@ func (s *Salvage) term(index uint64) (uint64, error) {
 		if part.piece != nil {
 			return part.piece.Term(index)
 		}
-		x, err := readStretch(s.dir, part.path)
+		x, err := readRangeFile(s.dir, part.path)
 		if err != nil {
 			return 0, err
 		}
@@ -172,14 +183,15 @@ func (s *Salvage) term(index uint64) (uint64, error) {
 	return 0, fmt.Errorf("term of entry %d: %w", index, storage.ErrUnavailable)
 }
 
-// descend goes down as far as what is here allows: pieces of the log, and stretches that were fetched before.
-func (s *Salvage) descend() error {
+// extendDown extends the new log downwards as far as local data allows. It uses the earlier pieces of the
+// corrupt log, and the entries that were already fetched.
+func (s *Salvage) extendDown() error {
 	for {
 		low, anchor := s.low, s.anchor
-		for _, p := range s.in.Log.Pieces {
-			s.join(p)
+		for _, p := range s.found.Log.Pieces {
+			s.tryPiece(p)
 		}
-		if err := s.stored(); err != nil {
+		if err := s.tryFetched(); err != nil {
 			return err
 		}
 		if s.low == low && s.anchor == anchor {
@@ -188,129 +200,137 @@ func (s *Salvage) descend() error {
 	}
 }
 
-// join takes a piece of the log below, if it has the anchor, or the entry before it and that of the same term.
-func (s *Salvage) join(p *wal.Piece) {
+// tryPiece extends the new log with an earlier piece, if the piece has the anchor's term at the anchor's index
+// or just before it.
+func (s *Salvage) tryPiece(p *wal.Piece) {
 	if s.anchor.Index == 0 || p.First() > s.low-1 || p.Last() < s.low-1 {
 		return
 	}
 	for _, index := range []uint64{s.anchor.Index, s.low - 1} {
 		if term, err := p.Term(index); err == nil && index <= p.Last() && term == s.anchor.Term {
-			s.take(salvagePart{first: p.First(), last: s.low - 1, piece: p}, p.Before())
+			s.addPart(salvagePart{first: p.First(), last: s.low - 1, piece: p}, p.Before())
 			return
 		}
 	}
 }
 
-// stored takes a stretch that was fetched, if there is one that ends where it is needed.
-func (s *Salvage) stored() error {
+// tryFetched extends the new log with the file of fetched entries that ends at s.low-1, if there is one. It
+// removes that file if it is corrupt or does not match the anchor.
+func (s *Salvage) tryFetched() error {
 	names, err := s.dir.FS().List(s.dir.Path(datadir.RepairDir))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("listing %s: %w", s.dir.Path(datadir.RepairDir), err)
 	}
 	slices.Sort(names)
 	for _, name := range names {
-		if last, ok := parseStretchName(name); !ok || last != s.low-1 || s.low == 0 {
+		if last, ok := parseRangeFileName(name); !ok || last != s.low-1 || s.low == 0 {
 			continue
 		}
 		path := s.dir.FS().PathJoin(s.dir.Path(datadir.RepairDir), name)
-		x, err := readStretch(s.dir, path)
+		x, err := readRangeFile(s.dir, path)
 		if err == nil {
 			err = x.Check(s.anchor, s.low-1)
 		}
 		if err == nil {
-			s.take(salvagePart{first: x.Entries[0].Index, last: s.low - 1, path: path}, x.Before)
+			s.addPart(salvagePart{first: x.Entries[0].Index, last: s.low - 1, path: path}, x.Before)
 			return nil
 		}
 		if err := s.dir.FS().Remove(path); err != nil {
-			return fmt.Errorf("removing %s, which is of no use: %w", path, err)
+			return fmt.Errorf("removing %s, which is unusable: %w", path, err)
 		}
 	}
 	return nil
 }
 
-// Wants is what is to be asked of other nodes so that the log goes down to a state of entry floor; false where it does.
+// NextQuery returns the query for the entries that the log lacks in order to follow a state whose applied index
+// is floor. ok is false if none are lacking, or if the directory needs a leader.
 func (s *Salvage) Wants(floor uint64) (q wal.StretchQuery, ok bool) {
-	if s.unsure != nil || s.anchor.Index <= floor {
+	if s.leaderReason != nil || s.anchor.Index <= floor {
 		return q, false
 	}
 	return wal.StretchQuery{Lowest: max(floor, 1), Last: s.low - 1, Anchor: s.anchor.Index}, true
 }
 
-// Take takes a node's answer to the last Wants, durably. Errors: ErrStretch where it isn't of this log, ErrDisk, ErrFull.
+// AddRange checks a node's answer to the latest NextQuery, stores it durably, and extends the log with it. It
+// returns ErrBadRange if the entries may not belong to this log, and otherwise ErrDisk or ErrFull.
 func (s *Salvage) Take(x *wal.Stretch) error {
 	if err := x.Check(s.anchor, s.low-1); err != nil {
 		return err
 	}
-	if err := writeStretch(s.dir, x); err != nil {
+	if err := writeRangeFile(s.dir, x); err != nil {
 		return err
 	}
-	return s.descend()
+	return s.extendDown()
 }
 
-// State is the entry up to which the directory's own state goes; false where that can't be used.
+// AppliedIndex returns the applied index of the directory's own state. ok is false if that state is unusable.
 func (s *Salvage) State() (applied uint64, ok bool) {
-	return s.in.State.Applied, s.dir.Loss()&storage.LostState == 0
+	return s.found.State.Applied, s.dir.Loss()&storage.LostState == 0
 }
 
-// Floor is the entry down to which the log must go for the directory's own state; false if that can't be used. It is
-// below the state's applied index if values have to be restored from the entries that brought them.
+// Floor returns the index down to which the log must reach for the directory's own state to be kept. That is
+// the applied index, or less if corrupt values have to be restored from the entries that stored them. ok is
+// false if the state is unusable.
 func (s *Salvage) Floor() (index uint64, ok bool) {
 	index, ok = s.State()
-	if lost := s.in.State.Lost; !lost.Empty() {
+	if lost := s.found.State.Lost; !lost.Empty() {
 		index = min(index, lost.FirstEntry()-1)
 	}
 	return index, ok
 }
 
-// Needs is the least entry up to which a checkpoint has to go that the log is to follow on.
+// MinCheckpointIndex returns the lowest applied index of a checkpoint that the log can follow.
 func (s *Salvage) Needs() uint64 { return max(s.anchor.Index, 1) }
 
-// Whole reports that there is all that Mend needs, without a checkpoint: the own state and all entries behind it, or all entries there ever were.
+// Complete reports whether Repair can succeed without a checkpoint. That requires the directory's own state and
+// all entries after its Floor, or else all entries from index 1.
 func (s *Salvage) Whole() bool {
 	floor, ok := s.Floor()
-	return s.unsure == nil && (s.anchor.Index == 0 || ok && s.anchor.Index <= floor)
+	return s.leaderReason == nil && (s.anchor.Index == 0 || ok && s.anchor.Index <= floor)
 }
 
-// footing is what a mended log stands on: the entry before its first one, its last one (the same: it is empty), its hard state, and the entry up to which the state goes.
-type footing struct {
+// repairPlan describes the repaired generation. Its log holds the entries after base up to last, and the hard
+// state hard. Its state has applied the entries up to applied.
+type repairPlan struct {
 	base    wal.Anchor
 	last    uint64
 	hard    wal.HardState
 	applied uint64
 }
 
-// stand says how the log goes on behind a checkpoint, or behind the own state where m is nil. Errors: ErrFetched.
-func (s *Salvage) stand(m *datadir.Manifest) (footing, error) {
-	f := footing{base: s.anchor, last: s.last, hard: s.in.Log.State}
+// plan decides how the new log follows the checkpoint m, or the directory's own state if m is nil. It returns
+// ErrFetched if the checkpoint does not fit the log.
+func (s *Salvage) plan(m *datadir.Manifest) (repairPlan, error) {
+	p := repairPlan{base: s.anchor, last: s.last, hard: s.found.Log.State}
 	if m == nil {
-		f.applied, _ = s.State()
+		p.applied, _ = s.State()
 		if s.dir.Loss()&storage.LostState != 0 {
-			f.applied = 0
+			p.applied = 0
 		}
-		f.hard.Commit = max(f.hard.Commit, f.applied)
-		return f, nil
+		p.hard.Commit = max(p.hard.Commit, p.applied)
+		return p, nil
 	}
-	f.applied = m.Index
+	p.applied = m.Index
 	if m.Index < s.Needs() && !mutant.On(mutant.StateBelowLog) {
-		return f, fmt.Errorf("%w: it goes up to entry %d, and the remaining log begins after %d",
+		return p, fmt.Errorf("%w: it goes up to entry %d, and the remaining log begins after %d",
 			storage.ErrFetched, m.Index, s.anchor.Index)
 	}
 	if m.Index <= s.last && !mutant.On(mutant.StateBelowLog) {
 		switch term, err := s.term(m.Index); {
 		case err != nil:
-			return f, err
-		case term != m.Term && m.Index <= f.hard.Commit:
-			return f, fmt.Errorf("%w: its last entry, %d, is of term %d, and here one of term %d was committed",
+			return p, err
+		case term != m.Term && m.Index <= p.hard.Commit:
+			return p, fmt.Errorf("%w: its last entry, %d, is of term %d, and here one of term %d was committed",
 				storage.ErrFetched, m.Index, m.Term, term)
 		case term != m.Term:
-			f.base, f.last = wal.Anchor{Index: m.Index, Term: m.Term}, m.Index
+			p.base, p.last = wal.Anchor{Index: m.Index, Term: m.Term}, m.Index
 		}
 	} else if m.Index > s.last {
-		f.base, f.last = wal.Anchor{Index: m.Index, Term: m.Term}, m.Index
+		p.base, p.last = wal.Anchor{Index: m.Index, Term: m.Term}, m.Index
 	}
-	if m.Term > f.hard.Term {
-		f.hard.Term, f.hard.Vote = m.Term, 0
+	if m.Term > p.hard.Term {
+		p.hard.Term, p.hard.Vote = m.Term, 0
 	}
-	f.hard.Commit = max(f.hard.Commit, m.Index)
-	return f, nil
+	p.hard.Commit = max(p.hard.Commit, m.Index)
+	return p, nil
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// The faults of mending are found by a test each, in a process of its own.
+// Each mutant of the repair must fail the test that guards its rule. The test runs in a child process.
 func TestMendFindsMutants(t *testing.T) {
 	if !mutant.Enabled {
 		t.Skip("only with -tags mutants")

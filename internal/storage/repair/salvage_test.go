@@ -22,23 +22,25 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
-// patient is a node's directory in memory, and where in it each entry lies. All patients of a test have the same history.
-type patient struct {
+// testNode is a node's directory in memory, with the position of each entry. Nodes that are created with the
+// same arguments have the same log.
+type testNode struct {
 	t      *testing.T
 	fs     *vfs.MemFS
 	d      *datadir.Dir
 	s      *repair.Salvage
-	places map[uint64][]batchAt // of each entry, every time that it was appended
+	places map[uint64][]batchAt // positions of each entry, one for every time that its index was appended
 	want   map[uint64]wal.Entry
 	last   uint64
 	hard   wal.HardState
 }
 
-// newPatient makes a directory with entries up to last, one in each append, of term 3 and, from change on, 4; before there were as many
-// as stale of term 3 from change on. The state has the entries up to applied.
-func newPatient(t *testing.T, last, applied, change, stale uint64) *patient {
+// newTestNode creates a directory with the entries 1 to last, one per append. The entries have term 3 below
+// index change, and term 4 from there on. The latter replace stale entries of term 3. The state has applied the
+// entries up to applied.
+func newTestNode(t *testing.T, last, applied, change, stale uint64) *testNode {
 	t.Helper()
-	p := &patient{
+	p := &testNode{
 		t: t, fs: vfs.NewCrashableMem(), places: map[uint64][]batchAt{}, want: map[uint64]wal.Entry{},
 		last: last,
 	}
@@ -95,8 +97,8 @@ func newPatient(t *testing.T, last, applied, change, stale uint64) *patient {
 	return p
 }
 
-// apply brings a state up to an entry: each puts a key.
-func (p *patient) apply(s *kv.State, to uint64) {
+// apply applies the entries up to to. Each one stores a key.
+func (p *testNode) apply(s *kv.State, to uint64) {
 	b := s.NewBatch()
 	for i := s.AppliedIndex() + 1; i <= to; i++ {
 		b.Put(fmt.Appendf(nil, "\x00\x00%04d", i), p.want[i].Data)
@@ -106,8 +108,8 @@ func (p *patient) apply(s *kv.State, to uint64) {
 	}
 }
 
-// lose damages what was appended for entries, at its newest place.
-func (p *patient) lose(from, to uint64) *patient {
+// lose corrupts the latest append of each entry in the range.
+func (p *testNode) lose(from, to uint64) *testNode {
 	for i := from; i <= to; i++ {
 		at := p.places[i][len(p.places[i])-1]
 		dirtest.FlipByte(p.t, p.fs, "/data/log/"+wal.SegmentName(at.seq), at.start+batchHeaderSize+9)
@@ -115,15 +117,15 @@ func (p *patient) lose(from, to uint64) *patient {
 	return p
 }
 
-func (p *patient) loseState() *patient {
+func (p *testNode) loseState() *testNode {
 	if err := p.fs.RemoveAll("/data/state"); err != nil {
 		p.t.Fatal(err)
 	}
 	return p
 }
 
-// examine marks the directory and looks into it.
-func (p *patient) examine(files fsys.FS, mark storage.Loss) error {
+// examine sets the directory's loss flags and opens it for repair.
+func (p *testNode) examine(files fsys.FS, mark storage.Loss) error {
 	var err error
 	if p.d, err = datadir.Open(datadir.Options{Dir: "/data", FS: files, Node: 1}); err == nil {
 		p.t.Cleanup(func() { p.d.Close() })
@@ -138,8 +140,9 @@ func (p *patient) examine(files fsys.FS, mark storage.Loss) error {
 	return err
 }
 
-// helpedBy makes what one node that recovers asks of others, once, and mends it if that is enough.
-func (p *patient) helpedBy(others ...*patient) (done *repair.Mended, err error) {
+// helpedBy fetches entries and checkpoints from the others, as a recovering node does, and then tries the
+// repair.
+func (p *testNode) helpedBy(others ...*testNode) (done *repair.Mended, err error) {
 	descend := func(floor uint64) {
 		for more := true; more; {
 			more = false
@@ -180,8 +183,9 @@ func (p *patient) helpedBy(others ...*patient) (done *repair.Mended, err error) 
 	return p.s.Mend(dirtest.SmallLog)
 }
 
-// whole opens the mended directory as a start does, and compares everything.
-func (p *patient) whole(files fsys.FS) error {
+// checkRepaired opens the directory as a starting node does, and compares its log and state with the expected
+// ones.
+func (p *testNode) checkRepaired(files fsys.FS) error {
 	o, err := dirtest.Start(files)
 	defer func() { o.Close() }()
 	if err != nil {
@@ -213,12 +217,12 @@ func (p *patient) whole(files fsys.FS) error {
 	return nil
 }
 
-// TestMend: directories that are damaged in different places make each other whole without a leader; where a promise may be lost, nothing
-// makes them whole (faults 48, 59; C14).
+// Directories that are corrupt in different places repair each other without a leader. A directory that may
+// have lost a vote or an acknowledged entry is not repaired (faults 48, 59; C14).
 func TestMend(t *testing.T) {
 	const last = 60
-	sound := func(applied uint64) *patient { return newPatient(t, last, applied, 30, 0) }
-	vote := func(p *patient) *patient {
+	intact := func(applied uint64) *testNode { return newTestNode(t, last, applied, 30, 0) }
+	vote := func(p *testNode) *testNode {
 		d, l, err := dirtest.OpenDirLog(p.fs, dirtest.SmallLog)
 		if err == nil {
 			p.hard.Term++
@@ -232,22 +236,33 @@ func TestMend(t *testing.T) {
 	}
 	for _, c := range []struct {
 		name  string
-		nodes []*patient
-		want  string // of each: l mended alone, o with the others, - not
+		nodes []*testNode
+		want  string // one letter per node: l if repaired locally, o if with the others' help, - if not at all
 	}{
-		{"a hole below the state", []*patient{sound(40).lose(10, 12)}, "l"},
-		{"several holes below the state", []*patient{sound(55).lose(10, 12).lose(20, 20).lose(30, 31)}, "l"},
-		{"holes above the states", []*patient{sound(10).lose(20, 25), sound(10).lose(40, 45)}, "oo"},
-		{"a state, and a hole", []*patient{sound(10).loseState().lose(1, 3), sound(50).lose(20, 25)}, "ol"},
-		{"both states, the logs go back to the first entry", []*patient{sound(10).loseState(), sound(10).loseState()}, "ll"},
-		{"both states, and holes", []*patient{sound(10).loseState().lose(10, 20), sound(10).loseState().lose(30, 40)}, "oo"},
-		{"helical", []*patient{sound(5).loseState().lose(10, 20), sound(5).loseState().lose(30, 40), sound(25).lose(45, 50)}, "ooo"},
-		{"holes side by side", []*patient{sound(10).lose(20, 25), sound(10).lose(26, 27)}, "oo"},
-		{"holes side by side, the other way round", []*patient{sound(10).lose(26, 27), sound(10).lose(20, 25)}, "oo"},
-		{"holes side by side, where a term begins", []*patient{sound(10).lose(27, 29), sound(10).lose(30, 31)}, "--"},
-		{"the same hole", []*patient{sound(10).lose(20, 25), sound(10).lose(22, 23)}, "--"},
-		{"the end is lost", []*patient{sound(40).lose(58, 60), sound(40)}, "-l"},
-		{"a vote behind a lost end", []*patient{vote(sound(40)).lose(55, 60), sound(40)}, "-l"},
+		{"a hole below the state", []*testNode{intact(40).lose(10, 12)}, "l"},
+		{"several holes below the state", []*testNode{intact(55).lose(10, 12).lose(20, 20).lose(30, 31)}, "l"},
+		{"holes above the states", []*testNode{intact(10).lose(20, 25), intact(10).lose(40, 45)}, "oo"},
+		{"a state, and a hole", []*testNode{intact(10).loseState().lose(1, 3), intact(50).lose(20, 25)}, "ol"},
+		{
+			"both states, the logs go back to the first entry",
+			[]*testNode{intact(10).loseState(), intact(10).loseState()},
+			"ll",
+		},
+		{
+			"both states, and holes",
+			[]*testNode{intact(10).loseState().lose(10, 20), intact(10).loseState().lose(30, 40)},
+			"oo",
+		},
+		{"each node lacks a different part", []*testNode{
+			intact(5).loseState().lose(10, 20),
+			intact(5).loseState().lose(30, 40), intact(25).lose(45, 50),
+		}, "ooo"},
+		{"holes side by side", []*testNode{intact(10).lose(20, 25), intact(10).lose(26, 27)}, "oo"},
+		{"holes side by side, the other way round", []*testNode{intact(10).lose(26, 27), intact(10).lose(20, 25)}, "oo"},
+		{"holes side by side, where a term begins", []*testNode{intact(10).lose(27, 29), intact(10).lose(30, 31)}, "--"},
+		{"the same hole", []*testNode{intact(10).lose(20, 25), intact(10).lose(22, 23)}, "--"},
+		{"the end is lost", []*testNode{intact(40).lose(58, 60), intact(40)}, "-l"},
+		{"a vote after a lost end", []*testNode{vote(intact(40)).lose(55, 60), intact(40)}, "-l"},
 	} {
 		for _, p := range c.nodes {
 			if err := p.examine(p.fs, storage.LostLog); err != nil {
@@ -268,9 +283,9 @@ func TestMend(t *testing.T) {
 			if got = append(got, was); err != nil {
 				t.Errorf("%s, node %d: %v", c.name, i+1, err)
 			}
-			unsure := p.s.Unsure()
-			if was == '-' && (unsure != nil) != (p.d.Loss()&storage.LostPromise != 0) {
-				t.Errorf("%s, node %d: %v, marked with %d", c.name, i+1, unsure, p.d.Loss())
+			reason := p.s.Unsure()
+			if was == '-' && (reason != nil) != (p.d.Loss()&storage.LostPromise != 0) {
+				t.Errorf("%s, node %d: %v, marked with %d", c.name, i+1, reason, p.d.Loss())
 			}
 		}
 		if string(got) != c.want {
@@ -280,7 +295,7 @@ func TestMend(t *testing.T) {
 		for i, p := range c.nodes {
 			if p.s.Close(); got[i] != '-' {
 				p.d.Close()
-				if err := p.whole(p.fs); err != nil {
+				if err := p.checkRepaired(p.fs); err != nil {
 					t.Errorf("%s, node %d: %v", c.name, i+1, err)
 				}
 			}
@@ -288,40 +303,40 @@ func TestMend(t *testing.T) {
 	}
 }
 
-// TestMendReplaced: what a lost part had replaced in the piece before it isn't taken, whatever it says; nor is it believed where
-// nobody can say (log matching).
+// The lost part of the log replaced entries at the end of the piece before it. Those stale entries are never
+// used, and the repair does not finish if no node has their replacements.
 func TestMendReplaced(t *testing.T) {
-	broken := func() *patient { return newPatient(t, 40, 10, 20, 6).lose(20, 29) }
+	broken := func() *testNode { return newTestNode(t, 40, 10, 20, 6).lose(20, 29) }
 	for _, c := range []struct {
-		name   string
-		helper *patient
-		mended bool
+		name     string
+		helper   *testNode
+		repaired bool
 	}{
-		{"all of it", newPatient(t, 40, 10, 20, 0), true},
-		{"from where they agree", newPatient(t, 40, 5, 20, 0).lose(11, 18), true},
-		{"only what was replaced", newPatient(t, 40, 5, 20, 0).lose(11, 22), false},
+		{"all of it", newTestNode(t, 40, 10, 20, 0), true},
+		{"from where they agree", newTestNode(t, 40, 5, 20, 0).lose(11, 18), true},
+		{"only what was replaced", newTestNode(t, 40, 5, 20, 0).lose(11, 22), false},
 	} {
 		p := broken()
 		if err := errors.Join(p.examine(p.fs, storage.LostLog), c.helper.examine(c.helper.fs, storage.LostLog)); err != nil {
 			t.Fatal(err)
 		}
 		done, err := p.helpedBy(c.helper)
-		if err != nil || (done != nil) != c.mended {
+		if err != nil || (done != nil) != c.repaired {
 			t.Errorf("%s: %+v, %v", c.name, done, err)
 		}
 		if p.s.Close(); done != nil {
 			p.d.Close()
-			if err := p.whole(p.fs); err != nil {
+			if err := p.checkRepaired(p.fs); err != nil {
 				t.Errorf("%s: %v", c.name, err)
 			}
 		}
 	}
 }
 
-// TestMendOnlyTheSameLog: entries are taken only where they go on with the entry that is here.
+// Fetched entries are accepted only if they match the anchor.
 func TestMendOnlyTheSameLog(t *testing.T) {
-	p := newPatient(t, 40, 10, 20, 0).lose(22, 25) // term 4
-	other := newPatient(t, 40, 10, 41, 0)          // term 3 all over: another history
+	p := newTestNode(t, 40, 10, 20, 0).lose(22, 25) // term 4
+	other := newTestNode(t, 40, 10, 41, 0)          // term 3 throughout, so a different log
 	if err := errors.Join(p.examine(p.fs, storage.LostLog), other.examine(other.fs, storage.LostLog)); err != nil {
 		t.Fatal(err)
 	}
@@ -336,7 +351,7 @@ func TestMendOnlyTheSameLog(t *testing.T) {
 	if err := p.s.Take(&x); !errors.Is(err, wal.ErrStretch) {
 		t.Errorf("entries of another log: %v", err)
 	}
-	same := newPatient(t, 40, 10, 20, 0)
+	same := newTestNode(t, 40, 10, 20, 0)
 	if err := same.examine(same.fs, storage.LostLog); err != nil {
 		t.Fatal(err)
 	}
@@ -360,7 +375,7 @@ func TestMendOnlyTheSameLog(t *testing.T) {
 		}
 	}
 	if z, err := wal.DecodeStretch(x.AppendTo(nil)); err != nil || p.s.Take(&z) != nil || !p.s.Whole() {
-		t.Errorf("the right ones aren't taken: %v", err)
+		t.Errorf("the right ones aren't accepted: %v", err)
 	}
 	b := x.AppendTo(nil)
 	for n := range b {
@@ -370,15 +385,16 @@ func TestMendOnlyTheSameLog(t *testing.T) {
 	}
 }
 
-// TestMendStateFits: a checkpoint is taken only where the log goes on behind it, or can't have anything that counts.
+// A checkpoint is accepted only if the log continues after it, or if none of the log's later entries can be
+// committed.
 func TestMendStateFits(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		at      uint64
 		term    uint64
 		fits    bool
-		first   uint64 // of the log behind it
-		lastly  uint64
+		first   uint64 // first index of the repaired log
+		last    uint64
 		newTerm bool
 	}{
 		{"below the log", 25, 4, false, 0, 0, false},
@@ -389,8 +405,8 @@ func TestMendStateFits(t *testing.T) {
 		{"another entry there, which was never committed", 35, 7, true, 36, 35, true},
 		{"another entry where one was committed", 31, 7, false, 0, 0, false},
 	} {
-		p := newPatient(t, 40, 31, 20, 0).loseState().lose(22, 30)
-		helper := newPatient(t, 50, c.at, 20, 0)
+		p := newTestNode(t, 40, 31, 20, 0).loseState().lose(22, 30)
+		helper := newTestNode(t, 50, c.at, 20, 0)
 		if err := errors.Join(p.examine(p.fs, storage.LostLog), helper.examine(helper.fs, storage.LostLog)); err != nil {
 			t.Fatal(err)
 		}
@@ -420,7 +436,7 @@ func TestMendStateFits(t *testing.T) {
 			if c.newTerm {
 				want.Term, want.Vote = c.term, 0
 			}
-			if h := o.L.HardState(); o.L.FirstIndex() != c.first || o.L.LastIndex() != c.lastly || o.S.AppliedIndex() != c.at ||
+			if h := o.L.HardState(); o.L.FirstIndex() != c.first || o.L.LastIndex() != c.last || o.S.AppliedIndex() != c.at ||
 				h != want {
 				t.Errorf("%s: log of %d to %d, state of %d, %+v; want %+v", c.name, o.L.FirstIndex(), o.L.LastIndex(),
 					o.S.AppliedIndex(), h, want)
@@ -430,17 +446,17 @@ func TestMendStateFits(t *testing.T) {
 	}
 }
 
-// TestCrashWhileMending: power is lost behind every operation of a mend with fetched entries and a fetched state. A start finds the directory marked, with
-// all that was there, or whole (faults 37 to 43, 59; C14).
+// The power fails after each file operation of a repair with fetched entries or a fetched state. The directory
+// is then either still marked and has all its old files, or fully repaired (faults 37 to 43, 59; C14).
 func TestCrashWhileMending(t *testing.T) {
 	for name, state := range map[string]bool{"own state": true, "another's state": false} {
-		p, helper := newPatient(t, 60, 10, 30, 0).lose(20, 25), newPatient(t, 60, 50, 30, 0)
+		p, helper := newTestNode(t, 60, 10, 30, 0).lose(20, 25), newTestNode(t, 60, 50, 30, 0)
 		if !state {
 			p.loseState()
 		}
 		var images, olds, news int
 		marked, switched := false, false
-		var mu sync.Mutex // Pebble has goroutines
+		var mu sync.Mutex // Pebble writes from its own goroutines
 		fs := &testdisk.WatchedFS{FS: p.fs}
 		crash := func(op string) {
 			mu.Lock()
@@ -453,13 +469,13 @@ func TestCrashWhileMending(t *testing.T) {
 					t.Errorf("%s, image %d (%s): %v", name, images, op, err)
 					continue
 				}
-				damage := d.Loss()
+				loss := d.Loss()
 				d.Close()
 				switch kept := dirtest.Names(t, clone); {
-				case damage == 0 && p.whole(clone) == nil:
+				case loss == 0 && p.checkRepaired(clone) == nil:
 					news++
-				case switched, marked && damage == 0:
-					t.Errorf("%s, image %d (%s), %d %%: damage %d: %v", name, images, op, percent, damage, p.whole(clone))
+				case switched, marked && loss == 0:
+					t.Errorf("%s, image %d (%s), %d %%: loss %d: %v", name, images, op, percent, loss, p.checkRepaired(clone))
 				case !slices.Contains(kept, wal.DirName), state && !slices.Contains(kept, kv.DirName):
 					t.Errorf("%s, image %d (%s), %d %%: %v is left of what was there", name, images, op, percent, kept)
 				default:
@@ -482,14 +498,14 @@ func TestCrashWhileMending(t *testing.T) {
 			t.Errorf("%s: %v is left", name, left)
 		}
 		if olds < 40 || news < 8 {
-			t.Errorf("%s: %d images were damaged, %d whole: too few", name, olds, news)
+			t.Errorf("%s: %d images were corrupt, %d recovered: too few", name, olds, news)
 		}
 	}
 }
 
-// TestMendFullDisk: where there is no room for a mend, everything stays as it is, and it is done when there is.
-func TestMendFullDisk(t *testing.T) {
-	p := newPatient(t, 60, 40, 30, 0).lose(10, 12)
+// A repair on a full disk changes nothing, and succeeds once there is space.
+func TestRepairOnFullDiskChangesNothing(t *testing.T) {
+	p := newTestNode(t, 60, 40, 30, 0).lose(10, 12)
 	fs := &testdisk.FailingDisk{FS: p.fs}
 	if err := p.examine(fs, storage.LostLog); err != nil {
 		t.Fatal(err)
@@ -497,7 +513,7 @@ func TestMendFullDisk(t *testing.T) {
 	fs.OnWrite = fmt.Errorf("writing: %w", syscall.ENOSPC)
 	for range 2 {
 		if done, err := p.s.Mend(dirtest.SmallLog); done != nil || !errors.Is(err, storage.ErrFull) {
-			t.Fatalf("without room: %+v, %v", done, err)
+			t.Fatalf("on a full disk: %+v, %v", done, err)
 		}
 		if left := dirtest.Names(t, p.fs); p.d.Loss() != storage.LostLog || !slices.Contains(left, wal.DirName) ||
 			slices.Contains(left, "gen-00000001") {
@@ -506,19 +522,19 @@ func TestMendFullDisk(t *testing.T) {
 	}
 	fs.OnWrite = nil
 	if done, err := p.s.Mend(dirtest.SmallLog); done == nil || err != nil {
-		t.Fatalf("with room: %+v, %v", done, err)
+		t.Fatalf("with space: %+v, %v", done, err)
 	}
 	p.s.Close()
 	p.d.Close()
-	if err := p.whole(p.fs); err != nil {
+	if err := p.checkRepaired(p.fs); err != nil {
 		t.Error(err)
 	}
 }
 
-// TestMendResumes: what was fetched before the process died is used again, unless it was damaged since.
-func TestMendResumes(t *testing.T) {
-	for _, damaged := range []bool{false, true} {
-		p, helper := newPatient(t, 60, 10, 30, 0).lose(20, 25), newPatient(t, 60, 10, 30, 0)
+// Entries that were fetched before a restart are reused, unless their file is corrupt.
+func TestRepairReusesFetchedEntries(t *testing.T) {
+	for _, corrupt := range []bool{false, true} {
+		p, helper := newTestNode(t, 60, 10, 30, 0).lose(20, 25), newTestNode(t, 60, 10, 30, 0)
 		if err := errors.Join(p.examine(p.fs, storage.LostLog), helper.examine(helper.fs, storage.LostLog)); err != nil {
 			t.Fatal(err)
 		}
@@ -527,22 +543,23 @@ func TestMendResumes(t *testing.T) {
 		if err = errors.Join(err, p.s.Take(&x), p.s.Close(), p.d.Close()); err != nil {
 			t.Fatal(err)
 		}
-		if damaged {
-			dirtest.FlipByte(t, p.fs, "/data/mend/"+repair.StretchName(q.Last), 40)
+		if corrupt {
+			dirtest.FlipByte(t, p.fs, "/data/mend/"+repair.RangeFileName(q.Last), 40)
 		}
-		if err := p.examine(p.fs, storage.LostLog); err != nil || p.s.Whole() == damaged {
-			t.Errorf("damaged: %v; whole: %v, %v", damaged, p.s.Whole(), err)
+		if err := p.examine(p.fs, storage.LostLog); err != nil || p.s.Whole() == corrupt {
+			t.Errorf("corrupt: %v; complete: %v, %v", corrupt, p.s.Whole(), err)
 		}
 	}
 }
 
-// TestMendKeepsFetched: a checkpoint of any node that was fetched before the process died stays, unless a promise is lost.
-func TestMendKeepsFetched(t *testing.T) {
+// An unconfirmed checkpoint that was fetched before a restart is kept, unless the directory is marked with
+// LostPromise.
+func TestUnconfirmedCheckpointIsKeptUnlessAPromiseIsLost(t *testing.T) {
 	for mark, kept := range map[storage.Loss]bool{
 		storage.LostLog: true, storage.LostState: true,
 		storage.LostLog | storage.LostPromise: false,
 	} {
-		p, helper := newPatient(t, 40, 31, 20, 0), newPatient(t, 50, 35, 20, 0)
+		p, helper := newTestNode(t, 40, 31, 20, 0), newTestNode(t, 50, 35, 20, 0)
 		if err := errors.Join(p.examine(p.fs, mark), helper.examine(helper.fs, storage.LostLog)); err != nil {
 			t.Fatal(err)
 		}
@@ -563,10 +580,10 @@ func TestMendKeepsFetched(t *testing.T) {
 	}
 }
 
-// TestOffersCertainOnly: a damaged node offers its state only where the term of its last entry is certain.
-func TestOffersCertainOnly(t *testing.T) {
-	// What was lost had replaced entry 24 in the piece that is left of before, and was applied.
-	p := newPatient(t, 40, 24, 20, 6).lose(20, 26)
+// A corrupt node offers its state only if the term of the last applied entry is certain.
+func TestStateWithUncertainTermIsNotOffered(t *testing.T) {
+	// The applied entry 24 is lost. The earlier piece still has the stale entry 24 that it replaced.
+	p := newTestNode(t, 40, 24, 20, 6).lose(20, 26)
 	if err := p.examine(p.fs, storage.LostLog); err != nil {
 		t.Fatal(err)
 	}

@@ -73,14 +73,14 @@ func TestNodesWithDifferentCorruptValuesRepairEachOther(t *testing.T) {
 	second, closeSecond := salvage(t, disks[1])
 	for _, s := range []*repair.Salvage{first, second} {
 		if done, err := s.Mend(dirtest.SmallLog); done != nil || err != nil || s.Offers() != 0 {
-			t.Fatalf("alone: mended %+v, %v; offers the state of entry %d", done, err, s.Offers())
+			t.Fatalf("alone: repaired %+v, %v; offers the state of entry %d", done, err, s.Offers())
 		}
 	}
 	takeEntries(t, first, second)
 	takeEntries(t, second, first)
 	for _, s := range []*repair.Salvage{first, second} {
 		if done, err := s.Mend(dirtest.SmallLog); done == nil || done.Applied != 12 || err != nil {
-			t.Fatalf("mended %+v, %v", done, err)
+			t.Fatalf("repaired %+v, %v", done, err)
 		}
 	}
 	closeFirst()
@@ -97,8 +97,8 @@ func TestCorruptValueBelowEveryLogNeedsACheckpoint(t *testing.T) {
 	other, otherDone := salvage(t, withCorruptValue(t, 0, true))
 	defer otherDone()
 	takeEntries(t, s, other)
-	if mended, err := s.Mend(dirtest.SmallLog); mended != nil || err != nil {
-		t.Errorf("mended %+v, %v", mended, err)
+	if repaired, err := s.Mend(dirtest.SmallLog); repaired != nil || err != nil {
+		t.Errorf("repaired %+v, %v", repaired, err)
 	}
 }
 
@@ -110,21 +110,21 @@ func TestPowerLossWhileValuesAreRestored(t *testing.T) {
 	watched := &testdisk.WatchedFS{FS: disk}
 	s, done := salvage(t, watched)
 	takeEntries(t, s, other)
-	var mu sync.Mutex // Pebble has goroutines
+	var mu sync.Mutex // Pebble writes from its own goroutines
 	var images []*testdisk.CrashDisk
 	watched.After = func(string) {
 		mu.Lock()
 		defer mu.Unlock()
 		images = append(images, disk.CrashKeeping(50, rng))
 	}
-	if mended, err := s.Mend(dirtest.SmallLog); mended == nil {
+	if repaired, err := s.Mend(dirtest.SmallLog); repaired == nil {
 		t.Fatal(err)
 	}
 	done()
 	for _, image := range images {
 		s, done := salvage(t, image)
 		takeEntries(t, s, other)
-		if mended, err := s.Mend(dirtest.SmallLog); mended == nil {
+		if repaired, err := s.Mend(dirtest.SmallLog); repaired == nil {
 			t.Fatal(err)
 		}
 		done()
