@@ -2,34 +2,35 @@ package kv
 
 import "unsafe"
 
-// Batch collects changes of a State; reuse it after Apply, which empties it. Later changes win over earlier ones. Not
-// safe for concurrent use.
+// Batch collects changes to a State. Later changes override earlier ones. Apply empties the batch, so that it
+// can be reused. It is not safe for concurrent use.
 type Batch struct {
 	ops      []operation
-	data     []byte // keys and values, one behind the other
+	data     []byte // keys and copied values, concatenated
 	sources  []source
-	current  int // position in sources of the current entry; values that it has joined follow
+	current  int // index in sources of the current entry; its joined values follow it
 	borrowed int // bytes of the values that are in sources instead of data
 }
 
-// operation is one change; key and value are lengths.
+// operation is one change. key and value are lengths in bytes.
 type operation struct {
 	kind       operationKind
 	key, value int
-	// source is the position in Batch.sources, counted from 1, of the source that holds the value at offset. If it is 0,
-	// the value follows the key in Batch.data.
+	// If source is above 0, the value lies at offset in Batch.sources[source-1]. Otherwise it follows the key
+	// in Batch.data.
 	source, offset int
 }
 
 // source is memory that values are borrowed from: the data of a log entry, or a value that was joined from several.
 type source struct {
 	data   []byte
-	entry  Piece   // all of data, if that is an entry
-	pieces []Piece // of a joined value
+	entry  Piece   // describes all of data, if data is an entry
+	pieces []Piece // the origins of data, if it is a joined value
 }
 
-// Piece says that the Length bytes at offset At of a joined value are those at Offset in the data of the log entry
-// Index, Term. It is an alias, so that callers can declare the same type without importing this package.
+// Piece records that the Length bytes at offset At of a joined value are a copy of those at Offset in the data
+// of the log entry (Index, Term). It is an alias, so that callers can declare the same type without importing
+// this package.
 type Piece = struct {
 	At, Length  int
 	Index, Term uint64
@@ -40,9 +41,9 @@ type operationKind uint8
 
 const (
 	opPut         operationKind = iota
-	opInsert                    // a put of a key that is not there
-	opDelete                    // no value
-	opDeleteRange               // from key to value
+	opInsert                    // a put of a key that does not exist
+	opDelete                    // has no value
+	opDeleteRange               // the range from key up to value
 )
 
 // NewBatch returns an empty batch.
@@ -51,10 +52,11 @@ func (s *State) NewBatch() *Batch { return &Batch{} }
 // Put sets key to value. Both are copied.
 func (b *Batch) Put(key, value []byte) { b.add(opPut, key, value) }
 
-// Insert is Put for a key that is not there. If it is deleted again soon, neither reaches the disk.
+// Insert is like Put, but the key must not exist. If it is deleted again before the next spill, neither change
+// reaches Pebble.
 func (b *Batch) Insert(key, value []byte) { b.add(opInsert, key, value) }
 
-// Delete removes key, if it is there. The key is copied.
+// Delete removes key if it exists. The key is copied.
 func (b *Batch) Delete(key []byte) { b.add(opDelete, key, nil) }
 
 // DeleteRange removes all keys start <= key < end. Both are copied.
@@ -62,19 +64,19 @@ func (b *Batch) DeleteRange(start, end []byte) {
 	b.add(opDeleteRange, start, end)
 }
 
-// From says that the following changes come from a log entry that is committed. A value that is a subslice of data is
-// then not copied, and a state that has a Log may store a reference to it. data must not change until the batch is
-// emptied.
+// From declares that the following changes come from the committed log entry with the given data. A value that
+// is a subslice of data is then not copied, and a state that has a Log may store a reference to it. data must
+// not change until the batch is emptied.
 //
-// From also allows the state to store numbered keys in runs, from this batch on. Earlier releases can read neither runs
-// nor references.
+// From also allows the state to store numbered keys in runs, from this batch on. Earlier releases can read
+// neither runs nor references.
 func (b *Batch) From(index, term uint64, data []byte) {
 	b.current = len(b.sources)
 	b.sources = append(b.sources, source{data: data, entry: Piece{Length: len(data), Index: index, Term: term}})
 }
 
-// Origin returns the place of part in the entry that From named last, as a piece at offset 0. ok is false if part is
-// not a subslice of that entry's data.
+// Origin returns the position of part in the entry of the latest From, as a piece with At 0. ok is false if
+// part is not a subslice of that entry's data.
 func (b *Batch) Origin(part []byte) (piece Piece, ok bool) {
 	if len(b.sources) == 0 {
 		return piece, false
@@ -84,9 +86,9 @@ func (b *Batch) Origin(part []byte) (piece Piece, ok bool) {
 	return Piece{Length: len(part), Index: e.entry.Index, Term: e.entry.Term, Offset: offset}, ok
 }
 
-// Joined says that whole contains copies of pieces of this entry and earlier ones. Until the next From, a value that is
-// a subslice of whole is treated like one of the entry. The pieces ascend and don't overlap, but may leave gaps.
-// Neither argument may change until the batch is emptied.
+// Joined declares that whole contains copies of pieces of the current entry and earlier ones. Until the next
+// From, a value that is a subslice of whole is treated like a subslice of the entry. The pieces must ascend and
+// not overlap, but may leave gaps. Neither argument may change until the batch is emptied.
 func (b *Batch) Joined(whole []byte, pieces []Piece) {
 	if len(b.sources) > 0 && len(pieces) > 0 {
 		b.sources = append(b.sources, source{data: whole, pieces: pieces})
@@ -105,7 +107,7 @@ func (b *Batch) add(kind operationKind, key, value []byte) {
 	b.ops, b.data = append(b.ops, op), append(b.data, value...)
 }
 
-// offsetIn reports whether part is a subslice of whole that is not empty, and where it begins.
+// offsetIn reports whether part is a non-empty subslice of whole, and at which offset it starts.
 func offsetIn(whole, part []byte) (offset int, ok bool) {
 	if len(part) == 0 || len(part) > len(whole) {
 		return 0, false
@@ -115,10 +117,10 @@ func offsetIn(whole, part []byte) (offset int, ok bool) {
 	return int(at), at <= uintptr(len(whole)-len(part)) && &whole[at] == &part[0]
 }
 
-// Empty reports that there is no change in the batch.
+// Empty reports whether the batch has no changes.
 func (b *Batch) Empty() bool { return len(b.ops) == 0 }
 
-// Len is the size of the keys and values in the batch, in bytes.
+// Len returns the size of the keys and values in the batch, in bytes.
 func (b *Batch) Len() int { return len(b.data) + b.borrowed }
 
 // Reset empties the batch.
@@ -130,7 +132,7 @@ func (b *Batch) Reset() {
 	}
 }
 
-// Changes takes changes, in order; *Batch does. Keys and values are borrowed for the call.
+// Changes receives changes in order. *Batch implements it. Keys and values are valid only during the call.
 type Changes interface {
 	Put(key, value []byte)
 	Insert(key, value []byte)
@@ -138,7 +140,7 @@ type Changes interface {
 	DeleteRange(start, end []byte)
 }
 
-// Replay gives all changes of the batch, in order, to another taker. The batch keeps them.
+// Replay passes all changes of the batch to to, in order. The batch keeps them.
 func (b *Batch) Replay(to Changes) {
 	b.each(func(op *operation, key, value []byte) {
 		switch op.kind {

@@ -8,7 +8,8 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/kv"
 )
 
-// BenchmarkApply is a batch of 64 messages of 1 KiB put and 64 deleted, as an entry of a busy queue is.
+// BenchmarkApply applies batches that store 64 messages of 1 KiB and delete 64, like the entries of a busy
+// queue.
 func BenchmarkApply(b *testing.B) {
 	d, err := datadir.Open(datadir.Options{Dir: b.TempDir(), Node: 1})
 	if err != nil {

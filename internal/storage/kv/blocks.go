@@ -8,30 +8,30 @@ import (
 // blockChanges are the buffered changes of one block.
 type blockChanges struct {
 	id blockID
-	// present are the keys that have a value here, and deleted those that were deleted. stored are those among both
-	// that Pebble may have.
+	// These are sets of the block's keys. present has the keys with a buffered value, and deleted those with a
+	// buffered deletion. stored has the keys of either set that may also exist in Pebble.
 	present, deleted, stored uint64
 	// split is set if a deleted range begins or ends inside the block.
 	split  bool
 	values [blockKeys]struct{ offset, length uint32 } // in blockBuffer.data
 }
 
-// blockChangesBytes is about the memory that a blockChanges takes.
+// blockChangesBytes is the approximate size of a blockChanges in memory.
 const blockChangesBytes = 720
 
-// blockBuffer is the part of a buffer that holds numbered keys. A change of the same block as the last one of its kind
-// costs no lookup and no allocation.
+// blockBuffer is the part of a buffer that holds numbered keys. Consecutive changes to the same block need no
+// map lookup and no allocation.
 type blockBuffer struct {
 	byID map[blockID]*blockChanges
-	all  []*blockChanges // those beyond its length are kept for reuse
-	last []*blockChanges // by kind
+	all  []*blockChanges // elements beyond the length are kept for reuse
+	last []*blockChanges // the block that was changed last, for each kind of numbered key
 	data []byte
 }
 
-// size is about the memory that the changes take, in bytes.
+// size returns the approximate memory use of the changes, in bytes.
 func (b *blockBuffer) size() int { return len(b.data) + len(b.all)*blockChangesBytes }
 
-// of returns the changes of a key's block, and the key's position.
+// of returns the changes of the block that contains key, and the key's position in it.
 func (b *blockBuffer) of(kind int, key []byte) (c *blockChanges, at int) {
 	end := len(key) - 1
 	if c = b.last[kind]; c == nil || key[end]&^(blockKeys-1) != c.id.first[end] ||
@@ -43,7 +43,7 @@ func (b *blockBuffer) of(kind int, key []byte) (c *blockChanges, at int) {
 	return c, int(key[end] % blockKeys)
 }
 
-// block returns the changes of a block, which it adds if there are none yet.
+// block returns the changes of a block, and adds an empty set if there are none yet.
 func (b *blockBuffer) block(id blockID) *blockChanges {
 	c := b.byID[id]
 	if c != nil {
@@ -83,7 +83,8 @@ func (b *blockBuffer) remove(kind int, key []byte) {
 	c.present &^= bit
 }
 
-// removeRange takes back the changes of the keys from <= key < to, and notes the blocks that the range splits.
+// removeRange drops the buffered changes of the keys from <= key < to, and marks the blocks that the range
+// splits.
 func (b *blockBuffer) removeRange(n numbering, from, to []byte) {
 	if !n.overlaps(from, to) {
 		return
@@ -101,7 +102,7 @@ func (b *blockBuffer) removeRange(n numbering, from, to []byte) {
 	}
 }
 
-// get is buffer.get for a numbered key, without regard to deleted ranges.
+// get is like buffer.get for a numbered key, but ignores deleted ranges.
 func (b *blockBuffer) get(key []byte) (value []byte, exists, known bool) {
 	id, at := blockOf(key)
 	c := b.byID[id]
@@ -115,7 +116,7 @@ func (b *blockBuffer) value(c *blockChanges, at int) []byte {
 	return b.data[c.values[at].offset:][:c.values[at].length]
 }
 
-// sorted appends the blocks that have anything to be written to dst, in key order.
+// sorted appends the blocks that need writing to dst, in key order.
 func (b *blockBuffer) sorted(dst []*blockChanges) []*blockChanges {
 	for _, c := range b.all {
 		if c.present|c.deleted != 0 || c.split {
@@ -130,7 +131,7 @@ func (b *blockBuffer) reset() {
 	clear(b.byID)
 	clear(b.last)
 	b.all, b.data = b.all[:0], b.data[:0]
-	if cap(b.data)+cap(b.all)*blockChangesBytes > 4*bufferBytes { // grown by something rare
+	if cap(b.data)+cap(b.all)*blockChangesBytes > 4*bufferBytes { // release the memory after an unusually large batch
 		b.byID, b.all, b.data = map[blockID]*blockChanges{}, nil, nil
 	}
 }

@@ -8,41 +8,42 @@ import (
 	"strings"
 )
 
-// bufferBytes is how much the write buffer takes, about, before it is written to Pebble.
+// bufferBytes is the size at which the write buffer is spilled to Pebble.
 const bufferBytes = 1 << 20
 
 // maxBufferBytes is how far the write buffer grows while Pebble is busy with the previous one. Then Apply waits.
 const maxBufferBytes = 16 << 20
 
-// buffer holds the changes that were applied last, before they go to Pebble in one batch: of a key that changes with
-// every entry only the last value gets there, and of a message that comes and goes nothing. Not safe for concurrent use.
+// buffer collects recent changes, which then go to Pebble in one batch. A key that changes with every entry
+// thus reaches Pebble only with its last value, and a message that is stored and consumed does not reach it at
+// all. It is not safe for concurrent use.
 type buffer struct {
 	numbering numbering
-	blocks    blockBuffer // the changes of numbered keys; the other keys follow
+	blocks    blockBuffer // changes of numbered keys; the fields below hold all other keys
 
-	places  map[string]int // of the living changes, by key
+	indexes map[string]int // index in changes, by key
 	changes []change
-	free    []int // the places in changes of keys that came and went
+	free    []int // unused indexes in changes
 	arena   arena
-	order   []sortKey  // of sorted
-	ranges  []keyRange // deleted: of what is in Pebble or in a buffer before this one; what is in changes came later
+	order   []sortKey  // reused by sorted
+	ranges  []keyRange // deleted ranges; they apply to older data only, not to the changes in this buffer
 }
 
-// keyRange are the keys from <= key < to.
+// keyRange is the range from <= key < to.
 type keyRange struct{ from, to []byte }
 
-// change is the last that happened to a key. The zero change is one that was taken back.
+// change is the latest change to a key. The zero value is an unused slot.
 type change struct {
 	key     string
 	value   []byte // in the arena
 	deleted bool
-	fresh   bool // the key is not in Pebble
-	living  bool
+	fresh   bool // the key does not exist in Pebble
+	inUse   bool
 }
 
-// sortKey is a change with the first bytes of its key as numbers, by which nearly all comparisons are decided.
+// sortKey is a change with the first 24 bytes of its key as integers, which decide nearly all comparisons.
 type sortKey struct {
-	first, second, third uint64 // not an array, which isn't passed in registers
+	first, second, third uint64 // separate fields, because arrays are not passed in registers
 	*change
 }
 
@@ -67,7 +68,7 @@ func compareKeys(x, y sortKey) int {
 
 func newBuffer(n numbering) *buffer {
 	blocks := blockBuffer{byID: map[blockID]*blockChanges{}, last: make([]*blockChanges, len(n))}
-	return &buffer{numbering: n, blocks: blocks, places: make(map[string]int)}
+	return &buffer{numbering: n, blocks: blocks, indexes: make(map[string]int)}
 }
 
 func (b *buffer) put(key, value []byte, fresh bool) {
@@ -75,7 +76,7 @@ func (b *buffer) put(key, value []byte, fresh bool) {
 		b.blocks.put(kind, key, value, fresh)
 		return
 	}
-	at, ok := b.places[string(key)]
+	at, ok := b.indexes[string(key)]
 	if !ok {
 		at = b.add(key, fresh)
 	}
@@ -93,13 +94,13 @@ func (b *buffer) remove(key []byte) {
 		b.blocks.remove(kind, key)
 		return
 	}
-	at, ok := b.places[string(key)]
+	at, ok := b.indexes[string(key)]
 	if !ok {
 		at = b.add(key, false)
 	}
 	if b.changes[at].fresh {
-		delete(b.places, string(key))
-		// The place is reused, so that short-lived keys don't fill the buffer and take the living ones to Pebble.
+		delete(b.indexes, string(key))
+		// Reuse the slot, so that short-lived keys do not fill the buffer and force the others out to Pebble.
 		b.changes[at], b.free = change{}, append(b.free, at)
 		b.arena.used -= len(key) + changeBytes
 		return
@@ -107,20 +108,20 @@ func (b *buffer) remove(key []byte) {
 	b.changes[at].value, b.changes[at].deleted = nil, true
 }
 
-// removeRange deletes all keys from <= key < to. Both are kept in a copy.
+// removeRange deletes all keys from <= key < to. It copies both bounds.
 func (b *buffer) removeRange(from, to []byte) {
 	if bytes.Compare(from, to) >= 0 {
 		return
 	}
 	b.blocks.removeRange(b.numbering, from, to)
 	for i := range b.changes {
-		if c := &b.changes[i]; c.living && c.key >= string(from) && c.key < string(to) {
-			delete(b.places, c.key)
+		if c := &b.changes[i]; c.inUse && c.key >= string(from) && c.key < string(to) {
+			delete(b.indexes, c.key)
 			*c = change{}
 		}
 	}
-	// A job deletes a long range piece by piece, in either direction.
-	for i := len(b.ranges) - 1; i >= max(0, len(b.ranges)-rangesLookedAt); i-- {
+	// Background jobs delete a long range piece by piece, in either direction, so merge adjacent ranges.
+	for i := len(b.ranges) - 1; i >= max(0, len(b.ranges)-mergeWindow); i-- {
 		switch r := &b.ranges[i]; {
 		case bytes.Equal(r.to, from):
 			r.to = append(r.to[:0], to...)
@@ -134,8 +135,8 @@ func (b *buffer) removeRange(from, to []byte) {
 	b.ranges = append(b.ranges, keyRange{bytes.Clone(from), bytes.Clone(to)})
 }
 
-// rangesLookedAt is how many of the last ranges are looked at for one that the next one continues.
-const rangesLookedAt = 4
+// mergeWindow is the number of recent ranges that a new range may be merged with.
+const mergeWindow = 4
 
 func (b *buffer) add(key []byte, fresh bool) int {
 	at := len(b.changes)
@@ -144,23 +145,23 @@ func (b *buffer) add(key []byte, fresh bool) int {
 	} else {
 		b.changes = append(b.changes, change{})
 	}
-	b.changes[at] = change{key: string(key), fresh: fresh, living: true}
-	b.places[b.changes[at].key] = at
+	b.changes[at] = change{key: string(key), fresh: fresh, inUse: true}
+	b.indexes[b.changes[at].key] = at
 	b.arena.used += len(key) + changeBytes
 	return at
 }
 
-// changeBytes is what a change costs beside its key and value, about.
+// changeBytes is the approximate memory use of a change, in addition to its key and value.
 const changeBytes = 128
 
-// get finds what is known here of a key: its value, or that it is deleted; known is false where Pebble has the answer.
-// value is borrowed until the next change.
+// get returns the buffered value of key, or reports that it is deleted. If known is false, the buffer has no
+// change for the key, and the caller must look in Pebble. value is valid until the next change.
 func (b *buffer) get(key []byte) (value []byte, exists, known bool) {
 	if b.numbering.kindOf(key) >= 0 {
 		if value, exists, known = b.blocks.get(key); known {
 			return value, exists, true
 		}
-	} else if at, ok := b.places[string(key)]; ok {
+	} else if at, ok := b.indexes[string(key)]; ok {
 		return b.changes[at].value, !b.changes[at].deleted, true
 	}
 	for i := range b.ranges {
@@ -179,18 +180,18 @@ func (b *buffer) inRanges(id *blockID) (keys uint64) {
 	return keys
 }
 
-// size is about the memory that the changes take, in bytes.
+// size returns the approximate memory use of the changes, in bytes.
 func (b *buffer) size() int { return b.arena.used + b.blocks.size() }
 
-// full says that the buffer is to be written.
+// full reports whether the buffer should be spilled.
 func (b *buffer) full() bool { return b.size() >= bufferBytes }
 
-// sorted returns the changes of keys that are not numbered in key order, which is what a memtable takes fastest. The
-// buffer can be read meanwhile.
+// sorted returns the changes of the keys that are not numbered. They are in key order, in which a memtable
+// inserts fastest. Other goroutines may call get meanwhile.
 func (b *buffer) sorted() []sortKey {
 	b.order = b.order[:0]
 	for i := range b.changes {
-		if b.changes[i].living {
+		if b.changes[i].inUse {
 			b.order = append(b.order, newSortKey(&b.changes[i]))
 		}
 	}
@@ -200,28 +201,28 @@ func (b *buffer) sorted() []sortKey {
 
 // reset empties the buffer.
 func (b *buffer) reset() {
-	clear(b.places)
+	clear(b.indexes)
 	clear(b.changes)
 	clear(b.order)
 	clear(b.ranges)
 	b.changes, b.free, b.order, b.ranges = b.changes[:0], b.free[:0], b.order[:0], b.ranges[:0]
 	b.arena.reset()
 	b.blocks.reset()
-	// A buffer that has grown by something rare gives its memory back.
+	// Release the memory after an unusually large batch.
 	if cap(b.changes)+cap(b.ranges) > 1<<16 || len(b.arena.chunks)*arenaChunk > 4*bufferBytes {
 		*b = *newBuffer(b.numbering)
 	}
 }
 
-// arenaChunk is the size of an arena's pieces in bytes; a larger value has a piece of its own.
+// arenaChunk is the size of an arena's chunks. A value above a quarter of that is allocated separately.
 const arenaChunk = 64 << 10
 
-// arena gives out pieces of memory that are all taken back at once.
+// arena allocates byte slices that are all freed at once.
 type arena struct {
 	chunks [][]byte
-	at     int // chunks[:at] are used up, but for the room in chunks[at-1]
-	room   []byte
-	used   int // bytes given out since reset, and what its owner adds
+	at     int // number of chunks in use; unused is the rest of the last one
+	unused []byte
+	used   int // bytes allocated since reset, plus the overhead that the owner adds
 }
 
 func (a *arena) alloc(n int) []byte {
@@ -229,16 +230,16 @@ func (a *arena) alloc(n int) []byte {
 	if n > arenaChunk/4 {
 		return make([]byte, n)
 	}
-	if n > len(a.room) {
+	if n > len(a.unused) {
 		if a.at == len(a.chunks) {
 			a.chunks = append(a.chunks, make([]byte, arenaChunk))
 		}
-		a.room = a.chunks[a.at]
+		a.unused = a.chunks[a.at]
 		a.at++
 	}
-	piece := a.room[:n:n]
-	a.room = a.room[n:]
+	piece := a.unused[:n:n]
+	a.unused = a.unused[n:]
 	return piece
 }
 
-func (a *arena) reset() { a.at, a.room, a.used = 0, nil, 0 }
+func (a *arena) reset() { a.at, a.unused, a.used = 0, nil, 0 }

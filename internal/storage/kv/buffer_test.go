@@ -15,7 +15,7 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
-// contents is what a State should hold, applied without any buffer.
+// contents is the expected contents of a State.
 type contents map[string]string
 
 func (m contents) put(key, value string) { m[key] = value }
@@ -44,7 +44,7 @@ func (m contents) step(r *rand.Rand, b *kv.Batch) {
 	if r.IntN(20) > 0 {
 		return
 	}
-	// Piece by piece, upwards or downwards, with others between.
+	// Delete a range piece by piece, upwards or downwards, with puts in between.
 	for at, up := r.IntN(300), r.IntN(2) == 0; r.IntN(6) > 0; {
 		n := r.IntN(4)
 		if up {
@@ -72,7 +72,7 @@ func (m contents) deleteRange(b *kv.Batch, low, high int) {
 	}
 }
 
-// check compares every key by Get, and all of them by Iterate if all.
+// check compares every key using Get, and also using Iterate if all is true.
 func (m contents) check(t *testing.T, s *kv.State, all bool) {
 	t.Helper()
 	for i := range 300 {
@@ -97,16 +97,16 @@ func (m contents) check(t *testing.T, s *kv.State, all bool) {
 	}
 }
 
-// TestBuffer: what is in the buffer, on its way to Pebble and in Pebble is one state, whatever was put, inserted and deleted;
-// and what a crash leaves is the state of one applied index [6.1].
-func TestBuffer(t *testing.T) {
+// Reads see one consistent state across the buffer, the running spill and Pebble. A crash leaves exactly the
+// state of one applied index [6.1].
+func TestBufferAndPebbleMatchTheModel(t *testing.T) {
 	mem := vfs.NewCrashableMem()
 	_, s := dirtest.OpenState(t, mem, kv.StateOptions{MemTableBytes: 512 << 10})
 	b := s.NewBatch()
 	r := rand.New(rand.NewPCG(1, 2))
 	m := contents{}
-	var history []contents // by applied index
-	history = append(history, contents{})
+	var versions []contents // by applied index
+	versions = append(versions, contents{})
 	for i := uint64(1); i <= 4000; i++ {
 		m.step(r, b)
 		if err := s.Apply(b, i); err != nil {
@@ -116,7 +116,7 @@ func TestBuffer(t *testing.T) {
 		for k, v := range m {
 			c[k] = v
 		}
-		history = append(history, c)
+		versions = append(versions, c)
 		if i%100 == 0 {
 			m.check(t, s, i%1000 == 0)
 		}
@@ -131,13 +131,13 @@ func TestBuffer(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		history[s2.AppliedIndex()].check(t, s2, true)
+		versions[s2.AppliedIndex()].check(t, s2, true)
 		s2.Close()
 		d2.Close()
 	}
 }
 
-// TestInsertedAndDeletedIsNeverStored: a message that comes and goes costs Pebble nothing.
+// A key that is inserted and deleted within one buffer never reaches Pebble.
 func TestInsertedAndDeletedIsNeverStored(t *testing.T) {
 	_, s := dirtest.OpenState(t, vfs.NewCrashableMem(), kv.StateOptions{})
 	b := s.NewBatch()
@@ -186,7 +186,7 @@ func TestShortLivedKeysDoNotFillTheBuffer(t *testing.T) {
 	}
 }
 
-// TestReadersWhileApplying: who reads a key that nobody changes finds it, wherever it is at the moment.
+// A concurrent reader always finds an unchanged key, while that moves from the buffer to Pebble.
 func TestReadersWhileApplying(t *testing.T) {
 	_, s := dirtest.OpenState(t, vfs.NewCrashableMem(), kv.StateOptions{})
 	b := s.NewBatch()

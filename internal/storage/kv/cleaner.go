@@ -19,55 +19,58 @@ import (
 const (
 	// flushSteps is how long changes of references may stay unflushed. Only a flushed deletion frees a file.
 	flushSteps = 10
-	// A census waits until it has earned one credit for each reference that the last one visited. A step earns
-	// minCredit, or as much as it takes to allow a census every maxCensusSteps, or every tightCensusSteps. While
-	// references are only added, a census can find little to free, and a step earns only fillingCredit.
-	fillingCredit    = 5_000
-	minCredit        = 100_000
-	maxCensusSteps   = 60
-	tightCensusSteps = 3
+	// Reference scans are rate-limited. A scan must wait until the cleaner has earned one credit for each
+	// reference that the previous scan visited. A step earns minCredit, or as much as it takes to allow a scan
+	// every maxScanSteps (lowSpaceScanSteps if disk space is low). While references are only being added, a
+	// scan finds little to free, so a step earns only fillingCredit.
+	fillingCredit     = 5_000
+	minCredit         = 100_000
+	maxScanSteps      = 60
+	lowSpaceScanSteps = 3
 	// maxRemovals is how many files one step removes.
 	maxRemovals = 16
 )
 
-// cleaner frees value files. It keeps no counts that could drift: a census reads all references in the flushed state,
-// and a file is removed only if the census found none to it and none was added since. Only State.Clean uses it.
+// cleaner frees value files. It keeps no reference counts, which could drift. Instead, a reference scan reads
+// all references in the flushed state. A file is removed only if the scan found no reference to it, and none
+// was added since. Only State.Clean uses the cleaner.
 type cleaner struct {
 	state *State
-	files fsys.FS // removes files
+	files fsys.FS // used to remove files
 	mover mover
 
 	step      int
-	flushedAt int    // the last step at which nothing was waiting for a flush, or one was seen
+	flushedAt int    // the last step at which a flush was seen, or none was needed
 	durable   uint64 // the durable index at the last step
 
-	uses    map[uint64]*fileUse // the result of the last census, by file; nil if one is due
-	counted uint64              // the last census saw all changes up to this applied index
-	cost    int                 // references that it visited
+	uses    map[uint64]*fileUse // the result of the last scan, by file; nil before the first
+	scanned uint64              // the last scan saw all changes up to this applied index
+	cost    int                 // number of references that the last scan visited
 	credit  int
-	recount bool // values were moved since
+	rescan  bool // values were moved since the last scan
 
-	sizes map[uint64]int64 // of the value files that no longer grow
+	sizes map[uint64]int64 // sizes of the value files that no longer grow
 
-	liveBytes   atomic.Int64 // of the last census
-	unusedBytes atomic.Int64 // of the value files that it covers
+	liveBytes   atomic.Int64 // referenced bytes, as of the last scan
+	unusedBytes atomic.Int64 // unreferenced bytes in the value files that the last scan covers
 }
 
-// fileUse is what a census found of one value file.
+// fileUse is what a reference scan found for one value file.
 type fileUse struct {
-	live        int64  // bytes that references cover
-	first, last []byte // the lowest and the highest key that refers to it
-	since       int    // the step from which live has been the same
+	live        int64  // referenced bytes
+	first, last []byte // the lowest and the highest key that refers to the file
+	since       int    // the step since which live has not changed
 }
 
-// Clean does one step of freeing disk space. It removes value files that the state no longer refers to, and moves the
-// remaining values of sparse ones into Pebble, at a limited rate. It also starts the compaction of tables that hold
-// many deleted keys. With tight set, it acts sooner and tolerates less waste. Call it about once a second, from one
-// goroutine, and not during Close. Errors: ErrDisk, ErrCorrupt.
-func (s *State) Clean(tight bool) error {
-	err := s.compactor.run(s, tight)
+// Clean does one step of freeing disk space. It removes value files that the state no longer refers to, and
+// moves the remaining values of sparse ones into Pebble, at a limited rate. It also starts the compaction of
+// tables that hold many deleted keys. If lowSpace is true, it acts sooner and tolerates less waste.
+//
+// Call it about once a second, from one goroutine, and not during Close. Its errors are ErrDisk and ErrCorrupt.
+func (s *State) Clean(lowSpace bool) error {
+	err := s.compactor.run(s, lowSpace)
 	if err == nil {
-		err = s.cleaner.run(tight)
+		err = s.cleaner.run(lowSpace)
 	}
 	if errors.Is(err, storage.ErrFull) || fsys.IsOutOfFiles(err) {
 		return nil // a later step continues
@@ -75,41 +78,41 @@ func (s *State) Clean(tight bool) error {
 	return err
 }
 
-// ReclaimableBytes is how many bytes of the value files and tables hold nothing that is still needed, as of the last
-// steps of Clean. The log's active segment does not count.
+// ReclaimableBytes returns the unused bytes in value files and tables, as last measured by Clean. It does not
+// count the log's active segment.
 func (s *State) ReclaimableBytes() int64 {
 	return s.cleaner.unusedBytes.Load() + s.compactor.garbage.Load()
 }
 
-func (c *cleaner) run(tight bool) error {
+func (c *cleaner) run(lowSpace bool) error {
 	s := c.state
 	c.step++
 	s.mu.RLock()
 	files, changed, released := maps.Clone(s.linker.newest), s.linker.changed, s.linker.released
-	delete(files, s.linker.active()) // the log needs it anyway
+	delete(files, s.linker.active()) // the log still needs this file
 	s.mu.RUnlock()
 	if len(files) == 0 {
 		c.liveBytes.Store(0)
 		c.unusedBytes.Store(0)
 		return nil
 	}
-	if err := c.flush(changed, tight); err != nil {
+	if err := c.flush(changed, lowSpace); err != nil {
 		return err
 	}
-	if c.censusDue(changed, released, tight) {
-		if err := c.census(); err != nil {
+	if c.scanDue(changed, released, lowSpace) {
+		if err := c.scanReferences(); err != nil {
 			return err
 		}
 	}
-	// The census says nothing about a file that got a reference later.
+	// Leave out the files that gained a reference after the scan.
 	maps.DeleteFunc(files, func(_, newest uint64) bool { return newest > c.horizon() })
 	ids := slices.Sorted(maps.Keys(files))
 	c.measure(ids)
-	if err := c.removeUnused(ids); err != nil || c.recount {
+	if err := c.removeUnused(ids); err != nil || c.rescan {
 		return err
 	}
-	done, err := c.mover.run(c, ids, tight)
-	c.recount = done
+	done, err := c.mover.run(c, ids, lowSpace)
+	c.rescan = done
 	return err
 }
 
@@ -134,17 +137,17 @@ func (c *cleaner) measure(ids []uint64) {
 	c.unusedBytes.Store(unused)
 }
 
-// horizon is the applied index up to which the last census saw all references.
+// horizon returns the applied index up to which the last scan saw all references.
 func (c *cleaner) horizon() uint64 {
 	if mutant.On(mutant.NewReferenceIgnored) {
 		return math.MaxUint64
 	}
-	return c.counted
+	return c.scanned
 }
 
 // flush flushes the state if changes have waited long enough, and notes the durable index. A flush that has to wait
 // for free space is no error, because removing files is then all the more urgent.
-func (c *cleaner) flush(changed uint64, tight bool) error {
+func (c *cleaner) flush(changed uint64, lowSpace bool) error {
 	durable, err := c.state.DurableIndex()
 	if err != nil {
 		return err
@@ -152,7 +155,7 @@ func (c *cleaner) flush(changed uint64, tight bool) error {
 	if changed <= durable || durable != c.durable {
 		c.flushedAt = c.step
 	}
-	if changed > durable && (tight || c.step-c.flushedAt >= flushSteps) || c.mover.unflushed {
+	if changed > durable && (lowSpace || c.step-c.flushedAt >= flushSteps) || c.mover.unflushed {
 		switch err := c.state.Flush(); {
 		case err == nil:
 			c.flushedAt, c.mover.unflushed = c.step, false
@@ -165,22 +168,22 @@ func (c *cleaner) flush(changed uint64, tight bool) error {
 	return err
 }
 
-// censusDue reports whether a census could find something new, and has been paid for.
-func (c *cleaner) censusDue(changed, released uint64, tight bool) bool {
-	steps, earned := maxCensusSteps, minCredit
-	if tight {
-		steps = tightCensusSteps
-	} else if released <= c.counted && !c.recount {
+// scanDue reports whether a reference scan could find something new, and enough credit has been earned for it.
+func (c *cleaner) scanDue(changed, released uint64, lowSpace bool) bool {
+	steps, earned := maxScanSteps, minCredit
+	if lowSpace {
+		steps = lowSpaceScanSteps
+	} else if released <= c.scanned && !c.rescan {
 		earned = fillingCredit
 	}
 	c.credit = min(c.cost, c.credit+max(earned, c.cost/steps))
-	news := min(changed, c.durable) > c.counted || c.recount && !c.mover.unflushed
+	news := min(changed, c.durable) > c.scanned || c.rescan && !c.mover.unflushed
 	return c.uses == nil || news && c.credit >= c.cost
 }
 
-// census finds out how much of each file the flushed state refers to. The durable index was read before, so the census
-// sees at least the changes up to it.
-func (c *cleaner) census() error {
+// scanReferences measures how much of each file the flushed state refers to. c.durable was read earlier, so the
+// scan sees at least the changes up to that index.
+func (c *cleaner) scanReferences() error {
 	uses, cost, live := map[uint64]*fileUse{}, 0, int64(0)
 	var use *fileUse
 	var file uint64
@@ -203,14 +206,14 @@ func (c *cleaner) census() error {
 			use.since = old.since
 		}
 	}
-	c.uses, c.counted, c.cost, c.credit = uses, c.durable, cost, 0
-	c.recount = c.recount && c.mover.unflushed
+	c.uses, c.scanned, c.cost, c.credit = uses, c.durable, cost, 0
+	c.rescan = c.rescan && c.mover.unflushed
 	c.liveBytes.Store(live)
 	return nil
 }
 
-// removeUnused removes some of the files ids to which the census found no reference. The directory is not synced: a
-// name that comes back after a crash is found unused again.
+// removeUnused removes up to maxRemovals of the files ids to which the scan found no reference. It does not
+// sync the directory, because a file that reappears after a crash is simply found unused again.
 func (c *cleaner) removeUnused(ids []uint64) error {
 	s, removed := c.state, 0
 	for _, id := range ids {

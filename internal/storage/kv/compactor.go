@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	// A sweep starts every sweepSteps calls of State.Clean, or every tightSweepSteps.
-	sweepSteps      = 15
-	tightSweepSteps = 2
+	// A sweep starts every sweepSteps calls of State.Clean, or every lowSpaceSweepSteps if disk space is low.
+	sweepSteps         = 15
+	lowSpaceSweepSteps = 2
 	// maxRefusals is how many compactions may fail for lack of space before a sweep gives up.
 	maxRefusals = 3
 )
@@ -32,7 +32,7 @@ type compactor struct {
 
 	step    int           // calls of run since the last sweep began
 	sweep   chan struct{} // closed when the last sweep has ended; nil before the first
-	err     error         // of that sweep
+	err     error         // the last sweep's error
 	ctx     context.Context
 	cancel  context.CancelFunc
 	garbage atomic.Int64 // bytes of the tables that the last sweep found unused
@@ -44,15 +44,15 @@ func (c *compactor) open(db *pebble.DB, tableBytes int64) {
 }
 
 // run starts a sweep if one is due. It returns the error of the previous one.
-func (c *compactor) run(s *State, tight bool) error {
-	if c.step++; c.step < tightSweepSteps || !tight && c.step < sweepSteps || c.running() {
+func (c *compactor) run(s *State, lowSpace bool) error {
+	if c.step++; c.step < lowSpaceSweepSteps || !lowSpace && c.step < sweepSteps || c.running() {
 		return nil
 	}
 	if c.err != nil {
 		return c.err
 	}
 	c.step = 0
-	if c.tablesSize() < c.tolerated(0, tight) {
+	if c.tablesSize() < c.tolerated(0, lowSpace) {
 		c.garbage.Store(0)
 		return nil
 	}
@@ -66,7 +66,7 @@ func (c *compactor) run(s *State, tight bool) error {
 		if err != nil {
 			return // Apply reports it
 		}
-		if err := c.measureAndCompact(tight); err != nil && !fsys.IsOutOfFiles(err) {
+		if err := c.measureAndCompact(lowSpace); err != nil && !fsys.IsOutOfFiles(err) {
 			c.err = s.readError(err)
 		}
 	}
@@ -97,31 +97,31 @@ func (c *compactor) close() {
 
 func (c *compactor) tablesSize() int64 { return c.db.Metrics().Total().TablesSize }
 
-// tolerated is how many unused bytes the tables may hold beside so many live ones.
-func (c *compactor) tolerated(live int64, tight bool) int64 {
-	if tight {
+// tolerated returns how many unused bytes the tables may hold in addition to live bytes of data.
+func (c *compactor) tolerated(live int64, lowSpace bool) int64 {
+	if lowSpace {
 		return max(c.tableBytes/4, min(live/8, 16*c.tableBytes))
 	}
 	return max(c.tableBytes, live/2)
 }
 
-// measureAndCompact is a sweep.
-func (c *compactor) measureAndCompact(tight bool) error {
+// measureAndCompact performs one sweep.
+func (c *compactor) measureAndCompact(lowSpace bool) error {
 	for from := []byte(firstKey); from != nil && c.ctx.Err() == nil; {
 		began := time.Now()
 		var err error
 		if from, err = c.spans.measureNext(c.db, from, c.tableBytes); err != nil {
 			return err
 		}
-		if took := time.Since(began); took > time.Millisecond && !tight {
+		if took := time.Since(began); took > time.Millisecond && !lowSpace {
 			time.Sleep(min(2*took, 100*time.Millisecond)) // the first sweep reads the whole state
 		}
 	}
 	live := c.spans.liveBytes()
-	if c.garbage.Store(max(0, c.tablesSize()-live)); c.garbage.Load() <= c.tolerated(live, tight) {
+	if c.garbage.Store(max(0, c.tablesSize()-live)); c.garbage.Load() <= c.tolerated(live, lowSpace) {
 		return nil
 	}
-	wasteful, err := c.wasteful(tight)
+	wasteful, err := c.wasteful(lowSpace)
 	refusals := 0
 	for i := 0; i < len(wasteful) && refusals < maxRefusals && c.ctx.Err() == nil; i++ {
 		// Pebble reports every other failure to StateOptions.Fatal.
@@ -137,7 +137,7 @@ func (c *compactor) measureAndCompact(tight bool) error {
 }
 
 // wasteful returns the spans that are worth compacting, those with the most unused bytes first.
-func (c *compactor) wasteful(tight bool) (found []spanUse, err error) {
+func (c *compactor) wasteful(lowSpace bool) (found []spanUse, err error) {
 	for _, use := range c.spans.unsettled() {
 		if c.ctx.Err() != nil {
 			return nil, nil
@@ -149,7 +149,7 @@ func (c *compactor) wasteful(tight bool) (found []spanUse, err error) {
 		switch use.unused = int64(size) - use.live; {
 		case use.unused <= use.live/16:
 			c.spans.settle(use.from)
-		case tight || use.unused > use.live/4:
+		case lowSpace || use.unused > use.live/4:
 			found = append(found, use)
 		}
 	}

@@ -64,9 +64,9 @@ func (s *tabled) deleteEvery(step, count int) {
 }
 
 // clean cleans for half a minute, and returns the size of the tables in thousands of bytes.
-func (s *tabled) clean(tight bool) int64 {
+func (s *tabled) clean(lowSpace bool) int64 {
 	for range 30 {
-		s.must(s.Clean(tight))
+		s.must(s.Clean(lowSpace))
 		testdisk.Advance(time.Second)
 	}
 	return s.DB().Metrics().Total().TablesSize / 1000
@@ -75,7 +75,7 @@ func (s *tabled) clean(tight bool) int64 {
 func TestIdleStateFreesTheSpaceOfDeletedKeys(t *testing.T) {
 	testdisk.InSimulatedTime(t, func(t *testing.T) {
 		s := newTabled(t, 2000)
-		s.deleteEvery(2, 2000) // they stay in the buffer
+		s.deleteEvery(2, 2000) // the deletions stay in the buffer
 		if size := s.clean(false); size > 1100 || s.ReclaimableBytes() > smallTableBytes {
 			t.Errorf("%d kB of tables for 1,000 kB, and %d bytes reclaimable", size, s.ReclaimableBytes())
 		}
@@ -85,7 +85,7 @@ func TestIdleStateFreesTheSpaceOfDeletedKeys(t *testing.T) {
 	})
 }
 
-func TestLittleWasteIsFreedOnlyIfSpaceIsTight(t *testing.T) {
+func TestLittleWasteIsFreedOnlyIfSpaceIsLow(t *testing.T) {
 	testdisk.InSimulatedTime(t, func(t *testing.T) {
 		s := newTabled(t, 2000)
 		s.deleteEvery(5, 2000)

@@ -13,9 +13,9 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
-// Checkpoint flushes the state and writes a copy of it to a new directory, path: hard links where the file system has
-// them. It returns the applied index that was read back from there. An error but for one of the disk's, such as a full
-// one, leaves the state usable; nothing of path is left then.
+// Checkpoint flushes the state and copies it to the new directory path, with hard links if the file system has
+// them. It returns the copy's applied index. After an error other than ErrDisk, such as a full disk, the state
+// is still usable and path does not exist.
 func (s *State) Checkpoint(path string) (applied uint64, err error) {
 	s.values.pinned.RLock()
 	defer s.values.pinned.RUnlock()
@@ -36,7 +36,7 @@ func (s *State) Checkpoint(path string) (applied uint64, err error) {
 	return applied, nil
 }
 
-// linkValueFiles gives a checkpoint the value files that it refers to.
+// linkValueFiles links the value files that a checkpoint refers to into its directory.
 func (s *State) linkValueFiles(checkpoint *State) error {
 	names, err := checkpoint.ValueFiles()
 	if err != nil || len(names) == 0 {
@@ -53,7 +53,7 @@ func (s *State) linkValueFiles(checkpoint *State) error {
 	return fsys.SyncDir(s.fs, checkpoint.path)
 }
 
-// Copy copies a state that nobody has open: tables and value files by links, the rest by bytes.
+// Copy durably copies a closed state. It hard-links tables and value files, and copies the other files.
 func Copy(files fsys.FS, from, to string) error {
 	if err := fsys.MakeDirs(files, to); err != nil {
 		return err

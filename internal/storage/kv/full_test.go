@@ -18,8 +18,8 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
-// noRoom fails writes and creations while it is full.
-func noRoom(fs fsys.FS, full *atomic.Bool) fsys.FS {
+// failWhileFull returns a view of fs whose writes fail with ENOSPC while full is set.
+func failWhileFull(fs fsys.FS, full *atomic.Bool) fsys.FS {
 	return testdisk.FaultFS(fs, func(_ string, bytes int) testdisk.Fault {
 		if full.Load() && bytes > 0 {
 			return testdisk.Fault{Err: syscall.ENOSPC, Bytes: bytes / 3}
@@ -28,7 +28,7 @@ func noRoom(fs fsys.FS, full *atomic.Bool) fsys.FS {
 	})
 }
 
-// waits is a StateOptions.Wait.
+// waits lets the test control StateOptions.Wait.
 type waits struct {
 	came  chan error
 	again chan bool
@@ -39,13 +39,13 @@ func (w waits) wait(err error) bool {
 	return <-w.again
 }
 
-// TestStateWaitsForRoom: a flush that finds no room waits, Apply and Get go on, and with room it is done, with nothing
-// lost (fault 49). While it waits Flush says so, and Close waits for nothing.
-func TestStateWaitsForRoom(t *testing.T) {
+// A flush on a full disk waits while Apply and Get keep working, and completes without loss once there is
+// space. Meanwhile Flush returns ErrFull, and Close does not block (fault 49).
+func TestFlushWaitsForDiskSpace(t *testing.T) {
 	var full atomic.Bool
 	w := waits{make(chan error), make(chan bool)}
 	mem := vfs.NewCrashableMem()
-	fs := noRoom(mem, &full)
+	fs := failWhileFull(mem, &full)
 	fatal := func(err error) { t.Errorf("fatal: %v", err) }
 	d, err := datadir.Open(datadir.Options{Dir: "/data", FS: fs, Node: 1})
 	if err != nil {
@@ -72,7 +72,7 @@ func TestStateWaitsForRoom(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := <-flushed; !errors.Is(err, storage.ErrFull) {
-		t.Fatalf("a flush without room: %v", err)
+		t.Fatalf("a flush on a full disk: %v", err)
 	}
 	for range 3 {
 		w.again <- true
@@ -80,7 +80,7 @@ func TestStateWaitsForRoom(t *testing.T) {
 	}
 	apply(11, 20)
 	if err := s.Flush(); !errors.Is(err, storage.ErrFull) {
-		t.Fatalf("another flush without room: %v", err)
+		t.Fatalf("another flush on a full disk: %v", err)
 	}
 	if _, ok, err := s.Get([]byte("key 3"), nil); !ok || err != nil {
 		t.Fatal(ok, err)
@@ -104,7 +104,7 @@ func TestStateWaitsForRoom(t *testing.T) {
 	go func() { flushed <- s.Flush() }()
 	<-w.came
 	<-flushed
-	w.again <- false // the process is about to end
+	w.again <- false // the process is about to exit
 	closed := make(chan error, 1)
 	go func() { closed <- errors.Join(s.Close(), d.Close()) }()
 	select {
@@ -113,7 +113,7 @@ func TestStateWaitsForRoom(t *testing.T) {
 			t.Fatal(err)
 		}
 	case <-time.After(30 * time.Second):
-		t.Fatal("the state doesn't close without room")
+		t.Fatal("the state doesn't close on a full disk")
 	}
 	full.Store(false)
 	_, s2 := dirtest.OpenState(t, testdisk.CrashFS(mem, 1, 50), kv.StateOptions{Fatal: fatal})

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestGoldenAppliedKey: the key of the applied index keeps the bytes of docs/format/pebble.md.
+// The key of the applied index in docs/format/pebble.md must never change.
 func TestGoldenAppliedKey(t *testing.T) {
 	if got, want := hex.EncodeToString(appendAppliedKey(nil, 0x0102)), "ffff610102"; got != want {
 		t.Errorf("applied key:\n got %s\nwant %s", got, want)

@@ -18,79 +18,80 @@ import (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// StateInspection is what the files of the state hold.
+// StateInspection describes the files of a state that may be corrupt.
 type StateInspection struct {
 	Path string
-	// Tables is how many there are in use. Bytes is their length plus that of the values in value files.
+	// Tables is the number of tables in use. Bytes is their size plus that of the values in value files.
 	Tables int
 	Bytes  int64
-	// Opened: it could be opened, and Applied is the applied index in it.
+	// Opened is true if the state could be opened. Applied is then its applied index.
 	Opened  bool
 	Applied uint64
-	// Damage is what is wrong.
+	// Corruption lists the findings.
 	Damage []storage.Damage
-	// Lost is not empty if nothing is wrong but some values in value files.
+	// Lost lists the corrupt values if the only corruption is in value files. Otherwise it is empty.
 	Lost LostValues
 }
 
-func (x *StateInspection) damage(path string, offset int64, format string, args ...any) {
+func (x *StateInspection) addFinding(path string, offset int64, format string, args ...any) {
 	x.Damage = append(x.Damage, storage.Damage{
 		Part: storage.PartState, Path: path, Offset: offset,
 		What: fmt.Sprintf(format, args...),
 	})
 }
 
-// Inspect looks into a state: every block of every table, the manifest, the value files, and what look finds in it.
-// look may be nil. It is called only for a state that is intact so far, which is closed after the call.
+// Inspect verifies a closed state: Pebble's manifest, every block of every table, and the value files. If all
+// of those are intact, it calls look with a read-only view that is valid during the call, and records an error
+// from look as corruption. look may be nil.
 func Inspect(files fsys.FS, path string, group uint16, look func(*State) error) *StateInspection {
 	x := &StateInspection{Path: path}
 	names, err := files.List(path)
 	if err != nil || !slices.ContainsFunc(names, func(name string) bool {
 		return strings.HasPrefix(name, "marker.manifest.") || strings.HasSuffix(name, ".sst")
 	}) {
-		return x // a node that died while it made its directory has none yet
+		return x // a node that crashed while creating its directory has no state yet
 	}
-	x.manifest(files, names)
+	x.checkManifests(files, names)
 	view, err := x.open(files, group)
 	if err != nil {
 		x.Damage = append(x.Damage, storage.Damage{
 			Part: storage.PartState, Path: path, What: storage.Describe(err),
 			Newer: errors.Is(err, storage.ErrVersion),
 		})
-		x.tables(files, names) // without the manifest it isn't known which are in use
+		x.checkTables(files, names) // check all tables, because it is unknown which are in use
 		return x
 	}
 	x.Opened, x.Applied = true, view.AppliedIndex()
 	if used, err := usedTables(view.db); err != nil {
-		x.damage(path, 0, "its tables can't be listed: %v", err)
+		x.addFinding(path, 0, "its tables can't be listed: %v", err)
 	} else {
-		x.tables(files, used)
+		x.checkTables(files, used)
 	}
 	if len(x.Damage) == 0 {
-		if err := guarded(func() error { return x.values(view) }); err != nil {
-			x.damage(path, 0, "%s", storage.Describe(err))
+		if err := catchPanic(func() error { return x.checkValues(view) }); err != nil {
+			x.addFinding(path, 0, "%s", storage.Describe(err))
 		}
 	}
 	if len(x.Damage) == 0 && look != nil {
-		if err := guarded(func() error { return look(view) }); err != nil {
-			x.damage(path, 0, "%s", storage.Describe(err))
+		if err := catchPanic(func() error { return look(view) }); err != nil {
+			x.addFinding(path, 0, "%s", storage.Describe(err))
 		}
 	}
 	if err := view.Close(); err != nil {
 		x.Lost = LostValues{}
-		x.damage(path, 0, "%v", err)
+		x.addFinding(path, 0, "%v", err)
 	}
 	return x
 }
 
 // open opens the state for reading.
 func (x *StateInspection) open(files fsys.FS, group uint16) (view *State, err error) {
-	err = guarded(func() (err error) { view, err = View(files, x.Path, group); return err })
+	err = catchPanic(func() (err error) { view, err = View(files, x.Path, group); return err })
 	return view, err
 }
 
-// guarded makes an error of a panic: of Pebble, over what should never be in a file.
-func guarded(fn func() error) (err error) {
+// catchPanic calls fn, and turns a panic into ErrCorrupt. Pebble may panic on malformed files.
+func catchPanic(fn func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("%w: %v", storage.ErrCorrupt, p)
@@ -99,7 +100,7 @@ func guarded(fn func() error) (err error) {
 	return fn()
 }
 
-// usedTables are the names of the tables that a state consists of.
+// usedTables returns the sorted file names of the tables in use.
 func usedTables(db *pebble.DB) (names []string, err error) {
 	levels, err := db.SSTables()
 	if err != nil {
@@ -114,8 +115,8 @@ func usedTables(db *pebble.DB) (names []string, err error) {
 	return slices.Compact(names), nil
 }
 
-// tables reads every block of tables.
-func (x *StateInspection) tables(files fsys.FS, names []string) {
+// checkTables verifies every block of the named tables.
+func (x *StateInspection) checkTables(files fsys.FS, names []string) {
 	options := StateOptions{}.pebble(files, x.Path).MakeReaderOptions()
 	for _, name := range names {
 		if !strings.HasSuffix(name, ".sst") {
@@ -124,34 +125,35 @@ func (x *StateInspection) tables(files fsys.FS, names []string) {
 		path := files.PathJoin(x.Path, name)
 		info, err := files.Stat(path)
 		if err != nil {
-			x.damage(path, 0, "a table is missing: %v", err)
+			x.addFinding(path, 0, "a table is missing: %v", err)
 			continue
 		}
 		x.Tables, x.Bytes = x.Tables+1, x.Bytes+info.Size()
-		if err := guarded(func() error { return verifyTable(files, path, options, nil) }); err != nil {
-			x.damage(path, 0, "a table is damaged: %s", storage.Describe(err))
+		if err := catchPanic(func() error { return verifyTable(files, path, options, nil) }); err != nil {
+			x.addFinding(path, 0, "a table is damaged: %s", storage.Describe(err))
 		}
 	}
 }
 
-// manifest reads Pebble's manifests through. Pebble itself takes a record that it can't read for the end, which may hide all
-// that follows.
-func (x *StateInspection) manifest(files fsys.FS, names []string) {
+// checkManifests verifies Pebble's manifests. Pebble itself mistakes an unreadable record for the end of the
+// file, and would silently ignore the records after it.
+func (x *StateInspection) checkManifests(files fsys.FS, names []string) {
 	for _, name := range names {
 		if !strings.HasPrefix(name, "MANIFEST-") {
 			continue
 		}
 		path := files.PathJoin(x.Path, name)
 		if at, err := verifyManifest(files, path); err != nil {
-			x.damage(path, at, "the list of tables is damaged: %v", err)
+			x.addFinding(path, at, "the list of tables is damaged: %v", err)
 		}
 	}
 }
 
-// errHidden: what can't be read has something behind it.
+// errHidden means that a manifest's unreadable record is not its last one.
 var errHidden = errors.New("a record can't be read, and others follow it")
 
-// verifyManifest reads a manifest through. A crash may have cut off its last record, and that is no error.
+// verifyManifest reads a whole manifest, and returns the offset of any error. An incomplete last record is not
+// an error, because a crash can leave one.
 func verifyManifest(files fsys.FS, path string) (at int64, err error) {
 	b, err := fsys.ReadFile(files, path, 1<<30)
 	if err != nil {
@@ -168,7 +170,7 @@ func verifyManifest(files fsys.FS, path string) (at int64, err error) {
 		case err == nil:
 		case !pebblerecord.IsInvalidRecord(err) && !fsys.IsEOF(err):
 			return at, err
-		case chunkBehind(b, at+1):
+		case hasChunkAfter(b, at+1):
 			return at, errHidden
 		default:
 			return 0, nil
@@ -176,9 +178,10 @@ func verifyManifest(files fsys.FS, path string) (at int64, err error) {
 	}
 }
 
-// chunkBehind reports that from an offset on there is something that Pebble wrote and that is whole: checksum (4, masked), length
-// (2), type (1), data, within a block of 32 KiB.
-func chunkBehind(b []byte, from int64) bool {
+// hasChunkAfter reports whether b holds an intact chunk of Pebble's record format at or after from. A chunk
+// consists of a masked checksum (4 bytes), a length (2), a type (1) and the data, and lies within one block of
+// 32 KiB.
+func hasChunkAfter(b []byte, from int64) bool {
 	const head, block = 7, 32 << 10
 	for p := from; p+head <= int64(len(b)); p++ {
 		end := p + head + int64(binary.LittleEndian.Uint16(b[p+4:]))
@@ -193,7 +196,7 @@ func chunkBehind(b []byte, from int64) bool {
 	return false
 }
 
-// onlyBytes is bytes to be read, and nothing else.
+// onlyBytes reads a byte slice, and implements no interface other than io.Reader.
 type onlyBytes struct{ b []byte }
 
 func (r *onlyBytes) Read(b []byte) (int, error) {

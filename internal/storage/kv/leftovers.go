@@ -8,9 +8,9 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
-// RemoveLeftovers removes the tables that an interrupted flush or compaction left in the state in the directory parent.
-// It writes nothing. [Open] removes them too, but only after it has written a new manifest, which a full disk prevents.
-// Nobody may have the state open.
+// RemoveLeftovers removes the tables that an interrupted flush or compaction left in the state in the directory
+// parent. It writes nothing. [Open] removes them too, but only after it has written a new manifest, which a
+// full disk prevents. The state must be closed.
 func RemoveLeftovers(fs fsys.FS, parent string, group uint16) error {
 	path := fs.PathJoin(parent, DirName)
 	names, err := fs.List(path)

@@ -15,8 +15,8 @@ import (
 
 // Log is what a State needs of the log in order to leave values there. *wal.Log implements it.
 type Log interface {
-	// Locate finds the data of an entry that is synced: its segment's path and number, and the offset in that file.
-	// The log must never change those bytes while the file has another name.
+	// Locate finds the data of a synced entry: its segment's path and number, and the offset in that file. The
+	// log must never change those bytes while the file has another hard link.
 	Locate(index, term uint64) (path string, segment uint64, offset int64, ok bool)
 	// ActiveSegment is the number of the segment that is being appended to.
 	ActiveSegment() uint64
@@ -46,14 +46,16 @@ type linker struct {
 	layout Layout
 	random func() uint64
 
-	// newest has all value files, each with the applied index that added its last reference; 0 if that was before Open.
+	// newest maps each value file to the applied index that added its latest reference, or to 0 if that was
+	// before Open.
 	newest map[uint64]uint64
 	nextID uint64
-	// linked has the value files of the segments that were linked since Open, or 0 if that failed. A file from before
-	// gets no new references: in a copied directory it is no longer the file that the log appends to.
+	// linked maps each segment that was linked since Open to its value file, or to 0 if linking failed. Older
+	// value files get no new references, because in a copied directory they are no longer the files that the
+	// log appends to.
 	linked map[uint64]uint64
-	// before and applied are the applied indexes before and after the current batch, and located is the entry that was
-	// looked up last for it.
+	// before and applied are the applied indexes before and after the current batch. located caches the batch's
+	// latest lookup of an entry.
 	before, applied uint64
 	located         locatedEntry
 	// changed is the last applied index that changed a key under Layout.Bulk, and released the last that may have
@@ -62,7 +64,7 @@ type linker struct {
 	// unsynced is set while the name of a value file may not be durable. It is not guarded by State.mu.
 	unsynced atomic.Bool
 
-	// These are reused.
+	// Scratch space.
 	extents []extent
 	encoded []byte
 }
@@ -111,8 +113,9 @@ func (l *linker) note(op *operation, key []byte) {
 	}
 }
 
-// store returns what is to be stored for a value that lies at offset in from: references if possible, and otherwise
-// the value. The result is valid until the next call. The state's first reference puts the marker into to.
+// store returns the bytes to store for a value that lies at offset in from: references if possible, and
+// otherwise the value itself. The result is valid until the next call. For the state's first reference, store
+// also puts the marker into the buffer to.
 func (l *linker) store(to *buffer, group uint16, key, value []byte, from *source, offset int) []byte {
 	if l.log == nil || len(value) < l.layout.MinBulkBytes || !hasAnyPrefix(key, l.layout.Bulk) {
 		return value
@@ -184,8 +187,8 @@ func (l *linker) refer(data []byte, p *Piece, entryOffset int, from *source) (r 
 	}, offset+int64(len(data)) <= math.MaxInt32
 }
 
-// locate finds the value file of an entry. It links the segment only for an entry of the current batch: the log may be
-// reusing the segment of an earlier one at this moment.
+// locate finds the value file of an entry. It links the segment only for an entry of the current batch, because
+// the log may be recycling the segment of an earlier entry at this very moment.
 func (l *linker) locate(index, term uint64) locatedEntry {
 	path, segment, offset, ok := l.log.Locate(index, term)
 	if !ok {
@@ -200,8 +203,9 @@ func (l *linker) locate(index, term uint64) locatedEntry {
 	return locatedEntry{index, file, offset}
 }
 
-// link gives a log segment a second name, as a new value file. It returns 0 if the disk is full, or if the file
-// system has no hard links or does not count them. The log relies on that count to see that it must not reuse the file.
+// link hard-links a log segment as a new value file. It returns 0 if the disk is full, or if the file system
+// has no hard links or does not count them. The log relies on that count to see that it must not reuse the
+// file.
 func (l *linker) link(segment string) (id uint64) {
 	id, l.nextID = l.nextID, l.nextID+1
 	files, path := l.values.fs, l.values.path(id)
@@ -225,7 +229,8 @@ func (l *linker) syncNames() error {
 	return fsys.SyncDir(l.values.fs, l.values.dir)
 }
 
-// forget stops adding references to a file, unless one was added above the applied index upTo.
+// forget stops adding references to a file, so that it can be removed. It does nothing and returns false if the
+// file gained a reference after the applied index upTo.
 func (l *linker) forget(id, upTo uint64) bool {
 	if l.newest[id] > upTo {
 		return false

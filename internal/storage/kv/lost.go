@@ -18,20 +18,21 @@ const maxLostValues = 1 << 20
 // LostValues are the values of a state that can't be read from their value files. The log entries that brought them
 // can restore them. The zero value is empty.
 type LostValues struct {
-	list []keyedReference // by entry
+	list []keyedReference // sorted by entry index
 }
 
-// Empty reports that no value is lost.
+// Empty reports whether no value is lost.
 func (l LostValues) Empty() bool { return len(l.list) == 0 }
 
-// FirstEntry is the lowest log entry that Restore needs. l must not be empty.
+// FirstEntry returns the lowest log entry that Restore needs. l must not be empty.
 func (l LostValues) FirstEntry() uint64 { return l.list[0].index }
 
-// values reads every value in the value files, and reports one damage for each file with corrupt values.
-func (x *StateInspection) values(view *State) error {
+// checkValues verifies every value in the value files, and records one finding for each file with corrupt
+// values.
+func (x *StateInspection) checkValues(view *State) error {
 	var lost []keyedReference
 	var value []byte
-	places := map[uint64]int{} // of each corrupt file in x.Damage
+	places := map[uint64]int{} // index of each corrupt file's finding
 	total := 0
 	err := view.eachReference(scan{}, func(key []byte, r *reference) bool {
 		x.Bytes += int64(r.length)
@@ -41,7 +42,7 @@ func (x *StateInspection) values(view *State) error {
 		}
 		if _, known := places[r.file]; !known {
 			places[r.file] = len(x.Damage)
-			x.damage(view.values.path(r.file), int64(r.offset), "message bodies in a value file are damaged or missing")
+			x.addFinding(view.values.path(r.file), int64(r.offset), "message bodies in a value file are damaged or missing")
 		}
 		x.Damage[places[r.file]].Bytes += int64(r.length)
 		if total++; total <= maxLostValues {
@@ -56,9 +57,9 @@ func (x *StateInspection) values(view *State) error {
 	return err
 }
 
-// Restore stores the lost values, durably, in a copy of the state that they were found in. The copy is in the
-// directory parent, and must be closed. entry returns the data of a log entry. Errors: ErrCorrupt if an entry does not
-// contain its value, and those of entry and of the disk.
+// Restore durably stores the lost values in a copy of the state that they were found in. The copy is in the
+// directory parent, and must be closed. entry must return the data of a log entry. Restore returns ErrCorrupt
+// if an entry does not contain the expected value.
 func (l LostValues) Restore(files fsys.FS, parent string, group uint16, entry func(uint64) ([]byte, error)) error {
 	if l.Empty() {
 		return nil

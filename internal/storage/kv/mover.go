@@ -10,25 +10,26 @@ import (
 )
 
 const (
-	// restSteps is how long a sparse file must stay unchanged before it is emptied. A file that is still shrinking is
-	// usually at the head of a queue, and will be free soon at no cost.
-	restSteps = 30
-	// slackFiles is how many files' worth of unused bytes are tolerated beyond as many as are in use. Above that,
-	// sparse files are emptied without a rest.
+	// stableSteps is how long a sparse file must stay unchanged before it is emptied. A file that is still
+	// shrinking is usually at the head of a queue, and will be free soon at no cost.
+	stableSteps = 30
+	// Sparse files may waste as many bytes as all value files have in use, plus the size of slackFiles files.
+	// Above that, they are emptied without waiting for stableSteps.
 	slackFiles = 4
 	// passBytes limits the values that one pass moves, and so the extra disk space that it needs.
 	passBytes = 1 << 30
-	// One step of a pass moves at most stepBytes, or urgentStepBytes if space is tight or sparse files waste too much.
-	// It looks at no more than stepReferences.
+	// One step of a pass moves at most stepBytes, or urgentStepBytes if disk space is low or sparse files waste
+	// too much. It visits at most stepReferences references.
 	stepBytes       = 8 << 20
 	urgentStepBytes = 32 << 20
 	stepReferences  = 200_000
 )
 
-// mover empties sparse value files by storing their remaining values in Pebble, as ordinary values. A pass takes some
-// files and walks once over the keys that may refer to them. The next census then finds those files unused.
+// mover empties sparse value files by storing their remaining values in Pebble, as ordinary values. A pass
+// chooses some files, and walks once over the keys that may refer to them. The next reference scan then finds
+// those files unused.
 type mover struct {
-	space Space // nil: the file system is asked
+	space Space // if nil, the mover asks the file system
 
 	left       int64 // bytes that the pass has yet to move
 	urgent     bool
@@ -43,14 +44,15 @@ type keyedReference struct {
 	reference
 }
 
-// run does one step of a pass, and starts one among the files ids if none is under way. It reports that a pass ended.
-func (m *mover) run(c *cleaner, ids []uint64, tight bool) (done bool, err error) {
+// run does one step of the current pass, or starts a pass among the files ids. It reports whether a pass has
+// ended.
+func (m *mover) run(c *cleaner, ids []uint64, lowSpace bool) (done bool, err error) {
 	s := c.state
-	if full, _ := s.room.full(); full {
+	if full, _ := s.spaceWait.full(); full {
 		return false, nil
 	}
 	if m.sparse == nil {
-		if m.begin(c, ids, tight); m.sparse == nil {
+		if m.begin(c, ids, lowSpace); m.sparse == nil {
 			return false, nil
 		}
 	}
@@ -86,18 +88,18 @@ func (m *mover) run(c *cleaner, ids []uint64, tight bool) (done bool, err error)
 }
 
 // begin chooses the files of a pass, the emptiest first.
-func (m *mover) begin(c *cleaner, ids []uint64, tight bool) {
-	ids, crowded := sparseFiles(c, ids, tight)
+func (m *mover) begin(c *cleaner, ids []uint64, lowSpace bool) {
+	ids, crowded := sparseFiles(c, ids, lowSpace)
 	if len(ids) == 0 {
 		return
 	}
-	// A flush that finds no space would keep every file from being removed.
+	// Leave ample space, because a flush that does not fit would keep every file from being removed.
 	budget := min(passBytes, m.available(c.state)/4)
-	m.left, m.urgent = 0, tight || crowded
+	m.left, m.urgent = 0, lowSpace || crowded
 	slices.SortStableFunc(ids, func(a, b uint64) int { return cmp.Compare(c.uses[a].live, c.uses[b].live) })
 	for _, id := range ids {
 		use := c.uses[id]
-		if use.live > budget || !tight && !crowded && c.step-use.since < restSteps {
+		if use.live > budget || !lowSpace && !crowded && c.step-use.since < stableSteps {
 			continue
 		}
 		if m.sparse == nil {
@@ -109,7 +111,7 @@ func (m *mover) begin(c *cleaner, ids []uint64, tight bool) {
 	}
 }
 
-// available is how many bytes can still be written to the disk.
+// available returns how many bytes can still be written to the disk.
 func (m *mover) available(s *State) int64 {
 	if m.space != nil {
 		return m.space.Available()
@@ -120,13 +122,13 @@ func (m *mover) available(s *State) int64 {
 	return math.MaxInt64
 }
 
-// sparseFiles returns those of the files ids of which less than half is in use, or less than seven eighths if disk
-// space is tight. crowded reports that they waste too much space to wait.
-func sparseFiles(c *cleaner, ids []uint64, tight bool) (sparse []uint64, crowded bool) {
+// sparseFiles returns those of the files ids of which less than half is in use, or less than seven eighths if
+// disk space is low. crowded is true if they waste too much space to wait.
+func sparseFiles(c *cleaner, ids []uint64, lowSpace bool) (sparse []uint64, crowded bool) {
 	var wasted, largest int64
 	for _, id := range ids {
 		use, size := c.uses[id], c.sizes[id]
-		if use != nil && (2*use.live < size || tight && 8*use.live < 7*size) {
+		if use != nil && (2*use.live < size || lowSpace && 8*use.live < 7*size) {
 			sparse, wasted, largest = append(sparse, id), wasted+size-use.live, max(largest, size)
 		}
 	}
@@ -157,15 +159,15 @@ func (m *mover) collect(s *State) (found []keyedReference, next []byte, err erro
 	return found, next, err
 }
 
-// movedBytes are the bytes that a reference stands for.
+// movedBytes is a reference together with the bytes that it refers to.
 type movedBytes struct {
 	reference
 	value []byte
 }
 
-// inline stores bytes in place of references of one key, unless the key has been changed or deleted meanwhile. Its
-// other references stay, because moving them could make their files sparse in turn. Readers see no difference, so the
-// change belongs to whichever applied index is current.
+// inline replaces some of a key's references with their bytes, unless the key has been changed or deleted
+// meanwhile. Its other references stay, because moving them could make their files sparse in turn. Readers see
+// no difference, so the change can be written with whichever applied index is current.
 func (s *State) inline(key []byte, moved []movedBytes) (err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

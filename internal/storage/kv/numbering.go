@@ -8,8 +8,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// blockKeys is the number of keys in a block: numbered keys that differ only in their lowest six bits. Sets of them
-// are bit masks.
+// blockKeys is the number of keys in a block: numbered keys that differ only in their lowest six bits. A set of
+// a block's keys is a bit mask.
 const (
 	blockKeys = 64
 	allKeys   = ^uint64(0)
@@ -18,18 +18,19 @@ const (
 // maxNumberedKeyBytes is the limit of Numbered.KeyBytes.
 const maxNumberedKeyBytes = 40
 
-// Numbered describes keys that end in a big-endian number of 8 bytes, and tend to be written and deleted in its order.
+// Numbered describes a kind of key that ends in a big-endian number of 8 bytes, and tends to be written and
+// deleted in the order of that number.
 type Numbered struct {
-	// Prefix begins these keys, and no others.
+	// Prefix starts these keys, and no others.
 	Prefix []byte
-	// KeyBytes is the length of each, at most 40.
+	// KeyBytes is the length of each key, at most 40.
 	KeyBytes int
 }
 
 // numbering lists the numbered keys of a state.
 type numbering []Numbered
 
-// kindOf returns the position of the kind that key belongs to, or -1 if it is not numbered.
+// kindOf returns the index in n of the key's kind, or -1 if the key is not numbered.
 func (n numbering) kindOf(key []byte) int {
 	for i := range n {
 		if len(key) == n[i].KeyBytes && bytes.HasPrefix(key, n[i].Prefix) {
@@ -51,7 +52,7 @@ func (n numbering) blockAround(bound []byte) (id blockID, ok bool) {
 	return id, false
 }
 
-// overlaps reports whether there can be numbered keys from <= key < to.
+// overlaps reports whether the range from <= key < to can contain numbered keys.
 func (n numbering) overlaps(from, to []byte) bool {
 	for _, kind := range n {
 		fromBelowEnd := bytes.Compare(from, kind.Prefix) < 0 || bytes.HasPrefix(from, kind.Prefix)
@@ -75,13 +76,13 @@ func blockOf(key []byte) (id blockID, at int) {
 	return id, int(key[id.length-1] % blockKeys)
 }
 
-// bytes is the first key. It shares memory with id.
+// bytes returns the block's first key. It shares memory with id.
 func (id *blockID) bytes() []byte { return id.first[:id.length] }
 
-// stem is what the keys have before their number.
+// stem returns the part of the keys before their number.
 func (id *blockID) stem() []byte { return id.first[:id.length-8] }
 
-// number is the number of the first key.
+// number returns the number of the first key.
 func (id *blockID) number() uint64 { return binary.BigEndian.Uint64(id.first[id.length-8:]) }
 
 // appendKey appends the key at a position to dst.
@@ -91,7 +92,7 @@ func (id *blockID) appendKey(dst []byte, at int) []byte {
 	return dst
 }
 
-// within returns the block's keys from <= key < to. A nil to is above everything.
+// within returns the set of the block's keys with from <= key < to. A nil to means no upper bound.
 func (id *blockID) within(from, to []byte) uint64 {
 	if to == nil {
 		return ^id.below(from)
@@ -115,7 +116,8 @@ func (id *blockID) below(bound []byte) uint64 {
 	return 1<<min(max(count, 0), blockKeys) - 1
 }
 
-// numberingKey is the store's own key for the numbering of a group. A state may have runs only if it has this key.
+// numberingKey returns the internal key under which a group's numbering is stored. A state may have runs only
+// if it has this key.
 func numberingKey(group uint16) []byte { return []byte{0xFF, 0xFF, 'n', byte(group >> 8), byte(group)} }
 
 func (n numbering) encode() (stored []byte) {
@@ -125,7 +127,7 @@ func (n numbering) encode() (stored []byte) {
 	return stored
 }
 
-// errBadNumbering means that the value of numberingKey does not have its form.
+// errBadNumbering means that the value of numberingKey is malformed.
 var errBadNumbering = errors.New("the list of numbered keys can't be decoded")
 
 func decodeNumbering(stored []byte) (n numbering, err error) {
@@ -142,8 +144,9 @@ func decodeNumbering(stored []byte) (n numbering, err error) {
 	return n, nil
 }
 
-// readOwn decodes the value of one of the store's own keys. It returns the zero value if there is no such key.
-func readOwn[T any](db *pebble.DB, key []byte, decode func([]byte) (T, error)) (value T, err error) {
+// readInternal decodes the value of one of this package's own keys. It returns the zero value if the key does
+// not exist.
+func readInternal[T any](db *pebble.DB, key []byte, decode func([]byte) (T, error)) (value T, err error) {
 	stored, closer, err := db.Get(key)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return value, nil

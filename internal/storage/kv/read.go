@@ -8,8 +8,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// Get appends the value of key to dst. ok is false where there is no such key. Keys that differ in their last byte
-// alone are cheap to read together.
+// Get appends the value of key to dst. ok is false if the key does not exist. Keys that differ only in their
+// last byte are cheap to read together.
 func (s *State) Get(key, dst []byte) (value []byte, ok bool, err error) {
 	return s.get(key, dst, readThroughWindows)
 }
@@ -23,7 +23,8 @@ func (s *State) get(key, dst []byte, mode readMode) (value []byte, ok bool, err 
 	return value, ok && err == nil, err
 }
 
-// buffered looks a key up in the changes that may not be in Pebble yet, as buffer.get does. mu is held.
+// buffered looks key up in the changes that may not be in Pebble yet, as buffer.get does. The caller must hold
+// s.mu.
 func (s *State) buffered(key []byte) (value []byte, exists, known bool) {
 	if value, exists, known = s.buffer.get(key); !known && s.spilling != nil {
 		return s.spilling.get(key)
@@ -31,7 +32,7 @@ func (s *State) buffered(key []byte) (value []byte, exists, known bool) {
 	return value, exists, known
 }
 
-// getStored is Get that does not follow a reference.
+// getStored is like Get, but does not follow references.
 func (s *State) getStored(key, dst []byte) (value []byte, ok bool, err error) {
 	s.mu.RLock()
 	v, exists, known := s.buffered(key)
@@ -43,8 +44,8 @@ func (s *State) getStored(key, dst []byte) (value []byte, ok bool, err error) {
 	return s.getSpilled(key, dst)
 }
 
-// getSpilled is getStored for a key that the buffers know nothing of. A key can move from a run to a single key, but
-// never the other way, so the run is asked first.
+// getSpilled is like getStored, for a key that has no buffered change. A key can move from a run to a Pebble
+// key of its own, but never the other way, so getSpilled looks in the run first.
 func (s *State) getSpilled(key, dst []byte) (value []byte, exists bool, err error) {
 	if s.numbering.kindOf(key) >= 0 {
 		if dst, exists, err = s.runs.get(s.db, key, dst); err != nil {
@@ -62,7 +63,7 @@ func (s *State) getSpilled(key, dst []byte) (value []byte, exists bool, err erro
 	return s.getFromPebble(key, dst)
 }
 
-// getFromPebble appends what Pebble has for a key to dst.
+// getFromPebble appends Pebble's value for key to dst.
 func (s *State) getFromPebble(key, dst []byte) (value []byte, ok bool, err error) {
 	v, closer, err := s.db.Get(key)
 	if errors.Is(err, pebble.ErrNotFound) {
@@ -76,13 +77,13 @@ func (s *State) getFromPebble(key, dst []byte) (value []byte, ok bool, err error
 	return dst, true, nil
 }
 
-// Iterate calls fn for every key with the prefix, in order, until fn returns false. key and value are borrowed for the
-// call. It sees the state as of its beginning.
+// Iterate calls fn for every key with the prefix, in order, until fn returns false. key and value are valid
+// only during the call. Iterate sees a snapshot of the state from when it starts.
 func (s *State) Iterate(prefix []byte, fn func(key, value []byte) bool) error {
 	return s.IterateRange(prefix, prefixEnd(prefix), fn)
 }
 
-// IterateRange is Iterate for start <= key < end; a nil end is behind everything.
+// IterateRange is like Iterate, for the keys with start <= key < end. A nil end means no upper bound.
 func (s *State) IterateRange(start, end []byte, fn func(key, value []byte) bool) error {
 	s.values.pinned.RLock()
 	defer s.values.pinned.RUnlock()
@@ -102,7 +103,7 @@ func (s *State) IterateRange(start, end []byte, fn func(key, value []byte) bool)
 	return cmp.Or(err, bad)
 }
 
-// prefixEnd is the first key behind all that have the prefix, nil where there is none.
+// prefixEnd returns the lowest key above all keys with the prefix, or nil if there is none.
 func prefixEnd(prefix []byte) []byte {
 	end := bytes.Clone(prefix)
 	for n := len(end); n > 0; n-- {

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/varint"
 )
 
 // markBytes is the length of the mark that begins every reference.
@@ -33,18 +34,18 @@ func hasAnyPrefix(key []byte, prefixes [][]byte) bool {
 	return false
 }
 
-// reference stands for bytes in a value file: a value, or a piece of one that came in several entries.
+// reference points to bytes in a value file: a value, or a piece of one that came in several entries.
 type reference struct {
 	file           uint64
 	offset, length uint32
-	crc            uint32 // of the value
+	crc            uint32 // checksum of the referenced bytes
 	// index is the log entry that contains the value, at entryOffset. With these a repair can take the value from
 	// another node's log.
 	index       uint64
 	entryOffset uint32
 }
 
-// end is the offset in the file at which the value ends.
+// end returns the offset in the file at which the value ends.
 func (r *reference) end() int64 { return int64(r.offset) + int64(r.length) }
 
 // matches reports whether value is the one that r refers to.
@@ -57,7 +58,7 @@ type extent struct {
 	literal []byte
 }
 
-// size is the length of the piece.
+// size returns the length of the piece.
 func (e *extent) size() int { return int(e.length) + len(e.literal) }
 
 // encode appends the stored form of a value to dst. A value without references is stored as it is.
@@ -82,7 +83,7 @@ func (m *marker) encode(dst []byte, extents []extent) []byte {
 	return dst
 }
 
-// errBadReference means that a value has the mark of a reference but not its form.
+// errBadReference means that a value starts with the mark of a reference, but is malformed.
 var errBadReference = errors.New("a reference to a value file can't be decoded")
 
 // marks reports whether what is stored under key is a list of extents. It is false if m is nil.
@@ -92,18 +93,16 @@ func (m *marker) marks(key, stored []byte) bool {
 
 // decodeExtents appends the extents of a stored value that has the mark to dst. Literals share memory with stored.
 func decodeExtents(dst []extent, stored []byte) ([]extent, error) {
-	for in := storage.NewFieldReader(stored[markBytes:]); !in.Done(); {
+	for in := varint.NewReader(stored[markBytes:], errBadReference); in.Len() > 0; {
 		var e extent
-		if e.file = in.Uint(0); e.file == 0 {
-			e.literal = in.Take(int(in.Uint(math.MaxInt32)))
+		if e.file = in.Uint(); e.file == 0 {
+			e.literal = in.Take(int(in.UintUpTo(math.MaxInt32)))
 		} else {
-			e.offset, e.length = uint32(in.Uint(math.MaxInt32)), uint32(in.Uint(math.MaxInt32))
-			e.index, e.entryOffset = in.Uint(0), uint32(in.Uint(math.MaxInt32))
-			if crc := in.Take(4); len(crc) == 4 {
-				e.crc = binary.LittleEndian.Uint32(crc)
-			}
+			e.offset, e.length = uint32(in.UintUpTo(math.MaxInt32)), uint32(in.UintUpTo(math.MaxInt32))
+			e.index, e.entryOffset = in.Uint(), uint32(in.UintUpTo(math.MaxInt32))
+			e.crc = in.LittleEndian32()
 		}
-		if in.Failed() {
+		if in.Err() != nil {
 			return dst, errBadReference
 		}
 		dst = append(dst, e)
@@ -111,10 +110,10 @@ func decodeExtents(dst []extent, stored []byte) ([]extent, error) {
 	return dst, nil
 }
 
-// markerKey is the store's own key for the marker of a group.
+// markerKey returns the internal key under which a group's marker is stored.
 func markerKey(group uint16) []byte { return []byte{0xFF, 0xFF, 'v', byte(group >> 8), byte(group)} }
 
-// stored is the value of markerKey.
+// stored returns the value for markerKey.
 func (m *marker) stored() []byte {
 	value := bytes.Clone(m.mark[:])
 	for _, prefix := range m.prefixes {
@@ -123,7 +122,7 @@ func (m *marker) stored() []byte {
 	return value
 }
 
-// errBadMarker means that the value of markerKey does not have its form.
+// errBadMarker means that the value of markerKey is malformed.
 var errBadMarker = errors.New("the mark of references can't be decoded")
 
 func decodeMarker(stored []byte) (*marker, error) {
@@ -144,7 +143,7 @@ func decodeMarker(stored []byte) (*marker, error) {
 // scan selects the references that eachReference visits. The zero value selects all that Pebble has.
 type scan struct {
 	from    []byte // the first key
-	durable bool   // leave the memtables out
+	durable bool   // skip the memtables, and see only flushed data
 }
 
 // eachReference calls fn with references in key order, until fn returns false. A key may have several. key is borrowed

@@ -19,7 +19,8 @@ import (
 // runPrefix begins the Pebble key of a run. The first key of its block follows.
 const runPrefix = "\xFF\xFFr"
 
-// appendRunKey appends the position of key among the keys of runs to dst.
+// appendRunKey appends runPrefix and key to dst. For a block's first key, the result is the Pebble key of its
+// run.
 func appendRunKey(dst, key []byte) []byte { return append(append(dst, runPrefix...), key...) }
 
 // positions yields the positions of the keys in a set, in ascending order.
@@ -34,7 +35,7 @@ func positions(set uint64) iter.Seq[int] {
 // Pebble key of its own, never both.
 type run struct {
 	keys   uint64
-	values [blockKeys][]byte // valid for keys
+	values [blockKeys][]byte // valid only at the positions in keys
 }
 
 // encode appends the stored form of r to dst.
@@ -46,7 +47,7 @@ func (r *run) encode(dst []byte) []byte {
 	return dst
 }
 
-// errBadRun means that the key or the value of a run does not have its form.
+// errBadRun means that the key or the value of a run is malformed.
 var errBadRun = errors.New("a run of values can't be decoded")
 
 // decode reads the stored form of a run. The values share memory with stored.
@@ -92,7 +93,8 @@ func (r *loadedRun) load(db *pebble.DB, id *blockID) error {
 	return nil
 }
 
-// cachedRuns is the number of runs that are kept for readers. A run has a few KiB, and at most 33.
+// cachedRuns is the number of runs that are cached for readers. A run usually has a few KiB, and at most 33
+// KiB.
 const cachedRuns = 256
 
 // runReader reads keys from runs, and keeps the runs that were read last. It is safe for concurrent use.
@@ -102,10 +104,11 @@ type runReader struct {
 	slots [cachedRuns]runSlot
 }
 
-// runSlot is locked while its run is read from Pebble, so that forget can't miss a run that is on its way.
+// runSlot is one slot of the cache. It is locked while its run is read from Pebble, so that forget cannot miss
+// that run.
 type runSlot struct {
 	mu  sync.Mutex
-	id  blockID    // zero: the slot is empty
+	id  blockID    // zero if the slot is empty
 	run *loadedRun // nil until it is needed
 }
 
@@ -134,8 +137,8 @@ func (c *runReader) get(db *pebble.DB, key, dst []byte) (value []byte, ok bool, 
 	return append(dst, slot.run.values[at]...), true, nil
 }
 
-// forget drops the runs that a buffer has changed. It is called when the buffer is in Pebble, and before readers stop
-// looking at the buffer.
+// forget drops the cached runs that b changes. Call it after b is in Pebble, and before readers stop consulting
+// b.
 func (c *runReader) forget(b *buffer) {
 	if !c.inUse.Load() || mutant.On(mutant.StaleRunKept) {
 		return
@@ -150,9 +153,9 @@ func (c *runReader) forget(b *buffer) {
 	}
 }
 
-// eachStored calls fn with the keys in some ranges and their stored values, in order, until fn returns false. Both are
-// borrowed for the call. A range whose end is nil has no end. It sees one state, without the buffer's changes, and
-// without the memtables' if durable is set.
+// eachStored calls fn with the keys in ranges and their stored values, in order, until fn returns false. Both
+// are valid only during the call. A range with a nil end has no upper bound. eachStored sees one snapshot of
+// Pebble, without the buffer's changes. If durable is true, it also leaves out the memtables.
 func (s *State) eachStored(ranges []keyRange, durable bool, fn func(key, stored []byte) bool) error {
 	singles, err := s.db.NewIter(&pebble.IterOptions{OnlyReadGuaranteedDurable: durable})
 	if err != nil {
@@ -172,10 +175,10 @@ func (s *State) eachStored(ranges []keyRange, durable bool, fn func(key, stored 
 	return nil
 }
 
-// merger yields the keys of runs and the single keys between them.
+// merger yields the keys in runs, merged in order with the single keys, which are Pebble keys of their own.
 type merger struct {
 	singles, runs *pebble.Iterator
-	hidden        []byte // describes the runs, so it is left out with them
+	hidden        []byte // numberingKey, which is hidden like the keys of the runs
 	fn            func(key, stored []byte) bool
 }
 

@@ -33,7 +33,7 @@ type runModel struct {
 	batch kv.Batch
 }
 
-// bound returns a key, or something just beside one, or a prefix of one.
+// bound returns a key, the key just after it, or a prefix of it.
 func (m *runModel) bound(queue, n int) []byte {
 	switch key := runKey(queue, n); m.rng.IntN(12) {
 	case 0:
@@ -102,8 +102,8 @@ func (m *runModel) checkRange(t *testing.T, s *kv.State, from, to []byte) {
 	}
 }
 
-// Single keys from before runs were allowed, runs and the buffer are one state. So they are after a restart that does
-// not name the layout.
+// Reads see one consistent state across runs, the buffer, and single keys from before runs were allowed. That
+// also holds after a restart without a Layout.
 func TestRunsMatchTheModel(t *testing.T) {
 	t.Parallel()
 	files := vfs.NewMem()
@@ -164,8 +164,7 @@ func countKeys(t *testing.T, s *kv.State, from, to string) (n int) {
 	return n
 }
 
-// This is the budget for Pebble's work: a key for 64 values, and next to nothing for deleting them, in whatever order
-// the consumers acknowledge.
+// Pebble gets one key per 64 values, and almost no deletions, in whatever order the consumers acknowledge.
 func TestFillingAndDrainingWriteFewKeys(t *testing.T) {
 	b, _ := newBulk(t)
 	const count, consumers = 1280, 16
@@ -205,8 +204,8 @@ func TestConsecutiveSingleKeysAreDeletedAsOneRange(t *testing.T) {
 	}
 }
 
-// BenchmarkFillAndDrain is the store's cost for a message with a record and a small body. 16 consumers take 50 each by
-// turns.
+// BenchmarkFillAndDrain measures the cost of storing and consuming a message with a record and a small body. 16
+// consumers take 50 each in turn.
 func BenchmarkFillAndDrain(b *testing.B) {
 	for _, runs := range []bool{false, true} {
 		b.Run(fmt.Sprint("runs=", runs), func(b *testing.B) {

@@ -13,9 +13,9 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
-// Scrub reads every block of every table of the state once, its manifests and the values in its value files, and
-// checks every checksum. Damage is ErrCorrupt.
-// It may be called by any goroutine; the state must not be closed meanwhile.
+// Scrub reads every block of every table, Pebble's manifests, and every value in the value files. It returns
+// ErrCorrupt if a checksum does not match. Any goroutine may call it, but the state must stay open until it
+// returns.
 func (s *State) Scrub(pace storage.Pace) error {
 	tables, err := usedTables(s.db)
 	if err != nil {
@@ -29,7 +29,7 @@ func (s *State) Scrub(pace storage.Pace) error {
 	options := StateOptions{}.pebble(s.fs, s.path).MakeReaderOptions()
 	for _, name := range tables {
 		path := s.fs.PathJoin(s.path, name)
-		err := guarded(func() error { return verifyTable(s.fs, path, options, paced) })
+		err := catchPanic(func() error { return verifyTable(s.fs, path, options, paced) })
 		switch {
 		case stopped != nil:
 			return stopped
@@ -51,8 +51,8 @@ func (s *State) Scrub(pace storage.Pace) error {
 // manifestPaceBytes is what reading one of Pebble's manifests counts as, for the pace of a scrub.
 const manifestPaceBytes = 1 << 20
 
-// scrubManifests reads Pebble's lists of tables. The last record of one may be being written, and one may be removed:
-// what is wrong has to be so twice.
+// scrubManifests verifies Pebble's lists of tables. Pebble may be appending to a manifest or removing it
+// meanwhile, so only an error that occurs twice counts.
 func (s *State) scrubManifests(pace storage.Pace) error {
 	names, err := s.fs.List(s.path)
 	if err != nil {
@@ -81,12 +81,12 @@ func (s *State) scrubManifests(pace storage.Pace) error {
 	return nil
 }
 
-// SizeBytes is about what the state's files hold.
+// SizeBytes returns the approximate size of the state's files.
 func (s *State) SizeBytes() int64 {
 	return int64(s.db.Metrics().DiskSpaceUsage()) + s.cleaner.liveBytes.Load()
 }
 
-// pacedFile is a file whose reads are paced, and come from the disk.
+// pacedFile is a file whose reads are paced and bypass the page cache.
 type pacedFile struct {
 	vfs.File
 	pace storage.Pace

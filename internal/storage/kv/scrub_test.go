@@ -15,8 +15,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/kv"
 )
 
-// TestScrubState: a bit that is another, in whatever table or the list of them, is found; a table that goes meanwhile
-// is no damage.
+// Scrub finds a flipped bit in any table or manifest, and ignores a table that is compacted away meanwhile.
 func TestScrubState(t *testing.T) {
 	mem := vfs.NewCrashableMem()
 	d, err := datadir.Open(datadir.Options{Dir: "/data", FS: mem, Node: 1})
@@ -37,7 +36,7 @@ func TestScrubState(t *testing.T) {
 		t.Fatal(tables, err)
 	}
 	if err := s.Scrub(dirtest.Unpaced); err != nil {
-		t.Fatalf("a sound state: %v", err)
+		t.Fatalf("an intact state: %v", err)
 	}
 	found := func(what, path string, at int64) {
 		t.Helper()
@@ -71,7 +70,7 @@ func TestScrubState(t *testing.T) {
 	}
 }
 
-// TestVerifyManifest: a cut tail is none to complain about, a changed byte before the last record is.
+// A truncated manifest is accepted, but a changed byte before its last record is not.
 func TestVerifyManifest(t *testing.T) {
 	mem := vfs.NewCrashableMem()
 	dirtest.NewTarget(t, mem)
@@ -105,7 +104,7 @@ func TestVerifyManifest(t *testing.T) {
 	}
 	for at := range 40 {
 		b := bytes.Clone(whole)
-		if b[at] ^= 1; verify(b) == nil && at < 30 { // then the last record begins
+		if b[at] ^= 1; verify(b) == nil && at < 30 { // the last record starts after byte 30
 			t.Errorf("byte %d of %d was changed, and nothing found", at, len(whole))
 		}
 	}

@@ -21,8 +21,8 @@ const (
 type spans struct {
 	mu  sync.Mutex
 	all []span // ascending; each ends where the next one starts
-	// begun and committed count the batches that were noted, and that Pebble has taken. The keys that the state was
-	// opened with count as the first batch.
+	// begun counts the batches whose commit has started, and committed those whose commit has finished. The
+	// keys that the state was opened with count as the first batch.
 	begun, committed uint64
 }
 
@@ -30,7 +30,7 @@ type spans struct {
 type span struct {
 	from    []byte
 	live    int64  // bytes of its keys and values when it was measured
-	changed uint64 // the last batch that changed it after that; 0 if none did
+	changed uint64 // the last batch that changed it since then, or 0
 	settled bool   // compacting it would free nothing
 }
 
@@ -46,12 +46,12 @@ func (s *spans) lock() {
 	}
 }
 
-// find returns the position of the span that contains key. mu is held.
+// find returns the index of the span that contains key. The caller must hold s.mu.
 func (s *spans) find(key []byte) int {
 	return max(0, sort.Search(len(s.all), func(i int) bool { return bytes.Compare(s.all[i].from, key) > 0 })-1)
 }
 
-// end returns the key at which the span at position i ends. mu is held.
+// end returns the key at which span i ends. The caller must hold s.mu.
 func (s *spans) end(i int) []byte {
 	if i+1 < len(s.all) {
 		return s.all[i+1].from
@@ -123,7 +123,8 @@ func (s *spans) measureNext(db *pebble.DB, from []byte, limit int64) (next []byt
 	return next, nil
 }
 
-// liveBytes adds up the keys from <= key < to and their values. If that reaches limit, rest is the first key left out.
+// liveBytes adds up the sizes of the keys from <= key < to and their values. If the sum reaches limit, it
+// stops, and rest is the first key left out.
 func liveBytes(db *pebble.DB, from, to []byte, limit int64) (live int64, rest []byte, err error) {
 	it, err := db.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: to})
 	if err != nil {
@@ -138,7 +139,7 @@ func liveBytes(db *pebble.DB, from, to []byte, limit int64) (live int64, rest []
 	return live, rest, errors.Join(it.Error(), it.Close())
 }
 
-// liveBytes is the sum of the last measurements.
+// liveBytes returns the sum of the latest measurements.
 func (s *spans) liveBytes() (sum int64) {
 	s.lock()
 	defer s.mu.Unlock()

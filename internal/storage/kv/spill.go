@@ -15,7 +15,8 @@ import (
 const (
 	// maxRunValueBytes is the size of the largest value in a run. Every change of a run writes all of its values again.
 	maxRunValueBytes = 512
-	// minNewRun is the least number of new values for which a run is read or begun. Fewer become single keys.
+	// minNewRun is the least number of new values for which a run is read or started. Fewer become single keys,
+	// which are Pebble keys of their own.
 	minNewRun = 4
 	// minRangeKeys is the least number of consecutive single keys that are deleted as one range, and minRangeBlocks
 	// that of whole blocks. A range costs Pebble's readers more than a single deletion does.
@@ -23,35 +24,36 @@ const (
 	minRangeBlocks = 8
 )
 
-// spiller turns a buffer into a Pebble batch. One goroutine at a time uses it, while Pebble has all earlier buffers.
+// spiller turns a buffer into a Pebble batch. One goroutine at a time uses it, and only after Pebble has all
+// earlier buffers.
 type spiller struct {
 	db    *pebble.DB
 	batch *pebble.Batch
 
-	from   *buffer
-	runs   bool  // the state may have runs
-	err    error // the first error of the batch
-	doomed consecutiveKeys
+	from     *buffer
+	runs     bool  // the state may have runs
+	err      error // the first error of the batch
+	toDelete consecutiveKeys
 
-	// These are reused.
+	// Scratch space.
 	order        []*blockChanges
 	run          loadedRun
 	key, encoded []byte
 }
 
-// consecutiveKeys are count keys with one stem, whose numbers begin at first.
+// consecutiveKeys describes count keys with the same stem, whose numbers start at first.
 type consecutiveKeys struct {
 	stem         []byte
 	first, count uint64
 }
 
-// errReadingRun marks the failures of write that are not the batch's.
+// errReadingRun marks those errors of write that come from reading Pebble, and not from the batch.
 var errReadingRun = errors.New("reading a run of values")
 
-// write adds the changes of b to the batch. b can be read meanwhile.
+// write adds the changes of b to the batch. Other goroutines may read b meanwhile.
 func (w *spiller) write(b *buffer, runs bool) error {
 	w.from, w.runs, w.err = b, runs, nil
-	for _, r := range b.ranges { // first: what they deleted of this buffer is gone already
+	for _, r := range b.ranges { // ranges go first, because the buffer's other changes are newer
 		w.deleteRange(r.from, r.to)
 	}
 	for _, c := range b.sorted() {
@@ -72,7 +74,7 @@ func (w *spiller) write(b *buffer, runs bool) error {
 		}
 		rest = rest[n:]
 	}
-	w.deleteDoomed()
+	w.flushDeletions()
 	clear(w.order)
 	return w.err
 }
@@ -83,8 +85,8 @@ func (w *spiller) note(err error) {
 	}
 }
 
-// deleteRange deletes the single keys from <= key < to, and the runs whose blocks begin there. The run of a block that
-// the range splits has to be written afterwards.
+// deleteRange deletes the single keys from <= key < to, and the runs whose blocks start in that range. The run
+// of a block that the range splits must be rewritten afterwards.
 func (w *spiller) deleteRange(from, to []byte) {
 	w.note(w.batch.DeleteRange(from, to, nil))
 	if w.runs && w.from.numbering.overlaps(from, to) {
@@ -113,12 +115,12 @@ func (w *spiller) block(c *blockChanges) {
 		w.note(w.batch.Set(w.key, w.from.blocks.value(c, at), nil))
 	}
 	for at := range positions(c.deleted &^ wasInRun) {
-		w.doom(c.id.stem(), c.id.number()+uint64(at))
+		w.deleteNumbered(c.id.stem(), c.id.number()+uint64(at))
 	}
 }
 
-// writeRun applies the changes of a block to its run. It returns the changed keys that were in the run, and those that
-// are now. The others are single keys.
+// writeRun applies the changes of a block to its run. It returns the sets of changed keys that were in the run
+// before, and that are in it now. The other changed keys are single keys.
 func (w *spiller) writeRun(c *blockChanges) (was, is uint64) {
 	var small uint64
 	for at := range positions(c.present) {
@@ -162,18 +164,19 @@ func (w *spiller) writeRun(c *blockChanges) (was, is uint64) {
 	return was, is
 }
 
-// doom deletes a single numbered key, together with the previous ones if it continues them.
-func (w *spiller) doom(stem []byte, number uint64) {
-	d := &w.doomed
+// deleteNumbered queues the deletion of a single numbered key, so that consecutive deletions can become one
+// range.
+func (w *spiller) deleteNumbered(stem []byte, number uint64) {
+	d := &w.toDelete
 	if d.count == 0 || number != d.first+d.count || !bytes.Equal(stem, d.stem) {
-		w.deleteDoomed()
+		w.flushDeletions()
 		d.stem, d.first = append(d.stem[:0], stem...), number
 	}
 	d.count++
 }
 
-func (w *spiller) deleteDoomed() {
-	d := &w.doomed
+func (w *spiller) flushDeletions() {
+	d := &w.toDelete
 	key := func(dst []byte, i uint64) []byte {
 		return binary.BigEndian.AppendUint64(append(dst, d.stem...), d.first+i)
 	}

@@ -22,18 +22,20 @@ import (
 
 // StateOptions tunes a State. The zero value is usable.
 type StateOptions struct {
-	// Group is the raft group whose applied index is kept.
+	// Group is the Raft group whose applied index is stored.
 	Group uint16
-	// CacheBytes is the size of the block cache, 8 MiB where 0. What is read ahead takes up to about a quarter of that again.
+	// CacheBytes is the size of the block cache. The default is 8 MiB. The read-ahead cache takes up to a
+	// quarter of that in addition.
 	CacheBytes int64
-	// MemTableBytes is the size at which a memtable is flushed, 64 MiB where 0. The first ones are smaller (256 KiB,
-	// doubling), so that an idle node needs little.
+	// MemTableBytes is the size at which a memtable is flushed. The default is 64 MiB. The first memtables are
+	// smaller (256 KiB, doubling each time), so that an idle node needs little memory.
 	MemTableBytes uint64
-	// TableBytes is about the size of a table, 8 MiB if 0. The levels, the memtables and so the space that a compaction
-	// needs are sized in proportion.
+	// TableBytes is the approximate size of a table. The default is 8 MiB. The levels and memtables are sized
+	// in proportion, and so is the space that a compaction needs.
 	TableBytes int64
-	// SpillInApply has Apply write a full buffer to Pebble itself, instead of a goroutine: slower, but what a crash leaves then
-	// hangs on the calls alone; and nothing is compacted but by Compact. For simulators, with a MemTableBytes that is never reached.
+	// SpillInApply makes Apply write a full buffer to Pebble itself instead of in a goroutine, and turns
+	// automatic compactions off. That is slower, but the data that survives a crash then depends only on the
+	// calls made. It is for simulators, which also set a MemTableBytes that is never reached.
 	SpillInApply bool
 	// Cache is a block cache that several states share. If it is nil, the state has its own.
 	Cache *pebble.Cache
@@ -46,65 +48,70 @@ type StateOptions struct {
 	// Random returns numbers that no client can predict. References need it.
 	Random func() uint64
 
-	// Logf takes Pebble's information and error lines; nil drops them.
+	// Logf receives Pebble's log lines. If it is nil, they are dropped.
 	Logf func(format string, args ...any)
-	// Wait is called, from any goroutine, by a write that finds no room on the disk, with the error; it returns true when
-	// the write is to be tried again, and false where the process is about to end: the write then never returns, and Close leaves
-	// everything open. Nil: such a write fails like any other.
+	// Wait is called, from any goroutine, with the error of a write that failed on a full disk. It should block
+	// for a while, and return true to retry the write. It returns false if the process is about to exit. The
+	// write then blocks forever, and Close leaves everything open. If Wait is nil, such a write fails like any
+	// other.
 	Wait func(err error) (again bool)
 	// Space limits compactions and the moving of values to what fits on the disk. If it is nil, a compaction waits for
 	// space like any other write.
 	Space Space
-	// Fatal is called, from a goroutine of Pebble's, when a flush or compaction failed or a table turned out damaged; it
-	// has to end the process. The error wraps ErrDisk or ErrCorrupt. Nil panics.
+	// Fatal is called from one of Pebble's goroutines if a flush or compaction fails or a table is corrupt. It
+	// must exit the process. The error wraps ErrDisk or ErrCorrupt. If Fatal is nil, the state panics instead.
 	Fatal func(error)
 }
 
-// State is the replicated state on disk: keys and values in Pebble, without its write-ahead log, behind a buffer of the
-// last changes. One goroutine calls Apply; everything else may be called by any goroutine.
+// State is the replicated state on disk: keys and values in Pebble, with a write buffer in front. One goroutine
+// calls Apply, and any goroutine may call the other methods.
 //
-// A key's first two bytes are its group's id, big-endian; 0xFFFF is this package's own. What follows is the business of
-// package state.
+// A key starts with its group's ID in two big-endian bytes, and 0xFFFF is reserved for this package's own keys.
+// Package state defines the rest of the key.
 type State struct {
-	db       *pebble.DB
-	path     string
-	fs       fsys.FS
-	group    uint16
-	inMemory atomic.Uint64 // the applied index
+	db      *pebble.DB
+	path    string
+	fs      fsys.FS
+	group   uint16
+	applied atomic.Uint64 // the applied index, including buffered changes
 
 	mu      sync.RWMutex
-	buffer  *buffer // what is applied and not on its way to Pebble; guarded by mu
-	written uint64  // the applied index that Pebble has, or is given by spilling; guarded by mu
-	// spilling is the buffer that a goroutine writes to Pebble, nil while there is none; it isn't changed any more. Guarded by mu.
+	buffer  *buffer // receives new changes; guarded by mu
+	written uint64  // the applied index of the latest spill; guarded by mu
+	// spilling is the buffer that a goroutine is writing to Pebble, or nil. It no longer changes. mu guards the
+	// pointer.
 	spilling *buffer
-	spilled  sync.Cond // on mu: spilling has become nil
-	empty    *buffer   // for reuse; guarded by mu
-	err      error     // of a spill that failed: the state is over; guarded by mu
+	spilled  sync.Cond // signalled on mu when spilling becomes nil
+	spare    *buffer   // the second buffer while it is not spilling; guarded by mu
+	err      error     // the error of a failed spill, which is final; guarded by mu
 	closed   bool      // guarded by mu
 	closing  atomic.Bool
 	spiller  spiller
 	// numbering is the stored one, or else that of the Layout. It does not change while the state is open.
 	numbering numbering
 	runs      runReader
-	ahead     readAhead // of single keys
+	ahead     readAhead // caches keys that are not in runs
 	inApply   bool      // StateOptions.SpillInApply
-	room      *waitFS   // nil: writes that find no room fail
-	over      bool      // somebody has given up waiting for room: the process is about to end; guarded by mu
+	spaceWait *waitFS   // nil if writes fail on a full disk
+	abandoned bool      // a write gave up waiting for space, so the process is about to exit; guarded by mu
 
 	values  valueFiles
 	linker  linker // guarded by mu
 	cleaner cleaner
-	// compactor frees the space of deleted keys, and limited fails the compactions that do not fit; it may be nil.
+	// compactor frees the space of deleted keys. limited aborts compactions that do not fit on the disk, and
+	// may be nil.
 	compactor compactor
 	limited   *compactionFS
-	maxBuffer int  // bytes to which the buffer grows while Pebble is busy with the previous one
-	moved     bool // the buffer has changes that no applied index stands for; guarded by mu
+	maxBuffer int // bytes to which the buffer grows while Pebble is busy with the previous one
+	// the mover has changed the buffer, which needs a spill even at the same applied index; guarded by mu
+	moved bool
 }
 
 // DirName is the directory of the state, inside the parent directory that Open is given.
 const DirName = "state"
 
-// Open opens or creates the state in the directory parent. Errors: ErrCorrupt, ErrVersion.
+// Open opens or creates the state in the directory parent. It returns ErrCorrupt if the state is unreadable or
+// a value file is missing, and ErrVersion if its format is too new.
 func Open(fs fsys.FS, parent string, opts StateOptions) (*State, error) {
 	s, err := open(fs, parent, opts)
 	if err != nil {
@@ -116,10 +123,10 @@ func Open(fs fsys.FS, parent string, opts StateOptions) (*State, error) {
 	return s, nil
 }
 
-// open is Open for a state whose value files may be corrupt.
+// open is like Open, but does not check the value files.
 func open(fs fsys.FS, parent string, opts StateOptions) (*State, error) {
 	s := &State{path: fs.PathJoin(parent, DirName), fs: fs, group: opts.Group, inApply: opts.SpillInApply}
-	s.ahead.most = int(cmp.Or(opts.CacheBytes, defaultCacheBytes) / 4 / pageBytes)
+	s.ahead.slots = int(cmp.Or(opts.CacheBytes, defaultCacheBytes) / 4 / pageBytes)
 	if err := fs.MkdirAll(s.path, 0o700); err != nil {
 		return nil, fmt.Errorf("creating the state directory %s: %w", s.path, err)
 	}
@@ -128,15 +135,15 @@ func open(fs fsys.FS, parent string, opts StateOptions) (*State, error) {
 	}
 	files := fs
 	if opts.Wait != nil {
-		s.room = &waitFS{FS: fs, dir: s.path + string(filepath.Separator), wait: opts.Wait, changed: make(chan struct{})}
-		files = s.room
+		s.spaceWait = &waitFS{FS: fs, dir: s.path + string(filepath.Separator), wait: opts.Wait, changed: make(chan struct{})}
+		files = s.spaceWait
 	}
 	if opts.Space != nil && !mutant.On(mutant.NoHeadroom) {
 		s.limited = &compactionFS{FS: files, direct: fs, space: opts.Space}
 		files = s.limited
 	}
 	if !opts.SpillInApply {
-		files = gatheringFS{restingFS{files, &s.closing}}
+		files = coalescingFS{pacedRemoveFS{files, &s.closing}}
 	}
 	options := opts.pebble(files, s.path)
 	if s.limited != nil {
@@ -146,7 +153,7 @@ func open(fs fsys.FS, parent string, opts StateOptions) (*State, error) {
 	if err != nil {
 		return nil, s.openError(err)
 	}
-	if err := s.begin(db, opts.Layout.Numbered); err != nil {
+	if err := s.init(db, opts.Layout.Numbered); err != nil {
 		return nil, err
 	}
 	s.cleaner.state, s.cleaner.files, s.cleaner.mover.space = s, files, opts.Space
@@ -155,39 +162,41 @@ func open(fs fsys.FS, parent string, opts StateOptions) (*State, error) {
 	if err := s.linker.open(&s.values, &opts); err != nil {
 		return nil, errors.Join(fmt.Errorf("listing %s: %w", s.path, err), s.Close())
 	}
-	if s.room != nil {
-		s.room.start(s.giveUp)
+	if s.spaceWait != nil {
+		s.spaceWait.start(s.giveUp)
 	}
 	return s, nil
 }
 
-// begin takes an opened database; on an error it is closed. numbered is used if the state has no numbering yet.
-func (s *State) begin(db *pebble.DB, numbered numbering) error {
+// init sets s up with an open database, and closes that on an error. numbered is used if no numbering is stored
+// yet.
+func (s *State) init(db *pebble.DB, numbered numbering) error {
 	s.db, s.spiller = db, spiller{db: db, batch: db.NewBatch(pebble.WithMaxRetainedSizeBytes(4 * bufferBytes))}
 	s.spilled.L = &s.mu
 	applied, err := s.readApplied(&pebble.IterOptions{})
 	if err != nil {
 		return errors.Join(err, s.Close())
 	}
-	marker, err := readOwn(db, markerKey(s.group), decodeMarker)
+	marker, err := readInternal(db, markerKey(s.group), decodeMarker)
 	if err != nil {
 		return errors.Join(s.readError(err), s.Close())
 	}
-	if s.numbering, err = readOwn(db, numberingKey(s.group), decodeNumbering); err != nil {
+	if s.numbering, err = readInternal(db, numberingKey(s.group), decodeNumbering); err != nil {
 		return errors.Join(s.readError(err), s.Close())
 	}
 	if s.runs.inUse.Store(s.numbering != nil); s.numbering == nil {
 		s.numbering = numbered
 	}
-	s.buffer, s.empty = newBuffer(s.numbering), newBuffer(s.numbering)
+	s.buffer, s.spare = newBuffer(s.numbering), newBuffer(s.numbering)
 	s.values.fs, s.values.dir = s.fs, s.path
 	s.values.marker.Store(marker)
-	s.inMemory.Store(applied)
+	s.applied.Store(applied)
 	s.written = applied
 	return nil
 }
 
-// openError says what a failure to open means: damage, but where the system says that it is something else.
+// openError classifies a failure to open Pebble. It is corruption unless the format is too new, or a system
+// call failed for another reason than a missing file.
 func (s *State) openError(err error) error {
 	var errno syscall.Errno
 	switch {
@@ -200,11 +209,12 @@ func (s *State) openError(err error) error {
 		fmt.Errorf("%w: opening the state in %s: %w; the node must not serve from it", storage.ErrCorrupt, s.path, err))
 }
 
-// Apply takes the batch and the applied index as one, without a sync, and empties the batch for reuse. applied must be
-// higher than before, or it panics (a batch may hold the changes of several entries). A nil batch moves the applied index
-// alone. An error is ErrDisk or ErrCorrupt, perhaps of changes that were applied earlier.
+// Apply applies the batch and sets the applied index, atomically but without a sync. It empties the batch for
+// reuse. A batch may hold the changes of several entries, and a nil batch only advances the index. Apply panics
+// unless applied is above the previous applied index. Its errors are ErrDisk and ErrCorrupt, and may stem from
+// earlier changes.
 func (s *State) Apply(b *Batch, applied uint64) error {
-	if before := s.inMemory.Load(); applied <= before {
+	if before := s.applied.Load(); applied <= before {
 		panic(fmt.Sprintf("oncemq: entry %d applied after entry %d", applied, before))
 	}
 	s.mu.Lock()
@@ -213,13 +223,13 @@ func (s *State) Apply(b *Batch, applied uint64) error {
 		return s.err
 	}
 	if b == nil {
-		s.inMemory.Store(applied)
+		s.applied.Store(applied)
 		return nil
 	}
 	if len(b.sources) > 0 && len(s.numbering) > 0 && !s.runs.inUse.Swap(true) {
 		s.buffer.put(numberingKey(s.group), s.numbering.encode(), false)
 	}
-	s.linker.begin(s.inMemory.Load(), applied)
+	s.linker.begin(s.applied.Load(), applied)
 	b.each(func(op *operation, key, value []byte) {
 		s.linker.note(op, key)
 		if op.source > 0 {
@@ -235,71 +245,73 @@ func (s *State) Apply(b *Batch, applied uint64) error {
 		}
 	})
 	b.Reset()
-	s.inMemory.Store(applied)
+	s.applied.Store(applied)
 	s.spillIfFull()
 	return s.err
 }
 
-// spillIfFull spills a full buffer. While Pebble is busy, the buffer grows up to a limit instead. mu is held.
+// spillIfFull spills a full buffer. While the previous spill is running, it lets the buffer grow up to
+// maxBuffer instead. The caller must hold s.mu.
 func (s *State) spillIfFull() {
-	if s.buffer.full() && (s.spilling == nil || s.over || s.buffer.size() >= s.maxBuffer) {
+	if s.buffer.full() && (s.spilling == nil || s.abandoned || s.buffer.size() >= s.maxBuffer) {
 		s.spill()
 	}
 }
 
-// spill has the buffer written to Pebble, with the applied index that it belongs to, while Apply goes on with another; where
-// the last one is still being written it waits for that. Called with mu held.
+// spill starts writing the buffer and its applied index to Pebble, and gives Apply the other buffer. It first
+// waits for the previous spill. The caller must hold s.mu.
 func (s *State) spill() {
-	for s.spilling != nil && !s.over {
+	for s.spilling != nil && !s.abandoned {
 		s.spilled.Wait()
 	}
-	if s.over && s.err == nil {
+	if s.abandoned && s.err == nil {
 		s.err = fmt.Errorf("%w: the state in %s; unflushed changes will be replayed from the log", storage.ErrFull, s.path)
 	}
-	if s.written == s.inMemory.Load() && !s.moved || s.err != nil {
+	if s.written == s.applied.Load() && !s.moved || s.err != nil {
 		return
 	}
 	s.moved = false
 	if s.inApply {
-		s.written = s.inMemory.Load()
+		s.written = s.applied.Load()
 		s.err = s.commit(s.buffer, s.written, s.runs.inUse.Load())
 		s.buffer.reset()
 		return
 	}
-	s.spilling, s.buffer, s.empty = s.buffer, s.empty, nil
-	s.written = s.inMemory.Load()
-	go s.write(s.spilling, s.written, s.runs.inUse.Load())
+	s.spilling, s.buffer, s.spare = s.buffer, s.spare, nil
+	s.written = s.applied.Load()
+	go s.runSpill(s.spilling, s.written, s.runs.inUse.Load())
 }
 
-// write is the goroutine of a spill.
-func (s *State) write(b *buffer, applied uint64, runs bool) {
+// runSpill writes b to Pebble in the background, and then makes it available for reuse.
+func (s *State) runSpill(b *buffer, applied uint64, runs bool) {
 	err := s.commit(b, applied, runs)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	b.reset()
-	s.spilling, s.empty = nil, b
+	s.spilling, s.spare = nil, b
 	s.err = err
 	s.spilled.Broadcast()
 }
 
-// spillAll returns when everything that was applied is in Pebble. Called with mu held.
+// spillAll returns when all applied changes are in Pebble. The caller must hold s.mu.
 func (s *State) spillAll() error {
 	s.spill()
-	for s.spilling != nil && !s.over {
+	for s.spilling != nil && !s.abandoned {
 		s.spilled.Wait()
 	}
 	return s.err
 }
 
-// giveUp lets go whoever waits for a spill, since nothing more is written.
+// giveUp wakes all callers that wait for a spill, because nothing more will be written.
 func (s *State) giveUp() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.over = true
+	s.abandoned = true
 	s.spilled.Broadcast()
 }
 
-// commit writes a buffer to Pebble, with its applied index. runs says whether the state could have runs at that index.
+// commit writes a buffer and its applied index to Pebble in one batch. runs is true if runs were allowed at
+// that index.
 func (s *State) commit(b *buffer, applied uint64, runs bool) error {
 	defer s.runs.forget(b)
 	defer s.ahead.forget(b)
@@ -341,21 +353,23 @@ func (s *State) Report() string {
 	return s.db.Metrics().String()
 }
 
-// Path is the directory of the state.
+// Path returns the directory of the state.
 func (s *State) Path() string { return s.path }
 
-// Group is the Raft group whose applied index the state keeps.
+// Group returns the Raft group whose applied index the state stores.
 func (s *State) Group() uint16 { return s.group }
 
-// AppliedIndex is the index of the last Apply, from memory; after Open, the index the log is to be replayed from.
-func (s *State) AppliedIndex() uint64 { return s.inMemory.Load() }
+// AppliedIndex returns the index of the last Apply. Directly after Open, the log must be replayed from the
+// entry after it.
+func (s *State) AppliedIndex() uint64 { return s.applied.Load() }
 
-// DurableIndex is the applied index read back from what is flushed and synced [6.2]; 0 where nothing is.
+// DurableIndex returns the applied index that is flushed and synced, and so survives a crash. It is 0 before
+// the first flush [6.2].
 func (s *State) DurableIndex() (uint64, error) {
 	return s.readApplied(&pebble.IterOptions{OnlyReadGuaranteedDurable: true})
 }
 
-// readApplied reads the applied index.
+// readApplied reads the applied index from Pebble.
 func (s *State) readApplied(opts *pebble.IterOptions) (uint64, error) {
 	opts.LowerBound = appendAppliedKey(nil, s.group)
 	opts.UpperBound = append(bytes.Clone(opts.LowerBound), 0)
@@ -378,21 +392,22 @@ func (s *State) readApplied(opts *pebble.IterOptions) (uint64, error) {
 	return applied, err
 }
 
-// readError says what a failed read means.
+// readError reports a failed read as corruption of the state.
 func (s *State) readError(err error) error {
 	return storage.Damaged(storage.LostState,
 		fmt.Errorf("%w: reading the state in %s: %w; the node must not serve from it", storage.ErrCorrupt, s.path, err))
 }
 
-// Flush writes the buffer and the memtable out and returns when they are on disk: DurableIndex has then reached the
-// AppliedIndex of the call.
+// Flush writes the buffer and the memtable to disk. When it returns nil, DurableIndex has reached the
+// AppliedIndex from the time of the call.
 //
-// ErrFull: there is no room for it now; it is done when there is, without another call.
+// It returns ErrFull if a write is waiting for disk space. A flush that has started then completes by itself
+// once there is space.
 func (s *State) Flush() error { return s.flushUnless(nil) }
 
-// flushUnless is Flush that gives up with the first error from failed.
+// flushUnless is like Flush, but gives up with the first error from failed.
 func (s *State) flushUnless(failed <-chan error) error {
-	if full, _ := s.room.full(); full {
+	if full, _ := s.spaceWait.full(); full {
 		return s.fullError()
 	}
 	s.mu.Lock()
@@ -406,7 +421,7 @@ func (s *State) flushUnless(failed <-chan error) error {
 		return fmt.Errorf("%w: flushing the state in %s: %w; the node has to stop", storage.ErrDisk, s.path, err)
 	}
 	for {
-		full, changed := s.room.full()
+		full, changed := s.spaceWait.full()
 		if full {
 			return s.fullError()
 		}
@@ -424,7 +439,7 @@ func (s *State) fullError() error {
 	return fmt.Errorf("%w: flushing the state in %s", storage.ErrFull, s.path)
 }
 
-// Compact merges the tables: for a state that doesn't do so by itself (StateOptions.SpillInApply).
+// Compact compacts all tables. It is for states without automatic compactions; see StateOptions.SpillInApply.
 func (s *State) Compact() error {
 	if err := s.db.Compact(context.Background(), []byte{}, bytes.Repeat([]byte{0xFF}, 16), false); err != nil {
 		return fmt.Errorf("%w: compacting the state in %s: %w; the node has to stop", storage.ErrDisk, s.path, err)
@@ -432,9 +447,11 @@ func (s *State) Compact() error {
 	return nil
 }
 
-// Close closes the state without flushing: what is not flushed comes again from the log. Call Flush first for a quick
-// start. While a write waits for room nothing can be closed: then all stays open, for the end of the process, and for no other
-// Open in it.
+// Close closes the state without flushing it, because unflushed changes are replayed from the log. Call Flush
+// first for a faster restart.
+//
+// Pebble cannot be closed while a write waits for disk space. Close then returns nil and leaves everything
+// open, so the process must exit instead of opening the state again.
 func (s *State) Close() error {
 	s.closing.Store(true)
 	closed := make(chan error, 1)
@@ -450,7 +467,7 @@ func (s *State) Close() error {
 		closed <- errors.Join(s.spiller.batch.Close(), s.db.Close())
 	}()
 	for {
-		full, changed := s.room.full()
+		full, changed := s.spaceWait.full()
 		if full {
 			return nil
 		}
@@ -465,7 +482,7 @@ func (s *State) Close() error {
 	}
 }
 
-// This package's own keys: 0xFFFF, a letter, the group. docs/format/pebble.md.
+// This package's own keys consist of 0xFFFF, a letter and the group; see docs/format/pebble.md.
 const appliedKeyBytes = 5
 
 func appendAppliedKey(dst []byte, group uint16) []byte {

@@ -21,8 +21,8 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
-// TestStateCrash: after a crash at any moment the state is exactly that of one earlier applied index, at least the one
-// that DurableIndex had said (6.1, 6.2).
+// After a crash at any moment, the state is exactly that of one applied index, which is at least the
+// DurableIndex [6.1, 6.2].
 func TestStateCrash(t *testing.T) {
 	mem := vfs.NewCrashableMem()
 	_, s := dirtest.OpenState(t, mem, kv.StateOptions{MemTableBytes: 512 << 10})
@@ -85,7 +85,7 @@ func TestStateCrash(t *testing.T) {
 	}
 }
 
-// TestStateReads: get, iterate and ranges; a batch is empty after Apply.
+// Get and Iterate return the applied keys, and Apply empties the batch.
 func TestStateReads(t *testing.T) {
 	_, s := dirtest.OpenState(t, vfs.NewCrashableMem(), kv.StateOptions{})
 	b := s.NewBatch()
@@ -94,7 +94,7 @@ func TestStateReads(t *testing.T) {
 		b.Put([]byte(k), []byte("value of "+k))
 	}
 	if b.Empty() || b.Len() < 20 {
-		t.Error("the batch says it is empty")
+		t.Error("the batch is reported as empty")
 	}
 	if err := s.Apply(b, 1); err != nil {
 		t.Fatal(err)
@@ -131,8 +131,8 @@ func TestStateReads(t *testing.T) {
 	}
 }
 
-// TestFlushError: a failed background flush is fatal [6.1].
-func TestFlushError(t *testing.T) {
+// A failed background flush is fatal [6.1].
+func TestFailedFlushIsFatal(t *testing.T) {
 	mem := vfs.NewCrashableMem()
 	fs := &createFails{FS: mem}
 	d, err := datadir.Open(datadir.Options{Dir: "/data", FS: fs, Node: 1})
@@ -142,7 +142,7 @@ func TestFlushError(t *testing.T) {
 	defer d.Close()
 	fatal := make(chan error, 100)
 	s, err := d.OpenState(kv.StateOptions{Fatal: func(err error) {
-		fs.fail.Store(false) // so that the flush, which Pebble repeats, ends
+		fs.fail.Store(false) // Pebble retries the flush, so let it succeed
 		fatal <- err
 	}})
 	if err != nil {
@@ -161,7 +161,7 @@ func TestFlushError(t *testing.T) {
 	}
 }
 
-// createFails fails to make tables.
+// createFails fails to create files while fail is set.
 type createFails struct {
 	fsys.FS
 	fail atomic.Bool
@@ -174,7 +174,7 @@ func (fs *createFails) Create(name string, c vfs.DiskWriteCategory) (vfs.File, e
 	return fs.FS.Create(name, c)
 }
 
-// TestSpillInApply: a full buffer is in Pebble when Apply returns, and what is applied then is all there.
+// With SpillInApply, a full buffer is in Pebble when Apply returns, and no change is lost.
 func TestSpillInApply(t *testing.T) {
 	_, s := dirtest.OpenState(t, vfs.NewCrashableMem(), kv.StateOptions{SpillInApply: true})
 	b := s.NewBatch()
@@ -191,7 +191,7 @@ func TestSpillInApply(t *testing.T) {
 			spilled = append(spilled, i)
 		}
 	}
-	// 1 MiB at a time, of 10 KiB each.
+	// Each entry adds 10 KiB, and a spill happens every 1 MiB.
 	if len(spilled) != 2 || spilled[1] != 2*spilled[0] {
 		t.Errorf("spilled at %v", spilled)
 	}
@@ -201,7 +201,7 @@ func TestSpillInApply(t *testing.T) {
 	}
 }
 
-// TestStateVersion: a state of a newer format is refused by name.
+// A state in a newer Pebble format is refused with ErrVersion.
 func TestStateVersion(t *testing.T) {
 	mem := vfs.NewCrashableMem()
 	d, err := datadir.Open(datadir.Options{Dir: "/data", FS: mem, Node: 1})
@@ -224,7 +224,7 @@ func TestStateVersion(t *testing.T) {
 	}
 }
 
-// TestDeletedRangesFreeTheDisk: the tables of what a range has deleted are gone soon after a flush, without being rewritten.
+// Tables that a range deletion covers are dropped soon after a flush, without being rewritten.
 func TestDeletedRangesFreeTheDisk(t *testing.T) {
 	_, s := dirtest.OpenState(t, vfs.NewMem(), kv.StateOptions{})
 	b := s.NewBatch()
@@ -239,7 +239,8 @@ func TestDeletedRangesFreeTheDisk(t *testing.T) {
 			}
 		}
 	}
-	if err := errors.Join(s.Flush(), s.Compact()); err != nil { // below the first level: the last few tables there wait for the next compaction
+	if err := errors.Join(s.Flush(), s.Compact()); err != nil {
+		// empty level 0, whose last few tables would wait for the next compaction
 		t.Fatal(err)
 	}
 	size := func() uint64 { return s.DB().Metrics().DiskSpaceUsage() }

@@ -11,18 +11,19 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
-// pebbleFormat is the version of Pebble's files. It is pinned: raising it is a change of docs/format/pebble.md, since an
-// older program can't open the directory afterwards.
+// pebbleFormat is the version of Pebble's files. It is pinned, because older binaries could not open the
+// directory after it is raised. Raising it changes docs/format/pebble.md.
 const pebbleFormat = pebble.FormatTableFormatV6
 
-// tableBlockBytes is about the size of a block of a table, the unit of reading and of the checksum.
+// tableBlockBytes is the approximate size of a table's blocks, which are the unit of reading and of checksums.
 const tableBlockBytes = 32 << 10
 
-// defaultTableBytes is about the size of a table, in all levels. Deleting a larger one holds the log up for longer
-// (restingFS).
+// defaultTableBytes is the approximate size of a table, in all levels. Deleting a larger table would delay the
+// log's syncs for longer; see pacedRemoveFS.
 const defaultTableBytes = 8 << 20
 
-// maxSublevels is the depth of level 0 at which writes wait for a compaction, and neverStall one that is not reached.
+// maxSublevels is the depth of level 0 at which writes wait for a compaction. neverStall is a depth that is
+// never reached.
 const (
 	maxSublevels = 24
 	neverStall   = 1 << 20
@@ -30,10 +31,10 @@ const (
 
 func (o StateOptions) tableBytes() int64 { return cmp.Or(o.TableBytes, defaultTableBytes) }
 
-// defaultCacheBytes is StateOptions.CacheBytes where that is 0.
+// defaultCacheBytes is the default of StateOptions.CacheBytes.
 const defaultCacheBytes = 8 << 20
 
-// pebble is the configuration of Pebble.
+// pebble returns the options for Pebble.
 func (o StateOptions) pebble(files fsys.FS, path string) *pebble.Options {
 	if o.CacheBytes == 0 {
 		o.CacheBytes = defaultCacheBytes
@@ -47,7 +48,7 @@ func (o StateOptions) pebble(files fsys.FS, path string) *pebble.Options {
 	log := pebbleLog{o.Logf, o.fatal(path)}
 	opts := &pebble.Options{
 		FS:                 files,
-		DisableWAL:         true, // the raft log is the log [6.1]
+		DisableWAL:         true, // the Raft log serves as the write-ahead log [6.1]
 		FormatMajorVersion: pebbleFormat,
 		Comparer:           pebble.DefaultComparer,
 		Logger:             log,
@@ -61,35 +62,36 @@ func (o StateOptions) pebble(files fsys.FS, path string) *pebble.Options {
 				log.fatal(fmt.Errorf("%w: table %s: %w", storage.ErrCorrupt, info.Path, info.Details))
 			},
 		},
-		// Memtables are taken out of the cache's size, so it has to hold two of them and its own.
+		// Pebble charges memtables to the cache, so add the size of two.
 		CacheSize:                   o.CacheBytes + 2*int64(o.MemTableBytes),
 		MemTableSize:                o.MemTableBytes,
-		MemTableStopWritesThreshold: 4, // before Apply stalls on a slow disk
+		MemTableStopWritesThreshold: 4, // memtables that may queue up before Apply stalls on a slow disk
 		L0CompactionThreshold:       12,
 		L0StopWritesThreshold:       maxSublevels,
 		LBaseMaxBytes:               8 * o.tableBytes(),
 		MaxManifestFileSize:         o.tableBytes(),
 		MaxOpenFiles:                256,
-		CompactionConcurrencyRange:  func() (int, int) { return 1, 1 }, // the CPU is the limit, and it is the messages'
+		// CPU is the bottleneck, so leave it to the messages
+		CompactionConcurrencyRange: func() (int, int) { return 1, 1 },
 	}
 	opts.Cache = o.Cache
 	opts.Experimental.FileCacheShards = 1
-	opts.Experimental.ReadSamplingMultiplier = -1 // what is read is about to be deleted: compacting it would be in vain
+	opts.Experimental.ReadSamplingMultiplier = -1 // keys that are read are about to be deleted, so do not compact them
 	if o.SpillInApply {
 		opts.DisableAutomaticCompactions, opts.L0StopWritesThreshold = true, neverStall
 	}
-	// Pebble's default makes 2 MiB tables, each with syncs of its own, beside which the log has to wait, and 5,000 files of ten
-	// million messages.
+	// Pebble's default of 2 MiB would mean 5,000 files for ten million messages, and each file needs its own
+	// syncs, which delay the log's.
 	for level := range opts.TargetFileSizes {
 		opts.TargetFileSizes[level] = o.tableBytes()
 	}
-	// A queue is read in the order in which it was written: a large block brings the messages that come next.
+	// A queue is read in the order in which it was written, so a large block also holds the next messages.
 	opts.Levels[0].BlockSize = tableBlockBytes
 	opts.ApplyCompressionSettings(func() pebble.DBCompressionSettings { return pebble.DBCompressionNone })
 	return opts
 }
 
-// fatal is what is done about an error of Pebble's background work.
+// fatal returns the handler for errors of Pebble's background work.
 func (o StateOptions) fatal(path string) func(error) {
 	return func(err error) {
 		err = storage.Damaged(storage.LostState, fmt.Errorf("the state in %s: %w; the node has to stop", path, err))

@@ -12,7 +12,8 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// valueFileName is the name of a value file in the state's directory. It sorts after all of Pebble's files.
+// valueFileName returns the name of a value file in the state's directory. It sorts after all of Pebble's
+// files.
 func valueFileName(id uint64) string { return fmt.Sprintf("values-%016x", id) }
 
 // parseValueFileName is the inverse of valueFileName. ok is false for any other name.
@@ -33,7 +34,7 @@ func IsValueFile(name string) bool {
 // maxOpenValueFiles is how many value files stay open between reads.
 const maxOpenValueFiles = 64
 
-// errBadChecksum means that a value file does not hold what a reference says.
+// errBadChecksum means that the bytes in a value file do not match their reference's checksum.
 var errBadChecksum = errors.New("bad checksum")
 
 // valueFiles reads and removes the value files of a state. It is safe for concurrent use.
@@ -72,7 +73,7 @@ func (v *valueFiles) list() (ids []uint64, err error) {
 	return ids, err
 }
 
-// readMode says whether a value may come from bytes that were read ahead.
+// readMode selects whether a value may come from bytes that were read ahead.
 type readMode bool
 
 const (
@@ -80,8 +81,8 @@ const (
 	readFromFile       readMode = false
 )
 
-// resolve takes dst, which holds the stored value of key from start on. If that is a list of extents, it replaces it
-// with the value. The caller holds reading or pinned.
+// resolve expects the stored value of key in dst[start:]. If that is a list of extents, resolve replaces it
+// with the actual value. The caller must hold reading or pinned.
 func (v *valueFiles) resolve(key, dst []byte, start int, mode readMode) ([]byte, error) {
 	if !v.marker.Load().marks(key, dst[start:]) {
 		return dst, nil
@@ -128,8 +129,8 @@ func (v *valueFiles) follow(key, stored []byte, buf *[]byte) (value []byte, err 
 	return *buf, err
 }
 
-// read appends the value that r refers to, and verifies its checksum. Errors: ErrCorrupt, or a lack of file
-// descriptors.
+// read appends the value that r refers to, and verifies its checksum. It fails with ErrCorrupt, or for lack of
+// file descriptors.
 func (v *valueFiles) read(dst []byte, r *reference) ([]byte, error) {
 	f, err := v.acquire(r.file)
 	if fsys.IsOutOfFiles(err) {
@@ -192,7 +193,7 @@ func (v *valueFiles) release(f *openFile) {
 	f.users--
 }
 
-// closeIdle closes files that nobody is reading, until at most keep are open. mu is held.
+// closeIdle closes files without readers, until at most keep are open. The caller must hold v.mu.
 func (v *valueFiles) closeIdle(keep int) {
 	for id, f := range v.open {
 		if len(v.open) <= keep {
@@ -232,7 +233,7 @@ func (v *valueFiles) retire(id uint64) bool {
 	return true
 }
 
-// close closes all files. Nobody may be reading.
+// close closes all files. No read may be in progress.
 func (v *valueFiles) close() {
 	v.mu.Lock()
 	defer v.mu.Unlock()

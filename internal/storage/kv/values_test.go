@@ -86,7 +86,7 @@ func TestOldValuesPinNoValueFile(t *testing.T) {
 	b.Cut()
 	b.Clean(25)
 	if files := b.ValueFiles(); len(files) != 3 {
-		t.Errorf("value files %v, want all three until they have rested", files)
+		t.Errorf("value files %v, want all three until they have been stable", files)
 	}
 	b.Clean(10)
 	if files := b.ValueFiles(); len(files) != 0 {
@@ -236,12 +236,12 @@ func TestMissingOrShortValueFileStopsTheStart(t *testing.T) {
 	b.Cut()
 	path := b.ValueFiles()[1]
 	b.Close()
-	for what, damage := range map[string]func(*testdisk.CrashDisk){
+	for what, corrupt := range map[string]func(*testdisk.CrashDisk){
 		"missing": func(d *testdisk.CrashDisk) { b.Must(d.Remove(path)) },
 		"short":   func(d *testdisk.CrashDisk) { d.DropLastSector(path) },
 	} {
 		image := disk.CrashKeeping(100, nil)
-		damage(image)
+		corrupt(image)
 		o, err := dirtest.Start(image)
 		if o.Close(); storage.LossOf(err) != storage.LostLog || !strings.Contains(err.Error(), path) {
 			t.Errorf("%s: %v", what, err)
@@ -296,7 +296,8 @@ func TestCheckpointKeepsItsValuesWhileTheLogMovesOn(t *testing.T) {
 	other.Holds(dirtest.Numbers(0, 96)...)
 }
 
-// Each fault of value files is found by a test, which runs in a process of its own.
+// Each mutant of value files and runs must fail the test that guards its rule. The test runs in a child
+// process.
 func TestValueFileTestsFindMutants(t *testing.T) {
 	if !mutant.Enabled {
 		t.Skip("only with -tags mutants")

@@ -14,7 +14,8 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
-// View opens the state in a directory for reading only. What is damaged is an error, and ends nothing.
+// View opens the state in the directory path for reading only. It returns corruption as an error, and never
+// treats it as fatal.
 func View(fs fsys.FS, path string, group uint16) (*State, error) {
 	opts := StateOptions{Group: group, CacheBytes: 1 << 20, MemTableBytes: 1 << 20, Fatal: func(error) {}}
 	s := &State{path: path, fs: fs, group: group}
@@ -24,14 +25,15 @@ func View(fs fsys.FS, path string, group uint16) (*State, error) {
 	if err != nil {
 		return nil, s.openError(err)
 	}
-	if err := s.begin(db, nil); err != nil {
+	if err := s.init(db, nil); err != nil {
 		return nil, err
 	}
 	return s, nil
 }
 
-// VerifyTables reads every block of every table in a state's directory, and so its checksum. Bloom filters and such are
-// blocks as well; what has no checksum of its own is what the manifest's covers.
+// VerifyTables verifies the checksum of every block of the named tables, including metadata blocks. It returns
+// ErrFetched on a mismatch. Bytes outside of blocks are covered only by the file checksums in the checkpoint's
+// manifest.
 func VerifyTables(fs fsys.FS, path string, names []string) error {
 	options := StateOptions{}.pebble(fs, path).MakeReaderOptions()
 	for _, name := range names {
@@ -45,7 +47,7 @@ func VerifyTables(fs fsys.FS, path string, names []string) error {
 	return nil
 }
 
-// verifyTable reads every block of a table; a pace, where there is one, is kept.
+// verifyTable verifies every block of a table. pace may be nil.
 func verifyTable(fs fsys.FS, path string, options sstable.ReaderOptions, pace storage.Pace) error {
 	f, err := fs.Open(path, vfs.SequentialReadsOption)
 	if err != nil {
@@ -60,7 +62,7 @@ func verifyTable(fs fsys.FS, path string, options sstable.ReaderOptions, pace st
 	}
 	reader, err := sstable.NewReader(context.Background(), readable, options)
 	if err != nil {
-		return err // the readable is closed with it
+		return err // NewReader has closed readable
 	}
 	return errors.Join(reader.ValidateBlockChecksums(), reader.Close())
 }
@@ -68,10 +70,11 @@ func verifyTable(fs fsys.FS, path string, options sstable.ReaderOptions, pace st
 // CheckTable reads every block of a table file and verifies its checksum. A panic of Pebble is returned as ErrCorrupt.
 func CheckTable(fs fsys.FS, path string) error {
 	options := StateOptions{}.pebble(fs, path).MakeReaderOptions()
-	return guarded(func() error { return verifyTable(fs, path, options, nil) })
+	return catchPanic(func() error { return verifyTable(fs, path, options, nil) })
 }
 
-// VerifyTable reads every block of a table file of the operating system's file system, and so its checksum.
+// VerifyTable verifies every block of a table file on the operating system's file system. It returns ErrFetched
+// on a mismatch.
 func VerifyTable(path string) error {
 	if err := verifyTable(fsys.Default, path, StateOptions{}.pebble(fsys.Default, path).MakeReaderOptions(),
 		nil); err != nil {

@@ -45,7 +45,8 @@ func (s *State) findValueFiles() error {
 	return nil
 }
 
-// VerifyValues reads every value in the value files of a [View], and verifies its checksum. Errors: ErrCorrupt.
+// VerifyValues reads every value in the value files of a [View]. It returns ErrCorrupt if a checksum does not
+// match.
 func (s *State) VerifyValues() error {
 	var value []byte
 	var bad error
@@ -88,7 +89,7 @@ func (s *State) scrubValues(pace storage.Pace) error {
 				s.values.dropCached(r.file)
 			}
 			if i+1 < len(some) && bytes.Equal(r.key, some[i+1].key) {
-				continue // a value is read once, when all its pieces are paid for
+				continue // read the value once, after pacing all of its pieces
 			}
 			// The key is looked up again, because the value may have been deleted or moved by now.
 			if value, _, err = s.get(r.key, value[:0], readFromFile); err != nil {
@@ -106,11 +107,11 @@ type ValueIndex struct{ files map[uint64][]checkedBytes }
 // checkedBytes is the part of a reference that a verification needs.
 type checkedBytes struct{ offset, length, crc uint32 }
 
-// ReadValueIndex reads the references of the state in a directory, which needs only Pebble's files. It takes 12 bytes
-// of memory for each. Errors: ErrCorrupt, ErrVersion.
+// ReadValueIndex reads the references of the state in a directory, which needs only Pebble's files. The index
+// takes 12 bytes of memory per reference. The errors are ErrCorrupt and ErrVersion.
 func ReadValueIndex(files fsys.FS, path string, group uint16) (x ValueIndex, err error) {
 	x.files = map[uint64][]checkedBytes{}
-	err = guarded(func() error {
+	err = catchPanic(func() error {
 		view, err := View(files, path, group)
 		if err != nil {
 			return err

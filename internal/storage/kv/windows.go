@@ -17,7 +17,8 @@ const (
 	// maxWindowValueBytes is the size of the largest value that is taken from a window. For a larger one, the extra
 	// copy costs more than the system call.
 	maxWindowValueBytes = 8 << 10
-	// windowMisses is how often a window is asked for before it is read, so that scattered reads pay nothing.
+	// windowMisses is the number of requests for a window that are served without reading it, so that scattered
+	// reads cost nothing extra.
 	windowMisses = 2
 )
 
@@ -57,7 +58,7 @@ func (w *windows) forget(file uint64) {
 	delete(w.settled, file)
 }
 
-// limit is the offset up to which the bytes of a file are final.
+// limit returns the offset up to which the bytes of a file are final.
 func (w *windows) limit(file uint64) int64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -92,7 +93,7 @@ func (w *windows) read(files *valueFiles, dst []byte, r *reference) (value []byt
 	return append(dst, s.data[int64(r.offset)-start:r.end()-start]...), true
 }
 
-// extend reads on, until the window has size bytes. After an error it is unchanged.
+// extend reads more of the file, until the window has size bytes. After an error the window is unchanged.
 func (s *window) extend(files *valueFiles, size int64) {
 	have := len(s.data)
 	if size <= int64(have) {

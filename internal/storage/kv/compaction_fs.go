@@ -11,11 +11,11 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
-// Space is the free space of the disk. It is safe for concurrent use.
+// Space reports the free space of the disk. It must be safe for concurrent use.
 type Space interface {
 	// Available measures how many bytes the node can still write. The state calls it whenever its tables grow.
 	Available() int64
-	// CompactionFloor is how many of those a compaction leaves for flushes and the log.
+	// CompactionFloor is how many of those bytes a compaction must leave for flushes and the log.
 	CompactionFloor() int64
 }
 
@@ -25,7 +25,7 @@ const compactionCategory vfs.DiskWriteCategory = "pebble-compaction"
 // refusalPause delays a compaction after one that did not fit, because Pebble tries some of them again at once.
 const refusalPause = time.Second
 
-// errCompactionTooLarge ends a compaction. Pebble removes its output, and keeps its input.
+// errCompactionTooLarge aborts a compaction. Pebble removes its output, and keeps its input.
 var errCompactionTooLarge = errors.New("the compaction does not fit on the disk")
 
 // compactionFS fails a compaction that runs out of space. One that waited would hold on to the space that flushes
@@ -35,11 +35,11 @@ type compactionFS struct {
 	direct  fsys.FS // creates the tables of compactions
 	space   Space
 
-	written atomic.Int64 // by the current compaction
+	written atomic.Int64 // bytes written by the current compaction
 	refused atomic.Bool  // the last compaction did not fit
 }
 
-// ended takes the end of a compaction.
+// ended is Pebble's callback for the end of a compaction.
 func (c *compactionFS) ended(info pebble.CompactionInfo) {
 	c.written.Store(0)
 	c.refused.Store(errors.Is(info.Err, errCompactionTooLarge))
@@ -71,7 +71,7 @@ func tooLargeIfFull(err error) error {
 	return err
 }
 
-// measuredFile has the disk measured as it grows, so that senders are stopped in time.
+// measuredFile measures the disk's free space on every write, so that senders are stopped in time.
 type measuredFile struct {
 	vfs.File
 	space Space
@@ -89,8 +89,9 @@ type compactionFile struct {
 	fs *compactionFS
 }
 
-// Write implements vfs.File. A compaction may take what is above the floor, or else half of what it found: after a
-// purge its output is small, and it may be the only way to get above the floor again.
+// Write implements vfs.File. A compaction may use the free space above the floor, or else half of the space
+// that was free when it started. The second rule matters after a purge, when a compaction's output is small and
+// may be the only way to get above the floor again.
 func (f compactionFile) Write(b []byte) (int, error) {
 	written, left := f.fs.written.Add(int64(len(b))), f.fs.space.Available()-int64(len(b))
 	if left < min(written, f.fs.space.CompactionFloor()) {
@@ -100,8 +101,8 @@ func (f compactionFile) Write(b []byte) (int, error) {
 	return n, tooLargeIfFull(err)
 }
 
-// awaitCompactions holds a write back while level 0 is too deep. It replaces Pebble's own stall, which would also wait
-// for a compaction that does not fit, and so keep out the deletions that make it fit.
+// awaitCompactions delays a write while level 0 is too deep. It replaces Pebble's own write stall. That would
+// also wait for a compaction that does not fit, and so block the very deletions that would make it fit.
 func (c *compactionFS) awaitCompactions(db *pebble.DB, closing *atomic.Bool) {
 	for c != nil && !c.refused.Load() && !closing.Load() {
 		if m := db.Metrics(); m.Levels[0].Sublevels < maxSublevels || m.Compact.NumInProgress == 0 {

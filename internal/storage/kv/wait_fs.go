@@ -9,30 +9,32 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
-// waitFS is what Pebble writes through. Pebble can't be told that there is no room now: a flush that fails is tried again at
-// once, again and again, and a manifest that can't be written ends the process. So a write within dir that finds no room waits
-// until there is some, and Pebble only finds it slow.
+// waitFS makes Pebble's writes wait for free space instead of failing. Pebble cannot handle a disk that is full
+// for a while: it retries a failed flush in a tight loop, and exits the process if it cannot write its
+// manifest. With waitFS, Pebble only sees a slow write.
 type waitFS struct {
 	fsys.FS
-	dir  string // with a separator behind it: checkpoints, which lie elsewhere, may fail
+	dir  string // ends with a separator; writes outside it, such as checkpoints, fail as usual
 	wait func(err error) (again bool)
 
 	mu        sync.Mutex
-	waiting   int           // writes that wait now; guarded by mu
-	changed   chan struct{} // closed, and made anew, when waiting has changed; guarded by mu
-	on        bool          // writes wait; guarded by mu
-	abandoned bool          // wait has said no; guarded by mu
-	giveUp    func()        // called then
+	waiting   int           // number of writes that are waiting; guarded by mu
+	changed   chan struct{} // closed and replaced whenever waiting changes; guarded by mu
+	enabled   bool          // start was called; guarded by mu
+	abandoned bool          // wait has returned false; guarded by mu
+	giveUp    func()        // called when wait returns false
 }
 
-// start makes writes wait from now on: opening a state fails on a full disk.
+// start enables waiting. It is called after the state is open, so that Open fails on a full disk instead of
+// blocking.
 func (w *waitFS) start(giveUp func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.on, w.giveUp = true, giveUp
+	w.enabled, w.giveUp = true, giveUp
 }
 
-// full reports that a write waits, or was given up, and gives a channel that is closed when that may have changed. A nil w waits never.
+// full reports whether a write is waiting or was abandoned, and returns a channel that is closed when that may
+// have changed. It returns false if w is nil.
 func (w *waitFS) full() (bool, <-chan struct{}) {
 	if w == nil {
 		return false, nil
@@ -50,11 +52,12 @@ func (w *waitFS) count(by int) {
 	w.changed = make(chan struct{})
 }
 
-// again waits where err is about room, and reports that the write to name is to be tried again. When nobody wants to wait any
-// longer the process is about to end, and the write never returns: any answer would have Pebble act on it.
-func (w *waitFS) again(name string, err error) bool {
+// retry waits for free space if err means a full disk, and reports whether to repeat the write to name. If
+// w.wait gives up, the process is about to exit, and retry blocks forever, because Pebble would act on any
+// result.
+func (w *waitFS) retry(name string, err error) bool {
 	w.mu.Lock()
-	on := w.on
+	on := w.enabled
 	w.mu.Unlock()
 	if err == nil || !on || !fsys.IsFull(err) || !strings.HasPrefix(name, w.dir) {
 		return false
@@ -74,7 +77,7 @@ func (w *waitFS) again(name string, err error) bool {
 
 // Create implements vfs.FS.
 func (w *waitFS) Create(name string, c vfs.DiskWriteCategory) (f vfs.File, err error) {
-	for try := true; try; try = w.again(name, err) {
+	for try := true; try; try = w.retry(name, err) {
 		f, err = w.FS.Create(name, c)
 	}
 	return w.file(name, f, err)
@@ -82,7 +85,7 @@ func (w *waitFS) Create(name string, c vfs.DiskWriteCategory) (f vfs.File, err e
 
 // OpenReadWrite implements vfs.FS.
 func (w *waitFS) OpenReadWrite(name string, c vfs.DiskWriteCategory, o ...vfs.OpenOption) (f vfs.File, err error) {
-	for try := true; try; try = w.again(name, err) {
+	for try := true; try; try = w.retry(name, err) {
 		f, err = w.FS.OpenReadWrite(name, c, o...)
 	}
 	return w.file(name, f, err)
@@ -90,7 +93,7 @@ func (w *waitFS) OpenReadWrite(name string, c vfs.DiskWriteCategory, o ...vfs.Op
 
 // ReuseForWrite implements vfs.FS.
 func (w *waitFS) ReuseForWrite(old, name string, c vfs.DiskWriteCategory) (f vfs.File, err error) {
-	for try := true; try; try = w.again(name, err) {
+	for try := true; try; try = w.retry(name, err) {
 		f, err = w.FS.ReuseForWrite(old, name, c)
 	}
 	return w.file(name, f, err)
@@ -98,7 +101,7 @@ func (w *waitFS) ReuseForWrite(old, name string, c vfs.DiskWriteCategory) (f vfs
 
 // Rename implements vfs.FS.
 func (w *waitFS) Rename(old, name string) (err error) {
-	for try := true; try; try = w.again(name, err) {
+	for try := true; try; try = w.retry(name, err) {
 		err = w.FS.Rename(old, name)
 	}
 	return err
@@ -106,7 +109,7 @@ func (w *waitFS) Rename(old, name string) (err error) {
 
 // Link implements vfs.FS.
 func (w *waitFS) Link(old, name string) (err error) {
-	for try := true; try; try = w.again(name, err) {
+	for try := true; try; try = w.retry(name, err) {
 		err = w.FS.Link(old, name)
 	}
 	return err
@@ -119,7 +122,7 @@ func (w *waitFS) file(name string, f vfs.File, err error) (vfs.File, error) {
 	return &waitFile{f, w, name}, nil
 }
 
-// waitFile is a file of a waitFS. A sync that fails isn't tried again, for want of room or for anything else (C14).
+// waitFile is a file of a waitFS. It never retries a failed sync, not even on a full disk (C14).
 type waitFile struct {
 	vfs.File
 	fs   *waitFS
@@ -128,7 +131,7 @@ type waitFile struct {
 
 // Write implements vfs.File.
 func (f *waitFile) Write(b []byte) (n int, err error) {
-	for try := true; try; try = f.fs.again(f.name, err) {
+	for try := true; try; try = f.fs.retry(f.name, err) {
 		var m int
 		m, err = f.File.Write(b[n:])
 		n += m
@@ -138,7 +141,7 @@ func (f *waitFile) Write(b []byte) (n int, err error) {
 
 // WriteAt implements vfs.File.
 func (f *waitFile) WriteAt(b []byte, at int64) (n int, err error) {
-	for try := true; try; try = f.fs.again(f.name, err) {
+	for try := true; try; try = f.fs.retry(f.name, err) {
 		var m int
 		m, err = f.File.WriteAt(b[n:], at+int64(n))
 		n += m

@@ -13,14 +13,15 @@ type discardingFS struct{ fsys.FS }
 
 func (discardingFS) Remove(string) error { <-time.After(10 * time.Millisecond); return nil }
 
-func TestDeletionsRest(t *testing.T) {
+func TestTableDeletionsArePaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := restingFS{discardingFS{}, new(atomic.Bool)}
+		f := pacedRemoveFS{discardingFS{}, new(atomic.Bool)}
 		for _, c := range []struct {
 			name    string
 			closing bool
 			ms      int64
-		}{{"1.sst", false, 50}, {"marker", false, 10}, {"1.sst", true, 10}} { // a marker goes under the manifest's lock
+		}{{"1.sst", false, 50}, {"marker", false, 10}, {"1.sst", true, 10}} {
+			// Pebble removes markers under its manifest lock, so they get no pause
 			f.closing.Store(c.closing)
 			began := time.Now()
 			if err := f.Remove(c.name); err != nil || time.Since(began).Milliseconds() != c.ms {

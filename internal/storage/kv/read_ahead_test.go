@@ -11,11 +11,12 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Whatever was read ahead, Get says what was applied last: of neighbours, of longer keys between them, and of values that no page takes.
+// Get returns the latest value regardless of what was read ahead, also with longer keys between the neighbours
+// and with values too large for a page.
 func TestReadAhead(t *testing.T) {
 	s := aheadState(t)
 	rng, model := rand.New(rand.NewPCG(1, 2)), map[string][]byte{}
-	draw := func() []byte {
+	randomKey := func() []byte {
 		key := []byte{0, 1, 'm', byte(rng.IntN(2)), byte(200 + rng.IntN(56))}
 		if rng.IntN(100) == 0 {
 			key = append(key, 7)
@@ -26,7 +27,7 @@ func TestReadAhead(t *testing.T) {
 	for index := uint64(1); index <= 400; index++ {
 		var b Batch
 		for range rng.IntN(12) {
-			switch key, n := draw(), rng.IntN(200); {
+			switch key, n := randomKey(), rng.IntN(200); {
 			case n == 0:
 				to := append(key[:4:4], 255)
 				b.DeleteRange(key[:4], to)
@@ -51,13 +52,13 @@ func TestReadAhead(t *testing.T) {
 			t.Fatal(err)
 		}
 		for range 30 {
-			key := draw()
+			key := randomKey()
 			want, there := model[string(key)]
 			if got, ok, err := s.Get(key, []byte(">")); err != nil || ok != there || string(got) != ">"+string(want) {
 				t.Fatalf("entry %d, key %x: %.20q, %v, %v; want %.20q, %v", index, key, got, ok, err, want, there)
 			}
 		}
-		if rng.IntN(20) == 0 { // keys come back that are known to be gone, so pages are read anew now and then
+		if rng.IntN(20) == 0 { // invalidated keys stay uncached, so drop the pages now and then
 			s.ahead.pages = nil
 		}
 		for i := range s.ahead.pages {
@@ -71,8 +72,8 @@ func TestReadAhead(t *testing.T) {
 	}
 }
 
-// A page isn't kept if a spill has ended while it was read.
-func TestReadAheadBesideSpills(t *testing.T) {
+// A page is discarded if a spill finished while it was being read.
+func TestReadAheadDiscardsPageDuringSpill(t *testing.T) {
 	s, key := aheadState(t), []byte{0, 1, 'm', 1}
 	store := func(index uint64, value string) {
 		var b Batch
@@ -92,7 +93,8 @@ func TestReadAheadBesideSpills(t *testing.T) {
 	}
 }
 
-// BenchmarkDrain reads and deletes messages of 1 KiB from tables, as 16 consumers do that get 50 each by turns.
+// BenchmarkDrain reads and deletes flushed messages of 1 KiB, in the order of 16 consumers that take 50 each in
+// turn.
 func BenchmarkDrain(b *testing.B) {
 	const turn = 16 * 50
 	key := func(kind byte, n int) []byte {
@@ -101,7 +103,7 @@ func BenchmarkDrain(b *testing.B) {
 	for _, pages := range []int{0, 512} {
 		b.Run(fmt.Sprint("pages=", pages), func(b *testing.B) {
 			s, body, index := aheadState(b), make([]byte, 1024), uint64(0)
-			s.ahead.most = pages
+			s.ahead.slots = pages
 			var batch Batch
 			each := func(do func(n int)) {
 				for from := 0; from < b.N; from += turn {

@@ -9,44 +9,48 @@ import (
 )
 
 const (
-	// pageKeys is how many keys a page has: those that differ in nothing but the lowest five bits.
+	// pageKeys is the number of keys in a page. They differ only in their lowest five bits.
 	pageKeys = 32
-	// pageBytes bounds a page's values; it ends before the one that doesn't fit.
+	// pageBytes limits the total size of a page's values. The page ends before the first value that does not
+	// fit.
 	pageBytes = 48 << 10
 )
 
-// readAhead keeps the neighbours of keys that were read from Pebble. A queue's messages are numbered, and its consumers take them by turns: one
-// iterator brings a page of them for about what three lookups cost. A page is read when it is asked for the second time, so that who reads here and
-// there pays nothing. What it says is what Pebble says: a spill takes its keys out. Safe for concurrent use.
+// readAhead caches the neighbours of keys that are read from Pebble. A queue's messages have consecutive
+// numbers and are consumed roughly in order, and one iterator reads a page of them for about the cost of three
+// lookups. A page is read only on the second request for it, so scattered reads cost nothing extra.
+//
+// The cache never disagrees with Pebble, because every spill invalidates the keys that it changes. It is safe
+// for concurrent use.
 type readAhead struct {
 	mu     sync.Mutex
-	pages  []page // a key has one place among them; nil until the first read
-	most   int    // how many they are then; 0: nothing is read ahead
-	spills uint64 // so far
+	pages  []page // direct-mapped: each key has one possible slot; nil until the first read
+	slots  int    // number of slots; 0 disables the cache
+	spills uint64 // number of spills so far, to detect one during a read
 }
 
-// page is what is known of pageKeys keys.
+// page caches pageKeys consecutive keys.
 type page struct {
-	first         []byte // the lowest of them
-	read          bool   // or is being read
-	known, exists uint32 // a bit for each
+	first         []byte // the lowest key
+	read          bool   // the page was read, or is being read
+	known, exists uint32 // one bit per key: it is cached, and it has a value
 	ends          [pageKeys]uint32
-	values        []byte // one behind the other
+	values        []byte // the values, concatenated; ends[i] is where the value of key i ends
 }
 
-// place is where a key's page stands, if it is there. Pages that follow each other don't share one.
-func (a *readAhead) place(key []byte) *page {
+// slot returns the slot for the page of key. Consecutive pages get different slots.
+func (a *readAhead) slot(key []byte) *page {
 	n := len(key) - 2
 	return &a.pages[(crc32.ChecksumIEEE(key[:n])+(uint32(key[n])<<8|uint32(key[n+1]))/pageKeys)%uint32(len(a.pages))]
 }
 
-// has says that key is one of the page's.
+// has reports whether key belongs to the page.
 func (p *page) has(key []byte) bool {
 	n := len(key) - 1
 	return len(p.first) == len(key) && p.first[n] == key[n]&^(pageKeys-1) && string(p.first[:n]) == string(key[:n])
 }
 
-// get appends the value of a key of the page to dst.
+// get appends the value of one of the page's keys to dst. known is false if the key is not cached.
 func (p *page) get(key, dst []byte) (value []byte, exists, known bool) {
 	at := key[len(key)-1] % pageKeys
 	if p.known&p.exists>>at&1 == 0 {
@@ -59,17 +63,18 @@ func (p *page) get(key, dst []byte) (value []byte, exists, known bool) {
 	return append(dst, p.values[from:p.ends[at]]...), true, true
 }
 
-// get appends the value of a key to dst, of a page that fill reads; known is false where it has to be looked up.
+// get appends the cached value of key to dst, and calls fill if the key's page is due to be read. If known is
+// false, the caller must look the key up in Pebble.
 func (a *readAhead) get(key, dst []byte, fill func(*page) error) (value []byte, exists, known bool, err error) {
-	if a.most == 0 || len(key) < 2 {
+	if a.slots == 0 || len(key) < 2 {
 		return dst, false, false, nil
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.pages == nil {
-		a.pages = make([]page, a.most)
+		a.pages = make([]page, a.slots)
 	}
-	p := a.place(key)
+	p := a.slot(key)
 	switch {
 	case !p.has(key):
 		*p = page{first: append(p.first[:0], key...), values: p.values[:0]}
@@ -77,7 +82,7 @@ func (a *readAhead) get(key, dst []byte, fill func(*page) error) (value []byte, 
 	case !p.read:
 		fresh, spills := page{first: append([]byte(nil), p.first...), values: p.values, read: true}, a.spills
 		p.read, p.values = true, nil
-		a.mu.Unlock() // nobody waits for another's disk
+		a.mu.Unlock() // do not block other readers during I/O
 		err = fill(&fresh)
 		a.mu.Lock()
 		if err != nil {
@@ -86,7 +91,7 @@ func (a *readAhead) get(key, dst []byte, fill func(*page) error) (value []byte, 
 		if spills == a.spills {
 			*p = fresh
 		} else if p.has(key) && p.known == 0 {
-			p.read = false // it may lack what was spilled meanwhile
+			p.read = false // a concurrent spill may have made the page stale, so read it again next time
 		}
 		p = &fresh
 	}
@@ -102,7 +107,7 @@ func (s *State) readPage(p *page) error {
 	if err != nil {
 		return err
 	}
-	at := byte(0) // all below it are known
+	at := byte(0) // the keys below this position are filled in
 	pass := func(to byte) {
 		for ; at < to; at++ {
 			p.known, p.ends[at] = p.known|1<<at, uint32(len(p.values))
@@ -120,7 +125,7 @@ func (s *State) readPage(p *page) error {
 	return errors.Join(it.Error(), it.Close())
 }
 
-// forget takes out what a buffer has changed. It is called when that is in Pebble, and before Get stops looking at the buffer.
+// forget invalidates the keys that b changes. Call it after b is in Pebble, and before Get stops consulting b.
 func (a *readAhead) forget(b *buffer) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -134,15 +139,15 @@ func (a *readAhead) forget(b *buffer) {
 	for _, c := range b.blocks.all {
 		for at := 0; at < blockKeys; at += pageKeys {
 			key = c.id.appendKey(key[:0], at)
-			if p := a.place(key); p.has(key) {
+			if p := a.slot(key); p.has(key) {
 				p.known &^= uint32((c.present | c.deleted) >> at)
 			}
 		}
 	}
 	for i := range b.changes {
-		if c := &b.changes[i]; c.living && len(c.key) >= 2 {
+		if c := &b.changes[i]; c.inUse && len(c.key) >= 2 {
 			key = append(key[:0], c.key...)
-			if p := a.place(key); p.has(key) {
+			if p := a.slot(key); p.has(key) {
 				p.known &^= 1 << (key[len(key)-1] % pageKeys)
 			}
 		}

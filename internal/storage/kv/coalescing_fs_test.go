@@ -14,17 +14,17 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
-// What a sync has answered for is there after a power loss, also the part that filled no write.
-func TestGatheredIsSynced(t *testing.T) {
+// Synced data survives a power loss, including the rest that did not fill a whole write.
+func TestCoalescedWritesAreSynced(t *testing.T) {
 	for name, sync := range map[string]func(vfs.File) error{"Sync": vfs.File.Sync, "SyncData": vfs.File.SyncData} {
 		disk := vfs.NewCrashableMem()
-		f, err := gatheringFS{disk}.Create("/1.sst", vfs.WriteCategoryUnspecified)
+		f, err := coalescingFS{disk}.Create("/1.sst", vfs.WriteCategoryUnspecified)
 		if err != nil {
 			t.Fatal(err)
 		}
-		want := make([]byte, 3*gatherBytes+5)
+		want := make([]byte, 3*coalesceBytes+5)
 		rand.NewChaCha8([32]byte{}).Read(want)
-		for _, piece := range [][]byte{want[:7], want[7 : 2*gatherBytes+9], want[2*gatherBytes+9:]} {
+		for _, piece := range [][]byte{want[:7], want[7 : 2*coalesceBytes+9], want[2*coalesceBytes+9:]} {
 			if n, err := f.Write(bytes.Clone(piece)); n != len(piece) || err != nil {
 				t.Fatal(n, err)
 			}
@@ -42,8 +42,8 @@ func TestGatheredIsSynced(t *testing.T) {
 	}
 }
 
-// A write that failed late is told by the sync, and by all that follows.
-func TestGatheredFailsForGood(t *testing.T) {
+// A buffered write that fails is reported by the next sync, and by every later call.
+func TestCoalescedWriteErrorIsFinal(t *testing.T) {
 	failed := false
 	once := testdisk.FaultFS(vfs.NewMem(), func(_ string, bytes int) (fault testdisk.Fault) {
 		if bytes > 0 && !failed {
@@ -51,7 +51,7 @@ func TestGatheredFailsForGood(t *testing.T) {
 		}
 		return fault
 	})
-	f, err := gatheringFS{once}.Create("1.sst", vfs.WriteCategoryUnspecified)
+	f, err := coalescingFS{once}.Create("1.sst", vfs.WriteCategoryUnspecified)
 	if err != nil {
 		t.Fatal(err)
 	}
