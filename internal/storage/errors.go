@@ -2,46 +2,50 @@ package storage
 
 import "errors"
 
-// The errors of the storage packages. All are wrapped with what was being done, to which file, and what to do next;
-// match them with errors.Is.
+// The errors of the storage packages. They are wrapped with the operation, the file and advice for the
+// operator, so match them with errors.Is.
 var (
-	// ErrLocked: another process has the directory open.
+	// ErrLocked means that another process has the directory open.
 	ErrLocked = errors.New("oncemq: the data directory is in use by another process")
 
-	// ErrForeign: the directory belongs to another node or another cluster than the one that opens it.
+	// ErrForeign means that the directory belongs to a different node or cluster than the caller.
 	ErrForeign = errors.New("oncemq: the data directory belongs to another node or cluster")
 
-	// ErrVersion: something in the directory has a format that this program does not know. Nothing was written.
+	// ErrVersion means that a file has a format that this binary does not know. Nothing was written.
 	ErrVersion = errors.New("oncemq: the data directory was written by a newer version")
 
-	// ErrSafety: the directory was made with safety off and is opened with safety on, or the other way round.
+	// ErrSafety means that the directory was created with safety off and opened with safety on, or the reverse.
 	ErrSafety = errors.New("oncemq: the data directory was created with another safety setting")
 
-	// ErrCorrupt: bytes that were once synced are damaged or gone (C14). The node must not vote or serve from them, and
-	// must delete nothing.
+	// ErrCorrupt means that bytes that were once synced have changed or are missing. The node must not vote or
+	// serve from this data, and must not delete any of it (C14).
 	ErrCorrupt = errors.New("oncemq: the data directory is damaged")
 
-	// ErrUnreadable: the system refused a read for a reason that says nothing about the data.
+	// ErrUnreadable means that a read failed for a reason unrelated to the data, such as a lack of file
+	// descriptors.
 	ErrUnreadable = errors.New("oncemq: a file can't be read now")
 
-	// ErrDisk: a write or a sync failed. It is final: the process has to end, and every later call returns it again.
+	// ErrDisk means that a write or a sync failed. The process must exit, and every later call returns the
+	// error again.
 	ErrDisk = errors.New("oncemq: a write to the disk failed")
 
-	// ErrCut: the entry asked for lies below FirstIndex; it was recycled. Replica answers raft with ErrCompacted.
+	// ErrCut means that the requested entry is below the log's FirstIndex, because it was cut from the front of
+	// the log. Package replica passes it to Raft as ErrCompacted.
 	ErrCut = errors.New("oncemq: the log entry was cut")
 
-	// ErrFetched: a checkpoint that was fetched from another node is not what its manifest says. Nothing was installed.
+	// ErrFetched means that a checkpoint fetched from another node does not match its manifest. Nothing was
+	// installed.
 	ErrFetched = errors.New("oncemq: the fetched checkpoint is damaged")
 
-	// ErrFull: there is no room on the disk. Nothing has changed, and nothing is lost: the same call can be made again.
+	// ErrFull means that the disk is full. Nothing was changed or lost, so the caller can retry the same call.
 	ErrFull = errors.New("oncemq: the disk is full")
 
-	// ErrNotEmpty: a backup is restored into an empty directory only.
+	// ErrNotEmpty means that the target directory of a restore is not empty.
 	ErrNotEmpty = errors.New("oncemq: the data directory isn't empty")
 
-	// ErrUnfinished: a restore into the directory was broken off; no node can begin with what is there.
+	// ErrUnfinished means that a restore into the directory was interrupted, so no node can start from it.
 	ErrUnfinished = errors.New("oncemq: restoring a backup into the data directory did not finish")
 
-	// ErrUnavailable: the entry asked for lies above LastIndex.
+	// ErrUnavailable means that the requested entry is above the log's LastIndex.
 	ErrUnavailable = errors.New("oncemq: the log has no such entry yet")
 )

@@ -2,55 +2,57 @@ package storage
 
 import "errors"
 
-// Loss says what of a directory can't be used (C14). A directory that is marked with it is of a node that recovers: it
-// doesn't vote and doesn't serve, whatever the files look like, until a new generation stands in the place of what was
-// damaged: of another node's making, or mended (package repair). The mark is in the stamp, what is found later is
-// added, and the one write that switches to the new generation takes it away.
+// Loss is a set of flags that tell which data of a corrupt directory is unusable. The flags are stored in the
+// directory's identity file, and later findings are added to them.
+//
+// While any flag is set, the node is in recovery: it neither votes nor serves, even if its files look intact.
+// Only the write that switches to a new generation of log and state clears the flags. That generation comes
+// from another node's checkpoint or from package repair (C14).
 type Loss uint8
 
 const (
-	// LostState: the state can't be used. Where the log is whole, a checkpoint of any node will do whose entry the log
-	// has.
+	// LostState means that the state is unusable. If the log is intact, a checkpoint from any node can replace
+	// the state, provided that the log contains the checkpoint's last entry.
 	LostState Loss = 1 << iota
-	// LostPromise: what the node promised may be gone, entries that it acknowledged or its vote. Only a leader can say
-	// what they were at most.
+	// LostPromise means that the node may have lost its vote or entries that it acknowledged. Other nodes rely
+	// on both, and only a leader can give an upper bound for them.
 	LostPromise
-	// LostLog: a part of the log can't be read. What of it is lost is found anew at each start (package repair): where
-	// that lies in the middle, no promise is, and the others needn't have a leader to help; otherwise LostPromise is
-	// added.
+	// LostLog means that part of the log is unreadable. Package repair determines which part at each start. A
+	// gap in the middle of the log can be filled from any node, even without a leader. Otherwise LostPromise is
+	// set too.
 	LostLog
 )
 
-// damageError is damage of a part of the directory that is known.
-type damageError struct {
-	damage Loss
-	err    error
+// lossError is an ErrCorrupt for which the affected data is known.
+type lossError struct {
+	loss Loss
+	err  error
 }
 
-func (e *damageError) Error() string { return e.err.Error() }
-func (e *damageError) Unwrap() error { return e.err }
+func (e *lossError) Error() string { return e.err.Error() }
+func (e *lossError) Unwrap() error { return e.err }
 
-// Damaged says which part an error is about, if it is about damage. An ErrCorrupt whose cause is only [Unreadable]
-// becomes ErrUnreadable.
-func Damaged(d Loss, err error) error {
+// WithLoss attaches loss to an ErrCorrupt, for [LossOf] to find. It returns other errors unchanged. An
+// ErrCorrupt whose cause is only [Unreadable] becomes ErrUnreadable.
+func Damaged(loss Loss, err error) error {
 	if err == nil || !errors.Is(err, ErrCorrupt) {
 		return err
 	}
 	if unreadable := Unreadable(err); unreadable != nil {
 		return unreadable
 	}
-	return &damageError{d, err}
+	return &lossError{loss, err}
 }
 
-// LossOf says what an error of the storage packages means for the directory: 0 where it isn't about damage, and
-// LostPromise where nothing better is known.
+// LossOf returns the data that a storage error shows to be unusable, or 0 if err is not ErrCorrupt. If err does
+// not specify the data, LossOf assumes the worst case, LostPromise.
 func LossOf(err error) Loss {
-	var e *damageError
+	var e *lossError
 	switch {
 	case !errors.Is(err, ErrCorrupt):
 		return 0
 	case errors.As(err, &e):
-		return e.damage
+		return e.loss
 	}
 	return LostPromise
 }

@@ -7,8 +7,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage"
 )
 
-// TestLossOf: what an error says of the directory.
-func TestLossOf(t *testing.T) {
+func TestLossOfClassifiesErrors(t *testing.T) {
 	for err, want := range map[error]storage.Loss{
 		fmt.Errorf("x: %w", storage.ErrCorrupt):                                                       storage.LostPromise,
 		fmt.Errorf("x: %w", storage.Damaged(storage.LostState, fmt.Errorf("%w", storage.ErrCorrupt))): storage.LostState,

@@ -8,8 +8,8 @@ import (
 	"syscall"
 )
 
-// damageErrnos are the system's errors that say that data is lost, or is not where it belongs.
-var damageErrnos = []syscall.Errno{
+// corruptionErrnos are the system errors that indicate lost or misplaced data.
+var corruptionErrnos = []syscall.Errno{
 	syscall.EIO, syscall.ENOENT, syscall.ENOTDIR, syscall.EISDIR, syscall.EBADMSG, syscall.EILSEQ,
 	syscall.EINVAL, // a corrupt offset
 	linuxENODATA, linuxEUCLEAN,
@@ -21,11 +21,11 @@ const (
 	linuxEUCLEAN = syscall.Errno(117)
 )
 
-// Unreadable returns an ErrUnreadable if err comes from a system call and says nothing about the data, such as a lack
-// of descriptors, of memory or of permission, or a lost file server. Otherwise it returns nil.
+// Unreadable returns an ErrUnreadable if err comes from a system call and has a cause unrelated to the data,
+// such as a lack of descriptors, memory or permission, or a lost file server. Otherwise it returns nil.
 func Unreadable(err error) error {
 	errno, ok := errors.AsType[syscall.Errno](err)
-	if !ok || slices.Contains(damageErrnos, errno) {
+	if !ok || slices.Contains(corruptionErrnos, errno) {
 		return nil
 	}
 	var cause error = errno
@@ -35,7 +35,7 @@ func Unreadable(err error) error {
 	return fmt.Errorf("%w: %w; this is no sign of corruption: remove the cause and try again", ErrUnreadable, cause)
 }
 
-// ReadError describes a failed read of a file: ErrUnreadable, or else ErrCorrupt.
+// ReadError classifies a failed read of a file as ErrUnreadable or, failing that, as ErrCorrupt.
 func ReadError(path string, err error) error {
 	if unreadable := Unreadable(err); unreadable != nil {
 		return unreadable

@@ -5,8 +5,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// DropCached has the system forget what it keeps of a part of a file in memory, but for what isn't written yet: a
-// reader that looks for damage wants to see the disk.
+// DropCached evicts the clean pages of a file range from the page cache, so that a check for corruption reads
+// the disk.
 func DropCached(f vfs.File, offset, length int64) {
 	if fd := f.Fd(); fd != vfs.InvalidFd {
 		_ = unix.Fadvise(int(fd), offset, length, unix.FADV_DONTNEED)

@@ -4,5 +4,5 @@ package fsys
 
 import "github.com/cockroachdb/pebble/v2/vfs"
 
-// DropCached does nothing here: what is read may come from memory.
+// DropCached does nothing on this system, so reads may come from the page cache.
 func DropCached(vfs.File, int64, int64) {}

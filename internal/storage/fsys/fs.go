@@ -40,7 +40,7 @@ var (
 // LinkOrCopy makes a hard link to a file, or a synced copy if the file system cannot link it.
 func LinkOrCopy(fs FS, from, to string) error { return vfs.LinkOrCopy(fs, from, to) }
 
-// SyncDir makes the names in a directory durable.
+// SyncDir makes the creations, renames and removals in a directory durable.
 func SyncDir(fs FS, path string) error {
 	dir, err := fs.OpenDir(path)
 	if err != nil {
@@ -53,10 +53,11 @@ func SyncDir(fs FS, path string) error {
 	return err
 }
 
-// MakeDirs makes a directory, and those above it, durably: without the name of a directory far above, all that is
-// synced in it is lost with the power.
+// MakeDirs creates a directory and its missing parents, and syncs each one's parent. Without that, a power loss
+// could drop a new ancestor, and with it all synced files below.
 func MakeDirs(fs FS, path string) error {
-	above := []string{fs.PathDir(path)} // to be synced; the one above path always, a process may have died before it did
+	// always sync the parent, because an earlier process may have died before doing so
+	above := []string{fs.PathDir(path)}
 	for above[len(above)-1] != fs.PathDir(above[len(above)-1]) {
 		if _, err := fs.Stat(above[len(above)-1]); err == nil {
 			break
@@ -78,9 +79,9 @@ func MakeDirs(fs FS, path string) error {
 	return nil
 }
 
-// syncUnreadableParent makes the name of the directory path durable if a directory above it cannot be opened, as with
-// mode 0711. That takes syncing the whole file system, which can be slow, so it is done only until path has an identity
-// file: that is written afterwards.
+// syncUnreadableParent makes the name of the directory path durable if one of its ancestors cannot be opened,
+// as with mode 0711. That requires syncing the whole file system, which can be slow. It is therefore skipped
+// once path has an identity file, which is only written after such a sync.
 func syncUnreadableParent(fs FS, path string) error {
 	if _, err := fs.Stat(fs.PathJoin(path, StampFile)); err == nil {
 		return nil
@@ -106,8 +107,9 @@ func SyncName(path string) error {
 	return errors.Join(syncFileSystem(f.Fd()), f.Close())
 }
 
-// ReplaceFile replaces a file or makes it, so that after a crash it holds the old bytes or the new ones: a temporary
-// file, synced, renamed, and the directory synced. An error is ErrDisk.
+// ReplaceFile atomically and durably creates or replaces a file, so that after a crash it holds either the old
+// bytes or the new ones. It writes and syncs a temporary file, renames it, and syncs the directory. Its only
+// error is ErrDisk.
 func ReplaceFile(fs FS, dir, name string, b []byte) error {
 	path := fs.PathJoin(dir, name)
 	f, err := fs.Create(path+".tmp", vfs.WriteCategoryUnspecified)
@@ -130,8 +132,8 @@ func ReplaceFile(fs FS, dir, name string, b []byte) error {
 	return nil
 }
 
-// ReadFull reads len(b) bytes at offset; what lies behind the end of the file reads as zeros. It returns how much the
-// file held.
+// ReadFull fills b from offset on, with zeros beyond the end of the file. It returns the number of bytes that
+// came from the file.
 func ReadFull(f vfs.File, b []byte, offset int64) (int, error) {
 	n, err := f.ReadAt(b, offset)
 	if n < len(b) {
@@ -145,14 +147,14 @@ func ReadFull(f vfs.File, b []byte, offset int64) (int, error) {
 	return n, err
 }
 
-// Copy copies from to its end through a buffer of 1 MiB, and returns the number of bytes.
+// Copy is like io.Copy, with a buffer of 1 MiB.
 func Copy(to io.Writer, from io.Reader) (int64, error) {
 	// The wrappers hide ReadFrom and WriteTo, which would bypass the buffer.
 	return io.CopyBuffer(struct{ io.Writer }{to}, struct{ io.Reader }{from}, make([]byte, 1<<20))
 }
 
-// StampFile is the name of a data directory's identity file. MakeDirs takes it as proof that the directory's name is
-// already durable.
+// IdentityFile is the name of a data directory's identity file. MakeDirs takes it as proof that the directory's
+// name is already durable.
 const StampFile = "STAMP"
 
 // ReadFile reads a whole file of at most limit bytes.
@@ -169,16 +171,16 @@ func ReadFile(files FS, path string, limit int64) ([]byte, error) {
 	return b, err
 }
 
-// IsFull says that an error is about room alone: the disk's, or what a quota leaves. What was written before is as it
-// was, and with room the same write can be done. (EFBIG isn't one: no room helps there.)
+// IsFull reports whether err means only that the disk or a quota is full. Earlier writes are then unharmed, and
+// the same write can succeed once there is space. EFBIG does not count, because free space would not help.
 func IsFull(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
-// ErrNoSpace is a full disk.
+// ErrNoSpace is the error of a full disk.
 const ErrNoSpace = syscall.ENOSPC
 
-// CopyFile copies a file, synced.
+// CopyFile copies a file and syncs the copy.
 func CopyFile(files FS, from, to string) error {
 	source, err := files.Open(from, vfs.SequentialReadsOption)
 	if err != nil {
@@ -196,5 +198,5 @@ func CopyFile(files FS, from, to string) error {
 	return errors.Join(err, target.Close())
 }
 
-// IsEOF reports the end of a file, reached early or exactly.
+// IsEOF reports whether err is io.EOF or io.ErrUnexpectedEOF.
 func IsEOF(err error) bool { return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) }

@@ -6,8 +6,8 @@ import (
 	"syscall"
 )
 
-// Links is how many names a file has, or 0 if the file system does not say. A file system in memory can say so with a
-// method Links on the result of info.Sys.
+// Links returns the number of hard links to a file, or 0 if the file system does not report it. An in-memory
+// file system can report it with a method Links on the result of info.Sys.
 func Links(info fs.FileInfo) uint64 {
 	if counted, ok := info.Sys().(interface{ Links() uint64 }); ok {
 		return counted.Links()
@@ -15,7 +15,7 @@ func Links(info fs.FileInfo) uint64 {
 	return systemLinks(info)
 }
 
-// IsOutOfFiles reports that an error is only a lack of file descriptors, in this process or in the system.
+// IsOutOfFiles reports whether err is only a lack of file descriptors, in this process or in the system.
 func IsOutOfFiles(err error) bool {
 	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 }

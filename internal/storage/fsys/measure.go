@@ -10,8 +10,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// MeasureSync measures the disk under dir for about half a second: the median of 4 KiB overwrites of preallocated blocks,
-// each followed by fdatasync, by one writer (the d of the benchmark tables). dir has to exist; no file is left behind.
+// MeasureSync measures the sync latency of the disk under dir for about half a second. It returns the median
+// time of overwriting one 4 KiB block and calling fdatasync, which the benchmark tables call d. dir must exist,
+// and no file is left in it.
 func MeasureSync(dir string) (p50 time.Duration, err error) {
 	path := filepath.Join(dir, "measure-sync.tmp")
 	f, err := Default.OpenReadWrite(path, vfs.WriteCategoryUnspecified)
@@ -54,8 +55,8 @@ func MeasureSync(dir string) (p50 time.Duration, err error) {
 	return took[len(took)/2], nil
 }
 
-// MeasureWrite measures the disk under dir: the rate in bytes a second at which one writer writes 256 MiB, 1 MiB at a time, with one sync
-// at the end. dir has to exist; no file is left behind.
+// MeasureWrite measures the sequential write rate of the disk under dir, in bytes per second. It writes 256 MiB
+// in pieces of 1 MiB, with one sync at the end. dir must exist, and no file is left in it.
 func MeasureWrite(dir string) (perSecond float64, err error) {
 	path := filepath.Join(dir, "measure-write.tmp")
 	f, err := Default.OpenReadWrite(path, vfs.WriteCategoryUnspecified)
@@ -78,7 +79,8 @@ func MeasureWrite(dir string) (perSecond float64, err error) {
 	return size / took.Seconds(), nil
 }
 
-// FreeBytes is what is free on the disk of an existing directory for this process; false where the system doesn't say.
+// FreeBytes returns the space available to this process on the disk of an existing directory. It returns false
+// if the system does not report it.
 func FreeBytes(dir string) (uint64, bool) {
 	usage, err := Default.GetDiskUsage(dir)
 	return usage.AvailBytes, err == nil

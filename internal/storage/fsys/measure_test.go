@@ -7,7 +7,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
-// TestMeasureSync: it measures something and leaves nothing.
+// MeasureSync returns a positive time and leaves no file.
 func TestMeasureSync(t *testing.T) {
 	dir := t.TempDir()
 	p50, err := fsys.MeasureSync(dir)
@@ -15,7 +15,7 @@ func TestMeasureSync(t *testing.T) {
 		t.Errorf("p50 %v, %v", p50, err)
 	}
 	if names, _ := os.ReadDir(dir); len(names) != 0 {
-		t.Errorf("left behind: %v", names)
+		t.Errorf("files left: %v", names)
 	}
 	if _, err := fsys.MeasureSync(dir + "/none"); err == nil {
 		t.Error("measured a directory that isn't there")

@@ -8,8 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// readOnly is a file system in which nothing can be changed: what looks into a directory can't harm it, whatever the libraries
-// below do. A lock is granted without one.
+// readOnly guarantees that inspecting a directory cannot change it, whatever the libraries involved do.
 type readOnly struct{ FS }
 
 // ReadOnly returns a view of fs that refuses every change and grants every lock without taking it.

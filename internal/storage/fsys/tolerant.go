@@ -18,7 +18,8 @@ const (
 )
 
 // Tolerant returns a view of files without the errors that the manual pages describe as harmless.
-// docs/internals/system-calls.md lists them. A failed write or sync is never repeated, unless it was only interrupted.
+// docs/internals/storage.md lists them. A failed write or sync is never repeated, unless it was only
+// interrupted.
 func Tolerant(files FS) FS { return &tolerantFS{files} }
 
 type tolerantFS struct{ FS }
@@ -32,9 +33,9 @@ func Uninterrupted(call func() error) error {
 	}
 }
 
-// patiently repeats a call that changes nothing if it fails: at once after EINTR, and for about a second while
-// descriptors or kernel memory are short.
-func patiently[T any](call func() (T, error)) (result T, err error) {
+// withRetries repeats a call that changes nothing if it fails: at once after EINTR, and for about a second
+// while descriptors or kernel memory are short.
+func withRetries[T any](call func() (T, error)) (result T, err error) {
 	for tries := 1; ; tries++ {
 		err = Uninterrupted(func() (err error) { result, err = call(); return err })
 		if short := IsOutOfFiles(err) || errors.Is(err, syscall.ENOMEM); !short || tries == shortageTries {
@@ -44,8 +45,8 @@ func patiently[T any](call func() (T, error)) (result T, err error) {
 	}
 }
 
-func openPatiently(open func() (File, error)) (File, error) {
-	f, err := patiently(open)
+func openWithRetries(open func() (File, error)) (File, error) {
+	f, err := withRetries(open)
 	if err != nil {
 		return nil, err
 	}
@@ -54,22 +55,22 @@ func openPatiently(open func() (File, error)) (File, error) {
 
 // Create implements FS.
 func (t *tolerantFS) Create(name string, c DiskWriteCategory) (File, error) {
-	return openPatiently(func() (File, error) { return t.FS.Create(name, c) })
+	return openWithRetries(func() (File, error) { return t.FS.Create(name, c) })
 }
 
 // Open implements FS.
 func (t *tolerantFS) Open(name string, opts ...OpenOption) (File, error) {
-	return openPatiently(func() (File, error) { return t.FS.Open(name, opts...) })
+	return openWithRetries(func() (File, error) { return t.FS.Open(name, opts...) })
 }
 
 // OpenReadWrite implements FS.
 func (t *tolerantFS) OpenReadWrite(name string, c DiskWriteCategory, opts ...OpenOption) (File, error) {
-	return openPatiently(func() (File, error) { return t.FS.OpenReadWrite(name, c, opts...) })
+	return openWithRetries(func() (File, error) { return t.FS.OpenReadWrite(name, c, opts...) })
 }
 
 // OpenDir implements FS.
 func (t *tolerantFS) OpenDir(name string) (File, error) {
-	dir, err := openPatiently(func() (File, error) { return t.FS.OpenDir(name) })
+	dir, err := openWithRetries(func() (File, error) { return t.FS.OpenDir(name) })
 	if err != nil {
 		return nil, err
 	}
@@ -78,17 +79,17 @@ func (t *tolerantFS) OpenDir(name string) (File, error) {
 
 // List implements FS.
 func (t *tolerantFS) List(dir string) ([]string, error) {
-	return patiently(func() ([]string, error) { return t.FS.List(dir) })
+	return withRetries(func() ([]string, error) { return t.FS.List(dir) })
 }
 
 // Lock implements FS.
 func (t *tolerantFS) Lock(name string) (io.Closer, error) {
-	return patiently(func() (io.Closer, error) { return t.FS.Lock(name) })
+	return withRetries(func() (io.Closer, error) { return t.FS.Lock(name) })
 }
 
 // GetDiskUsage implements FS.
 func (t *tolerantFS) GetDiskUsage(path string) (vfs.DiskUsage, error) {
-	return patiently(func() (vfs.DiskUsage, error) { return t.FS.GetDiskUsage(path) })
+	return withRetries(func() (vfs.DiskUsage, error) { return t.FS.GetDiskUsage(path) })
 }
 
 // Link implements FS. A file system without hard links answers EPERM, and a security module that forbids them EACCES.
@@ -143,7 +144,8 @@ func (d tolerantDir) Sync() error {
 	return err
 }
 
-// IsUnsupported reports that the file system or a sandbox does not offer a call that is optional, such as fallocate.
+// IsUnsupported reports whether err means that the file system or a sandbox does not offer an optional call,
+// such as fallocate.
 func IsUnsupported(err error) bool {
 	return errors.Is(err, errors.ErrUnsupported) || errors.Is(err, syscall.EINVAL) || errors.Is(err, syscall.EPERM)
 }

@@ -6,9 +6,9 @@ import (
 	"github.com/oncemq/oncemq/internal/storage"
 )
 
-// Witness is a view of a file system that remembers the first read that failed for another reason than damage. Code
-// that takes every failed read for damage can run on it, if its result is dropped when Err is not nil. It is safe for
-// concurrent use.
+// Witness is a view of a file system that remembers the first read that failed for a reason other than
+// corruption. Code that treats every failed read as corruption can run on it safely, provided that its result
+// is discarded if Err is not nil. It is safe for concurrent use.
 type Witness struct {
 	FS
 	first atomic.Pointer[error]

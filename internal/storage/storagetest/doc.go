@@ -1,13 +1,14 @@
-// Package storagetest checks that a log or a state behaves as package replica expects. The tests run it on packages wal
-// and kv, and on their in-memory counterparts in the simulator.
+// Package storagetest checks that a log or a state behaves as package replica expects. The tests run it on
+// packages wal and kv, and on their in-memory counterparts in the simulator.
 //
-// A suite opens, closes and crashes what it is given by a [Disk]; it knows nothing of files.
+// A suite opens and crashes the implementation through a [Disk], and never touches files itself.
 package storagetest
 
-// Disk is one disk with one log or state on it.
+// Disk holds one log or state across restarts and crashes.
 type Disk[T any] struct {
-	// Open opens what is on the disk; nothing at first. What was opened before was closed, or crashed.
+	// Open opens the log or state, which is empty at first. The previous one has been closed or has crashed.
 	Open func() T
-	// Crash is a loss of power: what was opened is dead, what was not synced is lost wholly or in part. seed decides which part.
+	// Crash simulates a power loss. The open log or state becomes unusable, and some or all unsynced data is
+	// lost, as chosen by seed.
 	Crash func(seed uint64)
 }

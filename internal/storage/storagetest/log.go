@@ -11,7 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
-// Log is what the suite holds every implementation of a log to; *wal.Log says what each method does.
+// Log is the interface that RunLog tests. [wal.Log] documents the methods.
 type Log interface {
 	replica.Log
 	Empty() bool
@@ -37,8 +37,8 @@ func RunLog(t *testing.T, start func(t *testing.T) Disk[Log]) {
 	}
 }
 
-// run makes entries lo to hi, of some size each.
-func run(lo, hi, term uint64, size int) (entries []wal.Entry) {
+// makeEntries returns the entries lo to hi inclusive, each with about size bytes of data.
+func makeEntries(lo, hi, term uint64, size int) (entries []wal.Entry) {
 	for i := lo; i <= hi; i++ {
 		entries = append(entries, wal.Entry{
 			Index: i, Term: term, Type: uint8(i % 3),
@@ -55,8 +55,8 @@ func mustAppend(t *testing.T, l Log, a wal.Append) {
 	}
 }
 
-// want reads lo to hi and compares.
-func want(t *testing.T, l Log, entries []wal.Entry) {
+// wantEntries fails the test unless the log contains entries.
+func wantEntries(t *testing.T, l Log, entries []wal.Entry) {
 	t.Helper()
 	lo, hi := entries[0].Index, entries[len(entries)-1].Index
 	got, err := l.Entries(nil, lo, hi+1, 0)
@@ -111,7 +111,7 @@ func suiteReopen(t *testing.T, d Disk[Log]) {
 			next := uint64(len(all)) + 1
 			a := wal.Append{
 				State:   wal.HardState{Term: round + 1, Vote: round % 3, Commit: next - 1},
-				Entries: run(next, next+round%3, round+1, 1500),
+				Entries: makeEntries(next, next+round%3, round+1, 1500),
 			}
 			mustAppend(t, l, a)
 			all = append(all, a.Entries...)
@@ -119,10 +119,10 @@ func suiteReopen(t *testing.T, d Disk[Log]) {
 				t.Errorf("state %+v, want %+v", l.HardState(), a.State)
 			}
 		}
-		want(t, l, all)
+		wantEntries(t, l, all)
 		l.Close()
 		l = d.Open()
-		want(t, l, all)
+		wantEntries(t, l, all)
 		if l.HardState().Term != round+1 {
 			t.Errorf("round %d: state %+v", round, l.HardState())
 		}
@@ -132,13 +132,13 @@ func suiteReopen(t *testing.T, d Disk[Log]) {
 
 func suiteRanges(t *testing.T, d Disk[Log]) {
 	l := d.Open()
-	all := run(1, 60, 1, 1000)
+	all := makeEntries(1, 60, 1, 1000)
 	for i := 0; i < 60; i += 5 {
 		mustAppend(t, l, wal.Append{State: wal.HardState{Term: 1}, Entries: all[i : i+5]})
 	}
 	for lo := uint64(1); lo <= 60; lo += 3 {
 		for hi := lo; hi <= 60; hi += 7 {
-			want(t, l, all[lo-1:hi])
+			wantEntries(t, l, all[lo-1:hi])
 		}
 		for _, c := range []struct{ max, n uint64 }{{1, 1}, {999, 1}, {1000, 1}, {2999, 2}, {30000, 30}, {1 << 40, 60}} {
 			got, err := l.Entries(make([]wal.Entry, 2), lo, 61, c.max)
@@ -155,18 +155,19 @@ func suiteRanges(t *testing.T, d Disk[Log]) {
 	l.Close()
 }
 
-// suiteConflict: a new leader's entries replace a suffix, within a segment, over several, and twice.
+// suiteConflict checks that a new leader's entries replace a suffix: within a segment, across several, and
+// twice at the same index.
 func suiteConflict(t *testing.T, d Disk[Log]) {
 	l := d.Open()
-	all := run(1, 50, 1, 1400)
+	all := makeEntries(1, 50, 1, 1400)
 	for i := 0; i < 50; i += 2 {
 		mustAppend(t, l, wal.Append{State: wal.HardState{Term: 1}, Entries: all[i : i+2]})
 	}
 	for term, at := range []uint64{49, 30, 32, 12, 12, 3} {
-		e := run(at, at+uint64(term)*3, uint64(term)+2, 900)
+		e := makeEntries(at, at+uint64(term)*3, uint64(term)+2, 900)
 		mustAppend(t, l, wal.Append{State: wal.HardState{Term: uint64(term) + 2}, Entries: e})
 		all = append(all[:at-1:at-1], e...)
-		want(t, l, all)
+		wantEntries(t, l, all)
 		if l.LastIndex() != uint64(len(all)) {
 			t.Errorf("last index %d, want %d", l.LastIndex(), len(all))
 		}
@@ -175,14 +176,14 @@ func suiteConflict(t *testing.T, d Disk[Log]) {
 		}
 		l.Close()
 		l = d.Open()
-		want(t, l, all)
+		wantEntries(t, l, all)
 	}
 	l.Close()
 }
 
 func suiteCut(t *testing.T, d Disk[Log]) {
 	l := d.Open()
-	all := run(1, 200, 1, 1500)
+	all := makeEntries(1, 200, 1, 1500)
 	for i := 0; i < 200; i += 2 {
 		if i == 100 {
 			for j := i; j < 200; j++ {
@@ -203,7 +204,7 @@ func suiteCut(t *testing.T, d Disk[Log]) {
 		if first > max(cut, 101) {
 			t.Fatalf("cut at %d: first index %d", cut, first)
 		}
-		want(t, l, all[first-1:])
+		wantEntries(t, l, all[first-1:])
 		if first > 1 {
 			if _, err := l.Entries(nil, first-1, first+1, 0); !errors.Is(err, storage.ErrCut) {
 				t.Errorf("an entry that was cut: %v", err)
@@ -227,45 +228,46 @@ func suiteCut(t *testing.T, d Disk[Log]) {
 	if l.FirstIndex() != first || l.HardState() != (wal.HardState{Term: 4, Vote: 2}) {
 		t.Errorf("reopened: first index %d, want %d; state %+v", l.FirstIndex(), first, l.HardState())
 	}
-	want(t, l, all[first-1:])
-	more := run(201, 300, 5, 700)
+	wantEntries(t, l, all[first-1:])
+	more := makeEntries(201, 300, 5, 700)
 	for i := range more {
 		mustAppend(t, l, wal.Append{State: wal.HardState{Term: 5, Vote: 2}, Entries: more[i : i+1]})
 	}
-	want(t, l, append(all[first-1:], more...))
+	wantEntries(t, l, append(all[first-1:], more...))
 	l.Close()
 }
 
-// suiteLarge: an append larger than a segment.
+// suiteLarge checks appends that are larger than a segment.
 func suiteLarge(t *testing.T, d Disk[Log]) {
 	l := d.Open()
-	all := append(run(1, 1, 1, 100<<10), run(2, 30, 1, 6<<10)...)
+	all := append(makeEntries(1, 1, 1, 100<<10), makeEntries(2, 30, 1, 6<<10)...)
 	mustAppend(t, l, wal.Append{State: wal.HardState{Term: 1}, Entries: all[:1]})
 	mustAppend(t, l, wal.Append{Entries: all[1:]})
-	small := run(31, 33, 1, 10)
+	small := makeEntries(31, 33, 1, 10)
 	mustAppend(t, l, wal.Append{Entries: small})
 	all = append(all, small...)
-	want(t, l, all)
+	wantEntries(t, l, all)
 	l.Close()
 	l = d.Open()
-	want(t, l, all)
+	wantEntries(t, l, all)
 	if err := l.Cut(31); err != nil || l.FirstIndex() != 31 {
 		t.Errorf("cut: %v, first index %d", err, l.FirstIndex())
 	}
-	want(t, l, small)
+	wantEntries(t, l, small)
 	l.Close()
 }
 
-// suiteCommitAlone: a commit index is remembered at once and kept by the next append, or at once where that is asked for.
+// suiteCommitAlone checks that a new commit index is visible at once, and is stored with the next append or
+// when Append.Commit is set.
 func suiteCommitAlone(t *testing.T, d Disk[Log]) {
 	l := d.Open()
-	mustAppend(t, l, wal.Append{State: wal.HardState{Term: 1, Vote: 1}, Entries: run(1, 3, 1, 10)})
+	mustAppend(t, l, wal.Append{State: wal.HardState{Term: 1, Vote: 1}, Entries: makeEntries(1, 3, 1, 10)})
 	size := l.SizeBytes()
 	mustAppend(t, l, wal.Append{State: wal.HardState{Term: 1, Vote: 1, Commit: 2}})
 	if l.HardState().Commit != 2 || l.SizeBytes() != size {
 		t.Errorf("state %+v, %d bytes more", l.HardState(), l.SizeBytes()-size)
 	}
-	mustAppend(t, l, wal.Append{Entries: run(4, 4, 1, 10)})
+	mustAppend(t, l, wal.Append{Entries: makeEntries(4, 4, 1, 10)})
 	l.Close()
 	l = d.Open()
 	if s := l.HardState(); s != (wal.HardState{Term: 1, Vote: 1, Commit: 2}) {
@@ -280,19 +282,19 @@ func suiteCommitAlone(t *testing.T, d Disk[Log]) {
 	l.Close()
 }
 
-// suiteRules: who breaks raft's rules is told at once.
+// suiteRules checks that an append that breaks Raft's rules panics.
 func suiteRules(t *testing.T, d Disk[Log]) {
 	l := d.Open()
 	for i, a := range []wal.Append{
-		{Entries: run(2, 2, 1, 1)},
+		{Entries: makeEntries(2, 2, 1, 1)},
 		{Entries: []wal.Entry{{Index: 1}, {Index: 3}}},
-		{Group: 1, Entries: run(1, 1, 1, 1)},
+		{Group: 1, Entries: makeEntries(1, 1, 1, 1)},
 		{Entries: []wal.Entry{{Index: 0}}},
 	} {
 		func() {
 			defer func() {
 				if recover() == nil {
-					t.Errorf("append %d was taken", i)
+					t.Errorf("append %d was accepted", i)
 				}
 			}()
 			l.Append(a)
@@ -301,20 +303,22 @@ func suiteRules(t *testing.T, d Disk[Log]) {
 	l.Close()
 }
 
-// suiteCrash: what Append has returned nil for outlives every crash (C14), and what comes behind a crash the next one.
+// suiteCrash checks that every successful append survives a crash, including appends made after earlier crashes
+// (C14).
 func suiteCrash(t *testing.T, d Disk[Log]) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	var all []wal.Entry
 	state, cut := wal.HardState{Term: 1, Vote: 1}, uint64(1)
-	for life := range uint64(25) {
+	for restart := range uint64(25) {
 		l := d.Open()
-		if got := l.HardState(); l.LastIndex() != uint64(len(all)) || life > 0 && (got.Term != state.Term || got.Vote != state.Vote) {
-			t.Fatalf("life %d: last index %d of %d, state %+v of %+v", life, l.LastIndex(), len(all), got, state)
+		if got := l.HardState(); l.LastIndex() != uint64(len(all)) ||
+			restart > 0 && (got.Term != state.Term || got.Vote != state.Vote) {
+			t.Fatalf("restart %d: last index %d of %d, state %+v of %+v", restart, l.LastIndex(), len(all), got, state)
 		}
 		if first := l.FirstIndex(); first > cut {
-			t.Fatalf("life %d: first index %d, cut at %d", life, first, cut)
+			t.Fatalf("restart %d: first index %d, cut at %d", restart, first, cut)
 		} else if len(all) > 0 {
-			want(t, l, all[first-1:])
+			wantEntries(t, l, all[first-1:])
 		}
 		for range 1 + rng.IntN(12) {
 			next := uint64(len(all)) + 1
@@ -323,19 +327,19 @@ func suiteCrash(t *testing.T, d Disk[Log]) {
 				state.Term++
 			}
 			state.Vote = rng.Uint64N(4)
-			e := run(next, next+rng.Uint64N(4), state.Term, rng.IntN(3000))
+			e := makeEntries(next, next+rng.Uint64N(4), state.Term, rng.IntN(3000))
 			mustAppend(t, l, wal.Append{State: state, Entries: e})
 			all = append(all[:next-1:next-1], e...)
 		}
-		if life%4 == 3 {
+		if restart%4 == 3 {
 			cut = uint64(len(all)) - 3
 			if err := l.Cut(cut); err != nil {
 				t.Fatal(err)
 			}
 		}
-		d.Crash(life)
+		d.Crash(restart)
 	}
 	if cut < 50 {
-		t.Errorf("too tame: the last cut was at %d", cut)
+		t.Errorf("too little coverage: the last cut was at %d", cut)
 	}
 }

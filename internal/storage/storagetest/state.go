@@ -12,7 +12,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/kv"
 )
 
-// State is what the suite holds every implementation of a state to; *kv.State says what each method does.
+// State is the interface that RunState tests. [kv.State] documents the methods.
 type State = replica.State
 
 // RunState runs the suite.
@@ -64,7 +64,7 @@ func suiteReads(t *testing.T, d Disk[State]) {
 	s.Close()
 }
 
-// suiteDurable: the durable index stays behind the applied index until a flush, and reaches it then.
+// suiteDurable checks that the durable index catches up with the applied index only at a flush.
 func suiteDurable(t *testing.T, d Disk[State]) {
 	s := d.Open()
 	check := func(applied, durable uint64) {
@@ -84,41 +84,41 @@ func suiteDurable(t *testing.T, d Disk[State]) {
 	func() {
 		defer func() {
 			if recover() == nil {
-				t.Error("an applied index that goes back was taken")
+				t.Error("an applied index that goes back was accepted")
 			}
 		}()
 		s.Apply(nil, 9)
 	}()
 	s.Close()
-	s = d.Open() // without a flush: what came behind the last one is to come again
+	s = d.Open() // changes after the last flush may be lost
 	if a := s.AppliedIndex(); a < 7 || a > 9 {
 		t.Errorf("reopened at %d", a)
 	}
 	s.Close()
 }
 
-// suiteHistory: whatever was put, inserted and deleted, reads give the last; and what a crash leaves is exactly the state of
-// one applied index, not below the durable one [6.1, 6.2].
+// suiteHistory checks that reads return the latest values, and that a crash leaves exactly the state of one
+// applied index, at or above the durable one [6.1, 6.2].
 func suiteHistory(t *testing.T, d Disk[State]) {
 	rng := rand.New(rand.NewPCG(2, 2))
-	history := []map[string]string{{}}
+	versions := []map[string]string{{}}
 	lost := 0
-	for life := range uint64(20) {
+	for restart := range uint64(20) {
 		s, b := d.Open(), new(kv.Batch)
 		at := s.AppliedIndex()
-		if at >= uint64(len(history)) {
-			t.Fatalf("life %d: applied index %d of %d", life, at, len(history)-1)
+		if at >= uint64(len(versions)) {
+			t.Fatalf("restart %d: applied index %d of %d", restart, at, len(versions)-1)
 		}
-		lost += len(history) - 1 - int(at)
-		history = history[:at+1]
-		same(t, s, history[at])
+		lost += len(versions) - 1 - int(at)
+		versions = versions[:at+1]
+		wantContents(t, s, versions[at])
 		for range rng.IntN(60) {
-			now := maps.Clone(history[len(history)-1])
+			now := maps.Clone(versions[len(versions)-1])
 			for range rng.IntN(5) {
 				change(rng, b, now)
 			}
-			history = append(history, now)
-			if err := s.Apply(b, uint64(len(history)-1)); err != nil {
+			versions = append(versions, now)
+			if err := s.Apply(b, uint64(len(versions)-1)); err != nil {
 				t.Fatal(err)
 			}
 			if rng.IntN(40) == 0 {
@@ -127,24 +127,24 @@ func suiteHistory(t *testing.T, d Disk[State]) {
 				}
 			}
 		}
-		same(t, s, history[len(history)-1])
+		wantContents(t, s, versions[len(versions)-1])
 		durable, err := s.DurableIndex()
 		if err != nil {
 			t.Fatal(err)
 		}
-		d.Crash(life)
+		d.Crash(restart)
 		s = d.Open()
 		if at := s.AppliedIndex(); at < durable {
-			t.Fatalf("life %d: durable index %d, after a crash applied index %d", life, durable, at)
+			t.Fatalf("restart %d: durable index %d, after a crash applied index %d", restart, durable, at)
 		}
 		s.Close()
 	}
 	if lost == 0 {
-		t.Error("too tame: no crash has lost anything")
+		t.Error("too little coverage: no crash has lost anything")
 	}
 }
 
-// change makes one random change, in a batch and in what it has to lead to.
+// change makes one random change in both the batch and the model.
 func change(rng *rand.Rand, b *kv.Batch, now map[string]string) {
 	k := fmt.Sprintf("\x00\x00%03d", rng.IntN(200))
 	v := fmt.Sprint(rng.Uint64())
@@ -165,8 +165,8 @@ func change(rng *rand.Rand, b *kv.Batch, now map[string]string) {
 	}
 }
 
-// same compares a state with what it has to hold.
-func same(t *testing.T, s State, want map[string]string) {
+// wantContents fails the test unless the state holds exactly want.
+func wantContents(t *testing.T, s State, want map[string]string) {
 	t.Helper()
 	var keys []string
 	err := s.IterateRange([]byte{0, 0}, []byte{0, 1}, func(k, v []byte) bool {
