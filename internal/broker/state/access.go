@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/varint"
 )
 
 // accessControl holds users, roles and permissions, and the accounts that quotas are checked against.
@@ -221,11 +222,11 @@ func (ac *accessControl) flushAccess() {
 	ac.dirty.access = resetList(ac.dirty.access)
 }
 
-func (m *loader) accessRecord(k, v *fields) (err error) {
+func (m *loader) accessRecord(k, v *varint.Reader) (err error) {
 	a := &access{persistence: persistence{stored: true}}
-	a.Subject.Role = k.byte() != 0
-	a.Subject.Name, a.Revision = string(k.take(len(k.b))), v.uint()
-	if a.Access, err = command.DecodeAccess(v.b); err != nil {
+	a.Subject.Role = k.Byte() != 0
+	a.Subject.Name, a.Revision = string(k.Rest()), v.Uint()
+	if a.Access, err = command.DecodeAccess(v.Rest()); err != nil {
 		return stateError(err)
 	}
 	m.access.accessOf(a.Subject.Role)[a.Subject.Name] = a

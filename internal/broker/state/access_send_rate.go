@@ -1,6 +1,9 @@
 package state
 
-import "github.com/oncemq/oncemq/internal/broker/command"
+import (
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/varint"
+)
 
 // The send-rate quota never refuses a message. Instead, each gateway node slows the user's senders down by
 // withholding credit. A node sees only its own clients, so the state adds up the sends from all nodes and tells
@@ -78,9 +81,9 @@ func (ac *accessControl) flushSendClocks() {
 	ac.dirty.sendClocks = resetList(ac.dirty.sendClocks)
 }
 
-func (m *loader) sendClock(k, v *fields) {
-	x := m.access.accounts.of(string(k.take(len(k.b))))
-	x.clock = sendClock{persistence{stored: true}, v.int(), command.NodeID(v.uint()), v.int()}
+func (m *loader) sendClock(k, v *varint.Reader) {
+	x := m.access.accounts.of(string(k.Rest()))
+	x.clock = sendClock{persistence{stored: true}, v.Int(), command.NodeID(v.Uint()), v.Int()}
 }
 
 // sendCounter counts messages by the second, for display only. It is not stored.

@@ -4,6 +4,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/varint"
 )
 
 // maxUsers limits the number of users, because all of them are kept in memory.
@@ -139,9 +140,9 @@ func (ac *accessControl) flushUsers() {
 	d.users = resetList(d.users)
 }
 
-func (m *loader) user(k, v *fields) error {
-	u := &user{persistence: persistence{stored: true}, name: string(k.take(len(k.b))), changed: v.int()}
-	keys, err := command.DecodeScramKeys(v.b)
+func (m *loader) user(k, v *varint.Reader) error {
+	u := &user{persistence: persistence{stored: true}, name: string(k.Rest()), changed: v.Int()}
+	keys, err := command.DecodeScramKeys(v.Rest())
 	if err != nil {
 		return stateError(err)
 	}

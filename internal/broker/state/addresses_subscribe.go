@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/varint"
 )
 
 // keyOf returns the key under which connection c finds the subscription s.
@@ -191,8 +192,8 @@ func (ad *addressTable) forgetSubscription(s *subscription) {
 }
 
 // subscription loads a topic's subscription or its position record.
-func (m *loader) subscription(kind byte, k, v *fields) error {
-	id := k.be64()
+func (m *loader) subscription(kind byte, k, v *varint.Reader) error {
+	id := k.BigEndian64()
 	if kind == keyPosition {
 		s := m.addresses.subscriptionByID[id]
 		if s == nil {
@@ -203,31 +204,31 @@ func (m *loader) subscription(kind byte, k, v *fields) error {
 		return nil
 	}
 	s := &subscription{persistence: persistence{stored: true}, id: id}
-	if s.address = m.addresses.byInc[command.Incarnation(v.uint())]; s.address == nil {
+	if s.address = m.addresses.byInc[command.Incarnation(v.Uint())]; s.address == nil {
 		return missing("the topic")
 	}
-	flags := v.byte()
+	flags := v.Byte()
 	s.deleting, s.ending = flags&1 != 0, flags&2 != 0
 	s.options = command.Subscription{
-		Durable: flags&4 != 0, Shared: flags&8 != 0, Global: flags&16 != 0, NoLocal: flags&32 != 0, Name: v.string(),
+		Durable: flags&4 != 0, Shared: flags&8 != 0, Global: flags&16 != 0, NoLocal: flags&32 != 0, Name: v.Text(),
 	}
-	s.key = subscriptionKey{principal: v.string(), container: v.string(), name: s.options.Name, durable: s.options.Durable}
+	s.key = subscriptionKey{principal: v.Text(), container: v.Text(), name: s.options.Name, durable: s.options.Durable}
 	if flags&64 != 0 {
-		c := m.clients.conns[command.ConnID(v.uint())]
+		c := m.clients.conns[command.ConnID(v.Uint())]
 		if c == nil {
 			return missing("the connection")
 		}
-		s.pin(c, v.byte()&1 != 0)
+		s.pin(c, v.Byte()&1 != 0)
 	}
 	var text string
 	if flags&128 != 0 {
-		text = v.string()
+		text = v.Text()
 	}
 	var err error
-	if s.filter, err = newFilter(v.b); err != nil {
+	if s.filter, err = newFilter(v.Rest()); err != nil {
 		return stateError(err)
 	}
-	if v.b = nil; s.filter != nil {
+	if s.filter != nil {
 		s.filter.text = text
 	}
 	m.addresses.addSubscription(s)

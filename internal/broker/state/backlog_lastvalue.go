@@ -3,6 +3,7 @@ package state
 import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/varint"
 )
 
 // Last-value queues. If a policy names an application property (command.LastValueKey), a queue keeps only the
@@ -109,13 +110,13 @@ func (bl *backlog) outdate(a *address, mi uint32) {
 	bl.removeWaiting(a.queue, mi)
 }
 
-func (m *loader) value(k, v *fields) error {
-	a := m.addresses.byInc[command.Incarnation(k.be64())]
+func (m *loader) value(k, v *varint.Reader) error {
+	a := m.addresses.byInc[command.Incarnation(k.BigEndian64())]
 	if a == nil {
 		return missing("the queue")
 	}
-	sum := valueHash(k.id16())
-	mi := m.store.find(a, v.be64())
+	sum := valueHash(readID(k))
+	mi := m.store.find(a, v.BigEndian64())
 	if mi == 0 {
 		return missing("the message")
 	}

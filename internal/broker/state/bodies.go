@@ -107,9 +107,9 @@ type bodyWalk struct {
 func (w *bodyWalk) run(messages Cursor) error {
 	for key, value, ok := messages(); ok; key, value, ok = messages() {
 		location := key[min(len(key), keyHead):]
-		f := fields{b: value}
-		size := uint64(f.messageRecord().size & sizeMask)
-		size -= min(size, uint64(len(f.b))) // leaves the size of the body
+		f := newReader(value)
+		size := uint64(readMessageRecord(&f).size & sizeMask)
+		size -= min(size, uint64(f.Len())) // leaves the size of the body
 		for !w.moved.started || w.moved.ok && bytes.Compare(w.moved.location, location) < 0 {
 			w.moved.step()
 		}
@@ -209,7 +209,7 @@ func (w *bodyWalk) checkLength(location []byte, want, got uint64) {
 
 // describeLocation describes a message for a fault report.
 func describeLocation(location []byte) string {
-	f := fields{b: location}
-	inc, number := command.Incarnation(f.be64()), f.be64()
+	f := newReader(location)
+	inc, number := command.Incarnation(f.BigEndian64()), f.BigEndian64()
 	return fmt.Sprintf("message %d of the queue with the incarnation %d", number, inc)
 }

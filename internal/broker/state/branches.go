@@ -3,6 +3,7 @@ package state
 import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/varint"
 )
 
 // branchTable holds prepared transactions and remembers how they were decided. The transactions component
@@ -230,24 +231,24 @@ func (b *branch) encode(dst []byte) []byte {
 	return dst
 }
 
-func (m *loader) branch(k, v *fields) {
+func (m *loader) branch(k, v *varint.Reader) {
 	b := &branch{
-		persistence: persistence{stored: true}, id: k.be64(), owner: clientKey{v.string(), v.string()},
-		xid: v.string(),
+		persistence: persistence{stored: true}, id: k.BigEndian64(), owner: clientKey{v.Text(), v.Text()},
+		xid: v.Text(),
 	}
-	copy(b.tx[:], v.take(len(b.tx)))
-	b.outcome, b.heuristic = command.TxOutcome(v.byte()), v.byte()&1 != 0
-	b.prepared, b.decided, b.retainUntil = v.int(), v.int(), v.int()
-	for range min(v.uint(), command.MaxTxOperations) {
-		s := preparedSettle{link: v.uint(), ref: command.DeliveryRef{Message: v.uint(), Attempt: uint32(v.uint())}}
-		s.Outcome = command.Disposed(v.byte())
-		flags := v.byte()
-		s.Failed, s.UndeliverableHere, s.Reason, s.Annotations = flags&1 != 0, flags&2 != 0, v.string(), []byte(v.string())
+	v.Fill(b.tx[:])
+	b.outcome, b.heuristic = command.TxOutcome(v.Byte()), v.Byte()&1 != 0
+	b.prepared, b.decided, b.retainUntil = v.Int(), v.Int(), v.Int()
+	for range min(v.Uint(), command.MaxTxOperations) {
+		s := preparedSettle{link: v.Uint(), ref: command.DeliveryRef{Message: v.Uint(), Attempt: uint32(v.Uint())}}
+		s.Outcome = command.Disposed(v.Byte())
+		flags := v.Byte()
+		s.Failed, s.UndeliverableHere, s.Reason, s.Annotations = flags&1 != 0, flags&2 != 0, v.Text(), []byte(v.Text())
 		b.settles = append(b.settles, s)
 	}
-	for range min(v.uint(), command.MaxTxOperations) {
+	for range min(v.Uint(), command.MaxTxOperations) {
 		b.sends = append(b.sends, command.TxSend{
-			Address: v.string(), Routing: command.Routing(v.byte()), Message: []byte(v.string()),
+			Address: v.Text(), Routing: command.Routing(v.Byte()), Message: []byte(v.Text()),
 		})
 	}
 	m.branches.addBranch(b)

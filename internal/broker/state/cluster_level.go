@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/varint"
 )
 
 // level is the cluster's feature level. Every change in what an entry does is tied to a level, so that nodes
@@ -60,9 +61,9 @@ func (cl *clusterState) flushLevel() {
 	cl.writer.put(cl.writer.keyBuf, cl.writer.valueBuf)
 }
 
-func (m *loader) loadLevel(v *fields) error {
-	m.cluster.level = level{number: uint32(v.uint()), version: v.string()}
-	if v.err != nil {
+func (m *loader) loadLevel(v *varint.Reader) error {
+	m.cluster.level = level{number: uint32(v.Uint()), version: v.Text()}
+	if v.Err() != nil {
 		return nil // the caller reports it
 	}
 	if err := command.CheckLevel(m.cluster.level.number, m.cluster.level.version); err != nil {

@@ -1,6 +1,9 @@
 package state
 
-import "github.com/oncemq/oncemq/internal/broker/command"
+import (
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/varint"
+)
 
 // wallClock is the wall-clock time according to the log. The leader puts its time in each entry, and the clock
 // moves backwards only by SetTime.
@@ -105,9 +108,9 @@ func (cl *clusterState) flushTimeSet() {
 	cl.writer.put(cl.writer.keyBuf, cl.writer.valueBuf)
 }
 
-func (m *loader) timeSet(v *fields) {
+func (m *loader) timeSet(v *varint.Reader) {
 	m.cluster.wall.last = TimeSet{
-		Index: v.uint(), From: v.int(), To: v.int(), Node: command.NodeID(v.uint()), By: v.string(),
+		Index: v.Uint(), From: v.Int(), To: v.Int(), Node: command.NodeID(v.Uint()), By: v.Text(),
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/varint"
 )
 
 // duplicateTable holds the duplicate ids of all addresses.
@@ -334,11 +335,11 @@ func (dt *duplicateTable) flushDuplicates() {
 	d.duplicates, d.remembered = resetList(d.duplicates), resetList(d.remembered)
 }
 
-func (m *loader) duplicateRecord(kind byte, k, v *fields) error {
-	id := k.be64()
+func (m *loader) duplicateRecord(kind byte, k, v *varint.Reader) error {
+	id := k.BigEndian64()
 	if kind == keyDuplicates {
 		m.duplicates.addDuplicates(&duplicateWindow{
-			persistence: persistence{stored: true}, id: id, deleting: v.byte()&1 != 0, name: v.string(),
+			persistence: persistence{stored: true}, id: id, deleting: v.Byte()&1 != 0, name: v.Text(),
 		})
 		return nil
 	}
@@ -347,14 +348,14 @@ func (m *loader) duplicateRecord(kind byte, k, v *fields) error {
 	if !found {
 		return missing("the address's list of duplicate ids")
 	}
-	w, number := windows[at], k.be64()
+	w, number := windows[at], k.BigEndian64()
 	if w.count() == 0 {
 		w.from, w.next = number, number
 	}
 	if number != w.next {
 		return missing("the duplicate id before the one")
 	}
-	m.duplicates.appendID(w, duplicateID{at: v.int(), hash: v.id16()})
+	m.duplicates.appendID(w, duplicateID{at: v.Int(), hash: readID(v)})
 	w.writtenTo = w.next
 	return nil
 }

@@ -1,6 +1,10 @@
 package state
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/oncemq/oncemq/internal/varint"
+)
 
 // sweep is a job that visits every message of an address and applies the current rules to it. It recomputes
 // expiry and back-off, applies the last-value key, and drops delayed messages that were purged. A visit is
@@ -180,13 +184,13 @@ func (w *sweep) encode(dst []byte) []byte {
 	return dst
 }
 
-func (m *loader) sweep(k, v *fields) error {
-	w := &sweep{persistence: persistence{stored: true}, address: m.addressOf(k), since: v.int(), left: v.uint()}
+func (m *loader) sweep(k, v *varint.Reader) error {
+	w := &sweep{persistence: persistence{stored: true}, address: m.addressOf(k), since: v.Int(), left: v.Uint()}
 	if w.address == nil {
 		return missing("the queue")
 	}
-	for len(v.b) > 0 && v.err == nil {
-		w.ends = append(w.ends, v.uint())
+	for v.Len() > 0 && v.Err() == nil {
+		w.ends = append(w.ends, v.Uint())
 	}
 	m.jobs.addSweep(w)
 	return nil

@@ -94,10 +94,10 @@ func ReadMessage(dst []byte, group uint16, inc command.Incarnation, message uint
 	if !ok || err != nil {
 		return dst, false, err
 	}
-	f := fields{b: origin}
-	inc, message = command.Incarnation(f.be64()), f.be64()
-	if f.err != nil {
-		return dst, false, f.err
+	f := newReader(origin)
+	inc, message = command.Incarnation(f.BigEndian64()), f.BigEndian64()
+	if f.Err() != nil {
+		return dst, false, f.Err()
 	}
 	return get(MessageKey(key[:0], group, inc, message), dst)
 }
@@ -110,12 +110,12 @@ func readHead(
 	if dst, ok, err = get(key, dst); !ok || err != nil {
 		return dst, ok, err
 	}
-	f := fields{b: dst[before:]}
-	f.messageRecord()
-	if f.err != nil {
-		return dst[:before], false, f.err
+	f := newReader(dst[before:])
+	readMessageRecord(&f)
+	if f.Err() != nil {
+		return dst[:before], false, f.Err()
 	}
-	return append(dst[:before], f.b...), true, nil
+	return append(dst[:before], f.Rest()...), true, nil
 }
 
 // BodyRange returns the range of the keys of message bodies, which Load does not need.

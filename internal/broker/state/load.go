@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/varint"
 )
 
 // loader builds a machine from its stored records. Keys are sorted so that a record refers only to records that
@@ -30,16 +31,16 @@ func LoadPaged(group uint16, records iter.Seq2[[]byte, []byte], paging Paging) (
 	defer catchPageFault(&err)
 	ld := &loader{Machine: New(group), awaiting: make(map[command.Incarnation][]*sender)}
 	ld.store.pager.Paging = paging
-	var k, v fields
+	var k, v varint.Reader
 	for key, value := range records {
 		if len(key) < 3 || uint16(key[0])<<8|uint16(key[1]) != group {
 			return nil, fmt.Errorf("%w: key %x isn't of group %d", ErrState, key, group)
 		}
-		k, v = fields{b: key[3:]}, fields{b: value}
+		k, v = newReader(key[3:]), newReader(value)
 		if err := ld.record(key[2], &k, &v); err != nil {
 			return nil, fmt.Errorf("key %x: %w", key, err)
 		}
-		if k.err != nil || v.err != nil {
+		if k.Err() != nil || v.Err() != nil {
 			return nil, fmt.Errorf("%w: the record under key %x is malformed", ErrState, key)
 		}
 	}
@@ -58,15 +59,15 @@ func missing(what string) error {
 	return fmt.Errorf("%w: %s that it refers to isn't there", ErrState, what)
 }
 
-func (m *loader) record(kind byte, k, v *fields) error {
+func (m *loader) record(kind byte, k, v *varint.Reader) error {
 	switch kind {
 	case keyLevel:
 		return m.loadLevel(v)
 	case keyClock:
 		m.clock(v)
 	case keyCluster:
-		m.cluster.id, m.cluster.bootstrapped = v.id16(), true
-		m.cluster.timeline, m.members.lastNode = uint16(v.uint()), command.NodeID(v.uint())
+		m.cluster.id, m.cluster.bootstrapped = readID(v), true
+		m.cluster.timeline, m.members.lastNode = uint16(v.Uint()), command.NodeID(v.Uint())
 	case keyNode:
 		m.node(k, v)
 	case keyPart:
@@ -76,13 +77,13 @@ func (m *loader) record(kind byte, k, v *fields) error {
 	case keyToken:
 		m.token(k, v)
 	case keyConfiguration:
-		v.configuration(&m.members.configuration)
+		readConfiguration(v, &m.members.configuration)
 	case keyTimeSet:
 		m.timeSet(v)
 	case keySkip:
-		m.cluster.skips = append(m.cluster.skips, Skipped{Index: k.be64(), Sum: v.be64()})
+		m.cluster.skips = append(m.cluster.skips, Skipped{Index: k.BigEndian64(), Sum: v.BigEndian64()})
 	case keySeed:
-		copy(m.access.userSeed[:], v.take(len(m.access.userSeed)))
+		v.Fill(m.access.userSeed[:])
 		m.access.requireUser = true
 	case keyUser:
 		return m.user(k, v)
@@ -113,7 +114,7 @@ func (m *loader) record(kind byte, k, v *fields) error {
 }
 
 // addressRecord loads the record of an address, or of something that belongs to one.
-func (m *loader) addressRecord(kind byte, k, v *fields) error {
+func (m *loader) addressRecord(kind byte, k, v *varint.Reader) error {
 	switch kind {
 	case keyQueue, keyPlace:
 		return m.queueRecord(kind, k, v)
@@ -139,87 +140,88 @@ func (m *loader) addressRecord(kind byte, k, v *fields) error {
 	return fmt.Errorf("%w: key kind %#x: written by a newer version", ErrState, kind)
 }
 
-func (m *loader) node(k, v *fields) {
+func (m *loader) node(k, v *varint.Reader) {
 	n := &node{
-		persistence: persistence{stored: true}, id: command.NodeID(k.be64()), epoch: command.Epoch(v.uint()), last: v.uint(),
-		nonce: v.id16(), level: uint32(v.uint()),
+		persistence: persistence{stored: true}, id: command.NodeID(k.BigEndian64()), epoch: command.Epoch(v.Uint()),
+		last:  v.Uint(),
+		nonce: readID(v), level: uint32(v.Uint()),
 	}
-	for range min(v.uint(), keptReports) {
-		n.reports = append(n.reports, report{v.uint(), v.be64()})
+	for range min(v.Uint(), keptReports) {
+		n.reports = append(n.reports, report{v.Uint(), v.BigEndian64()})
 	}
-	n.disk, n.memory = command.Room(v.byte()), v.uint()
+	n.disk, n.memory = command.Room(v.Byte()), v.Uint()
 	m.members.setNode(n.id, n)
 }
 
-func (m *loader) clock(v *fields) {
-	m.cluster.wall.now, m.cluster.uptime, m.dispatcher.resumeAt = v.int(), v.int(), v.uint()
+func (m *loader) clock(v *varint.Reader) {
+	m.cluster.wall.now, m.cluster.uptime, m.dispatcher.resumeAt = v.Int(), v.Int(), v.Uint()
 	c := &m.totals.counters
 	for _, n := range [...]*uint64{
 		&c.LostPresettled, &c.DeadLettered, &c.Committed, &c.RolledBack, &c.Expired,
 		&c.Resent, &c.ExpiredMessages, &c.Displaced, &c.Duplicates, &c.ForgottenIDs, &m.duplicates.lastID,
 	} {
-		*n = v.uint()
+		*n = v.Uint()
 	}
-	m.cluster.wall.sets, m.cluster.wall.shift = v.uint(), v.int()
+	m.cluster.wall.sets, m.cluster.wall.shift = v.Uint(), v.Int()
 	m.loadNext(v)
-	m.writer.digest = v.be64()
+	m.writer.digest = v.BigEndian64()
 }
 
-func (m *loader) part(k, v *fields) error {
-	n := m.members.nodes[command.NodeID(k.be64())]
+func (m *loader) part(k, v *varint.Reader) error {
+	n := m.members.nodes[command.NodeID(k.BigEndian64())]
 	if n == nil {
 		return missing("the node")
 	}
 	p := &n.parts
-	p.command = k.be64()
-	if k.be64() != uint64(len(p.data)) {
+	p.command = k.BigEndian64()
+	if k.BigEndian64() != uint64(len(p.data)) {
 		return fmt.Errorf("%w: a piece of a large command is missing", ErrState)
 	}
 	p.stored = append(p.stored, uint64(len(p.data)))
-	p.data = append(p.data, v.b...)
+	p.data = append(p.data, v.Rest()...)
 	p.flushed = uint64(len(p.data))
-	m.totals.partBytes += uint64(len(v.b))
+	m.totals.partBytes += uint64(v.Len())
 	return nil
 }
 
-func (m *loader) conn(k, v *fields) {
+func (m *loader) conn(k, v *varint.Reader) {
 	c := &conn{
-		persistence: persistence{stored: true}, id: command.ConnID(k.be64()), node: command.NodeID(v.uint()),
-		epoch: command.Epoch(v.uint()), local: v.uint(),
+		persistence: persistence{stored: true}, id: command.ConnID(k.BigEndian64()), node: command.NodeID(v.Uint()),
+		epoch: command.Epoch(v.Uint()), local: v.Uint(),
 	}
-	c.client = m.clients.client(clientKey{v.string(), v.string()})
-	c.nonce = v.id16()
-	c.attempt = uint32(v.uint())
-	flags := v.byte()
+	c.client = m.clients.client(clientKey{v.Text(), v.Text()})
+	c.nonce = readID(v)
+	c.attempt = uint32(v.Uint())
+	flags := v.Byte()
 	c.sole = flags&1 != 0
 	m.clients.addConn(c)
 	if flags&2 != 0 {
-		how := claim(v.byte())
-		m.clients.addClaim(c, v.string(), how)
+		how := claim(v.Byte())
+		m.clients.addClaim(c, v.Text(), how)
 	}
 	if flags&4 != 0 {
-		c.protocol = command.Protocol(v.byte())
+		c.protocol = command.Protocol(v.Byte())
 	}
 }
 
-func (m *loader) session(k, v *fields) error {
-	s := &session{persistence: persistence{stored: true}, id: k.session()}
+func (m *loader) session(k, v *varint.Reader) error {
+	s := &session{persistence: persistence{stored: true}, id: readID(k)}
 	if s.id.History() != m.cluster.timeline {
 		m.sessions.retired = append(m.sessions.retired, s) // stays sorted, because sessions are loaded in order of ID
 	}
-	flags := v.byte()
+	flags := v.Byte()
 	s.rollBackOnLoss, s.token, s.ended = flags&1 != 0, flags&2 != 0, flags&4 != 0
-	s.principal = v.string()
+	s.principal = v.Text()
 	if !s.token {
-		s.client = m.clients.client(clientKey{s.principal, v.string()})
-		s.processNonce, s.openNonce = v.id16(), v.id16()
-		if id := command.ConnID(v.uint()); id != 0 {
+		s.client = m.clients.client(clientKey{s.principal, v.Text()})
+		s.processNonce, s.openNonce = readID(v), readID(v)
+		if id := command.ConnID(v.Uint()); id != 0 {
 			if s.conn = m.clients.conns[id]; s.conn == nil {
 				return missing("the connection")
 			}
 			s.conn.sessions = append(s.conn.sessions, s) // likewise sorted
 		}
-		until := v.int()
+		until := v.Int()
 		m.sessions.addSession(s)
 		m.sessions.setGrace(s, until)
 		return nil
@@ -228,31 +230,31 @@ func (m *loader) session(k, v *fields) error {
 	return nil
 }
 
-func (m *loader) sessionRecord(kind byte, k, v *fields) error {
-	s := m.sessions.byID[k.session()]
+func (m *loader) sessionRecord(kind byte, k, v *varint.Reader) error {
+	s := m.sessions.byID[readID(k)]
 	if s == nil {
 		return missing("the session")
 	}
 	if kind == keyProgress {
 		s.progress.stored = true
-		m.sessions.setRetain(s, v.int())
-		s.last, s.knownThrough = v.uint(), v.uint()
+		m.sessions.setRetain(s, v.Int())
+		s.last, s.knownThrough = v.Uint(), v.Uint()
 		var n uint64
-		for range min(v.uint(), command.MaxUnknown) {
-			n += v.uint()
+		for range min(v.Uint(), command.MaxUnknown) {
+			n += v.Uint()
 			s.unknown = append(s.unknown, n)
 		}
 		return nil
 	}
 	r := outcomeRecord{
-		number: k.be64(), outcome: command.TxOutcome(v.byte()), reason: v.byte(), decidedAt: v.int(), stored: true,
+		number: k.BigEndian64(), outcome: command.TxOutcome(v.Byte()), reason: v.Byte(), decidedAt: v.Int(), stored: true,
 	}
 	switch {
 	case r.reason == reasonOther:
 		if s.reasons == nil {
 			s.reasons = make(map[uint64]string)
 		}
-		s.reasons[r.number] = v.string()
+		s.reasons[r.number] = v.Text()
 	case int(r.reason) > len(reasonCodes):
 		return fmt.Errorf("%w: reason code %d: written by a newer version", ErrState, r.reason)
 	}
@@ -261,15 +263,15 @@ func (m *loader) sessionRecord(kind byte, k, v *fields) error {
 	return nil
 }
 
-func (m *loader) result(kind byte, k, v *fields) error {
-	id := k.be64()
+func (m *loader) result(kind byte, k, v *varint.Reader) error {
+	id := k.BigEndian64()
 	if kind == keyResults {
-		s := m.sessions.byID[v.session()]
+		s := m.sessions.byID[readID(v)]
 		if s == nil {
 			return missing("the session")
 		}
 		r := &results{
-			persistence: persistence{stored: true}, id: id, session: s, name: v.string(),
+			persistence: persistence{stored: true}, id: id, session: s, name: v.Text(),
 			states: make(map[resultKey]command.UnsettledState),
 		}
 		s.results[r.name], m.dispatcher.results[id] = r, r
@@ -279,17 +281,20 @@ func (m *loader) result(kind byte, k, v *fields) error {
 	if r == nil {
 		return missing("the link's list of results")
 	}
-	r.states[resultKey{command.Incarnation(k.be64()), k.be64(), k.be32()}] = command.UnsettledState(v.byte())
+	r.states[resultKey{
+		command.Incarnation(k.BigEndian64()), k.BigEndian64(),
+		k.BigEndian32(),
+	}] = command.UnsettledState(v.Byte())
 	m.totals.recordBytes += resultCost
 	return nil
 }
 
-func (m *loader) queueRecord(kind byte, k, v *fields) error {
-	inc := command.Incarnation(k.be64())
+func (m *loader) queueRecord(kind byte, k, v *varint.Reader) error {
+	inc := command.Incarnation(k.BigEndian64())
 	if kind == keyQueue {
-		flags := v.byte()
+		flags := v.Byte()
 		a := &address{
-			persistence: persistence{stored: true}, inc: inc, deleting: flags&1 != 0, topic: flags&2 != 0, name: v.string(),
+			persistence: persistence{stored: true}, inc: inc, deleting: flags&1 != 0, topic: flags&2 != 0, name: v.Text(),
 			nextSeq: []uint64{1},
 		}
 		a.queue = &subscription{id: uint64(inc), address: a, priorities: []priorityState{{cursor: 1}}}
@@ -298,7 +303,7 @@ func (m *loader) queueRecord(kind byte, k, v *fields) error {
 			m.addresses.byName[a.name] = a
 		}
 		if flags&8 != 0 {
-			a.setCreator(m.access.accounts.of(v.string()))
+			a.setCreator(m.access.accounts.of(v.Text()))
 		}
 		if flags&4 != 0 {
 			return m.temporary(a, v)
@@ -311,88 +316,87 @@ func (m *loader) queueRecord(kind byte, k, v *fields) error {
 	}
 	a.position.stored = true
 	a.nextSeq = nil
-	for range min(v.uint(), 1<<(64-counterBits)) {
-		a.nextSeq = append(a.nextSeq, uint64(v.byte())<<counterBits|v.uint())
+	for range min(v.Uint(), 1<<(64-counterBits)) {
+		a.nextSeq = append(a.nextSeq, uint64(v.Byte())<<counterBits|v.Uint())
 	}
 	m.position(a.queue, v)
 	return nil
 }
 
 // position loads a subscription's cursors.
-func (m *loader) position(s *subscription, v *fields) {
+func (m *loader) position(s *subscription, v *varint.Reader) {
 	if s.deleting {
-		s.remaining = v.uint()
+		s.remaining = v.Uint()
 	} else {
-		s.lastLink = v.uint()
+		s.lastLink = v.Uint()
 	}
-	s.purgeGen = uint32(v.uint())
+	s.purgeGen = uint32(v.Uint())
 	s.priorities = nil
 	for _, next := range s.address.nextSeq {
 		number := func() uint64 {
-			if n := v.uint(); n != 0 {
+			if n := v.Uint(); n != 0 {
 				return n | next&^counterMask
 			}
 			return 0
 		}
 		s.priorities = append(s.priorities,
-			priorityState{cursor: number(), purgeFrom: number(), purgeTo: number(), taken: v.uint()})
+			priorityState{cursor: number(), purgeFrom: number(), purgeTo: number(), taken: v.Uint()})
 	}
-	if len(v.b) > 0 {
+	if v.Len() > 0 {
 		m.groupScan(s, v)
 	}
 }
 
-func (m *loader) link(kind byte, k, v *fields) error {
-	id := k.be64()
+func (m *loader) link(kind byte, k, v *varint.Reader) error {
+	id := k.BigEndian64()
 	if kind == keyAllowance {
 		l := m.links.byID[id]
 		if l == nil {
 			return missing("the link")
 		}
 		l.creditRecord.stored = true
-		l.credit, l.byteCredit, l.dispatched, l.announced = uint32(v.uint()), v.uint(), v.uint(), v.uint()
-		l.settleBy = v.int()
+		l.credit, l.byteCredit, l.dispatched, l.announced = uint32(v.Uint()), v.Uint(), v.Uint(), v.Uint()
+		l.settleBy = v.Int()
 		m.links.unsettled.update(l, false)
 		if l.filter != nil {
 			for at := range l.filter.scan {
-				l.filter.scan[at] += v.uint() - 1
+				l.filter.scan[at] += v.Uint() - 1
 			}
 		}
 		return nil
 	}
-	a := m.addresses.byInc[command.Incarnation(v.uint())]
+	a := m.addresses.byInc[command.Incarnation(v.Uint())]
 	if a == nil {
 		return missing("the queue")
 	}
 	l := &link{persistence: persistence{stored: true}, id: id, sub: a.queue}
-	if id := v.uint(); id != 0 {
+	if id := v.Uint(); id != 0 {
 		if l.sub = m.addresses.subscriptionByID[id]; l.sub == nil {
 			return missing("the subscription")
 		}
 	}
-	conn := command.ConnID(v.uint())
-	l.number = uint32(v.uint())
-	flags := v.byte()
+	conn := command.ConnID(v.Uint())
+	l.number = uint32(v.Uint())
+	flags := v.Byte()
 	l.presettled, l.ended, l.failureCounted = flags&1 != 0, flags&2 != 0, flags&4 != 0
 	l.shares = flags&64 != 0
-	l.graceRule, l.returnRule = endRule(v.byte()), endRule(v.byte())
+	l.graceRule, l.returnRule = endRule(v.Byte()), endRule(v.Byte())
 	if conn != 0 {
 		if l.conn = m.clients.conns[conn]; l.conn == nil {
 			return missing("the connection")
 		}
 	}
 	if flags&8 != 0 {
-		if l.session = m.sessions.byID[v.session()]; l.session == nil {
+		if l.session = m.sessions.byID[readID(v)]; l.session == nil {
 			return missing("the session")
 		}
 	}
-	l.name = v.string()
+	l.name = v.Text()
 	if flags&32 != 0 {
 		var err error
-		if l.filter, err = newFilter(v.b); err != nil {
+		if l.filter, err = newFilter(v.Rest()); err != nil {
 			return stateError(err)
 		}
-		v.b = nil
 	}
 	m.links.addLink(l)
 	if flags&16 != 0 {

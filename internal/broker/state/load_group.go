@@ -1,19 +1,22 @@
 package state
 
-import "github.com/oncemq/oncemq/internal/broker/command"
+import (
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/varint"
+)
 
 // groupScan loads the scan position of a subscription that has message groups.
-func (m *loader) groupScan(s *subscription, v *fields) {
+func (m *loader) groupScan(s *subscription, v *varint.Reader) {
 	gs := newGroups()
-	s.groups, gs.lastAssignment = gs, v.uint()
+	s.groups, gs.lastAssignment = gs, v.Uint()
 	for _, next := range s.address.nextSeq {
-		gs.scan = append(gs.scan, v.uint()|next&^counterMask)
+		gs.scan = append(gs.scan, v.Uint()|next&^counterMask)
 	}
 }
 
 // groupRecord loads the owner of a message group.
-func (m *loader) groupRecord(k, v *fields) error {
-	id := k.be64()
+func (m *loader) groupRecord(k, v *varint.Reader) error {
+	id := k.BigEndian64()
 	s := m.addresses.subscriptionByID[id]
 	if a := m.addresses.byInc[command.Incarnation(id)]; s == nil && a != nil {
 		s = a.queue
@@ -21,8 +24,8 @@ func (m *loader) groupRecord(k, v *fields) error {
 	if s == nil || s.groups == nil {
 		return missing("the subscription")
 	}
-	g := &group{id: k.be32(), stored: true, owner: v.uint(), assignment: v.uint()}
-	g.closed = v.byte()&1 != 0
+	g := &group{id: k.BigEndian32(), stored: true, owner: v.Uint(), assignment: v.Uint()}
+	g.closed = v.Byte()&1 != 0
 	s.groups.byID[g.id] = g
 	s.groups.byAge.update(g, false)
 	m.totals.groupsKnown++

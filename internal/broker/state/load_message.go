@@ -5,33 +5,33 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/varint"
 )
 
 // addressOf reads an incarnation from a key and returns that address, or nil.
-func (m *loader) addressOf(k *fields) *address {
-	inc := command.Incarnation(k.be64())
+func (m *loader) addressOf(k *varint.Reader) *address {
+	inc := command.Incarnation(k.BigEndian64())
 	if m.address == nil || m.address.inc != inc {
 		m.address = m.addresses.byInc[inc]
 	}
 	return m.address
 }
 
-func (m *loader) message(kind byte, k, v *fields) error {
+func (m *loader) message(kind byte, k, v *varint.Reader) error {
 	a := m.addressOf(k)
 	if a == nil {
 		return missing("the queue")
 	}
-	seq := k.be64()
+	seq := k.BigEndian64()
 	m.trimBefore(a, seq)
 	if kind == keyMessage {
-		r := v.messageRecord()
+		r := readMessageRecord(v)
 		mi := m.store.putMessage(a, seq, r.size)
 		m.store.messages.at(mi).arrival = r.arrival.or(m.cluster.second())
-		if m.store.restore(mi, &r, v.b); r.payer != "" {
+		if m.store.restore(mi, &r, v.Rest()); r.payer != "" {
 			m.access.accounts.charge(m.access.accounts.of(r.payer), a, mi, r.size&sizeMask)
 		}
 		m.store.weigh(mi)
-		v.b = nil
 		return nil
 	}
 	mi := m.store.find(a, seq)
@@ -39,10 +39,10 @@ func (m *loader) message(kind byte, k, v *fields) error {
 		return missing("the message")
 	}
 	if kind == keyOverlay {
-		m.store.restoreOverlay(mi, v.b)
+		m.store.restoreOverlay(mi, v.Rest())
 	} else {
 		m.store.messages.at(mi).size |= flagMoved
-		m.store.setBodyRef(mi, v.origin())
+		m.store.setBodyRef(mi, readBodyLocation(v))
 	}
 	m.store.weigh(mi)
 	return nil
@@ -56,34 +56,34 @@ func (m *loader) trimBefore(a *address, seq uint64) {
 	}
 }
 
-func (m *loader) delivery(k, v *fields) error {
+func (m *loader) delivery(k, v *varint.Reader) error {
 	a := m.addressOf(k)
 	if a == nil {
 		return missing("the queue")
 	}
 	s := a.queue
-	if id := k.be64(); id != 0 {
+	if id := k.BigEndian64(); id != 0 {
 		if s = m.addresses.subscriptionByID[id]; s == nil {
 			return missing("the subscription")
 		}
 	}
-	mi := m.store.find(a, k.be64())
+	mi := m.store.find(a, k.BigEndian64())
 	if mi == 0 {
 		return missing("the message")
 	}
 	di := m.store.newDelivery(s, mi)
 	d := m.store.deliveries.at(di)
-	id := v.uint()
+	id := v.Uint()
 	link := m.links.byID[id]
 	if id != 0 && link == nil && !s.unreachable() {
 		return missing("the link")
 	}
-	d.order, d.announced, d.attempt, d.count, d.failures = v.uint(), v.uint(), uint32(v.uint()), uint32(v.uint()),
-		uint32(v.uint())
-	d.gen = uint32(v.uint())
-	flags := v.byte()
+	d.order, d.announced, d.attempt, d.count, d.failures = v.Uint(), v.Uint(), uint32(v.Uint()), uint32(v.Uint()),
+		uint32(v.Uint())
+	d.gen = uint32(v.Uint())
+	flags := v.Byte()
 	if d.flags = flags&storedFlags | deliveryStored; flags&storedBackoff != 0 {
-		m.store.backoffs[di] = m.store.addTimer(messageTimer{at: v.int(), message: mi, delivery: di})
+		m.store.backoffs[di] = m.store.addTimer(messageTimer{at: v.Int(), message: mi, delivery: di})
 	}
 	m.countDelivery(s, d)
 	if d.flags&deliverySkipped != 0 {
@@ -94,15 +94,15 @@ func (m *loader) delivery(k, v *fields) error {
 		m.backlog.noteIdle(s, m.store.messages.at(mi).seq)
 	}
 	var e exclusions
-	e.n = uint32(min(v.uint(), maxExcluded))
+	e.n = uint32(min(v.Uint(), maxExcluded))
 	for i := range e.n {
-		e.link[i] = v.uint()
+		e.link[i] = v.Uint()
 	}
 	if e.n > 0 && (link != nil || d.gen == s.purgeGen || d.flags&deliveryDelayed != 0) {
 		m.store.excluded[di] = e
 	}
-	if len(v.b) > 0 {
-		m.store.keepOverlay(m.store.subOverlays, di, slices.Clone(v.b))
+	if v.Len() > 0 {
+		m.store.keepOverlay(m.store.subOverlays, di, slices.Clone(v.Rest()))
 	}
 	return m.placeDelivery(s, di, link)
 }

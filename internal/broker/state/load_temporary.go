@@ -1,10 +1,13 @@
 package state
 
-import "github.com/oncemq/oncemq/internal/broker/command"
+import (
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/varint"
+)
 
-func (m *loader) senderLink(id command.ConnID, k, v *fields) error {
-	s := &sender{persistence: persistence{stored: true}, conn: m.clients.conns[id], number: k.be32()}
-	stream, inc := v.uint(), command.Incarnation(v.uint())
+func (m *loader) senderLink(id command.ConnID, k, v *varint.Reader) error {
+	s := &sender{persistence: persistence{stored: true}, conn: m.clients.conns[id], number: k.BigEndian32()}
+	stream, inc := v.Uint(), command.Incarnation(v.Uint())
 	if stream != 0 {
 		s.stream = m.senders.streams[stream]
 	}
@@ -18,14 +21,14 @@ func (m *loader) senderLink(id command.ConnID, k, v *fields) error {
 	return nil
 }
 
-func (m *loader) temporary(a *address, v *fields) error {
-	id, creatorLink, until := command.ConnID(v.uint()), uint32(v.uint()), command.Lifetime(v.byte())
+func (m *loader) temporary(a *address, v *varint.Reader) error {
+	id, creatorLink, until := command.ConnID(v.Uint()), uint32(v.Uint()), command.Lifetime(v.Byte())
 	if owner := m.clients.conns[id]; owner != nil {
 		a.own(owner, creatorLink, until)
 	} else if id == 0 {
 		a.temporary = &temporary{creatorLink: creatorLink, lifetime: until}
 		if command.IsNamedTemporary(a.name) {
-			m.addresses.absent.add(a, processKey{clientKey{v.string(), v.string()}, v.id16()}, v.int())
+			m.addresses.absent.add(a, processKey{clientKey{v.Text(), v.Text()}, readID(v)}, v.Int())
 		}
 	} else {
 		return missing("the connection")

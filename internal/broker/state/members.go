@@ -7,6 +7,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/varint"
 )
 
 // membership holds the members, their epochs and reports, the join tokens and Raft's configuration.
@@ -392,17 +393,19 @@ func (mb *membership) flushMembers() {
 	d.members, d.tokens = resetList(d.members), resetList(d.tokens)
 }
 
-func (m *loader) member(k, v *fields) error {
+func (m *loader) member(k, v *varint.Reader) error {
 	x := &member{
-		persistence: persistence{stored: true}, id: command.NodeID(k.be64()), leaving: v.byte()&1 != 0, added: v.int(),
-		name: v.string(),
+		persistence: persistence{stored: true}, id: command.NodeID(k.BigEndian64()), leaving: v.Byte()&1 != 0, added: v.Int(),
+		name: v.Text(),
 	}
-	var err error
-	if x.addresses, v.b, err = command.DecodeAddresses(v.b); err != nil {
+	addresses, rest, err := command.DecodeAddresses(v.Rest())
+	if err != nil {
 		return stateError(err)
 	}
-	copy(x.key[:], v.take(len(x.key)))
-	copy(x.token[:], v.take(len(x.token)))
+	x.addresses = addresses
+	v.Take(v.Len() - len(rest))
+	v.Fill(x.key[:])
+	v.Fill(x.token[:])
 	m.members.byID[x.id] = x
 	return nil
 }

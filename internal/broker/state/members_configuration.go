@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/varint"
 )
 
 // Configuration is the Raft configuration as of one entry. It is part of the state so that it reaches the disk
@@ -84,21 +85,18 @@ func (c *Configuration) lists() [4]*[]command.NodeID {
 
 // DecodeConfiguration is the inverse of AppendConfiguration. Errors wrap ErrState.
 func DecodeConfiguration(src []byte) (c Configuration, err error) {
-	f := fields{b: src}
-	f.configuration(&c)
-	if f.err == nil && len(f.b) != 0 {
-		f.fault()
-	}
-	return c, f.err
+	f := newReader(src)
+	readConfiguration(&f, &c)
+	return c, f.End()
 }
 
-func (f *fields) configuration(c *Configuration) {
-	c.AutoLeave = f.byte()&1 != 0
+func readConfiguration(f *varint.Reader, c *Configuration) {
+	c.AutoLeave = f.Byte()&1 != 0
 	for _, list := range c.lists() {
-		for range min(f.uint(), 4*maxMembers) {
-			id := command.NodeID(f.uint())
+		for range min(f.Uint(), 4*maxMembers) {
+			id := command.NodeID(f.Uint())
 			if n := len(*list); n > 0 && id <= (*list)[n-1] || id == 0 {
-				f.fault()
+				f.Failf("the node ID %d is zero or out of order", id)
 			}
 			*list = append(*list, id)
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/varint"
 )
 
 const (
@@ -125,10 +126,10 @@ func (t *joinToken) encode(dst []byte) []byte {
 	return putBools(putUint(putInt(dst, t.expires), uint64(t.replace)), t.used)
 }
 
-func (m *loader) token(k, v *fields) {
+func (m *loader) token(k, v *varint.Reader) {
 	t := &joinToken{
-		persistence: persistence{stored: true}, expires: v.int(), replace: command.NodeID(v.uint()), used: v.byte()&1 != 0,
+		persistence: persistence{stored: true}, expires: v.Int(), replace: command.NodeID(v.Uint()), used: v.Byte()&1 != 0,
 	}
-	copy(t.hash[:], k.take(len(t.hash)))
+	k.Fill(t.hash[:])
 	m.members.tokens[string(t.hash[:])] = t
 }

@@ -2,7 +2,10 @@
 
 package state
 
-import "github.com/oncemq/oncemq/internal/broker/command"
+import (
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/varint"
+)
 
 // nextState is the state of an artificial next feature level, for upgrade tests. It counts entries and that
 // level's own command, and is stored in the clock record. Every entry's changes therefore differ from the
@@ -17,9 +20,9 @@ func (m *Machine) appendNext(v []byte) []byte {
 	return putUint(putUint(v, m.next.entries), m.next.censuses)
 }
 
-func (m *loader) loadNext(v *fields) {
-	if m.cluster.level.number >= command.Level && len(v.b) > 8 {
-		m.next = nextState{v.uint(), v.uint()}
+func (m *loader) loadNext(v *varint.Reader) {
+	if m.cluster.level.number >= command.Level && v.Len() > 8 {
+		m.next = nextState{v.Uint(), v.Uint()}
 	}
 }
 

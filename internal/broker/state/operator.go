@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/varint"
 )
 
 // operator executes the administrative commands that affect several components, such as a policy change that
@@ -45,16 +46,16 @@ func (op *operator) changeSubscription(s *subscription, action command.Subscript
 
 func (s *subscription) paused() bool { return s.pause != nil || s.address.pause != nil }
 
-func (m *loader) pause(k *fields) error {
+func (m *loader) pause(k *varint.Reader) error {
 	a := m.addressOf(k)
 	if a == nil {
 		return missing("the queue")
 	}
-	if len(k.b) == 0 {
+	if k.Len() == 0 {
 		a.pause = &pause{persistence{stored: true}, a.inc, 0}
 		return nil
 	}
-	s := m.addresses.subscriptionByID[k.be64()]
+	s := m.addresses.subscriptionByID[k.BigEndian64()]
 	if s == nil || s.address != a {
 		return missing("the subscription")
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/pattern"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/varint"
 )
 
 // policyTable holds the policies and resolves them to the rules of an address.
@@ -279,13 +280,12 @@ func (pt *policyTable) flushPolicies() {
 	d.policies = resetList(d.policies)
 }
 
-func (m *loader) policy(k, v *fields) error {
-	p := &policy{persistence: persistence{stored: true}, pattern: string(k.take(len(k.b))), changed: v.int()}
+func (m *loader) policy(k, v *varint.Reader) error {
+	p := &policy{persistence: persistence{stored: true}, pattern: string(k.Rest()), changed: v.Int()}
 	var err error
-	if p.values, err = command.DecodePolicyValues(v.b); err != nil {
+	if p.values, err = command.DecodePolicyValues(v.Rest()); err != nil {
 		return stateError(err)
 	}
-	v.b = nil
 	at, _ := m.policies.findPolicy(p.pattern)
 	m.policies.list = slices.Insert(m.policies.list, at, p)
 	return nil

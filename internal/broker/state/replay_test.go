@@ -108,11 +108,11 @@ func replay(t testing.TB, data []byte) (r replayed) {
 	if !ok {
 		t.Fatal("not a recording")
 	}
-	f := fields{b: rest}
-	if level := uint32(f.uint()); level > command.Level {
+	f := newReader(rest)
+	if level := uint32(f.Uint()); level > command.Level {
 		t.Fatalf("a recording of feature level %d; this binary knows levels up to %d", level, command.Level)
 	}
-	r, err := replayEntries(f.b)
+	r, err := replayEntries(f.Rest())
 	if err != nil {
 		t.Fatalf("%v", err)
 	}
@@ -122,12 +122,12 @@ func replay(t testing.TB, data []byte) (r replayed) {
 // replayEntries applies the items that follow a recording's header.
 func replayEntries(data []byte) (replayed, error) {
 	p := player{replayed: replayed{commands: map[command.Kind]int{}, effects: map[command.EffectKind]int{}}}
-	for f := (fields{b: data}); len(f.b) > 0; {
-		what, index := f.byte(), f.uint()
-		body := f.take(int(f.uint()))
-		want := f.be64()
-		if f.err != nil {
-			return p.replayed, fmt.Errorf("the recording is truncated: %w", f.err)
+	for f := newReader(data); f.Len() > 0; {
+		what, index := f.Byte(), f.Uint()
+		body := f.Take(int(f.Uint()))
+		want := f.BigEndian64()
+		if f.Err() != nil {
+			return p.replayed, fmt.Errorf("the recording is truncated: %w", f.Err())
 		}
 		if p.prepare(what, body) {
 			continue
@@ -159,10 +159,10 @@ func (p *player) prepare(what byte, body []byte) bool {
 	case itemName:
 		p.name = string(body)
 	case itemLimits:
-		values := fields{b: body}
+		values := newReader(body)
 		for _, limit := range limitsOf(p.m) {
-			if len(values.b) > 0 {
-				*limit = int(values.uint())
+			if values.Len() > 0 {
+				*limit = int(values.Uint())
 			}
 		}
 	default:

@@ -5,6 +5,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/varint"
 )
 
 // senderTable executes sends outside transactions. It also holds the records that make a resend harmless: the
@@ -155,21 +156,21 @@ func (sn *senderTable) changeSendForget(c *command.SendForget, p *plan) {
 }
 
 // sender loads a record that belongs to a sender link.
-func (m *loader) sender(kind byte, k, v *fields) error {
+func (m *loader) sender(kind byte, k, v *varint.Reader) error {
 	if kind == keyWindow || kind == keyStoredID {
 		return m.window(kind, k, v)
 	}
 	return m.stream(kind, k, v)
 }
 
-func (m *loader) stream(kind byte, k, v *fields) error {
-	switch id := k.be64(); kind {
+func (m *loader) stream(kind byte, k, v *varint.Reader) error {
+	switch id := k.BigEndian64(); kind {
 	case keyStream:
-		s := m.sessions.byID[v.session()]
+		s := m.sessions.byID[readID(v)]
 		if s == nil {
 			return missing("the session")
 		}
-		st := &stream{persistence: persistence{stored: true}, id: id, session: s, last: v.uint(), name: v.string()}
+		st := &stream{persistence: persistence{stored: true}, id: id, session: s, last: v.Uint(), name: v.Text()}
 		s.streams[st.name], m.senders.streams[id] = st, st
 	case keyRefusal:
 		st := m.senders.streams[id]
@@ -177,7 +178,7 @@ func (m *loader) stream(kind byte, k, v *fields) error {
 			return missing("the sender link")
 		}
 		r := refusedSend{
-			number: k.be64(), refusal: &command.Refusal{Condition: v.string(), Description: v.string()}, stored: true,
+			number: k.BigEndian64(), refusal: &command.Refusal{Condition: v.Text(), Description: v.Text()}, stored: true,
 		}
 		st.refused = append(st.refused, r)
 		m.totals.recordBytes += refusalCost

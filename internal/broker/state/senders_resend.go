@@ -7,6 +7,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/varint"
 )
 
 // window is the resend window of one sender link: the message-ids that were most recently stored over it (C9).
@@ -293,29 +294,29 @@ func (sn *senderTable) flushWindows() {
 	d.windows, d.ids = resetList(d.windows), resetList(d.ids)
 }
 
-func (m *loader) window(kind byte, k, v *fields) error {
-	id := k.be64()
+func (m *loader) window(kind byte, k, v *varint.Reader) error {
+	id := k.BigEndian64()
 	if kind == keyStoredID {
 		w := m.senders.windows[id]
 		if w == nil {
 			return missing("the resend window")
 		}
-		at := k.byte()
+		at := k.Byte()
 		if int(at) != len(w.ids) {
 			return missing("the id before the one")
 		}
-		w.next = max(w.next, v.uint()+1)
-		w.ids = append(w.ids, storedID{hash: v.id16(), attachment: v.uint()})
+		w.next = max(w.next, v.Uint()+1)
+		w.ids = append(w.ids, storedID{hash: readID(v), attachment: v.Uint()})
 		w.onDisk |= 1 << at
 		m.totals.recordBytes += storedIDCost
 		return nil
 	}
 	w := &window{persistence: persistence{stored: true}, id: id}
-	w.client = m.clients.client(clientKey{v.string(), v.string()})
-	w.key = windowKey{v.string(), v.string()}
-	w.until = v.int()
-	for range min(v.uint(), uint64(len(v.b))) {
-		a := &attachment{window: w, conn: m.clients.conns[command.ConnID(v.uint())], number: uint32(v.uint()), id: v.uint()}
+	w.client = m.clients.client(clientKey{v.Text(), v.Text()})
+	w.key = windowKey{v.Text(), v.Text()}
+	w.until = v.Int()
+	for range min(v.Uint(), uint64(v.Len())) {
+		a := &attachment{window: w, conn: m.clients.conns[command.ConnID(v.Uint())], number: uint32(v.Uint()), id: v.Uint()}
 		if a.conn == nil {
 			return missing("the connection")
 		}

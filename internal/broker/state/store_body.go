@@ -1,6 +1,9 @@
 package state
 
-import "github.com/oncemq/oncemq/internal/broker/command"
+import (
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/varint"
+)
 
 // bodyRefs counts, for each body, the messages at other locations that refer to it. It stays in memory while
 // those messages are paged out, so it is compact: a body with a single reference takes one bit.
@@ -92,6 +95,6 @@ type bodyLocation struct {
 }
 
 // readBodyLocation decodes the value of a body reference.
-func (f *fields) origin() bodyLocation {
-	return bodyLocation{command.Incarnation(f.be64()), f.be64(), f.byte()&1 != 0}
+func readBodyLocation(f *varint.Reader) bodyLocation {
+	return bodyLocation{command.Incarnation(f.BigEndian64()), f.BigEndian64(), f.Byte()&1 != 0}
 }

@@ -1,6 +1,10 @@
 package state
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"github.com/oncemq/oncemq/internal/varint"
+)
 
 // lifetime holds the inputs from which a message's timer is computed, so that a policy change can compute it
 // again. It is kept from feature level 3 on, and only if the timer does not already contain them. All three are
@@ -125,19 +129,19 @@ func (r *messageRecord) append(dst []byte) []byte {
 }
 
 // readMessageRecord reads a message's record up to its head.
-func (f *fields) messageRecord() messageRecord {
-	r := messageRecord{size: uint32(f.uint()), expires: f.int(), due: f.int(), group: uint32(f.uint())}
+func readMessageRecord(f *varint.Reader) messageRecord {
+	r := messageRecord{size: uint32(f.Uint()), expires: f.Int(), due: f.Int(), group: uint32(f.Uint())}
 	if r.size&storedArrival != 0 {
 		r.size &^= storedArrival
-		r.arrival = arrivalTime(f.be32())&arrivalSeconds | arrivalStored
+		r.arrival = arrivalTime(f.BigEndian32())&arrivalSeconds | arrivalStored
 	}
 	if r.size&storedLifetime != 0 {
 		r.size &^= storedLifetime
-		r.lifetime = lifetime{own: f.int(), since: f.int(), due: f.int()}
+		r.lifetime = lifetime{own: f.Int(), since: f.Int(), due: f.Int()}
 	}
 	if r.size&storedPayer != 0 {
 		r.size &^= storedPayer
-		r.payer = f.string()
+		r.payer = f.Text()
 	}
 	return r
 }

@@ -6,6 +6,7 @@ import (
 	"math/bits"
 
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/varint"
 )
 
 // ErrPageIn is wrapped by errors about paged-out messages that cannot be read back unchanged. The stored state
@@ -218,22 +219,23 @@ func (pg *pager) pageIn(st *messageStore, of *page) uint32 {
 		place := bits.TrailingZeros64(rest)
 		seq := summary.number<<chunkBits | uint64(place)
 		v := pg.read(st, keyMessage, a, seq)
-		r := v.messageRecord()
+		r := readMessageRecord(&v)
 		mi := st.placeMessage(a, c, seq, r.size)
 		st.messages.at(mi).arrival = r.arrival.or(summary.arrived[place/arrivalRun])
 		st.messages.at(mi).delivery = summary.pending
-		if st.restore(mi, &r, v.b); r.payer != "" {
+		if st.restore(mi, &r, v.Rest()); r.payer != "" {
 			st.access.accounts.attach(mi, r.payer)
 		}
 		if summary.overlays>>place&1 != 0 {
-			st.restoreOverlay(mi, pg.read(st, keyOverlay, a, seq).b)
+			overlay := pg.read(st, keyOverlay, a, seq)
+			st.restoreOverlay(mi, overlay.Rest())
 		}
-		if v.err == nil && summary.moved>>place&1 != 0 {
+		if v.Err() == nil && summary.moved>>place&1 != 0 {
 			v = pg.read(st, keyMoved, a, seq)
 			st.messages.at(mi).size |= flagMoved
-			st.moved[mi] = v.origin()
+			st.moved[mi] = readBodyLocation(&v)
 		}
-		if v.err != nil {
+		if v.Err() != nil {
 			panic(pageFault{fmt.Errorf("%w: message %d of %q is malformed", ErrPageIn, seq, a.name)})
 		}
 		st.weigh(mi)
@@ -247,7 +249,7 @@ func (pg *pager) pageIn(st *messageStore, of *page) uint32 {
 }
 
 // read returns the value of a message's key, which is valid until the next read.
-func (pg *pager) read(st *messageStore, kind byte, a *address, seq uint64) fields {
+func (pg *pager) read(st *messageStore, kind byte, a *address, seq uint64) varint.Reader {
 	pg.key = appendMessageKey(pg.key[:0], st.writer.group, kind, a.inc, seq)
 	value, ok, err := pg.Source.Get(pg.key, pg.value[:0])
 	switch {
@@ -257,7 +259,7 @@ func (pg *pager) read(st *messageStore, kind byte, a *address, seq uint64) field
 		panic(pageFault{fmt.Errorf("%w: key %x of message %d of %q is missing", ErrPageIn, pg.key, seq, a.name)})
 	}
 	pg.value = value
-	return fields{b: value}
+	return newReader(value)
 }
 
 // wake handles a page's timer by paging the chunk in, so that the timers of its messages take over. It does not
