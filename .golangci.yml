@@ -29,7 +29,7 @@ linters:
           files: ["!**/internal/storage/kv/*.go", "!**/internal/storage/fsys/*.go", "!**/internal/testkit/testdisk/*.go", "!**/internal/storage/**/*_test.go"]
           deny: [{pkg: "github.com/cockroachdb/pebble", desc: "only kv imports Pebble; fsys and testdisk import its file system"}]
         cores:
-          files: ["**/internal/protocol/amqp/*.go", "**/internal/protocol/amqp/engine/*.go", "**/internal/broker/command/*.go", "**/internal/broker/state/*.go", "**/internal/message/*.go", "**/internal/message/selector/*.go", "!$test"]
+          files: ["**/internal/protocol/amqp/*.go", "**/internal/protocol/amqp/engine/*.go", "**/internal/broker/command/*.go", "**/internal/broker/state/*.go", "**/internal/broker/state/keys/*.go", "**/internal/broker/state/seqnum/*.go", "**/internal/broker/state/slab/*.go", "**/internal/broker/state/timers/*.go", "**/internal/message/*.go", "**/internal/message/selector/*.go", "!$test"]
           deny:
             - {pkg: context, desc: cores don't wait}
             - {pkg: sync, desc: cores have one owner}

@@ -138,6 +138,10 @@ func TestPureCores(t *testing.T) {
 	noIO := []string{"net", "os", "log", "log/slog", "math/rand", "math/rand/v2", "io", "io/fs", "syscall"}
 	pure := map[string][]string{
 		"broker/state":         append([]string{"time", "unicode"}, banned...),
+		"broker/state/keys":    append([]string{"time", "unicode"}, banned...),
+		"broker/state/seqnum":  append([]string{"time", "unicode"}, banned...),
+		"broker/state/slab":    append([]string{"time", "unicode"}, banned...),
+		"broker/state/timers":  append([]string{"time", "unicode"}, banned...),
 		"broker/command":       append([]string{"time", "unicode"}, banned...),
 		"message":              append([]string{"time", "unicode"}, banned...),
 		"message/selector":     append([]string{"time", "unicode"}, banned...),

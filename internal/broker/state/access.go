@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
@@ -213,7 +214,7 @@ func (ac *accessControl) grantClientRole() {
 
 func (ac *accessControl) flushAccess() {
 	for _, a := range ac.dirty.access {
-		key := append(putBools(appendKey(ac.writer.keyBuf[:0], ac.writer.group, keyAccess), a.Subject.Role),
+		key := append(putBools(ac.writer.key(keys.Access), a.Subject.Role),
 			a.Subject.Name...)
 		ac.writer.write(&a.persistence, key, func(dst []byte) []byte {
 			return command.AppendAccess(putUint(dst, a.Revision), &a.Access)

@@ -2,6 +2,7 @@ package state
 
 import (
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
@@ -76,7 +77,7 @@ func (k *sendClock) encode(dst []byte) []byte {
 func (ac *accessControl) flushSendClocks() {
 	for _, x := range ac.dirty.sendClocks {
 		ac.writer.write(&x.clock.persistence,
-			append(appendKey(ac.writer.keyBuf[:0], ac.writer.group, keySendClock), x.name...), x.clock.encode)
+			append(ac.writer.key(keys.SendClock), x.name...), x.clock.encode)
 	}
 	ac.dirty.sendClocks = resetList(ac.dirty.sendClocks)
 }

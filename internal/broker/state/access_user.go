@@ -4,6 +4,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
@@ -130,11 +131,10 @@ func (ac *accessControl) flushUsers() {
 	d := &ac.dirty
 	if d.seed {
 		d.seed = false
-		ac.writer.keyBuf = appendKey(ac.writer.keyBuf[:0], ac.writer.group, keySeed)
-		ac.writer.insert(ac.writer.keyBuf, ac.userSeed[:])
+		ac.writer.insert(ac.writer.key(keys.Seed), ac.userSeed[:])
 	}
 	for _, u := range d.users {
-		ac.writer.write(&u.persistence, append(appendKey(ac.writer.keyBuf[:0], ac.writer.group, keyUser), u.name...),
+		ac.writer.write(&u.persistence, append(ac.writer.key(keys.User), u.name...),
 			u.encode)
 	}
 	d.users = resetList(d.users)
@@ -142,11 +142,11 @@ func (ac *accessControl) flushUsers() {
 
 func (m *loader) user(k, v *varint.Reader) error {
 	u := &user{persistence: persistence{stored: true}, name: string(k.Rest()), changed: v.Int()}
-	keys, err := command.DecodeScramKeys(v.Rest())
+	scram, err := command.DecodeScramKeys(v.Rest())
 	if err != nil {
 		return stateError(err)
 	}
-	u.keys = keys
+	u.keys = scram
 	m.access.users[u.name] = u
 	return nil
 }

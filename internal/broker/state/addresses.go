@@ -171,14 +171,7 @@ func (ad *addressTable) addAddress(inc command.Incarnation, name string, routing
 // registerAddress assigns a slot to a new or loaded address, and indexes it by incarnation.
 func (ad *addressTable) registerAddress(a *address) {
 	a.isDLQ = isDeadLetterName(a.name)
-	if n := len(ad.freeAddress); n > 0 {
-		a.slot = ad.freeAddress[n-1]
-		ad.freeAddress = ad.freeAddress[:n-1]
-		ad.bySlot[a.slot] = a
-	} else {
-		a.slot = uint32(len(ad.bySlot))
-		ad.bySlot = append(ad.bySlot, a)
-	}
+	a.slot = takeSlot(&ad.bySlot, &ad.freeAddress, a)
 	ad.byInc[a.inc] = a
 	if a.wildcard = a.topic && command.IsWildcard(a.name); a.wildcard && !a.deleting {
 		ad.wildcards.add(a)

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/timers"
 )
 
 // graceTemporaryReset is how long, in ms of uptime, named temporary addresses wait for a client that has reset
@@ -36,10 +37,10 @@ type absentOwner struct {
 	timer     int
 }
 
-func (x *absentOwner) moment(int) int64 { return x.until }
-func (x *absentOwner) place(int) *int   { return &x.timer }
+func (x *absentOwner) HeapKey(int) int64  { return x.until }
+func (x *absentOwner) HeapIndex(int) *int { return &x.timer }
 
-func (x *absentOwner) before(other *absentOwner) bool {
+func (x *absentOwner) Before(other *absentOwner) bool {
 	if a, b := x.key.client, other.key.client; a != b {
 		return a.principal < b.principal || a.principal == b.principal && a.container < b.container
 	}
@@ -54,7 +55,7 @@ func (x *absentOwner) encode(dst []byte) []byte {
 // absentOwners lists the disconnected owners of temporary addresses.
 type absentOwners struct {
 	byKey map[processKey]*absentOwner
-	due   timers[*absentOwner]
+	due   timers.Heap[*absentOwner]
 }
 
 // add makes a temporary address wait for a process. Addresses must be added in the order of their incarnations.
@@ -63,7 +64,7 @@ func (t *absentOwners) add(a *address, key processKey, until int64) {
 	if x == nil {
 		x = &absentOwner{key: key, until: until}
 		t.byKey[key] = x
-		t.due.update(x, false)
+		t.due.Update(x, false)
 	}
 	x.addresses = append(x.addresses, a)
 	a.temporary.absent = x
@@ -79,7 +80,7 @@ func (t *absentOwners) remove(a *address) {
 	x.addresses = slices.DeleteFunc(x.addresses, func(other *address) bool { return other == a })
 	if len(x.addresses) == 0 {
 		delete(t.byKey, x.key)
-		t.due.update(x, true)
+		t.due.Update(x, true)
 	}
 }
 

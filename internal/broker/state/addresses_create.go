@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -86,5 +87,6 @@ func (ad *addressTable) startCleanup(s *subscription) {
 
 // cleanupIndex returns the index of s in ad.cleanups, or where it would be inserted, and whether it is there.
 func (ad *addressTable) cleanupIndex(s *subscription) (at int, found bool) {
-	return slices.BinarySearchFunc(ad.cleanups, s.id, func(x *subscription, id uint64) int { return compare(x.id, id) })
+	return slices.BinarySearchFunc(ad.cleanups, s.id,
+		func(x *subscription, id uint64) int { return cmp.Compare(x.id, id) })
 }

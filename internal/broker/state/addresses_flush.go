@@ -1,5 +1,7 @@
 package state
 
+import "github.com/oncemq/oncemq/internal/broker/state/keys"
+
 func (ad *addressTable) markAddress(a *address) {
 	if a.mark() {
 		ad.dirty.addresses = append(ad.dirty.addresses, a)
@@ -32,19 +34,19 @@ func (ad *addressTable) markPosition(s *subscription) {
 func (ad *addressTable) flushAddresses() {
 	d := &ad.dirty
 	for _, a := range d.addresses {
-		ad.writer.write(&a.persistence, appendIDKey(ad.writer.keyBuf[:0], ad.writer.group, keyQueue, uint64(a.inc)), a.encode)
+		ad.writer.write(&a.persistence, ad.writer.idKey(keys.Address, uint64(a.inc)), a.encode)
 	}
 	for _, a := range d.addressPositions {
 		a.position.gone = a.gone
-		ad.writer.write(&a.position, appendIDKey(ad.writer.keyBuf[:0], ad.writer.group, keyPlace, uint64(a.inc)),
+		ad.writer.write(&a.position, ad.writer.idKey(keys.AddressPosition, uint64(a.inc)),
 			a.encodePosition)
 	}
 	for _, s := range d.subscriptions {
-		ad.writer.write(&s.persistence, appendIDKey(ad.writer.keyBuf[:0], ad.writer.group, keySubscription, s.id), s.encode)
+		ad.writer.write(&s.persistence, ad.writer.idKey(keys.Subscription, s.id), s.encode)
 	}
 	for _, s := range d.positions {
 		s.position.gone = s.gone
-		ad.writer.write(&s.position, appendIDKey(ad.writer.keyBuf[:0], ad.writer.group, keyPosition, s.id), s.encodePosition)
+		ad.writer.write(&s.position, ad.writer.idKey(keys.Position, s.id), s.encodePosition)
 	}
 	d.addresses, d.addressPositions = resetList(d.addresses), resetList(d.addressPositions)
 	d.subscriptions, d.positions = resetList(d.subscriptions), resetList(d.positions)

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
 )
 
 // pause is the record that stops delivery from an address, or from one of its subscriptions.
@@ -45,7 +46,7 @@ func (ad *addressTable) updatePause(x *pause, inc command.Incarnation, subscript
 
 func (ad *addressTable) flushPauses() {
 	for _, x := range ad.dirty.pauses {
-		key := appendIDKey(ad.writer.keyBuf[:0], ad.writer.group, keyPause, uint64(x.inc))
+		key := ad.writer.idKey(keys.Pause, uint64(x.inc))
 		if x.subscription != 0 {
 			key = binary.BigEndian.AppendUint64(key, x.subscription)
 		}

@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
+	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
@@ -107,14 +109,7 @@ func (ad *addressTable) newSubscription(
 
 // addSubscription registers a new or loaded subscription of a topic.
 func (ad *addressTable) addSubscription(s *subscription) {
-	if n := len(ad.freeSubscription); n > 0 {
-		s.slot = ad.freeSubscription[n-1]
-		ad.freeSubscription = ad.freeSubscription[:n-1]
-		ad.subscriptions[s.slot] = s
-	} else {
-		s.slot = uint32(len(ad.subscriptions))
-		ad.subscriptions = append(ad.subscriptions, s)
-	}
+	s.slot = takeSlot(&ad.subscriptions, &ad.freeSubscription, s)
 	ad.subscriptionByID[s.id] = s
 	a := s.address
 	a.subs = append(a.subs, s) // stays sorted, because IDs rise
@@ -168,7 +163,7 @@ func (ad *addressTable) deleteIfUnused(s *subscription) {
 	}
 	s.returned, s.restricted, s.purgedReturns, s.numReturned, s.delayed = nil, nil, nil, 0, 0
 	for i, next := range a.nextSeq {
-		s.priorities[i] = priorityState{cursor: s.priorities[i].cursor, purgeFrom: firstOf(next), purgeTo: next}
+		s.priorities[i] = priorityState{cursor: s.priorities[i].cursor, purgeFrom: seqnum.FirstOf(next), purgeTo: next}
 	}
 	ad.markSubscription(s)
 	ad.markPosition(s)
@@ -194,7 +189,7 @@ func (ad *addressTable) forgetSubscription(s *subscription) {
 // subscription loads a topic's subscription or its position record.
 func (m *loader) subscription(kind byte, k, v *varint.Reader) error {
 	id := k.BigEndian64()
-	if kind == keyPosition {
+	if kind == keys.Position {
 		s := m.addresses.subscriptionByID[id]
 		if s == nil {
 			return missing("the subscription")

@@ -1,6 +1,11 @@
 package state
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
+	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
+)
 
 // A subscription is one reader's view of an address: a cursor for each priority, and a set of deliveries.
 //
@@ -18,7 +23,7 @@ type subscription struct {
 	// returned holds the numbers of the messages that links have returned. They are delivered again in their
 	// original order, ahead of the cursor (C11). Removal is lazy, so the heap may have stale entries;
 	// numReturned counts the valid ones.
-	returned    seqHeap
+	returned    seqnum.Heap
 	numReturned int
 	// restricted holds, in delivery order, the returned messages that some link has marked undeliverable-here.
 	restricted []restrictedMessage
@@ -44,7 +49,7 @@ type subscription struct {
 // over the heap as it is, which costs constant time even if the previous purge has not finished.
 type purgedHeap struct {
 	gen     uint32 // the subscription's purgeGen before the purge
-	numbers seqHeap
+	numbers seqnum.Heap
 }
 
 // restrictedMessage is a waiting message that some links must not receive. It carries a copy of its delivery's
@@ -54,7 +59,7 @@ type restrictedMessage struct {
 	excluded exclusions
 }
 
-func (p restrictedMessage) compare(seq uint64) int { return byOrder(p.seq, seq) }
+func (p restrictedMessage) compare(seq uint64) int { return seqnum.Compare(p.seq, seq) }
 
 // waiting counts the messages that are ready for delivery, which excludes held, delayed and purged ones.
 func (s *subscription) waiting() uint64 {
@@ -126,9 +131,9 @@ func (ad *addressTable) dropGroups(s *subscription) {
 	if s.groups == nil {
 		return
 	}
-	if n := len(s.groups.byAge.heap); n > 0 {
+	if n := len(s.groups.byAge.Items); n > 0 {
 		ad.totals.groupsKnown -= n
-		ad.writer.deleteUnder(keyGroup, s.id)
+		ad.writer.deleteUnder(keys.Group, s.id)
 	}
 	s.groups = nil
 }

@@ -113,11 +113,11 @@ func (am *admission) appendMessage(a *address, in *incoming) uint32 {
 	if in.body.inc == 0 {
 		in.body = bodyLocation{a.inc, a.nextSeq[at], a.topic}
 	} else {
-		am.store.messages.at(mi).size |= flagMoved
+		am.store.messages.At(mi).size |= flagMoved
 		am.store.setBodyRef(mi, in.body)
 	}
 	if in.overlay != nil {
-		am.store.messages.at(mi).size |= flagOverlay
+		am.store.messages.At(mi).size |= flagOverlay
 		am.store.keepOverlay(am.store.overlays, mi, in.overlay)
 	}
 	am.store.keepHead(mi, in.rawHead, in.group)
@@ -134,7 +134,7 @@ func (am *admission) appendMessage(a *address, in *incoming) uint32 {
 // movable reports whether an operator may move or delete a queue's message. A message that the current entry
 // created is excluded, because the operator cannot have seen it.
 func (am *admission) movable(s *subscription, mi uint32) bool {
-	p := am.store.messages.at(mi)
+	p := am.store.messages.At(mi)
 	return p.created() == 0 && !am.store.isHeld(mi) && !am.store.purged(s, p.seq, mi) &&
 		(p.size&flagDelayed == 0 || am.cluster.coversAllStates())
 }

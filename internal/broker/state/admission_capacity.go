@@ -40,7 +40,7 @@ func (am *admission) addDemand(d *demand, in *incoming) {
 	}
 	replaced, again := d.values[sum]
 	if old := am.backlog.newestWith(d.address, sum); !again && old != 0 && !am.store.isHeld(old) {
-		replaced, again = am.store.messages.at(old).size&sizeMask, true
+		replaced, again = am.store.messages.At(old).size&sizeMask, true
 	}
 	if again {
 		d.messages--
@@ -179,7 +179,7 @@ func (am *admission) checkCommitLimits(c *command.Commit, p *plan) *command.Refu
 		l := am.clients.linkOf(p.conn, s)
 		if d := ds.of[l.sub.address]; d != nil && !d.address.topic && s.Outcome == command.Accepted {
 			d.messages--
-			d.bytes -= int64(am.store.messages.at(am.store.deliveries.at(am.store.held(l, s.Ref)).message).size & sizeMask)
+			d.bytes -= int64(am.store.messages.At(am.store.deliveries.At(am.store.held(l, s.Ref)).message).size & sizeMask)
 		}
 	}
 	for _, d := range ds.all {

@@ -2,6 +2,7 @@ package state
 
 import (
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
@@ -31,7 +32,7 @@ func (am *admission) deadLetter(s *subscription, di uint32, reason, description 
 	if am.addresses.isOwnDLQ(s.address) {
 		panic("state: this message can't be a dead letter")
 	}
-	mi := am.store.deliveries.at(di).message
+	mi := am.store.deliveries.At(di).message
 	am.totals.counters.DeadLettered++
 	am.forward(s, mi, am.addresses.deadLetters(s.address), reason, description)
 	am.store.dropDelivery(s, di)
@@ -78,9 +79,10 @@ func (am *admission) canForward(from *address, name string, in *incoming) bool {
 // body stays where it is stored, unless the message came with this entry and has not been written yet. The
 // message's own expiry time is not carried over.
 func (am *admission) departure(s *subscription, mi uint32, reason, description string) incoming {
-	p := am.store.messages.at(mi)
+	p := am.store.messages.At(mi)
 	in := incoming{
-		rawHead: am.store.head(nil, mi), size: p.size & sizeMask, priority: priorityOf(p.seq), group: am.store.groupCode(mi),
+		rawHead: am.store.head(nil, mi), size: p.size & sizeMask, priority: seqnum.Priority(p.seq),
+		group:   am.store.groupCode(mi),
 		overlay: am.store.withDeath(s, mi, reason, description), payer: am.access.accounts.payerOf(mi),
 	}
 	in.head = msgcodec.SplitHead(in.rawHead)
@@ -122,13 +124,13 @@ func (am *admission) evict(s *subscription, budget int) (used int) {
 // expire removes an expired message from every subscription in which it is waiting. A link that holds it may
 // still settle it; if the link returns it, it expires then.
 func (am *admission) expire(mi uint32) {
-	p := am.store.messages.at(mi)
+	p := am.store.messages.At(mi)
 	a := am.addresses.bySlot[p.address]
 	if a.deleting {
 		return
 	}
 	if !a.topic {
-		if di := p.delivery; di == 0 || am.store.deliveries.at(di).link == 0 {
+		if di := p.delivery; di == 0 || am.store.deliveries.At(di).link == 0 {
 			am.expireIn(a.queue, mi)
 		}
 		return
@@ -138,7 +140,7 @@ func (am *admission) expire(mi uint32) {
 		di := am.store.deliveryOf(s, mi)
 		switch {
 		case s.deleting: // its deletion job releases the message
-		case di != 0 && (am.store.deliveries.at(di).link != 0 || am.store.deliveries.at(di).flags&deliverySkipped != 0):
+		case di != 0 && (am.store.deliveries.At(di).link != 0 || am.store.deliveries.At(di).flags&deliverySkipped != 0):
 		case di != 0 || seq >= s.priority(seq).cursor:
 			am.entry.steps++
 			am.expireIn(s, mi)

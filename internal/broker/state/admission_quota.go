@@ -93,7 +93,7 @@ func (s *spending) free(am *admission, mi uint32) {
 		s.freed = make(map[uint32]bool)
 	}
 	s.freed[mi] = true
-	s.bytes -= int64(am.store.messages.at(mi).size & sizeMask)
+	s.bytes -= int64(am.store.messages.At(mi).size & sizeMask)
 }
 
 // sendOverQuota checks one send. a is nil if the send will create the address with that name.
@@ -140,8 +140,8 @@ func (am *admission) commitOverQuota(c *command.Commit, p *plan) *command.Refusa
 	for i := range c.Settles {
 		settle := &c.Settles[i]
 		l := am.clients.linkOf(p.conn, settle)
-		mi := am.store.deliveries.at(am.store.held(l, settle.Ref)).message
-		if last := l.sub.slot == 0 || am.store.messages.at(mi).delivery == 1; last && settle.Outcome == command.Accepted {
+		mi := am.store.deliveries.At(am.store.held(l, settle.Ref)).message
+		if last := l.sub.slot == 0 || am.store.messages.At(mi).delivery == 1; last && settle.Outcome == command.Accepted {
 			s.free(am, mi)
 		}
 	}
@@ -153,7 +153,7 @@ func (am *admission) copyOverQuota(c *command.Move, a *address) *command.Refusal
 	var bytes int64
 	for _, seq := range c.Positions {
 		if mi := am.store.find(a, seq); mi != 0 && am.movable(a.queue, mi) {
-			bytes += int64(am.store.messages.at(mi).size & sizeMask)
+			bytes += int64(am.store.messages.At(mi).size & sizeMask)
 		}
 	}
 	return am.access.accounts.find(c.User).bytesOverQuota(bytes)

@@ -3,6 +3,7 @@ package state
 import (
 	"slices"
 
+	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
@@ -31,12 +32,12 @@ type dirtyBacklog struct {
 
 // has reports whether a message belongs to s, in any state.
 func (bl *backlog) has(s *subscription, mi uint32) bool {
-	seq := bl.store.messages.at(mi).seq
+	seq := bl.store.messages.At(mi).seq
 	if s.slot == 0 {
 		return !bl.store.purged(s, seq, mi)
 	}
 	if di := bl.store.deliveryOf(s, mi); di != 0 {
-		d := bl.store.deliveries.at(di)
+		d := bl.store.deliveries.At(di)
 		return d.flags&deliverySkipped == 0 && (d.link != 0 || d.gen == s.purgeGen)
 	}
 	pr := s.priority(seq)
@@ -58,9 +59,9 @@ func (bl *backlog) isRestricted(s *subscription, di uint32) bool {
 
 // reinsert makes a returned message wait again at its original position.
 func (bl *backlog) reinsert(s *subscription, di uint32) {
-	d := bl.store.deliveries.at(di)
+	d := bl.store.deliveries.At(di)
 	d.gen = s.purgeGen
-	seq := bl.store.messages.at(d.message).seq
+	seq := bl.store.messages.At(d.message).seq
 	excluded, ok := bl.store.excluded[di]
 	if ok && len(s.restricted) >= maxRestricted { // the list is full, which only a dead-letter queue allows
 		bl.store.dropExclusions(di)
@@ -122,7 +123,7 @@ func (bl *backlog) forgetExclusions(s *subscription) {
 // detachWaiting takes a message that no link holds out of the backlog of s. It drops the message's delivery, if
 // there is one, and otherwise accounts for it at the cursor.
 func (bl *backlog) detachWaiting(s *subscription, mi uint32) {
-	di, seq := bl.store.deliveryOf(s, mi), bl.store.messages.at(mi).seq
+	di, seq := bl.store.deliveryOf(s, mi), bl.store.messages.At(mi).seq
 	if di == 0 {
 		if seq >= s.priority(seq).cursor {
 			bl.take(s, seq, mi)
@@ -130,7 +131,7 @@ func (bl *backlog) detachWaiting(s *subscription, mi uint32) {
 		}
 		return
 	}
-	if d := bl.store.deliveries.at(di); d.gen == s.purgeGen && d.flags&deliveryDelayed == 0 {
+	if d := bl.store.deliveries.At(di); d.gen == s.purgeGen && d.flags&deliveryDelayed == 0 {
 		bl.take(s, seq, mi)
 	}
 	bl.store.dropDelivery(s, di)
@@ -139,7 +140,7 @@ func (bl *backlog) detachWaiting(s *subscription, mi uint32) {
 // markIfAhead adds a skip marker for a message that s is done with but other subscriptions still need. Without
 // the marker, the cursor of s would later reach the message and deliver it.
 func (bl *backlog) markIfAhead(s *subscription, mi uint32) {
-	if seq := bl.store.messages.at(mi).seq; !s.deleting && seq >= s.priority(seq).cursor &&
+	if seq := bl.store.messages.At(mi).seq; !s.deleting && seq >= s.priority(seq).cursor &&
 		bl.store.deliveryOf(s, mi) == 0 {
 		bl.addSkipMarker(s, mi)
 	}
@@ -152,7 +153,8 @@ func (bl *backlog) nextFor(s *subscription, l *link) (seq uint64, ok bool, passe
 	seq, ok = bl.firstReturned(s)
 	for at := range s.priorities {
 		if s.unreadIn(at) > 0 {
-			if cursor := s.priorities[at].cursor; !ok || order(cursor) < order(seq) || mutant.On(mutant.ReturnedLast) {
+			if cursor := s.priorities[at].cursor; !ok || seqnum.Order(cursor) < seqnum.Order(seq) ||
+				mutant.On(mutant.ReturnedLast) {
 				seq, ok = cursor, true
 			}
 			break
@@ -178,8 +180,8 @@ func (bl *backlog) take(s *subscription, seq uint64, mi uint32) {
 		s.restricted = slices.Delete(s.restricted, at, at+1)
 		return
 	}
-	if top, ok := s.returned.top(); ok && top == seq {
-		s.returned.pop()
+	if top, ok := s.returned.Top(); ok && top == seq {
+		s.returned.Pop()
 	}
 	if s.numReturned--; s.numReturned < 0 {
 		panic("state: a message is handed out that doesn't wait")

@@ -41,7 +41,7 @@ func (bl *backlog) delay(a *address, mi uint32, at int64) {
 		bl.delayFor(a.queue, mi)
 		return
 	}
-	seq := bl.store.messages.at(mi).seq
+	seq := bl.store.messages.At(mi).seq
 	for _, s := range a.subs {
 		switch {
 		case s.deleting || seq < s.priority(seq).cursor || bl.store.deliveryOf(s, mi) != 0:
@@ -56,14 +56,14 @@ func (bl *backlog) delay(a *address, mi uint32, at int64) {
 }
 
 func (bl *backlog) delayFor(s *subscription, mi uint32) {
-	seq := bl.store.messages.at(mi).seq
+	seq := bl.store.messages.At(mi).seq
 	if pr := s.priority(seq); pr.cursor == seq {
 		pr.cursor++
 	} else {
 		pr.taken++
 	}
 	di := bl.store.newDelivery(s, mi)
-	d := bl.store.deliveries.at(di)
+	d := bl.store.deliveries.At(di)
 	d.flags |= deliveryDelayed
 	d.gen = s.purgeGen
 	s.delayed++

@@ -1,6 +1,6 @@
 package state
 
-import "slices"
+import "github.com/oncemq/oncemq/internal/broker/state/seqnum"
 
 // An address with when-full=ring or when-full=dead-letter evicts messages at the end of each entry, after
 // dispatch. A subscription that is over its limit is therefore always in addressTable.toDispatch.
@@ -40,8 +40,8 @@ func (bl *backlog) victim(s *subscription, budget int) (mi uint32, steps int) {
 			return 0, max(steps, budget)
 		}
 		cursor := s.priorities[at].cursor
-		first := order(evictionKey(cursor)) < order(evictionKey(seq))
-		if !ok || first || !bl.cluster.coversAllStates() && comparePriorities(seq, cursor) != 0 {
+		first := seqnum.Order(seqnum.EvictionKey(cursor)) < seqnum.Order(seqnum.EvictionKey(seq))
+		if !ok || first || !bl.cluster.coversAllStates() && seqnum.ComparePriority(seq, cursor) != 0 {
 			seq, ok = cursor, true
 		}
 		break
@@ -56,18 +56,19 @@ func (bl *backlog) victim(s *subscription, budget int) (mi uint32, steps int) {
 // level 3, that is the returned message that would be delivered next.
 func (bl *backlog) idleVictim(s *subscription) (seq uint64, ok bool) {
 	if !bl.cluster.coversAllStates() {
-		if seq, ok = bl.firstReturned(s); len(s.restricted) > 0 && (!ok || order(s.restricted[0].seq) < order(seq)) {
+		if seq, ok = bl.firstReturned(s); len(s.restricted) > 0 &&
+			(!ok || seqnum.Order(s.restricted[0].seq) < seqnum.Order(seq)) {
 			return s.restricted[0].seq, true
 		}
 		return seq, ok
 	}
 	s.idle.complete(s)
 	for {
-		key, ok := s.idle.keys.top()
-		if !ok || bl.isIdle(s, evictionKey(key)) {
-			return evictionKey(key), ok
+		key, ok := s.idle.heap.Top()
+		if !ok || bl.isIdle(s, seqnum.EvictionKey(key)) {
+			return seqnum.EvictionKey(key), ok
 		}
-		s.idle.keys.pop()
+		s.idle.heap.Pop()
 	}
 }
 
@@ -75,14 +76,11 @@ func (bl *backlog) idleVictim(s *subscription) (seq uint64, ok bool) {
 // is returned, delayed or in back-off. Removal is lazy. A restarted node rebuilds the heap without stale
 // entries, so work on it must cost no steps.
 type idleHeap struct {
-	keys seqHeap // results of evictionKey
+	heap seqnum.Heap // results of seqnum.EvictionKey
 	// all is true once the heap includes the returned messages. Until the first eviction it has only the
 	// delayed ones, which are in no other list. That way, subscriptions that never evict do not pay for it.
 	all bool
 }
-
-// evictionKey maps a sequence number to a key that sorts priorities in reverse. It is its own inverse.
-func evictionKey(seq uint64) uint64 { return (order(seq) ^ 15<<counterBits) - order(0) }
 
 // complete adds the returned messages to the heap, unless it already has them.
 func (h *idleHeap) complete(s *subscription) {
@@ -91,10 +89,10 @@ func (h *idleHeap) complete(s *subscription) {
 	}
 	h.all = true
 	for _, seq := range s.returned {
-		h.keys.push(evictionKey(seq))
+		h.heap.Push(seqnum.EvictionKey(seq))
 	}
 	for i := range s.restricted {
-		h.keys.push(evictionKey(s.restricted[i].seq))
+		h.heap.Push(seqnum.EvictionKey(s.restricted[i].seq))
 	}
 }
 
@@ -104,19 +102,17 @@ func (bl *backlog) isIdle(s *subscription, seq uint64) bool {
 	if mi == 0 || bl.store.deliveryOf(s, mi) == 0 {
 		return false
 	}
-	d := bl.store.deliveries.at(bl.store.deliveryOf(s, mi))
+	d := bl.store.deliveries.At(bl.store.deliveryOf(s, mi))
 	return d.link == 0 && d.gen == s.purgeGen && d.flags&deliverySkipped == 0
 }
 
 // noteIdle adds a message to s.idle, and drops the stale entries once they are the majority.
 func (bl *backlog) noteIdle(s *subscription, seq uint64) {
 	h := &s.idle
-	if h.keys.push(evictionKey(seq)); len(h.keys) <= 2*(s.numReturned+len(s.restricted)+int(s.delayed))+64 {
+	if h.heap.Push(seqnum.EvictionKey(seq)); len(h.heap) <= 2*(s.numReturned+len(s.restricted)+int(s.delayed))+64 {
 		return
 	}
-	h.keys = slices.DeleteFunc(h.keys, func(key uint64) bool { return !bl.isIdle(s, evictionKey(key)) })
-	slices.SortFunc(h.keys, byOrder) // a sorted slice is a heap
-	h.keys = slices.Compact(h.keys)
+	h.heap.Prune(func(key uint64) bool { return !bl.isIdle(s, seqnum.EvictionKey(key)) })
 }
 
 // removeWaiting removes a message that no link holds from s.

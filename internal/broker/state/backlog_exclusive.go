@@ -1,13 +1,16 @@
 package state
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // activeLink returns the index in s.ready of the one link that receives from an exclusive subscription. That is
 // the link that got the last message or, if it has ended, the oldest live link. The result is -1 if that link
 // has no credit, or if another link still holds deliveries, which must be settled or returned first to keep the
 // order (C11).
 func (s *subscription) activeLink() int {
-	byID := func(l *link, id uint64) int { return compare(l.id, id) }
+	byID := func(l *link, id uint64) int { return cmp.Compare(l.id, id) }
 	at, lives := slices.BinarySearchFunc(s.links, s.lastLink, byID)
 	if !lives {
 		at = 0

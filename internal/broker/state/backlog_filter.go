@@ -2,8 +2,8 @@ package state
 
 import (
 	"bytes"
-	"slices"
 
+	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 	"github.com/oncemq/oncemq/internal/message/selector"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
@@ -17,7 +17,7 @@ type filter struct {
 	scan     []uint64 // for each priority, the next number to examine
 	// matched holds the returned messages before scan that match. All other waiting messages before scan are
 	// known not to match. The heap may have stale entries.
-	matched seqHeap
+	matched seqnum.Heap
 }
 
 // newFilter decodes a selector, and returns nil for an empty one. An error means that this version cannot read
@@ -37,7 +37,7 @@ func newFilter(encoded []byte) (*filter, error) {
 func (f *filter) resetScan(a *address) {
 	f.scan, f.matched = f.scan[:0], nil
 	for _, next := range a.nextSeq {
-		f.scan = append(f.scan, firstOf(next))
+		f.scan = append(f.scan, seqnum.FirstOf(next))
 	}
 }
 
@@ -45,9 +45,7 @@ func (f *filter) resetScan(a *address) {
 // because a restarted node would not have them either, and the scan finds them again.
 func (f *filter) rescanFrom(at int, from uint64) {
 	f.scan[at] = from
-	f.matched = slices.DeleteFunc(f.matched,
-		func(seq uint64) bool { return comparePriorities(seq, from) == 0 && seq >= from })
-	slices.SortFunc(f.matched, byOrder) // a sorted slice is a heap
+	f.matched.Prune(func(seq uint64) bool { return seqnum.ComparePriority(seq, from) == 0 && seq >= from })
 }
 
 // bytes returns the encoded selector, or nil if f is nil.
@@ -80,7 +78,7 @@ func (bl *backlog) eligible(s *subscription, l *link, mi uint32) bool {
 		if e.has(l.id) {
 			return false
 		}
-		count, outside = bl.store.deliveries.at(di).count, e.n > 0
+		count, outside = bl.store.deliveries.At(di).count, e.n > 0
 	}
 	return (outside || bl.groupAllows(s, l, mi)) && bl.store.matches(l.filter.selector, mi, count)
 }
@@ -89,16 +87,16 @@ func (bl *backlog) eligible(s *subscription, l *link, mi uint32) bool {
 func (bl *backlog) firstMatched(s *subscription, l *link) (seq uint64, ok bool) {
 	f := l.filter
 	for {
-		if seq, ok = f.matched.top(); !ok {
+		if seq, ok = f.matched.Top(); !ok {
 			return 0, false
 		}
 		if di := bl.store.returnedDelivery(s, seq, s.purgeGen); di != 0 {
 			if e := bl.store.excluded[di]; !e.has(l.id) &&
-				(e.n > 0 || bl.groupAllows(s, l, bl.store.deliveries.at(di).message)) {
+				(e.n > 0 || bl.groupAllows(s, l, bl.store.deliveries.At(di).message)) {
 				return seq, true
 			}
 		}
-		f.matched.pop() // stale entry
+		f.matched.Pop() // stale entry
 	}
 }
 
@@ -107,7 +105,7 @@ func (bl *backlog) firstMatched(s *subscription, l *link) (seq uint64, ok bool) 
 func (bl *backlog) nextMatch(s *subscription, l *link, budget int) (seq uint64, ok bool, steps int) {
 	seq, ok = bl.firstMatched(s, l)
 	for at := range l.filter.scan {
-		if ok && order(l.filter.scan[at]) >= order(seq) {
+		if ok && seqnum.Order(l.filter.scan[at]) >= seqnum.Order(seq) {
 			break
 		}
 		var done bool
@@ -128,7 +126,7 @@ func (bl *backlog) scanPriority(
 		if *scan != before {
 			bl.links.markCredit(l)
 		}
-		if *scan >= a.nextSeq[at] || *ok && order(*scan) >= order(*seq) {
+		if *scan >= a.nextSeq[at] || *ok && seqnum.Order(*scan) >= seqnum.Order(*seq) {
 			return true, steps
 		}
 		if steps >= budget {
@@ -168,7 +166,7 @@ func (bl *backlog) offer(s *subscription, seq uint64, mi uint32) {
 		fits := bl.eligible(s, l, mi)
 		bl.entry.steps += 1 + len(bl.entry.headBuf)/headPerStep
 		if fits {
-			l.filter.matched.push(seq)
+			l.filter.matched.Push(seq)
 		}
 	}
 }
@@ -177,10 +175,10 @@ func (bl *backlog) offer(s *subscription, seq uint64, mi uint32) {
 // which are left when a message is taken out of order.
 func (bl *backlog) firstReturned(s *subscription) (seq uint64, ok bool) {
 	for {
-		if seq, ok = s.returned.top(); !ok || len(s.returned) == s.numReturned || bl.isReturned(s, seq) {
+		if seq, ok = s.returned.Top(); !ok || len(s.returned) == s.numReturned || bl.isReturned(s, seq) {
 			return seq, ok
 		}
-		s.returned.pop()
+		s.returned.Pop()
 	}
 }
 
@@ -192,7 +190,7 @@ func (bl *backlog) isReturned(s *subscription, seq uint64) bool {
 
 // pushReturned adds a message to s.returned, and compacts the heap once most of its entries are stale.
 func (bl *backlog) pushReturned(s *subscription, seq uint64) {
-	s.returned.push(seq)
+	s.returned.Push(seq)
 	s.numReturned++
 	if s.idle.all {
 		bl.noteIdle(s, seq)
@@ -201,9 +199,7 @@ func (bl *backlog) pushReturned(s *subscription, seq uint64) {
 	if len(s.returned) <= 2*s.numReturned+64 {
 		return
 	}
-	s.returned = slices.DeleteFunc(s.returned, func(seq uint64) bool { return !bl.isReturned(s, seq) })
-	slices.SortFunc(s.returned, byOrder) // a sorted slice is a heap
-	s.returned = slices.Compact(s.returned)
+	s.returned.Prune(func(seq uint64) bool { return !bl.isReturned(s, seq) })
 }
 
 // skipTaken advances the cursors past messages that were taken out of order, until one cursor points at a
@@ -239,21 +235,4 @@ func (bl *backlog) skipTakenIn(s *subscription, at, limit int) (skipped int, don
 		bl.addresses.markPosition(s)
 	}
 	return skipped, true
-}
-
-// rebuildMatches rebuilds filter.matched for the links of s that have a selector.
-func (m *loader) rebuildMatches(s *subscription) {
-	for _, l := range s.filtered {
-		add := func(seq uint64) {
-			if seq < l.filter.scan[s.address.priorityIndex(seq)] && m.backlog.eligible(s, l, m.store.find(s.address, seq)) {
-				l.filter.matched.push(seq)
-			}
-		}
-		for _, seq := range s.returned {
-			add(seq)
-		}
-		for i := range s.restricted {
-			add(s.restricted[i].seq)
-		}
-	}
 }

@@ -1,10 +1,11 @@
 package state
 
 import (
-	"encoding/binary"
-
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
+	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
+	"github.com/oncemq/oncemq/internal/broker/state/timers"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
@@ -29,10 +30,10 @@ type group struct {
 	held       uint32 // deliveries of the group that links hold
 	// waiting holds the group's indexed messages. first is the number by which the group is sorted in listedIn,
 	// which is either its owner's heap or groups.orphaned.
-	waiting  waitHeap
-	first    uint64
-	listedIn *timers[*group]
-	places   [2]int
+	waiting   waitHeap
+	first     uint64
+	listedIn  *timers.Heap[*group]
+	heapIndex [2]int // in listedIn, and in groups.byAge
 }
 
 // groups is the group state of a subscription. It is created with the first grouped message.
@@ -42,9 +43,9 @@ type groups struct {
 	// scan is the scan position of each priority. The waiting messages before it, and all returned messages,
 	// are in the heaps.
 	scan     []uint64
-	unowned  waitHeap       // messages that have no group, or whose group had no owner when they were indexed
-	orphaned timers[*group] // groups that have waiting messages but no live owner
-	byAge    timers[*group] // stored groups, oldest assignment first
+	unowned  waitHeap            // messages that have no group, or whose group had no owner when they were indexed
+	orphaned timers.Heap[*group] // groups that have waiting messages but no live owner
+	byAge    timers.Heap[*group] // stored groups, oldest assignment first
 }
 
 // maxGroups is how many groups a subscription remembers. Above that, it forgets the group with the oldest
@@ -53,7 +54,7 @@ const maxGroups = 100_000
 
 // waitHeap is a heap of the numbers of waiting messages. Removal is lazy, so it may have stale entries.
 type waitHeap struct {
-	numbers   seqHeap
+	numbers   seqnum.Heap
 	compactAt int // the size above which stale entries are dropped
 }
 
@@ -72,26 +73,26 @@ func groupCodeOf(head *msgcodec.Head) uint32 {
 	return code
 }
 
-// moment sorts groups by their first waiting message in heap 0, and by the age of their assignment in heap 1.
-func (g *group) moment(which int) int64 {
+// HeapKey sorts groups by their first waiting message in heap 0, and by the age of their assignment in heap 1.
+func (g *group) HeapKey(which int) int64 {
 	switch {
 	case which == 1:
 		return int64(g.assignment)
 	case g.first == 0:
 		return 0
 	}
-	return int64(order(g.first) ^ 1<<63) // never 0, because each priority counts from 1
+	return int64(seqnum.Order(g.first) ^ 1<<63) // never 0, because each priority counts from 1
 }
 
-func (g *group) before(other *group) bool { return g.id < other.id }
-func (g *group) place(which int) *int     { return &g.places[which] }
+func (g *group) Before(other *group) bool { return g.id < other.id }
+func (g *group) HeapIndex(which int) *int { return &g.heapIndex[which] }
 
 // grouping reports whether groups matter for s, which they do if it can have several links. An unshared
 // subscription starts to use them once a link with link.shares has received a grouped message.
 func (s *subscription) grouping() bool { return s.slot == 0 || s.options.Shared || s.groups != nil }
 
 func newGroups() *groups {
-	return &groups{byID: make(map[uint32]*group), byAge: timers[*group]{which: 1}}
+	return &groups{byID: make(map[uint32]*group), byAge: timers.Heap[*group]{Which: 1}}
 }
 
 // initGroups creates the group state of s. All returned messages start without an owner.
@@ -137,7 +138,7 @@ func (bl *backlog) joinGroup(s *subscription, l *link, di, code uint32) {
 	if g.owner != l.id {
 		bl.assign(s, g, l)
 	}
-	bl.store.deliveries.at(di).flags |= deliveryGrouped
+	bl.store.deliveries.At(di).flags |= deliveryGrouped
 	if closes := code&1 != 0; closes != g.closed {
 		g.closed = closes
 		bl.markGroup(s, g)
@@ -156,19 +157,19 @@ func (bl *backlog) assign(s *subscription, g *group, l *link) {
 	bl.addresses.markPosition(s)
 	gs.lastAssignment++
 	g.owner, g.assignment = l.id, gs.lastAssignment
-	gs.byAge.update(g, false)
+	gs.byAge.Update(g, false)
 	bl.markGroup(s, g)
 	bl.enqueueGroup(s, g)
 	for range 4 {
-		if len(gs.byAge.heap) <= bl.maxGroups {
+		if len(gs.byAge.Items) <= bl.maxGroups {
 			return
 		}
-		if oldest := gs.byAge.heap[0]; oldest.held == 0 {
+		if oldest := gs.byAge.Items[0]; oldest.held == 0 {
 			bl.forgetGroup(s, oldest)
 		} else {
 			gs.lastAssignment++
 			oldest.assignment = gs.lastAssignment
-			gs.byAge.update(oldest, false)
+			gs.byAge.Update(oldest, false)
 			bl.markGroup(s, oldest)
 		}
 	}
@@ -177,7 +178,7 @@ func (bl *backlog) assign(s *subscription, g *group, l *link) {
 // leaveGroup records that a link no longer holds a delivery. If that was its group's last one in flight, and
 // the group is closed or its owner has ended, other links may now take the group.
 func (bl *backlog) leaveGroup(s *subscription, di uint32) {
-	d := bl.store.deliveries.at(di)
+	d := bl.store.deliveries.At(di)
 	if d.flags&deliveryGrouped == 0 {
 		return
 	}
@@ -205,7 +206,7 @@ func (bl *backlog) forgetGroup(s *subscription, g *group) {
 	}
 	bl.totals.groupsKnown--
 	g.owner, g.closed = 0, false
-	gs.byAge.update(g, true)
+	gs.byAge.Update(g, true)
 	if g.stored {
 		g.stored = false
 		bl.writer.deleteGroupKey(s, g.id)
@@ -223,17 +224,17 @@ func (bl *backlog) releaseGroups(l *link) {
 	}
 	bl.entry.steps += l.groupsOwned // not the heap's size, which may differ on a restarted node
 	mine, free := &l.groups, &s.groups.orphaned
-	if len(mine.heap) > len(free.heap) {
-		mine.heap, free.heap = free.heap, mine.heap
-		for _, g := range free.heap {
+	if len(mine.Items) > len(free.Items) {
+		mine.Items, free.Items = free.Items, mine.Items
+		for _, g := range free.Items {
 			g.listedIn = free
 		}
 	}
-	for _, g := range mine.heap {
-		g.places[0], g.listedIn = 0, free
-		free.update(g, false)
+	for _, g := range mine.Items {
+		g.heapIndex[0], g.listedIn = 0, free
+		free.Update(g, false)
 	}
-	mine.heap = nil
+	mine.Items = nil
 	bl.rescanSelectors(s)
 }
 
@@ -241,8 +242,8 @@ func (bl *backlog) releaseGroups(l *link) {
 // may have a different ID than their last owner, because deliveries that are enlisted in a transaction move to
 // a new link when theirs is closed.
 func (bl *backlog) resumeGroups(l *link) {
-	for di := l.first; di != 0 && l.sub.groups != nil; di = bl.store.deliveries.at(di).next {
-		if d := bl.store.deliveries.at(di); d.flags&deliveryGrouped != 0 {
+	for di := l.first; di != 0 && l.sub.groups != nil; di = bl.store.deliveries.At(di).next {
+		if d := bl.store.deliveries.At(di); d.flags&deliveryGrouped != 0 {
 			bl.entry.steps++
 			if g := l.sub.groups.byID[bl.store.groupCode(d.message)>>1]; g.owner != l.id {
 				bl.assign(l.sub, g, l)
@@ -264,10 +265,10 @@ func (bl *backlog) rescanSelectors(s *subscription) {
 	for at := range s.priorities {
 		from := s.priorities[at].cursor
 		if anyReturned {
-			switch first := firstOf(from); {
-			case first == firstOf(low):
+			switch first := seqnum.FirstOf(from); {
+			case first == seqnum.FirstOf(low):
 				from = min(from, low)
-			case order(first) > order(low):
+			case seqnum.Order(first) > seqnum.Order(low):
 				from = first
 			}
 		}
@@ -294,17 +295,13 @@ type groupRef struct {
 	group        *group
 }
 
-func appendGroupKey(dst []byte, group uint16, subscription uint64, id uint32) []byte {
-	return binary.BigEndian.AppendUint32(appendIDKey(dst, group, keyGroup, subscription), id)
-}
-
 func (bl *backlog) flushGroups() {
 	for _, at := range bl.dirty.groups {
 		g := at.group
 		if g.marked = false; g.owner == 0 || at.subscription.groups == nil {
 			continue
 		}
-		bl.writer.keyBuf = appendGroupKey(bl.writer.keyBuf[:0], bl.writer.group, at.subscription.id, g.id)
+		bl.writer.keyBuf = keys.AppendGroup(bl.writer.keyBuf[:0], bl.writer.group, at.subscription.id, g.id)
 		bl.writer.valueBuf = putBools(putUint(putUint(bl.writer.valueBuf[:0], g.owner), g.assignment), g.closed)
 		bl.writer.save(g.stored, bl.writer.keyBuf, bl.writer.valueBuf)
 		g.stored = true

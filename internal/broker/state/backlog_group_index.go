@@ -1,22 +1,23 @@
 package state
 
-import "slices"
+import (
+	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
+	"github.com/oncemq/oncemq/internal/broker/state/timers"
+)
 
 // pushWaiting pushes a waiting message onto a heap of the group index. Removal is lazy: stale entries are
 // dropped once the heap grows past x.compactAt.
 func (bl *backlog) pushWaiting(s *subscription, x *waitHeap, seq uint64) {
-	x.numbers.push(seq)
+	x.numbers.Push(seq)
 	if len(x.numbers) <= x.compactAt {
 		return
 	}
-	x.numbers = slices.DeleteFunc(x.numbers, func(seq uint64) bool {
+	x.numbers.Prune(func(seq uint64) bool {
 		if bl.store.pagedOut(s.address, seq) { // it has no delivery, so the cursor decides; don't page in the whole heap
 			return seq < s.priority(seq).cursor
 		}
 		return bl.findWaiting(s, seq) == 0
 	})
-	slices.SortFunc(x.numbers, byOrder) // a sorted slice is a heap
-	x.numbers = slices.Compact(x.numbers)
 	x.compactAt = 2*len(x.numbers) + 64
 }
 
@@ -24,14 +25,14 @@ func (bl *backlog) pushWaiting(s *subscription, x *waitHeap, seq uint64) {
 // stale entries before it.
 func (x *waitHeap) top(bl *backlog, s *subscription) (seq uint64, mi uint32) {
 	for {
-		seq, ok := x.numbers.top()
+		seq, ok := x.numbers.Top()
 		if !ok {
 			return 0, 0
 		}
 		if mi = bl.findWaiting(s, seq); mi != 0 {
 			return seq, mi
 		}
-		x.numbers.pop()
+		x.numbers.Pop()
 	}
 }
 
@@ -42,7 +43,7 @@ func (bl *backlog) findWaiting(s *subscription, seq uint64) uint32 {
 		return 0
 	}
 	if di := bl.store.deliveryOf(s, mi); di != 0 &&
-		(bl.store.deliveries.at(di).flags&deliverySkipped != 0 || bl.store.excluded[di].n > 0) {
+		(bl.store.deliveries.At(di).flags&deliverySkipped != 0 || bl.store.excluded[di].n > 0) {
 		return 0
 	}
 	return mi
@@ -72,7 +73,7 @@ func (bl *backlog) indexMessage(s *subscription, seq uint64, code uint32) {
 // pushToGroup puts a message in its group's heap.
 func (bl *backlog) pushToGroup(s *subscription, g *group, seq uint64) {
 	bl.pushWaiting(s, &g.waiting, seq)
-	if g.first == 0 || order(seq) < order(g.first) {
+	if g.first == 0 || seqnum.Order(seq) < seqnum.Order(g.first) {
 		g.first = seq
 	}
 	bl.enqueueGroup(s, g)
@@ -86,13 +87,13 @@ func (bl *backlog) enqueueGroup(s *subscription, g *group) {
 		to = &l.groups
 	}
 	if g.listedIn != nil && g.listedIn != to {
-		g.listedIn.update(g, true)
+		g.listedIn.Update(g, true)
 	}
 	if g.listedIn = to; g.first != 0 {
-		to.update(g, false)
+		to.Update(g, false)
 		return
 	}
-	to.update(g, true)
+	to.Update(g, true)
 	if g.listedIn = nil; g.owner == 0 && g.held == 0 {
 		delete(s.groups.byID, g.id)
 	}
@@ -107,15 +108,15 @@ func (bl *backlog) firstUnowned(s *subscription, l *link) uint64 {
 		if mi == 0 || bl.groupAllows(s, l, mi) {
 			return seq
 		}
-		gs.unowned.numbers.pop()
+		gs.unowned.numbers.Pop()
 		bl.pushToGroup(s, gs.byID[bl.store.groupCode(mi)>>1], seq)
 	}
 }
 
 // firstInGroups returns the first message that l may receive from the groups in a heap, or 0.
-func (bl *backlog) firstInGroups(s *subscription, l *link, in *timers[*group]) uint64 {
-	for len(in.heap) > 0 {
-		g := in.heap[0]
+func (bl *backlog) firstInGroups(s *subscription, l *link, in *timers.Heap[*group]) uint64 {
+	for len(in.Items) > 0 {
+		g := in.Items[0]
 		switch seq, _ := g.waiting.top(bl, s); {
 		case seq != g.first:
 			g.first = seq
@@ -125,7 +126,7 @@ func (bl *backlog) firstInGroups(s *subscription, l *link, in *timers[*group]) u
 		case bl.links.isLive(g.owner): // its owner has been attached again
 			bl.enqueueGroup(s, g)
 		default: // leaveGroup enqueues it again once nothing of it is in flight
-			in.update(g, true)
+			in.Update(g, true)
 			g.listedIn = nil
 		}
 	}
@@ -135,8 +136,8 @@ func (bl *backlog) firstInGroups(s *subscription, l *link, in *timers[*group]) u
 // firstIndexed returns the first message in the group index that l may receive, or 0.
 func (bl *backlog) firstIndexed(s *subscription, l *link) uint64 {
 	seq := bl.firstUnowned(s, l)
-	for _, in := range [...]*timers[*group]{&l.groups, &s.groups.orphaned} {
-		if other := bl.firstInGroups(s, l, in); other != 0 && (seq == 0 || order(other) < order(seq)) {
+	for _, in := range [...]*timers.Heap[*group]{&l.groups, &s.groups.orphaned} {
+		if other := bl.firstInGroups(s, l, in); other != 0 && (seq == 0 || seqnum.Order(other) < seqnum.Order(seq)) {
 			seq = other
 		}
 	}
@@ -170,7 +171,7 @@ func (bl *backlog) firstUnindexed(s *subscription, seq uint64) int {
 	for at, next := range s.address.nextSeq {
 		scan := &s.groups.scan[at]
 		*scan = max(*scan, s.priorities[at].cursor)
-		if *scan < next && (seq == 0 || order(*scan) < order(seq)) {
+		if *scan < next && (seq == 0 || seqnum.Order(*scan) < seqnum.Order(seq)) {
 			return at
 		}
 	}
@@ -198,18 +199,18 @@ func (bl *backlog) clearGroupIndex(s *subscription) {
 	if gs == nil {
 		return
 	}
-	for _, g := range gs.orphaned.heap {
+	for _, g := range gs.orphaned.Items {
 		if g.owner == 0 {
 			delete(gs.byID, g.id)
 		}
 	}
-	gs.unowned, gs.orphaned.heap = waitHeap{}, nil
+	gs.unowned, gs.orphaned.Items = waitHeap{}, nil
 	for _, l := range s.links {
-		l.groups.heap = nil
+		l.groups.Items = nil
 	}
-	for _, g := range gs.byAge.heap {
-		g.waiting, g.first, g.listedIn, g.places[0] = waitHeap{}, 0, nil, 0
+	for _, g := range gs.byAge.Items {
+		g.waiting, g.first, g.listedIn, g.heapIndex[0] = waitHeap{}, 0, nil, 0
 	}
 	copy(gs.scan, s.address.nextSeq)
-	bl.entry.steps += len(gs.byAge.heap) / passedPerStep
+	bl.entry.steps += len(gs.byAge.Items) / passedPerStep
 }

@@ -2,6 +2,7 @@ package state
 
 import (
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/varint"
 )
@@ -28,7 +29,7 @@ type valueRef struct {
 // newestWith returns the newest message of a with that last value, or 0 if there is none or it was purged.
 func (bl *backlog) newestWith(a *address, sum valueHash) uint32 {
 	mi := bl.store.newest[valueKey{a.slot, sum}]
-	if mi != 0 && bl.cluster.coversAllStates() && bl.store.purged(a.queue, bl.store.messages.at(mi).seq, mi) {
+	if mi != 0 && bl.cluster.coversAllStates() && bl.store.purged(a.queue, bl.store.messages.At(mi).seq, mi) {
 		return 0
 	}
 	return mi
@@ -44,7 +45,7 @@ func (bl *backlog) admitValue(a *address, mi uint32, head *msgcodec.Head) {
 // reviewValue applies the last-value rule to a stored message after a policy change. A sweep runs from new to
 // old, so a message that is already registered for the value is nearly always the newer one.
 func (bl *backlog) reviewValue(a *address, mi uint32) {
-	p := bl.store.messages.at(mi)
+	p := bl.store.messages.At(mi)
 	switch sum, ok := bl.store.storedValue(a, mi); {
 	case bl.store.scheduled(a.queue, mi):
 	case !ok:
@@ -55,8 +56,8 @@ func (bl *backlog) reviewValue(a *address, mi uint32) {
 	case p.size&flagOutdated == 0:
 		later := false
 		if old := bl.newestWith(a, sum); old != 0 {
-			seq := bl.store.messages.at(old).seq
-			later = comparePriorities(seq, p.seq) == 0 && seq < p.seq
+			seq := bl.store.messages.At(old).seq
+			later = seqnum.ComparePriority(seq, p.seq) == 0 && seq < p.seq
 		}
 		bl.contestValue(a, mi, sum, later)
 	}
@@ -71,7 +72,7 @@ func (bl *backlog) contestValue(a *address, mi uint32, sum valueHash, later bool
 		oldSeq, oldBack := formerPosition(bl.store.overlays[old], a.name)
 		if back != oldBack {
 			later = oldBack
-		} else if seq != 0 && oldSeq != 0 && seq != oldSeq && comparePriorities(seq, oldSeq) == 0 {
+		} else if seq != 0 && oldSeq != 0 && seq != oldSeq && seqnum.ComparePriority(seq, oldSeq) == 0 {
 			later = seq > oldSeq
 		}
 		if !later {
@@ -102,7 +103,7 @@ func (bl *backlog) takeValue(a *address, mi uint32, sum valueHash) {
 func (bl *backlog) outdate(a *address, mi uint32) {
 	bl.store.forgetValue(mi)
 	if bl.store.isHeld(mi) {
-		bl.store.messages.at(mi).size |= flagOutdated
+		bl.store.messages.At(mi).size |= flagOutdated
 		bl.store.markMessage(a, mi)
 		return
 	}
@@ -121,6 +122,6 @@ func (m *loader) value(k, v *varint.Reader) error {
 		return missing("the message")
 	}
 	m.store.newest[valueKey{a.slot, sum}], m.store.valueHashes[mi] = mi, sum
-	m.store.cache.pin(&m.store.chunks, m.store.messages.at(mi).chunk)
+	m.store.cache.pin(&m.store.chunks, m.store.messages.At(mi).chunk)
 	return nil
 }

@@ -1,47 +1,14 @@
 package state
 
 import (
-	"cmp"
 	"slices"
 
+	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// An address keeps a separate sequence of messages for each priority (AMQP 1.0 section 3.2.1; JMS uses 0 to 9,
-// with 4 as the default). A sequence number consists of a 4-bit priority code and a 60-bit counter. The default
-// priority has code 0, so an address that never sees priorities has the plain numbers 1, 2, 3 and so on.
-// Delivery is strictly by priority.
-const (
-	counterBits     = 60
-	counterMask     = 1<<counterBits - 1
-	defaultPriority = 4
-	maxPriority     = 9
-)
-
-// priorityCode returns the upper four bits of a priority's sequence numbers: 0 to 4 for the priorities 4 down
-// to 0, and 11 to 15 for 9 down to 5.
-func priorityCode(priority uint8) uint64 {
-	return uint64(defaultPriority-int(min(priority, maxPriority))) & 15
-}
-
-// priorityOf returns the priority of a sequence number.
-func priorityOf(seq uint64) uint8 { return uint8(defaultPriority-seq>>counterBits) & 15 }
-
-// firstOf returns the first sequence number of the same priority as seq.
-func firstOf(seq uint64) uint64 { return seq>>counterBits<<counterBits | 1 }
-
-// order returns a sort key for a sequence number. The message that is delivered first has the lowest key.
-func order(seq uint64) uint64 { return seq + (maxPriority-defaultPriority)<<counterBits }
-
-// byOrder compares sequence numbers by delivery order.
-func byOrder(a, b uint64) int { return cmp.Compare(order(a), order(b)) }
-
-// comparePriorities compares sequence numbers by priority alone, highest first.
-func comparePriorities(a, b uint64) int {
-	return cmp.Compare(order(a)>>counterBits, order(b)>>counterBits)
-}
-
-// priorityState is a subscription's position in the messages of one priority.
+// priorityState is a subscription's position in the messages of one priority. An address numbers the messages of
+// each priority separately (see package seqnum), so a subscription has a cursor for each.
 type priorityState struct {
 	cursor uint64 // first number that the subscription has not passed yet
 	taken  uint64 // how many numbers from the cursor onwards have no unread message
@@ -53,7 +20,7 @@ type priorityState struct {
 // priorityIndex returns the index in a.nextSeq of the priority of seq.
 func (a *address) priorityIndex(seq uint64) int {
 	for i, next := range a.nextSeq {
-		if next>>counterBits == seq>>counterBits {
+		if next>>seqnum.CounterBits == seq>>seqnum.CounterBits {
 			return i
 		}
 	}
@@ -67,11 +34,11 @@ func (s *subscription) priority(seq uint64) *priorityState {
 
 // ensurePriority returns the index of a priority in a.nextSeq, and adds the priority if it is new.
 func (bl *backlog) ensurePriority(a *address, priority uint8) int {
-	if priority == defaultPriority && len(a.nextSeq) == 1 || mutant.On(mutant.PriorityIgnored) {
+	if priority == seqnum.DefaultPriority && len(a.nextSeq) == 1 || mutant.On(mutant.PriorityIgnored) {
 		return 0
 	}
-	first := firstOf(priorityCode(priority) << counterBits)
-	at, found := slices.BinarySearchFunc(a.nextSeq, first, comparePriorities)
+	first := seqnum.First(priority)
+	at, found := slices.BinarySearchFunc(a.nextSeq, first, seqnum.ComparePriority)
 	if !found {
 		a.nextSeq = slices.Insert(a.nextSeq, at, first)
 		bl.addPriority(a.queue, at, first)

@@ -38,16 +38,16 @@ func (bl *backlog) backoffDelay(s *subscription, d *delivery) int64 {
 	if r.delay == 0 || d.failures == 0 {
 		return 0
 	}
-	return r.after(d.failures, bl.store.messages.at(d.message).seq<<8+uint64(d.failures))
+	return r.after(d.failures, bl.store.messages.At(d.message).seq<<8+uint64(d.failures))
 }
 
 // startBackoff delays a returned message for ms milliseconds. After that it waits at its original position.
 func (bl *backlog) startBackoff(s *subscription, di uint32, ms int64) {
-	d := bl.store.deliveries.at(di)
+	d := bl.store.deliveries.At(di)
 	d.flags |= deliveryDelayed
 	d.gen = s.purgeGen
 	s.delayed++
-	bl.noteIdle(s, bl.store.messages.at(d.message).seq)
+	bl.noteIdle(s, bl.store.messages.At(d.message).seq)
 	at := bl.cluster.wall.after(ms)
 	if bl.cluster.coversAllStates() {
 		bl.store.backOffUntil(s, di, at)
@@ -65,10 +65,10 @@ func (bl *backlog) startBackoff(s *subscription, di uint32, ms int64) {
 // shortenBackoff ends a back-off earlier if the current rules, counted from the time since, give an earlier
 // end.
 func (bl *backlog) shortenBackoff(s *subscription, di uint32, since int64) {
-	d := bl.store.deliveries.at(di)
+	d := bl.store.deliveries.At(di)
 	until := bl.store.lifetimeOf(d.message).due
 	if t := bl.store.backoffs[di]; t != 0 {
-		until = bl.store.timers.at(t).at
+		until = bl.store.timers.At(t).at
 	}
 	if at := since - bl.backoffDelay(s, d); bl.cluster.wall.sooner(at, until) {
 		// steady times are negated, so this adds the delay

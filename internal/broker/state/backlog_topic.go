@@ -1,7 +1,6 @@
 package state
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -83,8 +82,8 @@ func (s *subscription) fullName() string {
 // whether any subscription wants the message.
 func (bl *backlog) publish(a *address, mi uint32, in *incoming) bool {
 	left := a.liveSubs
-	bl.store.messages.at(mi).delivery = uint32(a.liveSubs)
-	a.publishedBytes += uint64(bl.store.messages.at(mi).size & sizeMask)
+	bl.store.messages.At(mi).delivery = uint32(a.liveSubs)
+	a.publishedBytes += uint64(bl.store.messages.At(mi).size & sizeMask)
 	if !a.published {
 		a.published = true
 		bl.published = append(bl.published, a)
@@ -141,7 +140,7 @@ func (bl *backlog) dispatchPublished() {
 
 // skip excludes a newly published message from s. If the cursor is not at the message, it leaves a skip marker.
 func (bl *backlog) skip(s *subscription, mi uint32) {
-	seq := bl.store.messages.at(mi).seq
+	seq := bl.store.messages.At(mi).seq
 	bl.entry.steps++
 	bl.addresses.markPosition(s)
 	if pr := s.priority(seq); pr.cursor == seq {
@@ -156,7 +155,7 @@ func (bl *backlog) skip(s *subscription, mi uint32) {
 // addSkipMarker tells the cursor of s to pass over a message.
 func (bl *backlog) addSkipMarker(s *subscription, mi uint32) {
 	di := bl.store.newDelivery(s, mi)
-	bl.store.deliveries.at(di).flags |= deliverySkipped
+	bl.store.deliveries.At(di).flags |= deliverySkipped
 	bl.store.markDelivery(di)
 	s.address.skipMarkers++
 }
@@ -167,7 +166,7 @@ func (bl *backlog) dropSkipMarker(s *subscription, mi uint32) {
 	if s.slot == 0 || mi == 0 {
 		return
 	}
-	if di := bl.store.deliveryOf(s, mi); di != 0 && bl.store.deliveries.at(di).flags&deliverySkipped != 0 {
+	if di := bl.store.deliveryOf(s, mi); di != 0 && bl.store.deliveries.At(di).flags&deliverySkipped != 0 {
 		bl.store.dropDelivery(s, di)
 	}
 }
@@ -180,7 +179,7 @@ func (bl *backlog) unref(s *subscription, mi uint32) {
 		bl.store.drop(a, mi)
 		return
 	}
-	p := bl.store.messages.at(mi)
+	p := bl.store.messages.At(mi)
 	s.releasedBytes += uint64(p.size & sizeMask)
 	if p.delivery--; p.delivery > 0 && !mutant.On(mutant.OneForAll) {
 		bl.markIfAhead(s, mi)
@@ -241,7 +240,7 @@ func (bl *backlog) advanceOne(s *subscription, pr *priorityState) (used int) {
 		pr.taken--
 	case seq >= pr.purgeTo && bl.store.matches(s.filter.selector, mi, 0):
 		di := bl.store.newDelivery(s, mi)
-		bl.store.deliveries.at(di).gen = s.purgeGen
+		bl.store.deliveries.At(di).gen = s.purgeGen
 		bl.store.markDelivery(di)
 		bl.pushReturned(s, seq)
 	default:
@@ -253,10 +252,10 @@ func (bl *backlog) advanceOne(s *subscription, pr *priorityState) (used int) {
 // releaseForDeleted drops the reference or skip marker, if any, that a deleted subscription has for a message.
 func (bl *backlog) releaseForDeleted(s *subscription, pr *priorityState, mi uint32) {
 	bl.entry.steps++
-	seq := bl.store.messages.at(mi).seq
+	seq := bl.store.messages.At(mi).seq
 	switch di := bl.store.deliveryOf(s, mi); {
 	case di != 0:
-		mark := bl.store.deliveries.at(di).flags&deliverySkipped != 0
+		mark := bl.store.deliveries.At(di).flags&deliverySkipped != 0
 		bl.store.dropDelivery(s, di)
 		s.remaining--
 		if !mark {
@@ -276,82 +275,5 @@ func (bl *backlog) dropDeliveries(a *address, mi uint32) {
 		}
 		bl.entry.steps++
 	}
-	bl.store.messages.at(mi).delivery = 0
-}
-
-// countPending recomputes the reference counts of a topic's messages from the cursors.
-func (m *loader) countPending(a *address) {
-	type event struct {
-		seq uint64
-		by  int
-		s   *subscription
-	}
-	for at, next := range a.nextSeq {
-		var events []event
-		for _, s := range a.subs {
-			pr, to := &s.priorities[at], next
-			if s.deleting {
-				to = pr.purgeTo
-			}
-			if pr.cursor < to {
-				events = append(events, event{pr.cursor, 1, s}, event{to, -1, s})
-			}
-		}
-		slices.SortFunc(events, func(a, b event) int { return cmp.Compare(a.seq, b.seq) })
-		count, bytes := 0, uint64(0)
-		for i, e := range events {
-			// Credit each subscription with the bytes between its two events.
-			if count += e.by; e.by > 0 {
-				e.s.releasedBytes += bytes
-			} else {
-				e.s.releasedBytes -= bytes
-			}
-			if count > 0 && i+1 < len(events) {
-				bytes += m.pendingBetween(a, e.seq, events[i+1].seq, uint32(count))
-			}
-		}
-	}
-}
-
-// countDelivery corrects the reference count that countPending will compute, for a message that has a delivery.
-func (m *loader) countDelivery(s *subscription, d *delivery) {
-	if s.slot == 0 || s.address.deleting {
-		return
-	}
-	p := m.store.messages.at(d.message)
-	pr := s.priority(p.seq)
-	covered := p.seq >= pr.cursor && (!s.deleting || p.seq < pr.purgeTo)
-	switch mark := d.flags&deliverySkipped != 0; {
-	case mark && covered:
-		p.delivery--
-		s.releasedBytes += uint64(p.size & sizeMask)
-	case !mark && !covered:
-		p.delivery++
-		s.releasedBytes -= uint64(p.size & sizeMask)
-	}
-}
-
-// pendingBetween adds count to the reference counts of the messages from from to before to, and returns their
-// total size.
-func (m *loader) pendingBetween(a *address, from, to uint64, count uint32) (bytes uint64) {
-	for seq := from; seq < to; {
-		chunkNo := seq >> chunkBits
-		end := (chunkNo + 1) << chunkBits
-		if summary := m.store.pager.of(a, chunkNo); summary != nil && seq == chunkNo<<chunkBits && end <= to {
-			summary.pending += count
-			bytes += summary.bytes
-			seq = end
-			continue
-		}
-		if !m.store.hasChunk(a, chunkNo) {
-			seq = end
-			continue
-		}
-		if mi := m.store.find(a, seq); mi != 0 {
-			m.store.messages.at(mi).delivery += count
-			bytes += uint64(m.store.messages.at(mi).size & sizeMask)
-		}
-		seq++
-	}
-	return bytes
+	bl.store.messages.At(mi).delivery = 0
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
 )
 
 // discard drops all changes, so that a benchmark measures only the machine.
@@ -199,7 +200,7 @@ type sliceDisk struct {
 func (d *sliceDisk) Insert(key, value []byte) { d.Put(key, value) }
 
 func (d *sliceDisk) Put(key, value []byte) {
-	if key[2] == keyMessage {
+	if key[2] == keys.Message {
 		d.keys = append(d.keys, append([]byte(nil), key...))
 		d.values = append(d.values, append([]byte(nil), value...))
 	}
@@ -231,8 +232,8 @@ func BenchmarkLoad(b *testing.B) {
 				}
 			}
 		})
-		if err != nil || loaded.store.messages.live() != n {
-			b.Fatal(err, loaded.store.messages.live())
+		if err != nil || loaded.store.messages.Len() != n {
+			b.Fatal(err, loaded.store.messages.Len())
 		}
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/n, "ns/message")

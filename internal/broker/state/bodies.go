@@ -7,6 +7,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
 )
 
 // maxWrong limits how many faults CheckBodies describes. Further ones are only counted.
@@ -51,8 +52,8 @@ type KeyReader interface {
 func CheckBodies(group uint16, from KeyReader) (r BodyReport, err error) {
 	w := bodyWalk{group: group, from: from, out: &r}
 	bodyFrom, bodyTo := BodyRange(group)
-	messages, end1 := from.Range(appendKey(nil, group, keyMessage), appendKey(nil, group, keyMessage+1))
-	moved, end2 := from.Range(appendKey(nil, group, keyMoved), appendKey(nil, group, keyMoved+1))
+	messages, end1 := from.Range(keys.Append(nil, group, keys.Message), keys.Append(nil, group, keys.Message+1))
+	moved, end2 := from.Range(keys.Append(nil, group, keys.Moved), keys.Append(nil, group, keys.Moved+1))
 	bodies, end3 := from.Range(bodyFrom, bodyTo)
 	w.moved.next, w.bodies.next = moved, bodies
 	err = w.run(messages)
@@ -77,11 +78,8 @@ type mergeCursor struct {
 func (s *mergeCursor) step() {
 	var key []byte
 	key, s.value, s.ok = s.next()
-	s.started, s.location = true, key[min(len(key), keyHead):]
+	s.started, s.location = true, key[min(len(key), keys.HeaderSize):]
 }
-
-// keyHead is the length of a key's group and kind.
-const keyHead = 3
 
 // locationSet is a fingerprint of a set of locations, good only for counting and for comparing with another.
 type locationSet struct{ count, sum uint64 }
@@ -106,7 +104,7 @@ type bodyWalk struct {
 
 func (w *bodyWalk) run(messages Cursor) error {
 	for key, value, ok := messages(); ok; key, value, ok = messages() {
-		location := key[min(len(key), keyHead):]
+		location := key[min(len(key), keys.HeaderSize):]
 		f := newReader(value)
 		size := uint64(readMessageRecord(&f).size & sizeMask)
 		size -= min(size, uint64(f.Len())) // leaves the size of the body
@@ -167,7 +165,7 @@ func (w *bodyWalk) checkReference(location []byte, size uint64) (err error) {
 		return nil
 	}
 	at := w.moved.value[:len(location)]
-	w.key = append(appendKey(w.key[:0], w.group, keyBody), at...)
+	w.key = append(keys.Append(w.key[:0], w.group, keys.Body), at...)
 	var ok bool
 	if w.buf, ok, err = w.from.Get(w.key, w.buf[:0]); err != nil {
 		return err
@@ -193,7 +191,7 @@ func (w *bodyWalk) claim(location []byte) error {
 		w.claims = make(map[string]struct{})
 	}
 	w.claims[string(location)] = struct{}{}
-	w.key = append(appendKey(w.key[:0], w.group, keyMessage), location...)
+	w.key = append(keys.Append(w.key[:0], w.group, keys.Message), location...)
 	_, exists, err := w.from.Get(w.key, nil)
 	if err == nil && !exists {
 		w.claimed.add(location)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
 )
 
 // Range implements KeyReader.
@@ -49,7 +50,7 @@ func TestCheckBodies(t *testing.T) {
 	b.tick(0)
 	inc := func(queue string) command.Incarnation { return b.m.addresses.byName[queue].inc }
 	body := func(queue string, n uint64) string { return string(MessageKey(nil, testGroup, inc(queue), n)) }
-	dead := func(n uint64) string { return string(appendMessageKey(nil, testGroup, keyMoved, inc("DLQ.q"), n)) }
+	dead := func(n uint64) string { return string(keys.AppendNumbered(nil, testGroup, keys.Moved, inc("DLQ.q"), n)) }
 	for name, c := range map[string]struct {
 		change  func(kv map[string]string)
 		wrong   string
@@ -60,9 +61,12 @@ func TestCheckBodies(t *testing.T) {
 		"the first body is gone": {func(kv map[string]string) { delete(kv, body("q", 1)) }, "has no body", 0},
 		"a body is cut":          {func(kv map[string]string) { kv[body("other", 2)] = "b" }, "a body of 1 bytes, and should have 2", 0},
 		"a dead letter's body is gone": {func(kv map[string]string) {
-			delete(kv, string(appendKey(nil, testGroup, keyBody))+kv[dead(1)][:16])
+			delete(kv, string(keys.Append(nil, testGroup, keys.Body))+kv[dead(1)][:16])
 		}, "it should be that of message 3 of", 0},
-		"a dead letter's body is longer": {func(kv map[string]string) { kv[string(appendKey(nil, testGroup, keyBody))+kv[dead(2)][:16]] += "x" }, "a body of 3 bytes, and should have 2", 0},
+		"a dead letter's body is longer": {func(kv map[string]string) {
+			kv[string(keys.Append(nil, testGroup, keys.Body))+
+				kv[dead(2)][:16]] += "x"
+		}, "a body of 3 bytes, and should have 2", 0},
 		"a dead letter's reference is short": {
 			func(kv map[string]string) { kv[dead(3)] = kv[dead(3)][1:] },
 			"reference of 16 bytes", 1,
@@ -98,7 +102,7 @@ func TestCheckBodies(t *testing.T) {
 	p.send("many", bodies(1, 100)...)
 	d2 := b.disk.copy()
 	for k := range d2.kv {
-		if k[2] == keyBody {
+		if k[2] == keys.Body {
 			delete(d2.kv, k)
 		}
 	}

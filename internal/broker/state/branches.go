@@ -2,6 +2,8 @@ package state
 
 import (
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
+	"github.com/oncemq/oncemq/internal/broker/state/timers"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 	"github.com/oncemq/oncemq/internal/varint"
 )
@@ -17,7 +19,7 @@ type branchTable struct {
 
 	byUser   map[string]*userBranches // by principal
 	byTx     map[command.TxID]*branch
-	retained timers[*branch]
+	retained timers.Heap[*branch]
 	reserved reservations
 
 	dirty dirtyBranches
@@ -69,12 +71,12 @@ type preparedSettle struct {
 type userBranches struct {
 	byXID    map[string]*branch
 	waiting  map[string]*branch // undecided, or decided without the owner knowing; the rest are in retained
-	retained timers[*branch]
+	retained timers.Heap[*branch]
 }
 
-func (b *branch) moment(int) int64          { return b.retainUntil }
-func (b *branch) before(other *branch) bool { return b.id < other.id }
-func (b *branch) place(which int) *int      { return &b.timer[which] }
+func (b *branch) HeapKey(int) int64         { return b.retainUntil }
+func (b *branch) Before(other *branch) bool { return b.id < other.id }
+func (b *branch) HeapIndex(which int) *int  { return &b.timer[which] }
 
 // bytes returns the branch's memory cost.
 func (b *branch) bytes() uint64 {
@@ -123,7 +125,7 @@ func (bt *branchTable) addBranch(b *branch) {
 	if user == nil {
 		user = &userBranches{
 			byXID: make(map[string]*branch), waiting: make(map[string]*branch),
-			retained: timers[*branch]{which: 1},
+			retained: timers.Heap[*branch]{Which: 1},
 		}
 		bt.byUser[b.owner.principal] = user
 	}
@@ -139,9 +141,9 @@ func (bt *branchTable) addBranch(b *branch) {
 
 // reindex updates the timers and the waiting set after a change to b's retention.
 func (bt *branchTable) reindex(b *branch) {
-	bt.retained.update(b, b.gone)
+	bt.retained.Update(b, b.gone)
 	user := bt.byUser[b.owner.principal]
-	user.retained.update(b, b.gone)
+	user.retained.Update(b, b.gone)
 	if b.retainUntil == 0 && !b.gone {
 		user.waiting[b.xid] = b
 	} else {
@@ -155,7 +157,7 @@ func (bt *branchTable) markOwnerNotified(b *branch) {
 	if b.retainUntil != 0 {
 		return
 	}
-	if retained := bt.byUser[b.owner.principal].retained.heap; len(retained) >= maxDecided {
+	if retained := bt.byUser[b.owner.principal].retained.Items; len(retained) >= maxDecided {
 		bt.forgetBranch(retained[0])
 	}
 	bt.retain(b, retention)
@@ -191,8 +193,8 @@ func (bt *branchTable) forgetBranch(b *branch) {
 
 // forgetBranches removes the branches whose retention has ended, until entry.steps reaches limit.
 func (bt *branchTable) forgetBranches(limit int) {
-	for bt.retained.next() <= bt.cluster.wall.steady() && bt.entry.steps < limit {
-		bt.forgetBranch(bt.retained.heap[0])
+	for bt.retained.Next() <= bt.cluster.wall.steady() && bt.entry.steps < limit {
+		bt.forgetBranch(bt.retained.Items[0])
 	}
 }
 
@@ -204,7 +206,7 @@ func (bt *branchTable) markBranch(b *branch) {
 
 func (bt *branchTable) flushBranches() {
 	for _, b := range bt.dirty.branches {
-		bt.writer.write(&b.persistence, appendIDKey(bt.writer.keyBuf[:0], bt.writer.group, keyBranch, b.id), b.encode)
+		bt.writer.write(&b.persistence, bt.writer.idKey(keys.Branch, b.id), b.encode)
 		if cap(bt.writer.valueBuf) > command.MaxPlain { // don't keep a buffer that held a whole transaction
 			bt.writer.valueBuf = nil
 		}

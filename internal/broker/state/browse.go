@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/selector"
 )
@@ -55,8 +56,8 @@ func (m *Machine) Slice(b *Browser) (s command.BrowseSlice, steps int) {
 	}
 	s.Incarnation = a.inc
 	for at := 0; at < len(a.nextSeq) && !s.More; at++ {
-		place := &s.Next[a.nextSeq[at]>>counterBits]
-		seq := m.scanRange(&l, max(*place+1, firstOf(a.nextSeq[at])), a.nextSeq[at])
+		place := &s.Next[a.nextSeq[at]>>seqnum.CounterBits]
+		seq := m.scanRange(&l, max(*place+1, seqnum.FirstOf(a.nextSeq[at])), a.nextSeq[at])
 		*place, s.More = seq-1, seq < a.nextSeq[at]
 	}
 	for i := range l.list {
@@ -83,8 +84,8 @@ func (m *Machine) Browse(
 	next = after
 	l := browseScan{a: a, s: a.queue, list: dst, limit: limit, delayed: true, match: match}
 	for at := a.resumeIndex(after); at < len(a.nextSeq); at++ {
-		from := firstOf(a.nextSeq[at])
-		if after != 0 && after>>counterBits == from>>counterBits {
+		from := seqnum.FirstOf(a.nextSeq[at])
+		if after != 0 && after>>seqnum.CounterBits == from>>seqnum.CounterBits {
 			from = after + 1
 		}
 		seq := m.scanRange(&l, from, a.nextSeq[at])
@@ -153,7 +154,7 @@ func (m *Machine) collect(l *browseScan, seq uint64, mi uint32) {
 	}
 	if l.delayed {
 		x.Overlay = m.withImportedDeaths(x.Overlay, mi)
-		x.Arrived = m.cluster.arrived(m.store.messages.at(mi).arrival)
+		x.Arrived = m.cluster.arrived(m.store.messages.At(mi).arrival)
 	}
 	l.list = append(l.list, x)
 	l.limit--
@@ -180,7 +181,7 @@ func (a *address) resumeIndex(position uint64) int {
 	if position == 0 {
 		return 0
 	}
-	at, _ := slices.BinarySearchFunc(a.nextSeq, position, comparePriorities)
+	at, _ := slices.BinarySearchFunc(a.nextSeq, position, seqnum.ComparePriority)
 	return at
 }
 
@@ -189,7 +190,7 @@ func (m *Machine) browsed(s *subscription, seq uint64, mi uint32) command.Browse
 		Position: seq, Overlay: m.store.overlayOf(s, mi), Expires: m.cluster.wall.toWall(m.store.expiresAt(mi)),
 	}
 	if di := m.store.deliveryOf(s, mi); di != 0 {
-		d := m.store.deliveries.at(di)
+		d := m.store.deliveries.At(di)
 		b.Count, b.Held, b.Delayed = d.count, d.link != 0, d.flags&deliveryDelayed != 0
 	}
 	return b

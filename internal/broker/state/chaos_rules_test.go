@@ -54,7 +54,7 @@ func TestChaosOfQueueRules(t *testing.T) {
 				}
 			}
 			c.finishUp()
-			if n := c.m.store.timers.live() + len(c.m.store.lifetimes) + len(c.m.store.backoffs) +
+			if n := c.m.store.timers.Len() + len(c.m.store.lifetimes) + len(c.m.store.backoffs) +
 				len(c.m.branches.reserved); n != 0 {
 				t.Fatalf("%d timers or reservations are left", n)
 			}

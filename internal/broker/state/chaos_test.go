@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
@@ -128,9 +129,9 @@ func (c *chaos) waiting(p *peer) command.SessionID {
 // someRefs returns a few deliveries, most of which the link holds.
 func (c *chaos) someRefs(p *peer, link uint32) (refs []command.DeliveryRef) {
 	if x := c.m.clients.conns[p.id]; x != nil && x.links[link] != nil && c.chance(85) {
-		for di := x.links[link].first; di != 0 && len(refs) < 5; di = c.m.store.deliveries.at(di).next {
-			if d := c.m.store.deliveries.at(di); c.chance(50) {
-				refs = append(refs, command.DeliveryRef{Message: c.m.store.messages.at(d.message).seq, Attempt: d.attempt})
+		for di := x.links[link].first; di != 0 && len(refs) < 5; di = c.m.store.deliveries.At(di).next {
+			if d := c.m.store.deliveries.At(di); c.chance(50) {
+				refs = append(refs, command.DeliveryRef{Message: c.m.store.messages.At(d.message).seq, Attempt: d.attempt})
 			}
 		}
 	}
@@ -258,11 +259,11 @@ func (c *chaos) command(p *peer) command.Command {
 					o.Filter = sub.filter.bytes()
 				}
 			}
-			for di := s.links[o.Name].first; di != 0 && o.Resume; di = c.m.store.deliveries.at(di).next {
-				if d := c.m.store.deliveries.at(di); c.chance(60) {
+			for di := s.links[o.Name].first; di != 0 && o.Resume; di = c.m.store.deliveries.At(di).next {
+				if d := c.m.store.deliveries.At(di); c.chance(60) {
 					o.Unsettled = append(o.Unsettled, command.Unsettled{
 						Incarnation: s.links[o.Name].sub.address.inc,
-						Ref:         command.DeliveryRef{Message: c.m.store.messages.at(d.message).seq, Attempt: d.attempt},
+						Ref:         command.DeliveryRef{Message: c.m.store.messages.At(d.message).seq, Attempt: d.attempt},
 					})
 				}
 			}
@@ -673,15 +674,15 @@ func (c *chaos) finishUp() {
 	c.do(1, &command.AccessPut{Subject: command.Subject{Role: true, Name: "alice"}, Revision: command.AnyRevision, Delete: true})
 	c.tick(0)
 	for k := range c.disk.kv {
-		if k[2] > keySeed && k[2] != keyTimeSet && k[2] != keySkip || k[2] == keyPart {
+		if k[2] > keys.Seed && k[2] != keys.TimeSet && k[2] != keys.Skip || k[2] == keys.Part {
 			c.Fatalf("key %x is left", k)
 		}
 	}
-	if c.m.store.messages.live()+c.m.store.deliveries.live()+c.m.store.chunks.live()+
+	if c.m.store.messages.Len()+c.m.store.deliveries.Len()+c.m.store.chunks.Len()+
 		len(c.m.store.overlays)+len(c.m.store.subOverlays)+len(c.m.store.moved)+len(c.m.store.excluded) != 0 {
 		c.Fatal("memory is left")
 	}
-	if d := c.m.duplicates; d.ids.live()+len(d.newest)+len(d.byName)+len(d.due.heap)+len(d.idle.heap)+
+	if d := c.m.duplicates; d.ids.Len()+len(d.newest)+len(d.byName)+len(d.due.Items)+len(d.idle.Items)+
 		len(d.windows)-1-len(d.free) != 0 {
 		c.Fatalf("duplicate ids are left: %+v", *d)
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
 )
 
 // clientTable lists the open connections and the clients that they belong to. sessionTable opens and ends them.
@@ -188,7 +189,7 @@ func (ct *clientTable) markConn(c *conn) {
 func (ct *clientTable) flushConns() {
 	d := &ct.dirty
 	for _, c := range d.conns {
-		ct.writer.write(&c.persistence, appendIDKey(ct.writer.keyBuf[:0], ct.writer.group, keyConn, uint64(c.id)), c.encode)
+		ct.writer.write(&c.persistence, ct.writer.idKey(keys.Conn, uint64(c.id)), c.encode)
 	}
 	d.conns = resetList(d.conns)
 }

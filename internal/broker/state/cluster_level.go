@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
@@ -56,9 +57,8 @@ func (cl *clusterState) flushLevel() {
 		return
 	}
 	cl.level.dirty = false
-	cl.writer.keyBuf = appendKey(cl.writer.keyBuf[:0], cl.writer.group, keyLevel)
 	cl.writer.valueBuf = putString(putUint(cl.writer.valueBuf[:0], uint64(cl.level.number)), cl.level.version)
-	cl.writer.put(cl.writer.keyBuf, cl.writer.valueBuf)
+	cl.writer.put(cl.writer.key(keys.Level), cl.writer.valueBuf)
 }
 
 func (m *loader) loadLevel(v *varint.Reader) error {

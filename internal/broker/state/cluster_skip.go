@@ -7,6 +7,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
 )
 
 // Skipped identifies a log entry that was skipped instead of applied. Sum is the xxHash64 of its bytes.
@@ -33,9 +34,8 @@ func (m *Machine) Skip(index uint64, entry []byte, out Changes) error {
 
 func (cl *clusterState) flushSkips() {
 	for _, s := range cl.skips[len(cl.skips)-cl.newSkips:] {
-		cl.writer.keyBuf = appendIDKey(cl.writer.keyBuf[:0], cl.writer.group, keySkip, s.Index)
 		cl.writer.valueBuf = binary.BigEndian.AppendUint64(cl.writer.valueBuf[:0], s.Sum)
-		cl.writer.insert(cl.writer.keyBuf, cl.writer.valueBuf)
+		cl.writer.insert(cl.writer.idKey(keys.Skip, s.Index), cl.writer.valueBuf)
 	}
 	cl.newSkips = 0
 }

@@ -2,6 +2,7 @@ package state
 
 import (
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
@@ -104,8 +105,7 @@ func (cl *clusterState) flushTimeSet() {
 	v := putUint(cl.writer.valueBuf[:0], t.last.Index)
 	v = putInt(putInt(v, t.last.From), t.last.To)
 	cl.writer.valueBuf = putString(putUint(v, uint64(t.last.Node)), t.last.By)
-	cl.writer.keyBuf = appendKey(cl.writer.keyBuf[:0], cl.writer.group, keyTimeSet)
-	cl.writer.put(cl.writer.keyBuf, cl.writer.valueBuf)
+	cl.writer.put(cl.writer.key(keys.TimeSet), cl.writer.valueBuf)
 }
 
 func (m *loader) timeSet(v *varint.Reader) {

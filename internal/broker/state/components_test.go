@@ -90,7 +90,7 @@ func TestComponentsUseOnlyListedLowerOnes(t *testing.T) {
 
 // wantOnlyData fails the test if a value of type typ could lead to the Machine or to a component.
 func wantOnlyData(t *testing.T, path string, typ reflect.Type, names map[string]string, seen map[reflect.Type]bool) {
-	foreign := typ.PkgPath() != "" && typ.PkgPath() != reflect.TypeFor[Machine]().PkgPath()
+	foreign := typ.PkgPath() != "" && !strings.HasPrefix(typ.PkgPath(), reflect.TypeFor[Machine]().PkgPath())
 	outside := []string{"writer.out", "entry.fatal", "totals.meter", "store.pager.Paging.Source", "store.pager.failed"}
 	if foreign || seen[typ] || slices.Contains(outside, path) {
 		return

@@ -26,7 +26,10 @@ var forbidden = map[string]bool{
 // with float64(). [4.3]
 func TestDeterministicSyntax(t *testing.T) {
 	findStandardLibrary(t)
-	for _, dir := range []string{".", "../command", "../../message", "../../message/selector"} {
+	for _, dir := range []string{
+		".", "keys", "seqnum", "slab", "timers", "../command", "../../message",
+		"../../message/selector",
+	} {
 		fset := token.NewFileSet()
 		names, err := filepath.Glob(filepath.Join(dir, "*.go"))
 		if err != nil || len(names) == 0 {

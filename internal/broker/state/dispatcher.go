@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -60,11 +61,11 @@ func (dp *dispatcher) assign(l *link, mi uint32) uint32 {
 	di := dp.store.deliveryOf(l.sub, mi)
 	if di == 0 {
 		di = dp.store.newDelivery(l.sub, mi)
-		if l.sub.address.isDLQ && dp.store.messages.at(mi).size&flagMoved != 0 {
-			dp.store.deliveries.at(di).flags |= deliverySeen
+		if l.sub.address.isDLQ && dp.store.messages.At(mi).size&flagMoved != 0 {
+			dp.store.deliveries.At(di).flags |= deliverySeen
 		}
 	}
-	d := dp.store.deliveries.at(di)
+	d := dp.store.deliveries.At(di)
 	d.attempt++
 	l.dispatched++
 	d.order = l.dispatched
@@ -73,7 +74,7 @@ func (dp *dispatcher) assign(l *link, mi uint32) uint32 {
 		dp.links.resetSettleTimer(l)
 	}
 	l.sub.inFlight++
-	l.sub.heldBytes += uint64(dp.store.messages.at(mi).size & sizeMask)
+	l.sub.heldBytes += uint64(dp.store.messages.At(mi).size & sizeMask)
 	dp.store.markDelivery(di)
 	return di
 }
@@ -82,7 +83,7 @@ func (dp *dispatcher) assign(l *link, mi uint32) uint32 {
 func (dp *dispatcher) unassign(l *link, di uint32) {
 	dp.store.unchain(l, di)
 	l.sub.inFlight--
-	l.sub.heldBytes -= uint64(dp.store.messages.at(dp.store.deliveries.at(di).message).size & sizeMask)
+	l.sub.heldBytes -= uint64(dp.store.messages.At(dp.store.deliveries.At(di).message).size & sizeMask)
 	dp.backlog.leaveGroup(l.sub, di)
 	if dp.policies.exclusive(l.sub) {
 		dp.addresses.requestDispatch(l.sub) // the next active link may have been waiting for this delivery
@@ -91,7 +92,7 @@ func (dp *dispatcher) unassign(l *link, di uint32) {
 
 // consume removes a held message from its subscription permanently.
 func (dp *dispatcher) consume(l *link, di uint32) {
-	mi := dp.store.deliveries.at(di).message
+	mi := dp.store.deliveries.At(di).message
 	dp.unassign(l, di)
 	dp.store.dropDelivery(l.sub, di)
 	dp.backlog.unref(l.sub, mi)
@@ -107,7 +108,7 @@ func (dp *dispatcher) returnDelivery(l *link, di uint32, mode returnMode) {
 	s := l.sub
 	dp.unassign(l, di)
 	dp.entry.steps++
-	d := dp.store.deliveries.at(di)
+	d := dp.store.deliveries.At(di)
 	dp.countAttempt(d, mode)
 	dp.store.markDelivery(di)
 	dp.links.dropIfDrained(l)
@@ -116,7 +117,7 @@ func (dp *dispatcher) returnDelivery(l *link, di uint32, mode returnMode) {
 	}
 	limit := dp.policies.rulesOf(s.address).maxFailures
 	switch {
-	case dp.store.messages.at(d.message).size&flagOutdated != 0:
+	case dp.store.messages.At(d.message).size&flagOutdated != 0:
 		dp.totals.counters.Displaced++
 		mi := d.message
 		dp.store.dropDelivery(s, di)
@@ -153,7 +154,7 @@ func pruneExclusions(s *subscription, e *exclusions) bool {
 	e.n = 0
 	for _, id := range e.link[:before] {
 		if _, living := slices.BinarySearchFunc(s.links, id,
-			func(l *link, id uint64) int { return compare(l.id, id) }); living {
+			func(l *link, id uint64) int { return cmp.Compare(l.id, id) }); living {
 			e.link[e.n] = id
 			e.n++
 		}
@@ -205,7 +206,7 @@ func (dp *dispatcher) returnUnwritten(l *link, refs []command.DeliveryRef) {
 // it, so they are not counted (C8).
 func (dp *dispatcher) returnUnreceived(l *link, received uint64) {
 	for di := l.last; di != 0; {
-		d := dp.store.deliveries.at(di)
+		d := dp.store.deliveries.At(di)
 		before := d.prev
 		switch {
 		case d.announced > received:
@@ -251,7 +252,7 @@ func (dp *dispatcher) transfer(from, to *link, di uint32) {
 	dp.store.unchain(from, di)
 	dp.store.chain(to, di)
 	to.dispatched++
-	dp.store.deliveries.at(di).order = to.dispatched
+	dp.store.deliveries.At(di).order = to.dispatched
 	dp.store.markDelivery(di)
 	dp.links.markCredit(to)
 	dp.entry.steps++

@@ -1,9 +1,11 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 )
 
 // maxSteps limits the work of one entry. minSteps is the budget that jobs and dispatch still get after an entry
@@ -19,7 +21,7 @@ const (
 func (dp *dispatcher) dispatchAll(budget int) {
 	dp.backlog.dispatchPublished()
 	all := dp.addresses.swapToDispatch(nil) // dead-letter queues may be added to the new list meanwhile
-	slices.SortFunc(all, func(a, b *subscription) int { return compare(a.id, b.id) })
+	slices.SortFunc(all, func(a, b *subscription) int { return cmp.Compare(a.id, b.id) })
 	first := 0
 	for first < len(all) && all[first].id < dp.resumeAt {
 		first++
@@ -52,16 +54,6 @@ func (dp *dispatcher) dispatchAll(budget int) {
 		}
 	}
 	dp.addresses.swapToDispatch(left)
-}
-
-func compare[T command.Incarnation | uint64](a, b T) int {
-	switch {
-	case a < b:
-		return -1
-	case a > b:
-		return 1
-	}
-	return 0
 }
 
 // canDispatch reports whether dispatch may have work to do for s: a message for a ready link, messages that a
@@ -114,7 +106,7 @@ func (dp *dispatcher) canDispatch(s *subscription) bool {
 func (s *subscription) withRestricted(l *link, seq uint64, ok bool) (next uint64, found bool, passed int) {
 	for i := range s.restricted {
 		p := &s.restricted[i]
-		if ok && order(p.seq) > order(seq) {
+		if ok && seqnum.Order(p.seq) > seqnum.Order(seq) {
 			break
 		}
 		if !p.excluded.has(l.id) {
@@ -152,7 +144,7 @@ func (dp *dispatcher) dispatchToLinks(s *subscription, budget int) (used int) {
 	if exclusive {
 		used = dp.backlog.releaseStandbyGroups(s, budget)
 	}
-	at, _ := slices.BinarySearchFunc(s.ready, s.lastLink+1, func(l *link, id uint64) int { return compare(l.id, id) })
+	at, _ := slices.BinarySearchFunc(s.ready, s.lastLink+1, func(l *link, id uint64) int { return cmp.Compare(l.id, id) })
 	for tried, carry := 0, 0; used < budget && len(s.ready) > 0 && tried < len(s.ready); {
 		switch {
 		case exclusive:
@@ -239,17 +231,17 @@ func (dp *dispatcher) dispatchTo(s *subscription, l *link, seq uint64) {
 		dp.backlog.joinGroup(s, l, di, code)
 	}
 	l.credit--
-	l.byteCredit -= min(l.byteCredit, uint64(dp.store.messages.at(mi).size&sizeMask))
+	l.byteCredit -= min(l.byteCredit, uint64(dp.store.messages.At(mi).size&sizeMask))
 	dp.links.markCredit(l)
 	dp.announce(l, di)
 }
 
 // announce emits the effect that makes l's gateway node send a delivery to the client.
 func (dp *dispatcher) announce(l *link, di uint32) {
-	d := dp.store.deliveries.at(di)
+	d := dp.store.deliveries.At(di)
 	l.announced++
 	d.announced = l.announced
-	p := dp.store.messages.at(d.message)
+	p := dp.store.messages.At(d.message)
 	e := dp.entry.emit(l.conn, command.EffectDeliver)
 	e.Link = l.number
 	e.Ref = command.DeliveryRef{Message: p.seq, Attempt: d.attempt}

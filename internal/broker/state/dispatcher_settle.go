@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
@@ -86,7 +87,7 @@ func (dp *dispatcher) reject(l *link, di uint32, description string) {
 		return
 	}
 	dp.unassign(l, di)
-	dp.countAttempt(dp.store.deliveries.at(di), returnFailed)
+	dp.countAttempt(dp.store.deliveries.At(di), returnFailed)
 	dp.admission.deadLetter(s, di, reasonRejected, description)
 	dp.links.dropIfDrained(l) // last, because the subscription may be deleted with the link
 }
@@ -101,7 +102,7 @@ func (dp *dispatcher) modify(l *link, di uint32, d *command.Disposition) {
 	}
 	if d.UndeliverableHere && !dp.backlog.exclude(l, di) { // too many live links have refused it
 		dp.unassign(l, di)
-		dp.countAttempt(dp.store.deliveries.at(di), mode)
+		dp.countAttempt(dp.store.deliveries.At(di), mode)
 		dp.admission.deadLetter(l.sub, di, reasonUndeliverable, "")
 		dp.links.dropIfDrained(l) // last, because the subscription may be deleted with the link
 		return
@@ -195,7 +196,7 @@ func (dp *dispatcher) dropResults(r *results) {
 			dp.entry.steps++
 		}
 	} else {
-		dp.writer.deleteUnder(keyResult, r.id)
+		dp.writer.deleteUnder(keys.Result, r.id)
 	}
 	r.gone = true
 	dp.markResults(r)
@@ -218,7 +219,7 @@ func (dp *dispatcher) markResults(r *results) {
 func (dp *dispatcher) flushResults() {
 	d := &dp.dirty
 	for _, r := range d.results {
-		dp.writer.write(&r.persistence, appendIDKey(dp.writer.keyBuf[:0], dp.writer.group, keyResults, r.id), r.encode)
+		dp.writer.write(&r.persistence, dp.writer.idKey(keys.Results, r.id), r.encode)
 	}
 	for _, k := range d.kept {
 		state, ok := k.results.states[k.key]

@@ -2,7 +2,7 @@ package state
 
 // endDelay makes a delayed message available in all its subscriptions, because it is now due.
 func (dp *dispatcher) endDelay(mi uint32) {
-	p := dp.store.messages.at(mi)
+	p := dp.store.messages.At(mi)
 	a := dp.addresses.bySlot[p.address]
 	if a.deleting {
 		return
@@ -16,7 +16,7 @@ func (dp *dispatcher) endDelay(mi uint32) {
 	for left, at := p.delivery, 0; left > 0 && at < len(a.subs); at++ {
 		s := a.subs[at]
 		di := dp.store.deliveryOf(s, mi)
-		if di == 0 || s.deleting || dp.store.deliveries.at(di).flags&deliveryDelayed == 0 || dp.store.backoffs[di] != 0 {
+		if di == 0 || s.deleting || dp.store.deliveries.At(di).flags&deliveryDelayed == 0 || dp.store.backoffs[di] != 0 {
 			continue
 		}
 		if !dp.makeAvailable(s, mi) {
@@ -29,7 +29,7 @@ func (dp *dispatcher) endDelay(mi uint32) {
 // for example because it was purged in the meantime or does not match the selector.
 func (dp *dispatcher) makeAvailable(s *subscription, mi uint32) bool {
 	di := dp.store.deliveryOf(s, mi)
-	d := dp.store.deliveries.at(di)
+	d := dp.store.deliveries.At(di)
 	dp.entry.steps++
 	if d.gen != s.purgeGen || !dp.store.selects(s, mi) {
 		dp.store.dropDelivery(s, di)
@@ -37,7 +37,7 @@ func (dp *dispatcher) makeAvailable(s *subscription, mi uint32) bool {
 		return false
 	}
 	if s.delayed--; s.delayed == 0 && !s.idle.all {
-		s.idle.keys = nil
+		s.idle.heap = nil
 	}
 	d.flags &^= deliveryDelayed
 	dp.store.forgetBackoff(di)
@@ -68,16 +68,16 @@ func (dp *dispatcher) runExpiries(limit int) {
 		if !h.reached(dp.store) {
 			return
 		}
-		t := dp.store.timers.at((*h)[0])
+		t := dp.store.timers.At((*h)[0])
 		h.remove(dp.store, (*h)[0])
 		switch {
 		case t.page != 0:
 			dp.store.pager.wake(dp.store, t)
 		case t.delivery != 0:
-			if s := dp.store.subscriptionOf(dp.store.deliveries.at(t.delivery)); !s.unreachable() {
+			if s := dp.store.subscriptionOf(dp.store.deliveries.At(t.delivery)); !s.unreachable() {
 				dp.makeAvailable(s, t.message)
 			}
-		case dp.store.messages.at(t.message).size&flagDelayed != 0:
+		case dp.store.messages.At(t.message).size&flagDelayed != 0:
 			dp.endDelay(t.message)
 		default:
 			dp.admission.expire(t.message)

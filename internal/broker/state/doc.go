@@ -46,6 +46,12 @@
 // Waiting messages are paged out between entries (store_pager.go), so a message's index is valid for only one entry
 // unless the message has a delivery or a last value.
 //
+// # Packages below this one
+//
+// Package keys encodes the stored keys, seqnum defines the sequence numbers of messages and their order, slab stores
+// values without pointers, and timers is a heap of objects that wait for a time. Package statetest runs a machine for
+// the tests of other packages, and reference tests it against a model that is written from the manual.
+//
 // # Components
 //
 // The data of a Machine is in its components. The struct of component x is at the top of x.go, and its methods are

@@ -15,12 +15,12 @@ func (m *Machine) sortedDuplicates() []*duplicateWindow {
 
 func (m *Machine) dumpDuplicates(p func(string, ...any)) {
 	d := m.duplicates
-	p("duplicates made %d due %d idle %d crowded %v", d.lastID, d.due.next(), d.idle.next(), m.duplicates.overBudget())
+	p("duplicates made %d due %d idle %d crowded %v", d.lastID, d.due.Next(), d.idle.Next(), m.duplicates.overBudget())
 	for _, w := range m.sortedDuplicates() {
 		p("duplicates %d %q deleting %v most %d for %d from %d since %d used %d named %v", w.id, w.name, w.deleting, w.maxIDs,
 			w.retention, w.from, w.oldestAt, w.newestAt, d.byName[w.name] == w)
-		for i := w.first; i != 0; i = d.ids.at(i).next {
-			x := d.ids.at(i)
+		for i := w.first; i != 0; i = d.ids.At(i).next {
+			x := d.ids.At(i)
 			p("  %x at %d newest %v", x.hash, x.at, !w.deleting && d.newest[x.hash] == i)
 		}
 	}
@@ -33,12 +33,12 @@ func (m *Machine) verifyDuplicates() error {
 	for _, w := range m.sortedDuplicates() {
 		n, last := uint64(0), uint32(0)
 		at := w.oldestAt
-		for i := w.first; i != 0; i = d.ids.at(i).next {
-			x := d.ids.at(i)
+		for i := w.first; i != 0; i = d.ids.At(i).next {
+			x := d.ids.At(i)
 			if x.window != w.slot || x.at < at {
 				return fmt.Errorf("duplicate ids of %q: %+v is out of place", w.name, *x)
 			}
-			if newest := d.newest[x.hash]; !w.deleting && (newest == 0 || d.ids.at(newest).window != w.slot) {
+			if newest := d.newest[x.hash]; !w.deleting && (newest == 0 || d.ids.At(newest).window != w.slot) {
 				return fmt.Errorf("duplicate ids of %q: %+v is not indexed", w.name, *x)
 			}
 			last, at = i, x.at
@@ -56,8 +56,8 @@ func (m *Machine) verifyDuplicates() error {
 			return fmt.Errorf("duplicate ids: %+v is not indexed", *w)
 		}
 	}
-	if total != d.ids.live() || len(d.newest) > total || len(d.byName)+dying != len(m.sortedDuplicates()) {
-		return fmt.Errorf("%d duplicate ids, %d in the slab, %d found by sum; %d addresses", total, d.ids.live(),
+	if total != d.ids.Len() || len(d.newest) > total || len(d.byName)+dying != len(m.sortedDuplicates()) {
+		return fmt.Errorf("%d duplicate ids, %d in the slab, %d found by sum; %d addresses", total, d.ids.Len(),
 			len(d.newest), len(d.byName))
 	}
 	return nil

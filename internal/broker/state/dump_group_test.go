@@ -3,6 +3,8 @@ package state
 import (
 	"fmt"
 	"slices"
+
+	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 )
 
 // dumpGroups prints the group state that affects behaviour. Which heap holds a message does not.
@@ -38,8 +40,8 @@ func (m *Machine) verifyGroups(s *subscription) error {
 		if l == nil || l.sub != s {
 			continue
 		}
-		for di := l.first; di != 0; di = m.store.deliveries.at(di).next {
-			d := m.store.deliveries.at(di)
+		for di := l.first; di != 0; di = m.store.deliveries.At(di).next {
+			d := m.store.deliveries.At(di)
 			id := m.store.groupCode(d.message) >> 1
 			if d.flags&deliveryGrouped == 0 {
 				if id != 0 && m.store.excluded[di].n == 0 {
@@ -69,15 +71,15 @@ func (m *Machine) verifyGroups(s *subscription) error {
 			g.stored != (g.owner != 0) {
 			return fmt.Errorf("group %x: %+v, %d are held", id, *g, count[id])
 		}
-		if g.listedIn != nil && g.listedIn.heap[g.places[0]-1] != g || g.listedIn == nil && g.first != 0 && g.held == 0 {
+		if g.listedIn != nil && g.listedIn.Items[g.heapIndex[0]-1] != g || g.listedIn == nil && g.first != 0 && g.held == 0 {
 			return fmt.Errorf("group %x isn't in its place: %+v", id, *g)
 		}
 		if g.owner != 0 {
 			known++
 		}
 	}
-	if known != len(gs.byAge.heap) {
-		return fmt.Errorf("%d groups have a key, but the counter is %d", known, len(gs.byAge.heap))
+	if known != len(gs.byAge.Items) {
+		return fmt.Errorf("%d groups have a key, but the counter is %d", known, len(gs.byAge.Items))
 	}
 	return m.verifyGroupIndex(s)
 }
@@ -94,7 +96,7 @@ func (m *Machine) verifyGroupIndex(s *subscription) error {
 			continue
 		}
 		g := gs.byID[m.store.groupCode(mi)>>1]
-		if g == nil || !slices.Contains(g.waiting.numbers, seq) || order(g.first) > order(seq) {
+		if g == nil || !slices.Contains(g.waiting.numbers, seq) || seqnum.Order(g.first) > seqnum.Order(seq) {
 			return fmt.Errorf("message %x (group %x) is waiting but not indexed", seq, m.store.groupCode(mi)>>1)
 		}
 	}
@@ -107,7 +109,7 @@ func (m *Machine) verifyGroupsKnown() error {
 	for _, a := range m.addresses.byInc {
 		for _, s := range append([]*subscription{a.queue}, a.subs...) {
 			if s.groups != nil {
-				n += len(s.groups.byAge.heap)
+				n += len(s.groups.byAge.Items)
 			}
 		}
 	}

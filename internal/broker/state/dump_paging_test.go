@@ -14,7 +14,7 @@ func (b *testBroker) trim(m *Machine) {
 
 func (m *Machine) pageAllIn() {
 	for _, i := range m.store.pager.pageAt {
-		m.store.pager.pageIn(m.store, m.store.pager.pages.at(i))
+		m.store.pager.pageIn(m.store, m.store.pager.pages.At(i))
 	}
 }
 
@@ -42,20 +42,20 @@ func (m *Machine) verifyCache() error {
 	st := m.store
 	pins := make(map[uint32]uint32)
 	for mi := range st.valueHashes {
-		pins[st.messages.at(mi).chunk]++
+		pins[st.messages.At(mi).chunk]++
 	}
 	for key := range st.deliveryAt {
-		pins[st.messages.at(key.message).chunk]++
+		pins[st.messages.At(key.message).chunk]++
 	}
 	var want chunkCache
 	for key, c := range st.chunkAt {
-		k := st.chunks.at(c)
+		k := st.chunks.At(c)
 		before := k.weight
 		for _, mi := range k.message {
 			if mi == 0 {
 				continue
 			}
-			if st.weigh(mi); !m.addresses.bySlot[key.address].topic && st.messages.at(mi).delivery != 0 {
+			if st.weigh(mi); !m.addresses.bySlot[key.address].topic && st.messages.At(mi).delivery != 0 {
 				pins[c]++
 			}
 		}
@@ -69,7 +69,7 @@ func (m *Machine) verifyCache() error {
 		}
 	}
 	listed := 0
-	for c := st.cache.oldest; c != 0; c = st.chunks.at(c).newer {
+	for c := st.cache.oldest; c != 0; c = st.chunks.At(c).newer {
 		listed++
 	}
 	if want.count != st.cache.count || want.count != listed || want.weight != st.cache.weight || st.pager.weight != 0 {

@@ -38,15 +38,15 @@ func (m *Machine) verifyStates(s *subscription) error {
 		}
 		di := m.store.deliveryOf(s, mi)
 		fresh := di == 0 && (s.slot == 0 || seq >= s.priority(seq).cursor)
-		if fresh || di != 0 && m.store.deliveries.at(di).flags&deliverySkipped == 0 {
-			bytes += uint64(m.store.messages.at(mi).size & sizeMask)
+		if fresh || di != 0 && m.store.deliveries.At(di).flags&deliverySkipped == 0 {
+			bytes += uint64(m.store.messages.At(mi).size & sizeMask)
 		}
 		if di == 0 {
 			continue
 		}
-		switch d := m.store.deliveries.at(di); {
+		switch d := m.store.deliveries.At(di); {
 		case d.link != 0:
-			held += uint64(m.store.messages.at(mi).size & sizeMask)
+			held += uint64(m.store.messages.At(mi).size & sizeMask)
 		case d.flags&deliveryDelayed == 0:
 		case d.gen != s.purgeGen:
 			return fmt.Errorf("message %x was purged and is still delayed", seq)
@@ -77,7 +77,7 @@ func (m *Machine) verifyStored(a *address) error {
 			continue
 		}
 		sum, keyed := m.store.storedValue(a, mi)
-		outdated := m.store.messages.at(mi).size&flagOutdated != 0
+		outdated := m.store.messages.At(mi).size&flagOutdated != 0
 		if keyed && !outdated && m.store.newest[valueKey{a.slot, sum}] != mi || outdated && !m.store.isHeld(mi) {
 			return fmt.Errorf("message %x is not the last of its value", seq)
 		}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 )
 
 // dump prints everything that determines a machine's future behaviour, in a fixed order, so that two machines
@@ -34,7 +35,7 @@ func (m *Machine) dump() string {
 		p("node %d epoch %d last %d nonce %x level %d reports %v disk %s memory %d parts %d %x", id, n.epoch, n.last, n.nonce, n.level,
 			n.reports, n.disk, n.memory, n.parts.command, n.parts.data)
 	}
-	p("capacity %+v, %d chunks of weight %d may be paged", m.RoomInfo(), m.store.cache.count+m.store.pager.pages.live(),
+	p("capacity %+v, %d chunks of weight %d may be paged", m.RoomInfo(), m.store.cache.count+m.store.pager.pages.Len(),
 		m.store.cache.weight+m.store.pager.weight)
 	m.pageAllIn()
 	p("capacity %+v kept %d parts %d", m.RoomInfo(), m.totals.recordBytes, m.totals.partBytes)
@@ -99,7 +100,7 @@ func (m *Machine) dump() string {
 	m.dumpBranches(p)
 	m.dumpSessions(p)
 	m.dumpQueues(p)
-	p("grace %d retain %d", m.sessions.grace.next(), m.sessions.retain.next())
+	p("grace %d retain %d", m.sessions.grace.Next(), m.sessions.retain.Next())
 	for _, l := range m.links.returning {
 		p("ending %x", l.id)
 	}
@@ -111,7 +112,7 @@ func (m *Machine) dump() string {
 	}
 	p("reserved %v", m.branches.reserved)
 	touched := slices.Clone(m.addresses.toDispatch)
-	slices.SortFunc(touched, func(a, b *subscription) int { return compare(a.id, b.id) })
+	slices.SortFunc(touched, func(a, b *subscription) int { return cmp.Compare(a.id, b.id) })
 	for _, s := range touched {
 		p("touched %x", s.id)
 	}
@@ -128,9 +129,9 @@ func (m *Machine) dumpWindows(p func(string, ...any)) {
 	}
 	for _, user := range sortedKeys(m.senders.lostOf) {
 		of := m.senders.lostOf[user]
-		p("lost of %s %d, first %x", user, len(of.heap), of.heap[0].id)
+		p("lost of %s %d, first %x", user, len(of.Items), of.Items[0].id)
 	}
-	p("lost %d next %d", len(m.senders.lost.heap), m.senders.lost.next())
+	p("lost %d next %d", len(m.senders.lost.Items), m.senders.lost.Next())
 }
 
 func (m *Machine) dumpSessions(p func(string, ...any)) {
@@ -197,7 +198,7 @@ func (m *Machine) dumpSessions(p func(string, ...any)) {
 func numbers(a *address) iter.Seq[uint64] {
 	return func(yield func(uint64) bool) {
 		for _, next := range a.nextSeq {
-			for seq := firstOf(next); seq < next; seq++ {
+			for seq := seqnum.FirstOf(next); seq < next; seq++ {
 				if !yield(seq) {
 					return
 				}
@@ -217,7 +218,7 @@ func (m *Machine) dumpQueues(p func(string, ...any)) {
 			p("temporary of %x by %d until %d", owner, t.creatorLink, t.lifetime)
 			if x := t.absent; x != nil {
 				p("  waits for %v until %d with %d, next %d", x.key, x.until, len(x.addresses),
-					m.addresses.absent.due.next())
+					m.addresses.absent.due.Next())
 			}
 			for _, x := range t.senders {
 				p("  from %x %d", x.conn.id, x.number)
@@ -270,15 +271,15 @@ func (m *Machine) dumpQueues(p func(string, ...any)) {
 		if f := l.filter; f != nil {
 			p("  selector %x scan %d matched %v", f.encoded, f.scan, m.validMatched(l))
 		}
-		for di := l.first; di != 0; di = m.store.deliveries.at(di).next {
-			p("  holds %d", m.store.messages.at(m.store.deliveries.at(di).message).seq)
+		for di := l.first; di != 0; di = m.store.deliveries.At(di).next {
+			p("  holds %d", m.store.messages.At(m.store.deliveries.At(di).message).seq)
 		}
 	}
 }
 
 func (m *Machine) dumpMessage(p func(string, ...any), mi uint32) {
-	c := m.store.messages.at(mi)
-	if at := m.store.messages.at(mi).arrival; at.stored() {
+	c := m.store.messages.At(mi)
+	if at := m.store.messages.At(mi).arrival; at.stored() {
 		p("  arrived %d", at.second())
 	}
 	p("  message %d expires %d due %d size %d flags %x overlay %x moved %v", c.seq, m.store.expiresAt(mi),
@@ -298,7 +299,7 @@ func (m *Machine) dumpMessage(p func(string, ...any), mi uint32) {
 }
 
 func (m *Machine) dumpDelivery(p func(string, ...any), di uint32) {
-	d := m.store.deliveries.at(di)
+	d := m.store.deliveries.At(di)
 	var link uint64
 	if d.link != 0 {
 		link = m.links.bySlot[d.link].id
@@ -307,11 +308,11 @@ func (m *Machine) dumpDelivery(p func(string, ...any), di uint32) {
 		link, d.order, d.announced, d.attempt, d.count,
 		d.failures, d.gen, d.flags&storedFlags, m.store.excluded[di], m.store.subOverlays[di])
 	if t := m.store.backoffs[di]; t != 0 {
-		p("    back-off until %d", m.store.timers.at(t).at)
+		p("    back-off until %d", m.store.timers.At(t).at)
 	}
 }
 
-func sorted(h seqHeap) []uint64 {
+func sorted(h seqnum.Heap) []uint64 {
 	all := slices.Clone([]uint64(h))
 	slices.Sort(all)
 	return all
@@ -338,7 +339,7 @@ func (m *Machine) purgedNumbers(s *subscription) (all [][]uint64) {
 			if mi == 0 || m.store.deliveryOf(s, mi) == 0 {
 				return true
 			}
-			d := m.store.deliveries.at(m.store.deliveryOf(s, mi))
+			d := m.store.deliveries.At(m.store.deliveryOf(s, mi))
 			return d.link != 0 || d.gen != x.gen || d.flags&deliveryDelayed != 0
 		}))
 		all = append(all, append([]uint64{uint64(x.gen)}, numbers...))
@@ -372,7 +373,7 @@ func (m *Machine) verify() error {
 		}
 		total += n
 	}
-	if live := m.store.messages.live(); live != total {
+	if live := m.store.messages.Len(); live != total {
 		return fmt.Errorf("%d messages in the slab, %d in queues", live, total)
 	}
 	if err := m.verifyByteTotals(); err != nil {
@@ -383,20 +384,19 @@ func (m *Machine) verify() error {
 	}
 	used := 0
 	for i := range m.store.overlays {
-		if m.store.messages.at(i).size&flagOverlay == 0 {
+		if m.store.messages.At(i).size&flagOverlay == 0 {
 			return fmt.Errorf("overlay of message %d without its flag", i)
 		}
 	}
-	for _, b := range m.store.chunks.blocks {
-		for i := 0; b != nil && i < slabSize; i++ {
-			used += int(b.values[i].used)
-		}
+	for _, c := range m.store.chunkAt {
+		used += int(m.store.chunks.At(c).used)
 	}
 	if err := cmp.Or(m.verifyBodyRefs(), m.verifyCache()); err != nil {
 		return err
 	}
-	if used != total {
-		return fmt.Errorf("%d messages in chunks, %d in queues", used, total)
+	if used != total || len(m.store.chunkAt) != m.store.chunks.Len() {
+		return fmt.Errorf("%d messages in %d of %d chunks, %d in queues", used, len(m.store.chunkAt),
+			m.store.chunks.Len(), total)
 	}
 	if err := cmp.Or(m.verifyExpiries(), m.verifyQueueRules()); err != nil {
 		return err
@@ -509,7 +509,7 @@ func (m *Machine) verifyQueue(q *address) (total int, err error) {
 	}
 	for _, x := range s.restricted {
 		places[x.seq]++
-		if e := m.store.excluded[m.store.messages.at(m.store.find(q, x.seq)).delivery]; e != x.excluded || e.n == 0 {
+		if e := m.store.excluded[m.store.messages.At(m.store.find(q, x.seq)).delivery]; e != x.excluded || e.n == 0 {
 			return 0, fmt.Errorf("message %d excludes %v, but its copy in restricted is %v", x.seq, e, x.excluded)
 		}
 	}
@@ -537,7 +537,7 @@ func (m *Machine) verifyQueue(q *address) (total int, err error) {
 			continue
 		}
 		total++
-		p := m.store.messages.at(mi)
+		p := m.store.messages.At(mi)
 		bytes += uint64(p.size & sizeMask)
 		if p.created() != 0 || p.seq != seq || p.address != q.slot {
 			return 0, fmt.Errorf("message %d: %+v", seq, *p)
@@ -552,7 +552,7 @@ func (m *Machine) verifyQueue(q *address) (total int, err error) {
 			}
 			continue
 		}
-		d := m.store.deliveries.at(p.delivery)
+		d := m.store.deliveries.At(p.delivery)
 		if d.message != mi || d.flags&(deliveryGone|deliveryDirty|deliveryMarked) != 0 {
 			return 0, fmt.Errorf("message %d: delivery %+v", seq, *d)
 		}
@@ -593,8 +593,8 @@ func (m *Machine) verifyQueue(q *address) (total int, err error) {
 			continue
 		}
 		n := uint32(0)
-		for di, before := l.first, uint32(0); di != 0; di, before = m.store.deliveries.at(di).next, di {
-			d := m.store.deliveries.at(di)
+		for di, before := l.first, uint32(0); di != 0; di, before = m.store.deliveries.At(di).next, di {
+			d := m.store.deliveries.At(di)
 			if d.prev != before || d.link != l.slot {
 				return 0, fmt.Errorf("link %x: its list is broken", l.id)
 			}

@@ -38,7 +38,7 @@ func (m *Machine) dumpTopic(p func(string, ...any), a *address) {
 			continue
 		}
 		m.dumpMessage(p, mi)
-		p("   pending %d", m.store.messages.at(mi).delivery)
+		p("   pending %d", m.store.messages.At(mi).delivery)
 		for _, s := range a.subs {
 			if di := m.store.deliveryOf(s, mi); di != 0 && !s.deleting {
 				p("   of %x", s.id)
@@ -79,7 +79,7 @@ func (m *Machine) verifyTopic(a *address) (total int, err error) {
 			continue
 		}
 		total++
-		p := m.store.messages.at(mi)
+		p := m.store.messages.At(mi)
 		bytes += uint64(p.size & sizeMask)
 		if p.created() != 0 || p.seq != seq || p.address != a.slot {
 			return 0, fmt.Errorf("message %x: %+v", seq, *p)
@@ -105,11 +105,11 @@ func (m *Machine) verifySubscription(s *subscription, pending map[uint64]uint32)
 			continue
 		}
 		refs++
-		for di, before := l.first, uint32(0); di != 0; di, before = m.store.deliveries.at(di).next, di {
-			if d := m.store.deliveries.at(di); d.prev != before || d.link != l.slot {
+		for di, before := l.first, uint32(0); di != 0; di, before = m.store.deliveries.At(di).next, di {
+			if d := m.store.deliveries.At(di); d.prev != before || d.link != l.slot {
 				return fmt.Errorf("link %x: its list is broken", l.id)
 			}
-			places[m.store.messages.at(m.store.deliveries.at(di).message).seq]++
+			places[m.store.messages.At(m.store.deliveries.At(di).message).seq]++
 			held++
 		}
 	}
@@ -148,7 +148,7 @@ func (m *Machine) verifySubscription(s *subscription, pending map[uint64]uint32)
 		if mi != 0 {
 			di = m.store.deliveryOf(s, mi)
 		}
-		switch mark := di != 0 && m.store.deliveries.at(di).flags&deliverySkipped != 0; {
+		switch mark := di != 0 && m.store.deliveries.At(di).flags&deliverySkipped != 0; {
 		case mi == 0 || mark:
 			if unread {
 				taken[at]++
@@ -160,14 +160,14 @@ func (m *Machine) verifySubscription(s *subscription, pending map[uint64]uint32)
 				deliveries++
 				left++
 			}
-		case di != 0 && m.store.deliveries.at(di).flags&deliveryDelayed != 0:
+		case di != 0 && m.store.deliveries.At(di).flags&deliveryDelayed != 0:
 			deliveries++
 			left++
 			pending[seq]++
 			if unread {
 				taken[at]++
 			}
-			if !s.deleting && m.store.deliveries.at(di).gen == s.purgeGen {
+			if !s.deleting && m.store.deliveries.At(di).gen == s.purgeGen {
 				delayed++
 			}
 			if places[seq] != 0 {
@@ -212,13 +212,13 @@ func (m *Machine) verifySubscription(s *subscription, pending map[uint64]uint32)
 
 // verifyExpiries checks the timer heaps, and that every timer is in one unless a link holds its message.
 func (m *Machine) verifyExpiries() error {
-	if n := m.store.timers.live(); n < len(m.store.expiries[0])+len(m.store.expiries[1]) {
+	if n := m.store.timers.Len(); n < len(m.store.expiries[0])+len(m.store.expiries[1]) {
 		return fmt.Errorf("%d timers, %d and %d in the heaps", n, len(m.store.expiries[0]), len(m.store.expiries[1]))
 	}
 	for which, h := range m.store.expiries {
 		for i, t := range h {
-			x := m.store.timers.at(t)
-			owner := m.store.messages.at(x.message).timer
+			x := m.store.timers.At(t)
+			owner := m.store.messages.At(x.message).timer
 			if x.delivery != 0 {
 				owner = m.store.backoffs[x.delivery]
 			}
@@ -230,13 +230,13 @@ func (m *Machine) verifyExpiries() error {
 	for _, a := range m.addresses.byInc {
 		for seq := range numbers(a) {
 			mi := m.store.find(a, seq)
-			if mi == 0 || a.deleting || m.store.messages.at(mi).timer == 0 ||
-				m.store.timers.at(m.store.messages.at(mi).timer).heapIndex != 0 {
+			if mi == 0 || a.deleting || m.store.messages.At(mi).timer == 0 ||
+				m.store.timers.At(m.store.messages.At(mi).timer).heapIndex != 0 {
 				continue
 			}
 			held := false
 			for _, s := range append([]*subscription{a.queue}, a.subs...) {
-				if di := m.store.deliveryOf(s, mi); di != 0 && (m.store.deliveries.at(di).link != 0 || s.deleting) || s.deleting {
+				if di := m.store.deliveryOf(s, mi); di != 0 && (m.store.deliveries.At(di).link != 0 || s.deleting) || s.deleting {
 					held = true
 				}
 			}

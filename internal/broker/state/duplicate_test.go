@@ -247,7 +247,7 @@ func TestDuplicateWindowEdges(t *testing.T) {
 	b.policy("q", number(command.DuplicateIDs, 0))
 	p.sendOnce("q", "6", "6")
 	b.tick(0)
-	if _, ok := b.m.Duplicates("q"); b.m.duplicates.ids.live() != 0 || !ok {
+	if _, ok := b.m.Duplicates("q"); b.m.duplicates.ids.Len() != 0 || !ok {
 		t.Fatal("ids are left")
 	}
 	b.wantDuplicates(6)
@@ -333,7 +333,7 @@ func TestDuplicatesAreCleared(t *testing.T) {
 	if e := b.one(command.EffectQueue); e.Number != 40 || e.Refusal != nil {
 		t.Fatalf("%+v", e)
 	}
-	if b.m.duplicates.ids.live() == 0 {
+	if b.m.duplicates.ids.Len() == 0 {
 		t.Fatal("all IDs were removed at once")
 	}
 	fill()

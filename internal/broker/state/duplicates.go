@@ -1,9 +1,13 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
+	"github.com/oncemq/oncemq/internal/broker/state/slab"
+	"github.com/oncemq/oncemq/internal/broker/state/timers"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 	"github.com/oncemq/oncemq/internal/varint"
 )
@@ -17,16 +21,16 @@ type duplicateTable struct {
 	policies  *policyTable
 	addresses *addressTable
 
-	ids        slab[duplicateID]
+	ids        slab.Slab[duplicateID]
 	newest     map[idHash]uint32  // the newest ID with each hash
 	windows    []*duplicateWindow // by slot; slot 0 is unused, and free slots are nil
 	free       []uint32
-	byName     map[string]*duplicateWindow // by address name, without cleared windows
-	lastID     uint64                      // ID of the newest window, which is also the number of windows ever created
-	due        timers[*duplicateWindow]    // ordered by when their oldest ID must be forgotten
-	idle       timers[*duplicateWindow]    // ordered by when they last stored an ID
-	maxWindows int                         // limit on the addresses that remember IDs
-	checked    []checkedID                 // scratch
+	byName     map[string]*duplicateWindow   // by address name, without cleared windows
+	lastID     uint64                        // ID of the newest window, which is also the number of windows ever created
+	due        timers.Heap[*duplicateWindow] // ordered by when their oldest ID must be forgotten
+	idle       timers.Heap[*duplicateWindow] // ordered by when they last stored an ID
+	maxWindows int                           // limit on the addresses that remember IDs
+	checked    []checkedID                   // scratch
 
 	dirty dirtyDuplicates
 }
@@ -81,7 +85,7 @@ const (
 
 func (w *duplicateWindow) count() uint64 { return w.next - w.from }
 
-func (w *duplicateWindow) moment(which int) int64 {
+func (w *duplicateWindow) HeapKey(which int) int64 {
 	switch {
 	case w.count() == 0 || w.deleting && which == 1:
 		return 0
@@ -94,8 +98,8 @@ func (w *duplicateWindow) moment(which int) int64 {
 	return at + (forgetEvery-at%forgetEvery)%forgetEvery
 }
 
-func (w *duplicateWindow) before(other *duplicateWindow) bool { return w.id < other.id }
-func (w *duplicateWindow) place(which int) *int               { return &w.timer[which] }
+func (w *duplicateWindow) Before(other *duplicateWindow) bool { return w.id < other.id }
+func (w *duplicateWindow) HeapIndex(which int) *int           { return &w.timer[which] }
 
 // remembers reports whether an ID with that hash is remembered. It checks the age against r, because an expired
 // ID may not have been removed yet.
@@ -104,7 +108,7 @@ func (dt *duplicateTable) remembers(sum idHash, r *rules) bool {
 	if i == 0 {
 		return false
 	}
-	x := dt.ids.at(i)
+	x := dt.ids.At(i)
 	return !dt.windows[x.window].deleting && dt.cluster.wall.steady()-x.at < int64(r.duplicateRetention)
 }
 
@@ -138,14 +142,7 @@ func (dt *duplicateTable) rememberID(a *address, id checkedID) {
 
 // addDuplicates registers a new or loaded window.
 func (dt *duplicateTable) addDuplicates(w *duplicateWindow) {
-	if n := len(dt.free); n > 0 {
-		w.slot = dt.free[n-1]
-		dt.free = dt.free[:n-1]
-		dt.windows[w.slot] = w
-	} else {
-		w.slot = uint32(len(dt.windows))
-		dt.windows = append(dt.windows, w)
-	}
+	w.slot = takeSlot(&dt.windows, &dt.free, w)
 	if !w.deleting {
 		dt.byName[w.name] = w
 		dt.applyRules(w)
@@ -176,14 +173,14 @@ func (dt *duplicateTable) applyRulesToAll() {
 
 // appendID adds an ID to the end of its window.
 func (dt *duplicateTable) appendID(w *duplicateWindow, id duplicateID) {
-	i := dt.ids.alloc()
+	i := dt.ids.Alloc()
 	id.window = w.slot
-	*dt.ids.at(i) = id
+	*dt.ids.At(i) = id
 	dt.newest[id.hash] = i
 	if w.last == 0 {
 		w.first, w.oldestAt = i, id.at
 	} else {
-		dt.ids.at(w.last).next = i
+		dt.ids.At(w.last).next = i
 	}
 	w.last, w.newestAt = i, id.at
 	w.next++
@@ -191,8 +188,8 @@ func (dt *duplicateTable) appendID(w *duplicateWindow, id duplicateID) {
 
 // reindex updates a window's timers, and removes the window if it is empty.
 func (dt *duplicateTable) reindex(w *duplicateWindow) {
-	dt.due.update(w, w.gone)
-	dt.idle.update(w, w.gone)
+	dt.due.Update(w, w.gone)
+	dt.idle.Update(w, w.gone)
 	if w.count() > 0 || w.gone {
 		return
 	}
@@ -239,17 +236,17 @@ func (dt *duplicateTable) duplicateBytes() uint64 {
 	if !dt.cluster.since(command.Level3) {
 		each = oldDuplicateCost
 	}
-	return uint64(dt.ids.live())*each + uint64(len(dt.windows)-1-len(dt.free))*duplicateWindowCost
+	return uint64(dt.ids.Len())*each + uint64(len(dt.windows)-1-len(dt.free))*duplicateWindowCost
 }
 
 // evictIDs forgets up to n IDs to get back within the budget. It prefers IDs that are due anyway. Otherwise it
 // takes the oldest IDs of the address that has gone longest without storing one.
 func (dt *duplicateTable) evictIDs(n int) {
-	if dt.due.next() <= dt.cluster.wall.steady() {
-		dt.forgetOld(dt.due.heap[0], n)
+	if dt.due.Next() <= dt.cluster.wall.steady() {
+		dt.forgetOld(dt.due.Items[0], n)
 		return
 	}
-	w := dt.idle.heap[0]
+	w := dt.idle.Items[0]
 	from := w.from
 	for ; n > 0 && w.count() > 0 && dt.overBudget(); n-- {
 		dt.forgetFirst(w)
@@ -260,8 +257,8 @@ func (dt *duplicateTable) evictIDs(n int) {
 
 // forgetDuplicates forgets the IDs that are due or over the budget, until entry.steps reaches limit.
 func (dt *duplicateTable) forgetDuplicates(limit int) {
-	for dt.entry.steps < limit && dt.due.next() <= dt.cluster.wall.steady() {
-		dt.forgetOld(dt.due.heap[0], limit-dt.entry.steps)
+	for dt.entry.steps < limit && dt.due.Next() <= dt.cluster.wall.steady() {
+		dt.forgetOld(dt.due.Items[0], limit-dt.entry.steps)
 	}
 	for dt.entry.steps < limit && dt.overBudget() {
 		dt.evictIDs(limit - dt.entry.steps)
@@ -271,11 +268,11 @@ func (dt *duplicateTable) forgetDuplicates(limit int) {
 // forgetFirst removes a window's oldest ID from memory. The caller deletes its key with deleteForgotten.
 func (dt *duplicateTable) forgetFirst(w *duplicateWindow) {
 	i := w.first
-	x := *dt.ids.at(i)
+	x := *dt.ids.At(i)
 	if dt.newest[x.hash] == i {
 		delete(dt.newest, x.hash)
 	}
-	dt.ids.release(i)
+	dt.ids.Release(i)
 	if w.firstUnwritten == i {
 		w.firstUnwritten = x.next
 	}
@@ -283,7 +280,7 @@ func (dt *duplicateTable) forgetFirst(w *duplicateWindow) {
 	if w.first = x.next; w.first == 0 {
 		w.last = 0
 	} else {
-		w.oldestAt = dt.ids.at(w.first).at
+		w.oldestAt = dt.ids.At(w.first).at
 	}
 	dt.entry.steps++
 }
@@ -293,11 +290,11 @@ func (dt *duplicateTable) forgetFirst(w *duplicateWindow) {
 func (dt *duplicateTable) deleteForgotten(w *duplicateWindow, from uint64) {
 	to := min(w.from, w.writtenTo)
 	if to >= from+minRun {
-		dt.writer.deleteRange(appendNumberedKey(nil, dt.writer.group, keyDuplicateID, w.id, from),
-			appendNumberedKey(nil, dt.writer.group, keyDuplicateID, w.id, to))
+		dt.writer.deleteRange(keys.AppendNumbered(nil, dt.writer.group, keys.DuplicateID, w.id, from),
+			keys.AppendNumbered(nil, dt.writer.group, keys.DuplicateID, w.id, to))
 	} else {
 		for ; from < to; from++ {
-			dt.writer.deleteNumbered(keyDuplicateID, w.id, from)
+			dt.writer.deleteNumbered(keys.DuplicateID, w.id, from)
 		}
 	}
 	dt.reindex(w)
@@ -317,16 +314,16 @@ func (w *duplicateWindow) encode(dst []byte) []byte {
 func (dt *duplicateTable) flushDuplicates() {
 	d := &dt.dirty
 	for _, w := range d.duplicates {
-		dt.writer.write(&w.persistence, appendIDKey(dt.writer.keyBuf[:0], dt.writer.group, keyDuplicates, w.id), w.encode)
+		dt.writer.write(&w.persistence, dt.writer.idKey(keys.Duplicates, w.id), w.encode)
 	}
 	for _, w := range d.remembered {
 		for i, number := w.firstUnwritten, max(w.from, w.writtenTo); i != 0; number++ {
-			x := dt.ids.at(i)
+			x := dt.ids.At(i)
 			dt.writer.valueBuf = append(putInt(dt.writer.valueBuf[:0], x.at), x.hash[:]...)
 			if mutant.On(mutant.DuplicateForgotten) {
 				dt.writer.valueBuf[len(dt.writer.valueBuf)-1]++
 			}
-			dt.writer.keyBuf = appendNumberedKey(dt.writer.keyBuf[:0], dt.writer.group, keyDuplicateID, w.id, number)
+			dt.writer.keyBuf = keys.AppendNumbered(dt.writer.keyBuf[:0], dt.writer.group, keys.DuplicateID, w.id, number)
 			dt.writer.insert(dt.writer.keyBuf, dt.writer.valueBuf)
 			i = x.next
 		}
@@ -337,14 +334,15 @@ func (dt *duplicateTable) flushDuplicates() {
 
 func (m *loader) duplicateRecord(kind byte, k, v *varint.Reader) error {
 	id := k.BigEndian64()
-	if kind == keyDuplicates {
+	if kind == keys.Duplicates {
 		m.duplicates.addDuplicates(&duplicateWindow{
 			persistence: persistence{stored: true}, id: id, deleting: v.Byte()&1 != 0, name: v.Text(),
 		})
 		return nil
 	}
 	windows := m.duplicates.windows[1:] // sorted, because they are loaded in order of ID
-	at, found := slices.BinarySearchFunc(windows, id, func(w *duplicateWindow, id uint64) int { return compare(w.id, id) })
+	at, found := slices.BinarySearchFunc(windows, id,
+		func(w *duplicateWindow, id uint64) int { return cmp.Compare(w.id, id) })
 	if !found {
 		return missing("the address's list of duplicate ids")
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 )
 
 // This file encodes the values of stored records, and load.go decodes them. docs/format/state.md specifies the
@@ -113,7 +114,7 @@ func (a *address) encodePosition(dst []byte) []byte {
 	s := a.queue
 	dst = putUint(dst, uint64(len(a.nextSeq)))
 	for _, next := range a.nextSeq {
-		dst = putUint(append(dst, byte(next>>counterBits)), next&counterMask)
+		dst = putUint(append(dst, byte(next>>seqnum.CounterBits)), next&seqnum.CounterMask)
 	}
 	return s.encodePosition(dst)
 }
@@ -128,14 +129,14 @@ func (s *subscription) encodePosition(dst []byte) []byte {
 	for i := range s.priorities {
 		pr := &s.priorities[i]
 		for _, n := range [...]uint64{pr.cursor, pr.purgeFrom, pr.purgeTo} {
-			dst = putUint(dst, n&counterMask)
+			dst = putUint(dst, n&seqnum.CounterMask)
 		}
 		dst = putUint(dst, pr.taken)
 	}
 	if gs := s.groups; gs != nil {
 		dst = putUint(dst, gs.lastAssignment)
 		for i := range s.priorities {
-			dst = putUint(dst, max(gs.scan[i], s.priorities[i].cursor)&counterMask)
+			dst = putUint(dst, max(gs.scan[i], s.priorities[i].cursor)&seqnum.CounterMask)
 		}
 	}
 	return dst
@@ -191,7 +192,7 @@ func (l *link) encodeCredit(dst []byte) []byte {
 	dst = putInt(dst, l.settleBy)
 	if l.filter != nil {
 		for _, scan := range l.filter.scan {
-			dst = putUint(dst, scan&counterMask)
+			dst = putUint(dst, scan&seqnum.CounterMask)
 		}
 	}
 	return dst

@@ -85,7 +85,7 @@ func (ep *endpoints) resume(l *link, c *command.LinkOpen) []command.Resumed {
 		}
 		if di := ep.store.held(l, u.Ref); di != 0 && u.Incarnation == l.sub.address.inc {
 			r.State = command.StillHeld
-			d := ep.store.deliveries.at(di)
+			d := ep.store.deliveries.At(di)
 			d.flags |= deliverySeen | deliveryMarked
 			d.announced = 0
 			ep.store.markDelivery(di)
@@ -105,8 +105,8 @@ func (ep *endpoints) resume(l *link, c *command.LinkOpen) []command.Resumed {
 // sendUnseen sends the link's deliveries again, except for those that resume has marked. The client's unsettled
 // map proves that it never received them (amqp-extensions.md).
 func (ep *endpoints) sendUnseen(l *link) {
-	for di := l.first; di != 0; di = ep.store.deliveries.at(di).next {
-		if d := ep.store.deliveries.at(di); d.flags&deliveryMarked != 0 {
+	for di := l.first; di != 0; di = ep.store.deliveries.At(di).next {
+		if d := ep.store.deliveries.At(di); d.flags&deliveryMarked != 0 {
 			d.flags &^= deliveryMarked
 			continue
 		}

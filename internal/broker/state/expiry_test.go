@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
 )
 
 // A waiting message is removed and counted when it expires. A held one can still be settled, and expires if it
@@ -54,8 +55,8 @@ func TestExpiry(t *testing.T) {
 	if got := b.delivered(); len(got) != 1 {
 		t.Errorf("left are %q", got)
 	}
-	if b.m.store.timers.live() != 0 {
-		t.Errorf("%d timers are left", b.m.store.timers.live())
+	if b.m.store.timers.Len() != 0 {
+		t.Errorf("%d timers are left", b.m.store.timers.Len())
 	}
 }
 
@@ -73,19 +74,19 @@ func TestExpiryManyAtOnce(t *testing.T) {
 	}
 	b.wall += 1000 // all expire, but the next entries are not ticks
 	p.send("other", "small work")
-	if gone := 201 - b.m.store.messages.live(); gone == 0 || gone > b.m.entry.minSteps/2 { // ticks do most of the work
+	if gone := 201 - b.m.store.messages.Len(); gone == 0 || gone > b.m.entry.minSteps/2 { // ticks do most of the work
 		t.Fatalf("%d expired in an entry that others wait for", gone)
 	}
 	p.receiver(1, "q", 100)
-	if b.m.store.messages.live() == 1 {
+	if b.m.store.messages.Len() == 1 {
 		t.Fatal("all have expired within an entry")
 	}
 	if got := b.delivered(); len(got) != 0 {
 		t.Fatalf("expired messages were delivered: %q", got)
 	}
-	for i := 0; b.m.store.messages.live() > 1; i++ {
+	for i := 0; b.m.store.messages.Len() > 1; i++ {
 		if i > 20 {
-			t.Fatalf("%d are left", b.m.store.messages.live())
+			t.Fatalf("%d are left", b.m.store.messages.Len())
 		}
 		b.system(&command.Tick{})
 	}
@@ -160,7 +161,7 @@ func TestCheckBodiesOfATopic(t *testing.T) {
 	}
 	b.wantStored()
 	for k := range b.disk.kv {
-		if k[2] == keyBody {
+		if k[2] == keys.Body {
 			t.Errorf("a body is left: %x", k)
 		}
 	}

@@ -1,6 +1,10 @@
 package state
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
+)
 
 // flush writes the entry's changes: first the deletions, then the new values, then the clock record with the
 // digest. The digest depends on this order, so the order must never change.
@@ -48,10 +52,10 @@ func (m *Machine) flushClock() {
 	}
 	v = putInt(putUint(v, m.cluster.wall.sets), m.cluster.wall.shift)
 	v = m.appendNext(v)
-	m.writer.keyBuf = appendKey(m.writer.keyBuf[:0], m.writer.group, keyClock)
-	m.writer.sum(opPut, m.writer.keyBuf, v)
+	key := m.writer.key(keys.Clock)
+	m.writer.sum(opPut, key, v)
 	m.writer.digest = m.writer.hash.Sum64()
 	v = binary.BigEndian.AppendUint64(v, m.writer.digest)
-	m.writer.out.Put(m.writer.keyBuf, v)
+	m.writer.out.Put(key, v)
 	m.writer.valueBuf = v
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	"github.com/oncemq/oncemq/internal/message/selector"
 )
 
@@ -77,7 +78,7 @@ func TestHeadInMemory(t *testing.T) {
 		for j := range b {
 			b[j] = byte(r.Uint32())
 		}
-		mi := m.store.messages.alloc()
+		mi := m.store.messages.Alloc()
 		m.store.keepHead(mi, b, uint32(i%2*i))
 		if got := m.store.groupCode(mi); len(b) > 0 && got != uint32(i%2*i) {
 			t.Fatalf("group %d of head %d", got, i)
@@ -85,7 +86,7 @@ func TestHeadInMemory(t *testing.T) {
 		kept[mi] = b
 		if i%3 == 0 {
 			for other := range kept {
-				m.store.forgetHead(m.store.messages.at(other))
+				m.store.forgetHead(m.store.messages.At(other))
 				delete(kept, other)
 				break
 			}
@@ -95,9 +96,9 @@ func TestHeadInMemory(t *testing.T) {
 		if got := m.store.head([]byte("x"), mi); string(got) != "x"+string(want) {
 			t.Fatalf("%x, want %x", got, want)
 		}
-		m.store.forgetHead(m.store.messages.at(mi))
+		m.store.forgetHead(m.store.messages.At(mi))
 	}
-	if n := m.store.cells.live(); n != 0 {
+	if n := m.store.cells.Len(); n != 0 {
 		t.Errorf("%d cells are left", n)
 	}
 }
@@ -132,7 +133,7 @@ func TestReadMessage(t *testing.T) {
 	if _, ok, err := ReadMessage(nil, testGroup, b.m.addresses.byName["q"].inc, 1, b.disk.get); ok || err != nil {
 		t.Errorf("one that is gone: %v, %v", ok, err)
 	}
-	key := string(appendMessageKey(nil, testGroup, keyMessage, b.m.addresses.byName["DLQ.q"].inc, 1))
+	key := string(keys.AppendNumbered(nil, testGroup, keys.Message, b.m.addresses.byName["DLQ.q"].inc, 1))
 	b.disk.kv[key] = string(binary.AppendUvarint(nil, 1<<40)[:3])
 	if _, _, err := ReadMessage(nil, testGroup, b.m.addresses.byName["DLQ.q"].inc, 1, b.disk.get); err == nil {
 		t.Error("a corrupt record was read")

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
+	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 )
 
 // wantStored checks that the disk has exactly the keys of the messages in memory: a record for each, and its
@@ -23,16 +25,16 @@ func (b *testBroker) wantStored() {
 			if mi == 0 {
 				continue
 			}
-			want[string(appendMessageKey(nil, testGroup, keyMessage, q.inc, seq))] = true
+			want[string(keys.AppendNumbered(nil, testGroup, keys.Message, q.inc, seq))] = true
 			from, ok := b.m.store.moved[mi]
 			if !ok {
 				from = bodyLocation{inc: q.inc, seq: seq}
 			}
-			want[string(appendMessageKey(nil, testGroup, keyBody, from.inc, from.seq))] = true
+			want[string(keys.AppendNumbered(nil, testGroup, keys.Body, from.inc, from.seq))] = true
 		}
 	}
 	for k := range b.disk.kv {
-		if (k[2] == keyMessage || k[2] == keyBody) && !want[k] {
+		if (k[2] == keys.Message || k[2] == keys.Body) && !want[k] {
 			b.Errorf("key %x is left of a message that is gone", k)
 		}
 		delete(want, k)
@@ -106,7 +108,7 @@ func TestRangeDeletionsSpareLiveKeys(t *testing.T) {
 			b.do(1, &command.QueueDelete{Name: "q"})
 			b.tick(0)
 			b.wantStored()
-			if b.m.store.messages.live() != 0 || len(b.m.store.bodyRefs.referenced) != 0 {
+			if b.m.store.messages.Len() != 0 || len(b.m.store.bodyRefs.referenced) != 0 {
 				t.Fatal("something is left")
 			}
 		})
@@ -147,7 +149,7 @@ func TestPurgeDuringAnotherPurge(t *testing.T) {
 	b.m.entry.maxSteps, b.m.entry.minSteps = 2000, 50
 	p := b.connect(1, "p")
 	p.receiver(1, "q", 400)
-	purge := func(n int) (returned seqHeap) {
+	purge := func(n int) (returned seqnum.Heap) {
 		p.send("q", bodies(1, n)...)
 		if n < 400 {
 			p.allow(1, uint32(n))
@@ -177,8 +179,8 @@ func TestPurgeDuringAnotherPurge(t *testing.T) {
 	}
 	b.same("the loaded machine", b.m.dump(), loaded.dump())
 	b.tick(0)
-	if len(q.queue.purgedReturns) != 0 || b.m.store.messages.live() != 0 || b.m.store.deliveries.live() != 0 {
-		t.Fatalf("%d messages are left", b.m.store.messages.live())
+	if len(q.queue.purgedReturns) != 0 || b.m.store.messages.Len() != 0 || b.m.store.deliveries.Len() != 0 {
+		t.Fatalf("%d messages are left", b.m.store.messages.Len())
 	}
 	b.wantStored()
 	// The oldest purge still comes first when the generation wraps around.
@@ -190,8 +192,8 @@ func TestPurgeDuringAnotherPurge(t *testing.T) {
 	purge(300)
 	purge(30)
 	b.tick(0)
-	if b.wantStored(); b.m.store.messages.live() != 0 {
-		t.Fatalf("%d messages are left", b.m.store.messages.live())
+	if b.wantStored(); b.m.store.messages.Len() != 0 {
+		t.Fatalf("%d messages are left", b.m.store.messages.Len())
 	}
 }
 
@@ -203,8 +205,8 @@ func TestTicksDoTheJobs(t *testing.T) {
 	b.do(1, &command.QueueCreate{Name: "q"}, &command.QueueCreate{Name: "other"})
 	p.send("q", bodies(1, 9000)...)
 	p.send("q", bodies(1, 9000)...)
-	before := b.m.store.messages.live()
-	dropped := func() int { n := before - b.m.store.messages.live(); before -= n; return n }
+	before := b.m.store.messages.Len()
+	dropped := func() int { n := before - b.m.store.messages.Len(); before -= n; return n }
 	b.do(1, &command.QueuePurge{Name: "q"})
 	if n := dropped(); n < 500 || n > minSteps {
 		t.Fatalf("the entry of the purge drops %d", n)
@@ -217,58 +219,5 @@ func TestTicksDoTheJobs(t *testing.T) {
 	b.system(&command.Tick{})
 	if n := dropped(); n < tickShare/2 || n > tickShare {
 		t.Fatalf("a tick drops %d", n)
-	}
-}
-
-// A slab gives blocks back, finds the room it has, and hands out zero values with indexes of their own.
-func TestSlab(t *testing.T) {
-	var s slab[message]
-	seen := make(map[uint32]uint64)
-	next := uint64(1)
-	fill := func(n int) {
-		for range n {
-			i := s.alloc()
-			if _, taken := seen[i]; taken || i == 0 || *s.at(i) != (message{}) {
-				t.Fatalf("index %d: taken %v, %+v", i, taken, *s.at(i))
-			}
-			s.at(i).seq, seen[i] = next, next
-			next++
-		}
-	}
-	blocks := func() (n int) {
-		for _, b := range s.blocks {
-			if b != nil {
-				n++
-			}
-		}
-		return n
-	}
-	for round := range 5 {
-		fill(20 * slabSize)
-		all := sortedKeys(seen)
-		for _, i := range all {
-			if s.at(i).seq != seen[i] {
-				t.Fatalf("index %d has been written to by somebody else", i)
-			}
-		}
-		if n := blocks(); n > len(seen)/slabSize+3 {
-			t.Fatalf("%d blocks for %d values", n, len(seen))
-		}
-		// All of most blocks go, and every second one of the rest.
-		for k, i := range all {
-			if k < 18*slabSize || k%2 == round%2 {
-				s.release(i)
-				delete(seen, i)
-			}
-		}
-		if n := blocks(); s.live() != len(seen) || n > len(seen)/(slabSize/2)+2 {
-			t.Fatalf("%d blocks for %d values, %d counted", n, len(seen), s.live())
-		}
-	}
-	for i := range seen {
-		s.release(i)
-	}
-	if s.live() != 0 || blocks() > 1 || len(s.open) > len(s.blocks) {
-		t.Fatalf("%d values, %d blocks, %d open of %d", s.live(), blocks(), len(s.open), len(s.blocks))
 	}
 }

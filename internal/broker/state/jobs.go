@@ -71,8 +71,8 @@ func (jb *jobs) clean(s *subscription, limit int) bool {
 		if jb.entry.steps >= limit {
 			return false
 		}
-		s.purgedReturns[0].numbers.pop()
-		mi := jb.store.deliveries.at(di).message
+		s.purgedReturns[0].numbers.Pop()
+		mi := jb.store.deliveries.At(di).message
 		jb.store.dropDelivery(s, di)
 		jb.backlog.unref(s, mi)
 	}
@@ -100,14 +100,14 @@ func (jb *jobs) clean(s *subscription, limit int) bool {
 // Dropping stale entries costs no steps, because a restarted node does not have them.
 func (jb *jobs) nextPurged(s *subscription, heap *purgedHeap) (di uint32, ok bool) {
 	for {
-		seq, ok := heap.numbers.top()
+		seq, ok := heap.numbers.Top()
 		if !ok {
 			return 0, false
 		}
 		if di = jb.store.returnedDelivery(s, seq, heap.gen); di != 0 {
 			return di, true
 		}
-		heap.numbers.pop()
+		heap.numbers.Pop()
 	}
 }
 
@@ -186,12 +186,12 @@ func (jb *jobs) skipEmpty(s *subscription, pr *priorityState, r *run, seq uint64
 // cleanMessage drops a message that a purge or deletion has reached.
 func (jb *jobs) cleanMessage(s *subscription, r *run, mi uint32) {
 	a := s.address
-	p := jb.store.messages.at(mi)
+	p := jb.store.messages.At(mi)
 	if a.topic {
 		jb.backlog.dropDeliveries(a, mi)
 	} else if di := jb.store.deliveryOf(s, mi); di != 0 {
 		// A purge spares a message that a link holds, or that was returned after the purge.
-		if d := jb.store.deliveries.at(di); !a.deleting && (d.flags&deliveryDelayed == 0 || d.gen == s.purgeGen) {
+		if d := jb.store.deliveries.At(di); !a.deleting && (d.flags&deliveryDelayed == 0 || d.gen == s.purgeGen) {
 			jb.entry.steps++
 			jb.writer.endRun(r)
 			return

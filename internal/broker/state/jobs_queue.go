@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 )
 
 // changeQueueDelete makes an address unreachable at once. A job then removes its messages.
@@ -64,7 +65,7 @@ func (jb *jobs) removeAddress(a *address, notify func(c *conn, link uint32) bool
 	s.links, s.ready, s.filtered, s.returning, s.inFlight = nil, nil, nil, 0, 0
 	s.returned, s.restricted, s.purgedReturns, s.numReturned, s.delayed = nil, nil, nil, 0, 0
 	for i, next := range a.nextSeq {
-		s.priorities[i] = priorityState{cursor: s.priorities[i].cursor, purgeFrom: firstOf(next), purgeTo: next}
+		s.priorities[i] = priorityState{cursor: s.priorities[i].cursor, purgeFrom: seqnum.FirstOf(next), purgeTo: next}
 	}
 	jb.addresses.markAddressPosition(a)
 	if a.depth == 0 && len(a.subs) == 0 { // nothing to clean up, so don't queue a job
@@ -101,7 +102,7 @@ func (jb *jobs) purge(s *subscription) uint64 {
 	s.delayed, s.idle = 0, idleHeap{}
 	for _, p := range s.restricted {
 		jb.store.dropExclusions(jb.store.deliveryOf(s, jb.store.find(a, p.seq)))
-		s.returned.push(p.seq)
+		s.returned.Push(p.seq)
 		s.numReturned++
 	}
 	s.restricted = nil
@@ -179,8 +180,8 @@ func (jb *jobs) endTemporaries(c *conn, cause endCause) {
 // endAbandoned deletes the temporary addresses whose owner has not reconnected in time, until entry.steps
 // reaches limit.
 func (jb *jobs) endAbandoned(limit int) {
-	for due := &jb.addresses.absent.due; due.next() <= jb.cluster.uptime && jb.entry.steps < limit; {
+	for due := &jb.addresses.absent.due; due.Next() <= jb.cluster.uptime && jb.entry.steps < limit; {
 		jb.entry.steps++
-		jb.removeAddress(due.heap[0].addresses[0], func(*conn, uint32) bool { return true })
+		jb.removeAddress(due.Items[0].addresses[0], func(*conn, uint32) bool { return true })
 	}
 }

@@ -3,6 +3,8 @@ package state
 import (
 	"slices"
 
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
+	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
@@ -107,7 +109,7 @@ func (jb *jobs) runSweeps(limit int) {
 func (w *sweep) next(st *messageStore) uint32 {
 	for range passedPerStep {
 		end := &w.ends[0]
-		first := firstOf(*end)
+		first := seqnum.FirstOf(*end)
 		if *end <= first {
 			w.ends = w.ends[1:]
 			return 0
@@ -127,7 +129,7 @@ const subscriptionsPerStep = 8
 
 // review applies the current rules to one message.
 func (jb *jobs) review(a *address, mi uint32, since int64) {
-	seq := jb.store.messages.at(mi).seq
+	seq := jb.store.messages.At(mi).seq
 	jb.store.reviewLifetime(a, mi, since)
 	if !a.topic {
 		if jb.reviewDelivery(a.queue, mi, since) && !jb.store.purged(a.queue, seq, mi) {
@@ -147,11 +149,11 @@ func (jb *jobs) review(a *address, mi uint32, since int64) {
 // if it removed the message from s.
 func (jb *jobs) reviewDelivery(s *subscription, mi uint32, since int64) bool {
 	di := jb.store.deliveryOf(s, mi)
-	if di == 0 || jb.store.deliveries.at(di).flags&deliveryDelayed == 0 {
+	if di == 0 || jb.store.deliveries.At(di).flags&deliveryDelayed == 0 {
 		return true
 	}
 	jb.entry.steps++
-	if jb.store.deliveries.at(di).gen != s.purgeGen || !jb.store.selects(s, mi) {
+	if jb.store.deliveries.At(di).gen != s.purgeGen || !jb.store.selects(s, mi) {
 		jb.store.dropDelivery(s, di)
 		jb.backlog.unref(s, mi)
 		return false
@@ -170,7 +172,7 @@ func (jb *jobs) markSweep(w *sweep) {
 
 func (jb *jobs) flushSweeps() {
 	for _, w := range jb.dirty.sweeps {
-		jb.writer.write(&w.persistence, appendIDKey(jb.writer.keyBuf[:0], jb.writer.group, keySweep, uint64(w.address.inc)),
+		jb.writer.write(&w.persistence, jb.writer.idKey(keys.Sweep, uint64(w.address.inc)),
 			w.encode)
 	}
 	jb.dirty.sweeps = resetList(jb.dirty.sweeps)

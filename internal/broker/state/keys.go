@@ -1,76 +1,14 @@
 package state
 
 import (
-	"encoding/binary"
-
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
 )
-
-// The kinds of keys. The kind is a key's third byte, after the group, and the comments give the rest. Load
-// reads the kinds in this order, so a record refers only to lower kinds. The values are on disk and must never
-// change (docs/format/state.md).
-const (
-	keyLevel         = 0x00
-	keyClock         = 0x01
-	keyCluster       = 0x02
-	keyNode          = 0x03 // node(8)
-	keyPart          = 0x04 // node(8) command(8) offset(8)
-	keyMember        = 0x05 // node(8)
-	keyToken         = 0x06 // hash(32)
-	keyConfiguration = 0x07
-	keySeed          = 0x08
-	keyUser          = 0x09 // name
-	keyTimeSet       = 0x0a
-	keySkip          = 0x0b // index(8)
-	keyPolicy        = 0x0c // pattern
-	keyAccess        = 0x0d // role(1) name
-	keySendClock     = 0x0e // name
-	keyConn          = 0x10 // conn(8)
-	keySession       = 0x11 // session(16)
-	keyProgress      = 0x12 // session(16)
-	keyOutcome       = 0x13 // session(16) number(8)
-	keyStream        = 0x14 // stream(8)
-	keyRefusal       = 0x15 // stream(8) number(8)
-	keySender        = 0x16 // conn(8) link(4)
-	keyResults       = 0x17 // results(8)
-	keyResult        = 0x18 // results(8) incarnation(8) message(8) attempt(4)
-	keyWindow        = 0x19 // window(8)
-	keyStoredID      = 0x1a // window(8) slot(1)
-	keyDuplicates    = 0x1b // window(8)
-	keyDuplicateID   = 0x1c // window(8) number(8)
-	keyBranch        = 0x1d // branch(8)
-	keyQueue         = 0x20 // incarnation(8)
-	keyPlace         = 0x21 // incarnation(8)
-	keySubscription  = 0x22 // subscription(8)
-	keyPosition      = 0x23 // subscription(8)
-	keyLink          = 0x24 // link(8)
-	keyAllowance     = 0x25 // link(8)
-	keyGroup         = 0x26 // subscription(8) group(4)
-	keyPause         = 0x27 // incarnation(8), optionally subscription(8)
-	keySweep         = 0x28 // incarnation(8)
-	keyMessage       = 0x30 // incarnation(8) message(8)
-	keyOverlay       = 0x31 // incarnation(8) message(8)
-	keyMoved         = 0x32 // incarnation(8) message(8)
-	keyDelivery      = 0x33 // incarnation(8) subscription(8) message(8)
-	keyNewest        = 0x34 // incarnation(8) hash(16)
-	keyBody          = 0x80 // incarnation(8) message(8)
-	keyBodyBehind    = 0x81
-)
-
-func appendKey(dst []byte, group uint16, kind byte) []byte {
-	return append(dst, byte(group>>8), byte(group), kind)
-}
-
-func appendMessageKey(dst []byte, group uint16, kind byte, inc command.Incarnation, message uint64) []byte {
-	dst = appendKey(dst, group, kind)
-	dst = binary.BigEndian.AppendUint64(dst, uint64(inc))
-	return binary.BigEndian.AppendUint64(dst, message)
-}
 
 // MessageKey appends the key of a message's body to dst. To read a message, use ReadMessage, which also finds
 // its head and follows a dead letter's reference to its body.
 func MessageKey(dst []byte, group uint16, inc command.Incarnation, message uint64) []byte {
-	return appendMessageKey(dst, group, keyBody, inc, message)
+	return keys.AppendNumbered(dst, group, keys.Body, inc, message)
 }
 
 // ReadMessage appends a whole message to dst, exactly as it was received. ok is false if the message is gone.
@@ -81,7 +19,7 @@ func MessageKey(dst []byte, group uint16, inc command.Incarnation, message uint6
 func ReadMessage(dst []byte, group uint16, inc command.Incarnation, message uint64,
 	get func(key, dst []byte) (value []byte, ok bool, err error),
 ) (body []byte, ok bool, err error) {
-	key := appendMessageKey(make([]byte, 0, 32), group, keyMessage, inc, message)
+	key := keys.AppendNumbered(make([]byte, 0, 32), group, keys.Message, inc, message)
 	if dst, ok, err = readHead(key, dst, get); !ok || err != nil {
 		return dst, false, err
 	}
@@ -89,7 +27,7 @@ func ReadMessage(dst []byte, group uint16, inc command.Incarnation, message uint
 	if body, ok, err = get(key, dst); ok || err != nil {
 		return body, ok, err
 	}
-	key = appendMessageKey(key[:0], group, keyMoved, inc, message)
+	key = keys.AppendNumbered(key[:0], group, keys.Moved, inc, message)
 	origin, ok, err := get(key, make([]byte, 0, 16))
 	if !ok || err != nil {
 		return dst, false, err
@@ -120,38 +58,39 @@ func readHead(
 
 // BodyRange returns the range of the keys of message bodies, which Load does not need.
 func BodyRange(group uint16) (from, to []byte) {
-	return appendKey(nil, group, keyBody), appendKey(nil, group, keyBodyBehind)
+	return keys.Append(nil, group, keys.Body), keys.Append(nil, group, keys.BodyEnd)
 }
 
 // BulkPrefixes returns, in ascending order, the prefixes of the keys whose values are copied from log entries:
 // the parts of large commands, and message bodies.
 func BulkPrefixes(group uint16) [][]byte {
-	return [][]byte{appendKey(nil, group, keyPart), appendKey(nil, group, keyBody)}
+	return [][]byte{keys.Append(nil, group, keys.Part), keys.Append(nil, group, keys.Body)}
 }
 
 // NumberedKeys calls fn with the prefix and the length of each kind of key that ends in a rising number, and is written
 // for every message or transaction.
 func NumberedKeys(group uint16, fn func(prefix []byte, keyBytes int)) {
-	fn(appendKey(nil, group, keyMessage), keyHead+8+8)
-	fn(appendKey(nil, group, keyBody), keyHead+8+8)
-	fn(appendKey(nil, group, keyDelivery), keyHead+8+8+8)
-	fn(appendKey(nil, group, keyOutcome), keyHead+16+8)
-	fn(appendKey(nil, group, keyDuplicateID), keyHead+8+8)
+	fn(keys.Append(nil, group, keys.Message), keys.HeaderSize+8+8)
+	fn(keys.Append(nil, group, keys.Body), keys.HeaderSize+8+8)
+	fn(keys.Append(nil, group, keys.Delivery), keys.HeaderSize+8+8+8)
+	fn(keys.Append(nil, group, keys.Outcome), keys.HeaderSize+16+8)
+	fn(keys.Append(nil, group, keys.DuplicateID), keys.HeaderSize+8+8)
 }
 
 // ClockRange returns the range of the level and clock keys. Loading only these gives a machine on which Level,
 // Digest and Times work.
 func ClockRange(group uint16) (from, to []byte) {
-	return appendKey(nil, group, keyLevel), appendKey(nil, group, keyClock+1)
+	return keys.Append(nil, group, keys.Level), keys.Append(nil, group, keys.Clock+1)
 }
 
-// after returns the smallest key that is greater than all keys with that prefix.
-func after(prefix []byte) []byte {
-	to := append([]byte(nil), prefix...)
-	for i := len(to) - 1; i >= 0; i-- {
-		if to[i]++; to[i] != 0 {
-			return to[:i+1]
-		}
+func appendDeliveryKey(dst []byte, group uint16, s *subscription, seq uint64) []byte {
+	id := s.id
+	if s.slot == 0 {
+		id = 0
 	}
-	return to
+	return keys.AppendDelivery(dst, group, uint64(s.address.inc), id, seq)
+}
+
+func appendResultKey(dst []byte, group uint16, id uint64, k resultKey) []byte {
+	return keys.AppendResult(dst, group, id, uint64(k.inc), k.message, k.attempt)
 }

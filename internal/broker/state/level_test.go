@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
 )
 
 // The feature level is raised only after every node has announced that it knows the next one. A binary that
@@ -50,10 +51,10 @@ func TestLevelOnDisk(t *testing.T) {
 	if level, version := b.m.Level(); level != command.Level || version != "v0" {
 		t.Fatalf("level %d by %q", level, version)
 	}
-	key := string(appendKey(nil, testGroup, keyLevel))
+	key := string(keys.Append(nil, testGroup, keys.Level))
 	next := b.disk.copy()
 	next.kv[key] = string(putString(putUint(nil, command.Level+1), "v7.0"))
-	next.kv[string(appendKey(nil, testGroup, keyClock))] = "in a form of the future"
+	next.kv[string(keys.Append(nil, testGroup, keys.Clock))] = "in a form of the future"
 	_, err := Load(testGroup, next.records(testGroup))
 	if !errors.Is(err, ErrState) || !errors.Is(err, command.ErrNewer) || !strings.Contains(err.Error(), "run oncemq v7.0 or newer") {
 		t.Error(err)

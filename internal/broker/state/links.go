@@ -1,6 +1,12 @@
 package state
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
+	"github.com/oncemq/oncemq/internal/broker/state/timers"
+)
 
 // linkTable lists the consumer links and keeps their credit. endpoints opens and ends them.
 type linkTable struct {
@@ -12,8 +18,8 @@ type linkTable struct {
 	bySlot    []*link // slot 0 is unused, and free slots are nil
 	freeLink  []uint32
 	byID      map[uint64]*link
-	unsettled timers[*link] // settle-timeouts, by cluster uptime
-	returning []*link       // ended links whose deliveries a job is returning, by ID
+	unsettled timers.Heap[*link] // settle-timeouts, by cluster uptime
+	returning []*link            // ended links whose deliveries a job is returning, by ID
 
 	dirty dirtyLinks
 }
@@ -66,8 +72,8 @@ type link struct {
 	settleBy    int64  // uptime by which first must be settled, or 0
 	timer       int    // index in linkTable.unsettled
 
-	groups      timers[*group] // the groups that it owns and that have waiting messages
-	groupsOwned int            // number of all groups that it owns
+	groups      timers.Heap[*group] // the groups that it owns and that have waiting messages
+	groupsOwned int                 // number of all groups that it owns
 }
 
 // endRule specifies how the deliveries of an ended link are counted when they return to the queue (C8, C13).
@@ -86,14 +92,7 @@ func (l *link) ready() bool {
 
 // addLink registers a new or loaded link with its subscription and its connection.
 func (lt *linkTable) addLink(l *link) {
-	if n := len(lt.freeLink); n > 0 {
-		l.slot = lt.freeLink[n-1]
-		lt.freeLink = lt.freeLink[:n-1]
-		lt.bySlot[l.slot] = l
-	} else {
-		l.slot = uint32(len(lt.bySlot))
-		lt.bySlot = append(lt.bySlot, l)
-	}
+	l.slot = takeSlot(&lt.bySlot, &lt.freeLink, l)
 	lt.byID[l.id] = l
 	l.sub.refs++
 	insertLink(&l.sub.address.allLinks, l)
@@ -115,14 +114,14 @@ func (lt *linkTable) joinSubscription(l *link) {
 }
 
 func insertLink(in *[]*link, l *link) {
-	at, found := slices.BinarySearchFunc(*in, l.id, func(x *link, id uint64) int { return compare(x.id, id) })
+	at, found := slices.BinarySearchFunc(*in, l.id, func(x *link, id uint64) int { return cmp.Compare(x.id, id) })
 	if !found {
 		*in = slices.Insert(*in, at, l)
 	}
 }
 
 func removeLink(in *[]*link, l *link) bool {
-	at, found := slices.BinarySearchFunc(*in, l.id, func(x *link, id uint64) int { return compare(x.id, id) })
+	at, found := slices.BinarySearchFunc(*in, l.id, func(x *link, id uint64) int { return cmp.Compare(x.id, id) })
 	if found {
 		*in = slices.Delete(*in, at, at+1)
 	}
@@ -143,7 +142,7 @@ func (lt *linkTable) dropLink(l *link) {
 		return
 	}
 	l.gone = true
-	lt.unsettled.update(l, true)
+	lt.unsettled.Update(l, true)
 	lt.bySlot[l.slot] = nil
 	lt.freeLink = append(lt.freeLink, l.slot)
 	delete(lt.byID, l.id)
@@ -213,11 +212,11 @@ func (lt *linkTable) markCredit(l *link) {
 func (lt *linkTable) flushLinks() {
 	d := &lt.dirty
 	for _, l := range d.links {
-		lt.writer.write(&l.persistence, appendIDKey(lt.writer.keyBuf[:0], lt.writer.group, keyLink, l.id), l.encode)
+		lt.writer.write(&l.persistence, lt.writer.idKey(keys.Link, l.id), l.encode)
 	}
 	for _, l := range d.credits {
 		l.creditRecord.gone = l.gone
-		lt.writer.write(&l.creditRecord, appendIDKey(lt.writer.keyBuf[:0], lt.writer.group, keyAllowance, l.id),
+		lt.writer.write(&l.creditRecord, lt.writer.idKey(keys.Credit, l.id),
 			l.encodeCredit)
 	}
 	d.links, d.credits = resetList(d.links), resetList(d.credits)
@@ -249,7 +248,7 @@ func (lt *linkTable) resetSettleTimer(l *link) {
 	}
 	if by != l.settleBy {
 		l.settleBy = by
-		lt.unsettled.update(l, false)
+		lt.unsettled.Update(l, false)
 		lt.markCredit(l)
 	}
 }

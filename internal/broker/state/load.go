@@ -3,9 +3,10 @@ package state
 import (
 	"fmt"
 	"iter"
-	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
+	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
@@ -33,10 +34,10 @@ func LoadPaged(group uint16, records iter.Seq2[[]byte, []byte], paging Paging) (
 	ld.store.pager.Paging = paging
 	var k, v varint.Reader
 	for key, value := range records {
-		if len(key) < 3 || uint16(key[0])<<8|uint16(key[1]) != group {
+		if len(key) < keys.HeaderSize || uint16(key[0])<<8|uint16(key[1]) != group {
 			return nil, fmt.Errorf("%w: key %x isn't of group %d", ErrState, key, group)
 		}
-		k, v = newReader(key[3:]), newReader(value)
+		k, v = newReader(key[keys.HeaderSize:]), newReader(value)
 		if err := ld.record(key[2], &k, &v); err != nil {
 			return nil, fmt.Errorf("key %x: %w", key, err)
 		}
@@ -61,51 +62,51 @@ func missing(what string) error {
 
 func (m *loader) record(kind byte, k, v *varint.Reader) error {
 	switch kind {
-	case keyLevel:
+	case keys.Level:
 		return m.loadLevel(v)
-	case keyClock:
+	case keys.Clock:
 		m.clock(v)
-	case keyCluster:
+	case keys.Cluster:
 		m.cluster.id, m.cluster.bootstrapped = readID(v), true
 		m.cluster.timeline, m.members.lastNode = uint16(v.Uint()), command.NodeID(v.Uint())
-	case keyNode:
+	case keys.Node:
 		m.node(k, v)
-	case keyPart:
+	case keys.Part:
 		return m.part(k, v)
-	case keyMember:
+	case keys.Member:
 		return m.member(k, v)
-	case keyToken:
+	case keys.JoinToken:
 		m.token(k, v)
-	case keyConfiguration:
+	case keys.Configuration:
 		readConfiguration(v, &m.members.configuration)
-	case keyTimeSet:
+	case keys.TimeSet:
 		m.timeSet(v)
-	case keySkip:
+	case keys.Skip:
 		m.cluster.skips = append(m.cluster.skips, Skipped{Index: k.BigEndian64(), Sum: v.BigEndian64()})
-	case keySeed:
+	case keys.Seed:
 		v.Fill(m.access.userSeed[:])
 		m.access.requireUser = true
-	case keyUser:
+	case keys.User:
 		return m.user(k, v)
-	case keyPolicy:
+	case keys.Policy:
 		return m.policy(k, v)
-	case keyAccess:
+	case keys.Access:
 		return m.accessRecord(k, v)
-	case keySendClock:
+	case keys.SendClock:
 		m.sendClock(k, v)
-	case keyConn:
+	case keys.Conn:
 		m.conn(k, v)
-	case keySession:
+	case keys.Session:
 		return m.session(k, v)
-	case keyProgress, keyOutcome:
+	case keys.Progress, keys.Outcome:
 		return m.sessionRecord(kind, k, v)
-	case keyStream, keyRefusal, keySender, keyWindow, keyStoredID:
+	case keys.Stream, keys.Refusal, keys.Sender, keys.Window, keys.StoredID:
 		return m.sender(kind, k, v)
-	case keyDuplicates, keyDuplicateID:
+	case keys.Duplicates, keys.DuplicateID:
 		return m.duplicateRecord(kind, k, v)
-	case keyBranch:
+	case keys.Branch:
 		m.branch(k, v)
-	case keyResults, keyResult:
+	case keys.Results, keys.Result:
 		return m.result(kind, k, v)
 	default:
 		return m.addressRecord(kind, k, v)
@@ -116,25 +117,25 @@ func (m *loader) record(kind byte, k, v *varint.Reader) error {
 // addressRecord loads the record of an address, or of something that belongs to one.
 func (m *loader) addressRecord(kind byte, k, v *varint.Reader) error {
 	switch kind {
-	case keyQueue, keyPlace:
+	case keys.Address, keys.AddressPosition:
 		return m.queueRecord(kind, k, v)
-	case keySubscription, keyPosition:
+	case keys.Subscription, keys.Position:
 		return m.subscription(kind, k, v)
-	case keyLink, keyAllowance:
+	case keys.Link, keys.Credit:
 		return m.link(kind, k, v)
-	case keyPause:
+	case keys.Pause:
 		return m.pause(k)
-	case keySweep:
+	case keys.Sweep:
 		return m.sweep(k, v)
-	case keyGroup:
+	case keys.Group:
 		return m.groupRecord(k, v)
-	case keyMessage, keyOverlay, keyMoved:
+	case keys.Message, keys.Overlay, keys.Moved:
 		return m.message(kind, k, v)
-	case keyDelivery:
+	case keys.Delivery:
 		return m.delivery(k, v)
-	case keyNewest:
+	case keys.Newest:
 		return m.value(k, v)
-	case keyBody:
+	case keys.Body:
 		return nil
 	}
 	return fmt.Errorf("%w: key kind %#x: written by a newer version", ErrState, kind)
@@ -235,7 +236,7 @@ func (m *loader) sessionRecord(kind byte, k, v *varint.Reader) error {
 	if s == nil {
 		return missing("the session")
 	}
-	if kind == keyProgress {
+	if kind == keys.Progress {
 		s.progress.stored = true
 		m.sessions.setRetain(s, v.Int())
 		s.last, s.knownThrough = v.Uint(), v.Uint()
@@ -265,7 +266,7 @@ func (m *loader) sessionRecord(kind byte, k, v *varint.Reader) error {
 
 func (m *loader) result(kind byte, k, v *varint.Reader) error {
 	id := k.BigEndian64()
-	if kind == keyResults {
+	if kind == keys.Results {
 		s := m.sessions.byID[readID(v)]
 		if s == nil {
 			return missing("the session")
@@ -291,7 +292,7 @@ func (m *loader) result(kind byte, k, v *varint.Reader) error {
 
 func (m *loader) queueRecord(kind byte, k, v *varint.Reader) error {
 	inc := command.Incarnation(k.BigEndian64())
-	if kind == keyQueue {
+	if kind == keys.Address {
 		flags := v.Byte()
 		a := &address{
 			persistence: persistence{stored: true}, inc: inc, deleting: flags&1 != 0, topic: flags&2 != 0, name: v.Text(),
@@ -316,8 +317,8 @@ func (m *loader) queueRecord(kind byte, k, v *varint.Reader) error {
 	}
 	a.position.stored = true
 	a.nextSeq = nil
-	for range min(v.Uint(), 1<<(64-counterBits)) {
-		a.nextSeq = append(a.nextSeq, uint64(v.Byte())<<counterBits|v.Uint())
+	for range min(v.Uint(), 1<<(64-seqnum.CounterBits)) {
+		a.nextSeq = append(a.nextSeq, uint64(v.Byte())<<seqnum.CounterBits|v.Uint())
 	}
 	m.position(a.queue, v)
 	return nil
@@ -335,7 +336,7 @@ func (m *loader) position(s *subscription, v *varint.Reader) {
 	for _, next := range s.address.nextSeq {
 		number := func() uint64 {
 			if n := v.Uint(); n != 0 {
-				return n | next&^counterMask
+				return n | next&^seqnum.CounterMask
 			}
 			return 0
 		}
@@ -349,7 +350,7 @@ func (m *loader) position(s *subscription, v *varint.Reader) {
 
 func (m *loader) link(kind byte, k, v *varint.Reader) error {
 	id := k.BigEndian64()
-	if kind == keyAllowance {
+	if kind == keys.Credit {
 		l := m.links.byID[id]
 		if l == nil {
 			return missing("the link")
@@ -357,7 +358,7 @@ func (m *loader) link(kind byte, k, v *varint.Reader) error {
 		l.creditRecord.stored = true
 		l.credit, l.byteCredit, l.dispatched, l.announced = uint32(v.Uint()), v.Uint(), v.Uint(), v.Uint()
 		l.settleBy = v.Int()
-		m.links.unsettled.update(l, false)
+		m.links.unsettled.Update(l, false)
 		if l.filter != nil {
 			for at := range l.filter.scan {
 				l.filter.scan[at] += v.Uint() - 1
@@ -403,102 +404,4 @@ func (m *loader) link(kind byte, k, v *varint.Reader) error {
 		l.session.links[l.name] = l
 	}
 	return nil
-}
-
-// complete rebuilds the state that is not stored, after all records have been loaded.
-func (m *loader) complete() {
-	m.sessions.unlistRetired()
-	for _, w := range m.duplicates.windows[1:] {
-		m.duplicates.reindex(w)
-	}
-	for _, l := range m.links.bySlot {
-		if l == nil {
-			continue
-		}
-		m.sortDeliveries(l)
-		if l.ready() {
-			insertLink(&l.sub.ready, l)
-		}
-		if l.returnRule != 0 {
-			l.sub.returning++
-			insertLink(&m.links.returning, l)
-		}
-	}
-	for _, a := range m.addresses.bySlot {
-		if a == nil {
-			continue
-		}
-		m.addresses.throttleIfFull(a)
-		m.rebuildSubscription(a.queue)
-		if a.topic {
-			m.countPending(a)
-		}
-	}
-	for _, s := range m.addresses.subscriptions {
-		if s != nil {
-			m.rebuildSubscription(s)
-		}
-	}
-	left := m.addresses.toDispatch[:0]
-	for _, s := range m.addresses.toDispatch {
-		if s.needsDispatch = m.dispatcher.canDispatch(s); s.needsDispatch {
-			left = append(left, s)
-		}
-	}
-	m.addresses.toDispatch = left
-	m.clearDirty()
-	m.members.updateCapacity()
-}
-
-// rebuildSubscription rebuilds a subscription's indexes, and queues its dispatch and any unfinished job.
-func (m *loader) rebuildSubscription(s *subscription) {
-	m.rebuildGroupIndex(s)
-	m.rebuildMatches(s)
-	m.addresses.requestDispatch(s)
-	if s.slot != 0 && s.address.deleting {
-		return // the topic's deletion job covers it
-	}
-	if s.unreachable() || s.purging() || len(s.purgedReturns) > 0 {
-		m.addresses.startCleanup(s)
-	}
-}
-
-// sortDeliveries restores the order in which a link's deliveries were dispatched.
-func (m *loader) sortDeliveries(l *link) {
-	list := make([]uint32, 0, l.held)
-	for di := l.first; di != 0; di = m.store.deliveries.at(di).next {
-		list = append(list, di)
-	}
-	slices.SortFunc(list, func(a, b uint32) int {
-		return compare(m.store.deliveries.at(a).order, m.store.deliveries.at(b).order)
-	})
-	l.first, l.last, l.held = 0, 0, 0
-	for _, di := range list {
-		m.store.chain(l, di)
-	}
-}
-
-// clearDirty discards the pending writes that loading has caused, since all of that is already on disk.
-func (m *loader) clearDirty() {
-	for _, s := range m.sessions.dirty.sessions {
-		s.marked = false
-	}
-	for _, s := range m.sessions.dirty.progress {
-		s.progress.marked = false
-	}
-	m.writer.deletions = deletions{}
-	m.policies.dirty = dirtyPolicies{}
-	m.access.dirty = dirtyAccess{}
-	m.clients.dirty = dirtyClients{}
-	m.branches.dirty = dirtyBranches{}
-	m.addresses.dirty = dirtyAddresses{}
-	m.links.dirty = dirtyLinks{}
-	m.store.dirty = dirtyStore{}
-	m.backlog.dirty = dirtyBacklog{}
-	m.duplicates.dirty = dirtyDuplicates{}
-	m.dispatcher.dirty = dirtyDispatcher{}
-	m.senders.dirty = dirtySenders{}
-	m.jobs.dirty = dirtyJobs{}
-	m.sessions.dirty = dirtySessions{}
-	m.members.dirty = dirtyMembers{}
 }

@@ -2,6 +2,7 @@ package state
 
 import (
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
@@ -10,7 +11,7 @@ func (m *loader) groupScan(s *subscription, v *varint.Reader) {
 	gs := newGroups()
 	s.groups, gs.lastAssignment = gs, v.Uint()
 	for _, next := range s.address.nextSeq {
-		gs.scan = append(gs.scan, v.Uint()|next&^counterMask)
+		gs.scan = append(gs.scan, v.Uint()|next&^seqnum.CounterMask)
 	}
 }
 
@@ -27,7 +28,7 @@ func (m *loader) groupRecord(k, v *varint.Reader) error {
 	g := &group{id: k.BigEndian32(), stored: true, owner: v.Uint(), assignment: v.Uint()}
 	g.closed = v.Byte()&1 != 0
 	s.groups.byID[g.id] = g
-	s.groups.byAge.update(g, false)
+	s.groups.byAge.Update(g, false)
 	m.totals.groupsKnown++
 	if l := m.links.byID[g.owner]; l != nil {
 		l.groupsOwned++
@@ -44,23 +45,4 @@ func (m *loader) countHeld(s *subscription, mi uint32) error {
 		}
 	}
 	return missing("the group")
-}
-
-// rebuildGroupIndex indexes the returned messages, and the waiting messages before the scan position.
-func (m *loader) rebuildGroupIndex(s *subscription) {
-	gs := s.groups
-	if gs == nil {
-		return
-	}
-	for _, seq := range s.returned {
-		m.backlog.indexMessage(s, seq, m.store.groupCode(m.store.find(s.address, seq)))
-	}
-	for at := range s.priorities {
-		for seq := s.priorities[at].cursor; seq < gs.scan[at]; seq++ {
-			m.trimBefore(s.address, seq)
-			if mi := m.backlog.findWaiting(s, seq); mi != 0 && m.store.deliveryOf(s, mi) == 0 {
-				m.backlog.indexMessage(s, seq, m.store.groupCode(mi))
-			}
-		}
-	}
 }

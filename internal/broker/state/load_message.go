@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
@@ -24,10 +25,10 @@ func (m *loader) message(kind byte, k, v *varint.Reader) error {
 	}
 	seq := k.BigEndian64()
 	m.trimBefore(a, seq)
-	if kind == keyMessage {
+	if kind == keys.Message {
 		r := readMessageRecord(v)
 		mi := m.store.putMessage(a, seq, r.size)
-		m.store.messages.at(mi).arrival = r.arrival.or(m.cluster.second())
+		m.store.messages.At(mi).arrival = r.arrival.or(m.cluster.second())
 		if m.store.restore(mi, &r, v.Rest()); r.payer != "" {
 			m.access.accounts.charge(m.access.accounts.of(r.payer), a, mi, r.size&sizeMask)
 		}
@@ -38,10 +39,10 @@ func (m *loader) message(kind byte, k, v *varint.Reader) error {
 	if mi == 0 {
 		return missing("the message")
 	}
-	if kind == keyOverlay {
+	if kind == keys.Overlay {
 		m.store.restoreOverlay(mi, v.Rest())
 	} else {
-		m.store.messages.at(mi).size |= flagMoved
+		m.store.messages.At(mi).size |= flagMoved
 		m.store.setBodyRef(mi, readBodyLocation(v))
 	}
 	m.store.weigh(mi)
@@ -72,7 +73,7 @@ func (m *loader) delivery(k, v *varint.Reader) error {
 		return missing("the message")
 	}
 	di := m.store.newDelivery(s, mi)
-	d := m.store.deliveries.at(di)
+	d := m.store.deliveries.At(di)
 	id := v.Uint()
 	link := m.links.byID[id]
 	if id != 0 && link == nil && !s.unreachable() {
@@ -91,7 +92,7 @@ func (m *loader) delivery(k, v *varint.Reader) error {
 	}
 	if d.flags&deliveryDelayed != 0 && d.gen == s.purgeGen && !s.unreachable() {
 		s.delayed++
-		m.backlog.noteIdle(s, m.store.messages.at(mi).seq)
+		m.backlog.noteIdle(s, m.store.messages.At(mi).seq)
 	}
 	var e exclusions
 	e.n = uint32(min(v.Uint(), maxExcluded))
@@ -109,7 +110,7 @@ func (m *loader) delivery(k, v *varint.Reader) error {
 
 // placeDelivery adds a loaded delivery to its link, or to the returned messages.
 func (m *loader) placeDelivery(s *subscription, di uint32, link *link) error {
-	d := m.store.deliveries.at(di)
+	d := m.store.deliveries.At(di)
 	switch {
 	case s.unreachable():
 	case d.flags&deliverySkipped != 0:
@@ -117,7 +118,7 @@ func (m *loader) placeDelivery(s *subscription, di uint32, link *link) error {
 	case link != nil:
 		m.store.chain(link, di)
 		s.inFlight++
-		s.heldBytes += uint64(m.store.messages.at(d.message).size & sizeMask)
+		s.heldBytes += uint64(m.store.messages.At(d.message).size & sizeMask)
 		if d.flags&deliveryGrouped != 0 {
 			return m.countHeld(s, d.message)
 		}
@@ -129,8 +130,8 @@ func (m *loader) placeDelivery(s *subscription, di uint32, link *link) error {
 
 // restoreReturned adds a loaded delivery to the purged, restricted or returned messages of s.
 func (m *loader) restoreReturned(s *subscription, di uint32) {
-	d := m.store.deliveries.at(di)
-	seq := m.store.messages.at(d.message).seq
+	d := m.store.deliveries.At(di)
+	seq := m.store.messages.At(d.message).seq
 	if d.gen != s.purgeGen {
 		at, found := slices.BinarySearchFunc(s.purgedReturns, d.gen, func(x purgedHeap, gen uint32) int {
 			return cmp.Compare(x.gen-s.purgeGen, gen-s.purgeGen) // oldest first, even if the generation has wrapped around
@@ -138,7 +139,7 @@ func (m *loader) restoreReturned(s *subscription, di uint32) {
 		if !found {
 			s.purgedReturns = slices.Insert(s.purgedReturns, at, purgedHeap{gen: d.gen})
 		}
-		s.purgedReturns[at].numbers.push(seq)
+		s.purgedReturns[at].numbers.Push(seq)
 		return
 	}
 	if excluded, ok := m.store.excluded[di]; ok {
@@ -146,6 +147,6 @@ func (m *loader) restoreReturned(s *subscription, di uint32) {
 		s.restricted = slices.Insert(s.restricted, at, restrictedMessage{seq, excluded})
 		return
 	}
-	s.returned.push(seq)
+	s.returned.Push(seq)
 	s.numReturned++
 }

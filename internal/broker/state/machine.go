@@ -49,9 +49,9 @@ type Machine struct {
 // Next returns when the machine needs its next entry, even if no command arrives.
 func (m *Machine) Next() Due {
 	return Due{
-		Running: min(m.sessions.grace.next(), m.links.unsettled.next(), m.addresses.absent.due.next()),
-		Civil: min(m.cluster.wall.fromSteady(min(m.sessions.retain.next(), m.senders.lost.next(), m.branches.retained.next(),
-			m.duplicates.due.next())), m.store.nextExpiry()),
+		Running: min(m.sessions.grace.Next(), m.links.unsettled.Next(), m.addresses.absent.due.Next()),
+		Civil: min(m.cluster.wall.fromSteady(min(m.sessions.retain.Next(), m.senders.lost.Next(), m.branches.retained.Next(),
+			m.duplicates.due.Next())), m.store.nextExpiry()),
 		Job: len(m.sessions.retired) > 0 || m.Jobs() > 0 || len(m.addresses.toDispatch) > 0 || m.duplicates.overBudget(),
 	}
 }
@@ -142,4 +142,17 @@ func sortedKeys[K ordered, V any](in map[K]V) []K {
 		slices.Sort(keys)
 	}
 	return keys
+}
+
+// takeSlot stores x in a free slot of table, or in a new one at its end, and returns the slot. Messages and deliveries
+// refer to other objects by slot, which keeps them free of pointers.
+func takeSlot[T any](table *[]*T, free *[]uint32, x *T) uint32 {
+	n := len(*free)
+	if n == 0 {
+		*table = append(*table, x)
+		return uint32(len(*table) - 1)
+	}
+	slot := (*free)[n-1]
+	*free, (*table)[slot] = (*free)[:n-1], x
+	return slot
 }

@@ -6,6 +6,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 	"github.com/oncemq/oncemq/internal/varint"
 )
@@ -379,15 +380,14 @@ func (mb *membership) flushMembers() {
 	d := &mb.dirty
 	if d.configuration && (!mutant.On(mutant.ChangeNotStored) || mb.entry.index < 10) {
 		mb.writer.valueBuf = AppendConfiguration(mb.writer.valueBuf[:0], &mb.configuration)
-		mb.writer.keyBuf = appendKey(mb.writer.keyBuf[:0], mb.writer.group, keyConfiguration)
-		mb.writer.put(mb.writer.keyBuf, mb.writer.valueBuf)
+		mb.writer.put(mb.writer.key(keys.Configuration), mb.writer.valueBuf)
 	}
 	d.configuration = false
 	for _, x := range d.members {
-		mb.writer.write(&x.persistence, appendIDKey(mb.writer.keyBuf[:0], mb.writer.group, keyMember, uint64(x.id)), x.encode)
+		mb.writer.write(&x.persistence, mb.writer.idKey(keys.Member, uint64(x.id)), x.encode)
 	}
 	for _, t := range d.tokens {
-		mb.writer.write(&t.persistence, append(appendKey(mb.writer.keyBuf[:0], mb.writer.group, keyToken), t.hash[:]...),
+		mb.writer.write(&t.persistence, append(mb.writer.key(keys.JoinToken), t.hash[:]...),
 			t.encode)
 	}
 	d.members, d.tokens = resetList(d.members), resetList(d.tokens)

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
@@ -105,7 +106,7 @@ func readConfiguration(f *varint.Reader, c *Configuration) {
 
 // ConfigurationKey returns the key of the stored configuration. A tool that prepares a state for a different
 // set of nodes replaces its value.
-func ConfigurationKey(group uint16) []byte { return appendKey(nil, group, keyConfiguration) }
+func ConfigurationKey(group uint16) []byte { return keys.Append(nil, group, keys.Configuration) }
 
 // Configuration returns the Raft configuration as of the last entry. ok is false before ClusterInit, when the
 // bootstrap voters form the configuration.

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
@@ -79,18 +80,17 @@ func (mb *membership) flushNodes() {
 		d.cluster = false
 		mb.writer.valueBuf = putUint(append(mb.writer.valueBuf[:0], mb.cluster.id[:]...), uint64(mb.cluster.timeline))
 		mb.writer.valueBuf = putUint(mb.writer.valueBuf, uint64(mb.lastNode))
-		mb.writer.keyBuf = appendKey(mb.writer.keyBuf[:0], mb.writer.group, keyCluster)
-		mb.writer.put(mb.writer.keyBuf, mb.writer.valueBuf)
+		mb.writer.put(mb.writer.key(keys.Cluster), mb.writer.valueBuf)
 	}
 	for _, n := range d.nodes {
-		mb.writer.write(&n.persistence, appendIDKey(mb.writer.keyBuf[:0], mb.writer.group, keyNode, uint64(n.id)), n.encode)
+		mb.writer.write(&n.persistence, mb.writer.idKey(keys.Node, uint64(n.id)), n.encode)
 	}
 	for _, n := range d.parts {
 		p := &n.parts
 		p.dirty = false
 		if uint64(len(p.data)) > p.flushed {
 			p.announce(mb.writer.out)
-			mb.writer.keyBuf = appendPartKey(mb.writer.keyBuf[:0], mb.writer.group, n.id, p.command, p.flushed)
+			mb.writer.keyBuf = keys.AppendPart(mb.writer.keyBuf[:0], mb.writer.group, uint64(n.id), p.command, p.flushed)
 			mb.writer.insert(mb.writer.keyBuf, p.data[p.flushed:])
 			p.stored = append(p.stored, p.flushed)
 			p.flushed = uint64(len(p.data))

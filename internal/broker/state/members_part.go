@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
 )
 
 // Piece locates part of a large command in the log: the Length bytes at offset At of the command are at Offset
@@ -71,7 +72,8 @@ const maxParts = command.MaxTxBytes + 8<<20
 // dropParts discards a node's incomplete large command and deletes its keys.
 func (mb *membership) dropParts(n *node) {
 	for _, offset := range n.parts.stored {
-		mb.writer.deletions.keys = appendPartKey(mb.writer.deletions.keys, mb.writer.group, n.id, n.parts.command, offset)
+		mb.writer.deletions.keys = keys.AppendPart(mb.writer.deletions.keys, mb.writer.group, uint64(n.id),
+			n.parts.command, offset)
 		mb.writer.deleteKey()
 	}
 	mb.totals.partBytes -= uint64(len(n.parts.data))

@@ -21,9 +21,9 @@ type memoryMeter struct {
 // be the same on every node, after a restart, and whichever messages are paged out.
 func (mm *memoryMeter) memoryUsed() uint64 {
 	n := mm.totals.recordBytes
-	n += uint64(mm.store.messages.live())*messageCost + uint64(mm.store.chunks.live())*chunkCost +
-		uint64(mm.store.deliveries.live())*deliveryCost + uint64(mm.store.cells.live())*cellCost
-	n += uint64(mm.store.timers.live()-mm.store.pager.timers)*expiryCost + uint64(mm.totals.groupsKnown)*groupCost
+	n += uint64(mm.store.messages.Len())*messageCost + uint64(mm.store.chunks.Len())*chunkCost +
+		uint64(mm.store.deliveries.Len())*deliveryCost + uint64(mm.store.cells.Len())*cellCost
+	n += uint64(mm.store.timers.Len()-mm.store.pager.timers)*expiryCost + uint64(mm.totals.groupsKnown)*groupCost
 	n += uint64(len(mm.store.lifetimes))*lifetimeCost + uint64(len(mm.store.backoffs))*backoffCost
 	n += uint64(len(mm.access.accounts.payers)) * payerCost
 	n += uint64(len(mm.store.moved))*movedCost + mm.store.bodyRefs.cost(mm.cluster)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 )
 
 // model is the simplest queue that follows the guarantees: a list that is searched from the front every time.
@@ -240,7 +241,7 @@ func (g *rig) step() {
 	switch {
 	case k < 35:
 		g.sent++
-		x := &modelMessage{body: fmt.Sprint(g.sent), priority: defaultPriority}
+		x := &modelMessage{body: fmt.Sprint(g.sent), priority: seqnum.DefaultPriority}
 		if g.colours > 0 {
 			x.colour = 1 + g.r.IntN(g.colours)
 			x.body = string(coloured(x.body, x.colour))

@@ -4,6 +4,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/timers"
 )
 
 // New returns an empty machine for a Raft group, ready for its first entry.
@@ -81,8 +82,9 @@ func (m *Machine) addMessaging() {
 	m.duplicates = &duplicateTable{
 		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies,
 		addresses: m.addresses,
-		windows:   make([]*duplicateWindow, 1), idle: timers[*duplicateWindow]{which: 1}, maxWindows: maxDuplicateWindows,
-		newest: make(map[idHash]uint32), byName: make(map[string]*duplicateWindow),
+		windows:   make([]*duplicateWindow, 1), idle: timers.Heap[*duplicateWindow]{Which: 1},
+		maxWindows: maxDuplicateWindows,
+		newest:     make(map[idHash]uint32), byName: make(map[string]*duplicateWindow),
 	}
 	m.admission = &admission{
 		entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies, access: m.access,
@@ -98,7 +100,7 @@ func (m *Machine) addMessaging() {
 		access: m.access, clients: m.clients, addresses: m.addresses, duplicates: m.duplicates,
 		admission: m.admission,
 		maxLost:   maxUserLost, streams: make(map[uint64]*stream), windows: make(map[uint64]*window),
-		lostOf: make(map[string]*timers[*window]),
+		lostOf: make(map[string]*timers.Heap[*window]),
 	}
 	m.jobs = &jobs{
 		writer: m.writer, entry: m.entry, cluster: m.cluster, policies: m.policies, access: m.access,
@@ -119,7 +121,7 @@ func (m *Machine) addControl() {
 		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, access: m.access, clients: m.clients,
 		branches: m.branches, addresses: m.addresses, dispatcher: m.dispatcher, senders: m.senders, jobs: m.jobs,
 		endpoints:  m.endpoints,
-		maxPerUser: maxUserSessions, retain: timers[*session]{which: 1}, byID: make(map[command.SessionID]*session),
+		maxPerUser: maxUserSessions, retain: timers.Heap[*session]{Which: 1}, byID: make(map[command.SessionID]*session),
 		countByUser: make(map[string]int),
 	}
 	m.transactions = &transactions{

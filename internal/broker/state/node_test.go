@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
 )
 
 // A node's records are applied only in unbroken sequence. [1.1]
@@ -109,7 +110,7 @@ func TestParts(t *testing.T) {
 	}
 	b.wantDepth("q", 3, 0)
 	for k := range b.disk.kv {
-		if k[2] == keyPart {
+		if k[2] == keys.Part {
 			t.Fatal("a part is left")
 		}
 	}
@@ -118,7 +119,7 @@ func TestParts(t *testing.T) {
 	b.do(1, part(2, 1000, len(whole)))
 	b.wantDepth("q", 3, 0)
 	for k := range b.disk.kv {
-		if k[2] == keyPart {
+		if k[2] == keys.Part {
 			t.Fatal("a part is left")
 		}
 	}

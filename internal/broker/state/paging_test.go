@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
+	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 )
 
 // pagingTwin follows a testBroker's machine, which keeps all messages in memory, with a cache of about one
@@ -77,7 +79,7 @@ func (l *deepLoad) burst() {
 		m := coloured("m", l.r.IntN(8))
 		switch kind {
 		case 0:
-			m = withTTL(m, defaultPriority, uint32(1+l.r.IntN(3)*20_000))
+			m = withTTL(m, seqnum.DefaultPriority, uint32(1+l.r.IntN(3)*20_000))
 		case 1:
 			m = withTTL(m, uint8(l.r.IntN(3)), uint32(1+l.r.IntN(50_000)))
 		case 2:
@@ -148,7 +150,7 @@ func TestPagingChangesNothingInDeepBacklogs(t *testing.T) {
 		most := 0
 		for range 150 {
 			l.step()
-			most = max(most, b.paging.m.store.pager.pages.live())
+			most = max(most, b.paging.m.store.pager.pages.Len())
 		}
 		b.same(fmt.Sprint("the paging machine of seed ", seed), b.m.dump(), b.paging.m.dump())
 		if err := b.paging.m.verify(); err != nil || most < 10 {
@@ -183,7 +185,7 @@ func TestDeepBacklogIsNotResident(t *testing.T) {
 		b.tick(0)
 		b.tick(10)
 		for _, when := range []string{"before", "after"} {
-			all, resident := b.m.store.messages.live(), b.paging.m.store.messages.live()
+			all, resident := b.m.store.messages.Len(), b.paging.m.store.messages.Len()
 			if all != many || resident > chunkSize {
 				t.Errorf("%s, %s a restart: %d of %d messages are resident", name, when, resident, all)
 			}
@@ -254,7 +256,7 @@ func TestFailedPageInStopsTheMachine(t *testing.T) {
 			p.stock("q", 3*chunkSize)
 			p.receiver(1, "q", 0)
 			p.restartPagingTwin()
-			corrupt(p.paging, string(appendMessageKey(nil, testGroup, keyMessage, p.m.addresses.byName["q"].inc, 5)))
+			corrupt(p.paging, string(keys.AppendNumbered(nil, testGroup, keys.Message, p.m.addresses.byName["q"].inc, 5)))
 			if err := use(p); !errors.Is(err, ErrPageIn) {
 				t.Errorf("%s, %s: %v", fault, name, err)
 			}

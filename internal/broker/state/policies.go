@@ -10,6 +10,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/pattern"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 	"github.com/oncemq/oncemq/internal/varint"
@@ -274,7 +275,7 @@ func (p *policy) encode(dst []byte) []byte {
 func (pt *policyTable) flushPolicies() {
 	d := &pt.dirty
 	for _, p := range d.policies {
-		pt.writer.write(&p.persistence, append(appendKey(pt.writer.keyBuf[:0], pt.writer.group, keyPolicy), p.pattern...),
+		pt.writer.write(&p.persistence, append(pt.writer.key(keys.Policy), p.pattern...),
 			p.encode)
 	}
 	d.policies = resetList(d.policies)

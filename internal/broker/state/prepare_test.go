@@ -9,13 +9,13 @@ import (
 )
 
 func (m *Machine) dumpBranches(p func(string, ...any)) {
-	p("branches by tx %d, due %d", len(m.branches.byTx), m.branches.retained.next())
+	p("branches by tx %d, due %d", len(m.branches.byTx), m.branches.retained.Next())
 	for _, principal := range sortedKeys(m.branches.byUser) {
 		of := m.branches.byUser[principal]
 		for _, xid := range sortedKeys(of.byXID) {
 			b := *of.byXID[xid]
 			b.timer = [2]int{}
-			p("branch %v of %d told", b, len(of.retained.heap))
+			p("branch %v of %d told", b, len(of.retained.Items))
 		}
 	}
 }

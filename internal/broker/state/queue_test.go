@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
 )
 
 func TestSendDeliverAccept(t *testing.T) {
@@ -25,7 +26,7 @@ func TestSendDeliverAccept(t *testing.T) {
 	b.wantDepth("orders", 0, 0)
 	// No key of a message or a delivery is left.
 	for k := range b.disk.kv {
-		if k[2] == keyMessage || k[2] == keyBody || k[2] == keyDelivery {
+		if k[2] == keys.Message || k[2] == keys.Body || k[2] == keys.Delivery {
 			t.Fatalf("key %x is left", k)
 		}
 	}
@@ -152,7 +153,7 @@ func TestC13DeadLetters(t *testing.T) {
 	b.wantDelivered("bad/0+", "worse/0+")
 	p.settle(2, command.Accepted, b.refs()...)
 	for k := range b.disk.kv {
-		if k[2] >= keyMessage {
+		if k[2] >= keys.Message {
 			t.Fatalf("key %x is left", k)
 		}
 	}
@@ -299,7 +300,7 @@ func TestDeletionCostDependsOnlyOnDepth(t *testing.T) {
 		}
 		b.system(&command.Tick{})
 	}
-	if len(b.m.addresses.byInc) != 0 || b.m.store.messages.live() != 0 {
+	if len(b.m.addresses.byInc) != 0 || b.m.store.messages.Len() != 0 {
 		t.Fatal("something is left")
 	}
 }
@@ -431,7 +432,7 @@ func TestLargeWorkIsAJob(t *testing.T) {
 	if err := b.m.verify(); err != nil {
 		t.Fatal(err)
 	}
-	if b.m.store.messages.live() != 0 || b.m.store.deliveries.live() != 0 || b.m.store.chunks.live() != 0 {
+	if b.m.store.messages.Len() != 0 || b.m.store.deliveries.Len() != 0 || b.m.store.chunks.Len() != 0 {
 		t.Fatal("memory is left")
 	}
 }
@@ -452,7 +453,7 @@ func TestDelayedMessageInADeletedQueueIsCounted(t *testing.T) {
 			})
 		}
 		b.do(1, append(cs, &command.QueueDelete{Request: 1, Name: "q"})...)
-		if n := b.m.store.deliveries.live(); n == 0 {
+		if n := b.m.store.deliveries.Len(); n == 0 {
 			t.Fatal("the job was done at once")
 		}
 		b.tick(1)

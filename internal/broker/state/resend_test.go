@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
@@ -142,7 +143,7 @@ func TestClosedLinkHasNoWindow(t *testing.T) {
 				t.Fatalf("%d windows are kept", len(b.m.senders.windows))
 			}
 			for k := range b.disk.kv {
-				if k[2] == keyWindow || k[2] == keyStoredID {
+				if k[2] == keys.Window || k[2] == keys.StoredID {
 					t.Fatalf("key %x is kept", k)
 				}
 			}

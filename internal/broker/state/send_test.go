@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
 )
 
 // numbered attaches a numbered sender to q as link 2.
@@ -61,7 +62,7 @@ func TestResendGetsItsOriginalResult(t *testing.T) {
 	b.wantDepth("q", 2, 0)
 	p.do(2, &command.SendForget{Conn: p.id, Link: 2, Numbers: []uint64{5, 6, 7}})
 	for k := range b.disk.kv {
-		if k[2] == keyRefusal {
+		if k[2] == keys.Refusal {
 			t.Fatal("a refusal is left")
 		}
 	}

@@ -1,9 +1,12 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
+	"github.com/oncemq/oncemq/internal/broker/state/timers"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 	"github.com/oncemq/oncemq/internal/varint"
 )
@@ -24,9 +27,9 @@ type senderTable struct {
 
 	streams map[uint64]*stream
 	windows map[uint64]*window
-	lost    timers[*window]             // windows without an attached link, ordered by when they are forgotten
-	lostOf  map[string]*timers[*window] // the same, by principal
-	maxLost int                         // limit on the lost windows of one user
+	lost    timers.Heap[*window]             // windows without an attached link, ordered by when they are forgotten
+	lostOf  map[string]*timers.Heap[*window] // the same, by principal
+	maxLost int                              // limit on the lost windows of one user
 
 	dirty dirtySenders
 }
@@ -76,7 +79,8 @@ type sender struct {
 }
 
 func (s *stream) find(number uint64) (int, bool) {
-	return slices.BinarySearchFunc(s.refused, number, func(r refusedSend, n uint64) int { return compare(r.number, n) })
+	return slices.BinarySearchFunc(s.refused, number,
+		func(r refusedSend, n uint64) int { return cmp.Compare(r.number, n) })
 }
 
 // outcome returns the original result of send number n. It is neither stored nor refused if that send has not
@@ -115,7 +119,7 @@ func (sn *senderTable) dropStream(st *stream) {
 			sn.entry.steps++
 		}
 	} else {
-		sn.writer.deleteUnder(keyRefusal, st.id)
+		sn.writer.deleteUnder(keys.Refusal, st.id)
 		sn.totals.recordBytes -= refusalCost * uint64(len(st.refused))
 	}
 	st.gone = true
@@ -139,7 +143,7 @@ func (sn *senderTable) refuseSend(st *stream, number uint64, refused *command.Re
 
 func (sn *senderTable) forgetRefusal(st *stream, at int) {
 	if st.refused[at].stored {
-		sn.writer.deleteNumbered(keyRefusal, st.id, st.refused[at].number)
+		sn.writer.deleteNumbered(keys.Refusal, st.id, st.refused[at].number)
 	}
 	st.refused = slices.Delete(st.refused, at, at+1)
 	sn.totals.recordBytes -= refusalCost
@@ -157,7 +161,7 @@ func (sn *senderTable) changeSendForget(c *command.SendForget, p *plan) {
 
 // sender loads a record that belongs to a sender link.
 func (m *loader) sender(kind byte, k, v *varint.Reader) error {
-	if kind == keyWindow || kind == keyStoredID {
+	if kind == keys.Window || kind == keys.StoredID {
 		return m.window(kind, k, v)
 	}
 	return m.stream(kind, k, v)
@@ -165,14 +169,14 @@ func (m *loader) sender(kind byte, k, v *varint.Reader) error {
 
 func (m *loader) stream(kind byte, k, v *varint.Reader) error {
 	switch id := k.BigEndian64(); kind {
-	case keyStream:
+	case keys.Stream:
 		s := m.sessions.byID[readID(v)]
 		if s == nil {
 			return missing("the session")
 		}
 		st := &stream{persistence: persistence{stored: true}, id: id, session: s, last: v.Uint(), name: v.Text()}
 		s.streams[st.name], m.senders.streams[id] = st, st
-	case keyRefusal:
+	case keys.Refusal:
 		st := m.senders.streams[id]
 		if st == nil {
 			return missing("the sender link")
@@ -182,7 +186,7 @@ func (m *loader) stream(kind byte, k, v *varint.Reader) error {
 		}
 		st.refused = append(st.refused, r)
 		m.totals.recordBytes += refusalCost
-	case keySender:
+	case keys.Sender:
 		return m.senderLink(command.ConnID(id), k, v)
 	}
 	return nil
@@ -221,7 +225,7 @@ func (sn *senderTable) flushStreams() {
 			s.marked = false
 			continue
 		}
-		sn.writer.write(&s.persistence, appendIDKey(sn.writer.keyBuf[:0], sn.writer.group, keyStream, s.id), s.encode)
+		sn.writer.write(&s.persistence, sn.writer.idKey(keys.Stream, s.id), s.encode)
 	}
 	for _, r := range d.refusals {
 		at, found := r.stream.find(r.number)
@@ -231,11 +235,12 @@ func (sn *senderTable) flushStreams() {
 		f := &r.stream.refused[at]
 		f.stored = true
 		sn.writer.valueBuf = putString(putString(sn.writer.valueBuf[:0], f.refusal.Condition), f.refusal.Description)
-		sn.writer.keyBuf = appendNumberedKey(sn.writer.keyBuf[:0], sn.writer.group, keyRefusal, r.stream.id, r.number)
+		sn.writer.keyBuf = keys.AppendNumbered(sn.writer.keyBuf[:0], sn.writer.group, keys.Refusal, r.stream.id, r.number)
 		sn.writer.put(sn.writer.keyBuf, sn.writer.valueBuf)
 	}
 	for _, s := range d.senders {
-		sn.writer.write(&s.persistence, appendSenderKey(sn.writer.keyBuf[:0], sn.writer.group, s.conn.id, s.number), s.encode)
+		sn.writer.write(&s.persistence,
+			keys.AppendSender(sn.writer.keyBuf[:0], sn.writer.group, uint64(s.conn.id), s.number), s.encode)
 	}
 	d.streams, d.refusals, d.senders = resetList(d.streams), resetList(d.refusals), resetList(d.senders)
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
+	"github.com/oncemq/oncemq/internal/broker/state/timers"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 	"github.com/oncemq/oncemq/internal/varint"
@@ -63,9 +65,9 @@ const (
 	maxUserLost = 10_000
 )
 
-func (w *window) moment(int) int64          { return w.until }
-func (w *window) before(other *window) bool { return w.id < other.id }
-func (w *window) place(which int) *int      { return &w.timer[which] }
+func (w *window) HeapKey(int) int64         { return w.until }
+func (w *window) Before(other *window) bool { return w.id < other.id }
+func (w *window) HeapIndex(which int) *int  { return &w.timer[which] }
 
 // has reports whether the window has an ID from any attachment other than the given one. A client never resends
 // within one attachment, so a repeated ID there is deliberate.
@@ -200,21 +202,21 @@ func (sn *senderTable) setLost(w *window, until int64) {
 	w.until = until
 	sn.reindexLost(w)
 	sn.markWindow(w)
-	if of := sn.lostOf[w.client.key.principal]; of != nil && len(of.heap) > sn.maxLost {
-		sn.dropWindow(of.heap[0])
+	if of := sn.lostOf[w.client.key.principal]; of != nil && len(of.Items) > sn.maxLost {
+		sn.dropWindow(of.Items[0])
 	}
 }
 
 // reindexLost updates a window's position in the global and the per-user heap of lost windows.
 func (sn *senderTable) reindexLost(w *window) {
-	sn.lost.update(w, w.gone)
+	sn.lost.Update(w, w.gone)
 	user := w.client.key.principal
 	of := sn.lostOf[user]
 	if of == nil {
-		of = &timers[*window]{which: 1}
+		of = &timers.Heap[*window]{Which: 1}
 		sn.lostOf[user] = of
 	}
-	if of.update(w, w.gone); len(of.heap) == 0 {
+	if of.Update(w, w.gone); len(of.Items) == 0 {
 		delete(sn.lostOf, user)
 	}
 }
@@ -229,7 +231,7 @@ func (sn *senderTable) dropWindow(w *window) {
 	sn.totals.recordBytes -= storedIDCost * uint64(len(w.ids))
 	for at := range w.ids {
 		if w.onDisk&(1<<at) != 0 {
-			sn.writer.deletions.keys = appendStoredIDKey(sn.writer.deletions.keys, sn.writer.group, w.id, at)
+			sn.writer.deletions.keys = keys.AppendStoredID(sn.writer.deletions.keys, sn.writer.group, w.id, at)
 			sn.writer.deleteKey()
 			sn.entry.steps++
 		}
@@ -240,8 +242,8 @@ func (sn *senderTable) dropWindow(w *window) {
 
 // forgetLost deletes the windows whose retention has ended, earliest first, until entry.steps reaches limit.
 func (sn *senderTable) forgetLost(limit int) {
-	for sn.lost.next() <= sn.cluster.wall.steady() && sn.entry.steps < limit {
-		sn.dropWindow(sn.lost.heap[0])
+	for sn.lost.Next() <= sn.cluster.wall.steady() && sn.entry.steps < limit {
+		sn.dropWindow(sn.lost.Items[0])
 	}
 }
 
@@ -249,10 +251,6 @@ func (sn *senderTable) markWindow(w *window) {
 	if w.mark() {
 		sn.dirty.windows = append(sn.dirty.windows, w)
 	}
-}
-
-func appendStoredIDKey(dst []byte, group uint16, window uint64, at int) []byte {
-	return append(appendIDKey(dst, group, keyStoredID, window), byte(at))
 }
 
 func (w *window) encode(dst []byte) []byte {
@@ -272,7 +270,7 @@ func (w *window) encode(dst []byte) []byte {
 func (sn *senderTable) flushWindows() {
 	d := &sn.dirty
 	for _, w := range d.windows {
-		sn.writer.write(&w.persistence, appendIDKey(sn.writer.keyBuf[:0], sn.writer.group, keyWindow, w.id), w.encode)
+		sn.writer.write(&w.persistence, sn.writer.idKey(keys.Window, w.id), w.encode)
 	}
 	for _, w := range d.ids {
 		w.listed = false
@@ -285,7 +283,7 @@ func (sn *senderTable) flushWindows() {
 			number := w.next - 1 - (w.next-1-uint64(at))%windowSize
 			sn.writer.valueBuf = append(putUint(sn.writer.valueBuf[:0], number), w.ids[at].hash[:]...)
 			sn.writer.valueBuf = putUint(sn.writer.valueBuf, w.ids[at].attachment)
-			sn.writer.keyBuf = appendStoredIDKey(sn.writer.keyBuf[:0], sn.writer.group, w.id, at)
+			sn.writer.keyBuf = keys.AppendStoredID(sn.writer.keyBuf[:0], sn.writer.group, w.id, at)
 			sn.writer.save(w.onDisk&bit != 0, sn.writer.keyBuf, sn.writer.valueBuf)
 		}
 		w.onDisk |= w.unwritten
@@ -296,7 +294,7 @@ func (sn *senderTable) flushWindows() {
 
 func (m *loader) window(kind byte, k, v *varint.Reader) error {
 	id := k.BigEndian64()
-	if kind == keyStoredID {
+	if kind == keys.StoredID {
 		w := m.senders.windows[id]
 		if w == nil {
 			return missing("the resend window")

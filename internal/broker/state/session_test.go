@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
 )
 
 // goClient opens the connection and session of a client that can resume, and a consumer of q with a credit of
@@ -214,7 +215,7 @@ func TestResumeAfterGrace(t *testing.T) {
 	}
 	p.do(2, &command.Forget{Conn: p.id, Link: 1, Refs: refs[:2]})
 	for k := range b.disk.kv {
-		if k[2] == keyResult {
+		if k[2] == keys.Result {
 			t.Fatal("a result is left")
 		}
 	}
@@ -235,7 +236,7 @@ func TestForgetAndEndInOneEntry(t *testing.T) {
 	p.do(1, &command.Settle{Conn: p.id, Link: 1, Keep: true, Disposition: command.Disposition{Outcome: command.Accepted}, Refs: refs})
 	p.do(1, &command.Forget{Conn: p.id, Link: 1, Refs: refs[:1]}, &command.LinkEnd{Conn: p.id, Link: 1, Closed: true})
 	for k := range b.disk.kv {
-		if k[2] == keyResult || k[2] == keyResults {
+		if k[2] == keys.Result || k[2] == keys.Results {
 			t.Fatalf("key %x is left", k)
 		}
 	}

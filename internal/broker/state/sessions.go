@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
+	"github.com/oncemq/oncemq/internal/broker/state/timers"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
@@ -28,8 +30,8 @@ type sessionTable struct {
 	byID        map[command.SessionID]*session
 	countByUser map[string]int // the number of sessions, by principal
 	maxPerUser  int            // limit on the sessions and tokens of one user
-	grace       timers[*session]
-	retain      timers[*session]
+	grace       timers.Heap[*session]
+	retain      timers.Heap[*session]
 	// retired lists, by ID, the sessions of earlier timelines that a job still has to remove. They are not in
 	// byID.
 	retired []*session
@@ -181,7 +183,7 @@ func (ss *sessionTable) setGrace(s *session, until int64) {
 		}
 	}
 	s.graceUntil = until
-	ss.grace.update(s, s.gone)
+	ss.grace.Update(s, s.gone)
 	ss.markSession(s)
 }
 
@@ -191,7 +193,7 @@ func (ss *sessionTable) setRetain(s *session, until int64) {
 		return
 	}
 	s.retainUntil = until
-	ss.retain.update(s, s.gone)
+	ss.retain.Update(s, s.gone)
 	ss.markProgress(s)
 }
 
@@ -282,7 +284,7 @@ func (ss *sessionTable) forgetSession(s *session) {
 	}
 	ss.setGrace(s, 0)
 	s.gone = true
-	ss.retain.update(s, s.gone)
+	ss.retain.Update(s, s.gone)
 	ss.markSession(s)
 	ss.markProgress(s)
 	delete(ss.byID, s.id)
@@ -335,13 +337,13 @@ func (ss *sessionTable) checkSessionLimit(c *conn) *command.Refusal {
 
 // expireSessions handles the grace and retention periods that have run out, until entry.steps reaches limit.
 func (ss *sessionTable) expireSessions(limit int) {
-	for ss.grace.next() <= ss.cluster.uptime && ss.entry.steps < limit && !mutant.On(mutant.GraceForever) {
+	for ss.grace.Next() <= ss.cluster.uptime && ss.entry.steps < limit && !mutant.On(mutant.GraceForever) {
 		ss.entry.steps++
-		ss.endGrace(ss.grace.heap[0])
+		ss.endGrace(ss.grace.Items[0])
 	}
-	for ss.retain.next() <= ss.cluster.wall.steady() && ss.entry.steps < limit {
+	for ss.retain.Next() <= ss.cluster.wall.steady() && ss.entry.steps < limit {
 		ss.entry.steps++
-		s := ss.retain.heap[0]
+		s := ss.retain.Items[0]
 		if s.token && !s.ended && len(s.outcomes) > 0 {
 			s.ended = true // unused for 24 hours; its outcomes stay for another 24 (C2)
 			ss.markSession(s)
@@ -368,12 +370,12 @@ func (ss *sessionTable) markProgress(s *session) {
 func (ss *sessionTable) flushSessions() {
 	d := &ss.dirty
 	for _, s := range d.sessions {
-		ss.writer.write(&s.persistence, append(appendKey(ss.writer.keyBuf[:0], ss.writer.group, keySession), s.id[:]...),
+		ss.writer.write(&s.persistence, append(ss.writer.key(keys.Session), s.id[:]...),
 			s.encode)
 	}
 	for _, s := range d.progress {
 		s.progress.gone = s.gone
-		ss.writer.write(&s.progress, append(appendKey(ss.writer.keyBuf[:0], ss.writer.group, keyProgress), s.id[:]...),
+		ss.writer.write(&s.progress, append(ss.writer.key(keys.Progress), s.id[:]...),
 			s.encodeProgress)
 	}
 	for _, o := range d.outcomes {
@@ -387,9 +389,20 @@ func (ss *sessionTable) flushSessions() {
 		if r.reason == reasonOther {
 			ss.writer.valueBuf = putString(ss.writer.valueBuf, o.session.reasons[r.number])
 		}
-		ss.writer.keyBuf = appendOutcomeKey(ss.writer.keyBuf[:0], ss.writer.group, o.session.id, o.number)
+		ss.writer.keyBuf = keys.AppendOutcome(ss.writer.keyBuf[:0], ss.writer.group, o.session.id, o.number)
 		ss.writer.save(r.stored, ss.writer.keyBuf, ss.writer.valueBuf)
 		r.stored = true
 	}
 	d.sessions, d.progress, d.outcomes = resetList(d.sessions), resetList(d.progress), resetList(d.outcomes)
 }
+
+// HeapKey orders sessions by the end of their grace period in heap 0, and of their retention in heap 1.
+func (s *session) HeapKey(which int) int64 {
+	if which == 0 {
+		return s.graceUntil
+	}
+	return s.retainUntil
+}
+
+func (s *session) Before(other *session) bool { return compareSessions(s, other) < 0 }
+func (s *session) HeapIndex(which int) *int   { return &s.timer[which] }

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 	"unicode/utf8"
 
@@ -83,7 +84,7 @@ func (ss *sessionTable) statusOf(tx command.TxID, p *plan) txStatus {
 }
 
 func (s *session) findOutcome(n uint64) (int, bool) {
-	return slices.BinarySearchFunc(s.outcomes, n, func(r outcomeRecord, n uint64) int { return compare(r.number, n) })
+	return slices.BinarySearchFunc(s.outcomes, n, func(r outcomeRecord, n uint64) int { return cmp.Compare(r.number, n) })
 }
 
 // lastOutcome returns the outcome of the session's highest decided transaction.

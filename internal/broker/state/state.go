@@ -2,9 +2,9 @@ package state
 
 import (
 	"errors"
-	"math"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/timers"
 )
 
 // ErrState is wrapped by errors about stored records or log entries that the machine cannot process, because
@@ -21,7 +21,7 @@ type Changes interface {
 }
 
 // Never is a time that is never reached.
-const Never = math.MaxInt64
+const Never = timers.Never
 
 // Due specifies when the machine needs an entry even if no command arrives. The leader then proposes a
 // command.Tick.

@@ -3,6 +3,8 @@ package state
 import (
 	"bytes"
 
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
+	"github.com/oncemq/oncemq/internal/broker/state/slab"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
@@ -19,18 +21,18 @@ type messageStore struct {
 	addresses *addressTable
 	links     *linkTable
 
-	messages slab[message]
-	chunks   slab[chunk]
+	messages slab.Slab[message]
+	chunks   slab.Slab[chunk]
 	chunkAt  map[chunkKey]uint32
-	cells    slab[cell]        // message heads
+	cells    slab.Slab[cell]   // message heads
 	overlays map[uint32][]byte // by message; annotations that are merged over the message's own on delivery
 
-	deliveries  slab[delivery]
+	deliveries  slab.Slab[delivery]
 	deliveryAt  map[deliveryKey]uint32 // deliveries of topics
 	subOverlays map[uint32][]byte      // by delivery; a subscription's own overlay for a topic's message
 	excluded    map[uint32]exclusions  // by delivery; the links that marked it undeliverable-here
 
-	timers    slab[messageTimer]
+	timers    slab.Slab[messageTimer]
 	expiries  [2]expiryHeap       // timers in wall-clock time, and in steady time
 	lifetimes map[uint32]lifetime // by message; only if its timer is not enough to recompute its expiry
 	backoffs  map[uint32]uint32   // timers, by delivery; only for topics
@@ -111,14 +113,14 @@ func (st *messageStore) find(a *address, seq uint64) uint32 {
 		}
 		c = st.pager.pageIn(st, st.pager.of(a, seq>>chunkBits))
 	}
-	return st.chunks.at(c).message[seq&(chunkSize-1)]
+	return st.chunks.At(c).message[seq&(chunkSize-1)]
 }
 
 // resident is like find, but returns 0 for a message that is paged out. A message with a delivery is never
 // paged out.
 func (st *messageStore) resident(a *address, seq uint64) uint32 {
 	if c := st.chunk(a, seq>>chunkBits); c != 0 {
-		return st.chunks.at(c).message[seq&(chunkSize-1)]
+		return st.chunks.At(c).message[seq&(chunkSize-1)]
 	}
 	return 0
 }
@@ -151,8 +153,8 @@ func (st *messageStore) chunk(a *address, chunkNo uint64) uint32 {
 }
 
 func (st *messageStore) newChunk(a *address, chunkNo uint64) uint32 {
-	c := st.chunks.alloc()
-	st.chunks.at(c).weight = chunkCost
+	c := st.chunks.Alloc()
+	st.chunks.At(c).weight = chunkCost
 	st.chunkAt[chunkKey{a.slot, chunkNo}] = c
 	st.cache.add(&st.chunks, c)
 	return c
@@ -177,9 +179,9 @@ func (st *messageStore) putMessage(a *address, seq uint64, size uint32) uint32 {
 
 // placeMessage makes a message resident in the chunk c.
 func (st *messageStore) placeMessage(a *address, c uint32, seq uint64, size uint32) uint32 {
-	i := st.messages.alloc()
-	*st.messages.at(i) = message{seq: seq, address: a.slot, size: size, chunk: c}
-	k := st.chunks.at(c)
+	i := st.messages.Alloc()
+	*st.messages.At(i) = message{seq: seq, address: a.slot, size: size, chunk: c}
+	k := st.chunks.At(c)
 	k.used++
 	k.message[seq&(chunkSize-1)] = i
 	return i
@@ -195,18 +197,18 @@ func (st *messageStore) restore(mi uint32, r *messageRecord, head []byte) {
 
 // restoreOverlay gives a message a copy of its stored overlay.
 func (st *messageStore) restoreOverlay(mi uint32, overlay []byte) {
-	st.messages.at(mi).size |= flagOverlay
+	st.messages.At(mi).size |= flagOverlay
 	st.keepOverlay(st.overlays, mi, bytes.Clone(overlay))
 }
 
 // drop deletes a message that was consumed, purged or moved. It must have no deliveries. Its body stays on disk
 // if another message, such as a dead letter, refers to it.
 func (st *messageStore) drop(a *address, i uint32) {
-	p := st.messages.at(i)
+	p := st.messages.At(i)
 	if p.created() == 0 {
-		st.writer.deleteMessageKey(keyMessage, a.inc, p.seq)
+		st.writer.deleteMessageKey(keys.Message, a.inc, p.seq)
 		if p.size&flagMoved == 0 && !st.bodyRefs.has(bodyLocation{a.inc, p.seq, a.topic}) {
-			st.writer.deleteMessageKey(keyBody, a.inc, p.seq)
+			st.writer.deleteMessageKey(keys.Body, a.inc, p.seq)
 		}
 	}
 	st.dropExtras(a, i)
@@ -216,7 +218,7 @@ func (st *messageStore) drop(a *address, i uint32) {
 // dropExtras deletes a message's optional records: its overlay and its body reference. The referenced body is
 // deleted too if nothing else needs it.
 func (st *messageStore) dropExtras(a *address, i uint32) {
-	p := st.messages.at(i)
+	p := st.messages.At(i)
 	if p.created() != 0 {
 		c := &st.dirty.created[p.created()-1]
 		if c.gone = true; p.size&flagMoved == 0 {
@@ -226,16 +228,16 @@ func (st *messageStore) dropExtras(a *address, i uint32) {
 	if p.size&flagMoved != 0 {
 		from := st.moved[i]
 		if p.created() == 0 {
-			st.writer.deleteMessageKey(keyMoved, a.inc, p.seq)
+			st.writer.deleteMessageKey(keys.Moved, a.inc, p.seq)
 		}
 		st.dropBodyRef(i)
 		if !st.bodyRefs.has(from) && !st.existsAt(from) {
-			st.writer.deleteMessageKey(keyBody, from.inc, from.seq)
+			st.writer.deleteMessageKey(keys.Body, from.inc, from.seq)
 		}
 	}
 	if p.size&flagOverlay != 0 {
 		if p.created() == 0 {
-			st.writer.deleteMessageKey(keyOverlay, a.inc, p.seq)
+			st.writer.deleteMessageKey(keys.Overlay, a.inc, p.seq)
 		}
 		st.forgetOverlay(st.overlays, i)
 	}
@@ -243,14 +245,14 @@ func (st *messageStore) dropExtras(a *address, i uint32) {
 
 // forgetMessage removes a message from memory.
 func (st *messageStore) forgetMessage(a *address, i uint32) {
-	p := st.messages.at(i)
+	p := st.messages.At(i)
 	if p.delivery != 0 {
 		panic("state: a message with a delivery can't be dropped")
 	}
 	st.entry.steps++
 	chunkNo, c := p.seq>>chunkBits, p.chunk
 	st.cache.setWeight(&st.chunks, p, 0)
-	k := st.chunks.at(c)
+	k := st.chunks.At(c)
 	k.message[p.seq&(chunkSize-1)] = 0
 	st.forgetHead(p)
 	st.forgetTimer(p)
@@ -266,13 +268,13 @@ func (st *messageStore) forgetMessage(a *address, i uint32) {
 	if k.used--; k.used == 0 {
 		st.freeChunk(a, chunkNo, c)
 	}
-	st.messages.release(i)
+	st.messages.Release(i)
 }
 
 func (st *messageStore) freeChunk(a *address, chunkNo uint64, c uint32) {
 	delete(st.chunkAt, chunkKey{a.slot, chunkNo})
 	st.cache.remove(&st.chunks, c)
-	st.chunks.release(c)
+	st.chunks.Release(c)
 	if a.head.index == c {
 		a.head = chunkMark{}
 	}
@@ -299,9 +301,9 @@ func (st *messageStore) forgetOverlay(table map[uint32][]byte, i uint32) {
 // annotate merges a consumer's annotations into a message's overlay. In a topic, only the delivery's own
 // subscription sees them.
 func (st *messageStore) annotate(s *subscription, di uint32, annotations []byte) {
-	mi := st.deliveries.at(di).message
+	mi := st.deliveries.At(di).message
 	overlay := bytes.Clone(msgcodec.MergeOverlay(st.overlayOf(s, mi), annotations))
-	switch p := st.messages.at(mi); {
+	switch p := st.messages.At(mi); {
 	case overlay == nil:
 	case s.slot != 0:
 		st.keepOverlay(st.subOverlays, di, overlay)

@@ -1,5 +1,7 @@
 package state
 
+import "github.com/oncemq/oncemq/internal/broker/state/slab"
+
 // chunkCache is an LRU list of the resident chunks that may be paged out. A pinned chunk is not in the list. A
 // chunk is pinned while a delivery or a last value refers to one of its messages by slab index.
 type chunkCache struct {
@@ -8,11 +10,11 @@ type chunkCache struct {
 	weight         uint64 // of the chunks in the list
 }
 
-func (cc *chunkCache) add(chunks *slab[chunk], c uint32) {
-	k := chunks.at(c)
+func (cc *chunkCache) add(chunks *slab.Slab[chunk], c uint32) {
+	k := chunks.At(c)
 	k.older, k.newer = cc.newest, 0
 	if cc.newest != 0 {
-		chunks.at(cc.newest).newer = c
+		chunks.At(cc.newest).newer = c
 	} else {
 		cc.oldest = c
 	}
@@ -21,15 +23,15 @@ func (cc *chunkCache) add(chunks *slab[chunk], c uint32) {
 	cc.weight += k.weight
 }
 
-func (cc *chunkCache) remove(chunks *slab[chunk], c uint32) {
-	k := chunks.at(c)
+func (cc *chunkCache) remove(chunks *slab.Slab[chunk], c uint32) {
+	k := chunks.At(c)
 	if k.older != 0 {
-		chunks.at(k.older).newer = k.newer
+		chunks.At(k.older).newer = k.newer
 	} else {
 		cc.oldest = k.newer
 	}
 	if k.newer != 0 {
-		chunks.at(k.newer).older = k.older
+		chunks.At(k.newer).older = k.older
 	} else {
 		cc.newest = k.older
 	}
@@ -38,31 +40,31 @@ func (cc *chunkCache) remove(chunks *slab[chunk], c uint32) {
 }
 
 // touch makes a chunk the last to be paged out.
-func (cc *chunkCache) touch(chunks *slab[chunk], c uint32) {
-	if c != cc.newest && chunks.at(c).pins == 0 {
+func (cc *chunkCache) touch(chunks *slab.Slab[chunk], c uint32) {
+	if c != cc.newest && chunks.At(c).pins == 0 {
 		cc.remove(chunks, c)
 		cc.add(chunks, c)
 	}
 }
 
 // pin keeps a chunk resident until unpin has been called as often.
-func (cc *chunkCache) pin(chunks *slab[chunk], c uint32) {
-	k := chunks.at(c)
+func (cc *chunkCache) pin(chunks *slab.Slab[chunk], c uint32) {
+	k := chunks.At(c)
 	if k.pins++; k.pins == 1 {
 		cc.remove(chunks, c)
 	}
 }
 
-func (cc *chunkCache) unpin(chunks *slab[chunk], c uint32) {
-	k := chunks.at(c)
+func (cc *chunkCache) unpin(chunks *slab.Slab[chunk], c uint32) {
+	k := chunks.At(c)
 	if k.pins--; k.pins == 0 {
 		cc.add(chunks, c)
 	}
 }
 
 // setWeight changes how much a message adds to the weight of its chunk.
-func (cc *chunkCache) setWeight(chunks *slab[chunk], p *message, weight uint32) {
-	k, change := chunks.at(p.chunk), uint64(weight)-uint64(p.weight) // wraps around if the weight falls
+func (cc *chunkCache) setWeight(chunks *slab.Slab[chunk], p *message, weight uint32) {
+	k, change := chunks.At(p.chunk), uint64(weight)-uint64(p.weight) // wraps around if the weight falls
 	p.weight = weight
 	if k.weight += change; k.pins == 0 {
 		cc.weight += change
@@ -72,9 +74,9 @@ func (cc *chunkCache) setWeight(chunks *slab[chunk], p *message, weight uint32) 
 // weigh recomputes a message's weight, which is exactly the memory cost that paging it out removes from
 // memoryUsed. It must be called whenever the message's records are written or read.
 func (st *messageStore) weigh(mi uint32) {
-	p := st.messages.at(mi)
+	p := st.messages.At(mi)
 	weight := uint32(messageCost)
-	for i := p.head &^ headGrouped; i != 0; i = st.cells.at(i).next {
+	for i := p.head &^ headGrouped; i != 0; i = st.cells.At(i).next {
 		weight += cellCost
 	}
 	if p.timer != 0 {
@@ -120,5 +122,5 @@ func (st *messageStore) pagingSaves() uint64 {
 	if weight <= minCache {
 		return 0
 	}
-	return weight - min(weight, st.cacheSize()+pageCost*uint64(st.cache.count+st.pager.pages.live()))
+	return weight - min(weight, st.cacheSize()+pageCost*uint64(st.cache.count+st.pager.pages.Len()))
 }

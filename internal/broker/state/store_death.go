@@ -37,7 +37,7 @@ func (st *messageStore) withDeath(s *subscription, mi uint32, reason, descriptio
 	before := st.overlayOf(s, mi)
 	var d delivery
 	if di := st.deliveryOf(s, mi); di != 0 {
-		d = *st.deliveries.at(di)
+		d = *st.deliveries.At(di)
 	}
 	deaths, n := st.deaths(before)
 	var hops uint32
@@ -49,7 +49,7 @@ func (st *messageStore) withDeath(s *subscription, mi uint32, reason, descriptio
 	if msgcodec.Encoded(before).Lookup(annotationOriginalAddress) == nil {
 		m.Text(annotationOriginalAddress, truncate(s.address.name, maxDeathName))
 		m.Text(annotationOriginalQueue, truncate(s.fullName(), maxDeathName))
-		m.Long(annotationOriginalID, int64(st.messages.at(mi).seq))
+		m.Long(annotationOriginalID, int64(st.messages.At(mi).seq))
 	}
 	if reason == reasonExpired {
 		m.Long(annotationActualExpiry, st.cluster.wall.now)

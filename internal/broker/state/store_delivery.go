@@ -12,7 +12,7 @@ func (st *messageStore) purged(s *subscription, seq uint64, mi uint32) bool {
 		pr := s.priority(seq)
 		return seq >= pr.purgeFrom && seq < pr.purgeTo
 	}
-	d := st.deliveries.at(di)
+	d := st.deliveries.At(di)
 	return d.link == 0 && d.gen != s.purgeGen
 }
 
@@ -24,7 +24,7 @@ func (st *messageStore) selects(s *subscription, mi uint32) bool {
 // scheduled reports whether a message is delayed in s because its sender asked for that, and not in back-off.
 func (st *messageStore) scheduled(s *subscription, mi uint32) bool {
 	di := st.deliveryOf(s, mi)
-	return di != 0 && st.deliveries.at(di).flags&deliveryDelayed != 0 && st.deliveries.at(di).attempt == 0
+	return di != 0 && st.deliveries.At(di).flags&deliveryDelayed != 0 && st.deliveries.At(di).attempt == 0
 }
 
 // delivery is the state of one message in one subscription. It normally exists from the message's first
@@ -61,10 +61,10 @@ const (
 
 // chain appends a delivery to a link's list.
 func (st *messageStore) chain(l *link, di uint32) {
-	d := st.deliveries.at(di)
+	d := st.deliveries.At(di)
 	d.link, d.prev, d.next = l.slot, l.last, 0
 	if l.last != 0 {
-		st.deliveries.at(l.last).next = di
+		st.deliveries.At(l.last).next = di
 	} else {
 		l.first = di
 	}
@@ -73,16 +73,16 @@ func (st *messageStore) chain(l *link, di uint32) {
 }
 
 func (st *messageStore) unchain(l *link, di uint32) {
-	d := st.deliveries.at(di)
+	d := st.deliveries.At(di)
 	if d.prev != 0 {
-		st.deliveries.at(d.prev).next = d.next
+		st.deliveries.At(d.prev).next = d.next
 	} else {
 		l.first = d.next
 		l.oldestSince = st.cluster.second()
 		st.links.resetSettleTimer(l)
 	}
 	if d.next != 0 {
-		st.deliveries.at(d.next).prev = d.prev
+		st.deliveries.At(d.next).prev = d.prev
 	} else {
 		l.last = d.prev
 	}
@@ -102,10 +102,10 @@ func (st *messageStore) held(l *link, ref command.DeliveryRef) uint32 {
 		return 0
 	}
 	di := st.deliveryOf(l.sub, mi)
-	if di == 0 || st.messages.at(mi).created() != 0 {
+	if di == 0 || st.messages.At(mi).created() != 0 {
 		return 0
 	}
-	if d := st.deliveries.at(di); d.link != l.slot || d.attempt != ref.Attempt {
+	if d := st.deliveries.At(di); d.link != l.slot || d.attempt != ref.Attempt {
 		if d.link == 0 || !mutant.On(mutant.AnyAttempt) {
 			return 0
 		}
@@ -118,8 +118,8 @@ func (st *messageStore) held(l *link, ref command.DeliveryRef) uint32 {
 
 // dropDelivery deletes a delivery that no link holds.
 func (st *messageStore) dropDelivery(s *subscription, di uint32) {
-	d := st.deliveries.at(di)
-	p := st.messages.at(d.message)
+	d := st.deliveries.At(di)
+	p := st.messages.At(d.message)
 	s.deliveries--
 	st.cache.unpin(&st.chunks, p.chunk)
 	if d.flags&deliverySkipped != 0 {
@@ -162,7 +162,7 @@ func (st *messageStore) isWaiting(s *subscription, seq uint64, mi uint32) bool {
 	if di == 0 {
 		return seq >= s.priority(seq).cursor
 	}
-	d := st.deliveries.at(di)
+	d := st.deliveries.At(di)
 	return d.link == 0 && d.gen == s.purgeGen && d.flags&(deliveryDelayed|deliverySkipped) == 0
 }
 
@@ -177,7 +177,7 @@ func (st *messageStore) returnedDelivery(s *subscription, seq uint64, gen uint32
 	if di == 0 {
 		return 0
 	}
-	d := st.deliveries.at(di)
+	d := st.deliveries.At(di)
 	if d.link != 0 || d.gen != gen || d.flags&deliveryDelayed != 0 ||
 		d.flags&deliverySkipped != 0 && st.cluster.since(command.Level4) {
 		return 0
@@ -187,7 +187,7 @@ func (st *messageStore) returnedDelivery(s *subscription, seq uint64, gen uint32
 
 // backOffUntil sets the end of a back-off. A queue uses the message's timer. Each subscription of a topic has its own.
 func (st *messageStore) backOffUntil(s *subscription, di uint32, at int64) {
-	mi := st.deliveries.at(di).message
+	mi := st.deliveries.At(di).message
 	if s.slot == 0 {
 		st.setDue(mi, at)
 		st.markMessage(s.address, mi)
@@ -211,7 +211,7 @@ func (st *messageStore) subscriptionOf(d *delivery) *subscription {
 	if d.subscription != 0 {
 		return st.addresses.subscriptions[d.subscription]
 	}
-	return st.addresses.bySlot[st.messages.at(d.message).address].queue
+	return st.addresses.bySlot[st.messages.At(d.message).address].queue
 }
 
 // deliveryOf returns the subscription's delivery of a message, or 0.
@@ -222,20 +222,20 @@ func (st *messageStore) deliveryOf(s *subscription, mi uint32) uint32 {
 	case s.address.topic:
 		return 0 // in a topic, message.delivery is a reference count
 	}
-	return st.messages.at(mi).delivery
+	return st.messages.At(mi).delivery
 }
 
 // newDelivery creates the subscription's delivery of a message, which must not have one yet.
 func (st *messageStore) newDelivery(s *subscription, mi uint32) uint32 {
-	di := st.deliveries.alloc()
-	d := st.deliveries.at(di)
+	di := st.deliveries.Alloc()
+	d := st.deliveries.At(di)
 	d.message, d.subscription = mi, s.slot
 	s.deliveries++
-	st.cache.pin(&st.chunks, st.messages.at(mi).chunk)
+	st.cache.pin(&st.chunks, st.messages.At(mi).chunk)
 	if s.slot != 0 {
 		st.deliveryAt[deliveryKey{s.slot, mi}] = di
 	} else {
-		st.messages.at(mi).delivery = di
+		st.messages.At(mi).delivery = di
 	}
 	return di
 }

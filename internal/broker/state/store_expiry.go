@@ -34,7 +34,7 @@ func expiryOf(head *msgcodec.Head, t *wallClock) int64 {
 // setTimer starts the timer of a message that has none. expires and due are message times, or 0. A message with
 // a due time is flagged as delayed.
 func (st *messageStore) setTimer(mi uint32, expires, due int64) {
-	p := st.messages.at(mi)
+	p := st.messages.At(mi)
 	p.size &^= flagDelayed
 	if due != 0 {
 		p.size |= flagDelayed
@@ -46,16 +46,16 @@ func (st *messageStore) setTimer(mi uint32, expires, due int64) {
 
 // addTimer starts a timer and returns its index.
 func (st *messageStore) addTimer(t messageTimer) uint32 {
-	i := st.timers.alloc()
-	*st.timers.at(i) = t
+	i := st.timers.Alloc()
+	*st.timers.At(i) = t
 	st.heapOf(t.at).push(st, i)
 	return i
 }
 
 // removeTimer undoes addTimer.
 func (st *messageStore) removeTimer(i uint32) {
-	st.heapOf(st.timers.at(i).at).remove(st, i)
-	st.timers.release(i)
+	st.heapOf(st.timers.At(i).at).remove(st, i)
+	st.timers.Release(i)
 }
 
 // heapOf returns the heap for a message time. Wall-clock and steady times have separate heaps, because SetTime
@@ -75,7 +75,7 @@ func earlier(a, b int64) bool { return max(a, -a) < max(b, -b) }
 // forgetTimer removes a message's timer and lifetime, if it has them.
 func (st *messageStore) forgetTimer(p *message) {
 	if p.timer != 0 {
-		delete(st.lifetimes, st.timers.at(p.timer).message)
+		delete(st.lifetimes, st.timers.At(p.timer).message)
 		st.removeTimer(p.timer)
 		p.timer = 0
 	}
@@ -83,16 +83,16 @@ func (st *messageStore) forgetTimer(p *message) {
 
 // expiresAt returns when a message expires, or 0 for never.
 func (st *messageStore) expiresAt(mi uint32) int64 {
-	if t := st.messages.at(mi).timer; t != 0 {
-		return st.timers.at(t).expires
+	if t := st.messages.At(mi).timer; t != 0 {
+		return st.timers.At(t).expires
 	}
 	return 0
 }
 
 // due returns when a delayed message becomes available, or 0 if it is not delayed.
 func (st *messageStore) due(mi uint32) int64 {
-	if p := st.messages.at(mi); p.size&flagDelayed != 0 {
-		return st.timers.at(p.timer).at
+	if p := st.messages.At(mi); p.size&flagDelayed != 0 {
+		return st.timers.At(p.timer).at
 	}
 	return 0
 }
@@ -108,7 +108,7 @@ func (st *messageStore) nextExpiry() int64 {
 	next := int64(Never)
 	for _, h := range st.expiries {
 		if len(h) > 0 {
-			next = min(next, st.cluster.wall.toWall(st.timers.at(h[0]).at))
+			next = min(next, st.cluster.wall.toWall(st.timers.At(h[0]).at))
 		}
 	}
 	return next
@@ -116,8 +116,8 @@ func (st *messageStore) nextExpiry() int64 {
 
 // rearm puts the timer of a returned message back in its heap, if it fired while the message was held.
 func (st *messageStore) rearm(mi uint32) {
-	if t := st.messages.at(mi).timer; t != 0 && st.timers.at(t).heapIndex == 0 {
-		st.heapOf(st.timers.at(t).at).push(st, t)
+	if t := st.messages.At(mi).timer; t != 0 && st.timers.At(t).heapIndex == 0 {
+		st.heapOf(st.timers.At(t).at).push(st, t)
 	}
 }
 
@@ -126,7 +126,7 @@ func (st *messageStore) rearm(mi uint32) {
 type expiryHeap []uint32
 
 func (h expiryHeap) less(st *messageStore, i, j int) bool {
-	a, b := st.timers.at(h[i]), st.timers.at(h[j])
+	a, b := st.timers.At(h[i]), st.timers.At(h[j])
 	if a.at != b.at {
 		return earlier(a.at, b.at)
 	}
@@ -145,10 +145,10 @@ func (h expiryHeap) less(st *messageStore, i, j int) bool {
 // number of its chunk, so that it fires no later than the timers that it represents.
 func (t *messageTimer) position(st *messageStore) (slot uint32, seq uint64) {
 	if t.page != 0 {
-		summary := st.pager.pages.at(t.page)
+		summary := st.pager.pages.At(t.page)
 		return summary.address, summary.number << chunkBits
 	}
-	p := st.messages.at(t.message)
+	p := st.messages.At(t.message)
 	return p.address, p.seq
 }
 
@@ -157,35 +157,35 @@ func (t *messageTimer) subscription(st *messageStore) uint64 {
 	if t.delivery == 0 {
 		return 0
 	}
-	return st.subscriptionOf(st.deliveries.at(t.delivery)).id
+	return st.subscriptionOf(st.deliveries.At(t.delivery)).id
 }
 
 // reached reports whether the first timer is due.
 func (h expiryHeap) reached(st *messageStore) bool {
-	return len(h) > 0 && st.cluster.wall.reached(st.timers.at(h[0]).at)
+	return len(h) > 0 && st.cluster.wall.reached(st.timers.At(h[0]).at)
 }
 
 func (h expiryHeap) swap(st *messageStore, i, j int) {
 	h[i], h[j] = h[j], h[i]
-	st.timers.at(h[i]).heapIndex, st.timers.at(h[j]).heapIndex = uint32(i+1), uint32(j+1)
+	st.timers.At(h[i]).heapIndex, st.timers.At(h[j]).heapIndex = uint32(i+1), uint32(j+1)
 }
 
 func (h *expiryHeap) push(st *messageStore, t uint32) {
 	*h = append(*h, t)
-	st.timers.at(t).heapIndex = uint32(len(*h))
+	st.timers.At(t).heapIndex = uint32(len(*h))
 	h.fix(st, len(*h)-1)
 }
 
 // remove takes a timer out of the heap, if it is there.
 func (h *expiryHeap) remove(st *messageStore, t uint32) {
-	place := st.timers.at(t).heapIndex
+	place := st.timers.At(t).heapIndex
 	if place == 0 {
 		return
 	}
 	i, last := int(place-1), len(*h)-1
 	h.swap(st, i, last)
 	*h = (*h)[:last]
-	st.timers.at(t).heapIndex = 0
+	st.timers.At(t).heapIndex = 0
 	if i < last {
 		h.fix(st, i)
 	}

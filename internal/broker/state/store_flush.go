@@ -3,6 +3,7 @@ package state
 import (
 	"encoding/binary"
 
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
@@ -20,18 +21,18 @@ type createdMessage struct {
 
 func (st *messageStore) markCreated(index uint32, payload []byte) {
 	st.totals.traffic.Stored++
-	st.addresses.bySlot[st.messages.at(index).address].traffic.Stored++
+	st.addresses.bySlot[st.messages.At(index).address].traffic.Stored++
 	st.dirty.created = append(st.dirty.created, createdMessage{index: index, payload: payload})
-	st.messages.at(index).arrival = arrivalNew | arrivalTime(len(st.dirty.created))
+	st.messages.At(index).arrival = arrivalNew | arrivalTime(len(st.dirty.created))
 }
 
 // markMessage notes that a message's record has changed.
 func (st *messageStore) markMessage(a *address, mi uint32) {
-	st.dirty.changed = append(st.dirty.changed, messageRef{a, st.messages.at(mi).seq})
+	st.dirty.changed = append(st.dirty.changed, messageRef{a, st.messages.At(mi).seq})
 }
 
 func (st *messageStore) markDelivery(di uint32) {
-	d := st.deliveries.at(di)
+	d := st.deliveries.At(di)
 	if d.flags&deliveryDirty == 0 {
 		d.flags |= deliveryDirty
 		st.dirty.deliveries = append(st.dirty.deliveries, di)
@@ -39,7 +40,7 @@ func (st *messageStore) markDelivery(di uint32) {
 }
 
 func (st *messageStore) encodeDelivery(dst []byte, di uint32) []byte {
-	d := st.deliveries.at(di)
+	d := st.deliveries.At(di)
 	var link uint64
 	if d.link != 0 {
 		link = st.links.bySlot[d.link].id
@@ -52,7 +53,7 @@ func (st *messageStore) encodeDelivery(dst []byte, di uint32) []byte {
 	dst = putUint(dst, uint64(d.failures))
 	dst = putUint(dst, uint64(d.gen))
 	if t := st.backoffs[di]; t != 0 {
-		dst = putInt(append(dst, d.flags&storedFlags|storedBackoff), st.timers.at(t).at)
+		dst = putInt(append(dst, d.flags&storedFlags|storedBackoff), st.timers.At(t).at)
 	} else {
 		dst = append(dst, d.flags&storedFlags)
 	}
@@ -71,16 +72,15 @@ func (st *messageStore) flushMessages() {
 		case !c.gone:
 			st.flushMessage(c)
 		case st.bodyRefs.has(c.body):
-			st.writer.keyBuf = appendMessageKey(st.writer.keyBuf[:0], st.writer.group, keyBody, c.body.inc, c.body.seq)
-			st.writer.insert(st.writer.keyBuf, c.payload[msgcodec.SplitHead(c.payload).Size:])
+			st.writer.insert(st.writer.messageKey(keys.Body, c.body.inc, c.body.seq),
+				c.payload[msgcodec.SplitHead(c.payload).Size:])
 		}
 	}
 	for _, at := range d.changed {
 		if mi := st.find(at.address, at.seq); mi != 0 && !at.address.gone {
 			st.weigh(mi)
 			st.encodeMessage(mi)
-			st.writer.keyBuf = appendMessageKey(st.writer.keyBuf[:0], st.writer.group, keyMessage, at.address.inc, at.seq)
-			st.writer.put(st.writer.keyBuf, st.writer.valueBuf)
+			st.writer.put(st.writer.messageKey(keys.Message, at.address.inc, at.seq), st.writer.valueBuf)
 		}
 	}
 	d.changed = resetList(d.changed)
@@ -91,12 +91,12 @@ func (st *messageStore) flushMessages() {
 		}
 	}
 	for _, di := range d.deliveries {
-		v := st.deliveries.at(di)
+		v := st.deliveries.At(di)
 		v.flags &^= deliveryDirty
 		if v.flags&deliveryGone != 0 {
 			continue
 		}
-		p := st.messages.at(v.message)
+		p := st.messages.At(v.message)
 		s := st.subscriptionOf(v)
 		if s.address.deleting { // its links are gone, but the record must exist because its memory is counted
 			if v.flags&deliveryStored != 0 && !st.cluster.coversAllStates() { // from level 3 on, its back-off is counted too
@@ -110,23 +110,21 @@ func (st *messageStore) flushMessages() {
 		v.flags |= deliveryStored
 	}
 	for _, di := range d.freed {
-		st.deliveries.release(di)
+		st.deliveries.Release(di)
 	}
 	d.created, d.overlays = resetList(d.created), resetList(d.overlays)
 	d.deliveries, d.freed = d.deliveries[:0], d.freed[:0]
 }
 
 func (st *messageStore) flushMessage(c *createdMessage) {
-	p := st.messages.at(c.index)
+	p := st.messages.At(c.index)
 	p.arrival = st.cluster.arrivalNow()
 	st.weigh(c.index)
 	inc := st.addresses.bySlot[p.address].inc
 	head := st.encodeMessage(c.index)
-	st.writer.keyBuf = appendMessageKey(st.writer.keyBuf[:0], st.writer.group, keyMessage, inc, p.seq)
-	st.writer.insert(st.writer.keyBuf, st.writer.valueBuf)
+	st.writer.insert(st.writer.messageKey(keys.Message, inc, p.seq), st.writer.valueBuf)
 	if p.size&flagMoved == 0 {
-		st.writer.keyBuf = appendMessageKey(st.writer.keyBuf[:0], st.writer.group, keyBody, inc, p.seq)
-		st.writer.insert(st.writer.keyBuf, c.payload[head:])
+		st.writer.insert(st.writer.messageKey(keys.Body, inc, p.seq), c.payload[head:])
 		if p.size&flagOverlay != 0 { // it was moved in the same entry that stored it
 			st.writer.putOverlay(inc, p.seq, st.overlays[c.index])
 		}
@@ -135,8 +133,7 @@ func (st *messageStore) flushMessage(c *createdMessage) {
 	from := st.moved[c.index]
 	st.writer.valueBuf = binary.BigEndian.AppendUint64(st.writer.valueBuf[:0], uint64(from.inc))
 	st.writer.valueBuf = putBools(binary.BigEndian.AppendUint64(st.writer.valueBuf, from.seq), from.shared)
-	st.writer.keyBuf = appendMessageKey(st.writer.keyBuf[:0], st.writer.group, keyMoved, inc, p.seq)
-	st.writer.insert(st.writer.keyBuf, st.writer.valueBuf)
+	st.writer.insert(st.writer.messageKey(keys.Moved, inc, p.seq), st.writer.valueBuf)
 	if p.size&flagOverlay != 0 {
 		st.writer.putOverlay(inc, p.seq, st.overlays[c.index])
 	}
@@ -144,7 +141,7 @@ func (st *messageStore) flushMessage(c *createdMessage) {
 
 // encodeMessage encodes a message's record into the writer's valueBuf, and returns the length of its head.
 func (st *messageStore) encodeMessage(mi uint32) (head int) {
-	p := st.messages.at(mi)
+	p := st.messages.At(mi)
 	r := messageRecord{size: p.size & (sizeMask | flagOutdated), group: st.groupCode(mi), arrival: p.arrival}
 	if p.timer != 0 {
 		r.expires, r.due, r.lifetime = st.expiresAt(mi), st.due(mi), st.lifetimes[mi]

@@ -27,20 +27,20 @@ func (st *messageStore) keepHead(mi uint32, head []byte, group uint32) {
 	if len(head) == 0 {
 		return
 	}
-	first := st.cells.alloc()
-	c := st.cells.at(first)
+	first := st.cells.Alloc()
+	c := st.cells.At(first)
 	n := 0
 	if group != 0 {
 		first |= headGrouped
 		binary.BigEndian.PutUint32(c.data[:], group)
 		n = groupBytes
 	}
-	st.messages.at(mi).head = first
+	st.messages.At(mi).head = first
 	n += binary.PutUvarint(c.data[n:], uint64(len(head)))
 	head = head[copy(c.data[n:], head):]
 	for len(head) > 0 {
-		c.next = st.cells.alloc()
-		c = st.cells.at(c.next)
+		c.next = st.cells.Alloc()
+		c = st.cells.At(c.next)
 		head = head[copy(c.data[:], head):]
 	}
 }
@@ -52,11 +52,11 @@ const (
 
 // head appends a message's head to dst.
 func (st *messageStore) head(dst []byte, mi uint32) []byte {
-	p := st.messages.at(mi)
+	p := st.messages.At(mi)
 	if p.head == 0 {
 		return dst
 	}
-	c := st.cells.at(p.head &^ headGrouped)
+	c := st.cells.At(p.head &^ headGrouped)
 	from := 0
 	if p.head&headGrouped != 0 {
 		from = groupBytes
@@ -68,15 +68,15 @@ func (st *messageStore) head(dst []byte, mi uint32) []byte {
 		}
 		dst = append(dst, piece...)
 		left -= uint64(len(piece))
-		c = st.cells.at(c.next)
+		c = st.cells.At(c.next)
 	}
 }
 
 // forgetHead frees the cells of a message's head.
 func (st *messageStore) forgetHead(p *message) {
 	for i := p.head &^ headGrouped; i != 0; {
-		next := st.cells.at(i).next
-		st.cells.release(i)
+		next := st.cells.At(i).next
+		st.cells.Release(i)
 		i = next
 	}
 	p.head = 0
@@ -95,9 +95,9 @@ func (st *messageStore) matches(f *selector.Selector, mi, count uint32) bool {
 
 // groupCode returns a message's group code, or 0 if it has no group.
 func (st *messageStore) groupCode(mi uint32) uint32 {
-	p := st.messages.at(mi)
+	p := st.messages.At(mi)
 	if p.head&headGrouped == 0 {
 		return 0
 	}
-	return binary.BigEndian.Uint32(st.cells.at(p.head &^ headGrouped).data[:])
+	return binary.BigEndian.Uint32(st.cells.At(p.head &^ headGrouped).data[:])
 }

@@ -3,6 +3,7 @@ package state
 import (
 	"encoding/binary"
 
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
@@ -18,8 +19,8 @@ func (st *messageStore) storedValue(a *address, mi uint32) (sum valueHash, ok bo
 
 // isHeld reports whether a link holds a queue's message.
 func (st *messageStore) isHeld(mi uint32) bool {
-	di := st.messages.at(mi).delivery
-	return di != 0 && st.deliveries.at(di).link != 0
+	di := st.messages.At(mi).delivery
+	return di != 0 && st.deliveries.At(di).link != 0
 }
 
 // forgetValue unregisters a message as the newest one with its last value, if it is that.
@@ -28,9 +29,9 @@ func (st *messageStore) forgetValue(mi uint32) {
 	if !ok {
 		return
 	}
-	a := st.addresses.bySlot[st.messages.at(mi).address]
+	a := st.addresses.bySlot[st.messages.At(mi).address]
 	delete(st.valueHashes, mi)
-	st.cache.unpin(&st.chunks, st.messages.at(mi).chunk)
+	st.cache.unpin(&st.chunks, st.messages.At(mi).chunk)
 	delete(st.newest, valueKey{a.slot, sum})
 	st.dirty.values = append(st.dirty.values, valueRef{a, sum})
 }
@@ -38,10 +39,10 @@ func (st *messageStore) forgetValue(mi uint32) {
 func (st *messageStore) flushValues() {
 	d := &st.dirty
 	for _, v := range d.values {
-		st.writer.keyBuf = append(appendIDKey(st.writer.keyBuf[:0], st.writer.group, keyNewest, uint64(v.address.inc)),
+		st.writer.keyBuf = append(st.writer.idKey(keys.Newest, uint64(v.address.inc)),
 			v.hash[:]...)
 		if mi := st.newest[valueKey{v.address.slot, v.hash}]; mi != 0 && !v.address.gone {
-			st.writer.valueBuf = binary.BigEndian.AppendUint64(st.writer.valueBuf[:0], st.messages.at(mi).seq)
+			st.writer.valueBuf = binary.BigEndian.AppendUint64(st.writer.valueBuf[:0], st.messages.At(mi).seq)
 			st.writer.put(st.writer.keyBuf, st.writer.valueBuf)
 		} else {
 			st.writer.del(st.writer.keyBuf)
@@ -53,6 +54,6 @@ func (st *messageStore) flushValues() {
 // setNewest records that a message is the newest one with its last value.
 func (st *messageStore) setNewest(a *address, mi uint32, sum valueHash) {
 	st.newest[valueKey{a.slot, sum}], st.valueHashes[mi] = mi, sum
-	st.cache.pin(&st.chunks, st.messages.at(mi).chunk)
+	st.cache.pin(&st.chunks, st.messages.At(mi).chunk)
 	st.dirty.values = append(st.dirty.values, valueRef{a, sum})
 }

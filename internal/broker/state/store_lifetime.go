@@ -74,7 +74,7 @@ func (st *messageStore) setDue(mi uint32, due int64) {
 // schedule replaces a message's timer. If a delayed message expires before it is due, the timer ends the delay
 // at the expiry time.
 func (st *messageStore) schedule(mi uint32, l lifetime, expires int64) {
-	st.forgetTimer(st.messages.at(mi))
+	st.forgetTimer(st.messages.At(mi))
 	due := l.due
 	if due != 0 && expires != 0 && st.cluster.wall.sooner(expires, due) {
 		due = expires

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"math/bits"
 
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
+	"github.com/oncemq/oncemq/internal/broker/state/slab"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 	"github.com/oncemq/oncemq/internal/varint"
 )
@@ -35,7 +37,7 @@ type Paging struct {
 // changes to other keys.
 type pager struct {
 	Paging
-	pages  slab[page]
+	pages  slab.Slab[page]
 	pageAt map[chunkKey]uint32
 	weight uint64 // of all pages
 	timers int    // number of timers that represent pages
@@ -105,7 +107,7 @@ func (pg *pager) trim(st *messageStore) {
 	}
 	for limit, passed := pg.limit(st), 0; st.cache.weight > limit && passed < min(maxPassedOver, st.cache.count); {
 		c := st.cache.oldest
-		if summary, ok := summarize(st, st.chunks.at(c)); ok {
+		if summary, ok := summarize(st, st.chunks.At(c)); ok {
 			pg.pageOut(st, c, &summary)
 		} else {
 			st.cache.touch(&st.chunks, c)
@@ -123,7 +125,7 @@ func summarize(st *messageStore, k *chunk) (summary page, ok bool) {
 		if mi == 0 {
 			continue
 		}
-		p := st.messages.at(mi)
+		p := st.messages.At(mi)
 		if p.size&flagDelayed != 0 || summary.present != 0 && p.delivery != summary.pending {
 			return summary, false
 		}
@@ -147,13 +149,13 @@ func summarize(st *messageStore, k *chunk) (summary page, ok bool) {
 // references, stay as they are.
 func (pg *pager) pageOut(st *messageStore, c uint32, summary *page) {
 	var earliest [2]int64
-	for _, mi := range &st.chunks.at(c).message {
+	for _, mi := range &st.chunks.At(c).message {
 		if mi == 0 {
 			continue
 		}
-		p := st.messages.at(mi)
+		p := st.messages.At(mi)
 		if p.timer != 0 {
-			if t := st.timers.at(p.timer); t.heapIndex != 0 {
+			if t := st.timers.At(p.timer); t.heapIndex != 0 {
 				if first := &earliest[heapFor(t.at)]; *first == 0 || earlier(t.at, *first) {
 					*first = t.at
 				}
@@ -166,11 +168,11 @@ func (pg *pager) pageOut(st *messageStore, c uint32, summary *page) {
 			delete(st.moved, mi)
 		}
 		st.access.accounts.detach(mi)
-		st.messages.release(mi)
+		st.messages.Release(mi)
 	}
 	st.freeChunk(st.addresses.bySlot[summary.address], summary.number, c)
-	i := pg.pages.alloc()
-	*pg.pages.at(i) = *summary
+	i := pg.pages.Alloc()
+	*pg.pages.At(i) = *summary
 	if pg.pageAt == nil {
 		pg.pageAt = make(map[chunkKey]uint32)
 	}
@@ -178,7 +180,7 @@ func (pg *pager) pageOut(st *messageStore, c uint32, summary *page) {
 	pg.weight += summary.weight
 	for which, at := range earliest {
 		if at != 0 && !mutant.On(mutant.PagedNeverExpires) {
-			pg.pages.at(i).timers[which] = st.addTimer(messageTimer{at: at, page: i})
+			pg.pages.At(i).timers[which] = st.addTimer(messageTimer{at: at, page: i})
 			pg.timers++
 		}
 	}
@@ -187,7 +189,7 @@ func (pg *pager) pageOut(st *messageStore, c uint32, summary *page) {
 // of returns the summary of a chunk of a, or nil if the chunk is resident or empty.
 func (pg *pager) of(a *address, chunkNo uint64) *page {
 	if i := pg.pageAt[chunkKey{a.slot, chunkNo}]; i != 0 {
-		return pg.pages.at(i)
+		return pg.pages.At(i)
 	}
 	return nil
 }
@@ -202,7 +204,7 @@ func (pg *pager) forget(st *messageStore, summary *page) {
 	}
 	pg.weight -= summary.weight
 	key := chunkKey{summary.address, summary.number}
-	pg.pages.release(pg.pageAt[key])
+	pg.pages.Release(pg.pageAt[key])
 	if delete(pg.pageAt, key); len(pg.pageAt) == 0 {
 		pg.pageAt = nil // free the map, which never shrinks
 	}
@@ -213,26 +215,26 @@ func (pg *pager) pageIn(st *messageStore, of *page) uint32 {
 	summary, a := *of, st.addresses.bySlot[of.address]
 	pg.forget(st, of)
 	c := st.newChunk(a, summary.number)
-	k := st.chunks.at(c)
+	k := st.chunks.At(c)
 	var bytes uint64
 	for rest := summary.present; rest != 0; rest &= rest - 1 {
 		place := bits.TrailingZeros64(rest)
 		seq := summary.number<<chunkBits | uint64(place)
-		v := pg.read(st, keyMessage, a, seq)
+		v := pg.read(st, keys.Message, a, seq)
 		r := readMessageRecord(&v)
 		mi := st.placeMessage(a, c, seq, r.size)
-		st.messages.at(mi).arrival = r.arrival.or(summary.arrived[place/arrivalRun])
-		st.messages.at(mi).delivery = summary.pending
+		st.messages.At(mi).arrival = r.arrival.or(summary.arrived[place/arrivalRun])
+		st.messages.At(mi).delivery = summary.pending
 		if st.restore(mi, &r, v.Rest()); r.payer != "" {
 			st.access.accounts.attach(mi, r.payer)
 		}
 		if summary.overlays>>place&1 != 0 {
-			overlay := pg.read(st, keyOverlay, a, seq)
+			overlay := pg.read(st, keys.Overlay, a, seq)
 			st.restoreOverlay(mi, overlay.Rest())
 		}
 		if v.Err() == nil && summary.moved>>place&1 != 0 {
-			v = pg.read(st, keyMoved, a, seq)
-			st.messages.at(mi).size |= flagMoved
+			v = pg.read(st, keys.Moved, a, seq)
+			st.messages.At(mi).size |= flagMoved
 			st.moved[mi] = readBodyLocation(&v)
 		}
 		if v.Err() != nil {
@@ -250,7 +252,7 @@ func (pg *pager) pageIn(st *messageStore, of *page) uint32 {
 
 // read returns the value of a message's key, which is valid until the next read.
 func (pg *pager) read(st *messageStore, kind byte, a *address, seq uint64) varint.Reader {
-	pg.key = appendMessageKey(pg.key[:0], st.writer.group, kind, a.inc, seq)
+	pg.key = keys.AppendNumbered(pg.key[:0], st.writer.group, kind, a.inc, seq)
 	value, ok, err := pg.Source.Get(pg.key, pg.value[:0])
 	switch {
 	case err != nil:
@@ -266,7 +268,7 @@ func (pg *pager) read(st *messageStore, kind byte, a *address, seq uint64) varin
 // page in messages that are only waiting to be deleted. Their expiry would do nothing and cost no steps, so one
 // entry could read any number of pages.
 func (pg *pager) wake(st *messageStore, t *messageTimer) {
-	summary := pg.pages.at(t.page)
+	summary := pg.pages.At(t.page)
 	a, last := st.addresses.bySlot[summary.address], summary.number<<chunkBits|(chunkSize-1)
 	wanted := !a.topic
 	for _, s := range a.subs {

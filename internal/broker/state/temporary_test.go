@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
 )
 
 // temporaryReceiver creates a temporary address by attaching a consumer, and gives that credit.
@@ -49,7 +50,8 @@ func (b *testBroker) wantGone(name string) {
 	}
 	b.tick(1)
 	for k := range b.disk.kv {
-		if k[2] == keyQueue || k[2] == keyPlace || k[2] == keySubscription || k[2] == keyPosition || k[2] >= keyMessage && k[2] <= keyBody {
+		if k[2] == keys.Address || k[2] == keys.AddressPosition || k[2] == keys.Subscription || k[2] == keys.Position ||
+			k[2] >= keys.Message && k[2] <= keys.Body {
 			b.Fatalf("key %x is left", k)
 		}
 	}
@@ -165,7 +167,7 @@ func testTemporaryDeletion(t *testing.T, kind command.Dynamic,
 			other.do(2, &command.SenderEnd{Conn: other.id, Link: 2}) // as its gateway node does when it is notified
 			b.do(2, &command.ConnEnd{Conn: other.id, Cause: command.EndClosed})
 			for k := range b.disk.kv {
-				if k[2] == keySender || k[2] == keyLink || k[2] == keyAllowance {
+				if k[2] == keys.Sender || k[2] == keys.Link || k[2] == keys.Credit {
 					t.Fatalf("key %x is left", k)
 				}
 			}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
 )
 
 // newTimeline starts the next timeline, with nodes 1 to 3 up.
@@ -118,7 +119,7 @@ func TestNewTimelineForgetsSessionsInSteps(t *testing.T) {
 	}
 	left := 0
 	for k := range b.disk.kv {
-		if kind := k[2]; kind == keySession || kind == keyProgress || kind == keyOutcome {
+		if kind := k[2]; kind == keys.Session || kind == keys.Progress || kind == keys.Outcome {
 			left++
 		}
 	}

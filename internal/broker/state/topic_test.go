@@ -49,23 +49,23 @@ func TestTopicMessageIsDroppedWithItsLastReference(t *testing.T) {
 	p.send("t", "a")
 	ref := b.refs()[0]
 	for n := range uint32(3) {
-		if b.m.store.messages.live() != 1 {
-			t.Fatalf("%d messages are stored, and %d have read it", b.m.store.messages.live(), n)
+		if b.m.store.messages.Len() != 1 {
+			t.Fatalf("%d messages are stored, and %d have read it", b.m.store.messages.Len(), n)
 		}
 		p.settle(n+1, command.Accepted, ref)
 	}
-	if b.m.store.messages.live() != 0 {
+	if b.m.store.messages.Len() != 0 {
 		t.Error("it is still there")
 	}
 	p.send("t", "b")
 	p.do(1, &command.LinkEnd{Conn: p.id, Link: 1, Closed: true})
 	p.do(1, &command.LinkEnd{Conn: p.id, Link: 2, Closed: true})
-	if b.m.store.messages.live() != 1 {
+	if b.m.store.messages.Len() != 1 {
 		t.Fatal("it was dropped while a subscription still needs it")
 	}
 	p.do(1, &command.LinkEnd{Conn: p.id, Link: 3, Closed: true})
 	b.tick(0)
-	if b.m.store.messages.live() != 0 || len(b.m.addresses.subscriptionByID) != 0 {
+	if b.m.store.messages.Len() != 0 || len(b.m.addresses.subscriptionByID) != 0 {
 		t.Error("something is left of subscriptions that are over")
 	}
 }

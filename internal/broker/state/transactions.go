@@ -123,14 +123,14 @@ func (tr *transactions) allHeld(c *conn, settles []command.TxSettle) bool {
 	n := 0
 	for ; n < len(settles); n++ {
 		di := tr.store.held(tr.clients.linkOf(c, &settles[n]), settles[n].Ref)
-		if di == 0 || tr.store.deliveries.at(di).flags&deliveryMarked != 0 {
+		if di == 0 || tr.store.deliveries.At(di).flags&deliveryMarked != 0 {
 			break
 		}
-		tr.store.deliveries.at(di).flags |= deliveryMarked
+		tr.store.deliveries.At(di).flags |= deliveryMarked
 	}
 	for i := range n {
 		di := tr.store.held(tr.clients.linkOf(c, &settles[i]), settles[i].Ref)
-		tr.store.deliveries.at(di).flags &^= deliveryMarked
+		tr.store.deliveries.At(di).flags &^= deliveryMarked
 	}
 	return n == len(settles)
 }
@@ -243,7 +243,7 @@ func (tr *transactions) rollBackSettles(
 		case s.Settled || l.ended:
 			tr.dispatcher.returnDelivery(l, di, mode)
 		case first:
-			tr.dispatcher.countAttempt(tr.store.deliveries.at(di), mode)
+			tr.dispatcher.countAttempt(tr.store.deliveries.At(di), mode)
 			tr.store.markDelivery(di)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
 )
 
 func someKeys(salt byte) command.ScramKeys {
@@ -125,7 +126,7 @@ func TestUsersAreBounded(t *testing.T) {
 func TestUserOfANewerVersion(t *testing.T) {
 	b := newBroker(t)
 	b.do(1, &command.UserPut{Request: 7, Rule: command.UserNew, Name: "alice", Keys: someKeys(1)})
-	key := string(append(appendKey(nil, testGroup, keyUser), "alice"...))
+	key := string(append(keys.Append(nil, testGroup, keys.User), "alice"...))
 	value := []byte(b.disk.kv[key])
 	value[len(putInt(nil, b.m.cluster.wall.now))] = 200
 	b.disk.kv[key] = string(value)

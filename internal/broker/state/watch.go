@@ -41,16 +41,16 @@ func (m *Machine) ages(x *Ages, s *subscription, now int64) {
 				x.Waiting = max(x.Waiting, m.cluster.age(summary.arrived[bits.TrailingZeros64(rest)/arrivalRun], now))
 			}
 		} else if c := m.store.chunk(s.address, seq>>chunkBits); c != 0 {
-			k := m.store.chunks.at(c)
+			k := m.store.chunks.At(c)
 			for i := seq & (chunkSize - 1); i < chunkSize; i++ {
 				if k.message[i] != 0 {
-					x.Waiting = max(x.Waiting, m.cluster.age(m.store.messages.at(k.message[i]).arrival.second(), now))
+					x.Waiting = max(x.Waiting, m.cluster.age(m.store.messages.At(k.message[i]).arrival.second(), now))
 					return
 				}
 			}
 		}
 	}
-	if seq, ok := s.returned.top(); ok && s.numReturned > 0 {
+	if seq, ok := s.returned.Top(); ok && s.numReturned > 0 {
 		look(seq)
 	}
 	for at := range s.priorities {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/pattern"
+	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 )
 
 // wildcardExpression translates a pattern into a regular expression, as an independent definition of wildcards.
@@ -147,7 +148,7 @@ func TestWildcardSubscriptionsSupportAllFeatures(t *testing.T) {
 	counts(1, 1)
 	counts(2, 3)
 	p.allow(3, 2)
-	if refs := b.refs(); len(refs) != 2 || priorityOf(refs[0].Message) != 9 {
+	if refs := b.refs(); len(refs) != 2 || seqnum.Priority(refs[0].Message) != 9 {
 		t.Errorf("shared: %+v", refs)
 	}
 	b.tick(600)

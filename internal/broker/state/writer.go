@@ -6,6 +6,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
 )
 
 // writer passes an entry's changes to the disk and keeps their digest. Every component may use its buffers and
@@ -46,13 +47,29 @@ func (o *persistence) mark() bool {
 	return true
 }
 
+// key, idKey and messageKey build a key in keyBuf. It is valid until the next one is built.
+func (wr *writer) key(kind byte) []byte {
+	wr.keyBuf = keys.Append(wr.keyBuf[:0], wr.group, kind)
+	return wr.keyBuf
+}
+
+func (wr *writer) idKey(kind byte, id uint64) []byte {
+	wr.keyBuf = keys.AppendID(wr.keyBuf[:0], wr.group, kind, id)
+	return wr.keyBuf
+}
+
+func (wr *writer) messageKey(kind byte, inc command.Incarnation, seq uint64) []byte {
+	wr.keyBuf = keys.AppendNumbered(wr.keyBuf[:0], wr.group, kind, inc, seq)
+	return wr.keyBuf
+}
+
 // deleteKey queues the deletion of the key that the caller has just appended to wr.deletions.keys.
 func (wr *writer) deleteKey() {
 	wr.deletions.ends = append(wr.deletions.ends, len(wr.deletions.keys))
 }
 
 func (wr *writer) deleteMessageKey(kind byte, inc command.Incarnation, seq uint64) {
-	wr.deletions.keys = appendMessageKey(wr.deletions.keys, wr.group, kind, inc, seq)
+	wr.deletions.keys = keys.AppendNumbered(wr.deletions.keys, wr.group, kind, inc, seq)
 	wr.deleteKey()
 }
 
@@ -62,19 +79,19 @@ func (wr *writer) deleteDeliveryKey(s *subscription, seq uint64) {
 }
 
 func (wr *writer) deleteNumbered(kind byte, id, number uint64) {
-	wr.deletions.keys = appendNumberedKey(wr.deletions.keys, wr.group, kind, id, number)
+	wr.deletions.keys = keys.AppendNumbered(wr.deletions.keys, wr.group, kind, id, number)
 	wr.deleteKey()
 }
 
 func (wr *writer) deleteOutcomeKey(id command.SessionID, number uint64) {
-	wr.deletions.keys = appendOutcomeKey(wr.deletions.keys, wr.group, id, number)
+	wr.deletions.keys = keys.AppendOutcome(wr.deletions.keys, wr.group, id, number)
 	wr.deleteKey()
 }
 
 // deleteUnder queues the deletion of all keys of a kind that start with id.
 func (wr *writer) deleteUnder(kind byte, id uint64) {
-	from := appendIDKey(nil, wr.group, kind, id)
-	wr.deleteRange(from, after(from))
+	from := keys.AppendID(nil, wr.group, kind, id)
+	wr.deleteRange(from, keys.PrefixEnd(from))
 }
 
 // keyRange is the range from <= key < to.
@@ -83,43 +100,6 @@ type keyRange struct{ from, to []byte }
 // deleteRange queues the deletion of a range, and keeps the slices. The entry's writes are applied after it.
 func (wr *writer) deleteRange(from, to []byte) {
 	wr.deletions.ranges = append(wr.deletions.ranges, keyRange{from, to})
-}
-
-func appendIDKey(dst []byte, group uint16, kind byte, id uint64) []byte {
-	return binary.BigEndian.AppendUint64(appendKey(dst, group, kind), id)
-}
-
-func appendNumberedKey(dst []byte, group uint16, kind byte, id, number uint64) []byte {
-	return binary.BigEndian.AppendUint64(appendIDKey(dst, group, kind, id), number)
-}
-
-func appendOutcomeKey(dst []byte, group uint16, id command.SessionID, number uint64) []byte {
-	dst = append(appendKey(dst, group, keyOutcome), id[:]...)
-	return binary.BigEndian.AppendUint64(dst, number)
-}
-
-func appendPartKey(dst []byte, group uint16, id command.NodeID, number, offset uint64) []byte {
-	return binary.BigEndian.AppendUint64(appendNumberedKey(dst, group, keyPart, uint64(id), number), offset)
-}
-
-// appendDeliveryKey appends the key of a delivery. A queue's subscription has the ID 0 there.
-func appendDeliveryKey(dst []byte, group uint16, s *subscription, seq uint64) []byte {
-	dst = appendIDKey(dst, group, keyDelivery, uint64(s.address.inc))
-	id := s.id
-	if s.slot == 0 {
-		id = 0
-	}
-	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(dst, id), seq)
-}
-
-func appendSenderKey(dst []byte, group uint16, conn command.ConnID, number uint32) []byte {
-	return binary.BigEndian.AppendUint32(appendIDKey(dst, group, keySender, uint64(conn)), number)
-}
-
-func appendResultKey(dst []byte, group uint16, id uint64, k resultKey) []byte {
-	dst = appendNumberedKey(dst, group, keyResult, id, uint64(k.inc))
-	dst = binary.BigEndian.AppendUint64(dst, k.message)
-	return binary.BigEndian.AppendUint32(dst, k.attempt)
 }
 
 // The kinds of change, as they are hashed into the digest.
@@ -207,12 +187,11 @@ func resetList[T any](list []T) []T {
 }
 
 func (wr *writer) putOverlay(inc command.Incarnation, seq uint64, overlay []byte) {
-	wr.keyBuf = appendMessageKey(wr.keyBuf[:0], wr.group, keyOverlay, inc, seq)
-	wr.put(wr.keyBuf, overlay)
+	wr.put(wr.messageKey(keys.Overlay, inc, seq), overlay)
 }
 
 func (wr *writer) deleteGroupKey(s *subscription, id uint32) {
-	wr.deletions.keys = appendGroupKey(wr.deletions.keys, wr.group, s.id, id)
+	wr.deletions.keys = keys.AppendGroup(wr.deletions.keys, wr.group, s.id, id)
 	wr.deleteKey()
 }
 
@@ -221,12 +200,13 @@ func (wr *writer) endRun(r *run) {
 	inc := r.address.inc
 	if r.messages < minRun {
 		for _, seq := range r.first[:r.messages] {
-			wr.deleteMessageKey(keyMessage, inc, seq)
-			wr.deleteMessageKey(keyBody, inc, seq)
+			wr.deleteMessageKey(keys.Message, inc, seq)
+			wr.deleteMessageKey(keys.Body, inc, seq)
 		}
 	} else {
-		for _, kind := range []byte{keyMessage, keyBody} {
-			wr.deleteRange(appendMessageKey(nil, wr.group, kind, inc, r.low), appendMessageKey(nil, wr.group, kind, inc, r.high))
+		for _, kind := range []byte{keys.Message, keys.Body} {
+			wr.deleteRange(keys.AppendNumbered(nil, wr.group, kind, inc, r.low),
+				keys.AppendNumbered(nil, wr.group, kind, inc, r.high))
 		}
 	}
 	r.messages = 0

@@ -1,0 +1,217 @@
+package state
+
+import (
+	"cmp"
+	"slices"
+)
+
+// complete rebuilds the state that is not stored, after all records have been loaded.
+func (m *loader) complete() {
+	m.sessions.unlistRetired()
+	for _, w := range m.duplicates.windows[1:] {
+		m.duplicates.reindex(w)
+	}
+	for _, l := range m.links.bySlot {
+		if l == nil {
+			continue
+		}
+		m.sortDeliveries(l)
+		if l.ready() {
+			insertLink(&l.sub.ready, l)
+		}
+		if l.returnRule != 0 {
+			l.sub.returning++
+			insertLink(&m.links.returning, l)
+		}
+	}
+	for _, a := range m.addresses.bySlot {
+		if a == nil {
+			continue
+		}
+		m.addresses.throttleIfFull(a)
+		m.rebuildSubscription(a.queue)
+		if a.topic {
+			m.countPending(a)
+		}
+	}
+	for _, s := range m.addresses.subscriptions {
+		if s != nil {
+			m.rebuildSubscription(s)
+		}
+	}
+	left := m.addresses.toDispatch[:0]
+	for _, s := range m.addresses.toDispatch {
+		if s.needsDispatch = m.dispatcher.canDispatch(s); s.needsDispatch {
+			left = append(left, s)
+		}
+	}
+	m.addresses.toDispatch = left
+	m.clearDirty()
+	m.members.updateCapacity()
+}
+
+// rebuildSubscription rebuilds a subscription's indexes, and queues its dispatch and any unfinished job.
+func (m *loader) rebuildSubscription(s *subscription) {
+	m.rebuildGroupIndex(s)
+	m.rebuildMatches(s)
+	m.addresses.requestDispatch(s)
+	if s.slot != 0 && s.address.deleting {
+		return // the topic's deletion job covers it
+	}
+	if s.unreachable() || s.purging() || len(s.purgedReturns) > 0 {
+		m.addresses.startCleanup(s)
+	}
+}
+
+// sortDeliveries restores the order in which a link's deliveries were dispatched.
+func (m *loader) sortDeliveries(l *link) {
+	list := make([]uint32, 0, l.held)
+	for di := l.first; di != 0; di = m.store.deliveries.At(di).next {
+		list = append(list, di)
+	}
+	slices.SortFunc(list, func(a, b uint32) int {
+		return cmp.Compare(m.store.deliveries.At(a).order, m.store.deliveries.At(b).order)
+	})
+	l.first, l.last, l.held = 0, 0, 0
+	for _, di := range list {
+		m.store.chain(l, di)
+	}
+}
+
+// clearDirty discards the pending writes that loading has caused, since all of that is already on disk.
+func (m *loader) clearDirty() {
+	for _, s := range m.sessions.dirty.sessions {
+		s.marked = false
+	}
+	for _, s := range m.sessions.dirty.progress {
+		s.progress.marked = false
+	}
+	m.writer.deletions = deletions{}
+	m.policies.dirty = dirtyPolicies{}
+	m.access.dirty = dirtyAccess{}
+	m.clients.dirty = dirtyClients{}
+	m.branches.dirty = dirtyBranches{}
+	m.addresses.dirty = dirtyAddresses{}
+	m.links.dirty = dirtyLinks{}
+	m.store.dirty = dirtyStore{}
+	m.backlog.dirty = dirtyBacklog{}
+	m.duplicates.dirty = dirtyDuplicates{}
+	m.dispatcher.dirty = dirtyDispatcher{}
+	m.senders.dirty = dirtySenders{}
+	m.jobs.dirty = dirtyJobs{}
+	m.sessions.dirty = dirtySessions{}
+	m.members.dirty = dirtyMembers{}
+}
+
+// rebuildGroupIndex indexes the returned messages, and the waiting messages before the scan position.
+func (m *loader) rebuildGroupIndex(s *subscription) {
+	gs := s.groups
+	if gs == nil {
+		return
+	}
+	for _, seq := range s.returned {
+		m.backlog.indexMessage(s, seq, m.store.groupCode(m.store.find(s.address, seq)))
+	}
+	for at := range s.priorities {
+		for seq := s.priorities[at].cursor; seq < gs.scan[at]; seq++ {
+			m.trimBefore(s.address, seq)
+			if mi := m.backlog.findWaiting(s, seq); mi != 0 && m.store.deliveryOf(s, mi) == 0 {
+				m.backlog.indexMessage(s, seq, m.store.groupCode(mi))
+			}
+		}
+	}
+}
+
+// rebuildMatches rebuilds filter.matched for the links of s that have a selector.
+func (m *loader) rebuildMatches(s *subscription) {
+	for _, l := range s.filtered {
+		add := func(seq uint64) {
+			if seq < l.filter.scan[s.address.priorityIndex(seq)] && m.backlog.eligible(s, l, m.store.find(s.address, seq)) {
+				l.filter.matched.Push(seq)
+			}
+		}
+		for _, seq := range s.returned {
+			add(seq)
+		}
+		for i := range s.restricted {
+			add(s.restricted[i].seq)
+		}
+	}
+}
+
+// countPending recomputes the reference counts of a topic's messages from the cursors.
+func (m *loader) countPending(a *address) {
+	type event struct {
+		seq uint64
+		by  int
+		s   *subscription
+	}
+	for at, next := range a.nextSeq {
+		var events []event
+		for _, s := range a.subs {
+			pr, to := &s.priorities[at], next
+			if s.deleting {
+				to = pr.purgeTo
+			}
+			if pr.cursor < to {
+				events = append(events, event{pr.cursor, 1, s}, event{to, -1, s})
+			}
+		}
+		slices.SortFunc(events, func(a, b event) int { return cmp.Compare(a.seq, b.seq) })
+		count, bytes := 0, uint64(0)
+		for i, e := range events {
+			// Credit each subscription with the bytes between its two events.
+			if count += e.by; e.by > 0 {
+				e.s.releasedBytes += bytes
+			} else {
+				e.s.releasedBytes -= bytes
+			}
+			if count > 0 && i+1 < len(events) {
+				bytes += m.pendingBetween(a, e.seq, events[i+1].seq, uint32(count))
+			}
+		}
+	}
+}
+
+// countDelivery corrects the reference count that countPending will compute, for a message that has a delivery.
+func (m *loader) countDelivery(s *subscription, d *delivery) {
+	if s.slot == 0 || s.address.deleting {
+		return
+	}
+	p := m.store.messages.At(d.message)
+	pr := s.priority(p.seq)
+	covered := p.seq >= pr.cursor && (!s.deleting || p.seq < pr.purgeTo)
+	switch mark := d.flags&deliverySkipped != 0; {
+	case mark && covered:
+		p.delivery--
+		s.releasedBytes += uint64(p.size & sizeMask)
+	case !mark && !covered:
+		p.delivery++
+		s.releasedBytes -= uint64(p.size & sizeMask)
+	}
+}
+
+// pendingBetween adds count to the reference counts of the messages from from to before to, and returns their
+// total size.
+func (m *loader) pendingBetween(a *address, from, to uint64, count uint32) (bytes uint64) {
+	for seq := from; seq < to; {
+		chunkNo := seq >> chunkBits
+		end := (chunkNo + 1) << chunkBits
+		if summary := m.store.pager.of(a, chunkNo); summary != nil && seq == chunkNo<<chunkBits && end <= to {
+			summary.pending += count
+			bytes += summary.bytes
+			seq = end
+			continue
+		}
+		if !m.store.hasChunk(a, chunkNo) {
+			seq = end
+			continue
+		}
+		if mi := m.store.find(a, seq); mi != 0 {
+			m.store.messages.At(mi).delivery += count
+			bytes += uint64(m.store.messages.At(mi).size & sizeMask)
+		}
+		seq++
+	}
+	return bytes
+}
