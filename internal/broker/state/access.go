@@ -31,10 +31,6 @@ type dirtyAccess struct {
 	sendClocks []*account
 }
 
-// levelAccess is the feature level that introduced grants, events and operator commands. Below it, every user
-// is a client of all addresses.
-const levelAccess = 2
-
 // maxRoles limits the number of roles in a cluster.
 const maxRoles = 1000
 
@@ -202,14 +198,6 @@ func (ac *accessControl) dropAccess(s command.Subject) bool {
 		ac.dirty.access = append(ac.dirty.access, a)
 	}
 	return true
-}
-
-// grantClientRole runs on the upgrade to levelAccess. It gives every existing user the client role, so that
-// none loses a permission.
-func (ac *accessControl) grantClientRole() {
-	for _, name := range sortedKeys(ac.users) {
-		ac.grant(command.Subject{Name: name}, command.Access{Roles: []string{command.RoleClient}})
-	}
 }
 
 func (ac *accessControl) flushAccess() {

@@ -2,10 +2,10 @@ package state
 
 import (
 	"encoding/binary"
-	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
+	"github.com/oncemq/oncemq/internal/varint"
 )
 
 // pause is the record that stops delivery from an address, or from one of its subscriptions.
@@ -55,12 +55,21 @@ func (ad *addressTable) flushPauses() {
 	ad.dirty.pauses = resetList(ad.dirty.pauses)
 }
 
-// wildcardsOf returns the wildcard addresses that match the topic with that name. Events go only to patterns
-// that name the event prefix, because reading them needs a permission that subscribing to # does not.
-func (ad *addressTable) wildcardsOf(name string) []*address {
-	all := ad.wildcards.matching(name)
-	if !isEvents(name) {
-		return all
+func (s *subscription) paused() bool { return s.pause != nil || s.address.pause != nil }
+
+func (m *loader) pause(k *varint.Reader) error {
+	a := m.addressOf(k)
+	if a == nil {
+		return missing("the queue")
 	}
-	return slices.DeleteFunc(all, func(a *address) bool { return !isEvents(a.name) })
+	if k.Len() == 0 {
+		a.pause = &pause{persistence{stored: true}, a.inc, 0}
+		return nil
+	}
+	s := m.addresses.subscriptionByID[k.BigEndian64()]
+	if s == nil || s.address != a {
+		return missing("the subscription")
+	}
+	s.pause = &pause{persistence{stored: true}, a.inc, s.id}
+	return nil
 }

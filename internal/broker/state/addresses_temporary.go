@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/varint"
 )
 
 // maxTemporary limits the temporary addresses of one connection, because the entry that ends it deletes them
@@ -227,4 +228,23 @@ func (ad *addressTable) clearCandidates() {
 		s.needsDispatch = !s.unreachable()
 		return !s.needsDispatch
 	})
+}
+
+func (m *loader) temporary(a *address, v *varint.Reader) error {
+	id, creatorLink, until := command.ConnID(v.Uint()), uint32(v.Uint()), command.Lifetime(v.Byte())
+	if owner := m.clients.conns[id]; owner != nil {
+		a.own(owner, creatorLink, until)
+	} else if id == 0 {
+		a.temporary = &temporary{creatorLink: creatorLink, lifetime: until}
+		if command.IsNamedTemporary(a.name) {
+			m.addresses.absent.add(a, processKey{clientKey{v.Text(), v.Text()}, readID(v)}, v.Int())
+		}
+	} else {
+		return missing("the connection")
+	}
+	for _, s := range m.awaiting[a.inc] {
+		s.joinTemporary(a)
+	}
+	delete(m.awaiting, a.inc)
+	return nil
 }

@@ -134,3 +134,13 @@ func (ad *addressTable) wanted(a *address, from *clientKey) bool {
 	}
 	return false
 }
+
+// wildcardsOf returns the wildcard addresses that match the topic with that name. Events go only to patterns
+// that name the event prefix, because reading them needs a permission that subscribing to # does not.
+func (ad *addressTable) wildcardsOf(name string) []*address {
+	all := ad.wildcards.matching(name)
+	if !isEvents(name) {
+		return all
+	}
+	return slices.DeleteFunc(all, func(a *address) bool { return !isEvents(a.name) })
+}

@@ -29,10 +29,7 @@ func (am *admission) addDemand(d *demand, in *incoming) {
 		return
 	}
 	if !am.cluster.uniformAdmission() {
-		// the replaced message was subtracted even for a delayed send, but its bytes were not
-		if old := am.store.newest[valueKey{d.address.slot, sum}]; old != 0 && !am.store.isHeld(old) {
-			d.messages--
-		}
+		am.subtractReplacedLevel2(d, sum)
 		return
 	}
 	if in.due != 0 {

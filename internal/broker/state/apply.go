@@ -261,3 +261,7 @@ func (m *Machine) runTimers(steps int) {
 	m.duplicates.forgetDuplicates(limit)
 	m.dispatcher.runExpiries(limit)
 }
+
+func refusal(condition, format string, args ...any) *command.Refusal {
+	return &command.Refusal{Condition: condition, Description: fmt.Sprintf(format, args...)}
+}

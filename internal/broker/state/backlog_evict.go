@@ -13,10 +13,8 @@ func (bl *backlog) overLimit(s *subscription) bool {
 	}
 	n, bytes := s.waiting()+s.delayed, s.bytes()-s.heldBytes
 	switch {
-	case !bl.cluster.coversAllStates(): // count held bytes, but neither delayed messages nor a topic's bytes
-		if n, bytes = s.waiting(), a.bytes; a.topic {
-			bytes = 0
-		}
+	case !bl.cluster.coversAllStates():
+		n, bytes = s.sizeLevel2()
 	case a.sweep != nil: // the sweep may remove enough
 		return false
 	case s.purging() || s.discarding() || len(s.purgedReturns) > 0: // the bytes still include purged messages
@@ -29,39 +27,37 @@ func (bl *backlog) overLimit(s *subscription) bool {
 // victim returns the message to evict, which is the oldest one of the lowest priority. It returns 0 if the
 // budget runs out first.
 func (bl *backlog) victim(s *subscription, budget int) (mi uint32, steps int) {
-	seq, ok := bl.idleVictim(s)
-	for at := len(s.priorities) - 1; at >= 0; at-- {
-		if s.unreadIn(at) == 0 {
-			continue
-		}
-		skipped, done := bl.skipTakenIn(s, at, budget*passedPerStep)
-		steps += skipped / passedPerStep
-		if !done {
-			return 0, max(steps, budget)
-		}
-		cursor := s.priorities[at].cursor
-		first := seqnum.Order(seqnum.EvictionKey(cursor)) < seqnum.Order(seqnum.EvictionKey(seq))
-		if !ok || first || !bl.cluster.coversAllStates() && seqnum.ComparePriority(seq, cursor) != 0 {
-			seq, ok = cursor, true
-		}
-		break
+	if !bl.cluster.coversAllStates() {
+		return bl.victimLevel2(s, budget)
 	}
-	if !ok {
+	seq, ok := bl.idleVictim(s)
+	unread, steps, done := bl.unreadVictim(s, budget)
+	switch {
+	case !done || !ok && unread == 0:
 		return 0, steps
+	case !ok || unread != 0 && seqnum.Compare(seqnum.EvictionKey(unread), seqnum.EvictionKey(seq)) < 0:
+		seq = unread
 	}
 	return bl.store.find(s.address, seq), steps
 }
 
-// idleVictim returns the first message to evict among those that have a delivery but no link. Below feature
-// level 3, that is the returned message that would be delivered next.
-func (bl *backlog) idleVictim(s *subscription) (seq uint64, ok bool) {
-	if !bl.cluster.coversAllStates() {
-		if seq, ok = bl.firstReturned(s); len(s.restricted) > 0 &&
-			(!ok || seqnum.Order(s.restricted[0].seq) < seqnum.Order(seq)) {
-			return s.restricted[0].seq, true
+// unreadVictim returns the oldest unread message of the lowest priority, or 0 if there is none. done is false if the
+// budget ran out first.
+func (bl *backlog) unreadVictim(s *subscription, budget int) (seq uint64, steps int, done bool) {
+	for at := len(s.priorities) - 1; at >= 0; at-- {
+		if s.unreadIn(at) != 0 {
+			skipped, done := bl.skipTakenIn(s, at, budget*passedPerStep)
+			if !done {
+				return 0, max(skipped/passedPerStep, budget), false
+			}
+			return s.priorities[at].cursor, skipped / passedPerStep, true
 		}
-		return seq, ok
 	}
+	return 0, 0, true
+}
+
+// idleVictim returns the first message to evict among those that have a delivery but no link.
+func (bl *backlog) idleVictim(s *subscription) (seq uint64, ok bool) {
 	s.idle.complete(s)
 	for {
 		key, ok := s.idle.heap.Top()

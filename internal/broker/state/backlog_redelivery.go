@@ -49,17 +49,12 @@ func (bl *backlog) startBackoff(s *subscription, di uint32, ms int64) {
 	s.delayed++
 	bl.noteIdle(s, bl.store.messages.At(d.message).seq)
 	at := bl.cluster.wall.after(ms)
-	if bl.cluster.coversAllStates() {
-		bl.store.backOffUntil(s, di, at)
-		bl.addresses.requestDispatch(s) // it counts against a ring's limit again
+	if !bl.cluster.coversAllStates() {
+		bl.backOffLevel2(s, d.message, at)
 		return
 	}
-	// Below feature level 3, all subscriptions share the message's timer and wait for the longest back-off.
-	if due := bl.store.due(d.message); due != 0 && bl.cluster.wall.sooner(at, due) {
-		at = due
-	}
-	bl.store.setDue(d.message, at)
-	bl.store.markMessage(s.address, d.message)
+	bl.store.backOffUntil(s, di, at)
+	bl.addresses.requestDispatch(s) // it counts against a ring's limit again
 }
 
 // shortenBackoff ends a back-off earlier if the current rules, counted from the time since, give an earlier

@@ -72,10 +72,6 @@ type conn struct {
 	pinned []*subscription
 }
 
-func refusal(condition, format string, args ...any) *command.Refusal {
-	return &command.Refusal{Condition: condition, Description: fmt.Sprintf(format, args...)}
-}
-
 var noNonce [16]byte
 
 // client returns the client with that key, and creates it if necessary.

@@ -2,9 +2,15 @@ package state
 
 import (
 	"cmp"
+	"encoding/binary"
+	"fmt"
 	"slices"
 
+	"github.com/cespare/xxhash/v2"
+
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
+	"github.com/oncemq/oncemq/internal/varint"
 )
 
 // clusterState holds the cluster's identity, its feature level, its two clocks and the list of skipped entries.
@@ -22,11 +28,6 @@ type clusterState struct {
 	newSkips     int // how many at the end of skips are not written yet
 }
 
-// uniformAdmission reports whether every message that enters an address follows its rules, wherever the message
-// comes from. Below feature level 3, messages from other addresses are simply appended, and some sends bypass
-// the limits.
-func (cl *clusterState) uniformAdmission() bool { return cl.since(command.Level3) }
-
 // standbyHasGroups reports whether a standby link of an exclusive subscription still owns groups from before
 // the subscription became exclusive. Below feature level 3 this is ignored, so their messages wait for as long
 // as the link stands by.
@@ -39,19 +40,6 @@ func (cl *clusterState) standbyHasGroups(s *subscription, active *link) bool {
 func (cl *clusterState) setIdentity(c *command.ClusterInit) {
 	cl.id, cl.timeline, cl.bootstrapped = c.Cluster, c.History, true
 }
-
-// queueCost returns the memory cost of an address. It grew at levelAccess, which added traffic counters.
-func (cl *clusterState) queueCost() uint64 {
-	if cl.level.number >= levelAccess {
-		return queueCost + 64
-	}
-	return queueCost
-}
-
-// coversAllStates reports whether operations and limits also act on delayed messages, and policy changes on the
-// stored backlog. Below feature level 3, most of them see only waiting messages, and a policy affects only
-// later messages.
-func (cl *clusterState) coversAllStates() bool { return cl.since(command.Level3) }
 
 // second returns the steady time of the current entry in seconds. Ages are measured in it, so they do not jump
 // when the clock is set.
@@ -86,4 +74,104 @@ func (cl *clusterState) unsettledFor(l *link, now int64) uint64 {
 		return 0
 	}
 	return cl.age(cmp.Or(l.oldestSince, cl.loaded), now)
+}
+
+// level is the cluster's feature level. Every change in what an entry does is tied to a level, so that nodes
+// with different binaries compute the same state. Before ClusterInit it is the binary's own level, and has no
+// effect.
+type level struct {
+	number  uint32
+	version string // version of the binary that raised it, for display
+	dirty   bool
+}
+
+// Level returns the feature level, and the version of the binary that raised it.
+func (m *Machine) Level() (level uint32, version string) {
+	return m.cluster.level.number, m.cluster.level.version
+}
+
+// since reports whether the cluster has reached a feature level. Code that changes what an entry does must
+// check it, and keep the old behaviour for lower levels.
+func (cl *clusterState) since(level uint32) bool { return cl.level.number >= level }
+
+// checkLevel returns a fatal error for a command from a higher feature level than the cluster's. An older
+// binary would stop at the unknown command, so this one must stop too, or the replicas would diverge.
+func (cl *clusterState) checkLevel(c command.Command) error {
+	if of := command.LevelOf(c); of > cl.level.number {
+		return fmt.Errorf(
+			"%w: a command of kind %d needs feature level %d, but the cluster is at %d; please report this as a bug",
+			ErrState, c.Kind(), of, cl.level.number)
+	}
+	return nil
+}
+
+// bootstrap sets the feature level of a new cluster.
+func (cl *clusterState) bootstrap(c *command.ClusterInit) error {
+	if err := command.CheckLevel(c.Level, c.Version); err != nil {
+		return stateError(err)
+	}
+	cl.setLevel(c.Level, c.Version)
+	return nil
+}
+
+func (cl *clusterState) setLevel(number uint32, version string) {
+	cl.level = level{number: number, version: version, dirty: true}
+}
+
+// flushLevel writes the level record. Its key sorts first and its encoding never changes, so an older binary
+// reads it before any record that it would not understand.
+func (cl *clusterState) flushLevel() {
+	if !cl.level.dirty {
+		return
+	}
+	cl.level.dirty = false
+	cl.writer.valueBuf = putString(putUint(cl.writer.valueBuf[:0], uint64(cl.level.number)), cl.level.version)
+	cl.writer.put(cl.writer.key(keys.Level), cl.writer.valueBuf)
+}
+
+func (m *loader) loadLevel(v *varint.Reader) error {
+	m.cluster.level = level{number: uint32(v.Uint()), version: v.Text()}
+	if v.Err() != nil {
+		return nil // the caller reports it
+	}
+	if err := command.CheckLevel(m.cluster.level.number, m.cluster.level.version); err != nil {
+		return stateError(err)
+	}
+	return nil
+}
+
+// Skipped identifies a log entry that was skipped instead of applied. Sum is the xxHash64 of its bytes.
+type Skipped struct{ Index, Sum uint64 }
+
+// Skips returns the skipped entries in order of index.
+func (m *Machine) Skips() []Skipped { return append([]Skipped(nil), m.cluster.skips...) }
+
+// Skip is like Apply, but for an entry that makes Apply panic. It advances the clocks and records the skip,
+// which thereby enters the digest. It runs none of the entry's commands, and no timers, jobs or dispatch
+// either, because the panic may have come from those.
+func (m *Machine) Skip(index uint64, entry []byte, out Changes) error {
+	h, _, err := command.DecodeEntry(entry)
+	if err != nil {
+		return fmt.Errorf("skipping entry %d: %w", index, err)
+	}
+	m.entry.index, m.writer.out = index, out
+	m.cluster.advance(h)
+	m.cluster.noteSkip(index, entry)
+	m.flush()
+	m.writer.out = nil
+	return nil
+}
+
+func (cl *clusterState) flushSkips() {
+	for _, s := range cl.skips[len(cl.skips)-cl.newSkips:] {
+		cl.writer.valueBuf = binary.BigEndian.AppendUint64(cl.writer.valueBuf[:0], s.Sum)
+		cl.writer.insert(cl.writer.idKey(keys.Skip, s.Index), cl.writer.valueBuf)
+	}
+	cl.newSkips = 0
+}
+
+// noteSkip records that an entry was skipped.
+func (cl *clusterState) noteSkip(index uint64, entry []byte) {
+	cl.skips = append(cl.skips, Skipped{Index: index, Sum: xxhash.Sum64(entry)})
+	cl.newSkips++
 }

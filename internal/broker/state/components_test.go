@@ -179,7 +179,8 @@ func (c *componentCheck) function(file string, fn *ast.FuncDecl) {
 	if fn.Recv != nil {
 		roots = slices.Concat(fn.Recv.List, roots)
 		component := c.names[typeName(roots[0])]
-		if component != "" && file != component+".go" && !strings.HasPrefix(file, component+"_") {
+		if component != "" && file != component+".go" && !strings.HasPrefix(file, component+"_") &&
+			!strings.HasPrefix(file, "legacy") {
 			c.Errorf("%s: method %s belongs in %s.go or %[3]s_*.go", file, fn.Name, component)
 		}
 	}

@@ -55,7 +55,8 @@
 // # Components
 //
 // The data of a Machine is in its components. The struct of component x is at the top of x.go, and its methods are
-// in x.go and x_*.go. From the bottom up, they are:
+// in x.go and x_*.go. Only the behaviour of old feature levels is kept apart, in legacy*.go, which a first reading can
+// skip. From the bottom up, the components are:
 //
 //	writer        the changes for the disk, and their digest
 //	entry         scratch state of the current entry: position, steps, effects

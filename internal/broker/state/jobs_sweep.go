@@ -45,13 +45,6 @@ func (jb *jobs) changeRules() {
 	}
 }
 
-// sweepAll applies the rules of feature level 3 to the messages that lower levels have stored.
-func (jb *jobs) sweepAll() {
-	for _, inc := range sortedKeys(jb.addresses.byInc) {
-		jb.startSweep(jb.addresses.byInc[inc])
-	}
-}
-
 // startSweep starts a's sweep, or starts it over.
 func (jb *jobs) startSweep(a *address) {
 	if a.deleting || a.depth == 0 || !jb.cluster.coversAllStates() {

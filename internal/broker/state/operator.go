@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/varint"
 )
 
 // operator executes the administrative commands that affect several components, such as a policy change that
@@ -42,25 +41,6 @@ func (op *operator) changeSubscription(s *subscription, action command.Subscript
 		op.addresses.requestDispatch(s)
 	}
 	return removed
-}
-
-func (s *subscription) paused() bool { return s.pause != nil || s.address.pause != nil }
-
-func (m *loader) pause(k *varint.Reader) error {
-	a := m.addressOf(k)
-	if a == nil {
-		return missing("the queue")
-	}
-	if k.Len() == 0 {
-		a.pause = &pause{persistence{stored: true}, a.inc, 0}
-		return nil
-	}
-	s := m.addresses.subscriptionByID[k.BigEndian64()]
-	if s == nil || s.address != a {
-		return missing("the subscription")
-	}
-	s.pause = &pause{persistence{stored: true}, a.inc, s.id}
-	return nil
 }
 
 // isEvents reports whether name is a topic on which nodes publish events, or a pattern of such topics.
@@ -151,13 +131,7 @@ func (op *operator) changeFinalize(c *command.Finalize) {
 			return
 		}
 		op.cluster.setLevel(c.Level, c.Version)
-		if c.Level == levelAccess {
-			op.access.grantClientRole()
-		}
-		if c.Level == command.Level3 {
-			op.applyPolicies() // this level matches policies to addresses differently
-			op.jobs.sweepAll()
-		}
+		op.upgradeTo(c.Level)
 	}
 	e := op.entry.emitReply(nil, command.EffectCluster)
 	e.Request, e.Existed = c.Request, repeat

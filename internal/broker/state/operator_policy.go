@@ -1,6 +1,10 @@
 package state
 
-import "github.com/oncemq/oncemq/internal/broker/command"
+import (
+	"math"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
 
 func (op *operator) changePolicyPut(c *command.PolicyPut) {
 	found := op.policies.putPolicy(c)
@@ -34,4 +38,36 @@ func (op *operator) applyPolicies() {
 		op.addresses.requestDispatchAll(a)
 	}
 	op.notifyPolicies()
+}
+
+// The state does not track ordinary sender links, so news for senders goes to every connection, which knows its
+// own links. These effects change no state and cost no steps, so they are the same at every feature level.
+
+// notifyPolicies tells all connections that a policy has changed, and which addresses now have when-full=hold.
+func (op *operator) notifyPolicies() {
+	if len(op.clients.conns) == 0 {
+		return
+	}
+	now := &command.Policies{Holds: op.policies.anyHold(), Windows: map[command.Incarnation]command.HoldWindow{}}
+	for _, a := range op.addresses.bySlot {
+		if !now.Holds || a == nil || a.deleting {
+			continue
+		}
+		if w := op.policies.rulesOf(a).holdWindow(); w != (command.HoldWindow{}) {
+			now.Windows[a.inc] = w
+		}
+	}
+	for _, id := range sortedKeys(op.clients.conns) {
+		op.entry.emit(op.clients.conns[id], command.EffectPolicies).Detail = now
+	}
+}
+
+// holdWindow returns a fifth of each limit, which is the capacity that is free when throttled senders are
+// released.
+func (r *rules) holdWindow() command.HoldWindow {
+	if r.whenFull != command.FullHold {
+		return command.HoldWindow{}
+	}
+	fifth := func(limit uint64) uint32 { return uint32(min(limit, max(1, limit/5), math.MaxUint32)) }
+	return command.HoldWindow{Messages: fifth(r.maxMessages), Bytes: fifth(r.maxBytes)}
 }

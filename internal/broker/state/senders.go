@@ -267,3 +267,19 @@ func (sn *senderTable) dropTemporary(a *address, notify func(c *conn, link uint3
 		sn.entry.steps++
 	}
 }
+
+func (m *loader) senderLink(id command.ConnID, k, v *varint.Reader) error {
+	s := &sender{persistence: persistence{stored: true}, conn: m.clients.conns[id], number: k.BigEndian32()}
+	stream, inc := v.Uint(), command.Incarnation(v.Uint())
+	if stream != 0 {
+		s.stream = m.senders.streams[stream]
+	}
+	if s.conn == nil || stream != 0 && s.stream == nil {
+		return missing("the connection or sender link")
+	}
+	s.conn.senders[s.number] = s
+	if inc != 0 {
+		m.awaiting[inc] = append(m.awaiting[inc], s)
+	}
+	return nil
+}

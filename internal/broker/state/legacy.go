@@ -1,0 +1,77 @@
+package state
+
+import (
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
+)
+
+// This file holds the behaviour of feature levels 1 and 2 where it differs from today's. A cluster runs at its old
+// level during a rolling upgrade, so this code must compute exactly what those releases did, including their mistakes.
+// TestReplay verifies that against their recorded logs. A difference of only one condition stays in the main code,
+// where it is marked by one of the predicates below or by clusterState.since.
+
+// levelAccess is the feature level that introduced grants, events and operator commands. Below it, every user
+// is a client of all addresses.
+const levelAccess = 2
+
+// uniformAdmission reports whether every message that enters an address follows its rules, wherever the message
+// comes from. Below feature level 3, messages from other addresses are simply appended, and some sends bypass
+// the limits.
+func (cl *clusterState) uniformAdmission() bool { return cl.since(command.Level3) }
+
+// coversAllStates reports whether operations and limits also act on delayed messages, and policy changes on the
+// stored backlog. Below feature level 3, most of them see only waiting messages, and a policy affects only
+// later messages.
+func (cl *clusterState) coversAllStates() bool { return cl.since(command.Level3) }
+
+// queueCost returns the memory cost of an address. It grew at levelAccess, which added traffic counters.
+func (cl *clusterState) queueCost() uint64 {
+	if cl.level.number >= levelAccess {
+		return queueCost + 64
+	}
+	return queueCost
+}
+
+// subtractReplacedLevel2 adjusts a demand for a send with a last value, below feature level 3. It subtracts the
+// replaced message even if the send is delayed, but does not subtract its bytes.
+func (am *admission) subtractReplacedLevel2(d *demand, hash valueHash) {
+	if old := am.store.newest[valueKey{d.address.slot, hash}]; old != 0 && !am.store.isHeld(old) {
+		d.messages--
+	}
+}
+
+// sizeLevel2 returns the size that decides whether s evicts, below feature level 3. It includes the bytes of held
+// messages, but ignores the number of delayed messages, and the bytes of a topic.
+func (s *subscription) sizeLevel2() (messages, bytes uint64) {
+	if s.address.topic {
+		return s.waiting(), 0
+	}
+	return s.waiting(), s.address.bytes
+}
+
+// victimLevel2 is victim below feature level 3. Of the messages with a delivery, it considers only the returned one
+// that would be delivered next, and prefers an unread message if the two have different priorities.
+func (bl *backlog) victimLevel2(s *subscription, budget int) (mi uint32, steps int) {
+	seq, ok := bl.firstReturned(s)
+	if len(s.restricted) > 0 && (!ok || seqnum.Compare(s.restricted[0].seq, seq) < 0) {
+		seq, ok = s.restricted[0].seq, true
+	}
+	unread, steps, done := bl.unreadVictim(s, budget)
+	switch {
+	case !done || !ok && unread == 0:
+		return 0, steps
+	case !ok || unread != 0 && (unread < seq || seqnum.ComparePriority(unread, seq) != 0):
+		seq = unread
+	}
+	return bl.store.find(s.address, seq), steps
+}
+
+// backOffLevel2 starts a back-off below feature level 3. All subscriptions share the message's timer, so they all wait
+// for the longest back-off.
+func (bl *backlog) backOffLevel2(s *subscription, mi uint32, until int64) {
+	if due := bl.store.due(mi); due != 0 && bl.cluster.wall.sooner(until, due) {
+		until = due
+	}
+	bl.store.setDue(mi, until)
+	bl.store.markMessage(s.address, mi)
+}

@@ -1,0 +1,93 @@
+package state
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
+
+// This file converts what older feature levels have stored, when the level is raised or when the data is next used.
+
+// upgradeTo converts the stored state to the feature level that Finalize has just set.
+func (op *operator) upgradeTo(level uint32) {
+	switch level {
+	case levelAccess:
+		op.access.grantClientRole()
+	case command.Level3:
+		op.applyPolicies() // this level matches policies to addresses differently
+		op.jobs.sweepAll()
+	}
+}
+
+// grantClientRole runs on the upgrade to levelAccess. It gives every existing user the client role, so that
+// none loses a permission.
+func (ac *accessControl) grantClientRole() {
+	for _, name := range sortedKeys(ac.users) {
+		ac.grant(command.Subject{Name: name}, command.Access{Roles: []string{command.RoleClient}})
+	}
+}
+
+// sweepAll applies the rules of feature level 3 to the messages that lower levels have stored.
+func (jb *jobs) sweepAll() {
+	for _, inc := range sortedKeys(jb.addresses.byInc) {
+		jb.startSweep(jb.addresses.byInc[inc])
+	}
+}
+
+// typed reports whether the selector is in the typed form. A selector with NOT IN or NOT LIKE is encoded in one
+// form up to feature level 2, and in a typed form from level 3. Attaching with a different selector replaces a
+// durable subscription and drops its messages, so the two forms must compare as equal.
+
+func (f *filter) typed() bool { return f != nil && f.selector.Typed() }
+
+// same reports whether two filters, either of which may be nil, come from the same selector.
+func (f *filter) same(other *filter) bool {
+	if f == nil || other == nil || f.typed() == other.typed() {
+		return bytes.Equal(f.bytes(), other.bytes())
+	}
+	return bytes.Equal(f.selector.AppendUntyped(nil), other.selector.AppendUntyped(nil))
+}
+
+// upgradeFilter switches a subscription to the typed form of its selector when a consumer attaches with that
+// form.
+func (ad *addressTable) upgradeFilter(s *subscription, wanted *filter) {
+	if wanted.typed() && !s.filter.typed() && s.filter.same(wanted) {
+		s.filter.encoded, s.filter.selector = wanted.encoded, wanted.selector
+		ad.markSubscription(s)
+	}
+}
+
+// Overreach is a stored policy that applies to an address although its pattern does not cover it, together with
+// a user who may write that policy but may not manage the address. This can happen only below feature level 3.
+type Overreach struct{ Policy, Address, User string }
+
+// Overreach returns one such policy, if there is any. It does not change the state.
+func (m *Machine) Overreach() (Overreach, bool) {
+	if m.cluster.since(command.Level3) || len(m.policies.list) == 0 || len(m.access.granted) == 0 {
+		return Overreach{}, false
+	}
+	var names []string
+	for _, a := range m.addresses.bySlot {
+		if a != nil && !a.deleting && strings.ContainsAny(a.name, "#$") {
+			names = append(names, a.name)
+		}
+	}
+	slices.Sort(names)
+	for _, p := range m.policies.list {
+		for _, name := range names {
+			if !m.policies.applies(p, name) || command.PolicyApplies(command.Level3, p.pattern, name) {
+				continue
+			}
+			for _, user := range sortedKeys(m.access.granted) {
+				permit := m.access.permit(user)
+				if permit.Allows(command.RightManage, p.pattern) && !permit.Allows(command.RightManage, name) &&
+					!permit.Allows(command.RightManage, command.ClusterAddress) {
+					return Overreach{p.pattern, name, user}, true
+				}
+			}
+		}
+	}
+	return Overreach{}, false
+}
