@@ -109,11 +109,13 @@ func (ac *accessControl) manages(c *conn) bool {
 	return ac.permit(c.client.key.principal).Allows(command.RightManage, command.ClusterAddress)
 }
 
+// checkAccessPut checks a change to a user's or role's access. Unless the command has AnyRevision, it must name
+// the current revision, so that concurrent edits cannot overwrite each other.
 func (ac *accessControl) checkAccessPut(c *command.AccessPut) *command.Refusal {
 	s := c.Subject
-	old, there := ac.subjectInfo(s)
+	old, exists := ac.subjectInfo(s)
 	switch {
-	case !there && (c.Delete || !s.Role):
+	case !exists && (c.Delete || !s.Role):
 		return refusal(command.CondNotFound, "there is no %.300s", s)
 	case c.Revision != command.AnyRevision && c.Revision != old.Revision:
 		return refusal(command.CondPrecondition, "%.300s has changed since you read it: read it again", s)
@@ -124,7 +126,7 @@ func (ac *accessControl) checkAccessPut(c *command.AccessPut) *command.Refusal {
 		return refusal(command.CondInvalid,
 			"a role can have only grants, and needs a name of 1 to %d bytes without control characters",
 			command.MaxUserName)
-	case !there && len(ac.roles) >= maxRoles:
+	case !exists && len(ac.roles) >= maxRoles:
 		return refusal(command.CondLimit, "there are %d roles, which is the limit", maxRoles)
 	case c.Delete:
 		if users := ac.usersOf(s); len(users) > 0 {
@@ -175,10 +177,10 @@ func (ac *accessControl) usersOf(s command.Subject) []string {
 }
 
 // grant stores the access record of a subject that has none, and returns its revision.
-func (ac *accessControl) grant(s command.Subject, what command.Access) uint64 {
+func (ac *accessControl) grant(s command.Subject, granted command.Access) uint64 {
 	a := &access{
 		persistence{marked: true}, AccessInfo{
-			what, s,
+			granted, s,
 			command.IndexPlace(ac.entry.index, min(ac.entry.position, command.MaxPlace)),
 		},
 	}

@@ -226,7 +226,7 @@ func (ad *addressTable) markSubscription(s *subscription) {
 // position record.
 func (ad *addressTable) markPosition(s *subscription) {
 	switch {
-	case s.slot == 0:
+	case s.isQueue():
 		ad.markAddressPosition(s.address)
 	case s.position.mark():
 		ad.dirty.positions = append(ad.dirty.positions, s)

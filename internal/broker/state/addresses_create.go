@@ -23,13 +23,15 @@ func (ad *addressTable) autoIncarnation() command.Incarnation {
 	panic("state: an entry makes too many queues")
 }
 
+// checkQueueCreate checks the creation of a queue or topic. It succeeds, with p.address set, if one of that
+// kind already has the name.
 func (ad *addressTable) checkQueueCreate(c *command.QueueCreate, p *plan) checkResult {
 	if refused := ad.refuseWildcard(c.Name); refused != nil {
 		return p.refuse(refused)
 	}
 	if p.address = ad.byName[c.Name]; p.address != nil {
-		if is := p.address.routing(); c.Routing != command.AnyRouting && c.Routing != is {
-			return p.refuse(refusal(command.CondNotAllowed, "%q is a %s, not a %s", c.Name, is, c.Routing))
+		if actual := p.address.routing(); c.Routing != command.AnyRouting && c.Routing != actual {
+			return p.refuse(refusal(command.CondNotAllowed, "%q is a %s, not a %s", c.Name, actual, c.Routing))
 		}
 		return proceed
 	}

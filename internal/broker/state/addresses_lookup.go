@@ -32,8 +32,8 @@ func (ad *addressTable) queueNamed(name string) *address {
 
 // checkRouting refuses a queue where the client expects a topic, and the reverse.
 func (ad *addressTable) checkRouting(a *address, routing command.Routing) *command.Refusal {
-	if is := a.routing(); routing != command.AnyRouting && routing != is {
-		return ad.cluster.storedRefusal(command.CondNotAllowed, textWrongKind, a.name, is, routing)
+	if actual := a.routing(); routing != command.AnyRouting && routing != actual {
+		return ad.cluster.storedRefusal(command.CondNotAllowed, textWrongKind, a.name, actual, routing)
 	}
 	return nil
 }

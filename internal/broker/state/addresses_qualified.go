@@ -123,7 +123,7 @@ func (ad *addressTable) checkQualified(c *command.LinkOpen, p *plan) *command.Re
 	switch {
 	case refused != nil:
 		return refused
-	case s.slot == 0:
+	case s.isQueue():
 		return nil
 	case len(c.Filter) > 0 && (c.SubscriptionID == 0 || !s.filter.same(p.filter)) && !ad.cluster.since(command.Level4):
 		return refusal(command.CondNotImplemented, "reading %q with a selector other than the subscription's own needs "+

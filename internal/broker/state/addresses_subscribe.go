@@ -35,28 +35,28 @@ const maxSubscriptions = 100_000
 // matching one exists, p.replace if one with that name has other settings and must be replaced, and neither if
 // a new one is needed.
 func (ad *addressTable) checkSubscribe(c *command.LinkOpen, p *plan) *command.Refusal {
-	is := &c.Subscription
+	options := &c.Subscription
 	if p.address != nil && p.address.liveSubs >= maxSubscriptions {
 		return refusal(command.CondLimit, "topic %q has %d subscriptions, which is the limit; delete some",
 			c.Address, maxSubscriptions)
 	}
-	if !is.Named() {
+	if !options.Named() {
 		return nil
 	}
-	if is.Durable && p.address != nil && p.address.owned() {
+	if options.Durable && p.address != nil && p.address.owned() {
 		return refusal(command.CondNotAllowed, "%s is a temporary topic, so it can't have durable subscriptions",
 			p.address.name)
 	}
-	if is.Name == "" || len(is.Name) > maxSubscriptionName {
+	if options.Name == "" || len(options.Name) > maxSubscriptionName {
 		return refusal(command.CondInvalid, "a durable or shared subscription needs a name of 1 to 4,096 bytes, not %d",
-			len(is.Name))
+			len(options.Name))
 	}
-	s := ad.named[keyOf(p.conn, is)]
+	s := ad.named[keyOf(p.conn, options)]
 	if s == nil {
 		return nil
 	}
-	if s.address == p.address && s.options == *is && s.filter.same(p.filter) {
-		if c.NoTakeOver && !is.Shared && s.attached() > 0 {
+	if s.address == p.address && s.options == *options && s.filter.same(p.filter) {
+		if c.NoTakeOver && !options.Shared && s.attached() > 0 {
 			return refuseSecondConsumer(s)
 		}
 		p.subscription = s
@@ -69,7 +69,7 @@ func (ad *addressTable) checkSubscribe(c *command.LinkOpen, p *plan) *command.Re
 	}
 	// Replacing the subscription would drop its messages. Jakarta Messaging 3.1, section 8.3.4, does not allow
 	// that merely because the sharing differs.
-	if s.options.Shared != is.Shared {
+	if s.options.Shared != options.Shared {
 		return refusal(command.CondNotAllowed, "subscription %q exists, and a shared and an unshared one can't have the "+
 			"same name: use another name, or unsubscribe first", s.fullName())
 	}
@@ -80,12 +80,12 @@ func (ad *addressTable) checkSubscribe(c *command.LinkOpen, p *plan) *command.Re
 // checkFind finds the durable subscription for a consumer that gives no address. JMS clients attach like this
 // in order to unsubscribe.
 func (ad *addressTable) checkFind(c *command.LinkOpen, p *plan) *command.Refusal {
-	is := c.Subscription
-	is.Durable = true
-	s := ad.named[keyOf(p.conn, &is)]
+	options := c.Subscription
+	options.Durable = true
+	s := ad.named[keyOf(p.conn, &options)]
 	switch {
 	case s == nil:
-		return refusal(command.CondNotFound, "there is no durable subscription %q here", is.Name)
+		return refusal(command.CondNotFound, "there is no durable subscription %q here", options.Name)
 	case s.attached() > 0:
 		return refusal(command.CondLocked, "subscription %q is in use: close its consumers first", s.fullName())
 	}
@@ -144,7 +144,7 @@ func (ad *addressTable) endSubscription(s *subscription) {
 // deleteIfUnused deletes a topic's subscription that has no links and nothing else to keep it alive. If
 // messages are still pending for it, a job releases them first.
 func (ad *addressTable) deleteIfUnused(s *subscription) {
-	if s.slot == 0 || s.refs > 0 || s.unreachable() || s.options.Durable && !s.ending || s.pinnedBy != nil {
+	if s.isQueue() || s.refs > 0 || s.unreachable() || s.options.Durable && !s.ending || s.pinnedBy != nil {
 		return
 	}
 	if ad.named[s.key] == s {
@@ -262,9 +262,9 @@ func (ad *addressTable) checkSubscriptionCreate(c *command.SubscriptionCreate, p
 	case c.User != command.Anonymous && ad.access.users[c.User] == nil:
 		return refusal(command.CondNotFound, "there is no user %+.300q", c.User)
 	}
-	key, is := createdAs(c)
+	key, options := createdAs(c)
 	switch s := ad.named[key]; {
-	case s != nil && s.address == p.address && s.options == is && s.filter.same(p.filter):
+	case s != nil && s.address == p.address && s.options == options && s.filter.same(p.filter):
 		p.subscription = s
 		return nil
 	case s != nil:

@@ -65,7 +65,7 @@ func (p restrictedMessage) compare(seq uint64) int { return seqnum.Compare(p.seq
 func (s *subscription) waiting() uint64 {
 	n := s.unread()
 	for i := range s.priorities {
-		if pr := &s.priorities[i]; s.slot != 0 && pr.cursor < pr.purgeTo {
+		if pr := &s.priorities[i]; s.ofTopic() && pr.cursor < pr.purgeTo {
 			n -= min(n, pr.purgeTo-pr.cursor)
 		}
 	}
@@ -81,6 +81,10 @@ func (s *subscription) attached() (n int) {
 	}
 	return n
 }
+
+// isQueue reports whether s is its address's own subscription, and ofTopic whether it is one of a topic's.
+func (s *subscription) isQueue() bool { return s.slot == 0 }
+func (s *subscription) ofTopic() bool { return s.slot != 0 }
 
 // unreachable reports whether the subscription or its address has been deleted.
 func (s *subscription) unreachable() bool { return s.deleting || s.address.deleting }

@@ -104,7 +104,7 @@ func (ad *addressTable) wildcardTargets(a *address) []*address {
 	if len(w.all) == 0 || !a.topic || a.wildcard || a.owned() {
 		return nil
 	}
-	// costs no steps, because a restarted node has an empty cache and must count the same
+	// Filling the cache costs no steps, because a restarted node has an empty one and must count the same.
 	if a.wildcardGen != w.generation {
 		a.wildcardCache, a.wildcardGen = ad.wildcardsOf(a.name), w.generation
 	}

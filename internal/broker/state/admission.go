@@ -134,7 +134,7 @@ func (am *admission) appendMessage(a *address, in *incoming) uint32 {
 // movable reports whether an operator may move or delete a queue's message. A message that the current entry
 // created is excluded, because the operator cannot have seen it.
 func (am *admission) movable(s *subscription, mi uint32) bool {
-	p := am.store.messages.At(mi)
-	return p.created() == 0 && !am.store.isHeld(mi) && !am.store.purged(s, p.seq, mi) &&
-		(p.size&flagDelayed == 0 || am.cluster.coversAllStates())
+	msg := am.store.messages.At(mi)
+	return msg.created() == 0 && !am.store.isHeld(mi) && !am.store.purged(s, msg.seq, mi) &&
+		(msg.size&flagDelayed == 0 || am.cluster.coversAllStates())
 }

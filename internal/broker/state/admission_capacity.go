@@ -24,19 +24,19 @@ func (am *admission) addDemand(d *demand, in *incoming) {
 	d.messages++
 	d.bytes += int64(in.size)
 	d.largest = max(d.largest, in.size)
-	sum, keyed := am.policies.lastValueOf(d.address, &in.head)
+	hash, keyed := am.policies.lastValueOf(d.address, &in.head)
 	if !keyed {
 		return
 	}
 	if !am.cluster.uniformAdmission() {
-		am.subtractReplacedLevel2(d, sum)
+		am.subtractReplacedLevel2(d, hash)
 		return
 	}
 	if in.due != 0 {
 		return
 	}
-	replaced, again := d.values[sum]
-	if old := am.backlog.newestWith(d.address, sum); !again && old != 0 && !am.store.isHeld(old) {
+	replaced, again := d.values[hash]
+	if old := am.backlog.newestWith(d.address, hash); !again && old != 0 && !am.store.isHeld(old) {
 		replaced, again = am.store.messages.At(old).size&sizeMask, true
 	}
 	if again {
@@ -44,7 +44,7 @@ func (am *admission) addDemand(d *demand, in *incoming) {
 		d.bytes -= int64(replaced)
 	}
 	if d.values != nil {
-		d.values[sum] = in.size
+		d.values[hash] = in.size
 	}
 }
 

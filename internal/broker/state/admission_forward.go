@@ -79,20 +79,20 @@ func (am *admission) canForward(from *address, name string, in *incoming) bool {
 // body stays where it is stored, unless the message came with this entry and has not been written yet. The
 // message's own expiry time is not carried over.
 func (am *admission) departure(s *subscription, mi uint32, reason, description string) incoming {
-	p := am.store.messages.At(mi)
+	msg := am.store.messages.At(mi)
 	in := incoming{
-		rawHead: am.store.head(nil, mi), size: p.size & sizeMask, priority: seqnum.Priority(p.seq),
+		rawHead: am.store.head(nil, mi), size: msg.size & sizeMask, priority: seqnum.Priority(msg.seq),
 		group:   am.store.groupCode(mi),
 		overlay: am.store.withDeath(s, mi, reason, description), payer: am.access.accounts.payerOf(mi),
 	}
 	in.head = msgcodec.SplitHead(in.rawHead)
-	if p.created() != 0 {
-		in.payload = am.store.dirty.created[p.created()-1].payload
+	if msg.created() != 0 {
+		in.payload = am.store.dirty.created[msg.created()-1].payload
 	}
 	if from, moved := am.store.moved[mi]; in.payload == nil && moved {
 		in.body = from
 	} else if in.payload == nil {
-		in.body = bodyLocation{s.address.inc, p.seq, s.address.topic}
+		in.body = bodyLocation{s.address.inc, msg.seq, s.address.topic}
 	}
 	if due := am.store.lifetimeOf(mi).due; reason != reasonExpired && am.store.scheduled(s, mi) &&
 		!am.cluster.wall.reached(due) {
@@ -124,18 +124,18 @@ func (am *admission) evict(s *subscription, budget int) (used int) {
 // expire removes an expired message from every subscription in which it is waiting. A link that holds it may
 // still settle it; if the link returns it, it expires then.
 func (am *admission) expire(mi uint32) {
-	p := am.store.messages.At(mi)
-	a := am.addresses.bySlot[p.address]
+	msg := am.store.messages.At(mi)
+	a := am.addresses.bySlot[msg.address]
 	if a.deleting {
 		return
 	}
 	if !a.topic {
-		if di := p.delivery; di == 0 || am.store.deliveries.At(di).link == 0 {
+		if di := msg.delivery; di == 0 || am.store.deliveries.At(di).link == 0 {
 			am.expireIn(a.queue, mi)
 		}
 		return
 	}
-	count, seq := p.delivery, p.seq
+	count, seq := msg.delivery, msg.seq
 	for _, s := range a.subs {
 		di := am.store.deliveryOf(s, mi)
 		switch {

@@ -39,7 +39,7 @@ func replacesSubscription(c *command.LinkOpen, p *plan) bool {
 		return false
 	}
 	old := p.session.links[c.Name]
-	return old != nil && old.sub.slot != 0 && !old.sub.options.Named()
+	return old != nil && old.sub.ofTopic() && !old.sub.options.Named()
 }
 
 // bytesOverQuota checks that a user may store more additional bytes.
@@ -76,8 +76,8 @@ func (s *spending) send(am *admission, a *address, message []byte) {
 		}
 		var in incoming
 		in.read(message, &am.cluster.wall)
-		if sum, keyed := am.policies.lastValueOf(to, &in.head); keyed && in.due == 0 {
-			if old := am.backlog.newestWith(to, sum); old != 0 && !am.store.isHeld(old) {
+		if hash, keyed := am.policies.lastValueOf(to, &in.head); keyed && in.due == 0 {
+			if old := am.backlog.newestWith(to, hash); old != 0 && !am.store.isHeld(old) {
 				s.free(am, old)
 			}
 		}
@@ -141,7 +141,7 @@ func (am *admission) commitOverQuota(c *command.Commit, p *plan) *command.Refusa
 		settle := &c.Settles[i]
 		l := am.clients.linkOf(p.conn, settle)
 		mi := am.store.deliveries.At(am.store.held(l, settle.Ref)).message
-		if last := l.sub.slot == 0 || am.store.messages.At(mi).delivery == 1; last && settle.Outcome == command.Accepted {
+		if last := l.sub.isQueue() || am.store.messages.At(mi).delivery == 1; last && settle.Outcome == command.Accepted {
 			s.free(am, mi)
 		}
 	}

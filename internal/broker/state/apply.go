@@ -44,7 +44,7 @@ type plan struct {
 	id                    checkedID   // duplicate ID of a single send
 	ids                   []checkedID // duplicate IDs of a transaction's sends
 	refusal               *command.Refusal
-	cause                 *command.CommitRefusal // explains reason
+	cause                 *command.CommitRefusal // the refusal that caused reason, if any
 }
 
 // rollBack records which of a transaction's sends was refused and why, and returns reason. send is -1 if the

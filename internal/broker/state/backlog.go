@@ -34,7 +34,7 @@ type dirtyBacklog struct {
 // has reports whether a message belongs to s, in any state.
 func (bl *backlog) has(s *subscription, mi uint32) bool {
 	seq := bl.store.messages.At(mi).seq
-	if s.slot == 0 {
+	if s.isQueue() {
 		return !bl.store.purged(s, seq, mi)
 	}
 	if di := bl.store.deliveryOf(s, mi); di != 0 {

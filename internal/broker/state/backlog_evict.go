@@ -8,7 +8,7 @@ import "github.com/oncemq/oncemq/internal/broker/state/seqnum"
 // overLimit reports whether s must evict a message. Messages that links hold are neither counted nor evicted.
 func (bl *backlog) overLimit(s *subscription) bool {
 	a := s.address
-	if s.slot == 0 && a.topic || !bl.policies.evicts(a) {
+	if s.isQueue() && a.topic || !bl.policies.evicts(a) {
 		return false
 	}
 	n, bytes := s.waiting()+s.delayed, s.bytes()-s.heldBytes

@@ -69,7 +69,7 @@ const headPerStep = 4096
 
 // eligible reports whether a waiting message may go to l, which has a selector.
 func (bl *backlog) eligible(s *subscription, l *link, mi uint32) bool {
-	if s.slot != 0 && !bl.has(s, mi) {
+	if s.ofTopic() && !bl.has(s, mi) {
 		return false
 	}
 	count, outside := uint32(0), false

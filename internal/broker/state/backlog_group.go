@@ -89,7 +89,7 @@ func (g *group) HeapIndex(which int) *int { return &g.heapIndex[which] }
 
 // grouping reports whether groups matter for s, which they do if it can have several links. An unshared
 // subscription starts to use them once a link with link.shares has received a grouped message.
-func (s *subscription) grouping() bool { return s.slot == 0 || s.options.Shared || s.groups != nil }
+func (s *subscription) grouping() bool { return s.isQueue() || s.options.Shared || s.groups != nil }
 
 func newGroups() *groups {
 	return &groups{byID: make(map[uint32]*group), byAge: timers.Heap[*group]{Which: 1}}

@@ -27,8 +27,8 @@ type valueRef struct {
 }
 
 // newestWith returns the newest message of a with that last value, or 0 if there is none or it was purged.
-func (bl *backlog) newestWith(a *address, sum valueHash) uint32 {
-	mi := bl.store.newest[valueKey{a.slot, sum}]
+func (bl *backlog) newestWith(a *address, hash valueHash) uint32 {
+	mi := bl.store.newest[valueKey{a.slot, hash}]
 	if mi != 0 && bl.cluster.coversAllStates() && bl.store.purged(a.queue, bl.store.messages.At(mi).seq, mi) {
 		return 0
 	}
@@ -37,41 +37,41 @@ func (bl *backlog) newestWith(a *address, sum valueHash) uint32 {
 
 // admitValue applies the last-value rule to a message that a has just admitted.
 func (bl *backlog) admitValue(a *address, mi uint32, head *msgcodec.Head) {
-	if sum, ok := bl.policies.lastValueOf(a, head); ok {
-		bl.contestValue(a, mi, sum, true)
+	if hash, ok := bl.policies.lastValueOf(a, head); ok {
+		bl.contestValue(a, mi, hash, true)
 	}
 }
 
 // reviewValue applies the last-value rule to a stored message after a policy change. A sweep runs from new to
 // old, so a message that is already registered for the value is nearly always the newer one.
 func (bl *backlog) reviewValue(a *address, mi uint32) {
-	p := bl.store.messages.At(mi)
-	switch sum, ok := bl.store.storedValue(a, mi); {
+	msg := bl.store.messages.At(mi)
+	switch hash, ok := bl.store.storedValue(a, mi); {
 	case bl.store.scheduled(a.queue, mi):
 	case !ok:
-		if bl.store.forgetValue(mi); p.size&flagOutdated != 0 {
-			p.size &^= flagOutdated
+		if bl.store.forgetValue(mi); msg.size&flagOutdated != 0 {
+			msg.size &^= flagOutdated
 			bl.store.markMessage(a, mi)
 		}
-	case p.size&flagOutdated == 0:
+	case msg.size&flagOutdated == 0:
 		later := false
-		if old := bl.newestWith(a, sum); old != 0 {
+		if old := bl.newestWith(a, hash); old != 0 {
 			seq := bl.store.messages.At(old).seq
-			later = seqnum.ComparePriority(seq, p.seq) == 0 && seq < p.seq
+			later = seqnum.ComparePriority(seq, msg.seq) == 0 && seq < msg.seq
 		}
-		bl.contestValue(a, mi, sum, later)
+		bl.contestValue(a, mi, hash, later)
 	}
 }
 
 // contestValue keeps the newer of mi and the message that is registered for the same last value. later is true
 // if mi entered a after that message. This settles it, unless one of them has been in a before and was moved
 // back, in which case its first arrival counts.
-func (bl *backlog) contestValue(a *address, mi uint32, sum valueHash, later bool) {
-	if old := bl.newestWith(a, sum); old != 0 && old != mi && bl.cluster.uniformAdmission() {
-		seq, back := formerPosition(bl.store.overlays[mi], a.name)
-		oldSeq, oldBack := formerPosition(bl.store.overlays[old], a.name)
-		if back != oldBack {
-			later = oldBack
+func (bl *backlog) contestValue(a *address, mi uint32, hash valueHash, later bool) {
+	if old := bl.newestWith(a, hash); old != 0 && old != mi && bl.cluster.uniformAdmission() {
+		seq, cameBack := formerPosition(bl.store.overlays[mi], a.name)
+		oldSeq, oldCameBack := formerPosition(bl.store.overlays[old], a.name)
+		if cameBack != oldCameBack {
+			later = oldCameBack
 		} else if seq != 0 && oldSeq != 0 && seq != oldSeq && seqnum.ComparePriority(seq, oldSeq) == 0 {
 			later = seq > oldSeq
 		}
@@ -80,22 +80,22 @@ func (bl *backlog) contestValue(a *address, mi uint32, sum valueHash, later bool
 			return
 		}
 	}
-	bl.takeValue(a, mi, sum)
+	bl.takeValue(a, mi, hash)
 }
 
 // takeValue registers mi as the newest message with its last value, and outdates the previous one.
-func (bl *backlog) takeValue(a *address, mi uint32, sum valueHash) {
-	old := bl.store.newest[valueKey{a.slot, sum}]
+func (bl *backlog) takeValue(a *address, mi uint32, hash valueHash) {
+	old := bl.store.newest[valueKey{a.slot, hash}]
 	if old == mi {
 		return
 	}
 	bl.store.forgetValue(mi) // it has another value if the policy now names a different property
-	if old != 0 && bl.newestWith(a, sum) == 0 {
+	if old != 0 && bl.newestWith(a, hash) == 0 {
 		bl.store.forgetValue(old)
 	} else if old != 0 {
 		bl.outdate(a, old)
 	}
-	bl.store.setNewest(a, mi, sum)
+	bl.store.setNewest(a, mi, hash)
 }
 
 // outdate drops a message that a newer one has replaced. A held message is only flagged, and is dropped if it
@@ -116,12 +116,12 @@ func (m *loader) value(k, v *varint.Reader) error {
 	if a == nil {
 		return missing("the queue")
 	}
-	sum := valueHash(readID(k))
+	hash := valueHash(readID(k))
 	mi := m.store.find(a, v.BigEndian64())
 	if mi == 0 {
 		return missing("the message")
 	}
-	m.store.newest[valueKey{a.slot, sum}], m.store.valueHashes[mi] = mi, sum
+	m.store.newest[valueKey{a.slot, hash}], m.store.valueHashes[mi] = mi, hash
 	m.store.cache.pin(&m.store.chunks, m.store.messages.At(mi).chunk)
 	return nil
 }

@@ -78,6 +78,6 @@ func (s *subscription) unreadIn(i int) uint64 {
 
 // purging reports whether a queue has a purged range that its job has yet to visit.
 func (s *subscription) purging() bool {
-	return s.slot == 0 && slices.ContainsFunc(s.priorities,
+	return s.isQueue() && slices.ContainsFunc(s.priorities,
 		func(pr priorityState) bool { return pr.purgeFrom < pr.purgeTo })
 }

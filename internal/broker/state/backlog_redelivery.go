@@ -66,7 +66,7 @@ func (bl *backlog) shortenBackoff(s *subscription, di uint32, since int64) {
 		until = bl.store.timers.At(t).at
 	}
 	if at := since - bl.backoffDelay(s, d); bl.cluster.wall.sooner(at, until) {
-		// steady times are negated, so this adds the delay
+		// Steady times are negated, so the subtraction has added the delay.
 		bl.store.backOffUntil(s, di, at)
 	}
 }

@@ -54,7 +54,7 @@ type topicSubscription struct {
 
 // bytes returns the size of a subscription's messages in all states, purged ones included until they are dropped.
 func (s *subscription) bytes() uint64 {
-	if s.slot == 0 {
+	if s.isQueue() {
 		return s.address.bytes
 	}
 	return s.address.publishedBytes - s.releasedBytes
@@ -163,7 +163,7 @@ func (bl *backlog) addSkipMarker(s *subscription, mi uint32) {
 // dropSkipMarker removes the skip marker, if any, of a message that the cursor has passed. mi is 0 if the
 // message is gone.
 func (bl *backlog) dropSkipMarker(s *subscription, mi uint32) {
-	if s.slot == 0 || mi == 0 {
+	if s.isQueue() || mi == 0 {
 		return
 	}
 	if di := bl.store.deliveryOf(s, mi); di != 0 && bl.store.deliveries.At(di).flags&deliverySkipped != 0 {
@@ -175,13 +175,13 @@ func (bl *backlog) dropSkipMarker(s *subscription, mi uint32) {
 // when no other subscription refers to it.
 func (bl *backlog) unref(s *subscription, mi uint32) {
 	a := s.address
-	if s.slot == 0 {
+	if s.isQueue() {
 		bl.store.drop(a, mi)
 		return
 	}
-	p := bl.store.messages.At(mi)
-	s.releasedBytes += uint64(p.size & sizeMask)
-	if p.delivery--; p.delivery > 0 && !mutant.On(mutant.OneForAll) {
+	msg := bl.store.messages.At(mi)
+	s.releasedBytes += uint64(msg.size & sizeMask)
+	if msg.delivery--; msg.delivery > 0 && !mutant.On(mutant.OneForAll) {
 		bl.markIfAhead(s, mi)
 		return
 	}
@@ -200,7 +200,7 @@ func (bl *backlog) unref(s *subscription, mi uint32) {
 
 // discarding reports whether a cursor of a topic's subscription has yet to pass purged messages.
 func (s *subscription) discarding() bool {
-	return s.slot != 0 && slices.ContainsFunc(s.priorities, func(pr priorityState) bool { return pr.cursor < pr.purgeTo })
+	return s.ofTopic() && slices.ContainsFunc(s.priorities, func(pr priorityState) bool { return pr.cursor < pr.purgeTo })
 }
 
 // needsAdvance reports whether the cursors must advance even without a consumer.

@@ -46,25 +46,25 @@ func (m *Machine) Slice(b *Browser) (s command.BrowseSlice, steps int) {
 	if s.Refusal = checkOwner(a, m.clients.conns[b.Conn]); s.Refusal != nil {
 		return s, 1
 	}
-	l := browseScan{a: a, s: a.queue, limit: min(b.Most, command.MaxBrowsed), match: b.match}
+	scan := browseScan{a: a, s: a.queue, limit: min(b.Most, command.MaxBrowsed), match: b.match}
 	if b.Reads.Existing {
-		if l.s, s.Refusal = m.addresses.findExisting(a, &b.Reads, b.Life, m.clients.conns[b.Conn]); s.Refusal != nil ||
-			b.Life != 0 && l.s.id != b.Life {
+		if scan.s, s.Refusal = m.addresses.findExisting(a, &b.Reads, b.Life, m.clients.conns[b.Conn]); s.Refusal != nil ||
+			b.Life != 0 && scan.s.id != b.Life {
 			return s, 1
 		}
-		s.Life = l.s.id
+		s.Life = scan.s.id
 	}
 	s.Incarnation = a.inc
 	for at := 0; at < len(a.nextSeq) && !s.More; at++ {
 		place := &s.Next[a.nextSeq[at]>>seqnum.CounterBits]
-		seq := m.scanRange(&l, max(*place+1, seqnum.FirstOf(a.nextSeq[at])), a.nextSeq[at])
+		seq := m.scanRange(&scan, max(*place+1, seqnum.FirstOf(a.nextSeq[at])), a.nextSeq[at])
 		*place, s.More = seq-1, seq < a.nextSeq[at]
 	}
-	for i := range l.list {
-		l.list[i].Overlay = bytes.Clone(l.list[i].Overlay)
+	for i := range scan.list {
+		scan.list[i].Overlay = bytes.Clone(scan.list[i].Overlay)
 	}
-	s.Messages = l.list
-	return s, l.steps + 1
+	s.Messages = scan.list
+	return s, scan.steps + 1
 }
 
 // Browse appends a queue's messages to dst in delivery order, including held and delayed ones. It starts after
@@ -76,27 +76,27 @@ func (m *Machine) Slice(b *Browser) (s command.BrowseSlice, steps int) {
 // if the queue does not exist, or if inc is not 0 and is not its incarnation.
 func (m *Machine) Browse(
 	dst []command.Browsed, name string, inc command.Incarnation, after uint64, limit int, match *selector.Selector,
-) (list []command.Browsed, of command.Incarnation, next uint64, more, ok bool) {
+) (list []command.Browsed, incarnation command.Incarnation, next uint64, more, ok bool) {
 	a := m.addresses.byName[name]
 	if a == nil || inc != 0 && a.inc != inc {
 		return dst, 0, after, false, false
 	}
 	next = after
-	l := browseScan{a: a, s: a.queue, list: dst, limit: limit, delayed: true, match: match}
+	scan := browseScan{a: a, s: a.queue, list: dst, limit: limit, delayed: true, match: match}
 	for at := a.resumeIndex(after); at < len(a.nextSeq); at++ {
 		from := seqnum.FirstOf(a.nextSeq[at])
 		if after != 0 && after>>seqnum.CounterBits == from>>seqnum.CounterBits {
 			from = after + 1
 		}
-		seq := m.scanRange(&l, from, a.nextSeq[at])
+		seq := m.scanRange(&scan, from, a.nextSeq[at])
 		if seq > from {
 			next = seq - 1
 		}
 		if seq < a.nextSeq[at] {
-			return l.list, a.inc, next, true, true
+			return scan.list, a.inc, next, true, true
 		}
 	}
-	return l.list, a.inc, next, false, true
+	return scan.list, a.inc, next, false, true
 }
 
 // browseScan holds the parameters and the results of one call of Slice or Browse.
@@ -113,22 +113,22 @@ type browseScan struct {
 
 // scanRange examines the numbers from seq to before to, which have the same priority, and returns the first one
 // that it has not examined. If messages cannot be paged in, it makes no progress, and Trim reports the error.
-func (m *Machine) scanRange(l *browseScan, seq, to uint64) (next uint64) {
+func (m *Machine) scanRange(scan *browseScan, seq, to uint64) (next uint64) {
 	if next = seq; m.store.pager.failed != nil {
 		return next
 	}
 	defer catchPageFault(&m.store.pager.failed)
-	for ; seq < to && l.limit > 0 && l.steps < browseSteps; l.steps++ {
-		if !m.store.hasChunk(l.a, seq>>chunkBits) {
+	for ; seq < to && scan.limit > 0 && scan.steps < browseSteps; scan.steps++ {
+		if !m.store.hasChunk(scan.a, seq>>chunkBits) {
 			seq = min((seq>>chunkBits+1)<<chunkBits, to)
 			continue
 		}
-		if mi := m.store.find(l.a, seq); mi != 0 {
-			if l.s.filter != nil {
-				l.steps += matchSteps
+		if mi := m.store.find(scan.a, seq); mi != 0 {
+			if scan.s.filter != nil {
+				scan.steps += matchSteps
 			}
-			if m.backlog.has(l.s, mi) {
-				m.collect(l, seq, mi)
+			if m.backlog.has(scan.s, mi) {
+				m.collect(scan, seq, mi)
 			}
 		}
 		seq++
@@ -137,27 +137,27 @@ func (m *Machine) scanRange(l *browseScan, seq, to uint64) (next uint64) {
 }
 
 // collect adds a message to the scan's results if it matches and has not expired.
-func (m *Machine) collect(l *browseScan, seq uint64, mi uint32) {
-	x := m.browsed(l.s, seq, mi)
-	if x.Delayed && !l.delayed {
+func (m *Machine) collect(scan *browseScan, seq uint64, mi uint32) {
+	x := m.browsed(scan.s, seq, mi)
+	if x.Delayed && !scan.delayed {
 		return
 	}
 	if !x.Held && m.store.expired(mi) {
 		return // its timer will remove it
 	}
-	if l.match != nil {
-		fits := m.store.matches(l.match, mi, x.Count)
-		l.steps += matchSteps + len(m.entry.headBuf)/headPerStep
+	if scan.match != nil {
+		fits := m.store.matches(scan.match, mi, x.Count)
+		scan.steps += matchSteps + len(m.entry.headBuf)/headPerStep
 		if !fits {
 			return
 		}
 	}
-	if l.delayed {
+	if scan.delayed {
 		x.Overlay = m.withImportedDeaths(x.Overlay, mi)
 		x.Arrived = m.cluster.arrived(m.store.messages.At(mi).arrival)
 	}
-	l.list = append(l.list, x)
-	l.limit--
+	scan.list = append(scan.list, x)
+	scan.limit--
 }
 
 // withImportedDeaths returns the overlay with the deaths from the message's own annotations added, unless it

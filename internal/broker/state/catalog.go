@@ -122,6 +122,8 @@ func (cg *catalog) deleteAddress(a *address) {
 // maxExamined limits how many of a topic's subscriptions a query examines to find those of its user.
 const maxExamined = 4096
 
+// describeAddress answers an AddressQuery. name is an address, or the name that a client gave to a temporary
+// one.
 func (cg *catalog) describeAddress(name string, c *conn) *command.AddressInfo {
 	byName := cg.addresses.byName
 	queue := byName[command.TemporaryAddress(command.Anycast, name)]

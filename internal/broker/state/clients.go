@@ -18,7 +18,7 @@ type clientTable struct {
 	conns   map[command.ConnID]*conn
 	byKey   map[clientKey]*client
 	connsOf map[string]uint32     // the number of connections, by principal
-	claims  map[clientKey][]*conn // the connections that have claimed a client ID, by id
+	claims  map[clientKey][]*conn // the connections that have claimed a client ID, sorted by conn.id
 
 	dirty dirtyClients
 }

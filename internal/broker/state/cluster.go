@@ -97,10 +97,10 @@ func (cl *clusterState) since(level uint32) bool { return cl.level.number >= lev
 // checkLevel returns a fatal error for a command from a higher feature level than the cluster's. An older
 // binary would stop at the unknown command, so this one must stop too, or the replicas would diverge.
 func (cl *clusterState) checkLevel(c command.Command) error {
-	if of := command.LevelOf(c); of > cl.level.number {
+	if needed := command.LevelOf(c); needed > cl.level.number {
 		return fmt.Errorf(
 			"%w: a command of kind %d needs feature level %d, but the cluster is at %d; please report this as a bug",
-			ErrState, c.Kind(), of, cl.level.number)
+			ErrState, c.Kind(), needed, cl.level.number)
 	}
 	return nil
 }

@@ -368,6 +368,7 @@ func (m *Machine) checkSystem(c command.Command) checkResult {
 	return proceed
 }
 
+// changeSystem is the change step for the commands in the leader's own records.
 func (m *Machine) changeSystem(c command.Command) {
 	switch c := c.(type) {
 	case *command.NodeUp:
@@ -450,8 +451,8 @@ func (m *Machine) changeOperation(c command.Command, p *plan) {
 		e.Number = m.operator.changeSubscription(m.addresses.subscriptionByID[c.ID], c.Action)
 	case *command.SubscriptionCreate:
 		if e.Existed = p.subscription != nil; !e.Existed {
-			key, is := createdAs(c)
-			p.subscription = m.addresses.newSubscription(p.address, key, is, p.filter)
+			key, options := createdAs(c)
+			p.subscription = m.addresses.newSubscription(p.address, key, options, p.filter)
 		}
 		m.addresses.noteFilterText(p.subscription, c.FilterText)
 	case *command.QueuePause:

@@ -29,7 +29,7 @@ func TestDelay(t *testing.T) {
 	put("3", 1000, 900) // expires before it is due
 	put("4", 0, 0)
 	p.send("q", string(withDelay(section(0x77, text8("5")...), annotationDeliveryTime, b.m.cluster.wall.now+1000)))
-	// already due
+	// This one is already due.
 	p.send("q", string(withDelay(section(0x77, text8("6")...), annotationDeliveryTime, b.m.cluster.wall.now)))
 	if q, _ := b.m.Queue("q"); q.Depth != 7 || q.Delayed != 4 {
 		t.Fatalf("%+v", q)

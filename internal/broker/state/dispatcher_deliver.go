@@ -241,21 +241,21 @@ func (dp *dispatcher) announce(l *link, di uint32) {
 	d := dp.store.deliveries.At(di)
 	l.announced++
 	d.announced = l.announced
-	p := dp.store.messages.At(d.message)
+	msg := dp.store.messages.At(d.message)
 	e := dp.entry.emit(l.conn, command.EffectDeliver)
 	e.Link = l.number
-	e.Ref = command.DeliveryRef{Message: p.seq, Attempt: d.attempt}
+	e.Ref = command.DeliveryRef{Message: msg.seq, Attempt: d.attempt}
 	e.Count = d.count
 	e.FirstAcquirer = d.flags&deliverySeen == 0
 	dp.totals.traffic.deliver(e.FirstAcquirer)
 	l.sub.address.traffic.deliver(e.FirstAcquirer)
 	e.Incarnation = l.sub.address.inc
-	e.Size = p.size & sizeMask
+	e.Size = msg.size & sizeMask
 	e.Number = dp.store.remainingTTL(d.message)
-	if p.size&flagOverlay != 0 || len(dp.store.subOverlays) > 0 {
+	if msg.size&flagOverlay != 0 || len(dp.store.subOverlays) > 0 {
 		e.Overlay = dp.store.overlayOf(l.sub, d.message)
 	}
-	if p.created() != 0 {
-		e.Payload = dp.store.dirty.created[p.created()-1].payload
+	if msg.created() != 0 {
+		e.Payload = dp.store.dirty.created[msg.created()-1].payload
 	}
 }

@@ -29,6 +29,8 @@ type resultKey struct {
 // 10,000 deliveries unsettled (amqp-extensions.md), so it stays far below.
 const maxResults = 100_000
 
+// changeSettle settles deliveries outside a transaction. The reply lists those that the link no longer holds as
+// lost, unless they were already settled with the same result.
 func (dp *dispatcher) changeSettle(c *command.Settle, p *plan) {
 	l := p.link
 	var lost []command.DeliveryRef

@@ -2,8 +2,8 @@ package state
 
 // endDelay makes a delayed message available in all its subscriptions, because it is now due.
 func (dp *dispatcher) endDelay(mi uint32) {
-	p := dp.store.messages.At(mi)
-	a := dp.addresses.bySlot[p.address]
+	msg := dp.store.messages.At(mi)
+	a := dp.addresses.bySlot[msg.address]
 	if a.deleting {
 		return
 	}
@@ -13,7 +13,7 @@ func (dp *dispatcher) endDelay(mi uint32) {
 		dp.makeAvailable(a.queue, mi)
 		return
 	}
-	for left, at := p.delivery, 0; left > 0 && at < len(a.subs); at++ {
+	for left, at := msg.delivery, 0; left > 0 && at < len(a.subs); at++ {
 		s := a.subs[at]
 		di := dp.store.deliveryOf(s, mi)
 		if di == 0 || s.deleting || dp.store.deliveries.At(di).flags&deliveryDelayed == 0 || dp.store.backoffs[di] != 0 {
@@ -48,9 +48,9 @@ func (dp *dispatcher) makeAvailable(s *subscription, mi uint32) bool {
 	}
 	// From feature level 3 on, a message keeps its last-value key during a back-off, and a message that has
 	// already expired does not take one.
-	if s.slot == 0 && (!dp.cluster.coversAllStates() || d.attempt == 0 && !dp.store.expired(mi)) {
-		if sum, ok := dp.store.storedValue(s.address, mi); ok {
-			dp.backlog.takeValue(s.address, mi, sum)
+	if s.isQueue() && (!dp.cluster.coversAllStates() || d.attempt == 0 && !dp.store.expired(mi)) {
+		if hash, ok := dp.store.storedValue(s.address, mi); ok {
+			dp.backlog.takeValue(s.address, mi, hash)
 		}
 	}
 	return true

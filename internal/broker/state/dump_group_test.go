@@ -50,7 +50,7 @@ func (m *Machine) verifyGroups(s *subscription) error {
 				continue
 			}
 			if count[id]++; !slices.Contains(held[id], l) && l.id&holdingLinkBit == 0 {
-				// a prepared delivery still counts as its owner's
+				// A holding link is left out, because a prepared delivery still counts as its owner's.
 				held[id] = append(held[id], l)
 			}
 		}

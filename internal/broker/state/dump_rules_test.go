@@ -37,7 +37,7 @@ func (m *Machine) verifyStates(s *subscription) error {
 			continue
 		}
 		di := m.store.deliveryOf(s, mi)
-		fresh := di == 0 && (s.slot == 0 || seq >= s.priority(seq).cursor)
+		fresh := di == 0 && (s.isQueue() || seq >= s.priority(seq).cursor)
 		if fresh || di != 0 && m.store.deliveries.At(di).flags&deliverySkipped == 0 {
 			bytes += uint64(m.store.messages.At(mi).size & sizeMask)
 		}

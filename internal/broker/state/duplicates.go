@@ -12,7 +12,7 @@ import (
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
-// duplicateTable holds the duplicate ids of all addresses.
+// duplicateTable holds the duplicate IDs of all addresses.
 type duplicateTable struct {
 	writer    *writer
 	entry     *entry
@@ -103,8 +103,8 @@ func (w *duplicateWindow) HeapIndex(which int) *int           { return &w.timer[
 
 // remembers reports whether an ID with that hash is remembered. It checks the age against r, because an expired
 // ID may not have been removed yet.
-func (dt *duplicateTable) remembers(sum idHash, r *rules) bool {
-	i := dt.newest[sum]
+func (dt *duplicateTable) remembers(hash idHash, r *rules) bool {
+	i := dt.newest[hash]
 	if i == 0 {
 		return false
 	}

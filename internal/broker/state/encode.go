@@ -161,7 +161,7 @@ func (s *subscription) encode(dst []byte) []byte {
 
 func (l *link) encode(dst []byte) []byte {
 	dst = putUint(dst, uint64(l.sub.address.inc))
-	if l.sub.slot != 0 {
+	if l.sub.ofTopic() {
 		dst = putUint(dst, l.sub.id)
 	} else {
 		dst = putUint(dst, 0)

@@ -116,6 +116,8 @@ func (ep *endpoints) sendUnseen(l *link) {
 	}
 }
 
+// changeLinkEnd detaches or closes a consumer link. Deliveries that never reached the client return unchanged.
+// A detached link keeps the others, and a closed link keeps only those that open transactions have enlisted.
 func (ep *endpoints) changeLinkEnd(c *command.LinkEnd, p *plan) {
 	l := p.link
 	if ep.jobs.endCreatorLink(p.conn, c.Link); l.gone {
@@ -141,7 +143,7 @@ func (ep *endpoints) changeLinkEnd(c *command.LinkEnd, p *plan) {
 		}
 	}
 	ep.splitEnlisted(l, c.Enlisted)
-	if sub := l.sub; c.Terminus && sub.slot != 0 && sub.options.Durable &&
+	if sub := l.sub; c.Terminus && sub.ofTopic() && sub.options.Durable &&
 		!slices.ContainsFunc(sub.links, func(x *link) bool { return x != l }) {
 		ep.addresses.endSubscription(sub) // closing the link deletes its terminus (AMQP 2.6.4)
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
+// checkLinkOpen checks the attach of a consumer, and leaves its address, subscription and selector in p.
 func (ep *endpoints) checkLinkOpen(c *command.LinkOpen, p *plan) checkResult {
 	dynamic := c.Dynamic != command.DynamicNone
 	if c.Address == "" && c.Subscription.Name == "" && !dynamic {
@@ -57,6 +58,8 @@ func (ep *endpoints) checkLinkOpen(c *command.LinkOpen, p *plan) checkResult {
 	return proceed
 }
 
+// changeLinkOpen attaches a consumer. It creates the address if necessary, and either resumes the session's
+// link of that name or opens a new one.
 func (ep *endpoints) changeLinkOpen(c *command.LinkOpen, p *plan) {
 	id := command.IndexPlace(ep.entry.index, ep.entry.position)
 	a := p.address
@@ -174,13 +177,13 @@ func (ep *endpoints) subscribe(a *address, c *command.LinkOpen, p *plan) *subscr
 		return s
 	}
 	var key subscriptionKey
-	is := effectiveOptions(c.Subscription)
-	if is.Named() || is.NoLocal {
-		key = keyOf(p.conn, &is)
+	options := effectiveOptions(c.Subscription)
+	if options.Named() || options.NoLocal {
+		key = keyOf(p.conn, &options)
 	} else if ep.access.recordsCreator(p.conn.account) {
 		key.principal = p.conn.account.name
 	}
-	return ep.addresses.newSubscription(a, key, is, p.filter)
+	return ep.addresses.newSubscription(a, key, options, p.filter)
 }
 
 // takeOver ends the link of an unshared subscription because a new consumer replaces it.

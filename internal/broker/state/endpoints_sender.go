@@ -2,6 +2,8 @@ package state
 
 import "github.com/oncemq/oncemq/internal/broker/command"
 
+// checkSenderOpen checks the attach of a sender link. An empty address means the anonymous relay, on which each
+// message names its own destination.
 func (ep *endpoints) checkSenderOpen(c *command.SenderOpen, p *plan) checkResult {
 	dynamic := c.Dynamic != command.DynamicNone
 	if dynamic {
@@ -33,6 +35,8 @@ func (ep *endpoints) checkSenderOpen(c *command.SenderOpen, p *plan) checkResult
 	return proceed
 }
 
+// changeSenderOpen attaches a sender link, and creates its address if necessary. For a numbered link, the reply
+// gives the results of the sends that the client still has unsettled.
 func (ep *endpoints) changeSenderOpen(c *command.SenderOpen, p *plan) {
 	id := command.IndexPlace(ep.entry.index, ep.entry.position)
 	a := p.address

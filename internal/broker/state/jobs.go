@@ -54,7 +54,7 @@ func (jb *jobs) runUntil(limit int) {
 	}
 	if len(jb.sweeps) > 0 {
 		jb.runSweeps(limit)
-		// or the end of the entry would evict messages that a shorter TTL has just expired
+		// Expire now, or the end of the entry would evict messages that a shorter TTL has just expired.
 		jb.dispatcher.runExpiries(limit)
 	}
 }
@@ -76,7 +76,7 @@ func (jb *jobs) clean(s *subscription, limit int) bool {
 		jb.store.dropDelivery(s, di)
 		jb.backlog.unref(s, mi)
 	}
-	if s.slot != 0 && !s.deleting {
+	if s.ofTopic() && !s.deleting {
 		return true // backlog.advanceCursors drops the rest of a topic's purge
 	}
 	done := jb.cleanRange(s, limit)
@@ -143,7 +143,7 @@ func (jb *jobs) cleanPriority(s *subscription, pr *priorityState, limit int) boo
 		switch mi := jb.store.find(a, seq); {
 		case mi == 0:
 			n = jb.skipEmpty(s, pr, &r, seq)
-		case s.slot != 0:
+		case s.ofTopic():
 			jb.backlog.releaseForDeleted(s, pr, mi)
 		default:
 			jb.cleanMessage(s, &r, mi)
@@ -186,7 +186,7 @@ func (jb *jobs) skipEmpty(s *subscription, pr *priorityState, r *run, seq uint64
 // cleanMessage drops a message that a purge or deletion has reached.
 func (jb *jobs) cleanMessage(s *subscription, r *run, mi uint32) {
 	a := s.address
-	p := jb.store.messages.At(mi)
+	msg := jb.store.messages.At(mi)
 	if a.topic {
 		jb.backlog.dropDeliveries(a, mi)
 	} else if di := jb.store.deliveryOf(s, mi); di != 0 {
@@ -198,14 +198,14 @@ func (jb *jobs) cleanMessage(s *subscription, r *run, mi uint32) {
 		}
 		jb.store.dropDelivery(s, di)
 	}
-	if jb.store.bodyRefs.inChunk(a, p.seq>>chunkBits) {
-		// a body nearby is still referenced, so no range may be deleted here
+	if jb.store.bodyRefs.inChunk(a, msg.seq>>chunkBits) {
+		// A body nearby is still referenced, so no range may be deleted here.
 		jb.writer.endRun(r)
 		jb.store.drop(a, mi)
 		return
 	}
-	if p.created() == 0 {
-		r.extend(p.seq)
+	if msg.created() == 0 {
+		r.extend(msg.seq)
 	}
 	jb.store.dropExtras(a, mi)
 	jb.store.forgetMessage(a, mi)

@@ -54,8 +54,8 @@ func (jb *jobs) removeAddress(a *address, notify func(c *conn, link uint32) bool
 			jb.entry.emitDeleted(l.conn, l.number, a)
 		}
 		jb.links.unlinkConn(l)
-		if of := l.session; of != nil && of.links[l.name] == l {
-			delete(of.links, l.name)
+		if sess := l.session; sess != nil && sess.links[l.name] == l {
+			delete(sess.links, l.name)
 		}
 		jb.links.cancelReturn(l)
 		l.first, l.last, l.held = 0, 0, 0
@@ -117,7 +117,7 @@ func (jb *jobs) purge(s *subscription) uint64 {
 	jb.backlog.clearGroupIndex(s)
 	for i, next := range a.nextSeq {
 		pr := &s.priorities[i]
-		if s.slot != 0 { // other subscriptions share these messages, so the cursor must release each one
+		if s.ofTopic() { // other subscriptions share these messages, so the cursor must release each one
 			pr.purgeTo = next
 			continue
 		}
@@ -127,7 +127,7 @@ func (jb *jobs) purge(s *subscription) uint64 {
 		pr.cursor, pr.purgeTo, pr.taken = next, next, 0
 	}
 	jb.addresses.markPosition(s)
-	if s.slot != 0 {
+	if s.ofTopic() {
 		jb.addresses.requestDispatch(s)
 	}
 	if s.purging() || len(s.purgedReturns) > 0 {
@@ -143,7 +143,7 @@ func (jb *jobs) endCreatorLink(c *conn, number uint32) {
 		switch t := a.temporary; {
 		case t.creatorLink != number:
 		case t.lifetime == command.UntilClosed:
-			jb.removeAddress(a, func(other *conn, of uint32) bool { return other != c || of != number })
+			jb.removeAddress(a, func(other *conn, link uint32) bool { return other != c || link != number })
 		default:
 			t.creatorLink = 0
 			jb.addresses.markAddress(a)

@@ -85,7 +85,7 @@ func ClockRange(group uint16) (from, to []byte) {
 
 func appendDeliveryKey(dst []byte, group uint16, s *subscription, seq uint64) []byte {
 	id := s.id
-	if s.slot == 0 {
+	if s.isQueue() {
 		id = 0
 	}
 	return keys.AppendDelivery(dst, group, uint64(s.address.inc), id, seq)

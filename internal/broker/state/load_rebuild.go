@@ -55,7 +55,7 @@ func (m *loader) rebuildSubscription(s *subscription) {
 	m.rebuildGroupIndex(s)
 	m.rebuildMatches(s)
 	m.addresses.requestDispatch(s)
-	if s.slot != 0 && s.address.deleting {
+	if s.ofTopic() && s.address.deleting {
 		return // the topic's deletion job covers it
 	}
 	if s.unreachable() || s.purging() || len(s.purgedReturns) > 0 {
@@ -175,19 +175,19 @@ func (m *loader) countPending(a *address) {
 
 // countDelivery corrects the reference count that countPending will compute, for a message that has a delivery.
 func (m *loader) countDelivery(s *subscription, d *delivery) {
-	if s.slot == 0 || s.address.deleting {
+	if s.isQueue() || s.address.deleting {
 		return
 	}
-	p := m.store.messages.At(d.message)
-	pr := s.priority(p.seq)
-	covered := p.seq >= pr.cursor && (!s.deleting || p.seq < pr.purgeTo)
+	msg := m.store.messages.At(d.message)
+	pr := s.priority(msg.seq)
+	covered := msg.seq >= pr.cursor && (!s.deleting || msg.seq < pr.purgeTo)
 	switch mark := d.flags&deliverySkipped != 0; {
 	case mark && covered:
-		p.delivery--
-		s.releasedBytes += uint64(p.size & sizeMask)
+		msg.delivery--
+		s.releasedBytes += uint64(msg.size & sizeMask)
 	case !mark && !covered:
-		p.delivery++
-		s.releasedBytes -= uint64(p.size & sizeMask)
+		msg.delivery++
+		s.releasedBytes -= uint64(msg.size & sizeMask)
 	}
 }
 

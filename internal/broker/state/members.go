@@ -255,6 +255,8 @@ func (mb *membership) joined(c *command.MemberAdd) *member {
 	return nil
 }
 
+// checkMemberAdd checks a node's request to join. A repeat with the same token and key succeeds, because the
+// first reply may have been lost.
 func (mb *membership) checkMemberAdd(c *command.MemberAdd, p *plan) checkResult {
 	if mb.joined(c) != nil {
 		return proceed

@@ -58,7 +58,7 @@ func (p *parts) add(data []byte, out Changes) {
 	p.data = append(p.data, data...)
 }
 
-// announce tells out where the command's bytes came from, before any of them are stored.
+// announce tells out, if it is a Joiner, where the command's bytes came from, before any of them are stored.
 func (p *parts) announce(out Changes) {
 	if joiner, ok := out.(Joiner); ok {
 		joiner.Joined(p.data, p.origins)

@@ -51,11 +51,12 @@ func isEvents(name string) bool {
 // HasSubscribers reports whether a message sent to that topic would reach a subscription. The topic need not
 // exist, since a wildcard may match it.
 func (m *Machine) Heard(topic string) bool {
-	heard := func(a *address) bool { return a != nil && a.liveSubs > 0 }
-	return heard(m.addresses.byName[topic]) ||
-		len(m.addresses.wildcards.all) > 0 && slices.ContainsFunc(m.addresses.wildcardsOf(topic), heard)
+	subscribed := func(a *address) bool { return a != nil && a.liveSubs > 0 }
+	return subscribed(m.addresses.byName[topic]) ||
+		len(m.addresses.wildcards.all) > 0 && slices.ContainsFunc(m.addresses.wildcardsOf(topic), subscribed)
 }
 
+// checkPublish checks a message that is sent through the admin API, or an event that a node publishes.
 func (op *operator) checkPublish(c *command.Publish, p *plan) (refused *command.Refusal) {
 	routing := command.AnyRouting
 	if isEvents(c.Address) {
@@ -94,6 +95,8 @@ func (op *operator) changePublish(c *command.Publish, p *plan) {
 	}
 }
 
+// checkFinalize allows the feature level to rise by one, once every member that is not leaving has announced
+// that it knows the new level.
 func (op *operator) checkFinalize(c *command.Finalize, p *plan) checkResult {
 	switch {
 	case c.Level == op.cluster.level.number:

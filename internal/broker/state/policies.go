@@ -174,12 +174,12 @@ func (pt *policyTable) checkPolicyPut(c *command.PolicyPut, p *plan) checkResult
 }
 
 func checkPattern(text string) *command.Refusal {
-	of := strings.Split(text, ".")
-	if text == "" || len(text) > maxName || !utf8.ValidString(text) || len(of) > pattern.MaxWords {
+	words := strings.Split(text, ".")
+	if text == "" || len(text) > maxName || !utf8.ValidString(text) || len(words) > pattern.MaxWords {
 		return refusal(command.CondNotAllowed, "%+.300q is not a valid address pattern: use 1 to %d bytes of UTF-8, "+
 			"and at most %d words separated by dots", text, maxName, pattern.MaxWords)
 	}
-	for _, word := range of {
+	for _, word := range words {
 		if word != command.AnyWord && word != command.AnyWords && hasWildcard(word) {
 			return refusal(command.CondNotAllowed,
 				"%+.300q is not a valid address pattern: * and # stand for whole words, as in orders.* or orders.#",
@@ -363,18 +363,18 @@ func (pt *policyTable) checkTargets(values []command.PolicyValue) *command.Refus
 
 // lastValueOf returns the hash of a message's last value. ok is false if the message has none, or if a is not a
 // last-value queue.
-func (pt *policyTable) lastValueOf(a *address, head *msgcodec.Head) (sum valueHash, ok bool) {
+func (pt *policyTable) lastValueOf(a *address, head *msgcodec.Head) (hash valueHash, ok bool) {
 	if len(pt.list) == 0 || a.topic {
-		return sum, false
+		return hash, false
 	}
 	name := pt.rulesOf(a).lastValue
 	if name == "" {
-		return sum, false
+		return hash, false
 	}
 	if value := head.Property(name); value != nil {
 		return pt.hashValue(name, value)
 	}
-	return sum, false
+	return hash, false
 }
 
 // hashValue hashes an encoded value of the named property. From feature level 3 on, null counts as no value,

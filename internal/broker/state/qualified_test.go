@@ -72,7 +72,7 @@ func TestQualifiedNames(t *testing.T) {
 		switch {
 		case refused != nil:
 			got = refused.Condition
-		case s.slot == 0:
+		case s.isQueue():
 			got = s.address.name
 		default:
 			got = fmt.Sprint(s.key.container, " ", s.key.name, " ", s.key.durable)

@@ -71,9 +71,9 @@ func (w *window) HeapIndex(which int) *int  { return &w.timer[which] }
 
 // has reports whether the window has an ID from any attachment other than the given one. A client never resends
 // within one attachment, so a repeated ID there is deliberate.
-func (w *window) has(sum idHash, attachment uint64) bool {
+func (w *window) has(hash idHash, attachment uint64) bool {
 	for i := range w.ids {
-		if w.ids[i].attachment != attachment && w.ids[i].hash == sum {
+		if w.ids[i].attachment != attachment && w.ids[i].hash == hash {
 			return true
 		}
 	}
@@ -105,8 +105,7 @@ func (sn *senderTable) resent(c *command.Send, p *plan) bool {
 // remember adds a message's ID to its link's window. It is called together with storing the message.
 func (sn *senderTable) remember(p *plan) {
 	if p.attachment == nil || p.address.topic && p.address.liveSubs == 0 {
-		// a topic without subscriptions stores nothing
-		return
+		return // a topic without subscriptions stores nothing
 	}
 	w := p.attachment.window
 	at := w.next % windowSize
@@ -202,8 +201,8 @@ func (sn *senderTable) setLost(w *window, until int64) {
 	w.until = until
 	sn.reindexLost(w)
 	sn.markWindow(w)
-	if of := sn.lostOf[w.client.key.principal]; of != nil && len(of.Items) > sn.maxLost {
-		sn.dropWindow(of.Items[0])
+	if userLost := sn.lostOf[w.client.key.principal]; userLost != nil && len(userLost.Items) > sn.maxLost {
+		sn.dropWindow(userLost.Items[0])
 	}
 }
 
@@ -211,12 +210,12 @@ func (sn *senderTable) setLost(w *window, until int64) {
 func (sn *senderTable) reindexLost(w *window) {
 	sn.lost.Update(w, w.gone)
 	user := w.client.key.principal
-	of := sn.lostOf[user]
-	if of == nil {
-		of = &timers.Heap[*window]{Which: 1}
-		sn.lostOf[user] = of
+	userLost := sn.lostOf[user]
+	if userLost == nil {
+		userLost = &timers.Heap[*window]{Which: 1}
+		sn.lostOf[user] = userLost
 	}
-	if of.Update(w, w.gone); len(of.Items) == 0 {
+	if userLost.Update(w, w.gone); len(userLost.Items) == 0 {
 		delete(sn.lostOf, user)
 	}
 }

@@ -65,6 +65,8 @@ func looksLikeReply(c *command.Send, p *plan) bool {
 // sends come over a link, and no link has the number 0.
 func isBrokersReply(c *command.Send, p *plan) bool { return c.Link == 0 && looksLikeReply(c, p) }
 
+// changeSend stores a message, unless the check step found a repeat, a duplicate or a refusal. For a numbered
+// send it also records the result, so that a resend gets the same reply.
 func (sn *senderTable) changeSend(c *command.Send, p *plan) {
 	refused := p.refusal
 	switch {

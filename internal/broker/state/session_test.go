@@ -617,7 +617,7 @@ func TestForcedEndsAreNoFailures(t *testing.T) {
 	b.wantDepth("q", 1, 0)
 	p := b.connect(1, "p")
 	p.attach(&command.LinkOpen{Link: 1, Name: "in", Address: "q", Presettled: true}, 5)
-	// the node is alive and reports the message as written
+	// The node is alive, and reports the message as written.
 	p.do(1, &command.ConnEnd{Conn: p.id, Cause: command.EndForced})
 	b.wantDepth("q", 0, 0)
 	if n := b.m.Counters().LostPresettled; n != 0 {

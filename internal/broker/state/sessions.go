@@ -81,6 +81,9 @@ type session struct {
 	reasons      map[uint64]string // rollback reasons that have no code, by transaction number
 }
 
+// checkSessionOpen sets p.session if the command resumes a session. It finds the session by its ID or, if the
+// reply to the first request was lost, by that request's nonce. Only the process that opened a session can
+// resume it.
 func (ss *sessionTable) checkSessionOpen(c *command.SessionOpen, p *plan) checkResult {
 	if p.conn.nonce == noNonce {
 		return p.refuse(refusal(command.CondNotAllowed, "a client without a nonce can't have resumable sessions"))
@@ -222,12 +225,13 @@ func (ss *sessionTable) endGrace(s *session) {
 	}
 }
 
+// changeSessionEnd ends a session and its links at the client's request.
 func (ss *sessionTable) changeSessionEnd(c *command.SessionEnd, p *plan) {
 	s := p.session
 	ss.acknowledge(s, &c.Known)
 	for _, number := range sortedKeys(s.conn.links) {
 		if l := s.conn.links[number]; l != nil && l.session == s {
-			// nil if it ended with an earlier link's temporary queue
+			// l is nil if it ended together with an earlier link's temporary queue.
 			if ss.jobs.endCreatorLink(s.conn, number); !l.gone {
 				ss.endpoints.endLink(l, ruleClosed)
 			}

@@ -105,6 +105,8 @@ func (ss *sessionTable) supersede(cl *client, nonce [16]byte) {
 	}
 }
 
+// changeConnEnd ends a connection whose gateway node has reported what it wrote. Deliveries that never reached
+// the client return unchanged first.
 func (ss *sessionTable) changeConnEnd(c *command.ConnEnd, p *plan) {
 	for i := range c.Links {
 		if l := p.conn.links[c.Links[i].Link]; l != nil {

@@ -181,9 +181,9 @@ func (st *messageStore) putMessage(a *address, seq uint64, size uint32) uint32 {
 func (st *messageStore) placeMessage(a *address, c uint32, seq uint64, size uint32) uint32 {
 	i := st.messages.Alloc()
 	*st.messages.At(i) = message{seq: seq, address: a.slot, size: size, chunk: c}
-	k := st.chunks.At(c)
-	k.used++
-	k.message[seq&(chunkSize-1)] = i
+	ch := st.chunks.At(c)
+	ch.used++
+	ch.message[seq&(chunkSize-1)] = i
 	return i
 }
 
@@ -204,11 +204,11 @@ func (st *messageStore) restoreOverlay(mi uint32, overlay []byte) {
 // drop deletes a message that was consumed, purged or moved. It must have no deliveries. Its body stays on disk
 // if another message, such as a dead letter, refers to it.
 func (st *messageStore) drop(a *address, i uint32) {
-	p := st.messages.At(i)
-	if p.created() == 0 {
-		st.writer.deleteMessageKey(keys.Message, a.inc, p.seq)
-		if p.size&flagMoved == 0 && !st.bodyRefs.has(bodyLocation{a.inc, p.seq, a.topic}) {
-			st.writer.deleteMessageKey(keys.Body, a.inc, p.seq)
+	msg := st.messages.At(i)
+	if msg.created() == 0 {
+		st.writer.deleteMessageKey(keys.Message, a.inc, msg.seq)
+		if msg.size&flagMoved == 0 && !st.bodyRefs.has(bodyLocation{a.inc, msg.seq, a.topic}) {
+			st.writer.deleteMessageKey(keys.Body, a.inc, msg.seq)
 		}
 	}
 	st.dropExtras(a, i)
@@ -218,26 +218,26 @@ func (st *messageStore) drop(a *address, i uint32) {
 // dropExtras deletes a message's optional records: its overlay and its body reference. The referenced body is
 // deleted too if nothing else needs it.
 func (st *messageStore) dropExtras(a *address, i uint32) {
-	p := st.messages.At(i)
-	if p.created() != 0 {
-		c := &st.dirty.created[p.created()-1]
-		if c.gone = true; p.size&flagMoved == 0 {
-			c.body = bodyLocation{a.inc, p.seq, a.topic}
+	msg := st.messages.At(i)
+	if msg.created() != 0 {
+		c := &st.dirty.created[msg.created()-1]
+		if c.gone = true; msg.size&flagMoved == 0 {
+			c.body = bodyLocation{a.inc, msg.seq, a.topic}
 		}
 	}
-	if p.size&flagMoved != 0 {
+	if msg.size&flagMoved != 0 {
 		from := st.moved[i]
-		if p.created() == 0 {
-			st.writer.deleteMessageKey(keys.Moved, a.inc, p.seq)
+		if msg.created() == 0 {
+			st.writer.deleteMessageKey(keys.Moved, a.inc, msg.seq)
 		}
 		st.dropBodyRef(i)
 		if !st.bodyRefs.has(from) && !st.existsAt(from) {
 			st.writer.deleteMessageKey(keys.Body, from.inc, from.seq)
 		}
 	}
-	if p.size&flagOverlay != 0 {
-		if p.created() == 0 {
-			st.writer.deleteMessageKey(keys.Overlay, a.inc, p.seq)
+	if msg.size&flagOverlay != 0 {
+		if msg.created() == 0 {
+			st.writer.deleteMessageKey(keys.Overlay, a.inc, msg.seq)
 		}
 		st.forgetOverlay(st.overlays, i)
 	}
@@ -245,27 +245,27 @@ func (st *messageStore) dropExtras(a *address, i uint32) {
 
 // forgetMessage removes a message from memory.
 func (st *messageStore) forgetMessage(a *address, i uint32) {
-	p := st.messages.At(i)
-	if p.delivery != 0 {
+	msg := st.messages.At(i)
+	if msg.delivery != 0 {
 		panic("state: a message with a delivery can't be dropped")
 	}
 	st.entry.steps++
-	chunkNo, c := p.seq>>chunkBits, p.chunk
-	st.cache.setWeight(&st.chunks, p, 0)
-	k := st.chunks.At(c)
-	k.message[p.seq&(chunkSize-1)] = 0
-	st.forgetHead(p)
-	st.forgetTimer(p)
+	chunkNo, c := msg.seq>>chunkBits, msg.chunk
+	st.cache.setWeight(&st.chunks, msg, 0)
+	ch := st.chunks.At(c)
+	ch.message[msg.seq&(chunkSize-1)] = 0
+	st.forgetHead(msg)
+	st.forgetTimer(msg)
 	st.forgetValue(i)
 	if a.charged > 0 {
-		st.access.accounts.refund(a, i, p.size&sizeMask)
+		st.access.accounts.refund(a, i, msg.size&sizeMask)
 	}
 	a.depth--
-	a.bytes -= uint64(p.size & sizeMask)
+	a.bytes -= uint64(msg.size & sizeMask)
 	if a.depth == 0 {
 		st.addresses.considerDeletion(a)
 	}
-	if k.used--; k.used == 0 {
+	if ch.used--; ch.used == 0 {
 		st.freeChunk(a, chunkNo, c)
 	}
 	st.messages.Release(i)
@@ -303,21 +303,21 @@ func (st *messageStore) forgetOverlay(table map[uint32][]byte, i uint32) {
 func (st *messageStore) annotate(s *subscription, di uint32, annotations []byte) {
 	mi := st.deliveries.At(di).message
 	overlay := bytes.Clone(msgcodec.MergeOverlay(st.overlayOf(s, mi), annotations))
-	switch p := st.messages.At(mi); {
+	switch msg := st.messages.At(mi); {
 	case overlay == nil:
-	case s.slot != 0:
+	case s.ofTopic():
 		st.keepOverlay(st.subOverlays, di, overlay)
 		st.markDelivery(di)
 	default:
-		p.size |= flagOverlay
+		msg.size |= flagOverlay
 		st.keepOverlay(st.overlays, mi, overlay)
-		st.dirty.overlays = append(st.dirty.overlays, messageRef{s.address, p.seq})
+		st.dirty.overlays = append(st.dirty.overlays, messageRef{s.address, msg.seq})
 	}
 }
 
 // overlayOf returns the annotations that are merged over a message's own for the consumers of s, or nil.
 func (st *messageStore) overlayOf(s *subscription, mi uint32) []byte {
-	if s.slot != 0 {
+	if s.ofTopic() {
 		if own := st.subOverlays[st.deliveryOf(s, mi)]; own != nil {
 			return own
 		}
@@ -343,11 +343,11 @@ const (
 const arrivalRun = 8
 
 // created returns the message's index in dirty.created + 1 if the current entry created it, and otherwise 0.
-func (p *message) created() uint32 {
-	if p.arrival&arrivalNew == 0 {
+func (msg *message) created() uint32 {
+	if msg.arrival&arrivalNew == 0 {
 		return 0
 	}
-	return uint32(p.arrival &^ arrivalNew)
+	return uint32(msg.arrival &^ arrivalNew)
 }
 
 func (b arrivalTime) stored() bool   { return b&arrivalStored != 0 }

@@ -11,8 +11,8 @@ type chunkCache struct {
 }
 
 func (cc *chunkCache) add(chunks *slab.Slab[chunk], c uint32) {
-	k := chunks.At(c)
-	k.older, k.newer = cc.newest, 0
+	ch := chunks.At(c)
+	ch.older, ch.newer = cc.newest, 0
 	if cc.newest != 0 {
 		chunks.At(cc.newest).newer = c
 	} else {
@@ -20,23 +20,23 @@ func (cc *chunkCache) add(chunks *slab.Slab[chunk], c uint32) {
 	}
 	cc.newest = c
 	cc.count++
-	cc.weight += k.weight
+	cc.weight += ch.weight
 }
 
 func (cc *chunkCache) remove(chunks *slab.Slab[chunk], c uint32) {
-	k := chunks.At(c)
-	if k.older != 0 {
-		chunks.At(k.older).newer = k.newer
+	ch := chunks.At(c)
+	if ch.older != 0 {
+		chunks.At(ch.older).newer = ch.newer
 	} else {
-		cc.oldest = k.newer
+		cc.oldest = ch.newer
 	}
-	if k.newer != 0 {
-		chunks.At(k.newer).older = k.older
+	if ch.newer != 0 {
+		chunks.At(ch.newer).older = ch.older
 	} else {
-		cc.newest = k.older
+		cc.newest = ch.older
 	}
 	cc.count--
-	cc.weight -= k.weight
+	cc.weight -= ch.weight
 }
 
 // touch makes a chunk the last to be paged out.
@@ -49,24 +49,24 @@ func (cc *chunkCache) touch(chunks *slab.Slab[chunk], c uint32) {
 
 // pin keeps a chunk resident until unpin has been called as often.
 func (cc *chunkCache) pin(chunks *slab.Slab[chunk], c uint32) {
-	k := chunks.At(c)
-	if k.pins++; k.pins == 1 {
+	ch := chunks.At(c)
+	if ch.pins++; ch.pins == 1 {
 		cc.remove(chunks, c)
 	}
 }
 
 func (cc *chunkCache) unpin(chunks *slab.Slab[chunk], c uint32) {
-	k := chunks.At(c)
-	if k.pins--; k.pins == 0 {
+	ch := chunks.At(c)
+	if ch.pins--; ch.pins == 0 {
 		cc.add(chunks, c)
 	}
 }
 
 // setWeight changes how much a message adds to the weight of its chunk.
-func (cc *chunkCache) setWeight(chunks *slab.Slab[chunk], p *message, weight uint32) {
-	k, change := chunks.At(p.chunk), uint64(weight)-uint64(p.weight) // wraps around if the weight falls
-	p.weight = weight
-	if k.weight += change; k.pins == 0 {
+func (cc *chunkCache) setWeight(chunks *slab.Slab[chunk], msg *message, weight uint32) {
+	ch, change := chunks.At(msg.chunk), uint64(weight)-uint64(msg.weight) // wraps around if the weight falls
+	msg.weight = weight
+	if ch.weight += change; ch.pins == 0 {
 		cc.weight += change
 	}
 }
@@ -74,28 +74,28 @@ func (cc *chunkCache) setWeight(chunks *slab.Slab[chunk], p *message, weight uin
 // weigh recomputes a message's weight, which is exactly the memory cost that paging it out removes from
 // memoryUsed. It must be called whenever the message's records are written or read.
 func (st *messageStore) weigh(mi uint32) {
-	p := st.messages.At(mi)
+	msg := st.messages.At(mi)
 	weight := uint32(messageCost)
-	for i := p.head &^ headGrouped; i != 0; i = st.cells.At(i).next {
+	for i := msg.head &^ headGrouped; i != 0; i = st.cells.At(i).next {
 		weight += cellCost
 	}
-	if p.timer != 0 {
+	if msg.timer != 0 {
 		weight += expiryCost
 	}
 	if _, ok := st.lifetimes[mi]; ok {
 		weight += lifetimeCost
 	}
-	if p.size&flagOverlay != 0 {
+	if msg.size&flagOverlay != 0 {
 		weight += overlayCost + uint32(len(st.overlays[mi]))
 	}
-	if p.size&flagMoved != 0 {
+	if msg.size&flagMoved != 0 {
 		weight += movedCost
 	}
 	if st.access.accounts.payerOf(mi) != nil {
 		weight += payerCost
 	}
-	st.cache.setWeight(&st.chunks, p, weight)
-	st.cache.touch(&st.chunks, p.chunk)
+	st.cache.setWeight(&st.chunks, msg, weight)
+	st.cache.touch(&st.chunks, msg.chunk)
 }
 
 // The size of the chunk cache, in bytes of weight. It is part of feature level 3, because memoryUsed counts it.

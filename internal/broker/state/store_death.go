@@ -78,7 +78,7 @@ func (st *messageStore) death(s *subscription, d *delivery, reason, description 
 	if hops != 0 {
 		m.Uint("hops", hops)
 	}
-	if s.slot != 0 && st.cluster.since(command.Level3) { // subscription names are not unique, and may be empty
+	if s.ofTopic() && st.cluster.since(command.Level3) { // subscription names are not unique, and may be empty
 		m.Ulong("subscription", s.id)
 	}
 	return m.Bytes()

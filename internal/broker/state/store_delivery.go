@@ -119,25 +119,25 @@ func (st *messageStore) held(l *link, ref command.DeliveryRef) uint32 {
 // dropDelivery deletes a delivery that no link holds.
 func (st *messageStore) dropDelivery(s *subscription, di uint32) {
 	d := st.deliveries.At(di)
-	p := st.messages.At(d.message)
+	msg := st.messages.At(d.message)
 	s.deliveries--
-	st.cache.unpin(&st.chunks, p.chunk)
+	st.cache.unpin(&st.chunks, msg.chunk)
 	if d.flags&deliverySkipped != 0 {
 		s.address.skipMarkers--
 	}
 	if d.flags&deliveryDelayed != 0 && d.gen == s.purgeGen && !s.unreachable() {
 		s.delayed--
 	}
-	if s.slot != 0 {
+	if s.ofTopic() {
 		st.forgetBackoff(di)
 		delete(st.deliveryAt, deliveryKey{s.slot, d.message})
 	} else {
-		p.delivery = 0
+		msg.delivery = 0
 	}
 	delete(st.excluded, di)
 	st.forgetOverlay(st.subOverlays, di)
 	if d.flags&deliveryStored != 0 {
-		st.writer.deleteDeliveryKey(s, p.seq)
+		st.writer.deleteDeliveryKey(s, msg.seq)
 	}
 	d.flags |= deliveryGone
 	st.dirty.freed = append(st.dirty.freed, di)
@@ -188,7 +188,7 @@ func (st *messageStore) returnedDelivery(s *subscription, seq uint64, gen uint32
 // backOffUntil sets the end of a back-off. A queue uses the message's timer. Each subscription of a topic has its own.
 func (st *messageStore) backOffUntil(s *subscription, di uint32, at int64) {
 	mi := st.deliveries.At(di).message
-	if s.slot == 0 {
+	if s.isQueue() {
 		st.setDue(mi, at)
 		st.markMessage(s.address, mi)
 		return
@@ -217,7 +217,7 @@ func (st *messageStore) subscriptionOf(d *delivery) *subscription {
 // deliveryOf returns the subscription's delivery of a message, or 0.
 func (st *messageStore) deliveryOf(s *subscription, mi uint32) uint32 {
 	switch {
-	case s.slot != 0:
+	case s.ofTopic():
 		return st.deliveryAt[deliveryKey{s.slot, mi}]
 	case s.address.topic:
 		return 0 // in a topic, message.delivery is a reference count
@@ -232,7 +232,7 @@ func (st *messageStore) newDelivery(s *subscription, mi uint32) uint32 {
 	d.message, d.subscription = mi, s.slot
 	s.deliveries++
 	st.cache.pin(&st.chunks, st.messages.At(mi).chunk)
-	if s.slot != 0 {
+	if s.ofTopic() {
 		st.deliveryAt[deliveryKey{s.slot, mi}] = di
 	} else {
 		st.messages.At(mi).delivery = di

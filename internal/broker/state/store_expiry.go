@@ -34,13 +34,13 @@ func expiryOf(head *msgcodec.Head, t *wallClock) int64 {
 // setTimer starts the timer of a message that has none. expires and due are message times, or 0. A message with
 // a due time is flagged as delayed.
 func (st *messageStore) setTimer(mi uint32, expires, due int64) {
-	p := st.messages.At(mi)
-	p.size &^= flagDelayed
+	msg := st.messages.At(mi)
+	msg.size &^= flagDelayed
 	if due != 0 {
-		p.size |= flagDelayed
+		msg.size |= flagDelayed
 	}
 	if at := cmp.Or(due, expires); at != 0 {
-		p.timer = st.addTimer(messageTimer{at: at, expires: expires, message: mi})
+		msg.timer = st.addTimer(messageTimer{at: at, expires: expires, message: mi})
 	}
 }
 
@@ -73,11 +73,11 @@ func heapFor(at int64) int {
 func earlier(a, b int64) bool { return max(a, -a) < max(b, -b) }
 
 // forgetTimer removes a message's timer and lifetime, if it has them.
-func (st *messageStore) forgetTimer(p *message) {
-	if p.timer != 0 {
-		delete(st.lifetimes, st.timers.At(p.timer).message)
-		st.removeTimer(p.timer)
-		p.timer = 0
+func (st *messageStore) forgetTimer(msg *message) {
+	if msg.timer != 0 {
+		delete(st.lifetimes, st.timers.At(msg.timer).message)
+		st.removeTimer(msg.timer)
+		msg.timer = 0
 	}
 }
 
@@ -91,8 +91,8 @@ func (st *messageStore) expiresAt(mi uint32) int64 {
 
 // due returns when a delayed message becomes available, or 0 if it is not delayed.
 func (st *messageStore) due(mi uint32) int64 {
-	if p := st.messages.At(mi); p.size&flagDelayed != 0 {
-		return st.timers.At(p.timer).at
+	if msg := st.messages.At(mi); msg.size&flagDelayed != 0 {
+		return st.timers.At(msg.timer).at
 	}
 	return 0
 }
@@ -148,11 +148,11 @@ func (t *messageTimer) position(st *messageStore) (slot uint32, seq uint64) {
 		summary := st.pager.pages.At(t.page)
 		return summary.address, summary.number << chunkBits
 	}
-	p := st.messages.At(t.message)
-	return p.address, p.seq
+	msg := st.messages.At(t.message)
+	return msg.address, msg.seq
 }
 
-// subscription returns the id of the subscription whose back-off the timer ends, or 0 for a message's own timer.
+// subscription returns the ID of the subscription whose back-off the timer ends, or 0 for a message's own timer.
 func (t *messageTimer) subscription(st *messageStore) uint64 {
 	if t.delivery == 0 {
 		return 0
@@ -191,6 +191,7 @@ func (h *expiryHeap) remove(st *messageStore, t uint32) {
 	}
 }
 
+// fix moves the timer at index i up or down until the heap is in order again.
 func (h expiryHeap) fix(st *messageStore, i int) {
 	for i > 0 && h.less(st, i, (i-1)/2) {
 		h.swap(st, i, (i-1)/2)

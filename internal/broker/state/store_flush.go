@@ -96,7 +96,7 @@ func (st *messageStore) flushMessages() {
 		if v.flags&deliveryGone != 0 {
 			continue
 		}
-		p := st.messages.At(v.message)
+		msg := st.messages.At(v.message)
 		s := st.subscriptionOf(v)
 		if s.address.deleting { // its links are gone, but the record must exist because its memory is counted
 			if v.flags&deliveryStored != 0 && !st.cluster.coversAllStates() { // from level 3 on, its back-off is counted too
@@ -104,7 +104,7 @@ func (st *messageStore) flushMessages() {
 			}
 			v.link = 0
 		}
-		st.writer.keyBuf = appendDeliveryKey(st.writer.keyBuf[:0], st.writer.group, s, p.seq)
+		st.writer.keyBuf = appendDeliveryKey(st.writer.keyBuf[:0], st.writer.group, s, msg.seq)
 		st.writer.valueBuf = st.encodeDelivery(st.writer.valueBuf[:0], di)
 		st.writer.save(v.flags&deliveryStored != 0, st.writer.keyBuf, st.writer.valueBuf)
 		v.flags |= deliveryStored
@@ -117,33 +117,33 @@ func (st *messageStore) flushMessages() {
 }
 
 func (st *messageStore) flushMessage(c *createdMessage) {
-	p := st.messages.At(c.index)
-	p.arrival = st.cluster.arrivalNow()
+	msg := st.messages.At(c.index)
+	msg.arrival = st.cluster.arrivalNow()
 	st.weigh(c.index)
-	inc := st.addresses.bySlot[p.address].inc
+	inc := st.addresses.bySlot[msg.address].inc
 	head := st.encodeMessage(c.index)
-	st.writer.insert(st.writer.messageKey(keys.Message, inc, p.seq), st.writer.valueBuf)
-	if p.size&flagMoved == 0 {
-		st.writer.insert(st.writer.messageKey(keys.Body, inc, p.seq), c.payload[head:])
-		if p.size&flagOverlay != 0 { // it was moved in the same entry that stored it
-			st.writer.putOverlay(inc, p.seq, st.overlays[c.index])
+	st.writer.insert(st.writer.messageKey(keys.Message, inc, msg.seq), st.writer.valueBuf)
+	if msg.size&flagMoved == 0 {
+		st.writer.insert(st.writer.messageKey(keys.Body, inc, msg.seq), c.payload[head:])
+		if msg.size&flagOverlay != 0 { // it was moved in the same entry that stored it
+			st.writer.putOverlay(inc, msg.seq, st.overlays[c.index])
 		}
 		return
 	}
 	from := st.moved[c.index]
 	st.writer.valueBuf = binary.BigEndian.AppendUint64(st.writer.valueBuf[:0], uint64(from.inc))
 	st.writer.valueBuf = putBools(binary.BigEndian.AppendUint64(st.writer.valueBuf, from.seq), from.shared)
-	st.writer.insert(st.writer.messageKey(keys.Moved, inc, p.seq), st.writer.valueBuf)
-	if p.size&flagOverlay != 0 {
-		st.writer.putOverlay(inc, p.seq, st.overlays[c.index])
+	st.writer.insert(st.writer.messageKey(keys.Moved, inc, msg.seq), st.writer.valueBuf)
+	if msg.size&flagOverlay != 0 {
+		st.writer.putOverlay(inc, msg.seq, st.overlays[c.index])
 	}
 }
 
 // encodeMessage encodes a message's record into the writer's valueBuf, and returns the length of its head.
 func (st *messageStore) encodeMessage(mi uint32) (head int) {
-	p := st.messages.At(mi)
-	r := messageRecord{size: p.size & (sizeMask | flagOutdated), group: st.groupCode(mi), arrival: p.arrival}
-	if p.timer != 0 {
+	msg := st.messages.At(mi)
+	r := messageRecord{size: msg.size & (sizeMask | flagOutdated), group: st.groupCode(mi), arrival: msg.arrival}
+	if msg.timer != 0 {
 		r.expires, r.due, r.lifetime = st.expiresAt(mi), st.due(mi), st.lifetimes[mi]
 	}
 	if x := st.access.accounts.payerOf(mi); x != nil {

@@ -52,13 +52,13 @@ const (
 
 // head appends a message's head to dst.
 func (st *messageStore) head(dst []byte, mi uint32) []byte {
-	p := st.messages.At(mi)
-	if p.head == 0 {
+	msg := st.messages.At(mi)
+	if msg.head == 0 {
 		return dst
 	}
-	c := st.cells.At(p.head &^ headGrouped)
+	c := st.cells.At(msg.head &^ headGrouped)
 	from := 0
-	if p.head&headGrouped != 0 {
+	if msg.head&headGrouped != 0 {
 		from = groupBytes
 	}
 	left, n := binary.Uvarint(c.data[from:])
@@ -73,13 +73,13 @@ func (st *messageStore) head(dst []byte, mi uint32) []byte {
 }
 
 // forgetHead frees the cells of a message's head.
-func (st *messageStore) forgetHead(p *message) {
-	for i := p.head &^ headGrouped; i != 0; {
+func (st *messageStore) forgetHead(msg *message) {
+	for i := msg.head &^ headGrouped; i != 0; {
 		next := st.cells.At(i).next
 		st.cells.Release(i)
 		i = next
 	}
-	p.head = 0
+	msg.head = 0
 }
 
 // matches reports whether a message matches a selector. count is its delivery-count.
@@ -95,9 +95,9 @@ func (st *messageStore) matches(f *selector.Selector, mi, count uint32) bool {
 
 // groupCode returns a message's group code, or 0 if it has no group.
 func (st *messageStore) groupCode(mi uint32) uint32 {
-	p := st.messages.At(mi)
-	if p.head&headGrouped == 0 {
+	msg := st.messages.At(mi)
+	if msg.head&headGrouped == 0 {
 		return 0
 	}
-	return binary.BigEndian.Uint32(st.cells.At(p.head &^ headGrouped).data[:])
+	return binary.BigEndian.Uint32(st.cells.At(msg.head &^ headGrouped).data[:])
 }

@@ -8,9 +8,9 @@ import (
 )
 
 // storedValue returns the hash of a stored message's last value, like policyTable.lastValueOf.
-func (st *messageStore) storedValue(a *address, mi uint32) (sum valueHash, ok bool) {
+func (st *messageStore) storedValue(a *address, mi uint32) (hash valueHash, ok bool) {
 	if st.policies.rulesOf(a).lastValue == "" {
-		return sum, false
+		return hash, false
 	}
 	st.entry.headBuf = st.head(st.entry.headBuf[:0], mi)
 	head := msgcodec.SplitHead(st.entry.headBuf)
@@ -25,15 +25,15 @@ func (st *messageStore) isHeld(mi uint32) bool {
 
 // forgetValue unregisters a message as the newest one with its last value, if it is that.
 func (st *messageStore) forgetValue(mi uint32) {
-	sum, ok := st.valueHashes[mi]
+	hash, ok := st.valueHashes[mi]
 	if !ok {
 		return
 	}
 	a := st.addresses.bySlot[st.messages.At(mi).address]
 	delete(st.valueHashes, mi)
 	st.cache.unpin(&st.chunks, st.messages.At(mi).chunk)
-	delete(st.newest, valueKey{a.slot, sum})
-	st.dirty.values = append(st.dirty.values, valueRef{a, sum})
+	delete(st.newest, valueKey{a.slot, hash})
+	st.dirty.values = append(st.dirty.values, valueRef{a, hash})
 }
 
 func (st *messageStore) flushValues() {
@@ -52,8 +52,8 @@ func (st *messageStore) flushValues() {
 }
 
 // setNewest records that a message is the newest one with its last value.
-func (st *messageStore) setNewest(a *address, mi uint32, sum valueHash) {
-	st.newest[valueKey{a.slot, sum}], st.valueHashes[mi] = mi, sum
+func (st *messageStore) setNewest(a *address, mi uint32, hash valueHash) {
+	st.newest[valueKey{a.slot, hash}], st.valueHashes[mi] = mi, hash
 	st.cache.pin(&st.chunks, st.messages.At(mi).chunk)
-	st.dirty.values = append(st.dirty.values, valueRef{a, sum})
+	st.dirty.values = append(st.dirty.values, valueRef{a, hash})
 }

@@ -119,26 +119,26 @@ func (pg *pager) trim(st *messageStore) {
 // summarize returns the page for an unpinned chunk. It fails if the messages have different reference counts,
 // as they do around the cursor of a topic's subscription. It also fails if a message is delayed, because a
 // page's timer can only expire messages.
-func summarize(st *messageStore, k *chunk) (summary page, ok bool) {
-	summary = page{weight: k.weight}
-	for place, mi := range &k.message {
+func summarize(st *messageStore, ch *chunk) (summary page, ok bool) {
+	summary = page{weight: ch.weight}
+	for place, mi := range &ch.message {
 		if mi == 0 {
 			continue
 		}
-		p := st.messages.At(mi)
-		if p.size&flagDelayed != 0 || summary.present != 0 && p.delivery != summary.pending {
+		msg := st.messages.At(mi)
+		if msg.size&flagDelayed != 0 || summary.present != 0 && msg.delivery != summary.pending {
 			return summary, false
 		}
-		summary.number, summary.address, summary.pending = p.seq>>chunkBits, p.address, p.delivery
+		summary.number, summary.address, summary.pending = msg.seq>>chunkBits, msg.address, msg.delivery
 		if summary.present>>(place/arrivalRun*arrivalRun) == 0 {
-			summary.arrived[place/arrivalRun] = p.arrival.second()
+			summary.arrived[place/arrivalRun] = msg.arrival.second()
 		}
 		summary.present |= 1 << place
-		summary.bytes += uint64(p.size & sizeMask)
-		if p.size&flagOverlay != 0 {
+		summary.bytes += uint64(msg.size & sizeMask)
+		if msg.size&flagOverlay != 0 {
 			summary.overlays |= 1 << place
 		}
-		if p.size&flagMoved != 0 {
+		if msg.size&flagMoved != 0 {
 			summary.moved |= 1 << place
 		}
 	}
@@ -153,17 +153,17 @@ func (pg *pager) pageOut(st *messageStore, c uint32, summary *page) {
 		if mi == 0 {
 			continue
 		}
-		p := st.messages.At(mi)
-		if p.timer != 0 {
-			if t := st.timers.At(p.timer); t.heapIndex != 0 {
+		msg := st.messages.At(mi)
+		if msg.timer != 0 {
+			if t := st.timers.At(msg.timer); t.heapIndex != 0 {
 				if first := &earliest[heapFor(t.at)]; *first == 0 || earlier(t.at, *first) {
 					*first = t.at
 				}
 			}
 		}
-		st.forgetTimer(p)
-		st.forgetHead(p)
-		if p.size&(flagOverlay|flagMoved) != 0 {
+		st.forgetTimer(msg)
+		st.forgetHead(msg)
+		if msg.size&(flagOverlay|flagMoved) != 0 {
 			st.forgetOverlay(st.overlays, mi)
 			delete(st.moved, mi)
 		}
@@ -211,11 +211,11 @@ func (pg *pager) forget(st *messageStore, summary *page) {
 }
 
 // pageIn makes a chunk resident again and returns its index. It panics with a pageFault if that fails.
-func (pg *pager) pageIn(st *messageStore, of *page) uint32 {
-	summary, a := *of, st.addresses.bySlot[of.address]
-	pg.forget(st, of)
+func (pg *pager) pageIn(st *messageStore, stored *page) uint32 {
+	summary, a := *stored, st.addresses.bySlot[stored.address]
+	pg.forget(st, stored)
 	c := st.newChunk(a, summary.number)
-	k := st.chunks.At(c)
+	ch := st.chunks.At(c)
 	var bytes uint64
 	for rest := summary.present; rest != 0; rest &= rest - 1 {
 		place := bits.TrailingZeros64(rest)
@@ -243,7 +243,7 @@ func (pg *pager) pageIn(st *messageStore, of *page) uint32 {
 		st.weigh(mi)
 		bytes += uint64(r.size & sizeMask)
 	}
-	if bytes != summary.bytes || k.weight != summary.weight {
+	if bytes != summary.bytes || ch.weight != summary.weight {
 		panic(pageFault{fmt.Errorf("%w: the messages of %q from number %d on have changed", ErrPageIn, a.name,
 			summary.number<<chunkBits)})
 	}

@@ -121,6 +121,24 @@ func TestAnnotationsOfASubscription(t *testing.T) {
 	}
 }
 
+// From feature level 4, a shared subscription that is not durable ends with its last consumer, even while a transaction
+// still holds one of its deliveries. The next subscriber with that name does not get its messages.
+func TestSharedSubscriptionEndsDespiteAnEnlistedDelivery(t *testing.T) {
+	for level, want := range map[uint32][]string{command.Level3: {"b/0"}, command.Level4: nil} {
+		p := newBrokerAt(t, level).connect(1, "p")
+		shared := func(s *command.Subscription) { s.Durable, s.Shared = false, true }
+		p.subscribed(1, "t", "n", shared)
+		p.send("t", "a", "b")
+		p.allow(1, 1)
+		held := p.refs()
+		p.do(1, &command.LinkEnd{Conn: p.id, Link: 1, Closed: true, Enlisted: held})
+		p.subscribed(2, "t", "n", shared)
+		p.allow(2, 9)
+		p.wantDelivered(want...)
+		wantOutcome(t, p.commit(command.Commit{Settles: accept(1, held...)}), command.TxCommitted, "")
+	}
+}
+
 // A durable subscription is not replaced by one with the same name that differs only in being shared, and keeps
 // its messages (Jakarta Messaging 3.1, section 8.3.4).
 func TestSharedAndUnsharedOfOneName(t *testing.T) {
