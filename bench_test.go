@@ -2,7 +2,8 @@ package oncemq
 
 import "testing"
 
-// BenchmarkSendAsync is the send path with a window of 500 sends, over an in-memory socket; the broker's half of it is the test's own.
+// BenchmarkSendAsync measures the send path with 500 sends in flight, over an in-memory socket to the fake
+// node.
 func BenchmarkSendAsync(b *testing.B) {
 	n := newNode(b)
 	c, err := Dial(b.Context(), "amqp://a", &Config{DialContext: n.dial})

@@ -19,7 +19,7 @@ import (
 	"github.com/oncemq/oncemq/internal/transport/websocket"
 )
 
-// bubble runs f with a client of a node under synctest, which fails if a goroutine is left.
+// bubble runs f with a client and a fake node in a synctest bubble, which fails if a goroutine leaks.
 func bubble(t *testing.T, cfg Config, f func(t *testing.T, n *node, c *Client)) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t)
@@ -38,8 +38,8 @@ func bubble(t *testing.T, cfg Config, f func(t *testing.T, n *node, c *Client)) 
 	})
 }
 
-// opened is a session with a sender to "out" and a receiver from "in".
-func opened(t *testing.T, c *Client, opts *SessionOptions) (*Session, *Sender, *Receiver) {
+// openLinks returns a session with a sender to "out" and a receiver from "in".
+func openLinks(t *testing.T, c *Client, opts *SessionOptions) (*Session, *Sender, *Receiver) {
 	t.Helper()
 	s, err := c.OpenSession(t.Context(), opts)
 	if err != nil {
@@ -67,7 +67,7 @@ func (n *node) put(queue string, bodies ...string) {
 
 func TestSendReceive(t *testing.T) {
 	bubble(t, Config{}, func(t *testing.T, n *node, c *Client) {
-		s, out, in := opened(t, c, nil)
+		s, out, in := openLinks(t, c, nil)
 		if err := out.Send(t.Context(), NewMessage([]byte("hello"))); err != nil {
 			t.Fatal(err)
 		}
@@ -110,7 +110,7 @@ func TestSendReceive(t *testing.T) {
 
 func TestTransaction(t *testing.T) {
 	bubble(t, Config{}, func(t *testing.T, n *node, c *Client) {
-		s, out, in := opened(t, c, nil)
+		s, out, in := openLinks(t, c, nil)
 		n.put("in", "m1", "m2")
 		d, err := in.Receive(t.Context())
 		if err != nil {
@@ -160,10 +160,11 @@ func TestTransaction(t *testing.T) {
 	})
 }
 
-// What Commit says by when its context ends: before the discharge was written, RolledBack; afterwards Unknown, and later the truth (C4, C10).
+// If Commit's context ends before the commit is written, the outcome is RolledBack. If it ends later, the
+// outcome is Unknown, and a later call learns the real one (C4, C10).
 func TestCommitContext(t *testing.T) {
 	bubble(t, Config{}, func(t *testing.T, n *node, c *Client) {
-		s, out, _ := opened(t, c, nil)
+		s, out, _ := openLinks(t, c, nil)
 		tx, _ := s.Begin(t.Context())
 		if err := tx.Send(t.Context(), out, NewText("1")); err != nil {
 			t.Fatal(err)
@@ -185,17 +186,18 @@ func TestCommitContext(t *testing.T) {
 			t.Fatalf("a context that ends too early: %v", err)
 		}
 		n.set(func() { n.mute = false })
-		n.kill() // this node forgets; the transaction is undecided for it, and is rolled back on request
+		n.kill() // the fake node forgets the transaction, so the rollback succeeds
 		if err := tx.Rollback(t.Context()); err != nil {
 			t.Fatalf("rollback after unknown: %v", err)
 		}
 	})
 }
 
-// Names that the wire would alter are refused here, since no answer would be found to them.
+// The client refuses names that the encoder would alter, because it could not match the broker's answer to
+// them.
 func TestInvalidNames(t *testing.T) {
 	bubble(t, Config{}, func(t *testing.T, _ *node, c *Client) {
-		s, out, _ := opened(t, c, nil)
+		s, out, _ := openLinks(t, c, nil)
 		const bad = "a\xff"
 		_, err1 := s.NewSender(t.Context(), bad, nil)
 		_, err2 := s.NewSender(t.Context(), "q", &SenderOptions{Name: bad})
@@ -214,10 +216,10 @@ func TestInvalidNames(t *testing.T) {
 	})
 }
 
-// InTx rolls back also where fn never returns, and what it was that ended fn goes on its way.
+// InTx also rolls back if fn calls runtime.Goexit.
 func TestInTxGoexit(t *testing.T) {
 	bubble(t, Config{}, func(t *testing.T, _ *node, c *Client) {
-		s, out, _ := opened(t, c, nil)
+		s, out, _ := openLinks(t, c, nil)
 		var tx *Tx
 		var wg sync.WaitGroup
 		wg.Go(func() {
@@ -235,7 +237,7 @@ func TestInTxGoexit(t *testing.T) {
 	})
 }
 
-// A refusal keeps what it was found in.
+// An *Error still matches the error that contained the refusal.
 func TestErrorUnwraps(t *testing.T) {
 	refusal := &amqp.Error{Condition: amqp.ErrCondUnauthorizedAccess, Description: "not you"}
 	err := publicError(fmt.Errorf("%w: %w", ErrClosed, refusal))
@@ -245,11 +247,12 @@ func TestErrorUnwraps(t *testing.T) {
 	}
 }
 
-// A commit that ended unknown and was found committed meanwhile: whatever is tried with its transaction doesn't say that it is rolled back.
+// After a commit has ended as unknown, using the transaction again never reports a rollback, either before or
+// after the client learns that it committed.
 func TestSendAfterUnknownCommit(t *testing.T) {
 	bubble(t, Config{}, func(t *testing.T, n *node, c *Client) {
-		s, out, _ := opened(t, c, nil)
-		n.set(func() { n.mute, n.keeps = true, true })
+		s, out, _ := openLinks(t, c, nil)
+		n.set(func() { n.mute, n.keepsOutcomes = true, true })
 		tx, _ := s.Begin(t.Context())
 		_ = tx.Send(t.Context(), out, NewText("1"))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -257,7 +260,7 @@ func TestSendAfterUnknownCommit(t *testing.T) {
 		if err := tx.Commit(ctx); !errors.Is(err, ErrOutcomeUnknown) {
 			t.Fatal(err)
 		}
-		for range 2 { // while nobody knows, and when the client does
+		for range 2 { // first while the outcome is unknown, then once the client has learned it
 			if err := tx.Send(t.Context(), out, NewText("2")); !errors.Is(err, ErrTxDone) || errors.Is(err, ErrRolledBack) {
 				t.Fatalf("send: %v", err)
 			}
@@ -274,10 +277,10 @@ func TestSendAfterUnknownCommit(t *testing.T) {
 	})
 }
 
-// A commit without any node ends by its default deadline.
+// If no node is reachable, a commit ends at its default deadline.
 func TestCommitDefaultDeadline(t *testing.T) {
 	bubble(t, Config{}, func(t *testing.T, n *node, c *Client) {
-		s, out, _ := opened(t, c, nil)
+		s, out, _ := openLinks(t, c, nil)
 		tx, _ := s.Begin(t.Context())
 		_ = tx.Send(t.Context(), out, NewText("1"))
 		synctest.Wait()
@@ -297,7 +300,7 @@ func TestCommitDefaultDeadline(t *testing.T) {
 
 func TestSendContext(t *testing.T) {
 	bubble(t, Config{}, func(t *testing.T, n *node, c *Client) {
-		s, out, _ := opened(t, c, nil)
+		s, out, _ := openLinks(t, c, nil)
 		n.set(func() { n.mute = true })
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
@@ -311,7 +314,7 @@ func TestSendContext(t *testing.T) {
 		if err := s.Resend(t.Context(), se.Receipt); err != nil {
 			t.Fatalf("resend: %v", err)
 		}
-		n.set(func() { n.nocred = true })
+		n.set(func() { n.noCredit = true })
 		blocked, err := s.NewSender(t.Context(), "blocked", nil)
 		if err != nil {
 			t.Fatal(err)
@@ -326,17 +329,17 @@ func TestSendContext(t *testing.T) {
 			t.Fatalf("no credit: %v", err)
 		}
 		if err := tx.Commit(t.Context()); err != nil {
-			t.Fatalf("the send is no part of it: %v", err)
+			t.Fatalf("the withdrawn send broke the commit: %v", err)
 		}
 		if n.depth("blocked") != 0 {
-			t.Error("stored nevertheless")
+			t.Error("a withdrawn send was stored")
 		}
 	})
 }
 
 func TestSendAsync(t *testing.T) {
 	bubble(t, Config{}, func(t *testing.T, n *node, c *Client) {
-		s, out, _ := opened(t, c, nil)
+		s, out, _ := openLinks(t, c, nil)
 		var receipts []*Receipt
 		for i := range 500 {
 			r, err := out.SendAsync(t.Context(), NewText(fmt.Sprint(i)))
@@ -378,7 +381,7 @@ func TestSendAsync(t *testing.T) {
 
 func TestRefusedAttach(t *testing.T) {
 	bubble(t, Config{}, func(t *testing.T, n *node, c *Client) {
-		s, out, _ := opened(t, c, nil)
+		s, out, _ := openLinks(t, c, nil)
 		var refusal *Error
 		if _, err := s.NewSender(t.Context(), "forbidden", nil); !errors.As(err, &refusal) ||
 			refusal.Description != "not you" {
@@ -395,7 +398,7 @@ func TestRefusedAttach(t *testing.T) {
 	})
 }
 
-// Events come in order, from one goroutine, the last one is Closed; a node that dies costs nobody anything.
+// Events arrive in order and end with Closed. A send succeeds although its node dies.
 func TestEventsOverFailover(t *testing.T) {
 	var mu sync.Mutex
 	var events []string
@@ -405,7 +408,7 @@ func TestEventsOverFailover(t *testing.T) {
 		events = append(events, strings.TrimPrefix(fmt.Sprintf("%T", e), "oncemq."))
 	}}
 	bubble(t, cfg, func(t *testing.T, n *node, c *Client) {
-		_, out, _ := opened(t, c, nil)
+		_, out, _ := openLinks(t, c, nil)
 		if c.Addr() != "a:5672" {
 			t.Error(c.Addr())
 		}
@@ -425,7 +428,7 @@ func TestEventsOverFailover(t *testing.T) {
 
 func TestOnFailoverRollback(t *testing.T) {
 	bubble(t, Config{}, func(t *testing.T, n *node, c *Client) {
-		s, out, _ := opened(t, c, &SessionOptions{OnFailover: Rollback})
+		s, out, _ := openLinks(t, c, &SessionOptions{OnFailover: Rollback})
 		for _, use := range []func(tx *Tx) error{
 			func(tx *Tx) error { return tx.Send(t.Context(), out, NewText("2")) },
 			func(tx *Tx) error { return tx.Commit(t.Context()) },
@@ -454,10 +457,10 @@ func TestOnFailoverRollback(t *testing.T) {
 	})
 }
 
-// Close with operations under way: everything returns, and truly.
+// Closing the client ends all calls in flight with ErrClosed.
 func TestCloseEndsWaits(t *testing.T) {
 	bubble(t, Config{}, func(t *testing.T, n *node, c *Client) {
-		s, out, in := opened(t, c, nil)
+		s, out, in := openLinks(t, c, nil)
 		n.set(func() { n.mute = true })
 		results := make(chan error, 2)
 		go func() { _, err := in.Receive(context.Background()); results <- err }()
@@ -541,7 +544,7 @@ func TestDialFails(t *testing.T) {
 	})
 }
 
-// A peer that takes the connection and says nothing is given up after 2 s.
+// The client gives up a peer that accepts the connection and stays silent for 2 s.
 func TestDialSilentNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t)
@@ -594,7 +597,7 @@ func TestParseURLs(t *testing.T) {
 		if err != nil {
 			got = "error"
 			if strings.Contains(err.Error(), "hunter2") {
-				t.Errorf("%q tells the password: %v", in, err)
+				t.Errorf("the error for %q contains the password: %v", in, err)
 			}
 		}
 		if got != want {
@@ -602,11 +605,11 @@ func TestParseURLs(t *testing.T) {
 		}
 	}
 	if _, err := Dial(t.Context(), "a", &Config{Failover: Failover{MinBackoff: -1}}); err == nil {
-		t.Error("a negative duration is taken")
+		t.Error("a negative duration was accepted")
 	}
 }
 
-// Over a real socket, and no goroutine is left behind.
+// The client sends large messages across failovers over a real socket, and leaks no goroutine.
 func TestOverTCPLeavesNoGoroutine(t *testing.T) {
 	defer leaktest.Check(t)()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -616,7 +619,7 @@ func TestOverTCPLeavesNoGoroutine(t *testing.T) {
 	overSockets(t, l, l.Addr().String(), func(c net.Conn) (net.Conn, error) { return c, nil })
 }
 
-// Over WebSocket it is the same: large messages, breaks, and no goroutine is left behind.
+// The client does the same over WebSocket.
 func TestOverWebSocket(t *testing.T) {
 	defer leaktest.Check(t)()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -626,7 +629,8 @@ func TestOverWebSocket(t *testing.T) {
 	overSockets(t, l, "ws://"+l.Addr().String(), func(c net.Conn) (net.Conn, error) { return websocket.Accept(c, nil) })
 }
 
-// overSockets sends to a node that listens on l, with breaks, and closes both. accept is what a connection begins with.
+// overSockets sends large messages to a fake node that listens on l, and breaks the connection after each.
+// accept performs the server's part of the transport's handshake.
 func overSockets(t *testing.T, l net.Listener, url string, accept func(net.Conn) (net.Conn, error)) {
 	n := newNode(t)
 	var wg sync.WaitGroup
@@ -637,19 +641,19 @@ func overSockets(t *testing.T, l net.Listener, url string, accept func(net.Conn)
 				return
 			}
 			if c, err = accept(c); err != nil {
-				continue // Close may come while the client dials behind the last break
+				continue // Close may interrupt the client's last dial
 			}
 			n.mu.Lock()
 			n.serve(c)
 			n.mu.Unlock()
 		}
 	})
-	// unlike a real one this node gives no sign of life while a message arrives
+	// Unlike a real node, the fake sends no heartbeats while a message arrives.
 	c, err := Dial(t.Context(), url, &Config{Failover: Failover{Silence: time.Minute}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, out, _ := opened(t, c, nil)
+	_, out, _ := openLinks(t, c, nil)
 	big := NewMessage(make([]byte, 3<<20))
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute) // the race detector is slow on large messages
 	defer cancel()

@@ -117,7 +117,7 @@ func TestConsumeRefusesBadOptions(t *testing.T) {
 			}
 		}
 		if Consume(t.Context(), c, "in", 1, nil) == nil || Consume(t.Context(), c, "", 1, fn) == nil {
-			t.Error("a nil handler or an empty address is taken")
+			t.Error("a nil handler or an empty address was accepted")
 		}
 	})
 }

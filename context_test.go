@@ -10,10 +10,10 @@ import (
 	"time"
 )
 
-// everyCall returns the calls that wait for the broker, over a receiver with a backlog.
+// everyCall returns one function for each call that waits for the broker. Their receiver has buffered messages.
 func everyCall(t *testing.T, n *node, c *Client) map[string]func(context.Context) error {
 	n.put("in", "1", "2", "3", "4")
-	s, out, in := opened(t, c, nil)
+	s, out, in := openLinks(t, c, nil)
 	first, _ := in.Receive(t.Context())
 	second, _ := in.Receive(t.Context())
 	requester, _ := c.NewRequester(t.Context(), "requests")

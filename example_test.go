@@ -235,12 +235,12 @@ func ExampleClient_Peek() {
 			fmt.Println(status.State, "at", status.DecidedAt, status.Reason)
 		case oncemq.TxExpired:
 			_, err := c.Outcome(ctx, id)
-			fmt.Println("history", id.History(), id.IsZero(), errors.Is(err, oncemq.ErrExpired))
+			fmt.Println("timeline", id.History(), id.IsZero(), errors.Is(err, oncemq.ErrExpired))
 		}
 	}
 	// Output:
 	// open
-	// history 9 false true
+	// timeline 9 false true
 }
 
 // A prepared transaction survives restarts of broker and client. Any process of the same user can decide it.

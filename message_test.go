@@ -48,7 +48,7 @@ func TestMessageRoundTrip(t *testing.T) {
 	}
 }
 
-// What can't be sent is refused before anything is sent, saying which field and type.
+// An invalid message is refused before anything is sent, with an error that names the field or type.
 func TestMessageRefused(t *testing.T) {
 	deep := []any{}
 	for range 50 {
@@ -73,9 +73,9 @@ func TestMessageRefused(t *testing.T) {
 	}
 }
 
-// A priority counts without HasPriority, but for 0, which is what a message has that says nothing. A delay is the sender's affair: who sends the message on doesn't
-// delay it again.
-func TestMessageFieldsWithoutMore(t *testing.T) {
+// A priority other than 0 applies without HasPriority. A delivery delay is dropped on receipt, so that
+// forwarding the message does not delay it again.
+func TestPriorityAndDelayEncoding(t *testing.T) {
 	for _, c := range []struct {
 		m     Message
 		want  uint8
@@ -103,7 +103,7 @@ func TestMessageFieldsWithoutMore(t *testing.T) {
 	}
 }
 
-// A message of someone else's making is read, whatever it holds.
+// Any message that can be decoded can also be encoded again.
 func FuzzMessageDecode(f *testing.F) {
 	b, _ := (&Message{ID: "1", Data: []byte("x"), Properties: map[string]any{"a": []byte("b")}}).encode()
 	f.Add(b)
@@ -127,12 +127,12 @@ func TestTxID(t *testing.T) {
 	}
 	for _, bad := range []string{"", "x/1", "ab000000000000000000000000000001", "ab000000000000000000000000000001/0", "zz000000000000000000000000000001/1"} {
 		if _, err := ParseTxID(bad); err == nil {
-			t.Errorf("%q is taken", bad)
+			t.Errorf("%q was accepted", bad)
 		}
 	}
 }
 
-// What the wire would alter is refused: two duplicate ids must not become one, nor an address another.
+// Text that the encoder would alter is refused, or two duplicate IDs or addresses could become equal.
 func TestEncodeRefusesInvalidText(t *testing.T) {
 	const bad = "a\xff"
 	for name, m := range map[string]*Message{

@@ -16,24 +16,25 @@ import (
 	"github.com/oncemq/oncemq/internal/security/auth"
 )
 
-// node is a broker for these tests of the driver and the API: it accepts everything, keeps queues in memory and resumes sessions without
-// remembering what they held. What the client does with a real broker's state is tested in internal/client and test/.
+// node is a fake broker for tests of the driver and the API. It accepts everything, keeps its queues in memory,
+// and resumes sessions without remembering their deliveries. The tests in internal/client and test/ cover the
+// client against a real broker's state.
 type node struct {
 	t testing.TB
 
-	mu     sync.Mutex
-	down   bool // dials are refused
-	mute   bool // discharges and sends are applied, never answered
-	refuse message.Symbol
-	nocred bool // senders get no credit
-	queues map[string][][]byte
-	conns  map[*nodeConn]bool
-	ids    uint64
-	done   map[string]bool // transactions committed
-	keeps  bool            // their outcomes survive connections
-	dials  int
-	read   int // bytes from all clients
-	// impostor lets everybody in without knowing the password.
+	mu            sync.Mutex
+	down          bool // refuse dials
+	mute          bool // apply discharges and sends, but never answer them
+	refuse        message.Symbol
+	noCredit      bool // give senders no credit
+	queues        map[string][][]byte
+	conns         map[*nodeConn]bool
+	ids           uint64
+	done          map[string]bool // the committed transactions
+	keepsOutcomes bool            // remember outcomes across connections
+	dials         int
+	read          int // bytes read from all clients
+	// impostor makes the node admit clients without proving that it knows their password.
 	impostor bool
 	wg       sync.WaitGroup
 }
@@ -44,10 +45,10 @@ type nodeConn struct {
 	sasl    *engine.SASLServer
 	scram   *auth.ScramServer
 	e       *engine.Conn
-	senders []*engine.Link // ours: the clients' receivers
-	drains  []*engine.Link // of those, whose clients wait for the end of a drain
+	senders []*engine.Link // our ends of the client's receivers
+	drains  []*engine.Link // those of senders with an unanswered drain
 	txs     map[string][]func()
-	lost    map[string][]func() // what a rollback undoes
+	undo    map[string][]func() // by transaction, what its rollback does
 }
 
 func newNode(t testing.TB) *node {
@@ -71,7 +72,7 @@ func (n *node) dial(context.Context, string, string) (net.Conn, error) {
 func (n *node) serve(c net.Conn) {
 	x := &nodeConn{
 		n: n, c: c, sasl: engine.NewSASLServer("ANONYMOUS", auth.ScramSHA256), e: engine.New(engine.Config{Server: true}),
-		txs: map[string][]func(){}, lost: map[string][]func(){},
+		txs: map[string][]func(){}, undo: map[string][]func(){},
 	}
 	n.conns[x] = true
 	n.wg.Go(x.run)
@@ -144,7 +145,7 @@ func (x *nodeConn) run() {
 	}
 }
 
-// login knows guest with the password secret, and lets the anonymous in.
+// login admits anonymous clients, and the user guest with the password secret.
 func (x *nodeConn) login(step engine.SASLStep) {
 	if step.Mechanism == "ANONYMOUS" {
 		x.sasl.Outcome(amqp.SASLCodeOK, nil)
@@ -172,7 +173,8 @@ func (x *nodeConn) login(step engine.SASLStep) {
 	}
 }
 
-// flush delivers and writes. net.Pipe has no buffer, so that a goroutine writes.
+// flush delivers messages and writes the output. It writes from another goroutine, because net.Pipe has no
+// buffer.
 func (x *nodeConn) flush() {
 	for _, l := range x.senders {
 		name := l.Remote().Source.Address.V
@@ -259,7 +261,7 @@ func (x *nodeConn) attached(ev engine.Event) {
 	_ = ev.Link.Accept(a)
 	if a.Role == amqp.RoleReceiver {
 		x.senders = append(x.senders, ev.Link)
-	} else if !x.n.nocred || a.Coordinator != nil {
+	} else if !x.n.noCredit || a.Coordinator != nil {
 		_ = ev.Link.SetCredit(1000, false)
 	}
 }
@@ -302,7 +304,7 @@ func (x *nodeConn) control(d *engine.Delivery) {
 		n, _ := ann.Lookup("x-opt-oncemq-number")
 		id := binary.BigEndian.AppendUint64(nil, n.(uint64))
 		for done := range x.n.done {
-			if x.n.keeps && x.n.done[done] && strings.HasSuffix(done, string(id)) {
+			if x.n.keepsOutcomes && x.n.done[done] && strings.HasSuffix(done, string(id)) {
 				d.Dispose(&amqp.Rejected{Error: &amqp.Error{
 					Condition: amqp.ErrCondTransactionDecided,
 					Info:      message.Map{{Key: amqp.InfoOutcome, Value: message.Symbol("committed")}},
@@ -315,34 +317,34 @@ func (x *nodeConn) control(d *engine.Delivery) {
 		id := string(c.TxnID)
 		work := x.txs[id]
 		if c.Fail {
-			work = x.lost[id]
+			work = x.undo[id]
 		}
 		for _, f := range work {
 			f()
 		}
 		x.n.done[id] = x.n.done[id] || !c.Fail
 		delete(x.txs, id)
-		delete(x.lost, id)
+		delete(x.undo, id)
 		if !x.n.mute {
 			d.Dispose(&amqp.Accepted{}, true)
 		}
 	}
 }
 
-func (x *nodeConn) disposed(d *engine.Delivery, said amqp.DeliveryState) {
+func (x *nodeConn) disposed(d *engine.Delivery, state amqp.DeliveryState) {
 	payload, ok := d.Data.([]byte)
 	if !ok {
 		return
 	}
 	name := d.Link.Remote().Source.Address.V
 	back := func() { x.n.queues[name] = append([][]byte{payload}, x.n.queues[name]...) }
-	switch st := said.(type) {
+	switch st := state.(type) {
 	case *amqp.TransactionalState:
-		x.lost[string(st.TxnID)] = append(x.lost[string(st.TxnID)], back)
+		x.undo[string(st.TxnID)] = append(x.undo[string(st.TxnID)], back)
 	case *amqp.Released, *amqp.Modified:
 		back()
-		d.Dispose(said, true)
+		d.Dispose(state, true)
 	case *amqp.Accepted, *amqp.Rejected:
-		d.Dispose(amqp.CloneState(said), false)
+		d.Dispose(amqp.CloneState(state), false)
 	}
 }

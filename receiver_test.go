@@ -9,10 +9,10 @@ import (
 	"time"
 )
 
-// What can't be meant is refused before the broker is asked, saying what to do.
+// Invalid options are refused before the broker is asked, with an error that explains the fix.
 func TestReceiverOptionsRefused(t *testing.T) {
 	bubble(t, Config{}, func(t *testing.T, _ *node, c *Client) {
-		s, _, in := opened(t, c, nil)
+		s, _, in := openLinks(t, c, nil)
 		topic := &Subscription{Name: "s", Durable: true}
 		for _, x := range []struct {
 			address, want string
@@ -34,18 +34,18 @@ func TestReceiverOptionsRefused(t *testing.T) {
 			}
 		}
 		if err := in.Unsubscribe(t.Context()); err == nil {
-			t.Error("there is no subscription to end")
+			t.Error("Unsubscribe succeeded without a subscription")
 		}
 		if _, err := in.ReceiveNoWait(t.Context()); !errors.Is(err, ErrNoMessage) {
-			t.Errorf("the receiver is none the worse: %v", err)
+			t.Errorf("after the failed Unsubscribe: %v", err)
 		}
 	})
 }
 
-// ReceiveNoWait ends with its context, goes on over a failover, and leaves nothing behind.
+// ReceiveNoWait ends with its context, continues across a failover, and ends when the receiver closes.
 func TestReceiveNoWaitContext(t *testing.T) {
 	bubble(t, Config{}, func(t *testing.T, n *node, c *Client) {
-		_, _, in := opened(t, c, nil)
+		_, _, in := openLinks(t, c, nil)
 		n.set(func() { n.down = true })
 		n.kill()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -85,12 +85,13 @@ func TestReceiveNoWaitContext(t *testing.T) {
 	})
 }
 
-// A Requester that can't be, or is over, says so; what waits for a reply ends with the client.
-func TestRequesterMisused(t *testing.T) {
+// An invalid or closed Requester returns errors. A request that is waiting for its reply ends when the client
+// closes.
+func TestRequesterErrors(t *testing.T) {
 	bubble(t, Config{}, func(t *testing.T, n *node, c *Client) {
 		var refusal *Error
 		if _, err := c.NewRequester(t.Context(), ""); err == nil {
-			t.Error("requests to nowhere")
+			t.Error("an empty address was accepted")
 		}
 		if _, err := c.NewRequester(t.Context(), "forbidden"); !errors.As(err, &refusal) {
 			t.Errorf("%v", err)
@@ -104,7 +105,7 @@ func TestRequesterMisused(t *testing.T) {
 		}
 		n.set(func() { n.down = true })
 		n.kill()
-		synctest.Wait() // until the client knows: what is written to a dying connection may have arrived
+		synctest.Wait() // wait until the client has noticed, because a write to a dying connection may have arrived
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if _, err := q.Request(ctx, NewText("1")); !errors.Is(err, context.DeadlineExceeded) || errors.Is(err, ErrOutcomeUnknown) || n.depth("requests") != 0 {

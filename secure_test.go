@@ -15,8 +15,8 @@ import (
 	"github.com/oncemq/oncemq/internal/security/certs/certstest"
 )
 
-// TestMechanisms: what a configuration makes the client say; a password never goes in clear unasked, a name never turns
-// into ANONYMOUS.
+// Each configuration selects the expected SASL mechanisms. A password is sent in clear only on request, and a
+// named user never falls back to ANONYMOUS.
 func TestMechanisms(t *testing.T) {
 	cert := &tls.Config{Certificates: make([]tls.Certificate, 1)}
 	for _, tc := range []struct {
@@ -61,7 +61,7 @@ func TestMechanisms(t *testing.T) {
 	}
 }
 
-// TestCredentialsAreHidden wherever a configuration may be printed.
+// The password is hidden however a configuration is printed.
 func TestCredentialsAreHidden(t *testing.T) {
 	c := Config{Credentials: Credentials{User: "u", Password: "hunter2"}}
 	for _, format := range []string{"%v", "%+v", "%#v"} {
@@ -71,8 +71,9 @@ func TestCredentialsAreHidden(t *testing.T) {
 	}
 }
 
-// TestSecurity: files go with amqps:// alone, exclude TLS, and are read when they are there.
-func TestSecurity(t *testing.T) {
+// Certificate files require TLS, cannot be combined with Config.TLS, and must exist. The version is always TLS
+// 1.3.
+func TestTLSConfiguration(t *testing.T) {
 	ca := certstest.New(t)
 	cert, key := ca.Issue("client", "app")
 	for _, tc := range []struct {
@@ -108,8 +109,8 @@ func TestSecurity(t *testing.T) {
 	}
 }
 
-// TestImpostor: a node that lets us in without knowing the password is not believed.
-func TestImpostor(t *testing.T) {
+// The client rejects a node that admits it without proving that it knows the password.
+func TestNodeMustProveItKnowsThePassword(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t)
 		n.impostor = true

@@ -38,7 +38,7 @@ func (t Tracer) Send(ctx context.Context, tx *oncemq.Tx, to *oncemq.Sender, m *o
 	if (propagation.TraceContext{}).Inject(ctx, carrier); len(carrier) > 0 {
 		properties := map[string]any{}
 		maps.Copy(properties, m.Properties)
-		delete(properties, "tracestate") // of a message that is sent on
+		delete(properties, "tracestate") // a forwarded message may have an old one
 		for name, value := range carrier {
 			properties[name] = value
 		}
@@ -96,7 +96,7 @@ func (t Tracer) start(ctx context.Context, operation, address string, m *oncemq.
 		add("message.conversation_id", m.CorrelationID)
 	}
 	if strings.HasPrefix(address, "temp-") && strings.Contains(address, ":") {
-		address = "" // each has a new name, and those of spans are to be few
+		address = "" // each temporary address has a new name, and span names must have low cardinality
 	}
 	if t.Provider == nil {
 		t.Provider = otel.GetTracerProvider()

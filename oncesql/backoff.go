@@ -9,7 +9,7 @@ import (
 	"github.com/oncemq/oncemq"
 )
 
-// The bounds of a pause after an error that is not the message's fault.
+// The limits of the pause after an error that is not the message's fault.
 const (
 	firstPause = 10 * time.Millisecond
 	maxPause   = time.Second
@@ -17,10 +17,11 @@ const (
 
 // backoff keeps a receive loop from spinning while the database is unusable. It is safe for concurrent use.
 type backoff struct {
-	failures atomic.Int64 // in a row
+	failures atomic.Int64 // consecutive failures
 }
 
-// after pauses if err is not the message's fault, for twice as long each time in a row. It returns err.
+// after pauses if err is not the message's fault, and returns err. The pause doubles with each consecutive
+// error.
 func (b *backoff) after(ctx context.Context, err error) error {
 	if !oncemq.IsRetryLater(err) {
 		b.failures.Store(0)

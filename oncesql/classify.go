@@ -14,23 +14,23 @@ import (
 	"github.com/oncemq/oncemq"
 )
 
-// Classify decides whether an error from database/sql is the fault of the message being handled. It marks these errors
-// with [oncemq.RetryLater], so that they do not count towards the redelivery limit:
+// Classify decides whether an error from database/sql is the fault of the message being handled. It marks these
+// errors with [oncemq.RetryLater], so that they do not count towards the redelivery limit:
 //   - Conflicts: deadlocks, serialization failures, and lock or statement timeouts.
-//   - The environment: a lost connection, a read-only database, a full disk, a lack of memory or connections, a missing
-//     permission, and a missing table or column.
+//   - The environment: a lost connection, a read-only database, a full disk, a lack of memory or connections, a
+//     missing permission, and a missing table or column.
 //
-// It returns any other error unchanged, such as a violated constraint or an invalid value. So it does with nil, and
-// with an error that is already marked by oncemq.RetryLater or oncemq.Reject.
+// It returns any other error unchanged, such as a violated constraint or an invalid value. The same goes for
+// nil, and for an error that is already marked by oncemq.RetryLater or oncemq.Reject.
 //
-// Classify takes io.ErrUnexpectedEOF for a lost connection, so do not pass it the errors of a message decoder. [InTx]
-// and the types of this package classify errors themselves, and can tell the two apart.
+// Classify treats io.ErrUnexpectedEOF as a lost connection, so do not pass it the errors of a message decoder.
+// [InTx] and the types of this package classify errors themselves, and can tell the two apart.
 func Classify(err error) error {
 	return classify(err, errors.Is(err, io.ErrUnexpectedEOF))
 }
 
-// classify goes by the database's error code if err has one. Otherwise disconnected says that the caller has other
-// evidence of a lost connection.
+// classify decides by the database's error code if err has one. Otherwise it looks for a lost connection;
+// disconnected is set if the caller has other evidence of that.
 func classify(err error, disconnected bool) error {
 	if err == nil || errors.Is(err, oncemq.ErrRetryLater) || errors.Is(err, oncemq.ErrRejected) {
 		return err
@@ -41,8 +41,8 @@ func classify(err error, disconnected bool) error {
 	return err
 }
 
-// classifyOwn is for the error of one of this package's statements, which comes from the driver and nothing else. If
-// the database did not send it and the caller did not cause it, the connection has failed.
+// classifyOwn classifies the error of one of this package's own statements. If the database did not send the
+// error and the caller did not cause it, the connection has failed.
 func classifyOwn(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return err
@@ -133,7 +133,7 @@ func integer(v reflect.Value) (int64, bool) {
 	return 0, false
 }
 
-// transientStates are the SQLSTATEs, and classes of them, that say nothing about the message.
+// transientStates are the SQLSTATEs, and classes of them, that are not the message's fault.
 var transientStates = []string{
 	"08",                      // connection
 	"25006", "25P03", "25P04", // read-only; timeouts of the transaction

@@ -25,8 +25,9 @@ const (
 	sqlite
 )
 
-// words are what differs in statements. Keys compare byte by byte everywhere: MariaDB's texts would take "a", "A" and "a " for one.
-var words = [...]*strings.Replacer{
+// placeholders expand the parts of statements that differ between databases. Keys compare byte by byte in all
+// of them. MariaDB's text types would treat "a", "A" and "a " as equal.
+var placeholders = [...]*strings.Replacer{
 	postgres: strings.NewReplacer("{key}", `TEXT COLLATE "C"`, "{bytes}", "BYTEA", "{serial}", "BIGINT GENERATED ALWAYS AS IDENTITY PRIMARY KEY",
 		"{engine}", "", "{ignore}", "", "{if new}", "ON CONFLICT DO NOTHING"),
 	mariadb: strings.NewReplacer("{key}", "VARBINARY(255)", "{bytes}", "LONGBLOB", "{serial}", "BIGINT AUTO_INCREMENT PRIMARY KEY",
@@ -42,7 +43,8 @@ type querier interface {
 	QueryRowContext(ctx context.Context, query string, args ...any) *sql.Row
 }
 
-// dialectOf asks the database: a driver's type would say nothing where it is wrapped. The first question is one that PostgreSQL knows, whose transactions survive no error.
+// dialectOf asks the database what it is, because the driver's type reveals nothing if the driver is wrapped.
+// The first query is one that PostgreSQL understands, since any error would abort its transaction.
 func dialectOf(ctx context.Context, q querier) (dialect, error) {
 	var version string
 	err := q.QueryRowContext(ctx, "SELECT version()").Scan(&version)
@@ -62,17 +64,18 @@ func dialectOf(ctx context.Context, q querier) (dialect, error) {
 	return 0, oncemq.RetryLater(fmt.Errorf("oncesql: the database is %.80q: want PostgreSQL, MariaDB or SQLite", version))
 }
 
-// table is one of ours in a database whose kind is known.
+// table is one of this package's tables, in a database of known dialect.
 type table struct {
 	dialect
 	name       string
-	statements sync.Map // by template
+	statements sync.Map // expanded statements, by template
 }
 
-// tableName leaves room for what is appended to it, within PostgreSQL's 63 bytes.
+// tableName matches the valid table names. They are short enough for a suffix to fit within PostgreSQL's 63
+// bytes.
 var tableName = regexp.MustCompile(`^([a-z_][a-z0-9_]*\.)?[a-z_][a-z0-9_]{0,49}$`)
 
-// lazyTable finds its table at the first use that reaches the database.
+// lazyTable detects the table's dialect on the first use that reaches the database.
 type lazyTable struct{ found atomic.Pointer[table] }
 
 func (l *lazyTable) get(ctx context.Context, q querier, name, byDefault string) (*table, error) {
@@ -92,12 +95,12 @@ func (l *lazyTable) get(ctx context.Context, q querier, name, byDefault string) 
 	return l.found.Load(), nil
 }
 
-// sql makes a statement of a constant template, which has {table}, words, and ? for arguments.
+// sql expands a constant template, which may contain {table}, {index}, placeholders, and ? for arguments.
 func (t *table) sql(template string) string {
 	if s, ok := t.statements.Load(template); ok {
 		return s.(string)
 	}
-	s := words[t.dialect].Replace(template)
+	s := placeholders[t.dialect].Replace(template)
 	s = strings.NewReplacer("{table}", t.name, "{index}", strings.ReplaceAll(t.name, ".", "_")).Replace(s)
 	for n := 1; t.dialect == postgres && strings.Contains(s, "?"); n++ {
 		s = strings.Replace(s, "?", "$"+strconv.Itoa(n), 1)
@@ -106,23 +109,23 @@ func (t *table) sql(template string) string {
 	return s
 }
 
-// exec runs a template and counts the rows that it changed.
+// exec runs a template, and returns the number of rows that it changed.
 func (t *table) exec(ctx context.Context, q querier, template string, args ...any) (int64, error) {
 	result, err := q.ExecContext(ctx, t.sql(template), args...)
 	if err != nil {
-		return 0, classifyOwn(ctx, t.blame(err))
+		return 0, classifyOwn(ctx, t.wrap(err))
 	}
 	return result.RowsAffected()
 }
 
-func (t *table) blame(err error) error {
+func (t *table) wrap(err error) error {
 	if err == nil {
 		return nil
 	}
 	return fmt.Errorf("oncesql: table %s: %w", t.name, err)
 }
 
-// inTx commits what fn does, unless that fails.
+// inTx runs fn in a transaction, and commits unless fn fails.
 func inTx(ctx context.Context, db *sql.DB, fn func(*sql.Tx) error) error {
 	tx, err := db.BeginTx(ctx, nil)
 	if err != nil {
@@ -138,7 +141,7 @@ func inTx(ctx context.Context, db *sql.DB, fn func(*sql.Tx) error) error {
 	return nil
 }
 
-// queryAll reads all rows of a statement; fields says where a row's columns go.
+// queryAll reads all rows of a statement. fields returns the scan destinations for a row.
 func queryAll[T any](ctx context.Context, q querier, fields func(*T) []any, statement string, args ...any) (all []T, err error) {
 	rows, err := q.QueryContext(ctx, statement, args...)
 	if err != nil {
@@ -165,20 +168,22 @@ func hasRow(ctx context.Context, q querier, query string, args ...any) (bool, er
 	return found, cmp.Or(rows.Err(), rows.Close())
 }
 
-// oneText is fields for a single column.
+// oneText is the fields argument of queryAll for a single text column.
 func oneText(s *string) []any { return []any{s} }
 
-// discard closes a connection instead of giving it back to its pool: with it goes whatever was begun on it. It does nothing to one that was given back.
+// discard closes a connection instead of returning it to its pool, which ends any work in progress on it. It
+// does nothing if the connection has already been returned.
 func discard(conn *sql.Conn) { _ = conn.Raw(func(any) error { return driver.ErrBadConn }) }
 
-// finishing is the context of what has to be tried although the caller's has ended, so that nothing stays locked: up to 5 s longer.
-func finishing(ctx context.Context) (context.Context, context.CancelFunc) {
+// cleanupContext returns a context that ends 5 s after ctx. It is for work that must be tried even after ctx
+// has ended, so that nothing stays locked.
+func cleanupContext(ctx context.Context) (context.Context, context.CancelFunc) {
 	longer, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, func() { time.AfterFunc(5*time.Second, cancel) })
 	return longer, func() { stop(); cancel() }
 }
 
-// pause waits, unless ctx ends or something comes on wake, which may be nil.
+// pause waits for d, or until ctx ends or wake receives. wake may be nil.
 func pause(ctx context.Context, d time.Duration, wake <-chan struct{}) error {
 	select {
 	case <-ctx.Done():

@@ -77,7 +77,7 @@ func (b *Inbox) Handle(ctx context.Context, d *oncemq.Delivery, fn func(context.
 	if ctx.Err() != nil && !errors.Is(err, oncemq.ErrRejected) {
 		err = oncemq.RetryLater(err)
 	}
-	settling, cancel := finishing(ctx)
+	settling, cancel := cleanupContext(ctx)
 	defer cancel()
 	if b.backoff.after(ctx, err) == nil {
 		return d.Accept(settling)
@@ -129,7 +129,7 @@ func (b *Inbox) onceOnMariaDB(
 			return oncemq.Reject(fmt.Errorf("oncesql: an earlier attempt was committed in part, by DDL or a table "+
 				"without transactions: repair the data, delete the message's row in %s, and retry", t.name))
 		}
-		return oncemq.RetryLater(t.blame(err))
+		return oncemq.RetryLater(t.wrap(err))
 	}
 	if err := tx.call(ctx, fn); err != nil {
 		return err
@@ -158,7 +158,7 @@ func (b *Inbox) onceOnMariaDB(
 	if err := tx.commit(ctx); err != nil {
 		return err
 	}
-	ctx, cancel := finishing(ctx)
+	ctx, cancel := cleanupContext(ctx)
 	defer cancel()
 	return inTx(ctx, b.DB, func(tx *sql.Tx) error { return finish(ctx, tx) })
 }
@@ -177,7 +177,7 @@ func seesUncommitted(ctx context.Context, db *sql.DB, query string, args ...any)
 	return found && err == nil
 }
 
-// idOf is what a message is known by, empty where it has nothing.
+// idOf returns the ID by which a repeat of m is detected, or "" if it has none.
 func idOf(m *oncemq.Message) string {
 	if m.DuplicateID != "" {
 		return m.DuplicateID
@@ -220,7 +220,7 @@ func (b *Inbox) insert(ctx context.Context, t *table, tx *sql.Tx, id string, han
 	return n == 1, err
 }
 
-// key is a text as a column can hold it: itself, or its hash.
+// key returns s if a key column can hold it, and otherwise its hash.
 func key(s string) string {
 	const hashed = "sha256:"
 	if len(s) > 255 || !utf8.ValidString(s) || strings.Contains(s, "\x00") || strings.HasPrefix(s, hashed) {

@@ -37,7 +37,7 @@ type LastResource struct {
 	backoff backoff
 }
 
-// shortName is what fits into an xid twice, and needs no quoting.
+// shortName matches names that need no quoting, and of which two fit into an XID.
 var shortName = regexp.MustCompile(`^[a-z0-9_-]{1,20}$`)
 
 func checkName(name string) error {
@@ -123,8 +123,8 @@ func (r *LastResource) commit(ctx context.Context, t *table, tx *oncemq.Tx, sqlT
 	id := tx.ID().String()
 	err := r.locks.once(ctx, t, sqlTx, r.SingleWriter)
 	if err == nil {
-		// The row comes first. Whoever finds the transaction prepared then finds the row, or waits for its lock, or
-		// knows that it will never be there.
+		// Insert the row before the prepare. A process that finds the prepared transaction then finds the row,
+		// waits for its lock, or knows that it will never exist.
 		_, err = t.exec(ctx, sqlTx, insertCommit, r.Name, id)
 	}
 	if err = explainOpenRows(sqlTx.Tx, err); err == nil {
@@ -134,7 +134,7 @@ func (r *LastResource) commit(ctx context.Context, t *table, tx *oncemq.Tx, sqlT
 		sqlTx.rollback(ctx)
 		return abort(ctx, tx, err)
 	}
-	ctx, cancel := finishing(ctx)
+	ctx, cancel := cleanupContext(ctx)
 	defer cancel()
 	if cause := sqlTx.commit(ctx); cause != nil {
 		if committed, err := r.committed(ctx, t, id); err != nil {
@@ -145,7 +145,7 @@ func (r *LastResource) commit(ctx context.Context, t *table, tx *oncemq.Tx, sqlT
 	}
 	switch err := r.Client.CommitPrepared(ctx, r.xid(id)); {
 	case err == nil:
-		_ = r.forget(ctx, t, id) // or Recover does
+		_ = r.forget(ctx, t, id) // if this fails, Recover deletes the row
 	case oncemq.OutcomeOf(err) == oncemq.RolledBack:
 		return r.diverged(tx.ID(), id, err)
 	case errors.Is(err, oncemq.ErrExpired):
@@ -171,7 +171,8 @@ func (r *LastResource) rollBack(ctx context.Context, tx *oncemq.Tx, cause error)
 	}
 }
 
-// diverged explains err, which says that the broker has rolled back a transaction that the database has committed.
+// diverged explains err, which reports that the broker has rolled back a transaction that the database has
+// committed.
 func (r *LastResource) diverged(txID oncemq.TxID, id string, err error) error {
 	if errors.Is(err, oncemq.ErrHeuristic) {
 		return err
@@ -183,13 +184,14 @@ func (r *LastResource) diverged(txID oncemq.TxID, id string, err error) error {
 
 // abort rolls back tx because of cause, which decides whether that counts against the messages that tx consumed.
 func abort(ctx context.Context, tx *oncemq.Tx, cause error) error {
-	ctx, cancel := finishing(ctx)
+	ctx, cancel := cleanupContext(ctx)
 	defer cancel()
 	_ = tx.Fail(ctx, cause) // without an answer, the broker or Recover rolls it back
 	return rolledBack(tx.ID(), cause)
 }
 
-// rolledBack is the error of a transaction that nobody will commit, even if the cause is that an answer is missing.
+// rolledBack returns the error for a transaction that will never be committed. Its outcome is RolledBack even
+// if cause is an unknown outcome.
 func rolledBack(id oncemq.TxID, cause error) error {
 	var inner *oncemq.TxError
 	if errors.As(cause, &inner) && inner.ID == id && !errors.Is(cause, oncemq.ErrRejected) {
@@ -206,14 +208,14 @@ func rolledBack(id oncemq.TxID, cause error) error {
 func (r *LastResource) committed(ctx context.Context, t *table, id string) (bool, error) {
 	tx, err := r.DB.BeginTx(ctx, nil)
 	if err != nil {
-		return false, environment(ctx, t.blame(err))
+		return false, markEnvironmental(ctx, t.wrap(err))
 	}
 	defer func() { _ = tx.Rollback() }()
 	if n, err := t.exec(ctx, tx, insertCommit, r.Name, id); err != nil || n == 0 {
 		return err == nil, err
 	}
-	// A missing row proves a rollback only if this server sees all locks. Behind a load balancer, each connection can
-	// lead to another server.
+	// A missing row proves a rollback only if this server sees all locks. With a load balancer, each connection
+	// can lead to another server.
 	return false, t.checkLocks(ctx, tx, r.SingleWriter)
 }
 
@@ -267,7 +269,7 @@ func (r *LastResource) Recover(ctx context.Context) error {
 	}
 	ids, err := queryAll(ctx, r.DB, oneText, t.sql("SELECT id FROM {table} WHERE name = ?"), r.Name)
 	if err != nil {
-		return t.blame(err)
+		return t.wrap(err)
 	}
 	for xid, err := range r.Client.ListPrepared(ctx) {
 		if err != nil {

@@ -66,7 +66,7 @@ func (o *Outbox) CreateTable(ctx context.Context) error {
 	return t.create(ctx, o.DB, objects...)
 }
 
-// maxMessage is the broker's bound, in bytes.
+// maxMessage is the broker's limit on the size of a message, in bytes.
 const maxMessage = 64 << 20
 
 // Add arranges for m to be sent to m.To if tx commits. It neither modifies nor retains m. If m has no DuplicateID, the
@@ -87,7 +87,7 @@ func (o *Outbox) Add(ctx context.Context, tx *sql.Tx, m *oncemq.Message) error {
 	if err != nil {
 		return err
 	}
-	// By the bytes: a message of ParseMessage is sent as it came, whatever its fields say.
+	// Check the encoded form, because a message from ParseMessage is sent as it came, regardless of its fields.
 	if m, err = oncemq.ParseMessage(encoded); err != nil || m.To == "" || m.DuplicateID == "" {
 		return errors.New("oncesql: an outbox message needs its address in To; " +
 			"one from ParseMessage needs To and a DuplicateID in its encoded bytes")
@@ -110,7 +110,7 @@ func (o *Outbox) Add(ctx context.Context, tx *sql.Tx, m *oncemq.Message) error {
 		if err := o.locks.once(ctx, t, tx, o.SingleWriter); err != nil {
 			return err
 		}
-		if err := t.lockGroup(ctx, tx, order); err != nil { // before seq is drawn
+		if err := t.lockGroup(ctx, tx, order); err != nil { // before the insert assigns seq
 			return err
 		}
 	}
@@ -131,7 +131,7 @@ func (o *Outbox) checkSize(ctx context.Context, t *table, tx *sql.Tx, size int) 
 	}
 	var packet int
 	if err := tx.QueryRowContext(ctx, "SELECT @@max_allowed_packet").Scan(&packet); err != nil {
-		return classifyOwn(ctx, t.blame(err))
+		return classifyOwn(ctx, t.wrap(err))
 	}
 	if size+packetOverhead > packet {
 		return fmt.Errorf("oncesql: the message is %d bytes, but MariaDB's max_allowed_packet is %d: "+
@@ -155,7 +155,7 @@ func (o *Outbox) insert(ctx context.Context, t *table, tx *sql.Tx, order int64, 
 		_, err = statement.ExecContext(ctx, order, encoded)
 		err = cmp.Or(err, statement.Close())
 	}
-	return classifyOwn(ctx, t.blame(err))
+	return classifyOwn(ctx, t.wrap(err))
 }
 
 func orderKey(s string) int64 {

@@ -7,8 +7,8 @@ import (
 
 // These keys are locked like groups. No orderKey is negative.
 const (
-	relayKey      = -1 // relays take turns
-	allGroupsKey  = -2 // shared with each group's lock; exclusive, it stands for all groups
+	relayKey      = -1 // makes relays take turns
+	allGroupsKey  = -2 // taken shared with each group's lock, or exclusively to lock all groups
 	escalationKey = -3 // held by the one transaction that may wait for allGroupsKey
 )
 
@@ -16,7 +16,7 @@ const (
 // lock table has space for 64 locks per allowed connection, which all transactions share.
 const escalateAt = 500
 
-// lock holds a key until tx ends. SQLite has one writer at a time anyway.
+// lock locks a key until tx ends. SQLite needs no lock, because it has only one writer at a time.
 func (t *table) lock(ctx context.Context, tx *sql.Tx, key int64) (err error) {
 	switch t.dialect {
 	case postgres:
@@ -49,7 +49,7 @@ func (t *table) lockGroup(ctx context.Context, tx *sql.Tx, key int64) error {
 	err := tx.QueryRowContext(ctx, t.sql(lockGroupSQL), t.advisory(key), t.advisory(allGroupsKey)).
 		Scan(new(any), new(any), &calls)
 	if err != nil || calls%escalateAt != 0 {
-		return classifyOwn(ctx, t.blame(err))
+		return classifyOwn(ctx, t.wrap(err))
 	}
 	return t.escalate(ctx, tx)
 }
@@ -67,7 +67,7 @@ const mustEscalateSQL = `SELECT 1 FROM pg_locks WHERE pid = pg_backend_pid() AND
 func (t *table) escalate(ctx context.Context, tx *sql.Tx) error {
 	must, err := hasRow(ctx, tx, mustEscalateSQL, escalateAt, t.advisory(escalationKey))
 	if err != nil || !must {
-		return classifyOwn(ctx, t.blame(err))
+		return classifyOwn(ctx, t.wrap(err))
 	}
 	_, err = t.exec(ctx, tx, "SELECT pg_advisory_xact_lock(?), set_config('oncesql.{index}', '-1', true)",
 		t.advisory(allGroupsKey))

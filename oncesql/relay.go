@@ -16,25 +16,26 @@ import (
 	"github.com/oncemq/oncemq"
 )
 
-// What a relay sends in one transaction: so many rows, and no further one beyond so many bytes.
+// The limits of one batch. A relay sends at most batchRows rows in a transaction, and adds no more once it has
+// batchBytes.
 const (
 	batchRows  = 256
 	batchBytes = 4 << 20
 )
 
-// maxHeld is how many refused keys a relay looks past.
-const maxHeld = 10_000
+// maxBlocked is how many blocked order keys a relay skips before it tries them all again.
+const maxBlocked = 10_000
 
 // relay is one call of Relay.
 type relay struct {
 	*Outbox
 	client  *oncemq.Client
 	session *oncemq.Session // nil before the first message, and after an error
-	held    []int64         // order keys whose first message was refused: what is behind it has to wait
-	retry   time.Time       // when those are tried again
+	blocked []int64         // order keys whose first message was refused, so that the later ones must wait
+	retryAt time.Time       // when to try the blocked keys again
 }
 
-// row is one of the table.
+// row is a row of the outbox table.
 type row struct {
 	seq, order int64
 	message    []byte
@@ -54,7 +55,7 @@ func (o *Outbox) Relay(ctx context.Context, c *oncemq.Client) error {
 	defer listening.Wait()
 	defer cancel()
 	r, wake := &relay{Outbox: o, client: c}, make(chan struct{}, 1)
-	defer r.hangUp(ctx)
+	defer r.closeSession(ctx)
 	listening.Go(func() { r.listen(ctx, wake) })
 	for ctx.Err() == nil {
 		switch found, err := r.pass(ctx); {
@@ -63,7 +64,7 @@ func (o *Outbox) Relay(ctx context.Context, c *oncemq.Client) error {
 			return err
 		case err != nil:
 			r.warn("the outbox relay will try again", err)
-			r.hangUp(ctx)
+			r.closeSession(ctx)
 			_ = pause(ctx, r.poll(), nil)
 		case found == 0:
 			_ = pause(ctx, r.poll(), wake)
@@ -76,34 +77,35 @@ func (r *relay) poll() time.Duration { return cmp.Or(max(r.Poll, 0), 250*time.Mi
 
 func (r *relay) warn(what string, err error) { cmp.Or(r.Logger, slog.Default()).Warn(what, "err", err) }
 
-func (r *relay) hangUp(ctx context.Context) {
+func (r *relay) closeSession(ctx context.Context) {
 	if r.session != nil {
-		_ = r.session.Close(ctx) // the client goes on with it
+		_ = r.session.Close(ctx) // if ctx has ended, the client finishes closing in the background
 		r.session = nil
 	}
 }
 
-// pass sends the first rows and deletes them. It begins at the table's beginning each time: of one key it sees no row without all those before it.
+// pass sends the oldest rows and deletes them. It always reads from the start of the table, so it never sees a
+// row without the earlier rows of the same order key.
 func (r *relay) pass(ctx context.Context) (found int, err error) {
 	t, err := r.table(ctx, r.DB)
 	if err != nil {
 		return 0, err
 	}
-	if len(r.held) >= maxHeld || time.Now().After(r.retry) {
-		r.held = nil
+	if len(r.blocked) >= maxBlocked || time.Now().After(r.retryAt) {
+		r.blocked = nil
 	}
 	move := func(q querier) error {
 		rows, err := r.read(ctx, t, q)
 		if found = len(rows); err != nil || found == 0 {
-			return t.blame(err)
+			return t.wrap(err)
 		}
 		sent, err := r.send(ctx, rows)
 		if err != nil {
 			return err
 		}
-		return t.blame(deleteRows(ctx, t, q, sent))
+		return t.wrap(deleteRows(ctx, t, q, sent))
 	}
-	if t.dialect == sqlite { // a transaction would keep all writers out while the broker is waited for
+	if t.dialect == sqlite { // a transaction would lock out all writers while the relay waits for the broker
 		err = move(r.DB)
 		return found, err
 	}
@@ -116,30 +118,32 @@ func (r *relay) pass(ctx context.Context) (found int, err error) {
 	return found, err
 }
 
-// read is the next batch.
+// read returns the next batch.
 func (r *relay) read(ctx context.Context, t *table, q querier) ([]row, error) {
-	first := fmt.Sprintf("SELECT seq, length(message) AS size FROM %s WHERE order_key NOT IN %s ORDER BY seq LIMIT %d", t.name, numbers(append(r.held, relayKey)), batchRows)
+	first := fmt.Sprintf("SELECT seq, length(message) AS size FROM %s WHERE order_key NOT IN %s ORDER BY seq LIMIT %d",
+		t.name, sqlList(append(r.blocked, relayKey)), batchRows)
 	return queryAll(ctx, q, func(x *row) []any { return []any{&x.seq, &x.order, &x.message} }, fmt.Sprintf(
 		"SELECT o.seq, order_key, message FROM (SELECT seq, SUM(size) OVER (ORDER BY seq) - size AS ahead FROM (%s) AS f) AS s JOIN %s AS o ON o.seq = s.seq WHERE ahead < %d ORDER BY o.seq",
 		first, t.name, batchBytes))
 }
 
-// deleteRows deletes by seq; in MariaDB one by one, since for a list it may scan the table, and wait there for rows that aren't committed.
+// deleteRows deletes rows by seq. On MariaDB it deletes them one by one, because a list can cause a table scan,
+// which waits for uncommitted rows.
 func deleteRows(ctx context.Context, t *table, q querier, seqs []int64) error {
 	size := batchRows
 	if t.dialect == mariadb {
 		size = 1
 	}
 	for some := range slices.Chunk(seqs, size) {
-		if _, err := q.ExecContext(ctx, t.sql("DELETE FROM {table} WHERE seq IN ")+numbers(some)); err != nil {
+		if _, err := q.ExecContext(ctx, t.sql("DELETE FROM {table} WHERE seq IN ")+sqlList(some)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// numbers is a list in SQL, of one at least.
-func numbers(all []int64) string {
+// sqlList formats at least one number as an SQL list.
+func sqlList(all []int64) string {
 	b := []byte{'('}
 	for _, n := range all {
 		b = append(strconv.AppendInt(b, n, 10), ',')
@@ -147,8 +151,9 @@ func numbers(all []int64) string {
 	return string(b[:len(b)-1]) + ")"
 }
 
-// send sends rows, and gives the numbers of those that the broker has. They go in a transaction, for of pipelined sends a later one could be stored where one before
-// is refused; and where that is rolled back one by one, to find out which it was.
+// send sends rows, and returns the seq of those that the broker has stored. It uses a transaction, because with
+// pipelined sends a later message could be stored although an earlier one is refused. If the transaction is
+// rolled back, it sends the rows one by one to find the cause.
 func (r *relay) send(ctx context.Context, rows []row) (sent []int64, err error) {
 	if r.session == nil {
 		if r.session, err = r.client.OpenSession(ctx, nil); err != nil {
@@ -178,12 +183,12 @@ func (r *relay) send(ctx context.Context, rows []row) (sent []int64, err error) 
 	return sent, err
 }
 
-// condDuplicate is how an address with "on-duplicate: reject" says that it has had a message.
+// condDuplicate is the condition with which an address with "on-duplicate: reject" refuses a repeat.
 const condDuplicate = "amqp:precondition-failed"
 
 func (r *relay) sendEach(ctx context.Context, out *oncemq.Sender, rows []row) (sent []int64, err error) {
 	for _, x := range rows {
-		if slices.Contains(r.held, x.order) {
+		if slices.Contains(r.blocked, x.order) {
 			continue
 		}
 		var refused *oncemq.Error
@@ -198,12 +203,13 @@ func (r *relay) sendEach(ctx context.Context, out *oncemq.Sender, rows []row) (s
 			continue
 		}
 		r.warn("a message stays in the outbox and blocks the rest of its group", fmt.Errorf("row %d: %w", x.seq, err))
-		r.held, r.retry = append(r.held, x.order), time.Now().Add(4*r.poll())
+		r.blocked, r.retryAt = append(r.blocked, x.order), time.Now().Add(4*r.poll())
 	}
 	return sent, nil
 }
 
-// listen wakes the relay at each NOTIFY, until ctx ends, or it turns out that none can be heard.
+// listen wakes the relay at each NOTIFY. It returns when ctx ends, or if the database or driver does not
+// support notifications.
 func (r *relay) listen(ctx context.Context, wake chan<- struct{}) {
 	if r.PollOnly || r.DB.Stats().MaxOpenConnections == 1 {
 		return
@@ -215,7 +221,7 @@ func (r *relay) listen(ctx context.Context, wake chan<- struct{}) {
 	}
 }
 
-// listenOnce listens on one connection; nil: that isn't possible here.
+// listenOnce listens on one connection until that fails. It returns nil if notifications are not supported.
 func (r *relay) listenOnce(ctx context.Context, wake chan<- struct{}) error {
 	t, err := r.table(ctx, r.DB)
 	if err != nil || t.dialect != postgres {
@@ -231,7 +237,7 @@ func (r *relay) listenOnce(ctx context.Context, wake chan<- struct{}) error {
 	}
 	return conn.Raw(func(driverConn any) (err error) {
 		for wait := notifications(driverConn); wait != nil && err == nil; err = wait(ctx) {
-			select { // the first time for what came while nobody listened
+			select { // the first pass covers rows that were added before the LISTEN
 			case wake <- struct{}{}:
 			default:
 			}
@@ -240,8 +246,8 @@ func (r *relay) listenOnce(ctx context.Context, wake chan<- struct{}) error {
 	})
 }
 
-// notifications finds pgx's Conn().WaitForNotification by its name, since database/sql has nothing of the kind, and who uses another driver isn't to link that one.
-// nil: it is another.
+// notifications returns pgx's Conn().WaitForNotification, or nil for another driver. database/sql has no
+// equivalent. It uses reflection, so that programs with another driver need not link pgx.
 func notifications(driverConn any) func(context.Context) error {
 	conn := reflect.ValueOf(driverConn).MethodByName("Conn")
 	if !conn.IsValid() || conn.Type().String() != "func() *pgx.Conn" {

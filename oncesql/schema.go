@@ -22,8 +22,8 @@ func (t *table) base() string { return t.name[strings.IndexByte(t.name, '.')+1:]
 // mariadbThisTable selects a table in information_schema, by schema and base name.
 const mariadbThisTable = "table_schema = COALESCE(NULLIF(?, ''), DATABASE()) AND table_name = ?"
 
-// create creates the objects that do not exist. It asks the catalogue first, because DDL with IF NOT EXISTS still needs
-// a permission, and waits for a table lock behind which all workers queue up.
+// create creates the objects that do not exist. It asks the catalogue first, because DDL with IF NOT EXISTS
+// still needs a permission, and waits for a table lock that then blocks all workers.
 func (t *table) create(ctx context.Context, db *sql.DB, objects ...object) error {
 	for _, o := range objects {
 		exists, err := t.has(ctx, db, o)
@@ -38,7 +38,7 @@ func (t *table) create(ctx context.Context, db *sql.DB, objects ...object) error
 }
 
 func (t *table) createMissing(ctx context.Context, tx *sql.Tx, o object) error {
-	if t.dialect == postgres { // which refuses the second of two concurrent CREATEs
+	if t.dialect == postgres { // PostgreSQL refuses the second of two concurrent CREATEs
 		if _, err := t.exec(ctx, tx, "SELECT pg_advisory_xact_lock(hashtext('oncesql {table}'))"); err != nil {
 			return err
 		}
@@ -67,5 +67,5 @@ func (t *table) has(ctx context.Context, q querier, o object) (exists bool, err 
 	default:
 		exists, err = hasRow(ctx, q, "SELECT 1 FROM information_schema.tables WHERE "+mariadbThisTable, t.schema(), name)
 	}
-	return exists, classifyOwn(ctx, t.blame(err))
+	return exists, classifyOwn(ctx, t.wrap(err))
 }

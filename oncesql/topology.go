@@ -57,7 +57,7 @@ var serverHazards = [...][]hazard{
 // mariadbNeedsPrivilege is MariaDB's error number for a missing global privilege.
 const mariadbNeedsPrivilege = 1227
 
-// checkServer returns ErrLocalLocks if the server behind q shows a hazard.
+// checkServer returns ErrLocalLocks if q's server shows a hazard.
 func checkServer(ctx context.Context, q querier, d dialect) error {
 	for _, h := range serverHazards[d] {
 		if err := h.check(ctx, q); err != nil {

@@ -71,7 +71,7 @@ type transaction struct {
 func begin(ctx context.Context, db *sql.DB, d dialect) (*transaction, error) {
 	conn, err := db.Conn(ctx)
 	if err != nil {
-		return nil, environment(ctx, fmt.Errorf("oncesql: connecting to the database: %w", err))
+		return nil, markEnvironmental(ctx, fmt.Errorf("oncesql: connecting to the database: %w", err))
 	}
 	tx := &transaction{dialect: d, conn: conn}
 	if d == mariadb {
@@ -83,13 +83,13 @@ func begin(ctx context.Context, db *sql.DB, d dialect) (*transaction, error) {
 	}
 	if err != nil {
 		tx.release(ctx, false)
-		return nil, environment(ctx, fmt.Errorf("oncesql: beginning a database transaction: %w", err))
+		return nil, markEnvironmental(ctx, fmt.Errorf("oncesql: beginning a database transaction: %w", err))
 	}
 	return tx, nil
 }
 
-// environment marks an error that no message can have caused.
-func environment(ctx context.Context, err error) error {
+// markEnvironmental marks an error that no message can have caused, unless ctx has ended.
+func markEnvironmental(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return err
 	}
@@ -111,7 +111,7 @@ func (tx *transaction) call(ctx context.Context, fn func(context.Context, *sql.T
 // run is call, and verifies that the transaction lasted until fn returned.
 func (tx *transaction) run(ctx context.Context, fn func(context.Context, *sql.Tx) error) error {
 	if _, err := tx.ExecContext(ctx, setSavepoint); err != nil {
-		return environment(ctx, fmt.Errorf("oncesql: setting a savepoint: %w", err))
+		return markEnvironmental(ctx, fmt.Errorf("oncesql: setting a savepoint: %w", err))
 	}
 	if err := tx.call(ctx, fn); err != nil {
 		return err
@@ -168,7 +168,7 @@ func (t *table) checkOpen(ctx context.Context, tx *sql.Tx) error {
 		if _, err := tx.ExecContext(ctx, "BEGIN"); err != nil {
 			return nil //nolint:nilerr // BEGIN fails inside a transaction; any other cause fails the next statement too
 		}
-		_, _ = tx.ExecContext(ctx, "ROLLBACK") // of an empty transaction
+		_, _ = tx.ExecContext(ctx, "ROLLBACK") // ends the empty transaction that BEGIN started
 	}
 	return t.ended()
 }
@@ -182,15 +182,16 @@ func (tx *transaction) commit(ctx context.Context) error {
 	return nil
 }
 
-// rollback does nothing after the end. It reports whether the connection turned out to be lost.
+// rollback rolls back, unless the transaction has already ended. It reports whether the connection turned out
+// to be lost.
 func (tx *transaction) rollback(ctx context.Context) (disconnected bool) {
 	err := tx.Rollback()
 	tx.release(ctx, err == nil)
 	return err != nil && !errors.Is(err, sql.ErrTxDone) && tx.dialect != sqlite
 }
 
-// release returns the connection to its pool as it was before begin. clean says that the transaction has certainly
-// ended.
+// release returns the connection to its pool as it was before begin. clean is set if the transaction has
+// certainly ended.
 func (tx *transaction) release(ctx context.Context, clean bool) {
 	conn := tx.conn
 	if tx.conn = nil; conn == nil {

@@ -43,7 +43,7 @@ type XA struct {
 	backoff  backoff
 }
 
-// step is one of a branch's life.
+// step is one step of a branch's two-phase commit.
 type step uint8
 
 const (
@@ -53,8 +53,9 @@ const (
 	stepRollback
 )
 
-// steps are their statements. After a statement has failed, PostgreSQL answers PREPARE with success and rolls back;
-// releasing the savepoint detects that. MariaDB refuses all statements in a branch that a deadlock has ended.
+// steps are the statements of each step. After a statement has failed, PostgreSQL answers PREPARE with success
+// and rolls back; releasing the savepoint detects that. MariaDB refuses all statements in a branch that a
+// deadlock has ended.
 var steps = [...][4][]string{
 	postgres: {
 		{"BEGIN", setSavepoint},
@@ -86,7 +87,7 @@ func (b Branch) XID() string {
 	return fmt.Sprintf("'oncemq:%s%s:%s:%s:%d'", b.ID, between, b.Coordinator, b.Database, b.Began.UnixMilli())
 }
 
-func (b Branch) take(ctx context.Context, q querier, s step) error {
+func (b Branch) runStep(ctx context.Context, q querier, s step) error {
 	for _, statement := range steps[b.dialect][s] {
 		statement = strings.ReplaceAll(statement, "{xid}", b.XID())
 		switch _, err := q.ExecContext(ctx, statement); {
@@ -102,7 +103,8 @@ func (b Branch) take(ctx context.Context, q querier, s step) error {
 
 func (x *XA) log() string { return "oncesql.xa." + x.Name }
 
-// names are those of the databases, in one order: so that nobody waits for connections in a circle.
+// names returns the databases' names in sorted order. Taking connections in a fixed order prevents deadlocks
+// between pools.
 func (x *XA) names() []string { return slices.Sorted(maps.Keys(x.Databases)) }
 
 func (x *XA) dialect(ctx context.Context, name string) (dialect, error) {
@@ -135,13 +137,13 @@ func (x *XA) checkServer(ctx context.Context, name string, q querier, d dialect)
 	return nil
 }
 
-// global is one transaction of InTx.
-type global struct {
+// globalTx is one transaction of InTx.
+type globalTx struct {
 	*XA
 	tx       *oncemq.Tx
 	branches []Branch
 	conns    map[string]*sql.Conn
-	prepared int // the first so many of branches
+	prepared int // how many of branches, from the first, are prepared
 }
 
 // InTx begins a transaction on s and in each database, calls fn once, and commits them all. If fn fails or panics, it
@@ -159,11 +161,11 @@ func (x *XA) InTx(ctx context.Context, s *oncemq.Session, fn func(tx *oncemq.Tx,
 	if err != nil {
 		return rolledBack(oncemq.TxID{}, err)
 	}
-	g := &global{XA: x, tx: tx, conns: map[string]*sql.Conn{}}
+	g := &globalTx{XA: x, tx: tx, conns: map[string]*sql.Conn{}}
 	return x.backoff.after(ctx, g.run(ctx, fn))
 }
 
-func (g *global) run(ctx context.Context, fn func(tx *oncemq.Tx, db map[string]*sql.Conn) error) (err error) {
+func (g *globalTx) run(ctx context.Context, fn func(tx *oncemq.Tx, db map[string]*sql.Conn) error) (err error) {
 	outcome := oncemq.RolledBack
 	defer func() {
 		if g.end(ctx, outcome); outcome == oncemq.RolledBack {
@@ -171,7 +173,7 @@ func (g *global) run(ctx context.Context, fn func(tx *oncemq.Tx, db map[string]*
 		}
 	}()
 	if err := g.begin(ctx); err != nil {
-		return environment(ctx, err)
+		return markEnvironmental(ctx, err)
 	}
 	if err := fn(g.tx, g.conns); ctx.Err() != nil && err != nil {
 		return err
@@ -190,7 +192,7 @@ func (g *global) run(ctx context.Context, fn func(tx *oncemq.Tx, db map[string]*
 var errPanic = errors.New("oncesql: the transaction's function panicked")
 
 // disconnected reports whether the connection to one of the databases is lost.
-func (g *global) disconnected(ctx context.Context) bool {
+func (g *globalTx) disconnected(ctx context.Context) bool {
 	for _, conn := range g.conns {
 		if !rowsOpen(conn) && conn.PingContext(ctx) != nil {
 			return true
@@ -199,7 +201,7 @@ func (g *global) disconnected(ctx context.Context) bool {
 	return false
 }
 
-func (g *global) begin(ctx context.Context) error {
+func (g *globalTx) begin(ctx context.Context) error {
 	for _, name := range g.names() {
 		d, err := g.dialect(ctx, name)
 		if err != nil {
@@ -211,15 +213,15 @@ func (g *global) begin(ctx context.Context) error {
 		}
 		b := Branch{Coordinator: g.Name, Database: name, ID: g.tx.ID(), Began: time.Now(), dialect: d}
 		g.branches, g.conns[name] = append(g.branches, b), conn
-		if err := b.take(ctx, conn, stepBegin); err != nil {
+		if err := b.runStep(ctx, conn, stepBegin); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// prepare puts the log's record into the broker's transaction, and prepares the others.
-func (g *global) prepare(ctx context.Context) error {
+// prepare adds the coordinator's log record to the broker's transaction, and prepares the database branches.
+func (g *globalTx) prepare(ctx context.Context) error {
 	log, err := g.tx.Session().Sender(ctx, g.log())
 	if err != nil {
 		return err
@@ -232,7 +234,7 @@ func (g *global) prepare(ctx context.Context) error {
 		if rowsOpen(g.conns[b.Database]) { // a statement would fail, and then wait for them to close
 			return fmt.Errorf("database %s: %w", b.Database, ErrRowsOpen)
 		}
-		if err := b.take(ctx, g.conns[b.Database], stepPrepare); err != nil {
+		if err := b.runStep(ctx, g.conns[b.Database], stepPrepare); err != nil {
 			return err
 		}
 		g.prepared++
@@ -240,13 +242,14 @@ func (g *global) prepare(ctx context.Context) error {
 	return nil
 }
 
-// end is the second phase. A connection that it doesn't finish is closed: that rolls back what isn't prepared, and leaves to Recover what is.
-func (g *global) end(ctx context.Context, outcome oncemq.Outcome) {
-	ctx, cancel := finishing(ctx)
+// end is the second phase. If it cannot finish a branch, it closes the connection. That rolls back an
+// unprepared branch, and leaves a prepared one to Recover.
+func (g *globalTx) end(ctx context.Context, outcome oncemq.Outcome) {
+	ctx, cancel := cleanupContext(ctx)
 	defer cancel()
 	for i, b := range g.branches {
 		conn := g.conns[b.Database]
-		finished := i < g.prepared && outcome != oncemq.Unknown && b.take(ctx, conn, stepFor(outcome)) == nil
+		finished := i < g.prepared && outcome != oncemq.Unknown && b.runStep(ctx, conn, stepFor(outcome)) == nil
 		switch {
 		case rowsOpen(conn):
 			// database/sql waits for the rows before it gives up a connection. The branch's locks must not wait too.

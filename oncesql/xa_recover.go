@@ -27,7 +27,7 @@ func (x *XA) Recover(ctx context.Context) (orphans []Branch, err error) {
 	}
 	defer func() { _ = s.Close(ctx) }()
 	old := time.Now().Add(-cmp.Or(x.Grace, 10*time.Second))
-	branches, listErr := x.prepared(ctx) // a database that is away doesn't keep the others waiting
+	branches, listErr := x.prepared(ctx) // continue with the other databases if one is unreachable
 	failures := map[Branch]error{}
 	for _, b := range branches {
 		if b.Coordinator == x.Name && x.Databases[b.Database] != nil {
@@ -38,7 +38,7 @@ func (x *XA) Recover(ctx context.Context) (orphans []Branch, err error) {
 	if err = cmp.Or(listErr, err); err == nil {
 		err = x.trim(ctx, s)
 	}
-	for _, b := range left { // one that has failed, and is gone, was finished by another
+	for _, b := range left { // a branch that failed above but is now gone was finished by another process
 		if b.Began.Before(old) && slices.Contains(branches, b) {
 			orphans, err = append(orphans, b), errors.Join(err, failures[b])
 		}
@@ -46,7 +46,7 @@ func (x *XA) Recover(ctx context.Context) (orphans []Branch, err error) {
 	return orphans, err
 }
 
-// prepared lists the branches of any XA in all databases that answer.
+// prepared lists the prepared branches of all coordinators, in all databases that answer.
 func (x *XA) prepared(ctx context.Context) (all []Branch, failed error) {
 	for _, name := range x.names() {
 		d, err := x.dialect(ctx, name)
@@ -59,7 +59,8 @@ func (x *XA) prepared(ctx context.Context) (all []Branch, failed error) {
 				fmt.Errorf("oncesql: listing the prepared transactions in database %s: %w", name, err))
 		}
 		for _, xid := range xids {
-			if b, ok := parseBranch(xid, d); ok && !slices.Contains(all, b) { // MariaDB lists a whole server's
+			if b, ok := parseBranch(xid, d); ok && !slices.Contains(all, b) {
+				// MariaDB lists the branches of the whole server
 				all = append(all, b)
 			}
 		}
@@ -85,7 +86,7 @@ func (x *XA) list(ctx context.Context, name string, d dialect) ([]string, error)
 	return queryAll(ctx, conn, columns, "XA RECOVER")
 }
 
-// parseBranch reads what Branch.XID wrote; false: it is somebody else's.
+// parseBranch parses the output of Branch.XID. It returns false for the XID of another transaction manager.
 func parseBranch(xid string, d dialect) (Branch, bool) {
 	parts := strings.Split(xid, ":")
 	if len(parts) != 5 || parts[0] != "oncemq" {
@@ -97,24 +98,27 @@ func parseBranch(xid string, d dialect) (Branch, bool) {
 	return b, cmp.Or(idErr, msErr, checkName(b.Coordinator), checkName(b.Database)) == nil
 }
 
-// resolve makes a branch what the broker's transaction is. One that is overdue is decided by the asking, so that no late commit can apply (C3).
+// resolve gives a branch the outcome of the broker's transaction. If that transaction is open and overdue, the
+// query rolls it back, so that no late commit can apply (C3).
 func (x *XA) resolve(ctx context.Context, s *oncemq.Session, b Branch, overdue bool) error {
 	if st, err := x.Client.Peek(ctx, b.ID); err != nil || st.State == oncemq.TxOpen && !overdue {
 		return err
 	}
 	outcome, err := x.Client.Outcome(ctx, b.ID)
 	if errors.Is(err, oncemq.ErrExpired) {
-		outcome, err = x.logged(ctx, s, b.ID)
+		outcome, err = x.outcomeFromLog(ctx, s, b.ID)
 	}
 	if err != nil || outcome == oncemq.Unknown {
 		return err
 	}
-	return b.take(ctx, x.Databases[b.Database], stepFor(outcome))
+	return b.runStep(ctx, x.Databases[b.Database], stepFor(outcome))
 }
 
-// logged is the outcome of a transaction that has expired, and so can't commit any more. Its record stays in the log while it has a branch: without one it was rolled back,
-// unless it is of another history, whose end is lost.
-func (x *XA) logged(ctx context.Context, s *oncemq.Session, id oncemq.TxID) (oncemq.Outcome, error) {
+// outcomeFromLog returns the outcome of a transaction that the broker has forgotten, and that therefore cannot
+// commit any more. A committed transaction's record stays in the log for as long as it has a branch, so a
+// missing record means a rollback. That does not hold for a transaction from another timeline, because a
+// restore may have lost its record.
+func (x *XA) outcomeFromLog(ctx context.Context, s *oncemq.Session, id oncemq.TxID) (oncemq.Outcome, error) {
 	log, err := x.openLog(ctx, s, true, id.String())
 	if err != nil {
 		return oncemq.Unknown, err
@@ -135,7 +139,7 @@ func (x *XA) logged(ctx context.Context, s *oncemq.Session, id oncemq.TxID) (onc
 	return oncemq.RolledBack, nil
 }
 
-// openLog reads the records of some transactions, or of all.
+// openLog opens a receiver for the log records of the given transactions, or of all if ids is empty.
 func (x *XA) openLog(ctx context.Context, s *oncemq.Session, browse bool, ids ...string) (*oncemq.Receiver, error) {
 	opts := &oncemq.ReceiverOptions{Browse: browse}
 	if len(ids) > 0 {
@@ -144,21 +148,22 @@ func (x *XA) openLog(ctx context.Context, s *oncemq.Session, browse bool, ids ..
 	return s.NewReceiver(ctx, x.log(), opts)
 }
 
-// trimBatch is how many records are taken from the log at once.
+// trimBatch is how many log records trim handles at once.
 const trimBatch = 64
 
-// trim takes the records from the log that no branch needs. The others it only looks at: held, they could become dead letters by this process's deaths (C13).
+// trim removes the log records that no branch needs any more. It only browses the others. If it held them,
+// crashes of this process could turn them into dead letters (C13).
 func (x *XA) trim(ctx context.Context, s *oncemq.Session) error {
 	log, err := x.openLog(ctx, s, true)
 	if err != nil {
 		return err
 	}
 	for {
-		records, err := take(ctx, log, trimBatch)
+		records, err := receiveAvailable(ctx, log, trimBatch)
 		if err != nil || len(records) == 0 {
 			return err
 		}
-		branches, err := x.prepared(ctx) // behind the records: all their branches had been prepared
+		branches, err := x.prepared(ctx) // list after reading the records, whose branches were all prepared before then
 		if err != nil {
 			return err
 		}
@@ -184,16 +189,16 @@ func (x *XA) forget(ctx context.Context, s *oncemq.Session, ids []string) error 
 	if err != nil {
 		return err
 	}
-	records, err := take(ctx, log, len(ids))
+	records, err := receiveAvailable(ctx, log, len(ids))
 	if len(records) > 0 && err == nil {
 		err = log.AcceptThrough(ctx, records[len(records)-1])
 	}
 	return errors.Join(err, log.Close(ctx))
 }
 
-// take receives what there is now, up to so many.
-func take(ctx context.Context, r *oncemq.Receiver, most int) (all []*oncemq.Delivery, err error) {
-	for len(all) < most {
+// receiveAvailable receives up to limit messages, without waiting for new ones.
+func receiveAvailable(ctx context.Context, r *oncemq.Receiver, limit int) (all []*oncemq.Delivery, err error) {
+	for len(all) < limit {
 		d, err := r.ReceiveNoWait(ctx)
 		if errors.Is(err, oncemq.ErrNoMessage) {
 			break

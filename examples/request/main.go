@@ -59,7 +59,7 @@ func length(ctx context.Context, tx *oncemq.Tx, request *oncemq.Delivery) (*once
 	return &oncemq.Message{Value: int64(utf8.RuneCountInString(text))}, nil
 }
 
-// ask sends one request after the other.
+// ask sends the requests one at a time.
 func ask(ctx context.Context, c *oncemq.Client, texts []string, timeout time.Duration) error {
 	lengths, err := c.NewRequester(ctx, "lengths")
 	if err != nil {

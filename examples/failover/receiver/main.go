@@ -33,7 +33,7 @@ type receiver struct {
 	session *oncemq.Session
 	orders  *oncemq.Receiver
 
-	commitCounter int64 // of the last message whose consumption was committed
+	commitCounter int64 // the number of the last message whose consumption was committed
 
 	report report
 }

@@ -26,8 +26,8 @@ type sender struct {
 	session *oncemq.Session
 	orders  *oncemq.Sender
 
-	counter       int64 // of the message being sent
-	commitCounter int64 // of the last one that was committed
+	counter       int64 // the number of the message being sent
+	commitCounter int64 // the number of the last committed message
 
 	report report
 }
