@@ -7,7 +7,7 @@ import (
 	"github.com/oncemq/oncemq/internal/message"
 )
 
-// hotFrames are what a busy connection sends and gets, in transactions too.
+// hotFrames returns the frames that a busy connection exchanges, inside and outside transactions.
 func hotFrames() map[string]Performative {
 	txn := bytes.Repeat([]byte{7}, 24)
 	return map[string]Performative{
@@ -35,7 +35,7 @@ func hotFrames() map[string]Performative {
 	}
 }
 
-// The hot path doesn't allocate: neither Decoder nor the Append functions into a buffer with room.
+// On the hot path, neither the Decoder nor the Append functions allocate, given a buffer with enough capacity.
 func TestHotPathDoesNotAllocate(t *testing.T) {
 	payload := make([]byte, 1024)
 	for name, p := range hotFrames() {

@@ -11,7 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/message"
 )
 
-// mandatory names, by descriptor, the positions of the fields that must not be absent or null.
+// mandatory lists, by descriptor, the positions of the fields that must not be absent or null.
 var mandatory = map[byte][]int{
 	codeOpen: {0}, codeBegin: {1, 2, 3}, codeAttach: {0, 1, 2}, codeFlow: {1, 2, 3}, codeTransfer: {0}, codeDisposition: {0, 1},
 	codeDetach: {0}, codeError: {0}, codeReceived: {0, 1}, codeDischarge: {0}, codeDeclared: {0}, codeTransactionalState: {0},
@@ -52,7 +52,8 @@ func listOf(code byte, fields [][]byte) []byte {
 	return append(binary.BigEndian.AppendUint32(b, uint32(len(fields))), content...)
 }
 
-// Every field of every composite: null where it is mandatory, of a wrong type, truncated before it, and one field too many.
+// Every field of every composite is tested as null, with a wrong type, and with the list ending before it. So
+// is a list with one field too many.
 func TestFieldsOfAllComposites(t *testing.T) {
 	seen := map[byte]bool{}
 	for _, g := range goldenComposites {
@@ -144,7 +145,7 @@ func TestStates(t *testing.T) {
 			t.Errorf("the clone of %+v is %+v", c.state, clone)
 		}
 	}
-	// A clone shares no byte.
+	// A clone shares no bytes with the original.
 	items := message.List{[]byte("v"), message.Array{Type: message.TypeBinary, Items: []any{[]byte("w")}}}
 	x := &Rejected{Error: &Error{Condition: "c", Info: message.Map{{Key: message.Symbol("k"), Value: items}}}}
 	clone := CloneState(x).(*Rejected)

@@ -53,7 +53,7 @@ func TestGoldenFrames(t *testing.T) {
 	}
 }
 
-// Every composite that is a performative goes through a frame too, whose extended header is skipped.
+// Every performative also survives a frame, whose extended header is skipped.
 func TestFramesOfAllPerformatives(t *testing.T) {
 	seen := map[string]bool{}
 	for _, g := range goldenComposites {
@@ -124,7 +124,7 @@ func TestAppendTransferPart(t *testing.T) {
 				t.Fatalf("max-frame-size %d: more is %v with %d bytes left", maxFrame, more, len(rest))
 			}
 			if len(rest) == 0 {
-				// The whole takes 21 bytes besides its payload.
+				// A single frame needs 21 bytes besides its payload.
 				if (frames == 0) != (maxFrame >= 2021) {
 					t.Errorf("max-frame-size %d: %d continuations", maxFrame, frames)
 				}
@@ -170,7 +170,7 @@ func TestProtoHeader(t *testing.T) {
 	}
 }
 
-// A Decoder reuses what is hot and nothing else.
+// A Decoder reuses the structs of the hot path, and nothing else.
 func TestDecoderReuse(t *testing.T) {
 	var d Decoder
 	decode := func(p Performative) Frame {
@@ -204,7 +204,7 @@ func TestDecoderReuse(t *testing.T) {
 	}
 }
 
-// Byte slices alias the input, everything else doesn't (doc.go): overwriting the input changes these and only these.
+// Only byte slices alias the input, so overwriting the input changes them and nothing else.
 func TestAliases(t *testing.T) {
 	mangle := func(b []byte) {
 		for i := range b {
@@ -244,8 +244,8 @@ func TestAliases(t *testing.T) {
 	}
 }
 
-// Slices that are handed out have no room behind them: appending to one doesn't write into the next field.
-func TestSlicesHaveNoRoom(t *testing.T) {
+// Decoded slices have no spare capacity, so appending to one does not overwrite the next field.
+func TestSlicesHaveNoSpareCapacity(t *testing.T) {
 	b := AppendFrame(nil, 0, &Transfer{DeliveryTag: []byte("tag"), MessageFormat: message.Some(uint32(7))}, []byte("pay"))
 	b = append(b, "next frame"...)
 	f, _, err := DecodeFrame(b, FrameLimits{})

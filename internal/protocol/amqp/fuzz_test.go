@@ -10,14 +10,14 @@ import (
 	"github.com/oncemq/oncemq/internal/message"
 )
 
-// fuzzLimits are small, so that what passes them is seen at once when it takes more memory than it should.
+// The fuzzing limits are small, so that excessive memory use shows at once.
 var (
 	fuzzLimits      = message.Limits{MaxElements: 4096, MaxBytes: 1 << 18}
 	fuzzFrameLimits = FrameLimits{MaxFrameSize: 1 << 16, Values: fuzzLimits}
 )
 
-// fuzzMemory bounds a decode under fuzzLimits: twice the estimate (the test's own noise included), and what grows with the
-// input: at most 20 bytes for each of its bytes.
+// checkMemory limits what a decode under fuzzLimits may allocate: twice the estimate, which allows for the
+// test's own noise, plus 20 bytes for each byte of input.
 func checkMemory(t *testing.T, input []byte, fn func()) {
 	t.Helper()
 	if used := memory(fn); used > 2<<18+20*uint64(len(input))+64<<10 {
@@ -34,7 +34,7 @@ func checkDecodeError(t *testing.T, err error) {
 	}
 }
 
-// same is reflect.DeepEqual, but that a NaN equals itself by its bits: values are compared as they are written.
+// same compares values by their encodings, so that a NaN equals itself.
 func same(a, b any) bool {
 	return bytes.Equal(message.AppendValue(nil, a), message.AppendValue(nil, b))
 }
@@ -80,8 +80,8 @@ func FuzzValue(f *testing.F) {
 	})
 }
 
-// hasZeroWidth says whether an array is in v: it may have been written without width, or its compounds in the small kind,
-// which we don't write.
+// hasZeroWidth reports whether v contains an array. The input may have encoded an array with zero-width
+// elements or with short compounds, which we never write.
 func hasZeroWidth(v any) bool {
 	switch x := v.(type) {
 	case message.Array:
@@ -213,7 +213,8 @@ func FuzzMessage(f *testing.F) {
 	})
 }
 
-// readAll decodes every section that ParseSections let pass: only the limits may refuse now, and these are out of reach.
+// readAll decodes every section that ParseSections has accepted. With limits that are out of reach, none may
+// fail.
 func readAll(t *testing.T, b []byte, s *message.Sections) {
 	lim := message.Limits{MaxElements: 1 << 24, MaxBytes: 1 << 30}
 	fail := func(what string, err error) {
@@ -253,7 +254,7 @@ func readAll(t *testing.T, b []byte, s *message.Sections) {
 			t.Fatalf("%d sequences of %d", len(l), s.BodyCount)
 		}
 	case message.BodyValue:
-		// A declare or discharge of the wrong shape is well formed as a value, and refused here.
+		// A malformed declare or discharge is a valid value, and is refused only here.
 		_, err := DecodeBody(s, lim)
 		checkDecodeError(t, err)
 	}

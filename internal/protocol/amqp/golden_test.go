@@ -11,7 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/message"
 )
 
-// wire reads bytes as they are written by hand in the golden tables: hexadecimal bytes, and words of text behind a quote.
+// wire parses the notation of the golden tables: hexadecimal bytes, and text that starts with a quote.
 func wire(t testing.TB, s string) []byte {
 	t.Helper()
 	var b []byte
@@ -43,7 +43,7 @@ const (
 	wireTxAccept = " 00 53 34 c0 08 02 a0 01 't 00 53 24 45 "
 )
 
-// goldenComposites are written by hand from the specification: each is what we write and what we read.
+// goldenComposites are written out from the specification. Each is tested in both directions.
 var goldenComposites = []golden{
 	{"open, least", "00 53 10 c0 03 01 a1 00", NewOpen("")},
 	{
@@ -216,7 +216,7 @@ var goldenComposites = []golden{
 	{"error, least", wireNotFound, notFound},
 }
 
-// readComposite reads any composite of this package, as a value of its own.
+// readComposite decodes any composite of this package as a standalone value.
 func readComposite(b []byte, lim message.Limits) (any, error) {
 	r := reader{Reader: message.NewReader(b, 0, lim, knownSymbols)}
 	code := r.NeedDescriptor(codeOfSymbol, "no descriptor")
@@ -269,8 +269,8 @@ func TestGoldenComposites(t *testing.T) {
 	}
 }
 
-// Each composite is read from every legal spelling of itself: the descriptor as a ulong of 8 bytes and as a symbol of either
-// size, the list in its large kind, and with its absent fields written as null.
+// Each composite is decoded from every valid encoding: with its descriptor as an 8-byte ulong or a symbol of
+// either size, as a list32, and with its absent fields as nulls.
 func TestGoldenCompositesOtherEncodings(t *testing.T) {
 	symbolOf := map[uint64]string{}
 	for s, c := range codeOfSymbol {
@@ -312,7 +312,7 @@ func TestGoldenCompositesOtherEncodings(t *testing.T) {
 	}
 }
 
-// Bytes that we don't write but must read.
+// These encodings must be decoded, although we never write them.
 func TestReadOnlyEncodings(t *testing.T) {
 	for _, g := range []golden{
 		{

@@ -12,7 +12,7 @@ import (
 
 var long300 = strings.Repeat("x", 300)
 
-// goldenValues are written by hand from part 1 of the specification: what we write and what we read.
+// goldenValues are written out from part 1 of the specification. Each is tested in both directions.
 var goldenValues = []golden{
 	{"null", "40", nil},
 	{"true", "41", true},
@@ -168,7 +168,7 @@ func TestGoldenValues(t *testing.T) {
 	}
 }
 
-// Wide encodings of what we write narrow.
+// The wide encodings of values that we write in a narrow one must be decoded too.
 func TestReadOnlyValues(t *testing.T) {
 	for _, g := range []golden{
 		{"boolean true", "56 01", true},
@@ -207,8 +207,8 @@ func TestReadOnlyValues(t *testing.T) {
 	}
 }
 
-// The small kinds end where a byte does: 255 bytes of text, 255 elements, 255 bytes with the count among them.
-func TestEndOfTheSmallKinds(t *testing.T) {
+// The short encodings end where their size or count no longer fits into one byte.
+func TestShortEncodingsEndAt255(t *testing.T) {
 	nulls := func(n int) message.List { return make(message.List, n) }
 	text := func(n int) string { return strings.Repeat("x", n) }
 	for _, c := range []struct {
@@ -246,7 +246,7 @@ func TestEndOfTheSmallKinds(t *testing.T) {
 	}
 	long := &Coordinator{Capabilities: []message.Symbol{message.Symbol(text(300)), "b"}}
 	if v, err := readComposite(long.AppendAMQP(nil), message.Limits{}); err != nil || !reflect.DeepEqual(v, long) {
-		t.Errorf("symbols of the large kind: %v, %v", v, err)
+		t.Errorf("symbols in the long encoding: %v, %v", v, err)
 	}
 }
 
@@ -302,7 +302,7 @@ func TestCheckValue(t *testing.T) {
 	}
 }
 
-// What we write must not make a peer refuse the frame.
+// Invalid text is repaired on encoding, so that a peer does not refuse the frame.
 func TestTextIsMadeValid(t *testing.T) {
 	v, _, err := message.DecodeValue(message.AppendValue(nil, "a\xffb"), message.Limits{})
 	if err != nil || v != "a\uFFFDb" {
@@ -317,7 +317,8 @@ func TestTextIsMadeValid(t *testing.T) {
 	if err != nil || !reflect.DeepEqual(v, message.Symbols("?", message.Symbol(strings.Repeat("?", 200)))) {
 		t.Errorf("symbols: %v, %v", v, err)
 	}
-	// 100 bad bytes in a row become one replacement, single ones grow threefold: past the small kind here.
+	// A run of invalid bytes becomes one replacement character. Single ones triple in size, here beyond the
+	// short encoding.
 	grown := strings.Repeat("\xffa", 120)
 	v, _, err = message.DecodeValue(message.AppendValue(nil, message.Array{Type: message.TypeString, Items: []any{grown}}),
 		message.Limits{})

@@ -10,15 +10,16 @@ import (
 	"github.com/oncemq/oncemq/internal/message"
 )
 
-// hostile is input that must be refused, within a budget of memory that doesn't hang on what it declares.
+// hostile is input that must be refused, using an amount of memory that does not depend on the sizes that it
+// declares.
 type hostile struct {
 	name string
 	wire string
-	// what is in the reason, so that no case is refused for another than it was made for.
+	// what must appear in the error, so that the input is refused for the intended reason.
 	what string
 }
 
-// hostileFrames are refused from what stands here, without waiting for the rest of the frame.
+// hostileFrames are refused on these bytes alone, without waiting for the rest of the frame.
 var hostileFrames = []hostile{
 	{"size 0", "00 00 00 00", "the frame is smaller than its header"},
 	{"size 7", "00 00 00 07 02 00 00", "the frame is smaller than its header"},
@@ -33,7 +34,7 @@ var hostileFrames = []hostile{
 	{"type 255", "00 00 00 08 02 ff 00 00", "unknown frame type"},
 }
 
-// hostileWhole are whole frames with a good header.
+// hostileWhole are complete frames with a valid header.
 var hostileWhole = []hostile{
 	{"empty SASL frame", "00 00 00 08 02 01 00 00", "bytes are missing"},
 	{"body without descriptor", "00 00 00 09 02 00 00 00 45", "the frame's body has no descriptor"},
@@ -43,13 +44,13 @@ var hostileWhole = []hostile{
 	},
 	{"AMQP in a SASL frame", "00 00 00 0c 02 01 00 00 00 53 18 45", "the performative does not match the frame type"},
 	{
-		"bytes behind a close", "00 00 00 0d 02 00 00 00 00 53 18 45 00",
+		"bytes after a close", "00 00 00 0d 02 00 00 00 00 53 18 45 00",
 		"unexpected bytes after a performative that has no payload",
 	},
 	{"descriptor without fields", "00 00 00 0b 02 00 00 00 00 53 18", "bytes are missing"},
 }
 
-// hostileBodies stand in a frame behind a good header.
+// hostileBodies are tested as the bodies of frames with a valid header.
 var hostileBodies = []hostile{
 	{"unknown descriptor", "00 53 19 45", "the frame's body is not a performative"},
 	{"descriptor null", "00 40 45", "a descriptor that is neither ulong nor symbol"},
@@ -85,7 +86,7 @@ var hostileBodies = []hostile{
 	{"size 0", "00 53 18 c0 00 00", "a size that doesn't fit"},
 	{"size beyond the frame", "00 53 18 c0 40 01 40", "a size that doesn't fit"},
 	{"size that wraps", "00 53 18 d0 ff ff ff ff 00 00 00 01 40", "a size that doesn't fit"},
-	{"size larger than the fields", "00 53 18 c0 03 01 40 40", "close has bytes behind its last field"},
+	{"size larger than the fields", "00 53 18 c0 03 01 40 40", "its last field"},
 	{"fields longer than the size", "00 53 10 c0 03 01 a1 05 'hello", "bytes are missing"},
 	{"wrong type of a field", "00 53 16 c0 03 01 53 01", "detach.handle has the wrong type"},
 	{"boolean that is 2", "00 53 15 c0 04 02 56 02 43", "a boolean that is neither 0 nor 1"},
@@ -228,7 +229,7 @@ var hostileValues = []hostile{
 	{"array described by null", "e0 04 01 00 40 40", "a descriptor that is null"},
 	{"array described twice", "e0 08 01 00 53 01 00 53 02 40", "an array's constructor that is not defined"},
 	{"array beyond the end", "e0 ff 01 40", "a size that doesn't fit"},
-	{"many arrays without width", "", "more elements than the limit allows"}, // made below
+	{"many arrays without width", "", "more elements than the limit allows"}, // built by generated
 	{"lists nested too deep", "", "nested too deep"},
 	{"lists32 nested 100,000 deep", "", "nested too deep"},
 	{"maps nested too deep", "", "nested too deep"},
@@ -238,8 +239,8 @@ var hostileValues = []hostile{
 	{"descriptors nested in arrays", "", "nested too deep"},
 }
 
-// made are the cases that are too long to write out.
-func made(name string) []byte {
+// generated returns the cases that are too long to write out.
+func generated(name string) []byte {
 	nest := func(depth int, head func(inner int) []byte, inner []byte) []byte {
 		var heads [][]byte
 		size := len(inner)
@@ -290,7 +291,7 @@ func made(name string) []byte {
 	return nil
 }
 
-// memory is how many bytes fn allocated.
+// memory returns how many bytes fn allocates.
 func memory(fn func()) uint64 {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
@@ -299,7 +300,7 @@ func memory(fn func()) uint64 {
 	return after.TotalAlloc - before.TotalAlloc
 }
 
-// checkHostile says what is wrong with a decode that must be refused.
+// checkHostile checks that decode fails for the right reason, and within the memory budget.
 func checkHostile(t *testing.T, name string, cond message.Symbol, what string, decode func() error) {
 	t.Helper()
 	var err error
@@ -363,7 +364,7 @@ func TestHostileBodies(t *testing.T) {
 }
 
 func hostileValue(t testing.TB, h hostile) []byte {
-	if b := made(h.name); b != nil {
+	if b := generated(h.name); b != nil {
 		return b
 	}
 	return wire(t, h.wire)
@@ -381,7 +382,7 @@ func TestHostileValues(t *testing.T) {
 			_, err := message.SkipValue(b, lim)
 			return err
 		})
-		// The same as the body of a message and in the properties of a frame.
+		// It is also refused as the body of a message, and in the properties of a frame.
 		body := append([]byte{0x00, 0x53, 0x77}, b...)
 		checkHostile(t, h.name+" in a message", ErrCondDecodeError, h.what, func() error {
 			_, err := message.ParseSections(body, lim)
@@ -395,12 +396,12 @@ func TestHostileValues(t *testing.T) {
 	}
 }
 
-// rawValue is written as it is.
+// rawValue is encoded verbatim.
 type rawValue []byte
 
 func (x rawValue) AppendAMQP(dst []byte) []byte { return append(dst, x...) }
 
-// rawProperties is an open whose properties hold raw bytes as a value.
+// rawProperties is an Open whose properties hold raw bytes as a value.
 type rawProperties struct{ value []byte }
 
 func (*rawProperties) frameType() uint8 { return FrameAMQP }
@@ -415,7 +416,7 @@ func (x *rawProperties) AppendAMQP(dst []byte) []byte {
 	return w.Close()
 }
 
-// What is nested as deep as may be is fine everywhere.
+// The maximum nesting depth is accepted everywhere.
 func TestDeepestNesting(t *testing.T) {
 	v := any("x")
 	for range message.MaxDepth {
@@ -430,7 +431,7 @@ func TestDeepestNesting(t *testing.T) {
 	}
 }
 
-// The limits bound what is built, whatever stands in them.
+// The limits cap what a decode builds, whatever their values.
 func TestLimits(t *testing.T) {
 	most := message.List{}
 	for range 1000 {
@@ -454,8 +455,8 @@ func TestLimits(t *testing.T) {
 		return err
 	})
 
-	// 100,000 unsettled deliveries, which is no honest peer's: 10,000 are what a link may have (a limit in
-	// amqp-extensions.md).
+	// No honest peer has 100,000 unsettled deliveries, because a link may have only 10,000
+	// (amqp-extensions.md).
 	for n, ok := range map[int]bool{10_000: true, 100_000: false} {
 		m := make([]Unsettled, n)
 		for i := range m {
@@ -472,7 +473,7 @@ func TestLimits(t *testing.T) {
 	}
 }
 
-// The estimate of memory holds: whatever the default limits let pass takes no more than twice MaxBytes.
+// The memory estimate holds: nothing that the default limits accept takes more than twice MaxBytes.
 func TestMemoryStaysWithinTheLimit(t *testing.T) {
 	zero := func(code byte, count uint32) []byte {
 		return append(binary.BigEndian.AppendUint32([]byte{0xf0, 0, 0, 0, 5}, count), code)
@@ -501,7 +502,7 @@ func TestMemoryStaysWithinTheLimit(t *testing.T) {
 	}
 }
 
-// Extreme but legal: the engine judges these (faults §3.3, 8, 9, 12).
+// The codec accepts extreme but well-formed values, and leaves it to the engine to judge them.
 func TestExtremesThatTheCodecLetsPass(t *testing.T) {
 	const most = 1<<32 - 1
 	for _, p := range []Performative{

@@ -4,7 +4,7 @@ package amqp
 
 import "testing"
 
-// With the tag, what was handed out before is overwritten: a forgotten copy can't go unnoticed.
+// With the build tag, data that was returned earlier is overwritten, which exposes a forgotten copy.
 func TestMangling(t *testing.T) {
 	var d Decoder
 	b := AppendFrame(nil, 0, &Transfer{Handle: 1, DeliveryTag: []byte("tag")}, []byte("payload"))
@@ -17,10 +17,10 @@ func TestMangling(t *testing.T) {
 		t.Fatal(err)
 	}
 	if kept.Handle == 1 || string(kept.DeliveryTag) == "tag" {
-		t.Errorf("the transfer of the frame before is whole: %+v", kept)
+		t.Errorf("the previous frame's transfer was not overwritten: %+v", kept)
 	}
 	Mangle(b)
 	if string(f.Payload) == "payload" {
-		t.Error("the payload of a buffer that was given back is whole")
+		t.Error("the payload of a released buffer was not overwritten")
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/oncemq/oncemq/internal/message"
 )
 
-// goldenSections are single sections, written by hand: how we write them and how they are read.
+// goldenSections are single sections, written out from the specification. Each is tested in both directions.
 var goldenSections = []struct {
 	name  string
 	wire  string
@@ -265,7 +265,7 @@ func TestParseSections(t *testing.T) {
 	}
 }
 
-// A broker writes header and delivery annotations anew and sends the rest as it came: the bare message byte for byte.
+// A broker rewrites the header and the delivery annotations, and forwards the bare message byte for byte.
 func TestBareMessageIsNeverEncodedAgain(t *testing.T) {
 	rest := wire(t, wireMA+wireProps+wireAP+wireData+wireFooter)
 	s, err := message.ParseSections(append(wire(t, wireHeader+wireDA), rest...), message.Limits{})
@@ -324,7 +324,7 @@ func TestHostileMessages(t *testing.T) {
 		{"correlation-id that is a uint", "00 53 73 c0 08 06 40 40 40 40 40 52 01", "wrong type"},
 		{"content-type that is a string", "00 53 73 c0 0a 07 40 40 40 40 40 40 a1 01 't", "wrong type"},
 		{"reply-to that is not UTF-8", "00 53 73 c0 08 05 40 40 40 40 a1 01 ff", "not UTF-8"},
-		{"properties with bytes behind", "00 53 73 c0 05 01 a1 01 'a 40", "bytes behind its last field"},
+		{"properties with trailing bytes", "00 53 73 c0 05 01 a1 01 'a 40", "its last field"},
 		{"application properties with a symbol as key", "00 53 74 c1 06 02 a3 01 'k 52 01", "a key of application properties"},
 		{"application properties with an odd count", "00 53 74 c1 04 01 a1 01 'k", "odd count"},
 		{"application properties null", "00 53 74 40", "not a map"},
@@ -341,7 +341,7 @@ func TestHostileMessages(t *testing.T) {
 	}
 }
 
-// A long honest body passes: the budget of elements is for what takes no bytes.
+// A long valid body is accepted, because the element budget is only for elements that take no bytes.
 func TestLongBody(t *testing.T) {
 	l := make(message.List, 3*message.DefaultMaxElements)
 	for i := range l {
@@ -358,7 +358,8 @@ func TestLongBody(t *testing.T) {
 	}
 }
 
-// The control messages of the coordinator have other sections in front (T2), and anything else is refused or plain.
+// A control message may have other sections before its body (T2). Any other body is refused, or decoded as a
+// plain value.
 func TestValueOfControlMessages(t *testing.T) {
 	s, err := message.ParseSections(wire(t, wireHeader+wireMA+wireProps+`
 		00 53 77 00 a3 11 'amqp:declare:list d0 00 00 00 05 00 00 00 01 40`), message.Limits{})
@@ -389,7 +390,7 @@ func TestValueOfControlMessages(t *testing.T) {
 	}
 }
 
-// The number that stands for our symbolic descriptor inside is none on the wire.
+// The internal number for the prepare descriptor is not recognised on the wire.
 func TestPrepareHasNoNumber(t *testing.T) {
 	for _, code := range []string{"80 00 00 00 00 00 00 00", "80 00 00 00 00 00 00 01"} {
 		s, err := message.ParseSections(wire(t, "00 53 77 00 80 "+code+" c0 07 02 a0 01 't a0 01 'x"), message.Limits{})
@@ -414,7 +415,7 @@ func TestWrongSectionToDecode(t *testing.T) {
 		t.Error("annotations are a footer")
 	}
 	if _, err := message.DecodeHeader(wire(t, wireHeader+"40")); err == nil {
-		t.Error("bytes behind a header pass")
+		t.Error("trailing bytes after a header were accepted")
 	}
 	if h, err := message.DecodeHeader(nil); err != nil || h != message.NewHeader() {
 		t.Errorf("no header is %+v, %v", h, err)

@@ -13,8 +13,8 @@ import (
 	"github.com/oncemq/oncemq/internal/message"
 )
 
-// The traces in testdata are text that other people's clients printed. Each line is built as a struct from its text, goes
-// through our encoder and decoder, and is printed again as that client would.
+// The traces in testdata were printed by third-party clients. Each line is parsed into a struct, passed through
+// our encoder and decoder, and printed again as that client would.
 
 func traceLines(t testing.TB, file string) []string {
 	t.Helper()
@@ -44,7 +44,7 @@ func unescape(s string) []byte {
 	}))
 }
 
-// jmsFields splits "a=1, b=X{c=d, e=f}" at the commas outside of braces.
+// jmsFields splits "a=1, b=X{c=d, e=f}" at the commas outside braces.
 func jmsFields(s string) map[string]string {
 	fields := map[string]string{}
 	depth, start := 0, 0
@@ -265,8 +265,8 @@ func TestTraceOfQpidJMS(t *testing.T) {
 	}
 }
 
-// traceMessage checks that a message of a client means the same when its parts have gone through our types, and returns what
-// its amqp-value holds.
+// traceMessage checks that a client's message keeps its meaning when its sections are decoded and encoded
+// again. It returns the message's amqp-value.
 func traceMessage(t *testing.T, payload []byte) any {
 	t.Helper()
 	s, err := message.ParseSections(payload, message.Limits{})
@@ -315,7 +315,7 @@ func traceMessage(t *testing.T, payload []byte) any {
 	return v
 }
 
-// One message of Qpid JMS in all its parts.
+// One message from Qpid JMS is checked section by section.
 func TestTraceMessageOfQpidJMS(t *testing.T) {
 	for _, line := range traceLines(t, "qpid-jms-2.10.txt") {
 		m := jmsLine.FindStringSubmatch(line)
@@ -389,6 +389,6 @@ func TestTraceOfPythonProton(t *testing.T) {
 	}
 	want := []string{"m0", "m1", "m2", "declare", "hello", "discharge tx1 false", "discharge tx1 true"}
 	if !reflect.DeepEqual(got, want) {
-		t.Errorf("the transfers say %q, not %q", got, want)
+		t.Errorf("the transfers are %q, not %q", got, want)
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// BenchmarkTransfer sends 1 KB messages through two engines back to back: send, receive, accept, settled. One operation is
-// one message, both ends included; batch is how many go in one write.
+// BenchmarkTransfer sends 1 KB messages between two engines, and accepts and settles them. One operation is one
+// message, including the work of both ends. batch is the number of messages per write.
 func BenchmarkTransfer(b *testing.B) {
 	for _, tc := range []struct {
 		name    string
@@ -96,7 +96,8 @@ func BenchmarkTransactional(b *testing.B) {
 	}
 }
 
-// BenchmarkWideDisposition is one frame of 25 bytes that names 2^31 ids, over 10,000 unsettled deliveries that it is no news for.
+// BenchmarkWideDisposition measures a 25-byte frame that names 2^31 IDs and changes none of 10,000 unsettled
+// deliveries.
 func BenchmarkWideDisposition(b *testing.B) {
 	n := newPair(b, Config{})
 	out, in := n.link(amqp.ReceiverSettleFirst)

@@ -10,7 +10,9 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// Checklist 2: a wrong protocol header gets ours back, and the socket is to be closed.
+// A wrong protocol header is answered with ours, and ends the connection.
+//
+// Rows 2.
 func TestHeaderUnknown(t *testing.T) {
 	for _, in := range []string{"GET / HT", "AMQP\x00\x00\x09\x01", "AMQP\x03\x01\x00\x00", "X"} {
 		c := New(Config{Server: true})
@@ -25,7 +27,7 @@ func TestHeaderUnknown(t *testing.T) {
 	}
 }
 
-// A header that comes byte by byte is waited for; so is a frame.
+// A header and a frame may arrive one byte at a time.
 func TestInputInPieces(t *testing.T) {
 	c := New(Config{Server: true})
 	in := amqp.AppendFrame(amqp.AppendProtoHeader(nil, amqp.ProtoAMQP), 0, amqp.NewOpen("peer"), nil)
@@ -43,7 +45,9 @@ func TestInputInPieces(t *testing.T) {
 	wantLines(t, "events", eventsOf(c), []string{"Opened peer"})
 }
 
-// Checklist 8: what python-proton pipelines before our Open is held, and handled in order once Open is sent.
+// python-proton pipelines frames after its Open. They wait for our Open, and are then handled in order.
+//
+// Rows 8.
 func TestPipelinedBeforeOpen(t *testing.T) {
 	p := newRawPeer(t, Config{Server: true})
 	in := amqp.AppendFrame(nil, 0, amqp.NewOpen("peer"), nil)
@@ -90,7 +94,9 @@ func TestPipelinedBeforeOpen(t *testing.T) {
 	p.wantFrames("open us", "0 begin answers 0", "0 attach q 0 sender source", `0 transfer 0 id=0 "1" "m"`)
 }
 
-// Checklist 13 and faults 3.3.12: an Open that can't be served is refused by Open and Close.
+// An unacceptable Open is refused with an Open and a Close.
+//
+// Rows 13.
 func TestOpenRefused(t *testing.T) {
 	small := amqp.NewOpen("peer")
 	small.MaxFrameSize = 511
@@ -107,7 +113,9 @@ func TestOpenRefused(t *testing.T) {
 	}
 }
 
-// Checklist 13 and 118: frames that can't be close the connection with the right condition, and nothing is read after it.
+// An invalid frame closes the connection with the right condition, and later input is discarded.
+//
+// Rows 13, 118.
 func TestHostileFrames(t *testing.T) {
 	begin := amqp.AppendFrame(nil, 0, &amqp.Begin{HandleMax: 7}, nil)
 	cases := []struct {
@@ -146,7 +154,7 @@ func TestHostileFrames(t *testing.T) {
 	}
 }
 
-// Faults 3.1: before Open only a small frame is taken, and only Open.
+// The first frame must be an Open, and must be small.
 func TestBeforeOpen(t *testing.T) {
 	p := newRawPeer(t, Config{Server: true})
 	p.send(0, amqp.NewOpen(strings.Repeat("x", 5000)))
@@ -156,7 +164,10 @@ func TestBeforeOpen(t *testing.T) {
 	p.wantFrames("open  failed", "close amqp:connection:framing-error")
 }
 
-// Checklist 15: an empty frame at half of the peer's idle-time-out, and Close once the peer was silent for ours.
+// The engine sends a heartbeat at half of the peer's idle-time-out, and closes the connection when the peer
+// exceeds ours.
+//
+// Rows 15.
 func TestIdle(t *testing.T) {
 	p := newRawPeer(t, Config{Server: true, IdleTimeout: time.Minute})
 	o := amqp.NewOpen("peer")
@@ -189,7 +200,7 @@ func TestIdle(t *testing.T) {
 	p.wantFrames("close amqp:resource-limit-exceeded")
 }
 
-// Any byte of the peer's counts as a sign of life, and what we write anyway saves the empty frame.
+// Any byte from the peer restarts our idle timer, and any output of ours postpones the next heartbeat.
 func TestIdleAlive(t *testing.T) {
 	p := newRawPeer(t, Config{Server: true, IdleTimeout: time.Minute})
 	o := amqp.NewOpen("peer")
@@ -210,7 +221,7 @@ func TestIdleAlive(t *testing.T) {
 	}
 }
 
-// Our Open announces half of our idle time-out (2.4.5), our sizes and numbers.
+// Our Open announces our limits, and half of our idle time-out (2.4.5).
 func TestOpenAnnounces(t *testing.T) {
 	c := New(Config{IdleTimeout: time.Minute, MaxFrameSize: 4096, ChannelMax: 9})
 	if err := c.Open(amqp.Open{ContainerID: "us"}); err != nil {
@@ -223,7 +234,9 @@ func TestOpenAnnounces(t *testing.T) {
 	}
 }
 
-// Checklist 18: Close is answered with Close, everything is over with it, and nothing of ours follows.
+// The peer's Close ends all sessions and links. We answer with one Close, and send nothing after it.
+//
+// Rows 18.
 func TestClose(t *testing.T) {
 	p, l := attached(t, Config{Server: true}, amqp.RoleReceiver)
 	p.send(0, &amqp.Close{Error: &amqp.Error{Condition: amqp.ErrCondConnectionForced}})
@@ -242,8 +255,8 @@ func TestClose(t *testing.T) {
 	}
 }
 
-// Our Close waits for the peer's; what comes meanwhile is ignored.
-func TestCloseOurs(t *testing.T) {
+// After our Close, all frames but the peer's Close are ignored.
+func TestCloseWaitsForThePeer(t *testing.T) {
 	p, _ := begun(t, Config{Server: true})
 	_ = p.c.Close(&amqp.Error{Condition: amqp.ErrCondConnectionForced})
 	p.send(0, amqp.NewAttach("late", amqp.RoleReceiver))
@@ -260,7 +273,7 @@ func TestCloseOurs(t *testing.T) {
 	}
 }
 
-// A refusal before our Open says Open{connection-establishment-failed} first (architecture: ConnOpen not applied).
+// A Close before our Open is preceded by an Open with connection-establishment-failed.
 func TestCloseBeforeOpen(t *testing.T) {
 	p := newRawPeer(t, Config{Server: true, ContainerID: "us"})
 	p.send(0, amqp.NewOpen("peer"))
@@ -268,8 +281,9 @@ func TestCloseBeforeOpen(t *testing.T) {
 	p.wantFrames("open us failed", "close amqp:connection:forced")
 }
 
-// An error's info and long description give way where the peer's frames are small; its condition never does.
-func TestFaultFitsSmallFrames(t *testing.T) {
+// An error that does not fit into the peer's frames loses its info and most of its description, but keeps its
+// condition.
+func TestErrorFitsSmallFrames(t *testing.T) {
 	p := newRawPeer(t, Config{Server: true})
 	o := amqp.NewOpen("peer")
 	o.MaxFrameSize = 512

@@ -9,8 +9,7 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// receivedN is an attached receiver link that n unsettled deliveries came on, ids 0 and up; session-scoped with what other
-// links took before.
+// receivedN returns a receiver link with n unsettled deliveries, whose IDs start at 0.
 func receivedN(t *testing.T, n uint32) (*rawPeer, *Link, []*Delivery) {
 	t.Helper()
 	p, l := attached(t, Config{Server: true}, amqp.RoleSender)
@@ -24,7 +23,7 @@ func receivedN(t *testing.T, n uint32) (*rawPeer, *Link, []*Delivery) {
 	return p, l, ds
 }
 
-// sentN is an attached sender link that n unsettled deliveries were sent on.
+// sentN returns a sender link with n unsettled deliveries.
 func sentN(t *testing.T, n int) (*rawPeer, *Link, []*Delivery) {
 	t.Helper()
 	p, l := attached(t, Config{Server: true}, amqp.RoleReceiver)
@@ -38,7 +37,8 @@ func sentN(t *testing.T, n int) (*rawPeer, *Link, []*Delivery) {
 	return p, l, ds
 }
 
-// Lazy says that nothing but lazy dispositions waits; they go in their place, in front of what comes behind them.
+// OnlyLazyOutput is true while only lazy dispositions are pending. They keep their position among the other
+// frames.
 func TestLazyDispositions(t *testing.T) {
 	p, l, ds := receivedN(t, 6)
 	ok := &amqp.Accepted{}
@@ -51,7 +51,7 @@ func TestLazyDispositions(t *testing.T) {
 	lazy(true)
 	ds[0].DisposeLazily(ok, true)
 	lazy(true)
-	ds[2].DisposeLazily(&amqp.Released{}, true) // the former is a frame now
+	ds[2].DisposeLazily(&amqp.Released{}, true) // this encodes the previous disposition
 	lazy(true)
 	ds[1].Dispose(ok, true)
 	lazy(false)
@@ -61,14 +61,14 @@ func TestLazyDispositions(t *testing.T) {
 		"0 disposition receiver 1..1 settled accepted", "0 disposition receiver 3..3 settled accepted")
 	lazy(true)
 	ds[4].DisposeLazily(ok, true)
-	ds[5].Dispose(ok, true) // joined
+	ds[5].Dispose(ok, true) // merged with the lazy one
 	lazy(false)
 	p.frames()
 	_ = l.SetCredit(9, false)
 	lazy(false)
 }
 
-// Dispositions of neighbours with equal state become one frame; order on the wire is order of calls.
+// Dispositions of adjacent deliveries with equal states share a frame. Frames keep the order of the calls.
 func TestDispositionsAreJoined(t *testing.T) {
 	p, l, ds := receivedN(t, 9)
 	ok := &amqp.Accepted{}
@@ -96,7 +96,7 @@ func TestDispositionsAreJoined(t *testing.T) {
 	}
 }
 
-// JMS CLIENT_ACKNOWLEDGE: this delivery and all before it, one frame where they are neighbours.
+// DisposeThrough settles a delivery and all earlier ones, with one frame for each run of adjacent IDs.
 func TestDisposeThrough(t *testing.T) {
 	p, l, ds := receivedN(t, 6)
 	ds[1].Dispose(&amqp.Accepted{}, true)
@@ -110,7 +110,9 @@ func TestDisposeThrough(t *testing.T) {
 	}
 }
 
-// Checklist 65, 69: ranges; ids that are settled or unknown are ignored; repeats of what is known are no news.
+// A disposition applies to a range. Settled and unknown IDs are ignored, and a repeat causes no event.
+//
+// Rows 65, 69.
 func TestPeerDispositions(t *testing.T) {
 	p, l, ds := sentN(t, 6)
 	disp := func(first, last uint32, settled bool, state amqp.DeliveryState) *amqp.Disposition {
@@ -122,7 +124,7 @@ func TestPeerDispositions(t *testing.T) {
 	p.wantEvents("Disposed link [0 3] settled accepted")
 	p.send(0, disp(0, 3, true, &amqp.Rejected{}))
 	p.send(0, disp(77, 99, true, &amqp.Rejected{}))
-	p.send(0, &amqp.Disposition{Role: amqp.RoleSender, First: 4, Settled: true}) // of the other direction
+	p.send(0, &amqp.Disposition{Role: amqp.RoleSender, First: 4, Settled: true}) // refers to the other direction
 	p.wantEvents()
 	p.send(0, disp(4, 4, false, &amqp.Accepted{}))
 	p.wantEvents("Disposed link [4] accepted")
@@ -135,7 +137,7 @@ func TestPeerDispositions(t *testing.T) {
 	}
 }
 
-// Faults 3.3.8: a range of 2^31 ids costs what is unsettled, not its width; ids wrap.
+// The cost of a range of 2^31 IDs depends on the unsettled deliveries, not on its width. IDs wrap around.
 func TestWideDisposition(t *testing.T) {
 	n := newPair(t, Config{NextOutgoingID: 0xFFFFFFFD})
 	out, in := n.link(amqp.ReceiverSettleFirst)
@@ -165,8 +167,10 @@ func TestWideDisposition(t *testing.T) {
 	}
 }
 
-// Checklist 68: receiver settles second: accepted unsettled, we settle, the receiver hears it; and the two steps of resume
-// (ARCHITECTURE.md): accepted, accepted, settled.
+// A receiver that settles second sends its outcome unsettled. The sender then either settles, or repeats the
+// outcome and lets the receiver settle, as OncemQ does for resumable clients.
+//
+// Rows 68.
 func TestSettleSecond(t *testing.T) {
 	n := newPair(t, Config{})
 	out, in := n.link(amqp.ReceiverSettleSecond)
@@ -198,8 +202,10 @@ func TestSettleSecond(t *testing.T) {
 	}
 }
 
-// Finding 7, checklist 69: after Detach(closed=false) dispositions still take effect, plain and transactional, both ways,
-// until the session ends; after closed=true they are ignored.
+// After a Detach that does not close the link, plain and transactional dispositions still apply in both
+// directions. After one that closes it, they are ignored.
+//
+// Rows 69.
 func TestDispositionAfterDetach(t *testing.T) {
 	tx := &amqp.TransactionalState{TxnID: []byte("tx"), Outcome: &amqp.Accepted{}}
 	p, l, ds := sentN(t, 3)
@@ -236,7 +242,8 @@ func TestDispositionAfterDetach(t *testing.T) {
 	p.wantFrames("0 detach 0 closed")
 }
 
-// The last unsettled delivery of a detached link takes the link out of the list while a wide range goes through it.
+// A wide range may settle the last delivery of a detached link, which removes the link from the list that is
+// being scanned.
 func TestWideDispositionDropsLinks(t *testing.T) {
 	p, s := begun(t, Config{Server: true})
 	var links []*Link
@@ -263,7 +270,7 @@ func TestWideDispositionDropsLinks(t *testing.T) {
 	}
 }
 
-// States in events and deliveries are copies: they outlive Input's buffer.
+// The states in events and deliveries are copies, so they outlive Input's buffer.
 func TestStatesAreCopied(t *testing.T) {
 	p, _, ds := sentN(t, 1)
 	b := amqp.AppendFrame(nil, 0, &amqp.Disposition{Role: amqp.RoleReceiver, State: &amqp.TransactionalState{TxnID: []byte("tx")}}, nil)
@@ -277,7 +284,7 @@ func TestStatesAreCopied(t *testing.T) {
 	}
 }
 
-// An outcome whose error doesn't fit into the peer's frames keeps its kind and condition.
+// An outcome whose error does not fit into the peer's frames keeps its kind and condition.
 func TestOutcomeFitsSmallFrames(t *testing.T) {
 	p := newRawPeer(t, Config{Server: true})
 	o := amqp.NewOpen("peer")

@@ -8,9 +8,9 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// FuzzConn gives both kinds of Conn arbitrary bytes behind a good beginning, in two pieces, with a user that answers everything
-// and grants credit. Whatever comes: no panic, no more consumed than given, output that can be decoded, and after an error
-// nothing but a Close.
+// FuzzConn feeds a server and a client a valid Open and then arbitrary bytes, in two pieces. The caller answers
+// everything and grants credit. The engine must not panic or consume more than it is given, its output must be
+// decodable, and an error must consume all input.
 func FuzzConn(f *testing.F) {
 	frames := func(ps ...amqp.Performative) (b []byte) {
 		for _, p := range ps {
@@ -88,7 +88,7 @@ func fuzzInput(t *testing.T, e *end, first, second []byte) {
 	}
 }
 
-// fuzzOutput decodes what is to be written.
+// fuzzOutput takes the output, and checks that it can be decoded.
 func fuzzOutput(t *testing.T, c *Conn, now time.Time, before int) (n int) {
 	for {
 		b := c.TakeOutput(nil, now)
@@ -110,16 +110,17 @@ func fuzzOutput(t *testing.T, c *Conn, now time.Time, before int) (n int) {
 	}
 }
 
-// FuzzPair drives two engines by arbitrary but lawful operations, with windows, frames and output so small that everything
-// waits for everything. Whatever the order: neither ever faults the other, and once all is quiet they agree on credit,
-// delivery-counts and what is unsettled; what was sent has arrived, in order, once.
+// FuzzPair drives two engines with arbitrary valid operations. Windows, frames and output limits are so small
+// that deliveries block all the time. Neither engine may report a protocol error. At the end they must agree on
+// credit, delivery-counts and unsettled deliveries, and every sent delivery must have arrived once and in
+// order.
 func FuzzPair(f *testing.F) {
 	f.Add([]byte("\x02\x05\x04\x01\x04\x02\x05\x03\x0a\x00\x06\x00\x0b\x00\x0c\x00"))
 	f.Add([]byte("\x02\x09\x04\x00\x04\x00\x05\x00\x03\x01\x0a\x00\x0a\x00\x09\x00\x0d\x00\x0e\x00\x01\x00\x02\x02\x04\x04"))
 	f.Fuzz(func(t *testing.T, ops []byte) { runPair(t, ops) })
 }
 
-// TestPairRandom is FuzzPair's body over some fixed pseudo-random inputs.
+// TestPairRandom runs the body of FuzzPair on fixed pseudo-random inputs.
 func TestPairRandom(t *testing.T) {
 	for seed := range uint32(3000) {
 		x := seed*2654435761 + 1
@@ -134,18 +135,18 @@ func TestPairRandom(t *testing.T) {
 	}
 }
 
-// lawful is a pair and what was done with it.
-type lawful struct {
+// fuzzedPair is a pair with a record of the operations on it.
+type fuzzedPair struct {
 	*pair
 	outs, ins []*Link
 	sends     map[*Link][]*Delivery
 	arrived   map[*Link][]string
-	unsettled []*Delivery // at either end, to be picked from
+	unsettled []*Delivery // deliveries of both ends, for operations to pick from
 	count     int
 }
 
 func runPair(t *testing.T, ops []byte) {
-	w := &lawful{
+	w := &fuzzedPair{
 		pair:  newPair(t, Config{MaxFrameSize: 512, IncomingWindow: 3, OutputLimit: 700, NextOutgoingID: 0xFFFFFFF0, InitialDeliveryCount: 0xFFFFFFF8}),
 		sends: map[*Link][]*Delivery{}, arrived: map[*Link][]string{},
 	}
@@ -177,7 +178,7 @@ func runPair(t *testing.T, ops []byte) {
 	w.check()
 }
 
-func (w *lawful) do(op byte, arg int) {
+func (w *fuzzedPair) do(op byte, arg int) {
 	i := arg % len(w.outs)
 	out, in := w.outs[i], w.ins[i]
 	switch op {
@@ -217,8 +218,8 @@ func (w *lawful) do(op byte, arg int) {
 	}
 }
 
-// reopen is the link's session, or a new one if that is over.
-func (w *lawful) reopen(l *Link) *Session {
+// reopen returns the link's session, or a new one if that has ended.
+func (w *fuzzedPair) reopen(l *Link) *Session {
 	if l.Session().Active() {
 		return l.Session()
 	}
@@ -229,7 +230,7 @@ func (w *lawful) reopen(l *Link) *Session {
 	return s
 }
 
-func (w *lawful) send(out *Link, arg int, settled bool) {
+func (w *fuzzedPair) send(out *Link, arg int, settled bool) {
 	if out.Credit() == 0 {
 		return
 	}
@@ -247,7 +248,7 @@ func (w *lawful) send(out *Link, arg int, settled bool) {
 	w.unsettled = append(w.unsettled, d)
 }
 
-func (w *lawful) check() {
+func (w *fuzzedPair) check() {
 	t := w.t
 	if w.client.err != nil || w.server.err != nil {
 		t.Fatalf("client: %v; server: %v", w.client.err, w.server.err)

@@ -11,7 +11,7 @@ import (
 
 func u(v uint32) message.Opt[uint32] { return message.Some(v) }
 
-// grant is a peer's Flow that gives a sender link credit.
+// grant returns a Flow that gives a sender link credit.
 func grant(handle, count, credit uint32) *amqp.Flow {
 	return &amqp.Flow{NextIncomingID: u(0), IncomingWindow: 1000, OutgoingWindow: 1000, Handle: u(handle), DeliveryCount: u(count), LinkCredit: u(credit)}
 }
@@ -25,7 +25,10 @@ func mustSend(t *testing.T, l *Link, tag, payload string) *Delivery {
 	return d
 }
 
-// Checklist 25: a refusal is Attach with a null terminus and then Detach(closed, error), for either role; the asker sees both.
+// A refusal is an Attach with a null terminus, followed by a closing Detach with the error, for either role.
+// The requester gets an event for each.
+//
+// Rows 25.
 func TestRefuse(t *testing.T) {
 	p, _ := begun(t, Config{Server: true})
 	for i, role := range []amqp.Role{amqp.RoleReceiver, amqp.RoleSender} {
@@ -62,7 +65,8 @@ func TestRefuse(t *testing.T) {
 	}
 }
 
-// The coordinator target, the settle modes and the unsettled map go through both ways (2.6.13).
+// The coordinator target, the settle modes and the unsettled map reach the other end, in both directions
+// (2.6.13).
 func TestAttachExposesEverything(t *testing.T) {
 	n := newPair(t, Config{})
 	var seen *amqp.Attach
@@ -98,7 +102,9 @@ func TestAttachExposesEverything(t *testing.T) {
 	}
 }
 
-// Checklist 41: no send beyond the credit, which the receiver may lower; credit is counted with the delivery-count.
+// A sender never exceeds its credit, which the receiver may lower. Credit is relative to the delivery-count.
+//
+// Rows 41.
 func TestCredit(t *testing.T) {
 	p, l := attached(t, Config{Server: true}, amqp.RoleReceiver)
 	if _, err := l.Send(Transfer{}); !errors.Is(err, ErrNoCredit) {
@@ -109,18 +115,18 @@ func TestCredit(t *testing.T) {
 	mustSend(t, l, "a", "m")
 	mustSend(t, l, "b", "m")
 	p.wantFrames(`0 transfer 0 id=0 "a" "m"`, `0 transfer 0 id=1 "b" "m"`)
-	p.send(0, grant(0, 1, 3)) // it has seen one of two
+	p.send(0, grant(0, 1, 3)) // it has seen one of the two deliveries
 	p.wantEvents("Credit link 2")
-	p.send(0, grant(0, 0, 1)) // less than what is in flight
+	p.send(0, grant(0, 0, 1)) // less than is in flight
 	p.wantEvents("Credit link 0")
 	if _, err := l.Send(Transfer{}); !errors.Is(err, ErrNoCredit) {
 		t.Fatal(err)
 	}
-	p.send(0, grant(0, 9, 5)) // a count from the future
+	p.send(0, grant(0, 9, 5)) // a delivery-count ahead of ours
 	p.wantEvents("Credit link 5")
 	p.send(0, grant(0, 2, 0xFFFFFFFF))
 	p.wantEvents("Credit link 4294967295")
-	p.send(0, grant(0, 2, 0)) // checklist 44
+	p.send(0, grant(0, 2, 0)) // withdraws all credit
 	p.wantEvents("Credit link 0")
 	p.send(0, grant(0, 2, 1))
 	p.wantEvents("Credit link 1")
@@ -128,8 +134,8 @@ func TestCredit(t *testing.T) {
 	p.wantFrames(`0 transfer 0 id=2 "c" "m"`)
 }
 
-// Where credit is taken back, sends that wait for the window wait for credit too; those of other links pass them, and when
-// credit returns they go in order.
+// If credit is withdrawn, queued sends wait for it and those of other links overtake them. When it returns,
+// they are sent in order.
 func TestCreditTakenBack(t *testing.T) {
 	p, l := attached(t, Config{Server: true}, amqp.RoleReceiver)
 	other := p.attach("other", 1, amqp.RoleReceiver)
@@ -156,7 +162,7 @@ func TestCreditTakenBack(t *testing.T) {
 	p.wantFrames(`0 transfer 0 id=2 "b" ""`, `0 transfer 0 id=3 "c" ""`)
 }
 
-// Credit that a withdrawn send had is for the next that lost its own.
+// The credit of an aborted send passes to the next send that is waiting for credit.
 func TestCreditOfWithdrawn(t *testing.T) {
 	p, l := attached(t, Config{Server: true}, amqp.RoleReceiver)
 	p.send(0, grant(0, 0, 2))
@@ -176,7 +182,10 @@ func TestCreditOfWithdrawn(t *testing.T) {
 	}
 }
 
-// Checklist 42, 43, 45: each drain is answered with a Flow, whatever the credit; messages go first; go-amqp drains with credit 0.
+// Every drain is answered with a Flow, after the messages. That includes a drain with credit 0, as go-amqp
+// sends.
+//
+// Rows 42, 43, 45.
 func TestDrainAnswered(t *testing.T) {
 	drain := func(count, credit uint32) *amqp.Flow {
 		f := grant(0, count, credit)
@@ -204,7 +213,7 @@ func TestDrainAnswered(t *testing.T) {
 	l.Drained()
 	p.wantFrames("0 flow handle=0 count=13 credit=0 drain")
 
-	echo := drain(13, 1) // echo and drain: one answer, and none before the drain is over
+	echo := drain(13, 1) // with echo and drain there is one answer, when the drain is complete
 	echo.Echo = true
 	p.send(0, echo)
 	p.wantFrames()
@@ -212,7 +221,7 @@ func TestDrainAnswered(t *testing.T) {
 	l.Drained()
 	p.wantFrames(`0 transfer 0 id=1 "b" "m"`, "0 flow handle=0 count=14 credit=0 drain")
 
-	p.send(0, drain(14, 5)) // called off before it was answered
+	p.send(0, drain(14, 5)) // cancelled before it is answered
 	p.send(0, grant(0, 14, 5))
 	l.Drained()
 	p.wantFrames()
@@ -221,7 +230,7 @@ func TestDrainAnswered(t *testing.T) {
 	}
 }
 
-// A drain is over only when the sends before it are on their way, though the window is closed meanwhile.
+// A drain is answered only after the queued sends, even if the window is closed for a while.
 func TestDrainWaitsForSends(t *testing.T) {
 	p, l := attached(t, Config{Server: true}, amqp.RoleReceiver)
 	f := grant(0, 0, 5)
@@ -238,7 +247,8 @@ func TestDrainWaitsForSends(t *testing.T) {
 	p.wantFrames(`0 transfer 0 id=0 "a" "m"`, "0 flow handle=0 count=5 credit=0 drain")
 }
 
-// The receiver's end of a drain: by a Flow, by using the credit up, with no credit at all, called off.
+// At the receiver, a drain ends with the sender's Flow or when its credit is used up. It may have no credit,
+// and may be cancelled.
 func TestDrain(t *testing.T) {
 	n := newPair(t, Config{})
 	out, in := n.link(amqp.ReceiverSettleFirst)
@@ -287,7 +297,9 @@ func TestSenderWhoseDeliveryCrossedAWithdrawalMayEmptyItsQueue(t *testing.T) {
 	p.wantEvents(`Received link 0 "a" "m"`, `Received link 1 "b" "m"`, `Received link 2 "c" "m"`)
 }
 
-// Checklist 41, the other way: a delivery beyond the credit detaches the link; one that a lowered credit crossed doesn't.
+// A delivery beyond the credit detaches the link, unless it crossed a reduction of the credit.
+//
+// Rows 41.
 func TestTransferLimit(t *testing.T) {
 	p, l := attached(t, Config{Server: true}, amqp.RoleSender)
 	_ = l.SetCredit(2, false)
@@ -306,7 +318,8 @@ func TestTransferLimit(t *testing.T) {
 	}
 }
 
-// Detach and re-attach on the same handle by a peer that doesn't wait for our answer; two links of one name.
+// A peer may detach and reattach on one handle without waiting for our answer, and may attach two links with
+// the same name.
 func TestReattachPipelined(t *testing.T) {
 	p, l := attached(t, Config{Server: true}, amqp.RoleReceiver)
 	p.send(0, &amqp.Detach{Closed: true})
@@ -318,7 +331,7 @@ func TestReattachPipelined(t *testing.T) {
 	_ = again.Accept(*a)
 	p.wantFrames("0 detach 0 closed", "0 attach link 1 sender")
 
-	steal := amqp.NewAttach("link", amqp.RoleReceiver) // checklist 35: the user decides
+	steal := amqp.NewAttach("link", amqp.RoleReceiver) // the caller decides which link to keep
 	steal.Handle = 5
 	p.send(0, steal)
 	thief := p.event(LinkAttached).Link
@@ -332,7 +345,7 @@ func TestReattachPipelined(t *testing.T) {
 	}
 }
 
-// Our Detach before the peer answered our Attach.
+// We may detach before the peer has answered our Attach.
 func TestDetachBeforeAnswer(t *testing.T) {
 	p, s := begun(t, Config{Server: true})
 	l, err := s.Attach(*amqp.NewAttach("x", amqp.RoleSender))
@@ -348,7 +361,7 @@ func TestDetachBeforeAnswer(t *testing.T) {
 	p.wantFrames()
 }
 
-// An Attach that doesn't fit into the peer's frames is refused to its user, and leaves nothing behind.
+// An Attach that does not fit into the peer's frames returns an error, and uses no handle.
 func TestAttachTooLarge(t *testing.T) {
 	p := newRawPeer(t, Config{})
 	o := amqp.NewOpen("peer")

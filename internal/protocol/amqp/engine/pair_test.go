@@ -7,17 +7,17 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// end is one of two engines back to back, with a user that answers what needs an answer and notes the rest.
+// end is one of two connected engines. It answers the events that need an answer, and records the others.
 type end struct {
 	c        *Conn
-	in       []byte // from the other end, not consumed
+	in       []byte // unconsumed bytes from the other end
 	spare    []byte
 	received []*Delivery
 	payloads []string
 	disposed []*Delivery
 	drained  int
 	err      error
-	onEvent  func(Event) bool // true: handled
+	onEvent  func(Event) bool // returns true if it has handled the event
 }
 
 // pair is a client and a server in one goroutine.
@@ -27,7 +27,7 @@ type pair struct {
 	now            time.Time
 }
 
-// newPair is a pair with Open exchanged; the server's end has the same Config.
+// newPair returns a pair that has exchanged Open frames. Both ends use cfg.
 func newPair(t testing.TB, cfg Config) *pair {
 	n := &pair{t: t, now: t0}
 	n.client = &end{c: New(cfg)}
@@ -38,7 +38,7 @@ func newPair(t testing.TB, cfg Config) *pair {
 	return n
 }
 
-// run carries bytes to and fro and answers events until all is quiet.
+// run exchanges bytes and answers events until both ends are idle.
 func (n *pair) run() {
 	for turns := 0; n.step(n.client, n.server) || n.step(n.server, n.client); turns++ {
 		if turns > 100_000 {
@@ -47,7 +47,7 @@ func (n *pair) run() {
 	}
 }
 
-// step carries what from has to say to to; false if it is nothing.
+// step passes one end's output to the other. It returns false if there was none.
 func (n *pair) step(from, to *end) bool {
 	b := from.c.TakeOutput(from.spare, n.now)
 	to.in = append(to.in, b...)
@@ -72,7 +72,7 @@ func (n *pair) step(from, to *end) bool {
 	}
 }
 
-// handle answers what the peer began, and keeps what came.
+// handle answers what the peer has initiated, and records deliveries.
 func (e *end) handle(ev Event) {
 	switch ev.Kind {
 	case Opened:
@@ -97,7 +97,7 @@ func (e *end) handle(ev Event) {
 	}
 }
 
-// link attaches a sender of the client's to the server and gives both ends.
+// link attaches a sender from the client to the server, and returns both ends.
 func (n *pair) link(mode amqp.ReceiverSettleMode) (out, in *Link) {
 	n.t.Helper()
 	s, err := n.client.c.Begin(amqp.Begin{})

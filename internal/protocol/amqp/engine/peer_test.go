@@ -10,19 +10,19 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// t0 is when every test begins.
+// t0 is the start time of every test.
 var t0 = time.Unix(1_000_000, 0)
 
-// rawPeer is a peer that says what the test wants it to say, right or wrong, to the Conn under test.
+// rawPeer sends arbitrary frames, valid or not, to the Conn under test.
 type rawPeer struct {
 	t    *testing.T
 	c    *Conn
 	now  time.Time
 	err  error
-	head int // bytes of the Conn's protocol header that are still to come
+	head int // bytes of the Conn's protocol header that are still to be skipped
 }
 
-// newRawPeer is a peer of a fresh Conn; protocol headers are exchanged.
+// newRawPeer returns the peer of a new Conn, after the exchange of protocol headers.
 func newRawPeer(t *testing.T, cfg Config) *rawPeer {
 	t.Helper()
 	p := &rawPeer{t: t, c: New(cfg), now: t0, head: amqp.ProtoHeaderSize}
@@ -30,7 +30,7 @@ func newRawPeer(t *testing.T, cfg Config) *rawPeer {
 	return p
 }
 
-// opened is newRawPeer with Open exchanged and its events and frames consumed.
+// opened is newRawPeer after the exchange of Open frames.
 func opened(t *testing.T, cfg Config) *rawPeer {
 	t.Helper()
 	p := newRawPeer(t, cfg)
@@ -43,7 +43,7 @@ func opened(t *testing.T, cfg Config) *rawPeer {
 	return p
 }
 
-// begun is opened with a session of the peer's on its channel 0.
+// begun is opened with a session that the peer has begun on channel 0.
 func begun(t *testing.T, cfg Config) (*rawPeer, *Session) {
 	t.Helper()
 	p := opened(t, cfg)
@@ -56,14 +56,14 @@ func begun(t *testing.T, cfg Config) (*rawPeer, *Session) {
 	return p, ev.Session
 }
 
-// attached is begun with a link of the peer's on its handle 0, whose role is the peer's.
+// attached is begun with a link that the peer has attached on handle 0. role is the peer's.
 func attached(t *testing.T, cfg Config, role amqp.Role) (*rawPeer, *Link) {
 	t.Helper()
 	p, _ := begun(t, cfg)
 	return p, p.attach("link", 0, role)
 }
 
-// attach attaches a link of the peer's and accepts it.
+// attach makes the peer attach a link, and accepts it.
 func (p *rawPeer) attach(name string, handle uint32, role amqp.Role) *Link {
 	p.t.Helper()
 	a := amqp.NewAttach(name, role)
@@ -85,7 +85,7 @@ func (p *rawPeer) input(b []byte) (consumed int) {
 	return consumed
 }
 
-// send gives the Conn one frame; a transfer's payload is in xfer.
+// send passes one frame without payload to the Conn.
 func (p *rawPeer) send(channel uint16, body amqp.Performative) {
 	p.t.Helper()
 	b := amqp.AppendFrame(nil, channel, body, nil)
@@ -94,17 +94,17 @@ func (p *rawPeer) send(channel uint16, body amqp.Performative) {
 	}
 }
 
-// xfer gives the Conn a transfer with a payload.
+// xfer passes a transfer with a payload to the Conn.
 func (p *rawPeer) xfer(x amqp.Transfer, payload string) {
 	p.t.Helper()
 	p.input(amqp.AppendTransfer(nil, 0, &x, []byte(payload)))
 }
 
-// event is the next event, which must be of that kind.
+// event returns the next event, which must be of the given kind.
 func (p *rawPeer) event(kind EventKind) Event {
 	p.t.Helper()
 	ev, ok := p.c.Next()
-	for ok && ev.Kind == WindowOpened && kind != WindowOpened { // many flows of a test open a window by the way
+	for ok && ev.Kind == WindowOpened && kind != WindowOpened { // many tests' flows open the window as a side effect
 		ev, ok = p.c.Next()
 	}
 	if !ok || ev.Kind != kind {
@@ -113,7 +113,7 @@ func (p *rawPeer) event(kind EventKind) Event {
 	return ev
 }
 
-// frames are the frames that the Conn has to write, in words.
+// frames takes the Conn's output, and describes each frame.
 func (p *rawPeer) frames() (out []string) {
 	p.t.Helper()
 	for {
@@ -163,7 +163,7 @@ func wantLines(t *testing.T, what string, got, want []string) {
 	}
 }
 
-// show is an event in words.
+// show describes an event.
 func show(ev Event) string {
 	err := ""
 	if ev.Err != nil {
@@ -237,7 +237,7 @@ func showOpt(name string, o message.Opt[uint32]) string {
 	return fmt.Sprintf(" %s=%d", name, o.V)
 }
 
-// showFrame is a frame in words; windows and session counts of a flow for a link are left out.
+// showFrame describes a frame. It omits the session's fields from a link's Flow.
 func showFrame(f amqp.Frame) string {
 	at := fmt.Sprintf("%d ", f.Channel)
 	switch p := f.Body.(type) {

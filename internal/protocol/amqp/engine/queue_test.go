@@ -2,7 +2,8 @@ package engine
 
 import "testing"
 
-// The queue keeps order over pushes, pops, drops and sweeps, and doesn't grow with what has gone through it.
+// The queue keeps its order through pushes, pops, drops and sweeps, and its size follows the number of live
+// entries.
 func TestQueue(t *testing.T) {
 	var q queue
 	var want []*Delivery

@@ -8,7 +8,7 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// saslExchange lets both ends talk until neither has more to say; answer is the server's user.
+// saslExchange exchanges bytes between both ends. answer handles each step for the server.
 func saslExchange(t *testing.T, c *SASLClient, s *SASLServer, answer func(SASLStep)) (clientErr, serverErr error) {
 	t.Helper()
 	var toServer, toClient []byte
@@ -35,7 +35,9 @@ func saslExchange(t *testing.T, c *SASLClient, s *SASLServer, answer func(SASLSt
 	return nil, serverErr
 }
 
-// Checklist 3 and 4, both ends: PLAIN and ANONYMOUS, yes and no.
+// PLAIN and ANONYMOUS logins succeed and fail as they should, at both ends.
+//
+// Rows 3, 4.
 func TestSASL(t *testing.T) {
 	cases := []struct {
 		name    string
@@ -113,7 +115,7 @@ func TestSASL(t *testing.T) {
 	}
 }
 
-// A mechanism of several steps: challenges go out, responses come in; nothing is consumed before the user has answered.
+// A mechanism may take several steps. The server consumes nothing while a step is unanswered.
 func TestSASLChallenge(t *testing.T) {
 	s := NewSASLServer("X")
 	in := amqp.AppendProtoHeader(nil, amqp.ProtoSASL)
@@ -139,19 +141,19 @@ func TestSASLChallenge(t *testing.T) {
 	}
 	s.Outcome(amqp.SASLCodeOK, []byte("signature"))
 	if n, err := s.Input([]byte("AMQP\x00\x01\x00\x00")); n != 0 || err != nil {
-		t.Fatalf("%d consumed behind the outcome, %v", n, err)
+		t.Fatalf("%d consumed after the outcome, %v", n, err)
 	}
 }
 
-// steps is a mechanism of two messages that wants proof.
-type steps struct{ said []string }
+// steps is a mechanism with two messages that requires the server's proof.
+type steps struct{ challenges []string }
 
 func (*steps) Name() string { return "STEPS" }
 
 func (m *steps) Start() ([]byte, error) { return []byte("first"), nil }
 
 func (m *steps) Answer(challenge []byte) ([]byte, error) {
-	m.said = append(m.said, string(challenge))
+	m.challenges = append(m.challenges, string(challenge))
 	if string(challenge) == "bad" {
 		return nil, errors.New("bad challenge")
 	}
@@ -165,7 +167,8 @@ func (*steps) Verify(additional []byte) error {
 	return nil
 }
 
-// A client's mechanism answers challenges, sees the proof, and ends the exchange where either is wrong or there are too many.
+// The client's mechanism answers challenges and checks the proof. The exchange fails if either is wrong, or if
+// there are too many challenges.
 func TestSASLClientSteps(t *testing.T) {
 	for _, tc := range []struct {
 		challenges []string
@@ -198,7 +201,7 @@ func TestSASLClientSteps(t *testing.T) {
 	}
 }
 
-// A server that didn't take the initial response asks for it; any other challenge is no part of a mechanism of one message.
+// A one-step mechanism answers an empty challenge with its initial response, and refuses any other.
 func TestSASLClientIsAskedAgain(t *testing.T) {
 	for challenge, ok := range map[string]bool{"": true, "x": false} {
 		c, s := NewSASLClient(SASLClientConfig{Mechanisms: []SASLMechanism{Plain("u", "p")}}), NewSASLServer("PLAIN")
@@ -218,7 +221,9 @@ func TestSASLClientIsAskedAgain(t *testing.T) {
 	}
 }
 
-// Checklist 1: the AMQP header without SASL is taken only if configured, else SASL's header is returned.
+// A client may skip SASL only if AllowSkip is set. Otherwise it gets the SASL header back.
+//
+// Rows 1.
 func TestSASLSkipped(t *testing.T) {
 	header := amqp.AppendProtoHeader(nil, amqp.ProtoAMQP)
 	s := NewSASLServer("ANONYMOUS")
@@ -233,7 +238,7 @@ func TestSASLSkipped(t *testing.T) {
 	}
 }
 
-// Faults 3.3.13: what a hostile client may say before it is known.
+// Invalid input from an unauthenticated client ends the exchange.
 func TestSASLHostile(t *testing.T) {
 	frame := func(p amqp.Performative) string { return string(amqp.AppendFrame(nil, 0, p, nil)) }
 	init := frame(&amqp.SASLInit{Mechanism: "PLAIN"})
@@ -272,7 +277,8 @@ func TestParsePlain(t *testing.T) {
 	}
 }
 
-// FuzzSASL gives both ends arbitrary bytes behind the header: no panic, never more consumed than given, small output.
+// FuzzSASL feeds both ends arbitrary bytes after the header. They must not panic or consume more than they are
+// given, and the output must stay small.
 func FuzzSASL(f *testing.F) {
 	f.Add(amqp.AppendFrame(nil, 0, &amqp.SASLInit{Mechanism: "PLAIN", InitialResponse: []byte("\x00u\x00p")}, nil))
 	f.Add(amqp.AppendFrame(amqp.AppendFrame(nil, 0, &amqp.SASLMechanisms{Mechanisms: []message.Symbol{"ANONYMOUS"}}, nil),

@@ -9,8 +9,10 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// Checklist 16: frames on channels that were never begun, or that the peer ended, hurt nobody; a session that we ended ignores
-// what was under way until the peer's End.
+// Frames on a channel without a session are ignored. A session that we have ended ignores all frames until the
+// peer's End.
+//
+// Rows 16.
 func TestUnknownChannel(t *testing.T) {
 	p, s := begun(t, Config{Server: true})
 	p.send(5, amqp.NewAttach("x", amqp.RoleSender))
@@ -32,14 +34,16 @@ func TestUnknownChannel(t *testing.T) {
 	if !other.Ended() || !s.Active() || p.err != nil {
 		t.Fatalf("ended %t, other active %t, %v", other.Ended(), s.Active(), p.err)
 	}
-	p.send(1, &amqp.Begin{HandleMax: 7}) // the channel is free again, on both sides
+	p.send(1, &amqp.Begin{HandleMax: 7}) // the channel is free again at both ends
 	if again := p.event(SessionBegun).Session; again.Channel() != 1 {
 		t.Fatalf("channel %d", again.Channel())
 	}
 }
 
-// A second Begin on a channel in use, an Attach on a handle in use, a handle that isn't attached: the session ends, with
-// the right condition, and no other (checklist 23).
+// A session-level violation, such as a second Begin or a wrong handle, ends only that session, with the right
+// condition.
+//
+// Rows 23.
 func TestSessionErrors(t *testing.T) {
 	a := amqp.NewAttach("a", amqp.RoleSender)
 	b := amqp.NewAttach("b", amqp.RoleSender)
@@ -83,7 +87,10 @@ func TestSessionErrors(t *testing.T) {
 	}
 }
 
-// Checklist 17: a handle above handle-max closes the connection; our own numbers keep to the peer's bounds.
+// A handle above our handle-max closes the connection. Our own channels and handles stay within the peer's
+// limits.
+//
+// Rows 17.
 func TestHandleMaxChannelMax(t *testing.T) {
 	p, _ := begun(t, Config{Server: true, HandleMax: 3})
 	a := amqp.NewAttach("a", amqp.RoleSender)
@@ -118,7 +125,9 @@ func TestHandleMaxChannelMax(t *testing.T) {
 	}
 }
 
-// Checklist 21: we stop at the peer's window, and go on when it opens; ours is opened anew at half and not to be passed.
+// We stop at the peer's window and continue when it opens. We reopen our own window when half of it is used.
+//
+// Rows 21.
 func TestSessionWindows(t *testing.T) {
 	p, l := attached(t, Config{Server: true, IncomingWindow: 4}, amqp.RoleReceiver)
 	one := message.Some(uint32(0))
@@ -148,7 +157,8 @@ func TestSessionWindows(t *testing.T) {
 	p.wantFrames("0 flow in=2 window=4 out=4")
 }
 
-// A transfer beyond the window that the peer was told of ends the session: what we haven't written opens nothing.
+// A transfer beyond the announced window ends the session. The window does not reopen until our output is
+// taken.
 func TestWindowViolation(t *testing.T) {
 	p, l := attached(t, Config{Server: true, IncomingWindow: 2}, amqp.RoleSender)
 	_ = l.SetCredit(10, false)
@@ -160,7 +170,9 @@ func TestWindowViolation(t *testing.T) {
 	p.wantFrames("0 end amqp:session:window-violation")
 }
 
-// Checklist 22 and faults 3.3.9: transfer-ids, delivery-ids and delivery-counts go through 2^32.
+// Transfer-ids, delivery-ids and delivery-counts wrap around at 2^32.
+//
+// Rows 22.
 func TestWrapAround(t *testing.T) {
 	const start = 0xFFFFFFFE
 	n := newPair(t, Config{NextOutgoingID: start, InitialDeliveryCount: start, IncomingWindow: 3})
@@ -206,7 +218,9 @@ func TestWrapAround(t *testing.T) {
 	}
 }
 
-// Checklist 24: at End the links still say what was unsettled, and who waited was never written.
+// After End, the links still list their unsettled deliveries, and queued deliveries are never written.
+//
+// Rows 24.
 func TestSessionEnd(t *testing.T) {
 	p, l := attached(t, Config{Server: true}, amqp.RoleReceiver)
 	zero := message.Some(uint32(0))
@@ -240,7 +254,7 @@ func TestSessionEnd(t *testing.T) {
 	p.wantFrames("0 end")
 }
 
-// Begin and End pipelined by the peer are both answered.
+// A pipelined Begin and End are both answered.
 func TestBeginEndPipelined(t *testing.T) {
 	p := opened(t, Config{Server: true})
 	p.send(3, &amqp.Begin{HandleMax: 7})
@@ -252,7 +266,7 @@ func TestBeginEndPipelined(t *testing.T) {
 	p.wantFrames("0 begin answers 3", "0 end")
 }
 
-// A peer that keeps detaching links with unsettled deliveries can't make us remember ever more of them.
+// A peer cannot make us keep an unlimited number of detached links with unsettled deliveries.
 func TestLingeringLinksAreBounded(t *testing.T) {
 	p, _ := begun(t, Config{Server: true})
 	for i := range uint32(maxLingering + 1) {
@@ -268,7 +282,7 @@ func TestLingeringLinksAreBounded(t *testing.T) {
 	p.event(SessionEnded)
 }
 
-// A peer that asks for echoes and doesn't read what it gets is read no further, and goes on once its answers are taken.
+// Input pauses if a peer asks for echoes without reading them, and continues once the output is taken.
 func TestBacklogHoldsInput(t *testing.T) {
 	p, _ := begun(t, Config{Server: true, MaxBacklog: 500})
 	one := amqp.AppendFrame(nil, 0, &amqp.Flow{Echo: true}, nil)
@@ -293,8 +307,9 @@ func TestBacklogHoldsInput(t *testing.T) {
 	}
 }
 
-// [3.4]: the user learns how many transfers a peer takes, and when it takes more; what waits for a window doesn't press.
-func TestWindowTold(t *testing.T) {
+// The caller learns the size of the peer's window, and when it grows. Deliveries that are blocked by it are not
+// part of WritableBacklog [3.4].
+func TestPeerWindowIsReported(t *testing.T) {
 	p, l := attached(t, Config{Server: true}, amqp.RoleReceiver)
 	s := l.Session()
 	zero := message.Some(uint32(0))
@@ -309,18 +324,18 @@ func TestWindowTold(t *testing.T) {
 	mustSend(t, l, "b", "mm")
 	mustSend(t, l, "c", "mmm")
 	if n := p.c.Pressing(); n != 6 {
-		t.Fatalf("%d bytes press", n)
+		t.Fatalf("%d writable bytes", n)
 	}
 	p.frames()
 	if s.Window() != 0 || p.c.Pressing() != 0 || p.c.Backlog() != 3 {
-		t.Fatalf("window %d, pressing %d of %d", s.Window(), p.c.Pressing(), p.c.Backlog())
+		t.Fatalf("window %d, %d of %d bytes writable", s.Window(), p.c.Pressing(), p.c.Backlog())
 	}
 	p.send(0, &amqp.Flow{NextIncomingID: message.Some(uint32(2)), IncomingWindow: 3})
 	if ev := p.event(WindowOpened); ev.Session != s || s.Window() != 2 {
 		t.Fatalf("window %d", s.Window())
 	}
 	p.frames()
-	p.send(0, &amqp.Flow{NextIncomingID: message.Some(uint32(3)), IncomingWindow: 2}) // no more than there is
+	p.send(0, &amqp.Flow{NextIncomingID: message.Some(uint32(3)), IncomingWindow: 2}) // the window does not grow
 	if ev, ok := p.c.Next(); ok {
 		t.Fatalf("event %v", ev.Kind)
 	}

@@ -15,7 +15,8 @@ func transferOf(handle, id uint32, state amqp.DeliveryState, more bool) amqp.Tra
 	}, State: state, More: more}
 }
 
-// T11: what the peer sends in a transaction on a link or session that has ended here is told of; what it sends plainly is not.
+// A transactional transfer on a link or session that we have ended is reported as Stray. A plain one is not
+// (T11).
 func TestStrayTransfer(t *testing.T) {
 	work := &amqp.TransactionalState{TxnID: []byte("tx")}
 	for name, c := range map[string]struct {
@@ -53,8 +54,8 @@ func TestStrayTransfer(t *testing.T) {
 	}
 }
 
-// T12: an outcome in a transaction for a delivery that went with our Detach is told of until the peer has heard of that; others that never were, or that the
-// peer settled itself, are not.
+// A transactional disposition of a delivery that our Detach has dropped is reported as Stray, until the peer
+// has detached too. Dispositions of unknown or already settled deliveries are not (T12).
 func TestStrayDisposition(t *testing.T) {
 	p, l := attached(t, Config{Server: true}, amqp.RoleReceiver)
 	other := p.attach("other", 1, amqp.RoleReceiver)
@@ -69,20 +70,20 @@ func TestStrayDisposition(t *testing.T) {
 	p.send(0, &amqp.Disposition{Role: amqp.RoleReceiver, First: 0, Settled: true, State: inTx})
 	eventsOf(p.c)
 	_ = l.Detach(true, nil)
-	say := func(first, last uint32) {
+	dispose := func(first, last uint32) {
 		p.send(0,
 			&amqp.Disposition{Role: amqp.RoleReceiver, First: first, Last: message.Some(last), Settled: true, State: inTx})
 	}
-	say(0, 0)
+	dispose(0, 0)
 	p.wantEvents()
-	say(0, 1)
+	dispose(0, 1)
 	p.wantEvents("Disposed other [1] settled tx(tx accepted)")
-	say(1, 2)
+	dispose(1, 2)
 	p.wantEvents("Stray tx(tx accepted)")
 	p.send(0, &amqp.Disposition{Role: amqp.RoleReceiver, First: 2, Settled: true, State: &amqp.Accepted{}})
 	p.wantEvents()
 	p.send(0, &amqp.Detach{Handle: 0, Closed: true})
 	p.wantEvents("LinkDetached link closed")
-	say(1, 2)
+	dispose(1, 2)
 	p.wantEvents()
 }

@@ -9,22 +9,22 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write testdata/*.txt anew instead of comparing")
+var rewrite = flag.Bool("rewrite", false, "rewrite testdata/*.txt instead of comparing")
 
-// story is a conversation of a real client, frame by frame as it was recorded, with a broker's part by hand. Each line of
-// its transcript is a frame of the client (>), an event for the broker (!), or a frame of the broker (<).
-type story struct {
+// transcript replays the recorded frames of a real client, with the test playing the broker. Each line of its
+// log is a frame from the client (>), an event (!), or a frame from the broker (<).
+type transcript struct {
 	*rawPeer
 	log   strings.Builder
 	links map[string]*Link
-	got   []*Delivery // received
+	got   []*Delivery // the received deliveries
 	sent  []*Delivery
 }
 
-func tell(t *testing.T, name string, cfg Config, story1 func(*story)) {
+func replay(t *testing.T, name string, cfg Config, script func(*transcript)) {
 	t.Helper()
-	s := &story{rawPeer: newRawPeer(t, cfg), links: map[string]*Link{}}
-	story1(s)
+	s := &transcript{rawPeer: newRawPeer(t, cfg), links: map[string]*Link{}}
+	script(s)
 	file := "testdata/" + name + ".txt"
 	if *rewrite {
 		if err := os.WriteFile(file, []byte(s.log.String()), 0o644); err != nil {
@@ -40,8 +40,8 @@ func tell(t *testing.T, name string, cfg Config, story1 func(*story)) {
 	}
 }
 
-// say is frames of the client in one write, and the broker's answers that need no thought.
-func (s *story) say(channel uint16, frames ...amqp.Frame) {
+// clientSends passes the client's frames in one write, and gives the routine answers.
+func (s *transcript) clientSends(channel uint16, frames ...amqp.Frame) {
 	s.t.Helper()
 	var b []byte
 	for _, f := range frames {
@@ -60,7 +60,7 @@ func (s *story) say(channel uint16, frames ...amqp.Frame) {
 	s.write()
 }
 
-func (s *story) answer(ev Event) {
+func (s *transcript) answer(ev Event) {
 	switch ev.Kind {
 	case Opened:
 		_ = s.c.Open(amqp.Open{ContainerID: "us"})
@@ -83,15 +83,15 @@ func (s *story) answer(ev Event) {
 	}
 }
 
-// write is what the broker has to say.
-func (s *story) write() {
+// write logs the broker's output.
+func (s *transcript) write() {
 	s.t.Helper()
 	for _, f := range s.frames() {
 		s.log.WriteString("< " + f + "\n")
 	}
 }
 
-func (s *story) deliver(link, tag string) {
+func (s *transcript) deliver(link, tag string) {
 	s.t.Helper()
 	s.sent = append(s.sent, mustSend(s.t, s.links[link], tag, "m"))
 	s.write()
@@ -114,38 +114,41 @@ func settled(first uint32, isSettled bool, state amqp.DeliveryState) amqp.Frame 
 	return frame(&amqp.Disposition{Role: amqp.RoleReceiver, First: first, Settled: isSettled, State: state})
 }
 
-// python-proton 0.37 commits: everything up to the first Flow is pipelined, transactional dispositions are not settled before the
-// discharge (finding 9).
+// python-proton 0.37 commits. It pipelines everything up to the first Flow, and does not settle transactional
+// dispositions before the discharge.
 func TestProtonCommit(t *testing.T) {
-	tell(t, "proton-commit", Config{Server: true}, func(s *story) {
+	replay(t, "proton-commit", Config{Server: true}, func(s *transcript) {
 		tx := &amqp.TransactionalState{TxnID: []byte("tx1")}
 		ack := &amqp.TransactionalState{TxnID: []byte("tx1"), Outcome: &amqp.Accepted{}}
-		s.say(0, frame(amqp.NewOpen("628ff480")), frame(&amqp.Begin{IncomingWindow: 1<<31 - 1, OutgoingWindow: 1<<31 - 1, HandleMax: amqp.DefaultHandleMax}),
+		s.clientSends(0, frame(amqp.NewOpen("628ff480")),
+			frame(&amqp.Begin{IncomingWindow: 1<<31 - 1, OutgoingWindow: 1<<31 - 1, HandleMax: amqp.DefaultHandleMax}),
 			attach("q", 0, amqp.RoleReceiver), attach("out", 1, amqp.RoleSender), attach("txn-ctrl", 2, amqp.RoleSender),
 			frame(&amqp.Flow{IncomingWindow: 1<<31 - 1, OutgoingWindow: 1<<31 - 1, Handle: u(0), DeliveryCount: u(0), LinkCredit: u(3)}))
 		for _, tag := range []string{"1", "2", "3"} {
 			s.deliver("q", tag)
 		}
-		s.say(0, xfer(2, 0, "1", nil, "declare"), frame(&amqp.Flow{
+		s.clientSends(0, xfer(2, 0, "1", nil, "declare"), frame(&amqp.Flow{
 			NextIncomingID: u(3), IncomingWindow: 1<<31 - 1, NextOutgoingID: 1,
 			OutgoingWindow: 1<<31 - 1, Handle: u(0), DeliveryCount: u(3), LinkCredit: u(2),
 		}))
 		s.got[0].Dispose(&amqp.Declared{TxnID: []byte("tx1")}, true)
 		s.write()
-		s.say(0, xfer(1, 1, "1", tx, "hello"), settled(0, false, ack), settled(1, false, ack), xfer(2, 2, "2", nil, "discharge"))
+		s.clientSends(0, xfer(1, 1, "1", tx, "hello"), settled(0, false, ack), settled(1, false, ack),
+			xfer(2, 2, "2", nil, "discharge"))
 		s.got[1].Dispose(ack, true)
 		s.sent[0].Dispose(nil, true)
 		s.sent[1].Dispose(nil, true)
 		s.got[2].Dispose(&amqp.Accepted{}, true)
 		s.write()
-		s.say(0, frame(&amqp.Close{}))
+		s.clientSends(0, frame(&amqp.Close{}))
 	})
 }
 
-// Qpid JMS 2.10 rolls back (1.6, 1.9): two settled transactional accepts, a drain, Discharge(fail) and Declare in one write, what was
-// prefetched released afterwards, and at the end a Released for a link that is closed already (finding 7).
+// Qpid JMS 2.10 rolls back. It sends two settled transactional accepts and a drain, and then the rollback and
+// the next declare in one write. It releases its prefetched messages afterwards, the last one after it has
+// closed the link.
 func TestQpidRollback(t *testing.T) {
-	tell(t, "qpid-rollback", Config{Server: true}, func(s *story) {
+	replay(t, "qpid-rollback", Config{Server: true}, func(s *transcript) {
 		ack := &amqp.TransactionalState{TxnID: []byte("tx1"), Outcome: &amqp.Accepted{}}
 		flow := func(in, count, credit uint32, drain bool) amqp.Frame {
 			return frame(&amqp.Flow{
@@ -153,30 +156,30 @@ func TestQpidRollback(t *testing.T) {
 				Handle: u(1), DeliveryCount: u(count), LinkCredit: u(credit), Drain: drain,
 			})
 		}
-		s.say(0, frame(amqp.NewOpen("ID:a934aafb:1")))
+		s.clientSends(0, frame(amqp.NewOpen("ID:a934aafb:1")))
 		begin := &amqp.Begin{NextOutgoingID: 1, IncomingWindow: 2047, OutgoingWindow: 1<<31 - 1, HandleMax: 65535}
-		s.say(0, frame(begin))
-		s.say(1, frame(begin))
-		s.say(1, attach("coordinator", 0, amqp.RoleSender))
-		s.say(1, xfer(0, 0, "\x00", nil, "declare"))
+		s.clientSends(0, frame(begin))
+		s.clientSends(1, frame(begin))
+		s.clientSends(1, attach("coordinator", 0, amqp.RoleSender))
+		s.clientSends(1, xfer(0, 0, "\x00", nil, "declare"))
 		s.got[0].Dispose(&amqp.Declared{TxnID: []byte("tx1")}, true)
-		s.say(1, attach("receiver", 1, amqp.RoleReceiver))
-		s.say(1, flow(0, 0, 1000, false))
+		s.clientSends(1, attach("receiver", 1, amqp.RoleReceiver))
+		s.clientSends(1, flow(0, 0, 1000, false))
 		for _, tag := range []string{"1", "2", "3", "4"} {
 			s.deliver("receiver", tag)
 		}
-		s.say(1, settled(0, true, ack), settled(1, true, ack))
-		s.say(1, flow(4, 4, 996, true))
+		s.clientSends(1, settled(0, true, ack), settled(1, true, ack))
+		s.clientSends(1, flow(4, 4, 996, true))
 		s.links["receiver"].Drained()
 		s.write()
-		s.say(1, xfer(0, 1, "\x01", nil, "discharge"), xfer(0, 2, "\x02", nil, "declare"))
+		s.clientSends(1, xfer(0, 1, "\x01", nil, "discharge"), xfer(0, 2, "\x02", nil, "declare"))
 		s.got[2].Dispose(&amqp.Declared{TxnID: []byte("tx2")}, true)
 		s.got[1].Dispose(&amqp.Accepted{}, true)
 		s.write()
-		s.say(1, settled(2, true, &amqp.Released{}))
-		s.say(1, flow(4, 1000, 1000, false))
-		s.say(1, frame(&amqp.Detach{Handle: 1, Closed: true}))
-		s.say(1, settled(3, true, &amqp.Released{}))
-		s.say(0, frame(&amqp.Close{}))
+		s.clientSends(1, settled(2, true, &amqp.Released{}))
+		s.clientSends(1, flow(4, 1000, 1000, false))
+		s.clientSends(1, frame(&amqp.Detach{Handle: 1, Closed: true}))
+		s.clientSends(1, settled(3, true, &amqp.Released{}))
+		s.clientSends(0, frame(&amqp.Close{}))
 	})
 }

@@ -11,7 +11,10 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// Checklist 14: a large message is split to the peer's max-frame-size and comes out whole, whatever pieces it was given in.
+// A large message is split to fit the peer's max-frame-size and arrives intact, however its payload was
+// divided.
+//
+// Rows 14.
 func TestSplit(t *testing.T) {
 	payload := make([]byte, 300_000)
 	for i := range payload {
@@ -52,7 +55,7 @@ func TestSplit(t *testing.T) {
 	}
 }
 
-// Each frame is within the peer's size.
+// No frame exceeds the peer's max-frame-size.
 func TestSplitKeepsSize(t *testing.T) {
 	p := newRawPeer(t, Config{Server: true})
 	o := amqp.NewOpen("peer")
@@ -72,7 +75,8 @@ func TestSplitKeepsSize(t *testing.T) {
 		frames := 0
 		for b := p.c.TakeOutput(nil, t0); len(b) > 0; frames++ {
 			f, n, err := amqp.DecodeFrame(b, amqp.FrameLimits{MaxFrameSize: 512})
-			if err != nil || showState(f.Body.(*amqp.Transfer).State) != " tx(tx)" { // T9: each frame is part of the transaction
+			if err != nil || showState(f.Body.(*amqp.Transfer).State) != " tx(tx)" {
+				// every frame names the transaction (T9)
 				t.Fatalf("%v %v", err, showFrame(f))
 			}
 			b = b[n:]
@@ -87,7 +91,9 @@ func TestSplitKeepsSize(t *testing.T) {
 	}
 }
 
-// Checklist 60: pre-settled transfers, with an empty tag and with none, again and again; nothing is remembered, nothing answered.
+// Pre-settled transfers may repeat an empty tag, or have none. They are neither remembered nor answered.
+//
+// Rows 60.
 func TestPreSettled(t *testing.T) {
 	p, l := attached(t, Config{Server: true}, amqp.RoleSender)
 	_ = l.SetCredit(9, false)
@@ -104,7 +110,9 @@ func TestPreSettled(t *testing.T) {
 	p.wantFrames()
 }
 
-// Checklist 61: a tag may be used again once it is settled, by whichever side; before, the link is detached.
+// A tag may be reused once either end has settled its delivery. Reusing it earlier detaches the link.
+//
+// Rows 61.
 func TestTagReuse(t *testing.T) {
 	p, l := attached(t, Config{Server: true}, amqp.RoleSender)
 	_ = l.SetCredit(9, false)
@@ -124,7 +132,9 @@ func TestTagReuse(t *testing.T) {
 	p.wantFrames("0 disposition receiver 0..0 settled accepted", "0 detach 0 closed amqp:not-allowed")
 }
 
-// Checklist 62: an aborted delivery leaves nothing behind but the used credit.
+// An aborted delivery has no effect, except that it uses one credit.
+//
+// Rows 62.
 func TestAborted(t *testing.T) {
 	p, l := attached(t, Config{Server: true}, amqp.RoleSender)
 	_ = l.SetCredit(5, false)
@@ -145,7 +155,9 @@ func TestAborted(t *testing.T) {
 	}
 }
 
-// Checklist 97: the coordinator's user can see that a delivery of the transaction is not complete.
+// Partial shows that a transaction has an incomplete delivery.
+//
+// Rows 97.
 func TestPartial(t *testing.T) {
 	p, l := attached(t, Config{Server: true}, amqp.RoleSender)
 	_ = l.SetCredit(5, false)
@@ -161,7 +173,7 @@ func TestPartial(t *testing.T) {
 	}
 }
 
-// Transfers of two links may interleave; those of two deliveries on one link may not. Faults 3.3.10.
+// The transfers of two links may interleave.
 func TestInterleavedTransfers(t *testing.T) {
 	p, l := attached(t, Config{Server: true}, amqp.RoleSender)
 	other := p.attach("other", 1, amqp.RoleSender)
@@ -174,7 +186,9 @@ func TestInterleavedTransfers(t *testing.T) {
 	p.wantEvents(`Received link 0 "a" "AA"`, `Received other 1 "a" "BB"`)
 }
 
-// Faults 3.3.10 and checklist 30: what a hostile sender may try, and what it costs it.
+// Each kind of invalid transfer ends its link or session with the right condition.
+//
+// Rows 30.
 func TestTransferErrors(t *testing.T) {
 	first := amqp.Transfer{DeliveryID: u(7), DeliveryTag: []byte("a"), More: true}
 	with := func(change func(*amqp.Transfer)) []amqp.Transfer {
@@ -224,7 +238,7 @@ func TestTransferErrors(t *testing.T) {
 	p.wantEvents("LinkDetached link closed link amqp:not-allowed remote=false")
 }
 
-// Faults 3.1 (67235): all unfinished deliveries of a connection have one bound together.
+// One limit applies to all incomplete deliveries of a connection together.
 func TestPartialBytesAreBounded(t *testing.T) {
 	p, l := attached(t, Config{Server: true, MaxPartialBytes: 100}, amqp.RoleSender)
 	other := p.attach("other", 1, amqp.RoleSender)
@@ -238,8 +252,8 @@ func TestPartialBytesAreBounded(t *testing.T) {
 	}
 }
 
-// The client's rule (amqp-extensions.md): a number is taken when the first frame is written; a send that waits has
-// emitted nothing and can be withdrawn; its credit returns.
+// A queued send has produced no output, so it can be withdrawn, which returns its credit. It counts as Written
+// only once its first frame is taken.
 func TestWithdraw(t *testing.T) {
 	p, l := attached(t, Config{Server: true}, amqp.RoleReceiver)
 	f := grant(0, 0, 3)
@@ -267,7 +281,7 @@ func TestWithdraw(t *testing.T) {
 	}
 }
 
-// A delivery that has begun is taken back by an aborted transfer.
+// A delivery that has started is cancelled with an aborting transfer.
 func TestAbortStarted(t *testing.T) {
 	n := newPair(t, Config{MaxFrameSize: 512, OutputLimit: 600})
 	out, in := n.link(amqp.ReceiverSettleFirst)
@@ -288,7 +302,8 @@ func TestAbortStarted(t *testing.T) {
 	}
 }
 
-// Transfers wait at OutputLimit, so that little is written without need: what waits can still go elsewhere (C8).
+// Transfers wait at OutputLimit, so that few are written ahead of need. A message that is still queued can go
+// to another consumer untouched (C8).
 func TestOutputLimit(t *testing.T) {
 	p, l := attached(t, Config{Server: true, OutputLimit: 1000}, amqp.RoleReceiver)
 	p.send(0, grant(0, 0, 100))
@@ -304,7 +319,8 @@ func TestOutputLimit(t *testing.T) {
 	}
 }
 
-// Messages above the peer's max-message-size, sends on the wrong end, too many unsettled: refused, and nothing queued.
+// Send refuses an oversized message or tag, the wrong end of a link, and too many unsettled deliveries. It then
+// queues nothing.
 func TestSendRefused(t *testing.T) {
 	n := newPair(t, Config{MaxMessageSize: 10, MaxUnsettled: 2})
 	out, in := n.link(amqp.ReceiverSettleFirst)
@@ -337,7 +353,7 @@ func TestSendRefused(t *testing.T) {
 	}
 }
 
-// A peer that never settles can't make us remember more than MaxUnsettled of its deliveries.
+// A peer that never settles cannot make us keep more than MaxUnsettled of its deliveries.
 func TestIncomingUnsettledIsBounded(t *testing.T) {
 	p, l := attached(t, Config{Server: true, MaxUnsettled: 2}, amqp.RoleSender)
 	_ = l.SetCredit(9, false)
@@ -349,7 +365,7 @@ func TestIncomingUnsettledIsBounded(t *testing.T) {
 	p.wantEvents("LinkDetached link closed link amqp:resource-limit-exceeded remote=false")
 }
 
-// Resume (2.6.13): a transfer with resume and no payload goes on with a delivery under a new delivery-id.
+// A transfer with resume and no payload continues a delivery under a new delivery-id (2.6.13).
 func TestResume(t *testing.T) {
 	n := newPair(t, Config{})
 	out, in := n.link(amqp.ReceiverSettleSecond)

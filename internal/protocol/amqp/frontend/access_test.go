@@ -7,7 +7,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// TestC16NoRightOnlyBehindABarrier: the replica lags. Its "no" leaves it only if it is still true when it has caught up.
+// A lagging replica refuses for a missing permission only if that is still true once it has caught up (C16).
 func TestC16NoRightOnlyBehindABarrier(t *testing.T) {
 	for _, tc := range []struct {
 		granted        string
@@ -31,7 +31,7 @@ func TestC16NoRightOnlyBehindABarrier(t *testing.T) {
 		}
 		r.log.held = false
 		r.pump()
-		if told := bytes.Contains(p.shadow, []byte("lacks the")); told != tc.told || p.fe.Done() == tc.told {
+		if told := bytes.Contains(p.output, []byte("lacks the")); told != tc.told || p.fe.Done() == tc.told {
 			t.Errorf("%+v: told %v, ended %v", tc, told, p.fe.Done())
 		}
 	}

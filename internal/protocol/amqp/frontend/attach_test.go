@@ -10,8 +10,10 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// Checklist 25 to 28, 37, 40, 72 and amqp-extensions.md: what isn't there is refused, by Attach with a null terminus
-// and Detach with the error, and never half honoured.
+// An invalid or unsupported attach is refused with a null terminus and a Detach with the error. It is never
+// honoured in part.
+//
+// Rows 25.
 func TestRefusedAttaches(t *testing.T) {
 	rcv := func(f func(*amqp.Source)) *amqp.Attach {
 		a := receiverAttach("r", "q")
@@ -91,10 +93,10 @@ func TestRefusedAttaches(t *testing.T) {
 				t.Fatalf("refused with %q, want %s", got, tc.want)
 			}
 			if n := len(r.log.m.Queues()); n != 0 {
-				t.Fatal("a queue was made")
+				t.Fatal("a queue was created")
 			}
 			if p.fe.Usage().Consumers+p.fe.Usage().Producers+len(p.amqp.names) != 0 {
-				t.Fatal("something stays behind")
+				t.Fatal("the link left state in the gateway")
 			}
 		})
 	}
@@ -109,7 +111,9 @@ func TestRefusedAttaches(t *testing.T) {
 	p.wantDetached(l, amqp.ErrCondInvalidField)
 }
 
-// Checklist 29, 30, 31: settle modes are echoed exactly; max-message-size is announced and enforced.
+// The settle modes are echoed exactly, and max-message-size is announced.
+//
+// Rows 29, 30, 31.
 func TestAttachEcho(t *testing.T) {
 	for _, snd := range []amqp.SenderSettleMode{amqp.SenderSettleUnsettled, amqp.SenderSettleSettled, amqp.SenderSettleMixed} {
 		for _, rcv := range []amqp.ReceiverSettleMode{amqp.ReceiverSettleFirst, amqp.ReceiverSettleSecond} {
@@ -130,7 +134,9 @@ func TestAttachEcho(t *testing.T) {
 	}
 }
 
-// Checklist 35, 36: the same name attached again takes the link over; other containers and the other role have their own.
+// Attaching the same name again steals the link. Other containers and the other role have separate names.
+//
+// Rows 35, 36.
 func TestStolenLink(t *testing.T) {
 	r := newRig(t)
 	p := r.open("a")
@@ -152,7 +158,7 @@ func TestStolenLink(t *testing.T) {
 	p.none(engine.LinkDetached)
 }
 
-// A link that its client gives up before we have answered leaves nothing behind.
+// A link that the client detaches before our answer leaves no state.
 func TestDetachBeforeAnswer(t *testing.T) {
 	r := newRig(t)
 	p := r.open("a")
@@ -167,7 +173,7 @@ func TestDetachBeforeAnswer(t *testing.T) {
 	r.log.held = false
 	r.pump()
 	if !snd.Detached() || !rcv.Detached() || p.fe.Usage().Consumers+p.fe.Usage().Producers != 0 {
-		t.Fatal("something stays behind")
+		t.Fatal("the link left state in the gateway")
 	}
 	p2 := r.open("b")
 	p2.sendText(p2.sender(p2.begin(), "q"), "1")

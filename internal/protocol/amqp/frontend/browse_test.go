@@ -17,7 +17,7 @@ func copying(a *amqp.Attach) { a.Source.DistributionMode = amqp.DistributionCopy
 
 func presettled(a *amqp.Attach) { a.SenderSettleMode = amqp.SenderSettleSettled }
 
-// numbers are the texts from a on, before b.
+// numbers returns the numbers from a up to but excluding b, as strings.
 func numbers(a, b int) (list []string) {
 	for i := a; i < b; i++ {
 		list = append(list, fmt.Sprint(i))
@@ -25,7 +25,7 @@ func numbers(a, b int) (list []string) {
 	return list
 }
 
-// drainNow asks for all that there is, and checks that the node gives the credit back.
+// drainNow requests a drain, and checks that the node returns the credit.
 func (p *pair) drainNow(l *engine.Link, credit uint32) {
 	p.r.t.Helper()
 	if err := l.SetCredit(credit, true); err != nil {
@@ -33,12 +33,14 @@ func (p *pair) drainNow(l *engine.Link, credit uint32) {
 	}
 	p.find(engine.Drained)
 	if l.Credit() != 0 {
-		p.r.t.Fatalf("%d credits are left behind a drain", l.Credit())
+		p.r.t.Fatalf("%d credits are left after a drain", l.Credit())
 	}
 }
 
-// Checklist 72: a browser gets what is in the queue, also what others hold, once and in order; what it says about that does nothing,
-// nothing is locked, and no entry of the log is made for it.
+// A browser gets each message once and in order, including those that others hold. Its outcomes have no effect,
+// it locks nothing, and it writes nothing to the log.
+//
+// Rows 72.
 func TestBrowserLeavesEverything(t *testing.T) {
 	for _, state := range []amqp.DeliveryState{
 		&amqp.Accepted{}, &amqp.Rejected{}, &amqp.Released{}, &amqp.Modified{DeliveryFailed: true, UndeliverableHere: true},
@@ -46,7 +48,7 @@ func TestBrowserLeavesEverything(t *testing.T) {
 	} {
 		for _, settled := range []bool{true, false} {
 			if state == nil && !settled {
-				continue // says nothing
+				continue // that would be an empty disposition
 			}
 			r := newRig(t)
 			c, s := r.fill("q", "1", "2", "3")
@@ -61,7 +63,7 @@ func TestBrowserLeavesEverything(t *testing.T) {
 					t.Fatalf("a copy comes settled %v, with the tag %x and the header %+v", m.d.Settled, m.d.Tag(), m.head)
 				}
 				if _, ok := parseTag(m.d.Tag()); ok {
-					t.Fatal("the tag may be one of a hand-out")
+					t.Fatal("the tag could be mistaken for a delivery's")
 				}
 				m.d.Dispose(state, settled)
 			}
@@ -82,7 +84,7 @@ func TestBrowserLeavesEverything(t *testing.T) {
 			other.receiver(other.begin(), "q", 5)
 			for _, m := range other.want("2 3") {
 				if m.head.DeliveryCount != 0 || !m.head.FirstAcquirer {
-					t.Fatalf("%T: behind a browser: %+v", state, m.head)
+					t.Fatalf("%T: after a browser: %+v", state, m.head)
 				}
 			}
 			b.none(engine.LinkDetached)
@@ -90,7 +92,10 @@ func TestBrowserLeavesEverything(t *testing.T) {
 	}
 }
 
-// Checklist 72: a drain gives everything and then the credit back, however many slices and windows it takes; a further one finds what has come since.
+// A drain delivers everything and then returns the credit, however many slices and windows that takes. The next
+// drain finds the messages that have arrived since.
+//
+// Rows 72.
 func TestBrowserDrain(t *testing.T) {
 	for _, window := range []uint32{2048, 7} {
 		r := newRig(t)
@@ -114,7 +119,7 @@ func TestBrowserDrain(t *testing.T) {
 	}
 }
 
-// A drain that ends with the last credit is over: nothing is looked for that nobody may get.
+// A drain that uses up its credit ends there, and fetches no further message.
 func TestBrowserDrainByCredit(t *testing.T) {
 	r := newRig(t)
 	c, s := r.fill("q", "1", "2", "3")
@@ -132,7 +137,8 @@ func TestBrowserDrainByCredit(t *testing.T) {
 	c.want("3")
 }
 
-// A drain must see all that its connection has said before, though it is still on its way through the log: JMS acknowledges and browses.
+// A browser's drain sees the effect of the connection's earlier operations, even if they are not yet applied.
+// JMS clients acknowledge and then browse.
 func TestBrowserSeesItsConnection(t *testing.T) {
 	r := newRig(t)
 	c, s := r.fill("q", "1", "2")
@@ -171,7 +177,7 @@ func TestBrowserSeesItsConnection(t *testing.T) {
 	}
 }
 
-// reads has everybody go on as far as a replica lets them that answers questions and barriers and gets no entry.
+// reads runs the rig as a replica that answers browse requests and barriers, but applies no entries.
 func (r *rig) reads() {
 	r.t.Helper()
 	for range 5 {
@@ -180,7 +186,7 @@ func (r *rig) reads() {
 	}
 }
 
-// A barrier of one drain says nothing about the next one.
+// Each drain needs a read barrier of its own.
 func TestBrowserDrainsAgain(t *testing.T) {
 	r := newRig(t)
 	c, s := r.fill("q")
@@ -206,7 +212,7 @@ func TestBrowserDrainsAgain(t *testing.T) {
 	c.find(engine.Drained)
 }
 
-// mustAttach attaches a receiver of q and waits for nothing.
+// mustAttach attaches a receiver to q without waiting for the answer.
 func (p *pair) mustAttach(s *engine.Session, name string, change ...func(*amqp.Attach)) *engine.Link {
 	p.r.t.Helper()
 	a := receiverAttach(name, "q")
@@ -220,7 +226,8 @@ func (p *pair) mustAttach(s *engine.Session, name string, change ...func(*amqp.A
 	return l
 }
 
-// A browser at the end learns of what comes later, by one question that waits, and asks nothing of the log.
+// A browser at the end of the queue gets later messages through one pending request, without polling or using
+// the log.
 func TestBrowserWaits(t *testing.T) {
 	r := newRig(t)
 	c, s := r.fill("q", "1")
@@ -228,14 +235,14 @@ func TestBrowserWaits(t *testing.T) {
 	c.want("1")
 	p := r.open("filler2")
 	out := p.sender(p.begin(), "q")
-	bodies, questions := r.log.bodies, r.log.questions
+	bodies, requests := r.log.bodies, r.log.browseRequests
 	r.wait(3e9)
-	if r.log.bodies != bodies || r.log.questions != questions {
-		t.Fatalf("an idle browser made %d records and asked %d times", r.log.bodies-bodies, r.log.questions-questions)
+	if r.log.bodies != bodies || r.log.browseRequests != requests {
+		t.Fatalf("an idle browser made %d records and asked %d times", r.log.bodies-bodies, r.log.browseRequests-requests)
 	}
 	p.sendText(out, "2", "3")
 	c.want("2 3")
-	c.drainNow(l, 5) // takes the place of the question that waits
+	c.drainNow(l, 5) // replaces the pending request
 	p.sendText(out, "4")
 	c.want("")
 	if err := l.SetCredit(5, false); err != nil {
@@ -251,17 +258,17 @@ func TestBrowserWaits(t *testing.T) {
 		t.Fatal("a browser's end went to the log")
 	}
 	if n := len(r.log.browsers); n != 0 {
-		t.Fatalf("%d questions wait for a browser that is gone", n)
+		t.Fatalf("%d browse requests wait for a browser that is gone", n)
 	}
 	c.receiver(s, "q", 10, copying, presettled)
 	c.want("1 2 3 4")
 	c.lose(command.EndReset)
 	if n := len(r.log.browsers); n != 0 {
-		t.Fatalf("%d questions wait for a connection that is gone", n)
+		t.Fatalf("%d browse requests wait for a connection that is gone", n)
 	}
 }
 
-// An answer that was on its way when another question was asked is none: its messages come once.
+// The late answer to a replaced browse request is ignored, so that its messages arrive only once.
 func TestBrowserLateAnswer(t *testing.T) {
 	r := newRig(t)
 	c, s := r.fill("q")
@@ -291,7 +298,9 @@ func TestBrowserLateAnswer(t *testing.T) {
 	c.want("")
 }
 
-// Checklist 72, 32: a selector says what a browser sees; where nothing fits for long, a drain ends all the same.
+// A browser sees only the messages that match its selector. A drain ends even if few of them match.
+//
+// Rows 72, 32.
 func TestBrowserSelector(t *testing.T) {
 	r := newRig(t)
 	p := r.open("filler")
@@ -328,11 +337,11 @@ func TestBrowserSelector(t *testing.T) {
 	}
 }
 
-// What goes while a browser is on its way isn't seen: consumed, purged or deleted with its queue.
-func TestBrowserBesideOthers(t *testing.T) {
+// A browser does not see messages that are consumed, purged or deleted before it writes them.
+func TestBrowserSkipsMessagesThatAreGone(t *testing.T) {
 	r := newRig(t)
 	c, s := r.fill("q", "1", "2", "3", "4", "5")
-	c.stuck = true // the slice is here, and nothing of it is written
+	c.stuck = true // the node has the slice, but cannot write any of it
 	l := c.mustAttach(s, "b", copying, presettled)
 	r.pump()
 	c.stuck = false
@@ -360,8 +369,9 @@ func TestBrowserBesideOthers(t *testing.T) {
 	c.wantDetached(l, amqp.ErrCondResourceDeleted)
 }
 
-// A browser's queue is made as a receiver's is, and a user who may not do that is told that there is none.
-func TestBrowserMakesItsQueue(t *testing.T) {
+// A browser auto-creates its queue as a receiver does. A user who may not create it is told that it does not
+// exist.
+func TestBrowserCreatesItsQueue(t *testing.T) {
 	may := map[command.Right]bool{command.RightBrowse: true, command.RightCreate: true}
 	r := newRig(t, settings{Authorize: func(_ string, right command.Right, address string) bool {
 		return may[right] || right == command.RightSend
@@ -392,7 +402,7 @@ func TestBrowserMakesItsQueue(t *testing.T) {
 	}
 }
 
-// The end of a connection has nothing to say about its browsers' copies.
+// The loss of a connection has no effect on the messages that it has browsed.
 func TestBrowserLost(t *testing.T) {
 	r := newRig(t)
 	c, s := r.fill("q", "1", "2")
@@ -407,7 +417,7 @@ func TestBrowserLost(t *testing.T) {
 	other.want("1 2")
 }
 
-// A message larger than the browser takes is passed over.
+// A browser skips a message that exceeds its max-message-size.
 func TestBrowserTooLarge(t *testing.T) {
 	r := newRig(t)
 	large := strings.Repeat("x", 2000)
@@ -417,7 +427,7 @@ func TestBrowserTooLarge(t *testing.T) {
 	r.wantDepth("q", "3/0")
 }
 
-// Annotations that came with an outcome, and the delivery-count, are those of the moment.
+// A browser sees the current delivery-count, and the annotations that an outcome has added.
 func TestBrowserShowsWhatHasChanged(t *testing.T) {
 	r := newRig(t)
 	c, s := r.fill("q", "m")
@@ -437,7 +447,7 @@ func TestBrowserShowsWhatHasChanged(t *testing.T) {
 	}
 }
 
-// Many unsettled copies hold a browser back, as they do a consumer, until some are settled.
+// A browser with too many unsettled deliveries gets no more until it settles some, like a consumer.
 func TestBrowserUnsettledBound(t *testing.T) {
 	if testing.Short() {
 		t.Skip("10,000 messages")
@@ -450,7 +460,7 @@ func TestBrowserUnsettledBound(t *testing.T) {
 		t.Fatal(err)
 	}
 	all := c.received()
-	c.find(engine.Drained) // it can't take more
+	c.find(engine.Drained) // the drain ends at the limit
 	if len(all) != gateway.MaxUnsettled {
 		t.Fatalf("%d messages came unsettled", len(all))
 	}

@@ -24,7 +24,8 @@ func TestGatewayConformance(t *testing.T) {
 	})
 }
 
-// suiteClient is the suite's AMQP client. It has a resumable session and numbered transactions, as OncemQ's own.
+// suiteClient is the suite's AMQP client. Like OncemQ's own client, it has a resumable session and numbered
+// transactions.
 type suiteClient struct {
 	// These outlive a connection.
 	name      string
@@ -38,7 +39,7 @@ type suiteClient struct {
 	unread   []byte
 	closed   bool
 	serial   int
-	senders  map[string]*engine.Link // the coordinator's is under ""
+	senders  map[string]*engine.Link // by address; the coordinator's is under ""
 	consumer *engine.Link
 	tx       []byte // the open transaction's ID
 
@@ -54,7 +55,7 @@ func (c *suiteClient) Reconnect(w *gatewaytest.Wire) (gatewaytest.Client, error)
 		detached: map[*engine.Link]*amqp.Error{}, drained: map[*engine.Link]bool{},
 	}
 	open, begin := amqp.NewOpen(next.name), amqp.NewBegin()
-	ours(1, next.attempt)(open)
+	resumableClient(1, next.attempt)(open)
 	resumable(1, c.sessionID)(begin)
 	err := next.eng.Open(*open)
 	if err == nil {
@@ -99,7 +100,7 @@ func (c *suiteClient) Err() error {
 	return nil
 }
 
-// await returns nil if the broker has brought about a condition, without detaching the link.
+// await exchanges bytes, and returns nil if done is then true and the broker has not detached l.
 func (c *suiteClient) await(l *engine.Link, done func() bool) error {
 	switch err := c.Err(); {
 	case err != nil:
@@ -144,7 +145,7 @@ func (c *suiteClient) transfer(address string, payload []byte, state amqp.Delive
 		a := senderAttach(c.unique(), address)
 		if address == "" {
 			a = coordinatorAttach(c.unique())
-			tagged(a)
+			numberedTx(a)
 		}
 		if l, err = c.attach(a); err != nil {
 			return err
@@ -246,12 +247,12 @@ func (c *suiteClient) txID() []byte {
 func (c *suiteClient) Begin() error {
 	c.lastTx++
 	c.tx = c.txID()
-	return c.transfer("", notes(message.Map{{Key: amqp.AnnotationNumber, Value: c.lastTx}}, &amqp.Declare{}), nil)
+	return c.transfer("", controlMessage(message.Map{{Key: amqp.AnnotationNumber, Value: c.lastTx}}, &amqp.Declare{}), nil)
 }
 
 func (c *suiteClient) finish(request any) error {
 	c.tx = nil
-	return c.transfer("", notes(nil, request), nil)
+	return c.transfer("", controlMessage(nil, request), nil)
 }
 
 func (c *suiteClient) Commit() error   { return c.finish(&amqp.Discharge{TxnID: c.tx}) }

@@ -8,16 +8,17 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// durable makes an attach that of a durable subscription.
+// durable makes an attach ask for a durable subscription.
 func durable(a *amqp.Attach) {
 	a.Name = "news"
 	a.Source.Durable, a.Source.ExpiryPolicy = amqp.DurabilityUnsettledState, amqp.ExpiryNever
 	a.Source.Capabilities = []message.Symbol{amqp.CapTopic}
 }
 
-// A client leaves a durable subscription while messages are on their way to it, and attaches it again in the same session: they come over the new link. What it
-// settles before that counts (conformance.md row 69), and what it has in a transaction stays there.
-func TestLeftSubscriptionGoesOn(t *testing.T) {
+// A client detaches from a durable subscription while messages are in flight, and reattaches in the same
+// session. Those messages arrive over the new link. Its settlements in between apply (conformance.md row 69),
+// and deliveries in a transaction stay there.
+func TestReattachedSubscriptionGetsMessagesInFlight(t *testing.T) {
 	r := newRig(t)
 	p, publisher := r.open("app"), r.open("publisher")
 	s := p.begin()
@@ -45,8 +46,8 @@ func TestLeftSubscriptionGoesOn(t *testing.T) {
 	p.want("1")
 }
 
-// A client that ends its durable subscription hears of it once the log has it: a failover can't bring the subscription back then. What ends nothing is answered at
-// once.
+// An unsubscribe is answered only once it is in the log, so that a failover cannot bring the subscription back.
+// Any other detach is answered at once.
 func TestUnsubscribedIsInTheLog(t *testing.T) {
 	for name, c := range map[string]struct {
 		closed, durable, waits bool
@@ -74,12 +75,12 @@ func TestUnsubscribedIsInTheLog(t *testing.T) {
 	}
 }
 
-// [3.3]: a link is ended here before its client has heard that an outcome is applied, and the connection is lost before it hears of that: it is told when it
-// resumes, and what it still had is its.
+// The broker detaches a link before the client learns that its outcome was applied, and then the connection is
+// lost. The resume reports that outcome, and the client keeps its other delivery [3.3].
 func TestResultsOutliveADetach(t *testing.T) {
 	r := newRig(t)
 	r.fill("q", "1", "2")
-	c := r.ours()
+	c := r.resumableSession()
 	c.p.receiver(c.s, "q", 5, second)
 	m := c.p.want("1 2")
 	c.p.deaf = true
@@ -87,18 +88,19 @@ func TestResultsOutliveADetach(t *testing.T) {
 	r.wantDepth("q", "1/1")
 	c.p.amqp.detach(c.p.amqp.names[linkKey{"r", amqp.RoleSender}], *refuse(amqp.ErrCondInternalError, "a test"))
 	r.pump()
-	c.back()
+	c.reconnect()
 	a := receiverAttach("r", "q")
 	second(a)
 	a.Unsettled = []amqp.Unsettled{{Tag: m[0].d.Tag(), State: &amqp.Accepted{}}, {Tag: m[1].d.Tag()}}
 	_, ev := c.p.attach(c.s, a)
 	if u := ev.Attach.Unsettled; len(u) != 2 || !amqp.IsOutcome(u[0].State) || u[1].State != nil {
-		t.Fatalf("the answer knows %v", u)
+		t.Fatalf("the unsettled map is %v", u)
 	}
 }
 
-// C9 [1.6]: a link with numbers is ended here, and its connection is lost before its client reads that. Attached again it knows what was stored, so that a
-// resend isn't stored twice. Where the client has answered, its numbers are forgotten.
+// The broker detaches a numbered link, and the connection is lost before the client notices. The reattached
+// link still knows which sends were stored, so a resend is not stored twice. If the client has answered the
+// detach, the numbers are forgotten (C9, [1.6]).
 func TestNumbersOutliveADetach(t *testing.T) {
 	for name, c := range map[string]struct {
 		fault, hears bool
@@ -106,12 +108,12 @@ func TestNumbersOutliveADetach(t *testing.T) {
 	}{"not heard of": {known: 1}, "a fault, not heard of": {fault: true, known: 1}, "heard of": {hears: true}} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t)
-			x := r.ours()
+			x := r.resumableSession()
 			out := x.p.sender(x.s, "q", numbered, named("s"))
 			x.p.deaf = true
 			x.p.send(out, engine.Transfer{Tag: number(1), Payload: [][]byte{text("1")}})
 			r.wantDepth("q", "1/0")
-			if c.fault { // without a delivery-id
+			if c.fault { // a transfer without a delivery-id
 				x.p.up = amqp.AppendTransfer(x.p.up, x.s.Channel(), &amqp.Transfer{DeliveryTag: number(2)}, text("2"))
 			} else {
 				x.p.amqp.detach(x.p.amqp.names[linkKey{"s", amqp.RoleReceiver}], *refuse(amqp.ErrCondInternalError, "a test"))
@@ -123,13 +125,13 @@ func TestNumbersOutliveADetach(t *testing.T) {
 				_ = out.Detach(true, nil)
 				r.pump()
 			}
-			x.back()
+			x.reconnect()
 			a := senderAttach("s", "q")
 			numbered(a)
 			a.Unsettled = []amqp.Unsettled{{Tag: number(1)}}
 			_, ev := x.p.attach(x.s, a)
 			if m := ev.Attach.Unsettled; len(m) != c.known || c.known == 1 && !amqp.IsOutcome(m[0].State) {
-				t.Fatalf("the answer knows %v", m)
+				t.Fatalf("the unsettled map is %v", m)
 			}
 		})
 	}

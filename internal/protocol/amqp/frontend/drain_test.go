@@ -10,7 +10,8 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// sendColours sends n messages to q of which the last one is red, each with pad bytes of a property for a selector to read.
+// sendColours sends n messages, of which only the last is red. Each has a property of pad bytes for a selector
+// to scan.
 func (p *pair) sendColours(out *engine.Link, n, pad int) {
 	head := func(colour string) []byte {
 		return message.AppendApplicationProperties(nil,
@@ -37,7 +38,9 @@ func only(colour string) func(*amqp.Attach) {
 	}
 }
 
-// Checklist 42, 32 and [4.6]: a drain is over when a selector has looked at all that was there, though that takes several entries.
+// A drain ends only when the selector has examined every message, even if that takes several log entries [4.6].
+//
+// Rows 42, 32.
 func TestDrainBehindSelector(t *testing.T) {
 	r := newRig(t)
 	p := r.open("filler")
@@ -52,7 +55,8 @@ func TestDrainBehindSelector(t *testing.T) {
 	}
 	c.find(engine.Drained)
 
-	// The allowance is known to be applied by now, so that the next drain needs a barrier alone. That comes when the others have looked, and used the entry up.
+	// The replicated credit is applied by now, so the next drain needs only a barrier. It arrives after the
+	// other selectors have used up the entry's budget.
 	for range 10 {
 		c.receiver(l.Session(), "q", 1, only("green"))
 	}
@@ -65,6 +69,6 @@ func TestDrainBehindSelector(t *testing.T) {
 	c.want("99")
 	c.find(engine.Drained)
 	if l.Credit() != 0 {
-		t.Fatal("credit left behind a drain")
+		t.Fatal("credit left after a drain")
 	}
 }

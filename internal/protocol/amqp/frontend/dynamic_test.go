@@ -10,7 +10,7 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// dynamicSource is the attach of a receiver that makes its queue; change may be nil.
+// dynamicSource returns the Attach of a receiver that creates a temporary queue. change may be nil.
 func dynamicSource(change func(*amqp.Source)) *amqp.Attach {
 	a := receiverAttach("temporary", "")
 	a.Source = &amqp.Source{Dynamic: true}
@@ -20,7 +20,7 @@ func dynamicSource(change func(*amqp.Source)) *amqp.Attach {
 	return a
 }
 
-// dynamicTarget is that of a sender; as Qpid JMS asks for it if change is nil.
+// dynamicTarget is like dynamicSource for a sender. If change is nil, it matches what Qpid JMS sends.
 func dynamicTarget(change func(*amqp.Target)) *amqp.Attach {
 	a := senderAttach("creator", "")
 	a.Target = &amqp.Target{
@@ -37,7 +37,7 @@ func lifetime(p amqp.LifetimePolicy) message.Map {
 	return message.Map{{Key: amqp.PropLifetimePolicy, Value: p}}
 }
 
-// wantLifetime wants the properties of a terminus to say a policy alone.
+// wantLifetime checks that the node properties consist of the given lifetime policy.
 func wantLifetime(t *testing.T, m message.Map, want amqp.LifetimePolicy) {
 	t.Helper()
 	if p, ok := amqp.LifetimePolicyOf(m); !ok || p != want || len(m) != 1 {
@@ -45,7 +45,10 @@ func wantLifetime(t *testing.T, m message.Map, want amqp.LifetimePolicy) {
 	}
 }
 
-// Checklist 37: the answer says what holds; the queue goes with its link, closed or not, and with its session.
+// The answer describes the real terminus. The queue is deleted when its link is detached or closed, or its
+// session ends.
+//
+// Rows 37.
 func TestDynamicTermini(t *testing.T) {
 	r := newRig(t)
 	p, other := r.open("owner"), r.open("other")
@@ -73,7 +76,7 @@ func TestDynamicTermini(t *testing.T) {
 		}
 		other.wantDetached(to, amqp.ErrCondResourceDeleted)
 		if p.fe.Usage().Consumers != 0 {
-			t.Fatal("the link stays behind")
+			t.Fatal("the gateway still has the link")
 		}
 	}
 	l, ev := p.attach(s, dynamicTarget(nil))
@@ -94,7 +97,7 @@ func TestDynamicTermini(t *testing.T) {
 	}
 }
 
-// A temporary topic is made by a capability, at either end; its consumers each get what anybody sends.
+// A capability on either kind of terminus creates a temporary topic. Each of its consumers gets every message.
 func TestDynamicTopic(t *testing.T) {
 	r := newRig(t)
 	p, other := r.open("owner"), r.open("other")
@@ -141,7 +144,10 @@ func TestDynamicTopic(t *testing.T) {
 	}
 }
 
-// Checklist 38: other connections don't receive; anybody sends, by a link or the anonymous relay, and a name that is no more makes no queue.
+// Other connections may send to a temporary queue, over a link or the anonymous relay, but may not receive from
+// it. Sending to a deleted one does not recreate it.
+//
+// Rows 38.
 func TestTemporaryQueueOfAnother(t *testing.T) {
 	r := newRig(t)
 	p, other := r.open("owner"), r.open("other")
@@ -180,8 +186,9 @@ func TestTemporaryQueueOfAnother(t *testing.T) {
 	}
 }
 
-// Who may make no queues makes no temporary ones either; who may receive from none receives from his own.
-func TestRightsOfTemporaryQueues(t *testing.T) {
+// Creating a temporary queue needs the permission to create queues. Its owner may receive from it without the
+// permission to consume.
+func TestPermissionsOfTemporaryQueues(t *testing.T) {
 	rights := map[command.Right]bool{command.RightSend: true}
 	r := newRig(t, settings{Authorize: func(_ string, right command.Right, _ string) bool { return rights[right] }})
 	p := r.open("a")

@@ -12,7 +12,7 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// C8: a message of which a part was written may have been seen; the connection's end doesn't call it unwritten.
+// A partly written message may have been seen, so it does not count as unwritten when the connection ends (C8).
 func TestPartlyWrittenIsWritten(t *testing.T) {
 	r := newRig(t)
 	r.fill("big", strings.Repeat("x", 3<<20))
@@ -20,7 +20,7 @@ func TestPartlyWrittenIsWritten(t *testing.T) {
 	s := c.begin()
 	c.receiver(s, "big", 0)
 	c.deaf = true
-	c.flow(s, 0, 1, credit(1)) // one frame of several
+	c.flow(s, 0, 1, credit(1)) // lets only the first of several frames through
 	r.wantDepth("big", "1/1")
 	c.lose(command.EndReset)
 	r.wantDepth("big", "1/0")
@@ -31,14 +31,15 @@ func TestPartlyWrittenIsWritten(t *testing.T) {
 	}
 }
 
-// C8: a resumed delivery that this home had no time to name again was seen on the connection before.
+// A delivery that the client resumes was written on an earlier connection, even if this node has not yet sent
+// the resuming transfer (C8).
 func TestResumedIsNeverUnwritten(t *testing.T) {
 	r := newRig(t)
 	r.fill("q", "1")
-	c := r.ours()
+	c := r.resumableSession()
 	c.p.receiver(c.s, "q", 1, second)
 	m := c.p.want("1")[0]
-	c.back()
+	c.reconnect()
 	r.log.lease = 0
 	a := receiverAttach("r", "q")
 	second(a)
@@ -56,7 +57,8 @@ func TestResumedIsNeverUnwritten(t *testing.T) {
 	r.wantDepth("q", "1/0")
 }
 
-// C6: a client that fell silent has its full grace; one whose side broke the connection or the protocol has less.
+// The log records why a connection ended, exactly once. A silent client gets the full grace period, and one
+// that broke the connection or the protocol gets less (C6).
 func TestCauseOfTheEnd(t *testing.T) {
 	for want, end := range map[command.EndCause]func(r *rig, p *pair){
 		command.EndSilent: func(r *rig, p *pair) {
@@ -80,7 +82,7 @@ func TestCauseOfTheEnd(t *testing.T) {
 		p := r.open("c")
 		r.log.held = true
 		end(r, p)
-		p.fe.Lost(command.EndReset, r.now) // the socket goes next: no second end
+		p.fe.Lost(command.EndReset, r.now) // closing the socket must not end it a second time
 		var ends []command.EndCause
 		for _, body := range r.log.queue {
 			var d command.Decoder
@@ -97,7 +99,7 @@ func TestCauseOfTheEnd(t *testing.T) {
 	}
 }
 
-// amqp-extensions.md: a reply-to is checked as the asker's own send.
+// A request's reply-to is checked as if the requester were sending to it (amqp-extensions.md).
 func TestReplyToIsTheAskersSend(t *testing.T) {
 	r := newRig(t, settings{Authorize: func(_ string, right command.Right, address string) bool {
 		return address != "secret" || right != command.RightSend
@@ -113,7 +115,7 @@ func TestReplyToIsTheAskersSend(t *testing.T) {
 	r.wantDepth("secret", "none")
 }
 
-// T20: what is done in a transaction keeps it from being idle.
+// Every operation in a transaction restarts its idle time-out (T20).
 func TestWorkKeepsATransaction(t *testing.T) {
 	r := newRig(t, settings{Dev: true, TxIdle: 2 * time.Second})
 	p, s := r.fill("q", "1", "2", "3")
@@ -133,13 +135,14 @@ func TestWorkKeepsATransaction(t *testing.T) {
 	r.wantDepth("q", "0/0")
 }
 
-// What a connection's transactions hold together is bounded as well.
+// The total size of a connection's transactions is limited too.
 func TestMemoryOfAllTransactions(t *testing.T) {
 	r := newRig(t)
 	p := r.open("c")
 	s := p.begin()
 	k, l := p.coordinator(s), p.sender(s, "q")
-	half := message.AppendData(nil, make([]byte, command.MaxTxBytes/2-9)) // 1 byte less than half, with its section
+	// with its section header, 1 byte less than half
+	half := message.AppendData(nil, make([]byte, command.MaxTxBytes/2-9))
 	for range 4 {
 		p.send(l, engine.Transfer{Payload: [][]byte{half}, State: inTx(k.declare(), nil)})
 		r.pump()

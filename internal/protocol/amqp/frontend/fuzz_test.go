@@ -10,7 +10,7 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// frames are what a client would send behind its Open, to begin fuzzing from.
+// seedFrames returns frames that a client might send after its Open, as a seed corpus.
 func seedFrames() [][]byte {
 	begin := amqp.NewBegin()
 	begin.IncomingWindow, begin.OutgoingWindow = 100, 100
@@ -41,10 +41,10 @@ func seedFrames() [][]byte {
 	session = append(session, credit...)
 	work := append([]byte{}, session...)
 	work = append(work, transfer(0, 0, nil, text("x"))...)
-	work = append(work, transfer(2, 1, nil, notes(nil, &amqp.Declare{}))...)
+	work = append(work, transfer(2, 1, nil, controlMessage(nil, &amqp.Declare{}))...)
 	work = append(work, transfer(0, 2, inTx(id, nil), text("y"))...)
 	work = append(work, frame(&amqp.Disposition{Role: amqp.RoleReceiver, First: 0, Settled: true, State: inTx(id, &amqp.Accepted{})}, nil)...)
-	work = append(work, transfer(2, 3, nil, notes(nil, &amqp.Discharge{TxnID: id}))...)
+	work = append(work, transfer(2, 3, nil, controlMessage(nil, &amqp.Discharge{TxnID: id}))...)
 	request := message.AppendProperties(nil, &message.Properties{To: gateway.AddressOutcome, ReplyTo: "q"})
 	work = append(work, transfer(3, 4, nil, append(request, text("z")...))...)
 	end := append([]byte{}, work...)
@@ -58,8 +58,8 @@ func seedFrames() [][]byte {
 	}
 }
 
-// FuzzServerConn: whatever a client sends behind its Open, nothing panics, neither here nor in the state; a connection that
-// was ended for it has said Close, and is gone from the log.
+// FuzzServerConn feeds arbitrary bytes after a client's Open. Neither the frontend nor the state machine may
+// panic. A connection that the broker ends must get a Close, and must disappear from the state.
 func FuzzServerConn(f *testing.F) {
 	for _, b := range seedFrames() {
 		f.Add(b, uint8(7))
@@ -68,10 +68,10 @@ func FuzzServerConn(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte, cut uint8) {
 		r := newRig(t)
 		p := r.connect()
-		p.cut = true // no client end: bytes only
+		p.cut = true // bypass the client's engine, and send raw bytes
 		hello := amqp.AppendProtoHeader(nil, amqp.ProtoAMQP)
 		o := amqp.NewOpen("fuzz")
-		ours(1, 1)(o)
+		resumableClient(1, 1)(o)
 		hello = amqp.AppendFrame(hello, 0, o, nil)
 		var pending, out []byte
 		feed := func(b []byte) {
@@ -109,7 +109,7 @@ func FuzzServerConn(f *testing.F) {
 	})
 }
 
-// endsWithClose walks over the frames that a node has written.
+// endsWithClose reports whether the last frame in out is a Close.
 func endsWithClose(out []byte) bool {
 	if len(out) < 8 {
 		return false

@@ -10,7 +10,7 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// operate applies a command as an operator gives it.
+// operate applies an operator's command.
 func (r *rig) operate(c command.Command) {
 	r.t.Helper()
 	r.log.queue = append(r.log.queue, command.Append(nil, c))
@@ -23,7 +23,7 @@ func (r *rig) holdAt(pattern string, limit command.PolicyValue) {
 	r.operate(&command.PolicyPut{Request: 1, Pattern: pattern, Values: []command.PolicyValue{limit, hold}})
 }
 
-// addressedTo is a message for the anonymous relay.
+// addressedTo returns a message for the anonymous relay.
 func addressedTo(address, body string) []byte {
 	return message.AppendAMQPValue(message.AppendProperties(nil, &message.Properties{To: address}), body)
 }

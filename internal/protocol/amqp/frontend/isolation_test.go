@@ -37,7 +37,7 @@ type intruder struct {
 func (x *intruder) Connect(w *gatewaytest.Wire) error {
 	next, err := x.Reconnect(w)
 	if x.receivers = nil; err != nil {
-		x.sessionID = nil // it may have ended
+		x.sessionID = nil // the session may have ended
 		return err
 	}
 	x.suiteClient = next.(*suiteClient)
@@ -85,7 +85,7 @@ func (x *intruder) source() string {
 func (x *intruder) send() error {
 	address := x.address()
 	if x.u.IntN(2) == 0 {
-		delete(x.senders, address) // it attaches again
+		delete(x.senders, address) // the send attaches a new link
 	}
 	return x.Send(address, x.u.Text(address))
 }
@@ -171,11 +171,12 @@ func (x *intruder) transact(finish func() error) error {
 		x.tx = nil
 		return err
 	}
-	_ = gatewaytest.Pick(x.u, x.send, x.relay, x.receive)() // a refusal is part of the game
+	_ = gatewaytest.Pick(x.u, x.send, x.relay, x.receive)() // a refusal is expected
 	return finish()
 }
 
-// question sends a request with some keys and values. The reply goes to a new temporary queue, or to any address.
+// question sends a request with the given keys and values. The reply goes to a new temporary queue, or to any
+// address.
 func (x *intruder) question(address string, fields ...any) (message.Map, error) {
 	l, err := x.createTemporary()
 	if err != nil {

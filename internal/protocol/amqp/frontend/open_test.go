@@ -12,7 +12,9 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// Checklist 9, 10: what Open offers is real, and names the other nodes.
+// Open offers only the supported capabilities, and lists the other nodes.
+//
+// Rows 9, 10.
 func TestOpenOffers(t *testing.T) {
 	r := newRig(t, settings{Dev: true, Servers: func(secure bool) []Server {
 		if secure {
@@ -44,11 +46,14 @@ func TestOpenOffers(t *testing.T) {
 	}
 }
 
-// Checklist 8, [1.4]: what is pipelined behind Open is held until ConnOpen is applied, then answered in order.
+// Frames that are pipelined after the Open wait until ConnOpen is applied, and are then answered in order
+// [1.4].
+//
+// Rows 8.
 func TestPipelinedBehindOpen(t *testing.T) {
 	r := newRig(t)
 	p := r.connect()
-	// By hand, since our engine waits for what it needs: header, open, begin, attach, flow.
+	// Build the header, Open, Begin, Attach and Flow by hand, because our engine would not pipeline them all.
 	b := amqp.AppendProtoHeader(nil, amqp.ProtoAMQP)
 	b = amqp.AppendFrame(b, 0, amqp.NewOpen("proton"), nil)
 	begin := amqp.NewBegin()
@@ -59,7 +64,7 @@ func TestPipelinedBehindOpen(t *testing.T) {
 		IncomingWindow: 100, OutgoingWindow: 100, Handle: message.Some(uint32(0)), LinkCredit: message.Some(uint32(5)),
 	})
 	r.log.held = true
-	p.cut = true // its client end stays out of it
+	p.cut = true // bypass the client's engine
 	n := p.fe.Input(b, r.now)
 	p.fe.Flush(r.now)
 	if n == len(b) || !p.fe.Held() {
@@ -93,7 +98,8 @@ func TestPipelinedBehindOpen(t *testing.T) {
 	}
 }
 
-// ConnOpen that isn't applied within 5 s: Open{connection-establishment-failed}, Close(forced), and nothing stays behind.
+// If ConnOpen is not applied within 5 s, the client gets an Open with connection-establishment-failed and a
+// forced Close. No connection remains in the state.
 func TestOpenTimeout(t *testing.T) {
 	r := newRig(t)
 	p := r.connect()
@@ -114,8 +120,10 @@ func TestOpenTimeout(t *testing.T) {
 	}
 }
 
-// [1.5], checklist 11, 12: a clash of sole connections refuses the newcomer and has the old one probed; once that is gone the
-// newcomer gets in.
+// A second sole connection is refused, and the first one is probed. Once that is gone, a new one is admitted
+// [1.5].
+//
+// Rows 11, 12.
 func TestSoleConnection(t *testing.T) {
 	sole := func(o *amqp.Open) { o.DesiredCapabilities = []message.Symbol{amqp.CapSoleConnection} }
 	r := newRig(t)
@@ -146,29 +154,29 @@ func TestSoleConnection(t *testing.T) {
 	}
 	old.lose(command.EndSilent)
 	r.open("a", sole)
-	r.open("a") // without the wish they coexist
+	r.open("a") // connections that do not ask to be the only one can coexist
 	r.open("b", sole)
 }
 
-// [1.4]: a later attempt of the same client process ends its former connection; a former attempt is refused.
-func TestTakeOver(t *testing.T) {
+// A later attempt of the same client process ends its previous connection. An earlier attempt is refused [1.4].
+func TestLaterAttemptEndsThePreviousConnection(t *testing.T) {
 	r := newRig(t)
-	p := r.open("a", ours(1, 1))
-	q := r.open("a", ours(1, 3))
+	p := r.open("a", resumableClient(1, 1))
+	q := r.open("a", resumableClient(1, 3))
 	if ev := p.find(engine.Closed); ev.Err == nil || ev.Err.AMQP.Condition != amqp.ErrCondConnectionForced {
 		t.Fatalf("%v", ev.Err)
 	}
 	late := r.connect()
 	o := amqp.NewOpen("a")
-	ours(1, 2)(o)
+	resumableClient(1, 2)(o)
 	_ = late.cl.Open(*o)
 	late.find(engine.Closed)
 	q.begin()
-	r.open("a", ours(2, 1)) // another process coexists
+	r.open("a", resumableClient(2, 1)) // another process coexists
 	q.none(engine.Closed)
 }
 
-// C12: the end of the epoch closes connections, never links.
+// The end of the node's epoch closes whole connections, never single links (C12).
 func TestC12EndOfEpoch(t *testing.T) {
 	r := newRig(t)
 	p := r.open("a")
@@ -179,19 +187,21 @@ func TestC12EndOfEpoch(t *testing.T) {
 	}
 	q := r.open("b")
 	r.log.down = true
-	q.sender2("q")
+	q.attachSenderAsync("q")
 	if ev := q.find(engine.Closed); ev.Err == nil || ev.Err.AMQP.Condition != amqp.ErrCondConnectionForced {
 		t.Fatalf("%v", ev.Err)
 	}
 }
 
-// sender2 attaches without waiting for the answer.
-func (p *pair) sender2(address string) {
+// attachSenderAsync attaches a sender on a new session, without waiting for the answer.
+func (p *pair) attachSenderAsync(address string) {
 	s := p.begin()
 	_, _ = s.Attach(*senderAttach("x", address))
 }
 
-// Checklist 15: silence of the client ends the connection, as silence.
+// A silent client's connection is closed, and removed from the state.
+//
+// Rows 15.
 func TestIdleTimeout(t *testing.T) {
 	r := newRig(t)
 	p := r.open("a")
@@ -208,7 +218,8 @@ func TestIdleTimeout(t *testing.T) {
 	}
 }
 
-// Design, silence pings: our client hears from us every 500 ms while an answer is due, under the lease only.
+// A resumable client gets a heartbeat every 500 ms while a reply is due, but only while the node has its lease
+// and is not lagging.
 func TestSilencePings(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
@@ -217,10 +228,10 @@ func TestSilencePings(t *testing.T) {
 		lag    time.Duration
 		frames int
 	}{
-		{"ours", ours(1, 1), time.Second, 0, 3},
+		{"ours", resumableClient(1, 1), time.Second, 0, 3},
 		{"not ours", func(*amqp.Open) {}, time.Second, 0, 0},
-		{"no lease", ours(1, 1), 0, 0, 0},
-		{"lag", ours(1, 1), time.Second, 2500 * time.Millisecond, 0},
+		{"no lease", resumableClient(1, 1), 0, 0, 0},
+		{"lag", resumableClient(1, 1), time.Second, 2500 * time.Millisecond, 0},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			r := newRig(t)
@@ -243,9 +254,9 @@ func TestSilencePings(t *testing.T) {
 	}
 }
 
-// Access: one question for every action, and the answer is no by default.
+// Every action checks a permission, and is denied by default.
 //
-// Rows 26 and 27.
+// Rows 26, 27.
 func TestAccess(t *testing.T) {
 	asked := map[command.Right]string{}
 	yes := map[command.Right]bool{}
@@ -283,7 +294,7 @@ func TestAccess(t *testing.T) {
 			t.Errorf("%s: refused with %q", tc.name, c)
 		}
 		if asked[tc.right] == "" {
-			t.Errorf("%s: nobody asked for the right to %s", tc.name, tc.right)
+			t.Errorf("%s: the permission to %s was not checked", tc.name, tc.right)
 		}
 	}
 	may := func(dev bool, principal string) bool {
@@ -293,7 +304,7 @@ func TestAccess(t *testing.T) {
 		return refusal == nil
 	}
 	if !may(true, gateway.Anonymous) || may(true, "bob") || may(false, gateway.Anonymous) {
-		t.Error("--dev lets ANONYMOUS in, and nobody else")
+		t.Error("--dev must admit ANONYMOUS and no other user")
 	}
 }
 
@@ -304,7 +315,7 @@ func condition(d *engine.Delivery) message.Symbol {
 	return ""
 }
 
-// refusal attaches and gives the condition with which that is refused: "" if it isn't.
+// refusal attaches a link, and returns the condition with which it is refused, or "".
 func (p *pair) refusal(a *amqp.Attach) message.Symbol {
 	p.r.t.Helper()
 	_, ev := p.attach(p.begin(), a)
@@ -318,7 +329,9 @@ func (p *pair) refusal(a *amqp.Attach) message.Symbol {
 	return ev.Err.AMQP.Condition
 }
 
-// Checklist 15: a client that announces a short idle-time-out hears from us in time, from the first moment on.
+// A client with a short idle-time-out gets its heartbeats in time, from the start.
+//
+// Rows 15.
 func TestHeartbeats(t *testing.T) {
 	r := newRig(t)
 	p := r.open("a", func(o *amqp.Open) { o.IdleTimeout = message.Some(uint32(2000)) })
@@ -326,7 +339,7 @@ func TestHeartbeats(t *testing.T) {
 	if wake := p.fe.Wake(); wake.After(r.now.Add(time.Second)) {
 		t.Fatalf("the first tick is due in %v", wake.Sub(r.now))
 	}
-	for range 40 { // tick only when asked for
+	for range 40 { // tick only when the endpoint asks for it
 		r.now = r.now.Add(100 * time.Millisecond)
 		if !p.fe.Wake().After(r.now) {
 			p.fe.Tick(r.now)
@@ -338,23 +351,23 @@ func TestHeartbeats(t *testing.T) {
 	}
 }
 
-// A large message that takes its time is no reason to leave this node: the client hears from us while it arrives.
+// The client gets heartbeats while its large message is arriving, so that it does not fail over.
 func TestPingsWhileAMessageArrives(t *testing.T) {
 	for _, whole := range []bool{true, false} {
 		r := newRig(t)
-		p := r.open("a", ours(1, 1))
+		p := r.open("a", resumableClient(1, 1))
 		s := p.begin()
 		p.sender(s, "q")
 		part := amqp.AppendTransfer(nil, s.Channel(), &amqp.Transfer{
 			Handle: 0, DeliveryID: message.Some(uint32(0)), DeliveryTag: []byte("p"), More: true,
 		}, text("part"))
 		if !whole {
-			part = part[:len(part)-3] // not even a frame
+			part = part[:len(part)-3] // an incomplete frame
 		}
 		if n := p.fe.Input(part, r.now); (n == len(part)) != whole {
 			t.Fatalf("%d of %d bytes consumed", n, len(part))
 		}
-		p.cut = true // the client end isn't in it
+		p.cut = true // bypass the client's engine
 		frames := 0
 		for range 16 {
 			r.now = r.now.Add(100 * time.Millisecond)

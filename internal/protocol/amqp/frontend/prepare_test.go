@@ -9,16 +9,16 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// C15 for a client that knows nothing of sessions and tokens.
+// A client can prepare a transaction without resumable sessions or tokens (C15).
 func TestC15AnyClientPrepares(t *testing.T) {
 	r := newRig(t)
-	a := r.asker("app")
+	a := r.requester("app")
 	a.to = a.p.sender(a.s, gateway.AddressPrepared)
 	k, out := a.p.coordinator(a.s), a.p.sender(a.s, "out")
 	id := k.declare()
 	a.p.sendIn(id, out, "x")
-	long := k.say(notes(nil, &amqp.Prepare{TxnID: id, XID: []byte(strings.Repeat("x", 257))}))
-	good := k.say(notes(nil, &amqp.Prepare{TxnID: id, XID: []byte("x1")}))
+	long := k.send(controlMessage(nil, &amqp.Prepare{TxnID: id, XID: []byte(strings.Repeat("x", 257))}))
+	good := k.send(controlMessage(nil, &amqp.Prepare{TxnID: id, XID: []byte("x1")}))
 	r.pump()
 	wantRejected(t, long, amqp.ErrCondInvalidField)
 	wantState[*amqp.Accepted](t, good, true)

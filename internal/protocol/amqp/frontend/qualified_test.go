@@ -8,7 +8,7 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// durableAs makes a receiver's source a durable subscription of a topic, named as its link.
+// durableAs makes a receiver ask for a durable subscription with the given name.
 func durableAs(name string) func(*amqp.Attach) {
 	return func(a *amqp.Attach) {
 		a.Name = name
@@ -17,7 +17,8 @@ func durableAs(name string) func(*amqp.Attach) {
 	}
 }
 
-// A subscription is read as topic::subscription, whatever kind the client says it is, and survives being closed so; a queue is queue::queue too.
+// A subscription can be read as topic::subscription, whether the client calls that a queue or a topic. Closing
+// such a link does not delete it. queue::queue names a queue.
 func TestQualifiedAddresses(t *testing.T) {
 	r := newRig(t)
 	p := r.open("app")

@@ -12,7 +12,7 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// fill stores messages and gives a connection with a session to receive them on.
+// fill stores messages in a queue, and returns a new connection and session to receive them on.
 func (r *rig) fill(queue string, texts ...string) (*pair, *engine.Session) {
 	r.t.Helper()
 	p := r.open("filler")
@@ -21,7 +21,9 @@ func (r *rig) fill(queue string, texts ...string) (*pair, *engine.Session) {
 	return c, c.begin()
 }
 
-// Checklist 66, 67, 70: each outcome does what it says, and counts as C8 says.
+// Each outcome has its specified effect on the message and its delivery-count (C8).
+//
+// Rows 66, 67, 70.
 func TestOutcomes(t *testing.T) {
 	modified := &amqp.Modified{DeliveryFailed: true, MessageAnnotations: message.Map{
 		{Key: message.Symbol("x-opt-a"), Value: "b"},
@@ -37,8 +39,9 @@ func TestOutcomes(t *testing.T) {
 		{"released", &amqp.Released{}, "1/0", "none", 0, true, true},
 		{"rejected", &amqp.Rejected{Error: &amqp.Error{Condition: "x:y", Description: "why"}}, "0/0", "1/0", 0, false, false},
 		{"modified failed", modified, "1/0", "none", 1, false, true},
-		{"modified here", &amqp.Modified{UndeliverableHere: true}, "1/0", "none", 0, false, true}, // for another link
-		// released, where the source names none
+		// it goes to another link
+		{"modified here", &amqp.Modified{UndeliverableHere: true}, "1/0", "none", 0, false, true},
+		// the default outcome is released if the source names none
 		{"default", nil, "1/0", "none", 0, true, true},
 	} {
 		for _, settled := range []bool{true, false} {
@@ -64,7 +67,7 @@ func TestOutcomes(t *testing.T) {
 				other := r.open("other")
 				other.receiver(other.begin(), "q", 1)
 				g := other.want("m")[0]
-				// Whether what was released counts as seen is the state's business.
+				// The state machine decides whether a released message counts as seen.
 				if g.head.DeliveryCount != tc.count || g.head.FirstAcquirer && !tc.first {
 					t.Fatalf("header %+v, want count %d first %v", g.head, tc.count, tc.first)
 				}
@@ -80,7 +83,9 @@ func TestOutcomes(t *testing.T) {
 	}
 }
 
-// Checklist 70: a settlement without a state means the source's default outcome.
+// A settlement without a state applies the source's default outcome.
+//
+// Rows 70.
 func TestDefaultOutcomeOfTheSource(t *testing.T) {
 	r := newRig(t)
 	c, s := r.fill("q", "m")
@@ -93,7 +98,9 @@ func TestDefaultOutcomeOfTheSource(t *testing.T) {
 	}
 }
 
-// Checklist 65: one disposition for a range is one command; ids that are settled are ignored.
+// One disposition settles a range of deliveries, and skips those that are already settled.
+//
+// Rows 65.
 func TestBatchDisposition(t *testing.T) {
 	r := newRig(t)
 	c, s := r.fill("q", "1", "2", "3", "4")
@@ -108,7 +115,9 @@ func TestBatchDisposition(t *testing.T) {
 	}
 }
 
-// Checklist 68: the receiver settles second, and may say accepted and settled in two dispositions before our answer.
+// A receiver that settles second may send its outcome and then settle, both before our answer.
+//
+// Rows 68.
 func TestReceiverSettlesSecond(t *testing.T) {
 	r := newRig(t)
 	c, s := r.fill("q", "1", "2")
@@ -127,7 +136,9 @@ func TestReceiverSettlesSecond(t *testing.T) {
 	wantState[*amqp.Accepted](t, all[0].d, true)
 }
 
-// Checklist 69: after Detach without closed a disposition still counts, after Detach with closed it doesn't.
+// A disposition still applies after a Detach, unless that closed the link.
+//
+// Rows 69.
 func TestDispositionAfterDetach(t *testing.T) {
 	for _, closed := range []bool{false, true} {
 		r := newRig(t)
@@ -149,7 +160,7 @@ func TestDispositionAfterDetach(t *testing.T) {
 			continue
 		}
 		r.wantDepth("q", "1/1")
-		// The session's end returns the rest, with the count left (checklist 24).
+		// The end of the session returns the rest, without raising the delivery-count.
 		if err := s.End(nil); err != nil {
 			t.Fatal(err)
 		}
@@ -162,7 +173,10 @@ func TestDispositionAfterDetach(t *testing.T) {
 	}
 }
 
-// C8, checklist 24 and 50: how a connection ends decides what counts; what was not written goes back untouched.
+// How a connection ends determines whether its deliveries count as failed. Unwritten ones return untouched
+// (C8).
+//
+// Rows 24, 50.
 func TestConnectionEndCounts(t *testing.T) {
 	for _, tc := range []struct {
 		name  string
@@ -180,7 +194,7 @@ func TestConnectionEndCounts(t *testing.T) {
 			c.stuck = true
 			r.pump()
 			c.stuck = false
-			r.log.lease = 0 // handed out, but not to be written now
+			r.log.lease = 0 // without a lease, the node writes no deliveries
 			r.pump()
 			r.log.lease = time.Second
 			c.want("1 2 3")
@@ -206,8 +220,10 @@ func TestConnectionEndCounts(t *testing.T) {
 	}
 }
 
-// Checklist 41 and 44: never beyond the credit; credit taken back stops deliveries, and what was handed out for it goes back
-// after a second [3.4].
+// Deliveries never exceed the credit. Withdrawing credit stops them, and messages already dispatched for it
+// return after a second [3.4].
+//
+// Rows 41, 44.
 func TestCredit(t *testing.T) {
 	r := newRig(t)
 	c, s := r.fill("q", "1", "2", "3", "4", "5")
@@ -234,7 +250,9 @@ func TestCredit(t *testing.T) {
 	c.want("")
 }
 
-// Checklist 42, 43, 45 and [4.6]: every drain is answered, with what there is, and never too early.
+// Every drain is answered, after all available messages and never earlier [4.6].
+//
+// Rows 42, 43, 45.
 func TestDrain(t *testing.T) {
 	t.Run("empty", func(t *testing.T) {
 		r := newRig(t)
@@ -242,14 +260,14 @@ func TestDrain(t *testing.T) {
 		l := c.receiver(c.begin(), "q", 0)
 		_ = l.SetCredit(5, true)
 		c.find(engine.Drained)
-		_ = l.SetCredit(5, true) // the allowance is known to be applied by now: a barrier is enough
+		_ = l.SetCredit(5, true) // the replicated credit is applied by now, so a barrier is enough
 		bodies := r.log.bodies
 		c.find(engine.Drained)
 		if r.log.bodies != bodies {
 			t.Fatal("the second drain went through the log")
 		}
 	})
-	t.Run("behind what was sent settled", func(t *testing.T) {
+	t.Run("after a settled send", func(t *testing.T) {
 		r := newRig(t)
 		c, s := r.fill("q")
 		l := c.receiver(s, "q", 0)
@@ -259,7 +277,7 @@ func TestDrain(t *testing.T) {
 		r.log.held = true
 		c.send(out, engine.Transfer{Payload: [][]byte{text("1")}, Settled: true})
 		_ = l.SetCredit(5, true)
-		r.reads() // this replica answers barriers and gets no entry
+		r.reads() // the replica answers barriers, but applies no entries
 		r.log.held = false
 		c.want("1")
 	})
@@ -289,14 +307,14 @@ func TestDrain(t *testing.T) {
 		l := c.receiver(s, "q", 0)
 		_ = l.SetCredit(0, true)
 		c.want("")
-		shadow := len(c.shadow)
+		shadow := len(c.output)
 		_ = l.SetCredit(0, true)
 		r.pump()
-		if len(c.shadow) == shadow {
+		if len(c.output) == shadow {
 			t.Fatal("a drain without credit got no answer")
 		}
 	})
-	t.Run("more than an allowance", func(t *testing.T) {
+	t.Run("more than the replicated credit", func(t *testing.T) {
 		r := newRig(t)
 		var many []string
 		for range maxAllowed + 200 {
@@ -310,7 +328,7 @@ func TestDrain(t *testing.T) {
 		}
 		c.find(engine.Drained)
 	})
-	t.Run("nobody is there to confirm", func(t *testing.T) {
+	t.Run("waits for the log", func(t *testing.T) {
 		r := newRig(t)
 		c := r.open("c")
 		l := c.receiver(c.begin(), "q", 5)
@@ -324,7 +342,9 @@ func TestDrain(t *testing.T) {
 	})
 }
 
-// A message that comes while a drained link has no credit waits unwritten, and reaches the next credit (checklist 45).
+// A message that arrives after a drain waits, and is delivered with the next credit.
+//
+// Rows 45.
 func TestMessageBehindDrain(t *testing.T) {
 	r := newRig(t)
 	c := r.open("c")
@@ -338,7 +358,9 @@ func TestMessageBehindDrain(t *testing.T) {
 	c.want("1")
 }
 
-// Checklist 71: two consumers never have one message.
+// Two consumers never hold the same message.
+//
+// Rows 71.
 func TestCompetingConsumers(t *testing.T) {
 	r := newRig(t)
 	c, s := r.fill("q", "1", "2", "3", "4")
@@ -349,7 +371,8 @@ func TestCompetingConsumers(t *testing.T) {
 	c.want("")
 }
 
-// C13 and [3.6]: on a pre-settled link a message leaves when it is reported written; unwritten ones go back.
+// On a pre-settled link, a message leaves the queue once it is reported as written. Unwritten ones return (C13,
+// [3.6]).
 func TestPresettledLink(t *testing.T) {
 	r := newRig(t)
 	c, s := r.fill("q", "1", "2")
@@ -366,7 +389,7 @@ func TestPresettledLink(t *testing.T) {
 	r.wantDepth("q", "1/0")
 }
 
-// [3.8]: without the lease nothing is written, and nothing is lost by it.
+// Without its lease the node writes no deliveries, and loses none [3.8].
 func TestLease(t *testing.T) {
 	r := newRig(t)
 	c, s := r.fill("q", "1")
@@ -384,8 +407,8 @@ func TestLease(t *testing.T) {
 	}
 }
 
-// [3.8]: with the end of the node's epoch no connection writes a hand-out any more, even if it hasn't been told yet and the
-// node has a lease again: it may have stood still, and others have what it had.
+// After the node's epoch has ended, a connection writes no more deliveries, even if it has not been closed yet
+// and the node has a new lease. The node may have been paused while its messages went to others [3.8].
 func TestLeaseOfAnEndedEpoch(t *testing.T) {
 	r := newRig(t)
 	c, s := r.fill("q", "1")
@@ -399,7 +422,8 @@ func TestLeaseOfAnEndedEpoch(t *testing.T) {
 	r.wantDepth("q", "1/1")
 }
 
-// [3.4]: a socket that takes nothing for 2 s loses its allowance to others.
+// A consumer whose socket is blocked for 2 s loses its replicated credit, so that others get the messages
+// [3.4].
 func TestStuckWrite(t *testing.T) {
 	r := newRig(t)
 	c := r.open("c")
@@ -422,7 +446,7 @@ func TestStuckWrite(t *testing.T) {
 	}
 }
 
-// [3.5]: a home that lags gives back what it hoards, and in the end its connections.
+// A lagging node withdraws its consumers' credit, and eventually closes its connections [3.5].
 func TestLag(t *testing.T) {
 	r := newRig(t)
 	c := r.open("c")
@@ -440,7 +464,9 @@ func TestLag(t *testing.T) {
 	}
 }
 
-// Checklist 47 to 49: the bare message comes back bit by bit, whatever it is; our header and nothing else is written anew.
+// The bare message is delivered byte for byte, whatever it contains. Only the header is rewritten.
+//
+// Rows 47.
 func TestBareMessage(t *testing.T) {
 	bare := func(id any, body []byte) []byte {
 		m := message.AppendProperties(nil, &message.Properties{MessageID: id, CorrelationID: id, GroupID: "g"})
@@ -478,7 +504,7 @@ func TestBareMessage(t *testing.T) {
 			d := p.send(s, engine.Transfer{Payload: [][]byte{tc.head, tc.rest}})
 			r.pump()
 			wantState[*amqp.Accepted](t, d, true)
-			for range 2 { // from the store, both times
+			for range 2 { // both deliveries read the stored message
 				c := r.open("c")
 				c.receiver(c.begin(), "q", 1)
 				g := c.received()
@@ -504,7 +530,7 @@ func TestBareMessage(t *testing.T) {
 	}
 }
 
-// A link that takes only small messages doesn't get a large one; others do.
+// A message that exceeds a link's max-message-size goes to another link.
 func TestMaxMessageSizeOfReceiver(t *testing.T) {
 	r := newRig(t)
 	c, s := r.fill("q", strings.Repeat("x", 2000), "small")
@@ -518,7 +544,7 @@ func TestMaxMessageSizeOfReceiver(t *testing.T) {
 	}
 }
 
-// [4.8] and queue deletion: the links of a deleted queue end with resource-deleted.
+// The links of a deleted queue are detached with resource-deleted [4.8].
 func TestQueueDeleted(t *testing.T) {
 	r := newRig(t)
 	c, s := r.fill("q", "1")

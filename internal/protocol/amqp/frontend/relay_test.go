@@ -17,7 +17,7 @@ func (p *pair) relayIn(id []byte, l *engine.Link, to string) *engine.Delivery {
 	return d
 }
 
-// wantInTx checks the answer to a transacted send; an empty condition stands for accepted.
+// wantInTx checks the answer to a transacted send. An empty condition means accepted.
 func wantInTx(t *testing.T, d *engine.Delivery, want msgcodec.Symbol) {
 	t.Helper()
 	var got msgcodec.Symbol

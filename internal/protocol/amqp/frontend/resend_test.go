@@ -9,7 +9,7 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// qpidJMS is the Open of Qpid JMS.
+// qpidJMS makes an Open look like that of Qpid JMS.
 func qpidJMS(o *amqp.Open) {
 	o.Properties = message.Map{{Key: amqp.PropProduct, Value: "QpidJMS"}}
 }
@@ -17,14 +17,15 @@ func qpidJMS(o *amqp.Open) {
 // named gives a link a name.
 func named(name string) func(*amqp.Attach) { return func(a *amqp.Attach) { a.Name = name } }
 
-// identified is a message with an id.
+// identified returns a message with the given message-id.
 func identified(id string) engine.Transfer {
 	return engine.Transfer{Payload: [][]byte{
 		append(message.AppendProperties(nil, &message.Properties{MessageID: id}), text(id)...),
 	}}
 }
 
-// C9: what Qpid JMS says again over a sender link that it attaches anew is accepted and stored once; other clients mean what they send.
+// A message that Qpid JMS resends over a reattached link is accepted, but stored only once. Other clients'
+// repeats are stored again (C9).
 func TestResendOfQpidJMS(t *testing.T) {
 	const link = "qpid-jms:sender:ID:1:1:1:q"
 	lost := func(_ *rig, p *pair) { p.lose(command.EndReset) }
@@ -67,8 +68,8 @@ func TestResendOfQpidJMS(t *testing.T) {
 	}
 }
 
-// A link that is detached without being closed may be attached again; one that is closed, or whose session has ended, may not.
-func TestResendBehindDetach(t *testing.T) {
+// A resend is recognised after a detach, but not after the link was closed or its session ended.
+func TestResendAfterDetach(t *testing.T) {
 	const link = "qpid-jms:sender:ID:1:1:1:q"
 	for name, c := range map[string]struct {
 		end  func(s *engine.Session, l *engine.Link)
@@ -94,8 +95,9 @@ func TestResendBehindDetach(t *testing.T) {
 	}
 }
 
-// A link that ends here, for a settled send that is refused, may be attached anew by a client that was gone before it heard of that.
-func TestResendBehindDeletedQueue(t *testing.T) {
+// The broker closes a link because a settled send is refused. A client that lost its connection before noticing
+// can reattach the link, and its resend is still recognised.
+func TestResendAfterTheQueueIsDeleted(t *testing.T) {
 	const link = "qpid-jms:sender:ID:1:1:1:q"
 	r := newRig(t)
 	p := r.open("app", qpidJMS)
@@ -114,8 +116,9 @@ func TestResendBehindDeletedQueue(t *testing.T) {
 	r.wantDepth("q", "0/0")
 }
 
-// What may have been stored isn't refused for want of room without asking the state.
-func TestResendWithoutRoom(t *testing.T) {
+// While the cluster is full, a possible resend still goes to the state machine, because it may already be
+// stored.
+func TestResendIsAcceptedWhileTheClusterIsFull(t *testing.T) {
 	const link = "qpid-jms:sender:ID:1:1:1:q"
 	r := newRig(t)
 	p := r.open("app", qpidJMS)

@@ -10,7 +10,7 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// resumed is a client of ours with a session, and what it needs to come back.
+// resumed is a resumable client with one session, and what it needs to reconnect.
 type resumed struct {
 	p       *pair
 	s       *engine.Session
@@ -18,21 +18,21 @@ type resumed struct {
 	attempt uint32
 }
 
-func (r *rig) ours() *resumed {
+func (r *rig) resumableSession() *resumed {
 	r.t.Helper()
-	c := &resumed{p: r.open("ours", ours(1, 1)), attempt: 1}
+	c := &resumed{p: r.open("ours", resumableClient(1, 1)), attempt: 1}
 	c.s = c.p.begin(resumable(5, nil))
 	c.id = sessionID(c.s)
 	return c
 }
 
-// back loses the connection and resumes the session on a new one.
-func (c *resumed) back() {
+// reconnect drops the connection, and resumes the session on a new one.
+func (c *resumed) reconnect() {
 	c.p.r.t.Helper()
 	r := c.p.r
 	c.p.cut = true
 	c.attempt++
-	c.p = r.open("ours", ours(1, c.attempt))
+	c.p = r.open("ours", resumableClient(1, c.attempt))
 	c.s = c.p.begin(resumable(5, c.id))
 	if got := sessionID(c.s); string(got) != string(c.id) {
 		r.t.Fatalf("another session: %x", got)
@@ -41,11 +41,12 @@ func (c *resumed) back() {
 
 func second(a *amqp.Attach) { a.Name = "r"; a.ReceiverSettleMode = amqp.ReceiverSettleSecond }
 
-// [3.3]: three steps: accepted; accepted once it is applied; settled. The result stays until then, over a failover too.
+// Settling takes three steps: the client accepts, the broker repeats that once it is applied, and the client
+// settles. The broker keeps the result until then, even across a failover [3.3].
 func TestThreeSteps(t *testing.T) {
 	r := newRig(t)
 	r.fill("q", "1", "2", "3", "4")
-	c := r.ours()
+	c := r.resumableSession()
 	c.p.receiver(c.s, "q", 3, second)
 	all := c.p.want("1 2 3")
 	all[0].d.Dispose(&amqp.Accepted{}, false)
@@ -56,7 +57,7 @@ func TestThreeSteps(t *testing.T) {
 	r.wantDepth("q", "2/1")
 	t1, t2, t3 := all[0].d.Tag(), all[1].d.Tag(), all[2].d.Tag()
 
-	c.back()
+	c.reconnect()
 	a := receiverAttach("r", "q")
 	second(a)
 	lostTag := append([]byte(nil), t3...)
@@ -72,7 +73,7 @@ func TestThreeSteps(t *testing.T) {
 	}
 	_ = t1
 	_ = l.SetCredit(10, false)
-	// The one that both hold goes on first, under its tag and without payload; then comes what is new.
+	// The delivery that both ends hold is resumed first, with its tag and no payload. New messages follow.
 	r.pump()
 	first := c.p.find(engine.Received).Delivery
 	if !first.Resume || string(first.Tag()) != string(t3) || len(first.Payload) != 0 {
@@ -84,16 +85,17 @@ func TestThreeSteps(t *testing.T) {
 	wantState[*amqp.Accepted](t, first, false)
 }
 
-// amqp-extensions.md: what only we hold comes whole, as a first delivery: the client has proven that it never saw it.
+// A delivery that the client does not list is sent in full as a first delivery, because the client never saw it
+// (amqp-extensions.md).
 func TestResumeSendsTheUnseen(t *testing.T) {
 	r := newRig(t)
 	r.fill("q", "1", "2")
-	c := r.ours()
+	c := r.resumableSession()
 	r.log.lease = 0
 	c.p.receiver(c.s, "q", 10, second)
 	r.wantDepth("q", "2/2")
 	r.log.lease = time.Second
-	c.back()
+	c.reconnect()
 	a := receiverAttach("r", "q")
 	second(a)
 	a.Unsettled = []amqp.Unsettled{}
@@ -106,15 +108,15 @@ func TestResumeSendsTheUnseen(t *testing.T) {
 	}
 }
 
-// A delivery that went elsewhere is not accepted: the answer is another outcome (ErrDeliveryLost).
+// Accepting a delivery that the link no longer holds is answered with oncemq:delivery:lost.
 func TestAcceptOfALostDelivery(t *testing.T) {
 	r := newRig(t)
 	r.fill("q", "1")
-	c := r.ours()
+	c := r.resumableSession()
 	c.p.receiver(c.s, "q", 10, second)
 	m := c.p.want("1")[0]
-	r.log.queue = append(r.log.queue, command.Append(nil, &command.Withdraw{ // behind the client's back
-		Conn: c.p.amqp.gw.ID(), Link: 1, Received: 1, Unwritten: []command.DeliveryRef{m.d2ref(t)},
+	r.log.queue = append(r.log.queue, command.Append(nil, &command.Withdraw{ // without the client knowing
+		Conn: c.p.amqp.gw.ID(), Link: 1, Received: 1, Unwritten: []command.DeliveryRef{m.ref(t)},
 	}))
 	r.pump()
 	m.d.Dispose(&amqp.Accepted{}, false)
@@ -122,7 +124,7 @@ func TestAcceptOfALostDelivery(t *testing.T) {
 	wantRejected(t, m.d, amqp.ErrCondDeliveryLost)
 }
 
-func (g got) d2ref(t *testing.T) command.DeliveryRef {
+func (g got) ref(t *testing.T) command.DeliveryRef {
 	u, ok := parseTag(g.d.Tag())
 	if !ok {
 		t.Fatal("tag")
@@ -130,10 +132,10 @@ func (g got) d2ref(t *testing.T) command.DeliveryRef {
 	return u.Ref
 }
 
-// annotated declares number n, knowing k.
+// number declares transaction n, and acknowledges the outcomes up to known.
 func (k *control) number(n, known uint64) *engine.Delivery {
 	k.p.r.t.Helper()
-	d := k.say(notes(message.Map{
+	d := k.send(controlMessage(message.Map{
 		{Key: amqp.AnnotationNumber, Value: n},
 		{Key: amqp.AnnotationKnown, Value: known},
 		{Key: amqp.AnnotationUnknown, Value: message.Array{Type: message.TypeUlong}},
@@ -144,7 +146,7 @@ func (k *control) number(n, known uint64) *engine.Delivery {
 
 func (k *control) dischargeWith(id []byte, fail bool, operations uint32) *engine.Delivery {
 	k.p.r.t.Helper()
-	d := k.say(notes(message.Map{{Key: amqp.AnnotationOperations, Value: operations}},
+	d := k.send(controlMessage(message.Map{{Key: amqp.AnnotationOperations, Value: operations}},
 		&amqp.Discharge{TxnID: id, Fail: fail}))
 	k.p.r.pump()
 	return d
@@ -158,12 +160,12 @@ func txID(t *testing.T, session []byte, n uint64) []byte {
 	return id[:]
 }
 
-// C1, C2, amqp-extensions.md: the txn-id is the TxID; a repeated discharge gets its first result on another connection;
-// a decided number is told instead of declared; a commit that isn't whole is rolled back.
+// A numbered transaction's txn-id is its TxID. A discharge that is repeated on another connection gets its
+// first result. Declaring a decided number returns its outcome. An incomplete commit is rolled back (C1, C2).
 func TestTaggedTransactions(t *testing.T) {
 	r := newRig(t)
-	c := r.ours()
-	k := c.p.coordinator(c.s, tagged)
+	c := r.resumableSession()
+	k := c.p.coordinator(c.s, numberedTx)
 	l := c.p.sender(c.s, "q")
 	id := wantState[*amqp.Declared](t, k.number(1, 0), true).TxnID
 	if string(id) != string(txID(t, c.id, 1)) {
@@ -175,19 +177,19 @@ func TestTaggedTransactions(t *testing.T) {
 	two := wantState[*amqp.Declared](t, k.number(2, 0), true).TxnID
 	c.p.sendIn(two, l, "2")
 
-	c.back()
-	k = c.p.coordinator(c.s, tagged)
+	c.reconnect()
+	k = c.p.coordinator(c.s, numberedTx)
 	l = c.p.sender(c.s, "q")
-	// Said again, on the new connection: the first result, and nothing changes.
+	// Repeated on the new connection, the commit gets its first result and changes nothing.
 	wantState[*amqp.Accepted](t, k.dischargeWith(id, false, 1), true)
 	r.wantDepth("q", "1/0")
 	err := wantRejected(t, k.number(1, 0), amqp.ErrCondTransactionDecided)
 	if o, _ := err.Info.Lookup("outcome"); o != message.Symbol("committed") {
 		t.Fatalf("%v", err.Info)
 	}
-	// A rollback of what is committed says so (C10).
+	// A rollback of a committed transaction reports that it is committed (C10).
 	wantRejected(t, k.dischargeWith(id, true, 1), amqp.ErrCondTransactionDecided)
-	// The open one is replayed; committed without its operation it would be incomplete [2.1].
+	// The open transaction is declared again. Without its operation, the commit is incomplete [2.1].
 	wantState[*amqp.Declared](t, k.number(2, 0), true)
 	err = wantRejected(t, k.dischargeWith(two, false, 1), amqp.ErrCondTransactionRollback)
 	if reason, _ := err.Info.Lookup("reason"); reason != command.ReasonIncomplete {
@@ -197,34 +199,35 @@ func TestTaggedTransactions(t *testing.T) {
 	c.p.sendIn(three, l, "3")
 	wantState[*amqp.Accepted](t, k.dischargeWith(three, false, 1), true)
 	r.wantDepth("q", "2/0")
-	// A discharge that was never declared here and doesn't say what it has: decided rolled back, never committed empty.
+	// A discharge without a declare or an operation count is rolled back, never committed empty.
 	wantRejected(t, k.discharge(txID(t, c.id, 4), false), amqp.ErrCondTransactionRollback)
 	// Another session's transaction is unknown here.
 	wantRejected(t, k.discharge(txID(t, make([]byte, 16), 1), false), amqp.ErrCondTransactionUnknownID)
 }
 
-// Declare, work and discharge in one write, before any answer.
+// The declare, an operation and the discharge may come in one write, before any answer.
 func TestPipelinedTransaction(t *testing.T) {
 	r := newRig(t)
-	c := r.ours()
-	k := c.p.coordinator(c.s, tagged)
+	c := r.resumableSession()
+	k := c.p.coordinator(c.s, numberedTx)
 	l := c.p.sender(c.s, "q")
 	id := txID(t, c.id, 1)
-	d := k.say(notes(message.Map{{Key: amqp.AnnotationNumber, Value: uint64(1)}}, &amqp.Declare{}))
+	d := k.send(controlMessage(message.Map{{Key: amqp.AnnotationNumber, Value: uint64(1)}}, &amqp.Declare{}))
 	c.p.send(l, engine.Transfer{Payload: [][]byte{text("1")}, State: inTx(id, nil)})
-	e := k.say(notes(message.Map{{Key: amqp.AnnotationOperations, Value: uint32(1)}}, &amqp.Discharge{TxnID: id}))
+	e := k.send(controlMessage(message.Map{{Key: amqp.AnnotationOperations, Value: uint32(1)}},
+		&amqp.Discharge{TxnID: id}))
 	r.pump()
 	wantState[*amqp.Declared](t, d, true)
 	wantState[*amqp.Accepted](t, e, true)
 	r.wantDepth("q", "1/0")
 }
 
-// A resumed number that has to be asked about first holds its discharge back meanwhile.
-func TestDischargeWhileAsking(t *testing.T) {
+// A discharge waits while the gateway checks whether its number is already decided.
+func TestDischargeWaitsForTheOutcomeCheck(t *testing.T) {
 	r := newRig(t)
-	c := r.ours()
-	k := c.p.coordinator(c.s, tagged)
-	// Number 2 is decided before number 1, so that 1 has to be asked about.
+	c := r.resumableSession()
+	k := c.p.coordinator(c.s, numberedTx)
+	// Deciding number 2 first forces a check of number 1.
 	two := wantState[*amqp.Declared](t, k.number(2, 0), true).TxnID
 	wantState[*amqp.Accepted](t, k.dischargeWith(two, false, 0), true)
 	id := txID(t, c.id, 1)
@@ -244,25 +247,25 @@ func TestDischargeWhileAsking(t *testing.T) {
 	r.wantDepth("q", "1/0")
 }
 
-// A number that somebody else has decided while it is asked about: what its client settles in one breath with the declare, and
-// so has let go of, goes back to its place.
-func TestSettledWhileAsking(t *testing.T) {
+// A number turns out to be decided by another client's query. A delivery that was settled right after its
+// declare returns to the queue, because the client has let go of it.
+func TestSettlementInADecidedTransactionReturns(t *testing.T) {
 	r := newRig(t)
 	r.fill("q", "1", "2")
-	c := r.ours()
-	k := c.p.coordinator(c.s, tagged)
+	c := r.resumableSession()
+	k := c.p.coordinator(c.s, numberedTx)
 	two := wantState[*amqp.Declared](t, k.number(2, 0), true).TxnID
 	wantState[*amqp.Accepted](t, k.dischargeWith(two, false, 0), true)
 	c.p.receiver(c.s, "q", 2, second)
 	m := c.p.want("1 2")
 	id := txID(t, c.id, 1)
-	if o := r.asker("asker").outcome(id, true); o != "rolled-back" {
+	if o := r.requester("asker").outcome(id, true); o != "rolled-back" {
 		t.Fatalf("outcome %q", o)
 	}
 	r.log.held = true
 	d := k.number(1, 0)
 	m[0].d.Dispose(inTx(id, &amqp.Accepted{}), true)
-	m[1].d.Dispose(inTx(id, &amqp.Accepted{}), false) // it keeps this one, and settles it when it has heard
+	m[1].d.Dispose(inTx(id, &amqp.Accepted{}), false) // the client keeps this one, and settles it after the answer
 	r.pump()
 	r.log.held = false
 	r.pump()
@@ -272,19 +275,19 @@ func TestSettledWhileAsking(t *testing.T) {
 	r.wantDepth("q", "1/0")
 }
 
-// C6: on a link with oncemq:tx-1 the transaction outlives its control link; the session's end decides it.
-func TestTaggedOutlivesControlLink(t *testing.T) {
+// With oncemq:tx-1, a transaction outlives its control link. The end of the session rolls it back (C6).
+func TestNumberedTransactionOutlivesItsControlLink(t *testing.T) {
 	r := newRig(t)
 	r.fill("q", "1")
-	c := r.ours()
-	k := c.p.coordinator(c.s, tagged)
+	c := r.resumableSession()
+	k := c.p.coordinator(c.s, numberedTx)
 	c.p.receiver(c.s, "q", 1, second)
 	m := c.p.want("1")[0]
 	id := wantState[*amqp.Declared](t, k.number(1, 0), true).TxnID
 	m.d.Dispose(inTx(id, &amqp.Accepted{}), true)
 	_ = k.l.Detach(true, nil)
 	r.wantDepth("q", "1/1")
-	k = c.p.coordinator(c.s, tagged)
+	k = c.p.coordinator(c.s, numberedTx)
 	wantState[*amqp.Accepted](t, k.dischargeWith(id, false, 1), true)
 	r.wantDepth("q", "0/0")
 
@@ -298,10 +301,10 @@ func TestTaggedOutlivesControlLink(t *testing.T) {
 	r.wantDepth("q", "1/0")
 }
 
-// A session that is gone can't be resumed; the connection goes on.
+// Resuming an unknown session fails, but the connection continues.
 func TestResumeOfAGoneSession(t *testing.T) {
 	r := newRig(t)
-	p := r.open("ours", ours(1, 1))
+	p := r.open("ours", resumableClient(1, 1))
 	b := amqp.NewBegin()
 	resumable(5, []byte("no such session!"))(b)
 	s, err := p.cl.Begin(*b)
@@ -312,7 +315,7 @@ func TestResumeOfAGoneSession(t *testing.T) {
 		t.Fatalf("%v", ev.Err)
 	}
 	p.begin(resumable(6, nil))
-	// Without our capability in Open the wish is simply not met.
+	// Without OncemQ's capability in its Open, the client gets an ordinary session.
 	q := r.open("b")
 	if s := q.begin(resumable(7, nil)); symbolIn(s.Remote().OfferedCapabilities, amqp.CapOncemqSession) || sessionID(s) != nil {
 		t.Fatal("a session for a client that can't resume")

@@ -43,7 +43,7 @@ func setCredit(t *testing.T, l *engine.Link, credit uint32, drain bool) {
 	}
 }
 
-// The defence of stale.go must leave alone what Qpid JMS does in rollback() and close(), and other clients.
+// The defence in stale.go must not affect Qpid JMS's rollback() and close(), or other clients.
 func TestOnlyARollbackWithStalePrefetchEndsTheConnection(t *testing.T) {
 	for name, c := range map[string]struct {
 		link                            string
@@ -70,9 +70,9 @@ func TestOnlyARollbackWithStalePrefetchEndsTheConnection(t *testing.T) {
 				setCredit(t, l, 8, true)
 				r.pump()
 			}
-			discharge := k.say(notes(nil, &amqp.Discharge{TxnID: id, Fail: true}))
+			discharge := k.send(controlMessage(nil, &amqp.Discharge{TxnID: id, Fail: true}))
 			if !c.closing {
-				k.say(notes(nil, &amqp.Declare{}))
+				k.send(controlMessage(nil, &amqp.Declare{}))
 			}
 			r.pump()
 			if ended, answered := p.fe.Done(), discharge.State != nil; ended != c.forced || answered == ended {

@@ -16,8 +16,9 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// lone is a Log of one node that applies to a real machine when it is told to, in the caller's goroutine.
-type lone struct {
+// localLog is the log of a single node. It applies commands to a real state machine on request, in the caller's
+// goroutine.
+type localLog struct {
 	m        *state.Machine
 	kv       map[string][]byte
 	index    uint64
@@ -26,24 +27,24 @@ type lone struct {
 	queue    [][]byte
 	conns    map[uint64]*gateway.Endpoint
 	barriers []func(bool)
-	browsers []*browsing // without an answer
+	browsers []*browsing // unanswered browse requests
 	now      func() time.Time
 	running  int64
 
-	down    bool // no epoch
-	held    bool // nothing is applied now
+	down    bool // the node has no epoch
+	held    bool // apply nothing for now
 	lease   time.Duration
 	lag     time.Duration
-	backlog int // added to the real one
+	backlog int // added to the real backlog
 	room    command.Room
 	bodies  int
-	// questions counts those of browsers.
-	questions int
+	// browseRequests counts the calls of Browse.
+	browseRequests int
 }
 
-func newLone(t testing.TB, now func() time.Time) *lone {
+func newLocalLog(t testing.TB, now func() time.Time) *localLog {
 	t.Helper()
-	l := &lone{
+	l := &localLog{
 		m: state.New(0), kv: make(map[string][]byte), conns: make(map[uint64]*gateway.Endpoint), now: now,
 		lease: time.Second,
 	}
@@ -61,10 +62,10 @@ func newLone(t testing.TB, now func() time.Time) *lone {
 	return l
 }
 
-func (l *lone) Put(key, value []byte)    { l.kv[string(key)] = bytes.Clone(value) }
-func (l *lone) Insert(key, value []byte) { l.Put(key, value) }
-func (l *lone) Delete(key []byte)        { delete(l.kv, string(key)) }
-func (l *lone) DeleteRange(from, to []byte) {
+func (l *localLog) Put(key, value []byte)    { l.kv[string(key)] = bytes.Clone(value) }
+func (l *localLog) Insert(key, value []byte) { l.Put(key, value) }
+func (l *localLog) Delete(key []byte)        { delete(l.kv, string(key)) }
+func (l *localLog) DeleteRange(from, to []byte) {
 	for k := range l.kv {
 		if k >= string(from) && k < string(to) {
 			delete(l.kv, k)
@@ -72,7 +73,7 @@ func (l *lone) DeleteRange(from, to []byte) {
 	}
 }
 
-func (l *lone) apply(t testing.TB, records ...command.Record) []command.Effect {
+func (l *localLog) apply(t testing.TB, records ...command.Record) []command.Effect {
 	t.Helper()
 	l.index++
 	l.running++
@@ -87,8 +88,8 @@ func (l *lone) apply(t testing.TB, records ...command.Record) []command.Effect {
 	return effects
 }
 
-// step applies what was proposed, and jobs; false if there was nothing to do.
-func (l *lone) step(t testing.TB) bool {
+// step applies the proposed commands and background jobs. It returns false if there was nothing to do.
+func (l *localLog) step(t testing.TB) bool {
 	t.Helper()
 	if l.held {
 		return false
@@ -114,7 +115,7 @@ func (l *lone) step(t testing.TB) bool {
 	return did
 }
 
-func (l *lone) deliver(effects []command.Effect) {
+func (l *localLog) deliver(effects []command.Effect) {
 	by := make(map[uint64][]command.Effect)
 	var order []uint64
 	for _, e := range effects {
@@ -131,7 +132,7 @@ func (l *lone) deliver(effects []command.Effect) {
 	}
 }
 
-func (l *lone) Propose(body []byte) bool {
+func (l *localLog) Propose(body []byte) bool {
 	if l.down {
 		return false
 	}
@@ -140,7 +141,7 @@ func (l *lone) Propose(body []byte) bool {
 	return true
 }
 
-func (l *lone) Backlog() int {
+func (l *localLog) Backlog() int {
 	n := l.backlog
 	for _, b := range l.queue {
 		n += len(b)
@@ -148,28 +149,28 @@ func (l *lone) Backlog() int {
 	return n
 }
 
-func (l *lone) Holds(inc command.Incarnation) bool {
+func (l *localLog) Holds(inc command.Incarnation) bool {
 	return slices.Contains(l.m.Holding(), inc) || inc == 0 && len(l.m.Holding()) > 0
 }
 
-// browsing is a browser's question.
+// browsing is a pending browse request.
 type browsing struct {
 	of   *state.Browser
 	done func(*command.BrowseSlice)
 }
 
-func (l *lone) Browse(q command.Browse, done func(*command.BrowseSlice)) error {
+func (l *localLog) Browse(q command.Browse, done func(*command.BrowseSlice)) error {
 	of, err := state.NewBrowser(q)
 	l.browsers = slices.DeleteFunc(l.browsers, func(b *browsing) bool { return b.of.Local == q.Local && b.of.Link == q.Link })
 	if q.Most > 0 && err == nil {
 		l.browsers = append(l.browsers, &browsing{of, done})
-		l.questions++
+		l.browseRequests++
 	}
 	return err
 }
 
-// browse answers the browsers for which there is something; false for none.
-func (l *lone) browse() (did bool) {
+// browse answers the browse requests that have a result, and reports whether it did any work.
+func (l *localLog) browse() (did bool) {
 	list := l.browsers
 	l.browsers = nil
 	for _, b := range list {
@@ -186,8 +187,8 @@ func (l *lone) browse() (did bool) {
 	return did
 }
 
-// reads answers barriers and questions, and applies nothing.
-func (l *lone) reads() {
+// reads answers barriers and browse requests, without applying anything.
+func (l *localLog) reads() {
 	for len(l.barriers) > 0 {
 		done := l.barriers[0]
 		l.barriers = l.barriers[1:]
@@ -197,18 +198,18 @@ func (l *lone) reads() {
 	}
 }
 
-func (l *lone) Barrier(done func(bool)) { l.barriers = append(l.barriers, done) }
-func (l *lone) Owes() bool              { return l.m.Owes() }
-func (l *lone) LeaseUntil() time.Time   { return l.now().Add(l.lease) }
-func (l *lone) Lag() time.Duration      { return l.lag }
-func (l *lone) Room() command.Room      { return l.room }
+func (l *localLog) Barrier(done func(bool)) { l.barriers = append(l.barriers, done) }
+func (l *localLog) Owes() bool              { return l.m.Owes() }
+func (l *localLog) LeaseUntil() time.Time   { return l.now().Add(l.lease) }
+func (l *localLog) Lag() time.Duration      { return l.lag }
+func (l *localLog) Room() command.Room      { return l.room }
 
-func (l *lone) Level() uint32 {
+func (l *localLog) Level() uint32 {
 	level, _ := l.m.Level()
 	return level
 }
 
-func (l *lone) Message(dst []byte, inc command.Incarnation, message uint64) ([]byte, error) {
+func (l *localLog) Message(dst []byte, inc command.Incarnation, message uint64) ([]byte, error) {
 	b, ok, err := state.ReadMessage(dst, 0, inc, message, func(key, dst []byte) ([]byte, bool, error) {
 		v, ok := l.kv[string(key)]
 		return append(dst, v...), ok, nil
@@ -240,22 +241,22 @@ type settings struct {
 	Authorize                    func(principal string, right command.Right, address string) bool
 }
 
-// rig is a node and its clients, in one goroutine, with a clock of its own.
+// rig runs a node and its clients in one goroutine, with a fake clock.
 type rig struct {
 	t         testing.TB
-	log       *lone
+	log       *localLog
 	node      *gateway.Node
 	adapter   gateway.Adapter
 	now       time.Time
 	pairs     []*pair
-	principal string // of the next connection; empty: gateway.Anonymous
+	principal string // the user of the next connection; empty means gateway.Anonymous
 	local     uint64
 }
 
 func newRig(t testing.TB, cfg ...settings) *rig {
 	t.Helper()
 	r := &rig{t: t, now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
-	r.log = newLone(t, func() time.Time { return r.now })
+	r.log = newLocalLog(t, func() time.Time { return r.now })
 	c := settings{Dev: true, ContainerID: "node1", Version: "test"}
 	if len(cfg) > 0 {
 		c = cfg[0]
@@ -270,7 +271,7 @@ func newRig(t testing.TB, cfg ...settings) *rig {
 	return r
 }
 
-// pair is a connection with both its ends.
+// pair is both ends of a connection.
 type pair struct {
 	logged []string // the refusals in the node's log
 
@@ -279,17 +280,17 @@ type pair struct {
 	fe     *gateway.Endpoint
 	amqp   *conn
 	local  uint64
-	up     []byte // to the frontend, not consumed
-	down   []byte // to the client, not consumed
+	up     []byte // bytes that the frontend has not consumed yet
+	down   []byte // bytes that the client has not consumed yet
 	cut    bool   // the socket is gone
-	stuck  bool   // the socket takes nothing from the node
-	deaf   bool   // the client looks at nothing that the node has written
+	stuck  bool   // the socket accepts no output from the node
+	deaf   bool   // the client does not read the node's output
 	events []engine.Event
 	wrote  int
-	shadow []byte // all that the node has written
+	output []byte // everything that the node has written
 }
 
-// connect makes a connection whose client hasn't opened yet.
+// connect creates a connection whose client has not sent Open yet.
 func (r *rig) connect() *pair {
 	r.local++
 	p := &pair{r: r, cl: engine.New(engine.Config{}), local: r.local}
@@ -310,7 +311,7 @@ func (r *rig) connect() *pair {
 	return p
 }
 
-// pump moves bytes, entries and effects until nothing moves any more.
+// pump exchanges bytes and applies entries until everything is idle.
 func (r *rig) pump() {
 	r.t.Helper()
 	for range 10_000 {
@@ -337,7 +338,7 @@ func (p *pair) move() (moved bool) {
 	p.fe.Flush(p.r.now)
 	if !p.stuck {
 		out := p.fe.TakeOutput(nil, p.r.now)
-		p.shadow = append(p.shadow, out...)
+		p.output = append(p.output, out...)
 		p.wrote += len(out)
 		p.down = append(p.down, out...)
 		moved = moved || len(out) > 0
@@ -359,7 +360,7 @@ func (p *pair) move() (moved bool) {
 	return moved || n > 0
 }
 
-// wait moves the clock on and ticks.
+// wait advances the clock by d, and ticks on the way.
 func (r *rig) wait(d time.Duration) {
 	r.t.Helper()
 	const step = 100 * time.Millisecond
@@ -383,7 +384,7 @@ func (p *pair) lose(cause command.EndCause) {
 	p.r.pump()
 }
 
-// find gives the first event of a kind, and drops those before it.
+// find returns the first event of a kind, and drops those before it.
 func (p *pair) find(kind engine.EventKind) engine.Event {
 	p.r.t.Helper()
 	p.r.pump()
@@ -430,8 +431,8 @@ func (r *rig) open(container string, change ...func(*amqp.Open)) *pair {
 	return p
 }
 
-// ours makes an Open that of our client.
-func ours(nonce byte, attempt uint32) func(*amqp.Open) {
+// resumableClient makes an Open look like that of OncemQ's own client.
+func resumableClient(nonce byte, attempt uint32) func(*amqp.Open) {
 	return func(o *amqp.Open) {
 		o.DesiredCapabilities = []message.Symbol{amqp.CapOncemqClient}
 		o.Properties = message.Map{
@@ -456,7 +457,7 @@ func (p *pair) begin(change ...func(*amqp.Begin)) *engine.Session {
 	return s
 }
 
-// resumable makes a Begin that of a session with an identity; nil begins a new one.
+// resumable makes a Begin resume the session id, or open a resumable one if id is nil.
 func resumable(nonce byte, id []byte) func(*amqp.Begin) {
 	return func(b *amqp.Begin) {
 		b.DesiredCapabilities = []message.Symbol{amqp.CapOncemqSession}
@@ -477,7 +478,7 @@ var allOutcomes = []message.Symbol{
 	amqp.OutcomeAccepted, amqp.OutcomeRejected, amqp.OutcomeReleased, amqp.OutcomeModified,
 }
 
-// attach attaches and gives the event of the answer.
+// attach attaches a link, and returns it with the event of the answer.
 func (p *pair) attach(s *engine.Session, a *amqp.Attach) (*engine.Link, engine.Event) {
 	p.r.t.Helper()
 	l, err := s.Attach(*a)
@@ -499,7 +500,7 @@ func senderAttach(name, address string) *amqp.Attach {
 
 func (p *pair) sender(s *engine.Session, address string, change ...func(*amqp.Attach)) *engine.Link {
 	p.r.t.Helper()
-	a := senderAttach(fmt.Sprintf("s-%s-%d", address, len(p.shadow)), address)
+	a := senderAttach(fmt.Sprintf("s-%s-%d", address, len(p.output)), address)
 	for _, f := range change {
 		f(a)
 	}
@@ -521,7 +522,7 @@ func receiverAttach(name, address string) *amqp.Attach {
 
 func (p *pair) receiver(s *engine.Session, address string, credit uint32, change ...func(*amqp.Attach)) *engine.Link {
 	p.r.t.Helper()
-	a := receiverAttach(fmt.Sprintf("r-%s-%d", address, len(p.shadow)), address)
+	a := receiverAttach(fmt.Sprintf("r-%s-%d", address, len(p.output)), address)
 	for _, f := range change {
 		f(a)
 	}
@@ -537,7 +538,7 @@ func (p *pair) receiver(s *engine.Session, address string, credit uint32, change
 	return l
 }
 
-// text is a message with a text body.
+// text returns a message with a text body.
 func text(s string) []byte { return message.AppendAMQPValue(nil, s) }
 
 var tags uint64
@@ -574,7 +575,7 @@ type got struct {
 	head message.Header
 }
 
-// received gives the messages that came since the last take of events.
+// received removes the pending Received events, and returns their messages.
 func (p *pair) received() (all []got) {
 	p.r.t.Helper()
 	p.r.pump()
@@ -599,7 +600,7 @@ func (p *pair) received() (all []got) {
 	return all
 }
 
-// texts are the bodies of messages, joined.
+// texts joins the bodies of messages.
 func texts(all []got) string {
 	s := ""
 	for _, g := range all {
@@ -638,7 +639,7 @@ func wantRejected(t testing.TB, d *engine.Delivery, condition message.Symbol) *a
 	return s.Error
 }
 
-// wantDetached waits for the link's end with an error.
+// wantDetached checks that the broker detaches l with the given condition.
 func (p *pair) wantDetached(l *engine.Link, condition message.Symbol) {
 	p.r.t.Helper()
 	ev := p.find(engine.LinkDetached)
@@ -647,7 +648,7 @@ func (p *pair) wantDetached(l *engine.Link, condition message.Symbol) {
 	}
 }
 
-// depth is the number of messages in a queue, and how many of them are in somebody's hands.
+// depth returns a queue's number of messages and of messages in flight, as "depth/inflight".
 func (r *rig) depth(queue string) string {
 	q, ok := r.log.m.Queue(queue)
 	if !ok {

@@ -10,7 +10,7 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// newRigAsAlice is a rig whose connections belong to a user with the role client.
+// newRigAsAlice returns a rig whose connections belong to a user with the role client.
 func newRigAsAlice(t *testing.T, perSecond uint32) *rig {
 	r := newRig(t)
 	r.operate(&command.UserPut{Rule: command.UserNew, Name: "alice"})
@@ -120,7 +120,7 @@ func TestSendRateYieldsToTheUsersSendsElsewhere(t *testing.T) {
 	l := p.sender(p.begin(), "q")
 	began := r.now
 	wantAbout(t, "the user", r.during(10*time.Second, func() int {
-		r.log.running = r.now.Sub(began).Milliseconds() // the rig's own uptime only counts entries
+		r.log.running = r.now.Sub(began).Milliseconds() // otherwise the rig's uptime only counts entries
 		r.operate(&command.Publish{Address: "q", Message: text("half the rate"), User: "alice"})
 		return 1 + p.flood(l, 1000, text("m"))
 	}), 1000)

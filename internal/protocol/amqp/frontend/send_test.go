@@ -14,7 +14,9 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// A message goes in at one client and comes out at another, unchanged (checklist 46, 57, 65).
+// A message that one client sends reaches another unchanged.
+//
+// Rows 46, 57, 65.
 func TestSendReceiveAccept(t *testing.T) {
 	r := newRig(t)
 	a := r.open("a")
@@ -46,7 +48,7 @@ func TestSendReceiveAccept(t *testing.T) {
 	r.wantDepth("q", "0/0")
 }
 
-// The commands of one read are one record, and a large record is cut where commands end.
+// The commands from one read form one record. A large record is split between commands.
 func TestOneReadOneRecord(t *testing.T) {
 	r := newRig(t)
 	p := r.open("a")
@@ -74,7 +76,9 @@ func TestOneReadOneRecord(t *testing.T) {
 	r.wantDepth("q", "55/0")
 }
 
-// Checklist 58, anonterm: the anonymous relay.
+// The anonymous relay routes each message by its "to" field, and refuses it if that is invalid.
+//
+// Rows 58.
 func TestAnonymousRelay(t *testing.T) {
 	to := func(s string) []byte {
 		return append(message.AppendProperties(nil, &message.Properties{To: s}), text("x")...)
@@ -119,7 +123,9 @@ func TestAnonymousRelay(t *testing.T) {
 	}
 }
 
-// Checklist 60: pre-settled transfers are stored and not answered; a bad one detaches its link.
+// Pre-settled transfers are stored without an answer. An invalid one detaches its link.
+//
+// Rows 60.
 func TestPresettledSend(t *testing.T) {
 	r := newRig(t)
 	p := r.open("a")
@@ -132,7 +138,7 @@ func TestPresettledSend(t *testing.T) {
 	p.wantDetached(l, amqp.ErrCondDecodeError)
 }
 
-// No poison reaches a consumer: the structure is checked where a message comes in (conformance.md row 48).
+// A malformed message is refused when it arrives, so it never reaches a consumer (conformance.md row 48).
 func TestBadMessages(t *testing.T) {
 	r := newRig(t)
 	p := r.open("a")
@@ -154,7 +160,7 @@ func TestBadMessages(t *testing.T) {
 	r.wantDepth("q", "0/0")
 }
 
-// A transfer that resumes a delivery is refused, and never taken for a new one.
+// A transfer that resumes a delivery is refused, never mistaken for a new one.
 //
 // Rows 40.
 func TestResumedTransferIsRefused(t *testing.T) {
@@ -166,7 +172,9 @@ func TestResumedTransferIsRefused(t *testing.T) {
 	r.wantDepth("q", "0/0")
 }
 
-// [8.6], checklist 46: no credit for senders while too much waits to be applied, and again when it is.
+// Senders get no credit while too much is waiting to be applied, and get it again afterwards [8.6].
+//
+// Rows 46.
 func TestBacklogWithholdsCredit(t *testing.T) {
 	r := newRig(t)
 	p := r.open("a")
@@ -192,7 +200,8 @@ func TestBacklogWithholdsCredit(t *testing.T) {
 	}
 }
 
-// [8.6] Where the line is long, who fills it waits and others don't; it goes on when its sends are applied, without a tick, and with credit by bytes.
+// When the backlog is long, only the sender that fills it waits. It continues as soon as its sends are applied,
+// without a tick, and with credit based on its message size [8.6].
 func TestFloodWaitsAtItsSource(t *testing.T) {
 	r := newRig(t)
 	p := r.open("a")
@@ -208,14 +217,14 @@ func TestFloodWaitsAtItsSource(t *testing.T) {
 	r.log.held = false
 	r.pump()
 	if got := flood.Credit(); got != shareBytes/4000 {
-		t.Errorf("behind its sends it has %d credit", got)
+		t.Errorf("after its sends it has %d credit", got)
 	}
 	if p.sender(s, "other").Credit() == 0 {
 		t.Error("another has no credit")
 	}
 }
 
-// numbered makes an attach that of a numbered link.
+// numbered makes an attach ask for a numbered link.
 func numbered(a *amqp.Attach) {
 	a.ReceiverSettleMode = amqp.ReceiverSettleSecond
 	a.DesiredCapabilities = []message.Symbol{amqp.CapOncemqNumbered}
@@ -223,11 +232,11 @@ func numbered(a *amqp.Attach) {
 
 func number(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
 
-// C9 transport, [1.6], amqp-extensions.md: numbers and first outcomes survive the connection; refusals of the home's
-// own as well.
+// The numbers and first outcomes of sends survive the connection, including the gateway node's own refusals
+// (C9, [1.6]).
 func TestNumberedSends(t *testing.T) {
 	r := newRig(t)
-	p := r.open("a", ours(1, 1))
+	p := r.open("a", resumableClient(1, 1))
 	s := p.begin(resumable(1, nil))
 	id := sessionID(s)
 	if len(id) != 16 {
@@ -235,7 +244,7 @@ func TestNumberedSends(t *testing.T) {
 	}
 	l := p.sender(s, "q", func(a *amqp.Attach) { a.Name = "n"; numbered(a) })
 	one := p.send(l, engine.Transfer{Tag: number(1), Payload: [][]byte{text("1")}})
-	two := p.send(l, engine.Transfer{Tag: number(2), Payload: [][]byte{{9, 9}}}) // refused by its home
+	two := p.send(l, engine.Transfer{Tag: number(2), Payload: [][]byte{{9, 9}}}) // the gateway node refuses it
 	three := p.send(l, engine.Transfer{Tag: number(3), Payload: [][]byte{text("3")}})
 	r.pump()
 	wantState[*amqp.Accepted](t, one, false)
@@ -245,7 +254,7 @@ func TestNumberedSends(t *testing.T) {
 	p.lose(command.EndReset)
 	r.wantDepth("q", "2/0")
 
-	q := r.open("a", ours(1, 2))
+	q := r.open("a", resumableClient(1, 2))
 	s = q.begin(resumable(1, id))
 	if v, _ := s.Remote().Properties.Lookup(string(amqp.PropResumed)); v != true {
 		t.Fatal("not resumed")
@@ -277,7 +286,9 @@ func TestNumberedSends(t *testing.T) {
 	_ = bad
 }
 
-// Checklist 61, 62: tags are free again once settled; an aborted delivery leaves nothing.
+// A tag can be reused once its delivery is settled. An aborted delivery stores nothing.
+//
+// Rows 61, 62.
 func TestTagsAndAborts(t *testing.T) {
 	r := newRig(t)
 	p := r.open("a")
@@ -299,7 +310,7 @@ func TestTagsAndAborts(t *testing.T) {
 	}
 }
 
-// What is in flight when its link or connection ends is stored all the same, and nothing panics for the answers.
+// A send that is in flight when its link or session ends is still stored, and its late answer causes no panic.
 func TestSendInFlightAtTheEnd(t *testing.T) {
 	r := newRig(t)
 	p := r.open("a")
@@ -309,7 +320,7 @@ func TestSendInFlightAtTheEnd(t *testing.T) {
 	p.sendText(l, "1")
 	_ = l.Detach(true, nil)
 	r.pump()
-	l = p.sender3(s, "q2")
+	l = p.senderAsync(s, "q2")
 	r.log.held = false
 	r.pump()
 	r.log.held = true
@@ -322,8 +333,8 @@ func TestSendInFlightAtTheEnd(t *testing.T) {
 	r.wantDepth("q2", "1/0")
 }
 
-// sender3 attaches while nothing is applied.
-func (p *pair) sender3(s *engine.Session, address string) *engine.Link {
+// senderAsync attaches a sender without waiting for the answer.
+func (p *pair) senderAsync(s *engine.Session, address string) *engine.Link {
 	l, err := s.Attach(*senderAttach("later", address))
 	if err != nil {
 		p.r.t.Fatal(err)

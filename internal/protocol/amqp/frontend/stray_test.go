@@ -8,8 +8,8 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// T11: a message that was sent in a transaction, settled or not, before its client heard that the link had been ended here is not left out of a commit: there
-// is none.
+// A transactional send, settled or not, may cross the broker's detach of its link. The transaction is then
+// rolled back rather than committed without it (T11).
 func TestTransactedSendOnAnEndedLink(t *testing.T) {
 	for _, settled := range []bool{false, true} {
 		r := newRig(t)
@@ -34,14 +34,14 @@ func TestTransactedSendOnAnEndedLink(t *testing.T) {
 		p.wantDetached(l, amqp.ErrCondResourceDeleted)
 		wantRejected(t, k.discharge(id, false), amqp.ErrCondTransactionRollback)
 		r.wantDepth("q", "0/0")
-		id = k.declare() // the next one is none the worse
+		id = k.declare() // the next transaction is unaffected
 		p.sendIn(id, kept, "3")
 		k.commit(id)
 		r.wantDepth("q", "1/0")
 	}
 }
 
-// T12: nor is an outcome for a delivery that went with such a link.
+// A transaction is also rolled back if its settlement crosses the broker's detach of the link (T12).
 func TestTransactedOutcomeOnAnEndedLink(t *testing.T) {
 	r := newRig(t)
 	r.fill("gone", "1")

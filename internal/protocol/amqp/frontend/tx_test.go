@@ -40,10 +40,10 @@ func (p *pair) coordinator(s *engine.Session, change ...func(*amqp.Attach)) *con
 	return &control{p, l}
 }
 
-func tagged(a *amqp.Attach) { a.DesiredCapabilities = []message.Symbol{amqp.CapOncemqTx} }
+func numberedTx(a *amqp.Attach) { a.DesiredCapabilities = []message.Symbol{amqp.CapOncemqTx} }
 
-// notes are the annotations of a message to the coordinator.
-func notes(m message.Map, v any) []byte {
+// controlMessage encodes a message to the coordinator, with the annotations m and the body v.
+func controlMessage(m message.Map, v any) []byte {
 	var b []byte
 	if m != nil {
 		b = message.AppendMessageAnnotations(nil, m)
@@ -51,22 +51,22 @@ func notes(m message.Map, v any) []byte {
 	return message.AppendAMQPValue(b, v)
 }
 
-func (k *control) say(b []byte) *engine.Delivery {
+func (k *control) send(b []byte) *engine.Delivery {
 	k.p.r.t.Helper()
 	return k.p.send(k.l, engine.Transfer{Payload: [][]byte{b}})
 }
 
-// declare declares and gives the txn-id.
+// declare declares a transaction and returns its txn-id.
 func (k *control) declare() []byte {
 	k.p.r.t.Helper()
-	d := k.say(notes(nil, &amqp.Declare{}))
+	d := k.send(controlMessage(nil, &amqp.Declare{}))
 	k.p.r.pump()
 	return wantState[*amqp.Declared](k.p.r.t, d, true).TxnID
 }
 
 func (k *control) discharge(id []byte, fail bool) *engine.Delivery {
 	k.p.r.t.Helper()
-	d := k.say(notes(nil, &amqp.Discharge{TxnID: id, Fail: fail}))
+	d := k.send(controlMessage(nil, &amqp.Discharge{TxnID: id, Fail: fail}))
 	k.p.r.pump()
 	return d
 }
@@ -92,19 +92,19 @@ func (p *pair) sendIn(id []byte, l *engine.Link, s string) *engine.Delivery {
 	return d
 }
 
-// Answers within a transaction whose discharge is in already go with the discharge's answer: one write for all. Where another transaction
-// is open they go at once, since its client may wait for them.
-func TestAnswersRideWithTheDischarge(t *testing.T) {
+// If a transaction's discharge has already arrived, all of its answers go out in one write. If another
+// transaction is open they go out at once, because the client may be waiting for them.
+func TestPipelinedTransactionIsAnsweredInOneWrite(t *testing.T) {
 	r := newRig(t)
-	c := r.ours()
-	k := c.p.coordinator(c.s, tagged)
+	c := r.resumableSession()
+	k := c.p.coordinator(c.s, numberedTx)
 	l := c.p.sender(c.s, "q")
 	r.pump()
 	whole := func(number uint64) (declared, sent, decided *engine.Delivery) {
 		id := command.NewTxID(command.SessionID(c.id), number)
-		declared = k.say(notes(message.Map{{Key: amqp.AnnotationNumber, Value: number}}, &amqp.Declare{}))
+		declared = k.send(controlMessage(message.Map{{Key: amqp.AnnotationNumber, Value: number}}, &amqp.Declare{}))
 		sent = c.p.send(l, engine.Transfer{Payload: [][]byte{text("x")}, State: inTx(id[:], nil)})
-		return declared, sent, k.say(notes(nil, &amqp.Discharge{TxnID: id[:]}))
+		return declared, sent, k.send(controlMessage(nil, &amqp.Discharge{TxnID: id[:]}))
 	}
 	r.log.held = true
 	declared, sent, decided := whole(1)
@@ -119,14 +119,16 @@ func TestAnswersRideWithTheDischarge(t *testing.T) {
 	wantState[*amqp.TransactionalState](t, sent, true)
 	wantState[*amqp.Accepted](t, decided, true)
 
-	k.say(notes(message.Map{{Key: amqp.AnnotationNumber, Value: uint64(2)}}, &amqp.Declare{}))
+	k.send(controlMessage(message.Map{{Key: amqp.AnnotationNumber, Value: uint64(2)}}, &amqp.Declare{}))
 	r.log.held = true
 	declared, _, _ = whole(3)
 	r.pump()
 	wantState[*amqp.Declared](t, declared, true)
 }
 
-// T1, checklist 80: the capabilities that are real, and credit that never runs out.
+// The coordinator offers only the capabilities that it has, and its credit never runs out (T1).
+//
+// Rows 80.
 func TestCoordinatorAttach(t *testing.T) {
 	r := newRig(t)
 	p := r.open("a")
@@ -148,7 +150,9 @@ func TestCoordinatorAttach(t *testing.T) {
 	}
 }
 
-// T2 to T5, checklist 81, 83, 84: how declares may look, and how they are refused.
+// A declare is accepted in every valid encoding, and an invalid one is refused in the right way (T2 to T5).
+//
+// Rows 81, 83, 84.
 func TestDeclare(t *testing.T) {
 	symbolic := append([]byte{0x00, 0x53, 0x77, 0x00, 0xa3, 17}, "amqp:declare:list"...)
 	symbolic = append(symbolic, 0xc0, 2, 1, 0x40)
@@ -160,12 +164,12 @@ func TestDeclare(t *testing.T) {
 		{"symbolic with null", symbolic},
 		{"header and properties", append(message.AppendProperties(message.AppendHeader(nil, &message.Header{Durable: true}),
 			&message.Properties{To: "x"}),
-			notes(nil, &amqp.Declare{})...)},
+			controlMessage(nil, &amqp.Declare{})...)},
 	} {
 		r := newRig(t)
 		p := r.open("a")
 		k := p.coordinator(p.begin())
-		d := k.say(tc.body)
+		d := k.send(tc.body)
 		r.pump()
 		if id := wantState[*amqp.Declared](t, d, true).TxnID; len(id) == 0 || len(id) > 32 {
 			t.Errorf("%s: id %x", tc.name, id)
@@ -179,30 +183,35 @@ func TestDeclare(t *testing.T) {
 		body      []byte
 		condition message.Symbol
 	}{
-		{notes(nil, &amqp.Declare{GlobalID: []byte("x")}), amqp.ErrCondNotImplemented},
-		{notes(nil, "hello"), amqp.ErrCondInvalidField},
+		{controlMessage(nil, &amqp.Declare{GlobalID: []byte("x")}), amqp.ErrCondNotImplemented},
+		{controlMessage(nil, "hello"), amqp.ErrCondInvalidField},
 		{message.AppendData(nil, []byte("x")), amqp.ErrCondDecodeError},
 		{[]byte{1, 2, 3}, amqp.ErrCondDecodeError},
-		{notes(nil, &amqp.Prepare{TxnID: []byte("a"), XID: []byte("b")}), amqp.ErrCondTransactionUnknownID},
+		{controlMessage(nil, &amqp.Prepare{TxnID: []byte("a"), XID: []byte("b")}), amqp.ErrCondTransactionUnknownID},
 	} {
-		d := k.say(tc.body)
+		d := k.send(tc.body)
 		r.pump()
 		wantRejected(t, d, tc.condition)
 	}
-	d := p.send(k.l, engine.Transfer{Payload: [][]byte{notes(nil, &amqp.Declare{})}, State: inTx(k.declare(), nil)})
+	d := p.send(k.l, engine.Transfer{
+		Payload: [][]byte{controlMessage(nil, &amqp.Declare{})},
+		State:   inTx(k.declare(), nil),
+	})
 	r.pump()
 	wantRejected(t, d, amqp.ErrCondNotAllowed) // T8
-	// T4: where the source doesn't know rejected, the link goes with the error.
+	// If the source does not list rejected, the link is detached with the error (T4).
 	poor := p.coordinator(s, func(a *amqp.Attach) { a.Source.Outcomes = []message.Symbol{amqp.OutcomeAccepted} })
-	poor.say(notes(nil, &amqp.Declare{GlobalID: "x"}))
+	poor.send(controlMessage(nil, &amqp.Declare{GlobalID: "x"}))
 	p.wantDetached(poor.l, amqp.ErrCondNotImplemented)
-	// T2: a pre-settled declare.
+	// A pre-settled declare is refused (T2).
 	pre := p.coordinator(s)
-	p.send(pre.l, engine.Transfer{Payload: [][]byte{notes(nil, &amqp.Declare{})}, Settled: true})
+	p.send(pre.l, engine.Transfer{Payload: [][]byte{controlMessage(nil, &amqp.Declare{})}, Settled: true})
 	p.wantDetached(pre.l, amqp.ErrCondNotAllowed)
 }
 
-// T6, checklist 93, 96: unknown ids everywhere, and a rollback that always succeeds.
+// An unknown txn-id is refused in a discharge, a transfer and a disposition (T6).
+//
+// Rows 93, 96.
 func TestUnknownID(t *testing.T) {
 	r := newRig(t)
 	p, s := r.fill("q", "1")
@@ -226,7 +235,9 @@ func TestUnknownID(t *testing.T) {
 	wantRejected(t, k.discharge(id, false), amqp.ErrCondTransactionUnknownID)
 }
 
-// T7, checklist 94: a control link, session or connection that goes rolls its transactions back at once.
+// The end of a control link, session or connection rolls its transactions back at once (T7).
+//
+// Rows 94.
 func TestControlLinkEnds(t *testing.T) {
 	for _, tc := range []struct {
 		name string
@@ -269,7 +280,9 @@ func TestControlLinkEnds(t *testing.T) {
 	}
 }
 
-// T9, T13, checklist 85, 86: everything happens at the commit, on every link and queue, and a send is answered before it.
+// All operations on all links and queues take effect at the commit. A send is answered before that (T9, T13).
+//
+// Rows 85, 86.
 func TestCommit(t *testing.T) {
 	r := newRig(t)
 	p, s := r.fill("in", "1", "2", "3", "4")
@@ -286,7 +299,7 @@ func TestCommit(t *testing.T) {
 	}
 	p.sendIn(id, b, "y")
 	in[0].d.Dispose(inTx(id, &amqp.Accepted{}), true)
-	in[1].d.Dispose(inTx(id, &amqp.Rejected{}), true) // checklist 91
+	in[1].d.Dispose(inTx(id, &amqp.Rejected{}), true) // any outcome can be part of a transaction
 	in[2].d.Dispose(inTx(id, &amqp.Released{}), true)
 	in[3].d.Dispose(inTx(id, &amqp.Modified{DeliveryFailed: true}), true)
 	r.wantDepth("a", "0/0")
@@ -307,7 +320,10 @@ func TestCommit(t *testing.T) {
 	}
 }
 
-// T15, checklist 88, 89: a rollback returns what was settled in it to its place, with its failure counted; sends vanish.
+// A rollback discards the sends, and returns the settled deliveries to their positions with a failure counted
+// (T15).
+//
+// Rows 88, 89.
 func TestRollback(t *testing.T) {
 	r := newRig(t)
 	p, s := r.fill("q", "1", "2", "3", "4")
@@ -334,8 +350,10 @@ func TestRollback(t *testing.T) {
 	r.wantDepth("out", "0/0")
 }
 
-// T16, T17, checklist 90: what the receiver didn't settle is settled by us after a commit, and stays with it after a
-// rollback.
+// The broker settles a delivery that the receiver left unsettled after a commit. After a rollback, the receiver
+// keeps it (T16, T17).
+//
+// Rows 90.
 func TestUnsettledAcknowledgement(t *testing.T) {
 	r := newRig(t)
 	p, s := r.fill("q", "1", "2")
@@ -357,7 +375,7 @@ func TestUnsettledAcknowledgement(t *testing.T) {
 	wantState[*amqp.Accepted](t, all[0].d, true)
 	r.wantDepth("q", "0/0")
 
-	// Settled while the discharge is under way, and rolled back: it must not stay behind with nobody.
+	// A delivery that is settled while the rollback is in flight must return to the queue.
 	q, s2 := r.fill("q2", "1")
 	k2 := q.coordinator(s2)
 	q.receiver(s2, "q2", 1)
@@ -372,7 +390,9 @@ func TestUnsettledAcknowledgement(t *testing.T) {
 	r.wantDepth("q2", "1/0")
 }
 
-// T10, checklist 97: a delivery that is not complete ends the control link, and nothing happens.
+// A discharge with an incomplete delivery closes the control link, and the transaction has no effect (T10).
+//
+// Rows 97.
 func TestPartialAtDischarge(t *testing.T) {
 	r := newRig(t)
 	p := r.open("a")
@@ -380,18 +400,20 @@ func TestPartialAtDischarge(t *testing.T) {
 	l := p.sender(s, "q")
 	id := k.declare()
 	p.sendIn(id, l, "whole")
-	// The first frame of two, by hand, behind the engine's back.
+	// Send the first of two frames by hand, bypassing the client's engine.
 	first := amqp.AppendTransfer(nil, s.Channel(), &amqp.Transfer{
 		Handle: 0, DeliveryID: message.Some(uint32(1)), DeliveryTag: []byte("p"), More: true, State: inTx(id, nil),
 	}, text("part"))
 	p.r.pump()
 	p.fe.Input(first, r.now)
-	k.say(notes(nil, &amqp.Discharge{TxnID: id}))
+	k.send(controlMessage(nil, &amqp.Discharge{TxnID: id}))
 	p.wantDetached(k.l, amqp.ErrCondTransactionRollback)
 	r.wantDepth("q", "0/0")
 }
 
-// T11, T12 and checklist 95: a commit fails if any operation in it was refused, pre-settled or not.
+// A commit fails if any of its operations was refused, pre-settled or not (T11, T12).
+//
+// Rows 95.
 func TestRefusedOperation(t *testing.T) {
 	for _, tc := range []struct {
 		name string
@@ -437,7 +459,7 @@ func TestRefusedOperation(t *testing.T) {
 				t.Fatal("no reason")
 			}
 			r.wantDepth("good", "0/0")
-			// Checklist 96: its rollback succeeds, and the next transaction is fine.
+			// The next transaction is unaffected.
 			id = k.declare()
 			p.sendIn(id, p.sender(s, "good"), "x")
 			k.commit(id)
@@ -446,7 +468,9 @@ func TestRefusedOperation(t *testing.T) {
 	}
 }
 
-// T14, checklist 98: one delivery in two live transactions ends the control link.
+// Settling one delivery in two open transactions closes the control link (T14).
+//
+// Rows 98.
 func TestTwoTransactionsOneDelivery(t *testing.T) {
 	r := newRig(t)
 	p, s := r.fill("q", "1")
@@ -460,7 +484,7 @@ func TestTwoTransactionsOneDelivery(t *testing.T) {
 	r.wantDepth("q", "1/1")
 }
 
-// acquire grants credit by a flow that names a transaction.
+// acquire grants credit with a Flow that names a transaction.
 func (p *pair) acquire(l *engine.Link, credit uint32, id any) {
 	p.r.t.Helper()
 	handle := p.amqp.names[linkKey{l.Name(), amqp.RoleSender}].Remote().Handle
@@ -473,13 +497,14 @@ func (p *pair) acquire(l *engine.Link, credit uint32, id any) {
 	if err := l.SetCredit(credit, false); err != nil {
 		p.r.t.Fatal(err)
 	}
-	p.cl.TakeOutput(nil, p.r.now) // in place of the flow that the client's engine makes
+	p.cl.TakeOutput(nil, p.r.now) // discard the Flow that the client's engine has encoded
 	p.fe.Input(amqp.AppendFlow(nil, l.Session().Channel(), f), p.r.now)
 	p.r.pump()
 }
 
-// Acquisition with an id that is none, of a transaction that is rolled back already, and on a link that sends settled: never
-// ignored.
+// Acquisition is refused, never ignored, for an unknown txn-id, a rolled-back transaction and a pre-settled
+// link.
+//
 // Rows 100, T18.
 func TestAcquisitionRefused(t *testing.T) {
 	r := newRig(t, settings{Dev: true, TxIdle: time.Second})
@@ -500,7 +525,9 @@ func TestAcquisitionRefused(t *testing.T) {
 	r.wantDepth("q", "1/0")
 }
 
-// What a transaction acquired goes back when it times out, also what its receiver has disposed of in it without settling.
+// A transaction that times out returns the messages that it acquired, including those with an unsettled outcome
+// in it.
+//
 // Rows 99, T18.
 func TestAcquiredGoesBackAtTheTimeout(t *testing.T) {
 	r := newRig(t, settings{Dev: true, TxIdle: time.Second})
@@ -526,9 +553,10 @@ func TestAcquiredGoesBackAtTheTimeout(t *testing.T) {
 	}
 }
 
-// Rows T20.
-// T20, checklist 99: an idle transaction, and one that takes too long, is rolled back; its messages are free and its client
-// hears why.
+// A transaction that is idle or takes too long is rolled back. Its messages return, and its client learns the
+// reason.
+//
+// Rows T20, 99.
 func TestTransactionTimeout(t *testing.T) {
 	for _, idle := range []bool{true, false} {
 		r := newRig(t, settings{Dev: true, TxIdle: 2 * time.Second, TxTotal: 5 * time.Second})
@@ -560,7 +588,10 @@ func TestTransactionTimeout(t *testing.T) {
 	}
 }
 
-// Checklist 101: 10,000 operations are one transaction, one more is RolledBack(too large), and holds nothing.
+// A transaction may have 10,000 operations. One that exceeds the size limit is rolled back as too large, and
+// frees its memory.
+//
+// Rows 101.
 func TestTransactionSize(t *testing.T) {
 	r := newRig(t)
 	p, s := r.fill("q", "1")
@@ -597,8 +628,10 @@ func TestTransactionSize(t *testing.T) {
 	}
 }
 
-// Checklist 82, 92: discharge and declare pipelined; several transactions of one session, one over two sessions, and plain
-// work beside them.
+// A session may have several transactions, a transaction may span two sessions, and plain operations may run
+// beside them. A discharge and a declare may be pipelined.
+//
+// Rows 82, 92.
 func TestManyTransactions(t *testing.T) {
 	r := newRig(t)
 	p, s := r.fill("q", "1", "2", "3")
@@ -617,7 +650,7 @@ func TestManyTransactions(t *testing.T) {
 	in[2].d.Dispose(&amqp.Accepted{}, true)
 	r.wantDepth("out", "1/0")
 	r.wantDepth("q", "2/2")
-	c, d := k.say(notes(nil, &amqp.Discharge{TxnID: one})), k.say(notes(nil, &amqp.Declare{}))
+	c, d := k.send(controlMessage(nil, &amqp.Discharge{TxnID: one})), k.send(controlMessage(nil, &amqp.Declare{}))
 	r.pump()
 	wantState[*amqp.Accepted](t, c, true)
 	wantState[*amqp.Declared](t, d, true)
@@ -627,7 +660,8 @@ func TestManyTransactions(t *testing.T) {
 	p.want("2")
 }
 
-// A receiver that is closed between accept and commit keeps what is enlisted; the rest goes back (ARCHITECTURE.md).
+// If a receiver is closed between accept and commit, the enlisted delivery stays in the transaction and the
+// others return.
 func TestReceiverClosedBeforeCommit(t *testing.T) {
 	for _, commit := range []bool{true, false} {
 		r := newRig(t)
@@ -651,7 +685,8 @@ func TestReceiverClosedBeforeCommit(t *testing.T) {
 	}
 }
 
-// Broker-J's DischargeTest: a transactional outcome behind a Detach that doesn't close.
+// A transactional outcome still applies after a Detach that does not close the link, as in Broker-J's
+// DischargeTest.
 func TestTransactionalOutcomeAfterDetach(t *testing.T) {
 	r := newRig(t)
 	p, s := r.fill("q", "1")
@@ -666,7 +701,7 @@ func TestTransactionalOutcomeAfterDetach(t *testing.T) {
 	r.wantDepth("q", "0/0")
 }
 
-// amqp-extensions.md: Qpid JMS takes amqp:transaction:rollback for "in doubt"; it is told another condition.
+// Qpid JMS treats amqp:transaction:rollback as "in doubt", so it gets another condition (amqp-extensions.md).
 func TestInvertedRollbackQuirk(t *testing.T) {
 	for product, want := range map[string]message.Symbol{
 		"QpidJMS": amqp.ErrCondRolledBack, "other": amqp.ErrCondTransactionRollback,
@@ -682,7 +717,9 @@ func TestInvertedRollbackQuirk(t *testing.T) {
 	}
 }
 
-// A graceful stop answers the discharge in flight before it closes (checklist 20).
+// A graceful stop answers the discharge in flight before it closes the connection.
+//
+// Rows 20.
 func TestStopAnswersDischarge(t *testing.T) {
 	r := newRig(t)
 	p := r.open("a")

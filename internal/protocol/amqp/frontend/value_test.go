@@ -139,7 +139,7 @@ func TestUnreadableOperationCountRefusesTheDischarge(t *testing.T) {
 	k := p.coordinator(s)
 	id := k.declare()
 	p.sendIn(id, p.sender(s, "q"), "x")
-	d := k.say(notes(message.Map{{Key: amqp.AnnotationOperations, Value: "two"}}, &amqp.Discharge{TxnID: id}))
+	d := k.send(controlMessage(message.Map{{Key: amqp.AnnotationOperations, Value: "two"}}, &amqp.Discharge{TxnID: id}))
 	r.wantDepth("q", "0/0")
 	_ = wantRejected(t, d, amqp.ErrCondInvalidField)
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// flow has the node take a flow that the client's engine knows nothing of.
+// flow passes the node a Flow that bypasses the client's engine.
 func (p *pair) flow(s *engine.Session, had, window uint32, link func(*amqp.Flow)) {
 	p.r.t.Helper()
 	p.r.pump()
@@ -25,8 +25,8 @@ func (p *pair) flow(s *engine.Session, had, window uint32, link func(*amqp.Flow)
 
 func credit(n uint32) func(*amqp.Flow) { return func(f *amqp.Flow) { f.LinkCredit = message.Some(n) } }
 
-// [3.4]: a link is handed no more than its session's window lets through, and what was handed to it before the window closed
-// goes back after a second; a drain waits for the window. All goes on when it opens.
+// A link gets no more messages than its session's window allows. Those dispatched before the window closed
+// return after a second, and a drain waits for the window. Everything continues when it opens [3.4].
 func TestSessionWindow(t *testing.T) {
 	r := newRig(t)
 	r.fill("q", "1", "2", "3", "4", "5", "6")
@@ -52,7 +52,8 @@ func TestSessionWindow(t *testing.T) {
 	c.want("1 2 3 4 5")
 }
 
-// A session whose window is closed, in the middle of a message perhaps, doesn't hold up the others of its connection.
+// A session whose window is closed, even in the middle of a message, does not block the connection's other
+// sessions.
 func TestClosedWindowOfAnotherSession(t *testing.T) {
 	r := newRig(t)
 	huge := strings.Repeat("x", 3<<20)
@@ -72,20 +73,21 @@ func TestClosedWindowOfAnotherSession(t *testing.T) {
 	r.wantDepth("q", "1/1")
 }
 
-// [3.4]: what is handed out while a withdrawal is on its way through the log must not overtake what was withdrawn: it goes back as well.
-func TestHandedOutDuringWithdrawal(t *testing.T) {
+// Messages that are dispatched while a withdrawal is in flight return too, so that they do not overtake the
+// withdrawn ones [3.4].
+func TestDispatchDuringWithdrawalKeepsOrder(t *testing.T) {
 	r := newRig(t)
 	sender := r.open("sender")
 	l := sender.sender(sender.begin(), "q")
 	c := r.open("c")
 	c.receiver(c.begin(), "q", 10)
-	r.log.lease = 0 // 1 is handed out, and waits at home
+	r.log.lease = 0 // 1 is dispatched, and waits at the gateway node
 	sender.sendText(l, "1")
 	r.log.held = true
 	sender.sendText(l, "2", "3")
 	sends := r.log.queue
 	r.log.queue = nil
-	r.log.lag = 3 * time.Second // as a node finds when it wakes up: it takes back what it can
+	r.log.lag = 3 * time.Second // a node that wakes up lagging withdraws what it can
 	r.wait(time.Second)
 	withdrawal := r.log.queue
 	if len(sends) == 0 || len(withdrawal) == 0 {

@@ -11,7 +11,8 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// [8.5]: with little room new senders get no credit, others lose theirs, and questions go on; with room they get it again.
+// When capacity is low, new senders get no credit and existing ones lose theirs, but queries continue. The
+// credit returns with the capacity [8.5].
 func TestLittleRoomWithholdsCredit(t *testing.T) {
 	r := newRig(t)
 	p := r.open("a")
@@ -24,20 +25,21 @@ func TestLittleRoomWithholdsCredit(t *testing.T) {
 	r.wait(2 * time.Second)
 	later, asking := p.sender(s, "q"), p.sender(s, gateway.AddressOutcome)
 	if before.Credit() != 0 || later.Credit() != 0 {
-		t.Fatalf("credit %d and %d with little room", before.Credit(), later.Credit())
+		t.Fatalf("credit %d and %d with low capacity", before.Credit(), later.Credit())
 	}
 	if asking.Credit() == 0 {
-		t.Fatal("no credit for questions")
+		t.Fatal("no credit for queries")
 	}
 	r.log.room = command.RoomOK
 	r.wait(time.Second)
 	if before.Credit() == 0 || later.Credit() == 0 {
-		t.Fatalf("credit %d and %d with room", before.Credit(), later.Credit())
+		t.Fatalf("credit %d and %d with enough capacity", before.Credit(), later.Credit())
 	}
 	wantState[*amqp.Accepted](t, p.sendText(before, "x")[0], true)
 }
 
-// [8.5]: without room a send is refused before it is written anywhere, a transaction that sends is rolled back, and settlements pass.
+// When the cluster is full, a send is refused without being proposed, and a transaction that sends is rolled
+// back. Settlements still succeed [8.5].
 func TestNoRoomRefusesSends(t *testing.T) {
 	r := newRig(t)
 	p, s := r.fill("q", "a", "b", "c")
@@ -64,8 +66,8 @@ func TestNoRoomRefusesSends(t *testing.T) {
 	r.wantDepth("q", "1/1")
 }
 
-// [8.14]: all open transactions of a node share a budget; the one that would go beyond it is rolled back, and what ends, in whatever way,
-// gives its part back.
+// All open transactions of a node share a memory budget. The one that would exceed it is rolled back. A
+// transaction frees its share however it ends [8.14].
 func TestTransactionsShareABudget(t *testing.T) {
 	r := newRig(t, settings{Dev: true, TxBytes: 10_000})
 	held := func(want int64) {

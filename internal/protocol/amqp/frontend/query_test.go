@@ -11,8 +11,8 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// asker is any AMQP client that asks $oncemq.outcome.
-type asker struct {
+// requester is a generic AMQP client that sends requests to $oncemq.outcome.
+type requester struct {
 	p       *pair
 	s       *engine.Session
 	to      *engine.Link
@@ -20,16 +20,16 @@ type asker struct {
 	last    uint64
 }
 
-func (r *rig) asker(container string) *asker {
+func (r *rig) requester(container string) *requester {
 	r.t.Helper()
 	p := r.open(container)
 	s := p.begin()
 	replies := "replies of " + container
 	p.receiver(s, replies, 100)
-	return &asker{p: p, s: s, to: p.sender(s, gateway.AddressOutcome), replies: replies}
+	return &requester{p: p, s: s, to: p.sender(s, gateway.AddressOutcome), replies: replies}
 }
 
-// reply is what came back.
+// reply is the answer to a request.
 type reply struct {
 	m    message.Map
 	text string
@@ -37,7 +37,7 @@ type reply struct {
 
 func (r reply) get(key string) any { v, _ := r.m.Lookup(key); return v }
 
-func (a *asker) ask(m message.Map) reply {
+func (a *requester) ask(m message.Map) reply {
 	t := a.p.r.t
 	t.Helper()
 	a.last++
@@ -63,7 +63,7 @@ func (a *asker) ask(m message.Map) reply {
 	return reply{app, all[0].text}
 }
 
-func (a *asker) token() string {
+func (a *requester) token() string {
 	a.p.r.t.Helper()
 	rep := a.ask(message.Map{{Key: "token", Value: true}})
 	if len(rep.text) != 32 {
@@ -72,16 +72,17 @@ func (a *asker) token() string {
 	return rep.text
 }
 
-func (a *asker) outcome(tx any, decide bool) string {
+func (a *requester) outcome(tx any, decide bool) string {
 	a.p.r.t.Helper()
 	v, _ := a.ask(message.Map{{Key: "tx", Value: tx}, {Key: "decide", Value: decide}}).get("outcome").(string)
 	return v
 }
 
-// C3, C4, C5 and amqp-extensions.md: a generic client's transaction, named through a token; peeked at and decided.
+// A generic client names its transactions with a token, and can then peek at their outcomes or decide them (C3,
+// C4, C5).
 func TestNamedTransactions(t *testing.T) {
 	r := newRig(t)
-	a := r.asker("app")
+	a := r.requester("app")
 	token := a.token()
 	k := a.p.coordinator(a.s)
 	name, out := a.p.sender(a.s, gateway.AddressTx), a.p.sender(a.s, "out")
@@ -101,7 +102,8 @@ func TestNamedTransactions(t *testing.T) {
 	if got := a.outcome(token+"/1", false); got != "committed" {
 		t.Fatalf("1 is %q", got)
 	}
-	// The number of operations guards against acknowledgements that a client swallowed (the name itself isn't counted).
+	// The operation count, which excludes the name itself, detects acknowledgements that a client has
+	// swallowed.
 	err := wantRejected(t, commit(token+"/3/2", 1), amqp.ErrCondTransactionRollback)
 	if reason, _ := err.Info.Lookup("reason"); reason != command.ReasonIncomplete {
 		t.Fatalf("%v", err.Info)
@@ -111,10 +113,10 @@ func TestNamedTransactions(t *testing.T) {
 		rep.get("decided-at") == nil {
 		t.Fatalf("3 is %v", rep.m)
 	}
-	// A second use of a number is other work: refused, never given the first result.
+	// Reusing a number is different work, so it is refused instead of getting the first result.
 	wantRejected(t, commit(token+"/1", 1), amqp.ErrCondTransactionRollback)
 	r.wantDepth("out", "3/0")
-	// Asking for one that is open decides it; its commit comes too late.
+	// Asking for the outcome of an open transaction decides it, so its commit comes too late.
 	if got := a.outcome(token+"/4", false); got != "open" {
 		t.Fatalf("4 is %q", got)
 	}
@@ -125,9 +127,9 @@ func TestNamedTransactions(t *testing.T) {
 		t.Fatalf("4 is %q", got)
 	}
 	wantRejected(t, k.discharge(id, false), amqp.ErrCondTransactionRollback)
-	// Its binary id serves as well, from any process of the same principal; an unknown history is expired.
+	// The binary ID works too, from any process of the same user. An ID from an unknown timeline is expired.
 	tx, _, _ := command.ParseTokenTx(token + "/2")
-	b := r.asker("another process")
+	b := r.requester("another process")
 	if got := b.outcome(tx[:], true); got != "committed" {
 		t.Fatalf("2 is %q", got)
 	}
@@ -137,11 +139,12 @@ func TestNamedTransactions(t *testing.T) {
 	r.wantDepth("out", "3/0")
 }
 
-// amqp-extensions.md's counting: each send, each distinct delivery settled, whatever the outcome, once.
+// Each send and each distinct settled delivery counts as one operation, whatever the outcome
+// (amqp-extensions.md).
 func TestCountedOperations(t *testing.T) {
 	r := newRig(t)
 	r.fill("q", "1", "2", "3")
-	a := r.asker("app")
+	a := r.requester("app")
 	token := a.token()
 	k := a.p.coordinator(a.s)
 	name := a.p.sender(a.s, gateway.AddressTx)
@@ -151,8 +154,8 @@ func TestCountedOperations(t *testing.T) {
 	a.p.sendIn(id, name, token+"/1/4")
 	all[0].d.Dispose(inTx(id, &amqp.Accepted{}), false)
 	all[1].d.Dispose(inTx(id, &amqp.Released{}), true)
-	all[0].d.Dispose(inTx(id, &amqp.Rejected{}), false) // said again, otherwise: it counts once
-	all[2].d.Dispose(&amqp.Accepted{}, true)            // outside of the transaction
+	all[0].d.Dispose(inTx(id, &amqp.Rejected{}), false) // a second outcome for the same delivery does not count again
+	all[2].d.Dispose(&amqp.Accepted{}, true)            // outside the transaction
 	out := a.p.sender(a.s, "out")
 	a.p.sendIn(id, out, "x")
 	a.p.send(out, engine.Transfer{Payload: [][]byte{text("y")}, State: inTx(id, nil), Settled: true})
@@ -161,12 +164,12 @@ func TestCountedOperations(t *testing.T) {
 	r.wantDepth("DLQ.q", "1/0")
 }
 
-// A transaction whose name is no good can't commit; what was settled in it goes back.
+// A transaction with an invalid name cannot commit, and its deliveries return to the queue.
 func TestBadNames(t *testing.T) {
 	for _, tc := range []string{"", "x", "token/1", fmt.Sprintf("%032x/0", 1), fmt.Sprintf("%032x/1/x", 1), "twice"} {
 		r := newRig(t)
 		r.fill("q", "1")
-		a := r.asker("app")
+		a := r.requester("app")
 		token := a.token()
 		k := a.p.coordinator(a.s)
 		name := a.p.sender(a.s, gateway.AddressTx)
@@ -180,15 +183,15 @@ func TestBadNames(t *testing.T) {
 		}
 		d := a.p.sendIn(id, name, tc)
 		if st := wantState[*amqp.TransactionalState](t, d, true); condition(&engine.Delivery{State: st.Outcome}) == "" {
-			t.Fatalf("%q was taken", tc)
+			t.Fatalf("%q was accepted", tc)
 		}
 		wantRejected(t, k.discharge(id, false), amqp.ErrCondTransactionRollback)
 		r.wantDepth("q", "1/0")
 	}
-	// A session's identity is no token: state refuses the name, and the delivery goes back all the same.
+	// A session's ID is not a token. The state machine refuses the name, and the delivery still returns.
 	r := newRig(t)
 	r.fill("q", "1")
-	c := r.ours()
+	c := r.resumableSession()
 	var sid command.SessionID
 	copy(sid[:], c.id)
 	p := r.open("app")
@@ -206,10 +209,10 @@ func TestBadNames(t *testing.T) {
 	r.wantDepth("q", "1/0")
 }
 
-// Requests that can't be answered are refused; those that can be get an error as their answer.
-func TestBadQuestions(t *testing.T) {
+// An invalid request gets an error as its reply. If it has no valid reply-to, it is rejected.
+func TestInvalidQueries(t *testing.T) {
 	r := newRig(t)
-	a := r.asker("app")
+	a := r.requester("app")
 	for _, m := range []message.Map{nil, {{Key: "tx", Value: "nonsense"}}, {{Key: "tx", Value: []byte("short")}}, {
 		{Key: "token", Value: false},
 	}} {
@@ -226,7 +229,7 @@ func TestBadQuestions(t *testing.T) {
 		r.pump()
 		wantRejected(t, d, want)
 	}
-	// On the anonymous relay too, and never within a transaction.
+	// Requests also work on the anonymous relay, but never within a transaction.
 	relay := a.p.sender(a.s, "")
 	b := message.AppendProperties(nil, &message.Properties{MessageID: "x", ReplyTo: a.replies, To: gateway.AddressOutcome})
 	b = message.AppendApplicationProperties(b, message.Map{{Key: "token", Value: true}})
@@ -241,14 +244,14 @@ func TestBadQuestions(t *testing.T) {
 	a.p.send(relay, engine.Transfer{Payload: [][]byte{b}, State: inTx(id, nil)})
 	r.pump()
 	wantRejected(t, k.discharge(id, false), amqp.ErrCondTransactionRollback)
-	// Naming outside of a transaction is refused.
+	// A name outside a transaction is refused.
 	_ = wantRejected(t, a.p.sendText(a.p.sender(a.s, gateway.AddressTx), "x")[0], amqp.ErrCondNotAllowed)
 }
 
-// C3: another principal's transaction is nobody's business.
+// A user can neither read nor decide another user's transaction (C3).
 func TestForeignOutcome(t *testing.T) {
 	r := newRig(t, settings{Authorize: func(string, command.Right, string) bool { return true }})
-	a := r.asker("app")
+	a := r.requester("app")
 	token := a.token()
 	r.principal = "mallory"
 	p := r.connect()
@@ -269,6 +272,6 @@ func TestForeignOutcome(t *testing.T) {
 		t.Fatalf("%v", app)
 	}
 	if got := a.outcome(token+"/1", false); got != "open" {
-		t.Fatalf("decided by a stranger: %q", got)
+		t.Fatalf("decided by another user: %q", got)
 	}
 }

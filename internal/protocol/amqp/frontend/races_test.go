@@ -12,8 +12,8 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// proposed says which commands wait to be applied.
-func (l *lone) proposed() string {
+// proposed describes the commands that are waiting to be applied.
+func (l *localLog) proposed() string {
 	s := ""
 	for _, body := range l.queue {
 		var d command.Decoder
@@ -25,8 +25,9 @@ func (l *lone) proposed() string {
 	return s
 }
 
-// C8: each end of a link tells how much of what was handed out had come; a connection's end tells it of every link.
-func TestEndsTellWhatCame(t *testing.T) {
+// The end of a link reports how many dispatched messages had reached the gateway node. The end of a connection
+// reports that for every link (C8).
+func TestLinkEndReportsReceivedDeliveries(t *testing.T) {
 	r := newRig(t)
 	c, s := r.fill("q", "1", "2", "3")
 	l := c.receiver(s, "q", 2)
@@ -61,20 +62,21 @@ func TestEndsTellWhatCame(t *testing.T) {
 			links = len(e.Links)
 		}
 	}
-	if links != 3 { // other, kept and the new one on q
+	if links != 3 { // other, kept, and the new link to q
 		t.Fatalf("%d links", links)
 	}
 	r.log.held = false
 	r.pump()
 }
 
-// A declare that had to ask is answered, and so is its discharge, also where the transaction was rolled back meanwhile.
-func TestRolledBackWhileAsking(t *testing.T) {
-	for _, when := range []string{"discharge before the answer", "discharge behind it"} {
+// A declare that waits for a check is answered, and so is its discharge, even if the transaction times out in
+// the meantime.
+func TestTimeoutDuringTheOutcomeCheck(t *testing.T) {
+	for _, when := range []string{"discharge before the answer", "discharge after it"} {
 		t.Run(when, func(t *testing.T) {
 			r := newRig(t, settings{Dev: true, TxIdle: 2 * time.Second})
-			c := r.ours()
-			k := c.p.coordinator(c.s, tagged)
+			c := r.resumableSession()
+			k := c.p.coordinator(c.s, numberedTx)
 			two := wantState[*amqp.Declared](t, k.number(2, 0), true).TxnID
 			wantState[*amqp.Accepted](t, k.dischargeWith(two, false, 0), true)
 			out := c.p.sender(c.s, "out")
@@ -98,8 +100,7 @@ func TestRolledBackWhileAsking(t *testing.T) {
 	}
 }
 
-// T6 and amqp-extensions.md: a transaction under a name that is no good holds nothing when it is over, however it ends,
-// and its rollback succeeds.
+// A transaction with an invalid name returns its deliveries however it ends, and its rollback succeeds (T6).
 func TestRefusedNameHoldsNothing(t *testing.T) {
 	for _, end := range []string{"commit", "rollback", "timeout", "detach"} {
 		t.Run(end, func(t *testing.T) {
@@ -110,7 +111,8 @@ func TestRefusedNameHoldsNothing(t *testing.T) {
 			m := p.want("1")[0]
 			id := k.declare()
 			m.d.Dispose(inTx(id, &amqp.Accepted{}), true)
-			p.sendIn(id, p.sender(s, gateway.AddressTx), fmt.Sprintf("%x/7", r.ours().id)) // a session's id is no token
+			// a session's ID is not a token
+			p.sendIn(id, p.sender(s, gateway.AddressTx), fmt.Sprintf("%x/7", r.resumableSession().id))
 			r.wantDepth("q", "1/1")
 			switch end {
 			case "commit":
@@ -132,9 +134,10 @@ func TestRefusedNameHoldsNothing(t *testing.T) {
 	}
 }
 
-// What is settled while its transaction is being decided stays nobody's: neither what comes too late for the discharge, nor
-// an enlisted delivery that its receiver lets go of, where the transaction is rolled back (T15, T16).
-func TestSettledBehindTheDischarge(t *testing.T) {
+// Deliveries that are settled while their transaction is being rolled back return to the queue. That covers a
+// settlement that comes too late for the discharge, and an enlisted delivery that the receiver then settles
+// (T15, T16).
+func TestSettlementAfterTheDischargeReturns(t *testing.T) {
 	r := newRig(t)
 	p, s := r.fill("q", "1", "2")
 	k := p.coordinator(s)
@@ -161,7 +164,8 @@ func TestSettledBehindTheDischarge(t *testing.T) {
 	}
 }
 
-// drainAtItsBarrier is a consumer whose drain waits for a barrier, which done answers; the log is held. send sends to its queue.
+// drainAtItsBarrier returns a consumer whose drain is waiting for a barrier, with the log held. send sends to
+// its queue, and done completes the barrier.
 func drainAtItsBarrier(r *rig) (c *pair, l *engine.Link, send func(string), done func(bool)) {
 	r.t.Helper()
 	c = r.open("c")
@@ -183,11 +187,12 @@ func drainAtItsBarrier(r *rig) (c *pair, l *engine.Link, send func(string), done
 	return c, l, func(text string) { p.sendText(out, text) }, done
 }
 
-// [4.6]: a drain isn't over by what was asked for the one before it: what was accepted between them counts.
-func TestDrainBehindDrain(t *testing.T) {
+// The barrier of an earlier drain does not complete a later one, which must see the messages accepted in
+// between [4.6].
+func TestDrainDoesNotUseAnEarlierBarrier(t *testing.T) {
 	r := newRig(t)
 	c, l, send, done := drainAtItsBarrier(r)
-	// Another node has accepted a message meanwhile, which this replica has not applied; the client drains anew.
+	// Another node has accepted a message that this replica has not applied yet. The client drains again.
 	send("1")
 	_ = l.SetCredit(5, false)
 	_ = l.SetCredit(5, true)
@@ -200,7 +205,8 @@ func TestDrainBehindDrain(t *testing.T) {
 	c.find(engine.Drained)
 }
 
-// [4.6]: nor by a barrier that was asked for an allowance which has been withdrawn since: the next one has still to be applied.
+// A barrier does not complete a drain if the replicated credit was withdrawn after it was requested. The new
+// credit must be applied first [4.6].
 func TestDrainAcrossWithdrawal(t *testing.T) {
 	r := newRig(t)
 	c, _, send, done := drainAtItsBarrier(r)
@@ -218,7 +224,7 @@ func TestDrainAcrossWithdrawal(t *testing.T) {
 	c.find(engine.Drained)
 }
 
-// A sending link without numbers leaves nothing in the state when it is detached.
+// An unnumbered sender leaves nothing in the state when it is detached.
 func TestDetachedSenderIsForgotten(t *testing.T) {
 	r := newRig(t)
 	p := r.open("p")
@@ -233,8 +239,9 @@ func TestDetachedSenderIsForgotten(t *testing.T) {
 	r.log.held = false
 }
 
-// C2: outcomes that a client doesn't know stay, in whatever order it names them, and also those for which there is no room.
-func TestKnownNeverTakesTooMuch(t *testing.T) {
+// Outcomes that a client lists as unknown are kept, in whatever order it lists them, and even beyond the limit
+// of the list (C2).
+func TestUnknownOutcomesAreNeverAcknowledged(t *testing.T) {
 	var many message.Array
 	for n := command.MaxUnknown + 5; n > 0; n-- {
 		many.Items = append(many.Items, uint64(2*n))
