@@ -55,6 +55,20 @@ func newWaiter() *waiter { return &waiter{ch: make(chan struct{})} }
 
 func (w *waiter) finished() { close(w.ch) }
 
+// waiterFor returns the waiter of op, and creates it if necessary. Called with the driver's mu held.
+func waiterFor(op *client.Op) *waiter {
+	w, ok := op.Data.(*waiter)
+	if !ok {
+		w = newWaiter()
+		if op.Done() {
+			w.finished()
+		} else {
+			op.Data = w
+		}
+	}
+	return w
+}
+
 // completion is the type of an Op's Data. The driver calls it when the Op ends.
 type completion interface{ finished() }
 

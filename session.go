@@ -83,15 +83,7 @@ func (d *driver) do(f func()) {
 func (d *driver) await(ctx context.Context, f func() *client.Op) error {
 	d.mu.Lock()
 	op := f()
-	w, ok := op.Data.(*waiter)
-	if !ok {
-		w = newWaiter()
-		if op.Done() {
-			w.finished()
-		} else {
-			op.Data = w
-		}
-	}
+	w := waiterFor(op)
 	d.dispatch()
 	d.mu.Unlock()
 	if err := d.wait(ctx, w); err != nil {

@@ -235,15 +235,7 @@ func (tx *Tx) end(ctx context.Context, start func()) (client.TxOutcome, error, e
 		return client.TxUnknown, nil, ErrTxDone
 	}
 	start()
-	w, ok := tx.inner.Data.(*waiter)
-	if !ok {
-		w = newWaiter()
-		if tx.inner.Done() {
-			w.finished()
-		} else {
-			tx.inner.Data = w
-		}
-	}
+	w := waiterFor(&tx.inner.Op)
 	d.dispatch()
 	d.mu.Unlock()
 	ctxErr := d.wait(ctx, w)

@@ -2,6 +2,7 @@ package client
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
@@ -9,8 +10,7 @@ import (
 // Commit starts the commit. The transaction's Op ends when the outcome is known or cannot be learned. The
 // caller must then call Result, or Abandon if it stops waiting earlier.
 //
-// A repeated call never commits anything new. It waits for the first commit, or queries the outcome again if
-// that was unknown.
+// A repeated call refers to the same commit. It waits for it, or queries its outcome again if that was unknown.
 func (tx *Tx) Commit() {
 	tx.waiters++
 	tx.commitRequested = true
@@ -51,8 +51,8 @@ func (tx *Tx) withdrawDischarge() bool {
 }
 
 // Abandon is called instead of Result when a caller of Commit or Rollback stops waiting. It returns the outcome
-// as far as it is known. A commit that has not been written yet is withdrawn, so its outcome is TxRolledBack.
-// After the commit was written, the outcome is TxUnknown, and the client keeps trying to learn it.
+// as far as it is known. A commit that is still queued is withdrawn, so its outcome is TxRolledBack. Once the
+// commit is on its way, the outcome is TxUnknown, and the client keeps trying to learn it.
 func (tx *Tx) Abandon() (TxOutcome, error) {
 	tx.waiters--
 	if tx.state == txCommitting && tx.withdrawDischarge() {
@@ -133,7 +133,7 @@ func (tx *Tx) decide(outcome TxOutcome, reason error) {
 		if tx.inCurrentSession() && !errors.Is(reason, ErrExpired) {
 			s.acks.add(tx.number)
 		}
-	default:
+	default: // a waiting caller is about to receive the outcome, or the broker never heard of the transaction
 		tx.reported = true
 	}
 	s.dirty = true
@@ -143,12 +143,7 @@ func (tx *Tx) decide(outcome TxOutcome, reason error) {
 // removeFromSession removes the transaction from its session's list of undecided transactions.
 func (tx *Tx) removeFromSession() {
 	s := tx.session
-	for i, other := range s.txs {
-		if other == tx {
-			s.txs = append(s.txs[:i], s.txs[i+1:]...)
-			return
-		}
-	}
+	s.txs = slices.DeleteFunc(s.txs, func(other *Tx) bool { return other == tx })
 }
 
 // RolledBack reports, without waiting, whether the transaction is known to be rolled back, and why. That

@@ -31,6 +31,7 @@ type controlMessage struct {
 func (k *coordinator) currentLink() *engine.Link { return k.link }
 func (k *coordinator) owner() *Session           { return k.session }
 
+// attach attaches the coordinator link on the current connection.
 func (k *coordinator) attach() {
 	a := *amqp.NewAttach(k.session.linkName("c", ""), amqp.RoleSender)
 	a.SenderSettleMode = amqp.SenderSettleUnsettled
@@ -170,6 +171,8 @@ func (k *coordinator) sendDischarge(tx *Tx, fail bool) {
 	tx.discharge = k.send(payload, &controlMessage{tx: tx, discharge: true, fail: fail})
 }
 
+// onEvent passes the broker's replies to the transactions that are waiting for them. It ignores the reply to a
+// declare or discharge that its transaction has since given up.
 func (k *coordinator) onEvent(ev *engine.Event) {
 	if ev.Kind != engine.Disposed {
 		if ev.Kind == engine.Credit && ev.Drain {

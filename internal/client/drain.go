@@ -1,5 +1,7 @@
 package client
 
+import "slices"
+
 // drain finds out whether a message is available right now, with AMQP's drain flag. The broker completes a
 // drain only after it has delivered every available message that was stored before the request, through any
 // node [4.6].
@@ -35,11 +37,11 @@ func (r *Receiver) Undrain(op *Op) {
 	r.drain.queued, r.drain.active = without(r.drain.queued, op), without(r.drain.active, op)
 }
 
-func without(list []*Op, op *Op) []*Op {
-	for i, other := range list {
-		if other == op {
-			return append(list[:i:i], list[i+1:]...)
-		}
+// without returns list without x. It leaves the elements of list in place, because a caller may be ranging
+// over it.
+func without[T comparable](list []T, x T) []T {
+	if i := slices.Index(list, x); i >= 0 {
+		return append(list[:i:i], list[i+1:]...)
 	}
 	return list
 }
@@ -67,8 +69,7 @@ func (r *Receiver) onDrained() {
 	if d.granted == 0 {
 		return
 	}
-	// The credit ran out, so there may be more messages. That matters if a browser has skipped all that
-	// arrived.
+	// If the credit ran out, there may be more messages. That matters when a browser has skipped all that arrived.
 	exhausted := d.received >= d.granted
 	d.granted = 0
 	active := d.active

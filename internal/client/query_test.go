@@ -62,7 +62,7 @@ func TestQueriesSurviveTheLossOfTheirRequester(t *testing.T) {
 			}
 			x.wantCommitted(id)
 			if n := len(x.client.sessions); n != 2 && !inFlight {
-				// otherwise the old session still waits for the reply to the dropped query
+				// With a query in flight, the old session is still waiting for its reply.
 				t.Errorf("%s: %d sessions, want the application's and the one for queries", which, n)
 			}
 		}

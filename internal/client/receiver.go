@@ -50,14 +50,14 @@ type Receiver struct {
 	// the broker reserves its message for this receiver.
 	first, last   *Delivery
 	heldCount     int
-	lastSeq       uint64 // the seq of the newest delivery
-	callerWaiting bool   // the last Take found no delivery
-	buffer        []*Delivery
+	lastSeq       uint64      // the seq of the newest delivery
+	callerWaiting bool        // the last Take found no delivery
+	buffer        []*Delivery // buffer[head:] are the deliveries that Take has not returned yet
 	head          int
 	requester     *Requester // set if the receiver gets a Requester's replies
 	drain         drain
-	// stopCredit was called on this connection
-	creditStopped    bool
+
+	creditStopped    bool                 // stopCredit was called on this connection
 	drainingToDetach bool                 // the detach waits for the answer to the drain of stopCredit
 	resumesPending   int                  // resuming transfers that the broker has yet to send on this connection
 	resuming         map[string]*Delivery // the held deliveries by tag, while they are being resumed
@@ -82,8 +82,8 @@ func (s *Session) Receive(from Source) *Receiver {
 	}
 	r := &Receiver{
 		session: s, name: from.Name, address: from.Address, selector: from.Selector, subscription: from.Subscription,
-		lookupOnly: from.Find, temporary: from.Temporary, presettled: from.Settled ||
-			from.Browse, prefetch: min(from.Prefetch, maxHeld),
+		lookupOnly: from.Find, temporary: from.Temporary, presettled: from.Settled || from.Browse,
+		prefetch: min(from.Prefetch, maxHeld),
 	}
 	if from.Browse {
 		r.browser = &browser{}
@@ -231,6 +231,7 @@ func (r *Receiver) onAttach(ev *engine.Event) {
 	r.session.client.finish(&r.Attaching, nil)
 }
 
+// onDetach handles the broker's Detach, which either confirms a Close or takes the link away.
 func (r *Receiver) onDetach(ev *engine.Event) {
 	_ = ev.Link.Detach(true, nil)
 	r.link = nil
@@ -262,6 +263,8 @@ func (r *Receiver) onEvent(ev *engine.Event) {
 	}
 }
 
+// onTransfer handles a transfer, which either resumes a held delivery or brings a new one. A new one that the
+// receiver no longer wants is released at once.
 func (r *Receiver) onTransfer(ed *engine.Delivery) {
 	if d := r.resuming[string(ed.Tag())]; d != nil && d.transfer == nil && d.held {
 		d.transfer = ed
@@ -333,6 +336,7 @@ func (r *Receiver) Take() *Delivery {
 	return nil
 }
 
+// pump resends the settlements of resumed deliveries, detaches a closing receiver once it can, and grants credit.
 func (r *Receiver) pump() {
 	for _, x := range r.toResend {
 		x.send()
@@ -396,6 +400,7 @@ func (r *Receiver) expire(cause error) {
 	}
 }
 
+// fail ends the receiver permanently, and removes it from its session.
 func (r *Receiver) fail(err error) {
 	if r.err == nil {
 		r.err = err
@@ -407,13 +412,7 @@ func (r *Receiver) fail(err error) {
 	c.finish(&r.Closing, r.unconfirmedUnsubscribe(err))
 	r.finishDrains(r.err)
 	c.notifyAvailable(r)
-	list := r.session.receivers
-	for i, other := range list {
-		if other == r {
-			r.session.receivers = append(list[:i:i], list[i+1:]...)
-			break
-		}
-	}
+	r.session.receivers = without(r.session.receivers, r)
 }
 
 // attemptOf returns the attempt number from a delivery-tag, which consists of the queue's incarnation, the

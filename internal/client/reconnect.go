@@ -85,8 +85,8 @@ func (c *Core) dropConnection(err error, now time.Time) {
 		c.emit(Event{Kind: ReconnectFailed, Err: err})
 	}
 	switch {
-	case c.gotReply && was == phaseOpen, was == phaseOpen && now.Sub(c.openedAt) >= time.Second &&
-		!errors.Is(err, ErrSilent):
+	case c.gotReply && was == phaseOpen,
+		was == phaseOpen && now.Sub(c.openedAt) >= time.Second && !errors.Is(err, ErrSilent):
 		c.failures = 0
 	default:
 		c.failures++

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -206,15 +207,7 @@ func (q *Requester) match(reply []byte) *Request {
 }
 
 func (q *Requester) find(number uint64) (int, bool) {
-	return slices.BinarySearchFunc(q.pending, number, func(x *Request, n uint64) int {
-		switch {
-		case x.number < n:
-			return -1
-		case x.number > n:
-			return 1
-		}
-		return 0
-	})
+	return slices.BinarySearchFunc(q.pending, number, func(x *Request, n uint64) int { return cmp.Compare(x.number, n) })
 }
 
 // finish ends the request with err.

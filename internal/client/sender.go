@@ -98,8 +98,7 @@ func (snd *Sender) attach() {
 
 // supportedOutcomes are the delivery outcomes that the client understands.
 var supportedOutcomes = []message.Symbol{
-	amqp.OutcomeAccepted, amqp.OutcomeRejected, amqp.OutcomeReleased,
-	amqp.OutcomeModified,
+	amqp.OutcomeAccepted, amqp.OutcomeRejected, amqp.OutcomeReleased, amqp.OutcomeModified,
 }
 
 // onAttach handles the broker's Attach. Its unsettled map has the outcomes of the listed sends that the broker
@@ -189,7 +188,7 @@ func (snd *Sender) checkUsable() error {
 // or reply queue is not ready. It also detaches a closing sender once all sends have ended.
 func (snd *Sender) pump() {
 	if snd.closing && !snd.Closing.done && snd.onlyTransacted() {
-		// do not wait for the transactions: the caller may be the one to end them
+		// Do not wait for the transactions, because the caller may be the one to end them.
 		snd.session.client.finish(&snd.Closing, nil)
 	}
 	if snd.dormant && snd.nextToSend != nil {
@@ -285,13 +284,7 @@ func (snd *Sender) fail(err error) {
 	c := snd.session.client
 	c.finish(&snd.Attaching, err)
 	c.finish(&snd.Closing, nil)
-	list := snd.session.senders
-	for i, other := range list {
-		if other == snd {
-			snd.session.senders = append(list[:i:i], list[i+1:]...)
-			break
-		}
-	}
+	snd.session.senders = without(snd.session.senders, snd)
 }
 
 // Close starts to close the sender. The link is detached once all sends have ended.

@@ -15,8 +15,7 @@ import (
 // never reused (C1).
 type SessionID [16]byte
 
-// maxRefusals limits how many times in a row the client retries after the broker refuses a session or a link of
-// its own.
+// maxRefusals limits the retries in a row after the broker refuses a session, a coordinator link or a query.
 const maxRefusals = 3
 
 // Session groups senders, receivers and transactions. The broker keeps a replicated record of it, so the client
@@ -49,10 +48,10 @@ type Session struct {
 
 	// txs are the undecided transactions, in ascending order of number. lastNumber is the highest number
 	// assigned.
-	txs         []*Tx
-	lastNumber  uint64
-	acks        outcomeAcks
-	settlements settlements
+	txs        []*Tx
+	lastNumber uint64
+	acks       outcomeAcks
+	settling   int // settlements that await the broker's reply
 }
 
 // OpenSession creates a session and starts to open it. rollback sets RollbackOnFailover.
@@ -170,7 +169,7 @@ func (s *Session) onEnd(e *engine.Error, now time.Time) {
 	wasUp := s.up
 	s.onDisconnect()
 	if s.closing {
-		s.finishClosing()
+		s.fail(ErrClosed)
 		return
 	}
 	err := &amqp.Error{Condition: amqp.ErrCondInternalError, Description: "the node ended the session"}
@@ -189,8 +188,8 @@ func (s *Session) onEnd(e *engine.Error, now time.Time) {
 	case err.Condition == amqp.ErrCondNotFound: // only this condition means that the session has expired
 		s.expire()
 		s.begin()
-	// another node would refuse too, and failing over would disturb the other sessions
 	case err.Condition == amqp.ErrCondResourceLimitExceeded:
+		// Another node would refuse too, and failing over would disturb the other sessions.
 		if s.refusals == maxRefusals {
 			s.fail(refusalError(err))
 			return
@@ -250,7 +249,7 @@ func (s *Session) hasUnanswered() bool {
 			return true
 		}
 	}
-	return s.settlements.pending > 0
+	return s.settling > 0
 }
 
 // awaitsReply reports whether the node owes this session a reply. A send that is waiting for credit does not

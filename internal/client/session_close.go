@@ -56,7 +56,7 @@ func (s *Session) Close() {
 		s.err = ErrClosed
 	}
 	if s.amqpSession == nil && s.id == (SessionID{}) {
-		s.finishClosing() // it was never opened, so the broker has nothing to close
+		s.fail(ErrClosed) // it was never opened, so the broker has nothing to close
 	}
 	s.pump()
 	s.client.removeClosedSessions()
@@ -87,10 +87,6 @@ func (s *Session) sendEnd() {
 	}
 	_ = s.amqpSession.End(e)
 	s.endSent = true
-}
-
-func (s *Session) finishClosing() {
-	s.fail(ErrClosed)
 }
 
 // removeClosedSessions forgets the sessions that have ended.

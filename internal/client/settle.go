@@ -49,9 +49,6 @@ type Settlement struct {
 	state    amqp.DeliveryState
 }
 
-// settlements counts a session's settlements that await the broker's reply.
-type settlements struct{ pending int }
-
 // Attempt returns how many times the message has been delivered, including this time. It returns 0 if the
 // delivery-tag does not include that.
 func (d *Delivery) Attempt() uint32 { return attemptOf(d.tag) }
@@ -75,7 +72,7 @@ func (d *Delivery) Settle(state amqp.DeliveryState) *Settlement {
 		return x
 	}
 	d.state, d.settling = deliverySettling, x
-	d.receiver.session.settlements.pending++
+	d.receiver.session.settling++
 	x.send()
 	return x
 }
@@ -110,7 +107,7 @@ func (x *Settlement) finish(err error) {
 		return
 	}
 	s := x.delivery.receiver.session
-	s.settlements.pending--
+	s.settling--
 	s.client.gotReply = s.client.gotReply || err == nil
 	s.client.finish(&x.Op, err)
 }
@@ -252,7 +249,7 @@ func (d *Delivery) unlink() {
 
 // Settle enlists d in the transaction, with an outcome that takes effect at the commit.
 func (tx *Tx) Settle(d *Delivery, state amqp.DeliveryState) error {
-	if err := tx.checkOpen(); err != nil {
+	if err := tx.Ended(); err != nil {
 		return err
 	}
 	if d.receiver.session != tx.session {

@@ -131,21 +131,18 @@ func (tx *Tx) ID() TxID { return tx.id }
 // the transaction is undecided.
 func (tx *Tx) Outcome() (TxOutcome, error) { return tx.outcome, tx.reason }
 
-// checkOpen returns ErrTxDone if no more operations can be added.
-func (tx *Tx) checkOpen() error {
+// CheckOpen returns nil while operations can be added. It returns ErrTxDone after Commit or Rollback, and if
+// the transaction was rolled back for another reason (see Outcome).
+func (tx *Tx) Ended() error {
 	if tx.state != txOpen {
 		return ErrTxDone
 	}
 	return nil
 }
 
-// CheckOpen returns nil while operations can be added. It returns ErrTxDone after Commit or Rollback, and if
-// the transaction was rolled back for another reason (see Outcome).
-func (tx *Tx) Ended() error { return tx.checkOpen() }
-
 // Send queues a message in the transaction. The client keeps payload until the transaction ends.
 func (tx *Tx) Send(snd *Sender, payload []byte) (*Send, error) {
-	if err := tx.checkOpen(); err != nil {
+	if err := tx.Ended(); err != nil {
 		return nil, err
 	}
 	if snd.session != tx.session {

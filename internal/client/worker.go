@@ -10,6 +10,9 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
+// This file holds what the root package's Consume needs: the causes of rollbacks, keep-alives for slow handlers,
+// and control over the prefetch.
+
 // RollbackError is the broker's reason for a rollback.
 type RollbackError struct {
 	// Reason is the reason as the broker records it.

@@ -1,6 +1,10 @@
 package amqp
 
-import "github.com/oncemq/oncemq/internal/message"
+import (
+	"bytes"
+
+	"github.com/oncemq/oncemq/internal/message"
+)
 
 // DeliveryState is the state of a delivery at one end: *Received, *TransactionalState, or one of the outcomes
 // *Accepted, *Rejected, *Released, *Modified and *Declared. The states without fields need no allocation.
@@ -32,9 +36,9 @@ func CloneState(s DeliveryState) DeliveryState {
 		c := *x
 		return &c
 	case *Declared:
-		return &Declared{TxnID: cloneBytes(x.TxnID)}
+		return &Declared{TxnID: bytes.Clone(x.TxnID)}
 	case *TransactionalState:
-		return &TransactionalState{TxnID: cloneBytes(x.TxnID), Outcome: CloneState(x.Outcome)}
+		return &TransactionalState{TxnID: bytes.Clone(x.TxnID), Outcome: CloneState(x.Outcome)}
 	}
 	return s
 }
@@ -44,11 +48,4 @@ func cloneError(e *Error) *Error {
 		return nil
 	}
 	return &Error{Condition: e.Condition, Description: e.Description, Info: message.CloneMap(e.Info)}
-}
-
-func cloneBytes(b []byte) []byte {
-	if b == nil {
-		return nil
-	}
-	return append([]byte{}, b...)
 }

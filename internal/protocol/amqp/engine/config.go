@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
@@ -62,37 +63,20 @@ const minIdleTimeout = 20 * time.Millisecond
 
 // withDefaults returns c with the defaults filled in.
 func (c Config) withDefaults() Config {
-	def := func(v *uint32, d uint32) {
-		if *v == 0 {
-			*v = d
-		}
-	}
-	def(&c.MaxFrameSize, amqp.DefaultMaxFrameSize)
+	c.MaxFrameSize = cmp.Or(c.MaxFrameSize, amqp.DefaultMaxFrameSize)
 	c.MaxFrameSize = max(c.MaxFrameSize, amqp.MinMaxFrameSize)
 	if c.Server {
-		def(&c.MaxOpenSize, 4<<10)
+		c.MaxOpenSize = cmp.Or(c.MaxOpenSize, 4<<10)
 	} else {
-		def(&c.MaxOpenSize, 64<<10)
+		c.MaxOpenSize = cmp.Or(c.MaxOpenSize, 64<<10)
 	}
-	def(&c.HandleMax, 255)
-	def(&c.IncomingWindow, 2048)
-	if c.ChannelMax == 0 {
-		c.ChannelMax = 255
-	}
-	if c.MaxMessageSize == 0 {
-		c.MaxMessageSize = 64 << 20
-	}
-	if c.MaxPartialBytes == 0 {
-		c.MaxPartialBytes = 2 * c.MaxMessageSize
-	}
-	if c.MaxUnsettled == 0 {
-		c.MaxUnsettled = 10_000
-	}
-	if c.MaxBacklog == 0 {
-		c.MaxBacklog = 1 << 20
-	}
-	if c.OutputLimit == 0 {
-		c.OutputLimit = 256 << 10
-	}
+	c.HandleMax = cmp.Or(c.HandleMax, 255)
+	c.IncomingWindow = cmp.Or(c.IncomingWindow, 2048)
+	c.ChannelMax = cmp.Or(c.ChannelMax, 255)
+	c.MaxMessageSize = cmp.Or(c.MaxMessageSize, 64<<20)
+	c.MaxPartialBytes = cmp.Or(c.MaxPartialBytes, 2*c.MaxMessageSize)
+	c.MaxUnsettled = cmp.Or(c.MaxUnsettled, 10_000)
+	c.MaxBacklog = cmp.Or(c.MaxBacklog, 1<<20)
+	c.OutputLimit = cmp.Or(c.OutputLimit, 256<<10)
 	return c
 }

@@ -7,7 +7,7 @@ import "time"
 // spare as its next buffer. The caller owns the result, and may pass it as spare once it is written.
 func (c *Conn) TakeOutput(spare []byte, now time.Time) []byte {
 	if len(c.out) == 0 && cap(spare) > cap(c.out) {
-		// use the larger buffer, or a burst of transfers would grow a second one
+		// Use the larger buffer, or a burst of transfers would grow a second one.
 		c.out, spare = spare[:0], c.out
 	}
 	c.reopenWindows()

@@ -52,10 +52,7 @@ func (m *oneStepMechanism) Start() ([]byte, error) { return m.response, nil }
 // challenge.
 func (m *oneStepMechanism) Answer(challenge []byte) ([]byte, error) {
 	if len(challenge) > 0 {
-		return nil, saslFault(&message.DecodeError{
-			Condition: amqp.ErrCondFramingError,
-			What:      "an unexpected challenge for " + m.Name(),
-		})
+		return nil, saslFault(&message.DecodeError{Condition: amqp.ErrCondFramingError, What: m.Name() + " has no challenge"})
 	}
 	return m.response, nil
 }

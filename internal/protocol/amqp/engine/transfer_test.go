@@ -76,7 +76,7 @@ func TestSplitKeepsSize(t *testing.T) {
 		for b := p.c.TakeOutput(nil, t0); len(b) > 0; frames++ {
 			f, n, err := amqp.DecodeFrame(b, amqp.FrameLimits{MaxFrameSize: 512})
 			if err != nil || showState(f.Body.(*amqp.Transfer).State) != " tx(tx)" {
-				// every frame names the transaction (T9)
+				// Every frame names the transaction (T9).
 				t.Fatalf("%v %v", err, showFrame(f))
 			}
 			b = b[n:]

@@ -141,7 +141,7 @@ func TestMemoryOfAllTransactions(t *testing.T) {
 	p := r.open("c")
 	s := p.begin()
 	k, l := p.coordinator(s), p.sender(s, "q")
-	// with its section header, 1 byte less than half
+	// With its section header, this is 1 byte less than half.
 	half := message.AppendData(nil, make([]byte, command.MaxTxBytes/2-9))
 	for range 4 {
 		p.send(l, engine.Transfer{Payload: [][]byte{half}, State: inTx(k.declare(), nil)})

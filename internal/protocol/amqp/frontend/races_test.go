@@ -111,7 +111,7 @@ func TestRefusedNameHoldsNothing(t *testing.T) {
 			m := p.want("1")[0]
 			id := k.declare()
 			m.d.Dispose(inTx(id, &amqp.Accepted{}), true)
-			// a session's ID is not a token
+			// A session's ID is not a token.
 			p.sendIn(id, p.sender(s, gateway.AddressTx), fmt.Sprintf("%x/7", r.resumableSession().id))
 			r.wantDepth("q", "1/1")
 			switch end {

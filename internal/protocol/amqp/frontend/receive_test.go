@@ -39,9 +39,9 @@ func TestOutcomes(t *testing.T) {
 		{"released", &amqp.Released{}, "1/0", "none", 0, true, true},
 		{"rejected", &amqp.Rejected{Error: &amqp.Error{Condition: "x:y", Description: "why"}}, "0/0", "1/0", 0, false, false},
 		{"modified failed", modified, "1/0", "none", 1, false, true},
-		// it goes to another link
+		// The message goes to another link.
 		{"modified here", &amqp.Modified{UndeliverableHere: true}, "1/0", "none", 0, false, true},
-		// the default outcome is released if the source names none
+		// The default outcome is released if the source names none.
 		{"default", nil, "1/0", "none", 0, true, true},
 	} {
 		for _, settled := range []bool{true, false} {

@@ -118,7 +118,7 @@ func (h *handshake) check(ctx context.Context, response []byte) (answer []byte, 
 	case auth.External:
 		return nil, true, h.login.Certificate(ctx, string(response))
 	}
-	// unreachable: the SASL layer refuses a mechanism that was not offered
+	// This is unreachable, because the SASL layer refuses a mechanism that was not offered.
 	return nil, true, fmt.Errorf("%w: %w", auth.ErrDenied, errNotOffered)
 }
 

@@ -135,7 +135,7 @@ func (p *sender) Accepted(receipt any, t *gateway.Tx) {
 func (p *sender) Rejected(receipt any, t *gateway.Tx, r *gateway.Refusal) {
 	d, err := receipt.(*engine.Delivery), amqpError(r)
 	if p.gw.Address() == "" {
-		// the anonymous relay's specification requires the delivery-tag in the error (section 2.2.2)
+		// The anonymous relay's specification requires the delivery-tag in the error (section 2.2.2).
 		err.Info = message.Map{{Key: amqp.InfoDeliveryTag, Value: bytes.Clone(d.Tag())}}
 	}
 	switch {

@@ -10,9 +10,7 @@ import (
 
 // parseAddress returns a terminus's address without its prefix, and whether it asks for a queue or a topic. The
 // client can state that with the prefix or, as JMS clients do, with a capability.
-func parseAddress(address string, capabilities []message.Symbol) (name string, routing command.Routing,
-	refused *amqp.Error,
-) {
+func parseAddress(address string, capabilities []message.Symbol) (name string, routing command.Routing, _ *amqp.Error) {
 	name, routing = command.CutPrefix(address)
 	for _, s := range capabilities {
 		requested := command.AnyRouting
