@@ -56,18 +56,18 @@ type Member struct {
 	ID uint64
 	// Self marks this node. Its address is Socket.Dialed.
 	Self bool
-	// Up is false while this node has no connection to that one.
+	// Up is false while this node has no connection to the member.
 	Up bool
 }
 
 // Topology implements Cluster for a cluster that never changes.
 func (t Topology) Topology(Socket) Topology { return t }
 
-// Directory is a Protocol whose clients first ask, on a connection of their own, which port to use. The answer is no
-// secret, so the server gives it without TLS and without a login, on TLS ports too.
+// Directory is a Protocol whose clients first ask, on a separate connection, which port to use. The answer is
+// not secret, so the server gives it without TLS and without a login, even on TLS ports.
 type Directory interface {
 	Protocol
-	// Asks returns what package sniff calls the question.
+	// Asks returns the value by which package sniff identifies that request.
 	Asks() sniff.Protocol
 	// Answer returns the whole reply. A port is 0 if the client cannot use it.
 	Answer(plainPort, tlsPort uint16) []byte

@@ -12,19 +12,19 @@ import (
 
 // Protocol is a wire protocol that a node serves. It is safe for concurrent use.
 type Protocol interface {
-	// Speaks returns what package sniff calls the first bytes of the protocol's clients.
+	// Speaks returns the value by which package sniff identifies the first bytes of this protocol's clients.
 	Speaks() sniff.Protocol
-	// MaxRequest returns the size in bytes of the largest unit that must be read whole, during the handshake and after
-	// it. The server closes a connection that needs more.
+	// MaxRequest returns the size in bytes of the largest unit that must be read whole, both during the
+	// handshake and after it. The server closes a connection that needs more.
 	MaxRequest() (handshake, open int)
-	// Handshake starts on a new connection.
+	// Handshake starts the handshake of a new connection.
 	Handshake(ctx context.Context, login Login) Handshake
 }
 
 // Handshake takes one connection from its first byte to its login. One goroutine owns it.
 type Handshake interface {
-	// Step handles input that has not been consumed yet. It may block in calls on the Login, until ctx ends with the
-	// time allowed for the login.
+	// Step handles input that has not been consumed yet. It may block in calls on the Login. ctx ends when the
+	// time allowed for the login is over.
 	Step(ctx context.Context, input []byte) Step
 	// Codec creates the connection's codec after LoggedIn. Its input begins with what the handshake has not consumed.
 	Codec(c *gateway.Conn) gateway.Codec
@@ -41,14 +41,14 @@ type Step struct {
 	Consumed int
 	Output   []byte
 	Status   Status
-	// Fault, with Failed, says which rule of the protocol the client has broken. The server logs it.
+	// Fault, with Failed, describes the client's violation of the protocol. The server logs it.
 	Fault error
 	// Wait, if not zero, restarts the time allowed for the login with this length. It is for protocols whose clients
 	// keep a connection alive before they log in.
 	Wait time.Duration
 }
 
-// Status says how a handshake continues.
+// Status determines how a handshake continues.
 type Status uint8
 
 const (

@@ -37,7 +37,7 @@ func TestGoldenFrames(t *testing.T) {
 			if got := AppendFrame([]byte("before"), g.want.Channel, g.want.Body, g.want.Payload); !bytes.Equal(got[6:], b) {
 				t.Errorf("written %x\n   want %x", got[6:], b)
 			}
-			f, n, err := DecodeFrame(append(b, "behind"...), FrameLimits{})
+			f, n, err := DecodeFrame(append(b, "extra!"...), FrameLimits{})
 			if err != nil || n != len(b) {
 				t.Fatalf("%d bytes of %d, %v", n, len(b), err)
 			}

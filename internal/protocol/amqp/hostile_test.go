@@ -28,7 +28,7 @@ var hostileFrames = []hostile{
 	{"size 2^32-1", "ff ff ff ff", "the frame exceeds the maximum frame size"},
 	{"data offset 0", "00 00 00 08 00 00 00 00", "the data offset is outside the frame"},
 	{"data offset 1", "00 00 00 08 01 00 00 00", "the data offset is outside the frame"},
-	{"data offset behind the end", "00 00 00 08 03 00 00 00", "the data offset is outside the frame"},
+	{"data offset beyond the end", "00 00 00 08 03 00 00 00", "the data offset is outside the frame"},
 	{"data offset 255", "00 00 03 fb ff 00 00 00", "the data offset is outside the frame"},
 	{"type 2", "00 00 00 08 02 02 00 00", "unknown frame type"},
 	{"type 255", "00 00 00 08 02 ff 00 00", "unknown frame type"},

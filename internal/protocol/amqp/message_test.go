@@ -235,11 +235,11 @@ func TestParseSections(t *testing.T) {
 			"sequences", wireDA + wireSeq + wireSeq + wireSeq, wireSeq + wireSeq + wireSeq, wireSeq + wireSeq + wireSeq,
 			wireSeq + wireSeq + wireSeq, message.BodySequence, 3, false, true, false, false,
 		},
-		{"footer behind annotations", wireMA + wireFooter, wireMA +
+		{"footer after annotations", wireMA + wireFooter, wireMA +
 			wireFooter, "", "", message.BodyNone, 0, false, false, true, true},
 		{"footer alone", wireFooter, wireFooter, "", "", message.BodyNone, 0, false, false, false, true},
 		{
-			"footer behind a value", wireHeader + wireValue + wireFooter, wireValue + wireFooter, wireValue, wireValue,
+			"footer after a value", wireHeader + wireValue + wireFooter, wireValue + wireFooter, wireValue, wireValue,
 			message.BodyValue, 1,
 			true, false, false, true,
 		},
@@ -306,9 +306,9 @@ func TestHostileMessages(t *testing.T) {
 		{"header twice", wireHeader + wireHeader, "a section that comes twice"},
 		{"value twice", wireValue + wireValue, "a section that comes twice"},
 		{"footer twice", wireFooter + wireFooter, "a section that comes twice"},
-		{"header behind properties", wireProps + wireHeader, "a section that comes too late"},
-		{"annotations behind the body", wireData + wireMA, "a section that comes too late"},
-		{"data behind the footer", wireFooter + wireData, "a section that comes too late"},
+		{"header after properties", wireProps + wireHeader, "a section that comes too late"},
+		{"annotations after the body", wireData + wireMA, "a section that comes too late"},
+		{"data after the footer", wireFooter + wireData, "a section that comes too late"},
 		{"data and value", wireData + wireValue, "a body of two kinds"},
 		{"data and sequence", wireData + wireSeq, "a body of two kinds"},
 		{"sequence and data", wireSeq + wireData, "a section that comes too late"},

@@ -21,7 +21,7 @@ func TestLittleRoomWithholdsCredit(t *testing.T) {
 	if before.Credit() == 0 {
 		t.Fatal("no credit for a new sender")
 	}
-	r.log.room = command.RoomLow
+	r.log.capacity = command.RoomLow
 	r.wait(2 * time.Second)
 	later, asking := p.sender(s, "q"), p.sender(s, gateway.AddressOutcome)
 	if before.Credit() != 0 || later.Credit() != 0 {
@@ -30,7 +30,7 @@ func TestLittleRoomWithholdsCredit(t *testing.T) {
 	if asking.Credit() == 0 {
 		t.Fatal("no credit for queries")
 	}
-	r.log.room = command.RoomOK
+	r.log.capacity = command.RoomOK
 	r.wait(time.Second)
 	if before.Credit() == 0 || later.Credit() == 0 {
 		t.Fatalf("credit %d and %d with enough capacity", before.Credit(), later.Credit())
@@ -48,7 +48,7 @@ func TestNoRoomRefusesSends(t *testing.T) {
 	got := p.want("a b c")
 	l, k := p.sender(s, "q"), p.coordinator(s)
 	sending, settling := k.declare(), k.declare()
-	r.log.room = command.RoomFull
+	r.log.capacity = command.RoomFull
 	bodies := r.log.bodies
 	wantRejected(t, p.sendText(l, "x")[0], amqp.ErrCondResourceLimitExceeded)
 	if r.log.bodies != bodies {

@@ -259,7 +259,7 @@ func TestSettlementInADecidedTransactionReturns(t *testing.T) {
 	c.p.receiver(c.s, "q", 2, second)
 	m := c.p.want("1 2")
 	id := txID(t, c.id, 1)
-	if o := r.requester("asker").outcome(id, true); o != "rolled-back" {
+	if o := r.requester("other").outcome(id, true); o != "rolled-back" {
 		t.Fatalf("outcome %q", o)
 	}
 	r.log.held = true

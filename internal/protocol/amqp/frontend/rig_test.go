@@ -31,13 +31,13 @@ type localLog struct {
 	now      func() time.Time
 	running  int64
 
-	down    bool // the node has no epoch
-	held    bool // apply nothing for now
-	lease   time.Duration
-	lag     time.Duration
-	backlog int // added to the real backlog
-	room    command.Room
-	bodies  int
+	down     bool // the node has no epoch
+	held     bool // apply nothing for now
+	lease    time.Duration
+	lag      time.Duration
+	backlog  int // added to the real backlog
+	capacity command.Room
+	bodies   int
 	// browseRequests counts the calls of Browse.
 	browseRequests int
 }
@@ -202,7 +202,7 @@ func (l *localLog) Barrier(done func(bool)) { l.barriers = append(l.barriers, do
 func (l *localLog) Owes() bool              { return l.m.Owes() }
 func (l *localLog) LeaseUntil() time.Time   { return l.now().Add(l.lease) }
 func (l *localLog) Lag() time.Duration      { return l.lag }
-func (l *localLog) Room() command.Room      { return l.room }
+func (l *localLog) Room() command.Room      { return l.capacity }
 
 func (l *localLog) Level() uint32 {
 	level, _ := l.m.Level()

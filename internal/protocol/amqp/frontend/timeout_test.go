@@ -54,9 +54,9 @@ func TestThrottledTransactionIsNotIdle(t *testing.T) {
 		k, out := p.coordinator(s), p.sender(s, "out")
 		id := k.declare()
 		p.sendIn(id, out, "x")
-		r.log.room = command.RoomLow
+		r.log.capacity = command.RoomLow
 		r.wait(pause)
-		r.log.room = 0
+		r.log.capacity = 0
 		if commits {
 			k.commit(id)
 		} else {
