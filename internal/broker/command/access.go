@@ -2,20 +2,20 @@ package command
 
 import "math"
 
-// Bounds of an Access, as counts.
+// Limits on the number of elements in an Access.
 const (
 	MaxGrants = 64
 	MaxRoles  = 16
 	MaxTokens = 16
 )
 
-// Subject is whom an Access is for: a user, or a role that users can have.
+// Subject is the user or role that an Access applies to.
 type Subject struct {
 	Role bool
 	Name string
 }
 
-// String is such as `role shop`.
+// String returns the kind and the name, such as "role shop".
 func (s Subject) String() string {
 	if s.Role {
 		return "role " + s.Name
@@ -23,14 +23,16 @@ func (s Subject) String() string {
 	return "user " + s.Name
 }
 
-// APIToken is what is kept of a user's token for the admin API: enough to check it.
+// APIToken is the stored form of a user's admin API token. It suffices to verify the token, but not to recover
+// it.
 type APIToken struct {
 	Name    string
-	Hash    [32]byte // SHA-256 of its text
-	Expires int64    // civil time in ms; 0: never
+	Hash    [32]byte // SHA-256 of the token's text
+	Expires int64    // wall-clock time in ms, or 0 for never
 }
 
-// Access is what was granted to a Subject; a role has grants alone. Slices are never changed once it is proposed.
+// Access holds everything that was granted to a Subject. A role has only Grants. The slices must not be
+// modified after the Access is proposed.
 type Access struct {
 	Roles  []string
 	Grants []Grant
@@ -38,7 +40,7 @@ type Access struct {
 	Tokens []APIToken
 }
 
-// AppendAccess adds a's encoding to dst.
+// AppendAccess appends the encoding of a to dst.
 func AppendAccess(dst []byte, a *Access) []byte {
 	dst = appendUint(dst, uint64(len(a.Roles)))
 	for _, role := range a.Roles {
@@ -88,15 +90,18 @@ func (r *reader) access() (a Access) {
 	return a
 }
 
-// AnyRevision in an AccessPut says that it doesn't matter what it replaces.
+// AnyRevision as AccessPut.Revision skips the revision check.
 const AnyRevision = math.MaxUint64
 
-// AccessPut says anew all that a subject may do, or deletes that. Connections that lose a right by it end in the same step; the others of its users get
-// an EffectPermit. Since feature level 2. Answer: EffectUser, with Existed, and the new revision in Number.
+// AccessPut replaces or deletes a subject's Access. Connections that thereby lose a permission are closed in
+// the same step, and the other connections of the affected users get an EffectPermit. It needs feature level 2.
+//
+// EffectUser answers it, with Existed, and with the new revision in Number.
 type AccessPut struct {
 	Request uint64
 	Subject Subject
-	// Revision is that of what it replaces, 0 for nothing: with another one it is refused, so that two operators don't undo each other.
+	// Revision is the revision to replace, or 0 if the subject has no Access yet. The command is refused on a
+	// mismatch, so that two operators cannot overwrite each other's changes.
 	Revision uint64
 	Delete   bool
 	Access   Access

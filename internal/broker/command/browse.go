@@ -1,64 +1,69 @@
 package command
 
-// Browse asks a node's own replica for a slice of a queue, for a browser: one that reads messages without taking them [4.7]. It is no
-// command and never in the log; it stands here because home and replica share it.
+// Browse asks a node's own replica for the next messages of a queue, without consuming them [4.7]. It is not a
+// command and never enters the log. It is defined here because packages gateway and replica both use it.
 type Browse struct {
-	// Local and Link name the browser on its node. A browser has one question at a time: the next one takes the place of one that waits.
+	// Local and Link identify the browser on its node. A browser has one request at a time, so a new one
+	// replaces one that is waiting.
 	Local uint64
 	Link  uint32
-	// Conn is the browser's connection: a temporary queue is shown to its owner alone.
+	// Conn is the browser's connection. Only its owner may browse a temporary queue.
 	Conn ConnID
-	// Turn comes back in the answer, so that the asker knows to what it is one.
+	// Sequence is repeated in the answer, so that the requester can match the two.
 	Turn  uint32
 	Queue string
-	// Reads is the subscription whose messages are shown, where Queue is a topic: an existing one.
+	// Reads names the existing subscription to browse if Queue is a topic.
 	Reads Subscription
-	// Incarnation is the queue's life that is meant, 0 for whichever there is.
+	// Incarnation is the expected incarnation of the queue, or 0 to accept any.
 	Incarnation Incarnation
-	// Life is that subscription's ID, as BrowseSlice has it, 0 for whichever fits. It is enough if Reads has no name.
+	// SubscriptionID is the subscription's ID from an earlier BrowseSlice, or 0 to accept any. If it is set,
+	// Reads needs no name.
 	Life uint64
-	// Filter is a selector as LinkOpen has it; nil fits all.
+	// Filter is an encoded selector, as in LinkOpen. A nil Filter matches all messages.
 	Filter []byte
-	// After is zero, or what Next said in the answer before.
+	// After is the Next of the previous answer, or zero to start at the head.
 	After BrowsePlace
-	// Most is the number of messages wanted, at most MaxBrowsed; 0 takes the question before back, and isn't answered.
+	// Limit is the number of messages wanted, at most MaxBrowsed. A Limit of 0 cancels the previous request,
+	// and gets no answer.
 	Most int
-	// Wait has the answer wait for a message, or the end of the queue, where there is no message now.
+	// Wait delays the answer until a message is available or the queue is deleted.
 	Wait bool
 }
 
-// MaxBrowsed is how many messages one slice has at most.
+// MaxBrowsed is the most messages in one BrowseSlice.
 const MaxBrowsed = 256
 
-// BrowsePlace is how far a browser has come in each of a queue's lanes, which package state alone knows.
+// BrowseCursor is a browser's position in each of a queue's priority levels. Only package state interprets it.
 type BrowsePlace [16]uint64
 
-// Browsed is a message of a queue, for who reads it without taking it.
+// Browsed describes a message for a browser.
 type Browsed struct {
-	// Position is its number in the queue: nobody else's in this life of the queue, and rising within a priority.
+	// Position is the message's number in the queue. It is unique within the queue's incarnation, and ascends
+	// within a priority.
 	Position uint64
-	// Overlay are annotations that came since it was stored, an encoded AMQP map, nil for none.
+	// Overlay is an encoded AMQP map of the annotations that were added after the message was stored, or nil.
 	Overlay []byte
-	// Count is its delivery-count; Held says that a consumer has it.
+	// Count is the message's delivery-count. Held is true if it is in flight to a consumer.
 	Count uint32
 	Held  bool
-	// Delayed says that it is delayed or in back-off.
+	// Delayed is true if the message is waiting for its delivery time, or for a redelivery delay.
 	Delayed bool
-	// Expires is when it expires, in ms since 1970; 0 for never.
+	// Expires is the expiry time in ms since 1970, or 0 for never.
 	Expires int64
 	// Arrived is when it entered the queue, in ms since 1970 and exact to the second. It is set only for operators, and
 	// not for a message that was stored below feature level 4.
 	Arrived int64
 }
 
-// BrowseSlice answers a Browse. The asker owns it.
+// BrowseSlice answers a Browse. It belongs to the requester.
 type BrowseSlice struct {
 	Link, Turn uint32
-	// Refusal is why the browser may see nothing; Incarnation is 0 then.
+	// Refusal is set if the browser is not allowed to see the queue. Incarnation is then 0.
 	Refusal     *Refusal
-	Life        uint64      // of the subscription, 0 of a queue
-	Incarnation Incarnation // of the queue; 0: there is none, or another one
-	// Messages are in the order in which they are handed out. There may be none, also where More says that the slice ended before the queue did.
+	Life        uint64      // 0 if the address is a queue
+	Incarnation Incarnation // 0 if the queue is missing, or is not the expected incarnation
+	// Messages are in delivery order. The list may be empty even if More is true, which means that the queue
+	// continues after Next.
 	Messages []Browsed
 	Next     BrowsePlace
 	More     bool

@@ -9,7 +9,7 @@ type CatalogCommand interface {
 	From() *Asker
 }
 
-// Asker names the connection that makes a request, and the number that the answer repeats.
+// Requester identifies the connection that makes a request, and holds the number that the answer repeats.
 type Asker struct {
 	Conn    ConnID
 	Request uint64
@@ -18,11 +18,11 @@ type Asker struct {
 // From implements CatalogCommand.
 func (a *Asker) From() *Asker { return a }
 
-func (a *Asker) appendAsker(dst []byte) []byte {
+func (a *Asker) appendRequester(dst []byte) []byte {
 	return appendUint(appendUint(dst, uint64(a.Conn)), a.Request)
 }
 
-func (r *reader) asker() Asker { return Asker{ConnID(r.Uint()), r.Uint()} }
+func (r *reader) requester() Asker { return Asker{ConnID(r.Uint()), r.Uint()} }
 
 // ClientIDClaim gives an open connection a client ID, which replaces its container ID in the identity of subscriptions.
 // An empty ID gives the claim up. It is refused if another connection of the user has claimed the ID, unless both
@@ -37,10 +37,10 @@ type ClientIDClaim struct {
 func (*ClientIDClaim) Kind() Kind { return KindClientIDClaim }
 
 func (c *ClientIDClaim) append(dst []byte) []byte {
-	return appendBool(appendString(c.appendAsker(dst), c.ID), c.Shared)
+	return appendBool(appendString(c.appendRequester(dst), c.ID), c.Shared)
 }
 
-func (c *ClientIDClaim) decode(r *reader) { *c = ClientIDClaim{r.asker(), r.Text(), r.bool()} }
+func (c *ClientIDClaim) decode(r *reader) { *c = ClientIDClaim{r.requester(), r.Text(), r.bool()} }
 
 // TemporaryCreate creates a temporary queue or topic under a name from TemporaryAddress. It belongs to the client
 // process, and waits for that to reconnect if the connection is lost. Existed is set if the connection has it already.
@@ -53,10 +53,10 @@ type TemporaryCreate struct {
 func (*TemporaryCreate) Kind() Kind { return KindTemporaryCreate }
 
 func (c *TemporaryCreate) append(dst []byte) []byte {
-	return appendString(c.appendAsker(dst), c.Address)
+	return appendString(c.appendRequester(dst), c.Address)
 }
 
-func (c *TemporaryCreate) decode(r *reader) { *c = TemporaryCreate{r.asker(), r.Text()} }
+func (c *TemporaryCreate) decode(r *reader) { *c = TemporaryCreate{r.requester(), r.Text()} }
 
 // AddressDelete deletes a queue or topic that has no consumers. A temporary one must be the connection's own.
 type AddressDelete struct {
@@ -69,13 +69,13 @@ type AddressDelete struct {
 func (*AddressDelete) Kind() Kind { return KindAddressDelete }
 
 func (c *AddressDelete) append(dst []byte) []byte {
-	return append(appendString(c.appendAsker(dst), c.Address), byte(c.Routing))
+	return append(appendString(c.appendRequester(dst), c.Address), byte(c.Routing))
 }
 
-func (c *AddressDelete) decode(r *reader) { *c = AddressDelete{r.asker(), r.Text(), r.routing()} }
+func (c *AddressDelete) decode(r *reader) { *c = AddressDelete{r.requester(), r.Text(), r.routing()} }
 
-// AddressQuery describes the address of that name, or else the temporary address that a client calls so. It changes
-// nothing. The answer's Detail is *AddressInfo.
+// AddressQuery describes the address with the given name, or else the temporary address that a client has given
+// that name. It changes nothing. The answer's Detail is *AddressInfo.
 type AddressQuery struct {
 	Asker
 	Name string
@@ -84,8 +84,8 @@ type AddressQuery struct {
 // Kind implements Command.
 func (*AddressQuery) Kind() Kind { return KindAddressQuery }
 
-func (c *AddressQuery) append(dst []byte) []byte { return appendString(c.appendAsker(dst), c.Name) }
-func (c *AddressQuery) decode(r *reader)         { *c = AddressQuery{r.asker(), r.Text()} }
+func (c *AddressQuery) append(dst []byte) []byte { return appendString(c.appendRequester(dst), c.Name) }
+func (c *AddressQuery) decode(r *reader)         { *c = AddressQuery{r.requester(), r.Text()} }
 
 // MaxListedSubscriptions limits AddressInfo.Subscriptions.
 const MaxListedSubscriptions = 256
@@ -97,7 +97,7 @@ type AddressInfo struct {
 	Address   string
 	Routing   Routing
 	Temporary bool
-	// Own means that it is a temporary address of the asking connection.
+	// Own means that it is a temporary address of the requesting connection.
 	Own bool
 	// Creatable means that it is missing, and that its name and policy allow a client to create it.
 	Creatable bool
@@ -108,6 +108,6 @@ type AddressInfo struct {
 	// The gateway clears Consumers and Messages for a user who may not know them.
 	Consumers int
 	Messages  uint64
-	// Subscriptions are the oldest named subscriptions that the user has of a topic.
+	// Subscriptions lists the user's oldest named subscriptions of a topic.
 	Subscriptions []SubscriptionName
 }

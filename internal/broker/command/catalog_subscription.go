@@ -38,14 +38,14 @@ type SubscriptionDeclare struct {
 func (*SubscriptionDeclare) Kind() Kind { return KindSubscriptionDeclare }
 
 func (c *SubscriptionDeclare) append(dst []byte) []byte {
-	dst = appendString(c.appendName(c.appendAsker(dst)), c.Topic)
+	dst = appendString(c.appendName(c.appendRequester(dst)), c.Topic)
 	dst = appendBool(appendBool(appendBool(dst, c.Create), c.Shared), c.Temporary)
 	return appendString(appendBytes(dst, c.Filter), c.FilterText)
 }
 
 func (c *SubscriptionDeclare) decode(r *reader) {
 	*c = SubscriptionDeclare{
-		r.asker(), r.subscriptionName(), r.Text(), r.bool(), r.bool(), r.bool(), r.Bytes(), r.Text(),
+		r.requester(), r.subscriptionName(), r.Text(), r.bool(), r.bool(), r.bool(), r.Bytes(), r.Text(),
 	}
 }
 
@@ -58,8 +58,10 @@ type SubscriptionDrop struct {
 // Kind implements Command.
 func (*SubscriptionDrop) Kind() Kind { return KindSubscriptionDrop }
 
-func (c *SubscriptionDrop) append(dst []byte) []byte { return c.appendName(c.appendAsker(dst)) }
-func (c *SubscriptionDrop) decode(r *reader)         { *c = SubscriptionDrop{r.asker(), r.subscriptionName()} }
+func (c *SubscriptionDrop) append(dst []byte) []byte { return c.appendName(c.appendRequester(dst)) }
+func (c *SubscriptionDrop) decode(r *reader) {
+	*c = SubscriptionDrop{r.requester(), r.subscriptionName()}
+}
 
 // SubscriptionQuery describes a subscription of the connection's user. It changes nothing. The answer's Detail is
 // *SubscriptionInfo.
@@ -71,9 +73,9 @@ type SubscriptionQuery struct {
 // Kind implements Command.
 func (*SubscriptionQuery) Kind() Kind { return KindSubscriptionQuery }
 
-func (c *SubscriptionQuery) append(dst []byte) []byte { return c.appendName(c.appendAsker(dst)) }
+func (c *SubscriptionQuery) append(dst []byte) []byte { return c.appendName(c.appendRequester(dst)) }
 func (c *SubscriptionQuery) decode(r *reader) {
-	*c = SubscriptionQuery{r.asker(), r.subscriptionName()}
+	*c = SubscriptionQuery{r.requester(), r.subscriptionName()}
 }
 
 // SubscriptionInfo answers a SubscriptionQuery.

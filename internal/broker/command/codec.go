@@ -7,8 +7,8 @@ import (
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
-// ErrEncoding is wrapped by every error about bytes that are no valid entry,
-// record or command. In a committed entry it means damage or a newer version.
+// ErrEncoding is wrapped by every error about a malformed entry, record or command. In a committed entry, it
+// means corruption or a newer version.
 var ErrEncoding = errors.New("oncemq: bad command encoding")
 
 func appendUint(dst []byte, v uint64) []byte { return binary.AppendUvarint(dst, v) }
@@ -49,7 +49,7 @@ func (r *reader) bool() bool {
 func (r *reader) more() bool { return r.Len() > 0 }
 
 // needed rejects optional fields that are present but all zero. An older binary could not read them, although
-// [LevelOf] would say that it can.
+// [LevelOf] would report that it can.
 func (r *reader) needed(used bool) {
 	if !used {
 		r.Failf("optional fields without a value")
@@ -72,8 +72,8 @@ func (r *reader) user() (name string) {
 	return name
 }
 
-// appendRefs writes references as message-number differences and attempts, since
-// a batch names neighbours.
+// appendRefs encodes each message number as the difference from the previous one, because a batch usually names
+// consecutive messages.
 func appendRefs(dst []byte, refs []DeliveryRef) []byte {
 	dst = appendUint(dst, uint64(len(refs)))
 	var last uint64

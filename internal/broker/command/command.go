@@ -2,11 +2,11 @@ package command
 
 import "fmt"
 
-// Kind is the first byte of a command's encoding. Values are stored and
-// replicated: never renumber, only append.
+// Kind is the first byte of a command's encoding. The values are stored and replicated, so new ones may only be
+// appended.
 type Kind uint8
 
-// The commands.
+// The kinds of commands. Each belongs to the type of the same name.
 const (
 	KindConnOpen Kind = 1 + iota
 	KindConnEnd
@@ -43,7 +43,6 @@ const (
 	KindMemberRemove
 	KindFinalize
 	KindSetTime
-	// KindMemberGone is MemberGone.
 	KindMemberGone
 	KindPolicyPut
 	KindPolicyDelete
@@ -67,21 +66,20 @@ const (
 	kindEnd // one past the last
 )
 
-// Command is one thing asked of the replicated state. The concrete types of this
-// package are the only ones.
+// Command is one operation on the replicated state. Only this package's types implement it.
 type Command interface {
-	// Kind is the command's first encoded byte.
+	// Kind returns the first byte of the command's encoding.
 	Kind() Kind
 	append(dst []byte) []byte
 	decode(r *reader)
 }
 
-// Append adds c's encoding to dst: kind (1 byte), body length (uvarint), body. A
-// record's body is a run of these, all of one connection or of the node itself.
+// Append appends the encoding of c to dst: its kind (1 byte), the length of its body (uvarint), and the body. A
+// record's body is a sequence of these, all from one connection or from the node itself.
 func Append(dst []byte, c Command) []byte {
 	dst = append(dst, byte(c.Kind()))
-	// The length is written in 4 fixed bytes of a padded uvarint, so that the body
-	// is encoded once, in place. 28 bits hold any command below 256 MiB.
+	// Reserve 4 bytes for a padded uvarint, so that the body can be encoded in place before its length is
+	// known. The 28 bits suffice for any command below 256 MiB.
 	at := len(dst)
 	dst = append(dst, 0, 0, 0, 0)
 	dst = c.append(dst)
@@ -96,21 +94,20 @@ func Append(dst []byte, c Command) []byte {
 	return dst
 }
 
-// Decoder walks over the commands of one record's body. It reuses one value of
-// each kind: what Next returns is valid until the next call of Next that yields
-// the same kind, and byte slices in it alias the body. The zero Decoder is ready;
-// it isn't safe for concurrent use.
+// Decoder iterates over the commands in one record's body. It reuses one value of each kind, so a result of
+// Next is valid only until Next returns the same kind again. Byte slices in it share memory with the body. The
+// zero Decoder is ready to use. It is not safe for concurrent use.
 type Decoder struct {
 	r      reader
-	one    reader // of the command at hand; a field, so that it isn't allocated each time
+	one    reader // reads the current command; a field, to avoid an allocation per command
 	values [kinds]Command
 }
 
-// Reset points the decoder at a body.
+// Reset makes the decoder read from body.
 func (d *Decoder) Reset(body []byte) { d.r = newReader(body) }
 
-// Next returns the next command, or nil at the end of the body or at a fault,
-// which Err then holds.
+// Next returns the next command. It returns nil at the end of the body, or after an error, which Err then
+// returns.
 func (d *Decoder) Next() Command {
 	if d.r.Len() == 0 {
 		return nil
@@ -135,7 +132,7 @@ func (d *Decoder) Next() Command {
 	return c
 }
 
-// Err is the fault that ended the walk, or nil. It wraps ErrEncoding.
+// Err returns the error that stopped Next, or nil. It wraps ErrEncoding.
 func (d *Decoder) Err() error { return d.r.Err() }
 
 func (d *Decoder) value(kind Kind) Command {
@@ -148,7 +145,7 @@ func (d *Decoder) value(kind Kind) Command {
 	return d.values[kind]
 }
 
-// newCommands makes a zero value of each kind.
+// newCommands holds a constructor for each kind.
 var newCommands = [kindEnd]func() Command{
 	KindConnOpen:     func() Command { return new(ConnOpen) },
 	KindConnEnd:      func() Command { return new(ConnEnd) },

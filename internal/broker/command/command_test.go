@@ -12,9 +12,9 @@ import (
 	"testing"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write testdata anew: only for a new entry version")
+var rewrite = flag.Bool("rewrite", false, "rewrite testdata: only for a new entry version")
 
-// samples has at least one command of each kind, all fields set.
+// samples returns at least one command of each kind, with all fields set.
 func samples() []Command {
 	session := NewSessionID(5, 3, 77, 2, [4]byte{1, 2, 3, 4})
 	nonce := [16]byte{9, 8, 7}
@@ -111,7 +111,7 @@ func sampleKeys() ScramKeys {
 	}
 }
 
-// TestKeysAreNeverPrinted: neither by themselves nor within a command.
+// Keys are hidden when they are printed, both alone and inside a command.
 func TestKeysAreNeverPrinted(t *testing.T) {
 	c := &UserPut{Keys: sampleKeys()}
 	for _, format := range []string{"%v", "%+v", "%#v", "%s"} {
@@ -123,7 +123,7 @@ func TestKeysAreNeverPrinted(t *testing.T) {
 	}
 }
 
-// TestKeysRoundTrip: every byte counts, and another version is refused.
+// Keys survive encoding. A wrong length or version is refused.
 func TestKeysRoundTrip(t *testing.T) {
 	want := sampleKeys()
 	enc := AppendScramKeys(nil, &want)
@@ -166,7 +166,7 @@ func TestRoundTrip(t *testing.T) {
 		body = Append(body, c)
 	}
 	var d Decoder
-	for range 2 { // the second time over used values
+	for range 2 { // the second pass reuses the decoder's values
 		d.Reset(body)
 		for i, want := range all {
 			if got := d.Next(); !same(got, want) {
@@ -179,7 +179,7 @@ func TestRoundTrip(t *testing.T) {
 	}
 }
 
-// same compares commands; no elements are as good as none.
+// same compares two commands. It treats empty and nil slices as equal.
 func same(a, b Command) bool {
 	return a != nil && b != nil && a.Kind() == b.Kind() && fmt.Sprintf("%+v", a) == fmt.Sprintf("%+v", b) && bytes.Equal(Append(nil, a), Append(nil, b))
 }
@@ -235,7 +235,7 @@ func TestEntryAndRecords(t *testing.T) {
 	}
 }
 
-// 7.1: what a newer binary has written, or damage, is an error, never skipped.
+// A malformed or unknown command is an error, and is never skipped [7.1].
 func TestFaults(t *testing.T) {
 	long := Append(nil, &Send{Message: []byte("message")})
 	for name, body := range map[string][]byte{
@@ -243,7 +243,7 @@ func TestFaults(t *testing.T) {
 		"kind 0":          {0, 0},
 		"no length":       {byte(KindTick)},
 		"short":           long[:len(long)-1],
-		"bytes behind":    {byte(KindTick), 1, 0},
+		"trailing bytes":  {byte(KindTick), 1, 0},
 		"count too high":  {byte(KindForget), 6, 1, 1, 0xff, 0xff, 0xff, 0x0f},
 		"bad boolean":     {byte(KindOutcome), 27, 1, 1, 24: 0, 28: 7},
 		"unknown outcome": {byte(KindSettle), 6, 1, 1, 0, 0, 9, 0},
@@ -266,7 +266,7 @@ func TestFaults(t *testing.T) {
 	}
 }
 
-func TestIDs(t *testing.T) {
+func TestIDsFormatAndParse(t *testing.T) {
 	s := NewSessionID(5, 3, 77, 65535, [4]byte{1, 2, 3, 4})
 	if s.String() != "0005000300000000004dffff01020304" || s.History() != 5 || s.Group() != 3 || s.IsZero() {
 		t.Error(s)

@@ -1,6 +1,6 @@
 package command
 
-// TxSend is one message sent in a transaction; fields as in Send.
+// TxSend is one message sent in a transaction. Its fields are those of Send.
 type TxSend struct {
 	Target  Incarnation
 	Address string
@@ -9,41 +9,44 @@ type TxSend struct {
 	Message []byte
 }
 
-// TxSettle is one delivery settled in a transaction. A link that ended with this delivery enlisted still counts.
+// TxSettle is one delivery settled in a transaction. It stays valid if the link is closed while the delivery is
+// enlisted in the transaction.
 type TxSettle struct {
-	// Conn is the connection that has Link. Zero means the deciding connection. Any other needs level 3, and before
-	// level 4 must be of the same user.
+	// Conn is the connection that owns Link, or 0 for the connection that decides the transaction. Another
+	// connection needs feature level 3, and below level 4 must belong to the same user.
 	Conn ConnID
 	Link uint32
 	Ref  DeliveryRef
-	// Settled: the receiver settled already, so a rollback returns the delivery (T15);
-	// otherwise it stays with the link (T16).
+	// Settled is true if the receiver has already settled the delivery, so that a rollback returns it to the
+	// queue (T15). Otherwise it stays with the link (T16).
 	Settled bool
-	// ByCause: if the commit is rolled back, that counts as a failure only if the message can be the cause (level 3).
+	// ByCause makes a rollback of the commit count as a failed delivery only if the message can have caused it.
+	// It needs feature level 3.
 	ByCause bool
 	Disposition
 }
 
-// Limits of one transaction (limits.md).
+// Limits of one transaction; see limits.md.
 const (
 	MaxTxOperations = 10_000
 	MaxTxBytes      = 64 << 20
 )
 
-// Commit decides a transaction, wholly or not at all (C1). Check order: the outcome
-// record, the number of operations, the operations [2.1]. Answer: EffectDecided.
+// Commit applies all sends and settlements of a transaction, or none, and records the outcome in the same step
+// (C1). The state first looks for a recorded outcome, which it repeats. It then checks the number of
+// operations, and finally the operations themselves [2.1]. EffectDecided answers it.
 type Commit struct {
 	Conn    ConnID
 	Request uint64
-	// Tx is zero for an untagged transaction of a generic client.
+	// Tx is zero for a transaction without an ID, which a generic AMQP client uses.
 	Tx TxID
-	// Named: the transaction was named through $oncemq.tx; a record for its number
-	// refuses it instead of being its result (amqp-extensions.md).
+	// Named is true if the client named the transaction through $oncemq.tx. An outcome that is already recorded
+	// for that number then makes the commit fail, instead of being repeated; see amqp-extensions.md.
 	Named bool
-	// Operations is how many the client says it did, -1 where it doesn't say.
+	// Operations is the number of operations that the client declares, or -1 if it declares none.
 	Operations int64
-	// Counted is how many the home counted by amqp-extensions.md's rules (sends and distinct
-	// settled deliveries).
+	// Counted is the number of operations that the gateway node counted: the sends and the distinct settled
+	// deliveries.
 	Counted uint32
 	Known   Known
 	Sends   []TxSend
@@ -90,9 +93,9 @@ func (c *Commit) decode(r *reader) {
 	c.Settles = r.txSettles(c.Settles)
 }
 
-// Rollback decides a transaction as rolled back; what was settled in it returns
-// with its failure counted (C8). Where a record exists it is the answer (C10).
-// Answer: EffectDecided where Request isn't 0.
+// Rollback records a transaction as rolled back. The deliveries that it settled return, each with one more
+// failure counted (C8). If an outcome is already recorded, that is the answer instead (C10). EffectDecided
+// answers it unless Request is 0.
 type Rollback struct {
 	Conn    ConnID
 	Request uint64

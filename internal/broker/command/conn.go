@@ -1,32 +1,33 @@
 package command
 
-// ConnOpen opens a connection [1.4]. In one step it ends the former connection of
-// the same client: same principal and container-id, and same non-zero nonce with a
-// lower attempt. A lower attempt than the present one is refused. Answer:
-// EffectConnOpened with *ConnOpened in Detail.
+// ConnOpen opens a connection. In the same step it closes the client's previous connection: one with the same
+// principal, container ID and non-zero nonce, and a lower Attempt. It is refused if its own Attempt is lower
+// than that connection's [1.4]. EffectConnOpened answers it.
 type ConnOpen struct {
-	// Local is the home's own key of the connection, unique within its epoch, 1 and
-	// up; effects for the connection are addressed to it.
+	// Local is the gateway node's own number for the connection, to which effects are addressed. It is at least
+	// 1, and unique within the node's epoch.
 	Local uint64
-	// Principal is the authenticated user; it is part of every key of what outlives
-	// the connection [1.5].
+	// Principal is the authenticated user. It is part of the key of everything that outlives the connection
+	// [1.5].
 	Principal   string
 	ContainerID string
-	// Nonce is drawn once by each client process; zero for a client without our
-	// capability, which can't resume.
+	// Nonce is chosen randomly, once per client process. It is zero for a client without OncemQ's extensions,
+	// which cannot resume.
 	Nonce [16]byte
-	// Attempt rises with every connection that a client process opens.
+	// Attempt increases with every connection that a client process opens.
 	Attempt uint32
-	// SoleConnection: the client asked for sole-connection-for-container. A clash
-	// with a live one that asked too is refused, and the old home is told to probe.
+	// SoleConnection is true if the client asked for sole-connection-for-container. If a live connection has
+	// asked for the same container ID, the new one is refused, and the old one's gateway node gets an
+	// EffectProbe.
 	SoleConnection bool
 	// Protocol and Expect need feature level 3 unless they are zero.
 	Protocol Protocol
 	Expect   Expect
 }
 
-// Expect says whether the state must know a client already. It knows one that has a connection, a session or waiting
-// temporary addresses under its principal and container ID. A mismatch is refused with CondPrecondition.
+// Expect specifies whether the state must already know a client. It knows one that has a connection, a session
+// or waiting temporary addresses under its principal and container ID. A mismatch is refused with
+// CondPrecondition.
 type Expect uint8
 
 // The expectations.
@@ -68,41 +69,42 @@ func (c *ConnOpen) decode(r *reader) {
 	}
 }
 
-// EndCause says how a connection ended; it decides counts (C8), limits (C13) and
-// grace (C6).
+// EndCause is the way in which a connection ended. It determines whether the deliveries that were written to
+// the socket count as failed (C8), whether they count towards the redelivery limit (C13), and the grace period
+// for which they stay reserved for the client (C6).
 type EndCause uint8
 
 // The causes.
 const (
-	// EndClosed: the client sent Close. No grace; deliveries that were written lose
-	// first-acquirer, counts stay.
+	// EndClosed means that the client sent Close. There is no grace period. Written deliveries lose
+	// first-acquirer, but keep their delivery-count.
 	EndClosed EndCause = 1 + iota
-	// EndReset: the client's side closed or reset the socket without Close, or broke
-	// the protocol. Grace 5 s; counts of written deliveries rise.
+	// EndReset means that the client closed or reset the socket without Close, or violated the protocol. The
+	// grace period is 5 s, and the delivery-count of written deliveries increases.
 	EndReset
-	// EndSilent: idle time-out. Grace 60 s; counts rise.
+	// EndSilent means that the idle timeout expired. The grace period is 60 s, and the delivery-count
+	// increases.
 	EndSilent
-	// EndForced: the home gave the connection up for reasons of its own. Grace 60 s;
-	// counts of written deliveries rise, and the redelivery limit counts none (C13).
+	// EndForced means that the gateway node closed the connection for its own reasons. The grace period is 60
+	// s. The delivery-count increases, but that does not count towards the redelivery limit (C13).
 	EndForced
-	// EndFailed: the client sent Close with an error. As EndClosed, but that it may connect anew, and say again what it sent:
-	// Qpid JMS does where its node was silent.
+	// EndFailed means that the client sent Close with an error. It is like EndClosed, except that the client
+	// may reconnect and resend its messages. Qpid JMS does that if its node was unresponsive.
 	EndFailed
 )
 
-// LinkUnwritten lists what a link's home never wrote to the socket: it returns to
-// the queue untouched (C8). So does every delivery that the home has not received,
-// because it was computed while the command was on its way.
+// LinkUnwritten lists the deliveries of a link that the gateway node never wrote to the socket. They return to
+// the queue unchanged (C8). So do the deliveries that the gateway node has not even received, because the state
+// dispatched them while this command was in flight.
 type LinkUnwritten struct {
 	Link uint32
-	// Received is how many EffectDeliver the home has had for the link since its
-	// LinkOpened; state counts what it hands out in the same order.
+	// Received is the number of EffectDeliver that the gateway node has received for the link since it was
+	// opened. The state counts its deliveries in the same order, and so can tell which ones came later.
 	Received  uint64
 	Unwritten []DeliveryRef
 }
 
-// ConnEnd ends a connection; its home tells what it had not written, for every
-// consumer link that the connection has. No answer.
+// ConnEnd closes a connection. Links has an element for each of its consumer links. There is no answer.
 type ConnEnd struct {
 	Conn  ConnID
 	Cause EndCause

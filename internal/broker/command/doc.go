@@ -1,15 +1,20 @@
-// Package command is the vocabulary that the broker's two sides share with the
-// replicated log: what a home node asks for (commands), how the leader packs it
-// (entries and records), and what comes back once an entry is applied (effects).
+// Package command defines the operations on the replicated state, their encoding in the Raft log, and their
+// results.
 //
-// The encodings here are replicated and stored: docs/format/entry.md draws every
-// byte. An encoding may only be changed under a new entry version, and an unknown
-// version or command kind stops the node instead of being skipped, since skipping
-// would make replicas differ (ARCHITECTURE.md, feature levels).
+// A client's gateway node is the node that accepted its connection. That node turns each operation into a
+// [Command], and sends commands to the leader in a numbered [Record]. The leader packs records into a log
+// entry, after an [EntryHeader] with its clocks. Every node applies the entry with package state, which returns
+// an [Effect] for each reply or delivery. The gateway node passes these on to the client. The admin API and the
+// leader propose commands too.
 //
-// Callers: frontend and admin build commands; replica packs and ships them;
-// state decodes and applies them and answers with effects, which frontend
-// receives. The package does no I/O, reads no clock, draws no random number and
-// starts no goroutine; values are not safe for concurrent mutation. It must not
-// know AMQP frames, Pebble keys or raft.
+// Each command's type documents what it does, and which effect answers it. Most have a Request field, which the
+// effect repeats so that the caller can match the two. To follow a message, read [SenderOpen] and [Send], then
+// [LinkOpen], [Allow] and [Settle], and finally [Commit] and [Outcome].
+//
+// The encodings are replicated and stored, and docs/format/entry.md describes every byte. They may be extended
+// only at a new feature level; see [LevelOf]. An unknown entry version or command kind stops the node, because
+// skipping it would make the replicas differ.
+//
+// The package does no I/O, reads no clock, uses no randomness and starts no goroutine. It knows nothing of wire
+// protocols, storage keys or Raft. Its values are not safe for concurrent modification.
 package command

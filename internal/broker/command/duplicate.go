@@ -1,6 +1,7 @@
 package command
 
-// DuplicatesClear makes an address forget its duplicate ids (C9). Only a node itself gives it, for the admin API. Answer: EffectQueue, with Number of them.
+// DuplicatesClear makes an address forget its duplicate IDs (C9). Only the admin API proposes it. EffectQueue
+// answers it, with the number of IDs in Number.
 type DuplicatesClear struct {
 	Request uint64
 	Address string

@@ -1,101 +1,108 @@
 package command
 
-// EffectKind tells effects apart. Effects are not stored; values may change.
+// EffectKind is the type of an Effect. Effects are not stored, so the values may change.
 type EffectKind uint8
 
-// The effects. All go to the connection Local of node Node, but for those that say
-// otherwise.
+// The kinds of effects. Each is addressed to the connection Local on the node Node. A Local of 0 addresses the
+// node itself. An answer to a refused command has Refusal set.
 const (
-	// EffectConnOpened answers ConnOpen: Detail is *ConnOpened, or Refusal is set.
+	// EffectConnOpened answers ConnOpen. Detail is *ConnOpened.
 	EffectConnOpened EffectKind = 1 + iota
-	// EffectConnEnded: the connection was ended by somebody else (take-over, NodeDown).
-	// Refusal says why; the home closes the socket with it and sends no ConnEnd.
+	// EffectConnEnded reports that the state has closed the connection, for example after a takeover or a
+	// NodeDown. The gateway node closes the socket with the error in Refusal, and sends no ConnEnd.
 	EffectConnEnded
-	// EffectProbe: another client wants this sole connection's container-id; the home
-	// probes the socket and ends the connection if it is dead [1.5].
+	// EffectProbe reports that another client wants the container ID of this sole connection. The gateway node
+	// probes the socket, and closes the connection if it is dead [1.5].
 	EffectProbe
-	// EffectPermit: the connection's user has further rights, or other limits; Detail is *Permit.
+	// EffectPermit reports that the connection's user has more permissions, or different limits. Detail is
+	// *Permit.
 	EffectPermit
-	// EffectSessionOpened answers SessionOpen: Detail is *SessionOpened.
+	// EffectSessionOpened answers SessionOpen. Detail is *SessionOpened.
 	EffectSessionOpened
-	// EffectLinkOpened answers LinkOpen: Detail is *LinkOpened.
+	// EffectLinkOpened answers LinkOpen. Detail is *LinkOpened.
 	EffectLinkOpened
-	// EffectSenderOpened answers SenderOpen: Detail is *SenderOpened. With a Refusal it is *AddressMissing or nil.
+	// EffectSenderOpened answers SenderOpen. Detail is *SenderOpened, or with a Refusal, *AddressMissing or
+	// nil.
 	EffectSenderOpened
-	// EffectLinkEnded: the link Link ended by itself (queue deleted, settle-timeout); Refusal says why.
+	// EffectLinkEnded reports that the state has closed Link, for example because its queue was deleted or its
+	// settle-timeout expired. Refusal gives the reason.
 	EffectLinkEnded
-	// EffectDeliver hands message Ref to Link: Count, FirstAcquirer, Incarnation,
-	// Size, Overlay and, where at hand, Payload. Number is the time in ms until it expires, 0 for never.
+	// EffectDeliver delivers the message Ref to Link. It sets Count, FirstAcquirer, Incarnation, Size, Overlay
+	// and possibly Payload. Number is the time in ms until the message expires, or 0 for never.
 	EffectDeliver
 	// EffectWithdrawn answers Withdraw.
 	EffectWithdrawn
-	// EffectSent answers Send on Link, with Request and Number; Refusal where refused. If a relayed message went
-	// to an address that holds its senders, Detail is a *SenderOpened with Incarnation and Window.
+	// EffectSent answers a Send on Link, with its Request and Number. If a relayed message went to an address
+	// that holds back its senders, Detail is a *SenderOpened with Incarnation and Window.
 	EffectSent
-	// EffectSettled answers Settle; Refs are the lost ones. Where it had none, Owed: more may come for the link's allowance from what waits already.
+	// EffectSettled answers Settle. Refs lists the deliveries that the link no longer held. For a Settle
+	// without deliveries, Pending is true if waiting messages may still be dispatched against the link's
+	// credit.
 	EffectSettled
-	// EffectDecided answers Commit and Rollback: Tx, Outcome, Reason. Detail is *CommitRefusal if a send was refused.
+	// EffectDecided answers Commit and Rollback, with Tx, Outcome and Reason. Detail is *CommitRefusal if a
+	// send was refused.
 	EffectDecided
-	// EffectOutcome answers Outcome: Tx, Outcome, Reason, Civil (decided at); Detail is the xid, a string, where it was prepared.
+	// EffectOutcome answers Outcome, with Tx, Outcome, Reason, and the time of the decision in Wall. If the
+	// transaction was prepared, Detail is its XID as a string.
 	EffectOutcome
-	// EffectBranch answers Branch, like EffectOutcome; of a list Detail is []string, or nil. Owed: the entry had too much to do, and nothing was done: ask again.
+	// EffectBranch answers Branch, with the same fields as EffectOutcome. For BranchList, Detail is []string or
+	// nil. If Pending is true, the entry had too much other work and nothing was done, so the caller must ask
+	// again.
 	EffectBranch
-	// EffectTokenOpened answers TokenOpen: the token is Tx.Session().
+	// EffectTokenOpened answers TokenOpen. The token is Tx.Session().
 	EffectTokenOpened
-	// EffectQueue answers queue commands: Number, Existed; Refusal where refused. For
-	// commands with a zero Conn it goes to Local 0, the node itself.
+	// EffectQueue answers the commands on queues, with Number and Existed. For a command without a connection,
+	// it goes to the node itself.
 	EffectQueue
-	// EffectUser answers user commands, to the node itself (Local 0); Refusal where refused.
+	// EffectUser answers the commands on users. It goes to the node itself.
 	EffectUser
-	// EffectPolicy answers policy commands, to the node itself (Local 0): Existed where the pattern had a policy; Refusal where refused.
+	// EffectPolicy answers the commands on policies. It goes to the node itself. Existed is true if the pattern
+	// had a policy.
 	EffectPolicy
-	// EffectMember answers TokenPut, MemberAdd and MemberRemove, to the node itself (Local
-	// 0): Number is the id that MemberAdd gave, Existed that it was given before; Refusal
-	// where refused.
+	// EffectMember answers TokenPut, MemberAdd and MemberRemove. It goes to the node itself. For MemberAdd,
+	// Number is the new node's ID, and Existed is true if the ID had been assigned earlier.
 	EffectMember
-	// EffectCluster answers Finalize and SetTime, to the node itself (Local 0): Existed
-	// where there was nothing to do; Civil is civil time before a SetTime; Refusal where
-	// refused.
+	// EffectCluster answers Finalize and SetTime. It goes to the node itself. Existed is true if there was
+	// nothing to do. For SetTime, Wall is the previous wall-clock time.
 	EffectCluster
-	// EffectTimeSet tells every node (Local 0) of a SetTime: Civil is the new time, Number
-	// how many there were, Reason who asked.
+	// EffectTimeSet tells every node about a SetTime. Wall is the new time, Number counts the SetTime commands
+	// so far, and Reason names the requester.
 	EffectTimeSet
-	// EffectNodeUp tells node Node that its epoch is Number (Local 0); Nonce in Detail
-	// as [16]byte.
+	// EffectNodeUp tells a node that its epoch is Number. Detail is the nonce of its NodeUp, as [16]byte.
 	EffectNodeUp
-	// EffectNodeDown tells node Node that epoch Number has ended (Local 0).
+	// EffectNodeDown tells a node that its epoch Number has ended.
 	EffectNodeDown
-	// EffectExpected tells node Node (Local 0) that epoch Epoch's next record must be
-	// Number: what it sent had a higher one and changed nothing [1.1].
+	// EffectExpected tells a node that the next record of its Epoch must have the number Number. The record
+	// that it sent had a higher one, and was ignored [1.1].
 	EffectExpected
-	// EffectApplied tells node Node (Local 0) that its records up to Number were
-	// applied; state gives it once per entry and node.
+	// EffectApplied tells a node that its records up to Number were applied. There is at most one per entry and
+	// node.
 	EffectApplied
-	// EffectAddressDeleted tells every connection that an operator deleted the address Incarnation. Reason says so
-	// in words, for the senders attached to it.
+	// EffectAddressDeleted tells every connection that an operator deleted the address Incarnation. Reason is
+	// the error text for the senders attached to it.
 	EffectAddressDeleted
-	// EffectPolicies tells every connection that a policy changed: Detail is *Policies.
+	// EffectPolicies tells every connection that a policy changed. Detail is *Policies.
 	EffectPolicies
-	// EffectDigestDiffers (Local 0, Node): this node's digest at the index Number differs
-	// [7.2]. Count is how many others agree on another one; 0: no two nodes do, and
-	// nobody can say who is right.
+	// EffectDigestDiffers tells a node that its digest at index Number differs from the others' [7.2]. Count is
+	// the number of other nodes that agree on another digest. If it is 0, no two nodes agree, and it is unknown
+	// which is correct.
 	EffectDigestDiffers
-	// EffectSendRate: the connection's user has sent through several nodes, and is Number ns ahead of its send rate.
+	// EffectSendRate reports that the connection's user has sent through several nodes, and is Number ns ahead
+	// of its send rate.
 	EffectSendRate
-	// EffectCatalog answers a CatalogCommand: Existed and Detail as the command describes; Refusal where refused.
+	// EffectCatalog answers a CatalogCommand, with Existed and Detail as the command describes.
 	EffectCatalog
 )
 
-// Refusal is a "no" and its AMQP condition. Shared and never changed.
+// Refusal is the reason why an operation was refused. It is shared, and must not be modified.
 type Refusal struct {
 	Condition   string // an AMQP error condition, such as amqp:not-found
-	Description string // what happened, to what, what to do next
+	Description string // what happened, to which object, and what to do next
 }
 
-// Effect is one consequence of an applied entry, for one connection or for a node
-// itself. It is one flat struct, so that a slice of them needs no allocation each;
-// which fields are set stands at the kind. Byte slices and Detail are the
-// receiver's to keep but never to change.
+// Effect is one result of an applied entry, for one connection or for a node itself. All kinds share one flat
+// struct, so that a slice of effects needs no allocation per element. Each EffectKind documents the fields that
+// it sets. The receiver may keep byte slices and Detail, but must not modify them.
 type Effect struct {
 	Kind          EffectKind
 	FirstAcquirer bool
@@ -103,8 +110,8 @@ type Effect struct {
 	Owed          bool
 	Outcome       TxOutcome
 	Link          uint32
-	Count         uint32 // AMQP delivery-count: failed attempts
-	Size          uint32 // bytes of the message as stored
+	Count         uint32 // the AMQP delivery-count, which counts failed attempts
+	Size          uint32 // size of the stored message in bytes
 	Node          NodeID
 	Epoch         Epoch
 	Local         uint64
@@ -117,11 +124,11 @@ type Effect struct {
 	Tx            TxID
 	Reason        string
 	Refusal       *Refusal
-	// Payload is the message where it came in the same entry, else nil: the home reads
-	// it from the store under MessageKey.
+	// Payload is the message if it was sent in the same entry. Otherwise it is nil, and the gateway node reads
+	// the message from the store under its MessageKey.
 	Payload []byte
-	// Overlay is an encoded AMQP map of message annotations to be merged over the
-	// stored ones: modified's annotations, a dead letter's story; nil for none.
+	// Overlay is an encoded AMQP map of message annotations that override the stored ones, or nil. It holds the
+	// annotations of a modified outcome, and a dead letter's death annotations.
 	Overlay []byte
 	Detail  any
 }
@@ -129,8 +136,8 @@ type Effect struct {
 // ConnOpened is the detail of EffectConnOpened.
 type ConnOpened struct {
 	Conn   ConnID
-	Permit *Permit // nil of Anonymous
-	// Known means that the state knew the client before: see Expect.
+	Permit *Permit // nil for Anonymous
+	// Known means that the state already knew the client; see Expect.
 	Known bool
 }
 
@@ -144,19 +151,19 @@ type SessionOpened struct {
 	LastOutcome TxOutcome
 }
 
-// UnsettledState is what became of a delivery that a client re-attached with.
+// UnsettledState is the status of a delivery that a client names when it reattaches a link.
 type UnsettledState uint8
 
 // The states.
 const (
-	// StillHeld: it is still the link's, to be settled as ever.
+	// StillHeld means that the link still holds the delivery, and the client can settle it as usual.
 	StillHeld UnsettledState = 1 + iota
-	// WasAccepted: its acceptance was applied before.
+	// WasAccepted means that the client's acceptance was already applied.
 	WasAccepted
-	// WasReturned: another outcome of the client's (released, modified, rejected) was
-	// applied before.
+	// WasReturned means that the client's release, modification or rejection was already applied.
 	WasReturned
-	// WasLost: the grace period ended and the message went elsewhere (ErrDeliveryLost).
+	// WasLost means that the grace period ended and the message went elsewhere. The Go client reports
+	// ErrDeliveryLost.
 	WasLost
 )
 
@@ -170,22 +177,22 @@ type Resumed struct {
 type LinkOpened struct {
 	Incarnation Incarnation
 	Address     string // the name of its queue or topic
-	// Resumed is the answer for each entry of the unsettled map, in its order; further
-	// held deliveries come as EffectDeliver behind this effect.
+	// Resumed has the answer for each element of LinkOpen.Unsettled, in order. Any other deliveries that the
+	// link holds follow as EffectDeliver.
 	Resumed []Resumed
 	Routing Routing
-	// Of a topic's: the subscription as it is, and the selector's parsed form.
+	// For a topic, Subscription is the actual subscription, and Filter is its encoded selector.
 	Subscription Subscription
 	Filter       []byte
 	// SettleTimeout is the address's settle-timeout in ms, or 0 if it has none.
 	SettleTimeout uint64
 }
 
-// SendOutcome is the outcome of one held number.
+// SendOutcome is the outcome of one of the sends in SenderOpen.Held.
 type SendOutcome struct {
 	Number uint64
-	// Stored: accepted. Otherwise Refusal is its first outcome; both zero means that
-	// state never saw the number: the client sends it again.
+	// Stored is true if the send was accepted. Otherwise Refusal is its original outcome. If neither is set,
+	// the state never saw the send, and the client must repeat it.
 	Stored  bool
 	Refusal *Refusal
 }
@@ -197,24 +204,26 @@ type SenderOpened struct {
 	LastNumber  uint64
 	LastStored  bool // the message with LastNumber was stored
 	Held        []SendOutcome
-	// Resent: messages were stored over earlier attachments of the link, and what repeats one of them isn't stored again.
+	// Resent is true if messages were stored over earlier attachments of the link. A resend of one of them is
+	// not stored again.
 	Resent bool
-	// Window is set if the address holds its senders when it is full. AnyHold tells an anonymous link that some may.
+	// Window is set if the address holds back its senders when it is full. AnyHold tells an anonymous link that
+	// some addresses do.
 	Window  HoldWindow
 	AnyHold bool
-	// AutoDelete: the address goes once it is empty and has no links.
+	// AutoDelete is true if the address is deleted once it is empty and has no links.
 	AutoDelete bool
 }
 
 // AddressMissing is the detail of a SenderOpen that was refused because its address is absent and Create was not set.
 type AddressMissing struct {
-	// Uncreatable is the refusal that Create would have met, nil if the address would have been created.
+	// Uncreatable is the refusal that Create would have caused, or nil if the address would have been created.
 	Uncreatable *Refusal
 }
 
 // CommitRefusal explains why a commit was rolled back. Unlike the reason, it is not stored.
 type CommitRefusal struct {
-	// Send is the index of the refused send, -1 if no single one is at fault.
+	// Send is the index of the refused send, or -1 if no single one is at fault.
 	Send    int
 	Refusal *Refusal
 }

@@ -2,22 +2,23 @@ package command
 
 import "fmt"
 
-// entryVersion is the first byte of every entry. Another one stops the node.
+// entryVersion is the first byte of every entry. Any other value stops the node.
 const entryVersion = 1
 
-// Record is what travels from a home to the leader and stands in an entry: commands
-// of one node's epoch under one number of its unbroken sequence [1.1]. A system
-// record has Node, Epoch and Number 0 and is made by the leader (NodeUp, NodeDown,
-// Tick, ClusterInit, Digest).
+// Record is the unit in which a gateway node sends commands to the leader, and in which an entry stores them. A
+// node numbers its records without gaps within each epoch, so that the state can apply each exactly once and in
+// order [1.1].
+//
+// The leader itself creates system records, for commands such as NodeUp, NodeDown, Tick, ClusterInit and
+// Digest. Their Node, Epoch and Number are 0.
 type Record struct {
 	Node   NodeID
 	Epoch  Epoch
-	Number uint64 // 1 and up, unbroken within the epoch
-	Body   []byte // a run of commands, see Append and Decoder
+	Number uint64 // starts at 1 in each epoch
+	Body   []byte // a sequence of commands; see Append and Decoder
 }
 
-// AppendRecord adds r's encoding to dst; the same bytes stand in an entry and on
-// the stream from home to leader.
+// AppendRecord appends the encoding of r to dst. An entry and the stream to the leader use the same encoding.
 func AppendRecord(dst []byte, r Record) []byte {
 	dst = appendUint(dst, uint64(r.Node))
 	dst = appendUint(dst, uint64(r.Epoch))
@@ -25,24 +26,25 @@ func AppendRecord(dst []byte, r Record) []byte {
 	return appendBytes(dst, r.Body)
 }
 
-// DecodeRecord reads one record from the front of src and returns the rest. Body
-// aliases src. Errors wrap ErrEncoding.
+// DecodeRecord decodes the record at the start of src, and returns the remaining bytes. Body shares memory with
+// src. Errors wrap ErrEncoding.
 func DecodeRecord(src []byte) (rec Record, rest []byte, err error) {
 	r := newReader(src)
 	rec = Record{Node: NodeID(r.Uint()), Epoch: Epoch(r.Uint()), Number: r.Uint(), Body: r.Bytes()}
 	return rec, r.Rest(), r.Err()
 }
 
-// EntryHeader is the stamp that the leader puts on an entry [4.5].
+// EntryHeader holds the leader's clocks at the time when it created an entry. The state has no other source of
+// time [4.5].
 type EntryHeader struct {
-	Civil   int64 // civil time, ms since 1970
-	Running int64 // running time, ms since the cluster began; stands without a leader
-	// Sets counts the SetTimes that the leader had applied when it made the stamp: civil
-	// time of before the last one doesn't count any more.
+	Civil   int64 // wall-clock time in ms since 1970
+	Running int64 // ms since the cluster was bootstrapped, not counting time without a leader
+	// Sets is the number of SetTime commands that the leader had applied. The state ignores Wall if it has
+	// applied more by now.
 	Sets uint64
 }
 
-// AppendEntry starts an entry in dst; the caller adds records by AppendRecord.
+// AppendEntry appends the start of an entry to dst. The caller then adds records with AppendRecord.
 func AppendEntry(dst []byte, h EntryHeader) []byte {
 	dst = append(dst, entryVersion)
 	dst = appendInt(dst, h.Civil)
@@ -50,8 +52,8 @@ func AppendEntry(dst []byte, h EntryHeader) []byte {
 	return appendUint(dst, h.Sets)
 }
 
-// DecodeEntry reads an entry's stamp and returns its records' bytes, to be walked
-// with DecodeRecord until none are left.
+// DecodeEntry decodes an entry's header, and returns the bytes of its records. Call DecodeRecord on them until
+// none are left.
 func DecodeEntry(src []byte) (h EntryHeader, records []byte, err error) {
 	r := newReader(src)
 	if v := r.Byte(); r.Err() == nil && v != entryVersion {

@@ -1,8 +1,8 @@
 package command
 
-// HoldWindow is how much one sender may have on its way to an address whose policy is when-full=hold. Credit cannot be
-// taken back from messages that were already sent, so the window is also how far a sender can pass the limit. A zero
-// field means no limit.
+// HoldWindow limits what one sender may have in flight to an address whose policy is when-full=hold. Credit
+// cannot be taken back from messages that were already sent, so the window is also how far a sender can exceed
+// the address's limit. A zero field means no limit.
 type HoldWindow struct {
 	Messages, Bytes uint32
 }
@@ -11,6 +11,6 @@ type HoldWindow struct {
 type Policies struct {
 	// Windows has an entry for each existing address that holds its senders when it is full.
 	Windows map[Incarnation]HoldWindow
-	// Holds reports that some policy says when-full=hold.
+	// Holds is true if any policy has when-full=hold.
 	Holds bool
 }

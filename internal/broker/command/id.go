@@ -9,77 +9,74 @@ import (
 	"strings"
 )
 
-// placeBits is the width of the place in an entry within ids made of an entry
-// index and a place: 2 bytes, so an entry holds at most 65,536 commands.
-const placeBits = 16
+// positionBits is the width of a command's position in an ID that consists of an entry index and a position. An
+// entry can therefore hold at most 65,536 commands.
+const positionBits = 16
 
-// MaxPlace is the highest place that a command can have in its entry.
-const MaxPlace = 1<<placeBits - 1
+// MaxPosition is the highest position that a command can have in its entry.
+const MaxPlace = 1<<positionBits - 1
 
-// NodeID names a node for ever: it is the raft id, 1 and up, never used twice
-// [8.2]. Zero names no node.
+// NodeID is a node's Raft ID. IDs start at 1 and are never reused [8.2]. Zero means no node.
 type NodeID uint64
 
-// Epoch is the index of the entry that applied a node's NodeUp: the number of one
-// life of that node [1.2]. Zero is no epoch.
+// Epoch identifies one incarnation of a node. It is the index of the entry that applied the node's NodeUp
+// [1.2]. Zero means no epoch.
 type Epoch uint64
 
-// ConnID names one connection for ever: index of the entry that opened it (48
-// bits) and its place in it (16 bits) [1.4]. Zero names none; commands of the
-// node itself (admin requests, timers) carry zero.
+// ConnID identifies a connection, and is never reused. It consists of the entry index (48 bits) and the
+// position (16 bits) of the connection's ConnOpen [1.4]. It is zero in commands that the node itself proposes,
+// such as admin requests.
 type ConnID uint64
 
-// Incarnation names one life of an address: index of the entry that created it
-// (48 bits) and place (16 bits). A deleted and re-created queue has another
-// incarnation, so that late frames can't touch it. Zero names none.
+// Incarnation identifies an address from its creation to its deletion. It consists of the entry index (48 bits)
+// and the position (16 bits) of the command that created it. A recreated queue has a new incarnation, so late
+// commands for the old one cannot affect it. Zero means no address.
 type Incarnation uint64
 
-// IndexPlace packs an entry index and a place (at most MaxPlace) into the 8 bytes
-// that ConnID and Incarnation are made of.
-func IndexPlace(index uint64, place int) uint64 {
-	return index<<placeBits | uint64(place)&MaxPlace
+// IndexPosition packs an entry index and a position (at most MaxPosition) into the value of a ConnID or an
+// Incarnation.
+func IndexPlace(index uint64, position int) uint64 {
+	return index<<positionBits | uint64(position)&MaxPlace
 }
 
-// SplitIndexPlace is the inverse of IndexPlace.
-func SplitIndexPlace(v uint64) (index uint64, place int) {
-	return v >> placeBits, int(v & MaxPlace)
+// SplitIndexPosition is the inverse of IndexPosition.
+func SplitIndexPlace(v uint64) (index uint64, position int) {
+	return v >> positionBits, int(v & MaxPlace)
 }
 
-// SessionID is the identity that the log gives a resumable session or a token
-// (C1): history (2 bytes) ‖ group (2) ‖ index of the opening entry (6) ‖ place in
-// it (2) ‖ the first 4 bytes of the client's nonce, all big-endian. The zero value
-// names none.
+// SessionID identifies a resumable session or a transaction token (C1). It consists of the timeline (2 bytes),
+// the Raft group (2), the entry index (6) and position (2) of the command that opened it, and the first 4 bytes
+// of the client's nonce, all big-endian. The zero value means no session.
 type SessionID [16]byte
 
-// NewSessionID builds the identity of the session opened by the command at place
-// of entry index.
-func NewSessionID(history, group uint16, index uint64, place int, nonce [4]byte) SessionID {
+// NewSessionID returns the ID of the session opened by the command at the given position in entry index.
+func NewSessionID(timeline, group uint16, index uint64, position int, nonce [4]byte) SessionID {
 	var s SessionID
-	binary.BigEndian.PutUint16(s[0:], history)
+	binary.BigEndian.PutUint16(s[0:], timeline)
 	binary.BigEndian.PutUint16(s[2:], group)
-	binary.BigEndian.PutUint64(s[4:], IndexPlace(index, place))
+	binary.BigEndian.PutUint64(s[4:], IndexPlace(index, position))
 	copy(s[12:], nonce[:])
 	return s
 }
 
-// IsZero reports whether s names no session.
+// IsZero reports whether s is the zero value.
 func (s SessionID) IsZero() bool { return s == SessionID{} }
 
-// History is the history in which the session was opened (C1, C5).
+// Timeline returns the timeline in which the session was opened (C1, C5).
 func (s SessionID) History() uint16 { return binary.BigEndian.Uint16(s[0:]) }
 
-// Group is the group that keeps the session's outcomes.
+// Group returns the Raft group that stores the session's outcomes.
 func (s SessionID) Group() uint16 { return binary.BigEndian.Uint16(s[2:]) }
 
-// String is the 32 hex digits that a token is written as (amqp-extensions.md).
+// String returns 32 hex digits, which is how a transaction token is written.
 func (s SessionID) String() string { return hex.EncodeToString(s[:]) }
 
-// TxID is a transaction's identity: session ‖ number (8 bytes, big-endian); 24
-// bytes in all, never used again (C1). It is also the AMQP txn-id. The zero value
-// names an untagged transaction, whose outcome nobody can ask for.
+// TxID identifies a transaction, and is never reused (C1). It consists of a SessionID and a big-endian number
+// of 8 bytes, and also serves as the AMQP txn-id. The zero value means a transaction without an ID, whose
+// outcome cannot be queried.
 type TxID [24]byte
 
-// NewTxID is transaction number n of session s.
+// NewTxID returns the ID of transaction number n in session s.
 func NewTxID(s SessionID, n uint64) TxID {
 	var t TxID
 	copy(t[:], s[:])
@@ -87,17 +84,16 @@ func NewTxID(s SessionID, n uint64) TxID {
 	return t
 }
 
-// IsZero reports whether t is the untagged transaction.
+// IsZero reports whether t is the zero value.
 func (t TxID) IsZero() bool { return t == TxID{} }
 
-// Session is the session that t belongs to.
+// Session returns the session that t belongs to.
 func (t TxID) Session() (s SessionID) { copy(s[:], t[:16]); return s }
 
-// Number is t's number within its session, 1 and up.
+// Number returns t's number within its session, starting at 1.
 func (t TxID) Number() uint64 { return binary.BigEndian.Uint64(t[16:]) }
 
-// String is the session's 32 hex digits, a slash and the decimal number: the
-// spelling "token/n" of amqp-extensions.md.
+// String returns the form "token/n" of amqp-extensions.md: the session in hex, a slash, and the decimal number.
 func (t TxID) String() string {
 	return t.Session().String() + "/" + strconv.FormatUint(t.Number(), 10)
 }
@@ -105,8 +101,8 @@ func (t TxID) String() string {
 // ErrBadToken is wrapped by ParseTokenTx's errors.
 var ErrBadToken = errors.New("oncemq: not a token/number")
 
-// ParseTokenTx reads "token/n" or "token/n/operations" (amqp-extensions.md). operations is -1
-// where the string names none.
+// ParseTokenTx parses "token/n" or "token/n/operations"; see amqp-extensions.md. For the first form, operations
+// is -1.
 func ParseTokenTx(text string) (tx TxID, operations int64, err error) {
 	parts := strings.Split(text, "/")
 	if len(parts) < 2 || len(parts) > 3 || len(parts[0]) != 32 {
@@ -131,9 +127,9 @@ func ParseTokenTx(text string) (tx TxID, operations int64, err error) {
 	return NewTxID(s, n), operations, nil
 }
 
-// DeliveryRef names one delivery of a link: the message's number in its address's
-// sequence and the attempt (1 and up), which rises with every hand-out and is the
-// fencing number that users see. A reference with an old attempt changes nothing.
+// DeliveryRef identifies one delivery to a link. Message is the message's number in its address. Attempt starts
+// at 1 and increases with every delivery of the message, and users see it as the fencing number. A command that
+// refers to an old attempt changes nothing.
 type DeliveryRef struct {
 	Message uint64
 	Attempt uint32

@@ -5,9 +5,9 @@ import (
 	"fmt"
 )
 
-// Feature levels. What an entry does to the state depends on the level that the state is at, never on the binary
-// that applies it. A binary keeps the behaviour of every level from the first on, so it opens the data of every
-// release, and different versions can share a cluster until Finalize raises the level.
+// Feature levels. What an entry does depends on the state's level, never on the binary that applies it. A
+// binary keeps the behaviour of every level, so it can open the data of every release, and different versions
+// can share a cluster until Finalize raises the level.
 const (
 	Level1 = 1 // v0.1.0
 	Level2 = 2 // v0.2.0: grants, limits, tokens, events, pause, and an operator's sends, moves and closes
@@ -16,7 +16,7 @@ const (
 
 	// ReleasedLevel is the highest level that is frozen: its behaviour and its stored bytes never change again.
 	ReleasedLevel = Level3
-	// Level is the highest level that this binary knows. New clusters begin at it.
+	// Level is the highest level that this binary knows. New clusters start at it.
 	Level = newestLevel + nextLevels
 
 	newestLevel = Level4
@@ -25,21 +25,22 @@ const (
 // LastKind is the highest kind of command, leaving out that of the nextlevel build tag.
 const LastKind = kindEnd - 1
 
-// MaxVersion is the most bytes of a version's name in a command.
+// MaxVersion is the longest version string in a command, in bytes.
 const MaxVersion = 64
 
-// ErrNewer is wrapped by errors about what only a newer version knows: the node must
-// stop, and run that version.
+// ErrNewer is wrapped by errors about data that only a newer version can read. The node must stop and be
+// upgraded.
 var ErrNewer = errors.New("oncemq: written by a newer version")
 
 // leveled is a command that has gained a field or a value since its kind was introduced.
 type leveled interface {
-	// level is the lowest feature level that knows everything this value uses.
+	// level returns the lowest feature level that knows everything this value uses.
 	level() uint32
 }
 
-// LevelOf is the lowest feature level at which c may be proposed: that of its kind, or of the newest field or value
-// that it uses. An older binary can't decode such a command, so in a state below that level it stops every node.
+// LevelOf returns the lowest feature level at which c may be proposed: that of its kind, or of the newest field
+// or value that it uses. Older binaries cannot decode such a command, so in a state below that level it stops
+// every node.
 func LevelOf(c Command) uint32 {
 	level := c.Kind().level()
 	if l, ok := c.(leveled); ok {
@@ -48,7 +49,7 @@ func LevelOf(c Command) uint32 {
 	return level
 }
 
-// level is the feature level that introduced the kind.
+// level returns the feature level that introduced the kind.
 func (k Kind) level() uint32 {
 	switch {
 	case k <= KindBranch:
@@ -60,10 +61,10 @@ func (k Kind) level() uint32 {
 	case k < kindEnd:
 		return Level4
 	}
-	return newestLevel + 1 // the nextlevel build tag's
+	return newestLevel + 1 // the kind that the nextlevel build tag adds
 }
 
-// level is the feature level that introduced the setting.
+// level returns the feature level that introduced the setting.
 func (s Setting) level() uint32 {
 	if s <= SettleTimeout {
 		return Level1
@@ -94,13 +95,13 @@ func level3If(usesNewField bool) uint32 {
 	return Level1
 }
 
-// Finalize raises the cluster's feature level to Level, its present one + 1, once every
-// node has said by its NodeUp that it knows that level; repeats change nothing. From then
-// on binaries that don't know it can't be run any more. Answer: EffectCluster.
+// Finalize raises the cluster's feature level to Level, which must be the current level plus one. Every node
+// must have announced in its NodeUp that it knows that level. Afterwards, binaries that do not know it can no
+// longer run. Repeating the command changes nothing. EffectCluster answers it.
 type Finalize struct {
 	Request uint64
 	Level   uint32
-	Version string // of the binary that raises it, for people: at most MaxVersion bytes
+	Version string // version of the proposing binary, for display; at most MaxVersion bytes
 }
 
 // Kind implements Command.
@@ -116,8 +117,8 @@ func (c *Finalize) decode(r *reader) {
 	c.Request, c.Level, c.Version = r.Uint(), r.uint32(), r.Text()
 }
 
-// CheckLevel says whether this binary can go on with a state at that level, to which the
-// named version raised it. Errors wrap ErrNewer where the level is too high for it.
+// CheckLevel returns an error unless this binary can run a state at the given level. version names the binary
+// that raised the level. The error wraps ErrNewer if the level is too high.
 func CheckLevel(level uint32, version string) error {
 	switch {
 	case level > Level:

@@ -2,20 +2,20 @@ package command
 
 import "strings"
 
-// Unsettled is one entry of the unsettled map with which a client re-attaches a
-// receiving link (AMQP 2.6.13, [3.3]): it has seen this delivery.
+// Unsettled is a delivery that a client has received but not settled. The client lists these when it reattaches
+// a receiving link (AMQP 2.6.13, [3.3]).
 type Unsettled struct {
 	Incarnation Incarnation
 	Ref         DeliveryRef
 }
 
-// Dynamic says which kind of node the opening of a link makes (AMQP 3.5.3, 3.5.4, dynamic). It belongs to the connection, and goes with all
-// its messages when its Lifetime is over.
+// Dynamic is the kind of temporary address that opening a link creates, which AMQP calls a dynamic node (3.5.3,
+// 3.5.4). The address belongs to the connection, and is deleted with its messages when its Lifetime ends.
 type Dynamic uint8
 
-// The kinds of nodes. State refuses those that it doesn't know.
+// The kinds of temporary addresses. The state refuses other values.
 const (
-	DynamicNone  Dynamic = iota // none: the link names its address
+	DynamicNone  Dynamic = iota // the link names its address instead
 	DynamicQueue                // a temporary queue
 	DynamicTopic                // a temporary topic
 	// DynamicReplies is a temporary queue for the broker's replies about transactions. It does not count against the
@@ -23,62 +23,64 @@ const (
 	DynamicReplies
 )
 
-// Lifetime is how long a temporary node lives (AMQP 3.5.10 to 3.5.13), at most as long as its connection. A link is gone when it was detached, in
-// whatever way, or its session has ended, and holds no message any more.
+// Lifetime is how long a temporary address exists (AMQP 3.5.10 to 3.5.13). It never outlives its connection. A
+// link counts as gone once it holds no messages, and was detached in any way or its session has ended.
 type Lifetime uint8
 
-// The lifetimes. State refuses those that it doesn't know.
+// The lifetimes. The state refuses other values.
 const (
-	UntilClosed           Lifetime = iota // as long as the link that made it
-	UntilUnlinked                         // as long as a link is attached to it
-	UntilEmpty                            // as long as the link that made it, or a message
-	UntilUnlinkedAndEmpty                 // as long as a link that is attached to it, or a message
+	UntilClosed           Lifetime = iota // while the link that created it exists
+	UntilUnlinked                         // while any link is attached to it
+	UntilEmpty                            // while the link that created it exists, or it holds a message
+	UntilUnlinkedAndEmpty                 // while any link is attached to it, or it holds a message
 )
 
-// The beginnings of the names of temporary nodes. They are reserved: only Dynamic makes such a name, and nobody a second time, so an old
-// reply-to never leads to somebody else's node. The exceptions are the names of TemporaryAddress.
+// The reserved prefixes of the names of temporary addresses. The state generates such a name for Dynamic and
+// never reuses it, so an old reply-to cannot lead to another client's address. The names from TemporaryAddress
+// are the exception.
 const (
 	TemporaryQueuePrefix = "temp-queue:"
 	TemporaryTopicPrefix = "temp-topic:"
 )
 
-// IsTemporary says that a name is that of a temporary queue or topic.
+// IsTemporary reports whether name is that of a temporary queue or topic.
 func IsTemporary(name string) bool {
 	return strings.HasPrefix(name, TemporaryQueuePrefix) || strings.HasPrefix(name, TemporaryTopicPrefix)
 }
 
-// LinkOpen attaches a consumer (the broker's sending link) to an address, or
-// re-attaches it by (session, Name) after a failover. Answer: EffectLinkOpened with
-// *LinkOpened in Detail.
+// LinkOpen attaches a consumer to an address. After a failover it reattaches the link with the same Session and
+// Name. EffectLinkOpened answers it.
 type LinkOpen struct {
 	Conn    ConnID
 	Request uint64
-	// Link is the home's number for the link, unique within the connection, senders
-	// and consumers together; 1 and up.
+	// Link is the gateway node's number for the link. It is at least 1, and unique among the connection's
+	// producers and consumers.
 	Link uint32
-	// Session is set for links of resumable sessions, zero otherwise.
+	// Session is zero unless the link belongs to a resumable session.
 	Session SessionID
 	Name    string
-	// Address is the queue's or topic's; empty: that of the subscription, which must be there and have no other consumer.
+	// Address names the queue or topic. If it is empty, the link uses the topic of Subscription, which must
+	// exist and have no other consumer.
 	Address string
-	// Create: make the address if it isn't there, with Routing.
+	// Create creates the address, with Routing, if it does not exist.
 	Create bool
-	// Routing is what the address must be.
+	// Routing is the required kind of address.
 	Routing Routing
-	// Subscription is which one the consumer reads, where the address is a topic.
+	// Subscription is the subscription to consume from if the address is a topic.
 	Subscription Subscription
-	// Presettled: the sender settles (snd-settle-mode settled): a message leaves the
-	// queue once its home reports it written (C13).
+	// Presettled is true if the broker settles deliveries as it sends them (snd-settle-mode settled). A message
+	// then leaves the queue once the gateway node reports that it was written (C13).
 	Presettled bool
-	// Resume: the client re-attaches with an unsettled map (which may be empty). Held
-	// deliveries that it doesn't name are sent whole, as first deliveries.
+	// Resume is true if the client reattaches with a list of unsettled deliveries, which may be empty.
+	// Deliveries that the link holds but the client does not list are sent again in full, as first deliveries.
 	Resume    bool
 	Unsettled []Unsettled
-	// Filter is the parsed form of a selector (docs/format/selector.md), empty: none.
+	// Filter is an encoded selector (docs/format/selector.md), or empty.
 	Filter []byte
-	// Dynamic: make a temporary node for the link; Address is empty then, and the answer names it.
+	// Dynamic creates a temporary address for the link. Address is then empty, and the answer has the generated
+	// name.
 	Dynamic  Dynamic
-	Lifetime Lifetime // of that node
+	Lifetime Lifetime // of that temporary address
 
 	// The following fields need feature level 3.
 
@@ -151,16 +153,20 @@ func (c *LinkOpen) decode(r *reader) {
 	}
 }
 
-// LinkEnd ends a consumer link by Detach or End. Unwritten deliveries, and those
-// that the home has not received, return untouched, enlisted ones stay until their transactions are decided, and the
-// others return, with first-acquirer cleared and the count left, when Closed; when
-// not Closed they stay with the link until they are settled or the session or
-// connection ends (conformance.md row 69). No answer.
+// LinkEnd closes a consumer link after an AMQP Detach or End. There is no answer. The link's deliveries are
+// handled as follows:
+//
+//   - Those that the gateway node has not written or not received return to the queue unchanged.
+//   - Those enlisted in a transaction stay until it is decided.
+//   - If Closed is true, the others return with first-acquirer cleared and the same delivery-count. Otherwise
+//     they stay with the link until they are settled, or the session or connection ends (conformance.md row
+//     69).
 type LinkEnd struct {
 	Conn   ConnID
 	Link   uint32
 	Closed bool
-	// Terminus: the client has closed the link, and with it a durable subscription that nobody else reads (AMQP 2.6.4).
+	// Terminus is true if the client itself closed the link. That also deletes a durable subscription that has
+	// no other consumer (AMQP 2.6.4).
 	Terminus bool
 	// Received is as in LinkUnwritten.
 	Received  uint64
@@ -191,26 +197,27 @@ func (c *LinkEnd) decode(r *reader) {
 	c.Enlisted = r.refs(c.Enlisted)
 }
 
-// SenderOpen attaches a producer (the broker's receiving link) to an address.
-// Answer: EffectSenderOpened with *SenderOpened in Detail.
+// SenderOpen attaches a producer to an address. EffectSenderOpened answers it.
 type SenderOpen struct {
 	Conn    ConnID
 	Request uint64
 	Link    uint32 // as in LinkOpen
-	// Session and Name key the numbers of a numbered link; Session is zero otherwise.
+	// Session and Name identify a Numbered link across reconnects. Session is zero for other links.
 	Session SessionID
 	Name    string
 	Address string
 	Create  bool
 	Routing Routing // as in LinkOpen
-	// Numbered: sends carry numbers that rise per link; state keeps the last and
-	// the outcomes other than accepted (C9 transport).
+	// Numbered is true if the link's sends carry ascending numbers. The state keeps the last number and every
+	// outcome other than accepted, so that it can answer a repeated send without storing it again (C9
+	// transport).
 	Numbered bool
-	// Held are the numbers that the client still holds unsettled when it
-	// re-attaches; the answer has the outcome of each.
+	// Held lists the numbers of the sends that are still unsettled when the client reattaches. The answer has
+	// the outcome of each.
 	Held []uint64
-	// Resends: over a link of this name that it attaches anew, behind a lost connection, the client says its sends again by
-	// itself, under the same message-ids, which it gives to nothing else (C9 JMS resend). Not together with Numbered.
+	// Resends is true for a client that reattaches a link under the same name after a lost connection, and then
+	// repeats its unanswered sends with the same message IDs, which are otherwise unique (C9 JMS resend). It
+	// excludes Numbered.
 	Resends bool
 	// Dynamic and Lifetime are as in LinkOpen.
 	Dynamic  Dynamic
@@ -250,8 +257,9 @@ func (c *SenderOpen) decode(r *reader) {
 	c.Dynamic, c.Lifetime = Dynamic(r.Byte()), Lifetime(r.Byte())
 }
 
-// SenderEnd ends a sender link. One that is Closed never comes back, so its numbers or its resend window are forgotten; of a
-// numbered one nothing else is said. For a temporary node that the link has made it is gone either way. No answer.
+// SenderEnd closes a producer link. A link that is Closed never reattaches, so the state forgets its numbers or
+// its resend window. For a numbered link, the gateway node proposes SenderEnd only in that case. Closed or not,
+// the link counts as gone for the lifetime of a temporary address that it created. There is no answer.
 type SenderEnd struct {
 	Conn   ConnID
 	Link   uint32
@@ -269,8 +277,8 @@ func (c *SenderEnd) decode(r *reader) {
 	c.Conn, c.Link, c.Closed = ConnID(r.Uint()), r.uint32(), r.bool()
 }
 
-// Allow adds to a link's allowance [3.4]: what may be handed out to it. No answer
-// but the deliveries.
+// Allow adds to a consumer link's replicated credit, which limits how much the state may dispatch to it [3.4].
+// The only answer is the deliveries.
 type Allow struct {
 	Conn     ConnID
 	Link     uint32
@@ -292,10 +300,10 @@ func (c *Allow) decode(r *reader) {
 	c.Conn, c.Link, c.Messages, c.Bytes = ConnID(r.Uint()), r.uint32(), r.uint32(), r.Uint()
 }
 
-// Withdraw takes a link's whole allowance back and returns, untouched, what its
-// home had not written, and what is handed out before Withdraw is applied: the home
-// drops that, or it would reach the client before what returns to its place in the
-// queue [3.4]. Answer: EffectWithdrawn.
+// Withdraw takes back all of a link's replicated credit. It returns the unwritten deliveries to the queue
+// unchanged, including those that are dispatched before Withdraw is applied. The gateway node drops these,
+// because they would otherwise reach the client ahead of earlier messages that returned to the queue [3.4].
+// EffectWithdrawn answers it.
 type Withdraw struct {
 	Conn    ConnID
 	Link    uint32
@@ -321,7 +329,7 @@ func (c *Withdraw) decode(r *reader) {
 	c.Unwritten = r.refs(c.Unwritten)
 }
 
-// appendUints writes rising numbers as differences.
+// appendUints encodes each number as the difference from the previous one.
 func appendUints(dst []byte, v []uint64) []byte {
 	dst = appendUint(dst, uint64(len(v)))
 	var last uint64

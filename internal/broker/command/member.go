@@ -1,6 +1,6 @@
 package command
 
-// MaxMemberName is the highest length of a member's name in bytes, MaxAddress that of one of its addresses.
+// MaxMemberName and MaxAddress are the longest name and the longest address of a member, in bytes.
 const (
 	MaxMemberName = 64
 	MaxAddress    = 255
@@ -9,8 +9,8 @@ const (
 // MaxRemoved is how many members one MemberRemove may name.
 const MaxRemoved = 16
 
-// Addresses are where a member is reached by others: host:port each, advertised rather than bound, empty for
-// none [8.12].
+// Addresses are the advertised addresses of a member, which may differ from those that it binds. Each is
+// host:port, or empty if the member has no such listener [8.12].
 type Addresses struct {
 	Peer  string // for the other nodes
 	AMQP  string // for clients, in plaintext
@@ -18,10 +18,10 @@ type Addresses struct {
 	Admin string
 }
 
-// list is the addresses in the order of their encoding.
+// list returns the addresses in the order of their encoding.
 func (a *Addresses) list() [4]*string { return [4]*string{&a.Peer, &a.AMQP, &a.AMQPS, &a.Admin} }
 
-// Valid reports that no address is too long.
+// Valid reports whether no address is too long.
 func (a *Addresses) Valid() bool {
 	for _, s := range a.list() {
 		if len(*s) > MaxAddress {
@@ -31,7 +31,7 @@ func (a *Addresses) Valid() bool {
 	return true
 }
 
-// AppendAddresses adds the encoding of a to dst.
+// AppendAddresses appends the encoding of a to dst.
 func AppendAddresses(dst []byte, a *Addresses) []byte {
 	for _, s := range a.list() {
 		dst = appendString(dst, *s)
@@ -39,7 +39,7 @@ func AppendAddresses(dst []byte, a *Addresses) []byte {
 	return dst
 }
 
-// DecodeAddresses reads what AppendAddresses wrote from the front of src and returns the rest. Errors wrap
+// DecodeAddresses decodes the addresses at the start of src, and returns the remaining bytes. Errors wrap
 // ErrEncoding.
 func DecodeAddresses(src []byte) (a Addresses, rest []byte, err error) {
 	r := newReader(src)
@@ -53,25 +53,26 @@ func (r *reader) addresses(a *Addresses) {
 	}
 }
 
-// Announcement is what a node says of itself with each of its lives: NodeUp carries it, and so does the note that
-// asks for one.
+// Announcement is a node's description of itself at the start of each epoch. The node sends it to the leader,
+// which puts it into a NodeUp.
 type Announcement struct {
 	// Level is the highest feature level that the node's binary knows [7.1].
 	Level uint32
-	// Name is what people call the node, at most MaxMemberName bytes; empty leaves the name that it has.
+	// Name is the node's display name, at most MaxMemberName bytes. If it is empty, the node keeps its current
+	// name.
 	Name string
-	// Addresses replace the member's former ones.
+	// Addresses replace the member's previous ones.
 	Addresses Addresses
 }
 
-// AppendAnnouncement adds the encoding of a to dst.
+// AppendAnnouncement appends the encoding of a to dst.
 func AppendAnnouncement(dst []byte, a *Announcement) []byte {
 	dst = appendUint(dst, uint64(a.Level))
 	dst = appendString(dst, a.Name)
 	return AppendAddresses(dst, &a.Addresses)
 }
 
-// DecodeAnnouncement is the inverse of AppendAnnouncement; a comes from another node. Errors wrap ErrEncoding.
+// DecodeAnnouncement decodes and validates another node's announcement. Errors wrap ErrEncoding.
 func DecodeAnnouncement(src []byte) (a Announcement, err error) {
 	r := newReader(src)
 	r.announcement(&a)
@@ -86,15 +87,15 @@ func (r *reader) announcement(a *Announcement) {
 	r.addresses(&a.Addresses)
 }
 
-// TokenPut makes a one-time token with which one node may join. State keeps a hash of its secret alone. Only a node
-// itself gives it, for the admin API. Answer: EffectMember.
+// TokenPut creates a join token, with which one node may join. The state keeps only a hash of its secret. Only
+// the admin API proposes it. EffectMember answers it.
 type TokenPut struct {
 	Request uint64
-	// Hash is the SHA-256 of the token's secret: the token's key in state.
+	// Hash is the SHA-256 of the token's secret, and the token's key in the state.
 	Hash [32]byte
-	// Expires is the civil time in ms from which on the token is worth nothing.
+	// Expires is the wall-clock time in ms from which the token is invalid.
 	Expires int64
-	// Replace is the member that leaves once the one that joins has caught up; 0 for none.
+	// Replace is the member to remove once the new node has caught up, or 0.
 	Replace NodeID
 }
 
@@ -114,17 +115,16 @@ func (c *TokenPut) decode(r *reader) {
 	c.Expires, c.Replace = r.Int(), NodeID(r.Uint())
 }
 
-// MemberAdd uses a token up and makes a member, whose id state draws: one above the highest ever [8.2]. The member
-// begins as a learner. With the token and the key of a member that is there, it answers that member's id and changes
-// nothing: a join may be repeated. Only a node itself gives it, for the one that joins. Answer: EffectMember with
-// Number = the id.
+// MemberAdd consumes a join token and adds a learner, whose ID is one above the highest ever assigned [8.2]. If
+// a member already has this token and key, the answer is that member's ID and nothing changes, so a join can be
+// repeated. A member proposes it on behalf of the joining node. EffectMember answers it, with the ID in Number.
 type MemberAdd struct {
 	Request uint64
 	// Token is the SHA-256 of the token's secret.
 	Token [32]byte
 	// Key is the SHA-256 of the joining node's public key.
 	Key       [32]byte
-	Name      string // empty: "node-" and the id
+	Name      string // if empty, "node-" followed by the ID
 	Addresses Addresses
 }
 
@@ -147,9 +147,9 @@ func (c *MemberAdd) decode(r *reader) {
 	r.addresses(&c.Addresses)
 }
 
-// MemberRemove says that members are to leave, all in one step. They are gone once the leader has changed raft's
-// configuration; those that are gone already are passed over. Refused where a number of voters would be left that the
-// cluster doesn't run with [8.8]. Only a node itself gives it, for the admin API. Answer: EffectMember.
+// MemberRemove marks members for removal, all in one step. They are gone once the leader has changed the Raft
+// configuration. Members that are already gone are ignored. The command is refused if it would leave an
+// unsupported number of voters [8.8]. Only the admin API proposes it. EffectMember answers it.
 type MemberRemove struct {
 	Request uint64
 	Nodes   []NodeID // ascending, at most MaxRemoved
@@ -169,7 +169,7 @@ func (c *MemberRemove) decode(r *reader) {
 	}
 }
 
-// appendNodes writes node ids, ascending, as differences.
+// appendNodes encodes ascending node IDs as differences.
 func appendNodes(dst []byte, nodes []NodeID) []byte {
 	dst = appendUint(dst, uint64(len(nodes)))
 	var last NodeID
@@ -196,10 +196,13 @@ func (r *reader) nodes(into []NodeID) []NodeID {
 	return into
 }
 
-// MemberGone ends the membership of a node that is to leave and that raft's configuration is without, and nothing if it isn't such a
-// one [8.8]. The leader proposes it behind the commit of that change, and commits it without the node: so where it is applied, a majority of the voters
-// has on disk, with this entry, that the change is committed, and no voter that comes back from a crash needs the node's vote to find that
-// out. Only in system records. No answer.
+// MemberGone ends the membership of a node that is marked for removal and is no longer in the Raft
+// configuration. For any other node it does nothing [8.8]. It appears only in system records, and has no
+// answer.
+//
+// The leader proposes it after the configuration change is committed, and commits it without the removed node.
+// A majority of the voters has then stored that the change is committed, so no voter that restarts after a
+// crash needs the removed node's vote to learn that.
 type MemberGone struct {
 	Node NodeID
 }

@@ -2,8 +2,7 @@
 
 package command
 
-// The build tag nextlevel makes a binary of the next feature level, for tests of upgrades:
-// one more command, and a state that counts its entries.
+// nextLevels is 1 with the build tag nextlevel, which simulates the next feature level for tests of upgrades.
 const nextLevels = 0
 
 // kinds is one past the last kind that this binary knows.

@@ -2,8 +2,8 @@
 
 package command
 
-// The build tag nextlevel makes a binary of the next feature level, for tests of upgrades:
-// one more command, and a state that counts its entries.
+// nextLevels is 1 with the build tag nextlevel, which simulates the next feature level for tests of upgrades.
+// That level has one more command, and a state that counts its entries.
 const nextLevels = 1
 
 // kinds is one past the last kind that this binary knows.
@@ -12,7 +12,8 @@ const kinds = KindCensus + 1
 // KindCensus is the kind of the next level's command.
 const KindCensus = kindEnd
 
-// Census is the command that only the tests' next version knows: it changes a counter. Only in system records.
+// Census is the command that only the simulated next level knows. It changes a counter, and appears only in
+// system records.
 type Census struct{}
 
 // Kind implements Command.

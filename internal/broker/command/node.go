@@ -1,9 +1,8 @@
 package command
 
-// NodeUp begins a life of a node [1.2]: its epoch is the entry's index, every
-// connection of its earlier epoch ends in the same step, and a repeated nonce gets
-// the same epoch. Of a node that is no member it changes nothing. Only in system
-// records. Answer: EffectNodeUp.
+// NodeUp starts a new epoch of a node, whose number is the entry's index [1.2]. All connections of the previous
+// epoch end in the same step. A repeat with the same Nonce gets the same epoch, and a NodeUp of a node that is
+// not a member changes nothing. It appears only in system records. EffectNodeUp answers it.
 type NodeUp struct {
 	Node  NodeID
 	Nonce [16]byte
@@ -25,8 +24,8 @@ func (c *NodeUp) decode(r *reader) {
 	r.announcement(&c.Announcement)
 }
 
-// NodeDown ends the epoch that it names, and nothing if that isn't the node's
-// present one. Only in system records. Answer: EffectNodeDown to that node.
+// NodeDown ends a node's epoch, or does nothing if Epoch is not the current one. It appears only in system
+// records. That node gets an EffectNodeDown.
 type NodeDown struct {
 	Node  NodeID
 	Epoch Epoch
@@ -41,8 +40,8 @@ func (c *NodeDown) append(dst []byte) []byte {
 
 func (c *NodeDown) decode(r *reader) { c.Node, c.Epoch = NodeID(r.Uint()), Epoch(r.Uint()) }
 
-// Tick moves time on and lets due work and jobs proceed [4.2, 4.5]; the leader
-// proposes one when Machine.Next is due. Only in system records.
+// Tick advances the state's time, so that due timers and background jobs can run [4.2, 4.5]. The leader
+// proposes one when the state's next deadline is due. It appears only in system records.
 type Tick struct{}
 
 // Kind implements Command.
@@ -51,16 +50,18 @@ func (*Tick) Kind() Kind { return KindTick }
 func (*Tick) append(dst []byte) []byte { return dst }
 func (*Tick) decode(*reader)           {}
 
-// ClusterInit is the first command of a cluster's first entry: its identity, its founding voters, who are its first members
-// [8.2], and the feature level at which it begins. With a higher history than the state has it begins that history with these voters, behind a
-// restore or a forced recovery (C1), at the level that the state is at: all epochs end, no session of an earlier one is found again.
-// Repeats change nothing.
+// ClusterInit is the first command of a cluster's first entry. It sets the cluster's ID and feature level, and
+// makes the bootstrap voters its first members [8.2]. Repeating it changes nothing.
+//
+// After a restore or a forced recovery, a ClusterInit with a higher timeline starts that timeline with the
+// given voters (C1). The feature level stays the same, all epochs end, and no session of an earlier timeline
+// can be resumed.
 type ClusterInit struct {
 	Cluster [16]byte
 	History uint16
 	Voters  []NodeID // ascending
-	Level   uint32   // that of the founding binary
-	Version string   // its version, for people: at most MaxVersion bytes
+	Level   uint32   // the highest level that the bootstrapping binary knows
+	Version string   // that binary's version, for display; at most MaxVersion bytes
 }
 
 // Kind implements Command.
@@ -80,8 +81,8 @@ func (c *ClusterInit) decode(r *reader) {
 	c.Level, c.Version = r.uint32(), r.Text()
 }
 
-// Digest reports a node's running digest after entry Index, so that state can
-// compare [7.2]. Only in system records.
+// Digest reports a node's running digest after entry Index, so that the state can compare the replicas [7.2].
+// It appears only in system records.
 type Digest struct {
 	Node  NodeID
 	Index uint64

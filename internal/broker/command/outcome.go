@@ -1,9 +1,9 @@
 package command
 
-// TxOutcome answers "did it happen?" (docs/messaging/guarantees.md). Values are stored.
+// TxOutcome is the status of a transaction; see docs/messaging/guarantees.md. The values are stored.
 type TxOutcome uint8
 
-// The answers. Open and Expired are never recorded.
+// The outcomes. TxOpen and TxExpired appear only in answers, and are never recorded.
 const (
 	TxUnknown TxOutcome = iota
 	TxCommitted
@@ -13,7 +13,7 @@ const (
 	TxExpired
 )
 
-// String is the symbol of amqp-extensions.md: committed, rolled-back, prepared, open, expired.
+// String returns the outcome's symbol in amqp-extensions.md.
 func (o TxOutcome) String() string {
 	switch o {
 	case TxCommitted:
@@ -31,9 +31,9 @@ func (o TxOutcome) String() string {
 	return "unknown"
 }
 
-// Outcome asks for a transaction's outcome (C3). With Decide an undecided one is
-// first recorded as rolled back; without, nothing changes (Peek). Answer:
-// EffectOutcome, or a refusal for another principal's session.
+// Outcome asks for a transaction's outcome (C3). If Decide is true, an undecided transaction is first recorded
+// as rolled back, which makes the answer final. Otherwise nothing changes. EffectOutcome answers it, or a
+// refusal if the session belongs to another principal.
 type Outcome struct {
 	Conn    ConnID
 	Request uint64
@@ -70,9 +70,8 @@ func (c *Outcome) decode(r *reader) {
 	}
 }
 
-// TokenOpen opens a token for the connection's principal: a session identity with
-// which any AMQP client names its transactions (C4). Answer: EffectTokenOpened with
-// the SessionID in Tx.
+// TokenOpen creates a transaction token for the connection's principal. The token is a SessionID with which any
+// AMQP client can name its transactions (C4). EffectTokenOpened answers it.
 type TokenOpen struct {
 	Conn    ConnID
 	Request uint64

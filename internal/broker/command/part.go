@@ -1,10 +1,10 @@
 package command
 
-// Part carries a piece of one large command [5.2]: the pieces of (epoch, Command),
-// in order, joined, are a run of encoded commands as in a record's body; the last
-// makes them happen. Parts end with their node's epoch. No answer of its own.
+// Part carries one piece of a record body that is larger than MaxPartBytes [5.2]. The pieces with the same
+// epoch and Command, joined in order, form a sequence of commands, which is applied when the last piece
+// arrives. Unfinished pieces are discarded when their node's epoch ends. Part has no answer of its own.
 type Part struct {
-	// Command tells the home's large commands apart; it rises within an epoch.
+	// Command numbers the node's large bodies, in ascending order within an epoch.
 	Command uint64
 	// Offset is the sum of the lengths of the pieces before this one.
 	Offset uint64
@@ -12,8 +12,7 @@ type Part struct {
 	Data   []byte
 }
 
-// MaxPlain is the size in bytes above which a record body travels in parts, and the
-// most that one part carries.
+// MaxPartBytes is the largest record body that is sent in one piece, and the most data in one Part.
 const MaxPlain = 256 << 10
 
 // Kind implements Command.

@@ -5,14 +5,14 @@ import (
 	"errors"
 )
 
-// ErrNoMessage says that a message is no longer stored.
+// ErrNoMessage means that a message is no longer stored.
 var ErrNoMessage = errors.New("oncemq: the message is no longer stored")
 
-// BodyConn is the connection that a record's body speaks for, read from its first
-// command without decoding it: every command but ConnOpen and the node's own begins with
-// its Conn. Zero for those, and for a body that is none.
+// BodyConn returns the connection that a record's body belongs to, from the first field of its first command
+// and without decoding the rest. It returns 0 for ConnOpen, for commands of the node itself, for a
+// CatalogCommand, and for a malformed body.
 func BodyConn(body []byte) ConnID {
-	const head = 5 // kind and padded length, see Append
+	const head = 5 // the kind and the padded length; see Append
 	if len(body) <= head {
 		return 0
 	}

@@ -2,10 +2,11 @@ package command
 
 import "strings"
 
-// Right is one thing that may be done with an address (access.md), or a set of them. Values are stored and replicated.
+// Permission is one operation that may be allowed on an address, or a set of them; see access.md. The values
+// are stored and replicated.
 type Right uint8
 
-// The rights. None implies another.
+// The permissions. None implies another.
 const (
 	RightSend Right = 1 << iota
 	RightConsume
@@ -15,12 +16,12 @@ const (
 	RightManage
 	RightView
 
-	// ClientRights are those that the frames of AMQP need.
+	// ClientPerms are the permissions that messaging clients need.
 	ClientRights = RightSend | RightConsume | RightBrowse | RightCreate
 	AllRights    = RightView<<1 - 1
 )
 
-// Names are those of the set's rights, in the order above.
+// Names returns the names of the permissions in the set, in the order of the constants.
 func (r Right) Names() (names []string) {
 	for i, name := range []string{"send", "consume", "browse", "create", "delete", "manage", "view"} {
 		if r&(1<<i) != 0 {
@@ -30,28 +31,29 @@ func (r Right) Names() (names []string) {
 	return names
 }
 
-// String is the names with commas between them.
+// String returns the names, separated by commas.
 func (r Right) String() string { return strings.Join(r.Names(), ",") }
 
-// Names that only a pattern covers which begins with their own first word.
+// The broker's own names. No leading wildcard covers them, so a pattern must spell out their first word.
 const (
-	// ClusterAddress stands for all that is no address: nodes, users, backups, others' transactions.
+	// ClusterAddress is the name under which permissions on everything other than addresses are granted: nodes,
+	// users, backups and other users' transactions.
 	ClusterAddress = "$cluster"
-	// EventsPrefix begins the topics on which nodes tell what happens.
+	// EventsPrefix starts the names of the topics on which nodes publish events.
 	EventsPrefix = "$events."
 )
 
-// Grant gives rights to the addresses that a pattern names.
+// Grant gives permissions on the addresses that match a pattern.
 type Grant struct {
 	Pattern string
 	Rights  Right
 }
 
-// Limits bound a user; 0 is no bound of its own.
+// Limits restrict a user. A field that is 0 sets no limit for this user.
 type Limits struct {
-	// Connections counts those to all nodes, Links those of one connection.
+	// Connections counts the user's connections to all nodes, and Links the links of one connection.
 	Connections, Links uint32
-	// MessageBytes is the size of the largest message that it may send.
+	// MessageBytes is the size of the largest message that the user may send.
 	MessageBytes uint32
 	Quotas
 }
@@ -73,25 +75,26 @@ const (
 	RoleMonitor = "monitor"
 )
 
-// BuiltinRoles are those, by name. They belong to the feature level, and are never changed.
+// BuiltinRoles holds those roles by name. They are part of the replicated behaviour, and must not be modified.
 var BuiltinRoles = map[string]*Permit{
 	RoleAdmin:   {Grants: []Grant{{AnyWords, AllRights}, {ClusterAddress, AllRights}, {EventsPrefix + AnyWords, AllRights}}},
 	RoleClient:  {Grants: []Grant{{AnyWords, ClientRights}}},
 	RoleMonitor: {Grants: []Grant{{AnyWords, RightView}, {ClusterAddress, RightView}, {EventsPrefix + AnyWords, RightConsume | RightView}}},
 }
 
-// Permit is all that somebody may do, by grants and roles together; nil allows nothing. It is shared, and never changed.
+// Permit holds a user's effective permissions and limits, from its own grants and its roles together. A nil
+// Permit allows nothing. It is shared, and must not be modified.
 type Permit struct {
 	Grants []Grant
 	Limits Limits
 }
 
-// Allows reports whether the permit gives all of the rights on an address. AMQP and the admin API both decide access
-// here. If the address is a pattern, each right must come from one grant that covers all of it. All temporary queues
-// go by the name temp-queue, and all temporary topics by temp-topic. Allows does not allocate: the anonymous relay
-// calls it for each message.
-func (p *Permit) Allows(rights Right, address string) bool {
-	return p.allows(rights, address, grantCovers)
+// Allows reports whether the permit gives all of perms on an address. Client protocols and the admin API both
+// decide access here. If the address is a pattern, each permission must come from one grant that covers all of
+// it. All temporary queues go by the name temp-queue, and all temporary topics by temp-topic. Allows does not
+// allocate, because the anonymous relay calls it for each message.
+func (p *Permit) Allows(perms Right, address string) bool {
+	return p.allows(perms, address, grantCovers)
 }
 
 // Includes reports whether the permit gives all that a grant gives, by the rules of a feature level.
@@ -102,7 +105,7 @@ func (p *Permit) Includes(level uint32, g Grant) bool {
 	return p.Allows(g.Rights, g.Pattern)
 }
 
-func (p *Permit) allows(rights Right, address string, covers func(grant, address string) bool) bool {
+func (p *Permit) allows(perms Right, address string, covers func(grant, address string) bool) bool {
 	if p == nil {
 		return false
 	}
@@ -112,8 +115,8 @@ func (p *Permit) allows(rights Right, address string, covers func(grant, address
 		}
 	}
 	for _, g := range p.Grants {
-		if g.Rights&rights != 0 && covers(g.Pattern, address) {
-			if rights &^= g.Rights; rights == 0 {
+		if g.Rights&perms != 0 && covers(g.Pattern, address) {
+			if perms &^= g.Rights; perms == 0 {
 				return true
 			}
 		}
@@ -121,10 +124,10 @@ func (p *Permit) allows(rights Right, address string, covers func(grant, address
 	return false
 }
 
-// Has says that there is an address to which it gives one of the rights.
-func (p *Permit) Has(rights Right) bool {
+// Has reports whether the permit gives any of perms on any address.
+func (p *Permit) Has(perms Right) bool {
 	for i := 0; p != nil && i < len(p.Grants); i++ {
-		if p.Grants[i].Rights&rights != 0 {
+		if p.Grants[i].Rights&perms != 0 {
 			return true
 		}
 	}

@@ -6,7 +6,7 @@ import (
 )
 
 func TestPermitAllows(t *testing.T) {
-	for pattern, of := range map[string][2]string{ // what it covers, and what not
+	for pattern, of := range map[string][2]string{ // the names that the pattern covers, and those that it does not
 		"#":          {"a a.b # * a..b . temp-queue:1 DLQ.a", "$cluster $events.a $events.#"},
 		"a":          {"a", "b a.b a. .a * # aa"},
 		"a.*":        {"a.b a.* a.", "a a.b.c a.# *.b #"},
@@ -27,7 +27,7 @@ func TestPermitAllows(t *testing.T) {
 		}
 	}
 	if (*Permit)(nil).Allows(RightSend, "a") || BuiltinRoles[RoleAdmin].Allows(0, "a") {
-		t.Error("nobody, or no right, is allowed")
+		t.Error("a nil permit or an empty set of permissions is allowed")
 	}
 	if n := testing.AllocsPerRun(10, func() { BuiltinRoles[RoleAdmin].Allows(RightSend, "a.b.c") }); n != 0 {
 		t.Errorf("%v allocations", n)

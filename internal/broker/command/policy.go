@@ -2,105 +2,114 @@ package command
 
 import "slices"
 
-// Setting is a key of what a policy says of its addresses. Values are stored and replicated: never renumber, only append.
+// Setting identifies one value of a policy. The numbers are stored and replicated, so new ones may only be
+// appended.
 type Setting uint8
 
-// The settings. Numbers are counts, bytes or ms, as each says; 0 of a number means "no bound" or "off" unless said otherwise.
+// The settings. Unless noted otherwise, 0 means no limit or off, and is the default.
 const (
-	// MaxMessages is how many messages a queue takes, held and delayed ones included.
+	// MaxMessages limits the number of messages in a queue, including those in flight and those delayed.
 	MaxMessages Setting = 1 + iota
-	// MaxBytes is how many bytes of messages a queue takes.
+	// MaxBytes limits the total size of the messages in a queue.
 	MaxBytes
-	// WhenFull is what becomes of a message that a queue has no room for: one of the Full constants.
+	// WhenFull determines what a full queue does with another message. It is one of the Full constants.
 	WhenFull
-	// MaxFailures is the number of failed attempts that makes a message a dead letter (C13); not said: 10, 0: never.
+	// MaxFailures is the number of failed deliveries after which a message is dead-lettered (C13). The default
+	// is 10, and 0 means never.
 	MaxFailures
-	// RedeliveryDelay is for how many ms a message stays away behind a failed attempt.
+	// RedeliveryDelay is the time in ms between a failed delivery and the next one.
 	RedeliveryDelay
-	// RedeliveryMultiplier is by how much, in hundredths, the delay grows with each further failure; not said: 100, as it is.
+	// RedeliveryMultiplier is the factor, in hundredths, by which the delay grows with each further failure.
+	// The default is 100, which keeps it constant.
 	RedeliveryMultiplier
-	// MaxRedeliveryDelay bounds the delay that has grown, in ms.
+	// MaxRedeliveryDelay limits the growth of the delay, in ms.
 	MaxRedeliveryDelay
-	// RedeliveryJitter is by how many percent a delay may be shorter or longer, so that what failed together doesn't come back together.
+	// RedeliveryJitter is the percentage by which a delay may be shorter or longer, so that messages that
+	// failed together are not redelivered together.
 	RedeliveryJitter
-	// DeadLetterAddress is the queue that dead letters go to; not said: DLQ. and the name of their own.
+	// DeadLetterAddress is the queue for dead letters. The default is DeadLetterPrefix followed by the
+	// address's name.
 	DeadLetterAddress
-	// ExpiryAddress is the queue that expired messages go to; not said: they go, and are counted.
+	// ExpiryAddress is the queue for expired messages. By default they are dropped and counted.
 	ExpiryAddress
-	// DefaultTTL is after how many ms a message expires that doesn't say so itself.
+	// DefaultTTL is the time to live, in ms, of a message that sets no expiry.
 	DefaultTTL
-	// MaxTTL is after how many ms a message expires at the latest.
+	// MaxTTL limits the time to live of every message, in ms.
 	MaxTTL
-	// Exclusive, 1: one consumer gets all messages, the others stand by.
+	// Exclusive is 1 if one consumer gets all messages, while the others are on standby.
 	Exclusive
-	// LastValueKey is the application property whose value names a message: a new one takes the place of the waiting one that has the same.
+	// LastValueKey names an application property. A new message replaces the waiting one that has the same
+	// value in it.
 	LastValueKey
-	// AutoCreate, 0: who attaches to an address that isn't there is refused; not said: it is made.
+	// AutoCreate is 1, the default, if attaching to a missing address creates it. With 0 the attach is refused.
 	AutoCreate
-	// AutoDelete, 1: an address that was made by attaching goes once it is empty and nobody consumes from it.
+	// AutoDelete is 1 if an auto-created address is deleted once it is empty and unused.
 	AutoDelete
-	// DuplicateIDs is how many duplicate ids an address remembers (C9); not said: 20,000, 0: none.
+	// DuplicateIDs is the number of duplicate IDs that an address remembers (C9). The default is 20,000, and 0
+	// means none.
 	DuplicateIDs
-	// DuplicateRetention is for how many ms it does; not said: 24 h.
+	// DuplicateRetention is the time in ms for which a duplicate ID is remembered. The default is 24 h.
 	DuplicateRetention
-	// OnDuplicate is what becomes of a message whose duplicate id is known: one of the Duplicate constants.
+	// OnDuplicate determines what happens to a message with a known duplicate ID. It is one of the Duplicate
+	// constants.
 	OnDuplicate
-	// SettleTimeout is for how many ms a delivery may be the oldest unsettled one of its link before that is ended [8.9].
+	// SettleTimeout is the time in ms for which a delivery may be the oldest unsettled one of its link, before
+	// the link is closed [8.9].
 	SettleTimeout
 	settingEnd // one past the last
 )
 
-// What a full queue does with one more message (WhenFull).
+// The values of WhenFull.
 const (
-	// FullRefuse refuses it with amqp:resource-limit-exceeded.
+	// FullRefuse refuses the message with amqp:resource-limit-exceeded.
 	FullRefuse = 0
-	// FullHold takes what is on its way, and gives senders no credit until there is room.
+	// FullHold accepts the messages in flight, and gives senders no more credit until there is space.
 	FullHold = 1
-	// FullDeadLetter takes it, and makes the oldest that waits a dead letter.
+	// FullDeadLetter accepts the message, and dead-letters the oldest waiting one.
 	FullDeadLetter = 2
-	// FullRing takes it, and drops the oldest that waits: a ring of the newest.
+	// FullRing accepts the message, and drops the oldest waiting one.
 	FullRing = 3
 )
 
-// What becomes of a message whose duplicate id is known (OnDuplicate, C9).
+// The values of OnDuplicate (C9).
 const (
-	// DuplicateSkip accepts it, and doesn't store it.
+	// DuplicateSkip accepts the message without storing it.
 	DuplicateSkip = 0
-	// DuplicateReject refuses it, and with it the transaction that it is in.
+	// DuplicateReject refuses the message, and with it any transaction that contains it.
 	DuplicateReject = 1
 )
 
-// SettingKind says how a setting's value is written.
+// SettingKind is the type of a setting's value.
 type SettingKind uint8
 
 // The kinds.
 const (
 	SettingNumber SettingKind = iota // a whole number
-	SettingFactor                    // a decimal number with two places, kept in hundredths
-	SettingFlag                      // true or false, kept as 1 or 0
-	SettingChoice                    // one of SettingInfo.Choices, kept as its place there
+	SettingFactor                    // a decimal with two places, stored in hundredths
+	SettingFlag                      // true or false, stored as 1 or 0
+	SettingChoice                    // one of SettingInfo.Choices, stored as its index
 	SettingText                      // up to MaxSettingText bytes of UTF-8
 )
 
-// MaxSettingText is the highest length of a text, in bytes.
+// MaxSettingText is the longest text value, in bytes.
 const MaxSettingText = 255
 
-// SettingInfo describes a setting to those who write and read policies.
+// SettingInfo describes a setting for the admin API and the command line.
 type SettingInfo struct {
 	Setting Setting
 	Name    string // as in JSON and on the command line
 	Kind    SettingKind
-	Max     uint64   // the highest number, in the unit that it is kept in
-	Choices []string // of a SettingChoice
+	Max     uint64   // the highest value, in the stored unit
+	Choices []string // only for a SettingChoice
 	Doc     string   // one line
 }
 
 const (
-	maxDelay = 366 * 24 * 3_600_000 // ms, of what a setting delays
-	maxCount = 1 << 53              // what JSON can name
+	maxDelay = 366 * 24 * 3_600_000 // the longest duration of a setting, in ms
+	maxCount = 1 << 53              // the highest integer that JSON represents exactly
 )
 
-// Settings describes all settings, in their order. The slice is shared: it isn't to be changed.
+// Settings describes all settings, in the order of their constants. It must not be modified.
 var Settings = []SettingInfo{
 	{
 		MaxMessages, "max-messages", SettingNumber, maxCount, nil,
@@ -164,7 +173,7 @@ var Settings = []SettingInfo{
 	},
 }
 
-// Info describes a setting; nil for none that is known.
+// Info describes the setting. It returns nil for an unknown one.
 func (s Setting) Info() *SettingInfo {
 	if s == 0 || s >= settingEnd {
 		return nil
@@ -172,20 +181,22 @@ func (s Setting) Info() *SettingInfo {
 	return &Settings[s-1]
 }
 
-// PolicyValue is a setting with its value: a number, or a text where its kind is SettingText.
+// PolicyValue is a setting with its value, which is Text for a SettingText and Number otherwise.
 type PolicyValue struct {
 	Setting Setting
 	Number  uint64
 	Text    string
 }
 
-// PolicyPut says what holds for all addresses that match a pattern, there already or made later; what it said before is forgotten. A pattern has words
-// with . between them; * is any one word, # any number of them. What several policies say is put together, and the more specific one wins. Only a node itself gives
-// it, for the admin API. Answer: EffectPolicy.
+// PolicyPut creates or replaces the policy for a pattern. It applies to all matching addresses, including those
+// created later. A pattern consists of words separated by dots, in which * matches one word and # any number of
+// words. If several policies match, their settings are merged, and the more specific policy wins.
+//
+// Only the admin API proposes it. EffectPolicy answers it.
 type PolicyPut struct {
 	Request uint64
 	Pattern string
-	Values  []PolicyValue // by setting, each once
+	Values  []PolicyValue // sorted by setting, without repeats
 }
 
 // Kind implements Command.
@@ -203,7 +214,7 @@ func (c *PolicyPut) decode(r *reader) {
 	c.Values = values
 }
 
-// PolicyDelete takes back what a pattern's policy has said. Only a node itself gives it. Answer: EffectPolicy.
+// PolicyDelete deletes the policy for a pattern. Only the admin API proposes it. EffectPolicy answers it.
 type PolicyDelete struct {
 	Request uint64
 	Pattern string
@@ -217,7 +228,8 @@ func (c *PolicyDelete) append(dst []byte) []byte {
 }
 func (c *PolicyDelete) decode(r *reader) { c.Request, c.Pattern = r.Uint(), r.Text() }
 
-// AppendPolicyValues adds the encoding of a policy's values to dst: each its setting (1 byte) and its number, or its text with the length before it.
+// AppendPolicyValues appends the encoding of a policy's values to dst. Each is its setting (1 byte), followed
+// by a number or a length-prefixed text.
 func AppendPolicyValues(dst []byte, values []PolicyValue) []byte {
 	for _, v := range values {
 		dst = append(dst, byte(v.Setting))
@@ -230,7 +242,8 @@ func AppendPolicyValues(dst []byte, values []PolicyValue) []byte {
 	return dst
 }
 
-// DecodePolicyValues is the inverse of AppendPolicyValues. Errors wrap ErrEncoding: also where settings don't rise, or one isn't known.
+// DecodePolicyValues is the inverse of AppendPolicyValues. It also refuses settings that are unknown or out of
+// order. Errors wrap ErrEncoding.
 func DecodePolicyValues(src []byte) (values []PolicyValue, err error) {
 	r := newReader(src)
 	for last := Setting(0); r.Len() > 0; {
@@ -255,7 +268,7 @@ func DecodePolicyValues(src []byte) (values []PolicyValue, err error) {
 	return values, nil
 }
 
-// SortPolicyValues brings values into the order that PolicyPut wants.
+// SortPolicyValues sorts values into the order that PolicyPut requires.
 func SortPolicyValues(values []PolicyValue) {
 	slices.SortFunc(values, func(a, b PolicyValue) int { return int(a.Setting) - int(b.Setting) })
 }

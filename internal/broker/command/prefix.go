@@ -2,8 +2,8 @@ package command
 
 import "strings"
 
-// prefixes say whether an address is a queue or a topic, and are not part of its name. They are those of JMS
-// destination URIs, of STOMP, and of other brokers.
+// prefixes specify whether an address is a queue or a topic, and are not part of its name. They are those of
+// JMS destination URIs, of STOMP, and of other brokers.
 var prefixes = []struct {
 	text    string
 	routing Routing

@@ -1,18 +1,19 @@
 package command
 
-// MaxXID is the length of an xid in bytes, at most; it has one at least. X/Open's, of 4 + 64 + 64 bytes, fits.
+// MaxXID is the longest XID, in bytes. An XID must not be empty. An X/Open XID of 4 + 64 + 64 bytes fits.
 const MaxXID = 256
 
-// Prepare is the first of two phases (C15): a Commit that is checked as ever, and then kept, neither carried out nor
-// undone, until a Branch command decides it. Answer: EffectDecided, with TxPrepared where Commit's would have
+// Prepare is the first phase of a two-phase commit (C15). It is checked like a Commit, and then stored without
+// being applied until a Branch command decides it. EffectDecided answers it, with TxPrepared in place of
 // TxCommitted.
 type Prepare struct {
 	Commit
-	// XID names it among those of its principal: any bytes.
+	// XID identifies the transaction among those of its principal. It may hold any bytes.
 	XID string
 	// Mode is optional, and needs level 3.
 	Mode PrepareMode
-	// Joined says who made the last of the Sends, in their order. It is optional, and needs a Mode and level 4.
+	// Joined names the users who made the last of the Sends, in order. It is optional, and needs a Mode and
+	// level 4.
 	Joined []JoinedSends
 }
 
@@ -83,7 +84,7 @@ func (c *Prepare) decode(r *reader) {
 	}
 }
 
-// BranchAction is what is asked of prepared transactions. Values are replicated.
+// BranchAction is an operation on prepared transactions. The values are replicated.
 type BranchAction uint8
 
 // The actions: XA's commit, rollback, recover and forget.
@@ -92,25 +93,26 @@ const (
 	BranchRollback
 	BranchList
 	BranchForget
-	// BranchRelease is BranchRollback without a failure of the settled deliveries (level 3).
+	// BranchRelease is like BranchRollback, but counts no failure for the settled deliveries. It needs level 3.
 	BranchRelease
-	// BranchAsk reports where the transaction stands, and changes nothing (level 3).
+	// BranchAsk reports the transaction's status, and changes nothing. It needs level 3.
 	BranchAsk
 )
 
-// BranchActions are their names in docs/reference/amqp-extensions.md, in the admin API and on the command line. Never
-// changed.
+// BranchActions maps the names in docs/reference/amqp-extensions.md, the admin API and the command line to the
+// actions. It must not be modified.
 var BranchActions = map[string]BranchAction{
 	"commit": BranchCommit, "rollback": BranchRollback, "list": BranchList, "forget": BranchForget,
 }
 
-// Branch decides a prepared transaction, forgets a decided one, or lists the undecided ones (C15). With a zero Conn it
-// is an operator's, through the node itself, and a decision is heuristic (C7). Answer: EffectBranch.
+// Branch decides a prepared transaction, forgets a decided one, or lists the undecided ones (C15). If Conn is
+// 0, it comes from an operator, and a decision is heuristic (C7). EffectBranch answers it.
 type Branch struct {
 	Conn    ConnID
 	Request uint64
 	Action  BranchAction
-	// Principal is whose it is, where an operator asks; a connection asks for its own.
+	// Principal is the transaction's owner in an operator's request. A connection can only act on its own
+	// user's transactions.
 	Principal string
 	XID       string
 	// XA is optional, and needs level 3. It follows XA's rule that a heuristic outcome stays until BranchForget: the

@@ -1,7 +1,7 @@
 package command
 
-// QueueCreate makes a queue, or a topic, or finds it there (Existed in the answer). Conn is
-// zero for a request of the admin API. Answer: EffectQueue.
+// QueueCreate creates a queue or topic, unless it exists already. Conn is 0 for a request from the admin API.
+// EffectQueue answers it, with Existed.
 type QueueCreate struct {
 	Conn    ConnID
 	Request uint64
@@ -23,9 +23,9 @@ func (c *QueueCreate) decode(r *reader) {
 	c.Routing, c.User = r.routing(), r.user()
 }
 
-// QueueDelete deletes a queue with all its messages; its links end with
-// amqp:resource-deleted. Large ones go in steps, as a job [4.2]. Answer: EffectQueue
-// when it is gone for everybody.
+// QueueDelete deletes a queue with all its messages, and closes its links with amqp:resource-deleted. A large
+// queue is deleted in steps by a background job [4.2]. EffectQueue answers it once the queue is no longer
+// visible to any client.
 type QueueDelete struct {
 	Conn    ConnID
 	Request uint64
@@ -38,8 +38,8 @@ func (*QueueDelete) Kind() Kind { return KindQueueDelete }
 func (c *QueueDelete) append(dst []byte) []byte { return appendQueue(dst, c.Conn, c.Request, c.Name) }
 func (c *QueueDelete) decode(r *reader)         { c.Conn, c.Request, c.Name = r.queue() }
 
-// QueuePurge removes the messages that are in the queue now and in nobody's hands.
-// Answer: EffectQueue with the number removed in Number, once the job has ended.
+// QueuePurge removes the messages that are in the queue now, except those in flight. EffectQueue answers it
+// once the background job has finished, with the number of removed messages in Number.
 type QueuePurge struct {
 	Conn    ConnID
 	Request uint64

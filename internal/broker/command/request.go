@@ -1,6 +1,7 @@
 package command
 
-// RequestOf is for the commands that a node may give itself: where the number stands that their answer repeats, and that answer's kind. Of others it is nil.
+// RequestOf returns a pointer to the Request field of a command that the node itself may propose, and the kind
+// of effect that answers it. It returns nil for other commands.
 func RequestOf(c Command) (request *uint64, answer EffectKind) {
 	switch c := c.(type) {
 	case *QueueCreate:

@@ -1,21 +1,20 @@
 package command
 
-// Send stores one message outside any transaction. Answer: EffectSent, with a
-// refusal or none.
+// Send stores one message outside any transaction. EffectSent answers it.
 type Send struct {
 	Conn    ConnID
 	Link    uint32
 	Request uint64
-	// Number is the client's number of the send on a numbered link, 0 on others. A
-	// number at or below the link's last is a repeat and gets its first outcome.
+	// Number is the client's number of the send on a numbered link, and 0 on other links. A number at or below
+	// the link's last one marks a repeat, which gets the original outcome.
 	Number uint64
-	// Target is the incarnation that the link was attached to; zero means that Address names the queue or topic (anonymous relay). Routing is which of the two it must
-	// be. Create: it is made in the same step where it isn't there.
+	// Target is the address to which the link is attached. If it is 0, the message is relayed: Address names
+	// the destination, Routing is its required kind, and Create creates it in the same step if it is missing.
 	Target  Incarnation
 	Address string
 	Routing Routing
 	Create  bool
-	// Message is the payload with all sections, as it came; it aliases the record.
+	// Message is the encoded message with all its sections, as received. It shares memory with the record.
 	Message []byte
 }
 
@@ -42,7 +41,7 @@ func (c *Send) decode(r *reader) {
 	c.Message = r.Bytes()
 }
 
-// appendRelayed writes where a message goes that names its address: one byte more than the name, and none where there is no name.
+// appendRelayed encodes the destination of a relayed message. It omits routing and create if address is empty.
 func appendRelayed(dst []byte, address string, routing Routing, create bool) []byte {
 	dst = appendString(dst, address)
 	if address == "" {
@@ -58,8 +57,8 @@ func (r *reader) relayed() (address string, routing Routing, create bool) {
 	return address, r.routing(), r.bool()
 }
 
-// SendForget says that the client has settled these numbers of a numbered link:
-// their kept outcomes go. No answer.
+// SendForget reports that the client has settled the given sends of a numbered link, so the state can drop
+// their outcomes. There is no answer.
 type SendForget struct {
 	Conn    ConnID
 	Link    uint32

@@ -1,15 +1,15 @@
 package command
 
-// Known is a client's acknowledgement of outcomes (C2): every number up to
-// Through is known to the client, but for those listed in Unknown (rising, at most
-// MaxUnknown), which stay kept.
+// Known tells the state which transaction outcomes of a session it may forget (C2). The client knows the
+// outcomes of all numbers up to Through, except those in Unknown. That list is ascending, and has at most
+// MaxUnknown elements.
 type Known struct {
 	Through uint64
 	Unknown []uint64
 }
 
-// MaxUnknown is how many unknown outcomes a session may hold (C2), and how many of
-// the newest outcomes a token keeps.
+// MaxUnknown is the most unknown outcomes that a session may have (C2). It is also the number of most recent
+// outcomes that a transaction token keeps.
 const MaxUnknown = 1000
 
 func (k *Known) append(dst []byte) []byte {
@@ -34,18 +34,17 @@ func (k *Known) decode(r *reader) {
 	}
 }
 
-// SessionOpen opens a resumable session, or resumes Session on a new connection of
-// the same client. Opening is idempotent by Nonce within the client. Answer:
-// EffectSessionOpened with *SessionOpened in Detail, or a refusal: a session that
-// is gone can't be resumed.
+// SessionOpen opens a resumable session, or resumes one on a new connection of the same client. Opening with
+// the same Nonce again returns the same session. A session that is gone cannot be resumed, and the command is
+// refused. EffectSessionOpened answers it.
 type SessionOpen struct {
 	Conn    ConnID
 	Request uint64
-	// Session to resume; zero opens a new one.
+	// Session is the session to resume, or zero to open a new one.
 	Session SessionID
 	Nonce   [16]byte
-	// Rollback: the client wants OnFailover Rollback (S1): on loss of the connection
-	// its deliveries return at once, but the session and its outcomes stay.
+	// Rollback is true if the client's OnFailover setting is Rollback (S1). If the connection is lost, the
+	// session's deliveries then return at once, but the session and its outcomes stay.
 	Rollback bool
 }
 
@@ -68,8 +67,8 @@ func (c *SessionOpen) decode(r *reader) {
 	c.Rollback = r.bool()
 }
 
-// SessionEnd ends a session: its links end as by LinkEnd with Closed, and its
-// outcomes stay for 24 h unless Known acknowledges all of them (C2). No answer.
+// SessionEnd ends a session, and closes its links as LinkEnd with Closed does. Its outcomes are kept for 24 h,
+// unless Known covers all of them (C2). There is no answer.
 type SessionEnd struct {
 	Conn    ConnID
 	Session SessionID

@@ -1,10 +1,10 @@
 package command
 
-// Disposed is an AMQP outcome of a delivery (AMQP 3.4) as it travels in commands.
+// DeliveryOutcome is the AMQP outcome of a delivery (AMQP 3.4).
 type Disposed uint8
 
-// The outcomes. Released clears first-acquirer, since the message was on a wire, and
-// leaves the delivery-count (C8).
+// The outcomes. Released keeps the delivery-count, but clears first-acquirer, because the client may have seen
+// the message (C8).
 const (
 	Accepted Disposed = 1 + iota
 	Rejected
@@ -15,13 +15,13 @@ const (
 // Disposition is an outcome and its fields.
 type Disposition struct {
 	Outcome Disposed
-	// Failed and UndeliverableHere are modified's flags.
+	// Failed and UndeliverableHere are the flags of Modified.
 	Failed, UndeliverableHere bool
-	// Reason is rejected's error description, kept with the dead letter (at most
-	// 1,024 bytes; the home cuts it).
+	// Reason is the error description of Rejected, which is stored with the dead letter. The gateway node
+	// truncates it to 1,024 bytes.
 	Reason string
-	// Annotations are modified's message annotations, an encoded AMQP map of at most
-	// 4 KiB (overlay, [3.9]); nil for none. It aliases the record.
+	// Annotations are the message annotations of Modified, as an encoded AMQP map of at most 4 KiB, or nil
+	// [3.9]. They share memory with the record.
 	Annotations []byte
 }
 
@@ -57,16 +57,17 @@ func (d *Disposition) decode(r *reader) {
 	}
 }
 
-// Settle applies one outcome to deliveries of a link, outside transactions. On a
-// pre-settled link an accepted one is the home's report that they were written.
-// Answer where Request isn't 0: EffectSettled, whose Refs are those that were lost
-// (no longer the link's with that attempt).
+// Settle applies one outcome to deliveries of a link, outside any transaction. On a presettled link, Accepted
+// is the gateway node's report that the messages were written.
+//
+// EffectSettled answers it unless Request is 0. The answer lists the deliveries that the link no longer held
+// with the given attempt.
 type Settle struct {
 	Conn    ConnID
 	Link    uint32
 	Request uint64
-	// Keep: the receiver hasn't settled yet; the result stays with the link until
-	// Forget ([3.3], resumable links).
+	// Keep is true if the receiver has not settled yet. The link then remembers the result until Forget, so
+	// that the client can learn it after a failover [3.3].
 	Keep bool
 	Disposition
 	Refs []DeliveryRef
@@ -93,8 +94,8 @@ func (c *Settle) decode(r *reader) {
 	c.Refs = r.refs(c.Refs)
 }
 
-// Forget says that the receiver has settled these: results kept by Settle go. No
-// answer.
+// Forget reports that the receiver has settled deliveries whose results were kept by Settle, so the state can
+// drop them. There is no answer.
 type Forget struct {
 	Conn ConnID
 	Link uint32

@@ -1,8 +1,9 @@
 package command
 
-// SubscriptionCreate creates a durable subscription of an existing topic on behalf of a user, so that it collects
-// messages before its first consumer attaches. Unlike a LinkOpen, it never replaces a subscription. Only a node itself
-// gives it, from feature level 3. Answer: EffectQueue, with Existed if an equal subscription was there.
+// SubscriptionCreate creates a durable subscription of an existing topic on behalf of a user, so that it
+// collects messages before its first consumer attaches. Unlike a LinkOpen, it never replaces a subscription.
+// Only the admin API proposes it, and it needs feature level 3. EffectQueue answers it, with Existed if an
+// equal subscription was there.
 type SubscriptionCreate struct {
 	Request uint64
 	Topic   string

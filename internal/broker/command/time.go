@@ -1,18 +1,18 @@
 package command
 
-// MaxBy is the most bytes of a name in SetTime.
+// MaxBy is the longest SetTime.By, in bytes.
 const MaxBy = 128
 
-// SetTime sets civil time, also back: the only way in which it goes back [4.5]. What is
-// kept for a time stays for what is left of it; tokens that nobody has used end. Answer: EffectCluster; all nodes get
-// EffectTimeSet.
+// SetTime sets the cluster's wall-clock time, and is the only way to move it backwards [4.5]. Data with a
+// retention period keeps its remaining time, and unused join tokens are revoked. EffectCluster answers it, and
+// all nodes get an EffectTimeSet.
 type SetTime struct {
 	Request uint64
-	Civil   int64  // ms since 1970, above 0 and below MaxCivil
-	By      string // who asks, for the record: at most MaxBy bytes
+	Civil   int64  // ms since 1970, above 0 and below MaxWall
+	By      string // the requester, for the logs; at most MaxBy bytes
 }
 
-// MaxCivil bounds civil time that is set: the year 9999.
+// MaxWall is the limit for SetTime: the end of the year 9999.
 const MaxCivil = 253_402_300_800_000
 
 // Kind implements Command.

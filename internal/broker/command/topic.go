@@ -1,14 +1,14 @@
 package command
 
-// Routing is what an address does with a message: an address has one for good.
+// Routing is the kind of an address: a queue or a topic. It never changes.
 type Routing uint8
 
 const (
-	// AnyRouting is what the address has; where it is made, Anycast.
+	// AnyRouting accepts an existing address of either kind, and creates a missing one as a queue.
 	AnyRouting Routing = iota
-	// Anycast is a queue: one of its consumers gets the message.
+	// Anycast is a queue, which delivers each message to one of its consumers.
 	Anycast
-	// Multicast is a topic: each of its subscriptions gets the message.
+	// Multicast is a topic, which delivers each message to all of its subscriptions.
 	Multicast
 )
 
@@ -24,25 +24,29 @@ func (r Routing) String() string {
 	return "address"
 }
 
-// Subscription is what a consumer of a topic reads (conformance.md rows 73 to 79). Without Durable and Shared it is the
-// link's own, and ends with it. The others have an identity, of the principal, the container-id unless Global, the
-// name, and whether they are durable; the first consumer makes it, with its selector.
+// Subscription describes the subscription from which a topic's consumer reads (conformance.md rows 73 to 79).
+// If it is neither Durable nor Shared, it is private to the link and ends with it. Otherwise it is identified
+// by the principal, the container ID (unless it is Global), Name and Durable. Its first consumer creates it,
+// with that consumer's selector.
 type Subscription struct {
-	// Durable: it stays without consumers, until one closes its link for good.
+	// Durable keeps the subscription while it has no consumers, until a consumer closes its link for good.
 	Durable bool
-	// Shared: any number of consumers get each message together once. Otherwise a newcomer takes the link of the one before it.
+	// Shared lets any number of consumers share the messages. Otherwise a new consumer takes over from the
+	// previous one.
 	Shared bool
-	// Global: of all containers of the principal.
+	// Global makes the subscription visible to all container IDs of the principal.
 	Global bool
-	// NoLocal: what connections of this container-id send isn't for it.
+	// NoLocal leaves out the messages that connections with the same container ID send.
 	NoLocal bool
-	// Existing: one that is there, named as in address::queue; none is made. Durable, Shared and Global each say that it is so; where they are false it may be either way.
+	// Existing refers to an existing subscription by name, as in address::queue, and never creates one.
+	// Durable, Shared and Global are then requirements if they are true, and match either way if they are
+	// false.
 	Existing bool
-	// Name is at most 4,096 bytes; of one that has an identity at least one.
+	// Name has at most 4,096 bytes. It must not be empty for a durable or shared subscription.
 	Name string
 }
 
-// Named says that the subscription has an identity.
+// Named reports whether the subscription has an identity beyond its link.
 func (s *Subscription) Named() bool { return s.Durable || s.Shared }
 
 func (s *Subscription) append(dst []byte) []byte {

@@ -2,23 +2,22 @@ package command
 
 import "fmt"
 
-// Anonymous is the principal of clients that did not say who they are. No user may
-// have this name.
+// Anonymous is the principal of unauthenticated clients. No user may have this name.
 const Anonymous = "ANONYMOUS"
 
-// MaxUserName is the highest length of a user's name in bytes: with each byte escaped
-// it still fits a SASL frame of 512 bytes.
+// MaxUserName is the longest user name, in bytes. Even with every byte escaped, it fits a SASL frame of 512
+// bytes.
 const MaxUserName = 128
 
-// The first byte of encoded keys. Another one stops the node.
+// The first byte of encoded keys. Any other value stops the node.
 const (
 	scramVersion  = 1
 	digestVersion = 2 // from feature level 3: the digest key follows
 )
 
-// ScramKeys are what is kept of a password (RFC 5802 section 3): enough to check it,
-// not to read it. Iterations 0 means that there is no password: the user can only
-// come with a certificate. The keys are secrets all the same and never printed.
+// ScramKeys is the stored form of a password (RFC 5802 section 3). It suffices to verify the password, but not
+// to recover it. The keys are still secrets, and are never printed. If Iterations is 0, the user has no
+// password and can log in only with a certificate.
 type ScramKeys struct {
 	Iterations uint32
 	Salt       [16]byte
@@ -33,7 +32,7 @@ type ScramKeys struct {
 // HasDigest reports whether the user may use Open MQ's digest login.
 func (k *ScramKeys) HasDigest() bool { return k.Digest != [16]byte{} }
 
-// None reports that there is no password.
+// None reports whether the user has no password.
 func (k *ScramKeys) None() bool { return k.Iterations == 0 }
 
 // String hides the keys.
@@ -42,7 +41,7 @@ func (k ScramKeys) String() string { return fmt.Sprintf("{%d iterations, keys hi
 // GoString hides the keys.
 func (k ScramKeys) GoString() string { return k.String() }
 
-// AppendScramKeys adds the encoding of k to dst; nothing where there is no password.
+// AppendScramKeys appends the encoding of k to dst. It appends nothing if there is no password.
 func AppendScramKeys(dst []byte, k *ScramKeys) []byte {
 	if k.None() {
 		return dst
@@ -84,26 +83,26 @@ func DecodeScramKeys(src []byte) (k ScramKeys, err error) {
 	return k, nil
 }
 
-// UserRule says what UserPut expects to find.
+// UserRule specifies whether UserPut expects the user to exist.
 type UserRule uint8
 
 // The rules.
 const (
-	// UserNew: refused where there is a user of that name.
+	// UserNew is refused if the user exists.
 	UserNew UserRule = 1 + iota
-	// UserChange: refused where there is none.
+	// UserChange is refused if the user does not exist.
 	UserChange
 )
 
-// UserPut makes a user or changes its password. Only a node itself gives it, for the
-// admin API. Its home has prepared the name (SASLprep), drawn the salt and computed
-// the keys: the password stands nowhere. Answer: EffectUser.
+// UserPut creates a user or changes its password. Only the admin API proposes it. The proposing node normalizes
+// the name (SASLprep), generates the salt and computes the keys, so the password never enters the log.
+// EffectUser answers it.
 type UserPut struct {
 	Request uint64
 	Rule    UserRule
 	Name    string
-	// Seed is 32 bytes drawn at the home. State keeps those of the first UserPut ever:
-	// the salts shown for unknown users are derived from them, alike on all nodes.
+	// Seed is 32 random bytes from the proposing node. The state keeps the seed of the very first UserPut. All
+	// nodes derive from it the same fake salts for unknown users.
 	Seed [32]byte
 	Keys ScramKeys
 }
@@ -133,9 +132,8 @@ func (c *UserPut) decode(r *reader) {
 	c.Keys = keys
 }
 
-// UserDelete takes a user away and ends its connections in the same step. What it
-// left, sessions and messages, stays the name's. Only a node itself gives it. Answer:
-// EffectUser.
+// UserDelete deletes a user, and closes its connections in the same step. Its sessions and messages stay under
+// its name. Only the admin API proposes it. EffectUser answers it.
 type UserDelete struct {
 	Request uint64
 	Name    string

@@ -28,7 +28,8 @@ func NameLimit(name string) int {
 	return MaxName
 }
 
-// The words of an address that stand for others: any one, and any number of them, also none. Between words is a dot.
+// The wildcards of a pattern, whose words are separated by dots. AnyWord matches one word, and AnyWords matches
+// zero or more.
 const (
 	AnyWord  = pattern.One
 	AnyWords = pattern.Many

@@ -1,8 +1,9 @@
 package command
 
-// The commands of this file are an operator's: only a node itself gives them, since feature level 2. Their answer is EffectQueue.
+// Only the node itself proposes the commands in this file, usually for an operator. They need feature level 2,
+// and EffectQueue answers them.
 
-// ConnClose ends somebody's connection with amqp:connection:forced, wherever it lives.
+// ConnClose closes a connection on any node with amqp:connection:forced.
 type ConnClose struct {
 	Request uint64
 	Target  ConnID
@@ -19,7 +20,7 @@ func (c *ConnClose) decode(r *reader) { *c = ConnClose{r.Uint(), ConnID(r.Uint()
 // SubscriptionAction is what an operator does to a subscription.
 type SubscriptionAction uint8
 
-// The actions. One that has a consumer attached isn't deleted; the others are as for a queue.
+// The actions. A subscription with a consumer cannot be deleted. The other actions work as they do for a queue.
 const (
 	SubscriptionDelete SubscriptionAction = iota
 	SubscriptionPurge
@@ -27,7 +28,8 @@ const (
 	SubscriptionResume
 )
 
-// SubscriptionChange is about one subscription of a topic. Number in the answer is how many messages it has lost.
+// SubscriptionChange applies an action to one subscription of a topic. The answer's Number is the number of
+// messages removed.
 type SubscriptionChange struct {
 	Request uint64
 	Topic   string
@@ -46,7 +48,7 @@ func (c *SubscriptionChange) decode(r *reader) {
 	*c = SubscriptionChange{r.Uint(), r.Text(), r.Uint(), SubscriptionAction(r.Byte())}
 }
 
-// QueuePause stops the hand-outs of a queue or a topic, or lets them go on. It takes messages all the same.
+// QueuePause pauses or resumes the deliveries of a queue or topic. A paused address still accepts messages.
 type QueuePause struct {
 	Request uint64
 	Name    string
@@ -61,11 +63,12 @@ func (c *QueuePause) append(dst []byte) []byte {
 }
 func (c *QueuePause) decode(r *reader) { *c = QueuePause{r.Uint(), r.Text(), r.bool()} }
 
-// Publish stores a message that came by no link: an operator's, at an address that is there, or an event (EventsPrefix).
+// Publish stores a message that did not come over a link: an operator's message to an existing address, or an
+// event under EventsPrefix.
 type Publish struct {
 	Request uint64
 	Address string
-	Message []byte // all sections; it aliases the record
+	Message []byte // all sections; shares memory with the record
 	// User is the sender, if it has quotas. It needs feature level 3.
 	User string
 }
@@ -78,19 +81,21 @@ func (c *Publish) append(dst []byte) []byte {
 }
 func (c *Publish) decode(r *reader) { *c = Publish{r.Uint(), r.Text(), r.Bytes(), r.user()} }
 
-// MaxMoved bounds the positions of a Move [4.2].
+// MaxMoved is the most positions in one Move [4.2].
 const MaxMoved = 256
 
-// Move takes messages of a queue to the end of another, in one step. Those that are held or gone are skipped, so a
-// repeat moves nothing twice; before level 3, so are delayed ones. In the answer, Number counts those that the
-// destination keeps, Count those that its ring or last-value rule displaced at once, and Owed says that the rest stayed
-// because the destination is full.
+// Move moves messages from one queue to the end of another, in one step. It skips messages that are in flight
+// or gone, so a repeat moves nothing twice. Below feature level 3 it also skips delayed ones.
+//
+// In the answer, Number counts the messages that the destination keeps, and Count those that its ring or
+// last-value rule displaced at once. Pending is true if the rest were not moved because the destination is
+// full.
 type Move struct {
 	Request uint64
-	// From and Life name the queue, as a Browse has found it.
+	// From and Incarnation identify the source queue, as a Browse has found it.
 	From string
 	Life Incarnation
-	// To is a queue that is there; empty: they are removed. Keep: they stay in From too.
+	// To names an existing queue, or is empty to remove the messages. If Keep is true, they also stay in From.
 	To        string
 	Keep      bool
 	Positions []uint64

@@ -1,0 +1,57 @@
+package command
+
+import "strconv"
+
+// Capacity rates the free space of a node's disk, or of the cluster as a whole [8.5]. Higher values are worse.
+// They are stored and replicated.
+type Room uint8
+
+// The levels of Capacity.
+const (
+	// CapacityOK means that there is enough space.
+	RoomOK Room = iota
+	// CapacityLow means that senders get no credit.
+	RoomLow
+	// CapacityFull means that sends are refused, also in transactions. Settlements, purges and deletions still
+	// work, because they free space.
+	RoomFull
+)
+
+// String returns "ok", "low" or "full".
+func (r Room) String() string {
+	switch r {
+	case RoomOK:
+		return "ok"
+	case RoomLow:
+		return "low"
+	case RoomFull:
+		return "full"
+	}
+	return "room " + strconv.Itoa(int(r))
+}
+
+// NodeRoom reports a node's free disk space and memory budget. The leader proposes it when they have changed.
+// It appears only in system records, is ignored for an unknown node, and has no answer.
+type NodeRoom struct {
+	Node NodeID
+	// Disk rates the free space on the disk of the node's data directory.
+	Disk Room
+	// Memory is the node's memory budget for the state in bytes, or 0 if it reports none.
+	Memory uint64
+}
+
+// Kind implements Command.
+func (*NodeRoom) Kind() Kind { return KindNodeRoom }
+
+func (c *NodeRoom) append(dst []byte) []byte {
+	dst = append(appendUint(dst, uint64(c.Node)), byte(c.Disk))
+	return appendUint(dst, c.Memory)
+}
+
+func (c *NodeRoom) decode(r *reader) {
+	c.Node = NodeID(r.Uint())
+	if c.Disk = Room(r.Byte()); c.Disk > RoomFull {
+		r.Failf("unknown disk space level")
+	}
+	c.Memory = r.Uint()
+}
