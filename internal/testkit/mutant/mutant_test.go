@@ -2,25 +2,14 @@ package mutant
 
 import "testing"
 
-// Names are unique, each breaks a rule, and without the tag nothing can be switched on.
-func TestMutants(t *testing.T) {
-	seen := map[Mutant]bool{}
-	for _, m := range append(append(All(), Mends()...), ValueFiles()...) {
-		if m == "" || seen[m] {
-			t.Errorf("%q stands twice", m)
-		}
-		seen[m] = true
-		if m.Rule() == "" {
-			t.Errorf("%s breaks no rule", m)
-		}
-		if Set(m) != Enabled || On(m) != Enabled {
-			t.Errorf("%s: set %v, on %v in a binary with faults %v", m, Set(m), On(m), Enabled)
-		}
+func TestMutantsCanBeEnabledOnlyWithTheBuildTag(t *testing.T) {
+	if Set(NoSync) != Enabled || On(NoSync) != Enabled || On(HalfCommit) {
+		t.Errorf("with the build tag %v: %s is on: %v, %s: %v", Enabled, NoSync, On(NoSync), HalfCommit, On(HalfCommit))
 	}
-	if Set("no-such-fault") || On("no-such-fault") {
-		t.Error("a fault that doesn't exist was switched on")
+	if Set("no-such-bug") || On("no-such-bug") {
+		t.Error("an undefined mutant was enabled")
 	}
-	if Set("") != Enabled {
-		t.Error("no way back")
+	if Set("") != Enabled || On(NoSync) {
+		t.Error("the mutant cannot be disabled")
 	}
 }

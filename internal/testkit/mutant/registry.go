@@ -1,0 +1,43 @@
+package mutant
+
+// definition describes one mutant.
+type definition struct {
+	name Mutant
+	rule string
+	by   finders
+}
+
+// defined lists the mutants. It is empty without the build tag mutants.
+var defined []definition
+
+// Rule returns the code of the rule that m breaks: an interleaving such as [1.1], a guarantee such as C9 or S5, a row
+// of docs/internals/testing/conformance.md, or "raft". It returns "" if m is not defined.
+func (m Mutant) Rule() string {
+	for _, d := range defined {
+		if d.name == m {
+			return d.rule
+		}
+	}
+	return ""
+}
+
+func foundBy(by finders) (all []Mutant) {
+	for _, d := range defined {
+		if d.by&by != 0 {
+			all = append(all, d.name)
+		}
+	}
+	return all
+}
+
+// All returns the mutants that the simulator must find.
+func All() []Mutant { return foundBy(bySim) }
+
+// Members returns the mutants of membership changes, which a test of package replica must also find.
+func Members() []Mutant { return foundBy(byMembers) }
+
+// Repairs returns the mutants that the tests of package repair must find.
+func Mends() []Mutant { return foundBy(byRepair) }
+
+// ValueFiles returns the mutants of value files and runs, which the tests of package kv must find.
+func ValueFiles() []Mutant { return foundBy(byValueFiles) }
