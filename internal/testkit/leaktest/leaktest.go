@@ -1,4 +1,5 @@
-// Package leaktest finds goroutines that outlive a test. It stands here instead of a library, since what only tests need has no place among the module's dependencies.
+// Package leaktest finds goroutines that outlive a test. It exists so that the module needs no dependency only
+// for its tests.
 package leaktest
 
 import (
@@ -10,33 +11,34 @@ import (
 	"time"
 )
 
-// patience is how long goroutines that were told to end may take for it.
-const patience = 5 * time.Second
+// exitTimeout is how long goroutines may take to exit after a test.
+const exitTimeout = 5 * time.Second
 
-// Main is a TestMain that fails where goroutines are left behind all tests.
+// Main is a TestMain that fails if goroutines are still running after all tests.
 func Main(m *testing.M) {
 	before := goroutines()
 	if m.Run() != 0 {
 		os.Exit(1)
 	}
-	if left := since(before, patience); left != "" {
+	if left := leaked(before, exitTimeout); left != "" {
 		fmt.Fprintf(os.Stderr, "goroutines are left:\n%s", left)
 		os.Exit(1)
 	}
 }
 
-// Check gives a function, to be deferred, that fails the test where goroutines are left that began after this call.
+// Check returns a function to defer, which fails the test if goroutines that started after this call are still
+// running.
 func Check(t testing.TB) func() {
 	before := goroutines()
 	return func() {
-		if left := since(before, patience); left != "" {
+		if left := leaked(before, exitTimeout); left != "" {
 			t.Errorf("goroutines are left:\n%s", left)
 		}
 	}
 }
 
-// since is the stacks of the goroutines that aren't among before and don't end in time.
-func since(before map[string]string, within time.Duration) (left string) {
+// leaked returns the stacks of the goroutines that are not in before, and do not exit within the given time.
+func leaked(before map[string]string, within time.Duration) (left string) {
 	for end := time.Now().Add(within); ; time.Sleep(5 * time.Millisecond) {
 		left = ""
 		for id, stack := range goroutines() {
@@ -50,7 +52,7 @@ func since(before map[string]string, within time.Duration) (left string) {
 	}
 }
 
-// goroutines are the stacks by "goroutine N".
+// goroutines returns the stacks of all goroutines, keyed by "goroutine N".
 func goroutines() map[string]string {
 	buf := make([]byte, 4<<20)
 	all := map[string]string{}

@@ -7,7 +7,7 @@ func TestLeakIsFound(t *testing.T) {
 	before, end := goroutines(), make(chan struct{})
 	defer close(end)
 	go func() { <-end }()
-	if since(before, 0) == "" {
+	if leaked(before, 0) == "" {
 		t.Error("nothing is left")
 	}
 }

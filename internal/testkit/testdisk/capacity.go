@@ -9,15 +9,15 @@ import (
 // blockBytes is the unit in which files take space.
 const blockBytes = 4096
 
-// SetCapacity gives the disk a size in bytes, beyond which writes and Preallocate fail with ENOSPC. A file takes whole
-// blocks, once for all its names. The disk that a crash leaves has no size.
+// SetCapacity sets the disk's size in bytes, beyond which writes and Preallocate fail with ENOSPC. A file takes
+// whole blocks, and its hard links take no more. The disk that Crash returns is unlimited.
 func (d *CrashDisk) SetCapacity(bytes int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.capacity = bytes
 }
 
-// GetDiskUsage implements FS. It returns zeros if the disk has no size.
+// GetDiskUsage implements FS. It returns zeros if the disk is unlimited.
 func (d *CrashDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -30,7 +30,7 @@ func (d *CrashDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
 	}, nil
 }
 
-// used adds up the space of all files. mu is held.
+// used returns the space of all files. The caller must hold d.mu.
 func (d *CrashDisk) used() (bytes int64) {
 	seen := make(map[*inode]bool, len(d.names))
 	for _, f := range d.names {
@@ -41,12 +41,12 @@ func (d *CrashDisk) used() (bytes int64) {
 	return bytes
 }
 
-// space is what the file takes once it reaches up to end.
+// space returns the space that the file takes once it reaches up to end.
 func (f *inode) space(end int) int64 {
 	return int64(max(len(f.data), f.reserved, end)+blockBytes-1) / blockBytes * blockBytes
 }
 
-// grow returns ENOSPC unless there is space for a file to reach up to end. mu is held.
+// grow returns ENOSPC unless there is space for f to reach up to end. The caller must hold d.mu.
 func (d *CrashDisk) grow(f *inode, end int) error {
 	if more := f.space(end) - f.space(0); d.capacity > 0 && more > 0 && d.used()+more > d.capacity {
 		return syscall.ENOSPC

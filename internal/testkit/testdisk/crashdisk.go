@@ -16,20 +16,23 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
-// CrashDisk is a file system in memory that knows what is synced, for simulators: what a loss of power leaves of the rest
-// hangs on the calls and a source of chance alone, and may be anything that a disk with sectors of 512 bytes and a file
-// system without an order of its own could leave. Safe for concurrent use, but for what it gives back and what is called in the middle of it.
+// CrashDisk is an in-memory file system that tracks which data is synced, and can simulate a power loss. The
+// unsynced data that survives depends only on the calls and on the random source. It can be anything that a
+// disk with 512-byte sectors and a file system without ordering guarantees could leave.
+//
+// File operations are safe for concurrent use. InOrder, Unplug and Flip are not, and neither is the position of
+// an open file.
 type CrashDisk struct {
-	fsys.FS // of paths only
+	fsys.FS // used only for path operations
 	mu      sync.Mutex
 	names   map[string]*inode
-	durable map[string]*inode // of synced directories
-	moves   []move            // names that changed since, oldest first
+	durable map[string]*inode // the names as of each directory's last sync
+	changes []nameChange      // unsynced changes of names, oldest first
 	locked  map[string]bool
 	gone    func() bool
-	ordered func(dir string) bool // nil: none
+	ordered func(dir string) bool // see InOrder; nil if no directory is ordered
 
-	capacity int64 // bytes; 0: no limit
+	capacity int64 // in bytes, or 0 for no limit
 }
 
 // inode is a file or a directory.
@@ -37,23 +40,24 @@ type inode struct {
 	dir    bool
 	data   []byte
 	synced []byte
-	dirty  [][2]int // what was written since the last sync, from and to
+	dirty  [][2]int // the byte ranges written since the last sync
 
 	reserved int // bytes that Preallocate has set aside
 }
 
-// move is a change of names in one directory.
-type move struct {
-	dir, gone, name string // gone or name may be empty
+// nameChange is a creation, removal or rename in one directory.
+type nameChange struct {
+	dir, gone, name string // gone is empty for a creation, and name for a removal
 	node            *inode
 }
 
-// Left says what a crash left of what was not synced.
+// CrashReport describes what a crash did to the unsynced data.
 type Left struct {
-	// Lost, Torn, Reordered, Zeros: bytes are gone; of one write a part is there; a later part without an earlier one; the file has
-	// its new length, with zeros in it.
+	// Lost is true if any bytes are missing, Torn if only part of a write survived, and Reordered if a later
+	// part survived without an earlier one. Zeros is true if a file kept its new length, with zeros in place of
+	// lost bytes.
 	Lost, Torn, Reordered, Zeros bool
-	// Names: a new name, or a change of one, is gone.
+	// Names is true if a creation, removal or rename was lost.
 	Names bool
 }
 
@@ -65,16 +69,18 @@ func NewCrashDisk() *CrashDisk {
 	return &CrashDisk{FS: vfs.NewMem(), names: root, durable: maps.Clone(root), locked: map[string]bool{}}
 }
 
-// InOrder says of which directories the changes of names reach the disk in their order, as they do with a journal: without it any
-// of them may be there without an earlier one.
+// InOrder selects the directories whose changes of names reach the disk in order, as they do with a journal. In
+// other directories, any change may survive a crash without the earlier ones.
 func (d *CrashDisk) InOrder(ordered func(dir string) bool) { d.ordered = ordered }
 
-// Crash returns the disk after a loss of power now; d itself is the past. A nil rng leaves what is synced and nothing else.
-func (d *CrashDisk) Crash(rng *rand.Rand) (after *CrashDisk, left Left) {
-	return d.crash(rng, draw(rng, 3))
+// Crash returns the disk as a power loss at this moment would leave it, and does not change d. With a nil rng,
+// only synced data survives.
+func (d *CrashDisk) Crash(rng *rand.Rand) (after *CrashDisk, report Left) {
+	return d.crash(rng, randomBelow(rng, 3))
 }
 
-// CrashKeeping is Crash of which is known how much of what isn't synced is kept: nothing (0), everything (100), or any of it, as rng draws.
+// CrashKeeping is like Crash, but keeps none of the unsynced data if percent is 0, and all of it if percent is
+// 100. For any other value, rng chooses what to keep.
 func (d *CrashDisk) CrashKeeping(percent int, rng *rand.Rand) *CrashDisk {
 	how := 2
 	switch percent {
@@ -87,15 +93,16 @@ func (d *CrashDisk) CrashKeeping(percent int, rng *rand.Rand) *CrashDisk {
 	return after
 }
 
-// crash keeps of the changes of names none (0), all (1), or any (2); a nil rng all or nothing of data as well.
-func (d *CrashDisk) crash(rng *rand.Rand, how int) (after *CrashDisk, left Left) {
+// crash keeps none of the unsynced changes of names if how is 0, all if it is 1, and a random subset if it is
+// 2. With a nil rng, how applies to file data too.
+func (d *CrashDisk) crash(rng *rand.Rand, how int) (after *CrashDisk, report Left) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	after = NewCrashDisk()
 	after.ordered = d.ordered
 	names := maps.Clone(d.durable)
-	ended := map[string]bool{} // ordered directories of which the rest is lost
-	for _, m := range d.moves {
+	ended := map[string]bool{} // ordered directories that have lost a change, and so lose all later ones
+	for _, m := range d.changes {
 		keep := how == 1 || how == 2 && rng.IntN(2) == 0
 		if d.ordered != nil && d.ordered(m.dir) {
 			keep = how == 1 || how == 2 && rng.IntN(8) > 0 && !ended[m.dir]
@@ -104,10 +111,10 @@ func (d *CrashDisk) crash(rng *rand.Rand, how int) (after *CrashDisk, left Left)
 		if keep {
 			m.do(names)
 		} else {
-			left.Names = true
+			report.Names = true
 		}
 	}
-	done := map[*inode]*inode{}               // a file may have several names
+	done := map[*inode]*inode{}               // keeps hard links linked
 	for _, name := range sortedNames(names) { // parents first
 		if _, ok := after.names[path.Dir(name)]; !ok || name == "/" {
 			continue
@@ -118,15 +125,15 @@ func (d *CrashDisk) crash(rng *rand.Rand, how int) (after *CrashDisk, left Left)
 		case rng == nil && how == 1:
 			done[f] = f.copy()
 		default:
-			done[f] = f.crash(rng, &left)
+			done[f] = f.crash(rng, &report)
 		}
 		after.names[name] = done[f]
 	}
 	after.durable = maps.Clone(after.names)
-	return after, left
+	return after, report
 }
 
-func draw(rng *rand.Rand, n int) int {
+func randomBelow(rng *rand.Rand, n int) int {
 	if rng == nil {
 		return 0
 	}
@@ -135,17 +142,18 @@ func draw(rng *rand.Rand, n int) int {
 
 func sortedNames(names map[string]*inode) []string { return slices.Sorted(maps.Keys(names)) }
 
-// copy leaves everything.
+// copy returns the file after a crash that keeps all its data.
 func (f *inode) copy() *inode {
 	return &inode{dir: f.dir, data: slices.Clone(f.data), synced: slices.Clone(f.data), reserved: f.reserved}
 }
 
-// crash leaves of the unsynced sectors none, all, the first ones, any, or zeros in place of the last ones.
-func (f *inode) crash(rng *rand.Rand, left *Left) *inode {
+// crash returns the file after a crash. Of the unsynced sectors it randomly keeps none (how is 0), all (1), a
+// prefix (2), any subset (3), or a prefix followed by zeros (4).
+func (f *inode) crash(rng *rand.Rand, report *Left) *inode {
 	after := &inode{dir: f.dir, data: slices.Clone(f.synced)}
 	how := 0
 	if len(f.dirty) > 0 {
-		how = draw(rng, 5)
+		how = randomBelow(rng, 5)
 	}
 	total, at := 0, 0
 	for _, s := range f.dirty {
@@ -155,7 +163,7 @@ func (f *inode) crash(rng *rand.Rand, left *Left) *inode {
 	if how >= 2 {
 		end = rng.IntN(total + 1)
 	}
-	lost := false // so far
+	lost := false // an earlier sector was lost
 	for _, s := range f.dirty {
 		kept, dropped := false, false
 		for from := s[0]; from < s[1]; from += sectorBytes {
@@ -163,28 +171,28 @@ func (f *inode) crash(rng *rand.Rand, left *Left) *inode {
 			if how == 1 || how >= 2 && how != 3 && at < end || how == 3 && rng.IntN(2) == 0 {
 				after.write(f.data[from:to], from)
 				kept = true
-				left.Reordered = left.Reordered || lost
+				report.Reordered = report.Reordered || lost
 			} else {
 				lost, dropped = true, true
 			}
 			at++
 		}
-		left.Torn = left.Torn || kept && dropped
+		report.Torn = report.Torn || kept && dropped
 	}
-	left.Lost = left.Lost || lost
+	report.Lost = report.Lost || lost
 	if how == 4 && len(after.data) < len(f.data) {
 		after.data = append(after.data, make([]byte, len(f.data)-len(after.data))...)
-		left.Zeros = true
+		report.Zeros = true
 	}
 	after.synced, after.dirty = slices.Clone(after.data), nil
 	return after
 }
 
-// Unplug has gone asked before every write, sync and change of a name, directories included; once it says true nothing is done
-// any more, with EIO, until the Crash.
+// Unplug makes the disk call gone before every write, sync and change of a name. If gone returns true, the
+// operation fails with EIO and has no effect.
 func (d *CrashDisk) Unplug(gone func() bool) { d.gone = gone }
 
-// power is EIO where it is gone.
+// power returns EIO if the disk is unplugged.
 func (d *CrashDisk) power() error {
 	if d.gone != nil && d.gone() {
 		return syscall.EIO
@@ -192,8 +200,8 @@ func (d *CrashDisk) power() error {
 	return nil
 }
 
-// Flip changes one bit of a file whose name fits, drawn among all of their bytes that aren't zero: what a disk has when it
-// says nothing and is wrong. It says which; "" where there is none.
+// Flip simulates silent corruption. It flips one bit in a random non-zero byte of a random file that fits
+// accepts. It returns the file and the offset, or "" if it found no such byte.
 func (d *CrashDisk) Flip(rng *rand.Rand, fits func(name string) bool) (name string, offset int) {
 	var files []string
 	for _, name := range sortedNames(d.names) {
@@ -228,7 +236,8 @@ func (d *CrashDisk) DropLastSector(name string) {
 	f.synced = f.synced[:len(f.data)]
 }
 
-// extended is b with zeros behind it, up to size bytes. Its room doubles: append's own steps are smaller, and copy more.
+// extended returns b, padded with zeros to size bytes. It doubles the capacity, because append grows large
+// slices in smaller steps and so copies more.
 func extended(b []byte, size int) []byte {
 	if size > cap(b) {
 		b = append(make([]byte, 0, max(size, 2*cap(b))), b...)
@@ -236,7 +245,7 @@ func extended(b []byte, size int) []byte {
 	return append(b, make([]byte, max(0, size-len(b)))...)
 }
 
-// write writes at an offset, without a note of it for a crash.
+// write writes b at offset at, without marking the range as dirty.
 func (f *inode) write(b []byte, at int) {
 	f.data = extended(f.data, at+len(b))
 	copy(f.data[at:], b)
@@ -250,38 +259,38 @@ func (f *inode) sync() {
 	f.dirty = f.dirty[:0]
 }
 
-// forget is what an operating system does after a failed sync: what was to be written counts as clean, and a further sync
-// passes over it. Readers go on seeing it.
+// forget simulates the operating system after a failed sync. The dirty data counts as clean, so later syncs
+// skip it, but readers still see it.
 func (f *inode) forget() { f.dirty = f.dirty[:0] }
 
-func (m *move) do(names map[string]*inode) {
+func (m *nameChange) do(names map[string]*inode) {
 	delete(names, m.gone)
 	if m.name != "" {
 		names[m.name] = m.node
 	}
 }
 
-// change changes names, durably once the directory is synced.
+// change changes a name. The change becomes durable when its directory is synced.
 func (d *CrashDisk) change(gone, name string, node *inode) {
-	m := move{dir: path.Dir(gone + name), gone: gone, name: name, node: node}
+	m := nameChange{dir: path.Dir(gone + name), gone: gone, name: name, node: node}
 	if gone != "" {
 		m.dir = path.Dir(gone)
 	}
 	m.do(d.names)
-	d.moves = append(d.moves, m)
+	d.changes = append(d.changes, m)
 }
 
-// SyncDir makes the names in a directory durable.
+// syncDir makes the changes of names in a directory durable.
 func (d *CrashDisk) syncDir(dir string) {
-	rest := d.moves[:0]
-	for _, m := range d.moves {
+	rest := d.changes[:0]
+	for _, m := range d.changes {
 		if m.dir == dir {
 			m.do(d.durable)
 		} else {
 			rest = append(rest, m)
 		}
 	}
-	d.moves = rest
+	d.changes = rest
 }
 
 func (d *CrashDisk) find(op, name string) (*inode, error) {
@@ -310,7 +319,7 @@ func (d *CrashDisk) create(name string) (vfs.File, error) {
 	return &crashFile{d: d, name: path.Clean(name), f: f}, nil
 }
 
-// open is Open with mu held.
+// open implements Open. The caller must hold d.mu.
 func (d *CrashDisk) open(name string) (vfs.File, error) {
 	f, err := d.find("open", name)
 	if err != nil {
@@ -357,7 +366,7 @@ func (d *CrashDisk) Remove(name string) error {
 	return nil
 }
 
-// Rename implements FS. Both names are in one directory, and a crash leaves the one or the other.
+// Rename implements FS. Both names must be in the same directory. A crash leaves exactly one of them.
 func (d *CrashDisk) Rename(from, to string) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -13,7 +13,8 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
-// unsyncedFile is a disk with a file of two synced sectors, a write over the second and two more, and a new file.
+// unsyncedFile returns a disk with an unsynced new file, and an old file of two synced sectors. An unsynced
+// write covers the old file's second sector and two more.
 func unsyncedFile(t *testing.T) *CrashDisk {
 	t.Helper()
 	d := NewCrashDisk()
@@ -37,13 +38,13 @@ func unsyncedFile(t *testing.T) *CrashDisk {
 	return d
 }
 
-// A crash leaves everything that is synced, and of the rest anything: each outcome comes up, and a source of chance
-// that begins alike leaves the same.
+// A crash keeps all synced data. Every kind of loss of unsynced data occurs, and the same seed gives the same
+// result.
 func TestCrashDisk(t *testing.T) {
 	var seen Left
 	kept, all := 0, 0
 	for seed := range uint64(200) {
-		after, left := unsyncedFile(t).Crash(rand.New(rand.NewPCG(seed, 1)))
+		after, report := unsyncedFile(t).Crash(rand.New(rand.NewPCG(seed, 1)))
 		again, _ := unsyncedFile(t).Crash(rand.New(rand.NewPCG(seed, 1)))
 		if !reflect.DeepEqual(after.names, again.names) {
 			t.Fatalf("seed %d: two outcomes", seed)
@@ -52,8 +53,8 @@ func TestCrashDisk(t *testing.T) {
 		if f == nil || len(f.data) < 2*sectorBytes || f.data[0] != 1 || f.data[sectorBytes] == 0 {
 			t.Fatalf("seed %d: what was synced is gone: %v", seed, f)
 		}
-		if (after.names["/data/new"] == nil) != left.Names {
-			t.Fatalf("seed %d: the new name is there: %v, left: %+v", seed, !left.Names, left)
+		if (after.names["/data/new"] == nil) != report.Names {
+			t.Fatalf("seed %d: the new name is there: %v, left: %+v", seed, !report.Names, report)
 		}
 		if bytes.Count(f.data, []byte{2}) == 3*sectorBytes {
 			all++
@@ -62,8 +63,8 @@ func TestCrashDisk(t *testing.T) {
 			kept++
 		}
 		seen = Left{
-			seen.Lost || left.Lost, seen.Torn || left.Torn, seen.Reordered || left.Reordered, seen.Zeros ||
-				left.Zeros, seen.Names || left.Names,
+			seen.Lost || report.Lost, seen.Torn || report.Torn, seen.Reordered || report.Reordered, seen.Zeros ||
+				report.Zeros, seen.Names || report.Names,
 		}
 	}
 	if seen != (Left{true, true, true, true, true}) || all == 0 || kept == 0 || kept == 200 {
@@ -72,11 +73,11 @@ func TestCrashDisk(t *testing.T) {
 	bare, _ := unsyncedFile(t).Crash(nil)
 	if f := bare.names["/data/old"]; bare.names["/data/new"] != nil ||
 		!bytes.Equal(f.data, bytes.Repeat([]byte{1}, 2*sectorBytes)) {
-		t.Error("without chance more is left than what was synced")
+		t.Error("unsynced data survived a crash without a random source")
 	}
 }
 
-// A failed sync is final: the next one has nothing to do and says so, and what was written is lost with the power.
+// After a failed sync, the next sync succeeds without writing anything, so a power loss drops the data.
 func TestCrashDiskForgetsAfterFailedSync(t *testing.T) {
 	d := unsyncedFile(t)
 	fail := error(syscall.EIO)

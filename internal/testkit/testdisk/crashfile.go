@@ -28,7 +28,7 @@ func (d *CrashDisk) Link(from, to string) error {
 	return nil
 }
 
-// RemoveAll implements FS: one name after the other, those below a directory first.
+// RemoveAll implements FS. It removes one name at a time, and a directory after its contents.
 func (d *CrashDisk) RemoveAll(name string) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -114,7 +114,7 @@ func (f *crashFile) Prefetch(int64, int64) error { return nil }
 
 func (f *crashFile) Fd() uintptr { return vfs.InvalidFd }
 
-// SyncTo promises nothing, and does nothing.
+// SyncTo guarantees nothing, so it does nothing.
 func (f *crashFile) SyncTo(int64) (fullSync bool, err error) { return false, nil }
 
 func (f *crashFile) Stat() (vfs.FileInfo, error) {
@@ -150,10 +150,10 @@ type crashInfo struct {
 // linkCount is how many names a file has.
 type linkCount uint64
 
-// Links is what fsys.Links looks for.
+// Links lets fsys.Links read the count.
 func (n linkCount) Links() uint64 { return uint64(n) }
 
-// describe describes a file. mu is held.
+// describe returns the FileInfo of f. The caller must hold d.mu.
 func (d *CrashDisk) describe(name string, f *inode) crashInfo {
 	info := crashInfo{name: name, bytes: len(f.data), dir: f.dir}
 	for _, other := range d.names {

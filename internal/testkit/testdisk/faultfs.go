@@ -8,19 +8,19 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
-// Fault is what becomes of one write or sync of a file. The zero value: it is done.
+// Fault is the result of one write or sync of a file. The zero value lets the call succeed.
 type Fault struct {
-	// Err is what the call returns. A sync that fails leaves what it was for neither on the disk nor, in the eyes of the next sync, to
-	// be written (CrashDisk only).
+	// Err is the error that the call returns. On a CrashDisk, the data of a failed sync is not durable, and
+	// later syncs skip it.
 	Err error
-	// Bytes is how much of a write reaches the file before Err.
+	// Bytes is the number of bytes that a write stores before it fails.
 	Bytes int
-	// Lie leaves a sync out.
+	// Lie makes a sync report success without doing anything.
 	Lie bool
 }
 
-// FaultFS is fs with a disk that fails and lies, for simulators: decide is asked before every write (its bytes) and every
-// sync (0 bytes) of a file, but for directories. Its files are those of fs.
+// FaultFS returns a view of fs that injects faults. It calls decide before every write of a file, with the
+// number of bytes, and before every sync of a file, with 0. Directories are not affected.
 func FaultFS(fs fsys.FS, decide func(name string, bytes int) Fault) fsys.FS {
 	return &failingFS{fs, decide}
 }
@@ -98,7 +98,7 @@ func (f *failingFile) sync(sync func() error) error {
 	}
 }
 
-// FlipBit changes a bit of a file of an FS of NewMemFS, durably, and says at which offset.
+// FlipBit durably flips a random bit of a file, and returns its offset.
 func FlipBit(fs fsys.FS, name string, rng *rand.Rand) (offset int64, err error) {
 	f, err := fs.OpenReadWrite(name, vfs.WriteCategoryUnspecified)
 	if err != nil {

@@ -11,20 +11,20 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
-// TestFaultFS: a log on a failing disk says so and has what it had, with none of what failed but perhaps all of it; on
-// a lying one it loses what it acknowledged.
+// After a failed write or sync, the log reports the error and keeps its earlier entries. After a sync that
+// lies, it loses an acknowledged entry.
 func TestFaultFS(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		fault testdisk.Fault
-		write bool // else the sync
+		write bool // the fault hits the write, and otherwise the sync
 		err   error
-		last  uint64 // after a loss of power
+		last  uint64 // last index after a power loss
 	}{
 		{"no write", testdisk.Fault{Err: syscall.EIO}, true, syscall.EIO, 2},
 		{"half a write", testdisk.Fault{Err: syscall.EIO, Bytes: 20}, true, syscall.EIO, 2},
 		{"no sync", testdisk.Fault{Err: syscall.EIO}, false, syscall.EIO, 2},
-		{"no sync, unsaid", testdisk.Fault{Lie: true}, false, nil, 2},
+		{"sync lies", testdisk.Fault{Lie: true}, false, nil, 2},
 		{"none", testdisk.Fault{}, false, nil, 3},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -9,12 +9,13 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
-// NewMemFS returns an empty file system in memory that can crash (CrashFS).
+// NewMemFS returns an empty in-memory file system that supports CrashFS.
 func NewMemFS() fsys.FS { return vfs.NewCrashableMem() }
 
-// CrashFS returns what a file system of NewMemFS would hold after a loss of power now: everything synced, and of what
-// is not synced about percent of 100 (directory entries, 4 KiB blocks), chosen by seed and the order of maps: only 0
-// and 100 give the same every time. fs itself stays as it is. It panics on any other file system.
+// CrashFS returns what a file system from NewMemFS would hold after a power loss at this moment, and does not
+// change fs. All synced data survives, and about percent of the unsynced directory entries and 4 KiB blocks.
+// The choice depends on map order as well as on seed, so only 0 and 100 are deterministic. CrashFS panics on
+// any other file system.
 func CrashFS(fs fsys.FS, seed uint64, percent int) fsys.FS {
 	mem, ok := fs.(*vfs.MemFS)
 	if !ok {

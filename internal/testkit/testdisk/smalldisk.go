@@ -14,16 +14,16 @@ const smallDiskBytes = 1000 << 20
 // reserveFile is the file in which a data directory reserves space.
 const reserveFile = "RESERVE"
 
-// SmallDisk is FS as a disk of 1,000 MiB of which so much is free as one says, for tests. All but the reserve costs nothing on it. Safe
-// for concurrent use where FS is.
+// SmallDisk makes FS look like a disk of 1,000 MiB whose free space the test sets. Only the reserve file takes
+// space on it. It is safe for concurrent use if FS is.
 type SmallDisk struct {
 	fsys.FS
-	// Free is how many bytes are free without a reserve; at least what Held says.
+	// Free is the free space in bytes without the reserve. It must be at least Held.
 	Free atomic.Uint64
 	held atomic.Int64
 }
 
-// Held is how many bytes the reserve takes now.
+// Held returns the current size of the reserve in bytes.
 func (d *SmallDisk) Held() int64 { return d.held.Load() }
 
 // GetDiskUsage implements FS.
@@ -48,7 +48,7 @@ func (d *SmallDisk) Remove(name string) error {
 	return d.FS.Remove(name)
 }
 
-// smallReserve is the reserve's file, whose size is noted and not taken.
+// smallReserve is the reserve file. It records its size without allocating it.
 type smallReserve struct {
 	vfs.File
 	d *SmallDisk

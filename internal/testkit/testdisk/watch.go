@@ -9,7 +9,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
-// WatchedFS calls after behind every operation that changes what a crash may leave.
+// WatchedFS calls After following every operation that can change the result of a crash.
 type WatchedFS struct {
 	fsys.FS
 	After func(op string)
