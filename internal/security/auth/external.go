@@ -1,9 +1,8 @@
 package auth
 
-// CertificateUser is the user that a verified client certificate stands for: the one
-// whose name is, byte for byte, one of the certificate's names (SAN). Where the client
-// asks for a name it must be among them; where it doesn't, exactly one of them must be
-// a user's. Errors are ErrDenied and ErrLater.
+// CertificateUser returns the user for a verified client certificate with the given subject alternative names.
+// The user's name must equal one of them byte for byte. If the client asked for a name, that must be the one.
+// Otherwise exactly one of the names must be a user. The errors are ErrDenied and ErrLater.
 func CertificateUser(asked string, names []string, find Find) (User, error) {
 	var found []User
 	seen := make(map[string]bool)

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// iterations is the number that a server-first-message asks for, the highest where it
-// names several; 0 where it names none, and the library refuses that.
+// iterations returns the iteration count in a server-first-message, or the highest if there are several. It
+// returns 0 if there is none, which the library refuses.
 func iterations(message string) int {
 	most := 0
 	for field := range strings.SplitSeq(message, ",") {

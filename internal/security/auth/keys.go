@@ -10,27 +10,27 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// Iterations is the number of PBKDF2 rounds of new keys: about 10 to 30 ms of a core,
-// paid by clients with SCRAM (interleavings 8.4).
+// Iterations is the number of PBKDF2 rounds for new keys. They take about 10 to 30 ms of CPU time, which with
+// SCRAM is the client's [8.4].
 const Iterations = 50_000
 
-// User is what an exchange has to know of a user.
+// User holds what authentication needs to know about a user.
 type User struct {
-	// Name is as prepared by Name.
+	// Name is normalized by the function Name.
 	Name string
-	// Keys are those of its password, or of nothing that anybody could type.
+	// Keys are derived from the user's password, or are fake keys that match no password.
 	Keys command.ScramKeys
-	// Exists is false where Keys are invented by Unknown.
+	// Exists is false if Keys are the fake ones from Unknown.
 	Exists bool
 }
 
-// Find looks a user up by its prepared name, behind a read barrier [8.1]: where there is
-// none, it answers with Unknown. An error means that no barrier could be had, so that
-// nothing is known; it is given out as "later", never as "no" (C16).
+// Find looks up a user by its normalized name, after a read barrier [8.1]. If there is no such user, it returns
+// the result of Unknown. An error means that the barrier failed, so the answer is unknown. The client is then
+// told to try later, and is never denied (C16).
 type Find func(name string) (User, error)
 
-// NewKeys makes the keys of a password. It takes two times Iterations rounds of
-// PBKDF2: call it under a semaphore. Errors wrap ErrPassword.
+// NewKeys derives the keys of a password. It runs PBKDF2 twice, so callers should limit its concurrency. Errors
+// wrap ErrPassword.
 func NewKeys(p Password, salt [16]byte, iterations int) (k command.ScramKeys, err error) {
 	k.Iterations, k.Salt = uint32(iterations), salt
 	if err = derive(scram.SHA256, p, &k, k.Stored256[:], k.Server256[:]); err == nil {
@@ -64,8 +64,7 @@ func factors(k *command.ScramKeys) scram.KeyFactors {
 	return scram.KeyFactors{Salt: string(k.Salt[:]), Iters: int(k.Iterations)}
 }
 
-// Matches says whether keys are those of p. It takes Iterations rounds of PBKDF2: call
-// it under a semaphore.
+// Matches reports whether keys were derived from p. It runs PBKDF2, so callers should limit its concurrency.
 func Matches(p Password, keys *command.ScramKeys) bool {
 	got := *keys
 	if derive(scram.SHA256, p, &got, got.Stored256[:], got.Server256[:]) != nil {
@@ -74,9 +73,9 @@ func Matches(p Password, keys *command.ScramKeys) bool {
 	return hmac.Equal(got.Stored256[:], keys.Stored256[:])
 }
 
-// Unknown is a user that doesn't exist, or has no password, as everybody may see it: its
-// salt is the same whenever and wherever it is asked for, and no password has its keys.
-// seed is the cluster's secret.
+// Unknown returns a fake user for a name that does not exist or has no password. Its salt is the same at all
+// times and on all nodes, as a real user's is, and no password matches its keys. seed is a secret that the
+// cluster shares.
 func Unknown(seed [32]byte, name string) User {
 	u := User{Name: name, Keys: command.ScramKeys{Iterations: Iterations}}
 	for _, part := range []struct {

@@ -2,23 +2,23 @@ package auth
 
 import "time"
 
-// The rules of lock-out.
+// The parameters of Lockout.
 const (
-	// freeGuesses are the failures without a consequence.
+	// freeGuesses is the number of failures that cause no wait.
 	freeGuesses = 3
-	// firstWait is what the next one costs; it doubles up to maxWait.
+	// firstWait is the wait after the next failure. It doubles with each further one, up to maxWait.
 	firstWait = time.Second
 	maxWait   = time.Minute
-	// forgetAfter is when a pair's failures are forgotten.
+	// forgetAfter is the time without a failure after which the count starts again.
 	forgetAfter = 15 * time.Minute
-	// maxLockouts bounds the pairs that are remembered.
+	// maxLockouts limits the number of remembered pairs of user and address.
 	maxLockouts = 10_000
 )
 
-// Lockout slows down guessing: after three failures of a user from one address both
-// together have to wait, longer each time. Whoever waits gets no check, hence no "no"
-// either, but "later" (C16). A user elsewhere, and another user of that address, are not
-// touched, so that nobody can lock others out. It isn't safe for concurrent use.
+// Lockout slows down password guessing. After three failures of one user from one address, each further failure
+// makes that pair wait, longer each time. During the wait the password is not checked, so the client is told to
+// try later and is not denied (C16). The same user at other addresses and other users at that address are
+// unaffected, so an attacker cannot lock them out. It is not safe for concurrent use.
 type Lockout struct {
 	failures map[lockoutKey]failures
 }
@@ -31,15 +31,15 @@ type failures struct {
 	until time.Time
 }
 
-// NewLockout remembers nothing yet.
+// NewLockout returns a Lockout without failures.
 func NewLockout() *Lockout { return &Lockout{failures: make(map[lockoutKey]failures)} }
 
-// Wait is how long user, existing or not, has still to wait at addr; 0: it may try.
+// Wait returns how long user must still wait before it may try from addr, or 0. The user need not exist.
 func (l *Lockout) Wait(user, addr string, now time.Time) time.Duration {
 	return max(0, l.failures[lockoutKey{user, addr}].until.Sub(now))
 }
 
-// Failed notes a failure.
+// Failed records a failed login.
 func (l *Lockout) Failed(user, addr string, now time.Time) {
 	k := lockoutKey{user, addr}
 	f := l.failures[k]
@@ -51,13 +51,13 @@ func (l *Lockout) Failed(user, addr string, now time.Time) {
 		f.until = now.Add(min(maxWait, firstWait<<min(over-1, 10)))
 	}
 	if f.count == 1 && len(l.failures) >= maxLockouts {
-		l.makeRoom(now)
+		l.evict(now)
 	}
 	l.failures[k] = f
 }
 
-// makeRoom forgets what is old, or else the oldest.
-func (l *Lockout) makeRoom(now time.Time) {
+// evict forgets the expired pairs. If there are none, it forgets the oldest.
+func (l *Lockout) evict(now time.Time) {
 	var oldest lockoutKey
 	var at time.Time
 	for k, f := range l.failures {
@@ -72,5 +72,5 @@ func (l *Lockout) makeRoom(now time.Time) {
 	}
 }
 
-// Passed forgets the failures of a user who got in.
+// Passed forgets the failures of a user at addr after a successful login.
 func (l *Lockout) Passed(user, addr string) { delete(l.failures, lockoutKey{user, addr}) }

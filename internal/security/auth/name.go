@@ -10,18 +10,18 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// MaxPassword is the highest length of a password in bytes, prepared or not: together
-// with the longest name it fits a SASL frame of 512 bytes.
+// MaxPassword is the longest password in bytes, both before and after SASLprep. Together with the longest name,
+// it fits a SASL frame of 512 bytes.
 const MaxPassword = 256
 
-// ErrName is wrapped by refusals of a user's name, ErrPassword by those of a password.
+// ErrName is wrapped by errors about an invalid user name, and ErrPassword by those about an invalid password.
 var (
 	ErrName     = errors.New("oncemq: invalid user name")
 	ErrPassword = errors.New("oncemq: invalid password")
 )
 
-// Name prepares a user's name (SASLprep, RFC 4013), so that names that look alike are
-// one: what comes back is stored and compared. Errors wrap ErrName.
+// Name normalizes a user name with SASLprep (RFC 4013), so that names that look alike are equal. The result is
+// the form that is stored and compared. Errors wrap ErrName.
 func Name(raw string) (string, error) {
 	if len(raw) > 4*command.MaxUserName {
 		return "", fmt.Errorf("%w: %d bytes; allowed: %d", ErrName, len(raw), command.MaxUserName)
@@ -43,7 +43,7 @@ func Name(raw string) (string, error) {
 	return name, nil
 }
 
-// Password is a password in memory. It prints and encodes as nothing.
+// Password is a password in memory. It is printed and marshalled as "(hidden)".
 type Password string
 
 // String hides the password.
@@ -55,7 +55,7 @@ func (Password) GoString() string { return "(hidden)" }
 // MarshalText hides the password from JSON and logs.
 func (Password) MarshalText() ([]byte, error) { return []byte("(hidden)"), nil }
 
-// prepare is SASLprep. Errors wrap ErrPassword and don't repeat it.
+// prepare normalizes the password with SASLprep. Errors wrap ErrPassword, and never contain the password.
 func (p Password) prepare() (string, error) {
 	switch {
 	case p == "":

@@ -46,7 +46,7 @@ func TestPassword(t *testing.T) {
 	}
 }
 
-// FuzzName: what Name gives is stable and within its bounds.
+// FuzzName checks that an accepted name is within the limits, and does not change if it is normalized again.
 func FuzzName(f *testing.F) {
 	for _, s := range []string{"alice", "jose\u0301", "a,b=c", "\u0627\u0031", "\xff", "a\u00adb"} {
 		f.Add(s)
@@ -65,7 +65,7 @@ func FuzzName(f *testing.F) {
 	})
 }
 
-// FuzzScramServer: a client may say what it likes, and is never let in with it.
+// FuzzScramServer checks that no arbitrary messages authenticate a client.
 func FuzzScramServer(f *testing.F) {
 	f.Add("n,,n=alice,r=abc", "c=biws,r=abc,p=AAAA")
 	f.Add("y,a=bob,n=a=2Cb,r=", "")
@@ -88,8 +88,7 @@ func FuzzScramServer(f *testing.F) {
 	})
 }
 
-// FuzzScramClient: a server may say what it likes; without the password it is never
-// believed.
+// FuzzScramClient checks that the client never trusts a server that does not know the password.
 func FuzzScramClient(f *testing.F) {
 	f.Add("x,s=AAAA,i=4096", "v=AAAA")
 	f.Add(",s=,i=0", "e=other-error")
@@ -97,9 +96,9 @@ func FuzzScramClient(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	f.Fuzz(func(t *testing.T, behindNonce, final string) {
-		if iterations(behindNonce) > 5000 {
-			return // slow, and no other way
+	f.Fuzz(func(t *testing.T, afterNonce, final string) {
+		if iterations(afterNonce) > 5000 {
+			return // more iterations are slow, and reach no other code
 		}
 		c := keys.Begin(nil)
 		start, err := c.Start()
@@ -107,11 +106,11 @@ func FuzzScramClient(f *testing.F) {
 			t.Fatal(err)
 		}
 		_, nonce, _ := strings.Cut(string(start), ",r=")
-		if _, err := c.Answer([]byte("r=" + nonce + behindNonce)); err != nil {
+		if _, err := c.Answer([]byte("r=" + nonce + afterNonce)); err != nil {
 			return
 		}
 		if c.Verify([]byte(final)) == nil {
-			t.Fatalf("%q, %q: believed", behindNonce, final)
+			t.Fatalf("%q, %q: the server was trusted", afterNonce, final)
 		}
 	})
 }

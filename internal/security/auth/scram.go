@@ -16,7 +16,8 @@ const plus = "-PLUS"
 const (
 	ScramSHA256 = "SCRAM-SHA-256"
 	ScramSHA512 = "SCRAM-SHA-512"
-	// Those with channel binding: the proof holds for this TLS connection alone, so that nobody in between can pass it on.
+	// The PLUS mechanisms use channel binding. Their proof is valid only for this TLS connection, so a man in
+	// the middle cannot relay it.
 	ScramSHA256Plus = ScramSHA256 + plus
 	ScramSHA512Plus = ScramSHA512 + plus
 
@@ -24,11 +25,13 @@ const (
 	External = "EXTERNAL"
 )
 
-// How an exchange ends that doesn't end well.
+// The errors of a failed exchange.
 var (
-	// ErrDenied is a "no"; what it wraps it with is for the log, not for the peer.
+	// ErrDenied means that authentication failed. The details that accompany it are for the log, not for the
+	// peer.
 	ErrDenied = errors.New("oncemq: not authenticated")
-	// ErrLater: nothing is known now, another node or another time may help.
+	// ErrLater means that the node cannot check credentials now. The client may succeed later, or on another
+	// node.
 	ErrLater = errors.New("oncemq: authentication is temporarily unavailable")
 )
 
@@ -38,29 +41,28 @@ func denied(format string, args ...any) error {
 
 func later(err error) error { return fmt.Errorf("%w: %w", ErrLater, err) }
 
-// hashes are those of the SCRAM mechanisms.
+// hashes maps each SCRAM mechanism to its hash function.
 var hashes = map[string]scram.HashGeneratorFcn{
 	ScramSHA256: scram.SHA256, ScramSHA512: scram.SHA512, ScramSHA256Plus: scram.SHA256, ScramSHA512Plus: scram.SHA512,
 }
 
-// exporter makes a channel binding of what the TLS layer exports (tls-exporter, RFC 9266).
+// exporter returns the tls-exporter channel binding (RFC 9266) for the given keying material.
 func exporter(binding []byte) scram.ChannelBinding {
 	return scram.ChannelBinding{Type: scram.ChannelBindingTLSExporter, Data: binding}
 }
 
-// ScramServer is the server's side of one SCRAM exchange. It isn't safe for concurrent
-// use.
+// ScramServer is the server's side of one SCRAM exchange. It is not safe for concurrent use.
 type ScramServer struct {
 	conv *scram.ServerConversation
 	user User
-	err  error // of the look-up
+	err  error // error from looking up the user
 }
 
-// NewScramServer begins an exchange of mechanism. binding is what the connection's TLS
-// layer exports (32 bytes, RFC 9266), empty without TLS; with it the PLUS mechanisms
-// have to be offered, as a client that can bind and says that it saw none of them is
-// refused: somebody in between has taken them away. find is called once, within the
-// first Step.
+// NewScramServer starts an exchange with the given mechanism. find is called once, during the first Step.
+//
+// binding is the 32 bytes that the connection's TLS layer exports (RFC 9266), or empty without TLS. If it is
+// set, the caller must have offered the PLUS mechanisms. A client that supports them and claims that they were
+// not offered is refused, because a man in the middle must have removed them.
 func NewScramServer(mechanism string, binding []byte, find Find) (*ScramServer, error) {
 	s := &ScramServer{}
 	hash := hashes[mechanism]
@@ -101,9 +103,9 @@ func credentials(mechanism string, k *command.ScramKeys) scram.StoredCredentials
 	return c
 }
 
-// Step takes what the client says and gives the answer: a challenge, or, with done, what
-// goes with the outcome "ok". Errors are ErrDenied and ErrLater; the exchange is over
-// then, and nothing but the outcome may be told.
+// Step processes the client's message. It returns a challenge, or, if done is true, the data to send with the
+// successful outcome. The errors are ErrDenied and ErrLater. They end the exchange, and the client must learn
+// nothing but the outcome.
 func (s *ScramServer) Step(message []byte) (answer []byte, done bool, err error) {
 	text, err := s.conv.Step(string(message))
 	switch {
@@ -112,7 +114,7 @@ func (s *ScramServer) Step(message []byte) (answer []byte, done bool, err error)
 	case err != nil && errors.Is(err, ErrName):
 		return nil, true, fmt.Errorf("%w: %w", ErrDenied, err)
 	case err != nil:
-		// The library's words may repeat what the peer sent.
+		// The library's error may repeat what the peer sent, so drop it.
 		return nil, true, denied("the SCRAM exchange failed: a malformed message or a wrong password")
 	case !s.conv.Done():
 		return []byte(text), false, nil
@@ -127,25 +129,26 @@ func (s *ScramServer) Step(message []byte) (answer []byte, done bool, err error)
 	return []byte(text), true, nil
 }
 
-// User is who the exchange is about, known after the first Step: authenticated only once
-// Step was done without an error.
+// User returns the user that the client named in the first Step. That user is authenticated only after Step has
+// returned done without an error.
 func (s *ScramServer) User() User { return s.user }
 
-// maxIterations bounds the work that a server may ask of a client: about 10 s.
+// maxIterations limits the work that a server may demand of a client.
 const maxIterations = 1_000_000
 
-// ErrServer is how a client's exchange fails where the server misbehaves: it asks for
-// what is unsafe or doesn't know the password itself.
+// ErrServer means that the server failed a client's exchange: it asked for unsafe parameters, or could not
+// prove that it knows the password.
 var ErrServer = errors.New("oncemq: the server failed the SCRAM exchange")
 
-// Scram is a user's name and password for the client's side of SCRAM. The rounds of
-// PBKDF2 are paid once for each salt. It is safe for concurrent use.
+// Scram holds a user's name and password for the client's side of SCRAM. It runs PBKDF2 only once for each
+// salt, and is safe for concurrent use.
 type Scram struct {
 	mechanism string
 	client    *scram.Client
 }
 
-// NewScram prepares both for mechanism, ScramSHA256 or ScramSHA512. Errors wrap ErrName and ErrPassword.
+// NewScram normalizes the credentials for mechanism, which is ScramSHA256 or ScramSHA512. Errors wrap ErrName
+// or ErrPassword.
 func NewScram(mechanism, user string, p Password) (*Scram, error) {
 	hash := hashes[mechanism]
 	if hash == nil {
@@ -166,9 +169,8 @@ func NewScram(mechanism, user string, p Password) (*Scram, error) {
 	return &Scram{mechanism: mechanism, client: client.WithMinIterations(4096)}, nil
 }
 
-// Begin starts an exchange. binding is as for NewScramServer; where it isn't empty, the
-// client tells the server that it could have bound, so that one which offered that
-// finds out.
+// Begin starts an exchange without channel binding. binding is as for NewScramServer. If it is set, the client
+// tells the server that it supports binding, so that a server that offered it can detect a downgrade.
 func (s *Scram) Begin(binding []byte) *ScramClient {
 	if len(binding) > 0 {
 		return &ScramClient{mechanism: s.mechanism, conv: s.client.NewConversationAdvertisingChannelBinding()}
@@ -181,20 +183,20 @@ func (s *Scram) BeginBound(binding []byte) *ScramClient {
 	return &ScramClient{mechanism: s.mechanism + plus, conv: s.client.NewConversationWithChannelBinding(exporter(binding))}
 }
 
-// ScramClient is the client's side of one exchange. It isn't safe for concurrent use.
+// ScramClient is the client's side of one exchange. It is not safe for concurrent use.
 type ScramClient struct {
 	mechanism string
 	conv      *scram.ClientConversation
 }
 
-// Name is the mechanism's.
+// Name returns the name of the mechanism.
 func (c *ScramClient) Name() string { return c.mechanism }
 
-// Start is the initial response.
+// Start returns the initial response.
 func (c *ScramClient) Start() ([]byte, error) { return c.step(nil) }
 
-// Answer takes a challenge: the server's salt, or its proof from servers that send it
-// ahead of the outcome. Errors wrap ErrServer.
+// Answer responds to a challenge. That is the server's salt or, with some servers, their proof ahead of the
+// outcome. Errors wrap ErrServer.
 func (c *ScramClient) Answer(challenge []byte) ([]byte, error) {
 	if n := iterations(string(challenge)); n > maxIterations {
 		return nil, fmt.Errorf("%w: it asks for %d iterations; at most %d are safe", ErrServer, n, maxIterations)
@@ -202,11 +204,11 @@ func (c *ScramClient) Answer(challenge []byte) ([]byte, error) {
 	return c.step(challenge)
 }
 
-// Verify takes what came with the outcome "ok". An error means that the server has not
-// proved that it knows the password; it wraps ErrServer.
+// Verify checks the data that came with a successful outcome. It returns ErrServer unless the server has proved
+// that it knows the password.
 func (c *ScramClient) Verify(additional []byte) error {
 	if c.conv.Valid() && len(additional) == 0 {
-		return nil // proved in a challenge
+		return nil // the proof came in a challenge
 	}
 	if _, err := c.step(additional); err != nil {
 		return err

@@ -13,12 +13,12 @@ import (
 	"time"
 )
 
-// rounds are few in tests, where nobody guesses.
+// rounds is a low iteration count, to keep the tests fast.
 const rounds = 4096
 
 var testSeed = [32]byte{1, 2, 3}
 
-// directory is a Find over passwords, made once.
+// directory returns a Find for users with the given passwords.
 func directory(t testing.TB, passwords map[string]Password) Find {
 	t.Helper()
 	users := map[string]User{}
@@ -37,7 +37,7 @@ func directory(t testing.TB, passwords map[string]Password) Find {
 	}
 }
 
-// TestRFC7677: the keys of the example there give the example's signature.
+// The keys for the example in RFC 7677 produce the example's signature and accept its proof.
 func TestRFC7677(t *testing.T) {
 	salt, _ := base64.StdEncoding.DecodeString("W22ZaJ0SNY7soEsUEjb6gQ==")
 	k, err := NewKeys("pencil", [16]byte(salt), 4096)
@@ -89,7 +89,7 @@ func TestScram(t *testing.T) {
 		for _, tc := range []struct {
 			user string
 			p    Password
-			as   string // the user, "" for a no
+			as   string // the authenticated user, or "" if the login is denied
 		}{
 			{"alice", "secret", "alice"},
 			{"a=b,c", "secret", "a=b,c"},
@@ -110,7 +110,7 @@ func TestScram(t *testing.T) {
 				clientErr, serverErr := converse(keys.Begin(nil), s)
 				if tc.as == "" {
 					if !errors.Is(serverErr, ErrDenied) || errors.Is(serverErr, ErrLater) {
-						t.Errorf("%v, want a no", serverErr)
+						t.Errorf("%v, want ErrDenied", serverErr)
 					}
 					return
 				}
@@ -122,8 +122,7 @@ func TestScram(t *testing.T) {
 	}
 }
 
-// TestChannelBinding: a proof for one TLS connection is none for another, and a client that could have bound finds out who took
-// the offer away.
+// A proof for one TLS connection is invalid for another, and removing the offer of channel binding is detected.
 func TestChannelBinding(t *testing.T) {
 	find := directory(t, map[string]Password{"alice": "secret"})
 	one, two := make([]byte, 32), []byte(strings.Repeat("x", 32))
@@ -145,7 +144,7 @@ func TestChannelBinding(t *testing.T) {
 			{"not able to bind", keys.Begin(nil), mechanism, one, true},
 			{"the offer was taken away", keys.Begin(one), mechanism, one, false},
 			{"no offer", keys.Begin(one), mechanism, nil, true},
-			{"bound where nobody offered it", keys.BeginBound(one), mechanism, nil, false},
+			{"bound without an offer", keys.BeginBound(one), mechanism, nil, false},
 		} {
 			s, err := NewScramServer(tc.mechanism, tc.binding, find)
 			if err != nil {
@@ -162,8 +161,7 @@ func TestChannelBinding(t *testing.T) {
 	}
 }
 
-// TestUnknownUserLooksLikeAnother: the same salt each time, another for another name, as
-// many rounds as everybody has, and a no only at the end.
+// An unknown user gets a stable salt of its own and the usual iteration count, and is denied only at the end.
 func TestUnknownUserLooksLikeAnother(t *testing.T) {
 	find := directory(t, nil)
 	first := func(name string) string {
@@ -179,21 +177,20 @@ func TestUnknownUserLooksLikeAnother(t *testing.T) {
 		return rest
 	}
 	if once, again := first("bob"), first("bob"); once != again || once == first("eve") {
-		t.Error("the salt must hang on the name alone")
+		t.Error("the salt must depend on the name alone")
 	}
 	if !strings.HasSuffix(first("bob"), fmt.Sprintf(",i=%d", Iterations)) {
 		t.Errorf("%s", first("bob"))
 	}
 	if Unknown(testSeed, "bob").Keys == Unknown([32]byte{9}, "bob").Keys {
-		t.Error("the salt doesn't hang on the seed")
+		t.Error("the salt does not depend on the seed")
 	}
 	if u := Unknown(testSeed, "bob"); Matches("", &u.Keys) || Matches("bob", &u.Keys) {
-		t.Error("a password fits nobody")
+		t.Error("a password matches an unknown user")
 	}
 }
 
-// TestScramServerRefuses malformed messages; nothing panics, and no
-// message of the peer's stands in the error unquoted.
+// The server denies malformed messages without a panic, and its errors never repeat them unquoted.
 func TestScramServerRefuses(t *testing.T) {
 	find := directory(t, map[string]Password{"alice": "secret"})
 	step := func(message string) error {
@@ -210,7 +207,7 @@ func TestScramServerRefuses(t *testing.T) {
 		"n,,n=ANONYMOUS,r=abc", "n,,n=\xff,r=abc", "n,,n=" + strings.Repeat("a", 129) + ",r=abc", "\x00alice\x00secret",
 	} {
 		if err := step(message); !errors.Is(err, ErrDenied) || strings.Contains(err.Error(), "\x00") || strings.Contains(err.Error(), "\xff") {
-			t.Errorf("%q: %v, want a no", message, err)
+			t.Errorf("%q: %v, want ErrDenied", message, err)
 		}
 	}
 	for _, final := range []struct {
@@ -242,7 +239,7 @@ func TestScramServerRefuses(t *testing.T) {
 	}
 }
 
-// TestScramActingAsAnother: a name to act as is taken only where it is the user's own.
+// An authorization identity is accepted only if it is the user's own name.
 func TestScramActingAsAnother(t *testing.T) {
 	find := directory(t, map[string]Password{"alice": "secret", "bob": "secret"})
 	for authz, ok := range map[string]bool{"alice": true, "bob": false} {
@@ -258,8 +255,8 @@ func TestScramActingAsAnother(t *testing.T) {
 	}
 }
 
-// TestNobodyWithTheRightKeys: keys alone let nobody in who doesn't exist.
-func TestNobodyWithTheRightKeys(t *testing.T) {
+// A user that does not exist is denied even if the keys match.
+func TestMissingUserIsDeniedDespiteValidKeys(t *testing.T) {
 	find := directory(t, map[string]Password{"alice": "secret"})
 	keys, err := NewScram(ScramSHA256, "alice", "secret")
 	if err != nil {
@@ -275,8 +272,8 @@ func TestNobodyWithTheRightKeys(t *testing.T) {
 	}
 }
 
-// TestNothingKnownIsNoNo: C16.
-func TestNothingKnownIsNoNo(t *testing.T) {
+// If the user cannot be looked up, the error is ErrLater and not ErrDenied (C16).
+func TestFailedLookupIsNotADenial(t *testing.T) {
 	cause := errors.New("no majority")
 	find := func(string) (User, error) { return User{}, cause }
 	s, _ := NewScramServer(ScramSHA512, nil, find)
@@ -288,7 +285,7 @@ func TestNothingKnownIsNoNo(t *testing.T) {
 	}
 }
 
-// TestScramClientRefuses a server that asks for what is unsafe, or can't prove itself.
+// The client refuses a server that asks for unsafe parameters, or has no valid proof.
 func TestScramClientRefuses(t *testing.T) {
 	keys, err := NewScram(ScramSHA256, "alice", "secret")
 	if err != nil {
@@ -351,7 +348,7 @@ func TestKnownPasswords(t *testing.T) {
 		t.Error("still known with other keys")
 	}
 	if h := NewKnown([32]byte{2}); h.hash(&u.Keys, "secret") == k.hash(&u.Keys, "secret") {
-		t.Error("the hash doesn't hang on the process's key")
+		t.Error("the hash does not depend on the process's key")
 	}
 }
 
@@ -409,7 +406,7 @@ func TestLockout(t *testing.T) {
 	}
 	l.Passed("alice", "a")
 	if l.Wait("alice", "a", now) != 0 {
-		t.Error("who got in still waits")
+		t.Error("the wait continues after a successful login")
 	}
 	for i := range maxLockouts + 10 {
 		l.Failed(fmt.Sprint(i), "a", now.Add(time.Duration(i)))

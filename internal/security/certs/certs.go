@@ -10,18 +10,17 @@ import (
 	"github.com/oncemq/oncemq/internal/input"
 )
 
-// ErrFiles is wrapped by errors about the files.
+// ErrFiles is wrapped by errors about certificate and key files.
 var ErrFiles = errors.New("oncemq: TLS files")
 
-// base is what every tls.Config of the project begins with; a test finds those that
-// don't.
+// base returns the starting point of every tls.Config in the project. A test checks that no other code creates
+// one.
 func base() *tls.Config {
 	return &tls.Config{MinVersion: tls.VersionTLS13}
 }
 
-// Client is the configuration of who dials: ca is a file of certificates that sign
-// servers', empty for the system's; cert and key are the client's own, both empty for
-// none. Errors wrap ErrFiles.
+// Client returns a client's configuration. ca is a file of trusted CAs, or empty for the system's. cert and key
+// are the client's own certificate and key, or both empty. Errors wrap ErrFiles.
 func Client(ca, cert, key string) (*tls.Config, error) {
 	c := base()
 	var err error
@@ -40,7 +39,7 @@ func Client(ca, cert, key string) (*tls.Config, error) {
 	return c, nil
 }
 
-// Strict is a copy of somebody else's configuration that takes nothing below TLS 1.3.
+// Strict returns a copy of c that requires TLS 1.3.
 func Strict(c *tls.Config) *tls.Config {
 	c = c.Clone()
 	c.MinVersion = max(c.MinVersion, base().MinVersion)
@@ -48,9 +47,8 @@ func Strict(c *tls.Config) *tls.Config {
 	return c
 }
 
-// Names are the names (SAN) of a verified peer certificate: DNS names, e-mail
-// addresses and URIs, as they stand there; none where no certificate was verified. The
-// subject's common name is no name.
+// Names returns the subject alternative names of a verified peer certificate, unchanged: its DNS names, e-mail
+// addresses and URIs. It ignores the common name, and returns nil if no certificate was verified.
 func Names(st tls.ConnectionState) []string {
 	if len(st.VerifiedChains) == 0 || len(st.PeerCertificates) == 0 {
 		return nil
@@ -64,8 +62,8 @@ func Names(st tls.ConnectionState) []string {
 	return names
 }
 
-// Binding is what both ends of a TLS connection, and nobody else, can derive from it
-// (tls-exporter, RFC 9266): 32 bytes; nil where the connection can't give it.
+// Binding returns the 32 bytes that only the two ends of a TLS connection can derive (tls-exporter, RFC 9266),
+// or nil if the connection cannot export them.
 func Binding(st tls.ConnectionState) []byte {
 	b, err := st.ExportKeyingMaterial("EXPORTER-Channel-Binding", nil, 32)
 	if err != nil {

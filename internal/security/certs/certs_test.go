@@ -14,7 +14,7 @@ import (
 	"github.com/oncemq/oncemq/internal/security/certs/certstest"
 )
 
-// TestOldVersionsAreRefused: every configuration that this package makes, at both ends.
+// The configurations for listeners and clients all require TLS 1.3.
 func TestOldVersionsAreRefused(t *testing.T) {
 	ca := certstest.New(t)
 	cert, key := ca.Issue("server", "127.0.0.1")
@@ -53,7 +53,7 @@ func TestOldVersionsAreRefused(t *testing.T) {
 	}
 }
 
-// handshake gives the server's and the client's state.
+// handshake connects a client with configuration c to l, and returns the state of both sides.
 func handshake(t *testing.T, l *Listener, c *tls.Config) (srv, cl tls.ConnectionState, err error) {
 	t.Helper()
 	a, b := net.Pipe()
@@ -73,13 +73,13 @@ func handshake(t *testing.T, l *Listener, c *tls.Config) (srv, cl tls.Connection
 	}()
 	err = client.HandshakeContext(t.Context())
 	if err == nil {
-		_, err = client.Read(make([]byte, 1)) // a refused certificate shows only now
+		_, err = client.Read(make([]byte, 1)) // the client learns only now that its certificate was refused
 	}
 	b.Close()
 	return server.ConnectionState(), client.ConnectionState(), errors.Join(err, <-failed)
 }
 
-// TestNames: what of a verified certificate is a name, and that no other counts.
+// Names returns only the DNS names, e-mail addresses and URIs of a verified certificate.
 func TestNames(t *testing.T) {
 	ca, other := certstest.New(t), certstest.New(t)
 	cert, key := ca.Issue("server", "127.0.0.1")
@@ -103,7 +103,7 @@ func TestNames(t *testing.T) {
 		t.Errorf("without a certificate: %q, %v", got, err)
 	}
 	if _, _, err = handshake(t, l, with(other.Issue("client", "app.example.org"))); err == nil {
-		t.Error("a certificate of another authority was accepted")
+		t.Error("a certificate of another CA was accepted")
 	}
 	noCA, err := NewListener(Files{Cert: cert, Key: key}, slog.New(slog.DiscardHandler))
 	if err != nil {
@@ -111,13 +111,13 @@ func TestNames(t *testing.T) {
 	}
 	st, _, err = handshake(t, noCA, with(ca.Issue("client", "app.example.org")))
 	if got := Names(st); err != nil || len(got) != 0 {
-		t.Errorf("nobody asked for a certificate: %q, %v", got, err)
+		t.Errorf("the listener asked for no certificate: %q, %v", got, err)
 	}
 }
 
-// TestFilesAreReadAnew: a new certificate is shown without a restart; one that doesn't
-// fit its key, or is gone, isn't, and the former one stays.
-func TestFilesAreReadAnew(t *testing.T) {
+// A listener uses a new certificate without a restart. If that is missing or does not match its key, it keeps
+// the previous one.
+func TestListenerReloadsChangedFiles(t *testing.T) {
 	ca := certstest.New(t)
 	cert, key := ca.Issue("server", "127.0.0.1")
 	l, err := NewListener(Files{Cert: cert, Key: key}, slog.New(slog.DiscardHandler))
@@ -126,10 +126,10 @@ func TestFilesAreReadAnew(t *testing.T) {
 	}
 	now := time.Now()
 	shown := func() string {
-		now = now.Add(lookEvery)
+		now = now.Add(checkInterval)
 		return string(l.current(now).Certificates[0].Certificate[0])
 	}
-	// touch makes the change visible to a file system of coarse time stamps.
+	// touch makes a change visible on a file system with coarse timestamps.
 	touch := func(file string) {
 		if err := os.Chtimes(file, time.Time{}, time.Now().Add(time.Duration(now.UnixNano()%1e9))); err != nil {
 			t.Fatal(err)

@@ -18,31 +18,32 @@ import (
 
 // Names in a node's directory of certificates.
 const (
-	caCertName   = "ca.crt"   // the authorities that sign nodes' certificates; several while one replaces another
-	caKeyName    = "ca.key"   // the key of the cluster's own authority, absent where others sign
+	caCertName   = "ca.crt"   // the CAs that sign nodes' certificates; several during a rotation
+	caKeyName    = "ca.key"   // the key of the built-in CA; absent with an external CA
 	nodeCertName = "node.crt" // this node's certificate and its chain
 	nodeKeyName  = "node.key" // its key
 
-	nodeRequestName = "node.csr" // a request for node.crt, where others sign; no node reads it
+	nodeRequestName = "node.csr" // a signing request for an external CA; no node reads it
 )
 
-// ErrNoAuthority says that this directory has no key that could sign certificates.
+// ErrNoCAKey means that the directory has no key with which to sign certificates.
 var ErrNoAuthority = errors.New("oncemq: this node doesn't have the key of the cluster's CA")
 
-// Directory is where a node keeps what it shows to other nodes, PEM files that only its owner can read:
-// ca.crt, ca.key, node.crt, node.key. Each file is replaced as a whole, and synced.
+// Directory is the path of a node's PEM files for connections between nodes: ca.crt, ca.key, node.crt and
+// node.key. Only their owner can read them, and each is replaced atomically and durably.
 type Directory string
 
 func (d Directory) path(name string) string { return filepath.Join(string(d), name) }
 
-// Exists reports that there is an authority's certificate: nodes speak to each other with TLS.
+// Exists reports whether the directory has a CA certificate, which means that the nodes use TLS between each
+// other.
 func (d Directory) Exists() bool {
 	_, err := os.Stat(d.path(caCertName))
 	return err == nil
 }
 
-// Found makes what the first node of a cluster needs: an authority, a key, and a certificate. What is there already stays, so it
-// can be called again after a crash. Errors wrap ErrFiles or are of the disk.
+// Bootstrap creates the files of a cluster's first node: a CA, a key and a certificate. It keeps an existing CA
+// and key, so it can be repeated after a crash. Errors wrap ErrFiles or come from the disk.
 func (d Directory) Found(id Identity, now time.Time) error {
 	key, err := d.Key()
 	if err != nil {
@@ -62,7 +63,7 @@ func (d Directory) Found(id Identity, now time.Time) error {
 	return d.Install(a.Certificate(), a.Key(), der)
 }
 
-// Key is the node's key, drawn at the first call.
+// Key returns the node's key, and generates it on the first call.
 func (d Directory) Key() (*ecdsa.PrivateKey, error) {
 	text, err := os.ReadFile(d.path(nodeKeyName))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -82,7 +83,7 @@ func (d Directory) Key() (*ecdsa.PrivateKey, error) {
 	return parseKey(block.Bytes)
 }
 
-// Authority is the cluster's own authority. ErrNoAuthority where its key isn't here.
+// CA returns the cluster's built-in CA, or ErrNoCAKey if the directory does not have its key.
 func (d Directory) Authority() (*Authority, error) {
 	key, err := os.ReadFile(d.path(caKeyName))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -90,7 +91,7 @@ func (d Directory) Authority() (*Authority, error) {
 	}
 	cert, err2 := os.ReadFile(d.path(caCertName))
 	if errors.Is(err2, fs.ErrNotExist) && err == nil {
-		return nil, ErrNoAuthority // a crash between the two: the key has signed nothing yet
+		return nil, ErrNoAuthority // a crash came between the two writes, so the key is not in use yet
 	}
 	if err = errors.Join(err, err2); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrFiles, err)
@@ -103,20 +104,21 @@ func (d Directory) Authority() (*Authority, error) {
 	if err != nil {
 		return nil, err
 	}
-	var faults error
+	var errs error
 	for _, der := range certificates(cert) {
-		a, err := parseAuthority(der, k)
+		a, err := parseCA(der, k)
 		if err == nil {
 			return a, nil
 		}
-		faults = errors.Join(faults, err)
+		errs = errors.Join(errs, err)
 	}
 	return nil, errors.Join(fmt.Errorf("%w: no certificate in %s matches the key %s",
-		ErrFiles, d.path(caCertName), caKeyName), faults)
+		ErrFiles, d.path(caCertName), caKeyName), errs)
 }
 
-// Install writes the authority's certificate and key (DER, PKCS #8; no key: others sign) and this node's certificate (DER), whose key is
-// here already. Written last, ca.crt makes it whole.
+// Install writes the CA's certificate (DER) and key (PKCS #8), and this node's certificate (DER) for its
+// existing key. It skips caKey or cert if they are nil, as with an external CA. It writes ca.crt last, which
+// completes the directory.
 func (d Directory) Install(ca, caKey, cert []byte) error {
 	if caKey != nil {
 		if err := d.write(caKeyName, keyType, caKey); err != nil {
@@ -131,8 +133,8 @@ func (d Directory) Install(ca, caKey, cert []byte) error {
 	return d.write(caCertName, certType, ca)
 }
 
-// Fits checks what Install is to write: the certificate is signed by the authority, for id and the key that is here, and key is the
-// authority's (nil: others sign). Errors wrap ErrFiles.
+// Validate checks the arguments for Install. cert must be signed by ca, and be for id and this node's key.
+// caKey must be the CA's key, or nil. Errors wrap ErrFiles.
 func (d Directory) Fits(ca, caKey, cert []byte, id Identity) error {
 	own, err := d.Key()
 	if err != nil {
@@ -143,13 +145,13 @@ func (d Directory) Fits(ca, caKey, cert []byte, id Identity) error {
 			return err
 		}
 	}
-	authority, err := x509.ParseCertificate(ca)
+	root, err := x509.ParseCertificate(ca)
 	leaf, err2 := x509.ParseCertificate(cert)
 	if err = errors.Join(err, err2); err != nil {
 		return fmt.Errorf("%w: %w", ErrFiles, err)
 	}
 	roots := x509.NewCertPool()
-	roots.AddCert(authority)
+	roots.AddCert(root)
 	got, _, err := verify([]*x509.Certificate{leaf}, roots, x509.ExtKeyUsageServerAuth)
 	switch {
 	case err != nil:
@@ -160,8 +162,8 @@ func (d Directory) Fits(ca, caKey, cert []byte, id Identity) error {
 	return nil
 }
 
-// Renew makes a new certificate for this node where half of the present one's time is over and this node can sign. It says when
-// the present one ends.
+// Renew issues a new certificate for this node if the current one is past half of its validity and was signed
+// by the built-in CA. It returns the expiry time of the certificate that is then in place.
 func (d Directory) Renew(id Identity, now time.Time) (renewed bool, expires time.Time, err error) {
 	pair, err := keyPair(d.path(nodeCertName), d.path(nodeKeyName))
 	if err != nil {
@@ -180,16 +182,16 @@ func (d Directory) Renew(id Identity, now time.Time) (renewed bool, expires time
 		return false, expires, err
 	}
 	if leaf.CheckSignatureFrom(a.cert) != nil || now.Before(leaf.NotBefore.Add(leaf.NotAfter.Sub(leaf.NotBefore)/2)) {
-		return false, expires, nil // somebody else's, or new enough
+		return false, expires, nil // signed by another CA, or still new enough
 	}
 	der, err := a.Sign(leaf.PublicKey, id, now)
 	if err != nil {
 		return false, expires, err
 	}
-	return true, now.Add(nodeLife), d.write(nodeCertName, certType, der)
+	return true, now.Add(nodeValidity), d.write(nodeCertName, certType, der)
 }
 
-// keys reads what this node shows and trusts, for connections of id.
+// keys loads the certificate of node id, and the CAs that it trusts.
 func (d Directory) keys(id Identity) (*nodeKeys, error) {
 	k := &nodeKeys{roots: x509.NewCertPool()}
 	if _, err := os.Stat(d.path(nodeCertName)); errors.Is(err, fs.ErrNotExist) {
@@ -204,7 +206,7 @@ func (d Directory) keys(id Identity) (*nodeKeys, error) {
 	if k.roots, err = pool(d.path(caCertName)); err != nil {
 		return nil, err
 	}
-	ca, err := own(&k.pair, d.path(nodeCertName), k.roots, id)
+	ca, err := verifyOwn(&k.pair, d.path(nodeCertName), k.roots, id)
 	if err != nil {
 		return nil, err
 	}
@@ -218,7 +220,7 @@ const (
 	certType = "CERTIFICATE"
 )
 
-// certificates are the certificates of a text in PEM form.
+// certificates returns the DER of each certificate in a PEM text.
 func certificates(text []byte) (all [][]byte) {
 	for {
 		var block *pem.Block
@@ -231,7 +233,7 @@ func certificates(text []byte) (all [][]byte) {
 	}
 }
 
-// write replaces a file as a whole.
+// write replaces a file with one PEM block.
 func (d Directory) write(name, kind string, der []byte) error {
 	if err := os.MkdirAll(string(d), 0o700); err != nil {
 		return err
@@ -239,11 +241,11 @@ func (d Directory) write(name, kind string, der []byte) error {
 	return WriteFile(d.path(name), pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}))
 }
 
-// WriteFile replaces a file, readable for its owner alone, as a whole: written beside it, synced, renamed, and the directory
-// synced.
+// WriteFile atomically and durably replaces a file that only its owner can read. It writes and syncs a
+// temporary file, renames it, and syncs the directory.
 func WriteFile(path string, text []byte) error {
-	beside := path + ".tmp"
-	f, err := os.OpenFile(beside, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
+	temp := path + ".tmp"
+	f, err := os.OpenFile(temp, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
 	}
@@ -251,13 +253,13 @@ func WriteFile(path string, text []byte) error {
 	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return err
 	}
-	if err := os.Rename(beside, path); err != nil {
+	if err := os.Rename(temp, path); err != nil {
 		return err
 	}
 	return SyncDir(filepath.Dir(path))
 }
 
-// SyncDir makes what was renamed and removed in a directory last.
+// SyncDir makes the renames and removals in a directory durable.
 func SyncDir(path string) error {
 	dir, err := os.Open(path)
 	if err != nil {

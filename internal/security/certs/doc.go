@@ -1,12 +1,16 @@
-// Package certs builds every tls.Config of the project, from PEM files: for the clients'
-// listeners, for the client, and for connections between nodes, whose authority, certificates
-// and join tokens it makes.
+// Package certs builds every tls.Config of the project from PEM files: for client listeners ([Listener]), for
+// clients ([Client]), and for connections between nodes ([Peers]). It also manages a node's certificate files
+// ([Directory]), the cluster's built-in [CA] or the operator's [ExternalCAs], and join tokens ([Token]).
 //
-// Invariants: TLS 1.3 and nothing older; a peer's certificate is verified wherever one
-// is asked for, of nodes against the cluster's authority, its id and the node's; files are read
-// anew when they change, without a restart, and what was stays in use while they don't fit
-// together. No text that this package makes shows a token's secret, but Token.Text.
+// Invariants:
 //
-// Callers: server's listeners and package peer through node, and the Go client. It must not know
-// users, AMQP, raft or configuration flags.
+//   - Only TLS 1.3 is accepted.
+//   - Every certificate that a peer is asked for is verified, except that a joining node only proves possession
+//     of its key. A node's certificate must be signed by a CA of the cluster, and name the cluster and the
+//     node.
+//   - Changed files are reloaded without a restart. While the new files do not fit together, the previous ones
+//     stay in use.
+//   - Only [Token.Text] reveals a token's secret.
+//
+// The package knows nothing of users, AMQP, Raft or configuration flags.
 package certs

@@ -10,27 +10,28 @@ import (
 	"strings"
 )
 
-// ErrIdentity is wrapped by errors about a certificate that isn't the expected node's.
+// ErrIdentity is wrapped by errors about a certificate that does not belong to the expected node.
 var ErrIdentity = errors.New("oncemq: invalid peer certificate")
 
-// Identity is whose a node's certificate is. It stands in the certificate as a URI name (SAN)
-// oncemq://CLUSTER/NODE, the cluster's id in 32 hexadecimal digits, the node's in decimal ones.
+// Identity names the node that a certificate belongs to. The certificate holds it as the URI name (SAN)
+// oncemq://CLUSTER/NODE, with the cluster ID in 32 hex digits and the node ID in decimal.
 type Identity struct {
 	Cluster [16]byte
 	Node    uint64
 }
 
-// scheme begins the URI.
+// scheme is the scheme of that URI.
 const scheme = "oncemq"
 
-// String is the URI.
+// String returns the URI.
 func (i Identity) String() string { return i.uri().String() }
 
 func (i Identity) uri() *url.URL {
 	return &url.URL{Scheme: scheme, Host: hex.EncodeToString(i.Cluster[:]), Path: "/" + strconv.FormatUint(i.Node, 10)}
 }
 
-// identityOf reads a certificate's only oncemq name, in the one form that String gives it. Its error wraps ErrIdentity.
+// identityOf returns the identity in a certificate. There must be exactly one, spelled as String spells it.
+// Errors wrap ErrIdentity.
 func identityOf(cert *x509.Certificate) (id Identity, err error) {
 	found := 0
 	for _, u := range cert.URIs {
@@ -54,17 +55,20 @@ func identityOf(cert *x509.Certificate) (id Identity, err error) {
 	return id, nil
 }
 
-// verify checks a shown chain against the authorities that are trusted, and that its certificate is
-// for one end of a connection between nodes. It gives the authority too.
+// verify checks a peer's certificate chain against the trusted CAs and the given usage. It returns the peer's
+// identity and the root CA.
 func verify(chain []*x509.Certificate, roots *x509.CertPool, usage x509.ExtKeyUsage) (Identity, *x509.Certificate, error) {
 	if len(chain) == 0 {
 		return Identity{}, nil, fmt.Errorf("%w: the peer sent none", ErrIdentity)
 	}
-	between := x509.NewCertPool()
+	intermediates := x509.NewCertPool()
 	for _, c := range chain[1:] {
-		between.AddCert(c)
+		intermediates.AddCert(c)
 	}
-	verified, err := chain[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: between, KeyUsages: []x509.ExtKeyUsage{usage}})
+	verified, err := chain[0].Verify(x509.VerifyOptions{
+		Roots: roots, Intermediates: intermediates,
+		KeyUsages: []x509.ExtKeyUsage{usage},
+	})
 	if err != nil {
 		return Identity{}, nil, err
 	}

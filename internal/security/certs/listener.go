@@ -12,18 +12,18 @@ import (
 type Files struct {
 	// Cert and Key are the listener's own certificate, with its chain, and its key.
 	Cert, Key string
-	// ClientCA are certificates that sign clients'; empty: none is asked for. Clients
-	// need not show one.
+	// ClientCA holds the CAs for client certificates, which are optional for clients. If it is empty, the
+	// listener asks for none.
 	ClientCA string
 }
 
-// Listener gives a listener's configuration and keeps up with its files. It is safe for
-// concurrent use and starts no goroutine: it looks when a handshake begins.
+// Listener provides a listener's TLS configuration, and reloads it when its files change. It starts no
+// goroutine, but checks the files when a handshake begins. It is safe for concurrent use.
 type Listener struct {
 	files atomic.Pointer[watched[*tls.Config]]
 }
 
-// NewListener reads the files. Errors wrap ErrFiles. What goes wrong later is logged.
+// NewListener reads the files. Errors wrap ErrFiles. Errors in later reloads are logged.
 func NewListener(files Files, logger *slog.Logger) (*Listener, error) {
 	w, err := watch(logger, func() (*tls.Config, error) { return load(files) }, files.Cert, files.Key, files.ClientCA)
 	if err != nil {
@@ -34,27 +34,27 @@ func NewListener(files Files, logger *slog.Logger) (*Listener, error) {
 	return l, nil
 }
 
-// Adopt goes on with the files of another.
+// Adopt makes l use the files of other from now on.
 func (l *Listener) Adopt(other *Listener) { l.files.Store(other.files.Load()) }
 
-// Config is for tls.Server; what it says is decided at each handshake anew.
+// Config returns a configuration for tls.Server that uses the current files at each handshake.
 func (l *Listener) Config() *tls.Config {
 	c := base()
 	c.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) { return l.current(time.Now()), nil }
 	return c
 }
 
-// Expires is when the certificate that is shown now ends.
+// Expires returns the expiry time of the current certificate.
 func (l *Listener) Expires() time.Time { return expiry(&l.current(time.Now()).Certificates[0]) }
 
-// current is the configuration as the files are, looked at once in lookEvery.
+// current returns the configuration for the current files, which it checks at most once per checkInterval.
 func (l *Listener) current(now time.Time) *tls.Config { return l.files.Load().current(now) }
 
-// expiry is when a certificate ends.
+// expiry returns the expiry time of a certificate.
 func expiry(pair *tls.Certificate) time.Time {
 	leaf := pair.Leaf
 	if leaf == nil {
-		leaf, _ = x509.ParseCertificate(pair.Certificate[0]) // it was parsed before
+		leaf, _ = x509.ParseCertificate(pair.Certificate[0]) // it was parsed successfully before
 	}
 	return leaf.NotAfter
 }
@@ -66,8 +66,8 @@ func load(f Files) (*tls.Config, error) {
 	}
 	c := base()
 	c.Certificates = []tls.Certificate{pair}
-	// A resumed session would not show a certificate that has been replaced or revoked by
-	// another CA since.
+	// A resumed session would skip the check of certificates, which may have been replaced or lost their CA
+	// since.
 	c.SessionTicketsDisabled = true
 	if f.ClientCA != "" {
 		if c.ClientCAs, err = pool(f.ClientCA); err != nil {

@@ -10,29 +10,30 @@ import (
 	"time"
 )
 
-// The protocols on a node's listener for other nodes (ALPN).
+// The ALPN protocols of a node's peer listener.
 const (
 	PeerProtocol = "oncemq-peer/1" // between members, each with its certificate
-	JoinProtocol = "oncemq-join/1" // from a node that is none yet, which has a token
+	JoinProtocol = "oncemq-join/1" // from a node that has a join token and is not a member yet
 )
 
-// nodeKeys is what a node shows to other nodes and trusts.
+// nodeKeys holds a node's certificate and the CAs that it trusts.
 type nodeKeys struct {
 	pair    tls.Certificate
-	joining tls.Certificate // the same with the authority's own, whose fingerprint a token has
+	joining tls.Certificate // pair with the CA appended, for a joining node that knows only its fingerprint
 	roots   *x509.CertPool
-	ca      []byte // the authority of pair, DER
+	ca      []byte // the root CA of pair, in DER
 }
 
-// Peers gives the configurations of the connections between nodes and keeps up with their files. It is safe for concurrent use.
-// Invariant: of two nodes on such a connection both have shown a certificate that an authority of the cluster has signed,
-// with the cluster's id and the node's.
+// Peers provides the TLS configurations for connections between nodes, and reloads them when their files
+// change. On such a connection, both nodes have presented a certificate that a CA of the cluster signed, with
+// the cluster's ID and their own. It is safe for concurrent use.
 type Peers struct {
 	id   Identity
 	keys *watched[*nodeKeys]
 }
 
-// NewPeers reads a node's directory. Errors wrap ErrFiles: among them a certificate that has ended, or is of another node.
+// NewPeers reads a node's directory. Errors wrap ErrFiles, also if the certificate has expired or is for
+// another node.
 func NewPeers(dir Directory, id Identity, logger *slog.Logger) (*Peers, error) {
 	w, err := watch(logger, func() (*nodeKeys, error) { return dir.keys(id) }, dir.path(nodeCertName), dir.path(nodeKeyName), dir.path(caCertName))
 	if err != nil {
@@ -41,13 +42,14 @@ func NewPeers(dir Directory, id Identity, logger *slog.Logger) (*Peers, error) {
 	return &Peers{id, w}, nil
 }
 
-// Expires is when the certificate that this node shows now ends.
+// Expires returns the expiry time of this node's current certificate.
 func (p *Peers) Expires() time.Time { return expiry(&p.keys.current(time.Now()).pair) }
 
-// Authority is the certificate (DER) of who signed this node's; a token has its fingerprint.
+// CACertificate returns the root CA of this node's certificate, in DER. A join token holds its fingerprint.
 func (p *Peers) Authority() []byte { return p.keys.current(time.Now()).ca }
 
-// Server is for the listener: the client's first message says whether it is a member or joins.
+// Server returns the configuration of the peer listener. The ALPN protocol in the client's hello selects
+// between a member and a joining node.
 func (p *Peers) Server() *tls.Config {
 	c := base()
 	c.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
@@ -65,7 +67,7 @@ func (p *Peers) peerServer(keys *nodeKeys) *tls.Config {
 	c.Certificates = []tls.Certificate{keys.pair}
 	c.ClientCAs, c.ClientAuth = keys.roots, tls.RequireAndVerifyClientCert
 	c.NextProtos = []string{PeerProtocol}
-	c.SessionTicketsDisabled = true // a session that is resumed shows no certificate
+	c.SessionTicketsDisabled = true // a resumed session would present no certificate
 	c.VerifyConnection = func(st tls.ConnectionState) error {
 		_, err := p.Node(st)
 		return err
@@ -73,13 +75,14 @@ func (p *Peers) peerServer(keys *nodeKeys) *tls.Config {
 	return c
 }
 
-// Client is for a dial of a node.
+// Client returns the configuration for dialling the given node.
 func (p *Peers) Client(node uint64) *tls.Config {
 	keys := p.keys.current(time.Now())
 	c := base()
 	c.Certificates = []tls.Certificate{keys.pair}
 	c.NextProtos = []string{PeerProtocol}
-	// Nodes have no host names: what is verified is the chain and the node's identity, below, at every handshake.
+	// Certificates have no host names, so replace the default verification. VerifyConnection checks the chain
+	// and the node's identity at every handshake.
 	c.InsecureSkipVerify = true
 	c.VerifyConnection = func(st tls.ConnectionState) error {
 		id, _, err := verify(st.PeerCertificates, keys.roots, x509.ExtKeyUsageServerAuth)
@@ -94,8 +97,8 @@ func (p *Peers) Client(node uint64) *tls.Config {
 	return c
 }
 
-// Node is the node whose verified certificate the other side of a connection of Server has shown. ErrIdentity where it is of another
-// cluster, or none.
+// Node returns the ID in the peer's verified certificate, for a connection accepted with Server. It returns
+// ErrIdentity if there is no such certificate, or it is from another cluster.
 func (p *Peers) Node(st tls.ConnectionState) (uint64, error) {
 	if err := negotiated(st, PeerProtocol); err != nil {
 		return 0, err
@@ -113,10 +116,11 @@ func (p *Peers) Node(st tls.ConnectionState) (uint64, error) {
 	return id.Node, nil
 }
 
-// Joining reports that the other side of a connection of Server has come to join.
+// Joining reports whether the peer of a connection accepted with Server wants to join.
 func (p *Peers) Joining(st tls.ConnectionState) bool { return st.NegotiatedProtocol == JoinProtocol }
 
-// joinServer is for who joins: it shows a certificate that only proves that it has the key.
+// joinServer returns the configuration for accepting a joining node, whose certificate only proves possession
+// of its key.
 func joinServer(keys *nodeKeys) *tls.Config {
 	c := base()
 	c.Certificates = []tls.Certificate{keys.joining}
@@ -126,9 +130,9 @@ func joinServer(keys *nodeKeys) *tls.Config {
 	return c
 }
 
-// Join is the configuration of who joins a cluster: the other side has to show a chain to the authority of that fingerprint. key is
-// the key that the certificate will be for.
-func Join(authority [32]byte, key *ecdsa.PrivateKey) (*tls.Config, error) {
+// Join returns the configuration with which a node joins a cluster. The server must present a chain to the CA
+// with the given fingerprint. key is the key for which the node will get its certificate.
+func Join(caFingerprint [32]byte, key *ecdsa.PrivateKey) (*tls.Config, error) {
 	own, err := selfSigned(key, time.Now())
 	if err != nil {
 		return nil, err
@@ -136,10 +140,11 @@ func Join(authority [32]byte, key *ecdsa.PrivateKey) (*tls.Config, error) {
 	c := base()
 	c.Certificates = []tls.Certificate{own}
 	c.NextProtos = []string{JoinProtocol}
-	// The authority isn't known before the handshake, only its fingerprint: the chain is verified below, at every one.
+	// Only the CA's fingerprint is known before the handshake, so replace the default verification.
+	// VerifyConnection checks the chain at every handshake.
 	c.InsecureSkipVerify = true
 	c.VerifyConnection = func(st tls.ConnectionState) error {
-		if _, err := member(st, authority); err != nil {
+		if _, err := verifyMember(st, caFingerprint); err != nil {
 			return err
 		}
 		return negotiated(st, JoinProtocol)
@@ -147,10 +152,11 @@ func Join(authority [32]byte, key *ecdsa.PrivateKey) (*tls.Config, error) {
 	return c, nil
 }
 
-// member is the node that the other side of a connection of Join is.
-func member(st tls.ConnectionState, authority [32]byte) (Identity, error) {
+// verifyMember checks that the server's chain leads to the CA with the given fingerprint, and returns the
+// server's identity.
+func verifyMember(st tls.ConnectionState, caFingerprint [32]byte) (Identity, error) {
 	for _, c := range st.PeerCertificates {
-		if c.IsCA && Fingerprint(c.Raw) == authority {
+		if c.IsCA && Fingerprint(c.Raw) == caFingerprint {
 			roots := x509.NewCertPool()
 			roots.AddCert(c)
 			id, _, err := verify(st.PeerCertificates, roots, x509.ExtKeyUsageServerAuth)
@@ -161,7 +167,8 @@ func member(st tls.ConnectionState, authority [32]byte) (Identity, error) {
 		"another cluster has this address, or the connection is being intercepted", ErrIdentity)
 }
 
-// negotiated checks the protocol that both sides speak: without one, each could mean another.
+// negotiated checks that the handshake chose the protocol want. Without that, the two sides could speak
+// different protocols.
 func negotiated(st tls.ConnectionState, want string) error {
 	if st.NegotiatedProtocol != want {
 		return fmt.Errorf("%w: protocol %q instead of %q", ErrIdentity, st.NegotiatedProtocol, want)

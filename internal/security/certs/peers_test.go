@@ -14,8 +14,8 @@ import (
 
 var testCluster = [16]byte{0xab, 1, 2, 3}
 
-// founded is the directory of node 1 of a new cluster.
-func founded(t *testing.T, cluster [16]byte) Directory {
+// bootstrapped returns the directory of node 1 of a new cluster.
+func bootstrapped(t *testing.T, cluster [16]byte) Directory {
 	t.Helper()
 	d := Directory(filepath.Join(t.TempDir(), "pki"))
 	if err := d.Found(Identity{cluster, 1}, time.Now()); err != nil {
@@ -24,7 +24,7 @@ func founded(t *testing.T, cluster [16]byte) Directory {
 	return d
 }
 
-// member is the directory of another node, signed by the authority of first as of now.
+// signed returns the directory of another node, whose certificate the CA in first signed at now.
 func signed(t *testing.T, first Directory, id Identity, now time.Time) Directory {
 	t.Helper()
 	d := Directory(filepath.Join(t.TempDir(), "pki"))
@@ -55,7 +55,7 @@ func peersOf(t *testing.T, d Directory, id Identity) *Peers {
 	return p
 }
 
-// meet gives both sides' states after a handshake, and their errors.
+// meet performs a handshake, and returns the state of both sides and their errors.
 func meet(t *testing.T, server, client *tls.Config) (srv, cl tls.ConnectionState, err error) {
 	t.Helper()
 	a, b := net.Pipe()
@@ -73,16 +73,16 @@ func meet(t *testing.T, server, client *tls.Config) (srv, cl tls.ConnectionState
 	}()
 	err = c.HandshakeContext(t.Context())
 	if err == nil {
-		_, err = c.Read(make([]byte, 1)) // a refused certificate shows only now
+		_, err = c.Read(make([]byte, 1)) // the client learns only now that its certificate was refused
 	}
 	b.Close()
 	return s.ConnectionState(), c.ConnectionState(), errors.Join(err, <-failed)
 }
 
-// TestPeersKnowEachOther, and nobody else: each certificate that isn't the expected node's is refused at either end.
+// Nodes authenticate each other. Both ends refuse any certificate that is not the expected node's.
 func TestPeersKnowEachOther(t *testing.T) {
 	one, two := Identity{testCluster, 1}, Identity{testCluster, 2}
-	d1 := founded(t, testCluster)
+	d1 := bootstrapped(t, testCluster)
 	p1 := peersOf(t, d1, one)
 	p2 := peersOf(t, signed(t, d1, two, time.Now()), two)
 	srv, _, err := meet(t, p1.Server(), p2.Client(1))
@@ -95,10 +95,10 @@ func TestPeersKnowEachOther(t *testing.T) {
 	if _, _, err := meet(t, p1.Server(), p2.Client(3)); !errors.Is(err, ErrIdentity) {
 		t.Errorf("node 1 was taken for node 3: %v", err)
 	}
-	// The same authority, another cluster: such certificates are never made, but a restored cluster may have the old key.
+	// The same CA, but another cluster ID. That can happen if a restored cluster still has the old CA's key.
 	elsewhere := Identity{[16]byte{7}, 2}
 	foreign := peersOf(t, signed(t, d1, elsewhere, time.Now()), elsewhere)
-	other := peersOf(t, founded(t, [16]byte{9}), Identity{[16]byte{9}, 1})
+	other := peersOf(t, bootstrapped(t, [16]byte{9}), Identity{[16]byte{9}, 1})
 	none := p2.Client(1)
 	none.Certificates = nil
 	silent := p2.Client(1)
@@ -108,31 +108,33 @@ func TestPeersKnowEachOther(t *testing.T) {
 	stale := p2.Client(1)
 	stale.Certificates = []tls.Certificate{expired(t, d1, two)}
 	for name, c := range map[string]*tls.Config{
-		"another cluster's name": foreign.Client(1), "another authority": other.Client(1), "no certificate": none, "no protocol": silent,
-		"TLS 1.2": old, "an expired one": stale,
+		"another cluster's name": foreign.Client(1), "another CA": other.Client(1), "no certificate": none,
+		"no protocol": silent,
+		"TLS 1.2":     old, "an expired one": stale,
 	} {
 		if srv, _, err := meet(t, p1.Server(), c); err == nil {
 			t.Errorf("%s was let in", name)
-		} else if _, err := p1.Node(srv); err == nil && srv.HandshakeComplete && name != "another cluster's name" && name != "another authority" {
+		} else if _, err := p1.Node(srv); err == nil && srv.HandshakeComplete && name != "another cluster's name" &&
+			name != "another CA" {
 			t.Errorf("%s is a node", name)
 		}
 	}
-	for name, p := range map[string]*Peers{"another cluster's name": foreign, "another authority": other} {
+	for name, p := range map[string]*Peers{"another cluster's name": foreign, "another CA": other} {
 		if _, _, err := meet(t, p.Server(), p1.Client(1)); err == nil {
-			t.Errorf("%s was believed", name)
+			t.Errorf("%s was trusted", name)
 		}
 	}
-	lapsed := p1.peerServer(p1.keys.now)
+	lapsed := p1.peerServer(p1.keys.value)
 	lapsed.Certificates = []tls.Certificate{expired(t, d1, one)}
 	if _, _, err := meet(t, lapsed, p2.Client(1)); err == nil {
-		t.Error("an expired certificate was believed")
+		t.Error("an expired certificate was trusted")
 	}
 }
 
-// expired is a certificate whose time is over.
+// expired returns an expired certificate.
 func expired(t *testing.T, first Directory, id Identity) tls.Certificate {
 	t.Helper()
-	d := signed(t, first, id, time.Now().Add(-2*nodeLife))
+	d := signed(t, first, id, time.Now().Add(-2*nodeValidity))
 	pair, err := keyPair(d.path(nodeCertName), d.path(nodeKeyName))
 	if err != nil {
 		t.Fatal(err)
@@ -140,16 +142,17 @@ func expired(t *testing.T, first Directory, id Identity) tls.Certificate {
 	return pair
 }
 
-// TestConfigurations: nothing older than TLS 1.3, and no session that is resumed without a certificate.
-func TestConfigurations(t *testing.T) {
-	p := peersOf(t, founded(t, testCluster), Identity{testCluster, 1})
+// The configurations between nodes require TLS 1.3, verify their peer, and never resume sessions.
+func TestPeerConfigurationsAreStrict(t *testing.T) {
+	p := peersOf(t, bootstrapped(t, testCluster), Identity{testCluster, 1})
 	key, _ := Directory(t.TempDir()).Key()
 	join, err := Join(Fingerprint(p.Authority()), key)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for name, c := range map[string]*tls.Config{
-		"server": p.Server(), "peer": p.peerServer(p.keys.now), "client": p.Client(2), "join server": joinServer(p.keys.now), "join": join,
+		"server": p.Server(), "peer": p.peerServer(p.keys.value), "client": p.Client(2),
+		"join server": joinServer(p.keys.value), "join": join,
 	} {
 		if c.MinVersion != tls.VersionTLS13 || c.MaxVersion != 0 {
 			t.Errorf("%s: versions %x to %x", name, c.MinVersion, c.MaxVersion)
@@ -163,9 +166,9 @@ func TestConfigurations(t *testing.T) {
 	}
 }
 
-// TestJoin: who joins believes only the authority of the token, and is known by its key.
-func TestJoin(t *testing.T) {
-	d := founded(t, testCluster)
+// A joining node trusts only the CA in its token, and is recognized by its key.
+func TestJoiningNodeTrustsOnlyTheTokensCA(t *testing.T) {
+	d := bootstrapped(t, testCluster)
 	p := peersOf(t, d, Identity{testCluster, 1})
 	key, err := Directory(t.TempDir()).Key()
 	if err != nil {
@@ -180,7 +183,7 @@ func TestJoin(t *testing.T) {
 		t.Fatalf("joining %v, %v", p.Joining(srv), err)
 	}
 	if _, err := p.Node(srv); err == nil {
-		t.Error("who joins is taken for a node")
+		t.Error("a joining node is accepted as a member")
 	}
 	again, _, err := meet(t, p.Server(), c)
 	if err != nil || KeyFingerprint(srv) != KeyFingerprint(again) || KeyFingerprint(srv) == [32]byte{} {
@@ -190,12 +193,12 @@ func TestJoin(t *testing.T) {
 	if _, _, err := meet(t, p.Server(), wrong); !errors.Is(err, ErrIdentity) {
 		t.Errorf("another fingerprint: %v", err)
 	}
-	// Somebody in between who knows the authority's certificate, which is no secret, but not its key.
-	fake := founded(t, testCluster)
-	keys := *peersOf(t, fake, Identity{testCluster, 1}).keys.now
+	// A man in the middle has the CA's certificate, which is public, but not its key.
+	fake := bootstrapped(t, testCluster)
+	keys := *peersOf(t, fake, Identity{testCluster, 1}).keys.value
 	keys.joining.Certificate = append(keys.joining.Certificate[:1:1], p.Authority())
 	if _, _, err := meet(t, joinServer(&keys), c); err == nil {
-		t.Error("a certificate of another authority was believed")
+		t.Error("a certificate of another CA was trusted")
 	}
 	none := c.Clone()
 	none.Certificates = nil
@@ -204,14 +207,14 @@ func TestJoin(t *testing.T) {
 	}
 }
 
-// TestPeerFilesAreReadAnew: a new certificate is shown without a restart, one of another node isn't.
+// A node uses a new certificate without a restart, unless that is for another node.
 func TestPeerFilesAreReadAnew(t *testing.T) {
 	one := Identity{testCluster, 1}
-	d := founded(t, testCluster)
+	d := bootstrapped(t, testCluster)
 	p := peersOf(t, d, one)
 	now := time.Now()
 	shown := func() string {
-		now = now.Add(lookEvery)
+		now = now.Add(checkInterval)
 		return string(p.keys.current(now).pair.Certificate[0])
 	}
 	first := shown()
@@ -236,33 +239,34 @@ func TestPeerFilesAreReadAnew(t *testing.T) {
 	}
 }
 
-// TestRenew: a node renews its own certificate in time, and leaves alone what others have signed.
+// A node renews its certificate after half of its validity, unless it lacks the CA's key.
 func TestRenew(t *testing.T) {
 	one := Identity{testCluster, 1}
-	d := founded(t, testCluster)
+	d := bootstrapped(t, testCluster)
 	now := time.Now()
-	if renewed, expires, err := d.Renew(one, now); renewed || err != nil || expires.Before(now.Add(nodeLife-time.Minute)) {
+	if renewed, expires, err := d.Renew(one, now); renewed || err != nil ||
+		expires.Before(now.Add(nodeValidity-time.Minute)) {
 		t.Errorf("new: %v, %v, %v", renewed, expires, err)
 	}
-	d = signed(t, d, one, now.Add(-nodeLife/2))
+	d = signed(t, d, one, now.Add(-nodeValidity/2))
 	renewed, expires, err := d.Renew(one, now)
-	if !renewed || err != nil || expires.Before(now.Add(nodeLife-time.Minute)) {
+	if !renewed || err != nil || expires.Before(now.Add(nodeValidity-time.Minute)) {
 		t.Errorf("half over: %v, %v, %v", renewed, expires, err)
 	}
 	peersOf(t, d, one)
 	if err := os.Remove(d.path(caKeyName)); err != nil {
 		t.Fatal(err)
 	}
-	if renewed, _, err := d.Renew(one, now.Add(nodeLife)); renewed || err != nil {
+	if renewed, _, err := d.Renew(one, now.Add(nodeValidity)); renewed || err != nil {
 		t.Errorf("without a key: %v, %v", renewed, err)
 	}
 }
 
-// TestFoundAgain: a crash between any two files of the first node's leaves what the next attempt completes.
-func TestFoundAgain(t *testing.T) {
+// Bootstrap can be repeated whichever of its files a crash has left.
+func TestBootstrapCanBeRepeatedAfterACrash(t *testing.T) {
 	one := Identity{testCluster, 1}
 	for missing := range 16 {
-		d := founded(t, testCluster)
+		d := bootstrapped(t, testCluster)
 		for i, name := range []string{nodeKeyName, caKeyName, nodeCertName, caCertName} {
 			if missing&(1<<i) != 0 {
 				if err := os.Remove(d.path(name)); err != nil {
@@ -283,14 +287,14 @@ func TestFoundAgain(t *testing.T) {
 	}
 }
 
-// TestPeersSayWhatIsWrong with the directory.
-func TestPeersSayWhatIsWrong(t *testing.T) {
+// The errors of NewPeers name what is wrong with the directory.
+func TestNewPeersNamesTheProblem(t *testing.T) {
 	one := Identity{testCluster, 1}
 	for name, spoil := range map[string]func(d Directory){
 		nodeCertName: func(d Directory) { os.Remove(d.path(nodeCertName)) },
 		caCertName:   func(d Directory) { os.Remove(d.path(caCertName)) },
 		"expired": func(d Directory) {
-			old := signed(t, d, one, time.Now().Add(-2*nodeLife))
+			old := signed(t, d, one, time.Now().Add(-2*nodeValidity))
 			for _, f := range []string{nodeCertName, nodeKeyName} {
 				os.Rename(old.path(f), d.path(f))
 			}
@@ -302,7 +306,7 @@ func TestPeersSayWhatIsWrong(t *testing.T) {
 			}
 		},
 	} {
-		d := founded(t, testCluster)
+		d := bootstrapped(t, testCluster)
 		spoil(d)
 		if _, err := NewPeers(d, one, slog.New(slog.DiscardHandler)); !errors.Is(err, ErrFiles) || !strings.Contains(err.Error(), name) {
 			t.Errorf("%s: %v", name, err)

@@ -8,82 +8,83 @@ import (
 	"time"
 )
 
-// lookEvery is how often files are looked at, while there are handshakes.
-const lookEvery = time.Second
+// checkInterval is the shortest time between two checks for changed files.
+const checkInterval = time.Second
 
-// watched is what was made of some files, and is made anew when they change. It is safe for
-// concurrent use and starts no goroutine: it looks when it is asked.
+// watched is a value that was loaded from files, and is reloaded when they change. It starts no goroutine, but
+// checks the files when it is used. It is safe for concurrent use.
 type watched[T any] struct {
-	names  []string // of the files; "": none
+	names  []string // paths of the files; unused ones are empty
 	load   func() (T, error)
 	logger *slog.Logger
 
-	mu     sync.Mutex // guards everything below
-	now    T
-	stamps []stamp
-	bad    []stamp // what was complained about
-	looked time.Time
+	mu       sync.Mutex // guards the fields below
+	value    T
+	versions []fileVersion
+	failed   []fileVersion // the versions whose failure was already logged
+	checked  time.Time
 }
 
-// watch makes the first value; its error is load's.
+// watch loads the first value, and returns the error of load.
 func watch[T any](logger *slog.Logger, load func() (T, error), names ...string) (*watched[T], error) {
-	w := &watched[T]{names: names, load: load, logger: logger, stamps: look(names), looked: time.Now()}
+	w := &watched[T]{names: names, load: load, logger: logger, versions: statAll(names), checked: time.Now()}
 	var err error
-	w.now, err = load()
+	w.value, err = load()
 	return w, err
 }
 
-// current is the value of the files as they are, looked at once in lookEvery. What can't be used is
-// logged once, and the former value stays.
+// current returns the value for the current files, which it checks at most once per checkInterval. If they
+// cannot be loaded, it logs that once and returns the previous value.
 func (w *watched[T]) current(now time.Time) T {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if now.Sub(w.looked) < lookEvery {
-		return w.now
+	if now.Sub(w.checked) < checkInterval {
+		return w.value
 	}
-	w.looked = now
-	found := look(w.names)
-	if same(found, w.stamps) || slices.ContainsFunc(found, stamp.isPipe) {
-		return w.now
+	w.checked = now
+	found := statAll(w.names)
+	if same(found, w.versions) || slices.ContainsFunc(found, fileVersion.isPipe) {
+		return w.value
 	}
 	value, err := w.load()
 	switch {
 	case err == nil:
-		w.now, w.stamps, w.bad = value, found, nil
+		w.value, w.versions, w.failed = value, found, nil
 		w.logger.Info("TLS files reloaded", "event", "tls.renewed", "cert", w.names[0])
-	case !same(found, w.bad):
+	case !same(found, w.failed):
 		// Perhaps one file was replaced and the other will be in a moment.
-		w.bad = found
+		w.failed = found
 		w.logger.Warn("the changed TLS files can't be used; keeping the previous ones", "event", "tls.failed", "error",
 			err)
 	}
-	return w.now
+	return w.value
 }
 
-// stamp tells one content of a file from another.
-type stamp struct {
+// fileVersion holds the metadata that reveals a change of a file.
+type fileVersion struct {
 	changed time.Time
 	size    int64
-	info    os.FileInfo // for its identity; nil: not there
+	info    os.FileInfo // for os.SameFile; nil if the file is missing
 }
 
-func (s stamp) same(o stamp) bool {
+func (s fileVersion) same(o fileVersion) bool {
 	if s.info == nil || o.info == nil {
 		return s.info == nil && o.info == nil
 	}
 	return s.changed.Equal(o.changed) && s.size == o.size && os.SameFile(s.info, o.info)
 }
 
-// isPipe reports a file that gives its content only once. Reading it again would block every handshake.
-func (s stamp) isPipe() bool { return s.info != nil && s.info.Mode()&os.ModeNamedPipe != 0 }
+// isPipe reports whether the file is a named pipe, which yields its contents only once. Reading it again would
+// block every handshake.
+func (s fileVersion) isPipe() bool { return s.info != nil && s.info.Mode()&os.ModeNamedPipe != 0 }
 
-func same(a, b []stamp) bool { return slices.EqualFunc(a, b, stamp.same) }
+func same(a, b []fileVersion) bool { return slices.EqualFunc(a, b, fileVersion.same) }
 
-func look(names []string) []stamp {
-	all := make([]stamp, len(names))
+func statAll(names []string) []fileVersion {
+	all := make([]fileVersion, len(names))
 	for i, name := range names {
 		if info, err := os.Stat(name); err == nil {
-			all[i] = stamp{info.ModTime(), info.Size(), info}
+			all[i] = fileVersion{info.ModTime(), info.Size(), info}
 		}
 	}
 	return all

@@ -15,11 +15,11 @@ import (
 var ErrToken = errors.New("oncemq: not a join token")
 
 const (
-	// tokenMark begins a token's text, so that people and scanners for secrets know it.
-	tokenMark = "oncemq-join-"
-	// tokenVersion is the first byte behind it.
+	// tokenPrefix starts a token's text, so that people and secret scanners recognize it.
+	tokenPrefix = "oncemq-join-"
+	// tokenVersion is the first encoded byte after the prefix.
 	tokenVersion = 1
-	// MaxTokenAddresses is how many addresses a token names at most.
+	// MaxTokenAddresses is the most addresses in a token.
 	MaxTokenAddresses = 16
 	maxTokenAddress   = 255
 	maxTokenText      = 8 << 10
@@ -27,39 +27,40 @@ const (
 
 // Token lets its holder join a cluster, once. Its text is a secret.
 type Token struct {
-	// Secret is what the cluster keeps the hash of.
+	// Secret is random. The cluster stores only its hash.
 	Secret [32]byte
-	// Authority is the fingerprint of the cluster's authority.
+	// CAFingerprint is the fingerprint of the cluster's CA.
 	Authority [32]byte
-	// Addresses are where members listen for nodes, host:port.
+	// Addresses are the peer addresses of the members, as host:port.
 	Addresses []string
 }
 
-// NewToken draws a token's secret.
-func NewToken(authority [32]byte, addresses []string) Token {
-	t := Token{Authority: authority, Addresses: addresses}
+// NewToken returns a token with a new random secret.
+func NewToken(caFingerprint [32]byte, addresses []string) Token {
+	t := Token{Authority: caFingerprint, Addresses: addresses}
 	_, _ = rand.Read(t.Secret[:]) // never fails
 	return t
 }
 
-// Hash is what the cluster keeps of the secret. SHA-256 is enough: the secret is 256 random bits, which nobody guesses.
+// Hash returns the hash that the cluster stores. A plain SHA-256 suffices, because 256 random bits cannot be
+// guessed.
 func (t Token) Hash() [32]byte { return TokenHash(t.Secret) }
 
-// TokenHash see Token.Hash.
+// TokenHash returns the Hash of a token with the given secret.
 func TokenHash(secret [32]byte) [32]byte {
 	return sha256.Sum256(append([]byte("oncemq join token"), secret[:]...))
 }
 
-// String shows no secret.
-func (t Token) String() string { return tokenMark + "(hidden)" }
+// String hides the secret.
+func (t Token) String() string { return tokenPrefix + "(hidden)" }
 
-// GoString shows no secret.
+// GoString hides the secret.
 func (t Token) GoString() string { return t.String() }
 
-// MarshalText refuses: a token must not get into JSON or a log by accident; see Text.
+// MarshalText hides the secret, so that it cannot reach JSON or a log by accident. Use Text to reveal it.
 func (t Token) MarshalText() ([]byte, error) { return []byte(t.String()), nil }
 
-// Text is the token as it is handed over, one line.
+// Text returns the token with its secret, as one line to give to the joining node.
 func (t Token) Text() string {
 	b := []byte{tokenVersion}
 	b = append(b, t.Secret[:]...)
@@ -70,16 +71,16 @@ func (t Token) Text() string {
 		b = append(b, a...)
 	}
 	b = binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b))
-	return tokenMark + base64.RawURLEncoding.EncodeToString(b)
+	return tokenPrefix + base64.RawURLEncoding.EncodeToString(b)
 }
 
-// ParseToken reads a token's text. Errors wrap ErrToken and never repeat it.
+// ParseToken parses the output of Text. Errors wrap ErrToken, and never contain the text.
 func ParseToken(text string) (t Token, err error) {
 	text = strings.TrimSpace(text)
-	code, ok := strings.CutPrefix(text, tokenMark)
+	code, ok := strings.CutPrefix(text, tokenPrefix)
 	if !ok || len(text) > maxTokenText {
 		return t, fmt.Errorf("%w: want one line that begins with %s and has at most %d bytes",
-			ErrToken, tokenMark, maxTokenText)
+			ErrToken, tokenPrefix, maxTokenText)
 	}
 	b, err := base64.RawURLEncoding.DecodeString(code)
 	if err != nil || len(b) < 1+4 {

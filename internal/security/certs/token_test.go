@@ -22,16 +22,16 @@ func TestToken(t *testing.T) {
 		t.Error("two tokens are the same")
 	}
 	shown, _ := json.Marshal(tok)
-	secret := text[len(tokenMark)+2 : len(tokenMark)+20]
+	secret := text[len(tokenPrefix)+2 : len(tokenPrefix)+20]
 	for _, s := range []string{fmt.Sprint(tok), fmt.Sprintf("%v %+v %#v %s", tok, tok, tok, tok), string(shown)} {
 		if strings.Contains(s, secret) || strings.Contains(s, fmt.Sprint(tok.Secret[0], tok.Secret[1])) {
 			t.Errorf("the secret is shown: %s", s)
 		}
 	}
-	for i := len(tokenMark); i < len(text); i++ {
+	for i := len(tokenPrefix); i < len(text); i++ {
 		flipped := text[:i] + string(text[i]^1) + text[i+1:]
 		if got, err := ParseToken(flipped); err == nil && got.Text() != text {
-			t.Fatalf("byte %d changed is taken: %v", i, got.Addresses)
+			t.Fatalf("byte %d changed is accepted: %v", i, got.Addresses)
 		}
 		if _, err := ParseToken(text[:i]); !errors.Is(err, ErrToken) || strings.Contains(err.Error(), secret) {
 			t.Fatalf("%d bytes of it: %v", i, err)
@@ -41,7 +41,7 @@ func TestToken(t *testing.T) {
 
 func FuzzToken(f *testing.F) {
 	f.Add(NewToken([32]byte{}, []string{"127.0.0.1:7000"}).Text())
-	f.Add(tokenMark)
+	f.Add(tokenPrefix)
 	f.Fuzz(func(t *testing.T, text string) {
 		tok, err := ParseToken(text)
 		if err != nil {

@@ -1,5 +1,5 @@
-// Package certstest makes certificate authorities and certificates for tests, in files.
-// Nothing else may use it: keys lie about unprotected.
+// Package certstest writes CAs and certificates to files for tests. It must not be used elsewhere, because it
+// does not protect the keys.
 package certstest
 
 import (
@@ -19,9 +19,9 @@ import (
 	"time"
 )
 
-// Authority signs certificates.
+// CA signs certificates.
 type Authority struct {
-	// File is the authority's own certificate.
+	// File is the path of the CA's own certificate.
 	File string
 
 	t    testing.TB
@@ -30,7 +30,7 @@ type Authority struct {
 	key  *ecdsa.PrivateKey
 }
 
-// New makes an authority, whose files go with the test.
+// New creates a CA whose files are removed when the test ends.
 func New(t testing.TB) *Authority {
 	t.Helper()
 	a := &Authority{t: t, dir: t.TempDir(), key: newKey(t)}
@@ -50,9 +50,8 @@ func New(t testing.TB) *Authority {
 	return a
 }
 
-// Issue writes a certificate for names: IP addresses, e-mail addresses, URIs, and what
-// is none of these is a DNS name. It serves at both ends. The same file name is
-// overwritten.
+// Issue writes a certificate and its key, for both server and client authentication. Each name is an IP
+// address, a URI, an e-mail address, or otherwise a DNS name. Earlier files with the same name are overwritten.
 func (a *Authority) Issue(file string, names ...string) (cert, key string) {
 	a.t.Helper()
 	k := newKey(a.t)
@@ -86,7 +85,8 @@ func (a *Authority) Issue(file string, names ...string) (cert, key string) {
 	return cert, key
 }
 
-// Sign writes the certificate that a request (PEM, PKCS #10) asks for, with its URI names, for both ends or for these.
+// Sign writes a certificate for the signing request (PEM, PKCS #10) in the file request, with its URI names.
+// The default usages are server and client authentication.
 func (a *Authority) Sign(file, request string, usages ...x509.ExtKeyUsage) (cert string) {
 	a.t.Helper()
 	text, err := os.ReadFile(request)

@@ -17,22 +17,22 @@ import (
 )
 
 const (
-	// authorityLife is how long a cluster's own authority is valid, nodeLife a node's certificate, which the node renews by
-	// itself at half of that.
-	authorityLife = 30 * 365 * 24 * time.Hour
-	nodeLife      = 365 * 24 * time.Hour
-	// skew is by how much a certificate is valid before it was made: the clocks of other nodes may be behind.
+	// caValidity is how long a cluster's built-in CA is valid, and nodeValidity how long a node's certificate
+	// is. A node renews its certificate after half of that time.
+	caValidity   = 30 * 365 * 24 * time.Hour
+	nodeValidity = 365 * 24 * time.Hour
+	// skew is how far a certificate is backdated, because other nodes' clocks may be slow.
 	skew = 24 * time.Hour
 )
 
-// Authority signs the certificates of a cluster's nodes. Every member has its key, so that each can
-// admit others. It is safe for concurrent use.
+// CA is a cluster's built-in certificate authority, which signs the certificates of its nodes. Every member has
+// its key, so that any of them can admit a new node. It is safe for concurrent use.
 type Authority struct {
 	cert *x509.Certificate
 	key  *ecdsa.PrivateKey
 }
 
-// NewAuthority makes the authority of a new cluster.
+// NewCA creates the CA of a new cluster.
 func NewAuthority(cluster [16]byte, now time.Time) (*Authority, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -40,26 +40,26 @@ func NewAuthority(cluster [16]byte, now time.Time) (*Authority, error) {
 	}
 	cert := &x509.Certificate{
 		SerialNumber: serial(), Subject: pkix.Name{CommonName: "OncemQ cluster " + hex.EncodeToString(cluster[:])},
-		NotBefore: now.Add(-skew), NotAfter: now.Add(authorityLife),
+		NotBefore: now.Add(-skew), NotAfter: now.Add(caValidity),
 		IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign,
 	}
 	der, err := x509.CreateCertificate(rand.Reader, cert, cert, &key.PublicKey, key)
 	if err != nil {
 		return nil, err
 	}
-	return parseAuthority(der, key)
+	return parseCA(der, key)
 }
 
-// ParseAuthority reads an authority: its certificate (DER) and its key (PKCS #8). Errors wrap ErrFiles.
+// ParseCA parses a CA's certificate (DER) and key (PKCS #8). Errors wrap ErrFiles.
 func ParseAuthority(cert, key []byte) (*Authority, error) {
 	k, err := parseKey(key)
 	if err != nil {
 		return nil, err
 	}
-	return parseAuthority(cert, k)
+	return parseCA(cert, k)
 }
 
-func parseAuthority(der []byte, key *ecdsa.PrivateKey) (*Authority, error) {
+func parseCA(der []byte, key *ecdsa.PrivateKey) (*Authority, error) {
 	cert, err := x509.ParseCertificate(der)
 	if err != nil {
 		return nil, fmt.Errorf("%w: the CA certificate: %w", ErrFiles, err)
@@ -70,7 +70,7 @@ func parseAuthority(der []byte, key *ecdsa.PrivateKey) (*Authority, error) {
 	return &Authority{cert, key}, nil
 }
 
-// parseKey reads a key in PKCS #8; only ECDSA keys are made here.
+// parseKey parses a key in PKCS #8. It accepts only ECDSA keys, the only kind that this package generates.
 func parseKey(der []byte) (*ecdsa.PrivateKey, error) {
 	k, err := x509.ParsePKCS8PrivateKey(der)
 	if err != nil {
@@ -83,40 +83,42 @@ func parseKey(der []byte) (*ecdsa.PrivateKey, error) {
 	return key, nil
 }
 
-// Certificate and Key are the authority's own, DER and PKCS #8.
+// Certificate returns the CA's certificate in DER.
 func (a *Authority) Certificate() []byte { return a.cert.Raw }
 
-// Key see Certificate. It is a secret.
+// Key returns the CA's secret key in PKCS #8.
 func (a *Authority) Key() []byte { return marshalKey(a.key) }
 
-// marshalKey is a key in PKCS #8.
+// marshalKey encodes a key in PKCS #8.
 func marshalKey(key *ecdsa.PrivateKey) []byte {
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
-		panic(err) // not for an ECDSA key of a known curve
+		panic(err) // cannot happen for an ECDSA key on a known curve
 	}
 	return der
 }
 
-// Sign makes a node's certificate (DER) for its public key: it serves at both ends of connections between nodes.
+// Sign issues a node's certificate (DER) for the given public key. It is valid for both server and client
+// authentication.
 func (a *Authority) Sign(public crypto.PublicKey, id Identity, now time.Time) ([]byte, error) {
 	if k, ok := public.(*ecdsa.PublicKey); !ok || k.Curve != elliptic.P256() {
 		return nil, fmt.Errorf("%w: a node's key has to be ECDSA P-256", ErrFiles)
 	}
 	cert := &x509.Certificate{
 		SerialNumber: serial(), Subject: pkix.Name{CommonName: fmt.Sprintf("OncemQ node %d", id.Node)},
-		NotBefore: now.Add(-skew), NotAfter: now.Add(nodeLife), URIs: []*url.URL{id.uri()}, KeyUsage: x509.KeyUsageDigitalSignature,
+		NotBefore: now.Add(-skew), NotAfter: now.Add(nodeValidity), URIs: []*url.URL{id.uri()},
+		KeyUsage:              x509.KeyUsageDigitalSignature,
 		BasicConstraintsValid: true,
 		ExtKeyUsage:           []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}
 	return x509.CreateCertificate(rand.Reader, cert, a.cert, public, a.key)
 }
 
-// Fingerprint is SHA-256 of a certificate (DER).
+// Fingerprint returns the SHA-256 of a certificate in DER.
 func Fingerprint(der []byte) [32]byte { return sha256.Sum256(der) }
 
-// KeyFingerprint is SHA-256 of the public key that the other side of a connection has proved to have
-// (SubjectPublicKeyInfo, DER); zeros where it showed no certificate.
+// KeyFingerprint returns the SHA-256 of the public key (SubjectPublicKeyInfo in DER) that the peer of a
+// connection has proved to own. It returns zeros if the peer sent no certificate.
 func KeyFingerprint(st tls.ConnectionState) (sum [32]byte) {
 	if len(st.PeerCertificates) == 0 {
 		return sum
@@ -124,16 +126,16 @@ func KeyFingerprint(st tls.ConnectionState) (sum [32]byte) {
 	return sha256.Sum256(st.PeerCertificates[0].RawSubjectPublicKeyInfo)
 }
 
-// PublicFingerprint is KeyFingerprint of who has that key.
+// PublicFingerprint returns the KeyFingerprint of a peer with the given key.
 func PublicFingerprint(key *ecdsa.PublicKey) [32]byte {
 	der, err := x509.MarshalPKIXPublicKey(key)
 	if err != nil {
-		panic(err) // not for a key of a known curve
+		panic(err) // cannot happen for a key on a known curve
 	}
 	return sha256.Sum256(der)
 }
 
-// selfSigned is a certificate that proves nothing but the possession of a key.
+// selfSigned returns a certificate that only proves possession of key.
 func selfSigned(key *ecdsa.PrivateKey, now time.Time) (tls.Certificate, error) {
 	cert := &x509.Certificate{
 		SerialNumber: serial(), Subject: pkix.Name{CommonName: "OncemQ node that joins"}, NotBefore: now.Add(-skew), NotAfter: now.Add(skew),
@@ -143,7 +145,7 @@ func selfSigned(key *ecdsa.PrivateKey, now time.Time) (tls.Certificate, error) {
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, err
 }
 
-// serial draws a certificate's number.
+// serial returns a random serial number.
 func serial() *big.Int {
 	var b [16]byte
 	_, _ = rand.Read(b[:]) // never fails

@@ -18,18 +18,19 @@ import (
 	"github.com/oncemq/oncemq/internal/input"
 )
 
-// Authorities are certificates of authorities that a cluster's operator has: they sign the nodes' certificates, and no node has
-// their key.
+// ExternalCAs holds the certificates of an operator's own CAs. They sign the nodes' certificates, and no node
+// has their keys.
 type Authorities struct {
-	text  []byte // PEM, the certificates alone
+	text  []byte // only the certificates, in PEM
 	certs []*x509.Certificate
 }
 
-// ReadAuthorities reads a PEM file of authorities, each of which must be one and valid at now. Errors wrap ErrFiles.
+// ReadExternalCAs reads a PEM file of certificates, each of which must be a CA that is valid at now. Errors
+// wrap ErrFiles.
 func ReadAuthorities(file string, now time.Time) (*Authorities, error) {
 	text, err := input.ReadPEM(file)
 	if err != nil {
-		return nil, fmt.Errorf("%w: authorities: %w", ErrFiles, err)
+		return nil, fmt.Errorf("%w: CA file: %w", ErrFiles, err)
 	}
 	a := &Authorities{}
 	for _, der := range certificates(text) {
@@ -53,10 +54,10 @@ func ReadAuthorities(file string, now time.Time) (*Authorities, error) {
 	return a, nil
 }
 
-// Fingerprint is the first one's.
+// Fingerprint returns the fingerprint of the first CA.
 func (a *Authorities) Fingerprint() [32]byte { return Fingerprint(a.certs[0].Raw) }
 
-// Has says whether the one of that fingerprint is among them.
+// Has reports whether one of the CAs has the given fingerprint.
 func (a *Authorities) Has(fingerprint [32]byte) bool {
 	for _, c := range a.certs {
 		if Fingerprint(c.Raw) == fingerprint {
@@ -66,9 +67,9 @@ func (a *Authorities) Has(fingerprint [32]byte) bool {
 	return false
 }
 
-// FoundOwn is Found for a cluster without an authority of its own: a key and a request for a certificate (node.csr), and the
-// authorities that are trusted, last. What an attempt with an authority of the cluster's own has left goes. Errors wrap ErrFiles or
-// are of the disk.
+// BootstrapExternal is like Bootstrap, for a cluster with external CAs. It removes the files of an earlier
+// attempt with a built-in CA. It then writes a key, a signing request (node.csr) and, last, the trusted CAs.
+// Errors wrap ErrFiles or come from the disk.
 func (d Directory) FoundOwn(a *Authorities, id Identity) error {
 	for _, name := range []string{caCertName, caKeyName, nodeCertName} {
 		if err := os.Remove(d.path(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -84,17 +85,19 @@ func (d Directory) FoundOwn(a *Authorities, id Identity) error {
 // Trust replaces ca.crt.
 func (d Directory) Trust(a *Authorities) error { return WriteFile(d.path(caCertName), a.text) }
 
-// RequestPath is where Request writes to.
+// RequestPath returns the path of the file that Request writes.
 func (d Directory) RequestPath() string { return d.path(nodeRequestName) }
 
-// Request writes node.csr, a request (PKCS #10) for a certificate for this node's key, drawn where there is none, with the node's name and for
-// both ends of connections between nodes. The file is nothing that a node needs, and no secret.
+// Request writes node.csr, a signing request (PKCS #10) with the node's identity, for server and client
+// authentication. It generates the node's key if there is none. The file is not secret, and the node itself
+// does not need it.
 func (d Directory) Request(id Identity) error {
 	key, err := d.Key()
 	if err != nil {
 		return err
 	}
-	usages, err := asn1.Marshal([]asn1.ObjectIdentifier{{1, 3, 6, 1, 5, 5, 7, 3, 1}, {1, 3, 6, 1, 5, 5, 7, 3, 2}}) // server, client
+	// server, client
+	usages, err := asn1.Marshal([]asn1.ObjectIdentifier{{1, 3, 6, 1, 5, 5, 7, 3, 1}, {1, 3, 6, 1, 5, 5, 7, 3, 2}})
 	if err != nil {
 		return err
 	}
@@ -108,9 +111,12 @@ func (d Directory) Request(id Identity) error {
 	return d.write(nodeRequestName, "CERTIFICATE REQUEST", der)
 }
 
-// Certify checks a certificate that others have signed, a PEM file with its chain, and puts it in: it is of the node id, for the key in the
-// file key (empty: for the node's own), for both ends of a connection, and signed by an authority that this directory trusts. It
-// says when the certificate ends. Errors wrap ErrFiles, and ErrIdentity where it is of another node; nothing was changed then.
+// Certify validates and installs a certificate from an external CA, and returns its expiry time. cert is a PEM
+// file with the chain, and key is the file of its key, or empty for the node's existing key. The certificate
+// must be for id, allow server and client authentication, and be signed by a CA that the directory trusts.
+//
+// If it is not, nothing changes. The error wraps ErrFiles, and also ErrIdentity if the certificate is for
+// another node.
 func (d Directory) Certify(cert, key string, id Identity) (expires time.Time, err error) {
 	from := key
 	if key == "" {
@@ -124,7 +130,7 @@ func (d Directory) Certify(cert, key string, id Identity) (expires time.Time, er
 	if err != nil {
 		return time.Time{}, err
 	}
-	if _, err := own(&pair, cert, roots, id); err != nil {
+	if _, err := verifyOwn(&pair, cert, roots, id); err != nil {
 		return time.Time{}, err
 	}
 	if key != "" {
@@ -145,9 +151,10 @@ func (d Directory) Certify(cert, key string, id Identity) (expires time.Time, er
 	return expiry(&pair), WriteFile(d.path(nodeCertName), chain.Bytes())
 }
 
-// own checks what a node shows, from that file, against the authorities it trusts, for both ends of a connection: it gives the one
-// that signed it. Errors wrap ErrFiles, and ErrIdentity where it isn't of id.
-func own(pair *tls.Certificate, file string, roots *x509.CertPool, id Identity) (*x509.Certificate, error) {
+// verifyOwn checks this node's own certificate against the trusted CAs, for both server and client
+// authentication, and returns the root CA. file is used only in errors. They wrap ErrFiles, and also
+// ErrIdentity if the certificate is not for id.
+func verifyOwn(pair *tls.Certificate, file string, roots *x509.CertPool, id Identity) (*x509.Certificate, error) {
 	var chain []*x509.Certificate
 	for _, der := range pair.Certificate {
 		c, err := x509.ParseCertificate(der)

@@ -14,8 +14,8 @@ import (
 	"github.com/oncemq/oncemq/internal/security/certs/certstest"
 )
 
-// ownFounded is the directory of node 1 whose certificates an authority of the operator's signs.
-func ownFounded(t *testing.T, ca *certstest.Authority) Directory {
+// bootstrappedExternal returns the directory of node 1 in a cluster with an external CA.
+func bootstrappedExternal(t *testing.T, ca *certstest.Authority) Directory {
 	t.Helper()
 	d := Directory(filepath.Join(t.TempDir(), "pki"))
 	a, err := ReadAuthorities(ca.File, time.Now())
@@ -28,11 +28,11 @@ func ownFounded(t *testing.T, ca *certstest.Authority) Directory {
 	return d
 }
 
-// TestOwnAuthority: the request of each node, signed, makes nodes that know each other; none of them can sign.
+// Nodes whose requests an external CA has signed authenticate each other, and none of them can sign.
 func TestOwnAuthority(t *testing.T) {
 	ca := certstest.New(t)
 	one, two := Identity{testCluster, 1}, Identity{testCluster, 2}
-	d1 := ownFounded(t, ca)
+	d1 := bootstrappedExternal(t, ca)
 	d2 := Directory(filepath.Join(t.TempDir(), "pki"))
 	a, err := ReadAuthorities(ca.File, time.Now())
 	if err != nil {
@@ -69,9 +69,9 @@ func TestOwnAuthority(t *testing.T) {
 		}
 	}
 	if Fingerprint(p1.Authority()) != a.Fingerprint() || !a.Has(a.Fingerprint()) || a.Has([32]byte{1}) {
-		t.Error("a token would name another authority")
+		t.Error("a token would name another CA")
 	}
-	// Another certificate for another key, in one step.
+	// Replace the certificate and the key in one step.
 	cert, key := ca.Issue("other", one.String())
 	if _, err := d1.Certify(cert, key, one); err != nil {
 		t.Fatal(err)
@@ -79,11 +79,11 @@ func TestOwnAuthority(t *testing.T) {
 	peersOf(t, d1, one)
 }
 
-// TestCertifyRefuses whatever the other nodes would refuse, and changes nothing then.
+// Certify refuses any certificate that the other nodes would refuse, and then changes nothing.
 func TestCertifyRefuses(t *testing.T) {
 	ca := certstest.New(t)
 	one := Identity{testCluster, 1}
-	d := ownFounded(t, ca)
+	d := bootstrappedExternal(t, ca)
 	first := ca.Sign("first", d.RequestPath())
 	if _, err := d.Certify(first, "", one); err != nil {
 		t.Fatal(err)
@@ -97,10 +97,10 @@ func TestCertifyRefuses(t *testing.T) {
 	elseCert, elseKey := ca.Issue("else", Identity{[16]byte{9}, 1}.String())
 	namelessCert, namelessKey := ca.Issue("nameless", "localhost")
 	for name, c := range map[string]struct {
-		cert, key, says string
+		cert, key, text string
 		identity        bool
 	}{
-		"another authority":  {strangeCert, strangeKey, "must be signed by a CA in ca.crt", false},
+		"another CA":         {strangeCert, strangeKey, "must be signed by a CA in ca.crt", false},
 		"another node":       {otherCert, otherKey, "/2, but this is " + one.String(), true},
 		"another cluster":    {elseCert, elseKey, "this is " + one.String(), true},
 		"no name":            {namelessCert, namelessKey, "has 0 names", true},
@@ -111,7 +111,7 @@ func TestCertifyRefuses(t *testing.T) {
 		"a key that is none": {first, first, first, false},
 	} {
 		_, err := d.Certify(c.cert, c.key, one)
-		if !errors.Is(err, ErrFiles) || errors.Is(err, ErrIdentity) != c.identity || !strings.Contains(err.Error(), c.says) {
+		if !errors.Is(err, ErrFiles) || errors.Is(err, ErrIdentity) != c.identity || !strings.Contains(err.Error(), c.text) {
 			t.Errorf("%s: %v", name, err)
 		}
 		if after, err := os.ReadFile(d.path(nodeCertName)); err != nil || string(after) != string(before) {
@@ -121,8 +121,8 @@ func TestCertifyRefuses(t *testing.T) {
 	}
 }
 
-// TestReadAuthorities: a file without authorities is refused with what is wrong, several are taken, and keys among them are left out.
-func TestReadAuthorities(t *testing.T) {
+// ReadExternalCAs accepts several CAs and leaves out keys. It explains what is wrong with any other file.
+func TestExternalCAFilesAreValidated(t *testing.T) {
 	ca, other := certstest.New(t), certstest.New(t)
 	leaf, key := ca.Issue("leaf", "localhost")
 	read := func(files ...string) (*Authorities, error) {
@@ -145,7 +145,7 @@ func TestReadAuthorities(t *testing.T) {
 		t.Errorf("%+v, %v", a, err)
 	}
 	if _, err := read(leaf); !errors.Is(err, ErrFiles) || !strings.Contains(err.Error(), "isn't a CA certificate") {
-		t.Errorf("no authority: %v", err)
+		t.Errorf("not a CA: %v", err)
 	}
 	if _, err := read(key); !errors.Is(err, ErrFiles) || !strings.Contains(err.Error(), "no certificate") {
 		t.Errorf("nothing: %v", err)
@@ -159,10 +159,10 @@ func TestReadAuthorities(t *testing.T) {
 	}
 }
 
-// TestFoundOwnAgain: what an attempt with an authority of the cluster's own has left goes, its key above all.
-func TestFoundOwnAgain(t *testing.T) {
+// BootstrapExternal removes the files of an earlier attempt with a built-in CA, above all its key.
+func TestBootstrapExternalRemovesTheBuiltInCA(t *testing.T) {
 	ca := certstest.New(t)
-	d := founded(t, testCluster)
+	d := bootstrapped(t, testCluster)
 	a, err := ReadAuthorities(ca.File, time.Now())
 	if err == nil {
 		err = d.FoundOwn(a, Identity{testCluster, 1})
