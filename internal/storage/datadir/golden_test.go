@@ -50,7 +50,7 @@ const (
 )
 
 // FuzzIdentityAndVoters decodes arbitrary bytes as an identity file and as a list of voters.
-func FuzzStamp(f *testing.F) {
+func FuzzIdentityAndVoters(f *testing.F) {
 	f.Add(Stamp{Node: 1, History: 2, HasLog: true}.encode(5))
 	f.Add(encodeVoters([]uint64{1, 2, 3}))
 	f.Fuzz(func(t *testing.T, b []byte) {

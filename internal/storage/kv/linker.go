@@ -42,7 +42,7 @@ const defaultMinBulkBytes = 256
 // directory as a value file. State.mu guards it.
 type linker struct {
 	values *valueFiles
-	log    Log // nil: every value is stored in Pebble
+	log    Log // if nil, every value is stored in Pebble
 	layout Layout
 	random func() uint64
 
