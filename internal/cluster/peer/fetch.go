@@ -9,6 +9,8 @@ import (
 	"io"
 	"net"
 	"time"
+
+	"github.com/oncemq/oncemq/internal/varint"
 )
 
 // On a fetch connection the data flows towards the node that dialled. That node requests the files of a
@@ -49,11 +51,10 @@ func (r *fetchRequest) appendTo(dst []byte) []byte {
 }
 
 func decodeFetchRequest(body []byte) (r fetchRequest, err error) {
-	d := decoder{buf: body}
-	d.fixed(r.checkpoint[:])
-	r.file, r.offset = d.uint(), d.uint()
-	d.bad = d.bad || len(d.buf) > 0 || r.offset > 1<<62
-	return r, d.err("request")
+	d := varint.NewReader(body, ErrFrame)
+	d.Fill(r.checkpoint[:])
+	r.file, r.offset = d.Uint(), d.UintUpTo(1<<62)
+	return r, d.End()
 }
 
 // FetchConn is a connection for fetching files from a peer. It is not safe for concurrent use.

@@ -7,6 +7,8 @@ import (
 	"hash/crc32"
 	"io"
 	"slices"
+
+	"github.com/oncemq/oncemq/internal/varint"
 )
 
 // The kinds of frames. These values are on the wire, so never renumber them.
@@ -98,9 +100,9 @@ func appendRecords(dst []byte, r Records) []byte {
 
 // decodeRecords decodes a records frame. Data aliases body.
 func decodeRecords(body []byte) (Records, error) {
-	d := decoder{buf: body}
-	r := Records{Term: d.uint(), Stream: d.uint(), Data: d.buf}
-	return r, d.err("records")
+	d := varint.NewReader(body, ErrFrame)
+	r := Records{Term: d.Uint(), Stream: d.Uint(), Data: d.Rest()}
+	return r, d.Err()
 }
 
 func appendNote(dst []byte, n Note) []byte {
@@ -113,60 +115,14 @@ func appendNote(dst []byte, n Note) []byte {
 }
 
 func decodeNote(body []byte) (Note, error) {
-	d := decoder{buf: body}
-	n := Note{Kind: NoteKind(d.byte()), Node: d.uint(), Index: d.uint(), Number: d.uint(), Clock: d.int()}
-	d.fixed(n.Nonce[:])
-	if n.Data = d.buf; len(n.Data) == 0 {
+	d := varint.NewReader(body, ErrFrame)
+	n := Note{Kind: NoteKind(d.Byte()), Node: d.Uint(), Index: d.Uint(), Number: d.Uint(), Clock: d.Int()}
+	d.Fill(n.Nonce[:])
+	if n.Data = d.Rest(); len(n.Data) == 0 {
 		n.Data = nil
 	}
 	if len(n.Data) > MaxNoteData || n.Kind == 0 || n.Kind >= noteEnd {
-		d.bad = true
+		d.Failf("a note of kind %d with %d bytes of data", n.Kind, len(n.Data))
 	}
-	return n, d.err("note")
-}
-
-// decoder reads the fields of a body; the first fault sticks.
-type decoder struct {
-	buf []byte
-	bad bool
-}
-
-func (d *decoder) err(what string) error {
-	if d.bad {
-		return fmt.Errorf("%w: %s", ErrFrame, what)
-	}
-	return nil
-}
-
-func (d *decoder) take(n int) []byte {
-	if d.bad || n > len(d.buf) {
-		d.bad, d.buf = true, nil
-		return nil
-	}
-	b := d.buf[:n]
-	d.buf = d.buf[n:]
-	return b
-}
-
-func (d *decoder) byte() byte {
-	if b := d.take(1); b != nil {
-		return b[0]
-	}
-	return 0
-}
-
-func (d *decoder) fixed(dst []byte) { copy(dst, d.take(len(dst))) }
-
-func (d *decoder) uint() uint64 {
-	v, n := binary.Uvarint(d.buf)
-	d.take(max(n, 0))
-	d.bad = d.bad || n <= 0
-	return v
-}
-
-func (d *decoder) int() int64 {
-	v, n := binary.Varint(d.buf)
-	d.take(max(n, 0))
-	d.bad = d.bad || n <= 0
-	return v
+	return n, d.Err()
 }

@@ -8,6 +8,8 @@ import (
 	"net"
 	"slices"
 	"time"
+
+	"github.com/oncemq/oncemq/internal/varint"
 )
 
 // purpose is the reason for which a connection was dialled.
@@ -53,34 +55,25 @@ func (h *hello) appendTo(dst []byte) []byte {
 
 // decodeHello decodes a hello or a welcome. If it is of another version, only the version is decoded.
 func decodeHello(body []byte) (h hello, err error) {
-	d := decoder{buf: body}
-	if string(d.take(len(helloMagic))) != helloMagic {
+	d := varint.NewReader(body, ErrFrame)
+	if string(d.Take(len(helloMagic))) != helloMagic {
 		return h, fmt.Errorf("%w: not an OncemQ node", ErrFrame)
 	}
-	h.version = d.uint()
-	if d.bad || h.version != Version {
-		return h, d.err("hello")
+	h.version = d.Uint()
+	if d.Err() != nil || h.version != Version {
+		return h, d.Err()
 	}
-	h.purpose = purpose(d.byte())
-	h.to = d.uint()
-	d.fixed(h.identity.Cluster[:])
-	h.identity.History = uint16(d.uint())
-	h.identity.Node = d.uint()
-	d.fixed(h.identity.Birth[:])
-	n := d.uint()
-	if n > uint64(len(d.buf)) {
-		d.bad = true
-		n = 0
+	h.purpose = purpose(d.Byte())
+	h.to = d.Uint()
+	d.Fill(h.identity.Cluster[:])
+	h.identity.History = uint16(d.Uint())
+	h.identity.Node = d.Uint()
+	d.Fill(h.identity.Birth[:])
+	for range d.Count(1) {
+		h.identity.Voters = append(h.identity.Voters, d.Uint())
 	}
-	for range n {
-		h.identity.Voters = append(h.identity.Voters, d.uint())
-	}
-	if n = d.uint(); n > maxAddress {
-		d.bad = true
-	}
-	h.address = string(d.take(int(min(n, maxAddress))))
-	d.bad = d.bad || len(d.buf) != 0
-	return h, d.err("hello")
+	h.address = string(d.Take(int(d.UintUpTo(maxAddress))))
+	return h, d.End()
 }
 
 // errNotBootstrapped means that one side has not bootstrapped the cluster yet. It is temporary, and is not

@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/oncemq/oncemq/internal/cluster/peer"
 	"github.com/oncemq/oncemq/internal/cluster/snapshot"
 	"github.com/oncemq/oncemq/internal/storage/repair"
 	"github.com/oncemq/oncemq/internal/storage/wal"
+	"github.com/oncemq/oncemq/internal/varint"
 )
 
 // Helper answers the queries of recovering nodes. A healthy replica implements it, and so does a [Recoverer].
@@ -23,12 +25,12 @@ type Helper interface {
 
 // Answer decodes a query from the recovering node from, lets h answer it, and returns the encoded answer.
 func Answer(h Helper, from uint64, request []byte) ([]byte, error) {
-	q := queryReader{b: request}
-	switch kind := q.byte(); kind {
+	q := varint.NewReader(request, peer.ErrFrame)
+	switch kind := q.Byte(); kind {
 	case queryConfirm:
 		var query ConfirmQuery
-		q.fixed(query.requestID[:])
-		if err := q.err("question"); err != nil {
+		q.Fill(query.requestID[:])
+		if err := q.End(); err != nil {
 			return nil, err
 		}
 		c, err := h.Confirm(from, query.requestID)
@@ -37,15 +39,15 @@ func Answer(h Helper, from uint64, request []byte) ([]byte, error) {
 		}
 		return c.appendTo(nil), nil
 	case queryCheckpoint:
-		least := q.uint()
-		if err := q.err("question"); err != nil {
+		least := q.Uint()
+		if err := q.End(); err != nil {
 			return nil, err
 		}
 		a := h.Checkpoint(least)
 		return a.appendTo(nil), nil
 	case queryRange:
-		s := wal.StretchQuery{Lowest: q.uint(), Last: q.uint(), Anchor: q.uint()}
-		if err := q.err("question"); err != nil {
+		s := wal.StretchQuery{Lowest: q.Uint(), Last: q.Uint(), Anchor: q.Uint()}
+		if err := q.End(); err != nil {
 			return nil, err
 		}
 		return answerRange(h, s)

@@ -7,6 +7,7 @@ import (
 	"github.com/oncemq/oncemq/internal/cluster/peer"
 	"github.com/oncemq/oncemq/internal/cluster/snapshot"
 	"github.com/oncemq/oncemq/internal/storage/wal"
+	"github.com/oncemq/oncemq/internal/varint"
 )
 
 // The kinds of queries that a recovering node sends. docs/format/peer.md describes their bytes.
@@ -60,20 +61,22 @@ func (c *Confirmation) appendTo(dst []byte) []byte {
 }
 
 func decodeConfirmation(b []byte) (c Confirmation, err error) {
-	r := queryReader{b: b}
-	switch kind := r.byte(); kind {
+	r := varint.NewReader(b, peer.ErrFrame)
+	switch kind := r.Byte(); kind {
 	case answerElsewhere:
-		c.Leader = r.uint()
+		c.Leader = r.Uint()
 	case answerLater:
 		c.Term = 1 // the term is not sent, and any non-zero value means "a leader"
 	case answerOffer:
-		r.fixed(c.Offer.ID[:])
-		c.Offer.Node, c.Offer.Index, c.Offer.Term, c.Term, c.Leader = r.uint(), r.uint(), r.uint(), r.uint(), r.uint()
-		r.bad = r.bad || c.Offer.Node == 0 || c.Offer.Index == 0 || c.Offer.Term == 0 || c.Leader == 0 || c.Term < c.Offer.Term
+		r.Fill(c.Offer.ID[:])
+		c.Offer.Node, c.Offer.Index, c.Offer.Term, c.Term, c.Leader = r.Uint(), r.Uint(), r.Uint(), r.Uint(), r.Uint()
+		if c.Offer.Node == 0 || c.Offer.Index == 0 || c.Offer.Term == 0 || c.Leader == 0 || c.Term < c.Offer.Term {
+			r.Failf("an invalid confirmation")
+		}
 	default:
-		r.bad = true
+		r.Failf("an answer of kind %d", kind)
 	}
-	return c, r.err("confirmation")
+	return c, r.End()
 }
 
 // appendCheckpointQuery encodes a query for a checkpoint whose index is at least least.
@@ -105,20 +108,22 @@ func (a *CheckpointAnswer) appendTo(dst []byte) []byte {
 }
 
 func decodeCheckpointAnswer(b []byte) (a CheckpointAnswer, err error) {
-	r := queryReader{b: b}
-	switch kind := r.byte(); kind {
+	r := varint.NewReader(b, peer.ErrFrame)
+	switch kind := r.Byte(); kind {
 	case answerElsewhere:
-		a.Has = r.uint()
+		a.Has = r.Uint()
 	case answerLater:
 		a.Later = true
 	case answerOffer:
-		r.fixed(a.Offer.ID[:])
-		a.Offer.Node, a.Offer.Index, a.Offer.Term = r.uint(), r.uint(), r.uint()
-		r.bad = r.bad || a.Offer.Node == 0 || a.Offer.Index == 0 || a.Offer.Term == 0
+		r.Fill(a.Offer.ID[:])
+		a.Offer.Node, a.Offer.Index, a.Offer.Term = r.Uint(), r.Uint(), r.Uint()
+		if a.Offer.Node == 0 || a.Offer.Index == 0 || a.Offer.Term == 0 {
+			r.Failf("an invalid offer of a checkpoint")
+		}
 	default:
-		r.bad = true
+		r.Failf("an answer of kind %d", kind)
 	}
-	return a, r.err("offer of a checkpoint")
+	return a, r.End()
 }
 
 // appendRangeQuery encodes a query for entries.
@@ -141,42 +146,4 @@ func decodeRangeAnswer(b []byte) (s wal.Stretch, ok bool, err error) {
 		return s, err == nil, err
 	}
 	return s, false, fmt.Errorf("%w: a malformed answer with entries", peer.ErrFrame)
-}
-
-// queryReader reads the fields of a question or an answer; the first fault sticks.
-type queryReader struct {
-	b   []byte
-	bad bool
-}
-
-func (r *queryReader) byte() byte {
-	var b [1]byte
-	r.fixed(b[:])
-	return b[0]
-}
-
-func (r *queryReader) fixed(into []byte) {
-	if r.bad || len(r.b) < len(into) {
-		r.bad = true
-		return
-	}
-	r.b = r.b[copy(into, r.b):]
-}
-
-func (r *queryReader) uint() uint64 {
-	v, n := binary.Uvarint(r.b)
-	if r.bad || n <= 0 {
-		r.bad = true
-		return 0
-	}
-	r.b = r.b[n:]
-	return v
-}
-
-// err is peer.ErrFrame where something was wrong, or is left over.
-func (r *queryReader) err(what string) error {
-	if r.bad || len(r.b) > 0 {
-		return fmt.Errorf("%w: a malformed %s", peer.ErrFrame, what)
-	}
-	return nil
 }
