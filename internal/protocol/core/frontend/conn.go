@@ -29,8 +29,10 @@ type conn struct {
 	sessions map[int64]*session
 	// runnable are sessions that got credit while a send waited. They continue outside the gateway's call.
 	runnable []*session
-	catalog  catalog
-	clientID string
+	// postponed are the consumers whose forced delivery may be waiting for credit.
+	postponed []*consumer
+	catalog   catalog
+	clientID  string
 
 	// consumers counts those of all sessions. backlog and assembling count their bytes of waiting packets and of
 	// incomplete large messages.
@@ -159,7 +161,8 @@ func (c *conn) Tick(now time.Time, paused bool) time.Time {
 		return time.Time{}
 	}
 	if paused || c.backlog > maxBacklog {
-		// The client's pings are not being read, so it needs other signs of life.
+		// The client's pings are not being read, so they get no echo. Ping it, or it would take the node for
+		// dead.
 		if c.heard = now; now.Sub(c.pinged) >= pollTime && len(c.out) == 0 {
 			c.pinged = now
 			c.ping()
@@ -171,10 +174,11 @@ func (c *conn) Tick(now time.Time, paused bool) time.Time {
 	}
 	c.announce(false)
 	c.run()
+	c.reviewPostponed()
 	if c.backlog > 0 {
 		for _, channel := range slices.Sorted(maps.Keys(c.sessions)) {
 			if s := c.sessions[channel]; s != nil {
-				s.sender.checkPatience(now)
+				s.sender.checkTimeout(now)
 			}
 		}
 	}

@@ -188,6 +188,28 @@ func TestBrowserWorksInAStoppedSession(t *testing.T) {
 	}
 }
 
+// The request can overtake the credit for the last message. A marker at once would end a browser too early.
+func TestForcedDeliveryWaitsBrieflyForOwedCredit(t *testing.T) {
+	for _, browse := range []bool{false, true} {
+		r := startRig(t)
+		r.fill("q", "1", "2", "3")
+		s := r.session(core.Newest, autoAck)
+		r.ok(s.consume("q", 1, browse))
+		owed := &core.ConsumerCredit{Consumer: s.consumer, Credits: int32(r.expect(s, "1")[0].size)}
+		if err := force(s, 0); !errors.Is(err, gatewaytest.ErrNoAnswer) {
+			t.Fatalf("before the credit: got %v, want no answer", err)
+		}
+		r.ok(s.tell(owed))
+		r.expect(s, "2")
+		s.post(&core.ForceDelivery{Consumer: s.consumer, Sequence: 1})
+		r.expect(s)
+		r.Wait(creditWait + pollTime)
+		if r.expect(s); !slices.Equal(s.markers, []int64{0, 1}) {
+			t.Errorf("got the markers %v", s.markers)
+		}
+	}
+}
+
 func TestForcedDeliveryAlwaysGetsItsMarker(t *testing.T) {
 	r := newRig(t)
 	s := r.consumer(core.Newest, autoAck, "q")

@@ -1,7 +1,7 @@
 package frontend
 
 import (
-	"fmt"
+	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
@@ -40,6 +40,8 @@ type consumer struct {
 	delivered bool
 	// forced is the sequence number of the latest forced delivery. The client ignores the markers of earlier ones.
 	forced int64
+	// postponedAt is when a forced delivery began to wait for credit, or zero.
+	postponedAt time.Time
 
 	// unacked are the deliveries without an acknowledgement, by rising ID.
 	unacked []delivery
@@ -87,7 +89,7 @@ func (k *consumer) Ended(r *gateway.Refusal) {
 	case r.Condition == command.CondDetached:
 		s.c.fault(r.Description)
 	case !k.closed:
-		if k.forget(); k.gw.Draining() {
+		if k.forget(); k.awaitsMarker() {
 			k.Drained()
 		}
 		k.disconnect()
@@ -111,7 +113,7 @@ func (k *consumer) forget() {
 
 // close ends the consumer. Its acknowledgements that wait for a commit still count.
 func (k *consumer) close() {
-	if k.gw.Draining() {
+	if k.awaitsMarker() {
 		k.Drained()
 	}
 	mode := gateway.Leave
@@ -133,6 +135,7 @@ func (k *consumer) addCredit(credits int32) {
 		k.balance = min(k.balance+int64(credits), maxBalance)
 	}
 	k.gw.Flow(k.gw.Draining())
+	k.continueForced()
 }
 
 // Credit estimates how many deliveries the balance pays for. A browser works in a stopped session too.
@@ -182,18 +185,6 @@ func (k *consumer) Deliver(d *gateway.Delivery, stored []byte) (gateway.Transfer
 		k.unacked = append(k.unacked, delivery{c.lastID, d})
 	}
 	return written{}, nil
-}
-
-// Drained sends the marker that ends a forced delivery. Without it the client would wait for ever.
-func (k *consumer) Drained() {
-	k.s.writeMarker(k.id, k.from.Address(k.s.c.codec.Version), k.forced)
-}
-
-func (s *session) writeMarker(consumer int64, address string, sequence int64) {
-	if address == "" {
-		address = fmt.Sprint("consumer-", consumer)
-	}
-	s.c.write(s.channel, &core.Receive{Message: core.Marker(address, sequence), Consumer: consumer})
 }
 
 // The client settles with every acknowledgement, and deletes subscriptions by name, so these have nothing to do.

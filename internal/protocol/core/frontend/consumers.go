@@ -52,8 +52,7 @@ func (set *consumerSet) handle(packet core.Packet) bool {
 		}
 	case *core.ForceDelivery:
 		if k := set.byID[p.Consumer]; k != nil {
-			k.forced = p.Sequence
-			k.gw.Flow(true)
+			k.force(p.Sequence)
 		} else {
 			set.s.writeMarker(p.Consumer, "", p.Sequence)
 		}
