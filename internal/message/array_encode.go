@@ -2,8 +2,9 @@ package message
 
 import "encoding/binary"
 
-// appendArray writes an array with the narrowest constructor that all its items fit. Constructors without width are written
-// for null alone: they are legal for true, false, 0 and the empty list too, but not every peer reads those.
+// appendArray writes an array with the narrowest constructor that fits all its items. It uses a zero-width
+// constructor only for null. AMQP also allows one for true, false, 0 and the empty list, but not every peer can
+// read those in an array.
 func appendArray(dst []byte, a Array) []byte {
 	start := len(dst)
 	dst = openCompound(dst)
@@ -33,7 +34,7 @@ func appendSymbols(dst []byte, v []Symbol) []byte {
 	return closeCompound(dst, start, len(v), 0xe0, 0xf0)
 }
 
-// elementCode is the narrowest constructor for all items of a.
+// elementCode returns the narrowest constructor that fits all items of a.
 func elementCode(a Array) byte {
 	small := func(code byte, fits func(any) bool) byte {
 		for _, e := range a.Items {
@@ -69,7 +70,7 @@ func toLong(e any) int64 {
 	return e.(int64)
 }
 
-// appendElement writes one item behind the array's common constructor.
+// appendElement writes one item of an array whose shared constructor is code.
 func appendElement(dst []byte, code byte, e any) []byte {
 	switch code {
 	case 0x40:
@@ -103,7 +104,8 @@ func appendVariable[T string | Symbol | []byte](dst []byte, code byte, v T) []by
 	return append(dst, v...)
 }
 
-// appendCompoundElement writes a list, map or array behind its large constructor: size and count of 4 bytes each.
+// appendCompoundElement writes a list, map or array as an array item: without a constructor, and with a 4-byte
+// size and count.
 func appendCompoundElement(dst []byte, e any) []byte {
 	start := len(dst)
 	dst = append(dst, 0, 0, 0, 0, 0, 0, 0, 0)

@@ -2,7 +2,7 @@ package message
 
 import "bytes"
 
-// CloneMap is a copy of m that shares no byte slice with it.
+// CloneMap returns a copy of m that shares no byte slice with it.
 func CloneMap(m Map) Map {
 	if m == nil {
 		return nil
@@ -14,8 +14,8 @@ func CloneMap(m Map) Map {
 	return c
 }
 
-// CloneValue is a copy of v that shares no byte slice with it, for callers that keep a decoded value beyond its buffer.
-// A Composite, which no decoded value contains, is shared.
+// CloneValue returns a copy of v that shares no byte slice with it, so that a decoded value can outlive its
+// buffer. A Composite is not copied; decoded values never contain one.
 func CloneValue(v any) any {
 	switch x := v.(type) {
 	case []byte:

@@ -23,7 +23,7 @@ const unknownDescriptor = 1<<64 - 1
 // Descriptors maps symbolic descriptors to their numeric codes.
 type Descriptors map[string]uint64
 
-// sectionCodes has the descriptors of the sections. Read only.
+// sectionCodes maps the symbolic descriptors of the sections to their codes. It must not be modified.
 var sectionCodes = Descriptors{
 	"amqp:header:list":                SectionHeader,
 	"amqp:delivery-annotations:map":   SectionDeliveryAnnotations,

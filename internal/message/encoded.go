@@ -2,8 +2,9 @@ package message
 
 import "encoding/binary"
 
-// Encoded is one value in its encoding, with its constructor. It aliases the bytes that it was found in, and nil stands
-// for a missing value. The state's rules read messages through these methods, so their results must never change.
+// Encoded is one encoded value, including its constructor. It aliases the bytes that it was found in, and is
+// nil for a missing value. The replicated state reads messages through these methods, so their results must
+// never change.
 type Encoded []byte
 
 // IsNull reports whether v is the value null.

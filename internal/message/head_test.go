@@ -7,7 +7,7 @@ import (
 
 func section(code byte, value ...byte) []byte { return append([]byte{0, 0x53, code}, value...) }
 
-// A head goes up to the body, and what isn't a head's section in its place is the body's.
+// The head ends at the body. Anything that is not a head section in the right order belongs to the body.
 func TestSplitHead(t *testing.T) {
 	header := section(SectionHeader, 0xc0, 3, 1, 0x50, 7)
 	annotations := section(SectionMessageAnnotations, new(MapBuilder).Bytes()...)
@@ -48,7 +48,7 @@ func TestSplitHead(t *testing.T) {
 	}
 }
 
-// FuzzSplitHead: no bytes make it panic, and a head is never longer than its message.
+// FuzzSplitHead checks that no input causes a panic, and that a head is never longer than its message.
 func FuzzSplitHead(f *testing.F) {
 	f.Add(AppendData(AppendApplicationProperties(nil, Map{{"colour", "b"}}), []byte("x")))
 	f.Fuzz(func(t *testing.T, b []byte) {

@@ -1,8 +1,9 @@
 package message
 
-// Header is the part of a message that a broker writes anew (3.2.1). NewHeader gives one with the default priority.
+// Header is the header section (AMQP 1.0 3.2.1), which a broker rewrites for each delivery. Use NewHeader to
+// get the default priority.
 type Header struct {
-	// Durable asks for storage.
+	// Durable is set if the sender wants the message to survive a restart.
 	Durable bool
 	// Priority is 4 by default.
 	Priority uint8
@@ -10,16 +11,16 @@ type Header struct {
 	ExplicitDefault bool
 	// TTL is in milliseconds.
 	TTL Opt[uint32]
-	// FirstAcquirer says that nobody else can have had the message (contract C8).
+	// FirstAcquirer is set if the message cannot have been delivered to any other consumer (C8).
 	FirstAcquirer bool
 	// DeliveryCount is the number of failed attempts before this one.
 	DeliveryCount uint32
 }
 
-// DefaultPriority is the priority of a message that names none.
+// DefaultPriority is the priority of a message that specifies none.
 const DefaultPriority uint8 = 4
 
-// NewHeader is a Header with the defaults of the specification.
+// NewHeader returns a Header with the defaults of the specification.
 func NewHeader() Header { return Header{Priority: DefaultPriority} }
 
 // AppendHeader appends the header section.

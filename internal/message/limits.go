@@ -1,21 +1,22 @@
 package message
 
-// MaxDepth bounds the nesting of lists, maps, arrays and descriptors in everything that is decoded, skipped
-// or validated.
+// MaxDepth limits the nesting of lists, maps, arrays and descriptors in any value that is decoded, skipped or
+// validated.
 const MaxDepth = 32
 
-// The limits that stand for a zero field of Limits.
+// The defaults for the fields of Limits.
 const (
 	DefaultMaxElements = 1 << 17
 	DefaultMaxBytes    = 8 << 20
 )
 
-// Limits is the budget of one decode (one frame, one message, one value). A zero field stands for its default.
+// Limits is the budget for decoding one frame, message or value. A zero field selects its default.
 type Limits struct {
-	// MaxElements bounds the values in lists, maps and arrays, those without width included. Where nothing is built
-	// (ParseSections) only those without width count: the others are bounded by the bytes that they take.
+	// MaxElements limits the number of values in lists, maps and arrays. ParseSections and SkipValue build no
+	// values, so they count only zero-width array elements and the fields of the header and properties. The
+	// size of the input already limits all others.
 	MaxElements int
-	// MaxBytes bounds the memory, estimated, that the decoded values take beyond the bytes that they alias.
+	// MaxBytes limits the estimated memory of the decoded values, not counting input that they alias.
 	MaxBytes int
 }
 

@@ -3,14 +3,14 @@ package message
 // section reads the descriptor of one section, which must be code.
 func (r *Reader) section(code uint64) {
 	if r.byte() != 0x00 || r.descriptor(sectionCodes) != code {
-		r.Fail("another section than expected")
+		r.Fail("an unexpected section")
 	}
 }
 
 // Finish returns the first error. Bytes that have not been read are an error too.
 func (r *Reader) Finish() error {
 	if r.err == nil && r.off != r.end {
-		r.Fail("bytes behind a section")
+		r.Fail("trailing bytes after a section")
 	}
 	return r.Err()
 }
@@ -35,22 +35,25 @@ func decodeMapSection(section []byte, code uint64, lim Limits) (Map, error) {
 	return m, nil
 }
 
-// DecodeDeliveryAnnotations decodes that section; nil if it is empty. Binaries in it alias section.
+// DecodeDeliveryAnnotations decodes a delivery-annotations section, or returns nil if section is empty. Binary
+// values alias section.
 func DecodeDeliveryAnnotations(section []byte, lim Limits) (Map, error) {
 	return decodeMapSection(section, SectionDeliveryAnnotations, lim)
 }
 
-// DecodeMessageAnnotations decodes that section; nil if it is empty. Binaries in it alias section.
+// DecodeMessageAnnotations decodes a message-annotations section, or returns nil if section is empty. Binary
+// values alias section.
 func DecodeMessageAnnotations(section []byte, lim Limits) (Map, error) {
 	return decodeMapSection(section, SectionMessageAnnotations, lim)
 }
 
-// DecodeApplicationProperties decodes that section; nil if it is empty. Binaries in it alias section.
+// DecodeApplicationProperties decodes an application-properties section, or returns nil if section is empty.
+// Binary values alias section.
 func DecodeApplicationProperties(section []byte, lim Limits) (Map, error) {
 	return decodeMapSection(section, SectionApplicationProperties, lim)
 }
 
-// DecodeFooter decodes that section; nil if it is empty. Binaries in it alias section.
+// DecodeFooter decodes a footer section, or returns nil if section is empty. Binary values alias section.
 func DecodeFooter(section []byte, lim Limits) (Map, error) {
 	return decodeMapSection(section, SectionFooter, lim)
 }
@@ -75,8 +78,8 @@ func (s *Sections) ValueReader(lim Limits) Reader {
 	return r
 }
 
-// Data appends the bytes of each data section of the body to dst; none if the body is of another kind. They alias the
-// payload.
+// Data appends the content of each of the body's data sections to dst. It appends nothing for another kind of
+// body. The slices alias the payload.
 func (s *Sections) Data(dst [][]byte) [][]byte {
 	if s.BodyKind != BodyData {
 		return dst
@@ -92,7 +95,7 @@ func (s *Sections) Data(dst [][]byte) [][]byte {
 	return dst
 }
 
-// Sequences decodes the sequence sections of the body; none if the body is of another kind.
+// Sequences decodes the body's sequence sections. It returns nil for another kind of body.
 func (s *Sections) Sequences(lim Limits) ([]List, error) {
 	if s.BodyKind != BodySequence {
 		return nil, nil
@@ -112,17 +115,18 @@ func (s *Sections) Sequences(lim Limits) ([]List, error) {
 
 func appendSection(dst []byte, code byte) []byte { return append(dst, 0x00, 0x53, code) }
 
-// AppendDeliveryAnnotations appends that section. Keys are to be symbols.
+// AppendDeliveryAnnotations appends a delivery-annotations section. The keys must be symbols.
 func AppendDeliveryAnnotations(dst []byte, m Map) []byte {
 	return appendMap(appendSection(dst, SectionDeliveryAnnotations), m)
 }
 
-// AppendMessageAnnotations appends that section. Keys are to be symbols.
+// AppendMessageAnnotations appends a message-annotations section. The keys must be symbols.
 func AppendMessageAnnotations(dst []byte, m Map) []byte {
 	return appendMap(appendSection(dst, SectionMessageAnnotations), m)
 }
 
-// AppendApplicationProperties appends that section. Keys are to be strings, values of simple types.
+// AppendApplicationProperties appends an application-properties section. The keys must be strings, and the
+// values must have simple types.
 func AppendApplicationProperties(dst []byte, m Map) []byte {
 	return appendMap(appendSection(dst, SectionApplicationProperties), m)
 }
@@ -142,7 +146,7 @@ func AppendAMQPValue(dst []byte, v any) []byte {
 	return AppendValue(appendSection(dst, SectionAMQPValue), v)
 }
 
-// AppendFooter appends that section. Keys are to be symbols.
+// AppendFooter appends a footer section. The keys must be symbols.
 func AppendFooter(dst []byte, m Map) []byte {
 	return appendMap(appendSection(dst, SectionFooter), m)
 }

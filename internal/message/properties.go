@@ -1,24 +1,27 @@
 package message
 
-// Properties is the immutable part of a message that names it (3.2.4). Empty strings and symbols are absent.
+// Properties is the properties section (AMQP 1.0 3.2.4), which identifies a message and never changes in
+// transit. An empty string or symbol means that the field is absent.
 type Properties struct {
-	// MessageID and CorrelationID are nil or a uint64, a UUID, a []byte or a string: exactly what was sent.
+	// MessageID and CorrelationID keep the type that was sent: uint64, UUID, []byte or string. They are nil if
+	// absent.
 	MessageID, CorrelationID any
-	// UserID is who is responsible; it aliases the decoded bytes. Nil is absent.
+	// UserID identifies the user who produced the message. It aliases the decoded bytes, and is nil if absent.
 	UserID []byte
-	// To is the address that the message is for, Subject what it is about, ReplyTo where answers go.
+	// To is the destination address, Subject summarizes the content, and ReplyTo is the address for replies.
 	To, Subject, ReplyTo string
 	// ContentType and ContentEncoding are as in MIME.
 	ContentType, ContentEncoding Symbol
 	// AbsoluteExpiryTime and CreationTime are milliseconds since 1970.
 	AbsoluteExpiryTime, CreationTime Opt[Timestamp]
-	// GroupID, GroupSequence and ReplyToGroupID order messages of a group.
+	// GroupID names the message's group, and GroupSequence is its position in it. ReplyToGroupID is the group
+	// for replies.
 	GroupID        string
 	GroupSequence  Opt[uint32]
 	ReplyToGroupID string
 }
 
-// AppendProperties appends the properties section. A message-id of another type than the four panics, as AppendValue does.
+// AppendProperties appends the properties section. Like AppendValue, it panics if an ID has no AMQP type.
 func AppendProperties(dst []byte, x *Properties) []byte {
 	w := NewListWriter(dst, SectionProperties)
 	w.Any(x.MessageID)
@@ -67,7 +70,8 @@ func DecodeProperties(section []byte, lim Limits) (Properties, error) {
 	return x, r.Finish()
 }
 
-// messageID is one of the four types of message-id (3.2.11 to 3.2.14); nil if absent.
+// messageID reads a field that has one of the four message-id types (AMQP 1.0 3.2.11 to 3.2.14), or returns nil
+// if the field is absent.
 func (r *Reader) messageID(l *ListReader, field string) any {
 	c, ok := r.next(l)
 	if !ok {
@@ -86,19 +90,20 @@ func isMessageID(t Type) bool {
 
 const propertiesFields = 13
 
-// propertiesTypes are the types of the fields; 0 stands for a message-id's four. Read only.
+// propertiesTypes lists the type of each field, with 0 for any of the four message-id types. It must not be
+// modified.
 var propertiesTypes = [propertiesFields]Type{
 	0, TypeBinary, TypeString, TypeString, TypeString, 0, TypeSymbol, TypeSymbol, TypeTimestamp, TypeTimestamp,
 	TypeString, TypeUint, TypeString,
 }
 
-// propertiesNames name the fields in errors. Read only.
+// propertiesNames lists the field names for error messages. It must not be modified.
 var propertiesNames = [propertiesFields]string{
 	"message-id", "user-id", "to", "subject", "reply-to", "correlation-id", "content-type", "content-encoding",
 	"absolute-expiry-time", "creation-time", "group-id", "group-sequence", "reply-to-group-id",
 }
 
-// checkProperties is Properties.decode without building anything.
+// checkProperties validates the same as Properties.decode, but builds no values.
 func (r *Reader) checkProperties() {
 	l := r.OpenList("properties", propertiesFields)
 	for i, want := range propertiesTypes {
@@ -106,7 +111,7 @@ func (r *Reader) checkProperties() {
 		if !ok {
 			continue
 		}
-		got := typeOfCode[c] // 0 as well: of what is described or undefined
+		got := typeOfCode[c] // 0 for a described value or an undefined constructor
 		if want == 0 && !isMessageID(got) || want != 0 && got != want {
 			r.Mistyped(&l, propertiesNames[i])
 			break

@@ -81,7 +81,8 @@ func (r *Reader) byte() byte {
 	return b
 }
 
-// take is the next n bytes, without room to append.
+// take returns the next n bytes. The slice has no spare capacity, so appending to it cannot overwrite the
+// input.
 func (r *Reader) take(n uint32) []byte {
 	if uint64(n) > uint64(r.end-r.off) {
 		r.Fail("bytes are missing")
@@ -113,7 +114,8 @@ func (r *Reader) u64() uint64 {
 	return 0
 }
 
-// length reads the size in front of a binary, string or symbol: one byte if the code is of the small kind.
+// length reads the size prefix of a binary, string or symbol. The constructor determines whether it has 1 or 4
+// bytes.
 func (r *Reader) length(code byte) uint32 {
 	if code < 0xb0 {
 		return uint32(r.byte())
@@ -121,9 +123,8 @@ func (r *Reader) length(code byte) uint32 {
 	return r.u32()
 }
 
-// compound reads size and count of a list, map or array; end is where its last byte must be. Each element
-// takes at least
-// minWidth bytes, so that a count can't promise more than there is.
+// compound reads the size and count of a list, map or array, and returns the offset at which it ends. It fails
+// if the size cannot hold count elements of minWidth bytes each.
 func (r *Reader) compound(code byte, minWidth uint32) (count uint32, end int) {
 	var size, width uint32
 	switch code {
@@ -148,7 +149,7 @@ func (r *Reader) compound(code byte, minWidth uint32) (count uint32, end int) {
 	return count, r.off + int(size-width)
 }
 
-// text is the bytes of a string, valid UTF-8.
+// text reads the bytes of a string, and fails unless they are valid UTF-8.
 func (r *Reader) text(code byte) []byte {
 	b := r.take(r.length(code))
 	if !utf8.Valid(b) {
@@ -158,7 +159,7 @@ func (r *Reader) text(code byte) []byte {
 	return b
 }
 
-// ascii is the bytes of a symbol.
+// ascii reads the bytes of a symbol, and fails unless they are ASCII.
 func (r *Reader) ascii(code byte) []byte {
 	b := r.take(r.length(code))
 	for _, c := range b {
@@ -179,7 +180,7 @@ func (r *Reader) string(code byte) string {
 	return string(b)
 }
 
-// symbol is a Symbol, without allocation if it is one of those that every client sends.
+// symbol reads a symbol. It does not allocate if the symbol is in r.known.
 func (r *Reader) symbol(code byte) Symbol {
 	b := r.ascii(code)
 	if s, ok := r.known[string(b)]; ok {

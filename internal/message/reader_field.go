@@ -23,11 +23,11 @@ func (r *Reader) Syms(l *ListReader, field string) []Symbol {
 	}
 	outer := r.inside(end)
 	code := r.byte()
-	// What an array without elements is of says nothing.
+	// The element type of an empty array does not matter.
 	if count > 0 && code != 0xa3 && code != 0xb3 {
 		r.Mistyped(l, field)
 	}
-	// Each takes a byte at least: a count beyond that is a lie, and nothing is allocated for it.
+	// Each symbol takes at least one byte. Reject a larger count before allocating for it.
 	if uint64(count) > uint64(r.end-r.off) {
 		r.Fail(l.name + "." + field + " counts more symbols than it holds")
 	}

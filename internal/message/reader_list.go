@@ -1,6 +1,6 @@
 package message
 
-// ListReader is one list of fields that is being read.
+// ListReader tracks the position in a list of fields while a Reader reads it.
 type ListReader struct {
 	name  string
 	left  uint32
@@ -43,7 +43,7 @@ func (r *Reader) CloseList(l *ListReader) {
 	r.leave()
 }
 
-// next reads the constructor of the next field; false if the field is absent or null.
+// next reads the constructor of the next field. It reports false if the field is absent or null.
 func (r *Reader) next(l *ListReader) (byte, bool) {
 	if l.left == 0 || r.err != nil {
 		return 0, false

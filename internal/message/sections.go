@@ -1,9 +1,9 @@
 package message
 
-// BodyKind says what the body of a message consists of (3.2).
+// BodyKind is the type of a message's body sections (AMQP 1.0 3.2).
 type BodyKind uint8
 
-// The kinds of body. BodyNone, no body section at all, is normal: a plain JMS message has none.
+// The kinds of body. BodyNone is valid: a plain JMS message has no body section.
 const (
 	BodyNone BodyKind = iota
 	BodyData
@@ -11,34 +11,35 @@ const (
 	BodyValue
 )
 
-// Sections is a message in its sections, as ranges of the payload that they alias; each includes its descriptor, and nil is
-// an absent section. Nothing is decoded, everything is checked: what DecodeHeader, DecodeProperties and the others read
-// from them afterwards can fail by their limits alone.
+// Sections is a message split into its sections. Each slice aliases the payload and includes the section's
+// descriptor, or is nil if the section is absent. The sections are validated but not decoded, so DecodeHeader,
+// DecodeProperties and the other decoders can fail on them only by exceeding their limits.
 type Sections struct {
-	// Header and DeliveryAnnotations are those that a broker writes anew.
+	// Header and DeliveryAnnotations are the sections that a broker rewrites for each delivery.
 	Header, DeliveryAnnotations []byte
 	// MessageAnnotations travel with the message.
 	MessageAnnotations []byte
-	// Properties, ApplicationProperties and Body are the bare message, which is never encoded again.
+	// Properties, ApplicationProperties and Body form the bare message, which is never re-encoded.
 	Properties, ApplicationProperties []byte
-	// Body is all body sections together, BodyKind what they are and BodyCount their number: more than one of data or
-	// sequence is allowed.
+	// Body spans all body sections. BodyKind is their type and BodyCount their number, which can be above 1 for
+	// data and sequence sections.
 	Body      []byte
 	BodyKind  BodyKind
 	BodyCount int
-	// Footer is what follows the body.
+	// Footer is the optional section after the body.
 	Footer []byte
 
-	// Rest is everything from the message annotations on: it follows a new header and new delivery annotations. Without
-	// its first len(MessageAnnotations) bytes it follows new message annotations too.
+	// Rest spans everything from the message annotations on, so a delivery can append it to a new header and
+	// new delivery annotations. To replace the message annotations too, skip its first len(MessageAnnotations)
+	// bytes.
 	Rest []byte
-	// Bare is the bare message: properties, application properties, body.
+	// Bare spans the bare message: the properties, the application properties and the body.
 	Bare []byte
 }
 
-// ParseSections finds and checks the sections of a whole message of message-format 0. All of payload is read: text for
-// UTF-8, nesting, sizes, the types of header and properties; the order of sections and that none comes twice. The budget of
-// elements is spent by elements without width alone.
+// ParseSections finds and validates the sections of a complete message in message-format 0. It reads the whole
+// payload, and checks UTF-8, nesting, sizes, the field types of the header and properties, and that the
+// sections are in order and not repeated. See Limits.MaxElements for how it applies the budget.
 func ParseSections(payload []byte, lim Limits) (Sections, error) {
 	p := sectionParser{r: newReader(payload, lim), bare: -1, rest: -1}
 	for p.r.off < p.r.end && p.r.err == nil {
@@ -50,13 +51,14 @@ func ParseSections(payload []byte, lim Limits) (Sections, error) {
 	return p.finish(), nil
 }
 
-// sectionParser holds where the parts of a message begin.
+// sectionParser records where the parts of a message begin.
 type sectionParser struct {
 	r Reader
 	s Sections
-	// last is the descriptor of the section before; sections come in the order of their codes.
+	// last is the descriptor of the previous section. Sections must come in the order of their codes.
 	last uint64
-	// rest and bare are where they begin, bareEnd where the bare message ends; -1 before that is known.
+	// rest and bare are the offsets of Sections.Rest and Sections.Bare, or -1 until they are found. bareEnd is
+	// where the bare message ends.
 	rest, bare, bareEnd int
 }
 
@@ -105,7 +107,7 @@ func (p *sectionParser) inOrder(code uint64) bool {
 
 func isBody(code uint64) bool { return code >= SectionData && code <= SectionAMQPValue }
 
-// content checks what stands behind the descriptor.
+// content validates the value that follows a section's descriptor.
 func (p *sectionParser) content(code uint64) {
 	r := &p.r
 	switch code {
@@ -144,7 +146,7 @@ func (p *sectionParser) keep(code uint64, start int) {
 	case SectionFooter:
 		s.Footer = b
 	default:
-		// Body sections stand one behind the other: the range grows.
+		// Body sections are adjacent, so extend the range.
 		s.Body = p.r.buf[start-len(s.Body) : p.r.off : p.r.off]
 		s.BodyCount++
 		s.BodyKind = BodyKind(code-SectionData) + BodyData
@@ -174,8 +176,9 @@ func (r *Reader) checkType(t Type, what string) {
 	}
 }
 
-// checkMap skips a map; the keys of application properties must be strings (3.2.5). Those of annotations should be symbols
-// or ulongs (3.2.10), but clients send others and nothing here depends on it.
+// checkMap skips a map. The keys of application properties must be strings (AMQP 1.0 3.2.5). The keys of
+// annotations should be symbols or ulongs (3.2.10), but that is not checked, because some clients send other
+// types and the broker does not depend on it.
 func (r *Reader) checkMap(stringKeys bool) {
 	c := r.byte()
 	if r.err == nil && typeOfCode[c] != TypeMap {

@@ -1,16 +1,16 @@
 package message
 
-// Opt is an optional field that has no default in the specification: V holds if Set. It is a value, so that frames of
-// the hot path decode without allocation. The zero Opt is an absent field.
+// Opt is an optional field for which the specification has no default. V is valid only if Set is true, so the
+// zero Opt is an absent field. Unlike a pointer, it lets frames on the hot path decode without allocating.
 type Opt[T any] struct {
 	V   T
 	Set bool
 }
 
-// Some is the Opt that is set to v.
+// Some returns an Opt that is set to v.
 func Some[T any](v T) Opt[T] { return Opt[T]{V: v, Set: true} }
 
-// Or is the value if it is set, else def.
+// Or returns the value if it is set, and def otherwise.
 func (o Opt[T]) Or(def T) T {
 	if o.Set {
 		return o.V
@@ -18,7 +18,7 @@ func (o Opt[T]) Or(def T) T {
 	return def
 }
 
-// Symbol is an ASCII name from a domain (1.6.21).
+// Symbol is an ASCII name from a fixed vocabulary (AMQP 1.0 1.6.21).
 type Symbol string
 
 // Char is one Unicode code point (1.6.16).
@@ -30,13 +30,14 @@ type Timestamp int64
 // UUID is the 16 bytes of RFC 4122 in network order (1.6.18).
 type UUID [16]byte
 
-// Decimal32 is IEEE 754-2008 decimal32 as it stands on the wire; nothing here computes with it (1.6.13).
+// Decimal32 is an IEEE 754-2008 decimal32 in its wire encoding (1.6.13). This package does no arithmetic on
+// decimals.
 type Decimal32 [4]byte
 
-// Decimal64 is IEEE 754-2008 decimal64 as it stands on the wire (1.6.14).
+// Decimal64 is an IEEE 754-2008 decimal64 in its wire encoding (1.6.14).
 type Decimal64 [8]byte
 
-// Decimal128 is IEEE 754-2008 decimal128 as it stands on the wire (1.6.15).
+// Decimal128 is an IEEE 754-2008 decimal128 in its wire encoding (1.6.15).
 type Decimal128 [16]byte
 
 // List is a sequence of values of any types (1.6.22).
@@ -47,11 +48,11 @@ type Pair struct {
 	Key, Value any
 }
 
-// Map is a map in the order of the wire (1.6.23). Duplicate keys, which the specification forbids, are kept as they came:
-// the reader decides. A nil Map is an absent field, an empty one an empty map.
+// Map is a map with its entries in wire order (1.6.23). The specification forbids duplicate keys, but decoding
+// keeps them and leaves them to the caller. A nil Map is an absent field, which differs from an empty map.
 type Map []Pair
 
-// Lookup finds the first value whose key is name, be the key a symbol or a string.
+// Lookup returns the first value whose key is a symbol or string equal to name.
 func (m Map) Lookup(name string) (any, bool) {
 	for i := range m {
 		switch k := m[i].Key.(type) {
@@ -68,7 +69,8 @@ func (m Map) Lookup(name string) (any, bool) {
 	return nil, false
 }
 
-// Type names a primitive type by its widest constructor (1.6). The encodings of one type differ, its Type doesn't.
+// Type identifies a primitive type by its widest constructor (1.6), so all encodings of a type have the same
+// Type.
 type Type uint8
 
 // The primitive types.
@@ -99,15 +101,15 @@ const (
 	TypeArray      Type = 0xf0
 )
 
-// Array is a sequence of values of one type (1.6.24). Each item has the Go type that belongs to Type. Descriptor, if not
-// nil, describes every item; the items are the values beneath it.
+// Array is a sequence of values of one type (1.6.24). Each item has the Go type that corresponds to Type. If
+// Descriptor is not nil, it applies to every item, and Items holds the values without it.
 type Array struct {
 	Type       Type
 	Descriptor any
 	Items      []any
 }
 
-// Symbols is an Array of symbols.
+// Symbols returns an Array of symbols.
 func Symbols(names ...Symbol) Array {
 	a := Array{Type: TypeSymbol, Items: make([]any, len(names))}
 	for i, n := range names {
@@ -116,7 +118,7 @@ func Symbols(names ...Symbol) Array {
 	return a
 }
 
-// Ulongs is an Array of ulongs.
+// Ulongs returns an Array of ulongs.
 func Ulongs(values ...uint64) Array {
 	a := Array{Type: TypeUlong, Items: make([]any, len(values))}
 	for i, v := range values {
@@ -125,7 +127,8 @@ func Ulongs(values ...uint64) Array {
 	return a
 }
 
-// Uint64 is the value of any integer type that is not negative, for readers that don't mind which one a client chose.
+// Uint64 converts a non-negative integer of any AMQP type, for callers that accept whichever type a client
+// chose. It reports false for any other value.
 func Uint64(v any) (uint64, bool) {
 	switch x := v.(type) {
 	case uint64:
@@ -148,8 +151,8 @@ func Uint64(v any) (uint64, bool) {
 	return 0, false
 }
 
-// Described is a value with a descriptor, usually a ulong (uint64) or a Symbol, that this package doesn't know or that
-// stands where any type may (1.2).
+// Described is a value with a descriptor (1.2), which is usually a uint64 or a Symbol. It results from decoding
+// a described value in a position that allows any type.
 type Described struct {
 	Descriptor any
 	Value      any

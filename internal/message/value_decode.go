@@ -4,8 +4,8 @@ import (
 	"math"
 )
 
-// DecodeValue decodes the one value that src begins with, and says how many bytes it took. The result is one of the types
-// in the package comment; binaries alias src.
+// DecodeValue decodes the value at the start of src, and returns its length in bytes. The value has one of the
+// types listed in the package comment. Binary values alias src.
 func DecodeValue(src []byte, lim Limits) (v any, n int, err error) {
 	r := newReader(src, lim)
 	v = r.value()
@@ -15,7 +15,7 @@ func DecodeValue(src []byte, lim Limits) (v any, n int, err error) {
 	return v, r.off, nil
 }
 
-// SkipValue is DecodeValue without the value: it checks as much and builds nothing.
+// SkipValue validates like DecodeValue and returns the same length, but builds no value.
 func SkipValue(src []byte, lim Limits) (n int, err error) {
 	r := newReader(src, lim)
 	r.skip()
@@ -33,8 +33,8 @@ func (r *Reader) value() any {
 	return r.valueOf(c)
 }
 
-// valueOf reads the value behind its constructor c. The memory that it is charged is that of the box and of what isn't
-// aliased.
+// valueOf reads the value that follows the constructor c. It charges the budget for boxing the value in an
+// interface, and for any bytes that it copies.
 func (r *Reader) valueOf(c byte) any {
 	switch {
 	case c == 0x00:
@@ -125,7 +125,7 @@ func (r *Reader) fixedOf(c byte) any {
 	return nil
 }
 
-// char is a code point. Lone surrogates pass: Java's char is sent so.
+// char reads a code point. It accepts unpaired surrogates, because a Java char can be one.
 func (r *Reader) char() Char {
 	v := r.u32()
 	if v > 0x10ffff {
@@ -165,7 +165,8 @@ func (r *Reader) describedOf() any {
 	return d
 }
 
-// inside narrows the reader to the elements that end at end, and returns what closes it again.
+// inside limits the reader to the elements of a compound that ends at end. It returns the previous limit, which
+// the caller passes to outside.
 func (r *Reader) inside(end int) (outer int) {
 	outer, r.end = r.end, end
 	return outer
@@ -248,8 +249,8 @@ func (r *Reader) arrayOf(c byte) any {
 	return a
 }
 
-// arrayType checks an array's element constructor, and its count against the bytes that are left. An array whose elements
-// have no width may count anything: the budget of elements bounds it.
+// arrayType checks an array's element constructor, and checks its count against the remaining bytes. If the
+// elements have zero width, only the element budget limits the count.
 func (r *Reader) arrayType(code byte, count uint32) Type {
 	t := typeOfCode[code]
 	if t == 0 {

@@ -7,12 +7,12 @@ import (
 	"math"
 )
 
-// ErrValue says that a Go value has no AMQP type, or is nested deeper than MaxDepth.
+// ErrValue reports that a Go value has no AMQP type, or is nested deeper than MaxDepth.
 var ErrValue = errors.New("oncemq: a value that AMQP has no type for")
 
-// AppendValue appends v in its smallest encoding. v is one of the types in the package comment, an int (written as long) or
-// a Composite. Anything else is a mistake of the program and panics: values that come from outside it, such
-// as an application's properties, are to be checked with CheckValue before.
+// AppendValue appends v in its smallest encoding. v must have one of the types listed in the package comment,
+// or be an int (written as a long) or a Composite. Any other type causes a panic, so check untrusted values,
+// such as an application's properties, with CheckValue first.
 func AppendValue(dst []byte, v any) []byte {
 	switch x := v.(type) {
 	case nil:
@@ -67,7 +67,7 @@ func appendNumber(dst []byte, v any) []byte {
 	return appendWide(append(dst, byte(t)), v)
 }
 
-// typeOf is the AMQP type of a Go value; 0 if it has none.
+// typeOf returns the AMQP type of a Go value, or 0 if it has none.
 func typeOf(v any) Type {
 	switch v.(type) {
 	case nil:
@@ -122,7 +122,7 @@ func typeOf(v any) Type {
 	return 0
 }
 
-// appendWide appends a value of fixed width as it stands behind its widest constructor.
+// appendWide appends a fixed-width value in its widest encoding, without the constructor.
 func appendWide(dst []byte, v any) []byte {
 	be := binary.BigEndian
 	switch x := v.(type) {
@@ -178,8 +178,8 @@ func appendMap(dst []byte, m Map) []byte {
 	return closeCompound(dst, start, 2*len(m), 0xc1, 0xd1)
 }
 
-// CheckValue says whether v can be appended: an error that is ErrValue names the type that can't, or says that v is nested
-// too deep, that a char is beyond U+10FFFF, or that an array holds an item that is not of its type.
+// CheckValue returns nil if AppendValue can encode v. Otherwise the error wraps ErrValue and names the problem:
+// an unsupported type, nesting that is too deep, a char above U+10FFFF, or an array item of the wrong type.
 func CheckValue(v any) error { return checkValue(v, 0) }
 
 func checkValue(v any, depth int) error {

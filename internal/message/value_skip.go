@@ -1,6 +1,6 @@
 package message
 
-// widthOf is the width in bytes of the values of a constructor, -1 if it varies.
+// widthOf returns the width in bytes of a constructor's values, or -1 if the width is variable.
 func widthOf(code byte) int {
 	switch code >> 4 {
 	case 0x4:
@@ -19,7 +19,8 @@ func widthOf(code byte) int {
 	return -1
 }
 
-// typeOfCode maps constructors to types; 0 where there is none. 0x00, the descriptor's, is none. Read only.
+// typeOfCode maps constructors to types. It holds 0 for undefined constructors and for CodeDescribed. It must
+// not be modified.
 var typeOfCode = [256]Type{
 	0x40: TypeNull,
 	0x41: TypeBoolean, 0x42: TypeBoolean, 0x56: TypeBoolean,
@@ -38,8 +39,8 @@ var typeOfCode = [256]Type{
 	0xe0: TypeArray, 0xf0: TypeArray,
 }
 
-// skip checks one value as value does, and builds nothing. Only elements without width are charged: all others are bounded
-// by the bytes that they take.
+// skip validates one value as Reader.value does, but builds nothing. It charges the budget only for zero-width
+// elements, because the size of the input limits all others.
 func (r *Reader) skip() {
 	c := r.byte()
 	if r.err == nil {

@@ -49,7 +49,8 @@ func appendLong(dst []byte, v int64) []byte {
 	return binary.BigEndian.AppendUint64(append(dst, 0x81), uint64(v))
 }
 
-// appendSized writes what has a size in front: code is that of the small kind, the large one is 0x10 above.
+// appendSized writes a value with a size prefix. code is the constructor for a 1-byte size, and code+0x10 is
+// the one for a 4-byte size.
 func appendSized[T string | Symbol | []byte](dst []byte, code byte, v T) []byte {
 	if len(v) < 256 {
 		dst = append(dst, code, byte(len(v)))
@@ -65,7 +66,8 @@ func appendString(dst []byte, v string) []byte { return appendSized(dst, 0xa1, v
 
 func appendSymbol(dst []byte, v Symbol) []byte { return appendSized(dst, 0xa3, validSymbol(v)) }
 
-// validString makes v UTF-8: an error text with bytes of a stranger in it must not make the peer refuse the frame.
+// validString replaces invalid UTF-8 in v. An error text can quote untrusted bytes, and the peer would
+// otherwise reject the frame.
 func validString(v string) string {
 	if utf8.ValidString(v) {
 		return v
@@ -73,7 +75,7 @@ func validString(v string) string {
 	return strings.ToValidUTF8(v, "\uFFFD")
 }
 
-// validSymbol makes v ASCII, for the same reason.
+// validSymbol replaces non-ASCII characters in v, for the same reason as validString.
 func validSymbol(v Symbol) Symbol {
 	for i := 0; i < len(v); i++ {
 		if v[i] >= 0x80 {
@@ -88,22 +90,23 @@ func validSymbol(v Symbol) Symbol {
 	return v
 }
 
-// compoundRoom is what openCompound writes: constructor, size, count in the small kind.
-const compoundRoom = 3
+// compoundHeaderSize is the size of a compound's short header: one byte each for the constructor, size and
+// count.
+const compoundHeaderSize = 3
 
-// openCompound leaves room for the small header of a list, map or array.
+// openCompound reserves space for the short header of a list, map or array.
 func openCompound(dst []byte) []byte { return append(dst, 0, 0, 0) }
 
-// closeCompound writes the header of the compound that was opened at start: small if size and count fit in a byte each,
-// else the elements move up to make room for the large one. small and large are the two constructors.
+// closeCompound writes the header of the compound that begins at start. It uses the constructor small if the
+// size and count each fit in a byte. Otherwise it uses large, and shifts the elements to fit the longer header.
 func closeCompound(dst []byte, start, count int, small, large byte) []byte {
-	body := len(dst) - start - compoundRoom
+	body := len(dst) - start - compoundHeaderSize
 	if body < 255 && count < 256 {
 		dst[start], dst[start+1], dst[start+2] = small, byte(body+1), byte(count)
 		return dst
 	}
 	dst = append(dst, 0, 0, 0, 0, 0, 0)
-	copy(dst[start+9:], dst[start+compoundRoom:start+compoundRoom+body])
+	copy(dst[start+9:], dst[start+compoundHeaderSize:start+compoundHeaderSize+body])
 	dst[start] = large
 	binary.BigEndian.PutUint32(dst[start+1:], uint32(body+4))
 	binary.BigEndian.PutUint32(dst[start+5:], uint32(count))
@@ -113,8 +116,8 @@ func closeCompound(dst []byte, start, count int, small, large byte) []byte {
 // ListWriter writes the fields of one composite, in order. Absent fields at the end are left out.
 type ListWriter struct {
 	dst []byte
-	// start is where the list's constructor stands, fields how many have been written; up to the last that is not absent
-	// there are kept of them, and they end at keptEnd.
+	// start is the offset of the list's constructor, and fields counts the fields written so far. kept counts
+	// the fields up to the last one that is present, and keptEnd is the offset at which they end.
 	start, fields, kept, keptEnd int
 }
 

@@ -116,7 +116,7 @@ func (m *Message) Commit(b []byte) []byte {
 	if used := len(m.scratch); len(b) <= cap(m.scratch)-used && cap(b) == cap(m.scratch)-used {
 		m.scratch = m.scratch[:used+len(b)]
 	} else if size := 2 * (cap(m.scratch) + len(b)); size <= maxKeptScratch {
-		m.scratch = make([]byte, 0, size) // b has outgrown it, and so would the next message
+		m.scratch = make([]byte, 0, size) // b has outgrown the scratch memory, as the next message probably would
 	}
 	return b[:len(b):len(b)]
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/oncemq/oncemq/internal/message"
 )
 
-// body sets the type and content of the message. The sections decide the type, and the sender's annotation settles only
-// what they leave open.
+// body sets the type and content of the message. The sections determine the type, and the sender's annotation
+// is used only if they are ambiguous.
 func (r *reader) body(s *message.Sections) {
 	m, ok := r.m, true
 	switch s.BodyKind {
@@ -67,7 +67,7 @@ func (r *reader) typeOfData(data []byte) BodyType {
 	return BodyBytes
 }
 
-// isTextual reports whether a content type stands for text in UTF-8.
+// isTextual reports whether a content type denotes text in UTF-8.
 func isTextual(contentType []byte) bool {
 	if len(contentType) == 0 || string(contentType) == contentBytes {
 		return false

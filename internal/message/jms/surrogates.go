@@ -6,10 +6,10 @@ import (
 	"unicode/utf8"
 )
 
-// annotationSurrogates records the lone surrogates that were stored as U+FFFD. Both have three bytes, so they can be
-// restored in place. The value is a binary: the CRC-32 of the message's content, which is its application properties
-// and body, and then each surrogate's offset in the content (4 bytes) and its last two bytes. The checksum voids the
-// record if a client changes the content and sends the annotation on.
+// annotationSurrogates records the unpaired surrogates that were stored as U+FFFD. Both have three bytes, so
+// they can be restored in place. The value is a binary: the CRC-32 of the message's content, which is its
+// application properties and body, and then each surrogate's offset in the content (4 bytes) and its last two
+// bytes. The checksum invalidates the record if a client changes the content and forwards the annotation.
 const annotationSurrogates = "x-opt-oncemq-surrogates"
 
 const (

@@ -43,7 +43,7 @@ func plainPrefix(text []byte) int {
 	return n
 }
 
-// AppendUTF8 appends text as valid UTF-8, with U+FFFD for each lone surrogate and each invalid byte.
+// AppendUTF8 appends text as valid UTF-8, with U+FFFD for each unpaired surrogate and each invalid byte.
 func AppendUTF8(dst, text []byte) []byte {
 	if utf8.Valid(text) {
 		return append(dst, text...)

@@ -8,7 +8,8 @@ import (
 	"github.com/oncemq/oncemq/internal/message"
 )
 
-// order is a message as a JMS program sends it: Qpid JMS sets these properties, the program five of its own.
+// order returns a typical message of a JMS program, with the fields that Qpid JMS sets and five application
+// properties.
 func order() *Message {
 	return &Message{
 		Header:             header(true),
@@ -19,7 +20,7 @@ func order() *Message {
 	}
 }
 
-// TestMatchAllocatesNothing: of every kind of operation and value.
+// The rows cover every kind of operation and value.
 func TestMatchAllocatesNothing(t *testing.T) {
 	m := rich()
 	m.Properties = properties(uint64(42), []byte("guest"), "to", "type", nil, uuid{1})
@@ -47,7 +48,7 @@ func TestMatchAllocatesNothing(t *testing.T) {
 	}
 }
 
-// TestAllocationIsBounded: no form takes more memory than a multiple of its length, about the size of a value for a byte.
+// The memory that Decode takes is at most proportional to the length of the selector.
 func TestAllocationIsBounded(t *testing.T) {
 	for _, text := range []string{
 		"x IN ('" + strings.Repeat("a','", 2000) + "')", "x LIKE '" + strings.Repeat("%_", 4000) + "'",

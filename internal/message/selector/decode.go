@@ -7,78 +7,78 @@ import (
 	"unicode/utf8"
 )
 
-// maxStack bounds the values and conditions that a program has on its stack at once. Each of MaxDepth parentheses adds six
-// at most: a side of OR, of AND, of a BETWEEN two, of a sum and of a product.
+// maxStack limits the height of a program's stack. Each of the MaxDepth levels of parentheses adds at most six
+// entries: the left operands of an OR, an AND, a sum and a product, and two operands of a BETWEEN.
 const maxStack = 256
 
-// instr is an operation whose operands are registers: a, b, c and dst are indexes of values, or of conditions where the
-// operation says so.
+// instr is an operation on registers. Depending on the operation, each of a, b, c and dst indexes
+// Selector.values or Selector.conds.
 type instr struct {
 	op           op
 	a, b, c, dst int32
-	// index is that of a set, of numbers or of a pattern; of a test, the instruction to go on with.
+	// index selects the set, list of numbers or pattern of an IN or LIKE. For a short-circuit test it is the
+	// instruction to jump to, and for opNotTyped the operation that is negated.
 	index int32
 }
 
-// Decode makes a selector of its parsed form, which it copies. The errors wrap ErrForm; bytes of any kind are safe, and the
-// memory taken is proportional to their number.
+// Decode builds a Selector from a copy of its parsed form. It is safe for any input, and uses memory in
+// proportion to the input's size. Errors wrap ErrForm.
 func Decode(b []byte) (*Selector, error) {
 	if len(b) > MaxForm {
 		return nil, formError("%d bytes; the limit is %d", len(b), MaxForm)
 	}
 	s := &Selector{form: slices.Clone(b)}
-	r := &formReader{left: s.form}
-	if v := r.byte(); r.err == nil && v != formVersion {
+	r := newFormReader(s.form)
+	if v := r.Byte(); r.Err() == nil && v != formVersion {
 		return nil, formError("version %d; this release knows %d", v, formVersion)
 	}
-	s.decodeNames(r)
-	c := compiler{s: s, r: r}
-	for n := r.count(); n > 0 && r.err == nil; n-- {
+	s.decodeNames(&r)
+	c := compiler{s: s, r: &r}
+	for n := r.count(); n > 0 && r.Err() == nil; n-- {
 		c.operation()
 	}
-	if r.err == nil && len(r.left) > 0 {
-		r.fail("%d bytes after its end", len(r.left))
+	if r.End() == nil {
+		c.finish()
 	}
-	c.finish()
-	if r.err != nil {
-		return nil, r.err
+	if r.Err() != nil {
+		return nil, r.Err()
 	}
 	return s, nil
 }
 
-// decodeNames gives each name its register, by its place in the table.
+// decodeNames reads the table of names. A name's position in the table is its register.
 func (s *Selector) decodeNames(r *formReader) {
 	s.names = r.count()
 	seen := make(map[name]bool, s.names)
-	for slot := int32(0); slot < int32(s.names) && r.err == nil; slot++ {
-		n := name{field: field(r.byte())}
+	for slot := int32(0); slot < int32(s.names) && r.Err() == nil; slot++ {
+		n := name{field: field(r.Byte())}
 		if n.field.keyed() {
 			n.key = string(r.text())
 		}
 		if !n.field.valid() || seen[n] {
-			r.fail("name %d: field %d, which is unknown or there twice", slot, n.field)
+			r.Failf("name %d: field %d, which is unknown or repeated", slot, n.field)
 			return
 		}
 		seen[n] = true
 		s.wantName(n, slot)
 	}
-	byPlace := func(a, b want) int {
-		return cmp.Or(cmp.Compare(a.field.place(), b.field.place()), cmp.Compare(a.field, b.field))
+	byPlace := func(a, b fieldSlot) int {
+		return cmp.Or(cmp.Compare(a.field.position(), b.field.position()), cmp.Compare(a.field, b.field))
 	}
 	slices.SortFunc(s.header, byPlace)
 	slices.SortFunc(s.properties, byPlace)
-	byName := func(a, b key) int { return bytes.Compare([]byte(a.name), []byte(b.name)) }
+	byName := func(a, b keySlot) int { return bytes.Compare([]byte(a.name), []byte(b.name)) }
 	slices.SortFunc(s.application, byName)
 	slices.SortFunc(s.annotations, byName)
 }
 
 func (s *Selector) wantName(n name, slot int32) {
-	w := want{n.field, slot}
+	w := fieldSlot{n.field, slot}
 	switch n.field {
 	case fieldApplication:
-		s.application = append(s.application, key{n.key, slot})
+		s.application = append(s.application, keySlot{n.key, slot})
 	case fieldAnnotation:
-		s.annotations = append(s.annotations, key{n.key, slot})
+		s.annotations = append(s.annotations, keySlot{n.key, slot})
 	case fieldDeliveryCount, fieldJMSDeliveryCount, fieldJMSRedelivered:
 		s.counts = append(s.counts, w)
 	case fieldDurable, fieldJMSDeliveryMode, fieldPriority, fieldTTL, fieldFirstAcquirer:
@@ -88,18 +88,19 @@ func (s *Selector) wantName(n name, slot int32) {
 	}
 }
 
-// entry is what stands on the stack: the register of a value or a condition. Constants and intermediate values get their
-// final registers in finish: until then a constant's is its number, an intermediate one's -1 minus its place.
+// entry is an element of the compiler's stack: the register of a value or condition. The number of constants is
+// not known until the end, so an intermediate value has the provisional register -1 minus its stack position,
+// which finish replaces.
 type entry struct {
 	register  int32
 	condition bool
 }
 
-// test is a test whose join hasn't come yet.
+// test is a short-circuit test whose AND or OR has not been read yet.
 type test struct {
 	op     op
-	at     int // its instruction
-	height int // of the stack, its side included
+	at     int // index of its instruction
+	height int // of the stack, including the left operand
 }
 
 // compiler turns the postfix program into instructions on registers, by running it on a stack of registers.
@@ -108,22 +109,22 @@ type compiler struct {
 	r         *formReader
 	stack     []entry
 	tests     []test
-	last      op  // the operation before the present one
-	named     int // so many names were used
+	last      op  // the previous operation
+	named     int // how many of the names have been used so far
 	constants []value
-	values    int // the most intermediate values
+	values    int // how many registers the intermediate values need
 }
 
-// push pushes an entry.
 func (c *compiler) push(e entry) {
 	if len(c.stack) == maxStack {
-		c.r.fail("more than %d values at once", maxStack)
+		c.r.Failf("more than %d values at once", maxStack)
 		return
 	}
 	c.stack = append(c.stack, e)
 }
 
-// pop takes a value or a condition off the stack, but none from before a test that is open.
+// pop removes a value or a condition from the stack. It fails if that was pushed before the innermost open
+// test.
 func (c *compiler) pop(condition bool) int32 {
 	floor := 0
 	if n := len(c.tests); n > 0 {
@@ -131,7 +132,7 @@ func (c *compiler) pop(condition bool) int32 {
 	}
 	n := len(c.stack) - 1
 	if n < floor || c.stack[n].condition != condition {
-		c.r.fail("an operation without its operands")
+		c.r.Failf("an operation without its operands")
 		return 0
 	}
 	e := c.stack[n]
@@ -141,8 +142,8 @@ func (c *compiler) pop(condition bool) int32 {
 
 func (c *compiler) emit(in instr) { c.s.code = append(c.s.code, in) }
 
-// valueRegister is for an intermediate value that will be pushed next, condRegister for a condition: both go by the height
-// of the stack, so what lies deeper keeps its own.
+// valueRegister returns the register for the intermediate value that is pushed next, and condRegister does the
+// same for a condition. Both derive it from the height of the stack, so deeper entries are not overwritten.
 func (c *compiler) valueRegister() int32 {
 	c.values = max(c.values, len(c.stack)+1)
 	return -1 - int32(len(c.stack))
@@ -162,7 +163,7 @@ func (c *compiler) constant(v value) {
 
 // operation reads and compiles the next operation.
 func (c *compiler) operation() {
-	o, previous := op(c.r.byte()), c.last
+	o, previous := op(c.r.Byte()), c.last
 	switch c.last = o; o {
 	case opName:
 		c.name()
@@ -201,7 +202,7 @@ func (c *compiler) operation() {
 	case opOr:
 		c.join(opOrTest, o)
 	default:
-		c.r.fail("operation %d, which is unknown", o)
+		c.r.Failf("operation %d, which is unknown", o)
 	}
 }
 
@@ -217,11 +218,12 @@ func (c *compiler) pushCond(in instr) {
 	c.push(entry{register: in.dst, condition: true})
 }
 
-// name pushes a name. The table has them in the order of their first use, so that a selector has one form.
+// name pushes a name. The table must list the names in the order of their first use, so that a selector has
+// only one form.
 func (c *compiler) name() {
-	i := c.r.uint()
+	i := c.r.MinimalUint()
 	if i >= uint64(c.s.names) || i > uint64(c.named) {
-		c.r.fail("name %d before its turn", i)
+		c.r.Failf("name %d is unknown or used out of order", i)
 		return
 	}
 	c.named = max(c.named, int(i)+1)
@@ -235,7 +237,7 @@ func (c *compiler) numeric(o op) value {
 	return value{kind: typeInteger, bits: c.r.int()}
 }
 
-// operand reads what an IN or a LIKE has beside its value, and returns its index.
+// operand reads the list of an IN or the pattern of a LIKE, and returns its index.
 func (c *compiler) operand(o op) int32 {
 	s := c.s
 	switch o {
@@ -244,10 +246,10 @@ func (c *compiler) operand(o op) int32 {
 		return int32(len(s.sets) - 1)
 	case opInNumbers:
 		var list []value
-		for n := c.r.count(); n > 0 && c.r.err == nil; n-- {
-			o := op(c.r.byte())
+		for n := c.r.count(); n > 0 && c.r.Err() == nil; n-- {
+			o := op(c.r.Byte())
 			if o != opInteger && o != opFloat {
-				c.r.fail("a list of numbers with operation %d in it", o)
+				c.r.Failf("a list of numbers with operation %d in it", o)
 				break
 			}
 			list = append(list, c.numeric(o))
@@ -255,34 +257,35 @@ func (c *compiler) operand(o op) int32 {
 		s.numbers = append(s.numbers, list)
 		return int32(len(s.numbers) - 1)
 	default:
-		text, escape := c.r.text(), c.r.uint()
+		text, escape := c.r.text(), c.r.MinimalUint()
 		if !utf8.Valid(text) || escape > utf8.MaxRune {
-			c.r.fail("a pattern that isn't UTF-8")
+			c.r.Failf("a pattern that isn't UTF-8")
 			return 0
 		}
 		p, fault := newPattern(string(text), rune(escape))
 		if fault != "" {
-			c.r.fail("a pattern: %s", fault)
+			c.r.Failf("a pattern: %s", fault)
 		}
 		s.patterns = append(s.patterns, p)
 		return int32(len(s.patterns) - 1)
 	}
 }
 
-// set reads the strings of an IN list, which ascend.
+// set reads the strings of an IN list, which must be in ascending order.
 func (c *compiler) set() [][]byte {
 	var set [][]byte
-	for n := c.r.count(); n > 0 && c.r.err == nil; n-- {
+	for n := c.r.count(); n > 0 && c.r.Err() == nil; n-- {
 		text := c.r.text()
 		if k := len(set); k > 0 && bytes.Compare(set[k-1], text) >= 0 {
-			c.r.fail("a list of strings that don't ascend")
+			c.r.Failf("a list of strings that is not in ascending order")
 		}
 		set = append(set, text)
 	}
 	return set
 }
 
-// test compiles what stands between the sides of a join: the first side stays on the stack.
+// test compiles the short-circuit test between the operands of an AND or OR. The left operand stays on the
+// stack.
 func (c *compiler) test(o op) {
 	a := c.pop(true)
 	c.push(entry{register: a, condition: true})
@@ -290,11 +293,11 @@ func (c *compiler) test(o op) {
 	c.emit(instr{op: o, a: a})
 }
 
-// join ends what its test began.
+// join compiles the AND or OR that closes the innermost test, and sets that test's jump target.
 func (c *compiler) join(want, o op) {
 	n := len(c.tests) - 1
 	if n < 0 || c.tests[n].op != want || len(c.stack) != c.tests[n].height+1 {
-		c.r.fail("a join without its test")
+		c.r.Failf("a join without its test")
 		return
 	}
 	t := c.tests[n]
@@ -309,9 +312,9 @@ func (c *compiler) join(want, o op) {
 func (c *compiler) finish() {
 	s := c.s
 	if len(c.stack) != 1 || !c.stack[0].condition || len(c.tests) != 0 || c.named != s.names {
-		c.r.fail("it isn't one whole condition")
+		c.r.Failf("the program does not yield exactly one condition")
 	}
-	if c.r.err != nil {
+	if c.r.Err() != nil {
 		return
 	}
 	first := s.names + len(c.constants)
@@ -324,7 +327,8 @@ func (c *compiler) finish() {
 				*register = int32(first) - 1 - *register
 			}
 		}
-		// A test behind a test of the same kind comes to the same end: a long OR is left in one step.
+		// If a test jumps to a test of the same kind on the same register, that one would jump too. Use its
+		// target, so that a long chain of ORs or ANDs ends in one step.
 		if n := int(in.index); (in.op == opAndTest || in.op == opOrTest) && n < len(s.code) && s.code[n].op == in.op && s.code[n].a == in.a {
 			in.index = s.code[n].index
 		}

@@ -7,27 +7,29 @@ import (
 	"unicode/utf8"
 )
 
-// SyntaxError says what is wrong with the text of a selector, and where.
+// SyntaxError describes an error in the text of a selector.
 type SyntaxError struct {
-	// Column is where the fault was found: 1 and up, in characters (code points), one behind the last at the end.
+	// Column is the position of the error in code points, starting at 1. For an error at the end, it is the
+	// length of the text plus 1.
 	Column int
-	// Reason says what was expected and what stands there.
+	// Reason describes what was expected and what was found.
 	Reason string
 }
 
-// Error names the column and the reason.
+// Error returns the column and the reason.
 func (e *SyntaxError) Error() string {
 	return "selector: column " + strconv.Itoa(e.Column) + ": " + e.Reason
 }
 
-// ErrForm is wrapped by every error of Decode. In a committed entry it means damage or a newer version.
+// ErrForm is wrapped by every error of Decode. For a committed entry, it indicates corruption or a newer
+// version.
 var ErrForm = errors.New("selector: bad parsed form")
 
 func formError(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrForm, fmt.Sprintf(format, args...))
 }
 
-// syntaxError is an error at the byte offset at of text.
+// syntaxError returns an error for the byte offset at in text.
 func syntaxError(text string, at int, reason string) *SyntaxError {
 	return &SyntaxError{Column: 1 + utf8.RuneCountInString(text[:at]), Reason: reason}
 }

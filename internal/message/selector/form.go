@@ -3,13 +3,15 @@ package selector
 import (
 	"encoding/binary"
 	"math"
+
+	"github.com/oncemq/oncemq/internal/varint"
 )
 
-// formVersion is the version of the parsed form, its first byte. Another version is another meaning: an operation that
-// would give another result on some message needs one.
+// formVersion is the first byte of the parsed form. Any change that gives an operation a different result for
+// some message needs a new version.
 const formVersion = 1
 
-// appendTo appends the parsed form: docs/format/selector.md.
+// appendTo appends the parsed form, which docs/format/selector.md describes.
 func (p *program) appendTo(dst []byte) []byte {
 	dst = append(dst, formVersion)
 	dst = binary.AppendUvarint(dst, uint64(len(p.names)))
@@ -49,7 +51,7 @@ func (it *item) appendTo(dst []byte) []byte {
 		for i := range it.numbers {
 			dst = it.numbers[i].appendTo(dst)
 		}
-	default: // the others are the byte alone
+	default: // the other operations have no operands
 	}
 	return dst
 }
@@ -58,73 +60,36 @@ func appendText(dst []byte, s string) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(s))), s...)
 }
 
-// formReader reads a parsed form. The first fault sticks; later reads give zeros.
-type formReader struct {
-	left []byte
-	err  error
-}
+// formReader reads a parsed form. It refuses padded numbers, so that a selector has only one form. That is why its own
+// methods replace the embedded reader's Uint, Int, Count and Bytes.
+type formReader struct{ varint.Reader }
 
-func (r *formReader) fail(format string, args ...any) {
-	if r.err == nil {
-		r.err = formError(format, args...)
-	}
-	r.left = nil
-}
+func newFormReader(form []byte) formReader { return formReader{varint.NewReader(form, ErrForm)} }
 
-func (r *formReader) byte() byte {
-	if len(r.left) == 0 {
-		r.fail("it ends too early")
-		return 0
-	}
-	b := r.left[0]
-	r.left = r.left[1:]
-	return b
-}
-
-// uint reads a number, which has one encoding only.
-func (r *formReader) uint() uint64 {
-	v, n := binary.Uvarint(r.left)
-	if n <= 0 || n > 1 && r.left[n-1] == 0 {
-		r.fail("a number that can't be read")
-		return 0
-	}
-	r.left = r.left[n:]
-	return v
-}
-
+// int reads a signed number, and returns its bits.
 func (r *formReader) int() uint64 {
-	v := r.uint()
+	v := r.MinimalUint()
 	return v>>1 ^ -(v & 1)
 }
 
-// float reads a finite float.
+// float reads a finite float, and returns its bits.
 func (r *formReader) float() uint64 {
-	if len(r.left) < 8 {
-		r.fail("it ends too early")
-		return 0
-	}
-	bits := binary.BigEndian.Uint64(r.left)
+	bits := r.BigEndian64()
 	if f := math.Float64frombits(bits); math.IsNaN(f) || math.IsInf(f, 0) {
-		r.fail("a float that isn't finite")
+		r.Failf("a float that isn't finite")
 	}
-	r.left = r.left[min(8, len(r.left)):]
 	return bits
 }
 
-// count reads a number of things of which each takes at least one byte.
+// count reads the length of a list whose elements take at least one byte each.
 func (r *formReader) count() int {
-	v := r.uint()
-	if v > uint64(len(r.left)) {
-		r.fail("a count of %d with %d bytes left", v, len(r.left))
+	v := r.MinimalUint()
+	if v > uint64(r.Len()) {
+		r.Failf("a count of %d with %d bytes left", v, r.Len())
 		return 0
 	}
 	return int(v)
 }
 
-// text borrows the bytes of a string.
-func (r *formReader) text() []byte {
-	n := r.count()
-	b := r.left[:n:n]
-	r.left = r.left[n:]
-	return b
-}
+// text reads a string. The result aliases the form.
+func (r *formReader) text() []byte { return r.Take(r.count()) }

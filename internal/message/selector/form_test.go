@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// golden are forms as docs/format/selector.md draws them: a byte that changes needs a new version.
+// golden lists parsed forms as docs/format/selector.md specifies them. Changing any byte needs a new version.
 var golden = []struct{ text, form string }{
 	{"", "01 00 02 05 29"},
 	{"price > 10 AND region = 'EU'", "01 02 40 05 7072696365 40 06 726567696f6e 08 01 00 02 14 14 21 01 01 04 02 4555 10 22"},
@@ -32,7 +32,7 @@ var golden = []struct{ text, form string }{
 	{"properties.message_id = properties.reply_to_group_id", "01 02 10 1c 03 01 00 01 01 10"},
 }
 
-func TestGolden(t *testing.T) {
+func TestParsedFormsMatchTheDocumentedBytes(t *testing.T) {
 	for _, row := range golden {
 		want, err := hex.DecodeString(strings.ReplaceAll(row.form, " ", ""))
 		if err != nil {
@@ -49,8 +49,7 @@ func TestGolden(t *testing.T) {
 	}
 }
 
-// TestCanonical: what makes no difference makes none in the form.
-func TestCanonical(t *testing.T) {
+func TestEquivalentTextsHaveTheSameForm(t *testing.T) {
 	for _, pair := range [][2]string{
 		{"a = 1 AND b = 2", " a=1\tand  (b) = (2L) "},
 		{"a IN ('x', 'y')", "a in ('y','x','y')"},
@@ -76,42 +75,42 @@ func TestCanonical(t *testing.T) {
 	}
 }
 
-func TestBadForms(t *testing.T) {
+func TestDecodeRefusesMalformedForms(t *testing.T) {
 	for _, row := range []struct{ form, reason string }{
 		{"", "ends too early"},
 		{"00 00 02 05 29", "version 0"},
 		{"02 00 02 05 29", "version 2; this release knows 1"},
-		{"01", "a number that can't be read"},
-		{"01 00", "a number that can't be read"},
-		{"01 00 00", "isn't one whole condition"},
-		{"01 00 01 05", "isn't one whole condition"},
-		{"01 00 04 05 29 05 29", "isn't one whole condition"},
+		{"01", "a truncated or oversized number"},
+		{"01 00", "a truncated or oversized number"},
+		{"01 00 00", "exactly one condition"},
+		{"01 00 01 05", "exactly one condition"},
+		{"01 00 04 05 29 05 29", "exactly one condition"},
 		{"01 00 02 05 29 00", "1 bytes after its end"},
 		{"01 00 03 05 29", "a count of 3 with 2 bytes left"},
-		{"01 00 82 00 05 29", "a number that can't be read"},
+		{"01 00 82 00 05 29", "a padded number"},
 		{"01 00 01 63", "operation 99, which is unknown"},
 		{"01 00 01 10", "an operation without its operands"},
 		{"01 00 04 05 29 05 10", "an operation without its operands"},
 		{"01 00 02 05 20", "an operation without its operands"},
-		{"01 01 40 01 78 02 05 29", "isn't one whole condition"},
+		{"01 01 40 01 78 02 05 29", "exactly one condition"},
 		{"01 01 40 02 78", "a count of 2 with 1 bytes left"},
 		{"01 01 06 02 01 00 29", "field 6, which is unknown"},
 		{"01 01 42 02 01 00 29", "field 66, which is unknown"},
-		{"01 02 02 02 05 01 00 01 01 10", "there twice"},
-		{"01 02 01 02 03 01 01 01 00 10", "name 1 before its turn"},
-		{"01 01 02 02 01 01 29", "name 1 before its turn"},
+		{"01 02 02 02 05 01 00 01 01 10", "repeated"},
+		{"01 02 01 02 03 01 01 01 00 10", "name 1 is unknown or used out of order"},
+		{"01 01 02 02 01 01 29", "name 1 is unknown or used out of order"},
 		{"01 00 02 03 7ff0000000000000 29", "isn't finite"},
 		{"01 00 02 03 7ff8000000000001 29", "isn't finite"},
 		{"01 00 01 03 00", "ends too early"},
 		{"01 00 02 05 22", "a join without its test"},
 		{"01 00 05 05 29 05 29 22", "a join without its test"},
 		{"01 00 06 05 29 23 05 29 22", "a join without its test"},
-		{"01 00 03 05 29 21", "isn't one whole condition"},
+		{"01 00 03 05 29 21", "exactly one condition"},
 		{"01 00 04 05 29 21 22", "a join without its test"},
 		{"01 00 04 05 29 21 20", "an operation without its operands"},
 		{"01 00 02 05 21", "an operation without its operands"},
-		{"01 01 40 01 78 02 01 00 18 02 01 62 01 61", "don't ascend"},
-		{"01 01 40 01 78 02 01 00 18 02 01 61 01 61", "don't ascend"},
+		{"01 01 40 01 78 02 01 00 18 02 01 62 01 61", "not in ascending order"},
+		{"01 01 40 01 78 02 01 00 18 02 01 61 01 61", "not in ascending order"},
 		{"01 01 40 01 78 02 01 00 19 01 05", "a list of numbers with operation 5"},
 		{"01 01 40 01 78 02 01 00 1a 01 ff 00", "isn't UTF-8"},
 		{"01 01 40 01 78 02 01 00 1a 01 21 21", "nothing follows the escape character"},
@@ -135,7 +134,7 @@ func TestBadForms(t *testing.T) {
 	}
 }
 
-// TestDecodeCopies: the caller's bytes may change afterwards.
+// The caller may change its bytes after Decode returns.
 func TestDecodeCopies(t *testing.T) {
 	s, err := Parse("region = 'EU' AND x IN ('a') AND x LIKE 'a'")
 	if err != nil {

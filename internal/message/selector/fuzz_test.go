@@ -7,14 +7,15 @@ import (
 	"testing"
 )
 
-// seeds are texts for the fuzzers: every operation is in one.
+// seeds is the fuzzers' initial corpus, which covers every operation.
 var seeds = []string{
 	"", "price > 10 AND region = 'EU'", "NOT x OR JMSPriority <> .5", "x NOT BETWEEN 1 AND -x + x - x * x / +x", "x IN ('b','a')", "x IN (1, -1., 0xF)",
 	`"m.k" NOT LIKE 'a!%_' ESCAPE '!' OR y LIKE '%a_b%'`, "x IS NOT NULL", "TRUE = (1 <= 2) AND 1 >= 2", "JMSMessageID = 'ID:AMQP_BINARY:00'", "header.first_acquirer OR JMSRedelivered",
 	"x = '", "x = 1 AND (", "((((x))))", "1.e5 < 0x1.8p3D", "größe = 'XL'",
 }
 
-// FuzzParse: every text is refused with a column inside it, or has a form that decodes to the same.
+// FuzzParse checks that a text is either refused with a valid column, or has a form that decodes to the same
+// selector.
 func FuzzParse(f *testing.F) {
 	for _, s := range seeds {
 		f.Add(s)
@@ -43,7 +44,8 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// FuzzDecode: no bytes do harm, and a form that is taken is the only one of its selector and answers the same every time.
+// FuzzDecode checks that no input causes a panic. An accepted form must be encoded to the same bytes again,
+// give the same result each time, and jump only forward.
 func FuzzDecode(f *testing.F) {
 	for _, text := range seeds {
 		if s, err := Parse(text); err == nil {
@@ -64,7 +66,7 @@ func FuzzDecode(f *testing.F) {
 		}
 		first := s.Match(m)
 		if second := s.Match(m); !bytes.Equal(s.AppendTo(nil), form) || first != second {
-			t.Fatalf("%x is unsteady", form)
+			t.Fatalf("%x changes its form or its result", form)
 		}
 		for i := range s.code {
 			if in := &s.code[i]; (in.op == opAndTest || in.op == opOrTest) && int(in.index) <= i {
@@ -74,7 +76,8 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// FuzzMatch: no section does harm, and matching changes none and keeps nothing of it.
+// FuzzMatch checks that no section causes a panic, and that Match is repeatable and retains nothing of the
+// message.
 func FuzzMatch(f *testing.F) {
 	m := rich()
 	f.Add(m.Header, m.MessageAnnotations, m.Properties, m.ApplicationProperties)

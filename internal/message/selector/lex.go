@@ -7,7 +7,6 @@ import (
 	"unicode/utf8"
 )
 
-// tokenKind is a kind of token.
 type tokenKind uint8
 
 const (
@@ -20,24 +19,24 @@ const (
 	tokenSymbol
 )
 
-// token is one token of the text, which is text[at:end].
+// token is one token of a selector. It spans the bytes [at, end) of the text.
 type token struct {
 	kind    tokenKind
 	at, end int
 	// text is a name, the value of a string, a reserved word in upper case, or a symbol.
 	text string
-	// bits are an integer, or a float's IEEE 754 bits.
+	// bits holds an integer, or the IEEE 754 bits of a float.
 	bits uint64
-	// decimal says of an integer that it wasn't hexadecimal, octal or binary, whose digits may use all 64 bits.
+	// decimal is set for an integer in base 10. A hexadecimal, octal or binary one may also use the sign bit.
 	decimal bool
 }
 
-// is says whether t is that reserved word or symbol.
+// is reports whether t is the given reserved word or symbol.
 func (t token) is(text string) bool {
 	return (t.kind == tokenKeyword || t.kind == tokenSymbol) && t.text == text
 }
 
-// scan returns the token that begins at or behind offset i of text.
+// scan returns the first token at or after offset i of text.
 func scan(text string, i int) (token, *SyntaxError) {
 	for i < len(text) && isSpace(text[i]) {
 		i++
@@ -83,7 +82,8 @@ func scanSymbol(text string, i int) (token, *SyntaxError) {
 		" has no meaning here; put a name with such a character in double quotes")
 }
 
-// scanQuoted reads what stands between two of text[i], where that character itself is written twice.
+// scanQuoted reads a string or name that is enclosed in the quote text[i]. Inside it, that quote is written
+// twice.
 func scanQuoted(text string, i int, kind tokenKind, what string) (token, *SyntaxError) {
 	quote := text[i]
 	var value strings.Builder
@@ -102,8 +102,9 @@ func scanQuoted(text string, i int, kind tokenKind, what string) (token, *Syntax
 	return token{}, syntaxError(text, i, "expected "+string(quote)+" at the end of the "+what+" that begins here, found the end")
 }
 
-// scanName reads a name: Java's rules, but that every character beyond ASCII is a letter, for Java's own tables change,
-// and that a full stop may stand inside (header.priority).
+// scanName reads a name by Java's rules for identifiers, with two differences. Every non-ASCII character counts
+// as a letter, because Java's own tables change between releases. A name may also contain dots, as in
+// header.priority.
 func scanName(text string, i int) token {
 	j := i + 1
 	for j < len(text) && (isNamePart(text[j]) || text[j] == '.' && j+1 < len(text) && isNamePart(text[j+1])) {
@@ -116,7 +117,7 @@ func scanName(text string, i int) token {
 	return t
 }
 
-// reserved is the reserved word that s is, in whatever case, or "".
+// reserved returns s in upper case if it is a reserved word, and "" otherwise.
 func reserved(s string) string {
 	for _, word := range [...]string{"AND", "OR", "NOT", "BETWEEN", "IN", "LIKE", "ESCAPE", "IS", "NULL", "TRUE", "FALSE"} {
 		if len(s) == len(word) && upper(s) == word {
@@ -126,7 +127,7 @@ func reserved(s string) string {
 	return ""
 }
 
-// upper is s with its ASCII letters in upper case.
+// upper converts the ASCII letters of s to upper case.
 func upper(s string) string {
 	b := []byte(s)
 	for i, c := range b {
@@ -137,7 +138,7 @@ func upper(s string) string {
 	return string(b)
 }
 
-// scanNumber reads a numeric literal of Java.
+// scanNumber reads a numeric literal in Java's syntax.
 func scanNumber(text string, i int) (token, *SyntaxError) {
 	if text[i] == '0' && i+1 < len(text) {
 		switch text[i+1] {
@@ -161,7 +162,7 @@ func scanNumber(text string, i int) (token, *SyntaxError) {
 	return integer(text, i, j)
 }
 
-// scanHex reads a hexadecimal literal: an integer, or with a binary exponent a float.
+// scanHex reads a hexadecimal literal, which is a float if it has a binary exponent and an integer otherwise.
 func scanHex(text string, i int) (token, *SyntaxError) {
 	j := digits(text, i+2, isHex)
 	k := j
@@ -174,7 +175,7 @@ func scanHex(text string, i int) (token, *SyntaxError) {
 	return integer(text, i, j)
 }
 
-// integer is the exact literal text[i:j], which may have an L behind it.
+// integer converts the integer literal text[i:j], and includes an L suffix in the token.
 func integer(text string, i, j int) (token, *SyntaxError) {
 	n, err := strconv.ParseUint(text[i:j], 0, 64)
 	if err != nil {
@@ -187,7 +188,7 @@ func integer(text string, i, j int) (token, *SyntaxError) {
 	return token{kind: tokenInteger, at: i, end: j, bits: n, decimal: decimal}, nil
 }
 
-// approximate is the literal text[i:j], which may have a D or an F behind it.
+// approximate converts the floating-point literal text[i:j], and includes a D or F suffix in the token.
 func approximate(text string, i, j int) (token, *SyntaxError) {
 	size := 64
 	end := j
@@ -204,7 +205,7 @@ func approximate(text string, i, j int) (token, *SyntaxError) {
 	return token{kind: tokenFloat, at: i, end: end, bits: math.Float64bits(f)}, nil
 }
 
-// digits is the offset behind the digits that begin at i; underscores may stand between two of them.
+// digits returns the offset after the digits that begin at i. An underscore is allowed between two digits.
 func digits(text string, i int, is func(byte) bool) int {
 	for first := i; i < len(text); i++ {
 		if is(text[i]) {
@@ -217,7 +218,7 @@ func digits(text string, i int, is func(byte) bool) int {
 	return i
 }
 
-// exponent is the offset behind the exponent that begins at i with one of letters, or i where there is none.
+// exponent returns the offset after an exponent that begins at i with one of letters, or i if there is none.
 func exponent(text string, i int, letters string) int {
 	if i >= len(text) || strings.IndexByte(letters, text[i]) < 0 {
 		return i

@@ -2,8 +2,8 @@ package selector
 
 import "github.com/oncemq/oncemq/internal/message"
 
-// Match says whether the message fits: whether the selector is true of it, not false or unknown. It allocates nothing and
-// keeps nothing of m, and never fails: what can't be read is NULL.
+// Match reports whether the selector is true for the message, as opposed to false or unknown. It neither
+// allocates nor retains m. It never fails, because a value that cannot be read is NULL.
 func (s *Selector) Match(m *Message) bool {
 	s.fill(m)
 	result := s.run()
@@ -11,7 +11,7 @@ func (s *Selector) Match(m *Message) bool {
 	return result == condTrue
 }
 
-// fill sets the registers of the names.
+// fill loads the registers of the names from m.
 func (s *Selector) fill(m *Message) {
 	if len(s.application) > 0 {
 		s.readMap(m.ApplicationProperties, s.application)
@@ -42,7 +42,7 @@ func (s *Selector) fill(m *Message) {
 	}
 }
 
-// run goes through the program. Every test goes forward: no instruction is done twice.
+// run executes the program. All jumps go forward, so no instruction runs twice.
 func (s *Selector) run() cond {
 	v, c := s.values, s.conds
 	for i := 0; i < len(s.code); i++ {
@@ -98,6 +98,6 @@ func like(v *value, p *pattern) cond {
 	if v.kind < typeString {
 		return condFalse
 	}
-	var room [uuidLength]byte
-	return condOf(p.match(v.string(&room)))
+	var buf [uuidLength]byte
+	return condOf(p.match(v.string(&buf)))
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/oncemq/oncemq/internal/message"
 )
 
-// evaluation is a selector and what it comes to: T, F or U.
+// evaluation is a selector with its expected result: T, F or U.
 type evaluation struct{ text, want string }
 
 func check(t *testing.T, m *Message, rows []evaluation) {
@@ -21,7 +21,7 @@ func check(t *testing.T, m *Message, rows []evaluation) {
 	}
 }
 
-// rich is the message of most rows.
+// rich returns the message that most tests use.
 func rich() *Message {
 	return &Message{
 		Header:             header(true, uint8(7), uint32(60_000), false, uint32(9)),
@@ -72,7 +72,7 @@ func TestComparison(t *testing.T) {
 		{"paid = shipped", "F"},
 		{"paid <> shipped", "T"},
 		{"shipped = FALSE", "T"},
-		// Types that aren't like: false, whatever the operator (JMS 3.8.1.2).
+		// A comparison of different types is false, whatever the operator (JMS 3.8.1.2).
 		{"region = 4", "F"},
 		{"region <> 4", "F"},
 		{"quantity = '4'", "F"},
@@ -92,7 +92,7 @@ func TestComparison(t *testing.T) {
 		{"region >= sym", "F"},
 		{"region < sym", "F"},
 		{"paid > shipped", "F"},
-		// NULL: unknown, before any type is looked at.
+		// A comparison with NULL is unknown, whatever the other type.
 		{"nothing = 1", "U"},
 		{"absent = 1", "U"},
 		{"absent <> 1", "U"},
@@ -110,7 +110,7 @@ func TestComparison(t *testing.T) {
 		{"(price > 10) <> (price < 10)", "T"},
 		{"TRUE = (region = 'EU')", "T"},
 		{"TRUE = (region = 'US')", "F"},
-		// A name alone stands for name = TRUE.
+		// A name alone means name = TRUE.
 		{"paid", "T"},
 		{"shipped", "F"},
 		{"NOT shipped", "T"},
@@ -125,7 +125,7 @@ func TestComparison(t *testing.T) {
 	})
 }
 
-// The truth tables of JMS 3.8.1.2, whole.
+// The test covers the complete truth tables of JMS 3.8.1.2.
 func TestThreeValuedLogic(t *testing.T) {
 	m := withProperties("t", true, "f", false)
 	const sides, and, or, not = "tfu", "TFUFFFUFU", "TTTTFUTUU", "FTU"
@@ -228,8 +228,7 @@ func TestPredicates(t *testing.T) {
 	})
 }
 
-// TestInLongLists: every member of a list is found, and nothing beside them.
-func TestInLongLists(t *testing.T) {
+func TestInFindsExactlyTheMembersOfALongList(t *testing.T) {
 	for n := 1; n < 20; n++ {
 		var list []string
 		for i := range n {
@@ -268,14 +267,14 @@ func TestArithmetic(t *testing.T) {
 		{"price*quantity+1 > 50.5", "T"},
 		{"-7 / 2 = -3", "T"},
 		{"0.1 + 0.2 = 0.3", "F"},
-		// Integers are Java's long: they wrap around.
+		// Integers wrap around like a Java long.
 		{"max + 1 = min", "T"},
 		{"min - 1 = max", "T"},
 		{"-min = min", "T"},
 		{"min / -1 = min", "T"},
 		{"max * 2 = -2", "T"},
 		{"max + 1.0 = max", "T"},
-		// The int of Java is no narrower here.
+		// Unlike in Java, arithmetic on small literals also has 64 bits.
 		{"2147483647 + 1 = 2147483648", "T"},
 		// Division by zero: NULL for integers, infinite for floats.
 		{"quantity / 0 = 1", "U"},
@@ -289,7 +288,7 @@ func TestArithmetic(t *testing.T) {
 		{"nan < 1", "F"},
 		{"nan >= 1", "F"},
 		{"-0.0 = 0", "T"},
-		// NULL and what is no number.
+		// Arithmetic on NULL or on other types than numbers yields NULL.
 		{"absent + 1 = 1", "U"},
 		{"1 + absent = 1", "U"},
 		{"-absent = 1", "U"},
@@ -401,7 +400,7 @@ func TestNames(t *testing.T) {
 		{"bytes = 'raw'", "T"},
 		{"Region = 'EU'", "U"},
 		{"jmspriority = 7", "U"},
-		// Names with one meaning, more than once, in any order of the fields.
+		// Several spellings of one field can occur together, in any order.
 		{"JMSXGroupSeq = properties.group_sequence AND JMSXGroupID = properties.group_id AND JMSMessageID = properties.message_id", "T"},
 		{"JMSDeliveryMode = 'PERSISTENT' AND header.durable AND JMSPriority = header.priority AND header.ttl > 1", "T"},
 		{"JMSCorrelationID = properties.correlation_id AND JMSType = 'invoice' AND JMSMessageID LIKE 'ID:%'", "T"},
@@ -440,7 +439,7 @@ func TestTypes(t *testing.T) {
 	})
 }
 
-func TestAbsent(t *testing.T) {
+func TestAbsentFieldsHaveTheirDefaults(t *testing.T) {
 	rows := []evaluation{
 		{"JMSDeliveryMode = 'NON_PERSISTENT'", "T"},
 		{"JMSPriority = 4", "T"},
@@ -469,7 +468,7 @@ func TestAbsent(t *testing.T) {
 	check(t, &Message{Header: header(nil, nil, nil, nil, uint32(7)), Properties: properties(nil, nil)}, rows)
 }
 
-// Ids as Qpid JMS shows them to a program, which writes them in a selector (AMQP JMS Mapping 3.2.1.1).
+// Programs copy IDs into selectors in the spelling that Qpid JMS shows them (AMQP JMS Mapping 3.2.1.1).
 func TestIDsOfJMS(t *testing.T) {
 	id := uuid{0x1b, 0x4e, 0x28, 0xba, 0x2f, 0xa1, 0x11, 0xd2, 0x88, 0x3f, 0x00, 0x16, 0xd3, 0xcc, 0xa4, 0x27}
 	for _, row := range []struct {
@@ -508,7 +507,7 @@ func TestIDsOfJMS(t *testing.T) {
 }
 
 func TestDecimals(t *testing.T) {
-	// Of each: the encoding, and the same number as a literal.
+	// Each row has an encoded decimal, and the same number as a literal.
 	for _, row := range []struct {
 		d    raw
 		want string
@@ -522,7 +521,7 @@ func TestDecimals(t *testing.T) {
 		{raw{message.CodeDecimal64, 0x31, 0xa0, 0, 0, 0, 0, 0, 1}, "0.1"},
 		{raw{message.CodeDecimal64, 0x6c, 0x73, 0x86, 0xf2, 0x6f, 0xc0, 0xff, 0xff}, "9999999999999999"},
 		{raw{message.CodeDecimal64, 0x6c, 0x73, 0x86, 0xf2, 0x6f, 0xc1, 0, 0}, "0"},
-		// a bit more than the middle between two floats
+		// slightly above the midpoint of two adjacent floats
 		{raw{
 			message.CodeDecimal128, 0x30, 0x1d, 0xbc, 0x16, 0xd6, 0x74, 0xec, 0x80, 0x0d, 0xe0, 0xb6, 0xb3, 0xa7, 0x64, 0x00,
 			0x01,
@@ -553,7 +552,7 @@ func TestDecimals(t *testing.T) {
 	check(t, withProperties("d", raw{message.CodeDecimal64, 0x7c, 0, 0, 0, 0, 0, 0, 0}), []evaluation{{"d <> d", "T"}})
 }
 
-// What the broker has added to a message's annotations is seen like them, and before them.
+// A selector sees the annotations that the broker has added, and they take precedence over the message's own.
 func TestOverlay(t *testing.T) {
 	m := rich()
 	m.Overlay = annotations(symbol("x-opt-ORIG-ADDRESS"), "invoices", "x-opt-added", int32(5))[3:]

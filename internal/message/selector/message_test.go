@@ -9,7 +9,7 @@ import (
 	"github.com/oncemq/oncemq/internal/message"
 )
 
-// The types that a test's message is made of, beside those of Go.
+// The AMQP types that have no counterpart among Go's built-in types.
 type (
 	symbol    string
 	timestamp int64
@@ -19,7 +19,7 @@ type (
 	raw []byte
 )
 
-// encode is the encoding of a value; a value of Go is that type of AMQP, nil null.
+// encode encodes a Go value as the corresponding AMQP type, and nil as null.
 func encode(v any) []byte {
 	be := binary.BigEndian
 	switch v := v.(type) {
@@ -77,7 +77,7 @@ func variable(code8, code32 byte, s string) []byte {
 	return append(binary.BigEndian.AppendUint32([]byte{code32}, uint32(len(s))), s...)
 }
 
-// section is an encoded section: a list or a map of those elements.
+// section encodes a section that is a list or map of the given elements.
 func section(descriptor, code byte, elements ...any) []byte {
 	var body []byte
 	for _, e := range elements {
@@ -93,7 +93,7 @@ func properties(fields ...any) []byte   { return section(0x73, message.CodeList3
 func applications(pairs ...any) []byte  { return section(0x74, message.CodeMap32, pairs...) }
 func withProperties(ps ...any) *Message { return &Message{ApplicationProperties: applications(ps...)} }
 
-// result evaluates text; it goes through the parsed form twice, which has to be the same both times.
+// result evaluates text for m. It also checks that encoding and decoding leave the parsed form unchanged.
 func result(t testing.TB, text string, m *Message) cond {
 	t.Helper()
 	parsed, err := Parse(text)
@@ -117,7 +117,7 @@ func result(t testing.TB, text string, m *Message) cond {
 	return c
 }
 
-// String names a condition.
+// String returns the name of a condition.
 func (c cond) String() string { return [...]string{"false", "unknown", "true"}[c] }
 
 func condNamed(s string) cond { return cond(strings.Index("FUT", s)) }

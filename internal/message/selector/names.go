@@ -5,10 +5,11 @@ import (
 	"strings"
 )
 
-// field is where a name's value comes from: the numbers stand in the parsed form.
+// field identifies the source of a name's value. The numbers are stored in the parsed form.
 type field byte
 
-// The fields of the header are their places in it and 1, those of the properties their places and 16.
+// A header field's number is its position in the header plus 1. A properties field's number is its position
+// plus 16.
 const (
 	fieldDurable       field = 1
 	fieldPriority      field = 2
@@ -30,34 +31,35 @@ const (
 	fieldGroupSequence   field = 27
 	fieldReplyToGroupID  field = 28
 
-	// What JMS shows otherwise than AMQP.
+	// JMS presents these fields differently from AMQP.
 	fieldJMSDeliveryMode  field = 32
 	fieldJMSDeliveryCount field = 33
 	fieldJMSRedelivered   field = 34
 	fieldJMSMessageID     field = 35
 	fieldJMSCorrelationID field = 36
 
-	// With a key.
+	// These fields are maps, so the name also has a key.
 	fieldApplication field = 64
 	fieldAnnotation  field = 65
 )
 
-// valid says whether the field is one that this version knows.
+// valid reports whether this version knows the field.
 func (f field) valid() bool {
 	return f >= fieldDurable && f <= fieldDeliveryCount || f >= fieldMessageID && f <= fieldReplyToGroupID ||
 		f >= fieldJMSDeliveryMode && f <= fieldJMSCorrelationID || f.keyed()
 }
 
-// keyed says whether the field has a key.
+// keyed reports whether a name of this field has a key.
 func (f field) keyed() bool { return f == fieldApplication || f == fieldAnnotation }
 
-// name is one that a selector uses, resolved.
+// name is a resolved identifier of a selector.
 type name struct {
 	field field
 	key   string
 }
 
-// fixedNames are the names with a meaning of their own. The section's fields are written with - (in quotation marks) or _.
+// fixedNames lists the identifiers that have a special meaning. A selector can spell a section's field with
+// underscores, or with hyphens if it quotes the name.
 var fixedNames = map[string]name{
 	"JMSDeliveryMode":   {field: fieldJMSDeliveryMode},
 	"JMSPriority":       {field: fieldPriority},
@@ -96,7 +98,8 @@ var fixedNames = map[string]name{
 	"properties.reply-to-group-id":    {field: fieldReplyToGroupID},
 }
 
-// resolve says where the value of a name comes from. ok is false for a field that its section doesn't have.
+// resolve finds the source of an identifier's value. It reports false if the identifier names the header or the
+// properties, and that section has no such field.
 func resolve(text string) (n name, ok bool) {
 	if n, ok := fixedNames[text]; ok {
 		return n, true
@@ -117,8 +120,9 @@ func resolve(text string) (n name, ok bool) {
 	return name{field: fieldApplication, key: text}, true
 }
 
-// bareID is a message id or correlation id as JMS shows it (AMQP JMS Mapping, 3.2.1.1) as the text that AMQP's own value
-// has here: a client that got an id of another type than string, or without "ID:", writes it back in its own way.
+// bareID converts a message ID or correlation ID from its JMS spelling (AMQP JMS Mapping, 3.2.1.1) to the text
+// that selectors see for the AMQP value. JMS clients add a type prefix to an ID that is not a string or lacks
+// "ID:", and applications copy that spelling into selectors.
 func bareID(text string) string {
 	rest, ok := strings.CutPrefix(text, "ID:AMQP_")
 	if !ok {
@@ -141,7 +145,7 @@ func bareID(text string) string {
 	return text
 }
 
-// lower is s with its ASCII letters in lower case.
+// lower converts the ASCII letters of s to lower case.
 func lower(s string) string {
 	b := []byte(s)
 	for i, c := range b {

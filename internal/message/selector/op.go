@@ -1,7 +1,7 @@
 package selector
 
-// op is an operation of the parsed form, which is postfix: docs/format/selector.md. Operations work on a stack of values
-// and conditions; a condition is true, false or unknown.
+// op is an operation of the parsed form, which is a postfix program (docs/format/selector.md). Operations work
+// on a stack of values and conditions. A condition is true, false or unknown.
 type op byte
 
 const (
@@ -13,7 +13,7 @@ const (
 	opTrue    op = 5
 	opFalse   op = 6
 
-	// These make a value of one or two.
+	// These compute a value from one or two values.
 	opAdd      op = 8
 	opSubtract op = 9
 	opMultiply op = 10
@@ -21,7 +21,7 @@ const (
 	opNegate   op = 12
 	opPlus     op = 13
 
-	// These make a condition of one, two or three values.
+	// These compute a condition from one, two or three values.
 	opEqual          op = 16
 	opNotEqual       op = 17
 	opLess           op = 18
@@ -35,21 +35,24 @@ const (
 	opLike           op = 26
 	opIsNull         op = 27
 
-	// These join conditions. A test stands between the two sides: where the first decides, the second is passed over.
+	// These combine conditions. A test comes between the two operands of an AND or OR, and skips the second if
+	// the first decides the result.
 	opNot     op = 32
 	opAndTest op = 33
 	opAnd     op = 34
 	opOrTest  op = 35
 	opOr      op = 36
-	// opNotTyped follows an IN or a LIKE: it is opNot, but false where the value has the wrong type.
+	// opNotTyped follows an IN or a LIKE. It works like opNot, but yields false if the value has the wrong
+	// type.
 	opNotTyped op = 37
 
-	// These make a condition a value, and a value a condition.
+	// opValue converts a condition to a value, and opCondition does the reverse.
 	opValue     op = 40
 	opCondition op = 41
 )
 
-// cond is a condition of SQL's three-valued logic. In this order AND is the lower of two, OR the higher.
+// cond is a truth value of SQL's three-valued logic. The constants are ordered so that AND is the minimum and
+// OR the maximum.
 type cond uint8
 
 const (
@@ -61,7 +64,8 @@ const (
 // item is an operation of a program with its operands.
 type item struct {
 	op op
-	// bits are an integer, a float's bits, the index of a name, or the escape character of a pattern (0: none).
+	// bits holds an integer, the bits of a float, the index of a name, or a pattern's escape character (0 if it
+	// has none).
 	bits uint64
 	// text is a string or a pattern.
 	text string

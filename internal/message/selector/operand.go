@@ -33,7 +33,7 @@ func (p *parser) arithmetic(a string, opA op, b string, opB op, operand func() k
 	return k
 }
 
-// signed parses a numeric literal with its signs. ok is false, and nothing consumed but signs, where there is none.
+// signed parses a numeric literal with any leading signs. If no literal follows the signs, it reports false.
 func (p *parser) signed() (it item, ok bool) {
 	_, negative := p.signs()
 	if p.tok.kind != tokenInteger && p.tok.kind != tokenFloat {
@@ -53,7 +53,7 @@ func (p *parser) signs() (n int, negative bool) {
 	return n, negative
 }
 
-// literal is the number at the token.
+// literal consumes the current token, which must be a number.
 func (p *parser) literal(negative bool) item {
 	it := item{op: opInteger, bits: p.tok.bits}
 	switch {
@@ -94,7 +94,7 @@ func (p *parser) factor() kind {
 	return kindNumber
 }
 
-// primary parses a name, a string, TRUE, FALSE, or a parenthesis.
+// primary parses a name, a string, TRUE, FALSE, or an expression in parentheses.
 func (p *parser) primary() kind {
 	tok := p.tok
 	switch {
@@ -140,7 +140,7 @@ func (p *parser) parenthesis() kind {
 	return k
 }
 
-// nameAt emits a name, and puts it in the table where it isn't yet.
+// nameAt emits a name, and adds it to the table on its first use.
 func (p *parser) nameAt(tok token) {
 	n, ok := resolve(tok.text)
 	if !ok {

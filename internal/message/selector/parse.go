@@ -6,8 +6,8 @@ import (
 	"unicode/utf8"
 )
 
-// Parse reads the text of a selector. A text of white space alone matches every message (JMS 3.8.1). The error is a
-// *SyntaxError. The work is proportional to the length of the text.
+// Parse compiles the text of a selector in linear time. A text that has only white space matches every message
+// (JMS 3.8.1). Any error is a *SyntaxError.
 func Parse(text string) (*Selector, error) {
 	prog, err := parse(text)
 	if err != nil {
@@ -16,15 +16,15 @@ func Parse(text string) (*Selector, error) {
 	return Decode(prog.appendTo(nil))
 }
 
-// CheckJMS returns a *SyntaxError if a selector has a fault, a list of numbers after IN, or a comparison of TRUE or
-// FALSE with a number or string. Parse accepts the last two, which are errors in JMS.
+// CheckJMS returns a *SyntaxError if Parse would, or if the selector uses an extension that is an error in JMS:
+// a list of numbers after IN, or a comparison of TRUE or FALSE with a number or string.
 func CheckJMS(text string) error {
 	_, err := parseAs(text, true)
 	return err
 }
 
-// parser is a recursive descent over the text: the next token decides. It writes the postfix program as it goes. The first
-// fault sticks, and the token is then that of the end, so that every loop ends.
+// parser is a recursive-descent parser with one token of lookahead, which emits the postfix program as it goes.
+// It keeps the first error and then sets the current token to tokenEnd, so that every loop ends.
 type parser struct {
 	text  string
 	tok   token
@@ -32,22 +32,22 @@ type parser struct {
 	err   *SyntaxError
 	prog  program
 	index map[name]uint64
-	// strict: see CheckJMS.
+	// strict refuses the extensions that CheckJMS lists.
 	strict bool
 }
 
-// kind is what is known of an operand before there is a message.
+// kind is the static type of an operand.
 type kind uint8
 
 const (
-	kindName kind = iota // a name: of any type
+	kindName kind = iota // its type depends on the message
 	kindNumber
 	kindString
 	kindBoolean
 	kindCondition
 )
 
-// String is the kind in the words of an error.
+// String describes the kind for an error message.
 func (k kind) String() string {
 	return [...]string{"a name", "a number", "a string", "TRUE or FALSE", "a condition"}[k]
 }
@@ -83,7 +83,7 @@ func parseAs(text string, strict bool) (program, error) {
 	return p.prog, nil
 }
 
-// next goes on to the next token.
+// next advances to the next token.
 func (p *parser) next() {
 	if p.err != nil {
 		return
@@ -102,12 +102,12 @@ func (p *parser) fail(at int, reason string) {
 	}
 }
 
-// expected fails at the token.
+// expected fails at the current token.
 func (p *parser) expected(what string) {
 	p.fail(p.tok.at, "expected "+what+", found "+p.found())
 }
 
-// found is the token in the words of an error.
+// found describes the current token for an error message.
 func (p *parser) found() string {
 	if p.tok.kind == tokenEnd {
 		return "the end"
@@ -119,7 +119,7 @@ func (p *parser) found() string {
 	return s
 }
 
-// accept goes over the token if it is that word or symbol.
+// accept consumes the current token if it is the given word or symbol.
 func (p *parser) accept(text string) bool {
 	if !p.tok.is(text) {
 		return false
@@ -136,7 +136,7 @@ func (p *parser) need(text string) {
 
 func (p *parser) emit(it item) { p.prog.items = append(p.prog.items, it) }
 
-// condition makes a condition of the operand at offset at.
+// condition converts the operand at offset at to a condition.
 func (p *parser) condition(k kind, at int) {
 	switch k {
 	case kindNumber, kindString:
@@ -147,7 +147,7 @@ func (p *parser) condition(k kind, at int) {
 	}
 }
 
-// value makes a value of the operand.
+// value converts the last operand to a value, and returns its new kind.
 func (p *parser) value(k kind) kind {
 	if k == kindCondition {
 		p.emit(item{op: opValue})
@@ -156,7 +156,7 @@ func (p *parser) value(k kind) kind {
 	return k
 }
 
-// number fails unless the operand at offset at may be a number, which what needs.
+// number fails unless the operand at offset at can be a number. what names the operator for the error message.
 func (p *parser) number(k kind, at int, what string) {
 	if k != kindName && k != kindNumber {
 		p.fail(at, what+" needs numbers, found "+k.String())
@@ -206,7 +206,7 @@ func (p *parser) not() kind {
 	return k
 }
 
-// predicate parses a sum, or what is said of one.
+// predicate parses a sum, optionally followed by a comparison, IS NULL, BETWEEN, IN or LIKE.
 func (p *parser) predicate() kind {
 	at := p.tok.at
 	k := p.sum()
@@ -218,24 +218,24 @@ func (p *parser) predicate() kind {
 		p.next()
 		not := p.accept("NOT")
 		p.need("NULL")
-		return p.about(k, at, "IS NULL", not, item{op: opIsNull})
+		return p.namePredicate(k, at, "IS NULL", not, item{op: opIsNull})
 	}
 	not := p.accept("NOT")
 	switch {
 	case p.accept("BETWEEN"):
 		return p.between(k, at, not)
 	case p.accept("IN"):
-		return p.about(k, at, "IN", not, p.list(k))
+		return p.namePredicate(k, at, "IN", not, p.list(k))
 	case p.accept("LIKE"):
-		return p.about(k, at, "LIKE", not, p.like())
+		return p.namePredicate(k, at, "LIKE", not, p.like())
 	case not:
 		p.expected("BETWEEN, IN or LIKE")
 	}
 	return k
 }
 
-// about ends a predicate that the grammar allows of names alone.
-func (p *parser) about(k kind, at int, what string, not bool, it item) kind {
+// namePredicate emits an IS NULL, IN or LIKE, whose left operand must be a name.
+func (p *parser) namePredicate(k kind, at int, what string, not bool, it item) kind {
 	if k != kindName {
 		p.fail(at, what+" needs a name, found "+k.String())
 	}
@@ -277,7 +277,7 @@ func (p *parser) comparison(k kind, at int) kind {
 	return k
 }
 
-// bareIDs rewrites the string that an id is compared with, of the two operands emitted last: bareID says how.
+// bareIDs applies bareID if the last two operands are a string and JMSMessageID or JMSCorrelationID.
 func (p *parser) bareIDs() {
 	n := len(p.prog.items)
 	if n < 2 {
@@ -315,7 +315,7 @@ func (p *parser) between(k kind, at int, not bool) kind {
 	return kindCondition
 }
 
-// list parses the parenthesis behind IN: strings, or numbers, which JMS doesn't have.
+// list parses the list after IN. It holds strings or, as an extension of JMS, numbers.
 func (p *parser) list(k kind) item {
 	id := k == kindName && len(p.prog.items) > 0 && p.isID(p.prog.items[len(p.prog.items)-1])
 	p.need("(")
@@ -361,7 +361,7 @@ func (p *parser) list(k kind) item {
 	return it
 }
 
-// like parses what stands behind LIKE.
+// like parses the pattern and the optional ESCAPE clause after LIKE.
 func (p *parser) like() item {
 	it := item{op: opLike, text: p.tok.text}
 	at := p.tok.at

@@ -6,11 +6,11 @@ import (
 	"testing"
 )
 
-func TestErrors(t *testing.T) {
+func TestSyntaxErrorsGiveColumnAndReason(t *testing.T) {
 	for _, row := range []struct {
 		text   string
 		column int
-		reason string // a part of it
+		reason string // a substring of the reason
 	}{
 		{"x =", 4, "expected a value, found the end"},
 		{"= 1", 1, "expected a value, found ="},
@@ -137,8 +137,7 @@ func TestErrorText(t *testing.T) {
 	}
 }
 
-// What lies within the limits is taken, however long or deep.
-func TestLimits(t *testing.T) {
+func TestSelectorsAtTheLimitsAreAccepted(t *testing.T) {
 	deep := func(inner string) string {
 		return strings.Repeat("(", MaxDepth) + inner + strings.Repeat(")", MaxDepth)
 	}
@@ -166,8 +165,8 @@ func TestLimits(t *testing.T) {
 	})
 }
 
-// TestDecidedChain: the first side that decides a long chain ends it in one step.
-func TestDecidedChain(t *testing.T) {
+// The first operand that decides a long chain of ORs or ANDs jumps straight to its end.
+func TestDecidedChainIsLeftInOneJump(t *testing.T) {
 	for _, word := range []string{"OR", "AND"} {
 		s := mustParse(t, "x=1"+strings.Repeat(" "+word+" x=1", 100))
 		for i := range s.code {
@@ -178,8 +177,8 @@ func TestDecidedChain(t *testing.T) {
 	}
 }
 
-// TestStack: the deepest stack that a text can ask for, all sides open at every level, is within the bound.
-func TestStack(t *testing.T) {
+// The stack is deepest if every operator has a pending operand at every level of parentheses.
+func TestDeepestSelectorFitsTheStack(t *testing.T) {
 	values := "x"
 	for range MaxDepth {
 		values = "x+x*(" + values + ")"

@@ -8,23 +8,26 @@ import (
 	"unicode/utf8"
 )
 
-// pattern is a compiled LIKE pattern: runs of characters with % between them. A run is matched at one place only (the
-// first and the last), or searched for from the left, where the earliest place is as good as any: so there is no way back.
+// pattern is a compiled LIKE pattern: a list of runs that are separated by %. The first run must match at the
+// start of the text, and the last at its end. Each other run takes its leftmost match, which is never worse
+// than a later one, so matching does not backtrack.
 type pattern struct {
 	runs []run
 }
 
-// anyRune stands in a run for an underscore.
+// anyRune represents an underscore in a run.
 const anyRune rune = -1
 
 // run is a part of a pattern without %.
 type run struct {
-	// chars are its characters; text is the same where none is anyRune, and wild says that one is.
+	// chars holds the run's characters. wild is set if one of them is anyRune. Otherwise text holds the same
+	// characters in UTF-8.
 	chars []rune
 	text  []byte
 	wild  bool
-	// masks has, for a run that is searched for and wild, which places of chars each character fits, by character; every
-	// character fits those of others.
+	// masks is set for a wild run that is neither first nor last. It is sorted by character, and has a bit for
+	// each position of chars at which that character occurs. others has the bits of the underscores, which
+	// match any character.
 	masks  []mask
 	others uint64
 }
@@ -34,7 +37,8 @@ type mask struct {
 	places uint64
 }
 
-// newPattern compiles the text of a pattern; escape is 0 where there is no escape character. fault says what is wrong.
+// newPattern compiles a pattern. escape is 0 if there is no escape character. fault describes the error if the
+// pattern is invalid.
 func newPattern(text string, escape rune) (p pattern, fault string) {
 	var r run
 	escaped := false
@@ -76,7 +80,7 @@ func (r *run) add(c rune) {
 	r.text = utf8.AppendRune(r.text, c)
 }
 
-// prepare makes the masks.
+// prepare builds the masks.
 func (r *run) prepare() {
 	for i, c := range r.chars {
 		if c == anyRune {
@@ -99,7 +103,7 @@ func (r *run) prepare() {
 	r.masks = kept
 }
 
-// match says whether the whole of text fits. It takes steps proportional to the length of text and the pattern.
+// match reports whether the pattern matches all of text. It takes time linear in the lengths of both.
 func (p *pattern) match(text []byte) bool {
 	first, last := &p.runs[0], len(p.runs)-1
 	n := first.prefix(text)
@@ -123,7 +127,7 @@ func (p *pattern) match(text []byte) bool {
 	return true
 }
 
-// prefix is the number of bytes at the beginning of text that fit, -1 if they don't.
+// prefix returns the length in bytes of the run's match at the start of text, or -1 if there is none.
 func (r *run) prefix(text []byte) int {
 	if !r.wild {
 		if !bytes.HasPrefix(text, r.text) {
@@ -142,7 +146,7 @@ func (r *run) prefix(text []byte) int {
 	return n
 }
 
-// suffix is where the bytes at the end of text that fit begin, -1 if they don't.
+// suffix returns the offset of the run's match at the end of text, or -1 if there is none.
 func (r *run) suffix(text []byte) int {
 	if !r.wild {
 		if !bytes.HasSuffix(text, r.text) {
@@ -161,8 +165,9 @@ func (r *run) suffix(text []byte) int {
 	return n
 }
 
-// search is the end of the first place where text fits, -1 if there is none. A wild run is a machine whose states are the
-// places in the run, all of which take a character in one step: one bit each (Baeza-Yates and Gonnet's shift-and).
+// search returns the offset after the run's first match in text, or -1 if there is none. For a wild run it uses
+// the shift-and algorithm of Baeza-Yates and Gonnet, which tracks all partial matches at once, with one bit for
+// each position in the run.
 func (r *run) search(text []byte) int {
 	if !r.wild {
 		i := bytes.Index(text, r.text)
@@ -184,7 +189,7 @@ func (r *run) search(text []byte) int {
 	return -1
 }
 
-// places says which places of the run c fits.
+// places returns a bit for each position of the run that matches c.
 func (r *run) places(c rune) uint64 {
 	low, high := 0, len(r.masks)
 	for low < high {

@@ -9,7 +9,7 @@ import (
 func TestLike(t *testing.T) {
 	for _, row := range []struct {
 		value   any
-		pattern string // with what follows it
+		pattern string // including any ESCAPE clause
 		want    string
 	}{
 		// The examples of JMS 3.8.1.1.
@@ -20,7 +20,7 @@ func TestLike(t *testing.T) {
 		{"loose", "'l_se'", "F"},
 		{"_foo", `'\_%' ESCAPE '\'`, "T"},
 		{"bar", `'\_%' ESCAPE '\'`, "F"},
-		// Empty ones.
+		// Empty values and patterns.
 		{"", "''", "T"},
 		{"a", "''", "F"},
 		{"", "'%'", "T"},
@@ -29,7 +29,7 @@ func TestLike(t *testing.T) {
 		{"", "'%%'", "T"},
 		{"abc", "'%'", "T"},
 		{"abc", "'%%%'", "T"},
-		// Runs at both ends, and that they don't overlap.
+		// The first and the last run must not overlap.
 		{"abc", "'abc'", "T"},
 		{"abc", "'ab'", "F"},
 		{"abc", "'bc'", "F"},
@@ -42,7 +42,7 @@ func TestLike(t *testing.T) {
 		{"a", "'a%a'", "F"},
 		{"aa", "'a%a'", "T"},
 		{"abc", "'A%'", "F"},
-		// Search.
+		// Runs in the middle.
 		{"abcabd", "'%abd%'", "T"},
 		{"aaab", "'%aab'", "T"},
 		{"xaxbxcx", "'%a%b%c%'", "T"},
@@ -106,7 +106,7 @@ func TestLike(t *testing.T) {
 	}
 }
 
-// TestLikeAgainstRegexp: the compiled patterns answer as Go's regular expressions, for all texts and patterns of a few characters.
+// The test covers all short texts and patterns over a small alphabet.
 func TestLikeAgainstRegexp(t *testing.T) {
 	var words func(alphabet string, n int) []string
 	words = func(alphabet string, n int) []string {

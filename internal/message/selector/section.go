@@ -7,7 +7,7 @@ import (
 	"github.com/oncemq/oncemq/internal/message"
 )
 
-// readHeader sets the registers of the header's fields; what is absent has its default (AMQP 3.2.1).
+// readHeader loads the registers of the header's fields. An absent field gets its default (AMQP 3.2.1).
 func (s *Selector) readHeader(section []byte) {
 	for _, w := range s.header {
 		s.setField(w, message.CodeNull, nil)
@@ -17,8 +17,8 @@ func (s *Selector) readHeader(section []byte) {
 
 func (s *Selector) readProperties(section []byte) { s.readList(section, s.properties) }
 
-// readList sets the registers of the fields of a list, which wants has in their order.
-func (s *Selector) readList(section []byte, wants []want) {
+// readList loads registers from a section that is a list. wants must be sorted by position, and not empty.
+func (s *Selector) readList(section []byte, wants []fieldSlot) {
 	c, count := message.ScanListSection(section)
 	i := 0
 	for place := uint32(0); place < count; place++ {
@@ -26,7 +26,7 @@ func (s *Selector) readList(section []byte, wants []want) {
 		if !ok {
 			return
 		}
-		for uint32(wants[i].field.place()) == place {
+		for uint32(wants[i].field.position()) == place {
 			s.setField(wants[i], code, d)
 			if i++; i == len(wants) {
 				return
@@ -35,8 +35,8 @@ func (s *Selector) readList(section []byte, wants []want) {
 	}
 }
 
-// place is that of a field in its list.
-func (f field) place() byte {
+// position returns the index of a field in its section's list.
+func (f field) position() byte {
 	switch {
 	case f == fieldJMSDeliveryMode:
 		return 0
@@ -56,8 +56,9 @@ var (
 	textNonPersistent = []byte("NON_PERSISTENT")
 )
 
-// setField sets the register of a field to a value that was read.
-func (s *Selector) setField(w want, code byte, d []byte) {
+// setField loads a field's register from an encoded value, and applies the field's default and its JMS
+// conversion.
+func (s *Selector) setField(w fieldSlot, code byte, d []byte) {
 	v := &s.values[w.slot]
 	read(v, code, d)
 	switch w.field {
@@ -84,14 +85,14 @@ func (s *Selector) setField(w want, code byte, d []byte) {
 	}
 }
 
-// readMap sets the registers of the keys of a section that is a map.
-func (s *Selector) readMap(section []byte, keys []key) {
+// readMap loads registers from a section that is a map.
+func (s *Selector) readMap(section []byte, keys []keySlot) {
 	c, count := message.ScanMapSection(section)
 	s.readPairs(c, count, keys)
 }
 
-// readPairs sets the registers of the keys of a map; of a key that is there twice the first counts.
-func (s *Selector) readPairs(c message.Cursor, count uint32, keys []key) {
+// readPairs loads registers from the entries of a map. If a key occurs twice, its first value counts.
+func (s *Selector) readPairs(c message.Cursor, count uint32, keys []keySlot) {
 	missing := len(keys)
 	for ; count >= 2 && missing > 0; count -= 2 {
 		code, d, ok := c.Next()
@@ -115,12 +116,12 @@ func (s *Selector) readPairs(c message.Cursor, count uint32, keys []key) {
 	}
 }
 
-// few is up to how many keys are looked through one by one; more are searched by halves.
-const few = 8
+// maxLinearKeys is the largest number of keys that find scans linearly. It uses binary search for more.
+const maxLinearKeys = 8
 
-// find is the register of a key, -1 where the selector hasn't that name.
-func find(keys []key, text []byte) int32 {
-	if len(keys) <= few {
+// find returns the register of a key, or -1 if the selector does not use that key.
+func find(keys []keySlot, text []byte) int32 {
+	if len(keys) <= maxLinearKeys {
 		for i := range keys {
 			if keys[i].name == string(text) {
 				return keys[i].slot
@@ -143,7 +144,8 @@ func find(keys []key, text []byte) int32 {
 	return -1
 }
 
-// read sets v to a value of AMQP: NULL where selectors have no such type (char, list, map, array, described).
+// read sets v to an encoded AMQP value. The types that selectors lack (char, list, map, array and described)
+// become NULL.
 func read(v *value, code byte, d []byte) {
 	switch code {
 	case message.CodeString8, message.CodeSymbol8, message.CodeBinary8:
@@ -185,7 +187,7 @@ func read(v *value, code byte, d []byte) {
 
 func floatValue(f float64) value { return value{kind: typeFloat, bits: math.Float64bits(f)} }
 
-// unsigned is a number of up to 8 bytes.
+// unsigned decodes a big-endian number of up to 8 bytes.
 func unsigned(d []byte) (n uint64) {
 	for _, b := range d {
 		n = n<<8 | uint64(b)
@@ -193,7 +195,7 @@ func unsigned(d []byte) (n uint64) {
 	return n
 }
 
-// ulong is a number, approximate where no long of Java holds it.
+// ulong converts n to an integer, or to a float if it does not fit in a Java long.
 func ulong(n uint64) value {
 	if n>>63 != 0 {
 		return floatValue(float64(n))

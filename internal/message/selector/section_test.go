@@ -17,20 +17,20 @@ func mustParse(t testing.TB, text string) *Selector {
 	return s
 }
 
-// TestGarbage: what can't be read is NULL, what was read before it counts.
-func TestGarbage(t *testing.T) {
+// Values that precede the malformed part of a section still count.
+func TestMalformedMapValuesAreNull(t *testing.T) {
 	whole := applications("a", 1, "b", 2)
 	u32 := func(n uint32) string { return string(binary.BigEndian.AppendUint32(nil, n)) }
 	for _, row := range []struct {
 		name    string
 		section string
-		a, b    string // a = 1, b = 2
+		a, b    string // the results of a = 1 and of b = 2
 	}{
 		{"whole", string(whole), "T", "T"},
 		{"none", "", "U", "U"},
 		{"no descriptor", string(whole[3:]), "U", "U"},
 		{"cut in the descriptor", string(whole[:2]), "U", "U"},
-		{"cut behind it", string(whole[:3]), "U", "U"},
+		{"cut after the descriptor", string(whole[:3]), "U", "U"},
 		{"cut in the size", string(whole[:6]), "U", "U"},
 		{"cut at the end", string(whole[:len(whole)-1]), "U", "U"},
 		{"descriptor of eight bytes", "\x00\x80\x00\x00\x00\x00\x00\x00\x00\x74" + string(whole[3:]), "T", "T"},
@@ -64,7 +64,7 @@ func TestGarbage(t *testing.T) {
 	}
 }
 
-func TestGarbageInLists(t *testing.T) {
+func TestMalformedListFieldsAreNull(t *testing.T) {
 	check(t, &Message{Properties: []byte("\x00\x53\x73\xc0\x05\x03\xa1\x01a\x40")}, []evaluation{{"JMSMessageID = 'a'", "T"}, {"properties.to IS NULL", "T"}})
 	check(t, &Message{Properties: []byte("\x00\x53\x73\xc0\x04\xff\xa1\x01a")}, []evaluation{{"JMSMessageID = 'a'", "T"}, {"JMSXUserID IS NULL", "T"}})
 	check(t, &Message{Properties: []byte("\x00\x53\x73\xc0\x04\x00\xa1\x01a")}, []evaluation{{"JMSMessageID IS NULL", "T"}})
@@ -74,8 +74,8 @@ func TestGarbageInLists(t *testing.T) {
 	check(t, &Message{Properties: properties(nil, nil, nil, raw{0, 0x40, 0x40}, "r")}, []evaluation{{"JMSType IS NULL AND JMSReplyTo = 'r'", "T"}})
 }
 
-// TestManyNames: with more names than are looked through one by one.
-func TestManyNames(t *testing.T) {
+// The selector has more names than maxLinearKeys, so find uses binary search.
+func TestManyNamesAreAllFound(t *testing.T) {
 	var pairs []any
 	text := "absent IS NULL"
 	for i := range 40 {
@@ -86,12 +86,11 @@ func TestManyNames(t *testing.T) {
 	check(t, withProperties(pairs[:len(pairs)-2]...), []evaluation{{text, "U"}})
 }
 
-// TestNothingIsKept: what one message had isn't there for the next.
-func TestNothingIsKept(t *testing.T) {
+func TestMatchKeepsNothingOfTheLastMessage(t *testing.T) {
 	s := mustParse(t, "a = 1 AND JMSType = 'x' AND JMSPriority = 5 AND JMSXDeliveryCount = 1")
 	full := &Message{Header: header(nil, uint8(5)), Properties: properties(nil, nil, nil, "x"), ApplicationProperties: applications("a", 1)}
 	if !s.Match(full) || s.Match(&Message{}) || !s.Match(full) || s.Match(&Message{Header: full.Header, ApplicationProperties: full.ApplicationProperties}) {
-		t.Error("a value of one message was there for the next")
+		t.Error("a value of one message affected the match of the next")
 	}
 	for i, v := range s.values[:s.names] {
 		if v.kind != typeAbsent || v.text != nil {

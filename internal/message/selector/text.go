@@ -18,16 +18,16 @@ func Text(form []byte) (string, error) {
 	if _, err := Decode(form); err != nil {
 		return "", err
 	}
-	p := printer{r: formReader{left: form[1:]}}
+	p := printer{r: newFormReader(form[1:])}
 	for n := p.r.count(); n > 0; n-- {
-		x := name{field: field(p.r.byte())}
+		x := name{field: field(p.r.Byte())}
 		if x.field.keyed() {
 			x.key = string(p.r.text())
 		}
 		p.names = append(p.names, shorten(x.text()))
 	}
 	for n := p.r.count(); n > 0; n-- {
-		p.operation(op(p.r.byte()))
+		p.operation(op(p.r.Byte()))
 	}
 	return p.pop(bindsOr), nil
 }
@@ -114,14 +114,14 @@ func (p *printer) operation(o op) {
 		} else {
 			p.push(bindsNot, "NOT", operand)
 		}
-	case opAndTest, opOrTest, opValue, opCondition: // the text has no sign for these
+	case opAndTest, opOrTest, opValue, opCondition: // these have no spelling in the text
 	}
 }
 
 func (p *printer) atom(o op) string {
 	switch o {
 	case opName:
-		return p.names[p.r.uint()]
+		return p.names[p.r.MinimalUint()]
 	case opInteger:
 		return strconv.FormatInt(int64(p.r.int()), 10)
 	case opFloat:
@@ -147,7 +147,7 @@ func (p *printer) atom(o op) string {
 func (p *printer) test(o op) string {
 	if o == opLike {
 		text := "LIKE " + p.atom(opString)
-		if escape := p.r.uint(); escape != 0 {
+		if escape := p.r.MinimalUint(); escape != 0 {
 			text += " ESCAPE " + quote(string(rune(escape)), "'")
 		}
 		return text
@@ -157,7 +157,7 @@ func (p *printer) test(o op) string {
 		if o == opInStrings {
 			members[i] = p.atom(opString)
 		} else {
-			members[i] = p.atom(op(p.r.byte()))
+			members[i] = p.atom(op(p.r.Byte()))
 		}
 	}
 	return "IN (" + strings.Join(members, ", ") + ")"
@@ -174,7 +174,7 @@ func sortedKeys(names map[string]name) (keys []string) {
 	return keys
 }
 
-// text spells a name, as JMS does if it has a spelling.
+// text returns the spelling of a name, and prefers the JMS one if there is one.
 func (n name) text() string {
 	spelling := ""
 	if at := slices.IndexFunc(spellings, func(text string) bool { return fixedNames[text] == n }); at >= 0 {

@@ -20,16 +20,17 @@ func (s *Selector) AppendUntyped(dst []byte) []byte {
 // notTyped compiles the negation of the IN or LIKE that was compiled last.
 func (c *compiler) notTyped(previous op) {
 	if previous != opInStrings && previous != opInNumbers && previous != opLike {
-		c.r.fail("a typed NOT that follows no IN or LIKE")
+		c.r.Failf("a typed NOT that follows no IN or LIKE")
 		return
 	}
 	s := c.s
-	s.typed = append(s.typed, len(s.form)-len(c.r.left)-1)
+	s.typed = append(s.typed, len(s.form)-c.r.Len()-1)
 	c.pop(true)
 	c.pushCond(instr{op: opNotTyped, a: s.code[len(s.code)-1].a, index: int32(previous)})
 }
 
-// notTyped negates what the operation of, an IN or LIKE, found for v. It is false if v has the wrong type.
+// notTyped negates found, which is the result of the IN or LIKE operation "of" for v. It returns false if v has
+// the wrong type.
 func notTyped(found cond, of op, v *value) cond {
 	switch {
 	case found != condFalse:

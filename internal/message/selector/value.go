@@ -7,26 +7,25 @@ import (
 	"strconv"
 )
 
-// valueType is the type of a value.
 type valueType uint8
 
-// Up to typeNull a value is NULL, from typeString on it has a text.
+// The order matters: the types up to typeNull are NULL, and those from typeString on have a text.
 const (
-	typeAbsent valueType = iota // not found yet
+	typeAbsent valueType = iota // not found in the message yet
 	typeNull
 	typeBoolean
 	typeInteger
 	typeFloat
 	typeString
-	typeUUID  // as text: lower case, with hyphens
-	typeUlong // an id of JMS: as text, in decimal digits
+	typeUUID  // its text is in lower case, with hyphens
+	typeUlong // a numeric JMS ID; its text is the decimal digits
 )
 
-// value is one value. Its text borrows from the message or from the selector.
+// value is the content of a value register. Its text aliases the message or the selector.
 type value struct {
-	// text is a string, or the 16 bytes of a uuid.
+	// text holds a string, or the 16 bytes of a UUID.
 	text []byte
-	// bits are a boolean (0 or 1), an integer, a float's bits, or a ulong.
+	// bits holds a boolean (0 or 1), an integer, the bits of a float, or a ulong.
 	bits uint64
 	kind valueType
 }
@@ -35,7 +34,7 @@ func (v *value) null() bool { return v.kind <= typeNull }
 
 func (v *value) number() bool { return v.kind == typeInteger || v.kind == typeFloat }
 
-// float is a number as a float: Java's numeric promotion.
+// float converts a number to a float, as Java's numeric promotion does.
 func (v *value) float() float64 {
 	if v.kind == typeInteger {
 		return float64(int64(v.bits))
@@ -43,22 +42,22 @@ func (v *value) float() float64 {
 	return math.Float64frombits(v.bits)
 }
 
-// uuidLength is the length in bytes of the text of a uuid, the longest that is made here.
+// uuidLength is the length in bytes of a UUID's text, which is the longest text that value.string formats.
 const uuidLength = 36
 
-// string is the text of a value that has one; room is where it is made if it must be.
-func (v *value) string(room *[uuidLength]byte) []byte {
+// string returns the text of a value, or nil if its type has none. It formats a UUID or ulong in buf.
+func (v *value) string(buf *[uuidLength]byte) []byte {
 	switch v.kind {
 	case typeUUID:
 		for i, at := range [...]int{0, 2, 4, 6, 9, 11, 14, 16, 19, 21, 24, 26, 28, 30, 32, 34} {
-			hex.Encode(room[at:at+2], v.text[i:i+1])
+			hex.Encode(buf[at:at+2], v.text[i:i+1])
 		}
 		for _, at := range [...]int{8, 13, 18, 23} {
-			room[at] = '-'
+			buf[at] = '-'
 		}
-		return room[:]
+		return buf[:]
 	case typeUlong:
-		return strconv.AppendUint(room[:0], v.bits, 10)
+		return strconv.AppendUint(buf[:0], v.bits, 10)
 	case typeString:
 		return v.text
 	case typeAbsent, typeNull, typeBoolean, typeInteger, typeFloat:
@@ -73,8 +72,8 @@ func condOf(b bool) cond {
 	return condFalse
 }
 
-// compare is a comparison (JMS 3.8.1.2): unknown where a side is NULL; false where the types are no like ones, or where
-// strings or booleans are compared by order.
+// compare evaluates a comparison (JMS 3.8.1.2). The result is unknown if either operand is NULL. It is false if
+// the types are not comparable, or if an ordering operator is applied to strings or booleans.
 func compare(o op, a, b *value) cond {
 	if a.kind == typeInteger && b.kind == typeInteger {
 		return condOf(ordered(o, int64(a.bits), int64(b.bits)))
@@ -94,7 +93,7 @@ func compare(o op, a, b *value) cond {
 	return condFalse
 }
 
-// ordered compares two numbers of one type. A NaN differs from everything, and has no order.
+// ordered compares two numbers of the same type. NaN is unequal to every number, and unordered.
 func ordered[T int64 | float64](o op, a, b T) bool {
 	switch o {
 	case opEqual:
@@ -118,11 +117,11 @@ func sameText(a, b *value) bool {
 	if a.kind == typeString && b.kind == typeString {
 		return bytes.Equal(a.text, b.text)
 	}
-	var roomA, roomB [uuidLength]byte
-	return bytes.Equal(a.string(&roomA), b.string(&roomB))
+	var bufA, bufB [uuidLength]byte
+	return bytes.Equal(a.string(&bufA), b.string(&bufB))
 }
 
-// between is a >= low AND a <= high; notBetween is a < low OR a > high, as JMS defines them.
+// between evaluates a >= low AND a <= high, and notBetween a < low OR a > high, as JMS defines them.
 func between(a, low, high *value) cond {
 	return min(compare(opGreaterOrEqual, a, low), compare(opLessOrEqual, a, high))
 }
@@ -131,7 +130,7 @@ func notBetween(a, low, high *value) cond {
 	return max(compare(opLess, a, low), compare(opGreater, a, high))
 }
 
-// inStrings says whether v is one of set, which is sorted.
+// inStrings evaluates v IN set. The set must be sorted.
 func inStrings(v *value, set [][]byte) cond {
 	if v.null() {
 		return condUnknown
@@ -139,8 +138,8 @@ func inStrings(v *value, set [][]byte) cond {
 	if v.kind < typeString {
 		return condFalse
 	}
-	var room [uuidLength]byte
-	text := v.string(&room)
+	var buf [uuidLength]byte
+	text := v.string(&buf)
 	low, high := 0, len(set)
 	for low < high {
 		middle := int(uint(low+high) / 2)
@@ -168,7 +167,7 @@ func inNumbers(v *value, set []value) cond {
 	return condFalse
 }
 
-// truth is a value as a condition: x stands for x = TRUE.
+// truth converts a value to a condition: x alone means x = TRUE.
 func truth(v *value) cond {
 	if v.null() {
 		return condUnknown
@@ -176,7 +175,7 @@ func truth(v *value) cond {
 	return condOf(v.kind == typeBoolean && v.bits != 0)
 }
 
-// valueOf is a condition as a value.
+// valueOf converts a condition to a value.
 func valueOf(c cond) value {
 	if c == condUnknown {
 		return value{kind: typeNull}
@@ -184,8 +183,9 @@ func valueOf(c cond) value {
 	return value{kind: typeBoolean, bits: uint64(c >> 1)}
 }
 
-// arithmetic is an operation on numbers, NULL where a side is no number. Integers wrap around as Java's long; their
-// division by zero is NULL. Every result of a float operation is rounded by its conversion [4.3].
+// arithmetic applies an operator to two numbers, and yields NULL if either operand is not a number. Integers
+// wrap around like a Java long, and an integer division by zero yields NULL. The float64 conversions force
+// rounding, so that no platform fuses operations [4.3].
 func arithmetic(o op, a, b *value) value {
 	if a.kind == typeInteger && b.kind == typeInteger {
 		return integers(o, int64(a.bits), int64(b.bits))
@@ -224,7 +224,7 @@ func integers(o op, x, y int64) value {
 	return value{kind: typeInteger, bits: uint64(x)}
 }
 
-// signedValue is v with a sign before it: NULL unless it is a number.
+// signedValue applies a unary plus or minus. It yields NULL if v is not a number.
 func signedValue(v *value, negative bool) value {
 	switch {
 	case !v.number():
