@@ -39,6 +39,26 @@ func TestSessionsOfABeanShareItsDurableSubscription(t *testing.T) {
 	r.expect(sessions[1], "2")
 }
 
+// The uncommitted acknowledgement keeps the old subscription in the state, but must not keep its name.
+func TestSharedSubscriptionEndsWithItsLastConsumer(t *testing.T) {
+	for name, mode := range map[string]core.CreateSession{"transacted": transacted, "client acknowledge": clientAck} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t)
+			s, create := r.session(core.Newest, mode), createQueue("t", "nonDurable.sub", core.Multicast)
+			create.Shared, create.Durable = true, false
+			r.ok(errors.Join(s.call(create), s.attach(create.Queue, -1, false)))
+			r.fill("t", "1", "2")
+			s.post(ack(r.expect(s, "1", "2")[0]))
+			r.ok(s.call(&core.CloseConsumer{Consumer: s.consumer}))
+			r.fill("t", "3")
+			create.Filter = "absent IS NULL"
+			r.ok(errors.Join(s.call(create), s.attach(create.Queue, -1, false), s.commit()))
+			r.fill("t", "4")
+			r.expect(s, "4")
+		})
+	}
+}
+
 func TestQueueIsFoundUnderTheNameThatCreatedIt(t *testing.T) {
 	for _, name := range []string{"audit", "billing.orders", "Consumer.A.orders", `a\.b`, `a\\b`, ".a", "nonDurable.a"} {
 		for _, creator := range []string{"client", "operator"} {

@@ -161,6 +161,24 @@ func TestKindsOfAcknowledgement(t *testing.T) {
 	p.broker.Depth("fast", 0)
 }
 
+func TestSharedSubscriptionEndsWithItsLastConsumer(t *testing.T) {
+	t.Parallel()
+	p := connect(t, newBroker(t))
+	subscribe := func() int64 { return p.consumer("news", topic, "JMSShare", true, "SharedSubscriptionName", "ours") }
+	first, second, tx := subscribe(), subscribe(), p.begin()
+	p.closeConsumer(first, nil)
+	third := subscribe()
+	p.closeConsumer(second, nil)
+	p.fill("news", topic, "1", "2")
+	seen := p.expect("1 2")[0]
+	p.acknowledge(tx, seen)
+	p.closeConsumer(third, seen)
+	subscribe()
+	p.must(step(openmq.RollbackTransaction, tx))
+	p.fill("news", topic, "3")
+	p.expect("3")
+}
+
 func TestDurableSubscriptionHasOneSubscriber(t *testing.T) {
 	t.Parallel()
 	p := connect(t, newBroker(t))
