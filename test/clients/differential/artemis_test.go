@@ -84,6 +84,10 @@ var artemisDifferences = []*known{
 		name: "JMSRedelivered", theirs: "true", ours: "false",
 	},
 	{
+		topic: "A refused `INDIVIDUAL_ACKNOWLEDGE`", call: "acknowledge .* mode=individual after-refusal", name: "result",
+		theirs: "IllegalStateException ILLEGAL_STATE", ours: "ok", diverges: true,
+	},
+	{
 		topic: "A duplicate ID in a transaction", call: `(receive|browse|query queue) .*after=\[[^\]]*duplicate`,
 		name: "messages", theirs: anyList + `|\d+`, ours: anyList + `|\d+`, diverges: true,
 	},

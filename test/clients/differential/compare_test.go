@@ -99,8 +99,8 @@ func differences(at int, theirs, ours step) (found []difference) {
 	return found
 }
 
-// story prints the steps up to the index last as OncemQ answered them, and the last as both did.
-func story(theirs, ours []step, last int) string {
+// formatSteps lists the steps before the index last with OncemQ's results, and the last one with both brokers'.
+func formatSteps(theirs, ours []step, last int) string {
 	var b strings.Builder
 	for _, s := range ours[:min(last, len(ours))] {
 		if !strings.HasPrefix(s.call, "message ") && !strings.HasPrefix(s.call, "send marker") {

@@ -5,6 +5,7 @@ package differential
 import (
 	"flag"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -18,6 +19,7 @@ import (
 var (
 	programs  = flag.Int("programs", 40, "the number of programs for each broker")
 	firstSeed = flag.Int("seed", 1, "the seed of the first program")
+	only      = flag.String("only", "", "a list of seeds with commas, which replaces -seed and -programs")
 	inFlight  = flag.Int("in-flight", 3, "how many programs run at once for each broker")
 	wait      = flag.Duration("wait", 30*time.Second, "how long a program waits for a message that must come")
 	limit     = flag.Duration("for", 0, "start no further program after this time; 0 means no limit")
@@ -50,17 +52,21 @@ type campaign struct {
 
 func (c *campaign) run() {
 	start := time.Now()
+	seeds := numbers(*only)
+	for n := 0; *only == "" && n < *programs; n++ {
+		seeds = append(seeds, *firstSeed+n)
+	}
 	var next atomic.Int64
 	var workers sync.WaitGroup
 	for range *inFlight {
 		workers.Go(func() {
 			for *limit == 0 || time.Since(start) < *limit {
 				n := int(next.Add(1))
-				if n > *programs {
+				if n > len(seeds) {
 					return
 				}
-				if err := c.check(*firstSeed + n - 1); err != nil {
-					c.t.Errorf("seed %d: %v", *firstSeed+n-1, err)
+				if err := c.check(seeds[n-1]); err != nil {
+					c.t.Errorf("seed %d: %v", seeds[n-1], err)
 					return
 				}
 			}
@@ -74,7 +80,7 @@ func (c *campaign) run() {
 	}
 	c.t.Logf("%s: %d programs from seed %d, %d steps compared, %d with an unlisted difference; "+
 		"%d cut short by a listed one; the real broker varied in %d",
-		c.vendor.name, c.done, *firstSeed, c.steps, c.unlisted, c.cutShort, c.varying)
+		c.vendor.name, c.done, slices.Min(seeds), c.steps, c.unlisted, c.cutShort, c.varying)
 }
 
 // check compares the program of one seed. The real brokers have races of their own, so they may repeat a program: it
@@ -98,7 +104,7 @@ func (c *campaign) check(seed int) error {
 			for _, d := range v.unlisted {
 				fmt.Fprintf(&text, "\nseed %d: %v", seed, d)
 			}
-			c.t.Errorf("%s\n%s", &text, story(theirs, ours, v.unlisted[0].at))
+			c.t.Errorf("%s\n%s", &text, formatSteps(theirs, ours, v.unlisted[0].at))
 		}
 		return nil
 	}

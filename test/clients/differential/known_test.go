@@ -68,6 +68,11 @@ func sameMessages(theirs, ours string) bool {
 	return oursHasMore(theirs, ours) && oursHasMore(ours, theirs)
 }
 
+// theirsRepeatsSome reports whether OncemQ's list is the real broker's without its duplicates.
+func theirsRepeatsSome(theirs, ours string) bool {
+	return slices.Equal(slices.Compact(numbers(theirs)), numbers(ours))
+}
+
 // theirsIsHigher compares two counts.
 func theirsIsHigher(theirs, ours string) bool {
 	return slices.Compare(numbers(theirs), numbers(ours)) > 0

@@ -12,6 +12,10 @@ var openMQDifferences = []*known{
 		theirs: anyList, ours: anyList, diverges: true,
 	},
 	{
+		topic: "Routing of a transacted send", call: "commit .* to-deleted", name: "result", theirs: "ok",
+		ours: "TransactionRolledBackException", diverges: true,
+	},
+	{
 		topic: "Closing a `CLIENT_ACKNOWLEDGE` session", call: "(receive|browse) .*(close-client|detach.*recover-client)",
 		name: "messages", theirs: anyList, ours: anyList, holds: oursHasMore, diverges: true,
 	},
@@ -74,8 +78,20 @@ var openMQDifferences = []*known{
 		name: "messages", theirs: anyList, ours: anyList, holds: oursHasMore, diverges: true,
 	},
 	{
-		topic: "Closing a consumer after a rollback", call: "receive .*detach.*rollback-transacted", name: "messages",
+		topic: "Closing a consumer", call: `(receive|browse) .* after=\[[^\]]*detach`, name: "messages",
 		theirs: anyList, ours: anyList, holds: sameMessages, diverges: true,
+	},
+	{
+		topic: "Closing a consumer", call: "receive .*detach.*rollback-transacted", name: "messages",
+		theirs: anyList, ours: anyList, holds: theirsRepeatsSome, diverges: true,
+	},
+	{
+		topic: "Sending a redelivered message on", call: "message .* redelivered forwarded", name: "JMSRedelivered",
+		theirs: "true", ours: "false",
+	},
+	{
+		topic: "Sending a redelivered message on", call: "message .* redelivered forwarded", name: deliveryCount,
+		theirs: `Integer:\d+`, ours: `Integer:\d+`, holds: theirsIsHigher,
 	},
 	{topic: "`isSameRM`", call: "xa timeout", name: "same", theirs: "true", ours: "false"},
 	{
@@ -91,8 +107,13 @@ var openMQDifferences = []*known{
 		name: "result", theirs: "XAER_RMFAIL", ours: "ok", diverges: true,
 	},
 	{
+		topic: "XA `join` after `TMFAIL`", call: "xa join state=failed", name: "result", theirs: "XAER_RMFAIL",
+		ours: "ok", diverges: true,
+	},
+	{
 		topic: "An XA decision before `end`", name: "result", theirs: "XAER_RMFAIL", ours: "ok", diverges: true,
-		call: `xa (prepare|commit-one-phase|rollback) state=((failed-)?(active|suspended)|abandoned|(ended|displaced) \w+ joined)`,
+		call: `xa (prepare|commit-one-phase|rollback) state=((failed-)?(active|suspended)|abandoned|` +
+			`(ended|displaced) \w+ joined)`,
 	},
 	{
 		topic: "Work after XA `end`", call: "(send|receive) .* state=outside", name: "result",

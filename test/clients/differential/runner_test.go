@@ -14,10 +14,10 @@ import (
 	"github.com/oncemq/oncemq/test/clients"
 )
 
-// patience limits one program. It allows for compiling the generator and starting a broker on a busy machine.
-const patience = 5 * time.Minute
+// programTimeout limits one program. It allows for compiling the generator and starting a broker on a busy machine.
+const programTimeout = 5 * time.Minute
 
-// realBroker stands for the address of the vendor's own broker.
+// realBroker is the address that selects the vendor's own broker.
 const realBroker = "real"
 
 // runner is the JVM that runs the programs and hosts the real brokers. It is safe for concurrent use.
@@ -38,7 +38,7 @@ func startRunner(t *testing.T) *runner {
 	}
 	cmd := clients.Command(t, "differential-1", compiler, "-Xmx3g", "-Xms256m", "-Xmn64m",
 		"-XX:+UnlockDiagnosticVMOptions", "-XX:-BytecodeVerificationRemote",
-		fmt.Sprint("-Dpatience=", wait.Milliseconds()), "Programs", scratchDir(t))
+		fmt.Sprint("-Dwait=", wait.Milliseconds()), "Programs", scratchDir(t))
 	var stderr strings.Builder
 	cmd.Stderr = &stderr
 	stdin, err := cmd.StdinPipe()
@@ -93,7 +93,7 @@ func (r *runner) run(vendor, address string, seed int) ([]step, error) {
 		return parseTranscript(lines), nil
 	case <-r.exited:
 		return nil, io.ErrUnexpectedEOF
-	case <-time.After(patience):
+	case <-time.After(programTimeout):
 		return nil, fmt.Errorf("the program hangs on the broker %s", address)
 	}
 }

@@ -56,7 +56,7 @@ final class JmsProbes {
                 messages.send("send to listeners", sending, producer, null, messages.basePriority, null);
             }
             while (all.size() < 3) {
-                all.add(String.valueOf(got.poll(Messages.PATIENCE, TimeUnit.MILLISECONDS)));
+                all.add(String.valueOf(got.poll(Messages.WAIT, TimeUnit.MILLISECONDS)));
             }
             log.record("listen topic=" + topic, Map.of("messages", all.stream().sorted().toList()));
         }
@@ -87,7 +87,7 @@ final class JmsProbes {
             log.query("select " + selector,
                 () -> Map.of("result", session.createBrowser(queue, selector).getEnumeration().hasMoreElements()));
             try (MessageConsumer consumer = session.createConsumer(queue)) {
-                consumer.receive(Messages.PATIENCE);
+                consumer.receive(Messages.WAIT);
             }
         }
     }

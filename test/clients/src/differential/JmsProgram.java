@@ -372,6 +372,7 @@ final class JmsProgram extends Program {
     private void settle() throws JMSException {
         Worker w = worker();
         boolean transacted = w.mode.equals("transacted");
+        boolean toDeleted = w.sentTo.stream().anyMatch(deleted::contains);
         w.sentTo.clear();
         if (dice.percent(45)) {
             String call = transacted ? "rollback" : "recover";
@@ -385,10 +386,10 @@ final class JmsProgram extends Program {
             consumed().stream().filter(s -> s.worker == w).forEach(w.holds::add);
             giveBack(w, call + "-" + w.mode);
         } else if (transacted) {
-            log.attempt("commit " + w, w.session::commit);
+            log.attempt("commit " + w + (toDeleted ? " to-deleted" : ""), w.session::commit);
             w.holds.clear();
         } else if (w.last != null) {
-            log.attempt("acknowledge " + w, w.last::acknowledge);
+            w.refused = !log.attempt("acknowledge " + w + (w.refused ? " after-refusal" : ""), w.last::acknowledge);
             w.last = null;
             if (!w.mode.equals("individual")) {
                 w.holds.clear();
@@ -399,6 +400,11 @@ final class JmsProgram extends Program {
     private void browse() throws JMSException {
         Source s = dice.pick(sources.stream().filter(x -> x.kind.equals("queue")).toList());
         if (s == null || s.consumer != null && s.worker.mode.equals("none")) {
+            return;
+        }
+        // Open MQ's client sends the acknowledgements of DUPS_OK_ACKNOWLEDGE on a timer.
+        if (run.vendor() instanceof OpenMq
+            && workers.stream().anyMatch(x -> x.mode.equals("dups-ok") && x.holds.contains(s))) {
             return;
         }
         Worker w = worker();

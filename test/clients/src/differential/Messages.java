@@ -25,7 +25,7 @@ import java.util.TreeMap;
 /** Generates, sends, receives and describes the JMS messages of one program. The property "n" numbers them. */
 final class Messages {
     /** How long to wait for a message that must come, in ms. Only a difference can make it pass. */
-    static final long PATIENCE = Long.getLong("patience", 30_000);
+    static final long WAIT = Long.getLong("wait", 30_000);
     private static final long HOUR = 3_600_000;
 
     /** What the sender saw of a message. */
@@ -69,6 +69,7 @@ final class Messages {
     /** Sends a received message again, under a new number. */
     void forward(String call, MessageProducer producer, Destination to, Message m) throws JMSException {
         String traits = sent.get(m.getIntProperty("n")).traits();
+        traits += m.getJMSRedelivered() ? " redelivered" : "";
         m.clearProperties();
         send(call, producer, to, m, basePriority, traits.replace(" binary-correlation", "") + " forwarded");
     }
@@ -187,7 +188,7 @@ final class Messages {
         Map<String, Object> results = new TreeMap<>(Map.of("result", "ok"));
         try {
             for (int n = 0; n != marker && (seen.size() < most || !ordered);) {
-                Message next = consumer.receive(PATIENCE);
+                Message next = consumer.receive(WAIT);
                 if (next == null) {
                     results.put("result", "no marker");
                     log.giveUp();

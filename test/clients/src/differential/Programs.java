@@ -65,7 +65,7 @@ public final class Programs {
                 }
                 return null;
             });
-            done.get(4 * Messages.PATIENCE, TimeUnit.MILLISECONDS);
+            done.get(4 * Messages.WAIT, TimeUnit.MILLISECONDS);
         } catch (TimeoutException e) {
             log.record("crash", Map.of("cause", "it hangs at " + Arrays.toString(thread.get().getStackTrace())));
         } catch (Exception e) {

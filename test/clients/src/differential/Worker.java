@@ -12,6 +12,8 @@ final class Worker {
     String name;
     String mode;
     Message last;
+    /** Whether its latest acknowledgement has failed. */
+    boolean refused;
     /** The sources from which it may have messages that are not acknowledged. */
     final Set<Source> holds = new LinkedHashSet<>();
     /** Where its open transaction has sent messages. */
