@@ -17,8 +17,8 @@ const maxDenials = 10_000
 type access struct {
 	c      *Conn
 	permit *command.Permit
-	// denials are not confirmed yet: a grant may be committed that this replica has not applied (C16). No output leaves
-	// while there are any.
+	// denials lists the denials that a barrier has not confirmed yet. A grant may be committed that this
+	// replica has not applied, so no output leaves while the list is not empty (C16).
 	denials []denial
 	// uncreated is the last address that the user was not permitted to create.
 	uncreated string

@@ -100,7 +100,7 @@ type Source struct {
 	Browse bool
 }
 
-// existing reports whether the source names what it reads, which must exist then.
+// existing reports whether the source names a queue or subscription that must already exist.
 func (s Source) existing() bool { return s.Queue != "" || s.SubscriptionID != 0 }
 
 // CheckSource checks a source and the user's permission to read it. It returns the source as the broker understands it:
@@ -137,7 +137,7 @@ func (t Temporary) wanted() bool { return t.Kind != command.DynamicNone }
 // endsWithLink reports whether the address is deleted with the producer or consumer that created it.
 func (t Temporary) endsWithLink() bool { return t.wanted() && t.Lifetime == command.UntilClosed }
 
-// prefix is how the address's name begins.
+// prefix returns the start of the address's name.
 func (t Temporary) prefix() string {
 	if t.Kind == command.DynamicTopic {
 		return command.TemporaryTopicPrefix

@@ -18,17 +18,18 @@ const (
 	stuckTime = 2 * time.Second
 )
 
-// allowance is a consumer's replicated credit: what the state may dispatch to it.
-type allowance struct {
-	// messages and bytes are what all proposed Allow commands granted, less what has been dispatched.
+// replicatedCredit is the credit that the state holds for a consumer. It limits what the state may dispatch to
+// it.
+type replicatedCredit struct {
+	// messages and bytes are the totals of all proposed Allow commands, minus the messages dispatched since.
 	messages, bytes int
 	withdrawing     bool
 	// proposed counts the Allow commands, and confirmed those that are known to be applied.
 	proposed, confirmed int
-	surplusSince        time.Time // since when it has exceeded the client's credit
+	surplusSince        time.Time // when it began to exceed the client's credit
 }
 
-// markDirty has the consumer's replicated credit and drain reviewed in the next Flush.
+// markDirty schedules a review of the consumer's replicated credit and drain for the next Flush.
 func (k *Consumer) markDirty() {
 	if !k.inDirty {
 		k.inDirty = true
@@ -57,27 +58,28 @@ func (o *outflow) stalled() bool {
 	return !o.stuckSince.IsZero() && o.c.now.Sub(o.stuckSince) > stuckTime || o.c.log.Lag() > stuckTime
 }
 
-// takes is how many deliveries the client takes now.
+// takes returns how many deliveries the client accepts now.
 func (k *Consumer) takes() int { return int(min(k.port.Credit(), k.port.Window())) }
 
-// room is how many more unsettled deliveries the consumer may have.
-func (k *Consumer) room() int {
+// unsettledLeft returns how many more unsettled deliveries the consumer may have.
+func (k *Consumer) unsettledLeft() int {
 	if k.late >= maxLate {
 		return 0
 	}
 	return MaxUnsettled - k.port.Unsettled() - len(k.outbox.sending) - k.outbox.queue.len()
 }
 
-// wants is how large the replicated credit should be.
+// wants returns how large the replicated credit should be.
 func (k *Consumer) wants() (messages, bytes int) {
-	messages = min(min(k.takes(), maxAllowed)-k.outbox.queue.len(), k.room())
+	messages = min(min(k.takes(), maxAllowed)-k.outbox.queue.len(), k.unsettledLeft())
 	bytes = maxUnwritten - k.outbox.queueBytes - k.outbox.sendingBytes
 	return max(0, messages), max(0, bytes)
 }
 
-// noteSurplus notes since when the state may dispatch, or has dispatched, more than the client takes.
+// noteSurplus records the time at which the replicated credit and the queued messages began to exceed what the
+// client accepts.
 func (k *Consumer) noteSurplus(wanted int) {
-	switch a := &k.allowance; {
+	switch a := &k.replicated; {
 	case a.messages <= wanted && k.outbox.queue.len() <= k.takes():
 		a.surplusSince = time.Time{}
 	case a.surplusSince.IsZero():
@@ -88,7 +90,7 @@ func (k *Consumer) noteSurplus(wanted int) {
 
 // allow tops the replicated credit up once half is used. A drain tops it up at once, because it asks for everything.
 func (k *Consumer) allow() {
-	c, a := k.c, &k.allowance
+	c, a := k.c, &k.replicated
 	messages, bytes := k.wants()
 	k.noteSurplus(messages)
 	if a.withdrawing || messages == 0 || bytes == 0 || c.out.stalled() {
@@ -118,13 +120,13 @@ func (k *Consumer) allow() {
 // must be back in order before the settlements that follow.
 func (k *Consumer) Withdraw() {
 	c := k.c
-	if k.allowance.withdrawing || !k.open || k.detached || k.browser != nil || c.records.closed {
+	if k.replicated.withdrawing || !k.open || k.detached || k.browser != nil || c.records.closed {
 		return
 	}
 	k.recall()
 	s := &c.records.scratch
 	s.refs = k.outbox.withdraw(s.refs[:0])
-	k.allowance.withdrawing = true
+	k.replicated.withdrawing = true
 	s.withdraw = command.Withdraw{Conn: c.id, Link: k.link, Received: k.outbox.received, Unwritten: s.refs}
 	s.withdraw.Request = c.expect(request{effect: command.EffectWithdrawn, answer: onWithdrawn, consumer: k})
 	c.records.add(&s.withdraw)
@@ -133,18 +135,19 @@ func (k *Consumer) Withdraw() {
 // WithdrawUnwanted calls Withdraw if the client has no credit and could still get messages, as after a drain. Such a
 // message would overtake those that the client returns. The gateway does this by itself before each return.
 func (k *Consumer) WithdrawUnwanted() {
-	if k.port.Credit() == 0 && (k.allowance.messages > 0 || k.outbox.queue.len() > 0) {
+	if k.port.Credit() == 0 && (k.replicated.messages > 0 || k.outbox.queue.len() > 0) {
 		k.Withdraw()
 	}
 }
 
 func onWithdrawn(r request, _ *command.Effect) {
-	a := &r.consumer.allowance
+	a := &r.consumer.replicated
 	a.withdrawing, a.messages, a.bytes, a.surplusSince = false, 0, 0, time.Time{}
 	r.consumer.markDirty()
 }
 
-// audit withdraws what must not stay with the consumers. It returns when to check again, or the zero time.
+// audit withdraws replicated credit and messages that the consumers have kept for too long. It returns when to
+// check again, or the zero time.
 func (o *outflow) audit() (next time.Time) {
 	stalled := o.stalled()
 	for _, k := range inOrder(o.consumers) {
@@ -157,7 +160,7 @@ func (o *outflow) audit() (next time.Time) {
 		}
 		wanted, _ := k.wants()
 		k.noteSurplus(wanted)
-		a := &k.allowance
+		a := &k.replicated
 		switch {
 		case stalled && (a.messages > 0 || k.outbox.queue.len() > 0):
 			k.Withdraw()

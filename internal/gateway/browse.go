@@ -11,7 +11,8 @@ type browser struct {
 	query command.Browse
 	// caughtUp is set once a barrier or fence has come back. creating is set while the queue is being created.
 	caughtUp, creating bool
-	// asked means that an answer is due now, and waiting that one is due once there is a message.
+	// asked is set while a query is in flight that is answered at once. waiting is set for one that is answered
+	// only when there is a message.
 	asked, waiting bool
 	// drain is the drain that the current query serves, and ended the drain that has reached the end of the queue.
 	drain, ended uint32
@@ -58,7 +59,7 @@ func (b *browser) step() {
 		if n := b.takes(); n > 0 && !b.waiting {
 			b.ask(n, true)
 		}
-	case k.port.Credit() == 0 || k.room() <= 0 || b.ended == k.drain.turn:
+	case k.port.Credit() == 0 || k.unsettledLeft() <= 0 || b.ended == k.drain.turn:
 		k.endDrain()
 	case !k.drain.sure:
 		b.catchUp()
@@ -69,7 +70,7 @@ func (b *browser) step() {
 	}
 }
 
-func (b *browser) takes() int { return min(b.k.takes(), b.k.room(), command.MaxBrowsed) }
+func (b *browser) takes() int { return min(b.k.takes(), b.k.unsettledLeft(), command.MaxBrowsed) }
 
 // catchUp makes the next query see everything that was committed before now, and this connection's own commands.
 func (b *browser) catchUp() {
@@ -80,7 +81,7 @@ func (b *browser) catchUp() {
 	b.k.fence()
 }
 
-// onCaughtUp takes the answer to catchUp, which was asked during the drain turn.
+// onCaughtUp handles the answer to catchUp. turn identifies the drain during which it was requested.
 func (b *browser) onCaughtUp(ok bool, turn uint32) {
 	k := b.k
 	k.drain.asked = false
@@ -176,7 +177,7 @@ func (b *browser) fail(r *Refusal) {
 	b.k.port.Refused(r)
 }
 
-// end cancels what the browser waits for.
+// end cancels the browser's pending query.
 func (b *browser) end() {
 	c := b.k.c
 	if !b.k.open {

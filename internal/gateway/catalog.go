@@ -154,8 +154,9 @@ func (cat Catalog) CheckDelete(address string) *Refusal {
 	return cat.c.access.check(command.RightDelete, address)
 }
 
-// QueryAddress describes the address of that name, or else the temporary address that a client calls so. A user learns
-// nothing about a name on which it has no permission, and gets its counters only with view, consume or browse.
+// QueryAddress describes the address of that name, or else the temporary address that a client knows by that
+// name. A user learns nothing about a name on which it has no permission, and gets its counters only with view,
+// consume or browse.
 func (cat Catalog) QueryAddress(name string, done func(command.AddressInfo, *Refusal)) {
 	cat.ask(&command.AddressQuery{Name: name[:min(len(name), maxQueried)]}, nil, func(e *command.Effect) {
 		info, _ := e.Detail.(*command.AddressInfo)

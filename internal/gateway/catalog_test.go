@@ -45,7 +45,7 @@ func (a *cataloger) settle() {
 	}
 }
 
-// newCataloger accepts a core connection of a user who may do everything with own.#, and only send to out.#.
+// newCataloger accepts a core-protocol connection of a user who may do everything with own.#, and only send to out.#.
 func newCataloger(n *statetest.Node, local uint64) *cataloger {
 	a := &cataloger{careless: &careless{state: n}}
 	n.Apply(&command.UserPut{Rule: command.UserNew, Name: "alice"}, &command.AccessPut{

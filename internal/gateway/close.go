@@ -26,8 +26,8 @@ func (c *Conn) LogRefusal(reason string) {
 	}
 }
 
-// ExpectClose says whether the client has closed all that it had open, in a protocol that has no goodbye. If the client
-// then closes its socket, that is a clean close.
+// ExpectClose records whether the client has closed everything that it had open, in a protocol that has no
+// goodbye. If it has, the end of its socket counts as a clean close.
 func (c *Conn) ExpectClose(expected bool) { c.closeExpected = expected }
 
 // Force ends the connection for a reason on this node's side, so the client should try another node. It calls
@@ -65,7 +65,7 @@ func (c *Conn) proposeEnd(cause command.EndCause) {
 	c.records.close()
 }
 
-// finish returns what the connection holds of the node's shared resources.
+// finish releases the connection's part of the node's shared resources.
 func (c *Conn) finish() {
 	c.phase = phaseOver
 	c.xa.leave(false)

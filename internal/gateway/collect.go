@@ -5,7 +5,7 @@ import "github.com/oncemq/oncemq/internal/broker/command"
 // operationCost is roughly the memory in bytes that an operation holds besides its message.
 const operationCost = 256
 
-// txWork is what a transaction has collected.
+// txWork holds the operations that a transaction has collected.
 type txWork struct {
 	sends      []command.TxSend
 	settles    []command.TxSettle
@@ -79,8 +79,8 @@ func (t *Tx) release() {
 	t.sends, t.settles, t.deliveries, t.arena = nil, nil, nil, nil
 }
 
-// Send adds a message that the commit will store (T9). The producer's port answers with what will become of it. If it
-// is rejected, the transaction cannot commit.
+// Send adds a message that the commit will store (T9). The producer's port is told whether the message is
+// accepted. If it is rejected, the transaction cannot commit.
 func (t *Tx) Send(p *Producer, m Message) {
 	s := pendingSend{t: t, p: p, receipt: m.Receipt, noAnswer: m.NoAnswer, to: p.destination(&m)}
 	r := p.checkMessage(&m)
@@ -91,7 +91,7 @@ func (t *Tx) Send(p *Producer, m Message) {
 		s.fail(command.ReasonRefused, r)
 		return
 	case t.c.log.Room() == command.RoomFull:
-		s.fail(command.ReasonLimit, noRoom())
+		s.fail(command.ReasonLimit, clusterFull())
 		return
 	case !t.reserve(len(m.Payload)):
 		s.reject(refuse(command.CondLimit,
@@ -148,7 +148,8 @@ func (s *pendingSend) accept() {
 	}
 }
 
-// reject answers the send if the client can hear it. Otherwise the commit's error tells (T11).
+// reject answers the send if the client waits for an answer. Otherwise the commit's error reports the refusal
+// (T11).
 func (s *pendingSend) reject(r *Refusal) {
 	if !s.noAnswer && !s.p.over {
 		s.p.port.Rejected(s.receipt, s.t, r)

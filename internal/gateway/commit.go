@@ -76,7 +76,7 @@ func (t *Tx) decide() {
 		return
 	}
 	if !t.numbered && !t.named && d.XID == "" && t.count() == 0 && t.cause.Reason == "" {
-		t.closeOut(!d.Rollback) // there is nothing to decide, and nobody can ask about it
+		t.closeOut(!d.Rollback) // there is nothing to decide, and the outcome cannot be queried
 		delete(c.txs.byID, t.id)
 		t.port.Finished(d.Receipt, Result{})
 		return

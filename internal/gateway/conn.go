@@ -6,7 +6,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// phase is how far a connection has come.
+// phase is the stage of a connection's lifecycle.
 type phase uint8
 
 const (
@@ -22,7 +22,7 @@ type Conn struct {
 	log   Log
 	opts  Options
 	codec Codec
-	epoch uint64    // the node's when the connection was accepted
+	epoch uint64    // the node's epoch when the connection was accepted
 	now   time.Time // of the host's current call
 
 	phase      phase
@@ -43,7 +43,7 @@ type Conn struct {
 	txs      txTable
 	xa       XA
 	timers   timers
-	census   tally
+	stats    tally
 
 	lastBarrier uint64
 	// stopping is the reason of a graceful end that waits for decisions in flight.
@@ -64,8 +64,8 @@ type Hello struct {
 	Attempt uint32
 	// Heartbeats asks for Codec.Heartbeat twice a second while the client waits for an answer and the node is healthy.
 	Heartbeats bool
-	// Expect says whether the state must know the client already. If that fails, Unexpected is called unless it is nil.
-	// It may call Open again; if it does not, the connection is refused.
+	// Expect specifies whether the state must already know the client. If that check fails, Unexpected is
+	// called unless it is nil. It may call Open again; if it does not, the connection is refused.
 	Expect     command.Expect
 	Unexpected func()
 }

@@ -9,10 +9,12 @@ type Consumer struct {
 	port    ConsumerPort
 	name    string
 	link    uint32
-	address string // as the state has answered
-	// presettled: writing a message consumes it (C13). keeps: the state keeps an outcome until the client has seen it.
+	address string // as the state has reported it
+	// presettled is set if writing a message consumes it (C13). keeps is set if the state keeps an outcome
+	// until the client has seen it.
 	presettled, keeps bool
-	// visitor: it reads a subscription by name, and cannot end it. finder: it gets no messages (FindSubscription).
+	// visitor is set if the consumer reads a subscription by name, and cannot end it. finder is set if it gets
+	// no messages: see Session.FindSubscription.
 	visitor, finder bool
 	durable         bool // it reads a durable subscription
 	temporary       Temporary
@@ -24,14 +26,15 @@ type Consumer struct {
 
 	open        bool
 	redelivered bool // see Redelivered
-	// detached: it gets no more messages, but settlements still count. over: nothing counts any more. gone: the state
-	// has ended its link. unsubscribed: the client closed it with Unsubscribe.
+	// A detached consumer gets no more messages, but its settlements still count. Once over is set, they no
+	// longer do. gone is set if the state has ended its link, and unsubscribed if the client closed it with
+	// Unsubscribe.
 	detached, over, gone, unsubscribed bool
 
-	outbox    outbox
-	allowance allowance
-	drain     drain
-	// These say whether it is in the outflow's list of that name.
+	outbox     outbox
+	replicated replicatedCredit
+	drain      drain
+	// Each of these is set while the consumer is in the outflow's list of that name.
 	inDirty, inReady, inBusy bool
 }
 
@@ -42,7 +45,7 @@ type ConsumerOptions struct {
 	// Source is ignored if Temporary asks for a new address.
 	Source    Source
 	Temporary Temporary
-	// Subscription says which subscription to use or create if the address is a topic.
+	// Subscription specifies the subscription to use or create if the address is a topic.
 	Subscription command.Subscription
 	// Filter is nil, or a result of Conn.ParseSelector.
 	Filter []byte
@@ -83,7 +86,7 @@ func (s *Session) AddConsumer(o ConsumerOptions, port ConsumerPort) (*Consumer, 
 		Conn: c.id, Link: k.link, Session: s.id, Name: o.Name, Address: from.Address, Routing: from.Routing,
 		Presettled: o.Presettled, Resume: s.Resumable() && o.Resume, Unsettled: o.Unsettled,
 		Filter: o.Filter, Subscription: o.Subscription, SubscriptionID: from.SubscriptionID, NoTakeOver: o.NoTakeOver,
-		// A wildcard is a way to subscribe, not an address that somebody owns.
+		// A wildcard is only a way to subscribe, so it needs no create permission.
 		Create:  !o.Temporary.wanted() && (command.IsWildcard(from.Address) || c.access.mayCreate(from.Address)),
 		Dynamic: s.temporaryKind(o.Temporary), Lifetime: o.Temporary.Lifetime,
 	}
@@ -184,7 +187,7 @@ func (k *Consumer) Done() bool { return k.over }
 // Aborted reports whether the consumer has ended in another way than by Unsubscribe, so the client may not know.
 func (k *Consumer) Aborted() bool { return k.over && !k.unsubscribed }
 
-// CloseMode says what closing a consumer does with its deliveries and its subscription.
+// CloseMode specifies what closing a consumer does with its deliveries and its subscription.
 type CloseMode uint8
 
 const (

@@ -34,7 +34,7 @@ type inflow struct {
 
 // credit is the part of a producer that serves backpressure.
 type credit struct {
-	given     uint32 // what it was last topped up to
+	given     uint32 // the level of the latest top-up
 	size      int    // a moving average of its messages' sizes in bytes
 	unapplied int    // bytes of its sends in the log
 	starved   bool   // it is in inflow.starved
@@ -66,7 +66,7 @@ func (p *Producer) topUp(limit uint32) {
 	want := uint32(min(int(limit), max(2, window/max(1, p.credit.size)), max(0, MaxUnsettled-p.port.Unsettled())))
 	switch {
 	case have > want/2:
-	case want == 0, backlog > MaxBacklog, crowded && p.credit.unapplied > shareBytes, p.lacksRoom():
+	case want == 0, backlog > MaxBacklog, crowded && p.credit.unapplied > shareBytes, p.lacksCapacity():
 		p.starve()
 	case p.rationed():
 		p.rationCredit(have, want)
@@ -80,8 +80,9 @@ func (p *Producer) grant(n uint32) {
 	p.port.SetCredit(n)
 }
 
-// lacksRoom reports whether the cluster [8.5] or the producer's address is too full. Questions need no capacity.
-func (p *Producer) lacksRoom() bool {
+// lacksCapacity reports whether the cluster [8.5] or the producer's address is too full. Questions need no
+// capacity.
+func (p *Producer) lacksCapacity() bool {
 	log, holder := p.c.log, p.pacing.holder
 	return !p.reserved() && (log.Room() >= command.RoomLow || holder != 0 && log.Holds(holder))
 }
@@ -97,7 +98,7 @@ func (p *Producer) stop() {
 func (p *Producer) starve() {
 	c := p.c
 	if !p.credit.waiting {
-		c.census.Starved++
+		c.stats.Starved++
 	}
 	p.credit.starved, p.credit.waiting = true, true
 	c.wakeBy(c.now.Add(c.in.starvedTick()))
@@ -131,7 +132,7 @@ func (in *inflow) takeBack() {
 		return
 	}
 	for _, p := range inOrder(in.producers) {
-		if p.open && !p.over && !p.credit.starved && p.lacksRoom() && p.port.Credit() > 0 {
+		if p.open && !p.over && !p.credit.starved && p.lacksCapacity() && p.port.Credit() > 0 {
 			p.stop()
 		}
 	}

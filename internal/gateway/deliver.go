@@ -23,7 +23,7 @@ type outflow struct {
 
 	buffers    readBuffers // for messages that are read from the store
 	barriers   map[uint64]drainBarrier
-	stuckSince time.Time // since when a write has waited for the socket
+	stuckSince time.Time // when a write began to wait for the socket
 }
 
 // Delivery is a message that a ConsumerPort has got. The adapter keeps it until the client settles it.
@@ -58,7 +58,7 @@ func (k *Consumer) onDispatched(e *command.Effect) {
 	}
 	k.outbox.received++
 	k.redelivered = k.redelivered || e.Count > 0
-	if k.allowance.withdrawing {
+	if k.replicated.withdrawing {
 		return // the Withdraw returns it [3.4]; delivered now, it would overtake the withdrawn messages
 	}
 	var expires int64
@@ -70,14 +70,14 @@ func (k *Consumer) onDispatched(e *command.Effect) {
 		Expires: expires,
 	}})
 	k.outbox.queueBytes += int(e.Size)
-	if a := &k.allowance; a.messages > 0 {
+	if a := &k.replicated; a.messages > 0 {
 		a.messages--
 		a.bytes = max(0, a.bytes-int(e.Size))
 	}
 	k.markReady()
 }
 
-// markReady has the consumer's queued messages offered to the codec.
+// markReady schedules the consumer's queued messages to be offered to the codec.
 func (k *Consumer) markReady() {
 	if !k.inReady && k.outbox.queue.len() > 0 {
 		k.inReady = true
@@ -174,7 +174,7 @@ func (o *outflow) recycle(d *Delivery) {
 	d.buf = nil
 }
 
-// unreadable is why a connection ends whose node fails to read its store.
+// unreadable is the reason for ending a connection whose node cannot read its store.
 const unreadable = "this node can't read a message: connect to another node"
 
 // skipUnreadable drops a message that was purged or deleted, which the state knows. Any other error is this node's

@@ -14,7 +14,8 @@ type drain struct {
 	// owed means that the state may still dispatch stored messages, for example because a selector has not seen them
 	// all. Only a fence tells when that is over for this consumer.
 	owed bool
-	// turn tells drains apart. An answer for one says nothing about messages accepted before the next.
+	// turn numbers the drains. An answer for one drain proves nothing about messages that were accepted before
+	// the next.
 	turn uint32
 	// fenceRecord is the number of the record with the fence in flight.
 	fenceRecord uint64
@@ -63,13 +64,13 @@ func (k *Consumer) stepDrain() {
 	if !k.drain.on {
 		return
 	}
-	a, records := &k.allowance, &k.c.records
+	a, records := &k.replicated, &k.c.records
 	switch {
 	case k.port.Credit() == 0:
 		k.endDrain()
 	case k.outbox.queue.len() > 0 || k.drain.asked || a.withdrawing:
 		// Queued messages go first. The consumer is marked dirty again afterwards.
-	case a.messages == 0 && k.room() <= 0:
+	case a.messages == 0 && k.unsettledLeft() <= 0:
 		k.endDrain() // it cannot take more
 	case a.messages == 0 || a.bytes == 0:
 		k.drain.sure = false // allow raises the replicated credit, with a fence, as soon as it may
@@ -87,7 +88,7 @@ func (k *Consumer) fence() {
 	k.drain.asked, k.drain.sure = true, false
 	s := k.settleCommand(command.Disposition{Outcome: command.Accepted})
 	s.Request = c.expect(request{
-		effect: command.EffectSettled, answer: onFence, consumer: k, size: k.allowance.proposed, drain: k.drain.turn,
+		effect: command.EffectSettled, answer: onFence, consumer: k, size: k.replicated.proposed, drain: k.drain.turn,
 	})
 	c.records.add(s)
 	k.drain.fenceRecord = c.records.next()
@@ -102,8 +103,8 @@ func onFence(r request, e *command.Effect) {
 	}
 	k.drain.asked = false
 	k.drain.owed = k.drain.on && e.Owed
-	k.drain.sure = k.drain.on && !e.Owed && r.size == k.allowance.proposed && r.drain == k.drain.turn
-	k.allowance.confirmed = max(k.allowance.confirmed, r.size)
+	k.drain.sure = k.drain.on && !e.Owed && r.size == k.replicated.proposed && r.drain == k.drain.turn
+	k.replicated.confirmed = max(k.replicated.confirmed, r.size)
 	k.markDirty()
 }
 
@@ -111,7 +112,7 @@ func (k *Consumer) barrier() {
 	c := k.c
 	k.drain.asked = true
 	id := c.nextBarrier()
-	c.out.barriers[id] = drainBarrier{k, k.drain.turn, k.allowance.proposed}
+	c.out.barriers[id] = drainBarrier{k, k.drain.turn, k.replicated.proposed}
 	done, log, browses := c.opts.Barrier, c.log, k.browser != nil
 	log.Barrier(func(ok bool) { done(id, ok && (browses || !log.Owes())) })
 }
@@ -129,7 +130,7 @@ func (o *outflow) onBarrier(id uint64, ok bool) {
 	}
 	k.drain.asked = false
 	if k.drain.on {
-		k.drain.sure, k.drain.owed = ok && b.turn == k.drain.turn && b.allows == k.allowance.proposed, !ok
+		k.drain.sure, k.drain.owed = ok && b.turn == k.drain.turn && b.allows == k.replicated.proposed, !ok
 	}
 	k.markDirty()
 }

@@ -72,7 +72,8 @@ func (d *Driver) release(n int) {
 
 func (d *Driver) canFeed() bool { return d.holding && !d.Held() && !d.Busy() }
 
-// Turn proposes the gathered commands and writes the output. Input that was held continues if that has made room.
+// Turn proposes the gathered commands and writes the output. If that has freed capacity, it continues with
+// input that was held.
 func (d *Driver) Turn(now time.Time) {
 	for range maxRounds {
 		if d.canFeed() {
@@ -131,7 +132,7 @@ func (d *Driver) Finish(write func(b []byte) bool) bool {
 	return true
 }
 
-// Mail is what other goroutines have left for a connection.
+// Mail holds the events that other goroutines have queued for a connection.
 type Mail struct {
 	Effects  []command.Effect
 	Barriers []BarrierResult
@@ -157,8 +158,8 @@ func (m *Mail) Reset() {
 	*m = Mail{Effects: m.Effects[:0], Barriers: m.Barriers[:0], Slices: m.Slices[:0]}
 }
 
-// Collect passes mail to the connection. Effects go before barriers, so that a barrier confirms no denial which an
-// entry before it has made wrong.
+// Collect passes mail to the connection. Effects go before barriers, so that a barrier never confirms a denial
+// that an earlier entry has invalidated.
 func (d *Driver) Collect(m *Mail, now time.Time) {
 	if len(m.Effects) > 0 {
 		d.Effects(m.Effects, now)

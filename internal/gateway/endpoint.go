@@ -153,8 +153,8 @@ func (e *Endpoint) Tick(now time.Time) (next time.Time) {
 // Wake returns when Tick should be called next. Any call can make it earlier.
 func (e *Endpoint) Wake() time.Time { return e.c.timers.wake }
 
-// WriteStuck reports since when a write has waited for the socket, or with the zero time that it no longer waits. After
-// 2 s the consumers' replicated credit is withdrawn [3.4].
+// WriteStuck tells the gateway when a write began to wait for the socket. The zero time means that it no longer
+// waits. After 2 s the consumers' replicated credit is withdrawn [3.4].
 func (e *Endpoint) WriteStuck(since time.Time) {
 	e.c.out.stuckSince = since
 	if !since.IsZero() {

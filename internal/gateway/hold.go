@@ -34,8 +34,8 @@ func (p *Producer) onApplied(e *command.Effect) {
 	p.Replenish()
 }
 
-// adaptWindow adapts an anonymous producer's window to the address of its latest message. Each message to an address
-// that holds nobody widens the window by one.
+// adaptWindow adapts an anonymous producer's window to the address of its latest message. Each message to an
+// address that does not hold producers widens the window by one.
 func (p *Producer) adaptWindow(inc command.Incarnation, window command.HoldWindow) {
 	switch x := &p.pacing; {
 	case x.holder != 0 && p.c.log.Holds(x.holder): // it stays held, whatever else was on its way
@@ -65,7 +65,8 @@ func (p *Producer) windowSize() int {
 	return n
 }
 
-// pace has a paced producer's credit set in the next Flush, when all messages of a read are counted.
+// pace schedules a paced producer's credit to be set in the next Flush, when all messages of a read are
+// counted.
 func (p *Producer) pace() {
 	if !p.pacing.queued {
 		p.pacing.queued = true
@@ -83,7 +84,7 @@ func (in *inflow) reviewPaced() {
 		size := p.windowSize()
 		free := uint32(max(0, size-p.pacing.unapplied))
 		switch {
-		case p.lacksRoom():
+		case p.lacksCapacity():
 			p.stop()
 		case p.port.Credit() > uint32(size):
 			p.credit.given = free

@@ -7,9 +7,10 @@ import (
 	"github.com/oncemq/oncemq/internal/message/selector"
 )
 
-// ParseJMSSelector is Conn.ParseSelector for clients whose own brokers refuse what selector.CheckJMS refuses. An empty
-// text gives nil. A selector that is in use keeps working: the check is left out if the client is restoring a consumer
-// after a failover, or if the subscription of, which may be nil, has this selector already.
+// ParseJMSSelector is Conn.ParseSelector for clients whose own brokers refuse the same selectors as
+// selector.CheckJMS. An empty text gives nil. A selector that is in use keeps working: the check is skipped if
+// the client is restoring a consumer after a failover, or if the subscription named by "of", which may be nil,
+// already has this selector.
 func (cat Catalog) ParseJMSSelector(
 	text string, restoring bool, of *command.SubscriptionName, done func([]byte, *Refusal),
 ) {

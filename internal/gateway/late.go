@@ -16,7 +16,8 @@ import (
 //   - The transaction counts at most one failure for each message.
 
 const (
-	// maxLate limits the deliveries of one consumer that wait so. It gets no more until the transaction ends.
+	// maxLate limits the late deliveries of one consumer. At the limit, it gets no more messages until the
+	// transaction ends.
 	maxLate = 100_000
 	// maxCounted limits the messages that a transaction remembers. Further ones return without a failure.
 	maxCounted = 2 * maxLate

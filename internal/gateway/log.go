@@ -28,7 +28,7 @@ type Log interface {
 	Browse(q command.Browse, done func(*command.BrowseSlice)) error
 	// LeaseUntil is the monotonic time until which deliveries may be written [3.8]. The zero time means no lease.
 	LeaseUntil() time.Time
-	// Lag is how far, in log time, this replica is behind what its leader reports as committed [3.5].
+	// Lag is how far, in log time, this replica trails the entries that its leader reports as committed [3.5].
 	Lag() time.Duration
 	// Room is the cluster's free capacity, as this replica has applied it [8.5].
 	Room() command.Room

@@ -6,10 +6,10 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// A transaction's sends reach the state only with its commit, but the answer to a send must say what will become of it.
-// So an anonymous producer's first send to an address waits for a lookup: a sender link that is opened and closed in
-// one record and creates nothing. The lookup goes through the log, so its "not found" is never out of date. Its "found"
-// may be, which is harmless: the commit checks every address again.
+// A transaction's sends reach the state only with its commit, but each send must be answered before that. An
+// anonymous producer's first send to an address therefore waits for a lookup: a sender link that is opened and
+// closed in one record and creates nothing. The lookup goes through the log, so its "not found" is never out of
+// date. Its "found" may be, which is harmless: the commit checks every address again.
 
 // maxLookups limits the addresses that a connection remembers.
 const maxLookups = 1024
@@ -24,7 +24,8 @@ type lookup struct {
 	window  command.HoldWindow
 	// autoDelete means that the address is deleted once it is empty and has no links.
 	autoDelete bool
-	// only is the transaction that the result is limited to, if the address may appear or vanish unannounced.
+	// only is the one transaction for which the result is valid. It is set if the address can appear or vanish
+	// without notice.
 	only *Tx
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// Config holds the settings that all connections of a node share. A zero field stands for its default.
+// Config holds the settings that all connections of a node share. A zero field selects its default.
 type Config struct {
 	// Dev gives the principal Anonymous every permission. Without it, Anonymous has none.
 	Dev bool
@@ -38,7 +38,7 @@ type Node struct {
 	liveEpoch atomic.Uint64 // equals lastEpoch until that ends, then 0
 	txCounter atomic.Uint64 // counts transactions without a number
 	txBytes   atomic.Int64
-	census    [censusFields]atomic.Int64
+	stats     [statsFields]atomic.Int64
 	buffers   bufferPool
 	schedules sendSchedules
 	branches  branchTable

@@ -7,7 +7,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// What goes into the log for several links or transactions stands in their order, not in a map's.
+// Commands for several links or transactions enter the log in the order of their numbers, not in a map's order.
 func TestInOrder(t *testing.T) {
 	links, c := map[uint32]uint32{}, &txTable{byID: map[command.TxID]*Tx{}}
 	for n := range uint32(100) {

@@ -10,7 +10,7 @@ import (
 // Answer is the state's answer to a question about transactions. If Refusal is set, nothing else is.
 type Answer struct {
 	Refusal *Refusal
-	// Outcome and Reason say where the transaction stands. DecidedAt is in ms since 1970, or 0.
+	// Outcome and Reason give the transaction's status. DecidedAt is in ms since 1970, or 0.
 	Outcome   command.TxOutcome
 	Reason    string
 	DecidedAt int64
@@ -45,8 +45,8 @@ func (c *Conn) mayAsk(address string, done func(Answer)) bool {
 	return r == nil
 }
 
-// AskOutcome asks what became of a transaction (C3). With decide, one that is still undecided is rolled back, so that
-// the answer stays true [2.2]. done is called once, unless the connection ends first.
+// AskOutcome asks for the outcome of a transaction (C3). With decide, one that is still undecided is rolled
+// back, so that the answer stays true [2.2]. done is called once, unless the connection ends first.
 func (c *Conn) AskOutcome(id command.TxID, decide bool, done func(Answer)) {
 	c.askOutcome(&command.Outcome{Tx: id, Decide: decide}, done)
 }

@@ -88,7 +88,7 @@ type ConsumerPort interface {
 	// Deliver queues a message for output. message is the stored form, and stays valid until the transfer is sent or
 	// aborted. After ErrTooLarge the message goes to other consumers. After any other error it is offered again.
 	Deliver(d *Delivery, message []byte) (Transfer, error)
-	// Resolved reports what became of a delivery that the client has not settled yet.
+	// Resolved reports the result for a delivery that the client has not settled yet.
 	Resolved(d *Delivery, how Resolution)
 	// IsSettled reports whether the client has let go of a delivery.
 	IsSettled(d *Delivery) bool
@@ -110,7 +110,7 @@ type Transfer interface {
 	Abort() bool
 }
 
-// Resolution says what became of a delivery.
+// Resolution is the result of a delivery's outcome.
 type Resolution uint8
 
 const (
@@ -138,7 +138,7 @@ type TxPort interface {
 	OnRollback(cause Cause, stage RollbackStage) (d command.Disposition, ok bool)
 }
 
-// RollbackStage says why TxPort.OnRollback is called.
+// RollbackStage is the reason for a call of TxPort.OnRollback.
 type RollbackStage uint8
 
 const (

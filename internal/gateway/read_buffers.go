@@ -24,7 +24,7 @@ func (p *readBuffers) get() []byte {
 	return b
 }
 
-// put takes a buffer that nobody uses any more. It drops one that is too large.
+// put takes back a buffer that is no longer in use. It drops one that is too large.
 func (p *readBuffers) put(b []byte) {
 	if size := cap(b); size > 0 && size <= maxReadBuffer && p.bytes+size <= maxReadBuffersBytes {
 		p.free, p.bytes = append(p.free, b), p.bytes+size

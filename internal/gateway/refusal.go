@@ -27,7 +27,7 @@ func UnknownTx() *Refusal {
 	return refuse(command.CondUnknownTx, "there is no such transaction: declare one")
 }
 
-func noRoom() *Refusal {
+func clusterFull() *Refusal {
 	return refuse(command.CondLimit, "the cluster is out of disk space or memory: nothing is stored until messages are "+
 		"consumed, purged or deleted, or capacity is added")
 }

@@ -34,7 +34,7 @@ func (p *Producer) Admit(size int) *Refusal {
 	p.pacing.lastSize = size
 	p.ration.unused -= min(p.ration.unused, 1)
 	p.Replenish()
-	p.c.census.Received++
+	p.c.stats.Received++
 	p.admitted, p.oversize = true, nil
 	if limit := p.c.access.limits().MessageBytes; limit != 0 && size > int(limit) && !p.reserved() {
 		p.oversize = refuse(command.CondTooLarge, fmt.Sprintf("a message of %d bytes; this user's limit is %d", size, limit))
@@ -83,7 +83,7 @@ func (p *Producer) Send(m Message) {
 	// A full cluster would refuse the message too, but only after writing it to the log. A possible repeat is left to
 	// the state, because a refusal here would claim that it was never stored.
 	if r == nil && (!p.numbered || p.neverRepeats) && !p.resent && c.log.Room() == command.RoomFull {
-		r = noRoom()
+		r = clusterFull()
 	}
 	if r != nil {
 		p.refuse(&m, r)
@@ -135,7 +135,7 @@ func (p *Producer) refuse(m *Message, r *Refusal) {
 // Decline counts and rejects something that has no number of this producer's, such as a question or a message of an
 // unknown transaction.
 func (p *Producer) Decline(receipt any, r *Refusal) {
-	p.c.census.Rejected++
+	p.c.stats.Rejected++
 	if !p.over {
 		p.port.Rejected(receipt, nil, r)
 	}

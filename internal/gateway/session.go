@@ -84,7 +84,7 @@ func (s *Session) WindowOpened() {
 	}
 }
 
-// SessionEnding says how a session ends. The zero value is a clean close by the client.
+// SessionEnding describes how a session ends. The zero value is a clean close by the client.
 type SessionEnding struct {
 	// Aborted means that the broker ended the session, so the client may not know and may attach its producers again.
 	Aborted bool

@@ -23,11 +23,11 @@ const (
 	refusalInterval = 10 * time.Second
 )
 
-// timers holds a connection's deadlines and its signs of life.
+// timers holds a connection's deadlines and heartbeat state.
 type timers struct {
 	wake    time.Time // when Tick should be called
 	openBy  time.Time
-	noLease time.Time // since when the node has had no lease
+	noLease time.Time // when the node lost its lease
 	probe   bool
 
 	lastRefusal time.Time // see LogRefusal
@@ -37,7 +37,8 @@ type timers struct {
 	arriving      bool // a request has arrived in part
 }
 
-// WakeBy has Codec.Tick called at t or earlier. It is for a timer that an adapter starts between two ticks.
+// WakeBy schedules a call of Codec.Tick at t or earlier. It is for a timer that an adapter starts between two
+// ticks.
 func (c *Conn) WakeBy(t time.Time) { c.wakeBy(t) }
 
 func (c *Conn) wakeBy(t time.Time) { c.timers.wake = earliest(c.timers.wake, t) }

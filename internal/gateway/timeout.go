@@ -7,8 +7,9 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// The transaction time-outs free what a forgotten transaction holds. They run only while it holds something: JMS
-// clients begin the next transaction right after each commit, so an idle session always has an empty one open.
+// The transaction time-outs free the resources of a forgotten transaction. They run only while it holds
+// something: JMS clients begin the next transaction right after each commit, so an idle session always has an
+// empty one open.
 
 // empty reports whether the transaction holds no message and no delivery. Naming it holds nothing.
 func (w *txWork) empty() bool { return w.count() == 0 && len(w.acquired) == 0 }

@@ -23,7 +23,7 @@ type txTable struct {
 	failed []*Tx
 }
 
-// txPhase is how far a transaction has come.
+// txPhase is the stage of a transaction's lifecycle.
 type txPhase uint8
 
 const (
@@ -40,10 +40,12 @@ type Tx struct {
 	port  TxPort
 	id    command.TxID
 	phase txPhase
-	// numbered: id is also its identity in the log. named: name is. Otherwise nobody can ask for its outcome.
+	// If numbered is set, id also identifies the transaction in the log. If named is set, name does. Otherwise
+	// its outcome cannot be queried.
 	numbered, named bool
 	name            command.TxID
-	// reopened: the client did not begin it on this connection, so it may lack operations.
+	// reopened is set if the client did not begin the transaction on this connection, so operations may be
+	// missing.
 	reopened bool
 	// operations is the client's own count, or -1.
 	operations int64
@@ -51,7 +53,7 @@ type Tx struct {
 
 	txWork
 	late lateWork
-	// cause says why it cannot commit. Its Reason is empty as long as it can.
+	// cause explains why the transaction cannot commit. Its Reason is empty as long as it can.
 	cause Cause
 	// began is the time of the first operation, or of its beginning until there is one. used is that of the latest.
 	began, used time.Time
@@ -160,8 +162,8 @@ func onNumberChecked(r request, e *command.Effect) {
 		t.port.Finished(r.receipt, result)
 		return
 	}
-	// The work collected meanwhile has happened already, or never will. Settled deliveries go back; those that the
-	// transaction consumed are no longer held, so nothing changes for them.
+	// The work that was collected meanwhile has either taken effect already, or never will. Settled deliveries
+	// go back. Those that the transaction consumed are no longer held, so nothing changes for them.
 	for _, d := range t.deliveries {
 		if t.settles[d.place].Settled {
 			d.Return()
@@ -214,7 +216,8 @@ func (t *Tx) RolledBack() (Cause, bool) { return t.cause, t.phase == txDead }
 // listed reports whether the connection still has the transaction.
 func (t *Tx) listed() bool { return t.c.txs.byID[t.id] == t }
 
-// recordID is the identity under which the log keeps the outcome, or the zero ID if nobody can ask for it.
+// recordID returns the identity under which the log keeps the outcome, or the zero ID if the outcome is not
+// recorded.
 func (t *Tx) recordID() command.TxID {
 	switch {
 	case t.numbered:

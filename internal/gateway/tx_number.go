@@ -2,11 +2,12 @@ package gateway
 
 import "github.com/oncemq/oncemq/internal/broker/command"
 
-// Number gives a transaction from Session.Begin a number in its resumable session, so that its outcome is recorded. It
-// is for protocols whose clients name a transaction only in its commit. known is as for Session.BeginNumbered.
+// Number gives a transaction from Session.Begin a number in its resumable session, so that its outcome is
+// recorded. It is for protocols whose clients name a transaction only in its commit. known is as for
+// Session.BeginNumbered.
 //
-// It changes nothing if the session cannot use the number, as when it has decided a higher one. The transaction can
-// still commit, but nobody can ask for its outcome.
+// It changes nothing if the session cannot use the number, as when it has decided a higher one. The transaction
+// can still commit, but its outcome cannot be queried.
 func (t *Tx) Number(number uint64, known command.Known) {
 	if t.s == nil || !t.s.Resumable() || number <= t.s.lastDecided || t.numbered || t.named || t.Deciding() {
 		return

@@ -8,36 +8,36 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// Census counts what the connections of a node have now, and what they have done.
+// Stats holds the gauges and counters of a node's connections.
 type Census struct {
 	Sessions, Senders, Receivers, Transactions int64
 	// Received and Rejected count messages. Starved counts how often a producer began to wait for credit.
 	Received, Rejected, Starved int64
 }
 
-const censusFields = 7
+const statsFields = 7
 
-func (c *Census) fields() [censusFields]*int64 {
+func (c *Census) fields() [statsFields]*int64 {
 	return [...]*int64{&c.Sessions, &c.Senders, &c.Receivers, &c.Transactions, &c.Received, &c.Rejected, &c.Starved}
 }
 
-// Census returns the node's counts, which can be one turn of each connection old.
+// Stats returns the node's statistics, which can lag by one turn of each connection.
 func (n *Node) Census() (c Census) {
 	for i, field := range c.fields() {
-		*field = n.census[i].Load()
+		*field = n.stats[i].Load()
 	}
 	return c
 }
 
-// tally is one connection's Census, and how much of it the node has counted.
+// tally holds one connection's Stats, and the part of them that has been added to the node's.
 type tally struct {
 	Census
-	counted [censusFields]int64
+	counted [statsFields]int64
 }
 
-// count updates the node's Census. It runs once per turn, not for each message.
+// count updates the node's Stats. It runs once per turn, not for each message.
 func (c *Conn) count() {
-	x := &c.census
+	x := &c.stats
 	x.Sessions, x.Transactions = int64(len(c.sessions)), int64(len(c.txs.byID))
 	x.Senders, x.Receivers = int64(len(c.in.producers)), int64(len(c.out.consumers))
 	if c.phase == phaseOver {
@@ -45,7 +45,7 @@ func (c *Conn) count() {
 	}
 	for i, field := range x.fields() {
 		if *field != x.counted[i] {
-			c.node.census[i].Add(*field - x.counted[i])
+			c.node.stats[i].Add(*field - x.counted[i])
 			x.counted[i] = *field
 		}
 	}
@@ -115,9 +115,9 @@ type LinkInfo struct {
 // TxInfo describes an undecided transaction.
 type TxInfo struct {
 	Owner
-	// ID is zero if nobody can ask for the outcome.
+	// ID is zero if the outcome is not recorded.
 	ID command.TxID
-	// Reason says why it can no longer commit, or is empty.
+	// Reason explains why the transaction can no longer commit, or is empty.
 	Reason    string
 	Age, Idle time.Duration
 	// Sends and Holds count, by address, the messages that it will store and those that it has settled.

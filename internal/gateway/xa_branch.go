@@ -17,7 +17,7 @@ type Branch struct {
 	// shared is nil once the branch has no more to do with this connection.
 	shared *sharedBranch
 	share  *share
-	// associations counts this connection's. They can outlast the branch.
+	// associations counts this connection's associations, which can outlast the branch.
 	associations int
 	// done answers this connection's decision. It is nil unless one is in the log.
 	done func(*XAError)
@@ -210,7 +210,8 @@ func (p *branchPort) Finished(_ any, result Result) {
 	}
 }
 
-// Broken finishes a decision that the transaction has dropped. In all other cases its cause tells later.
+// Broken finishes a decision that the transaction has dropped. In all other cases, the later decision reports
+// the cause.
 func (p *branchPort) Broken(string) {
 	if b := (*Branch)(p); b.done != nil && !b.tx.Deciding() {
 		b.finish(b.tx.decision, joinedWork{}, b.done)

@@ -48,7 +48,8 @@ func rolledBackBy(name string, cause Cause) *XAError {
 	return xaError(code, name, "was rolled back: "+why)
 }
 
-// compareOutcome returns nil if the state's answer has the wanted outcome, and otherwise says what it has instead.
+// compareOutcome returns nil if the state's answer has the wanted outcome, and otherwise an error that
+// describes the actual one.
 func compareOutcome(name string, a Answer, want command.TxOutcome) *XAError {
 	switch heuristic := a.Reason == command.ReasonHeuristic; {
 	case a.Refusal != nil:

@@ -18,7 +18,7 @@ var connectionLost = refuse(command.CondForced, "a connection that had work in i
 
 type branchKey struct{ principal, name string }
 
-// branchPhase is how far a shared branch has come.
+// branchPhase is the stage of a shared branch's lifecycle.
 type branchPhase uint8
 
 const (
@@ -35,9 +35,10 @@ type branchTable struct {
 
 	mu    sync.Mutex
 	byKey map[branchKey]*sharedBranch
-	// byOrigin lists them for other users.
+	// byOrigin indexes the same branches for guests: see xa_guest.go.
 	byOrigin map[branchOrigin][]*sharedBranch
-	// orphans are branches that a connection has left, so that perhaps nobody watches their time-outs.
+	// orphans are branches that a connection has left, so there may be no connection that checks their
+	// time-outs.
 	orphans map[*sharedBranch]bool
 	// sweepAt is when to look at them next, in Unix nanoseconds, or 0 if there are none.
 	sweepAt atomic.Int64
@@ -49,7 +50,7 @@ type sharedBranch struct {
 	phase     branchPhase
 	shares    []*share
 	suspended int // associations
-	// cause says why it cannot commit. Its Reason is empty as long as it can.
+	// cause explains why the branch cannot commit. Its Reason is empty as long as it can.
 	cause Cause
 	// decided is set if the log has applied a decision that covered all published work.
 	decided  bool
@@ -59,11 +60,11 @@ type sharedBranch struct {
 	timeout time.Duration // the client's, or 0
 	// began is the time of the first operation, or zero. used is that of the latest operation or XA request.
 	began, used time.Time
-	// held is the part of Node.txBytes that connections have left behind.
+	// held is the part of Node.txBytes that belongs to connections which have ended.
 	held int64
 }
 
-// share is what one connection has published.
+// share is the work that one connection has published.
 type share struct {
 	conn    command.ConnID
 	user    string
@@ -74,7 +75,7 @@ type share struct {
 	bytes   int
 }
 
-// joinedWork is what the other connections have done in a branch.
+// joinedWork is the work of the other connections in a branch.
 type joinedWork struct {
 	sends   []command.TxSend
 	senders []command.JoinedSends
@@ -271,7 +272,7 @@ func (bt *branchTable) abort(s *sharedBranch, cause Cause) {
 	s.clear()
 }
 
-// clear drops the published work, and has all connections look at the branch.
+// clear drops the published work, and tells all connections to review the branch.
 func (s *sharedBranch) clear() {
 	for _, p := range s.shares {
 		if p.sends, p.settles, p.bytes = nil, nil, 0; p.stale != nil {

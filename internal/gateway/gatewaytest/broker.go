@@ -47,8 +47,8 @@ func (b *Broker) Stall(stalled bool) {
 	b.n.settle()
 }
 
-// SetRoom sets the cluster's free capacity as the connections see it.
-func (b *Broker) SetRoom(room command.Room) { b.n.log.room = room }
+// SetCapacity sets the cluster's free capacity as the connections see it.
+func (b *Broker) SetRoom(capacity command.Room) { b.n.log.capacity = capacity }
 
 // Records returns how many records have been proposed so far. Each can cost a log entry.
 func (b *Broker) Records() int { return b.n.log.proposed }

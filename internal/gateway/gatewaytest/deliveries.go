@@ -52,7 +52,7 @@ func stuckSocketGivesWay(n *node) {
 	other.expect("2")
 }
 
-// A replica that is behind must not report an empty queue [4.6].
+// A lagging replica must not report an empty queue [4.6].
 func drainWaitsForTheLog(n *node) {
 	writer, c := n.dial(), n.consumer("q", 0)
 	n.ok(writer.Send("q", "1"))

@@ -29,7 +29,8 @@ func (*direct) Pending() int                   { return 0 }
 func (*direct) Deferrable() bool               { return false }
 func (*direct) Tick(time.Time, bool) time.Time { return time.Time{} }
 
-// TakeOutput stands for the latest deliveries, which the gateway takes for unwritten until there is output.
+// TakeOutput returns a placeholder for the latest deliveries, because the gateway counts them as unwritten
+// until there is output.
 func (d *direct) TakeOutput([]byte, time.Time) (out []byte) {
 	out, d.out = d.out, nil
 	return out

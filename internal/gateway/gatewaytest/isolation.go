@@ -93,7 +93,7 @@ func (x *isolation) run(newIntruder func(*User) Intruder) {
 	for i, name := range []string{"eve", "mallory"} {
 		u := &User{Rand: x.r, x: x, name: name}
 		x.users[i], u.client = u, newIntruder(u)
-		u.redraw()
+		u.changeGrants()
 	}
 	x.judge.begin()
 	for range isolationMoves {
@@ -110,7 +110,7 @@ func (x *isolation) run(newIntruder func(*User) Intruder) {
 func (x *isolation) move(u *User) {
 	if u.wire == nil || u.wire.over || x.r.IntN(40) == 0 {
 		if !u.connect() {
-			u.redraw()
+			u.changeGrants()
 			return
 		}
 	}
@@ -120,7 +120,7 @@ func (x *isolation) move(u *User) {
 			if records--; records < 0 {
 				x.log.beforeRecord = nil
 				x.judge.review()
-				victim.redraw()
+				victim.changeGrants()
 				x.judge.reviewRevocation(victim)
 			}
 		}
@@ -147,7 +147,8 @@ type User struct {
 	name   string
 	client Intruder
 	wire   *Wire
-	// grants are in force. recent adds those that were during the current move, and ever all that it has had.
+	// grants are the current grants. recent adds those that were in force during the current move, and ever all
+	// that the user has had.
 	grants, recent, ever grants
 }
 
@@ -190,7 +191,8 @@ func (u *User) XID() gateway.XID {
 	return xid(Pick(u, "a", "a", "a", "a", "b", "b", farBranch, nearBranch, preparedBranch))
 }
 
-// Needs fails the test unless the user has one of the rights on an address. what says what the user has achieved.
+// Needs fails the test unless the user has one of the permissions on an address. what describes the action that
+// succeeded.
 func (u *User) Needs(rights command.Right, address, what string) {
 	if u.x.count(what, true); !u.recent.allow(rights, address) {
 		u.x.fail("%s has %s without %s on %s", u.name, what, rights, address)
@@ -215,8 +217,9 @@ func (u *User) connect() bool {
 	return u.wire != nil
 }
 
-// redraw deletes the user, or changes its grants. It goes ahead of all records that wait for the log.
-func (u *User) redraw() {
+// changeGrants deletes the user, or gives it new random grants. The change overtakes all records that wait for
+// the log.
+func (u *User) changeGrants() {
 	apply := func(c command.Command) { u.x.deliver(u.x.log.Apply(c)) }
 	next := slices.Clone(u.grants)
 	switch n := u.IntN(8); {

@@ -26,7 +26,7 @@ func drawGrants(u *User) (list grants) {
 	return list
 }
 
-// allow reports whether a grant gives one of the rights on an address.
+// allow reports whether a grant gives one of the permissions on an address.
 func (list grants) allow(rights command.Right, address string) bool {
 	if command.IsTemporary(address) {
 		address, _, _ = strings.Cut(address, ":")

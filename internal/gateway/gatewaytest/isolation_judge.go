@@ -40,8 +40,8 @@ type snapshot struct {
 }
 
 type messagePlace struct {
-	life     command.Incarnation
-	position uint64
+	incarnation command.Incarnation
+	position    uint64
 }
 
 // storedMessage is a message in an address. The other fields are empty for a reply of the broker's.
@@ -132,7 +132,8 @@ func (j *judge) review() {
 		j.stored[m.text] = true
 	}
 	for place, m := range j.last.messages {
-		if _, stays := now.messages[place]; !stays && j.x.owner.lives[place.life] && now.addresses[place.life] != "" {
+		if _, stays := now.messages[place]; !stays && j.x.owner.incarnations[place.incarnation] &&
+			now.addresses[place.incarnation] != "" {
 			j.reviewRemoval(m)
 		}
 	}
@@ -168,7 +169,8 @@ func (j *judge) reviewBranches() {
 	j.promised = prepared
 }
 
-// may reports whether one of some users has one of the rights now, or had it when it prepared what is now decided.
+// may reports whether one of the users has one of the permissions now, or had it when it prepared a branch that
+// is now decided.
 func (j *judge) may(rights command.Right, address string, users ...*User) bool {
 	return slices.ContainsFunc(users, func(u *User) bool {
 		return u.grants.allow(rights, address) || j.decided[u].allow(rights, address)

@@ -24,7 +24,7 @@ const (
 var (
 	ownedQueues = []string{"orders", "hr.pay", "sales.in", "DLQ.orders"}
 	ownedTopics = []string{"sales", "hr.news"}
-	// unborn names do not exist until somebody uses them.
+	// unborn lists names that do not exist until a client uses them.
 	unborn = []string{"fresh", "sales.new"}
 	// targets are the names that users try. The owner consumes from service.
 	targets = slices.Concat(ownedQueues, ownedTopics, unborn, []string{"service", "sales.#", "#", ownerUUID})
@@ -38,8 +38,8 @@ type owner struct {
 	// service is a client of the protocol under test that receives the users' messages, and sends its own.
 	service   client
 	temporary string
-	// lives are the incarnations of its addresses.
-	lives map[command.Incarnation]bool
+	// incarnations holds the incarnation of each of the owner's addresses.
+	incarnations map[command.Incarnation]bool
 }
 
 func (o *owner) furnish() {
@@ -73,9 +73,9 @@ func (o *owner) furnish() {
 	o.temporary = command.TemporaryAddress(command.Anycast, ownerUUID)
 	catalog.CreateTemporary(o.temporary, created)
 	o.service = x.consumer("service", 1000)
-	o.lives = map[command.Incarnation]bool{}
+	o.incarnations = map[command.Incarnation]bool{}
 	for _, q := range x.log.Machine.Queues() {
-		o.lives[q.Incarnation] = true
+		o.incarnations[q.Incarnation] = true
 	}
 	o.plant()
 }
@@ -89,7 +89,7 @@ func (o *owner) leaveBranch(d *direct, name string) {
 // plant puts a message into each of the owner's addresses that still exists.
 func (o *owner) plant() {
 	for _, name := range slices.Concat(ownedQueues, ownedTopics, []string{o.temporary}) {
-		if q, ok := o.x.log.Machine.Queue(name); ok && o.lives[q.Incarnation] {
+		if q, ok := o.x.log.Machine.Queue(name); ok && o.incarnations[q.Incarnation] {
 			body := message.AppendData(nil, []byte(o.x.text(ownerName, name)))
 			o.x.operate(&command.Publish{Address: name, Message: body})
 		}

@@ -18,10 +18,10 @@ type memoryLog struct {
 	proposed int // counts records
 
 	// stalled stops the log, as if there were no quorum: nothing is applied and no barrier ends.
-	stalled bool
-	noLease bool
-	backlog int
-	room    command.Room
+	stalled  bool
+	noLease  bool
+	backlog  int
+	capacity command.Room
 	// beforeRecord, if set, is called before each record is applied.
 	beforeRecord func()
 }
@@ -107,4 +107,4 @@ func (l *memoryLog) Barrier(done func(ok bool)) { l.barriers = append(l.barriers
 func (l *memoryLog) Backlog() int               { return l.backlog }
 func (l *memoryLog) Owes() bool                 { return l.Machine.Owes() }
 func (l *memoryLog) Lag() time.Duration         { return 0 }
-func (l *memoryLog) Room() command.Room         { return l.room }
+func (l *memoryLog) Room() command.Room         { return l.capacity }

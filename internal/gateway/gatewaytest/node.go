@@ -50,9 +50,9 @@ func (n *node) close() {
 	for _, w := range n.wires {
 		w.cut()
 	}
-	if census, held := n.gateway.Census(), n.gateway.TxBytes(); held != 0 ||
-		census.Sessions+census.Senders+census.Receivers+census.Transactions != 0 {
-		n.t.Errorf("after all connections have ended, the node holds %d bytes and %+v", held, census)
+	if stats, held := n.gateway.Census(), n.gateway.TxBytes(); held != 0 ||
+		stats.Sessions+stats.Senders+stats.Receivers+stats.Transactions != 0 {
+		n.t.Errorf("after all connections have ended, the node holds %d bytes and %+v", held, stats)
 	}
 }
 

@@ -80,7 +80,7 @@ type propertyWriter struct {
 	out     Properties
 }
 
-// header adds a property that stands for a header. It replaces an application property of the same name.
+// header adds a property that represents a header. It replaces an application property of the same name.
 func (w *propertyWriter) header(name string, v jms.Value) {
 	w.in.Properties.Take(name)
 	w.out.addNamed(w.version, []byte(name), v)

@@ -21,7 +21,7 @@ type Converter struct {
 	delivering deliveryBuffers
 }
 
-// ToStored appends the stored form of m to dst. to is the destination that the message's address stands for. A
+// ToStored appends the stored form of m to dst. to is the destination that the message's address resolves to. A
 // compressed body is inflated, to at most limit bytes. The error is an *Exception, and dst is then unchanged.
 func (c *Converter) ToStored(dst []byte, m *Message, to Destination, limit int) ([]byte, error) {
 	out := &c.storing
@@ -58,7 +58,7 @@ func inflate(body []byte, limit int) ([]byte, error) {
 	return body, nil
 }
 
-// storeProperties moves the properties that stand for headers into those, and keeps the others.
+// storeProperties moves the properties that represent headers into those headers, and keeps the others.
 func (c *Converter) storeProperties(p Properties) (compressed bool, err error) {
 	out := &c.storing
 	p.decode(&out.Properties, out)
@@ -88,8 +88,8 @@ func (c *Converter) storeProperties(p Properties) (compressed bool, err error) {
 	return compressed, nil
 }
 
-// storeHeader sets the header that a property stands for, and reports whether the property is then redundant. A value
-// that the header cannot hold remains a property.
+// storeHeader sets the header that a property represents, and reports whether the property is then redundant. A
+// value that the header cannot hold remains a property.
 func storeHeader(out *jms.Message, f jms.Field) bool {
 	v := f.Value
 	switch string(f.Name) {

@@ -124,7 +124,7 @@ var testBodies = []struct {
 	{BodyPlain, "", message.BodyNone},
 	{BodyText, "00", message.BodyValue},                                  // null
 	{BodyText, "0100000000", message.BodyValue},                          // empty
-	{BodyText, "010000000400d86100", message.BodyValue},                  // a lone surrogate
+	{BodyText, "010000000400d86100", message.BodyValue},                  // an unpaired surrogate
 	{BodyStream, "0a000bd80005fffe083fc0000003ff", message.BodySequence}, // null, char, short, float, byte
 	// Programs on the core API write what they like.
 	{BodyPlain, "0102", message.BodyData},

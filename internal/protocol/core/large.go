@@ -65,7 +65,7 @@ func (l *Large) Add(c *SendChunk, limit int) (*Message, error) {
 	return m, nil
 }
 
-// growDoubling makes room for n more bytes. On its own, append would copy a large body about five times.
+// growDoubling ensures capacity for n more bytes. On its own, append would copy a large body about five times.
 func growDoubling(b []byte, n, limit int) []byte {
 	if n <= cap(b)-len(b) {
 		return b

@@ -18,8 +18,8 @@ func appendMessageID(dst []byte, id [16]byte) []byte {
 	return jms.AppendUUID(append(dst, messageIDPrefix...), id)
 }
 
-// userID returns the UUID that stands for a JMS message ID: the one that the ID contains, or else a hash. exact says
-// whether a client will show the same ID for it.
+// userID returns the UUID that represents a JMS message ID: the one that the ID contains, or else a hash. exact
+// reports whether a client will show the same ID for it.
 func userID(messageID []byte) (id [16]byte, exact bool) {
 	text, found := bytes.CutPrefix(messageID, []byte(amqpUUIDPrefix))
 	if !found {

@@ -59,7 +59,8 @@ func (p *Properties) parse(b []byte) error {
 	return nil
 }
 
-// nextProperty reads one entry. Names and strings are still in modified UTF-8, and KindBytes stands for a Java stream.
+// nextProperty reads one entry. Names and strings are still in modified UTF-8, and KindBytes means a Java
+// stream.
 func nextProperty(in *input) (name []byte, v jms.Value, ok bool) {
 	name = in.sized(2)
 	switch code := in.number(2); {

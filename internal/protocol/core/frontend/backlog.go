@@ -83,7 +83,7 @@ func (s *session) resume() {
 		b.frames, c.backlog = b.frames[n:], c.backlog-n
 	}
 	if b.running = false; len(b.frames) == 0 {
-		b.frames, s.sender.impatient = nil, false
+		b.frames, s.sender.timedOut = nil, false
 	}
 	s.endBatch()
 }

@@ -102,8 +102,9 @@ func (cat *catalog) createUnchecked(s *session, p *core.CreateQueue, done func(*
 	}
 	if p.Temporary && p.Queue == p.Address && (p.Filter == "" || core.IsPlaceholderFilter(p.Filter)) {
 		if s.queried.spelled == p.Address && spelled.forReplies() {
-			// Artemis's JMS client asks for the address of a reply, and creates it again if it is missing. It never asks
-			// for the name of a new queue. Nobody would read this one, so the reply is dropped instead.
+			// Artemis's JMS client asks for the address of a reply, and creates it again if it is missing. It
+			// never asks for the name of a new queue. The new queue would have no consumer, so the reply is
+			// dropped instead.
 			cat.remember(s.queried.asTemporary(command.Anycast))
 			done(nil)
 			return

@@ -200,7 +200,7 @@ func (x *intruder) work(s *channel, enter core.Type) error {
 	} else if err := xaCall(s, enter, xid, false); err != nil {
 		return err
 	}
-	_ = gatewaytest.Pick(x.u, x.send, x.send, x.receive)(s) // a refusal is part of the game
+	_ = gatewaytest.Pick(x.u, x.send, x.send, x.receive)(s) // refusals are expected
 	if x.u.IntN(8) == 0 {
 		return xaCall(s, core.TypeXASuspend, xid, false)
 	}

@@ -161,7 +161,7 @@ func (cat *catalog) queryAddress(s *session, spelled string, done func(core.Pack
 	})
 }
 
-// queue is what a queue name stands for.
+// queue is the result of resolving a queue name.
 type queue struct {
 	info core.QueueInfo
 	// source is what a consumer reads, and from is how its messages name their address.

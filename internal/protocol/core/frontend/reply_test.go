@@ -26,8 +26,8 @@ func (r *rig) request(replyTo string) (service *channel) {
 	return service
 }
 
-// revive does what Artemis's JMS client does before it sends to a temporary address that is missing.
-func (r *rig) revive(s *channel, name string, routing core.Routing) {
+// recreate does what Artemis's JMS client does before it sends to a temporary address that is missing.
+func (r *rig) recreate(s *channel, name string, routing core.Routing) {
 	r.t.Helper()
 	if info := r.addressInfo(s, name); info.Exists || !info.AutoCreateAddresses || !info.AutoCreateQueues {
 		r.t.Fatalf("got %+v", info)
@@ -42,19 +42,19 @@ func TestLateReplyIsDroppedAndConsumesItsRequest(t *testing.T) {
 	for name, serve := range map[string]func(r *rig) (service *channel){
 		"queue": func(r *rig) *channel {
 			s := r.request("temp-queue://" + replyQueue)
-			r.revive(s, replyQueue, core.Anycast)
+			r.recreate(s, replyQueue, core.Anycast)
 			r.ok(s.send(replyQueue, "reply", false))
 			return s
 		},
 		"topic": func(r *rig) *channel {
 			s := r.request("temp-topic://" + replyQueue)
-			r.revive(s, replyQueue, core.Multicast)
+			r.recreate(s, replyQueue, core.Multicast)
 			r.ok(s.send(replyQueue, "reply", true))
 			return s
 		},
 		"on another connection": func(r *rig) *channel {
 			s, other := r.request("temp-queue://"+replyQueue), r.session(core.Newest, autoAck)
-			r.revive(other, replyQueue, core.Anycast)
+			r.recreate(other, replyQueue, core.Anycast)
 			r.ok(other.send(replyQueue, "reply", true))
 			return s
 		},

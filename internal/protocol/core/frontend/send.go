@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	// patience is how long a call may wait behind sends that have no credit. Clients give up after 30 s by default, and
-	// then cannot know what became of it.
-	patience = 20 * time.Second
+	// callTimeout is how long a call may wait for earlier sends that have no credit. Clients give up after 30 s
+	// by default, and then cannot know the call's outcome.
+	callTimeout = 20 * time.Second
 	// maxScratch is the size in bytes of the largest buffer that is kept for the next message.
 	maxScratch = 256 << 10
 )
@@ -33,10 +33,10 @@ type sender struct {
 	awaited  int // sends whose reply is due
 	// asynchronous is set if the client has not waited for one of those replies.
 	asynchronous bool
-	// starvedSince is when a send began to wait for credit, or the zero time. impatient ends the wait for all sends in
-	// the backlog.
+	// starvedSince is when a send began to wait for credit, or the zero time. timedOut ends the wait for all
+	// sends in the backlog.
 	starvedSince time.Time
-	impatient    bool
+	timedOut     bool
 	// last is the latest numbered send, and refused one whose refusal the state keeps.
 	last, refused uint64
 	// lastCall is the receipt of last.
@@ -83,7 +83,7 @@ func (p *sender) ready(packet core.Packet) bool {
 	if !s.c.catalog.lookUp(s, cmp.Or(address, p.defaultAddress), &p.to) {
 		return false
 	}
-	if p.credit > 0 || p.refusal != nil || p.impatient {
+	if p.credit > 0 || p.refusal != nil || p.timedOut {
 		p.starvedSince = time.Time{}
 		return true
 	}
@@ -120,10 +120,10 @@ func (p *sender) wake() {
 	}
 }
 
-// checkPatience ends the wait for credit if a call has been held up for too long.
-func (p *sender) checkPatience(now time.Time) {
-	if p.starved() && p.s.backlog.calls > 0 && now.Sub(p.starvedSince) >= patience {
-		p.starvedSince, p.impatient = time.Time{}, true
+// checkTimeout ends the wait for credit if a call has been held up for too long.
+func (p *sender) checkTimeout(now time.Time) {
+	if p.starved() && p.s.backlog.calls > 0 && now.Sub(p.starvedSince) >= callTimeout {
+		p.starvedSince, p.timedOut = time.Time{}, true
 		p.s.resume()
 	}
 }
@@ -182,9 +182,10 @@ func (p *sender) send(m *core.Message, o core.SendOptions, problem *core.Excepti
 		return
 	}
 	if p.credit == 0 && (o.WantsReply || tx != nil || compressed(m)) {
-		// A send whose refusal the client cannot hear of passes, unless its size has no bound in the backlog.
+		// A send whose refusal cannot be reported to the client is let through, unless the backlog does not
+		// limit its size.
 		problem = exception(core.CodeAddressFull, "the broker has accepted no message from this session for %v: "+
-			"a queue or the cluster is full, or the user's send rate is used up", patience)
+			"a queue or the cluster is full, or the user's send rate is used up", callTimeout)
 	}
 	p.credit -= min(p.credit, 1)
 	out := gateway.Message{NoAnswer: !o.WantsReply}

@@ -127,7 +127,7 @@ func TestHeldCallIsRefusedBeforeTheClientGivesUp(t *testing.T) {
 	var stored uint64
 	for ; s.send("q", "x", true) == nil; stored++ {
 	}
-	r.Wait(patience + pollTime)
+	r.Wait(callTimeout + pollTime)
 	_, err := reply[*core.OK](s)
 	r.fails(err, core.CodeAddressFull)
 	r.Depth("q", stored)

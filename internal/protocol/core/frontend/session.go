@@ -8,9 +8,10 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/core"
 )
 
-// mode says how a session's work takes effect.
+// mode specifies when a session's work takes effect.
 type mode struct {
-	// autoSends and autoAcks mean at once, and otherwise with a commit. xa leaves that to the session's branch.
+	// With autoSends, sends take effect at once instead of at a commit, and with autoAcks acknowledgements do.
+	// With xa, the session's branch decides.
 	autoSends, autoAcks, xa bool
 	// preAck means that a delivery is consumed once it is written.
 	preAck bool

@@ -107,7 +107,7 @@ func (x *xaState) associate(manager *gateway.XA, op core.Type, xid gateway.XID) 
 	if err != nil {
 		return err
 	}
-	// After a failover, the client can drop an association without a word.
+	// After a failover, the client can drop an association without telling the broker.
 	if x.branch != nil {
 		x.end(!x.isIn(xid))
 	}

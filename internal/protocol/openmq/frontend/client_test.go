@@ -14,7 +14,7 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/openmq"
 )
 
-// patient never takes a client for silent, because test clients send nothing while time passes.
+// patient is an adapter with a very long idle time-out, because test clients send nothing while time passes.
 var patient = New(Config{IdleTimeout: 100 * time.Hour})
 
 // client speaks the protocol's packets over a wire of the conformance suite.

@@ -14,7 +14,7 @@ const (
 	smallPacket = 64 << 10
 	// maxRequestPacket limits packets that are not messages. It allows an acknowledgement of 400,000 messages.
 	maxRequestPacket = 16 << 20
-	// maxMessagePacket leaves room for the header and the items of the largest message.
+	// maxMessagePacket allows for the header and the items of the largest message.
 	maxMessagePacket = gateway.MaxMessageSize + 1<<20
 )
 

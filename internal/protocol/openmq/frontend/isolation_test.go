@@ -156,7 +156,7 @@ func (x *intruder) createTemporary() error {
 	return x.addConsumer(name, temporaryQueue)
 }
 
-// act sends or receives. A refusal is part of the game.
+// act sends or receives, and ignores refusals.
 func (x *intruder) act() { _ = gatewaytest.Pick(x.u, x.send, x.send, x.receive)() }
 
 func (x *intruder) transact() error {

@@ -17,7 +17,7 @@ const (
 	LoginDigest = "digest"
 )
 
-// Config holds a node's settings for Open MQ's protocol. A zero field stands for its default.
+// Config holds a node's settings for Open MQ's protocol. A zero field selects its default.
 type Config struct {
 	// Cluster supplies the broker list. Without it, clients keep the addresses that they have.
 	Cluster protocol.Cluster

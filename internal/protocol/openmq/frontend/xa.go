@@ -118,7 +118,7 @@ func (x *xaTable) add(xid gateway.XID, b *gateway.Branch) *xaTransaction {
 // one's work must still go to it until the end.
 func (t *xaTransaction) over() bool { return t.users == 0 && t.branch.Over() }
 
-// end counts one end, or with all every one that is due. t may be nil.
+// end counts one XA end or, if all is set, every outstanding one. t may be nil.
 func (t *xaTransaction) end(failed, all bool) {
 	if t == nil || t.users == 0 {
 		return
