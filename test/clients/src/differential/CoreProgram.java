@@ -73,6 +73,8 @@ final class CoreProgram extends Program {
     private final Map<Integer, Long> timestamps = new HashMap<>();
     /** The addresses that have had the one duplicate ID that repeats. */
     private final Set<String> withFixedId = new TreeSet<>();
+    /** The addresses on which a queue was refused for its filter. */
+    private final Set<String> withInvalidFilter = new TreeSet<>();
     private ClientSessionFactory factory;
     private ClientSession admin;
     private CoreProbes probes;
@@ -180,7 +182,7 @@ final class CoreProgram extends Program {
                 b.history.add("created-before-commit");
             }
         } else if (filtered && b.kind.equals("missing")) {
-            boxes.stream().filter(x -> x.address.equals(b.address)).forEach(x -> x.history.add("invalid-filter"));
+            withInvalidFilter.add(b.address);
         }
     }
 
@@ -224,7 +226,8 @@ final class CoreProgram extends Program {
 
     private void queryAddress() {
         Box b = dice.pick(boxes);
-        log.query("query address of " + b + " after=" + b.history, () -> {
+        String refused = withInvalidFilter.contains(b.address) ? " invalid-filter" : "";
+        log.query("query address of " + b + " after=" + b.history + refused, () -> {
             ClientSession.AddressQuery a = admin.addressQuery(SimpleString.of(b.address));
             return new TreeMap<>(Map.of("exists", a.isExists(), "auto-create-queues", a.isAutoCreateQueues(),
                 "auto-create-addresses", a.isAutoCreateAddresses(), "max-consumers", a.getDefaultMaxConsumers(),
