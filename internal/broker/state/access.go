@@ -196,16 +196,14 @@ func (ac *accessControl) dropAccess(s command.Subject) bool {
 		return false
 	}
 	delete(ac.accessOf(s.Role), s.Name)
-	if a.gone = true; a.mark() {
-		ac.dirty.access = append(ac.dirty.access, a)
-	}
+	a.gone = true
+	markDirty(&ac.dirty.access, a, &a.persistence)
 	return true
 }
 
 func (ac *accessControl) flushAccess() {
 	for _, a := range ac.dirty.access {
-		key := append(putBools(ac.writer.key(keys.Access), a.Subject.Role),
-			a.Subject.Name...)
+		key := append(putBools(ac.writer.key(keys.Access), a.Subject.Role), a.Subject.Name...)
 		ac.writer.write(&a.persistence, key, func(dst []byte) []byte {
 			return command.AppendAccess(putUint(dst, a.Revision), &a.Access)
 		})

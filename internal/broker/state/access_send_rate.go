@@ -65,9 +65,7 @@ func (ac *accessControl) resetSendClock(x *account) {
 }
 
 func (ac *accessControl) markSendClock(x *account) {
-	if x.clock.mark() {
-		ac.dirty.sendClocks = append(ac.dirty.sendClocks, x)
-	}
+	markDirty(&ac.dirty.sendClocks, x, &x.clock.persistence)
 }
 
 func (k *sendClock) encode(dst []byte) []byte {
@@ -76,8 +74,7 @@ func (k *sendClock) encode(dst []byte) []byte {
 
 func (ac *accessControl) flushSendClocks() {
 	for _, x := range ac.dirty.sendClocks {
-		ac.writer.write(&x.clock.persistence,
-			append(ac.writer.key(keys.SendClock), x.name...), x.clock.encode)
+		ac.writer.write(&x.clock.persistence, append(ac.writer.key(keys.SendClock), x.name...), x.clock.encode)
 	}
 	ac.dirty.sendClocks = resetList(ac.dirty.sendClocks)
 }

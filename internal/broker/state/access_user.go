@@ -117,11 +117,7 @@ func (ac *accessControl) mayOpen(principal string) bool {
 	return !ac.requireUser || principal == command.Anonymous || ac.users[principal] != nil
 }
 
-func (ac *accessControl) markUser(u *user) {
-	if u.mark() {
-		ac.dirty.users = append(ac.dirty.users, u)
-	}
-}
+func (ac *accessControl) markUser(u *user) { markDirty(&ac.dirty.users, u, &u.persistence) }
 
 func (u *user) encode(dst []byte) []byte {
 	return command.AppendScramKeys(putInt(dst, u.changed), &u.keys)
@@ -134,8 +130,7 @@ func (ac *accessControl) flushUsers() {
 		ac.writer.insert(ac.writer.key(keys.Seed), ac.userSeed[:])
 	}
 	for _, u := range d.users {
-		ac.writer.write(&u.persistence, append(ac.writer.key(keys.User), u.name...),
-			u.encode)
+		ac.writer.write(&u.persistence, append(ac.writer.key(keys.User), u.name...), u.encode)
 	}
 	d.users = resetList(d.users)
 }

@@ -204,32 +204,23 @@ func (ad *addressTable) forgetAddress(a *address) {
 	ad.markAddressPosition(a)
 }
 
-func (ad *addressTable) markAddress(a *address) {
-	if a.mark() {
-		ad.dirty.addresses = append(ad.dirty.addresses, a)
-	}
-}
+func (ad *addressTable) markAddress(a *address) { markDirty(&ad.dirty.addresses, a, &a.persistence) }
 
 func (ad *addressTable) markAddressPosition(a *address) {
-	if a.position.mark() {
-		ad.dirty.addressPositions = append(ad.dirty.addressPositions, a)
-	}
+	markDirty(&ad.dirty.addressPositions, a, &a.position)
 }
 
 func (ad *addressTable) markSubscription(s *subscription) {
-	if s.mark() {
-		ad.dirty.subscriptions = append(ad.dirty.subscriptions, s)
-	}
+	markDirty(&ad.dirty.subscriptions, s, &s.persistence)
 }
 
 // markPosition notes that a subscription's cursors have changed. Those of a queue are stored in its address's
 // position record.
 func (ad *addressTable) markPosition(s *subscription) {
-	switch {
-	case s.isQueue():
+	if s.isQueue() {
 		ad.markAddressPosition(s.address)
-	case s.position.mark():
-		ad.dirty.positions = append(ad.dirty.positions, s)
+	} else {
+		markDirty(&ad.dirty.positions, s, &s.position)
 	}
 }
 
@@ -240,8 +231,7 @@ func (ad *addressTable) flushAddresses() {
 	}
 	for _, a := range d.addressPositions {
 		a.position.gone = a.gone
-		ad.writer.write(&a.position, ad.writer.idKey(keys.AddressPosition, uint64(a.inc)),
-			a.encodePosition)
+		ad.writer.write(&a.position, ad.writer.idKey(keys.AddressPosition, uint64(a.inc)), a.encodePosition)
 	}
 	for _, s := range d.subscriptions {
 		ad.writer.write(&s.persistence, ad.writer.idKey(keys.Subscription, s.id), s.encode)

@@ -38,9 +38,7 @@ func (ad *addressTable) updatePause(x *pause, inc command.Incarnation, subscript
 	default:
 		x.gone = true
 	}
-	if x.mark() {
-		ad.dirty.pauses = append(ad.dirty.pauses, x)
-	}
+	markDirty(&ad.dirty.pauses, x, &x.persistence)
 	return next
 }
 

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"bytes"
 	"fmt"
 	"runtime"
 	"testing"
@@ -18,24 +19,48 @@ func (discard) Insert(_, _ []byte)      {}
 func (discard) Delete(_ []byte)         {}
 func (discard) DeleteRange(_, _ []byte) {}
 
-// machineWith returns a machine with one connection, the queue "q" and a consumer on link 1.
-func machineWith(b testing.TB, out Changes) (*Machine, command.Epoch, command.ConnID) {
-	m := New(1)
-	apply := func(index uint64, r command.Record) []command.Effect {
-		effects, err := m.Apply(index, command.AppendRecord(command.AppendEntry(nil, command.EntryHeader{Civil: 1, Running: 1}), r), out, nil)
-		if err != nil {
-			b.Fatal(err)
-		}
-		return effects
+// benchMachine is a machine with one connection, the queue "q" and a consumer on link 1. It reuses its buffers, so
+// that a benchmark counts only the machine's own allocations.
+type benchMachine struct {
+	*Machine
+	tb            testing.TB
+	out           Changes
+	conn          command.ConnID
+	epoch         command.Epoch
+	index, number uint64
+	now           int64
+	buf           []byte
+	effects       []command.Effect // of the last entry
+}
+
+func newBenchMachine(tb testing.TB, out Changes) *benchMachine {
+	m := &benchMachine{Machine: New(1), tb: tb, out: out, now: 1}
+	m.system(&command.ClusterInit{History: 1, Voters: []command.NodeID{1}, Level: command.Level})
+	m.system(&command.NodeUp{Node: 1, Nonce: [16]byte{1}, Announcement: command.Announcement{Level: command.Level}})
+	m.epoch, _ = m.Epoch(1)
+	m.apply(command.Append(nil, &command.ConnOpen{Local: 1, Principal: "p", ContainerID: "c"}))
+	m.conn = m.effects[0].Detail.(*command.ConnOpened).Conn
+	m.apply(command.Append(nil, &command.LinkOpen{Conn: m.conn, Link: 1, Address: "q", Create: true}))
+	return m
+}
+
+// apply applies encoded commands as node 1's next record.
+func (m *benchMachine) apply(body []byte) {
+	m.number++
+	m.applyOne(command.Record{Node: 1, Epoch: m.epoch, Number: m.number, Body: body})
+}
+
+func (m *benchMachine) system(c command.Command) {
+	m.applyOne(command.Record{Body: command.Append(nil, c)})
+}
+
+func (m *benchMachine) applyOne(r command.Record) {
+	m.index++
+	m.buf = command.AppendRecord(command.AppendEntry(m.buf[:0], command.EntryHeader{Civil: m.now, Running: m.now}), r)
+	var err error
+	if m.effects, err = m.Apply(m.index, m.buf, m.out, m.effects[:0]); err != nil {
+		m.tb.Fatal(err)
 	}
-	apply(1, command.Record{Body: command.Append(
-		command.Append(nil, &command.ClusterInit{History: 1, Voters: []command.NodeID{1}, Level: command.Level}),
-		&command.NodeUp{Node: 1, Nonce: [16]byte{1}, Announcement: command.Announcement{Level: command.Level}})})
-	epoch, _ := m.Epoch(1)
-	e := apply(2, command.Record{Node: 1, Epoch: epoch, Number: 1, Body: command.Append(nil, &command.ConnOpen{Local: 1, Principal: "p", ContainerID: "c"})})
-	conn := e[0].Detail.(*command.ConnOpened).Conn
-	apply(3, command.Record{Node: 1, Epoch: epoch, Number: 2, Body: command.Append(nil, &command.LinkOpen{Conn: conn, Link: 1, Address: "q", Create: true})})
-	return m, epoch, conn
 }
 
 // BenchmarkMessage measures sending, delivering and settling one message of 1 KB, in entries of 64. Priorities
@@ -57,40 +82,28 @@ func BenchmarkMessage(b *testing.B) {
 // benchmarkMessage uses two competing consumers.
 func benchmarkMessage(b *testing.B, message func(i int) []byte) {
 	const batch = 64
-	m, epoch, conn := machineWith(b, discard{})
-	var sends, entry, record []byte
+	m := newBenchMachine(b, discard{})
+	var sends, record []byte
 	for i := range batch {
-		sends = command.Append(sends, &command.Send{Conn: conn, Link: 9, Request: 1, Address: "q", Message: message(i)})
+		sends = command.Append(sends, &command.Send{Conn: m.conn, Link: 9, Request: 1, Address: "q", Message: message(i)})
 	}
 	var allow []byte
 	settles := []*command.Settle{1: {Link: 1}, 2: {Link: 2}}
 	for _, s := range settles[1:] {
-		s.Conn, s.Disposition.Outcome = conn, command.Accepted
-		allow = command.Append(allow, &command.Allow{Conn: conn, Link: s.Link, Messages: batch / 2, Bytes: 1 << 30})
+		s.Conn, s.Disposition.Outcome = m.conn, command.Accepted
+		allow = command.Append(allow, &command.Allow{Conn: m.conn, Link: s.Link, Messages: batch / 2, Bytes: 1 << 30})
 	}
-	var effects []command.Effect
-	index, number := uint64(10), uint64(2)
-	apply := func(body []byte) {
-		index++
-		number++
-		entry = command.AppendEntry(entry[:0], command.EntryHeader{Civil: 1, Running: 1})
-		entry = command.AppendRecord(entry, command.Record{Node: 1, Epoch: epoch, Number: number, Body: body})
-		var err error
-		if effects, err = m.Apply(index, entry, discard{}, effects[:0]); err != nil {
-			b.Fatal(err)
-		}
-	}
-	apply(command.Append(nil, &command.LinkOpen{Conn: conn, Link: 2, Address: "q"}))
+	m.apply(command.Append(nil, &command.LinkOpen{Conn: m.conn, Link: 2, Address: "q"}))
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
 		if i%batch != 0 {
 			continue
 		}
-		apply(sends)
-		apply(allow)
+		m.apply(sends)
+		m.apply(allow)
 		settles[1].Refs, settles[2].Refs = settles[1].Refs[:0], settles[2].Refs[:0]
-		for j := range effects {
-			if e := &effects[j]; e.Kind == command.EffectDeliver {
+		for j := range m.effects {
+			if e := &m.effects[j]; e.Kind == command.EffectDeliver {
 				settles[e.Link].Refs = append(settles[e.Link].Refs, e.Ref)
 			}
 		}
@@ -98,32 +111,20 @@ func benchmarkMessage(b *testing.B, message func(i int) []byte) {
 			b.Fatal(n)
 		}
 		record = command.Append(command.Append(record[:0], settles[1]), settles[2])
-		apply(record)
+		m.apply(record)
 	}
 }
 
 // BenchmarkTransfer measures a transaction that receives one message and sends one, in entries of 16.
 func BenchmarkTransfer(b *testing.B) {
 	const batch = 16
-	m, epoch, conn := machineWith(b, discard{})
+	m := newBenchMachine(b, discard{})
 	body := make([]byte, 1024)
-	var entry, record []byte
-	var effects []command.Effect
-	index, number := uint64(10), uint64(2)
-	apply := func(body []byte) {
-		index++
-		number++
-		entry = command.AppendEntry(entry[:0], command.EntryHeader{Civil: 1, Running: 1})
-		entry = command.AppendRecord(entry, command.Record{Node: 1, Epoch: epoch, Number: number, Body: body})
-		var err error
-		if effects, err = m.Apply(index, entry, discard{}, effects[:0]); err != nil {
-			b.Fatal(err)
-		}
-	}
+	var record []byte
 	for range batch {
-		record = command.Append(record, &command.Send{Conn: conn, Link: 2, Address: "q", Message: body})
+		record = command.Append(record, &command.Send{Conn: m.conn, Link: 2, Address: "q", Message: body})
 	}
-	apply(command.Append(record, &command.Allow{Conn: conn, Link: 1, Messages: 1 << 20, Bytes: 1 << 32}))
+	m.apply(command.Append(record, &command.Allow{Conn: m.conn, Link: 1, Messages: 1 << 20, Bytes: 1 << 32}))
 	var refs []command.DeliveryRef
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
@@ -131,20 +132,20 @@ func BenchmarkTransfer(b *testing.B) {
 			continue
 		}
 		refs = refs[:0]
-		for j := range effects {
-			if effects[j].Kind == command.EffectDeliver {
-				refs = append(refs, effects[j].Ref)
+		for j := range m.effects {
+			if m.effects[j].Kind == command.EffectDeliver {
+				refs = append(refs, m.effects[j].Ref)
 			}
 		}
 		record = record[:0]
 		for _, ref := range refs {
 			record = command.Append(record, &command.Commit{
-				Conn: conn, Request: 1, Operations: 2, Counted: 2,
+				Conn: m.conn, Request: 1, Operations: 2, Counted: 2,
 				Sends:   []command.TxSend{{Address: "q", Message: body}},
 				Settles: []command.TxSettle{{Link: 1, Ref: ref, Settled: true, Disposition: command.Disposition{Outcome: command.Accepted}}},
 			})
 		}
-		apply(command.Append(record, &command.Allow{Conn: conn, Link: 1, Messages: batch, Bytes: 1 << 20}))
+		m.apply(command.Append(record, &command.Allow{Conn: m.conn, Link: 1, Messages: batch, Bytes: 1 << 20}))
 	}
 }
 
@@ -154,33 +155,21 @@ func BenchmarkBacklog(b *testing.B) {
 	const n = 1_000_000
 	for b.Loop() {
 		before := heapInUse()
-		m, epoch, conn := machineWith(b, discard{})
-		index, number := uint64(10), uint64(2)
-		var sends []byte
-		for range 1000 {
-			sends = command.Append(sends, &command.Send{Conn: conn, Link: 2, Address: "q", Message: make([]byte, 100)})
-		}
-		apply := func(body []byte) {
-			index++
-			number++
-			entry := command.AppendRecord(command.AppendEntry(nil, command.EntryHeader{Civil: 1, Running: 1}),
-				command.Record{Node: 1, Epoch: epoch, Number: number, Body: body})
-			if _, err := m.Apply(index, entry, discard{}, nil); err != nil {
-				b.Fatal(err)
-			}
-		}
+		m := newBenchMachine(b, discard{})
+		sends := bytes.Repeat(command.Append(nil,
+			&command.Send{Conn: m.conn, Link: 2, Address: "q", Message: make([]byte, 100)}), 1000)
 		for range n / 1000 {
-			apply(sends)
+			m.apply(sends)
 		}
 		b.ReportMetric(float64(heapInUse()-before)/n, "B/message")
 		for range n / 10 / 5000 {
-			apply(command.Append(nil, &command.Allow{Conn: conn, Link: 1, Messages: 5000, Bytes: 1 << 32}))
+			m.apply(command.Append(nil, &command.Allow{Conn: m.conn, Link: 1, Messages: 5000, Bytes: 1 << 32}))
 		}
 		b.ReportMetric(float64(heapInUse()-before)/n, "B/message+10%held")
 		start := time.Now()
 		runtime.GC()
 		b.ReportMetric(float64(time.Since(start).Milliseconds()), "gc-ms")
-		runtime.KeepAlive(m)
+		runtime.KeepAlive(m.Machine)
 	}
 }
 
@@ -210,17 +199,12 @@ func BenchmarkLoad(b *testing.B) {
 	const n = 200_000
 	d := &sliceDisk{}
 	rest := newDisk()
-	m, epoch, conn := machineWith(b, rest)
-	var sends []byte
-	for range 1000 {
-		sends = command.Append(sends, &command.Send{Conn: conn, Link: 2, Address: "q", Message: make([]byte, 100)})
-	}
-	for i := range uint64(n / 1000) {
-		entry := command.AppendRecord(command.AppendEntry(nil, command.EntryHeader{Civil: 1, Running: 1}),
-			command.Record{Node: 1, Epoch: epoch, Number: 3 + i, Body: sends})
-		if _, err := m.Apply(10+i, entry, d, nil); err != nil {
-			b.Fatal(err)
-		}
+	m := newBenchMachine(b, rest)
+	sends := bytes.Repeat(command.Append(nil,
+		&command.Send{Conn: m.conn, Link: 2, Address: "q", Message: make([]byte, 100)}), 1000)
+	m.out = d
+	for range n / 1000 {
+		m.apply(sends)
 	}
 	b.ReportAllocs()
 	for b.Loop() {

@@ -199,8 +199,8 @@ func (bt *branchTable) forgetBranches(limit int) {
 }
 
 func (bt *branchTable) markBranch(b *branch) {
-	if !mutant.On(mutant.PreparedNotStored) && b.mark() {
-		bt.dirty.branches = append(bt.dirty.branches, b)
+	if !mutant.On(mutant.PreparedNotStored) {
+		markDirty(&bt.dirty.branches, b, &b.persistence)
 	}
 }
 

@@ -368,10 +368,7 @@ func (b *testBroker) connectAs(n command.NodeID, c *command.ConnOpen) *peer {
 	b.locals++
 	c.Local = b.locals
 	b.do(n, c)
-	e := b.one(command.EffectConnOpened)
-	if e.Refusal != nil {
-		b.Fatalf("connection refused: %+v", *e.Refusal)
-	}
+	e := b.accepted(command.EffectConnOpened)
 	return &peer{testBroker: b, node: n, local: c.Local, id: e.Detail.(*command.ConnOpened).Conn}
 }
 
@@ -410,11 +407,7 @@ func (p *peer) attach(c *command.LinkOpen, credit uint32) *command.LinkOpened {
 		cs = append(cs, &command.Allow{Conn: p.id, Link: c.Link, Messages: credit, Bytes: 1 << 30})
 	}
 	p.do(p.node, cs...)
-	e := p.one(command.EffectLinkOpened)
-	if e.Refusal != nil {
-		p.Fatalf("link refused: %+v", *e.Refusal)
-	}
-	return e.Detail.(*command.LinkOpened)
+	return p.accepted(command.EffectLinkOpened).Detail.(*command.LinkOpened)
 }
 
 func (p *peer) allow(number, messages uint32) []command.Effect {
@@ -442,11 +435,7 @@ func (p *peer) session(c command.SessionOpen) command.SessionID {
 	p.Helper()
 	c.Conn, c.Request = p.id, p.next()
 	p.do(p.node, &c)
-	e := p.one(command.EffectSessionOpened)
-	if e.Refusal != nil {
-		p.Fatalf("session refused: %+v", *e.Refusal)
-	}
-	return e.Detail.(*command.SessionOpened).Session
+	return p.accepted(command.EffectSessionOpened).Detail.(*command.SessionOpened).Session
 }
 
 func (p *peer) settle(number uint32, outcome command.Disposed, refs ...command.DeliveryRef) {
@@ -537,5 +526,32 @@ func wantOutcome(t testing.TB, e command.Effect, outcome command.TxOutcome, reas
 	t.Helper()
 	if e.Refusal != nil || e.Outcome != outcome || e.Reason != reason {
 		t.Fatalf("got %v %q %+v, want %v %q", e.Outcome, e.Reason, e.Refusal, outcome, reason)
+	}
+}
+
+// accepted is like one, for an effect that must not be a refusal.
+func (b *testBroker) accepted(kind command.EffectKind) command.Effect {
+	b.Helper()
+	e := b.one(kind)
+	if e.Refusal != nil {
+		b.Fatalf("refused: %+v", *e.Refusal)
+	}
+	return e
+}
+
+func wantCondition(t testing.TB, e command.Effect, condition string) {
+	t.Helper()
+	if e.Refusal == nil || e.Refusal.Condition != condition {
+		t.Fatalf("got %+v with the refusal %+v, want %s", e, e.Refusal, condition)
+	}
+}
+
+// wantNoKeys checks that the disk has no key of these kinds.
+func (b *testBroker) wantNoKeys(kinds ...byte) {
+	b.Helper()
+	for k := range b.disk.kv {
+		if slices.Contains(kinds, k[2]) {
+			b.Fatalf("key %x is left", k)
+		}
 	}
 }

@@ -125,7 +125,7 @@ func (b *testBroker) sliceAll(q command.Browse) (texts []string, slices, maxStep
 
 // prioritised returns a message with a priority.
 func prioritised(priority byte, body string) string {
-	return string(append(section(sectionHeader, 0xc0, 4, 2, 0x40, 0x50, priority), section(0x77, text8(body)...)...))
+	return string(withPriority([]byte(plainNote(body)), priority))
 }
 
 // A browser sees the messages that arrive while it is reading or after it has reached the end, whatever their

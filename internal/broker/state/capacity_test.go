@@ -133,16 +133,10 @@ func TestCapacityRefusalIsKeptForResends(t *testing.T) {
 	p, id := goClient(b, 1, 1)
 	inc := p.numbered(id).Incarnation
 	b.disks(command.RoomFull, command.RoomFull)
-	if got := p.sendNumber(1, inc, "one"); got != command.CondLimit {
-		t.Fatal(got)
-	}
+	p.wantSend(1, inc, "one", command.CondLimit)
 	b.disks(command.RoomOK, command.RoomOK)
-	if got := p.sendNumber(1, inc, "one"); got != command.CondLimit {
-		t.Fatalf("the repeat: %q", got)
-	}
-	if got := p.sendNumber(2, inc, "two"); got != "" {
-		t.Fatal(got)
-	}
+	p.wantSend(1, inc, "one", command.CondLimit)
+	p.wantSend(2, inc, "two", "")
 }
 
 // Memory is counted against the smallest budget, even that of a node that is down, and is freed as messages are

@@ -176,11 +176,7 @@ func (ct *clientTable) tooManyConns(c *command.ConnOpen) *command.Refusal {
 		c.Principal, a.Limits.Connections)
 }
 
-func (ct *clientTable) markConn(c *conn) {
-	if c.mark() {
-		ct.dirty.conns = append(ct.dirty.conns, c)
-	}
-}
+func (ct *clientTable) markConn(c *conn) { markDirty(&ct.dirty.conns, c, &c.persistence) }
 
 func (ct *clientTable) flushConns() {
 	d := &ct.dirty

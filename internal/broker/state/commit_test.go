@@ -169,23 +169,15 @@ func TestOutcomeDecides(t *testing.T) {
 	// Another user may not ask or commit. The node itself may ask, on behalf of an operator.
 	bob := b.connectAs(2, &command.ConnOpen{Principal: "bob", ContainerID: "x"})
 	for _, n := range []uint64{4, 5} {
-		if e := bob.outcome(command.NewTxID(id, n), true); e.Refusal == nil ||
-			e.Refusal.Condition != command.CondUnauthorized {
-			t.Fatalf("%+v", e)
-		}
-		if e := bob.commit(command.Commit{Tx: command.NewTxID(id, n)}); e.Refusal == nil ||
-			e.Refusal.Condition != command.CondUnauthorized {
-			t.Fatalf("%+v", e)
-		}
+		wantCondition(t, bob.outcome(command.NewTxID(id, n), true), command.CondUnauthorized)
+		wantCondition(t, bob.commit(command.Commit{Tx: command.NewTxID(id, n)}), command.CondUnauthorized)
 	}
 	b.do(1, &command.Outcome{Request: 3, Tx: command.NewTxID(id, 5), Decide: true})
 	if e := b.one(command.EffectOutcome); e.Local != 0 || e.Node != 1 || e.Outcome != command.TxRolledBack {
 		t.Fatalf("%+v", e)
 	}
 	// Only the connection on which the session is open may commit, even for the same user.
-	if e := other.commit(command.Commit{Tx: command.NewTxID(id, 6)}); e.Refusal == nil {
-		t.Fatalf("%+v", e)
-	}
+	wantCondition(t, other.commit(command.Commit{Tx: command.NewTxID(id, 6)}), command.CondNotAllowed)
 }
 
 // A missing record proves nothing: an unknown session or an acknowledged number is answered with TxExpired
@@ -257,13 +249,8 @@ func TestUnacknowledgedOutcomesAreBounded(t *testing.T) {
 	for n := uint64(1); n <= maxOutcomes; n++ {
 		wantOutcome(t, p.commit(command.Commit{Tx: command.NewTxID(id, n)}), command.TxCommitted, "")
 	}
-	if e := p.commit(command.Commit{Tx: command.NewTxID(id, 5000)}); e.Refusal == nil ||
-		e.Refusal.Condition != command.CondLimit {
-		t.Fatalf("%+v", e)
-	}
-	if e := p.outcome(command.NewTxID(id, 5000), true); e.Refusal == nil {
-		t.Fatalf("%+v", e)
-	}
+	wantCondition(t, p.commit(command.Commit{Tx: command.NewTxID(id, 5000)}), command.CondLimit)
+	wantCondition(t, p.outcome(command.NewTxID(id, 5000), true), command.CondLimit)
 }
 
 // An ended session commits nothing, so its transactions without a record are rolled back.
@@ -276,9 +263,7 @@ func TestEndedSession(t *testing.T) {
 	wantOutcome(t, p.commit(command.Commit{Tx: command.NewTxID(id, 2)}), command.TxRolledBack, command.ReasonSessionEnded)
 	wantOutcome(t, p.commit(command.Commit{Tx: command.NewTxID(id, 1)}), command.TxCommitted, "")
 	p.do(1, &command.SessionOpen{Conn: p.id, Session: id})
-	if e := b.one(command.EffectSessionOpened); e.Refusal == nil {
-		t.Fatalf("%+v", e)
-	}
+	wantCondition(t, b.one(command.EffectSessionOpened), command.CondNotFound)
 	// An end that acknowledges everything leaves no record.
 	id = p.session(command.SessionOpen{Nonce: [16]byte{44}})
 	p.commit(command.Commit{Tx: command.NewTxID(id, 1)})
@@ -318,9 +303,7 @@ func TestToken(t *testing.T) {
 	wantOutcome(t, p.outcome(command.NewTxID(token, 1), true), command.TxExpired, "")
 	wantOutcome(t, commit(501), command.TxCommitted, "")
 	// A token's transaction must be marked as named.
-	if e := p.commit(command.Commit{Tx: command.NewTxID(token, 7000)}); e.Refusal == nil {
-		t.Fatalf("%+v", e)
-	}
+	wantCondition(t, p.commit(command.Commit{Tx: command.NewTxID(token, 7000)}), command.CondNotAllowed)
 	// A token ends 24 hours after its last use, and its outcomes are kept for another 24.
 	b.tick(retention / 2)
 	wantOutcome(t, commit(1501), command.TxCommitted, "")
@@ -397,13 +380,9 @@ func TestAcknowledgingOutcomesAllowsMoreCommits(t *testing.T) {
 	for n := range uint64(maxOutcomes) {
 		wantOutcome(t, p.commit(command.Commit{Tx: command.NewTxID(id, n+1)}), command.TxCommitted, "")
 	}
-	if e := p.commit(command.Commit{Tx: command.NewTxID(id, maxOutcomes+1)}); e.Refusal == nil {
-		t.Fatalf("%+v", e)
-	}
+	wantCondition(t, p.commit(command.Commit{Tx: command.NewTxID(id, maxOutcomes+1)}), command.CondLimit)
 	unknown := command.Known{Through: 2, Unknown: []uint64{1, 2}}
-	if e := p.commit(command.Commit{Tx: command.NewTxID(id, maxOutcomes+1), Known: unknown}); e.Refusal == nil {
-		t.Fatalf("%+v", e)
-	}
+	wantCondition(t, p.commit(command.Commit{Tx: command.NewTxID(id, maxOutcomes+1), Known: unknown}), command.CondLimit)
 	e := p.commit(command.Commit{Tx: command.NewTxID(id, maxOutcomes+1), Known: command.Known{Through: 2, Unknown: []uint64{1}}})
 	wantOutcome(t, e, command.TxCommitted, "")
 	wantOutcome(t, p.outcome(command.NewTxID(id, 1), true), command.TxCommitted, "")

@@ -212,11 +212,7 @@ type resultRef struct {
 	stored bool
 }
 
-func (dp *dispatcher) markResults(r *results) {
-	if r.mark() {
-		dp.dirty.results = append(dp.dirty.results, r)
-	}
-}
+func (dp *dispatcher) markResults(r *results) { markDirty(&dp.dirty.results, r, &r.persistence) }
 
 func (dp *dispatcher) flushResults() {
 	d := &dp.dirty

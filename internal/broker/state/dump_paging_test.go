@@ -60,8 +60,7 @@ func (m *Machine) verifyCache() error {
 			}
 		}
 		if k.weight != before || k.pins != pins[c] {
-			return fmt.Errorf("chunk %v has %d pins and weighs %d, counted %d and %d",
-				key, pins[c], k.weight, k.pins, before)
+			return fmt.Errorf("chunk %v has %d pins and weighs %d, counted %d and %d", key, pins[c], k.weight, k.pins, before)
 		}
 		if k.pins == 0 {
 			want.count++

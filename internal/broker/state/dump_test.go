@@ -217,8 +217,7 @@ func (m *Machine) dumpQueues(p func(string, ...any)) {
 			}
 			p("temporary of %x by %d until %d", owner, t.creatorLink, t.lifetime)
 			if x := t.absent; x != nil {
-				p("  waits for %v until %d with %d, next %d", x.key, x.until, len(x.addresses),
-					m.addresses.absent.due.Next())
+				p("  waits for %v until %d with %d, next %d", x.key, x.until, len(x.addresses), m.addresses.absent.due.Next())
 			}
 			for _, x := range t.senders {
 				p("  from %x %d", x.conn.id, x.number)

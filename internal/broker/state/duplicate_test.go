@@ -91,9 +91,7 @@ func TestDuplicateIsRefused(t *testing.T) {
 		t.Fatalf("resent under its number: %s", got)
 	}
 	for range 2 { // the resend gets the stored refusal
-		if got := p.sendNumber(2, inc, string(once("1"))); got != command.CondPrecondition {
-			t.Fatal(got)
-		}
+		p.wantSend(2, inc, string(once("1")), command.CondPrecondition)
 	}
 	if refused := p.refused("q", string(once("1"))); refused.Condition != command.CondPrecondition {
 		t.Fatalf("%+v", *refused)
@@ -345,7 +343,5 @@ func TestDuplicatesAreCleared(t *testing.T) {
 	b.wantDepth("q", 40, 0)
 	b.wantDuplicates(0)
 	b.do(1, &command.DuplicatesClear{Request: 1, Address: "nowhere"})
-	if e := b.one(command.EffectQueue); e.Refusal == nil || e.Refusal.Condition != command.CondNotFound {
-		t.Fatalf("%+v", e)
-	}
+	wantCondition(t, b.one(command.EffectQueue), command.CondNotFound)
 }

@@ -301,9 +301,7 @@ func (dt *duplicateTable) deleteForgotten(w *duplicateWindow, from uint64) {
 }
 
 func (dt *duplicateTable) markDuplicates(w *duplicateWindow) {
-	if w.mark() {
-		dt.dirty.duplicates = append(dt.dirty.duplicates, w)
-	}
+	markDirty(&dt.dirty.duplicates, w, &w.persistence)
 }
 
 func (w *duplicateWindow) encode(dst []byte) []byte {

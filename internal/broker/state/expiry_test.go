@@ -160,9 +160,5 @@ func TestCheckBodiesOfATopic(t *testing.T) {
 		check(fmt.Sprint(i+1, " of them consumed"))
 	}
 	b.wantStored()
-	for k := range b.disk.kv {
-		if k[2] == keys.Body {
-			t.Errorf("a body is left: %x", k)
-		}
-	}
+	b.wantNoKeys(keys.Body)
 }

@@ -81,9 +81,7 @@ func TestSessionsOfOneUserAreBounded(t *testing.T) {
 	id := p.session(command.SessionOpen{Nonce: [16]byte{1}})
 	p.do(1, &command.TokenOpen{Conn: p.id, Request: 1}, &command.SessionOpen{Conn: p.id, Request: 2, Nonce: [16]byte{2}},
 		&command.SessionOpen{Conn: p.id, Request: 3, Nonce: [16]byte{1}})
-	if e := b.one(command.EffectTokenOpened); e.Refusal == nil || e.Refusal.Condition != command.CondLimit {
-		t.Fatalf("%+v", e)
-	}
+	wantCondition(t, b.one(command.EffectTokenOpened), command.CondLimit)
 	if e := b.kind(command.EffectSessionOpened); e[0].Refusal == nil || e[1].Refusal != nil {
 		t.Fatalf("%+v", e)
 	}

@@ -157,16 +157,11 @@ func (jb *jobs) reviewDelivery(s *subscription, mi uint32, since int64) bool {
 	return true
 }
 
-func (jb *jobs) markSweep(w *sweep) {
-	if w.mark() {
-		jb.dirty.sweeps = append(jb.dirty.sweeps, w)
-	}
-}
+func (jb *jobs) markSweep(w *sweep) { markDirty(&jb.dirty.sweeps, w, &w.persistence) }
 
 func (jb *jobs) flushSweeps() {
 	for _, w := range jb.dirty.sweeps {
-		jb.writer.write(&w.persistence, jb.writer.idKey(keys.Sweep, uint64(w.address.inc)),
-			w.encode)
+		jb.writer.write(&w.persistence, jb.writer.idKey(keys.Sweep, uint64(w.address.inc)), w.encode)
 	}
 	jb.dirty.sweeps = resetList(jb.dirty.sweeps)
 }

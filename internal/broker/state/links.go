@@ -197,17 +197,9 @@ func (lt *linkTable) endFirstReturn() { lt.returning = slices.Delete(lt.returnin
 // cancelReturn removes l's return job, if it has one.
 func (lt *linkTable) cancelReturn(l *link) { removeLink(&lt.returning, l) }
 
-func (lt *linkTable) markLink(l *link) {
-	if l.mark() {
-		lt.dirty.links = append(lt.dirty.links, l)
-	}
-}
+func (lt *linkTable) markLink(l *link) { markDirty(&lt.dirty.links, l, &l.persistence) }
 
-func (lt *linkTable) markCredit(l *link) {
-	if l.creditRecord.mark() {
-		lt.dirty.credits = append(lt.dirty.credits, l)
-	}
-}
+func (lt *linkTable) markCredit(l *link) { markDirty(&lt.dirty.credits, l, &l.creditRecord) }
 
 func (lt *linkTable) flushLinks() {
 	d := &lt.dirty
@@ -216,8 +208,7 @@ func (lt *linkTable) flushLinks() {
 	}
 	for _, l := range d.credits {
 		l.creditRecord.gone = l.gone
-		lt.writer.write(&l.creditRecord, lt.writer.idKey(keys.Credit, l.id),
-			l.encodeCredit)
+		lt.writer.write(&l.creditRecord, lt.writer.idKey(keys.Credit, l.id), l.encodeCredit)
 	}
 	d.links, d.credits = resetList(d.links), resetList(d.credits)
 }

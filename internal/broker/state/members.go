@@ -365,9 +365,7 @@ func (mb *membership) changeMemberRemove(c *command.MemberRemove) {
 
 func (mb *membership) markMember(x *member) {
 	mb.revision++
-	if x.mark() {
-		mb.dirty.members = append(mb.dirty.members, x)
-	}
+	markDirty(&mb.dirty.members, x, &x.persistence)
 }
 
 func (x *member) encode(dst []byte) []byte {
@@ -389,8 +387,7 @@ func (mb *membership) flushMembers() {
 		mb.writer.write(&x.persistence, mb.writer.idKey(keys.Member, uint64(x.id)), x.encode)
 	}
 	for _, t := range d.tokens {
-		mb.writer.write(&t.persistence, append(mb.writer.key(keys.JoinToken), t.hash[:]...),
-			t.encode)
+		mb.writer.write(&t.persistence, append(mb.writer.key(keys.JoinToken), t.hash[:]...), t.encode)
 	}
 	d.members, d.tokens = resetList(d.members), resetList(d.tokens)
 }

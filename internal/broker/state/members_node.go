@@ -68,11 +68,7 @@ func (mb *membership) setNode(id command.NodeID, n *node) {
 	mb.nodeIDs = sortedKeys(mb.nodes)
 }
 
-func (mb *membership) markNode(n *node) {
-	if n.mark() {
-		mb.dirty.nodes = append(mb.dirty.nodes, n)
-	}
-}
+func (mb *membership) markNode(n *node) { markDirty(&mb.dirty.nodes, n, &n.persistence) }
 
 func (mb *membership) flushNodes() {
 	d := &mb.dirty

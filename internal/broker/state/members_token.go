@@ -116,11 +116,7 @@ func (mb *membership) dropToken(t *joinToken) {
 	mb.markToken(t)
 }
 
-func (mb *membership) markToken(t *joinToken) {
-	if t.mark() {
-		mb.dirty.tokens = append(mb.dirty.tokens, t)
-	}
-}
+func (mb *membership) markToken(t *joinToken) { markDirty(&mb.dirty.tokens, t, &t.persistence) }
 
 func (t *joinToken) encode(dst []byte) []byte {
 	return putBools(putUint(putInt(dst, t.expires), uint64(t.replace)), t.used)

@@ -109,20 +109,12 @@ func TestParts(t *testing.T) {
 		t.Fatalf("%d answers", n)
 	}
 	b.wantDepth("q", 3, 0)
-	for k := range b.disk.kv {
-		if k[2] == keys.Part {
-			t.Fatal("a part is left")
-		}
-	}
+	b.wantNoKeys(keys.Part)
 	p.do(1, part(2, 0, 1000))
 	b.up(1)
 	b.do(1, part(2, 1000, len(whole)))
 	b.wantDepth("q", 3, 0)
-	for k := range b.disk.kv {
-		if k[2] == keys.Part {
-			t.Fatal("a part is left")
-		}
-	}
+	b.wantNoKeys(keys.Part)
 }
 
 // The parts of two different commands are never joined.
@@ -167,9 +159,7 @@ func TestPanicInCheckIsARefusal(t *testing.T) {
 	b.m.clients.conns[p.id].client = nil // makes the check dereference nil
 	b.m.writer.out = b.disk
 	b.m.execute(&command.SessionOpen{Conn: p.id, Request: 1, Nonce: [16]byte{1}})
-	if e := b.m.entry.effects[0]; e.Refusal == nil || e.Refusal.Condition != command.CondInternal {
-		t.Fatalf("%+v", e)
-	}
+	wantCondition(t, b.m.entry.effects[0], command.CondInternal)
 	b.m.clients.conns[p.id].client = client
 	if after := b.m.dump(); after != before {
 		t.Fatalf("before %s\nafter %s", before, after)

@@ -86,8 +86,8 @@ func (op *operator) changePublish(c *command.Publish, p *plan) {
 		return
 	}
 	sender := op.access.accounts.find(c.User)
-	if a := op.addresses.findOrCreate(0, c.Address, command.Multicast, sender); op.admission.storeSend(a, c.Message, nil,
-		sender.payer()) {
+	a := op.addresses.findOrCreate(0, c.Address, command.Multicast, sender)
+	if op.admission.storeSend(a, c.Message, nil, sender.payer()) {
 		op.duplicates.rememberID(a, p.id)
 	}
 	if sender.quotas.SendRate != 0 {

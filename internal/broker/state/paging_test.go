@@ -43,8 +43,7 @@ func (w *pagingTwin) follow(b *testBroker, apply func(*Machine, Changes) ([]comm
 	}
 	b.trim(w.m)
 	show := func(m *Machine) string {
-		return fmt.Sprintf("digest %x, %d steps, %d bytes, %+v",
-			m.Digest(), m.entry.steps, m.meter.memoryUsed(), m.Queues())
+		return fmt.Sprintf("digest %x, %d steps, %d bytes, %+v", m.Digest(), m.entry.steps, m.meter.memoryUsed(), m.Queues())
 	}
 	if show(w.m) != show(b.m) || !reflect.DeepEqual(effects, want) {
 		b.Fatalf("entry %d\nwith paging: %s\n%+v\nwithout: %s\n%+v", b.index, show(w.m), effects, show(b.m), want)

@@ -262,11 +262,7 @@ func (m *Machine) PolicyOf(name string) []Origin {
 	return all
 }
 
-func (pt *policyTable) markPolicy(p *policy) {
-	if p.mark() {
-		pt.dirty.policies = append(pt.dirty.policies, p)
-	}
-}
+func (pt *policyTable) markPolicy(p *policy) { markDirty(&pt.dirty.policies, p, &p.persistence) }
 
 func (p *policy) encode(dst []byte) []byte {
 	return command.AppendPolicyValues(putInt(dst, p.changed), p.values)
@@ -275,8 +271,7 @@ func (p *policy) encode(dst []byte) []byte {
 func (pt *policyTable) flushPolicies() {
 	d := &pt.dirty
 	for _, p := range d.policies {
-		pt.writer.write(&p.persistence, append(pt.writer.key(keys.Policy), p.pattern...),
-			p.encode)
+		pt.writer.write(&p.persistence, append(pt.writer.key(keys.Policy), p.pattern...), p.encode)
 	}
 	d.policies = resetList(d.policies)
 }

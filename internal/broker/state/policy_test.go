@@ -63,9 +63,7 @@ func TestPoliciesCombineBySpecificity(t *testing.T) {
 	b.do(1, &command.PolicyDelete{Pattern: "orders.eu"})
 	p.send("orders.eu", "b")
 	b.do(1, &command.PolicyDelete{Pattern: "orders.eu"})
-	if e := b.one(command.EffectPolicy); e.Refusal == nil || e.Refusal.Condition != command.CondNotFound {
-		t.Errorf("%+v", e.Refusal)
-	}
+	wantCondition(t, b.one(command.EffectPolicy), command.CondNotFound)
 }
 
 func TestBadPoliciesAreRefused(t *testing.T) {

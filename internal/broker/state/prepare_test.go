@@ -116,9 +116,7 @@ func TestC15IsThePrincipalsOwn(t *testing.T) {
 	bob := p.connectAs(2, &command.ConnOpen{Principal: "bob", ContainerID: "app"})
 	bob.wantListed()
 	wantOutcome(t, bob.branch(command.BranchRollback, "x"), command.TxExpired, "")
-	if e := bob.outcome(tx, false); e.Refusal == nil {
-		t.Fatalf("%+v", e)
-	}
+	wantCondition(t, bob.outcome(tx, false), command.CondUnauthorized)
 	p.wantListed("x")
 }
 
@@ -148,9 +146,7 @@ func TestC7HeuristicIsKeptUntilToldOrForgotten(t *testing.T) {
 	p, tx := prepared(t)
 	p.prepare("y", command.Commit{})
 	operator := &peer{testBroker: p.testBroker, node: 3}
-	if e := operator.branch(command.BranchForget, "x"); e.Refusal == nil {
-		t.Fatal("an undecided one was forgotten")
-	}
+	wantCondition(t, operator.branch(command.BranchForget, "x"), command.CondPrecondition)
 	operator.branch(command.BranchRollback, "x")
 	operator.branch(command.BranchCommit, "y")
 	p.tick(30 * retention)

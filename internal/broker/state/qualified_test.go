@@ -122,9 +122,7 @@ func TestQualifiedConsumers(t *testing.T) {
 	}
 	for _, name := range []string{"a::b", "::", "a::"} {
 		b.do(1, &command.QueueCreate{Request: 1, Name: name})
-		if e := b.one(command.EffectQueue); e.Refusal == nil {
-			t.Errorf("%q is a queue's name", name)
-		}
+		wantCondition(t, b.one(command.EffectQueue), command.CondNotAllowed)
 	}
 }
 

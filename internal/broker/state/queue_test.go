@@ -25,30 +25,22 @@ func TestSendDeliverAccept(t *testing.T) {
 	c.settle(1, command.Accepted, append(refs[1:], b.refs()...)...)
 	b.wantDepth("orders", 0, 0)
 	// No key of a message or a delivery is left.
-	for k := range b.disk.kv {
-		if k[2] == keys.Message || k[2] == keys.Body || k[2] == keys.Delivery {
-			t.Fatalf("key %x is left", k)
-		}
-	}
+	b.wantNoKeys(keys.Message, keys.Body, keys.Delivery)
 }
 
 func TestMessagePurgedInItsOwnEntryWritesNoKeys(t *testing.T) {
 	b := newBroker(t)
 	p := b.connect(1, "p")
 	p.receiver(1, "q", 0)
-	var puts int
 	p.send("q", "a")
 	p.allow(1, 5)
 	ref := b.refs()[0]
 	p.do(1, &command.Send{Conn: p.id, Link: 9, Address: "q", Message: []byte("b")}, &command.QueuePurge{Conn: p.id, Name: "q"},
 		&command.Settle{Conn: p.id, Link: 1, Disposition: command.Disposition{Outcome: command.Accepted}, Refs: []command.DeliveryRef{ref}})
 	for _, op := range b.disk.log {
-		if len(op) > 10 && (op[:12] == "put 000330" || op[:10] == "put 000380") {
-			puts++
+		if strings.HasPrefix(op, "put 000330") || strings.HasPrefix(op, "put 000380") {
+			t.Fatalf("a record or body of the purged message was written: %s", op)
 		}
-	}
-	if puts != 0 {
-		t.Fatalf("%d keys of a message that came and went in one entry", puts)
 	}
 	b.wantDepth("q", 0, 0)
 }
@@ -355,9 +347,7 @@ func TestPurgeAndDelete(t *testing.T) {
 		t.Fatalf("%+v", e)
 	}
 	p.do(1, &command.Send{Conn: p.id, Link: 2, Target: 77, Message: []byte("late")})
-	if e := b.one(command.EffectSent); e.Refusal == nil || e.Refusal.Condition != command.CondDeleted {
-		t.Fatalf("%+v", e)
-	}
+	wantCondition(t, b.one(command.EffectSent), command.CondDeleted)
 }
 
 func TestQueueNames(t *testing.T) {

@@ -33,9 +33,7 @@ func (b *testBroker) attachJMS(n command.NodeID, container, queue string) jms {
 func (p *peer) resending(link uint32, name, queue string) jms {
 	p.Helper()
 	p.do(p.node, &command.SenderOpen{Conn: p.id, Request: p.next(), Link: link, Name: name, Address: queue, Create: queue != "", Resends: true})
-	if e := p.one(command.EffectSenderOpened); e.Refusal != nil {
-		p.Fatalf("link refused: %+v", *e.Refusal)
-	}
+	p.accepted(command.EffectSenderOpened)
 	return jms{p, link}
 }
 
@@ -142,11 +140,7 @@ func TestClosedLinkHasNoWindow(t *testing.T) {
 			if len(b.m.senders.windows) != 0 {
 				t.Fatalf("%d windows are kept", len(b.m.senders.windows))
 			}
-			for k := range b.disk.kv {
-				if k[2] == keys.Window || k[2] == keys.StoredID {
-					t.Fatalf("key %x is kept", k)
-				}
-			}
+			b.wantNoKeys(keys.Window, keys.StoredID)
 			b.attachJMS(2, "app", "").sendID("1", 2)
 			b.wantResent(0)
 			b.do(1, &command.QueueDelete{Name: "q"})
@@ -336,9 +330,7 @@ func TestResendToTopic(t *testing.T) {
 	}
 	publish := func(j jms) {
 		j.do(1, &command.Send{Conn: j.id, Link: 7, Address: "t", Message: identified("1", nil)})
-		if e := j.one(command.EffectSent); e.Refusal != nil {
-			t.Fatalf("%+v", *e.Refusal)
-		}
+		j.accepted(command.EffectSent)
 	}
 	j := open()
 	publish(j)

@@ -11,11 +11,7 @@ import (
 func (p *peer) numbered(id command.SessionID, held ...uint64) *command.SenderOpened {
 	p.Helper()
 	p.do(p.node, &command.SenderOpen{Conn: p.id, Request: p.next(), Link: 2, Session: id, Name: "out", Address: "q", Create: true, Numbered: true, Held: held})
-	e := p.one(command.EffectSenderOpened)
-	if e.Refusal != nil {
-		p.Fatalf("%+v", *e.Refusal)
-	}
-	return e.Detail.(*command.SenderOpened)
+	return p.accepted(command.EffectSenderOpened).Detail.(*command.SenderOpened)
 }
 
 // sendNumber sends a numbered message and returns the refusal's condition, or "" if it was stored.
@@ -32,21 +28,23 @@ func (p *peer) sendNumber(number uint64, target command.Incarnation, body string
 	return ""
 }
 
+// wantSend is like sendNumber, and checks the result.
+func (p *peer) wantSend(number uint64, target command.Incarnation, body, condition string) {
+	p.Helper()
+	if got := p.sendNumber(number, target, body); got != condition {
+		p.Fatalf("send %d got the refusal %q, want %q", number, got, condition)
+	}
+}
+
 // Of the sends 5, 6 and 7, number 6 is refused, and all replies are lost. Each resend gets its original result,
 // and so does the unsettled map.
 func TestResendGetsItsOriginalResult(t *testing.T) {
 	b := newBroker(t)
 	p, id := goClient(b, 1, 1)
 	inc := p.numbered(id).Incarnation
-	if got := p.sendNumber(5, inc, "five"); got != "" {
-		t.Fatal(got)
-	}
-	if got := p.sendNumber(6, 12345, "six"); got != command.CondDeleted {
-		t.Fatal(got)
-	}
-	if got := p.sendNumber(7, inc, "seven"); got != "" {
-		t.Fatal(got)
-	}
+	p.wantSend(5, inc, "five", "")
+	p.wantSend(6, 12345, "six", command.CondDeleted)
+	p.wantSend(7, inc, "seven", "")
 	b.system(&command.NodeDown{Node: 1, Epoch: b.epochs[1]})
 	b.tick(graceLost + 1000) // even after the grace period
 	p, _ = reconnect(b, 2, 1, 2, id)
@@ -55,17 +53,11 @@ func TestResendGetsItsOriginalResult(t *testing.T) {
 		t.Fatalf("%+v", o)
 	}
 	for n, want := range map[uint64]string{5: "", 6: command.CondDeleted, 7: ""} {
-		if got := p.sendNumber(n, inc, "again"); got != want {
-			t.Fatalf("%d: %q", n, got)
-		}
+		p.wantSend(n, inc, "again", want)
 	}
 	b.wantDepth("q", 2, 0)
 	p.do(2, &command.SendForget{Conn: p.id, Link: 2, Numbers: []uint64{5, 6, 7}})
-	for k := range b.disk.kv {
-		if k[2] == keys.Refusal {
-			t.Fatal("a refusal is left")
-		}
-	}
+	b.wantNoKeys(keys.Refusal)
 	p.do(2, &command.SenderEnd{Conn: p.id, Link: 2})
 	if len(b.m.senders.streams) != 0 {
 		t.Fatal("numbers are left")
@@ -79,9 +71,7 @@ func TestResendOfAnUnwrittenSend(t *testing.T) {
 	p, id := goClient(b, 1, 1)
 	inc := p.numbered(id).Incarnation
 	p.sendNumber(1, inc, "one") // 2 was never written
-	if got := p.sendNumber(3, inc, "two"); got != "" {
-		t.Fatal(got)
-	}
+	p.wantSend(3, inc, "two", "")
 	p.sendNumber(2, inc, "two, late")
 	b.wantDepth("q", 2, 2)
 }
@@ -95,17 +85,13 @@ func TestPlainSendDuringOpenTransaction(t *testing.T) {
 	inc := p.numbered(id).Incarnation
 	tx := command.NewTxID(id, 1)
 	// Sends 1 and 3 are in the transaction, which the gateway node collects. Send 2 is plain.
-	if got := p.sendNumber(2, inc, "plain"); got != "" {
-		t.Fatal(got)
-	}
+	p.wantSend(2, inc, "plain", "")
 	b.wantDepth("q", 1, 0)
 	wantOutcome(t, p.outcome(tx, false), command.TxOpen, "")
 	e := p.commit(command.Commit{Tx: tx, Operations: 2, Sends: []command.TxSend{{Target: inc, Message: []byte("tx1")}, {Target: inc, Message: []byte("tx3")}}})
 	wantOutcome(t, e, command.TxCommitted, "")
 	b.wantDepth("q", 3, 0)
-	if got := p.sendNumber(4, inc, "plain too"); got != "" {
-		t.Fatal(got)
-	}
+	p.wantSend(4, inc, "plain too", "")
 	p.allow(1, 10)
 	b.wantDelivered("plain/0", "tx1/0", "tx3/0", "plain too/0")
 }

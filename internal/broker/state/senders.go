@@ -206,17 +206,9 @@ type refusalRef struct {
 	number uint64
 }
 
-func (sn *senderTable) markStream(s *stream) {
-	if s.mark() {
-		sn.dirty.streams = append(sn.dirty.streams, s)
-	}
-}
+func (sn *senderTable) markStream(s *stream) { markDirty(&sn.dirty.streams, s, &s.persistence) }
 
-func (sn *senderTable) markSender(s *sender) {
-	if s.mark() {
-		sn.dirty.senders = append(sn.dirty.senders, s)
-	}
-}
+func (sn *senderTable) markSender(s *sender) { markDirty(&sn.dirty.senders, s, &s.persistence) }
 
 func (sn *senderTable) flushStreams() {
 	d := &sn.dirty

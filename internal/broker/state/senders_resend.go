@@ -246,11 +246,7 @@ func (sn *senderTable) forgetLost(limit int) {
 	}
 }
 
-func (sn *senderTable) markWindow(w *window) {
-	if w.mark() {
-		sn.dirty.windows = append(sn.dirty.windows, w)
-	}
-}
+func (sn *senderTable) markWindow(w *window) { markDirty(&sn.dirty.windows, w, &w.persistence) }
 
 func (w *window) encode(dst []byte) []byte {
 	dst = putString(putString(dst, w.client.key.principal), w.client.key.container)

@@ -62,9 +62,7 @@ func TestC1SessionOpenIsIdempotent(t *testing.T) {
 	} {
 		o := b.connectAs(1, c)
 		o.do(1, &command.SessionOpen{Conn: o.id, Session: id})
-		if e := b.one(command.EffectSessionOpened); e.Refusal == nil || e.Refusal.Condition != command.CondNotFound {
-			t.Fatalf("%+v", e)
-		}
+		wantCondition(t, b.one(command.EffectSessionOpened), command.CondNotFound)
 	}
 }
 
@@ -123,11 +121,9 @@ func TestC6Grace(t *testing.T) {
 			b := newBroker(t)
 			p, _ := goClient(b, 1, 1)
 			p.send("q", "a", "b")
-			refs := b.refs()
 			b.effects = append(b.effects[:0], b.kind(command.EffectDeliver)...)
 			c.lose(b, p)
 			other := b.connect(3, "other")
-			_ = refs
 			if c.grace > 0 {
 				other.receiver(1, "q", 1)
 				got := len(b.refs())
@@ -214,11 +210,7 @@ func TestResumeAfterGrace(t *testing.T) {
 		t.Fatalf("%+v", e)
 	}
 	p.do(2, &command.Forget{Conn: p.id, Link: 1, Refs: refs[:2]})
-	for k := range b.disk.kv {
-		if k[2] == keys.Result {
-			t.Fatal("a result is left")
-		}
-	}
+	b.wantNoKeys(keys.Result)
 	// The session is removed a day after its connection was lost.
 	p.do(2, &command.ConnEnd{Conn: p.id, Cause: command.EndSilent})
 	b.tick(retention)
@@ -235,11 +227,7 @@ func TestForgetAndEndInOneEntry(t *testing.T) {
 	refs := b.refs()
 	p.do(1, &command.Settle{Conn: p.id, Link: 1, Keep: true, Disposition: command.Disposition{Outcome: command.Accepted}, Refs: refs})
 	p.do(1, &command.Forget{Conn: p.id, Link: 1, Refs: refs[:1]}, &command.LinkEnd{Conn: p.id, Link: 1, Closed: true})
-	for k := range b.disk.kv {
-		if k[2] == keys.Result || k[2] == keys.Results {
-			t.Fatalf("key %x is left", k)
-		}
-	}
+	b.wantNoKeys(keys.Result, keys.Results)
 	b.tick(0)
 }
 
@@ -326,9 +314,7 @@ func TestSoleConnection(t *testing.T) {
 	sole := b.connectAs(2, &command.ConnOpen{Principal: "alice", ContainerID: "app", SoleConnection: true})
 	b.connectAs(1, &command.ConnOpen{Principal: "bob", ContainerID: "app", SoleConnection: true})
 	b.do(3, &command.ConnOpen{Local: 9, Principal: "alice", ContainerID: "app", SoleConnection: true})
-	if e := b.one(command.EffectConnOpened); e.Refusal == nil || e.Refusal.Condition != command.CondInvalid {
-		t.Fatalf("%+v", e)
-	}
+	wantCondition(t, b.one(command.EffectConnOpened), command.CondInvalid)
 	if e := b.one(command.EffectProbe); e.Node != 2 || e.Local != sole.local {
 		t.Fatalf("%+v", e)
 	}

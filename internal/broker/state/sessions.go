@@ -359,28 +359,18 @@ func (ss *sessionTable) expireSessions(limit int) {
 	}
 }
 
-func (ss *sessionTable) markSession(s *session) {
-	if s.mark() {
-		ss.dirty.sessions = append(ss.dirty.sessions, s)
-	}
-}
+func (ss *sessionTable) markSession(s *session) { markDirty(&ss.dirty.sessions, s, &s.persistence) }
 
-func (ss *sessionTable) markProgress(s *session) {
-	if s.progress.mark() {
-		ss.dirty.progress = append(ss.dirty.progress, s)
-	}
-}
+func (ss *sessionTable) markProgress(s *session) { markDirty(&ss.dirty.progress, s, &s.progress) }
 
 func (ss *sessionTable) flushSessions() {
 	d := &ss.dirty
 	for _, s := range d.sessions {
-		ss.writer.write(&s.persistence, append(ss.writer.key(keys.Session), s.id[:]...),
-			s.encode)
+		ss.writer.write(&s.persistence, append(ss.writer.key(keys.Session), s.id[:]...), s.encode)
 	}
 	for _, s := range d.progress {
 		s.progress.gone = s.gone
-		ss.writer.write(&s.progress, append(ss.writer.key(keys.Progress), s.id[:]...),
-			s.encodeProgress)
+		ss.writer.write(&s.progress, append(ss.writer.key(keys.Progress), s.id[:]...), s.encodeProgress)
 	}
 	for _, o := range d.outcomes {
 		at, found := o.session.findOutcome(o.number)

@@ -39,8 +39,7 @@ func (st *messageStore) forgetValue(mi uint32) {
 func (st *messageStore) flushValues() {
 	d := &st.dirty
 	for _, v := range d.values {
-		st.writer.keyBuf = append(st.writer.idKey(keys.Newest, uint64(v.address.inc)),
-			v.hash[:]...)
+		st.writer.keyBuf = append(st.writer.idKey(keys.Newest, uint64(v.address.inc)), v.hash[:]...)
 		if mi := st.newest[valueKey{v.address.slot, v.hash}]; mi != 0 && !v.address.gone {
 			st.writer.valueBuf = binary.BigEndian.AppendUint64(st.writer.valueBuf[:0], st.messages.At(mi).seq)
 			st.writer.put(st.writer.keyBuf, st.writer.valueBuf)

@@ -25,20 +25,14 @@ func (p *peer) sender(c *command.SenderOpen) *command.SenderOpened {
 	p.Helper()
 	c.Conn, c.Request = p.id, p.next()
 	p.do(p.node, c)
-	e := p.one(command.EffectSenderOpened)
-	if e.Refusal != nil {
-		p.Fatalf("link refused: %+v", *e.Refusal)
-	}
-	return e.Detail.(*command.SenderOpened)
+	return p.accepted(command.EffectSenderOpened).Detail.(*command.SenderOpened)
 }
 
 // wantRefused applies a command, which must be refused with that condition.
 func (p *peer) wantRefused(c command.Command, kind command.EffectKind, condition string) {
 	p.Helper()
 	p.do(p.node, c)
-	if e := p.one(kind); e.Refusal == nil || e.Refusal.Condition != condition {
-		p.Fatalf("%+v: want %s, got %+v", c, condition, e.Refusal)
-	}
+	wantCondition(p, p.one(kind), condition)
 }
 
 // wantGone checks that a temporary address has been deleted with all its keys, and that its name cannot be
@@ -166,11 +160,7 @@ func testTemporaryDeletion(t *testing.T, kind command.Dynamic,
 			b.wantGone(name)
 			other.do(2, &command.SenderEnd{Conn: other.id, Link: 2}) // as its gateway node does when it is notified
 			b.do(2, &command.ConnEnd{Conn: other.id, Cause: command.EndClosed})
-			for k := range b.disk.kv {
-				if k[2] == keys.Sender || k[2] == keys.Link || k[2] == keys.Credit {
-					t.Fatalf("key %x is left", k)
-				}
-			}
+			b.wantNoKeys(keys.Sender, keys.Link, keys.Credit)
 		})
 	}
 }

@@ -44,9 +44,7 @@ func TestSetTime(t *testing.T) {
 	}
 	for _, wall := range []int64{0, -1, command.MaxCivil} {
 		b.do(1, &command.SetTime{Civil: wall})
-		if e := b.one(command.EffectCluster); e.Refusal == nil {
-			t.Errorf("%d: %+v", wall, e)
-		}
+		wantCondition(t, b.one(command.EffectCluster), command.CondNotAllowed)
 	}
 }
 

@@ -53,9 +53,7 @@ func TestNewHistory(t *testing.T) {
 		wantOutcome(t, p.commit(command.Commit{Tx: tx, Sends: []command.TxSend{send("q", "twice")}}), command.TxExpired, "")
 	}
 	p.do(2, &command.SessionOpen{Conn: p.id, Session: id})
-	if e := b.one(command.EffectSessionOpened); e.Refusal == nil || e.Refusal.Condition != command.CondNotFound {
-		t.Fatalf("a session of the old timeline was resumed: %+v", e)
-	}
+	wantCondition(t, b.one(command.EffectSessionOpened), command.CondNotFound)
 	next := p.session(command.SessionOpen{Nonce: [16]byte{1, 1}}) // the same nonces as the old session
 	if next.History() != 6 || next == id {
 		t.Fatalf("the new session is %s", next)

@@ -86,9 +86,8 @@ func (tr *transactions) checkOperations(c *command.Commit, p *plan) string {
 	}
 	for i := range c.Sends {
 		s := &c.Sends[i]
-		if _, refused := tr.addresses.resolveTarget(s.Target, s.Address, s.Routing, s.Create,
-			len(s.Message)); refused != nil &&
-			!tr.addresses.dropsSend(s.Target, s.Address, s.Create) {
+		_, refused := tr.addresses.resolveTarget(s.Target, s.Address, s.Routing, s.Create, len(s.Message))
+		if refused != nil && !tr.addresses.dropsSend(s.Target, s.Address, s.Create) {
 			return p.rollBack(command.ReasonRefused, i, refused)
 		}
 	}

@@ -37,14 +37,11 @@ type persistence struct {
 	gone   bool // removed, so its key must be deleted
 }
 
-// mark flags the object as changed. It returns true the first time in an entry, when the caller must add the
-// object to a dirty list.
-func (o *persistence) mark() bool {
-	if o.marked {
-		return false
+// markDirty adds x to a list of changed objects, at most once in each entry. p tracks the record of x that has changed.
+func markDirty[T any](list *[]*T, x *T, p *persistence) {
+	if !p.marked {
+		p.marked, *list = true, append(*list, x)
 	}
-	o.marked = true
-	return true
 }
 
 // key, idKey and messageKey build a key in keyBuf. It is valid until the next one is built.
