@@ -23,7 +23,7 @@ type stage struct {
 var stages = []stage{
 	{"collector", regexp.MustCompile(`^runtime\.(gcBgMarkWorker|gcAssistAlloc|bgsweep|bgscavenge)$`)},
 	{"reads", regexp.MustCompile(`/kv\.\(\*State\)\.Get`)},
-	{"Pebble", regexp.MustCompile(`/kv\.\(\*State\)\.write$|/pebble/v2(/sstable)?\.`)},
+	{"Pebble", regexp.MustCompile(`/kv\.\(\*State\)\.runSpill$|/pebble/v2(/sstable)?\.`)},
 	{"log", regexp.MustCompile(`\.appendLoop$`)},
 	{"raft", regexp.MustCompile(`\.\(\*steps\)\.raft$`)},
 	{"apply", regexp.MustCompile(`\.applyLoop$`)},
