@@ -45,7 +45,7 @@ type ForceOptions struct {
 	// system.
 	Dir string
 	FS  fsys.FS
-	// Cluster is the new cluster's ID. History is its timeline, one above the directory's current one.
+	// Cluster is the new cluster's ID. Timeline is its timeline, one above the directory's current one.
 	Cluster [16]byte
 	History uint16
 }

@@ -19,7 +19,7 @@ type Helper interface {
 	Confirm(from uint64, requestID [16]byte) (Confirmation, error)
 	// Checkpoint answers a request for a state whose applied index is at least least.
 	Checkpoint(least uint64) CheckpointAnswer
-	// Stretch answers a request for a range of entries, as the log's method of the same name does.
+	// Stretch answers a request for a range of entries. ok is false if this node lacks some of them.
 	Stretch(q wal.StretchQuery) (s wal.Stretch, ok bool, err error)
 }
 

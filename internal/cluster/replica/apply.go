@@ -13,6 +13,11 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
+// Applying an entry to the state machine gives changes to the stored state, and effects. An effect is a result
+// for one connection or node, such as an acknowledgement or a delivery. Every node computes all effects, and
+// passes on only those for its own current epoch, which is the period in which it may serve clients (see
+// epoch.go).
+
 const (
 	// groupBytes is roughly how many bytes of entries are applied with one write batch.
 	groupBytes = 1 << 20

@@ -7,6 +7,14 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
+// A read barrier is Raft's ReadIndex: the leader checks with a majority that it still leads, and returns its
+// commit index. A node that has applied up to that index has seen everything that was committed before it
+// asked.
+//
+// A successful barrier also gives the node a lease, which allows it to write deliveries to its clients for a
+// short time. A node that is cut off or paused loses its lease before the leader declares it dead and gives its
+// messages to other consumers (see epoch.go).
+
 const (
 	// barrierRetry is how long a node waits for the answer to a read barrier before it sends another. Raft
 	// drops the request while there is no leader.
@@ -56,10 +64,12 @@ type sentBarrier struct {
 // Call it only from the callback of Barrier, which runs in the apply step.
 func (s *steps) Owes() bool { return s.machine.Owes() }
 
+// wait adds a waiter, which the next barrier serves.
 func (b *barriers) wait(now time.Duration, done func(bool)) {
 	b.waiters = append(b.waiters, waiter{now, done})
 }
 
+// want records whether the node needs a lease.
 func (b *barriers) want(now time.Duration, wanted bool) {
 	if wanted && !b.wanted {
 		b.wantedSince, b.noLeaseYet = now, now >= b.lease

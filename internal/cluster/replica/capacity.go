@@ -176,8 +176,8 @@ type sharedCapacity struct {
 
 // blockedAddresses lists the addresses whose senders get no credit, as applied.
 type blockedAddresses struct {
-	turn uint64
-	all  []command.Incarnation // ascending
+	generation uint64
+	all        []command.Incarnation // ascending
 }
 
 // Holds reports whether the senders of an address get no credit, because it is full and its policy blocks them.
@@ -219,8 +219,9 @@ func (s *steps) publishSenders() {
 	}
 	level, _ := s.machine.Level()
 	s.capacity.level.Store(level)
-	if old, turn := s.capacity.blocked.Load(), s.machine.HoldTurn(); turn > 0 && (old == nil || old.turn != turn) {
-		s.capacity.blocked.Store(&blockedAddresses{turn, s.machine.Holding()})
+	if old, generation := s.capacity.blocked.Load(), s.machine.HoldTurn(); generation > 0 &&
+		(old == nil || old.generation != generation) {
+		s.capacity.blocked.Store(&blockedAddresses{generation, s.machine.Holding()})
 	}
 }
 

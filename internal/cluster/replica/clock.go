@@ -7,6 +7,10 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
+// The state machine cannot read a clock, because all replicas must compute the same result. So the leader puts
+// two times in each entry. Wall-clock time drives message expiry. Cluster uptime drives grace periods and
+// timeouts, and advances only while there is a leader, so that they do not run out during an outage.
+
 // clockSlackMillis is how far the log's wall-clock time may run ahead of the median of the voters' clocks
 // [4.5].
 const clockSlackMillis = 1000
@@ -21,15 +25,15 @@ const (
 // logClock computes the two timestamps that the leader puts in each entry: wall-clock time and cluster uptime.
 // Neither ever goes back, except that an operator's SetTime command can set the wall-clock time back.
 type logClock struct {
-	wall, running int64 // the highest timestamps seen in the log, in milliseconds
+	wall, uptime int64 // the highest timestamps seen in the log, in milliseconds
 	// sets is the number of SetTime commands that wall reflects. Wall-clock times from entries that reflect
 	// fewer are ignored.
 	sets uint64
 
-	runningAt time.Duration // the monotonic time at which the uptime had that value
-	others    map[uint64]clockSample
-	voters    int
-	voter     map[uint64]bool // true for each voter other than this node
+	uptimeAt time.Duration // the monotonic time at which the uptime had that value
+	others   map[uint64]clockSample
+	voters   int
+	voter    map[uint64]bool // true for each voter other than this node
 }
 
 // clockSample is another voter's wall-clock time, and the monotonic time at which it arrived.
@@ -46,11 +50,11 @@ func (l *logClock) observe(h command.EntryHeader) {
 	case h.Sets == l.sets:
 		l.wall = max(l.wall, h.Civil)
 	}
-	l.running = max(l.running, h.Running)
+	l.uptime = max(l.uptime, h.Running)
 }
 
 // elected resumes the uptime when this node becomes leader. Time without a leader does not count.
-func (l *logClock) elected(now time.Duration) { l.runningAt = now }
+func (l *logClock) elected(now time.Duration) { l.uptimeAt = now }
 
 // sample records another voter's wall-clock time.
 func (l *logClock) sample(node uint64, wall int64, now time.Duration) {
@@ -95,20 +99,20 @@ func (l *logClock) skew(now time.Duration, own int64) time.Duration {
 
 // times returns the timestamps that the leader would give an entry now. The wall-clock time is max(last,
 // min(own clock, median of the voters' clocks + 1 s)). The uptime advances with the monotonic clock.
-func (l *logClock) times(now time.Duration, own int64) (wall, running int64) {
+func (l *logClock) times(now time.Duration, own int64) (wall, uptime int64) {
 	wall = own
 	if median, ok := l.median(now, own); ok {
 		wall = min(own, median+clockSlackMillis)
 	}
-	return max(l.wall, wall), l.running + (now - l.runningAt).Milliseconds()
+	return max(l.wall, wall), l.uptime + (now - l.uptimeAt).Milliseconds()
 }
 
 // nextHeader advances the clock and returns the header for the next entry.
 func (l *logClock) nextHeader(now time.Duration, own int64) command.EntryHeader {
-	wall, running := l.times(now, own)
-	l.runningAt += time.Duration(running-l.running) * time.Millisecond
-	l.wall, l.running = wall, running
-	return command.EntryHeader{Civil: wall, Running: running, Sets: l.sets}
+	wall, uptime := l.times(now, own)
+	l.uptimeAt += time.Duration(uptime-l.uptime) * time.Millisecond
+	l.wall, l.uptime = wall, uptime
+	return command.EntryHeader{Civil: wall, Running: uptime, Sets: l.sets}
 }
 
 // nearMedian reports whether another voter's clock is known to be close to the median. A leader with a wrong

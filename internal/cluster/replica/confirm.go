@@ -17,7 +17,8 @@ import (
 //   - The checkpoint covers the leader's whole log as it was when the request arrived.
 //
 // The checkpoint therefore holds every entry that the requester acknowledged and that can still be committed.
-// The comment on datadir.Confirmed explains why the forgotten vote is harmless too.
+// The node cannot have voted in a later term for a candidate in that majority, which would have rejected this
+// leader. It also records a vote for this leader, so that it does not vote twice in the leader's term.
 //
 // With three voters, the majority includes every candidate that the requester may have voted for. With five it
 // does not. A candidate outside it could still win with the forgotten vote, and lack entries that the requester

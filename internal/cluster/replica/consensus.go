@@ -19,10 +19,10 @@ const (
 	heartbeatTicks = 1
 	// clockEvery is how often a follower sends its wall-clock time to the leader.
 	clockEvery = time.Second
-	// markRunningMillis is how much cluster uptime may pass without an entry while an uptime timer is pending.
+	// maxUnloggedUptimeMillis is how much cluster uptime may pass without an entry while an uptime timer is pending.
 	// Uptime that a leader has not written to the log is lost with its leadership. Without this limit, frequent
 	// elections could keep a timer from ever firing [4.5].
-	markRunningMillis = 1000
+	maxUnloggedUptimeMillis = 1000
 	// tickPause limits the pause between two Tick commands for expired timers. Below this limit, the pause is
 	// as long as the previous Tick took to be applied.
 	tickPause = 20 * time.Millisecond
@@ -242,10 +242,11 @@ func (c *consensus) afterPause(slept time.Duration) {
 	c.stall.reset(c.now)
 	if c.isLeader() {
 		// Cluster uptime stops too, because clients could not use their grace periods during the pause [4.5].
-		c.clock.runningAt += slept - c.limits.Tick
+		c.clock.uptimeAt += slept - c.limits.Tick
 	}
 }
 
+// handle dispatches one event.
 func (c *consensus) handle(e *event) {
 	switch e.kind {
 	case evMessage:
@@ -254,8 +255,8 @@ func (c *consensus) handle(e *event) {
 			c.out.fatal = err
 			return
 		}
-		if c.staleAppResp(e.message) || c.expiredVote(e.message) || e.message.GetType() == pb.MsgReadIndex &&
-			c.commitIndexStale() {
+		if c.staleAppResp(e.message) || c.expiredVote(e.message) ||
+			e.message.GetType() == pb.MsgReadIndex && c.commitIndexStale() {
 			return
 		}
 		if e.message.GetType() == pb.MsgSnap && !c.onSnapshot(e.message) {
@@ -333,19 +334,20 @@ func (c *consensus) notifyLeader(n peer.Note) {
 	}
 }
 
-// leaderTimers proposes a Tick command when the state has work due, and runs the leader's periodic
-// housekeeping.
+// leaderTimers runs the leader's periodic housekeeping, and proposes a Tick command when the state has work due.
+// A Tick is unrelated to Raft's ticks: it gives the state an entry in which to fire timers and continue long jobs,
+// such as a purge.
 func (c *consensus) leaderTimers() {
 	if !c.isLeader() {
 		return
 	}
 	if c.tickIndex != c.progress.index && len(c.packer.system) == 0 && (c.progress.index >= c.tickEntry || c.packer.idle()) {
-		wall, running := c.clock.times(c.now, c.wall)
+		wall, uptime := c.clock.times(c.now, c.wall)
 		due := c.progress.due
 		// A million messages may expire at once. Waiting for tickAfter leaves half of the time to other
 		// commands.
 		if (due.Job || c.now >= c.tickAfter) &&
-			(due.Now(wall, running) || due.Running != state.Never && running-c.clock.running >= markRunningMillis) {
+			(due.Now(wall, uptime) || due.Running != state.Never && uptime-c.clock.uptime >= maxUnloggedUptimeMillis) {
 			// Propose at most one Tick per applied index, and the next only after this one's entry is applied.
 			// Otherwise every client entry in between would trigger another Tick, and they would pile up, each
 			// doing the maximum work of an entry [4.2].
@@ -386,7 +388,7 @@ func (c *consensus) wake() time.Duration {
 			earlier(c.tickAfter)
 		}
 		if due := c.progress.due; due.Running != state.Never && c.tickIndex != c.progress.index {
-			earlier(c.clock.runningAt + time.Duration(due.Running-c.clock.running)*time.Millisecond)
+			earlier(c.clock.uptimeAt + time.Duration(due.Running-c.clock.uptime)*time.Millisecond)
 		}
 	}
 	return max(wake, c.now+time.Millisecond/2)

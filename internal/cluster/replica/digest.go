@@ -7,6 +7,9 @@ import (
 	"github.com/oncemq/oncemq/internal/cluster/peer"
 )
 
+// A digest is a running hash of all changes to the state. Every node reports its digest at the same log
+// indexes, and the state compares the reports to detect a replica that has diverged.
+
 // digestRetry is how often a node resends a digest that the state has not recorded yet.
 const digestRetry = 2 * time.Second
 

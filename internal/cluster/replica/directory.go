@@ -9,7 +9,7 @@ import (
 // Joined is the initial content of the data directory of a node that has joined a cluster.
 type Joined = datadir.Joined
 
-// Prepare locks the data directory of a node that is about to join. See [datadir.Prepare].
+// Prepare locks the data directory of a node that is about to join. See [datadir.BeginJoin].
 func Prepare(dir string) (*datadir.Preparation, error) { return datadir.Prepare(nil, dir) }
 
 // Identity returns the node's identity as recorded in its data directory, with the cluster's initial voters.

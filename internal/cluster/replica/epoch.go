@@ -11,6 +11,15 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
+// An epoch is one period in which a node may serve clients. It begins when the node's NodeUp command is
+// applied, and is identified by that entry's index. It ends with a NodeDown command or the node's next NodeUp.
+// The state then closes the node's connections, gives their messages to other consumers, and ignores any late
+// commands from that epoch.
+//
+// A node writes deliveries to its clients only while it holds a lease (see barrier.go). So before the leader
+// ends the epoch of a node that may still be running, it stops renewing that node's lease and waits until the
+// lease has expired. Nodes send their requests to the leader as notes, which are small messages outside Raft.
+
 const (
 	// silenceLimit is how long a node may fail to answer the leader. The leader then grants it no further
 	// lease, and ends its epoch once the last grant is that old too. The limit is longer than leaseLength, so
@@ -49,9 +58,9 @@ type epochs struct {
 	// resignAt is when a lagging node may ask for the end of its old epoch again.
 	resignAt time.Duration
 
-	lastAnswer map[uint64]time.Duration // when a node last answered a heartbeat or an append
-	lastGrant  map[uint64]time.Duration // when a node's last read barrier was answered, which renewed its lease
-	downs      map[uint64]nodeDown      // the last NodeDown that was proposed for a node
+	lastAnswer   map[uint64]time.Duration // when a node last answered a heartbeat or an append
+	lastGrant    map[uint64]time.Duration // when a node's last read barrier was answered, which renewed its lease
+	proposedDown map[uint64]nodeDown      // the last NodeDown that was proposed for a node
 	// refused[n][w] is when a dial of node n by node w, which may be this node, was last refused.
 	refused map[uint64]map[uint64]time.Duration
 }
@@ -64,7 +73,7 @@ type nodeDown struct {
 
 func newEpochs() epochs {
 	return epochs{
-		lastAnswer: map[uint64]time.Duration{}, lastGrant: map[uint64]time.Duration{}, downs: map[uint64]nodeDown{},
+		lastAnswer: map[uint64]time.Duration{}, lastGrant: map[uint64]time.Duration{}, proposedDown: map[uint64]nodeDown{},
 		refused: map[uint64]map[uint64]time.Duration{},
 	}
 }
@@ -75,7 +84,7 @@ func (e *epochs) setNodes(others []uint64, now time.Duration) {
 		if !slices.Contains(others, n) {
 			delete(e.lastAnswer, n)
 			delete(e.lastGrant, n)
-			delete(e.downs, n)
+			delete(e.proposedDown, n)
 			delete(e.refused, n)
 		}
 	}
@@ -107,7 +116,7 @@ func (e *epochs) granted(node uint64, now time.Duration) { e.lastGrant[node] = n
 // cannot know what its predecessor granted.
 func (e *epochs) elected(now time.Duration) {
 	e.resetSilence(now)
-	clear(e.downs)
+	clear(e.proposedDown)
 	for n := range e.lastAnswer {
 		e.lastGrant[n] = now
 	}
@@ -119,6 +128,7 @@ func (e *epochs) leaseExpired(node uint64, now time.Duration) bool {
 	return !ok || now-at >= silenceLimit
 }
 
+// resetSilence treats every node as if it had just answered.
 func (e *epochs) resetSilence(now time.Duration) {
 	for n := range e.lastAnswer {
 		e.lastAnswer[n] = now
@@ -137,12 +147,12 @@ func (e *epochs) refusedDial(node, witness uint64, now time.Duration) {
 // the node's read barriers must not be answered. It would get a lease that outlasts its epoch, and keep writing
 // deliveries that the cluster has given to other consumers [3.8].
 func (e *epochs) endProposed(node uint64, epochs []nodeEpoch) bool {
-	down, ok := e.downs[node]
+	down, ok := e.proposedDown[node]
 	return ok && slices.Contains(epochs, nodeEpoch{command.NodeID(node), down.epoch})
 }
 
 // processGone reports whether two nodes have recently had their dials of node refused, which shows that its
-// process has exited. A cluster of two would have no second witness, but it never has two voters.
+// process has exited. A cluster of two nodes has no second witness, and has to wait for silenceLimit.
 func (e *epochs) processGone(node uint64, now time.Duration) bool {
 	n := 0
 	for _, at := range e.refused[node] {
@@ -175,10 +185,10 @@ func (c *consensus) epochTimers() {
 		if !proposed && !lapsed && !c.epochs.processGone(node, c.now) {
 			continue
 		}
-		if proposed && c.now-c.epochs.downs[node].at < downEvery {
+		if proposed && c.now-c.epochs.proposedDown[node].at < downEvery {
 			continue
 		}
-		c.epochs.downs[node] = nodeDown{ne.epoch, c.now}
+		c.epochs.proposedDown[node] = nodeDown{ne.epoch, c.now}
 		c.logger.Warn("ending a node's epoch", "event", "node.epoch", "node", node, "epoch", uint64(ne.epoch),
 			"gone", c.epochs.processGone(node, c.now), "silent for", c.now-c.epochs.lastAnswer[node])
 		c.proposeSystem(&command.NodeDown{Node: ne.node, Epoch: ne.epoch})

@@ -16,7 +16,7 @@ import (
 type countingMachine struct {
 	mu      sync.Mutex // tests read the fields while the apply goroutine writes them
 	wall    int64
-	running int64
+	uptime  int64
 	cluster [16]byte
 	nodes   map[command.NodeID]*countedNode
 	bodies  uint64 // the number of applied bodies
@@ -39,7 +39,7 @@ func newCountingMachine(s State) (machine, error) {
 	m := &countingMachine{nodes: map[command.NodeID]*countedNode{}, due: state.Due{Running: state.Never, Civil: state.Never}}
 	err := s.IterateRange([]byte{0, 0}, []byte{0, 1}, func(_, v []byte) bool {
 		u := func() uint64 { x := binary.BigEndian.Uint64(v); v = v[8:]; return x }
-		m.wall, m.running, m.bodies, m.sum, m.large = int64(u()), int64(u()), u(), u(), int(u())
+		m.wall, m.uptime, m.bodies, m.sum, m.large = int64(u()), int64(u()), u(), u(), int(u())
 		copy(m.cluster[:], v)
 		for v = v[16:]; len(v) > 0; {
 			id, n := command.NodeID(u()), &countedNode{}
@@ -82,7 +82,7 @@ func (m *countingMachine) Nodes() (live []command.NodeID) {
 
 func (m *countingMachine) save(out state.Changes) {
 	v := binary.BigEndian.AppendUint64(nil, uint64(m.wall))
-	for _, x := range []uint64{uint64(m.running), m.bodies, m.sum, uint64(m.large)} {
+	for _, x := range []uint64{uint64(m.uptime), m.bodies, m.sum, uint64(m.large)} {
 		v = binary.BigEndian.AppendUint64(v, x)
 	}
 	v = append(v, m.cluster[:]...)
@@ -104,10 +104,10 @@ func (m *countingMachine) Apply(index uint64, entry []byte, out state.Changes, e
 	if err != nil {
 		return effects, err
 	}
-	if h.Civil < m.wall || h.Running < m.running {
+	if h.Civil < m.wall || h.Running < m.uptime {
 		panic("time goes back")
 	}
-	m.wall, m.running = h.Civil, h.Running
+	m.wall, m.uptime = h.Civil, h.Running
 	appliedTo := map[command.NodeID]uint64{}
 	for len(records) > 0 {
 		var r command.Record
@@ -192,15 +192,15 @@ func (m *countingMachine) Cluster() ([16]byte, uint16, bool) {
 	return m.cluster, 0, m.cluster != [16]byte{}
 }
 
-func (m *countingMachine) Times() (wall, running int64) {
+func (m *countingMachine) Times() (wall, uptime int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.wall, m.running
+	return m.wall, m.uptime
 }
 
 func (m *countingMachine) Stamp() command.EntryHeader {
-	wall, running := m.Times()
-	return command.EntryHeader{Civil: wall, Running: running}
+	wall, uptime := m.Times()
+	return command.EntryHeader{Civil: wall, Running: uptime}
 }
 
 func (m *countingMachine) Reported(command.NodeID) [4]uint64        { return [4]uint64{} }

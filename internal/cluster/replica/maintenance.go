@@ -10,6 +10,11 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
+// The state is stored without a write-ahead log of its own, so after a crash it is replayed from the Raft log.
+// The log can therefore be truncated only up to the index that the state has flushed. It also keeps entries
+// that other nodes still need. A node that needs truncated entries gets a checkpoint, which is a copy of the
+// state (see snapshot.go).
+
 const (
 	// flushEntries limits how many entries a node replays after a crash. A limit in bytes is not enough,
 	// because a small entry costs nearly as much to apply as a large one.

@@ -14,6 +14,9 @@ import (
 	"github.com/oncemq/oncemq/internal/cluster/peer"
 )
 
+// The desired members are part of the replicated state, so any node can add or remove one with a command. The
+// leader then changes Raft's configuration to match, one step at a time.
+
 const (
 	// planEvery is how often the leader compares the desired members with Raft's configuration.
 	planEvery = 200 * time.Millisecond
@@ -28,6 +31,7 @@ type membership struct {
 	last command.NodeID
 }
 
+// removed reports whether a node was a member and no longer is. IDs up to last have been assigned.
 func (m *membership) removed(id uint64) bool {
 	return m != nil && command.NodeID(id) <= m.last && !slices.ContainsFunc(m.all, func(x state.MemberInfo) bool { return uint64(x.ID) == id })
 }

@@ -6,6 +6,10 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
+// Every node sends its clients' commands to the leader as records, which are numbered batches (see
+// proposals.go). The leader packs the records of all nodes into Raft entries, so that they share one round of
+// replication and one fsync.
+
 // packer is the leader's queue of records that it has received and not yet proposed. It packs them into
 // entries, and gives each node an equal share of the bytes [8.6].
 type packer struct {

@@ -8,6 +8,10 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
+// A record is a numbered batch of commands from one node. The numbers restart with each epoch, which is one
+// period in which the node may serve clients (see epoch.go). The state applies only the next number in a node's
+// sequence and ignores repeats, so the node can always resend a record safely.
+
 // partsAhead is how many parts of a large command are in flight at once. The limit lets other records go
 // between the parts [5.2]. It is a little above Limits.EntriesInFlight: with fewer parts the disks would idle
 // while parts are applied, and more would only delay other records.

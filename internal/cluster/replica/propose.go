@@ -7,6 +7,10 @@ import (
 	"github.com/oncemq/oncemq/internal/cluster/peer"
 )
 
+// Every node forwards its clients' commands to the leader as records, which are numbered batches (see
+// proposals.go). The state applies a node's records only in unbroken sequence. It ignores a repeat, and answers
+// a gap with the number that it expects.
+
 const (
 	// recordsBytes is roughly the maximum size of one frame of records.
 	recordsBytes = 128 << 10

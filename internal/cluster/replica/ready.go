@@ -114,7 +114,7 @@ func (c *consensus) send(m *pb.Message) {
 	if m.GetType() == pb.MsgReadIndexResp && c.withholdsLease(m.GetTo()) {
 		return // the node will ask again
 	}
-	if _, ended := c.epochs.downs[m.GetTo()]; ended && m.GetType() == pb.MsgReadIndexResp {
+	if _, ended := c.epochs.proposedDown[m.GetTo()]; ended && m.GetType() == pb.MsgReadIndexResp {
 		// The end of the node's epoch may have been applied after Raft chose the index. The node must apply
 		// that end before it uses the lease.
 		m.Index = new(max(m.GetIndex(), c.progress.index))

@@ -365,7 +365,7 @@ func TestTicks(t *testing.T) {
 	c := newCluster(t, 1, nil)
 	m := c.nodes[1]
 	m.mach.mu.Lock()
-	m.mach.due.Running = m.mach.running + 50
+	m.mach.due.Running = m.mach.uptime + 50
 	m.mach.mu.Unlock()
 	c.write(m, "so that the due moment is seen")
 	c.wait("a tick", func() bool { m.mach.mu.Lock(); defer m.mach.mu.Unlock(); return m.mach.ticks == 1 })

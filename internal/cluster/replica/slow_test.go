@@ -64,13 +64,13 @@ func TestHungDiskOfTheLeader(t *testing.T) {
 func TestUptimeStopsWhileTheLeaderIsPaused(t *testing.T) {
 	c := &consensus{
 		limits: Limits{}.withDefaults(), role: raft.StateLeader, logger: slog.New(slog.DiscardHandler),
-		epochs: newEpochs(), clock: logClock{running: 1000, voters: 1},
+		epochs: newEpochs(), clock: logClock{uptime: 1000, voters: 1},
 	}
 	c.clock.elected(0)
 	c.now = time.Minute
 	c.afterPause(time.Minute)
 	tick := c.limits.Tick.Milliseconds()
-	if _, running := c.clock.times(c.now, 0); running < 1000 || running > 1000+tick {
-		t.Errorf("uptime went from 1000 to %d in a pause of a minute, want at most %d", running, 1000+tick)
+	if _, uptime := c.clock.times(c.now, 0); uptime < 1000 || uptime > 1000+tick {
+		t.Errorf("uptime went from 1000 to %d in a pause of a minute, want at most %d", uptime, 1000+tick)
 	}
 }

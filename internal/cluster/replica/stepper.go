@@ -73,7 +73,7 @@ type Stepper struct {
 type Pending struct{ Raft, Append, Apply bool }
 
 // NewStepper checks that the log and the stored state fit together, and loads the state machine. It fails if a
-// required option is missing, or with the errors of datadir.Begin and state.Load.
+// required option is missing, or with the errors of datadir.CheckBounds and state.Load.
 func NewStepper(o StepOptions) (*Stepper, error) {
 	if err := o.validate(); err != nil {
 		return nil, err

@@ -119,7 +119,7 @@ func TestLogClock(t *testing.T) {
 		{"alone of three: nothing to compare", 7000, nil, 0, 7000},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			l := logClock{wall: tc.last, running: 50, others: map[uint64]clockSample{}}
+			l := logClock{wall: tc.last, uptime: 50, others: map[uint64]clockSample{}}
 			l.setVoters([]uint64{1, 2, 3}, 1)
 			for i, wall := range tc.others {
 				l.sample(uint64(i+2), wall-100, time.Second)

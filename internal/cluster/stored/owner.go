@@ -12,7 +12,7 @@ import (
 type Owner struct {
 	// Node is 0 if the directory belongs to no node yet.
 	Node command.NodeID
-	// Cluster is zero until the node has bootstrapped or joined a cluster. History is the cluster's timeline.
+	// Cluster is zero until the node has bootstrapped or joined a cluster. Timeline is the cluster's timeline.
 	Cluster [16]byte
 	History uint16
 }
