@@ -37,8 +37,8 @@ type Cluster struct {
 	network *network
 }
 
-// startBound is how long Start waits for nodes to be ready.
-const startBound = time.Minute
+// startTimeout is how long Start waits for nodes to be ready.
+const startTimeout = time.Minute
 
 // New starts a cluster for a test, and closes it when the test ends. The test fails if the cluster does.
 func New(t testing.TB, nodes int) *Cluster {
@@ -64,18 +64,21 @@ func Start(nodes int) (*Cluster, error) {
 	if err != nil {
 		return nil, fmt.Errorf("oncetest: %w", err)
 	}
-	c := &Cluster{network: newNetwork()}
+	c := &Cluster{}
 	if c.dir, err = os.MkdirTemp("", "oncetest-"); err != nil {
 		return nil, fmt.Errorf("oncetest: %w", err)
 	}
 	for i := range nodes {
 		own := addrs[i*(3+nodes):]
-		c.Nodes = append(c.Nodes, &Node{Addr: own[0], Admin: own[1], listen: own[2], doors: own[3 : 3+nodes], cluster: c, index: i})
+		c.Nodes = append(c.Nodes, &Node{
+			Addr: own[0], Admin: own[1], listen: own[2], peerAddrs: own[3 : 3+nodes], cluster: c, index: i,
+		})
 	}
+	c.network = newNetwork(c.Nodes)
 	for _, n := range c.Nodes {
 		err = errors.Join(err, n.Start())
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), startBound)
+	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
 	defer cancel()
 	if err == nil {
 		err = c.WaitReady(ctx)
@@ -92,7 +95,7 @@ func (c *Cluster) Close() (err error) {
 		n.Kill()
 		err = errors.Join(err, n.failure())
 	}
-	c.network.running.Wait()
+	c.network.close()
 	return errors.Join(err, os.RemoveAll(c.dir))
 }
 
@@ -123,7 +126,7 @@ func (c *Cluster) Home(client *oncemq.Client) *Node { return c.NodeOf(client) }
 // a majority is running.
 func (c *Cluster) WaitReady(ctx context.Context) error {
 	return poll(ctx, func() (err error) {
-		for _, n := range c.network.acting(c.Nodes) {
+		for _, n := range c.network.active(c.Nodes) {
 			err = errors.Join(err, admin.Call(ctx, n.Admin, http.MethodGet, "/readyz", nil, nil))
 		}
 		return err
@@ -133,7 +136,7 @@ func (c *Cluster) WaitReady(ctx context.Context) error {
 // Leader waits until a node that is not paused is the leader, or until ctx ends.
 func (c *Cluster) Leader(ctx context.Context) (leader *Node, err error) {
 	err = poll(ctx, func() error {
-		for _, n := range c.network.acting(c.Nodes) {
+		for _, n := range c.network.active(c.Nodes) {
 			if st, err := n.api().Status(ctx); err == nil && st.Role == "leader" {
 				leader = n
 				return nil
@@ -150,7 +153,7 @@ func (c *Cluster) Depth(ctx context.Context, queue string) (int, error) {
 	var q admin.Queue
 	err := poll(ctx, func() error {
 		err := errors.New("no node is running")
-		for _, n := range c.network.acting(c.Nodes) {
+		for _, n := range c.network.active(c.Nodes) {
 			if q, _, err = n.api().Queue(ctx, queue); err == nil {
 				break
 			}
@@ -161,15 +164,15 @@ func (c *Cluster) Depth(ctx context.Context, queue string) (int, error) {
 }
 
 // CutConnections closes all client connections as a network failure would, without an AMQP close.
-func (c *Cluster) CutConnections() { c.network.cut(func(l *line) bool { return l.from == nil }) }
+func (c *Cluster) CutConnections() { c.network.cutClients() }
 
 // DropCommitReply lets the next commit or prepare from any client take effect, but cuts the connection instead of
 // delivering the reply. The returned channel is closed when that has happened. Each call affects one commit.
-func (c *Cluster) DropCommitReply() <-chan struct{} { return c.network.arm(true) }
+func (c *Cluster) DropCommitReply() <-chan struct{} { return c.network.commits.add(true) }
 
 // DropCommit is like DropCommitReply, but the commit itself never reaches the broker. A client cannot tell the two
 // faults apart.
-func (c *Cluster) DropCommit() <-chan struct{} { return c.network.arm(false) }
+func (c *Cluster) DropCommit() <-chan struct{} { return c.network.commits.add(false) }
 
 // poll calls try until it succeeds.
 func poll(ctx context.Context, try func() error) error {

@@ -1,72 +1,98 @@
 package oncetest
 
 import (
-	"bufio"
-	"io"
+	"sync"
 
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/testkit/faultproxy"
 )
 
-// trap is set for one commit.
+// trap drops one commit, or the reply to it.
 type trap struct {
-	reply  bool // it is the answer that is lost
-	sprung chan struct{}
+	dropReply bool
+	done      chan struct{} // closed when the commit's connection has ended
 }
 
-// watch is what has to be known of a client's connection to find the answer to a commit.
-type watch struct {
-	channels map[uint16]uint16 // the client's, by the node's
-	trap     *trap             // that has caught the delivery on channel; nil: none
+// commitTraps holds the traps that wait for the next commits, oldest first.
+type commitTraps struct {
+	mu      sync.Mutex // also guards the fields of all filters
+	waiting []*trap
+}
+
+func (t *commitTraps) add(dropReply bool) <-chan struct{} {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	done := make(chan struct{})
+	t.waiting = append(t.waiting, &trap{dropReply, done})
+	return done
+}
+
+func (t *commitTraps) newFilter() faultproxy.Filter {
+	return &commitFilter{traps: t, clientChannels: map[uint16]uint16{}}
+}
+
+// commitFilter follows the frames of one client connection, to find a commit and the reply to it.
+type commitFilter struct {
+	traps          *commitTraps
+	partial        [2][]byte         // the start of an incomplete frame, by direction
+	clientChannels map[uint16]uint16 // the client's channel for each of the node's
+
+	// trap is nil until a trap has caught a commit, which channel and delivery then identify.
+	trap     *trap
 	channel  uint16
 	delivery uint32
 }
 
-func (w *network) arm(reply bool) <-chan struct{} {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	t := &trap{reply: reply, sprung: make(chan struct{})}
-	w.traps = append(w.traps, t)
-	return t.sprung
-}
-
-// readFrame reads one frame; or eight bytes that begin none, as a protocol header.
-func readFrame(r *bufio.Reader) ([]byte, error) {
-	head, err := r.Peek(amqp.EmptyFrameSize)
-	if err != nil {
-		return nil, err
+// Pass forwards whole frames, up to one that a trap drops.
+func (x *commitFilter) Pass(d faultproxy.Direction, b []byte) (forward []byte, cut bool) {
+	x.traps.mu.Lock()
+	defer x.traps.mu.Unlock()
+	pending, end := append(x.partial[d], b...), 0
+	for len(pending)-end >= amqp.EmptyFrameSize {
+		size, _ := amqp.FrameSize(pending[end:], amqp.FrameLimits{})
+		size = max(size, amqp.EmptyFrameSize) // eight bytes that start no frame are a protocol header
+		if len(pending)-end < size {
+			break
+		}
+		if x.drops(pending[end:end+size], d == faultproxy.ToServer) {
+			return pending[:end], true
+		}
+		end += size
 	}
-	size, _ := amqp.FrameSize(head, amqp.FrameLimits{})
-	b := make([]byte, max(size, len(head)))
-	_, err = io.ReadFull(r, b)
-	return b, err
+	x.partial[d] = pending[end:]
+	return pending[:end], false
 }
 
-// drops says that the connection is to be cut in place of this frame. Called with mu held.
-func (w *network) drops(x *watch, frame []byte, toNode bool) bool {
-	f, _, _ := amqp.DecodeFrame(frame, amqp.FrameLimits{}) // what is no frame is its reader's affair
+// Closed reports the fault to the test that asked for it.
+func (x *commitFilter) Closed() {
+	if x.trap != nil {
+		close(x.trap.done)
+	}
+}
+
+// drops reports whether to cut the connection instead of forwarding the frame.
+func (x *commitFilter) drops(frame []byte, toNode bool) bool {
+	f, _, _ := amqp.DecodeFrame(frame, amqp.FrameLimits{}) // a malformed frame is for its receiver to refuse
 	switch p := f.Body.(type) {
 	case *amqp.Begin:
-		if x.channels == nil {
-			x.channels = map[uint16]uint16{}
-		}
 		if !toNode {
-			x.channels[f.Channel] = p.RemoteChannel.V
+			x.clientChannels[f.Channel] = p.RemoteChannel.V
 		}
 	case *amqp.Transfer:
-		if toNode && x.trap == nil && len(w.traps) > 0 && commits(f.Payload) {
-			x.trap, x.channel, x.delivery, w.traps = w.traps[0], f.Channel, p.DeliveryID.V, w.traps[1:]
-			return !x.trap.reply
+		if t := x.traps; toNode && x.trap == nil && len(t.waiting) > 0 && isCommit(f.Payload) {
+			x.trap, x.channel, x.delivery, t.waiting = t.waiting[0], f.Channel, p.DeliveryID.V, t.waiting[1:]
+			return !x.trap.dropReply
 		}
 	case *amqp.Disposition:
-		return !toNode && x.trap != nil && p.Role == amqp.RoleReceiver && x.channels[f.Channel] == x.channel &&
+		return !toNode && x.trap != nil && p.Role == amqp.RoleReceiver && x.clientChannels[f.Channel] == x.channel &&
 			p.First <= x.delivery && x.delivery <= max(p.First, p.Last.V)
 	}
 	return false
 }
 
-// commits says that a message is a discharge that doesn't fail, or a prepare.
-func commits(message []byte) bool {
+// isCommit reports whether a message is a Prepare, or a Discharge that commits.
+func isCommit(message []byte) bool {
 	s, err := msgcodec.ParseSections(message, msgcodec.Limits{})
 	if err != nil || s.BodyKind != msgcodec.BodyValue {
 		return false

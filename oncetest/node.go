@@ -25,12 +25,13 @@ type Node struct {
 
 	cluster *Cluster
 	index   int
-	listen  string   // where the node itself takes clients, behind Addr
-	doors   []string // where each other node reaches it; in its own place where it takes them itself
+	listen  string // the node's own client address, to which the proxy at Addr forwards
+	// peerAddrs[i] is the proxy through which node i reaches this node. peerAddrs[index] is this node's own address.
+	peerAddrs []string
 
 	mu   sync.Mutex
-	kill func() error // ends its present life; nil while it is dead
-	err  error        // of lives that ended by themselves
+	kill func() error // stops the node; nil while it is not running
+	err  error        // the errors with which the node has stopped
 }
 
 // Start restarts a killed node with its data, and does nothing if the node is running. It does not wait for the node to
@@ -65,7 +66,7 @@ func (n *Node) Start() error {
 func (n *Node) flags() config.ServeFlags {
 	var peers []string
 	for _, other := range n.cluster.Nodes {
-		peers = append(peers, fmt.Sprintf("%d=%s", other.index+1, other.doors[n.index]))
+		peers = append(peers, fmt.Sprintf("%d=%s", other.index+1, other.peerAddrs[n.index]))
 	}
 	id := strconv.Itoa(n.index + 1)
 	return config.ServeFlags{
@@ -75,8 +76,8 @@ func (n *Node) flags() config.ServeFlags {
 	}
 }
 
-// Kill stops the node as kill -9 would: it notifies nobody, flushes nothing, and new connections are refused. Kill
-// returns once the node has stopped.
+// Kill stops the node as kill -9 would: it notifies no peer or client, flushes nothing, and new connections are
+// refused. Kill returns once the node has stopped.
 func (n *Node) Kill() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -103,5 +104,5 @@ func (n *Node) failure() error {
 	return n.err
 }
 
-// api asks the node's admin API.
+// api returns a client of the node's admin API.
 func (n *Node) api() *localcluster.Node { return &localcluster.Node{ID: n.index + 1, Admin: n.Admin} }

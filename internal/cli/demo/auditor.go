@@ -9,29 +9,33 @@ import (
 	"github.com/oncemq/oncemq"
 )
 
-// auditBatch is how many messages an auditor takes in one transaction, at most.
+// auditBatch is the most messages that an auditor consumes in one transaction.
 const auditBatch = 64
 
-// audit empties one queue until auditUntil ends, in transactions, and tells the
-// checker what was consumed for certain, in the order received.
-func (d *Demo) audit(ctx context.Context, auditUntil context.Context, index int, queue string, tell func(record)) error {
+// audit consumes a queue in transactions until auditUntil ends. It calls report for each message whose
+// consumption was committed, in the order received.
+func (d *Demo) audit(ctx context.Context, auditUntil context.Context, index int, queue string,
+	report func(record),
+) error {
 	client, err := d.dial(ctx, index, nil)
 	if err != nil {
 		return err
 	}
-	defer d.hangUp(client)
+	defer d.closeClient(client)
 	for {
-		again, err := d.auditSession(ctx, auditUntil, client, queue, tell)
+		again, err := d.auditSession(ctx, auditUntil, client, queue, report)
 		if err != nil || !again {
 			return err
 		}
 	}
 }
 
-// auditSession audits on one session until auditUntil ends, or until a transaction
-// did not commit: its messages return to their places in the queue, before those that
-// wait in this client, so order is kept only by giving those back too (again is true).
-func (d *Demo) auditSession(ctx, auditUntil context.Context, client *oncemq.Client, queue string, tell func(record)) (again bool, err error) {
+// auditSession audits on one session, until auditUntil ends or a transaction fails to commit. The messages of a
+// failed transaction return to the queue ahead of those that this session has prefetched. To keep the order,
+// auditSession then closes the session and returns true, so that the caller opens a new one.
+func (d *Demo) auditSession(ctx, auditUntil context.Context, client *oncemq.Client, queue string,
+	report func(record),
+) (again bool, err error) {
 	session, err := client.OpenSession(ctx, nil)
 	if err != nil {
 		return false, fmt.Errorf("opening a session: %w", err)
@@ -60,14 +64,16 @@ func (d *Demo) auditSession(ctx, auditUntil context.Context, client *oncemq.Clie
 			if err != nil {
 				return false, err
 			}
-			tell(r)
+			report(r)
 		}
 	}
 }
 
-// collect waits for a message and takes what comes within a moment of it. An empty
-// batch means that auditUntil has ended.
-func (d *Demo) collect(ctx, auditUntil context.Context, receiver *oncemq.Receiver) (batch []*oncemq.Delivery, err error) {
+// collect waits for a message, and returns it with those that follow within 20 ms of each other. An empty batch
+// means that auditUntil has ended.
+func (d *Demo) collect(ctx, auditUntil context.Context, receiver *oncemq.Receiver) (batch []*oncemq.Delivery,
+	err error,
+) {
 	delivery, err := receiver.Receive(auditUntil)
 	for err == nil {
 		if batch = append(batch, delivery); len(batch) == auditBatch {
@@ -84,8 +90,10 @@ func (d *Demo) collect(ctx, auditUntil context.Context, receiver *oncemq.Receive
 }
 
 // consume accepts a batch in one transaction.
-func (d *Demo) consume(ctx context.Context, client *oncemq.Client, session *oncemq.Session, batch []*oncemq.Delivery) (Outcome, error) {
-	call, cancel := context.WithTimeout(ctx, d.patience)
+func (d *Demo) consume(ctx context.Context, client *oncemq.Client, session *oncemq.Session,
+	batch []*oncemq.Delivery,
+) (Outcome, error) {
+	call, cancel := context.WithTimeout(ctx, d.callTimeout)
 	defer cancel()
 	tx, err := session.Begin(call)
 	if err != nil {
@@ -103,9 +111,9 @@ func (d *Demo) consume(ctx context.Context, client *oncemq.Client, session *once
 	return d.txOutcome(ctx, client, tx.ID(), tx.Commit(call)), ctx.Err()
 }
 
-// closeSession closes a session, so that what its links hold goes back at once.
+// closeSession closes a session, which returns its prefetched messages at once.
 func (d *Demo) closeSession(ctx context.Context, session *oncemq.Session) error {
-	call, cancel := context.WithTimeout(ctx, d.patience)
+	call, cancel := context.WithTimeout(ctx, d.callTimeout)
 	defer cancel()
 	if err := session.Close(call); err != nil {
 		return fmt.Errorf("closing a session: %w", err)

@@ -15,11 +15,12 @@ import (
 	"github.com/oncemq/oncemq/oncesql"
 )
 
-// databaseVariable has a bookkeeper's database: all can read a process's arguments, and the URL has a password.
+// databaseVariable passes the database's URL to a bookkeeper. The URL has a password, and a process's arguments
+// are visible to all users.
 const databaseVariable = "ONCEMQ_DEMO_DATABASE"
 
-// desks is how many entries a bookkeeper works on at a time.
-const desks = 4
+// bookingSessions is how many entries a bookkeeper works on at a time.
+const bookingSessions = 4
 
 // bookkeeper moves the entries of one ledger queue into the table.
 type bookkeeper struct {
@@ -28,14 +29,15 @@ type bookkeeper struct {
 	commits       oncesql.LastResource
 }
 
-// Book is the body of a bookkeeper's process, which the demo starts and kills. It runs until ctx ends, and tells log, which is safe for concurrent use, of errors.
+// Book is the main function of a bookkeeper process, which the demo starts and kills. It runs until ctx ends.
+// It writes errors to log, which must be safe for concurrent use.
 func Book(ctx context.Context, urls, queue, schema string, log io.Writer) error {
 	db, err := sql.Open("pgx", os.Getenv(databaseVariable))
 	if err != nil {
 		return err
 	}
-	defer db.Close()
-	db.SetMaxIdleConns(2 * desks)
+	defer func() { _ = db.Close() }()
+	db.SetMaxIdleConns(2 * bookingSessions)
 	client, err := oncemq.Dial(ctx, urls, &oncemq.Config{
 		ClientID: "bookkeeper of " + queue, Logger: slog.New(slog.DiscardHandler),
 	})
@@ -46,24 +48,24 @@ func Book(ctx context.Context, urls, queue, schema string, log io.Writer) error 
 		queue: queue, schema: schema, inbox: oncesql.Inbox{DB: db, Consumer: "ledger", Table: schema + ".inbox"},
 		commits: oncesql.LastResource{Client: client, DB: db, Name: "ledger", Table: schema + ".commits"},
 	}
-	persist := func(f func() error) {
+	retry := func(f func() error) {
 		for err := f(); err != nil && wait(ctx, 200*time.Millisecond) == nil; err = f() {
 			fmt.Fprintln(log, time.Now().Format(time.TimeOnly), err)
 		}
 	}
-	persist(func() error { return errors.Join(b.inbox.CreateTable(ctx), b.commits.CreateTable(ctx)) })
+	retry(func() error { return errors.Join(b.inbox.CreateTable(ctx), b.commits.CreateTable(ctx)) })
 	var working sync.WaitGroup
-	for range desks {
-		working.Go(func() { persist(func() error { return b.work(ctx, client) }) })
+	for range bookingSessions {
+		working.Go(func() { retry(func() error { return b.work(ctx, client) }) })
 	}
 	for wait(ctx, time.Second) == nil {
-		persist(func() error { return b.commits.Recover(ctx) })
+		retry(func() error { return b.commits.Recover(ctx) })
 	}
 	working.Wait()
 	return client.Close(context.WithoutCancel(ctx))
 }
 
-// work books until something fails.
+// work books entries until an error occurs.
 func (b *bookkeeper) work(ctx context.Context, client *oncemq.Client) error {
 	s, err := client.OpenSession(ctx, nil)
 	if err != nil {
@@ -106,7 +108,8 @@ func (b *bookkeeper) credit(ctx context.Context, s *oncemq.Session, d *oncemq.De
 func (b *bookkeeper) insert(ctx context.Context, tx *sql.Tx, side Side, d *oncemq.Delivery) error {
 	r, err := readRecord(d.Message)
 	if err == nil {
-		_, err = tx.ExecContext(ctx, "INSERT INTO "+b.schema+".ledger VALUES ($1, $2, $3, $4)", int(side), r.id.Producer, r.id.Number, r.amount)
+		_, err = tx.ExecContext(ctx, "INSERT INTO "+b.schema+".ledger VALUES ($1, $2, $3, $4)", int(side), r.id.Producer,
+			r.id.Number, r.amount)
 	}
 	return err
 }

@@ -6,59 +6,59 @@ import (
 	"sync"
 )
 
-// OrderID names an order for ever: the producer and the producer's own number.
+// OrderID identifies an order by its producer and that producer's sequence number.
 type OrderID struct {
-	Producer int // 0 and up
-	Number   int // 1 and up, unbroken
+	Producer int // from 0
+	Number   int // from 1, without gaps
 }
 
-// String is what reports call the order.
+// String returns the order's name in reports.
 func (id OrderID) String() string { return fmt.Sprintf("order %d/%d", id.Producer+1, id.Number) }
 
-// Outcome is what a program was told about a send or a commit.
+// Outcome is the result of a send or a commit, as the client learned it.
 type Outcome uint8
 
 // The outcomes.
 const (
-	Unknown Outcome = iota // told nothing, or that nobody knows
-	Done                   // accepted, committed
-	NotDone                // refused, rolled back
+	Unknown Outcome = iota // there was no answer, or the answer was "unknown"
+	Done                   // accepted or committed
+	NotDone                // refused or rolled back
 )
 
 // Side is one of the two ledger queues.
 type Side uint8
 
-// The sides: Debit gets +x, Credit gets -x.
+// For an order of amount x, Debit gets +x and Credit gets -x.
 const (
 	Debit Side = iota
 	Credit
 )
 
-// fate is what the programs saw of one order. Counters stop at 255.
-type fate struct {
+// orderState is what the clients have seen of one order. Its counters saturate at 255.
+type orderState struct {
 	sent     Outcome
 	dead     bool
-	absent   bool  // from the queue, before any worker committed it
+	absent   bool  // found missing from the queue before any worker committed it
 	received uint8 // receipts consumed
 	ledger   [2]uint8
-	commits  uint8 // transactions over it that were reported committed
-	unknowns uint8 // transactions over it whose outcome nobody learned
+	commits  uint8 // transactions that consumed it and were reported as committed
+	unknowns uint8 // transactions that consumed it and whose outcome stayed unknown
 }
 
-// Checker collects what the programs saw and judges it. It is safe for concurrent
-// use; its memory is a few bytes for each order.
+// Checker collects what the clients saw, and checks it for losses, duplicates and reordering. It is safe for
+// concurrent use, and needs a few bytes of memory for each order.
 type Checker struct {
 	mu         sync.Mutex
-	orders     [][]fate      // by producer, by number-1
-	receipts   []int         // last receipt number seen of each worker
-	first      [][]int       // [worker][producer]: highest number seen with attempt 1
-	working    []OrderID     // by worker: the order that it received last and has not decided
-	settled    []int         // by producer: how many of its first orders are accounted for
-	ledgerSum  int64         // over both sides
-	violations []string      // of order
-	phantoms   []string      // effects of orders that nobody sent
-	dead       []string      // dead letters
-	counts     CheckerCounts // running
+	orders     [][]orderState // indexed by producer and number-1
+	receipts   []int          // the highest receipt number of each worker
+	first      [][]int        // the highest number delivered for the first time, by worker and producer
+	working    []OrderID      // the order that each worker has received and not yet decided
+	settled    []int          // how many of each producer's first orders are accounted for
+	ledgerSum  int64          // the sum of both sides
+	violations []string       // ordering violations
+	phantoms   []string       // effects of orders that were never sent
+	dead       []string       // dead letters
+	counts     CheckerCounts
 }
 
 // CheckerCounts are the running totals.
@@ -67,14 +67,14 @@ type CheckerCounts struct {
 	Committed  int // transactions reported committed
 	RolledBack int // transactions reported rolled back
 	Unknown    int // outcomes that a call could not report, even if they were learned later
-	Lost       int // orders known to be missing, so far; the verdict can find more
-	Duplicated int // effects too many, so far
-	Violations int // of order, so far
+	Lost       int // orders known to be missing so far; Verdict can find more
+	Duplicated int // surplus effects so far
+	Violations int // ordering violations so far
 }
 
-// NewChecker returns a checker for numbered producers and workers.
+// NewChecker returns a checker for the given numbers of producers and workers.
 func NewChecker(producers, workers int) *Checker {
-	c := &Checker{orders: make([][]fate, producers), receipts: make([]int, workers), first: make([][]int, workers)}
+	c := &Checker{orders: make([][]orderState, producers), receipts: make([]int, workers), first: make([][]int, workers)}
 	c.working, c.settled = make([]OrderID, workers), make([]int, producers)
 	for w := range c.first {
 		c.first[w] = make([]int, producers)
@@ -82,18 +82,17 @@ func NewChecker(producers, workers int) *Checker {
 	return c
 }
 
-// Sending is called before an order is sent for the first time: it may be stored
-// from now on.
+// Sending must be called before an order is first sent, because it may be stored from then on.
 func (c *Checker) Sending(id OrderID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.orders[id.Producer] = append(c.orders[id.Producer], fate{})
+	c.orders[id.Producer] = append(c.orders[id.Producer], orderState{})
 	if len(c.orders[id.Producer]) != id.Number {
 		panic(fmt.Sprintf("demo: producer %d sends number %d after %d", id.Producer, id.Number, len(c.orders[id.Producer])-1))
 	}
 }
 
-// Sent is called with what the producer was told in the end.
+// Sent records the final outcome of an order's send.
 func (c *Checker) Sent(id OrderID, o Outcome) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -103,15 +102,14 @@ func (c *Checker) Sent(id OrderID, o Outcome) {
 	}
 }
 
-// SawUnknown counts a call that ended without being able to tell the outcome.
+// SawUnknown counts a call that returned without knowing its outcome.
 func (c *Checker) SawUnknown() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.counts.Unknown++
 }
 
-// Received is called for each order handed to a worker, with the delivery's attempt
-// (1 the first time that it is handed to anybody).
+// Received records that an order was delivered to a worker. attempt is 1 for the order's first delivery.
 func (c *Checker) Received(worker int, id OrderID, attempt uint32) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -129,7 +127,7 @@ func (c *Checker) Received(worker int, id OrderID, attempt uint32) {
 	c.first[worker][id.Producer] = id.Number
 }
 
-// Decided is called with what a worker learned about its transaction over id.
+// Decided records the outcome of a worker's transaction for an order.
 func (c *Checker) Decided(id OrderID, o Outcome) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -145,20 +143,19 @@ func (c *Checker) Decided(id OrderID, o Outcome) {
 				f.absent = false
 				c.counts.Lost--
 			}
-			bump(&f.commits)
-			c.counts.Duplicated += over(f.commits)
+			increment(&f.commits)
+			c.counts.Duplicated += excess(f.commits)
 		}
 	case NotDone:
 		c.counts.RolledBack++
 	case Unknown:
 		if f != nil {
-			bump(&f.unknowns)
+			increment(&f.unknowns)
 		}
 	}
 }
 
-// Receipt is called for each receipt whose consumption was reported committed, in
-// the order received.
+// Receipt records a receipt whose consumption was committed. Call it in the order of delivery.
 func (c *Checker) Receipt(worker, number int, id OrderID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -171,11 +168,11 @@ func (c *Checker) Receipt(worker, number int, id OrderID) {
 		c.phantom("receipt %d of worker %d for %v, which was never sent", number, worker+1, id)
 		return
 	}
-	bump(&f.received)
-	c.counts.Duplicated += over(f.received)
+	increment(&f.received)
+	c.counts.Duplicated += excess(f.received)
 }
 
-// Ledger is called for each ledger entry whose consumption was reported committed.
+// Ledger records a ledger entry whose consumption was committed.
 func (c *Checker) Ledger(side Side, id OrderID, amount int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -185,11 +182,11 @@ func (c *Checker) Ledger(side Side, id OrderID, amount int64) {
 		c.phantom("ledger entry of %+d for %v, which was never sent", amount, id)
 		return
 	}
-	bump(&f.ledger[side])
+	increment(&f.ledger[side])
 }
 
-// DeadLetter is called for each message found in a dead-letter queue. id is the
-// order that it is about; ok is false where that can't be read.
+// DeadLetter records a message that was found in a dead-letter queue. ok is false if its order's ID could not
+// be read.
 func (c *Checker) DeadLetter(queue string, id OrderID, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -206,7 +203,7 @@ func (c *Checker) Counts() CheckerCounts {
 	return c.counts
 }
 
-func (c *Checker) find(id OrderID) *fate {
+func (c *Checker) find(id OrderID) *orderState {
 	if id.Producer < 0 || id.Producer >= len(c.orders) || id.Number < 1 || id.Number > len(c.orders[id.Producer]) {
 		return nil
 	}
@@ -223,15 +220,15 @@ func (c *Checker) phantom(format string, args ...any) {
 	c.counts.Duplicated++
 }
 
-// bump counts without going round.
-func bump(n *uint8) {
+// increment adds one to a counter, which saturates instead of wrapping.
+func increment(n *uint8) {
 	if *n < 255 {
 		*n++
 	}
 }
 
-// over is 1 for a count just raised beyond the one that is right.
-func over(n uint8) int {
+// excess returns 1 if a counter that was just incremented shows a duplicate, and 0 otherwise.
+func excess(n uint8) int {
 	if n > 1 {
 		return 1
 	}

@@ -10,12 +10,12 @@ import (
 	"github.com/oncemq/oncemq/internal/input"
 )
 
-// Config says what to run.
+// Config holds the settings of a run.
 type Config struct {
 	// Binary is the oncemq executable.
 	Binary string
-	// Dir holds data and logs of the nodes; empty: a new temporary directory. It must
-	// be empty or not exist. It is removed when every check passed.
+	// Dir receives the nodes' data and logs. It must be empty or not exist, and is cleaned up if all checks
+	// pass. The default is a new temporary directory.
 	Dir string
 	// Nodes is 3 or 5; 0 means 3. With five, every event hits two nodes at once.
 	Nodes int
@@ -23,26 +23,26 @@ type Config struct {
 	Duration time.Duration
 	// Seed chooses the events.
 	Seed uint64
-	// Rate is the number of orders a second, at most: a backlog holds producers back.
+	// Rate limits the orders per second. A backlog slows the producers further.
 	Rate int
-	// Live draws a picture for a terminal, in the place of a line a second.
+	// Live redraws a dashboard on the terminal, instead of printing a line per second.
 	Live bool
-	// Page is the loopback address of the live page, in which port 0 means any; empty: no page.
+	// Page is the loopback address of the live page, or empty for no page. Port 0 chooses a free port.
 	Page string
 	// KillMin and KillMax bound the time between two events.
 	KillMin, KillMax time.Duration
-	// NoKill leaves the events out.
+	// NoKill disables the events.
 	NoKill bool
 	// SafetyOff runs the nodes with --safety off.
 	SafetyOff bool
-	// Database is the URL of a PostgreSQL for the ledger, or LocalDatabase; empty: none.
+	// Database, if set, puts the ledger in PostgreSQL. It is a URL or LocalDatabase.
 	Database string
 }
 
 // ErrConfig is wrapped by Validate's errors.
 var ErrConfig = errors.New("oncemq: wrong demo setting")
 
-// Validate says which value is wrong, why, and what is allowed.
+// Validate returns an error that names the first wrong setting and its allowed values.
 func (c Config) Validate() error {
 	switch {
 	case c.Nodes != 0 && c.Nodes != 3 && c.Nodes != 5:
@@ -51,8 +51,10 @@ func (c Config) Validate() error {
 		return fmt.Errorf("%w: --duration %v: allowed: 1s to 24h", ErrConfig, c.Duration)
 	case c.Rate < 1 || c.Rate > 100_000:
 		return fmt.Errorf("%w: --rate %d: allowed: 1 to 100000 orders a second", ErrConfig, c.Rate)
-	case c.Database != "" && c.Database != LocalDatabase && !strings.HasPrefix(c.Database, "postgres://") && !strings.HasPrefix(c.Database, "postgresql://"):
-		return fmt.Errorf("%w: --database: allowed: postgres://USER@HOST/NAME, or %s for one that the demo starts", ErrConfig, LocalDatabase)
+	case c.Database != "" && c.Database != LocalDatabase && !strings.HasPrefix(c.Database, "postgres://") &&
+		!strings.HasPrefix(c.Database, "postgresql://"):
+		return fmt.Errorf("%w: --database: allowed: postgres://USER@HOST/NAME, or %s for one that the demo starts",
+			ErrConfig, LocalDatabase)
 	case c.KillMin < 100*time.Millisecond || c.KillMax < c.KillMin:
 		return fmt.Errorf("%w: --kill-every %v-%v: allowed: a range such as 3s-5s, with a minimum of at least 100ms",
 			ErrConfig, c.KillMin, c.KillMax)

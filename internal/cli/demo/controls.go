@@ -13,8 +13,8 @@ const (
 	faultIsolate = "isolate"
 )
 
-// press is a fault that a visitor of the live page has asked for.
-type press struct {
+// faultRequest is a fault that a visitor of the live page has asked for.
+type faultRequest struct {
 	Fault string `json:"fault"`
 	Node  int    `json:"node"`
 }
@@ -43,7 +43,7 @@ type settings struct {
 	// automatic is true while the seed's events happen.
 	automatic bool
 	// waiting is the fault that comes next, or the zero value.
-	waiting press
+	waiting faultRequest
 }
 
 func (c *controls) get() settings {

@@ -23,8 +23,8 @@ const (
 	workers   = 3
 )
 
-// startBound is how long the nodes may take from nothing to ready.
-const startBound = 2 * time.Minute
+// startTimeout is how long a new cluster may take to become ready.
+const startTimeout = 2 * time.Minute
 
 // ErrCheck is wrapped by Run's error when the run took place and a check failed.
 var ErrCheck = errors.New("oncemq: the demo found faults")
@@ -32,44 +32,46 @@ var ErrCheck = errors.New("oncemq: the demo found faults")
 // Demo is one run.
 type Demo struct {
 	cfg     Config
-	out     io.Writer // progress, in lines
+	out     io.Writer // receives the progress lines
 	begun   time.Time
 	cluster *localcluster.Cluster
-	// patience bounds one call of a program.
-	patience time.Duration
-	urls     func(first int) string // of the cluster, for a program
-	checker  *Checker
-	ledger   *ledger // nil: auditors read the ledger queues
-	watch    stopwatch
-	latency  latencies
-	// homes are the addresses that the workers are connected to.
-	homes [workers]atomic.Pointer[string]
-	// numbers and receipts are the programs' own data: the last order of each producer,
-	// and the last receipt of each worker that was committed.
+	// defaultCallTimeout limits each call of a client.
+	callTimeout time.Duration
+	urls        func(first int) string // returns a client's address list
+	checker     *Checker
+	ledger      *ledger // nil without a database; auditors then consume the ledger queues
+	watch       stopwatch
+	latency     latencies
+	// workerAddrs are the addresses that the workers are connected to.
+	workerAddrs [workers]atomic.Pointer[string]
+	// numbers holds each producer's last order number, and receipts each worker's last committed receipt
+	// number. They outlive a restart of the client.
 	numbers    [producers]int
 	receipts   [workers]int
-	backlogged atomic.Bool // producers hold back
+	backlogged atomic.Bool // makes the producers wait
 	kills      atomic.Int64
 	pauses     atomic.Int64
 	isolations atomic.Int64
-	// page and network are nil without a live page.
-	page     *page
-	network  *network
-	controls controls
-	timeline timeline
+	page       *page // nil without a live page
+	network    network
+	controls   controls
+	timeline   timeline
 
-	mu      sync.Mutex // of out, and the picture's text
-	picture picture
+	mu        sync.Mutex // guards out and dashboard.text
+	dashboard dashboard
 }
 
-// Run runs the demo: progress goes to out in plain lines, faults to faults. The error
-// wraps ErrCheck where a check failed, and ErrConfig where a setting is wrong; any
-// other means that the demo could not run. The result is there unless it could not.
+// Run runs the demo. It writes progress to out, and failed checks to faults. The error wraps ErrCheck if a
+// check failed, in which case the result is valid too. It wraps ErrConfig if a setting is wrong. Any other
+// error means that the demo could not run.
 func Run(ctx context.Context, cfg Config, out, faults io.Writer) (Result, error) {
 	if err := cfg.Validate(); err != nil {
 		return Result{}, err
 	}
-	d := &Demo{cfg: cfg, patience: callTimeout, out: out, begun: time.Now(), checker: NewChecker(producers, workers)}
+	d := &Demo{
+		cfg: cfg, callTimeout: defaultCallTimeout, out: out, begun: time.Now(),
+		checker: NewChecker(producers, workers),
+	}
 	d.controls.changed = make(chan struct{}, 1)
 	if cfg.Page != "" {
 		var err error
@@ -77,7 +79,6 @@ func Run(ctx context.Context, cfg Config, out, faults io.Writer) (Result, error)
 			return Result{}, err
 		}
 		defer func() { _ = d.page.listener.Close() }() // the page's server may have closed it
-		d.network = newNetwork()
 		defer d.network.close()
 	}
 	dir, remove, err := makeDir(cfg.Dir)
@@ -88,11 +89,11 @@ func Run(ctx context.Context, cfg Config, out, faults io.Writer) (Result, error)
 	if err == nil {
 		return res, remove()
 	}
-	d.say("data and logs are kept in %s", dir)
+	d.logf("data and logs are kept in %s", dir)
 	return res, err
 }
 
-// makeDir makes the directory of a run; remove undoes that.
+// makeDir prepares the directory of a run. remove deletes what the run has created.
 func makeDir(dir string) (path string, remove func() error, err error) {
 	if dir == "" {
 		path, err = os.MkdirTemp("", "oncemq-demo-")
@@ -105,7 +106,8 @@ func makeDir(dir string) (path string, remove func() error, err error) {
 	case err != nil:
 		return "", nil, err
 	case len(entries) > 0:
-		return "", nil, fmt.Errorf("%w: --dir %q: it isn't empty; allowed: an empty directory, or one that doesn't exist", ErrConfig, dir)
+		return "", nil, fmt.Errorf("%w: --dir %q: it isn't empty; allowed: an empty directory, or one that doesn't exist",
+			ErrConfig, dir)
 	}
 	return dir, func() error {
 		made, err := filepath.Glob(filepath.Join(dir, "*"))
@@ -116,10 +118,10 @@ func makeDir(dir string) (path string, remove func() error, err error) {
 	}, nil
 }
 
-// run starts the cluster, and takes care that it ends.
+// run starts the cluster, runs the workload, and stops the cluster.
 func (d *Demo) run(ctx context.Context, dir string, faults io.Writer) (res Result, err error) {
 	nodes := localcluster.Config{Binary: d.cfg.Binary, Dir: dir, Nodes: cmp.Or(d.cfg.Nodes, 3), SafetyOff: d.cfg.SafetyOff}
-	if d.network != nil {
+	if d.page != nil {
 		nodes.Dial = d.network.route
 	}
 	if d.cluster, err = localcluster.Start(nodes); err != nil {
@@ -136,14 +138,14 @@ func (d *Demo) run(ctx context.Context, dir string, faults io.Writer) (res Resul
 			return Result{}, err
 		}
 	}
-	startCtx, cancel := context.WithTimeout(ctx, startBound)
+	startCtx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	if err := d.cluster.WaitReady(startCtx); err != nil {
 		return Result{}, err
 	}
 	d.introduce()
 	if d.page != nil {
-		d.say("watch it, and break nodes yourself, at %s", d.page.url())
+		d.logf("watch it, and break nodes yourself, at %s", d.page.url())
 		defer d.page.serve(ctx)()
 		defer func() { d.page.conclude(ctx, res, err) }()
 	}
@@ -162,11 +164,12 @@ func (d *Demo) run(ctx context.Context, dir string, faults io.Writer) (res Resul
 	if ctx.Err() != nil {
 		return Result{}, ctx.Err()
 	}
-	return d.judge(workErr, faults)
+	return d.conclude(workErr, faults)
 }
 
-// judge sums up. workErr is what ended the workload early, if anything did.
-func (d *Demo) judge(workErr error, faults io.Writer) (Result, error) {
+// conclude reports the failed checks and returns the result. workErr is the error that ended the workload
+// early, if any.
+func (d *Demo) conclude(workErr error, faults io.Writer) (Result, error) {
 	verdict := d.checker.Verdict()
 	verdict.Report(faults)
 	res := d.result(&verdict)
@@ -183,12 +186,12 @@ func (d *Demo) judge(workErr error, faults io.Writer) (Result, error) {
 	return res, nil
 }
 
-// workload runs everything that happens between the first order and the last receipt;
-// orders are produced until disturb returns.
+// workload runs the producers, workers and auditors. It produces orders until disturb returns, and then drains
+// all queues.
 func (d *Demo) workload(ctx context.Context, disturb func(context.Context) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	var all sync.WaitGroup // whatever must have ended before the verdict
+	var all sync.WaitGroup // all goroutines, which must end before the verdict
 	run := func(group *sync.WaitGroup, what string, index int, f func() error) {
 		all.Add(1)
 		group.Go(func() {
@@ -207,26 +210,29 @@ func (d *Demo) workload(ctx context.Context, disturb func(context.Context) error
 	workUntil, stopWork := context.WithCancel(ctx)
 	defer stopWork()
 	for i, a := range d.audits() {
-		if d.ledger != nil && a.queue != receiptsQueue {
-			continue
+		if d.ledger == nil || a.queue == receiptsQueue {
+			run(&auditing, "auditor", i, func() error {
+				return d.runClient(ctx, func() error { return d.audit(ctx, auditUntil, i, a.queue, a.report) })
+			})
 		}
-		run(&auditing, "auditor", i, func() error {
-			return d.persist(ctx, func() error { return d.audit(ctx, auditUntil, i, a.queue, a.tell) })
-		})
 	}
 	for i := range workers {
-		run(&working, "worker", i, func() error { return d.persist(ctx, func() error { return d.work(ctx, workUntil, i) }) })
+		run(&working, "worker", i, func() error {
+			return d.runClient(ctx,
+				func() error { return d.work(ctx, workUntil, i) })
+		})
 	}
 	produceUntil := make(chan struct{})
 	for i := range producers {
-		run(&producing, "producer", i, func() error { return d.persist(ctx, func() error { return d.produce(ctx, produceUntil, i) }) })
+		run(&producing, "producer", i,
+			func() error { return d.runClient(ctx, func() error { return d.produce(ctx, produceUntil, i) }) })
 	}
 	quiet := make(chan struct{})
 	run(&disturbing, "observer", 0, func() error { return d.observe(ctx, quiet, cancel) })
 
 	err := disturb(ctx)
 	close(produceUntil)
-	// Each stage ends when what it feeds on can't grow any more.
+	// Each stage stops once its input queue is empty and nothing can add to it.
 	producing.Wait()
 	err = errors.Join(err, d.drain(ctx, ordersQueue))
 	stopWork()
@@ -243,10 +249,9 @@ func (d *Demo) workload(ctx context.Context, disturb func(context.Context) error
 	return err
 }
 
-// persist runs a program. With safety on an error of a program is a fault of the
-// broker and ends the demo; with safety off the program begins anew, since what its
-// sessions stood on may be gone.
-func (d *Demo) persist(ctx context.Context, program func() error) error {
+// runClient runs one of the workload's clients. With safety on, a client's error is the broker's fault and ends
+// the demo. With safety off the broker may have lost the client's sessions, so the client is restarted.
+func (d *Demo) runClient(ctx context.Context, program func() error) error {
 	for {
 		err := program()
 		if err == nil || !d.cfg.SafetyOff || ctx.Err() != nil {
@@ -259,14 +264,14 @@ func (d *Demo) persist(ctx context.Context, program func() error) error {
 	}
 }
 
-// audits says which queues are emptied for what.
+// audits lists the queues that auditors consume, each with the function that reports its records.
 func (d *Demo) audits() []struct {
-	queue string
-	tell  func(record)
+	queue  string
+	report func(record)
 } {
 	return []struct {
-		queue string
-		tell  func(record)
+		queue  string
+		report func(record)
 	}{
 		{receiptsQueue, func(r record) { d.checker.Receipt(r.worker, r.receipt, r.id) }},
 		{debitQueue, func(r record) { d.checker.Ledger(Debit, r.id, r.amount) }},
@@ -274,9 +279,9 @@ func (d *Demo) audits() []struct {
 	}
 }
 
-// dial connects a program to the cluster, beginning at the node that first names.
+// dial connects a client, which tries the node with index first before the others.
 func (d *Demo) dial(ctx context.Context, first int, onEvent func(oncemq.Event)) (*oncemq.Client, error) {
-	call, cancel := context.WithTimeout(ctx, d.patience)
+	call, cancel := context.WithTimeout(ctx, d.callTimeout)
 	defer cancel()
 	client, err := oncemq.Dial(call, d.urls(first), &oncemq.Config{
 		OnEvent: onEvent, Failover: oncemq.Failover{IgnoreServerList: true}, Logger: slog.New(slog.DiscardHandler),
@@ -287,8 +292,8 @@ func (d *Demo) dial(ctx context.Context, first int, onEvent func(oncemq.Event)) 
 	return client, nil
 }
 
-// hangUp closes a client, and doesn't wait long for it.
-func (d *Demo) hangUp(client *oncemq.Client) {
+// closeClient closes a client, and waits at most 5 s for the broker's answer.
+func (d *Demo) closeClient(client *oncemq.Client) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	if err := client.Close(ctx); err != nil {

@@ -31,18 +31,17 @@ func TestScheduleFollowsTheSeed(t *testing.T) {
 	}
 }
 
-// TestScheduleHasEveryKindInEveryStretch: so that a minute has at least 10 events and
-// 6 kills, whatever the seed.
-func TestScheduleHasEveryKindInEveryStretch(t *testing.T) {
+// This guarantees at least 10 events and 6 kills in a minute, whatever the seed.
+func TestScheduleHasEveryKindInEveryRound(t *testing.T) {
 	for seed := range uint64(50) {
 		count := map[eventKind]int{}
-		for _, e := range plan(seed, len(bag)) {
+		for _, e := range plan(seed, len(eventMix)) {
 			count[e.kind]++
 			if e.after < 3*time.Second || e.after >= 5*time.Second {
 				t.Fatalf("seed %d: %v between events, want 3 s to 5 s", seed, e.after)
 			}
 		}
-		if count[killLeader] != 3 || count[killHome] != 2 || count[killFollower] != 1 || count[pauseNode] != 2 {
+		if count[killLeader] != 3 || count[killWorkersNode] != 2 || count[killFollower] != 1 || count[pauseNode] != 2 {
 			t.Fatalf("seed %d: %v", seed, count)
 		}
 	}
@@ -52,28 +51,28 @@ func TestStopwatch(t *testing.T) {
 	var s stopwatch
 	at := func(ms int) time.Time { return time.Unix(1000, 0).Add(time.Duration(ms) * time.Millisecond) }
 	s.start(watchFailover, at(100), anyWorker)
-	s.start(watchHome, at(100), 1)
-	s.committed(0, at(90), at(150)) // its discharge was sent before the signal: says nothing
+	s.start(watchWorkersNode, at(100), 1)
+	s.committed(0, at(90), at(150)) // sent before the signal, so it ends no measurement
 	if got := s.times(watchFailover, at(150)); got != (Millis{1, 50, 50, 50}) {
 		t.Errorf("still running: %+v, want the 50 ms so far", got)
 	}
-	s.committed(0, at(300), at(350)) // ends the failover, not the home's
+	s.committed(0, at(300), at(350)) // ends the leader's measurement, but not worker 1's
 	s.committed(1, at(400), at(600))
-	s.committed(1, at(600), at(700)) // nothing is measured any more
+	s.committed(1, at(600), at(700)) // no measurement is running
 	s.start(watchFailover, at(1000), anyWorker)
 	s.committed(2, at(1000), at(1100))
 	if got, want := s.times(watchFailover, at(5000)), (Millis{2, 100, 250, 250}); got != want {
 		t.Errorf("failover %+v, want %+v", got, want)
 	}
-	if got, want := s.times(watchHome, at(5000)), (Millis{1, 500, 500, 500}); got != want {
-		t.Errorf("home %+v, want %+v", got, want)
+	if got, want := s.times(watchWorkersNode, at(5000)), (Millis{1, 500, 500, 500}); got != want {
+		t.Errorf("worker's node %+v, want %+v", got, want)
 	}
 	if got := s.last(); got != 100*time.Millisecond {
 		t.Errorf("last failover %v, want 100 ms", got)
 	}
 }
 
-func TestRecordsTravel(t *testing.T) {
+func TestRecordSurvivesEncoding(t *testing.T) {
 	r := record{id: OrderID{Producer: 3, Number: 12345}, amount: -77, worker: 2, receipt: 9}
 	got, err := readRecord(r.message())
 	if err != nil || got != r {
@@ -86,32 +85,36 @@ func TestRecordsTravel(t *testing.T) {
 	}
 }
 
-// TestResultHasExactlyTheDocumentedKeys holds the last line of --json, with its order.
+// The test fixes the keys and their order in the last line of --json.
 func TestResultHasExactlyTheDocumentedKeys(t *testing.T) {
 	got, _ := json.Marshal(Result{Kills: 1, Failover: Millis{1, 2, 3, 4}})
 	times := `{"n":0,"min":0,"median":0,"max":0}`
-	want := `{"kills":1,"pauses":0,"sent":0,"committed":0,"rolled_back":0,"unknown":0,"lost":0,"duplicated":0,"dead_lettered":0,` +
-		`"order_violations":0,"ledger_sum":0,"failover_ms":{"n":1,"min":2,"median":3,"max":4},"home_failover_ms":` + times + `,"pause_ms":` + times + `}`
+	want := `{"kills":1,"pauses":0,"sent":0,"committed":0,"rolled_back":0,"unknown":0,` +
+		`"lost":0,"duplicated":0,"dead_lettered":0,` +
+		`"order_violations":0,"ledger_sum":0,"failover_ms":{"n":1,"min":2,"median":3,"max":4},"home_failover_ms":` +
+		times + `,"pause_ms":` + times + `}`
 	if string(got) != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
 }
 
-// TestJudge: which ends of a run are faults.
-func TestJudge(t *testing.T) {
+func TestUnknownLostAndStuckRunsFail(t *testing.T) {
 	for _, tc := range []struct {
 		name  string
 		off   bool
 		setUp func(*Checker)
 		err   error
 		fails bool
-		says  string
+		want  string
 	}{
 		{name: "faultless"},
-		{name: "unknown", setUp: func(c *Checker) { c.SawUnknown() }, fails: true, says: "UNKNOWN 1"},
+		{name: "unknown", setUp: func(c *Checker) { c.SawUnknown() }, fails: true, want: "UNKNOWN 1"},
 		{name: "unknown with safety off", off: true, setUp: func(c *Checker) { c.SawUnknown() }},
-		{name: "lost", setUp: func(c *Checker) { c.Sending(OrderID{Number: 1}); c.Sent(OrderID{Number: 1}, Done) }, fails: true, says: "LOST order 1/1"},
-		{name: "stuck", err: errors.New("queue orders was not emptied"), fails: true, says: "not emptied"},
+		{
+			name: "lost", setUp: func(c *Checker) { c.Sending(OrderID{Number: 1}); c.Sent(OrderID{Number: 1}, Done) },
+			fails: true, want: "LOST order 1/1",
+		},
+		{name: "stuck", err: errors.New("queue orders was not emptied"), fails: true, want: "not emptied"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			d := &Demo{cfg: Config{SafetyOff: tc.off}, checker: NewChecker(1, 1)}
@@ -119,15 +122,15 @@ func TestJudge(t *testing.T) {
 				tc.setUp(d.checker)
 			}
 			faults := &bytes.Buffer{}
-			_, err := d.judge(tc.err, faults)
-			if errors.Is(err, ErrCheck) != tc.fails || (err != nil) != tc.fails || !strings.Contains(faults.String(), tc.says) {
+			_, err := d.conclude(tc.err, faults)
+			if errors.Is(err, ErrCheck) != tc.fails || (err != nil) != tc.fails || !strings.Contains(faults.String(), tc.want) {
 				t.Errorf("%v, faults %q", err, faults)
 			}
 		})
 	}
 }
 
-func TestConfigFaults(t *testing.T) {
+func TestWrongConfigNamesTheFlag(t *testing.T) {
 	good := Config{Duration: time.Minute, Rate: 1000, KillMin: 3 * time.Second, KillMax: 5 * time.Second}
 	if err := good.Validate(); err != nil {
 		t.Fatal(err)
@@ -140,7 +143,8 @@ func TestConfigFaults(t *testing.T) {
 	} {
 		c := good
 		set(&c)
-		if err := c.Validate(); !errors.Is(err, ErrConfig) || !strings.Contains(err.Error(), "--"+flag) || !strings.Contains(err.Error(), "allowed") {
+		if err := c.Validate(); !errors.Is(err, ErrConfig) || !strings.Contains(err.Error(), "--"+flag) ||
+			!strings.Contains(err.Error(), "allowed") {
 			t.Errorf("%s: %v", flag, err)
 		}
 	}
@@ -182,7 +186,7 @@ func TestMakeDir(t *testing.T) {
 		t.Error(err)
 	}
 	if _, err := os.Stat(fresh); !os.IsNotExist(err) {
-		t.Errorf("left behind: %v", err)
+		t.Errorf("not removed: %v", err)
 	}
 }
 

@@ -12,33 +12,34 @@ import (
 )
 
 const (
-	// downTime is how long a killed node stays away.
+	// downTime is how long a killed node stays down.
 	downTime = 2 * time.Second
 	// pauseTime is how long a node is stopped (SIGSTOP).
 	pauseTime = 2 * time.Second
 	// isolationTime is how long a node is cut off from the others.
 	isolationTime = 5 * time.Second
-	// readyBound is how long a node may take to be ready after an event.
-	readyBound = 30 * time.Second
-	// lastEvent is how long before the end of production the last event may begin, so
-	// that its consequences are still seen under load.
-	lastEvent = 3 * time.Second
+	// readyTimeout is how long a node may take to become ready after an event.
+	readyTimeout = 30 * time.Second
+	// finalQuiet is the time at the end of production in which no scheduled event begins, so that the effects
+	// of the last one are still seen under load.
+	finalQuiet = 3 * time.Second
 )
 
-// disturb lets the seed's events and the live page's faults happen, one at a time, until production is to end.
+// disturb injects the seed's events and the live page's faults, one at a time, until the run's duration is
+// over.
 func (d *Demo) disturb(ctx context.Context) error {
 	d.controls.set(func(s *settings) {
 		s.running, s.deadline, s.automatic = true, time.Now().Add(d.cfg.Duration), !d.cfg.NoKill
 	})
-	defer d.controls.set(func(s *settings) { s.running, s.waiting = false, press{} })
+	defer d.controls.set(func(s *settings) { s.running, s.waiting = false, faultRequest{} })
 	plan := newSchedule(d.cfg.Seed, d.cfg.KillMin, d.cfg.KillMax)
 	e := plan.next()
 	for due := time.Now().Add(e.after); ; {
 		if now := time.Now(); due.Before(now) {
-			due = now // the event before took longer
+			due = now // the previous event overran
 		}
 		s := d.controls.get()
-		wake, scheduled := s.deadline, s.automatic && !due.After(s.deadline.Add(-lastEvent))
+		wake, scheduled := s.deadline, s.automatic && !due.After(s.deadline.Add(-finalQuiet))
 		if scheduled {
 			wake = due
 		}
@@ -47,9 +48,9 @@ func (d *Demo) disturb(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-d.controls.changed:
-			var wanted press
-			if d.controls.set(func(s *settings) { wanted, s.waiting = s.waiting, press{} }); wanted.Node != 0 {
-				err = d.happen(ctx, wanted.Fault, func(*localcluster.Node) []*localcluster.Node {
+			var wanted faultRequest
+			if d.controls.set(func(s *settings) { wanted, s.waiting = s.waiting, faultRequest{} }); wanted.Node != 0 {
+				err = d.inject(ctx, wanted.Fault, func(*localcluster.Node) []*localcluster.Node {
 					return d.cluster.Nodes()[wanted.Node-1 : wanted.Node]
 				})
 			}
@@ -57,7 +58,7 @@ func (d *Demo) disturb(ctx context.Context) error {
 			if !scheduled {
 				return nil
 			}
-			err = d.happen(ctx, e.fault(), func(leader *localcluster.Node) []*localcluster.Node {
+			err = d.inject(ctx, e.fault(), func(leader *localcluster.Node) []*localcluster.Node {
 				return largestMinority(d.cluster.Nodes(), d.victim(e, leader), e.pick)
 			})
 			e = plan.next()
@@ -69,7 +70,7 @@ func (d *Demo) disturb(ctx context.Context) error {
 	}
 }
 
-// wait waits, or returns ctx's error.
+// wait sleeps for the given time. It returns ctx's error if ctx ends first.
 func wait(ctx context.Context, long time.Duration) error {
 	timer := time.NewTimer(long)
 	defer timer.Stop()
@@ -81,13 +82,13 @@ func wait(ctx context.Context, long time.Duration) error {
 	}
 }
 
-// happen causes a fault in the nodes that choose returns, and waits until the cluster is whole again.
-func (d *Demo) happen(
+// inject injects a fault into the nodes that choose returns, and waits until all nodes are ready again.
+func (d *Demo) inject(
 	ctx context.Context, fault string, choose func(leader *localcluster.Node) []*localcluster.Node,
 ) error {
-	bound, cancel := context.WithTimeout(ctx, readyBound)
+	limited, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
-	leader, err := d.cluster.Leader(bound)
+	leader, err := d.cluster.Leader(limited)
 	if err != nil {
 		return err
 	}
@@ -102,12 +103,12 @@ func (d *Demo) happen(
 	if err != nil {
 		return err
 	}
-	bound, cancel = context.WithTimeout(ctx, readyBound)
+	limited, cancel = context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
-	return d.cluster.WaitReady(bound)
+	return d.cluster.WaitReady(limited)
 }
 
-// largestMinority is first and as many other nodes as the cluster can lose with it. pick chooses them.
+// largestMinority returns first and as many other nodes as the cluster can lose with it. pick chooses them.
 func largestMinority(all []*localcluster.Node, first *localcluster.Node, pick int) []*localcluster.Node {
 	victims := []*localcluster.Node{first}
 	others := slices.DeleteFunc(slices.Clone(all), func(n *localcluster.Node) bool { return n == first })
@@ -117,16 +118,16 @@ func largestMinority(all []*localcluster.Node, first *localcluster.Node, pick in
 	return victims
 }
 
-// victim chooses the node that e is about.
+// victim returns the node that an event hits.
 func (d *Demo) victim(e event, leader *localcluster.Node) *localcluster.Node {
 	all := d.cluster.Nodes()
 	nodes := len(all)
 	switch e.kind {
 	case killFollower:
-		return all[(leader.ID+e.pick%(nodes-1))%nodes] // ids begin with 1: never the leader
-	case killHome:
-		if home := d.homes[e.pick%workers].Load(); home != nil {
-			if n := d.cluster.ByAMQP(*home); n != nil {
+		return all[(leader.ID+e.pick%(nodes-1))%nodes] // IDs start at 1, so this is never the leader
+	case killWorkersNode:
+		if addr := d.workerAddrs[e.pick%workers].Load(); addr != nil {
+			if n := d.cluster.ByAMQP(*addr); n != nil {
 				return n
 			}
 		}
@@ -138,29 +139,29 @@ func (d *Demo) victim(e event, leader *localcluster.Node) *localcluster.Node {
 	return leader
 }
 
-// residents are the workers whose home is n.
-func (d *Demo) residents(n *localcluster.Node) (at []int) {
-	for i := range d.homes {
-		if home := d.homes[i].Load(); home != nil && *home == n.AMQP {
+// workersOn returns the workers that are connected to n.
+func (d *Demo) workersOn(n *localcluster.Node) (at []int) {
+	for i := range d.workerAddrs {
+		if addr := d.workerAddrs[i].Load(); addr != nil && *addr == n.AMQP {
 			at = append(at, i)
 		}
 	}
 	return at
 }
 
-// hit is a node that was sent a signal, as it was just before.
+// hit describes a node just before a fault.
 type hit struct {
 	*localcluster.Node
-	pid       int
-	leads     bool
-	residents []int
+	pid     int
+	leads   bool
+	workers []int
 }
 
-// signal sends sig to all victims, with nothing in between.
+// signal sends sig to all victims in quick succession.
 func (d *Demo) signal(victims []*localcluster.Node, leader *localcluster.Node, sig syscall.Signal) ([]hit, error) {
 	var hits []hit
 	for _, n := range victims {
-		hits = append(hits, hit{n, n.PID(), n == leader, d.residents(n)})
+		hits = append(hits, hit{n, n.PID(), n == leader, d.workersOn(n)})
 	}
 	for _, n := range victims {
 		if err := n.Signal(sig); err != nil {
@@ -170,7 +171,7 @@ func (d *Demo) signal(victims []*localcluster.Node, leader *localcluster.Node, s
 	return hits, nil
 }
 
-// kill kills nodes at once, and starts them again later.
+// kill kills the nodes together, restarts them after downTime, and waits until they are ready.
 func (d *Demo) kill(ctx context.Context, victims []*localcluster.Node, leader *localcluster.Node) error {
 	for _, n := range victims {
 		d.network.down(n.ID)
@@ -186,10 +187,10 @@ func (d *Demo) kill(ctx context.Context, victims []*localcluster.Node, leader *l
 		if h.leads {
 			d.watch.start(watchFailover, signalled, anyWorker)
 		}
-		for _, w := range h.residents {
-			d.watch.start(watchHome, signalled, w)
+		for _, w := range h.workers {
+			d.watch.start(watchWorkersNode, signalled, w)
 		}
-		d.say("kill -9 node %d (pid %d): %s", h.ID, h.pid, role(h.leads, h.residents))
+		d.logf("kill -9 node %d (pid %d): %s", h.ID, h.pid, role(h.leads, h.workers))
 	}
 	for _, n := range victims {
 		n.Wait()
@@ -203,18 +204,18 @@ func (d *Demo) kill(ctx context.Context, victims []*localcluster.Node, leader *l
 		}
 	}
 	begun := time.Now()
-	bound, cancel := context.WithTimeout(ctx, readyBound)
+	limited, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	for _, n := range victims {
-		if err := n.WaitReady(bound); err != nil {
+		if err := n.WaitReady(limited); err != nil {
 			return err
 		}
-		d.say("node %d is back (pid %d), ready after %.2f s", n.ID, n.PID(), time.Since(begun).Seconds())
+		d.logf("node %d is back (pid %d), ready after %.2f s", n.ID, n.PID(), time.Since(begun).Seconds())
 	}
 	return nil
 }
 
-// pause stops the processes of nodes for a while: they look alive and say nothing.
+// pause stops the nodes' processes for pauseTime. Their connections stay open, but silent.
 func (d *Demo) pause(ctx context.Context, victims []*localcluster.Node, leader *localcluster.Node) error {
 	hits, err := d.signal(victims, leader, syscall.SIGSTOP)
 	if err != nil {
@@ -225,7 +226,7 @@ func (d *Demo) pause(ctx context.Context, victims []*localcluster.Node, leader *
 	for _, h := range hits {
 		d.pauses.Add(1)
 		d.watch.startFor(watchPause, stopped, h)
-		d.say("kill -STOP node %d (pid %d) for %v: %s", h.ID, h.pid, pauseTime, role(h.leads, h.residents))
+		d.logf("kill -STOP node %d (pid %d) for %v: %s", h.ID, h.pid, pauseTime, role(h.leads, h.workers))
 	}
 	err = wait(ctx, pauseTime)
 	_, resumed := d.signal(victims, leader, syscall.SIGCONT)
@@ -234,22 +235,22 @@ func (d *Demo) pause(ctx context.Context, victims []*localcluster.Node, leader *
 
 // isolate cuts a node off from the others for a while. Its clients still reach it.
 func (d *Demo) isolate(ctx context.Context, victim, leader *localcluster.Node) error {
-	h := hit{victim, victim.PID(), victim == leader, d.residents(victim)}
+	h := hit{victim, victim.PID(), victim == leader, d.workersOn(victim)}
 	defer d.mark(faultIsolate, []hit{h})()
 	defer d.network.isolate(victim.ID)()
 	d.isolations.Add(1)
 	d.watch.startFor(watchIsolation, time.Now(), h)
-	d.say("isolate node %d (pid %d) for %v: %s", h.ID, h.pid, isolationTime, role(h.leads, h.residents))
+	d.logf("isolate node %d (pid %d) for %v: %s", h.ID, h.pid, isolationTime, role(h.leads, h.workers))
 	return wait(ctx, isolationTime)
 }
 
 // role describes a node for the progress lines.
-func role(leads bool, residents []int) string {
+func role(leads bool, workers []int) string {
 	text := "a follower"
 	if leads {
 		text = "the leader"
 	}
-	for i, w := range residents {
+	for i, w := range workers {
 		if i == 0 {
 			text += ", serving worker"
 		}

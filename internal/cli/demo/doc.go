@@ -1,16 +1,13 @@
-// Package demo runs a cluster of real processes under a workload, kills and stops
-// its nodes at moments that a seed chooses, and checks what came out.
+// Package demo runs a cluster of real processes under a workload, kills and pauses its nodes at moments that a
+// seed chooses, and checks the results.
 //
-// Four producers put numbered orders into a queue; three workers take one order each,
-// put its amount into one ledger queue and the negated amount into another, and send
-// a receipt, all in one transaction; auditors empty the receipts and the ledgers.
+// Four producers send numbered orders to a queue. Three workers each take an order, send its amount to one
+// ledger queue and the negated amount to another, and send a receipt, all in one transaction. Auditors consume
+// the receipts and the ledger queues.
 //
-// Invariants: the Checker knows only what the programs themselves saw (sent, told
-// accepted, received, told committed); it asks the broker nothing and knows none of
-// its types. Every event is a real signal to a real process. When Run returns, no
-// process that it started is left.
+// The [Checker] uses only what the clients saw: what they sent and received, and the outcomes that they were
+// told. Kills and pauses are real signals. When Run returns, all processes that it started have exited.
 //
-// Package cli calls it, and tests of faults run its [Workload] on clusters that they
-// disturb themselves. It speaks to nodes by package oncemq (as any program would)
-// and by their admin port, and must not know how a node works.
+// The fault tests run the same [Workload] on clusters that they disturb themselves. The package reaches the
+// nodes only through the public client and the admin API, and must not depend on how a node works.
 package demo

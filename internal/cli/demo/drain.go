@@ -10,10 +10,10 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 )
 
-// drainBound is how long a queue may fail to become shorter once nothing is sent to it any more.
-const drainBound = 90 * time.Second
+// drainTimeout is how long a queue that gets no more messages may go without becoming shorter.
+const drainTimeout = 90 * time.Second
 
-// depth asks any node for a queue's depth.
+// depth returns a queue's counters from the first node that answers.
 func (d *Demo) depth(ctx context.Context, queue string) (q admin.Queue, exists bool, err error) {
 	for _, n := range d.cluster.Nodes() {
 		if q, exists, err = n.Queue(ctx, queue); err == nil {
@@ -23,7 +23,7 @@ func (d *Demo) depth(ctx context.Context, queue string) (q admin.Queue, exists b
 	return q, exists, err
 }
 
-// drain waits until the queues are empty, which their consumers see to.
+// drain waits until the consumers have emptied the queues.
 func (d *Demo) drain(ctx context.Context, queues ...string) error {
 	for _, queue := range queues {
 		if err := awaitEmpty(ctx, queue, d.depth); err != nil {
@@ -33,8 +33,8 @@ func (d *Demo) drain(ctx context.Context, queues ...string) error {
 	return nil
 }
 
-// awaitEmpty polls a queue until it is empty. It gives up when the queue has not become shorter for drainBound, so a
-// slow machine is not mistaken for a broker that has lost messages.
+// awaitEmpty polls a queue until it is empty. It gives up when the queue has not become shorter for
+// drainTimeout, so a slow machine is not mistaken for a broker that has lost messages.
 func awaitEmpty(
 	ctx context.Context, queue string, depth func(context.Context, string) (admin.Queue, bool, error),
 ) error {
@@ -46,9 +46,9 @@ func awaitEmpty(
 			return nil
 		case err == nil && q.Depth < lowest:
 			lowest, since = q.Depth, time.Now()
-		case time.Since(since) >= drainBound:
+		case time.Since(since) >= drainTimeout:
 			return errors.Join(fmt.Errorf("queue %s has not become shorter for %v: %d messages left, %d in flight",
-				queue, drainBound, q.Depth, q.InFlight), err)
+				queue, drainTimeout, q.Depth, q.InFlight), err)
 		}
 		if err := wait(ctx, 50*time.Millisecond); err != nil {
 			return err
@@ -56,8 +56,7 @@ func awaitEmpty(
 	}
 }
 
-// readDeadLetters reads what stands in the dead-letter queues; this workload gives no
-// reason for any.
+// readDeadLetters reports the contents of the dead-letter queues to the checker. They should be empty.
 func (d *Demo) readDeadLetters(ctx context.Context) error {
 	for _, queue := range allQueues {
 		queue = "DLQ." + queue
@@ -76,13 +75,13 @@ func (d *Demo) readDeadLetters(ctx context.Context) error {
 }
 
 func (d *Demo) readDeadLetterQueue(ctx context.Context, queue string, depth int) error {
-	call, cancel := context.WithTimeout(ctx, d.patience)
+	call, cancel := context.WithTimeout(ctx, d.callTimeout)
 	defer cancel()
 	client, err := d.dial(call, 0, nil)
 	if err != nil {
 		return err
 	}
-	defer d.hangUp(client)
+	defer d.closeClient(client)
 	session, err := client.OpenSession(call, nil)
 	if err != nil {
 		return err
@@ -105,12 +104,12 @@ func (d *Demo) readDeadLetterQueue(ctx context.Context, queue string, depth int)
 	return nil
 }
 
-// backlogBound is the depth of the orders queue at which producers hold back, so that
-// a slow machine measures failovers and not the draining of a backlog.
-const backlogBound = 2000
+// maxBacklog is the queue depth above which the producers wait, so that a slow machine measures failovers
+// rather than the draining of a backlog.
+const maxBacklog = 2000
 
-// observe prints a line a second, watches the backlog, and fails the run when a node
-// ends by itself, until quiet is closed.
+// observe shows the progress and watches the backlog until quiet is closed. It fails the run if a node exits
+// unexpectedly.
 func (d *Demo) observe(ctx context.Context, quiet <-chan struct{}, fail context.CancelCauseFunc) error {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
@@ -120,8 +119,8 @@ func (d *Demo) observe(ctx context.Context, quiet <-chan struct{}, fail context.
 		progress = func() { d.draw(ctx) }
 		defer d.show("")
 	}
-	look := time.NewTicker(200 * time.Millisecond)
-	defer look.Stop()
+	poll := time.NewTicker(200 * time.Millisecond)
+	defer poll.Stop()
 	for {
 		select {
 		case <-quiet:
@@ -133,18 +132,18 @@ func (d *Demo) observe(ctx context.Context, quiet <-chan struct{}, fail context.
 			return nil
 		case <-tick.C:
 			progress()
-		case <-look.C:
+		case <-poll.C:
 			call, cancel := context.WithTimeout(ctx, time.Second)
 			q, _, err := d.depth(call, ordersQueue)
-			if d.ledger != nil && err == nil && q.Depth <= backlogBound {
+			if d.ledger != nil && err == nil && q.Depth <= maxBacklog {
 				if q.Depth == 0 && d.backlogged.Load() {
 					d.watch.abandon()
 				}
-				q, _, err = d.depth(call, creditQueue) // the slower side
+				q, _, err = d.depth(call, creditQueue) // the slower of the two bookkeepers
 			}
 			cancel()
-			if err == nil { // else no node answers now; the next look will tell
-				d.backlogged.Store(q.Depth > backlogBound)
+			if err == nil { // if no node answers, the previous value stays
+				d.backlogged.Store(q.Depth > maxBacklog)
 			}
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 )
 
-// shrinking is a queue of ten messages that loses one a minute, until floor are left.
+// shrinking simulates a queue of ten messages that loses one a minute, until floor are left.
 func shrinking(floor int) func(context.Context, string) (admin.Queue, bool, error) {
 	began := time.Now()
 	return func(context.Context, string) (q admin.Queue, exists bool, err error) {
@@ -34,7 +34,7 @@ func TestStuckDrainFails(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), "7 messages left") {
 			t.Errorf("got %v, want an error that names the 7 messages", err)
 		}
-		if took, want := time.Since(began), 3*time.Minute+drainBound; took != want {
+		if took, want := time.Since(began), 3*time.Minute+drainTimeout; took != want {
 			t.Errorf("gave up after %v, want %v", took, want)
 		}
 	})

@@ -16,15 +16,16 @@ import (
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 )
 
-// LocalDatabase as Config.Database has the demo start a PostgreSQL of its own, which it may kill.
+// LocalDatabase is the value of Config.Database that makes the demo start its own PostgreSQL, which it also
+// kills.
 const LocalDatabase = "local"
 
-// ledger is the two ledger queues' end in a database: bookkeepers, which are processes, write each entry into a table. That has no unique key, so that
-// what is booked twice shows.
+// ledger keeps the ledger in a database. Two bookkeeper processes copy the entries of the ledger queues into a
+// table. The table has no unique key, so an entry that is booked twice shows up.
 type ledger struct {
 	db          *sql.DB
-	schema      string                 // of this run alone
-	server      *localcluster.Postgres // nil: it is the user's
+	schema      string                 // created for this run
+	server      *localcluster.Postgres // nil if the database is the user's
 	bookkeepers [2]localcluster.Process
 	result      DatabaseResult
 }
@@ -36,7 +37,7 @@ type DatabaseResult struct {
 	BookkeeperKills int `json:"bookkeeper_kills"`
 }
 
-// open makes the table and starts the bookkeepers. It is closed also after an error.
+// open creates the table and starts the bookkeepers. The caller must call close even after an error.
 func (l *ledger) open(ctx context.Context, d *Demo, dir string) (err error) {
 	url := d.cfg.Database
 	if url == LocalDatabase {
@@ -48,13 +49,14 @@ func (l *ledger) open(ctx context.Context, d *Demo, dir string) (err error) {
 	if l.db, err = sql.Open("pgx", url); err != nil {
 		return err
 	}
-	l.db.SetMaxIdleConns(0) // none would outlive a kill
+	l.db.SetMaxIdleConns(0) // a kill would break idle connections
 	schema := "oncemq_demo_" + strings.ToLower(rand.Text()[:8])
-	if _, err := l.db.ExecContext(ctx, "CREATE SCHEMA "+schema+" CREATE TABLE ledger (side INT, producer INT, number INT, amount BIGINT)"); err != nil {
+	if _, err := l.db.ExecContext(ctx, "CREATE SCHEMA "+schema+
+		" CREATE TABLE ledger (side INT, producer INT, number INT, amount BIGINT)"); err != nil {
 		return fmt.Errorf("creating the ledger table: %w", err)
 	}
 	l.schema = schema
-	d.say("the ledger is the PostgreSQL table %s.ledger: debits use an inbox, credits use two-phase commit", schema)
+	d.logf("the ledger is the PostgreSQL table %s.ledger: debits use an inbox, credits use two-phase commit", schema)
 	for side, queue := range ledgerQueues {
 		l.bookkeepers[side] = localcluster.Process{
 			Args: []string{d.cfg.Binary, "demo", "book", d.urls(side), queue, schema},
@@ -65,9 +67,10 @@ func (l *ledger) open(ctx context.Context, d *Demo, dir string) (err error) {
 	return err
 }
 
-// disturb kills bookkeepers and the database, at moments of their own, until production is to end.
+// disturb kills the bookkeepers and the database in turn, on its own schedule, until the run's duration is
+// over.
 func (l *ledger) disturb(ctx context.Context, d *Demo) error {
-	plan, end := newSchedule(d.cfg.Seed+1, d.cfg.KillMin, d.cfg.KillMax), time.Now().Add(d.cfg.Duration-lastEvent)
+	plan, end := newSchedule(d.cfg.Seed+1, d.cfg.KillMin, d.cfg.KillMax), time.Now().Add(d.cfg.Duration-finalQuiet)
 	for turn := 0; !d.cfg.NoKill; turn++ {
 		after := plan.next().after
 		if after > time.Until(end) {
@@ -77,14 +80,14 @@ func (l *ledger) disturb(ctx context.Context, d *Demo) error {
 		switch victim := turn % 3; {
 		case err != nil:
 		case victim < len(l.bookkeepers):
-			d.say("kill -9 the bookkeeper of %s", ledgerQueues[victim])
+			d.logf("kill -9 the bookkeeper of %s", ledgerQueues[victim])
 			l.result.BookkeeperKills++
 			err = errors.Join(l.bookkeepers[victim].Stop(syscall.SIGKILL), l.bookkeepers[victim].Start())
 		case l.server != nil:
-			d.say("kill -9 PostgreSQL")
+			d.logf("kill -9 PostgreSQL")
 			l.result.Kills++
-			bound, cancel := context.WithTimeout(ctx, readyBound)
-			err = errors.Join(l.server.Kill(), l.server.Start(bound))
+			limited, cancel := context.WithTimeout(ctx, readyTimeout)
+			err = errors.Join(l.server.Kill(), l.server.Start(limited))
 			cancel()
 		}
 		if err != nil {
@@ -94,13 +97,13 @@ func (l *ledger) disturb(ctx context.Context, d *Demo) error {
 	return nil
 }
 
-// audit tells the checker of each row.
+// audit reports each row of the table to the checker.
 func (l *ledger) audit(ctx context.Context, checker *Checker) error {
 	rows, err := l.db.QueryContext(ctx, "SELECT side, producer, number, amount FROM "+l.schema+".ledger")
 	if err != nil {
 		return fmt.Errorf("reading the ledger: %w", err)
 	}
-	defer rows.Close()
+	defer func() { _ = rows.Close() }()
 	for ; rows.Next(); l.result.Rows++ {
 		var side Side
 		var r record
@@ -112,13 +115,14 @@ func (l *ledger) audit(ctx context.Context, checker *Checker) error {
 	return rows.Err()
 }
 
-// close ends all that open has begun. In a user's database the tables stay where there is something to look into.
+// close stops the bookkeepers and a local database. In a user's database it drops the schema, unless keep is
+// set.
 func (l *ledger) close(keep bool) (err error) {
 	for i := range l.bookkeepers {
 		err = errors.Join(err, l.bookkeepers[i].Stop(syscall.SIGKILL))
 	}
 	if l.schema != "" && l.server == nil && !keep {
-		ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
+		ctx, cancel := context.WithTimeout(context.Background(), defaultCallTimeout)
 		defer cancel()
 		_, dropErr := l.db.ExecContext(ctx, "DROP SCHEMA "+l.schema+" CASCADE")
 		err = errors.Join(err, dropErr)
@@ -132,7 +136,7 @@ func (l *ledger) close(keep bool) (err error) {
 	return err
 }
 
-// withLedger is the demo's workload with the ledger in a database.
+// withLedger runs the workload with the ledger in a database.
 func (d *Demo) withLedger(ctx context.Context) error {
 	err := d.workload(ctx, func(ctx context.Context) error {
 		ctx, cancel := context.WithCancel(ctx)

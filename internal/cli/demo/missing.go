@@ -9,9 +9,9 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 )
 
-// The verdict finds lost orders at the end of a run. The live page needs them earlier, and must never show a loss that
-// is none. An order is therefore counted only if it was accepted, a later look at the queue does not find it, and after
-// that look no worker has it or may have committed it.
+// Verdict finds lost orders at the end of a run. The live page needs them earlier, and must never show a false
+// loss. An order therefore counts as lost only if it was accepted, a later browse of the queue does not find
+// it, and after that browse no worker holds it or may have committed it.
 
 // Overtaken returns the accepted orders that no worker has taken, although a later one of their producer was committed.
 // They are lost, or they wait for redelivery.
@@ -32,12 +32,13 @@ func (c *Checker) Overtaken() (ids []OrderID) {
 	return ids
 }
 
-// accounted reports whether there is no reason to look for the order.
-func (f *fate) accounted() bool {
+// accounted reports whether the order is known to be, or may be, legitimately absent from the queue, or is
+// already counted as lost.
+func (f *orderState) accounted() bool {
 	return f.commits > 0 || f.unknowns > 0 || f.absent || f.sent == NotDone
 }
 
-// Absent is called with orders from Overtaken that were not in the queue afterwards.
+// Absent records that orders from Overtaken were not in the queue afterwards.
 func (c *Checker) Absent(ids []OrderID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -49,8 +50,8 @@ func (c *Checker) Absent(ids []OrderID) {
 	}
 }
 
-// findMissing tells the checker which overtaken orders are not in the queue. It tells nothing unless it has read the
-// whole queue.
+// findMissing tells the checker which overtaken orders are not in the queue. It reports nothing unless it has
+// read the whole queue.
 func (d *Demo) findMissing(ctx context.Context) {
 	suspects := d.checker.Overtaken()
 	if len(suspects) == 0 {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestAnOrderCountsAsLostOnlyIfNobodyCanHaveIt(t *testing.T) {
+func TestOrderCountsAsLostOnlyIfNoWorkerCanHaveIt(t *testing.T) {
 	c := NewChecker(1, 2)
 	order := func(n int) OrderID { return OrderID{Number: n} }
 	for n := 1; n <= 6; n++ {

@@ -26,7 +26,7 @@ type page struct {
 	verdict atomic.Pointer[pageVerdict]
 
 	mu   sync.Mutex
-	last map[int]admin.Status // by node, for those that do not answer now
+	last map[int]admin.Status // the last status of each node, shown while it does not answer
 }
 
 // pageState is the answer of GET /state. Times are milliseconds.
@@ -36,7 +36,7 @@ type pageState struct {
 	Remaining  int64        `json:"remaining"`
 	Running    bool         `json:"running"`
 	Automatic  bool         `json:"automatic"`
-	Waiting    press        `json:"waiting"`
+	Waiting    faultRequest `json:"waiting"`
 	SafetyOff  bool         `json:"safety_off"`
 	Nodes      []pageNode   `json:"nodes"`
 	Sent       int          `json:"sent"`
@@ -65,7 +65,7 @@ type pageVerdict struct {
 	Result Result `json:"result"`
 }
 
-// listenPage binds the page's address, which must be on loopback: whoever reaches it can kill the nodes.
+// listenPage binds the page's address. It must be on loopback, because every visitor can kill the nodes.
 func listenPage(d *Demo) (*page, error) {
 	l, err := net.Listen("tcp", d.cfg.Page)
 	if err != nil {
@@ -125,7 +125,7 @@ func (p *page) watched() bool {
 
 // conclude publishes the verdict, and gives visitors time to fetch it before the process ends.
 func (p *page) conclude(ctx context.Context, res Result, err error) {
-	if err != nil && !errors.Is(err, ErrCheck) { // the run was interrupted, so there is none
+	if err != nil && !errors.Is(err, ErrCheck) { // an interrupted run has no verdict
 		return
 	}
 	p.verdict.Store(&pageVerdict{err == nil, res})
@@ -142,19 +142,20 @@ func (p *page) control(change func(*http.Request, *settings) error) http.Handler
 	}
 }
 
-// askFault also ends the automatic faults, so that the visitor sees the effect of its own.
+// askFault queues a visitor's fault. It also ends the automatic faults, so that the visitor sees its effect
+// alone.
 func (p *page) askFault(r *http.Request, s *settings) error {
-	node, _ := strconv.Atoi(r.PathValue("node")) // 0 is no node
+	node, _ := strconv.Atoi(r.PathValue("node")) // an error gives 0, which is refused below
 	fault := r.PathValue("fault")
 	switch {
 	case node < 1 || node > len(p.demo.cluster.Nodes()):
 		return fmt.Errorf("there is no node %.20q", r.PathValue("node"))
 	case !slices.Contains([]string{faultKill, faultFreeze, faultIsolate}, fault):
 		return fmt.Errorf("there is no fault %.20q", fault)
-	case s.waiting != press{}:
+	case s.waiting != faultRequest{}:
 		return errBusy
 	}
-	s.waiting, s.automatic = press{fault, node}, false
+	s.waiting, s.automatic = faultRequest{fault, node}, false
 	return nil
 }
 
@@ -176,19 +177,20 @@ func (p *page) showState(w http.ResponseWriter, r *http.Request) {
 		state.Lost, state.Duplicated = v.Result.Lost, v.Result.Duplicated
 	}
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(state) // an error is the visitor's broken connection
+	_ = json.NewEncoder(w).Encode(state) // fails only if the visitor's connection is broken
 }
 
-// nodes asks all nodes that can answer. The leader is the one of the highest term, and never one with a fault.
+// nodes polls the nodes that can answer. It shows a node as the leader only if it has the highest term and no
+// fault.
 func (p *page) nodes(ctx context.Context, faults map[int]string) (all []pageNode) {
 	ctx, cancel := context.WithTimeout(ctx, sampleEvery)
 	defer cancel()
-	var asking sync.WaitGroup
+	var polling sync.WaitGroup
 	for _, n := range p.demo.cluster.Nodes() {
 		if fault := faults[n.ID]; fault == faultKill || fault == faultFreeze {
 			continue
 		}
-		asking.Go(func() {
+		polling.Go(func() {
 			if status, err := n.Status(ctx); err == nil && status.AppliedIndex > 0 {
 				p.mu.Lock()
 				defer p.mu.Unlock()
@@ -196,7 +198,7 @@ func (p *page) nodes(ctx context.Context, faults map[int]string) (all []pageNode
 			}
 		})
 	}
-	asking.Wait()
+	polling.Wait()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	term := uint64(0)
@@ -207,7 +209,7 @@ func (p *page) nodes(ctx context.Context, faults map[int]string) (all []pageNode
 		s := p.last[n.ID]
 		all = append(all, pageNode{
 			ID: n.ID, PID: n.PID(), Fault: faults[n.ID], Leader: s.Role == "leader" && s.Term == term && faults[n.ID] == "",
-			Term: s.Term, Applied: s.AppliedIndex, Workers: len(p.demo.residents(n)), Admin: n.Admin,
+			Term: s.Term, Applied: s.AppliedIndex, Workers: len(p.demo.workersOn(n)), Admin: n.Admin,
 		})
 	}
 	return all

@@ -11,30 +11,30 @@ import (
 	"github.com/oncemq/oncemq"
 )
 
-// callTimeout bounds one call of a program, but in a Workload that says otherwise; resolveTimeout bounds how long it then
-// tries to learn what became of it.
+// defaultCallTimeout limits each call of a client, unless a Workload sets another limit. resolveTimeout limits
+// how long the client then tries to learn the outcome.
 const (
-	callTimeout    = 30 * time.Second
-	resolveTimeout = 60 * time.Second
+	defaultCallTimeout = 30 * time.Second
+	resolveTimeout     = 60 * time.Second
 )
 
-// sendWindow is how many sends of a producer may be under way.
+// sendWindow limits a producer's sends in flight.
 const sendWindow = 64
 
-// pending is one send under way.
+// pending is a send in flight.
 type pending struct {
 	id      OrderID
 	receipt *oncemq.Receipt
 }
 
-// produce sends numbered orders, rate of them a second, until produceUntil ends, and
-// returns when the outcome of each is known or can't be learned.
+// produce sends numbered orders until produceUntil is closed. It returns when each outcome is known or has
+// timed out.
 func (d *Demo) produce(ctx context.Context, produceUntil <-chan struct{}, producer int) error {
 	client, err := d.dial(ctx, producer, nil)
 	if err != nil {
 		return err
 	}
-	defer d.hangUp(client)
+	defer d.closeClient(client)
 	session, err := client.OpenSession(ctx, nil)
 	if err != nil {
 		return fmt.Errorf("opening a session: %w", err)
@@ -57,9 +57,11 @@ func (d *Demo) produce(ctx context.Context, produceUntil <-chan struct{}, produc
 	return err
 }
 
-// sendOrders is produce's loop. What it puts into window is waited for in order.
-func (d *Demo) sendOrders(ctx context.Context, produceUntil <-chan struct{}, producer int, sender *oncemq.Sender, window chan<- pending) error {
-	// Producers that were held up don't make up for more than a second, and they start with nothing to make up for.
+// sendOrders sends at the producer's share of the rate, and puts each send into window.
+func (d *Demo) sendOrders(ctx context.Context, produceUntil <-chan struct{}, producer int, sender *oncemq.Sender,
+	window chan<- pending,
+) error {
+	// A delayed producer catches up on at most one second of orders. It starts without a burst.
 	perSecond := float64(d.cfg.Rate) / producers
 	limiter := rate.NewLimiter(rate.Limit(perSecond), max(1, int(perSecond)))
 	limiter.ReserveN(time.Now(), limiter.Burst())
@@ -96,26 +98,26 @@ func (d *Demo) sendOrders(ctx context.Context, produceUntil <-chan struct{}, pro
 	}
 }
 
-// sendAsync hands one order to the client. A nil receipt means that it was never sent.
+// sendAsync passes one order to the client. A nil receipt means that it was never sent.
 func (d *Demo) sendAsync(ctx context.Context, sender *oncemq.Sender, r record) (*oncemq.Receipt, error) {
-	call, cancel := context.WithTimeout(ctx, d.patience)
+	call, cancel := context.WithTimeout(ctx, d.callTimeout)
 	defer cancel()
 	receipt, err := sender.SendAsync(call, r.message())
 	switch {
 	case err == nil:
 		return receipt, nil
 	case errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil:
-		d.note("%v was never sent: no credit within %v", r.id, d.patience)
+		d.note("%v was never sent: no credit within %v", r.id, d.callTimeout)
 		return nil, nil
 	}
 	return nil, fmt.Errorf("sending %v: %w", r.id, err)
 }
 
-// sendOutcome waits for the answer to one send, and after an unknown one further, as
-// long as an application would ask.
+// sendOutcome waits for the outcome of a send. If the first wait leaves it unknown, it counts that and waits
+// again.
 func (d *Demo) sendOutcome(ctx context.Context, receipt *oncemq.Receipt) Outcome {
-	for i, bound := range [...]time.Duration{d.patience, resolveTimeout} {
-		call, cancel := context.WithTimeout(ctx, bound)
+	for i, limited := range [...]time.Duration{d.callTimeout, resolveTimeout} {
+		call, cancel := context.WithTimeout(ctx, limited)
 		err := receipt.Wait(call)
 		cancel()
 		refused := (*oncemq.Error)(nil)

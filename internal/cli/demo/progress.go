@@ -7,17 +7,18 @@ import (
 	"time"
 )
 
-// say writes one line of progress.
-func (d *Demo) say(format string, args ...any) {
+// logf writes one line of progress.
+func (d *Demo) logf(format string, args ...any) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	fmt.Fprintf(d.out, "%s%6.1fs  %s\n%s", d.picture.erase(), time.Since(d.begun).Seconds(), fmt.Sprintf(format, args...), d.picture.text)
+	fmt.Fprintf(d.out, "%s%6.1fs  %s\n%s", d.dashboard.erase(), time.Since(d.begun).Seconds(),
+		fmt.Sprintf(format, args...), d.dashboard.text)
 }
 
-// note writes down what a program met and dealt with.
-func (d *Demo) note(format string, args ...any) { d.say("note: "+format, args...) }
+// note logs an error that a client has handled.
+func (d *Demo) note(format string, args ...any) { d.logf("note: "+format, args...) }
 
-// introduce says what is about to happen.
+// introduce prints what the run will do.
 func (d *Demo) introduce() {
 	safety := "fsync on"
 	if d.cfg.SafetyOff {
@@ -27,31 +28,32 @@ func (d *Demo) introduce() {
 	for _, n := range d.cluster.Nodes() {
 		pids = append(pids, n.PID())
 	}
-	d.say("%d nodes on this machine (pids %v), %s, seed %d", len(pids), pids, safety, d.cfg.Seed)
-	d.say("workload: %d producers -> %s -> %d transactional workers (take an order, debit one ledger, credit another, send a receipt: one transaction) -> %s",
+	d.logf("%d nodes on this machine (pids %v), %s, seed %d", len(pids), pids, safety, d.cfg.Seed)
+	d.logf("workload: %d producers -> %s -> %d transactional workers "+
+		"(take an order, debit one ledger, credit another, send a receipt: one transaction) -> %s",
 		producers, ordersQueue, workers, receiptsQueue)
 	if d.cfg.NoKill {
-		d.say("no nodes will be killed")
+		d.logf("no nodes will be killed")
 		return
 	}
-	d.say("every %v to %v: kill -9 the leader, a follower or a worker's node, or kill -STOP one for %v; "+
+	d.logf("every %v to %v: kill -9 the leader, a follower or a worker's node, or kill -STOP one for %v; "+
 		"killed nodes restart after %v",
 		d.cfg.KillMin, d.cfg.KillMax, pauseTime, downTime)
 	if len(pids) == 5 {
-		d.say("each failure hits a second node at the same moment")
+		d.logf("each failure hits a second node at the same moment")
 	}
 }
 
-// progress writes the line of the second.
+// progress prints the running totals.
 func (d *Demo) progress() {
 	c := d.checker.Counts()
-	d.say("sent %d  committed %d  in flight %d  DUPLICATED %d  out of order %d  unknown %d  kills %d  pauses %d  last failover %.2f s  p99 %.1f ms",
+	d.logf("sent %d  committed %d  in flight %d  DUPLICATED %d  out of order %d  unknown %d  "+
+		"kills %d  pauses %d  last failover %.2f s  p99 %.1f ms",
 		c.Sent, c.Committed, c.Sent-c.Committed, c.Duplicated, c.Violations, c.Unknown, d.kills.Load(), d.pauses.Load(),
 		d.watch.last().Seconds(), float64(d.latency.take99().Microseconds())/1000)
 }
 
-// latencies collects the commit latencies of the running second. It is safe for
-// concurrent use.
+// latencies collects commit latencies between two progress reports. It is safe for concurrent use.
 type latencies struct {
 	mu   sync.Mutex
 	took []time.Duration
@@ -63,7 +65,7 @@ func (l *latencies) add(d time.Duration) {
 	l.took = append(l.took, d)
 }
 
-// take99 is the 99th percentile since the last call, 0 where there was nothing.
+// take99 returns the 99th percentile since the last call, or 0 if there was no commit.
 func (l *latencies) take99() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()

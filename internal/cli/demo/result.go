@@ -14,7 +14,7 @@ type Result struct {
 	Sent            int    `json:"sent"`
 	Committed       int    `json:"committed"` // transactions
 	RolledBack      int    `json:"rolled_back"`
-	Unknown         int    `json:"unknown"` // calls that could not tell
+	Unknown         int    `json:"unknown"` // calls that returned an unknown outcome
 	Lost            int    `json:"lost"`
 	Duplicated      int    `json:"duplicated"`
 	DeadLettered    int    `json:"dead_lettered"`
@@ -23,11 +23,11 @@ type Result struct {
 	Failover        Millis `json:"failover_ms"`
 	HomeFailover    Millis `json:"home_failover_ms"`
 	Pause           Millis `json:"pause_ms"`
-	// Database is nil without one.
+	// Database is nil for a run without a database.
 	Database *DatabaseResult `json:"database,omitempty"`
 }
 
-// result puts counts, verdict and times together.
+// result combines the counts, the verdict and the measured times.
 func (d *Demo) result(v *Verdict) Result {
 	c, now := d.checker.Counts(), time.Now()
 	var database *DatabaseResult
@@ -41,12 +41,12 @@ func (d *Demo) result(v *Verdict) Result {
 		Lost: len(v.Lost), Duplicated: len(v.Duplicated), DeadLettered: len(v.DeadLettered),
 		OrderViolations: len(v.OrderViolations), LedgerSum: v.LedgerSum,
 		Failover:     d.watch.times(watchFailover, now),
-		HomeFailover: d.watch.times(watchHome, now),
+		HomeFailover: d.watch.times(watchWorkersNode, now),
 		Pause:        d.watch.times(watchPause, now),
 	}
 }
 
-// WriteTo writes the summary for people.
+// WriteTo writes the summary as text.
 func (r Result) WriteTo(w io.Writer) (int64, error) {
 	times := func(m Millis) string {
 		if m.N == 0 {

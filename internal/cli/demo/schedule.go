@@ -11,19 +11,21 @@ type eventKind uint8
 const (
 	killLeader eventKind = iota
 	killFollower
-	killHome  // of a worker
-	pauseNode // SIGSTOP for pauseTime
+	killWorkersNode // kills the node that a worker is connected to
+	pauseNode       // SIGSTOP for pauseTime
 )
 
-// bag is dealt out whole before it is shuffled anew, so that every stretch of a run
-// has events of each kind.
-var bag = [...]eventKind{killLeader, killLeader, killLeader, killHome, killHome, killFollower, pauseNode, pauseNode}
+// eventMix is used up before it is shuffled again, so that every part of a run has events of each kind.
+var eventMix = [...]eventKind{
+	killLeader, killLeader, killLeader, killWorkersNode, killWorkersNode, killFollower,
+	pauseNode, pauseNode,
+}
 
-// event is one thing that happens, as the seed chose it.
+// event is one fault that the seed has chosen.
 type event struct {
-	after time.Duration // from the beginning of the one before
+	after time.Duration // the time since the start of the previous event
 	kind  eventKind
-	pick  int // which follower, worker or node: taken modulo their number
+	pick  int // chooses the follower, worker or node, modulo their number
 }
 
 func (e event) fault() string {
@@ -33,7 +35,7 @@ func (e event) fault() string {
 	return faultKill
 }
 
-// schedule is the endless row of events of one seed.
+// schedule is the endless sequence of events for one seed.
 type schedule struct {
 	rand     *rand.Rand
 	low, max time.Duration
@@ -46,7 +48,7 @@ func newSchedule(seed uint64, low, high time.Duration) *schedule {
 
 func (s *schedule) next() event {
 	if len(s.left) == 0 {
-		s.left = append(s.left, bag[:]...)
+		s.left = append(s.left, eventMix[:]...)
 		s.rand.Shuffle(len(s.left), func(i, j int) { s.left[i], s.left[j] = s.left[j], s.left[i] })
 	}
 	e := event{kind: s.left[0], after: s.low, pick: s.rand.IntN(1 << 20)}

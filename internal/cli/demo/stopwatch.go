@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Millis sums up times in milliseconds.
+// Millis summarizes durations in milliseconds.
 type Millis struct {
 	N      int `json:"n"`
 	Min    int `json:"min"`
@@ -23,37 +23,36 @@ func millis(took []time.Duration) Millis {
 	return Millis{N: len(took), Min: ms(took[0]), Median: ms(took[len(took)/2]), Max: ms(took[len(took)-1])}
 }
 
-// watchKind is the list that a measured time goes to.
+// watchKind is the kind of fault that a measurement belongs to.
 type watchKind uint8
 
 const (
-	watchFailover  watchKind = iota // a killed leader: anybody's commit
-	watchHome                       // a killed home: a commit of a worker that lived there
-	watchPause                      // a stopped node, likewise
-	watchIsolation                  // an isolated node, likewise
+	watchFailover    watchKind = iota // from a leader's kill to any worker's commit
+	watchWorkersNode                  // from a node's kill to a commit of a worker that was connected to it
+	watchPause                        // the same for a paused node
+	watchIsolation                    // the same for an isolated node
 	watchKinds
 )
 
-// stopwatch measures from a signal to the first commit that was acknowledged and
-// whose discharge was sent after the signal: what an application notices. It is safe
-// for concurrent use.
+// stopwatch measures the outage that an application notices: the time from a fault to the acknowledgement of
+// the first commit that was sent after it. It is safe for concurrent use.
 type stopwatch struct {
 	mu      sync.Mutex
 	running []watch
 	took    [watchKinds][]time.Duration
-	// newest is when the newest fault with a result began, and newestTook the first of its results.
+	// newest is when the newest measured fault began, and newestTook is its first result.
 	newest     time.Time
 	newestTook time.Duration
 }
 
-// watch is one measurement under way.
+// watch is a running measurement.
 type watch struct {
 	kind   watchKind
 	since  time.Time
-	worker int // -1: any
+	worker int // or anyWorker
 }
 
-// anyWorker stands for a watch that anybody's commit ends.
+// anyWorker marks a watch that the commit of any worker ends.
 const anyWorker = -1
 
 // start begins a measurement.
@@ -63,14 +62,15 @@ func (s *stopwatch) start(kind watchKind, since time.Time, worker int) {
 	s.running = append(s.running, watch{kind, since, worker})
 }
 
-// abandon ends the measurements under way without a result: workers that have no orders, while producers wait for the database, say nothing of a failover.
+// abandon drops the running measurements. It is called when the workers have no orders because the producers
+// wait for the database, since that pause is not a failover.
 func (s *stopwatch) abandon() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.running = nil
 }
 
-// committed tells of a commit of worker, sent and acknowledged at these moments.
+// committed records a worker's commit, with the times of its request and its acknowledgement.
 func (s *stopwatch) committed(worker int, sent, acked time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -86,8 +86,8 @@ func (s *stopwatch) committed(worker int, sent, acked time.Time) {
 	})
 }
 
-// times sums up one list. Measurements that never ended count with the time until
-// now, so that a client that hangs is seen.
+// times summarizes the measurements of one kind. An unfinished one counts with the time until now, so that a
+// hanging client shows up.
 func (s *stopwatch) times(kind watchKind, now time.Time) Millis {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -100,19 +100,19 @@ func (s *stopwatch) times(kind watchKind, now time.Time) Millis {
 	return millis(took)
 }
 
-// last is how long the newest fault of any kind kept commits waiting, or 0 if none has.
+// last returns how long the newest fault delayed commits, or 0 if there has been none.
 func (s *stopwatch) last() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.newestTook
 }
 
-// startFor begins the measurements for a node that has fallen silent.
+// startFor begins the measurements for a paused or isolated node.
 func (s *stopwatch) startFor(kind watchKind, since time.Time, h hit) {
-	for _, w := range h.residents {
+	for _, w := range h.workers {
 		s.start(kind, since, w)
 	}
-	if h.leads && h.residents == nil {
+	if h.leads && h.workers == nil {
 		s.start(kind, since, anyWorker)
 	}
 }

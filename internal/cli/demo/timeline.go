@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// timeline remembers for the live page what has happened lately. The zero value is ready, and safe for concurrent use.
+// timeline keeps the recent rates and faults for the live page. The zero value is ready, and safe for
+// concurrent use.
 type timeline struct {
 	mu        sync.Mutex
 	shown     pageTimeline
@@ -25,7 +26,7 @@ type pageTimeline struct {
 
 // incident is the beginning or the end of a fault.
 type incident struct {
-	press
+	faultRequest
 	Time   int64 `json:"time"`
 	Leader bool  `json:"leader"`
 	// Over is true at the end.
@@ -75,7 +76,7 @@ func (t *timeline) get() (pageTimeline, map[int]string) {
 func (d *Demo) mark(fault string, hits []hit) (over func()) {
 	add := func(over bool) {
 		for _, h := range hits {
-			d.timeline.add(incident{press{fault, h.ID}, time.Since(d.begun).Milliseconds(), h.leads, over})
+			d.timeline.add(incident{faultRequest{fault, h.ID}, time.Since(d.begun).Milliseconds(), h.leads, over})
 		}
 	}
 	add(false)

@@ -6,24 +6,24 @@ import (
 	"strings"
 )
 
-// Verdict is the checker's judgement over everything it was told. Each list names
-// what is wrong, one line each.
+// Verdict is the result of all checks. Each list has one line for each problem.
 type Verdict struct {
-	// Lost: accepted orders without a receipt, reported commits without their effects.
+	// Lost lists accepted orders without a receipt, and reported commits that lack some or all of their
+	// effects.
 	Lost []string
-	// Duplicated: effects too many: a second receipt, ledger entry or commit for one
-	// order, and effects of what was refused, rolled back or never sent.
+	// Duplicated lists orders with a second receipt, ledger entry or commit, and effects of orders that were
+	// refused, rolled back or never sent.
 	Duplicated []string
-	// DeadLettered: messages in dead-letter queues; this workload gives no reason for any.
+	// DeadLettered lists the messages in dead-letter queues. The workload should cause none.
 	DeadLettered []string
-	// OrderViolations: receipts of a worker with a gap or out of order; first deliveries
-	// of one producer falling at one worker.
+	// OrderViolations lists gaps and inversions in a worker's receipts, and first deliveries that reached a
+	// worker out of their producer's order.
 	OrderViolations []string
 	// LedgerSum must be 0.
 	LedgerSum int64
 }
 
-// Verdict judges. Call it when every queue has been emptied.
+// Verdict runs the final checks. Call it when all queues are empty.
 func (c *Checker) Verdict() Verdict {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -47,12 +47,12 @@ func (c *Checker) Verdict() Verdict {
 	return v
 }
 
-// missing says which effect of the order is missing, if any.
-func (f *fate) missing() string {
+// missing describes the order's missing effects, or returns "".
+func (f *orderState) missing() string {
 	switch {
 	case f.received > 0 || f.ledger[Debit] > 0 || f.ledger[Credit] > 0:
-		// Something of its transaction took effect, so all of it must have.
-		return f.parts()
+		// A part of its transaction took effect, so all of it must have.
+		return f.missingParts()
 	case f.commits > 0:
 		return "its transaction was reported committed, but had no effect"
 	case f.sent == Done:
@@ -61,8 +61,8 @@ func (f *fate) missing() string {
 	return ""
 }
 
-// parts says which of a transaction's three messages is missing.
-func (f *fate) parts() string {
+// missingParts describes which of a transaction's three messages are missing, or returns "".
+func (f *orderState) missingParts() string {
 	var gone []string
 	if f.received == 0 {
 		gone = append(gone, "the receipt")
@@ -79,12 +79,13 @@ func (f *fate) parts() string {
 	return "its transaction took effect in part: without " + strings.Join(gone, " and ")
 }
 
-// surplus says which effect of the order is too many, if any.
-func (f *fate) surplus() string {
+// surplus describes the effects that the order should not have, or returns "".
+func (f *orderState) surplus() string {
 	effects := max(f.received, f.ledger[Debit], f.ledger[Credit])
 	switch {
 	case effects > 1:
-		return fmt.Sprintf("took effect %d times (%d receipts, %d debits, %d credits)", effects, f.received, f.ledger[Debit], f.ledger[Credit])
+		return fmt.Sprintf("took effect %d times (%d receipts, %d debits, %d credits)", effects, f.received,
+			f.ledger[Debit], f.ledger[Credit])
 	case f.commits > 1:
 		return fmt.Sprintf("%d transactions that consumed it were reported committed", f.commits)
 	case effects == 1 && f.sent == NotDone:
@@ -100,16 +101,19 @@ func (v *Verdict) OK() bool {
 	return len(v.Lost)+len(v.Duplicated)+len(v.DeadLettered)+len(v.OrderViolations) == 0 && v.LedgerSum == 0
 }
 
-// maxNamed bounds how many ids of one fault are named.
+// maxNamed limits how many problems of one kind a report lists.
 const maxNamed = 50
 
-// Report names on w what is wrong, and writes nothing where nothing is.
+// Report writes the problems to w. It writes nothing if all checks passed.
 func (v *Verdict) Report(w io.Writer) {
 	for _, fault := range []struct {
 		name string
 		ids  []string
 	}{
-		{"LOST", v.Lost}, {"DUPLICATED", v.Duplicated}, {"DEAD-LETTERED", v.DeadLettered}, {"ORDER VIOLATED", v.OrderViolations},
+		{"LOST", v.Lost},
+		{"DUPLICATED", v.Duplicated},
+		{"DEAD-LETTERED", v.DeadLettered},
+		{"ORDER VIOLATED", v.OrderViolations},
 	} {
 		for i, id := range fault.ids {
 			if i == maxNamed {

@@ -9,28 +9,27 @@ import (
 	"github.com/oncemq/oncemq"
 )
 
-// worker is one transactional worker: it turns orders into ledger entries and receipts.
+// worker turns orders into ledger entries and receipts, in transactions.
 type worker struct {
-	demo    *Demo
-	index   int
-	client  *oncemq.Client
-	session *oncemq.Session
-	orders  *oncemq.Receiver
-	// Where a transaction's three messages go.
+	demo                    *Demo
+	index                   int
+	client                  *oncemq.Client
+	session                 *oncemq.Session
+	orders                  *oncemq.Receiver
 	debit, credit, receipts *oncemq.Sender
 }
 
-// work runs worker number index until workUntil ends.
+// work runs the worker with the given index until workUntil ends.
 func (d *Demo) work(ctx context.Context, workUntil context.Context, index int) error {
 	client, err := d.dial(ctx, index, func(e oncemq.Event) {
 		if c, ok := e.(oncemq.Connected); ok {
-			d.homes[index].Store(&c.Addr)
+			d.workerAddrs[index].Store(&c.Addr)
 		}
 	})
 	if err != nil {
 		return err
 	}
-	defer d.hangUp(client)
+	defer d.closeClient(client)
 	w := &worker{demo: d, index: index, client: client}
 	if err := w.open(ctx); err != nil {
 		return err
@@ -67,15 +66,14 @@ func (w *worker) open(ctx context.Context) (err error) {
 	return nil
 }
 
-// handle does one order in one transaction. A transaction that was rolled back is no
-// error: its order comes again, to this worker or another.
+// handle processes one order in one transaction. A rollback is not an error, because the order is redelivered.
 func (w *worker) handle(ctx context.Context, delivery *oncemq.Delivery) error {
 	order, err := readRecord(delivery.Message)
 	if err != nil {
 		return err
 	}
 	w.demo.checker.Received(w.index, order.id, delivery.Attempt())
-	call, cancel := context.WithTimeout(ctx, w.demo.patience)
+	call, cancel := context.WithTimeout(ctx, w.demo.callTimeout)
 	defer cancel()
 	tx, err := w.session.Begin(call)
 	if err != nil {
@@ -104,7 +102,7 @@ func (w *worker) handle(ctx context.Context, delivery *oncemq.Delivery) error {
 	return ctx.Err()
 }
 
-// fill puts the four operations into the transaction.
+// fill adds the acceptance of the order and its three messages to the transaction.
 func (w *worker) fill(ctx context.Context, tx *oncemq.Tx, delivery *oncemq.Delivery, order record) error {
 	if err := tx.Accept(delivery); err != nil {
 		return err
@@ -118,8 +116,8 @@ func (w *worker) fill(ctx context.Context, tx *oncemq.Tx, delivery *oncemq.Deliv
 	)
 }
 
-// txOutcome turns what Commit returned into what is true: an unknown outcome is
-// counted, then asked for, as an application would.
+// txOutcome returns the outcome of a commit that returned err. If it is unknown, txOutcome counts that and asks
+// the broker, as an application would.
 func (d *Demo) txOutcome(ctx context.Context, client *oncemq.Client, id oncemq.TxID, err error) Outcome {
 	switch oncemq.OutcomeOf(err) {
 	case oncemq.Committed:

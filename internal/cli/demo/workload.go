@@ -8,30 +8,32 @@ import (
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 )
 
-// Workload is the demo's programs and its checker on a cluster that is
-// the caller's, who disturbs it in ways of its own: internal to the project's tests.
+// Workload runs the demo's clients and checker on a cluster that the caller owns and disturbs. It is for the
+// fault tests.
 type Workload struct {
-	// Cluster is ready, and has none of the workload's queues.
+	// Cluster must be ready, and must have none of the workload's queues.
 	Cluster *localcluster.Cluster
-	// URLs is the address list of a program, beginning at node number first (0 and up);
-	// nil: the cluster's own. A proxy before each node makes it differ.
+	// URLs returns a client's address list, starting at the node with index first. Set it to send the clients
+	// through proxies. The default is Cluster.URLs.
 	URLs func(first int) string
-	// Rate is the number of orders a second, at most: 1 to 100,000.
+	// Rate limits the orders per second. It must be between 1 and 100,000.
 	Rate int
-	// Patience bounds one call of a program; 0: 30 s. No disturbance may outlast it.
-	Patience time.Duration
-	// Out gets the progress in lines, Faults what is wrong.
+	// CallTimeout limits each call of a client, and no fault may outlast it. The default is 30 s.
+	CallTimeout time.Duration
+	// Out receives the progress lines, and Faults the failed checks.
 	Out, Faults io.Writer
 }
 
-// Run runs the programs while disturb does; when it returns, all nodes must serve
-// again: what was sent is then worked off and judged. disturb may ask the checker for
-// its counts. The error wraps ErrCheck where a check failed: unknown outcomes are
-// among them, since no disturbance may outlast a program's patience.
+// Run produces orders until disturb returns, by when all nodes must be serving again. It then drains the queues
+// and checks the results. disturb may read the checker's counts. The error wraps ErrCheck if a check failed or
+// a call returned an unknown outcome.
 func (w *Workload) Run(ctx context.Context, disturb func(context.Context, *Checker) error) (Result, error) {
-	d := &Demo{cfg: Config{Rate: w.Rate}, patience: w.Patience, out: w.Out, begun: time.Now(), checker: NewChecker(producers, workers), cluster: w.Cluster, urls: w.URLs}
-	if d.patience == 0 {
-		d.patience = callTimeout
+	d := &Demo{
+		cfg: Config{Rate: w.Rate}, callTimeout: w.CallTimeout, out: w.Out, begun: time.Now(),
+		checker: NewChecker(producers, workers), cluster: w.Cluster, urls: w.URLs,
+	}
+	if d.callTimeout == 0 {
+		d.callTimeout = defaultCallTimeout
 	}
 	if d.urls == nil {
 		d.urls = w.Cluster.URLs
@@ -40,5 +42,5 @@ func (w *Workload) Run(ctx context.Context, disturb func(context.Context, *Check
 	if ctx.Err() != nil {
 		return Result{}, ctx.Err()
 	}
-	return d.judge(err, w.Faults)
+	return d.conclude(err, w.Faults)
 }

@@ -11,11 +11,11 @@ import (
 	"time"
 )
 
-// Config says what to run.
+// Config describes the nodes to start.
 type Config struct {
 	// Binary is the oncemq executable.
 	Binary string
-	// Dir holds everything: data in node1, node2, …; logs in node1.log, ….
+	// Dir receives the data directories node1, node2 and so on, and the logs node1.log, node2.log and so on.
 	Dir string
 	// Nodes is 1, 3 or 5.
 	Nodes int
@@ -23,17 +23,17 @@ type Config struct {
 	SafetyOff bool
 	// Flags are added to the command line of every node.
 	Flags []string
-	// Data is the data directory of a node by its id; nil: as said at Dir.
+	// Data, if set, returns a node's data directory, instead of the one under Dir.
 	Data func(node int) string
-	// Dial is the address at which node from finds node to, whose peer address is addr:
-	// that of a proxy between the two. nil: addr itself.
+	// Dial, if set, returns the address that the node from dials to reach the node to, whose peer address is
+	// addr. Use it to put a proxy between them.
 	Dial func(from, to int, addr string) string
-	// Wrap is a command that runs a node's command line, such as setpriv with its
-	// flags, and must become it (exec), since signals go to it; nil or empty: none.
+	// Wrap, if set, returns a prefix for a node's command line, such as setpriv with its flags. That command
+	// must exec the node, because signals go to its process.
 	Wrap func(node int) []string
 }
 
-// peers is the --peers of one node.
+// peers returns the value of --peers for one node.
 func (cfg *Config) peers(from int, all []*Node) string {
 	var list []string
 	for _, to := range all {
@@ -46,7 +46,7 @@ func (cfg *Config) peers(from int, all []*Node) string {
 	return strings.Join(list, ",")
 }
 
-// node is one node, not started.
+// node returns a node that is not started yet.
 func (cfg *Config) node(id int, addrs []string) *Node {
 	n := &Node{
 		ID: id, AMQP: addrs[0], Peer: addrs[1], Admin: addrs[2],
@@ -59,7 +59,7 @@ func (cfg *Config) node(id int, addrs []string) *Node {
 	return n
 }
 
-// commandLine is what starts a node, whose fellows are all.
+// commandLine returns the program and arguments that start n as a member of all.
 func (cfg *Config) commandLine(n *Node, all []*Node) []string {
 	var line []string
 	if cfg.Wrap != nil {
@@ -79,11 +79,11 @@ type Cluster struct {
 	spawner    *spawner
 	unexpected chan Ended
 	closed     sync.Once
-	err        error // of Close
+	err        error // the result of Close
 }
 
-// Start starts the nodes, and doesn't wait until they are ready. Close the cluster
-// afterwards in any case but an error.
+// Start starts the nodes without waiting until they are ready. Unless it fails, the caller must close the
+// cluster.
 func Start(cfg Config) (*Cluster, error) {
 	addrs, err := FreeAddrs(3 * cfg.Nodes)
 	if err != nil {
@@ -104,11 +104,11 @@ func Start(cfg Config) (*Cluster, error) {
 	return c, nil
 }
 
-// Nodes are the nodes by id, from 1 on.
+// Nodes returns the nodes in the order of their IDs, which start at 1.
 func (c *Cluster) Nodes() []*Node { return c.nodes }
 
-// URLs is the address list for a client. It begins with node number first (0 and up)
-// and goes round, so that clients can be spread.
+// URLs returns a client's address list. It starts at the node with index first and wraps around, so that
+// clients can be spread over the nodes.
 func (c *Cluster) URLs(first int) string {
 	var urls []string
 	for i := range c.nodes {
@@ -117,16 +117,17 @@ func (c *Cluster) URLs(first int) string {
 	return strings.Join(urls, ",")
 }
 
-// Ended is a node's process that ended without having been told to.
+// Ended reports a node whose process exited unexpectedly.
 type Ended struct {
 	Node *Node
-	Err  error // names node, status and log
+	Err  error // names the node, its exit status and its log
 }
 
-// Unexpected yields each node that ended without having been told to.
+// Unexpected returns a channel that reports each node that exits without SIGKILL, SIGTERM or ExpectEnd from
+// this package.
 func (c *Cluster) Unexpected() <-chan Ended { return c.unexpected }
 
-// WaitReady waits until every node answers /readyz with yes.
+// WaitReady waits until every node's /readyz succeeds.
 func (c *Cluster) WaitReady(ctx context.Context) error {
 	for _, n := range c.nodes {
 		if err := n.WaitReady(ctx); err != nil {
@@ -136,8 +137,8 @@ func (c *Cluster) WaitReady(ctx context.Context) error {
 	return nil
 }
 
-// Leader returns the node that leads: the one with the highest term of those that
-// say so. It asks until there is one.
+// Leader polls until a node reports that it is the leader. If several do, it returns the one with the highest
+// term.
 func (c *Cluster) Leader(ctx context.Context) (*Node, error) {
 	for {
 		var leader *Node
@@ -168,13 +169,12 @@ func (c *Cluster) ByAMQP(addr string) *Node {
 	return nil
 }
 
-// stopGrace is how long a node may take to stop when told to by SIGTERM: without a
-// majority (all are stopped at once) its steps end by their time limits, about 6 s,
-// and then it flushes, which a busy disk makes slow.
+// stopGrace is how long a node may take to exit after SIGTERM. All nodes stop at once, so its shutdown steps
+// have no majority and time out after about 6 s. It then flushes, which is slow on a busy disk.
 const stopGrace = 30 * time.Second
 
-// Close stops all nodes by SIGTERM, and kills those that don't within 30 s. Its
-// error names nodes that didn't stop properly.
+// Close sends SIGTERM to all nodes, and kills those that have not exited after 30 s. Its error names the nodes
+// that did not stop cleanly.
 func (c *Cluster) Close() error {
 	c.closed.Do(func() {
 		var wg sync.WaitGroup

@@ -19,8 +19,8 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 )
 
-// TestMain makes this test binary a node when it is started as one: an admin port
-// that tells what it was given, and an end by SIGTERM. Node 2 leads.
+// TestMain makes the test binary act as a fake node when it is run with "serve". The fake has an admin port
+// that reports its flags, and exits on SIGTERM. Node 2 is the leader.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == "serve" {
 		os.Exit(serve(os.Args[2:]))
@@ -36,20 +36,20 @@ func serve(args []string) int {
 	for _, name := range []string{"data", "listen", "peers", "safety"} {
 		flags.String(name, "", "")
 	}
-	flags.Parse(args)
+	_ = flags.Parse(args)
 	st := admin.Status{Node: *node, PID: os.Getpid(), Role: "follower", Safety: flags.Lookup("safety").Value.String()}
 	if *node == 2 {
 		st.Role, st.Term = "leader", 7
 	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("/readyz", func(http.ResponseWriter, *http.Request) {})
-	mux.HandleFunc("/api/v1/status", func(w http.ResponseWriter, _ *http.Request) { json.NewEncoder(w).Encode(st) })
+	mux.HandleFunc("/api/v1/status", func(w http.ResponseWriter, _ *http.Request) { _ = json.NewEncoder(w).Encode(st) })
 	mux.HandleFunc("/api/v1/queues/{name}", func(w http.ResponseWriter, r *http.Request) {
 		if r.PathValue("name") == "none" {
 			http.Error(w, `{"error":"no such queue"}`, http.StatusNotFound)
 			return
 		}
-		json.NewEncoder(w).Encode(admin.Queue{Name: r.PathValue("name"), Depth: 5})
+		_ = json.NewEncoder(w).Encode(admin.Queue{Name: r.PathValue("name"), Depth: 5})
 	})
 	failed := make(chan error, 1)
 	go func() { failed <- http.ListenAndServe(*addr, mux) }()
@@ -73,7 +73,7 @@ func start(t *testing.T, nodes int) (*Cluster, context.Context) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { c.Close() })
+	t.Cleanup(func() { _ = c.Close() })
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	t.Cleanup(cancel)
 	if err := c.WaitReady(ctx); err != nil {
@@ -82,7 +82,7 @@ func start(t *testing.T, nodes int) (*Cluster, context.Context) {
 	return c, ctx
 }
 
-func TestClusterLife(t *testing.T) {
+func TestNodesStartRestartAndStop(t *testing.T) {
 	c, ctx := start(t, 3)
 	leader, err := c.Leader(ctx)
 	if err != nil || leader.ID != 2 {
@@ -141,11 +141,10 @@ func TestClusterLife(t *testing.T) {
 	}
 }
 
-// TestUnexpectedEnd: a node that ends by itself is reported, with its log's name.
-func TestUnexpectedEnd(t *testing.T) {
+func TestUnexpectedExitIsReportedWithItsLog(t *testing.T) {
 	c, ctx := start(t, 1)
 	n := c.Nodes()[0]
-	if err := syscall.Kill(n.PID(), syscall.SIGKILL); err != nil { // behind the cluster's back
+	if err := syscall.Kill(n.PID(), syscall.SIGKILL); err != nil { // without the cluster's knowledge
 		t.Fatal(err)
 	}
 	select {
@@ -173,12 +172,12 @@ func TestStoppedNodeIsStoppedByClose(t *testing.T) {
 	}
 }
 
-func TestNodeThatCannotRunIsSaid(t *testing.T) {
+func TestNodeThatCannotRunIsReported(t *testing.T) {
 	c, err := Start(Config{Binary: "/bin/false", Dir: t.TempDir(), Nodes: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer c.Close()
+	defer func() { _ = c.Close() }()
 	if err := c.WaitReady(t.Context()); err == nil || !strings.Contains(err.Error(), "exited before it was ready") {
 		t.Error(err)
 	}
@@ -187,7 +186,7 @@ func TestNodeThatCannotRunIsSaid(t *testing.T) {
 	}
 }
 
-// TestPortsAreOutOfTheKernelsRange: a dead node's port must not become some client's.
+// Otherwise an outgoing connection could take the port of a node that is down.
 func TestPortsAreOutOfTheKernelsRange(t *testing.T) {
 	addrs, err := FreeAddrs(9)
 	if err != nil {
@@ -203,7 +202,6 @@ func TestPortsAreOutOfTheKernelsRange(t *testing.T) {
 	}
 }
 
-// TestCommandLine: where the settings go.
 func TestCommandLine(t *testing.T) {
 	cfg := Config{
 		Binary: "oncemq", Dir: "d", SafetyOff: true, Flags: []string{"--more"},
@@ -213,19 +211,20 @@ func TestCommandLine(t *testing.T) {
 	}
 	all := []*Node{cfg.node(1, []string{"a1", "p1", "h1"}), cfg.node(2, []string{"a2", "p2", "h2"})}
 	got := strings.Join(cfg.commandLine(all[1], all), " ")
-	want := "wrap 2 oncemq serve --dev --node 2 --data disk2 --listen a2 --admin h2 --peers 1=p121,2=p2 --safety off --more"
+	want := "wrap 2 oncemq serve --dev --node 2 --data disk2 --listen a2 --admin h2 " +
+		"--peers 1=p121,2=p2 --safety off --more"
 	if got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
 	bare := Config{Binary: "oncemq", Dir: "d"}
 	n := bare.node(1, []string{"a", "p", "h"})
-	if got, want := strings.Join(bare.commandLine(n, []*Node{n}), " "), "oncemq serve --dev --node 1 --data d/node1 --listen a --admin h --peers 1=p"; got != want {
+	if got, want := strings.Join(bare.commandLine(n, []*Node{n}), " "),
+		"oncemq serve --dev --node 1 --data d/node1 --listen a --admin h --peers 1=p"; got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
 }
 
-// TestExpectedEnd: an end that was announced isn't reported, and its status can be read.
-func TestExpectedEnd(t *testing.T) {
+func TestExpectedExitIsNotReported(t *testing.T) {
 	c, _ := start(t, 1)
 	n := c.Nodes()[0]
 	if got := n.ExitCode(); got != -1 {
@@ -236,14 +235,14 @@ func TestExpectedEnd(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := p.Signal(syscall.SIGTERM); err != nil { // not by the node's own Signal
+	if err := p.Signal(syscall.SIGTERM); err != nil { // bypasses Node.Signal
 		t.Fatal(err)
 	}
 	n.Wait()
 	if got := n.ExitCode(); got != 0 {
 		t.Errorf("exit status %d, want 0", got)
 	}
-	// Had it been reported, it would stand before the next one.
+	// If the first exit had been reported, it would come before this one.
 	if err := n.Start(); err != nil {
 		t.Fatal(err)
 	}

@@ -18,12 +18,12 @@ import (
 	"github.com/oncemq/oncemq/internal/config"
 )
 
-// Node is one node: an address for each purpose, and at most one living process.
+// Node is one member of a Cluster. It keeps its addresses across restarts, and has at most one running process.
 type Node struct {
 	ID                int
 	AMQP, Peer, Admin string // host:port
-	Dir               string // its data
-	LogPath           string // its standard error and output, over all its lives
+	Dir               string // the data directory
+	LogPath           string // the standard output and error of all its processes
 
 	line    []string // program and arguments
 	cluster *Cluster
@@ -32,16 +32,16 @@ type Node struct {
 	proc *process // nil before the first start
 }
 
-// process is one life of a node.
+// process is one run of a node.
 type process struct {
-	cmd  *exec.Cmd
-	log  *os.File
-	done chan struct{} // closed when it was waited for
-	err  error         // its end, once done
-	told bool          // to end; guarded by Node.mu
+	cmd          *exec.Cmd
+	log          *os.File
+	done         chan struct{} // closed when the process has exited
+	err          error         // the result of cmd.Wait, valid once done is closed
+	exitExpected bool          // guarded by Node.mu
 }
 
-// Start starts the node's process. The former one must have ended.
+// Start starts the node's process. The previous one must have exited.
 func (n *Node) Start() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -61,7 +61,7 @@ func (n *Node) Start() error {
 	cmd.Env = environment()
 	cmd.SysProcAttr = childAttr()
 	if err := n.cluster.spawner.start(cmd); err != nil {
-		log.Close()
+		_ = log.Close()
 		return fmt.Errorf("starting node %d: %w", n.ID, err)
 	}
 	p := &process{cmd: cmd, log: log, done: make(chan struct{})}
@@ -70,7 +70,7 @@ func (n *Node) Start() error {
 	return nil
 }
 
-// SetBinary has the node's next starts run another program.
+// SetBinary changes the executable that later calls of Start run.
 func (n *Node) SetBinary(path string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -79,15 +79,15 @@ func (n *Node) SetBinary(path string) {
 	}
 }
 
-// wait reaps p; an end that nobody ordered goes to Unexpected.
+// wait reaps p, and reports an unexpected exit.
 func (n *Node) wait(p *process) {
 	p.err = p.cmd.Wait()
-	p.log.Close()
+	_ = p.log.Close()
 	close(p.done)
 	n.mu.Lock()
-	told := p.told
+	expected := p.exitExpected
 	n.mu.Unlock()
-	if told {
+	if expected {
 		return
 	}
 	select {
@@ -95,11 +95,11 @@ func (n *Node) wait(p *process) {
 		n,
 		fmt.Errorf("node %d exited unexpectedly (%v); its log is %s", n.ID, p.cmd.ProcessState, n.LogPath),
 	}:
-	default: // sixteen reports are waiting already
+	default: // the channel is full of earlier reports
 	}
 }
 
-// PID is the process id of the present or last process, 0 before the first.
+// PID returns the ID of the current or last process, or 0 before the first.
 func (n *Node) PID() int {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -117,23 +117,23 @@ func (n *Node) Signal(sig syscall.Signal) error {
 		return os.ErrProcessDone
 	}
 	if sig == syscall.SIGKILL || sig == syscall.SIGTERM {
-		n.proc.told = true
+		n.proc.exitExpected = true
 	}
 	return n.proc.cmd.Process.Signal(sig)
 }
 
-// ExpectEnd says that the process will end, by means of the caller's own that are no
-// signal of ours (a failing disk, a cgroup's kill): its end isn't Unexpected then.
+// ExpectEnd keeps the current process's exit from being reported as unexpected. Call it before causing an exit
+// without Signal, such as by a disk fault or a cgroup's kill.
 func (n *Node) ExpectEnd() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.proc != nil {
-		n.proc.told = true
+		n.proc.exitExpected = true
 	}
 }
 
-// ExitCode is the exit status of the last process, -1 where it was killed by a signal,
-// still runs, or never ran.
+// ExitCode returns the exit status of the last process. It is -1 if that was killed by a signal, still runs or
+// never ran.
 func (n *Node) ExitCode() int {
 	n.mu.Lock()
 	p := n.proc
@@ -149,7 +149,7 @@ func (n *Node) ExitCode() int {
 	}
 }
 
-// Wait waits until the process has ended, as it does after Signal(SIGKILL).
+// Wait waits until the process has exited.
 func (n *Node) Wait() {
 	n.mu.Lock()
 	p := n.proc
@@ -159,7 +159,7 @@ func (n *Node) Wait() {
 	}
 }
 
-// stop ends the process by SIGTERM, after grace by SIGKILL.
+// stop sends SIGTERM, and SIGKILL if the process still runs after grace.
 func (n *Node) stop(grace time.Duration) error {
 	n.mu.Lock()
 	p := n.proc
@@ -168,12 +168,13 @@ func (n *Node) stop(grace time.Duration) error {
 		return nil
 	}
 	select {
-	case <-p.done: // killed before, or reported as unexpected
+	case <-p.done: // killed earlier, or already reported as unexpected
 		return nil
 	default:
 	}
-	// A stopped process doesn't see SIGTERM before SIGCONT.
-	if err := errors.Join(n.Signal(syscall.SIGTERM), n.Signal(syscall.SIGCONT)); err != nil && !errors.Is(err, os.ErrProcessDone) {
+	// A paused process handles SIGTERM only after SIGCONT.
+	if err := errors.Join(n.Signal(syscall.SIGTERM), n.Signal(syscall.SIGCONT)); err != nil &&
+		!errors.Is(err, os.ErrProcessDone) {
 		return err
 	}
 	timer := time.NewTimer(grace)
@@ -181,7 +182,7 @@ func (n *Node) stop(grace time.Duration) error {
 	select {
 	case <-p.done:
 	case <-timer.C:
-		n.Signal(syscall.SIGKILL)
+		_ = n.Signal(syscall.SIGKILL)
 		<-p.done
 		return fmt.Errorf("node %d didn't stop within %v of SIGTERM and was killed; its log is %s", n.ID, grace, n.LogPath)
 	}
@@ -191,7 +192,7 @@ func (n *Node) stop(grace time.Duration) error {
 	return nil
 }
 
-// WaitReady asks /readyz until it says yes, the process ends, or ctx is done.
+// WaitReady polls /readyz until it succeeds, the process exits, or ctx ends.
 func (n *Node) WaitReady(ctx context.Context) error {
 	n.mu.Lock()
 	p := n.proc
@@ -203,7 +204,8 @@ func (n *Node) WaitReady(ctx context.Context) error {
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("waiting for node %d to be ready: %w (last answer: %w); its log is %s", n.ID, ctx.Err(), last, n.LogPath)
+			return fmt.Errorf("waiting for node %d to be ready: %w (last answer: %w); its log is %s", n.ID, ctx.Err(), last,
+				n.LogPath)
 		case <-p.done:
 			return fmt.Errorf("node %d exited before it was ready (%v); its log is %s",
 				n.ID, p.cmd.ProcessState, n.LogPath)
@@ -212,13 +214,13 @@ func (n *Node) WaitReady(ctx context.Context) error {
 	}
 }
 
-// Status asks /api/v1/status.
+// Status returns the node's /api/v1/status.
 func (n *Node) Status(ctx context.Context) (st admin.Status, err error) {
 	err = n.call(ctx, http.MethodGet, "/api/v1/status", &st)
 	return st, err
 }
 
-// Queue asks for a queue's numbers. exists is false where there is no such queue.
+// Queue returns a queue's counters. exists is false if there is no such queue.
 func (n *Node) Queue(ctx context.Context, name string) (q admin.Queue, exists bool, err error) {
 	err = n.call(ctx, http.MethodGet, "/api/v1/queues/"+url.PathEscape(name), &q)
 	if admin.StatusOf(err) == http.StatusNotFound {
@@ -227,7 +229,7 @@ func (n *Node) Queue(ctx context.Context, name string) (q admin.Queue, exists bo
 	return q, err == nil, err
 }
 
-// callTimeout bounds a call of an admin port: a stopped node answers nothing.
+// callTimeout limits each admin request, because a paused node never answers.
 const callTimeout = 2 * time.Second
 
 func (n *Node) call(ctx context.Context, method, path string, answer any) error {
@@ -236,7 +238,8 @@ func (n *Node) call(ctx context.Context, method, path string, answer any) error 
 	return admin.Call(ctx, n.Admin, method, path, nil, answer)
 }
 
-// environment is this process's without the settings that are meant for the user's own node; the log is for people.
+// environment returns this process's environment without the settings that are meant for the user's own node.
+// It keeps the log level, and selects the text log format.
 func environment() []string {
 	env := append(os.Environ(), "ONCEMQ_CONFIG=")
 	for _, s := range config.Settings() {

@@ -9,23 +9,23 @@ import (
 	"sync"
 )
 
-// firstEphemeral is where the kernel begins to take ports for outgoing connections.
+// firstEphemeral returns the lowest port that the kernel uses for outgoing connections.
 func firstEphemeral() int {
 	low, high := 32768, 0
 	if b, err := os.ReadFile("/proc/sys/net/ipv4/ip_local_port_range"); err == nil {
-		fmt.Sscan(string(b), &low, &high) // what can't be read stays the usual value
+		_, _ = fmt.Sscan(string(b), &low, &high) // keeps the default on an error
 	}
 	return low
 }
 
-// claims are the UDP ports of the numbers that this process has been given: as long as it lives, FreeAddrs gives them to no other process, though
-// nobody listens there yet. Guarded by claimMu; never closed.
+// claims holds a UDP socket for each port that FreeAddrs has returned. It keeps FreeAddrs in other processes
+// from choosing that port while no TCP socket listens on it. The sockets are never closed.
 var (
 	claimMu sync.Mutex
 	claims  []net.PacketConn
 )
 
-// claim says that addr is this process's from now on, and wasn't anybody's.
+// claim reserves addr for this process, and reports whether it was free.
 func claim(addr string) bool {
 	c, err := net.ListenPacket("udp", addr)
 	if err != nil {
@@ -37,13 +37,13 @@ func claim(addr string) bool {
 	return true
 }
 
-// FreeAddrs finds n loopback addresses (host:port) on which nobody listens now, and which it gives to nobody else while this process lives. Safe for
-// concurrent use.
+// FreeAddrs returns n unused loopback addresses as host:port. No other call, in any process, returns them again
+// while this process runs. It is safe for concurrent use.
 func FreeAddrs(n int) ([]string, error) {
 	const lowest = 10000
 	span := firstEphemeral() - lowest
 	if span < 1000 {
-		span = 20000 // a narrow machine: take what is free, whoever else may want it
+		span = 20000 // too few ports below the ephemeral range, so overlap it
 	}
 	var addrs []string
 	var last error

@@ -2,8 +2,7 @@ package localcluster
 
 import "testing"
 
-// TestFreeAddrs: an address is given once, also when who asked for it doesn't listen there yet.
-func TestFreeAddrs(t *testing.T) {
+func TestFreeAddrsNeverRepeat(t *testing.T) {
 	given := map[string]bool{}
 	for range 300 {
 		addrs, err := FreeAddrs(3)

@@ -14,22 +14,26 @@ import (
 	"time"
 )
 
-// ErrNoPostgres says that no server of PostgreSQL is installed.
-var ErrNoPostgres = errors.New("oncemq: PostgreSQL's initdb is neither on the PATH nor under /usr/lib/postgresql: install it (apt-get install postgresql)")
+// ErrNoPostgres is returned if no PostgreSQL server is installed.
+var ErrNoPostgres = errors.New("oncemq: PostgreSQL's initdb is neither on the PATH nor under /usr/lib/postgresql: " +
+	"install it (apt-get install postgresql)")
 
-// Postgres is a server of PostgreSQL with new data in a temporary directory, on loopback. For one goroutine at a time.
+// Postgres is a PostgreSQL server on loopback, with its data in a temporary directory. It is not safe for
+// concurrent use.
 type Postgres struct {
-	// URL has the password of its superuser, a random one.
+	// URL connects as the superuser, with a random password.
 	URL string
 
 	dir    string
 	server Process
 }
 
-// nobody runs the server in the place of root, whom it refuses.
-const nobody = 65534
+// unprivilegedID is the user and group that run the server if this process is root, because PostgreSQL refuses
+// to run as root.
+const unprivilegedID = 65534
 
-// StartPostgres makes one and returns when it serves; settings are name=value. The caller closes it.
+// StartPostgres creates a server and waits until it is ready. Each setting has the form name=value. The caller
+// must close the server.
 func StartPostgres(ctx context.Context, settings ...string) (*Postgres, error) {
 	initdb, err := exec.LookPath("initdb")
 	if found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/initdb"); err != nil && len(found) == 0 {
@@ -64,13 +68,17 @@ func StartPostgres(ctx context.Context, settings ...string) (*Postgres, error) {
 func (p *Postgres) init(initdb, password string) error {
 	secret := filepath.Join(p.dir, "password")
 	p.server = Process{
-		Args: []string{initdb, "--username=oncemq", "--auth=scram-sha-256", "--pwfile=" + secret, "--encoding=UTF8", "--no-locale", "--no-sync"},
-		Env:  []string{"PGDATA=" + filepath.Join(p.dir, "data")}, Log: filepath.Join(p.dir, "log"),
+		Args: []string{
+			initdb, "--username=oncemq", "--auth=scram-sha-256", "--pwfile=" + secret, "--encoding=UTF8",
+			"--no-locale", "--no-sync",
+		},
+		Env: []string{"PGDATA=" + filepath.Join(p.dir, "data")}, Log: filepath.Join(p.dir, "log"),
 	}
 	err := os.WriteFile(secret, []byte(password), 0o600)
 	if os.Getuid() == 0 {
-		p.server.User = &syscall.Credential{Uid: nobody, Gid: nobody}
-		err = errors.Join(err, os.Chown(secret, nobody, nobody), os.Chown(p.dir, nobody, nobody))
+		p.server.User = &syscall.Credential{Uid: unprivilegedID, Gid: unprivilegedID}
+		err = errors.Join(err, os.Chown(secret, unprivilegedID, unprivilegedID),
+			os.Chown(p.dir, unprivilegedID, unprivilegedID))
 	}
 	if err == nil {
 		err = p.server.Start()
@@ -81,7 +89,8 @@ func (p *Postgres) init(initdb, password string) error {
 	return p.server.Wait()
 }
 
-// Start starts it after Kill, and returns when it serves. It is refused while children of its former life are left, and tried again until ctx ends.
+// Start restarts the server after Kill, and waits until it is ready. PostgreSQL refuses to start while children
+// of the killed server remain, so Start retries until ctx ends.
 func (p *Postgres) Start(ctx context.Context) error {
 	var refused error
 	for err := p.server.Start(); ; {
@@ -95,17 +104,19 @@ func (p *Postgres) Start(ctx context.Context) error {
 			refused, err = p.server.Wait(), p.server.Start()
 		case <-time.After(20 * time.Millisecond):
 			status, _ := os.ReadFile(filepath.Join(p.dir, "data", "postmaster.pid")) // as pg_ctl does
-			if bytes.HasPrefix(status, fmt.Appendln(nil, p.server.cmd.Process.Pid)) && bytes.Contains(status, []byte("\nready")) {
+			if bytes.HasPrefix(status, fmt.Appendln(nil, p.server.cmd.Process.Pid)) &&
+				bytes.Contains(status, []byte("\nready")) {
 				return nil
 			}
 		}
 	}
 }
 
-// Kill is kill -9 of the postmaster, whose children end when they notice. The next start recovers from its log.
+// Kill sends SIGKILL to the postmaster, whose children exit when they notice. The next start recovers from the
+// WAL.
 func (p *Postgres) Kill() error { return p.server.Stop(syscall.SIGKILL) }
 
-// Close ends it at once, and removes its data.
+// Close stops the server immediately, and removes its data.
 func (p *Postgres) Close() error {
 	return errors.Join(p.server.Stop(syscall.SIGQUIT), os.RemoveAll(p.dir))
 }

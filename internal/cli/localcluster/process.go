@@ -9,26 +9,27 @@ import (
 	"syscall"
 )
 
-// Process is a program that runs beside a cluster, and is killed and started again like its nodes. On Linux it dies with this one. For one goroutine at a time.
+// Process is a program that runs beside a cluster, and can be killed and restarted like a node. On Linux it
+// dies with its parent. It is not safe for concurrent use.
 type Process struct {
 	// Args are the program and its arguments; Env is added to this process's environment.
 	Args, Env []string
 	// Log is the file that its output is appended to.
 	Log string
-	// User is who runs it; nil: who runs this.
+	// User, if set, is the user that runs the program.
 	User *syscall.Credential
 
 	cmd   *exec.Cmd
 	ended chan struct{}
 }
 
-// Start starts it, while it doesn't run.
+// Start starts the program, which must not be running.
 func (p *Process) Start() error {
 	log, err := os.OpenFile(p.Log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
 		return err
 	}
-	defer log.Close()
+	defer func() { _ = log.Close() }()
 	cmd, started, ended := exec.Command(p.Args[0], p.Args[1:]...), make(chan error), make(chan struct{})
 	cmd.Env, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = append(os.Environ(), p.Env...), log, log, childAttr()
 	cmd.SysProcAttr.Credential = p.User
@@ -46,10 +47,10 @@ func (p *Process) Start() error {
 	return nil
 }
 
-// Ended is closed when the life has ended that Start began last.
+// Ended returns a channel that is closed when the process of the last Start has exited.
 func (p *Process) Ended() <-chan struct{} { return p.ended }
 
-// Wait waits for that end. The error, where the status isn't 0, has the last of its output.
+// Wait waits for the process to exit. If its status is not 0, the error includes the end of its output.
 func (p *Process) Wait() error {
 	if <-p.ended; p.cmd.ProcessState.Success() {
 		return nil
@@ -58,7 +59,8 @@ func (p *Process) Wait() error {
 	return fmt.Errorf("%s: %v\n%s", p.Args[0], p.cmd.ProcessState, out[max(0, len(out)-2000):])
 }
 
-// Stop sends a signal and waits for the end. The error says that it had ended by itself before. It does nothing to one that was never started, or stopped.
+// Stop sends a signal and waits for the process to exit. It returns an error if the process had already exited
+// by itself, and does nothing if it was never started or is already stopped.
 func (p *Process) Stop(signal syscall.Signal) error {
 	if p.cmd == nil {
 		return nil

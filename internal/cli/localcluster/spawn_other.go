@@ -4,5 +4,5 @@ package localcluster
 
 import "syscall"
 
-// childAttr keeps the terminal's ^C from a child. Only Linux can tie its life to ours.
+// childAttr keeps the terminal's Ctrl-C from a child. Only Linux can make a child die with its parent.
 func childAttr() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }

@@ -5,9 +5,8 @@ import (
 	"runtime"
 )
 
-// spawner starts processes from one thread that lives as long as it does: the signal
-// that a child gets at its parent's death hangs on the thread that started it, and Go
-// may end other threads at any time.
+// spawner starts processes from one long-lived thread. Linux sends the parent-death signal when the thread that
+// started a child ends, and Go may end other threads at any time.
 type spawner struct {
 	requests chan spawnRequest
 	done     chan struct{}
@@ -31,7 +30,7 @@ func newSpawner() *spawner {
 	return s
 }
 
-// start starts cmd. Not after close.
+// start starts cmd. It must not be called after close.
 func (s *spawner) start(cmd *exec.Cmd) error {
 	err := make(chan error, 1)
 	s.requests <- spawnRequest{cmd, err}
