@@ -1,5 +1,5 @@
-# Everything that a user or a developer runs. `make demo` needs Go alone; the other
-# targets install what they need through `make setup` (as root, for apt-get).
+# "make help" lists the targets. "make build" and "make demo" need only Go. "make setup" installs what the others
+# need, and must run as root because it calls apt-get.
 GO      ?= go
 SECONDS ?= 60
 SEEDS   ?= 1000
@@ -30,21 +30,30 @@ export GOFLAGS := $(filter-out -trimpath -vet=off,$(shell $(GO) env GOFLAGS)) -t
 # The JVMs of set-up and tests live for seconds, too short for the optimizing compiler to pay off.
 QUICK_JVM := -XX:TieredStopAtLevel=1 -XX:+UseSerialGC
 export MAVEN_OPTS ?= $(QUICK_JVM)
-interop suites: export JDK_JAVA_OPTIONS ?= $(QUICK_JVM)
-
-.PHONY: boot compare dist packaging vuln guides all amqp guarantees build demo test unit interop check lint fmt fuzz bench jms setup invariants sim mutants clean suites faults soak power tools databases replay qemu
+test-processes test-external: export JDK_JAVA_OPTIONS ?= $(QUICK_JVM)
 
 all: build
 
-build: ## the binary, bin/oncemq
+# A target appears in "make help" if its line ends with "## Group: description".
+GROUPS := Build and run,Everyday checks,Tests of one subject,Faults and random tests,Long checks,Benchmarks,Documentation,Release,Set-up
+
+help: ## Build and run: list these targets
+	@awk -F '## ' -v groups='$(GROUPS)' '/^[a-z%-]+:.*## / { \
+			at = index($$2, ": "); group = substr($$2, 1, at - 1); sub(/:.*/, "", $$1); \
+			text[group] = text[group] sprintf("  %-24s %s\n", $$1, substr($$2, at + 2)) } \
+		END { n = split(groups, order, ","); for (i = 1; i <= n; i++) printf "%s\n%s\n", order[i], text[order[i]] }' \
+		$(MAKEFILE_LIST)
+	@echo 'Random tests start from a new seed, unless you pass SEED.'
+
+build: ## Build and run: build bin/oncemq
 	$(GO) build -o bin/oncemq ./cmd/oncemq
 
-demo: ## the main job: 60 s of transactions under kill -9
+demo: ## Build and run: run 60 s of transactions under kill -9, and check the results
 	$(GO) run ./cmd/oncemq demo --duration 60s
 
-setup: setup-tests ## all that the tests and the linters need
+setup: setup-tests ## Set-up: install everything that the tests and the linters need
 
-setup-tests: jms spring $(PROTON)/ready $(RHEA)/ready tools databases $(BIN)/promtool ## what the tests need beyond Go: a JDK and Maven, Qpid JMS, Spring Boot, python-proton, Node.js and rhea, tools for faults, two databases, promtool
+setup-tests: build-jms build-spring $(PROTON)/ready $(RHEA)/ready setup-tools setup-databases $(BIN)/promtool ## Set-up: install only what the tests need: Java, Python and Node.js clients, databases and tools
 	cd test && $(GO) mod download
 
 $(PROTON)/ready:
@@ -59,13 +68,13 @@ $(RHEA)/ready: test/rhea/package.json
 	npm install --prefix $(RHEA) --silent --no-audit --no-fund
 	touch $@
 
-tools: ## what test/faults makes faults with, and what the guides use
+setup-tools: ## Set-up: install the programs that the fault tests and the guides use
 	@for p in strace mkfs.ext4 ip ss openssl curl; do command -v $$p; done | wc -l | grep -q 6 || { apt-get update -qq && apt-get install -y -qq strace e2fsprogs iproute2 openssl curl; }
 
-databases: ## the servers of PostgreSQL and MariaDB with Galera, which tests start for themselves
+setup-databases: ## Set-up: install PostgreSQL, MariaDB and Galera
 	@ls /usr/lib/postgresql/*/bin/initdb /usr/sbin/mariadbd /usr/lib/galera/libgalera_smm.so >/dev/null 2>&1 || { apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends postgresql mariadb-server-core galera-4; }
 
-jms: test/jms/target/ready ## the JMS layer, the programs of test/jms and Qpid JMS itself
+build-jms: test/jms/target/ready ## Build and run: build the JMS layer and the Java programs of test/jms
 
 test/jms/target/ready: test/jms/pom.xml $(wildcard test/jms/src/main/java/oncemq/*.java jms/pom.xml jms/*/pom.xml jms/src/main/java/io/github/oncemq/jms/*.java)
 	@command -v mvn >/dev/null && command -v javac >/dev/null || { apt-get update -qq && apt-get install -y -qq openjdk-17-jdk-headless maven; }
@@ -73,8 +82,7 @@ test/jms/target/ready: test/jms/pom.xml $(wildcard test/jms/src/main/java/oncemq
 	cd test/jms && mvn -q -B package
 	touch $@
 
-.PHONY: spring
-spring: examples/spring/target/ready ## the Spring Boot example; installs the JMS layer in the local Maven repository
+build-spring: examples/spring/target/ready ## Build and run: build the Spring Boot example; installs the JMS layer in the local Maven repository
 
 examples/spring/target/ready: test/jms/target/ready examples/spring/pom.xml $(shell find examples/spring/src -type f)
 	rm -rf examples/spring/target
@@ -87,20 +95,21 @@ examples/spring/target/ready: test/jms/target/ready examples/spring/pom.xml $(sh
 STEPS := /internal/(broker|client|cluster/backup|gateway|message|protocol|sim)(/.*)?$$
 # The same goes for these seeded tests, which drive a replica or a store from one goroutine. "make long" runs them
 # with the race detector too.
-SEEDED       := '^Test(SmallDiskAlwaysAcceptsSendsAgain|MembersUnderCrashes|CrashImages|CrashWhile(Installing|Healing|Mending)|InspectFindsFlips)$$'
+SEEDED_TESTS := TestSmallDiskAlwaysAcceptsSendsAgain TestMembersUnderCrashes TestCrashImages TestCrashWhileInstalling \
+	TestCrashWhileHealing TestCrashWhileMending TestInspectFindsFlips
+SEEDED       := '^($(subst $() ,|,$(SEEDED_TESTS)))$$'
 SEEDED_WHERE := ./internal/cluster/replica ./internal/storage/datadir ./internal/storage/repair
 
 # The step tests read no clock, so they run at the lowest priority, on the CPU time that the others leave. The tests
 # with the race detector have nodes with short election time-outs, so they don't share the disk with the processes.
-.PHONY: setup-tests test-after-setup test-steps test-race long test-nextlevel mutants-short
-test: ## all tests; sets everything up itself
+test: ## Everyday checks: set up and run the tests in their fast form, except test-compat and test-install
 	$(MAKE) -j2 -k test-steps test-after-setup
 
 test-after-setup:
 	$(MAKE) -j1 setup-tests
-	$(MAKE) -j1 -k interop test-race
+	$(MAKE) -j1 -k test-processes test-race
 
-unit: test-steps test-race ## the tests of the module; with the race detector where there are goroutines
+test-unit: test-steps test-race ## Everyday checks: test the product's module, with the race detector where there are goroutines
 
 test-steps:
 	nice -n 19 $(GO) test -count=1 -timeout 30m $$($(GO) list ./... | grep -E '$(STEPS)')
@@ -112,140 +121,127 @@ test-race:
 		./internal/cluster/replica ./internal/node $$($(GO) list ./... | grep -vE '$(STEPS)')
 	$(GO) test -count=1 -run TestBudget ./internal/node # the race detector allocates
 
-interop: ## other people's clients and faults that need processes, against the real binary
+test-processes: ## Everyday checks: run the tests under test/, against the real binary
 	cd test && ONCEMQ_SETUP=1 $(GO) test -count=1 -p 2 -parallel 3 -timeout 30m \
 		$$($(GO) list ./... | grep -vE '/test/(compat|install)$$')
 
-long: setup ## the long forms of all checks, one after the other; takes several hours, as root
-	$(GO) test -race -count=1 -timeout 0 -run $(SEEDED) $(SEEDED_WHERE)
-	$(GO) test ./internal/sim -run OneWay -all-patterns -count=1 -timeout 0
-	$(MAKE) -j1 sim model mutants crash small-disk SEEDS=200000 SEED=$(SEED)
-	cd test && ONCEMQ_SETUP=1 ONCEMQ_LONG=1 $(GO) test -count=1 -p 1 -parallel 1 -timeout 0 . ./clients/... ./cluster ./console ./database ./xa ./failover
-	$(MAKE) -j1 prometheus differential faults soak power fuzz replay appservers SEED=$(SEED)
-	$(MAKE) compare COMPARE="-out $(CACHE)/benchmarks"
-
-.PHONY: model crash
-model: ## the reference model of queues and the isolation of users, with 20,000 and 10,000 histories from SEED on
+test-model: ## Faults and random tests: run 20,000 histories against the reference model, and 10,000 of user isolation
 	$(GO) test ./internal/broker/state/reference -count=1 -timeout 0 -model.seed=$(SEED) -model.seeds=20000
 	$(GO) test ./internal/admin ./internal/protocol/*/frontend -count=1 -timeout 0 -run StayWithinTheirGrants -isolation.seed=$(SEED) -isolation.seeds=10000
 
-faults: ## every row of docs/internals/testing/faults.md that needs real processes, disks and sockets; as root for most
+test-faults: ## Faults and random tests: run every fault scenario on real processes, disks and sockets; most need root
 	cd test && ONCEMQ_LONG=1 ONCEMQ_SOAK_MINUTES=1 $(GO) test -v -count=1 -parallel 1 -timeout 90m ./faults
 
-soak: ## the nemesis: faults by twos and threes, MINUTES long, as SEED says
-	cd test && ONCEMQ_LONG=1 ONCEMQ_SOAK_MINUTES=$(MINUTES) ONCEMQ_SEED=$(SEED) $(GO) test -v -count=1 -timeout 0 -run Row104 ./faults
+test-soak: ## Faults and random tests: inject random combinations of those faults for MINUTES
+	cd test && ONCEMQ_LONG=1 ONCEMQ_SOAK_MINUTES=$(MINUTES) ONCEMQ_SEED=$(SEED) $(GO) test -v -count=1 -timeout 0 -run TestRandomFaultCombinationsLoseNothing ./faults
 
-power: ## all three nodes lose their power at once, LOSSES times, under load
-	cd test && ONCEMQ_LOSSES=$(LOSSES) $(GO) test -v -count=1 -timeout 0 -run Row38 ./faults
+test-power-loss: ## Faults and random tests: cut the power of all nodes LOSSES times, under load; needs root
+	cd test && ONCEMQ_LOSSES=$(LOSSES) $(GO) test -v -count=1 -timeout 0 -run TestPowerLossOfAllNodesLosesNothing ./faults
 
-invariants: ## the tests of all that reads frames, with buffers overwritten as soon as nobody may look at them any more
+test-invariants: ## Everyday checks: test the packages that read frames, overwriting each buffer when it is released
 	$(GO) test -tags invariants -count=1 -timeout 20m . \
 		$(addprefix ./internal/,protocol/amqp protocol/amqp/engine gateway protocol/amqp/frontend client server cli/export sim node)
 
 $(LINT):
 	GOBIN=$(CURDIR)/$(BIN) $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(LINT_VERSION)
 
-fmt: $(LINT) ## gofumpt and gci
+fmt: $(LINT) ## Everyday checks: format the Go code
 	$(LINT) fmt ./...
 
-sim: ## whole clusters under faults: SEEDS worlds from SEED on, with FOR=5m as many of them as fit; SEEDS=1 prints one's transcript
+sim: ## Faults and random tests: simulate SEEDS clusters under faults; FOR=5m stops early; SEEDS=1 prints the transcript
 	cd test && $(GO) test ./sim -run 'TestSeeds$$' -count=1 -timeout 0 -v -seeds $(SEEDS) -seed $(SEED) -jobs $(JOBS) -without '$(SKIP)' -for $(FOR)
 
 # One mutant of each kind of rule: durability, commit, redelivery, fencing, duplicates and liveness.
 SOME_MUTANTS := log-not-synced,half-a-commit,rollback-keeps-deliveries,any-epoch,duplicate-id-not-compared,one-way-node-keeps-its-epoch
 
-mutants-short: ## the mutants that the scripted scenarios find, and a few that random seeds must find
+test-mutants-short: ## Faults and random tests: check the mutants of the scripted scenarios, and one of each kind by seeds
 	$(GO) test -tags mutants ./internal/sim -run 'TestScenariosFind' -count=1
-	cd test && $(GO) test -tags mutants ./sim -run 'Mutants$$' -count=1 -v -budget 500 -mutant $(SOME_MUTANTS)
+	cd test && $(GO) test -tags mutants ./sim -run 'TestMutants$$' -count=1 -v -budget 500 -mutant $(SOME_MUTANTS)
 
-mutants: ## faults built in on purpose, each to be found by the simulator within BUDGET seeds; and by its interleavings
+test-mutants: ## Faults and random tests: check that the tests find each deliberate bug within BUDGET seeds
 	$(GO) test -tags mutants ./internal/sim -run 'TestScenariosFind' -count=1
-	$(GO) test -tags mutants ./internal/cluster/replica -run 'TestMembersFindMutants|TestSmallDiskTestFinds' -count=1
+	$(GO) test -tags mutants ./internal/cluster/replica -run 'TestMembersFindMutants|TestSmallDiskTestFindsMissingHeadroom' -count=1
 	$(GO) test -tags mutants ./internal/storage/repair -run 'TestMendFindsMutants' -count=1
 	$(GO) test -tags mutants ./internal/storage/kv -run 'TestValueFileTestsFindMutants' -count=1
 	$(GO) test -tags mutants ./internal/storage/datadir -run 'TestCrashImagesFind' -count=1 -timeout 0 -v
-	cd test && $(GO) test -tags mutants ./sim -run 'Mutants$$' -count=1 -timeout 0 -v -budget $(BUDGET) -mutant '$(MUTANT)'
+	cd test && $(GO) test -tags mutants ./sim -run 'TestMutants$$' -count=1 -timeout 0 -v -budget $(BUDGET) -mutant '$(MUTANT)'
 
 VERSION ?=
-TAPES   := $(CURDIR)/$(CACHE)/replay
+LOGS    := $(CURDIR)/$(CACHE)/replay
 V3      := $(shell grep -qw bmi2 /proc/cpuinfo 2>/dev/null && grep -qw fma /proc/cpuinfo && grep -qw avx2 /proc/cpuinfo || echo -exec "'qemu-x86_64-static -cpu max'")
 ARM     := $(if $(filter arm64 aarch64,$(shell uname -m)),,-exec qemu-aarch64-static)
 AMD     := $(if $(filter x86_64 amd64,$(shell uname -m)),,-exec "qemu-x86_64-static -cpu max")
 
-.PHONY: record fixtures
-record: ## records the two replay logs of release VERSION (docs/internals/releasing.md)
-	@test -n "$(VERSION)" || { echo "make record VERSION=v0.4.0"; exit 2; }
+record-replay-logs: ## Release: record the two replay logs of release VERSION
+	@test -n "$(VERSION)" || { echo "make record-replay-logs VERSION=v0.4.0"; exit 2; }
 	@test ! -e internal/broker/state/testdata/logs/$(VERSION).log.gz || { echo "$(VERSION) is recorded already"; exit 2; }
 	$(GO) test ./internal/broker/state -skip TestReleasedLogs -count=1 -record testdata/logs/$(VERSION).log.gz -scenarios testdata/logs/$(VERSION)-scenarios.log.gz
 
-fixtures: ## writes the data fixtures of release VERSION with the binary of its COMMIT
-	@test -n "$(VERSION)" -a -n "$(COMMIT)" || { echo "make fixtures VERSION=v0.4.0 COMMIT=abc1234"; exit 2; }
+record-fixtures: ## Release: write the data fixtures of release VERSION with the binary of its COMMIT
+	@test -n "$(VERSION)" -a -n "$(COMMIT)" || { echo "make record-fixtures VERSION=v0.4.0 COMMIT=abc1234"; exit 2; }
 	cd test && $(GO) test ./fixtures -run TestGenerate -count=1 -version $(VERSION) -commit $(COMMIT)
 
-replay: qemu test-nextlevel ## the recorded logs of the releases, and one of now, on amd64, amd64 v3 and arm64: the same digests; and the next level's tests
-	mkdir -p $(TAPES)
-	$(GO) test ./internal/broker/state -run 'TestRecord$$' -count=1 -record $(TAPES)/now.log.gz
-	GOARCH=amd64 GOAMD64=v1 $(GO) test $(AMD) ./internal/broker/state -run 'TestReplay$$' -count=1 -logs $(TAPES)
-	GOARCH=amd64 GOAMD64=v3 $(GO) test $(AMD) $(if $(AMD),,$(V3)) ./internal/broker/state -run 'TestReplay$$' -count=1 -logs $(TAPES)
-	GOARCH=arm64 $(GO) test -vet=off $(ARM) ./internal/broker/state -run 'TestReplay$$' -count=1 -logs $(TAPES)
+test-replay: setup-qemu test-nextlevel ## Tests of one subject: check that recorded logs give the same digests on amd64, amd64 v3 and arm64
+	mkdir -p $(LOGS)
+	$(GO) test ./internal/broker/state -run 'TestRecord$$' -count=1 -record $(LOGS)/now.log.gz
+	GOARCH=amd64 GOAMD64=v1 $(GO) test $(AMD) ./internal/broker/state -run 'TestReplay$$' -count=1 -logs $(LOGS)
+	GOARCH=amd64 GOAMD64=v3 $(GO) test $(AMD) $(if $(AMD),,$(V3)) ./internal/broker/state -run 'TestReplay$$' -count=1 -logs $(LOGS)
+	GOARCH=arm64 $(GO) test -vet=off $(ARM) ./internal/broker/state -run 'TestReplay$$' -count=1 -logs $(LOGS)
 
-test-nextlevel: ## the tests of a binary that knows one more feature level
+test-nextlevel: ## Tests of one subject: test a build that knows one more feature level
 	$(GO) test -tags nextlevel ./internal/broker/state -run 'Level|Finalize|Next|Unknown|Replay' -count=1
 
-qemu: ## what runs the other architecture's tests
+setup-qemu: ## Set-up: install QEMU, which runs other architectures' tests
 	@command -v qemu-aarch64-static >/dev/null && command -v qemu-x86_64-static >/dev/null || { apt-get update -qq && apt-get install -y -qq qemu-user-static; }
 
-crash: ## power loss behind every write, sync and name of a node's directory, log and Pebble together: IMAGES of them from world SEED on
+test-crash-images: ## Faults and random tests: reopen a data directory after IMAGES simulated power losses
 	$(GO) test ./internal/storage/datadir -run 'TestCrashImages$$' -count=1 -timeout 0 -v -images $(IMAGES) -seed $(SEED)
 
-.PHONY: small-disk
-small-disk: ## one node fills and frees a small simulated disk: 500 seeds from SEED on, then 10 on the smallest real size
-	$(GO) test ./internal/cluster/replica -run TestSmallDiskAlways -count=1 -timeout 0 -disk.seed $(SEED) -disk.seeds 500
-	$(GO) test ./internal/cluster/replica -run TestSmallDiskAlways -count=1 -timeout 0 -disk.seed $(SEED) -disk.seeds 10 -disk.mib 240
+test-small-disk: ## Faults and random tests: fill and free a small simulated disk: 500 seeds, then 10 at the smallest real size
+	$(GO) test ./internal/cluster/replica -run TestSmallDiskAlwaysAcceptsSendsAgain -count=1 -timeout 0 -disk.seed $(SEED) -disk.seeds 500
+	$(GO) test ./internal/cluster/replica -run TestSmallDiskAlwaysAcceptsSendsAgain -count=1 -timeout 0 -disk.seed $(SEED) -disk.seeds 10 -disk.mib 240
 
-check: lint unit invariants ## what a commit has to pass
+check: lint test-unit test-invariants ## Everyday checks: what every commit must pass: lint, test-unit, test-invariants and 10 s of each fuzz target
 	$(MAKE) fuzz SECONDS=10
 
-amqp: setup ## docs/internals/testing/conformance.md: what a client may rely on, the tests that show it, and what becomes of them now
-	cd test && $(GO) run ./rows
+test-amqp: setup ## Tests of one subject: run the tests of each row of docs/internals/testing/conformance.md
+	cd test && $(GO) run ./conformance
 
-guarantees: setup ## docs/internals/testing/guarantees.md: what becomes of the tests of each promise now
-	cd test && $(GO) run ./rows -guarantees
+test-guarantees: setup ## Tests of one subject: run the tests of each promise in docs/internals/testing/guarantees.md
+	cd test && $(GO) run ./conformance -guarantees
 
-fuzz: ## every fuzz target in turn, SECONDS each
+fuzz: ## Faults and random tests: run each fuzz target for SECONDS
 	@GO=$(GO) sh test/fuzz.sh $(SECONDS)
 
-bench: build ## the bench table on three nodes of this machine
+bench: build ## Benchmarks: benchmark three nodes on this machine
 	bin/oncemq bench all
 
 PEERS   ?= $(CURDIR)/$(CACHE)/peers
 COMPARE ?=
 
-$(PEERS)/versions: test/compare/install.sh | jms
+$(PEERS)/versions: test/compare/install.sh | build-jms
 	sh test/compare/install.sh $(PEERS)
 
-compare: build jms clients tools $(PEERS:=/versions) ## docs/reference/benchmarks.md, in about an hour, as root; COMPARE=-help lists its flags, PEERS= leaves the peers out
+compare: build build-jms setup-clients setup-tools $(PEERS:=/versions) ## Benchmarks: rewrite docs/reference/benchmarks.md, in about an hour; needs root; see COMPARE=-help
 	cd test && $(GO) build -o ../$(BIN)/compare ./compare
 	unshare --net --pid --mount-proc --kill-child sh -c 'ip link set lo up && exec $(BIN)/compare -peers "$(PEERS)" $(COMPARE)'
 
-suites: build ## other people's suites, where they lie beside the project
-	@sh test/suites.sh $(SHARED)/suites
+test-external: build ## Tests of one subject: run the third-party suites in SHARED/suites, if that folder exists
+	@sh test/suites/run.sh $(SHARED)/suites
 
-$(BIN)/promtool: # out of Debian's package, which would start a server if it were installed
+$(BIN)/promtool: # unpacked, because installing Debian's package would start a server
 	mkdir -p $(BIN) && cd $(CACHE) && { apt-get download -qq prometheus || { apt-get update -qq && apt-get download -qq prometheus; }; }
 	dpkg-deb --fsys-tarfile $(CACHE)/prometheus_*.deb | tar -x -C $(BIN) --strip-components 3 ./usr/bin/promtool
 
-.PHONY: prometheus
-prometheus: $(BIN)/promtool ## the dashboard's queries and the alerts in a real Prometheus, while nodes go down
+test-prometheus: $(BIN)/promtool ## Tests of one subject: run the dashboard's queries and the alerts in Prometheus while nodes go down
 	dpkg-deb --fsys-tarfile $(CACHE)/prometheus_*.deb | tar -x -C $(BIN) --strip-components 3 ./usr/bin/prometheus
-	cd test && PATH="$(abspath $(BIN)):$$PATH" ONCEMQ_LONG=1 $(GO) test -v -count=1 ./watch
+	cd test && PATH="$(abspath $(BIN)):$$PATH" ONCEMQ_LONG=1 $(GO) test -v -count=1 ./monitoring
 
-.PHONY: reference
-reference: ## regenerates docs/openapi.json and the settings, commands, metrics and errors in docs/reference
+generate-reference: ## Documentation: regenerate docs/openapi.json and the tables in docs/reference
 	$(GO) test -count=1 ./internal/cli ./internal/admin -run 'TestReference|TestOpenAPI' -rewrite
 
-guides: tools $(BIN)/promtool ## the guides and the examples of --help with their transcripts, the access tables, the canary, metrics
-	cd test && ONCEMQ_SETUP=1 $(GO) test -v -count=1 -timeout 30m ./operate
+test-guides: setup-tools $(BIN)/promtool ## Tests of one subject: run the guides and the examples of --help; check permissions and metrics
+	cd test && ONCEMQ_SETUP=1 $(GO) test -v -count=1 -timeout 30m ./guides
 
 WITH := GOBIN="$(CURDIR)/$(BIN)" PATH="$(CURDIR)/$(BIN):$(CURDIR)/$(CACHE)/containers/bin:$$PATH"
 
@@ -255,26 +251,31 @@ $(BIN)/nfpm:
 $(BIN)/cyclonedx-gomod:
 	$(WITH) GOARCH= $(GO) install github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@v1.10.0
 
-dist: $(BIN)/nfpm $(BIN)/cyclonedx-gomod ## dist/: static binary, Debian package, SBOM; of VERSION, or what git says
+dist: $(BIN)/nfpm $(BIN)/cyclonedx-gomod ## Release: build the static binary, the Debian package and the SBOM in dist/; VERSION overrides git
 	$(WITH) VERSION=$(VERSION) sh packaging/dist.sh
 
-packaging: dist tools ## checks those, the unit, and, where there are helm and docker-compose or a micromamba to bring them, chart and compose file
+test-packaging: dist setup-tools ## Release: check dist/, the systemd unit and, if their tools can be had, the chart and compose file
 	@test -d $(CACHE)/containers || ! command -v micromamba >/dev/null || micromamba create -q -y -p $(CURDIR)/$(CACHE)/containers -c conda-forge kubernetes-helm docker-compose
 	$(WITH) bash packaging/check.sh
 
-boot: dist ## the package and its unit under a real systemd, in a container; as root
+test-systemd: dist ## Release: run the Debian package under a real systemd in a container; needs root
 	bash packaging/boot.sh
 
 VULNDB ?= https://vuln.go.dev
 
-vuln: tools ## govulncheck, where its database can be reached
+check-vulnerabilities: setup-tools ## Release: run govulncheck, if its database can be reached
 	@if curl -fs --max-time 10 -o /dev/null $(VULNDB)/index/db.json; then $(GO) run golang.org/x/vuln/cmd/govulncheck@v1.11.0 -db $(VULNDB) ./...; \
 	else echo "govulncheck: skipped, $(VULNDB) can't be reached"; fi
 
-clean:
+clean: ## Build and run: delete all build output and downloaded tools
 	rm -rf bin dist $(CACHE) test/jms/target jms/target jms/*/target examples/*/target test/clients/target
 
 include test/lint/lint.mk
 include test/compat/compat.mk
 include test/console/console.mk
 include test/clients/clients.mk
+include test/long.mk
+include test/aliases.mk
+
+# No target without a slash in its name is a file.
+.PHONY: $(shell sed -nE 's/^([a-z][a-z -]*):([^=].*)?$$/\1/p' $(MAKEFILE_LIST))

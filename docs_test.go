@@ -17,8 +17,7 @@ import (
 	"testing"
 )
 
-// TestPackagesAreDocumented: every package says what it is, and every exported name
-// of the module says what it does.
+// Every package of the module, and every exported name, has a doc comment.
 func TestPackagesAreDocumented(t *testing.T) {
 	for _, p := range packages(t) {
 		if len(p.GoFiles) == 0 {
@@ -38,7 +37,7 @@ func TestPackagesAreDocumented(t *testing.T) {
 			}
 		}
 		if !documented {
-			t.Errorf("package %s has no doc comment worth the name", p.ImportPath)
+			t.Errorf("package %s has no doc comment, or a very short one", p.ImportPath)
 		}
 	}
 }
@@ -97,11 +96,11 @@ func mustWd(t *testing.T) string {
 	return wd
 }
 
-// place matches `path/file.go:Function` or `path/file.go` in backquotes.
-var place = regexp.MustCompile("`((?:internal|cmd|examples)/[a-z0-9_/]+\\.go)(?::([A-Za-z.]+))?`")
+// sourceRef matches `path/file.go:Function` or `path/file.go` in backquotes.
+var sourceRef = regexp.MustCompile("`((?:internal|cmd|examples)/[a-z0-9_/]+\\.go)(?::([A-Za-z.]+))?`")
 
-// TestArchitectureNamesWhatExists: every file:function that ARCHITECTURE.md names is
-// there, first of all those of "What happens on commit".
+// Every file and function that ARCHITECTURE.md and the design pages name exists. "What happens on commit" names at
+// least ten.
 func TestArchitectureNamesWhatExists(t *testing.T) {
 	text, err := os.ReadFile("ARCHITECTURE.md")
 	if err != nil {
@@ -111,14 +110,17 @@ func TestArchitectureNamesWhatExists(t *testing.T) {
 	if !ok {
 		t.Fatal("ARCHITECTURE.md has no \"What happens on commit\"")
 	}
-	if n := len(place.FindAllString(commit, -1)); n < 10 {
+	if n := len(sourceRef.FindAllString(commit, -1)); n < 10 {
 		t.Errorf("\"What happens on commit\" names %d places; there are at least ten stages", n)
 	}
-	for _, m := range place.FindAllStringSubmatch(string(text), -1) {
+	for _, page := range must(filepath.Glob("docs/internals/*.md")) {
+		text = append(text, must(os.ReadFile(page))...)
+	}
+	for _, m := range sourceRef.FindAllStringSubmatch(string(text), -1) {
 		path, name := m[1], m[2]
 		src, err := os.ReadFile(path)
 		if err != nil {
-			t.Errorf("ARCHITECTURE.md names %s: %v", path, err)
+			t.Errorf("a design page names %s: %v", path, err)
 			continue
 		}
 		if name == "" {
@@ -127,13 +129,12 @@ func TestArchitectureNamesWhatExists(t *testing.T) {
 		fn := name[strings.LastIndex(name, ".")+1:]
 		decl := regexp.MustCompile(`(?m)^func (\([^)]*\) )?` + regexp.QuoteMeta(fn) + `[\[(]`)
 		if !decl.Match(src) {
-			t.Errorf("ARCHITECTURE.md names %s:%s; there is no such function", path, name)
+			t.Errorf("a design page names %s:%s; there is no such function", path, name)
 		}
 	}
 }
 
-// TestFormatPages: every page of docs/format is linked from its index, and the index
-// links only what exists.
+// The index of docs/format links every page there, and only pages that exist.
 func TestFormatPages(t *testing.T) {
 	index, err := os.ReadFile("docs/format/README.md")
 	if err != nil {
@@ -155,7 +156,7 @@ func TestFormatPages(t *testing.T) {
 	}
 }
 
-// TestReadmeTargetsExist: each `make x` that the documents name is a target.
+// Each `make x` that these documents name is a target.
 func TestReadmeTargetsExist(t *testing.T) {
 	makefile, err := os.ReadFile("Makefile")
 	if err != nil {
@@ -166,7 +167,7 @@ func TestReadmeTargetsExist(t *testing.T) {
 	}
 	target := regexp.MustCompile("(?m)(?:`|^)make ([a-z-]+)")
 	found := 0
-	for _, name := range []string{"README.md", "CONTRIBUTING.md"} {
+	for _, name := range append(must(filepath.Glob("docs/internals/testing/*.md")), "README.md", "CONTRIBUTING.md") {
 		text, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)
@@ -183,23 +184,29 @@ func TestReadmeTargetsExist(t *testing.T) {
 	}
 }
 
-// TestPromisesHaveTestsOfTheirName: "go test -run C9" finds them.
-func TestPromisesHaveTestsOfTheirName(t *testing.T) {
+func TestEveryPromiseNamesTestsThatExist(t *testing.T) {
 	page := string(must(os.ReadFile("docs/internals/testing/guarantees.md")))
-	rows := regexp.MustCompile(`(?m)^\| ([SC]\d+) .*`).FindAllStringSubmatch(page, -1)
-	rules := map[string]bool{}
-	for _, m := range rows {
-		if rules[m[1]] = true; !regexp.MustCompile(`Test([SC]\d+)*` + m[1] + `\D`).MatchString(m[0]) {
-			t.Errorf("none in %s", m[0])
+	promises := map[string]bool{}
+	for _, row := range regexp.MustCompile(`(?m)^\| ([SC]\d+|limits) .*`).FindAllStringSubmatch(page, -1) {
+		promises[row[1]] = true
+		tests := regexp.MustCompile(`([a-z/]+): (Test\w+)`).FindAllStringSubmatch(row[0], -1)
+		if len(tests) == 0 {
+			t.Errorf("no test in %s", row[0])
+		}
+		for _, m := range tests {
+			declares := func(file string) bool { return strings.Contains(string(must(os.ReadFile(file))), "func "+m[2]+"(") }
+			if !slices.ContainsFunc(must(filepath.Glob(m[1]+"/*_test.go")), declares) {
+				t.Errorf("%s: there is no %s in %s", row[1], m[2], m[1])
+			}
 		}
 	}
-	if len(rules) != 9+16 {
-		t.Errorf("%d rules", len(rules))
+	if len(promises) != 9+16+1 {
+		t.Errorf("%d promises, want S1 to S9, C1 to C16 and the limits", len(promises))
 	}
 }
 
-// TestExamplesShowEveryName: each exported function, method, variable and constant of the three packages is used by examples, each type named or had by a value
-// there. Methods that fmt and errors call count as shown.
+// The examples of the three public packages use every exported function, method, variable and constant, and name every
+// type or have a value of it. Methods that fmt and errors call are exempt.
 func TestExamplesShowEveryName(t *testing.T) {
 	set, shown := token.NewFileSet(), map[types.Object]bool{}
 	exports := strings.Fields(string(must(exec.Command("go", "list", "-test", "-deps", "-export", "-f", "{{if not .ForTest}}{{.ImportPath}} {{.Export}}{{end}}", ".", "./oncesql", "./oncetest").Output())))

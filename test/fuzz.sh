@@ -1,7 +1,7 @@
 #!/bin/sh
-# Runs every fuzz target of the module in turn, $1 seconds each, and lists them at
-# the end. Exit status 1 if one found something (its crasher lies in testdata/fuzz).
-# ONLY=text takes the packages whose path has that text; PARALLEL=n the workers.
+# Runs every fuzz target of the module for $1 seconds, and lists the results at the end.
+# Exits with 1 if a target fails; Go saves the failing input in testdata/fuzz.
+# ONLY=text selects the packages whose path contains that text. PARALLEL=n sets the number of workers.
 set -u
 seconds=${1:-60}
 go=${GO:-go}
@@ -10,9 +10,9 @@ trap 'rm -f "$out"' EXIT
 failed=0
 list=""
 
-# clean DIR TARGET: no input was found that fails. Go's fuzzer now and then ends with
-# "context deadline exceeded" and nothing else when a worker is at work as its time
-# runs out (golang.org/issue/48591); a real find names the file of the failing input.
+# "clean DIR TARGET" succeeds if the fuzzer finds no failing input. Go's fuzzer sometimes fails with only
+# "context deadline exceeded", if a worker is busy when the time runs out (golang.org/issue/48591).
+# A real failure names the file of its input.
 clean() {
 	"$go" test -run '^$' -fuzz "^$2\$" -fuzztime "${seconds}s" -fuzzminimizetime 5x ${PARALLEL:+-parallel $PARALLEL} "$1" >"$out" 2>&1
 	code=$?

@@ -1,5 +1,5 @@
 // Package clients runs the Java programs of this directory with the stock JMS clients that clients.txt lists.
-// "make clients" downloads the clients, and run.sh compiles the programs when they have changed.
+// "make setup-clients" downloads the clients, and run.sh compiles the programs when they have changed.
 package clients
 
 import (
@@ -63,7 +63,7 @@ func Command(tb testing.TB, client string, args ...string) *exec.Cmd {
 		if os.Getenv("ONCEMQ_SETUP") != "" {
 			tb.Fatalf("%s is missing after make setup: %v", client, err)
 		}
-		tb.Skipf("run make clients first: %v", err)
+		tb.Skipf("run make setup-clients first: %v", err)
 	}
 	cmd := exec.Command(filepath.Join(root, "test", "clients", "run.sh"), append([]string{client}, args...)...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}

@@ -17,7 +17,7 @@ import (
 	"github.com/oncemq/oncemq/test/cluster"
 )
 
-// coreRelay stands for a load balancer. It interrupts the second call of its first connection, and passes later
+// coreRelay acts as a load balancer. It interrupts the second call of its first connection, and passes later
 // connections to another node.
 type coreRelay struct {
 	// call is the type of the request to interrupt.

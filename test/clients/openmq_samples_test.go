@@ -24,9 +24,9 @@ const reconnectFloor = 6 * time.Second
 // awaitOutput waits for a condition on a program's output.
 func awaitOutput(t *testing.T, p *clients.Program, what string, holds func(lines []string) bool) {
 	t.Helper()
-	for end, tick := time.Now().Add(p.Patience), time.Tick(5*time.Millisecond); !holds(p.Lines()); <-tick {
+	for end, tick := time.Now().Add(p.Timeout), time.Tick(5*time.Millisecond); !holds(p.Lines()); <-tick {
 		if time.Now().After(end) {
-			t.Fatalf("waited %v until %s", p.Patience, what)
+			t.Fatalf("waited %v until %s", p.Timeout, what)
 		}
 	}
 }

@@ -14,14 +14,14 @@ import (
 	"time"
 )
 
-// defaultPatience allows for compiling and starting a program on a busy machine.
-const defaultPatience = 2 * time.Minute
+// defaultTimeout allows for compiling and starting a program on a busy machine.
+const defaultTimeout = 2 * time.Minute
 
 // Program is a running process that a test talks to in lines. Lines and Kill are safe for concurrent use. The other
 // methods may fail the test, and so belong to the test's goroutine.
 type Program struct {
-	// Patience is how long Expect and Wait allow the program to print nothing.
-	Patience time.Duration
+	// Timeout is how long Expect and Wait allow the program to print nothing.
+	Timeout time.Duration
 
 	tb     testing.TB
 	cmd    *exec.Cmd
@@ -51,7 +51,7 @@ func StartCommand(tb testing.TB, cmd *exec.Cmd) *Program {
 		}
 	}
 	p := &Program{
-		Patience: defaultPatience, tb: tb, cmd: cmd, output: make(chan struct{}, 1), exited: make(chan struct{}),
+		Timeout: defaultTimeout, tb: tb, cmd: cmd, output: make(chan struct{}, 1), exited: make(chan struct{}),
 	}
 	stderr, err := os.Create(filepath.Join(tb.TempDir(), "stderr"))
 	must(err)
@@ -138,8 +138,8 @@ func (p *Program) await(what string) bool {
 	case <-p.output:
 	case <-p.exited:
 		return false
-	case <-time.After(p.Patience):
-		p.tb.Fatalf("waited %v for %s", p.Patience, what)
+	case <-time.After(p.Timeout):
+		p.tb.Fatalf("waited %v for %s", p.Timeout, what)
 	}
 	return true
 }

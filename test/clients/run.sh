@@ -15,7 +15,7 @@ client=$1
 shift
 api=$(awk -v name="$client" '$1 == name && $2 != "library" {print $2}' "$here/clients.txt")
 [ -n "$api" ] || { echo "$client is not a client in $here/clients.txt" >&2; exit 2; }
-[ -d "$cache/$client" ] || { echo "$client is not installed: run \"make clients\"" >&2; exit 2; }
+[ -d "$cache/$client" ] || { echo "$client is not installed: run \"make setup-clients\"" >&2; exit 2; }
 quick=(-XX:TieredStopAtLevel=1 -XX:+UseSerialGC)
 
 # compile builds the sources in the directory $1 into target/$2 with the class path $3, unless that is up to date.

@@ -37,7 +37,7 @@ func Binary(tb testing.TB) string {
 // list of arguments has its own directory under .cache, which all test processes share, so an up-to-date binary is not
 // linked again. The caller must not change that directory.
 func BuildWith(args ...string) (path string, err error) {
-	// Build in the product's own module: this one's go.sum knows only what the tests need.
+	// Build in the product's module, because the test module's go.sum covers only what the tests import.
 	found, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/oncemq/oncemq").Output()
 	if err != nil {
 		return "", fmt.Errorf("finding the module to build: %w", err)

@@ -14,14 +14,14 @@ import (
 // The targets for a node that missed a gigabyte, while sends run at a quarter of their highest rate.
 const (
 	wantLogRate      = 20.0 // MB/s
-	wantLogOverLoad  = 3.0  // times what arrives
+	wantLogOverLoad  = 3.0  // as a multiple of the arrival rate
 	wantSnapshotRate = 60.0 // MB/s
 	wantSendsKept    = 0.9
 )
 
-// TestCatchUp measures how a node that missed much comes back, by the log and by a snapshot, and what the sends notice of it.
-// It is for a machine that does nothing else: ONCEMQ_CATCHUP is the number of megabytes that the node misses, 1000 for the
-// targets. Numbers below the targets fail it.
+// The test measures how fast a lagging node catches up, from the log and from a snapshot, and how much that
+// slows sends. It fails below the targets, so it needs an idle machine. ONCEMQ_CATCHUP is the number of
+// megabytes that the node misses; the targets assume 1000.
 func TestCatchUp(t *testing.T) {
 	megabytes, err := strconv.Atoi(os.Getenv("ONCEMQ_CATCHUP"))
 	if err != nil {
@@ -41,13 +41,13 @@ func TestCatchUp(t *testing.T) {
 	}
 }
 
-// caughtUp is the outcome of a measurement.
+// caughtUp is the result of one measurement.
 type caughtUp struct {
-	rate    float64 // MB of message bodies a second, missed and arrived meanwhile
+	rate    float64 // MB/s of message bodies, both missed and newly arrived
 	arrival float64 // MB/s
-	kept    float64 // of the sends' rate
+	kept    float64 // the fraction of the send rate that was kept
 	took    time.Duration
-	highest float64 // messages a second, while nothing was wrong
+	highest float64 // messages per second with all nodes running
 }
 
 func (m caughtUp) String() string {
@@ -56,7 +56,6 @@ func (m caughtUp) String() string {
 		"; sends keep " + f(m.kept, 2) + " of a quarter of " + f(m.highest, 0) + " a second"
 }
 
-// catchUp measures once.
 func catchUp(t *testing.T, flags []string, missed int64) (m caughtUp) {
 	const size = 1024
 	c := StartWith(t, localcluster.Config{Dir: t.TempDir(), Nodes: 3, Flags: flags})
@@ -69,10 +68,10 @@ func catchUp(t *testing.T, flags []string, missed int64) (m caughtUp) {
 	rateOver(2 * time.Second) // warm up
 	m.highest = rateOver(5 * time.Second)
 
-	n := c.follower()
+	n := c.Follower(0)
 	n.Kill()
 	from := l.acked.Load()
-	eventually(t, 10*time.Minute, "the node misses enough", func() bool { return (l.acked.Load()-from)*size >= missed })
+	Eventually(t, 10*time.Minute, "the node misses enough", func() bool { return (l.acked.Load()-from)*size >= missed })
 	if flags != nil {
 		c.outrun(n)
 	}
@@ -82,7 +81,7 @@ func catchUp(t *testing.T, flags []string, missed int64) (m caughtUp) {
 
 	n.Start()
 	began, before := time.Now(), l.acked.Load()
-	eventually(t, 10*time.Minute, "the node has caught up", func() bool {
+	Eventually(t, 10*time.Minute, "the node has caught up", func() bool {
 		return n.applied() > 0 && n.applied() >= c.Leader().applied() && readyz(n)
 	})
 	m.took = time.Since(began)
@@ -94,13 +93,13 @@ func catchUp(t *testing.T, flags []string, missed int64) (m caughtUp) {
 	if generation := n.generation(); (generation != "") != (flags != nil) {
 		t.Errorf("the node's generation is %q", generation)
 	}
-	if installed := n.says("a checkpoint was installed"); installed > 1 {
+	if installed := n.CountInLog("a checkpoint was installed"); installed > 1 {
 		t.Errorf("%d checkpoints were installed, one after the other: the log didn't wait for the first", installed)
 	}
 	return m
 }
 
-// readyz reports that a node is ready.
+// readyz reports whether a node is ready.
 func readyz(n *Node) bool {
 	req, err := http.NewRequestWithContext(context.Background(), http.MethodGet, "http://"+n.Admin+"/readyz", nil)
 	if err != nil {

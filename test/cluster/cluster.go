@@ -1,37 +1,31 @@
-// Package cluster is package localcluster for tests: nodes of the real oncemq binary
-// as child processes on loopback, whose faults are the test's. It adds what only tests
-// need: the binary built once, disturbances, and proxies.
+// Package cluster runs nodes of the real binary for tests. It wraps package localcluster so that errors fail the
+// test, and adds what tests share: one build of the binary, proxies, polling, and the command line.
 //
-// A child dies with the test process and with the test that started it; a node that
-// ends without having been told to fails the test. Methods are safe for concurrent
-// use on different nodes.
+// A node dies with the test that started it, and one that exits unexpectedly fails that test. Methods are safe for
+// concurrent use on different nodes.
 package cluster
 
 import (
 	"context"
 	"os"
+	"slices"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
+	"github.com/oncemq/oncemq/internal/testkit/faultproxy"
 )
-
-// ReadyBound is how long a node may take from its start to being ready.
-const ReadyBound = 60 * time.Second
 
 // Cluster is a set of nodes with one static list of peers.
 type Cluster struct {
 	*localcluster.Cluster
 	Nodes []*Node
-	tb    testing.TB
-}
 
-// Node is one child process, which may be killed and started again over the same
-// directory and addresses.
-type Node struct {
-	*localcluster.Node
-	tb testing.TB
+	tb          testing.TB
+	peerProxies map[[2]int]*faultproxy.Proxy // by the IDs of the dialling and the dialled node
 }
 
 // Start starts n nodes and waits until all are ready.
@@ -40,18 +34,16 @@ func Start(tb testing.TB, n int) *Cluster {
 	return StartWith(tb, localcluster.Config{Dir: tb.TempDir(), Nodes: n})
 }
 
-// StartWith is Start with settings, of which Binary may be empty. The test fails where
-// a node ended by itself or did not stop as it should, and then shows the logs.
+// StartWith is like Start, with settings. If cfg.Binary is empty, it runs the current binary. A failed test logs the
+// end of each node's log.
 func StartWith(tb testing.TB, cfg localcluster.Config) *Cluster {
 	tb.Helper()
 	if cfg.Binary == "" {
 		cfg.Binary = Binary(tb)
 	}
 	inner, err := localcluster.Start(cfg)
-	if err != nil {
-		tb.Fatal(err)
-	}
 	c := &Cluster{Cluster: inner, tb: tb}
+	c.Check(err)
 	for _, n := range inner.Nodes() {
 		c.Nodes = append(c.Nodes, &Node{Node: n, tb: tb})
 	}
@@ -62,70 +54,93 @@ func StartWith(tb testing.TB, cfg localcluster.Config) *Cluster {
 	return c
 }
 
-// finish stops all nodes and says what was wrong with them.
+// finish stops all nodes, and fails the test if one exited unexpectedly or does not stop cleanly.
 func (c *Cluster) finish() {
 	if err := c.Close(); err != nil {
 		c.tb.Error(err)
 	}
-	for {
-		select {
-		case e := <-c.Unexpected():
-			c.tb.Error(e.Err)
-			continue
-		default:
-		}
-		break
+	for len(c.Unexpected()) > 0 {
+		c.tb.Error((<-c.Unexpected()).Err)
 	}
 	if !c.tb.Failed() {
 		return
 	}
 	for _, n := range c.Nodes {
-		text, err := os.ReadFile(n.LogPath)
-		if err != nil {
-			continue
+		if text, err := os.ReadFile(n.LogPath); err == nil {
+			c.tb.Logf("log of node %d:\n%s", n.ID, text[max(0, len(text)-8000):])
 		}
-		c.tb.Logf("log of node %d:\n%s", n.ID, text[max(0, len(text)-8000):])
 	}
 }
 
-// URLs is the address list for clients, amqp://host:port,….
+// Check fails the test if err is not nil.
+func (c *Cluster) Check(err error) {
+	c.tb.Helper()
+	if err != nil {
+		c.tb.Fatal(err)
+	}
+}
+
+// URLs returns the address list for clients, in the form amqp://host:port,amqp://host:port.
 func (c *Cluster) URLs() string { return c.Cluster.URLs(0) }
 
-// Leader is the node that leads; it waits up to 20 s for one.
+// Dial connects a Go client, and closes it when the test ends.
+func (c *Cluster) Dial(urls string, cfg *oncemq.Config) *oncemq.Client {
+	c.tb.Helper()
+	ctx, cancel := context.WithTimeout(c.tb.Context(), WaitTimeout)
+	defer cancel()
+	client, err := oncemq.Dial(ctx, urls, cfg)
+	c.Check(err)
+	c.tb.Cleanup(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+		defer cancel()
+		_ = client.Close(ctx) // its node may be gone
+	})
+	return client
+}
+
+// Leader returns the leader. It waits up to 20 s for one.
 func (c *Cluster) Leader() *Node {
 	c.tb.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
 	n, err := c.Cluster.Leader(ctx)
-	if err != nil {
-		c.tb.Fatal(err)
-	}
+	c.Check(err)
 	return c.Nodes[n.ID-1]
 }
 
-// Start starts the node's process, without waiting for it.
-func (n *Node) Start() {
-	n.tb.Helper()
-	if err := n.Node.Start(); err != nil {
-		n.tb.Fatal(err)
+// Follower returns the ith node after the leader, counted from 0.
+func (c *Cluster) Follower(i int) *Node {
+	c.tb.Helper()
+	return c.Nodes[(c.Leader().ID+i)%len(c.Nodes)]
+}
+
+// Others returns all nodes except n.
+func (c *Cluster) Others(n *Node) []*Node {
+	return slices.DeleteFunc(slices.Clone(c.Nodes), func(other *Node) bool { return other == n })
+}
+
+// StopAll sends a signal to all nodes at once, and waits until they have exited.
+func (c *Cluster) StopAll(sig syscall.Signal) {
+	var stopping sync.WaitGroup
+	for _, n := range c.Nodes {
+		stopping.Go(func() { n.Stop(sig) })
+	}
+	stopping.Wait()
+}
+
+// StartAll starts all nodes, which must be stopped, and waits until they are ready.
+func (c *Cluster) StartAll() {
+	c.tb.Helper()
+	for _, n := range c.Nodes {
+		n.Start()
+	}
+	for _, n := range c.Nodes {
+		n.WaitReady()
 	}
 }
 
-// Signal sends a signal to the node's process; it may be gone already.
-func (n *Node) Signal(sig syscall.Signal) { _ = n.Node.Signal(sig) }
-
-// Kill is kill -9, and returns when the process is gone.
-func (n *Node) Kill() {
-	n.Signal(syscall.SIGKILL)
-	n.Wait()
-}
-
-// WaitReady returns when /readyz answers 200, after ReadyBound at most.
-func (n *Node) WaitReady() {
-	n.tb.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), ReadyBound)
-	defer cancel()
-	if err := n.Node.WaitReady(ctx); err != nil {
-		n.tb.Fatal(err)
-	}
+// Await is [Eventually] with the limit WaitTimeout.
+func (c *Cluster) Await(what string, cond func() bool) {
+	c.tb.Helper()
+	Eventually(c.tb, WaitTimeout, what, cond)
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -19,17 +18,18 @@ import (
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
+	"github.com/oncemq/oncemq/internal/testkit/faultproxy"
 )
 
-// load sends messages until it is stopped, at most so many a second.
+// load sends messages at a limited rate until it is stopped.
 type load struct {
 	acked  atomic.Int64
-	rate   atomic.Int64 // messages a second; 0: as many as go
+	rate   atomic.Int64 // messages per second, or 0 for no limit
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 }
 
-// startLoad sends messages of size bytes to a queue over some connections.
+// startLoad sends messages of size bytes to a queue, over several connections.
 func startLoad(tb testing.TB, urls, queue string, connections, size int) *load {
 	tb.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -87,7 +87,7 @@ func (l *load) run(ctx context.Context, tb testing.TB, urls, queue string, size,
 				case <-ctx.Done():
 				}
 			} else if time.Since(next) > time.Second {
-				next = time.Now().Add(-time.Second) // what was missed for longer is not made up for
+				next = time.Now().Add(-time.Second) // catch up on at most one second
 			}
 		}
 		receipt, err := sender.SendAsync(ctx, oncemq.NewMessage(body))
@@ -101,28 +101,8 @@ func (l *load) run(ctx context.Context, tb testing.TB, urls, queue string, size,
 	}
 }
 
-// eventually polls a condition.
-func eventually(tb testing.TB, bound time.Duration, what string, ok func() bool) {
-	tb.Helper()
-	for deadline := time.Now().Add(bound); !ok(); <-time.After(5 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			tb.Fatalf("not within %s: %s", bound, what)
-		}
-	}
-}
-
 var statusClient = &http.Client{Timeout: 2 * time.Second}
 
-// says counts a text in the node's log.
-func (n *Node) says(text string) int {
-	b, err := os.ReadFile(n.LogPath)
-	if err != nil {
-		n.tb.Fatal(err)
-	}
-	return strings.Count(string(b), text)
-}
-
-// purge empties a queue.
 func (c *Cluster) purge(queue string) {
 	c.tb.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
@@ -132,12 +112,8 @@ func (c *Cluster) purge(queue string) {
 	}
 }
 
-// follower is a node that doesn't lead.
-func (c *Cluster) follower() *Node {
-	return c.Nodes[c.Leader().ID%len(c.Nodes)]
-}
-
-// generation is the newest generation of a node's log and state that has a directory of its own; empty: none has.
+// generation returns the name of the node's newest gen-* directory, or "" if it has never installed a
+// checkpoint.
 func (n *Node) generation() (name string) {
 	names, _ := filepath.Glob(filepath.Join(n.Dir, "gen-*"))
 	for _, path := range names {
@@ -146,7 +122,7 @@ func (n *Node) generation() (name string) {
 	return name
 }
 
-// segments are the lowest and the highest number of a node's log segments.
+// segments returns the lowest and the highest number of the node's log segments.
 func (n *Node) segments() (lowest, highest uint64) {
 	for _, pattern := range []string{"log", "gen-*/log"} {
 		names, _ := filepath.Glob(filepath.Join(n.Dir, pattern, "*.seg"))
@@ -168,7 +144,7 @@ func (n *Node) segments() (lowest, highest uint64) {
 // the checkpoint would keep the log for a minute, and the load would add hundreds of megabytes to the next one.
 func (c *Cluster) dropCheckpoints() {
 	c.tb.Helper()
-	eventually(c.tb, 2*time.Minute, "no node offers a checkpoint", func() bool {
+	Eventually(c.tb, 2*time.Minute, "no node offers a checkpoint", func() bool {
 		return !slices.ContainsFunc(c.Nodes, func(n *Node) bool {
 			offered, _ := filepath.Glob(filepath.Join(n.Dir, "checkpoint", "*"))
 			return len(offered) > 0
@@ -176,21 +152,22 @@ func (c *Cluster) dropCheckpoints() {
 	})
 }
 
-// outrun waits until the logs of the other nodes have nothing more of what they had at first.
-func (c *Cluster) outrun(behind *Node) {
+// outrun waits until the other nodes have deleted all log segments that they have now.
+func (c *Cluster) outrun(lagging *Node) {
 	c.tb.Helper()
 	var had [4]uint64
 	for _, n := range c.Nodes {
 		_, had[n.ID] = n.segments()
 	}
-	eventually(c.tb, 2*time.Minute, fmt.Sprintf("the logs of the others are cut above what node %d has", behind.ID), func() bool {
-		for _, n := range c.Nodes {
-			if lowest, _ := n.segments(); n != behind && lowest <= had[n.ID] {
-				return false
+	Eventually(c.tb, 2*time.Minute, fmt.Sprintf("the other logs have dropped what node %d needs", lagging.ID),
+		func() bool {
+			for _, n := range c.Nodes {
+				if lowest, _ := n.segments(); n != lagging && lowest <= had[n.ID] {
+					return false
+				}
 			}
-		}
-		return true
-	})
+			return true
+		})
 }
 
 // smallLogs makes a node fall behind within a few megabytes.
@@ -199,19 +176,13 @@ var smallLogs = []string{"--retain-log", "4MiB", "--log-segment", "1MiB", "--flu
 // bodyBytes is large, because the test needs bytes in the log, and each message costs CPU time.
 const bodyBytes = 32 << 10
 
-// TestSnapshotUnderLoad: a follower is stopped (SIGSTOP, kill) while more is written than the logs keep, and gets a snapshot
-// while sends go on; its connections are cut within and between the chunks, bits are flipped in them, and it is killed at any moment of fetching and
-// installing. It comes back each time, equal, and no send fails (faults 8, 76, 77).
+// A follower is paused or killed while more is written than the logs keep, so it needs a snapshot while sends
+// continue. Its transfers are cut within and between chunks, bits in them are flipped, and it is killed while
+// it fetches and installs. It must recover each time with the same state as the others, and no send may fail.
 func TestSnapshotUnderLoad(t *testing.T) {
 	t.Parallel()
-	proxies := map[[2]int]*Proxy{}
-	c := StartWith(t, localcluster.Config{
+	c := StartWithPeerProxies(t, localcluster.Config{
 		Dir: t.TempDir(), Nodes: 3, Flags: append([]string{"--snapshot-rate", "16MiB"}, smallLogs...),
-		Dial: func(from, to int, addr string) string {
-			p := NewProxy(t, addr)
-			proxies[[2]int{from, to}] = p
-			return p.Addr
-		},
 	})
 	l := startLoad(t, c.URLs(), "orders", 2, bodyBytes)
 	// The load is heavy only while a node must fall behind. Otherwise a slow round would enlarge the next snapshot.
@@ -222,67 +193,66 @@ func TestSnapshotUnderLoad(t *testing.T) {
 		c.outrun(n)
 		l.rate.Store(light)
 	}
-	eventually(t, time.Minute, "a message is acknowledged", func() bool { return l.acked.Load() > 0 })
+	Eventually(t, time.Minute, "a message is acknowledged", func() bool { return l.acked.Load() > 0 })
 	rng := rand.New(rand.NewPCG(1, 2))
-	behind := func(n *Node, stop func()) {
+	fallBehind := func(n *Node, stop func()) {
 		c.dropCheckpoints()
-		c.purge("orders") // so that the state doesn't grow over all rounds
+		c.purge("orders") // keeps the state small
 		stop()
 		outrun(n)
 	}
 	installed := func(n *Node, before string) {
 		t.Helper()
-		eventually(t, time.Minute, fmt.Sprintf("node %d installs a checkpoint", n.ID), func() bool { return n.generation() > before })
+		Eventually(t, time.Minute, fmt.Sprintf("node %d installs a checkpoint", n.ID),
+			func() bool { return n.generation() > before })
 		n.WaitReady()
 		if got := n.generation(); got <= before {
 			t.Errorf("node %d has the generation %q again, as before", n.ID, got)
 		}
 	}
 
-	n := c.follower()
+	n := c.Follower(0)
 	before := n.generation()
-	behind(n, func() { n.Signal(syscall.SIGSTOP) })
-	for range 4 { // what is on its way to it, up to 8 MiB, would do otherwise
+	fallBehind(n, func() { n.Signal(syscall.SIGSTOP) })
+	for range 4 { // up to 8 MiB in flight could otherwise let it catch up from the log
 		outrun(n)
 	}
 	n.Signal(syscall.SIGCONT)
 	installed(n, before)
 
-	// Cut within and behind the first chunks, and at random.
-	n = c.follower()
+	// Cut within and after the first chunks, then at random offsets.
+	n = c.Follower(0)
 	before = n.generation()
-	behind(n, n.Kill)
+	fallBehind(n, n.Kill)
 	n.Start()
 	for i := range 24 {
 		at := 1 + i*(128<<10+12)/2 + rng.IntN(3)
 		if i >= 16 {
 			at = rng.IntN(4 << 20)
 		}
-		for pair, p := range proxies {
-			if pair[0] != n.ID {
-				continue
-			}
-			if p.Arm(false, at, func() {}); i%3 == 0 {
-				p.Set(false, Conditions{Flip: true})
+		for _, other := range c.Others(n) {
+			p := c.PeerProxy(n, other)
+			if p.Arm(faultproxy.ToClient, at, nil); i%3 == 0 {
+				p.Set(faultproxy.ToClient, faultproxy.Conditions{Flip: true})
 			}
 		}
 		<-time.After(time.Duration(20+rng.IntN(100)) * time.Millisecond)
 	}
-	for _, p := range proxies {
+	for _, p := range c.peerProxies {
 		p.Disarm()
 	}
 	installed(n, before)
 
 	for i := range 8 {
-		n = c.follower()
+		n = c.Follower(0)
 		before = n.generation()
-		behind(n, n.Kill)
-		fetched := n.says("a checkpoint was fetched and verified")
+		fallBehind(n, n.Kill)
+		fetched := n.CountInLog("a checkpoint was fetched and verified")
 		n.Start()
 		if i%2 == 0 {
-			// Right at the installation.
-			eventually(t, time.Minute, "a checkpoint was fetched and verified",
-				func() bool { return n.says("a checkpoint was fetched and verified") > fetched })
+			// Kill the node during the installation.
+			Eventually(t, time.Minute, "a checkpoint was fetched and verified",
+				func() bool { return n.CountInLog("a checkpoint was fetched and verified") > fetched })
 			<-time.After(time.Duration(rng.IntN(60)) * time.Millisecond)
 		} else {
 			<-time.After(time.Duration(rng.IntN(1500)) * time.Millisecond)
@@ -293,5 +263,5 @@ func TestSnapshotUnderLoad(t *testing.T) {
 	}
 	l.stop()
 	t.Logf("%d messages acknowledged", l.acked.Load())
-	c.Same()
+	c.CompareStates()
 }

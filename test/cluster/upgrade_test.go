@@ -21,23 +21,23 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
-	"github.com/oncemq/oncemq/test/released"
+	"github.com/oncemq/oncemq/test/oldversions"
 )
 
 // TestUpgradeFromLastRelease upgrades a cluster of the real released binary to the current one.
 func TestUpgradeFromLastRelease(t *testing.T) {
 	t.Parallel()
-	former := released.Binary(t, released.Commits[len(released.Commits)-1])
+	former := oldversions.Binary(t, oldversions.Commits[len(oldversions.Commits)-1])
 	u := startUpgrade(t, former, Binary(t), command.Level)
 	if u.from != command.ReleasedLevel {
-		t.Fatalf("the last of released.Commits has level %d, command.ReleasedLevel is %d", u.from, command.ReleasedLevel)
+		t.Fatalf("the last of oldversions.Commits has level %d, command.ReleasedLevel is %d", u.from, command.ReleasedLevel)
 	}
 	u.rollAndFinalize()
 	if u.from < u.to { // right after a release, both binaries have the same level
 		u.formerIsRefused(fmt.Sprintf("feature level %d", u.to))
 	}
 	u.traffic.verify()
-	u.Same() // a digest covers all entries so far, including those that two versions applied side by side
+	u.CompareStates() // a digest covers all entries so far, including those that two versions applied side by side
 }
 
 // TestUpgradeFromFirstRelease skips all versions in between. It is a long test because it builds another binary.
@@ -46,11 +46,11 @@ func TestUpgradeFromFirstRelease(t *testing.T) {
 		t.Skip("set ONCEMQ_LONG=1 to build v0.1.0 and upgrade from it")
 	}
 	t.Parallel()
-	u := startUpgrade(t, released.Binary(t, "f41ced5"), Binary(t), command.Level)
+	u := startUpgrade(t, oldversions.Binary(t, "f41ced5"), Binary(t), command.Level)
 	u.rollAndFinalize()
 	u.formerIsRefused(fmt.Sprintf("feature level %d", u.to))
 	u.traffic.verify()
-	u.Same()
+	u.CompareStates()
 }
 
 // TestUpgradeToNextLevel upgrades the current binary to one built with the tag nextlevel. That level changes what
@@ -64,10 +64,10 @@ func TestUpgradeToNextLevel(t *testing.T) {
 	}
 	u := startUpgrade(t, Binary(t), next, command.Level+1)
 	u.rollAndFinalize()
-	eventually(t, time.Minute, "the next level's command is proposed", func() bool {
+	Eventually(t, time.Minute, "the next level's command is proposed", func() bool {
 		n := 0
 		for _, x := range u.Nodes {
-			n += x.says("a census is proposed")
+			n += x.CountInLog("a census is proposed")
 		}
 		return n > 0
 	})
@@ -75,7 +75,7 @@ func TestUpgradeToNextLevel(t *testing.T) {
 	u.traffic.verify()
 }
 
-// upgrade is a cluster of three under load, on its way from one binary and level to another.
+// upgrade is a cluster of three nodes under load that moves from one binary and feature level to another.
 type upgrade struct {
 	*Cluster
 	t            *testing.T
@@ -110,15 +110,13 @@ func (u *upgrade) rollAndFinalize() {
 	u.traffic.more()
 }
 
-// roll restarts nodes as binary, one after the other, and sees that transactions commit after each.
+// roll restarts the nodes with binary, one after the other, and checks that transactions commit after each.
 func (u *upgrade) roll(binary string, nodes ...*Node) {
 	u.t.Helper()
 	for _, n := range nodes {
-		n.Signal(syscall.SIGTERM)
-		n.Wait()
+		n.Stop(syscall.SIGTERM)
 		n.SetBinary(binary)
-		n.Start()
-		n.WaitReady()
+		n.StartAndWait()
 		u.traffic.more()
 	}
 }
@@ -145,28 +143,26 @@ func (u *upgrade) finalize(n *Node) (f admin.Finalized, err error) {
 // formerIsRefused checks that the former binary refuses a finalized directory with advice, and writes nothing.
 func (u *upgrade) formerIsRefused(advice string) {
 	n := u.Nodes[1] // it answered finalize, so it has applied it
-	n.Signal(syscall.SIGTERM)
-	n.Wait()
-	untouched, said := sums(u.t, n.Dir), n.says(advice)
+	n.Stop(syscall.SIGTERM)
+	untouched, advised := sums(u.t, n.Dir), n.CountInLog(advice)
 	n.SetBinary(u.former)
 	n.Start()
 	// The process may exit before ExpectEnd could be called, so take the report of its end instead.
 	if ended := <-u.Unexpected(); ended.Node != n.Node {
 		u.t.Fatal(ended.Err)
 	}
-	if n.ExitCode() != 1 || n.says(advice) == said {
+	if n.ExitCode() != 1 || n.CountInLog(advice) == advised {
 		u.t.Errorf("the former version exited with status %d; want 1 and %q in its log", n.ExitCode(), advice)
 	}
 	if !maps.Equal(untouched, sums(u.t, n.Dir)) {
 		u.t.Error("the former version has written to the directory")
 	}
 	n.SetBinary(u.next)
-	n.Start()
-	n.WaitReady()
+	n.StartAndWait()
 	u.traffic.more()
 }
 
-// sums are the checksums of all files of a directory.
+// sums returns the checksums of all files in a directory.
 func sums(t *testing.T, dir string) map[string][32]byte {
 	t.Helper()
 	all := map[string][32]byte{}
@@ -260,7 +256,7 @@ func (tr *traffic) move(ctx context.Context) error {
 func (tr *traffic) more() {
 	tr.t.Helper()
 	from := tr.moved.Load()
-	eventually(tr.t, time.Minute, "messages are moved", func() bool { return tr.moved.Load() >= from+20 })
+	Eventually(tr.t, time.Minute, "messages are moved", func() bool { return tr.moved.Load() >= from+20 })
 }
 
 // verify stops the sender, and checks that every message arrives in receipts exactly once.

@@ -2,20 +2,18 @@
 # The top-level Makefile includes this file, and .ci/run calls its targets.
 APIDIFF_VERSION := v0.0.0-20261211212107-2c960c75c82f
 
-.PHONY: compat compat-tools install-check package-check
-
-compat: compat-tools ## compares the public surface with that of every release
+test-compat: setup-compat ## Release: compare the public surface with that of every release
 	cd test && ONCEMQ_SETUP=1 $(GO) test -count=1 ./compat
 
-install-check: databases ## installs the binary and the Go packages from a git repository without tags, and runs them
+test-install: setup-databases ## Release: install the binary and the Go packages from a git repository, and run them
 	cd test && ONCEMQ_SETUP=1 $(GO) test -count=1 ./install
 
-package-check: dist ## unpacks the Debian package and runs the demo with its binary
+test-deb: dist ## Release: unpack the Debian package and run the demo with its binary
 	cd test && ONCEMQ_DEB="$$(realpath ../dist/*.deb)" $(GO) test -count=1 -run TestDebianPackage ./install
 
-compat-tools: $(BIN)/apidiff $(JAVA_TOOLS)/ready jms
+setup-compat: $(BIN)/apidiff $(JAVA_TOOLS)/ready build-jms
 
-setup: compat-tools
+setup: setup-compat
 
 $(BIN)/apidiff:
 	GOBIN=$(abspath $(BIN)) $(GO) install golang.org/x/exp/cmd/apidiff@$(APIDIFF_VERSION)

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/test/cluster"
-	"github.com/oncemq/oncemq/test/released"
+	"github.com/oncemq/oncemq/test/oldversions"
 )
 
 // version is one side of a comparison: a released commit, or the working tree.
@@ -26,9 +26,9 @@ const today version = "today"
 func (v version) tree(t *testing.T) string {
 	t.Helper()
 	if v != today {
-		return released.Tree(t, string(v))
+		return oldversions.Tree(t, string(v))
 	}
-	root, err := released.Root()
+	root, err := oldversions.Root()
 	check(t, err)
 	return root
 }
@@ -37,7 +37,7 @@ func (v version) tree(t *testing.T) string {
 func (v version) binary(t *testing.T) string {
 	t.Helper()
 	if v != today {
-		return released.Binary(t, string(v))
+		return oldversions.Binary(t, string(v))
 	}
 	return cluster.Binary(t)
 }
@@ -45,7 +45,7 @@ func (v version) binary(t *testing.T) string {
 // eachRelease runs test once for each release, in parallel with other tests.
 func eachRelease(t *testing.T, test func(t *testing.T, release version)) {
 	t.Parallel()
-	for _, commit := range released.Commits {
+	for _, commit := range oldversions.Commits {
 		t.Run(commit, func(t *testing.T) {
 			t.Parallel()
 			test(t, version(commit))
@@ -78,7 +78,7 @@ func requireKept(t *testing.T, release version, before, now surface) {
 // requireOnlyAdditions reads a surface from the working tree and from every release, and compares them.
 func requireOnlyAdditions(t *testing.T, read func(*testing.T, version) surface) {
 	now := read(t, today)
-	for _, commit := range released.Commits {
+	for _, commit := range oldversions.Commits {
 		requireKept(t, version(commit), read(t, version(commit)), now)
 	}
 }

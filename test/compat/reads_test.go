@@ -20,7 +20,7 @@ import (
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/security/certs/certstest"
 	"github.com/oncemq/oncemq/test/cluster"
-	"github.com/oncemq/oncemq/test/released"
+	"github.com/oncemq/oncemq/test/oldversions"
 )
 
 // argumentValues replace the arguments in a command's usage. They name what populatedNode creates.
@@ -46,7 +46,7 @@ var notReads = regexp.MustCompile(`^(bench|context|serve|config (check|show|diff
 // are those that send no request that changes something. During an upgrade, each must work with a released node too.
 func TestTodaysReadCommandsWorkWithReleasedNodes(t *testing.T) {
 	t.Parallel()
-	client := buildClient(t, version(released.Commits[0]))
+	client := buildClient(t, version(oldversions.Commits[0]))
 	now := populatedNode(t, today, client)
 	reads := slices.DeleteFunc(allCommands(t), func(command []string) bool {
 		out, asked, err := now.try(command)
@@ -58,7 +58,7 @@ func TestTodaysReadCommandsWorkWithReleasedNodes(t *testing.T) {
 	if t.Logf("%d read commands", len(reads)); len(reads) < 40 {
 		t.Fatalf("too few: %v", reads)
 	}
-	for _, commit := range released.Commits {
+	for _, commit := range oldversions.Commits {
 		old := populatedNode(t, version(commit), client)
 		for _, command := range reads {
 			if out, _, err := old.try(command); err != nil {

@@ -15,16 +15,16 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/oncemq/oncemq/test/released"
+	"github.com/oncemq/oncemq/test/oldversions"
 )
 
 // TestRunningNodeIsKept runs testdata/session.sh with each version. The script states the exit
 // codes, and the releases prove it right by running it too.
 func TestRunningNodeIsKept(t *testing.T) {
 	t.Parallel()
-	client := buildClient(t, version(released.Commits[0]))
+	client := buildClient(t, version(oldversions.Commits[0]))
 	now := runSession(t, today, client)
-	for _, commit := range released.Commits {
+	for _, commit := range oldversions.Commits {
 		release := version(commit)
 		before := runSession(t, release, client)
 		for name, read := range map[string]func(*testing.T, string) surface{

@@ -23,7 +23,7 @@ func TestConsoleInABrowser(t *testing.T) {
 
 func TestScreenshots(t *testing.T) {
 	if os.Getenv("ONCEMQ_SCREENSHOTS") == "" {
-		t.Skip(`run "make screenshots"`)
+		t.Skip(`run "make generate-screenshots"`)
 	}
 	c := startSecured(t)
 	c.openShop()

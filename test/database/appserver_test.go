@@ -30,11 +30,11 @@ type appServer struct {
 	jdbc    string   // path of PostgreSQL's driver
 }
 
-// unpackAppServer also starts a cluster and creates a database. It skips the test unless "make appservers" runs it.
+// unpackAppServer also starts a cluster and creates a database. It skips unless "make test-appservers" runs the test.
 func unpackAppServer(t *testing.T, name string) *appServer {
 	archives := os.Getenv("ONCEMQ_APPSERVERS")
 	if archives == "" {
-		t.Skip("make appservers runs this test")
+		t.Skip("make test-appservers runs this test")
 	}
 	dir, db, c := t.TempDir(), newDatabase(t, "pgx"), cluster.Start(t, 3)
 	s := &appServer{t: t, cluster: c, db: db, env: []string{"JDBC_URL=" + jdbcURL(db)}, bean: dir + "/bank.jar"}

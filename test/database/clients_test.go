@@ -6,8 +6,8 @@ import (
 	"github.com/oncemq/oncemq/test/clients"
 )
 
-// The payments example holds with other brokers' own clients too, in CLIENT_ACKNOWLEDGE mode.
-func TestS9StockClients(t *testing.T) {
+// The payments example also works with other brokers' own clients, in CLIENT_ACKNOWLEDGE mode (S9).
+func TestPaymentsAreBookedOnceWithStockClients(t *testing.T) {
 	t.Parallel()
 	for _, client := range []string{clients.NewestOpenMQ} {
 		t.Run(client, func(t *testing.T) {

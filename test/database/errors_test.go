@@ -66,9 +66,9 @@ var faults = map[string][]fault{
 
 func TestOnlyTheMessagesOwnErrorsCount(t *testing.T) {
 	t.Parallel()
-	eachWay(t, func(t *testing.T, w *worker) {
+	eachMode(t, func(t *testing.T, w *worker) {
 		driver := w.db.source.Driver
-		if _, err := w.db.Exec("SELECT * FROM locked"); err != nil { // the ways share their database
+		if _, err := w.db.Exec("SELECT * FROM locked"); err != nil { // all modes share one database
 			check(statements("CREATE TABLE locked (n INT PRIMARY KEY)", "INSERT INTO locked VALUES (1)")(w.ctx, w.db))
 			check(statements(faultSchemas[driver]...)(w.ctx, w.db))
 		}
@@ -86,7 +86,7 @@ func TestOnlyTheMessagesOwnErrorsCount(t *testing.T) {
 				want(t, "rows", w.db.count("done"), 0)
 			})
 		}
-		if w.way != "commit" { // a truncated body is no lost connection
+		if w.mode != "commit" { // a truncated body must not count as a lost connection
 			truncated := func(context.Context, session) error { return fmt.Errorf("decoding: %w", io.ErrUnexpectedEOF) }
 			wantError(t, w.fails(t, truncated, 1), io.ErrUnexpectedEOF)
 		}
@@ -99,10 +99,10 @@ func TestAReadOnlyDatabaseMakesNoDeadLetters(t *testing.T) {
 	readOnly := map[string]string{
 		"pgx": "&default_transaction_read_only=on", "mysql": "?tx_read_only=1", "sqlite": "&_pragma=query_only(1)",
 	}
-	eachWay(t, func(t *testing.T, w *worker) {
+	eachMode(t, func(t *testing.T, w *worker) {
 		w.setPolicy(w.queue, map[string]any{"max-failures": 2})
 		dsn := strings.Replace(w.db.DSN, "&_txlock=immediate", "", 1) + readOnly[w.db.source.Driver]
-		reader := newWorker(w.broker, w.db.reopen(t, dsn), w.way) // its CreateTable has nothing to write
+		reader := newWorker(w.broker, w.db.reopen(t, dsn), w.mode) // its CreateTable has nothing to write
 		d, insert := w.next(), statements("INSERT INTO done VALUES (1)")
 		for range 3 {
 			wantError(t, reader.handle(d, insert), oncemq.ErrRetryLater)
@@ -116,7 +116,7 @@ func TestAReadOnlyDatabaseMakesNoDeadLetters(t *testing.T) {
 
 func TestAHandlerCanRejectItsMessage(t *testing.T) {
 	t.Parallel()
-	eachWay(t, func(t *testing.T, w *worker) {
+	eachMode(t, func(t *testing.T, w *worker) {
 		wantError(t, w.handle(w.next(), func(ctx context.Context, s session) error {
 			return oncemq.Reject(statements("INSERT INTO done VALUES (1)", "DELETE FROM missing")(ctx, s))
 		}), oncemq.ErrRejected)

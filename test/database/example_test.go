@@ -64,7 +64,7 @@ func (e *example) until(what string, holds func() bool) {
 		return exited || holds()
 	}) || exited {
 		log := must(os.ReadFile(e.worker.Log))
-		e.t.Fatalf("never: %s\n%s", what, log[max(0, len(log)-8000):])
+		e.t.Fatalf("timed out, or the program exited, before %s\n%s", what, log[max(0, len(log)-8000):])
 	}
 }
 
@@ -95,8 +95,7 @@ func (e *example) killWorker() {
 
 func restart(n *cluster.Node) {
 	n.Kill()
-	n.Start()
-	n.WaitReady()
+	n.StartAndWait()
 }
 
 func (e *example) killDatabase() {

@@ -22,8 +22,8 @@ func work(ctx context.Context, tx *sql.Tx) error {
 
 var errWork = errors.New("the work has failed")
 
-// Each id comes twice at the same moment, and no two are taken for one.
-func TestS9InboxRecognisesARepeat(t *testing.T) {
+// Each ID is handled twice at the same moment. Similar IDs must not be taken for the same one (S9).
+func TestInboxRecognisesARepeat(t *testing.T) {
 	t.Parallel()
 	onEach(t, func(t *testing.T, b *broker, db database) {
 		inbox, in := &oncesql.Inbox{DB: db.DB, Consumer: "c"}, b.receiver("in")
@@ -85,7 +85,8 @@ func TestInboxClean(t *testing.T) {
 	})
 }
 
-// BenchmarkInbox holds Handle against the same statements and the same Accept by hand, by turns, on PostgreSQL.
+// BenchmarkInbox alternates Handle with the same statements and Accept written by hand, on PostgreSQL, and
+// reports the ratio of their median times.
 func BenchmarkInbox(t *testing.B) {
 	b, db := newBroker(t), newDatabase(t, "pgx")
 	inbox, in := &oncesql.Inbox{DB: db.DB, Consumer: "c"}, b.receiver("in")
@@ -100,11 +101,11 @@ func BenchmarkInbox(t *testing.B) {
 	}
 	var took [2][]time.Duration
 	for t.Loop() {
-		for i, way := range ways {
+		for i, mode := range ways {
 			b.send("in", &oncemq.Message{ID: fmt.Sprint(i, len(took[i]))})
 			d := must(in.Receive(b.ctx))
 			began := time.Now()
-			check(way(d))
+			check(mode(d))
 			took[i] = append(took[i], time.Since(began))
 		}
 	}

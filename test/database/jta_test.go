@@ -38,8 +38,7 @@ func TestJTARecoversOnAnotherNode(t *testing.T) {
 				e.worker.Args = args(i + 1)
 				check(e.worker.Start())
 				e.awaitBooked(e.sent)
-				c.Nodes[i%3].Start()
-				c.Nodes[i%3].WaitReady()
+				c.Nodes[i%3].StartAndWait()
 			}
 			kills := longForm(0, 6)
 			for i := range kills {
@@ -58,7 +57,7 @@ func TestJTARecoversOnAnotherNode(t *testing.T) {
 func TestExampleSpringArtemis(t *testing.T) {
 	t.Parallel()
 	const target = "../../examples/spring-artemis/target"
-	needs(t, target+"/ready")
+	cluster.NeedSetup(t, target+"/ready")
 	for _, profile := range longForm([]string{"jta"}, []string{"local", "jta"}) {
 		t.Run(profile, func(t *testing.T) {
 			t.Parallel()

@@ -41,7 +41,7 @@ func TestDemoWithADatabase(t *testing.T) {
 	want(t, "schemas left", db.count("pg_namespace WHERE nspname LIKE 'oncemq%'"), 0)
 }
 
-func TestS9ExampleGo(t *testing.T) {
+func TestGoExampleBooksEachPaymentOnce(t *testing.T) {
 	t.Parallel()
 	server, db := ownPostgres(t)
 	binary := t.TempDir() + "/database"
@@ -49,10 +49,10 @@ func TestS9ExampleGo(t *testing.T) {
 	payments(t, server, db, db.DSN, binary)
 }
 
-func TestS9ExampleJava(t *testing.T) {
+func TestJavaExampleBooksEachPaymentOnce(t *testing.T) {
 	t.Parallel()
 	const lib = "../jms/target/lib"
-	needs(t, lib)
+	cluster.NeedSetup(t, lib)
 	server, db := ownPostgres(t)
 	classes := t.TempDir()
 	check(exec.Command("javac", "-cp", lib+"/*", "-d", classes, "../../examples/database/Payments.java").Run())
@@ -60,17 +60,18 @@ func TestS9ExampleJava(t *testing.T) {
 		"java", "-Xmx128m", "-XX:TieredStopAtLevel=1", "-cp", classes+":"+lib+"/*", "Payments")
 }
 
-// payments runs an example while nodes are killed, and the example and PostgreSQL by turns, each during a batch.
+// payments runs an example while nodes are killed. The example and PostgreSQL are also killed in turn, each
+// during a batch (S9).
 func payments(t *testing.T, server *localcluster.Postgres, db database, dsn string, args ...string) {
 	c := cluster.Start(t, 3)
 	e := startExample(t, c, server, db, append(args, c.URLs()), "DATABASE_URL="+dsn)
-	harassed, stop := context.WithTimeout(t.Context(), underKills())
+	disrupted, stop := context.WithTimeout(t.Context(), underKills())
 	defer stop()
-	var nodes cluster.Harassment
-	var harassing sync.WaitGroup
-	harassing.Go(func() { c.Harass(harassed, 1, &nodes) })
+	var nodes cluster.Disruptions
+	var disrupting sync.WaitGroup
+	disrupting.Go(func() { c.Disrupt(disrupted, 1, &nodes) })
 	kills := 0
-	for ; harassed.Err() == nil || kills < 2; kills++ {
+	for ; disrupted.Err() == nil || kills < 2; kills++ {
 		e.pay(400)
 		if e.awaitBooked(e.sent - 300); kills%2 == 0 {
 			e.killWorker()
@@ -78,7 +79,7 @@ func payments(t *testing.T, server *localcluster.Postgres, db database, dsn stri
 			e.killDatabase()
 		}
 	}
-	harassing.Wait()
+	disrupting.Wait()
 	e.audit()
 	t.Logf("%d payments, each booked once; kills: %d of nodes, %d of the example, %d of PostgreSQL",
 		e.sent, nodes.Kills.Load(), (kills+1)/2, kills/2)

@@ -98,7 +98,7 @@ func TestOutboxLargeTransactionsDoNotDeadlock(t *testing.T) {
 	want(t, "rows", db.count("oncemq_outbox"), 2*510)
 }
 
-// Each has more groups than half of the lock table. One must give way before the table is full.
+// Each transaction needs more than half of the lock table. One must give way before the table is full.
 func TestOutboxOneOfTwoHugeTransactionsCommits(t *testing.T) {
 	t.Parallel()
 	_, db := ownPostgres(t, "max_locks_per_transaction=10", "deadlock_timeout=10")

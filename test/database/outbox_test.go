@@ -14,7 +14,7 @@ import (
 	"github.com/oncemq/oncemq/oncesql"
 )
 
-// relayed is an outbox with relays, which run until the test ends.
+// relayed returns an outbox whose relays run until the test ends.
 func relayed(t *testing.T, b *broker, db database, poll time.Duration, relays int) *oncesql.Outbox {
 	o := &oncesql.Outbox{DB: db.DB, Poll: poll, Logger: slog.New(slog.NewTextHandler(t.Output(), nil))}
 	check(o.CreateTable(b.ctx))
@@ -34,7 +34,8 @@ func add(ctx context.Context, o *oncesql.Outbox, messages ...*oncemq.Message) {
 	check(tx.Commit())
 }
 
-// Writers of one group race, some roll back, and two relays lose their answers: the queue has the order of the commits.
+// Writers of one group race, some roll back, and two relays lose their commit replies. The queue must still
+// have the order of the database commits.
 func TestOutboxKeepsCommitOrder(t *testing.T) {
 	t.Parallel()
 	onEach(t, func(t *testing.T, b *broker, db database) {
@@ -51,7 +52,7 @@ func TestOutboxKeepsCommitOrder(t *testing.T) {
 					tx, name := must(db.Begin()), fmt.Sprint(w, "/", i)
 					check(o.Add(b.ctx, tx, &oncemq.Message{To: "out", GroupID: "g", Subject: name}))
 					for range w {
-						check(work(b.ctx, tx)) // others would overtake
+						check(work(b.ctx, tx)) // gives other writers time to overtake
 					}
 					if i%5 == 0 {
 						check(tx.Rollback())
@@ -74,7 +75,8 @@ func TestOutboxKeepsCommitOrder(t *testing.T) {
 	})
 }
 
-// A row that commits behind later ones is neither waited for nor passed over. PostgreSQL's relay doesn't poll here: it has to be woken.
+// The relay neither waits for nor skips a row that commits after later ones. On PostgreSQL it does not poll
+// here, so it must be woken by a notification.
 func TestOutboxSkipsNoLateRow(t *testing.T) {
 	t.Parallel()
 	for driver, poll := range map[string]time.Duration{"pgx": time.Hour, "mysql": 20 * time.Millisecond} {

@@ -24,6 +24,7 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/oncetest"
+	"github.com/oncemq/oncemq/test/cluster"
 )
 
 // stops has a function for each shared server.
@@ -58,7 +59,7 @@ func check(err error) {
 // until waits for a condition.
 func until(what string, holds func() bool) {
 	if !eventually(holds) {
-		panic("never: " + what)
+		panic("timed out waiting until " + what)
 	}
 }
 
@@ -89,7 +90,7 @@ var postgres = sync.OnceValue(func() *localcluster.Postgres {
 
 // ownPostgres starts a server that the test may kill, and returns it with a database.
 func ownPostgres(t *testing.T, settings ...string) (*localcluster.Postgres, database) {
-	needs(t, "/usr/lib/postgresql")
+	cluster.NeedSetup(t, "/usr/lib/postgresql")
 	p := startPostgres(settings...)
 	t.Cleanup(func() { check(p.Close()) })
 	return p, openDatabase(t, source{"pgx", p.URL})
@@ -129,7 +130,7 @@ var mariadb = sync.OnceValue(func() string {
 	return dsn
 })
 
-// source is a database.
+// source tells how to connect to a database.
 type source struct{ Driver, DSN string }
 
 type database struct {
@@ -142,14 +143,7 @@ var made atomic.Int64
 // newName returns a name that no other test has.
 func newName() string { return fmt.Sprint("d", made.Add(1)) }
 
-// needs skips where make setup hasn't installed something.
-func needs(t testing.TB, path string) {
-	if _, err := os.Stat(path); err != nil && os.Getenv("ONCEMQ_SETUP") == "" {
-		t.Skipf("run make setup first: %v", err)
-	}
-}
-
-// newDatabase makes one with the table done, which would take the same number twice.
+// newDatabase creates a database with the table "done". The table has no unique key, so duplicate work shows.
 func newDatabase(t testing.TB, driver string) database {
 	name := newName()
 	s := source{driver, filepath.Join(t.TempDir(), name) +
@@ -158,10 +152,10 @@ func newDatabase(t testing.TB, driver string) database {
 	server := ""
 	switch driver {
 	case "pgx":
-		needs(t, "/usr/lib/postgresql")
+		cluster.NeedSetup(t, "/usr/lib/postgresql")
 		server, s.DSN = postgres().URL, strings.Replace(postgres().URL, "/postgres?", "/"+name+"?", 1)
 	case "mysql":
-		needs(t, mariadbd)
+		cluster.NeedSetup(t, mariadbd)
 		server, s.DSN = mariadb(), mariadb()+name
 	}
 	if server != "" {

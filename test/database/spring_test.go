@@ -27,10 +27,10 @@ func startTLSCluster(t *testing.T) (*cluster.Cluster, string) {
 }
 
 // Each round kills the three nodes, the application and PostgreSQL in turn, each during a batch of payments.
-func TestS9ExampleSpring(t *testing.T) {
+func TestSpringExampleBooksEachPaymentOnce(t *testing.T) {
 	t.Parallel()
 	const target = "../../examples/spring/target"
-	needs(t, target+"/ready")
+	cluster.NeedSetup(t, target+"/ready")
 	server, db := ownPostgres(t)
 	c, uri := startTLSCluster(t)
 	classes := target + "/classes:" + target + "/lib/*"

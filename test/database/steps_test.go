@@ -26,25 +26,27 @@ import (
 	"github.com/oncemq/oncemq/oncesql"
 )
 
-// A program takes a message, writes a row into each of its databases, and sends a message. A step is one write to any of its sockets. For each step one program is
-// killed behind it, and one loses the connection in place of the answer; then another process recovers, and does the work if the message comes again.
+// In these tests a program consumes a message, writes a row into each of its databases, and sends a message. A
+// step is one write to any of its sockets. For each step, one run is killed after it, and another loses that
+// connection instead of getting the answer. A second process then recovers, and redoes the work if the message
+// is redelivered.
 
 const victimVariable = "ONCEMQ_TEST_VICTIM"
 
-// orders are a program's.
-type orders struct {
-	Way     string // inbox (with an outbox), last, xa
-	Name    string // of the coordinator; MariaDB lists the prepared transactions of all tests
+// programConfig tells a program what to do, and where its fault happens.
+type programConfig struct {
+	Mode    string // "inbox" (with an outbox), "last" or "xa"
+	Name    string // the coordinator's name, unique because MariaDB lists the prepared transactions of all tests
 	URLs    string
 	Sources []source
-	Step    int64 // 0: none
+	Step    int64 // the step of the fault, or 0 for none
 	Kill    bool
 }
 
-// program is one life.
+// program is one run of the application.
 type program struct {
-	orders
-	left    atomic.Int64 // steps
+	programConfig
+	left    atomic.Int64 // steps until the fault
 	client  *oncemq.Client
 	session *oncemq.Session
 	in      *oncemq.Receiver
@@ -104,10 +106,11 @@ func (p *program) open(s source) *sql.DB {
 	return must(sql.Open(s.Driver, s.DSN))
 }
 
-func start(ctx context.Context, o orders) *program {
-	p := &program{orders: o}
+func start(ctx context.Context, o programConfig) *program {
+	p := &program{programConfig: o}
 	p.client = must(oncemq.Dial(ctx, o.URLs, &oncemq.Config{DialContext: p.dial}))
-	p.session = must(p.client.OpenSession(ctx, &oncemq.SessionOptions{OnFailover: oncemq.Rollback})) // nothing stays reserved for the dead
+	// so that no delivery stays reserved for a killed run
+	p.session = must(p.client.OpenSession(ctx, &oncemq.SessionOptions{OnFailover: oncemq.Rollback}))
 	p.in = must(p.session.NewReceiver(ctx, "in", &oncemq.ReceiverOptions{Prefetch: 1}))
 	must(p.session.Sender(ctx, "out"))
 	p.xa = oncesql.XA{Client: p.client, Name: o.Name, Databases: map[string]*sql.DB{}, Grace: time.Nanosecond}
@@ -135,7 +138,7 @@ func (p *program) handle(ctx context.Context, d *oncemq.Delivery) error {
 	move := func(tx *oncemq.Tx) error {
 		return cmp.Or(tx.Accept(d), tx.Send(ctx, must(p.session.Sender(ctx, "out")), m))
 	}
-	switch p.Way {
+	switch p.Mode {
 	case "inbox":
 		defer p.relay(ctx)
 		return p.inbox.Handle(ctx, d, func(ctx context.Context, tx *sql.Tx) error { return cmp.Or(work(ctx, tx), p.outbox.Add(ctx, tx, m)) })
@@ -161,7 +164,7 @@ func (p *program) handle(ctx context.Context, d *oncemq.Delivery) error {
 	})
 }
 
-// relay empties the outbox. Its polls of an empty one are no steps.
+// relay empties the outbox. It does not poll an empty one, so that polls do not count as steps.
 func (p *program) relay(ctx context.Context) {
 	db := database{DB: must(sql.Open(p.Sources[0].Driver, p.Sources[0].DSN))}
 	defer db.Close()
@@ -176,22 +179,24 @@ func (p *program) relay(ctx context.Context) {
 	_ = p.outbox.Relay(ctx, p.client)
 }
 
-// recover says whether nothing is left to it.
+// recover runs the recovery, and reports whether nothing is left to recover.
 func (p *program) recover(ctx context.Context) bool {
-	switch p.Way {
+	switch p.Mode {
 	case "inbox":
 		p.relay(ctx)
 	case "last":
 		check(p.last.Recover(ctx))
 	default:
-		orphans, _ := p.xa.Recover(ctx) // MariaDB keeps a branch to its connection until it has noticed that one's end
+		// MariaDB keeps a branch tied to its connection until it notices that the connection has ended
+		orphans, _ := p.xa.Recover(ctx)
 		return !slices.ContainsFunc(orphans, func(b oncesql.Branch) bool { return b.Coordinator == p.Name })
 	}
 	return true
 }
 
-// live handles one message. It says what it was told, and whether it came to its step.
-func live(ctx context.Context, o orders) (told oncemq.Outcome, hit bool) {
+// handleOne handles one message. It returns the reported outcome, and whether the run reached the step of its
+// fault.
+func handleOne(ctx context.Context, o programConfig) (told oncemq.Outcome, hit bool) {
 	p := start(ctx, o)
 	defer p.close(ctx)
 	d := must(p.in.Receive(ctx))
@@ -201,15 +206,15 @@ func live(ctx context.Context, o orders) (told oncemq.Outcome, hit bool) {
 }
 
 func victim(text string) {
-	var o orders
+	var o programConfig
 	check(json.Unmarshal([]byte(text), &o))
-	live(context.Background(), o)
+	handleOne(context.Background(), o)
 }
 
-// suffer lets a program meet its fault.
-func suffer(t *testing.T, ctx context.Context, o orders) (told oncemq.Outcome, hit bool) {
+// runWithFault runs a program with its fault, in a child process if the fault is a kill.
+func runWithFault(t *testing.T, ctx context.Context, o programConfig) (told oncemq.Outcome, hit bool) {
 	if !o.Kill {
-		return live(ctx, o)
+		return handleOne(ctx, o)
 	}
 	cmd := exec.CommandContext(ctx, os.Args[0])
 	cmd.Env = append(os.Environ(), victimVariable+"="+string(must(json.Marshal(o))))
@@ -220,14 +225,15 @@ func suffer(t *testing.T, ctx context.Context, o orders) (told oncemq.Outcome, h
 	return oncemq.Unknown, err != nil
 }
 
-func everyStep(t *testing.T, b *broker, way string, dbs ...database) {
-	o := orders{Way: way, Name: newName(), URLs: b.URLs()}
+func everyStep(t *testing.T, b *broker, mode string, dbs ...database) {
+	o := programConfig{Mode: mode, Name: newName(), URLs: b.URLs()}
 	for _, db := range dbs {
 		o.Sources = append(o.Sources, db.source)
 	}
-	heir := start(b.ctx, o)
-	defer heir.close(b.ctx)
-	check(errors.Join(heir.in.Close(b.ctx), heir.inbox.CreateTable(b.ctx), heir.outbox.CreateTable(b.ctx), heir.last.CreateTable(b.ctx)))
+	recoverer := start(b.ctx, o)
+	defer recoverer.close(b.ctx)
+	check(errors.Join(recoverer.in.Close(b.ctx), recoverer.inbox.CreateTable(b.ctx),
+		recoverer.outbox.CreateTable(b.ctx), recoverer.last.CreateTable(b.ctx)))
 	sent, redone := 0, 0
 	for _, o.Kill = range []bool{true, false} {
 		o.Step = 0
@@ -236,15 +242,15 @@ func everyStep(t *testing.T, b *broker, way string, dbs ...database) {
 			at := fmt.Sprintf("step %d, kill %v", o.Step, o.Kill)
 			b.send("in", &oncemq.Message{ID: fmt.Sprint(sent)})
 			var told oncemq.Outcome
-			told, hit = suffer(t, b.ctx, o)
-			was, in := oncemq.Committed, must(heir.session.NewReceiver(b.ctx, "in", nil))
+			told, hit = runWithFault(t, b.ctx, o)
+			was, in := oncemq.Committed, must(recoverer.session.NewReceiver(b.ctx, "in", nil))
 			until(at+": it is done", func() bool {
 				if d, err := in.ReceiveNoWait(b.ctx); err == nil {
 					was, redone = oncemq.RolledBack, redone+1
-					check(heir.handle(b.ctx, d))
+					check(recoverer.handle(b.ctx, d))
 				}
 				consumed := b.depth("in") == 0
-				return heir.recover(b.ctx) && consumed
+				return recoverer.recover(b.ctx) && consumed
 			})
 			check(in.Close(b.ctx))
 			if told != oncemq.Unknown {
@@ -257,13 +263,13 @@ func everyStep(t *testing.T, b *broker, way string, dbs ...database) {
 		}
 	}
 	want(t, "decisions left", dbs[0].count("oncemq_commits")+b.depth("oncesql.xa."+o.Name), 0)
-	t.Logf("%d faults, after %d of which the message came again", sent-2, redone)
+	t.Logf("%d faults, after %d of which the message was redelivered", sent-2, redone)
 	if sent < 8 {
 		t.Error("there were hardly any steps")
 	}
 }
 
-func TestS9InboxAndOutboxAtEveryStep(t *testing.T) {
+func TestInboxAndOutboxSurviveAFaultAtEveryStep(t *testing.T) {
 	t.Parallel()
 	onEach(t, func(t *testing.T, b *broker, db database) { everyStep(t, b, "inbox", db) })
 }

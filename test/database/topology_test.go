@@ -15,11 +15,12 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/oncesql"
+	"github.com/oncemq/oncemq/test/cluster"
 )
 
 // ownMariaDB starts a server that the test may reconfigure, and returns a database in it.
 func ownMariaDB(t *testing.T, flags ...string) database {
-	needs(t, mariadbd)
+	cluster.NeedSetup(t, mariadbd)
 	dsn, stop := startMariaDB(flags...)
 	t.Cleanup(func() { check(stop()) })
 	server := must(sql.Open("mysql", dsn))
@@ -37,7 +38,7 @@ func enableUsers(t *testing.T, db database) {
 	must(db.reopen(t, db.DSN+"?multiStatements=true").Exec("USE mysql;\n" +
 		string(must(os.ReadFile(script))) +
 		`INSERT INTO global_priv VALUES ('localhost', 'root', '{"access": 18446744073709551615}'); FLUSH PRIVILEGES`))
-	db.SetMaxIdleConns(0) // the connections from before belong to no user
+	db.SetMaxIdleConns(0) // earlier connections belong to no user
 }
 
 // wantRefusal checks that LastResource decides nothing through db, whose table exists.
@@ -69,7 +70,7 @@ const galeraProvider = "/usr/lib/galera/libgalera_smm.so"
 
 func TestGaleraIsRefusedWhereLocksMatter(t *testing.T) {
 	t.Parallel()
-	needs(t, galeraProvider)
+	cluster.NeedSetup(t, galeraProvider)
 	addrs := must(localcluster.FreeAddrs(2))
 	b, db := newBroker(t), ownMariaDB(t, "--wsrep-on", "--wsrep-provider="+galeraProvider, "--wsrep-new-cluster",
 		"--wsrep-cluster-address=gcomm://", "--wsrep-node-address="+addrs[0], "--binlog-format=row",

@@ -12,11 +12,12 @@ import (
 	"github.com/oncemq/oncemq/oncesql"
 )
 
-// Recovery that runs all the time beside a program takes nothing from a last resource, and at worst work from XA (faults.md row 92).
-func TestRecoveryBesideTheLiving(t *testing.T) {
+// Recovery runs continuously beside a working program. With a last resource it disturbs no transaction, and
+// with XA it can at worst roll one back.
+func TestRecoveryIsSafeBesideRunningTransactions(t *testing.T) {
 	t.Parallel()
-	race := func(t *testing.T, b *broker, way string, db database) {
-		o := orders{Way: way, Name: newName(), URLs: b.URLs(), Sources: []source{db.source}}
+	race := func(t *testing.T, b *broker, mode string, db database) {
+		o := programConfig{Mode: mode, Name: newName(), URLs: b.URLs(), Sources: []source{db.source}}
 		p, other := start(b.ctx, o), start(b.ctx, o)
 		defer p.close(b.ctx)
 		defer other.close(b.ctx)
@@ -28,7 +29,7 @@ func TestRecoveryBesideTheLiving(t *testing.T) {
 				b.send("in", &oncemq.Message{})
 				if err := p.handle(b.ctx, must(p.in.Receive(b.ctx))); err == nil {
 					committed++
-				} else if way == "last" || oncemq.OutcomeOf(err) != oncemq.RolledBack {
+				} else if mode == "last" || oncemq.OutcomeOf(err) != oncemq.RolledBack {
 					t.Error(err)
 				}
 			}
@@ -49,12 +50,12 @@ func TestRecoveryBesideTheLiving(t *testing.T) {
 	})
 }
 
-func TestC7LastResourceReportsTheOperator(t *testing.T) {
+func TestLastResourceReportsAnOperatorsDecision(t *testing.T) {
 	t.Parallel()
 	b, db := newBroker(t), newDatabase(t, "sqlite")
 	r := &oncesql.LastResource{Client: b.client, DB: db.DB, Name: "n"}
 	check(r.CreateTable(b.ctx))
-	tx := must(b.session.Begin(b.ctx)) // of a process that died behind the database's commit
+	tx := must(b.session.Begin(b.ctx)) // as left by a process that died after the database's commit
 	xid := "oncesql:n:" + tx.ID().String()
 	check(tx.Prepare(b.ctx, oncemq.XID(xid)))
 	must(db.Exec("INSERT INTO oncemq_commits VALUES ('n', ?)", tx.ID().String()))
@@ -62,7 +63,7 @@ func TestC7LastResourceReportsTheOperator(t *testing.T) {
 	wantError(t, r.Recover(b.ctx), oncemq.ErrHeuristic)
 }
 
-// PostgreSQL says yes to the PREPARE of a transaction that it rolls back.
+// PostgreSQL reports success for the PREPARE of a failed transaction, and rolls it back.
 func TestXASeesASwallowedError(t *testing.T) {
 	t.Parallel()
 	b, db := newBroker(t), newDatabase(t, "pgx")
@@ -74,7 +75,8 @@ func TestXASeesASwallowedError(t *testing.T) {
 	want(t, "messages", b.depth("out"), 0)
 }
 
-// Branches that are found when the broker has long forgotten their outcomes, and behind a kill of broker and database.
+// Recovery decides branches whose outcomes the broker has already forgotten, even after the broker and the
+// database were killed. It reports the branches that it cannot decide.
 func TestXALogAndOrphans(t *testing.T) {
 	t.Parallel()
 	b := newBroker(t)
@@ -90,7 +92,7 @@ func TestXALogAndOrphans(t *testing.T) {
 	check(s.Close(b.ctx))
 	want(t, "its state", must(b.client.Peek(b.ctx, committed)).State, oncemq.TxExpired)
 	foreign := rolledBack
-	foreign[1]++ // its history
+	foreign[1]++ // changes the timeline
 	for i, branch := range []oncesql.Branch{{Coordinator: "n", ID: committed}, {Coordinator: "n", ID: rolledBack}, {Coordinator: "n", ID: foreign}, {Coordinator: "gone", ID: rolledBack}} {
 		branch.Database, branch.Began = "a", time.Now().Add(-time.Hour)
 		must(db.Exec(fmt.Sprintf("BEGIN; INSERT INTO done VALUES (%d); PREPARE TRANSACTION %s", i, branch.XID())))

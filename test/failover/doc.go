@@ -1,8 +1,10 @@
-// Package failover tests what Qpid JMS, unmodified and with failover:(a,b,c), sees of three nodes of the real binary
-// when one of them is killed, cut off, or restarted at an exact moment. Each test is named by its row of
-// docs/internals/testing/conformance.md: TestRow102….
+// Package failover tests what unmodified Qpid JMS, with a failover URI, sees when one of three real nodes is
+// killed, isolated or restarted at an exact moment. Rows in the comments are those of
+// docs/internals/testing/conformance.md.
 //
-// The JMS program is test/jms's Remote: it does one call at a time, as the test says, so that a fault happens between
-// two calls or within one. Proxies stand before each node and, where a test asks for it, between the nodes; they hold
-// bytes until a condition is met, so nothing here hangs on how fast anything is.
+// The JMS program is Remote in test/jms. It makes one call at a time, on the test's command, so a fault can be
+// placed between two calls or within one. Proxies in front of the nodes, and in some tests between them, hold
+// bytes back until a condition is met, so no test depends on timing.
+//
+// The gateway is the node that a program is connected to.
 package failover

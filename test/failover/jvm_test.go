@@ -12,19 +12,19 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+
+	"github.com/oncemq/oncemq/test/jms"
 )
 
-const jmsClasses, jmsLib = "../jms/target/classes", "../jms/target/lib"
-
-// jvm is the one process of test/jms's Remote, in which the JMS programs of all tests run: its start costs more than a
-// failover does. nil before the first.
+// sharedJVM runs the JMS programs of all tests, because starting a JVM takes longer than a failover. It is nil
+// until a test needs it.
 var (
-	jvmMu sync.Mutex
-	jvm   *machine
+	jvmMu     sync.Mutex
+	sharedJVM *jvm
 )
 
-// machine is that process. Its methods are safe for concurrent use.
-type machine struct {
+// jvm is a process that runs Remote. Its methods are safe for concurrent use.
+type jvm struct {
 	cmd  *exec.Cmd
 	in   io.WriteCloser
 	read chan struct{} // closed when its output has ended
@@ -32,42 +32,31 @@ type machine struct {
 	mu       sync.Mutex
 	calls    map[string]*call
 	programs map[string]*remote
-	number   int // of calls and programs
+	number   int // the last number given to a call or a program
 }
 
-// TestMain ends the JMS programs behind the last test.
+// TestMain stops the JVM after the last test.
 func TestMain(m *testing.M) {
 	code := m.Run()
-	if jvm != nil {
-		_ = jvm.in.Close()
-		<-jvm.read
-		_ = jvm.cmd.Wait()
+	if sharedJVM != nil {
+		_ = sharedJVM.in.Close()
+		<-sharedJVM.read
+		_ = sharedJVM.cmd.Wait()
 	}
 	os.Exit(code)
 }
 
-// jmsReady skips where the JMS programs were not built.
-func jmsReady(t *testing.T) {
-	t.Helper()
-	if _, err := os.Stat(jmsLib); err != nil {
-		if os.Getenv("ONCEMQ_SETUP") != "" {
-			t.Fatalf("%s is missing after make setup: %v", jmsLib, err)
-		}
-		t.Skipf("run make setup first: %v", err)
-	}
-}
-
-// theJVM starts it where it doesn't run.
-func theJVM(t *testing.T) *machine {
+// theJVM returns the shared JVM, and starts it if necessary.
+func theJVM(t *testing.T) *jvm {
 	t.Helper()
 	jvmMu.Lock()
 	defer jvmMu.Unlock()
-	if jvm != nil {
-		return jvm
+	if sharedJVM != nil {
+		return sharedJVM
 	}
-	jmsReady(t)
-	m := &machine{read: make(chan struct{}), calls: make(map[string]*call), programs: make(map[string]*remote)}
-	m.cmd = exec.Command("java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", jmsClasses+":"+jmsLib+"/*", "oncemq.Remote")
+	m := &jvm{read: make(chan struct{}), calls: make(map[string]*call), programs: make(map[string]*remote)}
+	m.cmd = exec.Command("java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", jms.Classpath(t),
+		"oncemq.Remote")
 	m.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	m.cmd.Stderr = os.Stderr
 	out, err := m.cmd.StdoutPipe()
@@ -82,14 +71,14 @@ func theJVM(t *testing.T) *machine {
 	}
 	go func() {
 		defer close(m.read)
-		m.answers(out)
+		m.readOutput(out)
 	}()
-	jvm = m
+	sharedJVM = m
 	return m
 }
 
-// answers takes answers and events until the process ends.
-func (m *machine) answers(out io.Reader) {
+// readOutput dispatches answers and events until the process exits.
+func (m *jvm) readOutput(out io.Reader) {
 	lines := bufio.NewScanner(out)
 	lines.Buffer(nil, 1<<20)
 	for lines.Scan() {
@@ -101,7 +90,7 @@ func (m *machine) answers(out io.Reader) {
 		} else if name, event, ok := strings.Cut(rest, " "); ok && m.programs[name] != nil {
 			m.programs[name].event(event)
 		} else {
-			fmt.Fprintln(os.Stderr, lines.Text()) // what the JVM itself has to say
+			fmt.Fprintln(os.Stderr, lines.Text()) // a message of the JVM itself
 		}
 		m.mu.Unlock()
 	}
@@ -113,8 +102,8 @@ func (m *machine) answers(out io.Reader) {
 	m.calls = nil
 }
 
-// program makes room for another program.
-func (m *machine) program(r *remote) {
+// register gives a program its name, and routes its events to it.
+func (m *jvm) register(r *remote) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.number++
@@ -122,8 +111,8 @@ func (m *machine) program(r *remote) {
 	m.programs[r.name] = r
 }
 
-// start begins a call.
-func (m *machine) start(c *call) error {
+// start sends a call to the JVM.
+func (m *jvm) start(c *call) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.calls == nil {

@@ -1,15 +1,18 @@
 package failover
 
 import (
+	"syscall"
 	"testing"
 
+	"github.com/oncemq/oncemq/internal/testkit/faultproxy"
 	"github.com/oncemq/oncemq/test/cluster"
 )
 
-// opened is a program at a node with a transacted session "tx" and a plain one "plain", and two messages in "in".
-func opened(t *testing.T, w *world, home *cluster.Node) *remote {
+// openWithMessages connects a program to a node, opens a transacted session "tx" and a plain session "plain",
+// and sends two messages to the queue "in".
+func openWithMessages(t *testing.T, broker *cluster.Cluster, gateway *cluster.Node) *remote {
 	t.Helper()
-	r := connected(t, w.uri(home))
+	r := connected(t, proxyURI(broker, gateway))
 	r.do("plain", "session", "auto")
 	r.do("tx", "session", "transacted")
 	for _, text := range []string{"m1", "m2"} {
@@ -18,129 +21,135 @@ func opened(t *testing.T, w *world, home *cluster.Node) *remote {
 	return r
 }
 
-// transfers takes the next message from "in" and sends its answer to "out", uncommitted.
+// transfers receives the next message from "in" and sends a reply to "out", without committing.
 func transfers(r *remote, text string, redelivered bool) {
 	r.t.Helper()
 	r.receives("tx", "in", text, redelivered)
 	r.do("tx", "send", "out", "re-"+text)
 }
 
-// TestRow102HomeKilled: with the node of the connection gone, an open transaction with work in it is rolled back. What was
-// sent is never visible; what was received comes again with redelivered set, in its order; and the session goes on (S1 to S3).
-func TestRow102HomeKilled(t *testing.T) {
+// An open transaction that has work in it is rolled back when the gateway dies. Its sends never become visible,
+// its messages are redelivered in order, and the session stays usable (S1 to S3).
+//
+// Row 102.
+func TestGatewayKillRollsBackOpenTransaction(t *testing.T) {
 	t.Parallel()
-	roles(t, func(t *testing.T, w *world, home *cluster.Node) {
-		r := opened(t, w, home)
+	withEachRole(t, func(t *testing.T, broker *cluster.Cluster, gateway *cluster.Node) {
+		r := openWithMessages(t, broker, gateway)
 		transfers(r, "m1", false)
-		home.Kill()
+		gateway.Kill()
 		r.start("tx", "commit").rolledBack()
 		r.receivesNothing("plain", "out")
 		transfers(r, "m1", true)
 		r.do("tx", "commit")
 		r.receives("plain", "out", "re-m1", false)
 		r.receivesNothing("plain", "out")
-		transfers(r, "m2", true) // it was on its way to the home, or may have been
+		transfers(r, "m2", true) // it may have been in flight to the dead gateway
 		r.do("tx", "commit")
 		r.receives("plain", "out", "re-m2", false)
-		w.empty(home)
-		r.leaves()
+		awaitEmpty(broker, gateway)
+		r.closeIntact()
 	})
 }
 
-// TestRow102RolledBackByHand: the same, where the program rolls back itself, which succeeds (S2). What has come to its consumer
-// meanwhile Qpid JMS drops from its own queue without a word to the broker (JmsMessageConsumer.suspendForRollback goes by the
-// transaction before the failover), so it comes again when that consumer is gone.
-func TestRow102RolledBackByHand(t *testing.T) {
+// The application's own rollback after a failover succeeds (S2). Qpid JMS then drops the newly prefetched
+// messages without telling the broker, because JmsMessageConsumer.suspendForRollback looks at the transaction
+// from before the failover. Those messages are redelivered only when the consumer closes.
+//
+// Row 102.
+func TestRollbackSucceedsAfterGatewayKill(t *testing.T) {
 	t.Parallel()
-	roles(t, func(t *testing.T, w *world, home *cluster.Node) {
-		r := opened(t, w, home)
+	withEachRole(t, func(t *testing.T, broker *cluster.Cluster, gateway *cluster.Node) {
+		r := openWithMessages(t, broker, gateway)
 		transfers(r, "m1", false)
-		home.Kill()
+		gateway.Kill()
 		r.await("restored", 1)
 		r.do("tx", "rollback")
 		r.receivesNothing("plain", "out")
 		r.do("tx", "send", "out", "next")
 		r.do("tx", "commit")
 		r.receives("plain", "out", "next", false)
-		r.leaves()
+		r.closeIntact()
 
-		r = connected(t, w.uri(w.other(home)))
+		r = connected(t, proxyURI(broker, broker.Others(gateway)[0]))
 		r.do("plain", "session", "auto")
 		r.receives("plain", "in", "m1", true)
 		r.receives("plain", "in", "m2", true)
 		r.receivesNothing("plain", "out")
-		w.empty(home)
-		r.leaves()
+		awaitEmpty(broker, gateway)
+		r.closeIntact()
 	})
 }
 
-// TestRow102LeaderKilled (102b): a leader that isn't the home is killed: the transaction goes on, and its commit succeeds.
-func TestRow102LeaderKilled(t *testing.T) {
+// Row 102.
+func TestOpenTransactionSurvivesLeaderKill(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
-	leader := w.Leader()
-	r := opened(t, w, w.other(leader))
+	broker := startCluster(t)
+	leader := broker.Leader()
+	r := openWithMessages(t, broker, broker.Others(leader)[0])
 	transfers(r, "m1", false)
 	leader.Kill()
 	r.do("tx", "commit")
 	transfers(r, "m2", false)
 	r.do("tx", "commit")
 	if r.happened("interrupted") > 0 {
-		t.Error("the connection was lost with a node that isn't its home")
+		t.Error("the connection was lost although its own node kept running")
 	}
 	r.receives("plain", "out", "re-m1", false)
 	r.receives("plain", "out", "re-m2", false)
 	r.receivesNothing("plain", "out")
-	r.leaves()
+	r.closeIntact()
 }
 
-// TestRow103EmptyTransaction: the home is killed while the open transaction has no work: its commit succeeds, and the session goes on.
-func TestRow103EmptyTransaction(t *testing.T) {
+// Row 103.
+func TestEmptyTransactionCommitsAfterGatewayKill(t *testing.T) {
 	t.Parallel()
-	roles(t, func(t *testing.T, w *world, home *cluster.Node) {
-		r := opened(t, w, home)
+	withEachRole(t, func(t *testing.T, broker *cluster.Cluster, gateway *cluster.Node) {
+		r := openWithMessages(t, broker, gateway)
 		transfers(r, "m1", false)
 		r.do("tx", "commit")
-		home.Kill()
+		gateway.Kill()
 		r.await("restored", 1)
 		r.do("tx", "commit")
 		transfers(r, "m2", true)
 		r.do("tx", "commit")
 		r.receives("plain", "out", "re-m1", false)
 		r.receives("plain", "out", "re-m2", false)
-		w.empty(home)
-		r.leaves()
+		awaitEmpty(broker, gateway)
+		r.closeIntact()
 	})
 }
 
-// TestRow104KilledBeforeTheReply: the home is killed when the commit is replicated and its answer on the way. The program
-// hears "rolled back", as Qpid JMS says of every lost answer; by the transaction's name it learns the truth (C4), and what was done is
-// done once. A second commit of it under that name changes nothing.
-func TestRow104KilledBeforeTheReply(t *testing.T) {
+// The gateway is killed after a commit is replicated, while the reply is in flight. Qpid JMS reports a
+// rollback, as it does for every lost reply, but the program learns the true outcome from the transaction's
+// name (C4). The work takes effect once, and a second commit under that name changes nothing.
+//
+// Row 104.
+func TestCommitWithLostReplyTakesEffectOnce(t *testing.T) {
 	t.Parallel()
-	roles(t, func(t *testing.T, w *world, home *cluster.Node) {
-		r := opened(t, w, home)
+	withEachRole(t, func(t *testing.T, broker *cluster.Cluster, gateway *cluster.Node) {
+		r := openWithMessages(t, broker, gateway)
 		name := r.do("plain", "next")[0]
 		transfers(r, "m1", false)
 		r.do("tx", "send", "$oncemq.tx", name+"/2")
-		front, other := w.front(home), w.other(home)
-		front.Set(false, cluster.Conditions{Jam: true})
+		proxy, other := gateway.Proxy, broker.Others(gateway)[0]
+		proxy.Set(faultproxy.ToClient, faultproxy.Conditions{Stall: true})
 		commit := r.start("tx", "commit")
-		w.holds(other, "out", 1)
-		if !commit.under() {
-			t.Fatal("the commit was answered through a jam")
+		other.AwaitDepth("out", 1)
+		if !commit.pending() {
+			t.Fatal("the commit was answered although the proxy was stalled")
 		}
-		home.Kill()
-		front.Cut() // and what is held with it
-		front.Set(false, cluster.Conditions{})
+		gateway.Kill()
+		proxy.Cut() // discards the stalled bytes
+		proxy.Set(faultproxy.ToClient, faultproxy.Conditions{})
 		commit.rolledBack()
 		if got := r.do("plain", "outcome", name); got[0] != "committed" {
 			t.Fatalf("the outcome is %q", got)
 		}
-		w.holds(other, "in", 1)
+		other.AwaitDepth("in", 1)
 		transfers(r, "m2", true)
 		r.do("tx", "send", "$oncemq.tx", name+"/2")
-		r.start("tx", "commit").rolledBack() // other work under a name that is taken
+		r.start("tx", "commit").rolledBack() // the name is already used
 		r.receives("plain", "out", "re-m1", false)
 		r.receivesNothing("plain", "out")
 		if got := r.do("plain", "outcome", name); got[0] != "committed" {
@@ -149,57 +158,60 @@ func TestRow104KilledBeforeTheReply(t *testing.T) {
 		transfers(r, "m2", true)
 		r.do("tx", "commit")
 		r.receives("plain", "out", "re-m2", false)
-		w.empty(home)
-		r.leaves()
+		awaitEmpty(broker, gateway)
+		r.closeIntact()
 	})
 }
 
-// TestRow107Unacknowledged: what a CLIENT_ACKNOWLEDGE session had not acknowledged when its home was killed comes again, in its
-// order and with redelivered set, also where the program acknowledges it in between, which sends nothing; what it had acknowledged doesn't.
-func TestRow107Unacknowledged(t *testing.T) {
+// When the gateway dies, a CLIENT_ACKNOWLEDGE session gets its unacknowledged messages again, in order and
+// marked as redelivered. An acknowledge call after the failover sends nothing, and so does not prevent this.
+// Messages that were acknowledged before do not return.
+//
+// Row 107.
+func TestUnacknowledgedMessagesReturnAfterGatewayKill(t *testing.T) {
 	t.Parallel()
-	roles(t, func(t *testing.T, w *world, home *cluster.Node) {
-		r := opened(t, w, home)
+	withEachRole(t, func(t *testing.T, broker *cluster.Cluster, gateway *cluster.Node) {
+		r := openWithMessages(t, broker, gateway)
 		r.do("client", "session", "client")
 		r.do("plain", "send", "in", "m3")
 		r.receives("client", "in", "m1", false)
 		r.do("client", "acknowledge")
-		other := w.other(home)
-		w.holds(other, "in", 2)
+		other := broker.Others(gateway)[0]
+		other.AwaitDepth("in", 2)
 		r.receives("client", "in", "m2", false)
 		r.receives("client", "in", "m3", false)
-		home.Kill()
+		gateway.Kill()
 		r.await("restored", 1)
 		r.do("client", "acknowledge")
 		r.receives("client", "in", "m2", true)
 		r.receives("client", "in", "m3", true)
 		r.receivesNothing("client", "in")
 		r.do("client", "acknowledge")
-		w.empty(home)
-		r.leaves()
+		awaitEmpty(broker, gateway)
+		r.closeIntact()
 	})
 }
 
-// TestRow054Durable: persistent messages are there when the leader is killed behind the answer to their send, and when all nodes are.
-func TestRow054Durable(t *testing.T) {
+// Confirmed persistent messages survive a kill of the leader, and then of all nodes.
+//
+// Row 54.
+func TestPersistentMessagesSurviveKillOfAllNodes(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
-	home := w.Leader()
-	r := connected(t, w.uri(home))
+	broker := startCluster(t)
+	gateway := broker.Leader()
+	r := connected(t, proxyURI(broker, gateway))
 	r.do("plain", "session", "auto")
 	r.do("plain", "send", "in", "d1")
 	r.do("plain", "send", "in", "d2")
-	home.Kill()
+	gateway.Kill()
 	r.do("plain", "send", "in", "d3")
-	for _, n := range w.Nodes {
-		n.Kill()
-	}
-	for _, n := range w.Nodes {
+	broker.StopAll(syscall.SIGKILL)
+	for _, n := range broker.Nodes {
 		n.Start()
 	}
 	for _, text := range []string{"d1", "d2", "d3"} {
 		r.receives("plain", "in", text, false)
 	}
 	r.receivesNothing("plain", "in")
-	r.leaves()
+	r.closeIntact()
 }

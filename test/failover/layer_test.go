@@ -7,36 +7,17 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/oncemq/oncemq/internal/testkit/faultproxy"
 	"github.com/oncemq/oncemq/test/cluster"
 )
 
-// patient keeps a program on a node that is jammed or slow, so that only the test causes failovers.
-const patient = "failover.nested.amqp.idleTimeout=120000"
-
-// gateway returns the node that a program connected to last.
-func (w *world) gateway(r *remote) *cluster.Node {
-	w.t.Helper()
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	var last *cluster.Node
-	for _, event := range r.events {
-		for _, n := range w.Nodes {
-			connects := strings.HasPrefix(event, "established") || strings.HasPrefix(event, "restored")
-			if connects && strings.Contains(event, w.front(n).Addr+"?") {
-				last = n
-			}
-		}
-	}
-	if last == nil {
-		w.t.Fatalf("no connection among the events %q", r.events)
-	}
-	return last
-}
+// longIdleTimeout keeps a program on a node that is stalled or slow, so that only the test causes failovers.
+const longIdleTimeout = "failover.nested.amqp.idleTimeout=120000"
 
 // connections counts the connections that clients have made to all nodes.
-func (w *world) connections() (n int) {
-	for _, front := range w.fronts {
-		n += front.Came()
+func countConnections(broker *cluster.Cluster) (n int) {
+	for _, node := range broker.Nodes {
+		n += node.Proxy.Accepted()
 	}
 	return n
 }
@@ -49,14 +30,14 @@ func TestLayerKeepsOrderAndFlagsUnderKills(t *testing.T) {
 	if os.Getenv("ONCEMQ_LONG") != "" {
 		kills = 50
 	}
-	w := newWorld(t)
-	r := layered(t, w.uri(w.Leader(), patient))
+	broker := startCluster(t)
+	r := layered(t, proxyURI(broker, broker.Leader(), longIdleTimeout))
 	r.await("established", 1)
 	rollbacks := 0
 	for i := range kills {
-		victim := w.gateway(r)
+		victim := gatewayOf(broker, r)
 		round := r.start("tx", "round", i)
-		w.until("the program asks for the kill", func() bool { return r.happened("kill-now") > i || !round.under() })
+		broker.Await("the program asks for the kill", func() bool { return r.happened("kill-now") > i || !round.pending() })
 		victim.Kill()
 		n, err := strconv.Atoi(round.ok()[0])
 		if err != nil {
@@ -64,30 +45,30 @@ func TestLayerKeepsOrderAndFlagsUnderKills(t *testing.T) {
 		}
 		rollbacks += n
 		r.await("restored", i+1)
-		w.revive(victim)
+		victim.StartAndWait()
 	}
 	if n := r.happened("exception"); n > 0 {
 		t.Errorf("the ExceptionListener was called %d times", n)
 	}
 	t.Logf("%d kills, %d failovers, %d messages, %d rollbacks: no wrong order, wrong flag or stall",
 		kills, r.happened("restored"), kills*200, rollbacks)
-	r.leaves()
+	r.closeIntact()
 }
 
 // TestLayerFailsOver runs its cases one after the other on one cluster.
 func TestLayerFailsOver(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	broker := startCluster(t)
 	for _, test := range []struct {
 		name string
-		run  func(*testing.T, *world, *cluster.Node)
+		run  func(*testing.T, *cluster.Cluster, *cluster.Node)
 	}{
 		{"a commit needs no second connection", commitUsesOwnConnection},
 		{"rollback reports a committed transaction", rollbackReportsCommit},
 		{"a stopping node does not call the ExceptionListener", stopIsSilent},
 		{"a commit leaves a frozen node", commitLeavesFrozenNode},
 	} {
-		if !t.Run(test.name, func(t *testing.T) { test.run(t, w, w.follower()) }) {
+		if !t.Run(test.name, func(t *testing.T) { test.run(t, broker, broker.Follower(0)) }) {
 			return
 		}
 	}
@@ -95,105 +76,104 @@ func TestLayerFailsOver(t *testing.T) {
 
 // loseReply starts a commit that sends the first message of a queue, and returns once it has taken effect. The node's
 // answers are held back from then on.
-func loseReply(w *world, r *remote, gateway *cluster.Node, queue string) *call {
+func loseReply(broker *cluster.Cluster, r *remote, gateway *cluster.Node, queue string) *call {
 	r.do("tx", "send", "warm-up", "token")
 	r.do("tx", "commit")
 	r.do("tx", "send", queue, "once")
-	w.front(gateway).Set(false, cluster.Conditions{Jam: true})
+	gateway.Proxy.Set(faultproxy.ToClient, faultproxy.Conditions{Stall: true})
 	commit := r.start("tx", "commit")
-	w.holds(w.other(gateway), queue, 1)
+	broker.Others(gateway)[0].AwaitDepth(queue, 1)
 	return commit
 }
 
-func commitUsesOwnConnection(t *testing.T, w *world, gateway *cluster.Node) {
-	before := w.connections()
-	r := layered(t, w.uri(gateway, patient))
+func commitUsesOwnConnection(t *testing.T, broker *cluster.Cluster, gateway *cluster.Node) {
+	before := countConnections(broker)
+	r := layered(t, proxyURI(broker, gateway, longIdleTimeout))
 	r.do("tx", "session", "transacted")
-	commit := loseReply(w, r, gateway, "own")
-	w.front(gateway).Cut()
-	w.front(gateway).Set(false, cluster.Conditions{})
+	commit := loseReply(broker, r, gateway, "own")
+	gateway.Proxy.Cut()
+	gateway.Proxy.Set(faultproxy.ToClient, faultproxy.Conditions{})
 	commit.ok()
-	if n := w.connections() - before; n != 2 {
+	if n := countConnections(broker) - before; n != 2 {
 		t.Errorf("the program made %d connections, want the first and one for the failover", n)
 	}
-	r.leaves()
+	r.closeIntact()
 }
 
-func rollbackReportsCommit(t *testing.T, w *world, gateway *cluster.Node) {
-	r := layered(t, w.uri(gateway, patient))
+func rollbackReportsCommit(t *testing.T, broker *cluster.Cluster, gateway *cluster.Node) {
+	r := layered(t, proxyURI(broker, gateway, longIdleTimeout))
 	r.do("tx", "session", "transacted")
 	r.do("tx", "receive", "committed", 0)
 	r.do("tx", "send", "warm-up", "token")
 	r.do("tx", "commit")
 	r.do("main", "outcome-timeout", 300)
-	commit := loseReply(w, r, gateway, "committed")
-	for _, front := range w.fronts {
-		front.Refuse(front != w.front(gateway))
+	commit := loseReply(broker, r, gateway, "committed")
+	for _, n := range broker.Others(gateway) {
+		n.Proxy.Refuse(true)
 	}
-	w.front(gateway).Refuse(true) // last, or the client could reach another node in between
+	gateway.Proxy.Refuse(true) // last, or the client could reach another node in between
 	commit.wait()
 	if commit.class != "TransactionOutcomeUnknownException" || !strings.Contains(commit.message, "127.0.0.1") {
 		t.Fatalf("got %s %q, want an unknown outcome that names the nodes and their errors", commit.class, commit.message)
 	}
-	w.front(gateway).Set(false, cluster.Conditions{})
-	for _, front := range w.fronts {
-		front.Refuse(false)
+	gateway.Proxy.Set(faultproxy.ToClient, faultproxy.Conditions{})
+	for _, n := range broker.Nodes {
+		n.Proxy.Refuse(false)
 	}
-	r.do("main", "outcome-timeout", patience.Milliseconds())
+	r.do("main", "outcome-timeout", waitTimeout.Milliseconds())
 	if got := r.start("tx", "rollback").wait(); got.class != "TransactionCommittedException" {
 		t.Fatalf("rollback: got %q, want TransactionCommittedException", got.message)
 	}
 	// The consumer still works. The message may have been on its way to it when the connection was lost.
-	if got := r.do("tx", "receive", "committed", patience.Milliseconds()/2); len(got) == 0 || got[0] != "once" {
+	if got := r.do("tx", "receive", "committed", waitTimeout.Milliseconds()/2); len(got) == 0 || got[0] != "once" {
 		t.Fatalf("got %q after the rollback", got)
 	}
 	r.do("tx", "commit")
-	r.leaves()
+	r.closeIntact()
 }
 
-// stopIsSilent has plain Qpid JMS beside the layer, to show that there is something to report.
-func stopIsSilent(t *testing.T, w *world, gateway *cluster.Node) {
-	plain, layer := connected(t, w.uri(gateway)), layered(t, w.uri(gateway, patient))
+// stopIsSilent also runs plain Qpid JMS, to show that a stopping node does cause an exception there.
+func stopIsSilent(t *testing.T, broker *cluster.Cluster, gateway *cluster.Node) {
+	plain, layer := connected(t, proxyURI(broker, gateway)), layered(t, proxyURI(broker, gateway, longIdleTimeout))
 	for _, r := range []*remote{plain, layer} {
 		r.do("tx", "session", "transacted")
 		r.do("tx", "send", "silent", "attaching")
 	}
-	w.front(gateway).Set(true, cluster.Conditions{Jam: true})
+	gateway.Proxy.Set(faultproxy.ToServer, faultproxy.Conditions{Stall: true})
 	for _, r := range []*remote{plain, layer} {
 		r.do("tx", "send", "silent", "unanswered")
 	}
-	gateway.Signal(syscall.SIGTERM)
-	gateway.Wait()
-	w.front(gateway).Set(true, cluster.Conditions{})
+	gateway.Stop(syscall.SIGTERM)
+	gateway.Proxy.Set(faultproxy.ToServer, faultproxy.Conditions{})
 	plain.await("exception", 1)
 	for _, r := range []*remote{plain, layer} {
 		r.await("restored", 1) // comes from the same thread as the ExceptionListener's calls, and after them
 		r.start("tx", "commit").rolledBack()
-		r.leaves()
+		r.closeIntact()
 	}
 	if n := layer.happened("exception"); n > 0 {
 		t.Errorf("the ExceptionListener was called %d times", n)
 	}
-	w.revive(gateway)
+	gateway.StartAndWait()
 }
 
-// commitLeavesFrozenNode fails with Qpid's defaults, which wait for longer than the test's patience.
-func commitLeavesFrozenNode(t *testing.T, w *world, gateway *cluster.Node) {
+// commitLeavesFrozenNode would fail with Qpid's defaults, which wait for longer than the test does.
+func commitLeavesFrozenNode(t *testing.T, broker *cluster.Cluster, gateway *cluster.Node) {
 	// The list of nodes that the broker advertises makes Qpid JMS try the frozen node first.
-	r := layered(t, "failover:(amqp://"+w.front(gateway).Addr+")")
+	r := layered(t, "failover:(amqp://"+gateway.Proxy.Addr+")")
 	r.do("tx", "session", "transacted")
 	r.do("tx", "send", "frozen", "first")
 	r.do("tx", "commit")
 	r.do("tx", "send", "frozen", "second")
-	before := w.front(gateway).Came()
+	before := gateway.Proxy.Accepted()
 	gateway.Signal(syscall.SIGSTOP)
 	defer gateway.Signal(syscall.SIGCONT)
 	r.start("tx", "commit").rolledBack()
-	if w.front(gateway).Came() > before {
+	if gateway.Proxy.Accepted() > before {
 		t.Error("the program connected to the frozen node again")
 	}
 	r.do("tx", "send", "frozen", "second")
 	r.do("tx", "commit")
-	w.holds(w.other(gateway), "frozen", 2)
-	r.leaves()
+	broker.Others(gateway)[0].AwaitDepth("frozen", 2)
+	r.closeIntact()
 }

@@ -10,30 +10,31 @@ import (
 	"github.com/oncemq/oncemq/test/cluster"
 )
 
-// load is steady work of two JMS programs: one sends numbers to "in", each in a transaction of its own, and the other moves
-// them to "out"; one sends numbers to "plain" without a transaction, and the other takes them.
+// load is the steady work of two JMS programs. The first sends numbers to "in", one per transaction, and the
+// second moves them to "out". The first also sends numbers to "plain" without a transaction, and the second
+// receives them.
 type load struct {
 	t        *testing.T
 	from, to *remote
 	stop     atomic.Bool
 	wg       sync.WaitGroup
 
-	sent, moved, said, heard atomic.Int64 // how often each of the four went on
-	rolledBack               atomic.Int64 // transactions
+	sent, moved, plainSent, plainReceived atomic.Int64 // the completed steps of each loop
+	rolledBack                            atomic.Int64 // transactions
 }
 
-// startLoad starts it, with the programs at two nodes.
-func startLoad(t *testing.T, w *world, first, second *cluster.Node) *load {
+// startLoad connects the two programs to the given nodes, and starts their loops.
+func startLoad(t *testing.T, broker *cluster.Cluster, first, second *cluster.Node) *load {
 	t.Helper()
-	l := &load{t: t, from: connected(t, w.uri(first)), to: connected(t, w.uri(second))}
+	l := &load{t: t, from: connected(t, proxyURI(broker, first)), to: connected(t, proxyURI(broker, second))}
 	for _, r := range []*remote{l.from, l.to} {
 		r.do("tx", "session", "transacted")
 		r.do("plain", "session", "auto")
 	}
 	l.wg.Go(func() { l.loop(&l.sent, l.send) })
-	l.wg.Go(func() { l.loop(&l.said, l.say) })
+	l.wg.Go(func() { l.loop(&l.plainSent, l.sendPlain) })
 	l.wg.Go(func() { l.loop(&l.moved, l.move) })
-	l.wg.Go(func() { l.loop(&l.heard, l.hear) })
+	l.wg.Go(func() { l.loop(&l.plainReceived, l.receivePlain) })
 	t.Cleanup(func() {
 		l.stop.Store(true)
 		l.wg.Wait()
@@ -41,21 +42,21 @@ func startLoad(t *testing.T, w *world, first, second *cluster.Node) *load {
 	return l
 }
 
-// loop does something until the load is stopped; went: it counts, ok: it can go on.
-func (l *load) loop(count *atomic.Int64, do func() (went, ok bool)) {
+// loop calls do until the load is stopped or do fails. It counts the calls that made progress.
+func (l *load) loop(count *atomic.Int64, do func() (progressed, ok bool)) {
 	for !l.stop.Load() {
-		went, ok := do()
+		progressed, ok := do()
 		if !ok {
 			l.stop.Store(true)
 			return
 		}
-		if went {
+		if progressed {
 			count.Add(1)
 		}
 	}
 }
 
-// call carries a call out; false: it ended with an exception, which none may do.
+// call makes a call, and reports whether it succeeded. Any exception fails the test.
 func (l *load) call(r *remote, session string, words ...any) ([]string, bool) {
 	c := r.start(session, words...)
 	if <-c.done; c.class != "" {
@@ -64,7 +65,8 @@ func (l *load) call(r *remote, session string, words ...any) ([]string, bool) {
 	return c.words, c.class == ""
 }
 
-// commit commits what was begun, under a name. It may be rolled back, and then it was: the nodes answer before they go.
+// commit names the open transaction and commits it. A rollback is allowed, but it must be the true outcome,
+// because a node that stops gracefully answers first.
 func (l *load) commit(r *remote, operations int) (committed, ok bool) {
 	name, ok := l.call(r, "tx", "next")
 	if !ok {
@@ -84,19 +86,19 @@ func (l *load) commit(r *remote, operations int) (committed, ok bool) {
 	l.rolledBack.Add(1)
 	outcome, ok := l.call(r, "tx", "outcome", name[0])
 	if ok && outcome[0] != "rolled-back" {
-		l.t.Errorf("a commit was %s, and the program heard %s", outcome[0], c.message)
+		l.t.Errorf("a commit was %s, but the program was told %s", outcome[0], c.message)
 	}
 	return false, ok
 }
 
-func (l *load) send() (went, ok bool) {
+func (l *load) send() (progressed, ok bool) {
 	if _, ok := l.call(l.from, "tx", "send", "in", l.sent.Load()); !ok {
 		return false, false
 	}
 	return l.commit(l.from, 1)
 }
 
-func (l *load) move() (went, ok bool) {
+func (l *load) move() (progressed, ok bool) {
 	m, ok := l.call(l.to, "tx", "receive", "in", 1000)
 	if !ok || len(m) == 0 {
 		return false, ok
@@ -107,29 +109,30 @@ func (l *load) move() (went, ok bool) {
 	return l.commit(l.to, 2)
 }
 
-func (l *load) say() (went, ok bool) {
-	_, ok = l.call(l.from, "plain", "send", "plain", l.said.Load())
+func (l *load) sendPlain() (progressed, ok bool) {
+	_, ok = l.call(l.from, "plain", "send", "plain", l.plainSent.Load())
 	return ok, ok
 }
 
-func (l *load) hear() (went, ok bool) {
+func (l *load) receivePlain() (progressed, ok bool) {
 	m, ok := l.call(l.to, "plain", "receive", "plain", 1000)
 	return len(m) > 0, ok
 }
 
-// goesOn waits until each of the four has gone on so many times more.
-func (l *load) goesOn(w *world, times int64) {
+// awaitProgress waits until each of the four loops has made that many more steps.
+func (l *load) awaitProgress(broker *cluster.Cluster, times int64) {
 	l.t.Helper()
-	for _, n := range []*atomic.Int64{&l.sent, &l.moved, &l.said, &l.heard} {
+	for _, n := range []*atomic.Int64{&l.sent, &l.moved, &l.plainSent, &l.plainReceived} {
 		want := n.Load() + times
-		w.until("the load goes on", func() bool { return n.Load() >= want || l.stop.Load() })
+		broker.Await("the load makes progress", func() bool { return n.Load() >= want || l.stop.Load() })
 	}
 	if l.stop.Load() {
-		l.t.FailNow() // it has said why
+		l.t.FailNow() // the loop has reported its error
 	}
 }
 
-// check stops the load and wants each number that was committed once in "out", in its order, and the programs unharmed.
+// check stops the load. Each committed number must be stored once and in order, and both programs must be
+// intact.
 func (l *load) check() {
 	l.t.Helper()
 	l.stop.Store(true)
@@ -140,14 +143,15 @@ func (l *load) check() {
 		if number >= moved {
 			from = "in"
 		}
-		if m := l.to.do("tx", "receive", from, patience.Milliseconds()/2); len(m) == 0 || m[0] != text {
+		if m := l.to.do("tx", "receive", from, waitTimeout.Milliseconds()/2); len(m) == 0 || m[0] != text {
 			l.t.Fatalf("got %q of %s, want %s; %d were committed, %d moved", m, from, text, sent, moved)
 		}
 	}
 	for _, queue := range []string{"in", "out"} {
 		l.to.receivesNothing("tx", queue)
 	}
-	l.t.Logf("%d committed, %d moved, %d said, %d heard, %d rolled back", sent, moved, l.said.Load(), l.heard.Load(), l.rolledBack.Load())
-	l.from.leaves()
-	l.to.leaves()
+	l.t.Logf("%d committed, %d moved, %d sent and %d received without transactions, %d rolled back", sent, moved,
+		l.plainSent.Load(), l.plainReceived.Load(), l.rolledBack.Load())
+	l.from.closeIntact()
+	l.to.closeIntact()
 }

@@ -9,48 +9,51 @@ import (
 )
 
 const (
-	// patience is how long a test waits for what must come.
-	patience = 60 * time.Second
-	// quiet is how long a consumer waits, in milliseconds, where nothing may come: its drain is what shows that.
-	quiet = 200
+	// waitTimeout limits every wait for something that must happen.
+	waitTimeout = 60 * time.Second
+	// emptyReceiveMillis is the timeout of a receive that must return nothing. It can be short, because the
+	// consumer then drains its credit, which proves that the queue is empty.
+	emptyReceiveMillis = 200
 )
 
-// remote is a JMS program with one connection, which does what it is told. One goroutine may use each of its sessions.
+// remote is a JMS program with one connection, which the test controls. Each session is for one goroutine at a
+// time.
 type remote struct {
 	t    *testing.T
-	m    *machine
+	m    *jvm
 	name string
 
 	mu     sync.Mutex
 	events []string
-	change chan struct{} // closed and made anew at each event
+	change chan struct{} // closed and replaced at each event
 }
 
-// call is a call of the program that is under way, or has ended.
+// call is a pending or finished call of the program.
 type call struct {
 	r    *remote
 	line string
 	done chan struct{}
-	// words are its result behind "ok", or nil; class and message are those of its exception, or empty.
+	// words is the result of a call that succeeded. class and message describe the exception of one that
+	// failed.
 	words          []string
 	class, message string
 }
 
-// newRemote is a program that has no connection before connect.
+// newRemote returns a program that is not connected yet.
 func newRemote(t *testing.T) *remote {
 	t.Helper()
 	r := &remote{t: t, m: theJVM(t), change: make(chan struct{})}
-	r.m.program(r)
+	r.m.register(r)
 	t.Cleanup(func() {
 		if t.Failed() {
-			r.start("main", "close") // or what the test had it do goes on, to no end
+			r.start("main", "close") // ends its pending calls
 			t.Logf("events of the JMS program: %q", r.events)
 		}
 	})
 	return r
 }
 
-// connected is a program with a connection.
+// connected returns a program that is connected through plain Qpid JMS.
 func connected(t *testing.T, uri string) *remote {
 	t.Helper()
 	r := newRemote(t)
@@ -58,7 +61,7 @@ func connected(t *testing.T, uri string) *remote {
 	return r
 }
 
-// layered is a program with a connection from OncemqConnectionFactory.
+// layered returns a program that is connected through OncemqConnectionFactory.
 func layered(t *testing.T, uri string) *remote {
 	t.Helper()
 	r := newRemote(t)
@@ -66,7 +69,7 @@ func layered(t *testing.T, uri string) *remote {
 	return r
 }
 
-// event notes what happened to the connection.
+// event records an event of the connection.
 func (r *remote) event(what string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -85,7 +88,7 @@ func (r *remote) start(session string, words ...any) *call {
 	return c
 }
 
-// end takes the answer.
+// end records the call's answer.
 func (c *call) end(answer string) {
 	if words := strings.Fields(answer); words[0] == "ok" {
 		c.words = words[1:]
@@ -95,18 +98,18 @@ func (c *call) end(answer string) {
 	close(c.done)
 }
 
-// wait waits for the end of a call, whatever it is.
+// wait waits for the call to succeed or fail.
 func (c *call) wait() *call {
 	c.r.t.Helper()
 	select {
 	case <-c.done:
-	case <-time.After(patience):
-		c.r.t.Fatalf("%s: no answer within %v", c.line, patience)
+	case <-time.After(waitTimeout):
+		c.r.t.Fatalf("%s: no answer within %v", c.line, waitTimeout)
 	}
 	return c
 }
 
-// ok waits for the result of a call that has to work.
+// ok waits for the call, which must succeed, and returns its result.
 func (c *call) ok() []string {
 	c.r.t.Helper()
 	if c.wait(); c.class != "" {
@@ -115,7 +118,7 @@ func (c *call) ok() []string {
 	return c.words
 }
 
-// rolledBack waits for a call's TransactionRolledBackException.
+// rolledBack waits for the call, which must throw TransactionRolledBackException.
 func (c *call) rolledBack() {
 	c.r.t.Helper()
 	if c.wait(); c.class != "TransactionRolledBackException" {
@@ -123,8 +126,8 @@ func (c *call) rolledBack() {
 	}
 }
 
-// under reports that a call hasn't ended.
-func (c *call) under() bool {
+// pending reports whether the call has not finished yet.
+func (c *call) pending() bool {
 	select {
 	case <-c.done:
 		return false
@@ -133,26 +136,25 @@ func (c *call) under() bool {
 	}
 }
 
-// do is a call that has to work, from start to end.
+// do makes a call that must succeed, and returns its result.
 func (r *remote) do(session string, words ...any) []string {
 	r.t.Helper()
 	return r.start(session, words...).ok()
 }
 
-// receives wants the next message of a queue, and what its count is: 1 at its first delivery, 2 and more where it was
-// delivered before.
+// receives checks the text of a queue's next message, and whether its delivery count is above 1.
 func (r *remote) receives(session, queue, text string, redelivered bool) {
 	r.t.Helper()
-	words := r.do(session, "receive", queue, patience.Milliseconds()/2)
+	words := r.do(session, "receive", queue, waitTimeout.Milliseconds()/2)
 	if len(words) != 2 || words[0] != text || (words[1] != "1") != redelivered {
 		r.t.Fatalf("%s got %q of %s, want %s, redelivered %v", session, words, queue, text, redelivered)
 	}
 }
 
-// receivesNothing wants a queue to have nothing for a session.
+// receivesNothing checks that a queue has no message for the session.
 func (r *remote) receivesNothing(session, queue string) {
 	r.t.Helper()
-	if words := r.do(session, "receive", queue, quiet); len(words) > 0 {
+	if words := r.do(session, "receive", queue, emptyReceiveMillis); len(words) > 0 {
 		r.t.Fatalf("%s got %q of %s, want nothing", session, words, queue)
 	}
 }
@@ -173,10 +175,10 @@ func (r *remote) count(word string) (n int) {
 	return n
 }
 
-// await waits until events of a kind have come n times since the start.
+// await waits until n events that begin with word have happened in all.
 func (r *remote) await(word string, n int) {
 	r.t.Helper()
-	late := time.After(patience)
+	late := time.After(waitTimeout)
 	for {
 		r.mu.Lock()
 		change, got := r.change, r.count(word)
@@ -187,19 +189,20 @@ func (r *remote) await(word string, n int) {
 		select {
 		case <-change:
 		case <-late:
-			r.t.Fatalf("the event %q came %d times within %v, want %d", word, got, patience, n)
+			r.t.Fatalf("the event %q came %d times within %v, want %d", word, got, waitTimeout, n)
 		}
 	}
 }
 
-// leaves wants that no link or session was closed from outside and the connection never given up, and closes it, so that its
-// consumers take nothing any more. The ExceptionListener is no measure: it hears of each transacted send whose answer is lost
-// with a connection, for those are asynchronous.
-func (r *remote) leaves() {
+// closeIntact checks that the broker closed no link or session and that the client never gave up its
+// connection. It then closes the connection, so that the consumers take no more messages. It ignores the
+// ExceptionListener, because transacted sends are asynchronous, and the listener is called for each whose
+// answer is lost in a failover.
+func (r *remote) closeIntact() {
 	r.t.Helper()
 	for _, word := range []string{"closed", "failed"} {
 		if r.happened(word) > 0 {
-			r.t.Errorf("the program heard of %q", word)
+			r.t.Errorf("the program got the event %q", word)
 		}
 	}
 	r.do("main", "close")

@@ -8,57 +8,61 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/oncemq/oncemq/internal/testkit/faultproxy"
 	"github.com/oncemq/oncemq/test/cluster"
 )
 
-// homeOf is the node that a program is connected to.
-func (w *world) homeOf(r *remote) *cluster.Node {
-	w.t.Helper()
+// gatewayOf returns the node that a program connected to last.
+func gatewayOf(broker *cluster.Cluster, r *remote) *cluster.Node {
+	r.t.Helper()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for i := len(r.events) - 1; i >= 0; i-- {
 		if what, uri, _ := strings.Cut(r.events[i], " "); what == "established" || what == "restored" {
-			for _, n := range w.Nodes {
-				if strings.Contains(uri, w.front(n).Addr) {
+			for _, n := range broker.Nodes {
+				if strings.Contains(uri, n.Proxy.Addr) {
 					return n
 				}
 			}
 		}
 	}
-	w.t.Fatalf("the program is nowhere: %q", r.events)
+	r.t.Fatalf("the program has never connected: %q", r.events)
 	return nil
 }
 
-// TestRow063SentAgain: a send is stored, and its answer is lost with the line alone, then another's with the node. Qpid JMS says each again
-// under its message-id, by a producer of the queue as by one without a destination; the program hears that it was sent, and the queue has it once.
-func TestRow063SentAgain(t *testing.T) {
+// A send is stored but its answer is lost, first with the connection and then with the node. Qpid JMS resends
+// the message with the same message-id, from a queue's producer or from an anonymous one. The send succeeds,
+// and the queue has the message once.
+//
+// Row 63.
+func TestResendAfterLostAnswerIsStoredOnce(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
-	r := connected(t, w.uri(w.Leader()))
+	broker := startCluster(t)
+	r := connected(t, proxyURI(broker, broker.Leader()))
 	r.do("plain", "session", "auto")
 	stored := 0
 	for _, verb := range []string{"send", "relay"} {
-		r.do("plain", verb, "in", fmt.Sprint(stored)) // the producer is there, and has sent
+		r.do("plain", verb, "in", fmt.Sprint(stored)) // creates the producer
 		stored++
 		for _, killed := range []bool{false, true} {
-			home, restored := w.homeOf(r), r.happened("restored")
-			other, front := w.other(home), w.front(home)
-			front.Set(false, cluster.Conditions{Jam: true})
+			gateway, restored := gatewayOf(broker, r), r.happened("restored")
+			other, proxy := broker.Others(gateway)[0], gateway.Proxy
+			proxy.Set(faultproxy.ToClient, faultproxy.Conditions{Stall: true})
 			send := r.start("plain", verb, "in", stored)
 			stored++
-			w.holds(other, "in", stored)
-			if !send.under() {
-				t.Fatal("the send was answered through a jam")
+			other.AwaitDepth("in", stored)
+			if !send.pending() {
+				t.Fatal("the send was answered although the proxy was stalled")
 			}
 			if killed {
-				home.Kill()
+				gateway.Kill()
 			}
-			front.Cut() // and what is held with it
-			front.Set(false, cluster.Conditions{})
+			proxy.Cut() // discards the stalled bytes
+			proxy.Set(faultproxy.ToClient, faultproxy.Conditions{})
 			send.ok()
 			r.await("restored", restored+1)
 			if killed {
-				w.revive(home)
+				gateway.StartAndWait()
 			}
 		}
 	}
@@ -66,18 +70,18 @@ func TestRow063SentAgain(t *testing.T) {
 		r.receives("plain", "in", fmt.Sprint(i), false)
 	}
 	r.receivesNothing("plain", "in")
-	w.empty(w.homeOf(r))
-	r.leaves()
+	awaitEmpty(broker, gatewayOf(broker, r))
+	r.closeIntact()
 }
 
-// sends are numbers that a program sends to a queue of their own, each behind the answer to the one before.
+// sends is a session that sends numbers to its own queue, each after the previous one is confirmed.
 type sends struct {
 	r              *remote
 	session, queue string
 	sent           atomic.Int64
 }
 
-// loop sends until it is told to stop; no send may end with an exception.
+// loop sends until stop is set. Any exception fails the test.
 func (s *sends) loop(t *testing.T, verb string, stop *atomic.Bool) {
 	for !stop.Load() {
 		c := s.r.start(s.session, verb, s.queue, s.sent.Load())
@@ -90,19 +94,21 @@ func (s *sends) loop(t *testing.T, verb string, stop *atomic.Bool) {
 	}
 }
 
-// TestRow106SendsUnderKills: programs send persistent messages without a transaction while the node of one of them is killed, again and again, each time with
-// answers on their way. Every send succeeds in the end; none is lost, none is stored twice, and each queue has its program's order.
-func TestRow106SendsUnderKills(t *testing.T) {
+// Programs send persistent messages without transactions. Their nodes are killed repeatedly, each time with
+// answers in flight. Every send succeeds in the end, and each queue has its messages once and in order.
+//
+// Row 106.
+func TestSendsUnderKillsAreStoredOnceInOrder(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	broker := startCluster(t)
 	var all []*sends
 	var programs []*remote
 	var stop atomic.Bool
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer stop.Store(true)
-	for i, n := range w.Nodes {
-		r := connected(t, w.uri(n))
+	for i, n := range broker.Nodes {
+		r := connected(t, proxyURI(broker, n))
 		programs = append(programs, r)
 		for _, verb := range []string{"send", "relay"} {
 			s := &sends{r: r, session: verb, queue: verb + strconv.Itoa(i)}
@@ -115,20 +121,20 @@ func TestRow106SendsUnderKills(t *testing.T) {
 		t.Helper()
 		for _, s := range all {
 			want := s.sent.Load() + 5
-			w.until("the sends go on", func() bool { return s.sent.Load() >= want || stop.Load() })
+			broker.Await("the sends make progress", func() bool { return s.sent.Load() >= want || stop.Load() })
 		}
 	}
 	goOn()
 	for round := range 9 {
-		home := w.homeOf(programs[round%len(programs)])
-		front := w.front(home)
-		front.Set(false, cluster.Conditions{Jam: true})
-		w.until("an answer is held", func() bool { return front.Waiting(false) > 0 })
-		home.Kill()
-		front.Cut()
-		front.Set(false, cluster.Conditions{})
+		gateway := gatewayOf(broker, programs[round%len(programs)])
+		proxy := gateway.Proxy
+		proxy.Set(faultproxy.ToClient, faultproxy.Conditions{Stall: true})
+		broker.Await("an answer is held", func() bool { return proxy.Queued(faultproxy.ToClient) > 0 })
+		gateway.Kill()
+		proxy.Cut()
+		proxy.Set(faultproxy.ToClient, faultproxy.Conditions{})
 		goOn()
-		w.revive(home)
+		gateway.StartAndWait()
 	}
 	stop.Store(true)
 	wg.Wait()
@@ -140,6 +146,6 @@ func TestRow106SendsUnderKills(t *testing.T) {
 		t.Logf("%s: %d", s.queue, s.sent.Load())
 	}
 	for _, r := range programs {
-		r.leaves()
+		r.closeIntact()
 	}
 }

@@ -11,9 +11,10 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/test/cluster"
+	"github.com/oncemq/oncemq/test/jms"
 )
 
-// shop is a process of test/jms's Shop.
+// shop is a process that runs Shop from test/jms.
 type shop struct {
 	t     *testing.T
 	in    io.WriteCloser
@@ -22,8 +23,8 @@ type shop struct {
 
 func openShop(t *testing.T, uri string) *shop {
 	t.Helper()
-	jmsReady(t)
-	cmd := exec.Command("java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-cp", jmsClasses+":"+jmsLib+"/*", "oncemq.Shop", "--urls", uri)
+	cmd := exec.Command("java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-cp", jms.Classpath(t), "oncemq.Shop", "--urls",
+		uri)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	cmd.Stderr = os.Stderr
 	out, err := cmd.StdoutPipe()
@@ -48,46 +49,46 @@ func openShop(t *testing.T, uri string) *shop {
 	return s
 }
 
-// says wants the next line to have a word, and gives the line.
-func (s *shop) says(word string) string {
+// wantLine returns the next line of output, which must contain word.
+func (s *shop) wantLine(word string) string {
 	s.t.Helper()
 	if !s.lines.Scan() || !strings.Contains(s.lines.Text(), word) {
-		said := []string{s.lines.Text()}
+		output := []string{s.lines.Text()}
 		for s.lines.Scan() {
-			said = append(said, s.lines.Text())
+			output = append(output, s.lines.Text())
 		}
-		s.t.Fatalf("the shop said\n%s", strings.Join(said, "\n"))
+		s.t.Fatalf("unexpected output of the shop:\n%s", strings.Join(output, "\n"))
 	}
 	return s.lines.Text()
 }
 
-// goesOn waits until each of its workers has gone on so many times more.
-func (s *shop) goesOn(times int) {
+// awaitProgress waits until each of the shop's workers has made that many more steps.
+func (s *shop) awaitProgress(times int) {
 	s.t.Helper()
 	if _, err := fmt.Fprintln(s.in, times); err != nil {
 		s.t.Fatal(err)
 	}
-	s.says("went on")
+	s.wantLine("went on")
 }
 
-// TestRow111Shop: a program that uses what JMS has, a durable shared subscription with a selector, delayed delivery, a browser, request and reply over a
-// temporary queue, transactions, lives through a restart of all nodes in turn. Its workers hear of nothing but transactions that are rolled back; each
-// goes on behind each restart, and the books are right.
-func TestRow111Shop(t *testing.T) {
+// A program survives a rolling restart while it uses a shared durable subscription with a selector, delayed
+// delivery, a browser, request-reply over a temporary queue, and transactions. Its only errors are rollbacks,
+// every worker continues after each restart, and its totals add up.
+//
+// Row 111.
+func TestJMSFeaturesSurviveRollingRestart(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 3)
-	s := openShop(t, "failover:(amqp://"+strings.ReplaceAll(strings.TrimPrefix(c.URLs(), "amqp://"), ",", ",amqp://")+")")
-	s.goesOn(5)
+	s := openShop(t, jms.FailoverURI(c))
+	s.awaitProgress(5)
 	for _, n := range c.Nodes {
-		n.Signal(syscall.SIGTERM)
-		n.Wait()
-		s.goesOn(3)
-		n.Start()
-		n.WaitReady()
-		s.goesOn(3)
+		n.Stop(syscall.SIGTERM)
+		s.awaitProgress(3)
+		n.StartAndWait()
+		s.awaitProgress(3)
 	}
 	if err := s.in.Close(); err != nil {
 		t.Fatal(err)
 	}
-	t.Log(s.says("orders"))
+	t.Log(s.wantLine("orders"))
 }

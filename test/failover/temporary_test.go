@@ -7,20 +7,22 @@ import (
 	"github.com/oncemq/oncemq/test/cluster"
 )
 
-// TestRow109TemporaryQueue: a temporary queue goes with its connection. Qpid JMS makes another one when it has a new one, under another address; what is sent to
-// the old one is refused, and nobody gets it.
-func TestRow109TemporaryQueue(t *testing.T) {
+// A temporary queue is deleted with its connection. After the failover, Qpid JMS creates a new one under
+// another address, and sends to the old address are refused.
+//
+// Row 109.
+func TestTemporaryQueueIsRecreatedAfterFailover(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
-	home := w.Leader()
-	r, other := connected(t, w.uri(home)), connected(t, w.uri(w.other(home)))
+	broker := startCluster(t)
+	gateway := broker.Leader()
+	r, other := connected(t, proxyURI(broker, gateway)), connected(t, proxyURI(broker, broker.Others(gateway)[0]))
 	for _, p := range []*remote{r, other} {
 		p.do("plain", "session", "auto")
 	}
 	old := r.do("plain", "temporary", "replies")[0]
 	other.do("plain", "send", old, "1")
 	r.receives("plain", "replies", "1", false)
-	home.Kill()
+	gateway.Kill()
 	r.await("restored", 1)
 	now := r.do("plain", "temporary", "replies")[0]
 	if now == old {
@@ -33,41 +35,45 @@ func TestRow109TemporaryQueue(t *testing.T) {
 		t.Fatalf("a message to the old address: %q %q, want InvalidDestinationException", c.class, c.message)
 	}
 	r.receivesNothing("plain", "replies")
-	r.leaves()
+	r.closeIntact()
 }
 
-// TestRow109Replies: a program that waits for replies in a temporary queue loses its home. The reply to the request of before is refused, and its sender hears
-// of it, and goes on; the next request names the new address, and its reply arrives.
-func TestRow109Replies(t *testing.T) {
+// A program that waits for replies in a temporary queue loses its gateway. The reply to its earlier request is
+// refused, and the responder gets an exception and continues. The next request names the new address, and its
+// reply arrives.
+//
+// Row 109.
+func TestRequestReplyContinuesAfterFailover(t *testing.T) {
 	t.Parallel()
-	roles(t, func(t *testing.T, w *world, home *cluster.Node) {
-		asks, answers := connected(t, w.uri(home)), connected(t, w.uri(w.other(home)))
-		asks.do("plain", "session", "auto")
-		answers.do("plain", "session", "auto")
-		old := asks.do("plain", "temporary", "replies")[0]
+	withEachRole(t, func(t *testing.T, broker *cluster.Cluster, gateway *cluster.Node) {
+		requester, responder := connected(t, proxyURI(broker, gateway)),
+			connected(t, proxyURI(broker, broker.Others(gateway)[0]))
+		requester.do("plain", "session", "auto")
+		responder.do("plain", "session", "auto")
+		old := requester.do("plain", "temporary", "replies")[0]
 		ask := func(text string) {
 			t.Helper()
-			asks.do("plain", "request", "in", text, "replies")
-			answers.receives("plain", "in", text, false)
+			requester.do("plain", "request", "in", text, "replies")
+			responder.receives("plain", "in", text, false)
 		}
 		ask("q1")
-		answers.do("plain", "reply", "a1")
-		asks.receives("plain", "replies", "a1", false)
+		responder.do("plain", "reply", "a1")
+		requester.receives("plain", "replies", "a1", false)
 		ask("q2")
-		home.Kill()
-		asks.await("restored", 1)
-		late := answers.start("plain", "reply", "a2").wait()
+		gateway.Kill()
+		requester.await("restored", 1)
+		late := responder.start("plain", "reply", "a2").wait()
 		if late.class != "InvalidDestinationException" || !strings.Contains(late.message, "not-found") {
-			t.Errorf("a reply to an address that is no more: %q", late.message)
+			t.Errorf("a reply to the deleted address: %q", late.message)
 		}
-		if now := asks.do("plain", "temporary", "replies")[0]; now == old {
+		if now := requester.do("plain", "temporary", "replies")[0]; now == old {
 			t.Errorf("the queue has the address %s again", now)
 		}
 		ask("q3")
-		answers.do("plain", "reply", "a3")
-		asks.receives("plain", "replies", "a3", false)
-		asks.receivesNothing("plain", "replies")
-		asks.leaves()
-		answers.leaves()
+		responder.do("plain", "reply", "a3")
+		requester.receives("plain", "replies", "a3", false)
+		requester.receivesNothing("plain", "replies")
+		requester.closeIntact()
+		responder.closeIntact()
 	})
 }

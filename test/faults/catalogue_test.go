@@ -1,12 +1,11 @@
 package faults
 
 import (
-	"bufio"
 	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -15,86 +14,75 @@ import (
 // rows is how many faults the catalogue has.
 const rows = 104
 
-// TestCatalogue: docs/internals/testing/faults.md has every row once, with a verdict, the tests that it names
-// exist, and every story of this package is named at its row, with a star if all runs
-// of the tests play it.
-func TestCatalogue(t *testing.T) {
-	page, err := os.Open("../../docs/internals/testing/faults.md")
+// The catalogue has each row once and in order, and names only tests that exist. A row names each scenario whose
+// comment lists it, with a star unless that needs ONCEMQ_LONG.
+func TestCatalogueMatchesTheTests(t *testing.T) {
+	page, err := os.ReadFile("../../docs/internals/testing/faults.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = page.Close() }()
-	tests, all := declared(t), stories(t)
-	untold := maps.Clone(all)
-	named := regexp.MustCompile(`\b(Test[A-Z]\w+)(\*?)`)
-	next := 1
-	for lines := bufio.NewScanner(page); lines.Scan(); {
-		for _, m := range named.FindAllStringSubmatch(lines.Text(), -1) {
-			name, star := m[1], m[2] != ""
-			if !tests[name] {
-				t.Errorf("there is no test %s", name)
-			}
-			if s, ok := untold[name]; ok && strings.HasPrefix(lines.Text(), "| "+s.row+" |") {
-				delete(untold, name)
-			}
-			if s, ok := all[name]; ok && star == s.long {
-				t.Errorf("%s has a star: %v, but needs ONCEMQ_LONG: %v", name, star, s.long)
-			}
+	declared := declaredTests(t)
+	for _, name := range regexp.MustCompile(`\bTest[A-Z]\w+`).FindAllString(string(page), -1) {
+		if !declared[name] {
+			t.Errorf("there is no test %s", name)
 		}
-		cells := strings.Split(strings.Trim(lines.Text(), "| "), " | ")
-		n, err := strconv.Atoi(cells[0])
-		if err != nil {
-			continue
-		}
-		if n != next || len(cells) != 4 || cells[2] == "" {
-			t.Errorf("row %d after row %d: %d cells", n, next-1, len(cells))
-		}
-		next = n + 1
 	}
-	if next != rows+1 {
-		t.Errorf("%d rows, want %d", next-1, rows)
+	testsOfRow := map[string][]string{}
+	for i, m := range regexp.MustCompile(`(?m)^\| (\d+) \| .+ \| (.+) \|$`).FindAllStringSubmatch(string(page), -1) {
+		if m[1] != strconv.Itoa(i+1) {
+			t.Fatalf("row %s follows row %d", m[1], i)
+		}
+		testsOfRow[m[1]] = regexp.MustCompile(`Test\w+\*?`).FindAllString(m[2], -1)
 	}
-	for name, s := range untold {
-		t.Errorf("row %s doesn't name %s", s.row, name)
+	if len(testsOfRow) != rows {
+		t.Errorf("%d rows, want %d", len(testsOfRow), rows)
+	}
+	for name, listed := range scenarios(t) {
+		if len(listed) == 0 {
+			t.Errorf("the comment of %s lists no row", name)
+		}
+		for _, row := range listed {
+			if !slices.Contains(testsOfRow[row], name) {
+				t.Errorf("row %s does not name %s", row, name)
+			}
+		}
 	}
 }
 
-// story is a test of this package that plays a row.
-type story struct {
-	row  string
-	long bool // played with ONCEMQ_LONG alone
-}
-
-// stories are those of this directory, by the test's name. Each function's text goes to
-// the next line that closes one.
-func stories(t *testing.T) map[string]story {
+// scenarios returns the rows that each scenario's comment lists. The keys are the tests' names, followed by a star
+// unless they need ONCEMQ_LONG.
+func scenarios(t *testing.T) map[string][]string {
 	t.Helper()
-	files, err := filepath.Glob("*_test.go")
+	files, err := filepath.Glob("*_linux_test.go")
 	if err != nil || len(files) == 0 {
-		t.Fatalf("no tests in this directory: %v", err)
+		t.Fatalf("no scenarios in this directory: %v", err)
 	}
-	found := make(map[string]story)
-	function := regexp.MustCompile(`(?ms)^func (TestRow(\d+)\w*)\(.*?^}`)
+	found := map[string][]string{}
+	function := regexp.MustCompile(`(?ms)^(// Rows? [^\n]*\n)?func (Test\w+)\(t .*?^}`)
 	for _, path := range files {
 		text, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for _, m := range function.FindAllStringSubmatch(string(text), -1) {
-			found[m[1]] = story{m[2], strings.Contains(m[0], "\tLong(t)\n")}
+			name := m[2]
+			if !strings.Contains(m[0], "\tLong(t)\n") {
+				name += "*"
+			}
+			found[name] = regexp.MustCompile(`\d+`).FindAllString(m[1], -1)
 		}
 	}
 	return found
 }
 
-// declared are the names of all tests of the project.
-func declared(t *testing.T) map[string]bool {
+// declaredTests returns the names of all tests in the repository.
+func declaredTests(t *testing.T) map[string]bool {
 	t.Helper()
 	found := make(map[string]bool)
 	function := regexp.MustCompile(`(?m)^func (Test\w+)\(`)
 	err := filepath.WalkDir("../..", func(path string, d fs.DirEntry, err error) error {
 		if err == nil && d.IsDir() && len(d.Name()) > 2 && d.Name()[0] == '.' {
-			return filepath.SkipDir // the history and what was fetched
+			return filepath.SkipDir // .git and .cache
 		}
 		if err != nil || d.IsDir() || !strings.HasSuffix(path, "_test.go") {
 			return err

@@ -7,38 +7,38 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/cockroachdb/pebble/v2" //nolint:depguard // the state is changed behind the store's back
+	"github.com/cockroachdb/pebble/v2" //nolint:depguard // the test changes the state without the store
 
 	"github.com/oncemq/oncemq/test/cluster"
 )
 
-// Row 66: the state of one node isn't that of the others, as after a flipped bit in its
-// memory: the nodes' comparison finds it, that node says so and takes the state of another, and the others go
-// on. The bit is a counter's, in the state on disk while the node is down (docs/format,
-// state and pebble): nothing but the comparison can tell.
-func TestRow66StateDiffers(t *testing.T) {
+// One node's state differs from the others', as after a flipped bit in memory. The test changes a counter in
+// the stored state of a stopped node, which only the comparison of digests can detect. The node must report it
+// and fetch another node's state, while the others continue.
+//
+// Row 66.
+func TestDivergedReplicaIsDetectedAndReplaced(t *testing.T) {
 	Long(t)
-	w := New(t, Options{Rate: 1000})
-	w.Run(func() {
-		n := w.Follower(0)
-		n.Signal(syscall.SIGTERM) // which writes the state out
-		w.EndsWith(n, 0, failover)
+	sc := New(t, Options{Rate: 1000})
+	sc.Run(func() {
+		n := sc.Follower(0)
+		n.Signal(syscall.SIGTERM) // flushes the state
+		sc.ExitsWith(n, 0, failover)
 		changeCounter(t, n)
-		w.Note("a counter in the state of node %d is another", n.ID)
+		sc.Note("changed a counter in the state of node %d", n.ID)
 		n.Start()
-		w.differs[n.ID] = true
-		w.Recovered(n) // they compare every 4,096 entries
-		w.Commits(100, failover)
+		sc.differs[n.ID] = true
+		sc.Recovered(n) // digests are compared every 4,096 entries
+		sc.Commits(100, failover)
 	})
-	for _, n := range w.Nodes {
-		if w.differs[n.ID] && w.says(n, differs) == 0 {
-			t.Errorf("node %d didn't say what is wrong", n.ID)
+	for _, n := range sc.Nodes {
+		if sc.differs[n.ID] && n.CountInLog(differsMessage) == 0 {
+			t.Errorf("node %d did not log that its state differs", n.ID)
 		}
 	}
 }
 
-// changeCounter makes the last counter of the clock's value another: the byte before the
-// digest, which is the last eight.
+// changeCounter flips a bit of the last counter in the clock's value. It is the byte before the 8-byte digest.
 func changeCounter(t *testing.T, n *cluster.Node) {
 	t.Helper()
 	must := func(err error) {
@@ -60,7 +60,7 @@ func changeCounter(t *testing.T, n *cluster.Node) {
 	must(db.Close())
 }
 
-// quiet is a pebble.Logger that says nothing.
+// quiet is a pebble.Logger that discards messages.
 type quiet struct{}
 
 func (quiet) Infof(string, ...any)      {}

@@ -16,163 +16,162 @@ import (
 
 // Disk is a file system for one node's data.
 type Disk interface {
-	// Path is where it is mounted.
+	// Path returns the mount point.
 	Path() string
 }
 
-// run runs a program and fails the test with what it said.
-func (w *World) run(name string, args ...string) {
-	w.tb.Helper()
+// run runs a program, and fails the test with its output unless it succeeds.
+func (sc *Scenario) run(name string, args ...string) {
+	sc.tb.Helper()
 	if out, err := exec.Command(name, args...).CombinedOutput(); err != nil {
-		w.tb.Fatalf("%s %s: %v: %s", name, strings.Join(args, " "), err, out)
+		sc.tb.Fatalf("%s %s: %v: %s", name, strings.Join(args, " "), err, out)
 	}
 }
 
-// mountPoint makes a directory for a node's disk.
-func (w *World) mountPoint(node int) string {
-	w.tb.Helper()
-	path := filepath.Join(w.dir, fmt.Sprintf("disk%d", node))
+// mountPoint creates a directory for a node's disk.
+func (sc *Scenario) mountPoint(node int) string {
+	sc.tb.Helper()
+	path := filepath.Join(sc.dir, fmt.Sprintf("disk%d", node))
 	if err := os.Mkdir(path, 0o755); err != nil {
-		w.tb.Fatal(err)
+		sc.tb.Fatal(err)
 	}
-	w.tb.Cleanup(func() { _ = unix.Unmount(path, unix.MNT_DETACH) })
+	sc.tb.Cleanup(func() { _ = unix.Unmount(path, unix.MNT_DETACH) })
 	return path
 }
 
-// LoopDisk is ext4 in a file, whose power can be cut.
+// LoopDisk is an ext4 image on a loop device. It can lose power.
 type LoopDisk struct {
 	image, path string
 }
 
-// Path is where the disk is mounted.
+// Path returns the mount point.
 func (d *LoopDisk) Path() string { return d.path }
 
-// NewLoopDisk makes one; it is an Options.Disks.
-func NewLoopDisk(w *World, node int) Disk {
-	w.tb.Helper()
-	d := &LoopDisk{image: filepath.Join(w.dir, fmt.Sprintf("disk%d.img", node))}
+// NewLoopDisk creates and mounts a LoopDisk. It can be used as Options.Disks.
+func NewLoopDisk(sc *Scenario, node int) Disk {
+	sc.tb.Helper()
+	d := &LoopDisk{image: filepath.Join(sc.dir, fmt.Sprintf("disk%d.img", node))}
 	if err := os.WriteFile(d.image, nil, 0o600); err != nil {
-		w.tb.Fatal(err)
+		sc.tb.Fatal(err)
 	}
 	if err := os.Truncate(d.image, 1<<30); err != nil {
-		w.tb.Fatal(err)
+		sc.tb.Fatal(err)
 	}
-	w.run("mkfs.ext4", "-q", "-F", "-m", "0", d.image) // nothing is kept for root, whom tests run as
-	d.path = w.mountPoint(node)
+	sc.run("mkfs.ext4", "-q", "-F", "-m", "0", d.image) // no blocks reserved for root, as which the tests run
+	d.path = sc.mountPoint(node)
 	if out, err := d.mount(); err != nil {
-		w.tb.Skipf("needs loop devices and ext4: %v: %s", err, out)
+		sc.tb.Skipf("needs loop devices and ext4: %v: %s", err, out)
 	}
 	return d
 }
 
-// mount mounts the image over a loop device that frees itself.
+// mount mounts the image on a loop device that is released on unmount.
 func (d *LoopDisk) mount() ([]byte, error) {
 	return exec.Command("mount", "-o", "loop,errors=remount-ro", d.image, d.path).CombinedOutput()
 }
 
-// The request and the flag of the file systems' own emergency stop: the journal isn't
-// flushed, so that what was not synced is gone, as by a power cut. Every later
-// operation fails.
+// This ioctl and flag shut a file system down without flushing its journal. As after a power cut, unsynced data
+// is lost. Every later operation fails.
 const (
 	fsIocShutdown        = 0x8004587d
 	fsShutdownNoLogFlush = 2
 )
 
-// PowerLoss takes the power from the disks of nodes, then from their processes.
-func (w *World) PowerLoss(list ...*cluster.Node) {
-	w.tb.Helper()
+// PowerLoss shuts down the nodes' file systems, kills the nodes, and mounts their disks again.
+func (sc *Scenario) PowerLoss(list ...*cluster.Node) {
+	sc.tb.Helper()
 	for _, n := range list {
-		f, err := os.Open(w.disks[n.ID].Path())
+		f, err := os.Open(sc.disks[n.ID].Path())
 		if err != nil {
-			w.tb.Fatal(err)
+			sc.tb.Fatal(err)
 		}
-		n.ExpectEnd() // it may notice before it is killed
+		n.ExpectEnd() // it may exit on an I/O error before it is killed
 		if err := unix.IoctlSetPointerInt(int(f.Fd()), fsIocShutdown, fsShutdownNoLogFlush); err != nil {
-			w.tb.Fatalf("stopping the file system %s: %v", f.Name(), err)
+			sc.tb.Fatalf("stopping the file system %s: %v", f.Name(), err)
 		}
 		_ = f.Close()
-		w.Note("power loss of node %d", n.ID)
+		sc.Note("power loss of node %d", n.ID)
 	}
-	w.Kill(list...)
+	sc.Kill(list...)
 	for _, n := range list {
-		w.Remount(n)
+		sc.Remount(n)
 	}
 }
 
-// Remount mounts the LoopDisk of a node anew, which has to have ended.
-func (w *World) Remount(n *cluster.Node) {
-	w.tb.Helper()
-	d := w.disks[n.ID].(*LoopDisk)
-	w.Until(10*time.Second, "the disk to be free", func() bool { return unix.Unmount(d.path, 0) == nil })
+// Remount unmounts and mounts the LoopDisk of a node that has exited.
+func (sc *Scenario) Remount(n *cluster.Node) {
+	sc.tb.Helper()
+	d := sc.disks[n.ID].(*LoopDisk)
+	sc.Until(10*time.Second, "the disk to be free", func() bool { return unix.Unmount(d.path, 0) == nil })
 	if out, err := d.mount(); err != nil {
-		w.tb.Fatalf("mounting %s again: %v: %s", d.image, err, out)
+		sc.tb.Fatalf("mounting %s again: %v: %s", d.image, err, out)
 	}
 }
 
-// FailDisk lets the file system of a node's LoopDisk find an error in itself, after
-// which it is read-only. The node is expected to end.
-func (w *World) FailDisk(n *cluster.Node) {
-	w.tb.Helper()
+// FailDisk triggers a file system error on a node's LoopDisk, which makes it read-only. The node is expected to
+// exit.
+func (sc *Scenario) FailDisk(n *cluster.Node) {
+	sc.tb.Helper()
 	n.ExpectEnd()
-	d := w.disks[n.ID].(*LoopDisk)
+	d := sc.disks[n.ID].(*LoopDisk)
 	out, err := exec.Command("losetup", "-n", "-O", "NAME", "-j", d.image).Output()
 	if err != nil {
-		w.tb.Fatal(err)
+		sc.tb.Fatal(err)
 	}
 	trigger := filepath.Join("/sys/fs/ext4", filepath.Base(strings.TrimSpace(string(out))), "trigger_fs_error")
 	if err := os.WriteFile(trigger, []byte("by a test"), 0); err != nil {
-		w.tb.Skipf("needs %s: %v", trigger, err)
+		sc.tb.Skipf("needs %s: %v", trigger, err)
 	}
-	w.Note("the disk of node %d is read-only", n.ID)
+	sc.Note("the disk of node %d is read-only", n.ID)
 }
 
-// TinyDisk is a file system in memory that is soon full.
+// TinyDisk is a small file system in memory.
 type TinyDisk struct{ path string }
 
-// Path is where the disk is mounted.
+// Path returns the mount point.
 func (d *TinyDisk) Path() string { return d.path }
 
-// NewTinyDisk makes file systems of so many bytes; it gives an Options.Disks.
-func NewTinyDisk(bytes int) func(w *World, node int) Disk {
-	return func(w *World, node int) Disk {
-		w.tb.Helper()
-		d := &TinyDisk{path: w.mountPoint(node)}
+// NewTinyDisk returns an Options.Disks that creates file systems of the given size.
+func NewTinyDisk(bytes int) func(sc *Scenario, node int) Disk {
+	return func(sc *Scenario, node int) Disk {
+		sc.tb.Helper()
+		d := &TinyDisk{path: sc.mountPoint(node)}
 		if err := unix.Mount("tmpfs", d.path, "tmpfs", 0, fmt.Sprintf("size=%d,mode=755", bytes)); err != nil {
-			w.tb.Fatalf("mounting a tmpfs on %s: %v", d.path, err)
+			sc.tb.Fatalf("mounting a tmpfs on %s: %v", d.path, err)
 		}
 		return d
 	}
 }
 
-// Fill takes what is left of a node's disk, but for left bytes; empty gives it back.
-func (w *World) Fill(n *cluster.Node, left int64) (empty func()) {
-	w.tb.Helper()
+// Fill fills a node's disk until only left bytes are free. The returned function frees the space again.
+func (sc *Scenario) Fill(n *cluster.Node, left int64) (empty func()) {
+	sc.tb.Helper()
 	var st unix.Statfs_t
-	path := w.disks[n.ID].Path()
+	path := sc.disks[n.ID].Path()
 	if err := unix.Statfs(path, &st); err != nil {
-		w.tb.Fatal(err)
+		sc.tb.Fatal(err)
 	}
 	f, err := os.CreateTemp(path, "filler")
 	if err != nil {
-		w.tb.Fatal(err)
+		sc.tb.Fatal(err)
 	}
 	filler := f.Name()
 	for size := int64(st.Bavail)*st.Bsize - left; size > 0; size -= max(left, 64<<10) {
-		// The node takes room as well, so a little less may fit.
+		// The node is writing too, so a little less may fit.
 		if err = unix.Fallocate(int(f.Fd()), 0, 0, size); !errors.Is(err, unix.ENOSPC) {
 			break
 		}
 	}
 	if err != nil {
-		w.tb.Fatalf("filling the disk of node %d: %v", n.ID, err)
+		sc.tb.Fatalf("filling the disk of node %d: %v", n.ID, err)
 	}
 	_ = f.Close()
-	w.Note("the disk of node %d is full but for %d bytes", n.ID, left)
+	sc.Note("the disk of node %d is full but for %d bytes", n.ID, left)
 	return func() {
-		w.tb.Helper()
-		if err := os.Remove(filler); err != nil && !errors.Is(err, os.ErrNotExist) { // gone with the disk's power
-			w.tb.Fatal(err)
+		sc.tb.Helper()
+		if err := os.Remove(filler); err != nil && !errors.Is(err, os.ErrNotExist) { // a power loss may have removed it
+			sc.tb.Fatal(err)
 		}
-		w.Note("the disk of node %d has room again", n.ID)
+		sc.Note("the disk of node %d has free space again", n.ID)
 	}
 }

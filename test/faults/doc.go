@@ -1,27 +1,19 @@
-// Package faults plays rows of the fault catalogue (docs/internals/testing/faults.md) on real processes,
-// disks and sockets: three nodes under the demo's workload, and what goes wrong with
-// them. A [World] is one cluster with what can be made to fail around it: a proxy
-// between every pair of nodes and before every node, disks, a freezer, routes, a
-// tracer. A test is a story: it calls what goes wrong and waits for what must follow.
+// Package faults runs the scenarios of the fault catalogue (docs/internals/testing/faults.md) on real
+// processes, disks and sockets. A [Scenario] runs the demo's workload on a cluster while a test injects faults
+// through proxies, disks, cgroups, routing rules or strace. Each test's comment lists its rows of the
+// catalogue.
 //
-// What is checked in each story, by its letter in the catalogue:
+// Every scenario checks that:
+//   - No accepted message is lost, duplicated or reordered, no rolled-back or unsent message appears, and
+//     transactions are atomic (K1 to K5). No outcome stays unknown, because no fault outlasts the workload's
+//     call timeout.
+//   - Commits resume within the test's limit, and all nodes become ready after the last fault (K10).
+//   - No node exits unexpectedly or with the wrong status, and no log shows a panic, data race or deadlock
+//     (K14).
 //
-//   - K1 to K5, by package demo's checker over all that was sent and consumed: nothing
-//     accepted is lost, nothing is there that nobody sent or that was rolled back,
-//     nothing twice, order, transactions whole. No outcome may stay unknown: no fault
-//     here outlasts a program's patience, 30 s.
-//   - K10: commits go on within a bound that the story names, and after the last fault
-//     all nodes become ready.
-//   - K14: no node ends by itself, or with another status than the story says, and no
-//     log has a panic, a data race or a deadlock.
+// As root on Linux, the tests run in their own mount and network namespaces, so nothing outlives them. A test
+// that lacks root, a program or a kernel feature is skipped and says why. Slow tests need ONCEMQ_LONG=1.
 //
-// On Linux as root the tests run in namespaces of their own for mounts and for the
-// network (TestMain), so that nothing that they do outlives them. Otherwise, and where
-// a program or a feature of the kernel is missing, stories that need it are skipped,
-// and say what they miss. Stories that take long need ONCEMQ_LONG=1; `make soak
-// MINUTES=n` runs the nemesis, which combines faults as a seed says.
-//
-// The package knows a node's command line, its admin port and its AMQP port, and
-// nothing of how it works; the stories of damage (rows 56 to 66) change its files as
-// docs/format draws them.
+// The package uses only a node's command line, admin port and AMQP port. The corruption tests (rows 56 to 66)
+// also change its files, as docs/format describes them.
 package faults

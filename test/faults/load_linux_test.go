@@ -18,48 +18,43 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/testkit/faultproxy"
 	"github.com/oncemq/oncemq/test/cluster"
 )
 
-// session is a client of its own beside the workload, with one session; it ends with
-// the test.
-func (w *World) session(urls string) *oncemq.Session {
-	w.tb.Helper()
-	ctx, cancel := context.WithTimeout(w.ctx, 2*failover)
+// session connects a client outside the workload, which is closed when the test ends.
+func (sc *Scenario) session(urls string) *oncemq.Session {
+	sc.tb.Helper()
+	ctx, cancel := context.WithTimeout(sc.ctx, 2*failover)
 	defer cancel()
-	c, err := oncemq.Dial(ctx, urls, &oncemq.Config{Failover: oncemq.Failover{IgnoreServerList: true}}) // there may be proxies
-	if err != nil {
-		w.tb.Fatal(err)
-	}
-	w.tb.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-		defer cancel()
-		_ = c.Close(ctx) // the nodes may be gone
-	})
+	// The advertised addresses would bypass the proxies.
+	c := sc.Dial(urls, &oncemq.Config{Failover: oncemq.Failover{IgnoreServerList: true}})
 	s, err := c.OpenSession(ctx, nil)
 	if err != nil {
-		w.tb.Fatal(err)
+		sc.tb.Fatal(err)
 	}
 	return s
 }
 
-// Rows 96 and 102: four programs publish as fast as they may, more than the nodes take (no
-// tracer slows the disks here: it would slow everything), then a consumer with much
-// credit settles nothing: the nodes' memory is bounded, and others are served.
-func TestRow102Flood(t *testing.T) {
+// Four clients send faster than the nodes can store, and then a consumer with a large credit settles nothing.
+// The nodes' memory stays bounded, and other clients are served. The test does not slow the disks with strace,
+// because that would slow everything.
+//
+// Rows 96 and 102.
+func TestFloodKeepsMemoryBounded(t *testing.T) {
 	Long(t)
 	Need(t)
 	const messages, size, bound = 80_000, 4 << 10, 512 << 20
-	w := New(t, Options{Rate: 50})
-	w.Run(func() {
+	sc := New(t, Options{Rate: 50})
+	sc.Run(func() {
 		var grown []func()
 		var bad atomic.Int64
 		var floods []*oncemq.Session
 		for i := range 4 {
-			floods = append(floods, w.session(w.urls(i)))
+			floods = append(floods, sc.session(sc.urls(i)))
 		}
-		for _, n := range w.Nodes {
-			more := w.Peak(n)
+		for _, n := range sc.Nodes {
+			more := sc.Peak(n)
 			grown = append(grown, func() {
 				if more() > bound {
 					bad.Add(1)
@@ -68,7 +63,7 @@ func TestRow102Flood(t *testing.T) {
 		}
 		flooded := make(chan error, len(floods))
 		for _, s := range floods {
-			go func() { flooded <- flood(w.ctx, s, messages/cap(flooded), size) }()
+			go func() { flooded <- flood(sc.ctx, s, messages/cap(flooded), size) }()
 		}
 		for range cap(flooded) {
 			for done := false; !done; {
@@ -79,20 +74,20 @@ func TestRow102Flood(t *testing.T) {
 					}
 					done = true
 				default:
-					w.Commits(5, failover)
+					sc.Commits(5, failover)
 				}
 			}
 		}
-		w.Note("%d messages are there", messages)
-		slow, err := w.session(w.urls(0)).NewReceiver(w.ctx, "flood", &oncemq.ReceiverOptions{Prefetch: 10_000})
+		sc.Note("%d messages are there", messages)
+		slow, err := sc.session(sc.urls(0)).NewReceiver(sc.ctx, "flood", &oncemq.ReceiverOptions{Prefetch: 10_000})
 		if err != nil {
 			t.Fatal(err)
 		}
 		for range 3 {
-			if _, err := slow.Receive(w.ctx); err != nil {
+			if _, err := slow.Receive(sc.ctx); err != nil {
 				t.Fatal(err)
 			}
-			w.Commits(50, failover)
+			sc.Commits(50, failover)
 		}
 		for _, check := range grown {
 			check()
@@ -103,38 +98,40 @@ func TestRow102Flood(t *testing.T) {
 	})
 }
 
-// Row 103: for 30 s there is no majority, while 300 programs connect and send again as soon as they have failed. Each gets through, and the
-// workload is back at its rate, within twice that.
-func TestRow103RetryStorm(t *testing.T) {
+// For 30 s there is no majority, while 300 clients retry without a pause. Within 60 s after the outage, each
+// has succeeded and the workload is back at its rate.
+//
+// Row 103.
+func TestServiceRecoversFromRetryStorm(t *testing.T) {
 	Long(t)
 	const outage, programs, rate = 30 * time.Second, 300, 100
-	w := New(t, Options{Rate: rate, Patience: 4 * outage})
-	w.Run(func() {
-		gone := []*cluster.Node{w.Leader(), w.Follower(0)}
-		w.Kill(gone...)
+	sc := New(t, Options{Rate: rate, CallTimeout: 4 * outage})
+	sc.Run(func() {
+		gone := []*cluster.Node{sc.Leader(), sc.Follower(0)}
+		sc.Kill(gone...)
 		var tries, through atomic.Int64
 		for i := range programs {
 			go func() {
-				for tries.Add(1); w.ctx.Err() == nil && sendOnce(w.ctx, w.urls(i), fmt.Sprint(i)) != nil; {
+				for tries.Add(1); sc.ctx.Err() == nil && sendOnce(sc.ctx, sc.urls(i), fmt.Sprint(i)) != nil; {
 					tries.Add(1)
 				}
 				through.Add(1)
 			}()
 		}
-		w.NoCommits(time.Second, outage)
+		sc.NoCommits(time.Second, outage)
 		healed := time.Now()
-		w.Start(gone...)
-		w.Until(2*outage, "all programs", func() bool { return through.Load() == programs })
+		sc.Start(gone...)
+		sc.Until(2*outage, "all programs", func() bool { return through.Load() == programs })
 		all := time.Since(healed)
-		w.Until(2*outage-all, "the usual rate", func() bool { return w.Commits(rate, 2*outage) < 1200*time.Millisecond })
+		sc.Until(2*outage-all, "the usual rate", func() bool { return sc.Commits(rate, 2*outage) < 1200*time.Millisecond })
 		t.Logf("%d tries; all were through after %v, the workload at its rate after %v", tries.Load(), all, time.Since(healed))
-		if q, _, err := w.Leader().Queue(w.ctx, "storm"); q.Depth != programs {
+		if q, _, err := sc.Leader().Queue(sc.ctx, "storm"); q.Depth != programs {
 			t.Errorf("%d messages, %v", q.Depth, err)
 		}
 	})
 }
 
-// sendOnce is a program without patience.
+// sendOnce connects and sends one message, and gives up after a second.
 func sendOnce(ctx context.Context, urls, id string) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
@@ -154,7 +151,7 @@ func sendOnce(ctx context.Context, urls, id string) error {
 	return out.Send(ctx, &oncemq.Message{DuplicateID: id})
 }
 
-// flood sends as fast as it may, and waits until all is accepted.
+// flood sends at full speed, and waits until all messages are accepted.
 func flood(ctx context.Context, s *oncemq.Session, messages, size int) error {
 	sender, err := s.NewSender(ctx, "flood", nil)
 	if err != nil {
@@ -169,92 +166,91 @@ func flood(ctx context.Context, s *oncemq.Session, messages, size int) error {
 	return last.Wait(ctx)
 }
 
-// Row 97: a large message is cut on its way, and its home killed, half-way through: it is
-// never seen in part, and is there once.
-func TestRow97LargeMessageIsCut(t *testing.T) {
+// A large message is cut off in transit, in half of the cases with a kill of the client's node. It is stored
+// once and never seen in part.
+//
+// Row 97.
+func TestInterruptedLargeMessageIsStoredOnce(t *testing.T) {
 	Long(t)
 	const size = 16 << 20
-	w := New(t, Options{Rate: 50})
-	w.Run(func() {
-		receiver, err := w.session(w.urls(0)).NewReceiver(w.ctx, "large", nil)
+	sc := New(t, Options{Rate: 50})
+	sc.Run(func() {
+		receiver, err := sc.session(sc.urls(0)).NewReceiver(sc.ctx, "large", nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		var fronts []*cluster.Proxy
-		var urls string
-		for _, n := range w.Nodes {
-			p := cluster.NewProxy(t, n.AMQP)
-			fronts, urls = append(fronts, p), urls+",amqp://"+p.Addr
-		}
-		sender, err := w.session(urls[1:]).NewSender(w.ctx, "large", nil)
+		sc.WithClientProxies()
+		sender, err := sc.session(sc.ProxyURLs(0)).NewSender(sc.ctx, "large", nil)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for i := range 4 {
 			var killed atomic.Pointer[cluster.Node]
-			for at, p := range fronts { // whichever it is connected to
-				p.Arm(true, (i+1)*size/5, func() {
-					if i%2 == 1 && killed.CompareAndSwap(nil, w.Nodes[at]) {
-						w.Nodes[at].Signal(syscall.SIGKILL)
+			for _, n := range sc.Nodes { // the client may be connected to any node
+				n.Proxy.Arm(faultproxy.ToServer, (i+1)*size/5, func() {
+					if i%2 == 1 && killed.CompareAndSwap(nil, n) {
+						n.Signal(syscall.SIGKILL)
 					}
 				})
 			}
-			w.sendLarge(sender, receiver, bytes.Repeat([]byte{byte(i + 1)}, size))
+			sc.sendLarge(sender, receiver, bytes.Repeat([]byte{byte(i + 1)}, size))
 			cuts := 0
-			for _, p := range fronts {
-				if armed, _, _ := p.Disarm(); !armed {
+			for _, n := range sc.Nodes {
+				if armed, _, _ := n.Proxy.Disarm(); !armed {
 					cuts++
 				}
 			}
-			home := killed.Load()
-			w.Note("large message %d: cut %d times, home killed: %v", i, cuts, home != nil)
-			if cuts == 0 || home == nil && i%2 == 1 {
+			gateway := killed.Load()
+			sc.Note("large message %d: cut %d times, gateway killed: %v", i, cuts, gateway != nil)
+			if cuts == 0 || gateway == nil && i%2 == 1 {
 				t.Error("the message wasn't cut, so nothing was tested")
 			}
-			if home != nil {
-				home.Wait()
-				w.Start(home)
+			if gateway != nil {
+				gateway.Wait()
+				sc.Start(gateway)
 			}
 		}
-		if q, _, err := w.Leader().Queue(w.ctx, "large"); err != nil || q.Depth != 0 {
+		if q, _, err := sc.Leader().Queue(sc.ctx, "large"); err != nil || q.Depth != 0 {
 			t.Errorf("%d large messages too many: %v", q.Depth, err)
 		}
 	})
 }
 
-// sendLarge sends a message and receives it, whole.
-func (w *World) sendLarge(sender *oncemq.Sender, receiver *oncemq.Receiver, body []byte) {
-	w.tb.Helper()
-	ctx, cancel := context.WithTimeout(w.ctx, time.Minute)
+// sendLarge sends a message and checks that it arrives intact.
+func (sc *Scenario) sendLarge(sender *oncemq.Sender, receiver *oncemq.Receiver, body []byte) {
+	sc.tb.Helper()
+	ctx, cancel := context.WithTimeout(sc.ctx, time.Minute)
 	defer cancel()
 	if err := sender.Send(ctx, oncemq.NewMessage(body)); err != nil {
-		w.tb.Fatal(err)
+		sc.tb.Fatal(err)
 	}
 	d, err := receiver.Receive(ctx)
 	if err != nil {
-		w.tb.Fatal(err)
+		sc.tb.Fatal(err)
 	}
 	if !bytes.Equal(d.Message.Data, body) {
-		w.tb.Errorf("a message of %d bytes came as %d", len(body), len(d.Message.Data))
+		sc.tb.Errorf("a message of %d bytes came as %d", len(body), len(d.Message.Data))
 	}
 	if err := d.Accept(ctx); err != nil {
-		w.tb.Fatal(err)
+		sc.tb.Fatal(err)
 	}
 }
 
-// Row 99: 10,000 queues, and the leader is killed, then all nodes.
-func TestRow99ManyQueues(t *testing.T) {
+// With 10,000 queues, the leader is killed, and then all nodes.
+//
+// Row 99.
+func TestFailoverWithTenThousandQueues(t *testing.T) {
 	Long(t)
-	const queues, hands = 10_000, 16
-	w := New(t, Options{})
-	w.Run(func() {
+	const queues, workers = 10_000, 16
+	sc := New(t, Options{})
+	sc.Run(func() {
 		var makers sync.WaitGroup
 		var failed atomic.Pointer[error]
-		for i := range hands {
+		for i := range workers {
 			makers.Go(func() {
-				for q := i; q < queues && failed.Load() == nil; q += hands {
-					ctx, cancel := context.WithTimeout(w.ctx, failover)
-					err := admin.Call(ctx, w.Nodes[q%nodes].Admin, http.MethodPut, fmt.Sprintf("/api/v1/queues/many.%d", q), nil, nil)
+				for q := i; q < queues && failed.Load() == nil; q += workers {
+					ctx, cancel := context.WithTimeout(sc.ctx, failover)
+					err := admin.Call(ctx, sc.Nodes[q%nodes].Admin, http.MethodPut, fmt.Sprintf("/api/v1/queues/many.%d", q), nil, nil)
 					cancel()
 					if err != nil {
 						failed.Store(&err)
@@ -266,58 +262,59 @@ func TestRow99ManyQueues(t *testing.T) {
 		if err := failed.Load(); err != nil {
 			t.Fatal(*err)
 		}
-		w.Note("%d queues are there", queues)
-		n := w.Leader()
-		w.Kill(n)
-		w.Commits(1, failover)
-		w.Start(n)
-		w.Kill(w.Nodes...)
-		w.Start(w.Nodes...)
-		w.Commits(100, failover)
-		if _, ok, err := n.Queue(w.ctx, fmt.Sprintf("many.%d", queues-1)); err != nil || !ok {
+		sc.Note("%d queues are there", queues)
+		n := sc.Leader()
+		sc.Kill(n)
+		sc.Commits(1, failover)
+		sc.Start(n)
+		sc.Kill(sc.Nodes...)
+		sc.Start(sc.Nodes...)
+		sc.Commits(100, failover)
+		if _, ok, err := n.Queue(sc.ctx, fmt.Sprintf("many.%d", queues-1)); err != nil || !ok {
 			t.Errorf("the last queue is there: %v, %v", ok, err)
 		}
 	})
 }
 
-// Row 100: conversations with something wrong in them, beside the workload: no node ends
-// and nobody else is hurt.
-func TestRow100HostileFrames(t *testing.T) {
+// Corrupted AMQP conversations run beside the workload. No node exits, and no other client is affected.
+//
+// Row 100.
+func TestHostileFramesHarmNoOtherClient(t *testing.T) {
 	Long(t)
 	Need(t)
-	const each, hands = 400, 4
-	w := New(t, Options{})
-	w.Run(func() {
+	const each, workers = 400, 4
+	sc := New(t, Options{})
+	sc.Run(func() {
 		good := conversation()
-		say(w.ctx, w.Nodes[0].AMQP, good)
-		w.Until(failover, "the faultless conversation to be understood", func() bool {
-			_, ok, err := w.Nodes[0].Queue(w.ctx, "hostile")
+		sendRaw(sc.ctx, sc.Nodes[0].AMQP, good)
+		sc.Until(failover, "the faultless conversation to be understood", func() bool {
+			_, ok, err := sc.Nodes[0].Queue(sc.ctx, "hostile")
 			return err == nil && ok
 		})
-		var strangers sync.WaitGroup
+		var clients sync.WaitGroup
 		var grown []func() int64
-		for i, n := range w.Nodes {
-			grown = append(grown, w.Peak(n))
-			for hand := range hands {
-				strangers.Go(func() {
-					rng := rand.New(rand.NewPCG(100, uint64(i*hands+hand)))
+		for i, n := range sc.Nodes {
+			grown = append(grown, sc.Peak(n))
+			for worker := range workers {
+				clients.Go(func() {
+					rng := rand.New(rand.NewPCG(100, uint64(i*workers+worker)))
 					for range each {
-						say(w.ctx, n.AMQP, spoil(rng, good))
+						sendRaw(sc.ctx, n.AMQP, mutate(rng, good))
 					}
 				})
 			}
 		}
 		done := make(chan struct{})
-		go func() { strangers.Wait(); close(done) }()
+		go func() { clients.Wait(); close(done) }()
 		for ended := false; !ended; {
 			select {
 			case <-done:
 				ended = true
 			default:
-				w.Commits(50, failover)
+				sc.Commits(50, failover)
 			}
 		}
-		w.Note("%d hostile conversations", nodes*hands*each)
+		sc.Note("%d hostile conversations", nodes*workers*each)
 		for i, more := range grown {
 			if b := more(); b > 256<<20 {
 				t.Errorf("node %d grew by %d MiB", i+1, b>>20)
@@ -326,8 +323,8 @@ func TestRow100HostileFrames(t *testing.T) {
 	})
 }
 
-// conversation is all that a client says, without fault: from the header to Close, with a
-// message, credit, a settlement and a transaction.
+// conversation returns a client's side of a valid connection, from the header to Close, with a message, credit
+// and a settlement.
 func conversation() []byte {
 	snd, rcv := amqp.NewAttach("s", amqp.RoleSender), amqp.NewAttach("r", amqp.RoleReceiver)
 	rcv.Handle = 1
@@ -355,8 +352,8 @@ func conversation() []byte {
 	return b
 }
 
-// spoil changes something: bits, a length, the end, or the order.
-func spoil(rng *rand.Rand, good []byte) []byte {
+// mutate changes a conversation's bits, lengths, end or order.
+func mutate(rng *rand.Rand, good []byte) []byte {
 	b := bytes.Clone(good)
 	for range 1 + rng.IntN(3) {
 		at := rng.IntN(len(b) - 4)
@@ -379,8 +376,8 @@ func spoil(rng *rand.Rand, good []byte) []byte {
 	return b
 }
 
-// say says it and reads what comes back, until the other side ends or a second of silence.
-func say(ctx context.Context, addr string, b []byte) {
+// sendRaw sends bytes and discards the answer, until the node closes the connection or 200 ms have passed.
+func sendRaw(ctx context.Context, addr string, b []byte) {
 	c, err := (&net.Dialer{Timeout: time.Second}).DialContext(ctx, "tcp", addr)
 	if err != nil {
 		return

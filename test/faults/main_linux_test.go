@@ -15,13 +15,13 @@ import (
 	"github.com/oncemq/oncemq/test/cluster"
 )
 
-// TestMain runs the tests, where it may, in a second process with its own mounts and
-// network: they end with it. The binary is built before, with the network of all.
+// TestMain runs the tests in a child process with its own mount and network namespaces, if it may create them.
+// It builds the binary first, while it still has the machine's network.
 func TestMain(m *testing.M) {
 	if name := os.Getenv(program); name != "" {
 		os.Exit(runProgram(name))
 	}
-	if os.Getenv(private) != "" {
+	if os.Getenv(inNamespacesEnv) != "" {
 		if err := raiseLoopback(); err != nil {
 			fmt.Fprintln(os.Stderr, "bringing up the loopback device:", err)
 			os.Exit(1)
@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 	if os.Getuid() != 0 {
 		os.Exit(m.Run())
 	}
-	code, err := again()
+	code, err := runInNamespaces()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "no namespaces for the tests, so that most are skipped:", err)
 		os.Exit(m.Run())
@@ -39,8 +39,8 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// again runs this program once more in namespaces of its own. An error: it can't be had.
-func again() (code int, err error) {
+// runInNamespaces runs this program again in new namespaces. It returns an error if that is not possible.
+func runInNamespaces() (code int, err error) {
 	dir, err := os.MkdirTemp("", "oncemq-faults-bin")
 	if err != nil {
 		return 0, err
@@ -50,9 +50,9 @@ func again() (code int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	runtime.LockOSThread() // the child's death signal hangs on this thread
+	runtime.LockOSThread() // the child gets its death signal when this thread ends
 	cmd := exec.Command("/proc/self/exe", os.Args[1:]...)
-	cmd.Env = append(os.Environ(), private+"=1", "ONCEMQ="+binary)
+	cmd.Env = append(os.Environ(), inNamespacesEnv+"=1", "ONCEMQ="+binary)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS | syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Run(); err != nil && cmd.ProcessState == nil {
@@ -75,7 +75,7 @@ func publicCopy(dir string) (path string, err error) {
 	return path, errors.Join(os.WriteFile(path, content, 0o755), os.Chmod(dir, 0o755))
 }
 
-// raiseLoopback is `ip link set lo up`.
+// raiseLoopback does the same as "ip link set lo up".
 func raiseLoopback() error {
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {

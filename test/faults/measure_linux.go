@@ -10,89 +10,88 @@ import (
 	"github.com/oncemq/oncemq/test/cluster"
 )
 
-// Peak begins to watch the memory of a node's process; grown says by how many bytes it
-// has been above today's since, at most (K12).
-func (w *World) Peak(n *cluster.Node) (grown func() int64) {
-	w.tb.Helper()
+// Peak starts to watch a node's resident memory. grown returns how many bytes its peak is above the current
+// level (K12).
+func (sc *Scenario) Peak(n *cluster.Node) (grown func() int64) {
+	sc.tb.Helper()
 	dir := fmt.Sprintf("/proc/%d/", n.PID())
-	if err := os.WriteFile(dir+"clear_refs", []byte("5"), 0); err != nil { // the high-water mark falls to what is in use
-		w.tb.Fatal(err)
+	if err := os.WriteFile(dir+"clear_refs", []byte("5"), 0); err != nil { // resets the high-water mark
+		sc.tb.Fatal(err)
 	}
-	before := w.memory(dir, "VmHWM")
+	before := sc.memory(dir, "VmHWM")
 	return func() int64 {
-		w.tb.Helper()
-		more := w.memory(dir, "VmHWM") - before
-		w.Note("node %d: %d MiB at first, %d more at its peak", n.ID, before>>20, more>>20)
+		sc.tb.Helper()
+		more := sc.memory(dir, "VmHWM") - before
+		sc.Note("node %d: %d MiB at first, %d more at its peak", n.ID, before>>20, more>>20)
 		return more
 	}
 }
 
-// memory reads a number of bytes from a process's status.
-func (w *World) memory(dir, name string) int64 {
-	w.tb.Helper()
+// memory returns a field of a process's status file, in bytes.
+func (sc *Scenario) memory(dir, name string) int64 {
+	sc.tb.Helper()
 	text, err := os.ReadFile(dir + "status")
 	if err != nil {
-		w.tb.Fatal(err)
+		sc.tb.Fatal(err)
 	}
 	_, rest, _ := strings.Cut(string(text), "\n"+name+":")
 	line, _, _ := strings.Cut(rest, " kB\n")
 	kb, err := strconv.ParseInt(strings.TrimSpace(line), 10, 64)
 	if err != nil {
-		w.tb.Fatalf("%s of %s: %v", name, dir, err)
+		sc.tb.Fatalf("%s of %s: %v", name, dir, err)
 	}
 	return kb << 10
 }
 
-// Descriptors is how many files and sockets a node's process has open (K12).
-func (w *World) Descriptors(n *cluster.Node) int {
-	w.tb.Helper()
+// Descriptors returns how many files and sockets a node has open (K12).
+func (sc *Scenario) Descriptors(n *cluster.Node) int {
+	sc.tb.Helper()
 	list, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", n.PID()))
 	if err != nil {
-		w.tb.Fatal(err)
+		sc.tb.Fatal(err)
 	}
 	return len(list)
 }
 
-// CatchesUp waits until a node has applied what another has applied now (K8: all that
-// are ready again have the same).
-func (w *World) CatchesUp(n, with *cluster.Node, limit time.Duration) {
-	w.tb.Helper()
-	goal, err := with.Status(w.ctx)
+// CatchesUp waits until n has applied all that the node with has applied now (K8).
+func (sc *Scenario) CatchesUp(n, with *cluster.Node, limit time.Duration) {
+	sc.tb.Helper()
+	goal, err := with.Status(sc.ctx)
 	if err != nil {
-		w.tb.Fatal(err)
+		sc.tb.Fatal(err)
 	}
-	took := w.Until(limit, fmt.Sprintf("node %d to apply entry %d", n.ID, goal.AppliedIndex), func() bool {
-		st, err := n.Status(w.ctx)
+	took := sc.Until(limit, fmt.Sprintf("node %d to apply entry %d", n.ID, goal.AppliedIndex), func() bool {
+		st, err := n.Status(sc.ctx)
 		return err == nil && st.AppliedIndex >= goal.AppliedIndex
 	})
-	w.Note("node %d has caught up after %v", n.ID, took.Round(time.Millisecond))
+	sc.Note("node %d has caught up after %v", n.ID, took.Round(time.Millisecond))
 }
 
-// Lag is how many entries a node is behind another.
-func (w *World) Lag(n, behind *cluster.Node) int64 {
-	w.tb.Helper()
-	ahead, err := behind.Status(w.ctx)
+// Lag returns how many entries n has applied fewer than other.
+func (sc *Scenario) Lag(n, other *cluster.Node) int64 {
+	sc.tb.Helper()
+	ahead, err := other.Status(sc.ctx)
 	if err != nil {
-		w.tb.Fatal(err)
+		sc.tb.Fatal(err)
 	}
-	st, err := n.Status(w.ctx)
+	st, err := n.Status(sc.ctx)
 	if err != nil {
-		w.tb.Fatal(err)
+		sc.tb.Fatal(err)
 	}
 	lag := int64(ahead.AppliedIndex) - int64(st.AppliedIndex)
-	w.Note("node %d is %d entries behind", n.ID, lag)
+	sc.Note("node %d is %d entries behind", n.ID, lag)
 	return lag
 }
 
-// pauses watches for the longest time without a commit, until it is asked.
-func (w *World) pauses() (longest func() time.Duration) {
+// watchCommitGaps measures the longest time without a commit, until longest is called.
+func (sc *Scenario) watchCommitGaps() (longest func() time.Duration) {
 	stop, answer := make(chan struct{}), make(chan time.Duration)
 	go func() {
 		tick := time.NewTicker(10 * time.Millisecond)
 		defer tick.Stop()
 		last, since, longest := -1, time.Now(), time.Duration(0)
 		for {
-			if now := w.checker.Counts().Committed; now != last {
+			if now := sc.checker.Counts().Committed; now != last {
 				last, since = now, time.Now()
 			}
 			longest = max(longest, time.Since(since))

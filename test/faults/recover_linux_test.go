@@ -13,47 +13,49 @@ import (
 	"github.com/oncemq/oncemq/test/cluster"
 )
 
-// Row 59: two nodes, and then all three, are damaged in different places while nobody runs. They make each other whole, without a
-// leader to help, and nothing is lost that was acknowledged.
-func TestRow59DifferentPlaces(t *testing.T) {
+// Two nodes, and then all three, are corrupted in different places while the cluster is down. They repair each
+// other without a leader, and nothing acknowledged is lost.
+//
+// Row 59.
+func TestCorruptNodesRepairEachOther(t *testing.T) {
 	Long(t)
-	w := New(t, Options{Flags: []string{"--log-segment", "64KiB"}})
-	w.Run(func() {
-		for _, damages := range [][]func(dir string) error{
+	sc := New(t, Options{Flags: []string{"--log-segment", "64KiB"}})
+	sc.Run(func() {
+		for _, changes := range [][]func(dir string) error{
 			{loseState, nil, inLog(2)},
 			{inLog(1), inLog(3), nil},
 			{both(loseState, inLog(1)), both(loseState, inLog(3)), inLog(5)},
 		} {
-			for _, n := range w.Nodes { // the states are written out, and the logs cut
+			for _, n := range sc.Nodes { // flushes the states and truncates the logs
 				n.Signal(syscall.SIGTERM)
-				w.EndsWith(n, 0, failover)
-				w.Start(n)
+				sc.ExitsWith(n, 0, failover)
+				sc.Start(n)
 			}
-			w.Commits(600, 4*failover)
-			w.Kill(w.Nodes...)
-			var damaged []*cluster.Node
-			for i, n := range w.Nodes {
-				if damages[i] == nil {
+			sc.Commits(600, 4*failover)
+			sc.Kill(sc.Nodes...)
+			var corrupted []*cluster.Node
+			for i, n := range sc.Nodes {
+				if changes[i] == nil {
 					continue
 				}
-				if err := damages[i](n.Dir); err != nil {
+				if err := changes[i](n.Dir); err != nil {
 					t.Fatal(err)
 				}
-				w.Note("the directory of node %d is damaged", n.ID)
-				damaged = append(damaged, n)
+				sc.Note("the directory of node %d is corrupt", n.ID)
+				corrupted = append(corrupted, n)
 			}
-			for _, n := range w.Nodes {
+			for _, n := range sc.Nodes {
 				n.Start()
 			}
-			for _, n := range damaged {
-				w.Recovered(n)
+			for _, n := range corrupted {
+				sc.Recovered(n)
 			}
-			w.Commits(300, 4*failover)
+			sc.Commits(300, 4*failover)
 		}
 	})
 }
 
-// loseState takes the state of the present generation away.
+// loseState deletes the state of the current generation.
 func loseState(dir string) error {
 	for _, path := range matching(dir, "state") {
 		if err := os.RemoveAll(path); err != nil {
@@ -63,13 +65,14 @@ func loseState(dir string) error {
 	return nil
 }
 
-// both damages twice.
+// both combines two kinds of corruption.
 func both(one, two func(string) error) func(string) error {
 	return func(dir string) error { return errors.Join(one(dir), two(dir)) }
 }
 
-// inLog damages the first append of the segment that lies so many before the last that was begun. Two nodes' segments don't begin with the same
-// entries: only where the numbers lie two apart are other entries lost for certain.
+// inLog corrupts the first batch of the segment that is before segments older than the active one. Segment
+// boundaries differ between nodes, so two nodes are sure to lose different entries only if their values of
+// before differ by two.
 func inLog(before int) func(dir string) error {
 	return func(dir string) error {
 		var begun []string
@@ -78,7 +81,7 @@ func inLog(before int) func(dir string) error {
 			if err != nil {
 				return err
 			}
-			// One that was recycled still has its old number in its header.
+			// A recycled segment still has its old number in its header.
 			if len(b) > 3*4096 && filepath.Base(path) == fmt.Sprintf("%016x.seg", binary.LittleEndian.Uint64(b[16:])) {
 				begun = append(begun, path)
 			}

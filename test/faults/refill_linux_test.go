@@ -24,42 +24,45 @@ const (
 // refillQueues are filled side by side, so that their bodies share the log's segments.
 var refillQueues = []string{"kept", "purged"}
 
-// Three nodes with default settings are filled until senders wait, and purged, twenty times. Nodes are killed while
-// the disks fill, while they are full, and while space is being freed.
+// Three nodes with default settings are filled until senders wait, and purged, twenty times. Nodes are killed
+// while the disks fill, while they are full, and while space is being freed.
+//
+// Row 50.
 func TestFullDisksRecoverRoundAfterRound(t *testing.T) {
 	Long(t)
 	Need(t, "mount")
-	w := New(t, Options{Disks: NewTinyDisk(refillDiskBytes), Rate: 20, Patience: 3 * reclaimTime})
+	sc := New(t, Options{Disks: NewTinyDisk(refillDiskBytes), Rate: 20, CallTimeout: 3 * reclaimTime})
 	rng := rand.New(rand.NewPCG(1, 2))
-	w.Run(func() {
+	sc.Run(func() {
 		for round := range 20 {
-			victims := []*cluster.Node{w.Nodes[rng.IntN(len(w.Nodes))]}
+			victims := []*cluster.Node{sc.Nodes[rng.IntN(len(sc.Nodes))]}
 			if round%5 == 4 {
-				victims = w.Nodes
+				victims = sc.Nodes
 			}
 			restartAt := func(moment int) {
 				if round%3 == moment {
-					w.Kill(victims...)
-					w.Start(victims...)
+					sc.Kill(victims...)
+					sc.Start(victims...)
 				}
 			}
 			size := []int{30_000, 300_000, 100_000, 3 << 20}[round%4]
-			sent := w.fillDisks(size, func() { restartAt(0) })
+			sent := sc.fillDisks(size, func() { restartAt(0) })
 			restartAt(1)
-			w.purge("purged")
+			sc.purge("purged")
 			if round%2 == 1 {
-				w.purge("kept")
+				sc.purge("kept")
 			}
 			restartAt(2)
-			took := w.Until(reclaimTime, "senders to resume", func() bool { return w.status(w.Leader()).Room.Cluster == "ok" })
-			w.Commits(10, reclaimTime)
+			took := sc.Until(reclaimTime, "senders to resume",
+				func() bool { return sc.status(sc.Leader()).Room.Cluster == "ok" })
+			sc.Commits(10, reclaimTime)
 			t.Logf("round %d: %d MiB sent in messages of %d bytes; senders resumed %v after the purge", round+1,
 				sent>>20, size, took.Round(100*time.Millisecond))
 		}
-		for _, n := range w.Nodes {
-			w.Until(reclaimTime, fmt.Sprint("the space of node ", n.ID), func() bool {
-				room := w.status(n).Room
-				return room.DiskReserveHeld && room.DiskTotal-room.DiskFree < room.DiskReserve+32<<20
+		for _, n := range sc.Nodes {
+			sc.Until(reclaimTime, fmt.Sprint("the space of node ", n.ID), func() bool {
+				space := sc.status(n).Room
+				return space.DiskReserveHeld && space.DiskTotal-space.DiskFree < space.DiskReserve+32<<20
 			})
 		}
 	})
@@ -67,29 +70,29 @@ func TestFullDisksRecoverRoundAfterRound(t *testing.T) {
 
 // fillDisks sends to the refillQueues until the cluster is low on space, and returns the bytes that were accepted. It
 // calls midway once, with sends in flight.
-func (w *World) fillDisks(size int, midway func()) (sent int64) {
-	w.tb.Helper()
-	ctx, cancel := context.WithCancel(w.ctx)
+func (sc *Scenario) fillDisks(size int, midway func()) (sent int64) {
+	sc.tb.Helper()
+	ctx, cancel := context.WithCancel(sc.ctx)
 	defer cancel()
-	s := w.session(w.urls(0))
+	s := sc.session(sc.urls(0))
 	var senders []*oncemq.Sender
 	for _, queue := range refillQueues {
 		sender, err := s.NewSender(ctx, queue, nil)
 		if err != nil {
-			w.tb.Fatal(err)
+			sc.tb.Fatal(err)
 		}
 		senders = append(senders, sender)
 	}
 	var accepted atomic.Int64
 	var sending sync.WaitGroup
 	sending.Go(func() { sendInterleaved(ctx, senders, size, &accepted) })
-	full := func() bool { // and not only until the last purge has been cleaned up
-		room := w.status(w.Leader()).Room
-		return room.Cluster != "ok" && room.Cluster != "" && room.DiskReclaimable < refillDiskBytes/8
+	full := func() bool { // ignores space that the last purge has yet to free
+		space := sc.status(sc.Leader()).Room
+		return space.Cluster != "ok" && space.Cluster != "" && space.DiskReclaimable < refillDiskBytes/8
 	}
-	w.Until(reclaimTime, "the disks to begin to fill", func() bool { return accepted.Load() > 16<<20 || full() })
+	sc.Until(reclaimTime, "the disks to begin to fill", func() bool { return accepted.Load() > 16<<20 || full() })
 	midway()
-	w.Until(5*reclaimTime, "the disks to be full", full)
+	sc.Until(5*reclaimTime, "the disks to be full", full)
 	cancel()
 	sending.Wait()
 	return accepted.Load()
@@ -116,11 +119,11 @@ func sendInterleaved(ctx context.Context, senders []*oncemq.Sender, size int, ac
 }
 
 // purge purges a queue through the leader.
-func (w *World) purge(queue string) {
-	w.tb.Helper()
-	ctx, cancel := context.WithTimeout(w.ctx, reclaimTime)
+func (sc *Scenario) purge(queue string) {
+	sc.tb.Helper()
+	ctx, cancel := context.WithTimeout(sc.ctx, reclaimTime)
 	defer cancel()
-	w.Until(reclaimTime, "a purge of "+queue, func() bool { // a full leader hands over, which fails requests
-		return admin.Call(ctx, w.Leader().Admin, http.MethodPost, admin.Path("queues", queue, "purge"), nil, nil) == nil
+	sc.Until(reclaimTime, "a purge of "+queue, func() bool { // a full leader hands over, which fails requests
+		return admin.Call(ctx, sc.Leader().Admin, http.MethodPost, admin.Path("queues", queue, "purge"), nil, nil) == nil
 	})
 }

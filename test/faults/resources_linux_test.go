@@ -9,28 +9,31 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/testkit/faultproxy"
 	"github.com/oncemq/oncemq/test/cluster"
 )
 
-// Row 14: a node gets next to no processor time: the leader, then a follower.
-func TestRow14Starved(t *testing.T) {
+// The leader, and then a follower, gets almost no CPU time.
+//
+// Row 14.
+func TestCommitsContinueUnderCPUStarvation(t *testing.T) {
 	Long(t)
 	Need(t)
-	w := New(t, Options{Rate: 100})
-	starvers := w.Starvers()
-	w.Run(func() {
+	sc := New(t, Options{Rate: 100})
+	starvers := sc.Starvers()
+	sc.Run(func() {
 		for _, s := range starvers {
-			for _, victim := range []func() *cluster.Node{w.Leader, func() *cluster.Node { return w.Follower(0) }} {
+			for _, victim := range []func() *cluster.Node{sc.Leader, func() *cluster.Node { return sc.Follower(0) }} {
 				n := victim()
-				before := w.Term()
-				heal := s.Begin(n)
-				w.For(5 * time.Second)
-				w.Commits(50, 3*failover)
-				heal()
+				before := sc.Term()
+				restore := s.Begin(n)
+				sc.For(5 * time.Second)
+				sc.Commits(50, 3*failover)
+				restore()
 				n.WaitReady()
-				w.CatchesUp(n, w.Leader(), failover)
-				w.Commits(100, failover)
-				if terms := w.Term() - before; terms > 3 {
+				sc.CatchesUp(n, sc.Leader(), failover)
+				sc.Commits(100, failover)
+				if terms := sc.Term() - before; terms > 3 {
 					t.Errorf("%s: %d terms: a storm of elections", s.Name, terms)
 				}
 			}
@@ -38,75 +41,79 @@ func TestRow14Starved(t *testing.T) {
 	})
 }
 
-// Row 32: everything that the others say to one follower comes at 1 Mbit/s.
-func TestRow32NarrowLink(t *testing.T) {
+// The others reach one follower at only 1 Mbit/s.
+//
+// Row 32.
+func TestNarrowLinkKeepsLeaderMemoryBounded(t *testing.T) {
 	Long(t)
 	Need(t)
 	const megabit = 1_000_000 / 8
-	w := New(t, Options{Proxies: true, Rate: 1000})
-	w.Run(func() {
-		leader, n := w.Leader(), w.Follower(0)
-		grown := w.Peak(leader)
-		set := func(c cluster.Conditions) {
-			for _, other := range w.Others(n) {
-				w.Link(other, n, c)
+	sc := New(t, Options{Proxies: true, Rate: 1000})
+	sc.Run(func() {
+		leader, n := sc.Leader(), sc.Follower(0)
+		grown := sc.Peak(leader)
+		set := func(c faultproxy.Conditions) {
+			for _, other := range sc.Others(n) {
+				sc.Link(other, n, c)
 			}
 		}
-		set(cluster.Conditions{Rate: megabit})
+		set(faultproxy.Conditions{Rate: megabit})
 		for range 4 {
-			w.Commits(1000, failover)
-			w.For(3 * time.Second)
-			if w.Lag(n, w.Leader()) < 100 {
+			sc.Commits(1000, failover)
+			sc.For(3 * time.Second)
+			if sc.Lag(n, sc.Leader()) < 100 {
 				t.Error("the link was wide enough, so nothing was tested")
 			}
 		}
 		if more := grown(); more > 256<<20 {
 			t.Errorf("the leader grew by %d MiB", more>>20)
 		}
-		set(cluster.Conditions{})
+		set(faultproxy.Conditions{})
 		n.WaitReady()
-		w.CatchesUp(n, w.Leader(), 2*failover)
+		sc.CatchesUp(n, sc.Leader(), 2*failover)
 	})
 }
 
-// Row 34: strangers connect and go again, as fast as they can: 10,000 a second where
-// the machine can do that. Who is no stranger gets in meanwhile.
-func TestRow34StormOfConnects(t *testing.T) {
+// Connections are opened and reset as fast as the machine allows, up to about 10,000 per second. A real client
+// is still served.
+//
+// Row 34.
+func TestClientsAreServedDuringConnectionStorm(t *testing.T) {
 	Long(t)
 	Need(t)
-	w := New(t, Options{})
-	w.Run(func() {
-		n := w.Leader()
-		files, grown := w.Descriptors(n), w.Peak(n)
+	sc := New(t, Options{})
+	sc.Run(func() {
+		n := sc.Leader()
+		files, grown := sc.Descriptors(n), sc.Peak(n)
 		var made atomic.Int64
-		var strangers sync.WaitGroup
+		var clients sync.WaitGroup
 		end := make(chan struct{})
 		begun := time.Now()
 		for range 8 {
-			strangers.Go(func() { storm(n.AMQP, end, &made) })
+			clients.Go(func() { storm(n.AMQP, end, &made) })
 		}
 		for range 3 {
-			w.For(2 * time.Second)
-			w.Commits(50, failover)
-			w.Newcomer(n, failover)
+			sc.For(2 * time.Second)
+			sc.Commits(50, failover)
+			sc.ServesNewClient(n, failover)
 		}
 		close(end)
-		strangers.Wait()
+		clients.Wait()
 		rate := float64(made.Load()) / time.Since(begun).Seconds()
-		w.Note("%d connections, %.0f a second", made.Load(), rate)
+		sc.Note("%d connections, %.0f a second", made.Load(), rate)
 		t.Logf("%.0f connections a second", rate)
 		if rate < 500 {
-			t.Errorf("%.0f connections a second: that is no storm", rate)
+			t.Errorf("%.0f connections a second: too few to test anything", rate)
 		}
 		if more := grown(); more > 256<<20 {
 			t.Errorf("the node grew by %d MiB", more>>20)
 		}
-		w.Until(failover, "the strangers' descriptors to be given back", func() bool { return w.Descriptors(n) <= files+10 })
-		w.Commits(100, failover)
+		sc.Until(failover, "the descriptors to be released", func() bool { return sc.Descriptors(n) <= files+10 })
+		sc.Commits(100, failover)
 	})
 }
 
-// storm connects and resets, which leaves no port occupied, until end.
+// storm opens connections until end is closed. It resets them, so that no port stays in TIME_WAIT.
 func storm(addr string, end <-chan struct{}, made *atomic.Int64) {
 	for {
 		select {
@@ -124,31 +131,31 @@ func storm(addr string, end <-chan struct{}, made *atomic.Int64) {
 	}
 }
 
-// Newcomer connects a client to one node and sends a message, within limit.
-func (w *World) Newcomer(n *cluster.Node, limit time.Duration) {
-	w.tb.Helper()
+// ServesNewClient checks that a new client can connect to a node and send a message within limit.
+func (sc *Scenario) ServesNewClient(n *cluster.Node, limit time.Duration) {
+	sc.tb.Helper()
 	begun := time.Now()
-	ctx, cancel := context.WithTimeout(w.ctx, limit)
+	ctx, cancel := context.WithTimeout(sc.ctx, limit)
 	defer cancel()
 	c, err := oncemq.Dial(ctx, "amqp://"+n.AMQP, nil)
 	if err != nil {
-		w.tb.Fatalf("a client among strangers: %v", err)
+		sc.tb.Fatalf("a new client: %v", err)
 	}
 	defer func() {
 		if err := c.Close(ctx); err != nil {
-			w.tb.Error(err)
+			sc.tb.Error(err)
 		}
 	}()
 	s, err := c.OpenSession(ctx, nil)
 	if err != nil {
-		w.tb.Fatal(err)
+		sc.tb.Fatal(err)
 	}
 	sender, err := s.NewSender(ctx, "newcomers", nil)
 	if err != nil {
-		w.tb.Fatal(err)
+		sc.tb.Fatal(err)
 	}
 	if err := sender.Send(ctx, oncemq.NewText("let me in")); err != nil {
-		w.tb.Fatal(err)
+		sc.tb.Fatal(err)
 	}
-	w.Note("a newcomer was served after %v", time.Since(begun).Round(time.Millisecond))
+	sc.Note("a new client was served after %v", time.Since(begun).Round(time.Millisecond))
 }

@@ -17,35 +17,35 @@ func setting(t *testing.T, name string, otherwise uint64) uint64 {
 	}
 	n, err := strconv.ParseUint(text, 10, 32)
 	if err != nil {
-		t.Fatalf("%s=%q: a whole number is wanted", name, text)
+		t.Fatalf("%s=%q: want a whole number", name, text)
 	}
 	return n
 }
 
-// Row 104: combinations of faults, as the seed says. ONCEMQ_SOAK_MINUTES is how long,
-// ONCEMQ_SEED which; `make soak MINUTES=30` sets them.
-func TestRow104Nemesis(t *testing.T) {
+// ONCEMQ_SOAK_MINUTES sets the duration and ONCEMQ_SEED the seed. "make test-soak" sets both.
+//
+// Row 104.
+func TestRandomFaultCombinationsLoseNothing(t *testing.T) {
 	Long(t)
 	minutes, seed := setting(t, "ONCEMQ_SOAK_MINUTES", 1), setting(t, "ONCEMQ_SEED", 1)
-	// A round may keep a majority away for 15 s, and on a machine with other work all
-	// nodes take that long again to be back.
-	o := Options{Proxies: true, Rate: 150, Patience: 2 * time.Minute, Flags: scrubbed}
-	if _, err := exec.LookPath("mkfs.ext4"); err == nil && os.Getenv(private) != "" {
+	// A round can prevent a majority for 15 s, and on a busy machine the nodes need as long again to return.
+	o := Options{Proxies: true, Rate: 150, CallTimeout: 2 * time.Minute, Flags: scrubFlags}
+	if _, err := exec.LookPath("mkfs.ext4"); err == nil && os.Getenv(inNamespacesEnv) != "" {
 		o.Disks = NewLoopDisk
 	}
-	w := New(t, o)
-	t.Logf("seed %d; again: make soak MINUTES=%d SEED=%d", seed, minutes, seed)
-	x := w.NewNemesis(seed)
+	sc := New(t, o)
+	t.Logf("seed %d; to repeat: make test-soak MINUTES=%d SEED=%d", seed, minutes, seed)
+	x := sc.NewNemesis(seed)
 	begun := time.Now()
-	res := w.Run(func() {
+	res := sc.Run(func() {
 		for end := begun.Add(time.Duration(minutes) * time.Minute); time.Now().Before(end); {
-			w.Note("round %d", x.rounds()+1)
+			sc.Note("round %d", x.rounds()+1)
 			x.Round()
 		}
 	})
 	t.Logf("seed %d\n%s", seed, x.Table(res.Committed, time.Since(begun)))
-	for _, h := range x.happen {
-		if x.played[h.name] == 0 && x.rounds() >= len(x.happen) {
+	for _, h := range x.faults {
+		if x.counts[h.name] == 0 && x.rounds() >= len(x.faults) {
 			t.Errorf("%s never happened in %d rounds", h.name, x.rounds())
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
-	"github.com/oncemq/oncemq/test/released"
+	"github.com/oncemq/oncemq/test/oldversions"
 )
 
 const module = "github.com/oncemq/oncemq"
@@ -56,7 +56,7 @@ func TestDebianPackageRunsTheDemo(t *testing.T) {
 	t.Parallel()
 	deb := os.Getenv("ONCEMQ_DEB")
 	if deb == "" {
-		t.Skip(`skipped: "make package-check" builds the package and runs this test`)
+		t.Skip(`skipped: "make test-deb" builds the package and runs this test`)
 	}
 	// The package is unpacked, because installing it would add a user and a service to this machine.
 	root := t.TempDir()
@@ -75,7 +75,7 @@ func runDemo(t *testing.T, binary string) {
 
 // publish commits the working tree, with its uncommitted changes, to a new repository without tags.
 func publish(t *testing.T) (repository, commit string) {
-	root, err := released.Root()
+	root, err := oldversions.Root()
 	check(t, err)
 	repository = t.TempDir()
 	environment{}.run(t, root, "git", "clone", "--quiet", "--bare", "--shared", "--no-tags", ".", repository)

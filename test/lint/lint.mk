@@ -6,14 +6,12 @@ SHELLCHECK_VERSION := 0.9.0-1
 RUFF_VERSION       := 0.17.5
 MYPY_VERSION       := 2.4.1
 
-.PHONY: lint lint-tools
-
-lint: lint-tools jms spring clients ## all linters, on the whole checkout or on DIRS
+lint: setup-lint build-jms build-spring setup-clients ## Everyday checks: run all linters, on the whole checkout or on DIRS
 	test/lint/lint.sh $(DIRS)
 
-lint-tools: $(LINT) $(BIN)/shellcheck $(JAVA_TOOLS)/ready $(PYTHON_TOOLS)/ready
+setup-lint: $(LINT) $(BIN)/shellcheck $(JAVA_TOOLS)/ready $(PYTHON_TOOLS)/ready
 
-setup: lint-tools
+setup: setup-lint
 
 # The pinned version is Debian 12's. Other distributions don't have it, and get their own.
 $(BIN)/shellcheck:
@@ -21,7 +19,7 @@ $(BIN)/shellcheck:
 		{ apt-get update -qq && apt-get download -qq shellcheck; }; }
 	dpkg-deb --fsys-tarfile $(CACHE)/shellcheck_*.deb | tar -x -C $(BIN) --strip-components 3 ./usr/bin/shellcheck
 
-$(JAVA_TOOLS)/ready: test/lint/pom.xml | jms
+$(JAVA_TOOLS)/ready: test/lint/pom.xml | build-jms
 	rm -rf $(JAVA_TOOLS)
 	MAVEN_OPTS="-XX:TieredStopAtLevel=1 $$MAVEN_OPTS" mvn -q -B -f $< -Dtools=$(abspath $(JAVA_TOOLS)) validate
 	touch $@

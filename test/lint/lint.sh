@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs every linter on the given directories and their subdirectories, or on the whole checkout.
-# "make lint-tools jms spring spring-artemis clients" installs the tools.
+# "make setup-lint build-jms build-spring build-spring-artemis setup-clients" installs the tools.
 #
 #   test/lint/lint.sh [DIR...]
 #

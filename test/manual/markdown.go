@@ -1,5 +1,5 @@
 // Package manual checks the project's Markdown without starting a node: links, the index, and that the code
-// snippets compile. Package operate runs the commands and examples, and reads the pages through this package.
+// snippets compile. Package guides runs the commands and examples, and reads the pages through this package.
 //
 // In the README and the user guides, the language of a fenced block says how it is tested:
 //

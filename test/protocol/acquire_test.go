@@ -11,17 +11,16 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// deadline is the end of a test's patience from now.
-func deadline() time.Time { return time.Now().Add(patience) }
+func deadline() time.Time { return time.Now().Add(waitTimeout) }
 
-// acquiring has a flow name the transaction in which messages are acquired.
+// acquiring makes a Flow acquire its messages in a transaction.
 func acquiring(txn []byte) func(*amqp.Flow) {
 	return func(f *amqp.Flow) {
 		f.Properties = msgcodec.Map{{Key: msgcodec.Symbol("txn-id"), Value: txn}}
 	}
 }
 
-// acquires receives a message that is acquired in a transaction.
+// acquires receives a message that must be acquired in the transaction.
 func (l *link) acquires(txn []byte, want string) message {
 	l.s.p.t.Helper()
 	m := l.receive().wantText(want)
@@ -32,9 +31,11 @@ func (l *link) acquires(txn []byte, want string) message {
 	return m
 }
 
-// Acquired, retired and committed: consumed. The id holds until the discharge, the credit longer; what comes then is plain.
-// Rows T18, T19.
-func TestRow100AcquireAndCommit(t *testing.T) {
+// A message that is acquired and accepted in a transaction is consumed by the commit. The Flow's txn-id applies
+// only until the Discharge, so later messages arrive outside any transaction.
+//
+// Rows 100, T18 and T19.
+func TestCommitConsumesAcquiredMessages(t *testing.T) {
 	q := filled(t, "1", "2", "3", "4")
 	p := open(t)
 	s := p.begin()
@@ -51,18 +52,20 @@ func TestRow100AcquireAndCommit(t *testing.T) {
 	l.flow(1)
 	m := l.receive().wantText("4")
 	if m.state != nil {
-		t.Errorf("behind the discharge a message comes with %+v", m.state)
+		t.Errorf("after the discharge a message comes with %+v", m.state)
 	}
 	s.settle(m.id, &amqp.Accepted{})
 	s.settle(kept.id, &amqp.Released{})
-	p.quiet()
-	eventually(t, q, "2")
+	p.closeExpectingNothing()
+	awaitTexts(t, q, "2")
 	wantQueue(t, q)
 }
 
-// A rollback undoes the acquisition: settled, disposed of or untouched, the message goes back, and the receiver hears it.
-// Rows T18.
-func TestRow100AcquireAndRollback(t *testing.T) {
+// A rollback returns acquired messages, whether they were settled, accepted or untouched. The receiver is told
+// about those that it has not settled.
+//
+// Rows 100 and T18.
+func TestRollbackReturnsAcquiredMessages(t *testing.T) {
 	q := filled(t, "1", "2", "3")
 	p := open(t)
 	s := p.begin()
@@ -93,17 +96,16 @@ func TestRow100AcquireAndRollback(t *testing.T) {
 	if len(released) != 2 || !released[disposed.id] || !released[untouched.id] {
 		t.Errorf("released %v, want %d and %d", released, disposed.id, untouched.id)
 	}
-	for _, m := range eventually(t, q, "1", "2", "3") {
+	for _, m := range awaitTexts(t, q, "1", "2", "3") {
 		if n := m.header().DeliveryCount; n != 1 {
 			t.Errorf("%s has count %d", m.text(), n)
 		}
 	}
-	p.quiet()
+	p.closeExpectingNothing()
 }
 
-// An empty transaction that only acquired: rolled back all the same.
-// Rows T18.
-func TestRow100NothingRetired(t *testing.T) {
+// Rows 100 and T18.
+func TestRollbackReleasesAcquiredMessageBeforeItsAnswer(t *testing.T) {
 	q := filled(t, "1")
 	p := open(t)
 	s := p.begin()
@@ -117,15 +119,16 @@ func TestRow100NothingRetired(t *testing.T) {
 		last = expect[*amqp.Disposition](p).First
 	}
 	if last != id {
-		t.Error("the discharge is answered before the message is let go of")
+		t.Error("the discharge is answered before the message is released")
 	}
-	eventually(t, q, "1")
-	p.quiet()
+	awaitTexts(t, q, "1")
+	p.closeExpectingNothing()
 }
 
-// A message that is sent in part at the rollback is called off before the discharge is answered.
-// Rows T18.
-func TestRow100PartAtTheRollback(t *testing.T) {
+// A transfer that is partly sent when its transaction rolls back is aborted.
+//
+// Rows 100 and T18.
+func TestRollbackAbortsPartlySentMessage(t *testing.T) {
 	large := strings.Repeat("x", 3000)
 	q := filled(t, large)
 	p := open(t, func(o *amqp.Open) { o.MaxFrameSize = 512 })
@@ -160,13 +163,14 @@ func TestRow100PartAtTheRollback(t *testing.T) {
 			t.Errorf("got %s %+v, want an aborted transfer", amqp.NameOf(body), body)
 		}
 	}
-	eventually(t, q, large)
-	p.quiet()
+	awaitTexts(t, q, large)
+	p.closeExpectingNothing()
 }
 
-// What one transaction acquired can't be retired in another, nor outside of it.
-// Rows 98, T14.
-func TestRowT14AcquiredElsewhere(t *testing.T) {
+// A message that one transaction acquired cannot be accepted in another, or outside any.
+//
+// Rows 98 and T14.
+func TestAcquiredMessageBelongsToItsTransaction(t *testing.T) {
 	q := filled(t, "1")
 	p := open(t)
 	s := p.begin()
@@ -175,7 +179,7 @@ func TestRowT14AcquiredElsewhere(t *testing.T) {
 	l.flow(1, acquiring(one))
 	s.settle(l.acquires(one, "1").id, of(two, &amqp.Accepted{}))
 	c.wantDetach(amqp.ErrCondTransactionRollback)
-	givesBack(t, p, q)
+	closeAndExpectReturn(t, p, q)
 
 	q = filled(t, "1")
 	p = open(t)
@@ -185,18 +189,20 @@ func TestRowT14AcquiredElsewhere(t *testing.T) {
 	l.flow(1, acquiring(one))
 	s.settle(l.acquires(one, "1").id, &amqp.Accepted{})
 	c.wantRejected(c.sendDischarge(one, false), amqp.ErrCondTransactionRollback)
-	givesBack(t, p, q)
+	closeAndExpectReturn(t, p, q)
 }
 
-// givesBack closes a connection and waits for the one message that it gives back.
-func givesBack(t *testing.T, p *peer, q string) {
+// closeAndExpectReturn closes a connection, and waits until its message "1" is back in the queue.
+func closeAndExpectReturn(t *testing.T, p *peer, q string) {
 	t.Helper()
 	p.close()
-	eventually(t, q, "1")
+	awaitTexts(t, q, "1")
 }
 
-// A transaction of 10,000 operations is committed; one more and it is too large, which its commit hears.
-func TestRow101LargeTransactions(t *testing.T) {
+// A transaction of 10,000 operations commits. With one more, the commit is refused.
+//
+// Row 101.
+func TestTransactionHoldsTenThousandOperations(t *testing.T) {
 	for _, n := range []int{10_000, 10_001} {
 		q := queueName(t)
 		p := open(t)
@@ -205,7 +211,7 @@ func TestRow101LargeTransactions(t *testing.T) {
 		txn := c.declare()
 		for i := range n {
 			l.send(text(fmt.Sprint(i)), in(txn), func(x *amqp.Transfer) { x.Settled = msgcodec.Some(true) })
-			if i%100 == 99 { // the node has seen them all; it may take its time to top the credit up
+			if i%100 == 99 { // waits until the node has topped up the credit
 				_ = p.nc.SetDeadline(deadline())
 				for f := echo(l); int32(f.DeliveryCount.V+f.LinkCredit.V-l.count) < 100; f = echo(l) {
 				}
@@ -213,12 +219,12 @@ func TestRow101LargeTransactions(t *testing.T) {
 		}
 		if n > 10_000 {
 			c.wantRejected(c.sendDischarge(txn, false), amqp.ErrCondTransactionRollback, amqp.ErrCondResourceLimitExceeded)
-			p.quiet()
+			p.closeExpectingNothing()
 			wantQueue(t, q)
 			continue
 		}
 		c.commit(txn)
-		p.quiet()
+		p.closeExpectingNothing()
 		if got := len(takeAll(t, q)); got != 1000 {
 			t.Fatalf("the first 1,000 of the queue are %d", got)
 		}

@@ -8,8 +8,11 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// A refusal is an attach whose own terminus is null, and a detach with the error behind it; the handle is free again.
-func TestRow025Refusal(t *testing.T) {
+// A refusal is an Attach with a null terminus, followed by a Detach with the error. The handle is free
+// afterwards.
+//
+// Row 25.
+func TestRefusedAttachHasNullTerminusAndError(t *testing.T) {
 	p := open(t)
 	s := p.begin()
 	s.refused(senderAttach("$nobody"), amqp.ErrCondNotFound)
@@ -18,11 +21,11 @@ func TestRow025Refusal(t *testing.T) {
 	s.handle = 0
 	l := s.sender(queueName(t))
 	l.want(l.send(text("x")), &amqp.Accepted{})
-	p.quiet()
+	p.closeExpectingNothing()
 }
 
-// The settle modes that were asked for are those that are granted, for both roles.
-func TestRow029SettleModes(t *testing.T) {
+// Row 29.
+func TestSettleModesAreGrantedAsRequested(t *testing.T) {
 	p := open(t)
 	s := p.begin()
 	q := queueName(t)
@@ -37,11 +40,13 @@ func TestRow029SettleModes(t *testing.T) {
 			}
 		}
 	}
-	p.quiet()
+	p.closeExpectingNothing()
 }
 
-// Where the link settles first a transfer can't ask to be settled second (2.7.5); the other way round it can.
-func TestRow029TransfersOwnMode(t *testing.T) {
+// On a link that settles first, a transfer cannot ask to settle second (AMQP 2.7.5). The reverse is allowed.
+//
+// Row 29.
+func TestTransferCannotSettleSecondOnSettleFirstLink(t *testing.T) {
 	p := open(t)
 	s := p.begin()
 	q := queueName(t)
@@ -54,12 +59,12 @@ func TestRow029TransfersOwnMode(t *testing.T) {
 	l.want(l.send(text("2"), own(amqp.ReceiverSettleFirst)), &amqp.Accepted{})
 	l.send(text("3"), own(amqp.ReceiverSettleSecond))
 	l.wantDetach(amqp.ErrCondInvalidField)
-	p.quiet()
+	p.closeExpectingNothing()
 	wantQueue(t, q, "1", "2")
 }
 
-// On a link in mode settled, deliveries come settled; in mode unsettled none does.
-func TestRow029SenderModes(t *testing.T) {
+// Row 29.
+func TestDeliveriesArePresettledOnlyInSettledMode(t *testing.T) {
 	q := filled(t, "1", "2", "3")
 	p := open(t)
 	s := p.begin()
@@ -75,12 +80,14 @@ func TestRow029SenderModes(t *testing.T) {
 		}
 		l.detach(true)
 	}
-	p.quiet()
+	p.closeExpectingNothing()
 	wantQueue(t, q)
 }
 
-// max-message-size is announced, and a message beyond it detaches its link alone.
-func TestRow030MaxMessageSize(t *testing.T) {
+// The node announces max-message-size. A larger message detaches its link, and no other.
+//
+// Row 30.
+func TestOversizedMessageDetachesItsLink(t *testing.T) {
 	p := open(t)
 	s := p.begin()
 	l, other := s.sender(queueName(t)), s.sender(queueName(t))
@@ -100,11 +107,13 @@ func TestRow030MaxMessageSize(t *testing.T) {
 	}
 	l.wantDetach(amqp.ErrCondMessageSizeExceeded)
 	other.want(other.send(text("x")), &amqp.Accepted{})
-	p.quiet()
+	p.closeExpectingNothing()
 }
 
-// A receiver's max-message-size is kept too: what is larger goes to others.
-func TestRow030ReceiversMaxMessageSize(t *testing.T) {
+// A message above a receiver's max-message-size is left for other receivers.
+//
+// Row 30.
+func TestReceiverSkipsMessagesAboveItsLimit(t *testing.T) {
 	large := strings.Repeat("x", 1000)
 	q := filled(t, large, "small")
 	p := open(t)
@@ -113,12 +122,14 @@ func TestRow030ReceiversMaxMessageSize(t *testing.T) {
 	l.flow(2)
 	m := l.receive().wantText("small")
 	s.settle(m.id, &amqp.Accepted{})
-	p.quiet()
+	p.closeExpectingNothing()
 	wantQueue(t, q, large)
 }
 
-// A name attached again detaches the older link as stolen: in its session, and in another of the connection.
-func TestRow035StolenLink(t *testing.T) {
+// Attaching a link name again detaches the older link as stolen, in the same session or in another one.
+//
+// Row 35.
+func TestReusedLinkNameStealsTheLink(t *testing.T) {
 	q := queueName(t)
 	for _, role := range []amqp.Role{amqp.RoleSender, amqp.RoleReceiver} {
 		for _, elsewhere := range []bool{false, true} {
@@ -135,7 +146,7 @@ func TestRow035StolenLink(t *testing.T) {
 			old := s.attached(attach())
 			next := s
 			if elsewhere {
-				echoSession(s) // its credit has come
+				echoSession(s) // consumes the link's credit Flow
 				next = p.begin()
 			}
 			a := attach()
@@ -161,13 +172,13 @@ func TestRow035StolenLink(t *testing.T) {
 				t.Errorf("%s: the new link is refused", role)
 			}
 			s.send(&amqp.Detach{Handle: old.handle, Closed: true})
-			p.quiet()
+			p.closeExpectingNothing()
 		}
 	}
 }
 
-// Names are told apart by role and by container.
-func TestRow036ScopeOfNames(t *testing.T) {
+// Row 36.
+func TestLinkNamesAreScopedByContainerAndRole(t *testing.T) {
 	q := queueName(t)
 	var links []*link
 	for range 2 {
@@ -181,13 +192,15 @@ func TestRow036ScopeOfNames(t *testing.T) {
 	links[1].receive().wantText("1")
 	links[3].flow(1)
 	links[3].receive().wantText("2")
-	links[0].s.p.quiet()
-	links[2].s.p.quiet()
+	links[0].s.p.closeExpectingNothing()
+	links[2].s.p.closeExpectingNothing()
 }
 
-// A link that wants to resume deliveries is refused where that isn't there: nothing is lost in silence. With an empty map it
-// is a new link.
-func TestRow040ResumeIsRefused(t *testing.T) {
+// An Attach that asks to resume deliveries is refused, so nothing is lost silently. With an empty unsettled map
+// it creates a new link.
+//
+// Row 40.
+func TestLinkResumptionIsRefused(t *testing.T) {
 	q := filled(t, "held")
 	p := open(t)
 	s := p.begin()
@@ -204,12 +217,12 @@ func TestRow040ResumeIsRefused(t *testing.T) {
 	s.receiver(q, func(a *amqp.Attach) { a.Unsettled = []amqp.Unsettled{} })
 	s.sender(q, func(a *amqp.Attach) { a.Unsettled = []amqp.Unsettled{} })
 	s.end()
-	eventually(t, q, "held")
-	p.quiet()
+	awaitTexts(t, q, "held")
+	p.closeExpectingNothing()
 }
 
-// What the node does with a source stands in its answer: the outcomes, and the one of a delivery that is settled without.
-func TestRow031SourceSaysWhatHolds(t *testing.T) {
+// Row 31.
+func TestSourceReportsItsOutcomesAndDefault(t *testing.T) {
 	p := open(t)
 	s := p.begin()
 	src := s.receiver(queueName(t)).attach.Source
@@ -223,5 +236,5 @@ func TestRow031SourceSaysWhatHolds(t *testing.T) {
 	if d, ok := src.DefaultOutcome.(*amqp.Modified); !ok || !d.DeliveryFailed || len(src.Outcomes) != 2 {
 		t.Errorf("default %v, outcomes %v", src.DefaultOutcome, src.Outcomes)
 	}
-	p.quiet()
+	p.closeExpectingNothing()
 }

@@ -11,15 +11,15 @@ import (
 // copying makes a receiver a browser.
 func copying(a *amqp.Attach) { a.Source.DistributionMode = amqp.DistributionCopy }
 
-// sendsSettled asks for copies that need no settlement, as Qpid JMS does.
+// sendsSettled asks for pre-settled copies, as Qpid JMS does.
 func sendsSettled(a *amqp.Attach) { a.SenderSettleMode = amqp.SenderSettleSettled }
 
-// sendsUnsettled asks for copies that are to be settled.
+// sendsUnsettled asks for unsettled copies.
 func sendsUnsettled(a *amqp.Attach) { a.SenderSettleMode = amqp.SenderSettleUnsettled }
 
 func draining(f *amqp.Flow) { f.Drain = true }
 
-// wantEmptied waits for the flow that gives the credit of a drain back.
+// wantEmptied waits for the Flow that ends a drain.
 func (l *link) wantEmptied() {
 	l.s.p.t.Helper()
 	for {
@@ -35,8 +35,11 @@ func (l *link) wantEmptied() {
 	}
 }
 
-// A browser of Qpid JMS: settled, with credit for more than there is, and a drain that ends the enumeration; then what came meanwhile.
-func TestRow072BrowseAndDrain(t *testing.T) {
+// The test browses as Qpid JMS does: pre-settled, with more credit than messages, and a drain at the end.
+// Messages that arrive later are shown too.
+//
+// Row 72.
+func TestBrowserSeesOldAndNewMessages(t *testing.T) {
 	q := filled(t, "1", "2", "3")
 	p := open(t)
 	s := p.begin()
@@ -60,13 +63,15 @@ func TestRow072BrowseAndDrain(t *testing.T) {
 	l.wantEmptied()
 	l.flow(1000)
 	from.want(from.send(text("5")), &amqp.Accepted{})
-	l.receive().wantText("5") // at the end, without being asked
-	p.quiet()
+	l.receive().wantText("5") // needs no new Flow
+	p.closeExpectingNothing()
 	wantQueue(t, q, "1", "2", "3", "4", "5")
 }
 
-// Whatever a receiver says of a copy, it does nothing; what is said unsettled is settled by us.
-func TestRow072DispositionsDoNothing(t *testing.T) {
+// No outcome has an effect on a copy. The node settles the dispositions that arrive unsettled.
+//
+// Row 72.
+func TestBrowserDispositionsHaveNoEffect(t *testing.T) {
 	for _, state := range []amqp.DeliveryState{
 		&amqp.Accepted{}, &amqp.Rejected{}, &amqp.Released{}, &amqp.Modified{DeliveryFailed: true, UndeliverableHere: true}, nil,
 	} {
@@ -86,21 +91,23 @@ func TestRow072DispositionsDoNothing(t *testing.T) {
 				t.Errorf("our answer to %T is %+v", state, d)
 			}
 		}
-		p.quiet()
+		p.closeExpectingNothing()
 		r := open(t)
 		rl := r.begin().receiver(q)
 		rl.flow(2)
 		for _, want := range []string{"1", "2"} {
 			if m := rl.receive().wantText(want); m.header().DeliveryCount != 0 {
-				t.Errorf("behind %T: %+v", state, m.header())
+				t.Errorf("after %T: %+v", state, m.header())
 			}
 		}
-		r.quiet()
+		r.closeExpectingNothing()
 	}
 }
 
-// A copy isn't of a transaction, whatever is said of it: the commit counts nothing, and the message stays.
-func TestRow072BrowseInTransaction(t *testing.T) {
+// Accepting a copy in a transaction consumes nothing, and a browser cannot acquire messages in one.
+//
+// Row 72.
+func TestBrowserConsumesNothingInATransaction(t *testing.T) {
 	q := filled(t, "1")
 	p := open(t)
 	s := p.begin()
@@ -115,12 +122,15 @@ func TestRow072BrowseInTransaction(t *testing.T) {
 	again := s.receiver(q, copying)
 	again.flow(1, acquiring(c.declare()))
 	again.wantDetach(amqp.ErrCondNotAllowed)
-	p.quiet()
+	p.closeExpectingNothing()
 	wantQueue(t, q, "1")
 }
 
-// Messages that others hold are in the queue and seen; nothing is taken from others; and what they consume meanwhile isn't seen any more.
-func TestRow072BrowseBesideConsumers(t *testing.T) {
+// A browser sees messages that consumers hold, and takes nothing from them. It does not see those that they
+// have consumed in the meantime.
+//
+// Row 72.
+func TestBrowserSeesMessagesThatConsumersHold(t *testing.T) {
 	q := filled(t, "1", "2", "3")
 	consumer := open(t)
 	cs := consumer.begin()
@@ -134,18 +144,18 @@ func TestRow072BrowseBesideConsumers(t *testing.T) {
 	l.flow(1)
 	l.receive().wantText("1")
 	cs.settle(two.id, &amqp.Accepted{}, unsettled)
-	expect[*amqp.Disposition](consumer) // it is applied
-	consumer.close()                    // the first message goes back, behind the browser
+	expect[*amqp.Disposition](consumer) // the acceptance is applied
+	consumer.close()                    // returns the first message, which the browser has passed
 	l.flow(10, draining)
 	l.receive().wantText("3")
 	l.wantEmptied()
-	p.quiet()
-	eventually(t, q, "1", "3")
+	p.closeExpectingNothing()
+	awaitTexts(t, q, "1", "3")
 	wantQueue(t, q)
 }
 
-// Credit, the session's window and frames of 512 bytes hold for copies as for all deliveries.
-func TestRow072BrowseWithinBounds(t *testing.T) {
+// Row 72.
+func TestBrowserRespectsCreditWindowAndFrameSize(t *testing.T) {
 	const n = 40
 	texts := make([]string, n)
 	for i := range texts {
@@ -163,12 +173,14 @@ func TestRow072BrowseWithinBounds(t *testing.T) {
 	}
 	l.flow(3, draining)
 	l.wantEmptied()
-	p.quiet()
+	p.closeExpectingNothing()
 	wantQueue(t, q, texts...)
 }
 
-// A selector says what a browser sees; a bad one refuses it.
-func TestRow072BrowseWithSelector(t *testing.T) {
+// A browser sees only what its selector matches. An invalid selector is refused.
+//
+// Row 72.
+func TestBrowserAppliesItsSelector(t *testing.T) {
 	q := redAndBlue(t)
 	p := open(t)
 	s := p.begin()
@@ -182,12 +194,12 @@ func TestRow072BrowseWithSelector(t *testing.T) {
 	copying(bad)
 	selecting(amqp.FilterKeyJMS, amqp.FilterSelectorCode, "colour =")(bad)
 	s.refused(bad, amqp.ErrCondInvalidField)
-	p.quiet()
+	p.closeExpectingNothing()
 	wantQueue(t, q, "0", "1", "2", "3", "4", "5")
 }
 
-// A queue that isn't there is made, as for any receiver, and what comes into it is seen.
-func TestRow072BrowseANewQueue(t *testing.T) {
+// Row 72.
+func TestBrowserCreatesAMissingQueue(t *testing.T) {
 	q := queueName(t)
 	p := open(t)
 	s := p.begin()
@@ -206,12 +218,15 @@ func TestRow072BrowseANewQueue(t *testing.T) {
 	again.flow(10)
 	again.receive().wantText("1")
 	again.detach(true)
-	p.quiet()
+	p.closeExpectingNothing()
 	wantQueue(t, q, "1")
 }
 
-// A topic's subscription is browsed, and read, by its name behind the topic's; that ends it no more than its consumers' leaving does.
-func TestRow072SubscriptionByName(t *testing.T) {
+// The address topic::name browses or consumes a subscription. Closing such a link does not delete the
+// subscription.
+//
+// Row 72.
+func TestSubscriptionCanBeBrowsedAndConsumedByName(t *testing.T) {
 	topic, id := queueName(t), queueName(t)
 	p := open(t, container(id))
 	s := p.begin()

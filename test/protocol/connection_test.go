@@ -9,7 +9,7 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// offers says whether a node's Open offers a capability.
+// offers reports whether an Open offers a capability.
 func offers(o *amqp.Open, c msgcodec.Symbol) bool {
 	for _, x := range o.OfferedCapabilities {
 		if x == c {
@@ -25,8 +25,10 @@ func sole(container string) func(*amqp.Open) {
 	}
 }
 
-// Any other header is answered with one that the node speaks, and the socket is closed; what came behind it isn't looked at.
-func TestRow002OtherHeaders(t *testing.T) {
+// The node answers an unknown header with one that it supports, ignores what follows, and closes the socket.
+//
+// Row 2.
+func TestUnknownProtocolHeaderIsAnsweredAndClosed(t *testing.T) {
 	for _, hello := range []string{"HTTP/1.1", "AMQP\x00\x00\x09\x01", "AMQP\x02\x01\x00\x00", "AMQP\x00\x02\x00\x00", "AMQP\x03\x01\x00\x01", "\x00\x00\x00\x00\x00\x00\x00\x00"} {
 		p := dial(t)
 		p.write(append([]byte(hello), amqp.AppendFrame(nil, 0, amqp.NewOpen("x"), nil)...))
@@ -37,8 +39,10 @@ func TestRow002OtherHeaders(t *testing.T) {
 	}
 }
 
-// Open, Begin, Attach and a transfer's wish in one write, as python-proton sends them: answered in order, behind our Open.
-func TestRow008Pipelined(t *testing.T) {
+// Open, Begin, Attach and Flow arrive in one write, as python-proton sends them. They are answered in order.
+//
+// Row 8.
+func TestPipelinedOpeningIsAnsweredInOrder(t *testing.T) {
 	queue := filled(t, "one")
 	p := dial(t)
 	b := amqp.AppendProtoHeader(nil, amqp.ProtoAMQP)
@@ -63,23 +67,27 @@ func TestRow008Pipelined(t *testing.T) {
 	p.close()
 }
 
-// Each capability is offered only if it is real, and nobody is told that it is the container's only connection who didn't ask.
-func TestRow009Offers(t *testing.T) {
+// The node offers only capabilities that it has, and sole-connection only to a client that asks for it.
+//
+// Row 9.
+func TestOpenOffersOnlyRealCapabilities(t *testing.T) {
 	all := []msgcodec.Symbol{amqp.CapSoleConnection, amqp.CapAnonymousRelay, "nobody:knows-this"}
 	o := open(t, func(o *amqp.Open) { o.DesiredCapabilities = all }).open
 	if !offers(o, amqp.CapAnonymousRelay) || !offers(o, amqp.CapSoleConnection) || offers(o, "nobody:knows-this") {
 		t.Errorf("offered %v", o.OfferedCapabilities)
 	}
 	if o := open(t).open; !offers(o, amqp.CapAnonymousRelay) || offers(o, amqp.CapSoleConnection) {
-		t.Errorf("offered to who desires nothing: %v", o.OfferedCapabilities)
+		t.Errorf("offered without being desired: %v", o.OfferedCapabilities)
 	}
 }
 
-// A second connection of a container, both of which want to be the only one: Open that says that it fails, then Close that says why. The
-// first goes on, and one that doesn't care is let in beside it.
-func TestRow011SoleConnection(t *testing.T) {
-	first := open(t, sole("row11"))
-	second := open(t, sole("row11"))
+// The second sole connection of a container gets an Open that announces the failure, and a Close with the
+// reason. The first continues, and a connection that does not ask to be sole is accepted.
+//
+// Row 11.
+func TestSecondSoleConnectionIsRefused(t *testing.T) {
+	first := open(t, sole("sole"))
+	second := open(t, sole("sole"))
 	if v, _ := second.open.Properties.Lookup(string(amqp.PropConnectionEstablishmentFail)); v != true {
 		t.Errorf("properties %v", second.open.Properties)
 	}
@@ -90,21 +98,24 @@ func TestRow011SoleConnection(t *testing.T) {
 	}
 	second.send(0, &amqp.Close{})
 	second.wantEOF()
-	open(t, func(o *amqp.Open) { o.ContainerID = "row11" }).quiet()
-	open(t, sole("row11 too")).quiet()
-	first.quiet()
-	open(t, sole("row11")).quiet()
+	open(t, func(o *amqp.Open) { o.ContainerID = "sole" }).closeExpectingNothing()
+	open(t, sole("sole too")).closeExpectingNothing()
+	first.closeExpectingNothing()
+	open(t, sole("sole")).closeExpectingNothing()
 }
 
-// A container whose connection takes nothing any more is let in again within seconds, and what the former had is free.
-func TestRow012DeadConnection(t *testing.T) {
+// When a container's connection stops reading, the container can connect again within seconds, and gets the
+// messages that the old connection held.
+//
+// Row 12.
+func TestDeadConnectionReleasesItsContainer(t *testing.T) {
 	queue := filled(t, "held")
-	dead := open(t, sole("row12"))
+	dead := open(t, sole("dead"))
 	s := dead.begin()
 	l := s.receiver(queue)
 	l.flow(1)
 	l.receive().wantText("held")
-	// It asks and reads no answers, until the node's socket is full: what its TCP would have to acknowledge stays there.
+	// Request echoes without reading the answers, until the node's socket is full of unacknowledged bytes.
 	echo := amqp.AppendFlow(nil, s.channel,
 		&amqp.Flow{NextIncomingID: msgcodec.Some(s.nextIn), IncomingWindow: 10, OutgoingWindow: 10, Echo: true})
 	var flood []byte
@@ -117,8 +128,8 @@ func TestRow012DeadConnection(t *testing.T) {
 			break
 		}
 	}
-	for until := time.Now().Add(patience); ; {
-		p := open(t, sole("row12"))
+	for until := time.Now().Add(waitTimeout); ; {
+		p := open(t, sole("dead"))
 		if v, _ := p.open.Properties.Lookup(string(amqp.PropConnectionEstablishmentFail)); v != true {
 			r := p.begin().receiver(queue)
 			r.flow(1)
@@ -134,24 +145,28 @@ func TestRow012DeadConnection(t *testing.T) {
 	}
 }
 
-// Less than 512 is refused, 512 is enough; a frame that is larger than the node's size ends the connection.
-func TestRow013MaxFrameSize(t *testing.T) {
+// A max-frame-size below 512 is refused. A frame above the node's limit closes the connection.
+//
+// Row 13.
+func TestFrameSizeLimitsAreEnforced(t *testing.T) {
 	for _, size := range []uint32{0, 511} {
 		p := open(t, func(o *amqp.Open) { o.MaxFrameSize = size })
 		p.wantClose(amqp.ErrCondInvalidField)
 	}
-	open(t, func(o *amqp.Open) { o.MaxFrameSize = 512 }).quiet()
+	open(t, func(o *amqp.Open) { o.MaxFrameSize = 512 }).closeExpectingNothing()
 	p := open(t)
 	size := p.open.MaxFrameSize + 1
 	p.write([]byte{byte(size >> 24), byte(size >> 16), byte(size >> 8), byte(size), 2, 0, 0, 0})
 	p.wantClose(amqp.ErrCondFramingError)
 }
 
-// The node is heard within half of our idle-time-out, and an idle-time-out that can't be served is refused.
-func TestRow015IdleTimeOut(t *testing.T) {
+// The node sends heartbeats when asked, announces its own idle timeout, and refuses one that is too short.
+//
+// Row 15.
+func TestIdleTimeoutIsHonouredAndAnnounced(t *testing.T) {
 	const idle = 400 * time.Millisecond
 	p := open(t, func(o *amqp.Open) { o.IdleTimeout = msgcodec.Some(uint32(idle.Milliseconds())) })
-	_ = p.nc.SetReadDeadline(time.Now().Add(patience))
+	_ = p.nc.SetReadDeadline(time.Now().Add(waitTimeout))
 	for range 3 {
 		p.fill(len(p.buf) + 8) // an empty frame each
 	}
@@ -162,9 +177,9 @@ func TestRow015IdleTimeOut(t *testing.T) {
 		}
 		p.buf = p.buf[n:]
 	}
-	p.quiet()
+	p.closeExpectingNothing()
 	if !p.open.IdleTimeout.Set || p.open.IdleTimeout.V == 0 {
-		t.Error("the node lets peers be silent for ever")
+		t.Error("the node announces no idle timeout")
 	}
 	open(t, func(o *amqp.Open) { o.IdleTimeout = msgcodec.Some(uint32(1)) }).wantClose(amqp.ErrCondInvalidField)
 }

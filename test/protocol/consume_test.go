@@ -8,8 +8,8 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// got attaches a receiver with credit and takes as many messages as texts, in their order.
-func (s *session) got(queue string, texts ...string) (l *link, all []message) {
+// receiveTexts attaches a receiver, and receives messages with the given texts in order, without settling them.
+func (s *session) receiveTexts(queue string, texts ...string) (l *link, all []message) {
 	s.p.t.Helper()
 	l = s.receiver(queue)
 	l.flow(uint32(len(texts)))
@@ -19,8 +19,10 @@ func (s *session) got(queue string, texts ...string) (l *link, all []message) {
 	return l, all
 }
 
-// delivery-count is 0 at first, rises with each failure, and doesn't with what is released or closed in order.
-func TestRow050DeliveryCount(t *testing.T) {
+// delivery-count starts at 0 and rises with each failure, but not after a release or an orderly detach.
+//
+// Row 50.
+func TestDeliveryCountCountsOnlyFailures(t *testing.T) {
 	q := filled(t, "x")
 	p := open(t)
 	s := p.begin()
@@ -41,20 +43,22 @@ func TestRow050DeliveryCount(t *testing.T) {
 	l.detach(true)
 	l = s.receiver(q)
 	take(1, false)
-	_ = p.nc.Close() // the connection is lost with the message in hand
+	_ = p.nc.Close() // loses the connection with the message unsettled
 	p = open(t)
 	s = p.begin()
 	l = s.receiver(q)
 	s.settle(take(2, false).id, &amqp.Accepted{})
-	p.quiet()
+	p.closeExpectingNothing()
 }
 
-// accepted removes; a range settles what it covers and is unsettled; what is settled already, or was never there, is ignored.
-func TestRow065Accepted(t *testing.T) {
+// accepted removes messages, also in a range. Deliveries that are already settled or unknown are ignored.
+//
+// Row 65.
+func TestAcceptedRemovesARangeOfMessages(t *testing.T) {
 	q := filled(t, "1", "2", "3", "4", "5")
 	p := open(t)
 	s := p.begin()
-	_, ms := s.got(q, "1", "2", "3", "4", "5")
+	_, ms := s.receiveTexts(q, "1", "2", "3", "4", "5")
 	through := func(last uint32) func(*amqp.Disposition) {
 		return func(d *amqp.Disposition) { d.Last = msgcodec.Some(last) }
 	}
@@ -66,13 +70,15 @@ func TestRow065Accepted(t *testing.T) {
 	wantQueue(t, q, "5")
 }
 
-// rejected goes to the dead letters, released back to its place, modified too; undeliverable-here isn't seen again on that
-// link; annotations are merged.
-func TestRow066Outcomes(t *testing.T) {
+// A rejected message leaves the queue, and a released or modified one returns to its position.
+// undeliverable-here keeps a message from that link, and modified annotations are merged.
+//
+// Row 66.
+func TestRejectedReleasedAndModifiedTakeEffect(t *testing.T) {
 	q := filled(t, "1", "2", "3", "4")
 	p := open(t)
 	s := p.begin()
-	l, ms := s.got(q, "1", "2", "3", "4")
+	l, ms := s.receiveTexts(q, "1", "2", "3", "4")
 	s.settle(ms[3].id, &amqp.Modified{
 		MessageAnnotations: msgcodec.Map{{Key: msgcodec.Symbol("x-opt-why"), Value: "because"}},
 	})
@@ -86,14 +92,17 @@ func TestRow066Outcomes(t *testing.T) {
 	if v, _ := notes.Lookup("x-opt-why"); err != nil || v != "because" {
 		t.Errorf("the annotations are %+v, %v", notes, err)
 	}
-	echo(l, func(f *amqp.Flow) { f.LinkCredit = msgcodec.Some(uint32(0)) }) // no third comes
+	echo(l, func(f *amqp.Flow) { f.LinkCredit = msgcodec.Some(uint32(0)) }) // proves that message 3 was not sent
 	p.close()
-	eventually(t, q, "2", "3", "4")
+	awaitTexts(t, q, "2", "3", "4")
 	wantQueue(t, q)
 }
 
-// A receiver that settles second: it says what it thinks, we apply that and settle, and then it settles; or it settles at once.
-func TestRow068SettlesSecond(t *testing.T) {
+// A receiver that settles second sends its outcome, and the node applies it and settles first. Such a receiver
+// may also settle at once.
+//
+// Row 68.
+func TestReceiverCanSettleSecond(t *testing.T) {
 	q := filled(t, "1", "2", "3")
 	p := open(t)
 	s := p.begin()
@@ -111,19 +120,21 @@ func TestRow068SettlesSecond(t *testing.T) {
 	}
 	l.flow(1)
 	s.settle(l.receive().wantText("3").id, &amqp.Accepted{})
-	p.quiet()
+	p.closeExpectingNothing()
 	wantQueue(t, q)
 }
 
-// Behind a closing detach a disposition means nothing; behind a detach without closed it settles, until the session ends.
-func TestRow069DispositionBehindDetach(t *testing.T) {
+// A disposition is ignored after a Detach with closed. After one without, it applies until the session ends.
+//
+// Row 69.
+func TestDispositionAppliesOnlyAfterNonClosingDetach(t *testing.T) {
 	q := filled(t, "1", "2", "3")
 	p := open(t)
 	s := p.begin()
-	l, ms := s.got(q, "1")
+	l, ms := s.receiveTexts(q, "1")
 	l.detach(true)
 	s.settle(ms[0].id, &amqp.Accepted{})
-	l, ms = s.got(q, "1", "2")
+	l, ms = s.receiveTexts(q, "1", "2")
 	l.detach(false)
 	s.settle(ms[1].id, &amqp.Accepted{})
 	echoSession(s)
@@ -131,23 +142,24 @@ func TestRow069DispositionBehindDetach(t *testing.T) {
 	wantQueue(t, q, "1", "3")
 }
 
-// The same in a transaction: what was received on a detached link is consumed by its commit.
-func TestRow069TransactedBehindDetach(t *testing.T) {
+// Row 69.
+func TestCommitConsumesMessagesOfADetachedLink(t *testing.T) {
 	q := filled(t, "1", "2")
 	p := open(t)
 	s := p.begin()
 	c := s.coordinator()
 	txn := c.declare()
-	l, ms := s.got(q, "1", "2")
+	l, ms := s.receiveTexts(q, "1", "2")
 	l.detach(false)
 	s.settle(ms[0].id, of(txn, &amqp.Accepted{}), unsettled)
 	c.discharged(txn)
 	p.close()
-	eventually(t, q, "2")
+	awaitTexts(t, q, "2")
 	wantQueue(t, q)
 }
 
-// discharged commits a transaction whose unsettled deliveries we settle: dispositions of theirs may come before the answer.
+// discharged commits a transaction, and returns the dispositions with which the node settles its deliveries
+// first.
 func (c *control) discharged(txn []byte) (settled []*amqp.Disposition) {
 	c.s.p.t.Helper()
 	id := c.sendDischarge(txn, false)
@@ -164,8 +176,8 @@ func (c *control) discharged(txn []byte) (settled []*amqp.Disposition) {
 	}
 }
 
-// Settled without a state: the default outcome of the source takes effect.
-func TestRow070DefaultOutcome(t *testing.T) {
+// Row 70.
+func TestSettlingWithoutOutcomeAppliesTheDefault(t *testing.T) {
 	q := filled(t, "x")
 	p := open(t)
 	s := p.begin()
@@ -186,8 +198,8 @@ func TestRow070DefaultOutcome(t *testing.T) {
 	wantQueue(t, q)
 }
 
-// Two consumers of a queue never have the same message at a time.
-func TestRow071CompetingConsumers(t *testing.T) {
+// Row 71.
+func TestConsumersNeverHoldTheSameMessage(t *testing.T) {
 	const n = 60
 	q := queueName(t)
 	a, b := open(t), open(t)
@@ -209,6 +221,6 @@ func TestRow071CompetingConsumers(t *testing.T) {
 			seen[m.text()] = true
 		}
 	}
-	a.quiet()
-	b.quiet()
+	a.closeExpectingNothing()
+	b.closeExpectingNothing()
 }

@@ -8,12 +8,12 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// drain asks for a drain with so much credit.
+// drain makes a Flow ask for a drain of the given credit.
 func drain(credit uint32) func(*amqp.Flow) {
 	return func(f *amqp.Flow) { f.LinkCredit, f.Drain = msgcodec.Some(credit), true }
 }
 
-// wantDrained waits for the end of a drain: all credit back.
+// wantDrained checks that the next frame is the Flow that ends a drain, with the given delivery-count.
 func (l *link) wantDrained(count uint32) {
 	l.s.p.t.Helper()
 	_, body, _ := l.s.p.next()
@@ -25,9 +25,11 @@ func (l *link) wantDrained(count uint32) {
 	l.count = count
 }
 
-// Never more than the credit, which is told relative to a delivery-count: an older count means that what was sent since is
-// part of the grant.
-func TestRow041Credit(t *testing.T) {
+// Credit is relative to the Flow's delivery-count. With an older count, the messages sent since then use part
+// of it.
+//
+// Row 41.
+func TestTransfersNeverExceedCredit(t *testing.T) {
 	q := filled(t, "1", "2", "3", "4", "5")
 	p := open(t)
 	s := p.begin()
@@ -36,7 +38,7 @@ func TestRow041Credit(t *testing.T) {
 	l.flow(2)
 	l.receive().wantText("1")
 	l.receive().wantText("2")
-	echo(l, func(f *amqp.Flow) { f.LinkCredit = msgcodec.Some(uint32(0)) }) // nothing came before the answer
+	echo(l, func(f *amqp.Flow) { f.LinkCredit = msgcodec.Some(uint32(0)) }) // proves that no third message came
 	l.flow(3, func(f *amqp.Flow) { f.DeliveryCount = msgcodec.Some(before) })
 	l.receive().wantText("3")
 	if x := echo(l, func(f *amqp.Flow) {
@@ -44,27 +46,29 @@ func TestRow041Credit(t *testing.T) {
 	}); x.DeliveryCount != msgcodec.Some(l.count) {
 		t.Fatalf("the node counts %+v, the peer %d", x.DeliveryCount, l.count)
 	}
-	// used up
+	// This credit is already used up.
 	l.flow(1, func(f *amqp.Flow) { f.DeliveryCount = msgcodec.Some(before); f.LinkCredit = msgcodec.Some(uint32(3)) })
 	echo(l, func(f *amqp.Flow) { f.LinkCredit = msgcodec.Some(uint32(0)) })
-	p.quiet()
+	p.closeExpectingNothing()
 }
 
-// Drain of an empty queue: a flow at once, with the delivery-count advanced by the whole credit.
-func TestRow042DrainOfAnEmptyQueue(t *testing.T) {
+// The node answers at once, with its delivery-count advanced by the whole credit.
+//
+// Row 42.
+func TestDrainOfEmptyQueueUsesUpCredit(t *testing.T) {
 	p := open(t)
 	l := p.begin().receiver(queueName(t))
 	l.flow(10, drain(10))
 	l.wantDrained(l.count + 10)
 	l.flow(1, drain(1))
 	l.wantDrained(l.count + 1)
-	l.flow(0, drain(0)) // go-amqp drains so: there is nothing to give back, and an answer is due all the same
+	l.flow(0, drain(0)) // go-amqp drains without credit, and expects an answer
 	l.wantDrained(l.count)
-	p.quiet()
+	p.closeExpectingNothing()
 }
 
-// Credit that was granted before, and then a drain of it.
-func TestRow042DrainOfFormerCredit(t *testing.T) {
+// Row 42.
+func TestDrainUsesUpEarlierCredit(t *testing.T) {
 	q := queueName(t)
 	p := open(t)
 	l := p.begin().receiver(q)
@@ -74,11 +78,11 @@ func TestRow042DrainOfFormerCredit(t *testing.T) {
 	l.s.settle(m.id, &amqp.Accepted{})
 	l.flow(4, drain(4))
 	l.wantDrained(l.count + 4)
-	p.quiet()
+	p.closeExpectingNothing()
 }
 
-// Drain with fewer messages than credit: those first, then the flow.
-func TestRow043DrainWithMessages(t *testing.T) {
+// Row 43.
+func TestDrainDeliversMessagesBeforeItsFlow(t *testing.T) {
 	q := filled(t, "1", "2", "3")
 	p := open(t)
 	l := p.begin().receiver(q)
@@ -87,11 +91,11 @@ func TestRow043DrainWithMessages(t *testing.T) {
 		l.receive().wantText(fmt.Sprint(i + 1))
 	}
 	l.wantDrained(l.count + 2)
-	p.quiet()
+	p.closeExpectingNothing()
 }
 
-// Credit of 0 stops the link; later credit goes on where it was.
-func TestRow044Stop(t *testing.T) {
+// Row 44.
+func TestZeroCreditPausesDeliveries(t *testing.T) {
 	q := queueName(t)
 	p := open(t)
 	l := p.begin().receiver(q)
@@ -104,11 +108,13 @@ func TestRow044Stop(t *testing.T) {
 	l.flow(5)
 	l.receive().wantText("2")
 	l.receive().wantText("3")
-	p.quiet()
+	p.closeExpectingNothing()
 }
 
-// One credit with drain brings a message as long as the queue has one, also one that was accepted just now elsewhere.
-func TestRow045ReceiveWithoutWaiting(t *testing.T) {
+// A drain with a credit of 1 gets a message if the queue has one, even one just accepted on another connection.
+//
+// Row 45.
+func TestDrainNeverMissesAnAcceptedMessage(t *testing.T) {
 	q := queueName(t)
 	p, other := open(t), open(t)
 	l, out := p.begin().receiver(q), other.begin().sender(q)
@@ -120,7 +126,7 @@ func TestRow045ReceiveWithoutWaiting(t *testing.T) {
 		l.s.settle(m.id, &amqp.Accepted{})
 		if i%2 == 0 {
 			l.flow(1, drain(1))
-			for { // the answer to the first drain, whose credit was used, may be there or not
+			for { // the first drain used its credit, so its answer is optional
 				_, body, _ := p.next()
 				f, ok := body.(*amqp.Flow)
 				if !ok {
@@ -133,12 +139,12 @@ func TestRow045ReceiveWithoutWaiting(t *testing.T) {
 			}
 		}
 	}
-	p.quiet()
-	other.quiet()
+	p.closeExpectingNothing()
+	other.closeExpectingNothing()
 }
 
-// A sender gets credit with the attach, and more before that is used up.
-func TestRow046SendersCredit(t *testing.T) {
+// Row 46.
+func TestSenderGetsCreditAndRefills(t *testing.T) {
 	p := open(t)
 	s := p.begin()
 	l := s.attached(senderAttach(queueName(t)))
@@ -153,5 +159,5 @@ func TestRow046SendersCredit(t *testing.T) {
 		}
 		l.send(text("x"), func(x *amqp.Transfer) { x.Settled = msgcodec.Some(true) })
 	}
-	p.quiet()
+	p.closeExpectingNothing()
 }

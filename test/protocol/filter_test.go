@@ -12,13 +12,13 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// coloured is a message with an application property.
+// coloured returns a message with the application property "colour".
 func coloured(colour, s string) []byte {
 	b := msgcodec.AppendApplicationProperties(nil, msgcodec.Map{{Key: "colour", Value: colour}})
 	return append(b, text(s)...)
 }
 
-// selecting asks for messages that fit a selector, by a descriptor, under a key.
+// selecting adds a selector to an Attach, with the given filter key and descriptor.
 func selecting(key, descriptor any, selector any) func(*amqp.Attach) {
 	return func(a *amqp.Attach) {
 		a.Source.Filter = append(a.Source.Filter,
@@ -26,7 +26,7 @@ func selecting(key, descriptor any, selector any) func(*amqp.Attach) {
 	}
 }
 
-// redAndBlue is a queue with messages of two colours, in turn.
+// redAndBlue returns a new queue of six messages that alternate between red and blue.
 func redAndBlue(t *testing.T) string {
 	t.Helper()
 	q := queueName(t)
@@ -39,8 +39,11 @@ func redAndBlue(t *testing.T) string {
 	return q
 }
 
-// The selector is found by its descriptor, a number or a symbol, whatever its key; the others are left for others.
-func TestRow032SelectorByDescriptor(t *testing.T) {
+// The node recognises a selector by its numeric or symbolic descriptor, under any key. Other messages stay
+// queued.
+//
+// Row 32.
+func TestSelectorIsRecognisedByItsDescriptor(t *testing.T) {
 	for _, descriptor := range []any{amqp.FilterSelectorCode, amqp.FilterSelector} {
 		for _, key := range []any{
 			amqp.FilterKeyJMS, msgcodec.Symbol("selector"), amqp.FilterSelector, msgcodec.Symbol("anything"),
@@ -57,14 +60,16 @@ func TestRow032SelectorByDescriptor(t *testing.T) {
 				m := l.receive().wantText(want)
 				s.settle(m.id, &amqp.Accepted{})
 			}
-			p.quiet()
+			p.closeExpectingNothing()
 			wantQueue(t, q, "0", "2", "4")
 		}
 	}
 }
 
-// What comes back goes to those that it fits, in its place; one without a selector takes all.
-func TestRow032SelectorAndWhatComesBack(t *testing.T) {
+// A returned message keeps its position, and goes to any receiver whose selector matches it.
+//
+// Row 32.
+func TestReturnedMessagesKeepTheirPositionUnderSelectors(t *testing.T) {
 	q := redAndBlue(t)
 	p := open(t)
 	s := p.begin()
@@ -82,11 +87,11 @@ func TestRow032SelectorAndWhatComesBack(t *testing.T) {
 			t.Errorf("delivery-count %d", m.header().DeliveryCount)
 		}
 	}
-	p.quiet()
+	p.closeExpectingNothing()
 }
 
-// The answer has the filters that are honoured, and no others.
-func TestRow031HonouredFilters(t *testing.T) {
+// Row 31.
+func TestSourceListsOnlyHonouredFilters(t *testing.T) {
 	p := open(t)
 	s := p.begin()
 	l := s.receiver(queueName(t), selecting(msgcodec.Symbol("x"), msgcodec.Symbol("example.org:unknown"), "1"))
@@ -98,11 +103,13 @@ func TestRow031HonouredFilters(t *testing.T) {
 	if got := l.attach.Source.Filter; len(got) != 1 || got[0].Key != msgcodec.Symbol("y") {
 		t.Errorf("the answer has the filters %v", got)
 	}
-	p.quiet()
+	p.closeExpectingNothing()
 }
 
-// A selector that isn't one is refused with invalid-field, and the description points at what is wrong.
-func TestRow033InvalidSelector(t *testing.T) {
+// An invalid selector is refused with invalid-field, and the description points at the mistake.
+//
+// Row 33.
+func TestInvalidSelectorIsRefused(t *testing.T) {
 	p := open(t)
 	s := p.begin()
 	for _, bad := range []any{"colour = ", "= 1", "a LIKE 1", "a BETWEEN 1", strings.Repeat("(", 10_000), "a = 'x", uint32(7), nil} {
@@ -123,12 +130,12 @@ func TestRow033InvalidSelector(t *testing.T) {
 	s.refused(a, amqp.ErrCondInvalidField)
 	s.handle = 0
 	s.receiver(queueName(t))
-	p.quiet()
+	p.closeExpectingNothing()
 }
 
-// The Go client's receivers take what their selector fits, also in transactions, and say where it isn't one.
+// The Go client receives only what its selector matches, and reports an invalid selector.
 func TestGoClientSelector(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	c, err := oncemq.Dial(ctx, "amqp://"+address, nil)
 	if err != nil {

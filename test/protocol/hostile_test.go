@@ -15,11 +15,12 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// attack is what one hostile client sends, behind a good beginning unless raw, and which Close it gets: the condition, or "" for none,
-// where it broke no rule that ends a connection. Links and sessions may end for it.
+// attack is the input of one hostile client. It follows a valid opening unless raw is set. want lists the
+// acceptable conditions of the node's Close. It is nil if the input may end links and sessions, but not the
+// connection.
 type attack struct {
 	name string
-	raw  bool // from the first byte on
+	raw  bool // b is all that the client sends
 	b    []byte
 	want []msgcodec.Symbol
 }
@@ -36,8 +37,8 @@ func framed(body ...byte) []byte {
 	return append([]byte{byte(n >> 24), byte(n >> 16), byte(n >> 8), byte(n), 2, 0, 0, 0}, body...)
 }
 
-// attacks are the kinds of hostile input of a client, in the order of the list that they come from: frame headers, protocol headers,
-// arrays, lists, described types, text, numbers, states, sequence numbers, transfers, attaches, opens, SASL, control links.
+// attacks returns hostile inputs for frame headers, protocol headers, encodings, dispositions, flows,
+// transfers, attaches, opens and SASL.
 func attacks() []attack {
 	framing, decode := []msgcodec.Symbol{amqp.ErrCondFramingError}, []msgcodec.Symbol{amqp.ErrCondDecodeError}
 	u := msgcodec.Some[uint32]
@@ -59,7 +60,7 @@ func attacks() []attack {
 		{name: "begin above channel-max", b: amqp.AppendFrame(nil, 65535, amqp.NewBegin(), nil), want: framing},
 		{name: "heartbeats", b: many(100_000, []byte{0, 0, 0, 8, 2, 0, 0, 0})},
 		{name: "header twice", b: header(), want: framing},
-		{name: "AMQP behind a TLS header", raw: true, b: []byte("AMQP\x02\x01\x00\x00AMQP\x00\x01\x00\x00")},
+		{name: "AMQP after a TLS header", raw: true, b: []byte("AMQP\x02\x01\x00\x00AMQP\x00\x01\x00\x00")},
 		{name: "nested lists", b: framed(append([]byte{0, 0x53, 0x11}, many(100_000, []byte{0xc0, 0xff, 1})...)...), want: decode},
 		{name: "nested descriptors", b: framed(many(100_000, []byte{0})...), want: decode},
 		{name: "prefix of a symbolic descriptor", b: framed(append([]byte{0, 0xa3, 10}, "amqp:begin"...)...), want: decode},
@@ -89,32 +90,36 @@ func attacks() []attack {
 		{name: "SASL init of 1 MB", raw: true, b: sasl(init(make([]byte, 1<<20))...)},
 		{name: "SASL init twice", raw: true, b: sasl(append(init(nil), init(nil)...)...)},
 		{name: "SASL response to nothing", raw: true, b: sasl(amqp.AppendFrame(nil, 0, &amqp.SASLResponse{}, nil)...)},
-		{name: "SASL mechanism that nobody knows", raw: true, b: sasl(amqp.AppendFrame(nil, 0, &amqp.SASLInit{Mechanism: "X"}, nil)...)},
+		{
+			name: "unknown SASL mechanism", raw: true,
+			b: sasl(amqp.AppendFrame(nil, 0, &amqp.SASLInit{Mechanism: "X"}, nil)...),
+		},
 	}
 }
 
-// beginning is a good client's: a session with a sending link on handle 0 and a receiving one on handle 1.
-func beginning() []byte {
+// validOpening opens a connection and a session, with a sender on handle 0 and a receiver on handle 1.
+func validOpening() []byte {
 	begin, snd, rcv := amqp.NewBegin(), senderAttach("hostile"), receiverAttach("hostile")
 	begin.IncomingWindow, begin.OutgoingWindow, rcv.Handle = 100, 100, 1
 	return append(amqp.AppendProtoHeader(nil, amqp.ProtoAMQP), frames(amqp.NewOpen(fmt.Sprint("hostile-", names.Add(1))), begin, snd, rcv)...)
 }
 
-// play sends an attack and then Close, and gives what the node's Close says: its condition, "" without one, "none" where it sends
-// none before it closes the socket. An error: it doesn't close the socket in time.
-func (a *attack) play() (condition string, err error) {
+// send sends the attack, and then Close unless it is raw. It returns the condition of the node's Close, "" for
+// a Close without one, or "none" if the socket closes without a Close. It returns an error if the socket stays
+// open.
+func (a *attack) send() (condition string, err error) {
 	nc, err := net.Dial("tcp", address)
 	if err != nil {
 		return "", err
 	}
 	defer func() { _ = nc.Close() }()
-	_ = nc.SetDeadline(time.Now().Add(patience))
+	_ = nc.SetDeadline(time.Now().Add(waitTimeout))
 	b := a.b
 	if !a.raw {
-		b = append(append(beginning(), b...), frames(&amqp.Close{})...)
+		b = append(append(validOpening(), b...), frames(&amqp.Close{})...)
 	}
 	sent := make(chan struct{})
-	go func() { defer close(sent); _, _ = nc.Write(b) }() // the node may close in the middle of it
+	go func() { defer close(sent); _, _ = nc.Write(b) }() // the node may close the socket during the write
 	all, err := io.ReadAll(nc)
 	_ = nc.Close()
 	<-sent
@@ -141,8 +146,8 @@ func (a *attack) play() (condition string, err error) {
 	return condition, nil
 }
 
-// right says whether an attack was answered as it should be.
-func (a *attack) right(condition string) bool {
+// answeredCorrectly reports whether condition is an acceptable answer to the attack.
+func (a *attack) answeredCorrectly(condition string) bool {
 	switch {
 	case a.want != nil:
 		return slices.Contains(a.want, msgcodec.Symbol(condition))
@@ -152,9 +157,11 @@ func (a *attack) right(condition string) bool {
 	return condition == ""
 }
 
-// While each kind of hostile client does its worst, three at a time, another sends and receives as if there were none: the
-// node neither stalls nor loses anything, and grows by no more than the attackers' own bounds. Each of them gets the end that it earned.
-func TestRow118HostileClients(t *testing.T) {
+// Hostile clients run three at a time, while another client sends and receives without a stall or a loss. Each
+// hostile client gets the expected error.
+//
+// Row 118.
+func TestHostileClientsDisturbNoOtherClient(t *testing.T) {
 	queue := queueName(t)
 	s := open(t).begin()
 	out, in := s.sender(queue), s.receiver(queue)
@@ -168,7 +175,7 @@ func TestRow118HostileClients(t *testing.T) {
 	for range 3 {
 		go func() {
 			for a := range todo {
-				condition, err := a.play()
+				condition, err := a.send()
 				results <- result{a, condition, err}
 			}
 			over <- struct{}{}
@@ -195,9 +202,9 @@ func TestRow118HostileClients(t *testing.T) {
 	}
 	close(results)
 	for r := range results {
-		if r.err != nil || !r.a.right(r.condition) {
+		if r.err != nil || !r.a.answeredCorrectly(r.condition) {
 			t.Errorf("%s: closed with %q, want %q; %v", r.a.name, r.condition, r.a.want, r.err)
 		}
 	}
-	s.p.quiet()
+	s.p.closeExpectingNothing()
 }

@@ -15,15 +15,15 @@ import (
 	"github.com/oncemq/oncemq/test/cluster"
 )
 
-// patience is how long a test waits for what must come.
-const patience = 20 * time.Second
+// waitTimeout limits every wait for something that must happen.
+const waitTimeout = 20 * time.Second
 
-// address is the AMQP address of the one node that all tests share, adminAddress that of its admin API.
+// These are the AMQP and admin addresses of the node that all tests share.
 var address, adminAddress string
 
 func TestMain(m *testing.M) { os.Exit(withNode(m.Run)) }
 
-// withNode runs the tests beside a lone node.
+// withNode starts the shared node, calls run, and returns its exit status.
 func withNode(run func() int) int {
 	dir, err := os.MkdirTemp("", "oncemq-protocol")
 	if err != nil {
@@ -38,7 +38,7 @@ func withNode(run func() int) int {
 	if err != nil {
 		return failed(err)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), cluster.ReadyBound)
+	ctx, cancel := context.WithTimeout(context.Background(), cluster.WaitTimeout)
 	defer cancel()
 	if err := c.WaitReady(ctx); err != nil {
 		_ = c.Close()
@@ -64,12 +64,12 @@ func failed(err error) int {
 
 var names atomic.Uint64
 
-// queueName is the name of a queue that nobody else uses.
+// queueName returns a unique queue name.
 func queueName(t *testing.T) string {
 	return fmt.Sprintf("%s.%d", strings.ReplaceAll(t.Name(), "/", "."), names.Add(1))
 }
 
-// filled is the name of a new queue that holds texts.
+// filled returns the name of a new queue that holds the texts.
 func filled(t *testing.T, texts ...string) string {
 	t.Helper()
 	name := queueName(t)
@@ -77,7 +77,7 @@ func filled(t *testing.T, texts ...string) string {
 	return name
 }
 
-// put stores texts in a queue, over a connection of its own.
+// put sends texts to a queue, over a new connection.
 func put(t *testing.T, queue string, texts ...string) {
 	t.Helper()
 	p := open(t)
@@ -88,7 +88,7 @@ func put(t *testing.T, queue string, texts ...string) {
 	p.close()
 }
 
-// wantQueue takes all that a queue has for somebody new, and compares the texts.
+// wantQueue consumes all available messages of a queue, and checks their texts.
 func wantQueue(t *testing.T, queue string, want ...string) {
 	t.Helper()
 	if got := texts(takeAll(t, queue)); strings.Join(got, ",") != strings.Join(want, ",") {
@@ -96,7 +96,7 @@ func wantQueue(t *testing.T, queue string, want ...string) {
 	}
 }
 
-// takeAll takes and accepts all that a queue has now, up to 1,000 messages.
+// takeAll consumes the available messages of a queue, up to 1,000.
 func takeAll(t *testing.T, queue string) (all []message) {
 	t.Helper()
 	p := open(t)
@@ -120,8 +120,9 @@ func takeAll(t *testing.T, queue string) (all []message) {
 	}
 }
 
-// eventually takes all until the queue gives want: for what comes back a moment later than it was let go.
-func eventually(t *testing.T, queue string, want ...string) (all []message) {
+// awaitTexts waits for the next messages of a queue, consumes them and checks their texts. Use it for messages
+// that return to the queue asynchronously.
+func awaitTexts(t *testing.T, queue string, want ...string) (all []message) {
 	t.Helper()
 	p := open(t)
 	l := p.begin().receiver(queue)
@@ -145,10 +146,10 @@ func texts(all []message) (list []string) {
 	return list
 }
 
-// text is a message with a text as its body.
+// text returns a message with a string as its body.
 func text(s string) []byte { return msgcodec.AppendAMQPValue(nil, s) }
 
-// addressed is a message for the anonymous relay.
+// addressed returns a message for the anonymous relay.
 func addressed(to, s string) []byte {
 	return msgcodec.AppendAMQPValue(msgcodec.AppendProperties(nil, &msgcodec.Properties{To: to}), s)
 }

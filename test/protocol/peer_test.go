@@ -12,30 +12,30 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// peer is a client that says only what it is told to, one frame at a time. One goroutine uses it.
+// peer is an AMQP client that sends only the frames that a test asks for. It is not safe for concurrent use.
 type peer struct {
 	t    *testing.T
 	nc   net.Conn
-	buf  []byte // read and not decoded
+	buf  []byte // read but not yet decoded
 	open *amqp.Open
-	// sessions by the node's channel.
+	// sessions is keyed by the node's channel.
 	sessions map[uint16]*session
-	channel  uint16 // the next
+	channel  uint16 // for the next session
 }
 
-// session is one of the peer's.
+// session is a session of a peer.
 type session struct {
 	p             *peer
 	channel       uint16
 	begin         *amqp.Begin
-	nextOut       uint32 // transfer-id of our next transfer
+	nextOut       uint32 // the transfer-id of the peer's next transfer
 	nextDelivery  uint32
-	nextIn        uint32 // transfer-id of the node's next
-	handle        uint32 // of our next link
+	nextIn        uint32 // the transfer-id of the node's next transfer
+	handle        uint32 // for the next link
 	incomingLimit uint32
 }
 
-// link is one of a session's.
+// link is a link of a peer.
 type link struct {
 	s      *session
 	handle uint32
@@ -45,7 +45,7 @@ type link struct {
 	tag    uint32
 }
 
-// message is a delivery that came whole.
+// message is a delivery that has arrived completely.
 type message struct {
 	t       *testing.T
 	id      uint32
@@ -64,7 +64,7 @@ func dial(t *testing.T) *peer {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = nc.Close() })
-	_ = nc.SetDeadline(time.Now().Add(patience))
+	_ = nc.SetDeadline(time.Now().Add(waitTimeout))
 	return &peer{t: t, nc: nc, sessions: make(map[uint16]*session)}
 }
 
@@ -101,7 +101,7 @@ func (p *peer) write(b []byte) {
 	}
 }
 
-// fill reads until n bytes are there.
+// fill reads until the buffer holds n bytes.
 func (p *peer) fill(n int) {
 	p.t.Helper()
 	for len(p.buf) < n {
@@ -119,7 +119,7 @@ func (p *peer) send(channel uint16, body amqp.Performative, payload ...byte) {
 	p.write(amqp.AppendFrame(nil, channel, body, payload))
 }
 
-// next is the node's next frame that isn't empty.
+// next returns the node's next frame that is not a heartbeat.
 func (p *peer) next() (channel uint16, body amqp.Performative, payload []byte) {
 	p.t.Helper()
 	for {
@@ -131,7 +131,7 @@ func (p *peer) next() (channel uint16, body amqp.Performative, payload []byte) {
 		if err != nil {
 			p.t.Fatalf("the node's frame: %v", err)
 		}
-		p.buf = bytes.Clone(p.buf[n:]) // the frame keeps the former bytes
+		p.buf = bytes.Clone(p.buf[n:]) // the frame aliases the old buffer
 		if f.Body == nil {
 			continue
 		}
@@ -144,7 +144,7 @@ func (p *peer) next() (channel uint16, body amqp.Performative, payload []byte) {
 	}
 }
 
-// expect is the node's next frame, which is a T; flows before it are passed over where T is none.
+// expect returns the node's next frame, which must be a T. It skips Flows, unless T is Flow.
 func expect[T amqp.Performative](p *peer) T {
 	p.t.Helper()
 	for {
@@ -159,7 +159,8 @@ func expect[T amqp.Performative](p *peer) T {
 	}
 }
 
-// linkFlow waits for the flow of a link. One without a handle only opens the session's window, whenever half of that is used: it says nothing of credit.
+// linkFlow returns the next Flow of a link. It skips those without a handle, which only reopen the session
+// window.
 func (p *peer) linkFlow() *amqp.Flow {
 	p.t.Helper()
 	for {
@@ -169,7 +170,7 @@ func (p *peer) linkFlow() *amqp.Flow {
 	}
 }
 
-// wantEOF waits until the node has closed the socket; what it still says is passed over.
+// wantEOF discards input until the node closes the socket.
 func (p *peer) wantEOF() {
 	p.t.Helper()
 	b := make([]byte, 64<<10)
@@ -183,7 +184,7 @@ func (p *peer) wantEOF() {
 	}
 }
 
-// wantClose waits for the node's Close with a condition; the node then ends the socket.
+// wantClose waits for a Close with one of the conditions, answers it, and waits for the socket to close.
 func (p *peer) wantClose(conditions ...msgcodec.Symbol) {
 	p.t.Helper()
 	x := expect[*amqp.Close](p)
@@ -192,7 +193,7 @@ func (p *peer) wantClose(conditions ...msgcodec.Symbol) {
 	p.wantEOF()
 }
 
-// close closes the connection and waits for the answer; what comes before it is passed over.
+// close closes the connection, and skips all frames up to the answer.
 func (p *peer) close() {
 	p.t.Helper()
 	p.send(0, &amqp.Close{})
@@ -208,8 +209,8 @@ func (p *peer) close() {
 	}
 }
 
-// quiet proves that nothing came but flows: the connection is closed, and the answer to that is what comes next.
-func (p *peer) quiet() {
+// closeExpectingNothing closes the connection, and checks that only Flows arrive before the answer.
+func (p *peer) closeExpectingNothing() {
 	p.t.Helper()
 	p.send(0, &amqp.Close{})
 	if x := expect[*amqp.Close](p); x.Error != nil {
@@ -224,7 +225,7 @@ func wantCondition(t *testing.T, e *amqp.Error, conditions ...msgcodec.Symbol) {
 		t.Fatalf("no error, want %s", conditions)
 	}
 	if len(conditions) == 0 {
-		return // any
+		return // any error will do
 	}
 	for _, c := range conditions {
 		if e.Condition == c {
@@ -234,7 +235,6 @@ func wantCondition(t *testing.T, e *amqp.Error, conditions ...msgcodec.Symbol) {
 	t.Fatalf("error %s %q, want %s", e.Condition, e.Description, conditions)
 }
 
-// begin begins a session.
 func (p *peer) begin(change ...func(*amqp.Begin)) *session {
 	p.t.Helper()
 	s := &session{p: p, channel: p.channel, incomingLimit: 5000}
@@ -261,7 +261,7 @@ func (s *session) send(body amqp.Performative, payload ...byte) {
 	s.p.send(s.channel, body, payload...)
 }
 
-// end ends the session; what comes before the answer is passed over.
+// end ends the session, and skips all frames up to the answer.
 func (s *session) end() {
 	s.p.t.Helper()
 	s.send(&amqp.End{})
@@ -280,7 +280,7 @@ func (s *session) wantEnd(conditions ...msgcodec.Symbol) {
 	s.send(&amqp.End{})
 }
 
-// attached sends an attach and gives the link with its answer.
+// attached sends an Attach, and returns the link with the node's answer.
 func (s *session) attached(a *amqp.Attach) *link {
 	s.p.t.Helper()
 	a.Handle = s.handle
@@ -291,7 +291,8 @@ func (s *session) attached(a *amqp.Attach) *link {
 	return l
 }
 
-// refused sends an attach that the node refuses: Attach with a null terminus, then Detach with the error.
+// refused sends an Attach that the node must refuse, with a null terminus and then a Detach. It returns the
+// error.
 func (s *session) refused(a *amqp.Attach, conditions ...msgcodec.Symbol) *amqp.Error {
 	s.p.t.Helper()
 	l := s.attached(a)
@@ -345,7 +346,7 @@ func (s *session) receiver(queue string, change ...func(*amqp.Attach)) *link {
 	return l
 }
 
-// flowFrame is a Flow of the session as it stands.
+// flowFrame returns a Flow with the session's current state.
 func (s *session) flowFrame() *amqp.Flow {
 	return &amqp.Flow{
 		NextIncomingID: msgcodec.Some(s.nextIn), IncomingWindow: s.incomingLimit, NextOutgoingID: s.nextOut,
@@ -364,7 +365,7 @@ func (l *link) flow(credit uint32, change ...func(*amqp.Flow)) {
 	l.s.send(f)
 }
 
-// send sends a delivery of one frame and gives its id.
+// send sends a delivery in one frame, and returns its ID.
 func (l *link) send(payload []byte, change ...func(*amqp.Transfer)) uint32 {
 	l.s.p.t.Helper()
 	x := l.transfer()
@@ -375,7 +376,7 @@ func (l *link) send(payload []byte, change ...func(*amqp.Transfer)) uint32 {
 	return x.DeliveryID.V
 }
 
-// transfer is the first frame of a new delivery.
+// transfer returns the first frame of a new delivery.
 func (l *link) transfer() *amqp.Transfer {
 	l.tag++
 	x := &amqp.Transfer{
@@ -394,7 +395,7 @@ func (l *link) put(x *amqp.Transfer, payload []byte) {
 	l.s.send(x, payload...)
 }
 
-// want waits for the disposition of a delivery of ours that was settled with a state of want's type.
+// want waits until the node settles a sent delivery with a state of want's type, and returns that state.
 func (l *link) want(id uint32, want amqp.DeliveryState) amqp.DeliveryState {
 	l.s.p.t.Helper()
 	d := expect[*amqp.Disposition](l.s.p)
@@ -430,7 +431,7 @@ func (l *link) receive() message {
 	}
 }
 
-// collect gathers the delivery whose first frame is there.
+// collect reads the rest of the delivery whose first frame is x.
 func (l *link) collect(x *amqp.Transfer, payload []byte) message {
 	l.s.p.t.Helper()
 	m := message{t: l.s.p.t, id: x.DeliveryID.V, tag: x.DeliveryTag, settled: x.Settled.V, state: x.State, frames: 1, payload: payload}
@@ -489,7 +490,7 @@ func (m message) wantText(want string) message {
 	return m
 }
 
-// settle settles deliveries that came.
+// settle sends a settled disposition for a received delivery.
 func (s *session) settle(id uint32, state amqp.DeliveryState, change ...func(*amqp.Disposition)) {
 	s.p.t.Helper()
 	d := &amqp.Disposition{Role: amqp.RoleReceiver, First: id, Settled: true, State: state}
@@ -502,7 +503,7 @@ func (s *session) settle(id uint32, state amqp.DeliveryState, change ...func(*am
 // unsettled leaves a disposition unsettled.
 func unsettled(d *amqp.Disposition) { d.Settled = false }
 
-// detach detaches a link and waits for the answer; what comes before it is passed over.
+// detach detaches a link, and skips all frames up to the answer.
 func (l *link) detach(closed bool) *amqp.Detach {
 	l.s.p.t.Helper()
 	l.s.send(&amqp.Detach{Handle: l.handle, Closed: closed})

@@ -12,7 +12,7 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// policy says what holds for a queue, through the admin API of the tests' node.
+// policy sets a queue's policy through the admin API.
 func policy(t *testing.T, queue string, settings admin.Settings) {
 	t.Helper()
 	path := "/api/v1/policies/" + url.PathEscape(queue)
@@ -21,8 +21,11 @@ func policy(t *testing.T, queue string, settings admin.Settings) {
 	}
 }
 
-// A full queue refuses more with resource-limit-exceeded, which JMS clients see as a ResourceAllocationException; a transaction that sends to it can't commit.
-func TestRow059FullQueue(t *testing.T) {
+// A full queue refuses a send with resource-limit-exceeded, which JMS reports as ResourceAllocationException. A
+// transaction that sends to it cannot commit.
+//
+// Row 59.
+func TestFullQueueRefusesSends(t *testing.T) {
 	q := queueName(t)
 	policy(t, q, admin.Settings{"max-messages": 1})
 	p := open(t)
@@ -39,8 +42,8 @@ func TestRow059FullQueue(t *testing.T) {
 	p.close()
 }
 
-// A queue whose policy holds senders back gives them no credit while it is full.
-func TestRow059HeldBack(t *testing.T) {
+// Row 59.
+func TestFullQueueWithHoldPolicyWithholdsCredit(t *testing.T) {
 	q := queueName(t)
 	policy(t, q, admin.Settings{"max-messages": 3, "when-full": "hold"})
 	p := open(t)
@@ -54,17 +57,19 @@ func TestRow059HeldBack(t *testing.T) {
 	}
 	wantQueue(t, q, "1", "2", "3")
 	if f := p.linkFlow(); f.LinkCredit.V == 0 {
-		t.Fatal("no credit where there is room again")
+		t.Fatal("no credit after the queue was emptied")
 	}
 	p.close()
 }
 
-// Row 52: what expires goes to the queue that the policy names, and tells its story in the names that Artemis has, and in ours.
-func TestRow052ExpiryAddress(t *testing.T) {
+// An expired message moves to the policy's expiry address, with OncemQ's death annotation and those of Artemis.
+//
+// Row 52.
+func TestExpiredMessageMovesToExpiryAddress(t *testing.T) {
 	q := queueName(t)
 	policy(t, q, admin.Settings{"expiry-address": q + ".old", "default-ttl": 20})
 	put(t, q, "x")
-	m := eventually(t, q+".old", "x")[0]
+	m := awaitTexts(t, q+".old", "x")[0]
 	notes := string(m.sections().MessageAnnotations)
 	for _, want := range []string{"x-opt-oncemq-death", "expired", "x-opt-ORIG-ADDRESS", "x-opt-ORIG-QUEUE", "x-opt-ACTUAL-EXPIRY", q} {
 		if !strings.Contains(notes, want) {
@@ -73,8 +78,10 @@ func TestRow052ExpiryAddress(t *testing.T) {
 	}
 }
 
-// Row 67: the number of failures and the queue of dead letters are a policy's; what has failed stays away for the redelivery delay.
-func TestRow067FailuresByPolicy(t *testing.T) {
+// The policy sets the failure limit, the dead-letter address, and the delay before a redelivery.
+//
+// Row 67.
+func TestRepeatedFailuresMakeADeadLetter(t *testing.T) {
 	q := queueName(t)
 	policy(t, q, admin.Settings{"max-failures": 2, "dead-letter-address": q + ".dead", "redelivery-delay": 50})
 	put(t, q, "bad", "good")
@@ -84,7 +91,7 @@ func TestRow067FailuresByPolicy(t *testing.T) {
 	l.flow(3)
 	failed := &amqp.Modified{DeliveryFailed: true}
 	first := l.receive()
-	began := time.Now().Truncate(time.Millisecond) // as the log's time is
+	began := time.Now().Truncate(time.Millisecond) // the log's clock counts whole milliseconds
 	s.settle(first.wantText("bad").id, failed)
 	s.settle(l.receive().wantText("good").id, &amqp.Accepted{})
 	again := l.receive()
@@ -93,11 +100,11 @@ func TestRow067FailuresByPolicy(t *testing.T) {
 	}
 	s.settle(again.wantText("bad").id, failed)
 	p.close()
-	eventually(t, q+".dead", "bad")
+	awaitTexts(t, q+".dead", "bad")
 }
 
-// Row 26: where the policy wants no addresses made by attaching, an unknown one is not found.
-func TestRow026NoAutoCreate(t *testing.T) {
+// Row 26.
+func TestUnknownAddressIsNotFoundWithoutAutoCreate(t *testing.T) {
 	q := queueName(t)
 	policy(t, q, admin.Settings{"auto-create": false})
 	p := open(t)
@@ -112,14 +119,17 @@ func TestRow026NoAutoCreate(t *testing.T) {
 	p.close()
 }
 
-// once is a message with a duplicate id.
+// once returns a message with a duplicate ID.
 func once(id, s string) []byte {
 	return msgcodec.AppendAMQPValue(msgcodec.AppendApplicationProperties(nil,
 		msgcodec.Map{{Key: "_AMQ_DUPL_ID", Value: id}}), s)
 }
 
-// A duplicate is left out of its transaction and the rest goes on; where the policy refuses duplicates the transaction is rolled back, and a plain send refused.
-func TestRow064Duplicates(t *testing.T) {
+// A duplicate is dropped from its transaction, and the rest commits. If the policy rejects duplicates, a plain
+// send is refused and a transaction is rolled back.
+//
+// Row 64.
+func TestDuplicateIDsWorkInTransactions(t *testing.T) {
 	q := queueName(t)
 	p := open(t)
 	s := p.begin()
@@ -150,7 +160,7 @@ func TestRow064Duplicates(t *testing.T) {
 	if err := admin.Call(t.Context(), adminAddress, http.MethodDelete, path, nil, nil); err != nil {
 		t.Fatal(err)
 	}
-	l.want(l.send(once("a", "anew")), &amqp.Accepted{})
-	wantQueue(t, q, "anew")
+	l.want(l.send(once("a", "after the reset")), &amqp.Accepted{})
+	wantQueue(t, q, "after the reset")
 	p.close()
 }

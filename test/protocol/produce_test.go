@@ -12,7 +12,7 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// roundTrip sends a message and gives it back as it came.
+// roundTrip sends a message and returns it as it was delivered.
 func roundTrip(t *testing.T, payload []byte) message {
 	t.Helper()
 	q := queueName(t)
@@ -23,20 +23,23 @@ func roundTrip(t *testing.T, payload []byte) message {
 	in.flow(1)
 	m := in.receive()
 	s.settle(m.id, &amqp.Accepted{})
-	p.quiet()
+	p.closeExpectingNothing()
 	return m
 }
 
-// The bare message comes back bit by bit, however it was encoded, with its footer; annotations that nobody knows are kept, and those
-// for the next hop alone are not.
-func TestRow047BareMessage(t *testing.T) {
+// The bare message and the footer arrive bit for bit, however they are encoded. Unknown message annotations are
+// kept, and delivery annotations are dropped.
+//
+// Row 47.
+func TestBareMessageArrivesBitForBit(t *testing.T) {
 	annotations := msgcodec.Map{{Key: msgcodec.Symbol("x-opt-unknown"), Value: int32(7)}, {
 		Key: msgcodec.Symbol("x-other"), Value: "kept",
 	}}
 	head := msgcodec.AppendHeader(nil, &msgcodec.Header{Durable: true, Priority: 4})
 	head = msgcodec.AppendDeliveryAnnotations(head, msgcodec.Map{{Key: msgcodec.Symbol("x-hop"), Value: "mine"}})
 	notes := msgcodec.AppendMessageAnnotations(nil, annotations)
-	// A list32 where a list8 would do, a str32, an ulong of 8 bytes in the descriptor, a map32, a uint of 4 bytes, a vbin32.
+	// Every value uses a longer encoding than it needs: list32, str32, an 8-byte descriptor, map32, uint and
+	// vbin32.
 	bare := []byte{
 		0x00, 0x80, 0, 0, 0, 0, 0, 0, 0, 0x73, 0xd0, 0, 0, 0, 12, 0, 0, 0, 1, 0xb1, 0, 0, 0, 3, 'a', 'b', 'c',
 		0x00, 0x53, 0x74, 0xd1, 0, 0, 0, 15, 0, 0, 0, 2, 0xb1, 0, 0, 0, 1, 'k', 0x70, 0, 0, 0, 5,
@@ -56,8 +59,8 @@ func TestRow047BareMessage(t *testing.T) {
 	}
 }
 
-// All forms of a body are accepted and come back as they were.
-func TestRow048Bodies(t *testing.T) {
+// Row 48.
+func TestEveryBodyFormArrivesUnchanged(t *testing.T) {
 	join := func(parts ...[]byte) []byte { return bytes.Join(parts, nil) }
 	for name, payload := range map[string][]byte{
 		"none, only properties": msgcodec.AppendProperties(nil, &msgcodec.Properties{Subject: "s"}),
@@ -79,8 +82,10 @@ func TestRow048Bodies(t *testing.T) {
 	}
 }
 
-// A message that isn't one is rejected with decode-error, and hurts nobody.
-func TestRow048BrokenMessages(t *testing.T) {
+// A malformed message is rejected with decode-error, and its link stays usable.
+//
+// Row 48.
+func TestMalformedMessageIsRejected(t *testing.T) {
 	p := open(t)
 	l := p.begin().sender(queueName(t))
 	for name, payload := range map[string][]byte{
@@ -88,11 +93,11 @@ func TestRow048BrokenMessages(t *testing.T) {
 		"no section": {0xa1, 1, 'x'},
 		"a value in between": append(msgcodec.AppendHeader(nil, &msgcodec.Header{Durable: true}),
 			append([]byte{0xa1, 1, 'x'}, text("x")...)...),
-		"cut":                  text("xyz")[:6],
-		"two bodies":           append(text("x"), msgcodec.AppendData(nil, []byte("y"))...),
-		"header behind":        append(text("x"), msgcodec.AppendHeader(nil, &msgcodec.Header{Durable: true})...),
-		"properties no list":   {0x00, 0x53, 0x73, 0xa1, 1, 'x'},
-		"a key that is no key": msgcodec.AppendApplicationProperties(nil, msgcodec.Map{{Key: int32(1), Value: "x"}}),
+		"cut":                   text("xyz")[:6],
+		"two bodies":            append(text("x"), msgcodec.AppendData(nil, []byte("y"))...),
+		"header after the body": append(text("x"), msgcodec.AppendHeader(nil, &msgcodec.Header{Durable: true})...),
+		"properties no list":    {0x00, 0x53, 0x73, 0xa1, 1, 'x'},
+		"a key that is no key":  msgcodec.AppendApplicationProperties(nil, msgcodec.Map{{Key: int32(1), Value: "x"}}),
 	} {
 		l.wantRejected(l.send(payload), amqp.ErrCondDecodeError)
 		if t.Failed() {
@@ -103,11 +108,11 @@ func TestRow048BrokenMessages(t *testing.T) {
 		x.MessageFormat = msgcodec.Some(uint32(1))
 	}), amqp.ErrCondNotImplemented)
 	l.want(l.send(text("x")), &amqp.Accepted{})
-	p.quiet()
+	p.closeExpectingNothing()
 }
 
-// message-id and correlation-id keep their types.
-func TestRow049Ids(t *testing.T) {
+// Row 49.
+func TestMessageIDsKeepTheirTypes(t *testing.T) {
 	for name, id := range map[string]any{
 		"string": "ID:1", "ulong": uint64(1<<40 + 1), "uuid": msgcodec.UUID{1, 2, 3, 15: 9}, "binary": []byte{0, 0xff},
 	} {
@@ -121,8 +126,8 @@ func TestRow049Ids(t *testing.T) {
 	}
 }
 
-// Annotations of JMS pass as they are, byte values included.
-func TestRow055JMSAnnotations(t *testing.T) {
+// Row 55.
+func TestJMSAnnotationsArriveUnchanged(t *testing.T) {
 	notes := msgcodec.AppendMessageAnnotations(nil, msgcodec.Map{
 		{Key: msgcodec.Symbol("x-opt-jms-msg-type"), Value: int8(5)},
 		{Key: msgcodec.Symbol("x-opt-jms-dest"), Value: int8(0)},
@@ -134,8 +139,11 @@ func TestRow055JMSAnnotations(t *testing.T) {
 	}
 }
 
-// The anonymous relay sends to the address in properties.to; a message without one is rejected, and the error names the delivery.
-func TestRow058AnonymousRelay(t *testing.T) {
+// The anonymous relay routes by properties.to. A missing or unknown address is rejected, and the error names
+// the delivery.
+//
+// Row 58.
+func TestAnonymousRelayRoutesByAddress(t *testing.T) {
 	q := queueName(t)
 	p := open(t)
 	found := false
@@ -156,7 +164,7 @@ func TestRow058AnonymousRelay(t *testing.T) {
 		e := l.wantRejected(l.send([]byte(payload), func(x *amqp.Transfer) { x.DeliveryTag = tag }), condition)
 		wantTag(t, e, tag)
 	}
-	p.quiet()
+	p.closeExpectingNothing()
 	wantQueue(t, q, "1", "2")
 }
 
@@ -169,8 +177,10 @@ func wantTag(t *testing.T, e *amqp.Error, tag []byte) {
 	}
 }
 
-// Where the sender can't hear of a rejection the relay detaches, with the same error.
-func TestRow058RelayDetaches(t *testing.T) {
+// If a sender cannot receive a rejection, the relay detaches the link with the same error.
+//
+// Row 58.
+func TestAnonymousRelayDetachesIfItCannotReject(t *testing.T) {
 	tag := []byte{7}
 	bad := addressed("$nobody", "x")
 	p := open(t)
@@ -181,11 +191,13 @@ func TestRow058RelayDetaches(t *testing.T) {
 	l = s.sender("", func(a *amqp.Attach) { a.Source.Outcomes = []msgcodec.Symbol{amqp.OutcomeAccepted} })
 	l.send(bad, func(x *amqp.Transfer) { x.DeliveryTag = tag })
 	wantTag(t, l.wantDetach(amqp.ErrCondNotFound), tag)
-	p.quiet()
+	p.closeExpectingNothing()
 }
 
-// Pre-settled transfers are stored and not answered, with an empty tag too and with none.
-func TestRow060PreSettled(t *testing.T) {
+// Pre-settled transfers are stored and not answered, even with an empty or missing tag.
+//
+// Row 60.
+func TestPresettledTransfersAreStoredUnanswered(t *testing.T) {
 	q := queueName(t)
 	p := open(t)
 	l := p.begin().sender(q)
@@ -193,13 +205,15 @@ func TestRow060PreSettled(t *testing.T) {
 		l.send(text(string(rune('1'+i))), func(x *amqp.Transfer) { x.DeliveryTag, x.Settled = tag, msgcodec.Some(true) })
 	}
 	l.want(l.send(text("5")), &amqp.Accepted{})
-	p.quiet()
+	p.closeExpectingNothing()
 	wantQueue(t, q, "1", "2", "3", "4", "5")
 }
 
-// A tag is free again once its delivery is settled; before, a second delivery of it is an error of its link alone. Two links may
-// use the same.
-func TestRow061Tags(t *testing.T) {
+// A tag can be reused once its delivery is settled. Reusing it earlier detaches that link only. Two links may
+// use the same tag.
+//
+// Row 61.
+func TestDeliveryTagIsReusableOnlyAfterSettlement(t *testing.T) {
 	q := queueName(t)
 	p := open(t)
 	s := p.begin()
@@ -216,13 +230,14 @@ func TestRow061Tags(t *testing.T) {
 	second.send(text("never"), same)
 	second.wantDetach(amqp.ErrCondNotAllowed, amqp.ErrCondIllegalState, amqp.ErrCondInvalidField)
 	other.want(other.send(text("5")), &amqp.Accepted{})
-	p.quiet()
+	p.closeExpectingNothing()
 	wantQueue(t, q, "1", "2", "3", "4", "5")
 }
 
-// A transfer without its delivery-id or tag, a tag that is too long, frames of one delivery that disagree: an error of the
-// link, at most of the session.
-func TestRow061TransferFields(t *testing.T) {
+// A transfer without a delivery-id or a tag, or with a tag that is too long, detaches its link only.
+//
+// Row 61.
+func TestInvalidTransferFieldsDetachTheLink(t *testing.T) {
 	for name, change := range map[string]func(*amqp.Transfer){
 		"no delivery-id":  func(x *amqp.Transfer) { x.DeliveryID = msgcodec.Opt[uint32]{} },
 		"no delivery-tag": func(x *amqp.Transfer) { x.DeliveryTag = nil },
@@ -235,15 +250,17 @@ func TestRow061TransferFields(t *testing.T) {
 			l.send(text("never"), change)
 			l.wantDetach(amqp.ErrCondInvalidField)
 			other.want(other.send(text("x")), &amqp.Accepted{})
-			p.quiet()
+			p.closeExpectingNothing()
 			wantQueue(t, q, "x")
 		})
 	}
 }
 
-// Deliveries in several frames: what is optional in later frames may be there or not, those of two links may come in turn, those
-// of one may not.
-func TestRow062SeveralFrames(t *testing.T) {
+// Later frames of a delivery may repeat or omit the optional fields. The frames of two links may interleave,
+// but those of two deliveries on one link may not.
+//
+// Row 62.
+func TestFramesInterleaveOnlyAcrossLinks(t *testing.T) {
 	q := queueName(t)
 	p := open(t)
 	s := p.begin()
@@ -265,12 +282,14 @@ func TestRow062SeveralFrames(t *testing.T) {
 	y := a.transfer()
 	a.put(y, two)
 	a.wantDetach(amqp.ErrCondInvalidField)
-	p.quiet()
+	p.closeExpectingNothing()
 	wantQueue(t, q, "one", "two")
 }
 
-// An aborted delivery leaves nothing behind, gives no answer and frees its tag; its payload counts for nothing.
-func TestRow062Aborted(t *testing.T) {
+// An aborted delivery is neither stored nor answered, and its tag is free again.
+//
+// Row 62.
+func TestAbortedDeliveryLeavesNoTrace(t *testing.T) {
 	q := queueName(t)
 	p := open(t)
 	l := p.begin().sender(q)
@@ -282,12 +301,14 @@ func TestRow062Aborted(t *testing.T) {
 	y.Aborted, y.DeliveryTag = true, []byte{1}
 	l.put(y, text("never"))
 	l.want(l.send(text("x"), func(x *amqp.Transfer) { x.DeliveryTag = []byte{1} }), &amqp.Accepted{})
-	p.quiet()
+	p.closeExpectingNothing()
 	wantQueue(t, q, "x")
 }
 
-// Half a delivery when the link, the session or the connection ends: nothing of it is stored.
-func TestRow062HalfADelivery(t *testing.T) {
+// A partial delivery is discarded when its link, session or connection ends.
+//
+// Row 62.
+func TestPartialDeliveryIsDiscardedWithItsLink(t *testing.T) {
 	q := queueName(t)
 	half := func(l *link) {
 		x := l.transfer()
@@ -307,19 +328,22 @@ func TestRow062HalfADelivery(t *testing.T) {
 	wantQueue(t, q)
 }
 
-// urgent is a message of a priority.
-func urgent(priority uint8, s string) []byte {
+// withPriority returns a message of the given priority.
+func withPriority(priority uint8, s string) []byte {
 	return append(msgcodec.AppendHeader(nil, &msgcodec.Header{Priority: priority}), text(s)...)
 }
 
-// Among what waits the higher priority goes first, and of one the older; one without a header has 4. What comes back has its place again.
-func TestRow051Priorities(t *testing.T) {
+// Higher priorities go first, and older messages within a priority. A message without a header has priority 4.
+// A released message keeps its position.
+//
+// Row 51.
+func TestHigherPrioritiesAreDeliveredFirst(t *testing.T) {
 	q := queueName(t)
 	p := open(t)
 	s := p.begin()
 	l := s.sender(q)
 	for i, priority := range []uint8{4, 0, 9, 5, 4, 9, 200, 1} {
-		l.want(l.send(urgent(priority, fmt.Sprint(priority, " ", i))), &amqp.Accepted{})
+		l.want(l.send(withPriority(priority, fmt.Sprint(priority, " ", i))), &amqp.Accepted{})
 	}
 	l.want(l.send(text("none")), &amqp.Accepted{})
 	r := s.receiver(q)
@@ -339,17 +363,20 @@ func TestRow051Priorities(t *testing.T) {
 	for _, want := range []string{"9 5", "5 3", "4 0"} {
 		s.settle(r.receive().wantText(want).id, &amqp.Accepted{})
 	}
-	// What overtakes does so from here on.
-	l.want(l.send(urgent(7, "7")), &amqp.Accepted{})
+	// A new message overtakes the waiting ones of lower priority.
+	l.want(l.send(withPriority(7, "7")), &amqp.Accepted{})
 	r.flow(9)
 	for _, want := range []string{"7", "4 4", "none", "1 7", "0 1"} {
 		s.settle(r.receive().wantText(want).id, &amqp.Accepted{})
 	}
-	p.quiet()
+	p.closeExpectingNothing()
 }
 
-// A message's ttl counts from its coming, its absolute-expiry-time is a moment: what waits then goes, what a consumer holds it may still accept.
-func TestRow052Expiry(t *testing.T) {
+// A ttl counts from the message's arrival, and absolute-expiry-time is a point in time. Waiting messages
+// expire, but a consumer may still accept one that it holds.
+//
+// Row 52.
+func TestWaitingMessagesExpire(t *testing.T) {
 	q := queueName(t)
 	p := open(t)
 	s := p.begin()
@@ -363,7 +390,7 @@ func TestRow052Expiry(t *testing.T) {
 	}
 	r := open(t).begin().receiver(q)
 	r.flow(1)
-	r.s.sender(q) // answered behind the credit: the first is handed out as it comes, however slow the machine is
+	r.s.sender(q) // once this is answered the credit is applied, so the first message is delivered on arrival
 	l.want(l.send(brief("held")), &amqp.Accepted{})
 	held := r.receive().wantText("held")
 	for _, m := range [][]byte{
@@ -372,8 +399,8 @@ func TestRow052Expiry(t *testing.T) {
 	} {
 		l.want(l.send(m), &amqp.Accepted{})
 	}
-	for end := time.Now().Add(patience); ; {
-		all := takeBack(t, q)
+	for end := time.Now().Add(waitTimeout); ; {
+		all := peekTexts(t, q)
 		if got := strings.Join(all, ","); got == "for ever,late" {
 			break
 		} else if time.Now().After(end) {
@@ -385,8 +412,8 @@ func TestRow052Expiry(t *testing.T) {
 	wantQueue(t, q, "for ever", "late")
 }
 
-// takeBack takes all that a queue has for somebody new, and gives it back.
-func takeBack(t *testing.T, queue string) []string {
+// peekTexts receives the available messages of a queue without settling them, and returns their texts.
+func peekTexts(t *testing.T, queue string) []string {
 	t.Helper()
 	p := open(t)
 	l := p.begin().receiver(queue)
@@ -398,7 +425,7 @@ func takeBack(t *testing.T, queue string) []string {
 			all = append(all, l.collect(x, payload))
 		case *amqp.Flow:
 			if x.Handle.Set && x.Drain {
-				p.close() // an orderly close gives back
+				p.close() // an orderly close releases them
 				return texts(all)
 			}
 		}
@@ -410,8 +437,11 @@ func nextBody(p *peer) (amqp.Performative, []byte) {
 	return body, payload
 }
 
-// A message with a delivery time isn't there for anybody before it, neither for a selector; those sent behind it go on.
-func TestRow053DeliveryTime(t *testing.T) {
+// No receiver gets a message before its delivery time, with or without a selector. Later messages do not wait
+// for it.
+//
+// Row 53.
+func TestDelayedMessageIsNotDeliveredEarly(t *testing.T) {
 	q := queueName(t)
 	p := open(t, func(o *amqp.Open) { o.DesiredCapabilities = []msgcodec.Symbol{amqp.CapDelayedDelivery} })
 	if !slices.Contains(p.open.OfferedCapabilities, amqp.CapDelayedDelivery) {
@@ -429,8 +459,8 @@ func TestRow053DeliveryTime(t *testing.T) {
 	l.want(l.send(annotated("x-opt-delivery-time", time.Now().Add(-time.Hour).UnixMilli(), "past")), &amqp.Accepted{})
 	all := s.receiver(q)
 	all.wantTexts("past")
-	picky := s.receiver(q, selecting(amqp.FilterKeyJMS, amqp.FilterSelectorCode, "JMSPriority = 4"))
-	picky.wantTexts()
+	selective := s.receiver(q, selecting(amqp.FilterKeyJMS, amqp.FilterSelectorCode, "JMSPriority = 4"))
+	selective.wantTexts()
 	if !time.Now().Before(due) {
 		t.Skip("the machine is too slow to tell")
 	}
@@ -446,5 +476,5 @@ func TestRow053DeliveryTime(t *testing.T) {
 	if slices.Sort(came); !slices.Equal(came, []string{"delay", "time"}) {
 		t.Errorf("%q came", came)
 	}
-	p.quiet()
+	p.closeExpectingNothing()
 }

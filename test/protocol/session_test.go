@@ -9,8 +9,8 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// A large message is split to the frames that the peer takes, and comes back whole.
-func TestRow014LargeMessageIsSplit(t *testing.T) {
+// Row 14.
+func TestLargeMessageIsSplitToTheFrameSize(t *testing.T) {
 	body := strings.Repeat("0123456789abcdef", 9_000) // 144 KB
 	q := queueName(t)
 	for _, size := range []uint32{512, 4096, 65536, 1 << 20} {
@@ -26,11 +26,11 @@ func TestRow014LargeMessageIsSplit(t *testing.T) {
 			t.Errorf("frames of %d bytes: %d of them", size, m.frames)
 		}
 		s.settle(m.id, &amqp.Accepted{})
-		p.quiet()
+		p.closeExpectingNothing()
 	}
 }
 
-// sendInParts sends a delivery in frames of about so many bytes.
+// sendInParts sends a delivery with chunk bytes of payload in each frame.
 func sendInParts(l *link, payload []byte, chunk int) uint32 {
 	x := l.transfer()
 	id := x.DeliveryID.V
@@ -45,19 +45,20 @@ func sendInParts(l *link, payload []byte, chunk int) uint32 {
 	}
 }
 
-// No frame that the node makes is larger than the peer takes, whatever its kind: the answer to an attach with a long name,
-// a refusal with a long address.
-func TestRow014FramesOfTheLeastSize(t *testing.T) {
+// The node's frames fit a max-frame-size of 512, even when they answer or refuse an Attach with a long address.
+//
+// Row 14.
+func TestAnswersFitTheSmallestFrameSize(t *testing.T) {
 	p := open(t, func(o *amqp.Open) { o.MaxFrameSize = 512 })
 	s := p.begin()
 	s.refused(senderAttach("$" + strings.Repeat("x", 220)))
 	l := s.sender(queueName(t) + strings.Repeat("y", 150))
 	l.want(l.send(text("x")), &amqp.Accepted{})
-	p.quiet()
+	p.closeExpectingNothing()
 }
 
-// Frames on a channel that nobody began on, or that has ended, hurt no other session.
-func TestRow016UnknownChannel(t *testing.T) {
+// Row 16.
+func TestUnknownChannelAffectsNoOtherSession(t *testing.T) {
 	p := open(t)
 	s, ended := p.begin(), p.begin()
 	l := s.sender(queueName(t))
@@ -70,14 +71,16 @@ func TestRow016UnknownChannel(t *testing.T) {
 	}
 	l.want(l.send(text("x")), &amqp.Accepted{})
 	p.begin() // the channel is free again
-	p.quiet()
+	p.closeExpectingNothing()
 }
 
-// A channel above channel-max closes the connection with a framing error, and so does a handle above handle-max.
-func TestRow017ChannelMaxAndHandleMax(t *testing.T) {
+// Exceeding either limit closes the connection with a framing error.
+//
+// Row 17.
+func TestChannelMaxAndHandleMaxAreEnforced(t *testing.T) {
 	p := open(t)
 	if p.open.ChannelMax == amqp.DefaultChannelMax {
-		t.Fatal("the node announces no bound of channels")
+		t.Fatal("the node announces no limit on channels")
 	}
 	p.send(p.open.ChannelMax+1, amqp.NewBegin())
 	p.wantClose(amqp.ErrCondFramingError)
@@ -85,7 +88,7 @@ func TestRow017ChannelMaxAndHandleMax(t *testing.T) {
 	p = open(t)
 	s := p.begin()
 	if s.begin.HandleMax == amqp.DefaultHandleMax {
-		t.Fatal("the node announces no bound of handles")
+		t.Fatal("the node announces no limit on handles")
 	}
 	a := senderAttach(queueName(t))
 	a.Handle = s.begin.HandleMax + 1
@@ -93,12 +96,12 @@ func TestRow017ChannelMaxAndHandleMax(t *testing.T) {
 	p.wantClose(amqp.ErrCondFramingError)
 }
 
-// The node uses no channel above the peer's channel-max, nor a handle above its handle-max.
-func TestRow017PeersBounds(t *testing.T) {
+// Row 17.
+func TestPeersChannelMaxAndHandleMaxAreRespected(t *testing.T) {
 	p := open(t, func(o *amqp.Open) { o.ChannelMax = 1 })
 	p.begin()
 	p.begin()
-	p.quiet()
+	p.closeExpectingNothing()
 	p = open(t)
 	s := p.begin(func(b *amqp.Begin) { b.HandleMax = 0 })
 	l := s.sender(queueName(t))
@@ -107,7 +110,7 @@ func TestRow017PeersBounds(t *testing.T) {
 	}
 	s.send(receiverAttachAt(1, queueName(t)))
 	s.wantEnd(amqp.ErrCondResourceLimitExceeded)
-	p.quiet()
+	p.closeExpectingNothing()
 }
 
 func receiverAttachAt(handle uint32, queue string) *amqp.Attach {
@@ -116,8 +119,10 @@ func receiverAttachAt(handle uint32, queue string) *amqp.Attach {
 	return a
 }
 
-// Close without Detach and End cleans everything up and rolls open transactions back.
-func TestRow018CloseCleansUp(t *testing.T) {
+// A Close without Detach and End releases all deliveries and rolls back open transactions.
+//
+// Row 18.
+func TestCloseReleasesDeliveriesAndRollsBack(t *testing.T) {
 	q, other := filled(t, "held", "in tx"), queueName(t)
 	p := open(t)
 	s := p.begin()
@@ -130,12 +135,14 @@ func TestRow018CloseCleansUp(t *testing.T) {
 	s.sender(other).post(txn, "never")
 	p.close()
 	p.wantEOF()
-	eventually(t, q, "held", "in tx")
+	awaitTexts(t, q, "held", "in tx")
 	wantQueue(t, other)
 }
 
-// The node keeps to the peer's incoming window, whatever the credit is, and goes on when that opens.
-func TestRow021PeersWindow(t *testing.T) {
+// The node stops at the peer's incoming window, whatever the credit, and continues when the window opens.
+//
+// Row 21.
+func TestPeersSessionWindowIsRespected(t *testing.T) {
 	q := filled(t, "1", "2", "3", "4")
 	p := open(t)
 	s := p.begin(func(b *amqp.Begin) { b.IncomingWindow = 2 })
@@ -148,13 +155,13 @@ func TestRow021PeersWindow(t *testing.T) {
 	l.flow(8)
 	l.receive().wantText("3")
 	s.incomingLimit = 10
-	f := s.flowFrame() // of the session alone
+	f := s.flowFrame() // a Flow without a handle
 	s.send(f)
 	l.receive().wantText("4")
-	p.quiet()
+	p.closeExpectingNothing()
 }
 
-// echo asks for the link's state and waits for it: nothing else comes before.
+// echo asks for the link's state. The answer must be the next frame.
 func echo(l *link, change ...func(*amqp.Flow)) *amqp.Flow {
 	l.s.p.t.Helper()
 	f := l.s.flowFrame()
@@ -174,14 +181,14 @@ func echo(l *link, change ...func(*amqp.Flow)) *amqp.Flow {
 	return x
 }
 
-// The node's own window is opened anew in time; a transfer beyond it ends the session.
-func TestRow021OurWindow(t *testing.T) {
+// Row 21.
+func TestNodeReopensItsSessionWindowInTime(t *testing.T) {
 	p := open(t)
 	s := p.begin()
 	l := s.sender(queueName(t))
 	window := s.begin.IncomingWindow
 	payload := text("x")
-	for range window + window/2 { // in the queue of nobody who reads: settled, so nothing is answered but flows
+	for range window + window/2 { // aborted, so nothing is stored and only Flows come back
 		l.put(&amqp.Transfer{
 			Handle: l.handle, DeliveryID: msgcodec.Some(s.nextDelivery), DeliveryTag: []byte{1}, Settled: msgcodec.Some(true),
 			Aborted: true,
@@ -192,10 +199,10 @@ func TestRow021OurWindow(t *testing.T) {
 		}
 	}
 	l.want(l.send(payload), &amqp.Accepted{})
-	p.quiet()
+	p.closeExpectingNothing()
 }
 
-// echoSession asks for the session's state; flows of links may come before.
+// echoSession asks for the session's state, and skips all frames up to the answer.
 func echoSession(s *session) {
 	s.p.t.Helper()
 	f := s.flowFrame()
@@ -209,9 +216,10 @@ func echoSession(s *session) {
 	}
 }
 
-// A flow with echo is answered: that of a session by the session's state, that of a link by the link's. The answer asks
-// for none in return.
-func TestRow021Echo(t *testing.T) {
+// A Flow with echo is answered with the state of its session or link. The answer does not ask for an echo.
+//
+// Row 21.
+func TestFlowWithEchoIsAnswered(t *testing.T) {
 	p := open(t)
 	s := p.begin()
 	f := s.flowFrame()
@@ -234,11 +242,11 @@ func TestRow021Echo(t *testing.T) {
 	if x.Handle != msgcodec.Some(out.attach.Handle) || x.LinkCredit.V == 0 || x.Echo {
 		t.Fatalf("the answer of a receiver: %+v", x)
 	}
-	p.quiet()
+	p.closeExpectingNothing()
 }
 
-// Transfer-ids and delivery-ids wrap around.
-func TestRow022WrapAround(t *testing.T) {
+// Row 22.
+func TestTransferAndDeliveryIDsWrapAround(t *testing.T) {
 	q := queueName(t)
 	p := open(t)
 	s := p.begin(func(b *amqp.Begin) { b.NextOutgoingID = 1<<32 - 2 })
@@ -253,16 +261,18 @@ func TestRow022WrapAround(t *testing.T) {
 		t.Fatalf("the ids are %d", ids)
 	}
 	back := s.receiver(q)
-	back.count = 1<<32 - 2 // ours is only a claim: the node's count is ahead, and 6 of the 8 are left
+	back.count = 1<<32 - 2 // 2 below the node's count of 0, so 6 of the 8 credits remain
 	back.flow(8)
 	for range 4 {
 		back.receive().wantText("x")
 	}
-	p.quiet()
+	p.closeExpectingNothing()
 }
 
-// Flow and transfer on a handle that is not attached end the session with unattached-handle, and no other.
-func TestRow023UnattachedHandle(t *testing.T) {
+// A Flow, Transfer or Detach on an unattached handle ends that session with unattached-handle, and no other.
+//
+// Row 23.
+func TestUnattachedHandleEndsTheSession(t *testing.T) {
 	p := open(t)
 	l := p.begin().sender(queueName(t))
 	for name, body := range map[string]amqp.Performative{
@@ -277,21 +287,21 @@ func TestRow023UnattachedHandle(t *testing.T) {
 		})
 	}
 	l.want(l.send(text("x")), &amqp.Accepted{})
-	p.quiet()
+	p.closeExpectingNothing()
 }
 
-// An attach on a handle in use ends the session with handle-in-use.
-func TestRow023HandleInUse(t *testing.T) {
+// Row 23.
+func TestAttachOnHandleInUseEndsTheSession(t *testing.T) {
 	p := open(t)
 	s := p.begin()
 	s.sender(queueName(t))
 	s.send(receiverAttachAt(0, queueName(t)))
 	s.wantEnd(amqp.ErrCondHandleInUse)
-	p.quiet()
+	p.closeExpectingNothing()
 }
 
-// The end of a session gives its unsettled deliveries back, with their counts as they were.
-func TestRow024SessionEndReleases(t *testing.T) {
+// Row 24.
+func TestSessionEndReleasesDeliveriesUncounted(t *testing.T) {
 	q := filled(t, "1", "2")
 	p := open(t)
 	s := p.begin()
@@ -300,16 +310,16 @@ func TestRow024SessionEndReleases(t *testing.T) {
 	l.receive().wantText("1")
 	l.receive().wantText("2")
 	s.end()
-	for _, m := range eventually(t, q, "1", "2") {
+	for _, m := range awaitTexts(t, q, "1", "2") {
 		if n := m.header().DeliveryCount; n != 0 {
 			t.Errorf("%s has count %d", m.text(), n)
 		}
 	}
-	p.quiet()
+	p.closeExpectingNothing()
 }
 
-// A mandatory field that is missing, and a flow that names half of the session, close the connection with decode-error.
-func TestRow118MissingFields(t *testing.T) {
+// Row 118.
+func TestMissingMandatoryFieldClosesTheConnection(t *testing.T) {
 	for name, frame := range map[string][]byte{
 		"begin":    {0, 0, 0, 12, 2, 0, 0, 0, 0x00, 0x53, 0x11, 0x45},
 		"attach":   {0, 0, 0, 12, 2, 0, 0, 0, 0x00, 0x53, 0x12, 0x45},
@@ -328,9 +338,11 @@ func TestRow118MissingFields(t *testing.T) {
 	}
 }
 
-// Garbage behind an open connection: the condition says whether the frame or what is in it is bad, and the socket is
-// closed; others go on.
-func TestRow118Garbage(t *testing.T) {
+// Garbage on an open connection closes it. The condition tells a bad frame from a bad body. Other connections
+// continue.
+//
+// Row 118.
+func TestGarbageClosesOnlyItsConnection(t *testing.T) {
 	healthy := open(t)
 	l := healthy.begin().sender(queueName(t))
 	deep := append([]byte{0x00, 0x53, 0x11}, bytes.Repeat([]byte{0xc0, 0xff, 0x01}, 200)...)
@@ -376,5 +388,5 @@ func TestRow118Garbage(t *testing.T) {
 		})
 	}
 	l.want(l.send(text("x")), &amqp.Accepted{})
-	healthy.quiet()
+	healthy.closeExpectingNothing()
 }

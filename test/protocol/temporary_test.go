@@ -8,10 +8,10 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// kinds are the temporary nodes, by the capability that asks for them.
+// kinds maps the capability that creates a temporary node to the prefix of its address.
 var kinds = map[msgcodec.Symbol]string{amqp.CapTemporaryQueue: "temp-queue:", amqp.CapTemporaryTopic: "temp-topic:"}
 
-// creating asks for a temporary node as Qpid JMS does, by a sender.
+// creating makes a sender's Attach ask for a temporary node, as Qpid JMS does.
 func creating(kind msgcodec.Symbol) func(*amqp.Attach) {
 	return func(a *amqp.Attach) {
 		a.Target = &amqp.Target{
@@ -21,13 +21,15 @@ func creating(kind msgcodec.Symbol) func(*amqp.Attach) {
 	}
 }
 
-// as is how a consumer says what it is attached to.
+// as sets the capability by which a receiver states the kind of its source.
 func as(kind msgcodec.Symbol) func(*amqp.Attach) {
 	return func(a *amqp.Attach) { a.Source.Capabilities = []msgcodec.Symbol{kind} }
 }
 
-// The answer names the node, which goes with the link that made it, its session or its connection, however that ends.
-func TestRow037Temporary(t *testing.T) {
+// The answer gives the node's address. The node is deleted when its creating link, session or connection ends.
+//
+// Row 37.
+func TestTemporaryNodeEndsWithItsLink(t *testing.T) {
 	for kind, prefix := range kinds {
 		for _, end := range []func(*link){
 			func(l *link) { l.detach(true) }, func(l *link) { l.s.end() }, func(l *link) { l.s.p.close() }, func(l *link) { _ = l.s.p.nc.Close() },
@@ -51,8 +53,11 @@ func TestRow037Temporary(t *testing.T) {
 	}
 }
 
-// A receiver makes its own; what is to stay as long as somebody is attached does.
-func TestRow037Lifetimes(t *testing.T) {
+// A receiver can create a temporary node too. With delete-on-no-links, the node lasts until its last link
+// detaches.
+//
+// Row 37.
+func TestTemporaryNodeCanLastUntilItsLastLink(t *testing.T) {
 	for kind := range kinds {
 		p, other := open(t), open(t)
 		s := p.begin()
@@ -72,18 +77,20 @@ func TestRow037Lifetimes(t *testing.T) {
 		r := s.receiver(name)
 		to.want(to.send(text("a")), &amqp.Accepted{})
 		r.wantTexts("a")
-		r.detachNow(true)
+		r.detach(true)
 		to.want(to.send(text("b")), &amqp.Accepted{})
 		to.detach(true)
-		x.sender(queueName(t)) // a detach is answered before it is applied, and an attach in the same entry would keep the node
+		x.sender(queueName(t)) // waits until the detach is applied; an attach in the same entry would keep the node
 		x.refused(senderAttach(name), amqp.ErrCondNotFound)
 		p.close()
 		other.close()
 	}
 }
 
-// Its connection alone receives from it, by any of its links, or looks at it; anybody sends.
-func TestRow038Owner(t *testing.T) {
+// Only the owning connection may receive or browse, on any of its links. Every client may send.
+//
+// Row 38.
+func TestOnlyItsOwnerReadsATemporaryNode(t *testing.T) {
 	for kind := range kinds {
 		p, other := open(t), open(t)
 		s, x := p.begin(), other.begin()
@@ -105,8 +112,10 @@ func TestRow038Owner(t *testing.T) {
 	other.begin().refused(a, amqp.ErrCondResourceLocked)
 }
 
-// Who is attached when it goes is detached; who comes later is refused, and so is what the anonymous relay brings.
-func TestRow039Deleted(t *testing.T) {
+// Deleting a temporary node detaches its senders. Later attaches and relayed messages are refused.
+//
+// Row 39.
+func TestDeletedTemporaryNodeRefusesSenders(t *testing.T) {
 	for kind := range kinds {
 		p, other := open(t), open(t)
 		l := p.begin().sender("", creating(kind))

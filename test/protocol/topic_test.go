@@ -8,7 +8,7 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// onTopic says by a capability that a terminus is a topic's, with others.
+// onTopic marks a terminus as a topic, and adds further capabilities.
 func onTopic(more ...msgcodec.Symbol) func(*amqp.Attach) {
 	return func(a *amqp.Attach) {
 		list := append([]msgcodec.Symbol{amqp.CapTopic}, more...)
@@ -20,7 +20,7 @@ func onTopic(more ...msgcodec.Symbol) func(*amqp.Attach) {
 	}
 }
 
-// durable asks for a subscription that outlives its link, whose name is the subscription's.
+// durable asks for a durable subscription, which has the link's name.
 func durable(name string) func(*amqp.Attach) {
 	return func(a *amqp.Attach) {
 		a.Name, a.Source.Durable, a.Source.ExpiryPolicy = name, amqp.DurabilityUnsettledState, amqp.ExpiryNever
@@ -31,7 +31,7 @@ func named(name string) func(*amqp.Attach) { return func(a *amqp.Attach) { a.Nam
 
 func container(id string) func(*amqp.Open) { return func(o *amqp.Open) { o.ContainerID = id } }
 
-// publish sends texts to a topic, over a connection of its own.
+// publish sends texts to a topic, over a new connection.
 func publish(t *testing.T, topic string, texts ...string) {
 	t.Helper()
 	p := open(t)
@@ -42,7 +42,7 @@ func publish(t *testing.T, topic string, texts ...string) {
 	p.close()
 }
 
-// wantTexts takes and accepts what comes, and then nothing does.
+// wantTexts receives and accepts messages with the given texts, and checks with a drain that there are no more.
 func (l *link) wantTexts(want ...string) {
 	l.s.p.t.Helper()
 	l.flow(uint32(len(want)) + 5)
@@ -68,19 +68,11 @@ func expectAny(p *peer) amqp.Performative {
 	return body
 }
 
-// detach detaches and waits for the answer; what comes before it is passed over.
-func (l *link) detachNow(closed bool) {
-	l.s.p.t.Helper()
-	l.s.send(&amqp.Detach{Handle: l.handle, Closed: closed})
-	for {
-		if _, ok := expectAny(l.s.p).(*amqp.Detach); ok {
-			return
-		}
-	}
-}
-
-// An address is a queue or a topic for good; who says something else is refused, at either end, by capability and by prefix.
-func TestRow028QueueAndTopic(t *testing.T) {
+// An address stays a queue or a topic. A sender or receiver that asks for the other kind, by capability or by
+// prefix, is refused.
+//
+// Row 28.
+func TestAttachToWrongKindOfAddressIsRefused(t *testing.T) {
 	queue, topic := filled(t, "a"), queueName(t)
 	publish(t, topic)
 	p := open(t)
@@ -100,14 +92,17 @@ func TestRow028QueueAndTopic(t *testing.T) {
 		s.refused(a, amqp.ErrCondNotAllowed)
 	}
 	s.receiver("queue://" + queue).wantTexts("a")
-	r := s.receiver(topic) // who says nothing takes it as it is
+	r := s.receiver(topic) // without a kind, the address is taken as it is
 	publish(t, topic, "b")
 	r.wantTexts("b")
-	p.quiet()
+	p.closeExpectingNothing()
 }
 
-// What a container sends isn't for its subscription with no-local: through the same connection, another one, and behind what still waits.
-func TestRow034NoLocal(t *testing.T) {
+// A no-local subscription does not get its container's messages, from any connection, even while others are
+// waiting.
+//
+// Row 34.
+func TestNoLocalHidesAContainersOwnMessages(t *testing.T) {
 	topic, id := queueName(t), queueName(t)
 	p, other := open(t, container(id)), open(t, container(id))
 	s := p.begin()
@@ -134,8 +129,11 @@ func TestRow034NoLocal(t *testing.T) {
 	other.close()
 }
 
-// A plain consumer of a topic gets what is sent while it is there, as does every other; without any nothing is kept.
-func TestRow073PlainTopicConsumer(t *testing.T) {
+// Every plain consumer of a topic gets the messages that are sent while it is attached. Without consumers,
+// nothing is kept.
+//
+// Row 73.
+func TestTopicConsumerGetsMessagesWhileAttached(t *testing.T) {
 	topic := queueName(t)
 	publish(t, topic, "before")
 	p := open(t)
@@ -148,8 +146,8 @@ func TestRow073PlainTopicConsumer(t *testing.T) {
 	a.wantTexts("1", "2")
 	b.flow(1)
 	s.settle(b.receive().wantText("1").id, &amqp.Released{})
-	b.wantTexts("1", "2") // in its place again, and nobody else's
-	a.detachNow(true)
+	b.wantTexts("1", "2") // the released message returns to this consumer only
+	a.detach(true)
 	publish(t, topic, "3")
 	b.wantTexts("3")
 	again := s.receiver(topic, onTopic())
@@ -161,8 +159,10 @@ func TestRow073PlainTopicConsumer(t *testing.T) {
 	q.close()
 }
 
-// A durable subscription keeps what comes while nobody reads, behind a detach and the loss of a connection, with what was not settled.
-func TestRow074DurableSubscription(t *testing.T) {
+// A durable subscription keeps new and unsettled messages after a detach, and after a lost connection.
+//
+// Row 74.
+func TestDurableSubscriptionOutlivesItsConsumer(t *testing.T) {
 	topic, id := queueName(t), queueName(t)
 	p := open(t, container(id))
 	r := p.begin().receiver(topic, onTopic(), durable("sub"))
@@ -174,27 +174,29 @@ func TestRow074DurableSubscription(t *testing.T) {
 	m := r.receive().wantText("1")
 	r.receive().wantText("2")
 	r.s.settle(m.id, &amqp.Accepted{})
-	r.detachNow(false)
+	r.detach(false)
 	r.s.end()
 	publish(t, topic, "3")
 	s := p.begin()
 	r = s.receiver(topic, onTopic(), durable("sub"))
 	r.flow(1)
 	r.receive().wantText("2")
-	_ = p.nc.Close() // the client is lost
+	_ = p.nc.Close()
 	publish(t, topic, "4")
 	p = open(t, container(id))
 	r = p.begin().receiver(topic, onTopic(), durable("sub"))
 	r.wantTexts("2", "3", "4")
-	r.detachNow(true) // which ends it
+	r.detach(true) // deletes the subscription
 	publish(t, topic, "5")
 	r = p.begin().receiver(topic, onTopic(), durable("sub"))
 	r.wantTexts()
 	p.close()
 }
 
-// Another topic or selector under a durable subscription's name makes it anew, unless somebody reads it.
-func TestRow075Changed(t *testing.T) {
+// Attaching with another topic or selector recreates a durable subscription, unless it is in use.
+//
+// Row 75.
+func TestChangedDurableSubscriptionIsRecreated(t *testing.T) {
 	topic, other, id := queueName(t), queueName(t), queueName(t)
 	red := selecting(amqp.FilterKeyJMS, amqp.FilterSelectorCode, "colour = 'red'")
 	p := open(t, container(id))
@@ -208,16 +210,16 @@ func TestRow075Changed(t *testing.T) {
 	red(a)
 	z := q.begin()
 	z.refused(a, amqp.ErrCondResourceLocked)
-	r.detachNow(false)
+	r.detach(false)
 	s.end()
 	changed := z.receiver(topic, onTopic(), durable("sub"), red)
-	changed.wantTexts() // the old one's message is gone with it
+	changed.wantTexts() // the old subscription's message is deleted with it
 	l := z.sender(topic, onTopic())
 	for i, colour := range []string{"blue", "red"} {
 		l.want(l.send(coloured(colour, fmt.Sprint(i))), &amqp.Accepted{})
 	}
 	changed.wantTexts("1")
-	changed.detachNow(false)
+	changed.detach(false)
 	z.end()
 	moved := q.begin().receiver(other, onTopic(), durable("sub"))
 	publish(t, topic, "2")
@@ -227,45 +229,50 @@ func TestRow075Changed(t *testing.T) {
 	q.close()
 }
 
-// asking is an attach without a source.
-func asking(name string, capabilities ...msgcodec.Symbol) *amqp.Attach {
+// sourcelessAttach returns an Attach that looks a durable subscription up by its name.
+func sourcelessAttach(name string, capabilities ...msgcodec.Symbol) *amqp.Attach {
 	a := amqp.NewAttach(name, amqp.RoleReceiver)
 	a.Target, a.DesiredCapabilities = &amqp.Target{}, capabilities
 	return a
 }
 
-// An attach without a source finds a durable subscription, and closing that link ends it; one that isn't there, or is read, is refused.
-func TestRow076Unsubscribe(t *testing.T) {
+// An Attach without a source finds a durable subscription, and closing that link deletes it. The Attach is
+// refused if the subscription does not exist or is in use.
+//
+// Row 76.
+func TestClosingItsLinkDeletesADurableSubscription(t *testing.T) {
 	topic, id := queueName(t), queueName(t)
 	p := open(t, container(id))
 	s := p.begin()
-	s.refused(asking("sub"), amqp.ErrCondNotFound)
+	s.refused(sourcelessAttach("sub"), amqp.ErrCondNotFound)
 	r := s.receiver(topic, onTopic(), durable("sub"))
 	z := p.begin()
-	z.refused(asking("other"), amqp.ErrCondNotFound)
+	z.refused(sourcelessAttach("other"), amqp.ErrCondNotFound)
 	q := open(t, container(id))
 	y := q.begin()
-	y.refused(asking("sub"), amqp.ErrCondResourceLocked)
-	stranger := open(t)
-	stranger.begin().refused(asking("sub"), amqp.ErrCondNotFound)
-	r.detachNow(false)
+	y.refused(sourcelessAttach("sub"), amqp.ErrCondResourceLocked)
+	otherContainer := open(t)
+	otherContainer.begin().refused(sourcelessAttach("sub"), amqp.ErrCondNotFound)
+	r.detach(false)
 	s.end()
 	publish(t, topic, "1")
-	found := y.attached(asking("sub"))
+	found := y.attached(sourcelessAttach("sub"))
 	if got := found.attach.Source; got == nil || got.Address.V != topic || got.Durable == amqp.DurabilityNone || got.ExpiryPolicy != amqp.ExpiryNever {
 		t.Fatalf("the answer's source is %+v", got)
 	}
 	found.flow(5)
-	found.detachNow(true)
-	y.refused(asking("sub"), amqp.ErrCondNotFound)
+	found.detach(true)
+	y.refused(sourcelessAttach("sub"), amqp.ErrCondNotFound)
 	y.receiver(topic, onTopic(), durable("sub")).wantTexts()
 	p.close()
 	q.close()
-	stranger.close()
+	otherContainer.close()
 }
 
-// Consumers of a shared durable subscription get each message once together; a global one is for every container.
-func TestRow077SharedDurable(t *testing.T) {
+// The consumers of a shared durable subscription divide its messages. A global one is shared across containers.
+//
+// Row 77.
+func TestDurableSubscriptionCanBeShared(t *testing.T) {
 	topic, id := queueName(t), queueName(t)
 	p := open(t, container(id))
 	s := p.begin()
@@ -281,7 +288,7 @@ func TestRow077SharedDurable(t *testing.T) {
 	publish(t, topic, "1", "2")
 	got := map[string]bool{}
 	for range 2 {
-		m := a.receive() // of either link
+		m := a.receive() // from either link
 		got[m.text()] = true
 		s.settle(m.id, &amqp.Accepted{})
 	}
@@ -291,10 +298,10 @@ func TestRow077SharedDurable(t *testing.T) {
 	g.flow(1)
 	s.settle(g.receive().wantText("1").id, &amqp.Accepted{})
 	h.wantTexts("2")
-	p.close() // and with it a, b and g
+	p.close() // ends a, b and g
 	publish(t, topic, "3")
 	h.wantTexts("3")
-	y.receiver(topic, shared, durable("sub")).wantTexts() // another container's
+	y.receiver(topic, shared, durable("sub")).wantTexts() // a new subscription, in another container
 	p = open(t, container(id))
 	s = p.begin()
 	s.receiver(topic, shared, durable("sub")).wantTexts("3")
@@ -302,8 +309,8 @@ func TestRow077SharedDurable(t *testing.T) {
 	q.close()
 }
 
-// A shared subscription that isn't durable goes with its last consumer.
-func TestRow078SharedVolatile(t *testing.T) {
+// Row 78.
+func TestSharedSubscriptionEndsWithItsLastConsumer(t *testing.T) {
 	topic := queueName(t)
 	p := open(t)
 	s := p.begin()
@@ -312,17 +319,20 @@ func TestRow078SharedVolatile(t *testing.T) {
 	publish(t, topic, "1", "2")
 	a.flow(1)
 	s.settle(a.receive().wantText("1").id, &amqp.Accepted{})
-	a.detachNow(true)
+	a.detach(true)
 	publish(t, topic, "3")
 	b.wantTexts("2", "3")
-	b.detachNow(true)
+	b.detach(true)
 	publish(t, topic, "4")
 	s.receiver(topic, shared, named("sub|volatile3")).wantTexts()
 	p.close()
 }
 
-// Who attaches an unshared durable subscription in another connection of its container takes it over; another container has another one.
-func TestRow079TakenOver(t *testing.T) {
+// Another connection of the same container takes an unshared durable subscription over. Another container has
+// its own subscription of that name.
+//
+// Row 79.
+func TestSameContainerTakesOverADurableSubscription(t *testing.T) {
 	topic, id := queueName(t), queueName(t)
 	p, q, other := open(t, container(id)), open(t, container(id)), open(t)
 	r := p.begin().receiver(topic, onTopic(), durable("sub"))
@@ -339,8 +349,11 @@ func TestRow079TakenOver(t *testing.T) {
 	}
 }
 
-// Row 28 holds for relayed messages too: what is a queue isn't sent to as a topic, nor the other way round; and what isn't there is made as what the message says.
-func TestRow028Relayed(t *testing.T) {
+// The relay refuses to send to a queue as a topic, or the reverse. It creates a new address as the kind that
+// the message names.
+//
+// Row 28.
+func TestRelayToWrongKindOfAddressIsRejected(t *testing.T) {
 	q, topic := queueName(t), queueName(t)
 	put(t, q, "a")
 	p := open(t)

@@ -44,13 +44,13 @@ func (c *control) sendDischarge(txn []byte, fail bool) uint32 {
 	return c.send(msgcodec.AppendAMQPValue(nil, &amqp.Discharge{TxnID: txn, Fail: fail}))
 }
 
-// commit discharges a transaction, which succeeds.
+// commit commits a transaction, which must succeed.
 func (c *control) commit(txn []byte) {
 	c.s.p.t.Helper()
 	c.want(c.sendDischarge(txn, false), &amqp.Accepted{})
 }
 
-// rollback discharges a transaction with fail.
+// rollback rolls a transaction back, which must succeed.
 func (c *control) rollback(txn []byte) {
 	c.s.p.t.Helper()
 	c.want(c.sendDischarge(txn, true), &amqp.Accepted{})
@@ -61,7 +61,7 @@ func in(txn []byte) func(*amqp.Transfer) {
 	return func(x *amqp.Transfer) { x.State = &amqp.TransactionalState{TxnID: txn} }
 }
 
-// of is an outcome that takes effect with a transaction.
+// of wraps an outcome in a transaction's state.
 func of(txn []byte, outcome amqp.DeliveryState) *amqp.TransactionalState {
 	return &amqp.TransactionalState{TxnID: txn, Outcome: outcome}
 }

@@ -9,9 +9,10 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// The coordinator's answer has its actual capabilities, and its credit lasts for 10,000 transactions.
-// Rows T1.
-func TestRow080Coordinator(t *testing.T) {
+// The coordinator reports its actual capabilities, and grants credit for 10,000 transactions in a row.
+//
+// Rows 80 and T1.
+func TestCoordinatorReportsCapabilitiesAndKeepsCredit(t *testing.T) {
 	p := open(t)
 	c := p.begin().coordinator()
 	got := fmt.Sprint(c.attach.Coordinator.Capabilities)
@@ -27,13 +28,14 @@ func TestRow080Coordinator(t *testing.T) {
 		}
 		c.commit(c.declare())
 	}
-	p.quiet()
+	p.closeExpectingNothing()
 }
 
-// Declare by its numeric and its symbolic descriptor, with a null in its list, with other sections around it; the ids have at most
-// 32 octets and none comes twice.
-// Rows T2, T3.
-func TestRow081Declare(t *testing.T) {
+// Declare works with a numeric or symbolic descriptor, a null in its list, or other sections before it.
+// Transaction IDs have at most 32 bytes and never repeat.
+//
+// Rows 81, T2 and T3.
+func TestEveryFormOfDeclareGetsAUniqueID(t *testing.T) {
 	p := open(t)
 	c := p.begin().coordinator()
 	head := msgcodec.AppendHeader(nil, &msgcodec.Header{Durable: true, Priority: 4})
@@ -61,11 +63,11 @@ func TestRow081Declare(t *testing.T) {
 		seen[id] = true
 		c.rollback([]byte(id))
 	}
-	p.quiet()
+	p.closeExpectingNothing()
 }
 
-// A discharge and a declare in one write are both answered, as often as one likes.
-func TestRow082Pipelined(t *testing.T) {
+// Row 82.
+func TestDischargeAndDeclareCanBePipelined(t *testing.T) {
 	q := queueName(t)
 	p := open(t)
 	s := p.begin()
@@ -88,13 +90,12 @@ func TestRow082Pipelined(t *testing.T) {
 		}
 		txn = bytes.Clone(answered[second].(*amqp.Declared).TxnID)
 	}
-	p.quiet()
+	p.closeExpectingNothing()
 	wantQueue(t, q, "0", "2", "4", "6", "8", "10", "12", "14", "16", "18")
 }
 
-// A declare or discharge that is sent settled detaches the control link with an error.
-// Rows T2.
-func TestRow083PreSettled(t *testing.T) {
+// Rows 83 and T2.
+func TestPresettledControlMessageDetachesTheLink(t *testing.T) {
 	settled := func(x *amqp.Transfer) { x.Settled = msgcodec.Some(true) }
 	p := open(t)
 	s := p.begin()
@@ -105,12 +106,13 @@ func TestRow083PreSettled(t *testing.T) {
 	txn := c.declare()
 	c.send(msgcodec.AppendAMQPValue(nil, &amqp.Discharge{TxnID: txn}), settled)
 	c.wantDetach()
-	p.quiet()
+	p.closeExpectingNothing()
 }
 
-// global-id is refused, by a rejection or a detach as the source says.
-// Rows T4, T5.
-func TestRow084GlobalID(t *testing.T) {
+// A global-id is refused with a rejection, or with a Detach if the source does not support rejected.
+//
+// Rows 84, T4 and T5.
+func TestGlobalIDIsRefused(t *testing.T) {
 	p := open(t)
 	s := p.begin()
 	declare := msgcodec.AppendAMQPValue(nil, &amqp.Declare{GlobalID: []byte("x")})
@@ -119,12 +121,11 @@ func TestRow084GlobalID(t *testing.T) {
 	c = s.coordinator(amqp.OutcomeAccepted)
 	c.send(declare)
 	c.wantDetach(amqp.ErrCondNotImplemented, amqp.ErrCondInvalidField)
-	p.quiet()
+	p.closeExpectingNothing()
 }
 
-// What is no declare and no discharge, and work on the control link itself.
-// Rows T2, T4.
-func TestRowT08ControlLinkOnly(t *testing.T) {
+// Rows T2, T4 and T8.
+func TestControlLinkAcceptsOnlyDeclareAndDischarge(t *testing.T) {
 	p := open(t)
 	c := p.begin().coordinator()
 	txn := c.declare()
@@ -140,13 +141,14 @@ func TestRowT08ControlLinkOnly(t *testing.T) {
 	}
 	_ = c.wantRejected(c.send(msgcodec.AppendAMQPValue(nil, &amqp.Declare{}), in(txn)))
 	c.commit(txn)
-	p.quiet()
+	p.closeExpectingNothing()
 }
 
-// Sends over several links to several queues become visible together, and none before; each is answered within the transaction before
-// the discharge is.
-// Rows 86, T9, T19.
-func TestRow085CommittedTogether(t *testing.T) {
+// Sends over several links to several queues become visible together, at the commit. Each is answered within
+// the transaction, before the Discharge.
+//
+// Rows 85, 86, T9 and T19.
+func TestCommittedSendsBecomeVisibleTogether(t *testing.T) {
 	a, b := queueName(t), queueName(t)
 	p := open(t)
 	s, other := p.begin(), p.begin()
@@ -164,11 +166,13 @@ func TestRow085CommittedTogether(t *testing.T) {
 	c.commit(txn)
 	wantQueue(t, a, "1", "3")
 	wantQueue(t, b, "2")
-	p.quiet()
+	p.closeExpectingNothing()
 }
 
-// A delivery of several frames in a transaction, of which each frame, or the first alone, names it.
-func TestRowT09SeveralFrames(t *testing.T) {
+// A delivery of several frames may name its transaction in every frame, or only in the first.
+//
+// Row T9.
+func TestTransactionalSendMaySpanFrames(t *testing.T) {
 	q := queueName(t)
 	p := open(t)
 	s := p.begin()
@@ -184,13 +188,15 @@ func TestRowT09SeveralFrames(t *testing.T) {
 	}
 	wantQueue(t, q)
 	c.commit(txn)
-	p.quiet()
+	p.closeExpectingNothing()
 	wantQueue(t, q, "message 0", "message 1")
 }
 
-// A sender whose receiver settles second hears of the outcome within the transaction and settles; the commit counts it.
-// Rows T9, T17.
-func TestRow086SettlesSecond(t *testing.T) {
+// On a link that settles second, a transactional send gets an unsettled answer. The commit stores it whether or
+// not the sender has settled.
+//
+// Rows 86, T9 and T17.
+func TestTransactionalSendCanSettleSecond(t *testing.T) {
 	q := queueName(t)
 	p := open(t)
 	s := p.begin()
@@ -213,20 +219,21 @@ func TestRow086SettlesSecond(t *testing.T) {
 	}
 	l.detach(true)
 	c.commit(txn)
-	p.quiet()
+	p.closeExpectingNothing()
 	wantQueue(t, q, "0", "1")
 }
 
-// Rollback: sends vanish, what was settled returns to its place with its count raised, prefetched messages that are released
-// afterwards stand behind it in their order.
-// Rows 89, T6, T15.
-func TestRow088Rollback(t *testing.T) {
+// A rollback discards sends, and returns settled messages to their positions with a higher count. Prefetched
+// messages that are released afterwards follow them in order.
+//
+// Rows 88, 89, T6 and T15.
+func TestRollbackDiscardsSendsAndKeepsOrder(t *testing.T) {
 	q, other := filled(t, "1", "2", "3", "4"), queueName(t)
 	p := open(t)
 	s := p.begin()
 	c := s.coordinator()
 	txn := c.declare()
-	l, ms := s.got(q, "1", "2", "3", "4")
+	l, ms := s.receiveTexts(q, "1", "2", "3", "4")
 	s.sender(other).post(txn, "never")
 	s.settle(ms[0].id, of(txn, &amqp.Accepted{}))
 	s.settle(ms[1].id, of(txn, &amqp.Accepted{}))
@@ -240,23 +247,24 @@ func TestRow088Rollback(t *testing.T) {
 			t.Errorf("%d comes with %+v, want count %d", i+1, h, count)
 		}
 	}
-	p.quiet()
+	p.closeExpectingNothing()
 	wantQueue(t, other)
 }
 
-// Outcomes that are not settled: on commit we settle them with what was applied; rolled back they stay with the receiver, which may
-// use them anew, in another transaction too.
-// Rows T13, T16, T17.
-func TestRow090UnsettledOutcomes(t *testing.T) {
+// The node settles unsettled outcomes on commit. After a rollback those deliveries stay with the receiver,
+// which may settle them again, also in another transaction.
+//
+// Rows 90, T13, T16 and T17.
+func TestUnsettledOutcomesAreSettledOnCommitOnly(t *testing.T) {
 	q := filled(t, "1", "2")
 	p := open(t)
 	s := p.begin()
 	c := s.coordinator()
-	_, ms := s.got(q, "1", "2")
+	_, ms := s.receiveTexts(q, "1", "2")
 	txn := c.declare()
 	s.settle(ms[0].id, of(txn, &amqp.Accepted{}), unsettled)
 	s.settle(ms[1].id, of(txn, &amqp.Accepted{}), unsettled)
-	c.rollback(txn) // nothing else comes
+	c.rollback(txn) // fails if any other frame comes first
 	txn = c.declare()
 	s.settle(ms[0].id, of(txn, &amqp.Accepted{}), unsettled)
 	done := c.discharged(txn)
@@ -267,19 +275,18 @@ func TestRow090UnsettledOutcomes(t *testing.T) {
 		t.Errorf("the state is %+v", done[0].State)
 	}
 	s.settle(ms[1].id, &amqp.Accepted{})
-	p.quiet()
+	p.closeExpectingNothing()
 	wantQueue(t, q)
 }
 
-// released, modified and rejected within a transaction take effect on commit, and not on rollback.
-// Rows T13.
-func TestRow091OtherOutcomes(t *testing.T) {
+// Rows 91 and T13.
+func TestEveryOutcomeWorksInATransaction(t *testing.T) {
 	q := filled(t, "1", "2", "3")
 	p := open(t)
 	s := p.begin()
 	c := s.coordinator()
 	for _, commit := range []bool{false, true} {
-		l, ms := s.got(q, "1", "2", "3")
+		l, ms := s.receiveTexts(q, "1", "2", "3")
 		txn := c.declare()
 		s.settle(ms[0].id, of(txn, &amqp.Released{}))
 		s.settle(ms[1].id, of(txn, &amqp.Modified{DeliveryFailed: true}))
@@ -291,22 +298,25 @@ func TestRow091OtherOutcomes(t *testing.T) {
 		}
 		l.detach(true)
 	}
-	p.quiet()
-	all := eventually(t, q, "1", "2")
+	p.closeExpectingNothing()
+	all := awaitTexts(t, q, "1", "2")
 	if a, b := all[0].header().DeliveryCount, all[1].header().DeliveryCount; a != 1 || b != 2 {
 		t.Errorf("counts %d and %d, want 1 (of the rollback) and 2", a, b)
 	}
 	wantQueue(t, q)
 }
 
-// Plain and transacted work on one link are independent; several transactions in a session; one over two sessions.
-func TestRow092MixedWork(t *testing.T) {
+// Plain and transactional work on one link are independent. A session can have several transactions, and a
+// transaction can span two sessions.
+//
+// Row 92.
+func TestPlainAndTransactionalWorkAreIndependent(t *testing.T) {
 	q, out := filled(t, "1", "2", "3", "4"), queueName(t)
 	p := open(t)
 	s, second := p.begin(), p.begin()
 	c := s.coordinator()
 	one, two := c.declare(), c.declare()
-	_, ms := s.got(q, "1", "2", "3", "4")
+	_, ms := s.receiveTexts(q, "1", "2", "3", "4")
 	l := s.sender(out)
 	l.want(l.send(text("plain")), &amqp.Accepted{})
 	l.post(one, "one")
@@ -318,16 +328,17 @@ func TestRow092MixedWork(t *testing.T) {
 	c.rollback(two)
 	wantQueue(t, out, "plain")
 	c.commit(one)
-	p.quiet()
+	p.closeExpectingNothing()
 	wantQueue(t, out, "one", "one, second session")
-	eventually(t, q, "3", "4")
+	awaitTexts(t, q, "3", "4")
 	wantQueue(t, q)
 }
 
-// An unknown id: the discharge is rejected, or the control link detached, as the source says; transfer, disposition and flow end their
-// link. Nothing is stored or consumed.
-// Rows T6, T4, 100.
-func TestRow093UnknownID(t *testing.T) {
+// A Discharge with an unknown ID is rejected, or detaches the control link if its source does not support
+// rejected. A Transfer, Disposition or Flow with one ends its link. Nothing is stored or consumed.
+//
+// Rows 93, 100, T4 and T6.
+func TestUnknownTransactionIDIsRefusedEverywhere(t *testing.T) {
 	q := filled(t, "1")
 	p := open(t)
 	s := p.begin()
@@ -350,21 +361,22 @@ func TestRow093UnknownID(t *testing.T) {
 		l = s.sender(q)
 		l.send(text("never"), in(id), func(x *amqp.Transfer) { x.Settled = msgcodec.Some(true) })
 		l.wantDetach(amqp.ErrCondTransactionUnknownID)
-		l, ms := s.got(q, "1")
+		l, ms := s.receiveTexts(q, "1")
 		s.settle(ms[0].id, of(id, &amqp.Accepted{}))
 		l.wantDetach(amqp.ErrCondTransactionUnknownID)
 		l = s.receiver(q)
 		l.flow(1, acquiring(id))
 		l.wantDetach(amqp.ErrCondTransactionUnknownID)
 	}
-	p.quiet()
-	eventually(t, q, "1")
+	p.closeExpectingNothing()
+	awaitTexts(t, q, "1")
 	wantQueue(t, q)
 }
 
-// The end of the control link, its session or its connection rolls its transactions back at once; the ids are unknown then.
-// Rows T7.
-func TestRow094TheEndRollsBack(t *testing.T) {
+// Ending the control link, its session or its connection rolls its transactions back at once.
+//
+// Rows 94 and T7.
+func TestEndOfControlLinkRollsBack(t *testing.T) {
 	for name, end := range map[string]func(p *peer, s *session, c *control){
 		"detach":            func(_ *peer, _ *session, c *control) { c.detach(false) },
 		"detach, closed":    func(_ *peer, _ *session, c *control) { c.detach(true) },
@@ -380,20 +392,20 @@ func TestRow094TheEndRollsBack(t *testing.T) {
 			s, work := p.begin(), p.begin()
 			c := s.coordinator()
 			txn := c.declare()
-			_, ms := work.got(q, "1")
+			_, ms := work.receiveTexts(q, "1")
 			work.settle(ms[0].id, of(txn, &amqp.Accepted{}))
 			work.sender(out).post(txn, "never")
 			end(p, s, c)
-			eventually(t, q, "1")
+			awaitTexts(t, q, "1")
 			wantQueue(t, out)
 		})
 	}
 }
 
-// A send that is refused in a transaction makes its commit fail, whether the client could hear of it or not; a rollback succeeds all
-// the same.
-// Rows 96, T11, T12.
-func TestRow095FailedSend(t *testing.T) {
+// A refused send makes the commit fail, whether or not the client was told. A rollback still succeeds.
+//
+// Rows 95, 96, T11 and T12.
+func TestRefusedSendFailsTheCommit(t *testing.T) {
 	q := queueName(t)
 	bad := addressed("$nobody", "x")
 	settled := func(x *amqp.Transfer) { x.Settled = msgcodec.Some(true) }
@@ -431,13 +443,14 @@ func TestRow095FailedSend(t *testing.T) {
 		})
 	}
 	c.commit(c.declare())
-	p.quiet()
+	p.closeExpectingNothing()
 	wantQueue(t, q)
 }
 
-// The same where the control link's source knows no rejected: it is detached with the error.
-// Rows T4.
-func TestRow095FailedSendDetaches(t *testing.T) {
+// If the control link's source does not support rejected, the failed commit detaches the link with the error.
+//
+// Rows 95 and T4.
+func TestFailedCommitDetachesIfItCannotReject(t *testing.T) {
 	p := open(t)
 	s := p.begin()
 	c := s.coordinator(amqp.OutcomeAccepted)
@@ -445,11 +458,13 @@ func TestRow095FailedSendDetaches(t *testing.T) {
 	s.sender("").send(addressed("$nobody", "x"), in(txn), func(x *amqp.Transfer) { x.Settled = msgcodec.Some(true) })
 	c.sendDischarge(txn, false)
 	c.wantDetach(amqp.ErrCondTransactionRollback)
-	p.quiet()
+	p.closeExpectingNothing()
 }
 
-// Qpid JMS takes amqp:transaction:rollback for "in doubt": it hears another condition.
-func TestRow095QpidJMS(t *testing.T) {
+// Qpid JMS takes amqp:transaction:rollback to mean that the outcome is in doubt, so it gets another condition.
+//
+// Row 95.
+func TestFailedCommitIsNotInDoubtForQpidJMS(t *testing.T) {
 	p := open(t, func(o *amqp.Open) { o.Properties = msgcodec.Map{{Key: amqp.PropProduct, Value: "QpidJMS"}} })
 	s := p.begin()
 	c := s.coordinator()
@@ -458,12 +473,11 @@ func TestRow095QpidJMS(t *testing.T) {
 	if e := c.wantRejected(c.sendDischarge(txn, false)); e.Condition == amqp.ErrCondTransactionRollback {
 		t.Errorf("the condition is %s", e.Condition)
 	}
-	p.quiet()
+	p.closeExpectingNothing()
 }
 
-// A delivery that is not complete at the discharge of its transaction ends the control link with amqp:transaction:rollback.
-// Rows T10.
-func TestRow097PartialDelivery(t *testing.T) {
+// Rows 97 and T10.
+func TestPartialDeliveryAtDischargeEndsTheControlLink(t *testing.T) {
 	q := queueName(t)
 	p := open(t)
 	s := p.begin()
@@ -479,9 +493,10 @@ func TestRow097PartialDelivery(t *testing.T) {
 	wantQueue(t, q)
 }
 
-// A delivery that one live transaction has can't be another's: the control link ends, and nothing of both is committed.
-// Rows T14.
-func TestRow098TwoTransactions(t *testing.T) {
+// Settling one delivery in two open transactions ends the control link, and neither commits.
+//
+// Rows 98 and T14.
+func TestDeliveryCannotBeInTwoTransactions(t *testing.T) {
 	for name, other := range map[string]func(one []byte) amqp.DeliveryState{
 		"transacted": func(txn []byte) amqp.DeliveryState { return of(txn, &amqp.Accepted{}) },
 	} {
@@ -491,30 +506,29 @@ func TestRow098TwoTransactions(t *testing.T) {
 			s := p.begin()
 			c := s.coordinator()
 			one, two := c.declare(), c.declare()
-			_, ms := s.got(q, "1")
+			_, ms := s.receiveTexts(q, "1")
 			s.sender(out).post(one, "never")
 			s.settle(ms[0].id, of(one, &amqp.Accepted{}), unsettled)
 			s.settle(ms[0].id, other(two), unsettled)
 			c.wantDetach(amqp.ErrCondTransactionRollback)
 			p.close()
-			eventually(t, q, "1")
+			awaitTexts(t, q, "1")
 			wantQueue(t, out)
 		})
 	}
 }
 
-// A plain outcome for what a live transaction has: the transaction can't be committed.
-// Rows T12, T14.
-func TestRow098PlainOutcome(t *testing.T) {
+// Rows 98, T12 and T14.
+func TestPlainOutcomeForTransactionalDeliveryFailsTheCommit(t *testing.T) {
 	q := filled(t, "1")
 	p := open(t)
 	s := p.begin()
 	c := s.coordinator()
 	txn := c.declare()
-	_, ms := s.got(q, "1")
+	_, ms := s.receiveTexts(q, "1")
 	s.settle(ms[0].id, of(txn, &amqp.Accepted{}), unsettled)
 	s.settle(ms[0].id, &amqp.Released{})
 	c.wantRejected(c.sendDischarge(txn, false), amqp.ErrCondTransactionRollback)
 	p.close()
-	eventually(t, q, "1")
+	awaitTexts(t, q, "1")
 }

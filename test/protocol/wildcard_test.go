@@ -6,8 +6,8 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// Who subscribes to a name with wildcards gets what is sent to the topics that match, in the order of its coming, also to those that are made later. Nobody sends to such a name,
-// nor reads it as a queue.
+// A wildcard subscriber gets the messages of all matching topics in arrival order, including topics that are
+// created later. A wildcard address cannot be sent to, or read as a queue.
 func TestWildcards(t *testing.T) {
 	q := queueName(t)
 	p := open(t)

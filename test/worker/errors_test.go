@@ -34,7 +34,7 @@ func flattened(address string) oncemq.Handler {
 var senders = map[string]func(string) oncemq.Handler{"sender": forward, "relay": relay, "flattened": flattened}
 
 // outlasts checks that a handler's obstacle is reported, costs no message, and keeps the order until repair removes it.
-func (r *rig) outlasts(opts oncemq.ConsumeOptions, fn oncemq.Handler, text string, repair func()) {
+func (r *testClient) outlasts(opts oncemq.ConsumeOptions, fn oncemq.Handler, text string, repair func()) {
 	r.Helper()
 	r.fill(r.in, 5)
 	p := r.start(opts, fn)
@@ -56,7 +56,7 @@ func TestMissingAddressDoesNotCount(t *testing.T) {
 	t.Parallel()
 	for name, handler := range senders {
 		t.Run(name, func(t *testing.T) {
-			r := newRig(t)
+			r := newClient(t)
 			r.cli("policy", "set", r.out, "auto-create=false")
 			opts := oncemq.ConsumeOptions{Prefetch: len(name) % 2 * 10} // with and without a buffer
 			r.outlasts(opts, handler(r.out), "amqp:not-found", func() { r.cli("queue", "create", r.out) })
@@ -70,7 +70,7 @@ func TestMissingPermissionDoesNotCount(t *testing.T) {
 	for name, handler := range senders {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := newRigOn(t, node.Cluster)
+			r := newClientOn(t, node.Cluster)
 			r.cli("user", "add", name, "--password-file", "-")
 			r.cli("grant", "set", name, r.in+"=consume")
 			r.client = r.dial(oncemq.Credentials{User: name, Password: "a long password"})
@@ -85,7 +85,7 @@ func TestFullAddressDoesNotCount(t *testing.T) {
 	t.Parallel()
 	for policy, text := range map[string]string{"refuse": "resource limit", "hold": "while waiting to send"} {
 		t.Run(policy, func(t *testing.T) {
-			r := newRig(t)
+			r := newClient(t)
 			r.cli("policy", "set", r.out, "max-messages=1", "when-full="+policy)
 			r.fill(r.out, 1)
 			blocked := func(ctx context.Context, tx *oncemq.Tx, d *oncemq.Delivery) error {
@@ -108,7 +108,7 @@ func TestTimeoutsDoNotCountAWaitForCredit(t *testing.T) {
 	t.Parallel()
 	for name, timeout := range map[string]time.Duration{"HandlerTimeout": 200 * time.Millisecond, "settle-timeout": 0} {
 		t.Run(name, func(t *testing.T) {
-			r := newRig(t)
+			r := newClient(t)
 			r.cli("policy", "set", r.out, "max-messages=1", "when-full=hold")
 			r.cli("policy", "set", r.in, "max-failures=1", "settle-timeout=4s")
 			r.fill(r.out, 1)
@@ -128,7 +128,7 @@ func TestTimeoutsDoNotCountAWaitForCredit(t *testing.T) {
 }
 
 func TestNilPointerAsAnErrorCountsAsAPanic(t *testing.T) {
-	r := newRig(t)
+	r := newClient(t)
 	r.fill(r.in, 1)
 	r.start(oncemq.ConsumeOptions{}, func(context.Context, *oncemq.Tx, *oncemq.Delivery) error {
 		var refusal *oncemq.Error
@@ -138,7 +138,7 @@ func TestNilPointerAsAnErrorCountsAsAPanic(t *testing.T) {
 }
 
 func TestWaitForCreditIsReported(t *testing.T) {
-	r := newRig(t)
+	r := newClient(t)
 	r.cli("policy", "set", r.out, "max-messages=1", "when-full=hold")
 	r.fill(r.out, 1)
 	r.fill(r.in, 1)
@@ -149,7 +149,7 @@ func TestWaitForCreditIsReported(t *testing.T) {
 }
 
 func TestTargetDeletedDuringTransactionDoesNotCount(t *testing.T) {
-	r := newRig(t)
+	r := newClient(t)
 	r.fill(r.in, 1)
 	var runs atomic.Int32
 	p := r.start(oncemq.ConsumeOptions{}, func(ctx context.Context, tx *oncemq.Tx, d *oncemq.Delivery) error {
@@ -165,7 +165,7 @@ func TestTargetDeletedDuringTransactionDoesNotCount(t *testing.T) {
 }
 
 func TestWaitingForARetryStaysWithinTheSettleTimeout(t *testing.T) {
-	r := newRig(t)
+	r := newClient(t)
 	r.cli("policy", "set", r.in, "max-failures=1", "settle-timeout=2400")
 	r.fill(r.in, 1)
 	var runs atomic.Int32
@@ -182,7 +182,7 @@ func TestWaitingForARetryStaysWithinTheSettleTimeout(t *testing.T) {
 }
 
 func TestOneBlockedMessageDoesNotStopOtherWorkers(t *testing.T) {
-	r := newRig(t)
+	r := newClient(t)
 	r.fill(r.in, 1)
 	opts := oncemq.ConsumeOptions{Workers: 2, MaxBackoff: time.Minute}
 	p := r.start(opts, func(ctx context.Context, tx *oncemq.Tx, d *oncemq.Delivery) error {
@@ -203,7 +203,7 @@ func TestOneBlockedMessageDoesNotStopOtherWorkers(t *testing.T) {
 }
 
 func TestFullReplyQueueDoesNotStopOtherRequests(t *testing.T) {
-	r := newRig(t)
+	r := newClient(t)
 	r.cli("policy", "set", r.out, "max-messages=1")
 	r.fill(r.out, 1)
 	check(must(r.session.Sender(r.ctx, r.in)).Send(r.ctx, &oncemq.Message{ReplyTo: r.out}))
@@ -261,7 +261,7 @@ func TestDeadLetterSaysWhy(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := newRig(t)
+			r := newClient(t)
 			r.cli("policy", "set", r.in, "max-failures=2")
 			var opts oncemq.ConsumeOptions
 			switch name {
@@ -282,7 +282,7 @@ func TestDeadLetterSaysWhy(t *testing.T) {
 }
 
 func TestInTxTreatsErrorsAsConsumeDoes(t *testing.T) {
-	r := newRig(t)
+	r := newClient(t)
 	r.cli("policy", "set", r.out, "auto-create=false")
 	r.fill(r.in, 2)
 	in := must(r.session.NewReceiver(r.ctx, r.in, &oncemq.ReceiverOptions{Prefetch: 1}))
@@ -315,7 +315,7 @@ func TestInTxTreatsErrorsAsConsumeDoes(t *testing.T) {
 
 func TestPermissionRevokedDuringTransactionDoesNotCount(t *testing.T) {
 	t.Parallel()
-	r := newRigOn(t, cluster.Start(t, 1).Cluster)
+	r := newClientOn(t, cluster.Start(t, 1).Cluster)
 	r.cli("user", "add", "shop", "--password-file", "-")
 	r.cli("grant", "set", "shop", r.in+"=consume", r.out+"=send,create")
 	r.client = r.dial(oncemq.Credentials{User: "shop", Password: "a long password"})

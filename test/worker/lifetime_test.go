@@ -20,9 +20,9 @@ func TestShutdownCommitsFinishedWorkAndCountsNoFailure(t *testing.T) {
 	for name, test := range map[string]struct {
 		grace           time.Duration
 		left, forwarded uint64
-	}{"finishes": {patience, 4, 2}, "interrupted": {-1, 6, 0}} {
+	}{"finishes": {waitTimeout, 4, 2}, "interrupted": {-1, 6, 0}} {
 		t.Run(name, func(t *testing.T) {
-			r := newRig(t)
+			r := newClient(t)
 			r.fill(r.in, 6)
 			var busy sync.WaitGroup
 			busy.Add(2)
@@ -50,7 +50,7 @@ func TestIdleWorkersGetWhatABusyOneHasNotBegun(t *testing.T) {
 	t.Parallel()
 	for _, prefetch := range []int{0, 16} {
 		t.Run(fmt.Sprint(prefetch), func(t *testing.T) {
-			r := newRig(t)
+			r := newClient(t)
 			r.fill(r.in, 10)
 			busy, free := make(chan struct{}), make(chan struct{})
 			defer close(free)
@@ -75,7 +75,7 @@ func TestFailedMessageIsNotOvertaken(t *testing.T) {
 	t.Parallel()
 	for _, prefetch := range []int{0, 4} {
 		t.Run(fmt.Sprint(prefetch), func(t *testing.T) {
-			r := newRig(t)
+			r := newClient(t)
 			r.cli("policy", "rm", r.in)
 			r.fill(r.in, 10)
 			opts := oncemq.ConsumeOptions{Prefetch: prefetch}
@@ -96,7 +96,7 @@ func TestWorkerOutlastsItsReceiver(t *testing.T) {
 	t.Parallel()
 	for _, cause := range []string{"settle-timeout", "deleted"} {
 		t.Run(cause, func(t *testing.T) {
-			r := newRig(t)
+			r := newClient(t)
 			if cause == "settle-timeout" {
 				r.cli("policy", "set", r.in, "settle-timeout=1000")
 			}
@@ -123,7 +123,7 @@ func TestWorkerOutlastsItsReceiver(t *testing.T) {
 }
 
 func TestRefusedReceiverEndsConsume(t *testing.T) {
-	r := newRig(t)
+	r := newClient(t)
 	r.cli("policy", "set", r.in, "auto-create=false")
 	for address, opts := range map[string]*oncemq.ConsumeOptions{r.in: {Workers: 3}, r.out: {Selector: "a ="}} {
 		err := oncemq.ConsumeWith(r.ctx, r.client, address, opts, forward(r.out))
@@ -134,7 +134,7 @@ func TestRefusedReceiverEndsConsume(t *testing.T) {
 }
 
 func TestHandlerMayCommitItself(t *testing.T) {
-	r := newRig(t)
+	r := newClient(t)
 	r.fill(r.in, 3)
 	p := r.start(oncemq.ConsumeOptions{}, func(ctx context.Context, tx *oncemq.Tx, d *oncemq.Delivery) error {
 		check(forward(r.out)(ctx, tx, d))
@@ -152,7 +152,7 @@ func TestHandlerMayCommitItself(t *testing.T) {
 }
 
 func TestHandlerMayCloseItsSender(t *testing.T) {
-	r := newRig(t)
+	r := newClient(t)
 	r.fill(r.in, 3)
 	p := r.start(oncemq.ConsumeOptions{}, func(ctx context.Context, tx *oncemq.Tx, d *oncemq.Delivery) error {
 		out := must(tx.Session().Sender(ctx, r.out))
@@ -168,7 +168,7 @@ func TestHandlerMayCloseItsSender(t *testing.T) {
 }
 
 func TestWorkerOutlastsASessionThatItsHandlerCloses(t *testing.T) {
-	r := newRig(t)
+	r := newClient(t)
 	r.fill(r.in, 2)
 	var closed atomic.Bool
 	p := r.start(oncemq.ConsumeOptions{}, func(ctx context.Context, tx *oncemq.Tx, d *oncemq.Delivery) error {
@@ -187,7 +187,7 @@ func TestLongHandlers(t *testing.T) {
 	t.Parallel()
 	flags := []string{"--tx-idle-timeout", "2s", "--tx-timeout", "6s"}
 	node := cluster.StartWith(t, localcluster.Config{Dir: t.TempDir(), Nodes: 1, Flags: flags})
-	waitAfterSending := func(r *rig, d time.Duration) oncemq.Handler {
+	waitAfterSending := func(r *testClient, d time.Duration) oncemq.Handler {
 		return func(ctx context.Context, tx *oncemq.Tx, m *oncemq.Delivery) error {
 			check(forward(r.out)(ctx, tx, m))
 			select {
@@ -199,20 +199,20 @@ func TestLongHandlers(t *testing.T) {
 	}
 	t.Run("outlive-the-idle-timeout", func(t *testing.T) {
 		t.Parallel()
-		r := newRigOn(t, node.Cluster)
+		r := newClientOn(t, node.Cluster)
 		r.fill(r.in, 1)
 		r.start(oncemq.ConsumeOptions{}, waitAfterSending(r, 2700*time.Millisecond))
 		r.take(r.out, 1)
 	})
 	t.Run("are-told-at-the-limit", func(t *testing.T) {
 		t.Parallel()
-		var rigs []*rig
-		for _, own := range []time.Duration{0, patience} { // told by the client's clock, and by the broker
-			r := newRigOn(t, node.Cluster)
+		var rigs []*testClient
+		for _, own := range []time.Duration{0, waitTimeout} { // told by the client's clock, and by the broker
+			r := newClientOn(t, node.Cluster)
 			r.in += own.String()
 			r.cli("policy", "set", r.in, "max-failures=1")
 			r.fill(r.in, 1)
-			r.start(oncemq.ConsumeOptions{HandlerTimeout: own}, waitAfterSending(r, patience))
+			r.start(oncemq.ConsumeOptions{HandlerTimeout: own}, waitAfterSending(r, waitTimeout))
 			rigs = append(rigs, r)
 		}
 		rigs[0].wantDeadLetter("max-failures", "6s")
@@ -223,7 +223,7 @@ func TestLongHandlers(t *testing.T) {
 func TestWorkersOutlastTheLossOfTheMajority(t *testing.T) {
 	t.Parallel()
 	nodes := cluster.Start(t, 3)
-	r := newRigOn(t, nodes.Cluster)
+	r := newClientOn(t, nodes.Cluster)
 	r.fill(r.in, 10)
 	var once sync.Once
 	p := r.start(oncemq.ConsumeOptions{Workers: 2}, func(ctx context.Context, tx *oncemq.Tx, d *oncemq.Delivery) error {
@@ -247,7 +247,7 @@ func TestWorkersOutlastTheLossOfTheMajority(t *testing.T) {
 }
 
 func TestCloseWithAnEndedContextCountsNoFailure(t *testing.T) {
-	r := newRig(t)
+	r := newClient(t)
 	r.fill(r.in, 1)
 	c := r.dial(oncemq.Credentials{})
 	must(must(must(c.OpenSession(r.ctx, nil)).NewReceiver(r.ctx, r.in, nil)).Receive(r.ctx))
@@ -268,7 +268,7 @@ func TestMessageThatExpiresInTheBufferIsNotReceived(t *testing.T) {
 		"policy":    func() *oncemq.Message { return &oncemq.Message{} },
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := newRig(t)
+			r := newClient(t)
 			policy := []string{"policy", "set", r.in, "expiry-address=" + r.out}
 			if name == "policy" {
 				policy = append(policy, fmt.Sprint("default-ttl=", life.Milliseconds()))
@@ -278,7 +278,8 @@ func TestMessageThatExpiresInTheBufferIsNotReceived(t *testing.T) {
 			out := must(r.session.Sender(r.ctx, r.in))
 			check(out.Send(r.ctx, m()))
 			check(out.Send(r.ctx, &oncemq.Message{Subject: "lasts", TTL: time.Hour}))
-			// A message that nobody holds, sent later with twice the life, shows when the first has expired.
+			// A second message, which is never delivered and has twice the TTL, shows when the first has
+			// expired.
 			r.cli("policy", "set", r.in+".clock", "expiry-address="+r.out+".clock")
 			check(must(r.session.Sender(r.ctx, r.in+".clock")).Send(r.ctx, &oncemq.Message{TTL: 2 * life}))
 			r.take(r.out+".clock", 1)

@@ -103,7 +103,7 @@ func (g generator) message(serial int) *oncemq.Message {
 }
 
 // roundTrip returns Send's error, or checks that the message arrives as it was sent.
-func (r *rig) roundTrip(in *oncemq.Receiver, m *oncemq.Message) error {
+func (r *testClient) roundTrip(in *oncemq.Receiver, m *oncemq.Message) error {
 	r.Helper()
 	if err := must(r.session.Sender(r.ctx, r.in)).Send(r.ctx, m); err != nil {
 		return err
@@ -119,7 +119,7 @@ func (r *rig) roundTrip(in *oncemq.Receiver, m *oncemq.Message) error {
 }
 
 func TestRandomMessagesArriveUnchanged(t *testing.T) {
-	r := newRig(t)
+	r := newClient(t)
 	in := must(r.session.NewReceiver(r.ctx, r.in, nil))
 	n := 300
 	if os.Getenv("ONCEMQ_LONG") != "" {
@@ -133,7 +133,7 @@ func TestRandomMessagesArriveUnchanged(t *testing.T) {
 }
 
 func TestMessagesAtTheLimitsArriveUnchanged(t *testing.T) {
-	r := newRig(t)
+	r := newClient(t)
 	in := must(r.session.NewReceiver(r.ctx, r.in, nil))
 	many := map[string]any{}
 	for i := range 70_000 {
@@ -170,7 +170,7 @@ func TestMessagesAtTheLimitsArriveUnchanged(t *testing.T) {
 }
 
 func TestSendRefusesWhatWouldArriveChanged(t *testing.T) {
-	r := newRig(t)
+	r := newClient(t)
 	for name, m := range map[string]*oncemq.Message{
 		"keys that become equal": {Value: map[any]any{1: "a", int64(1): "b"}},
 		"a time out of range":    {Value: time.Unix(math.MaxInt64/500, 0)},

@@ -4,11 +4,12 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/oncemq/oncemq/internal/testkit/faultproxy"
 	"github.com/oncemq/oncemq/test/cluster"
 )
 
-// proxied returns a session behind a proxy, with the message "a" in @in.
-func proxied(r *rig) (session, *cluster.Proxy) {
+// proxied returns a session that connects through a proxy, with the message "a" in @in.
+func proxied(r *xaCase) (session, *faultproxy.Proxy) {
 	proxy := cluster.NewProxy(r.T, r.cluster.Nodes[2].AMQP)
 	s := r.connect(proxy.Addr)
 	s.fill("a")
@@ -16,7 +17,7 @@ func proxied(r *rig) (session, *cluster.Proxy) {
 }
 
 // Work that follows the failover must neither take effect by itself, nor commit without the work before it.
-func failoverDuringTheBranch(r *rig) {
+func failoverDuringTheBranch(r *xaCase) {
 	s, proxy := proxied(r)
 	s.do("start @1", "receive @in = a", "send @out x")
 	proxy.Cut()
@@ -34,13 +35,14 @@ func failoverDuringTheBranch(r *rig) {
 }
 
 // lostPackets returns a case for each request and each reply of a decision, which cuts the connection there.
-func lostPackets() map[string]func(*rig) {
-	cases := map[string]func(*rig){}
+func lostPackets() map[string]func(*xaCase) {
+	cases := map[string]func(*xaCase){}
+	directions := map[string]faultproxy.Direction{"request": faultproxy.ToServer, "reply": faultproxy.ToClient}
 	for _, step := range []string{"prepare", "commit", "commit one-phase"} {
-		for packet, toServer := range map[string]bool{"request": true, "reply": false} {
-			cases[fmt.Sprint("lost ", packet, " of ", step)] = func(r *rig) { losePacket(r, step, toServer, false) }
+		for packet, dir := range directions {
+			cases[fmt.Sprint("lost ", packet, " of ", step)] = func(r *xaCase) { losePacket(r, step, dir, false) }
 			if step == "commit one-phase" {
-				cases[fmt.Sprint("lost second ", packet, " of ", step)] = func(r *rig) { losePacket(r, step, toServer, true) }
+				cases[fmt.Sprint("lost second ", packet, " of ", step)] = func(r *xaCase) { losePacket(r, step, dir, true) }
 			}
 		}
 	}
@@ -48,7 +50,7 @@ func lostPackets() map[string]func(*rig) {
 }
 
 // losePacket cuts the connection in the first or the second packet that a step sends in one direction.
-func losePacket(r *rig, step string, toServer, second bool) {
+func losePacket(r *xaCase, step string, dir faultproxy.Direction, second bool) {
 	if second && !r.openMQ() {
 		r.Skip("this client commits with one packet")
 	}
@@ -57,16 +59,16 @@ func losePacket(r *rig, step string, toServer, second bool) {
 	pass := 0
 	if second {
 		s.do("start @0", "end @0")
-		proxy.Arm(toServer, 1<<30, nil)
+		proxy.Arm(dir, 1<<30, nil)
 		s.do("commit @0 one-phase")
 		_, up, down := proxy.Disarm()
-		pass = map[bool]int{true: up, false: down}[toServer] - 1
+		pass = map[bool]int{true: up, false: down}[dir == faultproxy.ToServer] - 1
 	}
 	s.do("start @1", "receive @in = a", "send @out x", "end @1")
 	if step == "commit" {
 		s.do("prepare @1")
 	}
-	proxy.Arm(toServer, pass, nil)
+	proxy.Arm(dir, pass, nil)
 	result := s.ask(strings.TrimSpace(verb + " @1 " + option))
 	if armed, _, _ := proxy.Disarm(); armed {
 		r.Fatal("the connection was not cut")
@@ -81,7 +83,7 @@ func losePacket(r *rig, step string, toServer, second bool) {
 
 // resolve goes on from a step's result as a transaction manager would, on another node, and reports whether the branch
 // has committed as far as the manager can tell.
-func resolve(r *rig, step, result string) (committed bool) {
+func resolve(r *xaCase, step, result string) (committed bool) {
 	s := r.node(0)
 	switch {
 	case result == "ok" && step != "prepare":
@@ -108,8 +110,8 @@ func resolve(r *rig, step, result string) (committed bool) {
 	return s.ask("commit @1 one-phase") == "ok"
 }
 
-// A manager joins two resources that call themselves the same, and only one node knows an open branch.
-func sameManagerAfterAFailover(r *rig) {
+// A transaction manager joins two resources for which isSameRM is true, but only one node knows an open branch.
+func sameManagerAfterAFailover(r *xaCase) {
 	if !strings.HasPrefix(r.client, "artemis") {
 		r.Skip("this client never calls two connections the same")
 	}
@@ -120,8 +122,7 @@ func sameManagerAfterAFailover(r *rig) {
 	for s.ask("recover @") != "[]" { // until it has failed over
 		continue
 	}
-	first.Start()
-	first.WaitReady()
+	first.StartAndWait()
 	for i := range r.cluster.Nodes {
 		other := r.node(i)
 		same := s.ask("same " + other.name)

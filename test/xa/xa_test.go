@@ -16,7 +16,7 @@ import (
 func TestXAThroughStockClients(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 3)
-	cases := map[string]func(*rig){
+	cases := map[string]func(*xaCase){
 		"recovery on another node":   recoveryOnAnotherNode,
 		"rollback redelivers":        rollbackRedelivers,
 		"suspend and resume":         suspendAndResume,
@@ -38,7 +38,7 @@ func TestXAThroughStockClients(t *testing.T) {
 			var running sync.WaitGroup
 			for name, run := range cases {
 				running.Go(func() {
-					t.Run(name, func(t *testing.T) { run(&rig{t, s, c, fmt.Sprint("c", numbers.Add(1), "_")}) })
+					t.Run(name, func(t *testing.T) { run(&xaCase{t, s, c, fmt.Sprint("c", numbers.Add(1), "_")}) })
 				})
 			}
 			running.Wait()
@@ -46,7 +46,7 @@ func TestXAThroughStockClients(t *testing.T) {
 	}
 }
 
-func recoveryOnAnotherNode(r *rig) {
+func recoveryOnAnotherNode(r *xaCase) {
 	s := r.node(0)
 	s.fill("a", "b")
 	s.do("start @1", "receive @in = a", "send @out x", "end @1", "start @2", "receive @in = b", "send @out y", "end @2",
@@ -59,7 +59,7 @@ func recoveryOnAnotherNode(r *rig) {
 	r.wantDepths(0, 0)
 }
 
-func rollbackRedelivers(r *rig) {
+func rollbackRedelivers(r *xaCase) {
 	s := r.node(0)
 	s.fill("a", "b")
 	s.do("start @1", "receive @in = a", "send @out x", "end @1", "rollback @1",
@@ -67,7 +67,7 @@ func rollbackRedelivers(r *rig) {
 	r.wantDepths(0, 0)
 }
 
-func suspendAndResume(r *rig) {
+func suspendAndResume(r *xaCase) {
 	s := r.node(0)
 	s.do("start @1", "send @out x", "end @1 suspend")
 	if !r.openMQ() { // its client allows one branch on a session
@@ -77,7 +77,7 @@ func suspendAndResume(r *rig) {
 	r.wantDepths(0, 2)
 }
 
-func join(r *rig) {
+func join(r *xaCase) {
 	first := r.node(0)
 	first.fill("a")
 	second, third := first.beside(), r.node(0)
@@ -90,7 +90,7 @@ func join(r *rig) {
 	r.wantDepths(0, 3)
 }
 
-func workOutlivesItsSession(r *rig) {
+func workOutlivesItsSession(r *xaCase) {
 	s := r.node(0)
 	s.fill("a")
 	other := s.beside()
@@ -99,14 +99,14 @@ func workOutlivesItsSession(r *rig) {
 	r.wantDepths(0, 1)
 }
 
-func failedBranch(r *rig) {
+func failedBranch(r *xaCase) {
 	s := r.node(0)
 	s.fill("a")
 	s.do("start @1", "receive @in = a", "send @out x", "end @1 fail", "prepare @1 = xa 100", "recover @ = []")
 	r.wantDepths(1, 0)
 }
 
-func heuristicOutcomes(r *rig) {
+func heuristicOutcomes(r *xaCase) {
 	s := r.node(1)
 	for name, verb := range map[string]string{"1": "commit", "2": "rollback"} {
 		s.do("start @"+name, "send @out x", "end @"+name, "prepare @"+name)
@@ -137,7 +137,7 @@ func heuristicOutcomes(r *rig) {
 	}
 }
 
-func timeOut(r *rig) {
+func timeOut(r *xaCase) {
 	if r.openMQ() {
 		r.Skip("this client does not send its time-out")
 	}
@@ -150,7 +150,7 @@ func timeOut(r *rig) {
 	r.wantDepths(0, 0)
 }
 
-func workOutsideABranch(r *rig) {
+func workOutsideABranch(r *xaCase) {
 	s := r.node(0)
 	s.do("send @in a", "start @1", "receive @in = a", "end @1", "commit @1 one-phase")
 	r.wantDepths(0, 0)

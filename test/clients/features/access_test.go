@@ -16,13 +16,13 @@ import (
 // withEachClient runs a test for all clients on one node.
 func withEachClient(t *testing.T, test func(t *testing.T, s scope, client string), flags ...string) {
 	t.Parallel()
-	startBroker(t, 1, flags...).eachClient(t, subjects(), test)
+	eachClient(t, startBroker(t, 1, flags...), subjects(), test)
 }
 
 // addUser adds a user that only this scope uses, and returns the parameter that selects it.
 func (s scope) addUser(flags ...string) string {
 	s.t.Helper()
-	s.b.addUser(s.t, s.prefix, flags...)
+	addUser(s.t, s.b, s.prefix, flags...)
 	return "user=" + s.prefix
 }
 
@@ -45,9 +45,9 @@ func TestWrongPasswordsLockTheUserOut(t *testing.T) {
 func TestMissingPermissionsAreSecurityExceptions(t *testing.T) {
 	withEachClient(t, func(t *testing.T, s scope, client string) {
 		user := s.addUser()
-		s.b.cli(t, "grant", "set", s.prefix, s.queue()+"=send")
-		s.b.cli(t, "queue", "create", s.queue())
-		s.b.cli(t, "topic", "create", s.topic())
+		cli(t, s.b, "grant", "set", s.prefix, s.queue()+"=send")
+		cli(t, s.b, "queue", "create", s.queue())
+		cli(t, s.b, "topic", "create", s.topic())
 		s.run(client, "AccessFeatures.onlySend", user)
 		s.run(client, "AccessFeatures.receiveAllowed")
 	})
@@ -64,18 +64,18 @@ func TestSubscriptionsBelongToTheirUser(t *testing.T) {
 func TestLimitsOfUsersApply(t *testing.T) {
 	withEachClient(t, func(t *testing.T, s scope, client string) {
 		user := s.addUser("--role", "client")
-		s.b.cli(t, "limit", "set", s.prefix, "connections=1", "links=4", "message-bytes=10000")
+		cli(t, s.b, "limit", "set", s.prefix, "connections=1", "links=4", "message-bytes=10000")
 		s.run(client, "AccessFeatures.reachLimits", user)
 	})
 }
 
 func TestFullQueueRefusesOrHoldsSenders(t *testing.T) {
 	withEachClient(t, func(t *testing.T, s scope, client string) {
-		s.b.cli(t, "policy", "set", s.queue(), "max-messages=2", "when-full=refuse")
+		cli(t, s.b, "policy", "set", s.queue(), "max-messages=2", "when-full=refuse")
 		s.run(client, "AccessFeatures.fillQueue")
 
-		s = s.b.scope(t)
-		s.b.cli(t, "policy", "set", s.queue(), "max-messages=50", "when-full=hold")
+		s = newScope(t, s.b)
+		cli(t, s.b, "policy", "set", s.queue(), "max-messages=50", "when-full=hold")
 		sending := s.start(client, "AccessFeatures.outrunConsumer").paused()
 		waitFor(t, "the queue is full", func() bool {
 			q, _, err := s.b.Nodes[0].Queue(t.Context(), s.queue())
@@ -121,10 +121,10 @@ func TestIdleConnectionsAreListedAndStayOpen(t *testing.T) {
 	var cases []*javaCase
 	listed := map[string]admin.Connection{}
 	for _, client := range subjects() {
-		s := b.scope(t)
+		s := newScope(t, b)
 		cases = append(cases, s.start(client, "AccessFeatures.stayConnected").paused())
 		family, _, _ := strings.Cut(client, "-")
-		c := b.connectionOf(t, s.clientID())
+		c := connectionOf(t, b, s.clientID())
 		if listed[s.clientID()] = c; c.User != "app" || c.Protocol != protocols[family] || c.Consumers != 1 {
 			t.Errorf("%s is listed as %+v", client, c)
 		}
@@ -133,7 +133,7 @@ func TestIdleConnectionsAreListedAndStayOpen(t *testing.T) {
 		awaitIdleTimeout(t, b.Nodes[0].AMQP)
 	}
 	for id, before := range listed {
-		after := b.connectionOf(t, id)
+		after := connectionOf(t, b, id)
 		if after.Socket = before.Socket; after != before { // heartbeats count as traffic
 			t.Errorf("the connection %+v has become %+v", before, after)
 		}

@@ -14,14 +14,14 @@ const jms11 = "imq-4.5.2"
 func TestJMSFeatures(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t, 1)
-	b.eachClient(t, append(subjects(), clients.WithoutGreeting()...), func(t *testing.T, _ scope, client string) {
+	eachClient(t, b, append(subjects(), clients.WithoutGreeting()...), func(t *testing.T, _ scope, client string) {
 		for _, group := range []string{"Message", "Queue", "Acknowledge", "Topic", "Temporary"} {
 			names := strings.Fields(startCase(t, client, group+"Features").passed())
 			if len(names) == 0 {
 				t.Errorf("%sFeatures has no cases", group)
 			}
 			for _, name := range names {
-				t.Run(name, func(t *testing.T) { b.scope(t).run(client, group+"Features."+name) })
+				t.Run(name, func(t *testing.T) { newScope(t, b).run(client, group+"Features."+name) })
 			}
 		}
 	})
@@ -32,10 +32,10 @@ func eachPair(t *testing.T, test func(s scope, first, second string)) {
 	t.Parallel()
 	b := startBroker(t, 1)
 	newest := []string{clients.NewestOpenMQ, clients.NewestHornetQ, clients.NewestArtemis, clients.Qpid}
-	b.eachClient(t, allClients(), func(t *testing.T, _ scope, first string) {
+	eachClient(t, b, allClients(), func(t *testing.T, _ scope, first string) {
 		for _, second := range allClients() {
 			if second != first && (slices.Contains(newest, first) || slices.Contains(newest, second)) {
-				t.Run(second, func(t *testing.T) { test(b.scope(t), first, second) })
+				t.Run(second, func(t *testing.T) { test(newScope(t, b), first, second) })
 			}
 		}
 	})
@@ -77,7 +77,7 @@ func TestTemporaryDestinationsAndClientIDSurviveFailover(t *testing.T) {
 	var scopes []scope
 	var cases []*javaCase
 	for _, client := range vendors() {
-		s := b.scope(t)
+		s := newScope(t, b)
 		scopes = append(scopes, s)
 		cases = append(cases, s.start(client, "FailoverFeatures.keepNames", "survivor="+survivor.AMQP).paused())
 	}
@@ -87,7 +87,7 @@ func TestTemporaryDestinationsAndClientIDSurviveFailover(t *testing.T) {
 	}
 	for i, s := range scopes {
 		waitFor(t, cases[i].name+" has its five consumers again", func() bool {
-			c := b.connectionOf(t, s.clientID())
+			c := connectionOf(t, b, s.clientID())
 			return c.Node != uint64(doomed.ID) && c.Consumers == 5
 		})
 		cases[i].resume().passed()

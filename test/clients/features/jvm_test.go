@@ -15,8 +15,8 @@ import (
 	"github.com/oncemq/oncemq/test/clients"
 )
 
-// patience limits one step of a case. It allows for compiling the suite on a busy machine.
-const patience = 3 * time.Minute
+// stepTimeout limits one step of a case. It allows for compiling the suite on a busy machine.
+const stepTimeout = 3 * time.Minute
 
 // jvm is the program Features with one client. All tests share it, and it exits when the test process does.
 type jvm struct {
@@ -144,7 +144,7 @@ func (c *javaCase) await(status string) string {
 			c.t.Fatalf("%s: %s: %s", c.name, a.status, a.text)
 		}
 		return a.text
-	case <-time.After(patience):
+	case <-time.After(stepTimeout):
 		c.t.Fatalf("%s hangs", c.name)
 		return ""
 	}

@@ -1,0 +1,122 @@
+package deployment
+
+import (
+	"context"
+	"crypto/tls"
+	"io"
+	"net"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/Azure/go-amqp"
+
+	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/cli/localcluster"
+	"github.com/oncemq/oncemq/internal/security/certs/certstest"
+)
+
+// Each port of a node tells a client of another protocol what the port serves, and logs that once.
+func TestWrongPortIsExplained(t *testing.T) {
+	t.Parallel()
+	dep := newDeployment(t)
+	free := must(localcluster.FreeAddrs(3))(t)
+	amqps, ws, https := free[0], free[1], free[2]
+	cert, key := certstest.New(t).Issue("server", "127.0.0.1")
+	dep.wrap = []string{
+		"env", "ONCEMQ_LISTEN_TLS=" + amqps, "ONCEMQ_LISTEN_WS=" + ws, "ONCEMQ_ADMIN_TLS=" + https,
+		"ONCEMQ_TLS_CERT=" + cert, "ONCEMQ_TLS_KEY=" + key,
+	}
+	m := dep.bootstrap()
+	trusting := &tls.Config{InsecureSkipVerify: true}
+
+	const get = "GET / HTTP/1.1\r\nHost: localhost\r\n\r\n"
+	for range 2 {
+		for _, c := range []struct{ address, hello, want string }{
+			{m.amqp, get, "serves AMQP 1.0, not HTTP"},
+			{m.amqp, "CONNECT\n\n\x00", "ERROR\nmessage:"},
+			{m.amqp, "\x10\x0c\x00\x04MQTT\x04\x02\x00\x3c\x00\x00", "\x20\x02\x00\x01"},
+			{m.amqp, "AMQP\x00\x00\x09\x01", "AMQP\x03\x01\x00\x00"},
+			{m.peer, get, "for the other nodes"},
+			{https, get, "connect with https://"},
+		} {
+			if got := exchange(t, must(net.Dial("tcp", c.address))(t), c.hello); !strings.Contains(got, c.want) {
+				t.Errorf("%q at %s: %q, want %q", c.hello, c.address, got, c.want)
+			}
+		}
+	}
+	if got := exchange(t, must(tls.Dial("tcp", amqps, trusting))(t), get); !strings.Contains(got, "not HTTP") {
+		t.Errorf("HTTPS at the AMQP port: %q", got)
+	}
+	if _, err := tls.Dial("tcp", m.amqp, trusting); err == nil || !strings.Contains(err.Error(), "remote error") {
+		t.Errorf("TLS at the plain port: %v, want an alert", err)
+	}
+	for url, want := range map[string]string{
+		"amqp://" + amqps: "connect with amqps://", "amqp://" + ws: "over WebSocket", "amqp://" + m.peer: "other nodes",
+		"amqp://" + m.adminAddr: "admin API", "amqp://" + https: "admin API", "amqps://" + https: "admin API",
+	} {
+		for _, sasl := range []amqp.SASLType{nil, amqp.SASLTypeAnonymous()} {
+			if err := amqpRefusal(t, url, sasl, trusting); err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("%s: %v, want %q", url, err, want)
+			}
+		}
+		err := amqpRefusal(t, url, amqp.SASLTypePlain("admin", dep.password), trusting)
+		// PLAIN is offered only inside TLS, and then answered with sys-temp.
+		want = "WRONG-PORT-"
+		if strings.HasPrefix(url, "amqps:") {
+			want = "code 0x4"
+		}
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s with a password: %v, want %q", url, err, want)
+		}
+	}
+	for address, want := range map[string]string{m.amqp: "not HTTP", "https://" + m.adminAddr: "may not use TLS"} {
+		if _, err := dep.run("", "queue", "ls", "--admin", address); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("--admin %s: %v, want %q", address, err, want)
+		}
+	}
+	// The Go client goes on to its next address.
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	login := oncemq.Config{Credentials: oncemq.Credentials{User: "admin", Password: dep.password}}
+	client := must(oncemq.Dial(ctx, "amqp://"+m.adminAddr+",amqp://"+amqps+",amqp://"+m.amqp, &login))(t)
+	if err := client.Close(ctx); err != nil {
+		t.Error(err)
+	}
+	log := string(must(os.ReadFile(m.log))(t))
+	if n := strings.Count(log, `"protocol":"MQTT"`); n != 1 {
+		t.Errorf("two MQTT clients were logged %d times", n)
+	}
+}
+
+// exchange sends hello and returns everything that comes back.
+func exchange(t *testing.T, conn net.Conn, hello string) string {
+	t.Helper()
+	defer func() { _ = conn.Close() }()
+	_ = conn.SetDeadline(time.Now().Add(time.Minute))
+	must(io.WriteString(conn, hello))(t)
+	return string(must(io.ReadAll(conn))(t))
+}
+
+// amqpRefusal connects go-amqp to url, and returns the error that ends the connection.
+func amqpRefusal(t *testing.T, url string, sasl amqp.SASLType, secure *tls.Config) error {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	options := &amqp.ConnOptions{SASLType: sasl}
+	if strings.HasPrefix(url, "amqps:") {
+		options.TLSConfig = secure
+	}
+	conn, err := amqp.Dial(ctx, url, options)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = conn.Close() }()
+	select {
+	case <-conn.Done():
+		return conn.Err()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

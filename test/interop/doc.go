@@ -1,0 +1,3 @@
+// Package interop runs third-party clients against the real binary: Qpid JMS, python-proton, rhea, go-amqp, and Open
+// MQ's client and resource adapter.
+package interop

@@ -1,0 +1,59 @@
+# The long forms of the checks, in parts that are each meant to take under an hour on two cores. Most need root.
+# The top-level Makefile includes this file.
+LONG_PARTS := long-sim-1 long-sim-2 long-sim-3 long-sim-4 long-model long-mutants long-storage long-failover \
+	long-clients long-database long-examples long-faults long-disk-faults long-soak long-differential-artemis \
+	long-differential-openmq long-fuzz long-platforms long-bench-peers long-bench-own
+
+LONG_TEST := cd test && ONCEMQ_SETUP=1 ONCEMQ_LONG=1 $(GO) test -count=1 -p 1 -parallel 1 -timeout 0
+# These patterns each split one package's tests into two parts.
+EXAMPLE_TESTS := 'Example|StockClients'
+DISK_FAULTS   := 'Disk|Sync|PowerLoss|Repair|Scrub|Corrupt|Backups'
+
+long: setup ## Long checks: run all the parts below, one after the other; takes many hours and needs root
+	$(MAKE) -j1 $(LONG_PARTS) SEED=$(SEED)
+
+# A seed takes about 0.1 s of CPU time.
+long-sim-%: ## Long checks: simulate the 1st, 2nd, 3rd or 4th range of 50,000 seeds from SEED on
+	$(MAKE) sim SEEDS=50000 SEED=$$(($(SEED) + ($* - 1) * 50000))
+
+long-model: test-model ## Long checks: test-model, and every pattern of one-way link failures
+	$(GO) test ./internal/sim -run TestClientsWorkAgainWhateverLinksFailOneWay -all-patterns -count=1 -timeout 0
+
+long-mutants: test-mutants ## Long checks: test-mutants
+
+long-storage: test-crash-images test-small-disk ## Long checks: crash images, small disks, and the seeded storage tests with the race detector
+	$(GO) test -race -count=1 -timeout 0 -run $(SEEDED) $(SEEDED_WHERE)
+
+long-failover: setup-tests ## Long checks: commit outcomes, failovers, membership changes and upgrades
+	$(LONG_TEST) ./delivery ./failover ./deployment ./cluster
+
+long-clients: setup-tests ## Long checks: every release of the stock clients, XA, the admin API and the console
+	$(LONG_TEST) ./clients/... ./interop ./xa ./admin ./console
+
+long-database: setup-tests ## Long checks: oncesql, JTA and the demo's ledger, under kills
+	$(LONG_TEST) -skip $(EXAMPLE_TESTS) ./database
+
+long-examples: setup-tests ## Long checks: the examples that use a database, under kills
+	$(LONG_TEST) -run $(EXAMPLE_TESTS) ./database
+
+long-faults: setup-tools ## Long checks: the fault scenarios for processes, networks and overload
+	$(LONG_TEST) -skip $(DISK_FAULTS) ./faults
+
+long-disk-faults: setup-tools ## Long checks: the fault scenarios for disks, corruption and backups
+	$(LONG_TEST) -run $(DISK_FAULTS) ./faults
+
+long-soak: setup-tools test-soak test-power-loss ## Long checks: test-soak and test-power-loss
+
+# 5,000 programs take about 50 minutes for each broker.
+long-differential-%: ## Long checks: test-differential against artemis or openmq
+	$(MAKE) test-differential BROKER=$* SEED=$(SEED)
+
+long-fuzz: fuzz ## Long checks: fuzz
+
+long-platforms: test-replay test-prometheus test-appservers ## Long checks: test-replay, test-prometheus and test-appservers
+
+long-bench-peers: ## Long checks: the benchmarks against other brokers, into .cache/benchmarks.md
+	$(MAKE) compare COMPARE="-out $(CACHE)/benchmarks -parts peers,failover,clients,steady"
+
+long-bench-own: ## Long checks: the other benchmarks, into the same page
+	$(MAKE) compare COMPARE="-out $(CACHE)/benchmarks -parts storage,overload,curves,backlog"
