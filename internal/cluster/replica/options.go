@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"net"
@@ -155,47 +156,20 @@ const maxSegmentBytes = 64 << 20
 const maxRetainBytes = 8 << 30
 
 func (l Limits) withDefaults() Limits {
-	def := func(v *int, d int) {
-		if *v == 0 {
-			*v = d
-		}
-	}
-	if l.Tick == 0 {
-		l.Tick = 100 * time.Millisecond
-	}
-	if l.KeepEvery == 0 {
-		l.KeepEvery = time.Second
-	}
-	if l.RetainBytes == 0 {
-		l.RetainBytes = maxRetainBytes
-	}
-	if l.HoldBytes == 0 {
-		l.HoldBytes = maxRetainBytes
-	}
-	if l.FetchBytes == 0 {
-		l.FetchBytes = 100 << 20
-	}
-	if l.ScrubEvery == 0 {
-		l.ScrubEvery = 24 * time.Hour
-	}
-	if l.ScrubBytes == 0 {
-		l.ScrubBytes = 1 << 20
-	}
-	if l.RecoverPause == 0 {
-		l.RecoverPause = time.Second
-	}
-	if l.OfferFor == 0 {
-		l.OfferFor = time.Minute
-	}
-	if l.LogFlushBytes == 0 {
-		l.LogFlushBytes = 256 << 20
-	}
-	if l.SegmentBytes == 0 {
-		l.SegmentBytes = maxSegmentBytes
-	}
-	def(&l.EntryBytes, 256<<10)
-	def(&l.EntriesInFlight, 4)
-	def(&l.ApplyBehindBytes, 4<<20)
-	def(&l.PeerQueueBytes, 16<<20)
+	l.Tick = cmp.Or(l.Tick, 100*time.Millisecond)
+	l.KeepEvery = cmp.Or(l.KeepEvery, time.Second)
+	l.RetainBytes = cmp.Or(l.RetainBytes, maxRetainBytes)
+	l.HoldBytes = cmp.Or(l.HoldBytes, maxRetainBytes)
+	l.FetchBytes = cmp.Or(l.FetchBytes, 100<<20)
+	l.ScrubEvery = cmp.Or(l.ScrubEvery, 24*time.Hour)
+	l.ScrubBytes = cmp.Or(l.ScrubBytes, 1<<20)
+	l.RecoverPause = cmp.Or(l.RecoverPause, time.Second)
+	l.OfferFor = cmp.Or(l.OfferFor, time.Minute)
+	l.LogFlushBytes = cmp.Or(l.LogFlushBytes, 256<<20)
+	l.SegmentBytes = cmp.Or(l.SegmentBytes, maxSegmentBytes)
+	l.EntryBytes = cmp.Or(l.EntryBytes, 256<<10)
+	l.EntriesInFlight = cmp.Or(l.EntriesInFlight, 4)
+	l.ApplyBehindBytes = cmp.Or(l.ApplyBehindBytes, 4<<20)
+	l.PeerQueueBytes = cmp.Or(l.PeerQueueBytes, 16<<20)
 	return l
 }
