@@ -102,7 +102,8 @@ func TestDrainWithoutConnections(t *testing.T) {
 }
 
 // A drain redirects a client that is known to follow redirects, and only closes the others. A stopping node
-// redirects no client, because all nodes may be stopping. Rows 19.
+// redirects no client, because all nodes may be stopping.
+// Rows 19.
 func TestRow019Redirect(t *testing.T) {
 	n := start(t, withServers)
 	product := func(name string) *client {

@@ -140,7 +140,8 @@ func (n *node) principals() (names []string) {
 	return names
 }
 
-// A user can log in with each mechanism, and the connection then has that user's name. Checklist 3, 5.
+// A user can log in with each mechanism, and the connection then has that user's name.
+// Rows 3, 5.
 func TestUsersLogIn(t *testing.T) {
 	n := guarded(t, newFakeUsers(t), func(c *Config) { c.Plain = true })
 	for _, m := range []engine.SASLMechanism{
@@ -163,7 +164,8 @@ func TestUsersLogIn(t *testing.T) {
 }
 
 // A wrong login is refused with code 1 after a read barrier. Without a barrier, the code is 4, "try another"
-// (C16). Checklist 3, 7, 112.
+// (C16).
+// Rows 3, 7, 112.
 func TestUsersAreRefused(t *testing.T) {
 	b := newFakeUsers(t)
 	n := guarded(t, b, func(c *Config) { c.Plain = true })
@@ -655,7 +657,7 @@ func TestBoundToTLS(t *testing.T) {
 }
 
 // EXTERNAL accepts a certificate only if it identifies exactly one user, or the user that the client asks for.
-// Checklist 6, 7.
+// Rows 6, 7.
 func TestCertificates(t *testing.T) {
 	n, ca := secured(t, newFakeUsers(t))
 	for _, tc := range []struct {

@@ -281,7 +281,8 @@ func TestThroughARealNode(t *testing.T) {
 	c.await(engine.Drained)
 }
 
-// SASL ANONYMOUS works with and without an initial response. Checklist 1, 4.
+// SASL ANONYMOUS works with and without an initial response.
+// Rows 1, 4.
 func TestSASLAnonymous(t *testing.T) {
 	n := start(t)
 	for _, response := range [][]byte{nil, {}, []byte("trace")} {
@@ -327,7 +328,8 @@ func readUntil(t testing.TB, nc net.Conn, enough func([]string) bool) (names []s
 	return names
 }
 
-// An unsupported protocol header is answered with a supported one, and the socket is closed. Checklist 1, 2.
+// An unsupported protocol header is answered with a supported one, and the socket is closed.
+// Rows 1, 2.
 func TestWrongHeader(t *testing.T) {
 	n := start(t)
 	for _, hello := range []string{
@@ -344,7 +346,8 @@ func TestWrongHeader(t *testing.T) {
 	}
 }
 
-// python-proton pipelines Open, Begin, Attach and Flow in one write. Checklist 8.
+// python-proton pipelines Open, Begin, Attach and Flow in one write.
+// Rows 8.
 func TestPipelinedOpen(t *testing.T) {
 	n := start(t)
 	nc := n.dial()
@@ -447,7 +450,7 @@ func (n *node) waiting(want int) {
 }
 
 // A graceful stop sends amqp:connection:forced to the client, and Run returns with all its goroutines gone.
-// Checklist 20.
+// Rows 20.
 func TestStop(t *testing.T) {
 	var busy atomic.Int32
 	n := start(t, func(c *Config) {
@@ -535,7 +538,8 @@ func TestStopWithoutAReader(t *testing.T) {
 	_ = ours.Close()
 }
 
-// The end of the epoch closes all connections, and new ones are refused until the next (C12). Checklist 112.
+// The end of the epoch closes all connections, and new ones are refused until the next (C12).
+// Rows 112.
 func TestEndOfEpoch(t *testing.T) {
 	n := start(t)
 	c := n.connect("c")
@@ -675,7 +679,8 @@ func TestResetSocket(t *testing.T) {
 	}
 }
 
-// An invalid frame closes its connection with the matching error. Checklist 118.
+// An invalid frame closes its connection with the matching error.
+// Rows 118.
 func TestGarbage(t *testing.T) {
 	n := start(t)
 	for _, tc := range []struct {

@@ -123,7 +123,8 @@ func (b *breakingConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// A fetch that is interrupted inside a chunk or between two chunks continues where it stopped. Row 76.
+// A fetch that is interrupted inside a chunk or between two chunks continues where it stopped.
+// Covers row 76 of faults.md.
 func TestFetchResumes(t *testing.T) {
 	for _, cut := range []int{90, 1000, chunkBytes, chunkBytes + frameHeaderBytes + 90, 3*chunkBytes + 5} {
 		var left atomic.Int64

@@ -37,8 +37,8 @@ func newFullDisks(pathPart string) *fullDisks {
 }
 
 // A full disk stops no node. A full leader transfers leadership, one full node does not hold up the cluster,
-// and two make writes wait. Once there is space again, everything continues and nothing is lost. Rows 49 and
-// 50.
+// and two make writes wait. Once there is space again, everything continues and nothing is lost.
+// Covers rows 49 and 50 of faults.md.
 func TestFullDisksStall(t *testing.T) {
 	disks := newFullDisks("")
 	c := newCluster(t, 3, func(o *Options) {

@@ -324,7 +324,8 @@ func TestJoinBySnapshot(t *testing.T) {
 }
 
 // The leader is cut off during a membership change. After it returns, all nodes reach the desired
-// configuration, and no answered command is lost. Row 73.
+// configuration, and no answered command is lost.
+// Covers row 73 of faults.md.
 func TestPartitionInChange(t *testing.T) {
 	for _, at := range []state.Role{state.RoleLearner, state.RoleVoter} {
 		t.Run(at.String(), func(t *testing.T) {

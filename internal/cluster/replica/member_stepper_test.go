@@ -137,7 +137,8 @@ func (c *chaosCluster) agreed(voters []command.NodeID) bool {
 
 // Nodes, including leaders, are replaced one after another. Any node may lose power at any moment, also between
 // appending a change and applying it. Every change completes, no term has two leaders, and every answered
-// command ends up on all nodes. Rows 73 and 74.
+// command ends up on all nodes.
+// Covers rows 73 and 74 of faults.md.
 func TestMembersUnderCrashes(t *testing.T) {
 	torn := 0
 	for seed := range uint64(40) {

@@ -92,7 +92,8 @@ func (c *cluster) missing(id command.NodeID) wal.Range {
 }
 
 // Two nodes that are corrupt at the same time, or all three in different places, repair each other although no
-// leader can be elected. No acknowledged command is lost (C14). Rows 48 and 59.
+// leader can be elected. No acknowledged command is lost (C14).
+// Covers rows 48 and 59 of faults.md.
 func TestRecoverWithoutLeader(t *testing.T) {
 	flushAt := int64(64 << 10)
 	c := newCluster(t, 3, func(o *Options) {

@@ -176,7 +176,8 @@ func (c *cluster) fill(name string) {
 }
 
 // A node that restarts from an older copy of its directory learns that from the leader, and fetches what it had
-// acknowledged since. Rows 46 and 61.
+// acknowledged since.
+// Covers rows 46 and 61 of faults.md.
 func TestRecoverForgotten(t *testing.T) {
 	c := newCluster(t, 3, manySegments)
 	c.fill("before")
@@ -203,7 +204,8 @@ func TestRecoverForgotten(t *testing.T) {
 }
 
 // A running node that hits corruption, here an unreadable message, stops and reopens to recover from the
-// others. Row 48.
+// others.
+// Covers row 48 of faults.md.
 func TestRecoverRunning(t *testing.T) {
 	c := newCluster(t, 3, func(o *Options) {
 		manySegments(o)
@@ -300,7 +302,8 @@ func (unreadable) Get([]byte, []byte) ([]byte, bool, error) {
 }
 
 // Wherever a node's directory is corrupt, the node recovers by itself as long as the others are a majority
-// (C14). Rows 46, 56, 57 and 58.
+// (C14).
+// Covers rows 46, 56, 57 and 58 of faults.md.
 func TestC14Recover(t *testing.T) {
 	c := newCluster(t, 3, manySegments)
 	c.fill("first")

@@ -41,7 +41,8 @@ func (c *cluster) flipLog(id command.NodeID, at int64) {
 	}
 }
 
-// The scrub finds corruption that no reader has hit, and the node repairs it from the others (C14). Row 56.
+// The scrub finds corruption that no reader has hit, and the node repairs it from the others (C14).
+// Covers row 56 of faults.md.
 func TestScrub(t *testing.T) {
 	c := newCluster(t, 3, scrubbing)
 	c.fill("before")

@@ -78,7 +78,8 @@ func (c *cluster) awaitInstall(m *member) *member {
 }
 
 // A node was stopped while the others wrote more than their logs keep. It gets a checkpoint, discards its old
-// log, and reaches the same state (C13). Row 8.
+// log, and reaches the same state (C13).
+// Covers row 8 of faults.md.
 func TestSnapshot(t *testing.T) {
 	c := newCluster(t, 3, smallLogs)
 	for i := range 20 {
@@ -158,7 +159,8 @@ func (k *cutConn) Read(b []byte) (int, error) {
 }
 
 // The fetch keeps breaking, and its source is killed partway through. The node still installs only a complete
-// checkpoint. Row 76.
+// checkpoint.
+// Covers row 76 of faults.md.
 func TestSnapshotCut(t *testing.T) {
 	var k cutter
 	c := newCluster(t, 3, func(o *Options) { smallLogs(o); k.dial(o) })
@@ -331,7 +333,7 @@ func TestOfferOfAnEntryInTheLogOnlyCommitsIt(t *testing.T) {
 }
 
 // A node whose disk is too full for a checkpoint keeps running, frees the partial download, and tries again.
-// Row 51.
+// Covers row 51 of faults.md.
 func TestSnapshotFullDisk(t *testing.T) {
 	var logged lockedBuffer
 	var full atomic.Bool
