@@ -23,9 +23,12 @@ var (
 	tableRow     = regexp.MustCompile(`(?m)^\| (T?\d+|[SC]\d+|limits) \| (.*?) \|(.*)$`)
 	testInCell   = regexp.MustCompile(`([a-z/]+): (Test\w+)`)
 	testFunction = regexp.MustCompile(`(?m)^((?://.*\n)+)func (Test\w+)\(`)
-	rowsLine     = regexp.MustCompile(`(?m)^// Rows? ([T\d, and]+)\.|(?i:\bchecklist) ((?:\d+(?:, | and )?)+)`)
+	rowList      = regexp.MustCompile(`\bRows? ([T\d, and]+)\.|(?i:\bchecklist) ((?:\d+(?:, | and )?)+)`)
 	rowID        = regexp.MustCompile(`T?\d+`)
 )
+
+// skippedDirs hold the tests whose rows are those of the fault catalogue.
+var skippedDirs = []string{"test/faults", "internal/cluster", "internal/storage"}
 
 // readRows returns the rows of a page's tables, each with the tests that its cells name.
 func readRows(page string) (rows []row, err error) {
@@ -44,8 +47,7 @@ func guaranteeRows(root string) ([]row, error) {
 	return readRows(root + "/docs/internals/testing/guarantees.md")
 }
 
-// conformanceRows returns the rows of conformance.md, each with the tests whose comments list it. It skips
-// test/faults, whose rows belong to the fault catalogue.
+// conformanceRows returns the rows of conformance.md, each with the tests whose comments list it.
 func conformanceRows(root string) ([]row, error) {
 	rows, err := readRows(root + "/docs/internals/testing/conformance.md")
 	if err != nil {
@@ -55,7 +57,7 @@ func conformanceRows(root string) ([]row, error) {
 		switch {
 		case err != nil:
 			return err
-		case d.IsDir() && (path == "test/faults" || d.Name() == "testdata" || path != "." && d.Name()[0] == '.'):
+		case d.IsDir() && (slices.Contains(skippedDirs, path) || d.Name() == "testdata" || path != "." && d.Name()[0] == '.'):
 			return fs.SkipDir
 		case !strings.HasSuffix(path, "_test.go"):
 			return nil
@@ -74,9 +76,9 @@ func conformanceRows(root string) ([]row, error) {
 	})
 }
 
-// listedRows returns the rows that a comment lists, in a line such as "Rows 43 and T9." or as "checklist 24".
+// listedRows returns the rows that a comment lists, in a sentence such as "Rows 43 and T9." or as "checklist 24".
 func listedRows(comment string) (ids []string) {
-	for _, m := range rowsLine.FindAllStringSubmatch(comment, -1) {
+	for _, m := range rowList.FindAllStringSubmatch(strings.ReplaceAll(comment, "\n//", ""), -1) {
 		for _, id := range rowID.FindAllString(m[1]+m[2], -1) {
 			if !slices.Contains(ids, id) {
 				ids = append(ids, id)

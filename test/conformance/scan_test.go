@@ -23,7 +23,7 @@ func TestEveryRowHasATestOrSaysThatItHasNone(t *testing.T) {
 func TestRowsAreReadFromAComment(t *testing.T) {
 	for comment, want := range map[string]string{
 		"// Posting.\n//\n// Rows 85 and T9.\n":      "85 T9",
-		"// Row 7.\n":                                "7",
+		"// Drain. Row\n// 7.\n":                     "7",
 		"// Rows 42, 43, T18.\n":                     "42 43 T18",
 		"// C8, checklist 24 and 50: how it ends.\n": "24 50",
 		"// Rows of seats, as in row 4.\n":           "",
