@@ -64,10 +64,10 @@ func ExampleNode() {
 	fmt.Println("dead:", err != nil, order(ctx, s))
 	fmt.Println("back:", leader.Start(), cluster.WaitReady(ctx))
 
-	home := cluster.NodeOf(c)
-	home.Pause()
-	fmt.Println("paused:", order(ctx, s), "elsewhere:", c.Addr() != home.Addr && cluster.Home(c) != home)
-	home.Resume()
+	node := cluster.NodeOf(c)
+	node.Pause()
+	fmt.Println("paused:", order(ctx, s), "elsewhere:", c.Addr() != node.Addr && cluster.Home(c) != node)
+	node.Resume()
 
 	cluster.CutConnections()
 	fmt.Println("cut:", order(ctx, s))

@@ -111,6 +111,6 @@ func TestEndToEndBenchmarkLeavesOtherMessagesAlone(t *testing.T) {
 		t.Errorf("%q is there, redelivered: %v", d.Message.Data, d.Redelivered())
 	}
 	if _, err := receiver.ReceiveNoWait(ctx); !errors.Is(err, oncemq.ErrNoMessage) {
-		t.Errorf("behind it: %v", err)
+		t.Errorf("a second receive: %v", err)
 	}
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -47,12 +48,15 @@ func guaranteeRows(root string) ([]row, error) {
 	return readRows(root + "/docs/internals/testing/guarantees.md")
 }
 
-// conformanceRows returns the rows of conformance.md, each with the tests whose comments list it.
+// conformanceRows returns the rows of conformance.md and the AMQP transaction rules, each with the tests whose
+// comments list it.
 func conformanceRows(root string) ([]row, error) {
 	rows, err := readRows(root + "/docs/internals/testing/conformance.md")
-	if err != nil {
+	rules, rulesErr := readRows(root + "/docs/internals/rules.md")
+	if err := errors.Join(err, rulesErr); err != nil {
 		return nil, err
 	}
+	rows = append(rows, slices.DeleteFunc(rules, func(r row) bool { return r.id[0] != 'T' })...)
 	return rows, fs.WalkDir(os.DirFS(root), ".", func(path string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:

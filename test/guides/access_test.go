@@ -257,7 +257,7 @@ func TestAPIAcceptsOnlyValidTokensAndCertificates(t *testing.T) {
 	over := auth.Password(strings.TrimSpace(sh(t, "oncemq token add ops.example.org over --expires 1ns")))
 	for name, c := range map[string]admin.Client{
 		"in: a token": {TLS: noCertificate, Token: token}, "in: a certificate": {TLS: as(n.ca, "ops.example.org")},
-		"nobody": {TLS: noCertificate}, "the node's own token": {TLS: noCertificate, Token: n.api.Token},
+		"no token": {TLS: noCertificate}, "the node's own token": {TLS: noCertificate, Token: n.api.Token},
 		"an expired token":         {TLS: noCertificate, Token: over},
 		"no user's certificate":    {TLS: as(n.ca, "eve.example.org")},
 		"another CA's certificate": {TLS: as(certstest.New(t), "ops.example.org")}, "plaintext": {Token: token},

@@ -56,7 +56,7 @@ def main():
     receiver = subscribe(conn, topic)
     publish(first, topic, "d")
     expect(receiver, "c", "d")
-    receiver.close()  # which ends it
+    receiver.close()  # deletes the subscription
     publish(first, topic, "e")
     receiver = subscribe(conn, topic)
     publish(first, topic, "f")

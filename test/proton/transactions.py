@@ -2,8 +2,8 @@
 
 usage: transactions.py HOST:PORT
 
-Prints a line a story and "N passed, N failed" last; exit status 1 if one failed. Each story runs in a container of its
-own and is given 20 s.
+Prints a line for each check, then "N passed, N failed", and exits with 1 if one failed. Each check has its own
+container and 20 s.
 """
 
 import sys
@@ -170,7 +170,7 @@ def take(broker, queue):
             message = receiver.receive(timeout=0.7)
             bodies.append(str(message.body))
             receiver.accept()
-    except Exception as e:  # proton.Timeout where nothing more comes
+    except Exception as e:  # proton.Timeout once the queue is empty
         if type(e).__name__ != "Timeout":
             raise
     conn.close()

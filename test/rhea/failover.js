@@ -1,8 +1,8 @@
-// rhea, as it is, through a failover: node failover.js HOST:PORT…
+// Runs unmodified rhea through a failover: node failover.js HOST:PORT…
 //
-// It connects to the first address, says "kill", and waits until its connection is lost and is there again, at another
-// address, with its sender and its receiver, which it doesn't open again. A selector and a durable subscription that was left
-// with a message in it come before and behind that. Exit status 1 where something isn't as it should be.
+// It connects to the first address, prints "kill", and waits until rhea has reconnected to another address and restored
+// its sender and receiver. It checks a selector, and that a durable subscription keeps its message across the failover.
+// The exit status is 1 if a check fails.
 'use strict';
 
 const assert = require('node:assert/strict');

@@ -7,8 +7,8 @@ import java.util.List;
 import java.util.UUID;
 
 /**
- * An unmodified JMS program against a node: transacted and not, as an application would use them. Prints a
- * line a check, and "N passed, N failed" last; exit status 1 if one failed.
+ * An unmodified JMS program, with and without transactions. It prints a line for each check, and then "N passed, N
+ * failed". The exit status is 1 if a check failed.
  */
 public final class Check {
     interface Story {

@@ -8,9 +8,9 @@ import java.util.concurrent.*;
 import java.util.concurrent.atomic.*;
 
 /**
- * The works of test/compare through the JMS client on the class path. A line of input is one run, WORK URL QUEUE
- * SESSIONS MILLIS NUMBER, and is answered by a line of JSON; two lines before it mark the measured part. One process
- * serves all runs and brokers of a client, so it is as warm for each.
+ * Runs the workloads of test/compare through the JMS client on the class path. Each input line, WORK URL QUEUE
+ * SESSIONS MILLIS NUMBER, starts one run. Two output lines mark the measured part, and a line of JSON gives the
+ * result. One process serves all runs and brokers of a client, so it is equally warm for each.
  */
 public final class Compare {
     private static final byte[] BODY = new byte[1024];
@@ -118,7 +118,7 @@ public final class Compare {
         };
     }
 
-    /** Takes up to NUMBER messages from a queue that has more by what consumers prefetch. */
+    /** Receives up to NUMBER messages. The queue holds enough extra ones to fill the consumers' prefetch. */
     private String consume(boolean transacted) throws Exception {
         fill(number + (sessions + 1) * PREFETCH);
         return receive(transacted, number, queue + ".to");
@@ -130,7 +130,7 @@ public final class Compare {
         return receive(true, Long.MAX_VALUE, queue);
     }
 
-    /** Runs a work that sends, while consumers keep its queue short. They end with their connections. */
+    /** Runs a sending workload while consumers keep its queue short. They end with their connections. */
     private String drained(Callable<String> work) throws Exception {
         for (int i = 0; i < DRAINERS; i++) {
             Session s = session(false);
@@ -163,7 +163,7 @@ public final class Compare {
         });
     }
 
-    /** Repeats an operation on each session until the time is over or `most` are done. Without a time there is no warm-up. */
+    /** Repeats an operation on each session until the time is over or `most` are done. Untimed runs have no warm-up. */
     private String measure(boolean transacted, long most, Opener opener) throws Exception {
         List<Op> ops = new ArrayList<>();
         for (int i = 0; i < sessions; i++) ops.add(opener.open(session(transacted)));
@@ -192,7 +192,7 @@ public final class Compare {
             all.length / seconds, all[all.length / 2], all[(int) (all.length * 0.99)], total.get());
     }
 
-    /** The longest time between two commits, from the kill of process NUMBER on. */
+    /** Kills the process NUMBER, and measures the longest time between two commits. */
     private String gap() throws Exception {
         Op commit = sends(session(true), queue, 1);
         for (int i = 0; i < 200; i++) commit.run();

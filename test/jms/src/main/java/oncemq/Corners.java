@@ -4,8 +4,8 @@ import jakarta.jms.*;
 import java.util.Collections;
 
 /**
- * What Jakarta Messaging 3.1 asks of a provider where two of its features meet; the numbers are its sections. Each connection begins at
- * another node. Prints a line a story, and "N passed, N failed" last; exit status 1 if one failed.
+ * Checks what Jakarta Messaging 3.1 requires when two features are combined; the numbers are its sections. Each
+ * connection starts at another node. The output and exit status are those of {@link Check}.
  */
 public final class Corners extends Stories {
     public static void main(String[] args) throws Exception {
@@ -178,7 +178,7 @@ public final class Corners extends Stories {
         }
     }
 
-    /** A message, of a consumer that is closed. */
+    /** Returns a message whose consumer is closed. */
     private static Message one(Session s, Queue q) throws JMSException {
         try (MessageConsumer r = s.createConsumer(q)) {
             return r.receive(MILLIS);

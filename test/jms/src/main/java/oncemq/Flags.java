@@ -3,7 +3,7 @@ package oncemq;
 import java.util.HashMap;
 import java.util.Map;
 
-/** The flags that both programs of the seed pair take. */
+/** The flags of {@link Sender} and {@link Receiver}. */
 final class Flags {
     final String urls;
     final String queue;
@@ -36,7 +36,7 @@ final class Flags {
         System.exit(2);
     }
 
-    /** The last line of output, as the Go pair prints it. */
+    /** The last line of output, in the format of the Go sender and receiver. */
     void report(String program, long committed, long rolledBack) {
         if (json) {
             System.out.printf("{\"committed\":%d,\"rolled_back\":%d,\"counter\":%d}%n",

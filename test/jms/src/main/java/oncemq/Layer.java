@@ -12,7 +12,7 @@ import org.messaginghub.pooled.jms.JmsPoolConnectionFactory;
 import org.springframework.jms.listener.DefaultMessageListenerContainer;
 import org.springframework.jms.listener.SessionAwareMessageListener;
 
-/** Programs on the JMS layer, for layer_test.go, which reads their lines and makes the faults. Arguments: the program, and a URI. */
+/** Programs on the JMS layer for test/delivery, which injects the faults. The arguments are a program and a URI. */
 public final class Layer {
     private static final BufferedReader IN = new BufferedReader(new InputStreamReader(System.in));
 
@@ -44,7 +44,7 @@ public final class Layer {
         System.exit(0);
     }
 
-    /** Eight of them move messages until standard input ends, and say of each try what they were told. Half are listeners. */
+    /** Eight workers, half of them listeners, move messages until the input ends, and print each commit's result. */
     private static void workers(ConnectionFactory factory) throws Exception {
         List<Connection> connections = new ArrayList<>();
         List<Thread> threads = new ArrayList<>();
@@ -98,7 +98,7 @@ public final class Layer {
         }
     }
 
-    /** Has the test do something, and gives its answer. */
+    /** Asks the test to do something, and returns its answer. */
     private static String have(String what) throws Exception {
         System.out.println(what);
         return IN.readLine();
@@ -254,7 +254,10 @@ public final class Layer {
         }
     }
 
-    /** S5, S6, C10: without a cluster nobody can say; later anybody can. The connection is never started, and has a client id. */
+    /**
+     * An outcome is unknown while the cluster is down, and known later (S5, S6, C10). The connection has a client ID
+     * and is never started.
+     */
     private static void unknown(String uri) throws Exception {
         OncemqConnectionFactory factory = new OncemqConnectionFactory(uri + "&jms.clientID=mine&jms.outcomeTimeout=60000");
         want(factory.getOutcomeTimeout(), 60_000L);

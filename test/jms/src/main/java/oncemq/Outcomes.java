@@ -4,12 +4,10 @@ import jakarta.jms.*;
 import java.util.UUID;
 
 /**
- * Names a JMS program's transactions by a token and asks what became of them (contract C4), by hand:
- * what it takes is a producer to $oncemq.tx in the transacted session, and one request and reply on
- * $oncemq.outcome. The number of operations guards against acknowledgements that the JMS client
- * swallows after a failover.
- *
- * Not safe for use by several threads, like the JMS sessions that it holds.
+ * Names a JMS program's transactions with a transaction token, and asks for their outcomes, without the JMS layer
+ * (C4). This needs a producer to $oncemq.tx in the transacted session, and a request and reply on $oncemq.outcome. The
+ * number of operations guards against acknowledgements that the JMS client drops after a failover. Like its JMS
+ * sessions, this class is not thread-safe.
  */
 final class Outcomes implements AutoCloseable {
     private final Connection connection;
@@ -35,7 +33,7 @@ final class Outcomes implements AutoCloseable {
         txNames.send(transacted.createTextMessage(name + "/" + operations));
     }
 
-    /** "committed" or "rolled-back": decides an undecided transaction, so that the answer stays true. */
+    /** Returns "committed" or "rolled-back". It rolls back an undecided transaction, so that the answer stays true. */
     String outcome(String name, long deadlineMillis) throws JMSException {
         return request(name, deadlineMillis);
     }
@@ -90,7 +88,7 @@ final class Outcomes implements AutoCloseable {
                 session.close();
             }
         } catch (JMSException e) {
-            // It is given up in any case; the next try opens another.
+            // The next attempt opens a new one anyway.
         }
         session = null;
     }

@@ -7,8 +7,8 @@ import java.util.List;
 import java.util.UUID;
 
 /**
- * Queues as JMS programs use them: browsers, temporary queues, request and reply. Each connection begins at another node. Prints
- * a line a story, and "N passed, N failed" last; exit status 1 if one failed.
+ * Checks browsers, temporary queues and request-reply. Each connection starts at another node. The output and exit
+ * status are those of {@link Check}.
  */
 public final class Queues extends Stories {
     public static void main(String[] args) throws Exception {
@@ -36,14 +36,14 @@ public final class Queues extends Stories {
             send(s, q, "1", "2");
             MessageConsumer r = s.createConsumer(q);
             wants(r, "1", "2");
-            refused(() -> deleted(q), "is consuming"); // says the client itself
+            refused(() -> deleted(q), "is consuming"); // the client refuses this by itself
             r.close();
             q.delete();
             refused(() -> s.createConsumer(publisher.createQueue(q.getQueueName())), "not-found");
             send(s, other, "lost with its queue");
             left = publisher.createQueue(other.getQueueName());
         }
-        // The end of a connection isn't waited for by its client.
+        // A client does not wait until its connection's end is applied.
         long end = System.currentTimeMillis() + MILLIS;
         while (takes(left)) {
             check(System.currentTimeMillis() < end, "the queue outlives its connection");
@@ -99,7 +99,7 @@ public final class Queues extends Stories {
             refused(() -> s.createProducer(address), "not-found");
             refused(() -> sent(relay, address, s.createTextMessage("4")), "not-found");
             Queue other = queue();
-            relay.send(other, s.createTextMessage("5")); // which is unharmed
+            relay.send(other, s.createTextMessage("5")); // the producer still works
             wants(s.createConsumer(other), "5");
         }
     }
@@ -109,7 +109,7 @@ public final class Queues extends Stories {
         return "sent";
     }
 
-    /** Answers a request as servers do: to where it says, under its id. */
+    /** Replies to a request's JMSReplyTo, with its message ID as the correlation ID. */
     private static void answer(Session s, Message request) throws JMSException {
         Destination to = request.getJMSReplyTo();
         check(to instanceof TemporaryQueue, "reply to " + to);
@@ -170,7 +170,7 @@ public final class Queues extends Stories {
         }
     }
 
-    /** What a browser shows. */
+    /** Returns the messages that a browser shows. */
     private static List<String> browse(Session s, Queue q, String selector) throws JMSException {
         List<String> texts = new ArrayList<>();
         try (QueueBrowser b = s.createBrowser(q, selector)) {
@@ -195,7 +195,7 @@ public final class Queues extends Stories {
             send(tx, q, some(1500)); // more than the client has credit for at once
             tx.commit();
             shows(s, q, null, some(1500));
-            try (QueueBrowser b = s.createBrowser(q)) { // left in the middle
+            try (QueueBrowser b = s.createBrowser(q)) { // abandoned halfway
                 check(((TextMessage) b.getEnumeration().nextElement()).getText().equals("000"), "not the first");
             }
             wants(s.createConsumer(q), some(1500));
@@ -210,7 +210,7 @@ public final class Queues extends Stories {
             send(s, q, "red 1", "blue 2", "red 3");
             shows(s, q, "kind = 'red'", "red 1", "red 3");
             shows(s, q, "kind = 'green'");
-            refused(() -> browse(s, q, "kind = "), "kind = "); // says the client itself
+            refused(() -> browse(s, q, "kind = "), "kind = "); // the client refuses this by itself
             String id = "ID:" + UUID.randomUUID();
             shows(s, q, "JMSMessageID = '" + id + "'");
             wants(s.createConsumer(q), "red 1", "blue 2", "red 3");

@@ -4,9 +4,8 @@ import io.github.oncemq.jms.OncemqConnectionFactory;
 import jakarta.jms.*;
 
 /**
- * The receiver of the seed pair (rule S7) on the JMS layer: checks counter == commitCounter+1, commits, and
- * stops hard, with exit status 1, on a gap or a repeat. It ends when nothing has come for 10 s after its
- * duration, so that it reads all that the sender committed.
+ * Receives and commits numbered messages through the JMS layer, and exits with status 1 on a gap or a repeat (S7).
+ * After its duration it continues until nothing has come for 10 s, so that it reads all that the sender committed.
  */
 public final class Receiver {
     public static void main(String[] args) throws Exception {

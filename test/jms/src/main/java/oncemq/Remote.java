@@ -66,7 +66,7 @@ public final class Remote {
         System.out.flush();
     }
 
-    /** What is done on one session, by its thread. */
+    /** The state of one session, which only its thread uses. */
     private final class Work {
         private final ExecutorService thread = Executors.newSingleThreadExecutor();
         private final Map<String, MessageProducer> producers = new HashMap<>();
@@ -149,7 +149,7 @@ public final class Remote {
             }
         }
 
-        /** Sends a persistent message; what fills it up to a size is not part of its text. Answers its id. */
+        /** Sends a persistent message and returns its ID. The padding up to a size is not part of its text. */
         private String send(String queue, String text, int size) throws JMSException {
             Message m = session.createTextMessage(text + ".".repeat(Math.max(0, size - text.length())));
             producer(queue).send(m);
@@ -179,7 +179,7 @@ public final class Remote {
             return m.getJMSMessageID();
         }
 
-        /** Answers text and delivery count, or nothing where no message came; 0 ms only attach the consumer. */
+        /** Returns the text and the delivery count, or nothing. A timeout of 0 ms only attaches the consumer. */
         private String receive(String queue, long millis) throws JMSException {
             if (!consumers.containsKey(queue)) {
                 consumers.put(queue, session.createConsumer(queue(queue)));

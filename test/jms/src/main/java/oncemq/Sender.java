@@ -3,9 +3,7 @@ package oncemq;
 import io.github.oncemq.jms.OncemqConnectionFactory;
 import jakarta.jms.*;
 
-/**
- * The sender of the seed pair (rule S7) on the JMS layer: numbers its messages and commits each.
- */
+/** Sends numbered messages through the JMS layer, and commits each (S7). */
 public final class Sender {
     public static void main(String[] args) throws Exception {
         Flags flags = new Flags("sender", args);

@@ -13,22 +13,23 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 
 /**
- * A shop, as programs use JMS: orders go to a topic in transactions; accountants share a durable subscription with a selector, and make a bill of each order in
- * one transaction; reminders are delivered later; a shelf is browsed; a clerk asks a bank, which answers to a temporary queue. Whatever happens to the nodes, its workers may hear of nothing but transactions that are rolled back.
+ * A shop that uses many JMS features. Orders go to a topic in transactions. Accountants share a durable subscription
+ * with a selector, and turn each order into a bill in one transaction. Reminders are delayed, a queue is browsed, and
+ * a bank replies to a temporary queue. Whatever happens to the nodes, the only errors allowed are rollbacks.
  *
- * <p>A number on the standard input has it wait until each worker has done its work so many times more, and say "went on". With the input's end it
- * finishes, checks its books, and says "N orders, …"; exit status 1 if something was wrong.
+ * <p>For each number on the standard input, it waits until every worker has made that many more steps, and prints
+ * "went on". When the input ends, it checks its totals and prints "N orders, …". The exit status is 1 on an error.
  */
 public final class Shop extends Stories {
     private static final int SHELF = 20;
     private static final long DELAY_MILLIS = 300;
 
     interface Work {
-        /** Does it once; false: there was nothing to do. */
+        /** Makes one step, and returns false if there was nothing to do. */
         boolean once() throws Exception;
     }
 
-    /** One who does the same again and again. */
+    /** A worker that repeats one step. */
     private static final class Worker extends Thread {
         final AtomicLong done = new AtomicLong();
         private final Work work;
@@ -72,7 +73,7 @@ public final class Shop extends Stories {
         Connection front = connect(null);
         Connection office = connect(null);
         Connection back = connect(null);
-        for (Connection c : List.of(office, back)) { // before the first order: a subscription has what comes behind its beginning
+        for (Connection c : List.of(office, back)) { // a subscription gets only later orders
             accountant(c);
         }
         Worker orders = orders(front);
@@ -146,8 +147,8 @@ public final class Shop extends Stories {
     }
 
     /**
-     * Names its transactions, with the number of their operations: Qpid JMS hands out what it still has of a connection that is lost, and swallows its
-     * acknowledgement, so that the bill alone would be committed.
+     * Names its transactions, with their number of operations. After a failover Qpid JMS still delivers its prefetch
+     * but drops the acknowledgement, so without that number the bill alone would be committed.
      */
     private static void accountant(Connection c) throws JMSException {
         Session tx = newTx(c);
@@ -193,7 +194,7 @@ public final class Shop extends Stories {
         });
     }
 
-    /** A browser that loses its node begins again, so it may show more than there is, and always all of it. */
+    /** A browser restarts after a failover, so it may show messages twice, but it never misses one. */
     private static Worker browser(Connection c) throws JMSException {
         Session s = session(c);
         Queue shelf = s.createQueue("shelf");
@@ -210,7 +211,7 @@ public final class Shop extends Stories {
         });
     }
 
-    /** Answers in a transaction, to wherever a question says. */
+    /** Replies to a request in a transaction. */
     private static void bank(Connection c) throws JMSException {
         Session tx = newTx(c);
         MessageConsumer r = tx.createConsumer(tx.createQueue("bank"));
@@ -228,7 +229,7 @@ public final class Shop extends Stories {
         });
     }
 
-    /** A question without an answer is asked again: the temporary queue, and what was on its way there, went with the node. */
+    /** Repeats an unanswered request, because a failover deletes the temporary queue with its replies. */
     private static Worker clerk(Connection c) throws JMSException {
         Session s = session(c);
         TemporaryQueue answers = s.createTemporaryQueue();

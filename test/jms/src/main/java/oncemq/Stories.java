@@ -9,7 +9,7 @@ import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.TimeUnit;
 
-/** What the stories of JMS programs share: connections to the nodes in turn, a publisher, and what they want of consumers. */
+/** The base of the JMS feature checks: connections to each node in turn, a publisher, and assertions. */
 abstract class Stories {
     static final long MILLIS = 20_000;
 
@@ -23,7 +23,7 @@ abstract class Stories {
     private static int passed;
     private static int failed;
 
-    /** The publisher's connection; the others begin at the nodes of the failover URI in turn. */
+    /** The publisher's connection. The others start at each node of the failover URI in turn. */
     static Connection open(String urls) throws JMSException {
         nodes = urls.substring(urls.indexOf('(') + 1, urls.lastIndexOf(')')).split(",");
         Connection c = connect(null);
@@ -101,7 +101,7 @@ abstract class Stories {
         send(publisher, t, texts);
     }
 
-    /** These come, for the first time, and nothing else does. */
+    /** Checks that exactly these messages arrive, none of them redelivered. */
     static void wants(MessageConsumer c, String... texts) throws JMSException {
         wants(c, 1, texts);
     }
@@ -117,7 +117,7 @@ abstract class Stories {
         check(m == null, "nothing is wanted, not " + (m == null ? null : m.getText()));
     }
 
-    /** Consumers get these together, each once. */
+    /** Checks that the consumers together get each of these messages once. */
     static void share(List<MessageConsumer> consumers, int messages) throws JMSException {
         List<String> got = new ArrayList<>();
         long end = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(MILLIS);

@@ -8,8 +8,8 @@ import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Topics as JMS programs use them: plain, durable, shared and global subscriptions, their ends and changes. Each connection
- * begins at another node. Prints a line a story, and "N passed, N failed" last; exit status 1 if one failed.
+ * Checks how plain, durable, shared and global subscriptions work, change and end. Each connection starts at another
+ * node. The output and exit status are those of {@link Check}.
  */
 public final class Topics extends Stories {
     public static void main(String[] args) throws Exception {
