@@ -99,6 +99,10 @@ var artemisDifferences = []*known{
 		topic: "XA calls out of order", call: "xa prepare state=displaced", name: "result", theirs: "ok|XAER_NOTA",
 		ours: "XA_RBROLLBACK", diverges: true,
 	},
+	{
+		topic: "A consumer without a window in an XA branch", call: `receive session\d mode=xa state=active after=\[\]$`,
+		name: "result", theirs: "no marker", ours: "ok", diverges: true,
+	},
 	{topic: "`getTransactionTimeout`", call: "xa timeout", name: "seconds", theirs: "300", ours: "60[01]"},
 	{
 		topic: "A repeated XA decision", call: "xa (commit(-one-phase)? state=committed|rollback state=rolled-back)",
