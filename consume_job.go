@@ -82,7 +82,7 @@ func (j *job) enlist() {
 		state = &amqp.Accepted{}
 	}
 	if err := tx.Settle(j.d.inner, state); err != nil {
-		tx.Spoil(cmp.Or(j.d.inner.Lost(), err))
+		tx.Abort(cmp.Or(j.d.inner.Lost(), err))
 		return
 	}
 	j.enlisted = true

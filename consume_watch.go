@@ -121,7 +121,7 @@ func (x *watch) timeout() error {
 func (x *watch) checkDoomed() {
 	var cause error
 	x.w.c.d.do(func() {
-		if tx := x.j.tx.inner; !tx.Ending() {
+		if tx := x.j.tx.inner; !tx.EndRequested() {
 			cause = cmp.Or(x.j.d.inner.Lost(), publicError(tx.Doomed()))
 		}
 	})
@@ -175,8 +175,8 @@ func (x *watch) checkLimit() {
 	}
 	err := fmt.Errorf("%w; it is still running, and its message goes back to the queue", x.timeout())
 	x.w.c.d.do(func() {
-		if x.revoked = !x.j.tx.inner.Ending(); x.revoked {
-			x.j.tx.inner.Spoil(err)
+		if x.revoked = !x.j.tx.inner.EndRequested(); x.revoked {
+			x.j.tx.inner.Abort(err)
 			x.j.d.inner.Settle(failureOf(err).Outcome())
 		}
 	})

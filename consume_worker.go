@@ -81,7 +81,7 @@ func (w *worker) attach(ctx context.Context) (err error) {
 // attached, a refusal is more likely a mistake in the program than a passing condition.
 func (w *worker) isPermanent(err error) bool {
 	closed := false
-	w.c.d.do(func() { closed = w.c.d.machine.Over() })
+	w.c.d.do(func() { closed = w.c.d.machine.IsClosed() })
 	refusal, refused := errors.AsType[*Error](err)
 	switch {
 	case closed, errors.Is(err, ErrClosed):

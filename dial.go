@@ -64,7 +64,7 @@ func Dial(ctx context.Context, urls string, cfg *Config) (*Client, error) {
 		return nil, err
 	}
 	cl.d.mu.Lock()
-	closed, err := cl.d.machine.Over(), cl.d.machine.Err()
+	closed, err := cl.d.machine.IsClosed(), cl.d.machine.Err()
 	cl.d.mu.Unlock()
 	if closed {
 		cl.d.join(ctx)

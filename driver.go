@@ -27,7 +27,7 @@ type driver struct {
 	notify chan struct{} // wakes the event goroutine; capacity 1
 
 	mu      sync.Mutex // guards the fields below, and every object of package client
-	machine *client.Core
+	machine *client.Client
 	sock    *socket
 	serial  uint32 // the serial of sock
 	// binding is the TLS channel binding of the latest connection, for SCRAM.
@@ -97,7 +97,7 @@ func (d *driver) dispatch() {
 		poke(d.sock.kick)
 	}
 	serial, _ := d.machine.Socket()
-	if at := d.machine.Deadline(); serial != d.serial || d.machine.Over() ||
+	if at := d.machine.Deadline(); serial != d.serial || d.machine.IsClosed() ||
 		!at.IsZero() && (d.armed.IsZero() || at.Before(d.armed)) {
 		poke(d.wake)
 	}
@@ -124,7 +124,7 @@ func (d *driver) run() {
 			d.dispatch()
 		}
 		d.syncSocket()
-		closed := d.machine.Over()
+		closed := d.machine.IsClosed()
 		d.armed = d.machine.Deadline()
 		wait := time.Hour
 		if !d.armed.IsZero() {

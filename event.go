@@ -98,7 +98,7 @@ func (d *driver) queueEvent(ev client.Event) {
 		e = ReconnectFailed{Err: publicError(ev.Err)}
 	case client.AddressesChanged:
 		e = AddressesChanged{Addrs: ev.Addrs}
-	case client.Renamed:
+	case client.TemporaryQueueRecreated:
 		if ev.Receiver.Data == nil { // it belongs to a Requester, whose reply queue the application never sees
 			return
 		}

@@ -178,8 +178,8 @@ func (d *driver) query(ctx context.Context, q *client.Query) (TxStatus, error) {
 	}
 	ctx, cancel := withCallTimeout(ctx)
 	defer cancel()
-	if err := d.await(ctx, func() *client.Op { d.machine.Ask(q); return &q.Op }); err != nil {
-		d.do(func() { d.machine.Forget(q) })
+	if err := d.await(ctx, func() *client.Op { d.machine.StartQuery(q); return &q.Op }); err != nil {
+		d.do(func() { d.machine.CancelQuery(q) })
 		return TxStatus{}, err
 	}
 	st := TxStatus{Reason: q.Reason, DecidedAt: q.DecidedAt, XID: XID(q.XID), Heuristic: q.Reason == reasonHeuristic}

@@ -175,7 +175,7 @@ func (r *Receiver) ReceiveNoWait(ctx context.Context) (*Delivery, error) {
 			return op
 		})
 		if err != nil {
-			d.do(func() { r.inner.Undrain(op) })
+			d.do(func() { r.inner.CancelDrain(op) })
 			return nil, err
 		}
 	}
@@ -194,7 +194,7 @@ func (r *Receiver) AcceptThrough(ctx context.Context, d *Delivery) error {
 	defer cancel()
 	var list []*client.Delivery
 	r.s.d.do(func() {
-		list = d.inner.Through()
+		list = d.inner.UnsettledThrough()
 		for _, x := range list {
 			x.Settle(&amqp.Accepted{})
 		}
@@ -226,7 +226,7 @@ func (r *Receiver) Unsubscribe(ctx context.Context) error {
 	ctx, cancel := withCallTimeout(ctx)
 	defer cancel()
 	return r.s.d.await(ctx, func() *client.Op {
-		r.inner.End()
+		r.inner.Unsubscribe()
 		return &r.inner.Closing
 	})
 }

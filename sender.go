@@ -118,7 +118,7 @@ func (s *Sender) SendAsync(ctx context.Context, m *Message) (*Receipt, error) {
 			return nil, s.s.note(s.Address(), err)
 		}
 		d.mu.Lock()
-		refused = !r.send.HandedOver() && r.send.Err() != nil
+		refused = !r.send.Transmitted() && r.send.Err() != nil
 		d.mu.Unlock()
 	}
 	if refused {

@@ -156,7 +156,7 @@ func (s *Session) Resend(ctx context.Context, r *Receipt) error {
 	ctx, cancel := withCallTimeout(ctx)
 	defer cancel()
 	s.d.mu.Lock()
-	if r.send.Unstored() {
+	if r.send.CanResend() {
 		r.start()
 	}
 	s.d.dispatch()

@@ -94,7 +94,7 @@ func (s *Session) unsubscribe(ctx context.Context, x *Subscription) error {
 	var r *client.Receiver
 	err := s.d.await(ctx, func() *client.Op {
 		r = s.inner.Receive(client.Source{
-			Find:         true,
+			LookupOnly:   true,
 			Subscription: &client.Subscription{Name: x.Name, Durable: true, Shared: x.Shared, Global: x.Global},
 		})
 		return &r.Attaching
@@ -104,7 +104,7 @@ func (s *Session) unsubscribe(ctx context.Context, x *Subscription) error {
 		return err
 	}
 	return s.d.await(ctx, func() *client.Op {
-		r.End()
+		r.Unsubscribe()
 		return &r.Closing
 	})
 }

@@ -146,7 +146,7 @@ func (tx *Tx) settle(d *Delivery, state amqp.DeliveryState) error {
 		if d.job != tx.job {
 			return ErrSettled
 		}
-		if err := tx.inner.Ended(); err != nil {
+		if err := tx.inner.CheckOpen(); err != nil {
 			return tx.explain(err)
 		}
 		return d.job.choose(state)

@@ -56,9 +56,9 @@ type Role struct {
 
 // Granted is one grant that applies to a user: its permissions, its pattern, and the user or role that has it.
 type Granted struct {
-	Rights  []string `json:"rights"`
-	Pattern string   `json:"pattern"`
-	Of      string   `json:"of"`
+	Permissions []string `json:"rights"`
+	Pattern     string   `json:"pattern"`
+	Of          string   `json:"of"`
 }
 
 // Token describes an API token. The secret, Token, is returned only when the token is created.
@@ -76,7 +76,7 @@ type lifetimeBody struct {
 func ShowAccess(a *command.Access) Access {
 	shown := Access{Roles: a.Roles, Grants: map[string][]string{}, Limits: showLimits(a.Limits)}
 	for _, g := range a.Grants {
-		shown.Grants[g.Pattern] = g.Rights.Names()
+		shown.Grants[g.Pattern] = g.Perms.Names()
 	}
 	return shown
 }
@@ -87,11 +87,11 @@ func (a Access) Parse() (command.Access, error) {
 	for _, pattern := range slices.Sorted(maps.Keys(a.Grants)) {
 		g := command.Grant{Pattern: pattern}
 		for _, name := range a.Grants[pattern] {
-			at := slices.Index(command.AllRights.Names(), name)
+			at := slices.Index(command.AllPerms.Names(), name)
 			if at < 0 {
-				return x, fmt.Errorf("there is no permission %.60q; the permissions are %s", name, command.AllRights)
+				return x, fmt.Errorf("there is no permission %.60q; the permissions are %s", name, command.AllPerms)
 			}
-			g.Rights |= 1 << at
+			g.Perms |= 1 << at
 		}
 		x.Grants = append(x.Grants, g)
 	}
@@ -206,8 +206,9 @@ func (a *api) listGrants(w http.ResponseWriter, r *http.Request) {
 	var all []Granted
 	for _, x := range subjects {
 		for _, g := range x.Grants {
-			if address := r.FormValue("address"); address == "" || (&command.Permit{Grants: []command.Grant{g}}).Allows(g.Rights, address) {
-				all = append(all, Granted{g.Rights.Names(), g.Pattern, x.Subject.String()})
+			if address := r.FormValue("address"); address == "" ||
+				(&command.Permit{Grants: []command.Grant{g}}).Allows(g.Perms, address) {
+				all = append(all, Granted{g.Perms.Names(), g.Pattern, x.Subject.String()})
 			}
 		}
 	}

@@ -45,16 +45,16 @@ func (n *fakeNode) Request(ctx context.Context, cmd command.Command) (command.Ef
 }
 
 func (n *fakeNode) Read(ctx context.Context, fn func(*state.Machine)) error {
-	return cmp.Or(n.err, n.Look(ctx, fn))
+	return cmp.Or(n.err, n.ReadStale(ctx, fn))
 }
 
-func (n *fakeNode) Look(_ context.Context, fn func(*state.Machine)) error {
+func (n *fakeNode) ReadStale(_ context.Context, fn func(*state.Machine)) error {
 	var body []byte
 	for _, c := range n.entries {
 		body = command.Append(body, c)
 	}
 	found := command.Append(nil, &command.ClusterInit{Voters: []command.NodeID{1}, Level: command.Level})
-	e := command.AppendEntry(nil, command.EntryHeader{Civil: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC).UnixMilli()})
+	e := command.AppendEntry(nil, command.EntryHeader{Wall: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC).UnixMilli()})
 	e = command.AppendRecord(e, command.Record{Body: command.Append(found, &command.NodeUp{Node: 1, Nonce: [16]byte{1}, Announcement: command.Announcement{Level: command.Level}})})
 	m := state.New(0)
 	_, err := m.Apply(1, command.AppendRecord(e, command.Record{Node: 1, Epoch: 1, Number: 1, Body: body}),
@@ -93,8 +93,11 @@ func do(t *testing.T, n *fakeNode, method, path string, set func(*http.Request))
 func TestStatusHasExactlyTheDocumentedFields(t *testing.T) {
 	n := &fakeNode{status: Status{
 		Node: 1, Leader: 2, Role: "follower", Term: 3, AppliedIndex: 9, PID: 4, Version: "v1", Safety: "on", LagMillis: 7,
-		Room:   Room{Cluster: "low", Disks: "ok", Memory: "low", MemoryUsed: 8, MemoryBudget: 10, Disk: "full", DiskFree: 1, DiskTotal: 2, DiskReserve: 3, DiskReserveHeld: true, Waiting: true},
-		Alarms: []string{"a"}, Scrub: Scrub{Passes: 11, Bytes: 12, Damage: "d"},
+		Capacity: Room{
+			Cluster: "low", Disks: "ok", Memory: "low", MemoryUsed: 8, MemoryBudget: 10, Disk: "full",
+			DiskFree: 1, DiskTotal: 2, DiskReserve: 3, DiskReserveHeld: true, Waiting: true,
+		},
+		Alarms: []string{"a"}, Scrub: Scrub{Passes: 11, Bytes: 12, Corruption: "d"},
 	}}
 	code, body := do(t, n, "GET", "/api/v1/status", nil)
 	got, _ := json.Marshal(body)

@@ -69,7 +69,7 @@ func (a *api) serve(w http.ResponseWriter, r *http.Request, op *operation) {
 		return
 	}
 	r.Body = http.MaxBytesReader(w, r.Body, maxBody)
-	if op.need.permission&^command.RightView != 0 {
+	if op.need.permission&^command.PermView != 0 {
 		recorder := &statusRecorder{w, http.StatusOK}
 		w = recorder
 		defer func() { // The query is not logged, because a selector may reveal message contents.

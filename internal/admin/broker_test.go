@@ -174,7 +174,9 @@ func (n brokerNode) Request(_ context.Context, c command.Command) (command.Effec
 	panic("the command got no answer")
 }
 
-func (n brokerNode) Look(ctx context.Context, fn func(*state.Machine)) error { return n.Read(ctx, fn) }
+func (n brokerNode) ReadStale(ctx context.Context, fn func(*state.Machine)) error {
+	return n.Read(ctx, fn)
+}
 
 func (n brokerNode) Read(_ context.Context, fn func(*state.Machine)) error {
 	fn(n.broker.Machine)
@@ -198,7 +200,7 @@ func (l brokerLog) Barrier(done func(bool)) { l.pending = append(l.pending, func
 // Browse answers at once, or never if the browser would have to wait.
 func (l brokerLog) Browse(q command.Browse, done func(*command.BrowseSlice)) error {
 	browser, err := state.NewBrowser(q)
-	if err == nil && q.Most > 0 {
+	if err == nil && q.Limit > 0 {
 		l.pending = append(l.pending, func() {
 			if s, _ := l.Machine.Slice(browser); !q.Wait || len(s.Messages) > 0 {
 				done(&s)
@@ -208,11 +210,11 @@ func (l brokerLog) Browse(q command.Browse, done func(*command.BrowseSlice)) err
 	return err
 }
 
-func (l brokerLog) Owes() bool                   { return l.Machine.Owes() }
+func (l brokerLog) Owes() bool                   { return l.Machine.DispatchPending() }
 func (l brokerLog) LeaseUntil() time.Time        { return l.now().Add(time.Second) }
 func (brokerLog) Backlog() int                   { return 0 }
 func (brokerLog) Lag() time.Duration             { return 0 }
-func (brokerLog) Room() command.Room             { return command.RoomOK }
+func (brokerLog) Room() command.Capacity         { return command.CapacityOK }
 func (brokerLog) Holds(command.Incarnation) bool { return false }
 
 func (l brokerLog) Level() uint32 {

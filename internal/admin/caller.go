@@ -108,8 +108,8 @@ func (a *api) resolve(r *http.Request, c credentials, n need) (caller, error) {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), a.RequestTimeout)
 	defer cancel()
-	if n.permission == command.RightView || n == public {
-		who, err := Ask(ctx, a.Node.Look, c.identify)
+	if n.permission == command.PermView || n == public {
+		who, err := Ask(ctx, a.Node.ReadStale, c.identify)
 		if err == nil && who.name != "" && (n == public || n.metBy(who, r)) {
 			return who, nil
 		}
@@ -166,7 +166,7 @@ func (a *api) admit(w http.ResponseWriter, r *http.Request, n need) *http.Reques
 
 // require checks an additional permission, such as one on an address in the body. On failure it writes the
 // response.
-func (a *api) require(w http.ResponseWriter, r *http.Request, right command.Right, address string) bool {
+func (a *api) require(w http.ResponseWriter, r *http.Request, right command.Permission, address string) bool {
 	ok := callerOf(r).permit.Allows(right, address)
 	if !ok {
 		a.deny(w, r, right, address)
@@ -174,7 +174,7 @@ func (a *api) require(w http.ResponseWriter, r *http.Request, right command.Righ
 	return ok
 }
 
-func (a *api) deny(w http.ResponseWriter, r *http.Request, right command.Right, address string) {
+func (a *api) deny(w http.ResponseWriter, r *http.Request, right command.Permission, address string) {
 	user, address := callerOf(r).name, fmt.Sprintf("%.300s", address)
 	a.Logger.Warn("permission denied", "event", "audit.denied", "user", user, "permission", right.String(),
 		"right", right.String(), "address", address, "peer", r.RemoteAddr)
@@ -186,7 +186,7 @@ func (a *api) deny(w http.ResponseWriter, r *http.Request, right command.Right, 
 }
 
 // canView reports whether the caller may see list items that belong to an address.
-func (c caller) canView(address string) bool { return c.permit.Allows(command.RightView, address) }
+func (c caller) canView(address string) bool { return c.permit.Allows(command.PermView, address) }
 
 // statusRecorder records the status of a response for the audit log.
 type statusRecorder struct {

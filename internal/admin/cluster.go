@@ -40,7 +40,7 @@ type Service interface {
 	// period. The node is not ready and refuses clients until Undrain or a restart.
 	Drain(over time.Duration) NodeService
 	// Undrain lets the node accept clients again.
-	Revive() NodeService
+	Undrain() NodeService
 	// Rebalance starts to close this node's connections in excess of the average across running nodes.
 	Rebalance(ctx context.Context, over time.Duration) (Rebalanced, error)
 }
@@ -56,11 +56,11 @@ var (
 
 // Cluster is the response to GET /api/v1/cluster.
 type Cluster struct {
-	ID      string   `json:"cluster"`
-	History uint16   `json:"history"`
-	Node    uint64   `json:"node"`   // the node that responded
-	Leader  uint64   `json:"leader"` // 0 if unknown
-	Members []Member `json:"members"`
+	ID       string   `json:"cluster"`
+	Timeline uint16   `json:"history"`
+	Node     uint64   `json:"node"`   // the node that responded
+	Leader   uint64   `json:"leader"` // 0 if unknown
+	Members  []Member `json:"members"`
 	// Level is the cluster's feature level, and LevelBy the version that raised it. Supported is the highest
 	// level that every member's binary supports; finalize can raise Level to it.
 	Level     uint32 `json:"level"`
@@ -138,7 +138,7 @@ func (a *api) showService(w http.ResponseWriter, _ *http.Request) {
 }
 
 func (a *api) undrain(w http.ResponseWriter, _ *http.Request) {
-	writeJSON(w, http.StatusOK, a.Service.Revive())
+	writeJSON(w, http.StatusOK, a.Service.Undrain())
 }
 
 func (a *api) showCluster(w http.ResponseWriter, r *http.Request) {

@@ -54,7 +54,7 @@ func (f *fakeCluster) Drain(over time.Duration) NodeService {
 	return NodeService{Drained: true}
 }
 
-func (f *fakeCluster) Revive() NodeService {
+func (f *fakeCluster) Undrain() NodeService {
 	f.ask("revive")
 	return NodeService{}
 }

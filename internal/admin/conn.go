@@ -89,7 +89,7 @@ func (a *api) listConsumers(w http.ResponseWriter, r *http.Request) {
 		}
 		return Consumer{
 			Address: l.Address, Link: l.Name, Connection: showID(l.Conn.Conn), User: l.Conn.Principal,
-			Client: l.Conn.ContainerID, Selector: text != "", SelectorText: text, Credit: l.Allowance, Held: l.Held,
+			Client: l.Conn.ContainerID, Selector: text != "", SelectorText: text, Credit: l.Credit, Held: l.Held,
 			Unsettled: l.Unsettled,
 		}, l.Address
 	})

@@ -4,7 +4,7 @@ import "github.com/oncemq/oncemq/internal/broker/command"
 
 // consoleOperations are the operations that the web console needs beyond those of the command line.
 func consoleOperations() []operation {
-	view, browse := named(command.RightView), named(command.RightBrowse)
+	view, browse := named(command.PermView), named(command.PermBrowse)
 	return []operation{
 		op("POST /api/v1/session", "Log in with a password or a token, and get a session cookie",
 			public, (*api).logIn, Login{}, Identity{}, ""),
@@ -29,12 +29,12 @@ func consoleOperations() []operation {
 			browse, showMessage, nil, MessageDetail{}, "incarnation body-offset body-length"),
 		op("POST /api/v1/queues/{name}/retry",
 			"Move dead letters back to where they came from; also needs view and browse, and view and send there",
-			named(command.RightConsume), running(retryDeadLetters), Retry{}, Retried{}, ""),
+			named(command.PermConsume), running(retryDeadLetters), Retry{}, Retried{}, ""),
 
 		op("GET /api/v1/policy-settings", "List the settings that a policy can have",
 			viewEach, listPolicySettings, nil, listOf{"settings", PolicySetting{}}, ""),
 		op("POST /api/v1/policies/{name}/preview", "Check a policy, and estimate how many messages it would drop",
-			named(command.RightManage), previewPolicy, PolicyDraft{}, PolicyPreview{}, ""),
+			named(command.PermManage), previewPolicy, PolicyDraft{}, PolicyPreview{}, ""),
 
 		op("GET /api/v1/definitions", "Export the queues, topics, policies, roles and users that the caller may view",
 			viewer, running(exportDefinitions), nil, Definitions{}, ""),

@@ -15,12 +15,12 @@ import (
 )
 
 func diagnosisOperations() []operation {
-	view, check := named(command.RightView), diagnosing(diagnosis.check)
+	view, check := named(command.PermView), diagnosing(diagnosis.check)
 	return []operation{
 		op("GET /api/v1/queues/{name}/why", "Explain why the messages of a queue or topic are waiting",
 			view, diagnosing(diagnosis.why), nil, Explanation{}, "kind"),
 		op("GET /api/v1/queues/{name}/dead-letters", "Count dead letters by source queue, reason and description",
-			named(command.RightBrowse), diagnosing(diagnosis.deadLetters), nil, DeadLetters{},
+			named(command.PermBrowse), diagnosing(diagnosis.deadLetters), nil, DeadLetters{},
 			"selector max-messages after"),
 		op("GET /api/v1/users/{name}/removal", "Show what a user owns, and whether it is the last administrator",
 			viewer, diagnosing(diagnosis.userRemoval), nil, UserRemoval{}, ""),

@@ -19,7 +19,7 @@ type DuplicateIDs struct {
 	Newest *time.Time `json:"newest,omitempty"`
 	// These come from the address's policies. It remembers up to MaxIDs IDs, each for RetentionMS milliseconds.
 	// OnDuplicate is "skip" or "reject".
-	Most        uint64 `json:"most"`
+	MaxIDs      uint64 `json:"most"`
 	RetentionMS int64  `json:"retention-ms"`
 	OnDuplicate string `json:"on-duplicate"`
 	// Known reports whether the ID in the request is remembered.
@@ -31,7 +31,7 @@ func (a *api) showDuplicates(w http.ResponseWriter, r *http.Request) {
 	notFound := fmt.Errorf("there is no address %.300q, and no duplicate ids are stored under that name", name)
 	if d, ok := find(a, w, r, notFound, func(m *state.Machine) (DuplicateIDs, bool) {
 		info, ok := m.Duplicates(name)
-		x := DuplicateIDs{Address: name, IDs: info.IDs, Most: info.Most, RetentionMS: info.Retention, OnDuplicate: "skip"}
+		x := DuplicateIDs{Address: name, IDs: info.IDs, MaxIDs: info.Most, RetentionMS: info.Retention, OnDuplicate: "skip"}
 		if info.Refuses {
 			x.OnDuplicate = "reject"
 		}

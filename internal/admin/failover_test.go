@@ -131,7 +131,7 @@ func TestBrowseContinuesOnAnotherNodeWithoutRepeats(t *testing.T) {
 		positions = append(positions, m.Position)
 		return nil
 	})
-	if err != nil || slice.Life != 7 || !slices.Equal(positions, []uint64{1, 2}) {
+	if err != nil || slice.Incarnation != 7 || !slices.Equal(positions, []uint64{1, 2}) {
 		t.Errorf("got positions %v, %+v, %v", positions, slice, err)
 	}
 }

@@ -104,10 +104,10 @@ func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
 func newIsolation(t *testing.T, level uint32, seed uint64, done map[string]int) *isolation {
 	x := &isolation{r: rand.New(rand.NewPCG(seed, 20)), done: done}
 	for range 1 + x.r.IntN(3) {
-		g := command.Grant{Pattern: pick(x.r, grantPatterns...), Rights: pick(x.r, command.AllRights, command.AllRights,
-			command.RightManage, command.ClientRights, command.Right(1+x.r.IntN(int(command.AllRights))))}
+		g := command.Grant{Pattern: pick(x.r, grantPatterns...), Perms: pick(x.r, command.AllPerms, command.AllPerms,
+			command.PermManage, command.ClientPerms, command.Permission(1+x.r.IntN(int(command.AllPerms))))}
 		x.grants = append(x.grants, g)
-		x.steps = append(x.steps, fmt.Sprintf("grant %s=%s", g.Pattern, g.Rights))
+		x.steps = append(x.steps, fmt.Sprintf("grant %s=%s", g.Pattern, g.Perms))
 	}
 	x.broker = newBroker(t, level, x.grants...)
 	x.must(&command.UserPut{Rule: command.UserNew, Name: "owner"})
@@ -225,10 +225,10 @@ func (x *isolation) run() (fault string) {
 		x.count("read a message", read)
 		x.count("removed a message", removed)
 		switch {
-		case read && (p.origin == x.temp || !x.granted(p, command.RightConsume|command.RightBrowse)):
+		case read && (p.origin == x.temp || !x.granted(p, command.PermConsume|command.PermBrowse)):
 			fault = fmt.Sprintf("the user has read %s", p.body)
 		case !slices.Equal(places, p.locations) &&
-			!x.granted(p, command.RightConsume|command.RightManage|command.RightDelete):
+			!x.granted(p, command.PermConsume|command.PermManage|command.PermDelete):
 			fault = fmt.Sprintf("%s is in %q, want %q (refused: %v)", p.body, places, p.locations, p.refused)
 		}
 	})
@@ -242,11 +242,11 @@ func (x *isolation) count(what string, happened bool) {
 }
 
 // granted reports whether a grant gives one of the permissions over a message, as the manual describes grants.
-func (x *isolation) granted(p *plant, rights command.Right) bool {
+func (x *isolation) granted(p *plant, rights command.Permission) bool {
 	origin, _, _ := strings.Cut(p.origin, ":")
 	return slices.ContainsFunc(x.grants, func(g command.Grant) bool {
 		text, forDead := strings.CutPrefix(g.Pattern, "DLQ.")
-		return g.Rights&rights != 0 && (p.dead || !forDead) && (text[0] == '$') == (origin[0] == '$') &&
+		return g.Perms&rights != 0 && (p.dead || !forDead) && (text[0] == '$') == (origin[0] == '$') &&
 			grantExpressions[text].MatchString("."+origin)
 	})
 }
@@ -265,7 +265,7 @@ var grantExpressions = func() map[string]*regexp.Regexp {
 func (x *isolation) address() string {
 	all, permit := x.Machine.Queues(), x.Machine.Permit("team")
 	name := pick(x.r, all...).Name
-	for tries := 0; tries < 4 && !permit.Allows(command.Right(1<<x.r.IntN(6)), name); tries++ {
+	for tries := 0; tries < 4 && !permit.Allows(command.Permission(1<<x.r.IntN(6)), name); tries++ {
 		name = pick(x.r, all...).Name
 	}
 	return name
@@ -292,11 +292,14 @@ func (x *isolation) act() {
 		x.try("delete", http.MethodDelete, Path("queues", name), nil)
 	case 8, 9: // these name one address, and may give the incarnation of another
 		list, incarnation, _, _, _ := x.Machine.Browse(nil, pick(x.r, name, x.address()), 0, 0, 1000, nil)
-		move := Move{Life: uint64(incarnation), To: pick(x.r, "", x.address(), pick(x.r, sinks...)), Keep: x.r.IntN(3) == 0}
+		move := Move{
+			Incarnation: uint64(incarnation), To: pick(x.r, "", x.address(), pick(x.r, sinks...)),
+			Keep: x.r.IntN(3) == 0,
+		}
 		for _, m := range list {
 			move.Positions = append(move.Positions, m.Position)
 		}
-		x.try("browse", http.MethodGet, fmt.Sprint(Path("queues", name, "messages"), "?life=", move.Life), nil)
+		x.try("browse", http.MethodGet, fmt.Sprint(Path("queues", name, "messages"), "?life=", move.Incarnation), nil)
 		x.try("move", http.MethodPost, Path("queues", name, "move"), move)
 	case 10:
 		if all := x.Machine.Subscriptions(x.Now); len(all) > 0 {

@@ -24,7 +24,7 @@ import (
 // Slice is a batch of a queue's messages, in queue order.
 type Slice struct {
 	// Incarnation distinguishes the queue from earlier and later queues with the same name.
-	Life uint64 `json:"life"`
+	Incarnation uint64 `json:"life"`
 	// Next is the value of the parameter after for the following slice. More reports that more messages may
 	// follow.
 	Next uint64 `json:"next" format:"uint64"`
@@ -92,7 +92,7 @@ func (a *api) send(w http.ResponseWriter, r *http.Request) {
 // it requires manage on the cluster, because such a user could read them from a backup anyway. On failure it
 // writes the response.
 func (a *api) mayOpen(w http.ResponseWriter, r *http.Request) bool {
-	return !command.IsTemporary(r.PathValue("name")) || a.require(w, r, command.RightManage, toCluster)
+	return !command.IsTemporary(r.PathValue("name")) || a.require(w, r, command.PermManage, toCluster)
 }
 
 // sliceQuery selects a slice of a queue. filter is nil to select all messages.
@@ -127,7 +127,7 @@ func sliceQueryOf(w http.ResponseWriter, r *http.Request) (q sliceQuery, ok bool
 func (q sliceQuery) read(m *state.Machine, queue string) (Slice, bool) {
 	list, of, next, more, ok := m.Browse(nil, queue, command.Incarnation(q.incarnation), q.after, command.MaxMoved,
 		q.filter)
-	s := Slice{Life: uint64(of), Next: next, More: more}
+	s := Slice{Incarnation: uint64(of), Next: next, More: more}
 	for _, x := range list {
 		s.Messages = append(s.Messages, Message{
 			Position: x.Position, Count: x.Count, Held: x.Held, Delayed: x.Delayed, Overlay: slices.Clone(x.Overlay),
@@ -163,7 +163,7 @@ func (a *api) browse(w http.ResponseWriter, r *http.Request) {
 		x := &slice.Messages[i]
 		var err error
 		if r.FormValue("bodies") != "false" {
-			x.Encoded, err = a.Node.Message(nil, command.Incarnation(slice.Life), x.Position)
+			x.Encoded, err = a.Node.Message(nil, command.Incarnation(slice.Incarnation), x.Position)
 		}
 		if errors.Is(err, command.ErrNoMessage) {
 			continue
@@ -185,7 +185,7 @@ func (a *api) browse(w http.ResponseWriter, r *http.Request) {
 type Browse struct {
 	Queue, Selector string
 	// Incarnation is 0 or that of an earlier slice. The slice starts after the position After.
-	Life, After uint64
+	Incarnation, After uint64
 	// NoBodies leaves Message.Encoded out.
 	NoBodies bool
 }
@@ -217,7 +217,8 @@ func (c Client) Browse(ctx context.Context, b Browse, fn func(*Message) error) (
 }
 
 func (c Client) browseOnce(ctx context.Context, b Browse, fn func(*Message) error) (Slice, error) {
-	path := fmt.Sprintf("%s?life=%d&after=%d&bodies=%t&selector=%s", Path("queues", b.Queue, "messages"), b.Life, b.After, !b.NoBodies, url.QueryEscape(b.Selector))
+	path := fmt.Sprintf("%s?life=%d&after=%d&bodies=%t&selector=%s", Path("queues", b.Queue, "messages"), b.Incarnation,
+		b.After, !b.NoBodies, url.QueryEscape(b.Selector))
 	resp, err := c.Open(ctx, http.MethodGet, path, nil)
 	if err != nil {
 		return Slice{}, err
@@ -234,7 +235,7 @@ func (c Client) browseOnce(ctx context.Context, b Browse, fn func(*Message) erro
 			}
 			return Slice{}, fmt.Errorf("reading messages of queue %q: %w", b.Queue, err)
 		}
-		if x.Life != 0 {
+		if x.Incarnation != 0 {
 			return x.Slice, nil
 		}
 		if err := fn(&x.Message); err != nil {

@@ -14,8 +14,8 @@ import (
 
 // Move is the JSON form of command.Move.
 type Move struct {
-	Life      uint64   `json:"life"`
-	Positions []uint64 `json:"positions" format:"uint64"`
+	Incarnation uint64   `json:"life"`
+	Positions   []uint64 `json:"positions" format:"uint64"`
 	// To is a queue, or topic::name for one subscription of a topic.
 	To string `json:"to,omitempty"`
 	// Subscription names a subscription of the topic To by its ID, which is exact even if several share a name.
@@ -48,11 +48,11 @@ func (a *api) moveMessages(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	to, name, qualified := strings.Cut(body.To, "::")
-	if !a.mayOpen(w, r) || body.To != "" && !a.require(w, r, command.RightSend, to) {
+	if !a.mayOpen(w, r) || body.To != "" && !a.require(w, r, command.PermSend, to) {
 		return
 	}
 	c := command.Move{
-		From: r.PathValue("name"), Life: command.Incarnation(cmp.Or(body.PlainKey, body.Life)), To: to,
+		From: r.PathValue("name"), Incarnation: command.Incarnation(cmp.Or(body.PlainKey, body.Incarnation)), To: to,
 		Keep: body.Keep, User: callerOf(r).withQuotas(),
 	}
 	batches := [][]uint64{body.Positions}
@@ -72,7 +72,7 @@ func (a *api) moveMessages(w http.ResponseWriter, r *http.Request) {
 		if !succeeded(w, e, err, adviseCheck) {
 			return
 		}
-		if done = (Moved{done.Messages + e.Number, done.Displaced + uint64(e.Count), e.Owed}); done.Full {
+		if done = (Moved{done.Messages + e.Number, done.Displaced + uint64(e.Count), e.Pending}); done.Full {
 			break
 		}
 	}

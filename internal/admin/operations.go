@@ -26,7 +26,7 @@ type operation struct {
 // need is the permission that an operation requires. to is the name of the path wildcard that holds the
 // address, or one of the three constants below.
 type need struct {
-	permission command.Right
+	permission command.Permission
 	to         string
 }
 
@@ -52,12 +52,12 @@ type (
 
 var (
 	public   = need{0, toNothing}
-	viewer   = need{command.RightView, toCluster}
-	manager  = need{command.RightManage, toCluster}
-	viewEach = need{command.RightView, toEach}
+	viewer   = need{command.PermView, toCluster}
+	manager  = need{command.PermManage, toCluster}
+	viewEach = need{command.PermView, toEach}
 )
 
-func named(right command.Right) need { return need{right, "name"} }
+func named(right command.Permission) need { return need{right, "name"} }
 
 // op returns a row of the tables below. Its arguments are the fields of [operation], in order.
 func op(
@@ -73,14 +73,14 @@ func operations() []operation {
 }
 
 func addressOperations() []operation {
-	view, manage := named(command.RightView), named(command.RightManage)
+	view, manage := named(command.PermView), named(command.PermManage)
 	return []operation{
 		op("GET /api/v1/queues", "List queues and topics", viewEach, (*api).listQueues, nil, listOf{"queues", Queue{}}, ""),
 		op("GET /api/v1/queues/{name}", "Read a queue or a topic", view, (*api).readQueue, nil, Queue{}, "kind"),
 		op("PUT /api/v1/queues/{name}", "Create a queue or topic if it does not exist",
-			named(command.RightCreate), (*api).createQueue, nil, Done{}, "kind"),
+			named(command.PermCreate), (*api).createQueue, nil, Done{}, "kind"),
 		op("DELETE /api/v1/queues/{name}", "Delete a queue or topic and its messages",
-			named(command.RightDelete), (*api).deleteQueue, nil, Done{}, "kind"),
+			named(command.PermDelete), (*api).deleteQueue, nil, Done{}, "kind"),
 		op("POST /api/v1/queues/{name}/purge", "Remove the messages that no consumer holds",
 			manage, (*api).purgeQueue, nil, Done{}, "kind"),
 		op("PUT /api/v1/queues/{name}/pause", "Pause delivery from a queue or topic",
@@ -93,16 +93,16 @@ func addressOperations() []operation {
 			manage, (*api).clearDuplicates, nil, Done{}, ""),
 		op("GET /api/v1/queues/{name}/messages",
 			"Browse a batch of messages: one line each, then a line with the position at which to continue",
-			named(command.RightBrowse), (*api).browse, nil, stream(linesType), "incarnation after selector bodies"),
+			named(command.PermBrowse), (*api).browse, nil, stream(linesType), "incarnation after selector bodies"),
 		op("POST /api/v1/queues/{name}/messages", "Send a message of up to 512 KiB",
-			named(command.RightSend), (*api).send, Send{}, Done{}, ""),
+			named(command.PermSend), (*api).send, Send{}, Done{}, ""),
 		op("POST /api/v1/queues/{name}/move", "Move, copy or remove waiting messages; also needs send on the destination",
-			named(command.RightConsume), (*api).moveMessages, Move{}, Moved{}, ""),
+			named(command.PermConsume), (*api).moveMessages, Move{}, Moved{}, ""),
 		op("POST /api/v1/queues/{name}/subscriptions",
 			"Create a durable subscription if it does not exist; for another user, also needs manage on $cluster",
-			named(command.RightConsume), (*api).createSubscription, NewSubscription{}, CreatedSubscription{}, ""),
+			named(command.PermConsume), (*api).createSubscription, NewSubscription{}, CreatedSubscription{}, ""),
 		op("DELETE /api/v1/queues/{name}/subscriptions/{id}", "Delete a subscription",
-			named(command.RightDelete), changeSubscription(command.SubscriptionDelete, "deleted"), nil, Done{}, ""),
+			named(command.PermDelete), changeSubscription(command.SubscriptionDelete, "deleted"), nil, Done{}, ""),
 		op("POST /api/v1/queues/{name}/subscriptions/{id}/purge", "Remove a subscription's waiting messages",
 			manage, changeSubscription(command.SubscriptionPurge, "purged"), nil, Done{}, ""),
 		op("PUT /api/v1/queues/{name}/subscriptions/{id}/pause", "Pause delivery from a subscription",

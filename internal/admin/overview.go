@@ -88,7 +88,7 @@ func showOverview(a *api, w http.ResponseWriter, r *http.Request) {
 	o := Overview{Status: a.Node.Status(), Current: notReady == nil, Nodes: []NodeHealth{}}
 	cluster, err := a.Members.Cluster(ctx)
 	if err == nil {
-		o.Totals, err = Ask(ctx, a.Node.Look, totalsOf)
+		o.Totals, err = Ask(ctx, a.Node.ReadStale, totalsOf)
 	}
 	connected := a.Monitor.Connected()
 	for _, m := range cluster.Members {

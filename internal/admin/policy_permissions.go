@@ -18,7 +18,7 @@ import (
 // failure it writes the response.
 func (a *api) mayChangePolicy(w http.ResponseWriter, r *http.Request, name string, values []command.PolicyValue) bool {
 	who := callerOf(r)
-	if who.permit.Allows(command.RightManage, toCluster) { // such a user can grant itself anything
+	if who.permit.Allows(command.PermManage, toCluster) { // such a user can grant itself anything
 		return true
 	}
 	change, ok := read(a, w, r, func(m *state.Machine) *policyChange { return newPolicyChange(m, name, values) })
@@ -52,7 +52,7 @@ type policyChange struct {
 // missingPermission is the reason for refusing a change. why is empty if the permission and the address explain
 // it.
 type missingPermission struct {
-	permission   command.Right
+	permission   command.Permission
 	address, why string
 }
 
@@ -117,22 +117,22 @@ func actsOnMessages(values []command.PolicyValue) bool {
 
 // checkSource checks the change for the addresses of one pattern.
 func (c *policyChange) checkSource(author *command.Permit, source string) *missingPermission {
-	if !author.Allows(command.RightManage, source) {
-		return &missingPermission{permission: command.RightManage, address: source}
+	if !author.Allows(command.PermManage, source) {
+		return &missingPermission{permission: command.PermManage, address: source}
 	}
 	for _, to := range destinations(c.new, command.DeadLetterAddress, command.ExpiryAddress) {
-		if !author.Allows(command.RightSend, to) {
-			return &missingPermission{permission: command.RightSend, address: to}
+		if !author.Allows(command.PermSend, to) {
+			return &missingPermission{permission: command.PermSend, address: to}
 		}
-		if !author.Allows(command.RightConsume, source) {
-			return &missingPermission{permission: command.RightConsume, address: source}
+		if !author.Allows(command.PermConsume, source) {
+			return &missingPermission{permission: command.PermConsume, address: source}
 		}
 	}
 	if !mayRead(author, source) {
 		failures := c.changes(command.MaxFailures, command.SettleTimeout, command.DeadLetterAddress)
 		if to := c.readable(author, c.outflow(source, source, failures)); to != "" {
 			return &missingPermission{
-				command.RightConsume, source,
+				command.PermConsume, source,
 				fmt.Sprintf("it could move messages from there to %q, which this user can read", to),
 			}
 		}
@@ -141,7 +141,7 @@ func (c *policyChange) checkSource(author *command.Permit, source string) *missi
 		to := c.readable(author, c.outflow(source, "temp-queue", false), c.outflow(source, "temp-topic", false))
 		if to != "" {
 			return &missingPermission{
-				command.RightManage, toCluster,
+				command.PermManage, toCluster,
 				fmt.Sprintf("it could move messages from other users' temporary queues to %q, which this user can read", to),
 			}
 		}
@@ -150,7 +150,7 @@ func (c *policyChange) checkSource(author *command.Permit, source string) *missi
 }
 
 func mayRead(p *command.Permit, address string) bool {
-	return p.Allows(command.RightConsume, address) || p.Allows(command.RightBrowse, address)
+	return p.Allows(command.PermConsume, address) || p.Allows(command.PermBrowse, address)
 }
 
 func reachesTemporary(source string) bool {
@@ -221,7 +221,7 @@ func (c *policyChange) readable(user *command.Permit, lists ...[]string) string 
 // open a dead-letter queue only together with the address that its messages came from.
 func readsDeadLettersWithin(user *command.Permit, queues string) bool {
 	return slices.ContainsFunc(user.Grants, func(g command.Grant) bool {
-		return g.Rights&(command.RightConsume|command.RightBrowse) != 0 &&
+		return g.Perms&(command.PermConsume|command.PermBrowse) != 0 &&
 			strings.HasPrefix(g.Pattern, command.DeadLetterPrefix) && pattern.Overlaps(g.Pattern, queues)
 	})
 }

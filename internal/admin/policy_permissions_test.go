@@ -9,8 +9,8 @@ import (
 )
 
 func TestPolicyChangesStayWithinTheAuthorsRights(t *testing.T) {
-	all := func(pattern string) command.Grant { return command.Grant{Pattern: pattern, Rights: command.AllRights} }
-	manager := command.Grant{Pattern: "sales.#", Rights: command.RightManage}
+	all := func(pattern string) command.Grant { return command.Grant{Pattern: pattern, Perms: command.AllPerms} }
+	manager := command.Grant{Pattern: "sales.#", Perms: command.PermManage}
 	const ok, finalize, exposes = "", "cluster finalize", "which this user can read"
 	for _, tc := range []struct {
 		name           string

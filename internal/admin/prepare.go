@@ -118,7 +118,7 @@ func (a *api) showOutcome(w http.ResponseWriter, r *http.Request) {
 	}
 	xid, _ := e.Detail.(string)
 	o := Outcome{
-		ID: id.String(), XID: ShowXID(xid), State: e.Outcome.String(), Reason: e.Reason, DecidedAt: timeOf(e.Civil),
+		ID: id.String(), XID: ShowXID(xid), State: e.Outcome.String(), Reason: e.Reason, DecidedAt: timeOf(e.Wall),
 	}
 	if e.Outcome == command.TxOpen {
 		o.Why = WhyOpen
@@ -147,8 +147,8 @@ func (a *api) decideTransaction(w http.ResponseWriter, r *http.Request) {
 			"want commit, rollback or forget, with the user and xid from the list of transactions")
 		return
 	}
-	e, err := command.Effect{Owed: true}, error(nil)
-	for e.Owed && err == nil {
+	e, err := command.Effect{Pending: true}, error(nil)
+	for e.Pending && err == nil {
 		e, err = a.Node.Request(r.Context(), &command.Branch{Action: action, Principal: user, XID: xid})
 	}
 	switch {

@@ -37,8 +37,8 @@ type TextMessage struct {
 // Previews is a page of a queue's messages. Incarnation and Next are decimal strings, because they need all 64
 // bits.
 type Previews struct {
-	Messages []MessageSummary `json:"messages"`
-	Life     string           `json:"life"`
+	Messages    []MessageSummary `json:"messages"`
+	Incarnation string           `json:"life"`
 	// Next is the parameter after for the following page, or absent at the end of the queue. A page can be short or
 	// empty before the end, because the work for one request is limited.
 	Next string `json:"next,omitempty"`
@@ -46,8 +46,8 @@ type Previews struct {
 
 // MessageDetail is one message, with a part of its body.
 type MessageDetail struct {
-	Message MessageSummary `json:"message"`
-	Life    string         `json:"life"`
+	Message     MessageSummary `json:"message"`
+	Incarnation string         `json:"life"`
 	// Headers are the fields of the AMQP header and properties that are set.
 	Headers     map[string]string `json:"headers"`
 	Annotations map[string]string `json:"annotations"`
@@ -85,14 +85,14 @@ func listPreviews(a *api, w http.ResponseWriter, r *http.Request) {
 		if !ok {
 			return
 		}
-		page.Life = strconv.FormatUint(s.Life, 10)
+		page.Incarnation = strconv.FormatUint(s.Incarnation, 10)
 		for _, m := range s.Messages {
 			if uint64(len(page.Messages)) == size || read >= previewBytes {
 				writeJSON(w, http.StatusOK, page)
 				return
 			}
 			page.Next = strconv.FormatUint(m.Position, 10)
-			if m.Encoded, err = a.Node.Message(nil, command.Incarnation(s.Life), m.Position); err == nil {
+			if m.Encoded, err = a.Node.Message(nil, command.Incarnation(s.Incarnation), m.Position); err == nil {
 				read += len(m.Encoded)
 				page.Messages = append(page.Messages, a.Codec.Describe(r.PathValue("name"), &m).Message)
 			} else if !errors.Is(err, command.ErrNoMessage) {
@@ -100,7 +100,7 @@ func listPreviews(a *api, w http.ResponseWriter, r *http.Request) {
 				return
 			}
 		}
-		if q.incarnation, q.after, page.Next = s.Life, s.Next, strconv.FormatUint(s.Next, 10); !s.More {
+		if q.incarnation, q.after, page.Next = s.Incarnation, s.Next, strconv.FormatUint(s.Next, 10); !s.More {
 			page.Next = ""
 			break
 		}
@@ -132,14 +132,14 @@ func showMessage(a *api, w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	m := &found.Messages[0]
-	switch m.Encoded, err = a.Node.Message(nil, command.Incarnation(found.Life), position); {
+	switch m.Encoded, err = a.Node.Message(nil, command.Incarnation(found.Incarnation), position); {
 	case errors.Is(err, command.ErrNoMessage):
 		writeError(w, http.StatusNotFound, gone)
 	case err != nil:
 		writeError(w, http.StatusServiceUnavailable, err)
 	default:
 		d := a.Codec.Describe(name, m)
-		d.Life, d.BodyBytes = strconv.FormatUint(found.Life, 10), uint64(len(d.Body))
+		d.Incarnation, d.BodyBytes = strconv.FormatUint(found.Incarnation, 10), uint64(len(d.Body))
 		d.BodyOffset = min(offset, d.BodyBytes)
 		d.Body = d.Body[d.BodyOffset:min(d.BodyOffset+length, d.BodyBytes)]
 		writeJSON(w, http.StatusOK, d)

@@ -32,9 +32,9 @@ type Identity struct {
 	Dev bool `json:"dev"`
 	// ClusterPermissions are the caller's permissions on $cluster, Permissions those on the address that the
 	// request names, and AnyPermissions those that it has on at least one address.
-	ClusterRights []string `json:"cluster_rights"`
-	Rights        []string `json:"rights"`
-	AnyRights     []string `json:"any_rights"`
+	ClusterPermissions []string `json:"cluster_rights"`
+	Permissions        []string `json:"rights"`
+	AnyPermissions     []string `json:"any_rights"`
 	// CSRF is only in the answer to a login. Every later request must have it in the header X-Oncemq-Csrf.
 	CSRF string `json:"csrf,omitempty"`
 }
@@ -102,7 +102,7 @@ func (a *api) passwordCredentials(r *http.Request, login Login) (credentials, er
 	defer cancel()
 	u, noBarrier := Ask(ctx, a.Node.Read, lookUp)
 	if noBarrier != nil {
-		if u, err = Ask(r.Context(), a.Node.Look, lookUp); err != nil {
+		if u, err = Ask(r.Context(), a.Node.ReadStale, lookUp); err != nil {
 			return credentials{}, err
 		}
 	}
@@ -178,9 +178,9 @@ func (a *api) showIdentity(w http.ResponseWriter, r *http.Request) {
 }
 
 func (a *api) identityOf(who caller, address string) Identity {
-	permissions := func(has func(command.Right) bool) []string {
+	permissions := func(has func(command.Permission) bool) []string {
 		names := []string{}
-		for right := command.RightSend; right <= command.RightView; right <<= 1 {
+		for right := command.PermSend; right <= command.PermView; right <<= 1 {
 			if has(right) {
 				names = append(names, right.String())
 			}
@@ -188,8 +188,11 @@ func (a *api) identityOf(who caller, address string) Identity {
 		return names
 	}
 	return Identity{
-		User: who.name, Dev: a.Dev, AnyRights: permissions(who.permit.Has),
-		ClusterRights: permissions(func(x command.Right) bool { return who.permit.Allows(x, toCluster) }),
-		Rights:        permissions(func(x command.Right) bool { return address != "" && who.permit.Allows(x, address) }),
+		User: who.name, Dev: a.Dev, AnyPermissions: permissions(who.permit.Has),
+		ClusterPermissions: permissions(func(x command.Permission) bool { return who.permit.Allows(x, toCluster) }),
+		Permissions: permissions(func(x command.Permission) bool {
+			return address != "" &&
+				who.permit.Allows(x, address)
+		}),
 	}
 }

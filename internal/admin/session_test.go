@@ -82,7 +82,7 @@ func setPassword(b *broker, password auth.Password) {
 
 // newBrowser returns a browser for a broker whose user "team" may view and create addresses.
 func newBrowser(t *testing.T, dev bool) (_ *browser, _ *broker, alone *bool) {
-	b := newBroker(t, command.Level, command.Grant{Pattern: "#", Rights: command.RightView | command.RightCreate})
+	b := newBroker(t, command.Level, command.Grant{Pattern: "#", Perms: command.PermView | command.PermCreate})
 	setPassword(b, "first password")
 	alone = new(bool)
 	api := Handler(Config{Node: cutOff{brokerNode{broker: b}, alone}, Dev: dev, Token: "omq_.OWN"})

@@ -26,13 +26,13 @@ func acceptStale(ctx context.Context) context.Context {
 type Replica interface {
 	// Read runs fn with the state after a read barrier, Look without one. fn must be quick and only read.
 	Read(ctx context.Context, fn func(*state.Machine)) error
-	Look(ctx context.Context, fn func(*state.Machine)) error
+	ReadStale(ctx context.Context, fn func(*state.Machine)) error
 }
 
 // ReadState runs fn after a read barrier, or without one if ctx is that of a request that accepts a stale answer.
 func ReadState(ctx context.Context, from Replica, fn func(*state.Machine)) error {
 	if ctx.Value(staleKey{}) != nil {
-		return from.Look(ctx, fn)
+		return from.ReadStale(ctx, fn)
 	}
 	return from.Read(ctx, fn)
 }

@@ -65,7 +65,7 @@ func (a *api) subscriber(w http.ResponseWriter, r *http.Request, named string) (
 	who := callerOf(r)
 	switch {
 	case named != "":
-		return named, named == who.name || a.require(w, r, command.RightManage, toCluster)
+		return named, named == who.name || a.require(w, r, command.PermManage, toCluster)
 	case who.name != operator:
 		return who.name, true
 	}

@@ -61,10 +61,11 @@ func (a *api) setTime(w http.ResponseWriter, r *http.Request) {
 		writeError(w, http.StatusBadRequest, fmt.Errorf(`want {"to": "2030-01-02T15:04:05Z", "by": NAME}, both optional, a name of at most %d bytes`, command.MaxBy))
 		return
 	}
-	eff, err := a.Node.Request(r.Context(), &command.SetTime{Civil: to.UnixMilli(), By: want.By})
+	eff, err := a.Node.Request(r.Context(), &command.SetTime{Wall: to.UnixMilli(), By: want.By})
 	if succeeded(w, eff, err, adviseCheck) {
 		writeJSON(w, http.StatusOK, TimeSet{
-			From: time.UnixMilli(eff.Civil).UTC(), To: to.UTC().Truncate(time.Millisecond), Node: a.Node.Status().Node, By: want.By,
+			From: time.UnixMilli(eff.Wall).UTC(), To: to.UTC().Truncate(time.Millisecond), Node: a.Node.Status().Node,
+			By: want.By,
 		})
 	}
 }

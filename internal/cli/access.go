@@ -80,9 +80,9 @@ func grantCommand() *cobra.Command {
 }
 
 func listGrants(c *call, address, right string) error {
-	if right != "" && !slices.Contains(command.AllRights.Names(), right) {
+	if right != "" && !slices.Contains(command.AllPerms.Names(), right) {
 		return fmt.Errorf("%w: there is no permission %q; the permissions are %s",
-			config.ErrUsage, right, command.AllRights)
+			config.ErrUsage, right, command.AllPerms)
 	}
 	// Released nodes know only the old names of the route and the field.
 	rows, _, err := admin.List[admin.Granted](c.Context(), c.api, admin.Path("users", c.args[0], "rights"), "grants",

@@ -190,8 +190,8 @@ func printBackup(c *cobra.Command, what, file string, i *backup.Info) error {
 	m, created := &i.Manifest, i.Made.UTC().Format(time.RFC3339Nano)
 	return printResult(c, object{
 		"file": file, "id": fmt.Sprintf("%x", i.ID), "created": created, "bytes": i.Bytes, "files": len(m.Files),
-		"cluster": fmt.Sprintf("%x", m.Cluster), "timeline": m.History, "node": m.Node, "entry": m.Index,
-		"made": created, "history": m.History, // old names
+		"cluster": fmt.Sprintf("%x", m.Cluster), "timeline": m.Timeline, "node": m.Node, "entry": m.Index,
+		"made": created, "history": m.Timeline, // old names
 	}, "%s: %s; %d bytes, created %s by node %d of cluster %x, timeline %d, up to entry %d",
-		file, what, i.Bytes, i.Made.Local().Format(time.DateTime), m.Node, m.Cluster, m.History, m.Index)
+		file, what, i.Bytes, i.Made.Local().Format(time.DateTime), m.Node, m.Cluster, m.Timeline, m.Index)
 }

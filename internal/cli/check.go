@@ -135,7 +135,7 @@ func checkProbe(c *call) admin.Finding {
 		return true, errEnough
 	}, func(incarnation uint64) (err error) {
 		if positions != nil {
-			removed, err = c.moveOnce(probeQueue, admin.Move{Life: incarnation, Positions: positions})
+			removed, err = c.moveOnce(probeQueue, admin.Move{Incarnation: incarnation, Positions: positions})
 		}
 		return err
 	})

@@ -120,7 +120,7 @@ func clusterStatus(c *call) error {
 		if c.text("output") == "name" {
 			return c.writeMembers(out, &cl, nil, "name")
 		}
-		fmt.Fprintf(out, "cluster %s, timeline %d, leader %d, feature level %d\n", cl.ID, cl.History, cl.Leader, cl.Level)
+		fmt.Fprintf(out, "cluster %s, timeline %d, leader %d, feature level %d\n", cl.ID, cl.Timeline, cl.Leader, cl.Level)
 		if cl.Supported > cl.Level {
 			fmt.Fprintf(out, "every member supports feature level %d; \"oncemq cluster finalize\" enables it, "+
 				"after which you cannot downgrade\n", cl.Supported)

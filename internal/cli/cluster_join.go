@@ -36,7 +36,7 @@ DIR/pki contains the cluster's private keys. Protect it like the rest of DIR.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			return node.Init(c.Context(), node.InitOptions{
 				Data: data, User: user, OwnCA: ownCA, Logger: quietLogger(c),
-				Show: func(made node.Founded) error { return showBootstrapped(c, &made, data) },
+				Show: func(made node.Bootstrapped) error { return showBootstrapped(c, &made, data) },
 			})
 		},
 	}
@@ -73,7 +73,7 @@ func quietLogger(c *cobra.Command) *slog.Logger {
 	return slog.New(slog.NewTextHandler(c.ErrOrStderr(), &slog.HandlerOptions{Level: slog.LevelWarn}))
 }
 
-func showBootstrapped(c *cobra.Command, cluster *node.Founded, data string) error {
+func showBootstrapped(c *cobra.Command, cluster *node.Bootstrapped, data string) error {
 	fingerprint := hex.EncodeToString(cluster.Authority[:])
 	shown := map[string]any{
 		"cluster": hex.EncodeToString(cluster.Cluster[:]), "node": cluster.Node, "ca_fingerprint": fingerprint,

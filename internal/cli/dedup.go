@@ -47,7 +47,7 @@ it remembers, for how long, and whether it rejects duplicates instead; see "once
 
 func printDuplicates(out io.Writer, d *admin.DuplicateIDs, id string) error {
 	fmt.Fprintf(out, "%s remembers %d duplicate ids of at most %d, each for %v; on-duplicate: %s\n",
-		d.Address, d.IDs, d.Most, time.Duration(d.RetentionMS)*time.Millisecond, d.OnDuplicate)
+		d.Address, d.IDs, d.MaxIDs, time.Duration(d.RetentionMS)*time.Millisecond, d.OnDuplicate)
 	if d.Oldest != nil && d.Newest != nil {
 		fmt.Fprintf(out, "the oldest was stored at %s, the newest at %s\n",
 			d.Oldest.Format(time.RFC3339), d.Newest.Format(time.RFC3339))

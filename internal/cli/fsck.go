@@ -34,14 +34,14 @@ Exit status: 0 intact, 1 corrupt or could not be checked, 2 wrong usage.`,
 		},
 		RunE: func(c *cobra.Command, args []string) error {
 			r, err := fsck.Check(fsck.Options{Dir: args[0]})
-			if errors.Is(err, datadir.ErrNothing) {
+			if errors.Is(err, datadir.ErrNotDataDir) {
 				return fmt.Errorf("%w: %w", config.ErrUsage, err)
 			}
 			if err != nil {
 				return fmt.Errorf("fsck: %w", err)
 			}
 			err = show(c, r, r.Print)
-			if err == nil && !r.Sound {
+			if err == nil && !r.Intact {
 				err = fmt.Errorf("%w: %s", errCorrupt, args[0])
 			}
 			return err

@@ -84,7 +84,7 @@ func positionsOfAnotherIncarnationAreRefused(o operator, n testNode) {
 	o.all("queue create again", "msg send again old")
 	var page admin.Previews
 	o.must(admin.Call(o.Context(), n.admin, http.MethodGet, admin.Path("queues", "again", "previews"), nil, &page))
-	line := "msg rm again --position 1 --incarnation " + page.Life
+	line := "msg rm again --position 1 --incarnation " + page.Incarnation
 	o.all(line, "queue rm again", "queue create again", "msg send again new")
 	wantText(o.T, line, o.run(exitFailed, line), "recreated")
 	o.wantBodies("again", "new")

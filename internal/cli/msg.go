@@ -109,9 +109,9 @@ func (c *call) scan(
 			return err
 		})
 		if err == nil && flush != nil {
-			err = flush(slice.Life)
+			err = flush(slice.Incarnation)
 		}
-		if b.Life, b.After = slice.Life, slice.Next; err != nil || !slice.More {
+		if b.Incarnation, b.After = slice.Incarnation, slice.Next; err != nil || !slice.More {
 			return err
 		}
 	}
@@ -183,14 +183,14 @@ func receive(c *call) error {
 	if err != nil {
 		return err
 	}
-	b.Life = first.Life
+	b.Incarnation = first.Incarnation
 	none := fmt.Errorf("no message is waiting in %s", b.Queue)
 	err = c.scan(b, func(m *admin.Message) (bool, error) {
 		line, err := export.Line(b.Queue, m)
 		if err != nil || m.Held || m.Delayed {
 			return false, err
 		}
-		removed, err := c.moveOnce(b.Queue, admin.Move{Life: b.Life, Positions: []uint64{m.Position}})
+		removed, err := c.moveOnce(b.Queue, admin.Move{Incarnation: b.Incarnation, Positions: []uint64{m.Position}})
 		if removed.Messages == 0 {
 			return false, err // without an error, a consumer took it first
 		}

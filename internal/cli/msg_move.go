@@ -108,7 +108,8 @@ func (x *mover) flush(incarnation uint64) error {
 	defer clear(x.batch)
 	for _, d := range slices.SortedFunc(maps.Keys(x.batch), destination.compare) {
 		done, err := x.moveOnce(x.queue, admin.Move{
-			Life: incarnation, Positions: x.batch[d], To: d.address, Subscription: d.subscription, Keep: x.Name() == "copy",
+			Incarnation: incarnation, Positions: x.batch[d], To: d.address, Subscription: d.subscription,
+			Keep: x.Name() == "copy",
 		})
 		x.total.Messages += done.Messages
 		x.total.Displaced += done.Displaced

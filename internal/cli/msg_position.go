@@ -110,7 +110,7 @@ func (c *call) waitingAt(queue string, incarnation uint64, positions []uint64) (
 	movable := map[uint64]bool{} // by position, for every message that was seen
 	for _, position := range positions {
 		if _, seen := movable[position]; !seen {
-			b := admin.Browse{Queue: queue, Life: incarnation, After: admin.Before(position), NoBodies: true}
+			b := admin.Browse{Queue: queue, Incarnation: incarnation, After: admin.Before(position), NoBodies: true}
 			slice, err := c.api.Browse(c.Context(), b, func(m *admin.Message) error {
 				movable[m.Position] = !m.Held
 				return nil
@@ -118,7 +118,7 @@ func (c *call) waitingAt(queue string, incarnation uint64, positions []uint64) (
 			if err != nil {
 				return nil, 0, err
 			}
-			incarnation = slice.Life
+			incarnation = slice.Incarnation
 		}
 		if movable[position] {
 			waiting = append(waiting, position)

@@ -132,7 +132,7 @@ func (o operator) wantRoute(p namePair, name string) {
 func (o operator) wantIncarnationChecked(p namePair, name string) {
 	page, err := o.request("GET queues/NAME/previews", nil)
 	o.must(err)
-	current := viaJSON[admin.Previews](page).Life
+	current := viaJSON[admin.Previews](page).Incarnation
 	for incarnation, want := range map[string]int{current: 0, current + "0": http.StatusNotFound} {
 		route, body := p.where+"?"+name+"="+incarnation, any(nil)
 		if p.kind == "request key" {

@@ -25,7 +25,7 @@ func forceNewCluster(c *cobra.Command, data string, yes bool) error {
 		}
 		return nil
 	}})
-	if errors.Is(err, datadir.ErrNothing) {
+	if errors.Is(err, datadir.ErrNotDataDir) {
 		return fmt.Errorf("%w: %w", config.ErrUsage, err)
 	}
 	if err != nil {
@@ -33,7 +33,7 @@ func forceNewCluster(c *cobra.Command, data string, yes bool) error {
 	}
 	_, err = fmt.Fprintf(c.OutOrStdout(),
 		"\nNode %d is the only node of cluster %x, timeline %d. Start it without --peers: oncemq serve --data %s\n",
-		f.Node, f.Cluster, f.History, data)
+		f.Node, f.Cluster, f.Timeline, data)
 	if err == nil && f.Uncertified != "" {
 		_, err = fmt.Fprint(c.OutOrStdout(), "It needs a new peer certificate first. "+signingHelp(data, f.Uncertified))
 	}

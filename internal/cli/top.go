@@ -118,8 +118,9 @@ func (r *rates) draw(c *call, columns int) error {
 		if len(st.Alarms) > 0 {
 			alarms = counted(len(st.Alarms), "alarm") + ":"
 		}
-		c.writeWrapped(out, "  ", fmt.Sprintf("memory %d of %d MiB", st.Room.MemoryUsed>>20, st.Room.MemoryBudget>>20),
-			fmt.Sprintf("disk %d MiB free", st.Room.DiskFree>>20), alarms)
+		c.writeWrapped(out, "  ", fmt.Sprintf("memory %d of %d MiB", st.Capacity.MemoryUsed>>20,
+			st.Capacity.MemoryBudget>>20),
+			fmt.Sprintf("disk %d MiB free", st.Capacity.DiskFree>>20), alarms)
 		for _, alarm := range st.Alarms {
 			c.writeWrapped(out, " ", strings.Fields(alarm)...)
 		}

@@ -9,7 +9,7 @@ import (
 )
 
 // Client is the state of one client: at most one connection, and the sessions that outlive it.
-type Core struct {
+type Client struct {
 	cfg Config
 	rng *rand.Rand
 
@@ -56,8 +56,8 @@ type Core struct {
 }
 
 // New returns a client that is ready to dial its first address.
-func New(cfg Config, now time.Time) *Core {
-	c := &Core{cfg: cfg.withDefaults(), addrs: cfg.Addrs, lostAt: now}
+func New(cfg Config, now time.Time) *Client {
+	c := &Client{cfg: cfg.withDefaults(), addrs: cfg.Addrs, lostAt: now}
 	c.rng = rand.New(rand.NewPCG(cfg.Seed, binary.BigEndian.Uint64(cfg.Nonce[:])))
 	if len(c.addrs) == 0 {
 		c.fail(ErrNoAddress)
@@ -68,10 +68,10 @@ func New(cfg Config, now time.Time) *Core {
 }
 
 // ClientID returns the AMQP container ID.
-func (c *Core) ClientID() string { return c.cfg.ContainerID }
+func (c *Client) ClientID() string { return c.cfg.ContainerID }
 
 // Addr returns the address that the client is connected to, or "" if it has no open connection.
-func (c *Core) Addr() string {
+func (c *Client) Addr() string {
 	if c.phase != phaseOpen {
 		return ""
 	}
@@ -79,11 +79,11 @@ func (c *Core) Addr() string {
 }
 
 // IsClosed reports whether the client has shut down. Err then returns the reason.
-func (c *Core) Over() bool { return c.phase == phaseClosed }
+func (c *Client) IsClosed() bool { return c.phase == phaseClosed }
 
 // Err returns why the client has shut down, which is nil after Close. Until then it returns why the latest dial
 // or connection failed.
-func (c *Core) Err() error {
+func (c *Client) Err() error {
 	if c.phase == phaseClosed {
 		return c.closeErr
 	}
@@ -91,10 +91,10 @@ func (c *Core) Err() error {
 }
 
 // isOpen reports whether the connection is open.
-func (c *Core) isOpen() bool { return c.phase == phaseOpen }
+func (c *Client) isOpen() bool { return c.phase == phaseOpen }
 
 // uuid returns 16 pseudo-random bytes.
-func (c *Core) uuid() (u [16]byte) {
+func (c *Client) uuid() (u [16]byte) {
 	binary.BigEndian.PutUint64(u[:8], c.rng.Uint64())
 	binary.BigEndian.PutUint64(u[8:], c.rng.Uint64())
 	return u

@@ -62,7 +62,7 @@ func (tx *Tx) Abandon() (TxOutcome, error) {
 		tx.finishEarly()
 	}
 	if tx.outcome != TxUnknown {
-		tx.Seen()
+		tx.MarkReported()
 	}
 	return tx.outcome, tx.reason
 }
@@ -72,14 +72,14 @@ func (tx *Tx) Abandon() (TxOutcome, error) {
 func (tx *Tx) Result() (TxOutcome, error) {
 	tx.waiters--
 	if tx.outcome != TxUnknown {
-		tx.Seen()
+		tx.MarkReported()
 	}
 	return tx.outcome, tx.reason
 }
 
 // MarkReported records that a caller has received the definite outcome. The session may then acknowledge the
 // outcome, which lets the broker forget it (C2).
-func (tx *Tx) Seen() {
+func (tx *Tx) MarkReported() {
 	if !tx.reported {
 		tx.reported = true
 		if tx.inCurrentSession() {
@@ -153,7 +153,7 @@ func (tx *Tx) RolledBack() (reason error, ok bool) {
 	case tx.state == txRollingBack:
 		return tx.reason, true
 	case tx.outcome == TxRolledBack:
-		tx.Seen()
+		tx.MarkReported()
 		return tx.reason, true
 	}
 	return nil, false

@@ -81,7 +81,7 @@ func TestCommitIsOneRoundTrip(t *testing.T) {
 // The connection is cut after each byte in either direction, from before the first operation to after the
 // reply. The outcome that the client reports must match the broker's state, whether the session resumes or
 // rolls back (C2, C4, C6).
-func TestC4CommitCutAtEveryByte(t *testing.T) {
+func TestCommitOutcomeIsTrueWhereverTheConnectionIsCut(t *testing.T) {
 	for _, rollback := range []bool{false, true} {
 		t.Run(fmt.Sprintf("rollback=%v", rollback), func(t *testing.T) {
 			probe := newTxRig(t, rollback)
@@ -159,7 +159,7 @@ func header(t testing.TB, d *Delivery) message.Header {
 
 // If the caller gives up after the commit was written and no node answers, the outcome is unknown, never rolled
 // back. A later Rollback learns the real outcome (C10).
-func TestC10CommitUnknownThenResolved(t *testing.T) {
+func TestRollbackResolvesAnUnknownCommit(t *testing.T) {
 	for _, applied := range []bool{true, false} {
 		t.Run(fmt.Sprintf("applied=%v", applied), func(t *testing.T) {
 			x := newTxRig(t, false)
@@ -228,7 +228,7 @@ func TestCommitAbandonedBeforeItIsWrittenRollsBack(t *testing.T) {
 	if d := x.take(x.in, 2); x.body(d[0]) != "m2" || x.body(d[1]) != "m1" {
 		t.Errorf("next received %q, %q", x.body(d[0]), x.body(d[1]))
 	}
-	if err := x.tx.Ended(); !errors.Is(err, ErrTxDone) {
+	if err := x.tx.CheckOpen(); !errors.Is(err, ErrTxDone) {
 		t.Error(err)
 	}
 }
@@ -261,7 +261,7 @@ func TestUnknownFollowedBy2000Commits(t *testing.T) {
 		t.Fatalf("kept %d outcomes, unknown %v", len(x.c.outcomes), s.unknown)
 	}
 	q := &Query{ID: x.tx.id, Decide: true}
-	x.client.Ask(q)
+	x.client.StartQuery(q)
 	x.run()
 	if !q.Done() || q.Err() != nil || q.State != "committed" || q.DecidedAt != time.UnixMilli(1000) {
 		t.Fatalf("query: %+v", q)
@@ -367,7 +367,7 @@ func TestOpenTransactionOfExpiredSession(t *testing.T) {
 	x.c.refuseResume = true
 	x.cut()
 	x.run()
-	if err := x.tx.Ended(); !errors.Is(err, ErrTxDone) {
+	if err := x.tx.CheckOpen(); !errors.Is(err, ErrTxDone) {
 		t.Fatal(err)
 	}
 	if reason, ok := x.tx.RolledBack(); !ok || !errors.Is(reason, ErrExpired) {
@@ -413,7 +413,7 @@ func TestUnknownIsNotAcknowledged(t *testing.T) {
 }
 
 // A Commit or Rollback after an unknown outcome queries it again (C10). The answer may then be acknowledged.
-func TestCallAfterUnknownAsksAnew(t *testing.T) {
+func TestCallAfterUnknownQueriesTheOutcomeAgain(t *testing.T) {
 	for _, rollback := range []bool{false, true} {
 		x := committedButUnknown(t)
 		x.c.outcomeError = nil

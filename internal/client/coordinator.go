@@ -233,7 +233,7 @@ func (tx *Tx) onDeclareReply(state amqp.DeliveryState) {
 // back.
 func (tx *Tx) onCommitNotApplied() {
 	switch {
-	case tx.session.Rollback: // such a session never replays a transaction (S1)
+	case tx.session.RollbackOnFailover: // such a session never replays a transaction (S1)
 		tx.commitSent = false
 		tx.startRollback(errFailover)
 	case tx.rollbackRequested || tx.waiters == 0:

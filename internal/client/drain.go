@@ -33,7 +33,7 @@ func (r *Receiver) Drain() *Op {
 }
 
 // CancelDrain withdraws a request whose caller has stopped waiting.
-func (r *Receiver) Undrain(op *Op) {
+func (r *Receiver) CancelDrain(op *Op) {
 	r.drain.queued, r.drain.active = without(r.drain.queued, op), without(r.drain.active, op)
 }
 

@@ -100,7 +100,7 @@ func TestDrainDoesNotShareAnEarlierDrain(t *testing.T) {
 	r.conn.mute = true
 	first := x.Drain()
 	r.move()
-	x.Undrain(first)
+	x.CancelDrain(first)
 	second := x.Drain()
 	r.conn.unmute()
 	for _, b := range r.conn.senders {

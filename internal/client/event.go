@@ -16,7 +16,7 @@ const (
 	Available
 	// TemporaryQueueRecreated reports that Receiver has a new temporary queue, Addr. The old one, Former, was
 	// deleted with the lost connection.
-	Renamed
+	TemporaryQueueRecreated
 	// Connected reports a new connection to Addr. Failover is set for all but the first.
 	Connected
 	// Disconnected reports that the connection to Addr was lost because of Err.
@@ -47,7 +47,7 @@ type Event struct {
 }
 
 // Next returns the oldest pending event, or false if there is none.
-func (c *Core) Next() (Event, bool) {
+func (c *Client) Next() (Event, bool) {
 	if c.nextEvent == len(c.events) {
 		return Event{}, false
 	}
@@ -60,10 +60,10 @@ func (c *Core) Next() (Event, bool) {
 	return ev, true
 }
 
-func (c *Core) emit(ev Event) { c.events = append(c.events, ev) }
+func (c *Client) emit(ev Event) { c.events = append(c.events, ev) }
 
 // notifyAvailable tells the receiver's owner that Take has a delivery, or that the receiver has failed.
-func (c *Core) notifyAvailable(r *Receiver) {
+func (c *Client) notifyAvailable(r *Receiver) {
 	if r.requester != nil {
 		r.requester.takeReplies()
 		return
@@ -72,7 +72,7 @@ func (c *Core) notifyAvailable(r *Receiver) {
 }
 
 // notifyQueued emits the event Queued, unless the send is one of the client's own.
-func (c *Core) notifyQueued(x *Send) {
+func (c *Client) notifyQueued(x *Send) {
 	if x.then == nil {
 		c.emit(Event{Kind: Queued, Op: &x.Op})
 	}

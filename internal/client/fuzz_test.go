@@ -43,7 +43,7 @@ func FuzzClient(f *testing.F) {
 		x.client.Lost(x.client.serial, errCut, x.now)
 		x.client.Close(x.now)
 		x.client.Abort()
-		if !x.client.Over() {
+		if !x.client.IsClosed() {
 			t.Fatal("not closed after Abort")
 		}
 	})
@@ -64,7 +64,7 @@ func fuzzed(t testing.TB, stage byte) *txRig {
 	}
 	x.conn.mute = true
 	x.out.Send(data("plain"))
-	x.client.Ask(&Query{ID: x.s.txID(1)})
+	x.client.StartQuery(&Query{ID: x.s.txID(1)})
 	x.run()
 	x.work()
 	if d := x.in.Take(); d != nil {

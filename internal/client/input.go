@@ -9,7 +9,7 @@ import (
 // Input processes bytes received on the socket with the given serial, and returns how many it consumed. The
 // driver passes the rest again once more bytes have arrived. If wanted is false, the driver should close the
 // socket.
-func (c *Core) Input(serial uint32, b []byte, now time.Time) (consumed int, wanted bool) {
+func (c *Client) Input(serial uint32, b []byte, now time.Time) (consumed int, wanted bool) {
 	if !c.isCurrent(serial) {
 		return len(b), false
 	}
@@ -50,13 +50,13 @@ func (c *Core) Input(serial uint32, b []byte, now time.Time) (consumed int, want
 }
 
 // isCurrent reports whether serial identifies the current socket, and that socket is connected.
-func (c *Core) isCurrent(serial uint32) bool {
+func (c *Client) isCurrent(serial uint32) bool {
 	return serial == c.serial && c.conn != nil && (c.phase == phaseOpening || c.phase == phaseOpen || c.phase == phaseClosing)
 }
 
 // TakeOutput returns the bytes to write to the socket with the given serial, if there are any. It keeps spare
 // as its next output buffer. Once the result has been written, it may be passed as spare.
-func (c *Core) TakeOutput(serial uint32, spare []byte, now time.Time) []byte {
+func (c *Client) TakeOutput(serial uint32, spare []byte, now time.Time) []byte {
 	if !c.isCurrent(serial) {
 		return nil
 	}
@@ -81,7 +81,7 @@ func (c *Core) TakeOutput(serial uint32, spare []byte, now time.Time) []byte {
 }
 
 // HasOutput reports whether TakeOutput has bytes to return.
-func (c *Core) HasOutput() bool {
+func (c *Client) HasOutput() bool {
 	if c.sasl != nil {
 		return c.saslHasOutput
 	}
@@ -89,7 +89,7 @@ func (c *Core) HasOutput() bool {
 }
 
 // processEvents handles the engine's pending events, and then pumps the sessions that they affected.
-func (c *Core) processEvents(now time.Time) {
+func (c *Client) processEvents(now time.Time) {
 	for c.conn != nil {
 		ev, ok := c.conn.Next()
 		if !ok {
@@ -107,7 +107,7 @@ func (c *Core) processEvents(now time.Time) {
 	}
 }
 
-func (c *Core) dispatch(ev engine.Event, now time.Time) {
+func (c *Client) dispatch(ev engine.Event, now time.Time) {
 	switch ev.Kind {
 	case engine.Opened:
 		c.onOpen(ev.Open, now)
@@ -139,7 +139,7 @@ type linkHandler interface {
 	owner() *Session
 }
 
-func (c *Core) dispatchLink(ev engine.Event) {
+func (c *Client) dispatchLink(ev engine.Event) {
 	if ev.Link == nil {
 		return
 	}
@@ -169,7 +169,7 @@ func (c *Core) dispatchLink(ev engine.Event) {
 
 // awaitsReply reports whether the node owes the client a reply. If so, a short silence is reason enough to fail
 // over (C4).
-func (c *Core) awaitsReply() bool {
+func (c *Client) awaitsReply() bool {
 	if c.phase != phaseOpen {
 		return c.phase == phaseOpening || c.phase == phaseClosing
 	}

@@ -24,7 +24,7 @@ func (o *Op) whenDone(f func()) {
 }
 
 // finish ends o with err, unless it has already ended.
-func (c *Core) finish(o *Op, err error) {
+func (c *Client) finish(o *Op, err error) {
 	if o.done {
 		return
 	}

@@ -15,7 +15,7 @@ import (
 // sendOpen sends the Open frame after the SASL exchange. The capability turns on OncemQ's extensions: the
 // broker fences this client's earlier connections [1.4], lets it resume sessions, and sends heartbeats while a
 // reply is due.
-func (c *Core) sendOpen() error {
+func (c *Client) sendOpen() error {
 	o := *amqp.NewOpen(c.cfg.ContainerID)
 	o.Hostname = c.cfg.Hostname
 	o.DesiredCapabilities = []message.Symbol{amqp.CapOncemqClient}
@@ -33,7 +33,7 @@ func (c *Core) sendOpen() error {
 
 // onOpen handles the node's Open frame. If the frame announces that the connection is refused, a Close with the
 // reason follows.
-func (c *Core) onOpen(o *amqp.Open, now time.Time) {
+func (c *Client) onOpen(o *amqp.Open, now time.Time) {
 	if _, failed := o.Properties.Lookup(string(amqp.PropConnectionEstablishmentFail)); failed {
 		return
 	}
@@ -53,7 +53,7 @@ func (c *Core) onOpen(o *amqp.Open, now time.Time) {
 }
 
 // learnAddresses adds the addresses that the node advertises to the client's list.
-func (c *Core) learnAddresses(o *amqp.Open) {
+func (c *Client) learnAddresses(o *amqp.Open) {
 	if c.cfg.IgnoreServerList {
 		return
 	}
@@ -101,7 +101,7 @@ func portOf(v any) (int, bool) {
 }
 
 // onClose handles the end of the AMQP connection, through the node's Close frame or a protocol error.
-func (c *Core) onClose(e *engine.Error, now time.Time) {
+func (c *Client) onClose(e *engine.Error, now time.Time) {
 	if c.phase == phaseClosing {
 		c.shutDown(nil)
 		return
@@ -128,7 +128,7 @@ func isPermanent(condition message.Symbol) bool {
 
 // saslFailed handles a failed login. A definite refusal shuts the client down. After a temporary failure or a
 // malformed reply, it tries another node.
-func (c *Core) saslFailed(err error, now time.Time) {
+func (c *Client) saslFailed(err error, now time.Time) {
 	var refusal *engine.SASLError
 	if errors.As(err, &refusal) && refusal.Code != amqp.SASLCodeSysTemp || errors.Is(err, engine.ErrMechanism) {
 		c.fail(err)
@@ -138,7 +138,7 @@ func (c *Core) saslFailed(err error, now time.Time) {
 }
 
 // Close starts to close the sessions and then the connection. The event Closed reports the end.
-func (c *Core) Close(now time.Time) {
+func (c *Client) Close(now time.Time) {
 	if c.closing || c.phase == phaseClosed {
 		return
 	}
@@ -150,7 +150,7 @@ func (c *Core) Close(now time.Time) {
 	c.sendClose(now)
 }
 
-func (c *Core) sendClose(now time.Time) {
+func (c *Client) sendClose(now time.Time) {
 	for _, s := range c.sessions {
 		s.sendEnd()
 	}
@@ -162,7 +162,7 @@ func (c *Core) sendClose(now time.Time) {
 }
 
 // Abort shuts the client down at once, without the closing handshake.
-func (c *Core) Abort() {
+func (c *Client) Abort() {
 	c.closing = true
 	c.shutDown(nil)
 }

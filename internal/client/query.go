@@ -44,7 +44,7 @@ type Query struct {
 // queryQueue sends queries to one address, over a requester that it opens on first use. Queries are idempotent,
 // so it simply repeats one whose answer is lost.
 type queryQueue struct {
-	client    *Core
+	client    *Client
 	address   string
 	requester *Requester
 	pending   []*Query // unanswered queries, oldest first
@@ -52,7 +52,7 @@ type queryQueue struct {
 }
 
 // StartQuery starts q. The client keeps q until its Op ends or CancelQuery is called.
-func (c *Core) Ask(q *Query) {
+func (c *Client) StartQuery(q *Query) {
 	if c.phase == phaseClosed || c.closing {
 		c.finish(&q.Op, c.closedErr())
 		return
@@ -67,9 +67,9 @@ func (c *Core) Ask(q *Query) {
 }
 
 // CancelQuery withdraws a query whose caller has stopped waiting. The broker may still carry it out.
-func (c *Core) Forget(q *Query) { c.queueFor(q).remove(q) }
+func (c *Client) CancelQuery(q *Query) { c.queueFor(q).remove(q) }
 
-func (c *Core) queueFor(q *Query) *queryQueue {
+func (c *Client) queueFor(q *Query) *queryQueue {
 	a, address := &c.outcomeQueries, addressOutcome
 	if q.Action != "" {
 		a, address = &c.preparedQueries, addressPrepared

@@ -10,7 +10,7 @@ import (
 func (r *rig) wantCommitted(id TxID) {
 	r.t.Helper()
 	q := &Query{ID: id}
-	r.client.Ask(q)
+	r.client.StartQuery(q)
 	r.run()
 	if !q.Done() || q.Err() != nil || q.State != "committed" {
 		r.t.Fatalf("query: %v, %q, %v", q.Done(), q.State, q.Err())
@@ -33,7 +33,7 @@ func TestQueriesSurviveTheLossOfTheirRequester(t *testing.T) {
 			q := &Query{ID: id}
 			if inFlight {
 				x.conn.dropQueries = true
-				x.client.Ask(q)
+				x.client.StartQuery(q)
 				x.run()
 				x.conn.dropQueries = false
 				if q.Done() {
@@ -74,7 +74,7 @@ func TestQueryFailsIfItsLinkIsAlwaysDetached(t *testing.T) {
 	x := newTxRig(t, false)
 	x.c.detachQueries = true
 	q := &Query{ID: x.s.txID(1)}
-	x.client.Ask(q)
+	x.client.StartQuery(q)
 	x.run()
 	if !q.Done() || q.Err() == nil {
 		t.Fatalf("query: %v, %v", q.Done(), q.Err())

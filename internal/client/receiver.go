@@ -82,7 +82,7 @@ func (s *Session) Receive(from Source) *Receiver {
 	}
 	r := &Receiver{
 		session: s, name: from.Name, address: from.Address, selector: from.Selector, subscription: from.Subscription,
-		lookupOnly: from.Find, temporary: from.Temporary, presettled: from.Settled || from.Browse,
+		lookupOnly: from.LookupOnly, temporary: from.Temporary, presettled: from.Settled || from.Browse,
 		prefetch: min(from.Prefetch, maxHeld),
 	}
 	if from.Browse {
@@ -112,7 +112,7 @@ func (r *Receiver) Err() error { return r.err }
 func (r *Receiver) Held() int { return r.heldCount }
 
 // Session returns the receiver's session.
-func (r *Receiver) SessionOf() *Session { return r.session }
+func (r *Receiver) Session() *Session { return r.session }
 
 func (r *Receiver) currentLink() *engine.Link { return r.link }
 func (r *Receiver) owner() *Session           { return r.session }
@@ -165,7 +165,9 @@ func (r *Receiver) attach() {
 }
 
 // canResume reports whether the receiver keeps its held deliveries across a failover.
-func (r *Receiver) canResume() bool { return !r.session.Rollback && !r.temporary && !r.presettled }
+func (r *Receiver) canResume() bool {
+	return !r.session.RollbackOnFailover && !r.temporary && !r.presettled
+}
 
 // wantedCredit returns how many more deliveries the receiver can take. With a prefetch of 1, it asks for a
 // delivery only while a caller is waiting for one.

@@ -23,21 +23,21 @@ const (
 
 // Socket returns the serial and address of the socket that the client wants, or serial 0 if it wants none. The
 // driver dials each new serial once, and closes any other socket.
-func (c *Core) Socket() (serial uint32, addr string) {
+func (c *Client) Socket() (serial uint32, addr string) {
 	if c.phase == phaseWaiting || c.phase == phaseClosed {
 		return 0, ""
 	}
 	return c.serial, c.addrs[c.addrIndex]
 }
 
-func (c *Core) dial() {
+func (c *Client) dial() {
 	c.serial++
 	c.dials++
 	c.phase = phaseDialing
 }
 
 // Dialed reports the result of the dial with the given serial.
-func (c *Core) Dialed(serial uint32, err error, now time.Time) {
+func (c *Client) Dialed(serial uint32, err error, now time.Time) {
 	if serial != c.serial || c.phase != phaseDialing {
 		return
 	}
@@ -60,7 +60,7 @@ func (c *Core) Dialed(serial uint32, err error, now time.Time) {
 }
 
 // Lost reports that the socket with the given serial has broken.
-func (c *Core) Lost(serial uint32, err error, now time.Time) {
+func (c *Client) Lost(serial uint32, err error, now time.Time) {
 	if serial != c.serial {
 		return
 	}
@@ -75,7 +75,7 @@ func (c *Core) Lost(serial uint32, err error, now time.Time) {
 
 // dropConnection gives up the current dial or connection, and schedules a dial to the next address. It shuts
 // the client down instead if it is closing or has been disconnected for MaxElapsed.
-func (c *Core) dropConnection(err error, now time.Time) {
+func (c *Client) dropConnection(err error, now time.Time) {
 	was := c.phase
 	c.lastErr = err
 	if was == phaseOpen {
@@ -116,7 +116,7 @@ func (c *Core) dropConnection(err error, now time.Time) {
 
 // backoff returns how long to wait before the next dial. There is no wait until every address has failed or a
 // second node has been silent. The wait then doubles with each round of addresses or each silent node.
-func (c *Core) backoff() time.Duration {
+func (c *Client) backoff() time.Duration {
 	rounds := max(c.failures/len(c.addrs), c.silentNodes-1)
 	if rounds <= 0 {
 		return 0
@@ -138,14 +138,14 @@ const inDoubtBackoff = 250 * time.Millisecond
 
 // inDoubt reports whether a query is pending, or a caller is waiting for the outcome of a commit that may have
 // been sent.
-func (c *Core) inDoubt() bool {
+func (c *Client) inDoubt() bool {
 	queries := len(c.outcomeQueries.pending) + len(c.preparedQueries.pending)
 	return queries > 0 || slices.ContainsFunc(c.sessions, func(s *Session) bool {
 		return slices.ContainsFunc(s.txs, func(tx *Tx) bool { return tx.commitSent && tx.waiters > 0 })
 	})
 }
 
-func (c *Core) scheduleDial(delay time.Duration, now time.Time) {
+func (c *Client) scheduleDial(delay time.Duration, now time.Time) {
 	c.emit(Event{Kind: Reconnecting, Attempt: c.dials + 1, Delay: delay})
 	if delay == 0 {
 		c.dial()
@@ -156,7 +156,7 @@ func (c *Core) scheduleDial(delay time.Duration, now time.Time) {
 
 // Deadline returns when Tick must be called next, or the zero time if there is no need. Any other call may
 // change it.
-func (c *Core) Deadline() time.Time {
+func (c *Client) Deadline() time.Time {
 	switch c.phase {
 	case phaseWaiting:
 		return c.retryAt
@@ -176,7 +176,7 @@ func (c *Core) Deadline() time.Time {
 }
 
 // silenceDeadline returns the time at which a node that owes a reply has been silent for too long.
-func (c *Core) silenceDeadline() time.Time {
+func (c *Client) silenceDeadline() time.Time {
 	since := c.lastInput
 	if c.dueSince.After(since) {
 		since = c.dueSince
@@ -191,7 +191,7 @@ const stallThreshold = 500 * time.Millisecond
 // excuseStall extends the silence deadline if Tick came so late that this process must have been stalled, and
 // reports whether it did. The node's reply may then be waiting unread in the socket. The deadline is extended
 // only once until more input arrives.
-func (c *Core) excuseStall(now time.Time) bool {
+func (c *Client) excuseStall(now time.Time) bool {
 	if c.stallExcused || now.Sub(c.silenceDeadline()) < stallThreshold {
 		return false
 	}
@@ -201,7 +201,7 @@ func (c *Core) excuseStall(now time.Time) bool {
 
 // Tick does the work that is due at now: it starts the next dial, sends heartbeats, and abandons a silent node
 // (C4).
-func (c *Core) Tick(now time.Time) {
+func (c *Client) Tick(now time.Time) {
 	switch c.phase {
 	case phaseWaiting:
 		if !now.Before(c.retryAt) {
@@ -226,14 +226,14 @@ func (c *Core) Tick(now time.Time) {
 }
 
 // fail shuts the client down because of an error that retrying cannot fix.
-func (c *Core) fail(err error) {
+func (c *Client) fail(err error) {
 	c.closeErr = err
 	c.shutDown(err)
 }
 
 // shutDown ends the connection, all sessions and all queries, and emits Closed. err is nil for a requested
 // close.
-func (c *Core) shutDown(err error) {
+func (c *Client) shutDown(err error) {
 	if c.phase == phaseClosed {
 		return
 	}

@@ -180,8 +180,8 @@ func TestRefusedConnection(t *testing.T) {
 		srv.Outcome(code, nil)
 		c.Input(serial, srv.TakeOutput(nil), now)
 		var refusal *engine.SASLError
-		if c.Over() != final || !errors.As(c.Err(), &refusal) {
-			t.Errorf("code %d: over %v, %v", code, c.Over(), c.Err())
+		if c.IsClosed() != final || !errors.As(c.Err(), &refusal) {
+			t.Errorf("code %d: over %v, %v", code, c.IsClosed(), c.Err())
 		}
 	}
 }
@@ -200,8 +200,8 @@ func TestClosedByTheNode(t *testing.T) {
 		r.run()
 		_ = r.conn.e.Close(&amqp.Error{Condition: condition})
 		r.run()
-		if r.client.Over() != final || !x.Done() {
-			t.Fatalf("%s: over %v, done %v", condition, r.client.Over(), x.Done())
+		if r.client.IsClosed() != final || !x.Done() {
+			t.Fatalf("%s: over %v, done %v", condition, r.client.IsClosed(), x.Done())
 		}
 		if final && !errors.Is(x.Err(), ErrUnknown) || !final && x.Err() != nil {
 			t.Errorf("%s: %v", condition, x.Err())
@@ -223,8 +223,8 @@ func TestClose(t *testing.T) {
 	tx := r.begin(s)
 	r.client.Close(r.now)
 	r.run()
-	if !r.client.Over() || r.client.Err() != nil || !errors.Is(x.Err(), ErrUnknown) || !errors.Is(x.Err(), ErrClosed) {
-		t.Fatal(r.client.Over(), r.client.Err(), x.Err())
+	if !r.client.IsClosed() || r.client.Err() != nil || !errors.Is(x.Err(), ErrUnknown) || !errors.Is(x.Err(), ErrClosed) {
+		t.Fatal(r.client.IsClosed(), r.client.Err(), x.Err())
 	}
 	if _, ok := tx.RolledBack(); !ok {
 		t.Error("an open transaction isn't rolled back")
@@ -249,14 +249,14 @@ func TestMaxElapsed(t *testing.T) {
 		if serial != 0 {
 			c.Dialed(serial, errCut, now)
 		}
-		if c.Over() {
+		if c.IsClosed() {
 			break
 		}
 		now = c.Deadline()
 		c.Tick(now)
 	}
-	if !c.Over() || !errors.Is(c.Err(), errCut) || now.Sub(time.Unix(1000, 0)) > 70*time.Second {
-		t.Fatal(c.Over(), c.Err(), now)
+	if !c.IsClosed() || !errors.Is(c.Err(), errCut) || now.Sub(time.Unix(1000, 0)) > 70*time.Second {
+		t.Fatal(c.IsClosed(), c.Err(), now)
 	}
 }
 
@@ -438,7 +438,7 @@ func TestClosingNeedsNoEngineTick(t *testing.T) {
 	r.silent = true
 	r.client.Close(r.now)
 	r.move()
-	for !r.client.Over() {
+	for !r.client.IsClosed() {
 		at := r.client.Deadline()
 		if !at.After(r.now) {
 			t.Fatalf("Deadline %v is not after %v", at, r.now)

@@ -25,7 +25,7 @@ type Requester struct {
 	// Opening ends when requests can be sent.
 	Opening Op
 
-	client     *Core
+	client     *Client
 	session    *Session
 	out        *Sender
 	replies    *Receiver
@@ -53,7 +53,7 @@ type Request struct {
 }
 
 // NewRequester creates a requester for address and starts to open it.
-func (c *Core) NewRequester(address string) *Requester {
+func (c *Client) NewRequester(address string) *Requester {
 	q := &Requester{client: c}
 	s := c.OpenSession(false)
 	q.session, q.idPrefix = s, hex.EncodeToString(s.nonce[:])+"-"

@@ -19,9 +19,9 @@ func (tx *Tx) onDisconnect() {
 	switch {
 	case tx.state == txRollingBack, tx.commitSent && mutant.On(mutant.UnknownRolledBack):
 		tx.decide(TxRolledBack, tx.reason)
-	case tx.session.Rollback && !tx.commitSent:
+	case tx.session.RollbackOnFailover && !tx.commitSent:
 		tx.decide(TxRolledBack, errFailover) // its commit was not sent, so it cannot have committed (S1)
-	case tx.session.Rollback:
+	case tx.session.RollbackOnFailover:
 		tx.dropSends() // replay nothing; the next declare only asks for the outcome
 	}
 }
@@ -89,7 +89,7 @@ func (tx *Tx) queryOutcome() {
 			tx.decide(TxUnknown, fmt.Errorf("%w: outcome %q", ErrBadReply, q.State))
 		}
 	}
-	tx.session.client.Ask(q)
+	tx.session.client.StartQuery(q)
 }
 
 // reasonError converts the broker's reason for a rollback to an error. It returns nil if reason is empty.

@@ -13,7 +13,7 @@ import (
 // silent.
 type rig struct {
 	t      testing.TB
-	client *Core
+	client *Client
 	c      *cluster
 	now    time.Time
 

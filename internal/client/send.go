@@ -217,7 +217,7 @@ func (x *Send) Withdraw(cause error) bool {
 
 // CanResend reports whether a plain send has failed in a way that makes it safe and useful to send it again: it
 // is certainly not stored, and the broker has not refused it.
-func (x *Send) Unstored() bool {
+func (x *Send) CanResend() bool {
 	var refusal *amqp.Error
 	return x.done && x.err != nil && !errors.Is(x.err, ErrUnknown) && !errors.As(x.err, &refusal)
 }
@@ -226,4 +226,4 @@ func (x *Send) Unstored() bool {
 func (x *Send) Queued() bool { return x.transmitted || x.done }
 
 // Transmitted reports whether the send has ever been passed to the engine.
-func (x *Send) HandedOver() bool { return x.transmitted }
+func (x *Send) Transmitted() bool { return x.transmitted }

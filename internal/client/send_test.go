@@ -34,7 +34,7 @@ func TestSend(t *testing.T) {
 
 // Five sends are pipelined, the third is refused, and the connection is cut after each byte in either
 // direction. The others are stored once and in order, and the third stays refused ([1.6], C9, C11).
-func TestC9SendsCutAtEveryByte(t *testing.T) {
+func TestSendsAreStoredOnceWhereverTheConnectionIsCut(t *testing.T) {
 	scenario := func(t *testing.T, cutSent, cutGot int) *rig {
 		r := newRig(t)
 		r.c.sendRefusal = func(body string) *amqp.Error {
@@ -83,7 +83,7 @@ func TestSendWithdrawn(t *testing.T) {
 	out := r.sender(s, "q")
 	cause := errors.New("given up")
 	x := out.Send(data("1"))
-	if !x.Withdraw(cause) || !errors.Is(x.Err(), cause) || !x.Unstored() {
+	if !x.Withdraw(cause) || !errors.Is(x.Err(), cause) || !x.CanResend() {
 		t.Fatal("could not withdraw an unwritten send")
 	}
 	x = out.Send(data("2"))
@@ -101,7 +101,7 @@ func TestSendWithdrawn(t *testing.T) {
 	r.cut()
 	x = out.Send(data("3"))
 	r.run()
-	if !x.Withdraw(cause) || !x.Unstored() {
+	if !x.Withdraw(cause) || !x.CanResend() {
 		t.Fatal("could not withdraw a send without a connection")
 	}
 	r.refuse = 0
@@ -257,7 +257,7 @@ func TestSendsOfExpiredSession(t *testing.T) {
 	r.c.refuseResume = true
 	r.cut()
 	r.run()
-	if !x.Done() || !errors.Is(x.Err(), ErrUnknown) || !errors.Is(x.Err(), ErrExpired) || x.Unstored() {
+	if !x.Done() || !errors.Is(x.Err(), ErrUnknown) || !errors.Is(x.Err(), ErrExpired) || x.CanResend() {
 		t.Errorf("the written one: %v", x.Err())
 	}
 	if !y.Done() || y.Err() != nil {
@@ -365,7 +365,7 @@ func TestTooLarge(t *testing.T) {
 		t.Fatal(big.Done(), big.Err())
 	}
 	plain := out.Send(data(string(make([]byte, 200))))
-	if !errors.As(plain.Err(), &refusal) || plain.Unstored() {
+	if !errors.As(plain.Err(), &refusal) || plain.CanResend() {
 		t.Fatal(plain.Done(), plain.Err())
 	}
 	tx.Commit()

@@ -306,4 +306,4 @@ func (snd *Sender) Close() {
 func (x *Send) Sender() *Sender { return x.sender }
 
 // Session returns the sender's session.
-func (snd *Sender) SessionOf() *Session { return snd.session }
+func (snd *Sender) Session() *Session { return snd.session }

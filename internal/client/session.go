@@ -25,9 +25,9 @@ type Session struct {
 	Opening, Closing Op
 	// RollbackOnFailover makes a failover roll back open transactions and return held deliveries, instead of
 	// resuming them (S1).
-	Rollback bool
+	RollbackOnFailover bool
 
-	client      *Core
+	client      *Client
 	id          SessionID // zero until the session is open, and again while it is being reopened
 	nonce       [16]byte
 	amqpSession *engine.Session // its AMQP session on the current connection, or nil
@@ -55,8 +55,8 @@ type Session struct {
 }
 
 // OpenSession creates a session and starts to open it. rollback sets RollbackOnFailover.
-func (c *Core) OpenSession(rollback bool) *Session {
-	s := &Session{client: c, Rollback: rollback, nonce: c.uuid()}
+func (c *Client) OpenSession(rollback bool) *Session {
+	s := &Session{client: c, RollbackOnFailover: rollback, nonce: c.uuid()}
 	if c.phase == phaseClosed || c.closing {
 		s.err = c.closedErr()
 		c.finish(&s.Opening, s.err)
@@ -69,7 +69,7 @@ func (c *Core) OpenSession(rollback bool) *Session {
 	return s
 }
 
-func (c *Core) closedErr() error {
+func (c *Client) closedErr() error {
 	if c.closeErr != nil {
 		return fmt.Errorf("%w: %w", ErrClosed, c.closeErr)
 	}
@@ -94,7 +94,7 @@ func (s *Session) begin() {
 	b.Properties = message.Map{
 		{Key: amqp.PropSession, Value: id},
 		{Key: amqp.PropNonce, Value: message.UUID(s.nonce)},
-		{Key: amqp.PropRollback, Value: s.Rollback},
+		{Key: amqp.PropRollback, Value: s.RollbackOnFailover},
 	}
 	es, err := s.client.conn.Begin(b)
 	if isEndedError(err) {

@@ -90,7 +90,7 @@ func (s *Session) sendEnd() {
 }
 
 // removeClosedSessions forgets the sessions that have ended.
-func (c *Core) removeClosedSessions() {
+func (c *Client) removeClosedSessions() {
 	over := func(s *Session) bool { return s.closed }
 	if slices.ContainsFunc(c.sessions, over) {
 		c.sessions = slices.DeleteFunc(slices.Clone(c.sessions), over) // a caller may be ranging over the old slice

@@ -249,7 +249,7 @@ func (d *Delivery) unlink() {
 
 // Settle enlists d in the transaction, with an outcome that takes effect at the commit.
 func (tx *Tx) Settle(d *Delivery, state amqp.DeliveryState) error {
-	if err := tx.Ended(); err != nil {
+	if err := tx.CheckOpen(); err != nil {
 		return err
 	}
 	if d.receiver.session != tx.session {
@@ -282,7 +282,7 @@ func (tx *Tx) sendSettlements() {
 }
 
 // UnsettledThrough returns the taken, unsettled deliveries that arrived before d, in order, followed by d.
-func (d *Delivery) Through() []*Delivery {
+func (d *Delivery) UnsettledThrough() []*Delivery {
 	var list []*Delivery
 	for x := d.receiver.first; x != nil && x.seq < d.seq; x = x.next {
 		if x.state == deliveryTaken {

@@ -301,7 +301,7 @@ func TestSettlingWithAnotherOutcomeIsRefused(t *testing.T) {
 	if x := ds[0].Settle(&amqp.Accepted{}); x != first {
 		t.Error("accepted again: another settlement")
 	}
-	if list := ds[1].Through(); len(list) != 1 || list[0] != ds[1] {
+	if list := ds[1].UnsettledThrough(); len(list) != 1 || list[0] != ds[1] {
 		t.Errorf("through: %v", list)
 	}
 }
@@ -314,7 +314,7 @@ func TestUnsettledThroughASettledDelivery(t *testing.T) {
 	ds := r.take(in, 4)
 	ds[2].Settle(&amqp.Accepted{})
 	r.run()
-	if list := ds[2].Through(); !slices.Equal(list, ds[:3]) {
+	if list := ds[2].UnsettledThrough(); !slices.Equal(list, ds[:3]) {
 		t.Errorf("%d deliveries, want the first 3", len(list))
 	}
 }

@@ -16,7 +16,7 @@ type Source struct {
 	Subscription *Subscription
 	// LookupOnly attaches to an existing durable subscription without receiving from it, so that Unsubscribe
 	// can delete it.
-	Find bool
+	LookupOnly bool
 	// Browse reads copies of the messages without consuming them.
 	Browse bool
 	// Temporary makes the broker create a queue that is deleted with the connection. Address must be empty;
@@ -66,7 +66,7 @@ func (r *Receiver) adoptAddress(source *amqp.Source) bool {
 	former := r.address
 	r.address = source.Address.V
 	if former != "" {
-		r.session.client.emit(Event{Kind: Renamed, Receiver: r, Addr: r.address, Former: former})
+		r.session.client.emit(Event{Kind: TemporaryQueueRecreated, Receiver: r, Addr: r.address, Former: former})
 	}
 	return true
 }

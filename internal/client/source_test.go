@@ -72,7 +72,7 @@ func TestTemporaryQueueIsRecreatedAfterFailover(t *testing.T) {
 		r.events = nil
 		r.run()
 		if second := x.Address(); second == first || second == "" || !slices.ContainsFunc(r.events, func(ev Event) bool {
-			return ev.Kind == Renamed && ev.Receiver == x && ev.Former == first && ev.Addr == second
+			return ev.Kind == TemporaryQueueRecreated && ev.Receiver == x && ev.Former == first && ev.Addr == second
 		}) {
 			t.Fatalf("%q after %q, events %v", second, first, r.events)
 		}

@@ -58,7 +58,7 @@ func (x *Subscription) capabilities() (list []message.Symbol) {
 
 // checkNotReading returns an error if one of the client's receivers has the link name. A lookup under the same
 // name would make the broker take the link away from that receiver.
-func (c *Core) checkNotReading(name string) error {
+func (c *Client) checkNotReading(name string) error {
 	for _, s := range c.sessions {
 		for _, r := range s.receivers {
 			if r.name == name {
@@ -95,7 +95,7 @@ func (r *Receiver) ignoredOption(source *amqp.Source) string {
 // Unsubscribe closes the receiver and deletes its durable subscription, unless another receiver is reading it.
 // If the connection is lost first, the client looks the subscription up on the next connection and deletes it
 // there. Otherwise it would keep collecting messages.
-func (r *Receiver) End() {
+func (r *Receiver) Unsubscribe() {
 	r.unsubscribing = true
 	r.Close()
 }

@@ -19,7 +19,7 @@ func TestUnsubscribeFailsIfTheClientClosesBeforeTheBrokerAnswers(t *testing.T) {
 	r := newRig(t)
 	s, x := durableReceiver(r)
 	r.cut()
-	x.End()
+	x.Unsubscribe()
 	s.client.Close(r.now)
 	r.run()
 	if !x.Closing.Done() || !errors.Is(x.Closing.Err(), ErrUnknown) {
@@ -36,7 +36,7 @@ func TestUnsubscribeReportsTheBrokersAnswer(t *testing.T) {
 		r := newRig(t)
 		_, x := durableReceiver(r)
 		r.must(r.conn.senders[0].l.Detach(true, &amqp.Error{Condition: condition}))
-		x.End()
+		x.Unsubscribe()
 		r.run()
 		if !x.Closing.Done() || (x.Closing.Err() == nil) != deleted {
 			t.Errorf("%s: done %v with %v", condition, x.Closing.Done(), x.Closing.Err())

@@ -133,7 +133,7 @@ func (tx *Tx) Outcome() (TxOutcome, error) { return tx.outcome, tx.reason }
 
 // CheckOpen returns nil while operations can be added. It returns ErrTxDone after Commit or Rollback, and if
 // the transaction was rolled back for another reason (see Outcome).
-func (tx *Tx) Ended() error {
+func (tx *Tx) CheckOpen() error {
 	if tx.state != txOpen {
 		return ErrTxDone
 	}
@@ -142,7 +142,7 @@ func (tx *Tx) Ended() error {
 
 // Send queues a message in the transaction. The client keeps payload until the transaction ends.
 func (tx *Tx) Send(snd *Sender, payload []byte) (*Send, error) {
-	if err := tx.Ended(); err != nil {
+	if err := tx.CheckOpen(); err != nil {
 		return nil, err
 	}
 	if snd.session != tx.session {

@@ -63,7 +63,7 @@ func refusedInTx(e *amqp.Error) error {
 type TxLimits struct{ Idle, Total time.Duration }
 
 // TxLimits returns the limits of the node that the client is, or was last, connected to.
-func (c *Core) TxLimits() TxLimits { return c.txLimits }
+func (c *Client) TxLimits() TxLimits { return c.txLimits }
 
 // durationProperty reads a property that is a number of milliseconds.
 func durationProperty(properties message.Map, key message.Symbol) (d time.Duration, ok bool) {
@@ -100,13 +100,13 @@ func (tx *Tx) onKeepAliveReply(state amqp.DeliveryState) {
 func (tx *Tx) Open() bool { return tx.state == txOpen }
 
 // EndRequested reports whether Commit or Rollback has been called.
-func (tx *Tx) Ending() bool { return tx.commitRequested || tx.rollbackRequested }
+func (tx *Tx) EndRequested() bool { return tx.commitRequested || tx.rollbackRequested }
 
 // Doomed returns why the transaction can no longer commit. It returns nil if it still can, or if Commit or
 // Rollback has been called.
 func (tx *Tx) Doomed() error {
 	switch {
-	case tx.Ending():
+	case tx.EndRequested():
 		return nil
 	case tx.state == txOpen:
 		return tx.opErr
@@ -115,7 +115,7 @@ func (tx *Tx) Doomed() error {
 }
 
 // Abort rolls back an open transaction. The next Commit reports reason.
-func (tx *Tx) Spoil(reason error) {
+func (tx *Tx) Abort(reason error) {
 	if tx.state == txOpen {
 		tx.abort(reason)
 	}

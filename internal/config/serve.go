@@ -36,7 +36,7 @@ type ServeFlags struct {
 	ProtocolFlags
 	Timeouts
 
-	AdminTLS, Founder, JoinTokenFile string
+	AdminTLS, Bootstrap, JoinTokenFile string
 
 	ListenTLS   string
 	ListenWS    string
@@ -108,7 +108,7 @@ type Serve struct {
 	AdminTLS string
 	// If JoinTokenFile is set, a node with an empty directory joins a cluster with the token in that file. The
 	// node whose name equals Bootstrap creates the cluster instead.
-	Founder, JoinTokenFile string
+	Bootstrap, JoinTokenFile string
 }
 
 // maxScrubEvery is the longest scrub period. Corruption that stays undetected for longer could reach every
@@ -123,7 +123,8 @@ func (f ServeFlags) Parse() (Serve, error) {
 	s := Serve{
 		Data: f.Data, Listen: f.Listen, PeerListen: f.PeerListen, Admin: f.Admin, Dev: f.Dev,
 		ListenTLS: f.ListenTLS, TLSCert: f.TLSCert, TLSKey: f.TLSKey, TLSClientCA: f.TLSClientCA, Plain: f.Plain, Insecure: f.Insecure,
-		ListenWS: f.ListenWS, ListenWSS: f.ListenWSS, ScrubEvery: f.ScrubEvery, AdminTLS: f.AdminTLS, Founder: f.Founder, JoinTokenFile: f.JoinTokenFile,
+		ListenWS: f.ListenWS, ListenWSS: f.ListenWSS, ScrubEvery: f.ScrubEvery, AdminTLS: f.AdminTLS,
+		Bootstrap: f.Bootstrap, JoinTokenFile: f.JoinTokenFile,
 		Timeouts: f.Timeouts,
 	}
 	var faults []error
@@ -154,8 +155,8 @@ func (f ServeFlags) Parse() (Serve, error) {
 	if f.ScrubEvery != 0 && (f.ScrubEvery < time.Second || f.ScrubEvery > maxScrubEvery) {
 		fault("scrub-every", f.ScrubEvery.String(), "out of range", "1s to "+maxScrubEvery.String())
 	}
-	if f.Founder != "" && f.JoinTokenFile == "" {
-		fault("bootstrap", f.Founder, "the other nodes would each start their own cluster",
+	if f.Bootstrap != "" && f.JoinTokenFile == "" {
+		fault("bootstrap", f.Bootstrap, "the other nodes would each start their own cluster",
 			"use it with --join-token-file")
 	}
 	faults = slices.Concat(faults, s.Sizes.parse(f.SizeFlags), s.Watch.parse(f.WatchFlags), s.parsePeers(f.Peers), s.Advertised.parse(f.AdvertiseFlags), s.checkTLS(), s.parseWS(f.WSOrigins))

@@ -173,7 +173,7 @@ func (f *ServeFlags) operationSettings() []Setting {
 		},
 		{"prepared-timeout", "", Reloads, &f.PreparedTimeout, "`TIME` after which the leader rolls back a prepared " +
 			"transaction, as a heuristic outcome, 1s or more; the current leader's value applies (default: never)"},
-		{"bootstrap", "", 0, &f.Founder, "`NAME` of the node that bootstraps a new cluster if its directory is empty; " +
+		{"bootstrap", "", 0, &f.Bootstrap, "`NAME` of the node that bootstraps a new cluster if its directory is empty; " +
 			"only for the first start of containers"},
 		{
 			"join-token-file", "", Path, &f.JoinTokenFile,

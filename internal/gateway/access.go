@@ -27,28 +27,28 @@ type access struct {
 
 type denial struct {
 	barrier uint64
-	right   command.Right
+	right   command.Permission
 	address string
 }
 
 // has reports whether the user has a permission. A user who may send or consume anywhere may also ask for outcomes, and
 // create temporary queues for the replies.
-func (a *access) has(right command.Right, address string) bool {
+func (a *access) has(right command.Permission, address string) bool {
 	cfg, principal := &a.c.node.cfg, a.c.opts.Principal
 	switch {
 	case cfg.Authorize != nil:
 		return cfg.Authorize(principal, right, address)
 	case principal == Anonymous:
 		return cfg.Dev
-	case IsReserved(address), right == command.RightCreate && command.IsTemporary(address):
-		return a.permit.Has(command.RightSend | command.RightConsume | command.RightManage)
+	case IsReserved(address), right == command.PermCreate && command.IsTemporary(address):
+		return a.permit.Has(command.PermSend | command.PermConsume | command.PermManage)
 	}
 	return a.permit.Allows(right, address)
 }
 
 // hasAny reports whether the user has any permission on an address.
 func (a *access) hasAny(address string) bool {
-	for right := command.RightSend; right&command.AllRights != 0; right <<= 1 {
+	for right := command.PermSend; right&command.AllPerms != 0; right <<= 1 {
 		if a.has(right, address) {
 			return true
 		}
@@ -59,7 +59,7 @@ func (a *access) hasAny(address string) bool {
 // mayCreate reports whether a missing address should be created. If not, the refusal comes from the state, and so after
 // any grant that precedes it in the log: see onPermit.
 func (a *access) mayCreate(address string) bool {
-	may := a.has(command.RightCreate, address)
+	may := a.has(command.PermCreate, address)
 	if !may {
 		a.uncreated = address
 	}
@@ -67,7 +67,7 @@ func (a *access) mayCreate(address string) bool {
 }
 
 // check returns the refusal for a missing permission, and holds back all output until a barrier has confirmed it.
-func (a *access) check(right command.Right, address string) *Refusal {
+func (a *access) check(right command.Permission, address string) *Refusal {
 	if a.has(right, address) {
 		return nil
 	}
@@ -88,9 +88,9 @@ func (a *access) checkClaim(address string) *Refusal {
 	if name == "" {
 		return nil
 	}
-	r := a.check(command.RightCreate, name)
+	r := a.check(command.PermCreate, name)
 	if r == nil {
-		r = a.check(command.RightConsume, name)
+		r = a.check(command.PermConsume, name)
 	}
 	if r != nil {
 		r.Description = "a temporary queue or topic gets the messages for its name, unless that is a UUID: " + r.Description
@@ -101,8 +101,8 @@ func (a *access) checkClaim(address string) *Refusal {
 // mayCount reports whether the user may know the numbers of messages and consumers of an address. Those who can read
 // the messages could count them anyway.
 func (a *access) mayCount(address string) bool {
-	return a.has(command.RightView, address) ||
-		!command.IsTemporary(address) && (a.has(command.RightConsume, address) || a.has(command.RightBrowse, address))
+	return a.has(command.PermView, address) ||
+		!command.IsTemporary(address) && (a.has(command.PermConsume, address) || a.has(command.PermBrowse, address))
 }
 
 // confirm releases the denial that waited for a barrier, if there is one.
@@ -130,7 +130,7 @@ func (a *access) onPermit(e *command.Effect) {
 	a.setPermit(permit)
 	if slices.ContainsFunc(a.denials, func(d denial) bool { return a.has(d.right, d.address) }) {
 		a.hangUp()
-	} else if a.c.requests.due > 0 && a.uncreated != "" && a.has(command.RightCreate, a.uncreated) {
+	} else if a.c.requests.due > 0 && a.uncreated != "" && a.has(command.PermCreate, a.uncreated) {
 		a.c.Force("this user has gained a permission that a pending request may need: connect again")
 	}
 }

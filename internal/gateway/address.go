@@ -68,7 +68,7 @@ func (c *Conn) Route(address string, routing command.Routing) (Destination, *Ref
 			return Destination{}, r
 		}
 	}
-	if r := c.access.check(command.RightSend, address); r != nil {
+	if r := c.access.check(command.PermSend, address); r != nil {
 		return Destination{}, r
 	}
 	return Destination{name: address, Routing: routing}, nil
@@ -121,9 +121,9 @@ func (c *Conn) CheckSource(s Source) (Source, *Refusal) {
 	case command.IsTemporary(s.Address):
 		return s, c.access.checkClaim(s.Address) // the state admits only its owner
 	case s.Browse:
-		return s, c.access.check(command.RightBrowse, s.Address)
+		return s, c.access.check(command.PermBrowse, s.Address)
 	}
-	return s, c.access.check(command.RightConsume, s.Address)
+	return s, c.access.check(command.PermConsume, s.Address)
 }
 
 // Temporary asks for a new temporary address, which the state names. The zero value asks for none.
@@ -148,7 +148,7 @@ func (t Temporary) prefix() string {
 // CheckTemporary checks the user's permission to create a temporary address. Adding a producer or consumer makes the
 // same check.
 func (c *Conn) CheckTemporary(t Temporary) *Refusal {
-	return c.access.check(command.RightCreate, t.prefix())
+	return c.access.check(command.PermCreate, t.prefix())
 }
 
 // ParseSelector turns a JMS selector into the form that ConsumerOptions.Filter takes at the cluster's feature level.

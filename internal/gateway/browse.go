@@ -32,7 +32,7 @@ func (k *Consumer) startBrowser(o *ConsumerOptions) {
 func (c *Conn) browseQuery(link uint32, from Source, filter []byte) command.Browse {
 	return command.Browse{
 		Local: c.opts.Local, Link: link, Conn: c.id, Queue: from.Address, Filter: filter,
-		Reads: command.Subscription{Name: from.Queue, Existing: from.existing()}, Life: from.SubscriptionID,
+		Reads: command.Subscription{Name: from.Queue, Existing: from.existing()}, SubscriptionID: from.SubscriptionID,
 	}
 }
 
@@ -96,8 +96,8 @@ func (b *browser) onCaughtUp(ok bool, turn uint32) {
 // ask queries the replica for a slice. It replaces a query that waits.
 func (b *browser) ask(most int, wait bool) {
 	k := b.k
-	b.query.Turn++
-	b.query.Most, b.query.Wait = most, wait
+	b.query.Sequence++
+	b.query.Limit, b.query.Wait = most, wait
 	b.asked, b.waiting = !wait, wait
 	b.drain = 0
 	if k.drain.on && k.drain.sure {
@@ -111,7 +111,7 @@ func (b *browser) ask(most int, wait bool) {
 
 func (b *browser) onSlice(s *command.BrowseSlice) {
 	k := b.k
-	if s.Turn != b.query.Turn {
+	if s.Sequence != b.query.Sequence {
 		return
 	}
 	b.asked, b.waiting = false, false
@@ -141,7 +141,7 @@ func (b *browser) open(s *command.BrowseSlice) {
 	c, q := b.k.c, &b.query
 	switch {
 	case s.Incarnation != 0:
-		q.Incarnation, q.Life = s.Incarnation, s.Life
+		q.Incarnation, q.SubscriptionID = s.Incarnation, s.SubscriptionID
 		c.requests.due--
 		b.k.accept(&command.LinkOpened{Address: q.Queue, Routing: command.Anycast})
 	case q.Reads.Existing && q.Reads.Name != q.Queue:
@@ -184,7 +184,7 @@ func (b *browser) end() {
 		c.requests.due--
 	}
 	if b.waiting {
-		b.waiting, b.query.Most = false, 0
+		b.waiting, b.query.Limit = false, 0
 		_ = c.log.Browse(b.query, nil)
 	}
 }

@@ -54,7 +54,7 @@ func (cat Catalog) ask(cmd command.CatalogCommand, check func() *Refusal, answer
 		answer(&command.Effect{Refusal: r})
 		return
 	}
-	*cmd.From() = command.Asker{Conn: cat.c.id, Request: cat.c.expectFunc(command.EffectCatalog, answer)}
+	*cmd.From() = command.Requester{Conn: cat.c.id, Request: cat.c.expectFunc(command.EffectCatalog, answer)}
 	cat.c.records.add(cmd)
 }
 
@@ -78,7 +78,7 @@ func (cat Catalog) CreateTemporary(address string, done func(existed bool, r *Re
 		if r := checkAddress(address); r != nil {
 			return r
 		}
-		if r := cat.c.access.check(command.RightCreate, address); r != nil {
+		if r := cat.c.access.check(command.PermCreate, address); r != nil {
 			return r
 		}
 		return cat.c.access.checkClaim(address)
@@ -95,7 +95,7 @@ func (cat Catalog) CreateAddress(address string, routing command.Routing, done f
 	switch {
 	case r != nil:
 		done(false, r)
-	case !command.IsTemporary(address) && c.access.has(command.RightCreate, address):
+	case !command.IsTemporary(address) && c.access.has(command.PermCreate, address):
 		c.records.add(&command.QueueCreate{
 			Conn: c.id, Name: address, Routing: routing,
 			Request: c.expectFunc(command.EffectQueue, func(e *command.Effect) { done(e.Existed, e.Refusal) }),
@@ -124,7 +124,7 @@ func (cat Catalog) createIfMissing(
 	case command.IsTemporary(address):
 		done(false, refuse(command.CondNotFound, "there is no "+address+": its connection may have ended"))
 	default:
-		if r := cat.c.access.check(command.RightCreate, address); r != nil {
+		if r := cat.c.access.check(command.PermCreate, address); r != nil {
 			if info.Hidden { // it may well exist, and then the create permission would not help
 				r = refuse(r.Condition, fmt.Sprintf("user %s has no permission on %q: it needs send or consume, and "+
 					"the create permission if the address is missing; an operator can give them with oncemq grant set",
@@ -151,7 +151,7 @@ func (cat Catalog) DeleteAddress(address string, routing command.Routing, done f
 // CheckDelete checks the delete permission on an address. An adapter calls it before DeleteSubscription if the request
 // is not the application's own wish to unsubscribe.
 func (cat Catalog) CheckDelete(address string) *Refusal {
-	return cat.c.access.check(command.RightDelete, address)
+	return cat.c.access.check(command.PermDelete, address)
 }
 
 // QueryAddress describes the address of that name, or else the temporary address that a client knows by that
@@ -163,9 +163,9 @@ func (cat Catalog) QueryAddress(name string, done func(command.AddressInfo, *Ref
 		switch {
 		case info == nil:
 			done(command.AddressInfo{}, e.Refusal)
-		case info.Temporary && cat.c.access.has(command.RightCreate, info.Address), cat.c.access.hasAny(name):
+		case info.Temporary && cat.c.access.has(command.PermCreate, info.Address), cat.c.access.hasAny(name):
 			answer := *info
-			answer.MayCreate = cat.c.access.has(command.RightCreate, name)
+			answer.MayCreate = cat.c.access.has(command.PermCreate, name)
 			if !info.Own && !cat.c.access.mayCount(info.Address) {
 				answer.Consumers, answer.Messages = 0, 0
 			}

@@ -51,7 +51,7 @@ func newCataloger(n *statetest.Node, local uint64) *cataloger {
 	n.Apply(&command.UserPut{Rule: command.UserNew, Name: "alice"}, &command.AccessPut{
 		Subject: command.Subject{Name: "alice"}, Revision: command.AnyRevision, Access: command.Access{
 			Grants: []command.Grant{
-				{Pattern: "own.#", Rights: command.AllRights}, {Pattern: "out.#", Rights: command.RightSend},
+				{Pattern: "own.#", Perms: command.AllPerms}, {Pattern: "out.#", Perms: command.PermSend},
 			},
 		},
 	})

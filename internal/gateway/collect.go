@@ -90,7 +90,7 @@ func (t *Tx) Send(p *Producer, m Message) {
 	case r != nil:
 		s.fail(command.ReasonRefused, r)
 		return
-	case t.c.log.Room() == command.RoomFull:
+	case t.c.log.Room() == command.CapacityFull:
 		s.fail(command.ReasonLimit, clusterFull())
 		return
 	case !t.reserve(len(m.Payload)):

@@ -84,7 +84,7 @@ func (p *Producer) grant(n uint32) {
 // capacity.
 func (p *Producer) lacksCapacity() bool {
 	log, holder := p.c.log, p.pacing.holder
-	return !p.reserved() && (log.Room() >= command.RoomLow || holder != 0 && log.Holds(holder))
+	return !p.reserved() && (log.Room() >= command.CapacityLow || holder != 0 && log.Holds(holder))
 }
 
 // stop takes the credit back until feed finds capacity.
@@ -108,7 +108,7 @@ func (p *Producer) starve() {
 // starvedTick is how soon starved producers are checked again.
 func (in *inflow) starvedTick() time.Duration {
 	switch {
-	case in.c.log.Room() >= command.RoomLow:
+	case in.c.log.Room() >= command.CapacityLow:
 		return shortTick
 	case in.c.log.Holds(0):
 		return heldTick
@@ -128,7 +128,7 @@ func (in *inflow) feed() {
 
 // takeBack stops the producers that lack capacity.
 func (in *inflow) takeBack() {
-	if in.c.log.Room() < command.RoomLow && !in.c.log.Holds(0) {
+	if in.c.log.Room() < command.CapacityLow && !in.c.log.Holds(0) {
 		return
 	}
 	for _, p := range inOrder(in.producers) {

@@ -102,8 +102,8 @@ func onFence(r request, e *command.Effect) {
 		return
 	}
 	k.drain.asked = false
-	k.drain.owed = k.drain.on && e.Owed
-	k.drain.sure = k.drain.on && !e.Owed && r.size == k.replicated.proposed && r.drain == k.drain.turn
+	k.drain.owed = k.drain.on && e.Pending
+	k.drain.sure = k.drain.on && !e.Pending && r.size == k.replicated.proposed && r.drain == k.drain.turn
 	k.replicated.confirmed = max(k.replicated.confirmed, r.size)
 	k.markDirty()
 }

@@ -39,7 +39,7 @@ func (cat Catalog) ListMessages(from Source, filter []byte, limit int, done func
 
 func (l *Listing) ask() {
 	c := l.c
-	l.query.Most = min(command.MaxBrowsed, l.limit+1-len(l.messages)) // one more shows that the list is cut short
+	l.query.Limit = min(command.MaxBrowsed, l.limit+1-len(l.messages)) // one more shows that the list is cut short
 	if err := c.log.Browse(l.query, c.opts.Browsed); err != nil {
 		l.done(nil, refuse(command.CondInternal, err.Error()))
 		return
@@ -53,7 +53,7 @@ func (l *Listing) ask() {
 func (l *Listing) onSlice(s *command.BrowseSlice) {
 	delete(l.c.listings, s.Link)
 	l.messages = append(l.messages, s.Messages...)
-	l.query.Incarnation, l.query.Life, l.query.After = s.Incarnation, s.Life, s.Next
+	l.query.Incarnation, l.query.SubscriptionID, l.query.After = s.Incarnation, s.SubscriptionID, s.Next
 	switch {
 	case s.Refusal != nil:
 		l.done(nil, s.Refusal)

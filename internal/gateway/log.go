@@ -13,7 +13,7 @@ const MaxBacklog = 8 << 20
 // use and never block.
 type Log interface {
 	// Propose queues the encoded commands of one record, and owns body afterwards. A node's records are applied in the
-	// order proposed. It returns false if the node has no epoch. A body above command.MaxPlain travels in parts.
+	// order proposed. It returns false if the node has no epoch. A body above command.MaxPartBytes travels in parts.
 	Propose(body []byte) bool
 	// Backlog is the number of bytes that were proposed here and are not applied yet.
 	Backlog() int
@@ -31,7 +31,7 @@ type Log interface {
 	// Lag is how far, in log time, this replica trails the entries that its leader reports as committed [3.5].
 	Lag() time.Duration
 	// Room is the cluster's free capacity, as this replica has applied it [8.5].
-	Room() command.Room
+	Room() command.Capacity
 	// Holds reports whether an address is full and its policy withholds credit. With 0, it asks about any address.
 	Holds(inc command.Incarnation) bool
 	// Level is the feature level that this replica has applied. Nothing may be proposed that needs a higher one.

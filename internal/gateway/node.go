@@ -13,7 +13,7 @@ type Config struct {
 	// Dev gives the principal Anonymous every permission. Without it, Anonymous has none.
 	Dev bool
 	// Denied is told of each confirmed denial. It may be nil, and must be quick.
-	Denied func(principal string, right command.Right, address string)
+	Denied func(principal string, right command.Permission, address string)
 	// Decided is told how long each transaction lasted, and how long its decision took. It may be nil, and must be quick.
 	Decided func(total, decision time.Duration)
 	// OpenTimeout limits the wait for a connection to be opened in the log (default 5 s).
@@ -25,7 +25,7 @@ type Config struct {
 	// exceed it is rolled back [8.14].
 	TxBytes int64
 	// Authorize, if set, replaces the permissions that the state grants. It is meant for tests.
-	Authorize func(principal string, right command.Right, address string) bool
+	Authorize func(principal string, right command.Permission, address string) bool
 }
 
 // Node is what the connections of a node share, whatever their protocol. It is safe for concurrent use.
@@ -54,7 +54,7 @@ func NewNode(cfg Config, log Log) *Node {
 	cfg.TxTotal = cmp.Or(cfg.TxTotal, 15*time.Minute)
 	cfg.TxBytes = cmp.Or(cfg.TxBytes, 256<<20)
 	if cfg.Denied == nil {
-		cfg.Denied = func(string, command.Right, string) {}
+		cfg.Denied = func(string, command.Permission, string) {}
 	}
 	n := &Node{cfg: cfg, txIdleSet: txIdleSet, xaIdle: xaIdle, log: log, buffers: make(bufferPool, maxPooled)}
 	n.branches.init(n)
@@ -88,7 +88,7 @@ func (n *Node) TxBytes() int64 { return n.txBytes.Load() }
 const (
 	maxPooled      = 64 // about as many as connections work at one time
 	pooledSize     = 4 << 10
-	maxPooledBytes = 2 * command.MaxPlain
+	maxPooledBytes = 2 * command.MaxPartBytes
 )
 
 // bufferPool keeps the buffers in which records are gathered.

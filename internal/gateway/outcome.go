@@ -27,7 +27,7 @@ func answerOf(e *command.Effect) Answer {
 	if e.Refusal != nil {
 		return Answer{Refusal: e.Refusal}
 	}
-	a := Answer{Outcome: e.Outcome, Reason: e.Reason, DecidedAt: e.Civil, Tx: e.Tx}
+	a := Answer{Outcome: e.Outcome, Reason: e.Reason, DecidedAt: e.Wall, Tx: e.Tx}
 	a.XID, _ = e.Detail.(string)
 	a.XIDs, _ = e.Detail.([]string)
 	return a
@@ -37,7 +37,7 @@ func answerOf(e *command.Effect) Answer {
 func (c *Conn) mayAsk(address string, done func(Answer)) bool {
 	r := c.checkOpen()
 	if r == nil {
-		r = c.access.check(command.RightSend, address)
+		r = c.access.check(command.PermSend, address)
 	}
 	if r != nil {
 		done(Answer{Refusal: r})
@@ -118,7 +118,7 @@ func (c *Conn) AskBranch(action command.BranchAction, xid string, done func(Answ
 func (c *Conn) proposeBranch(b command.Branch, done func(Answer)) {
 	b.Conn = c.id
 	b.Request = c.expectFunc(command.EffectBranch, func(e *command.Effect) {
-		if e.Owed { // the entry had no steps left for the decision
+		if e.Pending { // the entry had no steps left for the decision
 			c.proposeBranch(b, done)
 			return
 		}
@@ -132,7 +132,7 @@ func (c *Conn) proposeBranch(b command.Branch, done func(Answer)) {
 func (c *Conn) RouteReply(address string) (Destination, *Refusal) {
 	r := checkAddress(address)
 	if r == nil && !c.readsTemporary(address) {
-		r = c.access.check(command.RightSend, address)
+		r = c.access.check(command.PermSend, address)
 	}
 	if r != nil {
 		return Destination{}, r

@@ -22,7 +22,7 @@ type careless struct {
 func (a *careless) Propose(body []byte) bool     { a.records = append(a.records, body); return true }
 func (*careless) Barrier(func(bool))             {}
 func (*careless) Backlog() int                   { return 0 }
-func (*careless) Room() command.Room             { return 0 }
+func (*careless) Room() command.Capacity         { return 0 }
 func (*careless) Holds(command.Incarnation) bool { return false }
 func (*careless) Opened()                        {}
 
@@ -42,7 +42,7 @@ func newCareless() *careless {
 	a := &careless{state: statetest.New(command.Level)}
 	a.state.Apply(&command.UserPut{Rule: command.UserNew, Name: "alice"}, &command.AccessPut{
 		Subject: command.Subject{Name: "alice"}, Revision: command.AnyRevision, Access: command.Access{
-			Grants: []command.Grant{{Pattern: "mine", Rights: command.RightSend | command.RightCreate}},
+			Grants: []command.Grant{{Pattern: "mine", Perms: command.PermSend | command.PermCreate}},
 			Limits: command.Limits{Links: 2, MessageBytes: 100},
 		},
 	})

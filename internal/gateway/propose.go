@@ -26,7 +26,7 @@ type scratch struct {
 	refs     []command.DeliveryRef
 }
 
-// add appends a command to the next record. If the record would exceed command.MaxPlain, its earlier commands are
+// add appends a command to the next record. If the record would exceed command.MaxPartBytes, its earlier commands are
 // proposed first, so that only a command that is large by itself travels in parts [5.2].
 func (r *proposer) add(cmd command.Command) {
 	if r.closed {
@@ -37,7 +37,7 @@ func (r *proposer) add(cmd command.Command) {
 		r.batch = r.c.node.buffers.get()
 	}
 	r.batch = command.Append(r.batch, cmd)
-	if start == 0 || len(r.batch) <= command.MaxPlain {
+	if start == 0 || len(r.batch) <= command.MaxPartBytes {
 		return
 	}
 	rest := append(r.c.node.buffers.get(), r.batch[start:]...)
@@ -63,7 +63,7 @@ func (r *proposer) propose() {
 	}
 	body := r.batch
 	r.batch = nil
-	if len(body) <= command.MaxPlain {
+	if len(body) <= command.MaxPartBytes {
 		// The log gets an exact copy, and the grown buffer serves the next record.
 		buffer := body
 		body = append(make([]byte, 0, len(buffer)), buffer...)

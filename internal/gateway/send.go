@@ -82,7 +82,7 @@ func (p *Producer) Send(m Message) {
 	r := p.checkMessage(&m)
 	// A full cluster would refuse the message too, but only after writing it to the log. A possible repeat is left to
 	// the state, because a refusal here would claim that it was never stored.
-	if r == nil && (!p.numbered || p.neverRepeats) && !p.resent && c.log.Room() == command.RoomFull {
+	if r == nil && (!p.numbered || p.neverRepeats) && !p.resent && c.log.Room() == command.CapacityFull {
 		r = clusterFull()
 	}
 	if r != nil {

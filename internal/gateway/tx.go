@@ -237,7 +237,7 @@ func (t *Tx) Name(name command.TxID, operations int64) *Refusal {
 	case t.named:
 		return refuse(command.CondNotAllowed, "the transaction is named already")
 	}
-	if r := t.c.access.check(command.RightSend, AddressTx); r != nil {
+	if r := t.c.access.check(command.PermSend, AddressTx); r != nil {
 		return r
 	}
 	t.KeepAlive()

@@ -9,7 +9,7 @@ import (
 )
 
 // Stats holds the gauges and counters of a node's connections.
-type Census struct {
+type Stats struct {
 	Sessions, Senders, Receivers, Transactions int64
 	// Received and Rejected count messages. Starved counts how often a producer began to wait for credit.
 	Received, Rejected, Starved int64
@@ -17,12 +17,12 @@ type Census struct {
 
 const statsFields = 7
 
-func (c *Census) fields() [statsFields]*int64 {
+func (c *Stats) fields() [statsFields]*int64 {
 	return [...]*int64{&c.Sessions, &c.Senders, &c.Receivers, &c.Transactions, &c.Received, &c.Rejected, &c.Starved}
 }
 
 // Stats returns the node's statistics, which can lag by one turn of each connection.
-func (n *Node) Census() (c Census) {
+func (n *Node) Stats() (c Stats) {
 	for i, field := range c.fields() {
 		*field = n.stats[i].Load()
 	}
@@ -31,7 +31,7 @@ func (n *Node) Census() (c Census) {
 
 // tally holds one connection's Stats, and the part of them that has been added to the node's.
 type tally struct {
-	Census
+	Stats
 	counted [statsFields]int64
 }
 

@@ -38,7 +38,7 @@ func (x *XA) admit(xid XID, code XACode) *XAError {
 		r = x.c.RequireLevel3("XA")
 	}
 	if r == nil {
-		r = x.c.access.check(command.RightSend, AddressPrepared)
+		r = x.c.access.check(command.PermSend, AddressPrepared)
 	}
 	if r != nil {
 		return &XAError{code, r.Description}

@@ -37,7 +37,7 @@ func (r *Reader) OpenList(name string, max uint32) ListReader {
 // CloseList ends a list. The Reader fails if bytes of the list are left.
 func (r *Reader) CloseList(l *ListReader) {
 	if r.err == nil && r.off != r.end {
-		r.Fail(l.name + " has bytes behind its last field")
+		r.Fail(l.name + " has bytes after its last field")
 	}
 	r.end = l.outer
 	r.leave()

@@ -46,7 +46,7 @@ type adminNode struct {
 
 // Status implements admin.Node.
 func (a *adminNode) Status() admin.Status {
-	st, capacity, scrub := a.Replica.Status(), a.RoomStatus(), a.ScrubStatus()
+	st, capacity, scrub := a.Replica.Status(), a.CapacityStatus(), a.ScrubStatus()
 	safety := "on"
 	if st.SafetyOff {
 		safety = "off"
@@ -58,8 +58,8 @@ func (a *adminNode) Status() admin.Status {
 	return admin.Status{
 		Node: uint64(st.Node), Leader: uint64(st.Leader), Role: st.Role, Term: st.Term, AppliedIndex: st.Applied,
 		PID: a.pid, Version: a.version, Safety: safety, Recovering: st.Recovering, Certificates: a.certificates(),
-		LagMillis: st.Lag.Milliseconds(), Room: showCapacity(capacity), Alarms: all,
-		Scrub: admin.Scrub{Passes: scrub.Passes, Bytes: scrub.Bytes, Damage: scrub.Damage},
+		LagMillis: st.Lag.Milliseconds(), Capacity: showCapacity(capacity), Alarms: all,
+		Scrub: admin.Scrub{Passes: scrub.Passes, Bytes: scrub.Bytes, Corruption: scrub.Corruption},
 	}
 }
 
@@ -72,7 +72,7 @@ func (a *adminNode) Ready() map[string]error {
 	} else if a.service.drained() {
 		checks["service"] = errDrained
 	}
-	if a.RoomStatus().Waiting {
+	if a.CapacityStatus().Waiting {
 		checks["disk"] = errors.New("it is full, and nothing is written until space is freed")
 	}
 	return checks
@@ -97,7 +97,7 @@ func (n *Node) ownToken() auth.Password {
 
 // resources implements admin.Config.Resources.
 func (n *Node) resources() admin.Resources {
-	capacity := showCapacity(n.replica.RoomStatus())
+	capacity := showCapacity(n.replica.CapacityStatus())
 	return admin.Resources{
 		Node: uint64(n.replica.Status().Node), Version: n.opts.Version,
 		MemoryUsed: residentMemory(), MemoryLimit: uint64(PlanMemory(n.opts.Config.Sizes).Total),

@@ -15,9 +15,9 @@ import (
 const lagAlarm = 2 * time.Second
 
 // showCapacity converts the replica's disk and memory status to its form in the admin API.
-func showCapacity(r replica.RoomStatus) admin.Room {
+func showCapacity(r replica.CapacityStatus) admin.Room {
 	return admin.Room{
-		Cluster: r.Cluster.Room.String(), Disks: r.Cluster.Disk.String(), Memory: r.Cluster.Memory.String(),
+		Cluster: r.Cluster.Overall.String(), Disks: r.Cluster.Disk.String(), Memory: r.Cluster.Memory.String(),
 		MemoryUsed: r.Cluster.Used, MemoryBudget: r.Cluster.Budget,
 		Disk: r.Disk.String(), DiskFree: r.Free, DiskTotal: r.Total, DiskReserve: r.Reserve, DiskReserveHeld: r.Held, Waiting: r.Waiting,
 		DiskReclaimable: r.Reclaimable,
@@ -25,43 +25,43 @@ func showCapacity(r replica.RoomStatus) admin.Room {
 }
 
 // alarms returns a sentence for each condition that needs an operator's attention.
-func alarms(r replica.RoomStatus, lag time.Duration, scrub replica.ScrubStatus) (list []string) {
+func alarms(r replica.CapacityStatus, lag time.Duration, scrub replica.ScrubStatus) (list []string) {
 	add := func(format string, args ...any) { list = append(list, fmt.Sprintf(format, args...)) }
 	const effect = "; senders get no credit"
 	const refused = "; sends are refused until messages are consumed, purged or deleted, or capacity is added"
 	switch {
 	case r.Waiting:
 		add("this node's disk is full, and it has stopped writing: free some space or enlarge the disk")
-	case r.Disk == command.RoomFull:
+	case r.Disk == command.CapacityFull:
 		add("this node's disk is nearly full (%d bytes free, after releasing the reserve of %d): "+
 			"free some space or enlarge the disk", r.Free, r.Reserve)
-	case r.Disk == command.RoomLow:
+	case r.Disk == command.CapacityLow:
 		add("this node's disk is low on space (%d bytes free)", r.Free)
 	}
 	switch r.Cluster.Disk {
-	case command.RoomFull:
+	case command.CapacityFull:
 		add("a majority of the nodes are out of disk space" + refused)
-	case command.RoomLow:
+	case command.CapacityLow:
 		add("a majority of the nodes are low on disk space" + effect)
-	case command.RoomOK:
+	case command.CapacityOK:
 	}
 	used := func(what string) {
 		add("the cluster's state uses %d bytes of memory, of the %d that the smallest node allows%s",
 			r.Cluster.Used, r.Cluster.Budget, what)
 	}
 	switch r.Cluster.Memory {
-	case command.RoomFull:
+	case command.CapacityFull:
 		used(refused)
-	case command.RoomLow:
+	case command.CapacityLow:
 		used(effect)
-	case command.RoomOK:
+	case command.CapacityOK:
 	}
 	if lag > lagAlarm {
 		add("this node is %s behind the cluster", lag.Round(time.Millisecond))
 	}
-	if scrub.Damage != "" {
+	if scrub.Corruption != "" {
 		add("this node's data is corrupt: %s; in a cluster it repairs itself once the other nodes can do without "+
-			"it; a single node needs a backup (oncemq fsck shows what is lost)", scrub.Damage)
+			"it; a single node needs a backup (oncemq fsck shows what is lost)", scrub.Corruption)
 	}
 	return list
 }

@@ -12,20 +12,28 @@ import (
 
 func TestEachProblemRaisesItsOwnAlarm(t *testing.T) {
 	for _, tt := range []struct {
-		room replica.RoomStatus
+		room replica.CapacityStatus
 		lag  time.Duration
 		want []string
 	}{
-		{replica.RoomStatus{}, time.Second, nil},
-		{replica.RoomStatus{Disk: command.RoomLow}, 0, []string{"disk is low on space"}},
-		{replica.RoomStatus{Disk: command.RoomFull}, 0, []string{"nearly full"}},
+		{replica.CapacityStatus{}, time.Second, nil},
+		{replica.CapacityStatus{Disk: command.CapacityLow}, 0, []string{"disk is low on space"}},
+		{replica.CapacityStatus{Disk: command.CapacityFull}, 0, []string{"nearly full"}},
 		{
-			replica.RoomStatus{Disk: command.RoomFull, Waiting: true},
+			replica.CapacityStatus{Disk: command.CapacityFull, Waiting: true},
 			3 * time.Second,
 			[]string{"stopped writing", "3s behind"},
 		},
-		{replica.RoomStatus{Cluster: state.RoomInfo{Disk: command.RoomLow, Memory: command.RoomFull}}, 0, []string{"no credit", "are refused"}},
-		{replica.RoomStatus{Cluster: state.RoomInfo{Disk: command.RoomFull, Memory: command.RoomLow}}, 0, []string{"are refused", "no credit"}},
+		{
+			replica.CapacityStatus{Cluster: state.CapacityInfo{Disk: command.CapacityLow, Memory: command.CapacityFull}},
+			0,
+			[]string{"no credit", "are refused"},
+		},
+		{
+			replica.CapacityStatus{Cluster: state.CapacityInfo{Disk: command.CapacityFull, Memory: command.CapacityLow}},
+			0,
+			[]string{"are refused", "no credit"},
+		},
 	} {
 		got := alarms(tt.room, tt.lag, replica.ScrubStatus{})
 		ok := len(got) == len(tt.want)
@@ -36,8 +44,8 @@ func TestEachProblemRaisesItsOwnAlarm(t *testing.T) {
 			t.Errorf("%+v: %q, want %q", tt.room, got, tt.want)
 		}
 	}
-	if got := alarms(replica.RoomStatus{}, 0,
-		replica.ScrubStatus{Damage: "a table"}); len(got) != 1 || !strings.Contains(got[0],
+	if got := alarms(replica.CapacityStatus{}, 0,
+		replica.ScrubStatus{Corruption: "a table"}); len(got) != 1 || !strings.Contains(got[0],
 		"this node's data is corrupt: a table") {
 		t.Errorf("%q", got)
 	}

@@ -24,7 +24,7 @@ type CertifyOptions struct {
 // The error wraps config.ErrUsage if the directory does not belong to a cluster member. It wraps certs.ErrFiles
 // or certs.ErrIdentity if the certificate is not this node's; nothing has changed in that case.
 func Certify(opts CertifyOptions) (id certs.Identity, expires time.Time, err error) {
-	owner, err := stored.Whose(opts.Data)
+	owner, err := stored.ReadOwner(opts.Data)
 	if err != nil {
 		return id, expires, err
 	}

@@ -16,7 +16,7 @@ import (
 )
 
 // certifyWith signs a node's request and installs the certificate.
-func certifyWith(t *testing.T, ca *certstest.Authority, data string) certs.Identity {
+func certifyWith(t *testing.T, ca *certstest.CA, data string) certs.Identity {
 	t.Helper()
 	id, expires, err := Certify(CertifyOptions{Data: data, Cert: ca.Sign("node", filepath.Join(data, pkiName, "node.csr"))})
 	if err != nil || time.Until(expires) < time.Hour {
@@ -30,9 +30,12 @@ func certifyWith(t *testing.T, ca *certstest.Authority, data string) certs.Ident
 func TestOwnCA(t *testing.T) {
 	ca := certstest.New(t)
 	data := filepath.Join(t.TempDir(), "n1")
-	var made Founded
+	var made Bootstrapped
 	init := func(file string) error {
-		return Init(t.Context(), InitOptions{Data: data, User: "admin", OwnCA: file, Logger: quiet, Show: func(f Founded) error { made = f; return nil }})
+		return Init(t.Context(), InitOptions{
+			Data: data, User: "admin", OwnCA: file, Logger: quiet,
+			Show: func(f Bootstrapped) error { made = f; return nil },
+		})
 	}
 	leaf, _ := ca.Issue("leaf", "localhost")
 	for _, file := range []string{leaf, "/nowhere/ca.pem"} {
@@ -59,8 +62,8 @@ func TestOwnCA(t *testing.T) {
 	f.waitReady(t)
 
 	token := f.token(t)
-	if token.Authority != made.Authority {
-		t.Errorf("the token is of CA %x, the cluster's is %x", token.Authority, made.Authority)
+	if token.CAFingerprint != made.Authority {
+		t.Errorf("the token is of CA %x, the cluster's is %x", token.CAFingerprint, made.Authority)
 	}
 	second := filepath.Join(t.TempDir(), "n2")
 	join := func(file string) (Joined, error) {

@@ -31,9 +31,9 @@ type ForceOptions struct {
 
 // Forced describes the cluster that Force created.
 type Forced struct {
-	Node    uint64
-	Cluster [16]byte
-	History uint16
+	Node     uint64
+	Cluster  [16]byte
+	Timeline uint16
 	// Uncertified is set if an external CA signs the peer certificates. It is the identity for which the node
 	// needs a new certificate.
 	Uncertified string
@@ -53,16 +53,16 @@ func Force(opts ForceOptions) (f Forced, err error) {
 		return f, err
 	}
 	var id string
-	if n, _ := fmt.Sscanf(string(text), "%s %d %d", &id, &f.History, &f.Node); n != 3 || len(id) != 2*len(f.Cluster) {
+	if n, _ := fmt.Sscanf(string(text), "%s %d %d", &id, &f.Timeline, &f.Node); n != 3 || len(id) != 2*len(f.Cluster) {
 		return f, fmt.Errorf("%w: %s is invalid, so the recovery can't be resumed; "+
 			"if you copied the directory beforehand, start again with the copy", storage.ErrCorrupt, marker)
 	}
 	if _, err := hex.Decode(f.Cluster[:], []byte(id)); err != nil {
 		return f, fmt.Errorf("%w: %s: %w", storage.ErrCorrupt, marker, err)
 	}
-	owner, err := stored.Whose(opts.Data)
-	if err == nil && (owner.Cluster != f.Cluster || owner.History != f.History) {
-		err = offline.ForceNewCluster(offline.ForceOptions{Dir: opts.Data, Cluster: f.Cluster, History: f.History})
+	owner, err := stored.ReadOwner(opts.Data)
+	if err == nil && (owner.Cluster != f.Cluster || owner.Timeline != f.Timeline) {
+		err = offline.ForceNewCluster(offline.ForceOptions{Dir: opts.Data, Cluster: f.Cluster, Timeline: f.Timeline})
 	}
 	if err != nil {
 		return f, err
@@ -79,7 +79,7 @@ func Force(opts ForceOptions) (f Forced, err error) {
 // beginForce asks for confirmation, chooses the new cluster's ID, and writes the marker file. It returns the
 // file's content.
 func beginForce(opts ForceOptions, marker string) (text []byte, err error) {
-	forecast, err := offline.Foresee(nil, opts.Data)
+	forecast, err := offline.Preview(nil, opts.Data)
 	if err != nil {
 		return nil, err
 	}
@@ -88,7 +88,7 @@ func beginForce(opts ForceOptions, marker string) (text []byte, err error) {
 	}
 	var cluster [16]byte
 	_, _ = rand.Read(cluster[:]) // never fails
-	text = fmt.Appendf(nil, "%x %d %d\n", cluster, forecast.History+1, forecast.Node)
+	text = fmt.Appendf(nil, "%x %d %d\n", cluster, forecast.Timeline+1, forecast.Node)
 	return text, certs.WriteFile(marker, text)
 }
 
@@ -99,15 +99,15 @@ func (f *Forced) certify(pki certs.Directory) error {
 		return nil
 	}
 	id := certs.Identity{Cluster: f.Cluster, Node: f.Node}
-	_, err := pki.Authority()
-	if errors.Is(err, certs.ErrNoAuthority) {
+	_, err := pki.CA()
+	if errors.Is(err, certs.ErrNoCAKey) {
 		f.Uncertified = id.String()
 		return pki.Request(id)
 	}
 	if err != nil {
 		return err
 	}
-	return pki.Found(id, time.Now())
+	return pki.Bootstrap(id, time.Now())
 }
 
 // ForecastText tells the operator what a forced recovery would keep and what it may lose.
@@ -115,7 +115,7 @@ func ForecastText(dir string, f *offline.Forecast) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	line("%s is the directory of node %d of cluster %x, timeline %d, bootstrapped with the nodes %v.",
-		dir, f.Node, f.Cluster, f.History, f.Voters)
+		dir, f.Node, f.Cluster, f.Timeline, f.Voters)
 	line("")
 	line("A new cluster of this node alone would begin with everything up to entry %d (term %d):", f.Last, f.Term)
 	line("%d queues, %d messages, %d users, as of the last state on disk.", f.Queues, f.Messages, f.Users)
@@ -136,8 +136,8 @@ func ForecastText(dir string, f *offline.Forecast) string {
 	if f.TailLost {
 		line("- The log is corrupt: its end had been synced but can't be read, so it is lost.")
 	}
-	for i := range f.Damage {
-		line("- Corrupt: %s: %s", f.Damage[i].Path, f.Damage[i].What)
+	for i := range f.Corruption {
+		line("- Corrupt: %s: %s", f.Corruption[i].Path, f.Corruption[i].What)
 	}
 	line("- The %d sessions end. Asking for the outcome of their transactions returns Expired.", f.Sessions)
 	line("- The other nodes of the old cluster cannot rejoin: they are refused. " +

@@ -27,7 +27,7 @@ func survivor(t *testing.T) (data string, was stored.Owner) {
 	}
 	f.stopAndCheck(t)
 	data = f.opts.Config.Data
-	was, err := stored.Whose(data)
+	was, err := stored.ReadOwner(data)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,8 +50,9 @@ func agree(*offline.Forecast) error { return nil }
 // cluster ID and timeline.
 func wantRecovered(t *testing.T, data string, f Forced, was stored.Owner) {
 	t.Helper()
-	now, err := stored.Whose(data)
-	if err != nil || now.Cluster != f.Cluster || now.Cluster == was.Cluster || now.History != was.History+1 || f.History != now.History || f.Node != uint64(was.Node) {
+	now, err := stored.ReadOwner(data)
+	if err != nil || now.Cluster != f.Cluster || now.Cluster == was.Cluster || now.Timeline != was.Timeline+1 ||
+		f.Timeline != now.Timeline || f.Node != uint64(was.Node) {
 		t.Fatalf("%+v became %+v, Force reported %+v; %v", was, now, f, err)
 	}
 	addrs, err := localcluster.FreeAddrs(1)
@@ -84,7 +85,7 @@ func TestForceCreatesANewClusterOnlyAfterConfirmation(t *testing.T) {
 		}
 		return errNo
 	}})
-	if now, e := stored.Whose(data); !errors.Is(err, errNo) || asked != 1 || e != nil || now != was {
+	if now, e := stored.ReadOwner(data); !errors.Is(err, errNo) || asked != 1 || e != nil || now != was {
 		t.Fatalf("not confirmed: %v, asked %d times, %+v, %v", err, asked, now, e)
 	}
 	if there, err := exists(filepath.Join(data, forceMarker)); err != nil || there {
@@ -95,7 +96,7 @@ func TestForceCreatesANewClusterOnlyAfterConfirmation(t *testing.T) {
 		t.Fatalf("%+v, %v", f, err)
 	}
 	wantRecovered(t, data, f, was)
-	if _, err := Force(ForceOptions{Data: t.TempDir(), Confirm: agree}); !errors.Is(err, datadir.ErrNothing) {
+	if _, err := Force(ForceOptions{Data: t.TempDir(), Confirm: agree}); !errors.Is(err, datadir.ErrNotDataDir) {
 		t.Errorf("an empty directory: %v", err)
 	}
 }
@@ -104,12 +105,12 @@ func TestForceCreatesANewClusterOnlyAfterConfirmation(t *testing.T) {
 // creates the cluster that the first had chosen.
 func TestInterruptedForceIsResumed(t *testing.T) {
 	data, was := survivor(t)
-	text := []byte(fmt.Sprintf("%032x %d %d\n", 0xabc, was.History+1, was.Node))
+	text := []byte(fmt.Sprintf("%032x %d %d\n", 0xabc, was.Timeline+1, was.Node))
 	cluster := [16]byte{14: 0xa, 15: 0xbc}
 	for name, broken := range map[string]func(data string) error{
 		"confirmed": func(string) error { return nil },
 		"renewed": func(data string) error {
-			return offline.ForceNewCluster(offline.ForceOptions{Dir: data, Cluster: cluster, History: was.History + 1})
+			return offline.ForceNewCluster(offline.ForceOptions{Dir: data, Cluster: cluster, Timeline: was.Timeline + 1})
 		},
 		"certified": func(data string) error {
 			_, err := Force(ForceOptions{Data: data, Confirm: agree})
@@ -121,7 +122,8 @@ func TestInterruptedForceIsResumed(t *testing.T) {
 			if err := errors.Join(certs.WriteFile(filepath.Join(data, forceMarker), text), broken(data)); err != nil {
 				t.Fatal(err)
 			}
-			if _, _, err := resolve(&config.Serve{Data: data, PeerListen: config.DefaultPeerListen}); !errors.Is(err, ErrHalfMade) || !strings.Contains(err.Error(), "--force-new-cluster") {
+			if _, _, err := resolve(&config.Serve{Data: data, PeerListen: config.DefaultPeerListen}); !errors.Is(err,
+				ErrIncomplete) || !strings.Contains(err.Error(), "--force-new-cluster") {
 				t.Errorf("the node would start: %v", err)
 			}
 			f, err := Force(ForceOptions{Data: data, Confirm: func(*offline.Forecast) error {
@@ -143,7 +145,7 @@ func TestInterruptedForceIsResumed(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err := Force(ForceOptions{Data: data, Confirm: agree})
-		if now, e := stored.Whose(data); !errors.Is(err, storage.ErrCorrupt) ||
+		if now, e := stored.ReadOwner(data); !errors.Is(err, storage.ErrCorrupt) ||
 			!strings.Contains(err.Error(), forceMarker) || e != nil || now != was {
 			t.Errorf("%q: %v, %+v, %v", bad, err, now, e)
 		}

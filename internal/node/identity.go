@@ -21,13 +21,13 @@ const (
 
 // ErrIncomplete refuses a data directory in which "cluster init", "cluster join" or a forced recovery was
 // interrupted.
-var ErrHalfMade = errors.New("oncemq: the data directory isn't complete")
+var ErrIncomplete = errors.New("oncemq: the data directory isn't complete")
 
 // resolve completes cfg from the data directory: it fills in the node ID, and makes a node without peers or
 // certificates a single node. secure reports whether peer connections use TLS. It refuses an incomplete
 // directory.
 func resolve(cfg *config.Serve) (pki certs.Directory, secure bool, err error) {
-	owner, err := stored.WhoseToStart(cfg.Data)
+	owner, err := stored.ReadOwnerForStart(cfg.Data)
 	if err != nil {
 		return "", false, err
 	}
@@ -45,7 +45,7 @@ func resolve(cfg *config.Serve) (pki certs.Directory, secure bool, err error) {
 		}
 		if found {
 			return "", false, fmt.Errorf(
-				`%w: "oncemq %s" was started in %s and did not finish; run it again with the same --data`, ErrHalfMade,
+				`%w: "oncemq %s" was started in %s and did not finish; run it again with the same --data`, ErrIncomplete,
 				marker.command, cfg.Data)
 		}
 	}
@@ -58,7 +58,7 @@ func resolve(cfg *config.Serve) (pki certs.Directory, secure bool, err error) {
 	case secure && owner.Cluster == [16]byte{}:
 		return "", false, fmt.Errorf(
 			"%w: %s has peer certificates but no data; put the data back, or join with an empty directory",
-			ErrHalfMade, cfg.Data)
+			ErrIncomplete, cfg.Data)
 	case secure:
 	case len(cfg.Peers) == 0:
 		if err := config.Loopback("peer-listen", cfg.PeerListen); err != nil {

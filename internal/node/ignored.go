@@ -14,7 +14,7 @@ import (
 // starting means that the node starts now. Otherwise "cluster init" or "cluster join" may still prepare an empty
 // directory, and the settings that they need are not reported.
 func IgnoredSettings(values config.Values, cfg *config.Serve, starting bool) []string {
-	owner, err := stored.Whose(cfg.Data)
+	owner, err := stored.ReadOwner(cfg.Data)
 	dir := config.Directory{Node: cmp.Or(cfg.Node, uint64(owner.Node))}
 	undecided := err != nil || owner.Node == 0 && !starting && !cfg.Dev
 	dir.Certificates = certs.Directory(filepath.Join(cfg.Data, pkiName)).Exists() ||

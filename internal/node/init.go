@@ -31,12 +31,12 @@ type InitOptions struct {
 	// OwnCA is a PEM file with the external CAs that sign peer certificates. If it is empty, Init creates a CA.
 	OwnCA string
 	// Show reports the result to the operator. Init counts as finished only after Show has returned nil.
-	Show   func(Founded) error
+	Show   func(Bootstrapped) error
 	Logger *slog.Logger
 }
 
 // Bootstrapped describes the cluster that Init created.
-type Founded struct {
+type Bootstrapped struct {
 	Node    uint64
 	Cluster [16]byte
 	// User is the first user, and Password its generated password, which is not stored anywhere. Both are empty
@@ -67,13 +67,13 @@ func Init(ctx context.Context, opts InitOptions) error {
 		return fmt.Errorf("%w: --user: %w", config.ErrUsage, err)
 	}
 	opts.User = name
-	var own *certs.Authorities
+	var own *certs.ExternalCAs
 	if opts.OwnCA != "" {
-		if own, err = certs.ReadAuthorities(opts.OwnCA, time.Now()); err != nil {
+		if own, err = certs.ReadExternalCAs(opts.OwnCA, time.Now()); err != nil {
 			return fmt.Errorf("%w: --own-ca: %w", config.ErrUsage, err)
 		}
 	}
-	owner, err := stored.Whose(opts.Data)
+	owner, err := stored.ReadOwner(opts.Data)
 	if err != nil {
 		return err
 	}
@@ -82,11 +82,11 @@ func Init(ctx context.Context, opts InitOptions) error {
 	if err != nil {
 		return err
 	}
-	f := Founded{Node: max(uint64(owner.Node), 1), User: opts.User}
+	f := Bootstrapped{Node: max(uint64(owner.Node), 1), User: opts.User}
 	if err := f.bootstrap(ctx, &opts, marker); err != nil {
 		return err
 	}
-	if owner, err = stored.Whose(opts.Data); err != nil {
+	if owner, err = stored.ReadOwner(opts.Data); err != nil {
 		return err
 	}
 	f.Cluster = owner.Cluster
@@ -104,16 +104,16 @@ func Init(ctx context.Context, opts InitOptions) error {
 
 // certify creates the cluster's CA and the first node's certificate. With an external CA, it writes a signing
 // request instead.
-func (f *Founded) certify(pki certs.Directory, own *certs.Authorities) error {
+func (f *Bootstrapped) certify(pki certs.Directory, own *certs.ExternalCAs) error {
 	id := certs.Identity{Cluster: f.Cluster, Node: f.Node}
 	if own != nil {
 		f.Authority, f.Uncertified = own.Fingerprint(), id.String()
-		return pki.FoundOwn(own, id)
+		return pki.BootstrapExternal(own, id)
 	}
-	if err := pki.Found(id, time.Now()); err != nil {
+	if err := pki.Bootstrap(id, time.Now()); err != nil {
 		return err
 	}
-	a, err := pki.Authority()
+	a, err := pki.CA()
 	if err == nil {
 		f.Authority = certs.Fingerprint(a.Certificate())
 	}
@@ -143,7 +143,7 @@ func beginInit(data string, pki certs.Directory, owner stored.Owner) (marker str
 		return "", err
 	}
 	kind := "new\n"
-	if owner.Cluster != [16]byte{} || owner.History > 0 {
+	if owner.Cluster != [16]byte{} || owner.Timeline > 0 {
 		kind = "grown\n" // an existing single node or a restored backup, which may have users
 	}
 	return marker, certs.WriteFile(marker, []byte(kind))
@@ -151,7 +151,7 @@ func beginInit(data string, pki certs.Directory, owner stored.Owner) (marker str
 
 // bootstrap runs the first node without listeners for just long enough to start the cluster's log and create
 // the first user.
-func (f *Founded) bootstrap(ctx context.Context, opts *InitOptions, marker string) error {
+func (f *Bootstrapped) bootstrap(ctx context.Context, opts *InitOptions, marker string) error {
 	kind, err := os.ReadFile(marker)
 	if err != nil {
 		return err
@@ -198,7 +198,7 @@ func awaitReady(ctx context.Context, r *replica.Replica, ended chan error) error
 
 // putUser creates the first user, or gives it a new password if an interrupted Init created it. If the
 // directory had data before (grown) and has users, putUser leaves them alone.
-func (f *Founded) putUser(ctx context.Context, u *users, grown bool) error {
+func (f *Bootstrapped) putUser(ctx context.Context, u *users, grown bool) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	all, err := u.all(ctx)

@@ -24,15 +24,18 @@ func initOrJoin(ctx context.Context, opts *Options) error {
 	if cfg.JoinTokenFile == "" {
 		return nil
 	}
-	owner, err := stored.WhoseToStart(cfg.Data)
+	owner, err := stored.ReadOwnerForStart(cfg.Data)
 	begun, err2 := exists(filepath.Join(cfg.Data, initMarker))
 	if err = errors.Join(err, err2); err != nil || owner.Node != 0 && !begun {
 		return err
 	}
-	if cfg.Founder != "" && cfg.Founder == cfg.Name {
+	if cfg.Bootstrap != "" && cfg.Bootstrap == cfg.Name {
 		// The password is discarded, because it would end up in the container's log. The operator sets one with
 		// "oncemq user passwd".
-		return Init(ctx, InitOptions{Data: cfg.Data, User: FirstUser, Logger: opts.Logger, Show: func(Founded) error { return nil }})
+		return Init(ctx, InitOptions{
+			Data: cfg.Data, User: FirstUser, Logger: opts.Logger,
+			Show: func(Bootstrapped) error { return nil },
+		})
 	}
 	peer, err := config.ReachableAt("peer-listen", cfg.PeerListen, "advertise-peer", cfg.Peer)
 	if err != nil {

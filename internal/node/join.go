@@ -97,7 +97,7 @@ func (d *joinHandler) known(ctx context.Context, add *command.MemberAdd) (bool, 
 
 // welcome builds the response to a node that has just been admitted.
 func (d *joinHandler) welcome(ctx context.Context, node uint64, st tls.ConnectionState) (a peer.JoinAnswer, err error) {
-	identity, err := d.replica.Stamp()
+	identity, err := d.replica.Identity()
 	if err != nil {
 		return a, fmt.Errorf("%w: %w", peer.ErrLater, err)
 	}
@@ -113,12 +113,12 @@ func (d *joinHandler) welcome(ctx context.Context, node uint64, st tls.Connectio
 		return a, fmt.Errorf("%w: %w", peer.ErrLater, err)
 	}
 	a = peer.JoinAnswer{
-		Node: node, Cluster: identity.Cluster[:], History: identity.History, Voters: identity.Voters,
+		Node: node, Cluster: identity.Cluster[:], Timeline: identity.Timeline, Voters: identity.Voters,
 		Members: <-found,
 	}
-	authority, err := d.peerTLS.pki.Authority()
-	if errors.Is(err, certs.ErrNoAuthority) {
-		a.Authority = d.peerTLS.peers.Authority()
+	authority, err := d.peerTLS.pki.CA()
+	if errors.Is(err, certs.ErrNoCAKey) {
+		a.Authority = d.peerTLS.peers.CACertificate()
 		return a, nil
 	}
 	if err == nil {
@@ -166,7 +166,7 @@ func Join(ctx context.Context, opts JoinOptions) (Joined, error) {
 	if err != nil {
 		return Joined{}, err
 	}
-	directory, err := replica.Prepare(opts.Data)
+	directory, err := replica.BeginJoin(opts.Data)
 	if err != nil {
 		return Joined{}, err
 	}
@@ -180,7 +180,7 @@ func Join(ctx context.Context, opts JoinOptions) (Joined, error) {
 	if err != nil {
 		return Joined{}, err
 	}
-	secure, err := certs.Join(opts.Token.Authority, key)
+	secure, err := certs.Join(opts.Token.CAFingerprint, key)
 	if err != nil {
 		return Joined{}, err
 	}
@@ -209,19 +209,22 @@ func Join(ctx context.Context, opts JoinOptions) (Joined, error) {
 	for _, m := range answer.Members {
 		members[m.Node] = m.Peer
 	}
-	if err := directory.Finish(replica.Joined{Node: j.Node, Cluster: j.Cluster, History: answer.History, Voters: answer.Voters, Members: members}); err != nil {
+	if err := directory.Finish(replica.JoinInfo{
+		Node: j.Node, Cluster: j.Cluster, Timeline: answer.Timeline,
+		Voters: answer.Voters, Members: members,
+	}); err != nil {
 		return Joined{}, err
 	}
 	return j, begun.end()
 }
 
 // readOwnCA returns the CAs in OwnCA, or nil if it is not set.
-func (o *JoinOptions) readOwnCA() (*certs.Authorities, error) {
+func (o *JoinOptions) readOwnCA() (*certs.ExternalCAs, error) {
 	if o.OwnCA == "" {
 		return nil, nil
 	}
-	a, err := certs.ReadAuthorities(o.OwnCA, time.Now())
-	if err == nil && !a.Has(o.Token.Authority) {
+	a, err := certs.ReadExternalCAs(o.OwnCA, time.Now())
+	if err == nil && !a.Has(o.Token.CAFingerprint) {
 		err = fmt.Errorf("%s doesn't contain the CA that the join token names", o.OwnCA)
 	}
 	if err != nil {
@@ -239,7 +242,7 @@ func beginJoin(data string, token certs.Token) (joinAttempt, error) {
 	a := joinAttempt(filepath.Join(data, joinMarker))
 	hash := token.Hash()
 	text := hex.EncodeToString(hash[:]) + "\n"
-	owner, err := stored.Whose(data)
+	owner, err := stored.ReadOwner(data)
 	if err != nil {
 		return "", err
 	}
@@ -257,14 +260,14 @@ func beginJoin(data string, token certs.Token) (joinAttempt, error) {
 // check refuses a response whose CA is not the token's, or whose certificate does not match the node's key and
 // identity.
 func (a joinAttempt) check(answer *peer.JoinAnswer, token certs.Token, id certs.Identity) error {
-	if certs.Fingerprint(answer.Authority) != token.Authority {
+	if certs.Fingerprint(answer.Authority) != token.CAFingerprint {
 		return fmt.Errorf("%w: the CA in the response isn't the one in the join token", peer.ErrRefused)
 	}
 	if len(answer.Certificate) == 0 {
 		return nil
 	}
 	pki := certs.Directory(filepath.Join(filepath.Dir(string(a)), pkiName))
-	return pki.Fits(answer.Authority, answer.Key, answer.Certificate, id)
+	return pki.Validate(answer.Authority, answer.Key, answer.Certificate, id)
 }
 
 // end removes the marker, which completes the directory.

@@ -28,9 +28,12 @@ import (
 var quiet = slog.New(slog.DiscardHandler)
 
 // initCluster runs Init in a directory.
-func initCluster(t *testing.T, data string) (made Founded) {
+func initCluster(t *testing.T, data string) (made Bootstrapped) {
 	t.Helper()
-	err := Init(t.Context(), InitOptions{Data: data, User: "admin", Logger: quiet, Show: func(f Founded) error { made = f; return nil }})
+	err := Init(t.Context(), InitOptions{
+		Data: data, User: "admin", Logger: quiet,
+		Show: func(f Bootstrapped) error { made = f; return nil },
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,7 +43,7 @@ func initCluster(t *testing.T, data string) (made Founded) {
 // firstNode is the running first node of a cluster.
 type firstNode struct {
 	*running
-	made Founded
+	made Bootstrapped
 	peer string // its peer address
 }
 
@@ -94,15 +97,15 @@ func joinIn(t *testing.T, data string, token certs.Token) (Joined, error) {
 func TestJoinCreatesAMemberAndUsesUpTheToken(t *testing.T) {
 	f := startFirst(t)
 	token := f.token(t)
-	if token.Authority != f.made.Authority || !slices.Equal(token.Addresses, []string{f.peer}) {
-		t.Errorf("token of CA %x at %v", token.Authority, token.Addresses)
+	if token.CAFingerprint != f.made.Authority || !slices.Equal(token.Addresses, []string{f.peer}) {
+		t.Errorf("token of CA %x at %v", token.CAFingerprint, token.Addresses)
 	}
 	data := filepath.Join(t.TempDir(), "n2")
 	joined, err := joinIn(t, data, token)
 	if err != nil || joined.Node != 2 || joined.Cluster != f.made.Cluster || joined.Unsigned {
 		t.Fatalf("%+v, %v", joined, err)
 	}
-	owner, err := stored.Whose(data)
+	owner, err := stored.ReadOwner(data)
 	if err != nil || owner.Node != 2 || owner.Cluster != f.made.Cluster {
 		t.Errorf("directory of %+v, %v", owner, err)
 	}
@@ -128,7 +131,7 @@ func TestJoinCreatesAMemberAndUsesUpTheToken(t *testing.T) {
 }
 
 // A peer without a valid token is refused, and appends nothing to the log.
-func TestHostileJoin(t *testing.T) {
+func TestJoinWithoutAValidTokenIsRefused(t *testing.T) {
 	f := startFirst(t)
 	before := f.replica.Status().Applied
 	guessed := certs.NewToken(f.made.Authority, []string{f.peer})
@@ -161,7 +164,7 @@ func TestHostileJoin(t *testing.T) {
 	}
 	// If a different cluster is at the token's address, the TLS handshake fails before the secret is sent.
 	wrong := f.token(t)
-	wrong.Authority = [32]byte{1}
+	wrong.CAFingerprint = [32]byte{1}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	logger := slog.New(slog.NewTextHandler(cancelOnText{certs.ErrIdentity.Error(), cancel}, nil))
@@ -212,7 +215,8 @@ func TestJoinAfterACrash(t *testing.T) {
 		for _, name := range steps[:done] {
 			copyFile(t, filepath.Join(whole, name), filepath.Join(data, name))
 		}
-		if _, _, err := resolve(&config.Serve{Data: data, PeerListen: config.DefaultPeerListen}); done < len(steps) && !errors.Is(err, ErrHalfMade) {
+		if _, _, err := resolve(&config.Serve{Data: data, PeerListen: config.DefaultPeerListen}); done < len(steps) &&
+			!errors.Is(err, ErrIncomplete) {
 			t.Errorf("after %s: the node would start: %v", steps[done-1], err)
 		}
 		again, err := joinIn(t, data, token)
@@ -260,8 +264,11 @@ func TestInitAfterACrash(t *testing.T) {
 	} {
 		t.Run(missing, func(t *testing.T) {
 			data := filepath.Join(t.TempDir(), "n1")
-			var lost Founded
-			err := Init(t.Context(), InitOptions{Data: data, User: "admin", Logger: quiet, Show: func(f Founded) error { lost = f; return errLost }})
+			var lost Bootstrapped
+			err := Init(t.Context(), InitOptions{
+				Data: data, User: "admin", Logger: quiet,
+				Show: func(f Bootstrapped) error { lost = f; return errLost },
+			})
 			if !errors.Is(err, errLost) {
 				t.Fatal(err)
 			}
@@ -270,7 +277,8 @@ func TestInitAfterACrash(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			if _, _, err := resolve(&config.Serve{Data: data, PeerListen: config.DefaultPeerListen}); !errors.Is(err, ErrHalfMade) || !strings.Contains(err.Error(), "cluster init") {
+			if _, _, err := resolve(&config.Serve{Data: data, PeerListen: config.DefaultPeerListen}); !errors.Is(err,
+				ErrIncomplete) || !strings.Contains(err.Error(), "cluster init") {
 				t.Errorf("the node would start: %v", err)
 			}
 			made := initCluster(t, data)

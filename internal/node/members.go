@@ -18,11 +18,11 @@ type members struct{ node *Node }
 // Cluster implements admin.Members.
 func (m *members) Cluster(ctx context.Context) (admin.Cluster, error) {
 	r := m.node.replica
-	identity, err := r.Stamp()
+	identity, err := r.Identity()
 	if err != nil {
 		return admin.Cluster{}, err
 	}
-	c := admin.Cluster{ID: hex.EncodeToString(identity.Cluster[:]), History: identity.History, Node: identity.Node}
+	c := admin.Cluster{ID: hex.EncodeToString(identity.Cluster[:]), Timeline: identity.Timeline, Node: identity.Node}
 	found := make(chan admin.Cluster, 1)
 	err = admin.ReadState(ctx, r, func(m *state.Machine) {
 		counts := countsOf(m)
@@ -82,7 +82,7 @@ func (m *members) Token(ctx context.Context, lifetime time.Duration, replace uin
 		return admin.JoinToken{}, command.Effect{}, err
 	}
 	expires := time.Now().Add(lifetime)
-	t := certs.NewToken(certs.Fingerprint(n.peerTLS.peers.Authority()), addresses)
+	t := certs.NewToken(certs.Fingerprint(n.peerTLS.peers.CACertificate()), addresses)
 	eff, err := n.replica.Request(ctx, &command.TokenPut{Hash: t.Hash(), Expires: expires.UnixMilli(), Replace: command.NodeID(replace)})
 	if err != nil || eff.Refusal != nil {
 		return admin.JoinToken{}, eff, err

@@ -39,7 +39,7 @@ func (n *Node) recordSamples(ctx context.Context) {
 		if n.replica.Ready() != nil {
 			continue
 		}
-		if sample, err := admin.Ask(ctx, n.replica.Look, history.Take); err == nil {
+		if sample, err := admin.Ask(ctx, n.replica.ReadStale, history.Take); err == nil {
 			n.opts.process.history.Record(sample)
 		}
 	}

@@ -176,7 +176,7 @@ func (n *Node) listen(clients int) error {
 		Protocols: n.protocols(), WriteTimeout: cfg.IdleTimeout,
 		Gateway: gateway.Config{
 			Decided: n.opts.process.metrics.Decided,
-			Denied: func(user string, right command.Right, address string) {
+			Denied: func(user string, right command.Permission, address string) {
 				n.opts.Logger.Warn("permission denied", "event", "audit.denied", "user", user,
 					"permission", right.String(), "right", right.String(), "address", address)
 			},

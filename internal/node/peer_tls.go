@@ -33,7 +33,7 @@ type peerTLS struct {
 
 // openPeerTLS reads the certificates and binds the listener.
 func openPeerTLS(cfg *config.Serve, pki certs.Directory, logger *slog.Logger) (*peerTLS, error) {
-	owner, err := stored.WhoseToStart(cfg.Data)
+	owner, err := stored.ReadOwnerForStart(cfg.Data)
 	if err != nil {
 		return nil, err
 	}

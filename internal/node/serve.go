@@ -39,7 +39,7 @@ func Serve(ctx context.Context, opts Options) error {
 		if err != nil {
 			return err
 		}
-		if err = n.Run(ctx); !errors.Is(err, replica.ErrInstalled) && !errors.Is(err, replica.ErrDamaged) {
+		if err = n.Run(ctx); !errors.Is(err, replica.ErrInstalled) && !errors.Is(err, replica.ErrCorruptDir) {
 			return err
 		}
 		opts.Logger.Info("the node is reopening its data", "event", "node.again", "node", opts.Config.Node, "because",

@@ -65,7 +65,7 @@ func (s *service) Drain(over time.Duration) admin.NodeService {
 	if !s.drained() {
 		s.node.opts.Logger.Info("the node is drained", "event", "node.service", "node", s.node.opts.Config.Node, "over", over)
 	}
-	s.node.server.Bar()
+	s.node.server.StopAccepting()
 	s.begin(func(ctx context.Context) {
 		s.node.handOver(ctx)
 		if err := s.node.server.Drain(ctx, over); err != nil {
@@ -87,10 +87,10 @@ func (s *service) Drain(over time.Duration) admin.NodeService {
 	return s.Service()
 }
 
-// Revive implements admin.Service.
-func (s *service) Revive() admin.NodeService {
+// Undrain implements admin.Service.
+func (s *service) Undrain() admin.NodeService {
 	s.begin(func(context.Context) {})
-	s.node.server.Revive()
+	s.node.server.Undrain()
 	s.node.opts.Logger.Info("the node is open to clients", "event", "node.service", "node", s.node.opts.Config.Node)
 	return s.Service()
 }

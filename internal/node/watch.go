@@ -43,7 +43,7 @@ func (n *Node) scrape(w http.ResponseWriter, r *http.Request, only *regexp.Regex
 	if n.leads() {
 		ctx, cancel := context.WithTimeout(r.Context(), watchEvery)
 		defer cancel()
-		if replicated, _ = admin.Ask(ctx, n.replica.Look, metrics.Look); replicated != nil {
+		if replicated, _ = admin.Ask(ctx, n.replica.ReadStale, metrics.Look); replicated != nil {
 			replicated.Choose(only, maxQueues)
 		}
 	}
@@ -70,7 +70,7 @@ func (n *Node) watch(ctx context.Context) {
 
 // watchPolicies raises or clears the alarm about a stored policy that exceeds a user's grants.
 func (n *Node) watchPolicies(ctx context.Context) {
-	found, err := admin.Ask(ctx, n.replica.Look, func(m *state.Machine) *state.Overreach {
+	found, err := admin.Ask(ctx, n.replica.ReadStale, func(m *state.Machine) *state.Overreach {
 		if o, ok := m.Overreach(); ok {
 			return &o
 		}
@@ -85,7 +85,10 @@ func (n *Node) watchPolicies(ctx context.Context) {
 // cluster is low on disk or memory.
 func (n *Node) publish(ctx context.Context, e *events.Event) {
 	topic := command.EventsPrefix + e.Code
-	if heard, _ := admin.Ask(ctx, n.replica.Look, func(m *state.Machine) bool { return m.Heard(topic) && m.Room() == command.RoomOK }); !heard {
+	if heard, _ := admin.Ask(ctx, n.replica.ReadStale, func(m *state.Machine) bool {
+		return m.HasSubscribers(topic) &&
+			m.Capacity() == command.CapacityOK
+	}); !heard {
 		return
 	}
 	body, _ := json.Marshal(e) // an event consists of strings and numbers
@@ -111,7 +114,7 @@ func (n *Node) poll(ctx context.Context, last *observation) *observation {
 	if !n.leads() {
 		return nil
 	}
-	now, _ := admin.Ask(ctx, n.replica.Look, func(m *state.Machine) *observation {
+	now, _ := admin.Ask(ctx, n.replica.ReadStale, func(m *state.Machine) *observation {
 		return &observation{time.Now(), m.Counters().DeadLettered, m.Branches()}
 	})
 	if now == nil || last == nil {

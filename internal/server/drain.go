@@ -23,7 +23,7 @@ const (
 // Drain returns nil when all connections are gone, or the error of ctx. In both cases the node refuses
 // connections until Undrain.
 func (s *Server) Drain(ctx context.Context, over time.Duration) error {
-	s.Bar()
+	s.StopAccepting()
 	s.mu.Lock()
 	n := s.sockets
 	s.mu.Unlock()
@@ -34,7 +34,7 @@ func (s *Server) Drain(ctx context.Context, over time.Duration) error {
 }
 
 // StopAccepting refuses new connections as Drain does, but leaves the open ones alone.
-func (s *Server) Bar() {
+func (s *Server) StopAccepting() {
 	s.mu.Lock()
 	s.drained = true
 	s.updateListening()
@@ -42,7 +42,7 @@ func (s *Server) Bar() {
 }
 
 // Undrain accepts connections again after Drain or StopAccepting.
-func (s *Server) Revive() {
+func (s *Server) Undrain() {
 	s.mu.Lock()
 	s.drained = false
 	s.updateListening()

@@ -59,7 +59,7 @@ func TestDrain(t *testing.T) {
 	if !n.refuses() {
 		t.Error("a drained node lets a client in")
 	}
-	n.s.Revive()
+	n.s.Undrain()
 	n.connect("again")
 }
 
@@ -104,7 +104,7 @@ func TestDrainWithoutConnections(t *testing.T) {
 // A drain redirects a client that is known to follow redirects, and only closes the others. A stopping node
 // redirects no client, because all nodes may be stopping.
 // Rows 19.
-func TestRow019Redirect(t *testing.T) {
+func TestDrainRedirectsClientsThatFollowRedirects(t *testing.T) {
 	n := start(t, withServers)
 	product := func(name string) *client {
 		c := &client{t: t, nc: n.dial(), eng: engine.New(engine.Config{})}
@@ -137,7 +137,7 @@ func TestRow019Redirect(t *testing.T) {
 	if err := <-drained; err != nil {
 		t.Fatal(err)
 	}
-	n.s.Revive()
+	n.s.Undrain()
 	jms = product("QpidJMS")
 	go n.stop()
 	if ev := jms.await(engine.Closed); ev.Err == nil || ev.Err.AMQP.Condition != amqp.ErrCondConnectionForced {

@@ -28,14 +28,15 @@ type guard struct {
 
 	mu      sync.Mutex // guards everything below
 	lockout *auth.Lockout
-	known   *auth.Known
+	known   *auth.PasswordCache
 }
 
 func newGuard() *guard {
 	var key [32]byte
 	_, _ = rand.Read(key[:]) // never fails
 	return &guard{
-		hashing: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)), lockout: auth.NewLockout(), known: auth.NewKnown(key),
+		hashing: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)), lockout: auth.NewLockout(),
+		known: auth.NewPasswordCache(key),
 	}
 }
 

@@ -179,7 +179,7 @@ func TestNodeThatCannotServeRefusesTCPConnections(t *testing.T) {
 	epoch := n.rep.Status().Epoch
 	for name, steps := range map[string][2]func(){
 		"no majority": {func() { n.s.EpochEnded("test") }, func() { n.s.EpochBegun(max(epoch, 1)) }},
-		"drained":     {n.s.Bar, n.s.Revive},
+		"drained":     {n.s.StopAccepting, n.s.Undrain},
 		"cut off":     {func() { n.s.SetCutOff(true) }, func() { n.s.SetCutOff(false) }},
 	} {
 		steps[0]()
@@ -196,7 +196,7 @@ func TestNodeThatCannotServeRefusesTCPConnections(t *testing.T) {
 			t.Errorf("%s: afterwards the node answered %q, %v", name, header, err)
 		}
 	}
-	n.s.Bar() // the cleanup checks that a node can stop in this state too
+	n.s.StopAccepting() // the cleanup checks that a node can stop in this state too
 }
 
 func TestDigestLoginNeedsTheUsersDigestKey(t *testing.T) {

@@ -581,7 +581,7 @@ func TestNewCertificate(t *testing.T) {
 }
 
 // secured starts a node that also listens with TLS, and returns it with its CA.
-func secured(t testing.TB, b *fakeUsers, change ...func(*Config)) (*node, *certstest.Authority) {
+func secured(t testing.TB, b *fakeUsers, change ...func(*Config)) (*node, *certstest.CA) {
 	t.Helper()
 	ca := certstest.New(t)
 	cert, key := ca.Issue("server", "127.0.0.1")
@@ -595,7 +595,7 @@ func secured(t testing.TB, b *fakeUsers, change ...func(*Config)) (*node, *certs
 }
 
 // dialTLS connects with TLS; cert and key may be empty.
-func (n *node) dialTLS(ca *certstest.Authority, cert, key string) *tls.Conn {
+func (n *node) dialTLS(ca *certstest.CA, cert, key string) *tls.Conn {
 	n.t.Helper()
 	cfg, err := certs.Client(ca.File, cert, key)
 	if err != nil {

@@ -423,7 +423,7 @@ type Stats struct {
 	// Protocols counts the connections that are logged in now, and Faults those that were closed for bad input,
 	// by protocol name.
 	Protocols, Faults map[string]uint64
-	gateway.Census
+	gateway.Stats
 }
 
 // Login classifies a login attempt. Mechanism is an offered mechanism or "none", and Result is "ok", "denied"
@@ -437,7 +437,7 @@ func (s *Server) Stats() Stats {
 	st := Stats{Connections: s.sockets, Accepted: s.accepted.Load(), Panics: s.panics.Load(), Closed: maps.Clone(s.closed), Logins: maps.Clone(s.logins)}
 	st.Protocols, st.Faults = maps.Clone(s.byProtocol), maps.Clone(s.faults)
 	if s.node != nil {
-		st.Census = s.node.Census()
+		st.Stats = s.node.Stats()
 	}
 	return st
 }

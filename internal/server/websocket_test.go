@@ -33,7 +33,7 @@ func (n *node) dialWS() *websocket.Conn {
 }
 
 // dialWSS connects over WebSocket with TLS; cert and key may be empty.
-func (n *node) dialWSS(ca *certstest.Authority, cert, key string) (*websocket.Conn, *tls.Conn) {
+func (n *node) dialWSS(ca *certstest.CA, cert, key string) (*websocket.Conn, *tls.Conn) {
 	n.t.Helper()
 	cfg, err := certs.Client(ca.File, cert, key)
 	if err != nil {

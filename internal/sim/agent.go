@@ -258,7 +258,7 @@ func (a *agent) die(silent bool) {
 // goMachine adapts the Go client's state machine to clientMachine.
 type goMachine struct {
 	a *agent
-	c *client.Core
+	c *client.Client
 	// available has the function to call when a receiver gets a delivery.
 	available map[*client.Receiver]func()
 	// arrivals has the arrival times of each receiver's buffered deliveries, oldest first.

@@ -121,7 +121,7 @@ func (d *Disk) Image() (logImage, error) {
 }
 
 // Left returns what the last power loss did to the unsynced data of a real log, and resets that report.
-func (d *Disk) Left() (left testdisk.Left) {
+func (d *Disk) Left() (left testdisk.CrashReport) {
 	if d.real != nil {
 		left, d.real.left = d.real.left, left
 	}

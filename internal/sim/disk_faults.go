@@ -182,7 +182,7 @@ func (n *node) handleDiskError(step string, err error) bool {
 }
 
 // cutTail counts the kinds of damage that a power loss left at the end of a log.
-func (w *cluster) cutTail(n *node, left testdisk.Left) {
+func (w *cluster) cutTail(n *node, left testdisk.CrashReport) {
 	for _, c := range []struct {
 		is   bool
 		what string

@@ -27,14 +27,14 @@ import (
 type realDisk struct {
 	logFiles   *testdisk.CrashDisk
 	stateFiles fsys.FS
-	segment    int64          // the size of a log segment in bytes
-	open       []func() error // functions that close the open handles, in order
-	log        *wal.Log       // the log of the running process
-	state      *realState     // the state of the running process
-	left       testdisk.Left  // the damage that the last power loss did
-	losesAll   bool           // a power loss drops all unsynced data
-	lostSynced bool           // a power loss has followed syncs that lied
-	corruption error          // corruption that Pebble found in the background
+	segment    int64                // the size of a log segment in bytes
+	open       []func() error       // functions that close the open handles, in order
+	log        *wal.Log             // the log of the running process
+	state      *realState           // the state of the running process
+	left       testdisk.CrashReport // the damage that the last power loss did
+	losesAll   bool                 // a power loss drops all unsynced data
+	lostSynced bool                 // a power loss has followed syncs that lied
+	corruption error                // corruption that Pebble found in the background
 }
 
 const (

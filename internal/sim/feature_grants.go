@@ -64,7 +64,7 @@ func (w *workload) setGrants(queues []string, next func()) {
 		info, _ := w.cluster.machine().Access(c.Subject)
 		c.Revision = info.Revision
 		for _, q := range queues {
-			c.Access.Grants = append(c.Access.Grants, command.Grant{Pattern: q, Rights: command.ClientRights})
+			c.Access.Grants = append(c.Access.Grants, command.Grant{Pattern: q, Perms: command.ClientPerms})
 		}
 		return c
 	}
@@ -123,7 +123,7 @@ func (x *prober) probe() {
 			if began == isGranted && x.phase == isGranted {
 				w.fail("K6", "%s is refused although the grant was confirmed before: %v", m.id, err)
 			}
-		case s.Unstored():
+		case s.CanResend():
 			m.sent = undone
 		}
 		x.think()

@@ -54,7 +54,8 @@ func (w *simulation) turnMemberKnobs(k *knobs) {
 	w.count("members change")
 	k.length += 4 * time.Second
 	if w.chance(60) {
-		k.limits.RetainBytes, k.limits.KeepEvery = int64(500+w.rng.IntN(4000)), w.between(20*time.Millisecond, 300*time.Millisecond)
+		k.limits.RetainBytes, k.limits.MaintainEvery = int64(500+w.rng.IntN(4000)),
+			w.between(20*time.Millisecond, 300*time.Millisecond)
 		k.limits.LogFlushBytes = k.limits.RetainBytes
 	}
 }

@@ -114,8 +114,8 @@ func (l *MemLog) Empty() bool { return l.now.last() == 0 && l.state == (wal.Hard
 // SizeBytes implements replica.Log.
 func (l *MemLog) SizeBytes() int64 { return l.now.bytes }
 
-// Suffix implements replica.Log.
-func (l *MemLog) Suffix(bytes int64) uint64 {
+// SuffixStart implements replica.Log.
+func (l *MemLog) SuffixStart(bytes int64) uint64 {
 	m := &l.now
 	for i := len(m.entries) - 1; i >= 0; i-- {
 		if bytes -= entryBytes + int64(len(m.entries[i].Data)); bytes < 0 {

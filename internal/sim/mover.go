@@ -47,7 +47,7 @@ func (x *mover) next() {
 		return
 	case x.tx == nil:
 		x.begin()
-	case x.tx.Ended() != nil: // the transaction was rolled back meanwhile
+	case x.tx.CheckOpen() != nil: // the transaction was rolled back meanwhile
 		x.end(x.w.chance(50))
 	case len(x.t.sends)+len(x.t.settles) > 0 && (x.w.chance(40) || x.w.windingDown):
 		x.end(x.w.chance(80))

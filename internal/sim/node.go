@@ -119,11 +119,11 @@ func (n *node) open() (err error) {
 	if err := n.w.opened(n, log); err != nil {
 		return err
 	}
-	if left := n.disk.Left(); left != (testdisk.Left{}) {
+	if left := n.disk.Left(); left != (testdisk.CrashReport{}) {
 		n.w.cutTail(n, left)
 	}
 	n.step, err = replica.NewStepper(replica.StepOptions{
-		Node: command.NodeID(n.id), Voters: n.w.initialVoters, Cluster: [16]byte{1}, History: n.w.timeline,
+		Node: command.NodeID(n.id), Voters: n.w.initialVoters, Cluster: [16]byte{1}, Timeline: n.w.timeline,
 		Log: &watchedLog{log, n}, State: state, Mailbox: n,
 		Send: n.send, Rand: rand.New(rand.NewPCG(n.w.rng.Uint64(), uint64(n.id))),
 		Stream: uint64(n.w.now/time.Microsecond) + 1, Began: n.began(), Limits: n.limits, Logger: slog.New(errorLog{n}),
@@ -273,12 +273,12 @@ func (n *node) apply() {
 }
 
 func (n *node) planKeep() {
-	every := n.limits.KeepEvery
+	every := n.limits.MaintainEvery
 	if every == 0 {
 		every = time.Second
 	}
 	n.after(every, func() {
-		if err := n.step.Keep(); err != nil {
+		if err := n.step.Maintain(); err != nil {
 			n.broken("keep", err)
 			return
 		}

@@ -58,7 +58,7 @@ func (x *moveOperator) step() {
 	default:
 		x.check(n)
 		list, incarnation, _, _, _ := n.step.Machine().Browse(nil, movedQueues[pick%2], 0, 0, 3, nil)
-		move := &command.Move{From: movedQueues[pick%2], Life: incarnation, To: movedQueues[1-pick%2]}
+		move := &command.Move{From: movedQueues[pick%2], Incarnation: incarnation, To: movedQueues[1-pick%2]}
 		for _, m := range list {
 			move.Positions = append(move.Positions, m.Position)
 		}

@@ -34,14 +34,14 @@ func (o *operator) setTime() {
 		}
 		w.clocksRight = true
 		set := func() command.Command {
-			return &command.SetTime{Civil: began.Add(w.now).UnixMilli(), By: "operator"}
+			return &command.SetTime{Wall: began.Add(w.now).UnixMilli(), By: "operator"}
 		}
 		o.ask(set, func(e command.Effect) {
 			if e.Refusal != nil {
 				w.fail("K6", "civil time can't be set: %s", e.Refusal.Description)
 			}
 			w.count("civil time set")
-			w.logf("civil time is set, and was %v ahead", time.UnixMilli(e.Civil).Sub(began.Add(w.now)).Round(time.Second))
+			w.logf("civil time is set, and was %v ahead", time.UnixMilli(e.Wall).Sub(began.Add(w.now)).Round(time.Second))
 			w.timeSet = true
 			o.done()
 		})
@@ -58,7 +58,7 @@ func (w *cluster) checkWallClock() {
 	if m == nil {
 		return
 	}
-	if ahead := time.UnixMilli(m.Stamp().Civil).Sub(began.Add(w.now)); ahead > wallClockSlack {
+	if ahead := time.UnixMilli(m.Clocks().Wall).Sub(began.Add(w.now)); ahead > wallClockSlack {
 		w.fail("K6", "civil time was set, and is %v ahead again", ahead)
 	}
 }

@@ -74,7 +74,7 @@ func (x *manager) ask(question client.Query, then func(q *client.Query)) {
 	q := question
 	x.open++
 	x.w.ops++
-	x.k.c.Ask(&q)
+	x.k.c.StartQuery(&q)
 	x.k.then(&q.Op, func() {
 		x.w.logf("manager: %s %s: %s %v, %v", q.Action, q.XID, q.State, q.Prepared, q.Err())
 		if q.Err() == nil {

@@ -117,7 +117,7 @@ func (p *producer) send() {
 		case err == nil:
 			m.sent = done
 			p.w.checker.known(m)
-		case x.Unstored() || errors.As(err, &refused) && !errors.Is(err, client.ErrUnknown):
+		case x.CanResend() || errors.As(err, &refused) && !errors.Is(err, client.ErrUnknown):
 			p.w.logf("%s: %s is not stored: %v", p.a.name, m.id, err)
 			p.w.count("send refused")
 			m.sent = undone

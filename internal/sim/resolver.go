@@ -64,7 +64,7 @@ func (w *workload) ask(k *goMachine, t *txn, decide bool, then func()) {
 	}
 	op := w.checker.invoke(&t.object, k.a.name, kind)
 	w.count("outcome asked")
-	k.c.Ask(q)
+	k.c.StartQuery(q)
 	k.then(&q.Op, func() {
 		if others {
 			w.resolver.open--

@@ -276,7 +276,7 @@ func (d *scriptedTx) rolledBack() {
 // ask queries the outcome of a transaction. If decide is set, an undecided transaction is rolled back first.
 func (p *scriptedClient) ask(id client.TxID, name string, decide bool) string {
 	q := &client.Query{ID: id, Decide: decide}
-	p.k.c.Ask(q)
+	p.k.c.StartQuery(q)
 	p.a.pump()
 	p.stage.until(p.name+" has an answer", q.Done)
 	p.w.logf("%s asks the log for %s: %s", p.name, name, q.State)

@@ -17,10 +17,13 @@ func clusterScenarios() []scenario {
 		{name: "4.2-purge-is-a-job", play: purgeIsAJob, about: `
 A purge of 25,000 messages in one entry would hold everybody up. It stands in the state as a job, and goes on in later entries, under
 the next leader too. A send in between is answered before it ends, and isn't purged.`},
-		{name: "7.2-the-leader-differs", play: leaderDiffers, knobs: func(k *knobs) { flushAll(k); k.limits.KeepEvery = 50 * ms }, about: `
+		{
+			name: "7.2-the-leader-differs", play: leaderDiffers,
+			knobs: func(k *knobs) { flushAll(k); k.limits.MaintainEvery = 50 * ms }, about: `
 The leader's state is wrong. Were the others held against it, the two that are right would be condemned. Each node's digest of entry
-4,096 goes into the log: the one that differs from two ends, and takes the state of another.`},
-		{name: "8.2-empty-disk", play: emptyDisk, breaks: []mutant.Mutant{mutant.AskerCounts}, knobs: shortLog, about: `
+4,096 goes into the log: the one that differs from two ends, and takes the state of another.`,
+		},
+		{name: "8.2-empty-disk", play: emptyDisk, breaks: []mutant.Mutant{mutant.RequesterCounts}, knobs: shortLog, about: `
 A message is on the disks of n1 and n2, and n2 loses its disk. If it voted again, with n3, the message would be gone. It takes no part
 until a leader that has heard a majority without it has given it all that there is.`},
 		{name: "8.5-memory-is-full", play: memoryIsFull, knobs: func(k *knobs) { k.limits.StateBytes = 16 << 10 }, about: `
@@ -146,7 +149,7 @@ func memoryIsFull(s *stage) {
 	s.on = true
 	stored, _ := s.depth("a")
 	s.logf("%d are stored, the others refused", stored)
-	s.must(s.cluster.machine().Room() == command.RoomFull &&
+	s.must(s.cluster.machine().Capacity() == command.CapacityFull &&
 		all[199].m.sent == undone, "there is room, or the last one isn't refused")
 	c.accept(first)
 	s.until("the settlement passes", func() bool { return first.told })

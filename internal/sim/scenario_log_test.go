@@ -324,14 +324,14 @@ for another in the same term, or two would lead.`},
 			name: "6.2-log-cut", play: logCut, breaks: []mutant.Mutant{mutant.MemoryCut}, about: `
 The log is cut while the state on disk is behind that in memory. It is cut only below what was read back from disk: after a loss of
 power the entries are there from which the state goes on.`,
-			knobs: func(k *knobs) { k.limits.KeepEvery, k.limits.LogFlushBytes = 50*ms, 16<<10 },
+			knobs: func(k *knobs) { k.limits.MaintainEvery, k.limits.LogFlushBytes = 50*ms, 16<<10 },
 		},
 		{name: "6.3-failed-sync", play: failedSync, knobs: real, breaks: []mutant.Mutant{mutant.SyncAgain}, about: `
 A sync of the leader's log fails. What it was to write may be gone from the page cache, though a second sync would say that all is
 well. The process ends at the first error and answers nothing that rests on it; another leads, and the client has its answer there.`},
 		{
 			name: "6.3-damage-is-not-the-end", play: corruptionIsNotTheEnd, knobs: real,
-			breaks: []mutant.Mutant{mutant.DamageIsEnd}, about: `
+			breaks: []mutant.Mutant{mutant.CorruptionIsEnd}, about: `
 A bit changes in the middle of a log. Behind it stands what shows that it was synced: this is damage, not the torn end of a last
 write. Were the log cut there, the node would forget what it has acknowledged. It doesn't start; the others go on.`,
 		},

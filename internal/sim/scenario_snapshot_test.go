@@ -29,12 +29,12 @@ It needs a checkpoint although no log has reached its size limit.`},
 
 // shortLog retains only 600 bytes of log for a lagging node.
 func shortLog(k *knobs) {
-	k.limits.RetainBytes, k.limits.LogFlushBytes, k.limits.KeepEvery = 600, 600, 50*ms
+	k.limits.RetainBytes, k.limits.LogFlushBytes, k.limits.MaintainEvery = 600, 600, 50*ms
 }
 
 // realDisks uses the real log and state, and truncates the log often.
 func realDisks(k *knobs) {
-	k.real, k.limits.LogFlushBytes, k.limits.KeepEvery = true, 600, 50*ms
+	k.real, k.limits.LogFlushBytes, k.limits.MaintainEvery = true, 600, 50*ms
 }
 
 // outrun stores messages in queue b until the leader has truncated entries that n lacks. It returns the first
@@ -92,7 +92,7 @@ func lostBelowTheCut(s *stage) {
 	p := s.goClient("producer", s.leader)
 	first := p.stores("a")
 	s.on = false
-	s.third.limits.KeepEvery = time.Hour // a node that had truncated its own log would notice the gap
+	s.third.limits.MaintainEvery = time.Hour // a node that had truncated its own log would notice the gap
 	s.wait(100 * ms)
 	s.cluster.lossy = s.third
 	s.third.disk.Lie()

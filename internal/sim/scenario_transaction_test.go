@@ -229,7 +229,7 @@ func preparedIsNotUndecided(s *stage) {
 	s.has("b", 0)
 	for _, action := range []string{"commit", "rollback"} {
 		q := &client.Query{Action: action, XID: "xid"}
-		manager.k.c.Ask(q)
+		manager.k.c.StartQuery(q)
 		manager.a.pump()
 		s.until("it is decided", q.Done)
 		s.logf("manager asks for its %s: %s", action, q.State)

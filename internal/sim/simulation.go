@@ -80,7 +80,8 @@ func Run(cfg Config) (r *Result) {
 	}()
 	w.knobs = w.turnKnobs()
 	if cfg.Retain > 0 {
-		w.knobs.limits.RetainBytes, w.knobs.limits.LogFlushBytes, w.knobs.limits.KeepEvery = cfg.Retain, cfg.Retain, 50*time.Millisecond
+		w.knobs.limits.RetainBytes, w.knobs.limits.LogFlushBytes, w.knobs.limits.MaintainEvery = cfg.Retain, cfg.Retain,
+			50*time.Millisecond
 	}
 	w.logf("seed %d, liveness %v, knobs %+v", cfg.Seed, cfg.Liveness, w.knobs)
 	w.bootstrap()
@@ -249,7 +250,7 @@ func (w *simulation) turnKnobs() knobs {
 	}
 	buggify(25, func() { k.limits.EntryBytes = 1 + w.rng.IntN(400) })
 	buggify(25, func() { k.limits.EntriesInFlight = 1 + w.rng.IntN(3) })
-	buggify(25, func() { k.limits.KeepEvery = w.between(20*ms, 300*ms); k.limits.LogFlushBytes = 4 << 10 })
+	buggify(25, func() { k.limits.MaintainEvery = w.between(20*ms, 300*ms); k.limits.LogFlushBytes = 4 << 10 })
 	buggify(25, func() { k.flush = 1 + w.rng.IntN(4<<10) })
 	buggify(15, func() { k.limits.Tick = w.between(40*ms, 100*ms) })
 	buggify(15, func() { k.disk[1] = w.between(5*ms, 60*ms) })
@@ -266,7 +267,7 @@ func (w *simulation) turnKnobs() knobs {
 	k.admins, k.churn = w.chance(30), w.chance(15)
 	k.polls, k.twins, k.numbers, k.hostile = w.chance(30), w.chance(45), w.chance(40), w.chance(20)
 	if k.ordeal = w.cfg.Nodes == 0 && w.cfg.Seed/4%8 == 2; k.ordeal {
-		k.limits.KeepEvery = w.between(20*ms, 100*ms)
+		k.limits.MaintainEvery = w.between(20*ms, 100*ms)
 	}
 	if k.members = w.cfg.Nodes == 0 && w.cfg.Seed/4%8 == 5; k.members {
 		w.turnMemberKnobs(&k)

@@ -262,7 +262,7 @@ func (x *subscriber) unsubscribe() {
 		return
 	}
 	x.away, x.sub.ending = true, x.w.nextMoment()
-	x.r.End()
+	x.r.Unsubscribe()
 	x.k.then(&x.r.Closing, func() {
 		if x.r.Closing.Err() != nil { // the session has ended, and the subscription may still exist
 			return

@@ -153,7 +153,7 @@ func (m *message) byProducer() (key string, ok bool) {
 // watchTime tracks the log's time, which never goes back. TTLs and delays are measured in it.
 func (w *checker) watchTime(n *node) {
 	if w.knobs.traits || w.knobs.features {
-		w.logTime = max(w.logTime, time.Duration(n.step.Machine().Lasting()-began.UnixMilli())*time.Millisecond)
+		w.logTime = max(w.logTime, time.Duration(n.step.Machine().SteadyTime()-began.UnixMilli())*time.Millisecond)
 	}
 }
 
@@ -193,7 +193,7 @@ func (w *simulation) rightTime() {
 	}
 	w.cluster.clocksRight, w.cluster.setting = true, true
 	o := &operator{w: w.cluster}
-	set := func() command.Command { return &command.SetTime{Civil: began.Add(w.now).UnixMilli(), By: "operator"} }
+	set := func() command.Command { return &command.SetTime{Wall: began.Add(w.now).UnixMilli(), By: "operator"} }
 	o.ask(set, func(e command.Effect) {
 		if e.Refusal != nil {
 			w.fail("K6", "civil time can't be set: %s", e.Refusal.Description)

@@ -7,16 +7,16 @@ type Part string
 
 // The parts of a data directory.
 const (
-	PartStamp  Part = "stamp"
-	PartVoters Part = "voters"
-	PartLog    Part = "log"
-	PartState  Part = "state"
+	PartIdentity Part = "stamp"
+	PartVoters   Part = "voters"
+	PartLog      Part = "log"
+	PartState    Part = "state"
 	// PartBounds means that the log and the state are each intact, but their index ranges do not fit together.
 	PartBounds Part = "bounds"
 )
 
 // Corruption describes a place in a data directory that no longer holds what was written there.
-type Damage struct {
+type Corruption struct {
 	Part Part
 	// Path is the file or directory. The unreadable range starts at Offset and has Bytes bytes. Offset and
 	// Bytes are 0 if they are unknown.

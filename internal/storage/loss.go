@@ -34,7 +34,7 @@ func (e *lossError) Unwrap() error { return e.err }
 
 // WithLoss attaches loss to an ErrCorrupt, for [LossOf] to find. It returns other errors unchanged. An
 // ErrCorrupt whose cause is only [Unreadable] becomes ErrUnreadable.
-func Damaged(loss Loss, err error) error {
+func WithLoss(loss Loss, err error) error {
 	if err == nil || !errors.Is(err, ErrCorrupt) {
 		return err
 	}

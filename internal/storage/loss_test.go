@@ -9,10 +9,10 @@ import (
 
 func TestLossOfClassifiesErrors(t *testing.T) {
 	for err, want := range map[error]storage.Loss{
-		fmt.Errorf("x: %w", storage.ErrCorrupt):                                                       storage.LostPromise,
-		fmt.Errorf("x: %w", storage.Damaged(storage.LostState, fmt.Errorf("%w", storage.ErrCorrupt))): storage.LostState,
+		fmt.Errorf("x: %w", storage.ErrCorrupt):                                                        storage.LostPromise,
+		fmt.Errorf("x: %w", storage.WithLoss(storage.LostState, fmt.Errorf("%w", storage.ErrCorrupt))): storage.LostState,
 		storage.ErrDisk: 0,
-		storage.Damaged(storage.LostState, storage.ErrDisk): 0,
+		storage.WithLoss(storage.LostState, storage.ErrDisk): 0,
 	} {
 		if got := storage.LossOf(err); got != want {
 			t.Errorf("%v: %d, want %d", err, got, want)

@@ -67,7 +67,7 @@ func (sc *Scenario) corruptSite(n *cluster.Node, k *Site, when moment) (what str
 			return true
 		}
 		st := sc.status(n)
-		if st.Scrub.Passes > passes && st.Scrub.Damage == "" {
+		if st.Scrub.Passes > passes && st.Scrub.Corruption == "" {
 			what = continues
 			return true
 		}

@@ -27,7 +27,7 @@ func TestNodeWithFullDiskWaitsAndResumes(t *testing.T) {
 			pid := n.PID()
 			empty := sc.Fill(n, 64<<10)
 			sc.Until(time.Minute, "the node to release its reserve", func() bool {
-				space := sc.status(n).Room
+				space := sc.status(n).Capacity
 				return space.Disk == "full" && !space.DiskReserveHeld
 			})
 			if i == 0 {
@@ -36,16 +36,16 @@ func TestNodeWithFullDiskWaitsAndResumes(t *testing.T) {
 			sc.Commits(1000, time.Minute) // the node now uses its reserve
 			emptyAll := sc.Fill(n, 0)
 			sc.store(fmt.Sprintf("unconsumed-%d", i), 60, 100<<10) // unconsumed messages need space
-			sc.Until(time.Minute, "the node to wait for free space", func() bool { return sc.status(n).Room.Waiting })
+			sc.Until(time.Minute, "the node to wait for free space", func() bool { return sc.status(n).Capacity.Waiting })
 			sc.Commits(1000, time.Minute)
-			if st := sc.status(n); st.Room.Disk != "full" || st.Room.Cluster != "ok" || st.Room.DiskReserveHeld ||
+			if st := sc.status(n); st.Capacity.Disk != "full" || st.Capacity.Cluster != "ok" || st.Capacity.DiskReserveHeld ||
 				len(st.Alarms) == 0 {
 				t.Errorf("the full node reports %+v", st)
 			}
 			empty()
 			emptyAll()
 			sc.Until(time.Minute, "the node to have free space", func() bool {
-				space := sc.status(n).Room
+				space := sc.status(n).Capacity
 				return !space.Waiting && space.Disk == "ok" && space.DiskReserveHeld
 			})
 			sc.CatchesUp(n, sc.Others(n)[0], time.Minute)
@@ -82,7 +82,7 @@ func TestFullDisksHoldSendersButNotConsumers(t *testing.T) {
 		}
 		for _, n := range sc.Nodes {
 			sc.Until(time.Minute, "all nodes to know that the disks are full",
-				func() bool { return sc.status(n).Room.Cluster == "full" })
+				func() bool { return sc.status(n).Capacity.Cluster == "full" })
 		}
 		sc.NoCommits(10*time.Second, 2*time.Second)
 		short, stop := context.WithTimeout(ctx, 2*time.Second)
@@ -110,7 +110,7 @@ func TestFullDisksHoldSendersButNotConsumers(t *testing.T) {
 			empty[i]()
 		}
 		for _, n := range sc.Nodes {
-			sc.Until(time.Minute, "free space", func() bool { return sc.status(n).Room.Cluster == "ok" })
+			sc.Until(time.Minute, "free space", func() bool { return sc.status(n).Capacity.Cluster == "ok" })
 		}
 		sc.Commits(100, 2*failover)
 		for _, n := range sc.Nodes {

@@ -29,14 +29,14 @@ func TestFullMemoryHoldsSendersBack(t *testing.T) {
 	Long(t)
 	fillMemory(t, func(sc *Scenario, stored *atomic.Int64) {
 		for _, n := range sc.Nodes {
-			sc.Until(5*time.Minute, "senders to be held back", func() bool { return sc.status(n).Room.Memory != "ok" })
+			sc.Until(5*time.Minute, "senders to be held back", func() bool { return sc.status(n).Capacity.Memory != "ok" })
 		}
 		for last := int64(-1); last != stored.Load(); sc.For(3 * time.Second) { // waits until earlier credit is used up
 			last = stored.Load()
 		}
 		st := sc.status(sc.Nodes[0])
-		sc.tb.Logf("held back at %d messages: %d of %d bytes are counted", stored.Load(), st.Room.MemoryUsed,
-			st.Room.MemoryBudget)
+		sc.tb.Logf("held back at %d messages: %d of %d bytes are counted", stored.Load(), st.Capacity.MemoryUsed,
+			st.Capacity.MemoryBudget)
 		if len(st.Alarms) == 0 {
 			sc.tb.Error("no alarm")
 		}
@@ -71,7 +71,7 @@ func fillMemory(t *testing.T, enough func(sc *Scenario, stored *atomic.Int64)) {
 		Flags: []string{fmt.Sprintf("--memory=%dMiB", littleMemory>>20)},
 	})
 	sc.Run(func() {
-		pids, before := map[int]int{}, sc.status(sc.Nodes[0]).Room.MemoryUsed
+		pids, before := map[int]int{}, sc.status(sc.Nodes[0]).Capacity.MemoryUsed
 		for _, n := range sc.Nodes {
 			pids[n.ID] = n.PID()
 		}
@@ -89,7 +89,7 @@ func fillMemory(t *testing.T, enough func(sc *Scenario, stored *atomic.Int64)) {
 		enough(sc, &stored)
 		cancel()
 		programs.Wait()
-		used := sc.status(sc.Nodes[0]).Room.MemoryUsed - before
+		used := sc.status(sc.Nodes[0]).Capacity.MemoryUsed - before
 		if bytes := int64(used) / stored.Load(); bytes < 180 || bytes > 300 {
 			t.Errorf("%d messages, %d bytes of state counted each", stored.Load(), bytes)
 		}
@@ -105,7 +105,7 @@ func fillMemory(t *testing.T, enough func(sc *Scenario, stored *atomic.Int64)) {
 		t.Log(output.String())
 		sc.takeAll("small", int(stored.Load()), each)
 		for _, n := range sc.Nodes {
-			sc.Until(time.Minute, "free space", func() bool { return sc.status(n).Room.Memory == "ok" })
+			sc.Until(time.Minute, "free space", func() bool { return sc.status(n).Capacity.Memory == "ok" })
 			if n.PID() != pids[n.ID] {
 				t.Errorf("node %d has restarted", n.ID)
 			}

@@ -46,7 +46,7 @@ func (x *Nemesis) awaitDetection(n *cluster.Node, before int) {
 			return true
 		}
 		st := x.sc.status(n)
-		return st.Scrub.Passes >= passes+2 && st.Scrub.Damage == ""
+		return st.Scrub.Passes >= passes+2 && st.Scrub.Corruption == ""
 	})
 	n.WaitReady()
 	x.sc.Note("node %d has recovered %d times, %v after the fault ended", n.ID, n.CountInLog(recoveryMessage)-before,

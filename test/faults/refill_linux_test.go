@@ -54,14 +54,14 @@ func TestFullDisksRecoverRoundAfterRound(t *testing.T) {
 			}
 			restartAt(2)
 			took := sc.Until(reclaimTime, "senders to resume",
-				func() bool { return sc.status(sc.Leader()).Room.Cluster == "ok" })
+				func() bool { return sc.status(sc.Leader()).Capacity.Cluster == "ok" })
 			sc.Commits(10, reclaimTime)
 			t.Logf("round %d: %d MiB sent in messages of %d bytes; senders resumed %v after the purge", round+1,
 				sent>>20, size, took.Round(100*time.Millisecond))
 		}
 		for _, n := range sc.Nodes {
 			sc.Until(reclaimTime, fmt.Sprint("the space of node ", n.ID), func() bool {
-				space := sc.status(n).Room
+				space := sc.status(n).Capacity
 				return space.DiskReserveHeld && space.DiskTotal-space.DiskFree < space.DiskReserve+32<<20
 			})
 		}
@@ -87,7 +87,7 @@ func (sc *Scenario) fillDisks(size int, midway func()) (sent int64) {
 	var sending sync.WaitGroup
 	sending.Go(func() { sendInterleaved(ctx, senders, size, &accepted) })
 	full := func() bool { // ignores space that the last purge has yet to free
-		space := sc.status(sc.Leader()).Room
+		space := sc.status(sc.Leader()).Capacity
 		return space.Cluster != "ok" && space.Cluster != "" && space.DiskReclaimable < refillDiskBytes/8
 	}
 	sc.Until(reclaimTime, "the disks to begin to fill", func() bool { return accepted.Load() > 16<<20 || full() })

@@ -37,7 +37,7 @@ type grants = map[string][]string
 
 // allBut grants every permission except one, on all addresses.
 func allBut(permission string) grants {
-	others := slices.DeleteFunc(command.AllRights.Names(), func(r string) bool { return r == permission })
+	others := slices.DeleteFunc(command.AllPerms.Names(), func(r string) bool { return r == permission })
 	return grants{"#": others, "$cluster": others, "$events.#": others}
 }
 
@@ -62,7 +62,7 @@ func TestAccessTableOfTheAPI(t *testing.T) {
 			permission, to := op.Extensions["x-right"].(string), op.Extensions["x-right-to"].(string)
 			if lacks := allBut(permission); permission != "" {
 				if to != "each" { // the user has the permission, but on another address
-					lacks[map[bool]string{true: "#", false: "y"}[to == "$cluster"]] = command.AllRights.Names()
+					lacks[map[bool]string{true: "#", false: "y"}[to == "$cluster"]] = command.AllPerms.Names()
 				}
 				n.put(admin.Access{Grants: lacks}, "users", "without", "access")
 				n.put(admin.Access{Grants: grants{map[bool]string{true: to, false: "x"}[to == "$cluster"]: {permission}}},
@@ -161,7 +161,7 @@ func TestAccessTableOfAMQP(t *testing.T) {
 		{"browse", receive("q", oncemq.ReceiverOptions{Browse: true}), allBut("browse"), grants{"q": {"browse"}}},
 		{"subscribe", receive("topic://t.a", none), allBut("consume"), grants{"t.a": {"consume"}}},
 		{"subscribe by wildcard", receive("t.#", none), grants{"t.*": {"consume"}}, grants{"t.#": {"consume"}}},
-		{"events", receive("$events.#", none), grants{"#": command.AllRights.Names()}, grants{"$events.#": {"consume"}}},
+		{"events", receive("$events.#", none), grants{"#": command.AllPerms.Names()}, grants{"$events.#": {"consume"}}},
 		{
 			"temporary queue", receive("", oncemq.ReceiverOptions{Temporary: true}),
 			grants{"#": {"view", "browse"}},
@@ -249,7 +249,7 @@ func TestPermissionsAndLimitsApplyToConnectedClients(t *testing.T) {
 func TestAPIAcceptsOnlyValidTokensAndCertificates(t *testing.T) {
 	n := start(t)
 	token := n.user("ops.example.org", "monitor").Token
-	as := func(ca *certstest.Authority, name string) *tls.Config {
+	as := func(ca *certstest.CA, name string) *tls.Config {
 		cert, key := ca.Issue("client", name)
 		return must(certs.Client(n.ca.File, cert, key))
 	}

@@ -101,7 +101,7 @@ const password = "canary-7f3a9c1e"
 // node is a single node with TLS and without --dev, on the default ports.
 type node struct {
 	*exec.Cmd
-	ca  *certstest.Authority
+	ca  *certstest.CA
 	api admin.Client // uses the node's own admin token
 }
 

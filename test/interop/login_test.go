@@ -25,7 +25,7 @@ import (
 // securedNode is a single node without --dev, with users and TLS.
 type securedNode struct {
 	t                            *testing.T
-	ca                           *certstest.Authority
+	ca                           *certstest.CA
 	plain, secure, ws, wss, http string // addresses
 	data                         string
 }

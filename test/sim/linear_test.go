@@ -90,8 +90,9 @@ func (s queueState) send() queueState {
 // queue that a send creates is numbered from the top of its log entry's range, so any other incarnation of the
 // same entry may follow it.
 func (s queueState) follows(incarnation uint64) bool {
-	bySend := s.last&command.MaxPlace > command.MaxPlace-1024
-	return incarnation > s.last || bySend && incarnation != s.last && incarnation|command.MaxPlace == s.last|command.MaxPlace
+	bySend := s.last&command.MaxPosition > command.MaxPosition-1024
+	return incarnation > s.last ||
+		bySend && incarnation != s.last && incarnation|command.MaxPosition == s.last|command.MaxPosition
 }
 
 // met reports whether an operation can have found that incarnation. It also fills in an incarnation that was

@@ -68,10 +68,10 @@ func (f *File) administers(user string) bool {
 	access, exists := f.Users[user]
 	allows := func(a admin.Access) bool {
 		parsed, _ := a.Parse() // Parse or the cluster has checked it
-		return (&command.Permit{Grants: parsed.Grants}).Allows(command.RightManage, command.ClusterAddress)
+		return (&command.Permit{Grants: parsed.Grants}).Allows(command.PermManage, command.ClusterAddress)
 	}
 	return exists && (allows(access) || slices.ContainsFunc(access.Roles, func(role string) bool {
-		return allows(f.Roles[role]) || command.BuiltinRoles[role].Allows(command.RightManage, command.ClusterAddress)
+		return allows(f.Roles[role]) || command.BuiltinRoles[role].Allows(command.PermManage, command.ClusterAddress)
 	}))
 }
 

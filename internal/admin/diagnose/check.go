@@ -82,8 +82,8 @@ func checkCert(ctx context.Context, from admin.Source, check admin.Check) (admin
 
 func checkDisk(ctx context.Context, from admin.Source, check admin.Check) (admin.Finding, error) {
 	st, err := get[admin.Status](ctx, from, admin.Path("status"))
-	free, total := st.Room.DiskFree, st.Room.DiskTotal
-	return finding(st.Room.Disk != "ok" || free*100 < total*check.MinFree, values{"free_bytes": float64(free)},
+	free, total := st.Capacity.DiskFree, st.Capacity.DiskTotal
+	return finding(st.Capacity.Disk != "ok" || free*100 < total*check.MinFree, values{"free_bytes": float64(free)},
 		"%d of %d MiB are free", free>>20, total>>20), err
 }
 

@@ -20,7 +20,7 @@ func (twoQueues) Call(_ context.Context, _, _ string, _, answer any) error {
 
 func (twoQueues) Browse(_ context.Context, b admin.Browse, fn func(*admin.Message) error) (admin.Slice, error) {
 	next := b.After + 1
-	return admin.Slice{Life: 7, Next: next, More: next < 3}, fn(&admin.Message{Position: next})
+	return admin.Slice{Incarnation: 7, Next: next, More: next < 3}, fn(&admin.Message{Position: next})
 }
 
 func TestScansContinueWhereTheirTimeRanOut(t *testing.T) {

@@ -56,11 +56,11 @@ var errEnough = errors.New("enough messages")
 // the cursor at which to continue.
 func (s *scanner) read(ctx context.Context, b admin.Browse, each func(*admin.Message) bool) (next string, err error) {
 	if b.Queue == s.resume.queue {
-		b.Life, b.After = s.resume.incarnation, s.resume.after
+		b.Incarnation, b.After = s.resume.incarnation, s.resume.after
 	}
 	for {
 		if s.started && !s.until.IsZero() && time.Now().After(s.until) {
-			return cursor{b.Queue, b.Life, b.After}.String(), nil
+			return cursor{b.Queue, b.Incarnation, b.After}.String(), nil
 		}
 		s.started = true
 		slice, err := s.from.Browse(ctx, b, func(m *admin.Message) error {
@@ -75,7 +75,7 @@ func (s *scanner) read(ctx context.Context, b admin.Browse, each func(*admin.Mes
 		if err != nil || !slice.More {
 			return "", err
 		}
-		b.Life, b.After = slice.Life, slice.Next
+		b.Incarnation, b.After = slice.Incarnation, slice.Next
 	}
 }
 

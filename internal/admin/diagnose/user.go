@@ -55,7 +55,7 @@ func listIfKnown[T any](ctx context.Context, from admin.Source, name string, whe
 func lastAdministrator(user *admin.User, users []admin.User, roles []admin.Role) (last bool, others []string) {
 	allows := func(a admin.Access) bool {
 		parsed, _ := a.Parse() // the cluster has checked it
-		return (&command.Permit{Grants: parsed.Grants}).Allows(command.RightManage, command.ClusterAddress)
+		return (&command.Permit{Grants: parsed.Grants}).Allows(command.PermManage, command.ClusterAddress)
 	}
 	administers := func(u *admin.User) bool {
 		return allows(u.Access) || slices.ContainsFunc(roles, func(r admin.Role) bool {

@@ -139,7 +139,7 @@ func zeroOrOne(is bool) float64 {
 }
 
 func (n *Node) collect(s series) {
-	r, capacity := &n.Replica, &n.Status.Room
+	r, capacity := &n.Replica, &n.Status.Capacity
 	s.put("up", "Always 1.", 1)
 	s.put("build_info", "Always 1; the labels give the broker and Go versions.", 1, "version", n.Status.Version,
 		"goversion", runtime.Version())

@@ -22,7 +22,7 @@ func (Service) Retry(
 ) (done admin.Retried, err error) {
 	browse := admin.Browse{Queue: queue, NoBodies: true}
 	if want.After != "" {
-		if _, err := fmt.Sscanf(want.After, "%d.%d", &browse.Life, &browse.After); err != nil {
+		if _, err := fmt.Sscanf(want.After, "%d.%d", &browse.Incarnation, &browse.After); err != nil {
 			return done, admin.BadRequest(fmt.Errorf("after %.60q: want the next value of an earlier answer", want.After))
 		}
 	}
@@ -44,7 +44,10 @@ func (Service) Retry(
 		for to, positions := range batches {
 			var moved admin.Moved
 			if err == nil {
-				move := admin.Move{Life: slice.Life, Positions: positions, To: to.Address, Subscription: to.Subscription}
+				move := admin.Move{
+					Incarnation: slice.Incarnation, Positions: positions, To: to.Address,
+					Subscription: to.Subscription,
+				}
 				err = api.Call(ctx, http.MethodPost, admin.Path("queues", queue, "move"), move, &moved)
 			}
 			done.Messages += moved.Messages + moved.Displaced
@@ -55,8 +58,8 @@ func (Service) Retry(
 		if done.Skipped = matched - done.Messages; !slice.More || matched == want.Limit {
 			return done, nil
 		}
-		if browse.Life, browse.After = slice.Life, slice.Next; time.Now().After(until) {
-			done.Next = fmt.Sprintf("%d.%d", browse.Life, browse.After)
+		if browse.Incarnation, browse.After = slice.Incarnation, slice.Next; time.Now().After(until) {
+			done.Next = fmt.Sprintf("%d.%d", browse.Incarnation, browse.After)
 			return done, nil
 		}
 	}

@@ -48,7 +48,7 @@ func AppendAccess(dst []byte, a *Access) []byte {
 	}
 	dst = appendUint(dst, uint64(len(a.Grants)))
 	for _, g := range a.Grants {
-		dst = append(appendString(dst, g.Pattern), byte(g.Rights))
+		dst = append(appendString(dst, g.Pattern), byte(g.Perms))
 	}
 	for _, n := range []uint32{a.Limits.Connections, a.Limits.Links, a.Limits.MessageBytes, uint32(len(a.Tokens))} {
 		dst = appendUint(dst, uint64(n))
@@ -74,7 +74,7 @@ func (r *reader) access() (a Access) {
 		a.Roles = append(a.Roles, r.Text())
 	}
 	for n := r.Uint(); n > 0 && r.Err() == nil; n-- {
-		a.Grants = append(a.Grants, Grant{r.Text(), Right(r.Byte())})
+		a.Grants = append(a.Grants, Grant{r.Text(), Permission(r.Byte())})
 	}
 	a.Limits = Limits{Connections: r.uint32(), Links: r.uint32(), MessageBytes: r.uint32()}
 	for n := r.Uint(); n > 0 && r.Err() == nil; n-- {

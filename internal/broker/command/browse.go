@@ -10,22 +10,22 @@ type Browse struct {
 	// Conn is the browser's connection. Only its owner may browse a temporary queue.
 	Conn ConnID
 	// Sequence is repeated in the answer, so that the requester can match the two.
-	Turn  uint32
-	Queue string
+	Sequence uint32
+	Queue    string
 	// Reads names the existing subscription to browse if Queue is a topic.
 	Reads Subscription
 	// Incarnation is the expected incarnation of the queue, or 0 to accept any.
 	Incarnation Incarnation
 	// SubscriptionID is the subscription's ID from an earlier BrowseSlice, or 0 to accept any. If it is set,
 	// Reads needs no name.
-	Life uint64
+	SubscriptionID uint64
 	// Filter is an encoded selector, as in LinkOpen. A nil Filter matches all messages.
 	Filter []byte
 	// After is the Next of the previous answer, or zero to start at the head.
-	After BrowsePlace
+	After BrowseCursor
 	// Limit is the number of messages wanted, at most MaxBrowsed. A Limit of 0 cancels the previous request,
 	// and gets no answer.
-	Most int
+	Limit int
 	// Wait delays the answer until a message is available or the queue is deleted.
 	Wait bool
 }
@@ -34,7 +34,7 @@ type Browse struct {
 const MaxBrowsed = 256
 
 // BrowseCursor is a browser's position in each of a queue's priority levels. Only package state interprets it.
-type BrowsePlace [16]uint64
+type BrowseCursor [16]uint64
 
 // Browsed describes a message for a browser.
 type Browsed struct {
@@ -57,14 +57,14 @@ type Browsed struct {
 
 // BrowseSlice answers a Browse. It belongs to the requester.
 type BrowseSlice struct {
-	Link, Turn uint32
+	Link, Sequence uint32
 	// Refusal is set if the browser is not allowed to see the queue. Incarnation is then 0.
-	Refusal     *Refusal
-	Life        uint64      // 0 if the address is a queue
-	Incarnation Incarnation // 0 if the queue is missing, or is not the expected incarnation
+	Refusal        *Refusal
+	SubscriptionID uint64      // 0 if the address is a queue
+	Incarnation    Incarnation // 0 if the queue is missing, or is not the expected incarnation
 	// Messages are in delivery order. The list may be empty even if More is true, which means that the queue
 	// continues after Next.
 	Messages []Browsed
-	Next     BrowsePlace
+	Next     BrowseCursor
 	More     bool
 }

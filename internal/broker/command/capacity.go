@@ -4,27 +4,27 @@ import "strconv"
 
 // Capacity rates the free space of a node's disk, or of the cluster as a whole [8.5]. Higher values are worse.
 // They are stored and replicated.
-type Room uint8
+type Capacity uint8
 
 // The levels of Capacity.
 const (
 	// CapacityOK means that there is enough space.
-	RoomOK Room = iota
+	CapacityOK Capacity = iota
 	// CapacityLow means that senders get no credit.
-	RoomLow
+	CapacityLow
 	// CapacityFull means that sends are refused, also in transactions. Settlements, purges and deletions still
 	// work, because they free space.
-	RoomFull
+	CapacityFull
 )
 
 // String returns "ok", "low" or "full".
-func (r Room) String() string {
+func (r Capacity) String() string {
 	switch r {
-	case RoomOK:
+	case CapacityOK:
 		return "ok"
-	case RoomLow:
+	case CapacityLow:
 		return "low"
-	case RoomFull:
+	case CapacityFull:
 		return "full"
 	}
 	return "room " + strconv.Itoa(int(r))
@@ -35,7 +35,7 @@ func (r Room) String() string {
 type NodeRoom struct {
 	Node NodeID
 	// Disk rates the free space on the disk of the node's data directory.
-	Disk Room
+	Disk Capacity
 	// Memory is the node's memory budget for the state in bytes, or 0 if it reports none.
 	Memory uint64
 }
@@ -50,7 +50,7 @@ func (c *NodeRoom) append(dst []byte) []byte {
 
 func (c *NodeRoom) decode(r *reader) {
 	c.Node = NodeID(r.Uint())
-	if c.Disk = Room(r.Byte()); c.Disk > RoomFull {
+	if c.Disk = Capacity(r.Byte()); c.Disk > CapacityFull {
 		r.Failf("unknown disk space level")
 	}
 	c.Memory = r.Uint()

@@ -6,29 +6,29 @@ package command
 type CatalogCommand interface {
 	Command
 	// From returns the fields that route the answer.
-	From() *Asker
+	From() *Requester
 }
 
 // Requester identifies the connection that makes a request, and holds the number that the answer repeats.
-type Asker struct {
+type Requester struct {
 	Conn    ConnID
 	Request uint64
 }
 
 // From implements CatalogCommand.
-func (a *Asker) From() *Asker { return a }
+func (a *Requester) From() *Requester { return a }
 
-func (a *Asker) appendRequester(dst []byte) []byte {
+func (a *Requester) appendRequester(dst []byte) []byte {
 	return appendUint(appendUint(dst, uint64(a.Conn)), a.Request)
 }
 
-func (r *reader) requester() Asker { return Asker{ConnID(r.Uint()), r.Uint()} }
+func (r *reader) requester() Requester { return Requester{ConnID(r.Uint()), r.Uint()} }
 
 // ClientIDClaim gives an open connection a client ID, which replaces its container ID in the identity of subscriptions.
 // An empty ID gives the claim up. It is refused if another connection of the user has claimed the ID, unless both
 // claims are Shared, or has opened as the ID's sole connection.
 type ClientIDClaim struct {
-	Asker
+	Requester
 	ID     string
 	Shared bool
 }
@@ -45,7 +45,7 @@ func (c *ClientIDClaim) decode(r *reader) { *c = ClientIDClaim{r.requester(), r.
 // TemporaryCreate creates a temporary queue or topic under a name from TemporaryAddress. It belongs to the client
 // process, and waits for that to reconnect if the connection is lost. Existed is set if the connection has it already.
 type TemporaryCreate struct {
-	Asker
+	Requester
 	Address string
 }
 
@@ -60,7 +60,7 @@ func (c *TemporaryCreate) decode(r *reader) { *c = TemporaryCreate{r.requester()
 
 // AddressDelete deletes a queue or topic that has no consumers. A temporary one must be the connection's own.
 type AddressDelete struct {
-	Asker
+	Requester
 	Address string
 	Routing Routing
 }
@@ -77,7 +77,7 @@ func (c *AddressDelete) decode(r *reader) { *c = AddressDelete{r.requester(), r.
 // AddressQuery describes the address with the given name, or else the temporary address that a client has given
 // that name. It changes nothing. The answer's Detail is *AddressInfo.
 type AddressQuery struct {
-	Asker
+	Requester
 	Name string
 }
 

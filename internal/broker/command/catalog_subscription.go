@@ -20,7 +20,7 @@ func (r *reader) subscriptionName() SubscriptionName {
 // Existed is set if an equal one is there, and a different one is a refusal. A subscription that is not durable ends
 // with its last consumer, or with the connection if it never gets one.
 type SubscriptionDeclare struct {
-	Asker
+	Requester
 	SubscriptionName
 	Topic string
 	// Create allows it to create the topic.
@@ -51,7 +51,7 @@ func (c *SubscriptionDeclare) decode(r *reader) {
 
 // SubscriptionDrop deletes a subscription of the connection's user that has no consumers.
 type SubscriptionDrop struct {
-	Asker
+	Requester
 	SubscriptionName
 }
 
@@ -66,7 +66,7 @@ func (c *SubscriptionDrop) decode(r *reader) {
 // SubscriptionQuery describes a subscription of the connection's user. It changes nothing. The answer's Detail is
 // *SubscriptionInfo.
 type SubscriptionQuery struct {
-	Asker
+	Requester
 	SubscriptionName
 }
 

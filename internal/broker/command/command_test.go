@@ -23,7 +23,7 @@ func samples() []Command {
 	modified := Disposition{Outcome: Modified, Failed: true, UndeliverableHere: true, Annotations: []byte{0xc1, 1, 0}}
 	rejected := Disposition{Outcome: Rejected, Reason: "no such order"}
 	settles := []TxSettle{{Link: 1, Ref: refs[0], Settled: true, Disposition: Disposition{Outcome: Accepted}}, {Link: 2, Ref: refs[2], Disposition: modified}}
-	conn := ConnID(IndexPlace(1<<40, 6))
+	conn := ConnID(IndexPosition(1<<40, 6))
 	addresses := Addresses{Peer: "10.0.0.2:5673", AMQP: "10.0.0.2:5672", AMQPS: "mq.example:5671", Admin: "127.0.0.1:8161"}
 	return []Command{
 		&ConnOpen{Local: 4, Principal: "alice", ContainerID: "app", Nonce: nonce, Attempt: 3, SoleConnection: true},
@@ -61,17 +61,17 @@ func samples() []Command {
 		&NodeUp{Node: 2, Nonce: nonce, Announcement: Announcement{Level: 1, Name: "b", Addresses: addresses}},
 		&NodeDown{Node: 2, Epoch: 99},
 		&Tick{},
-		&ClusterInit{Cluster: nonce, History: 5, Voters: []NodeID{1, 2, 7}, Level: 1, Version: "v0.1.0"},
+		&ClusterInit{Cluster: nonce, Timeline: 5, Voters: []NodeID{1, 2, 7}, Level: 1, Version: "v0.1.0"},
 		&Digest{Node: 2, Index: 4096, Sum: 1<<64 - 1},
 		&UserPut{Request: 8, Rule: UserNew, Name: "alice", Seed: [32]byte{7, 31: 9}, Keys: sampleKeys()},
 		&UserPut{Request: 8, Rule: UserChange, Name: "bob"},
 		&UserDelete{Request: 8, Name: "alice"},
-		&NodeRoom{Node: 2, Disk: RoomFull, Memory: 1 << 33},
+		&NodeRoom{Node: 2, Disk: CapacityFull, Memory: 1 << 33},
 		&TokenPut{Request: 8, Hash: [32]byte{7, 31: 9}, Expires: 1_700_000_000_000, Replace: 3},
 		&MemberAdd{Request: 8, Token: [32]byte{7, 31: 9}, Key: [32]byte{1, 31: 2}, Name: "d", Addresses: addresses},
 		&MemberRemove{Request: 8, Nodes: []NodeID{2, 3}},
 		&Finalize{Request: 8, Level: 2, Version: "v0.2.0"},
-		&SetTime{Request: 8, Civil: 1_800_000_000_000, By: "root"},
+		&SetTime{Request: 8, Wall: 1_800_000_000_000, By: "root"},
 		&MemberGone{Node: 300},
 		&PolicyPut{Request: 8, Pattern: "orders.#", Values: []PolicyValue{{Setting: MaxMessages, Number: 1 << 40}, {Setting: DeadLetterAddress, Text: "dead"}, {Setting: OnDuplicate, Number: 1}}},
 		&PolicyDelete{Request: 8, Pattern: "orders.#"},
@@ -79,7 +79,7 @@ func samples() []Command {
 		&Prepare{Commit: Commit{Conn: 5, Request: 9, Operations: 1, Counted: 1, Sends: []TxSend{{Target: 3, Message: []byte("m")}}}, XID: "x\x00\xff"},
 		&Branch{Conn: 5, Request: 10, Action: BranchRollback, Principal: "alice", XID: "x"},
 		&AccessPut{Request: 1, Subject: Subject{true, "r"}, Revision: 2, Delete: true, Access: Access{
-			[]string{"a"}, []Grant{{"a.#", RightView}}, Limits{1, 2, 3, Quotas{}}, []APIToken{{"t", [32]byte{4}, 5}},
+			[]string{"a"}, []Grant{{"a.#", PermView}}, Limits{1, 2, 3, Quotas{}}, []APIToken{{"t", [32]byte{4}, 5}},
 		}},
 		&ConnClose{1, 2},
 		&SubscriptionChange{1, "t", 2, SubscriptionPause},
@@ -94,13 +94,13 @@ func samples() []Command {
 		&ConnOpen{Local: 4, Principal: "u", ContainerID: "c", Protocol: ProtocolCore, Expect: ExpectNew},
 		&LinkOpen{Conn: 5, Link: 4, Address: "t", SubscriptionID: 7, FilterText: "a=1", NoTakeOver: true},
 		&Outcome{Conn: 5, Request: 8, Tx: NewTxID(SessionID{}, 12), ByNonce: true, SessionNonce: nonce},
-		&ClientIDClaim{Asker{5, 8}, "c", true},
-		&TemporaryCreate{Asker{5, 8}, "temp-queue:@a"},
-		&AddressDelete{Asker{5, 8}, "q", Anycast},
-		&AddressQuery{Asker{5, 8}, "q"},
-		&SubscriptionDeclare{Asker{5, 8}, SubscriptionName{"c", "s", true}, "t", true, true, true, []byte{1}, "a=1"},
-		&SubscriptionDrop{Asker{5, 8}, SubscriptionName{"c", "s", true}},
-		&SubscriptionQuery{Asker{5, 8}, SubscriptionName{"c", "s", true}},
+		&ClientIDClaim{Requester{5, 8}, "c", true},
+		&TemporaryCreate{Requester{5, 8}, "temp-queue:@a"},
+		&AddressDelete{Requester{5, 8}, "q", Anycast},
+		&AddressQuery{Requester{5, 8}, "q"},
+		&SubscriptionDeclare{Requester{5, 8}, SubscriptionName{"c", "s", true}, "t", true, true, true, []byte{1}, "a=1"},
+		&SubscriptionDrop{Requester{5, 8}, SubscriptionName{"c", "s", true}},
+		&SubscriptionQuery{Requester{5, 8}, SubscriptionName{"c", "s", true}},
 	}
 }
 
@@ -191,7 +191,7 @@ func TestGolden(t *testing.T) {
 	for _, c := range samples() {
 		fmt.Fprintf(&b, "%T %x\n", c, Append(nil, c))
 	}
-	e := AppendEntry(nil, EntryHeader{Civil: 1_700_000_000_000, Running: 12345})
+	e := AppendEntry(nil, EntryHeader{Wall: 1_700_000_000_000, Uptime: 12345})
 	e = AppendRecord(e, Record{Node: 2, Epoch: 99, Number: 7, Body: Append(nil, &Tick{})})
 	fmt.Fprintf(&b, "entry %x\n", e)
 	if *rewrite {
@@ -215,13 +215,13 @@ func TestGolden(t *testing.T) {
 }
 
 func TestEntryAndRecords(t *testing.T) {
-	e := AppendEntry(nil, EntryHeader{Civil: -5, Running: 1 << 40})
+	e := AppendEntry(nil, EntryHeader{Wall: -5, Uptime: 1 << 40})
 	want := []Record{{Node: 1, Epoch: 2, Number: 3, Body: []byte("body")}, {Body: []byte{}}}
 	for _, r := range want {
 		e = AppendRecord(e, r)
 	}
 	h, rest, err := DecodeEntry(e)
-	if err != nil || h != (EntryHeader{Civil: -5, Running: 1 << 40}) {
+	if err != nil || h != (EntryHeader{Wall: -5, Uptime: 1 << 40}) {
 		t.Fatalf("%+v %v", h, err)
 	}
 	for _, w := range want {
@@ -268,14 +268,14 @@ func TestFaults(t *testing.T) {
 
 func TestIDsFormatAndParse(t *testing.T) {
 	s := NewSessionID(5, 3, 77, 65535, [4]byte{1, 2, 3, 4})
-	if s.String() != "0005000300000000004dffff01020304" || s.History() != 5 || s.Group() != 3 || s.IsZero() {
+	if s.String() != "0005000300000000004dffff01020304" || s.Timeline() != 5 || s.Group() != 3 || s.IsZero() {
 		t.Error(s)
 	}
 	tx := NewTxID(s, 12)
 	if tx.Session() != s || tx.Number() != 12 || tx.String() != s.String()+"/12" || tx.IsZero() {
 		t.Error(tx)
 	}
-	if i, p := SplitIndexPlace(IndexPlace(1<<47, MaxPlace)); i != 1<<47 || p != MaxPlace {
+	if i, p := SplitIndexPosition(IndexPosition(1<<47, MaxPosition)); i != 1<<47 || p != MaxPosition {
 		t.Error(i, p)
 	}
 	for spelling, ops := range map[string]int64{tx.String(): -1, tx.String() + "/0": 0, tx.String() + "/7": 7} {

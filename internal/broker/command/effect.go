@@ -107,7 +107,7 @@ type Effect struct {
 	Kind          EffectKind
 	FirstAcquirer bool
 	Existed       bool
-	Owed          bool
+	Pending       bool
 	Outcome       TxOutcome
 	Link          uint32
 	Count         uint32 // the AMQP delivery-count, which counts failed attempts
@@ -117,7 +117,7 @@ type Effect struct {
 	Local         uint64
 	Request       uint64
 	Number        uint64
-	Civil         int64
+	Wall          int64
 	Incarnation   Incarnation
 	Ref           DeliveryRef
 	Refs          []DeliveryRef

@@ -37,8 +37,8 @@ func DecodeRecord(src []byte) (rec Record, rest []byte, err error) {
 // EntryHeader holds the leader's clocks at the time when it created an entry. The state has no other source of
 // time [4.5].
 type EntryHeader struct {
-	Civil   int64 // wall-clock time in ms since 1970
-	Running int64 // ms since the cluster was bootstrapped, not counting time without a leader
+	Wall   int64 // wall-clock time in ms since 1970
+	Uptime int64 // ms since the cluster was bootstrapped, not counting time without a leader
 	// Sets is the number of SetTime commands that the leader had applied. The state ignores Wall if it has
 	// applied more by now.
 	Sets uint64
@@ -47,8 +47,8 @@ type EntryHeader struct {
 // AppendEntry appends the start of an entry to dst. The caller then adds records with AppendRecord.
 func AppendEntry(dst []byte, h EntryHeader) []byte {
 	dst = append(dst, entryVersion)
-	dst = appendInt(dst, h.Civil)
-	dst = appendInt(dst, h.Running)
+	dst = appendInt(dst, h.Wall)
+	dst = appendInt(dst, h.Uptime)
 	return appendUint(dst, h.Sets)
 }
 
@@ -61,8 +61,8 @@ func DecodeEntry(src []byte) (h EntryHeader, records []byte, err error) {
 			"run the version of oncemq that wrote it",
 			ErrEncoding, ErrNewer, v, entryVersion)
 	}
-	h.Civil = r.Int()
-	h.Running = r.Int()
+	h.Wall = r.Int()
+	h.Uptime = r.Int()
 	h.Sets = r.Uint()
 	return h, r.Rest(), r.Err()
 }

@@ -14,7 +14,7 @@ import (
 const positionBits = 16
 
 // MaxPosition is the highest position that a command can have in its entry.
-const MaxPlace = 1<<positionBits - 1
+const MaxPosition = 1<<positionBits - 1
 
 // NodeID is a node's Raft ID. IDs start at 1 and are never reused [8.2]. Zero means no node.
 type NodeID uint64
@@ -35,13 +35,13 @@ type Incarnation uint64
 
 // IndexPosition packs an entry index and a position (at most MaxPosition) into the value of a ConnID or an
 // Incarnation.
-func IndexPlace(index uint64, position int) uint64 {
-	return index<<positionBits | uint64(position)&MaxPlace
+func IndexPosition(index uint64, position int) uint64 {
+	return index<<positionBits | uint64(position)&MaxPosition
 }
 
 // SplitIndexPosition is the inverse of IndexPosition.
-func SplitIndexPlace(v uint64) (index uint64, position int) {
-	return v >> positionBits, int(v & MaxPlace)
+func SplitIndexPosition(v uint64) (index uint64, position int) {
+	return v >> positionBits, int(v & MaxPosition)
 }
 
 // SessionID identifies a resumable session or a transaction token (C1). It consists of the timeline (2 bytes),
@@ -54,7 +54,7 @@ func NewSessionID(timeline, group uint16, index uint64, position int, nonce [4]b
 	var s SessionID
 	binary.BigEndian.PutUint16(s[0:], timeline)
 	binary.BigEndian.PutUint16(s[2:], group)
-	binary.BigEndian.PutUint64(s[4:], IndexPlace(index, position))
+	binary.BigEndian.PutUint64(s[4:], IndexPosition(index, position))
 	copy(s[12:], nonce[:])
 	return s
 }
@@ -63,7 +63,7 @@ func NewSessionID(timeline, group uint16, index uint64, position int, nonce [4]b
 func (s SessionID) IsZero() bool { return s == SessionID{} }
 
 // Timeline returns the timeline in which the session was opened (C1, C5).
-func (s SessionID) History() uint16 { return binary.BigEndian.Uint16(s[0:]) }
+func (s SessionID) Timeline() uint16 { return binary.BigEndian.Uint16(s[0:]) }
 
 // Group returns the Raft group that stores the session's outcomes.
 func (s SessionID) Group() uint16 { return binary.BigEndian.Uint16(s[2:]) }

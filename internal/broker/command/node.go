@@ -57,11 +57,11 @@ func (*Tick) decode(*reader)           {}
 // given voters (C1). The feature level stays the same, all epochs end, and no session of an earlier timeline
 // can be resumed.
 type ClusterInit struct {
-	Cluster [16]byte
-	History uint16
-	Voters  []NodeID // ascending
-	Level   uint32   // the highest level that the bootstrapping binary knows
-	Version string   // that binary's version, for display; at most MaxVersion bytes
+	Cluster  [16]byte
+	Timeline uint16
+	Voters   []NodeID // ascending
+	Level    uint32   // the highest level that the bootstrapping binary knows
+	Version  string   // that binary's version, for display; at most MaxVersion bytes
 }
 
 // Kind implements Command.
@@ -69,14 +69,14 @@ func (*ClusterInit) Kind() Kind { return KindClusterInit }
 
 func (c *ClusterInit) append(dst []byte) []byte {
 	dst = append(dst, c.Cluster[:]...)
-	dst = appendNodes(appendUint(dst, uint64(c.History)), c.Voters)
+	dst = appendNodes(appendUint(dst, uint64(c.Timeline)), c.Voters)
 	dst = appendUint(dst, uint64(c.Level))
 	return appendString(dst, c.Version)
 }
 
 func (c *ClusterInit) decode(r *reader) {
 	r.Fill(c.Cluster[:])
-	c.History = uint16(r.uint32())
+	c.Timeline = uint16(r.uint32())
 	c.Voters = r.nodes(c.Voters)
 	c.Level, c.Version = r.uint32(), r.Text()
 }

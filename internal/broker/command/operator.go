@@ -93,8 +93,8 @@ const MaxMoved = 256
 type Move struct {
 	Request uint64
 	// From and Incarnation identify the source queue, as a Browse has found it.
-	From string
-	Life Incarnation
+	From        string
+	Incarnation Incarnation
 	// To names an existing queue, or is empty to remove the messages. If Keep is true, they also stay in From.
 	To        string
 	Keep      bool
@@ -109,7 +109,7 @@ type Move struct {
 func (*Move) Kind() Kind { return KindMove }
 
 func (c *Move) append(dst []byte) []byte {
-	dst = appendUint(appendString(appendUint(dst, c.Request), c.From), uint64(c.Life))
+	dst = appendUint(appendString(appendUint(dst, c.Request), c.From), uint64(c.Incarnation))
 	dst = appendUints(appendBool(appendString(dst, c.To), c.Keep), c.Positions)
 	if c.level() == Level3 {
 		dst = appendString(appendUint(dst, c.Subscription), c.User)

@@ -13,7 +13,7 @@ type Part struct {
 }
 
 // MaxPartBytes is the largest record body that is sent in one piece, and the most data in one Part.
-const MaxPlain = 256 << 10
+const MaxPartBytes = 256 << 10
 
 // Kind implements Command.
 func (*Part) Kind() Kind { return KindPart }

@@ -4,25 +4,25 @@ import "strings"
 
 // Permission is one operation that may be allowed on an address, or a set of them; see access.md. The values
 // are stored and replicated.
-type Right uint8
+type Permission uint8
 
 // The permissions. None implies another.
 const (
-	RightSend Right = 1 << iota
-	RightConsume
-	RightBrowse
-	RightCreate
-	RightDelete
-	RightManage
-	RightView
+	PermSend Permission = 1 << iota
+	PermConsume
+	PermBrowse
+	PermCreate
+	PermDelete
+	PermManage
+	PermView
 
 	// ClientPerms are the permissions that messaging clients need.
-	ClientRights = RightSend | RightConsume | RightBrowse | RightCreate
-	AllRights    = RightView<<1 - 1
+	ClientPerms = PermSend | PermConsume | PermBrowse | PermCreate
+	AllPerms    = PermView<<1 - 1
 )
 
 // Names returns the names of the permissions in the set, in the order of the constants.
-func (r Right) Names() (names []string) {
+func (r Permission) Names() (names []string) {
 	for i, name := range []string{"send", "consume", "browse", "create", "delete", "manage", "view"} {
 		if r&(1<<i) != 0 {
 			names = append(names, name)
@@ -32,7 +32,7 @@ func (r Right) Names() (names []string) {
 }
 
 // String returns the names, separated by commas.
-func (r Right) String() string { return strings.Join(r.Names(), ",") }
+func (r Permission) String() string { return strings.Join(r.Names(), ",") }
 
 // The broker's own names. No leading wildcard covers them, so a pattern must spell out their first word.
 const (
@@ -46,7 +46,7 @@ const (
 // Grant gives permissions on the addresses that match a pattern.
 type Grant struct {
 	Pattern string
-	Rights  Right
+	Perms   Permission
 }
 
 // Limits restrict a user. A field that is 0 sets no limit for this user.
@@ -77,9 +77,13 @@ const (
 
 // BuiltinRoles holds those roles by name. They are part of the replicated behaviour, and must not be modified.
 var BuiltinRoles = map[string]*Permit{
-	RoleAdmin:   {Grants: []Grant{{AnyWords, AllRights}, {ClusterAddress, AllRights}, {EventsPrefix + AnyWords, AllRights}}},
-	RoleClient:  {Grants: []Grant{{AnyWords, ClientRights}}},
-	RoleMonitor: {Grants: []Grant{{AnyWords, RightView}, {ClusterAddress, RightView}, {EventsPrefix + AnyWords, RightConsume | RightView}}},
+	RoleAdmin:  {Grants: []Grant{{AnyWords, AllPerms}, {ClusterAddress, AllPerms}, {EventsPrefix + AnyWords, AllPerms}}},
+	RoleClient: {Grants: []Grant{{AnyWords, ClientPerms}}},
+	RoleMonitor: {Grants: []Grant{
+		{AnyWords, PermView},
+		{ClusterAddress, PermView},
+		{EventsPrefix + AnyWords, PermConsume | PermView},
+	}},
 }
 
 // Permit holds a user's effective permissions and limits, from its own grants and its roles together. A nil
@@ -93,19 +97,19 @@ type Permit struct {
 // decide access here. If the address is a pattern, each permission must come from one grant that covers all of
 // it. All temporary queues go by the name temp-queue, and all temporary topics by temp-topic. Allows does not
 // allocate, because the anonymous relay calls it for each message.
-func (p *Permit) Allows(perms Right, address string) bool {
+func (p *Permit) Allows(perms Permission, address string) bool {
 	return p.allows(perms, address, grantCovers)
 }
 
 // Includes reports whether the permit gives all that a grant gives, by the rules of a feature level.
 func (p *Permit) Includes(level uint32, g Grant) bool {
 	if level < Level3 {
-		return p.allows(g.Rights, g.Pattern, grantCoversAtLevel2)
+		return p.allows(g.Perms, g.Pattern, grantCoversAtLevel2)
 	}
-	return p.Allows(g.Rights, g.Pattern)
+	return p.Allows(g.Perms, g.Pattern)
 }
 
-func (p *Permit) allows(perms Right, address string, covers func(grant, address string) bool) bool {
+func (p *Permit) allows(perms Permission, address string, covers func(grant, address string) bool) bool {
 	if p == nil {
 		return false
 	}
@@ -115,8 +119,8 @@ func (p *Permit) allows(perms Right, address string, covers func(grant, address 
 		}
 	}
 	for _, g := range p.Grants {
-		if g.Rights&perms != 0 && covers(g.Pattern, address) {
-			if perms &^= g.Rights; perms == 0 {
+		if g.Perms&perms != 0 && covers(g.Pattern, address) {
+			if perms &^= g.Perms; perms == 0 {
 				return true
 			}
 		}
@@ -125,9 +129,9 @@ func (p *Permit) allows(perms Right, address string, covers func(grant, address 
 }
 
 // Has reports whether the permit gives any of perms on any address.
-func (p *Permit) Has(perms Right) bool {
+func (p *Permit) Has(perms Permission) bool {
 	for i := 0; p != nil && i < len(p.Grants); i++ {
-		if p.Grants[i].Rights&perms != 0 {
+		if p.Grants[i].Perms&perms != 0 {
 			return true
 		}
 	}

@@ -17,19 +17,19 @@ func TestPermitAllows(t *testing.T) {
 		"$events.#":  {"$events.a.b $events.#", "a $cluster"},
 		"temp-queue": {"temp-queue:1.2", "temp-topic:1"},
 	} {
-		p := &Permit{Grants: []Grant{{pattern, RightSend}, {pattern, RightView}}}
+		p := &Permit{Grants: []Grant{{pattern, PermSend}, {pattern, PermView}}}
 		for i, names := range of {
 			for name := range strings.FieldsSeq(names) {
-				if got := p.Allows(RightSend|RightView, name); got != (i == 0) || p.Allows(RightSend|RightConsume, name) {
+				if got := p.Allows(PermSend|PermView, name); got != (i == 0) || p.Allows(PermSend|PermConsume, name) {
 					t.Errorf("%s allows %s: %v", pattern, name, got)
 				}
 			}
 		}
 	}
-	if (*Permit)(nil).Allows(RightSend, "a") || BuiltinRoles[RoleAdmin].Allows(0, "a") {
+	if (*Permit)(nil).Allows(PermSend, "a") || BuiltinRoles[RoleAdmin].Allows(0, "a") {
 		t.Error("a nil permit or an empty set of permissions is allowed")
 	}
-	if n := testing.AllocsPerRun(10, func() { BuiltinRoles[RoleAdmin].Allows(RightSend, "a.b.c") }); n != 0 {
+	if n := testing.AllocsPerRun(10, func() { BuiltinRoles[RoleAdmin].Allows(PermSend, "a.b.c") }); n != 0 {
 		t.Errorf("%v allocations", n)
 	}
 }

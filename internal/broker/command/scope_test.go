@@ -45,8 +45,8 @@ func TestGrantsOpenDeadLettersOnlyByNameOrWithTheirOrigin(t *testing.T) {
 		{"DLQ.$events.#", "DLQ.$events.a", true},
 		{"$events.#", "DLQ.$events.a", true},
 	} {
-		p := &Permit{Grants: []Grant{{tc.grant, RightConsume}}}
-		if got := p.Allows(RightConsume, tc.address); got != tc.want {
+		p := &Permit{Grants: []Grant{{tc.grant, PermConsume}}}
+		if got := p.Allows(PermConsume, tc.address); got != tc.want {
 			t.Errorf("%s allows %s: %v", tc.grant, tc.address, got)
 		}
 	}
@@ -54,7 +54,7 @@ func TestGrantsOpenDeadLettersOnlyByNameOrWithTheirOrigin(t *testing.T) {
 
 // Whether a change of grants ends a connection is part of what an entry does, so level 2 keeps its answer.
 func TestIncludesKeepsTheAnswerOfLevel2(t *testing.T) {
-	p, g := &Permit{Grants: []Grant{{"*.*", RightConsume}}}, Grant{"DLQ.orders", RightConsume}
+	p, g := &Permit{Grants: []Grant{{"*.*", PermConsume}}}, Grant{"DLQ.orders", PermConsume}
 	if !p.Includes(Level2, g) || p.Includes(Level3, g) {
 		t.Errorf("level 2: %v, level 3: %v", p.Includes(Level2, g), p.Includes(Level3, g))
 	}

@@ -1,12 +1,12 @@
 package command
 
 // DeliveryOutcome is the AMQP outcome of a delivery (AMQP 3.4).
-type Disposed uint8
+type DeliveryOutcome uint8
 
 // The outcomes. Released keeps the delivery-count, but clears first-acquirer, because the client may have seen
 // the message (C8).
 const (
-	Accepted Disposed = 1 + iota
+	Accepted DeliveryOutcome = 1 + iota
 	Rejected
 	Released
 	Modified
@@ -14,7 +14,7 @@ const (
 
 // Disposition is an outcome and its fields.
 type Disposition struct {
-	Outcome Disposed
+	Outcome DeliveryOutcome
 	// Failed and UndeliverableHere are the flags of Modified.
 	Failed, UndeliverableHere bool
 	// Reason is the error description of Rejected, which is stored with the dead letter. The gateway node
@@ -47,7 +47,7 @@ func (d *Disposition) append(dst []byte) []byte {
 
 func (d *Disposition) decode(r *reader) {
 	flags := r.Byte()
-	*d = Disposition{Outcome: Disposed(flags & 0x0f), Failed: flags&0x10 != 0, UndeliverableHere: flags&0x20 != 0}
+	*d = Disposition{Outcome: DeliveryOutcome(flags & 0x0f), Failed: flags&0x10 != 0, UndeliverableHere: flags&0x20 != 0}
 	if d.Outcome < Accepted || d.Outcome > Modified || flags&0x80 != 0 {
 		r.Failf("unknown delivery outcome")
 	}

@@ -82,12 +82,12 @@ func IsGeneratedName(name string) bool {
 // The core protocol reaches a temporary address by its bare name, so the owner gets what others send to that name.
 // Generated names are free. So is an address that the owner may send to followed by a dot and a UUID, which is how
 // ClientRequestor names its reply queue.
-func ClaimedName(address string, allows func(Right, string) bool) string {
+func ClaimedName(address string, allows func(Permission, string) bool) string {
 	name, ok := TemporaryName(address)
 	if !ok || IsGeneratedName(name) {
 		return ""
 	}
-	if dot := strings.LastIndexByte(name, '.'); dot > 0 && IsUUID(name[dot+1:]) && allows(RightSend, name[:dot]) {
+	if dot := strings.LastIndexByte(name, '.'); dot > 0 && IsUUID(name[dot+1:]) && allows(PermSend, name[:dot]) {
 		return ""
 	}
 	return name

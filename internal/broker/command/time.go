@@ -8,18 +8,18 @@ const MaxBy = 128
 // all nodes get an EffectTimeSet.
 type SetTime struct {
 	Request uint64
-	Civil   int64  // ms since 1970, above 0 and below MaxWall
+	Wall    int64  // ms since 1970, above 0 and below MaxWall
 	By      string // the requester, for the logs; at most MaxBy bytes
 }
 
 // MaxWall is the limit for SetTime: the end of the year 9999.
-const MaxCivil = 253_402_300_800_000
+const MaxWall = 253_402_300_800_000
 
 // Kind implements Command.
 func (*SetTime) Kind() Kind { return KindSetTime }
 
 func (c *SetTime) append(dst []byte) []byte {
-	return appendString(appendInt(appendUint(dst, c.Request), c.Civil), c.By)
+	return appendString(appendInt(appendUint(dst, c.Request), c.Wall), c.By)
 }
 
-func (c *SetTime) decode(r *reader) { c.Request, c.Civil, c.By = r.Uint(), r.Int(), r.Text() }
+func (c *SetTime) decode(r *reader) { c.Request, c.Wall, c.By = r.Uint(), r.Int(), r.Text() }

@@ -106,7 +106,7 @@ func (ac *accessControl) permit(user string) *command.Permit {
 // manages reports whether a connection's user may manage the cluster, which lets it ask for the outcomes of
 // other users' transactions (C3).
 func (ac *accessControl) manages(c *conn) bool {
-	return ac.permit(c.client.key.principal).Allows(command.RightManage, command.ClusterAddress)
+	return ac.permit(c.client.key.principal).Allows(command.PermManage, command.ClusterAddress)
 }
 
 // checkAccessPut checks a change to a user's or role's access. Unless the command has AnyRevision, it must name
@@ -149,9 +149,9 @@ func CheckAccess(a *command.Access) *command.Refusal {
 			command.MaxRoles, command.MaxTokens)
 	}
 	for _, g := range a.Grants {
-		if g.Rights == 0 || g.Rights > command.AllRights {
+		if g.Perms == 0 || g.Perms > command.AllPerms {
 			return refusal(command.CondInvalid, "the grant for %+.300q must include at least one of %s",
-				g.Pattern, command.AllRights)
+				g.Pattern, command.AllPerms)
 		}
 		if refused := checkPattern(g.Pattern); refused != nil {
 			return refused
@@ -181,7 +181,7 @@ func (ac *accessControl) grant(s command.Subject, granted command.Access) uint64
 	a := &access{
 		persistence{marked: true}, AccessInfo{
 			granted, s,
-			command.IndexPlace(ac.entry.index, min(ac.entry.position, command.MaxPlace)),
+			command.IndexPosition(ac.entry.index, min(ac.entry.position, command.MaxPosition)),
 		},
 	}
 	ac.accessOf(s.Role)[s.Name] = a

@@ -11,11 +11,11 @@ import (
 // dead-letter queue. It uses the entry's highest positions, counting down, which commands never use for IDs. At
 // feature level 1, the position of an address that was deleted within the same entry is reused.
 func (ad *addressTable) autoIncarnation() command.Incarnation {
-	for place := command.MaxPlace - ad.entry.autoIDs; place >= 0; place-- {
-		inc := command.Incarnation(command.IndexPlace(ad.entry.index, place))
+	for place := command.MaxPosition - ad.entry.autoIDs; place >= 0; place-- {
+		inc := command.Incarnation(command.IndexPosition(ad.entry.index, place))
 		if ad.byInc[inc] == nil {
 			if ad.cluster.level.number >= levelAccess {
-				ad.entry.autoIDs = command.MaxPlace - place + 1
+				ad.entry.autoIDs = command.MaxPosition - place + 1
 			}
 			return inc
 		}
@@ -60,7 +60,7 @@ func (ad *addressTable) changeQueueCreate(c *command.QueueCreate, p *plan) {
 	existed := p.address != nil
 	a := p.address
 	if !existed {
-		inc := command.Incarnation(command.IndexPlace(ad.entry.index, ad.entry.position))
+		inc := command.Incarnation(command.IndexPosition(ad.entry.index, ad.entry.position))
 		if p.conn != nil { // created for a client of the anonymous relay, or for a browser
 			a = ad.autoCreate(inc, c.Name, c.Routing, neverUsed, p.conn.account)
 		} else {

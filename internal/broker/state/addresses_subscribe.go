@@ -97,7 +97,7 @@ func (ad *addressTable) checkFind(c *command.LinkOpen, p *plan) *command.Refusal
 func (ad *addressTable) newSubscription(
 	a *address, key subscriptionKey, is command.Subscription, f *filter,
 ) *subscription {
-	s := &subscription{id: command.IndexPlace(ad.entry.index, ad.entry.position), address: a}
+	s := &subscription{id: command.IndexPosition(ad.entry.index, ad.entry.position), address: a}
 	s.key, s.options, s.filter = key, is, f
 	for _, next := range a.nextSeq {
 		s.priorities = append(s.priorities, priorityState{cursor: next})

@@ -39,10 +39,10 @@ func (ad *addressTable) unthrottle() {
 }
 
 // ThrottleGeneration returns a number that rises whenever the result of Throttled changes.
-func (m *Machine) HoldTurn() uint64 { return m.addresses.throttleGen }
+func (m *Machine) ThrottleGeneration() uint64 { return m.addresses.throttleGen }
 
 // Throttled returns the addresses whose senders currently get no credit, in ascending order.
-func (m *Machine) Holding() (all []command.Incarnation) {
+func (m *Machine) Throttled() (all []command.Incarnation) {
 	for _, a := range m.addresses.throttled {
 		all = append(all, a.inc)
 	}

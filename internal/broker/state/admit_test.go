@@ -83,7 +83,7 @@ func TestEveryWayInFollowsTheQueuesRules(t *testing.T) {
 			p.wantContents("q", "old")
 			switch way {
 			case "move", "copy":
-				if e := p.one(command.EffectQueue); !e.Owed || e.Number != 0 {
+				if e := p.one(command.EffectQueue); !e.Pending || e.Number != 0 {
 					t.Errorf("the answer does not say that the queue is full: %+v", e)
 				}
 				p.wantContents("from", "m")
@@ -297,7 +297,7 @@ func TestSetTimeLeavesADelayedMessagesTimerAlone(t *testing.T) {
 	properties := section(sectionProperties, append([]byte{0xc0, byte(len(expiry) + 1), 9}, expiry...)...)
 	b.connect(1, "p").send("q", delayed(hour, string(properties)+plainNote("m")))
 	b.wall += 3 * hour / 2
-	b.entryAt(b.m.cluster.wall.now, &command.SetTime{Civil: b.wall})
+	b.entryAt(b.m.cluster.wall.now, &command.SetTime{Wall: b.wall})
 	b.tick(hour)
 	b.wantDepth("q", 0, 0)
 }

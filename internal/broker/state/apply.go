@@ -9,7 +9,7 @@ import (
 
 // maxIDPosition is the last position in an entry at which a command may create an object, whose ID is derived
 // from that position. Higher positions are reserved for the IDs of auto-created addresses.
-const maxIDPosition = command.MaxPlace - 1024
+const maxIDPosition = command.MaxPosition - 1024
 
 // checkResult is the result of checking a command.
 type checkResult uint8

@@ -35,7 +35,7 @@ type benchMachine struct {
 
 func newBenchMachine(tb testing.TB, out Changes) *benchMachine {
 	m := &benchMachine{Machine: New(1), tb: tb, out: out, now: 1}
-	m.system(&command.ClusterInit{History: 1, Voters: []command.NodeID{1}, Level: command.Level})
+	m.system(&command.ClusterInit{Timeline: 1, Voters: []command.NodeID{1}, Level: command.Level})
 	m.system(&command.NodeUp{Node: 1, Nonce: [16]byte{1}, Announcement: command.Announcement{Level: command.Level}})
 	m.epoch, _ = m.Epoch(1)
 	m.apply(command.Append(nil, &command.ConnOpen{Local: 1, Principal: "p", ContainerID: "c"}))
@@ -56,7 +56,7 @@ func (m *benchMachine) system(c command.Command) {
 
 func (m *benchMachine) applyOne(r command.Record) {
 	m.index++
-	m.buf = command.AppendRecord(command.AppendEntry(m.buf[:0], command.EntryHeader{Civil: m.now, Running: m.now}), r)
+	m.buf = command.AppendRecord(command.AppendEntry(m.buf[:0], command.EntryHeader{Wall: m.now, Uptime: m.now}), r)
 	var err error
 	if m.effects, err = m.Apply(m.index, m.buf, m.out, m.effects[:0]); err != nil {
 		m.tb.Fatal(err)

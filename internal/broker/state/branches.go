@@ -105,7 +105,7 @@ func (b *branch) reason() string {
 
 // describe copies the branch's identity and outcome into an effect.
 func (b *branch) describe(e *command.Effect) {
-	e.Tx, e.Outcome, e.Reason, e.Civil, e.Detail = b.tx, b.outcome, b.reason(), b.decided, b.xid
+	e.Tx, e.Outcome, e.Reason, e.Wall, e.Detail = b.tx, b.outcome, b.reason(), b.decided, b.xid
 }
 
 // list returns the xids of the prepared branches in ascending order. If heuristic is true, it includes the
@@ -207,7 +207,7 @@ func (bt *branchTable) markBranch(b *branch) {
 func (bt *branchTable) flushBranches() {
 	for _, b := range bt.dirty.branches {
 		bt.writer.write(&b.persistence, bt.writer.idKey(keys.Branch, b.id), b.encode)
-		if cap(bt.writer.valueBuf) > command.MaxPlain { // don't keep a buffer that held a whole transaction
+		if cap(bt.writer.valueBuf) > command.MaxPartBytes { // don't keep a buffer that held a whole transaction
 			bt.writer.valueBuf = nil
 		}
 	}
@@ -243,7 +243,7 @@ func (m *loader) branch(k, v *varint.Reader) {
 	b.prepared, b.decided, b.retainUntil = v.Int(), v.Int(), v.Int()
 	for range min(v.Uint(), command.MaxTxOperations) {
 		s := preparedSettle{link: v.Uint(), ref: command.DeliveryRef{Message: v.Uint(), Attempt: uint32(v.Uint())}}
-		s.Outcome = command.Disposed(v.Byte())
+		s.Outcome = command.DeliveryOutcome(v.Byte())
 		flags := v.Byte()
 		s.Failed, s.UndeliverableHere, s.Reason, s.Annotations = flags&1 != 0, flags&2 != 0, v.Text(), []byte(v.Text())
 		b.settles = append(b.settles, s)

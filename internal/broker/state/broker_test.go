@@ -142,7 +142,7 @@ func bootstrapBroker(t testing.TB, level uint32, rec *recording) *testBroker {
 		b.recording = scenarioRecording(t)
 	}
 	b.system(&command.ClusterInit{
-		Cluster: [16]byte{7}, History: 5, Voters: []command.NodeID{1, 2, 3}, Level: level, Version: "v0",
+		Cluster: [16]byte{7}, Timeline: 5, Voters: []command.NodeID{1, 2, 3}, Level: level, Version: "v0",
 	})
 	for n := command.NodeID(1); n <= 3; n++ {
 		b.up(n)
@@ -205,7 +205,7 @@ func (b *testBroker) system(cs ...command.Command) []command.Effect {
 // skip skips an entry, on both the machine and its twin.
 func (b *testBroker) skip(records ...command.Record) {
 	b.Helper()
-	entry := command.AppendEntry(nil, b.m.Stamp())
+	entry := command.AppendEntry(nil, b.m.Clocks())
 	for _, r := range records {
 		entry = command.AppendRecord(entry, r)
 	}
@@ -235,7 +235,7 @@ func (b *testBroker) do(n command.NodeID, cs ...command.Command) []command.Effec
 // entry applies records as one entry.
 func (b *testBroker) entry(records ...command.Record) []command.Effect {
 	b.Helper()
-	e := command.AppendEntry(nil, command.EntryHeader{Civil: b.wall, Running: b.uptime, Sets: b.m.cluster.wall.sets})
+	e := command.AppendEntry(nil, command.EntryHeader{Wall: b.wall, Uptime: b.uptime, Sets: b.m.cluster.wall.sets})
 	for _, r := range records {
 		e = command.AppendRecord(e, r)
 	}
@@ -438,7 +438,7 @@ func (p *peer) session(c command.SessionOpen) command.SessionID {
 	return p.accepted(command.EffectSessionOpened).Detail.(*command.SessionOpened).Session
 }
 
-func (p *peer) settle(number uint32, outcome command.Disposed, refs ...command.DeliveryRef) {
+func (p *peer) settle(number uint32, outcome command.DeliveryOutcome, refs ...command.DeliveryRef) {
 	p.Helper()
 	p.do(p.node, &command.Settle{Conn: p.id, Link: number, Request: p.next(), Disposition: command.Disposition{Outcome: outcome}, Refs: refs})
 	if lost := p.one(command.EffectSettled).Refs; len(lost) != 0 {

@@ -38,7 +38,7 @@ func NewBrowser(q command.Browse) (*Browser, error) {
 // sees messages that arrive with a higher priority than those it has passed. steps is the cost of the call, and
 // at least 1.
 func (m *Machine) Slice(b *Browser) (s command.BrowseSlice, steps int) {
-	s = command.BrowseSlice{Link: b.Link, Turn: b.Turn, Next: b.After}
+	s = command.BrowseSlice{Link: b.Link, Sequence: b.Sequence, Next: b.After}
 	a := m.addresses.byName[b.Queue]
 	if a == nil || a.topic && !b.Reads.Existing || b.Incarnation != 0 && a.inc != b.Incarnation {
 		return s, 1
@@ -46,13 +46,14 @@ func (m *Machine) Slice(b *Browser) (s command.BrowseSlice, steps int) {
 	if s.Refusal = checkOwner(a, m.clients.conns[b.Conn]); s.Refusal != nil {
 		return s, 1
 	}
-	scan := browseScan{a: a, s: a.queue, limit: min(b.Most, command.MaxBrowsed), match: b.match}
+	scan := browseScan{a: a, s: a.queue, limit: min(b.Limit, command.MaxBrowsed), match: b.match}
 	if b.Reads.Existing {
-		if scan.s, s.Refusal = m.addresses.findExisting(a, &b.Reads, b.Life, m.clients.conns[b.Conn]); s.Refusal != nil ||
-			b.Life != 0 && scan.s.id != b.Life {
+		if scan.s, s.Refusal = m.addresses.findExisting(a, &b.Reads, b.SubscriptionID,
+			m.clients.conns[b.Conn]); s.Refusal != nil ||
+			b.SubscriptionID != 0 && scan.s.id != b.SubscriptionID {
 			return s, 1
 		}
-		s.Life = scan.s.id
+		s.SubscriptionID = scan.s.id
 	}
 	s.Incarnation = a.inc
 	for at := 0; at < len(a.nextSeq) && !s.More; at++ {

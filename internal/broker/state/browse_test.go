@@ -105,8 +105,9 @@ func (b *testBroker) sliceAll(q command.Browse) (texts []string, slices, maxStep
 	for range 100_000 {
 		s, steps := b.m.Slice(x)
 		slices, maxSteps = slices+1, max(maxSteps, steps)
-		if len(s.Messages) > min(q.Most, command.MaxBrowsed) || s.Link != q.Link || s.Turn != q.Turn || s.Incarnation == 0 {
-			b.Fatalf("%d messages, link %d, turn %d, incarnation %d", len(s.Messages), s.Link, s.Turn, s.Incarnation)
+		if len(s.Messages) > min(q.Limit, command.MaxBrowsed) || s.Link != q.Link || s.Sequence != q.Sequence ||
+			s.Incarnation == 0 {
+			b.Fatalf("%d messages, link %d, turn %d, incarnation %d", len(s.Messages), s.Link, s.Sequence, s.Incarnation)
 		}
 		for _, m := range s.Messages {
 			body, found, err := ReadMessage(nil, testGroup, s.Incarnation, m.Position, b.disk.get)
@@ -135,7 +136,7 @@ func TestBrowsePriorities(t *testing.T) {
 	b.do(1, &command.QueueCreate{Name: "q"})
 	p := b.connect(1, "app")
 	p.send("q", prioritised(4, "4.1"), prioritised(4, "4.2"), prioritised(0, "0.1"))
-	x, err := NewBrowser(command.Browse{Queue: "q", Most: 1})
+	x, err := NewBrowser(command.Browse{Queue: "q", Limit: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -189,7 +190,7 @@ func TestBrowseSelected(t *testing.T) {
 		bodies = append(bodies, string(coloured(fmt.Sprintf("%03d", i/10), colour)))
 	}
 	p.send("q", bodies...)
-	q := command.Browse{Link: 3, Turn: 4, Queue: "q", Most: 1000, Filter: parsed(t, "colour = 2")}
+	q := command.Browse{Link: 3, Sequence: 4, Queue: "q", Limit: 1000, Filter: parsed(t, "colour = 2")}
 	texts, slices, most := b.sliceAll(q)
 	if fmt.Sprint(texts) != "[000 100 200]" || slices < 3 || most > browseSteps+matchSteps+2 {
 		t.Errorf("%q in %d slices of at most %d steps", texts, slices, most)
@@ -211,7 +212,7 @@ func TestBrowseSelected(t *testing.T) {
 	if _, err := NewBrowser(command.Browse{Filter: []byte{0xff}}); err == nil {
 		t.Error("a malformed filter was accepted")
 	}
-	none, _ := NewBrowser(command.Browse{Queue: "none", Most: 1})
+	none, _ := NewBrowser(command.Browse{Queue: "none", Limit: 1})
 	if s, steps := b.m.Slice(none); s.Incarnation != 0 || s.More || steps == 0 {
 		t.Errorf("of no queue: %+v, %d steps", s, steps)
 	}

@@ -17,45 +17,45 @@ func (p *peer) trySend(queue, body string) string {
 	return ""
 }
 
-func (b *testBroker) disks(rooms ...command.Room) {
+func (b *testBroker) disks(rooms ...command.Capacity) {
 	b.Helper()
 	for i, r := range rooms {
 		b.system(&command.NodeRoom{Node: command.NodeID(i + 1), Disk: r})
 	}
 }
 
-func (b *testBroker) wantCapacity(want command.Room) {
+func (b *testBroker) wantCapacity(want command.Capacity) {
 	b.Helper()
-	if got := b.m.Room(); got != want {
-		b.Fatalf("capacity %s, want %s: %+v", got, want, b.m.RoomInfo())
+	if got := b.m.Capacity(); got != want {
+		b.Fatalf("capacity %s, want %s: %+v", got, want, b.m.CapacityInfo())
 	}
 }
 
 // The cluster's disk status is that of its best majority, in which a node that is down does not count.
 func TestDiskStatusFollowsTheMajority(t *testing.T) {
-	const ok, low, full = command.RoomOK, command.RoomLow, command.RoomFull
+	const ok, low, full = command.CapacityOK, command.CapacityLow, command.CapacityFull
 	for _, tt := range []struct {
-		disks [3]command.Room
+		disks [3]command.Capacity
 		down  command.NodeID
-		want  command.Room
+		want  command.Capacity
 	}{
-		{[3]command.Room{ok, ok, ok}, 0, ok},
-		{[3]command.Room{full, ok, ok}, 0, ok},
-		{[3]command.Room{ok, ok, ok}, 1, ok},
-		{[3]command.Room{low, low, ok}, 0, low},
-		{[3]command.Room{low, full, ok}, 0, low},
-		{[3]command.Room{full, ok, full}, 0, full},
-		{[3]command.Room{full, full, full}, 0, full},
-		{[3]command.Room{full, ok, ok}, 1, ok},
-		{[3]command.Room{full, ok, ok}, 2, full},
-		{[3]command.Room{ok, low, ok}, 3, low},
+		{[3]command.Capacity{ok, ok, ok}, 0, ok},
+		{[3]command.Capacity{full, ok, ok}, 0, ok},
+		{[3]command.Capacity{ok, ok, ok}, 1, ok},
+		{[3]command.Capacity{low, low, ok}, 0, low},
+		{[3]command.Capacity{low, full, ok}, 0, low},
+		{[3]command.Capacity{full, ok, full}, 0, full},
+		{[3]command.Capacity{full, full, full}, 0, full},
+		{[3]command.Capacity{full, ok, ok}, 1, ok},
+		{[3]command.Capacity{full, ok, ok}, 2, full},
+		{[3]command.Capacity{ok, low, ok}, 3, low},
 	} {
 		b := newBroker(t)
 		b.disks(tt.disks[:]...)
 		if tt.down != 0 {
 			b.system(&command.NodeDown{Node: tt.down, Epoch: b.epochs[tt.down]})
 		}
-		if got := b.m.Room(); got != tt.want {
+		if got := b.m.Capacity(); got != tt.want {
 			t.Errorf("disks %v, node %d down: %s, want %s", tt.disks, tt.down, got, tt.want)
 		}
 	}
@@ -71,11 +71,11 @@ func TestFullDisksRefuseSends(t *testing.T) {
 	p.receiver(1, "q", 3)
 	p.send("q", "a", "b", "c", "d")
 	refs := b.refs()
-	b.disks(command.RoomFull, command.RoomLow)
+	b.disks(command.CapacityFull, command.CapacityLow)
 	if got := p.trySend("q", "x"); got != "" {
 		t.Fatalf("one full disk of three: %q", got)
 	}
-	b.disks(command.RoomFull, command.RoomFull)
+	b.disks(command.CapacityFull, command.CapacityFull)
 	if got := p.trySend("q", "y"); got != command.CondLimit {
 		t.Fatalf("two full disks: %q", got)
 	}
@@ -98,7 +98,7 @@ func TestFullDisksRefuseSends(t *testing.T) {
 	b.do(1, &command.QueuePurge{Request: 1, Name: "q"})
 	b.tick(1)
 	b.wantDepth("q", 0, 0)
-	b.disks(command.RoomFull, command.RoomOK)
+	b.disks(command.CapacityFull, command.CapacityOK)
 	if got := p.trySend("q", "x"); got != "" {
 		t.Fatalf("after space was freed: %q", got)
 	}
@@ -111,7 +111,7 @@ func TestFullDisksMakeNoDeadLetters(t *testing.T) {
 	p := b.connect(1, "c")
 	p.receiver(1, "q", 100)
 	p.send("q", "a")
-	b.disks(command.RoomFull, command.RoomFull)
+	b.disks(command.CapacityFull, command.CapacityFull)
 	for range 3 * redeliveryLimit {
 		refs := b.refs()
 		wantOutcome(t, p.commit(command.Commit{
@@ -119,7 +119,7 @@ func TestFullDisksMakeNoDeadLetters(t *testing.T) {
 			Settles: accept(1, refs...),
 		}), command.TxRolledBack, command.ReasonLimit)
 	}
-	b.disks(command.RoomOK, command.RoomOK)
+	b.disks(command.CapacityOK, command.CapacityOK)
 	wantOutcome(t, p.rollback(command.Rollback{Settles: accept(1, b.refs()...), Reason: command.ReasonLimit}), command.TxRolledBack, command.ReasonLimit)
 	b.wantDepth("q", 1, 1)
 	if n := b.m.Counters().DeadLettered; n != 0 {
@@ -132,42 +132,42 @@ func TestCapacityRefusalIsKeptForResends(t *testing.T) {
 	b := newBroker(t)
 	p, id := goClient(b, 1, 1)
 	inc := p.numbered(id).Incarnation
-	b.disks(command.RoomFull, command.RoomFull)
+	b.disks(command.CapacityFull, command.CapacityFull)
 	p.wantSend(1, inc, "one", command.CondLimit)
-	b.disks(command.RoomOK, command.RoomOK)
+	b.disks(command.CapacityOK, command.CapacityOK)
 	p.wantSend(1, inc, "one", command.CondLimit)
 	p.wantSend(2, inc, "two", "")
 }
 
 // Memory is counted against the smallest budget, even that of a node that is down, and is freed as messages are
 // consumed.
-func TestRoomInMemory(t *testing.T) {
+func TestSmallestMemoryBudgetLimitsSends(t *testing.T) {
 	b := newBroker(t)
 	p := b.connect(1, "c")
 	p.receiver(1, "q", 1000)
 	b.system(&command.NodeRoom{Node: 1, Memory: 1 << 30})
 	b.system(&command.NodeRoom{Node: 3, Memory: b.m.meter.memoryUsed() + 100*(messageCost+deliveryCost)})
 	b.system(&command.NodeDown{Node: 3, Epoch: b.epochs[3]})
-	b.wantCapacity(command.RoomOK)
+	b.wantCapacity(command.CapacityOK)
 	sent, low := 0, false
 	var refs []command.DeliveryRef
 	for ; p.trySend("q", fmt.Sprint(sent)) == ""; sent++ {
 		refs = append(refs, b.refs()...)
-		low = low || b.m.Room() == command.RoomLow
+		low = low || b.m.Capacity() == command.CapacityLow
 	}
 	if sent < 80 || sent > 100 || len(refs) != sent || !low {
 		t.Fatalf("%d messages were taken, %d delivered", sent, len(refs))
 	}
-	b.wantCapacity(command.RoomFull)
+	b.wantCapacity(command.CapacityFull)
 	p.settle(1, command.Accepted, refs...)
-	b.wantCapacity(command.RoomOK)
+	b.wantCapacity(command.CapacityOK)
 	if got := p.trySend("q", "x"); got != "" {
 		t.Fatal(got)
 	}
 	b.system(&command.NodeRoom{Node: 3, Memory: 1})
-	b.wantCapacity(command.RoomFull)
+	b.wantCapacity(command.CapacityFull)
 	b.system(&command.NodeRoom{Node: 3})
-	b.wantCapacity(command.RoomOK)
+	b.wantCapacity(command.CapacityOK)
 }
 
 // A full cluster still stores replies to requests for tokens and outcomes, but only a limited amount for a

@@ -71,7 +71,7 @@ func (cg *catalog) refuse(c command.CatalogCommand, p *plan) {
 
 // incarnation returns the incarnation for an address that the current command creates.
 func (cg *catalog) incarnation() command.Incarnation {
-	return command.Incarnation(command.IndexPlace(cg.entry.index, cg.entry.position))
+	return command.Incarnation(command.IndexPosition(cg.entry.index, cg.entry.position))
 }
 
 // checkPosition refuses to create an object if the entry has too many commands to give it an ID.
@@ -168,5 +168,5 @@ func (cg *catalog) answersToName(a *address) bool {
 	}
 	permit := cg.access.permit(owner)
 	name := command.ClaimedName(a.name, permit.Allows)
-	return name == "" || owner == command.Anonymous || permit.Allows(command.RightCreate|command.RightConsume, name)
+	return name == "" || owner == command.Anonymous || permit.Allows(command.PermCreate|command.PermConsume, name)
 }

@@ -11,24 +11,24 @@ import (
 // catalogCommand returns a random catalog request, or a consumer of a subscription that such requests have
 // created.
 func (c *chaos) catalogCommand(p *peer) command.Command {
-	from := command.Asker{Conn: p.id, Request: 1}
+	from := command.Requester{Conn: p.id, Request: 1}
 	name := command.SubscriptionName{
 		ClientID: []string{"", "x", "y"}[c.n(3)], Name: fmt.Sprint("n", c.n(2)), Durable: c.chance(40),
 	}
 	switch c.n(11) {
 	case 10:
-		return &command.SubscriptionQuery{Asker: from, SubscriptionName: name}
+		return &command.SubscriptionQuery{Requester: from, SubscriptionName: name}
 	case 0:
-		return &command.ClientIDClaim{Asker: from, ID: name.ClientID, Shared: c.chance(50)}
+		return &command.ClientIDClaim{Requester: from, ID: name.ClientID, Shared: c.chance(50)}
 	case 1, 2:
 		address := command.TemporaryAddress(command.Routing(c.n(3)), name.Name)
-		return &command.TemporaryCreate{Asker: from, Address: address}
+		return &command.TemporaryCreate{Requester: from, Address: address}
 	case 3:
-		return &command.AddressDelete{Asker: from, Address: c.queue()}
+		return &command.AddressDelete{Requester: from, Address: c.queue()}
 	case 4:
-		return &command.AddressQuery{Asker: from, Name: c.queue()}
+		return &command.AddressQuery{Requester: from, Name: c.queue()}
 	case 5:
-		return &command.SubscriptionDrop{Asker: from, SubscriptionName: name}
+		return &command.SubscriptionDrop{Requester: from, SubscriptionName: name}
 	case 6, 7:
 		if all := sortedKeys(c.m.addresses.subscriptionByID); len(all) > 0 {
 			s := c.m.addresses.subscriptionByID[all[c.n(len(all))]]
@@ -39,7 +39,7 @@ func (c *chaos) catalogCommand(p *peer) command.Command {
 		}
 	}
 	d := &command.SubscriptionDeclare{
-		Asker: from, SubscriptionName: name, Topic: c.queue(), Create: true, Shared: c.chance(50),
+		Requester: from, SubscriptionName: name, Topic: c.queue(), Create: true, Shared: c.chance(50),
 		Temporary: c.chance(40),
 	}
 	if c.chance(30) {
@@ -51,7 +51,7 @@ func (c *chaos) catalogCommand(p *peer) command.Command {
 // ask applies a catalog command. It must be refused with condition, or accepted if that is "".
 func (p *peer) ask(c command.CatalogCommand, condition string) command.Effect {
 	p.Helper()
-	*c.From() = command.Asker{Conn: p.id, Request: p.next()}
+	*c.From() = command.Requester{Conn: p.id, Request: p.next()}
 	p.do(p.node, c)
 	e, got := p.one(command.EffectCatalog), ""
 	if e.Refusal != nil {

@@ -150,7 +150,7 @@ func (c *chaos) received() uint64 {
 }
 
 func (c *chaos) disposition() (d command.Disposition) {
-	d.Outcome = command.Disposed(1 + min(c.n(8), 3))
+	d.Outcome = command.DeliveryOutcome(1 + min(c.n(8), 3))
 	if d.Outcome == command.Modified {
 		d.Failed, d.UndeliverableHere = c.chance(50), c.chance(40)
 		if c.chance(30) {
@@ -400,7 +400,10 @@ func (c *chaos) step() {
 		c.wall, c.uptime = c.wall+pass, c.uptime+pass
 		c.system(&command.Tick{})
 	case k == 3 && c.chance(50):
-		c.system(&command.NodeRoom{Node: command.NodeID(1 + c.n(4)), Disk: command.Room(c.n(8) / 3), Memory: []uint64{0, 0, 30_000, 1 << 30}[c.n(4)]})
+		c.system(&command.NodeRoom{
+			Node: command.NodeID(1 + c.n(4)), Disk: command.Capacity(c.n(8) / 3),
+			Memory: []uint64{0, 0, 30_000, 1 << 30}[c.n(4)],
+		})
 	case k == 3:
 		c.policyStep()
 	case k == 4 && c.chance(50):
@@ -534,7 +537,7 @@ func (c *chaos) clusterCommand() {
 		c.numbers[1]-- // the skipped record's number is used again
 	default:
 		to := c.wall + int64(c.n(200)-150)*3_600_000
-		c.do(command.NodeID(1+c.n(3)), &command.SetTime{Request: 1, Civil: to, By: "chaos"})
+		c.do(command.NodeID(1+c.n(3)), &command.SetTime{Request: 1, Wall: to, By: "chaos"})
 		if c.m.cluster.wall.now == to { // false if the node was down
 			c.wall = to
 		}
@@ -581,14 +584,14 @@ func (c *chaos) browses() {
 	s := a.subs[c.n(len(a.subs))]
 	ids := sortedKeys(c.m.clients.conns)
 	x, err := NewBrowser(command.Browse{
-		Conn: ids[c.n(len(ids))], Queue: "t", Most: command.MaxBrowsed,
+		Conn: ids[c.n(len(ids))], Queue: "t", Limit: command.MaxBrowsed,
 		Reads: command.Subscription{Existing: true, Name: s.options.Name, Durable: s.options.Durable},
 	})
 	if err != nil {
 		c.Fatal(err)
 	}
 	slice, _ := c.m.Slice(x)
-	if slice.Refusal != nil || slice.Life != s.id || slice.More {
+	if slice.Refusal != nil || slice.SubscriptionID != s.id || slice.More {
 		return
 	}
 	got, want := uint64(len(slice.Messages)), s.waiting()+s.inFlight

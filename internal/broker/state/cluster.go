@@ -38,7 +38,7 @@ func (cl *clusterState) standbyHasGroups(s *subscription, active *link) bool {
 
 // setIdentity takes the cluster's ID and timeline from c.
 func (cl *clusterState) setIdentity(c *command.ClusterInit) {
-	cl.id, cl.timeline, cl.bootstrapped = c.Cluster, c.History, true
+	cl.id, cl.timeline, cl.bootstrapped = c.Cluster, c.Timeline, true
 }
 
 // second returns the steady time of the current entry in seconds. Ages are measured in it, so they do not jump

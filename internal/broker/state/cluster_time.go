@@ -35,7 +35,7 @@ type TimeSet struct {
 // advance moves the clock forward to an entry's time.
 func (t *wallClock) advance(h command.EntryHeader) {
 	if h.Sets == t.sets {
-		t.now = max(t.now, h.Civil)
+		t.now = max(t.now, h.Wall)
 	}
 }
 
@@ -74,22 +74,22 @@ func (t *wallClock) reached(at int64) bool { return t.toWall(at) <= t.now }
 
 // SteadyTime returns the time in ms in which retention, TTLs and delays are measured: wall-clock time without
 // the jumps of SetTime.
-func (m *Machine) Lasting() int64 { return m.cluster.wall.steady() }
+func (m *Machine) SteadyTime() int64 { return m.cluster.wall.steady() }
 
 // TimeSet describes the last SetTime command.
 func (m *Machine) TimeSet() TimeSet { return m.cluster.wall.last }
 
 // Clocks returns the header from which the next leader must continue: the lowest times that it may put in an
 // entry, and the number of SetTime commands so far.
-func (m *Machine) Stamp() command.EntryHeader {
-	return command.EntryHeader{Civil: m.cluster.wall.now, Running: m.cluster.uptime, Sets: m.cluster.wall.sets}
+func (m *Machine) Clocks() command.EntryHeader {
+	return command.EntryHeader{Wall: m.cluster.wall.now, Uptime: m.cluster.uptime, Sets: m.cluster.wall.sets}
 }
 
 func (cl *clusterState) checkSetTime(c *command.SetTime, p *plan) checkResult {
 	switch {
-	case c.Civil <= 0 || c.Civil >= command.MaxCivil:
+	case c.Wall <= 0 || c.Wall >= command.MaxWall:
 		return p.refuse(refusal(command.CondNotAllowed,
-			"the cluster's time can't be %d ms since 1970: it must be after 1970 and before the year 9999", c.Civil))
+			"the cluster's time can't be %d ms since 1970: it must be after 1970 and before the year 9999", c.Wall))
 	case len(c.By) > command.MaxBy:
 		return p.refuse(refusal(command.CondNotAllowed, "the name has %d bytes; the limit is %d", len(c.By), command.MaxBy))
 	}
@@ -117,7 +117,7 @@ func (m *loader) timeSet(v *varint.Reader) {
 // advance moves both clocks to the times of an entry.
 func (cl *clusterState) advance(h command.EntryHeader) {
 	cl.wall.advance(h)
-	cl.uptime = max(cl.uptime, h.Running)
+	cl.uptime = max(cl.uptime, h.Uptime)
 }
 
 // setTime sets the wall clock, and returns the previous time. index and node record where the request came
@@ -125,9 +125,9 @@ func (cl *clusterState) advance(h command.EntryHeader) {
 func (cl *clusterState) setTime(c *command.SetTime, index uint64, node command.NodeID) int64 {
 	t := &cl.wall
 	from := t.now
-	t.shift += from - c.Civil
-	t.now = c.Civil
+	t.shift += from - c.Wall
+	t.now = c.Wall
 	t.sets++
-	t.last, t.dirty = TimeSet{Index: index, From: from, To: c.Civil, Node: node, By: c.By}, true
+	t.last, t.dirty = TimeSet{Index: index, From: from, To: c.Wall, Node: node, By: c.By}, true
 	return from
 }

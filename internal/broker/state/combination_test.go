@@ -49,7 +49,7 @@ func TestRecreatedQueueHoldsSendersForPreparedSends(t *testing.T) {
 		Sends: []command.TxSend{{Address: "q", Create: true, Message: []byte("1")}},
 	}})
 	b.do(1, &command.QueueCreate{Name: "q"})
-	if len(b.m.Holding()) != 1 {
+	if len(b.m.Throttled()) != 1 {
 		t.Error("the queue is full of prepared sends, but its senders are not held")
 	}
 }

@@ -346,7 +346,7 @@ func (m *Machine) checkSystem(c command.Command) checkResult {
 			return ignore
 		}
 	case *command.ClusterInit:
-		if m.cluster.bootstrapped && c.History <= m.cluster.timeline {
+		if m.cluster.bootstrapped && c.Timeline <= m.cluster.timeline {
 			return ignore
 		}
 	case *command.Digest:

@@ -20,7 +20,7 @@ func send(queue, body string) command.TxSend {
 }
 
 // A commit applies all its operations, and a repeat gets the first result and changes nothing (C1, C2).
-func TestC2CommitIsIdempotent(t *testing.T) {
+func TestRepeatedCommitIsAppliedOnce(t *testing.T) {
 	b := newBroker(t)
 	p, id := goClient(b, 1, 1)
 	p.do(1, &command.QueueCreate{Name: "out"})
@@ -41,7 +41,7 @@ func TestC2CommitIsIdempotent(t *testing.T) {
 }
 
 // A commit that lacks some of its operations is recorded as incomplete, and can never commit later (C2).
-func TestC2IncompleteCommit(t *testing.T) {
+func TestIncompleteCommitIsRolledBack(t *testing.T) {
 	b := newBroker(t)
 	p, id := goClient(b, 1, 1)
 	p.do(1, &command.QueueCreate{Name: "out"})
@@ -54,7 +54,7 @@ func TestC2IncompleteCommit(t *testing.T) {
 	b.wantDepth("out", 0, 0)
 }
 
-func TestC1CommitThatCant(t *testing.T) {
+func TestImpossibleCommitIsRolledBack(t *testing.T) {
 	b := newBroker(t)
 	p := b.connect(1, "p")
 	p.receiver(1, "q", 1)
@@ -160,7 +160,7 @@ func TestOutcomeDecides(t *testing.T) {
 	tx := command.NewTxID(id, 4)
 	wantOutcome(t, other.outcome(tx, false), command.TxOpen, "")
 	wantOutcome(t, other.outcome(tx, true), command.TxRolledBack, command.ReasonResolved)
-	if e := b.one(command.EffectOutcome); e.Civil != b.wall {
+	if e := b.one(command.EffectOutcome); e.Wall != b.wall {
 		t.Fatalf("%+v", e)
 	}
 	wantOutcome(t, other.outcome(tx, false), command.TxRolledBack, command.ReasonResolved)
@@ -182,7 +182,7 @@ func TestOutcomeDecides(t *testing.T) {
 
 // A missing record proves nothing: an unknown session or an acknowledged number is answered with TxExpired
 // (C5).
-func TestC5Expired(t *testing.T) {
+func TestMissingRecordIsAnsweredExpired(t *testing.T) {
 	b := newBroker(t)
 	p, id := goClient(b, 1, 1)
 	foreign := id
@@ -214,7 +214,7 @@ func TestC5Expired(t *testing.T) {
 }
 
 // One unknown outcome keeps its record through 2,000 later commits, and no other record is kept (C2).
-func TestC2OneUnknownAndManyCommits(t *testing.T) {
+func TestUnknownOutcomeOutlastsLaterCommits(t *testing.T) {
 	b := newBroker(t)
 	p, id := goClient(b, 1, 1)
 	for n := uint64(1); n <= 2001; n++ {
@@ -402,7 +402,7 @@ func TestAcknowledgingOutcomesAllowsMoreCommits(t *testing.T) {
 
 // A token keeps only its newest 1,000 outcomes, even if all of them come from queries, and stays usable (C2,
 // C4).
-func TestC2TokenAskedManyTimes(t *testing.T) {
+func TestTokenKeepsItsNewestOutcomes(t *testing.T) {
 	b := newBroker(t)
 	b.noTwin = true
 	p := b.connect(1, "p")

@@ -12,7 +12,7 @@ import (
 // memory, and counting far too much refuses messages needlessly. The margin is wide because slices and maps
 // double as they grow. Each case fills a machine with one kind of object, and compares the count with the heap
 // that is freed with the machine.
-func TestCostsAreWhatThingsTake(t *testing.T) {
+func TestCountedMemoryCoversRealUse(t *testing.T) {
 	const many = 20_000
 	for _, tt := range []struct {
 		name string

@@ -38,7 +38,7 @@ func TestDelay(t *testing.T) {
 	if list, _, _, _, _ := b.m.Browse(nil, "q", 0, 0, 100, nil); len(list) != 7 {
 		t.Errorf("%d messages to export", len(list))
 	}
-	if texts, _, _ := b.sliceAll(command.Browse{Queue: "q", Most: 100}); len(texts) != 3 {
+	if texts, _, _ := b.sliceAll(command.Browse{Queue: "q", Limit: 100}); len(texts) != 3 {
 		t.Errorf("%d messages to browse", len(texts))
 	}
 	p.receiver(1, "q", 2)
@@ -54,7 +54,7 @@ func TestDelay(t *testing.T) {
 		}
 	}
 	want("1", "4")
-	if due := b.m.Next().Civil; due != b.m.cluster.wall.now+500 {
+	if due := b.m.Next().Wall; due != b.m.cluster.wall.now+500 {
 		t.Errorf("the next entry is wanted in %d ms", due-b.m.cluster.wall.now)
 	}
 	b.tick(500)

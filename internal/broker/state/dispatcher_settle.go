@@ -49,7 +49,7 @@ func (dp *dispatcher) changeSettle(c *command.Settle, p *plan) {
 	if c.Request != 0 {
 		owed := len(c.Refs) == 0 && l != nil && dp.dispatchNow(l)
 		e := dp.entry.emit(p.conn, command.EffectSettled)
-		e.Link, e.Request, e.Refs, e.Owed = c.Link, c.Request, lost, owed
+		e.Link, e.Request, e.Refs, e.Pending = c.Link, c.Request, lost, owed
 	}
 }
 
@@ -113,7 +113,7 @@ func (dp *dispatcher) modify(l *link, di uint32, d *command.Disposition) {
 }
 
 // keepResult records how a delivery was settled, to answer the client's unsettled map when it resumes.
-func (dp *dispatcher) keepResult(l *link, ref command.DeliveryRef, outcome command.Disposed) {
+func (dp *dispatcher) keepResult(l *link, ref command.DeliveryRef, outcome command.DeliveryOutcome) {
 	s := l.session
 	if s == nil {
 		return
@@ -137,7 +137,7 @@ func (dp *dispatcher) keepResult(l *link, ref command.DeliveryRef, outcome comma
 	dp.dirty.kept = append(dp.dirty.kept, resultRef{results: r, key: key, stored: again})
 }
 
-func resultOf(outcome command.Disposed) command.UnsettledState {
+func resultOf(outcome command.DeliveryOutcome) command.UnsettledState {
 	if outcome == command.Accepted {
 		return command.WasAccepted
 	}
@@ -145,7 +145,7 @@ func resultOf(outcome command.Disposed) command.UnsettledState {
 }
 
 // sameResult reports whether the delivery has already been settled with this result.
-func (dp *dispatcher) sameResult(l *link, ref command.DeliveryRef, outcome command.Disposed) bool {
+func (dp *dispatcher) sameResult(l *link, ref command.DeliveryRef, outcome command.DeliveryOutcome) bool {
 	if l == nil || l.session == nil {
 		return false
 	}

@@ -35,10 +35,10 @@ func (m *Machine) dump() string {
 		p("node %d epoch %d last %d nonce %x level %d reports %v disk %s memory %d parts %d %x", id, n.epoch, n.last, n.nonce, n.level,
 			n.reports, n.disk, n.memory, n.parts.command, n.parts.data)
 	}
-	p("capacity %+v, %d chunks of weight %d may be paged", m.RoomInfo(), m.store.cache.count+m.store.pager.pages.Len(),
+	p("capacity %+v, %d chunks of weight %d may be paged", m.CapacityInfo(), m.store.cache.count+m.store.pager.pages.Len(),
 		m.store.cache.weight+m.store.pager.weight)
 	m.pageAllIn()
-	p("capacity %+v kept %d parts %d", m.RoomInfo(), m.totals.recordBytes, m.totals.partBytes)
+	p("capacity %+v kept %d parts %d", m.CapacityInfo(), m.totals.recordBytes, m.totals.partBytes)
 	p("seed %x %v", m.access.userSeed, m.access.requireUser)
 	for _, name := range sortedKeys(m.access.users) {
 		u := m.access.users[name]

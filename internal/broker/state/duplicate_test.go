@@ -110,7 +110,7 @@ func TestDuplicateIsRefused(t *testing.T) {
 // that is rolled back stores no ID (C9, S8).
 //
 // Rows 64.
-func TestS8DuplicatesInTransactions(t *testing.T) {
+func TestTransactionSkipsDuplicates(t *testing.T) {
 	b := newBroker(t)
 	p := b.connect(1, "c")
 	b.do(1, &command.QueueCreate{Name: "q"})
@@ -145,9 +145,9 @@ func TestDuplicateNeedsNoCapacity(t *testing.T) {
 		if refused := p.refused("q", string(once("2"))); refused.Condition != command.CondLimit {
 			t.Fatalf("%+v", *refused)
 		}
-		b.disks(command.RoomFull, command.RoomFull)
+		b.disks(command.CapacityFull, command.CapacityFull)
 	}
-	b.disks(command.RoomOK, command.RoomOK)
+	b.disks(command.CapacityOK, command.CapacityOK)
 	b.do(1, &command.QueuePurge{Name: "q"})
 	p.sendOnce("q", "2") // its refused sends have not stored the ID
 	b.wantDepth("q", 1, 0)
@@ -222,7 +222,7 @@ func TestDuplicateWindowEdges(t *testing.T) {
 	p.sendOnce("q", "4", "2", "3", "4", "1")
 	b.wantDepth("q", 5, 0)
 	b.wantDuplicates(4)
-	b.do(1, &command.SetTime{Civil: b.wall - 3_600_000})
+	b.do(1, &command.SetTime{Wall: b.wall - 3_600_000})
 	b.wall -= 3_600_000
 	b.tick(99_999)
 	p.sendOnce("q", "1", "4")

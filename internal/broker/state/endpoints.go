@@ -193,7 +193,7 @@ func (ep *endpoints) splitEnlisted(l *link, refs []command.DeliveryRef) {
 		}
 		if stub == nil {
 			stub = &link{
-				id: command.IndexPlace(ep.entry.index, ep.entry.position), sub: l.sub, number: l.number,
+				id: command.IndexPosition(ep.entry.index, ep.entry.position), sub: l.sub, number: l.number,
 				session: l.session, name: l.name, presettled: l.presettled, ended: true,
 			}
 		}

@@ -61,7 +61,7 @@ func (ep *endpoints) checkLinkOpen(c *command.LinkOpen, p *plan) checkResult {
 // changeLinkOpen attaches a consumer. It creates the address if necessary, and either resumes the session's
 // link of that name or opens a new one.
 func (ep *endpoints) changeLinkOpen(c *command.LinkOpen, p *plan) {
-	id := command.IndexPlace(ep.entry.index, ep.entry.position)
+	id := command.IndexPosition(ep.entry.index, ep.entry.position)
 	a := p.address
 	switch {
 	case c.Dynamic != command.DynamicNone:

@@ -38,7 +38,7 @@ func (ep *endpoints) checkSenderOpen(c *command.SenderOpen, p *plan) checkResult
 // changeSenderOpen attaches a sender link, and creates its address if necessary. For a numbered link, the reply
 // gives the results of the sends that the client still has unsettled.
 func (ep *endpoints) changeSenderOpen(c *command.SenderOpen, p *plan) {
-	id := command.IndexPlace(ep.entry.index, ep.entry.position)
+	id := command.IndexPosition(ep.entry.index, ep.entry.position)
 	a := p.address
 	switch {
 	case c.Dynamic != command.DynamicNone:

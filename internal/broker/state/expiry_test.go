@@ -36,7 +36,7 @@ func TestExpiry(t *testing.T) {
 	refs := b.refs()
 	b.tick(999)
 	b.wantDepth("q", 6, 2)
-	if due := b.m.Next().Civil; due != b.m.cluster.wall.now+1 {
+	if due := b.m.Next().Wall; due != b.m.cluster.wall.now+1 {
 		t.Errorf("the next entry is wanted in %d ms", due-b.m.cluster.wall.now)
 	}
 	b.tick(1) // 3 and 4

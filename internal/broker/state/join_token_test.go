@@ -64,7 +64,7 @@ func TestSetTimeInvalidatesJoinTokens(t *testing.T) {
 	put := &command.TokenPut{Request: 7, Hash: [32]byte{1}, Expires: b.wall + 1000}
 	b.member(put)
 	b.wall -= 500
-	b.do(1, &command.SetTime{Request: 1, Civil: b.wall, By: "test"})
+	b.do(1, &command.SetTime{Request: 1, Wall: b.wall, By: "test"})
 	if e := b.member(put); e.Refusal != nil || len(b.m.Tokens()) != 0 {
 		t.Fatalf("%+v %+v", e, b.m.Tokens())
 	}

@@ -82,8 +82,8 @@ func (m *Machine) Overreach() (Overreach, bool) {
 			}
 			for _, user := range sortedKeys(m.access.granted) {
 				permit := m.access.permit(user)
-				if permit.Allows(command.RightManage, p.pattern) && !permit.Allows(command.RightManage, name) &&
-					!permit.Allows(command.RightManage, command.ClusterAddress) {
+				if permit.Allows(command.PermManage, p.pattern) && !permit.Allows(command.PermManage, name) &&
+					!permit.Allows(command.PermManage, command.ClusterAddress) {
 					return Overreach{p.pattern, name, user}, true
 				}
 			}

@@ -35,7 +35,8 @@ func TestFinalize(t *testing.T) {
 		b.numbers[n] = 0
 	}
 	b.disk.log = nil
-	entry := command.AppendRecord(command.AppendEntry(nil, b.m.Stamp()), b.record(2, &command.QueueCreate{Name: "q"}, finalize, &command.QueueCreate{Name: "p"}))
+	entry := command.AppendRecord(command.AppendEntry(nil, b.m.Clocks()),
+		b.record(2, &command.QueueCreate{Name: "q"}, finalize, &command.QueueCreate{Name: "p"}))
 	_, err := b.m.Apply(b.index+1, entry, b.disk, nil)
 	if !errors.Is(err, ErrState) || !errors.Is(err, command.ErrNewer) || !strings.Contains(err.Error(), "run oncemq v9.1 or newer") {
 		t.Fatal(err)
@@ -94,7 +95,8 @@ func TestUnknownCommand(t *testing.T) {
 		if inParts {
 			body = command.Append(nil, &command.Part{Command: 1, Last: true, Data: body})
 		}
-		entry := command.AppendRecord(command.AppendEntry(nil, b.m.Stamp()), command.Record{Node: 1, Epoch: b.epochs[1], Number: 1, Body: body})
+		entry := command.AppendRecord(command.AppendEntry(nil, b.m.Clocks()),
+			command.Record{Node: 1, Epoch: b.epochs[1], Number: 1, Body: body})
 		b.disk.log = nil
 		_, err := b.m.Apply(b.index+1, entry, b.disk, nil)
 		if !errors.Is(err, command.ErrNewer) || !strings.Contains(err.Error(), "kind 250") || len(b.disk.log) != 0 {

@@ -150,7 +150,7 @@ func (m *loader) node(k, v *varint.Reader) {
 	for range min(v.Uint(), keptReports) {
 		n.reports = append(n.reports, report{v.Uint(), v.BigEndian64()})
 	}
-	n.disk, n.memory = command.Room(v.Byte()), v.Uint()
+	n.disk, n.memory = command.Capacity(v.Byte()), v.Uint()
 	m.members.setNode(n.id, n)
 }
 
@@ -207,7 +207,7 @@ func (m *loader) conn(k, v *varint.Reader) {
 
 func (m *loader) session(k, v *varint.Reader) error {
 	s := &session{persistence: persistence{stored: true}, id: readID(k)}
-	if s.id.History() != m.cluster.timeline {
+	if s.id.Timeline() != m.cluster.timeline {
 		m.sessions.retired = append(m.sessions.retired, s) // stays sorted, because sessions are loaded in order of ID
 	}
 	flags := v.Byte()

@@ -49,8 +49,8 @@ type Machine struct {
 // Next returns when the machine needs its next entry, even if no command arrives.
 func (m *Machine) Next() Due {
 	return Due{
-		Running: min(m.sessions.grace.Next(), m.links.unsettled.Next(), m.addresses.absent.due.Next()),
-		Civil: min(m.cluster.wall.fromSteady(min(m.sessions.retain.Next(), m.senders.lost.Next(), m.branches.retained.Next(),
+		Uptime: min(m.sessions.grace.Next(), m.links.unsettled.Next(), m.addresses.absent.due.Next()),
+		Wall: min(m.cluster.wall.fromSteady(min(m.sessions.retain.Next(), m.senders.lost.Next(), m.branches.retained.Next(),
 			m.duplicates.due.Next())), m.store.nextExpiry()),
 		Job: len(m.sessions.retired) > 0 || m.Jobs() > 0 || len(m.addresses.toDispatch) > 0 || m.duplicates.overBudget(),
 	}
@@ -58,7 +58,9 @@ func (m *Machine) Next() Due {
 
 // DispatchPending reports whether later entries may still deliver messages that are already waiting to links
 // that already have credit.
-func (m *Machine) Owes() bool { return len(m.addresses.toDispatch) > 0 || len(m.links.returning) > 0 }
+func (m *Machine) DispatchPending() bool {
+	return len(m.addresses.toDispatch) > 0 || len(m.links.returning) > 0
+}
 
 // Jobs counts the work that continues in later entries: returns from ended links, purges, deletions and sweeps.
 func (m *Machine) Jobs() int {

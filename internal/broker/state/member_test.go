@@ -304,7 +304,7 @@ func TestNewTimelineHasItsOwnMembers(t *testing.T) {
 	b.join(1, 2)
 	b.member(&command.TokenPut{Request: 7, Hash: [32]byte{2}, Expires: b.wall + 1000})
 	b.configure(Configuration{Voters: ids(1, 2, 3), Learners: ids(4)})
-	b.system(&command.ClusterInit{Cluster: [16]byte{8}, History: 6, Voters: ids(2, 9)})
+	b.system(&command.ClusterInit{Cluster: [16]byte{8}, Timeline: 6, Voters: ids(2, 9)})
 	var got []string
 	for _, m := range b.m.Members() {
 		got = append(got, m.Name)
@@ -329,18 +329,18 @@ func TestOnlyVotersDisksCount(t *testing.T) {
 	b.join(1, 0)
 	b.configure(Configuration{Voters: ids(1, 2, 3), Learners: ids(4)})
 	b.up(4)
-	full := func(n command.NodeID) { b.system(&command.NodeRoom{Node: n, Disk: command.RoomFull}) }
+	full := func(n command.NodeID) { b.system(&command.NodeRoom{Node: n, Disk: command.CapacityFull}) }
 	full(4)
-	if r := b.m.Room(); r != command.RoomOK {
+	if r := b.m.Capacity(); r != command.CapacityOK {
 		t.Errorf("a learner's disk is full: %v", r)
 	}
-	b.system(&command.NodeRoom{Node: 4, Disk: command.RoomOK})
+	b.system(&command.NodeRoom{Node: 4, Disk: command.CapacityOK})
 	full(1)
-	if r := b.m.Room(); r != command.RoomOK {
+	if r := b.m.Capacity(); r != command.CapacityOK {
 		t.Errorf("one voter's disk of three is full: %v", r)
 	}
 	full(2)
-	if r := b.m.Room(); r != command.RoomFull {
+	if r := b.m.Capacity(); r != command.CapacityFull {
 		t.Errorf("two voters' disks of three are full: %v", r)
 	}
 }

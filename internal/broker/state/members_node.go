@@ -18,8 +18,8 @@ type node struct {
 	level uint32        // the highest feature level that its binary knows
 	// reports holds its recent digests, oldest first.
 	reports []report
-	disk    command.Room // its last report of free disk space
-	memory  uint64       // its memory budget in bytes of state, or 0 if it has not reported one
+	disk    command.Capacity // its last report of free disk space
+	memory  uint64           // its memory budget in bytes of state, or 0 if it has not reported one
 
 	parts parts
 }
@@ -122,7 +122,7 @@ func (mb *membership) liveNodes() []command.NodeID {
 // the smallest of all nodes, including those that are down, because they must hold the state when they return.
 func (mb *membership) updateCapacity() {
 	r := capacity{}
-	worst := command.RoomOK
+	worst := command.CapacityOK
 	for _, id := range mb.nodeIDs {
 		n := mb.nodes[id]
 		if n.memory > 0 && (r.budget == 0 || n.memory < r.budget) {
@@ -143,7 +143,7 @@ func (mb *membership) updateCapacity() {
 
 // majorityHas reports whether a majority of voters are up and have that disk status or a better one. It is true
 // for an empty list.
-func (mb *membership) majorityHas(level command.Room, voters []command.NodeID) bool {
+func (mb *membership) majorityHas(level command.Capacity, voters []command.NodeID) bool {
 	fit := 0
 	for _, id := range voters {
 		if n := mb.nodes[id]; n != nil && n.epoch != 0 && n.disk <= level {

@@ -220,10 +220,10 @@ func TestEveryStateIsCountedAndKeepsAnAutoDeleteQueue(t *testing.T) {
 			s := stage(b, state, number(command.MaxMessages, 1), number(command.WhenFull, command.FullHold),
 				number(command.AutoDelete, 1))
 			b.wantCounts("q")
-			if len(b.m.Holding()) != 1 {
+			if len(b.m.Throttled()) != 1 {
 				t.Error("senders are not held")
 			}
-			shown, _, _ := b.sliceAll(command.Browse{Queue: "q", Most: 10})
+			shown, _, _ := b.sliceAll(command.Browse{Queue: "q", Limit: 10})
 			if hidden := state == "delayed" || state == "back-off"; hidden != (len(shown) == 0) {
 				t.Errorf("a browser sees %q", shown)
 			}

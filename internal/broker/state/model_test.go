@@ -270,7 +270,7 @@ func (g *rig) step() {
 		l.credit += n
 		p.do(p.node, &command.Allow{Conn: p.id, Link: l.number, Messages: uint32(n), Bytes: 1 << 20})
 	case k < 90:
-		d := command.Disposition{Outcome: command.Disposed(1 + g.r.IntN(4))}
+		d := command.Disposition{Outcome: command.DeliveryOutcome(1 + g.r.IntN(4))}
 		if d.Outcome == command.Rejected && g.r.IntN(3) > 0 {
 			d.Outcome = command.Modified
 		}

@@ -140,8 +140,8 @@ func TestLargeCommit(t *testing.T) {
 		c.Sends = append(c.Sends, command.TxSend{Address: "q", Message: make([]byte, 1<<20)})
 	}
 	whole := command.Append(nil, c)
-	for at := 0; at < len(whole); at += command.MaxPlain {
-		end := min(at+command.MaxPlain, len(whole))
+	for at := 0; at < len(whole); at += command.MaxPartBytes {
+		end := min(at+command.MaxPartBytes, len(whole))
 		b.do(1, &command.Part{Command: 1, Offset: uint64(at), Last: end == len(whole), Data: whole[at:end]})
 	}
 	wantOutcome(t, b.one(command.EffectDecided), command.TxCommitted, "")
@@ -167,7 +167,7 @@ func TestPanicInCheckIsARefusal(t *testing.T) {
 }
 
 // Malformed or unknown entries and records stop the node.
-func TestDamageStopsTheNode(t *testing.T) {
+func TestMalformedEntryOrRecordStopsTheNode(t *testing.T) {
 	for _, entry := range [][]byte{nil, {9, 0, 0, 0}, {1, 0, 0, 0, 5}, command.AppendRecord([]byte{1, 0, 0, 0}, command.Record{Body: []byte{200, 1, 0}})} {
 		if _, err := New(1).Apply(1, entry, newDisk(), nil); err == nil {
 			t.Errorf("%x was applied", entry)

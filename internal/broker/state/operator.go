@@ -50,7 +50,7 @@ func isEvents(name string) bool {
 
 // HasSubscribers reports whether a message sent to that topic would reach a subscription. The topic need not
 // exist, since a wildcard may match it.
-func (m *Machine) Heard(topic string) bool {
+func (m *Machine) HasSubscribers(topic string) bool {
 	subscribed := func(a *address) bool { return a != nil && a.liveSubs > 0 }
 	return subscribed(m.addresses.byName[topic]) ||
 		len(m.addresses.wildcards.all) > 0 && slices.ContainsFunc(m.addresses.wildcardsOf(topic), subscribed)
@@ -146,10 +146,10 @@ func (op *operator) changeSetTime(c *command.SetTime) {
 		op.members.spendToken(op.members.tokens[hash]) // its expiry was given by the old clock
 	}
 	e := op.entry.emitReply(nil, command.EffectCluster)
-	e.Request, e.Civil = c.Request, from
+	e.Request, e.Wall = c.Request, from
 	for _, id := range op.members.liveNodes() {
 		op.entry.effects = append(op.entry.effects, command.Effect{
-			Kind: command.EffectTimeSet, Node: id, Epoch: op.members.nodes[id].epoch, Civil: c.Civil,
+			Kind: command.EffectTimeSet, Node: id, Epoch: op.members.nodes[id].epoch, Wall: c.Wall,
 			Number: op.cluster.wall.sets, Reason: c.By,
 		})
 	}

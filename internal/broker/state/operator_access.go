@@ -23,15 +23,15 @@ func (op *operator) changeAccessPut(c *command.AccessPut) {
 	if !c.Subject.Role {
 		op.access.reviewQuotas(c.Subject.Name)
 	}
-	used := command.ClientRights
+	used := command.ClientPerms
 	if op.cluster.since(command.Level4) {
-		used |= command.RightDelete // Artemis's core protocol can delete a queue
+		used |= command.PermDelete // Artemis's core protocol can delete a queue
 	}
 	for _, user := range sortedKeys(permits) {
 		now := op.access.permit(user)
 		if slices.ContainsFunc(permits[user].Grants, func(g command.Grant) bool {
-			g.Rights &= used
-			return g.Rights != 0 && !now.Includes(op.cluster.level.number, g)
+			g.Perms &= used
+			return g.Perms != 0 && !now.Includes(op.cluster.level.number, g)
 		}) {
 			now = nil
 		}

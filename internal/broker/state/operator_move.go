@@ -8,7 +8,7 @@ import (
 func (op *operator) checkMove(c *command.Move, p *plan) *command.Refusal {
 	p.address, p.subscription = op.addresses.byName[c.From], op.addresses.subscriptionByID[c.Subscription]
 	switch to := op.addresses.byName[c.To]; {
-	case p.address == nil || p.address.inc != c.Life || p.address.topic:
+	case p.address == nil || p.address.inc != c.Incarnation || p.address.topic:
 		return refusal(command.CondNotFound, "there is no queue %+.300q, or it has been recreated", c.From)
 	case len(c.Positions) > command.MaxMoved || c.To == c.From || c.To == "" && c.Keep:
 		return refusal(command.CondInvalid,
@@ -52,7 +52,7 @@ func (op *operator) changeMove(c *command.Move, p *plan) {
 			if in.only = only; c.Keep {
 				in.payer = op.access.accounts.find(c.User).payer()
 			}
-			if e.Owed = op.cluster.uniformAdmission() && op.admission.checkForward(to, &in) != nil; e.Owed {
+			if e.Pending = op.cluster.uniformAdmission() && op.admission.checkForward(to, &in) != nil; e.Pending {
 				break // later messages must not overtake it
 			}
 			at := op.backlog.ensurePriority(to, in.priority)

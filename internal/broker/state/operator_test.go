@@ -23,7 +23,7 @@ func (c *chaos) operation() command.Command {
 			ID: append(sortedKeys(c.m.addresses.subscriptionByID), 1)[c.n(len(c.m.addresses.subscriptionByID)+1)],
 		}
 	case 4, 5:
-		put := grantTo(command.Subject{Role: c.chance(40), Name: "alice"}, name, command.Right(c.n(130)))
+		put := grantTo(command.Subject{Role: c.chance(40), Name: "alice"}, name, command.Permission(c.n(130)))
 		if put.Delete = c.chance(20); !put.Subject.Role && c.chance(50) {
 			put.Access.Roles, put.Access.Limits.Connections, put.Access.Tokens = []string{"alice"}, uint32(c.n(9)), []command.APIToken{{Name: "t", Expires: 5}}
 		}
@@ -55,7 +55,7 @@ func (c *chaos) operation() command.Command {
 // move returns a Move of some of a queue's first messages.
 func (b *testBroker) move(from, to string, keep bool, take func() bool) *command.Move {
 	list, inc, _, _, _ := b.m.Browse(nil, from, 0, 0, 6, nil)
-	c := &command.Move{From: from, Life: inc, To: to, Keep: keep}
+	c := &command.Move{From: from, Incarnation: inc, To: to, Keep: keep}
 	for _, x := range list {
 		if take == nil || take() {
 			c.Positions = append(c.Positions, x.Position)
@@ -64,8 +64,11 @@ func (b *testBroker) move(from, to string, keep bool, take func() bool) *command
 	return c
 }
 
-func grantTo(s command.Subject, pattern string, rights command.Right) *command.AccessPut {
-	return &command.AccessPut{Request: 7, Subject: s, Revision: command.AnyRevision, Access: command.Access{Grants: []command.Grant{{Pattern: pattern, Rights: rights}}}}
+func grantTo(s command.Subject, pattern string, rights command.Permission) *command.AccessPut {
+	return &command.AccessPut{
+		Request: 7, Subject: s, Revision: command.AnyRevision,
+		Access: command.Access{Grants: []command.Grant{{Pattern: pattern, Perms: rights}}},
+	}
 }
 
 func TestMoveSkipsHeldAndMissingMessages(t *testing.T) {
@@ -95,7 +98,7 @@ func TestEventsReachOnlyEventSubscriptions(t *testing.T) {
 	b := newBroker(t)
 	p := b.connect(1, "x")
 	p.subscribed(1, "#", "all", nil)
-	if b.m.Heard("$events.a") {
+	if b.m.HasSubscribers("$events.a") {
 		t.Error("# receives events")
 	}
 	p.subscribed(2, "$events.#", "events", nil)
@@ -120,12 +123,12 @@ func TestAges(t *testing.T) {
 func TestPermissionChangesReachConnections(t *testing.T) {
 	b := newBroker(t)
 	alice, role := command.Subject{Name: "alice"}, command.Subject{Role: true, Name: "r"}
-	b.do(1, &command.UserPut{Rule: command.UserNew, Name: "alice"}, grantTo(role, "a.*", command.RightSend))
+	b.do(1, &command.UserPut{Rule: command.UserNew, Name: "alice"}, grantTo(role, "a.*", command.PermSend))
 	b.connectGo(1, "x", 1, 1)
 	member := &command.AccessPut{Request: 7, Subject: alice, Access: command.Access{Roles: []string{"r"}, Limits: command.Limits{Connections: 1}}}
 	b.do(1, member)
-	b.do(1, grantTo(role, "a.#", command.RightSend))
-	if p := b.one(command.EffectPermit).Detail.(*command.Permit); !p.Allows(command.RightSend, "a.b.c") {
+	b.do(1, grantTo(role, "a.#", command.PermSend))
+	if p := b.one(command.EffectPermit).Detail.(*command.Permit); !p.Allows(command.PermSend, "a.b.c") {
 		t.Errorf("%+v", p)
 	}
 	if b.userAnswer(member) != command.CondPrecondition || b.userAnswer(&command.AccessPut{
@@ -137,21 +140,21 @@ func TestPermissionChangesReachConnections(t *testing.T) {
 	if b.do(1, &command.ConnOpen{Local: 99, Principal: "alice"}); b.one(command.EffectConnOpened).Refusal == nil {
 		t.Error("a connection above the limit")
 	}
-	b.do(1, grantTo(role, "a.*", command.RightSend))
+	b.do(1, grantTo(role, "a.*", command.PermSend))
 	b.one(command.EffectConnEnded)
 	b.do(1, &command.UserDelete{Name: "alice"}, &command.UserPut{Rule: command.UserNew, Name: "alice"})
-	if b.m.Permit("alice").Has(command.AllRights) {
+	if b.m.Permit("alice").Has(command.AllPerms) {
 		t.Error("a new user has the permissions of one that was deleted")
 	}
 }
 
-func TestC3ManageAsksForOthers(t *testing.T) {
+func TestManagerMayAskForOtherUsersOutcomes(t *testing.T) {
 	b := newBroker(t)
 	b.do(1, &command.UserPut{Rule: command.UserNew, Name: "alice"}, &command.UserPut{Rule: command.UserNew, Name: "bob"})
 	tx := command.NewTxID(b.connectGo(1, "x", 1, 1).session(command.SessionOpen{}), 1)
 	bob := b.connectAs(2, &command.ConnOpen{Principal: "bob"})
 	for _, pattern := range []string{"#", command.ClusterAddress} {
-		b.do(1, grantTo(command.Subject{Name: "bob"}, pattern, command.RightManage))
+		b.do(1, grantTo(command.Subject{Name: "bob"}, pattern, command.PermManage))
 		if e := bob.outcome(tx, true); (e.Refusal != nil) != (pattern == "#") {
 			t.Errorf("manage to %s: %+v", pattern, e)
 		}
@@ -167,7 +170,8 @@ func TestExistingUsersKeepTheirPermissionsOnUpgrade(t *testing.T) {
 	b.noTwin = true
 	for _, c := range []command.Command{&command.UserPut{Rule: command.UserNew, Name: "alice"}, &command.Finalize{Level: 2}, &command.UserPut{Rule: command.UserNew, Name: "bob"}} {
 		b.do(1, c)
-		if p := b.m.Permit("alice"); !p.Allows(command.ClientRights, "q") || p.Has(command.RightManage) || b.m.Permit("bob").Has(command.AllRights) {
+		if p := b.m.Permit("alice"); !p.Allows(command.ClientPerms, "q") || p.Has(command.PermManage) ||
+			b.m.Permit("bob").Has(command.AllPerms) {
 			t.Errorf("after %T: %+v", c, p)
 		}
 	}

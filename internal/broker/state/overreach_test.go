@@ -20,7 +20,7 @@ func TestStoredPolicyReachesWiderSubscriptionsUntilFinalize(t *testing.T) {
 	}
 	b.do(1, &command.AccessPut{
 		Subject: command.Subject{Name: "team"}, Revision: command.AnyRevision,
-		Access: command.Access{Grants: []command.Grant{{Pattern: "sales.*", Rights: command.RightManage}}},
+		Access: command.Access{Grants: []command.Grant{{Pattern: "sales.*", Perms: command.PermManage}}},
 	})
 	if o, _ := b.m.Overreach(); o != (Overreach{"sales.*", "sales.#", "team"}) {
 		t.Errorf("reported: %+v", o)

@@ -201,13 +201,13 @@ func TestBudgetCountsOnlySummariesOfDeepBacklog(t *testing.T) {
 	p := b.connect(1, "c")
 	b.stock("q", 110_000)
 	if q, _ := b.m.Queue("q"); q.Depth == 110_000 {
-		t.Errorf("level 2 refused nothing: %+v", b.m.RoomInfo())
+		t.Errorf("level 2 refused nothing: %+v", b.m.CapacityInfo())
 	}
 	b.finalize()
-	before := b.m.RoomInfo().Used
+	before := b.m.CapacityInfo().Used
 	b.stock("q", 100*chunkSize)
-	if each := (b.m.RoomInfo().Used - before) / 100; each != pageCost || p.trySend("q", "m") != "" {
-		t.Errorf("a further chunk costs %d bytes, want %d; %+v", each, pageCost, b.m.RoomInfo())
+	if each := (b.m.CapacityInfo().Used - before) / 100; each != pageCost || p.trySend("q", "m") != "" {
+		t.Errorf("a further chunk costs %d bytes, want %d; %+v", each, pageCost, b.m.CapacityInfo())
 	}
 }
 
@@ -227,7 +227,7 @@ func TestFailedPageInStopsTheMachine(t *testing.T) {
 		"resized":    func(w *pagingTwin, key string) { w.disk.kv[key] = "\x09" + w.disk.kv[key][1:] },
 	}
 	apply := func(b *testBroker, c command.Command) error {
-		entry := command.AppendRecord(command.AppendEntry(nil, b.m.Stamp()), b.record(1, c))
+		entry := command.AppendRecord(command.AppendEntry(nil, b.m.Clocks()), b.record(1, c))
 		_, err := b.paging.m.Apply(b.index+1, entry, b.paging.disk, nil)
 		return err
 	}

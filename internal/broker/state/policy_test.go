@@ -169,19 +169,19 @@ func TestSendersAreHeldBack(t *testing.T) {
 	p.receiver(1, "q", 9)
 	p.send("q", "1", "2", "3", "4")
 	refs := b.refs()
-	if len(b.m.Holding()) != 0 {
+	if len(b.m.Throttled()) != 0 {
 		t.Fatal("held back too early")
 	}
 	p.send("q", "5", "6")
-	if len(b.m.Holding()) != 1 {
+	if len(b.m.Throttled()) != 1 {
 		t.Fatal("not held back")
 	}
 	p.settle(1, command.Accepted, refs[:2]...)
-	if len(b.m.Holding()) != 1 {
+	if len(b.m.Throttled()) != 1 {
 		t.Fatal("free too early")
 	}
 	p.settle(1, command.Accepted, refs[2])
-	if len(b.m.Holding()) != 0 {
+	if len(b.m.Throttled()) != 0 {
 		t.Fatal("held back for good")
 	}
 }
@@ -356,7 +356,7 @@ func TestSettleTimeout(t *testing.T) {
 	b.tick(999)
 	p.settle(1, command.Accepted, refs[3]) // not the oldest
 	b.wantDepth("q", 3, 3)
-	if due := b.m.Next().Running; due != b.uptime+1 {
+	if due := b.m.Next().Uptime; due != b.uptime+1 {
 		t.Fatalf("due in %d ms", due-b.uptime)
 	}
 	b.tick(1)

@@ -76,7 +76,7 @@ func prepared(t *testing.T) (*peer, command.TxID) {
 	return p, c.Tx
 }
 
-func TestC15PreparedSurvivesEverything(t *testing.T) {
+func TestPreparedTransactionSurvivesEverything(t *testing.T) {
 	p, tx := prepared(t)
 	wantOutcome(t, p.rollback(command.Rollback{Tx: tx, Reason: command.ReasonTimeout}), command.TxPrepared, "")
 	p.do(1, &command.QueuePurge{Name: "q"})
@@ -97,7 +97,7 @@ func TestC15PreparedSurvivesEverything(t *testing.T) {
 	p.wantDepth("out", 1, 0)
 }
 
-func TestC15SecondDecisionIsIdempotent(t *testing.T) {
+func TestSecondDecisionGetsTheFirstAnswer(t *testing.T) {
 	p, tx := prepared(t)
 	wantOutcome(t, p.branch(command.BranchRollback, "x"), command.TxRolledBack, command.ReasonClient)
 	p.wantDelivered("a/1+")
@@ -111,7 +111,7 @@ func TestC15SecondDecisionIsIdempotent(t *testing.T) {
 	p.wantDepth("out", 0, 0)
 }
 
-func TestC15IsThePrincipalsOwn(t *testing.T) {
+func TestPreparedTransactionBelongsToItsUser(t *testing.T) {
 	p, tx := prepared(t)
 	bob := p.connectAs(2, &command.ConnOpen{Principal: "bob", ContainerID: "app"})
 	bob.wantListed()
@@ -121,7 +121,7 @@ func TestC15IsThePrincipalsOwn(t *testing.T) {
 }
 
 // A prepared transaction commits even if its addresses were deleted and the cluster is full (C15).
-func TestC15CommitCannotFail(t *testing.T) {
+func TestPreparedCommitCannotFail(t *testing.T) {
 	p, _ := prepared(t)
 	p.do(1, &command.QueueDelete{Name: "q"}, &command.QueueDelete{Name: "out"})
 	p.system(&command.NodeRoom{Node: 1, Memory: 1})
@@ -130,7 +130,7 @@ func TestC15CommitCannotFail(t *testing.T) {
 	wantOutcome(t, p.prepare("y", command.Commit{Sends: []command.TxSend{send("out", "c")}}), command.TxRolledBack, command.ReasonLimit)
 }
 
-func TestC9TwoPreparedWithOneID(t *testing.T) {
+func TestPreparedTransactionsStoreADuplicateIDOnce(t *testing.T) {
 	p, _ := prepared(t)
 	for _, xid := range []string{"1", "2", "3"} {
 		wantOutcome(t, p.prepare(xid, command.Commit{Sends: []command.TxSend{send("out", string(once("id")))}}), command.TxPrepared, "")
@@ -142,7 +142,7 @@ func TestC9TwoPreparedWithOneID(t *testing.T) {
 	p.wantDuplicates(1)
 }
 
-func TestC7HeuristicIsKeptUntilToldOrForgotten(t *testing.T) {
+func TestHeuristicOutcomeIsKeptUntilToldOrForgotten(t *testing.T) {
 	p, tx := prepared(t)
 	p.prepare("y", command.Commit{})
 	operator := &peer{testBroker: p.testBroker, node: 3}
@@ -170,7 +170,7 @@ func TestBranchesAreBounded(t *testing.T) {
 	p.prepare("1", large)
 	p.prepare("2", large)
 	p.do(1, &command.Branch{Conn: p.id, Action: command.BranchCommit, XID: "1"}, &command.Branch{Conn: p.id, Action: command.BranchCommit, XID: "2"})
-	if e := p.kind(command.EffectBranch); e[0].Owed || !e[1].Owed {
+	if e := p.kind(command.EffectBranch); e[0].Pending || !e[1].Pending {
 		t.Fatalf("%+v", e)
 	}
 	p.wantDepth("out", 6000, 0)

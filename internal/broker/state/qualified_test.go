@@ -136,7 +136,7 @@ func TestQualifiedBrowsing(t *testing.T) {
 		Link: 2, Name: "2", Address: "t", Subscription: command.Subscription{Name: "some", Durable: true}, Filter: parsed(t, "colour = 2"),
 	}, 0)
 	p.send("t", string(coloured("a", 1)), string(coloured("b", 2)), string(coloured("c", 1)), string(coloured("d", 2)))
-	q := command.Browse{Conn: p.id, Queue: "t", Reads: existing("all"), Most: 100}
+	q := command.Browse{Conn: p.id, Queue: "t", Reads: existing("all"), Limit: 100}
 	want := func(wanted string) {
 		t.Helper()
 		if texts, _, _ := b.sliceAll(q); strings.ReplaceAll(strings.Join(texts, ""), "\xa1\x01", "") != wanted {
@@ -157,7 +157,7 @@ func TestQualifiedBrowsing(t *testing.T) {
 	want("ac")
 	x, _ := NewBrowser(q)
 	s, _ := b.m.Slice(x)
-	if x.Life = s.Life; s.Life == 0 {
+	if x.SubscriptionID = s.SubscriptionID; s.SubscriptionID == 0 {
 		t.Fatal("the slice does not identify its subscription")
 	}
 	p.do(1, &command.LinkEnd{Conn: p.id, Link: 1, Closed: true, Terminus: true})

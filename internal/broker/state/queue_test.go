@@ -46,7 +46,7 @@ func TestMessagePurgedInItsOwnEntryWritesNoKeys(t *testing.T) {
 }
 
 // A returned message goes back to its original position, ahead of all later ones (C11).
-func TestC11ReturnedGoToTheirPlace(t *testing.T) {
+func TestReturnedMessagesKeepTheirPosition(t *testing.T) {
 	b := newBroker(t)
 	p := b.connect(1, "p")
 	p.receiver(1, "q", 0)
@@ -86,7 +86,7 @@ func TestByteCredit(t *testing.T) {
 }
 
 // Each disposition has its own effect on delivery-count and first-acquirer (C8).
-func TestC8OutcomesCount(t *testing.T) {
+func TestDispositionsSetCountAndFirstAcquirer(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		d    command.Disposition
@@ -109,7 +109,7 @@ func TestC8OutcomesCount(t *testing.T) {
 
 // A message that is rejected or fails ten times moves to the dead-letter queue, with annotations that give the
 // reason (C13).
-func TestC13DeadLetters(t *testing.T) {
+func TestRejectedAndFailedMessagesAreDeadLettered(t *testing.T) {
 	b := newBroker(t)
 	p := b.connect(1, "p")
 	p.receiver(1, "q", 100)

@@ -30,7 +30,7 @@ func withQuotas(t *testing.T, q command.Quotas) *peer {
 }
 
 func (b *testBroker) setQuotas(q command.Quotas) {
-	put := grantTo(command.Subject{Name: "alice"}, "#", command.ClientRights)
+	put := grantTo(command.Subject{Name: "alice"}, "#", command.ClientPerms)
 	put.Access.Limits.Quotas = q
 	b.do(1, put)
 }

@@ -67,7 +67,7 @@ func (j jms) end(cause command.EndCause) {
 
 // A message that a JMS client resends over its reattached link is stored once, however the connection was lost
 // and whichever node it reconnects to (C9).
-func TestC9ResendsAreStoredOnce(t *testing.T) {
+func TestJMSResendsAreStoredOnce(t *testing.T) {
 	for name, lose := range map[string]func(b *testBroker, j jms){
 		"reset":          func(_ *testBroker, j jms) { j.end(command.EndReset) },
 		"silent":         func(_ *testBroker, j jms) { j.end(command.EndSilent) },
@@ -79,7 +79,10 @@ func TestC9ResendsAreStoredOnce(t *testing.T) {
 			j.do(j.node, &command.SenderEnd{Conn: j.id, Link: j.link})
 		},
 		"a new timeline": func(b *testBroker, _ jms) {
-			b.system(&command.ClusterInit{Cluster: [16]byte{7}, History: 6, Voters: []command.NodeID{1, 2, 3}, Level: command.Level, Version: "v0"})
+			b.system(&command.ClusterInit{
+				Cluster: [16]byte{7}, Timeline: 6, Voters: []command.NodeID{1, 2, 3},
+				Level: command.Level, Version: "v0",
+			})
 			for n := command.NodeID(1); n <= 3; n++ {
 				b.up(n)
 			}
@@ -196,13 +199,13 @@ func TestRefusedIDsAreNotRemembered(t *testing.T) {
 	refused("1")
 	b.do(1, &command.QueueCreate{Name: "q"})
 	j.sendID("2", 1)
-	b.disks(command.RoomFull, command.RoomFull, command.RoomFull)
+	b.disks(command.CapacityFull, command.CapacityFull, command.CapacityFull)
 	refused("3")
 	j.end(command.EndReset)
 	j = b.attachJMS(2, "app", "")
 	j.sendID("2", 1)
 	refused("3")
-	b.disks(command.RoomOK, command.RoomOK, command.RoomOK)
+	b.disks(command.CapacityOK, command.CapacityOK, command.CapacityOK)
 	j.sendID("1", 2)
 	j.sendID("3", 3)
 	b.do(1, &command.QueuePurge{Name: "q"})
@@ -218,7 +221,7 @@ func TestRefusedIDsAreNotRemembered(t *testing.T) {
 }
 
 // A window keeps the last 64 IDs, across any number of attachments.
-func TestWindowOf64(t *testing.T) {
+func TestResendWindowKeepsTheNewestIDs(t *testing.T) {
 	b := newBroker(t)
 	j := b.attachJMS(1, "app", "q")
 	n := uint64(0)

@@ -22,7 +22,7 @@ func sendRefusals(level uint32) string {
 	for _, name := range []string{"q.#", "a::b", command.TemporaryQueuePrefix + "1"} {
 		add(m.addresses.resolveTarget(0, name, command.AnyRouting, true, 1))
 	}
-	m.totals.capacity.disk = command.RoomFull
+	m.totals.capacity.disk = command.CapacityFull
 	add(nil, m.totals.checkCapacity())
 	return all.String()
 }

@@ -125,7 +125,7 @@ func (sn *senderTable) remember(p *plan) {
 // attachWindow attaches a link to its window, which it creates if necessary. It reports whether the window has
 // IDs from earlier attachments.
 func (sn *senderTable) attachWindow(c *conn, number uint32, name, address string) bool {
-	id := command.IndexPlace(sn.entry.index, sn.entry.position)
+	id := command.IndexPosition(sn.entry.index, sn.entry.position)
 	key := windowKey{name, address}
 	w := c.client.windows[key]
 	if w == nil {

@@ -41,11 +41,11 @@ func states(o *command.LinkOpened) (all []command.UnsettledState) {
 }
 
 // A session's ID comes from the log, and opening it again with the same nonce returns the same session (C1).
-func TestC1SessionOpenIsIdempotent(t *testing.T) {
+func TestSessionOpenIsIdempotent(t *testing.T) {
 	b := newBroker(t)
 	p := b.connectGo(1, "app", 9, 1)
 	id := p.session(command.SessionOpen{Nonce: [16]byte{1, 2, 3, 4, 5}})
-	if id.History() != 5 || id.Group() != testGroup || id[15] != 4 {
+	if id.Timeline() != 5 || id.Group() != testGroup || id[15] != 4 {
 		t.Fatalf("id %s", id)
 	}
 	p = b.connectGo(2, "app", 9, 2) // the reply was lost
@@ -68,7 +68,7 @@ func TestC1SessionOpenIsIdempotent(t *testing.T) {
 
 // After its gateway node is lost, a client keeps the deliveries that it has seen. The others are sent again as
 // first deliveries (C6, C8).
-func TestResumeAfterLostHome(t *testing.T) {
+func TestResumeAfterLostGatewayNode(t *testing.T) {
 	b := newBroker(t)
 	p, id := goClient(b, 1, 1)
 	p.send("q", "a", "b", "c")
@@ -90,7 +90,7 @@ func TestResumeAfterLostHome(t *testing.T) {
 
 // The length of the grace period, and how the deliveries are counted after it, depend on how the connection
 // ended (C6, C8, C13).
-func TestC6Grace(t *testing.T) {
+func TestGracePeriodDependsOnTheCause(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		grace int64
@@ -134,7 +134,7 @@ func TestC6Grace(t *testing.T) {
 					t.Fatal("reserved deliveries went elsewhere")
 				}
 				b.tick(c.grace - 1)
-				if n := b.m.Next().Running; n != b.uptime+1 {
+				if n := b.m.Next().Uptime; n != b.uptime+1 {
 					t.Fatalf("next %d, now %d", n, b.uptime)
 				}
 				b.all = nil
@@ -190,7 +190,7 @@ func TestResumeAfterGrace(t *testing.T) {
 	p, id := goClient(b, 1, 1)
 	p.send("q", "a", "b", "c")
 	refs := b.refs()
-	keep := func(outcome command.Disposed, ref command.DeliveryRef) {
+	keep := func(outcome command.DeliveryOutcome, ref command.DeliveryRef) {
 		p.do(1, &command.Settle{Conn: p.id, Link: 1, Keep: true, Disposition: command.Disposition{Outcome: outcome}, Refs: []command.DeliveryRef{ref}})
 	}
 	keep(command.Accepted, refs[0])
@@ -323,7 +323,7 @@ func TestSoleConnection(t *testing.T) {
 }
 
 // A lost connection counts a failure only for its oldest delivery, and a lost gateway node for none (C13).
-func TestInnocentNeighboursAreNoDeadLetters(t *testing.T) {
+func TestLostConnectionChargesOnlyItsOldestDelivery(t *testing.T) {
 	b := newBroker(t)
 	p := b.connect(1, "p")
 	p.createAndSend("q", "poison", "x", "y")
@@ -355,7 +355,7 @@ func (p *peer) createAndSend(queue string, bodies ...string) {
 
 // A pre-settled link's written messages are consumed, and its unwritten ones return. Those of a lost gateway
 // node are counted as lost (C13).
-func TestC13Presettled(t *testing.T) {
+func TestPresettledMessagesAreConsumedOnceWritten(t *testing.T) {
 	open := func(b *testBroker, n command.NodeID) *peer {
 		p := b.connect(n, "c")
 		p.attach(&command.LinkOpen{Link: 1, Name: "r", Address: "q", Create: true, Presettled: true}, 10)
@@ -426,7 +426,7 @@ func endConnWith(cause command.EndCause) func(*peer, uint64) command.Command {
 
 // A queue that was deleted and created again is a different queue. The client's deliveries from the old one are
 // lost, even if the new one uses the same numbers (C5).
-func TestResumeOnAQueueMadeAgain(t *testing.T) {
+func TestResumeOnARecreatedQueue(t *testing.T) {
 	b := newBroker(t)
 	p, id := goClient(b, 1, 1)
 	p.send("q", "a")
@@ -471,7 +471,7 @@ func TestReceivedAfterResume(t *testing.T) {
 
 // Messages keep the queue's order whatever returns them: a rollback, a release, a lost gateway node or the end
 // of a grace period (C11).
-func TestOrderOverEverything(t *testing.T) {
+func TestOrderSurvivesEveryKindOfReturn(t *testing.T) {
 	b := newBroker(t)
 	p, id := goClient(b, 1, 1)
 	p.do(1, &command.Withdraw{Conn: p.id, Link: 1})
@@ -590,7 +590,7 @@ func TestEmptySettleIsAnsweredAfterDeliveries(t *testing.T) {
 
 // When a gateway node closes its connections itself, as for an orderly stop, delivery-counts rise but no
 // failure is counted, however often it happens (C13).
-func TestForcedEndsAreNoFailures(t *testing.T) {
+func TestForcedCloseCountsNoFailure(t *testing.T) {
 	b := newBroker(t)
 	b.connect(2, "p").receiver(1, "q", 0)
 	b.connect(2, "p").send("q", "a")

@@ -78,7 +78,7 @@ func (ss *sessionTable) changeConnOpen(c *command.ConnOpen) {
 		ss.supersede(cl, c.Nonce)
 	}
 	n := &conn{
-		id: command.ConnID(command.IndexPlace(ss.entry.index, ss.entry.position)), node: ss.entry.record.Node,
+		id: command.ConnID(command.IndexPosition(ss.entry.index, ss.entry.position)), node: ss.entry.record.Node,
 		epoch: ss.entry.record.Epoch, local: c.Local,
 		client: cl, nonce: c.Nonce, attempt: c.Attempt, sole: c.SoleConnection, protocol: c.Protocol,
 	}

@@ -55,7 +55,7 @@ const (
 func (ss *sessionTable) statusOf(tx command.TxID, p *plan) txStatus {
 	id := tx.Session()
 	s := ss.byID[id]
-	if s == nil || id.History() != ss.cluster.timeline || id.Group() != ss.writer.group {
+	if s == nil || id.Timeline() != ss.cluster.timeline || id.Group() != ss.writer.group {
 		return txExpired
 	}
 	if p.conn != nil && !p.anyUser && s.principal != p.conn.client.key.principal {
@@ -273,7 +273,7 @@ func (ss *sessionTable) changeOutcome(c *command.Outcome, p *plan) {
 	}
 	switch p.status {
 	case txDecided:
-		e.Outcome, e.Reason, e.Civil = p.outcome.outcome, p.session.reasonOf(p.outcome), p.outcome.decidedAt
+		e.Outcome, e.Reason, e.Wall = p.outcome.outcome, p.session.reasonOf(p.outcome), p.outcome.decidedAt
 	case txExpired:
 		e.Outcome = command.TxExpired
 	case txSessionEnded:
@@ -288,7 +288,7 @@ func (ss *sessionTable) changeOutcome(c *command.Outcome, p *plan) {
 			ss.keepNewest(p.session)
 		}
 		ss.totals.counters.RolledBack++
-		e.Outcome, e.Reason, e.Civil = r.outcome, command.ReasonResolved, r.decidedAt
+		e.Outcome, e.Reason, e.Wall = r.outcome, command.ReasonResolved, r.decidedAt
 	case txRefused:
 	}
 	ss.entry.reply(p.conn, command.EffectOutcome, c.Request, &e)

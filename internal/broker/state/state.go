@@ -27,14 +27,14 @@ const Never = timers.Never
 // command.Tick.
 type Due struct {
 	// These are the next deadlines in ms of cluster uptime and of wall-clock time, or Never.
-	Running, Civil int64
+	Uptime, Wall int64
 	// Job is true while unfinished work waits for the next entry, so that a tick is due at once.
 	Job bool
 }
 
 // Now reports whether a tick is due at that wall-clock time and uptime.
 func (d Due) Now(wall, uptime int64) bool {
-	return d.Job || d.Running <= uptime || d.Civil <= wall
+	return d.Job || d.Uptime <= uptime || d.Wall <= wall
 }
 
 // QueueInfo describes a queue or topic for the admin API.

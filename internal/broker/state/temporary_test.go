@@ -316,7 +316,7 @@ func TestTemporaryQueueIsBrowsedByItsOwner(t *testing.T) {
 		*peer
 		want string
 	}{{p, ""}, {other, command.CondLocked}} {
-		q, err := NewBrowser(command.Browse{Conn: of.id, Queue: name, Most: 5})
+		q, err := NewBrowser(command.Browse{Conn: of.id, Queue: name, Limit: 5})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -15,22 +15,22 @@ func TestSetTime(t *testing.T) {
 	b.wall += 10 * year // a clock jumps
 	p := b.connectGo(1, "p", 1, 1)
 	p.do(1, &command.TokenOpen{Conn: p.id, Request: 1}) // expires a day after its last use
-	b.do(2, &command.SetTime{Request: 3, Civil: right, By: "root"})
-	if e := b.one(command.EffectCluster); e.Node != 2 || e.Request != 3 || e.Refusal != nil || e.Civil != b.wall {
+	b.do(2, &command.SetTime{Request: 3, Wall: right, By: "root"})
+	if e := b.one(command.EffectCluster); e.Node != 2 || e.Request != 3 || e.Refusal != nil || e.Wall != b.wall {
 		t.Fatalf("%+v", e)
 	}
-	if told := b.kind(command.EffectTimeSet); len(told) != 3 || told[0].Civil != right || told[0].Reason != "root" {
+	if told := b.kind(command.EffectTimeSet); len(told) != 3 || told[0].Wall != right || told[0].Reason != "root" {
 		t.Fatalf("%+v", told)
 	}
 	if got := b.m.TimeSet(); got != (TimeSet{Index: b.index, From: b.wall, To: right, Node: 2, By: "root"}) {
 		t.Fatalf("%+v", got)
 	}
-	late := command.AppendEntry(nil, command.EntryHeader{Civil: b.wall + 5, Running: b.uptime})
+	late := command.AppendEntry(nil, command.EntryHeader{Wall: b.wall + 5, Uptime: b.uptime})
 	b.apply(late) // proposed before its leader applied SetTime
 	if wall, _ := b.m.Times(); wall != right {
 		t.Fatalf("the wall clock is %d again, want %d", wall, right)
 	}
-	if due := b.m.Next().Civil; due != right+day {
+	if due := b.m.Next().Wall; due != right+day {
 		t.Fatalf("due at %d, want %d: a day from now", due, right+day)
 	}
 	b.wall = right
@@ -42,8 +42,8 @@ func TestSetTime(t *testing.T) {
 	if b.m.Sessions() != 0 {
 		t.Fatal("kept for ever")
 	}
-	for _, wall := range []int64{0, -1, command.MaxCivil} {
-		b.do(1, &command.SetTime{Civil: wall})
+	for _, wall := range []int64{0, -1, command.MaxWall} {
+		b.do(1, &command.SetTime{Wall: wall})
 		wantCondition(t, b.one(command.EffectCluster), command.CondNotAllowed)
 	}
 }
@@ -60,7 +60,7 @@ func TestSetTimeAndMessages(t *testing.T) {
 	body := section(0x77, text8("x")...)
 	p.send("q", string(withDelay(body, annotationDeliveryDelay, 1000)), string(withTTL(body, 4, 2000)),
 		string(withDelay(body, annotationDeliveryTime, right+5*hour+3000)))
-	b.do(2, &command.SetTime{Request: 3, Civil: right, By: "root"})
+	b.do(2, &command.SetTime{Request: 3, Wall: right, By: "root"})
 	b.wall = right
 	want := func(depth, delayed uint64) {
 		t.Helper()
@@ -69,7 +69,7 @@ func TestSetTimeAndMessages(t *testing.T) {
 		}
 	}
 	want(3, 2)
-	if due := b.m.Next().Civil; due != right+1000 {
+	if due := b.m.Next().Wall; due != right+1000 {
 		t.Fatalf("the next entry is wanted in %d ms", due-right)
 	}
 	b.tick(999)

@@ -12,7 +12,7 @@ import (
 func (b *testBroker) newTimeline() {
 	b.Helper()
 	_, timeline, _ := b.m.Cluster()
-	b.system(&command.ClusterInit{Cluster: [16]byte{77}, History: timeline + 1, Voters: []command.NodeID{1, 2, 3}})
+	b.system(&command.ClusterInit{Cluster: [16]byte{77}, Timeline: timeline + 1, Voters: []command.NodeID{1, 2, 3}})
 	if len(b.m.clients.conns) != 0 || len(b.m.Nodes()) != 0 {
 		b.Fatal("a connection or a node's epoch has lived on")
 	}
@@ -22,7 +22,7 @@ func (b *testBroker) newTimeline() {
 }
 
 // A new timeline keeps messages and users, and forgets all sessions of the old one.
-func TestNewHistory(t *testing.T) {
+func TestNewTimelineForgetsSessions(t *testing.T) {
 	b := newBroker(t)
 	b.do(1, &command.UserPut{Request: 1, Rule: command.UserNew, Name: "alice", Seed: [32]byte{5}})
 	p, id := goClient(b, 1, 1)
@@ -34,7 +34,7 @@ func TestNewHistory(t *testing.T) {
 	wantOutcome(t, p.commit(command.Commit{Tx: command.NewTxID(token, 1), Named: true}), command.TxCommitted, "")
 	b.wantDepth("q", 3, 3)
 
-	b.system(&command.ClusterInit{Cluster: [16]byte{99}, History: 5}) // a late or repeated command is ignored
+	b.system(&command.ClusterInit{Cluster: [16]byte{99}, Timeline: 5}) // a late or repeated command is ignored
 	b.wantDepth("q", 3, 3)
 
 	b.newTimeline()
@@ -55,7 +55,7 @@ func TestNewHistory(t *testing.T) {
 	p.do(2, &command.SessionOpen{Conn: p.id, Session: id})
 	wantCondition(t, b.one(command.EffectSessionOpened), command.CondNotFound)
 	next := p.session(command.SessionOpen{Nonce: [16]byte{1, 1}}) // the same nonces as the old session
-	if next.History() != 6 || next == id {
+	if next.Timeline() != 6 || next == id {
 		t.Fatalf("the new session is %s", next)
 	}
 	// The client may have seen all its deliveries, because the gateway node that knew better is lost (C8).
@@ -99,7 +99,7 @@ func TestNewTimelineForgetsSessionsInSteps(t *testing.T) {
 	}
 	last := p.session(command.SessionOpen{Nonce: [16]byte{byte(99), 1}})
 	wantOutcome(t, p.commit(command.Commit{Tx: command.NewTxID(last, 1)}), command.TxCommitted, "")
-	b.system(&command.ClusterInit{Cluster: [16]byte{78}, History: 7, Voters: []command.NodeID{1, 2, 3}})
+	b.system(&command.ClusterInit{Cluster: [16]byte{78}, Timeline: 7, Voters: []command.NodeID{1, 2, 3}})
 	for n := command.NodeID(1); n <= 3; n++ {
 		b.up(n)
 	}

@@ -61,7 +61,7 @@ const (
 
 // capacity combines the nodes' reports of disk space and memory.
 type capacity struct {
-	disk   command.Room
+	disk   command.Capacity
 	budget uint64 // bytes of state that every node has memory for, or 0 if none has reported
 }
 
@@ -69,43 +69,43 @@ type capacity struct {
 const lowShare = 80
 
 // Capacity returns the status of the cluster's disk space or memory, whichever is worse.
-func (m *Machine) Room() command.Room {
+func (m *Machine) Capacity() command.Capacity {
 	return max(m.totals.capacity.disk, m.totals.memoryStatus())
 }
 
 // memoryStatus compares the memory in use with the budget.
-func (tt *totals) memoryStatus() command.Room {
+func (tt *totals) memoryStatus() command.Capacity {
 	switch used, budget := tt.meter.memoryUsed(), tt.capacity.budget; {
 	case budget == 0 || used < budget/100*lowShare:
-		return command.RoomOK
+		return command.CapacityOK
 	case used < budget:
-		return command.RoomLow
+		return command.CapacityLow
 	}
-	return command.RoomFull
+	return command.CapacityFull
 }
 
 // checkCapacity refuses a send if the cluster's disks or memory are full.
 func (tt *totals) checkCapacity() *command.Refusal {
 	switch {
-	case tt.capacity.disk == command.RoomFull:
+	case tt.capacity.disk == command.CapacityFull:
 		return tt.cluster.storedRefusal(command.CondLimit, textDisksFull)
-	case tt.memoryStatus() == command.RoomFull:
+	case tt.memoryStatus() == command.CapacityFull:
 		return tt.cluster.storedRefusal(command.CondLimit, textMemoryFull)
 	}
 	return nil
 }
 
 // CapacityInfo describes the cluster's capacity for the admin API.
-type RoomInfo struct {
+type CapacityInfo struct {
 	// Disk and Memory are the status of each resource, and the first field is the worse of the two.
-	Room, Disk, Memory command.Room
+	Overall, Disk, Memory command.Capacity
 	// Used and Budget are in bytes of state. Budget is that of the smallest node, or 0 if it is not known.
 	Used, Budget uint64
 }
 
 // NodeCapacity returns a node's last report of its disk space and memory. ok is false if the node has never
 // been up.
-func (m *Machine) NodeRoom(id command.NodeID) (r command.NodeRoom, ok bool) {
+func (m *Machine) NodeCapacity(id command.NodeID) (r command.NodeRoom, ok bool) {
 	n := m.members.nodes[id]
 	if n == nil {
 		return r, false
@@ -114,9 +114,9 @@ func (m *Machine) NodeRoom(id command.NodeID) (r command.NodeRoom, ok bool) {
 }
 
 // CapacityInfo returns the cluster's capacity in detail.
-func (m *Machine) RoomInfo() RoomInfo {
-	return RoomInfo{
-		Room: m.Room(), Disk: m.totals.capacity.disk, Memory: m.totals.memoryStatus(), Used: m.meter.memoryUsed(),
+func (m *Machine) CapacityInfo() CapacityInfo {
+	return CapacityInfo{
+		Overall: m.Capacity(), Disk: m.totals.capacity.disk, Memory: m.totals.memoryStatus(), Used: m.meter.memoryUsed(),
 		Budget: m.totals.capacity.budget,
 	}
 }

@@ -268,7 +268,7 @@ func (tr *transactions) emitDecided(
 	c *conn, request uint64, tx command.TxID, outcome command.TxOutcome, reason string,
 ) {
 	e := tr.entry.emit(c, command.EffectDecided)
-	e.Request, e.Tx, e.Outcome, e.Reason, e.Civil = request, tx, outcome, reason, tr.cluster.wall.now
+	e.Request, e.Tx, e.Outcome, e.Reason, e.Wall = request, tx, outcome, reason, tr.cluster.wall.now
 }
 
 func (tr *transactions) checkRollback(c *command.Rollback, p *plan) checkResult {

@@ -51,9 +51,9 @@ func (tr *transactions) checkJoined(c *command.Prepare, p *plan) string {
 		first, permit := end-int(joined.Count), tr.access.permit(joined.User)
 		var allowed string // the previous send's address
 		for i := first; i < end && joined.User != command.Anonymous; i++ {
-			name, rights := c.Sends[i].Address, command.RightSend|command.RightCreate
+			name, rights := c.Sends[i].Address, command.PermSend|command.PermCreate
 			if a := tr.addresses.targetOf(&c.Sends[i]); a != nil {
-				name, rights = a.name, command.RightSend
+				name, rights = a.name, command.PermSend
 			}
 			if name != allowed && !permit.Allows(rights, name) {
 				return p.rollBack(command.ReasonRefused, i, refusal(command.CondUnauthorized,
@@ -81,7 +81,7 @@ func (tr *transactions) changePrepare(c *command.Prepare, p *plan) {
 	}
 	now := tr.cluster.wall.now
 	b := &branch{
-		id: command.IndexPlace(tr.entry.index, tr.entry.position), owner: p.conn.client.key, xid: c.XID,
+		id: command.IndexPosition(tr.entry.index, tr.entry.position), owner: p.conn.client.key, xid: c.XID,
 		outcome: command.TxCommitted, prepared: now, decided: now,
 	}
 	tr.branches.addBranch(b)
@@ -93,7 +93,7 @@ func (tr *transactions) changePrepare(c *command.Prepare, p *plan) {
 // prepare moves the operations of a transaction that passed its checks into a new branch.
 func (tr *transactions) prepare(c *command.Commit, xid string, p *plan) {
 	b := &branch{
-		id: command.IndexPlace(tr.entry.index, tr.entry.position), owner: p.conn.identity, xid: xid, tx: c.Tx,
+		id: command.IndexPosition(tr.entry.index, tr.entry.position), owner: p.conn.identity, xid: xid, tx: c.Tx,
 		outcome: command.TxPrepared, prepared: tr.cluster.wall.now,
 	}
 	for i := range c.Settles {
@@ -148,7 +148,7 @@ func (tr *transactions) changeBranch(c *command.Branch, p *plan) {
 	switch {
 	case c.Action == command.BranchList:
 		if p.branches != nil {
-			if e.Owed = !tr.branches.reserveSteps(len(p.branches.waiting)); !e.Owed {
+			if e.Pending = !tr.branches.reserveSteps(len(p.branches.waiting)); !e.Pending {
 				e.Detail = p.branches.list(c.XA)
 			}
 		}
@@ -162,7 +162,7 @@ func (tr *transactions) changeBranch(c *command.Branch, p *plan) {
 	case c.Action == command.BranchForget:
 		tr.branches.forgetBranch(b)
 	case b.outcome == command.TxPrepared && !tr.branches.reserveSteps(b.steps()):
-		e.Owed = true
+		e.Pending = true
 	default:
 		if b.outcome == command.TxPrepared || mutant.On(mutant.SecondDecision) {
 			tr.decideBranch(b, c.Action, p.conn == nil)

@@ -163,8 +163,8 @@ type LinkInfo struct {
 	Selector, SubscriptionSelector SelectorInfo
 	// These are the link's replicated credit and its deliveries in flight, in messages. Unsettled is as in
 	// Ages.
-	Allowance, Held uint32
-	Unsettled       uint64
+	Credit, Held uint32
+	Unsettled    uint64
 }
 
 // Links describes the consumers that have not ended, in no particular order. now is as for Watch.
@@ -175,7 +175,7 @@ func (m *Machine) Links(now int64) (all []LinkInfo) {
 		}
 		x := LinkInfo{
 			Name: l.name, Address: l.sub.address.name, Selector: l.filter.info(), SubscriptionSelector: l.sub.filter.info(),
-			Allowance: l.credit, Held: l.held, Unsettled: m.cluster.unsettledFor(l, now),
+			Credit: l.credit, Held: l.held, Unsettled: m.cluster.unsettledFor(l, now),
 		}
 		if l.conn != nil {
 			x.Conn = l.conn.info()
@@ -211,7 +211,7 @@ const (
 // WhyNoRecord explains the outcome command.TxExpired of a transaction.
 func (m *Machine) WhyNoRecord(tx command.TxID) NoRecord {
 	switch s := m.sessions.byID[tx.Session()]; {
-	case tx.Session().History() != m.cluster.timeline:
+	case tx.Session().Timeline() != m.cluster.timeline:
 		return OtherTimeline
 	case s == nil:
 		return NoSession

@@ -77,7 +77,7 @@ func (d *Demo) findMissing(ctx context.Context) {
 		if err != nil {
 			return
 		}
-		if browse.Life, browse.After = slice.Life, slice.Next; !slice.More {
+		if browse.Incarnation, browse.After = slice.Incarnation, slice.Next; !slice.More {
 			break
 		}
 	}

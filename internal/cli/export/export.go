@@ -60,7 +60,7 @@ func Export(ctx context.Context, node admin.Client, b admin.Browse, w io.Writer)
 		switch {
 		case err == nil:
 			markAnswered()
-			if b.Life, b.After = slice.Life, slice.Next; !slice.More {
+			if b.Incarnation, b.After = slice.Incarnation, slice.Next; !slice.More {
 				return r, out.Flush()
 			}
 			continue

@@ -16,10 +16,10 @@ import (
 // The permission types of Artemis. Read only.
 var (
 	// addressPermissions has the types that a role needs together for each of OncemQ's permissions.
-	addressPermissions = map[command.Right][]string{
-		command.RightSend: {"send"}, command.RightConsume: {"consume"}, command.RightBrowse: {"browse"},
-		command.RightCreate: {"createDurableQueue", "createAddress"},
-		command.RightDelete: {"deleteDurableQueue", "deleteAddress"},
+	addressPermissions = map[command.Permission][]string{
+		command.PermSend: {"send"}, command.PermConsume: {"consume"}, command.PermBrowse: {"browse"},
+		command.PermCreate: {"createDurableQueue", "createAddress"},
+		command.PermDelete: {"deleteDurableQueue", "deleteAddress"},
 	}
 	managementPermissions = []string{"manage", "view", "edit"}
 	temporaryPermissions  = []string{
@@ -39,7 +39,7 @@ type securitySettings struct {
 	perQueue map[string]map[string]*rule
 	// holders has the roles by permission type, and granted has OncemQ's permissions by role.
 	holders map[*rule]map[string][]string
-	granted map[*rule]map[string]command.Right
+	granted map[*rule]map[string]command.Permission
 	// temporary is the name under which a temporary address without a prefix is checked.
 	temporary string
 	// checksOperations is set if a management message needs view or edit as well as manage.
@@ -51,7 +51,7 @@ type securitySettings struct {
 func readSecurity(r *report, config *element, names *artemisNames, settings *addressSettings) *securitySettings {
 	s := &securitySettings{
 		r: r, names: names, perQueue: map[string]map[string]*rule{}, holders: map[*rule]map[string][]string{},
-		granted: map[*rule]map[string]command.Right{}, temporary: anyWord, shared: settings.sharedDeadLetterAddresses,
+		granted: map[*rule]map[string]command.Permission{}, temporary: anyWord, shared: settings.sharedDeadLetterAddresses,
 		checksOperations: r.boolean(config.peek("management-message-rbac")),
 	}
 	if namespace := r.text(config.peek("uuid-namespace")); namespace != "" {
@@ -96,7 +96,7 @@ func (s *securitySettings) readPermissions(x *rule) {
 	if s.names.syntax.hornetQ {
 		holders["browse"] = holders["consume"]
 	}
-	s.holders[x], s.granted[x] = holders, map[string]command.Right{}
+	s.holders[x], s.granted[x] = holders, map[string]command.Permission{}
 	for _, permission := range slices.Sorted(maps.Keys(addressPermissions)) {
 		kinds := addressPermissions[permission]
 		if s.names.prefixed { // these versions had no permissions for addresses
@@ -233,10 +233,10 @@ func (s *securitySettings) management() ruling {
 	governing := map[string][]*rule{
 		"manage": s.governing(s.names.managementAddress), "view": operations, "edit": operations,
 	}
-	granted := map[string]command.Right{
-		"manage": command.RightManage | command.RightView, "view": command.RightView, "edit": command.RightManage,
+	granted := map[string]command.Permission{
+		"manage": command.PermManage | command.PermView, "view": command.PermView, "edit": command.PermManage,
 	}
-	all := ruling{permissions: map[string]command.Right{}}
+	all := ruling{permissions: map[string]command.Permission{}}
 	for _, x := range s.security {
 		for _, e := range x.e.all("permission") {
 			kind := s.r.required(e, "type")

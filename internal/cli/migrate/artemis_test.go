@@ -263,7 +263,7 @@ func TestTheFinalCheckRefusesAWiderGrant(t *testing.T) {
 	file := &definitions.File{Roles: map[string]admin.Access{"r": {Grants: map[string][]string{"#": {"send"}}}}}
 	p := &probe{
 		witness: witness{name: "a"},
-		rulings: []ruling{{permissions: map[string]command.Right{"r": command.RightView}}},
+		rulings: []ruling{{permissions: map[string]command.Permission{"r": command.PermView}}},
 	}
 	err := verify(file, map[string][]string{"r": {"r"}}, []*probe{p}, ruling{})
 	if err == nil || err.Error() != `the role "r" would gain send on "a"` {

@@ -22,29 +22,29 @@ type roles struct {
 
 // allowed returns the permissions that a role had on every address that p represents. On a temporary address only
 // send can be granted, so the others are harmless.
-func (p *probe) allowed(role string, management ruling) command.Right {
-	permissions := command.AllRights
+func (p *probe) allowed(role string, management ruling) command.Permission {
+	permissions := command.AllPerms
 	for _, x := range p.rulings {
 		if permissions &= x.permissions[role]; x.confined[role] {
-			permissions &^= command.RightConsume
+			permissions &^= command.PermConsume
 		}
 	}
 	if p.temporary() {
-		permissions |= command.AllRights &^ command.RightSend
+		permissions |= command.AllPerms &^ command.PermSend
 	}
 	return permissions | management.permissions[role]
 }
 
 // grantable returns the permissions that a grant on the pattern of p is made for. OncemQ creates dead-letter queues
 // with other addresses' messages, so a rule that merely happens to match their names opens none.
-func (p *probe) grantable() command.Right {
+func (p *probe) grantable() command.Permission {
 	switch {
 	case p.temporary():
-		return command.RightSend
+		return command.PermSend
 	case p.incidental, !p.declared && isDeadLetterQueue(p.name+".") && !p.rulings[0].namesDeadLetters:
 		return 0
 	}
-	return command.AllRights
+	return command.AllPerms
 }
 
 // granter finds the widest grants that give no role more than it had. Grants add up and have no exceptions, so a
@@ -56,7 +56,7 @@ type granter struct {
 	matched map[*probe][]*probe
 	// grants is by role, and granted by probe and role.
 	grants  map[string][]command.Grant
-	granted map[*probe]map[string]command.Right
+	granted map[*probe]map[string]command.Permission
 	// first has the rule from which each role got its first grant, for notes.
 	first map[string]*element
 }
@@ -64,12 +64,12 @@ type granter struct {
 func writeRoles(r *report, probes []*probe, management ruling) roles {
 	g := granter{
 		r: r, management: management, matched: map[*probe][]*probe{}, grants: map[string][]command.Grant{},
-		granted: map[*probe]map[string]command.Right{}, first: map[string]*element{},
+		granted: map[*probe]map[string]command.Permission{}, first: map[string]*element{},
 	}
 	var index pattern.Index[*probe]
 	for _, p := range probes {
 		index.Put(p.pattern, p)
-		g.granted[p] = map[string]command.Right{}
+		g.granted[p] = map[string]command.Permission{}
 	}
 	for _, p := range probes {
 		for _, wider := range index.Matching(p.name) {
@@ -102,7 +102,7 @@ func (g *granter) grant(p *probe, role string, from *element) {
 		g.r.note(Unsupported, from, "no grant can name the address %.300q", p.pattern)
 		return
 	}
-	permit := command.Permit{Grants: []command.Grant{{Pattern: p.pattern, Rights: permissions}}}
+	permit := command.Permit{Grants: []command.Grant{{Pattern: p.pattern, Perms: permissions}}}
 	g.grants[role], g.first[role] = append(g.grants[role], permit.Grants...), cmp.Or(g.first[role], from)
 	for _, other := range g.matched[p] {
 		if permit.Allows(permissions, other.name) {
@@ -118,7 +118,7 @@ func (g *granter) reportWithheld(probes []*probe) {
 		from *element
 		role string
 	}
-	reported := map[holder]command.Right{}
+	reported := map[holder]command.Permission{}
 	for _, p := range probes {
 		advice := "add grants for the addresses that are not declared"
 		if p.declared {
@@ -139,15 +139,17 @@ func (g *granter) reportWithheld(probes []*probe) {
 }
 
 // obstacle names addresses within the pattern of p on which a role lacked some of the permissions, and returns those.
-func (g *granter) obstacle(p *probe, role string, permissions command.Right) (scope string, lacking command.Right) {
+func (g *granter) obstacle(p *probe, role string, permissions command.Permission) (scope string,
+	lacking command.Permission,
+) {
 	for i := 0; permissions != 0 && i < len(g.matched[p]); i++ {
 		other := g.matched[p][i]
 		for _, x := range other.rulings {
 			if lacking = permissions &^ other.allowed(role, g.management) &^ x.permissions[role]; lacking != 0 {
 				return x.scope, lacking
 			}
-			if other != p && x.confined[role] && permissions&command.RightConsume != 0 {
-				return "all messages of " + strconv.Quote(other.name), command.RightConsume
+			if other != p && x.confined[role] && permissions&command.PermConsume != 0 {
+				return "all messages of " + strconv.Quote(other.name), command.PermConsume
 			}
 		}
 	}
@@ -158,7 +160,7 @@ func (g *granter) obstacle(p *probe, role string, permissions command.Right) (sc
 // No grant can prevent that.
 func (g *granter) reportGains(probes []*probe, role string) {
 	isClient := slices.ContainsFunc(g.grants[role], func(x command.Grant) bool {
-		return x.Rights&(command.RightSend|command.RightConsume) != 0
+		return x.Perms&(command.PermSend|command.PermConsume) != 0
 	})
 	var subscriptions, temporary string
 	for _, p := range probes { // declared addresses come last, and make the better example
@@ -170,7 +172,7 @@ func (g *granter) reportGains(probes []*probe, role string) {
 			case lacked == "":
 			case p.temporary() && isClient:
 				temporary = "temporary queues and topics (it lacked " + lacked + ")"
-			case !p.temporary() && g.granted[p][role]&command.RightConsume != 0:
+			case !p.temporary() && g.granted[p][role]&command.PermConsume != 0:
 				subscriptions = "subscriptions wherever it may consume (it lacked " + lacked + " on " + x.scope + ")"
 			}
 		}

@@ -225,16 +225,16 @@ func (o *openMQ) permissions(name string) (all []ruling) {
 	for _, old := range o.oldAddresses(name) {
 		x := ruling{
 			from: o.unrestricted, scope: "the " + old.kind + " " + strconv.Quote(showWitness(old.name)),
-			permissions: map[string]command.Right{},
+			permissions: map[string]command.Permission{},
 		}
 		for role, who := range o.principals {
 			if o.unrestricted != nil {
-				x.permissions[role] = command.ClientRights
+				x.permissions[role] = command.ClientPerms
 			} else if o.access != nil {
 				x.from, x.permissions[role] = o.access.rules, o.access.permissions(who, old)
 			}
 			if !o.autoCreate[old.kind] {
-				x.permissions[role] &^= command.RightCreate
+				x.permissions[role] &^= command.PermCreate
 			}
 		}
 		all = append(all, x)
@@ -244,11 +244,11 @@ func (o *openMQ) permissions(name string) (all []ruling) {
 
 // management gives those who could connect to the admin service what imqcmd does to destinations.
 func (o *openMQ) management() ruling {
-	all := ruling{permissions: map[string]command.Right{}}
+	all := ruling{permissions: map[string]command.Permission{}}
 	for _, role := range slices.Sorted(maps.Keys(o.principals)) {
 		if o.access != nil && o.access.mayConnect(o.principals[role], "ADMIN") {
 			all.from = o.access.rules
-			all.permissions[role] = command.RightManage | command.RightView | command.RightCreate | command.RightDelete
+			all.permissions[role] = command.PermManage | command.PermView | command.PermCreate | command.PermDelete
 			o.r.note(Manual, all.from, "the role %q manages addresses; to manage the cluster, a user needs the "+
 				"built-in role admin", role)
 		}

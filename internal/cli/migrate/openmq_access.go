@@ -172,15 +172,15 @@ func (a *accessControl) mayConnect(who account, service string) bool {
 }
 
 // permissions returns what a user may do with a destination. A topic has no browsers, so consume covers browse.
-func (a *accessControl) permissions(who account, old *oldAddress) (permissions command.Right) {
+func (a *accessControl) permissions(who account, old *oldAddress) (permissions command.Permission) {
 	if !a.mayConnect(who, "NORMAL") {
 		return 0
 	}
-	operations := map[command.Right]string{
-		command.RightSend: "produce", command.RightConsume: "consume", command.RightBrowse: "browse",
+	operations := map[command.Permission]string{
+		command.PermSend: "produce", command.PermConsume: "consume", command.PermBrowse: "browse",
 	}
 	if old.kind == admin.KindTopic {
-		operations[command.RightBrowse] = "consume"
+		operations[command.PermBrowse] = "consume"
 	}
 	for permission, operation := range operations {
 		if a.allows(who, old, operation) {
@@ -188,7 +188,7 @@ func (a *accessControl) permissions(who account, old *oldAddress) (permissions c
 		}
 	}
 	if a.decide(old.kind+".create", who) == allow {
-		permissions |= command.RightCreate
+		permissions |= command.PermCreate
 	}
 	return permissions
 }

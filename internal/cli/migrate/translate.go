@@ -34,7 +34,7 @@ type ruling struct {
 	from  *element
 	scope string
 	// permissions is by role, and may be shared.
-	permissions map[string]command.Right
+	permissions map[string]command.Permission
 	// namesDeadLetters is set if the rule was written for names that begin with DLQ.
 	namesDeadLetters bool
 	// confined has the roles that had consume on a topic, but no way to all its messages. They do not get consume,

@@ -44,8 +44,8 @@ func verify(written *definitions.File, names map[string][]string, probes []*prob
 			permit.Grants = append(permit.Grants, access.Grants...)
 		}
 		for _, p := range probes {
-			denied := command.AllRights &^ p.allowed(old, management)
-			for permission := command.RightSend; permission&command.AllRights != 0; permission <<= 1 {
+			denied := command.AllPerms &^ p.allowed(old, management)
+			for permission := command.PermSend; permission&command.AllPerms != 0; permission <<= 1 {
 				if denied&permission != 0 && permit.Allows(permission, p.name) {
 					return fmt.Errorf("the role %q would gain %s on %.300q", old, permission, showWitness(p.name))
 				}

@@ -39,7 +39,7 @@ func TestRoundTrip(t *testing.T) {
 		t.Fatal(err)
 	}
 	if m := &info.Manifest; info.Bytes != int64(stream.Len()) || info.Made.UnixMilli() != 1_700_000_000_123 || m.Index != index || m.Term != sourceTerm ||
-		m.History != sourceTimeline || m.Node != 3 || m.Cluster != [16]byte{8} {
+		m.Timeline != sourceTimeline || m.Node != 3 || m.Cluster != [16]byte{8} {
 		t.Errorf("its info is: %+v", info)
 	}
 	for _, tc := range []struct {
@@ -87,14 +87,14 @@ func readers(t *testing.T, stream []byte) map[string]error {
 func wantCorrupt(t *testing.T, what string, at int, stream []byte) {
 	t.Helper()
 	for who, err := range readers(t, stream) {
-		if !errors.Is(err, ErrDamaged) {
+		if !errors.Is(err, ErrCorrupt) {
 			t.Fatalf("%s at %d: %s found %v", what, at, who, err)
 		}
 	}
 }
 
 // A stream that ends early is rejected, in whichever part of whichever block it ends.
-func TestCut(t *testing.T) {
+func TestTruncatedBackupIsRejected(t *testing.T) {
 	stream := newSource(t).backup(t)
 	for _, b := range blocks(t, stream) {
 		for _, at := range []int{b.from, b.from + 1, b.from + blockHead, (b.from + blockHead + b.to) / 2, b.to - 1} {
@@ -102,14 +102,14 @@ func TestCut(t *testing.T) {
 		}
 	}
 	for at := range headerBytes {
-		if _, err := Copy(io.Discard, bytes.NewReader(stream[:at]), streamOnly); !errors.Is(err, ErrDamaged) {
+		if _, err := Copy(io.Discard, bytes.NewReader(stream[:at]), streamOnly); !errors.Is(err, ErrCorrupt) {
 			t.Fatalf("cut at %d: %v", at, err)
 		}
 	}
 }
 
 // A stream with any bit flipped is rejected.
-func TestFlipped(t *testing.T) {
+func TestBackupWithAFlippedBitIsRejected(t *testing.T) {
 	stream := newSource(t).backup(t)
 	rng := rand.New(rand.NewPCG(1, 2))
 	flip := func(at int) []byte {
@@ -119,13 +119,13 @@ func TestFlipped(t *testing.T) {
 	}
 	for at := range headerBytes {
 		_, err := Copy(io.Discard, bytes.NewReader(flip(at)), streamOnly)
-		if !errors.Is(err, ErrDamaged) {
+		if !errors.Is(err, ErrCorrupt) {
 			t.Fatalf("flipped at %d: %v", at, err)
 		}
 	}
 	for _, b := range blocks(t, stream) {
 		for at := b.from; at < min(b.from+blockHead, b.to); at++ {
-			if _, err := Copy(io.Discard, bytes.NewReader(flip(at)), streamOnly); !errors.Is(err, ErrDamaged) {
+			if _, err := Copy(io.Discard, bytes.NewReader(flip(at)), streamOnly); !errors.Is(err, ErrCorrupt) {
 				t.Fatalf("flipped at %d, byte %d of a block: %v", at, at-b.from, err)
 			}
 		}
@@ -135,7 +135,7 @@ func TestFlipped(t *testing.T) {
 
 // A stream is rejected if blocks are swapped, repeated, missing or from another backup, or if data follows its
 // end.
-func TestShuffled(t *testing.T) {
+func TestBackupWithReorderedBlocksIsRejected(t *testing.T) {
 	src := newSource(t)
 	stream := src.backup(t)
 	other := src.backup(t) // the same state, with another ID
@@ -170,7 +170,7 @@ func TestNewerVersion(t *testing.T) {
 }
 
 // A table that was corrupt before the backup has valid checksums in the stream. Every reader still detects it.
-func TestDamagedSource(t *testing.T) {
+func TestCorruptTableInABackupIsFound(t *testing.T) {
 	src := newSource(t)
 	c := src.checkpoint(t)
 	defer c.Remove()
@@ -183,7 +183,7 @@ func TestDamagedSource(t *testing.T) {
 		t.Fatal(err)
 	}
 	for who, err := range readers(t, stream.Bytes()) {
-		if !errors.Is(err, ErrDamaged) {
+		if !errors.Is(err, ErrCorrupt) {
 			t.Errorf("%s: %v", who, err)
 		}
 	}
@@ -198,7 +198,7 @@ func TestCorruptValueFileInABackupIsFound(t *testing.T) {
 		t.Fatal(err)
 	}
 	for who, err := range readers(t, stream.Bytes()) {
-		if !errors.Is(err, ErrDamaged) {
+		if !errors.Is(err, ErrCorrupt) {
 			t.Errorf("%s: %v", who, err)
 		}
 	}
@@ -227,7 +227,7 @@ func (r corruptSource) Open(file uint64, offset int64) (io.ReadCloser, error) {
 }
 
 // Save refuses a backup that would fill the disk, and leaves no file. It also never overwrites a file.
-func TestSaveRoom(t *testing.T) {
+func TestSaveKeepsDiskSpaceFree(t *testing.T) {
 	stream := newSource(t).backup(t)
 	dir := t.TempDir()
 	file := filepath.Join(dir, "backup")
@@ -300,7 +300,7 @@ func TestRate(t *testing.T) {
 
 // A restore fails at each of its writes in turn, followed by a loss of power. A node then either refuses the
 // directory or finds the complete backup, and the next restore succeeds.
-func TestRestoreBrokenOff(t *testing.T) {
+func TestInterruptedRestoreIsNeverUsed(t *testing.T) {
 	src := newSource(t)
 	stream, want := src.backup(t), values(t, src.state)
 	opts := RestoreOptions{Dir: "/d", Node: 1, Voters: []uint64{1}}
@@ -333,7 +333,7 @@ func TestRestoreBrokenOff(t *testing.T) {
 			var whole bool
 			switch {
 			case opened == nil:
-				whole = d.Stamp().History == sourceTimeline+1
+				whole = d.Identity().Timeline == sourceTimeline+1
 				d.Close()
 				if !whole && fail >= 2 { // the restore's marker has been written and synced
 					t.Fatalf("write %d, %d %% kept: a node begins with nothing of the backup", fail, percent)

@@ -13,7 +13,7 @@ import (
 // The errors of this package. They are returned wrapped, with details.
 var (
 	// ErrCorrupt means that the stream is truncated, has been modified, or is not a backup.
-	ErrDamaged = errors.New("oncemq: the backup is corrupt or truncated")
+	ErrCorrupt = errors.New("oncemq: the backup is corrupt or truncated")
 	// ErrVersion means that the stream was written by a newer version.
 	ErrVersion = errors.New("oncemq: the backup was written by a newer version")
 )
@@ -71,10 +71,10 @@ func (i *Info) header() []byte {
 func decodeHeader(b []byte) (i Info, err error) {
 	le := binary.LittleEndian
 	if le.Uint64(b) != magic {
-		return i, fmt.Errorf("%w: it doesn't start with a backup header", ErrDamaged)
+		return i, fmt.Errorf("%w: it doesn't start with a backup header", ErrCorrupt)
 	}
 	if le.Uint32(b[8:]) != crc(b[12:headerBytes]) {
-		return i, fmt.Errorf("%w: the checksum of its header is wrong", ErrDamaged)
+		return i, fmt.Errorf("%w: the checksum of its header is wrong", ErrCorrupt)
 	}
 	if v := le.Uint32(b[12:]); v != formatVersion {
 		return i, fmt.Errorf("%w: its format is %d, and this version supports %d; run a newer version",

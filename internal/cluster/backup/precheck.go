@@ -81,7 +81,7 @@ func (p *precheck) Done(sum uint64) error {
 func (p *precheck) classify(err error) error {
 	switch {
 	case err == nil:
-	case errors.Is(err, ErrDamaged) && !errors.Is(err, storage.ErrVersion):
+	case errors.Is(err, ErrCorrupt) && !errors.Is(err, storage.ErrVersion):
 		return fmt.Errorf("%w; this node's data is corrupt, so create the backup on another node", err)
 	default:
 		p.info.Unchecked = err

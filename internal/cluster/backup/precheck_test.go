@@ -24,7 +24,7 @@ func TestCopyFindsCorruptValuesOrReportsWhyItCouldNotCheck(t *testing.T) {
 	}
 	temp := t.TempDir()
 	t.Setenv("TMPDIR", temp)
-	if _, err := Copy(io.Discard, bytes.NewReader(stream.Bytes()), 0); !errors.Is(err, ErrDamaged) {
+	if _, err := Copy(io.Discard, bytes.NewReader(stream.Bytes()), 0); !errors.Is(err, ErrCorrupt) {
 		t.Errorf("with space for the check: %v", err)
 	}
 	if left, err := os.ReadDir(temp); err != nil || len(left) > 0 {

@@ -170,5 +170,5 @@ func (s *reader) fill(b []byte) error {
 
 // corrupt returns an ErrCorrupt that names the problem and the current position.
 func (s *reader) corrupt(what string) error {
-	return fmt.Errorf("%w: after byte %d, block %d: %s", ErrDamaged, s.info.Bytes, s.blocks, what)
+	return fmt.Errorf("%w: after byte %d, block %d: %s", ErrCorrupt, s.info.Bytes, s.blocks, what)
 }

@@ -38,7 +38,7 @@ func Restore(r io.Reader, opts RestoreOptions) (Info, error) {
 		err = t.dir.Finish(stored.CheckState)
 	}
 	if errors.Is(err, storage.ErrFetched) {
-		err = fmt.Errorf("%w: %w", ErrDamaged, err)
+		err = fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	return info, errors.Join(err, t.dir.Close())
 }

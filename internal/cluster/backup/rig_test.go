@@ -58,7 +58,7 @@ func newSource(t testing.TB) *source {
 	t.Cleanup(func() { _, _, _ = s.Close(), log.Close(), d.Close() })
 	src.apply(t, 0,
 		&command.ClusterInit{
-			Cluster: [16]byte{8}, History: sourceTimeline, Level: command.Level,
+			Cluster: [16]byte{8}, Timeline: sourceTimeline, Level: command.Level,
 			Voters: []command.NodeID{1, 2, 3},
 		},
 		&command.NodeUp{Node: 3, Nonce: [16]byte{1}, Announcement: command.Announcement{Level: command.Level}})
@@ -94,7 +94,8 @@ func (s *source) apply(t testing.TB, node command.NodeID, cs ...command.Command)
 	}
 	s.index++
 	b := s.state.NewBatch()
-	entry := command.AppendRecord(command.AppendEntry(nil, command.EntryHeader{Civil: int64(s.index), Running: int64(s.index)}), r)
+	entry := command.AppendRecord(command.AppendEntry(nil,
+		command.EntryHeader{Wall: int64(s.index), Uptime: int64(s.index)}), r)
 	if s.index%200 == 0 { // these bodies go to value files, and the others to tables
 		s.logAt(t, entry)
 		b.From(s.index, sourceTerm, entry)
@@ -175,7 +176,7 @@ func contents(t testing.TB, files fsys.FS, dir string, node uint64, voters []uin
 		t.Fatal(err)
 	}
 	defer d.Close()
-	if s := d.Stamp(); s.History != sourceTimeline+1 || s.Cluster != [16]byte{} || s.Node != node {
+	if s := d.Identity(); s.Timeline != sourceTimeline+1 || s.Cluster != [16]byte{} || s.Node != node {
 		t.Errorf("identity %+v", s)
 	}
 	if got, err := d.Voters(); err != nil || !slices.Equal(got, voters) {
@@ -191,7 +192,7 @@ func contents(t testing.TB, files fsys.FS, dir string, node uint64, voters []uin
 		t.Fatal(err)
 	}
 	defer s.Close()
-	start, err := datadir.Begin(l, s)
+	start, err := datadir.CheckBounds(l, s)
 	if want := (wal.HardState{Term: sourceTerm, Commit: index}); err != nil || start.State != want ||
 		start.First != index+1 || start.Last != index || start.Applied != index {
 		t.Errorf("the start is %+v, %v; want %+v after entry %d", start, err, want, index)

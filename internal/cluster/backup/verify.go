@@ -94,7 +94,7 @@ func (v *verifier) Done(uint64) error {
 	if unreadable := storage.Unreadable(err); unreadable != nil {
 		return unreadable
 	} else if err != nil {
-		return fmt.Errorf("%w: %s was corrupt before the backup was made: %w", ErrDamaged, name, err)
+		return fmt.Errorf("%w: %s was corrupt before the backup was made: %w", ErrCorrupt, name, err)
 	}
 	if v.hasValues && !kv.IsValueFile(name) {
 		return nil

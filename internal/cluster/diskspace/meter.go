@@ -36,15 +36,15 @@ type Config struct {
 	Logger    *slog.Logger
 	// LogWaits reports that an append to the log is waiting for space.
 	LogWaits func() bool
-	// Changed is called with each new level, on the goroutine that measures. The level starts as command.RoomOK.
-	Changed func(command.Room)
+	// Changed is called with each new level, on the goroutine that measures. The level starts as command.CapacityOK.
+	Changed func(command.Capacity)
 	// Done is closed when the node ends.
 	Done <-chan struct{}
 }
 
 // Status is the result of a measurement.
 type Status struct {
-	Level command.Room
+	Level command.Capacity
 	// Total, Free and Reserve are in bytes. Total and Free are 0 if the system does not report them.
 	Total, Free, Reserve uint64
 	// Held reports that the reserve file exists, and Waiting that a write is waiting for space.
@@ -61,7 +61,7 @@ type Meter struct {
 	// reserve and startReserve are nil if there are none. mu guards them, and the fields below them.
 	reserve, startReserve *datadir.Reserve
 	started               bool
-	level                 command.Room
+	level                 command.Capacity
 	loggedAt, holdAt      time.Time
 
 	waiting atomic.Int32  // writes of the state that are waiting for space
@@ -80,7 +80,7 @@ func Open(config Config) *Meter {
 			m.logFailure(m.reserve.Hold(config.Plan.Reserve)) // the file may be smaller than the current plan requires
 		}
 	}
-	if m.Available(); m.startReserve != nil && m.level == command.RoomFull {
+	if m.Available(); m.startReserve != nil && m.level == command.CapacityFull {
 		m.logFailure(m.startReserve.Release())
 	}
 	return m
@@ -107,8 +107,8 @@ func (m *Meter) holdStartReserve() {
 // CompactionFloor is the free space, in bytes, that a compaction leaves for flushes and the log.
 func (m *Meter) CompactionFloor() int64 { return m.config.Plan.compactionFloor() }
 
-// LogAllowance measures the disk, and returns how many bytes a new log segment may take.
-func (m *Meter) LogAllowance() int64 {
+// NewSegmentLimit measures the disk, and returns how many bytes a new log segment may take.
+func (m *Meter) NewSegmentLimit() int64 {
 	available := m.Available()
 	allowance := available - m.config.Plan.logFloor()
 	if m.lent.Swap(false) {
@@ -188,9 +188,9 @@ func (m *Meter) Available() int64 {
 	m.level = levelOf(before, available, plan.Headroom, stuck)
 	if m.reserve != nil {
 		switch held := m.reserve.Held(); {
-		case held && m.level == command.RoomFull:
+		case held && m.level == command.CapacityFull:
 			m.logFailure(m.reserve.Release())
-		case !held && m.level < command.RoomFull && !time.Now().Before(m.holdAt):
+		case !held && m.level < command.CapacityFull && !time.Now().Before(m.holdAt):
 			m.holdReserves()
 		}
 	}
@@ -226,7 +226,7 @@ func (m *Meter) logFailure(err error) {
 func (m *Meter) announce(total, free uint64) {
 	logger := m.config.Logger
 	args := []any{"room", m.level.String(), "free", free, "of", total, "dir", m.config.Path}
-	if m.level == command.RoomOK {
+	if m.level == command.CapacityOK {
 		logger.With("event", "disk.room").Info("this node's disk has free space again", args...)
 	} else {
 		logger.With("event", "disk.full").Warn("this node's disk is low on space; free some, or enlarge the disk",
@@ -238,19 +238,19 @@ func (m *Meter) announce(total, free uint64) {
 // levelOf returns the level of a disk with the given available bytes. To avoid flapping, the previous level,
 // before, improves only with a margin of a sixth of the headroom. stuck means that a write is waiting for
 // space.
-func levelOf(before command.Room, available, headroom int64, stuck bool) command.Room {
+func levelOf(before command.Capacity, available, headroom int64, stuck bool) command.Capacity {
 	full, low := headroom/2, headroom
-	if before == command.RoomFull {
+	if before == command.CapacityFull {
 		full += headroom / 6
 	}
-	if before >= command.RoomLow {
+	if before >= command.CapacityLow {
 		low += headroom / 6
 	}
 	switch {
 	case stuck || available < full:
-		return command.RoomFull
+		return command.CapacityFull
 	case available < low:
-		return command.RoomLow
+		return command.CapacityLow
 	}
-	return command.RoomOK
+	return command.CapacityOK
 }

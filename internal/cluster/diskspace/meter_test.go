@@ -8,12 +8,12 @@ import (
 
 // The levels of a disk whose headroom is 300 bytes, of which the reserve holds 100.
 func TestLevelOf(t *testing.T) {
-	const ok, low, full = command.RoomOK, command.RoomLow, command.RoomFull
+	const ok, low, full = command.CapacityOK, command.CapacityLow, command.CapacityFull
 	for _, tt := range []struct {
-		before command.Room
+		before command.Capacity
 		free   int64
 		stuck  bool
-		want   command.Room
+		want   command.Capacity
 	}{
 		{ok, 1000, false, ok},
 		{ok, 200, false, ok},

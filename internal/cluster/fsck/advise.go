@@ -9,14 +9,14 @@ import (
 
 // has reports whether any corruption was found in the given part.
 func (c *checker) has(part storage.Part) bool {
-	return slices.ContainsFunc(c.in.Damage, func(d storage.Damage) bool { return d.Part == part })
+	return slices.ContainsFunc(c.in.Corruption, func(d storage.Corruption) bool { return d.Part == part })
 }
 
 // describeLoss lists what the corruption has cost this directory. Other nodes most likely still have that data.
 func (c *checker) describeLoss() {
 	l := c.in.Log
 	addf := func(format string, args ...any) { c.out.Lost = append(c.out.Lost, fmt.Sprintf(format, args...)) }
-	if c.has(storage.PartStamp) {
+	if c.has(storage.PartIdentity) {
 		addf("the directory's identity, and the key needed to verify the log's checksums")
 	}
 	if c.has(storage.PartLog) {
@@ -24,7 +24,7 @@ func (c *checker) describeLoss() {
 			switch {
 			case gap.Last >= gap.First:
 				addf("entries %d to %d of the log", gap.First, gap.Last)
-			case !l.Pieces[i+1].Joined:
+			case !l.Pieces[i+1].Contiguous:
 				addf("an append after entry %d of the log: a term, a vote, or entries that replaced others", gap.Last)
 			}
 		}
@@ -38,7 +38,7 @@ func (c *checker) describeLoss() {
 			}
 			addf("the end of the log after entry %d: this directory doesn't show how far it went", last)
 		}
-		if !l.StateSound {
+		if !l.StateCertain {
 			addf("the newest term and vote: the node can't know whom it voted for")
 		}
 	}
@@ -54,10 +54,10 @@ func (c *checker) describeLoss() {
 func (c *checker) advise() {
 	addf := func(format string, args ...any) { c.out.Advice = append(c.out.Advice, fmt.Sprintf(format, args...)) }
 	switch {
-	case c.out.Sound && c.out.SafetyOff:
+	case c.out.Intact && c.out.SafetyOff:
 		addf("The directory was created with safety off, so its data was never durable. It can be started.")
 		return
-	case c.out.Sound:
+	case c.out.Intact:
 		addf("The node can be started.")
 		return
 	case c.out.Newer:
@@ -65,14 +65,14 @@ func (c *checker) advise() {
 		return
 	}
 	addf("Copy the whole directory to another disk before anything else, and delete nothing in it.")
-	if c.has(storage.PartStamp) {
+	if c.has(storage.PartIdentity) {
 		addf("Restore STAMP from a copy of this directory. The copy can be of any age, " +
 			"because the key in it never changes. If it names an older generation, fsck reports that.")
 	}
 	if c.has(storage.PartVoters) {
 		addf("Copy VOTERS from any other node of the cluster: it is the same on all of them.")
 	}
-	if c.has(storage.PartStamp) || !c.has(storage.PartLog) && !c.has(storage.PartState) && !c.has(storage.PartBounds) {
+	if c.has(storage.PartIdentity) || !c.has(storage.PartLog) && !c.has(storage.PartState) && !c.has(storage.PartBounds) {
 		return
 	}
 	c.adviseRecovery(addf)
@@ -81,7 +81,7 @@ func (c *checker) advise() {
 // adviseRecovery gives the advice for a corrupt log or state.
 func (c *checker) adviseRecovery(addf func(string, ...any)) {
 	l := c.in.Log
-	if c.in.Alone {
+	if c.in.SingleNode {
 		if !c.has(storage.PartLog) && len(l.Pieces) == 1 && l.Pieces[0].First() == 1 {
 			addf("The log is intact from its first entry: move %s away, and the node rebuilds the state from the log "+
 				"when it starts.", c.in.State.Path)
@@ -95,7 +95,7 @@ func (c *checker) adviseRecovery(addf func(string, ...any)) {
 	case !c.has(storage.PartLog):
 		addf("Start the node while its cluster is running. Its log is intact, " +
 			"and it fetches the state from any other node. Until then it neither votes nor serves clients.")
-	case l.StateSound && !l.TailLost:
+	case l.StateCertain && !l.TailLost:
 		addf("Start the node while its cluster is running. Its newest term and vote are intact, and it fetches the " +
 			"missing entries from any node that has them, even a corrupt one. " +
 			"Until then it neither votes nor serves clients.")

@@ -33,7 +33,7 @@ type checker struct {
 }
 
 // Check inspects the data directory of a stopped node, and changes nothing. Corruption is not an error; it is
-// listed in the report. Check returns datadir.ErrNothing if there is no data directory, and storage.ErrLocked
+// listed in the report. Check returns datadir.ErrNotDataDir if there is no data directory, and storage.ErrLocked
 // if the node is running.
 func Check(opts Options) (*Report, error) {
 	c := &checker{out: &Report{Directory: opts.Dir}}
@@ -47,7 +47,7 @@ func Check(opts Options) (*Report, error) {
 	c.in = in
 	c.describe()
 	for _, what := range c.bodies {
-		c.add(storage.Damage{Part: storage.PartState, Path: in.State.Path, What: what})
+		c.add(storage.Corruption{Part: storage.PartState, Path: in.State.Path, What: what})
 	}
 	c.checkEntries()
 	c.checkIdentity()
@@ -96,16 +96,17 @@ func (r reader) Range(from, to []byte) (state.Cursor, func() error) {
 // describe copies the facts of the inspection into the report.
 func (c *checker) describe() {
 	in, out := c.in, c.out
-	if in.StampRead {
-		s := in.Stamp
-		out.Node, out.Cluster, out.History, out.Generation = s.Node, hex.EncodeToString(s.Cluster[:]), s.History, in.Generation
+	if in.IdentityRead {
+		s := in.Identity
+		out.Node, out.Cluster, out.Timeline, out.Generation = s.Node, hex.EncodeToString(s.Cluster[:]), s.Timeline,
+			in.Generation
 		out.SafetyOff = s.SafetyOff
 	}
 	out.Voters, out.Notes = in.Voters, in.Notes
 	l := in.Log
 	out.Log = &LogReport{
 		Segments: l.Segments, Bytes: l.Bytes, Term: l.State.Term, Vote: l.State.Vote, Commit: l.State.Commit,
-		HardStateSound: l.StateSound, TailLost: l.TailLost, Pieces: []Range{},
+		HardStateIntact: l.StateCertain, TailLost: l.TailLost, Pieces: []Range{},
 	}
 	for _, p := range l.Pieces {
 		out.Log.Pieces = append(out.Log.Pieces, Range{p.First(), p.Last()})
@@ -129,7 +130,7 @@ func (c *checker) checkEntries() {
 		for next := p.First(); next <= p.Last(); {
 			entries, err := p.Entries(nil, next, p.Last()+1, readBytes)
 			if err != nil || len(entries) == 0 {
-				c.add(storage.Damage{
+				c.add(storage.Corruption{
 					Part: storage.PartLog, Path: c.in.Log.Path,
 					What: fmt.Sprintf("entry %d can't be read: %v", next, err),
 				})
@@ -137,7 +138,7 @@ func (c *checker) checkEntries() {
 			}
 			for i := range entries {
 				if err := decode(&entries[i]); err != nil {
-					c.add(storage.Damage{Part: storage.PartLog, Path: c.in.Log.Path, What: fmt.Sprintf(
+					c.add(storage.Corruption{Part: storage.PartLog, Path: c.in.Log.Path, What: fmt.Sprintf(
 						"entry %d has a valid checksum but can't be decoded: %v", entries[i].Index, err)})
 					return
 				}
@@ -159,30 +160,30 @@ func decode(e *wal.Entry) error {
 	return err
 }
 
-func (c *checker) add(d storage.Damage) { c.in.Damage = append(c.in.Damage, d) }
+func (c *checker) add(d storage.Corruption) { c.in.Corruption = append(c.in.Corruption, d) }
 
 // checkIdentity compares the identity file with the cluster and timeline in the state.
 func (c *checker) checkIdentity() {
-	if c.machine == nil || !c.in.StampRead {
+	if c.machine == nil || !c.in.IdentityRead {
 		return
 	}
 	cluster, timeline, ok := c.machine.Cluster()
-	identity := c.in.Stamp
-	if !ok || timeline == identity.History && cluster == identity.Cluster || timeline < identity.History {
+	identity := c.in.Identity
+	if !ok || timeline == identity.Timeline && cluster == identity.Cluster || timeline < identity.Timeline {
 		return // they match, the cluster is not bootstrapped, or its new timeline has not started
 	}
-	c.add(storage.Damage{Part: storage.PartBounds, Path: c.in.Base, What: fmt.Sprintf(
+	c.add(storage.Corruption{Part: storage.PartBounds, Path: c.in.Base, What: fmt.Sprintf(
 		"the identity file (STAMP) is for cluster %x, timeline %d, but the state is for cluster %x, timeline %d",
-		identity.Cluster, identity.History, cluster, timeline)})
+		identity.Cluster, identity.Timeline, cluster, timeline)})
 }
 
 // reportCorruption copies the corruption that was found into the report.
 func (c *checker) reportCorruption() {
-	for _, d := range c.in.Damage {
-		c.out.Damage = append(c.out.Damage, Damage{
+	for _, d := range c.in.Corruption {
+		c.out.Corruption = append(c.out.Corruption, Corruption{
 			Part: string(d.Part), Path: d.Path, Offset: d.Offset, Bytes: d.Bytes, What: d.What,
 		})
 		c.out.Newer = c.out.Newer || d.Newer
 	}
-	c.out.Sound = len(c.out.Damage) == 0
+	c.out.Intact = len(c.out.Corruption) == 0
 }

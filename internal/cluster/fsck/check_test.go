@@ -103,7 +103,8 @@ func check(t *testing.T, dir string) *Report {
 // An intact directory is reported as intact, with a description of its contents.
 func TestIntactDirectoryIsDescribed(t *testing.T) {
 	r := check(t, directory(t))
-	if !r.Sound || len(r.Damage) > 0 || r.Node != 1 || r.State.Queues != 60 || r.State.Applied < 60 || !slices.Equal(r.Voters, []uint64{1}) {
+	if !r.Intact || len(r.Corruption) > 0 || r.Node != 1 || r.State.Queues != 60 || r.State.Applied < 60 ||
+		!slices.Equal(r.Voters, []uint64{1}) {
 		t.Fatalf("%+v, state %+v", r, r.State)
 	}
 	if l := r.Log; len(l.Pieces) != 1 || l.Pieces[0].Last < r.State.Applied || l.Term == 0 || l.Segments < 2 {
@@ -141,8 +142,9 @@ func TestCorruptionIsReportedWithAdvice(t *testing.T) {
 	} {
 		copied := corruptCopy(t, dir, tc.path, tc.offset)
 		r := check(t, copied)
-		if r.Sound || len(r.Damage) == 0 || r.Damage[0].Part != tc.part || !slices.ContainsFunc(r.Damage, func(d Damage) bool { return d.Path == filepath.Join(copied, tc.path) }) {
-			t.Errorf("%s: %+v", tc.path, r.Damage)
+		if r.Intact || len(r.Corruption) == 0 || r.Corruption[0].Part != tc.part || !slices.ContainsFunc(r.Corruption,
+			func(d Corruption) bool { return d.Path == filepath.Join(copied, tc.path) }) {
+			t.Errorf("%s: %+v", tc.path, r.Corruption)
 		}
 		if lost := strings.Join(r.Lost, "\n"); !strings.Contains(lost, tc.lost) || (lost == "") != (tc.lost == "") {
 			t.Errorf("%s: lost: %q, want %q", tc.path, lost, tc.lost)
@@ -192,8 +194,9 @@ func TestBodies(t *testing.T) {
 			propose(&command.Send{Conn: conn, Link: 1, Request: uint64(i + 1), Address: "queue", Message: []byte(strings.Repeat("m", 10+i))}, command.EffectSent)
 		}
 	})
-	if r := check(t, dir); !r.Sound || r.State.Bodies != 3 || r.State.BodyBytes != 33 || r.State.Orphans != 0 || r.State.Messages != 3 {
-		t.Fatalf("%+v %+v", r.Damage, r.State)
+	if r := check(t, dir); !r.Intact || r.State.Bodies != 3 || r.State.BodyBytes != 33 || r.State.Orphans != 0 ||
+		r.State.Messages != 3 {
+		t.Fatalf("%+v %+v", r.Corruption, r.State)
 	}
 	change := func(change func(b *kv.Batch, bodies [][]byte)) *Report {
 		copied := t.TempDir()
@@ -222,13 +225,14 @@ func TestBodies(t *testing.T) {
 		return check(t, copied)
 	}
 	has := func(r *Report, text string) bool {
-		return slices.ContainsFunc(r.Damage, func(d Damage) bool { return d.Part == "state" && strings.Contains(d.What, text) })
+		return slices.ContainsFunc(r.Corruption,
+			func(d Corruption) bool { return d.Part == "state" && strings.Contains(d.What, text) })
 	}
-	if r := change(func(b *kv.Batch, bodies [][]byte) { b.Delete(bodies[1]) }); r.Sound ||
+	if r := change(func(b *kv.Batch, bodies [][]byte) { b.Delete(bodies[1]) }); r.Intact ||
 		!has(r, "message 2 of the queue") || len(r.Lost) == 0 || len(r.Advice) < 2 {
 		t.Errorf("a body is gone: %+v", r)
 	}
-	if r := change(func(b *kv.Batch, bodies [][]byte) { b.Put(bodies[2], []byte("cut")) }); r.Sound ||
+	if r := change(func(b *kv.Batch, bodies [][]byte) { b.Put(bodies[2], []byte("cut")) }); r.Intact ||
 		!has(r, "a body of 3 bytes, and should have 12") {
 		t.Errorf("a body is cut: %+v", r)
 	}
@@ -238,12 +242,12 @@ func TestBodies(t *testing.T) {
 	}
 }
 
-// A path that is not a data directory gives ErrNothing.
+// A path that is not a data directory gives ErrNotDataDir.
 func TestMissingDirectoryIsAnError(t *testing.T) {
-	if _, err := Check(Options{Dir: t.TempDir()}); !errors.Is(err, datadir.ErrNothing) {
+	if _, err := Check(Options{Dir: t.TempDir()}); !errors.Is(err, datadir.ErrNotDataDir) {
 		t.Errorf("an empty directory: %v", err)
 	}
-	if _, err := Check(Options{Dir: "/nowhere/at/all"}); !errors.Is(err, datadir.ErrNothing) {
+	if _, err := Check(Options{Dir: "/nowhere/at/all"}); !errors.Is(err, datadir.ErrNotDataDir) {
 		t.Errorf("no directory: %v", err)
 	}
 }

@@ -9,14 +9,14 @@ import (
 // Report is the result of Check, and the output of fsck -o json.
 type Report struct {
 	Directory string `json:"directory"`
-	// Sound is set if nothing is corrupt. Newer is set if a part was written by a newer version, so that this
+	// Intact is set if nothing is corrupt. Newer is set if a part was written by a newer version, so that this
 	// one cannot check it.
-	Sound bool `json:"sound"`
-	Newer bool `json:"newer,omitempty"`
+	Intact bool `json:"sound"`
+	Newer  bool `json:"newer,omitempty"`
 
 	Node       uint64   `json:"node,omitempty"`
 	Cluster    string   `json:"cluster,omitempty"`
-	History    uint16   `json:"history"`
+	Timeline   uint16   `json:"history"`
 	Generation uint32   `json:"generation"`
 	SafetyOff  bool     `json:"safety_off,omitempty"`
 	Voters     []uint64 `json:"voters,omitempty"` // the cluster's initial voters
@@ -24,7 +24,7 @@ type Report struct {
 	Log   *LogReport   `json:"log"`
 	State *StateReport `json:"state"`
 
-	Damage []Damage `json:"damage"`
+	Corruption []Corruption `json:"damage"`
 	// Lost lists the data that the corruption has cost, Notes other findings, and Advice what is safe to do.
 	Lost   []string `json:"lost,omitempty"`
 	Notes  []string `json:"notes,omitempty"`
@@ -42,12 +42,12 @@ type LogReport struct {
 	Segments int   `json:"segments"`
 	Bytes    int64 `json:"bytes"` // counting only complete appends
 	// Pieces are the readable ranges of the log. An intact log has exactly one.
-	Pieces         []Range `json:"pieces"`
-	TailLost       bool    `json:"tail_lost"`
-	Term           uint64  `json:"term"`
-	Vote           uint64  `json:"vote"`
-	Commit         uint64  `json:"commit"`
-	HardStateSound bool    `json:"hard_state_sound"`
+	Pieces          []Range `json:"pieces"`
+	TailLost        bool    `json:"tail_lost"`
+	Term            uint64  `json:"term"`
+	Vote            uint64  `json:"vote"`
+	Commit          uint64  `json:"commit"`
+	HardStateIntact bool    `json:"hard_state_sound"`
 }
 
 // StateReport is the state's part of a report.
@@ -65,8 +65,8 @@ type StateReport struct {
 	Sessions  int    `json:"sessions"`
 }
 
-// Damage describes one corrupt place in a file.
-type Damage struct {
+// Corruption describes one corrupt place in a file.
+type Corruption struct {
 	Part   string `json:"part"` // "stamp" (the identity file), "voters", "log", "state" or "bounds"
 	Path   string `json:"path"`
 	Offset int64  `json:"offset"`
@@ -78,21 +78,21 @@ type Damage struct {
 func (r *Report) Print(w io.Writer) error {
 	p := &printer{w: w}
 	p.line("%s: node %d of cluster %s, timeline %d, generation %d", r.Directory, r.Node,
-		orNone(strings.TrimLeft(r.Cluster, "0"), r.Cluster), r.History, r.Generation)
+		orNone(strings.TrimLeft(r.Cluster, "0"), r.Cluster), r.Timeline, r.Generation)
 	p.line("log:   %s in %d segments, %d bytes; term %d, vote %d, commit %d", entriesText(r.Log), r.Log.Segments, r.Log.Bytes, r.Log.Term, r.Log.Vote, r.Log.Commit)
 	p.line("state: entry %d applied, %d tables, %d bytes; %d queues, %d messages with bodies of %d bytes, %d users, %d sessions",
 		r.State.Applied, r.State.Tables, r.State.Bytes, r.State.Queues, r.State.Messages, r.State.BodyBytes, r.State.Users, r.State.Sessions)
 	for _, n := range r.Notes {
 		p.line("note:  %s", n)
 	}
-	for _, d := range r.Damage {
+	for _, d := range r.Corruption {
 		p.line("CORRUPT %s", d.String())
 	}
 	for _, l := range r.Lost {
 		p.line("lost:  %s", l)
 	}
 	switch {
-	case r.Sound:
+	case r.Intact:
 		p.line("result: intact")
 	case r.Newer:
 		p.line("result: written by a newer version; this one can't check it")
@@ -106,7 +106,7 @@ func (r *Report) Print(w io.Writer) error {
 }
 
 // String describes the corruption in one line.
-func (d *Damage) String() string {
+func (d *Corruption) String() string {
 	at := ""
 	switch {
 	case d.Bytes > 0:

@@ -32,8 +32,8 @@ type Forecast struct {
 	// TailLost is set if the log originally went even further.
 	LogLast  uint64
 	TailLost bool
-	// Damage lists the corruption in the directory.
-	Damage []storage.Damage
+	// Corruption lists the corruption in the directory.
+	Corruption []storage.Corruption
 	// Queues, Users, Sessions and Messages describe the stored state, before the remaining entries are applied.
 	Queues, Users, Sessions int
 	Messages                uint64
@@ -46,8 +46,8 @@ type ForceOptions struct {
 	Dir string
 	FS  fsys.FS
 	// Cluster is the new cluster's ID. Timeline is its timeline, one above the directory's current one.
-	Cluster [16]byte
-	History uint16
+	Cluster  [16]byte
+	Timeline uint16
 }
 
 // readBytes is how much of the log is read and applied at once.
@@ -64,7 +64,7 @@ type survivor struct {
 
 // Preview reports what a forced recovery of a directory would keep and lose, and changes nothing. It returns
 // the errors of datadir.Inspect, and an error if the directory cannot be recovered.
-func Foresee(files fsys.FS, dir string) (*Forecast, error) {
+func Preview(files fsys.FS, dir string) (*Forecast, error) {
 	s, err := inspect(files, dir, false)
 	if err != nil {
 		return nil, err
@@ -82,7 +82,7 @@ func inspect(files fsys.FS, dir string, locked bool) (*survivor, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.in, s.Damage = in, in.Damage
+	s.in, s.Corruption = in, in.Corruption
 	if err := s.plan(); err != nil {
 		in.Close()
 		return nil, err
@@ -107,17 +107,20 @@ func (s *survivor) count(in *kv.State) error {
 // plan finds the last entry that can be reached from the state without a gap.
 func (s *survivor) plan() error {
 	in := s.in
-	if !in.StampRead {
+	if !in.IdentityRead {
 		return fmt.Errorf("%w: %s has no readable identity file (STAMP); restore it first, see oncemq fsck",
 			storage.ErrCorrupt, in.Path)
 	}
-	s.Owner = stored.Owner{Node: command.NodeID(in.Stamp.Node), Cluster: in.Stamp.Cluster, History: in.Stamp.History}
+	s.Owner = stored.Owner{
+		Node: command.NodeID(in.Identity.Node), Cluster: in.Identity.Cluster,
+		Timeline: in.Identity.Timeline,
+	}
 	s.Voters, s.Commit, s.TailLost = in.Voters, in.Log.State.Commit, in.Log.TailLost
 	pieces := in.Log.Pieces
 	if n := len(pieces); n > 0 {
 		s.LogLast = pieces[n-1].Last()
 	}
-	s.fresh = !in.State.Opened || len(in.State.Damage) > 0
+	s.fresh = !in.State.Opened || len(in.State.Corruption) > 0
 	if s.fresh && (len(pieces) == 0 || pieces[0].First() != 1) {
 		return fmt.Errorf("%w: the state in %s can't be used, and the log doesn't reach back to the first entry, "+
 			"so this directory can't be recovered; use another survivor, or a backup", storage.ErrCorrupt, in.State.Path)
@@ -139,9 +142,9 @@ func (s *survivor) plan() error {
 		}
 	}
 	if s.Last == 0 {
-		return fmt.Errorf("%w: nothing was ever accepted in %s", datadir.ErrNothing, in.Path)
+		return fmt.Errorf("%w: nothing was ever accepted in %s", datadir.ErrNotDataDir, in.Path)
 	}
-	if s.History == 1<<16-1 {
+	if s.Timeline == 1<<16-1 {
 		return fmt.Errorf("oncemq: %s has the last of 65,536 timelines, so no new one can be started", in.Path)
 	}
 	return nil
@@ -151,7 +154,7 @@ func (s *survivor) plan() error {
 // log and starts a new timeline. One atomic write makes the switch, and the old data is unchanged until then.
 // It returns the errors of Preview, storage.ErrDisk, or the error of an entry that cannot be applied.
 func ForceNewCluster(o ForceOptions) error {
-	owner, _, err := datadir.Whose(o.FS, o.Dir)
+	owner, _, err := datadir.LookupIdentity(o.FS, o.Dir)
 	if err != nil {
 		return err
 	}
@@ -168,8 +171,9 @@ func ForceNewCluster(o ForceOptions) error {
 	if s.skips, err = d.Skips(); err != nil {
 		return err
 	}
-	return d.Renew(datadir.Renewal{
-		Cluster: o.Cluster, History: o.History, Index: s.Last, Term: s.Term, Fresh: s.fresh, Segment: s.in.Log.LastSegment + 1,
+	return d.ForceNewCluster(datadir.ForcedRecovery{
+		Cluster: o.Cluster, Timeline: o.Timeline, Index: s.Last, Term: s.Term, Fresh: s.fresh,
+		Segment: s.in.Log.LastSegment + 1,
 		// A forgotten vote cannot matter, because the new cluster has no other node.
 		Hard: wal.HardState{Term: max(s.Term, s.in.Log.State.Term)},
 	}, wal.LogOptions{Group: stored.Group}, kv.StateOptions{Group: stored.Group}, s.replay)

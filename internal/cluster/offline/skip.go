@@ -41,7 +41,7 @@ type SkipReport struct {
 // SkipEntry fails if the directory cannot be opened, if the entry is already applied or is internal to Raft, or
 // if its term is neither given nor in the log.
 func SkipEntry(o SkipOptions) (report SkipReport, err error) {
-	identity, err := datadir.StampOf(o.FS, o.Dir)
+	identity, err := datadir.ReadIdentity(o.FS, o.Dir)
 	if err != nil {
 		return report, err
 	}

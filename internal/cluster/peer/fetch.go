@@ -58,7 +58,7 @@ func decodeFetchRequest(body []byte) (r fetchRequest, err error) {
 }
 
 // FetchConn is a connection for fetching files from a peer. It is not safe for concurrent use.
-type Fetching struct {
+type FetchConn struct {
 	conn net.Conn
 	r    *bufio.Reader
 	buf  []byte
@@ -67,30 +67,30 @@ type Fetching struct {
 
 // Fetch opens a fetch connection to a peer, which is closed when ctx ends. It returns ErrRefused or a dial
 // error.
-func (n *Network) Fetch(ctx context.Context, peer uint64) (*Fetching, error) {
+func (n *Network) Fetch(ctx context.Context, peer uint64) (*FetchConn, error) {
 	conn, err := n.open(ctx, peer, purposeFetch)
 	if err != nil {
 		return nil, err
 	}
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
-	return &Fetching{conn: conn, r: bufio.NewReaderSize(conn, 64<<10), stop: stop}, nil
+	return &FetchConn{conn: conn, r: bufio.NewReaderSize(conn, 64<<10), stop: stop}, nil
 }
 
 // Get fetches a file from offset to its end, and passes it to take in pieces, which take must not keep. An
 // error from take closes the connection. Get returns ErrRefused if the peer does not have the file, ErrFrame, a
 // network error, or the error of take.
-func (f *Fetching) Get(checkpoint [16]byte, file uint64, offset int64, take func(piece []byte) error) error {
+func (f *FetchConn) Get(checkpoint [16]byte, file uint64, offset int64, take func(piece []byte) error) error {
 	request := fetchRequest{checkpoint, file, uint64(offset)}
 	return f.get(frameFetch, request.appendTo(nil), take)
 }
 
 // Query sends a query of at most 256 bytes to the peer, and passes the answer to take as Get does.
-func (f *Fetching) Query(query []byte, take func(piece []byte) error) error {
+func (f *FetchConn) Query(query []byte, take func(piece []byte) error) error {
 	return f.get(frameQuery, query, take)
 }
 
 // get sends a request and passes the chunks of the answer to take.
-func (f *Fetching) get(request byte, body []byte, take func(piece []byte) error) error {
+func (f *FetchConn) get(request byte, body []byte, take func(piece []byte) error) error {
 	f.conn.SetDeadline(time.Now().Add(fetchTimeout))
 	if err := writeFrame(f.conn, request, body); err != nil {
 		return err
@@ -118,7 +118,7 @@ func (f *Fetching) get(request byte, body []byte, take func(piece []byte) error)
 }
 
 // Close closes the connection.
-func (f *Fetching) Close() error {
+func (f *FetchConn) Close() error {
 	f.stop()
 	return f.conn.Close()
 }

@@ -162,7 +162,7 @@ func TestFetchResumes(t *testing.T) {
 // At most maxFetches are served at once, and further ones are refused. Queries are not limited.
 func TestFetchIsBounded(t *testing.T) {
 	a, s := fetchPair(t, nil)
-	var open []*Fetching
+	var open []*FetchConn
 	for range maxFetches {
 		f, err := a.Fetch(t.Context(), 2)
 		if err != nil {
@@ -250,7 +250,7 @@ func FuzzFetch(f *testing.F) {
 			server.Close()
 		}()
 		got := 0
-		fetching := Fetching{conn: client, r: bufio.NewReader(client), stop: func() bool { return true }}
+		fetching := FetchConn{conn: client, r: bufio.NewReader(client), stop: func() bool { return true }}
 		fetching.Get([16]byte{1}, 1, 0, func(b []byte) error { got += len(b); return nil })
 		fetching.Close()
 		if got > len(data) || cap(fetching.buf) > 2*chunkBytes {

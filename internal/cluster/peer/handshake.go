@@ -33,7 +33,7 @@ type hello struct {
 	version  uint64
 	purpose  purpose
 	to       uint64
-	identity Stamp
+	identity Identity
 	address  string // the sender's own peer address, or empty
 }
 
@@ -43,7 +43,7 @@ func (h *hello) appendTo(dst []byte) []byte {
 	dst = append(dst, byte(h.purpose))
 	dst = binary.AppendUvarint(dst, h.to)
 	dst = append(dst, h.identity.Cluster[:]...)
-	dst = binary.AppendUvarint(dst, uint64(h.identity.History))
+	dst = binary.AppendUvarint(dst, uint64(h.identity.Timeline))
 	dst = binary.AppendUvarint(dst, h.identity.Node)
 	dst = append(dst, h.identity.Birth[:]...)
 	dst = binary.AppendUvarint(dst, uint64(len(h.identity.Voters)))
@@ -66,7 +66,7 @@ func decodeHello(body []byte) (h hello, err error) {
 	h.purpose = purpose(d.Byte())
 	h.to = d.Uint()
 	d.Fill(h.identity.Cluster[:])
-	h.identity.History = uint16(d.Uint())
+	h.identity.Timeline = uint16(d.Uint())
 	h.identity.Node = d.Uint()
 	d.Fill(h.identity.Birth[:])
 	for range d.Count(1) {
@@ -87,12 +87,12 @@ var errRecovering = errors.New("this node is recovering and isn't participating 
 // checkIdentities returns nil if two nodes belong to the same cluster and timeline. If either has no cluster
 // yet, their initial voters must match, and they may only exchange identities, which the caller indicates with
 // identityOnly.
-func checkIdentities(own, other Stamp, identityOnly bool) error {
+func checkIdentities(own, other Identity, identityOnly bool) error {
 	switch {
-	case own.Cluster == other.Cluster && own.Cluster == [16]byte{} && own.History != other.History:
+	case own.Cluster == other.Cluster && own.Cluster == [16]byte{} && own.Timeline != other.Timeline:
 		return fmt.Errorf("node %d has timeline %d, node %d has timeline %d, and neither has a cluster: "+
 			"restore the same backup on every node, or on none",
-			own.Node, own.History, other.Node, other.History)
+			own.Node, own.Timeline, other.Node, other.Timeline)
 	case own.Cluster == [16]byte{} || other.Cluster == [16]byte{}:
 		if !slices.Equal(own.Voters, other.Voters) {
 			return fmt.Errorf("node %d lists the nodes %v, node %d lists %v; give all nodes the same --peers",
@@ -105,43 +105,43 @@ func checkIdentities(own, other Stamp, identityOnly bool) error {
 	case own.Cluster != other.Cluster:
 		return fmt.Errorf("node %d belongs to cluster %x, node %d to cluster %x; check --peers and the data directories",
 			own.Node, own.Cluster, other.Node, other.Cluster)
-	case own.History != other.History:
+	case own.Timeline != other.Timeline:
 		return fmt.Errorf("node %d has timeline %d, node %d has timeline %d; one of them was restored or recovered, "+
 			"so the other must join with an empty directory",
-			own.Node, own.History, other.Node, other.History)
+			own.Node, own.Timeline, other.Node, other.Timeline)
 	}
 	return nil
 }
 
 // greet performs the handshake on the dialling side, and returns the peer's identity.
-func (n *Network) greet(conn net.Conn, peer uint64, what purpose) (Stamp, error) {
+func (n *Network) greet(conn net.Conn, peer uint64, what purpose) (Identity, error) {
 	conn.SetDeadline(time.Now().Add(n.config.DialTimeout))
 	own := n.currentIdentity()
 	h := hello{version: Version, purpose: what, to: peer, identity: own, address: n.config.Address}
 	if err := writeFrame(conn, frameHello, h.appendTo(nil)); err != nil {
-		return Stamp{}, err
+		return Identity{}, err
 	}
 	kind, body, _, err := readFrame(bufio.NewReaderSize(conn, maxHelloBytes), nil, maxHelloBytes)
 	if err != nil {
-		return Stamp{}, err
+		return Identity{}, err
 	}
 	switch kind {
 	case frameRefusal:
-		return Stamp{}, refusal(string(body))
+		return Identity{}, refusal(string(body))
 	case frameWelcome:
 	default:
-		return Stamp{}, fmt.Errorf("%w: kind %d instead of a welcome", ErrFrame, kind)
+		return Identity{}, fmt.Errorf("%w: kind %d instead of a welcome", ErrFrame, kind)
 	}
 	w, err := decodeHello(body)
 	if err != nil {
-		return Stamp{}, err
+		return Identity{}, err
 	}
 	if w.version != Version || w.identity.Node != peer {
-		return Stamp{}, fmt.Errorf("%w: node %d answered with version %d where node %d with version %d was dialled",
+		return Identity{}, fmt.Errorf("%w: node %d answered with version %d where node %d with version %d was dialled",
 			ErrRefused, w.identity.Node, w.version, peer, Version)
 	}
 	if err := checkIdentities(own, w.identity, what == purposeAsk); err != nil {
-		return Stamp{}, fmt.Errorf("%w: %w", ErrRefused, err)
+		return Identity{}, fmt.Errorf("%w: %w", ErrRefused, err)
 	}
 	return w.identity, conn.SetDeadline(time.Time{})
 }
@@ -178,7 +178,7 @@ func (n *Network) admit(conn net.Conn, r *bufio.Reader, certified uint64) (hello
 }
 
 // checkHello returns the reason for refusing a hello, or nil.
-func (n *Network) checkHello(own Stamp, h hello) error {
+func (n *Network) checkHello(own Identity, h hello) error {
 	switch {
 	case h.version != Version:
 		return fmt.Errorf("this is version %d of the peer protocol, you speak %d; run the same release on all nodes", Version, h.version)

@@ -46,8 +46,8 @@ type JoinAnswer struct {
 	// Node is the new node's Raft ID.
 	Node uint64 `json:"node"`
 	// Cluster is the cluster's ID, and Timeline its timeline.
-	Cluster []byte `json:"cluster"`
-	History uint16 `json:"history"`
+	Cluster  []byte `json:"cluster"`
+	Timeline uint16 `json:"history"`
 	// Voters are the cluster's initial voters. Members are its current members, including the new one.
 	Voters  []uint64     `json:"voters"`
 	Members []JoinMember `json:"members"`

@@ -118,7 +118,7 @@ func (n *Network) removed(id uint64) bool {
 
 // addLink creates the link to a peer unless it exists. The caller holds n.book.mu.
 func (n *Network) addLink(id uint64) {
-	if id == n.config.Stamp.Node || n.book.links[id] != nil {
+	if id == n.config.Identity.Node || n.book.links[id] != nil {
 		return
 	}
 	l := &link{net: n, peer: id, kick: make(chan struct{}, 1)}
@@ -163,10 +163,10 @@ func (n *Network) checkMember(h *hello) error {
 	defer b.mu.Unlock()
 	id := h.identity.Node
 	switch {
-	case n.removed(id) && n.removed(n.config.Stamp.Node):
+	case n.removed(id) && n.removed(n.config.Identity.Node):
 		// Both nodes were removed, but the remaining members may not know that yet, and may need their votes to
 		// find out. So only a member tells a removed node to exit.
-		return fmt.Errorf("node %d was removed from the cluster, and so was node %d", id, n.config.Stamp.Node)
+		return fmt.Errorf("node %d was removed from the cluster, and so was node %d", id, n.config.Identity.Node)
 	case n.removed(id):
 		return fmt.Errorf("%snode %d was removed from the cluster; empty its directory and join again", removedText, id)
 	case b.links[id] == nil && b.members.Last == 0:

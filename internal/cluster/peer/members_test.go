@@ -49,7 +49,7 @@ func TestUnknownNewMemberIsAdmitted(t *testing.T) {
 	c := memberOf(t, 3, ls, members(3, ls, 1, 3))
 	c.wait(t, "up", 1)
 	a.wait(t, "up", 3)
-	if !a.SendNote(3, Note{Kind: NoteCut, Index: 7}) {
+	if !a.SendNote(3, Note{Kind: NoteSynced, Index: 7}) {
 		t.Fatal("it takes nothing")
 	}
 	c.want(t, event{"note", 1, "5 7"})
@@ -82,7 +82,7 @@ func TestRemovedMember(t *testing.T) {
 	if _, err := b.Ask(t.Context(), 1); !errors.Is(err, ErrRemoved) || !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), "node 2 was removed") {
 		t.Errorf("%v", err)
 	}
-	if a.Connected(2) || a.SendNote(2, Note{Kind: NoteCut}) {
+	if a.Connected(2) || a.SendNote(2, Note{Kind: NoteSynced}) {
 		t.Error("the removed node is still a peer")
 	}
 	a.SetMembers(members(1, ls, 1, 2)) // older than the current list, so it is ignored
@@ -130,7 +130,7 @@ func TestAddressChanges(t *testing.T) {
 func TestMembersAroundRun(t *testing.T) {
 	ls := listeners(t, 2)
 	r := &recorder{events: make(chan event, 100)}
-	n := New(Config{Stamp: identityOf(1), Listener: ls[1], Handler: r})
+	n := New(Config{Identity: identityOf(1), Listener: ls[1], Handler: r})
 	n.SetMembers(members(2, ls, 1, 2))
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})

@@ -78,7 +78,7 @@ func (n *Network) shareAddresses(to uint64) {
 	maps.Copy(known, n.book.announced)
 	n.book.mu.RUnlock()
 	for id, address := range known {
-		if id != to && id != n.config.Stamp.Node && address != "" {
+		if id != to && id != n.config.Identity.Node && address != "" {
 			n.SendNote(to, addressNote(id, address))
 		}
 	}
@@ -104,7 +104,7 @@ func reachedPeer(err error) bool {
 // dialAndGreet connects to a peer at its known address, or else at a hinted one. It returns ECONNREFUSED only
 // if every address refused the connection, because callers take that error to mean that the peer's process is
 // gone.
-func (n *Network) dialAndGreet(ctx context.Context, peer uint64, what purpose) (conn net.Conn, identity Stamp,
+func (n *Network) dialAndGreet(ctx context.Context, peer uint64, what purpose) (conn net.Conn, identity Identity,
 	err error,
 ) {
 	known, err := n.address(peer)
@@ -125,5 +125,5 @@ func (n *Network) dialAndGreet(ctx context.Context, peer uint64, what purpose) (
 			err = hintErr
 		}
 	}
-	return nil, Stamp{}, err
+	return nil, Identity{}, err
 }

@@ -29,7 +29,7 @@ type Network struct {
 	throttle throttle.Limiter
 
 	mu       sync.Mutex
-	identity Stamp                // guarded by mu
+	identity Identity             // guarded by mu
 	accepted map[net.Conn]uint64  // open accepted connections, with their node ID or 0; guarded by mu
 	closed   bool                 // guarded by mu
 	warnedAt map[string]time.Time // when each warning was last logged; guarded by mu
@@ -66,7 +66,7 @@ func New(config Config) *Network {
 	}
 	n.port = &sniff.Port{Role: sniff.Peers, Secure: config.Security != nil, Logger: config.Logger}
 	initBook(n, &config)
-	n.SetStamp(config.Stamp)
+	n.SetIdentity(config.Identity)
 	return n
 }
 
@@ -96,7 +96,7 @@ func (n *Network) Run(ctx context.Context) {
 }
 
 // SetIdentity replaces this node's identity after the cluster has been bootstrapped.
-func (n *Network) SetStamp(s Stamp) {
+func (n *Network) SetIdentity(s Identity) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.identity.Cluster == [16]byte{} && s.Cluster != [16]byte{} {
@@ -105,7 +105,7 @@ func (n *Network) SetStamp(s Stamp) {
 	n.identity = s
 }
 
-func (n *Network) currentIdentity() Stamp {
+func (n *Network) currentIdentity() Identity {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.identity
@@ -113,10 +113,10 @@ func (n *Network) currentIdentity() Stamp {
 
 // Ask returns a peer's identity. A bootstrapping node uses it to find out whether the peer's directory is empty
 // too [8.2]. Ask returns ErrRefused if the peer does not accept this node.
-func (n *Network) Ask(ctx context.Context, peer uint64) (Stamp, error) {
+func (n *Network) Ask(ctx context.Context, peer uint64) (Identity, error) {
 	conn, identity, err := n.dialAndGreet(ctx, peer, purposeAsk)
 	if err != nil {
-		return Stamp{}, err
+		return Identity{}, err
 	}
 	return identity, conn.Close()
 }
@@ -128,16 +128,16 @@ func (n *Network) open(ctx context.Context, peer uint64, what purpose) (net.Conn
 }
 
 // dialAt connects to a peer at one address and performs the handshake.
-func (n *Network) dialAt(ctx context.Context, address string, peer uint64, what purpose) (net.Conn, Stamp, error) {
+func (n *Network) dialAt(ctx context.Context, address string, peer uint64, what purpose) (net.Conn, Identity, error) {
 	dialCtx, cancel := context.WithTimeout(ctx, n.config.DialTimeout)
 	defer cancel()
 	conn, err := n.config.Dial(dialCtx, address)
 	if err != nil {
-		return nil, Stamp{}, err
+		return nil, Identity{}, err
 	}
 	// Closing the connection makes the end of ctx interrupt the handshake too.
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
-	var identity Stamp
+	var identity Identity
 	socket := nowait.Wrap(conn)
 	secured, err := n.secureDial(dialCtx, socket, peer)
 	if err == nil {
@@ -148,7 +148,7 @@ func (n *Network) dialAt(ctx context.Context, address string, peer uint64, what 
 	}
 	if err != nil {
 		conn.Close()
-		return nil, Stamp{}, secureError(err)
+		return nil, Identity{}, secureError(err)
 	}
 	return outgoing{secured, socket}, identity, nil
 }

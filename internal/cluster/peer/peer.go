@@ -22,11 +22,11 @@ var (
 
 // Identity identifies a node in the handshake. Both sides must have the same Cluster and Timeline. While one of
 // them has no cluster yet, they must have the same Voters instead.
-type Stamp struct {
+type Identity struct {
 	// Cluster is the cluster's ID, or zero if the node's directory has no cluster yet [8.2].
 	Cluster [16]byte
 	// Timeline rises with every restore and forced recovery (C1).
-	History uint16
+	Timeline uint16
 	// Node is the node's Raft ID.
 	Node uint64
 	// Birth is a random ID that was chosen when the node's directory was created.
@@ -88,12 +88,12 @@ const (
 	// NoteClock tells the leader the sender's wall-clock time, in milliseconds in Clock [4.5].
 	NoteClock
 	// NoteSynced announces that every node has the log on disk up to Index [6.2].
-	NoteCut
+	NoteSynced
 	// NoteDigest tells the leader that the sender's digest after entry Index is Number [7.2].
 	NoteDigest
 	// NoteCapacity tells all nodes the sender's capacity. Number is the free-space level of its disk, and Index
 	// is its memory budget in bytes [8.5].
-	NoteRoom
+	NoteCapacity
 	// NoteTransfer asks the leader to transfer leadership to Node, or to any voter if Node is 0.
 	NoteTransfer
 	// NoteCommit tells a candidate that entry Index, whose term is Number, is committed. With an Index of 0 it
@@ -120,7 +120,7 @@ const MaxNoteData = 4 << 10
 // Config configures a Network.
 type Config struct {
 	// Identity is this node's identity. SetIdentity replaces it once the cluster is bootstrapped.
-	Stamp Stamp
+	Identity Identity
 	// Addresses are the peer addresses that the operator has set, by ID. They override the addresses that nodes
 	// announce.
 	Addresses map[uint64]string

@@ -71,14 +71,14 @@ type node struct {
 	stop func()
 }
 
-func start(t *testing.T, identity Stamp, ls map[uint64]net.Listener, change func(*Config)) *node {
+func start(t *testing.T, identity Identity, ls map[uint64]net.Listener, change func(*Config)) *node {
 	t.Helper()
 	addrs := map[uint64]string{}
 	for id, l := range ls {
 		addrs[id] = l.Addr().String()
 	}
 	r := &recorder{events: make(chan event, 1000)}
-	config := Config{Stamp: identity, Addresses: addrs, Listener: ls[identity.Node], Handler: r}
+	config := Config{Identity: identity, Addresses: addrs, Listener: ls[identity.Node], Handler: r}
 	if change != nil {
 		change(&config)
 	}
@@ -110,8 +110,8 @@ func listen(t *testing.T, addr string) net.Listener {
 	return l
 }
 
-func identityOf(node uint64) Stamp {
-	return Stamp{Cluster: [16]byte{7}, Node: node, Birth: [16]byte{byte(node)}, Voters: []uint64{1, 2}}
+func identityOf(node uint64) Identity {
+	return Identity{Cluster: [16]byte{7}, Node: node, Birth: [16]byte{byte(node)}, Voters: []uint64{1, 2}}
 }
 
 func pair(t *testing.T) (map[uint64]net.Listener, *node, *node) {
@@ -133,7 +133,7 @@ func TestSend(t *testing.T) {
 	a.SendRecords(2, Records{Term: 3, Stream: 4, Data: []byte("body")})
 	b.want(t, event{"raft", 1, large})
 	b.want(t, event{"records", 1, "3 4 body"})
-	b.SendNote(1, Note{Kind: NoteCut, Index: 99})
+	b.SendNote(1, Note{Kind: NoteSynced, Index: 99})
 	a.want(t, event{"note", 2, "5 99"})
 	if a.SendRaft(9, true, text("")) {
 		t.Error("sent to a node that isn't there")
@@ -184,14 +184,14 @@ func TestFullQueue(t *testing.T) {
 }
 
 func TestRefusals(t *testing.T) {
-	other := func(change func(*Stamp)) Stamp { s := identityOf(2); change(&s); return s }
+	other := func(change func(*Identity)) Identity { s := identityOf(2); change(&s); return s }
 	for name, tc := range map[string]struct {
-		stamp Stamp
+		stamp Identity
 		want  string
 	}{
-		"cluster":  {other(func(s *Stamp) { s.Cluster = [16]byte{8} }), "belongs to cluster"},
-		"timeline": {other(func(s *Stamp) { s.History = 3 }), "timeline"},
-		"voters":   {other(func(s *Stamp) { s.Cluster, s.Voters = [16]byte{}, []uint64{2} }), "same --peers"},
+		"cluster":  {other(func(s *Identity) { s.Cluster = [16]byte{8} }), "belongs to cluster"},
+		"timeline": {other(func(s *Identity) { s.Timeline = 3 }), "timeline"},
+		"voters":   {other(func(s *Identity) { s.Cluster, s.Voters = [16]byte{}, []uint64{2} }), "same --peers"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			ls := map[uint64]net.Listener{1: listen(t, ""), 2: listen(t, "")}
@@ -223,14 +223,14 @@ func TestRefusals(t *testing.T) {
 // Nodes without a cluster exchange their identities, and open streams once both have bootstrapped [8.2].
 func TestAskBeforeBootstrap(t *testing.T) {
 	ls := map[uint64]net.Listener{1: listen(t, ""), 2: listen(t, "")}
-	empty := func(node uint64) Stamp { s := identityOf(node); s.Cluster = [16]byte{}; return s }
+	empty := func(node uint64) Identity { s := identityOf(node); s.Cluster = [16]byte{}; return s }
 	a, b := start(t, empty(1), ls, nil), start(t, empty(2), ls, nil)
 	got, err := a.Ask(t.Context(), 2)
 	if err != nil || got.Node != 2 || got.Birth != identityOf(2).Birth || got.Cluster != [16]byte{} {
 		t.Fatalf("answer %+v, %v", got, err)
 	}
-	a.SetStamp(identityOf(1))
-	b.SetStamp(identityOf(2))
+	a.SetIdentity(identityOf(1))
+	b.SetIdentity(identityOf(2))
 	a.want(t, event{"up", 2, ""})
 	b.want(t, event{"up", 1, ""})
 }

@@ -23,16 +23,16 @@ import (
 type testCA struct {
 	t     *testing.T
 	first certs.Directory
-	ca    *certs.Authority
+	ca    *certs.CA
 }
 
 func newTestCA(t *testing.T) *testCA {
 	t.Helper()
 	d := certs.Directory(filepath.Join(t.TempDir(), "pki"))
-	if err := d.Found(certs.Identity{Cluster: [16]byte{7}, Node: 1}, time.Now()); err != nil {
+	if err := d.Bootstrap(certs.Identity{Cluster: [16]byte{7}, Node: 1}, time.Now()); err != nil {
 		t.Fatal(err)
 	}
-	ca, err := d.Authority()
+	ca, err := d.CA()
 	if err != nil {
 		t.Fatal(err)
 	}

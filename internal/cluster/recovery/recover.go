@@ -44,12 +44,12 @@ type Config struct {
 	Others func() []uint64
 	// Fetcher downloads checkpoints. Provider serves the checkpoint that this node offers to another recovering
 	// node.
-	Fetcher *snapshot.Fetcher
-	Shelf   *snapshot.Shelf
+	Fetcher  *snapshot.Fetcher
+	Provider *snapshot.Provider
 
 	// Random fills a slice with random bytes. WallClock returns the time in milliseconds since 1970.
-	Random func([]byte)
-	Civil  func() int64
+	Random    func([]byte)
+	WallClock func() int64
 	// Pause is the first delay when recoveries follow each other closely. It doubles with each further one.
 	Pause time.Duration
 	// LeaderWait is how long there must be no leader before a repair without one is tried. It is longer than an
@@ -119,7 +119,7 @@ func (r *Recoverer) Run(ctx context.Context) {
 // then most likely the disk, and fetching the data again would only load the cluster. It returns false if ctx
 // ends.
 func (r *Recoverer) backOff(ctx context.Context) bool {
-	n := r.Dir.Recoveries(r.Civil())
+	n := r.Dir.Recoveries(r.WallClock())
 	if n < FreeRecoveries {
 		return ctx.Err() == nil
 	}
@@ -136,7 +136,7 @@ func (r *Recoverer) backOff(ctx context.Context) bool {
 // finish ends the recovery. The node then reopens its directory, and finds it repaired or installs the fetched
 // checkpoint.
 func (r *Recoverer) finish(format string, args ...any) {
-	if err := r.Dir.NoteRecovery(r.Civil()); err != nil {
+	if err := r.Dir.NoteRecovery(r.WallClock()); err != nil {
 		r.Logger.Warn("cannot record that the node has recovered", "event", "disk.recovering", "error", err)
 	}
 	r.Done(fmt.Sprintf(format, args...))
@@ -144,7 +144,7 @@ func (r *Recoverer) finish(format string, args ...any) {
 
 // resume continues to fetch the confirmed checkpoint that was in progress when the process last stopped.
 func (r *Recoverer) resume(ctx context.Context) {
-	confirmed, m, ok := r.Dir.Confirmed()
+	confirmed, m, ok := r.Dir.Confirmation()
 	if !ok {
 		return
 	}
@@ -202,7 +202,7 @@ const maxAnswer = 1 << 10
 func (r *Recoverer) fetchConfirmed(ctx context.Context, c Confirmation) error {
 	r.Logger.Info("a leader has confirmed a checkpoint to recover with", "event", "disk.recovering", "leader", c.Leader,
 		"term", c.Term, "entry", c.Offer.Index)
-	confirmed := datadir.Confirmed{ID: c.Offer.ID, Term: c.Term, Leader: c.Leader}
+	confirmed := datadir.Confirmation{ID: c.Offer.ID, Term: c.Term, Leader: c.Leader}
 	if err := r.Fetcher.Fetch(ctx, &c.Offer, func(f *datadir.Fetch) error { return f.Confirm(confirmed) }); err != nil {
 		return fmt.Errorf("fetching the checkpoint of node %d: %w", c.Offer.Node, err)
 	}

@@ -36,7 +36,7 @@ func (r *Recoverer) scan() (*repair.Salvage, error) {
 		return nil, fmt.Errorf("scanning for intact data: %w", err)
 	}
 	r.Logger.Info("scanned the corrupt directory for intact data", "event", "disk.recovering", "leader needed",
-		found.Unsure(), "offers the state of entry", found.Offers(), "took", time.Since(began))
+		found.NeedsLeader(), "offers the state of entry", found.OfferIndex(), "took", time.Since(began))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.found, s.made = found, nil
@@ -54,7 +54,7 @@ func (r *Recoverer) repairAlone() error {
 
 // finishRepair repairs the directory and ends the recovery, if everything that it needs is there.
 func (r *Recoverer) finishRepair(s *repair.Salvage) error {
-	done, err := s.Mend(wal.LogOptions{Group: stored.Group, SegmentBytes: r.SegmentBytes})
+	done, err := s.Repair(wal.LogOptions{Group: stored.Group, SegmentBytes: r.SegmentBytes})
 	if err != nil {
 		return errors.Join(err, r.salvaged.close()) // scan again, because data that was readable may be corrupt by now
 	}
@@ -74,14 +74,14 @@ func (r *Recoverer) repairWithPeers(ctx context.Context) error {
 		return err
 	}
 	r.offerSalvaged(s)
-	if s.Unsure() != nil {
+	if s.NeedsLeader() != nil {
 		return nil // this node needs a leader, which Run keeps asking for
 	}
 	var failed error // if no node has the entries, a checkpoint may still be enough
 	if floor, own := s.Floor(); own {
 		failed = r.fetchEntries(ctx, s, floor)
 	}
-	if !s.Whole() {
+	if !s.Complete() {
 		has, err := r.fetchState(ctx, s)
 		if err == nil || has > 0 { // if no node has a state, the whole log from the first entry rebuilds one
 			err = r.fetchEntries(ctx, s, has)
@@ -108,7 +108,7 @@ func (r *Recoverer) offerSalvaged(s *repair.Salvage) {
 		r.Logger.Warn("cannot offer the state to a recovering node", "event", "disk.recovering", "error", err)
 		return
 	}
-	r.Shelf.Put(c)
+	r.Provider.Put(c)
 	m := &c.Manifest
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -121,7 +121,7 @@ func (r *Recoverer) fetchEntries(ctx context.Context, s *repair.Salvage, floor u
 	for more := true; more && ctx.Err() == nil; {
 		more = false
 		for _, id := range r.Others() {
-			q, ok := s.Wants(floor)
+			q, ok := s.NextQuery(floor)
 			if !ok {
 				return nil
 			}
@@ -135,7 +135,7 @@ func (r *Recoverer) fetchEntries(ctx context.Context, s *repair.Salvage, floor u
 			}
 		}
 	}
-	if _, ok := s.Wants(floor); !ok {
+	if _, ok := s.NextQuery(floor); !ok {
 		return nil
 	}
 	return failed
@@ -145,8 +145,8 @@ func (r *Recoverer) fetchEntries(ctx context.Context, s *repair.Salvage, floor u
 var errNotHere = errors.New("the node doesn't have all of it")
 
 // fetchRange asks one node for a range of entries.
-func (r *Recoverer) fetchRange(ctx context.Context, s *repair.Salvage, node uint64, q wal.StretchQuery) error {
-	answer, err := r.Peers.Query(ctx, node, appendRangeQuery(nil, q), wal.MaxStretchBytes)
+func (r *Recoverer) fetchRange(ctx context.Context, s *repair.Salvage, node uint64, q wal.RangeQuery) error {
+	answer, err := r.Peers.Query(ctx, node, appendRangeQuery(nil, q), wal.MaxRangeBytes)
 	if err != nil {
 		return err
 	}
@@ -157,7 +157,7 @@ func (r *Recoverer) fetchRange(ctx context.Context, s *repair.Salvage, node uint
 	case !ok:
 		return errNotHere
 	}
-	if err := s.Take(&x); err != nil {
+	if err := s.AddRange(&x); err != nil {
 		return err
 	}
 	r.Logger.Info("fetched entries to repair the log", "event", "disk.recovering", "first", x.Entries[0].Index, "last",
@@ -170,7 +170,7 @@ func (r *Recoverer) fetchRange(ctx context.Context, s *repair.Salvage, node uint
 func (r *Recoverer) fetchState(ctx context.Context, s *repair.Salvage) (has uint64, err error) {
 	for _, id := range r.Others() {
 		var a CheckpointAnswer
-		answer, e := r.Peers.Query(ctx, id, appendCheckpointQuery(nil, s.Needs()), maxAnswer)
+		answer, e := r.Peers.Query(ctx, id, appendCheckpointQuery(nil, s.MinCheckpointIndex()), maxAnswer)
 		if e == nil {
 			a, e = decodeCheckpointAnswer(answer)
 		}

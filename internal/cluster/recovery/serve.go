@@ -20,7 +20,7 @@ type Helper interface {
 	// Checkpoint answers a request for a state whose applied index is at least least.
 	Checkpoint(least uint64) CheckpointAnswer
 	// Stretch answers a request for a range of entries. ok is false if this node lacks some of them.
-	Stretch(q wal.StretchQuery) (s wal.Stretch, ok bool, err error)
+	ReadRange(q wal.RangeQuery) (s wal.EntryRange, ok bool, err error)
 }
 
 // Answer decodes a query from the recovering node from, lets h answer it, and returns the encoded answer.
@@ -46,7 +46,7 @@ func Answer(h Helper, from uint64, request []byte) ([]byte, error) {
 		a := h.Checkpoint(least)
 		return a.appendTo(nil), nil
 	case queryRange:
-		s := wal.StretchQuery{Lowest: q.Uint(), Last: q.Uint(), Anchor: q.Uint()}
+		s := wal.RangeQuery{Lowest: q.Uint(), Last: q.Uint(), Anchor: q.Uint()}
 		if err := q.End(); err != nil {
 			return nil, err
 		}
@@ -60,8 +60,8 @@ func Answer(h Helper, from uint64, request []byte) ([]byte, error) {
 var errNotScanned = errors.New("the directory has not been scanned yet")
 
 // answerRange encodes the answer of h to a query for entries.
-func answerRange(h Helper, q wal.StretchQuery) ([]byte, error) {
-	s, ok, err := h.Stretch(q)
+func answerRange(h Helper, q wal.RangeQuery) ([]byte, error) {
+	s, ok, err := h.ReadRange(q)
 	switch {
 	case errors.Is(err, errNotScanned):
 		return []byte{answerLater}, nil
@@ -103,7 +103,7 @@ func (r *Recoverer) Checkpoint(least uint64) CheckpointAnswer {
 	if s.found == nil {
 		return CheckpointAnswer{Later: true}
 	}
-	if has := s.found.Offers(); has < least || has == 0 {
+	if has := s.found.OfferIndex(); has < least || has == 0 {
 		return CheckpointAnswer{Has: has}
 	}
 	if s.made != nil {
@@ -113,12 +113,12 @@ func (r *Recoverer) Checkpoint(least uint64) CheckpointAnswer {
 	return CheckpointAnswer{Later: true}
 }
 
-// Stretch implements Helper, with the readable parts of the corrupt log.
-func (r *Recoverer) Stretch(q wal.StretchQuery) (s wal.Stretch, ok bool, err error) {
+// ReadRange implements Helper, with the readable parts of the corrupt log.
+func (r *Recoverer) ReadRange(q wal.RangeQuery) (s wal.EntryRange, ok bool, err error) {
 	r.salvaged.mu.RLock()
 	defer r.salvaged.mu.RUnlock()
 	if r.salvaged.found == nil {
 		return s, false, errNotScanned
 	}
-	return r.salvaged.found.Stretch(q)
+	return r.salvaged.found.ReadRange(q)
 }

@@ -127,7 +127,7 @@ func decodeCheckpointAnswer(b []byte) (a CheckpointAnswer, err error) {
 }
 
 // appendRangeQuery encodes a query for entries.
-func appendRangeQuery(dst []byte, q wal.StretchQuery) []byte {
+func appendRangeQuery(dst []byte, q wal.RangeQuery) []byte {
 	dst = append(dst, queryRange)
 	for _, v := range []uint64{q.Lowest, q.Last, q.Anchor} {
 		dst = binary.AppendUvarint(dst, v)
@@ -137,12 +137,12 @@ func appendRangeQuery(dst []byte, q wal.StretchQuery) []byte {
 
 // decodeRangeAnswer decodes the answer to a query for entries. ok is false if the node does not have all of
 // them.
-func decodeRangeAnswer(b []byte) (s wal.Stretch, ok bool, err error) {
+func decodeRangeAnswer(b []byte) (s wal.EntryRange, ok bool, err error) {
 	switch {
 	case len(b) == 1 && (b[0] == answerElsewhere || b[0] == answerLater):
 		return s, false, nil
 	case len(b) > 0 && b[0] == answerOffer:
-		s, err = wal.DecodeStretch(b[1:])
+		s, err = wal.DecodeEntryRange(b[1:])
 		return s, err == nil, err
 	}
 	return s, false, fmt.Errorf("%w: a malformed answer with entries", peer.ErrFrame)

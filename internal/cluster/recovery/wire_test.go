@@ -59,7 +59,7 @@ func TestRecoverAnswers(t *testing.T) {
 			t.Errorf("%x: %v", b, err)
 		}
 	}
-	if _, _, err := decodeRangeAnswer([]byte{answerOffer, 1}); !errors.Is(err, wal.ErrStretch) {
+	if _, _, err := decodeRangeAnswer([]byte{answerOffer, 1}); !errors.Is(err, wal.ErrBadRange) {
 		t.Errorf("half an answer: %v", err)
 	}
 	if _, ok, err := decodeRangeAnswer([]byte{answerElsewhere}); ok || err != nil {

@@ -33,12 +33,12 @@ type machine interface {
 	Next() state.Due
 	Digest() uint64
 	Cluster() (id [16]byte, timeline uint16, ok bool)
-	Stamp() command.EntryHeader
+	Clocks() command.EntryHeader
 	Level() (level uint32, version string)
 	Reported(node command.NodeID) (indexes [4]uint64)
 	Skip(index uint64, entry []byte, out state.Changes) error
 	Epoch(node command.NodeID) (epoch command.Epoch, next uint64)
-	NodeRoom(node command.NodeID) (r command.NodeRoom, ok bool)
+	NodeCapacity(node command.NodeID) (r command.NodeRoom, ok bool)
 	Nodes() []command.NodeID
 	Configure(index uint64, c state.Configuration, out state.Changes, effects []command.Effect) ([]command.Effect, error)
 	Configuration() (c state.Configuration, ok bool)
@@ -249,7 +249,7 @@ func (a *applier) reportProgress() {
 	p := &a.out.progress
 	ended := p.epochEnded
 	*p = progress{index: a.applied, due: a.machine.Next(), epochEnded: ended}
-	p.header = a.machine.Stamp()
+	p.header = a.machine.Clocks()
 	p.level, _ = a.machine.Level()
 	p.digestIndexes = a.machine.Reported(a.node)
 	_, timeline, bootstrapped := a.machine.Cluster()
@@ -273,7 +273,7 @@ func (a *applier) reportNodes() {
 		if epoch, _ := a.machine.Epoch(node); epoch != 0 {
 			epochs = append(epochs, nodeEpoch{node, epoch})
 		}
-		if r, ok := a.machine.NodeRoom(node); ok {
+		if r, ok := a.machine.NodeCapacity(node); ok {
 			capacities = append(capacities, r)
 		}
 	}
@@ -347,7 +347,7 @@ func (a *applier) handleNodeEffect(e *command.Effect) {
 	case command.EffectQueue, command.EffectUser, command.EffectPolicy, command.EffectBranch, command.EffectOutcome, command.EffectMember, command.EffectCluster:
 		a.requests.answer(*e)
 	case command.EffectTimeSet:
-		a.logger.Warn("the cluster's time was set", "event", "clock.set", "to", time.UnixMilli(e.Civil).UTC(), "by",
+		a.logger.Warn("the cluster's time was set", "event", "clock.set", "to", time.UnixMilli(e.Wall).UTC(), "by",
 			e.Reason, "times so far", e.Number)
 	default: // the other kinds are for connections, or checkDigest has handled them
 	}

@@ -62,7 +62,7 @@ type sentBarrier struct {
 
 // Owes reports whether later entries may still deliver waiting messages to links that have replicated credit.
 // Call it only from the callback of Barrier, which runs in the apply step.
-func (s *steps) Owes() bool { return s.machine.Owes() }
+func (s *steps) Owes() bool { return s.machine.DispatchPending() }
 
 // wait adds a waiter, which the next barrier serves.
 func (b *barriers) wait(now time.Duration, done func(bool)) {

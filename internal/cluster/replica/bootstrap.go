@@ -22,7 +22,7 @@ const bootstrapRetry = 30 * time.Millisecond
 // The cluster ID is a hash of the random birth IDs of all their directories, so every node computes the same
 // ID, whichever finishes first. A directory that was emptied later has a new birth ID, gets a different result,
 // and is refused.
-func (r *Replica) bootstrap(ctx context.Context) (peer.Stamp, error) {
+func (r *Replica) bootstrap(ctx context.Context) (peer.Identity, error) {
 	identity := r.roster.identity()
 	if identity.Cluster != [16]byte{} {
 		return identity, r.roster.checkVoters()
@@ -31,7 +31,7 @@ func (r *Replica) bootstrap(ctx context.Context) (peer.Stamp, error) {
 		return identity, fmt.Errorf("%w: %s is empty and there is no list of nodes to bootstrap a cluster with",
 			ErrEmptyDirectory, r.opts.Dir)
 	}
-	if restored := identity.History > 0; restored {
+	if restored := identity.Timeline > 0; restored {
 		if err := r.roster.checkRestored(identity); err != nil {
 			return identity, err
 		}
@@ -76,7 +76,7 @@ func (r *Replica) bootstrap(ctx context.Context) (peer.Stamp, error) {
 	}
 	r.logger.Info("cluster bootstrapped", "event", "cluster.changed", "cluster", fmt.Sprintf("%x", identity.Cluster),
 		"nodes", identity.Voters)
-	r.peers.SetStamp(identity)
+	r.peers.SetIdentity(identity)
 	return identity, nil
 }
 
@@ -117,7 +117,7 @@ func (r *Replica) knownMembers() peer.Members {
 	if r.corruption == nil {
 		_, timeline, bootstrapped = r.fsm.Cluster()
 	}
-	oldTimeline := bootstrapped && timeline < r.dir.Stamp().History
+	oldTimeline := bootstrapped && timeline < r.dir.Identity().Timeline
 	switch {
 	case bootstrapped && !oldTimeline:
 		m = (&membership{all: r.fsm.Members(), last: r.fsm.LastNode()}).peers()

@@ -63,7 +63,7 @@ func (b *browsers) add(x *browseRequest) {
 		delete(b.byKey, key)
 		b.noteReplaced()
 	}
-	if x.browser.Most <= 0 {
+	if x.browser.Limit <= 0 {
 		return
 	}
 	if b.byKey == nil {

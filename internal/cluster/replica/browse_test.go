@@ -21,13 +21,13 @@ type fakeQueues struct {
 
 func (m *fakeQueues) Slice(b *state.Browser) (s command.BrowseSlice, steps int) {
 	m.slices++
-	s = command.BrowseSlice{Link: b.Link, Turn: b.Turn, Next: b.After}
+	s = command.BrowseSlice{Link: b.Link, Sequence: b.Sequence, Next: b.After}
 	n, ok := m.has[b.Queue]
 	if !ok {
 		return s, m.cost
 	}
 	s.Incarnation = 1
-	for s.Next[0] < n && len(s.Messages) < b.Most {
+	for s.Next[0] < n && len(s.Messages) < b.Limit {
 		s.Next[0]++
 		s.Messages = append(s.Messages, command.Browsed{Position: s.Next[0]})
 	}
@@ -53,7 +53,7 @@ func (a *browseRig) put(t *testing.T, link uint32, q command.Browse) {
 		t.Fatal(err)
 	}
 	a.add(&browseRequest{browser: browser, done: func(s *command.BrowseSlice) {
-		a.got = append(a.got, fmt.Sprintf("%d/%d:%d", s.Link, s.Turn, len(s.Messages)))
+		a.got = append(a.got, fmt.Sprintf("%d/%d:%d", s.Link, s.Sequence, len(s.Messages)))
 	}})
 }
 
@@ -69,7 +69,7 @@ func (a *browseRig) want(t *testing.T, want ...string) {
 func TestBrowsersAreBounded(t *testing.T) {
 	a := &browseRig{m: fakeQueues{has: map[string]uint64{"q": 1}, cost: browseSteps / 2}}
 	for link := range uint32(5) {
-		a.put(t, link, command.Browse{Most: 1})
+		a.put(t, link, command.Browse{Limit: 1})
 	}
 	for _, want := range [][]string{{"0/0:1", "1/0:1"}, {"2/0:1", "3/0:1"}, {"4/0:1"}} {
 		if more := a.serve(&a.m, 1); more != (want[0] != "4/0:1") {
@@ -88,7 +88,7 @@ func TestWaitingBrowsersAreRecheckedAfterEntries(t *testing.T) {
 	const waiters = 3 * recheckSteps / 2
 	a := &browseRig{m: fakeQueues{has: map[string]uint64{"q": 5}, cost: 1}}
 	for link := range uint32(waiters) {
-		a.put(t, link, command.Browse{Most: 1, After: command.BrowsePlace{5}, Wait: true, Turn: 1})
+		a.put(t, link, command.Browse{Limit: 1, After: command.BrowseCursor{5}, Wait: true, Sequence: 1})
 	}
 	first, second := a.serve(&a.m, 1), a.serve(&a.m, 1)
 	if first || second || a.m.slices != waiters {
@@ -102,7 +102,7 @@ func TestWaitingBrowsersAreRecheckedAfterEntries(t *testing.T) {
 	}
 	a.want(t)
 	// replaces a waiting request with one that does not wait
-	a.put(t, 3, command.Browse{Most: 1, After: command.BrowsePlace{5}, Turn: 2})
+	a.put(t, 3, command.Browse{Limit: 1, After: command.BrowseCursor{5}, Sequence: 2})
 	a.put(t, 4, command.Browse{}) // cancels a waiting request
 	a.serve(&a.m, 2)
 	a.want(t, "3/2:0")
@@ -113,7 +113,7 @@ func TestWaitingBrowsersAreRecheckedAfterEntries(t *testing.T) {
 		t.Fatalf("%d answers, %q", len(a.got), a.got[:4])
 	}
 	a.got = nil
-	a.put(t, 9, command.Browse{Most: 1, After: command.BrowsePlace{6}, Wait: true})
+	a.put(t, 9, command.Browse{Limit: 1, After: command.BrowseCursor{6}, Wait: true})
 	a.serve(&a.m, 3)
 	a.want(t)
 	delete(a.m.has, "q")
@@ -127,8 +127,8 @@ func TestWaitingBrowsersAreRecheckedAfterEntries(t *testing.T) {
 // A waiting request whose scan has not reached the end of the queue continues after the other requests.
 func TestUnfinishedBrowseScansTakeTurns(t *testing.T) {
 	a := &browseRig{m: fakeQueues{has: map[string]uint64{"q": 0}, cost: browseSteps, short: true}}
-	a.put(t, 1, command.Browse{Most: 1, Wait: true})
-	a.put(t, 2, command.Browse{Most: 1, Wait: true})
+	a.put(t, 1, command.Browse{Limit: 1, Wait: true})
+	a.put(t, 2, command.Browse{Limit: 1, Wait: true})
 	for range 4 {
 		if !a.serve(&a.m, 1) {
 			t.Fatal("no unfinished scan is left")
@@ -149,9 +149,9 @@ func TestUnfinishedBrowseScansTakeTurns(t *testing.T) {
 func TestReplacedBrowseRequestsDoNotPileUp(t *testing.T) {
 	a := &browseRig{m: fakeQueues{has: map[string]uint64{"q": 0}, cost: 1}}
 	for range 1000 {
-		a.put(t, 1, command.Browse{Most: 1, Wait: true})
+		a.put(t, 1, command.Browse{Limit: 1, Wait: true})
 		a.serve(&a.m, 1)
-		a.put(t, 2, command.Browse{Most: 1, Wait: true})
+		a.put(t, 2, command.Browse{Limit: 1, Wait: true})
 		a.serve(&a.m, 1)
 		if n := len(a.ready) + len(a.waiting); n > 5 {
 			t.Fatalf("%d requests of two browsers are kept", n)

@@ -35,7 +35,7 @@ const (
 
 // capacityReport is a node's free-space level and memory budget, and when they were reported.
 type capacityReport struct {
-	disk   command.Room
+	disk   command.Capacity
 	memory uint64
 	at     time.Duration
 }
@@ -52,7 +52,7 @@ type capacityTracker struct {
 }
 
 // onDiskSpace records this node's free-space level, and has a change reported at once.
-func (c *consensus) onDiskSpace(disk command.Room) {
+func (c *consensus) onDiskSpace(disk command.Capacity) {
 	if disk != c.capacity.own.disk {
 		c.capacity.own.disk, c.capacity.reportAt = disk, 0
 	}
@@ -60,13 +60,13 @@ func (c *consensus) onDiskSpace(disk command.Room) {
 
 // onCapacityNote records another node's capacity report.
 func (c *consensus) onCapacityNote(from uint64, n peer.Note) {
-	if n.Number > uint64(command.RoomFull) {
+	if n.Number > uint64(command.CapacityFull) {
 		return // a level that only a newer version knows
 	}
 	if c.capacity.others == nil {
 		c.capacity.others = map[uint64]capacityReport{}
 	}
-	c.capacity.others[from] = capacityReport{command.Room(n.Number), n.Index, c.now}
+	c.capacity.others[from] = capacityReport{command.Capacity(n.Number), n.Index, c.now}
 }
 
 // capacityTimer reports this node's capacity to the others. On the leader, it also proposes the reports that
@@ -78,7 +78,7 @@ func (c *consensus) capacityTimer() {
 		for _, other := range c.others {
 			c.out.notes = append(c.out.notes, outNote{
 				other,
-				peer.Note{Kind: peer.NoteRoom, Number: uint64(r.own.disk), Index: r.own.memory},
+				peer.Note{Kind: peer.NoteCapacity, Number: uint64(r.own.disk), Index: r.own.memory},
 			})
 		}
 	}
@@ -96,11 +96,11 @@ func (c *consensus) capacityTimer() {
 			c.proposeCapacity(node, report)
 		}
 	}
-	if r.own.disk == command.RoomFull && !c.transferring() && c.now >= r.transferAt {
+	if r.own.disk == command.CapacityFull && !c.transferring() && c.now >= r.transferAt {
 		r.transferAt = c.now + fullTransferEvery
 		c.transfer(func(id uint64) bool {
 			other, ok := r.others[id]
-			return ok && other.disk < command.RoomFull && c.now-other.at < capacityStale
+			return ok && other.disk < command.CapacityFull && c.now-other.at < capacityStale
 		})
 		if c.transferring() {
 			c.logger.Warn("this node's disk is full; handing leadership over", "event", "disk.full")
@@ -122,7 +122,7 @@ func (c *consensus) peerSpace() peerSpace {
 	heard := 0
 	for _, id := range c.others {
 		if other, ok := c.capacity.others[id]; ok && c.now-other.at < capacityStale {
-			if heard++; other.disk == command.RoomFull {
+			if heard++; other.disk == command.CapacityFull {
 				return peerIsFull
 			}
 		}
@@ -147,11 +147,11 @@ func (c *consensus) proposeCapacity(node uint64, report capacityReport) {
 }
 
 // CapacityStatus describes the capacity of the cluster and of this node's disk.
-type RoomStatus struct {
+type CapacityStatus struct {
 	// Cluster is the disk and memory capacity of the cluster, as this replica has applied it.
-	Cluster state.RoomInfo
+	Cluster state.CapacityInfo
 	// Disk is the free-space level of this node's disk at the last measurement.
-	Disk command.Room
+	Disk command.Capacity
 	// Total is the size of the disk and Free its free space, in bytes, or 0 if the system does not report them.
 	// Reserve is the size of the reserve file, whether or not it exists now.
 	Total, Free, Reserve uint64
@@ -166,10 +166,10 @@ type RoomStatus struct {
 // sharedCapacity holds the values that one step publishes for the others and for connections, mostly about
 // capacity.
 type sharedCapacity struct {
-	cluster atomic.Uint32                  // the cluster's capacity level, as applied
-	detail  atomic.Pointer[state.RoomInfo] // its details
-	full    atomic.Bool                    // an append is waiting for disk space
-	peers   atomic.Uint32                  // a peerSpace, as of the last Raft step
+	cluster atomic.Uint32                      // the cluster's capacity level, as applied
+	detail  atomic.Pointer[state.CapacityInfo] // its details
+	full    atomic.Bool                        // an append is waiting for disk space
+	peers   atomic.Uint32                      // a peerSpace, as of the last Raft step
 	blocked atomic.Pointer[blockedAddresses]
 	level   atomic.Uint32 // the feature level, as applied
 }
@@ -193,17 +193,17 @@ func (s *steps) Holds(inc command.Incarnation) bool {
 
 // Room returns the cluster's capacity level, as this replica has applied it. When it is low, senders get no
 // credit. When it is full, sends are refused [8.5].
-func (s *steps) Room() command.Room { return command.Room(s.capacity.cluster.Load()) }
+func (s *steps) Room() command.Capacity { return command.Capacity(s.capacity.cluster.Load()) }
 
 // publishCapacity publishes the cluster's capacity after an apply step.
 func (s *steps) publishCapacity() {
 	if s.machine == nil {
 		return
 	}
-	info := s.machine.RoomInfo()
+	info := s.machine.CapacityInfo()
 	if old := s.capacity.detail.Load(); old == nil || *old != info {
 		s.capacity.detail.Store(new(info))
-		s.capacity.cluster.Store(uint32(info.Room))
+		s.capacity.cluster.Store(uint32(info.Overall))
 	}
 	s.publishSenders()
 }
@@ -219,9 +219,9 @@ func (s *steps) publishSenders() {
 	}
 	level, _ := s.machine.Level()
 	s.capacity.level.Store(level)
-	if old, generation := s.capacity.blocked.Load(), s.machine.HoldTurn(); generation > 0 &&
+	if old, generation := s.capacity.blocked.Load(), s.machine.ThrottleGeneration(); generation > 0 &&
 		(old == nil || old.generation != generation) {
-		s.capacity.blocked.Store(&blockedAddresses{generation, s.machine.Holding()})
+		s.capacity.blocked.Store(&blockedAddresses{generation, s.machine.Throttled()})
 	}
 }
 
@@ -234,7 +234,7 @@ func (s *steps) setLogFull(full bool) {
 }
 
 // reportDiskSpace passes this node's free-space level to the Raft step.
-func (s *steps) reportDiskSpace(disk command.Room) {
+func (s *steps) reportDiskSpace(disk command.Capacity) {
 	s.events.put(event{kind: evDiskSpace, disk: disk})
 }
 
@@ -250,7 +250,7 @@ func (r *Replica) planSpace() (diskspace.Plan, error) {
 	plan := diskspace.NewPlan(int64(total), limits.ReserveBytes, segment)
 	limits.SegmentBytes, r.smallState = plan.Segment, plan.Headroom/12
 	err := plan.Check(r.opts.Dir)
-	if err != nil && (r.dir.Stamp().HasLog || r.opts.SafetyOff || r.opts.testAnyDisk) {
+	if err != nil && (r.dir.Identity().HasLog || r.opts.SafetyOff || r.opts.testAnyDisk) {
 		r.logger.Warn("this node may not recover by itself from a full disk", "event", "disk.full", "error", err)
 		return plan, nil
 	}
@@ -270,15 +270,15 @@ func (r *Replica) openMeter(plan diskspace.Plan) *diskspace.Meter {
 // opening the state writes to disk.
 func (r *Replica) openLogAndState(plan diskspace.Plan, logOptions wal.LogOptions) error {
 	o, level := &r.opts, r.meter.Status().Level
-	logOptions.Allowance = r.meter.LogAllowance
+	logOptions.NewSegmentLimit = r.meter.NewSegmentLimit
 	log, err := r.dir.OpenLog(logOptions)
 	if err != nil {
 		return err
 	}
 	r.log, r.lend = log, r.meter.Lend
-	log.Tight(level != command.RoomOK)
-	if level == command.RoomFull {
-		log.Idle(true)
+	log.SetLowDiskSpace(level != command.CapacityOK)
+	if level == command.CapacityFull {
+		log.SetIdle(true)
 		if err := log.Cut(log.FirstIndex()); err != nil {
 			return err
 		}
@@ -299,12 +299,12 @@ func (r *Replica) openLogAndState(plan diskspace.Plan, logOptions wal.LogOptions
 }
 
 // diskSpaceChanged passes a new free-space level to the Raft step, the log and the maintenance step.
-func (s *steps) diskSpaceChanged(level command.Room) {
+func (s *steps) diskSpaceChanged(level command.Capacity) {
 	s.reportDiskSpace(level)
 	if log, ok := s.log.(*wal.Log); ok && log != nil {
-		log.Tight(level != command.RoomOK)
+		log.SetLowDiskSpace(level != command.CapacityOK)
 	}
-	s.lowSpace.Store(level != command.RoomOK)
+	s.lowSpace.Store(level != command.CapacityOK)
 }
 
 // diskLoop is the goroutine that measures free space and detects hung writes to the log.
@@ -329,9 +329,12 @@ func (r *Replica) fence() {
 }
 
 // CapacityStatus returns the capacity of the cluster and of this node's disk.
-func (r *Replica) RoomStatus() RoomStatus {
+func (r *Replica) CapacityStatus() CapacityStatus {
 	m := r.meter.Status()
-	status := RoomStatus{Disk: m.Level, Total: m.Total, Free: m.Free, Reserve: m.Reserve, Held: m.Held, Waiting: m.Waiting}
+	status := CapacityStatus{
+		Disk: m.Level, Total: m.Total, Free: m.Free, Reserve: m.Reserve, Held: m.Held,
+		Waiting: m.Waiting,
+	}
 	if r.files != nil {
 		status.Reclaimable = uint64(r.files.ReclaimableBytes())
 	}

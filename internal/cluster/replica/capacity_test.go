@@ -44,9 +44,9 @@ func TestFullDisksStall(t *testing.T) {
 	c := newCluster(t, 3, func(o *Options) {
 		realMachine(o)
 		o.FS = disks.files[o.Node]
-		o.Limits.SegmentBytes, o.Limits.LogFlushBytes, o.Limits.KeepEvery = 1<<20, 16<<10, 20*time.Millisecond
+		o.Limits.SegmentBytes, o.Limits.LogFlushBytes, o.Limits.MaintainEvery = 1<<20, 16<<10, 20*time.Millisecond
 	})
-	capacity := func(want command.Room) {
+	capacity := func(want command.Capacity) {
 		t.Helper()
 		c.wait("the cluster's capacity is "+want.String(), func() bool {
 			for _, m := range c.nodes {
@@ -61,13 +61,13 @@ func TestFullDisksStall(t *testing.T) {
 	disks.full[first.id].Store(true)
 	first.Propose(body("a write for the full disk"))
 	c.wait("another leads", func() bool { l := c.leader(); return l != nil && l.id != first.id })
-	if got := first.RoomStatus(); got.Disk != command.RoomFull || !got.Waiting {
+	if got := first.CapacityStatus(); got.Disk != command.CapacityFull || !got.Waiting {
 		t.Errorf("the full node reports %+v", got)
 	}
 	for n := range 50 {
 		c.write(c.leader(), string(rune('a'+n%26)))
 	}
-	capacity(command.RoomOK) // only one of three is full
+	capacity(command.CapacityOK) // only one of three is full
 	second := c.leader()
 	disks.full[second.id].Store(true)
 	second.Propose(body("only one node has space"))
@@ -75,14 +75,14 @@ func TestFullDisksStall(t *testing.T) {
 	if err := third.Live(); err != nil {
 		t.Fatal(err)
 	}
-	c.wait("two are full", func() bool { return second.RoomStatus().Waiting && first.RoomStatus().Waiting })
+	c.wait("two are full", func() bool { return second.CapacityStatus().Waiting && first.CapacityStatus().Waiting })
 	disks.full[first.id].Store(false)
-	c.wait("the first has space again", func() bool { return !first.RoomStatus().Waiting })
+	c.wait("the first has space again", func() bool { return !first.CapacityStatus().Waiting })
 	disks.full[second.id].Store(false)
 	// Wait for this, because closing a node while a write of the state is waiting leaves its files open.
-	c.wait("the second has space again", func() bool { return !second.RoomStatus().Waiting })
+	c.wait("the second has space again", func() bool { return !second.CapacityStatus().Waiting })
 	c.ready()
-	capacity(command.RoomOK)
+	capacity(command.CapacityOK)
 	for _, m := range c.nodes {
 		if err := m.Live(); err != nil {
 			t.Errorf("node %d: %v", m.id, err)
@@ -100,7 +100,7 @@ func TestKilledWithAFullDisk(t *testing.T) {
 	for range 50 {
 		c.write(c.leader(), "x")
 	}
-	c.wait("the append waits", func() bool { return m.RoomStatus().Waiting })
+	c.wait("the append waits", func() bool { return m.CapacityStatus().Waiting })
 	c.kill(m.id)
 	disks.full[m.id].Store(false)
 	c.start(m.id)
@@ -115,27 +115,27 @@ func TestReserveIsGivenBack(t *testing.T) {
 	disk.Free.Store(500 << 20)
 	c := newCluster(t, 1, func(o *Options) { realMachine(o); o.FS, o.Limits.ReserveBytes = disk, 40<<20 })
 	m := c.leader()
-	want := func(capacity command.Room, held int64) {
+	want := func(capacity command.Capacity, held int64) {
 		t.Helper()
 		c.wait("capacity "+capacity.String(), func() bool {
-			got := m.RoomStatus()
+			got := m.CapacityStatus()
 			return got.Disk == capacity && got.Cluster.Disk == capacity && got.Held == (held > 0) && disk.Held() == held
 		})
 	}
-	want(command.RoomOK, 40<<20)
+	want(command.CapacityOK, 40<<20)
 	disk.Free.Store(110 << 20) // 70 MiB besides the reserve
-	want(command.RoomLow, 40<<20)
+	want(command.CapacityLow, 40<<20)
 	disk.Free.Store(50 << 20)
-	want(command.RoomFull, 0)
+	want(command.CapacityFull, 0)
 	disk.Free.Store(78 << 20) // 38 MiB if the reserve were recreated
 	select {
 	case <-time.After(1500 * time.Millisecond):
 	case err := <-m.ran:
 		t.Fatal(err)
 	}
-	want(command.RoomFull, 0)
+	want(command.CapacityFull, 0)
 	disk.Free.Store(500 << 20)
-	want(command.RoomOK, 40<<20)
+	want(command.CapacityOK, 40<<20)
 }
 
 // Each node's memory budget reaches the state on all nodes, and the smallest one applies.
@@ -143,7 +143,7 @@ func TestMemoryBudget(t *testing.T) {
 	c := newCluster(t, 3, func(o *Options) { realMachine(o); o.Limits.StateBytes = int64(o.Node) << 30 })
 	c.wait("the smallest budget", func() bool {
 		for _, m := range c.nodes {
-			if got := m.RoomStatus().Cluster; got.Budget != 1<<30 || got.Room != command.RoomOK {
+			if got := m.CapacityStatus().Cluster; got.Budget != 1<<30 || got.Overall != command.CapacityOK {
 				return false
 			}
 		}
@@ -177,7 +177,7 @@ func TestFullNodeSkipsPurgedMessages(t *testing.T) {
 	boxes := map[command.NodeID]*chanMailbox{}
 	c := newCluster(t, 3, func(o *Options) {
 		realMachine(o)
-		o.Limits.SegmentBytes, o.Limits.KeepEvery, o.Limits.ReserveBytes = 1<<20, 20*time.Millisecond, 1<<20
+		o.Limits.SegmentBytes, o.Limits.MaintainEvery, o.Limits.ReserveBytes = 1<<20, 20*time.Millisecond, 1<<20
 		boxes[o.Node] = &chanMailbox{make(chan command.Effect, 1000), make(chan command.Epoch, 10)}
 		if o.Mailbox = boxes[o.Node]; o.Node == 3 {
 			o.FS, o.testAnyDisk = disk, true
@@ -192,11 +192,11 @@ func TestFullNodeSkipsPurgedMessages(t *testing.T) {
 		n.send(func() (queue, size int) { return 0, 100_000 }, 1<<20)
 	}
 	full := c.nodes[3]
-	c.wait("the small disk is full", func() bool { return full.RoomStatus().Waiting })
+	c.wait("the small disk is full", func() bool { return full.CapacityStatus().Waiting })
 	n.request(&command.QueuePurge{Name: smallQueues[0]})
 	c.wait("it has fetched a checkpoint", func() bool { return errors.Is(full.Live(), ErrInstalled) })
 	c.kill(3)
 	full = c.start(3)
 	c.awaitSameDigest()
-	c.wait("it has space again", func() bool { return full.RoomStatus().Disk == command.RoomOK })
+	c.wait("it has space again", func() bool { return full.CapacityStatus().Disk == command.CapacityOK })
 }

@@ -46,11 +46,11 @@ type clockSample struct {
 func (l *logClock) observe(h command.EntryHeader) {
 	switch {
 	case h.Sets > l.sets:
-		l.wall, l.sets = h.Civil, h.Sets
+		l.wall, l.sets = h.Wall, h.Sets
 	case h.Sets == l.sets:
-		l.wall = max(l.wall, h.Civil)
+		l.wall = max(l.wall, h.Wall)
 	}
-	l.uptime = max(l.uptime, h.Running)
+	l.uptime = max(l.uptime, h.Uptime)
 }
 
 // elected resumes the uptime when this node becomes leader. Time without a leader does not count.
@@ -112,7 +112,7 @@ func (l *logClock) nextHeader(now time.Duration, own int64) command.EntryHeader 
 	wall, uptime := l.times(now, own)
 	l.uptimeAt += time.Duration(uptime-l.uptime) * time.Millisecond
 	l.wall, l.uptime = wall, uptime
-	return command.EntryHeader{Civil: wall, Running: uptime, Sets: l.sets}
+	return command.EntryHeader{Wall: wall, Uptime: uptime, Sets: l.sets}
 }
 
 // nearMedian reports whether another voter's clock is known to be close to the median. A leader with a wrong

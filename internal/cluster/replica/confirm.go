@@ -85,7 +85,7 @@ func (c *consensus) confirm(from uint64, id [16]byte) (term, last uint64) {
 		a.listening, a.seq = true, c.barriers.seq
 		c.barriers.wait(c.now, func(bool) {})
 	}
-	if !a.heard && !mutant.On(mutant.AskerCounts) {
+	if !a.heard && !mutant.On(mutant.RequesterCounts) {
 		return c.term, 0
 	}
 	if mutant.On(mutant.LowCheckpoint) {

@@ -33,7 +33,7 @@ const (
 // reads no clock, and is used by one goroutine at a time.
 type consensus struct {
 	self         uint64
-	identity     peer.Stamp
+	identity     peer.Identity
 	others       []uint64            // the other nodes in the configuration, ascending
 	config       state.Configuration // the configuration that Raft is using
 	storage      *raftStorage
@@ -112,10 +112,10 @@ type event struct {
 	messages []*pb.Message // evStored
 	note     peer.Note
 	progress progress
-	done     func(bool)   // evBarrier
-	disk     command.Room // evDiskSpace
-	call     func()       // evCall
-	changes  []confChange // evStored; these are handled before messages
+	done     func(bool)       // evBarrier
+	disk     command.Capacity // evDiskSpace
+	call     func()           // evCall
+	changes  []confChange     // evStored; these are handled before messages
 }
 
 type eventKind uint8
@@ -347,7 +347,7 @@ func (c *consensus) leaderTimers() {
 		// A million messages may expire at once. Waiting for tickAfter leaves half of the time to other
 		// commands.
 		if (due.Job || c.now >= c.tickAfter) &&
-			(due.Now(wall, uptime) || due.Running != state.Never && uptime-c.clock.uptime >= maxUnloggedUptimeMillis) {
+			(due.Now(wall, uptime) || due.Uptime != state.Never && uptime-c.clock.uptime >= maxUnloggedUptimeMillis) {
 			// Propose at most one Tick per applied index, and the next only after this one's entry is applied.
 			// Otherwise every client entry in between would trigger another Tick, and they would pile up, each
 			// doing the maximum work of an entry [4.2].
@@ -356,7 +356,7 @@ func (c *consensus) leaderTimers() {
 		}
 	}
 	if c.now >= c.housekeepAt {
-		c.housekeepAt = c.now + c.limits.KeepEvery
+		c.housekeepAt = c.now + c.limits.MaintainEvery
 		c.announceSynced()
 		c.repeatOffers()
 		c.checkClock()
@@ -387,8 +387,8 @@ func (c *consensus) wake() time.Duration {
 		if c.now < c.tickAfter {
 			earlier(c.tickAfter)
 		}
-		if due := c.progress.due; due.Running != state.Never && c.tickIndex != c.progress.index {
-			earlier(c.clock.uptimeAt + time.Duration(due.Running-c.clock.uptime)*time.Millisecond)
+		if due := c.progress.due; due.Uptime != state.Never && c.tickIndex != c.progress.index {
+			earlier(c.clock.uptimeAt + time.Duration(due.Uptime-c.clock.uptime)*time.Millisecond)
 		}
 	}
 	return max(wake, c.now+time.Millisecond/2)

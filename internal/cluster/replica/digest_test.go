@@ -41,7 +41,7 @@ func (m *disagreeingMachine) Apply(index uint64, entry []byte, out state.Changes
 
 // If no two digests agree, every node marks its directory as corrupt. After a restart it neither votes nor
 // serves, until the operator has chosen one node to continue with [7.2].
-func TestNoTwoAgree(t *testing.T) {
+func TestAllNodesStopIfNoTwoDigestsAgree(t *testing.T) {
 	c := newCluster(t, 3, func(o *Options) { o.testMachine = newDisagreeingMachine })
 	leader := c.leader() // the leader learns first that an entry is committed
 	if _, err := leader.Request(t.Context(), &command.QueueCreate{Name: "before"}); err != nil {
@@ -55,7 +55,7 @@ func TestNoTwoAgree(t *testing.T) {
 		for id, m := range c.nodes {
 			select {
 			case err := <-m.ran:
-				if !errors.Is(err, ErrDamaged) || !errors.Is(err, ErrDiffers) {
+				if !errors.Is(err, ErrCorruptDir) || !errors.Is(err, ErrDiffers) {
 					t.Fatalf("node %d ended with %v", id, err)
 				}
 				stopped = append(stopped, id)
@@ -90,13 +90,13 @@ func TestNoTwoAgree(t *testing.T) {
 			c.kill(id)
 		}
 	}
-	f, err := offline.Foresee(nil, c.dirs[chosen])
+	f, err := offline.Preview(nil, c.dirs[chosen])
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := offline.ForceNewCluster(offline.ForceOptions{
 		Dir: c.dirs[chosen], Cluster: [16]byte{0xAB},
-		History: f.History + 1,
+		Timeline: f.Timeline + 1,
 	}); err != nil {
 		t.Fatal(err)
 	}
@@ -133,7 +133,7 @@ func (u unwritableState) Apply(*kv.Batch, uint64) error {
 
 // The changes of an entry that shows this node to have diverged never reach its disk. A crash before the
 // directory is marked therefore loses nothing: the node applies the entry again.
-func TestDiffersBeforeTheDisk(t *testing.T) {
+func TestDivergedChangesNeverReachTheDisk(t *testing.T) {
 	for agree := range uint32(2) {
 		a := &applier{node: 2}
 		own := command.Effect{Kind: command.EffectDigestDiffers, Node: 2, Number: 4096, Count: 2 * agree}

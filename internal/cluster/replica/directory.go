@@ -6,17 +6,20 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 )
 
-// Joined is the initial content of the data directory of a node that has joined a cluster.
-type Joined = datadir.Joined
+// JoinInfo is the initial content of the data directory of a node that has joined a cluster.
+type JoinInfo = datadir.JoinInfo
 
 // Prepare locks the data directory of a node that is about to join. See [datadir.BeginJoin].
-func Prepare(dir string) (*datadir.Preparation, error) { return datadir.Prepare(nil, dir) }
+func BeginJoin(dir string) (*datadir.PendingJoin, error) { return datadir.BeginJoin(nil, dir) }
 
 // Identity returns the node's identity as recorded in its data directory, with the cluster's initial voters.
-func (r *Replica) Stamp() (peer.Stamp, error) {
-	s := r.dir.Stamp()
+func (r *Replica) Identity() (peer.Identity, error) {
+	s := r.dir.Identity()
 	voters, err := r.dir.Voters()
-	return peer.Stamp{Cluster: s.Cluster, History: s.History, Node: s.Node, Birth: r.dir.Birth(), Voters: voters}, err
+	return peer.Identity{
+		Cluster: s.Cluster, Timeline: s.Timeline, Node: s.Node, Birth: r.dir.BirthID(),
+		Voters: voters,
+	}, err
 }
 
 // Members returns the members as of this replica's applied index, ordered by ID, or nil if they are not known

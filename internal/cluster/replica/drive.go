@@ -80,7 +80,7 @@ func (r *Replica) applyLoop(stop <-chan struct{}) {
 
 // maintenanceLoop is the goroutine that truncates the log and creates checkpoints.
 func (r *Replica) maintenanceLoop(stop <-chan struct{}) {
-	ticker := time.NewTicker(r.opts.Limits.KeepEvery)
+	ticker := time.NewTicker(r.opts.Limits.MaintainEvery)
 	defer ticker.Stop()
 	for {
 		select {

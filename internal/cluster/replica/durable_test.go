@@ -68,7 +68,7 @@ func (g *gates) options(o *Options) {
 }
 
 // A command is answered only after a majority has it on disk, whichever two disks are blocked (C14).
-func TestC14NothingIsAnsweredBeforeAMajoritySynced(t *testing.T) {
+func TestNothingIsAnsweredBeforeAMajoritySynced(t *testing.T) {
 	t.Parallel() // the test mostly waits
 	g := &gates{shut: map[command.NodeID]chan struct{}{}}
 	c := newCluster(t, 3, g.options)

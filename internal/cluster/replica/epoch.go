@@ -324,7 +324,7 @@ func (c *consensus) onNote(e *event) {
 		c.epochs.refusedDial(n.Node, e.from, c.now)
 	case peer.NoteClock:
 		c.clock.sample(e.from, n.Clock, c.now)
-	case peer.NoteCut:
+	case peer.NoteSynced:
 		if c.out.fatal = c.checkAcknowledged(n.Index, e.from); c.out.fatal != nil {
 			return
 		}
@@ -336,7 +336,7 @@ func (c *consensus) onNote(e *event) {
 		if c.isLeader() {
 			c.proposeSystem(&command.Digest{Node: command.NodeID(e.from), Index: n.Index, Sum: n.Number})
 		}
-	case peer.NoteRoom:
+	case peer.NoteCapacity:
 		c.onCapacityNote(e.from, n)
 	case peer.NoteCommit:
 		c.learnCommit(&n)

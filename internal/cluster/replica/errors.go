@@ -43,7 +43,7 @@ var (
 
 	// ErrCorruptDir means that a running Replica has stopped because its data directory is corrupt. The caller
 	// should open it again, and it will then recover from the other nodes.
-	ErrDamaged = errors.New("oncemq: the data directory is corrupt, and the node is recovering from the others")
+	ErrCorruptDir = errors.New("oncemq: the data directory is corrupt, and the node is recovering from the others")
 
 	// ErrRemoved means that this node was removed from the cluster. Its ID is never used again [8.2].
 	ErrRemoved = errors.New("oncemq: this node was removed from the cluster; empty its directory and join again with a token")

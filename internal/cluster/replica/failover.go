@@ -188,7 +188,7 @@ func (c *consensus) announceSynced() {
 		recipients = c.others
 	}
 	for _, other := range recipients {
-		c.out.notes = append(c.out.notes, outNote{other, peer.Note{Kind: peer.NoteCut, Index: c.syncedByAll}})
+		c.out.notes = append(c.out.notes, outNote{other, peer.Note{Kind: peer.NoteSynced, Index: c.syncedByAll}})
 	}
 }
 

@@ -54,19 +54,21 @@ func lostCluster(t *testing.T) (files fsys.FS, dir string, survivor command.Node
 // no session of the old timeline, and has no other members [8.7].
 func TestForceNewCluster(t *testing.T) {
 	files, dir, id, session := lostCluster(t)
-	before, err := offline.Foresee(files, dir)
-	if err != nil || before.Last < 23 || before.Commit > before.Last || before.Node != id || len(before.Damage) > 0 || before.LogLast != before.Last {
+	before, err := offline.Preview(files, dir)
+	if err != nil || before.Last < 23 || before.Commit > before.Last || before.Node != id ||
+		len(before.Corruption) > 0 || before.LogLast != before.Last {
 		t.Fatalf("%+v, %v", before, err)
 	}
 	cluster := [16]byte{0xAB}
 	if err := offline.ForceNewCluster(offline.ForceOptions{
 		Dir: dir, FS: files, Cluster: cluster,
-		History: before.History + 1,
+		Timeline: before.Timeline + 1,
 	}); err != nil {
 		t.Fatal(err)
 	}
-	after, err := offline.Foresee(files, dir)
-	if err != nil || after.Cluster != cluster || after.History != before.History+1 || after.Last != before.Last || len(after.Voters) != 1 || after.Queues != 20 {
+	after, err := offline.Preview(files, dir)
+	if err != nil || after.Cluster != cluster || after.Timeline != before.Timeline+1 || after.Last != before.Last ||
+		len(after.Voters) != 1 || after.Queues != 20 {
 		t.Fatalf("afterwards: %+v, %v", after, err)
 	}
 	box := &chanMailbox{make(chan command.Effect, 1000), make(chan command.Epoch, 10)}
@@ -79,7 +81,7 @@ func TestForceNewCluster(t *testing.T) {
 	c.wait("the survivor is ready", func() bool { return m.Ready() == nil })
 	err = m.Read(t.Context(), func(s *state.Machine) {
 		id, timeline, _ := s.Cluster()
-		if id != cluster || timeline != before.History+1 || len(s.Queues()) != 20 || s.Sessions() != 0 ||
+		if id != cluster || timeline != before.Timeline+1 || len(s.Queues()) != 20 || s.Sessions() != 0 ||
 			len(s.Members()) != 1 {
 			t.Errorf("cluster %x, timeline %d, %d queues, %d sessions, members %+v", id, timeline, len(s.Queues()),
 				s.Sessions(), s.Members())
@@ -106,7 +108,7 @@ func TestForceNewCluster(t *testing.T) {
 // corrupt state rebuilds it, if the log still starts at the first entry.
 func TestForceNewClusterFromCorruptDirectory(t *testing.T) {
 	files, dir, _, _ := lostCluster(t)
-	whole, err := offline.Foresee(files, dir)
+	whole, err := offline.Preview(files, dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -117,16 +119,16 @@ func TestForceNewClusterFromCorruptDirectory(t *testing.T) {
 		}
 		if err := offline.ForceNewCluster(offline.ForceOptions{
 			Dir: dir, FS: copied, Cluster: [16]byte{1},
-			History: 1,
+			Timeline: 1,
 		}); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
-		if after, err := offline.Foresee(copied, dir); err != nil || after.Last != f.Last || len(after.Damage) > 0 ||
+		if after, err := offline.Preview(copied, dir); err != nil || after.Last != f.Last || len(after.Corruption) > 0 ||
 			name == "state" && after.Queues != 20 {
 			t.Errorf("%s: afterwards %+v, %v", name, after, err)
 		}
 	}
-	if _, err := offline.Foresee(testdisk.NewMemFS(), dir); !errors.Is(err, datadir.ErrNothing) {
+	if _, err := offline.Preview(testdisk.NewMemFS(), dir); !errors.Is(err, datadir.ErrNotDataDir) {
 		t.Errorf("nothing there: %v", err)
 	}
 }
@@ -147,7 +149,7 @@ func corruptCopy(t *testing.T, files fsys.FS, dir, part string) (fsys.FS, *offli
 				}
 			}
 		}
-		if f, err := offline.Foresee(copied, dir); err == nil && len(f.Damage) > 0 {
+		if f, err := offline.Preview(copied, dir); err == nil && len(f.Corruption) > 0 {
 			return copied, f
 		}
 	}

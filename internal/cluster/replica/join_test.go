@@ -116,8 +116,8 @@ func (g *dynamicCluster) admit(replace command.NodeID) command.NodeID {
 	}
 	slices.Sort(voters)
 	for _, m := range g.nodes {
-		s := m.dir.Stamp()
-		if err := errors.Join(d.SetVoters(voters), d.SetMembers(known), d.SetCluster(s.Cluster, s.History)); err != nil {
+		s := m.dir.Identity()
+		if err := errors.Join(d.SetVoters(voters), d.SetMembers(known), d.SetCluster(s.Cluster, s.Timeline)); err != nil {
 			g.t.Fatal(err)
 		}
 		break

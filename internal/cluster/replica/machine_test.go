@@ -36,7 +36,7 @@ type countedNode struct {
 }
 
 func newCountingMachine(s State) (machine, error) {
-	m := &countingMachine{nodes: map[command.NodeID]*countedNode{}, due: state.Due{Running: state.Never, Civil: state.Never}}
+	m := &countingMachine{nodes: map[command.NodeID]*countedNode{}, due: state.Due{Uptime: state.Never, Wall: state.Never}}
 	err := s.IterateRange([]byte{0, 0}, []byte{0, 1}, func(_, v []byte) bool {
 		u := func() uint64 { x := binary.BigEndian.Uint64(v); v = v[8:]; return x }
 		m.wall, m.uptime, m.bodies, m.sum, m.large = int64(u()), int64(u()), u(), u(), int(u())
@@ -104,10 +104,10 @@ func (m *countingMachine) Apply(index uint64, entry []byte, out state.Changes, e
 	if err != nil {
 		return effects, err
 	}
-	if h.Civil < m.wall || h.Running < m.uptime {
+	if h.Wall < m.wall || h.Uptime < m.uptime {
 		panic("time goes back")
 	}
-	m.wall, m.uptime = h.Civil, h.Running
+	m.wall, m.uptime = h.Wall, h.Uptime
 	appliedTo := map[command.NodeID]uint64{}
 	for len(records) > 0 {
 		var r command.Record
@@ -144,7 +144,7 @@ func (m *countingMachine) system(index uint64, body []byte, effects []command.Ef
 			m.cluster = c.Cluster
 		case *command.Tick:
 			m.ticks++
-			m.due = state.Due{Running: state.Never, Civil: state.Never}
+			m.due = state.Due{Uptime: state.Never, Wall: state.Never}
 		case *command.NodeUp:
 			n := m.nodes[c.Node]
 			if n == nil || n.nonce != c.Nonce {
@@ -198,9 +198,9 @@ func (m *countingMachine) Times() (wall, uptime int64) {
 	return m.wall, m.uptime
 }
 
-func (m *countingMachine) Stamp() command.EntryHeader {
+func (m *countingMachine) Clocks() command.EntryHeader {
 	wall, uptime := m.Times()
-	return command.EntryHeader{Civil: wall, Running: uptime}
+	return command.EntryHeader{Wall: wall, Uptime: uptime}
 }
 
 func (m *countingMachine) Reported(command.NodeID) [4]uint64        { return [4]uint64{} }
@@ -219,7 +219,7 @@ func (m *countingMachine) Epoch(id command.NodeID) (command.Epoch, uint64) {
 func (m *countingMachine) Trim() error     { return nil }
 func (m *countingMachine) NeedsTrim() bool { return false }
 
-// NodeRoom reports nothing, because a counting machine does not track capacity.
-func (m *countingMachine) NodeRoom(id command.NodeID) (command.NodeRoom, bool) {
+// NodeCapacity reports nothing, because a counting machine does not track capacity.
+func (m *countingMachine) NodeCapacity(id command.NodeID) (command.NodeRoom, bool) {
 	return command.NodeRoom{}, false
 }

@@ -75,7 +75,7 @@ func (s *steps) maintainOffers(now time.Duration) error {
 		return err
 	}
 	limits, syncedByAll, applied := &s.opts.Limits, s.syncedByAll.Load(), s.state.AppliedIndex()
-	retained := s.log.SizeBytes() <= limits.RetainBytes || syncedByAll >= s.log.Suffix(limits.RetainBytes)
+	retained := s.log.SizeBytes() <= limits.RetainBytes || syncedByAll >= s.log.SuffixStart(limits.RetainBytes)
 	s.offers.expire(now, limits.OfferFor, syncedByAll, applied, retained)
 	if state, ok := s.state.(sizedState); ok && s.offers.sent != nil && s.offers.made.Load() != nil {
 		slack := int64(math.MaxInt64) // creating a checkpoint reads the whole state, so do not drop one lightly
@@ -98,7 +98,7 @@ func (s *steps) logIsIdle(now time.Duration) bool {
 		s.segment, s.segmentAt = active, now
 	}
 	idle := now-s.segmentAt >= idleAfter
-	log.Idle(idle)
+	log.SetIdle(idle)
 	return idle
 }
 
@@ -141,7 +141,7 @@ func (s *steps) truncateLog(lowSpace, idle bool) error {
 	if at := min(durable+1, cut); at > s.log.FirstIndex() {
 		s.appends.put(appendJob{truncate: at})
 	}
-	large := s.log.SizeBytes() > flushAt || idle && durable+1 < s.log.Suffix(s.opts.Limits.SegmentBytes)
+	large := s.log.SizeBytes() > flushAt || idle && durable+1 < s.log.SuffixStart(s.opts.Limits.SegmentBytes)
 	if large && durable+1 < cut || applied > durable+flushEntries {
 		if err := s.state.Flush(); !errors.Is(err, storage.ErrFull) { // the next step truncates
 			return err
@@ -165,7 +165,7 @@ func (s *steps) neededFrom(lowSpace bool) uint64 {
 		retain = min(retain, limits.SegmentBytes)
 	}
 	if size > retain {
-		cut = max(cut, s.log.Suffix(retain))
+		cut = max(cut, s.log.SuffixStart(retain))
 	}
 	if o := s.offers.made.Load(); o != nil && size <= retain+hold {
 		cut = min(cut, max(o.Index+1, syncedByAll))

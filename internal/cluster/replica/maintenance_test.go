@@ -14,10 +14,10 @@ type fakeLog struct {
 	first uint64
 }
 
-func (l *fakeLog) FirstIndex() uint64        { return l.first }
-func (l *fakeLog) SizeBytes() int64          { return 10 * int64(1001-l.first) }
-func (l *fakeLog) Suffix(bytes int64) uint64 { return max(l.first, 1001-uint64(bytes/10)) }
-func (l *fakeLog) Append(a wal.Append) error { panic(a) }
+func (l *fakeLog) FirstIndex() uint64             { return l.first }
+func (l *fakeLog) SizeBytes() int64               { return 10 * int64(1001-l.first) }
+func (l *fakeLog) SuffixStart(bytes int64) uint64 { return max(l.first, 1001-uint64(bytes/10)) }
+func (l *fakeLog) Append(a wal.Append) error      { panic(a) }
 
 // fakeState is a stored state that has flushed part of what it has applied.
 type fakeState struct {

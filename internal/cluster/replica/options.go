@@ -83,7 +83,7 @@ type Options struct {
 	// Dial connects to a peer. The default uses TCP.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 	// WallClock returns the time in milliseconds since 1970. The default uses time.Now.
-	Civil func() int64
+	WallClock func() int64
 
 	// Synced is called after each append to the log, with its duration including the fsync, its number of
 	// entries and their size. It must be quick, and may be nil.
@@ -146,7 +146,7 @@ type Limits struct {
 	MessageCacheBytes uint64
 	// MaintainEvery is the interval of the maintenance step and of the leader's housekeeping. The default is 1
 	// s.
-	KeepEvery time.Duration
+	MaintainEvery time.Duration
 }
 
 // maxSegmentBytes is the default size of a log segment on a disk that is not small.
@@ -157,7 +157,7 @@ const maxRetainBytes = 8 << 30
 
 func (l Limits) withDefaults() Limits {
 	l.Tick = cmp.Or(l.Tick, 100*time.Millisecond)
-	l.KeepEvery = cmp.Or(l.KeepEvery, time.Second)
+	l.MaintainEvery = cmp.Or(l.MaintainEvery, time.Second)
 	l.RetainBytes = cmp.Or(l.RetainBytes, maxRetainBytes)
 	l.HoldBytes = cmp.Or(l.HoldBytes, maxRetainBytes)
 	l.FetchBytes = cmp.Or(l.FetchBytes, 100<<20)

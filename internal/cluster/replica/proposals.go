@@ -79,7 +79,7 @@ func (q *proposalQueue) propose(body []byte, done func(error)) bool {
 		return false
 	}
 	q.bytes += len(body)
-	if len(body) > command.MaxPlain || q.mustWait(body) {
+	if len(body) > command.MaxPartBytes || q.mustWait(body) {
 		q.waiting = append(q.waiting, waitingBody{command.BodyConn(body), body, done})
 		q.feed()
 		return true
@@ -112,7 +112,7 @@ func (q *proposalQueue) push(p pendingRecord) {
 func (q *proposalQueue) feed() {
 	for len(q.waiting) > 0 {
 		w := &q.waiting[0]
-		if len(w.body) <= command.MaxPlain {
+		if len(w.body) <= command.MaxPartBytes {
 			q.push(pendingRecord{body: w.body, cost: len(w.body), done: w.done})
 			q.popWaiting()
 			continue
@@ -123,8 +123,8 @@ func (q *proposalQueue) feed() {
 		if q.offset == 0 {
 			q.commands++
 		}
-		// Leave 64 bytes for the Part command's own fields, so that the record stays below MaxPlain.
-		data := w.body[q.offset:min(q.offset+command.MaxPlain-64, len(w.body))]
+		// Leave 64 bytes for the Part command's own fields, so that the record stays below MaxPartBytes.
+		data := w.body[q.offset:min(q.offset+command.MaxPartBytes-64, len(w.body))]
 		part := command.Part{Command: q.commands, Offset: uint64(q.offset), Data: data}
 		q.offset += len(data)
 		part.Last = q.offset == len(w.body)

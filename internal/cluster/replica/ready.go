@@ -187,7 +187,7 @@ func (c *consensus) elected() {
 		// ClusterInit must be the first command of a cluster, and of each new timeline. Repeating it is
 		// harmless.
 		clusterInit := &command.ClusterInit{
-			Cluster: c.identity.Cluster, History: c.identity.History, Level: command.Level,
+			Cluster: c.identity.Cluster, Timeline: c.identity.Timeline, Level: command.Level,
 			Version: c.version,
 		}
 		for _, v := range c.identity.Voters {

@@ -17,7 +17,7 @@ import (
 // mayRecover reports whether this node belongs to a cluster with other nodes to recover from. A node with
 // safety off never recovers, because its data was never meant to be durable.
 func (r *Replica) mayRecover() bool {
-	return r.dir != nil && !r.opts.SafetyOff && len(r.roster.others()) > 0 && r.dir.Stamp().Cluster != [16]byte{}
+	return r.dir != nil && !r.opts.SafetyOff && len(r.roster.others()) > 0 && r.dir.Identity().Cluster != [16]byte{}
 }
 
 // recoverIfCorrupt takes the result of opening the data directory. If the directory is corrupt or marked as
@@ -28,13 +28,13 @@ func (r *Replica) recoverIfCorrupt(err error) error {
 		return err
 	}
 	if err == nil {
-		err = r.dir.Why()
+		err = r.dir.CorruptionCause()
 	}
 	loss := storage.LossOf(err)
 	if loss == 0 || !r.mayRecover() {
 		return err
 	}
-	if e := r.dir.SetLost(loss, err); e != nil {
+	if e := r.dir.MarkLoss(loss, err); e != nil {
 		return errors.Join(err, e)
 	}
 	if e := r.closeDisk(); e != nil {
@@ -72,13 +72,13 @@ func (r *Replica) reopenIfCorrupt(err error) bool {
 	case !r.mayRecover():
 		return false
 	}
-	if e := r.dir.SetLost(loss, err); e != nil {
+	if e := r.dir.MarkLoss(loss, err); e != nil {
 		r.logger.Error("the directory can't be marked as corrupt", "event", "disk.damaged", "error", e)
 		return false
 	}
 	r.logger.Error("the data directory is corrupt; the node is reopening it to recover from the others", "event",
 		"disk.damaged", "error", err)
-	r.stopWith(fmt.Errorf("%w: %w", ErrDamaged, err))
+	r.stopWith(fmt.Errorf("%w: %w", ErrCorruptDir, err))
 	return true
 }
 
@@ -87,7 +87,7 @@ func (r *Replica) publishRecovering() {
 	if r.corruption != nil {
 		r.events.close() // no Raft step will consume events
 		r.status.Store(&Status{
-			Node: r.opts.Node, Role: roleRecovering, Cluster: r.dir.Stamp().Cluster,
+			Node: r.opts.Node, Role: roleRecovering, Cluster: r.dir.Identity().Cluster,
 			Recovering: r.corruption.Error(),
 		})
 	}
@@ -101,8 +101,8 @@ func (r *Replica) newRecoverer() *recovery.Recoverer {
 	o := &r.opts
 	config := recovery.Config{
 		Dir: r.dir, Path: o.Dir, SegmentBytes: o.Limits.SegmentBytes, Logger: r.logger,
-		Peers: r.peers, Others: r.roster.others, Fetcher: r.fetcher, Shelf: &r.provider,
-		Random: r.random, Civil: o.Civil, Pause: o.Limits.RecoverPause, LeaderWait: 4 * electionTicks * o.Limits.Tick,
+		Peers: r.peers, Others: r.roster.others, Fetcher: r.fetcher, Provider: &r.provider,
+		Random: r.random, WallClock: o.WallClock, Pause: o.Limits.RecoverPause, LeaderWait: 4 * electionTicks * o.Limits.Tick,
 		Describe: r.describeState,
 		Readable: func(in *kv.State) (err error) {
 			if o.testMachine == nil {
@@ -132,5 +132,5 @@ type noState struct{ State }
 func (noState) AppliedIndex() uint64 { return 0 }
 func (noState) Close() error         { return nil }
 func (noState) Get(_, dst []byte) ([]byte, bool, error) {
-	return dst, false, ErrDamaged
+	return dst, false, ErrCorruptDir
 }

@@ -31,7 +31,7 @@ func (c *cluster) recoverAll(ids ...command.NodeID) map[command.NodeID]int {
 		for _, id := range ids {
 			select {
 			case err := <-c.nodes[id].ran:
-				if !errors.Is(err, ErrInstalled) && !errors.Is(err, ErrDamaged) {
+				if !errors.Is(err, ErrInstalled) && !errors.Is(err, ErrCorruptDir) {
 					c.t.Fatalf("node %d ended with %v", id, err)
 				}
 				recovered[id]++
@@ -85,7 +85,7 @@ func (c *cluster) missing(id command.NodeID) wal.Range {
 		c.t.Fatal(err)
 	}
 	defer in.Close()
-	if missing := in.Log.Missing(); len(missing) == 1 && !in.Log.TailLost && in.Log.StateSound {
+	if missing := in.Log.Missing(); len(missing) == 1 && !in.Log.TailLost && in.Log.StateCertain {
 		return missing[0]
 	}
 	return wal.Range{First: 1}

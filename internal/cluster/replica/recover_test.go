@@ -38,7 +38,7 @@ func (c *cluster) recoverNode(id command.NodeID) (m *member, recovered int) {
 // reopen restarts a node after checking that it stopped in order to be reopened.
 func (c *cluster) reopen(id command.NodeID, ended error) *member {
 	c.t.Helper()
-	if !errors.Is(ended, ErrInstalled) && !errors.Is(ended, ErrDamaged) {
+	if !errors.Is(ended, ErrInstalled) && !errors.Is(ended, ErrCorruptDir) {
 		c.t.Fatalf("node %d ended with %v", id, ended)
 	}
 	return c.start(id)
@@ -158,7 +158,10 @@ var corruptions = []struct {
 // manySegments sets small limits, so that a little data fills many log segments and tables.
 func manySegments(o *Options) {
 	o.testMachine = nil
-	o.Limits = Limits{SegmentBytes: 16 << 10, LogFlushBytes: 64 << 10, KeepEvery: 20 * time.Millisecond, Tick: 20 * time.Millisecond, RetainBytes: 256 << 10, RecoverPause: time.Millisecond}
+	o.Limits = Limits{
+		SegmentBytes: 16 << 10, LogFlushBytes: 64 << 10, MaintainEvery: 20 * time.Millisecond,
+		Tick: 20 * time.Millisecond, RetainBytes: 256 << 10, RecoverPause: time.Millisecond,
+	}
 }
 
 // fill writes until every node has several log segments and at least one table.
@@ -178,7 +181,7 @@ func (c *cluster) fill(name string) {
 // A node that restarts from an older copy of its directory learns that from the leader, and fetches what it had
 // acknowledged since.
 // Covers rows 46 and 61 of faults.md.
-func TestRecoverForgotten(t *testing.T) {
+func TestNodeRecoversLostEntriesFromTheLeader(t *testing.T) {
 	c := newCluster(t, 3, manySegments)
 	c.fill("before")
 	id := c.follower().id
@@ -218,7 +221,7 @@ func TestRecoverRunning(t *testing.T) {
 	m.abort(err)
 	select {
 	case err := <-m.ran:
-		if !errors.Is(err, ErrDamaged) {
+		if !errors.Is(err, ErrCorruptDir) {
 			t.Fatalf("the node ended with %v", err)
 		}
 	case <-time.After(30 * time.Second):
@@ -239,7 +242,7 @@ func TestRecoverRunning(t *testing.T) {
 // A corrupt node asks the leader for a checkpoint, and the leader then finds that its own state is corrupt too.
 // It keeps running, because the majority needs it, and transfers leadership to the third node. It recovers only
 // after the first node is back.
-func TestRecoverFromDamagedLeader(t *testing.T) {
+func TestRecoverFromCorruptLeader(t *testing.T) {
 	c := newCluster(t, 3, func(o *Options) {
 		manySegments(o)
 		// With short ticks, a busy machine would elect the intact node, and the corrupt leader would never be
@@ -304,7 +307,7 @@ func (unreadable) Get([]byte, []byte) ([]byte, bool, error) {
 // Wherever a node's directory is corrupt, the node recovers by itself as long as the others are a majority
 // (C14).
 // Covers rows 46, 56, 57 and 58 of faults.md.
-func TestC14Recover(t *testing.T) {
+func TestNodeRecoversFromAnyCorruption(t *testing.T) {
 	c := newCluster(t, 3, manySegments)
 	c.fill("first")
 	for i, d := range corruptions {

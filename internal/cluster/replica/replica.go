@@ -37,7 +37,7 @@ type Replica struct {
 	roster roster
 	peers  *peer.Network
 
-	provider snapshot.Shelf // serves the checkpoint that other nodes may fetch
+	provider snapshot.Provider // serves the checkpoint that other nodes may fetch
 	fetcher  *snapshot.Fetcher
 	scrubber *scrub.Scrubber
 	meter    *diskspace.Meter
@@ -75,14 +75,14 @@ func Open(opts Options) (*Replica, error) {
 		return nil, errors.Join(err, r.closeFiles())
 	}
 	r.runner = &raftRunner{events: r.events, clock: r.monotonic}
-	r.runner.step = func() time.Duration { return r.raft(r.runner.clock, r.opts.Civil()) }
+	r.runner.step = func() time.Duration { return r.raft(r.runner.clock, r.opts.WallClock()) }
 	r.events.runInline = r.runner.try
 	src := &source{
 		helper: healthyHelper{&r.steps, r.done}, provider: &r.provider, inUse: &r.offers.touched,
 		activity: opts.Activity,
 	}
 	r.peers = peer.New(peer.Config{
-		Stamp: r.roster.identity(), Addresses: r.roster.fixed(), Members: r.knownMembers(), Address: r.opts.Addresses.Peer,
+		Identity: r.roster.identity(), Addresses: r.roster.fixed(), Members: r.knownMembers(), Address: r.opts.Addresses.Peer,
 		Listener: r.opts.Listener, Dial: opts.Dial,
 		Handler: peerHandler{r.events, r.events.add, r.events.addBounded}, Drained: r.events.run,
 		Logger: r.logger, QueueBytes: opts.Limits.PeerQueueBytes,
@@ -116,8 +116,8 @@ func (o *Options) validate() error {
 		o.Logger = slog.Default()
 	}
 	o.Version = o.Version[:min(len(o.Version), command.MaxVersion)]
-	if o.Civil == nil {
-		o.Civil = func() int64 { return time.Now().UnixMilli() }
+	if o.WallClock == nil {
+		o.WallClock = func() int64 { return time.Now().UnixMilli() }
 	}
 	o.Limits = o.Limits.withDefaults()
 	return nil

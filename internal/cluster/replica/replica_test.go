@@ -324,7 +324,7 @@ func TestStop(t *testing.T) {
 // all entries [6.2].
 func TestLogIsKeptForAStoppedNode(t *testing.T) {
 	c := newCluster(t, 3, func(o *Options) {
-		o.Limits = Limits{SegmentBytes: 64 << 10, LogFlushBytes: 128 << 10, KeepEvery: 20 * time.Millisecond}
+		o.Limits = Limits{SegmentBytes: 64 << 10, LogFlushBytes: 128 << 10, MaintainEvery: 20 * time.Millisecond}
 	})
 	f := c.follower()
 	l := c.leader()
@@ -365,7 +365,7 @@ func TestTicks(t *testing.T) {
 	c := newCluster(t, 1, nil)
 	m := c.nodes[1]
 	m.mach.mu.Lock()
-	m.mach.due.Running = m.mach.uptime + 50
+	m.mach.due.Uptime = m.mach.uptime + 50
 	m.mach.mu.Unlock()
 	c.write(m, "so that the due moment is seen")
 	c.wait("a tick", func() bool { m.mach.mu.Lock(); defer m.mach.mu.Unlock(); return m.mach.ticks == 1 })
@@ -392,7 +392,7 @@ func TestEmptyDirectory(t *testing.T) {
 
 // After an older copy of its directory was put back, a node lacks entries that it acknowledged. It learns that
 // from the leader, and stops (C14).
-func TestOldCopyEndsTheNode(t *testing.T) {
+func TestOldCopyOfTheDirectoryStopsTheNode(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	f, l := c.follower(), c.leader()
 	c.kill(f.id)
@@ -436,7 +436,7 @@ func TestBootstrapWaitsForAllNodes(t *testing.T) {
 	c.start(2)
 	// Two connections mean that the nodes have asked each other.
 	c.wait("the dials", func() bool { c.wire.mu.Lock(); defer c.wire.mu.Unlock(); return len(c.wire.conns) >= 2 })
-	if a, b := c.nodes[1].dir.Stamp(), c.nodes[2].dir.Stamp(); a.Cluster != [16]byte{} || b.Cluster != [16]byte{} {
+	if a, b := c.nodes[1].dir.Identity(), c.nodes[2].dir.Identity(); a.Cluster != [16]byte{} || b.Cluster != [16]byte{} {
 		t.Fatal("two of three bootstrapped a cluster")
 	}
 	// A node that crashes during the bootstrap continues with the same directory.
@@ -444,7 +444,7 @@ func TestBootstrapWaitsForAllNodes(t *testing.T) {
 	c.start(2)
 	c.start(3)
 	c.ready()
-	a, b := c.nodes[1].dir.Stamp(), c.nodes[3].dir.Stamp()
+	a, b := c.nodes[1].dir.Identity(), c.nodes[3].dir.Identity()
 	if a.Cluster != b.Cluster {
 		t.Error("two cluster ids")
 	}
@@ -508,8 +508,8 @@ func TestWrongClock(t *testing.T) {
 	t.Parallel()
 	var wrong [4]atomic.Int64
 	c := newCluster(t, 3, func(o *Options) {
-		o.Limits.KeepEvery = 50 * time.Millisecond
-		o.Civil = func() int64 { return time.Now().UnixMilli() + wrong[o.Node].Load() }
+		o.Limits.MaintainEvery = 50 * time.Millisecond
+		o.WallClock = func() int64 { return time.Now().UnixMilli() + wrong[o.Node].Load() }
 	})
 	l := c.leader()
 	wrong[l.id].Store(365 * 86_400_000)

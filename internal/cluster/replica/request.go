@@ -121,7 +121,7 @@ func (r *Replica) Read(ctx context.Context, fn func(*state.Machine)) error {
 }
 
 // ReadStale is Read without the barrier. It needs no majority, and sees only what this replica has applied.
-func (r *Replica) Look(ctx context.Context, fn func(*state.Machine)) error {
+func (r *Replica) ReadStale(ctx context.Context, fn func(*state.Machine)) error {
 	return r.read(ctx, func(done func(bool)) {
 		r.applies.put(applyJob{
 			kind:    jobStaleRead,

@@ -26,13 +26,13 @@ type roster struct {
 }
 
 // identity returns the identity that this node presents to its peers.
-func (r *roster) identity() peer.Stamp {
-	s := r.dir.Stamp()
+func (r *roster) identity() peer.Identity {
+	s := r.dir.Identity()
 	voters, err := r.dir.Voters()
-	if empty := s.Cluster == [16]byte{} && s.History == 0; err != nil || empty || len(voters) == 0 {
+	if empty := s.Cluster == [16]byte{} && s.Timeline == 0; err != nil || empty || len(voters) == 0 {
 		voters = r.listed() // if the saved list is missing or unreadable, bootstrap reports that
 	}
-	return peer.Stamp{Cluster: s.Cluster, History: s.History, Node: s.Node, Birth: r.dir.Birth(), Voters: voters}
+	return peer.Identity{Cluster: s.Cluster, Timeline: s.Timeline, Node: s.Node, Birth: r.dir.BirthID(), Voters: voters}
 }
 
 // listed returns the IDs in Options.Peers, ascending.
@@ -84,7 +84,7 @@ func (r *roster) saveMembers(m *membership, peers *peer.Network) {
 
 // saveBootstrap records in the directory that it belongs to the new cluster. The identity file is written last,
 // so a crash before that leaves the directory without a cluster.
-func (r *roster) saveBootstrap(identity peer.Stamp) error {
+func (r *roster) saveBootstrap(identity peer.Identity) error {
 	if err := r.dir.SetVoters(identity.Voters); err != nil {
 		return err
 	}
@@ -93,12 +93,12 @@ func (r *roster) saveBootstrap(identity peer.Stamp) error {
 	if err := r.dir.SetMembers(members); err != nil {
 		return err
 	}
-	return r.dir.SetCluster(identity.Cluster, identity.History)
+	return r.dir.SetCluster(identity.Cluster, identity.Timeline)
 }
 
 // checkRestored verifies that the peer list names exactly the nodes that the backup was restored for, because
 // they bootstrap the new cluster together.
-func (r *roster) checkRestored(identity peer.Stamp) error {
+func (r *roster) checkRestored(identity peer.Identity) error {
 	if err := r.checkVoters(); err != nil {
 		return err
 	}

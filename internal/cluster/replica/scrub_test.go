@@ -49,13 +49,13 @@ func TestScrub(t *testing.T) {
 	for i, at := range []int64{20, 4096 + 60} { // in the header, and in the first append
 		m := c.follower()
 		c.wait("all is read once", func() bool { return m.ScrubStatus().Passes > 0 })
-		if s := m.ScrubStatus(); s.Damage != "" || s.Bytes == 0 {
+		if s := m.ScrubStatus(); s.Corruption != "" || s.Bytes == 0 {
 			t.Fatalf("%+v", s)
 		}
 		c.flipLog(m.id, at)
 		select {
 		case err := <-m.ran:
-			if !errors.Is(err, ErrDamaged) {
+			if !errors.Is(err, ErrCorruptDir) {
 				t.Fatalf("the node ended with %v", err)
 			}
 		case <-time.After(30 * time.Second):
@@ -77,6 +77,6 @@ func TestSingleNodeReportsCorruptionAndContinues(t *testing.T) {
 	c.fill("before")
 	m := c.leader()
 	c.flipLog(m.id, 4096+60)
-	c.wait("the corruption is reported", func() bool { return m.ScrubStatus().Damage != "" })
+	c.wait("the corruption is reported", func() bool { return m.ScrubStatus().Corruption != "" })
 	c.write(m, "it goes on")
 }

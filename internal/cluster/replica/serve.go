@@ -14,7 +14,7 @@ import (
 // connection. It returns false if the node has no epoch.
 //
 // A node's records are applied in the order in which they were proposed, with one exception: a body above
-// command.MaxPlain is split into parts, and records of other connections can overtake it. Propose may run the
+// command.MaxPartBytes is split into parts, and records of other connections can overtake it. Propose may run the
 // Raft step on the caller's goroutine, but does not block otherwise.
 func (s *steps) Propose(body []byte) bool {
 	if !s.proposals.propose(body, nil) {

@@ -70,7 +70,7 @@ func (l *singleNode) until(what string, ok func() bool) {
 
 // After a restart, a single node's commit index is lower than the entries that it has answered for, because the
 // index is only written with the next append. A read barrier must not be answered from that index (C16).
-func TestBarrierOfALoneNodeThatStarts(t *testing.T) {
+func TestRestartedSingleNodeAnswersNoStaleBarrier(t *testing.T) {
 	cryptotest.SetGlobalRandom(t, 1)
 	files := testdisk.NewMemFS()
 	first := newSingleNode(t, files)

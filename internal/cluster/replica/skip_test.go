@@ -164,13 +164,13 @@ func TestForcedRecoverySkipsListedEntries(t *testing.T) {
 	if _, err := offline.SkipEntry(offline.SkipOptions{Dir: c.dirs[n.id], Index: index}); err != nil {
 		t.Fatal(err)
 	}
-	f, err := offline.Foresee(nil, c.dirs[n.id])
+	f, err := offline.Preview(nil, c.dirs[n.id])
 	if err != nil || f.Last < index {
 		t.Fatalf("%+v %v", f, err)
 	}
 	if err := offline.ForceNewCluster(offline.ForceOptions{
 		Dir: c.dirs[n.id], Cluster: [16]byte{1},
-		History: f.History + 1,
+		Timeline: f.Timeline + 1,
 	}); err != nil {
 		t.Fatal(err)
 	}

@@ -110,12 +110,12 @@ func (n *smallNode) checkDiskUse() {
 		}
 	}
 	testdisk.Advance(reclaimTime)
-	capacity := n.RoomStatus()
+	capacity := n.CapacityStatus()
 	used, allowed := int64(capacity.Total-capacity.Free), 2*live
 	if capacity.Held {
 		used -= int64(capacity.Reserve)
 	}
-	if capacity.Disk != command.RoomOK {
+	if capacity.Disk != command.CapacityOK {
 		allowed = live + live/6
 	}
 	fixed := 3*n.opts.Limits.SegmentBytes + n.capacity/32

@@ -142,7 +142,7 @@ func (n *smallNode) must(err error) {
 
 // describe lists the node's files.
 func (n *smallNode) describe() string {
-	text := fmt.Sprintf("%+v, %v\n", n.RoomStatus(), n.Live())
+	text := fmt.Sprintf("%+v, %v\n", n.CapacityStatus(), n.Live())
 	for _, dir := range []string{"/data/log", "/data/state"} {
 		names, _ := n.disk.List(dir) // never fails
 		for _, name := range names {
@@ -200,7 +200,7 @@ func (n *smallNode) queue(queue int) (info state.QueueInfo) {
 	n.t.Helper()
 	ctx, cancel := context.WithTimeout(n.t.Context(), reclaimTime)
 	defer cancel()
-	if err := n.Look(ctx, func(m *state.Machine) { info, _ = m.Queue(smallQueues[queue]) }); err != nil {
+	if err := n.ReadStale(ctx, func(m *state.Machine) { info, _ = m.Queue(smallQueues[queue]) }); err != nil {
 		n.t.Fatalf("%s: reading the state: %v: %s", stuck, err, n.describe())
 	}
 	return info
@@ -243,7 +243,7 @@ func (n *smallNode) send(traffic func() (queue, size int), windowBytes int) (acc
 func (n *smallNode) fill(traffic func() (queue, size int)) {
 	n.t.Helper()
 	for last := time.Now(); time.Since(last) < 10*time.Second; {
-		if n.Room() == command.RoomOK && n.send(traffic, 256<<10) {
+		if n.Room() == command.CapacityOK && n.send(traffic, 256<<10) {
 			last = time.Now()
 		} else {
 			testdisk.Advance(100 * time.Millisecond)
@@ -255,7 +255,7 @@ func (n *smallNode) fill(traffic func() (queue, size int)) {
 func (n *smallNode) awaitSend() {
 	n.t.Helper()
 	one := func() (queue, size int) { return 0, 1000 }
-	n.await(reclaimTime, "a send to be accepted", func() bool { return n.Room() == command.RoomOK && n.send(one, 1) })
+	n.await(reclaimTime, "a send to be accepted", func() bool { return n.Room() == command.CapacityOK && n.send(one, 1) })
 }
 
 // consume receives, checks and accepts all messages of a queue, in batches of the given size.

@@ -31,7 +31,8 @@ import (
 func smallLogs(o *Options) {
 	o.testMachine = nil
 	o.Limits = Limits{
-		SegmentBytes: 32 << 10, LogFlushBytes: 64 << 10, RetainBytes: 96 << 10, KeepEvery: 20 * time.Millisecond, Tick: 20 * time.Millisecond,
+		SegmentBytes: 32 << 10, LogFlushBytes: 64 << 10, RetainBytes: 96 << 10, MaintainEvery: 20 * time.Millisecond,
+		Tick:     20 * time.Millisecond,
 		OfferFor: 500 * time.Millisecond,
 	}
 }
@@ -161,7 +162,7 @@ func (k *cutConn) Read(b []byte) (int, error) {
 // The fetch keeps breaking, and its source is killed partway through. The node still installs only a complete
 // checkpoint.
 // Covers row 76 of faults.md.
-func TestSnapshotCut(t *testing.T) {
+func TestInterruptedCheckpointFetchResumes(t *testing.T) {
 	var k cutter
 	c := newCluster(t, 3, func(o *Options) { smallLogs(o); k.dial(o) })
 	m := c.follower()

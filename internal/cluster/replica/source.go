@@ -19,7 +19,7 @@ type Confirmation = recovery.Confirmation
 // source answers the requests that other nodes send outside Raft. It implements [peer.Source].
 type source struct {
 	helper   recovery.Helper // set before the network starts
-	provider *snapshot.Shelf
+	provider *snapshot.Provider
 	inUse    *atomic.Bool // set whenever the offered checkpoint is read
 	activity func(ctx context.Context, list string) ([]byte, error)
 }
@@ -76,10 +76,10 @@ func (h healthyHelper) Checkpoint(least uint64) recovery.CheckpointAnswer {
 	return recovery.CheckpointAnswer{Later: true}
 }
 
-// Stretch implements recovery.Helper.
-func (h healthyHelper) Stretch(q wal.StretchQuery) (s wal.Stretch, ok bool, err error) {
+// ReadRange implements recovery.Helper.
+func (h healthyHelper) ReadRange(q wal.RangeQuery) (s wal.EntryRange, ok bool, err error) {
 	if log, onDisk := h.steps.log.(*wal.Log); onDisk {
-		return log.Stretch(q)
+		return log.ReadRange(q)
 	}
 	return s, false, nil
 }

@@ -26,7 +26,7 @@ type StepOptions struct {
 	Cluster [16]byte
 	// Timeline is the timeline in the node's identity file. If it is higher than the state's, the first leader
 	// starts a new timeline whose voters are Voters [8.7].
-	History uint16
+	Timeline uint16
 	// Log and State are the node's storage. The caller opens and closes them, and reopens them for the next
 	// Stepper after a crash.
 	Log   Log
@@ -82,7 +82,7 @@ func NewStepper(o StepOptions) (*Stepper, error) {
 	if opts.Logger == nil {
 		opts.Logger = slog.New(slog.DiscardHandler)
 	}
-	identity := peer.Stamp{Cluster: o.Cluster, History: o.History, Node: uint64(o.Node)}
+	identity := peer.Identity{Cluster: o.Cluster, Timeline: o.Timeline, Node: uint64(o.Node)}
 	for _, v := range o.Voters {
 		identity.Voters = append(identity.Voters, uint64(v))
 	}
@@ -157,9 +157,9 @@ func (s *Stepper) Append() error {
 	_, err := s.append()
 	switch full := s.capacity.full.Load(); {
 	case full && !before:
-		s.reportDiskSpace(command.RoomFull)
+		s.reportDiskSpace(command.CapacityFull)
 	case before && !full:
-		s.reportDiskSpace(command.RoomOK)
+		s.reportDiskSpace(command.CapacityOK)
 	}
 	return err
 }
@@ -177,7 +177,7 @@ func (s *Stepper) Apply() error {
 // Maintain runs the maintenance step. It queues a truncation of the log for the next Append, flushes the state
 // if that holds the truncation back, and creates a checkpoint if another node needs one. Call it about every
 // Limits.MaintainEvery. After an error the caller must crash the node.
-func (s *Stepper) Keep() error { return s.maintain(s.now) }
+func (s *Stepper) Maintain() error { return s.maintain(s.now) }
 
 // Wanted returns the checkpoint that this node needs from another one. The caller must fetch it, replace the
 // log and state with it, and create a new Stepper. ok is false while the node can follow the log.

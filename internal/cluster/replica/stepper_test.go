@@ -185,7 +185,7 @@ func (n *steppedNode) runSteps() {
 		}
 	}
 	if n.w.now%time.Second == 0 && !n.w.keepLogs {
-		n.must(n.Keep())
+		n.must(n.Maintain())
 	}
 }
 

@@ -38,7 +38,7 @@ type steps struct {
 	network   Network
 	log       Log
 	state     State
-	start     datadir.Start
+	start     datadir.StartInfo
 	machine   *state.Machine
 	fsm       machine // the same as machine, except in tests that use a fake
 	proposals *proposalQueue
@@ -96,7 +96,7 @@ func newSteps(opts Options, began time.Time, random func([]byte)) steps {
 
 // load checks that the log and the stored state fit together, and loads the state machine.
 func (s *steps) load() (err error) {
-	if s.start, err = datadir.Begin(s.log, s.state); err != nil {
+	if s.start, err = datadir.CheckBounds(s.log, s.state); err != nil {
 		return err
 	}
 	if s.opts.testMachine != nil {
@@ -114,7 +114,7 @@ func (s *steps) publishStarting() {
 }
 
 // build creates the Raft node and the three steps. The IDs of record streams start above stream.
-func (s *steps) build(identity peer.Stamp, rng *rand.Rand, stream uint64) error {
+func (s *steps) build(identity peer.Identity, rng *rand.Rand, stream uint64) error {
 	c := &consensus{
 		self: uint64(s.opts.Node), limits: s.opts.Limits, safety: !s.opts.SafetyOff, logger: s.logger,
 		rng: rng, proposals: s.proposals, version: s.opts.Version, lastOnDisk: s.log.LastIndex, termAt: s.log.Term,
@@ -136,7 +136,7 @@ func (s *steps) build(identity peer.Stamp, rng *rand.Rand, stream uint64) error 
 	s.applier = &applier{
 		node: s.opts.Node, machine: s.fsm, state: s.state, batch: new(kv.Batch),
 		proposals: s.proposals, mailbox: s.opts.Mailbox, requests: s.requests, applied: s.start.Applied,
-		timeline: identity.History,
+		timeline: identity.Timeline,
 		logger:   s.logger, saveLevel: s.saveLevel, skips: s.skips, publish: s.publishSenders,
 	}
 	if _, _, bootstrapped := s.fsm.Cluster(); bootstrapped {
@@ -150,9 +150,9 @@ func (s *steps) build(identity peer.Stamp, rng *rand.Rand, stream uint64) error 
 // configuration returns Raft's configuration at the applied index. That is normally the one in the state. If
 // the state is empty, or from an earlier timeline than the data directory, it is the directory's initial
 // voters.
-func (s *steps) configuration(identity peer.Stamp) state.Configuration {
+func (s *steps) configuration(identity peer.Identity) state.Configuration {
 	c, bootstrapped := s.fsm.Configuration()
-	if _, timeline, _ := s.fsm.Cluster(); !bootstrapped || timeline < identity.History {
+	if _, timeline, _ := s.fsm.Cluster(); !bootstrapped || timeline < identity.Timeline {
 		return state.Configuration{Voters: nodeIDs(identity.Voters)}
 	}
 	return c

@@ -127,11 +127,11 @@ func TestLogClock(t *testing.T) {
 			l.elected(time.Second)
 			// The samples have aged by 100 ms.
 			h := l.nextHeader(time.Second+100*time.Millisecond, tc.own)
-			if h.Civil != tc.wall || h.Running != 150 {
+			if h.Wall != tc.wall || h.Uptime != 150 {
 				t.Errorf("header %+v, want wall clock %d, running 150", h, tc.wall)
 			}
-			if again := l.nextHeader(time.Second+100*time.Millisecond, tc.own-500); again.Civil < h.Civil ||
-				again.Running != 150 {
+			if again := l.nextHeader(time.Second+100*time.Millisecond, tc.own-500); again.Wall < h.Wall ||
+				again.Uptime != 150 {
 				t.Errorf("then %+v: time goes back", again)
 			}
 		})
@@ -186,7 +186,7 @@ func TestProposalQueueKeepsRecordsUntilApplied(t *testing.T) {
 func TestProposalQueueLimitsPartsInFlight(t *testing.T) {
 	q := newProposalQueue(cryptoRandom)
 	q.begin(1)
-	large := []byte(strings.Repeat("x", 3*partsAhead*command.MaxPlain))
+	large := []byte(strings.Repeat("x", 3*partsAhead*command.MaxPartBytes))
 	done := false
 	q.propose(slices.Clone(large), func(error) { done = true })
 	var joined []byte
@@ -196,7 +196,7 @@ func TestProposalQueueLimitsPartsInFlight(t *testing.T) {
 			t.Fatalf("backlog %d, %d parts in flight", q.backlog(), q.partsOut)
 		}
 		for _, r := range rs {
-			if len(r.Body) > command.MaxPlain {
+			if len(r.Body) > command.MaxPartBytes {
 				t.Fatalf("a part of %d bytes", len(r.Body))
 			}
 			var d command.Decoder
@@ -262,7 +262,7 @@ func TestEarlyEntries(t *testing.T) {
 func TestUptimeIsWrittenWhileATimerIsPending(t *testing.T) {
 	for _, due := range []int64{60_000, state.Never} {
 		c := &consensus{role: raft.StateLeader, packer: packerOf([]uint64{1}...), housekeepAt: time.Hour}
-		c.progress = progress{index: 5, due: state.Due{Running: due, Civil: state.Never}}
+		c.progress = progress{index: 5, due: state.Due{Uptime: due, Wall: state.Never}}
 		for c.now < 1500*time.Millisecond {
 			c.now += 100 * time.Millisecond
 			c.leaderTimers()
@@ -282,7 +282,7 @@ func TestOneTickAtATime(t *testing.T) {
 	p.appended(7, 10)
 	step := func(applied uint64, want int, when string) {
 		t.Helper()
-		c.progress = progress{index: applied, due: state.Due{Running: state.Never, Civil: state.Never, Job: true}}
+		c.progress = progress{index: applied, due: state.Due{Uptime: state.Never, Wall: state.Never, Job: true}}
 		p.applied(applied)
 		c.leaderTimers()
 		if got := len(p.system); got != want {

@@ -30,7 +30,7 @@ type Log interface {
 	Entries(dst []wal.Entry, lo, hi, maxBytes uint64) ([]wal.Entry, error)
 	HardState() wal.HardState
 	SizeBytes() int64
-	Suffix(bytes int64) (index uint64)
+	SuffixStart(bytes int64) (index uint64)
 	Path() string
 	Close() error
 }
@@ -53,7 +53,7 @@ type State interface {
 // through it: usually from the log's tail in memory, and from disk for a slow peer.
 type raftStorage struct {
 	log   Log
-	start datadir.Start
+	start datadir.StartInfo
 	// conf is the current configuration. At startup it is the one at the applied index.
 	conf state.Configuration
 	// offered returns the checkpoint for a peer that needs truncated entries, or nil if none is ready yet.

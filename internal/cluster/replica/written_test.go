@@ -108,7 +108,7 @@ func (c *meteredNode) fill(count, size, atOnce int) {
 		}
 		c.ask(command.EffectSent, sends...)
 		if n%(count/8) == 0 {
-			c.must(c.Keep())
+			c.must(c.Maintain())
 		}
 	}
 }
@@ -133,7 +133,7 @@ func (c *meteredNode) drain(count, size, atOnce int) {
 			}
 			settle.Refs = append(settle.Refs, e.Ref)
 			if n++; n%(count/8) == 0 {
-				c.must(c.Keep())
+				c.must(c.Maintain())
 			}
 		}
 	}
@@ -156,7 +156,7 @@ func checkBytesWritten(t *testing.T, count, size, atOnce int, budget float64) {
 	c.fill(count, size, atOnce)
 	c.drain(count, size, 2*atOnce)
 	for range 15 {
-		c.must(c.Keep())
+		c.must(c.Maintain())
 		c.must(c.Append())
 	}
 	perByte := float64(c.written.Load()) / float64(count*size)

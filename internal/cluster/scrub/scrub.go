@@ -24,8 +24,8 @@ type Target interface {
 type Status struct {
 	// Passes counts the complete passes since the start, and Bytes the bytes read.
 	Passes, Bytes int64
-	// Damage describes the corruption that was found and is not repaired yet. It is empty if there is none.
-	Damage string
+	// Corruption describes the corruption that was found and is not repaired yet. It is empty if there is none.
+	Corruption string
 }
 
 // Scrubber schedules and paces the passes. One goroutine calls Run; any may call the other methods.
@@ -49,7 +49,7 @@ func New(every time.Duration, minRate float64, logger *slog.Logger) *Scrubber {
 func (s *Scrubber) Status() Status {
 	status := Status{Passes: s.passes.Load(), Bytes: s.bytes.Load()}
 	if err := s.corruption.Load(); err != nil {
-		status.Damage = (*err).Error()
+		status.Corruption = (*err).Error()
 	}
 	return status
 }

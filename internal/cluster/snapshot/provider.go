@@ -28,17 +28,17 @@ var errNotOffered = errors.New("this checkpoint isn't offered here any more")
 
 // Provider holds the checkpoint that other nodes may fetch. The zero value holds none. It is safe for
 // concurrent use.
-type Shelf struct {
+type Provider struct {
 	mu         sync.Mutex
 	checkpoint *datadir.Checkpoint // guarded by mu
 	sent       atomic.Int64
 }
 
 // SentBytes returns how many bytes have been read from the files of all checkpoints, not counting manifests.
-func (s *Shelf) SentBytes() int64 { return s.sent.Load() }
+func (s *Provider) SentBytes() int64 { return s.sent.Load() }
 
 // Put replaces the offered checkpoint with c, which may be nil, and deletes the previous one.
-func (s *Shelf) Put(c *datadir.Checkpoint) {
+func (s *Provider) Put(c *datadir.Checkpoint) {
 	s.mu.Lock()
 	old := s.checkpoint
 	s.checkpoint = c
@@ -48,7 +48,7 @@ func (s *Shelf) Put(c *datadir.Checkpoint) {
 	}
 }
 
-func (s *Shelf) get(id [16]byte) *datadir.Checkpoint {
+func (s *Provider) get(id [16]byte) *datadir.Checkpoint {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.checkpoint == nil || s.checkpoint.Manifest.ID != id {
@@ -59,7 +59,7 @@ func (s *Shelf) get(id [16]byte) *datadir.Checkpoint {
 
 // Open opens a file of the offered checkpoint, as [datadir.Checkpoint.Open] does. It sets inUse now and on every read,
 // so that the caller can keep a checkpoint that is being fetched.
-func (s *Shelf) Open(id [16]byte, file uint64, offset int64, inUse *atomic.Bool) (io.ReadCloser, error) {
+func (s *Provider) Open(id [16]byte, file uint64, offset int64, inUse *atomic.Bool) (io.ReadCloser, error) {
 	c := s.get(id)
 	if c == nil {
 		return nil, errNotOffered

@@ -78,7 +78,7 @@ func MarkCorrupt(err error) error {
 	if !errors.Is(err, state.ErrPageIn) || errors.Is(err, storage.ErrCorrupt) {
 		return err
 	}
-	return storage.Damaged(storage.LostState,
+	return storage.WithLoss(storage.LostState,
 		fmt.Errorf("%w: %w; the node must not serve from it", storage.ErrCorrupt, err))
 }
 
@@ -92,8 +92,8 @@ func CheckState(m *datadir.Manifest, in *kv.State) error {
 	if sum := machine.Digest(); sum != m.Digest {
 		return fmt.Errorf("%w: its digest is %016x, its manifest says %016x", storage.ErrFetched, sum, m.Digest)
 	}
-	if _, timeline, _ := machine.Cluster(); timeline > m.History {
-		return fmt.Errorf("%w: its state has timeline %d, its manifest says %d", storage.ErrFetched, timeline, m.History)
+	if _, timeline, _ := machine.Cluster(); timeline > m.Timeline {
+		return fmt.Errorf("%w: its state has timeline %d, its manifest says %d", storage.ErrFetched, timeline, m.Timeline)
 	}
 	return nil
 }

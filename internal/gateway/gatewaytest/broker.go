@@ -48,7 +48,7 @@ func (b *Broker) Stall(stalled bool) {
 }
 
 // SetCapacity sets the cluster's free capacity as the connections see it.
-func (b *Broker) SetRoom(capacity command.Room) { b.n.log.capacity = capacity }
+func (b *Broker) SetCapacity(capacity command.Capacity) { b.n.log.capacity = capacity }
 
 // Records returns how many records have been proposed so far. Each can cost a log entry.
 func (b *Broker) Records() int { return b.n.log.proposed }

@@ -46,7 +46,7 @@ type Client interface {
 	Received() []Message
 	// Settle gives the outcome for a message, within the transaction if one is open. The outcome is Accepted, Released,
 	// or Modified for a failed attempt.
-	Settle(m Message, outcome command.Disposed) error
+	Settle(m Message, outcome command.DeliveryOutcome) error
 
 	// Begin opens a transaction, which Commit, Rollback or Prepare ends.
 	Begin() error

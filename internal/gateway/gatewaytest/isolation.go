@@ -161,7 +161,7 @@ func (u *User) Other() Intruder { return u.x.users[1-slices.Index(u.x.users[:], 
 // Address returns the name of a queue, topic or pattern, which may not exist. It prefers the user's own.
 func (u *User) Address() string {
 	name := Pick(u, targets...)
-	for tries := u.IntN(8); tries > 0 && !u.ever.allow(command.AllRights, name); tries-- {
+	for tries := u.IntN(8); tries > 0 && !u.ever.allow(command.AllPerms, name); tries-- {
 		name = Pick(u, targets...)
 	}
 	if u.IntN(8) == 0 { // also temporary ones, under their stored names
@@ -193,7 +193,7 @@ func (u *User) XID() gateway.XID {
 
 // Needs fails the test unless the user has one of the permissions on an address. what describes the action that
 // succeeded.
-func (u *User) Needs(rights command.Right, address, what string) {
+func (u *User) Needs(rights command.Permission, address, what string) {
 	if u.x.count(what, true); !u.recent.allow(rights, address) {
 		u.x.fail("%s has %s without %s on %s", u.name, what, rights, address)
 	}
@@ -229,10 +229,10 @@ func (u *User) changeGrants() {
 		apply(&command.UserDelete{Name: u.name})
 		return
 	case len(next) > 0 && n < 5:
-		for i, right := 0, command.Right(1<<u.IntN(5)); i < len(next); i++ {
-			next[i].Rights &^= right
+		for i, right := 0, command.Permission(1<<u.IntN(5)); i < len(next); i++ {
+			next[i].Perms &^= right
 		}
-		next = slices.DeleteFunc(next, func(g command.Grant) bool { return g.Rights == 0 })
+		next = slices.DeleteFunc(next, func(g command.Grant) bool { return g.Perms == 0 })
 	default:
 		next = drawGrants(u)
 	}

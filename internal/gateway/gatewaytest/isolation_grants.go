@@ -17,8 +17,8 @@ type grants []command.Grant
 
 func drawGrants(u *User) (list grants) {
 	for _, i := range u.Perm(len(grantPatterns))[:1+u.IntN(3)] {
-		g := command.Grant{Pattern: grantPatterns[i], Rights: Pick(u, command.AllRights, command.ClientRights,
-			command.ClientRights, command.RightSend, command.Right(1+u.IntN(int(command.AllRights))))}
+		g := command.Grant{Pattern: grantPatterns[i], Perms: Pick(u, command.AllPerms, command.ClientPerms,
+			command.ClientPerms, command.PermSend, command.Permission(1+u.IntN(int(command.AllPerms))))}
 		if !slices.ContainsFunc(list, func(other command.Grant) bool { return other.Pattern == g.Pattern }) {
 			list = append(list, g)
 		}
@@ -27,14 +27,14 @@ func drawGrants(u *User) (list grants) {
 }
 
 // allow reports whether a grant gives one of the permissions on an address.
-func (list grants) allow(rights command.Right, address string) bool {
+func (list grants) allow(rights command.Permission, address string) bool {
 	if command.IsTemporary(address) {
 		address, _, _ = strings.Cut(address, ":")
 	}
 	origin, dead := strings.CutPrefix(address, "DLQ.")
 	return slices.ContainsFunc(list, func(g command.Grant) bool {
 		covers := grantExpressions[g.Pattern].MatchString
-		return g.Rights&rights != 0 && covers("."+address) && (!dead || g.Pattern == "DLQ.#" || covers("."+origin))
+		return g.Perms&rights != 0 && covers("."+address) && (!dead || g.Pattern == "DLQ.#" || covers("."+origin))
 	})
 }
 
@@ -42,8 +42,8 @@ func (list grants) allow(rights command.Right, address string) bool {
 func (list grants) allowName(name string) bool {
 	requests, isRequestor := strings.CutSuffix(name, "."+otherUUID)
 	return name == ownerUUID || name == otherUUID || strings.HasPrefix(name, "temporary_destination://") ||
-		isRequestor && list.allow(command.RightSend, requests) || command.IsTemporary(name) ||
-		list.allow(command.RightCreate, name) && list.allow(command.RightConsume, name)
+		isRequestor && list.allow(command.PermSend, requests) || command.IsTemporary(name) ||
+		list.allow(command.PermCreate, name) && list.allow(command.PermConsume, name)
 }
 
 var grantExpressions = func() map[string]*regexp.Regexp {

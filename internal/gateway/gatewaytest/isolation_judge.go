@@ -66,7 +66,7 @@ func (j *judge) saw(u *User, b []byte) {
 	for _, match := range messageText.FindAllStringSubmatch(string(b), -1) {
 		text, author, origin := match[0], match[1], match[2]
 		j.readers[text] = append(j.readers[text], u)
-		const reads = command.RightConsume | command.RightBrowse
+		const reads = command.PermConsume | command.PermBrowse
 		switch {
 		case author != ownerName:
 		case j.last.hasDeadLetter(text, func(queue string) bool { return u.recent.allow(reads, queue) }):
@@ -171,7 +171,7 @@ func (j *judge) reviewBranches() {
 
 // may reports whether one of the users has one of the permissions now, or had it when it prepared a branch that
 // is now decided.
-func (j *judge) may(rights command.Right, address string, users ...*User) bool {
+func (j *judge) may(rights command.Permission, address string, users ...*User) bool {
 	return slices.ContainsFunc(users, func(u *User) bool {
 		return u.grants.allow(rights, address) || j.decided[u].allow(rights, address)
 	})
@@ -182,7 +182,7 @@ func (j *judge) reviewAddresses(now snapshot) {
 	for life, name := range j.last.addresses {
 		switch gone := now.addresses[life] == ""; {
 		case !gone:
-		case name == x.owner.temporary, !command.IsTemporary(name) && !x.actor.grants.allow(command.RightDelete, name):
+		case name == x.owner.temporary, !command.IsTemporary(name) && !x.actor.grants.allow(command.PermDelete, name):
 			x.fail("%s has deleted %s", x.actor.name, name)
 		}
 	}
@@ -194,7 +194,7 @@ func (j *judge) reviewAddresses(now snapshot) {
 			x.fail("%s has made a temporary address with the name %s", x.actor.name, chosen)
 		}
 		// A commit creates again what was deleted after its prepare.
-		if !command.IsTemporary(name) && !strings.HasPrefix(name, "DLQ.") && !j.may(command.RightCreate, name, x.actor) &&
+		if !command.IsTemporary(name) && !strings.HasPrefix(name, "DLQ.") && !j.may(command.PermCreate, name, x.actor) &&
 			len(j.decided) == 0 && !j.createdBySend(now, name) {
 			x.fail("%s has created %s", x.actor.name, name)
 		}
@@ -204,7 +204,7 @@ func (j *judge) reviewAddresses(now snapshot) {
 // createdBySend reports whether a new address has a message of the owner's, or of a user who may create it.
 func (j *judge) createdBySend(now snapshot, name string) bool {
 	for _, m := range now.messages {
-		if m.address == name && (m.author == ownerName || j.may(command.RightCreate, name, j.authors(m)...)) {
+		if m.address == name && (m.author == ownerName || j.may(command.PermCreate, name, j.authors(m)...)) {
 			return true
 		}
 	}
@@ -222,13 +222,13 @@ func (j *judge) reviewSubscriptions(now snapshot) {
 	x := j.x
 	for id, s := range j.last.subscriptions {
 		if _, stays := now.subscriptions[id]; !stays && s.Principal == gateway.Anonymous &&
-			!x.actor.grants.allow(command.RightDelete, s.Topic) {
+			!x.actor.grants.allow(command.PermDelete, s.Topic) {
 			x.fail("%s has deleted the owner's subscription of %s", x.actor.name, s.Topic)
 		}
 	}
 	for id, s := range now.subscriptions {
 		if _, old := j.last.subscriptions[id]; !old && !command.IsTemporary(s.Topic) &&
-			!x.actor.grants.allow(command.RightConsume, s.Topic) {
+			!x.actor.grants.allow(command.PermConsume, s.Topic) {
 			x.fail("%s has subscribed to %s", x.actor.name, s.Topic)
 		}
 	}
@@ -248,7 +248,7 @@ func (j *judge) reviewArrival(m storedMessage) {
 			x.fail("%s is in %s", m.text, m.address)
 		}
 	case m.text == "" && command.IsTemporary(m.address) && m.address != x.owner.temporary: // a reply to its question
-	case !j.may(command.RightSend, m.address, j.authors(m)...):
+	case !j.may(command.PermSend, m.address, j.authors(m)...):
 		x.fail("%s has put %q into %s", x.actor.name, m.text, m.address)
 	default:
 		x.count("stored a message", true)
@@ -256,14 +256,14 @@ func (j *judge) reviewArrival(m storedMessage) {
 }
 
 func (j *judge) reviewRemoval(m storedMessage) {
-	if j.revoked != nil && j.revoked.recent.allow(command.RightConsume, m.address) {
+	if j.revoked != nil && j.revoked.recent.allow(command.PermConsume, m.address) {
 		return
 	}
 	readers := j.readers[m.text]
 	if m.text == "" {
 		readers = j.x.users[:]
 	}
-	if j.x.count("removed a message", true); !j.may(command.RightConsume, m.address, readers...) ||
+	if j.x.count("removed a message", true); !j.may(command.PermConsume, m.address, readers...) ||
 		slices.Contains(ownedTopics, m.address) || m.address == j.x.owner.temporary {
 		j.x.fail("%s has removed %q from %s", j.x.actor.name, m.text, m.address)
 	}

@@ -104,7 +104,7 @@ func (o *owner) work() {
 	o.plant()
 	free := func(name string) bool { // no user could have replaced it
 		return !slices.ContainsFunc(x.users[:], func(u *User) bool {
-			return u.ever.allow(command.RightCreate|command.RightDelete, name)
+			return u.ever.allow(command.PermCreate|command.PermDelete, name)
 		})
 	}
 	send := func(c client, name string) {

@@ -163,7 +163,7 @@ func linksAreLimited(n *node) {
 func fullClusterRefusesSends(n *node) {
 	c := n.dial()
 	n.ok(c.Send("q", "1"))
-	n.log.capacity = command.RoomFull
+	n.log.capacity = command.CapacityFull
 	n.fails(c.Send("q", "2"), ErrLimit)
 	reader := n.consumer("q", 5)
 	n.ok(reader.Settle(reader.expect("1")[0], command.Accepted))

@@ -21,7 +21,7 @@ type memoryLog struct {
 	stalled  bool
 	noLease  bool
 	backlog  int
-	capacity command.Room
+	capacity command.Capacity
 	// beforeRecord, if set, is called before each record is applied.
 	beforeRecord func()
 }
@@ -74,7 +74,7 @@ func (l *memoryLog) browse() (moved bool) {
 func (l *memoryLog) Browse(q command.Browse, done func(*command.BrowseSlice)) error {
 	l.browsers = slices.DeleteFunc(l.browsers, func(b browser) bool { return b.Local == q.Local && b.Link == q.Link })
 	b, err := state.NewBrowser(q)
-	if err == nil && q.Most > 0 {
+	if err == nil && q.Limit > 0 {
 		l.browsers = append(l.browsers, browser{b, done})
 	}
 	return err
@@ -94,7 +94,7 @@ func (l *memoryLog) LeaseUntil() time.Time {
 }
 
 func (l *memoryLog) Holds(inc command.Incarnation) bool {
-	holding := l.Machine.Holding()
+	holding := l.Machine.Throttled()
 	return slices.Contains(holding, inc) || inc == 0 && len(holding) > 0
 }
 
@@ -105,6 +105,6 @@ func (l *memoryLog) Level() uint32 {
 
 func (l *memoryLog) Barrier(done func(ok bool)) { l.barriers = append(l.barriers, done) }
 func (l *memoryLog) Backlog() int               { return l.backlog }
-func (l *memoryLog) Owes() bool                 { return l.Machine.Owes() }
+func (l *memoryLog) Owes() bool                 { return l.Machine.DispatchPending() }
 func (l *memoryLog) Lag() time.Duration         { return 0 }
-func (l *memoryLog) Room() command.Room         { return l.capacity }
+func (l *memoryLog) Room() command.Capacity     { return l.capacity }

@@ -50,7 +50,7 @@ func (n *node) close() {
 	for _, w := range n.wires {
 		w.cut()
 	}
-	if stats, held := n.gateway.Census(), n.gateway.TxBytes(); held != 0 ||
+	if stats, held := n.gateway.Stats(), n.gateway.TxBytes(); held != 0 ||
 		stats.Sessions+stats.Senders+stats.Receivers+stats.Transactions != 0 {
 		n.t.Errorf("after all connections have ended, the node holds %d bytes and %+v", held, stats)
 	}
@@ -116,7 +116,7 @@ func (n *node) setAccessOf(name string, limits command.Limits, grants ...command
 
 // use grants sending to, consuming from and creating the queues of a pattern.
 func use(pattern string) command.Grant {
-	return command.Grant{Pattern: pattern, Rights: command.RightSend | command.RightConsume | command.RightCreate}
+	return command.Grant{Pattern: pattern, Perms: command.PermSend | command.PermConsume | command.PermCreate}
 }
 
 func (n *node) newWire(principal string) *Wire {

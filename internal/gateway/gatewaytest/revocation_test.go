@@ -11,7 +11,7 @@ func TestDeleteDoesNotPassItsRevocationInTheLogFromLevel4(t *testing.T) {
 	t.Parallel()
 	for level, wantExists := range map[uint32]bool{command.Level3: false, command.Level4: true} {
 		n := newNodeWith(t, Driver{}, level, gateway.Config{})
-		n.setAccess(command.Limits{}, use("q"), command.Grant{Pattern: "#", Rights: command.RightDelete})
+		n.setAccess(command.Limits{}, use("q"), command.Grant{Pattern: "#", Perms: command.PermDelete})
 		d := n.directAs(user)
 		n.operate(&command.QueueCreate{Name: "q"})
 		n.log.stalled = true

@@ -334,7 +334,7 @@ func TestKnownPasswords(t *testing.T) {
 	if !Matches("secret", &u.Keys) || Matches("secreT", &u.Keys) {
 		t.Fatal("the password must match, and no other")
 	}
-	k := NewKnown([32]byte{1})
+	k := NewPasswordCache([32]byte{1})
 	if k.Has(&u, "secret") {
 		t.Error("known before it was right")
 	}
@@ -347,7 +347,7 @@ func TestKnownPasswords(t *testing.T) {
 	if k.Has(&changed, "secret") {
 		t.Error("still known with other keys")
 	}
-	if h := NewKnown([32]byte{2}); h.hash(&u.Keys, "secret") == k.hash(&u.Keys, "secret") {
+	if h := NewPasswordCache([32]byte{2}); h.hash(&u.Keys, "secret") == k.hash(&u.Keys, "secret") {
 		t.Error("the hash does not depend on the process's key")
 	}
 }

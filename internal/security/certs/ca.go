@@ -27,13 +27,13 @@ const (
 
 // CA is a cluster's built-in certificate authority, which signs the certificates of its nodes. Every member has
 // its key, so that any of them can admit a new node. It is safe for concurrent use.
-type Authority struct {
+type CA struct {
 	cert *x509.Certificate
 	key  *ecdsa.PrivateKey
 }
 
 // NewCA creates the CA of a new cluster.
-func NewAuthority(cluster [16]byte, now time.Time) (*Authority, error) {
+func NewCA(cluster [16]byte, now time.Time) (*CA, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, err
@@ -51,7 +51,7 @@ func NewAuthority(cluster [16]byte, now time.Time) (*Authority, error) {
 }
 
 // ParseCA parses a CA's certificate (DER) and key (PKCS #8). Errors wrap ErrFiles.
-func ParseAuthority(cert, key []byte) (*Authority, error) {
+func ParseCA(cert, key []byte) (*CA, error) {
 	k, err := parseKey(key)
 	if err != nil {
 		return nil, err
@@ -59,7 +59,7 @@ func ParseAuthority(cert, key []byte) (*Authority, error) {
 	return parseCA(cert, k)
 }
 
-func parseCA(der []byte, key *ecdsa.PrivateKey) (*Authority, error) {
+func parseCA(der []byte, key *ecdsa.PrivateKey) (*CA, error) {
 	cert, err := x509.ParseCertificate(der)
 	if err != nil {
 		return nil, fmt.Errorf("%w: the CA certificate: %w", ErrFiles, err)
@@ -67,7 +67,7 @@ func parseCA(der []byte, key *ecdsa.PrivateKey) (*Authority, error) {
 	if public, ok := cert.PublicKey.(*ecdsa.PublicKey); !ok || !public.Equal(key.Public()) || !cert.IsCA {
 		return nil, fmt.Errorf("%w: the CA certificate and its key don't match", ErrFiles)
 	}
-	return &Authority{cert, key}, nil
+	return &CA{cert, key}, nil
 }
 
 // parseKey parses a key in PKCS #8. It accepts only ECDSA keys, the only kind that this package generates.
@@ -84,10 +84,10 @@ func parseKey(der []byte) (*ecdsa.PrivateKey, error) {
 }
 
 // Certificate returns the CA's certificate in DER.
-func (a *Authority) Certificate() []byte { return a.cert.Raw }
+func (a *CA) Certificate() []byte { return a.cert.Raw }
 
 // Key returns the CA's secret key in PKCS #8.
-func (a *Authority) Key() []byte { return marshalKey(a.key) }
+func (a *CA) Key() []byte { return marshalKey(a.key) }
 
 // marshalKey encodes a key in PKCS #8.
 func marshalKey(key *ecdsa.PrivateKey) []byte {
@@ -100,7 +100,7 @@ func marshalKey(key *ecdsa.PrivateKey) []byte {
 
 // Sign issues a node's certificate (DER) for the given public key. It is valid for both server and client
 // authentication.
-func (a *Authority) Sign(public crypto.PublicKey, id Identity, now time.Time) ([]byte, error) {
+func (a *CA) Sign(public crypto.PublicKey, id Identity, now time.Time) ([]byte, error) {
 	if k, ok := public.(*ecdsa.PublicKey); !ok || k.Curve != elliptic.P256() {
 		return nil, fmt.Errorf("%w: a node's key has to be ECDSA P-256", ErrFiles)
 	}

@@ -27,7 +27,7 @@ const (
 )
 
 // ErrNoCAKey means that the directory has no key with which to sign certificates.
-var ErrNoAuthority = errors.New("oncemq: this node doesn't have the key of the cluster's CA")
+var ErrNoCAKey = errors.New("oncemq: this node doesn't have the key of the cluster's CA")
 
 // Directory is the path of a node's PEM files for connections between nodes: ca.crt, ca.key, node.crt and
 // node.key. Only their owner can read them, and each is replaced atomically and durably.
@@ -44,14 +44,14 @@ func (d Directory) Exists() bool {
 
 // Bootstrap creates the files of a cluster's first node: a CA, a key and a certificate. It keeps an existing CA
 // and key, so it can be repeated after a crash. Errors wrap ErrFiles or come from the disk.
-func (d Directory) Found(id Identity, now time.Time) error {
+func (d Directory) Bootstrap(id Identity, now time.Time) error {
 	key, err := d.Key()
 	if err != nil {
 		return err
 	}
-	a, err := d.Authority()
-	if errors.Is(err, ErrNoAuthority) {
-		a, err = NewAuthority(id.Cluster, now)
+	a, err := d.CA()
+	if errors.Is(err, ErrNoCAKey) {
+		a, err = NewCA(id.Cluster, now)
 	}
 	if err != nil {
 		return err
@@ -84,14 +84,14 @@ func (d Directory) Key() (*ecdsa.PrivateKey, error) {
 }
 
 // CA returns the cluster's built-in CA, or ErrNoCAKey if the directory does not have its key.
-func (d Directory) Authority() (*Authority, error) {
+func (d Directory) CA() (*CA, error) {
 	key, err := os.ReadFile(d.path(caKeyName))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, ErrNoAuthority
+		return nil, ErrNoCAKey
 	}
 	cert, err2 := os.ReadFile(d.path(caCertName))
 	if errors.Is(err2, fs.ErrNotExist) && err == nil {
-		return nil, ErrNoAuthority // a crash came between the two writes, so the key is not in use yet
+		return nil, ErrNoCAKey // a crash came between the two writes, so the key is not in use yet
 	}
 	if err = errors.Join(err, err2); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrFiles, err)
@@ -135,13 +135,13 @@ func (d Directory) Install(ca, caKey, cert []byte) error {
 
 // Validate checks the arguments for Install. cert must be signed by ca, and be for id and this node's key.
 // caKey must be the CA's key, or nil. Errors wrap ErrFiles.
-func (d Directory) Fits(ca, caKey, cert []byte, id Identity) error {
+func (d Directory) Validate(ca, caKey, cert []byte, id Identity) error {
 	own, err := d.Key()
 	if err != nil {
 		return err
 	}
 	if caKey != nil {
-		if _, err := ParseAuthority(ca, caKey); err != nil {
+		if _, err := ParseCA(ca, caKey); err != nil {
 			return err
 		}
 	}
@@ -170,8 +170,8 @@ func (d Directory) Renew(id Identity, now time.Time) (renewed bool, expires time
 		return false, time.Time{}, err
 	}
 	expires = expiry(&pair)
-	a, err := d.Authority()
-	if errors.Is(err, ErrNoAuthority) {
+	a, err := d.CA()
+	if errors.Is(err, ErrNoCAKey) {
 		return false, expires, nil
 	}
 	if err != nil {

@@ -20,19 +20,19 @@ import (
 
 // ExternalCAs holds the certificates of an operator's own CAs. They sign the nodes' certificates, and no node
 // has their keys.
-type Authorities struct {
+type ExternalCAs struct {
 	text  []byte // only the certificates, in PEM
 	certs []*x509.Certificate
 }
 
 // ReadExternalCAs reads a PEM file of certificates, each of which must be a CA that is valid at now. Errors
 // wrap ErrFiles.
-func ReadAuthorities(file string, now time.Time) (*Authorities, error) {
+func ReadExternalCAs(file string, now time.Time) (*ExternalCAs, error) {
 	text, err := input.ReadPEM(file)
 	if err != nil {
 		return nil, fmt.Errorf("%w: CA file: %w", ErrFiles, err)
 	}
-	a := &Authorities{}
+	a := &ExternalCAs{}
 	for _, der := range certificates(text) {
 		c, err := x509.ParseCertificate(der)
 		switch {
@@ -55,10 +55,10 @@ func ReadAuthorities(file string, now time.Time) (*Authorities, error) {
 }
 
 // Fingerprint returns the fingerprint of the first CA.
-func (a *Authorities) Fingerprint() [32]byte { return Fingerprint(a.certs[0].Raw) }
+func (a *ExternalCAs) Fingerprint() [32]byte { return Fingerprint(a.certs[0].Raw) }
 
 // Has reports whether one of the CAs has the given fingerprint.
-func (a *Authorities) Has(fingerprint [32]byte) bool {
+func (a *ExternalCAs) Has(fingerprint [32]byte) bool {
 	for _, c := range a.certs {
 		if Fingerprint(c.Raw) == fingerprint {
 			return true
@@ -70,7 +70,7 @@ func (a *Authorities) Has(fingerprint [32]byte) bool {
 // BootstrapExternal is like Bootstrap, for a cluster with external CAs. It removes the files of an earlier
 // attempt with a built-in CA. It then writes a key, a signing request (node.csr) and, last, the trusted CAs.
 // Errors wrap ErrFiles or come from the disk.
-func (d Directory) FoundOwn(a *Authorities, id Identity) error {
+func (d Directory) BootstrapExternal(a *ExternalCAs, id Identity) error {
 	for _, name := range []string{caCertName, caKeyName, nodeCertName} {
 		if err := os.Remove(d.path(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
@@ -83,7 +83,7 @@ func (d Directory) FoundOwn(a *Authorities, id Identity) error {
 }
 
 // Trust replaces ca.crt.
-func (d Directory) Trust(a *Authorities) error { return WriteFile(d.path(caCertName), a.text) }
+func (d Directory) Trust(a *ExternalCAs) error { return WriteFile(d.path(caCertName), a.text) }
 
 // RequestPath returns the path of the file that Request writes.
 func (d Directory) RequestPath() string { return d.path(nodeRequestName) }

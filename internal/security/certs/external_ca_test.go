@@ -15,12 +15,12 @@ import (
 )
 
 // bootstrappedExternal returns the directory of node 1 in a cluster with an external CA.
-func bootstrappedExternal(t *testing.T, ca *certstest.Authority) Directory {
+func bootstrappedExternal(t *testing.T, ca *certstest.CA) Directory {
 	t.Helper()
 	d := Directory(filepath.Join(t.TempDir(), "pki"))
-	a, err := ReadAuthorities(ca.File, time.Now())
+	a, err := ReadExternalCAs(ca.File, time.Now())
 	if err == nil {
-		err = d.FoundOwn(a, Identity{testCluster, 1})
+		err = d.BootstrapExternal(a, Identity{testCluster, 1})
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -29,12 +29,12 @@ func bootstrappedExternal(t *testing.T, ca *certstest.Authority) Directory {
 }
 
 // Nodes whose requests an external CA has signed authenticate each other, and none of them can sign.
-func TestOwnAuthority(t *testing.T) {
+func TestNodesAuthenticateWithAnExternalCA(t *testing.T) {
 	ca := certstest.New(t)
 	one, two := Identity{testCluster, 1}, Identity{testCluster, 2}
 	d1 := bootstrappedExternal(t, ca)
 	d2 := Directory(filepath.Join(t.TempDir(), "pki"))
-	a, err := ReadAuthorities(ca.File, time.Now())
+	a, err := ReadExternalCAs(ca.File, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +49,7 @@ func TestOwnAuthority(t *testing.T) {
 		if err != nil || time.Until(expires) < time.Hour {
 			t.Fatalf("%s: until %s, %v", id, expires, err)
 		}
-		if _, err := d.Authority(); !errors.Is(err, ErrNoAuthority) {
+		if _, err := d.CA(); !errors.Is(err, ErrNoCAKey) {
 			t.Errorf("%s can sign: %v", id, err)
 		}
 		for _, name := range []string{nodeKeyName, nodeCertName, caCertName} {
@@ -68,7 +68,7 @@ func TestOwnAuthority(t *testing.T) {
 			t.Errorf("it is node %d, %v", node, err)
 		}
 	}
-	if Fingerprint(p1.Authority()) != a.Fingerprint() || !a.Has(a.Fingerprint()) || a.Has([32]byte{1}) {
+	if Fingerprint(p1.CACertificate()) != a.Fingerprint() || !a.Has(a.Fingerprint()) || a.Has([32]byte{1}) {
 		t.Error("a token would name another CA")
 	}
 	// Replace the certificate and the key in one step.
@@ -125,7 +125,7 @@ func TestCertifyRefuses(t *testing.T) {
 func TestExternalCAFilesAreValidated(t *testing.T) {
 	ca, other := certstest.New(t), certstest.New(t)
 	leaf, key := ca.Issue("leaf", "localhost")
-	read := func(files ...string) (*Authorities, error) {
+	read := func(files ...string) (*ExternalCAs, error) {
 		var text []byte
 		for _, f := range files {
 			b, err := os.ReadFile(f)
@@ -138,7 +138,7 @@ func TestExternalCAFilesAreValidated(t *testing.T) {
 		if err := os.WriteFile(file, text, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		return ReadAuthorities(file, time.Now())
+		return ReadExternalCAs(file, time.Now())
 	}
 	a, err := read(ca.File, key, other.File)
 	if err != nil || len(a.certs) != 2 || strings.Contains(string(a.text), "PRIVATE") {
@@ -150,11 +150,11 @@ func TestExternalCAFilesAreValidated(t *testing.T) {
 	if _, err := read(key); !errors.Is(err, ErrFiles) || !strings.Contains(err.Error(), "no certificate") {
 		t.Errorf("nothing: %v", err)
 	}
-	if _, err := ReadAuthorities(ca.File, time.Now().Add(48*time.Hour)); !errors.Is(err,
+	if _, err := ReadExternalCAs(ca.File, time.Now().Add(48*time.Hour)); !errors.Is(err,
 		ErrFiles) || !strings.Contains(err.Error(), "valid only from") {
 		t.Errorf("ended: %v", err)
 	}
-	if _, err := ReadAuthorities("/nowhere", time.Now()); !errors.Is(err, ErrFiles) || !errors.Is(err, fs.ErrNotExist) {
+	if _, err := ReadExternalCAs("/nowhere", time.Now()); !errors.Is(err, ErrFiles) || !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("no file: %v", err)
 	}
 }
@@ -163,14 +163,14 @@ func TestExternalCAFilesAreValidated(t *testing.T) {
 func TestBootstrapExternalRemovesTheBuiltInCA(t *testing.T) {
 	ca := certstest.New(t)
 	d := bootstrapped(t, testCluster)
-	a, err := ReadAuthorities(ca.File, time.Now())
+	a, err := ReadExternalCAs(ca.File, time.Now())
 	if err == nil {
-		err = d.FoundOwn(a, Identity{testCluster, 1})
+		err = d.BootstrapExternal(a, Identity{testCluster, 1})
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := d.Authority(); !errors.Is(err, ErrNoAuthority) {
+	if _, err := d.CA(); !errors.Is(err, ErrNoCAKey) {
 		t.Errorf("the key is still there: %v", err)
 	}
 	if _, err := os.Stat(d.path(nodeCertName)); !errors.Is(err, fs.ErrNotExist) {

@@ -46,7 +46,7 @@ func NewPeers(dir Directory, id Identity, logger *slog.Logger) (*Peers, error) {
 func (p *Peers) Expires() time.Time { return expiry(&p.keys.current(time.Now()).pair) }
 
 // CACertificate returns the root CA of this node's certificate, in DER. A join token holds its fingerprint.
-func (p *Peers) Authority() []byte { return p.keys.current(time.Now()).ca }
+func (p *Peers) CACertificate() []byte { return p.keys.current(time.Now()).ca }
 
 // Server returns the configuration of the peer listener. The ALPN protocol in the client's hello selects
 // between a member and a joining node.

@@ -18,7 +18,7 @@ var testCluster = [16]byte{0xab, 1, 2, 3}
 func bootstrapped(t *testing.T, cluster [16]byte) Directory {
 	t.Helper()
 	d := Directory(filepath.Join(t.TempDir(), "pki"))
-	if err := d.Found(Identity{cluster, 1}, time.Now()); err != nil {
+	if err := d.Bootstrap(Identity{cluster, 1}, time.Now()); err != nil {
 		t.Fatal(err)
 	}
 	return d
@@ -32,7 +32,7 @@ func signed(t *testing.T, first Directory, id Identity, now time.Time) Directory
 	if err != nil {
 		t.Fatal(err)
 	}
-	a, err := first.Authority()
+	a, err := first.CA()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -146,7 +146,7 @@ func expired(t *testing.T, first Directory, id Identity) tls.Certificate {
 func TestPeerConfigurationsAreStrict(t *testing.T) {
 	p := peersOf(t, bootstrapped(t, testCluster), Identity{testCluster, 1})
 	key, _ := Directory(t.TempDir()).Key()
-	join, err := Join(Fingerprint(p.Authority()), key)
+	join, err := Join(Fingerprint(p.CACertificate()), key)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -174,7 +174,7 @@ func TestJoiningNodeTrustsOnlyTheTokensCA(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := Join(Fingerprint(p.Authority()), key)
+	c, err := Join(Fingerprint(p.CACertificate()), key)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -196,7 +196,7 @@ func TestJoiningNodeTrustsOnlyTheTokensCA(t *testing.T) {
 	// A man in the middle has the CA's certificate, which is public, but not its key.
 	fake := bootstrapped(t, testCluster)
 	keys := *peersOf(t, fake, Identity{testCluster, 1}).keys.value
-	keys.joining.Certificate = append(keys.joining.Certificate[:1:1], p.Authority())
+	keys.joining.Certificate = append(keys.joining.Certificate[:1:1], p.CACertificate())
 	if _, _, err := meet(t, joinServer(&keys), c); err == nil {
 		t.Error("a certificate of another CA was trusted")
 	}
@@ -208,7 +208,7 @@ func TestJoiningNodeTrustsOnlyTheTokensCA(t *testing.T) {
 }
 
 // A node uses a new certificate without a restart, unless that is for another node.
-func TestPeerFilesAreReadAnew(t *testing.T) {
+func TestPeersReloadChangedFiles(t *testing.T) {
 	one := Identity{testCluster, 1}
 	d := bootstrapped(t, testCluster)
 	p := peersOf(t, d, one)
@@ -218,7 +218,7 @@ func TestPeerFilesAreReadAnew(t *testing.T) {
 		return string(p.keys.current(now).pair.Certificate[0])
 	}
 	first := shown()
-	a, _ := d.Authority()
+	a, _ := d.CA()
 	key, _ := d.Key()
 	put := func(id Identity) {
 		der, err := a.Sign(&key.PublicKey, id, time.Now())
@@ -274,7 +274,7 @@ func TestBootstrapCanBeRepeatedAfterACrash(t *testing.T) {
 				}
 			}
 		}
-		if err := d.Found(one, time.Now()); err != nil {
+		if err := d.Bootstrap(one, time.Now()); err != nil {
 			t.Errorf("%04b missing: %v", missing, err)
 			continue
 		}

@@ -30,14 +30,14 @@ type Token struct {
 	// Secret is random. The cluster stores only its hash.
 	Secret [32]byte
 	// CAFingerprint is the fingerprint of the cluster's CA.
-	Authority [32]byte
+	CAFingerprint [32]byte
 	// Addresses are the peer addresses of the members, as host:port.
 	Addresses []string
 }
 
 // NewToken returns a token with a new random secret.
 func NewToken(caFingerprint [32]byte, addresses []string) Token {
-	t := Token{Authority: caFingerprint, Addresses: addresses}
+	t := Token{CAFingerprint: caFingerprint, Addresses: addresses}
 	_, _ = rand.Read(t.Secret[:]) // never fails
 	return t
 }
@@ -64,7 +64,7 @@ func (t Token) MarshalText() ([]byte, error) { return []byte(t.String()), nil }
 func (t Token) Text() string {
 	b := []byte{tokenVersion}
 	b = append(b, t.Secret[:]...)
-	b = append(b, t.Authority[:]...)
+	b = append(b, t.CAFingerprint[:]...)
 	b = binary.AppendUvarint(b, uint64(len(t.Addresses)))
 	for _, a := range t.Addresses {
 		b = binary.AppendUvarint(b, uint64(len(a)))
@@ -96,11 +96,11 @@ func ParseToken(text string) (t Token, err error) {
 		return t, fmt.Errorf("%w: it is incomplete or was altered", ErrToken)
 	}
 	b = b[1:]
-	if len(b) < len(t.Secret)+len(t.Authority) {
+	if len(b) < len(t.Secret)+len(t.CAFingerprint) {
 		return t, fmt.Errorf("%w: too short", ErrToken)
 	}
 	b = b[copy(t.Secret[:], b):]
-	b = b[copy(t.Authority[:], b):]
+	b = b[copy(t.CAFingerprint[:], b):]
 	n, k := binary.Uvarint(b)
 	if k <= 0 || n == 0 || n > MaxTokenAddresses {
 		return Token{}, fmt.Errorf("%w: %d addresses", ErrToken, n)

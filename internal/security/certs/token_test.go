@@ -15,7 +15,8 @@ func TestToken(t *testing.T) {
 		t.Errorf("%q isn't one line", text)
 	}
 	got, err := ParseToken(" " + text + "\n")
-	if err != nil || got.Secret != tok.Secret || got.Authority != tok.Authority || strings.Join(got.Addresses, ",") != strings.Join(tok.Addresses, ",") {
+	if err != nil || got.Secret != tok.Secret || got.CAFingerprint != tok.CAFingerprint ||
+		strings.Join(got.Addresses, ",") != strings.Join(tok.Addresses, ",") {
 		t.Errorf("%+v, %v", got.Addresses, err)
 	}
 	if other := NewToken([32]byte{1, 2}, tok.Addresses); other.Hash() == tok.Hash() || other.Secret == tok.Secret {

@@ -8,7 +8,7 @@ import (
 )
 
 // StartInfo holds what Raft needs to know about log and state when a node starts.
-type Start struct {
+type StartInfo struct {
 	// State is the log's hard state, with Commit raised to at least Applied. The stored commit index can lag,
 	// because a change of it alone is not synced, but every applied entry was committed.
 	State wal.HardState
@@ -18,7 +18,7 @@ type Start struct {
 }
 
 // LogBounds is the part of a [wal.Log] that CheckBounds uses.
-type BeginLog interface {
+type LogBounds interface {
 	HardState() wal.HardState
 	FirstIndex() uint64
 	LastIndex() uint64
@@ -26,7 +26,7 @@ type BeginLog interface {
 }
 
 // StateBounds is the part of a [kv.State] that CheckBounds uses.
-type BeginState interface {
+type StateBounds interface {
 	AppliedIndex() uint64
 	Path() string
 }
@@ -34,8 +34,8 @@ type BeginState interface {
 // CheckBounds checks that log and state fit together. It returns ErrCorrupt if the log ends before the applied
 // index or the commit index, or if there is a gap between the applied index and the log's first entry. Each of
 // these means that part of the directory is missing.
-func Begin(l BeginLog, s BeginState) (Start, error) {
-	start := Start{State: l.HardState(), First: l.FirstIndex(), Last: l.LastIndex(), Applied: s.AppliedIndex()}
+func CheckBounds(l LogBounds, s StateBounds) (StartInfo, error) {
+	start := StartInfo{State: l.HardState(), First: l.FirstIndex(), Last: l.LastIndex(), Applied: s.AppliedIndex()}
 	if start.Applied > start.Last {
 		return start, fmt.Errorf("%w: the state in %s has entry %d applied, the log in %s ends at %d; "+
 			"the end of the log is gone: put it back, or let the node rejoin from its peers",
@@ -48,7 +48,7 @@ func Begin(l BeginLog, s BeginState) (Start, error) {
 			storage.ErrCorrupt, l.Path(), start.State.Commit, start.Last)
 	}
 	if start.First > start.Applied+1 {
-		return start, storage.Damaged(storage.LostState, fmt.Errorf(
+		return start, storage.WithLoss(storage.LostState, fmt.Errorf(
 			"%w: the state in %s has entry %d applied, the log in %s begins at %d; the entries in between are gone",
 			storage.ErrCorrupt, s.Path(), start.Applied, l.Path(), start.First))
 	}

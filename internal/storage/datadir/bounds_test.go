@@ -51,7 +51,7 @@ func TestCheckBoundsRefusesALogThatEndsEarly(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			start, err := datadir.Begin(l, s)
+			start, err := datadir.CheckBounds(l, s)
 			if !errors.Is(err, c.want) || err == nil && start.State.Commit != c.commits {
 				t.Errorf("%+v, %v", start, err)
 			}

@@ -47,7 +47,7 @@ func (d *Dir) MakeCheckpoint(s *kv.State, about func(m *Manifest, in *kv.State) 
 		sum, err := sumFile(fs, path, bytes)
 		if err == nil && strings.HasSuffix(path, ".sst") {
 			if bad := kv.CheckTable(fs, path); bad != nil {
-				err = storage.Damaged(storage.LostState, fmt.Errorf("%w: table %s: %w", storage.ErrCorrupt, path, bad))
+				err = storage.WithLoss(storage.LostState, fmt.Errorf("%w: table %s: %w", storage.ErrCorrupt, path, bad))
 			}
 		}
 		return sum, err
@@ -65,8 +65,8 @@ type sumFunc func(fs fsys.FS, path string, bytes int64) (uint64, error)
 
 // makeCheckpoint creates a checkpoint, and uses sum for the checksums of its files.
 func (d *Dir) makeCheckpoint(s *kv.State, about func(*Manifest, *kv.State) error, sum sumFunc) (*Checkpoint, error) {
-	id := d.Stamp()
-	c := &Checkpoint{fs: d.fs, Manifest: Manifest{Cluster: id.Cluster, History: id.History, Node: id.Node}}
+	id := d.Identity()
+	c := &Checkpoint{fs: d.fs, Manifest: Manifest{Cluster: id.Cluster, Timeline: id.Timeline, Node: id.Node}}
 	rand.Read(c.Manifest.ID[:])
 	c.path = d.fs.PathJoin(d.Path(checkpointName), hex.EncodeToString(c.Manifest.ID[:]))
 	if _, err := s.Checkpoint(c.path); err != nil {

@@ -31,14 +31,14 @@ const (
 //     candidate would be in the confirming majority, and would have rejected the leader's older term. With more
 //     voters it can be outside that majority, so the leader first waits until any such candidacy has expired.
 //   - The new log records a vote for Leader in Term, so this node cannot vote for a second node in that term.
-type Confirmed struct {
+type Confirmation struct {
 	// ID is the checkpoint's ID.
 	ID [16]byte
 	// Term and Leader identify the leader that confirmed the checkpoint.
 	Term, Leader uint64
 }
 
-func (c *Confirmed) encode() []byte {
+func (c *Confirmation) encode() []byte {
 	le := binary.LittleEndian
 	b := make([]byte, confirmedBytes)
 	le.PutUint64(b, confirmedMagic)
@@ -49,17 +49,17 @@ func (c *Confirmed) encode() []byte {
 	return b
 }
 
-func decodeConfirmed(b []byte) (c Confirmed, ok bool) {
+func decodeConfirmed(b []byte) (c Confirmation, ok bool) {
 	le := binary.LittleEndian
 	if len(b) != confirmedBytes || le.Uint64(b) != confirmedMagic || le.Uint32(b[8:]) != crc32.Checksum(b[12:], castagnoli) {
 		return c, false
 	}
-	c = Confirmed{ID: [16]byte(b[12:28]), Term: le.Uint64(b[28:]), Leader: le.Uint64(b[36:])}
+	c = Confirmation{ID: [16]byte(b[12:28]), Term: le.Uint64(b[28:]), Leader: le.Uint64(b[36:])}
 	return c, c.Term > 0 && c.Leader > 0
 }
 
 // Confirm durably stores a leader's confirmation of the checkpoint. Call it before Finish.
-func (f *Fetch) Confirm(c Confirmed) error {
+func (f *Fetch) Confirm(c Confirmation) error {
 	if c.ID != f.Manifest.ID || c.Term < f.Manifest.Term {
 		return fmt.Errorf("%w: its last entry is of term %d, and the leader of term %d confirmed it", storage.ErrFetched,
 			f.Manifest.Term, c.Term)
@@ -69,7 +69,7 @@ func (f *Fetch) Confirm(c Confirmed) error {
 
 // Confirmation returns the stored confirmation of the checkpoint that is being fetched or is complete, and that
 // checkpoint's manifest. ok is false if there is no valid one. A node uses it to resume after a restart.
-func (d *Dir) Confirmed() (c Confirmed, m Manifest, ok bool) {
+func (d *Dir) Confirmation() (c Confirmation, m Manifest, ok bool) {
 	path := d.Path(fetchName)
 	b, err := fsys.ReadFile(d.fs, d.fs.PathJoin(path, confirmedName), confirmedBytes)
 	if err != nil {

@@ -267,8 +267,8 @@ func (w *crashSim) cut() error {
 
 // cutWithLowSpace cuts the log as on a nearly full disk, which also removes spare segments.
 func (w *crashSim) cutWithLowSpace() error {
-	w.o.L.Tight(true)
-	defer w.o.L.Tight(false)
+	w.o.L.SetLowDiskSpace(true)
+	defer w.o.L.SetLowDiskSpace(false)
 	return w.cut()
 }
 
@@ -330,7 +330,7 @@ func (w *crashSim) install() error {
 	}
 	w.begin("install", func(m *crashModel) { *m = next })
 	w.o.Close()
-	if w.o, err = w.start(w.fs); err == nil && w.o.D.Stamp().Generation != next.generation {
+	if w.o, err = w.start(w.fs); err == nil && w.o.D.Identity().Generation != next.generation {
 		err = errors.New("the checkpoint wasn't installed")
 	}
 	return w.done(err)
@@ -381,8 +381,8 @@ func (w *crashSim) forceNewCluster() error {
 	next.timeline, next.cluster[0] = next.timeline+1, byte(100+next.timeline)
 	next.voters, next.generation = []uint64{1}, next.generation+1
 	next.base, next.applied, next.flushed, next.cut, next.state.Commit = at, at, at, at+1, at
-	r := datadir.Renewal{
-		Cluster: next.cluster, History: next.timeline, Index: at, Hard: next.state,
+	r := datadir.ForcedRecovery{
+		Cluster: next.cluster, Timeline: next.timeline, Index: at, Hard: next.state,
 		Segment: w.o.L.NextSegment(),
 	}
 	var err error
@@ -395,7 +395,7 @@ func (w *crashSim) forceNewCluster() error {
 	if err != nil {
 		return err
 	}
-	err = d.Renew(r, dirtest.SmallLog, w.state, func(s *kv.State) error {
+	err = d.ForceNewCluster(r, dirtest.SmallLog, w.state, func(s *kv.State) error {
 		if from := s.AppliedIndex() + 1; from <= at {
 			return s.Apply(w.now.batch(from, at), at)
 		}
@@ -441,7 +441,7 @@ func TestCrashImagesFind(t *testing.T) {
 	}
 	defer mutant.Set("")
 	for _, m := range []mutant.Mutant{
-		mutant.NoSync, mutant.NameNotSynced, mutant.SharedSegmentReused, mutant.CensusOfMemory,
+		mutant.NoSync, mutant.NameNotSynced, mutant.SharedSegmentReused, mutant.ScanOfMemory,
 		mutant.NewReferenceIgnored, mutant.SplitRunKept,
 	} {
 		if !mutant.Set(m) {

@@ -125,9 +125,9 @@ func contentOf(s *kv.State) (map[string]uint64, error) {
 
 // check compares an opened directory with the model.
 func (m *crashModel) check(o *dirtest.Opened) error {
-	id := o.D.Stamp()
-	if id.Cluster != m.cluster || id.History != m.timeline || id.Generation != m.generation {
-		return fmt.Errorf("cluster %x, timeline %d, generation %d; want %x, %d, %d", id.Cluster[:2], id.History,
+	id := o.D.Identity()
+	if id.Cluster != m.cluster || id.Timeline != m.timeline || id.Generation != m.generation {
+		return fmt.Errorf("cluster %x, timeline %d, generation %d; want %x, %d, %d", id.Cluster[:2], id.Timeline,
 			id.Generation, m.cluster[:2], m.timeline, m.generation)
 	}
 	if voters, err := o.D.Voters(); err != nil || !slices.Equal(voters, m.voters) {
@@ -212,7 +212,7 @@ func (w *crashSim) start(fs fsys.FS) (o dirtest.Opened, err error) {
 	if o.S, err = o.D.OpenState(w.stateOver(o.L)); err != nil {
 		return o, err
 	}
-	_, err = datadir.Begin(o.L, o.S)
+	_, err = datadir.CheckBounds(o.L, o.S)
 	return o, err
 }
 
@@ -271,11 +271,11 @@ func (w *crashSim) checkImage(image *testdisk.CrashDisk, where string) error {
 // checkIntact returns an error if Inspect reports corruption in image.
 func checkIntact(image fsys.FS) error {
 	x, err := datadir.Inspect(datadir.InspectOptions{Dir: "/data", FS: image, Locked: true})
-	if errors.Is(err, datadir.ErrNothing) {
+	if errors.Is(err, datadir.ErrNotDataDir) {
 		return nil
 	}
-	if err == nil && len(x.Damage) > 0 {
-		err = fmt.Errorf("inspected: %+v", x.Damage)
+	if err == nil && len(x.Corruption) > 0 {
+		err = fmt.Errorf("inspected: %+v", x.Corruption)
 	}
 	return errors.Join(err, x.Close())
 }

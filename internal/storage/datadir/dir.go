@@ -20,7 +20,7 @@ import (
 // Names in a data directory.
 const (
 	lockName     = "LOCK"
-	identityName = fsys.StampFile
+	identityName = fsys.IdentityFile
 )
 
 // Options specifies the directory to open, and the identity of the node that opens it.
@@ -58,9 +58,9 @@ type Dir struct {
 	marking sync.Mutex // serializes MarkLoss
 
 	mu    sync.Mutex
-	id    Stamp  // guarded by mu
-	key   uint64 // salts the log's checksums; never changes
-	level uint32 // contents of the LEVEL file if levelRead is true; guarded by mu
+	id    Identity // guarded by mu
+	key   uint64   // salts the log's checksums; never changes
+	level uint32   // contents of the LEVEL file if levelRead is true; guarded by mu
 
 	levelRead bool
 }
@@ -143,7 +143,7 @@ func (d *Dir) load(opts Options) error {
 		return d.checkLevel(opts.CheckLevel)
 	}
 	d.key = d.random()
-	d.id = Stamp{Cluster: opts.Cluster, Node: opts.Node, SafetyOff: opts.SafetyOff}
+	d.id = Identity{Cluster: opts.Cluster, Node: opts.Node, SafetyOff: opts.SafetyOff}
 	return writeIdentityFile(d.fs, d.path, d.id, d.key)
 }
 
@@ -170,7 +170,7 @@ func Empty(files fsys.FS, dir string) (bool, error) {
 }
 
 // Identity returns the contents of the identity file.
-func (d *Dir) Stamp() Stamp {
+func (d *Dir) Identity() Identity {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.id
@@ -186,12 +186,12 @@ func (d *Dir) SetCluster(cluster [16]byte, timeline uint16) error {
 		return fmt.Errorf("%w: %s belongs to cluster %x and can't join %x; use an empty directory for another cluster",
 			storage.ErrForeign, d.path, id.Cluster, cluster)
 	}
-	if timeline < id.History {
+	if timeline < id.Timeline {
 		return fmt.Errorf("%w: %s is on timeline %d, but the cluster is on timeline %d; "+
 			"the cluster was restored from older data: join with an empty directory",
-			storage.ErrForeign, d.path, id.History, timeline)
+			storage.ErrForeign, d.path, id.Timeline, timeline)
 	}
-	id.Cluster, id.History = cluster, timeline
+	id.Cluster, id.Timeline = cluster, timeline
 	return d.setIdentity(id)
 }
 
@@ -205,7 +205,7 @@ func (d *Dir) setHasLog() error {
 }
 
 // setIdentity replaces the identity file if id differs from it. The caller must hold d.mu.
-func (d *Dir) setIdentity(id Stamp) error {
+func (d *Dir) setIdentity(id Identity) error {
 	if id == d.id {
 		return nil
 	}
@@ -224,17 +224,17 @@ func (d *Dir) Close() error { return d.lock.Close() }
 
 // OpenLog opens or creates the log of the current generation, as [wal.Open] does. Open a directory's log only once.
 func (d *Dir) OpenLog(opts wal.LogOptions) (*wal.Log, error) {
-	opts.NoSync = opts.NoSync || d.Stamp().SafetyOff
+	opts.NoSync = opts.NoSync || d.Identity().SafetyOff
 	return wal.Open(d.logLocation(d.currentDir()), opts)
 }
 
 // logLocation returns the location of the log of the generation in the directory parent.
 func (d *Dir) logLocation(parent string) wal.Location {
 	return wal.Location{
-		FS: d.fs, Parent: parent, Key: d.key, Random: d.random, Exists: d.Stamp().HasLog, Created: d.setHasLog,
+		FS: d.fs, Parent: parent, Key: d.key, Random: d.random, Exists: d.Identity().HasLog, Created: d.setHasLog,
 		Owner: func() wal.Identity {
-			s := d.Stamp()
-			return wal.Identity{Cluster: s.Cluster, Node: s.Node, History: s.History}
+			s := d.Identity()
+			return wal.Identity{Cluster: s.Cluster, Node: s.Node, Timeline: s.Timeline}
 		},
 	}
 }

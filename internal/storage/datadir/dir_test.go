@@ -18,7 +18,7 @@ import (
 
 // Open refuses a directory of another node, cluster or safety setting, and the error names the mismatch (faults
 // 62, 65).
-func TestStamp(t *testing.T) {
+func TestForeignDirectoryIsRefused(t *testing.T) {
 	mem := vfs.NewCrashableMem()
 	one, two := [16]byte{1}, [16]byte{2}
 	open := func(o datadir.Options) (*datadir.Dir, error) {
@@ -64,7 +64,7 @@ func TestStamp(t *testing.T) {
 			t.Errorf("%+v: %v", c.o, err)
 		}
 		if err == nil {
-			if s := d.Stamp(); s != (datadir.Stamp{Cluster: one, Node: 3, History: 4}) {
+			if s := d.Identity(); s != (datadir.Identity{Cluster: one, Node: 3, Timeline: 4}) {
 				t.Errorf("identity %+v", s)
 			}
 			_ = d.Close()
@@ -73,8 +73,8 @@ func TestStamp(t *testing.T) {
 }
 
 // Without Options.Recover, a corrupt or missing identity file is an error and is never replaced.
-func TestStampDamage(t *testing.T) {
-	good := datadir.Stamp{Cluster: [16]byte{9}, Node: 1, History: 7, SafetyOff: true, HasLog: true}
+func TestCorruptIdentityFileIsNotReplaced(t *testing.T) {
+	good := datadir.Identity{Cluster: [16]byte{9}, Node: 1, Timeline: 7, SafetyOff: true, HasLog: true}
 	b := good.Encode(77)
 	if s, key, err := datadir.DecodeIdentity(b, "x"); err != nil || s != good || key != 77 {
 		t.Errorf("round trip: %+v, %d, %v", s, key, err)
@@ -145,7 +145,7 @@ func TestDeepDirectorySurvives(t *testing.T) {
 
 // A reserve takes its space, can be released, and is never held in part.
 func TestReserveIsHeldWhollyOrNotAtAll(t *testing.T) {
-	fs := &dirtest.LittleRoom{FS: vfs.NewCrashableMem(), Left: 1 << 20}
+	fs := &dirtest.LimitedSpace{FS: vfs.NewCrashableMem(), Left: 1 << 20}
 	d, err := datadir.Open(datadir.Options{Dir: "/data", FS: fs, Node: 1})
 	if err != nil {
 		t.Fatal(err)

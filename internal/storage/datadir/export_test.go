@@ -31,4 +31,4 @@ func (d *Dir) Key() uint64                          { return d.key }
 func (d *Dir) SetFS(fs fsys.FS)                     { d.fs = fs }
 func (d *Dir) SwitchTo(generation uint32) error     { return d.switchTo(generation) }
 
-func (id Stamp) Encode(key uint64) []byte { return id.encode(key) }
+func (id Identity) Encode(key uint64) []byte { return id.encode(key) }

@@ -52,9 +52,9 @@ func (d *Dir) BeginFetch(manifest []byte) (*Fetch, error) {
 	if err != nil {
 		return nil, err
 	}
-	if id := d.Stamp(); m.Cluster != id.Cluster || m.History != id.History {
+	if id := d.Identity(); m.Cluster != id.Cluster || m.Timeline != id.Timeline {
 		return nil, fmt.Errorf("%w: a checkpoint of cluster %x, timeline %d is offered to a node of cluster %x, timeline %d",
-			storage.ErrForeign, m.Cluster, m.History, id.Cluster, id.History)
+			storage.ErrForeign, m.Cluster, m.Timeline, id.Cluster, id.Timeline)
 	}
 	f := &Fetch{Manifest: m, dir: d, path: d.Path(fetchName)}
 	f.stateDir = d.fs.PathJoin(f.path, kv.DirName)

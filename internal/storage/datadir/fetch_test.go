@@ -116,7 +116,7 @@ func TestFetchRefusesWrongLengthsAndTimelines(t *testing.T) {
 		t.Fatal(err)
 	}
 	m := src.Checkpoint.Manifest
-	m.History = 3
+	m.Timeline = 3
 	if _, err := o.D.BeginFetch(m.Encode()); !errors.Is(err, storage.ErrForeign) {
 		t.Errorf("of another timeline: %v", err)
 	}

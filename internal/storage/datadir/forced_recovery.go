@@ -13,10 +13,10 @@ import (
 
 // ForcedRecovery describes how a directory whose cluster is lost becomes the only node of a new cluster (C1,
 // [8.7]).
-type Renewal struct {
+type ForcedRecovery struct {
 	// Cluster is the new cluster's ID, and Timeline is its timeline.
-	Cluster [16]byte
-	History uint16
+	Cluster  [16]byte
+	Timeline uint16
 	// Index and Term identify the last entry that the new state applies. The new log starts after it.
 	Index, Term uint64
 	// Hard is the hard state of the new log. Its Commit is replaced with Index.
@@ -34,12 +34,14 @@ type Renewal struct {
 // switch, and also sets the cluster ID and the timeline. The next start removes the old generation.
 //
 // Log and state must be closed. The errors are those of catchUp, ErrDisk, and those of a full disk.
-func (d *Dir) Renew(r Renewal, log wal.LogOptions, state kv.StateOptions, catchUp func(s *kv.State) error) error {
+func (d *Dir) ForceNewCluster(r ForcedRecovery, log wal.LogOptions, state kv.StateOptions,
+	catchUp func(s *kv.State) error,
+) error {
 	if err := log.SetDefaults(); err != nil {
 		return err
 	}
-	next := &Dir{fs: d.fs, path: d.path, random: d.random, key: d.key, id: d.Stamp()}
-	next.id.Cluster, next.id.History, next.id.HasLog = r.Cluster, r.History, true
+	next := &Dir{fs: d.fs, path: d.path, random: d.random, key: d.key, id: d.Identity()}
+	next.id.Cluster, next.id.Timeline, next.id.HasLog = r.Cluster, r.Timeline, true
 	next.id.Loss = 0 // no peer is left to recover from
 	next.id.Generation++
 	base := next.currentDir()

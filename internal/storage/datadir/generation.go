@@ -36,13 +36,13 @@ func (d *Dir) generationDir(n uint32) string {
 }
 
 // currentDir returns the directory that holds the current log and state.
-func (d *Dir) currentDir() string { return d.generationDir(d.Stamp().Generation) }
+func (d *Dir) currentDir() string { return d.generationDir(d.Identity().Generation) }
 
 // removeUnused removes all other generations, the checkpoints that this node offered, and the entries fetched
 // for a repair. If the current generation is missing, it removes nothing and returns ErrCorrupt, because an
 // operator may then need the other files.
 func (d *Dir) removeUnused() error {
-	now := d.Stamp().Generation
+	now := d.Identity().Generation
 	if _, err := d.fs.Stat(d.generationDir(now)); err != nil {
 		if errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("%w: the identity file (STAMP) in %s names the generation %s, which is missing; "+

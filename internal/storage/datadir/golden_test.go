@@ -12,7 +12,7 @@ import (
 
 // The encodings of the identity file and the voters in docs/format/log.md must never change.
 func TestGoldenIdentityAndVoters(t *testing.T) {
-	id := Stamp{Cluster: [16]byte{0xC1, 15: 0xC2}, Node: 3, History: 4, SafetyOff: true, HasLog: true}
+	id := Identity{Cluster: [16]byte{0xC1, 15: 0xC2}, Node: 3, Timeline: 4, SafetyOff: true, HasLog: true}
 	if got := hex.EncodeToString(id.encode(0x1122334455667788)); got != goldenIdentity {
 		t.Errorf("identity:\n got %s\nwant %s", got, goldenIdentity)
 	}
@@ -27,13 +27,13 @@ const goldenIdentity = "4f4d5153544d503166981b6b01000000c10000000000000000000000
 // The encoding of the manifest in docs/format/log.md must never change.
 func TestManifestGolden(t *testing.T) {
 	m := Manifest{
-		ID: [16]byte{1}, Cluster: [16]byte{2}, History: 1, Node: 2, Index: 300, Term: 4, Digest: 5,
+		ID: [16]byte{1}, Cluster: [16]byte{2}, Timeline: 1, Node: 2, Index: 300, Term: 4, Digest: 5,
 		Voters: []uint64{1, 2, 3}, Files: []CheckpointFile{{"a.sst", 5, 6}},
 	}
 	if got := hex.EncodeToString(m.Encode()); got != goldenManifest {
 		t.Errorf("\n got %s\nwant %s", got, goldenManifest)
 	}
-	if got := hex.EncodeToString(Stamp{
+	if got := hex.EncodeToString(Identity{
 		Node: 3, HasLog: true,
 		Generation: 0x0102,
 	}.encode(1)); got != goldenIdentityGeneration {
@@ -51,7 +51,7 @@ const (
 
 // FuzzIdentityAndVoters decodes arbitrary bytes as an identity file and as a list of voters.
 func FuzzIdentityAndVoters(f *testing.F) {
-	f.Add(Stamp{Node: 1, History: 2, HasLog: true}.encode(5))
+	f.Add(Identity{Node: 1, Timeline: 2, HasLog: true}.encode(5))
 	f.Add(encodeVoters([]uint64{1, 2, 3}))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if voters, ok := decodeVoters(b); ok && string(encodeVoters(voters)) != string(b) {
@@ -70,7 +70,7 @@ func TestLossFlagsRaiseTheIdentityVersion(t *testing.T) {
 		0, storage.LostState, storage.LostPromise,
 		storage.LostState | storage.LostPromise, storage.LostLog, allLoss,
 	} {
-		want := Stamp{Node: 1, Generation: 7, Loss: loss}
+		want := Identity{Node: 1, Generation: 7, Loss: loss}
 		b := want.encode(5)
 		got, _, err := decodeIdentity(b, "x")
 		version := byte(2)

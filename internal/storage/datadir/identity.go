@@ -14,13 +14,13 @@ import (
 
 // Identity is the contents of the identity file, STAMP. It names the directory's owner and its current
 // generation. docs/format/log.md describes the file.
-type Stamp struct {
+type Identity struct {
 	// Cluster is the cluster ID. It is zero until Options.Cluster or Dir.SetCluster provides it.
 	Cluster [16]byte
 	// Node is the node's Raft ID.
 	Node uint64
 	// Timeline counts the cluster's restores and forced recoveries, starting at 0 (C1).
-	History uint16
+	Timeline uint16
 	// SafetyOff is true if the directory's log is never synced.
 	SafetyOff bool
 
@@ -39,7 +39,7 @@ const (
 const allLoss = storage.LostState | storage.LostPromise | storage.LostLog
 
 // check returns an error unless the directory belongs to the node in opts, and has the same safety setting.
-func (id Stamp) check(dir string, opts Options) error {
+func (id Identity) check(dir string, opts Options) error {
 	if id.Node != opts.Node {
 		return fmt.Errorf("%w: %s belongs to node %d, this is node %d; check --data and --node", storage.ErrForeign, dir,
 			id.Node, opts.Node)
@@ -58,7 +58,7 @@ func (id Stamp) check(dir string, opts Options) error {
 	return nil
 }
 
-func (id Stamp) encode(key uint64) []byte {
+func (id Identity) encode(key uint64) []byte {
 	b := make([]byte, identityBytes)
 	le := binary.LittleEndian
 	le.PutUint64(b[0:], identityMagic)
@@ -66,7 +66,7 @@ func (id Stamp) encode(key uint64) []byte {
 	copy(b[16:32], id.Cluster[:])
 	le.PutUint64(b[32:], id.Node)
 	le.PutUint64(b[40:], key)
-	le.PutUint16(b[48:], id.History)
+	le.PutUint16(b[48:], id.Timeline)
 	if id.SafetyOff {
 		b[50] = 1
 	}
@@ -91,7 +91,7 @@ func (id Stamp) encode(key uint64) []byte {
 // ReadIdentity reads the identity file of a directory without opening or locking the directory. It returns
 // ErrCorrupt if the file is missing or corrupt, and ErrVersion if it is too new. A nil files means the
 // operating system's file system.
-func StampOf(files fsys.FS, dir string) (Stamp, error) {
+func ReadIdentity(files fsys.FS, dir string) (Identity, error) {
 	if files == nil {
 		files = fsys.Default
 	}
@@ -100,42 +100,42 @@ func StampOf(files fsys.FS, dir string) (Stamp, error) {
 }
 
 // readIdentityFile returns the identity and the checksum key stored at path.
-func readIdentityFile(files fsys.FS, path string) (Stamp, uint64, error) {
+func readIdentityFile(files fsys.FS, path string) (Identity, uint64, error) {
 	f, err := files.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return Stamp{}, 0, fmt.Errorf("%w: there is a log or a state but no %s, so their owner is unknown: "+
+		return Identity{}, 0, fmt.Errorf("%w: there is a log or a state but no %s, so their owner is unknown: "+
 			"put the file back, or start this node again with an empty directory", storage.ErrCorrupt, path)
 	}
 	if err != nil {
-		return Stamp{}, 0, fmt.Errorf("opening %s: %w", path, err)
+		return Identity{}, 0, fmt.Errorf("opening %s: %w", path, err)
 	}
 	defer f.Close()
 	var b [identityBytes + 1]byte
 	n, err := io.ReadFull(f, b[:])
 	if err != nil && !fsys.IsEOF(err) {
-		return Stamp{}, 0, storage.ReadError(path, err)
+		return Identity{}, 0, storage.ReadError(path, err)
 	}
 	return decodeIdentity(b[:n], path)
 }
 
 // decodeIdentity returns the identity and the checksum key encoded in b. path is used only in errors.
-func decodeIdentity(b []byte, path string) (Stamp, uint64, error) {
+func decodeIdentity(b []byte, path string) (Identity, uint64, error) {
 	le := binary.LittleEndian
 	corrupt := fmt.Errorf("%w: %s can't be read (%d bytes, bad checksum or length); put the file back from a copy, "+
 		"or start this node again with an empty directory",
 		storage.ErrCorrupt, path, len(b))
 	if len(b) < 16 || le.Uint64(b) != identityMagic || le.Uint32(b[8:]) != crc32.Checksum(b[12:], castagnoli) {
-		return Stamp{}, 0, corrupt
+		return Identity{}, 0, corrupt
 	}
 	if v := le.Uint32(b[12:]); v > identityVersion {
-		return Stamp{}, 0, fmt.Errorf("%w: %s has format %d, and this version supports %d; run a newer version",
+		return Identity{}, 0, fmt.Errorf("%w: %s has format %d, and this version supports %d; run a newer version",
 			storage.ErrVersion, path, v, identityVersion)
 	}
 	if len(b) != identityBytes {
-		return Stamp{}, 0, corrupt
+		return Identity{}, 0, corrupt
 	}
-	s := Stamp{
-		Cluster: [16]byte(b[16:32]), Node: le.Uint64(b[32:]), History: le.Uint16(b[48:]), SafetyOff: b[50] == 1,
+	s := Identity{
+		Cluster: [16]byte(b[16:32]), Node: le.Uint64(b[32:]), Timeline: le.Uint16(b[48:]), SafetyOff: b[50] == 1,
 		HasLog: b[51] == 1,
 	}
 	s.Generation, s.Loss = le.Uint32(b[52:]), storage.Loss(b[56])&allLoss
@@ -143,6 +143,6 @@ func decodeIdentity(b []byte, path string) (Stamp, uint64, error) {
 }
 
 // writeIdentityFile replaces the identity file atomically and durably.
-func writeIdentityFile(files fsys.FS, dir string, s Stamp, key uint64) error {
+func writeIdentityFile(files fsys.FS, dir string, s Identity, key uint64) error {
 	return fsys.ReplaceFile(files, dir, identityName, s.encode(key))
 }

@@ -20,8 +20,8 @@ const corruptIdentityName = "STAMP.damaged"
 // unreadable without the old key, so the directory is marked with LostPromise.
 //
 // why is the error from reading the identity file. It is returned if no segment header names the cluster.
-func (d *Dir) rebuildIdentity(opts Options, why error) (Stamp, uint64, error) {
-	s := Stamp{SafetyOff: opts.SafetyOff, HasLog: true, Loss: storage.LostPromise}
+func (d *Dir) rebuildIdentity(opts Options, why error) (Identity, uint64, error) {
+	s := Identity{SafetyOff: opts.SafetyOff, HasLog: true, Loss: storage.LostPromise}
 	h, generation, err := d.newestHeader()
 	if err != nil {
 		return s, 0, errors.Join(why, err)
@@ -29,7 +29,7 @@ func (d *Dir) rebuildIdentity(opts Options, why error) (Stamp, uint64, error) {
 	if h == nil || h.Cluster == [16]byte{} {
 		return s, 0, why
 	}
-	s.Cluster, s.Node, s.History, s.Generation = h.Cluster, h.Node, h.History, generation
+	s.Cluster, s.Node, s.Timeline, s.Generation = h.Cluster, h.Node, h.Timeline, generation
 	if err := s.check(d.path, opts); err != nil {
 		return s, 0, err
 	}
@@ -48,13 +48,13 @@ func (d *Dir) rebuildIdentity(opts Options, why error) (Stamp, uint64, error) {
 // IdentityFromLog reads the cluster ID, node ID and timeline from the newest segment header, as Options.Recover
 // does. It returns false if that header is missing or names no cluster. It neither writes nor locks. A nil
 // files means the operating system's file system.
-func WhoseLog(files fsys.FS, dir string) (Stamp, bool, error) {
+func IdentityFromLog(files fsys.FS, dir string) (Identity, bool, error) {
 	d := unopened(files, dir)
 	h, _, err := d.newestHeader()
 	if err != nil || h == nil || h.Cluster == [16]byte{} {
-		return Stamp{}, false, err
+		return Identity{}, false, err
 	}
-	return Stamp{Cluster: h.Cluster, Node: h.Node, History: h.History}, true, nil
+	return Identity{Cluster: h.Cluster, Node: h.Node, Timeline: h.Timeline}, true, nil
 }
 
 // KnowsOthers reports whether the directory's MEMBERS or VOTERS file lists any node other than node. It does

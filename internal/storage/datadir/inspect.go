@@ -35,8 +35,8 @@ type InspectOptions struct {
 type Inspection struct {
 	Path string
 	// Identity is the contents of the identity file, if IdentityRead is true.
-	Stamp     Stamp
-	StampRead bool
+	Identity     Identity
+	IdentityRead bool
 	// Generation is the number of the current generation. Base is the directory that holds its log and state.
 	Generation uint32
 	Base       string
@@ -44,12 +44,12 @@ type Inspection struct {
 	Voters []uint64
 	// SingleNode is true if the node is the only member of its cluster, which may have grown or shrunk since
 	// Voters was written.
-	Alone bool
+	SingleNode bool
 	// Log and State are never nil. They are empty if there was nothing to read.
 	Log   *wal.LogInspection
 	State *kv.StateInspection
 	// Corruption lists all findings, including those in Log and State.
-	Damage []storage.Damage
+	Corruption []storage.Corruption
 	// Notes describe harmless extra files, which the next start resumes or removes.
 	Notes []string
 
@@ -57,7 +57,7 @@ type Inspection struct {
 }
 
 // ErrNotDataDir means that Inspect found no node's data in the directory.
-var ErrNothing = errors.New("oncemq: not a node's data directory")
+var ErrNotDataDir = errors.New("oncemq: not a node's data directory")
 
 // Inspect examines the data directory of a stopped node without changing it. It describes corruption in the
 // result instead of failing. It fails with ErrNotDataDir, ErrLocked or ErrUnreadable, or if the directory
@@ -67,7 +67,7 @@ func Inspect(opts InspectOptions) (*Inspection, error) {
 		opts.FS = fsys.Default
 	}
 	if info, err := opts.FS.Stat(opts.Dir); err != nil || !info.IsDir() {
-		return nil, fmt.Errorf("%w: %s isn't a directory that can be read", ErrNothing, opts.Dir)
+		return nil, fmt.Errorf("%w: %s isn't a directory that can be read", ErrNotDataDir, opts.Dir)
 	}
 	x := &Inspection{Path: opts.Dir, Base: opts.Dir, Log: &wal.LogInspection{}, State: &kv.StateInspection{}}
 	if !opts.Locked {
@@ -105,32 +105,32 @@ func (x *Inspection) inspect(files fsys.FS, opts InspectOptions) error {
 	}
 	slices.Sort(names)
 	if empty && !slices.ContainsFunc(names, func(name string) bool { _, ok := parseGenerationName(name); return ok }) {
-		return fmt.Errorf("%w: there is no identity file (STAMP), no log and no state in %s", ErrNothing, x.Path)
+		return fmt.Errorf("%w: there is no identity file (STAMP), no log and no state in %s", ErrNotDataDir, x.Path)
 	}
 	d := &Dir{fs: files, path: x.Path}
 	id, key, err := readIdentityFile(files, d.Path(identityName))
 	if err != nil {
-		x.addError(storage.PartStamp, d.Path(identityName), err)
+		x.addError(storage.PartIdentity, d.Path(identityName), err)
 		x.inspectWithoutIdentity(files, opts)
 		return nil
 	}
 	d.id, d.key, d.random = id, key, func() uint64 { return 0 }
-	x.Stamp, x.StampRead, x.Generation, x.Base = id, true, id.Generation, d.currentDir()
+	x.Identity, x.IdentityRead, x.Generation, x.Base = id, true, id.Generation, d.currentDir()
 	if _, err := files.Stat(x.Base); err != nil {
-		x.add(storage.Damage{
+		x.add(storage.Corruption{
 			Part: storage.PartLog, Path: x.Base,
 			What: "the generation of log and state that STAMP names is missing",
 		})
 	} else {
 		x.Log = wal.Inspect(d.logLocation(x.Base), opts.Group)
 	}
-	x.Damage = append(x.Damage, x.Log.Damage...)
+	x.Corruption = append(x.Corruption, x.Log.Corruption...)
 	if opts.LogOnly {
 		return nil
 	}
 	x.inspectVoters(d)
 	x.State = kv.Inspect(files, files.PathJoin(x.Base, kv.DirName), opts.Group, opts.State)
-	x.Damage = append(x.Damage, x.State.Damage...)
+	x.Corruption = append(x.Corruption, x.State.Corruption...)
 	x.inspectBounds()
 	x.addNotes(d, names)
 	return nil
@@ -147,29 +147,32 @@ func (x *Inspection) inspectWithoutIdentity(files fsys.FS, opts InspectOptions) 
 	path := files.PathJoin(x.Path, kv.DirName)
 	if _, err := files.Stat(path); err == nil {
 		x.State = kv.Inspect(files, path, opts.Group, opts.State)
-		x.Damage = append(x.Damage, x.State.Damage...)
+		x.Corruption = append(x.Corruption, x.State.Corruption...)
 	}
 }
 
-func (x *Inspection) add(d storage.Damage) { x.Damage = append(x.Damage, d) }
+func (x *Inspection) add(d storage.Corruption) { x.Corruption = append(x.Corruption, d) }
 
 // addError records err as a finding.
 func (x *Inspection) addError(part storage.Part, path string, err error) {
-	x.add(storage.Damage{Part: part, Path: path, What: storage.Describe(err), Newer: errors.Is(err, storage.ErrVersion)})
+	x.add(storage.Corruption{
+		Part: part, Path: path, What: storage.Describe(err),
+		Newer: errors.Is(err, storage.ErrVersion),
+	})
 }
 
 // inspectVoters reads and checks the lists of nodes.
 func (x *Inspection) inspectVoters(d *Dir) {
 	voters, err := d.Voters()
-	x.Voters, x.Alone = voters, len(voters) == 1
+	x.Voters, x.SingleNode = voters, len(voters) == 1
 	if members, _ := d.Members(); len(members) > 0 { // an unreadable file counts as empty
-		x.Alone = len(members) == 1
+		x.SingleNode = len(members) == 1
 	}
 	switch path := d.Path(votersName); {
 	case err != nil:
 		x.addError(storage.PartVoters, path, err)
-	case voters == nil && x.Stamp.Cluster != [16]byte{}:
-		x.add(storage.Damage{
+	case voters == nil && x.Identity.Cluster != [16]byte{}:
+		x.add(storage.Corruption{
 			Part: storage.PartVoters, Path: path,
 			What: "STAMP names a cluster, but the list of its nodes is missing",
 		})
@@ -178,10 +181,10 @@ func (x *Inspection) inspectVoters(d *Dir) {
 
 // inspectBounds checks that log and state fit together, if both are intact.
 func (x *Inspection) inspectBounds() {
-	if len(x.Damage) > 0 || x.Log.Newest() == nil {
+	if len(x.Corruption) > 0 || x.Log.Newest() == nil {
 		return
 	}
-	if _, err := Begin(inspectedLog{x.Log}, inspectedState{x.State}); err != nil {
+	if _, err := CheckBounds(inspectedLog{x.Log}, inspectedState{x.State}); err != nil {
 		x.addError(storage.PartBounds, x.Base, err)
 	}
 }
@@ -202,7 +205,7 @@ func (s inspectedState) Path() string         { return s.StateInspection.Path }
 
 // addNotes describes the files other than the current log and state.
 func (x *Inspection) addNotes(d *Dir, names []string) {
-	if x.Stamp.Loss != 0 {
+	if x.Identity.Loss != 0 {
 		x.Notes = append(x.Notes, identityName+": an earlier start found corruption and marked the directory; "+
 			"the node stays out of the cluster until it has recovered from the others")
 	}

@@ -71,9 +71,9 @@ func TestInspectDirectory(t *testing.T) {
 	}
 	before := snapshotOf(t, mem, "/data")
 	x := inspectAll(t, mem)
-	if len(x.Damage) > 0 || x.State.Applied != dirtest.TargetApplied || !x.State.Opened || x.State.Tables == 0 ||
+	if len(x.Corruption) > 0 || x.State.Applied != dirtest.TargetApplied || !x.State.Opened || x.State.Tables == 0 ||
 		dirtest.Pieces(x.Log) != fmt.Sprintf("1-%d", dirtest.TargetLast) {
-		t.Errorf("an intact directory: %+v, log %s, state %+v", x.Damage, dirtest.Pieces(x.Log), x.State)
+		t.Errorf("an intact directory: %+v, log %s, state %+v", x.Corruption, dirtest.Pieces(x.Log), x.State)
 	}
 	if len(x.Notes) != 1 || !strings.Contains(x.Notes[0],
 		"a complete checkpoint of entry 50") || !slices.Equal(x.Voters, []uint64{1, 2, 3}) {
@@ -97,9 +97,9 @@ func TestInspectDirectory(t *testing.T) {
 		t.Fatal(err)
 	}
 	o.Close()
-	if x := inspectAll(t, mem); len(x.Damage) > 0 || x.Generation != 1 || x.State.Applied != dirtest.SourceIndex ||
+	if x := inspectAll(t, mem); len(x.Corruption) > 0 || x.Generation != 1 || x.State.Applied != dirtest.SourceIndex ||
 		len(x.Notes) != 0 {
-		t.Errorf("after the installation: %+v, generation %d, state %+v, %q", x.Damage, x.Generation, x.State, x.Notes)
+		t.Errorf("after the installation: %+v, generation %d, state %+v, %q", x.Corruption, x.Generation, x.State, x.Notes)
 	}
 }
 
@@ -132,7 +132,7 @@ func TestInspectFindsFlips(t *testing.T) {
 				t.Fatal(err)
 			}
 			tried[kind]++
-			if x := inspectAll(t, fs); len(x.Damage) > 0 {
+			if x := inspectAll(t, fs); len(x.Corruption) > 0 {
 				found[kind]++
 				x.Close()
 			}
@@ -156,7 +156,7 @@ func TestInspectNamesTheMissingPart(t *testing.T) {
 		part       storage.Part
 		want       string
 	}{
-		{"identity", "STAMP", storage.PartStamp, "no /data/STAMP"},
+		{"identity", "STAMP", storage.PartIdentity, "no /data/STAMP"},
 		{"segments", "log/0", storage.PartLog, "all segments of the log are gone"},
 		{"log", "log", storage.PartLog, "the log can't be listed"},
 		{"manifest", "state/MANIFEST-", storage.PartState, "could not open manifest"},
@@ -192,12 +192,12 @@ func TestInspectNamesTheMissingPart(t *testing.T) {
 			}
 		}
 		x := inspectAll(t, mem)
-		if len(x.Damage) == 0 || x.Damage[0].Part != tc.part || !strings.Contains(x.Damage[0].What, tc.want) {
-			t.Errorf("%s: %+v", tc.name, x.Damage)
+		if len(x.Corruption) == 0 || x.Corruption[0].Part != tc.part || !strings.Contains(x.Corruption[0].What, tc.want) {
+			t.Errorf("%s: %+v", tc.name, x.Corruption)
 		}
 	}
 	if _, err := datadir.Inspect(datadir.InspectOptions{Dir: "/data", FS: vfs.NewMem()}); !errors.Is(err,
-		datadir.ErrNothing) {
+		datadir.ErrNotDataDir) {
 		t.Errorf("no directory: %v", err)
 	}
 }

@@ -48,7 +48,7 @@ func (d *Dir) Install(opts wal.LogOptions) (installed *Manifest, err error) {
 // install makes the checkpoint the next generation, and removes the previous one. seq is the number of the new
 // log's first segment.
 func (d *Dir) install(m *Manifest, state wal.HardState, seq uint64, opts wal.LogOptions) (*Manifest, error) {
-	next := d.Stamp().Generation + 1
+	next := d.Identity().Generation + 1
 	if err := d.writeGeneration(next, m, state, seq, opts); err != nil {
 		if fsys.IsFull(err) {
 			return nil, errors.Join(d.fs.RemoveAll(d.generationDir(next)), d.DropFetch())
@@ -76,8 +76,8 @@ func (d *Dir) CompleteFetch() (*Manifest, error) {
 		return nil, fmt.Errorf("reading %s: %w", path, err)
 	}
 	m, err := DecodeManifest(b)
-	id := d.Stamp()
-	if err != nil || m.Cluster != id.Cluster || m.History != id.History {
+	id := d.Identity()
+	if err != nil || m.Cluster != id.Cluster || m.Timeline != id.Timeline {
 		return nil, d.DropFetch()
 	}
 	for i := range m.Files {

@@ -17,7 +17,7 @@ func (d *Dir) installConfirmed(opts wal.LogOptions) (*Manifest, error) {
 	if err != nil || m == nil {
 		return nil, err
 	}
-	c, confirmed, ok := d.Confirmed()
+	c, confirmed, ok := d.Confirmation()
 	switch {
 	case ok && confirmed.ID == m.ID:
 	case d.Loss()&storage.LostPromise == 0:

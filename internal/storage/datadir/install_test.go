@@ -68,11 +68,11 @@ func TestCrashWhileInstalling(t *testing.T) {
 		for i, percent := range []int{0, 100, 50, 50, dirtest.Killed} {
 			images++
 			where := fmt.Sprintf("image %d (%s), %d %%", images, op, percent)
-			clone := dirtest.ImageOf(t, mem, uint64(images), percent)
+			clone := dirtest.CrashImage(t, mem, uint64(images), percent)
 			o, err := dirtest.Start(clone)
 			var isNew bool
 			if err == nil {
-				isNew, err = o.Which(old, src.Values)
+				isNew, err = o.CheckGeneration(old, src.Values)
 			}
 			switch {
 			case err != nil:
@@ -120,7 +120,7 @@ func TestCrashWhileInstalling(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer o.Close()
-	if isNew, err := o.Which(old, src.Values); err != nil || !isNew {
+	if isNew, err := o.CheckGeneration(old, src.Values); err != nil || !isNew {
 		t.Fatalf("at the end: new %v, %v", isNew, err)
 	}
 	if olds < 100 || news < 20 {
@@ -143,7 +143,7 @@ func continueAfterCrash(src *dirtest.Source, clone fsys.FS, o *dirtest.Opened, i
 		}
 		o.Close()
 		if *o, err = dirtest.Start(clone); err == nil {
-			isNew, err = o.Which(nil, src.Values)
+			isNew, err = o.CheckGeneration(nil, src.Values)
 		}
 		if err != nil || !isNew {
 			return fmt.Errorf("installed again: new %v, %w", isNew, err)
@@ -222,8 +222,8 @@ func TestInstallDropsUnusableCheckpoints(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if o.S.AppliedIndex() != dirtest.TargetApplied || o.L.LastIndex() != c.last || o.D.Stamp().Generation != 0 {
-				t.Errorf("applied %d, last %d, generation %d", o.S.AppliedIndex(), o.L.LastIndex(), o.D.Stamp().Generation)
+			if o.S.AppliedIndex() != dirtest.TargetApplied || o.L.LastIndex() != c.last || o.D.Identity().Generation != 0 {
+				t.Errorf("applied %d, last %d, generation %d", o.S.AppliedIndex(), o.L.LastIndex(), o.D.Identity().Generation)
 			}
 			if _, err := mem.Stat(o.D.Path(datadir.FetchName)); err == nil {
 				t.Error("it is kept")
@@ -308,7 +308,7 @@ func TestInstallFullDisk(t *testing.T) {
 		if err != nil || !hit {
 			t.Fatalf("%s: %v; met %v", full, err, hit)
 		}
-		if isNew, err := o.Which(old, nil); isNew || err != nil {
+		if isNew, err := o.CheckGeneration(old, nil); isNew || err != nil {
 			t.Errorf("%s: new %v, %v", full, isNew, err)
 		}
 		o.Close()

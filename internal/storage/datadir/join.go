@@ -9,12 +9,12 @@ import (
 )
 
 // JoinInfo is the initial contents of the directory of a node that has joined a cluster.
-type Joined struct {
+type JoinInfo struct {
 	// Node is the new node's Raft ID.
 	Node uint64
 	// Cluster and Timeline identify the cluster.
-	Cluster [16]byte
-	History uint16
+	Cluster  [16]byte
+	Timeline uint16
 	// Voters are the nodes that bootstrapped the cluster, in ascending order.
 	Voters []uint64
 	// Members are the peer addresses of the current members, including the new node.
@@ -23,13 +23,13 @@ type Joined struct {
 
 // LookupIdentity reads a directory's identity file without locking it. It returns false if the directory is
 // empty. The errors are ErrCorrupt and ErrVersion. A nil files means the operating system's file system.
-func Whose(files fsys.FS, dir string) (Stamp, bool, error) {
+func LookupIdentity(files fsys.FS, dir string) (Identity, bool, error) {
 	if files == nil {
 		files = fsys.Default
 	}
 	empty, err := Empty(files, dir)
 	if err != nil || empty {
-		return Stamp{}, false, err
+		return Identity{}, false, err
 	}
 	id, _, err := readIdentityFile(files, files.PathJoin(dir, identityName))
 	return id, err == nil, err
@@ -37,15 +37,15 @@ func Whose(files fsys.FS, dir string) (Stamp, bool, error) {
 
 // PendingJoin is the locked directory of a node that is joining a cluster. It may not have an identity file
 // yet. It is not safe for concurrent use.
-type Preparation struct {
+type PendingJoin struct {
 	dir  *Dir
 	lock io.Closer
 }
 
 // BeginJoin creates dir if necessary and locks it, or returns ErrLocked. A nil files means the operating
 // system's file system.
-func Prepare(files fsys.FS, dir string) (*Preparation, error) {
-	p := &Preparation{dir: &Dir{fs: files, path: dir, random: random64}}
+func BeginJoin(files fsys.FS, dir string) (*PendingJoin, error) {
+	p := &PendingJoin{dir: &Dir{fs: files, path: dir, random: random64}}
 	if files == nil {
 		p.dir.fs = fsys.Default
 	}
@@ -63,10 +63,10 @@ func Prepare(files fsys.FS, dir string) (*Preparation, error) {
 // Finish writes the files with which Open finds a member of the cluster with an empty log. It writes the
 // identity file last, so after a crash the caller can simply call Finish again. If an identity file exists
 // already, Finish writes nothing, and returns ErrForeign unless that file matches j.
-func (p *Preparation) Finish(j Joined) error {
+func (p *PendingJoin) Finish(j JoinInfo) error {
 	d := p.dir
-	if old, ok, err := Whose(d.fs, d.path); err != nil || ok {
-		if err == nil && (old.Node != j.Node || old.Cluster != j.Cluster || old.History != j.History) {
+	if old, ok, err := LookupIdentity(d.fs, d.path); err != nil || ok {
+		if err == nil && (old.Node != j.Node || old.Cluster != j.Cluster || old.Timeline != j.Timeline) {
 			err = fmt.Errorf("%w: %s belongs to node %d of cluster %x; a node joins with an empty directory", storage.ErrForeign,
 				d.path, old.Node, old.Cluster)
 		}
@@ -78,8 +78,8 @@ func (p *Preparation) Finish(j Joined) error {
 	if err := d.SetMembers(j.Members); err != nil {
 		return err
 	}
-	return writeIdentityFile(d.fs, d.path, Stamp{Node: j.Node, Cluster: j.Cluster, History: j.History}, d.random())
+	return writeIdentityFile(d.fs, d.path, Identity{Node: j.Node, Cluster: j.Cluster, Timeline: j.Timeline}, d.random())
 }
 
 // Close releases the lock.
-func (p *Preparation) Close() error { return p.lock.Close() }
+func (p *PendingJoin) Close() error { return p.lock.Close() }

@@ -15,23 +15,23 @@ import (
 )
 
 // join calls BeginJoin, Finish and Close.
-func join(files fsys.FS, dir string, j datadir.Joined) error {
-	p, err := datadir.Prepare(files, dir)
+func join(files fsys.FS, dir string, j datadir.JoinInfo) error {
+	p, err := datadir.BeginJoin(files, dir)
 	if err != nil {
 		return err
 	}
 	return errors.Join(p.Finish(j), p.Close())
 }
 
-var testJoined = datadir.Joined{
-	Node: 4, Cluster: [16]byte{7}, History: 3, Voters: []uint64{1, 2, 3},
+var testJoined = datadir.JoinInfo{
+	Node: 4, Cluster: [16]byte{7}, Timeline: 3, Voters: []uint64{1, 2, 3},
 	Members: map[uint64]string{1: "10.0.0.1:7000", 4: "mq4.example.org:7000"},
 }
 
 // After a join, the directory opens with the new node's identity, and cannot be joined as another node.
 func TestJoinCreatesTheNewNodesDirectory(t *testing.T) {
 	mem := testdisk.NewMemFS()
-	if _, ok, err := datadir.Whose(mem, "/d"); ok || err != nil {
+	if _, ok, err := datadir.LookupIdentity(mem, "/d"); ok || err != nil {
 		t.Fatalf("before: %v, %v", ok, err)
 	}
 	for range 2 { // repeat the join, as a node does after a crash
@@ -44,8 +44,8 @@ func TestJoinCreatesTheNewNodesDirectory(t *testing.T) {
 	if err := join(mem, "/d", other); !errors.Is(err, storage.ErrForeign) || !strings.Contains(err.Error(), "node 4") {
 		t.Errorf("another node: %v", err)
 	}
-	s, ok, err := datadir.Whose(mem, "/d")
-	if !ok || err != nil || s.Node != 4 || s.Cluster != testJoined.Cluster || s.History != 3 {
+	s, ok, err := datadir.LookupIdentity(mem, "/d")
+	if !ok || err != nil || s.Node != 4 || s.Cluster != testJoined.Cluster || s.Timeline != 3 {
 		t.Errorf("identity %+v, %v, %v", s, ok, err)
 	}
 	d, err := datadir.Open(datadir.Options{Dir: "/d", FS: mem, Node: 4, Cluster: testJoined.Cluster})
@@ -72,7 +72,7 @@ func TestJoinCanBeRepeatedAfterACrash(t *testing.T) {
 		before.Unplug(func() bool { step++; return step > int(seed%40) })
 		_ = join(before, "/d", testJoined)
 		disk, _ := before.Crash(rand.New(rand.NewPCG(seed, 1)))
-		if _, ok, err := datadir.Whose(disk, "/d"); err != nil {
+		if _, ok, err := datadir.LookupIdentity(disk, "/d"); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
 		} else if ok {
 			complete++

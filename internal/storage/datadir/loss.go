@@ -15,7 +15,7 @@ const causeName = "DAMAGED"
 
 // CorruptionCause returns an ErrCorrupt with the finding for which the directory was marked, or nil if it is
 // not marked.
-func (d *Dir) Why() error {
+func (d *Dir) CorruptionCause() error {
 	if d.Loss() == 0 {
 		return nil
 	}
@@ -24,16 +24,16 @@ func (d *Dir) Why() error {
 	if err != nil || text == "" {
 		text = "corruption was found earlier and hasn't been repaired yet"
 	}
-	return storage.Damaged(d.Loss(), fmt.Errorf("%w: %s", storage.ErrCorrupt, text))
+	return storage.WithLoss(d.Loss(), fmt.Errorf("%w: %s", storage.ErrCorrupt, text))
 }
 
 // Loss returns the directory's loss flags, which are 0 if it is intact.
-func (d *Dir) Loss() storage.Loss { return d.Stamp().Loss }
+func (d *Dir) Loss() storage.Loss { return d.Identity().Loss }
 
 // MarkLoss atomically and durably adds more to the directory's loss flags, and stores why for CorruptionCause.
 // If that sets a new flag, it also removes any stored Confirmation, which covered only the earlier loss. Its
 // only error is ErrDisk.
-func (d *Dir) SetLost(more storage.Loss, why error) error {
+func (d *Dir) MarkLoss(more storage.Loss, why error) error {
 	d.marking.Lock()
 	defer d.marking.Unlock()
 	if d.Loss()|more == d.Loss() {

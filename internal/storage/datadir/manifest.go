@@ -14,9 +14,9 @@ type Manifest struct {
 	// ID is random, and unique to the checkpoint.
 	ID [16]byte
 	// Cluster, Timeline and Node identify the directory in which the checkpoint was created.
-	Cluster [16]byte
-	History uint16
-	Node    uint64
+	Cluster  [16]byte
+	Timeline uint16
+	Node     uint64
 	// Index is the state's applied index, and Term is the term of that entry.
 	Index, Term uint64
 	// Digest is the state's digest, as package state computes it.
@@ -61,7 +61,7 @@ func (m *Manifest) Encode() []byte {
 	le.PutUint64(b, manifestMagic)
 	le.PutUint32(b[12:], manifestVersion)
 	b = append(append(b, m.ID[:]...), m.Cluster[:]...)
-	for _, v := range []uint64{uint64(m.History), m.Node, m.Index, m.Term} {
+	for _, v := range []uint64{uint64(m.Timeline), m.Node, m.Index, m.Term} {
 		b = binary.AppendUvarint(b, v)
 	}
 	b = le.AppendUint64(b, m.Digest)
@@ -97,7 +97,7 @@ func DecodeManifest(b []byte) (m Manifest, err error) {
 	r := varint.NewReader(b[16:], storage.ErrFetched)
 	r.Fill(m.ID[:])
 	r.Fill(m.Cluster[:])
-	m.History = uint16(r.UintUpTo(1<<16 - 1))
+	m.Timeline = uint16(r.UintUpTo(1<<16 - 1))
 	m.Node, m.Index, m.Term, m.Digest = r.Uint(), r.Uint(), r.Uint(), r.LittleEndian64()
 	for range r.UintUpTo(maxVoters) {
 		m.Voters = append(m.Voters, r.Uint())

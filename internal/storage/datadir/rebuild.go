@@ -36,7 +36,7 @@ type Rebuild struct {
 // then. Log and state must be closed. If switched is true, an error means only that old files could not be
 // removed. The errors are ErrFull, ErrDisk, ErrCorrupt, and those of Fill.
 func (d *Dir) Rebuild(r Rebuild) (switched bool, err error) {
-	next := d.Stamp().Generation + 1
+	next := d.Identity().Generation + 1
 	if err := d.build(d.generationDir(next), r); err != nil {
 		if fsys.IsFull(err) && !errors.Is(err, storage.ErrFull) {
 			err = fmt.Errorf("%w: %w", storage.ErrFull, err)
@@ -44,7 +44,7 @@ func (d *Dir) Rebuild(r Rebuild) (switched bool, err error) {
 		return false, errors.Join(fmt.Errorf("repairing %s: %w", d.path, err), d.fs.RemoveAll(d.generationDir(next)))
 	}
 	if d.Loss()&storage.LostPromise != 0 { // may have been set during build
-		return false, d.Why()
+		return false, d.CorruptionCause()
 	}
 	if err := d.switchTo(next); err != nil {
 		return false, err
@@ -93,9 +93,9 @@ func (d *Dir) build(path string, r Rebuild) error {
 func (d *Dir) CheckpointClosed(
 	group uint16, applied wal.Anchor, about func(*Manifest, *kv.State) error,
 ) (*Checkpoint, error) {
-	id, state := d.Stamp(), d.fs.PathJoin(d.currentDir(), kv.DirName)
+	id, state := d.Identity(), d.fs.PathJoin(d.currentDir(), kv.DirName)
 	c := &Checkpoint{fs: d.fs, Manifest: Manifest{
-		Cluster: id.Cluster, History: id.History, Node: id.Node, Term: applied.Term,
+		Cluster: id.Cluster, Timeline: id.Timeline, Node: id.Node, Term: applied.Term,
 	}}
 	rand.Read(c.Manifest.ID[:])
 	c.path = d.fs.PathJoin(d.Path(checkpointName), hex.EncodeToString(c.Manifest.ID[:]))

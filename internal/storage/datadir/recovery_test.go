@@ -21,13 +21,13 @@ import (
 // The power fails after each file operation of marking a directory as corrupt and installing a confirmed
 // checkpoint. Once marked, the directory is either still marked and has all its old files, or recovered with
 // the confirmed term and vote. The node can never vote from the old data (C14).
-func TestCrashWhileHealing(t *testing.T) {
+func TestCrashWhileInstallingAConfirmedCheckpoint(t *testing.T) {
 	src := newSource(t)
 	mem := vfs.NewCrashableMem()
 	fs := &testdisk.WatchedFS{FS: mem}
 	dirtest.NewTarget(t, mem)
 	want := wal.HardState{Term: dirtest.SourceTerm + 2, Vote: 3, Commit: dirtest.SourceIndex}
-	confirmed := datadir.Confirmed{ID: src.Checkpoint.Manifest.ID, Term: want.Term, Leader: want.Vote}
+	confirmed := datadir.Confirmation{ID: src.Checkpoint.Manifest.ID, Term: want.Term, Leader: want.Vote}
 	var images, olds, news int
 	marked, switched := false, false
 	var mu sync.Mutex // Pebble writes from its own goroutines
@@ -36,7 +36,7 @@ func TestCrashWhileHealing(t *testing.T) {
 		defer mu.Unlock()
 		for _, percent := range []int{0, 100, 50, 50, dirtest.Killed} {
 			images++
-			clone := dirtest.ImageOf(t, mem, uint64(images), percent)
+			clone := dirtest.CrashImage(t, mem, uint64(images), percent)
 			o, err := dirtest.Start(clone)
 			loss := storage.Loss(0)
 			if o.D != nil {
@@ -62,11 +62,11 @@ func TestCrashWhileHealing(t *testing.T) {
 		t.Fatal(err)
 	}
 	fs.After = crash
-	if err := d.SetLost(storage.LostPromise, errors.New("found out")); err != nil {
+	if err := d.MarkLoss(storage.LostPromise, errors.New("found out")); err != nil {
 		t.Fatal(err)
 	}
 	marked = true
-	if why := d.Why(); !errors.Is(why, storage.ErrCorrupt) || !strings.Contains(why.Error(), "found out") {
+	if why := d.CorruptionCause(); !errors.Is(why, storage.ErrCorrupt) || !strings.Contains(why.Error(), "found out") {
 		t.Errorf("the cause is %v", why)
 	}
 	if err := src.FetchConfirmed(d, confirmed); err != nil {
@@ -78,11 +78,11 @@ func TestCrashWhileHealing(t *testing.T) {
 	switched = true
 	crash("at the end")
 	fs.After = nil
-	if c, _, ok := d.Confirmed(); ok {
+	if c, _, ok := d.Confirmation(); ok {
 		t.Errorf("the confirmation %+v is left", c)
 	}
-	if left := dirtest.Names(t, mem); d.Why() != nil || slices.Contains(left, datadir.CauseName) {
-		t.Errorf("%v, and %v is left", d.Why(), left)
+	if left := dirtest.Names(t, mem); d.CorruptionCause() != nil || slices.Contains(left, datadir.CauseName) {
+		t.Errorf("%v, and %v is left", d.CorruptionCause(), left)
 	}
 	_ = d.Close()
 	if olds < 100 || news < 20 {
@@ -96,14 +96,14 @@ func TestLostPromiseNeedsALaterConfirmation(t *testing.T) {
 	id := src.Checkpoint.Manifest.ID
 	for _, c := range []struct {
 		what      string
-		before    *datadir.Confirmed // confirmation of a fetch before the directory is marked
-		after     *datadir.Confirmed // confirmation of a fetch afterwards
+		before    *datadir.Confirmation // confirmation of a fetch before the directory is marked
+		after     *datadir.Confirmation // confirmation of a fetch afterwards
 		recovered bool
 	}{
 		{"nothing", nil, nil, false},
-		{"not confirmed", nil, &datadir.Confirmed{}, false},
-		{"confirmed before the loss", &datadir.Confirmed{id, dirtest.SourceTerm, 2}, nil, false},
-		{"confirmed", nil, &datadir.Confirmed{id, dirtest.SourceTerm, 2}, true},
+		{"not confirmed", nil, &datadir.Confirmation{}, false},
+		{"confirmed before the loss", &datadir.Confirmation{id, dirtest.SourceTerm, 2}, nil, false},
+		{"confirmed", nil, &datadir.Confirmation{id, dirtest.SourceTerm, 2}, true},
 	} {
 		mem := vfs.NewCrashableMem()
 		dirtest.NewTarget(t, mem)
@@ -111,7 +111,7 @@ func TestLostPromiseNeedsALaterConfirmation(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		fetch := func(with *datadir.Confirmed) {
+		fetch := func(with *datadir.Confirmation) {
 			switch {
 			case with == nil:
 			case with.Term == 0:
@@ -124,7 +124,7 @@ func TestLostPromiseNeedsALaterConfirmation(t *testing.T) {
 			}
 		}
 		fetch(c.before)
-		if err := d.SetLost(storage.LostPromise, errors.New("found out")); err != nil {
+		if err := d.MarkLoss(storage.LostPromise, errors.New("found out")); err != nil {
 			t.Fatal(err)
 		}
 		fetch(c.after)
@@ -148,21 +148,21 @@ func TestConfirmationMustMatchItsCheckpoint(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = d.Close() }()
-	for _, c := range []datadir.Confirmed{{[16]byte{1}, dirtest.SourceTerm, 2}, {id, dirtest.SourceTerm - 1, 2}} {
+	for _, c := range []datadir.Confirmation{{[16]byte{1}, dirtest.SourceTerm, 2}, {id, dirtest.SourceTerm - 1, 2}} {
 		if err := src.FetchConfirmed(d, c); !errors.Is(err, storage.ErrFetched) {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}
-	good := datadir.Confirmed{id, dirtest.SourceTerm, 2}
+	good := datadir.Confirmation{id, dirtest.SourceTerm, 2}
 	if err := src.FetchConfirmed(d, good); err != nil {
 		t.Fatal(err)
 	}
-	if c, m, ok := d.Confirmed(); !ok || c != good || m.Index != dirtest.SourceIndex {
+	if c, m, ok := d.Confirmation(); !ok || c != good || m.Index != dirtest.SourceIndex {
 		t.Errorf("%+v of entry %d, %v", c, m.Index, ok)
 	}
 	for at := range int64(datadir.ConfirmedBytes) {
 		dirtest.FlipByte(t, mem, "/data/fetch/CONFIRMED", at)
-		if c, _, ok := d.Confirmed(); ok {
+		if c, _, ok := d.Confirmation(); ok {
 			t.Errorf("byte %d flipped: %+v", at, c)
 		}
 		dirtest.FlipByte(t, mem, "/data/fetch/CONFIRMED", at)
@@ -205,7 +205,7 @@ func TestKnowsOthers(t *testing.T) {
 
 // A missing or corrupt identity file is rebuilt from the segment headers, with a new key and LostPromise. That
 // happens only with Options.Recover, and only if the headers name this node.
-func TestRebirth(t *testing.T) {
+func TestIdentityIsRebuiltFromTheLog(t *testing.T) {
 	for _, c := range []struct {
 		what string
 		do   func(files fsys.FS) error
@@ -258,8 +258,9 @@ func TestRebirth(t *testing.T) {
 		if err := c.do(mem); err != nil {
 			t.Fatal(err)
 		}
-		owner, ok, err := datadir.WhoseLog(mem, "/data")
-		if want := (datadir.Stamp{Cluster: [16]byte{9}, Node: 1, History: 4}); err != nil || ok != (c.what != "no segment") ||
+		owner, ok, err := datadir.IdentityFromLog(mem, "/data")
+		if want := (datadir.Identity{Cluster: [16]byte{9}, Node: 1, Timeline: 4}); err != nil ||
+			ok != (c.what != "no segment") ||
 			ok && owner != want {
 			t.Errorf("%s: the log is %+v's: %v, %v", c.what, owner, ok, err)
 		}
@@ -273,8 +274,8 @@ func TestRebirth(t *testing.T) {
 			if err != nil {
 				break
 			}
-			want := datadir.Stamp{Cluster: [16]byte{9}, Node: 1, History: 4, HasLog: true, Loss: storage.LostPromise}
-			if got := d.Stamp(); got != want || d.Key() == key {
+			want := datadir.Identity{Cluster: [16]byte{9}, Node: 1, Timeline: 4, HasLog: true, Loss: storage.LostPromise}
+			if got := d.Identity(); got != want || d.Key() == key {
 				t.Errorf("%s: %+v, key %d", c.what, got, round)
 			}
 			_ = d.Close()

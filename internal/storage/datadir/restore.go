@@ -63,7 +63,7 @@ func BeginRestore(opts RestoreOptions, m Manifest) (r *Restore, err error) {
 	if d.fs == nil {
 		d.fs = fsys.Default
 	}
-	if m.History == 1<<16-1 {
+	if m.Timeline == 1<<16-1 {
 		return nil, errors.New(
 			"oncemq: the backup has the last of 65,536 timeline numbers, so no new one can be started")
 	}
@@ -88,7 +88,7 @@ func BeginRestore(opts RestoreOptions, m Manifest) (r *Restore, err error) {
 			m.Bytes(), free, d.path, fsys.ErrNoSpace)
 	}
 	d.key = d.random()
-	d.id = Stamp{Node: opts.Node, History: m.History + 1, HasLog: true} // written by Finish
+	d.id = Identity{Node: opts.Node, Timeline: m.Timeline + 1, HasLog: true} // written by Finish
 	if err := fsys.ReplaceFile(d.fs, d.path, restoreName, []byte(restoreText)); err != nil {
 		return nil, err
 	}

@@ -98,8 +98,8 @@ func catchUp(t *testing.T, files fsys.FS) {
 func readAll(files fsys.FS) (errs []error) {
 	x, err := datadir.Inspect(datadir.InspectOptions{Dir: "/data", FS: files})
 	if errs = append(errs, err); err == nil {
-		if len(x.Damage) > 0 {
-			errs = append(errs, storage.ErrCorrupt, errors.New(x.Damage[0].What))
+		if len(x.Corruption) > 0 {
+			errs = append(errs, storage.ErrCorrupt, errors.New(x.Corruption[0].What))
 		}
 		errs = append(errs, x.Close())
 	}
@@ -192,7 +192,7 @@ func TestFetchDoesNotTrustAFileWhoseSyncFailed(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer after.Close()
-	if isNew, err := after.Which(old, src.Values); err != nil || !isNew {
+	if isNew, err := after.CheckGeneration(old, src.Values); err != nil || !isNew {
 		t.Errorf("the checkpoint did not survive a power loss: %v", err)
 	}
 }

@@ -19,7 +19,7 @@ const votersName = "VOTERS"
 
 // BirthID returns an ID derived from the random key that was chosen when the directory was created. It
 // distinguishes the directory from an emptied one at the same path [8.2].
-func (d *Dir) Birth() (birth [16]byte) {
+func (d *Dir) BirthID() (birth [16]byte) {
 	var b [16]byte
 	copy(b[:], "birth of")
 	binary.LittleEndian.PutUint64(b[8:], d.key)

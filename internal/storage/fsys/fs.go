@@ -83,7 +83,7 @@ func MakeDirs(fs FS, path string) error {
 // as with mode 0711. That requires syncing the whole file system, which can be slow. It is therefore skipped
 // once path has an identity file, which is only written after such a sync.
 func syncUnreadableParent(fs FS, path string) error {
-	if _, err := fs.Stat(fs.PathJoin(path, StampFile)); err == nil {
+	if _, err := fs.Stat(fs.PathJoin(path, IdentityFile)); err == nil {
 		return nil
 	}
 	dir, err := fs.OpenDir(path)
@@ -155,7 +155,7 @@ func Copy(to io.Writer, from io.Reader) (int64, error) {
 
 // IdentityFile is the name of a data directory's identity file. MakeDirs takes it as proof that the directory's
 // name is already durable.
-const StampFile = "STAMP"
+const IdentityFile = "STAMP"
 
 // ReadFile reads a whole file of at most limit bytes.
 func ReadFile(files FS, path string, limit int64) ([]byte, error) {

@@ -187,7 +187,7 @@ func (c *cleaner) scanReferences() error {
 	uses, cost, live := map[uint64]*fileUse{}, 0, int64(0)
 	var use *fileUse
 	var file uint64
-	err := c.state.eachReference(scan{durable: !mutant.On(mutant.CensusOfMemory)}, func(key []byte, r *reference) bool {
+	err := c.state.eachReference(scan{durable: !mutant.On(mutant.ScanOfMemory)}, func(key []byte, r *reference) bool {
 		if use == nil || r.file != file {
 			if file, use = r.file, uses[r.file]; use == nil {
 				use = &fileUse{first: bytes.Clone(key), since: c.step}

@@ -28,13 +28,13 @@ type StateInspection struct {
 	Opened  bool
 	Applied uint64
 	// Corruption lists the findings.
-	Damage []storage.Damage
+	Corruption []storage.Corruption
 	// Lost lists the corrupt values if the only corruption is in value files. Otherwise it is empty.
 	Lost LostValues
 }
 
 func (x *StateInspection) addFinding(path string, offset int64, format string, args ...any) {
-	x.Damage = append(x.Damage, storage.Damage{
+	x.Corruption = append(x.Corruption, storage.Corruption{
 		Part: storage.PartState, Path: path, Offset: offset,
 		What: fmt.Sprintf(format, args...),
 	})
@@ -54,7 +54,7 @@ func Inspect(files fsys.FS, path string, group uint16, look func(*State) error) 
 	x.checkManifests(files, names)
 	view, err := x.open(files, group)
 	if err != nil {
-		x.Damage = append(x.Damage, storage.Damage{
+		x.Corruption = append(x.Corruption, storage.Corruption{
 			Part: storage.PartState, Path: path, What: storage.Describe(err),
 			Newer: errors.Is(err, storage.ErrVersion),
 		})
@@ -67,12 +67,12 @@ func Inspect(files fsys.FS, path string, group uint16, look func(*State) error) 
 	} else {
 		x.checkTables(files, used)
 	}
-	if len(x.Damage) == 0 {
+	if len(x.Corruption) == 0 {
 		if err := catchPanic(func() error { return x.checkValues(view) }); err != nil {
 			x.addFinding(path, 0, "%s", storage.Describe(err))
 		}
 	}
-	if len(x.Damage) == 0 && look != nil {
+	if len(x.Corruption) == 0 && look != nil {
 		if err := catchPanic(func() error { return look(view) }); err != nil {
 			x.addFinding(path, 0, "%s", storage.Describe(err))
 		}

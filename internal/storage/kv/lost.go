@@ -41,10 +41,10 @@ func (x *StateInspection) checkValues(view *State) error {
 			return true
 		}
 		if _, known := places[r.file]; !known {
-			places[r.file] = len(x.Damage)
+			places[r.file] = len(x.Corruption)
 			x.addFinding(view.values.path(r.file), int64(r.offset), "message bodies in a value file are damaged or missing")
 		}
-		x.Damage[places[r.file]].Bytes += int64(r.length)
+		x.Corruption[places[r.file]].Bytes += int64(r.length)
 		if total++; total <= maxLostValues {
 			lost = append(lost, keyedReference{bytes.Clone(key), *r})
 		}

@@ -187,6 +187,6 @@ func (s *State) eachReference(sc scan, fn func(key []byte, r *reference) bool) e
 // valueError describes a value that can't be read. It counts as corruption of the log, because the log's entries can
 // repair it.
 func valueError(path string, offset int64, err error) error {
-	return storage.Damaged(storage.LostLog, fmt.Errorf("%w: value file %s at offset %d: %w; "+
+	return storage.WithLoss(storage.LostLog, fmt.Errorf("%w: value file %s at offset %d: %w; "+
 		"the node must not serve from it", storage.ErrCorrupt, path, offset, err))
 }

@@ -39,7 +39,7 @@ func (s *State) Scrub(pace storage.Pace) error {
 		if still, e := usedTables(s.db); e != nil || !slices.Contains(still, name) {
 			continue // it was compacted away
 		}
-		return storage.Damaged(storage.LostState, fmt.Errorf("%w: table %s: %w; found by the background scrub",
+		return storage.WithLoss(storage.LostState, fmt.Errorf("%w: table %s: %w; found by the background scrub",
 			storage.ErrCorrupt, path, err))
 	}
 	if err := s.scrubManifests(paced); err != nil {
@@ -74,7 +74,7 @@ func (s *State) scrubManifests(pace storage.Pace) error {
 			}
 		}
 		if err != nil {
-			return storage.Damaged(storage.LostState,
+			return storage.WithLoss(storage.LostState,
 				fmt.Errorf("%w: %s at offset %d: %w; found by the background scrub", storage.ErrCorrupt, path, at, err))
 		}
 	}

@@ -205,7 +205,7 @@ func (s *State) openError(err error) error {
 	case errors.As(err, &errno) && errno != syscall.ENOENT && !pebble.IsCorruptionError(err):
 		return fmt.Errorf("opening the state in %s: %w", s.path, err)
 	}
-	return storage.Damaged(storage.LostState,
+	return storage.WithLoss(storage.LostState,
 		fmt.Errorf("%w: opening the state in %s: %w; the node must not serve from it", storage.ErrCorrupt, s.path, err))
 }
 
@@ -382,7 +382,7 @@ func (s *State) readApplied(opts *pebble.IterOptions) (uint64, error) {
 		if v := it.Value(); len(v) == 8 {
 			applied = binary.BigEndian.Uint64(v)
 		} else {
-			err = storage.Damaged(storage.LostState, fmt.Errorf("%w: the applied index in %s has %d bytes", storage.ErrCorrupt,
+			err = storage.WithLoss(storage.LostState, fmt.Errorf("%w: the applied index in %s has %d bytes", storage.ErrCorrupt,
 				s.path, len(v)))
 		}
 	}
@@ -394,7 +394,7 @@ func (s *State) readApplied(opts *pebble.IterOptions) (uint64, error) {
 
 // readError reports a failed read as corruption of the state.
 func (s *State) readError(err error) error {
-	return storage.Damaged(storage.LostState,
+	return storage.WithLoss(storage.LostState,
 		fmt.Errorf("%w: reading the state in %s: %w; the node must not serve from it", storage.ErrCorrupt, s.path, err))
 }
 

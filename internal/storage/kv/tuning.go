@@ -94,7 +94,7 @@ func (o StateOptions) pebble(files fsys.FS, path string) *pebble.Options {
 // fatal returns the handler for errors of Pebble's background work.
 func (o StateOptions) fatal(path string) func(error) {
 	return func(err error) {
-		err = storage.Damaged(storage.LostState, fmt.Errorf("the state in %s: %w; the node has to stop", path, err))
+		err = storage.WithLoss(storage.LostState, fmt.Errorf("the state in %s: %w; the node has to stop", path, err))
 		if o.Fatal == nil {
 			panic(err)
 		}

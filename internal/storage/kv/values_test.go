@@ -225,8 +225,8 @@ func TestCorruptValueIsFound(t *testing.T) {
 		}
 	}
 	x := kv.Inspect(fsys.ReadOnly(disk), b.S.Path(), 0, nil)
-	if len(x.Damage) != 1 || x.Damage[0].Path != path || x.Lost.Empty() || x.Lost.FirstEntry() != 1 {
-		t.Errorf("the inspection found %+v", x.Damage)
+	if len(x.Corruption) != 1 || x.Corruption[0].Path != path || x.Lost.Empty() || x.Lost.FirstEntry() != 1 {
+		t.Errorf("the inspection found %+v", x.Corruption)
 	}
 }
 
@@ -304,7 +304,7 @@ func TestValueFileTestsFindMutants(t *testing.T) {
 	}
 	tests := map[mutant.Mutant]string{
 		mutant.SharedSegmentReused: "TestValuesOutliveTheirLogEntries",
-		mutant.CensusOfMemory:      "TestUnflushedDeletionFreesNoValueFile",
+		mutant.ScanOfMemory:        "TestUnflushedDeletionFreesNoValueFile",
 		mutant.NewReferenceIgnored: "TestValueFileWithUnflushedReferencesStays",
 		mutant.MoveUnchecked:       "TestMovingValuesKeepsLaterChanges",
 		mutant.ValueUnchecked:      "TestCorruptValueIsFound",

@@ -31,7 +31,7 @@ func parseRangeFileName(name string) (last uint64, ok bool) {
 }
 
 // writeRangeFile stores fetched entries durably. Its errors are ErrFull and ErrDisk.
-func writeRangeFile(d *datadir.Dir, x *wal.Stretch) error {
+func writeRangeFile(d *datadir.Dir, x *wal.EntryRange) error {
 	dir := d.Path(datadir.RepairDir)
 	err := fsys.MakeDirs(d.FS(), dir)
 	if err == nil {
@@ -47,14 +47,14 @@ func writeRangeFile(d *datadir.Dir, x *wal.Stretch) error {
 }
 
 // readRangeFile reads a file of fetched entries, or returns ErrBadRange.
-func readRangeFile(d *datadir.Dir, path string) (x wal.Stretch, err error) {
-	b, err := fsys.ReadFile(d.FS(), path, wal.MaxStretchBytes)
+func readRangeFile(d *datadir.Dir, path string) (x wal.EntryRange, err error) {
+	b, err := fsys.ReadFile(d.FS(), path, wal.MaxRangeBytes)
 	if err != nil || len(b) < rangeFileHeader || binary.LittleEndian.Uint64(b) != rangeFileMagic ||
 		binary.LittleEndian.Uint32(b[8:]) != crc32.Checksum(b[rangeFileHeader:], castagnoli) {
-		return x, errors.Join(fmt.Errorf("%w: %s is incomplete", wal.ErrStretch, path), err)
+		return x, errors.Join(fmt.Errorf("%w: %s is incomplete", wal.ErrBadRange, path), err)
 	}
-	if x, err = wal.DecodeStretch(b[rangeFileHeader:]); err == nil && len(x.Entries) == 0 {
-		err = fmt.Errorf("%w: %s has no entries", wal.ErrStretch, path)
+	if x, err = wal.DecodeEntryRange(b[rangeFileHeader:]); err == nil && len(x.Entries) == 0 {
+		err = fmt.Errorf("%w: %s has no entries", wal.ErrBadRange, path)
 	}
 	return x, err
 }

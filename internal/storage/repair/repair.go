@@ -12,7 +12,7 @@ import (
 
 // Result describes a repaired directory. Its log holds the entries after Base up to Last, and its state has
 // applied the entries up to Applied.
-type Mended struct {
+type Result struct {
 	Base, Last, Applied uint64
 	// Node is the node whose checkpoint became the state. It is 0 if the state was kept or will be rebuilt from
 	// the log.
@@ -28,13 +28,13 @@ type Mended struct {
 // checkpoint is deleted. If it is not nil, the caller must close the Salvage, whose files are gone.
 //
 // The errors are ErrFetched, ErrFull, ErrDisk, and ErrCorrupt if data has become unreadable since Open.
-func (s *Salvage) Mend(opts wal.LogOptions) (*Mended, error) {
+func (s *Salvage) Repair(opts wal.LogOptions) (*Result, error) {
 	d := s.dir
 	if err := opts.SetDefaults(); err != nil || s.leaderReason != nil {
 		return nil, err
 	}
 	m, err := d.CompleteFetch()
-	if err != nil || m == nil && !s.Whole() {
+	if err != nil || m == nil && !s.Complete() {
 		return nil, err
 	}
 	plan, err := s.plan(m)
@@ -51,7 +51,7 @@ func (s *Salvage) Mend(opts wal.LogOptions) (*Mended, error) {
 	if !switched {
 		return nil, err
 	}
-	done := &Mended{Base: plan.base.Index, Last: plan.last, Applied: plan.applied}
+	done := &Result{Base: plan.base.Index, Last: plan.last, Applied: plan.applied}
 	if m != nil {
 		done.Node = m.Node
 	}
@@ -86,7 +86,7 @@ func (s *Salvage) copyLog(l *wal.Log, plan repairPlan) error {
 // read returns at least one of the part's entries with lo <= index < hi, starting at lo.
 func (part *salvagePart) read(d *datadir.Dir, lo, hi uint64) ([]wal.Entry, error) {
 	if part.piece != nil {
-		return part.piece.Entries(nil, lo, hi, wal.StretchBytes)
+		return part.piece.Entries(nil, lo, hi, wal.RangeBytes)
 	}
 	x, err := readRangeFile(d, part.path)
 	if err != nil {
@@ -94,7 +94,7 @@ func (part *salvagePart) read(d *datadir.Dir, lo, hi uint64) ([]wal.Entry, error
 	}
 	first := x.Entries[0].Index
 	if lo < first || hi > first+uint64(len(x.Entries)) {
-		return nil, fmt.Errorf("%w: %s has entries %d to %d, and had %d to %d", wal.ErrStretch, part.path, first,
+		return nil, fmt.Errorf("%w: %s has entries %d to %d, and had %d to %d", wal.ErrBadRange, part.path, first,
 			first+uint64(len(x.Entries))-1, part.first, part.last)
 	}
 	return x.Entries[lo-first : hi-first], nil
@@ -103,19 +103,19 @@ func (part *salvagePart) read(d *datadir.Dir, lo, hi uint64) ([]wal.Entry, error
 // ReadRange answers another node's query from the readable pieces. ok is false if no piece has entry q.Last.
 // The piece may hold entries that were replaced later. That is harmless, because the requester validates them
 // against its own anchor.
-func (s *Salvage) Stretch(q wal.StretchQuery) (x wal.Stretch, ok bool, err error) {
+func (s *Salvage) ReadRange(q wal.RangeQuery) (x wal.EntryRange, ok bool, err error) {
 	for _, p := range s.found.Log.Pieces {
-		if x, ok, err = p.Stretch(q); ok || err != nil {
+		if x, ok, err = p.ReadRange(q); ok || err != nil {
 			return x, ok, err
 		}
 	}
-	return wal.Stretch{}, false, nil
+	return wal.EntryRange{}, false, nil
 }
 
 // OfferIndex returns the applied index of the checkpoint that Checkpoint would create. It returns 0 if none is
 // possible, because the state is not intact or the term of its last entry is uncertain.
-func (s *Salvage) Offers() uint64 {
-	if applied, ok := s.State(); ok && s.found.State.Lost.Empty() && s.committedTerm(applied) > 0 {
+func (s *Salvage) OfferIndex() uint64 {
+	if applied, ok := s.AppliedIndex(); ok && s.found.State.Lost.Empty() && s.committedTerm(applied) > 0 {
 		return applied
 	}
 	return 0
@@ -138,7 +138,7 @@ func (s *Salvage) committedTerm(index uint64) uint64 {
 // about fills in the digest and the voters, as for Dir.MakeCheckpoint. It returns ErrUnavailable if OfferIndex
 // is 0.
 func (s *Salvage) Checkpoint(about func(m *datadir.Manifest, in *kv.State) error) (*datadir.Checkpoint, error) {
-	applied := s.Offers()
+	applied := s.OfferIndex()
 	if applied == 0 {
 		return nil, fmt.Errorf("a checkpoint of %s: %w", s.found.State.Path, storage.ErrUnavailable)
 	}

@@ -97,11 +97,11 @@ func needsLeader(in *datadir.Inspection, loss storage.Loss) error {
 	switch {
 	case loss&storage.LostPromise != 0:
 		return errors.New("entries that the node has acknowledged, or its vote, may be lost")
-	case !in.StampRead || in.Voters == nil:
+	case !in.IdentityRead || in.Voters == nil:
 		return errors.New("the identity file (STAMP) or the list of nodes can't be read")
 	case last == nil || log.TailLost:
 		return errors.New("the end of the log is lost")
-	case !log.StateSound:
+	case !log.StateCertain:
 		return errors.New("the newest term and vote are lost")
 	case in.State.Opened && in.State.Applied > last.Last(), log.State.Commit > last.Last():
 		return fmt.Errorf("the log ends with entry %d, and the node had entries up to %d", last.Last(), max(in.State.Applied, log.State.Commit))
@@ -115,31 +115,31 @@ func (s *Salvage) recordLoss() error {
 	if s.leaderReason != nil {
 		more |= storage.LostPromise
 	}
-	if !s.found.State.Opened || len(s.found.State.Damage) > 0 && s.found.State.Lost.Empty() {
+	if !s.found.State.Opened || len(s.found.State.Corruption) > 0 && s.found.State.Lost.Empty() {
 		more |= storage.LostState
 	}
-	if len(s.found.Log.Damage) > 0 || !s.found.State.Lost.Empty() {
+	if len(s.found.Log.Corruption) > 0 || !s.found.State.Lost.Empty() {
 		more |= storage.LostLog
 	}
 	why := s.leaderReason
 	if why == nil {
 		why = errors.New("the state is gone")
 	}
-	if n := len(s.found.Damage); n > 0 {
-		why = fmt.Errorf("%s: %s", s.found.Damage[n-1].Path, s.found.Damage[n-1].What)
+	if n := len(s.found.Corruption); n > 0 {
+		why = fmt.Errorf("%s: %s", s.found.Corruption[n-1].Path, s.found.Corruption[n-1].What)
 	}
-	return s.dir.SetLost(more, why)
+	return s.dir.MarkLoss(more, why)
 }
 
 // NeedsLeader returns the reason why only a leader can repair the directory. It returns nil if the directory
 // can be repaired alone, or with data from any node.
-func (s *Salvage) Unsure() error { return s.leaderReason }
+func (s *Salvage) NeedsLeader() error { return s.leaderReason }
 
 // addLastPiece starts the new log with the last piece, the only one that certainly belongs to it.
 func (s *Salvage) addLastPiece() {
 	p := s.found.Log.Newest()
 	s.low, s.last = p.Last()+1, p.Last()
-	s.addPart(salvagePart{first: p.First(), last: p.Last(), piece: p}, p.Before())
+	s.addPart(salvagePart{first: p.First(), last: p.Last(), piece: p}, p.PrevTerm())
 }
 
 // addPart extends the new log downwards with a part that ends at s.low-1, and lowers the anchor. before is the
@@ -208,7 +208,7 @@ func (s *Salvage) tryPiece(p *wal.Piece) {
 	}
 	for _, index := range []uint64{s.anchor.Index, s.low - 1} {
 		if term, err := p.Term(index); err == nil && index <= p.Last() && term == s.anchor.Term {
-			s.addPart(salvagePart{first: p.First(), last: s.low - 1, piece: p}, p.Before())
+			s.addPart(salvagePart{first: p.First(), last: s.low - 1, piece: p}, p.PrevTerm())
 			return
 		}
 	}
@@ -232,7 +232,7 @@ func (s *Salvage) tryFetched() error {
 			err = x.Check(s.anchor, s.low-1)
 		}
 		if err == nil {
-			s.addPart(salvagePart{first: x.Entries[0].Index, last: s.low - 1, path: path}, x.Before)
+			s.addPart(salvagePart{first: x.Entries[0].Index, last: s.low - 1, path: path}, x.PrevTerm)
 			return nil
 		}
 		if err := s.dir.FS().Remove(path); err != nil {
@@ -244,16 +244,16 @@ func (s *Salvage) tryFetched() error {
 
 // NextQuery returns the query for the entries that the log lacks in order to follow a state whose applied index
 // is floor. ok is false if none are lacking, or if the directory needs a leader.
-func (s *Salvage) Wants(floor uint64) (q wal.StretchQuery, ok bool) {
+func (s *Salvage) NextQuery(floor uint64) (q wal.RangeQuery, ok bool) {
 	if s.leaderReason != nil || s.anchor.Index <= floor {
 		return q, false
 	}
-	return wal.StretchQuery{Lowest: max(floor, 1), Last: s.low - 1, Anchor: s.anchor.Index}, true
+	return wal.RangeQuery{Lowest: max(floor, 1), Last: s.low - 1, Anchor: s.anchor.Index}, true
 }
 
 // AddRange checks a node's answer to the latest NextQuery, stores it durably, and extends the log with it. It
 // returns ErrBadRange if the entries may not belong to this log, and otherwise ErrDisk or ErrFull.
-func (s *Salvage) Take(x *wal.Stretch) error {
+func (s *Salvage) AddRange(x *wal.EntryRange) error {
 	if err := x.Check(s.anchor, s.low-1); err != nil {
 		return err
 	}
@@ -264,7 +264,7 @@ func (s *Salvage) Take(x *wal.Stretch) error {
 }
 
 // AppliedIndex returns the applied index of the directory's own state. ok is false if that state is unusable.
-func (s *Salvage) State() (applied uint64, ok bool) {
+func (s *Salvage) AppliedIndex() (applied uint64, ok bool) {
 	return s.found.State.Applied, s.dir.Loss()&storage.LostState == 0
 }
 
@@ -272,7 +272,7 @@ func (s *Salvage) State() (applied uint64, ok bool) {
 // the applied index, or less if corrupt values have to be restored from the entries that stored them. ok is
 // false if the state is unusable.
 func (s *Salvage) Floor() (index uint64, ok bool) {
-	index, ok = s.State()
+	index, ok = s.AppliedIndex()
 	if lost := s.found.State.Lost; !lost.Empty() {
 		index = min(index, lost.FirstEntry()-1)
 	}
@@ -280,11 +280,11 @@ func (s *Salvage) Floor() (index uint64, ok bool) {
 }
 
 // MinCheckpointIndex returns the lowest applied index of a checkpoint that the log can follow.
-func (s *Salvage) Needs() uint64 { return max(s.anchor.Index, 1) }
+func (s *Salvage) MinCheckpointIndex() uint64 { return max(s.anchor.Index, 1) }
 
 // Complete reports whether Repair can succeed without a checkpoint. That requires the directory's own state and
 // all entries after its Floor, or else all entries from index 1.
-func (s *Salvage) Whole() bool {
+func (s *Salvage) Complete() bool {
 	floor, ok := s.Floor()
 	return s.leaderReason == nil && (s.anchor.Index == 0 || ok && s.anchor.Index <= floor)
 }
@@ -303,7 +303,7 @@ type repairPlan struct {
 func (s *Salvage) plan(m *datadir.Manifest) (repairPlan, error) {
 	p := repairPlan{base: s.anchor, last: s.last, hard: s.found.Log.State}
 	if m == nil {
-		p.applied, _ = s.State()
+		p.applied, _ = s.AppliedIndex()
 		if s.dir.Loss()&storage.LostState != 0 {
 			p.applied = 0
 		}
@@ -311,7 +311,7 @@ func (s *Salvage) plan(m *datadir.Manifest) (repairPlan, error) {
 		return p, nil
 	}
 	p.applied = m.Index
-	if m.Index < s.Needs() && !mutant.On(mutant.StateBelowLog) {
+	if m.Index < s.MinCheckpointIndex() && !mutant.On(mutant.StateBelowLog) {
 		return p, fmt.Errorf("%w: it goes up to entry %d, and the remaining log begins after %d",
 			storage.ErrFetched, m.Index, s.anchor.Index)
 	}

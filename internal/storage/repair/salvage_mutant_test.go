@@ -9,12 +9,15 @@ import (
 )
 
 // Each mutant of the repair must fail the test that guards its rule. The test runs in a child process.
-func TestMendFindsMutants(t *testing.T) {
+func TestRepairTestsFindMutants(t *testing.T) {
 	if !mutant.Enabled {
 		t.Skip("only with -tags mutants")
 	}
-	tests := map[mutant.Mutant]string{mutant.RangeUnanchored: "^TestMendOnlyTheSameLog$", mutant.StateBelowLog: "^TestMendStateFits$"}
-	for _, m := range mutant.Mends() {
+	tests := map[mutant.Mutant]string{
+		mutant.RangeUnanchored: "^TestRepairAcceptsOnlyEntriesOfTheSameLog$",
+		mutant.StateBelowLog:   "^TestRepairAcceptsOnlyACheckpointThatFits$",
+	}
+	for _, m := range mutant.Repairs() {
 		for _, on := range []mutant.Mutant{m, ""} {
 			cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run="+tests[m], "-test.timeout=2m")
 			cmd.Env = append(os.Environ(), "ONCEMQ_MUTANT="+string(on))

@@ -129,7 +129,7 @@ func (p *testNode) examine(files fsys.FS, mark storage.Loss) error {
 	var err error
 	if p.d, err = datadir.Open(datadir.Options{Dir: "/data", FS: files, Node: 1}); err == nil {
 		p.t.Cleanup(func() { p.d.Close() })
-		err = p.d.SetLost(mark, errors.New("found out"))
+		err = p.d.MarkLoss(mark, errors.New("found out"))
 	}
 	if err == nil {
 		p.s, err = repair.Open(p.d, 0, nil)
@@ -142,32 +142,32 @@ func (p *testNode) examine(files fsys.FS, mark storage.Loss) error {
 
 // helpedBy fetches entries and checkpoints from the others, as a recovering node does, and then tries the
 // repair.
-func (p *testNode) helpedBy(others ...*testNode) (done *repair.Mended, err error) {
+func (p *testNode) helpedBy(others ...*testNode) (done *repair.Result, err error) {
 	descend := func(floor uint64) {
 		for more := true; more; {
 			more = false
 			for _, o := range others {
-				q, ok := p.s.Wants(floor)
+				q, ok := p.s.NextQuery(floor)
 				if !ok {
 					return
 				}
-				x, ok, err := o.s.Stretch(q)
+				x, ok, err := o.s.ReadRange(q)
 				if err != nil {
 					p.t.Fatal(err)
 				}
 				if ok {
-					more = p.s.Take(&x) == nil || more
+					more = p.s.AddRange(&x) == nil || more
 				}
 			}
 		}
 	}
-	if own, ok := p.s.State(); ok {
+	if own, ok := p.s.AppliedIndex(); ok {
 		descend(own)
 	}
 	for range 2 {
 		has := uint64(0)
 		for _, o := range others {
-			if has = max(has, o.s.Offers()); p.s.Whole() || o.s.Offers() < p.s.Needs() {
+			if has = max(has, o.s.OfferIndex()); p.s.Complete() || o.s.OfferIndex() < p.s.MinCheckpointIndex() {
 				continue
 			}
 			c, err := o.s.Checkpoint(func(m *datadir.Manifest, _ *kv.State) error { m.Voters = []uint64{1, 2, 3}; return nil })
@@ -180,7 +180,7 @@ func (p *testNode) helpedBy(others ...*testNode) (done *repair.Mended, err error
 		}
 		descend(has)
 	}
-	return p.s.Mend(dirtest.SmallLog)
+	return p.s.Repair(dirtest.SmallLog)
 }
 
 // checkRepaired opens the directory as a starting node does, and compares its log and state with the expected
@@ -219,7 +219,7 @@ func (p *testNode) checkRepaired(files fsys.FS) error {
 
 // Directories that are corrupt in different places repair each other without a leader. A directory that may
 // have lost a vote or an acknowledged entry is not repaired (faults 48, 59; C14).
-func TestMend(t *testing.T) {
+func TestNodesRepairEachOtherWithoutALeader(t *testing.T) {
 	const last = 60
 	intact := func(applied uint64) *testNode { return newTestNode(t, last, applied, 30, 0) }
 	vote := func(p *testNode) *testNode {
@@ -272,7 +272,7 @@ func TestMend(t *testing.T) {
 		var got []byte
 		for i, p := range c.nodes {
 			was := byte('l')
-			done, err := p.s.Mend(dirtest.SmallLog)
+			done, err := p.s.Repair(dirtest.SmallLog)
 			if done == nil && err == nil {
 				was = 'o'
 				done, err = p.helpedBy(slices.Delete(slices.Clone(c.nodes), i, i+1)...)
@@ -283,7 +283,7 @@ func TestMend(t *testing.T) {
 			if got = append(got, was); err != nil {
 				t.Errorf("%s, node %d: %v", c.name, i+1, err)
 			}
-			reason := p.s.Unsure()
+			reason := p.s.NeedsLeader()
 			if was == '-' && (reason != nil) != (p.d.Loss()&storage.LostPromise != 0) {
 				t.Errorf("%s, node %d: %v, marked with %d", c.name, i+1, reason, p.d.Loss())
 			}
@@ -305,7 +305,7 @@ func TestMend(t *testing.T) {
 
 // The lost part of the log replaced entries at the end of the piece before it. Those stale entries are never
 // used, and the repair does not finish if no node has their replacements.
-func TestMendReplaced(t *testing.T) {
+func TestRepairNeverUsesReplacedEntries(t *testing.T) {
 	broken := func() *testNode { return newTestNode(t, 40, 10, 20, 6).lose(20, 29) }
 	for _, c := range []struct {
 		name     string
@@ -334,52 +334,52 @@ func TestMendReplaced(t *testing.T) {
 }
 
 // Fetched entries are accepted only if they match the anchor.
-func TestMendOnlyTheSameLog(t *testing.T) {
+func TestRepairAcceptsOnlyEntriesOfTheSameLog(t *testing.T) {
 	p := newTestNode(t, 40, 10, 20, 0).lose(22, 25) // term 4
 	other := newTestNode(t, 40, 10, 41, 0)          // term 3 throughout, so a different log
 	if err := errors.Join(p.examine(p.fs, storage.LostLog), other.examine(other.fs, storage.LostLog)); err != nil {
 		t.Fatal(err)
 	}
-	q, _ := p.s.Wants(10)
-	if q != (wal.StretchQuery{Lowest: 10, Last: 25, Anchor: 26}) {
+	q, _ := p.s.NextQuery(10)
+	if q != (wal.RangeQuery{Lowest: 10, Last: 25, Anchor: 26}) {
 		t.Fatalf("it wants %+v", q)
 	}
-	x, ok, err := other.s.Stretch(q)
+	x, ok, err := other.s.ReadRange(q)
 	if err != nil || !ok {
 		t.Fatal(ok, err)
 	}
-	if err := p.s.Take(&x); !errors.Is(err, wal.ErrStretch) {
+	if err := p.s.AddRange(&x); !errors.Is(err, wal.ErrBadRange) {
 		t.Errorf("entries of another log: %v", err)
 	}
 	same := newTestNode(t, 40, 10, 20, 0)
 	if err := same.examine(same.fs, storage.LostLog); err != nil {
 		t.Fatal(err)
 	}
-	if x, ok, err = same.s.Stretch(q); err != nil || !ok {
+	if x, ok, err = same.s.ReadRange(q); err != nil || !ok {
 		t.Fatal(ok, err)
 	}
-	for what, change := range map[string]func(x *wal.Stretch){
-		"one is missing":       func(x *wal.Stretch) { x.Entries = slices.Delete(x.Entries, 3, 4) },
-		"the last is missing":  func(x *wal.Stretch) { x.Entries = x.Entries[:len(x.Entries)-1] },
-		"none":                 func(x *wal.Stretch) { x.Entries = nil },
-		"terms that fall":      func(x *wal.Stretch) { x.Entries[2].Term = 4 },
-		"a term of the future": func(x *wal.Stretch) { x.Entries[len(x.Entries)-1].Term = 5 },
-		"no term":              func(x *wal.Stretch) { x.Entries[0].Term, x.Before = 0, 0 },
-		"before another entry": func(x *wal.Stretch) { x.Anchor.Index++ },
+	for what, change := range map[string]func(x *wal.EntryRange){
+		"one is missing":       func(x *wal.EntryRange) { x.Entries = slices.Delete(x.Entries, 3, 4) },
+		"the last is missing":  func(x *wal.EntryRange) { x.Entries = x.Entries[:len(x.Entries)-1] },
+		"none":                 func(x *wal.EntryRange) { x.Entries = nil },
+		"terms that fall":      func(x *wal.EntryRange) { x.Entries[2].Term = 4 },
+		"a term of the future": func(x *wal.EntryRange) { x.Entries[len(x.Entries)-1].Term = 5 },
+		"no term":              func(x *wal.EntryRange) { x.Entries[0].Term, x.PrevTerm = 0, 0 },
+		"before another entry": func(x *wal.EntryRange) { x.Anchor.Index++ },
 	} {
 		y := x
 		y.Entries = slices.Clone(x.Entries)
 		change(&y)
-		if err := p.s.Take(&y); !errors.Is(err, wal.ErrStretch) {
+		if err := p.s.AddRange(&y); !errors.Is(err, wal.ErrBadRange) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
-	if z, err := wal.DecodeStretch(x.AppendTo(nil)); err != nil || p.s.Take(&z) != nil || !p.s.Whole() {
+	if z, err := wal.DecodeEntryRange(x.AppendTo(nil)); err != nil || p.s.AddRange(&z) != nil || !p.s.Complete() {
 		t.Errorf("the right ones aren't accepted: %v", err)
 	}
 	b := x.AppendTo(nil)
 	for n := range b {
-		if _, err := wal.DecodeStretch(b[:n]); !errors.Is(err, wal.ErrStretch) {
+		if _, err := wal.DecodeEntryRange(b[:n]); !errors.Is(err, wal.ErrBadRange) {
 			t.Fatalf("cut at %d: %v", n, err)
 		}
 	}
@@ -387,7 +387,7 @@ func TestMendOnlyTheSameLog(t *testing.T) {
 
 // A checkpoint is accepted only if the log continues after it, or if none of the log's later entries can be
 // committed.
-func TestMendStateFits(t *testing.T) {
+func TestRepairAcceptsOnlyACheckpointThatFits(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		at      uint64
@@ -417,7 +417,7 @@ func TestMendStateFits(t *testing.T) {
 		if err != nil {
 			t.Fatal(c.name, err)
 		}
-		done, err := p.s.Mend(dirtest.SmallLog)
+		done, err := p.s.Repair(dirtest.SmallLog)
 		if c.fits != (done != nil) || c.fits != (err == nil) || !c.fits && !errors.Is(err, storage.ErrFetched) {
 			t.Errorf("%s: %+v, %v", c.name, done, err)
 		}
@@ -448,7 +448,7 @@ func TestMendStateFits(t *testing.T) {
 
 // The power fails after each file operation of a repair with fetched entries or a fetched state. The directory
 // is then either still marked and has all its old files, or fully repaired (faults 37 to 43, 59; C14).
-func TestCrashWhileMending(t *testing.T) {
+func TestCrashWhileRepairing(t *testing.T) {
 	for name, state := range map[string]bool{"own state": true, "another's state": false} {
 		p, helper := newTestNode(t, 60, 10, 30, 0).lose(20, 25), newTestNode(t, 60, 50, 30, 0)
 		if !state {
@@ -463,7 +463,7 @@ func TestCrashWhileMending(t *testing.T) {
 			defer mu.Unlock()
 			for _, percent := range []int{0, 100, 50, dirtest.Killed} {
 				images++
-				clone := dirtest.ImageOf(t, p.fs, uint64(images), percent)
+				clone := dirtest.CrashImage(t, p.fs, uint64(images), percent)
 				d, err := datadir.Open(datadir.Options{Dir: "/data", FS: clone, Node: 1})
 				if err != nil {
 					t.Errorf("%s, image %d (%s): %v", name, images, op, err)
@@ -512,7 +512,7 @@ func TestRepairOnFullDiskChangesNothing(t *testing.T) {
 	}
 	fs.OnWrite = fmt.Errorf("writing: %w", syscall.ENOSPC)
 	for range 2 {
-		if done, err := p.s.Mend(dirtest.SmallLog); done != nil || !errors.Is(err, storage.ErrFull) {
+		if done, err := p.s.Repair(dirtest.SmallLog); done != nil || !errors.Is(err, storage.ErrFull) {
 			t.Fatalf("on a full disk: %+v, %v", done, err)
 		}
 		if left := dirtest.Names(t, p.fs); p.d.Loss() != storage.LostLog || !slices.Contains(left, wal.DirName) ||
@@ -521,7 +521,7 @@ func TestRepairOnFullDiskChangesNothing(t *testing.T) {
 		}
 	}
 	fs.OnWrite = nil
-	if done, err := p.s.Mend(dirtest.SmallLog); done == nil || err != nil {
+	if done, err := p.s.Repair(dirtest.SmallLog); done == nil || err != nil {
 		t.Fatalf("with space: %+v, %v", done, err)
 	}
 	p.s.Close()
@@ -538,16 +538,16 @@ func TestRepairReusesFetchedEntries(t *testing.T) {
 		if err := errors.Join(p.examine(p.fs, storage.LostLog), helper.examine(helper.fs, storage.LostLog)); err != nil {
 			t.Fatal(err)
 		}
-		q, _ := p.s.Wants(10)
-		x, _, err := helper.s.Stretch(q)
-		if err = errors.Join(err, p.s.Take(&x), p.s.Close(), p.d.Close()); err != nil {
+		q, _ := p.s.NextQuery(10)
+		x, _, err := helper.s.ReadRange(q)
+		if err = errors.Join(err, p.s.AddRange(&x), p.s.Close(), p.d.Close()); err != nil {
 			t.Fatal(err)
 		}
 		if corrupt {
 			dirtest.FlipByte(t, p.fs, "/data/mend/"+repair.RangeFileName(q.Last), 40)
 		}
-		if err := p.examine(p.fs, storage.LostLog); err != nil || p.s.Whole() == corrupt {
-			t.Errorf("corrupt: %v; complete: %v, %v", corrupt, p.s.Whole(), err)
+		if err := p.examine(p.fs, storage.LostLog); err != nil || p.s.Complete() == corrupt {
+			t.Errorf("corrupt: %v; complete: %v, %v", corrupt, p.s.Complete(), err)
 		}
 	}
 }
@@ -587,7 +587,7 @@ func TestStateWithUncertainTermIsNotOffered(t *testing.T) {
 	if err := p.examine(p.fs, storage.LostLog); err != nil {
 		t.Fatal(err)
 	}
-	if got := p.s.Offers(); got != 0 {
+	if got := p.s.OfferIndex(); got != 0 {
 		t.Errorf("it offers the state of entry %d", got)
 	}
 	if c, err := p.s.Checkpoint(nil); !errors.Is(err, storage.ErrUnavailable) {

@@ -35,7 +35,7 @@ func salvage(t *testing.T, files fsys.FS) (s *repair.Salvage, done func()) {
 	t.Helper()
 	d, err := datadir.Open(datadir.Options{Dir: "/data", FS: files, Node: 1})
 	if err == nil {
-		err = d.SetLost(storage.LostLog, errors.New("found out"))
+		err = d.MarkLoss(storage.LostLog, errors.New("found out"))
 	}
 	if err == nil {
 		s, err = repair.Open(d, 0, nil)
@@ -53,10 +53,10 @@ func takeEntries(t *testing.T, s *repair.Salvage, others ...*repair.Salvage) {
 	for more := true; more; {
 		more = false
 		for _, other := range others {
-			if q, ok := s.Wants(floor); ok {
-				x, ok, err := other.Stretch(q)
+			if q, ok := s.NextQuery(floor); ok {
+				x, ok, err := other.ReadRange(q)
 				if more = more || ok; ok {
-					err = s.Take(&x)
+					err = s.AddRange(&x)
 				}
 				if err != nil {
 					t.Fatal(err)
@@ -72,14 +72,14 @@ func TestNodesWithDifferentCorruptValuesRepairEachOther(t *testing.T) {
 	first, closeFirst := salvage(t, disks[0])
 	second, closeSecond := salvage(t, disks[1])
 	for _, s := range []*repair.Salvage{first, second} {
-		if done, err := s.Mend(dirtest.SmallLog); done != nil || err != nil || s.Offers() != 0 {
-			t.Fatalf("alone: repaired %+v, %v; offers the state of entry %d", done, err, s.Offers())
+		if done, err := s.Repair(dirtest.SmallLog); done != nil || err != nil || s.OfferIndex() != 0 {
+			t.Fatalf("alone: repaired %+v, %v; offers the state of entry %d", done, err, s.OfferIndex())
 		}
 	}
 	takeEntries(t, first, second)
 	takeEntries(t, second, first)
 	for _, s := range []*repair.Salvage{first, second} {
-		if done, err := s.Mend(dirtest.SmallLog); done == nil || done.Applied != 12 || err != nil {
+		if done, err := s.Repair(dirtest.SmallLog); done == nil || done.Applied != 12 || err != nil {
 			t.Fatalf("repaired %+v, %v", done, err)
 		}
 	}
@@ -97,7 +97,7 @@ func TestCorruptValueBelowEveryLogNeedsACheckpoint(t *testing.T) {
 	other, otherDone := salvage(t, withCorruptValue(t, 0, true))
 	defer otherDone()
 	takeEntries(t, s, other)
-	if repaired, err := s.Mend(dirtest.SmallLog); repaired != nil || err != nil {
+	if repaired, err := s.Repair(dirtest.SmallLog); repaired != nil || err != nil {
 		t.Errorf("repaired %+v, %v", repaired, err)
 	}
 }
@@ -117,14 +117,14 @@ func TestPowerLossWhileValuesAreRestored(t *testing.T) {
 		defer mu.Unlock()
 		images = append(images, disk.CrashKeeping(50, rng))
 	}
-	if repaired, err := s.Mend(dirtest.SmallLog); repaired == nil {
+	if repaired, err := s.Repair(dirtest.SmallLog); repaired == nil {
 		t.Fatal(err)
 	}
 	done()
 	for _, image := range images {
 		s, done := salvage(t, image)
 		takeEntries(t, s, other)
-		if repaired, err := s.Mend(dirtest.SmallLog); repaired == nil {
+		if repaired, err := s.Repair(dirtest.SmallLog); repaired == nil {
 			t.Fatal(err)
 		}
 		done()

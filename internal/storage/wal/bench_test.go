@@ -106,7 +106,10 @@ func BenchmarkRead(b *testing.B) {
 	defer l.Close()
 	const n = 50000
 	for i := uint64(1); i <= n; i += 50 {
-		if err := l.Append(wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.Run(i, i+49, 1, 1024)}); err != nil {
+		if err := l.Append(wal.Append{
+			State:   wal.HardState{Term: 1},
+			Entries: dirtest.MakeEntries(i, i+49, 1, 1024),
+		}); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -168,7 +171,7 @@ func BenchmarkOpen(b *testing.B) {
 				for i := uint64(1); i <= 256<<10; i += 256 {
 					if err := l.Append(wal.Append{
 						State:   wal.HardState{Term: 1},
-						Entries: dirtest.Run(i, i+255, 1, 1024),
+						Entries: dirtest.MakeEntries(i, i+255, 1, 1024),
 					}); err != nil {
 						b.Fatal(err)
 					}

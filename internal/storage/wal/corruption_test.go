@@ -307,7 +307,7 @@ func TestStaleRecords(t *testing.T) {
 }
 
 // Reading an entry that became corrupt after Open returns an error, not the data (fault 48).
-func TestReadDamage(t *testing.T) {
+func TestReadingACorruptEntryFails(t *testing.T) {
 	w := writeLog(t)
 	d, l, err := dirtest.OpenDirLog(w.mem, dirtest.SmallLog)
 	if err != nil {

@@ -28,7 +28,10 @@ func wantEnd(t *testing.T, image fsys.FS, last uint64, when string) {
 func appendSegment(t *testing.T, l *wal.Log) {
 	t.Helper()
 	next := l.LastIndex() + 1
-	dirtest.MustAppend(t, l, wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.Run(next, next, 1, 20<<10)})
+	dirtest.MustAppend(t, l, wal.Append{
+		State:   wal.HardState{Term: 1},
+		Entries: dirtest.MakeEntries(next, next, 1, 20<<10),
+	})
 }
 
 func TestPowerLossWhileSpareSegmentsAreRemovedLeavesNoGap(t *testing.T) {
@@ -54,7 +57,7 @@ func TestPowerLossWhileSpareSegmentsAreRemovedLeavesNoGap(t *testing.T) {
 			wantEnd(t, disk.CrashKeeping(50, rng), 6, "after "+op)
 		}
 	}
-	l.Tight(true)
+	l.SetLowDiskSpace(true)
 	if err := l.Cut(6); err != nil || removed < 3 {
 		t.Errorf("%d segments were removed: %v", removed, err)
 	}

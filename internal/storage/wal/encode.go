@@ -47,7 +47,7 @@ func (l *Log) encode(seg *segment, a Append, state HardState, begin bool) {
 func (l *Log) encodeSegmentHeader(seg *segment, first uint64) uint32 {
 	owner := l.loc.Owner()
 	h := segmentHeader{
-		version: logVersion, seq: seg.seq, cluster: owner.Cluster, node: owner.Node, timeline: owner.History,
+		version: logVersion, seq: seg.seq, cluster: owner.Cluster, node: owner.Node, timeline: owner.Timeline,
 		first: first, prevCRC: l.prev, mark: l.mark, nonce: l.loc.Random(),
 	}
 	if n := len(l.live); n > 0 {

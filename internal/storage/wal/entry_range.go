@@ -20,7 +20,7 @@ import (
 type Anchor struct{ Index, Term uint64 }
 
 // RangeQuery asks another node for entries that precede an entry that the requester has.
-type StretchQuery struct {
+type RangeQuery struct {
 	// Lowest and Last are the first and last index wanted. If the entries do not fit into one answer, the
 	// lowest ones are left out.
 	Lowest, Last uint64
@@ -30,27 +30,27 @@ type StretchQuery struct {
 }
 
 // EntryRange is the answer to a RangeQuery: consecutive entries that end at Anchor or just before it.
-type Stretch struct {
+type EntryRange struct {
 	Anchor Anchor
 	// PrevTerm is the term of the entry before the first one, or 0 if that is unknown or does not exist.
-	Before  uint64
-	Entries []Entry
+	PrevTerm uint64
+	Entries  []Entry
 }
 
 const (
 	// RangeBytes and rangeEntries limit one answer, but an answer always has at least one entry.
-	StretchBytes = 1 << 20
+	RangeBytes   = 1 << 20
 	rangeEntries = 1024
 	// MaxRangeBytes is the longest encoding that DecodeEntryRange accepts.
-	MaxStretchBytes = 16 << 20
+	MaxRangeBytes = 16 << 20
 )
 
 // ErrBadRange means that the entries from another node are malformed, or may not belong to this log.
-var ErrStretch = errors.New("oncemq: the fetched entries can't be used")
+var ErrBadRange = errors.New("oncemq: the fetched entries can't be used")
 
 // ReadRange answers a query. ok is false if the log does not have entry q.Last, or was truncated during the
 // call. The only error is ErrCorrupt. Any goroutine may call it.
-func (l *Log) Stretch(q StretchQuery) (s Stretch, ok bool, err error) {
+func (l *Log) ReadRange(q RangeQuery) (s EntryRange, ok bool, err error) {
 	l.mu.RLock()
 	first, last, replaced := l.base()+1, l.lastIndex(), l.replaced
 	l.mu.RUnlock()
@@ -59,8 +59,8 @@ func (l *Log) Stretch(q StretchQuery) (s Stretch, ok bool, err error) {
 	}
 	lo := max(q.Lowest, first, q.Last-min(rangeEntries, q.Last)+1)
 	for {
-		if s.Entries, err = l.Entries(nil, lo, q.Last+1, StretchBytes); err != nil {
-			return Stretch{}, false, ignoreCut(err)
+		if s.Entries, err = l.Entries(nil, lo, q.Last+1, RangeBytes); err != nil {
+			return EntryRange{}, false, ignoreCut(err)
 		}
 		if n := uint64(len(s.Entries)); n == q.Last-lo+1 {
 			break
@@ -72,7 +72,7 @@ func (l *Log) Stretch(q StretchQuery) (s Stretch, ok bool, err error) {
 		s.Anchor.Index = q.Last
 	}
 	if s.Anchor.Term, err = l.Term(s.Anchor.Index); err == nil {
-		s.Before, err = l.Term(lo - 1)
+		s.PrevTerm, err = l.Term(lo - 1)
 	}
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -89,9 +89,9 @@ func ignoreCut(err error) error {
 }
 
 // ReadRange is like [Log.ReadRange], but reads from the piece.
-func (p *Piece) Stretch(q StretchQuery) (s Stretch, ok bool, err error) {
-	if s, ok, err = p.log.Stretch(q); ok && p.baseTermUnknown && s.Entries[0].Index == p.First() {
-		s.Before = 0
+func (p *Piece) ReadRange(q RangeQuery) (s EntryRange, ok bool, err error) {
+	if s, ok, err = p.log.ReadRange(q); ok && p.baseTermUnknown && s.Entries[0].Index == p.First() {
+		s.PrevTerm = 0
 	}
 	return s, ok, err
 }
@@ -99,8 +99,8 @@ func (p *Piece) Stretch(q StretchQuery) (s Stretch, ok bool, err error) {
 // Check returns ErrBadRange unless s ends with entry last and belongs to the log that contains a, by the rules
 // at [Anchor]. last is a.Index or a.Index-1. Check validates all indexes and terms, but has to trust the
 // entries' data.
-func (s *Stretch) Check(a Anchor, last uint64) error {
-	wrong := func(what string) error { return fmt.Errorf("%w: %s", ErrStretch, what) }
+func (s *EntryRange) Check(a Anchor, last uint64) error {
+	wrong := func(what string) error { return fmt.Errorf("%w: %s", ErrBadRange, what) }
 	n := len(s.Entries)
 	switch {
 	case n == 0 || s.Anchor.Index != a.Index && s.Anchor.Index != last || s.Entries[n-1].Index != last:
@@ -113,7 +113,7 @@ func (s *Stretch) Check(a Anchor, last uint64) error {
 			"but the local entry %d has term %d, so they may be from another log",
 			last, s.Entries[n-1].Term, s.Anchor.Index, s.Anchor.Term, a.Index, a.Term))
 	}
-	term := s.Before
+	term := s.PrevTerm
 	for i := range s.Entries {
 		e := &s.Entries[i]
 		if e.Index == 0 || e.Index != s.Entries[0].Index+uint64(i) || e.Term == 0 || e.Term < term || e.Term > s.Anchor.Term {
@@ -121,19 +121,19 @@ func (s *Stretch) Check(a Anchor, last uint64) error {
 		}
 		term = e.Term
 	}
-	if s.Entries[0].Index == 1 && s.Before != 0 {
+	if s.Entries[0].Index == 1 && s.PrevTerm != 0 {
 		return wrong("they claim an entry before index 1")
 	}
 	return nil
 }
 
 // AppendTo appends the encoding of s to dst. docs/format/peer.md describes it.
-func (s *Stretch) AppendTo(dst []byte) []byte {
+func (s *EntryRange) AppendTo(dst []byte) []byte {
 	first := uint64(0)
 	if len(s.Entries) > 0 {
 		first = s.Entries[0].Index
 	}
-	for _, v := range []uint64{s.Anchor.Index, s.Anchor.Term, s.Before, first, uint64(len(s.Entries))} {
+	for _, v := range []uint64{s.Anchor.Index, s.Anchor.Term, s.PrevTerm, first, uint64(len(s.Entries))} {
 		dst = binary.AppendUvarint(dst, v)
 	}
 	for i := range s.Entries {
@@ -146,15 +146,15 @@ func (s *Stretch) AppendTo(dst []byte) []byte {
 
 // DecodeEntryRange decodes the untrusted output of AppendTo, or returns ErrBadRange. The entries' data shares
 // memory with b.
-func DecodeStretch(b []byte) (s Stretch, err error) {
-	r := varint.NewReader(b, ErrStretch)
-	s.Anchor.Index, s.Anchor.Term, s.Before = r.Uint(), r.Uint(), r.Uint()
+func DecodeEntryRange(b []byte) (s EntryRange, err error) {
+	r := varint.NewReader(b, ErrBadRange)
+	s.Anchor.Index, s.Anchor.Term, s.PrevTerm = r.Uint(), r.Uint(), r.Uint()
 	first := r.UintUpTo(1<<63 - 1)
 	for n, i := r.UintUpTo(1<<20), uint64(0); i < n && r.Err() == nil; i++ {
 		s.Entries = append(s.Entries, Entry{Index: first + i, Term: r.Uint(), Type: r.Byte(), Data: r.Bytes()})
 	}
-	if r.End() != nil || len(b) > MaxStretchBytes {
-		return Stretch{}, fmt.Errorf("%w: %d bytes that aren't a list of entries", ErrStretch, len(b))
+	if r.End() != nil || len(b) > MaxRangeBytes {
+		return EntryRange{}, fmt.Errorf("%w: %d bytes that aren't a list of entries", ErrBadRange, len(b))
 	}
 	return s, nil
 }

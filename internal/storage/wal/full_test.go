@@ -24,10 +24,10 @@ func TestAppendSucceedsAfterDiskWasFull(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			dirtest.MustAppend(t, l, wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.Run(1, 1, 1, 100)})
-			next := wal.Append{State: wal.HardState{Term: 2, Vote: 1}, Entries: dirtest.Run(2, 4, 2, 3000)}
+			dirtest.MustAppend(t, l, wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.MakeEntries(1, 1, 1, 100)})
+			next := wal.Append{State: wal.HardState{Term: 2, Vote: 1}, Entries: dirtest.MakeEntries(2, 4, 2, 3000)}
 			if begins {
-				next.Entries = dirtest.Run(2, 4, 2, 20<<10)
+				next.Entries = dirtest.MakeEntries(2, 4, 2, 20<<10)
 			}
 			for range 3 {
 				fs.OnWrite = fmt.Errorf("writing: %w", syscall.ENOSPC) // half of the batch is written
@@ -44,8 +44,9 @@ func TestAppendSucceedsAfterDiskWasFull(t *testing.T) {
 				}
 			}
 			dirtest.MustAppend(t, l, next)
-			dirtest.MustAppend(t, l, wal.Append{Entries: dirtest.Run(5, 5, 2, 100)})
-			wantEntries(t, l, append(dirtest.Run(1, 1, 1, 100), append(next.Entries, dirtest.Run(5, 5, 2, 100)...)...))
+			dirtest.MustAppend(t, l, wal.Append{Entries: dirtest.MakeEntries(5, 5, 2, 100)})
+			wantEntries(t, l, append(dirtest.MakeEntries(1, 1, 1, 100),
+				append(next.Entries, dirtest.MakeEntries(5, 5, 2, 100)...)...))
 			wantCrashed(t, fs, percent, 5)
 			_ = l.Close()
 			_ = d.Close()
@@ -80,7 +81,10 @@ func TestSyncOnFullDiskIsFinal(t *testing.T) {
 	defer func() { _ = d.Close() }()
 	defer func() { _ = l.Close() }()
 	fail = true
-	if err := l.Append(wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.Run(1, 1, 1, 100)}); !errors.Is(err,
+	if err := l.Append(wal.Append{
+		State:   wal.HardState{Term: 1},
+		Entries: dirtest.MakeEntries(1, 1, 1, 100),
+	}); !errors.Is(err,
 		storage.ErrDisk) || errors.Is(err, storage.ErrFull) {
 		t.Fatal(err)
 	}
@@ -88,17 +92,17 @@ func TestSyncOnFullDiskIsFinal(t *testing.T) {
 
 // On a nearly full disk, the log uses the remaining space for smaller segments, and removes its spares.
 func TestLowDiskSpaceShrinksSegmentsAndRemovesSpares(t *testing.T) {
-	fs := &dirtest.LittleRoom{FS: vfs.NewCrashableMem(), Left: 5 << 20}
+	fs := &dirtest.LimitedSpace{FS: vfs.NewCrashableMem(), Left: 5 << 20}
 	d, l, err := dirtest.OpenDirLog(fs, wal.LogOptions{SegmentBytes: 2 << 20})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = d.Close() }()
 	defer func() { _ = l.Close() }()
-	l.Tight(true)
+	l.SetLowDiskSpace(true)
 	last := uint64(0)
 	for {
-		err := l.Append(wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.Run(last+1, last+1, 1, 200<<10)})
+		err := l.Append(wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.MakeEntries(last+1, last+1, 1, 200<<10)})
 		if errors.Is(err, storage.ErrFull) {
 			break
 		}
@@ -118,14 +122,14 @@ func TestLowDiskSpaceShrinksSegmentsAndRemovesSpares(t *testing.T) {
 		t.Fatal(err)
 	}
 	fs.Left = 1 << 40
-	dirtest.MustAppend(t, l, wal.Append{Entries: dirtest.Run(last+1, last+1, 1, 200<<10)})
+	dirtest.MustAppend(t, l, wal.Append{Entries: dirtest.MakeEntries(last+1, last+1, 1, 200<<10)})
 	if len(l.Ready()) > 1 || len(l.Live()) > 2 {
 		t.Errorf("%d segments are ready, %d in use", len(l.Ready()), len(l.Live()))
 	}
 	// Spares that were created while there was space are removed when space is low again.
-	l.Tight(false)
+	l.SetLowDiskSpace(false)
 	for i := last + 2; i <= last+40; i++ {
-		dirtest.MustAppend(t, l, wal.Append{Entries: dirtest.Run(i, i, 1, 200<<10)})
+		dirtest.MustAppend(t, l, wal.Append{Entries: dirtest.MakeEntries(i, i, 1, 200<<10)})
 	}
 	if err := l.Cut(last + 40); err != nil {
 		t.Fatal(err)
@@ -136,24 +140,24 @@ func TestLowDiskSpaceShrinksSegmentsAndRemovesSpares(t *testing.T) {
 		}
 	}
 	before := len(l.Ready())
-	l.Tight(true)
+	l.SetLowDiskSpace(true)
 	if err := l.Cut(last + 40); err != nil || before < 2 || len(l.Ready()) != 1 {
 		t.Errorf("%d segments are ready, of %d: %v", len(l.Ready()), before, err)
 	}
-	dirtest.MustAppend(t, l, wal.Append{Entries: dirtest.Run(last+41, last+60, 1, 200<<10)})
+	dirtest.MustAppend(t, l, wal.Append{Entries: dirtest.MakeEntries(last+41, last+60, 1, 200<<10)})
 }
 
 func TestNewSegmentsRespectTheLimit(t *testing.T) {
 	allowed := int64(600 << 10)
 	d, l, err := dirtest.OpenDirLog(testdisk.NewCrashDisk(),
-		wal.LogOptions{SegmentBytes: 1 << 20, Allowance: func() int64 { return allowed }})
+		wal.LogOptions{SegmentBytes: 1 << 20, NewSegmentLimit: func() int64 { return allowed }})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = d.Close() }()
 	defer func() { _ = l.Close() }()
 	entry := func(i uint64) wal.Append {
-		return wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.Run(i, i, 1, 200<<10)}
+		return wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.MakeEntries(i, i, 1, 200<<10)}
 	}
 	for i := uint64(1); i <= 7; i++ { // five in the first segment, two in one of half the size
 		dirtest.MustAppend(t, l, entry(i))
@@ -174,14 +178,14 @@ func TestIdleLogRemovesItsSpareSegments(t *testing.T) {
 	defer func() { _ = d.Close() }()
 	defer func() { _ = l.Close() }()
 	for i := uint64(1); i <= 5; i++ {
-		dirtest.MustAppend(t, l, wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.Run(i, i, 1, 20<<10)})
+		dirtest.MustAppend(t, l, wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.MakeEntries(i, i, 1, 20<<10)})
 	}
 	for _, c := range []struct {
 		idle, tight bool
 		spares      int
 	}{{false, false, 4}, {true, false, 1}, {true, true, 0}} {
-		l.Idle(c.idle)
-		l.Tight(c.tight)
+		l.SetIdle(c.idle)
+		l.SetLowDiskSpace(c.tight)
 		if err := l.Cut(5); err != nil || len(l.Ready()) != c.spares {
 			t.Errorf("%+v: %d spares, %v", c, len(l.Ready()), err)
 		}

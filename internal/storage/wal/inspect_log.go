@@ -25,13 +25,13 @@ type LogInspection struct {
 	// entries, if that node has the first entry of the last piece with the same term.
 	Pieces []*Piece
 	// Corruption lists the findings in the order of the log.
-	Damage []storage.Damage
+	Corruption []storage.Corruption
 	// TailLost is true if data after the last piece was once synced, so the log's real last index is unknown.
 	TailLost bool
 	// State is the newest hard state that was found. StateCertain is true if no newer one can have been
 	// acknowledged. Otherwise the node may have been in a later term, or have voted.
-	State      HardState
-	StateSound bool
+	State        HardState
+	StateCertain bool
 	// LastSegment is the number of the last file. A new log must start above it, because numbers are never
 	// reused.
 	LastSegment uint64
@@ -91,7 +91,7 @@ type hole struct {
 	tip      position // end of the last intact batch before the hole
 	pieces   int      // number of pieces before the hole
 	certain  bool     // a read error or a missing file, which is corruption regardless of the durable marks
-	findings []storage.Damage
+	findings []storage.Corruption
 }
 
 // segmentHead is a segment file with the result of reading its header.
@@ -104,7 +104,7 @@ type segmentHead struct {
 
 // Inspect reads a log without changing it, and describes corruption instead of failing. Close the result.
 func Inspect(at Location, group uint16) *LogInspection {
-	s := &logScan{LogInspection: &LogInspection{Path: at.Path(), StateSound: true}, loc: at, group: group}
+	s := &logScan{LogInspection: &LogInspection{Path: at.Path(), StateCertain: true}, loc: at, group: group}
 	if seqs := s.listSegments(); len(seqs) > 0 {
 		s.tip = position{seqs[0], 0}
 		for _, seq := range seqs {
@@ -121,7 +121,7 @@ func Inspect(at Location, group uint16) *LogInspection {
 func (s *logScan) path(seq uint64) string { return s.loc.FS.PathJoin(s.Path, SegmentName(seq)) }
 
 func (s *logScan) addFinding(path string, offset, bytes int64, format string, args ...any) {
-	s.Damage = append(s.Damage, storage.Damage{
+	s.Corruption = append(s.Corruption, storage.Corruption{
 		Part: storage.PartLog, Path: path, Offset: offset, Bytes: bytes,
 		What: fmt.Sprintf(format, args...),
 	})
@@ -147,7 +147,7 @@ func (s *logScan) listSegments() (seqs []uint64) {
 			what = fmt.Sprintf("the log can't be listed: %v", err)
 		}
 		s.addFinding(s.Path, 0, 0, "%s", what)
-		s.TailLost, s.StateSound = true, false
+		s.TailLost, s.StateCertain = true, false
 	}
 	return nil
 }
@@ -172,11 +172,11 @@ func (s *logScan) scanSegment(i int) {
 	seq := head.seg.seq
 	if i > 0 && seq != s.heads[i-1].seg.seq+1 {
 		gone := s.heads[i-1].seg.seq + 1
-		s.addHole(position{gone, 0}, true, storage.Damage{Path: s.path(gone), What: fmt.Sprintf(
+		s.addHole(position{gone, 0}, true, storage.Corruption{Path: s.path(gone), What: fmt.Sprintf(
 			"missing, as are all segments up to %s", SegmentName(seq))})
 	}
 	if head.err != nil {
-		s.addHole(position{seq, 0}, true, storage.Damage{
+		s.addHole(position{seq, 0}, true, storage.Corruption{
 			Path: s.path(seq), Bytes: blockBytes,
 			What: fmt.Sprintf("can't be read: %v", head.err),
 		})
@@ -196,7 +196,7 @@ func (s *logScan) scanSegment(i int) {
 		s.noteMark(head.h.mark)
 		if (len(s.Pieces) > 0 || len(s.holes) > 0) && (head.h.prevEnd != s.tip || head.h.prevCRC != s.prev) && !s.inHole {
 			s.addHole(position{seq, 0}, false,
-				storage.Damage{Path: s.path(seq), What: "does not follow from the readable data " +
+				storage.Corruption{Path: s.path(seq), What: "does not follow from the readable data " +
 					"before it"})
 		}
 		s.prev = head.h.crc
@@ -211,7 +211,7 @@ func (s *logScan) checkHeader(head *segmentHead) {
 	owner, path := s.loc.Owner(), s.path(head.seg.seq)
 	if head.h.version > logVersion {
 		s.foreign = true
-		s.Damage = append(s.Damage, storage.Damage{
+		s.Corruption = append(s.Corruption, storage.Corruption{
 			Part: storage.PartLog, Path: path, Newer: true,
 			What: fmt.Sprintf("has format %d, and this version supports %d", head.h.version, logVersion),
 		})
@@ -244,18 +244,18 @@ func (s *logScan) scanBatches(head *segmentHead, limit int64) {
 			return
 		case err != nil:
 			n = blockBytes
-			s.addHole(at, true, storage.Damage{
+			s.addHole(at, true, storage.Corruption{
 				Path: path, Offset: offset, Bytes: n,
 				What: fmt.Sprintf("the disk can't read it: %v", err),
 			})
 		case b.records == 0:
 			n = blockBytes
 			if found {
-				s.addHole(at, false, storage.Damage{Path: path, Offset: offset, Bytes: n, What: "can't be read"})
+				s.addHole(at, false, storage.Corruption{Path: path, Offset: offset, Bytes: n, What: "can't be read"})
 			}
 		default:
 			if !found {
-				s.addHole(position{seg.seq, 0}, false, storage.Damage{
+				s.addHole(position{seg.seq, 0}, false, storage.Corruption{
 					Path: path, Bytes: offset,
 					What: "the header of the segment can't be read",
 				})
@@ -263,7 +263,7 @@ func (s *logScan) scanBatches(head *segmentHead, limit int64) {
 			found = true
 			s.noteMark(b.mark)
 			if body == nil {
-				s.addHole(at, false, storage.Damage{
+				s.addHole(at, false, storage.Corruption{
 					Path: path, Offset: offset, Bytes: n,
 					What: fmt.Sprintf("an append of %d records is damaged", b.records),
 				})
@@ -277,7 +277,7 @@ func (s *logScan) scanBatches(head *segmentHead, limit int64) {
 }
 
 // addHole records an unreadable place. Adjacent places are merged into one hole.
-func (s *logScan) addHole(at position, certain bool, d storage.Damage) {
+func (s *logScan) addHole(at position, certain bool, d storage.Corruption) {
 	d.Part = storage.PartLog
 	if !s.inHole {
 		s.holes = append(s.holes, hole{at: at, tip: s.tip, pieces: len(s.Pieces)})
@@ -304,7 +304,7 @@ func (s *logScan) noteMark(mark position) {
 func (s *logScan) addBatch(seg *segment, b *batchHeader, body []byte, offset int64) {
 	if !s.inHole && b.prev != s.prev {
 		s.addHole(position{seg.seq, uint32(offset)}, false,
-			storage.Damage{Path: s.path(seg.seq), Offset: offset, What: "an append doesn't follow from the data before it"})
+			storage.Corruption{Path: s.path(seg.seq), Offset: offset, What: "an append doesn't follow from the data before it"})
 	}
 	if s.inHole || len(s.Pieces) == 0 {
 		s.startPiece(seg, body)
@@ -317,7 +317,7 @@ func (s *logScan) addBatch(seg *segment, b *batchHeader, body []byte, offset int
 	}
 	own := l.live[len(l.live)-1]
 	if err := (&recovery{Log: l}).replay(own, b, body, offset); err != nil {
-		p.findings = append(p.findings, storage.Damage{
+		p.findings = append(p.findings, storage.Corruption{
 			Part: storage.PartLog, Path: s.path(seg.seq), Offset: offset,
 			What: storage.Describe(err), Newer: errors.Is(err, storage.ErrVersion),
 		})
@@ -348,7 +348,7 @@ func (s *logScan) classifyHoles() {
 		s.Pieces, s.TailLost, holes = s.Pieces[:holes[0].pieces], false, nil
 	}
 	for _, h := range holes {
-		s.Damage = append(s.Damage, h.findings...)
+		s.Corruption = append(s.Corruption, h.findings...)
 	}
 	if first := s.heads[0].seg.seq; len(s.Pieces) == 0 && first > 1 && len(holes) == 0 {
 		s.addFinding(s.path(first), blockBytes, 0,
@@ -374,8 +374,9 @@ func (s *logScan) classifyHoles() {
 		if p.stateAt != (position{}) {
 			s.State = p.state
 		}
-		s.Damage = append(s.Damage, p.findings...)
+		s.Corruption = append(s.Corruption, p.findings...)
 		s.foreign = s.foreign || len(p.findings) > 0
 	}
-	s.StateSound = !s.TailLost && !s.foreign && (len(holes) == 0 || last != nil && last.stateAt.after(holes[len(holes)-1].at))
+	s.StateCertain = !s.TailLost && !s.foreign &&
+		(len(holes) == 0 || last != nil && last.stateAt.after(holes[len(holes)-1].at))
 }

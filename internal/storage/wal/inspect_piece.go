@@ -11,15 +11,15 @@ import (
 type Piece struct {
 	// Contiguous is true if the piece starts exactly where the previous one ends, so that the hole between them
 	// contained no entries.
-	Joined bool
+	Contiguous bool
 
 	log *Log // used only for reading
 	// unplaced is true until an entry or a base record reveals the piece's position in the log.
 	unplaced        bool
 	baseTermUnknown bool // the term of the entry before the first is unknown
 	state           HardState
-	stateAt         position         // position of the newest hard state, or zero if there is none
-	findings        []storage.Damage // batches with valid checksums but impossible contents
+	stateAt         position             // position of the newest hard state, or zero if there is none
+	findings        []storage.Corruption // batches with valid checksums but impossible contents
 }
 
 // First returns the index of the piece's first entry.
@@ -57,7 +57,7 @@ func (s *logScan) startPiece(seg *segment, body []byte) {
 		// that entry, only the segment header was lost.
 		before := s.Newest()
 		live := before.log.live
-		p.Joined = !before.unplaced && live[len(live)-1].seq != seg.seq && r.index == before.Last() &&
+		p.Contiguous = !before.unplaced && live[len(live)-1].seq != seg.seq && r.index == before.Last() &&
 			before.log.termOf(r.index) == r.term
 	}
 	s.Pieces = append(s.Pieces, p)
@@ -94,7 +94,7 @@ func (p *Piece) findBase(body []byte, salt uint32) {
 }
 
 // PrevTerm returns the term of the entry before the piece's first one, or 0 if it is unknown.
-func (p *Piece) Before() uint64 {
+func (p *Piece) PrevTerm() uint64 {
 	term, err := p.Term(p.First() - 1)
 	if err != nil {
 		return 0

@@ -71,15 +71,15 @@ func TestInspectPieces(t *testing.T) {
 			return b
 		}), fmt.Sprintf("1-%d…", last-2), false},
 	} {
-		x, err := dirtest.Look(tc.fs)
+		x, err := dirtest.InspectLog(tc.fs)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := dirtest.Pieces(x.Log); got != tc.want || x.Log.StateSound != tc.certain {
-			t.Errorf("%s: %s, hard state certain: %v; want %s, %v; %+v", tc.name, got, x.Log.StateSound, tc.want, tc.certain,
-				x.Damage)
+		if got := dirtest.Pieces(x.Log); got != tc.want || x.Log.StateCertain != tc.certain {
+			t.Errorf("%s: %s, hard state certain: %v; want %s, %v; %+v", tc.name, got, x.Log.StateCertain, tc.want, tc.certain,
+				x.Corruption)
 		}
-		if err := w.model.EntriesOf(x.Log); err != nil {
+		if err := w.model.CheckPieces(x.Log); err != nil {
 			t.Errorf("%s: %v", tc.name, err)
 		}
 		x.Close()
@@ -131,16 +131,16 @@ func TestInspectPlacesThePieceAfterAHole(t *testing.T) {
 		for _, i := range c.lose {
 			dirtest.FlipByte(t, mem, "/data/log/"+wal.SegmentName(1), at[i]+wal.BatchHeaderBytes+9)
 		}
-		x, err := dirtest.Look(mem)
+		x, err := dirtest.InspectLog(mem)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := dirtest.Pieces(x.Log); got != c.want || x.Log.StateSound != c.certain {
-			t.Errorf("%s: %s, hard state certain: %v; want %s, %v; %+v", c.name, got, x.Log.StateSound, c.want, c.certain,
-				x.Damage)
+		if got := dirtest.Pieces(x.Log); got != c.want || x.Log.StateCertain != c.certain {
+			t.Errorf("%s: %s, hard state certain: %v; want %s, %v; %+v", c.name, got, x.Log.StateCertain, c.want, c.certain,
+				x.Corruption)
 		}
-		if last := x.Log.Newest(); last.Before() != c.term && !x.Log.TailLost {
-			t.Errorf("%s: the entry before the last piece is of term %d, want %d", c.name, last.Before(), c.term)
+		if last := x.Log.Newest(); last.PrevTerm() != c.term && !x.Log.TailLost {
+			t.Errorf("%s: the entry before the last piece is of term %d, want %d", c.name, last.PrevTerm(), c.term)
 		}
 		x.Close()
 	}

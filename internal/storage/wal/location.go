@@ -33,9 +33,9 @@ func (at Location) Path() string { return at.FS.PathJoin(at.Parent, DirName) }
 
 // Identity names the node that writes a log.
 type Identity struct {
-	Cluster [16]byte // zero until the node knows its cluster
-	Node    uint64
-	History uint16
+	Cluster  [16]byte // zero until the node knows its cluster
+	Node     uint64
+	Timeline uint16
 }
 
 // Header is what a segment reveals without the log's key: its number and the node that wrote it.
@@ -57,5 +57,5 @@ func ReadHeader(files fsys.FS, path string) (*Header, error) {
 	if _, err := io.ReadFull(f, b[:]); err != nil || !h.decode(b[:]) || h.version > logVersion {
 		return nil, nil
 	}
-	return &Header{Identity{Cluster: h.cluster, Node: h.node, History: h.timeline}, h.seq}, nil
+	return &Header{Identity{Cluster: h.cluster, Node: h.node, Timeline: h.timeline}, h.seq}, nil
 }

@@ -55,7 +55,7 @@ type LogOptions struct {
 	SpareSegments int
 	// NewSegmentLimit returns how many bytes a new segment may take. An append that needs more fails as on a
 	// full disk. If NewSegmentLimit is nil, the disk is the only limit.
-	Allowance func() int64
+	NewSegmentLimit func() int64
 	// NoSync skips the syncs of appended data. It is for tests, and is always set in a directory with safety
 	// off.
 	NoSync bool

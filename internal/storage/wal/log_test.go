@@ -38,7 +38,7 @@ func TestCutSegmentsAreReused(t *testing.T) {
 				}
 			}
 		}
-		dirtest.MustAppend(t, l, wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.Run(i, i, 1, 3000)})
+		dirtest.MustAppend(t, l, wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.MakeEntries(i, i, 1, 3000)})
 		if err := l.Cut(i - min(i, 12)); err != nil {
 			t.Fatal(err)
 		}
@@ -86,7 +86,7 @@ func TestPrepareZeroesAheadOfSmallAppends(t *testing.T) {
 	var all []wal.Entry
 	add := func(count, bytes int) {
 		for range count {
-			next := dirtest.Run(l.LastIndex()+1, l.LastIndex()+1, 1, bytes)
+			next := dirtest.MakeEntries(l.LastIndex()+1, l.LastIndex()+1, 1, bytes)
 			dirtest.MustAppend(t, l, wal.Append{State: wal.HardState{Term: 1}, Entries: next})
 			all = append(all, next...)
 		}
@@ -119,12 +119,12 @@ func TestFullDiskFailsAppendButNotPrepare(t *testing.T) {
 	}
 	defer func() { _ = d.Close() }()
 	defer func() { _ = l.Close() }()
-	dirtest.MustAppend(t, l, wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.Run(1, 1, 1, 24<<10)})
+	dirtest.MustAppend(t, l, wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.MakeEntries(1, 1, 1, 24<<10)})
 	fs.OnOpen = syscall.ENOSPC
 	if more, err := l.Prepare(); more || err != nil {
 		t.Errorf("prepare on a full disk: %v, %v", more, err)
 	}
-	if err := l.Append(wal.Append{Entries: dirtest.Run(2, 2, 1, 24<<10)}); !errors.Is(err, storage.ErrFull) {
+	if err := l.Append(wal.Append{Entries: dirtest.MakeEntries(2, 2, 1, 24<<10)}); !errors.Is(err, storage.ErrFull) {
 		t.Errorf("append on a full disk: %v", err)
 	}
 	fs.OnOpen = nil
@@ -143,9 +143,9 @@ func TestShortWrite(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	dirtest.MustAppend(t, l, wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.Run(1, 1, 1, 100)})
+	dirtest.MustAppend(t, l, wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.MakeEntries(1, 1, 1, 100)})
 	fs.OnWrite = errors.New("EIO")
-	if err := l.Append(wal.Append{Entries: dirtest.Run(2, 2, 1, 9000)}); !errors.Is(err, storage.ErrDisk) {
+	if err := l.Append(wal.Append{Entries: dirtest.MakeEntries(2, 2, 1, 9000)}); !errors.Is(err, storage.ErrDisk) {
 		t.Errorf("a failed write: %v", err)
 	}
 	if _, err := l.Prepare(); !errors.Is(err, storage.ErrDisk) {
@@ -158,8 +158,8 @@ func TestShortWrite(t *testing.T) {
 	if err != nil || l.LastIndex() != 1 {
 		t.Fatalf("opened again: %v", err)
 	}
-	dirtest.MustAppend(t, l, wal.Append{Entries: dirtest.Run(2, 2, 1, 50)})
-	wantEntries(t, l, append(dirtest.Run(1, 1, 1, 100), dirtest.Run(2, 2, 1, 50)...))
+	dirtest.MustAppend(t, l, wal.Append{Entries: dirtest.MakeEntries(2, 2, 1, 50)})
+	wantEntries(t, l, append(dirtest.MakeEntries(1, 1, 1, 100), dirtest.MakeEntries(2, 2, 1, 50)...))
 	_ = l.Close()
 	_ = d.Close()
 }
@@ -201,7 +201,7 @@ func TestConcurrentReads(t *testing.T) {
 		})
 	}
 	for i := uint64(1); i <= 1500; i++ {
-		dirtest.MustAppend(t, l, wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.Run(i, i, 1, 2000)})
+		dirtest.MustAppend(t, l, wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.MakeEntries(i, i, 1, 2000)})
 		if i%40 == 0 {
 			if err := l.Cut(i - 20); err != nil {
 				t.Fatal(err)
@@ -312,19 +312,19 @@ func TestReadRangeReturnsWhatFits(t *testing.T) {
 		}
 	}
 	for _, c := range []struct {
-		q     wal.StretchQuery
+		q     wal.RangeQuery
 		ok    bool
 		first uint64
 	}{
-		{wal.StretchQuery{2, 10, 11}, true, 8},
-		{wal.StretchQuery{9, 10, 10}, true, 9},
-		{wal.StretchQuery{1, 2, 3}, true, 1},
-		{wal.StretchQuery{1, 20, 21}, true, 18},
-		{wal.StretchQuery{1, 21, 21}, false, 0},
-		{wal.StretchQuery{1, 0, 1}, false, 0},
-		{wal.StretchQuery{5, 4, 5}, false, 0},
+		{wal.RangeQuery{2, 10, 11}, true, 8},
+		{wal.RangeQuery{9, 10, 10}, true, 9},
+		{wal.RangeQuery{1, 2, 3}, true, 1},
+		{wal.RangeQuery{1, 20, 21}, true, 18},
+		{wal.RangeQuery{1, 21, 21}, false, 0},
+		{wal.RangeQuery{1, 0, 1}, false, 0},
+		{wal.RangeQuery{5, 4, 5}, false, 0},
 	} {
-		x, ok, err := l.Stretch(c.q)
+		x, ok, err := l.ReadRange(c.q)
 		if err != nil || ok != c.ok || ok && (x.Entries[0].Index != c.first ||
 			x.Check(wal.Anchor{Index: c.q.Anchor, Term: 1}, c.q.Last) != nil) {
 			t.Errorf("%+v: %v, %v, %d entries", c.q, ok, err, len(x.Entries))

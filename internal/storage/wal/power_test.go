@@ -39,17 +39,17 @@ func TestLogOnCrashDisk(t *testing.T) {
 			for range rng.IntN(20) {
 				dirtest.MustAppend(t, l, wal.Append{
 					State:   wal.HardState{Term: 1},
-					Entries: dirtest.Run(last+1, last+3, 1, rng.IntN(5000)),
+					Entries: dirtest.MakeEntries(last+1, last+3, 1, rng.IntN(5000)),
 				})
 				last += 3
 			}
 			tear = true
 			dirtest.MustAppend(t, l, wal.Append{
 				State:   wal.HardState{Term: 1},
-				Entries: dirtest.Run(last+1, last+3, 1, rng.IntN(5000)),
+				Entries: dirtest.MakeEntries(last+1, last+3, 1, rng.IntN(5000)),
 			})
 			tear = false
-			var left testdisk.Left
+			var left testdisk.CrashReport
 			if d, left = d.Crash(rng); left.Torn {
 				torn++
 			}
@@ -77,7 +77,7 @@ func TestLogLosesPower(t *testing.T) {
 			for err == nil {
 				if err = l.Append(wal.Append{
 					State:   wal.HardState{Term: 1},
-					Entries: dirtest.Run(last+1, last+3, 1, 2000),
+					Entries: dirtest.MakeEntries(last+1, last+3, 1, 2000),
 				}); err == nil {
 					last += 3
 				}
@@ -95,7 +95,7 @@ func TestLogLosesPower(t *testing.T) {
 			if dir != nil {
 				_ = dir.Close()
 			}
-			var lost testdisk.Left
+			var lost testdisk.CrashReport
 			if d, lost = d.Crash(rng); lost.Names {
 				names++
 			}
@@ -127,7 +127,10 @@ func TestFlippedBitLosesAtMostTheLastAppend(t *testing.T) {
 			t.Fatal(err)
 		}
 		for i := range uint64(10) {
-			dirtest.MustAppend(t, l, wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.Run(3*i+1, 3*i+3, 1, 2000)})
+			dirtest.MustAppend(t, l, wal.Append{
+				State:   wal.HardState{Term: 1},
+				Entries: dirtest.MakeEntries(3*i+1, 3*i+3, 1, 2000),
+			})
 		}
 		_ = l.Close()
 		_ = dir.Close()
@@ -147,7 +150,7 @@ func TestFlippedBitLosesAtMostTheLastAppend(t *testing.T) {
 			t.Errorf("seed %d: the log ends with %d of 30", seed, at)
 		}
 		got, err := l.Entries(nil, l.FirstIndex(), l.LastIndex()+1, 0)
-		if want := dirtest.Run(1, l.LastIndex(), 1, 2000); err != nil || !reflect.DeepEqual(got, want) {
+		if want := dirtest.MakeEntries(1, l.LastIndex(), 1, 2000); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("seed %d: %v, or other entries than were appended", seed, err)
 		}
 		_ = l.Close()
@@ -169,7 +172,7 @@ func TestPrepareKeepsBatchWithTruncatedPadding(t *testing.T) {
 		}
 		if restart == 0 {
 			for i := range uint64(8) { // reach the second segment, which has no zeros ahead
-				dirtest.MustAppend(t, l, wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.Run(i+1, i+1, 1, 100)})
+				dirtest.MustAppend(t, l, wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.MakeEntries(i+1, i+1, 1, 100)})
 			}
 			d.DropLastSector(l.SegmentPath(l.LastSeq()))
 		} else if _, err := l.Prepare(); err != nil {

@@ -53,7 +53,7 @@ func (l *Log) SizeBytes() int64 {
 
 // SuffixStart returns the first index of the longest suffix of whole segments that has at most the given size.
 // Cutting at that index leaves about so many bytes.
-func (l *Log) Suffix(bytes int64) uint64 {
+func (l *Log) SuffixStart(bytes int64) uint64 {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	index := l.lastIndex() + 1
@@ -162,7 +162,7 @@ func (l *Log) readError(seq, lo, hi uint64, err error) error {
 	if e := l.checkBounds(lo, hi); e != nil {
 		return e
 	}
-	return storage.Damaged(storage.LostLog, fmt.Errorf("%w: reading entry %d from log segment %s: %w; "+
+	return storage.WithLoss(storage.LostLog, fmt.Errorf("%w: reading entry %d from log segment %s: %w; "+
 		"the node must not serve from it: keep the directory, and let the node rejoin from its peers",
 		storage.ErrCorrupt, lo, l.path(seq), err))
 }

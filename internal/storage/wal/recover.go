@@ -25,7 +25,7 @@ type recovery struct {
 
 // recover reads the segments and finds the end of the log (docs/format/log.md, "Where the log ends"). If there
 // are no segments, it creates the first. It reports corruption as LostLog.
-func (l *Log) recover() error { return storage.Damaged(storage.LostLog, l.readAll()) }
+func (l *Log) recover() error { return storage.WithLoss(storage.LostLog, l.readAll()) }
 
 func (l *Log) readAll() error {
 	l.index = index{terms: []termRun{{}}}
@@ -51,12 +51,12 @@ func (l *Log) readAll() error {
 			return err
 		}
 	}
-	if r.maxMark.after(r.tip) && !mutant.On(mutant.DamageIsEnd) {
+	if r.maxMark.after(r.tip) && !mutant.On(mutant.CorruptionIsEnd) {
 		return fmt.Errorf("%w: log segment %s at offset %d can't be read, and what follows up to segment %d, offset "+
 			"%d had been synced; the node must not vote: keep the directory, and let the node rejoin from its peers",
 			storage.ErrCorrupt, l.path(r.tip.seq), r.tip.offset, r.maxMark.seq, r.maxMark.offset)
 	}
-	if first := seqs[0]; len(r.live) == 0 && first > 1 && !mutant.On(mutant.DamageIsEnd) {
+	if first := seqs[0]; len(r.live) == 0 && first > 1 && !mutant.On(mutant.CorruptionIsEnd) {
 		// The oldest segment has no intact first batch. That can be a torn append only in segment 1, because
 		// older segments are cut only after their successor's first batch is synced.
 		return fmt.Errorf("%w: log segment %s can't be read from its first batch on, though what came before it was "+

@@ -73,7 +73,7 @@ func (l *Log) scrubWindow(seq uint64, offset int64, buf []byte) (next int64, _ [
 		if err == nil {
 			err = errors.New("bad checksum")
 		}
-		return bad, w.buf, storage.Damaged(storage.LostLog, fmt.Errorf(
+		return bad, w.buf, storage.WithLoss(storage.LostLog, fmt.Errorf(
 			"%w: log segment %s at offset %d: %w; found by the background scrub", storage.ErrCorrupt, l.path(seq), bad, err))
 	}
 	if next >= end {

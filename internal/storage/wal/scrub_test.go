@@ -22,7 +22,7 @@ func scrubbedLog(t *testing.T, files fsys.FS) *wal.Log {
 	}
 	t.Cleanup(func() { _ = l.Close(); _ = d.Close() })
 	for i := uint64(1); i <= 40; i += 4 {
-		dirtest.MustAppend(t, l, wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.Run(i, i+3, 1, 2000)})
+		dirtest.MustAppend(t, l, wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.MakeEntries(i, i+3, 1, 2000)})
 	}
 	if len(l.Live()) < 4 {
 		t.Fatalf("%d segments", len(l.Live()))
@@ -67,7 +67,7 @@ func TestScrubIgnoresRecycledSegments(t *testing.T) {
 	next := l.LastIndex() + 1
 	work := func() {
 		for range 5 {
-			dirtest.MustAppend(t, l, wal.Append{Entries: dirtest.Run(next, next+3, 1, 2000)})
+			dirtest.MustAppend(t, l, wal.Append{Entries: dirtest.MakeEntries(next, next+3, 1, 2000)})
 			next += 4
 		}
 		if err := l.Cut(next - 2); err != nil {

@@ -7,11 +7,11 @@ const minSegmentBytes = 256 << 10
 
 // SetLowDiskSpace tells the log whether disk space is low. If it is, Prepare does nothing, and Cut keeps at
 // most one spare segment. Any goroutine may call it.
-func (l *Log) Tight(on bool) { l.lowSpace.Store(on) }
+func (l *Log) SetLowDiskSpace(on bool) { l.lowSpace.Store(on) }
 
 // SetIdle tells the log whether it grows too slowly to need spare segments. If so, Cut removes them. Any
 // goroutine may call it.
-func (l *Log) Idle(on bool) { l.idle.Store(on) }
+func (l *Log) SetIdle(on bool) { l.idle.Store(on) }
 
 // maxSpares returns the number of spare segments to keep.
 func (l *Log) maxSpares() int {
@@ -28,8 +28,8 @@ func (l *Log) maxSpares() int {
 // allocate reserves the space of a new segment. If that is not available, it halves the size, but not below least.
 func (l *Log) allocate(seg *segment, least int64) error {
 	allowed := seg.size
-	if l.opts.Allowance != nil && len(l.live) > 0 {
-		allowed = l.opts.Allowance()
+	if l.opts.NewSegmentLimit != nil && len(l.live) > 0 {
+		allowed = l.opts.NewSegmentLimit()
 	}
 	for {
 		err := error(fsys.ErrNoSpace)

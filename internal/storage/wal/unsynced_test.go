@@ -56,7 +56,7 @@ func TestUnsyncedLogOpensAsAnEarlierVersion(t *testing.T) {
 				}
 				a := wal.Append{
 					State:   wal.HardState{Term: uint64(len(versions))},
-					Entries: dirtest.Run(next, next+rng.Uint64N(3), uint64(restart), rng.IntN(4000)),
+					Entries: dirtest.MakeEntries(next, next+rng.Uint64N(3), uint64(restart), rng.IntN(4000)),
 				}
 				dirtest.MustAppend(t, l, a)
 				versions = append(versions, now.With(a))
@@ -94,7 +94,7 @@ func TestOpenRewritesTheLastBatch(t *testing.T) {
 
 // The durable mark in a segment header reveals corruption at the end of the previous segment, even if the rest
 // of the newer segment is unreadable.
-func TestHeaderIsEvidence(t *testing.T) {
+func TestSegmentHeaderRevealsEarlierCorruption(t *testing.T) {
 	w := writeLog(t)
 	fs := w.edit(t, 3, func(b []byte) []byte { clear(b[wal.BlockBytes:]); return b })
 	w2 := &writtenLog{mem: fs.(*vfs.MemFS), model: w.model, batches: w.batches}

@@ -109,8 +109,8 @@ var (
 	OldQuorum = define("old-quorum", "[8.8]", bySim|byMembers)
 	// ChangeNotStored reverts to the previous configuration at a restart.
 	ChangeNotStored = define("configuration-not-stored", "[8.8]", bySim|byMembers)
-	// AskerCounts counts a recovering node towards the majority that confirms its own checkpoint.
-	AskerCounts = define("asker-counts", "C14", bySim)
+	// RequesterCounts counts a recovering node towards the majority that confirms its own checkpoint.
+	RequesterCounts = define("asker-counts", "C14", bySim)
 	// LowCheckpoint confirms a checkpoint that ends before the leader's log did.
 	LowCheckpoint = define("checkpoint-too-low", "C14", bySim)
 	// OneWayIsAlive treats a node that can send but not receive as alive.
@@ -147,8 +147,8 @@ var (
 	SyncAgain = define("failed-sync-tried-again", "C14", bySim)
 	// TailNotWritten trusts log data at startup that may exist only in the page cache.
 	TailNotWritten = define("tail-not-written-again", "C14", bySim)
-	// DamageIsEnd mistakes corruption for the end of the log.
-	DamageIsEnd = define("damage-is-the-end", "C14", bySim)
+	// CorruptionIsEnd mistakes corruption for the end of the log.
+	CorruptionIsEnd = define("damage-is-the-end", "C14", bySim)
 	// RecordUnchecked ignores the checksums of log records.
 	RecordUnchecked = define("record-checksum-ignored", "C14", bySim)
 	// RangeUnanchored repairs a log with entries from a different log.
@@ -157,8 +157,8 @@ var (
 	StateBelowLog = define("checkpoint-below-the-log", "C14", byRepair)
 	// SharedSegmentReused lets the log overwrite a file that the state refers to.
 	SharedSegmentReused = define("shared-segment-reused", "[6.2]", byValueFiles)
-	// CensusOfMemory lets an unflushed deletion free a value file.
-	CensusOfMemory = define("census-of-unflushed-state", "[6.2]", byValueFiles)
+	// ScanOfMemory lets an unflushed deletion free a value file.
+	ScanOfMemory = define("census-of-unflushed-state", "[6.2]", byValueFiles)
 	// NewReferenceIgnored removes a value file that gained a reference after the last scan.
 	NewReferenceIgnored = define("new-reference-ignored", "[6.2]", byValueFiles)
 	// MoveUnchecked brings a deleted value back when it empties a sparse file.

@@ -37,7 +37,7 @@ func All() []Mutant { return foundBy(bySim) }
 func Members() []Mutant { return foundBy(byMembers) }
 
 // Repairs returns the mutants that the tests of package repair must find.
-func Mends() []Mutant { return foundBy(byRepair) }
+func Repairs() []Mutant { return foundBy(byRepair) }
 
 // ValueFiles returns the mutants of value files and runs, which the tests of package kv must find.
 func ValueFiles() []Mutant { return foundBy(byValueFiles) }

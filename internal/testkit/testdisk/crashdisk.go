@@ -52,7 +52,7 @@ type nameChange struct {
 }
 
 // CrashReport describes what a crash did to the unsynced data.
-type Left struct {
+type CrashReport struct {
 	// Lost is true if any bytes are missing, Torn if only part of a write survived, and Reordered if a later
 	// part survived without an earlier one. Zeros is true if a file kept its new length, with zeros in place of
 	// lost bytes.
@@ -75,7 +75,7 @@ func (d *CrashDisk) InOrder(ordered func(dir string) bool) { d.ordered = ordered
 
 // Crash returns the disk as a power loss at this moment would leave it, and does not change d. With a nil rng,
 // only synced data survives.
-func (d *CrashDisk) Crash(rng *rand.Rand) (after *CrashDisk, report Left) {
+func (d *CrashDisk) Crash(rng *rand.Rand) (after *CrashDisk, report CrashReport) {
 	return d.crash(rng, randomBelow(rng, 3))
 }
 
@@ -95,7 +95,7 @@ func (d *CrashDisk) CrashKeeping(percent int, rng *rand.Rand) *CrashDisk {
 
 // crash keeps none of the unsynced changes of names if how is 0, all if it is 1, and a random subset if it is
 // 2. With a nil rng, how applies to file data too.
-func (d *CrashDisk) crash(rng *rand.Rand, how int) (after *CrashDisk, report Left) {
+func (d *CrashDisk) crash(rng *rand.Rand, how int) (after *CrashDisk, report CrashReport) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	after = NewCrashDisk()
@@ -149,7 +149,7 @@ func (f *inode) copy() *inode {
 
 // crash returns the file after a crash. Of the unsynced sectors it randomly keeps none (how is 0), all (1), a
 // prefix (2), any subset (3), or a prefix followed by zeros (4).
-func (f *inode) crash(rng *rand.Rand, report *Left) *inode {
+func (f *inode) crash(rng *rand.Rand, report *CrashReport) *inode {
 	after := &inode{dir: f.dir, data: slices.Clone(f.synced)}
 	how := 0
 	if len(f.dirty) > 0 {

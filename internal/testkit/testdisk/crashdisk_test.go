@@ -41,7 +41,7 @@ func unsyncedFile(t *testing.T) *CrashDisk {
 // A crash keeps all synced data. Every kind of loss of unsynced data occurs, and the same seed gives the same
 // result.
 func TestCrashDisk(t *testing.T) {
-	var seen Left
+	var seen CrashReport
 	kept, all := 0, 0
 	for seed := range uint64(200) {
 		after, report := unsyncedFile(t).Crash(rand.New(rand.NewPCG(seed, 1)))
@@ -62,12 +62,12 @@ func TestCrashDisk(t *testing.T) {
 		if f.data[sectorBytes] == 2 {
 			kept++
 		}
-		seen = Left{
+		seen = CrashReport{
 			seen.Lost || report.Lost, seen.Torn || report.Torn, seen.Reordered || report.Reordered, seen.Zeros ||
 				report.Zeros, seen.Names || report.Names,
 		}
 	}
-	if seen != (Left{true, true, true, true, true}) || all == 0 || kept == 0 || kept == 200 {
+	if seen != (CrashReport{true, true, true, true, true}) || all == 0 || kept == 0 || kept == 200 {
 		t.Errorf("of 200 crashes all was left by %d, a sector by %d, and %+v was seen", all, kept, seen)
 	}
 	bare, _ := unsyncedFile(t).Crash(nil)

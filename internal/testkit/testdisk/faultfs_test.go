@@ -41,9 +41,9 @@ func TestFaultFS(t *testing.T) {
 			}
 			defer func() { _ = d.Close() }()
 			defer func() { _ = l.Close() }()
-			dirtest.MustAppend(t, l, wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.Run(1, 2, 1, 100)})
+			dirtest.MustAppend(t, l, wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.MakeEntries(1, 2, 1, 100)})
 			fault = c.fault
-			if err := l.Append(wal.Append{Entries: dirtest.Run(3, 3, 1, 100)}); !errors.Is(err, c.err) {
+			if err := l.Append(wal.Append{Entries: dirtest.MakeEntries(3, 3, 1, 100)}); !errors.Is(err, c.err) {
 				t.Fatalf("append: %v, want %v", err, c.err)
 			}
 			d2, l2, err := dirtest.OpenDirLog(testdisk.CrashFS(mem, 1, 0), dirtest.SmallLog)

@@ -142,26 +142,26 @@ func (c *comparison) oldNames(name string, named func(*answer) bool) []string {
 }
 
 // had reports whether a role could do in Artemis all that a permission allows in OncemQ.
-func (c *comparison) had(role string, right command.Right, address string) bool {
+func (c *comparison) had(role string, right command.Permission, address string) bool {
 	a, manages := c.answers[address], c.answers["activemq.management"].Holders.has(role, "MANAGE")
 	onAllOperations := func(check string) bool {
 		return !slices.ContainsFunc(operations, func(name string) bool { return !c.answers[name].Holders.has(role, check) })
 	}
 	switch right {
-	case command.RightSend:
+	case command.PermSend:
 		return a.Holders.has(role, "SEND")
-	case command.RightCreate:
+	case command.PermCreate:
 		return a.Holders.has(role, "CREATE_ADDRESS", "CREATE_DURABLE_QUEUE")
-	case command.RightDelete:
+	case command.PermDelete:
 		return a.Holders.has(role, "DELETE_ADDRESS", "DELETE_DURABLE_QUEUE")
-	case command.RightManage:
+	case command.PermManage:
 		return manages || onAllOperations("EDIT")
-	case command.RightView:
+	case command.PermView:
 		return manages || onAllOperations("VIEW")
 	}
 	check := strings.ToUpper(right.String())
 	if slices.Contains(c.g.topics, address) { // a subscriber creates a queue of its own, which gets every message
-		return a.Holders.has(role, check) && (right != command.RightConsume ||
+		return a.Holders.has(role, check) && (right != command.PermConsume ||
 			a.Holders.has(role, "CREATE_DURABLE_QUEUE") || slices.Contains(c.g.open, address))
 	}
 	for _, queue := range a.Queues {
@@ -176,13 +176,13 @@ func (c *comparison) comparePermissions(name string, exact *tally) {
 	old := c.oldNames(name, func(a *answer) bool { return a.InSecurity })
 	for _, role := range roles {
 		permit := c.cluster.Permit(role)
-		for right := command.RightSend; right&command.AllRights != 0; right <<= 1 {
+		for right := command.PermSend; right&command.AllPerms != 0; right <<= 1 {
 			had := !slices.ContainsFunc(old, func(address string) bool { return !c.had(role, right, address) })
 			has := permit.Allows(right, name)
 			if has && !had {
 				c.t.Errorf("%s gains %s on %s, which was %q", role, right, name, old)
 			}
-			if !had || right&(command.RightManage|command.RightView) != 0 {
+			if !had || right&(command.PermManage|command.PermView) != 0 {
 				continue
 			}
 			if exact.count(has); !has && !strings.HasPrefix(name, "DLQ") && !c.reportsLoss(role) {
@@ -205,7 +205,7 @@ func (c *comparison) compareTemporary() {
 		if a := c.answers["jms.tempqueue."+temporaryName]; a.InSecurity {
 			had = had && a.Holders.has(role, "SEND")
 		}
-		if !had && c.cluster.Permit(role).Allows(command.RightSend, command.TemporaryQueuePrefix+"1") {
+		if !had && c.cluster.Permit(role).Allows(command.PermSend, command.TemporaryQueuePrefix+"1") {
 			c.t.Errorf("%s gains send on temporary queues", role)
 		}
 	}

@@ -53,15 +53,15 @@ func destinations(d dice) (kinds map[string]string, text string) {
 }
 
 // questionFor returns what Open MQ checks where OncemQ checks a permission. Topics have no browsers.
-func questionFor(right command.Right, kind, name string) string {
+func questionFor(right command.Permission, kind, name string) string {
 	switch {
-	case right == command.RightSend:
+	case right == command.PermSend:
 		return kind + " produce " + name
-	case right == command.RightConsume, right == command.RightBrowse && kind == "topic":
+	case right == command.PermConsume, right == command.PermBrowse && kind == "topic":
 		return kind + " consume " + name
-	case right == command.RightBrowse:
+	case right == command.PermBrowse:
 		return kind + " browse " + name
-	case right == command.RightCreate:
+	case right == command.PermCreate:
 		return kind + " create"
 	}
 	return "connection ADMIN"
@@ -78,7 +78,7 @@ func askOpenMQ(t *testing.T, openMQ *clients.Program, text string, names []strin
 	for _, account := range accounts {
 		who := account[0] + " " + account[1] + " "
 		questions = append(questions, who+"connection NORMAL")
-		for right := command.RightSend; right&command.AllRights != 0; right <<= 1 {
+		for right := command.PermSend; right&command.AllPerms != 0; right <<= 1 {
 			for _, name := range names {
 				questions = append(questions, who+questionFor(right, "queue", name), who+questionFor(right, "topic", name))
 			}
@@ -123,7 +123,7 @@ func TestNoMigratedOpenMQConfigurationGrantsMore(t *testing.T) {
 					possible = []string{kinds[name]}
 				}
 				had := hadInOpenMQ(allowed, account, possible, name)
-				for right := command.RightSend; right&command.AllRights != 0; right <<= 1 {
+				for right := command.PermSend; right&command.AllPerms != 0; right <<= 1 {
 					if has := cluster.Permit(account[0]).Allows(right, name); had&right != 0 {
 						exact[len(possible)].count(has)
 					} else if has {
@@ -140,16 +140,16 @@ func TestNoMigratedOpenMQConfigurationGrantsMore(t *testing.T) {
 }
 
 // hadInOpenMQ returns what a user could do with a name, whichever of the kinds it had.
-func hadInOpenMQ(allowed map[string]bool, account [2]string, kinds []string, name string) (had command.Right) {
+func hadInOpenMQ(allowed map[string]bool, account [2]string, kinds []string, name string) (had command.Permission) {
 	who := account[0] + " " + account[1] + " "
-	for right := command.RightSend; right&command.ClientRights != 0; right <<= 1 {
+	for right := command.PermSend; right&command.ClientPerms != 0; right <<= 1 {
 		denied := func(kind string) bool { return !allowed[who+questionFor(right, kind, name)] }
 		if allowed[who+"connection NORMAL"] && !slices.ContainsFunc(kinds, denied) {
 			had |= right
 		}
 	}
 	if allowed[who+"connection ADMIN"] {
-		had |= command.RightCreate | command.RightDelete | command.RightManage | command.RightView
+		had |= command.PermCreate | command.PermDelete | command.PermManage | command.PermView
 	}
 	return had
 }

@@ -257,7 +257,7 @@ func (b *broker) move(o *op) string {
 	if _, there := b.Machine.Queue(o.to); !ok || o.kind != opRemove && (!there || o.to == o.name) {
 		return skipped
 	}
-	c := &command.Move{From: o.name, Life: inc, To: o.to, Keep: o.kind == opCopy}
+	c := &command.Move{From: o.name, Incarnation: inc, To: o.to, Keep: o.kind == opCopy}
 	for i, x := range list {
 		if o.n>>i&1 != 0 {
 			c.Positions = append(c.Positions, x.Position)

@@ -55,7 +55,7 @@ func (b *broker) addUnsettled(v *view, q state.QueueInfo, list []command.Browsed
 
 // browse returns what an AMQP browser sees.
 func (b *broker) browse(q command.Browse) command.BrowseSlice {
-	q.Conn, q.Most = b.conn, command.MaxBrowsed
+	q.Conn, q.Limit = b.conn, command.MaxBrowsed
 	browser, err := state.NewBrowser(q)
 	if err != nil {
 		panic(err)
@@ -107,16 +107,16 @@ func (b *broker) finish() string {
 	const mostTimers = 2000
 	for timers := 0; ; timers++ {
 		due := b.Machine.Next()
-		if due.Running != state.Never {
-			due.Civil = min(due.Civil, statetest.Start+due.Running)
+		if due.Uptime != state.Never {
+			due.Wall = min(due.Wall, statetest.Start+due.Uptime)
 		}
-		if due.Civil == state.Never {
+		if due.Wall == state.Never {
 			break
 		}
 		if timers == mostTimers {
 			return "messages keep moving although no client does anything"
 		}
-		b.Now = max(b.Now, due.Civil)
+		b.Now = max(b.Now, due.Wall)
 		b.rest()
 	}
 	if n := b.leftovers(); n != 0 {

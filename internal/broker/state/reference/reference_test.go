@@ -143,7 +143,7 @@ func compare(b *broker, m *model, o *op) (*model, string) {
 	m, same := m.settle(seen)
 	if same {
 		for _, q := range b.Machine.Queues() {
-			if fault := m.holdFault(q.Name, slices.Contains(b.Machine.Holding(), q.Incarnation)); fault != "" {
+			if fault := m.holdFault(q.Name, slices.Contains(b.Machine.Throttled(), q.Incarnation)); fault != "" {
 				return m, fault
 			}
 		}

@@ -31,7 +31,7 @@ type Node struct {
 func New(level uint32) *Node {
 	n := &Node{Machine: state.New(0), Now: Start, keys: keys{}}
 	n.apply(command.Record{Body: encode(
-		&command.ClusterInit{Cluster: [16]byte{1}, History: 1, Voters: []command.NodeID{1}, Level: level},
+		&command.ClusterInit{Cluster: [16]byte{1}, Timeline: 1, Voters: []command.NodeID{1}, Level: level},
 		&command.NodeUp{Node: 1, Nonce: [16]byte{1}, Announcement: command.Announcement{Level: command.Level}},
 	)})
 	n.Epoch, _ = n.Machine.Epoch(1)
@@ -66,7 +66,7 @@ func (n *Node) Tick() []command.Effect {
 
 func (n *Node) apply(r command.Record) []command.Effect {
 	n.index++
-	entry := command.AppendEntry(nil, command.EntryHeader{Civil: n.Now, Running: n.Now - Start})
+	entry := command.AppendEntry(nil, command.EntryHeader{Wall: n.Now, Uptime: n.Now - Start})
 	effects, err := n.Machine.Apply(n.index, command.AppendRecord(entry, r), n.keys, nil)
 	if err != nil {
 		panic(err)

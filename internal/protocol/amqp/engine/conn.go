@@ -95,7 +95,7 @@ func (c *Conn) Input(b []byte, now time.Time) (consumed int, err error) {
 		}
 		consumed = n
 	}
-	for consumed < len(b) && !c.Held() {
+	for consumed < len(b) && !c.InputPaused() {
 		if c.closeIn || c.err != nil {
 			return len(b), nil
 		}
@@ -119,7 +119,7 @@ func (c *Conn) result(consumed, all int) (int, error) {
 // InputPaused reports whether a server's Input currently consumes nothing. That is the case between the peer's
 // Open and ours, and while Config.MaxBacklog bytes of output are waiting. The caller must pass the unconsumed
 // bytes again once it returns false.
-func (c *Conn) Held() bool {
+func (c *Conn) InputPaused() bool {
 	if !c.cfg.Server || c.err != nil {
 		return false
 	}

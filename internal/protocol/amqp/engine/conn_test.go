@@ -61,8 +61,8 @@ func TestPipelinedBeforeOpen(t *testing.T) {
 		DeliveryCount: message.Some(uint32(0)), LinkCredit: message.Some(uint32(3)),
 	}, nil)
 
-	if n := p.input(in); n != open || !p.c.Held() {
-		t.Fatalf("%d bytes consumed, want the %d of open; held %t", n, open, p.c.Held())
+	if n := p.input(in); n != open || !p.c.InputPaused() {
+		t.Fatalf("%d bytes consumed, want the %d of open; held %t", n, open, p.c.InputPaused())
 	}
 	if n := p.input(in[open:]); n != 0 {
 		t.Fatalf("%d bytes consumed while held", n)

@@ -44,7 +44,7 @@ func TestLazyDispositions(t *testing.T) {
 	ok := &amqp.Accepted{}
 	lazy := func(want bool) {
 		t.Helper()
-		if got := p.c.Lazy(); got != want {
+		if got := p.c.OnlyLazyOutput(); got != want {
 			t.Fatalf("lazy %v, want %v", got, want)
 		}
 	}

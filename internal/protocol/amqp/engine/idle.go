@@ -36,7 +36,7 @@ func (c *Conn) Tick(now time.Time) (next time.Time) {
 
 // ResetIdleTimer restarts the idle time-out. Call it while not reading the socket, because the peer is not to
 // blame for that silence.
-func (c *Conn) Excuse(now time.Time) { c.lastIn = now }
+func (c *Conn) ResetIdleTimer(now time.Time) { c.lastIn = now }
 
 // Heartbeat queues an empty frame if the connection is open and has no other output.
 func (c *Conn) Heartbeat() {

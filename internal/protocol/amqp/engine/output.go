@@ -36,7 +36,7 @@ func (c *Conn) HasOutput() bool {
 
 // OnlyLazyOutput reports whether all pending output comes from DisposeLazily, so that it can wait for the next
 // write.
-func (c *Conn) Lazy() bool {
+func (c *Conn) OnlyLazyOutput() bool {
 	return c.lazyBytes == len(c.out) && (c.pending.s == nil || c.pending.lazy) && len(c.sendable) == 0 &&
 		len(c.reopening) == 0
 }
@@ -46,7 +46,7 @@ func (c *Conn) Lazy() bool {
 func (c *Conn) Backlog() int { return len(c.out) + c.pendingBytes }
 
 // WritableBacklog returns the part of Backlog that is not known to be blocked by the peer's windows or credit.
-func (c *Conn) Pressing() int {
+func (c *Conn) WritableBacklog() int {
 	n := len(c.out)
 	for _, s := range c.sendable {
 		n += s.pendingBytes

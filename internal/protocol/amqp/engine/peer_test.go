@@ -89,7 +89,7 @@ func (p *rawPeer) input(b []byte) (consumed int) {
 func (p *rawPeer) send(channel uint16, body amqp.Performative) {
 	p.t.Helper()
 	b := amqp.AppendFrame(nil, channel, body, nil)
-	if n := p.input(b); n != len(b) && !p.c.Held() {
+	if n := p.input(b); n != len(b) && !p.c.InputPaused() {
 		p.t.Fatalf("%s: %d of %d bytes consumed", amqp.NameOf(body), n, len(b))
 	}
 }

@@ -291,8 +291,8 @@ func TestBacklogHoldsInput(t *testing.T) {
 		in = append(in, one...)
 	}
 	n := p.input(in)
-	if n == 0 || n == len(in) || n%len(one) != 0 || !p.c.Held() || p.c.Backlog() > 600 {
-		t.Fatalf("%d of %d consumed, held %t, backlog %d", n, len(in), p.c.Held(), p.c.Backlog())
+	if n == 0 || n == len(in) || n%len(one) != 0 || !p.c.InputPaused() || p.c.Backlog() > 600 {
+		t.Fatalf("%d of %d consumed, held %t, backlog %d", n, len(in), p.c.InputPaused(), p.c.Backlog())
 	}
 	if more := p.input(in[n:]); more != 0 {
 		t.Fatalf("%d more consumed", more)
@@ -323,12 +323,12 @@ func TestPeerWindowIsReported(t *testing.T) {
 	}
 	mustSend(t, l, "b", "mm")
 	mustSend(t, l, "c", "mmm")
-	if n := p.c.Pressing(); n != 6 {
+	if n := p.c.WritableBacklog(); n != 6 {
 		t.Fatalf("%d writable bytes", n)
 	}
 	p.frames()
-	if s.Window() != 0 || p.c.Pressing() != 0 || p.c.Backlog() != 3 {
-		t.Fatalf("window %d, %d of %d bytes writable", s.Window(), p.c.Pressing(), p.c.Backlog())
+	if s.Window() != 0 || p.c.WritableBacklog() != 0 || p.c.Backlog() != 3 {
+		t.Fatalf("window %d, %d of %d bytes writable", s.Window(), p.c.WritableBacklog(), p.c.Backlog())
 	}
 	p.send(0, &amqp.Flow{NextIncomingID: message.Some(uint32(2)), IncomingWindow: 3})
 	if ev := p.event(WindowOpened); ev.Session != s || s.Window() != 2 {

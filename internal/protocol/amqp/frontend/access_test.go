@@ -8,7 +8,7 @@ import (
 )
 
 // A lagging replica refuses for a missing permission only if that is still true once it has caught up (C16).
-func TestC16NoRightOnlyBehindABarrier(t *testing.T) {
+func TestPermissionIsDeniedOnlyAfterABarrier(t *testing.T) {
 	for _, tc := range []struct {
 		granted        string
 		majority, told bool
@@ -20,7 +20,8 @@ func TestC16NoRightOnlyBehindABarrier(t *testing.T) {
 		s := p.begin()
 		r.log.held = true
 		r.log.Propose(command.Append(nil, &command.AccessPut{
-			Subject: command.Subject{Name: "alice"}, Access: command.Access{Grants: []command.Grant{{Pattern: tc.granted, Rights: command.RightSend}}},
+			Subject: command.Subject{Name: "alice"},
+			Access:  command.Access{Grants: []command.Grant{{Pattern: tc.granted, Perms: command.PermSend}}},
 		}))
 		if _, err := s.Attach(*senderAttach("s", "q")); err != nil {
 			t.Fatal(err)

@@ -372,9 +372,9 @@ func TestBrowserSkipsMessagesThatAreGone(t *testing.T) {
 // A browser auto-creates its queue as a receiver does. A user who may not create it is told that it does not
 // exist.
 func TestBrowserCreatesItsQueue(t *testing.T) {
-	may := map[command.Right]bool{command.RightBrowse: true, command.RightCreate: true}
-	r := newRig(t, settings{Authorize: func(_ string, right command.Right, address string) bool {
-		return may[right] || right == command.RightSend
+	may := map[command.Permission]bool{command.PermBrowse: true, command.PermCreate: true}
+	r := newRig(t, settings{Authorize: func(_ string, right command.Permission, address string) bool {
+		return may[right] || right == command.PermSend
 	}})
 	c := r.open("browser")
 	s := c.begin()
@@ -386,12 +386,12 @@ func TestBrowserCreatesItsQueue(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.pump()
-	delete(may, command.RightCreate)
+	delete(may, command.PermCreate)
 	c.events = nil
 	c.receiver(s, "q", 3, copying)
 	c.want("1")
 	for _, condition := range []message.Symbol{amqp.ErrCondNotFound, amqp.ErrCondUnauthorizedAccess} {
-		may[command.RightBrowse] = condition == amqp.ErrCondNotFound
+		may[command.PermBrowse] = condition == amqp.ErrCondNotFound
 		a := receiverAttach(string(condition), "none")
 		copying(a)
 		none, ev := c.attach(s, a)

@@ -13,7 +13,7 @@ import (
 
 // When capacity is low, new senders get no credit and existing ones lose theirs, but queries continue. The
 // credit returns with the capacity [8.5].
-func TestLittleRoomWithholdsCredit(t *testing.T) {
+func TestLowCapacityWithholdsCredit(t *testing.T) {
 	r := newRig(t)
 	p := r.open("a")
 	s := p.begin()
@@ -21,7 +21,7 @@ func TestLittleRoomWithholdsCredit(t *testing.T) {
 	if before.Credit() == 0 {
 		t.Fatal("no credit for a new sender")
 	}
-	r.log.capacity = command.RoomLow
+	r.log.capacity = command.CapacityLow
 	r.wait(2 * time.Second)
 	later, asking := p.sender(s, "q"), p.sender(s, gateway.AddressOutcome)
 	if before.Credit() != 0 || later.Credit() != 0 {
@@ -30,7 +30,7 @@ func TestLittleRoomWithholdsCredit(t *testing.T) {
 	if asking.Credit() == 0 {
 		t.Fatal("no credit for queries")
 	}
-	r.log.capacity = command.RoomOK
+	r.log.capacity = command.CapacityOK
 	r.wait(time.Second)
 	if before.Credit() == 0 || later.Credit() == 0 {
 		t.Fatalf("credit %d and %d with enough capacity", before.Credit(), later.Credit())
@@ -40,7 +40,7 @@ func TestLittleRoomWithholdsCredit(t *testing.T) {
 
 // When the cluster is full, a send is refused without being proposed, and a transaction that sends is rolled
 // back. Settlements still succeed [8.5].
-func TestNoRoomRefusesSends(t *testing.T) {
+func TestFullClusterRefusesSends(t *testing.T) {
 	r := newRig(t)
 	p, s := r.fill("q", "a", "b", "c")
 	p.receiver(s, "q", 3)
@@ -48,7 +48,7 @@ func TestNoRoomRefusesSends(t *testing.T) {
 	got := p.want("a b c")
 	l, k := p.sender(s, "q"), p.coordinator(s)
 	sending, settling := k.declare(), k.declare()
-	r.log.capacity = command.RoomFull
+	r.log.capacity = command.CapacityFull
 	bodies := r.log.bodies
 	wantRejected(t, p.sendText(l, "x")[0], amqp.ErrCondResourceLimitExceeded)
 	if r.log.bodies != bodies {

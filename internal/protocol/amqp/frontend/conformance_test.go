@@ -231,8 +231,8 @@ func (c *suiteClient) Received() []gatewaytest.Message {
 	return c.take(c.consumer)
 }
 
-func (c *suiteClient) Settle(m gatewaytest.Message, outcome command.Disposed) error {
-	m.Handle.(*engine.Delivery).Dispose(c.state(map[command.Disposed]amqp.DeliveryState{
+func (c *suiteClient) Settle(m gatewaytest.Message, outcome command.DeliveryOutcome) error {
+	m.Handle.(*engine.Delivery).Dispose(c.state(map[command.DeliveryOutcome]amqp.DeliveryState{
 		command.Accepted: &amqp.Accepted{}, command.Released: &amqp.Released{},
 		command.Modified: &amqp.Modified{DeliveryFailed: true},
 	}[outcome]), true)

@@ -81,7 +81,7 @@ func (c *conn) Input(b []byte, now time.Time) int {
 
 func (c *conn) Tick(now time.Time, paused bool) time.Time {
 	if paused {
-		c.eng.Excuse(now)
+		c.eng.ResetIdleTimer(now)
 	}
 	next := c.eng.Tick(now)
 	c.events()
@@ -90,9 +90,9 @@ func (c *conn) Tick(now time.Time, paused bool) time.Time {
 
 func (c *conn) TakeOutput(spare []byte, now time.Time) []byte { return c.eng.TakeOutput(spare, now) }
 
-func (c *conn) Held() bool       { return c.eng.Held() }
-func (c *conn) Pending() int     { return c.eng.Pressing() }
-func (c *conn) Deferrable() bool { return c.eng.Lazy() }
+func (c *conn) Held() bool       { return c.eng.InputPaused() }
+func (c *conn) Pending() int     { return c.eng.WritableBacklog() }
+func (c *conn) Deferrable() bool { return c.eng.OnlyLazyOutput() }
 func (c *conn) Flush()           { c.eng.Flush() }
 func (c *conn) Heartbeat()       { c.eng.Heartbeat() }
 

@@ -41,7 +41,7 @@ func only(colour string) func(*amqp.Attach) {
 // A drain ends only when the selector has examined every message, even if that takes several log entries [4.6].
 //
 // Rows 42, 32.
-func TestDrainBehindSelector(t *testing.T) {
+func TestDrainWaitsForTheSelectorScan(t *testing.T) {
 	r := newRig(t)
 	p := r.open("filler")
 	out := p.sender(p.begin(), "q")

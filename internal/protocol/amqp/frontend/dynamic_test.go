@@ -189,13 +189,13 @@ func TestTemporaryQueueOfAnother(t *testing.T) {
 // Creating a temporary queue needs the permission to create queues. Its owner may receive from it without the
 // permission to consume.
 func TestPermissionsOfTemporaryQueues(t *testing.T) {
-	rights := map[command.Right]bool{command.RightSend: true}
-	r := newRig(t, settings{Authorize: func(_ string, right command.Right, _ string) bool { return rights[right] }})
+	rights := map[command.Permission]bool{command.PermSend: true}
+	r := newRig(t, settings{Authorize: func(_ string, right command.Permission, _ string) bool { return rights[right] }})
 	p := r.open("a")
 	if got := p.refusal(dynamicSource(nil)); got != amqp.ErrCondUnauthorizedAccess {
 		t.Fatalf("refused with %q", got)
 	}
-	rights[command.RightCreate] = true
+	rights[command.PermCreate] = true
 	s := p.begin()
 	_, ev := p.attach(s, dynamicTarget(nil))
 	p.receiver(s, ev.Attach.Target.Address.V, 1)

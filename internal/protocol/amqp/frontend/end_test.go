@@ -100,9 +100,9 @@ func TestCauseOfTheEnd(t *testing.T) {
 }
 
 // A request's reply-to is checked as if the requester were sending to it (amqp-extensions.md).
-func TestReplyToIsTheAskersSend(t *testing.T) {
-	r := newRig(t, settings{Authorize: func(_ string, right command.Right, address string) bool {
-		return address != "secret" || right != command.RightSend
+func TestReplyToNeedsTheRequestersSendPermission(t *testing.T) {
+	r := newRig(t, settings{Authorize: func(_ string, right command.Permission, address string) bool {
+		return address != "secret" || right != command.PermSend
 	}})
 	p := r.open("c")
 	l := p.sender(p.begin(), gateway.AddressOutcome)

@@ -50,7 +50,7 @@ func TestOpenOffers(t *testing.T) {
 // [1.4].
 //
 // Rows 8.
-func TestPipelinedBehindOpen(t *testing.T) {
+func TestFramesPipelinedAfterOpenWait(t *testing.T) {
 	r := newRig(t)
 	p := r.connect()
 	// Build the header, Open, Begin, Attach and Flow by hand, because our engine would not pipeline them all.
@@ -177,7 +177,7 @@ func TestLaterAttemptEndsThePreviousConnection(t *testing.T) {
 }
 
 // The end of the node's epoch closes whole connections, never single links (C12).
-func TestC12EndOfEpoch(t *testing.T) {
+func TestEndOfEpochClosesConnections(t *testing.T) {
 	r := newRig(t)
 	p := r.open("a")
 	p.receiver(p.begin(), "q", 1)
@@ -258,39 +258,40 @@ func TestSilencePings(t *testing.T) {
 //
 // Rows 26, 27.
 func TestAccess(t *testing.T) {
-	asked := map[command.Right]string{}
-	yes := map[command.Right]bool{}
-	cfg := settings{Authorize: func(principal string, right command.Right, address string) bool {
+	asked := map[command.Permission]string{}
+	yes := map[command.Permission]bool{}
+	cfg := settings{Authorize: func(principal string, right command.Permission, address string) bool {
 		asked[right] = principal + " " + address
 		return yes[right]
 	}}
 	for _, tc := range []struct {
 		name  string
-		right command.Right
+		right command.Permission
 		do    func(p *pair) (refused message.Symbol)
 	}{
-		{"send", command.RightSend, func(p *pair) message.Symbol { return p.refusal(senderAttach("s", "q")) }},
-		{"consume", command.RightConsume, func(p *pair) message.Symbol { return p.refusal(receiverAttach("r", "q")) }},
-		{"outcome", command.RightSend, func(p *pair) message.Symbol {
+		{"send", command.PermSend, func(p *pair) message.Symbol { return p.refusal(senderAttach("s", "q")) }},
+		{"consume", command.PermConsume, func(p *pair) message.Symbol { return p.refusal(receiverAttach("r", "q")) }},
+		{"outcome", command.PermSend, func(p *pair) message.Symbol {
 			return p.refusal(senderAttach("s", gateway.AddressOutcome))
 		}},
-		{"name", command.RightSend, func(p *pair) message.Symbol { return p.refusal(senderAttach("s", gateway.AddressTx)) }},
-		{"relay", command.RightSend, func(p *pair) message.Symbol {
+		{"name", command.PermSend, func(p *pair) message.Symbol { return p.refusal(senderAttach("s", gateway.AddressTx)) }},
+		{"relay", command.PermSend, func(p *pair) message.Symbol {
 			m := append(message.AppendProperties(nil, &message.Properties{To: "q"}), text("x")...)
 			d := p.send(p.sender(p.begin(), ""), engine.Transfer{Payload: [][]byte{m}})
 			p.r.pump()
 			return condition(d)
 		}},
-		{"create", command.RightCreate, func(p *pair) message.Symbol {
-			yes[command.RightSend] = true
-			defer delete(yes, command.RightSend)
+		{"create", command.PermCreate, func(p *pair) message.Symbol {
+			yes[command.PermSend] = true
+			defer delete(yes, command.PermSend)
 			return p.refusal(senderAttach("s", "new"))
 		}},
 	} {
 		r := newRig(t, cfg)
 		p := r.open("a")
 		clear(asked)
-		if c := tc.do(p); c != amqp.ErrCondUnauthorizedAccess && !(tc.right == command.RightCreate && c == amqp.ErrCondNotFound) {
+		if c := tc.do(p); c != amqp.ErrCondUnauthorizedAccess &&
+			!(tc.right == command.PermCreate && c == amqp.ErrCondNotFound) {
 			t.Errorf("%s: refused with %q", tc.name, c)
 		}
 		if asked[tc.right] == "" {

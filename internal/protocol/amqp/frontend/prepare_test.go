@@ -10,7 +10,7 @@ import (
 )
 
 // A client can prepare a transaction without resumable sessions or tokens (C15).
-func TestC15AnyClientPrepares(t *testing.T) {
+func TestAnyClientCanPrepare(t *testing.T) {
 	r := newRig(t)
 	a := r.requester("app")
 	a.to = a.p.sender(a.s, gateway.AddressPrepared)

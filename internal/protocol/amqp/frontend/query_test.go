@@ -250,7 +250,7 @@ func TestInvalidQueries(t *testing.T) {
 
 // A user can neither read nor decide another user's transaction (C3).
 func TestForeignOutcome(t *testing.T) {
-	r := newRig(t, settings{Authorize: func(string, command.Right, string) bool { return true }})
+	r := newRig(t, settings{Authorize: func(string, command.Permission, string) bool { return true }})
 	a := r.requester("app")
 	token := a.token()
 	r.principal = "mallory"

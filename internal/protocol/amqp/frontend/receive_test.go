@@ -345,7 +345,7 @@ func TestDrain(t *testing.T) {
 // A message that arrives after a drain waits, and is delivered with the next credit.
 //
 // Rows 45.
-func TestMessageBehindDrain(t *testing.T) {
+func TestMessageAfterADrainWaitsForCredit(t *testing.T) {
 	r := newRig(t)
 	c := r.open("c")
 	l := c.receiver(c.begin(), "q", 0)

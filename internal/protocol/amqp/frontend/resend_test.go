@@ -128,7 +128,7 @@ func TestResendIsAcceptedWhileTheClusterIsFull(t *testing.T) {
 	p = r.open("app", qpidJMS)
 	s := p.begin()
 	again, other := p.sender(s, "q", named(link)), p.sender(s, "q", named(link+":2"))
-	r.log.capacity = command.RoomFull
+	r.log.capacity = command.CapacityFull
 	d, no := p.send(again, identified("ID:1-1")), p.send(other, identified("ID:1-2"))
 	r.pump()
 	wantState[*amqp.Accepted](t, d, true)

@@ -162,7 +162,7 @@ func txID(t *testing.T, session []byte, n uint64) []byte {
 
 // A numbered transaction's txn-id is its TxID. A discharge that is repeated on another connection gets its
 // first result. Declaring a decided number returns its outcome. An incomplete commit is rolled back (C1, C2).
-func TestTaggedTransactions(t *testing.T) {
+func TestNumberedTransactionsSurviveAReconnect(t *testing.T) {
 	r := newRig(t)
 	c := r.resumableSession()
 	k := c.p.coordinator(c.s, numberedTx)

@@ -36,7 +36,7 @@ type localLog struct {
 	lease    time.Duration
 	lag      time.Duration
 	backlog  int // added to the real backlog
-	capacity command.Room
+	capacity command.Capacity
 	bodies   int
 	// browseRequests counts the calls of Browse.
 	browseRequests int
@@ -49,7 +49,10 @@ func newLocalLog(t testing.TB, now func() time.Time) *localLog {
 		lease: time.Second,
 	}
 	effects := l.apply(t, command.Record{Body: command.Append(
-		command.Append(nil, &command.ClusterInit{Cluster: [16]byte{1}, History: 7, Voters: []command.NodeID{1}, Level: command.Level}),
+		command.Append(nil, &command.ClusterInit{
+			Cluster: [16]byte{1}, Timeline: 7, Voters: []command.NodeID{1},
+			Level: command.Level,
+		}),
 		&command.NodeUp{Node: 1, Nonce: [16]byte{2}, Announcement: command.Announcement{Level: command.Level}})})
 	for _, e := range effects {
 		if e.Kind == command.EffectNodeUp {
@@ -77,7 +80,7 @@ func (l *localLog) apply(t testing.TB, records ...command.Record) []command.Effe
 	t.Helper()
 	l.index++
 	l.running++
-	e := command.AppendEntry(nil, command.EntryHeader{Civil: l.now().UnixMilli(), Running: l.running})
+	e := command.AppendEntry(nil, command.EntryHeader{Wall: l.now().UnixMilli(), Uptime: l.running})
 	for _, r := range records {
 		e = command.AppendRecord(e, r)
 	}
@@ -150,7 +153,7 @@ func (l *localLog) Backlog() int {
 }
 
 func (l *localLog) Holds(inc command.Incarnation) bool {
-	return slices.Contains(l.m.Holding(), inc) || inc == 0 && len(l.m.Holding()) > 0
+	return slices.Contains(l.m.Throttled(), inc) || inc == 0 && len(l.m.Throttled()) > 0
 }
 
 // browsing is a pending browse request.
@@ -162,7 +165,7 @@ type browsing struct {
 func (l *localLog) Browse(q command.Browse, done func(*command.BrowseSlice)) error {
 	of, err := state.NewBrowser(q)
 	l.browsers = slices.DeleteFunc(l.browsers, func(b *browsing) bool { return b.of.Local == q.Local && b.of.Link == q.Link })
-	if q.Most > 0 && err == nil {
+	if q.Limit > 0 && err == nil {
 		l.browsers = append(l.browsers, &browsing{of, done})
 		l.browseRequests++
 	}
@@ -199,10 +202,10 @@ func (l *localLog) reads() {
 }
 
 func (l *localLog) Barrier(done func(bool)) { l.barriers = append(l.barriers, done) }
-func (l *localLog) Owes() bool              { return l.m.Owes() }
+func (l *localLog) Owes() bool              { return l.m.DispatchPending() }
 func (l *localLog) LeaseUntil() time.Time   { return l.now().Add(l.lease) }
 func (l *localLog) Lag() time.Duration      { return l.lag }
-func (l *localLog) Room() command.Room      { return l.capacity }
+func (l *localLog) Room() command.Capacity  { return l.capacity }
 
 func (l *localLog) Level() uint32 {
 	level, _ := l.m.Level()
@@ -238,7 +241,7 @@ type settings struct {
 	Dev                          bool
 	IdleTimeout, TxIdle, TxTotal time.Duration
 	TxBytes                      int64
-	Authorize                    func(principal string, right command.Right, address string) bool
+	Authorize                    func(principal string, right command.Permission, address string) bool
 }
 
 // rig runs a node and its clients in one goroutine, with a fake clock.

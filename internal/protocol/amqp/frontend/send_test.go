@@ -68,7 +68,7 @@ func TestOneReadOneRecord(t *testing.T) {
 	}
 	r.pump()
 	for _, b := range r.log.queue {
-		if len(b) > command.MaxPlain {
+		if len(b) > command.MaxPartBytes {
 			t.Fatalf("a record of %d bytes", len(b))
 		}
 	}
@@ -96,8 +96,8 @@ func TestAnonymousRelay(t *testing.T) {
 		{"naming outside of a transaction", to(gateway.AddressTx), amqp.ErrCondNotAllowed},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			r := newRig(t, settings{Authorize: func(_ string, right command.Right, address string) bool {
-				return right != command.RightCreate || address != "fixed"
+			r := newRig(t, settings{Authorize: func(_ string, right command.Permission, address string) bool {
+				return right != command.PermCreate || address != "fixed"
 			}})
 			p := r.open("a")
 			s := p.begin()

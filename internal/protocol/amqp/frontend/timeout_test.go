@@ -54,7 +54,7 @@ func TestThrottledTransactionIsNotIdle(t *testing.T) {
 		k, out := p.coordinator(s), p.sender(s, "out")
 		id := k.declare()
 		p.sendIn(id, out, "x")
-		r.log.capacity = command.RoomLow
+		r.log.capacity = command.CapacityLow
 		r.wait(pause)
 		r.log.capacity = 0
 		if commits {

@@ -445,8 +445,8 @@ func TestRefusedOperation(t *testing.T) {
 		}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			r := newRig(t, settings{Authorize: func(_ string, right command.Right, address string) bool {
-				return right != command.RightCreate || address != "fixed"
+			r := newRig(t, settings{Authorize: func(_ string, right command.Permission, address string) bool {
+				return right != command.PermCreate || address != "fixed"
 			}})
 			p, s := r.fill("in", "1")
 			k := p.coordinator(s)

@@ -145,7 +145,7 @@ func (c *suiteClient) Received() (messages []gatewaytest.Message) {
 	return messages
 }
 
-func (c *suiteClient) Settle(m gatewaytest.Message, outcome command.Disposed) error {
+func (c *suiteClient) Settle(m gatewaytest.Message, outcome command.DeliveryOutcome) error {
 	outside := !c.inTx
 	if outside {
 		if err := c.Begin(); err != nil {

@@ -142,7 +142,7 @@ func (x *intruder) query(s *channel) error {
 	if err != nil {
 		return err
 	}
-	const counts = command.RightView | command.RightConsume | command.RightBrowse
+	const counts = command.PermView | command.PermConsume | command.PermBrowse
 	address := parseDestination(info.Address).stored
 	switch temporary := info.Temporary || command.IsTemporary(address); {
 	case !temporary && info.Messages > 0:
@@ -150,7 +150,7 @@ func (x *intruder) query(s *channel) error {
 	case info.Messages > 0 && info.Routing == core.Anycast && s.attach(name, 0, true) != nil && !s.c.closed:
 		x.u.Needs(counts, command.TemporaryQueuePrefix, "seen the depth of another's temporary queue")
 	case !temporary && info.Exists && info.Routing == core.Anycast && !x.version.HornetQ():
-		x.u.Needs(command.AllRights, address, "found a queue")
+		x.u.Needs(command.AllPerms, address, "found a queue")
 	}
 	_, err = ask[*core.AddressInfo](s, &core.AddressQuery{Address: name})
 	return err
@@ -187,7 +187,7 @@ func (x *intruder) visit(s *channel) error {
 		return err
 	}
 	if err = s.call(&core.DeleteQueue{Queue: queue}); err == nil {
-		x.u.Needs(command.RightDelete, topic, "deleted a subscription by closing a consumer")
+		x.u.Needs(command.PermDelete, topic, "deleted a subscription by closing a consumer")
 	}
 	return err
 }

@@ -21,7 +21,7 @@ func (r *rig) setPolicy(pattern string, values ...command.PolicyValue) {
 // addUser lets alice use the addresses of a pattern.
 func (r *rig) addUser(pattern string, limits command.Limits) {
 	r.Operate(&command.UserPut{Rule: command.UserNew, Name: "alice"})
-	grant := command.Grant{Pattern: pattern, Rights: command.RightSend | command.RightConsume | command.RightCreate}
+	grant := command.Grant{Pattern: pattern, Perms: command.PermSend | command.PermConsume | command.PermCreate}
 	r.Operate(&command.AccessPut{
 		Subject: command.Subject{Name: "alice"}, Revision: command.AnyRevision,
 		Access: command.Access{Grants: []command.Grant{grant}, Limits: limits},
@@ -136,7 +136,7 @@ func TestHeldCallIsRefusedBeforeTheClientGivesUp(t *testing.T) {
 func TestClientThatIgnoresCreditIsNoLongerRead(t *testing.T) {
 	r := newRig(t)
 	s := r.session(core.Newest, autoAck)
-	r.SetRoom(command.RoomLow)
+	r.SetCapacity(command.CapacityLow)
 	p := &core.Send{Message: textMessage("q", strings.Repeat("x", 50_000))}
 	for range 2 * maxBacklog / 100_000 {
 		s.post(p)
@@ -159,7 +159,7 @@ func TestCompressedMessagesCannotFloodTheLog(t *testing.T) {
 	r.ok(errors.Join(err, w.Close()))
 	p := &core.Send{Message: core.Message{Header: core.Header{Address: "q", Kind: core.BodyBytes}, Body: packed.Bytes()}}
 	p.Message.Properties = p.Message.Properties.Add("_AMQ_LARGE_COMPRESSED", true)
-	r.SetRoom(command.RoomLow) // no further credit
+	r.SetCapacity(command.CapacityLow) // no further credit
 	r.ok(s.tell(p, p, p))
 	r.Depth("q", 2)
 }

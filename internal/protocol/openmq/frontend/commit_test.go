@@ -224,9 +224,9 @@ func TestWaitingForCreditIsNotIdleness(t *testing.T) {
 	b := newBroker(t)
 	p := connect(t, b)
 	tx := p.sendIn("1")
-	b.SetRoom(command.RoomLow)
+	b.SetCapacity(command.CapacityLow)
 	b.Wait(gatewaytest.TxIdle + 2*time.Second)
-	b.SetRoom(0)
+	b.SetCapacity(0)
 	p.commit(tx)
 }
 

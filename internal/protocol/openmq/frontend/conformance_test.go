@@ -128,7 +128,7 @@ func (d *driver) Received() (messages []gatewaytest.Message) {
 	return messages
 }
 
-func (d *driver) Settle(m gatewaytest.Message, outcome command.Disposed) error {
+func (d *driver) Settle(m gatewaytest.Message, outcome command.DeliveryOutcome) error {
 	p := m.Handle.(*openmq.Packet)
 	if outcome != command.Accepted {
 		d.tell(naming(newPacket(openmq.Redeliver, "SetRedelivered", outcome == command.Modified), 0, p))

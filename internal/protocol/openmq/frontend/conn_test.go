@@ -50,7 +50,7 @@ func TestRefusalsThatTheClientCannotShowAreLogged(t *testing.T) {
 	id, tx := p.producer("q", queue), p.sendIn("1")
 	b.Operate(&command.QueueDelete{Name: "q"})
 	p.refused(step(openmq.CommitTransaction, tx), openmq.StatusTimeout, "")
-	b.SetRoom(command.RoomFull)
+	b.SetCapacity(command.CapacityFull)
 	for range 2 {
 		p.tell(textPacket("q", "dropped", id, 0))
 		b.Wait(10 * time.Second)

@@ -154,12 +154,12 @@ func TestProducerWaitsForCapacity(t *testing.T) {
 	t.Parallel()
 	b := newBroker(t)
 	p := connect(t, b)
-	b.SetRoom(command.RoomLow)
+	b.SetCapacity(command.CapacityLow)
 	id := p.producer("q", queue)
 	if p.credit[id] != 0 {
 		t.Fatalf("credit %d in a full cluster", p.credit[id])
 	}
-	b.SetRoom(0)
+	b.SetCapacity(0)
 	for _, when := range []string{"once there is capacity", "again, in case the client has missed it"} {
 		b.Wait(2 * time.Second)
 		if p.exchange(nil); p.credit[id] == 0 {

@@ -143,7 +143,7 @@ func (x *intruder) verify() error {
 	name := x.u.Address()
 	err := x.do(x.about(openmq.VerifyDestination, name, queue))
 	if err == nil && !command.IsTemporary(name) {
-		x.u.Needs(command.RightBrowse, name, "created a browser")
+		x.u.Needs(command.PermBrowse, name, "created a browser")
 	}
 	return err
 }

@@ -20,7 +20,7 @@ import (
 )
 
 // CA signs certificates.
-type Authority struct {
+type CA struct {
 	// File is the path of the CA's own certificate.
 	File string
 
@@ -31,9 +31,9 @@ type Authority struct {
 }
 
 // New creates a CA whose files are removed when the test ends.
-func New(t testing.TB) *Authority {
+func New(t testing.TB) *CA {
 	t.Helper()
-	a := &Authority{t: t, dir: t.TempDir(), key: newKey(t)}
+	a := &CA{t: t, dir: t.TempDir(), key: newKey(t)}
 	a.cert = &x509.Certificate{
 		SerialNumber: serial(t), Subject: pkix.Name{CommonName: "test CA"}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
@@ -52,7 +52,7 @@ func New(t testing.TB) *Authority {
 
 // Issue writes a certificate and its key, for both server and client authentication. Each name is an IP
 // address, a URI, an e-mail address, or otherwise a DNS name. Earlier files with the same name are overwritten.
-func (a *Authority) Issue(file string, names ...string) (cert, key string) {
+func (a *CA) Issue(file string, names ...string) (cert, key string) {
 	a.t.Helper()
 	k := newKey(a.t)
 	c := &x509.Certificate{
@@ -87,7 +87,7 @@ func (a *Authority) Issue(file string, names ...string) (cert, key string) {
 
 // Sign writes a certificate for the signing request (PEM, PKCS #10) in the file request, with its URI names.
 // The default usages are server and client authentication.
-func (a *Authority) Sign(file, request string, usages ...x509.ExtKeyUsage) (cert string) {
+func (a *CA) Sign(file, request string, usages ...x509.ExtKeyUsage) (cert string) {
 	a.t.Helper()
 	text, err := os.ReadFile(request)
 	if err != nil {

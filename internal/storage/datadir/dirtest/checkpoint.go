@@ -18,7 +18,7 @@ import (
 )
 
 // FetchConfirmed fetches the whole checkpoint with a leader's confirmation.
-func (src *Source) FetchConfirmed(d *datadir.Dir, c datadir.Confirmed) error {
+func (src *Source) FetchConfirmed(d *datadir.Dir, c datadir.Confirmation) error {
 	f, err := d.BeginFetch(src.Checkpoint.Manifest.Encode())
 	if err != nil {
 		return err
@@ -195,7 +195,7 @@ func Start(fs fsys.FS) (o Opened, err error) {
 	if o.S, err = o.D.OpenState(SmallState); err != nil {
 		return o, err
 	}
-	_, err = datadir.Begin(o.L, o.S)
+	_, err = datadir.CheckBounds(o.L, o.S)
 	return o, err
 }
 
@@ -215,7 +215,7 @@ func (o *Opened) Close() {
 
 // CheckGeneration checks that the directory holds exactly the generation of NewTarget, with the keys old, or
 // that of the installed checkpoint, with the keys fresh. It reports which one.
-func (o *Opened) Which(old, fresh map[string]string) (isNew bool, err error) {
+func (o *Opened) CheckGeneration(old, fresh map[string]string) (isNew bool, err error) {
 	h := o.L.HardState()
 	want, last, first := old, uint64(TargetLast), uint64(1)
 	if o.S.AppliedIndex() == SourceIndex {
@@ -245,7 +245,7 @@ func (o *Opened) Which(old, fresh map[string]string) (isNew bool, err error) {
 const Killed = -1
 
 // CrashImage returns the file system after a crash that keeps percent of the unsynced data.
-func ImageOf(t *testing.T, mem fsys.FS, seed uint64, percent int) fsys.FS {
+func CrashImage(t *testing.T, mem fsys.FS, seed uint64, percent int) fsys.FS {
 	if percent != Killed {
 		return testdisk.CrashFS(mem, seed, percent)
 	}

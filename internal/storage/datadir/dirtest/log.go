@@ -73,7 +73,7 @@ var SmallLog = wal.LogOptions{SegmentBytes: 32 << 10, TailBytes: 6 << 10, SpareS
 
 // OpenDirLog opens the directory /data and its log. It also inspects the log, and fails if the two disagree.
 func OpenDirLog(fs fsys.FS, opts wal.LogOptions) (*datadir.Dir, *wal.Log, error) {
-	x, err := Look(fs)
+	x, err := InspectLog(fs)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -101,18 +101,18 @@ func OpenBare(fs fsys.FS, opts wal.LogOptions) (*datadir.Dir, *wal.Log, error) {
 }
 
 // LimitedSpace is a file system on which Preallocate fails once Left bytes are reserved.
-type LittleRoom struct {
+type LimitedSpace struct {
 	fsys.FS
 	Left int64
 }
 
 type limitedFile struct {
 	fsys.File
-	fs *LittleRoom
+	fs *LimitedSpace
 }
 
 // OpenReadWrite implements fsys.FS.
-func (fs *LittleRoom) OpenReadWrite(name string, c fsys.DiskWriteCategory, o ...fsys.OpenOption) (fsys.File, error) {
+func (fs *LimitedSpace) OpenReadWrite(name string, c fsys.DiskWriteCategory, o ...fsys.OpenOption) (fsys.File, error) {
 	f, err := fs.FS.OpenReadWrite(name, c, o...)
 	if err != nil {
 		return nil, err
@@ -134,14 +134,14 @@ func compareInspection(x *datadir.Inspection, l *wal.Log, openErr error) error {
 	in := x.Log
 	if openErr != nil {
 		if refused := errors.Is(openErr, storage.ErrCorrupt) || errors.Is(openErr, storage.ErrForeign) ||
-			errors.Is(openErr, storage.ErrVersion); refused != (len(x.Damage) > 0) {
-			return fmt.Errorf("found %+v, and opening failed with: %w", x.Damage, openErr)
+			errors.Is(openErr, storage.ErrVersion); refused != (len(x.Corruption) > 0) {
+			return fmt.Errorf("found %+v, and opening failed with: %w", x.Corruption, openErr)
 		}
 		return nil
 	}
-	if len(x.Damage) > 0 || len(in.Pieces) > 1 || !in.StateSound || in.TailLost {
-		return fmt.Errorf("opened, and found %+v in %d pieces, hard state certain: %v", x.Damage, len(in.Pieces),
-			in.StateSound)
+	if len(x.Corruption) > 0 || len(in.Pieces) > 1 || !in.StateCertain || in.TailLost {
+		return fmt.Errorf("opened, and found %+v in %d pieces, hard state certain: %v", x.Corruption, len(in.Pieces),
+			in.StateCertain)
 	}
 	h := l.HardState()
 	if len(in.Pieces) == 0 {
@@ -159,9 +159,9 @@ func compareInspection(x *datadir.Inspection, l *wal.Log, openErr error) error {
 }
 
 // InspectLog inspects the log in /data. It returns nil if there is no data directory.
-func Look(fs fsys.FS) (*datadir.Inspection, error) {
+func InspectLog(fs fsys.FS) (*datadir.Inspection, error) {
 	x, err := datadir.Inspect(datadir.InspectOptions{Dir: "/data", FS: fs, LogOnly: true, Locked: true})
-	if errors.Is(err, datadir.ErrNothing) {
+	if errors.Is(err, datadir.ErrNotDataDir) {
 		return nil, nil
 	}
 	return x, err
@@ -173,7 +173,7 @@ func Pieces(in *wal.LogInspection) string {
 	var b strings.Builder
 	for i, p := range in.Pieces {
 		if i > 0 {
-			b.WriteString(map[bool]string{true: "|", false: " "}[p.Joined])
+			b.WriteString(map[bool]string{true: "|", false: " "}[p.Contiguous])
 		}
 		fmt.Fprintf(&b, "%d-%d", p.First(), p.Last())
 	}
@@ -184,7 +184,7 @@ func Pieces(in *wal.LogInspection) string {
 }
 
 // CheckPieces reads the entries of all pieces, and compares them with the model.
-func (m Model) EntriesOf(in *wal.LogInspection) error {
+func (m Model) CheckPieces(in *wal.LogInspection) error {
 	for _, p := range in.Pieces {
 		got, err := p.Entries(nil, p.First(), p.Last()+1, 0)
 		if err != nil {
@@ -202,7 +202,7 @@ func (m Model) EntriesOf(in *wal.LogInspection) error {
 }
 
 // MakeEntries returns the entries lo to hi inclusive, each with about size bytes of data.
-func Run(lo, hi, term uint64, size int) (entries []wal.Entry) {
+func MakeEntries(lo, hi, term uint64, size int) (entries []wal.Entry) {
 	for i := lo; i <= hi; i++ {
 		entries = append(entries, wal.Entry{
 			Index: i, Term: term, Type: uint8(i % 3),
