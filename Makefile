@@ -96,7 +96,7 @@ STEPS := /internal/(broker|client|cluster/backup|gateway|message|protocol|sim)(/
 # The same goes for these seeded tests, which drive a replica or a store from one goroutine. "make long" runs them
 # with the race detector too.
 SEEDED_TESTS := TestSmallDiskAlwaysAcceptsSendsAgain TestMembersUnderCrashes TestCrashImages TestCrashWhileInstalling \
-	TestCrashWhileHealing TestCrashWhileMending TestInspectFindsFlips
+	TestCrashWhileInstallingAConfirmedCheckpoint TestCrashWhileRepairing TestInspectFindsFlips
 SEEDED       := '^($(subst $() ,|,$(SEEDED_TESTS)))$$'
 SEEDED_WHERE := ./internal/cluster/replica ./internal/storage/datadir ./internal/storage/repair
 
@@ -161,7 +161,7 @@ test-mutants-short: ## Faults and random tests: check the mutants of the scripte
 test-mutants: ## Faults and random tests: check that the tests find each deliberate bug within BUDGET seeds
 	$(GO) test -tags mutants ./internal/sim -run 'TestScenariosFind' -count=1
 	$(GO) test -tags mutants ./internal/cluster/replica -run 'TestMembersFindMutants|TestSmallDiskTestFindsMissingHeadroom' -count=1
-	$(GO) test -tags mutants ./internal/storage/repair -run 'TestMendFindsMutants' -count=1
+	$(GO) test -tags mutants ./internal/storage/repair -run 'TestRepairTestsFindMutants' -count=1
 	$(GO) test -tags mutants ./internal/storage/kv -run 'TestValueFileTestsFindMutants' -count=1
 	$(GO) test -tags mutants ./internal/storage/datadir -run 'TestCrashImagesFind' -count=1 -timeout 0 -v
 	cd test && $(GO) test -tags mutants ./sim -run 'TestMutants$$' -count=1 -timeout 0 -v -budget $(BUDGET) -mutant '$(MUTANT)'

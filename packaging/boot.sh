@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs the package from dist/ in a fresh Debian with its own systemd and no network, and follows README.md there.
-# Run it as root, through `make boot`.
+# Run it as root, through `make test-systemd`.
 set -euo pipefail
 command -v mmdebstrap systemd-nspawn | wc -l | grep -q 2 || { apt-get update -qq && apt-get install -y -qq --no-install-recommends mmdebstrap systemd-container; }
 root=$(mktemp -d)

@@ -13,7 +13,7 @@ import org.apache.qpid.jms.message.JmsMessageSupport;
 
 /**
  * Does the same as main.go with plain Qpid JMS and JDBC: it acknowledges after the database has committed, and detects
- * repeats. It needs qpid-jms-client and the PostgreSQL driver, which "make jms" fetches:
+ * repeats. It needs qpid-jms-client and the PostgreSQL driver, which "make build-jms" fetches:
  *
  * <pre>
  * export DATABASE_URL=jdbc:postgresql://...

@@ -42,7 +42,7 @@ func TestReferenceIsCurrent(t *testing.T) {
 				return
 			}
 			if !*rewrite {
-				t.Fatalf("docs/reference/%s is out of date: run make reference", block.page)
+				t.Fatalf("docs/reference/%s is out of date: run make generate-reference", block.page)
 			}
 			if err := os.WriteFile(page, []byte(before+begin+want+end+after), 0o644); err != nil {
 				t.Fatal(err)

@@ -404,7 +404,7 @@ func (m *Machine) changeSystem(c command.Command) {
 	}
 }
 
-// checkOperation continues check for the operator commands of command/operate.go and for AccessPut.
+// checkOperation continues check for the operator commands of command/operator.go and for AccessPut.
 func (m *Machine) checkOperation(c command.Command, p *plan) checkResult {
 	switch c := c.(type) {
 	case *command.AccessPut:

@@ -30,7 +30,7 @@ var (
 //
 // A node must start from every image. It must find everything that was acknowledged, and all or nothing of the
 // operation in flight, in the log, hard state, state, generation, identity and voters (faults 37 to 43, 51, 76;
-// C14, [6.1], [6.2]). For a longer run, use make crash IMAGES=100000.
+// C14, [6.1], [6.2]). For a longer run, use make test-crash-images IMAGES=100000.
 func TestCrashImages(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // the many starts create much short-lived garbage
 	began := time.Now()
