@@ -66,11 +66,11 @@ var openMQDifferences = []*known{
 		theirs: `Integer:[2-9]`, ours: `Integer:\d+`, holds: oursIsHigher,
 	},
 	{
-		topic: "An XA rollback beside another branch", call: "message .*rollback-beside", name: "JMSRedelivered",
+		topic: "An XA rollback on another session", call: "message .*rollback-elsewhere", name: "JMSRedelivered",
 		theirs: "false", ours: "true",
 	},
 	{
-		topic: "An XA rollback beside another branch", call: "message .*rollback-beside", name: deliveryCount,
+		topic: "An XA rollback on another session", call: "message .*rollback-elsewhere", name: deliveryCount,
 		theirs: "Integer:1", ours: "Integer:2",
 	},
 	{
