@@ -299,6 +299,8 @@ func TestBodyConn(t *testing.T) {
 		want := ConnID(0)
 		if p, ok := c.(*Prepare); ok {
 			want = p.Conn
+		} else if request, ok := c.(CatalogCommand); ok {
+			want = request.From().Conn
 		} else if f := reflect.ValueOf(c).Elem(); f.NumField() > 0 && f.Type().Field(0).Name == "Conn" {
 			want = ConnID(f.Field(0).Uint())
 		} else if f.NumField() > 0 {

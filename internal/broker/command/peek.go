@@ -9,15 +9,16 @@ import (
 var ErrNoMessage = errors.New("oncemq: the message is no longer stored")
 
 // BodyConn returns the connection that a record's body belongs to, from the first field of its first command
-// and without decoding the rest. It returns 0 for ConnOpen, for commands of the node itself, for a
-// CatalogCommand, and for a malformed body.
+// and without decoding the rest. It returns 0 for ConnOpen, for commands of the node itself, and for a
+// malformed body.
 func BodyConn(body []byte) ConnID {
 	const head = 5 // the kind and the padded length; see Append
 	if len(body) <= head {
 		return 0
 	}
 	switch kind := Kind(body[0]); {
-	case kind == KindConnOpen, kind >= KindPart && kind != KindPrepare && kind != KindBranch:
+	case kind == KindPrepare, kind == KindBranch, kind >= KindClientIDClaim && kind <= KindSubscriptionQuery:
+	case kind == KindConnOpen, kind >= KindPart:
 		return 0
 	}
 	v, n := binary.Uvarint(body[head:])
