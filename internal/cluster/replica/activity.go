@@ -7,7 +7,8 @@ import (
 )
 
 const (
-	// queryActivity is the first byte of an activity query. Package recovery uses the lower values.
+	// queryActivity is the first byte of an activity query, which asks a node what its clients have open. The
+	// queries of package recovery start with lower values.
 	queryActivity = 4
 	// maxActivity is the maximum size of one node's answer, in bytes.
 	maxActivity = 256 << 20
@@ -15,8 +16,9 @@ const (
 	activityTimeout = 5 * time.Second
 )
 
-// AskActivity asks another node for a list of what its clients have open, and returns the answer of that node's
-// [Options.Activity]. A node of an older version refuses.
+// AskActivity asks another node what its clients have open, and returns the answer of that node's
+// [Options.Activity]. list names the list that is wanted, and is passed to that function unchanged. A node of
+// an older version refuses the query.
 func (r *Replica) AskActivity(ctx context.Context, node uint64, list string) ([]byte, error) {
 	return r.peers.Query(ctx, node, append([]byte{queryActivity}, list...), maxActivity)
 }

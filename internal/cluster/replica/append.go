@@ -13,7 +13,9 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// appendJob is one unit of work for the append step. Exactly one of its fields is set.
+// appendJob is one unit of work for the append step, which is the only writer of the log. Exactly one of its
+// fields is set: message is Raft's request to store entries and hard state, and truncate asks to discard the
+// log's segments below that index.
 type appendJob struct {
 	message  *pb.Message
 	truncate uint64
@@ -45,7 +47,7 @@ func (a *appender) step(jobs []appendJob) (responses []*pb.Message, err error) {
 		retryJobs, a.blocked = a.retryJobs, nil
 	}
 	batch := wal.Append{Entries: a.entries[:0]}
-	from, done := 0, 0 // the batch's first job, and the number of responses whose data is durable
+	from, done := 0, 0 // from is the batch's first job; done counts the responses whose data is durable
 	flush := func(to int) error {
 		if len(batch.Entries) > 0 || batch.State != (wal.HardState{}) {
 			if err := a.write(batch); err != nil {
@@ -79,7 +81,7 @@ func (a *appender) step(jobs []appendJob) (responses []*pb.Message, err error) {
 			}
 		}
 		if m.GetSnapshot() != nil {
-			// consensus.onSnapshot never lets Raft restore a snapshot. The next Open installs a checkpoint.
+			// This cannot happen: consensus.onSnapshot hides from Raft any snapshot that it would restore.
 			return nil, fmt.Errorf("raft restored the snapshot of entry %d, which this node doesn't have; report this as a bug", m.GetSnapshot().GetMetadata().GetIndex())
 		}
 		for _, e := range m.GetEntries() {
@@ -97,13 +99,13 @@ func (a *appender) step(jobs []appendJob) (responses []*pb.Message, err error) {
 	return responses[:done], err
 }
 
-// raiseCommit persists a commit index that another node reported, and returns the error that makes the replica
-// reopen. err is the result of writing the jobs before this one. Their responses are dropped, because Raft will
-// repeat its requests.
+// raiseCommit persists a commit index that another node reported (see learn.go), and returns the error that
+// makes the replica reopen. err is the result of writing the jobs before this one, and is returned if it is not
+// nil. The responses of those jobs are dropped, which is safe because Raft repeats its requests.
 //
 // Raft has kept running since the index was learned, so raiseCommit takes the term and vote from the log as it
-// is now, and checks the entry's term again. If the disk is full, the replica still has to reopen, because the
-// jobs after this one are discarded. It then learns the index again.
+// is now, and checks the entry's term again. If the disk is too full for the new index, the replica still has
+// to reopen, because step has discarded the jobs after this one. The reopened replica learns the index again.
 func (a *appender) raiseCommit(err error, l learnedCommit) ([]*pb.Message, error) {
 	if err != nil {
 		return nil, err
@@ -118,7 +120,7 @@ func (a *appender) raiseCommit(err error, l learnedCommit) ([]*pb.Message, error
 	return nil, errCommitRaised(l.index)
 }
 
-// write performs one append, and reports its duration to onSync.
+// write performs one append. If it succeeds and includes entries, write reports its duration to onSync.
 func (a *appender) write(batch wal.Append) error {
 	if a.fault != nil {
 		if err := a.fault(); err != nil {
@@ -140,7 +142,8 @@ func (a *appender) write(batch wal.Append) error {
 }
 
 // queueWhileFull adds new appends to those that are waiting for disk space, and returns all of them.
-// Truncations run at once, because they can free space.
+// Truncations run at once, because they can free space. A learned commit index is dropped, and will be learned
+// again.
 func (a *appender) queueWhileFull(jobs []appendJob) ([]appendJob, error) {
 	for _, job := range jobs {
 		if job.message != nil {

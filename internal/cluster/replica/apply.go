@@ -13,15 +13,20 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// Applying an entry to the state machine gives changes to the stored state, and effects. An effect is a result
-// for one connection or node, such as an acknowledgement or a delivery. Every node computes all effects, and
-// passes on only those for its own current epoch, which is the period in which it may serve clients (see
-// epoch.go).
+// The apply step applies committed entries to the state machine. Each entry yields changes to the stored state,
+// and effects. An effect is a result for one connection or node, such as an acknowledgement or a delivery.
+// Every node computes all effects, but passes on only those for its own current epoch, which is the period in
+// which it may serve clients (see epoch.go).
+//
+// The step reports its progress to the Raft step (consensus.go). It also answers read barriers (barrier.go),
+// and tells the proposal queue which of this node's records, its numbered batches of commands, are applied
+// (proposals.go).
 
 const (
 	// groupBytes is roughly how many bytes of entries are applied with one write batch.
 	groupBytes = 1 << 20
-	// digestEvery is how often, in entries, the nodes compare their digests [7.2].
+	// digestEvery is how often, in entries, the nodes compare their digests, which are running hashes of all
+	// changes to the state (see [7.2] in docs/internals/rules.md).
 	digestEvery = 4096
 )
 
@@ -52,7 +57,7 @@ type machine interface {
 // job that uses each field.
 type applyJob struct {
 	kind    jobKind
-	index   uint64         // jobBarrier; 0 if the barrier failed
+	index   uint64         // jobBarrier: the index to wait for, or 0 if the barrier failed
 	message *pb.Message    // jobCommitted
 	entries []*pb.Entry    // jobEarly
 	waiters []waiter       // jobBarrier, jobStaleRead
@@ -64,11 +69,12 @@ type jobKind uint8
 
 const (
 	jobCommitted jobKind = 1 + iota // apply committed entries
-	jobEarly                        // apply entries before they are committed (only with safety off)
-	jobBarrier                      // a read barrier was answered or timed out
-	jobEndEpoch                     // end this node's epoch locally, which closes its clients
-	jobBrowse                       // read messages for a queue browser
-	jobStaleRead                    // read the state machine without a barrier
+	// apply entries before they are committed; only in the demo's unsafe mode (safety.go)
+	jobEarly
+	jobBarrier   // a read barrier was answered or timed out
+	jobEndEpoch  // end this node's epoch locally, which closes its clients
+	jobBrowse    // read messages for a queue browser
+	jobStaleRead // read the state machine without a barrier
 )
 
 // applier is the apply step. It applies committed entries to the state machine in groups, hands each group's
@@ -81,34 +87,34 @@ type applier struct {
 	proposals *proposalQueue
 	mailbox   Mailbox
 	requests  *requests
-	timeline  uint16 // from the data directory's identity file
+	timeline  uint16 // the data directory's timeline, which every restore raises
 	logger    *slog.Logger
 	// saveLevel records the state's feature level in the data directory. It is called before any change made at
 	// that level can reach the disk. It may be nil.
 	saveLevel func(level uint32, version string) error
-	// publish updates the values that connections read directly. It is called before they get their effects,
-	// and may be nil.
+	// publish updates the values that connections read directly, such as which addresses are full. It is called
+	// before the connections get their effects, and may be nil.
 	publish func()
 	skips   Skips // entries that the operator has asked to skip [4.4]
 
-	level    uint32 // the state machine's feature level
+	level    uint32 // the feature level that saveLevel has recorded
 	applied  uint64 // the state machine's applied index
 	epoch    command.Epoch
 	early    earlyEntries
 	barriers []applyJob // answered barriers whose index is not applied yet
 	browsers browsers
-	// appliedRecord is the number of this node's last applied record, until the proposal queue has been told.
-	// It is 0 otherwise.
+	// appliedRecord is the number of this node's last applied record, if the proposal queue has not been told
+	// of it yet, and 0 otherwise.
 	appliedRecord uint64
 
-	gathered      []*pb.Entry // the entries of the next group
+	gathered      []*pb.Entry // the entries that applyGroup will apply next
 	gatheredBytes int
 	taken         uint64 // the index of the last entry that was gathered or applied
 
-	revision   uint64 // the revision of the member list in membership
+	revision   uint64 // the state's revision of the member list when membership was built
 	membership *membership
-	epochs     []nodeEpoch        // last reported; shared with the Raft step, so never modified
-	capacities []command.NodeRoom // last reported; shared in the same way
+	epochs     []nodeEpoch        // each node's epoch as last reported; shared with the Raft step, so never modified
+	capacities []command.NodeRoom // each node's capacity as last reported; also shared and never modified
 
 	effects []command.Effect // reused between batches
 	sorter  effectSorter
@@ -120,7 +126,7 @@ type applyOutput struct {
 	responses  []*pb.Message // for Raft
 	progress   progress
 	advanced   bool   // progress has been updated
-	expected   uint64 // the record number that the state expects after a gap, or 0
+	expected   uint64 // after a gap in this node's record numbers, the number that the state expects; otherwise 0
 	digests    []digest
 	changes    []confChange
 	browseMore bool // browse requests are left over, so another step must run
@@ -172,7 +178,7 @@ func (a *applier) step(jobs []applyJob) error {
 	}
 	a.releaseBarriers()
 	a.out.browseMore = a.browsers.serve(a.machine, a.applied)
-	return a.machine.Trim() // browsing pages messages in too
+	return a.machine.Trim() // page out the messages that browsers have paged in
 }
 
 // gather adds an entry to the next group, and applies the group once it is large enough.
@@ -184,7 +190,7 @@ func (a *applier) gather(e *pb.Entry) error {
 	return a.applyGroup()
 }
 
-// applyGroup applies the gathered entries, usually with one write batch.
+// applyGroup applies the gathered entries and delivers their effects. It usually needs only one write batch.
 func (a *applier) applyGroup() error {
 	for done := 0; done < len(a.gathered); {
 		n, err := a.applyBatch(a.gathered[done:])
@@ -198,9 +204,9 @@ func (a *applier) applyGroup() error {
 	return nil
 }
 
-// applyBatch applies a prefix of entries with one write batch, and returns the length of that prefix. It stops
-// early if the state machine needs to page messages out, because a few small entries can page in a whole
-// backlog.
+// applyBatch applies a prefix of entries with one write batch, delivers the effects, and returns the length of
+// that prefix. It stops early if the state machine needs to page messages out, which is safe only after their
+// changes are stored. A few small entries can page a whole backlog into memory.
 func (a *applier) applyBatch(entries []*pb.Entry) (n int, err error) {
 	effects := a.effects[:0]
 	for ; n < len(entries) && (n == 0 || !a.machine.NeedsTrim()); n++ {
@@ -220,7 +226,8 @@ func (a *applier) applyBatch(entries []*pb.Entry) (n int, err error) {
 	return n, a.storeAndDeliver(effects)
 }
 
-// storeAndDeliver hands the batch to the store, and then delivers the effects.
+// storeAndDeliver hands the batch to the store and then delivers the effects. Finally it updates the progress
+// report and lets the state machine page messages out.
 func (a *applier) storeAndDeliver(effects []command.Effect) error {
 	if err := a.checkDigest(effects); err != nil {
 		return err
@@ -285,8 +292,9 @@ func (a *applier) reportNodes() {
 	}
 }
 
-// deliver passes on this node's effects in order, and drops those for other nodes. It handles effects for the
-// node itself here. Effects for its connections go to the mailbox, in one call per connection.
+// deliver passes on this node's effects in order, and drops those for other nodes or earlier epochs. An
+// effect's Local field is the ID of its connection, or 0 if it is for the node itself. The node's effects are
+// handled here, and the others go to the mailbox, in one call per connection.
 func (a *applier) deliver(effects []command.Effect) {
 	for i := range effects {
 		e := &effects[i]
@@ -303,7 +311,8 @@ func (a *applier) deliver(effects []command.Effect) {
 	}
 	a.flushEffects()
 	if a.epoch != 0 {
-		// The state is the authority on the epoch, which can end without an EffectNodeDown.
+		// An epoch can end without an EffectNodeDown, for example when another NodeUp replaces it, so ask the
+		// state.
 		if epoch, _ := a.machine.Epoch(a.node); epoch != a.epoch {
 			a.out.progress.epochEnded = true
 			a.endEpoch("the cluster considered this node dead; connect again")
@@ -319,7 +328,7 @@ func (a *applier) flushEffects() {
 		a.proposals.applied(a.epoch, a.appliedRecord)
 		a.appliedRecord = 0
 	}
-	if last != nil { // this comes last, so that the connection sees the reduced backlog
+	if last != nil { // Finish runs the connection, which should see the proposal queue without the applied records
 		last.Finish()
 	}
 }
@@ -349,12 +358,12 @@ func (a *applier) handleNodeEffect(e *command.Effect) {
 	case command.EffectTimeSet:
 		a.logger.Warn("the cluster's time was set", "event", "clock.set", "to", time.UnixMilli(e.Wall).UTC(), "by",
 			e.Reason, "times so far", e.Number)
-	default: // the other kinds are for connections, or checkDigest has handled them
+	default: // the other kinds go only to connections, or checkDigest has handled them
 	}
 }
 
-// beginEpoch starts an epoch of this node if the nonce is that of its pending request. After a restart,
-// replayed entries also contain the NodeUp commands of earlier epochs, and those must be ignored.
+// beginEpoch starts an epoch of this node if nonce matches the node's pending request for one. The check is
+// needed because, after a restart, the node also replays the NodeUp commands of its earlier epochs.
 func (a *applier) beginEpoch(epoch command.Epoch, nonce [16]byte) {
 	have, want, _ := a.proposals.currentEpoch()
 	if nonce != want || have == epoch {
@@ -379,7 +388,8 @@ func (a *applier) endEpoch(reason string) {
 	a.mailbox.EpochEnded(reason)
 }
 
-// releaseBarriers answers the waiters of every barrier that has failed or whose index is applied.
+// releaseBarriers answers the waiters of every barrier whose index is applied. A failed barrier has index 0, so
+// its waiters are told at once.
 func (a *applier) releaseBarriers() {
 	a.barriers = slices.DeleteFunc(a.barriers, func(b applyJob) bool {
 		if b.index > a.applied {
@@ -392,7 +402,8 @@ func (a *applier) releaseBarriers() {
 	})
 }
 
-// effectSorter groups effects by connection, and preserves their order within each connection.
+// effectSorter groups effects by connection, and preserves their order within each connection. lists[i] holds
+// the effects for the connection with the ID locals[i], and places maps that ID back to i.
 type effectSorter struct {
 	places map[uint64]int
 	locals []uint64

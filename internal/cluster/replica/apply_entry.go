@@ -11,14 +11,16 @@ import (
 	"github.com/oncemq/oncemq/internal/storage"
 )
 
-// applyEntry applies one entry to the state machine, unless the operator has asked to skip it.
+// applyEntry applies one Raft entry to the state machine, unless the operator has asked to skip it. It adds the
+// changes to a.batch, and appends the entry's effects, which are its results for connections and nodes, to
+// effects.
 func (a *applier) applyEntry(e *pb.Entry, effects []command.Effect) ([]command.Effect, error) {
 	index := e.GetIndex()
 	if e.GetType() == pb.EntryConfChangeV2 {
 		return a.configure(e, effects)
 	}
 	if t := e.GetType(); t != pb.EntryNormal {
-		// Ignoring an unknown entry would make the replicas diverge [7.1].
+		// Ignoring an unknown entry would make the replicas diverge (see [7.1] in docs/internals/rules.md).
 		return effects, fmt.Errorf("entry %d: %w: it is of type %d, which this version doesn't know: run the version that the other nodes run", index, command.ErrNewer, t)
 	}
 	if len(e.Data) == 0 {
@@ -30,11 +32,13 @@ func (a *applier) applyEntry(e *pb.Entry, effects []command.Effect) ([]command.E
 		}
 		a.logger.Warn("an entry was skipped, as requested by oncemq recover skip", "event", "node.skipped", "entry",
 			index, "term", e.GetTerm(), "bytes", len(e.Data))
-		// Report a digest now, so that the nodes are compared as soon as the others reach this entry.
+		// Report the digest, a running hash of the state's changes, at once. A node that did not skip this
+		// entry is then detected as early as possible.
 		a.out.digests = append(a.out.digests, digest{index, a.machine.Digest()})
 		return effects, nil
 	}
-	if a.level >= command.Level3 { // earlier releases cannot follow a reference into the log
+	if a.level >= command.Level3 {
+		// releases before feature level 3 cannot read values that the store leaves in the log's files
 		a.batch.From(index, e.GetTerm(), e.Data)
 	}
 	effects, err := stored.Apply(a.machine, index, e.GetTerm(), e.Data, a.batch, effects)
@@ -45,7 +49,8 @@ func (a *applier) applyEntry(e *pb.Entry, effects []command.Effect) ([]command.E
 	return effects, err
 }
 
-// persistLevel records the state's feature level in the data directory, after bootstrap and whenever it rises.
+// persistLevel records the state's feature level in the data directory, once the cluster is bootstrapped and
+// whenever the level rises. A binary that is too old for that level then refuses the directory.
 func (a *applier) persistLevel() error {
 	level, version := a.machine.Level()
 	if _, _, bootstrapped := a.machine.Cluster(); !bootstrapped || level == a.level {
@@ -60,12 +65,15 @@ func (a *applier) persistLevel() error {
 	return nil
 }
 
-// checkDigest returns an error if an effect reports that this node's digest differs from the others' [7.2]. The
-// error marks the data directory as corrupt.
+// checkDigest returns a corruption error if an effect reports that this node's digest differs from the others'
+// [7.2]. The replica reacts to that error by marking the data directory as corrupt and recovering from its
+// peers. In such an effect, Number is the log index of the comparison, and Count is the number of nodes that
+// agree on another digest, or 0 if no two nodes agree.
 //
-// The check runs before the changes are stored. A node that crashes before the mark is written therefore
+// The check runs before the changes are stored. A node that crashes before its directory is marked therefore
 // applies the entry again and gets the same error, so it never continues with a diverged state. If no two nodes
-// agree, all of them are marked. No leader is then left to repair them, and they wait for the operator.
+// agree, all of them mark their directories. No leader is then left to repair them, and they wait for the
+// operator.
 func (a *applier) checkDigest(effects []command.Effect) error {
 	for i := range effects {
 		e := &effects[i]

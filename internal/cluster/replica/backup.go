@@ -9,18 +9,19 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 )
 
-// backupTries is how many times Backup tries. An attempt fails if the log is truncated past the checkpoint's
-// last entry just before that entry's term is looked up.
+// backupTries is the number of attempts that Backup makes. An attempt fails if the log is truncated past the
+// checkpoint's last entry just before that entry's term is looked up.
 const backupTries = 3
 
-// Backup creates a checkpoint of the state for a backup. The checkpoint contains everything that any node
-// acknowledged before the call. With stale set it needs no majority, but contains only what this replica has
-// applied. Its manifest has no file checksums.
+// Backup creates a checkpoint, a copy of the stored state, for a backup. The checkpoint contains everything
+// that any node acknowledged before the call. With stale set, Backup needs no majority, but the checkpoint
+// contains only what this replica has applied. Its manifest has no file checksums.
 //
-// The caller must remove the checkpoint. Until then its hard links keep files on disk that the state has
+// The caller must remove the checkpoint. Until then, its hard links keep files on disk that the state has
 // deleted.
 //
-// Backup returns ErrNoQuorum, ErrClosed or ErrSafetyOff if it cannot start. Only disk errors affect the node.
+// Backup fails with ErrNoQuorum, ErrClosed or ErrSafetyOff, or because the node is recovering, before it has
+// written anything. Only a disk error can harm the node itself.
 func (r *Replica) Backup(ctx context.Context, stale bool) (c *datadir.Checkpoint, err error) {
 	if r.opts.SafetyOff {
 		return nil, ErrSafetyOff

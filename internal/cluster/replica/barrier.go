@@ -12,8 +12,10 @@ import (
 // asked.
 //
 // A successful barrier also gives the node a lease, which allows it to write deliveries to its clients for a
-// short time. A node that is cut off or paused loses its lease before the leader declares it dead and gives its
-// messages to other consumers (see epoch.go).
+// short time. A node that is cut off or paused loses its lease before the leader ends its epoch, the period in
+// which it may serve clients, and gives its messages to other consumers (see epoch.go).
+//
+// All times in this file are monotonic, and count from the start of the replica.
 
 const (
 	// barrierRetry is how long a node waits for the answer to a read barrier before it sends another. Raft
@@ -22,7 +24,7 @@ const (
 	// barrierTimeout is how long a caller waits before it is told that no majority is reachable.
 	barrierTimeout = 5 * time.Second
 	// leaseLength is how long a node may write deliveries, counted from when it sent a barrier that succeeded
-	// [3.8].
+	// (see [3.8] in docs/internals/rules.md).
 	leaseLength = time.Second
 	// leaseRenew is how often the lease is renewed while the node needs one.
 	leaseRenew = 300 * time.Millisecond
@@ -31,15 +33,16 @@ const (
 // barriers tracks this node's read barriers (Raft's ReadIndex requests) and the delivery lease that they renew.
 // Waiters share a barrier, but a waiter is never served by a barrier that was sent before it arrived.
 type barriers struct {
-	// the last barrier's ID; starts at random, so that answers from before a restart cannot match
+	// seq is the last barrier's ID. It starts at a random value, so that answers from before a restart cannot
+	// match.
 	seq     uint64
 	waiters []waiter      // waiting for the next barrier to be sent
 	sent    []sentBarrier // unanswered barriers, oldest first
 	// newLeader is set if a leader has become known since the last barrier was sent. That leader has not seen
-	// the barrier, so another is sent at once.
+	// the unanswered barriers, so another barrier is sent at once.
 	newLeader bool
 
-	wanted      bool          // the node needs a lease
+	wanted      bool          // the node needs a lease, because it has clients
 	wantedSince time.Duration // when the need began, or when the lease was last renewed
 	noLeaseYet  bool          // no lease has been granted since the need began
 	lease       time.Duration // when the lease expires, or 0 if there has been none
@@ -60,11 +63,13 @@ type sentBarrier struct {
 	waiters []waiter
 }
 
-// Owes reports whether later entries may still deliver waiting messages to links that have replicated credit.
-// Call it only from the callback of Barrier, which runs in the apply step.
+// Owes reports whether the state has put off work that may still deliver waiting messages to consumers that
+// have credit. Later entries continue that work. Call Owes only from the callback of Barrier, which runs on the
+// goroutine that owns the state.
 func (s *steps) Owes() bool { return s.machine.DispatchPending() }
 
-// wait adds a waiter, which the next barrier serves.
+// wait adds a waiter for the next barrier. The apply step calls done with true once that barrier's index is
+// applied, or with false after barrierTimeout.
 func (b *barriers) wait(now time.Duration, done func(bool)) {
 	b.waiters = append(b.waiters, waiter{now, done})
 }
@@ -93,7 +98,8 @@ func (b *barriers) due(now time.Duration) bool {
 	return len(b.waiters) > 0 || b.wanted && now >= b.lease-leaseLength+leaseRenew
 }
 
-// wake returns when the next retry or lease renewal is due, or 0 if none is.
+// wake returns when the next retry or lease renewal is due, or 0 if none is. An overdue renewal gives at least
+// 1, because 0 is taken.
 func (b *barriers) wake() time.Duration {
 	if at, open := b.lastSent(); open {
 		return at + barrierRetry
@@ -128,13 +134,13 @@ func (c *consensus) barrierTimer() {
 // After a restart, the commit index comes from the last write to the log, so it can be lower than entries that
 // the node has already acknowledged to clients. Raft normally holds a barrier until an entry of the leader's
 // own term is committed, but it skips that check for a single voter. The result is also true while c.role is
-// not yet leader, because Raft may have made the node leader earlier in the same step.
+// not leader, because c.role is updated only after events are handled, and Raft may already lead.
 func (c *consensus) commitIndexStale() bool {
 	return c.soleVoter() && (!c.isLeader() || c.termStart == 0 || c.commit < c.termStart)
 }
 
-// expire fails the waiters that have waited longer than barrierTimeout, and forgets old barriers that can serve
-// neither a waiter nor the lease.
+// expire fails the waiters that have waited longer than barrierTimeout, by queueing a job with index 0 for the
+// apply step. It also forgets barriers that have no waiters and are too old to give a lease.
 func (b *barriers) expire(c *consensus) {
 	keep := func(ws []waiter) []waiter {
 		n := 0
@@ -160,7 +166,8 @@ func (b *barriers) expire(c *consensus) {
 func (c *consensus) barrierAnswered(seq, index uint64) {
 	b := &c.barriers
 	c.heardMajority(seq)
-	c.lag.known = max(c.lag.known, index) // heartbeats never reveal entries that this node has not received
+	// a heartbeat's commit index stops at the end of this node's log, but this index does not
+	c.lag.known = max(c.lag.known, index)
 	for len(b.sent) > 0 && b.sent[0].seq <= seq {
 		s := b.sent[0]
 		b.sent = b.sent[1:]

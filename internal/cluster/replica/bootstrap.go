@@ -15,13 +15,14 @@ import (
 // bootstrapRetry is the pause between two rounds of asking the other nodes for their identities.
 const bootstrapRetry = 30 * time.Millisecond
 
-// bootstrap returns the identity with which this node takes part in the cluster [8.2]. If the data directory
-// already belongs to a cluster, that is the identity in it.
+// bootstrap returns the identity with which this node takes part in the cluster. If the data directory already
+// belongs to a cluster, bootstrap returns the identity that is stored there.
 //
-// Otherwise the node waits until every node on the peer list has answered, and bootstraps a cluster with them.
-// The cluster ID is a hash of the random birth IDs of all their directories, so every node computes the same
-// ID, whichever finishes first. A directory that was emptied later has a new birth ID, gets a different result,
-// and is refused.
+// Otherwise the node waits until every node on the peer list has answered, and forms a new cluster with them.
+// Each data directory gets a random birth ID when it is created. The cluster ID is a hash of all these IDs, so
+// every node computes the same one, whichever finishes first. A directory that was emptied later has a new
+// birth ID, computes a different cluster ID, and is refused. That keeps it from voting under its old node ID
+// (see [8.2] in docs/internals/rules.md).
 func (r *Replica) bootstrap(ctx context.Context) (peer.Identity, error) {
 	identity := r.roster.identity()
 	if identity.Cluster != [16]byte{} {
@@ -80,8 +81,9 @@ func (r *Replica) bootstrap(ctx context.Context) (peer.Identity, error) {
 	return identity, nil
 }
 
-// clusterID hashes the node IDs and their directories' birth IDs. After a restore it also covers the applied
-// index and digest of the state, so that nodes restored from different backups cannot form a cluster.
+// clusterID hashes the node IDs and their directories' birth IDs. If the state is not empty, it was restored
+// from a backup. The hash then also covers its applied index and its digest (a running hash), so that
+// nodes restored from different backups cannot form a cluster.
 func clusterID(births map[uint64][16]byte, applied, digest uint64) (id [16]byte) {
 	h := sha256.New()
 	h.Write([]byte("oncemq cluster 1"))
@@ -104,8 +106,11 @@ func clusterID(births map[uint64][16]byte, applied, digest uint64) (id [16]byte)
 }
 
 // knownMembers returns the members and their addresses at startup. It merges two sources, either of which may
-// be the newer: the state, and the list saved in the data directory. If the state is from an earlier timeline
-// than the directory, both are obsolete, and only the initial voters count.
+// be the newer: the state, and the list saved in the data directory. A saved node counts if the state lists it
+// too, or if its ID is higher than any that the state has assigned.
+//
+// A restore or forced recovery gives the directory a higher timeline number than the state has. Both sources
+// then describe the old cluster, and only the directory's initial voters count.
 func (r *Replica) knownMembers() peer.Members {
 	m := peer.Members{Addresses: map[uint64]string{}}
 	saved, err := r.dir.Members()

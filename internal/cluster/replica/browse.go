@@ -8,21 +8,23 @@ import (
 )
 
 const (
-	// browseSteps limits the work that one apply step does for browsers, so that newly committed entries do not
-	// wait long.
+	// browseSteps limits the work that the apply goroutine does for browsers between two rounds of applying
+	// entries, so that new entries do not wait long. The unit is the cost that state.Machine.Slice reports,
+	// which grows with the messages that it examines.
 	browseSteps = 4096
-	// recheckSteps limits the part of that work that goes to waiting browsers. There may be many of them, and
-	// most entries add nothing to their queues.
+	// recheckSteps limits the part of that work that goes to browsers which wait at the end of a queue. There
+	// may be many of them, and most entries add nothing to their queues.
 	recheckSteps = 256
 )
 
-// Browse reads a slice of a queue from this node's replica, without using the log [4.7]. It never blocks, and
-// fails only if this version cannot decode the request's filter.
+// Browse reads the next messages of a queue from this node's replica, without using the log (see [4.7] in
+// docs/internals/rules.md). It never blocks, and fails only if this version cannot decode the request's filter.
+// A request with a Limit of 0 or less only cancels the browser's previous request.
 //
 // done is called once with the answer, on the apply goroutine and never on the caller's stack. It must not
-// block. It is not called if a later request of the same browser replaces this one, or if the node's epoch
-// ends. The answer is only as current as this replica, so call Barrier first if it must include what other
-// clients have sent.
+// block. It is not called for a cancellation, if a later request of the same browser replaces this one, or if
+// the node stops serving its clients (see epoch.go). The answer is only as current as this replica, so call
+// Barrier first if it must include what other clients have sent.
 func (s *steps) Browse(q command.Browse, done func(*command.BrowseSlice)) error {
 	browser, err := state.NewBrowser(q)
 	if err != nil {
@@ -40,9 +42,9 @@ type browseRequest struct {
 	replaced  bool   // a later request of the same browser has replaced this one
 }
 
-// browsers holds the unanswered browse requests, and belongs to the apply step. Requests that wait at the end
-// of a queue are checked again, in turn, after entries have been applied. Checking an idle queue costs one
-// step. A waiting browser therefore needs no log entry, and no queue has to track its browsers.
+// browsers holds the unanswered browse requests, and belongs to the apply goroutine. Requests that wait at the
+// end of a queue are checked again, in turn, after entries have been applied. Checking an unchanged queue is
+// cheap. A waiting browser therefore needs no log entry, and no queue has to track its browsers.
 type browsers struct {
 	byKey    map[browserKey]*browseRequest
 	ready    []*browseRequest // requests to be served, oldest first
@@ -50,12 +52,14 @@ type browsers struct {
 	replaced int              // the number of replaced requests still in ready and waiting
 }
 
+// browserKey identifies a browser by the ID of its connection on this node, and by its link in that connection.
 type browserKey struct {
 	local uint64
 	link  uint32
 }
 
-// add queues a request, which replaces the browser's previous one. A request for no messages only cancels.
+// add queues a request, which replaces the browser's previous one. A request with a Limit of 0 or less cancels
+// the previous one and is not queued itself.
 func (b *browsers) add(x *browseRequest) {
 	key := browserKey{x.browser.Local, x.browser.Link}
 	if old := b.byKey[key]; old != nil {
@@ -73,8 +77,8 @@ func (b *browsers) add(x *browseRequest) {
 	b.ready = append(b.ready, x)
 }
 
-// noteReplaced counts a replaced request, and removes all of them once they are the majority. On an idle node,
-// serve would never reach them.
+// noteReplaced counts a replaced request. Once most queued requests are replaced ones, it removes them. serve
+// would drop them too, but it looks at waiting requests only after new entries, which an idle node never gets.
 func (b *browsers) noteReplaced() {
 	if b.replaced++; b.replaced*2 <= len(b.ready)+len(b.waiting) {
 		return
@@ -84,7 +88,8 @@ func (b *browsers) noteReplaced() {
 	b.replaced = 0
 }
 
-// serve answers requests until it has spent about browseSteps. It reports whether some are left to check.
+// serve answers requests until it has spent about browseSteps. It reports whether requests are left to check,
+// in which case the caller must call it again.
 func (b *browsers) serve(m machine, applied uint64) (more bool) {
 	left := browseSteps
 	for left > 0 && len(b.ready) > 0 {
@@ -109,7 +114,8 @@ func (b *browsers) serve(m machine, applied uint64) (more bool) {
 	return len(b.ready) > 0 || len(b.waiting) > 0 && b.waiting[0].checkedAt < applied
 }
 
-// try answers one request, or queues it again if it waits and has found no message. It returns the steps spent.
+// try answers one request, and returns the cost. If the request asks to wait, and its queue exists (Incarnation
+// is not 0) but has no message for it, try queues the request again instead.
 func (b *browsers) try(x *browseRequest, m machine, applied uint64) (steps int) {
 	if x.replaced {
 		b.replaced--

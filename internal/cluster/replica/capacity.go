@@ -19,10 +19,11 @@ import (
 // A node whose disk is full keeps running. Its writes wait for free space (see appender and
 // kv.StateOptions.Wait), and if it is the leader it transfers leadership to a node that has space.
 //
-// Every node reports its free-space level to all others, and the leader proposes each change as a command. Once
-// a majority is full, the state refuses operations that need space [8.5]. Operations that free space can still
-// be written, because a full node releases its reserve file. Nodes report their memory budgets in the same way,
-// and the state enforces the smallest.
+// Every node reports its free-space level (OK, low or full) to all others, and the leader proposes each change
+// as a command. Once a majority is full, the state refuses operations that need space (see [8.5] in
+// docs/internals/rules.md). Operations that free space can still be written, because a full node releases its
+// reserve: a file that only holds space for this case. Nodes report their memory budgets in the same way, and
+// the state enforces the smallest.
 
 const (
 	// capacityEvery is how often a node reports its capacity to the others.
@@ -41,7 +42,8 @@ type capacityReport struct {
 }
 
 // capacityTracker holds the latest capacity report of each node and, on the leader, the last one proposed for
-// each.
+// each. reportAt is when this node next sends its report, and transferAt is when it may next try to transfer
+// leadership.
 type capacityTracker struct {
 	own        capacityReport
 	others     map[uint64]capacityReport
@@ -51,14 +53,15 @@ type capacityTracker struct {
 	proposed   map[uint64]capacityReport
 }
 
-// onDiskSpace records this node's free-space level, and has a change reported at once.
+// onDiskSpace records this node's free-space level. If the level has changed, the next report is due at once.
 func (c *consensus) onDiskSpace(disk command.Capacity) {
 	if disk != c.capacity.own.disk {
 		c.capacity.own.disk, c.capacity.reportAt = disk, 0
 	}
 }
 
-// onCapacityNote records another node's capacity report.
+// onCapacityNote records another node's capacity report. The note carries the free-space level in Number, and
+// the memory budget in Index.
 func (c *consensus) onCapacityNote(from uint64, n peer.Note) {
 	if n.Number > uint64(command.CapacityFull) {
 		return // a level that only a newer version knows
@@ -133,7 +136,7 @@ func (c *consensus) peerSpace() peerSpace {
 	return peersHaveSpace
 }
 
-// proposeCapacity proposes a node's capacity, unless the same values have just been proposed.
+// proposeCapacity proposes a node's capacity, unless the same values were proposed within capacityEvery.
 func (c *consensus) proposeCapacity(node uint64, report capacityReport) {
 	if last, ok := c.capacity.proposed[node]; ok && last.disk == report.disk && last.memory == report.memory &&
 		c.now-last.at < capacityEvery {
@@ -163,25 +166,26 @@ type CapacityStatus struct {
 	Waiting bool
 }
 
-// sharedCapacity holds the values that one step publishes for the others and for connections, mostly about
-// capacity.
+// sharedCapacity holds values that are read from several goroutines, including those of connections. All but
+// level concern capacity.
 type sharedCapacity struct {
 	cluster atomic.Uint32                      // the cluster's capacity level, as applied
-	detail  atomic.Pointer[state.CapacityInfo] // its details
+	detail  atomic.Pointer[state.CapacityInfo] // the figures behind cluster
 	full    atomic.Bool                        // an append is waiting for disk space
 	peers   atomic.Uint32                      // a peerSpace, as of the last Raft step
 	blocked atomic.Pointer[blockedAddresses]
 	level   atomic.Uint32 // the feature level, as applied
 }
 
-// blockedAddresses lists the addresses whose senders get no credit, as applied.
+// blockedAddresses lists the queues and topics whose senders get no credit, as of the applied index. generation
+// is the state's counter of changes to that list.
 type blockedAddresses struct {
 	generation uint64
 	all        []command.Incarnation // ascending
 }
 
-// Holds reports whether the senders of an address get no credit, because it is full and its policy blocks them.
-// If inc is 0, it reports whether that is true of any address.
+// Holds reports whether the senders of an address get no credit, because the address is full and its policy
+// blocks them. inc identifies the address. If inc is 0, Holds reports whether any address is blocked.
 func (s *steps) Holds(inc command.Incarnation) bool {
 	h := s.capacity.blocked.Load()
 	if h == nil || inc == 0 {
@@ -238,8 +242,9 @@ func (s *steps) reportDiskSpace(disk command.Capacity) {
 	s.events.put(event{kind: evDiskSpace, disk: disk})
 }
 
-// planSpace sizes segments, tables and the reserve for the disk. It refuses a disk that is too small, unless the
-// directory has been used before: its data must keep opening.
+// planSpace chooses the sizes of log segments, state tables and the reserve to suit the disk. It refuses a disk
+// that is too small, but only warns if the directory already has a log, so that existing data keeps opening, or
+// if safety is off.
 func (r *Replica) planSpace() (diskspace.Plan, error) {
 	limits := &r.opts.Limits
 	total, _ := r.dir.DiskBytes()
@@ -257,8 +262,8 @@ func (r *Replica) planSpace() (diskspace.Plan, error) {
 	return plan, err
 }
 
-// openMeter measures the disk. It runs before log and state are opened, so that a full disk has its reserves released
-// by then.
+// openMeter measures the disk, and releases the reserve if the disk is full. It must run before the log and the
+// state are opened, because opening them needs space.
 func (r *Replica) openMeter(plan diskspace.Plan) *diskspace.Meter {
 	return diskspace.Open(diskspace.Config{
 		Dir: r.dir, Path: r.opts.Dir, Plan: plan, NoReserve: r.opts.SafetyOff, Logger: r.logger,
@@ -266,8 +271,8 @@ func (r *Replica) openMeter(plan diskspace.Plan) *diskspace.Meter {
 	})
 }
 
-// openLogAndState opens the log and the stored state. On a full disk it first removes unneeded files, because
-// opening the state writes to disk.
+// openLogAndState opens the log and the stored state. On a full disk it first removes spare log segments and
+// other unneeded files, because opening the state writes to disk.
 func (r *Replica) openLogAndState(plan diskspace.Plan, logOptions wal.LogOptions) error {
 	o, level := &r.opts, r.meter.Status().Level
 	logOptions.NewSegmentLimit = r.meter.NewSegmentLimit

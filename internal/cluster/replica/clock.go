@@ -12,11 +12,11 @@ import (
 // timeouts, and advances only while there is a leader, so that they do not run out during an outage.
 
 // clockSlackMillis is how far the log's wall-clock time may run ahead of the median of the voters' clocks
-// [4.5].
+// (see [4.5] in docs/internals/rules.md).
 const clockSlackMillis = 1000
 
-// A leader whose clock is maxClockSkew or more from the median transfers leadership. It tries again every
-// skewRetryEvery.
+// A leader whose clock is maxClockSkew or more from the median of the voters' clocks transfers leadership. It
+// tries again every skewRetryEvery.
 const (
 	maxClockSkew   = 5 * time.Second
 	skewRetryEvery = 10 * time.Second
@@ -24,13 +24,15 @@ const (
 
 // logClock computes the two timestamps that the leader puts in each entry: wall-clock time and cluster uptime.
 // Neither ever goes back, except that an operator's SetTime command can set the wall-clock time back.
+//
+// In its methods, now is the monotonic time, and own is this node's wall-clock time in milliseconds since 1970.
 type logClock struct {
 	wall, uptime int64 // the highest timestamps seen in the log, in milliseconds
-	// sets is the number of SetTime commands that wall reflects. Wall-clock times from entries that reflect
-	// fewer are ignored.
+	// sets is the number of SetTime commands that had been applied when wall was written. An entry with a lower
+	// count predates the last SetTime, so its wall-clock time is ignored.
 	sets uint64
 
-	uptimeAt time.Duration // the monotonic time at which the uptime had that value
+	uptimeAt time.Duration // the monotonic time at which uptime was current
 	others   map[uint64]clockSample
 	voters   int
 	voter    map[uint64]bool // true for each voter other than this node
@@ -76,8 +78,8 @@ func (l *logClock) setVoters(voters []uint64, self uint64) {
 	}
 }
 
-// median returns the lower median of the voters' clocks, including this node's, which is own. ok is false while
-// the clocks of no majority are known, because a wrong clock could not be recognised.
+// median returns the lower median of the voters' clocks, including this node's. ok is false until the clocks of
+// a majority are known, because with fewer a wrong clock could not be recognised.
 func (l *logClock) median(now time.Duration, own int64) (median int64, ok bool) {
 	clocks := append(make([]int64, 0, 8), own) // stays on the stack
 	for _, s := range l.others {
@@ -97,8 +99,9 @@ func (l *logClock) skew(now time.Duration, own int64) time.Duration {
 	return time.Duration(max(own-median, median-own)) * time.Millisecond
 }
 
-// times returns the timestamps that the leader would give an entry now. The wall-clock time is max(last,
-// min(own clock, median of the voters' clocks + 1 s)). The uptime advances with the monotonic clock.
+// times returns the timestamps that the leader would give an entry now. The wall-clock time is the leader's
+// own, but at most clockSlackMillis ahead of the median, if that is known, and never below the last timestamp.
+// The uptime advances with the monotonic clock.
 func (l *logClock) times(now time.Duration, own int64) (wall, uptime int64) {
 	wall = own
 	if median, ok := l.median(now, own); ok {
@@ -116,7 +119,7 @@ func (l *logClock) nextHeader(now time.Duration, own int64) command.EntryHeader 
 }
 
 // nearMedian reports whether another voter's clock is known to be close to the median. A leader with a wrong
-// clock transfers only to such a node, because any other would transfer again.
+// clock transfers leadership only to such a node, because any other node would have to pass it on again.
 func (l *logClock) nearMedian(node uint64, now time.Duration, own int64) bool {
 	median, known := l.median(now, own)
 	s, sampled := l.others[node]

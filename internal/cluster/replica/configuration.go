@@ -14,10 +14,12 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// Raft's configuration is part of the state. It is stored together with the changes of the entry that creates
-// it, and read from there at startup. Two steps compute it from that entry. The apply step's result is the one
-// that is stored. The Raft step is given the change before it learns that the entry is applied, and checks that
-// it gets the same result.
+// Raft's configuration, the set of voters and learners, is part of the replicated state. It is stored together
+// with the other changes of the entry that creates it, and read from there at startup.
+//
+// The result of a configuration entry is computed twice. The apply step, which runs the state machine, computes
+// the one that is stored. The Raft step then passes the same change to Raft, and stops the node if Raft's
+// result differs.
 
 // confChange is a configuration change that this replica has applied.
 type confChange struct {
@@ -94,7 +96,7 @@ func configAfter(before state.Configuration, c *pb.ConfChangeV2) (state.Configur
 	return configurationOf(tracked.ConfState()), nil
 }
 
-// configure applies a configuration entry to the state machine.
+// configure applies a configuration entry to the state machine, and records the change for the Raft step.
 func (a *applier) configure(e *pb.Entry, effects []command.Effect) ([]command.Effect, error) {
 	change, err := decodeChange(e)
 	if err != nil {
@@ -110,7 +112,7 @@ func (a *applier) configure(e *pb.Entry, effects []command.Effect) ([]command.Ef
 }
 
 // reconfigure passes the configuration changes that this replica has applied to Raft. It must run before Raft
-// learns that their entries are applied.
+// learns that their entries are applied, because Raft then assumes that their configuration is in force.
 func (c *consensus) reconfigure(changes []confChange) {
 	for i := range changes {
 		x := &changes[i]

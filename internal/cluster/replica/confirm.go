@@ -10,19 +10,23 @@ import (
 )
 
 // A node whose data is corrupt may have forgotten its vote, or entries that it acknowledged. Before it rejoins,
-// it needs a checkpoint that a leader has confirmed. A confirmation means three things:
+// it must request a checkpoint, a copy of the state, that a leader has confirmed. A confirmation means three
+// things:
 //
-//   - The leader has heard from a majority, in its own term, after the request arrived.
+//   - The leader has heard from a majority, in its own term, after the request arrived. A read barrier (Raft's
+//     ReadIndex) establishes that.
 //   - That majority does not include the requester, which answers no heartbeats while it recovers.
 //   - The checkpoint covers the leader's whole log as it was when the request arrived.
 //
 // The checkpoint therefore holds every entry that the requester acknowledged and that can still be committed.
-// The node cannot have voted in a later term for a candidate in that majority, which would have rejected this
-// leader. It also records a vote for this leader, so that it does not vote twice in the leader's term.
+// The requester cannot have voted in a later term for a member of that majority, because a candidate of a later
+// term would have rejected this leader. The requester also records a vote for this leader, so that it does not
+// vote twice in the leader's term.
 //
 // With three voters, the majority includes every candidate that the requester may have voted for. With five it
 // does not. A candidate outside it could still win with the forgotten vote, and lack entries that the requester
-// has acknowledged since. So a candidacy expires, and the leader waits that long before it checks its majority.
+// has acknowledged since. So candidates ignore votes after candidacyLimit, and the leader waits that long
+// before it checks its majority.
 
 const (
 	// candidacyLimit is how long a candidate counts votes. Raft gives up sooner, unless the process was paused.
@@ -31,7 +35,8 @@ const (
 	forgottenVoteWait = candidacyLimit + 500*time.Millisecond
 )
 
-// expiredVote reports whether m is a vote for a candidacy of this node that began too long ago.
+// expiredVote reports whether m is a vote for a candidacy of this node that began more than candidacyLimit ago.
+// The caller must drop such a vote.
 func (c *consensus) expiredVote(m *pb.Message) bool {
 	return m.GetType() == pb.MsgVoteResp && !m.GetReject() && c.role == raft.StateCandidate &&
 		c.now-c.termBegan > candidacyLimit
@@ -58,17 +63,17 @@ type confirmRequest struct {
 	last uint64 // the leader's last index at that time
 	// at is when the request arrived.
 	at time.Duration
-	// listening is set once confirmDelay has passed. seq is then the last read barrier that was sent before
-	// that.
+	// listening is set once confirmDelay has passed. seq is then the ID of the last read barrier that had been
+	// sent by that time, so only barriers with higher IDs count.
 	listening bool
 	seq       uint64
 	// heard is set once a majority has answered a later barrier.
 	heard bool
 }
 
-// confirm handles a recovering node's request, which the node repeats until it is confirmed. It returns this
-// leader's term, and the index that the checkpoint must reach. term is 0 if this node is not the leader, and
-// last is 0 until a majority has been heard.
+// confirm handles a recovering node's request, which the node repeats with the same id until it is confirmed.
+// It returns this leader's term, and the index that the checkpoint must reach. term is 0 if this node is not
+// the leader or is transferring leadership, and last is 0 until a majority has answered.
 func (c *consensus) confirm(from uint64, id [16]byte) (term, last uint64) {
 	if !c.isLeader() || c.transferring() {
 		return 0, 0
@@ -103,7 +108,9 @@ func (c *consensus) heardMajority(seq uint64) {
 	}
 }
 
-// confirmation builds the answer to a recovering node from the results of confirm.
+// confirmation builds the answer to a recovering node from the results of confirm. If this node does not lead,
+// the answer only names the leader. Otherwise it has an offer once the request is confirmed and a checkpoint
+// that reaches last exists.
 func (s *steps) confirmation(term, last uint64) Confirmation {
 	c := Confirmation{Term: term}
 	if term == 0 {

@@ -17,30 +17,34 @@ import (
 const (
 	electionTicks  = 5
 	heartbeatTicks = 1
-	// clockEvery is how often a follower sends its wall-clock time to the leader.
+	// clockEvery is how often a follower sends its wall-clock time to the leader (see clock.go).
 	clockEvery = time.Second
-	// maxUnloggedUptimeMillis is how much cluster uptime may pass without an entry while an uptime timer is pending.
-	// Uptime that a leader has not written to the log is lost with its leadership. Without this limit, frequent
-	// elections could keep a timer from ever firing [4.5].
+	// maxUnloggedUptimeMillis is how much cluster uptime may pass without an entry while one of the state's
+	// timers waits for a certain uptime. Cluster uptime is a clock that runs only while there is a leader (see
+	// clock.go). Uptime that a leader has not written to the log is lost with its leadership. Without this
+	// limit, frequent elections could keep a timer from ever firing (see [4.5] in docs/internals/rules.md).
 	maxUnloggedUptimeMillis = 1000
-	// tickPause limits the pause between two Tick commands for expired timers. Below this limit, the pause is
-	// as long as the previous Tick took to be applied.
+	// tickPause limits the pause between two Tick commands, which give the state an entry in which to fire its
+	// timers. Below this limit, the pause is as long as the previous Tick took to be applied.
 	tickPause = 20 * time.Millisecond
 )
 
 // consensus is the Raft step. It wraps raft.RawNode and makes all of the node's replication decisions: it takes
 // events and the current time, and leaves the resulting work in out. It does no I/O except to read the log,
 // reads no clock, and is used by one goroutine at a time.
+//
+// Two other steps do that work: the append step writes the log, and the apply step runs the state machine. The
+// package comment defines record, note, epoch, lease and digest.
 type consensus struct {
 	self         uint64
 	identity     peer.Identity
 	others       []uint64            // the other nodes in the configuration, ascending
 	config       state.Configuration // the configuration that Raft is using
 	storage      *raftStorage
-	announcement command.Announcement // what this node reports about itself in NodeUp
+	announcement command.Announcement // what this node reports about itself when it asks for an epoch
 	limits       Limits
 	version      string // the binary's version, for messages
-	safety       bool   // false with --safety off
+	safety       bool   // false in the demo's unsafe mode (safety.go)
 	logger       *slog.Logger
 	rng          *rand.Rand
 	node         *raft.RawNode
@@ -81,16 +85,18 @@ type consensus struct {
 	tickIndex       uint64                     // the applied index when the last Tick command was proposed
 	tickEntry       uint64                     // the expected index of that Tick's entry
 	tickAt          time.Duration              // when that Tick was proposed, or 0 once it is applied
-	tickAfter       time.Duration              // the earliest time for the next Tick, unless a job needs it
+	// the earliest time for the next Tick, unless the state has an unfinished job
+	tickAfter time.Duration
 
-	planAt, changeAt time.Duration // when reconcile next runs, and when it may next propose a change
-	planCommit       uint64        // the commit index when reconcile last ran
+	planAt, changeAt time.Duration // when reconcile next runs, and when it may next propose a change of members
+	planCommit       uint64        // the commit index when reconcile (member.go) last ran
 	termBegan        time.Duration // when this node entered its current term
 	leadChangedAt    time.Duration // when lead last changed
 	removed          bool          // this node has applied its own removal from the cluster
 	transferUntil    time.Duration // when the current leadership transfer times out
-	rerun            bool          // another step must run at once, so that the timers see a change
-	out              output
+	// the step must run again at once, so that its timers see a new role or configuration
+	rerun bool
+	out   output
 
 	dropEntry func(entry []byte) bool // lets tests drop an entry on the leader [1.1]
 
@@ -105,9 +111,9 @@ type event struct {
 	kind     eventKind
 	refused  bool // evPeerGone: the dial was refused; evLease: no lease is needed
 	from     uint64
-	term     uint64 // evRecords; for evExpected, the record number
-	stream   uint64 // evRecords
-	data     []byte // evRecords
+	term     uint64 // evRecords: the term that they were sent for; evExpected: the expected record number
+	stream   uint64 // evRecords: the ID of the sender's stream (see propose.go)
+	data     []byte // evRecords: the encoded records
 	message  *pb.Message
 	messages []*pb.Message // evStored
 	note     peer.Note
@@ -115,7 +121,7 @@ type event struct {
 	done     func(bool)       // evBarrier
 	disk     command.Capacity // evDiskSpace
 	call     func()           // evCall
-	changes  []confChange     // evStored; these are handled before messages
+	changes  []confChange     // evStored: applied configuration changes, which are handled before messages
 }
 
 type eventKind uint8
@@ -125,7 +131,7 @@ const (
 	evStored                        // responses from the append or apply step
 	evRecords                       // records that a peer has forwarded to the leader
 	evNote                          // a note from a peer
-	evPeerUp                        // both streams to a peer are open
+	evPeerUp                        // both streams to a peer, the urgent and the bulk one, are open
 	evPeerLost                      // a stream to a peer has broken
 	evPeerGone                      // redialling the peer has failed
 	evProgress                      // this replica has applied entries
@@ -145,11 +151,11 @@ const (
 type progress struct {
 	index  uint64
 	due    state.Due
-	header command.EntryHeader // the last applied timestamps, from which the next leader continues
+	header command.EntryHeader // the last applied entry's timestamps, from which a new leader continues
 	level  uint32              // the state's feature level
-	// digestIndexes are the log indexes for which the state has recorded this node's digest.
+	// digestIndexes are the latest log indexes for which the state has recorded this node's digest.
 	digestIndexes [4]uint64
-	bootstrapped  bool // the ClusterInit of the data directory's timeline is applied
+	bootstrapped  bool // the cluster's first command is applied; a restore resets this until the next ClusterInit
 	epochs        []nodeEpoch
 	capacities    []command.NodeRoom // the nodes' capacities, as the state has recorded them
 	epochEnded    bool               // the cluster has ended this node's epoch
@@ -164,7 +170,7 @@ type nodeEpoch struct {
 // output is the work that a Raft step leaves for its caller. The next step reuses its slices.
 type output struct {
 	appends      []*pb.Message // MsgStorageAppend, in order
-	wakeAppender bool          // appends holds more than a new commit index, which could wait for the next write
+	wakeAppender bool          // something waits for appends; a new commit index alone can wait for the next write
 	applies      []applyJob
 	sends        []*pb.Message // Raft messages for peers
 	records      []outRecords
@@ -180,7 +186,7 @@ type outRecords struct {
 	to      uint64
 	records peer.Records
 	epoch   command.Epoch
-	first   uint64 // the first record's number, for markUnsent
+	first   uint64 // the first record's number, so that the records can be marked unsent if sending fails
 }
 
 type outNote struct {
@@ -225,15 +231,15 @@ func (c *consensus) step(now time.Duration, wall int64, events []event) (wake ti
 	c.pack()
 	for c.node.HasReady() {
 		c.ready()
-		c.sendRecords() // a new leader needs them again
-		c.pack()        // a commit may have opened the window
+		c.sendRecords() // ready may have revealed a new leader, which needs the records again
+		c.pack()        // a commit may have made room for another entry in flight
 	}
 	c.out.sends = c.notices.due(c.out.sends, now, ticks || c.transferring())
 	return c.wake()
 }
 
-// afterPause handles a pause of the whole process. Messages that peers sent during the pause are still unread,
-// so it must not count as their silence.
+// afterPause handles a pause of the whole process, such as a suspended virtual machine. Messages that peers
+// sent during the pause are still unread, so the pause must not count as silence of those peers.
 func (c *consensus) afterPause(slept time.Duration) {
 	if slept > silenceLimit {
 		c.logger.Warn("the process was stalled", "event", "node.stalled", "for", slept)
@@ -241,7 +247,8 @@ func (c *consensus) afterPause(slept time.Duration) {
 	c.epochs.resetSilence(c.now)
 	c.stall.reset(c.now)
 	if c.isLeader() {
-		// Cluster uptime stops too, because clients could not use their grace periods during the pause [4.5].
+		// The pause does not count as cluster uptime either, because clients could not use their grace periods
+		// during it [4.5].
 		c.clock.uptimeAt += slept - c.limits.Tick
 	}
 }
@@ -344,13 +351,13 @@ func (c *consensus) leaderTimers() {
 	if c.tickIndex != c.progress.index && len(c.packer.system) == 0 && (c.progress.index >= c.tickEntry || c.packer.idle()) {
 		wall, uptime := c.clock.times(c.now, c.wall)
 		due := c.progress.due
-		// A million messages may expire at once. Waiting for tickAfter leaves half of the time to other
-		// commands.
+		// A million messages may expire at once. The pause until tickAfter leaves about half of the time to
+		// other commands.
 		if (due.Job || c.now >= c.tickAfter) &&
 			(due.Now(wall, uptime) || due.Uptime != state.Never && uptime-c.clock.uptime >= maxUnloggedUptimeMillis) {
-			// Propose at most one Tick per applied index, and the next only after this one's entry is applied.
-			// Otherwise every client entry in between would trigger another Tick, and they would pile up, each
-			// doing the maximum work of an entry [4.2].
+			// Propose at most one Tick per applied index, and the next only after this Tick's entry is applied.
+			// Otherwise every client entry in between would trigger another Tick. They would pile up, and each
+			// would do the maximum work that an entry may do [4.2].
 			c.tickIndex, c.tickEntry, c.tickAt = c.progress.index, c.packer.nextIndex(c.progress.index), c.now
 			c.packer.system = append(c.packer.system, &command.Tick{})
 		}

@@ -10,17 +10,20 @@ import (
 // An election takes less, and new clients should not be refused for it.
 const leaderlessLimit = 3 * time.Second
 
-// contact tracks whether the node can get commands committed, and reports changes to Options.CutOff. The epoch
-// cannot serve for that, because an idle node keeps its epoch without a majority.
+// contact tracks whether the node can get commands committed, and reports changes to Options.CutOff. Having an
+// epoch, the cluster's permission to serve clients, does not show that: an idle node keeps its epoch even after
+// it has lost the majority.
 type contact struct {
 	lastLeader time.Duration // when a leader was last known; owned by the Raft step
 
 	mu     sync.Mutex // orders the reports
 	cutOff atomic.Bool
-	ended  bool // the final value has been reported; guarded by mu
+	ended  bool // the replica is stopping and has made its last report; guarded by mu
 }
 
-// update is called after every Raft step.
+// update reports a change of contact after a Raft step. The node is cut off if it is connected neither to a
+// majority nor to a leader, or if it has known no leader for leaderlessLimit. In the demo's unsafe mode it
+// never is.
 func (k *contact) update(c *consensus, report func(bool)) {
 	if c.lead != 0 {
 		k.lastLeader = c.now
@@ -31,7 +34,8 @@ func (k *contact) update(c *consensus, report func(bool)) {
 	}
 }
 
-// set reports a value, unless the final one has been reported. report may be nil.
+// set stores cutOff and passes it to report, which may be nil. After a call with final set, nothing more is
+// reported.
 func (k *contact) set(cutOff, final bool, report func(bool)) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -13,10 +13,11 @@ import (
 // digestRetry is how often a node resends a digest that the state has not recorded yet.
 const digestRetry = 2 * time.Second
 
-// digestReports holds this node's digests until the state has recorded them [7.2]. They must be resent, because
-// a note is lost if the leader changes or none is known.
+// digestReports holds this node's digests until the state has recorded them (see [7.2] in
+// docs/internals/rules.md). They travel to the leader as notes, which are messages outside Raft. A note is lost
+// if the leader changes or none is known, so they are resent at the time at.
 type digestReports struct {
-	waiting []peer.Note // oldest first, and no more than the state keeps
+	waiting []peer.Note // oldest first; the state keeps only four for each node, so add drops older ones
 	at      time.Duration
 }
 
@@ -28,13 +29,14 @@ func (d *digestReports) add(n peer.Note) {
 	d.at = 0
 }
 
-// recorded drops the digests that the state now has.
+// recorded drops the digests for the given log indexes, which the state has recorded.
 func (d *digestReports) recorded(indexes [4]uint64) {
 	if len(d.waiting) > 0 {
 		d.waiting = slices.DeleteFunc(d.waiting, func(n peer.Note) bool { return slices.Contains(indexes[:], n.Index) })
 	}
 }
 
+// wake returns when the digests are next due to be sent, or 0 if no timer is needed.
 func (d *digestReports) wake() time.Duration {
 	if len(d.waiting) == 0 {
 		return 0

@@ -9,7 +9,7 @@ import (
 // JoinInfo is the initial content of the data directory of a node that has joined a cluster.
 type JoinInfo = datadir.JoinInfo
 
-// Prepare locks the data directory of a node that is about to join. See [datadir.BeginJoin].
+// BeginJoin locks the data directory of a node that is about to join. See [datadir.BeginJoin].
 func BeginJoin(dir string) (*datadir.PendingJoin, error) { return datadir.BeginJoin(nil, dir) }
 
 // Identity returns the node's identity as recorded in its data directory, with the cluster's initial voters.

@@ -50,8 +50,8 @@
 //
 // # Invariants
 //
-//   - No command is answered before a majority has it on disk (C14). The only exception is the demo's unsafe
-//     mode, which safety.go describes.
+//   - No command is answered before a majority has it on disk (rule C14 in docs/internals/rules.md). The only
+//     exception is the demo's unsafe mode, which safety.go describes.
 //   - A failed write or fsync is never retried, unless the disk is merely full. Options.Fatal is called and
 //     must end the process.
 //   - Effects reach the Mailbox in log order, after their entry's changes were handed to the store. Only

@@ -10,7 +10,8 @@ import (
 	"github.com/oncemq/oncemq/internal/storage"
 )
 
-// appendLoop is the append goroutine.
+// appendLoop is the append goroutine, which writes the log. It brackets each write with calls to the watchdog,
+// which stops the node if the disk hangs.
 func (r *Replica) appendLoop(stop <-chan struct{}) {
 	prepare := true
 	for {
@@ -61,7 +62,7 @@ func (r *Replica) awaitAppends(stop <-chan struct{}) bool {
 	}
 }
 
-// applyLoop is the apply goroutine.
+// applyLoop is the apply goroutine, which applies committed entries to the state machine.
 func (r *Replica) applyLoop(stop <-chan struct{}) {
 	for {
 		select {
@@ -70,7 +71,7 @@ func (r *Replica) applyLoop(stop <-chan struct{}) {
 			return
 		}
 		if err := r.apply(); errors.Is(err, storage.ErrFull) {
-			return // the state reports a full disk only when the replica is already stopping
+			return // the store waits for free space, and gives up only when the replica is already stopping
 		} else if err != nil {
 			r.fail(err)
 			return
@@ -97,7 +98,8 @@ func (r *Replica) maintenanceLoop(stop <-chan struct{}) {
 	}
 }
 
-// withContext adapts a loop that takes a context to one that takes a stop channel. The context ends with stop.
+// withContext adapts a loop that takes a context to one that takes a stop channel. Closing stop cancels the
+// context.
 func withContext(loop func(context.Context)) func(stop <-chan struct{}) {
 	return func(stop <-chan struct{}) {
 		ctx, cancel := context.WithCancel(context.Background())

@@ -21,28 +21,30 @@ import (
 // lease has expired. Nodes send their requests to the leader as notes, which are small messages outside Raft.
 
 const (
-	// silenceLimit is how long a node may fail to answer the leader. The leader then grants it no further
-	// lease, and ends its epoch once the last grant is that old too. The limit is longer than leaseLength, so
-	// the node has stopped writing deliveries by then [3.8].
+	// silenceLimit is how long a node may fail to answer the leader. After that the leader grants it no further
+	// lease. Once silenceLimit has also passed since the last grant, the leader ends the node's epoch. The
+	// limit is longer than leaseLength, so the node has stopped writing deliveries by then (see [3.8] in
+	// docs/internals/rules.md).
 	silenceLimit = 1500 * time.Millisecond
 	// epochRequestEvery is how often a node without an epoch asks for one.
 	epochRequestEvery = 200 * time.Millisecond
-	// resignEvery is how often a lagging node asks for the end of its old epoch.
+	// resignEvery is how often a node repeats its request to end an epoch that it no longer serves.
 	resignEvery = time.Second
 	// downEvery is how often the leader repeats the NodeDown command for a node.
 	downEvery = 300 * time.Millisecond
-	// refusedFor is how long a refused dial counts as evidence that a process is gone.
+	// refusedFor is how long a refused connection attempt counts as evidence that a node's process is gone.
 	refusedFor = 3 * time.Second
 	// A running node whose epoch is ended three times within flapWindow waits flapPause before it asks for
-	// another [1.2].
+	// another epoch.
 	flapWindow = 10 * time.Second
 	flapPause  = 5 * time.Second
-	// A node closes its clients when it lags by closeAfterLag, or has been without a lease for
-	// closeAfterLeaseless [3.5, 3.8].
+	// A node closes its client connections when it has been applying entries more than closeAfterLag late, or
+	// has been without a lease for closeAfterLeaseless [3.5, 3.8].
 	closeAfterLag       = 10 * time.Second
 	closeAfterLeaseless = 5 * time.Second
-	// closeAfterNoFirstLease replaces closeAfterLeaseless until the first lease after an idle time. A node without
-	// clients does not notice that it is cut off, and its next client may have just waited out another node.
+	// closeAfterNoFirstLease replaces closeAfterLeaseless when a node gets a client after having none, until
+	// its first lease. A node without clients does not notice that it is cut off. The limit is shorter because
+	// the client may already have lost time at another node.
 	closeAfterNoFirstLease = 2 * time.Second
 	// notReadyLag is the lag above which a node is not ready.
 	notReadyLag = 2 * time.Second
@@ -54,8 +56,8 @@ const (
 type epochs struct {
 	requestAt time.Duration // when this node may next ask for an epoch
 	endedAt   []time.Duration
-	abandoned bool // this node has told its apply step to close the clients
-	// resignAt is when a lagging node may ask for the end of its old epoch again.
+	abandoned bool // this node has given up its epoch, and has told its apply step to close the clients
+	// resignAt is when this node may next ask the leader to end an epoch that it no longer serves.
 	resignAt time.Duration
 
 	lastAnswer   map[uint64]time.Duration // when a node last answered a heartbeat or an append
@@ -95,8 +97,8 @@ func (e *epochs) setNodes(others []uint64, now time.Duration) {
 	}
 }
 
-// received handles a peer's Raft message. Only a response shows that the links work both ways. A node that can
-// send but not receive keeps asking for votes and leases, although it cannot serve its clients.
+// received handles a peer's Raft message. Only a response shows that the network works in both directions. A
+// node that can send but not receive keeps asking for votes and leases, although it cannot serve its clients.
 func (e *epochs) received(m *pb.Message, now time.Duration) {
 	if t := m.GetType(); t == pb.MsgHeartbeatResp || t == pb.MsgAppResp || mutant.On(mutant.OneWayIsAlive) {
 		e.lastAnswer[m.GetFrom()] = now
@@ -135,7 +137,7 @@ func (e *epochs) resetSilence(now time.Duration) {
 	}
 }
 
-// refusedDial records that witness dialled node and was refused.
+// refusedDial records that the node witness tried to connect to node, and that the connection was refused.
 func (e *epochs) refusedDial(node, witness uint64, now time.Duration) {
 	if e.refused[node] == nil {
 		e.refused[node] = map[uint64]time.Duration{}
@@ -151,8 +153,9 @@ func (e *epochs) endProposed(node uint64, epochs []nodeEpoch) bool {
 	return ok && slices.Contains(epochs, nodeEpoch{command.NodeID(node), down.epoch})
 }
 
-// processGone reports whether two nodes have recently had their dials of node refused, which shows that its
-// process has exited. A cluster of two nodes has no second witness, and has to wait for silenceLimit.
+// processGone reports whether two nodes have recently had their connections to node refused. That shows that
+// its process has exited, so there is no lease to wait for. A cluster of two nodes has no second witness, and
+// has to wait for silenceLimit.
 func (e *epochs) processGone(node uint64, now time.Duration) bool {
 	n := 0
 	for _, at := range e.refused[node] {
@@ -180,7 +183,8 @@ func (c *consensus) epochTimers() {
 		if node == c.self {
 			continue
 		}
-		proposed := c.epochs.endProposed(node, c.progress.epochs) // the proposal may have been dropped
+		// if so, it is repeated, because the proposal may have been dropped
+		proposed := c.epochs.endProposed(node, c.progress.epochs)
 		lapsed := c.now-c.epochs.lastAnswer[node] >= silenceLimit && c.epochs.leaseExpired(node, c.now)
 		if !proposed && !lapsed && !c.epochs.processGone(node, c.now) {
 			continue
@@ -195,7 +199,8 @@ func (c *consensus) epochTimers() {
 	}
 }
 
-// proposeSystem queues a command of the leader itself, which belongs to no node's record sequence.
+// proposeSystem queues a command of the leader itself. Unlike the commands of clients, it has no sequence
+// number and is not resent, so the caller must repeat it if it is lost.
 func (c *consensus) proposeSystem(cmd command.Command) {
 	c.packer.system = append(c.packer.system, cmd)
 }
@@ -205,7 +210,8 @@ func (c *consensus) proposeSystem(cmd command.Command) {
 func (c *consensus) maintainEpoch() {
 	epoch, nonce, wanted := c.proposals.currentEpoch()
 	if epoch != 0 {
-		if c.abandonIfUnfit(); c.epochs.abandoned { // the apply step, which ends the epoch locally, may be stuck
+		if c.abandonIfUnfit(); c.epochs.abandoned {
+			// do not wait for the apply step to end the epoch locally, because it may be stuck
 			c.resign(epoch)
 		}
 		return
@@ -227,8 +233,9 @@ func (c *consensus) maintainEpoch() {
 	c.notifyLeader(peer.Note{Kind: peer.NoteNodeUp, Nonce: nonce, Data: command.AppendAnnouncement(nil, &c.announcement)})
 }
 
-// resign asks the leader to end an epoch that this node has stopped serving. A lagging node asks for no new epoch, but
-// still answers heartbeats, so nothing else would free its clients' messages and IDs.
+// resign asks the leader to end an epoch that this node has stopped serving. A lagging node asks for no new
+// epoch, but still answers heartbeats. Without this request, its clients' messages and client IDs would stay
+// reserved.
 func (c *consensus) resign(epoch command.Epoch) {
 	if c.now < c.epochs.resignAt || mutant.On(mutant.GivenUpEpochStays) {
 		return
@@ -237,8 +244,8 @@ func (c *consensus) resign(epoch command.Epoch) {
 	c.notifyLeader(peer.Note{Kind: peer.NoteNodeDown, Index: uint64(epoch)})
 }
 
-// leaseUntil returns until when this node may write deliveries, or 0. A node that has given up its epoch has no
-// lease.
+// leaseUntil returns the time until which this node may write deliveries, or 0 if it has no usable lease. A
+// node that has given up its epoch has none.
 func (c *consensus) leaseUntil() time.Duration {
 	if c.epochs.abandoned {
 		return 0
@@ -247,7 +254,7 @@ func (c *consensus) leaseUntil() time.Duration {
 }
 
 // abandonIfUnfit gives up this node's epoch, which closes its clients, if the node has lagged or been without a
-// lease for too long.
+// lease for too long. In the demo's unsafe mode it also does so if the node is not the leader.
 func (c *consensus) abandonIfUnfit() {
 	reason := ""
 	switch {
@@ -261,7 +268,8 @@ func (c *consensus) abandonIfUnfit() {
 		reason = "this node can't reach a majority of the cluster; try another node"
 	}
 	if reason != "" {
-		// A connection may have just checked the lease, so the node resigns only after the lease has expired.
+		// A connection may have just checked the lease and be about to write. So the node asks the leader to
+		// end the epoch only after the lease has expired.
 		c.epochs.abandoned, c.epochs.resignAt = true, c.now+silenceLimit
 		c.out.applies = append(c.out.applies, applyJob{kind: jobEndEpoch, reason: reason})
 	}
@@ -299,13 +307,15 @@ func (c *consensus) proposeNodeUp(node uint64, note peer.Note) {
 	c.proposeSystem(&command.NodeUp{Node: command.NodeID(node), Nonce: note.Nonce, Announcement: announcement})
 }
 
-// mayBeCurrent reports whether an epoch is current or newer than anything this replica has applied. An epoch is
-// the index of its NodeUp entry.
+// mayBeCurrent reports whether an epoch is current, or began after everything that this replica has applied.
+// The second test works because an epoch is the index of its NodeUp entry.
 func (c *consensus) mayBeCurrent(ne nodeEpoch) bool {
 	return uint64(ne.epoch) > c.progress.index || slices.Contains(c.progress.epochs, ne)
 }
 
-// onNote handles a note from a peer, or from this node if it is the leader.
+// onNote handles a note from a peer, or from this node if it is the leader. [peer.Note] describes the fields of
+// each kind. A node that sends a request about its epoch waits for an entry, so markEager has it told of
+// commits without delay.
 func (c *consensus) onNote(e *event) {
 	n := e.note
 	switch n.Kind {

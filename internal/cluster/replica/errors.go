@@ -9,10 +9,11 @@ import (
 // The errors of this package. Match them with errors.Is.
 var (
 	// ErrEmptyDirectory means that the data directory is empty although the cluster exists. A node that has
-	// lost its disk must not vote under its old identity [8.2].
+	// lost its disk must not vote under its old identity (see [8.2] in docs/internals/rules.md).
 	ErrEmptyDirectory = errors.New("oncemq: the data directory is empty but the cluster exists")
 
-	// ErrNoEpoch means that nothing was proposed, because the node has no epoch.
+	// ErrNoEpoch means that nothing was proposed, because the node has no epoch: the cluster does not currently
+	// allow it to serve clients.
 	ErrNoEpoch = errors.New("oncemq: the node is not part of the cluster now; try another node")
 
 	// ErrEpochEnded means that the node's epoch ended before the answer arrived. The command may or may not
@@ -33,11 +34,12 @@ var (
 	// ErrDiffers means that this node's state has diverged from that of the other nodes [7.2].
 	ErrDiffers = errors.New("oncemq: this node's state differs")
 
-	// ErrApplyPanicked means that an entry, which every node has to apply, triggers a bug in the program.
+	// ErrApplyPanicked means that the state machine panicked on an entry. Every node applies that entry, so the
+	// same bug probably stops all of them.
 	ErrApplyPanicked = stored.ErrApplyPanicked
 
-	// ErrSafetyOff means that a backup was refused, because the data of an unsafe node may never have been
-	// committed.
+	// ErrSafetyOff means that a backup was refused, because the node runs with --safety off and its data may
+	// never have been committed.
 	ErrSafetyOff = errors.New(
 		"oncemq: safety is off, so this node's data may never have been committed and can't be backed up")
 

@@ -15,10 +15,10 @@ import (
 const (
 	// deadJitter spreads out the campaigns of nodes that saw the leader die at the same moment.
 	deadJitter = 20 * time.Millisecond
-	// While there is no leader, a node campaigns again after retryMin plus up to retryJitter. Pre-vote makes a
-	// futile campaign harmless, but a new campaign discards the votes that a candidate has collected. So the
-	// pause doubles after each term that elects no leader, at most retryDoublings times, which gives slow disks
-	// time to sync their votes.
+	// While there is no leader, a node campaigns again after retryMin plus up to retryJitter. With Raft's
+	// pre-vote, a campaign that cannot win disturbs no other node. But a new campaign discards the votes that a
+	// candidate has collected. So the pause doubles after each term that elects no leader, at most
+	// retryDoublings times, which gives slow disks time to sync their votes.
 	retryDoublings = 5
 
 	retryMin    = 40 * time.Millisecond
@@ -30,7 +30,7 @@ const (
 )
 
 // failover decides when to campaign without waiting for Raft's election timeout. That happens at startup, and
-// when the leader's process is known to be gone.
+// when the leader's process is known to be gone. up records which peers this node is connected to.
 type failover struct {
 	campaignAt time.Duration // when to campaign next, or 0 if no campaign is scheduled
 	up         map[uint64]bool
@@ -39,7 +39,8 @@ type failover struct {
 	futileTerms int    // how many terms have begun, on any node, since there was a leader
 }
 
-// leaderChanged cancels the scheduled campaign. If there is no leader, campaignTimer schedules a new one.
+// leaderChanged cancels the scheduled campaign. lead is the new leader, or 0 if there is none, in which case
+// campaignTimer schedules a new campaign.
 func (f *failover) leaderChanged(lead uint64) {
 	f.campaignAt = 0
 	if lead != 0 {
@@ -107,7 +108,7 @@ func (c *consensus) peerChanged(e *event) {
 		f.up[e.from] = false
 		c.node.ReportUnreachable(e.from) // sent entries may be lost, so Raft must probe the peer's log
 		if s := c.packer.streams[e.from]; s != nil {
-			s.id = 0 // the peer may have restarted, and may then use lower stream IDs
+			s.id = 0 // accept any ID for its next stream of records, because a restarted peer may use a lower one
 		}
 	case evPeerGone:
 		f.up[e.from] = false
@@ -118,9 +119,9 @@ func (c *consensus) peerChanged(e *event) {
 	}
 }
 
-// onRefusedDial handles a refused dial, which suggests that the peer's process is gone. It tells all other
-// nodes, because the leader needs two witnesses to end the peer's epoch at once. If the peer was the leader, it
-// also starts an election.
+// onRefusedDial handles a refused connection to a peer, which suggests that the peer's process is gone. It
+// tells all other nodes, because with two witnesses the leader releases the peer's clients and messages without
+// waiting (see epoch.go). If the peer was the leader, it also starts an election.
 func (c *consensus) onRefusedDial(node uint64) {
 	c.epochs.refusedDial(node, c.self, c.now)
 	for _, other := range c.others {
@@ -138,7 +139,7 @@ func (c *consensus) onRefusedDial(node uint64) {
 	c.failover.campaignAt = c.now + c.jitter(deadJitter)
 }
 
-// stays reports whether a node is not being removed from the cluster.
+// stays reports whether a node will remain a member, that is, no removal of it has been requested.
 func (c *consensus) stays(id uint64) bool { return !c.progress.members.leaving(id) }
 
 // transferTo transfers leadership to the node to, or to any voter if to is 0. It never picks a node that is
@@ -167,11 +168,13 @@ func (c *consensus) transfer(fits func(id uint64) bool) {
 	}
 }
 
-// announceSynced computes the highest index that every node has on disk, and announces it when it rises. Nodes
-// truncate their logs up to that index, and past it only if the log has grown too long [6.2].
+// announceSynced computes the highest committed index that every node has on disk, and announces it when it
+// rises. Nodes truncate their logs up to that index, and past it only if the log has grown too long (see [6.2]
+// in docs/internals/rules.md).
 //
-// The index is repeated to every voter that has not acknowledged it to this leader. Such a node may have lost
-// entries that it once acknowledged, and has no other way to find out.
+// The index is also repeated to every voter that has not acknowledged it to this leader. Such a node may have
+// lost entries that it acknowledged to an earlier leader, and has no other way to find out (see
+// lost_entries.go).
 func (c *consensus) announceSynced() {
 	synced := c.commit
 	var lagging []uint64
@@ -192,8 +195,8 @@ func (c *consensus) announceSynced() {
 	}
 }
 
-// lagMeter measures how long this node has known that its oldest unapplied entry is committed [3.5]. It does so
-// by sampling the commit index.
+// lagMeter measures the node's lag: how long it has known that its oldest unapplied entry is committed [3.5].
+// It keeps samples of the commit index with their times, and the oldest unapplied sample gives the lag.
 type lagMeter struct {
 	known   uint64 // the highest index known to be committed, from any source
 	samples []lagSample

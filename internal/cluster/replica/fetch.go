@@ -14,7 +14,8 @@ import (
 	"github.com/oncemq/oncemq/internal/transport/throttle"
 )
 
-// makeCheckpoint creates a checkpoint and lets other nodes fetch it.
+// makeCheckpoint creates a checkpoint, a copy of the stored state, and lets other nodes fetch it. A node needs
+// one when the entries that it lacks have been truncated from the log (see snapshot.go).
 func (r *Replica) makeCheckpoint() (Offer, error) {
 	began := time.Now()
 	c, err := r.dir.MakeCheckpoint(r.files, r.describe)
@@ -28,7 +29,8 @@ func (r *Replica) makeCheckpoint() (Offer, error) {
 	return snapshot.OfferOf(m), nil
 }
 
-// describe fills in the fields of a checkpoint's manifest that package datadir cannot know.
+// describe fills in the fields of a checkpoint's manifest that package datadir cannot know: the term from the
+// log, and the rest through describeState.
 func (r *Replica) describe(m *datadir.Manifest, in *kv.State) (err error) {
 	if m.Term, err = r.log.Term(m.Index); err != nil {
 		return err
@@ -36,7 +38,7 @@ func (r *Replica) describe(m *datadir.Manifest, in *kv.State) (err error) {
 	return r.describeState(m, in)
 }
 
-// describeState fills in the fields of a manifest that come from the checkpoint's state.
+// describeState fills in the voters and the digest of a manifest, from the checkpoint's state in.
 func (r *Replica) describeState(m *datadir.Manifest, in *kv.State) (err error) {
 	if m.Voters, err = votersOf(in, r.roster.identity().Voters); err == nil {
 		m.Digest, err = stored.Digest(in)
@@ -46,7 +48,8 @@ func (r *Replica) describeState(m *datadir.Manifest, in *kv.State) (err error) {
 
 // fetchLoop is the goroutine that fetches a checkpoint when this node needs one. Once the checkpoint is
 // complete and verified, it closes the node's clients and stops the replica, so that the next Open installs it.
-// The clients must go, because the effects of the entries that the checkpoint skips are never delivered [1.3].
+// The clients must be closed because this node never applies the entries that the checkpoint covers, so they
+// would wait forever for the answers in those entries (see [1.3] in docs/internals/rules.md).
 func (r *Replica) fetchLoop(ctx context.Context) {
 	ticker := time.NewTicker(r.opts.Limits.Tick)
 	defer ticker.Stop()
@@ -83,7 +86,8 @@ func (r *Replica) fetchLoop(ctx context.Context) {
 	}
 }
 
-// endEpoch makes the apply goroutine close the node's clients, and waits until it has done so.
+// endEpoch makes the apply goroutine close the node's clients, and waits until it has done so. The barrier job,
+// which has index 0 and so is answered at once, only signals that the first job is done.
 func (r *Replica) endEpoch(reason string) {
 	ended := make(chan struct{})
 	r.applies.put(

@@ -2,14 +2,15 @@ package replica
 
 import "sync"
 
-// inboxBytes is how many bytes from peers may wait for the Raft step before the peers' readers block. Events
-// from the append and apply steps are never limited, because Raft may be waiting for them.
+// inboxBytes is how many bytes from peers may wait for the Raft step, which drives Raft, before the goroutines
+// that read from the peers block. Events from local storage are never limited, because Raft may be waiting for
+// them.
 const inboxBytes = 16 << 20
 
 // inbox is a queue whose consumer takes all items at once.
 type inbox[T any] struct {
 	wake chan struct{} // capacity 1
-	// runInline, if not nil, tries to run the consumer's step on the caller's goroutine, and reports whether it
+	// runInline, if not nil, tries to run the consumer once on the caller's goroutine, and reports whether it
 	// did.
 	runInline func() bool
 
@@ -80,7 +81,8 @@ func (q *inbox[T]) clearSignal() {
 	}
 }
 
-// take returns all queued items. The queue reuses the memory of into for the next ones.
+// take removes and returns all queued items. The queue clears into and reuses its memory for the next items, so
+// the caller must not use into afterwards.
 func (q *inbox[T]) take(into []T) []T {
 	clear(into)
 	q.mu.Lock()

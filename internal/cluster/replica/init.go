@@ -17,13 +17,15 @@ const (
 	// maxInflightMessages and maxInflightBytes limit the unacknowledged appends to one peer.
 	maxInflightMessages = 256
 	maxInflightBytes    = 8 << 20
-	// maxUncommittedBytes is Raft's own limit on proposals. The packer's window keeps the leader far below it.
+	// maxUncommittedBytes is Raft's own limit on uncommitted proposals. Limits.EntriesInFlight keeps the leader
+	// far below it.
 	maxUncommittedBytes = 64 << 20
 	// maxApplyingBytes limits the committed entries that Raft queues for the apply step.
 	maxApplyingBytes = 8 << 20
 )
 
-// init creates the Raft node on top of s. The IDs of record streams start above stream.
+// init creates the Raft node on top of s. The streams on which this node forwards commands to the leader get
+// IDs above stream (see propose.go).
 func (c *consensus) init(s *raftStorage, stream uint64) error {
 	c.packer = newPacker()
 	c.packer.commit = c.commit
@@ -58,8 +60,9 @@ func (c *consensus) init(s *raftStorage, stream uint64) error {
 	return nil
 }
 
-// loadLastTimes reads the timestamps of the newest entry in the log. If this node becomes leader, its entries
-// must not have earlier ones.
+// loadLastTimes reads the timestamps of the newest entry that has any; empty entries and configuration changes
+// have none. It looks at no more than 100 entries. If this node becomes leader, its entries must not have
+// earlier timestamps.
 func (c *consensus) loadLastTimes(s *raftStorage) error {
 	for i, n := s.start.Last, 0; i >= s.start.First && i > 0 && n < 100; i, n = i-1, n+1 {
 		entries, err := s.Entries(i, i+1, 0)
@@ -86,7 +89,7 @@ func (l raftLogger) log(level slog.Level, text string) {
 	l.l.Log(context.Background(), level, "raft: "+text, "event", "raft.library")
 }
 
-// formatted skips the formatting if the level is disabled.
+// formatted logs a formatted message. It skips the formatting if the level is disabled.
 func (l raftLogger) formatted(level slog.Level, format string, v []any) {
 	if l.l.Enabled(context.Background(), level) {
 		l.log(level, fmt.Sprintf(format, v...))

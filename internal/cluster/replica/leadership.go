@@ -12,11 +12,13 @@ import (
 	"github.com/oncemq/oncemq/internal/cluster/peer"
 )
 
-// transferWait limits how long Transfer waits for the new leader.
+// transferWait limits how long Transfer waits for the new leader. waitUntil also applies a limit of its own,
+// stopPhaseTimeout.
 const transferWait = 3 * time.Second
 
 // mayStop reports whether this node can be stopped without costing the cluster its majority, and explains why.
-// The only voter of a cluster may always be stopped.
+// The only voter of a cluster may always be stopped, because waiting would not help. A leader counts the voters
+// that are connected and keeping up. A follower knows only which are connected.
 func (c *consensus) mayStop() (ok bool, why string) {
 	switch {
 	case c.soleVoter():
@@ -70,7 +72,8 @@ func (r *Replica) Transfer(ctx context.Context, to command.NodeID) error {
 	var askedIn uint64 // the term whose leader was asked last
 	r.waitUntil(ctx, func() bool {
 		now := r.Status()
-		// A successor with a slow disk can lose its election. The winner is then asked in turn.
+		// The chosen successor can lose its election, for example if its disk is slow. The request is then
+		// repeated to the winner.
 		if now.Leader != 0 && now.Term != askedIn && !moved(now.Leader) {
 			askedIn = now.Term
 			r.askTransfer(now.Leader, to)

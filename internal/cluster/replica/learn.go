@@ -10,20 +10,20 @@ import (
 )
 
 // Raft does not require the commit index to be durable. A node can restart with an older one, and normally
-// learns the newer one from the next leader. After a change of voters, that can deadlock. A node that no longer
-// knows that the change is committed needs the votes of nodes that the change removed. They may refuse, because
-// their logs end with entries that it never got.
+// learns the newer one from the next leader. After a change of voters, there may be no next leader. A node that
+// has forgotten that the change is committed still uses the old configuration, so it needs the votes of nodes
+// that the change removed. They may refuse, because their logs end with entries that the candidate never got.
 //
 // So a node that is asked for its vote also reports its commit index and that entry's term. An index and a term
 // identify the same entry on every node, and a committed entry stays committed. Any node that has the entry can
-// therefore trust the report, whoever sent it. Raft has no message for this, so the node writes the index to
-// its log and reopens the replica.
+// therefore trust the report, whoever sent it. The Raft library offers no way to raise a commit index, so the
+// node writes the index to its log and reopens the replica.
 
 // learnedCommit identifies an entry that another node has reported as committed.
 type learnedCommit struct{ index, term uint64 }
 
-// shareCommit sends this node's commit index to the sender of m, if m is a vote request. Raft answers it
-// separately.
+// shareCommit sends this node's commit index to the sender of m, if m is a vote request. The index travels in a
+// note, a message outside Raft, with the entry's term in Number. Raft answers the vote request separately.
 func (c *consensus) shareCommit(m *pb.Message) {
 	if t := m.GetType(); t != pb.MsgPreVote && t != pb.MsgVote || !c.safety || c.commit == 0 {
 		return
@@ -37,8 +37,9 @@ func (c *consensus) shareCommit(m *pb.Message) {
 // Normal elections finish sooner.
 func (c *consensus) deadlockAfter() time.Duration { return 4 * electionTicks * c.limits.Tick }
 
-// learnCommit adopts the commit index that another node has reported, but only if no leader has been elected
-// for a while and the newly committed entries include a configuration change.
+// learnCommit adopts the commit index that another node has reported. It does so only if there has been no
+// leader for deadlockAfter, this log has the same entry, and the newly committed entries include a
+// configuration change.
 func (c *consensus) learnCommit(n *peer.Note) {
 	if !c.safety || c.lead != 0 || c.now-c.leadChangedAt < c.deadlockAfter() || n.Index <= c.commit ||
 		n.Index > c.lastIndex {

@@ -15,7 +15,7 @@ import (
 // A heartbeat's commit index is never above what its receiver has acknowledged as synced in that term, so an
 // index past the end of the log proves the loss. Raft would panic on it. The log cannot detect such a loss by
 // itself (docs/format/log.md). The node must not continue, because its acknowledgements counted towards
-// majorities [8.2].
+// majorities (see [8.2] in docs/internals/rules.md).
 func (c *consensus) checkHeartbeat(m *pb.Message) error {
 	if m.GetType() != pb.MsgHeartbeat || m.GetTerm() < c.term {
 		return nil
@@ -23,10 +23,12 @@ func (c *consensus) checkHeartbeat(m *pb.Message) error {
 	return c.checkAcknowledged(m.GetCommit(), m.GetFrom())
 }
 
-// checkAcknowledged returns a corruption error if the log lacks entry index, which this node has acknowledged
-// according to the node by. That claim comes from a heartbeat, or from the leader's note of the index that
-// every node has on disk. The note covers a case that heartbeats miss: a new leader has no acknowledgement from
-// this node, and has already truncated the entries that it lacks.
+// checkAcknowledged returns a corruption error if the log ends before index, although the node with the ID by
+// claims that this node has acknowledged that entry.
+//
+// The claim comes from a heartbeat, or from the leader's announcement of the index that every node has on disk.
+// The announcement covers a case that heartbeats miss. A new leader has no acknowledgement from this node, so
+// its heartbeats claim nothing, and it may already have truncated the entries that this node lacks.
 func (c *consensus) checkAcknowledged(index, by uint64) error {
 	last := c.lastOnDisk()
 	if index <= last {

@@ -10,6 +10,8 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
+// The maintenance step runs about once a second, and frees disk space.
+//
 // The state is stored without a write-ahead log of its own, so after a crash it is replayed from the Raft log.
 // The log can therefore be truncated only up to the index that the state has flushed. It also keeps entries
 // that other nodes still need. A node that needs truncated entries gets a checkpoint, which is a copy of the
@@ -24,7 +26,8 @@ const (
 	// lowSpaceSegments is how many log segments are kept while disk space is low. A longer log triggers a
 	// flush.
 	lowSpaceSegments = 2
-	// idleAfter is how long the log must stay in one segment before it releases all others.
+	// idleAfter is how long appends must stay within one segment before the log counts as idle. An idle log
+	// gives up its spare segments, and the state is flushed so that older segments can be truncated.
 	idleAfter = 30 * time.Second
 )
 
@@ -33,7 +36,7 @@ type sizedState interface{ SizeBytes() int64 }
 
 // maintenance is the state of the maintenance step.
 type maintenance struct {
-	// smallState is the size of a checkpoint that a node with a full disk still has space for.
+	// smallState is the size, in bytes, of the largest checkpoint that is expected to fit on a full disk.
 	smallState int64
 	// lend lets the log's next segment use the free space that is normally left for flushes. It may be nil.
 	lend func()
@@ -56,13 +59,14 @@ func (s *steps) maintain(now time.Duration) error {
 	}
 	lowSpace, idle := s.lowSpace.Load(), s.logIsIdle(now)
 	if lowSpace && !s.wasLowSpace || idle && !s.wasIdle {
-		s.appends.put(appendJob{truncate: s.log.FirstIndex()}) // removes spare segments
+		s.appends.put(appendJob{truncate: s.log.FirstIndex()}) // discards no entries, but removes spare segments
 	}
 	s.wasLowSpace, s.wasIdle = lowSpace, idle
 	if err := s.flushToReclaim(now); err != nil {
 		return err
 	}
-	// Clean before truncating, because the log can reuse only segments that the state has released.
+	// Clean before truncating. The state keeps large values in the log's segments, and the log can reuse a
+	// segment only after Clean has released it.
 	if err := s.state.Clean(lowSpace); err != nil {
 		return err
 	}
@@ -78,7 +82,8 @@ func (s *steps) maintainOffers(now time.Duration) error {
 	retained := s.log.SizeBytes() <= limits.RetainBytes || syncedByAll >= s.log.SuffixStart(limits.RetainBytes)
 	s.offers.expire(now, limits.OfferFor, syncedByAll, applied, retained)
 	if state, ok := s.state.(sizedState); ok && s.offers.sent != nil && s.offers.made.Load() != nil {
-		slack := int64(math.MaxInt64) // creating a checkpoint reads the whole state, so do not drop one lightly
+		// creating a checkpoint reads the whole state, so drop one only if the state has shrunk a lot
+		slack := int64(math.MaxInt64)
 		if s.lowSpace.Load() {
 			slack = s.smallState
 		}
@@ -87,8 +92,8 @@ func (s *steps) maintainOffers(now time.Duration) error {
 	return nil
 }
 
-// logIsIdle reports whether the log has stayed in one segment for idleAfter, and passes the result on to the
-// log.
+// logIsIdle reports whether appends have stayed within one segment for idleAfter. It also tells the log, which
+// then keeps fewer spare segments.
 func (s *steps) logIsIdle(now time.Duration) bool {
 	log, ok := s.log.(*wal.Log)
 	if !ok {
@@ -115,16 +120,17 @@ func (s *steps) flushToReclaim(now time.Duration) error {
 	if errors.Is(err, storage.ErrFull) {
 		return nil
 	}
-	// If the other nodes can commit a purge without this one, it saves its last space for the checkpoint that
-	// follows the purge.
+	// The log is waiting for space, so let it use the space that is left for flushes. The exception is when the
+	// other nodes have space. They can then commit a purge without this node, which needs its last space for
+	// the checkpoint that lets it catch up.
 	if err == nil && waiting && peerSpace(s.capacity.peers.Load()) != peersHaveSpace {
 		s.lend()
 	}
 	return err
 }
 
-// truncateLog asks the append step to truncate the log. It also flushes the state if that would allow a large
-// log to be truncated, or if a restart would have to replay too many entries.
+// truncateLog asks the append step, which owns the log, to truncate it. It also flushes the state if that would
+// allow a large log to be truncated, or if a restart would have to replay too many entries.
 func (s *steps) truncateLog(lowSpace, idle bool) error {
 	applied := s.state.AppliedIndex()
 	durable, err := s.state.DurableIndex()
@@ -143,7 +149,8 @@ func (s *steps) truncateLog(lowSpace, idle bool) error {
 	}
 	large := s.log.SizeBytes() > flushAt || idle && durable+1 < s.log.SuffixStart(s.opts.Limits.SegmentBytes)
 	if large && durable+1 < cut || applied > durable+flushEntries {
-		if err := s.state.Flush(); !errors.Is(err, storage.ErrFull) { // the next step truncates
+		if err := s.state.Flush(); !errors.Is(err, storage.ErrFull) {
+			// the next call truncates what this flush makes durable
 			return err
 		}
 	}
@@ -174,7 +181,8 @@ func (s *steps) neededFrom(lowSpace bool) uint64 {
 }
 
 // checkpointHelpsFullNode reports whether another node's disk is full while the state is small enough to fit on
-// it. Such a node cannot write the sends that precede a purge in the log, but a checkpoint lets it skip them.
+// it. To reach a purge that would free its disk, such a node would first have to write all earlier entries, for
+// which it has no space. Truncating the log early makes it fetch a checkpoint instead.
 func (s *steps) checkpointHelpsFullNode() bool {
 	sized, ok := s.state.(sizedState)
 	return ok && peerSpace(s.capacity.peers.Load()) == peerIsFull && sized.SizeBytes() < s.smallState

@@ -24,14 +24,15 @@ const (
 	changeRetry = time.Second
 )
 
-// membership is the member list as of one applied entry. It is immutable, and its predicates accept a nil
-// receiver.
+// membership is the member list as of one applied entry, and the highest node ID assigned so far. It is
+// immutable, and its predicates accept a nil receiver.
 type membership struct {
 	all  []state.MemberInfo
 	last command.NodeID
 }
 
-// removed reports whether a node was a member and no longer is. IDs up to last have been assigned.
+// removed reports whether a node was a member and no longer is. IDs are assigned in ascending order, so any ID
+// up to last once belonged to a member.
 func (m *membership) removed(id uint64) bool {
 	return m != nil && command.NodeID(id) <= m.last && !slices.ContainsFunc(m.all, func(x state.MemberInfo) bool { return uint64(x.ID) == id })
 }
@@ -78,10 +79,10 @@ type memberAction struct {
 
 // plan compares Raft's configuration with the desired members, and returns the next step.
 //
-// New members start as learners. Voters change only by joint consensus, from one odd number to another [8.8]. A
-// change waits until a majority of the new voters has caught up, so that commits never wait for a node to fetch
-// the log. A departing leader transfers leadership during the joint phase, while both configurations still
-// agree on everything.
+// New members start as learners. Voters change only by joint consensus, from one odd number of voters to
+// another (see [8.8] in docs/internals/rules.md). A change waits until a majority of the new voters has caught
+// up, so that commits never wait for a node to fetch the log. A departing leader transfers leadership during
+// the joint phase, while it still has a vote.
 func plan(s *memberView) memberAction {
 	if s.config.Joint() {
 		return s.leaveJoint()
@@ -133,7 +134,8 @@ func singleChange(kind pb.ConfChangeType, id command.NodeID) memberAction {
 	}}}}
 }
 
-// leaveJoint ends the joint phase. Only one of the new voters may do that, so any other leader transfers first.
+// leaveJoint returns the step that ends the joint phase. A leader that is not among the new voters transfers
+// leadership instead, and leaves that step to its successor.
 func (s *memberView) leaveJoint() memberAction {
 	if slices.Contains(s.config.Voters, s.self) {
 		return memberAction{change: &pb.ConfChangeV2{}}
@@ -149,7 +151,7 @@ func (s *memberView) successor() (next command.NodeID) {
 		case s.caughtUp(id) && !leaves:
 			return id
 		case s.caughtUp(id) && next == 0:
-			next = id // this node will have to transfer again
+			next = id // a fallback: it is being removed too, and will have to pass leadership on
 		}
 	}
 	return next
@@ -162,7 +164,7 @@ func (s *memberView) leaving(id command.NodeID) bool {
 
 // voters returns the desired voters in ascending order. It picks first the voters that stay, then learners that
 // have caught up, and then departing voters, which keep their place until a replacement is ready. If that does
-// not give the right number, it returns the current voters.
+// not give the odd number that the cluster should have, it returns the current voters.
 func (s *memberView) voters() []command.NodeID {
 	var want, ready, leaving []command.NodeID
 	staying := 0
@@ -181,10 +183,12 @@ func (s *memberView) voters() []command.NodeID {
 			ready = append(ready, m.ID)
 		}
 	}
-	// A backup of an older feature level can be restored on five nodes, and such a cluster keeps five voters.
+	// The feature level limits the number of voters. A backup from a level that allows three can still be
+	// restored on five nodes, and such a cluster keeps its five voters.
 	number := state.VotersAmong(staying, max(state.MaxVoters(s.level), len(s.config.Voters)))
 	if number > max(3, len(s.config.Voters)) && len(want)+len(ready) < number {
-		number = 3 // waiting for a fifth voter must not hold up growing to three, or a replacement
+		// too few nodes are ready for five voters; do not let that delay growing to three, or replacing a voter
+		number = 3
 	}
 	if len(want) > number {
 		if s.level < command.Level3 && number < 3 {
@@ -220,8 +224,8 @@ func (s *memberView) fittest(voters []command.NodeID, n int) []command.NodeID {
 }
 
 // leavingVoter reports whether a node is being removed by the current joint change. Such a node gets no more
-// leases. The end of the change also ends its epoch, and it must not keep writing deliveries that the cluster
-// then gives to other consumers [3.8].
+// leases, which are short permissions to write deliveries to clients. When the change ends, the cluster gives
+// the messages of the node's clients to other consumers, so its last lease must have expired by then [3.8].
 func (c *consensus) leavingVoter(id uint64) bool {
 	return c.config.Role(command.NodeID(id)) == state.RoleOutgoing && c.progress.members.leaving(id)
 }

@@ -5,7 +5,8 @@ package replica
 import "github.com/oncemq/oncemq/internal/broker/command"
 
 // nextLevelTimer proposes a command that exists only at the next feature level, once the state has reached that
-// level. Upgrade tests use it, because an older node would stop at the command [7.1].
+// level. Only builds for upgrade tests contain it. An older node would stop at the command, so the tests can
+// tell that the level was not raised too early (see [7.1] in docs/internals/rules.md).
 func (c *consensus) nextLevelTimer() {
 	if c.progress.level >= command.Level {
 		c.logger.Info("a census is proposed", "event", "cluster.changed", "level", c.progress.level)

@@ -12,15 +12,17 @@ import (
 // messages are half of all frames, so they are delayed or dropped unless a client is waiting for them. To Raft
 // this looks like a network that delays and loses messages, so safety is not affected.
 
-// eagerFor is how long a follower gets its notices at once after it has sent the leader a request. A follower
-// with clients renews its lease more often than that, so it stays eager.
+// eagerFor is how long a follower stays eager after it has sent the leader a request. An eager follower gets
+// its notices at once. A follower with clients sends read barriers more often than this, so it stays eager.
 const eagerFor = leaseLength
 
 // notices holds back commit notices on the leader, and detects repeated acknowledgements on a follower.
 type notices struct {
 	followers []follower
 	allUntil  time.Duration // all followers are eager until then
-	acked     ack           // the last queued acknowledgement, or zero if the next must be sent in any case
+	// on a follower, the last acknowledgement that was queued; zero if the next must be sent even if it is a
+	// repeat
+	acked ack
 }
 
 // follower is the leader's record of the notices for one peer.
@@ -87,7 +89,7 @@ func (n *notices) hold(m *pb.Message) bool {
 }
 
 // due appends to sends the held notices of eager followers, or of all followers if all is set. The caller sets
-// it on every Raft tick, because a notice may also serve as a probe.
+// all on every Raft tick, because Raft may be waiting for the answer to a notice before it sends more entries.
 func (n *notices) due(sends []*pb.Message, now time.Duration, all bool) []*pb.Message {
 	for i := range n.followers {
 		if f := &n.followers[i]; f.held != nil && (all || now < max(f.eagerUntil, n.allUntil)) {
@@ -97,8 +99,8 @@ func (n *notices) due(sends []*pb.Message, now time.Duration, all bool) []*pb.Me
 	return sends
 }
 
-// received handles a message from a peer. After new entries or a heartbeat, the next acknowledgement is always
-// sent, because the leader may be waiting for one that was lost.
+// received handles a message from a peer. A read barrier makes its sender eager. After new entries or a
+// heartbeat, the next acknowledgement is always sent, because the leader may be waiting for one that was lost.
 func (n *notices) received(m *pb.Message, now time.Duration) {
 	switch t := m.GetType(); {
 	case t == pb.MsgReadIndex:

@@ -12,13 +12,15 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
-// Mailbox receives the effects for this node's connections. Its methods are called on the apply goroutine, one
+// Mailbox receives the effects for this node's connections. An effect is one result of applying a log entry,
+// such as an acknowledgement or a delivery. The methods are called on the goroutine that applies entries, one
 // at a time and in log order. They must not block, and must call no method of the Replica except Propose.
 type Mailbox interface {
 	// Deliver passes on the effects for the connection with the ID local, in order. It is called once per
 	// connection for each group of entries. The slice is reused afterwards, so Deliver must copy it.
 	Deliver(local uint64, effects []command.Effect)
-	// EpochBegun reports that the node's NodeUp command is applied, so it may accept connections.
+	// EpochBegun reports the start of an epoch, a period in which the cluster allows this node to serve
+	// clients.
 	EpochBegun(epoch command.Epoch)
 	// EpochEnded reports that the node's epoch is over, after all earlier effects have been delivered. The
 	// mailbox must close all clients with amqp:connection:forced and the given reason. Unanswered commands may
@@ -28,8 +30,9 @@ type Mailbox interface {
 
 // EagerMailbox is a Mailbox that can handle one connection's effects on the apply goroutine, to save a wake-up.
 type EagerMailbox interface {
-	// DeliverLast replaces Deliver for the last connection of a group. Unless the result is nil, the connection gets
-	// the effects only when its Finish is called, which may use the Replica as a connection does.
+	// DeliverLast replaces Deliver for the last connection of a group of entries. If the result is not nil, the
+	// connection handles the effects only when the Replica calls the result's Finish method. Unlike the
+	// Mailbox's methods, Finish may call any method of the Replica that a connection may call.
 	DeliverLast(local uint64, effects []command.Effect) interface{ Finish() }
 }
 
@@ -42,7 +45,7 @@ type Options struct {
 	// Once the directory belongs to a cluster, Peers may be empty or hold only this node's address. A longer
 	// list must name the same nodes as at bootstrap, and overrides the addresses that those nodes announce.
 	Peers map[command.NodeID]string
-	// PeerHints are addresses to try, by id, if a member is not at its known address.
+	// PeerHints are further addresses, by node ID, to try if a member is not at its known address.
 	PeerHints map[uint64]string
 	// Name is the node's display name; if it is empty, the node keeps its current one. Addresses are where
 	// clients and peers reach the node. Addresses.Peer defaults to the node's entry in Peers.
@@ -64,8 +67,8 @@ type Options struct {
 	// when it has contact again. It must not block. It may be nil.
 	CutOff func(bool)
 	// Fatal is called once, on any goroutine, when the node cannot continue: after a failed write or fsync
-	// (C14), corruption that it cannot recover from, or a panic in the state machine. It must end the process.
-	// If it is nil, the replica stops writing and Run returns the error.
+	// (rule C14 in docs/internals/rules.md), corruption that it cannot recover from, or a panic in the state
+	// machine. It must end the process. If it is nil, the replica stops writing and Run returns the error.
 	Fatal func(error)
 	// Version is the binary's version, for messages. It is shortened to command.MaxVersion bytes.
 	Version string
@@ -102,23 +105,23 @@ type Limits struct {
 	// Tick is the interval of Raft's ticks. The leader sends heartbeats on every tick, and an election starts
 	// after 5 to 9 ticks without one. The default is 100 ms.
 	Tick time.Duration
-	// EntryBytes is the maximum size of an entry, unless it holds a single larger record. The default is 256
-	// KiB.
+	// EntryBytes is the maximum size of an entry, unless it holds a single larger record (one node's batch of
+	// commands). The default is 256 KiB.
 	EntryBytes int
 	// EntriesInFlight is how many uncommitted entries the leader may have. The default is 4.
 	EntriesInFlight int
 	// ApplyBehindBytes is how many bytes the leader may have proposed and not applied before it stops
 	// proposing. The default is 4 MiB.
 	ApplyBehindBytes int
-	// PeerQueueBytes limits the send queue of each stream to a peer. When it is full, Raft messages are dropped
-	// and records stay in the proposal queue. The default is 16 MiB.
+	// PeerQueueBytes limits the send queue of each stream to a peer. When it is full, Raft messages are
+	// dropped, and commands for the leader are sent later. The default is 16 MiB.
 	PeerQueueBytes int
 	// LogFlushBytes is the log size above which the state is flushed, so that the log can be truncated [6.2].
 	// The default is 256 MiB.
 	LogFlushBytes int64
-	// RetainBytes is how much of the log is kept for a lagging node; a node that lags further gets a
-	// checkpoint. HoldBytes is how much more is kept while a checkpoint is on offer. Each defaults to 8 GiB, or
-	// a fifth of the disk if that is less.
+	// RetainBytes is how much of the log is kept for a lagging node. A node that lags further gets a
+	// checkpoint, which is a copy of the state. HoldBytes is how much more is kept while a checkpoint is on
+	// offer. Each defaults to 8 GiB, or a fifth of the disk if that is less.
 	RetainBytes, HoldBytes int64
 	// FetchBytes limits the bytes per second sent to nodes that fetch a checkpoint. The default is 100 MiB.
 	FetchBytes int64
@@ -136,8 +139,8 @@ type Limits struct {
 	// ReserveBytes is the disk space that is set aside so that a full node can still write the entries that
 	// free space [8.5]. The default is a third of the headroom of a [diskspace.Plan].
 	ReserveBytes int64
-	// StateBytes is the node's memory budget for the state, by the state's own accounting [8.5]. With 0 the
-	// node reports no budget.
+	// StateBytes is the node's memory budget for the state, measured by the state's own estimate of its size
+	// [8.5]. With 0 the node reports no budget.
 	StateBytes int64
 	// CacheBytes and MemTableBytes are passed to the store, which has its own defaults.
 	CacheBytes    int64

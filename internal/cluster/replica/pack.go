@@ -11,17 +11,17 @@ import (
 // replication and one fsync.
 
 // packer is the leader's queue of records that it has received and not yet proposed. It packs them into
-// entries, and gives each node an equal share of the bytes [8.6].
+// entries, and gives each node an equal share of the bytes (see [8.6] in docs/internals/rules.md).
 type packer struct {
 	streams map[uint64]*stream
 	order   []uint64          // the node IDs, in a fixed order
-	served  uint64            // fair queueing's virtual time: the start tag of the record that was packed last
+	served  uint64            // the virtual time of fair queueing, in bytes: when the last packed record started
 	system  []command.Command // the leader's own commands, such as NodeUp and Tick, which go first
 	held    []byte            // an entry that Raft has refused, to be proposed again
 	spare   []byte            // the last entry's buffer, which is reusable because Raft copies proposals
 
 	window    []proposal // entries that are proposed and not yet applied, by index
-	unindexed int        // entries proposed since the last Ready, whose indexes are not known yet
+	unindexed int        // the number of proposed entries that Raft has not given an index yet
 	commit    uint64
 	bytes     int // the total size of window
 
@@ -31,20 +31,23 @@ type packer struct {
 	gatherUntil time.Duration
 }
 
-// stream holds the records that have arrived from one node.
+// stream holds the records that have arrived from one node. id rises whenever that node starts resending.
 type stream struct {
 	id      uint64
 	records []queuedRecord
-	served  uint64 // the virtual time at which its last record ended; an idle stream saves up no credit
+	// the virtual time at which its last record ended; next raises it to packer.served, so idling earns no
+	// extra share
+	served uint64
 }
 
-// queuedRecord is a record that waits to be packed. A peer's record is kept encoded, and the leader's own is
-// not.
+// queuedRecord is a record that waits to be packed. A peer's record is in encoded, and one of the leader's own
+// is in record.
 type queuedRecord struct {
 	encoded []byte
 	record  command.Record
 }
 
+// size returns the record's encoded size. For the leader's own record, it estimates 20 bytes for the header.
 func (p *queuedRecord) size() int {
 	if p.encoded != nil {
 		return len(p.encoded)
@@ -64,8 +67,8 @@ func newPacker() *packer {
 	return p
 }
 
-// setNodes sets the nodes that may send records. The records of a node that has left are dropped, because its
-// epoch has ended.
+// setNodes sets the nodes that may send records. The queued records of a node that has left are dropped,
+// because the state would ignore them.
 func (p *packer) setNodes(nodes []uint64) {
 	former := p.streams
 	p.order, p.streams = nodes, map[uint64]*stream{}
@@ -84,8 +87,9 @@ func (p *packer) reset() {
 	}
 }
 
-// receive queues the encoded records in data, and takes ownership of it. A higher stream ID means that the node
-// is resending from its oldest unapplied record, so the records of its previous stream are dropped.
+// receive queues the encoded records in data, and takes ownership of data. A higher stream ID means that the
+// node is resending from its oldest unapplied record, so the records of its previous stream are dropped.
+// Records with a lower stream ID are ignored.
 func (p *packer) receive(from, id uint64, data []byte) error {
 	s := p.streams[from]
 	if s == nil || id < s.id {
@@ -130,7 +134,8 @@ func (p *packer) nextIndex(applied uint64) uint64 {
 	return applied + uint64(p.unindexed) + 1
 }
 
-// waiting estimates the size of the next entry, and stops counting at limit. It returns 0 if nothing is queued.
+// waiting estimates the size in bytes of the next entry, with rough allowances for headers and system commands.
+// It stops counting at limit, and returns 0 if nothing is queued.
 func (p *packer) waiting(limit int) int {
 	size := 64 * len(p.system)
 	for _, id := range p.order {
@@ -142,8 +147,8 @@ func (p *packer) waiting(limit int) int {
 	return size
 }
 
-// next packs the system commands and as many records as fit into limit bytes into one entry. A larger record
-// gets an entry of its own.
+// next removes the system commands and as many records as fit into limit bytes from the queues, and returns
+// them as one entry. A larger record gets an entry of its own.
 func (p *packer) next(limit int, header command.EntryHeader) []byte {
 	buffer := p.spare[:0]
 	p.spare = nil
@@ -187,13 +192,13 @@ func (p *packer) nextStream() (due *stream) {
 	return due
 }
 
-// gatherFor is the longest that a small entry waits for the previous one to commit. Each entry costs every node an
-// fsync and several network calls, and the disks are busy with the previous one anyway. The limit keeps entries
-// pipelined on a slow network.
+// gatherFor is the longest that a small entry waits for more records while an earlier entry is uncommitted.
+// Each entry costs every node an fsync and several network calls, and the disks are busy with the earlier entry
+// anyway. Without the limit, a slow network would have only one entry in flight.
 const gatherFor = 5 * time.Millisecond
 
-// pack proposes entries while records are queued, as long as few enough entries are uncommitted and the apply
-// step keeps up.
+// pack proposes entries while records are queued. It stops when Limits.EntriesInFlight entries are uncommitted,
+// or Limits.ApplyBehindBytes are unapplied.
 func (c *consensus) pack() {
 	p := c.packer
 	p.gathering = false

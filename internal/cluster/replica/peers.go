@@ -9,12 +9,13 @@ import (
 	"github.com/oncemq/oncemq/internal/cluster/peer"
 )
 
-// peerHandler turns frames from peers into events for the Raft step. Its methods run on the goroutines that
-// read from the peers. Frames that may be large go through bounded, which blocks the reader while too much is
-// queued.
+// peerHandler turns frames from peers into events for the Raft step (consensus.go). Its methods run on the
+// goroutines that read from the peers. Frames that may be large are added with the function bounded, which
+// blocks the reader while too much is queued.
 type peerHandler struct {
 	events *inbox[event]
-	// queue and bounded add an event. They need not wake the Raft step, because peer.Config.Drained runs it.
+	// queue and bounded add an event. They need not wake the Raft step, because the reader runs that step
+	// through peer.Config.Drained when it has no more frames.
 	queue   func(e ...event)
 	bounded func(e event, bytes int)
 }
@@ -23,7 +24,7 @@ type peerHandler struct {
 func (h peerHandler) Raft(from uint64, message []byte) {
 	m := newMessage()
 	if err := (proto.UnmarshalOptions{Merge: true}).Unmarshal(message, m); err != nil || m.GetFrom() != from {
-		return // the frame's checksum was valid, so the message must be from another version
+		return // drop it; the frame's checksum was valid, so this is not corruption but probably another version
 	}
 	if len(m.Entries) > 0 {
 		h.bounded(event{kind: evMessage, from: from, message: m}, len(message))
@@ -84,7 +85,8 @@ func (p payload) AppendTo(dst []byte) []byte {
 	return out
 }
 
-// Size implements peer.Payload.
+// Size implements peer.Payload. It is an estimate: 64 bytes for the message and 16 for each entry, plus the
+// data.
 func (p payload) Size() int {
 	n := 64
 	for _, e := range p.m.Entries {

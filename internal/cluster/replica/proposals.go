@@ -8,13 +8,16 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// A record is a numbered batch of commands from one node. The numbers restart with each epoch, which is one
-// period in which the node may serve clients (see epoch.go). The state applies only the next number in a node's
-// sequence and ignores repeats, so the node can always resend a record safely.
+// A record is a numbered batch of commands from one node, and its body is the encoded commands. The numbers
+// restart with each epoch, which is one period in which the node may serve clients (see epoch.go). The state
+// applies only the next number in a node's sequence and ignores repeats, so the node can always resend a record
+// safely.
+//
+// A body above command.MaxPartBytes is split into parts, each of which is a record of its own.
 
 // partsAhead is how many parts of a large command are in flight at once. The limit lets other records go
-// between the parts [5.2]. It is a little above Limits.EntriesInFlight: with fewer parts the disks would idle
-// while parts are applied, and more would only delay other records.
+// between the parts (see [5.2] in docs/internals/rules.md). It is a little above Limits.EntriesInFlight: with
+// fewer parts the disks would idle while parts are applied, and more would only delay other records.
 const partsAhead = 6
 
 // proposalQueue holds the records that this node has proposed in its current epoch and has not applied yet. It
@@ -26,23 +29,23 @@ type proposalQueue struct {
 	mu sync.Mutex // guards all fields below
 
 	epoch    command.Epoch // 0 while the node has no epoch
-	nonce    [16]byte      // identifies this node's pending or applied NodeUp command
+	nonce    [16]byte      // random; identifies this node's request for an epoch (NodeUp) in the log
 	stopping bool          // the node is stopping and accepts no more proposals
 
 	// pending holds the unapplied records. Invariant: pending[i].number == pending[0].number+i, and next is one
 	// more than the last record's number.
 	pending []pendingRecord
 	next    uint64
-	// unsent is the number of the first record that has not been sent on the current stream.
+	// unsent is the number of the next record to send to the leader.
 	unsent uint64
 	// bytes is the total size of the bodies in pending and waiting.
 	bytes int
 
-	// waiting holds large bodies, and later bodies of the same connections, which must not overtake them. The
-	// first is being split into parts, and its first offset bytes have been moved to pending.
+	// waiting holds large bodies, and later bodies of the same connections, which must not overtake them.
+	// waiting[0] is being split into parts, and offset is how many of its bytes have been moved to pending.
 	waiting  []waitingBody
 	offset   int
-	commands uint64 // the sequence number of the latest large command
+	commands uint64 // the number of large bodies so far, which identifies the parts of the latest
 	partsOut int    // the number of parts in pending
 }
 
@@ -88,7 +91,8 @@ func (q *proposalQueue) propose(body []byte, done func(error)) bool {
 	return true
 }
 
-// mustWait reports whether an earlier body of the same connection is still in waiting.
+// mustWait reports whether an earlier body of the same connection is still in q.waiting. A body of no
+// connection (ID 0) never waits.
 func (q *proposalQueue) mustWait(body []byte) bool {
 	if len(q.waiting) == 0 {
 		return false
@@ -102,6 +106,7 @@ func (q *proposalQueue) mustWait(body []byte) bool {
 	return false
 }
 
+// push gives p the next number and adds it to q.pending.
 func (q *proposalQueue) push(p pendingRecord) {
 	p.number = q.next
 	q.next++

@@ -14,16 +14,17 @@ import (
 const (
 	// recordsBytes is roughly the maximum size of one frame of records.
 	recordsBytes = 128 << 10
-	// stuckAfter is how long the oldest record may stay unapplied, while nothing else is applied, before all
-	// records are resent. Resending is harmless, whatever caused the loss.
+	// stuckAfter is how long the oldest record may stay unapplied, while no other entry is applied either,
+	// before all records are resent. Resending is harmless, whatever caused the loss.
 	stuckAfter = time.Second
 	// expectedPause is how long repeated reports of the same gap are ignored. Records of the previous stream
 	// are still passing through the log, and each of them reports the gap again.
 	expectedPause = 100 * time.Millisecond
 )
 
-// sender tracks the stream of records from this node to the leader. It starts a new stream, from the oldest
-// unapplied record, for each new leader and whenever a record may have been lost [1.1].
+// sender tracks the stream of records from this node to the leader. A stream is one pass over the unapplied
+// records, in order. The sender starts a new one, from the oldest unapplied record, for each new leader and
+// whenever a record may have been lost (see [1.1] in docs/internals/rules.md).
 type sender struct {
 	stream  uint64 // the current stream's ID, which rises with every new stream
 	rewound bool   // the next send starts a new stream
@@ -38,7 +39,8 @@ type sender struct {
 // restart makes the next send start a new stream at the oldest unapplied record.
 func (s *sender) restart(now time.Duration) { s.rewound, s.since = true, now }
 
-// expected handles the state's report that it found a gap and expects record n.
+// expected handles the state's report that it found a gap and expects record n. It starts a new stream, unless
+// the same gap has just been reported.
 func (s *sender) expected(now time.Duration, n uint64) {
 	if n == s.expectedN && now < s.expectedAt+expectedPause {
 		return
@@ -47,7 +49,8 @@ func (s *sender) expected(now time.Duration, n uint64) {
 	s.restart(now)
 }
 
-// progress notes that an entry was applied, so that a slow log is not mistaken for a lost record.
+// progress restarts the stuckAfter timer when any entry is applied, so that a slow log is not mistaken for a
+// lost record.
 func (s *sender) progress(now time.Duration) { s.since = now }
 
 // sendRecords forwards the unsent records of the proposal queue to the leader.
@@ -91,7 +94,8 @@ func (c *consensus) sendRecords() {
 	}
 }
 
-// packOwnRecords moves the leader's own records straight from its proposal queue to the packer.
+// packOwnRecords moves the leader's own records straight from its proposal queue to the packer, which builds
+// the entries.
 func (c *consensus) packOwnRecords() {
 	own := c.packer.streams[c.self]
 	if own.id != c.sender.stream {
@@ -106,7 +110,8 @@ func (c *consensus) packOwnRecords() {
 	}
 }
 
-// onRecords queues a peer's records if this node leads the term that they were sent for.
+// onRecords queues a peer's records if this node leads the term that they were sent for. Otherwise it drops
+// them, and the peer resends them once it knows the new leader.
 func (c *consensus) onRecords(e *event) {
 	c.notices.markEager(e.from, c.now)
 	if !c.isLeader() || e.term != c.term {

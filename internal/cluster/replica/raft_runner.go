@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// raftRunner runs the Raft step on one goroutine at a time. A goroutine that has an event normally runs the
-// step itself, which saves waking another one. The runner's own goroutine handles the timer, and events that
-// arrive while the step is running elsewhere.
+// raftRunner runs the Raft step, which feeds queued events to Raft (consensus.go), on one goroutine at a time.
+// A goroutine that has an event normally runs the step itself, which saves waking another one. The runner's own
+// goroutine handles the timer, and events that arrive while the step is running elsewhere.
 type raftRunner struct {
 	events *inbox[event]
 	clock  func() time.Duration
@@ -41,8 +41,9 @@ func (r *raftRunner) loop(stop <-chan struct{}) {
 	}
 }
 
-// try runs the step on the caller's goroutine, unless it is running elsewhere or loop is not. The caller must
-// hold no lock that the step takes.
+// try runs the step on the caller's goroutine. It returns false if the step is already running, or if loop has
+// not started or has returned; the caller should then wake loop. The caller must hold no lock that the step
+// takes.
 func (r *raftRunner) try() (ran bool) {
 	if !r.mu.TryLock() {
 		return false
@@ -55,9 +56,11 @@ func (r *raftRunner) try() (ran bool) {
 	return ran
 }
 
+// run runs the step once and sets the timer for the next time. The caller must hold r.mu.
 func (r *raftRunner) run() {
 	wake := r.step()
-	// A timer that fires too early costs one idle step. Resetting it in every step would cost more.
+	// Reset the timer only if it would fire too late or has already fired. Firing too early costs one idle
+	// step, which is cheaper than a reset in every step.
 	if now := r.clock(); wake < r.armed || r.armed <= now {
 		r.armed = wake
 		r.timer.Reset(wake - now)

@@ -13,9 +13,9 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// ready takes Raft's Ready and routes it: new entries to the append step, committed entries to the apply step,
-// and messages to peers. Storage writes are asynchronous, so the leader sends entries while it is still writing
-// them.
+// ready takes Raft's Ready and routes it: new entries to the append step, which writes the log, committed
+// entries to the apply step, which runs the state machine, and messages to peers. Storage writes are
+// asynchronous, so the leader sends entries while it is still writing them.
 func (c *consensus) ready() {
 	rd := c.node.Ready()
 	if rd.HardState != nil {
@@ -47,8 +47,9 @@ func (c *consensus) ready() {
 	}
 }
 
-// queueAppend passes a storage write to the append step. A write that only raises the commit index does not
-// wake that step, because nothing waits for it.
+// queueAppend passes a storage write to the append step, without the acknowledgements that only repeat the
+// previous one (see notice.go). A write that only raises the commit index does not wake that step, because
+// nothing waits for it.
 func (c *consensus) queueAppend(m *pb.Message) {
 	m.Responses = slices.DeleteFunc(m.Responses, c.notices.isRepeat)
 	before := c.vote
@@ -61,12 +62,13 @@ func (c *consensus) queueAppend(m *pb.Message) {
 	}
 }
 
-// holdVotes delays a candidate's vote requests until its new term and its own vote are on disk.
+// holdVotes delays a candidate's vote requests until its new term and its own vote are on disk. It moves them
+// into the responses of the storage write, and returns the remaining messages.
 //
-// Raft sends the requests at once, and only delays counting the candidate's own vote. But the votes of two
-// other nodes are enough to elect it. If it then crashed before its term was on disk, it would restart in the
-// previous term, campaign for the same term again, and get the same votes. It would lead that term twice, and
-// write different entries with the same terms and indexes.
+// Raft sends the requests at once, and only delays counting the candidate's own vote. But the votes of the
+// other nodes can be enough to elect it. If it then crashed before its term was on disk, it would restart in
+// the previous term, campaign for the same term again, and get the same votes. It would lead that term twice,
+// and write different entries with the same terms and indexes.
 func holdVotes(messages []*pb.Message) []*pb.Message {
 	at := slices.IndexFunc(messages, func(m *pb.Message) bool { return m.GetTo() == raft.LocalAppendThread })
 	if at < 0 {
@@ -82,7 +84,8 @@ func holdVotes(messages []*pb.Message) []*pb.Message {
 	})
 }
 
-// trackEntries updates the step's bookkeeping for entries that are about to be appended.
+// trackEntries notes the last index and the timestamps of entries that are about to be appended. On the leader
+// it also tells the packer their indexes and, in the demo's unsafe mode, has them applied at once.
 func (c *consensus) trackEntries(entries []*pb.Entry) {
 	if len(entries) == 0 {
 		return
@@ -108,15 +111,18 @@ func (c *consensus) trackEntries(entries []*pb.Entry) {
 	}
 }
 
-// send queues a Raft message for a peer. It enforces the lease rules on answers to read barriers, holds back
-// commit notices, and now and then sends this node's wall-clock time along with a heartbeat response.
+// send queues a Raft message for a peer, with three additions. An answer to a read barrier gives the peer a
+// lease to write deliveries, so it is recorded, or dropped if the peer is about to be declared dead (see
+// epoch.go). An append that only announces a commit may be held back (see notice.go). A heartbeat response is
+// accompanied by this node's wall-clock time every clockEvery.
 func (c *consensus) send(m *pb.Message) {
 	if m.GetType() == pb.MsgReadIndexResp && c.withholdsLease(m.GetTo()) {
 		return // the node will ask again
 	}
 	if _, ended := c.epochs.proposedDown[m.GetTo()]; ended && m.GetType() == pb.MsgReadIndexResp {
-		// The end of the node's epoch may have been applied after Raft chose the index. The node must apply
-		// that end before it uses the lease.
+		// This leader has proposed to end the peer's epoch, and that entry may have been applied after Raft
+		// chose the index. Raise the index, so that the peer applies the entry and closes its clients before it
+		// uses the lease.
 		m.Index = new(max(m.GetIndex(), c.progress.index))
 	}
 	if m.GetType() == pb.MsgApp && c.notices.hold(m) {
@@ -161,7 +167,7 @@ func (c *consensus) roleChanged(role raft.StateType, lead uint64) {
 		c.packer.reset()
 		c.transferUntil = 0
 		if !c.safety || mutant.On(mutant.EarlyApply) {
-			// drops the entries that wait to be applied early
+			// A job without entries drops those that wait to be applied before their commit.
 			c.out.applies = append(c.out.applies, applyJob{kind: jobEarly})
 		}
 	}
@@ -184,8 +190,8 @@ func (c *consensus) elected() {
 	c.epochs.elected(c.now)
 	c.stall.reset(c.now)
 	if !c.progress.bootstrapped {
-		// ClusterInit must be the first command of a cluster, and of each new timeline. Repeating it is
-		// harmless.
+		// ClusterInit must be the first command of a cluster, and the first after each restore. An earlier
+		// leader may already have proposed it, but repeating it is harmless.
 		clusterInit := &command.ClusterInit{
 			Cluster: c.identity.Cluster, Timeline: c.identity.Timeline, Level: command.Level,
 			Version: c.version,

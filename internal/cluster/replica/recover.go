@@ -10,9 +10,9 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/kv"
 )
 
-// This file decides when a node recovers from its peers, and package recovery does the work. A recovery ends
-// with ErrInstalled, as the fetch of a lagging node does. The next Open then installs the fetched checkpoint,
-// or finds the repaired directory.
+// A node whose data directory is corrupt recovers from its peers. This file decides when, and package recovery
+// does the work. A recovery ends by stopping the replica with ErrInstalled. The next Open then installs the
+// copy of the state that was fetched, or finds the repaired directory.
 
 // mayRecover reports whether this node belongs to a cluster with other nodes to recover from. A node with
 // safety off never recovers, because its data was never meant to be durable.
@@ -20,9 +20,9 @@ func (r *Replica) mayRecover() bool {
 	return r.dir != nil && !r.opts.SafetyOff && len(r.roster.others()) > 0 && r.dir.Identity().Cluster != [16]byte{}
 }
 
-// recoverIfCorrupt takes the result of opening the data directory. If the directory is corrupt or marked as
-// corrupt, and the node can recover, it puts the replica into recovery mode and returns nil. Otherwise it
-// returns the error, if any.
+// recoverIfCorrupt takes the result of opening the data directory. If err is corruption, or an earlier run has
+// marked the directory as corrupt (Loss is not 0), and the node can recover, it puts the replica into recovery
+// mode and returns nil. Otherwise it returns the error, if any.
 func (r *Replica) recoverIfCorrupt(err error) error {
 	if r.dir == nil || err == nil && r.dir.Loss() == 0 {
 		return err
@@ -61,7 +61,8 @@ func (r *Replica) closeDisk() (err error) {
 }
 
 // reopenIfCorrupt handles an error of a running replica. If err is corruption that the node can recover from,
-// it marks the directory, stops the replica so that the next Open starts the recovery, and returns true.
+// it marks the directory as corrupt, stops the replica so that the next Open starts the recovery, and returns
+// true. After false, the caller must treat err as fatal.
 func (r *Replica) reopenIfCorrupt(err error) bool {
 	loss := storage.LossOf(err)
 	switch {

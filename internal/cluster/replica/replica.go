@@ -26,8 +26,9 @@ import (
 // logRepeatEvery is how often a recurring failure is logged.
 const logRepeatEvery = 10 * time.Second
 
-// Replica is one node's replica. It owns the data directory and the connections to peers, and runs each step on
-// a goroutine. All exported methods are safe for concurrent use.
+// Replica is one node's replica. It owns the data directory and the connections to peers, and runs the steps
+// (Raft, append, apply and maintenance; see the package comment) on goroutines. All exported methods are safe
+// for concurrent use.
 type Replica struct {
 	steps
 	runner *raftRunner
@@ -37,7 +38,7 @@ type Replica struct {
 	roster roster
 	peers  *peer.Network
 
-	provider snapshot.Provider // serves the checkpoint that other nodes may fetch
+	provider snapshot.Provider // serves the checkpoint, a copy of the state, that lagging nodes may fetch
 	fetcher  *snapshot.Fetcher
 	scrubber *scrub.Scrubber
 	meter    *diskspace.Meter
@@ -124,13 +125,15 @@ func (o *Options) validate() error {
 }
 
 // hasOthers reports whether there are other nodes to recover from, without reading the identity file, which may
-// be corrupt. It uses the peer list or, if that is empty, the nodes that the directory names.
+// be corrupt. It uses the peer list or, if that is empty, the nodes that the directory names. With safety off
+// it is always false.
 func (o *Options) hasOthers() bool {
 	return !o.SafetyOff && (len(o.Peers) > 1 || len(o.Peers) == 0 && datadir.KnowsOthers(o.FS, o.Dir, uint64(o.Node)))
 }
 
 // openFiles opens the data directory, installs a fetched checkpoint if there is one, opens the log and the
-// state, and loads the state machine.
+// state, and loads the state machine. If the directory is marked as corrupt, it returns nil without opening the
+// log or the state.
 func (r *Replica) openFiles() (err error) {
 	o := &r.opts
 	if r.dir, err = datadir.Open(datadir.Options{
@@ -191,6 +194,7 @@ func (r *Replica) fitRetention() {
 	}
 }
 
+// listen opens the listener for peers, unless the options supply one or the node has no peers.
 func (r *Replica) listen() (err error) {
 	others := len(r.roster.others())
 	if r.corruption == nil {
@@ -270,7 +274,8 @@ func (r *Replica) prepareLoops(ctx context.Context) ([]func(<-chan struct{}), er
 	if err != nil {
 		return nil, err
 	}
-	// The stream IDs come from the wall clock, because they must keep rising across restarts.
+	// The IDs of the streams that carry commands to the leader start at the wall-clock time, because they must
+	// keep rising across restarts.
 	if err := r.build(identity, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())),
 		uint64(time.Now().UnixMicro())); err != nil {
 		return nil, err
@@ -281,8 +286,8 @@ func (r *Replica) prepareLoops(ctx context.Context) ([]func(<-chan struct{}), er
 	}, nil
 }
 
-// fail stops the replica because of err. Corruption that the node can recover from makes it reopen, and any
-// other error is fatal.
+// fail stops the replica because of err. If err is corruption that the node can recover from, Run returns
+// ErrCorruptDir. Any other error goes to Options.Fatal. Only the first failure counts.
 func (r *Replica) fail(err error) {
 	if r.failure.Load() == nil && r.reopenIfCorrupt(err) {
 		return

@@ -11,13 +11,15 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state"
 )
 
-// requests tracks the commands that the node has proposed on its own behalf, until their effects arrive.
+// requests tracks the commands that the node has proposed on its own behalf, until their effects arrive. An
+// effect is the result of applying a command, and carries the ID of its request.
 type requests struct {
 	mu      sync.Mutex
 	last    uint64
 	waiting map[uint64]func(command.Effect, error) // guarded by mu
 }
 
+// begin registers the callback of a new request, and returns the request's ID.
 func (q *requests) begin(done func(command.Effect, error)) uint64 {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -38,13 +40,15 @@ func (q *requests) forget(id uint64) (done func(command.Effect, error)) {
 	return done
 }
 
+// answer passes an effect to the callback of its request, if that is still waiting.
 func (q *requests) answer(e command.Effect) {
 	if done := q.forget(e.Request); done != nil {
 		done(e, nil)
 	}
 }
 
-// endAll fails all requests with ErrEpochEnded, oldest first.
+// endAll fails all requests with ErrEpochEnded, oldest first. It is called when the node loses its epoch, the
+// cluster's permission to serve clients and propose commands.
 func (q *requests) endAll() {
 	q.mu.Lock()
 	waiting := q.waiting
@@ -78,7 +82,8 @@ func (s *steps) request(cmd command.Command, done func(command.Effect, error)) (
 // ErrNoEpoch and ErrNoQuorum mean that nothing was proposed. After ErrEpochEnded, ErrClosed or the error of
 // ctx, the command may still be applied.
 func (r *Replica) Request(ctx context.Context, cmd command.Command) (command.Effect, error) {
-	if need := command.LevelOf(cmd); need > command.Level1 { // at a lower level, the command would stop every node
+	if need := command.LevelOf(cmd); need > command.Level1 {
+		// a cluster below that feature level would stop at the command, so check first
 		level := make(chan uint32, 1)
 		if err := r.Read(ctx, func(m *state.Machine) { at, _ := m.Level(); level <- at }); err != nil {
 			return command.Effect{}, err
@@ -111,8 +116,8 @@ func (r *Replica) Request(ctx context.Context, cmd command.Command) (command.Eff
 	}
 }
 
-// Read runs fn on the apply goroutine after a read barrier. fn must be quick, must not modify the state
-// machine, and must keep no reference into it.
+// Read runs fn on the apply goroutine after a read barrier, so that fn sees everything that was committed
+// before the call. fn must be quick, must not modify the state machine, and must keep no reference into it.
 //
 // Read returns ErrNoQuorum if the barrier fails, and ErrNoEpoch if the node is recovering. If it returns
 // ErrClosed or the error of ctx, fn may still run.
@@ -154,7 +159,7 @@ func (r *Replica) read(ctx context.Context, schedule func(done func(ok bool)), f
 	}
 }
 
-// RawWriter proposes record bodies without a protocol adapter, for `oncemq bench raw`. The bodies take the same
+// RawWriter proposes encoded commands without a protocol adapter, for `oncemq bench raw`. They take the same
 // path through the log as those of clients.
 type RawWriter struct{ replica *Replica }
 

@@ -12,8 +12,9 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 )
 
-// roster knows the cluster's nodes from the data directory and the operator's options. It needs no state, so it also
-// works before the cluster is bootstrapped and while the node recovers.
+// roster knows the cluster's nodes from the data directory and the operator's options. It does not use the
+// replicated state, so it also works before the cluster is bootstrapped and while the node recovers from
+// corruption.
 type roster struct {
 	dir     *datadir.Dir
 	path    string // the path of dir, for messages
@@ -25,12 +26,13 @@ type roster struct {
 	saved *membership // the member list last written to dir; owned by the maintenance goroutine
 }
 
-// identity returns the identity that this node presents to its peers.
+// identity returns the identity that this node presents to its peers. Its voters are those that bootstrapped
+// the cluster or, for a new directory, those in Options.Peers.
 func (r *roster) identity() peer.Identity {
 	s := r.dir.Identity()
 	voters, err := r.dir.Voters()
 	if empty := s.Cluster == [16]byte{} && s.Timeline == 0; err != nil || empty || len(voters) == 0 {
-		voters = r.listed() // if the saved list is missing or unreadable, bootstrap reports that
+		voters = r.listed() // a missing or unreadable list is not an error here, because checkVoters reports it
 	}
 	return peer.Identity{Cluster: s.Cluster, Timeline: s.Timeline, Node: s.Node, Birth: r.dir.BirthID(), Voters: voters}
 }
@@ -70,8 +72,8 @@ func (r *roster) others() []uint64 {
 }
 
 // saveMembers saves the members' addresses for the next start, if m has changed. A failure, most likely a full
-// disk, is only logged. The addresses come from the network rather than from m, because the state knows less
-// than the saved file while old entries are replayed.
+// disk, is only logged. The addresses come from peers rather than from m. While old entries are replayed after
+// a restart, m is out of date, and would overwrite newer addresses in the file.
 func (r *roster) saveMembers(m *membership, peers *peer.Network) {
 	if m == nil || m == r.saved {
 		return

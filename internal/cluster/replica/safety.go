@@ -15,13 +15,12 @@ import (
 //   - The leader applies an entry, and so answers its clients, as soon as it has proposed it (jobEarly). It
 //     does not limit the entries in flight.
 //   - Entries are sent to the other nodes only every lazyEvery.
-//   - Only the leader has an epoch, and therefore clients. A follower's answers would be slow, and too safe for
-//     the demo.
+//   - Only the leader serves clients. A follower would answer only after the commit, and so would lose nothing.
 //
 // A leader that is killed thus loses what it acknowledged in the last lazyEvery, because the next leader never
 // got it. A leader that was only paused or cut off may find that the others continued without entries that it
-// has applied. It then stops with ErrDiverged, and restarts with the cluster's state, because its own was never
-// flushed. No message is dropped or repeated on purpose.
+// has applied. It then stops with ErrDiverged. Its state was never flushed, so after a restart it rebuilds the
+// state from the cluster's log. No message is dropped or repeated on purpose.
 
 // lazyEvery is how often entries are replicated with safety off.
 const lazyEvery = 200 * time.Millisecond
@@ -32,7 +31,7 @@ const memTableSafetyOff = 1 << 30
 
 // earlyEntries tracks the entries that an unsafe leader applies before they are committed.
 type earlyEntries struct {
-	waiting []*pb.Entry // proposed, but preceded by entries that must be committed first
+	waiting []*pb.Entry // proposed and not applied yet, because an earlier entry still has to be applied
 	first   uint64      // the index of terms[0]
 	terms   []uint64    // the terms of the entries that are applied and not yet committed
 }
@@ -45,7 +44,8 @@ func (x *earlyEntries) add(entries []*pb.Entry) {
 	}
 }
 
-// next returns the entry after index taken if it is waiting to be applied early, and nil otherwise.
+// next removes and returns the entry with index taken+1, and remembers its term for needsApply. It returns nil
+// if that entry is not waiting. taken is the last index that the caller has applied or is about to apply.
 func (x *earlyEntries) next(taken uint64) *pb.Entry {
 	for len(x.waiting) > 0 && x.waiting[0].GetIndex() <= taken {
 		x.waiting = x.waiting[1:]
@@ -89,7 +89,8 @@ type lazySends struct {
 func (l *lazySends) filter(now time.Duration, sends []*pb.Message) []*pb.Message {
 	kept := sends[:0]
 	for _, m := range sends {
-		// Empty entries are not delayed, because a new leader announces itself with one.
+		// Size exceeds this overhead only if an entry has data. Empty entries are not delayed, because a new
+		// leader announces itself with one.
 		if m.GetType() == pb.MsgApp && (payload{m}).Size() > 64+16*len(m.Entries) {
 			l.held = append(l.held, m)
 			continue

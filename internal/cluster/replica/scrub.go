@@ -9,8 +9,9 @@ import (
 	"github.com/oncemq/oncemq/internal/transport/throttle"
 )
 
-// Corruption that a scrub finds makes the node recover from its peers, but only when they can continue without
-// it. Data that no reader has needed yet can wait, and two nodes that recover at once would stop the cluster.
+// A scrub reads the log and the state in the background to find corruption. A finding makes the node recover
+// from its peers, but only when they can continue without it. Nothing has needed the corrupt data yet, so the
+// recovery can wait, and two nodes that recover at once would stop the cluster.
 
 // spareCheckEvery is the pause between two checks of whether the other nodes can continue without this one.
 const spareCheckEvery = time.Second
@@ -28,9 +29,10 @@ func (r *Replica) scrubLoop(ctx context.Context) {
 	}
 }
 
-// checkpointCorrupt handles corruption that was found while creating a checkpoint for another node. This node
-// must not recover yet: the other one is already out of service, and the cluster would lose its majority. So it
-// transfers leadership to a node whose state may be intact, and leaves its own recovery to the scrubber.
+// checkpointCorrupt handles corruption that was found while copying the state for a lagging or recovering node.
+// This node must not recover yet: the other one is already out of service, and the cluster would lose its
+// majority. So it transfers leadership to a node whose state may be intact, and passes err to the scrubber,
+// which calls recoverWhenSpared.
 func (r *Replica) checkpointCorrupt(err error) {
 	r.logger.Error("a node needs a checkpoint, but this node's state is corrupt; handing leadership over", "event",
 		"disk.damaged", "error", err)

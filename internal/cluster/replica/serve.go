@@ -10,12 +10,13 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// Propose queues a record body and takes ownership of it. A body holds encoded commands of at most one
-// connection. It returns false if the node has no epoch.
+// Propose queues a record for the log, and takes ownership of its body, which holds encoded commands of at most
+// one connection. It returns false, and queues nothing, if the node is stopping or has no epoch, the cluster's
+// permission to serve clients.
 //
 // A node's records are applied in the order in which they were proposed, with one exception: a body above
-// command.MaxPartBytes is split into parts, and records of other connections can overtake it. Propose may run the
-// Raft step on the caller's goroutine, but does not block otherwise.
+// command.MaxPartBytes is split into parts, and records of other connections can overtake it. Propose may run
+// Raft on the caller's goroutine, but does not block otherwise.
 func (s *steps) Propose(body []byte) bool {
 	if !s.proposals.propose(body, nil) {
 		return false
@@ -24,6 +25,8 @@ func (s *steps) Propose(body []byte) bool {
 	return true
 }
 
+// propose is like Propose, but never runs Raft on the caller's goroutine. It calls done when the body is
+// applied or the epoch ends.
 func (s *steps) propose(body []byte, done func(error)) bool {
 	if !s.proposals.propose(body, done) {
 		return false
@@ -33,7 +36,7 @@ func (s *steps) propose(body []byte, done func(error)) bool {
 }
 
 // Backlog returns how many bytes this node has proposed and not yet applied. Above 8 MiB, senders should get no
-// credit [8.6].
+// credit (see [8.6] in docs/internals/rules.md).
 func (s *steps) Backlog() int { return s.proposals.backlog() }
 
 // Barrier performs a read barrier (Raft's ReadIndex). It calls done with true once this replica has applied
@@ -44,10 +47,12 @@ func (s *steps) Backlog() int { return s.proposals.backlog() }
 // not called after the replica has stopped.
 func (s *steps) Barrier(done func(ok bool)) { s.events.put(event{kind: evBarrier, done: done}) }
 
-// LeaseUntil returns the monotonic time until which this node may write deliveries, or the zero time if it has
-// no lease [3.8]. The lease ends 1 s after the last successful barrier was sent. After a lapse, a new lease is
-// usable only once the replica has applied up to that barrier's index. While WantLease is set, the lease is
-// renewed every 300 ms.
+// LeaseUntil returns the end of the node's lease: the monotonic time until which it may write deliveries to its
+// clients. It returns the zero time if there is no usable lease [3.8].
+//
+// The lease ends 1 s after the last successful barrier was sent. After a lapse, a new lease is usable only once
+// the replica has applied up to that barrier's index, because the messages may have gone to other consumers in
+// the meantime. While WantLease is set, the lease is renewed every 300 ms.
 func (s *steps) LeaseUntil() time.Time {
 	if mutant.On(mutant.AlwaysLease) {
 		return s.began.Add(1000 * time.Hour)
@@ -66,13 +71,13 @@ func (s *steps) WantLease(want bool) { s.events.put(event{kind: evLease, refused
 // that keeps up [3.5].
 func (s *steps) Lag() time.Duration { return time.Duration(s.lagNanos.Load()) }
 
-// Lagging reports whether Lag is above 2 s. Such a node is not ready, and withdraws its consumers' replicated
-// credit.
+// Lagging reports whether Lag is above 2 s. Such a node is not ready, and should withdraw its consumers' credit
+// from the replicated state, so that their messages go to consumers on other nodes.
 func (s *steps) Lagging() bool { return s.Lag() > notReadyLag }
 
-// Message appends a stored message to dst, with all sections as they were received. It returns
-// command.ErrNoMessage if the message is gone. A corrupt or unreadable message also stops the replica, which
-// then recovers from its peers if it can.
+// Message appends a stored message to dst, with all sections as they were received. inc identifies the queue or
+// topic, and message is the message's number there. Message returns command.ErrNoMessage if the message is
+// gone. A corrupt or unreadable message also stops the replica, which then recovers from its peers if it can.
 func (s *steps) Message(dst []byte, inc command.Incarnation, message uint64) ([]byte, error) {
 	body, ok, err := state.ReadMessage(dst, group, inc, message, func(key, dst []byte) ([]byte, bool, error) {
 		return s.state.Get(key, dst)

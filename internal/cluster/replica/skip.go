@@ -10,7 +10,8 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 )
 
-// Skips lists the entries that the operator has told this node not to apply [4.4].
+// Skips lists the entries that the operator has told this node not to apply, because they make the state
+// machine panic (see [4.4] in docs/internals/rules.md).
 type Skips []datadir.Skip
 
 func (s Skips) has(e *pb.Entry) bool {
@@ -34,9 +35,9 @@ func (r *Replica) loadSkips() error {
 	return nil
 }
 
-// dropCorruptSkips removes the list of entries to skip if it is corrupt. It is called after a checkpoint has
-// been installed, whose state already reflects the entries that the cluster skipped. If the list stayed,
-// loadSkips would find the corruption again, and the node would recover forever.
+// dropCorruptSkips removes the list of entries to skip if it is corrupt. It is called after a checkpoint, a
+// copy of another node's state, has been installed. That state already reflects the entries that the cluster
+// skipped. If the list stayed, loadSkips would find the corruption again, and the node would recover forever.
 func (r *Replica) dropCorruptSkips() error {
 	_, err := r.dir.Skips()
 	if !errors.Is(err, storage.ErrCorrupt) {

@@ -17,14 +17,13 @@ import (
 	"github.com/oncemq/oncemq/internal/storage"
 )
 
-// A node that needs entries which the leader has truncated gets a checkpoint of the state instead. Raft plays
-// only a small part in that. The leader's MsgSnap carries no data, only an offer that names the checkpoint, and
-// the lagging node keeps that message from its own Raft instance.
+// A node that needs entries which the leader has truncated gets a checkpoint instead: a copy of the stored
+// state at one index. Raft plays only a small part in that. The leader's MsgSnap carries no state, only an
+// offer that names the checkpoint, and the lagging node hides that message from its own Raft instance.
 //
 // The node fetches and verifies the files in the background, and then stops with ErrInstalled. The next Open
-// replaces its log and state with the checkpoint, just as it would after a crash at that point, and the node
-// rejoins like one that was restarted. The leader simply repeats the offer until the node can follow its log
-// again.
+// replaces its log and state with the checkpoint, and the node rejoins like one that was restarted. The leader
+// simply repeats the offer until the node can follow its log again.
 
 // Offer identifies a checkpoint that a node has created for lagging nodes.
 type Offer = snapshot.Offer
@@ -78,7 +77,8 @@ func (c *consensus) onSnapshot(m *pb.Message) (step bool) {
 		return true
 	}
 	c.out.fetch = &o
-	c.lag.known = max(c.lag.known, o.Index) // a heartbeat's commit index never exceeds this node's log
+	// count this as lag; heartbeats do not reveal it, because their commit index stops at this node's log
+	c.lag.known = max(c.lag.known, o.Index)
 	return false
 }
 
@@ -97,8 +97,8 @@ func (c *consensus) repeatOffers() {
 	}
 }
 
-// offers manages the checkpoint that this node offers to others. There is at most one at a time. The fields
-// that are not atomic belong to the maintenance step.
+// offers manages the checkpoint that this node offers to others. There is at most one at a time, in made. The
+// fields that are not atomic belong to the maintenance step (maintenance.go), which runs about once a second.
 type offers struct {
 	log  Log
 	make func() (Offer, error) // nil if this node creates no checkpoints
@@ -110,7 +110,7 @@ type offers struct {
 
 	made      atomic.Pointer[Offer]
 	wanted    atomic.Bool
-	need      atomic.Uint64 // the index that a requested checkpoint must reach, or 0
+	need      atomic.Uint64 // the index that a recovering node's checkpoint must reach, or 0 if none is requested
 	touched   atomic.Bool   // a node has requested or fetched the checkpoint since the last step
 	idleSince time.Duration // when the checkpoint was last requested or fetched, or the slowest node last advanced
 	// syncedByAll is the index that every node had on disk at the last step.
@@ -119,8 +119,9 @@ type offers struct {
 	recentApplied [3]uint64
 	loggedAt      time.Duration // when a failure was last logged
 
-	// sent, if not nil, returns how many bytes of files other nodes have fetched. lastSent is its result at the
-	// last step. usedAt is when that last rose, the checkpoint was created, or the slowest node advanced.
+	// sent, if not nil, returns how many bytes of files other nodes have fetched, and lastSent is its result at
+	// the last step. usedAt is the last time that bytes were fetched, the checkpoint was created, or the
+	// slowest node advanced. Unlike idleSince, it ignores mere requests.
 	sent     func() int64
 	lastSent int64
 	usedAt   time.Duration
@@ -131,8 +132,9 @@ type offers struct {
 // noRecentApplied is the value of recentApplied for a new checkpoint. No node can have reached these indexes.
 var noRecentApplied = [3]uint64{math.MaxUint64, math.MaxUint64, math.MaxUint64}
 
-// offered returns the checkpoint for a peer that needs truncated entries. If there is no usable one, it
-// requests one and returns nil. Raft keeps calling until it gets a result.
+// offered returns the checkpoint for a peer that needs truncated entries. A checkpoint is usable only while the
+// log still has all entries after it. If there is no usable one, offered requests one and returns nil. Raft
+// keeps calling until it gets a result.
 func (s *offers) offered() *Offer {
 	s.touched.Store(true)
 	if o := s.made.Load(); o != nil && o.Index+1 >= s.log.FirstIndex() {
@@ -161,7 +163,8 @@ func (s *offers) atLeast(index uint64) *Offer {
 	return nil
 }
 
-// due reports whether a checkpoint has been requested and the current one, old, does not satisfy the request.
+// due reports whether a checkpoint has been requested that the current one, old, does not satisfy. It consumes
+// the request, unless that waits for an entry that is not applied yet.
 func (s *offers) due(old *Offer, applied uint64) bool {
 	usable := old != nil && old.Index+1 >= s.log.FirstIndex()
 	if need := s.need.Load(); need > 0 && applied >= need {
@@ -206,10 +209,12 @@ func (s *offers) step(now time.Duration, applied uint64, logger *slog.Logger) er
 	return nil
 }
 
-// expire drops the checkpoint if it has been unused for the duration after, or if all nodes are past it and
-// have caught up. They have caught up if the log would keep the entries that they lack anyway, which the caller
-// passes as caughtUp, or if they have everything that this node had applied three steps ago. Until then the
-// checkpoint keeps the following entries in the log, which a node that has just installed it still needs.
+// expire drops the checkpoint if it has been unused for longer than after, or if all nodes are past it and have
+// caught up. While a checkpoint exists, the log keeps the entries that follow it, and a node that has just
+// installed it needs them.
+//
+// The nodes have caught up if they have everything that this node had applied three steps ago. The caller also
+// sets caughtUp if the log would keep the entries that they lack even without the checkpoint.
 func (s *offers) expire(now, after time.Duration, syncedByAll, applied uint64, caughtUp bool) {
 	caughtUp = caughtUp || syncedByAll >= s.recentApplied[0]
 	s.recentApplied = [3]uint64{s.recentApplied[1], s.recentApplied[2], applied}
@@ -221,10 +226,12 @@ func (s *offers) expire(now, after time.Duration, syncedByAll, applied uint64, c
 	}
 }
 
-// dropOutsized drops a checkpoint that has not been fetched from for the duration after, if the state has
-// shrunk by a quarter or by slack bytes. size is the state's current size. A node that has no space for a
-// checkpoint keeps asking for it, and its hard links would keep the files of consumed messages on this disk. A
-// new, smaller checkpoint may fit.
+// dropOutsized drops the checkpoint if nothing has been fetched for longer than after, and the state has shrunk
+// by a quarter or by slack bytes. size is the state's current size.
+//
+// A node that has no space for a checkpoint keeps asking for it, so expire never drops it. The checkpoint's
+// hard links would then keep the files of consumed messages on this disk, while a new, smaller checkpoint might
+// fit on the other node.
 func (s *offers) dropOutsized(now, after time.Duration, size, slack int64) {
 	if sent := s.sent(); sent != s.lastSent {
 		s.lastSent, s.usedAt = sent, now

@@ -13,14 +13,15 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
-// Confirmation is a leader's answer to a recovering node that asks for a checkpoint.
+// Confirmation is a leader's answer to a node that recovers from corruption and asks for a checkpoint, a copy
+// of the state (see confirm.go).
 type Confirmation = recovery.Confirmation
 
 // source answers the requests that other nodes send outside Raft. It implements [peer.Source].
 type source struct {
 	helper   recovery.Helper // set before the network starts
 	provider *snapshot.Provider
-	inUse    *atomic.Bool // set whenever the offered checkpoint is read
+	inUse    *atomic.Bool // set whenever the offered checkpoint is read, so that it does not expire
 	activity func(ctx context.Context, list string) ([]byte, error)
 }
 
@@ -65,7 +66,9 @@ func (h healthyHelper) Confirm(from uint64, id [16]byte) (Confirmation, error) {
 	}
 }
 
-// Checkpoint implements recovery.Helper. Any node answers, whether or not there is a leader.
+// Checkpoint implements recovery.Helper. It offers a checkpoint that includes entry least, or answers Later
+// while one is created. If this node has not applied that entry, it reports its applied index instead. Any node
+// answers, whether or not there is a leader.
 func (h healthyHelper) Checkpoint(least uint64) recovery.CheckpointAnswer {
 	if has := h.steps.state.AppliedIndex(); has < least || h.steps.offers.make == nil {
 		return recovery.CheckpointAnswer{Has: has}

@@ -11,36 +11,42 @@ import (
 
 // Raft keeps a leader for as long as a majority answers its heartbeats, which needs no disk. A leader that
 // cannot get work done therefore has to notice that itself, and transfer leadership.
+//
+// Sometimes the leader cannot tell whether another node would do better. Such a transfer is speculative, and
+// the names in this file call it a guess.
 
 const (
-	// diskStall is how long a leader may make no progress while another node is ahead of it.
+	// diskStall is how long a leader may make no progress while another node is ahead of it. After that it is
+	// stuck.
 	diskStall = time.Second
-	// slowTicks is for how many ticks a leader may trail another node by a tick or more.
+	// slowTicks is the value of stallWatch.trailing at which a leader counts as slow. A leader that is always
+	// at least one Raft tick behind the others reaches it after that many ticks.
 	slowTicks = 50
-	// applyStall is how far a leader's state may lag its log. The leader proposes nothing new while it lags
-	// that far.
+	// applyStall is how long a committed entry may stay unapplied on the leader. A leader that applies slowly
+	// holds up the whole cluster, because it stops proposing when too much is unapplied.
 	applyStall = 5 * time.Second
-	// guessPause is the minimum time between two terms that a node gives up on a guess, that is, without
-	// knowing that another leader will do better. Without it, a cluster that is slow everywhere would spend its
-	// time on elections.
+	// guessPause is the minimum time between a node's speculative transfers in different terms. Without it, a
+	// cluster that is slow everywhere would spend its time on elections.
 	guessPause = 30 * time.Second
 )
 
 // stallWatch compares a leader's progress with that of its followers, once per tick.
 type stallWatch struct {
 	done     uint64        // the leader's progress, as a log index
-	since    time.Duration // when done last advanced, or had reached its target
+	since    time.Duration // when done last advanced, or was last level with the others
 	target   uint64        // the index that the others had reached one tick ago
-	trailing int           // rises by 1 for each tick with done below target, and falls by 2 for any other
+	trailing int           // a score: +1 for each tick with done below target, -2 for any other, never below 0
 
-	guessTerm  uint64        // the term that was last given up on a guess
-	guessAgain time.Duration // when another term may be given up on a guess
+	// the term of the last speculative transfer, in which a failed attempt may be repeated at once
+	guessTerm  uint64
+	guessAgain time.Duration // when a speculative transfer is allowed in another term
 }
 
 // reset restarts the comparison, after an election or a pause of the process.
 func (w *stallWatch) reset(now time.Duration) { w.since, w.trailing = now, 0 }
 
-// observe takes one tick's sample, and reports whether the leader is persistently slow, or stuck.
+// observe takes one tick's sample: done is the leader's progress, and target is that of the others. It reports
+// whether the leader is persistently slow, or stuck.
 func (w *stallWatch) observe(now time.Duration, done, target uint64) (slow, stuck bool) {
 	if done < w.target {
 		w.trailing++
@@ -54,13 +60,16 @@ func (w *stallWatch) observe(now time.Duration, done, target uint64) (slow, stuc
 	return w.trailing >= slowTicks, now-w.since > diskStall
 }
 
-// checkStall transfers leadership if this node is holding the cluster up. If all disks are equally slow, it
-// does nothing.
+// checkStall transfers leadership if this node is holding the cluster up: its disk is stuck or slower than the
+// others', or it applies entries more than applyStall late. Disks that are all equally slow are no reason to
+// transfer. A stuck leader accepts any reachable successor, and a slow one only a successor that has all
+// committed entries.
 //
-// Normally the leader compares its own synced index with the commit index. That shows nothing while a voter is
-// unreachable, because every commit may then need the slow disk, whether it is the leader's or a follower's. In
-// that case the leader compares the commit index with the longest follower log instead, because that follower
-// may still reach a healthy majority.
+// Normally the leader compares its own synced index with the commit index, which runs ahead when the followers
+// commit without it. While a voter is unreachable, they may be unable to do that. Every commit then waits for
+// the slowest disk, whether it is the leader's or a follower's. So the leader instead compares the commit index
+// with the longest follower log. A transfer to that follower is speculative: it helps if the follower can reach
+// the voter that this node cannot.
 func (c *consensus) checkStall() {
 	w := &c.stall
 	own, best, missing := c.commit, c.commit, false

@@ -29,11 +29,11 @@ type Status struct {
 	Role string
 	// Recovering describes the corruption that the node is recovering from. It is empty on a healthy node.
 	Recovering string
-	// Term and Commit come from Raft. Applied is the index of the last entry in the state.
+	// Term and Commit come from Raft. Applied is the index of the last entry that was applied to the state.
 	Term, Commit, Applied uint64
 	// Cluster is the cluster's ID, or zero until the cluster is bootstrapped.
 	Cluster [16]byte
-	// Epoch is the node's current epoch, or 0 if it has none.
+	// Epoch identifies the current period in which the node may serve clients. It is 0 if the node may not.
 	Epoch command.Epoch
 	// Lag is how long the node has known that its oldest unapplied entry is committed.
 	Lag time.Duration
@@ -55,7 +55,7 @@ type Status struct {
 // PeerStatus describes another node as this node sees it.
 type PeerStatus struct {
 	Node command.NodeID
-	// Connected is set if both streams to the peer are open.
+	// Connected is set if both connections to the peer, for urgent and for bulk messages, are open.
 	Connected bool
 	// Match is the highest index known to be on the peer's disk. Only the leader knows it.
 	Match uint64
@@ -63,9 +63,9 @@ type PeerStatus struct {
 	Role state.Role
 }
 
-// publish makes the results of a Raft step visible to other goroutines. It rebuilds the status at most once per
-// tick, unless the role, leader, term, epoch or cluster has changed. Status reads the fast-changing values
-// directly.
+// publish makes the results of a Raft step (consensus.step) visible to other goroutines. It rebuilds the status
+// at most once per Raft tick, unless the role, leader, term, epoch or cluster has changed. The method Status
+// adds the values that change faster.
 func (s *steps) publish() {
 	c := s.consensus
 	s.lease.Store(int64(c.leaseUntil()))
@@ -113,7 +113,7 @@ func roleName(role raft.StateType) string {
 	}
 }
 
-// Status returns the node's status without waiting for any step. Commit and Peers may be one tick old.
+// Status returns the node's status without blocking. Commit and Peers may be one Raft tick old.
 func (s *steps) Status() Status {
 	status := *s.status.Load()
 	status.Applied = s.state.AppliedIndex()
@@ -123,9 +123,8 @@ func (s *steps) Status() Status {
 	return status
 }
 
-// Ready returns nil if the node can accept clients: it knows a leader, has an epoch, and is not lagging.
-// Otherwise the error names what is missing. With safety off, followers have no epoch and are ready without
-// one.
+// Ready checks the conditions of [Replica.Ready] that also apply to a Stepper: the node is not stopping, knows
+// a leader, has an epoch, and is not lagging.
 func (s *steps) Ready() error {
 	status := s.status.Load()
 	switch epoch, _, wanted := s.proposals.currentEpoch(); {

@@ -24,14 +24,15 @@ type StepOptions struct {
 	Voters []command.NodeID
 	// Cluster is the cluster's ID, which must be the same on all nodes. A Stepper does not bootstrap.
 	Cluster [16]byte
-	// Timeline is the timeline in the node's identity file. If it is higher than the state's, the first leader
-	// starts a new timeline whose voters are Voters [8.7].
+	// Timeline is the number of restores and forced recoveries, as in the node's identity file. If it is higher
+	// than the state's, the first leader starts a new timeline whose voters are Voters (see [8.7] in
+	// docs/internals/rules.md).
 	Timeline uint16
 	// Log and State are the node's storage. The caller opens and closes them, and reopens them for the next
 	// Stepper after a crash.
 	Log   Log
 	State State
-	// Mailbox receives the effects, during calls of Apply.
+	// Mailbox receives the effects, the results of applied entries, during calls of Apply.
 	Mailbox Mailbox
 	// Send takes ownership of a frame, and sends it to a node on the urgent or the bulk stream. Each stream
 	// must preserve order, and the caller passes the frames that arrive to the peer's Receive. Send returns
@@ -40,12 +41,13 @@ type StepOptions struct {
 	Send func(to uint64, urgent bool, frame []byte) bool
 	// Rand is the source of nonces and campaign delays. Nothing else may use it.
 	Rand *rand.Rand
-	// Stream is the initial ID for record streams. It must rise across restarts of the node.
+	// Stream is the initial ID of the streams on which the node forwards commands to the leader. It must rise
+	// across restarts of the node, because a leader ignores streams older than the newest that it has seen.
 	Stream uint64
 	// Began is the time that corresponds to now == 0 in calls of Raft. LeaseUntil is computed from it.
 	Began time.Time
-	// Checkpoint creates a checkpoint of State, and Drop discards it. Both are called during Maintain. If they
-	// are nil there are no checkpoints, and a node that needs one waits.
+	// Checkpoint creates a checkpoint, a copy of State for a lagging node, and Drop discards it. Both are
+	// called during Maintain. If they are nil there are no checkpoints, and a node that needs one waits.
 	Checkpoint func() (Offer, error)
 	Drop       func(Offer)
 	// Logger receives the node's log messages. If it is nil they are discarded.
@@ -56,10 +58,12 @@ type StepOptions struct {
 	SafetyOff bool
 }
 
-// Stepper is a replica that its caller drives step by step on one goroutine, for the simulator. It runs the
-// same code as a [Replica], but has no goroutines, connections, files or clocks, so the same calls give the
-// same results. The one exception is Raft's election timeout, which comes from crypto/rand.Reader; the caller
-// has to replace that reader.
+// Stepper is a replica that its caller drives on one goroutine, for the simulator. The caller runs each of the
+// four steps through a method: Raft, Append, Apply and Maintain.
+//
+// A Stepper runs the same code as a [Replica], but has no goroutines, connections, files or clocks, so the same
+// calls give the same results. The one exception is Raft's election timeout, which comes from
+// crypto/rand.Reader; the caller has to replace that reader.
 //
 // To simulate a crash, discard the Stepper. There is nothing to close. A Stepper is not safe for concurrent
 // use.
@@ -189,9 +193,9 @@ func (s *Stepper) Wanted() (o Offer, ok bool) {
 	return *wanted, true
 }
 
-// Confirm answers a recovering node that asks for a confirmed checkpoint (see confirm.go). The node picks
-// requestID at random after each start, and repeats the request until the answer holds an offer. Call Confirm
-// between steps.
+// Confirm answers a node that recovers from corruption and asks for a confirmed checkpoint (see confirm.go).
+// That node picks requestID at random after each start, and repeats the request until the answer holds an
+// offer. Call Confirm between steps.
 func (s *Stepper) Confirm(from uint64, requestID [16]byte) Confirmation {
 	c := s.confirmation(s.consensus.confirm(from, requestID))
 	s.events.kick()
@@ -243,8 +247,8 @@ func (s *Stepper) Transfer(to command.NodeID) {
 // Removed tells the node that a peer has refused its connection because this node was removed from the cluster.
 func (s *Stepper) Removed(peer uint64) { s.handler.Removed(peer) }
 
-// Leave performs the first half of an orderly stop. The node accepts no more proposals and asks the leader to
-// end its epoch, which leads to Mailbox.EpochEnded.
+// Leave performs the first half of an orderly stop. The node accepts no more proposals, and asks the leader to
+// end its epoch, the period in which it may serve clients. That leads to Mailbox.EpochEnded.
 func (s *Stepper) Leave() {
 	s.proposals.shutDown()
 	s.leave()

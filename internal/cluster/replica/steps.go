@@ -28,9 +28,12 @@ type Network interface {
 	SetMembers(m peer.Members)
 }
 
-// steps is a replica without its goroutines, sockets and files. It holds the Raft, append and apply steps and
-// the queues between them, and routes each step's output to the next. A [Replica] runs the steps on goroutines,
-// and a [Stepper] lets its caller run them. Neither adds decisions of its own.
+// steps is a replica without its goroutines, sockets and files. It holds three steps, each a function that
+// works off a queue. The Raft step makes the replication decisions, the append step writes the log, and the
+// apply step runs the state machine. steps routes each one's output to the others' queues.
+//
+// A [Replica] runs the steps on goroutines, and a [Stepper] lets its caller run them. Neither adds decisions of
+// its own. The package comment defines record, epoch, lease, digest and checkpoint.
 type steps struct {
 	opts      Options
 	logger    *slog.Logger
@@ -63,14 +66,15 @@ type steps struct {
 	wanted    atomic.Pointer[Offer] // another node's checkpoint that this node must fetch
 	maintenance
 
-	// hadJob records whether the state had a job running at the last report. The apply step owns it.
+	// hadJob records whether the state had a long job, such as a purge, running at the last report. The apply
+	// step owns it.
 	hadJob bool
 	// jobEnded asks the maintenance step to flush the state, because a purge or a deletion has finished.
 	// reclaimAt, which that step owns, is the earliest time for the flush.
 	jobEnded  atomic.Bool
 	reclaimAt time.Duration
 
-	// Each step reuses the slice that it took from its queue.
+	// These are the slices that the steps last took from their queues. They are kept to reuse their memory.
 	takenEvents  []event
 	takenAppends []appendJob
 	takenApplies []applyJob
@@ -148,8 +152,8 @@ func (s *steps) build(identity peer.Identity, rng *rand.Rand, stream uint64) err
 }
 
 // configuration returns Raft's configuration at the applied index. That is normally the one in the state. If
-// the state is empty, or from an earlier timeline than the data directory, it is the directory's initial
-// voters.
+// the state is empty, or predates the restore or forced recovery that raised the directory's timeline, the
+// result is the directory's initial voters.
 func (s *steps) configuration(identity peer.Identity) state.Configuration {
 	c, bootstrapped := s.fsm.Configuration()
 	if _, timeline, _ := s.fsm.Cluster(); !bootstrapped || timeline < identity.Timeline {
@@ -158,7 +162,8 @@ func (s *steps) configuration(identity peer.Identity) state.Configuration {
 	return c
 }
 
-// raft runs the Raft step on all queued events, and returns the time by which it must be called again.
+// raft runs the Raft step on all queued events, and returns the time by which it must be called again. Raft
+// panics if it cannot read the log. raft turns that panic into an orderly failure, and lets any other through.
 func (s *steps) raft(clock func() time.Duration, wall int64) (wake time.Duration) {
 	if s.fatal.Load() != nil {
 		return clock() + time.Hour // the append step is about to stop the node
@@ -173,7 +178,8 @@ func (s *steps) raft(clock func() time.Duration, wall int64) (wake time.Duration
 		}
 	}()
 	s.takenEvents = s.events.take(s.takenEvents)
-	// Read the clock after taking the events. If the process pauses here, no event may appear older than it is.
+	// Read the clock after taking the events. Otherwise a pause of the process between the two would date new
+	// events before the pause.
 	wake = s.consensus.step(clock(), wall, s.takenEvents)
 	s.route(&s.consensus.out)
 	s.capacity.peers.Store(uint32(s.consensus.capacity.peerSpace))
@@ -181,7 +187,8 @@ func (s *steps) raft(clock func() time.Duration, wall int64) (wake time.Duration
 	return wake
 }
 
-// abort makes the append step stop the node with err.
+// abort stops the node with err. It may be called on any goroutine, because it only leaves the error for the
+// append step to return.
 func (s *steps) abort(err error) {
 	s.fatal.Store(&err)
 	s.appends.kick()
@@ -194,7 +201,7 @@ func (s *steps) route(out *output) {
 	}
 	if out.members != nil {
 		s.network.SetMembers(out.members.peers())
-		s.members.Store(out.members) // after SetMembers, because saveMembers then reads the network's list
+		s.members.Store(out.members) // after SetMembers, because this makes saveMembers read the network's addresses
 	}
 	if out.fetch != nil {
 		s.wanted.Store(out.fetch)
@@ -241,8 +248,8 @@ func (s *steps) send(m *pb.Message) {
 	}
 }
 
-// append runs the append step on all queued jobs. did is false if there were none, or if the disk is full. Any
-// error stops the replica.
+// append runs the append step on all queued jobs. did is false if there were none, or if the disk is full, in
+// which case a later call retries them. Any error stops the replica.
 func (s *steps) append() (did bool, err error) {
 	if fatal := s.fatal.Load(); fatal != nil {
 		return false, *fatal

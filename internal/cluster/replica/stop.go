@@ -8,9 +8,9 @@ import (
 // stopPhaseTimeout limits each phase of an orderly stop.
 const stopPhaseTimeout = 2 * time.Second
 
-// Stop shuts the node down in order. It refuses new proposals, waits for those in flight, ends the node's
-// epoch, transfers leadership, flushes the state and closes the files. If ctx ends, Stop skips the waiting but
-// still flushes. Run then returns.
+// Stop shuts the node down in order. It refuses new proposals, waits for those in flight, has the cluster end
+// the node's epoch (which closes its clients), transfers leadership, flushes the state and closes the files. If
+// ctx ends, Stop skips the waiting but still flushes. Run then returns.
 func (r *Replica) Stop(ctx context.Context) error {
 	r.proposals.shutDown()
 	r.waitUntil(ctx, func() bool { return r.proposals.backlog() == 0 })

@@ -49,14 +49,15 @@ type State interface {
 	Close() error
 }
 
-// raftStorage implements raft.Storage over the log, which the append step writes. Raft reads durable entries
-// through it: usually from the log's tail in memory, and from disk for a slow peer.
+// raftStorage implements raft.Storage over the log. Raft only reads through it, and the append goroutine does
+// the writing. Entries usually come from the log's cache in memory, and from disk for a slow peer.
 type raftStorage struct {
 	log   Log
 	start datadir.StartInfo
 	// conf is the current configuration. At startup it is the one at the applied index.
 	conf state.Configuration
-	// offered returns the checkpoint for a peer that needs truncated entries, or nil if none is ready yet.
+	// offered returns the checkpoint, a copy of the state, for a peer that needs truncated entries. It returns
+	// nil if none is ready yet.
 	offered func() *Offer
 	failed  error // the read error that has made Raft panic
 }
@@ -106,7 +107,8 @@ func (s *raftStorage) LastIndex() (uint64, error) { return s.log.LastIndex(), ni
 // FirstIndex implements raft.Storage.
 func (s *raftStorage) FirstIndex() (uint64, error) { return s.log.FirstIndex(), nil }
 
-// Snapshot implements raft.Storage. It carries no data: the peer fetches the checkpoint.
+// Snapshot implements raft.Storage. Its data only names a checkpoint, which the peer fetches outside Raft (see
+// snapshot.go).
 func (s *raftStorage) Snapshot() (*pb.Snapshot, error) {
 	o := s.offered()
 	if o == nil {
