@@ -6,27 +6,30 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
-// Prepare starts writing zeros when fewer than lowAhead zeroed bytes lie ahead of the appends. It continues in
-// steps of zeroStep until there are highAhead.
+// Prepare fills the files with zeros ahead of the appends, because syncing an overwritten block is faster than
+// syncing a new one. It starts when fewer than lowAhead zeroed bytes are left, and continues in steps of
+// zeroStep until there are highAhead.
 const (
 	lowAhead  = 4 << 20
 	highAhead = 12 << 20
 	zeroStep  = 1 << 20
 )
 
-// largeAppend is the average size of appends from which no zeros are written ahead. Zeros spare each sync a commit of
-// the file system's journal, but double the bytes written. That pays only if the syncs are small and many.
+// largeAppend is the average size of an append, in bytes, at which Prepare stops writing zeros. Zeros spare
+// each sync a commit of the file system's journal, but double the bytes written. That pays only if the syncs
+// are small and many.
 const largeAppend = 32 << 10
 
 // zeros is the source of both padding and the zeros that are written ahead.
 var zeros [zeroStep]byte
 
 // Cut discards a prefix of the log: it recycles the segments whose entries are all below index. The entry at
-// index stays readable, and the active segment is never cut. Afterwards FirstIndex returns the first remaining
-// entry, and Term still works for the entry before it.
+// index stays readable, and the active segment, which takes the appends, is never cut. Afterwards FirstIndex
+// returns the first remaining entry, and Term still works for the entry before it. If the log is idle or disk
+// space is low, Cut also removes spare segment files.
 //
-// The caller must pass at most the state's DurableIndex()+1, and should keep the entries that a peer still
-// needs.
+// After a crash the broker's state is replayed from the log, so the caller must pass at most the state's
+// DurableIndex()+1. It should also keep the entries that a peer still needs.
 func (l *Log) Cut(index uint64) error {
 	if l.failed != nil {
 		return l.failed
@@ -53,7 +56,8 @@ func (l *Log) Cut(index uint64) error {
 	return nil
 }
 
-// advanceBase drops the entries up to and including base from the index. The caller must hold l.mu.
+// advanceBase drops the entries up to and including base from the index in memory, but keeps the term of base.
+// The caller must hold l.mu.
 func (l *Log) advanceBase(base uint64) {
 	term := l.termOf(base)
 	l.count -= base - l.base()
@@ -70,8 +74,8 @@ func (l *Log) advanceBase(base uint64) {
 }
 
 // Prepare does a few milliseconds of work that speeds up later appends: it writes zeros ahead of the end of the
-// log, or creates the next segment. It reports whether another call would help. The appending goroutine calls
-// it when it is idle. Correctness never depends on it.
+// log, or creates the next segment. It reports whether another call would help. The goroutine that calls Append
+// calls Prepare when it has nothing to write. Correctness never depends on it, and a full disk is not an error.
 func (l *Log) Prepare() (more bool, err error) {
 	if l.failed != nil {
 		return false, l.failed
@@ -105,9 +109,9 @@ func (l *Log) Prepare() (more bool, err error) {
 }
 
 // zeroedAhead returns the number of zeroed bytes after the end of the log, and the segment in which to write
-// more zeros. The segment is nil if a new one must be created.
+// more zeros: the active one or a spare. The segment is nil if a new one must be created.
 func (l *Log) zeroedAhead() (seg *segment, bytes int64) {
-	if n := len(l.live); n > 0 && !l.full {
+	if n := len(l.live); n > 0 && !l.rollOver {
 		seg = l.live[n-1]
 		bytes = seg.zeroed - seg.end
 		if seg.zeroed < seg.size {

@@ -7,6 +7,10 @@ import (
 
 // encode fills l.buf with the blocks for one append: the segment header if begin is true, and then the batch.
 // It sets l.starts to the offsets of the entries' records in l.buf.
+//
+// Before its entries, a batch may have a base record, which names the entry that they follow, and a hard state.
+// A segment's first batch has both, so that the segment can be read after all older ones are gone. Later
+// batches have a base only if they replace entries, and a hard state only if it has changed.
 func (l *Log) encode(seg *segment, a Append, state HardState, begin bool) {
 	l.buf, l.starts = l.buf[:0], l.starts[:0]
 	before := l.lastIndex()
@@ -44,6 +48,7 @@ func (l *Log) encode(seg *segment, a Append, state HardState, begin bool) {
 }
 
 // encodeSegmentHeader writes a segment's first block to the empty l.buf, and returns the header's checksum.
+// first is the index of the next entry.
 func (l *Log) encodeSegmentHeader(seg *segment, first uint64) uint32 {
 	owner := l.loc.Owner()
 	h := segmentHeader{
@@ -66,7 +71,8 @@ func (l *Log) pad() {
 	l.buf = append(l.buf, zeros[:n]...)
 }
 
-// batchCRC returns the checksum of the batch header in buf, which encode has filled.
+// batchCRC returns the checksum of the batch header in buf, which encode has filled. If begin is true, the
+// batch follows the block of the segment header. The checksum follows the header's 4-byte magic.
 func batchCRC(buf []byte, begin bool) uint32 {
 	if begin {
 		buf = buf[blockBytes:]

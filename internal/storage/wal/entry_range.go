@@ -10,26 +10,29 @@ import (
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
-// Anchor identifies an entry that certainly belongs to a log. A node that repairs its log uses the anchor to
-// validate earlier entries from another log, by one of two rules:
+// Anchor is the index and term of an entry that certainly belongs to a log. A node that repairs its log fetches
+// the missing earlier entries from another node, whose log may have diverged. It accepts them by one of two
+// rules:
 //
-//   - If the other log has or once had an entry with the anchor's index and term, all its earlier entries are
-//     the right ones (Raft's log matching property).
-//   - An earlier entry with the anchor's term is the right one too. The single leader of that term created both
-//     entries, and a leader never replaces its own.
+//   - If the other log has an entry with the anchor's index and term, all its earlier entries are the right
+//     ones (Raft's log matching property). It is enough that the other log knows the term at that index.
+//   - An earlier entry with the anchor's term is the right one too, and so are the entries before it. The
+//     single leader of that term created both entries, and a leader never replaces its own.
 type Anchor struct{ Index, Term uint64 }
 
-// RangeQuery asks another node for entries that precede an entry that the requester has.
+// RangeQuery asks another node for the entries that lead up to the requester's [Anchor].
 type RangeQuery struct {
 	// Lowest and Last are the first and last index wanted. If the entries do not fit into one answer, the
 	// lowest ones are left out.
 	Lowest, Last uint64
-	// Anchor is the index of the entry that the requester knows: Last or Last+1. If the responder does not have
-	// that entry, it uses Last as the anchor of its answer.
+	// Anchor is the index of the requester's anchor, whose term it does not send. It is Last+1 if the requester
+	// has that entry, and Last if it knows only the entry's term and still needs its data. A responder whose
+	// log ends at Last anchors its answer there.
 	Anchor uint64
 }
 
-// EntryRange is the answer to a RangeQuery: consecutive entries that end at Anchor or just before it.
+// EntryRange is the answer to a RangeQuery: consecutive entries, and the responder's index and term for the
+// anchor. The last entry is the anchor or the one just before it.
 type EntryRange struct {
 	Anchor Anchor
 	// PrevTerm is the term of the entry before the first one, or 0 if that is unknown or does not exist.
@@ -38,7 +41,8 @@ type EntryRange struct {
 }
 
 const (
-	// RangeBytes and rangeEntries limit one answer, but an answer always has at least one entry.
+	// RangeBytes limits the data in one answer, and rangeEntries its number of entries. An answer always has at
+	// least one entry, however large.
 	RangeBytes   = 1 << 20
 	rangeEntries = 1024
 	// MaxRangeBytes is the longest encoding that DecodeEntryRange accepts.
@@ -48,8 +52,8 @@ const (
 // ErrBadRange means that the entries from another node are malformed, or may not belong to this log.
 var ErrBadRange = errors.New("oncemq: the fetched entries can't be used")
 
-// ReadRange answers a query. ok is false if the log does not have entry q.Last, or was truncated during the
-// call. The only error is ErrCorrupt. Any goroutine may call it.
+// ReadRange answers a query. ok is false if the query is invalid, if the log does not have entry q.Last, or if
+// entries were discarded or replaced during the call. The only error is ErrCorrupt. Any goroutine may call it.
 func (l *Log) ReadRange(q RangeQuery) (s EntryRange, ok bool, err error) {
 	l.mu.RLock()
 	first, last, replaced := l.base()+1, l.lastIndex(), l.replaced
@@ -60,7 +64,7 @@ func (l *Log) ReadRange(q RangeQuery) (s EntryRange, ok bool, err error) {
 	lo := max(q.Lowest, first, q.Last-min(rangeEntries, q.Last)+1)
 	for {
 		if s.Entries, err = l.Entries(nil, lo, q.Last+1, RangeBytes); err != nil {
-			return EntryRange{}, false, ignoreCut(err)
+			return EntryRange{}, false, ignoreGone(err)
 		}
 		if n := uint64(len(s.Entries)); n == q.Last-lo+1 {
 			break
@@ -77,18 +81,19 @@ func (l *Log) ReadRange(q RangeQuery) (s EntryRange, ok bool, err error) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	// If a new leader replaced entries in the meantime, the result may mix two versions of the log.
-	return s, err == nil && l.replaced == replaced, ignoreCut(err)
+	return s, err == nil && l.replaced == replaced, ignoreGone(err)
 }
 
-// ignoreCut returns nil if err only means that the entries were cut or truncated in the meantime.
-func ignoreCut(err error) error {
+// ignoreGone returns nil if err only means that the entries left the log during the read: at its start, because
+// old entries were discarded (ErrCut), or at its end, because a new leader replaced them (ErrUnavailable).
+func ignoreGone(err error) error {
 	if errors.Is(err, storage.ErrCut) || errors.Is(err, storage.ErrUnavailable) {
 		return nil
 	}
 	return err
 }
 
-// ReadRange is like [Log.ReadRange], but reads from the piece.
+// ReadRange is like [Log.ReadRange], but reads from one readable part of a corrupt log.
 func (p *Piece) ReadRange(q RangeQuery) (s EntryRange, ok bool, err error) {
 	if s, ok, err = p.log.ReadRange(q); ok && p.baseTermUnknown && s.Entries[0].Index == p.First() {
 		s.PrevTerm = 0
@@ -96,9 +101,9 @@ func (p *Piece) ReadRange(q RangeQuery) (s EntryRange, ok bool, err error) {
 	return s, ok, err
 }
 
-// Check returns ErrBadRange unless s ends with entry last and belongs to the log that contains a, by the rules
-// at [Anchor]. last is a.Index or a.Index-1. Check validates all indexes and terms, but has to trust the
-// entries' data.
+// Check returns ErrBadRange unless s ends with the entry at index last, and belongs to the log that contains
+// the requester's anchor a, by the rules at [Anchor]. last is a.Index or a.Index-1. Check validates all indexes
+// and terms, but has to trust the entries' data.
 func (s *EntryRange) Check(a Anchor, last uint64) error {
 	wrong := func(what string) error { return fmt.Errorf("%w: %s", ErrBadRange, what) }
 	n := len(s.Entries)

@@ -30,7 +30,7 @@ func (s *segment) End() int64  { return s.end }
 func (s *segment) Seq() uint64 { return s.seq }
 
 func (l *Log) Buf() []byte                   { return l.buf }
-func (l *Log) Full() bool                    { return l.full }
+func (l *Log) Full() bool                    { return l.rollOver }
 func (l *Log) LastSeq() uint64               { return l.lastSeq }
 func (l *Log) Live() []*segment              { return l.live }
 func (l *Log) Ready() []*segment             { return l.ready }

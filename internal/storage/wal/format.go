@@ -8,6 +8,11 @@ import (
 )
 
 // The constants of the log's format, which docs/format/log.md describes. All integers are little-endian.
+//
+// The log is a sequence of numbered segment files. A segment holds a header and then batches, one for each
+// append. A batch holds a header and then records. Each batch header repeats the checksum of the header before
+// it, so that they form a chain. Headers also record how far the log had been synced, which lets a reader tell
+// lost data from an append that a crash interrupted.
 const (
 	logVersion = 1
 	blockBytes = 4096 // batches start and end at multiples of this size
@@ -21,10 +26,17 @@ const (
 )
 
 // The kinds of records.
+//
+// A state record holds Raft's hard state: the current term in the record's term, the commit index in its index,
+// and the vote in its data.
+//
+// A base record declares that the log continues after the entry with the record's index and term, and voids any
+// later entries that were written before it. There is one at the start of every segment, and one wherever a new
+// leader's entries replace the end of the log.
 const (
 	kindEntry = 1
-	kindState = 2 // hard state: term = Term, index = Commit, data = Vote
-	kindBase  = 3 // the log continues after (index, term); starts every segment and every replaced suffix
+	kindState = 2
+	kindBase  = 3
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -39,9 +51,9 @@ func (p position) after(q position) bool {
 	return p.seq > q.seq || p.seq == q.seq && p.offset > q.offset
 }
 
-// salt returns the initial value of a segment's checksums. Including the directory's random key keeps a client
-// from forging records inside a message body. Including the segment number invalidates the old records of a
-// recycled file.
+// salt returns the initial value of a segment's checksums. It includes the data directory's random key, so that
+// a client cannot forge records inside a message body. It includes the segment's number, so that the old
+// records in a file become invalid when the file is reused under a new number.
 func salt(key, seq uint64) uint32 {
 	var b [16]byte
 	binary.LittleEndian.PutUint64(b[0:], key)
@@ -49,7 +61,8 @@ func salt(key, seq uint64) uint32 {
 	return crc32.Checksum(b[:], castagnoli)
 }
 
-// segmentHeader is the first block of a segment, written together with its first batch.
+// segmentHeader is the first block of a segment, written together with its first batch. cluster, node and
+// timeline identify the writer; the timeline is the number of restores that the cluster has been through.
 type segmentHeader struct {
 	version  uint32
 	seq      uint64
@@ -60,7 +73,8 @@ type segmentHeader struct {
 	prevEnd  position // where the log ended in the previous segment
 	prevCRC  uint32   // checksum of the last batch header before this segment, or 0
 	mark     position // the log was synced up to here when this header was written
-	nonce    uint64   // random, so that batches from two starts of the same segment never form one chain
+	// random; if a crash makes the log write this header again, old batches do not chain to the new one
+	nonce uint64
 
 	crc uint32 // checksum of this header, which the first batch repeats
 }
@@ -85,9 +99,9 @@ func (h *segmentHeader) encode(b []byte) {
 	le.PutUint32(b[8:], h.crc)
 }
 
-// decode parses the header at the start of b and reports whether it is intact. The checksum is not salted, so
-// that a header from another node, an earlier use of the file or a newer version can be told apart from
-// corruption.
+// decode parses the header at the start of b and reports whether it is intact. This checksum is not salted. A
+// header from another node, an earlier use of the file or a newer version therefore still decodes, and is not
+// mistaken for corruption.
 func (h *segmentHeader) decode(b []byte) bool {
 	le := binary.LittleEndian
 	if len(b) < segmentHeaderBytes || le.Uint64(b) != segmentMagic ||
@@ -143,7 +157,8 @@ func (h *batchHeader) decode(b []byte, seq uint64, salt uint32) bool {
 	return h.crc == crc32.Update(salt, castagnoli, b[8:batchHeaderBytes])
 }
 
-// record is an entry, a hard state or a base. After decode, data shares memory with the input.
+// record is an entry, a hard state or a base, as kind specifies. typ is Raft's entry type for an entry, and 0
+// otherwise. group is the ID of the Raft group. After decode, data shares memory with the input.
 type record struct {
 	crc         uint32
 	kind, typ   uint8
@@ -197,7 +212,8 @@ func (r *record) decode(b []byte, salt uint32) int {
 
 // decodeRecords calls fn with each record of a batch's body and the record's offset in the body. It reports
 // whether the body is intact: it has as many records as h announces, all checksums match, and no bytes are left
-// over. fn runs before that is known, so call decodeRecords with a nil fn first.
+// over. fn runs before that is known, so the caller must first verify the body by calling decodeRecords with a
+// nil fn.
 func (h *batchHeader) decodeRecords(body []byte, salt uint32, fn func(r *record, offset int)) bool {
 	var r record
 	var sum uint32

@@ -3,7 +3,8 @@ package wal
 import "sort"
 
 // index is the log's data in memory: the terms, the newest entries and the hard state. The file offsets of the
-// entries are kept in each segment. Log.mu guards the index.
+// entries are kept in each segment. Log.mu guards the index, and callers of the functions in this file must
+// hold it unless they have the log to themselves.
 type index struct {
 	// terms has one element for each run of entries with the same term, in ascending order. It is never empty,
 	// because terms[0].from is the base: the index just before the first entry.
@@ -12,11 +13,12 @@ type index struct {
 	tail  []Entry // cache of the newest entries, consecutive up to the last one
 	bytes int64   // memory used by tail
 	state HardState
-	// replaced counts truncations at the end of the log. A reader compares it to detect one during its read.
+	// replaced counts the times that entries were dropped from the end of the log, to be replaced by a new
+	// leader's. A reader compares it before and after a read to detect that.
 	replaced uint64
 }
 
-// termRun records that the entries have the given term from index from up to the next termRun.
+// termRun is a run of entries with the same term. It starts at index from, and ends before the next termRun.
 type termRun struct{ from, term uint64 }
 
 // entryOverhead is the memory that a cached entry uses in addition to its data.
@@ -37,7 +39,7 @@ func (l *Log) reset(index, term uint64) {
 	l.terms = append(l.terms[:0], termRun{index, term})
 }
 
-// truncate drops the entries above last from the index.
+// truncate drops the entries above last from the index. It does not change the files.
 func (l *Log) truncate(last uint64) {
 	if last >= l.lastIndex() {
 		return
@@ -75,7 +77,8 @@ func (l *Log) push(seg *segment, e *Entry, offset uint32) {
 	}
 }
 
-// cacheTail adds entries to the tail, and evicts the oldest ones while the tail exceeds limit bytes.
+// cacheTail adds entries to the tail, and evicts the oldest ones while the tail exceeds limit bytes. It always
+// keeps the newest.
 func (l *Log) cacheTail(entries []Entry, limit int64) {
 	l.tail = append(l.tail, entries...)
 	for i := range entries {

@@ -10,30 +10,32 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
-// LogInspection describes the contents of a log whose files may be corrupt.
+// LogInspection describes the contents of a log whose segment files may be corrupt. fsck reports it, and a node
+// uses it to decide what it must fetch from its peers.
 type LogInspection struct {
 	Path string
-	// Segments is the number of files, Batches the number of intact batches, and Bytes their total size.
+	// Segments is the number of files. Batches is the number of intact batches, each written by one append, and
+	// Bytes is their total size.
 	Segments, Batches int
 	Bytes             int64
 	// Pieces are the readable ranges of entries, in ascending order and without overlap. An intact log has at
 	// most one piece and no Corruption. Between two pieces lies data that was once synced and is now
 	// unreadable; see Missing.
 	//
-	// The lost data may have replaced uncommitted entries at the end of earlier pieces. So only the entries of
-	// the last piece certainly belong to the log. By Raft's log matching property, so do another node's earlier
-	// entries, if that node has the first entry of the last piece with the same term.
+	// The lost data may have held a new leader's entries that replaced the end of an earlier piece. So only the
+	// entries of the last piece certainly belong to the log. The entries before it can be taken from any node
+	// that has the last piece's first entry with the same term (Raft's log matching property).
 	Pieces []*Piece
 	// Corruption lists the findings in the order of the log.
 	Corruption []storage.Corruption
 	// TailLost is true if data after the last piece was once synced, so the log's real last index is unknown.
 	TailLost bool
-	// State is the newest hard state that was found. StateCertain is true if no newer one can have been
-	// acknowledged. Otherwise the node may have been in a later term, or have voted.
+	// State is the newest hard state that was found. StateCertain is true if no newer one can have been lost.
+	// Otherwise the node may have forgotten a later term or a vote.
 	State        HardState
 	StateCertain bool
-	// LastSegment is the number of the last file. A new log must start above it, because numbers are never
-	// reused.
+	// LastSegment is the number of the last file. A new log must start above it, because segment numbers are
+	// never reused.
 	LastSegment uint64
 
 	files []*segment
@@ -42,8 +44,9 @@ type LogInspection struct {
 // Range is an inclusive range of entry indexes. It is empty if Last is First-1.
 type Range struct{ First, Last uint64 }
 
-// Missing returns the entries between each pair of neighbouring pieces. A range is empty if no entry is known
-// to be missing there. Entries lost after the last piece are not included; see TailLost.
+// Missing returns, for each pair of neighbouring pieces, the range of entries between them. A range is empty if
+// the second piece starts right after the first, for example if only a header was lost. Entries lost after the
+// last piece are not included; see TailLost.
 func (x *LogInspection) Missing() []Range {
 	var missing []Range
 	for i := 1; i < len(x.Pieces); i++ {
@@ -68,21 +71,25 @@ func (x *LogInspection) Close() {
 	x.files = nil
 }
 
-// logScan reads all segments from front to back. It finds pieces, which are chains of intact batches, and holes
-// between them. At the end, classifyHoles decides whether each hole is corruption or an append that was never
-// acknowledged. It follows the same rules as startup does (docs/format/log.md, "Where the log ends").
+// logScan reads all segments from front to back. Each batch header holds the checksum of the previous one, so
+// intact batches form chains. These are the pieces, and the unreadable parts between them are holes.
+//
+// A hole is either corruption, or an append that a crash interrupted and that was never acknowledged. Durable
+// marks tell them apart: each header records the position up to which the log had been synced when it was
+// written. classifyHoles decides at the end, by the same rules as startup (docs/format/log.md, "Where the log
+// ends").
 type logScan struct {
 	*LogInspection
 	loc   Location
 	group uint16
 	heads []segmentHead
 
-	prev    uint32   // checksum of the last batch header, or 0 if unknown
-	tip     position // end of the last intact batch
-	maxMark position // highest durable mark: the log was once synced up to here
-	holes   []hole
-	inHole  bool // no intact batch has followed the last hole yet
-	foreign bool // a segment is from another directory or a newer version, or is inconsistent
+	prev      uint32   // checksum of the last batch header, or 0 if unknown
+	tip       position // end of the last intact batch
+	maxMark   position // highest durable mark: the log was once synced up to here
+	holes     []hole
+	inHole    bool // no intact batch has followed the last hole yet
+	untrusted bool // the log cannot be trusted: a segment has another owner or a newer format, or impossible records
 }
 
 // hole is an unreadable part of the log.
@@ -90,7 +97,7 @@ type hole struct {
 	at       position
 	tip      position // end of the last intact batch before the hole
 	pieces   int      // number of pieces before the hole
-	certain  bool     // a read error or a missing file, which is corruption regardless of the durable marks
+	certain  bool     // a read error or a missing file, which is corruption whatever the durable marks show
 	findings []storage.Corruption
 }
 
@@ -98,11 +105,12 @@ type hole struct {
 type segmentHead struct {
 	seg   *segment
 	h     segmentHeader
-	inUse bool // h is intact and has this segment's number
+	begun bool // h is intact and has this segment's number, so the file is not an unused spare
 	err   error
 }
 
-// Inspect reads a log without changing it, and describes corruption instead of failing. Close the result.
+// Inspect reads the log of the given Raft group without changing it, and describes corruption instead of
+// failing. The caller must close the result.
 func Inspect(at Location, group uint16) *LogInspection {
 	s := &logScan{LogInspection: &LogInspection{Path: at.Path(), StateCertain: true}, loc: at, group: group}
 	if seqs := s.listSegments(); len(seqs) > 0 {
@@ -161,7 +169,7 @@ func (s *logScan) readHead(seq uint64) (head segmentHead) {
 	s.files = append(s.files, head.seg)
 	block := make([]byte, blockBytes)
 	if _, head.err = fsys.ReadFull(head.seg.file, block, 0); head.err == nil {
-		head.inUse = head.h.decode(block) && head.h.seq == seq
+		head.begun = head.h.decode(block) && head.h.seq == seq
 	}
 	return head
 }
@@ -186,12 +194,12 @@ func (s *logScan) scanSegment(i int) {
 	}
 	i++
 	limit := int64(1) << 62 // where this segment ends according to the next one's header
-	if i < len(s.heads) && s.heads[i].inUse {
+	if i < len(s.heads) && s.heads[i].begun {
 		if end := s.heads[i].h.prevEnd; end.seq == seq {
 			limit = int64(end.offset)
 		}
 	}
-	if head.inUse {
+	if head.begun {
 		s.checkHeader(head)
 		s.noteMark(head.h.mark)
 		if (len(s.Pieces) > 0 || len(s.holes) > 0) && (head.h.prevEnd != s.tip || head.h.prevCRC != s.prev) && !s.inHole {
@@ -210,14 +218,14 @@ func (s *logScan) scanSegment(i int) {
 func (s *logScan) checkHeader(head *segmentHead) {
 	owner, path := s.loc.Owner(), s.path(head.seg.seq)
 	if head.h.version > logVersion {
-		s.foreign = true
+		s.untrusted = true
 		s.Corruption = append(s.Corruption, storage.Corruption{
 			Part: storage.PartLog, Path: path, Newer: true,
 			What: fmt.Sprintf("has format %d, and this version supports %d", head.h.version, logVersion),
 		})
 	}
 	if head.h.node != owner.Node || head.h.cluster != [16]byte{} && head.h.cluster != owner.Cluster {
-		s.foreign = true
+		s.untrusted = true
 		s.addFinding(path, 0, segmentHeaderBytes,
 			"was written by node %d of cluster %x, the directory is that of node %d of cluster %x",
 			head.h.node, head.h.cluster, owner.Node, owner.Cluster)
@@ -226,13 +234,15 @@ func (s *logScan) checkHeader(head *segmentHead) {
 
 // scanBatches scans the batches of a segment, and continues past unreadable blocks.
 //
-// limit is the end of this segment according to the next one's header. Beyond limit, only batches that continue
-// the chain count, in which case the next segment is the remainder of an unacknowledged append. Anything else
-// beyond limit is itself such a remainder, and is ignored.
+// limit is where this segment ends according to the next segment's header. Either side of that claim can be
+// left over from a crash. If an append to this segment was interrupted, the restarted log may have moved on to
+// the next segment, and the remains beyond limit are ignored. If the append that began the next segment was
+// interrupted, the restarted log may have continued in this one. So batches beyond limit do count as long as
+// they continue the chain.
 func (s *logScan) scanBatches(head *segmentHead, limit int64) {
 	seg, path := head.seg, s.path(head.seg.seq)
 	win := window{file: seg.file}
-	found := head.inUse // a file without a header is unused, unless it turns out to contain a batch
+	found := head.begun // a file without a header is unused, unless it turns out to contain a batch
 	for offset := int64(blockBytes); ; {
 		b, body, err := win.batch(seg.seq, seg.salt, offset)
 		if offset >= limit && (err != nil || body == nil || b.prev != s.prev || s.inHole) {
@@ -276,7 +286,8 @@ func (s *logScan) scanBatches(head *segmentHead, limit int64) {
 	}
 }
 
-// addHole records an unreadable place. Adjacent places are merged into one hole.
+// addHole records an unreadable place with the finding d. Places with no intact batch between them form one
+// hole. certain is as in hole.
 func (s *logScan) addHole(at position, certain bool, d storage.Corruption) {
 	d.Part = storage.PartLog
 	if !s.inHole {
@@ -294,6 +305,7 @@ func (s *logScan) addHole(at position, certain bool, d storage.Corruption) {
 	h.findings = append(h.findings, d)
 }
 
+// noteMark keeps the highest durable mark.
 func (s *logScan) noteMark(mark position) {
 	if mark.after(s.maxMark) {
 		s.maxMark = mark
@@ -330,11 +342,12 @@ func (s *logScan) addBatch(seg *segment, b *batchHeader, body []byte, offset int
 	s.Batches, s.Bytes, s.tip = s.Batches+1, s.Bytes+n, position{seg.seq, uint32(own.end)}
 }
 
-// classifyHoles decides which holes are corruption: those below a position that was once synced. It then sets
-// the result's remaining fields.
+// classifyHoles decides whether the holes are corruption. They are if any of them is certain, or if a durable
+// mark shows that the log was synced past the start of the first. It then sets the result's remaining fields,
+// and shortens each piece so that it ends before the next begins.
 func (s *logScan) classifyHoles() {
 	holes := s.holes
-	for len(holes) > 0 { // drop trailing holes, which were never acknowledged unless a durable mark shows otherwise
+	for len(holes) > 0 { // a hole after the last piece is just unused space; TailLost, below, covers synced data there
 		if last := &holes[len(holes)-1]; last.pieces < len(s.Pieces) || last.certain {
 			break
 		}
@@ -352,7 +365,7 @@ func (s *logScan) classifyHoles() {
 	}
 	if first := s.heads[0].seg.seq; len(s.Pieces) == 0 && first > 1 && len(holes) == 0 {
 		s.addFinding(s.path(first), blockBytes, 0,
-			"can't be read from its first append on, though what came before it was cut")
+			"has no readable append, although the earlier segments were already discarded")
 		s.TailLost = true
 	}
 	if s.TailLost && s.maxMark.after(s.tip) {
@@ -375,8 +388,8 @@ func (s *logScan) classifyHoles() {
 			s.State = p.state
 		}
 		s.Corruption = append(s.Corruption, p.findings...)
-		s.foreign = s.foreign || len(p.findings) > 0
+		s.untrusted = s.untrusted || len(p.findings) > 0
 	}
-	s.StateCertain = !s.TailLost && !s.foreign &&
+	s.StateCertain = !s.TailLost && !s.untrusted &&
 		(len(holes) == 0 || last != nil && last.stateAt.after(holes[len(holes)-1].at))
 }

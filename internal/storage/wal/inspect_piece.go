@@ -6,17 +6,19 @@ import (
 	"github.com/oncemq/oncemq/internal/storage"
 )
 
-// Piece is a readable range of entries in an inspected log. It is valid until its LogInspection is closed, and
-// is safe for concurrent use.
+// Piece is a readable range of entries in a log that may be corrupt (see [Inspect]). Pieces are separated by
+// holes, which are unreadable parts of the files. A piece's base is the entry just before its first. A Piece is
+// valid until its LogInspection is closed, and is safe for concurrent use.
 type Piece struct {
 	// Contiguous is true if the piece starts exactly where the previous one ends, so that the hole between them
 	// contained no entries.
 	Contiguous bool
 
 	log *Log // used only for reading
-	// unplaced is true until an entry or a base record reveals the piece's position in the log.
+	// unplaced is true while the piece has only hard states, so that its place among the log's indexes is
+	// unknown.
 	unplaced        bool
-	baseTermUnknown bool // the term of the entry before the first is unknown
+	baseTermUnknown bool // the base's index is known, but not its term
 	state           HardState
 	stateAt         position             // position of the newest hard state, or zero if there is none
 	findings        []storage.Corruption // batches with valid checksums but impossible contents
@@ -53,8 +55,8 @@ func (s *logScan) startPiece(seg *segment, body []byte) {
 	}}
 	var r record
 	if n := r.decode(body, seg.salt); n > 0 && r.kind == kindBase && s.Newest() != nil {
-		// A segment's first batch has a base record with the previous entry. If the previous piece ends with
-		// that entry, only the segment header was lost.
+		// A segment's first batch starts with a base record, which names the entry before it. If the previous
+		// piece ends with that entry, only the segment header was lost.
 		before := s.Newest()
 		live := before.log.live
 		p.Contiguous = !before.unplaced && live[len(live)-1].seq != seg.seq && r.index == before.Last() &&
@@ -64,9 +66,10 @@ func (s *logScan) startPiece(seg *segment, body []byte) {
 	s.inHole = false
 }
 
-// findBase looks for the piece's base in an intact batch, before the batch is replayed. The records after a
-// hole reveal it in steps. A hard state reveals nothing. An entry reveals the base's index, but not its term. A
-// base record, which a new leader may also cause in a later batch, reveals both.
+// findBase looks for the piece's base in an intact batch, before the batch is replayed. A hard state reveals
+// nothing about the base. An entry reveals its index, but not its term. A base record reveals both. Such a
+// record starts each segment, and also appears where a new leader has replaced entries, so it can turn up in a
+// later batch.
 func (p *Piece) findBase(body []byte, salt uint32) {
 	if !p.unplaced && !p.baseTermUnknown {
 		return

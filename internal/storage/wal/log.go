@@ -50,19 +50,19 @@ type LogOptions struct {
 	SegmentBytes int64
 	// TailBytes is the size of the cache of the newest entries. The default is 8 MiB.
 	TailBytes int64
-	// SpareSegments is the number of recycled segments to keep for reuse; further ones are deleted. The default
-	// is 4.
+	// SpareSegments is how many files of discarded segments are kept for reuse; further ones are deleted. The
+	// default is 4.
 	SpareSegments int
 	// NewSegmentLimit returns how many bytes a new segment may take. An append that needs more fails as on a
 	// full disk. If NewSegmentLimit is nil, the disk is the only limit.
 	NewSegmentLimit func() int64
-	// NoSync skips the syncs of appended data. It is for tests, and is always set in a directory with safety
-	// off.
+	// NoSync skips the syncs of appended data. It is for tests, and for the demo's --safety off.
 	NoSync bool
 }
 
-// Log is the log of one Raft group on disk. A single goroutine, the appending goroutine, calls Append, Cut,
-// Prepare and Close. Any goroutine may call the reading methods at any time.
+// Log is the log of one Raft group on disk, in numbered segment files. Each Append adds one batch of records to
+// the newest, the active segment. A single goroutine, the appending goroutine, calls Append, Cut, Prepare and
+// Close. Any goroutine may call the reading methods at any time.
 type Log struct {
 	loc     Location
 	fs      fsys.FS
@@ -70,17 +70,18 @@ type Log struct {
 	opts    LogOptions
 
 	// These fields belong to the appending goroutine, except for the atomic ones.
-	ready     []*segment // spare segments, new or recycled, numbered consecutively after lastSeq
-	lastSeq   uint64     // number of the active segment, or 0 if there is none yet
-	full      bool       // the next append must start a new segment
-	mark      position   // the durable mark: everything before it is synced
-	prev      uint32     // checksum of the last batch header
-	written   HardState  // the last hard state written to disk
-	buf       []byte     // the batch being encoded
-	starts    []uint32   // offsets of the entries' records in that batch
-	vote      [8]byte    // scratch space for encoding a hard state
-	zeroing   bool       // Prepare has started writing zeros and has not reached highAhead
-	avgAppend int64      // moving average of the size of an append
+	ready   []*segment // spare segments, new or recycled, numbered consecutively after lastSeq
+	lastSeq uint64     // number of the active segment, or 0 if there is none yet
+	// the next append must start a new segment, because a crash left stray batches in the active one
+	rollOver  bool
+	mark      position  // everything before this position is synced; each batch records it, as its durable mark
+	prev      uint32    // checksum of the last batch header, which the next one repeats
+	written   HardState // the last hard state written to disk
+	buf       []byte    // the batch being encoded
+	starts    []uint32  // offsets of the entries' records in that batch
+	vote      [8]byte   // scratch space for encoding a hard state
+	zeroing   bool      // Prepare has started writing zeros ahead of the appends, and has not reached highAhead
+	avgAppend int64     // moving average of the size of an append, in bytes
 	lowSpace  atomic.Bool
 	idle      atomic.Bool
 	failed    error // the first ErrDisk, which all later writes return
@@ -105,8 +106,9 @@ func Open(at Location, opts LogOptions) (*Log, error) {
 	return l, nil
 }
 
-// Create writes a new log that continues after the entry base, and closes it. Its first segment gets the given number.
-// fill appends what the log starts with, at least a hard state. opts must have passed SetDefaults.
+// Create writes a new log that continues after the entry base, and closes it. Its first segment gets the number
+// firstSegment. fill must append the log's initial contents, at least a hard state. opts must have passed
+// SetDefaults.
 func Create(at Location, opts LogOptions, base Anchor, firstSegment uint64, fill func(*Log) error) error {
 	l := &Log{loc: at, fs: at.FS, dirPath: at.Path(), opts: opts, lastSeq: firstSegment - 1}
 	l.index = index{terms: []termRun{{base.Index, base.Term}}}
@@ -139,10 +141,11 @@ func (o *LogOptions) SetDefaults() error {
 // keeps the entries' data without copying it.
 //
 // If there are no entries, only the commit index has changed and a.Commit is false, Append writes nothing. The
-// commit index then goes to disk with the next batch, which is all that Raft requires.
+// commit index then goes to disk with the next batch, which is safe because Raft can learn it again.
 //
-// The error is ErrDisk or ErrFull. After ErrFull, the next call must retry the same append. Append panics if
-// the entries leave a gap, start below FirstIndex, or belong to another group.
+// The error is ErrDisk, after which all writes fail, or ErrFull. After ErrFull, the next call must retry the
+// same append, because part of it may be on disk. Append panics if the entries leave a gap, start below
+// FirstIndex, or belong to another group.
 func (l *Log) Append(a Append) error {
 	if l.failed != nil {
 		return l.failed
@@ -198,16 +201,18 @@ func (l *Log) checkAppend(a Append) {
 }
 
 // syncError marks a failure after which the contents of the disk are unknown, such as a failed sync. It is
-// final even if its cause is a full disk (C14).
+// never retried, even if its cause is a full disk, because a second sync can succeed without writing the data
+// (rule C14 in docs/internals/rules.md).
 type syncError struct{ error }
 
 // Unwrap returns the cause.
 func (e *syncError) Unwrap() error { return e.error }
 
-// write encodes a batch, writes it to the active segment or a new one, and syncs it.
+// write encodes a batch, writes it to the active segment or a new one, and syncs it. It returns that segment,
+// and leaves the file offsets of the entries in l.starts.
 func (l *Log) write(a Append, state HardState) (*segment, error) {
 	var seg *segment
-	if n := len(l.live); n > 0 && !l.full {
+	if n := len(l.live); n > 0 && !l.rollOver {
 		seg = l.live[n-1]
 		l.encode(seg, a, state, false)
 		if seg.end+int64(len(l.buf)) > seg.size {
@@ -249,7 +254,7 @@ func (l *Log) write(a Append, state HardState) (*segment, error) {
 	l.mu.Unlock()
 	if begin {
 		l.ready = append(l.ready[:0], l.ready[1:]...)
-		l.lastSeq, l.full = seg.seq, false
+		l.lastSeq, l.rollOver = seg.seq, false
 	}
 	seg.zeroed = max(seg.zeroed, seg.end)
 	l.avgAppend += (int64(len(l.buf)) - l.avgAppend) / 16

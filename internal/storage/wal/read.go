@@ -51,8 +51,9 @@ func (l *Log) SizeBytes() int64 {
 	return n
 }
 
-// SuffixStart returns the first index of the longest suffix of whole segments that has at most the given size.
-// Cutting at that index leaves about so many bytes.
+// SuffixStart returns the first index of the longest run of newest segments that together have at most the
+// given size. Calling Cut with that index leaves about that many bytes. The result is LastIndex()+1 if even the
+// newest segment is larger.
 func (l *Log) SuffixStart(bytes int64) uint64 {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -69,8 +70,9 @@ func (l *Log) SuffixStart(bytes int64) uint64 {
 	return index
 }
 
-// Term returns the term of the entry at index, from memory. It returns ErrCut below FirstIndex()-1, and
-// ErrUnavailable above LastIndex. Term(0) is 0 if nothing was cut.
+// Term returns the term of the entry at index, from memory. It returns ErrCut, which means that the entry was
+// discarded, below FirstIndex()-1. It returns ErrUnavailable above LastIndex. Term(0) is 0 if nothing was
+// discarded.
 func (l *Log) Term(index uint64) (uint64, error) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -110,9 +112,9 @@ func (l *Log) Entries(dst []Entry, lo, hi, maxBytes uint64) ([]Entry, error) {
 	return dst, nil
 }
 
-// readChunk appends entries from lo on to dst, either from the cache or from one read of a segment. done is
-// true if the next entry would exceed maxBytes. If have is false, the caller has no entry yet, and readChunk
-// appends at least one.
+// readChunk appends entries from lo on, and below hi, to dst. They come either from the cache or from one read
+// of a segment, so the caller may have to call it again. done is true if the next entry would exceed maxBytes.
+// have tells whether the caller already has an entry. If it does not, readChunk appends at least one.
 func (l *Log) readChunk(dst []Entry, lo, hi, maxBytes uint64, have bool) (out []Entry, done bool, err error) {
 	l.mu.RLock()
 	if err := l.checkBounds(lo, hi); err != nil {
@@ -154,8 +156,8 @@ func (l *Log) checkBounds(lo, hi uint64) error {
 	return nil
 }
 
-// readError classifies a failed read. It is corruption only if the entries were not cut or truncated during the
-// read.
+// readError classifies a failed read. If the entries were discarded or replaced during the read, their file may
+// have been reused, so it returns ErrCut or ErrUnavailable. Otherwise the failure is corruption.
 func (l *Log) readError(seq, lo, hi uint64, err error) error {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -167,8 +169,8 @@ func (l *Log) readError(seq, lo, hi uint64, err error) error {
 		storage.ErrCorrupt, lo, l.path(seq), err))
 }
 
-// appendUpTo appends entries to dst while their data fits into maxBytes. If have is false, it appends the first
-// entry regardless of its size.
+// appendUpTo appends entries to dst while their data fits into maxBytes. done is true if one did not fit. If
+// have is false, the caller has no entry yet, and the first is appended regardless of its size.
 func appendUpTo(dst, from []Entry, maxBytes uint64, have bool) (out []Entry, done bool) {
 	bytes := uint64(0)
 	for i := range from {
@@ -191,7 +193,8 @@ type chunk struct {
 // readBytes is the approximate size of a chunk.
 const readBytes = 1 << 20
 
-// findChunk returns the chunk that starts with entry lo and ends before hi. The caller must hold l.mu.
+// findChunk returns the chunk that starts with entry lo. It ends before hi, at the end of the segment, or after
+// about readBytes. Its seg is nil if no segment has entry lo. The caller must hold l.mu.
 func (l *Log) findChunk(lo, hi uint64) chunk {
 	for _, seg := range l.live {
 		if len(seg.offsets) == 0 || lo < seg.first || lo > seg.last() {

@@ -11,6 +11,11 @@ import (
 )
 
 // recovery is the state of reading a log from start to end when it is opened.
+//
+// Each append wrote one batch, whose header holds the checksum of the previous header, so the batches form a
+// chain. The log ends where the chain does. Each header also holds a durable mark: the position up to which the
+// log had been synced when it was written. A mark beyond the end of the chain proves that synced data was lost.
+// Without one, whatever follows the chain is an interrupted append, which was never acknowledged.
 type recovery struct {
 	*Log
 	segs []*segment // the segments not yet moved to Log.live, in order
@@ -24,7 +29,8 @@ type recovery struct {
 }
 
 // recover reads the segments and finds the end of the log (docs/format/log.md, "Where the log ends"). If there
-// are no segments, it creates the first. It reports corruption as LostLog.
+// are no segments, it creates the first. It tags corruption as storage.LostLog, which tells the node what to
+// repair.
 func (l *Log) recover() error { return storage.WithLoss(storage.LostLog, l.readAll()) }
 
 func (l *Log) readAll() error {
@@ -37,7 +43,8 @@ func (l *Log) readAll() error {
 		return l.create()
 	}
 	r := &recovery{Log: l, tip: position{seqs[0], 0}}
-	defer func() { l.ready = append(l.ready, r.segs...) }() // segments after the end of the log are spares
+	// segments after the end of the log are kept as spares for later appends
+	defer func() { l.ready = append(l.ready, r.segs...) }()
 	for _, seq := range seqs {
 		seg, err := l.openSegment(seq)
 		if err != nil {
@@ -57,10 +64,10 @@ func (l *Log) readAll() error {
 			storage.ErrCorrupt, l.path(r.tip.seq), r.tip.offset, r.maxMark.seq, r.maxMark.offset)
 	}
 	if first := seqs[0]; len(r.live) == 0 && first > 1 && !mutant.On(mutant.CorruptionIsEnd) {
-		// The oldest segment has no intact first batch. That can be a torn append only in segment 1, because
-		// older segments are cut only after their successor's first batch is synced.
-		return fmt.Errorf("%w: log segment %s can't be read from its first batch on, though what came before it was "+
-			"cut; the node must not vote: keep the directory, and let the node rejoin from its peers",
+		// The oldest segment has no intact first batch. That can be an interrupted append only in segment 1,
+		// because a segment is discarded only after its successor's first batch is synced.
+		return fmt.Errorf("%w: log segment %s can't be read from its first batch on, and the earlier segments were "+
+			"discarded; the node must not vote: keep the directory, and let the node rejoin from its peers",
 			storage.ErrCorrupt, l.path(first))
 	}
 	return r.makeDurable()
@@ -102,8 +109,8 @@ func (l *Log) listSegments() ([]uint64, error) {
 	return seqs, nil
 }
 
-// create creates the first segment, with enough zeros for the first seconds of appends. It then has the data
-// directory record that a log exists.
+// create creates the first segment, and fills its start with zeros, which speeds up the first seconds of
+// appends. It then has the data directory record that a log exists.
 func (l *Log) create() error {
 	seg, err := l.createSegment(l.opts.SegmentBytes)
 	if err == nil {
@@ -137,9 +144,10 @@ func (r *recovery) scanSegment(seg *segment) error {
 	if !r.stopped && begun && r.continues(&h) {
 		return r.replayBatches(seg, &h)
 	}
-	// The chain has ended, but later files may prove that more was synced. A spare file has an old header or
-	// none, and so can a used file whose header is corrupt. So scan the first file after the chain, and any
-	// other whose header is its own or is garbage.
+	// The chain has ended, but later files may prove that more was synced. A spare file need not be scanned: it
+	// has zeros for a header, or the header from its earlier use. But corruption can make a used file look the
+	// same. So always scan the first file after the chain. Scan a later one if its header has the file's own
+	// number, or is garbage.
 	first := !r.stopped
 	r.stopped = true
 	if first || begun || !known && !isZero(block) {
@@ -195,8 +203,8 @@ func (r *recovery) replayBatches(seg *segment, h *segmentHeader) error {
 		offset += roundUp(batchHeaderBytes + int64(b.length))
 		r.tip = position{seg.seq, uint32(offset)}
 		seg.end = offset
-		// If a crash shortened the file within the batch's padding, zeroed is too low, and Prepare would
-		// overwrite the batch.
+		// A crash may have shortened the file within the batch's padding. zeroed, which comes from the file's
+		// size, would then lie inside the batch, and Prepare would overwrite the batch with zeros.
 		seg.zeroed = max(seg.zeroed, offset)
 	}
 	if offset == blockBytes {
@@ -271,11 +279,12 @@ func (r *recovery) replay(seg *segment, b *batchHeader, body []byte, offset int6
 	return err
 }
 
-// rebase applies a base record: the log continues after (index, term). It returns false if that contradicts the
-// entries read so far.
+// rebase applies a base record, which declares that the log continues after the entry (index, term), and voids
+// any later entries. It returns false if that contradicts the entries read so far.
 func (r *recovery) rebase(index, term uint64) bool {
 	if len(r.live) == 1 && r.count == 0 || index < r.base() {
-		// This is the log's first record, or the replaced suffix starts in a segment that was cut since.
+		// This is the log's first record, or a new leader replaced entries that start in a segment that has
+		// since been discarded.
 		r.reset(index, term)
 		return true
 	}
@@ -288,10 +297,11 @@ func (r *recovery) rebase(index, term uint64) bool {
 
 // makeDurable syncs everything that was read, before the node relies on it. The data may exist only in the page
 // cache, if the previous process was killed or its last sync failed. After a failed sync the kernel may
-// consider those pages clean, so makeDurable first writes the last batch again.
+// consider those pages clean, so makeDurable first writes the last batch again. Only that batch can be
+// affected, because each append is synced before the next begins.
 func (r *recovery) makeDurable() error {
 	l := r.Log
-	l.full = r.unclean
+	l.rollOver = r.unclean
 	if l.opts.NoSync || len(l.live) == 0 {
 		return nil
 	}

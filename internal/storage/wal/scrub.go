@@ -8,8 +8,9 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
-// Scrub reads all segments in use and verifies every checksum. It returns ErrCorrupt on a mismatch. Any
-// goroutine may call it. It blocks only the removal of a file, and only for the duration of one read.
+// Scrub reads all segments in use and verifies every checksum. It returns ErrCorrupt on a mismatch or a read
+// error. It calls pace before each read, and stops if that returns an error. Any goroutine may call Scrub. It
+// blocks only the removal of a file, and only for the duration of one read.
 func (l *Log) Scrub(pace storage.Pace) error {
 	l.mu.RLock()
 	var seqs []uint64
@@ -32,8 +33,8 @@ func (l *Log) Scrub(pace storage.Pace) error {
 	return nil
 }
 
-// pin returns the live segment seq and the end of its data, or nil if the segment was cut. The file stays open
-// until the caller calls seg.inUse.RUnlock.
+// pin returns the segment with the number seq and the end of its data, or nil if the log has discarded it. It
+// read-locks seg.inUse, which keeps the file open, and the caller must unlock that.
 func (l *Log) pin(seq uint64) (seg *segment, end int64) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -46,8 +47,9 @@ func (l *Log) pin(seq uint64) (seg *segment, end int64) {
 	return nil, 0
 }
 
-// scrubWindow verifies about windowBytes of batches from offset on. It returns the offset at which to continue,
-// or -1 at the end of the segment.
+// scrubWindow verifies about windowBytes of batches from offset on. It first drops them from the page cache, so
+// that it checks the disk. It returns the offset at which to continue, or -1 if the segment is finished or
+// gone, and the buffer for the next call.
 func (l *Log) scrubWindow(seq uint64, offset int64, buf []byte) (next int64, _ []byte, err error) {
 	seg, end := l.pin(seq)
 	if seg == nil {
@@ -67,7 +69,7 @@ func (l *Log) scrubWindow(seq uint64, offset int64, buf []byte) (next int64, _ [
 	seg.inUse.RUnlock()
 	if bad >= 0 {
 		if now, _ := l.pin(seq); now == nil {
-			return -1, w.buf, nil // the segment was cut and reused during the read
+			return -1, w.buf, nil // not corruption: the segment was discarded, and its file reused, during the read
 		}
 		seg.inUse.RUnlock()
 		if err == nil {

@@ -9,7 +9,8 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// segment is one file of the log. Segment numbers are never reused: a recycled file gets a new one.
+// segment is one file of the log, and seq is its number. The files of discarded segments are recycled as
+// spares, which later appends fill again. Segment numbers are never reused: a recycled file gets a new one.
 type segment struct {
 	seq  uint64
 	path string
@@ -18,7 +19,7 @@ type segment struct {
 	// inUse is read-locked during reads that do not hold Log.mu, and locked to close the file.
 	inUse *sync.RWMutex
 
-	size   int64 // capacity; an append that would exceed it goes to the next segment
+	size   int64 // capacity in bytes; an append that would exceed it goes to the next segment
 	zeroed int64 // the blocks up to here were written before, so overwriting them is fast
 	end    int64 // offset of the next batch, or 0 if the segment is unused
 
@@ -61,8 +62,8 @@ func (l *Log) openSegment(seq uint64) (*segment, error) {
 }
 
 // createSegment creates a spare segment with the next number, reserves its space and syncs the directory. If
-// space is short, the segment is smaller than usual, but has at least least bytes. If even that fails, no file
-// is left. Prepare writes the zeros later.
+// space is short, the segment is smaller than usual, down to a minimum of least bytes. If even that fails, no
+// file is left. Prepare fills the file with zeros later.
 func (l *Log) createSegment(least int64) (*segment, error) {
 	seg, err := l.openSegment(l.NextSegment())
 	if err != nil {
@@ -84,9 +85,10 @@ func (l *Log) createSegment(least int64) (*segment, error) {
 	return seg, nil
 }
 
-// recycle turns the oldest segment into a spare by renaming it to the next number. It removes the file instead
-// if there are enough spares, or if the file has an unusual size or is shared. Each rename is followed by its
-// own sync of the directory, so that no crash leaves a gap in the numbers.
+// recycle takes the oldest segment out of the log, and turns it into a spare by renaming it to the next number.
+// It removes the file instead if there are enough spares, if the file has an unusual size, or if the state has
+// a hard link to it. Each rename is followed by its own sync of the directory, because startup treats a gap in
+// the numbers as corruption.
 func (l *Log) recycle() error {
 	l.mu.Lock()
 	old := l.live[0]
@@ -105,8 +107,8 @@ func (l *Log) recycle() error {
 	if err := fsys.SyncDir(l.fs, l.dirPath); err != nil {
 		return err
 	}
-	// A reader may still be reading the file as old. The segment number salts every checksum, so that reader
-	// cannot mistake a new record for an old one.
+	// A reader may still be reading the file as the old segment. The segment number salts every checksum, so
+	// that reader cannot mistake a new record for an old one.
 	l.ready = append(l.ready, &segment{
 		seq: seq, path: l.path(seq), salt: salt(l.loc.Key, seq), file: old.file, inUse: old.inUse,
 		size: old.size, zeroed: max(old.zeroed, old.end),
@@ -114,8 +116,9 @@ func (l *Log) recycle() error {
 	return nil
 }
 
-// remove deletes the oldest or the newest segment, durably. Removals that shared one sync of the directory could reach
-// the disk in any order, and a crash would leave a gap in the numbers.
+// remove closes and deletes a segment's file, and syncs the directory. seg must be the oldest or the newest
+// segment. Removals that shared one sync could reach the disk in any order, and a crash would leave a gap in
+// the numbers.
 func (l *Log) remove(seg *segment) error {
 	seg.inUse.Lock() // wait for readers
 	err := seg.file.Close()

@@ -6,10 +6,11 @@ import (
 )
 
 // Locate finds the data of an entry on disk: the path and the number of its segment, and the offset in that
-// file. ok is false if the log has no entry with this index and term, or does not sync.
+// file. The broker's state uses it to refer to large values in the log, instead of writing them a second time.
+// ok is false if the log has no entry with this index and term, or has NoSync set.
 //
-// The caller may hard-link the file, as long as the entry has not been cut. The log then never overwrites the
-// entry.
+// The caller may create a hard link to the file, but only before Cut has discarded the entry. The log never
+// reuses a file that has another link, so the data then stays valid.
 func (l *Log) Locate(index, term uint64) (path string, segment uint64, offset int64, ok bool) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -34,8 +35,8 @@ func (l *Log) ActiveSegment() uint64 {
 	return 0
 }
 
-// shared reports whether the segment's file may have another hard link, in the state or in a checkpoint. Such a
-// file must not be reused.
+// shared reports whether the segment's file may have another hard link, in the state or in a copy of the state.
+// Such a file must not be reused.
 func (s *segment) shared() bool {
 	info, err := s.file.Stat()
 	return (err != nil || fsys.Links(info) > 1) && !mutant.On(mutant.SharedSegmentReused)

@@ -6,18 +6,20 @@ import "github.com/oncemq/oncemq/internal/storage/fsys"
 const minSegmentBytes = 256 << 10
 
 // SetLowDiskSpace tells the log whether disk space is low. If it is, Prepare does nothing, and Cut keeps at
-// most one spare segment. Any goroutine may call it.
+// most one spare, which is an unused segment file for later appends. Any goroutine may call it.
 func (l *Log) SetLowDiskSpace(on bool) { l.lowSpace.Store(on) }
 
-// SetIdle tells the log whether it grows too slowly to need spare segments. If so, Cut removes them. Any
+// SetIdle tells the log whether it grows too slowly to need several spares. If so, Cut keeps at most one. Any
 // goroutine may call it.
 func (l *Log) SetIdle(on bool) { l.idle.Store(on) }
 
-// maxSpares returns the number of spare segments to keep.
+// maxSpares returns the number of spare segments to keep. An idle log keeps none, unless Prepare would create
+// one again at once. Prepare does that if the active segment has less than highAhead bytes left and space is
+// not low.
 func (l *Log) maxSpares() int {
 	idle, lowSpace := l.idle.Load(), l.lowSpace.Load()
 	if n := len(l.live); idle && n > 0 && (lowSpace || l.live[n-1].size-l.live[n-1].end >= highAhead) {
-		return 0 // in the other cases Prepare would only create the spare again
+		return 0
 	}
 	if idle || lowSpace {
 		return 1
@@ -25,7 +27,8 @@ func (l *Log) maxSpares() int {
 	return l.opts.SpareSegments
 }
 
-// allocate reserves the space of a new segment. If that is not available, it halves the size, but not below least.
+// allocate reserves the disk space of a new segment. While the disk or NewSegmentLimit does not allow seg.size,
+// it halves seg.size, but not below least. The limit does not apply to a log's first segment.
 func (l *Log) allocate(seg *segment, least int64) error {
 	allowed := seg.size
 	if l.opts.NewSegmentLimit != nil && len(l.live) > 0 {

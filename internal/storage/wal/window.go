@@ -5,7 +5,7 @@ import "github.com/oncemq/oncemq/internal/storage/fsys"
 // window reads a file from front to back through one buffer.
 type window struct {
 	file  fsys.File
-	size  int64 // file size, rounded up to whole blocks
+	size  int64 // file size, rounded up to whole blocks; set by the first call of at
 	buf   []byte
 	start int64 // file offset of buf[0]
 	n     int64 // number of valid bytes in buf
@@ -42,8 +42,9 @@ func (w *window) at(offset, n int64) ([]byte, error) {
 	return w.buf[offset-w.start:][:n], nil
 }
 
-// batch reads the batch at offset in segment seq. body is nil unless the whole batch is intact. h.records is
-// above 0 if at least the header is intact.
+// batch reads the batch, the data of one append, at offset in segment seq. body holds its records, and is nil
+// unless the whole batch is intact. h.records is above 0 if at least the header is intact. err is only for
+// failed reads, not for bad checksums.
 func (w *window) batch(seq uint64, salt uint32, offset int64) (h batchHeader, body []byte, err error) {
 	b, err := w.at(offset, batchHeaderBytes)
 	if err != nil {
