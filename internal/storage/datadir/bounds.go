@@ -7,13 +7,15 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
-// StartInfo holds what Raft needs to know about log and state when a node starts.
+// StartInfo holds what Raft needs to know when a node starts: about the log, and about the state, which is the
+// broker's data after applying that log.
 type StartInfo struct {
-	// State is the log's hard state, with Commit raised to at least Applied. The stored commit index can lag,
-	// because a change of it alone is not synced, but every applied entry was committed.
+	// State is Raft's hard state from the log, with Commit raised to at least Applied. The stored commit index
+	// can lag, because the log does not sync for a new commit index alone. Raising it is safe, because every
+	// applied entry was committed.
 	State wal.HardState
-	// First and Last are the log's bounds, and Applied is the state's applied index. The node must apply the
-	// entries from Applied+1 to State.Commit again.
+	// First and Last are the indexes of the log's first and last entries, and Applied is the state's applied
+	// index. The node must apply the entries from Applied+1 to State.Commit again.
 	First, Last, Applied uint64
 }
 

@@ -19,8 +19,10 @@ import (
 // checkpointName is the directory of the checkpoints that this node offers. It is removed at startup.
 const checkpointName = "checkpoint"
 
-// Checkpoint is a hard-linked copy of the state at one applied index. It stays the same while the state
-// changes, and is safe for concurrent use.
+// Checkpoint is a copy of the state (the broker's data) at one applied index, for another node or a backup. It
+// consists of hard links to the state's files: Pebble's tables, and value files, which are log segments in
+// which the state has left large values. It stays the same while the state changes, and is safe for concurrent
+// use.
 type Checkpoint struct {
 	// Manifest describes the checkpoint. It must not be modified.
 	Manifest Manifest
@@ -34,8 +36,8 @@ type Checkpoint struct {
 // takes about two seconds per gigabyte. It returns ErrCorrupt if a table block or a value is corrupt, because
 // no node could use such a checkpoint.
 //
-// about must fill in the manifest's Term, Digest and Voters, which this package cannot determine. It gets a
-// read-only view of the checkpoint that is valid during the call.
+// The callback about must fill in the manifest's Term, Digest and Voters, which this package cannot determine.
+// It gets a read-only view of the checkpoint that is valid during the call.
 func (d *Dir) MakeCheckpoint(s *kv.State, about func(m *Manifest, in *kv.State) error) (*Checkpoint, error) {
 	verified := func(m *Manifest, in *kv.State) error {
 		if err := in.VerifyValues(); err != nil {
@@ -60,7 +62,7 @@ func (d *Dir) MakeBackup(s *kv.State, about func(m *Manifest, in *kv.State) erro
 	return d.makeCheckpoint(s, about, func(fsys.FS, string, int64) (uint64, error) { return 0, nil })
 }
 
-// sumFunc returns the checksum of the first bytes bytes of a file.
+// sumFunc returns the checksum of a prefix of a file, whose length is bytes.
 type sumFunc func(fs fsys.FS, path string, bytes int64) (uint64, error)
 
 // makeCheckpoint creates a checkpoint, and uses sum for the checksums of its files.
@@ -97,8 +99,8 @@ func (c *Checkpoint) fillManifest(group uint16, about func(*Manifest, *kv.State)
 	return err
 }
 
-// listFiles puts the files into the manifest. Of a value file it takes only the part that ends with its last value,
-// because the log may still be appending to it.
+// listFiles puts the checkpoint's files into the manifest. For a value file it lists only the bytes up to the
+// end of the last value in use, because the log may still be appending to that file.
 func (c *Checkpoint) listFiles(view *kv.State, sum sumFunc) error {
 	names, err := c.fs.List(c.path)
 	if err != nil {
@@ -173,7 +175,7 @@ func (c *Checkpoint) Open(file uint64, offset int64) (io.ReadCloser, error) {
 }
 
 // linkedFile reads a value file, and fails once the checkpoint's link to it is removed. Without that link, the
-// log may recycle and overwrite the file.
+// log may reuse and overwrite the file. The check comes after each read, so that it covers the bytes just read.
 type linkedFile struct {
 	file io.ReaderAt
 	fs   fsys.FS
@@ -189,7 +191,8 @@ func (f linkedFile) ReadAt(b []byte, offset int64) (int, error) {
 	return n, err
 }
 
-// Remove deletes the checkpoint. Reading an open value file then fails; other open files can still be read.
+// Remove deletes the checkpoint. Readers that have a value file open then fail. Readers of other files can
+// finish.
 func (c *Checkpoint) Remove() error { return c.fs.RemoveAll(c.path) }
 
 // section reads a file up to the length given in the manifest.
@@ -236,7 +239,8 @@ func (d *Dir) DropCheckpoints() error {
 }
 
 // verifyState verifies the files of a received checkpoint: every block of every table, every value, and the
-// applied index. It also calls check, if that is not nil, with a read-only view of the state.
+// applied index. It also calls check, if that is not nil, with a read-only view of the state. Bad files give
+// ErrFetched.
 func verifyState(
 	files fsys.FS, path string, group uint16, m *Manifest, check func(m *Manifest, in *kv.State) error,
 ) (err error) {
@@ -265,7 +269,8 @@ func verifyState(
 	}
 	if err == nil {
 		if bad := view.VerifyValues(); bad != nil {
-			// Do not wrap bad. It is ErrCorrupt, which would mark this node's own directory as corrupt.
+			// Do not wrap bad. It is ErrCorrupt, and the caller would take that for corruption of this node's
+			// own data.
 			err = fmt.Errorf("%w: %s", storage.ErrFetched, storage.Describe(bad))
 		}
 	}

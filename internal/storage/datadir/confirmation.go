@@ -19,17 +19,18 @@ const (
 	confirmedBytes = 44
 )
 
-// Confirmation is a leader's statement that a checkpoint can replace everything that this node may have lost:
-// its acknowledged entries and its vote (storage.LostPromise).
+// Confirmation is a leader's statement that a checkpoint, a copy of its state, can replace everything that this
+// node may have lost to corruption: its acknowledged entries and its vote (storage.LostPromise).
 //
 // After this node has reported the loss, the leader of Term confirms its leadership with a majority that does
-// not include this node. The checkpoint reaches at least to the end of the leader's log at that moment. This is
-// safe for three reasons:
+// not include this node. The checkpoint reaches at least to where the leader's log ended when the report
+// arrived. This is safe for three reasons:
 //
 //   - The checkpoint contains every entry that this node acknowledged and that is or can still be committed.
 //   - This node cannot have voted in a later term for a candidate that can still win. With three voters, such a
 //     candidate would be in the confirming majority, and would have rejected the leader's older term. With more
-//     voters it can be outside that majority, so the leader first waits until any such candidacy has expired.
+//     voters it can be outside that majority. But candidates count votes for only a few seconds, and the leader
+//     waits that long before it asks the majority.
 //   - The new log records a vote for Leader in Term, so this node cannot vote for a second node in that term.
 type Confirmation struct {
 	// ID is the checkpoint's ID.
@@ -58,7 +59,9 @@ func decodeConfirmed(b []byte) (c Confirmation, ok bool) {
 	return c, c.Term > 0 && c.Leader > 0
 }
 
-// Confirm durably stores a leader's confirmation of the checkpoint. Call it before Finish.
+// Confirm durably stores a leader's confirmation of the checkpoint. It returns ErrFetched if c is for another
+// checkpoint, or is from a term before the checkpoint's last entry. Call it before Finish, because a directory
+// that needs a confirmation drops a complete checkpoint that has none.
 func (f *Fetch) Confirm(c Confirmation) error {
 	if c.ID != f.Manifest.ID || c.Term < f.Manifest.Term {
 		return fmt.Errorf("%w: its last entry is of term %d, and the leader of term %d confirmed it", storage.ErrFetched,

@@ -33,22 +33,27 @@ type Options struct {
 	Node uint64
 	// Cluster is the cluster ID that the caller expects, or zero to accept any.
 	Cluster [16]byte
-	// CheckLevel returns an error if this binary cannot run the state's feature level. version names the binary
-	// that raised the level. Open calls it before it touches the log or the state. If it is nil, every level is
-	// accepted.
+	// CheckLevel returns an error if this binary cannot run the cluster's feature level, which is the version
+	// of its replicated behaviour. version names the binary that raised the level. Open calls CheckLevel before
+	// it touches the log or the state. If it is nil, every level is accepted.
 	CheckLevel func(level uint32, version string) error
 	// SafetyOff selects a directory whose log is never synced. The setting is stored when the directory is
 	// created, and Open refuses a different one later.
 	SafetyOff bool
 	// Recover makes Open rebuild a missing or corrupt identity file from the log's segment headers. The
-	// directory is then marked with LostPromise.
+	// directory is then marked with storage.LostPromise: the node may have forgotten its vote and acknowledged
+	// entries, and must recover from its peers.
 	Recover bool
-	// Random generates the directory's key and the nonces of segments. The default is crypto/rand; simulators
-	// set it.
+	// Random generates the key that salts the log's checksums, and the nonces of log segments. The default is
+	// crypto/rand; simulators set it.
 	Random func() uint64
 }
 
 // Dir is an open data directory, locked against other processes. It is safe for concurrent use.
+//
+// The directory holds the Raft log and the state, which is the broker's data after applying the log. Together
+// they are a generation, and are only ever replaced together. The identity file names the directory's owner and
+// its current generation.
 type Dir struct {
 	fs     fsys.FS
 	path   string
@@ -118,7 +123,8 @@ func (d *Dir) load(opts Options) error {
 		return fmt.Errorf("reading the data directory %s: %w", d.path, err)
 	}
 	if !empty {
-		// A killed process may have renamed the identity file without syncing, and this start acts on what it reads.
+		// A killed process may have replaced the identity file without syncing the directory. Sync it now, so
+		// that a power loss cannot bring back the old file after this start has acted on the new one.
 		if err := fsys.SyncDir(d.fs, d.path); err != nil {
 			return fmt.Errorf("%w: syncing %s: %w", storage.ErrDisk, d.path, err)
 		}
@@ -148,7 +154,7 @@ func (d *Dir) load(opts Options) error {
 }
 
 // Empty reports whether dir is missing, or has no identity file, log or state yet. It returns ErrUnfinished if
-// a restore into dir was interrupted. A nil files means the operating system's file system.
+// a restore into dir was interrupted. If files is nil, it uses the operating system's file system.
 func Empty(files fsys.FS, dir string) (bool, error) {
 	if files == nil {
 		files = fsys.Default
@@ -176,8 +182,9 @@ func (d *Dir) Identity() Identity {
 	return d.id
 }
 
-// SetCluster stores the cluster ID and the timeline in the identity file, atomically and durably. It returns
-// ErrForeign if that would change an ID that is already set, or lower the timeline.
+// SetCluster stores the cluster ID and the timeline (the cluster's number of restores) in the identity file,
+// atomically and durably. It returns ErrForeign if that would change an ID that is already set, or lower the
+// timeline.
 func (d *Dir) SetCluster(cluster [16]byte, timeline uint16) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -222,7 +229,8 @@ func (d *Dir) Path(name string) string { return d.fs.PathJoin(d.path, name) }
 // Close releases the lock. Close the log and the state first.
 func (d *Dir) Close() error { return d.lock.Close() }
 
-// OpenLog opens or creates the log of the current generation, as [wal.Open] does. Open a directory's log only once.
+// OpenLog opens or creates the log of the current generation, as [wal.Open] does. The log must not be open
+// twice at the same time.
 func (d *Dir) OpenLog(opts wal.LogOptions) (*wal.Log, error) {
 	opts.NoSync = opts.NoSync || d.Identity().SafetyOff
 	return wal.Open(d.logLocation(d.currentDir()), opts)

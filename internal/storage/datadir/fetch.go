@@ -12,19 +12,20 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/kv"
 )
 
-// The directory into which a checkpoint is fetched, and the two names of its manifest.
+// The directory into which a checkpoint is fetched, and the two names of its manifest, which lists its files.
 const (
 	fetchName    = "fetch"
 	manifestName = "MANIFEST" // while files are missing or unverified
 	completeName = "COMPLETE" // after all files are verified
 )
 
-// syncStep is the number of bytes after which writeback of a file is started, to keep its final sync short.
+// syncStep is how many bytes are written to a file before the kernel is told to start writing them to disk.
+// That keeps the file's final sync short.
 const syncStep = 4 << 20
 
-// Fetch receives another node's checkpoint, file by file. The caller repeats Next, Write and Done until Next
-// returns 0, and then calls Finish. The received data stays on disk, so a fetch resumes after an interruption
-// or a restart.
+// Fetch receives a checkpoint, which is a copy of another node's state, file by file. The caller repeats Next,
+// Write and Done until Next returns file 0, and then calls Finish. The received data stays on disk, so a fetch
+// resumes after an interruption or a restart.
 //
 // A failed write, for example on a full disk, does not affect the node's own data. A Fetch is not safe for
 // concurrent use.
@@ -45,8 +46,9 @@ type Fetch struct {
 }
 
 // BeginFetch starts fetching the checkpoint with the given encoded manifest, or resumes an earlier fetch of it.
-// It removes the files of any other checkpoint. It fails if the manifest is invalid, if it is from another
-// cluster or timeline (ErrForeign), or if the disk is too full.
+// It removes the files of any other checkpoint. It fails if the manifest is invalid or the disk is too full. It
+// returns ErrForeign if the checkpoint is from another cluster, or from the other side of a restore (another
+// timeline).
 func (d *Dir) BeginFetch(manifest []byte) (*Fetch, error) {
 	m, err := DecodeManifest(manifest)
 	if err != nil {
@@ -60,7 +62,8 @@ func (d *Dir) BeginFetch(manifest []byte) (*Fetch, error) {
 	f.stateDir = d.fs.PathJoin(f.path, kv.DirName)
 	if old, err := fsys.ReadFile(d.fs, d.fs.PathJoin(f.path, manifestName), MaxManifestBytes); err == nil &&
 		bytes.Equal(old, manifest) {
-		return f, fsys.MakeDirs(d.fs, f.stateDir) // a crash may have interrupted DropFetch
+		// the directory may be missing, if a crash interrupted BeginFetch or DropFetch
+		return f, fsys.MakeDirs(d.fs, f.stateDir)
 	}
 	if err := d.DropFetch(); err != nil {
 		return nil, err
@@ -107,7 +110,7 @@ func (f *Fetch) currentPath() string {
 }
 
 // resume opens the current file and hashes the bytes that it already has. It reports whether the file is
-// complete and has the right checksum.
+// complete and has the right checksum. A file that has its full length but the wrong checksum is emptied.
 func (f *Fetch) resume(want *CheckpointFile) (complete bool, err error) {
 	if f.file, err = f.dir.fs.OpenReadWrite(f.currentPath(), fsys.WriteCategoryUnspecified); err != nil {
 		return false, err
@@ -141,7 +144,8 @@ func (f *Fetch) Write(b []byte) error {
 	}
 	_, _ = f.hash.Write(b) // hash first, because a fsys.File may modify the buffer
 	if _, err := f.file.WriteAt(b, f.offset); err != nil {
-		return fmt.Errorf("writing %s: %w", f.currentPath(), err) // Next hashes the file again
+		// the hash is now ahead of the file, but Next recomputes it
+		return fmt.Errorf("writing %s: %w", f.currentPath(), err)
 	}
 	f.offset += int64(len(b))
 	if f.offset-f.flushed >= syncStep {
@@ -162,8 +166,8 @@ func (f *Fetch) syncAndClose() error {
 	return nil
 }
 
-// discard removes the current file after a failed sync. Its bytes could still be read from the page cache, and
-// the next sync would succeed without writing them.
+// discard removes the current file after a failed sync. If it stayed, its bytes could still be read from the
+// page cache, and the next sync would succeed without writing them.
 func (f *Fetch) discard(why error) error {
 	f.closeFile()
 	return errors.Join(fmt.Errorf("syncing %s: %w", f.currentPath(), why), f.dir.fs.Remove(f.currentPath()))
@@ -196,9 +200,9 @@ func (f *Fetch) Done() error {
 	return nil
 }
 
-// Finish verifies every table block, every value and the applied index, and calls check with a read-only view
-// of the state. It then marks the checkpoint as complete, for the next Dir.Install. After ErrFetched the
-// checkpoint is unusable, and the caller should drop it.
+// Finish verifies every table block, every value and the applied index, and calls check, unless it is nil, with
+// a read-only view of the state. It then marks the checkpoint as complete, for the next Dir.Install. After
+// ErrFetched the checkpoint is unusable, and the caller should call Dir.DropFetch.
 func (f *Fetch) Finish(group uint16, check func(m *Manifest, in *kv.State) error) error {
 	if f.current < len(f.Manifest.Files) {
 		return fmt.Errorf("%w: file %s is missing", storage.ErrFetched, f.Manifest.Files[f.current].Name)

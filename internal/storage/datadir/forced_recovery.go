@@ -11,10 +11,11 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
-// ForcedRecovery describes how a directory whose cluster is lost becomes the only node of a new cluster (C1,
-// [8.7]).
+// ForcedRecovery describes how a directory whose cluster is lost becomes the only node of a new cluster (see
+// [8.7] in docs/internals/rules.md).
 type ForcedRecovery struct {
-	// Cluster is the new cluster's ID, and Timeline is its timeline.
+	// Cluster is the new cluster's ID. Timeline is its count of restores and forced recoveries. Transaction IDs
+	// include the timeline, so a higher one keeps them from being reused.
 	Cluster  [16]byte
 	Timeline uint16
 	// Index and Term identify the last entry that the new state applies. The new log starts after it.
@@ -23,12 +24,14 @@ type ForcedRecovery struct {
 	Hard wal.HardState
 	// Fresh starts from an empty state instead of a copy of the current one.
 	Fresh bool
-	// Segment is the number of the new log's first segment. It must be above all existing ones.
+	// Segment is the number of the new log's first segment file. It must be above all existing ones, because
+	// numbers are never reused.
 	Segment uint64
 }
 
-// ForceNewCluster writes a new generation in which this node is the only voter. Its state is a copy of the
-// current one, to which catchUp must apply the entries up to r.Index. Its log starts after that entry.
+// ForceNewCluster writes a new generation, a log with its state, in which this node is the only voter. The
+// state is a copy of the current one, or empty if r.Fresh is set, and catchUp must apply the entries up to
+// r.Index to it. The log starts after that entry.
 //
 // The current generation is not changed. As in Install, one atomic write of the identity file commits the
 // switch, and also sets the cluster ID and the timeline. The next start removes the old generation.
@@ -42,7 +45,7 @@ func (d *Dir) ForceNewCluster(r ForcedRecovery, log wal.LogOptions, state kv.Sta
 	}
 	next := &Dir{fs: d.fs, path: d.path, random: d.random, key: d.key, id: d.Identity()}
 	next.id.Cluster, next.id.Timeline, next.id.HasLog = r.Cluster, r.Timeline, true
-	next.id.Loss = 0 // no peer is left to recover from
+	next.id.Loss = 0 // clear any mark of corruption, because no peer is left to recover from
 	next.id.Generation++
 	base := next.currentDir()
 	if err := d.fs.RemoveAll(base); err != nil {
@@ -87,9 +90,10 @@ func (d *Dir) catchUpState(opts kv.StateOptions, index uint64, catchUp func(s *k
 	return errors.Join(err, s.Close())
 }
 
-// adoptVoters completes a forced recovery. It moves the VOTERS file from the new generation to the top of the
-// directory, and removes the addresses of the old cluster's members. Until then, Voters prefers the
-// generation's file, so a crash at any point is harmless.
+// adoptVoters completes a forced recovery at the next start, and does nothing otherwise. ForceNewCluster puts
+// the new VOTERS file inside the new generation, so that it takes effect with the switch. adoptVoters moves it
+// to the top of the directory, and removes the addresses of the old cluster's members. Until then, Voters
+// prefers the generation's file, so a crash at any point is harmless.
 func (d *Dir) adoptVoters() error {
 	path := d.fs.PathJoin(d.currentDir(), votersName)
 	if d.currentDir() == d.path {

@@ -10,9 +10,10 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
-// A log and a state must fit together, so a fetched checkpoint replaces both at once with a new generation. The
+// A generation is a Raft log together with the state that results from it. The two must fit together, so a
+// checkpoint (a copy of another node's state) or a repair replaces both at once with a new generation. The
 // identity file holds the number of the current generation. Replacing that file is atomic, so one write commits
-// the switch, and a starting node never has to choose between two logs [6.2].
+// the switch, and a starting node never has to choose between two logs (see [6.2] in docs/internals/rules.md).
 //
 // Generation 0 is DIR/log and DIR/state. Generation n > 0 has both in DIR/gen-%08x.
 
@@ -39,8 +40,8 @@ func (d *Dir) generationDir(n uint32) string {
 func (d *Dir) currentDir() string { return d.generationDir(d.Identity().Generation) }
 
 // removeUnused removes all other generations, the checkpoints that this node offered, and the entries fetched
-// for a repair. If the current generation is missing, it removes nothing and returns ErrCorrupt, because an
-// operator may then need the other files.
+// for a repair. It also completes a forced recovery (see adoptVoters). If the current generation is missing, it
+// removes nothing and returns ErrCorrupt, because an operator may then need the other files.
 func (d *Dir) removeUnused() error {
 	now := d.Identity().Generation
 	if _, err := d.fs.Stat(d.generationDir(now)); err != nil {

@@ -13,20 +13,22 @@ import (
 )
 
 // Identity is the contents of the identity file, STAMP. It names the directory's owner and its current
-// generation. docs/format/log.md describes the file.
+// generation, which is a log together with its state. The file also holds a random key that salts the log's
+// checksums. docs/format/log.md describes the file.
 type Identity struct {
 	// Cluster is the cluster ID. It is zero until Options.Cluster or Dir.SetCluster provides it.
 	Cluster [16]byte
 	// Node is the node's Raft ID.
 	Node uint64
-	// Timeline counts the cluster's restores and forced recoveries, starting at 0 (C1).
+	// Timeline counts the cluster's restores and forced recoveries, starting at 0. Transaction IDs include it,
+	// so that they are never reused (rule C1 in docs/internals/rules.md).
 	Timeline uint16
 	// SafetyOff is true if the directory's log is never synced.
 	SafetyOff bool
 
 	HasLog     bool         // a log was created, so a missing log is corruption
 	Generation uint32       // number of the current log and state
-	Loss       storage.Loss // 0 if the directory is intact
+	Loss       storage.Loss // what corruption has destroyed, or 0 if the directory is intact
 }
 
 const (
@@ -58,6 +60,8 @@ func (id Identity) check(dir string, opts Options) error {
 	return nil
 }
 
+// encode returns the contents of the identity file. Bytes 12 to 15 hold the format version, which is the lowest
+// that can express id, so that older binaries can still open the directory where that is safe.
 func (id Identity) encode(key uint64) []byte {
 	b := make([]byte, identityBytes)
 	le := binary.LittleEndian
@@ -89,8 +93,8 @@ func (id Identity) encode(key uint64) []byte {
 }
 
 // ReadIdentity reads the identity file of a directory without opening or locking the directory. It returns
-// ErrCorrupt if the file is missing or corrupt, and ErrVersion if it is too new. A nil files means the
-// operating system's file system.
+// ErrCorrupt if the file is missing or corrupt, and ErrVersion if it is too new. Use LookupIdentity if the
+// directory may be empty. If files is nil, it uses the operating system's file system.
 func ReadIdentity(files fsys.FS, dir string) (Identity, error) {
 	if files == nil {
 		files = fsys.Default

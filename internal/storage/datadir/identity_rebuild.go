@@ -15,9 +15,10 @@ import (
 // corruptIdentityName is the name under which a corrupt identity file is kept after it was rebuilt.
 const corruptIdentityName = "STAMP.damaged"
 
-// rebuildIdentity replaces a missing or corrupt identity file, and returns the new identity and key. It takes
-// the cluster and node IDs from the segment headers, whose checksums need no key. The rest of the log is
-// unreadable without the old key, so the directory is marked with LostPromise.
+// rebuildIdentity replaces a missing or corrupt identity file, and returns the new identity and key. The key
+// salts the log's checksums, so the log is unreadable without the old one. Only the segment headers need no
+// key, and they provide the cluster and node IDs. The node has lost its vote and the entries that it
+// acknowledged, so the directory is marked with LostPromise.
 //
 // why is the error from reading the identity file. It is returned if no segment header names the cluster.
 func (d *Dir) rebuildIdentity(opts Options, why error) (Identity, uint64, error) {
@@ -46,8 +47,8 @@ func (d *Dir) rebuildIdentity(opts Options, why error) (Identity, uint64, error)
 }
 
 // IdentityFromLog reads the cluster ID, node ID and timeline from the newest segment header, as Options.Recover
-// does. It returns false if that header is missing or names no cluster. It neither writes nor locks. A nil
-// files means the operating system's file system.
+// does. It returns false if that header is missing or names no cluster. It neither writes nor locks. If files
+// is nil, it uses the operating system's file system.
 func IdentityFromLog(files fsys.FS, dir string) (Identity, bool, error) {
 	d := unopened(files, dir)
 	h, _, err := d.newestHeader()
@@ -75,8 +76,9 @@ func unopened(files fsys.FS, dir string) *Dir {
 	return &Dir{fs: files, path: dir}
 }
 
-// newestHeader returns the intact segment header with the highest number, or nil if there is none. It also
-// returns the highest generation that exists.
+// newestHeader returns the intact segment header with the highest number, or nil if there is none. A directory
+// can hold several logs, one for each generation, and newestHeader searches them all. It also returns the
+// highest generation that exists.
 func (d *Dir) newestHeader() (newest *wal.Header, generation uint32, err error) {
 	logs, err := d.segmentPaths()
 	if err != nil {

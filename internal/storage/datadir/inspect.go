@@ -19,7 +19,7 @@ type InspectOptions struct {
 	// Dir is the path of the data directory in FS. A nil FS means the operating system's file system.
 	Dir string
 	FS  fsys.FS
-	// Group is the Raft group of log and state.
+	// Group is the ID of the Raft group whose log and state the directory holds.
 	Group uint16
 	// State is called with a read-only view of the state, if that can be opened. The view is valid during the
 	// call, and a returned error counts as corruption of the state. If State is nil, only the storage layer's
@@ -37,10 +37,11 @@ type Inspection struct {
 	// Identity is the contents of the identity file, if IdentityRead is true.
 	Identity     Identity
 	IdentityRead bool
-	// Generation is the number of the current generation. Base is the directory that holds its log and state.
+	// Generation is the number of the log and state that are in use. Base is the directory that holds them.
 	Generation uint32
 	Base       string
-	// Voters is the contents of the VOTERS file, or nil if that is missing or unreadable.
+	// Voters lists the nodes that bootstrapped the cluster, from the VOTERS file. It is nil if that is missing
+	// or unreadable.
 	Voters []uint64
 	// SingleNode is true if the node is the only member of its cluster, which may have grown or shrunk since
 	// Voters was written.
@@ -50,7 +51,8 @@ type Inspection struct {
 	State *kv.StateInspection
 	// Corruption lists all findings, including those in Log and State.
 	Corruption []storage.Corruption
-	// Notes describe harmless extra files, which the next start resumes or removes.
+	// Notes are remarks for the operator that are not findings, mostly about extra files that the next start
+	// resumes or removes.
 	Notes []string
 
 	lock interface{ Close() error }
@@ -136,8 +138,9 @@ func (x *Inspection) inspect(files fsys.FS, opts InspectOptions) error {
 	return nil
 }
 
-// inspectWithoutIdentity checks only the state of generation 0. Its checksums do not depend on the key in the
-// identity file, as the log's do.
+// inspectWithoutIdentity checks what it can without the identity file. The log's checksums depend on a key in
+// that file, and the current generation is unknown. So it checks only the state at the top of the directory, if
+// there is one.
 func (x *Inspection) inspectWithoutIdentity(files fsys.FS, opts InspectOptions) {
 	if opts.LogOnly {
 		return
@@ -203,7 +206,7 @@ func (l inspectedLog) Path() string             { return l.LogInspection.Path }
 func (s inspectedState) AppliedIndex() uint64 { return s.Applied }
 func (s inspectedState) Path() string         { return s.StateInspection.Path }
 
-// addNotes describes the files other than the current log and state.
+// addNotes describes a mark of earlier corruption, and the files other than the current log and state.
 func (x *Inspection) addNotes(d *Dir, names []string) {
 	if x.Identity.Loss != 0 {
 		x.Notes = append(x.Notes, identityName+": an earlier start found corruption and marked the directory; "+
@@ -226,7 +229,7 @@ func (x *Inspection) addNotes(d *Dir, names []string) {
 	}
 }
 
-// fetchNote describes the progress of a checkpoint fetch.
+// fetchNote describes the progress of fetching a checkpoint, which is a copy of another node's state.
 func (d *Dir) fetchNote() string {
 	for _, name := range []string{completeName, manifestName} {
 		b, err := fsys.ReadFile(d.fs, d.fs.PathJoin(d.Path(fetchName), name), MaxManifestBytes)

@@ -10,17 +10,18 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
-// Install removes unused files and, if a fetched checkpoint is complete, makes it the next generation. Call it
-// before opening log and state, with the options of OpenLog. It returns the checkpoint's manifest, or nil if it
-// installed nothing.
+// Install removes unused files and installs a fetched checkpoint, a copy of another node's state, if one is
+// complete. Call it before opening log and state, with the options of OpenLog. It returns the checkpoint's
+// manifest, or nil if it installed nothing.
 //
-// The new state is the checkpoint. The new log starts after it, and keeps the old log's term and vote unless
-// the checkpoint's term is higher. One atomic write of the identity file commits the switch, so after a crash
-// the node finds either the old generation or the new one.
+// The checkpoint and a new log become the next generation. The new log starts after the checkpoint, and keeps
+// the old log's term and vote unless the checkpoint's term is higher. One atomic write of the identity file
+// commits the switch, so after a crash the node finds either the old generation or the new one.
 //
-// Install drops the checkpoint if the log already has its last entry, because the entries after that one may
-// have been acknowledged. It also drops it if the disk is too full. In both cases the node continues with the
-// old generation. The errors are those of OpenLog, and ErrDisk.
+// Install drops the checkpoint if the log already has its last entry, because the new log would lose the
+// entries after that one, which the node may have acknowledged. It also drops the checkpoint if the disk is too
+// full. In both cases the node continues with the old generation. A directory that is marked as corrupt follows
+// other rules (see installConfirmed). The errors are those of OpenLog, and ErrDisk.
 func (d *Dir) Install(opts wal.LogOptions) (installed *Manifest, err error) {
 	if err := opts.SetDefaults(); err != nil {
 		return nil, err
@@ -45,8 +46,8 @@ func (d *Dir) Install(opts wal.LogOptions) (installed *Manifest, err error) {
 	return d.install(m, state, seq, opts)
 }
 
-// install makes the checkpoint the next generation, and removes the previous one. seq is the number of the new
-// log's first segment.
+// install makes the checkpoint the next generation, and removes the previous one. state is the new log's hard
+// state, and seq the number of its first segment. On a full disk, install drops the checkpoint and returns nil.
 func (d *Dir) install(m *Manifest, state wal.HardState, seq uint64, opts wal.LogOptions) (*Manifest, error) {
 	next := d.Identity().Generation + 1
 	if err := d.writeGeneration(next, m, state, seq, opts); err != nil {
@@ -64,8 +65,9 @@ func (d *Dir) install(m *Manifest, state wal.HardState, seq uint64, opts wal.Log
 	return m, d.DropFetch()
 }
 
-// CompleteFetch returns the manifest of the fetched and verified checkpoint, or nil if there is none. It drops
-// a checkpoint that lacks a file, or is from another cluster or timeline.
+// CompleteFetch returns the manifest of the fetched and verified checkpoint, or nil if there is none. It
+// deletes a checkpoint that has a corrupt manifest or lacks a file, or that is from another cluster or from
+// before a restore.
 func (d *Dir) CompleteFetch() (*Manifest, error) {
 	path := d.fs.PathJoin(d.Path(fetchName), completeName)
 	b, err := fsys.ReadFile(d.fs, path, MaxManifestBytes)
@@ -95,8 +97,8 @@ func (d *Dir) fetchedPath(f *CheckpointFile) string {
 }
 
 // successorLog returns the hard state and the first segment number for the log that follows checkpoint m. The
-// number continues the current log's, because segment numbers are never reused. A zero state means that the
-// current log has or had the checkpoint's last entry, and must be kept.
+// number continues the current log's, because segment numbers are never reused. A zero hard state means that
+// the current log has already reached the checkpoint's last entry, and must be kept.
 func (d *Dir) successorLog(m *Manifest, opts wal.LogOptions) (state wal.HardState, seq uint64, err error) {
 	l, err := d.OpenLog(opts)
 	if err != nil {
@@ -136,7 +138,8 @@ func (d *Dir) createEmptyLog(
 	})
 }
 
-// linkFetched links the files of the fetched checkpoint into the directory files, and syncs that.
+// linkFetched hard-links or copies the files of the fetched checkpoint into the directory with the path files,
+// and syncs that directory.
 func (d *Dir) linkFetched(m *Manifest, files string) error {
 	if err := fsys.MakeDirs(d.fs, files); err != nil {
 		return err
@@ -150,7 +153,7 @@ func (d *Dir) linkFetched(m *Manifest, files string) error {
 	return fsys.SyncDir(d.fs, files)
 }
 
-// switchTo makes generation n the current one and clears the loss flags, in one atomic write.
+// switchTo makes generation n the current one and clears any mark of corruption, in one atomic write.
 func (d *Dir) switchTo(n uint32) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()

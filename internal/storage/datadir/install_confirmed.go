@@ -9,9 +9,13 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
-// installConfirmed is Install for a corrupt directory. It installs the fetched checkpoint only if that is
-// complete and confirmed by a leader, which makes up for any kind of loss. Otherwise it returns nil, and the
-// directory keeps its loss flags and all of its own files.
+// installConfirmed is Install for a directory that is marked as corrupt. It installs the fetched checkpoint, a
+// copy of another node's state, only if that is complete and a leader has confirmed it (see [Confirmation]).
+// Such a checkpoint makes up for any kind of loss. Otherwise installConfirmed returns nil, and the directory
+// keeps its mark and all of its own files.
+//
+// An unconfirmed checkpoint is deleted if the node may have lost its vote or acknowledged entries
+// (LostPromise), because only a confirmed one can replace those.
 func (d *Dir) installConfirmed(opts wal.LogOptions) (*Manifest, error) {
 	m, err := d.CompleteFetch()
 	if err != nil || m == nil {
@@ -21,7 +25,7 @@ func (d *Dir) installConfirmed(opts wal.LogOptions) (*Manifest, error) {
 	switch {
 	case ok && confirmed.ID == m.ID:
 	case d.Loss()&storage.LostPromise == 0:
-		return nil, nil // keep the unconfirmed checkpoint for package repair
+		return nil, nil // package repair can still use the unconfirmed checkpoint
 	default:
 		return nil, d.DropFetch()
 	}

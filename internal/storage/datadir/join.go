@@ -12,7 +12,7 @@ import (
 type JoinInfo struct {
 	// Node is the new node's Raft ID.
 	Node uint64
-	// Cluster and Timeline identify the cluster.
+	// Cluster is the cluster's ID, and Timeline its number of restores and forced recoveries.
 	Cluster  [16]byte
 	Timeline uint16
 	// Voters are the nodes that bootstrapped the cluster, in ascending order.
@@ -21,8 +21,8 @@ type JoinInfo struct {
 	Members map[uint64]string
 }
 
-// LookupIdentity reads a directory's identity file without locking it. It returns false if the directory is
-// empty. The errors are ErrCorrupt and ErrVersion. A nil files means the operating system's file system.
+// LookupIdentity is like ReadIdentity, but returns false and no error if the directory is empty. The errors are
+// ErrCorrupt, ErrVersion and ErrUnfinished. If files is nil, it uses the operating system's file system.
 func LookupIdentity(files fsys.FS, dir string) (Identity, bool, error) {
 	if files == nil {
 		files = fsys.Default
@@ -42,7 +42,7 @@ type PendingJoin struct {
 	lock io.Closer
 }
 
-// BeginJoin creates dir if necessary and locks it, or returns ErrLocked. A nil files means the operating
+// BeginJoin creates dir if necessary and locks it, or returns ErrLocked. If files is nil, it uses the operating
 // system's file system.
 func BeginJoin(files fsys.FS, dir string) (*PendingJoin, error) {
 	p := &PendingJoin{dir: &Dir{fs: files, path: dir, random: random64}}
@@ -60,7 +60,7 @@ func BeginJoin(files fsys.FS, dir string) (*PendingJoin, error) {
 	return p, nil
 }
 
-// Finish writes the files with which Open finds a member of the cluster with an empty log. It writes the
+// Finish writes the files that make the directory that of a cluster member with an empty log. It writes the
 // identity file last, so after a crash the caller can simply call Finish again. If an identity file exists
 // already, Finish writes nothing, and returns ErrForeign unless that file matches j.
 func (p *PendingJoin) Finish(j JoinInfo) error {

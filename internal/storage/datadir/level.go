@@ -8,13 +8,14 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
-// levelName is the file that holds the state's feature level. It lets a binary that does not know the level
-// refuse the directory without opening the state [7.1].
+// levelName is the file that holds the feature level, which is the version of the cluster's replicated
+// behaviour. The state holds the level too, but this file lets a binary that does not know the level refuse the
+// directory without opening the state (see [7.1] in docs/internals/rules.md).
 const levelName = "LEVEL"
 
 // SetLevel atomically and durably stores the state's feature level, and the version of the binary that raised
-// it. It does nothing if the level is already stored. Call it before any change of that level reaches the
-// state.
+// it. It does nothing if the level is already stored. Call it before any change made at that level is written
+// to the state.
 func (d *Dir) SetLevel(level uint32, version string) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -28,8 +29,8 @@ func (d *Dir) SetLevel(level uint32, version string) error {
 	return nil
 }
 
-// checkLevel reads the LEVEL file and passes its contents to check. It ignores a corrupt file, because the
-// state holds the level too, and the file is rewritten when the state is loaded.
+// checkLevel reads the LEVEL file and passes its contents to check, which may be nil. It ignores a missing or
+// corrupt file, because the state holds the level too, and the file is rewritten when the state is loaded.
 func (d *Dir) checkLevel(check func(level uint32, version string) error) error {
 	lines, found, ok, err := d.readCheckedLines(levelName)
 	if err != nil || !found || !ok {

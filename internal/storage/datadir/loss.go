@@ -13,8 +13,8 @@ import (
 // causeName is the file that tells operators why the directory is marked as corrupt. No decision depends on it.
 const causeName = "DAMAGED"
 
-// CorruptionCause returns an ErrCorrupt with the finding for which the directory was marked, or nil if it is
-// not marked.
+// CorruptionCause returns an ErrCorrupt with the finding that was passed to MarkLoss, or nil if the directory
+// is not marked as corrupt.
 func (d *Dir) CorruptionCause() error {
 	if d.Loss() == 0 {
 		return nil
@@ -27,11 +27,13 @@ func (d *Dir) CorruptionCause() error {
 	return storage.WithLoss(d.Loss(), fmt.Errorf("%w: %s", storage.ErrCorrupt, text))
 }
 
-// Loss returns the directory's loss flags, which are 0 if it is intact.
+// Loss returns the directory's loss flags, which record what corruption has destroyed: the state, part of the
+// log, or the node's vote and acknowledgements. They are 0 if the directory is intact.
 func (d *Dir) Loss() storage.Loss { return d.Identity().Loss }
 
-// MarkLoss atomically and durably adds more to the directory's loss flags, and stores why for CorruptionCause.
-// If that sets a new flag, it also removes any stored Confirmation, which covered only the earlier loss. Its
+// MarkLoss marks the directory as corrupt. It atomically and durably adds the flags in more to the directory's
+// loss flags, and stores the error why for CorruptionCause. It also removes any stored [Confirmation], because
+// the leader gave that for the earlier loss only. MarkLoss does nothing if all those flags are already set. Its
 // only error is ErrDisk.
 func (d *Dir) MarkLoss(more storage.Loss, why error) error {
 	d.marking.Lock()

@@ -9,17 +9,19 @@ import (
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
-// Manifest describes a checkpoint and lists its files. docs/format/log.md describes its encoding.
+// Manifest describes a checkpoint, which is a copy of a node's state at one log index, and lists its files.
+// docs/format/log.md describes its encoding.
 type Manifest struct {
 	// ID is random, and unique to the checkpoint.
 	ID [16]byte
-	// Cluster, Timeline and Node identify the directory in which the checkpoint was created.
+	// Cluster, Timeline and Node identify the directory in which the checkpoint was created. Timeline is the
+	// cluster's number of restores and forced recoveries.
 	Cluster  [16]byte
 	Timeline uint16
 	Node     uint64
 	// Index is the state's applied index, and Term is the term of that entry.
 	Index, Term uint64
-	// Digest is the state's digest, as package state computes it.
+	// Digest is the running hash of all changes to the state, as package state computes it.
 	Digest uint64
 	// Voters are the IDs of the cluster's voters at Index, in ascending order.
 	Voters []uint64
@@ -80,8 +82,8 @@ func (m *Manifest) Encode() []byte {
 	return b
 }
 
-// DecodeManifest decodes and validates the untrusted output of Encode. Its errors are ErrFetched and
-// ErrVersion.
+// DecodeManifest decodes and validates the untrusted output of Encode. It returns ErrFetched if b is invalid,
+// and ErrVersion if its format is too new.
 func DecodeManifest(b []byte) (m Manifest, err error) {
 	le := binary.LittleEndian
 	bad := func(what string) (Manifest, error) {

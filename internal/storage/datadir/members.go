@@ -23,8 +23,8 @@ const (
 )
 
 // Members returns the peer addresses that SetMembers stored, by node ID, or nil if there are none. They are
-// only a hint for startup, and the addresses in the state override them. An unreadable file is therefore not
-// corruption, and the caller should just log the error.
+// only a hint for startup, and the addresses in the replicated state override them. An unreadable file is
+// therefore not corruption, and the caller should just log the error.
 func (d *Dir) Members() (map[uint64]string, error) {
 	path := d.Path(membersName)
 	b, err := fsys.ReadFile(d.fs, path, maxMembersBytes)
@@ -42,8 +42,8 @@ func (d *Dir) Members() (map[uint64]string, error) {
 	return members, nil
 }
 
-// SetMembers stores the members' peer addresses, atomically and durably. A joining node must store them and the
-// bootstrap voters before it stores the cluster ID.
+// SetMembers stores the members' peer addresses, atomically and durably. A joining node must call it and
+// SetVoters before it stores the cluster ID, so that a crash cannot leave a member that knows no peers.
 func (d *Dir) SetMembers(members map[uint64]string) error {
 	for id, address := range members {
 		if id == 0 || len(address) > maxLineBytes || strings.ContainsAny(address, "\n ") {

@@ -8,8 +8,9 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
-// lockShared takes a lock that excludes a node but not other readers, and writes nothing. The directory must
-// not be open in this process. A directory without a lock file was never opened, and needs no lock.
+// lockShared locks a data directory for reading, without writing anything. The lock excludes a node. On Unix's
+// own file system it admits other readers. The directory must not be open in this process, because POSIX locks
+// do not exclude their own process. A directory without a lock file was never opened, and needs no lock.
 func lockShared(fs fsys.FS, dir string) (io.Closer, error) {
 	path := fs.PathJoin(dir, lockName)
 	if _, err := fs.Stat(path); errors.Is(err, os.ErrNotExist) {

@@ -15,13 +15,16 @@ import (
 // RepairDir is the directory of the entries that were fetched to repair the log. It is removed after the repair.
 const RepairDir = "mend"
 
-// Rebuild describes the generation that replaces a corrupt one.
+// Rebuild describes the new log and state, together called a generation, that replace those of a corrupt
+// directory. Package repair fills it in.
 type Rebuild struct {
-	// Checkpoint is the result of CompleteFetch if that checkpoint becomes the state, otherwise nil.
+	// Checkpoint is the result of CompleteFetch if the fetched copy of another node's state becomes the new
+	// state, and nil otherwise.
 	Checkpoint *Manifest
 	// KeepState copies the current state if there is no Checkpoint. With neither, the state starts empty.
 	KeepState bool
-	// Lost are the corrupt values of the state that is kept. They are restored from the new log.
+	// Lost lists the values of the kept state that are corrupt. Rebuild copies them again from the entries of
+	// the new log.
 	Lost kv.LostValues
 	// Base is the entry after which the new log continues.
 	Base wal.Anchor
@@ -32,9 +35,11 @@ type Rebuild struct {
 }
 
 // Rebuild writes a new generation beside the corrupt one, and switches to it with one write of the identity
-// file, which also clears the loss flags. It refuses to switch if the directory is marked with LostPromise by
-// then. Log and state must be closed. If switched is true, an error means only that old files could not be
-// removed. The errors are ErrFull, ErrDisk, ErrCorrupt, and those of Fill.
+// file, which also clears the directory's mark of corruption. It refuses to switch if the directory is marked
+// with LostPromise by then, because only a leader can make up for a lost vote or acknowledgement.
+//
+// Log and state must be closed. If switched is true, an error means only that old files could not be removed.
+// The errors are ErrFull, ErrDisk, ErrCorrupt, and those of Fill.
 func (d *Dir) Rebuild(r Rebuild) (switched bool, err error) {
 	next := d.Identity().Generation + 1
 	if err := d.build(d.generationDir(next), r); err != nil {
@@ -88,8 +93,8 @@ func (d *Dir) build(path string, r Rebuild) error {
 	})
 }
 
-// CheckpointClosed is like MakeCheckpoint, for a closed state whose last applied entry the caller knows. It
-// does not verify the blocks of the tables.
+// CheckpointClosed is like MakeCheckpoint, but copies a state that is closed, as it is while the node recovers.
+// applied is that state's last applied entry. CheckpointClosed does not verify the blocks of the tables.
 func (d *Dir) CheckpointClosed(
 	group uint16, applied wal.Anchor, about func(*Manifest, *kv.State) error,
 ) (*Checkpoint, error) {

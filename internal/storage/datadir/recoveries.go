@@ -8,15 +8,16 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
-// recoveriesName is the file that counts recoveries in quick succession.
+// recoveriesName is the file that counts how often the node has recently recovered from corruption. A node
+// whose disk keeps failing uses the count to wait longer each time.
 const recoveriesName = "RECOVERIES"
 
 // recoveryWindow is how long after the last recovery the count returns to 0.
 const recoveryWindow = 10 * time.Minute
 
-// Recoveries returns the number of consecutive recoveries that were at most recoveryWindow apart, counting back
-// from nowMillis (ms since 1970). An unreadable file counts as 0, because the number only determines how long
-// the node pauses.
+// Recoveries returns the length of the current series of recoveries, in which each followed the previous within
+// recoveryWindow. It is 0 if the last one was longer than that before nowMillis (ms since 1970). An unreadable
+// file counts as 0, because the number only determines how long the node pauses.
 func (d *Dir) Recoveries(nowMillis int64) int {
 	lines, found, ok, err := d.readCheckedLines(recoveriesName)
 	if err != nil || !found || !ok || len(lines) != 1 {

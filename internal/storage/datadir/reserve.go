@@ -24,7 +24,8 @@ type Reserve struct {
 	held bool
 }
 
-// Reserve returns the reserve in the file name. A file that an earlier process left counts as held.
+// Reserve returns the reserve whose file has the given name. A file that an earlier process left counts as
+// held.
 func (d *Dir) Reserve(name string) *Reserve {
 	_, err := d.fs.Stat(d.Path(name))
 	return &Reserve{dir: d, path: d.Path(name), held: err == nil}
@@ -33,8 +34,9 @@ func (d *Dir) Reserve(name string) *Reserve {
 // Held reports whether the file exists.
 func (r *Reserve) Held() bool { return r.held }
 
-// Hold creates or enlarges the file to reserve the given size. If the disk is too full or the file system
-// cannot reserve space, it releases the whole reserve and returns the reason.
+// Hold creates or enlarges the file, so that it reserves the given number of bytes. If the disk is too full or
+// the file system cannot reserve space, Hold removes the file, including what it held before, and returns the
+// reason.
 func (r *Reserve) Hold(bytes int64) error {
 	f, err := r.dir.fs.OpenReadWrite(r.path, fsys.WriteCategoryUnspecified)
 	if err == nil {
@@ -57,7 +59,8 @@ func (r *Reserve) Release() error {
 	return nil
 }
 
-// RemoveLeftovers is [kv.RemoveLeftovers] for the state of the current generation.
+// RemoveLeftovers frees space by removing files that the closed state no longer needs. See
+// [kv.RemoveLeftovers].
 func (d *Dir) RemoveLeftovers(group uint16) error {
 	return kv.RemoveLeftovers(d.fs, d.currentDir(), group)
 }

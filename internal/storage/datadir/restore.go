@@ -36,12 +36,13 @@ type RestoreOptions struct {
 	Group uint16
 }
 
-// Restore creates a data directory from a backup. The directory gets the backup's state, an empty log that
-// starts after it, and the next timeline (C1). It gets no cluster ID; the restored nodes agree on one as they
-// do at a bootstrap.
+// Restore creates a data directory from a backup. The directory gets the backup's state, and an empty log that
+// starts after it. Its timeline, the count of restores, is one higher than the backup's, so that no transaction
+// ID is reused (rule C1 in docs/internals/rules.md). It gets no cluster ID; the restored nodes agree on a new
+// one, as the nodes of a new cluster do.
 //
-// The caller passes each of the manifest's files to Write and Done, in order, and then calls Finish. A Restore
-// is not safe for concurrent use.
+// For each of the manifest's files, in order, the caller passes the contents to Write and then calls Done.
+// Finally it calls Finish. A Restore is not safe for concurrent use.
 type Restore struct {
 	opts     RestoreOptions
 	manifest Manifest
@@ -56,8 +57,8 @@ type Restore struct {
 }
 
 // BeginRestore creates the directory if necessary, locks it, and removes the remains of an interrupted restore.
-// It ignores the checksums in m, because the caller passes each to Done. It fails with ErrLocked or
-// ErrNotEmpty, or if the disk is too full or a write fails.
+// It ignores the checksums in m, because a backup has each checksum after its file, and the caller passes it to
+// Done. It fails with ErrLocked or ErrNotEmpty, or if the disk is too full or a write fails.
 func BeginRestore(opts RestoreOptions, m Manifest) (r *Restore, err error) {
 	d := &Dir{fs: opts.FS, path: opts.Dir, random: random64}
 	if d.fs == nil {
@@ -204,8 +205,8 @@ func (r *Restore) Finish(check func(m *Manifest, in *kv.State) error) error {
 	if err := fsys.SyncDir(d.fs, r.stateDir); err != nil {
 		return err
 	}
-	// The vote is empty, because no node has voted in this term in the new timeline. The first leader will have
-	// a higher term.
+	// The vote is empty, because no node of the new cluster has voted yet. Its first leader will have a higher
+	// term.
 	state := wal.HardState{Term: m.Term, Commit: m.Index}
 	opts := wal.LogOptions{Group: r.opts.Group}
 	if err := opts.SetDefaults(); err != nil {
@@ -241,8 +242,8 @@ func (d *Dir) endRestore() error {
 	return fsys.SyncDir(d.fs, d.path)
 }
 
-// restoring reports whether dir has the restore marker. It also returns ErrUnfinished if there is no identity
-// file beside the marker.
+// restoring reports whether dir has the restore marker. If there is no identity file beside the marker, the
+// restore did not finish, and restoring also returns ErrUnfinished.
 func restoring(files fsys.FS, dir string) (bool, error) {
 	mark, id := files.PathJoin(dir, restoreName), files.PathJoin(dir, identityName)
 	if _, err := files.Stat(mark); errors.Is(err, fs.ErrNotExist) {

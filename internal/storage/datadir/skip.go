@@ -8,7 +8,8 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
-// skipName is the file that lists the entries that this node skips instead of applying [4.4].
+// skipName is the file that lists the log entries that this node skips instead of applying. An operator adds an
+// entry that crashes the state machine (see [4.4] in docs/internals/rules.md).
 const skipName = "SKIP"
 
 // Skip identifies an entry to skip. It includes the term, because only index and term together identify the

@@ -31,7 +31,7 @@ func checkedLines(b []byte) (lines []string, ok bool) {
 }
 
 // readCheckedLines reads a text file that ends with a checksum line. found is false if the file does not exist,
-// and ok is false if it is corrupt.
+// and ok is false if it is corrupt or unreadable. err is set only if the file cannot be opened.
 func (d *Dir) readCheckedLines(name string) (lines []string, found, ok bool, err error) {
 	path := d.Path(name)
 	f, err := d.fs.Open(path)

@@ -18,7 +18,8 @@ import (
 const votersName = "VOTERS"
 
 // BirthID returns an ID derived from the random key that was chosen when the directory was created. It
-// distinguishes the directory from an emptied one at the same path [8.2].
+// distinguishes the directory from an emptied one at the same path, whose node has forgotten its votes and must
+// not use its old node ID (see [8.2] in docs/internals/rules.md).
 func (d *Dir) BirthID() (birth [16]byte) {
 	var b [16]byte
 	copy(b[:], "birth of")
@@ -56,8 +57,8 @@ func (d *Dir) Voters() ([]uint64, error) {
 	return voters, nil
 }
 
-// SetVoters atomically and durably stores the IDs of the bootstrap voters, which must be in ascending order.
-// Call it before SetCluster.
+// SetVoters atomically and durably stores the IDs of the nodes that bootstrap the cluster, which must be in
+// ascending order. Call it before SetCluster, because a cluster ID without this list counts as corruption.
 func (d *Dir) SetVoters(voters []uint64) error {
 	return fsys.ReplaceFile(d.fs, d.path, votersName, encodeVoters(voters))
 }
