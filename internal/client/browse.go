@@ -9,19 +9,20 @@ import (
 
 // browser tracks the position of a receiver that reads a queue without consuming from it. The broker forgets
 // the position when the connection ends, and starts again at the head of the queue. The client therefore skips
-// the messages that it has already seen.
+// the messages that it has already seen. If the queue has been recreated, the client starts again too.
 type browser struct {
-	queue uint64 // the queue's incarnation, which changes if the queue is recreated
-	// seen is the highest message number received for each priority. Numbers rise within a priority
-	// (amqp-extensions.md).
+	queue uint64 // an ID of the queue, which changes if the queue is deleted and recreated
+	// seen is the highest message number received for each priority. The broker delivers each priority in
+	// ascending order of number (docs/reference/amqp-extensions.md).
 	seen map[uint8]uint64
 }
 
-// browseTagLen is the length of a browsed message's delivery-tag: the queue's incarnation and the message's
-// number.
+// browseTagLen is the length of a browsed message's delivery-tag: 8 bytes for the queue's ID, and 8 for the
+// message's number.
 const browseTagLen = 16
 
-// advance moves the position to ed. It returns false if the browser has already seen that message.
+// advance moves the position to the delivery ed. It returns false if the browser has already seen that message,
+// and the caller must then drop it. A delivery with a tag of another length always counts as new.
 func (b *browser) advance(ed *engine.Delivery) bool {
 	tag := ed.Tag()
 	if len(tag) != browseTagLen {

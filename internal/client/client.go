@@ -8,13 +8,14 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// Client is the state of one client: at most one connection, and the sessions that outlive it.
+// Client is the state of one client: at most one connection, and the sessions that outlive it. It does no I/O.
+// Its caller, the driver, dials the sockets and moves the bytes (see the package comment).
 type Client struct {
 	cfg Config
 	rng *rand.Rand
 
-	// phase is the state of the connection. serial counts the dials. It identifies the socket to the driver,
-	// and is sent as the attempt number, by which the broker fences earlier connections.
+	// phase is the state of the connection. serial counts the dials, and identifies the current socket to the
+	// driver. It is also sent to the broker, which then ignores this client's connections with lower numbers.
 	phase         phase
 	serial        uint32
 	addrs         []string
@@ -24,24 +25,26 @@ type Client struct {
 	lostAt        time.Time // when the last connection was lost, or the client was created
 	everConnected bool      // a connection has been open before
 
-	// failures counts consecutive dials and connections that achieved nothing. silentNodes counts the nodes
-	// that were abandoned for silence since the last reply. Both lengthen the backoff.
+	// failures counts the consecutive dials that failed, or whose connection was lost before it had proved
+	// itself (see dropConnection). silentNodes counts the nodes that were abandoned since the last reply
+	// because they stopped responding. Both lengthen the backoff.
 	failures, silentNodes int
 	openedAt              time.Time
-	// gotReply is set once the node has answered a request on this connection. Losing the connection then
-	// resets the backoff, unless the node ends it with an error.
+	// gotReply is set once the node has answered a request on this connection, and cleared if the node then
+	// ends the connection with an error. If it is set when the connection is lost, the backoff starts again
+	// from zero.
 	gotReply bool
 
 	sasl          *engine.SASLClient // nil once the SASL exchange is complete
 	saslHasOutput bool               // sasl may have bytes to write
 	conn          *engine.Conn
 
-	// replyDue is set while the node owes a reply. The silence timer then runs from dueSince or lastInput,
-	// whichever is later.
+	// replyDue is set while the node owes a reply. The client fails over if the node then stays silent for
+	// Config.Silence, counted from dueSince or lastInput, whichever is later.
 	replyDue            bool
 	dueSince, lastInput time.Time
 	moreOutput          bool // the last TakeOutput left more to write
-	stallExcused        bool // excuseStall has extended the silence timer since lastInput
+	stallExcused        bool // excuseStall has already given the node more time since lastInput
 	engineTick          time.Time
 
 	txLimits        TxLimits
@@ -81,8 +84,8 @@ func (c *Client) Addr() string {
 // IsClosed reports whether the client has shut down. Err then returns the reason.
 func (c *Client) IsClosed() bool { return c.phase == phaseClosed }
 
-// Err returns why the client has shut down, which is nil after Close. Until then it returns why the latest dial
-// or connection failed.
+// Err returns why the client has shut down, which is nil if Close was the reason. While the client is running,
+// it returns why the latest dial or connection failed.
 func (c *Client) Err() error {
 	if c.phase == phaseClosed {
 		return c.closeErr

@@ -8,9 +8,11 @@ import (
 )
 
 // Commit starts the commit. The transaction's Op ends when the outcome is known or cannot be learned. The
-// caller must then call Result, or Abandon if it stops waiting earlier.
+// caller must then call Result, or Abandon if it stops waiting earlier. If one of the transaction's operations
+// has failed, Commit rolls back instead.
 //
-// A repeated call refers to the same commit. It waits for it, or queries its outcome again if that was unknown.
+// A repeated call refers to the same commit. It waits for that commit, or queries its outcome again if that was
+// unknown.
 func (tx *Tx) Commit() {
 	tx.waiters++
 	tx.commitRequested = true
@@ -27,9 +29,10 @@ func (tx *Tx) Commit() {
 	tx.session.pump()
 }
 
-// Prepare is like Commit, but the broker keeps the transaction undecided under xid until a Query decides it
-// (C15). The outcome is TxPrepared, or the final outcome if the transaction has been decided in the meantime.
-// xid must be 1 to 256 bytes long.
+// Prepare is the first phase of a two-phase commit. It is like Commit, but the broker keeps the transaction
+// undecided under the name xid until a Query decides it (rule C15 in docs/internals/rules.md). The outcome is
+// TxPrepared, or the final outcome if the transaction has been decided in the meantime. xid must be 1 to 256
+// bytes long.
 func (tx *Tx) Prepare(xid string) {
 	if tx.state == txOpen {
 		tx.xid = xid
@@ -37,8 +40,8 @@ func (tx *Tx) Prepare(xid string) {
 	tx.Commit()
 }
 
-// withdrawDischarge cancels the pending commit, and reports whether it succeeded. It fails if the commit may
-// already have been written to a socket.
+// withdrawDischarge cancels the pending commit (a discharge, in AMQP's terms), and reports whether it
+// succeeded. It fails if the commit may already have been written to a socket.
 func (tx *Tx) withdrawDischarge() bool {
 	if tx.commitSent {
 		return false
@@ -51,8 +54,8 @@ func (tx *Tx) withdrawDischarge() bool {
 }
 
 // Abandon is called instead of Result when a caller of Commit or Rollback stops waiting. It returns the outcome
-// as far as it is known. A commit that is still queued is withdrawn, so its outcome is TxRolledBack. Once the
-// commit is on its way, the outcome is TxUnknown, and the client keeps trying to learn it.
+// as far as it is known. A commit that is still queued is withdrawn, so its outcome is TxRolledBack. If the
+// commit may have been written, the outcome is TxUnknown, and the client keeps trying to learn it.
 func (tx *Tx) Abandon() (TxOutcome, error) {
 	tx.waiters--
 	if tx.state == txCommitting && tx.withdrawDischarge() {
@@ -77,8 +80,8 @@ func (tx *Tx) Result() (TxOutcome, error) {
 	return tx.outcome, tx.reason
 }
 
-// MarkReported records that a caller has received the definite outcome. The session may then acknowledge the
-// outcome, which lets the broker forget it (C2).
+// MarkReported records that a caller has received the definite outcome. The broker keeps each outcome until the
+// session acknowledges it, which the session may now do (C2).
 func (tx *Tx) MarkReported() {
 	if !tx.reported {
 		tx.reported = true
@@ -88,13 +91,13 @@ func (tx *Tx) MarkReported() {
 	}
 }
 
-// inCurrentSession reports whether the session still has the ID under which the transaction began. An expired
-// session is reopened with a new ID.
+// inCurrentSession reports whether the session still has the ID under which the transaction began, which is the
+// first 16 bytes of the transaction's ID. A session that the broker has forgotten is reopened with a new ID.
 func (tx *Tx) inCurrentSession() bool { return SessionID(tx.id[:16]) == tx.session.id }
 
-// decide ends the transaction with the given outcome. It drops the transaction's sends, disposes of its
-// deliveries and ends its Op. TxCommitted and TxRolledBack are final. After TxUnknown, retryQuery can try
-// again.
+// decide ends the transaction with the given outcome, and ends its Op. It drops the transaction's sends. The
+// deliveries that were settled in it return to their queues after a rollback, and are forgotten otherwise.
+// TxCommitted and TxRolledBack are final. After TxUnknown, retryQuery can try again.
 func (tx *Tx) decide(outcome TxOutcome, reason error) {
 	if tx.state == txDecided {
 		return
@@ -128,8 +131,8 @@ func (tx *Tx) decide(outcome TxOutcome, reason error) {
 	switch {
 	case tx.reported:
 	case outcome == TxUnknown || tx.waiters == 0 && tx.everDeclared:
-		// No caller has received a definite outcome. The broker must keep its record, or a later query would be
-		// answered with "expired" [2.3].
+		// No caller has received a definite outcome, so withhold the acknowledgement. Otherwise the broker
+		// would forget the outcome, and answer a later query with "expired" [2.3].
 		if tx.inCurrentSession() && !errors.Is(reason, ErrExpired) {
 			s.acks.add(tx.number)
 		}

@@ -10,8 +10,9 @@ import (
 type Config struct {
 	// Addrs are the nodes' addresses, as host:port. They are tried in order.
 	Addrs []string
-	// ContainerID is the AMQP container ID. Nonce tells this process from others that use the same ID. Seed and
-	// Nonce are the client's only sources of randomness.
+	// ContainerID is the AMQP container ID, which identifies the client to the broker. Nonce distinguishes this
+	// process from others that use the same ID, and should be random. Seed and Nonce are the client's only
+	// sources of randomness.
 	ContainerID string
 	Nonce       [16]byte
 	Seed        uint64
@@ -20,12 +21,13 @@ type Config struct {
 	Mechanisms func() []engine.SASLMechanism
 	// Hostname, if not empty, is sent in the Open frame.
 	Hostname string
-	// IdleTimeout is how long a node may be silent while no reply is due.
+	// IdleTimeout is how long a node may be silent while no reply is due. The default is 20 s.
 	IdleTimeout time.Duration
-	// Silence is how long a node may be silent while a reply is due.
+	// Silence is how long a node may be silent while a reply is due, before the client moves to another node.
+	// The default is 2 s.
 	Silence time.Duration
-	// MinBackoff and MaxBackoff limit the wait between dials. MaxElapsed is how long the client may be without
-	// a connection before it gives up; zero means that it never does.
+	// MinBackoff and MaxBackoff limit the wait between dials, and default to 20 ms and 5 s. MaxElapsed is how
+	// long the client may be without a connection before it shuts down; zero means that it keeps trying.
 	MinBackoff, MaxBackoff, MaxElapsed time.Duration
 	// IgnoreServerList restricts the client to Addrs. By default it also tries the addresses that nodes
 	// advertise.

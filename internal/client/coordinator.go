@@ -9,9 +9,13 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// coordinator is a session's link to the broker's transaction coordinator, on which it declares and discharges
-// transactions. After a failover the link is attached from scratch, not resumed. No transaction is lost by
-// that, because OncemQ ties transactions to the session and not, as standard AMQP does, to this link (T7).
+// coordinator is a session's link to the broker's transaction coordinator. In AMQP, a client starts a
+// transaction by sending a declare on this link, and commits it or rolls it back with a discharge. The package
+// comment describes how the client learns the outcome after a failover.
+//
+// After a failover the link is attached from scratch, not resumed. No transaction is lost by that, because
+// OncemQ ties transactions to the session and not, as standard AMQP does, to this link (rule T7 in
+// docs/internals/rules.md). refusals counts the broker's detaches since the last successful attach.
 type coordinator struct {
 	session  *Session
 	link     *engine.Link
@@ -20,7 +24,8 @@ type coordinator struct {
 }
 
 // controlMessage records the purpose of a message to the coordinator, so that the reply can be routed. It is
-// the Data of the engine's delivery.
+// stored in the Data field of the delivery in package engine, which implements AMQP. The message is a declare
+// unless discharge is set, and fail makes a discharge a rollback.
 type controlMessage struct {
 	tx        *Tx
 	discharge bool
@@ -84,15 +89,15 @@ func (k *coordinator) onDetach(ev *engine.Event) {
 	k.attach()
 }
 
-// skipReplay makes a transaction whose commit was sent on a detached coordinator link repeat only its declare
-// and discharge.
+// skipReplay makes a committing transaction that has lost its coordinator link repeat only its declare and
+// discharge on the next link, and not its sends and settlements.
 func (tx *Tx) skipReplay() {
 	if tx.state != txCommitting {
 		return
 	}
-	// The operations cannot be replayed, because the deliveries are already settled on this connection. That is
-	// safe: if the broker no longer has the operations, the count in the discharge does not match and it rolls
-	// back. Either way its reply is the true outcome.
+	// The operations cannot be replayed, because the deliveries are already settled on this connection.
+	// Omitting them is safe. The discharge states the number of operations, and the broker rolls back if it no
+	// longer has that many. Either way its reply is the true outcome.
 	tx.settlesSent = len(tx.enlisted)
 	tx.dropSends()
 }
@@ -131,8 +136,9 @@ func (k *coordinator) send(payload []byte, c *controlMessage) *engine.Delivery {
 	return d
 }
 
-// sendDeclare sends the declare of tx, and reports whether it could. The client computes the transaction's ID
-// itself, so operations can follow without waiting for the reply (amqp-extensions.md).
+// sendDeclare sends the declare of tx, and reports whether it could. k may be nil. The client computes the
+// transaction's ID itself, so operations can follow without waiting for the reply
+// (docs/reference/amqp-extensions.md).
 func (k *coordinator) sendDeclare(tx *Tx) bool {
 	if k == nil || k.link == nil || k.link.Credit() == 0 {
 		return false
@@ -146,15 +152,15 @@ func (k *coordinator) sendDeclare(tx *Tx) bool {
 		return false
 	}
 	tx.everDeclared = true
-	// The engine encodes a disposition at once, but queues a transfer. Without this flush, the transaction's
-	// settlements would overtake the declare.
+	// The engine encodes a settlement at once, but only queues a message such as the declare. Without this
+	// flush, the transaction's settlements would overtake the declare.
 	s.client.conn.Flush()
 	return true
 }
 
 // sendDischarge sends the commit or prepare of tx, or its rollback if fail is set. The message states the
 // number of operations, so that the broker never commits only some of them (C2). If the link cannot send yet,
-// tx.discharge stays nil and the next pump tries again.
+// tx.discharge stays nil, and the next Session.pump tries again.
 func (k *coordinator) sendDischarge(tx *Tx, fail bool) {
 	if k == nil || k.link == nil || k.link.Credit() == 0 {
 		return
@@ -171,8 +177,8 @@ func (k *coordinator) sendDischarge(tx *Tx, fail bool) {
 	tx.discharge = k.send(payload, &controlMessage{tx: tx, discharge: true, fail: fail})
 }
 
-// onEvent passes the broker's replies to the transactions that are waiting for them. It ignores the reply to a
-// declare or discharge that its transaction has since given up.
+// onEvent passes the broker's replies to the transactions that are waiting for them. It ignores a reply if the
+// transaction no longer waits for that declare or discharge.
 func (k *coordinator) onEvent(ev *engine.Event) {
 	if ev.Kind != engine.Disposed {
 		if ev.Kind == engine.Credit && ev.Drain {
@@ -228,9 +234,9 @@ func (tx *Tx) onDeclareReply(state amqp.DeliveryState) {
 }
 
 // onCommitNotApplied handles the news that a commit sent earlier has not been applied. It never will be,
-// because the broker has fenced the connection that carried it [1.4]. The transaction can therefore still go
-// either way. It is committed again only if a caller is still waiting for the commit, and is otherwise rolled
-// back.
+// because the broker ignores the old connection once the client has opened a new one [1.4]. The client is
+// therefore free to choose. If a caller is still waiting for the commit, this function does nothing, and the
+// transaction is replayed and committed again. Otherwise it is rolled back.
 func (tx *Tx) onCommitNotApplied() {
 	switch {
 	case tx.session.RollbackOnFailover: // such a session never replays a transaction (S1)
@@ -296,8 +302,8 @@ func (tx *Tx) onDischargeRejected(e *amqp.Error, fail bool) {
 	tx.resolve()
 }
 
-// rollbackReason converts the broker's reason for a rollback to an error. If e names a cause, the error also
-// has e's description.
+// rollbackReason converts the broker's reason for a rollback to an error. If e also names the condition with
+// which an operation was refused, the error includes that cause and e's description.
 func rollbackReason(reason string, e *amqp.Error) error {
 	v, ok := e.Info.Lookup(string(amqp.InfoCause))
 	if !ok {
@@ -308,8 +314,8 @@ func rollbackReason(reason string, e *amqp.Error) error {
 	return &RollbackError{Reason: reason, Cause: cause, err: errors.New("oncemq: " + text)}
 }
 
-// parseDecided extracts the outcome and the rollback reason from an oncemq:transaction:decided error
-// (amqp-extensions.md). It returns false for any other error.
+// parseDecided extracts the outcome and the rollback reason from an oncemq:transaction:decided error, with
+// which the broker reports that a transaction already has an outcome. It returns false for any other error.
 func parseDecided(e *amqp.Error) (TxOutcome, error, bool) {
 	if e == nil || e.Condition != amqp.ErrCondTransactionDecided {
 		return 0, nil, false

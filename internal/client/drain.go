@@ -2,11 +2,12 @@ package client
 
 import "slices"
 
-// drain finds out whether a message is available right now, with AMQP's drain flag. The broker completes a
-// drain only after it has delivered every available message that was stored before the request, through any
-// node [4.6].
+// drain finds out whether a message is available right now. It grants credit with AMQP's drain flag, which
+// makes the broker use up that credit or return it. The broker returns credit only after it has delivered every
+// available message that was stored before the request, through any node (see [4.6] in
+// docs/internals/rules.md).
 type drain struct {
-	queued []*Op // requests that wait for the next drain; one that started earlier could miss a message
+	queued []*Op // requests that wait for the next drain, because the drain in flight could miss newer messages
 	active []*Op // requests that the drain in flight will answer
 	// granted is the credit of the drain in flight, or 0 if there is none. received counts the transfers since
 	// it started.
@@ -14,8 +15,8 @@ type drain struct {
 }
 
 // Drain asks whether a message is available now. Call it after Take has returned nil. The Op ends with nil if
-// Take should be called again, with ErrNoMessage if the broker has no message for this receiver, or with the
-// receiver's error. The request is repeated after a failover.
+// Take should be called again, with ErrNoMessage if the broker has no message for this receiver, with ErrHeld
+// if too many deliveries are unsettled, or with the receiver's error. The request is repeated after a failover.
 func (r *Receiver) Drain() *Op {
 	op := &Op{}
 	switch {
@@ -46,7 +47,8 @@ func without[T comparable](list []T, x T) []T {
 	return list
 }
 
-// startDrain starts a drain if a request is waiting and none is in flight.
+// startDrain starts a drain if a request is waiting, no drain is in flight, and the link is ready.
+// Receiver.pump calls it again later.
 func (r *Receiver) startDrain() {
 	d := &r.drain
 	if len(d.queued) == 0 || d.granted > 0 || r.closing || r.resumesPending > 0 || r.link == nil || !r.link.Attached() {
@@ -62,21 +64,23 @@ func (r *Receiver) startDrain() {
 	_ = r.link.SetCredit(uint32(credit), true)
 }
 
-// onDrained handles the end of a drain: the broker has used up the credit or returned the rest.
+// onDrained handles the end of a drain: the broker has used up the credit or returned the rest. That includes
+// the drains of stopCredit and Shed, which grant no credit and answer no request.
 func (r *Receiver) onDrained() {
 	d := &r.drain
 	r.drainingToDetach, r.shedding = false, false
 	if d.granted == 0 {
 		return
 	}
-	// If the credit ran out, there may be more messages. That matters when a browser has skipped all that arrived.
+	// A message would have ended the requests, unless a browser skipped it as already seen. If such messages
+	// used up the credit, there may be more, so ask again.
 	exhausted := d.received >= d.granted
 	d.granted = 0
 	active := d.active
 	d.active = nil
 	if exhausted {
 		d.queued = append(active, d.queued...)
-		return // the next pump starts another drain
+		return // the next Receiver.pump starts another drain
 	}
 	if len(active) > 0 && len(d.queued) == 0 {
 		r.callerWaiting = false // with a prefetch of 1, grant no more credit until the next Take
@@ -91,7 +95,7 @@ func (d *drain) requeue() {
 	d.queued, d.active, d.granted = append(d.active, d.queued...), nil, 0
 }
 
-// finishDrains ends all requests with err, which is nil if a message has arrived.
+// finishDrains ends all requests with err, which is nil if a message has arrived. A drain in flight continues.
 func (r *Receiver) finishDrains(err error) {
 	d := &r.drain
 	queued, active := d.queued, d.active

@@ -9,8 +9,8 @@ type EventKind uint8
 const (
 	// Finished reports that Op has ended.
 	Finished EventKind = iota + 1
-	// Queued reports that the send with this Op no longer waits for credit: it was passed to the engine, or its
-	// transaction has ended.
+	// Queued reports that the send with this Op no longer waits for credit: it was queued for writing on the
+	// connection, or its transaction has ended.
 	Queued
 	// Available reports that Receiver has a delivery to take, or has failed.
 	Available
@@ -32,7 +32,7 @@ const (
 	Closed
 )
 
-// Event is a notification for the driver.
+// Event is a notification for the driver, the code that runs the Client and does its I/O.
 type Event struct {
 	Kind     EventKind
 	Failover bool
@@ -62,7 +62,8 @@ func (c *Client) Next() (Event, bool) {
 
 func (c *Client) emit(ev Event) { c.events = append(c.events, ev) }
 
-// notifyAvailable tells the receiver's owner that Take has a delivery, or that the receiver has failed.
+// notifyAvailable reports that r has a delivery to take, or has failed. If r belongs to a Requester, that
+// handles it directly. Otherwise the driver gets the event Available.
 func (c *Client) notifyAvailable(r *Receiver) {
 	if r.requester != nil {
 		r.requester.takeReplies()
@@ -71,7 +72,8 @@ func (c *Client) notifyAvailable(r *Receiver) {
 	c.emit(Event{Kind: Available, Receiver: r})
 }
 
-// notifyQueued emits the event Queued, unless the send is one of the client's own.
+// notifyQueued emits the event Queued, unless the send was started inside this package, in which case it has a
+// callback and the driver does not know it.
 func (c *Client) notifyQueued(x *Send) {
 	if x.then == nil {
 		c.emit(Event{Kind: Queued, Op: &x.Op})

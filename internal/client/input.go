@@ -6,9 +6,9 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// Input processes bytes received on the socket with the given serial, and returns how many it consumed. The
-// driver passes the rest again once more bytes have arrived. If wanted is false, the driver should close the
-// socket.
+// Input processes bytes received on the socket with the given serial (see [Client.Socket]), and returns how
+// many it consumed. The caller passes the rest again once more bytes have arrived. If wanted is false, the
+// caller should close the socket.
 func (c *Client) Input(serial uint32, b []byte, now time.Time) (consumed int, wanted bool) {
 	if !c.isCurrent(serial) {
 		return len(b), false
@@ -54,8 +54,9 @@ func (c *Client) isCurrent(serial uint32) bool {
 	return serial == c.serial && c.conn != nil && (c.phase == phaseOpening || c.phase == phaseOpen || c.phase == phaseClosing)
 }
 
-// TakeOutput returns the bytes to write to the socket with the given serial, if there are any. It keeps spare
-// as its next output buffer. Once the result has been written, it may be passed as spare.
+// TakeOutput returns the bytes to write to the socket with the given serial, if there are any. It takes
+// ownership of spare, and uses it as its next output buffer. Once the result has been written, the caller may
+// pass it back as spare.
 func (c *Client) TakeOutput(serial uint32, spare []byte, now time.Time) []byte {
 	if !c.isCurrent(serial) {
 		return nil
@@ -71,8 +72,8 @@ func (c *Client) TakeOutput(serial uint32, spare []byte, now time.Time) []byte {
 		case !c.replyDue:
 			c.replyDue, c.dueSince = c.awaitsReply(), now
 		case c.moreOutput:
-			// The node has taken the previous part of a long upload, so it is alive. It cannot reply before it
-			// has the rest.
+			// The socket has accepted the previous part of a long upload, so the node is alive. It cannot reply
+			// before it has the rest, so restart the silence timer.
 			c.dueSince = now
 		}
 		c.moreOutput = c.conn.Backlog() > 0
@@ -88,7 +89,8 @@ func (c *Client) HasOutput() bool {
 	return c.conn != nil && c.conn.HasOutput()
 }
 
-// processEvents handles the engine's pending events, and then pumps the sessions that they affected.
+// processEvents handles the pending events of the AMQP engine. It then lets the sessions that they affected
+// send whatever has become possible.
 func (c *Client) processEvents(now time.Time) {
 	for c.conn != nil {
 		ev, ok := c.conn.Next()
@@ -129,8 +131,8 @@ func (c *Client) dispatch(ev engine.Event, now time.Time) {
 	}
 }
 
-// linkHandler handles the events of an engine link, and is that link's Data. It is a Sender, a Receiver or a
-// coordinator.
+// linkHandler handles the events of a link in the AMQP engine, and is stored in that link's Data field. It is a
+// Sender, a Receiver or a coordinator.
 type linkHandler interface {
 	onAttach(ev *engine.Event)
 	onDetach(ev *engine.Event)
@@ -167,8 +169,9 @@ func (c *Client) dispatchLink(ev engine.Event) {
 	}
 }
 
-// awaitsReply reports whether the node owes the client a reply. If so, a short silence is reason enough to fail
-// over (C4).
+// awaitsReply reports whether the node owes the client a reply. If so, the client fails over after
+// Config.Silence without input, rather than after the much longer idle timeout (rule C4 in
+// docs/internals/rules.md).
 func (c *Client) awaitsReply() bool {
 	if c.phase != phaseOpen {
 		return c.phase == phaseOpening || c.phase == phaseClosing

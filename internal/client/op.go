@@ -2,7 +2,7 @@ package client
 
 // Op is an asynchronous operation, which ends exactly once. Its end is reported by the event Finished.
 type Op struct {
-	// Data is for the driver's use, for example to hold a channel to close.
+	// Data is for the code that drives the Client, for example to hold a channel to close.
 	Data any
 
 	done bool
@@ -16,7 +16,8 @@ func (o *Op) Done() bool { return o.done }
 // Err returns the error with which the operation ended, or nil.
 func (o *Op) Err() error { return o.err }
 
-// whenDone arranges for f to be called when the operation ends, or calls it now if it already has.
+// whenDone arranges for f to be called when the operation ends, or calls it now if it already has. f replaces
+// any earlier callback, and the event Finished.
 func (o *Op) whenDone(f func()) {
 	if o.then = f; o.done {
 		f()

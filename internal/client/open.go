@@ -12,9 +12,9 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// sendOpen sends the Open frame after the SASL exchange. The capability turns on OncemQ's extensions: the
-// broker fences this client's earlier connections [1.4], lets it resume sessions, and sends heartbeats while a
-// reply is due.
+// sendOpen sends the Open frame after the SASL exchange. The desired capability turns on OncemQ's extensions.
+// The broker then ignores anything more from this client's earlier connections (see [1.4] in
+// docs/internals/rules.md), lets it resume sessions, and sends heartbeats while a reply is due.
 func (c *Client) sendOpen() error {
 	o := *amqp.NewOpen(c.cfg.ContainerID)
 	o.Hostname = c.cfg.Hostname
@@ -31,8 +31,8 @@ func (c *Client) sendOpen() error {
 	return c.conn.Open(o)
 }
 
-// onOpen handles the node's Open frame. If the frame announces that the connection is refused, a Close with the
-// reason follows.
+// onOpen handles the node's Open frame, and begins or resumes all sessions. If the frame announces that the
+// connection is refused, onOpen does nothing, because a Close with the reason follows.
 func (c *Client) onOpen(o *amqp.Open, now time.Time) {
 	if _, failed := o.Properties.Lookup(string(amqp.PropConnectionEstablishmentFail)); failed {
 		return
@@ -52,7 +52,7 @@ func (c *Client) onOpen(o *amqp.Open, now time.Time) {
 	}
 }
 
-// learnAddresses adds the addresses that the node advertises to the client's list.
+// learnAddresses adds the addresses that the node advertises to the client's list, up to a total of 64.
 func (c *Client) learnAddresses(o *amqp.Open) {
 	if c.cfg.IgnoreServerList {
 		return
@@ -100,7 +100,8 @@ func portOf(v any) (int, bool) {
 	return int(n), n > 0 && n < 1<<16
 }
 
-// onClose handles the end of the AMQP connection, through the node's Close frame or a protocol error.
+// onClose handles the end of the AMQP connection, through the node's Close frame or a protocol error. The
+// client fails over, unless it was closing or every node would refuse it.
 func (c *Client) onClose(e *engine.Error, now time.Time) {
 	if c.phase == phaseClosing {
 		c.shutDown(nil)
@@ -114,7 +115,7 @@ func (c *Client) onClose(e *engine.Error, now time.Time) {
 			return
 		}
 		if e.AMQP.Condition != amqp.ErrCondConnectionForced {
-			c.gotReply = false // the next node may fail in the same way, so back off
+			c.gotReply = false // the next node may fail in the same way, so count this connection towards the backoff
 		}
 	}
 	c.dropConnection(err, now)

@@ -7,16 +7,18 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// maxUnknown is the number of unreported outcomes at which a session refuses new transactions (C2).
+// maxUnknown is how many of a session's transactions may have an outcome that no caller has received. At that
+// number the session refuses new transactions, because the broker has to keep all those outcomes (rule C2 in
+// docs/internals/rules.md).
 const maxUnknown = 1000
 
-// outcomeAcks tracks which of a session's transaction outcomes the broker may forget. Every declare and
-// discharge carries this acknowledgement, in the form "all numbers up to through, except those in unreported".
-// An outcome is acknowledged only after a caller has received it, so that it can be queried until then (C2,
-// [2.3]).
+// outcomeAcks tracks which of a session's transaction outcomes the broker may forget. Transactions are numbered
+// within their session. Every message that starts or ends a transaction carries an acknowledgement of the form
+// "all numbers up to and including through, except those in unreported". An outcome is acknowledged only after
+// a caller has received it, so that it can be queried until then [2.3].
 //
-// through never decreases, and stays below the number of every undecided transaction. unreported lists, in
-// ascending order, the transactions that have ended without a caller receiving a definite outcome.
+// The field through never decreases, and stays below the number of every undecided transaction. unreported
+// lists, in ascending order, the transactions that have ended without a caller receiving a definite outcome.
 type outcomeAcks struct {
 	through    uint64
 	unreported []uint64
@@ -39,8 +41,9 @@ func (k *outcomeAcks) markReported(n uint64) {
 // count returns the number of outcomes that the broker must keep for later queries.
 func (k *outcomeAcks) count() int { return len(k.unreported) }
 
-// advance raises through as far as it can, and returns it with the exceptions at or below it. txs are the
-// session's undecided transactions, and last is the highest number that the session has assigned.
+// advance raises k.through as far as it can, and returns it with the unreported numbers at or below it. txs are
+// the session's undecided transactions in ascending order, and last is the highest number that the session has
+// assigned.
 func (k *outcomeAcks) advance(txs []*Tx, last uint64) (through uint64, unreported []uint64) {
 	if len(txs) > 0 {
 		last = txs[0].number - 1
@@ -50,7 +53,7 @@ func (k *outcomeAcks) advance(txs []*Tx, last uint64) (through uint64, unreporte
 	return k.through, k.unreported[:i]
 }
 
-// annotate appends the acknowledgement to the message annotations m.
+// annotate advances the acknowledgement, and appends it to the message annotations m.
 func (k *outcomeAcks) annotate(m message.Map, txs []*Tx, last uint64) message.Map {
 	through, unreported := k.advance(txs, last)
 	m = append(m, message.Pair{Key: amqp.AnnotationKnown, Value: through})

@@ -11,7 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// The broker's addresses for queries (amqp-extensions.md).
+// The broker's addresses for queries (docs/reference/amqp-extensions.md).
 const (
 	addressOutcome  = "$oncemq.outcome"
 	addressPrepared = "$oncemq.prepared"
@@ -23,16 +23,18 @@ type Query struct {
 	// Op ends when the answer has been filled in, or with an error.
 	Op
 	// ID is the transaction to ask about. If Decide is set, the broker first rolls the transaction back if it
-	// is undecided, so that the answer is final (C3).
+	// is undecided, so that the answer is final (rule C3 in docs/internals/rules.md).
 	ID     TxID
 	Decide bool
-	// Action is "commit" or "rollback" to decide the transaction prepared under XID, or "list" to list the
-	// prepared transactions (C15). An answer about a transaction that was prepared sets both ID and XID.
+	// Action is for two-phase commit (C15). It is "commit" or "rollback" to decide the transaction that was
+	// prepared under XID, or "list" to list the prepared transactions. An answer about a transaction that was
+	// prepared sets both ID and XID.
 	Action, XID string
-	// Release makes a rollback return the deliveries without counting a failed attempt.
+	// Release makes a "rollback" return the transaction's deliveries to their queues without counting a failed
+	// attempt.
 	Release bool
-	// State is the answer: committed, rolled-back, prepared, open or expired. Reason and DecidedAt are set if
-	// the broker reports them.
+	// State is the answer: "committed", "rolled-back", "prepared", "open", or "expired" if the broker no longer
+	// knows. Reason and DecidedAt are set if the broker reports them.
 	State, Reason string
 	DecidedAt     time.Time
 	// Prepared is the answer to "list": the xids in ascending order. The caller owns it.
@@ -41,8 +43,8 @@ type Query struct {
 	request *Request // the request in flight; nil while the requester is opening
 }
 
-// queryQueue sends queries to one address, over a requester that it opens on first use. Queries are idempotent,
-// so it simply repeats one whose answer is lost.
+// queryQueue sends queries to one address, over a [Requester] that it opens on first use. Queries are
+// idempotent, so it simply repeats a query whose answer is lost.
 type queryQueue struct {
 	client    *Client
 	address   string
@@ -109,7 +111,8 @@ func (a *queryQueue) start() {
 	})
 }
 
-// send sends q, and repeats it if the reply is lost.
+// send sends q. If the reply is lost it repeats q, after replacing the requester if that has failed. It gives
+// up after maxRefusals replacements in a row, or if the broker refuses q.
 func (a *queryQueue) send(q *Query) {
 	properties := message.Map{{Key: "tx", Value: q.ID[:]}, {Key: "decide", Value: q.Decide}}
 	if q.Action != "" {
@@ -141,13 +144,16 @@ func (a *queryQueue) send(q *Query) {
 	})
 }
 
+// isRefusal reports whether err is a definite refusal by the broker, so that repeating the request would not
+// help.
 func isRefusal(err error) bool {
 	var refusal *amqp.Error
 	return errors.As(err, &refusal) && !errors.Is(err, ErrUnknown)
 }
 
 // finish ends a query. If the answer is a definite outcome of one of this client's transactions, the caller is
-// about to receive it, so the session may acknowledge it (C2).
+// about to receive it, so the session may let the broker forget it (C2). A transaction's ID is its session's
+// 16-byte ID followed by its number.
 func (a *queryQueue) finish(q *Query, err error) {
 	if err == nil && (q.State == "committed" || q.State == "rolled-back") {
 		for _, s := range a.client.sessions {
@@ -215,6 +221,7 @@ func asString(v any) string {
 	return ""
 }
 
+// remove takes q out of the queue and abandons its request. It does not end q's Op.
 func (a *queryQueue) remove(q *Query) {
 	if at := slices.Index(a.pending, q); at >= 0 {
 		a.pending = slices.Delete(a.pending, at, at+1)

@@ -12,21 +12,26 @@ import (
 )
 
 // DefaultPrefetch is how many deliveries a receiver buffers by default. maxHeld is the broker's limit on a
-// link's unsettled deliveries (amqp-extensions.md).
+// link's unsettled deliveries (docs/reference/amqp-extensions.md).
 const (
 	DefaultPrefetch = 100
 	maxHeld         = 10_000
 )
 
-// maxDelivery is the broker's largest message, plus space for the header and annotations that it adds on delivery.
+// maxDelivery is the broker's largest message, 64 MiB, plus space for the header and annotations that it adds
+// on delivery.
 const maxDelivery = 65 << 20
 
-// Receiver receives messages from one address. After a failover it reattaches its link under the same name, and
-// resumes the deliveries that it holds.
+// Receiver receives messages from one address. It holds a delivery for as long as the broker reserves that
+// message for it, which is normally until the delivery is settled.
+//
+// After a failover the receiver attaches its link again under the same name, and resumes the deliveries that it
+// holds. It lists them in its Attach, and the broker sends a resuming transfer for each one that is still
+// reserved.
 type Receiver struct {
 	// Attaching ends when the broker first attaches the link. Closing ends when the link is detached.
 	Attaching, Closing Op
-	// Data is for the driver's use.
+	// Data is for the code that drives the Client.
 	Data any
 
 	session       *Session
@@ -42,12 +47,11 @@ type Receiver struct {
 	link          *engine.Link
 	err           error
 	closing       bool
-	shedding      bool // release what arrives until the broker has answered the drain of Shed
+	shedding      bool // Shed has lowered the prefetch; release new deliveries until the broker confirms that
 	settleTimeout time.Duration
 	knowsTimeout  bool
 
-	// first and last are the ends of the list of held deliveries, in order of arrival. A delivery is held while
-	// the broker reserves its message for this receiver.
+	// first and last are the ends of the list of held deliveries, in order of arrival.
 	first, last   *Delivery
 	heldCount     int
 	lastSeq       uint64      // the seq of the newest delivery
@@ -57,8 +61,9 @@ type Receiver struct {
 	requester     *Requester // set if the receiver gets a Requester's replies
 	drain         drain
 
-	creditStopped    bool                 // stopCredit was called on this connection
-	drainingToDetach bool                 // the detach waits for the answer to the drain of stopCredit
+	creditStopped bool // the receiver is closing, and has withdrawn its credit on this connection
+	// the detach waits until the broker confirms that no more deliveries are in flight
+	drainingToDetach bool
 	resumesPending   int                  // resuming transfers that the broker has yet to send on this connection
 	resuming         map[string]*Delivery // the held deliveries by tag, while they are being resumed
 	toResend         []*Settlement        // settlements to send again at the next pump
@@ -118,7 +123,7 @@ func (r *Receiver) currentLink() *engine.Link { return r.link }
 func (r *Receiver) owner() *Session           { return r.session }
 
 // attach attaches the link on the current connection. To resume the held deliveries, it lists them in the
-// unsettled map (AMQP 2.6.13).
+// Attach frame's unsettled map (section 2.6.13 of AMQP 1.0).
 func (r *Receiver) attach() {
 	a := *amqp.NewAttach(r.name, amqp.RoleReceiver)
 	a.SenderSettleMode = amqp.SenderSettleUnsettled
@@ -170,7 +175,8 @@ func (r *Receiver) canResume() bool {
 }
 
 // wantedCredit returns how many more deliveries the receiver can take. With a prefetch of 1, it asks for a
-// delivery only while a caller is waiting for one.
+// delivery only while a caller is waiting for one, so that no message waits here while other consumers are
+// free.
 func (r *Receiver) wantedCredit() int {
 	if r.lookupOnly || r.prefetch == 1 && !r.callerWaiting {
 		return 0
@@ -178,7 +184,8 @@ func (r *Receiver) wantedCredit() int {
 	return max(0, min(r.prefetch-(len(r.buffer)-r.head), maxHeld-r.heldCount))
 }
 
-// topUp grants more credit once at least half of the prefetch is free.
+// topUp raises the link's credit to wantedCredit, but only if that adds at least half of the prefetch. That
+// saves frames.
 func (r *Receiver) topUp() {
 	if r.link == nil || r.closing || r.shedding || r.resumesPending > 0 || r.drain.granted > 0 || !r.link.Attached() {
 		return
@@ -190,7 +197,8 @@ func (r *Receiver) topUp() {
 
 // onAttach handles the broker's Attach. On a resume, the broker's unsettled map gives the fate of each held
 // delivery. An entry with an outcome means that our settlement was applied. An entry without one means that the
-// delivery is still ours, and a transfer will resume it. A missing entry means that it is lost [3.3].
+// delivery is still ours, and a transfer will resume it. A missing entry means that it is lost (see [3.3] in
+// docs/internals/rules.md).
 func (r *Receiver) onAttach(ev *engine.Event) {
 	if ev.Refused || r.lookupOnly && ev.Attach.Source == nil {
 		return // a Detach with the reason follows
@@ -265,8 +273,8 @@ func (r *Receiver) onEvent(ev *engine.Event) {
 	}
 }
 
-// onTransfer handles a transfer, which either resumes a held delivery or brings a new one. A new one that the
-// receiver no longer wants is released at once.
+// onTransfer handles a transfer, which either resumes a held delivery or brings a new one. A delivery that the
+// receiver does not want is released at once.
 func (r *Receiver) onTransfer(ed *engine.Delivery) {
 	if d := r.resuming[string(ed.Tag())]; d != nil && d.transfer == nil && d.held {
 		d.transfer = ed
@@ -313,7 +321,8 @@ func (r *Receiver) onTransfer(ed *engine.Delivery) {
 	r.session.client.notifyAvailable(r)
 }
 
-// Take returns the next buffered delivery, or nil if there is none.
+// Take returns the next buffered delivery, or nil if there is none. It skips deliveries that were lost in the
+// buffer, and grants more credit if that is due. After nil, the event Available reports the next delivery.
 func (r *Receiver) Take() *Delivery {
 	for r.head < len(r.buffer) {
 		d := r.buffer[r.head]
@@ -338,7 +347,8 @@ func (r *Receiver) Take() *Delivery {
 	return nil
 }
 
-// pump resends the settlements of resumed deliveries, detaches a closing receiver once it can, and grants credit.
+// pump sends whatever has become possible. It resends the settlements of resumed deliveries, detaches a closing
+// receiver once it can, starts a drain (see drain.go) and grants credit.
 func (r *Receiver) pump() {
 	for _, x := range r.toResend {
 		x.send()
@@ -390,7 +400,7 @@ func (r *Receiver) onDisconnect() {
 }
 
 // expire gives up all held deliveries. A settlement in flight ends with ErrUnknown, because it may have been
-// applied and the broker can no longer tell us.
+// applied and the broker can no longer report that.
 func (r *Receiver) expire(cause error) {
 	for d := r.first; d != nil; {
 		next := d.next
@@ -417,8 +427,8 @@ func (r *Receiver) fail(err error) {
 	r.session.receivers = without(r.session.receivers, r)
 }
 
-// attemptOf returns the attempt number from a delivery-tag, which consists of the queue's incarnation, the
-// message's number and the attempt (amqp-extensions.md).
+// attemptOf returns the attempt number from a delivery-tag, or 0 if the tag has another format. A tag has 8
+// bytes that identify the queue, 8 for the message's number, and 4 for the attempt.
 func attemptOf(tag []byte) uint32 {
 	if len(tag) != 20 {
 		return 0

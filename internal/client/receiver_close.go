@@ -3,7 +3,9 @@ package client
 import "github.com/oncemq/oncemq/internal/protocol/amqp"
 
 // Close starts to detach the receiver. Its unsettled deliveries return to their positions in the queue.
-// Deliveries that were settled in an open transaction stay in that transaction.
+// Deliveries that were settled in an open transaction stay in that transaction. In that case the link stays
+// attached until the transaction ends, but Closing ends at once, because the caller may be the one to end the
+// transaction.
 func (r *Receiver) Close() {
 	if r.err != nil || r.closing {
 		if r.err != nil {
@@ -25,8 +27,8 @@ func (r *Receiver) Close() {
 	}
 	for d := r.first; d != nil; {
 		next := d.next
-		// Skip deliveries that have not been resumed yet; onResumed releases them. If nothing did, a detached
-		// link would keep them until the session ends.
+		// A delivery without a transfer has not been resumed since the last failover, so it cannot be released
+		// yet. onResumed releases it later.
 		if d.transfer != nil && (d.state == deliveryBuffered || d.state == deliveryTaken) {
 			d.transfer.Dispose(&amqp.Released{}, true)
 			d.markLost()
@@ -39,9 +41,10 @@ func (r *Receiver) Close() {
 	r.session.pump()
 }
 
-// stopCredit stops the flow of messages to a closing receiver. If the link will only be detached, it also
-// requests a drain, whose answer arrives after all deliveries in flight. The receiver must release those first,
-// or they would stay reserved for the detached link until the session ends.
+// stopCredit stops the flow of messages to a closing receiver. Closing a link returns its deliveries, but the
+// link of a durable subscription is only detached, which keeps them reserved until the session ends. For such a
+// link stopCredit also requests an AMQP drain. Its answer arrives after all deliveries in flight, so the
+// receiver can release them all before it detaches.
 func (r *Receiver) stopCredit() {
 	r.creditStopped, r.drainingToDetach = true, r.keepsSubscription()
 	r.drain.requeue()

@@ -21,8 +21,9 @@ const (
 	phaseClosed
 )
 
-// Socket returns the serial and address of the socket that the client wants, or serial 0 if it wants none. The
-// driver dials each new serial once, and closes any other socket.
+// Socket returns the address that the client wants to be connected to, and a serial number that identifies this
+// dial in later calls. The serial is 0 if the client wants no socket. The caller dials each new serial once,
+// and closes any other socket.
 func (c *Client) Socket() (serial uint32, addr string) {
 	if c.phase == phaseWaiting || c.phase == phaseClosed {
 		return 0, ""
@@ -30,6 +31,8 @@ func (c *Client) Socket() (serial uint32, addr string) {
 	return c.serial, c.addrs[c.addrIndex]
 }
 
+// dial starts a new dial of the current address. It only changes the result of Socket; the caller of that does
+// the dialling.
 func (c *Client) dial() {
 	c.serial++
 	c.dials++
@@ -75,6 +78,9 @@ func (c *Client) Lost(serial uint32, err error, now time.Time) {
 
 // dropConnection gives up the current dial or connection, and schedules a dial to the next address. It shuts
 // the client down instead if it is closing or has been disconnected for MaxElapsed.
+//
+// A connection resets the backoff if the node answered a request on it, or if it lasted a second and did not
+// end in silence.
 func (c *Client) dropConnection(err error, now time.Time) {
 	was := c.phase
 	c.lastErr = err
@@ -114,8 +120,10 @@ func (c *Client) dropConnection(err error, now time.Time) {
 	c.scheduleDial(c.backoff(), now)
 }
 
-// backoff returns how long to wait before the next dial. There is no wait until every address has failed or a
-// second node has been silent. The wait then doubles with each round of addresses or each silent node.
+// backoff returns how long to wait before the next dial. A node is silent if it owed a reply and sent nothing
+// for Config.Silence. There is no wait until every address has failed or a second node has been silent. The
+// wait then doubles with each round of addresses or each silent node. The result is random, between half of
+// that and all of it.
 func (c *Client) backoff() time.Duration {
 	rounds := max(c.failures/len(c.addrs), c.silentNodes-1)
 	if rounds <= 0 {
@@ -131,9 +139,10 @@ func (c *Client) backoff() time.Duration {
 	return d/2 + time.Duration(c.rng.Int64N(int64(d/2)+1))
 }
 
-// inDoubtBackoff limits the wait between dials while a commit is in doubt. If the cluster comes back before the
-// caller's deadline, the client must find it in time (S6). The deadline also limits how long the fast dials go
-// on. The limit does not apply after a silent node, which may be overloaded.
+// inDoubtBackoff limits the wait between dials while a caller waits for the outcome of a commit. If the cluster
+// comes back before the caller's deadline, the client must reconnect in time to learn the outcome (rule S6 in
+// docs/internals/rules.md). The fast dials end when the caller stops waiting. The limit does not apply after a
+// node fell silent, because that node may be overloaded.
 const inDoubtBackoff = 250 * time.Millisecond
 
 // inDoubt reports whether a query is pending, or a caller is waiting for the outcome of a commit that may have
@@ -184,13 +193,13 @@ func (c *Client) silenceDeadline() time.Time {
 	return since.Add(c.cfg.Silence)
 }
 
-// stallThreshold is how late a Tick must be for the client to suspect that its own process was stalled. It is
+// stallThreshold is how late a Tick must be for the client to suspect that its own process was paused. It is
 // also the extra time that the client then gets to read the socket.
 const stallThreshold = 500 * time.Millisecond
 
-// excuseStall extends the silence deadline if Tick came so late that this process must have been stalled, and
-// reports whether it did. The node's reply may then be waiting unread in the socket. The deadline is extended
-// only once until more input arrives.
+// excuseStall extends the silence deadline if Tick came so late that this process must have been paused, and
+// reports whether it did. The node's reply may then be waiting unread in the socket. The deadline is not
+// extended again until more input has arrived.
 func (c *Client) excuseStall(now time.Time) bool {
 	if c.stallExcused || now.Sub(c.silenceDeadline()) < stallThreshold {
 		return false

@@ -19,8 +19,9 @@ var errReplyLost = errors.New("oncemq: the connection was lost before the reply 
 // Requester sends requests to one address and matches the replies to them. It has its own session, and a
 // temporary queue for the replies.
 //
-// A request is stored at most once. The reply queue changes with each connection. A request that was not stored
-// when its connection was lost is sent again, with the new queue as its reply-to.
+// The broker stores a request at most once. The reply queue is deleted with its connection, so a request that
+// was stored before a failover can get no reply, and ends with ErrUnknown. A request that was not stored is
+// sent again, with the new queue as its reply-to.
 type Requester struct {
 	// Opening ends when requests can be sent.
 	Opening Op
@@ -32,7 +33,7 @@ type Requester struct {
 	idPrefix   string     // the prefix of its message IDs
 	pending    []*Request // unanswered requests, in ascending order of number
 	lastNumber uint64
-	epoch      uint64 // counts lost connections; each epoch has its own reply queue
+	epoch      uint64 // counts lost connections, and so identifies the current reply queue
 	err        error
 }
 
@@ -46,7 +47,7 @@ type Request struct {
 
 	requester   *Requester
 	number      uint64
-	front, tail []byte // the encoded sections before and after the properties
+	front, tail []byte // the message's encoded sections before and after its properties section
 	properties  message.Properties
 	send        *Send
 	epoch       uint64 // the requester's epoch when the request was last sent
@@ -62,7 +63,8 @@ func (c *Client) NewRequester(address string) *Requester {
 			q.fail(s.Opening.err)
 			return
 		}
-		// The sender goes first, so that the broker can exempt the queue for its own replies from the user's quota.
+		// Attach the sender first. If it sends to one of the broker's own addresses, the broker then knows not
+		// to count the reply queue against the user's quota.
 		q.out = s.NewSender(address, "")
 		q.replies = s.Receive(Source{Temporary: true, Settled: true, Prefetch: maxHeld})
 		q.replies.requester = q
@@ -109,8 +111,8 @@ func (q *Requester) Close() *Op {
 	return &q.session.Closing
 }
 
-// Request sends the encoded message payload, and keeps the slice. It replaces the message's message-id,
-// correlation-id and reply-to.
+// Request sends the encoded message payload, which the caller must not modify afterwards. It replaces the
+// message's message-id, correlation-id and reply-to.
 func (q *Requester) Request(payload []byte) *Request {
 	x := &Request{requester: q}
 	s, err := message.ParseSections(payload, message.Limits{})
@@ -138,7 +140,8 @@ func (q *Requester) Request(payload []byte) *Request {
 // ready reports whether the reply queue exists on the current connection.
 func (q *Requester) ready() bool { return q.replies.link != nil && q.replies.link.Attached() }
 
-// encode returns the request's message, with the current reply queue as its reply-to.
+// encode returns the request's message, with the current reply queue as its reply-to. It records that queue in
+// x.epoch, and is called again for each resend.
 func (x *Request) encode() []byte {
 	q := x.requester
 	x.epoch = q.epoch
@@ -148,7 +151,8 @@ func (x *Request) encode() []byte {
 	return append(message.AppendProperties(append(b, x.front...), &x.properties), x.tail...)
 }
 
-// onSent handles the result of sending the request: either the broker has stored it, or the send has failed.
+// onSent handles the result of sending the request: either the broker has stored it, or the send has failed. If
+// it was stored with the reply queue of an earlier connection, no reply can arrive.
 func (x *Request) onSent() {
 	x.front, x.tail = nil, nil
 	switch {
@@ -230,8 +234,8 @@ func (x *Request) unknownIfSent(err error) error {
 	return fmt.Errorf("%w: %w", ErrUnknown, err)
 }
 
-// Abandon is called when the caller stops waiting because of cause. It returns the request's final error. If
-// that is cause itself, the request was never stored.
+// Abandon is called when the caller stops waiting because of cause. It returns the request's final error, which
+// is nil if the reply has already arrived. If the result is cause itself, the request was never stored.
 func (x *Request) Abandon(cause error) error {
 	if !x.done {
 		x.then = func() {} // suppress the event Finished

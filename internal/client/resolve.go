@@ -8,8 +8,9 @@ import (
 )
 
 // onDisconnect handles the loss of the connection. The node had collected the transaction's operations only in
-// memory, so they are lost too. By default the transaction is declared again and replayed on the next
-// connection.
+// memory, so they are lost too. By default the transaction is declared (started) again and replayed on the next
+// connection. If its commit (the discharge) was already applied, the broker answers that declare with the
+// outcome.
 func (tx *Tx) onDisconnect() {
 	if tx.discharge != nil && tx.discharge.Written() && tx.state == txCommitting {
 		tx.commitSent = true
@@ -20,7 +21,7 @@ func (tx *Tx) onDisconnect() {
 	case tx.state == txRollingBack, tx.commitSent && mutant.On(mutant.UnknownRolledBack):
 		tx.decide(TxRolledBack, tx.reason)
 	case tx.session.RollbackOnFailover && !tx.commitSent:
-		tx.decide(TxRolledBack, errFailover) // its commit was not sent, so it cannot have committed (S1)
+		tx.decide(TxRolledBack, errFailover) // its commit was not sent, so it cannot have committed
 	case tx.session.RollbackOnFailover:
 		tx.dropSends() // replay nothing; the next declare only asks for the outcome
 	}
@@ -31,8 +32,9 @@ var errFailover error = &RollbackError{
 	err: errors.New("oncemq: the connection was lost, and the session's OnFailover is Rollback"),
 }
 
-// expire handles the end of the transaction's session. If no commit was sent, the transaction is rolled back.
-// Otherwise the client queries the outcome, because it must not guess (C5).
+// expire handles the end of the transaction's session, which has failed or which the broker has forgotten. If
+// no commit was sent, the transaction is rolled back. Otherwise the client queries the outcome, because it must
+// not guess (rule C5 in docs/internals/rules.md).
 func (tx *Tx) expire(cause error) {
 	tx.removeFromSession()
 	switch {
@@ -46,8 +48,8 @@ func (tx *Tx) expire(cause error) {
 	}
 }
 
-// resolve stops all work on a transaction whose outcome the coordinator link cannot report, and queries the
-// outcome instead.
+// resolve stops all work on a transaction whose commit got no usable answer, and queries the outcome by the
+// transaction's ID instead.
 func (tx *Tx) resolve() {
 	tx.state = txResolving
 	tx.discharge, tx.declare = nil, nil
@@ -69,8 +71,9 @@ func (tx *Tx) retryQuery() {
 	tx.queryOutcome()
 }
 
-// queryOutcome asks $oncemq.outcome for the outcome, and ends the transaction with the answer. The broker first
-// rolls back a transaction that is still undecided, so that a late commit cannot contradict the answer.
+// queryOutcome asks the broker's address $oncemq.outcome for the outcome, and ends the transaction with the
+// answer. The broker first rolls back a transaction that is still undecided, so that a late commit cannot
+// contradict the answer.
 func (tx *Tx) queryOutcome() {
 	q := &Query{ID: tx.id, Decide: true}
 	q.then = func() {

@@ -9,22 +9,24 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// errReleased is the result of a plain send that the broker returned without storing it.
+// errReleased is the result of a send that the broker returned without storing it.
 var errReleased = errors.New("oncemq: the broker released the message without storing it: send it again")
 
-// Send is one message of a Sender.
+// Send is one message of a Sender. A send is plain if it belongs to no transaction. It is transmitted once it
+// has been passed to package engine, which implements AMQP, and written once its first frame has been handed
+// out for the socket.
 type Send struct {
-	// Op ends with the outcome of a plain send. A transacted send normally ends with its transaction, without
-	// the event Finished.
+	// Op ends with the outcome of a plain send. A send in a transaction normally ends with that transaction,
+	// without the event Finished.
 	Op
 
 	sender      *Sender
 	tx          *Tx
-	request     *Request // if set, it encodes the payload again for each transmission
+	request     *Request // if set, the request encodes the payload again for each transmission
 	payload     [1][]byte
 	number      uint64 // the delivery-tag, by which the broker recognises a resend; 0 until assigned
 	transfer    *engine.Delivery
-	written     bool // it was written on an earlier link, so the broker may have stored it
+	written     bool // it was written before a failover, so the broker may have stored it
 	transmitted bool // it has been passed to the engine at least once
 	listed      bool
 	prev, next  *Send
@@ -64,7 +66,8 @@ func (snd *Sender) Send(payload []byte) *Send {
 	return x
 }
 
-// enqueue appends x to the sender's list, and transmits it at once if it can.
+// enqueue appends x to the sender's list of unfinished sends, and transmits it at once if it can. If the sender
+// is unusable, it ends x instead.
 func (snd *Sender) enqueue(x *Send) {
 	if err := snd.checkUsable(); err != nil {
 		x.sender = snd
@@ -87,7 +90,8 @@ func (snd *Sender) enqueue(x *Send) {
 }
 
 // transmit passes x to the engine, and assigns its number if it has none. It returns false if the engine cannot
-// take x now.
+// take x now. A message that is too large is ended instead, and the result is then true, so that the caller
+// continues with the next.
 func (snd *Sender) transmit(x *Send) bool {
 	if x.request != nil {
 		x.payload[0] = x.request.encode()
@@ -134,8 +138,8 @@ func (snd *Sender) transmit(x *Send) bool {
 }
 
 // failTooLarge ends a send that exceeds the link's max-message-size. A transaction normally goes on without the
-// send. It is rolled back if the caller already believes that the send is part of it, which happens when it is
-// replayed to a node with a lower limit.
+// send, because the caller gets the error. But if the send is being replayed to a node with a lower limit, the
+// caller already believes that it is part of the transaction, which is therefore rolled back.
 func (snd *Sender) failTooLarge(x *Send) {
 	var err error = &amqp.Error{
 		Condition:   amqp.ErrCondMessageSizeExceeded,
@@ -161,6 +165,7 @@ func (snd *Sender) finish(x *Send, err error) {
 	snd.session.client.finish(&x.Op, err)
 }
 
+// unlink removes x from the sender's list, corrects the counters that include it, and drops its payload.
 func (snd *Sender) unlink(x *Send) {
 	if !x.listed {
 		return
@@ -200,7 +205,8 @@ func (snd *Sender) failUnsent(err error) {
 }
 
 // Withdraw cancels a send whose caller has stopped waiting, and ends it with cause. It returns false, and does
-// nothing, if the send has already ended or the broker may store it.
+// nothing, if the send has already ended, or if it is too late because the broker may have received the whole
+// message.
 func (x *Send) Withdraw(cause error) bool {
 	if x.done || x.written || !x.listed {
 		return false

@@ -15,8 +15,12 @@ import (
 // together with its cause.
 var ErrUnknown = errors.New("oncemq: outcome unknown")
 
-// Sender sends messages to one address, in order. After a failover it reattaches its link under the same name,
-// and resends the messages that the broker has not stored.
+// Sender sends messages to one address, in order. After a failover it attaches its link again under the same
+// name, and resends the messages that the broker has not stored. Each send has a number, by which the broker
+// recognises a repeat.
+//
+// A send is plain if it belongs to no transaction. It is written once its first frame has been handed out for
+// the socket, so that the broker may have stored it.
 type Sender struct {
 	// Attaching ends when the broker first attaches the link. Closing ends when the link is detached.
 	Attaching, Closing Op
@@ -26,12 +30,12 @@ type Sender struct {
 	link          *engine.Link
 	err           error // set once the sender has failed permanently
 	closing       bool
-	// dormant is set while the sender's address is deleted. Only the next send attaches the link again, because
-	// an attach recreates the address.
+	// dormant is set while the sender has no link because its address was deleted. Only the next send attaches
+	// the link again, because an attach may recreate the address.
 	dormant bool
 
 	// lastNumber is the highest number assigned to a send. Numbers rise per link, and may have gaps
-	// (amqp-extensions.md).
+	// (docs/reference/amqp-extensions.md).
 	lastNumber uint64
 	// first and last are the ends of the list of unfinished sends. The sends before nextToSend have been passed
 	// to the current connection.
@@ -67,8 +71,8 @@ func (snd *Sender) currentLink() *engine.Link { return snd.link }
 
 func (snd *Sender) owner() *Session { return snd.session }
 
-// attach attaches the link on the current connection. The unsettled map lists the plain sends that may have
-// been stored, so that the broker reports their outcomes [1.6].
+// attach attaches the link on the current connection. The Attach frame's unsettled map lists the plain sends
+// that may have been stored, so that the broker reports their outcomes (see [1.6] in docs/internals/rules.md).
 func (snd *Sender) attach() {
 	a := *amqp.NewAttach(snd.name, amqp.RoleSender)
 	a.ReceiverSettleMode = amqp.ReceiverSettleSecond
@@ -102,7 +106,7 @@ var supportedOutcomes = []message.Symbol{
 }
 
 // onAttach handles the broker's Attach. Its unsettled map has the outcomes of the listed sends that the broker
-// has decided. The next pump sends the others again.
+// has decided. pump then sends the others again.
 func (snd *Sender) onAttach(ev *engine.Event) {
 	if ev.Refused {
 		return // a Detach with the reason follows
@@ -184,11 +188,13 @@ func (snd *Sender) checkUsable() error {
 	return snd.session.err
 }
 
-// pump transmits the waiting sends in order. It stops when the credit runs out, or at a send whose transaction
-// or reply queue is not ready. It also detaches a closing sender once all sends have ended.
+// pump transmits the waiting sends in order, and attaches a dormant sender that has any. It stops when the
+// credit runs out, or at a send whose transaction or reply queue is not ready. It also detaches a closing
+// sender once all sends have ended.
 func (snd *Sender) pump() {
 	if snd.closing && !snd.Closing.done && snd.onlyTransacted() {
-		// Do not wait for the transactions, because the caller may be the one to end them.
+		// Report the close now. Waiting for the transactions could deadlock, because the caller of Close may be
+		// the one to end them.
 		snd.session.client.finish(&snd.Closing, nil)
 	}
 	if snd.dormant && snd.nextToSend != nil {
@@ -250,9 +256,9 @@ func (snd *Sender) onDisconnect() {
 	}
 }
 
-// expire handles the loss of the broker's record of this link. A plain send that may have been stored ends with
-// ErrUnknown, because the broker would no longer recognise a resend. The others can still be sent, with new
-// numbers.
+// expire is called when the broker no longer remembers which of this link's sends it has stored. A plain send
+// that may have been stored ends with ErrUnknown, because a resend could store it twice. The others can still
+// be sent, with new numbers.
 func (snd *Sender) expire(cause error) {
 	for x := snd.first; x != nil; {
 		next := x.next
@@ -287,7 +293,8 @@ func (snd *Sender) fail(err error) {
 	snd.session.senders = without(snd.session.senders, snd)
 }
 
-// Close starts to close the sender. The link is detached once all sends have ended.
+// Close starts to close the sender. The link is detached once all sends have ended. Closing ends then, or
+// earlier if the only sends left belong to transactions.
 func (snd *Sender) Close() {
 	if snd.err != nil || snd.closing {
 		if snd.err != nil {

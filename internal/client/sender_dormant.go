@@ -8,9 +8,9 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// survivesDetach reports whether a sender that the broker detached with e may attach again, because its address
-// is gone but can come back. A temporary address never comes back, and a sender that was never attached fails
-// instead.
+// survivesDetach reports whether a sender that the broker detached with the error e may attach again, because
+// its address is gone but can come back. A temporary address never comes back. A sender that has never been
+// attached fails instead, so that its creator learns of the missing address.
 func (snd *Sender) survivesDetach(e *engine.Error) bool {
 	if e == nil || !snd.Attaching.done || snd.address == "" ||
 		strings.Contains(snd.address, "temp-queue:") || strings.Contains(snd.address, "temp-topic:") {
@@ -19,14 +19,15 @@ func (snd *Sender) survivesDetach(e *engine.Error) bool {
 	return e.AMQP.Condition == amqp.ErrCondResourceDeleted || e.AMQP.Condition == amqp.ErrCondNotFound
 }
 
-// suspend makes the sender dormant, and decides what becomes of its unfinished sends.
+// suspend makes the sender dormant: it has no link until the next send attaches one. suspend also decides what
+// becomes of the unfinished sends, depending on why the broker detached the link.
 //
-// The broker answers every send that it has stored before it detaches a link with amqp:resource-deleted. The
-// remaining plain sends were therefore not stored, and are sent in order over the next link. They get new
+// With amqp:resource-deleted, the broker has first answered every send that it stored. The remaining sends
+// outside transactions were therefore not stored, and are sent in order over the next link. They get new
 // numbers, because the broker may remember the old ones as refused. A transaction that has sent to the deleted
-// address cannot commit.
+// address is rolled back.
 //
-// amqp:not-found is the refusal of an attach. The address is still missing, so all sends fail.
+// With amqp:not-found, the broker has refused an attach. The address is still missing, so all sends fail.
 func (snd *Sender) suspend(why *amqp.Error) {
 	snd.dormant = true
 	deleted := why.Condition == amqp.ErrCondResourceDeleted
@@ -42,7 +43,7 @@ func (snd *Sender) suspend(why *amqp.Error) {
 			x.transfer, x.written, x.number = nil, false, 0
 		}
 	}
-	// Rolling back a transaction pumps the session, which must not transmit any of these sends.
+	// Rolling back a transaction makes the session transmit waiting sends, so hide them until the loop is done.
 	snd.nextToSend = nil
 	for _, x := range ending {
 		switch {

@@ -12,19 +12,23 @@ import (
 )
 
 // SessionID identifies a session. The broker derives it from the log entry that opens the session, so it is
-// never reused (C1).
+// never reused (rule C1 in docs/internals/rules.md).
 type SessionID [16]byte
 
 // maxRefusals limits the retries in a row after the broker refuses a session, a coordinator link or a query.
 const maxRefusals = 3
 
 // Session groups senders, receivers and transactions. The broker keeps a replicated record of it, so the client
-// can resume it on any node by presenting its ID.
+// can resume it on any node by presenting its ID. If the broker has dropped that record, the session has
+// expired, and the client reopens it with a new ID.
+//
+// A transaction starts with a declare and ends with a discharge, both sent on the coordinator link. A plain
+// send is one outside any transaction.
 type Session struct {
 	// Opening ends when the session is first open. Closing ends when it is closed.
 	Opening, Closing Op
-	// RollbackOnFailover makes a failover roll back open transactions and return held deliveries, instead of
-	// resuming them (S1).
+	// RollbackOnFailover makes a failover roll back open transactions and return unsettled deliveries to their
+	// queues, instead of resuming them (S1).
 	RollbackOnFailover bool
 
 	client      *Client
@@ -32,7 +36,7 @@ type Session struct {
 	nonce       [16]byte
 	amqpSession *engine.Session // its AMQP session on the current connection, or nil
 	up          bool            // the broker has answered the Begin, so links may be attached
-	dirty       bool            // an event has arrived since the last pump
+	dirty       bool            // an event has arrived, so pump may have something new to send
 
 	refusals int
 	err      error // set once the session has failed or is closing
@@ -148,7 +152,7 @@ func (s *Session) onBegin(b *amqp.Begin) {
 		s.client.finish(s.reopening, nil)
 	}
 	for _, r := range s.receivers {
-		if r.link == nil { // a continuation of Opening may have attached it already
+		if r.link == nil { // a callback of Opening may have attached it already
 			r.attach()
 		}
 	}
@@ -162,8 +166,9 @@ func (s *Session) onBegin(b *amqp.Begin) {
 	}
 }
 
-// onEnd handles the broker's End. If the session was not yet up, the End is a refusal to open or resume it.
-// Otherwise, unless the client asked for it, the node has a problem and the client fails over.
+// onEnd handles the broker's End. If the client asked for it, the session is closed. If the session was up, the
+// node has a problem and the client fails over. Otherwise the End is a refusal to open or resume the session,
+// and its condition decides whether the client retries, fails over or gives up.
 func (s *Session) onEnd(e *engine.Error, now time.Time) {
 	_ = s.amqpSession.End(nil)
 	wasUp := s.up
@@ -210,8 +215,8 @@ func (s *Session) onDisconnect() {
 	if s.coordinator != nil {
 		s.coordinator.onDisconnect()
 	}
-	// Receivers go first, so that a transaction that ends below does not try to settle its deliveries on the
-	// lost connection.
+	// Receivers go before transactions, so that a transaction that ends below does not try to return its
+	// deliveries on the lost connection.
 	for _, r := range s.receivers {
 		r.onDisconnect()
 	}
@@ -252,8 +257,8 @@ func (s *Session) hasUnanswered() bool {
 	return s.settling > 0
 }
 
-// awaitsReply reports whether the node owes this session a reply. A send that is waiting for credit does not
-// count, because a node may withhold credit in silence.
+// awaitsReply reports whether the node owes this session a reply, in which case a silent node is abandoned. A
+// send that is waiting for credit does not count, because a healthy node may withhold credit and send nothing.
 func (s *Session) awaitsReply() bool {
 	if s.amqpSession == nil {
 		return false
@@ -274,8 +279,9 @@ func (s *Session) awaitsReply() bool {
 	return false
 }
 
-// pump passes to the engine whatever can be sent now: declares, settlements, sends and discharges, in that
-// order.
+// pump passes whatever can be sent now to the AMQP engine: declares, settlements, sends and discharges, in that
+// order. Other methods only change state and then call pump, so a first attempt and a replay after a failover
+// take the same path.
 func (s *Session) pump() {
 	s.dirty = false
 	if !s.up {
@@ -300,7 +306,8 @@ func (s *Session) pump() {
 	s.endIfIdle()
 }
 
-// linkName generates a link name that is unique within the client. The link keeps it across failovers.
+// linkName generates a link name that is unique within the client. kind is "s" for a sender, "r" for a receiver
+// and "c" for the coordinator. The link keeps its name across failovers.
 func (s *Session) linkName(kind, address string) string {
 	s.linkCount++
 	return fmt.Sprintf("%s:%x:%d:%s", kind, s.nonce[:8], s.linkCount, address)

@@ -34,8 +34,8 @@ func (s *Session) fail(err error) {
 	c.finish(&s.Closing, nil)
 }
 
-// Close starts to close the session. It rolls back open transactions and fails the sends that were never
-// transmitted. The session ends once the broker has answered everything in flight.
+// Close starts to close the session. It rolls back open transactions, and fails the sends that the broker
+// cannot have received. The session ends once the broker has answered everything in flight.
 func (s *Session) Close() {
 	if s.closing || s.closed {
 		if s.closed {
@@ -75,8 +75,9 @@ func (s *Session) endIfIdle() {
 	s.sendEnd()
 }
 
-// sendEnd sends the End frame. A clean End lets the broker forget all of the session's outcomes, so if any is
-// unreported, the End carries an error that asks the broker to keep them (C2).
+// sendEnd sends the End frame. An End without an error lets the broker forget the outcomes of all of the
+// session's transactions. If a transaction is undecided, or no caller has received its outcome, the End
+// therefore carries an error that asks the broker to keep them (rule C2 in docs/internals/rules.md).
 func (s *Session) sendEnd() {
 	if s.amqpSession == nil || s.amqpSession.Ended() {
 		return

@@ -10,17 +10,20 @@ import (
 type deliveryState uint8
 
 const (
-	deliveryBuffered   deliveryState = iota // not yet returned by Take
-	deliveryTaken                           // the application has it
-	deliverySettling                        // a settlement is in flight
-	deliveryEnlisted                        // settled in an undecided transaction
-	deliveryReturning                       // rolled back; goes back to its queue once it has been resumed
-	deliveryDone                            // settled
-	deliveryPresettled                      // it arrived already settled
+	deliveryBuffered deliveryState = iota // not yet returned by Take
+	deliveryTaken                         // the application has it
+	deliverySettling                      // a settlement is in flight
+	deliveryEnlisted                      // settled in an undecided transaction
+	// its transaction was rolled back; it is returned to its queue once it has been resumed
+	deliveryReturning
+	deliveryDone       // settled
+	deliveryPresettled // it arrived already settled
 	deliveryLost
 )
 
-// Delivery is a message that a Receiver has received.
+// Delivery is a message that a Receiver has received. The receiver holds it while the broker reserves the
+// message for it. After a failover, the broker resumes a held delivery with a new transfer, and only then can
+// it be settled. A delivery is lost if the broker has taken it back without applying the client's outcome.
 type Delivery struct {
 	// Payload is the encoded message. The application owns it.
 	Payload []byte
@@ -42,7 +45,7 @@ type Delivery struct {
 
 // Settlement is the settling of one delivery outside a transaction. It takes three steps: the client sends the
 // outcome, the broker repeats it once it is applied, and the client settles. The broker remembers the result
-// until the third step, so that a resume can report it [3.3].
+// until the third step, so that a resume can report it (see [3.3] in docs/internals/rules.md).
 type Settlement struct {
 	Op
 	delivery *Delivery
@@ -112,8 +115,8 @@ func (x *Settlement) finish(err error) {
 	s.client.finish(&x.Op, err)
 }
 
-// onDisposition handles the broker's disposition of d, which either confirms our settlement or takes the
-// delivery away.
+// onDisposition handles the broker's disposition of d, which either confirms the client's settlement or takes
+// the delivery away.
 func (d *Delivery) onDisposition(ed *engine.Delivery) {
 	switch {
 	case d.settling != nil && !isDeliveryLost(ed.State) && sameOutcome(ed.State, d.settling.state):
@@ -131,16 +134,16 @@ func (d *Delivery) onDisposition(ed *engine.Delivery) {
 	}
 }
 
-// isDeliveryLost reports whether state is the broker's reply to the settlement of a delivery that we no longer
-// hold.
+// isDeliveryLost reports whether state is the broker's reply to the settlement of a delivery that the receiver
+// no longer holds.
 func isDeliveryLost(state amqp.DeliveryState) bool {
 	r, ok := state.(*amqp.Rejected)
 	return ok && r.Error != nil && r.Error.Condition == amqp.ErrCondDeliveryLost
 }
 
-// onApplied handles the broker's report that state was applied to d. The settlement succeeds if that is the
-// outcome that we sent; otherwise d is lost. On a resume, the broker reports every outcome other than accepted
-// as released.
+// onApplied handles the broker's report that the outcome state was applied to d. The settlement succeeds if
+// that is the outcome that the client sent; otherwise d is lost. After a failover the broker reports every
+// outcome other than accepted as released, so released matches any of those.
 func (d *Delivery) onApplied(state amqp.DeliveryState) {
 	x := d.settling
 	_, released := state.(*amqp.Released)
@@ -158,6 +161,7 @@ func sameOutcome(a, b amqp.DeliveryState) bool {
 	return outcomeKind(a) == outcomeKind(b)
 }
 
+// outcomeKind returns a distinct number for each of AMQP's four outcomes, and 0 for any other state.
 func outcomeKind(s amqp.DeliveryState) int {
 	switch s.(type) {
 	case *amqp.Accepted:
@@ -204,7 +208,8 @@ func (d *Delivery) markLost() {
 	}
 }
 
-// markDone lets go of d after its transaction has ended without a known rollback.
+// markDone forgets d after its transaction was committed or prepared, or when the outcome is in doubt. In each
+// case the broker, not the client, decides what happens to the message.
 func (d *Delivery) markDone() {
 	d.unlink()
 	d.tx = nil
@@ -212,8 +217,8 @@ func (d *Delivery) markDone() {
 }
 
 // returnToQueue returns d to its queue after a rollback, by default as a failed attempt (C8). If the
-// transaction's settlement has reached the broker, the broker has already returned d. Without a connection, d
-// is returned once it has been resumed.
+// transaction's settlement has reached the broker, the broker has already returned d. If d has not been resumed
+// since a failover, it is returned once it has been.
 func (d *Delivery) returnToQueue() {
 	d.tx = nil
 	switch {
@@ -227,6 +232,7 @@ func (d *Delivery) returnToQueue() {
 	d.markLost()
 }
 
+// unlink removes d from its receiver's list of held deliveries.
 func (d *Delivery) unlink() {
 	if !d.held {
 		return
@@ -247,7 +253,7 @@ func (d *Delivery) unlink() {
 	r.heldCount--
 }
 
-// Settle enlists d in the transaction, with an outcome that takes effect at the commit.
+// Settle enlists d in the transaction, which means that the outcome state takes effect at the commit.
 func (tx *Tx) Settle(d *Delivery, state amqp.DeliveryState) error {
 	if err := tx.CheckOpen(); err != nil {
 		return err
@@ -266,8 +272,8 @@ func (tx *Tx) Settle(d *Delivery, state amqp.DeliveryState) error {
 }
 
 // sendSettlements sends the transaction's settlements on the current connection, in order. It stops at a
-// delivery that has not been resumed yet. It skips a lost delivery, so the broker will find an operation
-// missing and roll back (C2).
+// delivery that has not been resumed yet. It skips a lost delivery. The commit states its number of operations,
+// so the broker then finds one missing and rolls back (C2).
 func (tx *Tx) sendSettlements() {
 	for tx.settlesSent < len(tx.enlisted) {
 		d := tx.enlisted[tx.settlesSent]

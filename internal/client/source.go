@@ -22,8 +22,8 @@ type Source struct {
 	// Temporary makes the broker create a queue that is deleted with the connection. Address must be empty;
 	// Receiver.Address returns the queue's current name.
 	Temporary bool
-	// Settled makes the broker consume each message as it delivers it. The deliveries cannot be settled, and
-	// those in the buffer survive the loss of the connection.
+	// Settled makes the broker consume each message as it delivers it. The deliveries cannot be settled. Those
+	// that the receiver has already buffered can still be taken after a failover.
 	Settled bool
 }
 

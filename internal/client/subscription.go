@@ -8,7 +8,7 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// Subscription describes a subscription to a topic (conformance.md rows 73 to 79).
+// Subscription describes a subscription to a topic, as in JMS.
 type Subscription struct {
 	// Name identifies a durable or shared subscription. It is unique per container ID or, if Global is set, per
 	// user.
@@ -20,7 +20,8 @@ type Subscription struct {
 }
 
 // linkName returns the name for a link to the subscription, because the broker finds a subscription by the
-// link's name. The links of a shared subscription need distinct names, so they append "|" and unique.
+// link's name. unique is a name that no other link has. The links of a shared subscription need distinct names,
+// so their name is the subscription's, "|" and unique.
 func (x *Subscription) linkName(unique string) string {
 	switch {
 	case x.Shared:
@@ -56,8 +57,9 @@ func (x *Subscription) capabilities() (list []message.Symbol) {
 	return list
 }
 
-// checkNotReading returns an error if one of the client's receivers has the link name. A lookup under the same
-// name would make the broker take the link away from that receiver.
+// checkNotReading returns an error if one of the client's receivers has the given link name. To delete a
+// subscription, the client attaches a link with its name, and the broker would then take the link away from
+// that receiver.
 func (c *Client) checkNotReading(name string) error {
 	for _, s := range c.sessions {
 		for _, r := range s.receivers {
@@ -69,8 +71,9 @@ func (c *Client) checkNotReading(name string) error {
 	return nil
 }
 
-// ignoredOption returns the name of an option that the receiver asked for and the broker's source lacks, or "".
-// It checks only the options that determine which messages arrive.
+// ignoredOption returns the name of an option that the receiver asked for and the broker did not confirm in
+// source, or "" if there is none. It checks only the options that determine which messages arrive. The selector
+// and no-local are the only filters that the receiver sends, so counting the confirmed filters is enough.
 func (r *Receiver) ignoredOption(source *amqp.Source) string {
 	honoured := 0
 	if source != nil {
@@ -93,8 +96,8 @@ func (r *Receiver) ignoredOption(source *amqp.Source) string {
 }
 
 // Unsubscribe closes the receiver and deletes its durable subscription, unless another receiver is reading it.
-// If the connection is lost first, the client looks the subscription up on the next connection and deletes it
-// there. Otherwise it would keep collecting messages.
+// If the connection is lost first, the client deletes the subscription on the next connection, so that it does
+// not keep collecting messages.
 func (r *Receiver) Unsubscribe() {
 	r.unsubscribing = true
 	r.Close()

@@ -9,8 +9,9 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// TxID identifies a transaction, and is its AMQP txn-id. It consists of the session's ID and the transaction's
-// number, in 8 bytes, big-endian (C1, amqp-extensions.md).
+// TxID identifies a transaction, and is its AMQP txn-id. It consists of the session's 16-byte ID, and the
+// transaction's number in that session in 8 bytes, big-endian. It is never reused (rule C1 in
+// docs/internals/rules.md).
 type TxID [24]byte
 
 // String returns the session's ID in hex, a slash, and the transaction's number.
@@ -37,20 +38,26 @@ const (
 	txOpen        txState = iota
 	txCommitting          // Commit or Prepare was called
 	txRollingBack         // certain to roll back; the broker has not confirmed it yet
-	txResolving           // in doubt; a query to $oncemq.outcome is in flight
+	txResolving           // the commit is in doubt, and the client is querying its outcome
 	txDecided
 )
 
-// Tx is a transaction. It keeps its operations until it has an outcome, so that it can replay them after a
-// failover. The package comment describes the steps of a commit.
+// Tx is a transaction. Its operations are sends, and settlements of deliveries. In AMQP it starts with a
+// message called declare, and ends with a discharge, which is either a commit or a rollback.
+//
+// A Tx keeps its operations until it has an outcome, so that it can replay them after a failover. The package
+// comment describes the steps of a commit.
 type Tx struct {
 	// Op ends when the outcome is known or cannot be learned. Result then returns it.
 	Op
-	// OnRollback, if not nil, decides what a rollback does with the transaction's deliveries. reason is nil if
-	// the caller asked for the rollback. If OnRollback is set and the broker rolls back a commit, the broker
-	// counts a failed attempt only for causes that a message can be blamed for.
+	// OnRollback, if not nil, decides what a rollback does with the deliveries that were settled in the
+	// transaction. reason is nil if the caller asked for the rollback.
+	//
+	// It is not consulted when the broker itself rolls back a commit. If it is set, the broker then counts a
+	// failed attempt only if a message may have caused the rollback.
 	OnRollback func(reason error, deliveries int) amqp.Failure
-	// Next, if not nil, is a receiver with a prefetch of 1 whose next message is requested together with the commit.
+	// Next, if not nil, is a receiver with a prefetch of 1. Its next message is requested together with the
+	// commit, which saves a round trip.
 	Next *Receiver
 
 	session       *Session
@@ -60,10 +67,10 @@ type Tx struct {
 	xid           string                  // set by Prepare
 	transferState amqp.TransactionalState // the delivery state that marks a transfer as part of this transaction
 
-	// declare and discharge are the control messages that await a reply on the current connection. declared is
-	// set once the broker has accepted the declare on this connection. interrupted is set once the transaction
-	// has lost a connection or coordinator link. From then on, operations wait for the reply to the declare,
-	// because the transaction may already be decided.
+	// declare and discharge are the messages that await a reply on the current connection. declared is set once
+	// the broker has accepted the declare on this connection. interrupted is set once the transaction has lost
+	// a connection, or the link on which it was declared. From then on, operations wait for the reply to the
+	// next declare, because that may report that the transaction is already decided.
 	declare, discharge    *engine.Delivery
 	declared, interrupted bool
 	everDeclared          bool // a declare was sent on some connection
@@ -75,7 +82,7 @@ type Tx struct {
 
 	enlisted    []*Delivery // the deliveries settled in the transaction, in order
 	settlesSent int         // how many of enlisted have been sent on the current connection
-	unsent      int         // sends not yet passed to the current connection
+	unsent      int         // the number of sends not yet passed to the current connection
 	operations  uint32
 
 	outcome           TxOutcome
@@ -88,7 +95,8 @@ type Tx struct {
 }
 
 // Begin starts a transaction, without sending its declare yet. It returns ErrExpired while the session has no
-// ID; the caller can then wait for Reopened.
+// ID; the caller can then wait for Reopened. It returns ErrTooManyUnknown if too many outcomes are unknown, and
+// the session's error if that has ended.
 func (s *Session) Begin() (*Tx, error) {
 	switch {
 	case s.err != nil:
@@ -170,8 +178,9 @@ func (tx *Tx) WithdrawSend(x *Send, cause error) bool {
 	return true
 }
 
-// canSendOperations reports whether operations may be passed to the engine. Normally they may follow as soon as
-// the declare is encoded. After a failover they must wait for the reply to it.
+// canSendOperations reports whether the transaction's sends and settlements may be passed to the connection.
+// Normally they may follow as soon as the declare is encoded. After a failover they must wait for the reply to
+// it.
 func (tx *Tx) canSendOperations() bool {
 	if tx.state != txOpen && tx.state != txCommitting {
 		return false
@@ -199,7 +208,7 @@ func (tx *Tx) pumpDeclare() {
 }
 
 // pumpDischarge sends the discharge if it is due. A commit waits until all operations have been passed to the
-// engine.
+// connection. A rollback waits only for the declare.
 func (tx *Tx) pumpDischarge() {
 	if tx.discharge != nil {
 		return

@@ -10,8 +10,8 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// This file holds what the root package's Consume needs: the causes of rollbacks, keep-alives for slow handlers,
-// and control over the prefetch.
+// This file holds what the root package's Consume needs to run a handler for each message in a transaction: the
+// causes of rollbacks, keep-alives for slow handlers, and control over the prefetch.
 
 // RollbackError is the broker's reason for a rollback.
 type RollbackError struct {
@@ -26,7 +26,7 @@ type RollbackError struct {
 // Error returns the reason with its details.
 func (e *RollbackError) Error() string { return e.err.Error() }
 
-// Unwrap returns the refusal or the description.
+// Unwrap returns the broker's refusal if there is one, and otherwise an error with the description.
 func (e *RollbackError) Unwrap() error { return e.err }
 
 // The broker's rollback reasons that need special handling.
@@ -35,7 +35,8 @@ const (
 	reasonRefused  = "an operation was refused"
 )
 
-// Blameless reports whether the transaction's messages cannot have caused the rollback.
+// Blameless reports whether the transaction's messages cannot have caused the rollback, as with a failover or a
+// full disk. Such a rollback should not count as a failed attempt to process them.
 func (e *RollbackError) Blameless() bool {
 	switch e.Reason {
 	case "timeout", reasonTooLarge, "duplicate id", "xid in use", "rolled back by the client":
@@ -46,8 +47,9 @@ func (e *RollbackError) Blameless() bool {
 	return true
 }
 
-// refusedInTx returns the error for a refused send in a transaction. It looks at the description too, because a
-// transaction that is too large and a node that is short of memory have the same condition.
+// refusedInTx returns the error for a refused send in a transaction. It looks at the description too, because
+// the broker uses the same condition for a transaction that is too large and for a node that is short of
+// memory.
 func refusedInTx(e *amqp.Error) error {
 	switch {
 	case e == nil:
@@ -59,7 +61,8 @@ func refusedInTx(e *amqp.Error) error {
 	return refusalError(e)
 }
 
-// TxLimits are a node's transaction time-outs. They are zero if the node does not state them.
+// TxLimits are a node's transaction timeouts: the longest time between two operations, and the longest total
+// time. They are zero if the node does not state them.
 type TxLimits struct{ Idle, Total time.Duration }
 
 // TxLimits returns the limits of the node that the client is, or was last, connected to.
@@ -72,8 +75,9 @@ func durationProperty(properties message.Map, key message.Symbol) (d time.Durati
 	return time.Duration(min(ms, 1<<42)) * time.Millisecond, ok
 }
 
-// KeepAlive restarts the broker's idle time-out for an open transaction. If the broker has already rolled it back,
-// Doomed reports that once the answer has arrived.
+// KeepAlive restarts the broker's idle timeout for an open transaction. If the broker has already rolled the
+// transaction back, Doomed reports that once the answer has arrived. KeepAlive does nothing if the current node
+// does not know the transaction yet, or has no idle timeout.
 func (tx *Tx) KeepAlive() {
 	k := tx.session.coordinator
 	if k == nil || tx.state != txOpen || !tx.declared || tx.session.client.txLimits.Idle == 0 {
@@ -121,7 +125,8 @@ func (tx *Tx) Abort(reason error) {
 	}
 }
 
-// failure returns what a rollback does with the enlisted deliveries.
+// failure returns what a rollback does with the deliveries that were settled in the transaction. The zero value
+// counts a failed attempt.
 func (tx *Tx) failure() amqp.Failure {
 	if tx.OnRollback == nil {
 		return amqp.Failure{}
@@ -129,8 +134,9 @@ func (tx *Tx) failure() amqp.Failure {
 	return tx.OnRollback(tx.reason, len(tx.enlisted))
 }
 
-// annotateRollback adds the annotations to a discharge that tell the broker what to do with the deliveries if
-// it rolls back.
+// annotateRollback adds annotations to a commit, or to a rollback if fail is set. They tell the broker what to
+// do with the transaction's deliveries if it rolls back. For a commit, the broker decides that by the cause of
+// the rollback.
 func (tx *Tx) annotateRollback(notes message.Map, fail bool) message.Map {
 	if tx.OnRollback == nil || len(tx.enlisted) == 0 {
 		return notes
@@ -148,8 +154,9 @@ func (tx *Tx) annotateRollback(notes message.Map, fail bool) message.Map {
 	return notes
 }
 
-// requestNext grants credit for the next message of tx.Next directly after the commit. The broker then logs
-// both together, and a message that a failed commit returns is still the next one.
+// requestNext grants credit for the next message of tx.Next directly after the commit, so that the broker can
+// put both into one log entry. The flush keeps the credit from overtaking the commit. If the commit fails, the
+// message that it returns is therefore delivered next, and order is preserved.
 func (tx *Tx) requestNext() {
 	r := tx.Next
 	if tx.Next = nil; r == nil || r.prefetch != 1 || r.head < len(r.buffer) {
@@ -160,7 +167,8 @@ func (tx *Tx) requestNext() {
 	r.topUp()
 }
 
-// Starved returns the address of a sender whose next message waits for credit.
+// Starved returns the address of a sender whose next message waits for credit. ok is false if there is no such
+// sender.
 func (s *Session) Starved() (address string, ok bool) {
 	for _, snd := range s.senders {
 		if snd.nextToSend != nil && snd.link != nil && snd.link.Attached() && snd.link.Credit() == 0 {
@@ -170,8 +178,8 @@ func (s *Session) Starved() (address string, ok bool) {
 	return "", false
 }
 
-// Shed releases the deliveries that Take has not given out, and those that are still on their way. It lowers the
-// prefetch to 1.
+// Shed lowers the prefetch to 1, so that other consumers can have the messages that wait for a slow handler. It
+// releases the deliveries that Take has not returned, and those that are still on their way.
 func (r *Receiver) Shed() {
 	if r.prefetch == 1 || r.closing || r.err != nil {
 		return
@@ -183,21 +191,22 @@ func (r *Receiver) Shed() {
 	}
 	r.buffer, r.head, r.prefetch, r.callerWaiting = nil, 0, 1, false
 	if r.link != nil && r.link.Attached() && r.resuming == nil && r.drain.granted == 0 {
-		r.shedding = true // the answer to the drain arrives after all deliveries in flight
+		r.shedding = true // the broker answers this drain only after all deliveries in flight
 		_ = r.link.SetCredit(0, true)
 	}
 }
 
-// SetPrefetch raises the prefetch again after Shed.
+// SetPrefetch raises the prefetch to n again after Shed. It never lowers it.
 func (r *Receiver) SetPrefetch(n int) { r.prefetch = max(r.prefetch, min(n, maxHeld)) }
 
-// SettleTimeout returns the queue's settle-timeout as of the last attach, or 0 if it has none. known is false if the
-// broker does not state it.
+// SettleTimeout returns how long the queue lets a delivery stay unsettled, as of the last attach, or 0 if there
+// is no limit. known is false if the broker does not state it.
 func (r *Receiver) SettleTimeout() (d time.Duration, known bool) {
 	return r.settleTimeout, r.knowsTimeout
 }
 
-// Lost returns why the receiver no longer holds a delivery that was not settled, or nil.
+// Lost returns an error that matches ErrDeliveryLost if the delivery went back to its queue without being
+// settled, for example after a timeout or a rollback. Otherwise it returns nil.
 func (d *Delivery) Lost() error {
 	switch {
 	case d.state != deliveryLost:
@@ -215,6 +224,7 @@ func (e lostError) Error() string        { return ErrDeliveryLost.Error() + ": "
 func (e lostError) Is(target error) bool { return errors.Is(ErrDeliveryLost, target) }
 
 // MessageKey returns a key that identifies the message in its queue, and is the same for every delivery of it.
+// It is the delivery-tag without the attempt number at its end.
 func (d *Delivery) MessageKey() (key [16]byte) {
 	copy(key[:], d.tag)
 	return key
