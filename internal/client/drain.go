@@ -3,9 +3,8 @@ package client
 import "slices"
 
 // drain finds out whether a message is available right now. It grants credit with AMQP's drain flag, which
-// makes the broker use up that credit or return it. The broker returns credit only after it has delivered every
-// available message that was stored before the request, through any node (see [4.6] in
-// docs/internals/rules.md).
+// makes the broker use up that credit or return it. The broker first delivers every available message that any
+// node stored before the request, and only then returns credit (see [4.6] in docs/internals/rules.md).
 type drain struct {
 	queued []*Op // requests that wait for the next drain, because the drain in flight could miss newer messages
 	active []*Op // requests that the drain in flight will answer
@@ -64,16 +63,18 @@ func (r *Receiver) startDrain() {
 	_ = r.link.SetCredit(uint32(credit), true)
 }
 
-// onDrained handles the end of a drain: the broker has used up the credit or returned the rest. That includes
-// the drains of stopCredit and Shed, which grant no credit and answer no request.
+// onDrained handles the end of a drain: the broker has used up the credit or returned the rest. stopCredit and
+// Shed also send drains, only to take back credit that was granted earlier. Their drains end here too, and
+// answer no request.
 func (r *Receiver) onDrained() {
 	d := &r.drain
 	r.drainingToDetach, r.shedding = false, false
 	if d.granted == 0 {
 		return
 	}
-	// A message would have ended the requests, unless a browser skipped it as already seen. If such messages
-	// used up the credit, there may be more, so ask again.
+	// A usable message ends all requests when it arrives, so the requests that are left have seen none. If the
+	// credit is used up all the same, the receiver is browsing, and has skipped messages that it saw before a
+	// failover. More may follow those, so ask again.
 	exhausted := d.received >= d.granted
 	d.granted = 0
 	active := d.active
@@ -83,7 +84,9 @@ func (r *Receiver) onDrained() {
 		return // the next Receiver.pump starts another drain
 	}
 	if len(active) > 0 && len(d.queued) == 0 {
-		r.callerWaiting = false // with a prefetch of 1, grant no more credit until the next Take
+		// No caller waits now. A receiver with a prefetch of 1 holds credit only while one does, so that it
+		// takes no message that it may never process.
+		r.callerWaiting = false
 	}
 	for _, op := range active {
 		r.session.client.finish(op, ErrNoMessage)

@@ -9,8 +9,9 @@ type EventKind uint8
 const (
 	// Finished reports that Op has ended.
 	Finished EventKind = iota + 1
-	// Queued reports that the send with this Op no longer waits for credit: it was queued for writing on the
-	// connection, or its transaction has ended.
+	// Queued reports that the send with this Op has stopped waiting for credit, so the driver can release its
+	// caller. Usually the message was queued for writing on the connection. If its transaction ended first, it
+	// was dropped, and the Op has the error ErrTxDone.
 	Queued
 	// Available reports that Receiver has a delivery to take, or has failed.
 	Available
@@ -62,8 +63,8 @@ func (c *Client) Next() (Event, bool) {
 
 func (c *Client) emit(ev Event) { c.events = append(c.events, ev) }
 
-// notifyAvailable reports that r has a delivery to take, or has failed. If r belongs to a Requester, that
-// handles it directly. Otherwise the driver gets the event Available.
+// notifyAvailable reports that r has a delivery to take, or has failed. A Requester takes the replies from its
+// own receiver at once. For any other receiver, the driver gets the event Available.
 func (c *Client) notifyAvailable(r *Receiver) {
 	if r.requester != nil {
 		r.requester.takeReplies()

@@ -32,9 +32,9 @@ var errFailover error = &RollbackError{
 	err: errors.New("oncemq: the connection was lost, and the session's OnFailover is Rollback"),
 }
 
-// expire handles the end of the transaction's session, which has failed or which the broker has forgotten. If
-// no commit was sent, the transaction is rolled back. Otherwise the client queries the outcome, because it must
-// not guess (rule C5 in docs/internals/rules.md).
+// expire ends the transaction because its session is gone: the session has failed, or the broker has dropped it
+// while the client was disconnected. If no commit was sent, the transaction is rolled back. Otherwise the
+// client queries the outcome, because it must not guess (rule C5 in docs/internals/rules.md).
 func (tx *Tx) expire(cause error) {
 	tx.removeFromSession()
 	switch {

@@ -20,9 +20,9 @@ import (
 const checkpointName = "checkpoint"
 
 // Checkpoint is a copy of the state (the broker's data) at one applied index, for another node or a backup. It
-// consists of hard links to the state's files: Pebble's tables, and value files, which are log segments in
-// which the state has left large values. It stays the same while the state changes, and is safe for concurrent
-// use.
+// consists of hard links to Pebble's tables and to value files. A value file is a log segment that the state
+// points into, instead of copying large values out of it. A Checkpoint stays the same while the state changes,
+// and is safe for concurrent use.
 type Checkpoint struct {
 	// Manifest describes the checkpoint. It must not be modified.
 	Manifest Manifest
@@ -36,14 +36,14 @@ type Checkpoint struct {
 // takes about two seconds per gigabyte. It returns ErrCorrupt if a table block or a value is corrupt, because
 // no node could use such a checkpoint.
 //
-// The callback about must fill in the manifest's Term, Digest and Voters, which this package cannot determine.
-// It gets a read-only view of the checkpoint that is valid during the call.
-func (d *Dir) MakeCheckpoint(s *kv.State, about func(m *Manifest, in *kv.State) error) (*Checkpoint, error) {
+// The function describe must fill in the manifest's Term, Digest and Voters, which this package cannot
+// determine. It gets a read-only view of the checkpoint that is valid during the call.
+func (d *Dir) MakeCheckpoint(s *kv.State, describe func(m *Manifest, in *kv.State) error) (*Checkpoint, error) {
 	verified := func(m *Manifest, in *kv.State) error {
 		if err := in.VerifyValues(); err != nil {
 			return err
 		}
-		return about(m, in)
+		return describe(m, in)
 	}
 	return d.makeCheckpoint(s, verified, func(fs fsys.FS, path string, bytes int64) (uint64, error) {
 		sum, err := sumFile(fs, path, bytes)
@@ -56,17 +56,18 @@ func (d *Dir) MakeCheckpoint(s *kv.State, about func(m *Manifest, in *kv.State) 
 	})
 }
 
-// MakeBackup is like MakeCheckpoint, but does not read the files and leaves their checksums zero. The caller
-// computes them while it copies the files. MakeBackup takes as long as a flush of the state.
-func (d *Dir) MakeBackup(s *kv.State, about func(m *Manifest, in *kv.State) error) (*Checkpoint, error) {
-	return d.makeCheckpoint(s, about, func(fsys.FS, string, int64) (uint64, error) { return 0, nil })
+// MakeBackup is like MakeCheckpoint, but does not read the files, so their checksums in the manifest are zero.
+// The backup file has checksums of its own, which the caller computes while it copies. MakeBackup takes as long
+// as a flush of the state.
+func (d *Dir) MakeBackup(s *kv.State, describe func(m *Manifest, in *kv.State) error) (*Checkpoint, error) {
+	return d.makeCheckpoint(s, describe, func(fsys.FS, string, int64) (uint64, error) { return 0, nil })
 }
 
 // sumFunc returns the checksum of a prefix of a file, whose length is bytes.
 type sumFunc func(fs fsys.FS, path string, bytes int64) (uint64, error)
 
 // makeCheckpoint creates a checkpoint, and uses sum for the checksums of its files.
-func (d *Dir) makeCheckpoint(s *kv.State, about func(*Manifest, *kv.State) error, sum sumFunc) (*Checkpoint, error) {
+func (d *Dir) makeCheckpoint(s *kv.State, describe func(*Manifest, *kv.State) error, sum sumFunc) (*Checkpoint, error) {
 	id := d.Identity()
 	c := &Checkpoint{fs: d.fs, Manifest: Manifest{Cluster: id.Cluster, Timeline: id.Timeline, Node: id.Node}}
 	rand.Read(c.Manifest.ID[:])
@@ -74,14 +75,14 @@ func (d *Dir) makeCheckpoint(s *kv.State, about func(*Manifest, *kv.State) error
 	if _, err := s.Checkpoint(c.path); err != nil {
 		return nil, err
 	}
-	if err := c.fillManifest(s.Group(), about, sum); err != nil {
+	if err := c.fillManifest(s.Group(), describe, sum); err != nil {
 		return nil, errors.Join(err, c.Remove())
 	}
 	return c, nil
 }
 
 // fillManifest completes and encodes the manifest.
-func (c *Checkpoint) fillManifest(group uint16, about func(*Manifest, *kv.State) error, sum sumFunc) error {
+func (c *Checkpoint) fillManifest(group uint16, describe func(*Manifest, *kv.State) error, sum sumFunc) error {
 	view, err := kv.View(c.fs, c.path, group)
 	if err != nil {
 		return err
@@ -89,7 +90,7 @@ func (c *Checkpoint) fillManifest(group uint16, about func(*Manifest, *kv.State)
 	m := &c.Manifest
 	m.Index = view.AppliedIndex()
 	if err = c.listFiles(view, sum); err == nil {
-		err = about(m, view)
+		err = describe(m, view)
 	}
 	if err = errors.Join(err, view.Close()); err != nil {
 		return err

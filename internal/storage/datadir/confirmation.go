@@ -22,16 +22,17 @@ const (
 // Confirmation is a leader's statement that a checkpoint, a copy of its state, can replace everything that this
 // node may have lost to corruption: its acknowledged entries and its vote (storage.LostPromise).
 //
-// After this node has reported the loss, the leader of Term confirms its leadership with a majority that does
-// not include this node. The checkpoint reaches at least to where the leader's log ended when the report
-// arrived. This is safe for three reasons:
+// Before it confirms, the leader of Term runs a read barrier (Raft's ReadIndex) with a majority that excludes
+// this node. The checkpoint reaches at least to where the leader's log ended when this node reported the loss.
+// This is safe for three reasons:
 //
 //   - The checkpoint contains every entry that this node acknowledged and that is or can still be committed.
-//   - This node cannot have voted in a later term for a candidate that can still win. With three voters, such a
-//     candidate would be in the confirming majority, and would have rejected the leader's older term. With more
-//     voters it can be outside that majority. But candidates count votes for only a few seconds, and the leader
-//     waits that long before it asks the majority.
-//   - The new log records a vote for Leader in Term, so this node cannot vote for a second node in that term.
+//   - No candidate of a term after Term has won, or can still win, with this node's lost vote. With three
+//     voters, that candidate would be in the barrier's majority, and would have rejected the leader's older
+//     term. With five it may be outside. So candidates ignore votes 3 s after they start to campaign, and the
+//     leader starts its barrier 3.5 s after the report, which allows for clock drift (replica/confirm.go).
+//   - Installing the checkpoint creates a new log that records a vote for Leader in Term, so this node cannot
+//     vote for a second node in that term.
 type Confirmation struct {
 	// ID is the checkpoint's ID.
 	ID [16]byte
@@ -60,8 +61,10 @@ func decodeConfirmed(b []byte) (c Confirmation, ok bool) {
 }
 
 // Confirm durably stores a leader's confirmation of the checkpoint. It returns ErrFetched if c is for another
-// checkpoint, or is from a term before the checkpoint's last entry. Call it before Finish, because a directory
-// that needs a confirmation drops a complete checkpoint that has none.
+// checkpoint, or is from a term before the checkpoint's last entry.
+//
+// Call it before Finish. A directory that may have lost a vote or an acknowledged entry installs only a
+// confirmed checkpoint, and deletes a finished one that has no confirmation.
 func (f *Fetch) Confirm(c Confirmation) error {
 	if c.ID != f.Manifest.ID || c.Term < f.Manifest.Term {
 		return fmt.Errorf("%w: its last entry is of term %d, and the leader of term %d confirmed it", storage.ErrFetched,

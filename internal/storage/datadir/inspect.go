@@ -37,7 +37,8 @@ type Inspection struct {
 	// Identity is the contents of the identity file, if IdentityRead is true.
 	Identity     Identity
 	IdentityRead bool
-	// Generation is the number of the log and state that are in use. Base is the directory that holds them.
+	// Generation identifies the current log and state. Each installed checkpoint or repair starts a new
+	// generation. Base is the directory that holds the current one.
 	Generation uint32
 	Base       string
 	// Voters lists the nodes that bootstrapped the cluster, from the VOTERS file. It is nil if that is missing
@@ -139,8 +140,8 @@ func (x *Inspection) inspect(files fsys.FS, opts InspectOptions) error {
 }
 
 // inspectWithoutIdentity checks what it can without the identity file. The log's checksums depend on a key in
-// that file, and the current generation is unknown. So it checks only the state at the top of the directory, if
-// there is one.
+// that file, and the current generation is unknown. So it checks only the state of generation 0, which lies at
+// the top of the directory, and may be gone or outdated.
 func (x *Inspection) inspectWithoutIdentity(files fsys.FS, opts InspectOptions) {
 	if opts.LogOnly {
 		return
@@ -206,7 +207,8 @@ func (l inspectedLog) Path() string             { return l.LogInspection.Path }
 func (s inspectedState) AppliedIndex() uint64 { return s.Applied }
 func (s inspectedState) Path() string         { return s.StateInspection.Path }
 
-// addNotes describes a mark of earlier corruption, and the files other than the current log and state.
+// addNotes adds notes on a loss that the identity file records (Identity.Loss), and on files other than the
+// current log and state.
 func (x *Inspection) addNotes(d *Dir, names []string) {
 	if x.Identity.Loss != 0 {
 		x.Notes = append(x.Notes, identityName+": an earlier start found corruption and marked the directory; "+
