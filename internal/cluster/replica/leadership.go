@@ -3,7 +3,6 @@ package replica
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/tracker"
@@ -11,10 +10,6 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
 )
-
-// transferWait limits how long Transfer waits for the new leader. waitUntil also applies a limit of its own,
-// stopPhaseTimeout.
-const transferWait = 3 * time.Second
 
 // mayStop reports whether this node can be stopped without costing the cluster its majority, and explains why.
 // The only voter of a cluster may always be stopped, because waiting would not help. A leader counts the voters
@@ -64,8 +59,6 @@ func (r *Replica) Transfer(ctx context.Context, to command.NodeID) error {
 	case before.Leader == to:
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, transferWait)
-	defer cancel()
 	moved := func(leader command.NodeID) bool {
 		return leader != 0 && leader != before.Leader && (to == 0 || leader == to)
 	}

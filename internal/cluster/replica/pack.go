@@ -14,11 +14,13 @@ import (
 // entries, and gives each node an equal share of the bytes (see [8.6] in docs/internals/rules.md).
 type packer struct {
 	streams map[uint64]*stream
-	order   []uint64          // the node IDs, in a fixed order
-	served  uint64            // the virtual time of fair queueing, in bytes: when the last packed record started
-	system  []command.Command // the leader's own commands, such as NodeUp and Tick, which go first
-	held    []byte            // an entry that Raft has refused, to be proposed again
-	spare   []byte            // the last entry's buffer, which is reusable because Raft copies proposals
+	order   []uint64 // the node IDs, in a fixed order
+	// served is the clock of fair queueing, which counts packed bytes instead of time. It is the value at which
+	// the latest packed record started.
+	served uint64
+	system []command.Command // the leader's own commands, such as NodeUp and Tick, which go first
+	held   []byte            // an entry that Raft has refused, to be proposed again
+	spare  []byte            // the last entry's buffer, which is reusable because Raft copies proposals
 
 	window    []proposal // entries that are proposed and not yet applied, by index
 	unindexed int        // the number of proposed entries that Raft has not given an index yet
@@ -35,8 +37,9 @@ type packer struct {
 type stream struct {
 	id      uint64
 	records []queuedRecord
-	// the virtual time at which its last record ended; next raises it to packer.served, so idling earns no
-	// extra share
+	// served is where this node's latest packed record ended, on the clock packer.served. The node with the
+	// lowest value goes first. The method next raises an idle node's value to the clock's, so that idling earns
+	// no extra share.
 	served uint64
 }
 
@@ -68,7 +71,7 @@ func newPacker() *packer {
 }
 
 // setNodes sets the nodes that may send records. The queued records of a node that has left are dropped,
-// because the state would ignore them.
+// because the replicated state machine would ignore them.
 func (p *packer) setNodes(nodes []uint64) {
 	former := p.streams
 	p.order, p.streams = nodes, map[uint64]*stream{}
@@ -193,8 +196,9 @@ func (p *packer) nextStream() (due *stream) {
 }
 
 // gatherFor is the longest that a small entry waits for more records while an earlier entry is uncommitted.
-// Each entry costs every node an fsync and several network calls, and the disks are busy with the earlier entry
-// anyway. Without the limit, a slow network would have only one entry in flight.
+// Waiting pays, because each entry costs every node an fsync and several network calls, and the disks are busy
+// with the earlier entry anyway. But if it waited until that entry commits, a slow network would have only one
+// entry in flight.
 const gatherFor = 5 * time.Millisecond
 
 // pack proposes entries while records are queued. It stops when Limits.EntriesInFlight entries are uncommitted,

@@ -15,9 +15,10 @@ import (
 //
 // A body above command.MaxPartBytes is split into parts, each of which is a record of its own.
 
-// partsAhead is how many parts of a large command are in flight at once. The limit lets other records go
-// between the parts (see [5.2] in docs/internals/rules.md). It is a little above Limits.EntriesInFlight: with
-// fewer parts the disks would idle while parts are applied, and more would only delay other records.
+// partsAhead is how many parts of a large body may be proposed but not yet applied. The limit lets other
+// records go between the parts (see [5.2] in docs/internals/rules.md). A part fills about one entry, so the
+// value is a little above Limits.EntriesInFlight: with fewer parts the disks would idle while parts are
+// applied, and more would only delay other records.
 const partsAhead = 6
 
 // proposalQueue holds the records that this node has proposed in its current epoch and has not applied yet. It
@@ -45,7 +46,7 @@ type proposalQueue struct {
 	// waiting[0] is being split into parts, and offset is how many of its bytes have been moved to pending.
 	waiting  []waitingBody
 	offset   int
-	commands uint64 // the number of large bodies so far, which identifies the parts of the latest
+	commands uint64 // counts the bodies that were split; each part carries its body's count as an ID
 	partsOut int    // the number of parts in pending
 }
 

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// stopPhaseTimeout limits each phase of an orderly stop.
+// stopPhaseTimeout limits each phase of an orderly stop, and a transfer of leadership.
 const stopPhaseTimeout = 2 * time.Second
 
 // Stop shuts the node down in order. It refuses new proposals, waits for those in flight, has the cluster end

@@ -15,9 +15,9 @@ const (
 	zeroStep  = 1 << 20
 )
 
-// largeAppend is the average size of an append, in bytes, at which Prepare stops writing zeros. Zeros spare
-// each sync a commit of the file system's journal, but double the bytes written. That pays only if the syncs
-// are small and many.
+// largeAppend is the average size of an append, in bytes, at which Prepare stops writing zeros ahead of the
+// log. A sync is faster if it overwrites zeros, because the file system then has no new blocks to record in its
+// journal. But the zeros double the bytes written, which pays only if the syncs are small and many.
 const largeAppend = 32 << 10
 
 // zeros is the source of both padding and the zeros that are written ahead.
@@ -25,8 +25,8 @@ var zeros [zeroStep]byte
 
 // Cut discards a prefix of the log: it recycles the segments whose entries are all below index. The entry at
 // index stays readable, and the active segment, which takes the appends, is never cut. Afterwards FirstIndex
-// returns the first remaining entry, and Term still works for the entry before it. If the log is idle or disk
-// space is low, Cut also removes spare segment files.
+// returns the first remaining entry, and Term still works for the entry before it. After SetIdle or
+// SetLowDiskSpace, Cut also removes spare segment files.
 //
 // After a crash the broker's state is replayed from the log, so the caller must pass at most the state's
 // DurableIndex()+1. It should also keep the entries that a peer still needs.
@@ -56,8 +56,8 @@ func (l *Log) Cut(index uint64) error {
 	return nil
 }
 
-// advanceBase drops the entries up to and including base from the index in memory, but keeps the term of base.
-// The caller must hold l.mu.
+// advanceBase makes the log forget the locations of all entries up to and including base. It keeps the term of
+// base. The caller must hold l.mu.
 func (l *Log) advanceBase(base uint64) {
 	term := l.termOf(base)
 	l.count -= base - l.base()

@@ -71,8 +71,9 @@ func (l *Log) pad() {
 	l.buf = append(l.buf, zeros[:n]...)
 }
 
-// batchCRC returns the checksum of the batch header in buf, which encode has filled. If begin is true, the
-// batch follows the block of the segment header. The checksum follows the header's 4-byte magic.
+// batchCRC returns the checksum of the batch that encode has written to buf. The checksum is stored in the
+// batch header, after its 4-byte magic. If begin is true, buf starts with the block of a segment header, and
+// the batch comes after it.
 func batchCRC(buf []byte, begin bool) uint32 {
 	if begin {
 		buf = buf[blockBytes:]

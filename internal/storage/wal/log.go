@@ -53,8 +53,9 @@ type LogOptions struct {
 	// SpareSegments is how many files of discarded segments are kept for reuse; further ones are deleted. The
 	// default is 4.
 	SpareSegments int
-	// NewSegmentLimit returns how many bytes a new segment may take. An append that needs more fails as on a
-	// full disk. If NewSegmentLimit is nil, the disk is the only limit.
+	// NewSegmentLimit returns how much disk space is available for a new segment now, in bytes. If that is less
+	// than SegmentBytes, the segment is made smaller. An append that does not fit then fails as on a full disk.
+	// If NewSegmentLimit is nil, the disk is the only limit.
 	NewSegmentLimit func() int64
 	// NoSync skips the syncs of appended data. It is for tests, and for the demo's --safety off.
 	NoSync bool
@@ -72,9 +73,12 @@ type Log struct {
 	// These fields belong to the appending goroutine, except for the atomic ones.
 	ready   []*segment // spare segments, new or recycled, numbered consecutively after lastSeq
 	lastSeq uint64     // number of the active segment, or 0 if there is none yet
-	// the next append must start a new segment, because a crash left stray batches in the active one
-	rollOver  bool
-	mark      position  // everything before this position is synced; each batch records it, as its durable mark
+	// rollOver makes the next append start a new segment. It is set if a crash left unacknowledged batches
+	// after the end of the log, which must never be taken for the continuation of new ones.
+	rollOver bool
+	// mark is the position up to which the log is synced. Each batch records it, so that recovery can tell
+	// corruption, which lies before a recorded mark, from the torn end of the last append.
+	mark      position
 	prev      uint32    // checksum of the last batch header, which the next one repeats
 	written   HardState // the last hard state written to disk
 	buf       []byte    // the batch being encoded
@@ -140,12 +144,12 @@ func (o *LogOptions) SetDefaults() error {
 // Append writes entries and a hard state with one write and one sync. If it returns nil, they are on disk. It
 // keeps the entries' data without copying it.
 //
-// If there are no entries, only the commit index has changed and a.Commit is false, Append writes nothing. The
-// commit index then goes to disk with the next batch, which is safe because Raft can learn it again.
+// Append writes nothing for a change of only the commit index, unless a.Commit is set. The commit index then
+// goes to disk with the next batch, which is safe because Raft can learn it again.
 //
 // The error is ErrDisk, after which all writes fail, or ErrFull. After ErrFull, the next call must retry the
-// same append, because part of it may be on disk. Append panics if the entries leave a gap, start below
-// FirstIndex, or belong to another group.
+// same append. Part of it may be on disk, and only the same append is certain to overwrite all of that part.
+// Append panics if the entries leave a gap, start below FirstIndex, or belong to another group.
 func (l *Log) Append(a Append) error {
 	if l.failed != nil {
 		return l.failed
