@@ -8,6 +8,9 @@ import (
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
+// A subject is a user or a role. A grant gives a subject permissions on the addresses that match a pattern. The
+// mark methods queue an object to be written to disk at the end of the log entry.
+
 // accessControl holds users, roles and permissions, and the accounts that quotas are checked against.
 type accessControl struct {
 	writer  *writer
@@ -15,9 +18,9 @@ type accessControl struct {
 	cluster *clusterState
 
 	users          map[string]*user
-	roles, granted map[string]*access // by role name, and by user name
-	requireUser    bool               // a user has been created, so connections need one
-	userSeed       [32]byte           // from the first UserPut
+	roles, granted map[string]*access // access records: roles by role name, and granted by user name
+	requireUser    bool               // true once any user has been created; see mayOpen
+	userSeed       [32]byte           // random secret from the first UserPut; see Machine.UserSeed
 	accounts       accounts
 
 	dirty dirtyAccess
@@ -45,7 +48,7 @@ type access struct {
 type AccessInfo struct {
 	command.Access
 	Subject command.Subject
-	// Revision changes with every update. It is 0 if nothing was ever granted, or if the role is built in.
+	// Revision changes with every update. It is 0 if the subject has no access record, as for a built-in role.
 	Revision uint64
 }
 
@@ -62,7 +65,8 @@ func (m *Machine) Access(s command.Subject) (info AccessInfo, ok bool) {
 	return m.access.subjectInfo(s)
 }
 
-// subjectInfo implements Machine.Access.
+// subjectInfo implements Machine.Access. Below the feature level that introduced grants, every user has the
+// client role.
 func (ac *accessControl) subjectInfo(s command.Subject) (info AccessInfo, ok bool) {
 	if a := ac.accessOf(s.Role)[s.Name]; a != nil {
 		return a.AccessInfo, true
@@ -103,8 +107,8 @@ func (ac *accessControl) permit(user string) *command.Permit {
 	return p
 }
 
-// manages reports whether a connection's user may manage the cluster, which lets it ask for the outcomes of
-// other users' transactions (C3).
+// manages reports whether a connection's user may manage the cluster. Such a user may ask for the outcomes of other
+// users' transactions (rule C3 in docs/internals/rules.md).
 func (ac *accessControl) manages(c *conn) bool {
 	return ac.permit(c.client.key.principal).Allows(command.PermManage, command.ClusterAddress)
 }
@@ -119,6 +123,7 @@ func (ac *accessControl) checkAccessPut(c *command.AccessPut) *command.Refusal {
 		return refusal(command.CondNotFound, "there is no %.300s", s)
 	case c.Revision != command.AnyRevision && c.Revision != old.Revision:
 		return refusal(command.CondPrecondition, "%.300s has changed since you read it: read it again", s)
+	// The remaining cases apply only to roles.
 	case !s.Role:
 	case command.BuiltinRoles[s.Name] != nil:
 		return refusal(command.CondNotAllowed, "%s is built in and can't be changed: use another name", s)
@@ -176,7 +181,8 @@ func (ac *accessControl) usersOf(s command.Subject) []string {
 	})
 }
 
-// grant stores the access record of a subject that has none, and returns its revision.
+// grant stores the access record of a subject that has none. It returns the record's revision, which is the log
+// position of the current command.
 func (ac *accessControl) grant(s command.Subject, granted command.Access) uint64 {
 	a := &access{
 		persistence{marked: true}, AccessInfo{
@@ -211,6 +217,7 @@ func (ac *accessControl) flushAccess() {
 	ac.dirty.access = resetList(ac.dirty.access)
 }
 
+// accessRecord loads the access record of a user or role.
 func (m *loader) accessRecord(k, v *varint.Reader) (err error) {
 	a := &access{persistence: persistence{stored: true}}
 	a.Subject.Role = k.Byte() != 0

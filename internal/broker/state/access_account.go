@@ -2,25 +2,26 @@ package state
 
 import "github.com/oncemq/oncemq/internal/broker/command"
 
-// Quota accounting. An account adds up the resources that one user consumes. The sums are not stored: each
-// address and subscription records its creator, and each counted message its sender, so Load can recompute
-// them.
+// An account adds up the resources that one user consumes, so that they can be checked against the user's
+// quotas. The sums are not stored. Each address and subscription records its creator, and each counted message
+// its sender, so Load can recompute them.
 //
-// A message is counted only if its sender had a stored-bytes quota when it was sent. Other users' messages pay
-// nothing for this bookkeeping.
+// A message is counted only if its sender had a stored-bytes quota when it was sent. The sender's account is
+// then the message's payer. Other messages need no memory for this bookkeeping. mi is the slab index of a
+// message, and 0 means none.
 
 // account is the usage of one user name. It outlives the deletion of the user.
 type account struct {
 	name   string
-	slot   uint32
+	slot   uint32 // index in accounts.bySlot
 	quotas command.Quotas
-	queues int    // addresses and subscriptions
-	bytes  uint64 // of stored messages
+	queues int    // number of addresses and subscriptions that the user has created
+	bytes  uint64 // total size of the user's counted messages
 	// preparedBytes is the size of the sends in the user's prepared transactions, and preparedTo counts them by address.
 	preparedBytes uint64
 	preparedTo    reservations
-	clock         sendClock
-	recent        sendCounter
+	clock         sendClock   // enforces the send-rate quota
+	recent        sendCounter // measures the send rate, for display
 }
 
 // accounts holds the accounts of all users.
@@ -34,7 +35,7 @@ type accounts struct {
 
 func newAccounts() accounts {
 	as := accounts{byName: make(map[string]*account), payers: make(map[uint32]uint32)}
-	as.of("") // the account of the broker and its operator, which has no quotas
+	as.of("") // slot 0: the account of the broker and its operator, which has no quotas
 	return as
 }
 
@@ -48,7 +49,8 @@ func (as *accounts) of(user string) *account {
 	return x
 }
 
-// find is like of but changes nothing. A user without an account has no quotas, and gets the broker's.
+// find is like of, but creates no account. A user without an account has no quotas, so find returns the
+// broker's.
 func (as *accounts) find(user string) *account {
 	if x := as.byName[user]; x != nil {
 		return x
@@ -83,10 +85,11 @@ func (as *accounts) refund(a *address, mi, size uint32) {
 	}
 }
 
-// detach drops the payers entry of a message that is being paged out. Its bytes still count.
+// detach drops the payers entry of a message that is being paged out of memory, because its slab index will be
+// reused. Its bytes still count against the account.
 func (as *accounts) detach(mi uint32) { delete(as.payers, mi) }
 
-// attach undoes detach.
+// attach undoes detach when the message is paged in again.
 func (as *accounts) attach(mi uint32, payer string) { as.payers[mi] = as.of(payer).slot }
 
 // payerOf returns the account that a message counts against, or nil.
@@ -116,12 +119,14 @@ func (x *account) release(sends []command.TxSend) {
 	}
 }
 
+// setCreator counts a against the quota of queues of x.
 func (a *address) setCreator(x *account) {
 	a.creator = x
 	x.queues++
 }
 
-// forgetQueues stops counting an address that is being deleted, and its subscriptions.
+// forgetQueues stops counting an address that is being deleted, and its subscriptions, against their creators'
+// quotas.
 func (as *accounts) forgetQueues(a *address) {
 	if a.creator != nil {
 		a.creator.queues--
@@ -134,8 +139,8 @@ func (as *accounts) forgetQueues(a *address) {
 	}
 }
 
-// recordsCreator reports whether new addresses and subscriptions are recorded as x's. That does not depend on x
-// having a quota, so that a quota that is set later starts from the right count.
+// recordsCreator reports whether new addresses and subscriptions are recorded as created by x. They are
+// recorded even if x has no quota, so that a quota that is set later starts from the right count.
 func (ac *accessControl) recordsCreator(x *account) bool {
 	return ac.cluster.since(command.Level3) && ac.users[x.name] != nil
 }
@@ -153,7 +158,8 @@ func countsAsQueue(name string, routing command.Routing) bool {
 	return routing != command.Multicast || !command.IsWildcard(name) && !isEvents(name)
 }
 
-// creatorOf returns the account of the user that a QueueCreate comes from.
+// creatorOf returns the account of the user who issued a QueueCreate, over a connection or through the admin
+// API.
 func (ac *accessControl) creatorOf(c *command.QueueCreate, p *plan) *account {
 	if p.conn != nil {
 		return p.conn.account

@@ -6,27 +6,30 @@ import (
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
-// The send-rate quota never refuses a message. Instead, each gateway node slows the user's senders down by
-// withholding credit. A node sees only its own clients, so the state adds up the sends from all nodes and tells
-// each how far the user is ahead of its rate.
+// The send-rate quota never refuses a message. Instead, each gateway node, which is a node that clients are
+// connected to, slows the user's senders down by withholding credit. A node sees only its own clients. The
+// state therefore adds up the sends from all nodes, and tells each node by how much time the user is ahead of
+// its rate.
 
 const (
 	nanosPerMilli  = 1_000_000
 	nanosPerSecond = 1000 * nanosPerMilli
 )
 
-// sendClock is the stored schedule of a user with a send rate. Times are cluster uptime in ns.
+// sendClock tracks how far a user is ahead of its send rate. It is stored. Times are in ns of cluster uptime,
+// which pauses while the cluster is down.
 type sendClock struct {
 	persistence
 	// due is when the user would have finished its sends so far, had it sent at exactly its rate.
 	due int64
-	// node forwarded the last send; it is 0 for the admin API. Until sharedUntil, the user is assumed to be
-	// sending through several nodes.
+	// node is the node that forwarded the last send, or 0 for the admin API. Until the time sharedUntil, the
+	// user is assumed to be sending through several nodes.
 	node        command.NodeID
 	sharedUntil int64
 }
 
-// meterSends counts n messages of a user that has a send rate. c is nil if they came through the admin API.
+// meterSends counts n messages of a user that has a send rate. If the user is now ahead of that rate, it tells
+// the gateway node of c. c is nil if the messages came through the admin API.
 func (ac *accessControl) meterSends(x *account, c *conn, n int) {
 	k, now := &x.clock, ac.cluster.uptime*nanosPerMilli
 	cost := int64(n) * nanosPerSecond / int64(x.quotas.SendRate)
@@ -35,13 +38,14 @@ func (ac *accessControl) meterSends(x *account, c *conn, n int) {
 		node = c.node
 	}
 	switched := node == 0 || node != k.node && k.due != 0
-	// A transaction's messages were already paced as they arrived, so the time that they cost may lie in the
-	// past.
+	// An idle user may use up to cost of past time. A transaction needs that: its node already slowed the
+	// messages down as they arrived, and the commit must not make the user wait for them again.
 	k.due, k.node, k.gone = max(k.due, now-cost)+cost, node, false
 	if switched {
 		k.sharedUntil = k.due + 2*max(cost, nanosPerSecond)
 	}
-	if now > k.sharedUntil { // a single node paces its clients more precisely than the log can
+	// The user sends through one node only. That node enforces the rate by itself, so the state adds no delay.
+	if now > k.sharedUntil {
 		k.due = min(k.due, now)
 	}
 	ac.markSendClock(x)
@@ -57,7 +61,7 @@ func (m *Machine) SendsAhead(user string, now int64) int64 {
 	return max(0, m.access.accounts.find(user).clock.due-uptime*nanosPerMilli)
 }
 
-// resetSendClock discards the schedule that a user built up at its previous rate.
+// resetSendClock clears a user's send clock and deletes its record, because the rate has changed.
 func (ac *accessControl) resetSendClock(x *account) {
 	k := &x.clock
 	k.due, k.node, k.sharedUntil, k.gone = 0, 0, 0, true

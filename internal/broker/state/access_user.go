@@ -8,6 +8,9 @@ import (
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
+// A command's check step only reads, and leaves its findings in the plan p for the change step, which cannot fail.
+// The mark methods queue an object to be written to disk at the end of the log entry.
+
 // maxUsers limits the number of users, because all of them are kept in memory.
 const maxUsers = 10_000
 
@@ -19,7 +22,7 @@ type user struct {
 	persistence
 	name    string
 	keys    command.ScramKeys
-	changed int64 // wall-clock time, in ms
+	changed int64 // wall-clock time of the last UserPut, in ms
 }
 
 // UserInfo describes a user, for authentication and for the admin API.
@@ -50,12 +53,14 @@ func (m *Machine) Users() []UserInfo {
 	return all
 }
 
-// UserSeed returns the secret from which the fake salts of unknown users are derived. It is random and equal on
-// all nodes, and must not be disclosed. It is zero until the first user is created.
+// UserSeed returns the secret from which fake SCRAM salts are derived, so that a login attempt does not reveal
+// whether a user exists. It is random and equal on all nodes, and must not be disclosed. It is zero until the
+// first user is created.
 func (m *Machine) UserSeed() [32]byte { return m.access.userSeed }
 
 // validUser reports whether name is a valid user name. The node that proposed the command has already
-// normalized it, so only harmful names are rejected here.
+// normalized the name, so this rejects only names that are empty, too long, reserved, not UTF-8 or contain
+// control characters.
 func validUser(name string) bool {
 	if name == "" || len(name) > command.MaxUserName || name == command.Anonymous || !utf8.ValidString(name) {
 		return false
@@ -110,9 +115,9 @@ func (ac *accessControl) checkUserDelete(c *command.UserDelete, p *plan) checkRe
 	return proceed
 }
 
-// mayOpen reports whether principal may open a connection. The gateway node has checked the password, but the
-// user may have been deleted since. A cluster that never had a user sees only ANONYMOUS, which nodes admit only
-// with --dev.
+// mayOpen reports whether principal may open a connection. The node that accepted the connection has checked
+// the password, but the user may have been deleted since. If the cluster never had a user, any principal
+// passes. ANONYMOUS always passes, because nodes admit it only if they run with --dev.
 func (ac *accessControl) mayOpen(principal string) bool {
 	return !ac.requireUser || principal == command.Anonymous || ac.users[principal] != nil
 }

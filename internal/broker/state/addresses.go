@@ -9,8 +9,11 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 )
 
-// addressTable holds the addresses and their subscriptions, and lists those that need attention at the end of
-// an entry. The messages themselves are in messageStore. Deleting and purging are done by the jobs component.
+// A slot is an object's index in a table in memory, and may differ between nodes. A job is work that continues over
+// several log entries. The mark methods queue an object to be written to disk at the end of the log entry.
+
+// addressTable holds the addresses and their subscriptions, and lists those that need attention at the end of a
+// log entry. The messages themselves are in messageStore. Deleting and purging are done by the jobs component.
 type addressTable struct {
 	writer   *writer
 	entry    *entry
@@ -20,21 +23,21 @@ type addressTable struct {
 	access   *accessControl
 	branches *branchTable
 
-	bySlot      []*address // slot 0 is unused, and free slots are nil
-	freeAddress []uint32
-	byName      map[string]*address
-	byInc       map[command.Incarnation]*address
+	bySlot      []*address                       // slot 0 is unused, and free slots are nil
+	freeAddress []uint32                         // free slots of bySlot
+	byName      map[string]*address              // without deleted addresses
+	byInc       map[command.Incarnation]*address // includes deleted addresses until their messages are gone
 	wildcards   wildcards
 	absent      absentOwners
 
 	subscriptions    []*subscription // of topics; indexed by slot, like bySlot
 	freeSubscription []uint32
 	subscriptionByID map[uint64]*subscription
-	named            map[subscriptionKey]*subscription
+	named            map[subscriptionKey]*subscription // durable and shared subscriptions
 
 	throttled   []*address      // full addresses, whose senders get no credit
 	throttleGen uint64          // incremented whenever throttled changes
-	cleanups    []*subscription // deletions and purges in progress, by ID
+	cleanups    []*subscription // subscriptions with a deletion or purge in progress, sorted by ID
 	toDispatch  []*subscription // subscriptions that may have something to deliver
 	candidates  []*address      // temporary and wildcard addresses that may now be unused
 
@@ -59,12 +62,12 @@ type address struct {
 	slot     uint32
 	inc      command.Incarnation
 	name     string
-	position persistence // the record of nextSeq and of the queue's cursors
+	position persistence // bookkeeping of a second stored record, which holds nextSeq and the queue's cursors
 	// nextSeq holds the next sequence number of each priority in use, highest priority first. The default
 	// priority is always present.
 	nextSeq []uint64
 	depth   uint64 // number of messages, including purged ones that a job has yet to drop
-	bytes   uint64
+	bytes   uint64 // total size of those messages
 	// deleting is true once the address has been deleted. It is then unreachable, and a job removes its
 	// messages.
 	deleting bool
@@ -72,31 +75,33 @@ type address struct {
 	topic    bool
 	// wildcard is true for a topic whose name is a pattern. It receives copies from the topics that match.
 	wildcard      bool
-	wildcardCache []*address // cached wildcard addresses that match this topic; valid while wildcardGen is current
-	wildcardGen   uint64
+	wildcardCache []*address // the wildcard addresses that match this topic
+	wildcardGen   uint64     // wildcards.generation when wildcardCache was filled
 	// candidate is true while the address is in addressTable.candidates.
 	candidate bool
-	// queue is a queue's only subscription. A topic has one too, without links or deliveries, which tracks the
-	// jobs on the address as a whole.
+	// queue is a queue's only subscription. In a topic it has no links or deliveries, and only tracks the
+	// progress of the topic's deletion.
 	queue *subscription
 	topicAddress
 	rules    rules  // cached; read it through policyTable.rulesOf
 	rulesGen uint64 // policyTable.generation when rules was cached, or 0
-	sweep    *sweep // nil if none is running
+	sweep    *sweep // the job that applies changed policies to the stored messages, or nil
 	// throttled is true while the address is in addressTable.throttled.
 	throttled bool
-	allLinks  []*link // links of all its subscriptions, by ID, including ended ones that still hold deliveries
-	// temporary is set for a temporary or auto-delete address, until it is deleted.
+	allLinks  []*link // links of all its subscriptions, sorted by ID, including ended links that still hold deliveries
+	// temporary is non-nil for a temporary or auto-delete address, until the address is deleted.
 	temporary *temporary
 	creator   *account // the account whose quota of queues it counts against, or nil
 	charged   int      // how many of its messages count against a quota of stored bytes
 	pause     *pause   // nil unless delivery is paused
 	traffic   Traffic
-	// head and tail cache the chunks that were last read and last appended to.
-	head, tail chunkMark
+	// head and tail cache the chunks that were last read and last appended to. A chunk is a block of
+	// consecutive sequence numbers.
+	head, tail cachedChunk
 }
 
-type chunkMark struct {
+// cachedChunk is a chunk's number within its address, and its slab index. Index 0 means that nothing is cached.
+type cachedChunk struct {
 	number uint64
 	index  uint32
 }
@@ -158,12 +163,13 @@ func (a *address) info() QueueInfo {
 
 // addAddress creates an address. No other address may have that name.
 func (ad *addressTable) addAddress(inc command.Incarnation, name string, routing command.Routing) *address {
+	// Only the default priority is in use at first. Its sequence numbers, and so the cursor, start at 1.
 	a := &address{inc: inc, name: name, topic: routing == command.Multicast, nextSeq: []uint64{1}}
 	a.queue = &subscription{id: uint64(inc), address: a, priorities: []priorityState{{cursor: 1}}}
 	ad.registerAddress(a)
 	ad.byName[name] = a
-	ad.policies.rulesOf(a) // jobs.changeRules relies on the cache being filled
-	ad.throttleIfFull(a)   // prepared sends may already fill it
+	ad.policies.rulesOf(a) // fills the cache, which jobs.changeRules compares with the new rules
+	ad.throttleIfFull(a)   // prepared transactions may already have reserved its whole capacity
 	ad.markAddress(a)
 	ad.markAddressPosition(a)
 	return a

@@ -7,6 +7,10 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state/timers"
 )
 
+// A named temporary address is a temporary queue or topic whose name the client chose. If its connection is lost,
+// it waits for a grace period, so that the same client process can take it back on a new connection. Uptime is the
+// cluster's second clock, which pauses while the cluster is down.
+
 // graceTemporaryReset is how long, in ms of uptime, named temporary addresses wait for a client that has reset
 // its connection. It is longer than graceReset, because Open MQ's client needs 6 to 15 s to reconnect.
 const graceTemporaryReset = 20_000
@@ -20,7 +24,8 @@ func (c endCause) temporaryGrace() int64 {
 	return c.grace()
 }
 
-// processKey identifies one client process across its connections.
+// processKey identifies one client process across its connections. The process chooses its nonce randomly when
+// it starts.
 type processKey struct {
 	client clientKey
 	nonce  [16]byte
@@ -33,8 +38,8 @@ func (c *conn) process() processKey { return processKey{c.client.key, c.nonce} }
 type absentOwner struct {
 	key       processKey
 	until     int64      // uptime at which the addresses are deleted
-	addresses []*address // by incarnation, never empty
-	timer     int
+	addresses []*address // sorted by incarnation, which is their order of creation; never empty
+	timer     int        // index + 1 in absentOwners.due
 }
 
 func (x *absentOwner) HeapKey(int) int64  { return x.until }
@@ -58,7 +63,8 @@ type absentOwners struct {
 	due   timers.Heap[*absentOwner]
 }
 
-// add makes a temporary address wait for a process. Addresses must be added in the order of their incarnations.
+// add makes a temporary address wait for a process until the uptime until. If other addresses already wait for
+// that process, their deadline applies. Addresses must be added in the order of their creation.
 func (t *absentOwners) add(a *address, key processKey, until int64) {
 	x := t.byKey[key]
 	if x == nil {

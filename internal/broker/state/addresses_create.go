@@ -7,9 +7,14 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
+// An incarnation is the ID of an address from its creation to its deletion. It is derived from the log entry's
+// index and a position within that entry, so it is equal on all nodes. A command's check step only reads, and
+// leaves its findings in the plan p for the change step, which cannot fail.
+
 // autoIncarnation returns the incarnation for an address that is created as a side effect, such as a
-// dead-letter queue. It uses the entry's highest positions, counting down, which commands never use for IDs. At
-// feature level 1, the position of an address that was deleted within the same entry is reused.
+// dead-letter queue. It uses the entry's highest positions, counting down, which commands never use for IDs.
+// Feature level 1 keeps no count of the positions used, so it reuses that of an address that was deleted within
+// the same entry.
 func (ad *addressTable) autoIncarnation() command.Incarnation {
 	for place := command.MaxPosition - ad.entry.autoIDs; place >= 0; place-- {
 		inc := command.Incarnation(command.IndexPosition(ad.entry.index, place))
@@ -20,7 +25,7 @@ func (ad *addressTable) autoIncarnation() command.Incarnation {
 			return inc
 		}
 	}
-	panic("state: an entry makes too many queues")
+	panic("state: one entry has auto-created too many addresses")
 }
 
 // checkQueueCreate checks the creation of a queue or topic. It succeeds, with p.address set, if one of that
@@ -61,7 +66,9 @@ func (ad *addressTable) changeQueueCreate(c *command.QueueCreate, p *plan) {
 	a := p.address
 	if !existed {
 		inc := command.Incarnation(command.IndexPosition(ad.entry.index, ad.entry.position))
-		if p.conn != nil { // created for a client of the anonymous relay, or for a browser
+		// A client needs the address for a send that names its own destination, or for a browser. The address may
+		// auto-delete, but not before it has been used.
+		if p.conn != nil {
 			a = ad.autoCreate(inc, c.Name, c.Routing, neverUsed, p.conn.account)
 		} else {
 			a = ad.addAddress(inc, c.Name, c.Routing)
@@ -105,7 +112,8 @@ func (ad *addressTable) queuesOf(x *account) int {
 	return n
 }
 
-// queuesOverQuota checks that a user may create n more queues, topics or subscriptions.
+// queuesOverQuota returns a refusal if n more queues, topics or subscriptions would exceed a user's quota, and
+// otherwise nil.
 func (ad *addressTable) queuesOverQuota(x *account, n int) *command.Refusal {
 	if x.quotas.Queues == 0 || n <= 0 {
 		return nil
@@ -119,12 +127,13 @@ func (ad *addressTable) queuesOverQuota(x *account, n int) *command.Refusal {
 			"and needs %d more; delete some, or have the quota raised", x.name, x.quotas.Queues, have, n)
 }
 
-// addressOverQuota checks that a user may create an address.
+// addressOverQuota is queuesOverQuota for one new address.
 func (ad *addressTable) addressOverQuota(x *account, name string, routing command.Routing) *command.Refusal {
 	return ad.queuesOverQuota(x, x.newQueues(name, routing))
 }
 
-// consumerOverQuota checks that a user may create the address and subscription that a new consumer needs.
+// consumerOverQuota returns a refusal if the user's quota does not allow the address and the subscription that
+// a new consumer needs, and otherwise nil.
 func (ad *addressTable) consumerOverQuota(c *command.LinkOpen, p *plan) *command.Refusal {
 	x, n := p.conn.account, 0
 	topic := c.Routing == command.Multicast

@@ -2,8 +2,14 @@ package state
 
 import "github.com/oncemq/oncemq/internal/broker/command"
 
+// This file finds the address that a send, a link or a dead letter refers to. An incarnation is the ID of an
+// address from its creation to its deletion. A send over an attached link names its address by incarnation, and a
+// send with incarnation 0 by name.
+//
+// uniformAdmission is true from feature level 3 on (legacy.go).
+
 // usableTarget reports whether a policy's dead-letter or expiry address names a queue that exists or can be
-// created. Below feature level 3, that includes names to which no client can attach.
+// created. From feature level 3 on, clients must also be able to attach to that name.
 func (ad *addressTable) usableTarget(name string) bool {
 	if to := ad.byName[name]; name == "" || to != nil && to.topic {
 		return false
@@ -11,7 +17,8 @@ func (ad *addressTable) usableTarget(name string) bool {
 	return !ad.cluster.uniformAdmission() || command.IsAttachable(name)
 }
 
-// deadLetters returns the name of the queue for a's dead letters.
+// deadLetters returns the name of a's dead-letter queue: the one that its policy names if that is usable, and
+// otherwise the default.
 func (ad *addressTable) deadLetters(a *address) string {
 	if name := ad.policies.rulesOf(a).deadLetters; ad.usableTarget(name) {
 		return name
@@ -19,7 +26,8 @@ func (ad *addressTable) deadLetters(a *address) string {
 	return a.defaultDeadLetters()
 }
 
-// isOwnDLQ reports whether a is its own dead-letter queue, so that its messages cannot be dead-lettered.
+// isOwnDLQ reports whether a is its own dead-letter queue, as a default dead-letter queue is. Its messages then
+// cannot be dead-lettered.
 func (ad *addressTable) isOwnDLQ(a *address) bool { return ad.deadLetters(a) == a.name }
 
 // queueNamed returns the queue with that name, which it creates if necessary.
@@ -39,16 +47,17 @@ func (ad *addressTable) checkRouting(a *address, routing command.Routing) *comma
 }
 
 // checkAutoCreate returns why an address that does not exist cannot be created by attaching or sending to it,
-// or nil if it can.
+// or nil if it can. create is true if the client asked for that.
 //
-// The texts quote names in ASCII (%+q). Refusals of numbered sends are stored, and the set of printable
-// non-ASCII characters differs between Go versions.
+// The texts quote names in ASCII (%+q). They must be equal on all nodes, because some refusals are stored, and
+// %q escapes different characters in different Go versions.
 func (ad *addressTable) checkAutoCreate(name string, routing command.Routing, create bool) *command.Refusal {
 	switch {
 	case routing == command.Multicast && isDeadLetterName(name):
 		return ad.cluster.storedRefusal(command.CondNotAllowed, textDeadLetterTopic, name)
 	case command.IsTemporary(name):
 		return ad.cluster.storedRefusal(command.CondNotFound, textNoTemporary, name)
+	// An event topic is always created on demand.
 	case isEvents(name) && routing == command.Multicast && ad.cluster.level.number >= levelAccess:
 	case !create:
 		return refusal(command.CondNotFound, "there is no queue %+.300q", name)
@@ -60,8 +69,8 @@ func (ad *addressTable) checkAutoCreate(name string, routing command.Routing, cr
 	return nil
 }
 
-// missingAddress returns the detail for a refused SenderOpen. It is nil unless the address does not exist and
-// the client did not ask to create it.
+// missingAddress returns the detail for a refused SenderOpen, which tells the client whether the address could
+// be created. It is nil unless the address does not exist and the client did not ask to create it.
 func (ad *addressTable) missingAddress(c *command.SenderOpen) any {
 	if c.Create || c.Address == "" || ad.byName[c.Address] != nil || command.IsWildcard(c.Address) {
 		return nil
@@ -69,8 +78,8 @@ func (ad *addressTable) missingAddress(c *command.SenderOpen) any {
 	return &command.AddressMissing{Uncreatable: ad.checkAutoCreate(c.Address, c.Routing, true)}
 }
 
-// dropsSend reports whether a message is dropped without an error, because its temporary address is gone and
-// its sender allows that.
+// dropsSend reports whether a message is dropped without an error, because it is sent by name to a temporary
+// address that is gone. allowed is the send's Create flag, with which the sender opts in to this.
 func (ad *addressTable) dropsSend(inc command.Incarnation, name string, allowed bool) bool {
 	return allowed && inc == 0 && command.IsTemporary(name) && ad.byName[name] == nil && ad.cluster.since(command.Level4)
 }

@@ -8,13 +8,16 @@ import (
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
+// An operator can pause delivery from an address or a subscription. Messages still arrive during a pause.
+
 // pause is the record that stops delivery from an address, or from one of its subscriptions.
 type pause struct {
 	persistence
-	inc          command.Incarnation
-	subscription uint64 // 0 for the whole address
+	inc          command.Incarnation // ID of the address
+	subscription uint64              // 0 for the whole address
 }
 
+// setPaused pauses or resumes a whole address.
 func (ad *addressTable) setPaused(a *address, paused bool) {
 	if a.pause != nil && !paused {
 		ad.requestDispatchAll(a)
@@ -22,6 +25,8 @@ func (ad *addressTable) setPaused(a *address, paused bool) {
 	a.pause = ad.updatePause(a.pause, a.inc, 0, paused)
 }
 
+// pauseSubscription pauses or resumes one subscription of a topic. After resuming it, the caller must request
+// dispatch.
 func (ad *addressTable) pauseSubscription(s *subscription, paused bool) {
 	s.pause = ad.updatePause(s.pause, s.address.inc, s.id, paused)
 }
@@ -55,6 +60,7 @@ func (ad *addressTable) flushPauses() {
 
 func (s *subscription) paused() bool { return s.pause != nil || s.address.pause != nil }
 
+// pause loads a pause record. Its key has a subscription's ID only if a single subscription is paused.
 func (m *loader) pause(k *varint.Reader) error {
 	a := m.addressOf(k)
 	if a == nil {

@@ -10,6 +10,9 @@ import (
 // A consumer can use a qualified name, address::queue. For a topic, the second half is the name of a
 // subscription. For a queue, it repeats the queue's name. This lets a client read a subscription that it did
 // not create. A qualified name never creates a subscription.
+//
+// A subscription belongs to a user and to a container ID, which is AMQP's name for a client ID. A global
+// subscription has no container ID. An unshared subscription normally has one consumer at a time.
 
 // separator joins the two halves of a qualified name. No address may contain it.
 const separator = "::"
@@ -19,9 +22,9 @@ const separator = "::"
 const maxDots = 64
 
 // findByName resolves the second half of a qualified name for connection c. It looks for a subscription of the
-// connection's own container, then for a global one, and then for one of another container, written as
-// container.subscription. Only subscriptions of c's user are found. If a is a queue, the result is its only
-// subscription.
+// connection's own container, then for a global one, and then for a subscription of another container, written
+// as container.subscription. Only subscriptions of c's user are found, and none if c is nil. If a is a queue,
+// the result is its only subscription.
 func (ad *addressTable) findByName(a *address, want *command.Subscription, c *conn) (*subscription, *command.Refusal) {
 	if !a.topic {
 		if want.Name != a.name {
@@ -110,8 +113,8 @@ func (ad *addressTable) appendMatches(
 	return found
 }
 
-// checkQualified finds the existing subscription that a consumer refers to, and checks that it may read it
-// alongside the current consumers.
+// checkQualified finds the existing subscription that a consumer refers to, and checks that the consumer may
+// read it alongside the current ones. For a topic, it sets p.subscription.
 func (ad *addressTable) checkQualified(c *command.LinkOpen, p *plan) *command.Refusal {
 	if p.address == nil {
 		if c.Routing != command.Multicast && c.Subscription.Name == c.Address {
@@ -128,6 +131,8 @@ func (ad *addressTable) checkQualified(c *command.LinkOpen, p *plan) *command.Re
 	case len(c.Filter) > 0 && (c.SubscriptionID == 0 || !s.filter.same(p.filter)) && !ad.cluster.since(command.Level4):
 		return refusal(command.CondNotImplemented, "reading %q with a selector other than the subscription's own needs "+
 			"feature level 4: upgrade every node, then run oncemq cluster finalize", s.fullName())
+	// An unshared subscription allows no other link, unless both links share it or the new link replaces the old
+	// one.
 	case !s.options.Shared && slices.ContainsFunc(s.links, func(l *link) bool {
 		return !(l.shares && ad.shares(c)) && (l.session == nil || l.session != p.session || l.name != c.Name)
 	}):

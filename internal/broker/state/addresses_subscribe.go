@@ -10,7 +10,12 @@ import (
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
-// keyOf returns the key under which connection c finds the subscription s.
+// This file creates and deletes the subscriptions of topics. A subscription is named if it is durable or shared.
+// Any other subscription is private to one link. A command's check step only reads, and leaves its findings in the
+// plan p for the change step, which cannot fail. The mark methods queue an object to be written to disk at the end
+// of the log entry.
+
+// keyOf returns the key in addressTable.named under which connection c finds a subscription with the options s.
 func keyOf(c *conn, s *command.Subscription) subscriptionKey {
 	key := subscriptionKey{principal: c.client.key.principal, name: s.Name, durable: s.Durable}
 	if !s.Global {
@@ -19,8 +24,8 @@ func keyOf(c *conn, s *command.Subscription) subscriptionKey {
 	return key
 }
 
-// effectiveOptions returns the options that a consumer asked for, without those that apply only to named
-// subscriptions if it is unnamed.
+// effectiveOptions returns the options that a consumer asked for. For an unnamed subscription, only NoLocal has
+// any effect, so it drops the rest.
 func effectiveOptions(s command.Subscription) command.Subscription {
 	if !s.Named() {
 		return command.Subscription{NoLocal: s.NoLocal}
@@ -77,8 +82,8 @@ func (ad *addressTable) checkSubscribe(c *command.LinkOpen, p *plan) *command.Re
 	return nil
 }
 
-// checkFind finds the durable subscription for a consumer that gives no address. JMS clients attach like this
-// in order to unsubscribe.
+// checkFind finds the durable subscription for a consumer that gives no address, and sets p.subscription and
+// p.address. JMS clients attach like this in order to unsubscribe.
 func (ad *addressTable) checkFind(c *command.LinkOpen, p *plan) *command.Refusal {
 	options := c.Subscription
 	options.Durable = true
@@ -95,10 +100,10 @@ func (ad *addressTable) checkFind(c *command.LinkOpen, p *plan) *command.Refusal
 
 // newSubscription creates a subscription that receives the messages published from now on.
 func (ad *addressTable) newSubscription(
-	a *address, key subscriptionKey, is command.Subscription, f *filter,
+	a *address, key subscriptionKey, options command.Subscription, f *filter,
 ) *subscription {
 	s := &subscription{id: command.IndexPosition(ad.entry.index, ad.entry.position), address: a}
-	s.key, s.options, s.filter = key, is, f
+	s.key, s.options, s.filter = key, options, f
 	for _, next := range a.nextSeq {
 		s.priorities = append(s.priorities, priorityState{cursor: next})
 	}
@@ -114,6 +119,7 @@ func (ad *addressTable) addSubscription(s *subscription) {
 	ad.subscriptionByID[s.id] = s
 	a := s.address
 	a.subs = append(a.subs, s) // stays sorted, because IDs rise
+	// The subscription has none of the messages that were published before it.
 	s.releasedBytes = a.publishedBytes
 	if s.options.NoLocal {
 		a.noLocal = append(a.noLocal, s)
@@ -141,8 +147,9 @@ func (ad *addressTable) endSubscription(s *subscription) {
 	ad.deleteIfUnused(s)
 }
 
-// deleteIfUnused deletes a topic's subscription that has no links and nothing else to keep it alive. If
-// messages are still pending for it, a job releases them first.
+// deleteIfUnused deletes a topic's subscription that has no links, unless it is durable and has not been ended,
+// or a connection has pinned it. If it still has messages, a job releases them over the following entries and
+// then removes it.
 func (ad *addressTable) deleteIfUnused(s *subscription) {
 	if s.isQueue() || s.refs > 0 || s.unreachable() || s.options.Durable && !s.ending || s.pinnedBy != nil {
 		return
@@ -158,11 +165,13 @@ func (ad *addressTable) deleteIfUnused(s *subscription) {
 	ad.pauseSubscription(s, false)
 	ad.dropGroups(s)
 	ad.entry.steps++
+	// Without messages, no job is needed.
 	if s.remaining == 0 {
 		ad.forgetSubscription(s)
 		return
 	}
 	s.returned, s.restricted, s.purgedReturns, s.numReturned, s.delayed = nil, nil, nil, 0, 0
+	// Make the job visit every sequence number used so far.
 	for i, next := range a.nextSeq {
 		s.priorities[i] = priorityState{cursor: s.priorities[i].cursor, purgeFrom: seqnum.FirstOf(next), purgeTo: next}
 	}
@@ -203,6 +212,7 @@ func (m *loader) subscription(kind byte, k, v *varint.Reader) error {
 	if s.address = m.addresses.byInc[command.Incarnation(v.Uint())]; s.address == nil {
 		return missing("the topic")
 	}
+	// The bits are in the order in which subscription.encode passes them to putBools.
 	flags := v.Byte()
 	s.deleting, s.ending = flags&1 != 0, flags&2 != 0
 	s.options = command.Subscription{
@@ -231,8 +241,7 @@ func (m *loader) subscription(kind byte, k, v *varint.Reader) error {
 	return nil
 }
 
-// maxSubscriptionName limits the name of a subscription, and the container ID that an operator gives it, in
-// bytes.
+// maxSubscriptionName limits, in bytes, a subscription's name and the container ID in a SubscriptionCreate.
 const maxSubscriptionName = 4096
 
 // createdAs returns the key and the options of the subscription that c asks for.
@@ -241,7 +250,8 @@ func createdAs(c *command.SubscriptionCreate) (subscriptionKey, command.Subscrip
 		command.Subscription{Durable: true, Shared: c.Shared, Global: c.Container == "", Name: c.Name}
 }
 
-// checkSubscriptionCreate sets p.subscription if an equal subscription exists.
+// checkSubscriptionCreate checks an operator's request for a durable subscription. It sets p.subscription if an
+// equal subscription exists, which makes the request a no-op.
 func (ad *addressTable) checkSubscriptionCreate(c *command.SubscriptionCreate, p *plan) *command.Refusal {
 	var err error
 	p.filter, err = newFilter(c.Filter)

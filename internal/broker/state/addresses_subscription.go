@@ -7,40 +7,45 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 )
 
-// A subscription is one reader's view of an address: a cursor for each priority, and a set of deliveries.
+// A subscription is one reader's view of an address: a cursor for each priority, and a set of deliveries. A
+// delivery is the state of one message in one subscription. A link holds a delivery from dispatch until it
+// settles or returns it.
 //
-// A message before the cursor either has a delivery, which a link holds or has returned, or is gone. The
-// exception is a purged message that a job has yet to drop. A message at or after the cursor is waiting unless
-// it has a delivery, for example because a link with a selector took it out of order.
+// A message before the cursor either has a delivery or is gone. The exception is a purged message: a purge
+// hides messages at once, and a job drops them over the following log entries. A message at or after the cursor
+// is waiting unless it has a delivery, for example because a link with a selector took it out of order.
 type subscription struct {
-	persistence                   // used for a topic; a queue is stored with its address
-	position          persistence // the record of lastLink and priorities
+	persistence                   // only for a topic's subscription; a queue's is stored with its address
+	position          persistence // bookkeeping of a second stored record, which holds lastLink and priorities
 	topicSubscription             // zero for a queue
 	pause             *pause      // nil unless this subscription itself is paused
 	id                uint64      // for a queue, the incarnation of its address
 	address           *address
 	priorities        []priorityState // parallel to address.nextSeq
-	// returned holds the numbers of the messages that links have returned. They are delivered again in their
-	// original order, ahead of the cursor (C11). Removal is lazy, so the heap may have stale entries;
-	// numReturned counts the valid ones.
+	// returned holds the sequence numbers of the messages that links have returned. They are delivered again in
+	// their original order, before the unread messages of their priority (rule C11 in docs/internals/rules.md).
+	// Removal is lazy, so the heap may have stale entries; numReturned counts the valid ones.
 	returned    seqnum.Heap
 	numReturned int
-	// restricted holds, in delivery order, the returned messages that some link has marked undeliverable-here.
+	// restricted holds, in delivery order, the returned messages that some link has settled as
+	// undeliverable-here. They are not in returned.
 	restricted []restrictedMessage
 	// purgedReturns holds the returned messages that a purge job has yet to drop: one heap for each purge,
 	// oldest first.
 	purgedReturns []purgedHeap
-	purgeGen      uint32  // incremented by each purge; a delivery returned in an earlier generation is purged
-	links         []*link // live links, whether attached or in their grace period, by ID
-	ready         []*link // live links that have credit, by ID
-	filtered      []*link // live links that have a selector, by ID
-	groups        *groups // nil until the first grouped message
-	lastLink      uint64  // ID of the link that got the last message, for round-robin
-	delayed       uint64  // delayed messages, not counting purged ones
-	inFlight      uint64
-	heldBytes     uint64 // of the messages in flight
-	idle          idleHeap
-	returning     int // links whose deliveries a job is returning; dispatch waits for them to keep the order (C11)
+	purgeGen      uint32   // incremented by each purge; a delivery returned in an earlier generation is purged
+	links         []*link  // links that have not ended, whether attached or waiting to resume; sorted by ID
+	ready         []*link  // those of links that have credit
+	filtered      []*link  // those of links that have a selector
+	groups        *groups  // nil until the first grouped message
+	lastLink      uint64   // ID of the link that got the last message, for round-robin
+	delayed       uint64   // number of delayed messages, not counting purged ones
+	inFlight      uint64   // number of messages that links hold
+	heldBytes     uint64   // total size of those messages
+	idle          idleHeap // delayed and returned messages, in order of eviction
+	// number of ended links whose deliveries a job is returning; dispatch waits for them to keep the order
+	// (C11)
+	returning int
 	// needsDispatch is true while the subscription is in addressTable.toDispatch.
 	needsDispatch bool
 }
@@ -52,8 +57,8 @@ type purgedHeap struct {
 	numbers seqnum.Heap
 }
 
-// restrictedMessage is a waiting message that some links must not receive. It carries a copy of its delivery's
-// exclusions, so that skipping it needs no lookup.
+// restrictedMessage is a waiting message that some links must not receive. excluded is a copy of its delivery's
+// list of those links, so that skipping the message needs no lookup.
 type restrictedMessage struct {
 	seq      uint64
 	excluded exclusions
@@ -65,6 +70,7 @@ func (p restrictedMessage) compare(seq uint64) int { return seqnum.Compare(p.seq
 func (s *subscription) waiting() uint64 {
 	n := s.unread()
 	for i := range s.priorities {
+		// In a topic, purged messages stay ahead of the cursor until it has passed them.
 		if pr := &s.priorities[i]; s.ofTopic() && pr.cursor < pr.purgeTo {
 			n -= min(n, pr.purgeTo-pr.cursor)
 		}
@@ -82,7 +88,8 @@ func (s *subscription) attached() (n int) {
 	return n
 }
 
-// isQueue reports whether s is its address's own subscription, and ofTopic whether it is one of a topic's.
+// isQueue reports whether s is the address.queue of its address. ofTopic reports the opposite: s is a
+// subscription that clients have created on a topic.
 func (s *subscription) isQueue() bool { return s.slot == 0 }
 func (s *subscription) ofTopic() bool { return s.slot != 0 }
 
@@ -145,8 +152,9 @@ func (ad *addressTable) dropGroups(s *subscription) {
 // maxPinned limits the subscriptions that one connection pins, because they all end in one entry.
 const maxPinned = 4096
 
-// pin makes a connection keep a non-durable subscription alive while it has no consumers. s must have a higher
-// ID than the connection's other pinned subscriptions.
+// pin makes a connection keep a non-durable subscription alive while it has no consumers. If lasting is false,
+// the first consumer removes the pin. s must have a higher ID than the connection's other pinned subscriptions,
+// so that c.pinned stays sorted.
 func (s *subscription) pin(c *conn, lasting bool) {
 	s.pinnedBy, s.pinUntilClose = c, lasting
 	c.pinned = append(c.pinned, s)
@@ -169,7 +177,7 @@ func (ad *addressTable) unpinAll(c *conn) {
 	}
 }
 
-// noteFilterText keeps the first text that a client gives for a subscription's selector.
+// noteFilterText stores the source text of a named subscription's selector, unless it already has one.
 func (ad *addressTable) noteFilterText(s *subscription, text string) {
 	if text != "" && s.filter != nil && s.filter.text == "" && s.options.Named() {
 		s.filter.text = text

@@ -11,6 +11,10 @@ import (
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
+// An incarnation is the ID of an address from its creation to its deletion. A temporary address's lifetime is the
+// AMQP lifetime policy that decides when it is deleted. The mark methods queue an object to be written to disk at
+// the end of the log entry.
+
 // maxTemporary limits the temporary addresses of one connection, because the entry that ends it deletes them
 // all.
 const maxTemporary = 1024
@@ -21,17 +25,19 @@ const maxTemporary = 1024
 //
 // An address that a policy auto-deletes has this state too, but no owner.
 type temporary struct {
-	owner       *conn        // nil for an auto-delete address, and while the owner is absent
-	absent      *absentOwner // set while a named temporary address waits for its client
-	creatorLink uint32       // number of the link that created it, or 0 if that link has ended
+	owner  *conn        // nil for an auto-delete address, and while the owner is absent
+	absent *absentOwner // set while a named temporary address waits for its client
+	// number of the link that created it; 0 if that link has ended or there was none; see also neverUsed
+	creatorLink uint32
 	lifetime    command.Lifetime
-	// senders are the attached sender links, by connection and link number. They are notified of the deletion.
+	// senders are the attached sender links, sorted by connection and link number. They are notified of the
+	// deletion.
 	senders []*sender
 }
 
 // temporaryName returns the name of a new temporary address: its incarnation, and a hash that cannot be guessed
-// without the cluster's seed. The name depends only on the log. The hash includes the timeline, because
-// incarnations can repeat after a restore.
+// without the cluster's secret seed. The name depends only on the log, so all nodes compute the same. The hash
+// includes the timeline, which changes with each restore, because incarnations can repeat after a restore.
 func (ad *addressTable) temporaryName(kind command.Dynamic, inc command.Incarnation) string {
 	prefix := command.TemporaryQueuePrefix
 	if kind == command.DynamicTopic {
@@ -65,7 +71,7 @@ func (ad *addressTable) checkDynamic(
 	return ad.queuesOverQuota(c.account, 1)
 }
 
-// checkOwner refuses access to a temporary address that c does not own.
+// checkOwner refuses access to a temporary address that c does not own. Both a and c may be nil.
 func checkOwner(a *address, c *conn) *command.Refusal {
 	if a != nil && a.owned() && (a.temporary.owner != c || c == nil) {
 		return refusal(command.CondLocked, "%s belongs to another connection, and only that one may receive from it", a.name)
@@ -85,7 +91,8 @@ func (a *address) autoDeletes() bool {
 }
 
 // neverUsed is the value of temporary.creatorLink for an auto-delete address that has had neither a link nor a
-// message yet. Such an address is not deleted, although it is empty.
+// message yet. Such an address is not deleted, although it is empty. The value cannot be mistaken for link
+// number 1, because only an address with an owner records its creating link.
 const neverUsed = 1
 
 // autoCreate creates an address because a client uses its name. creatorLink is 0 if a link is attaching to it,
@@ -157,7 +164,7 @@ func (ad *addressTable) leaveTemporary(x *sender) {
 }
 
 // considerDeletion is called when a loses a link, a subscription or its last message. It makes the end of the
-// entry check whether a should be deleted.
+// log entry check whether a should be deleted. It also records that an auto-delete address has now been used.
 func (ad *addressTable) considerDeletion(a *address) {
 	t := a.temporary
 	if t != nil && t.owner == nil && t.creatorLink == neverUsed {
@@ -170,7 +177,8 @@ func (ad *addressTable) considerDeletion(a *address) {
 	}
 }
 
-// lifetimeEnded reports whether a temporary address meets the deletion condition of its lifetime policy.
+// lifetimeEnded reports whether a temporary address meets the deletion condition of its lifetime policy. It is
+// always false for UntilClosed.
 func (t *temporary) lifetimeEnded(a *address) bool {
 	unlinked, empty := len(a.allLinks)+len(t.senders) == 0, a.depth == 0
 	switch t.lifetime {
@@ -180,7 +188,7 @@ func (t *temporary) lifetimeEnded(a *address) bool {
 		return t.creatorLink == 0 && empty
 	case command.UntilUnlinkedAndEmpty:
 		return unlinked && empty
-	case command.UntilClosed: // jobs.endCreatorLink handles it
+	case command.UntilClosed: // jobs.endCreatorLink or jobs.endTemporaries deletes it
 	}
 	return false
 }
@@ -203,8 +211,9 @@ func (ad *addressTable) shouldDelete(a *address) bool {
 		ad.branches.reservedAt(a).messages == 0
 }
 
-// checkCreatorLink refuses a link that would replace the link that created its temporary address. Ending the
-// old link would delete the address to which the new one attaches.
+// checkCreatorLink refuses a new link to a temporary address if it has the same session and name as the link
+// that created the address. The new link would replace the old one, and ending the old one would delete the
+// address.
 func checkCreatorLink(p *plan, name string, sender bool) *command.Refusal {
 	if p.address == nil || p.address.temporary == nil || p.address.temporary.owner != p.conn || p.session == nil {
 		return nil
@@ -230,6 +239,8 @@ func (ad *addressTable) clearCandidates() {
 	})
 }
 
+// temporary loads the part of an address's record that only temporary and auto-delete addresses have.
+// Connection ID 0 means that no connection owns the address.
 func (m *loader) temporary(a *address, v *varint.Reader) error {
 	id, creatorLink, until := command.ConnID(v.Uint()), uint32(v.Uint()), command.Lifetime(v.Byte())
 	if owner := m.clients.conns[id]; owner != nil {

@@ -6,8 +6,11 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// shouldThrottle reports whether a has when-full=hold and is filled to at least the given number of fifths of a
-// limit.
+// An address with the policy when-full=hold does not refuse messages when it is full. It is throttled instead: its
+// senders get no more credit. Throttling starts at a limit, and ends below four fifths of it.
+
+// shouldThrottle reports whether a has when-full=hold and is filled to at least fifths/5 of its limit on
+// messages or on bytes.
 func (ad *addressTable) shouldThrottle(a *address, fifths uint64) bool {
 	r := ad.policies.rulesOf(a)
 	if a.deleting || a.wildcard || r.whenFull != command.FullHold {
@@ -18,8 +21,9 @@ func (ad *addressTable) shouldThrottle(a *address, fifths uint64) bool {
 		r.maxBytes != 0 && bytes >= (r.maxBytes*fifths+4)/5
 }
 
-// throttleIfFull withholds credit from a's senders if it has reached a limit with when-full=hold. No replicated
-// state depends on this, so it does no harm that a restarted node may release them a little earlier.
+// throttleIfFull starts to throttle a if it has when-full=hold and has reached a limit. Throttling is not
+// stored, so a node that restarts while a is between four fifths and full stops throttling early. That is
+// harmless, because no replicated state depends on it.
 func (ad *addressTable) throttleIfFull(a *address) {
 	if !a.throttled && ad.shouldThrottle(a, 5) {
 		a.throttled = true
@@ -28,7 +32,7 @@ func (ad *addressTable) throttleIfFull(a *address) {
 	}
 }
 
-// unthrottle releases the senders of the addresses that have fallen below four fifths of their limits.
+// unthrottle stops throttling the addresses that have fallen below four fifths of their limits.
 func (ad *addressTable) unthrottle() {
 	ad.throttled = slices.DeleteFunc(ad.throttled, func(a *address) bool {
 		if a.throttled = ad.shouldThrottle(a, 4); !a.throttled {
@@ -58,8 +62,8 @@ func (ad *addressTable) targetOf(s *command.TxSend) *address {
 	return ad.byName[s.Address]
 }
 
-// usage returns the messages and bytes that count against a's limits, including prepared sends. Purged bytes
-// count until the purge job has dropped them.
+// usage returns the messages and bytes that count against a's limits, including the sends of prepared
+// transactions. The bytes of purged messages count until the purge job has dropped them.
 func (ad *addressTable) usage(a *address) (messages, bytes uint64) {
 	messages, bytes = a.depth, a.bytes
 	if s := a.queue; !a.topic {

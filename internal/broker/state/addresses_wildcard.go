@@ -28,8 +28,9 @@ const (
 // wildcards finds the wildcard addresses that match a topic's name. It is rebuilt on load, and not stored.
 type wildcards struct {
 	index pattern.Index[*address]
-	all   []*address // by incarnation
-	// generation rises whenever all changes, which invalidates the matches that topics have cached.
+	all   []*address // sorted by incarnation, which is the address's ID
+	// generation rises whenever a wildcard address is added or removed. That invalidates the matches that
+	// topics have cached.
 	generation uint64
 }
 
@@ -104,7 +105,8 @@ func (ad *addressTable) wildcardTargets(a *address) []*address {
 	if len(w.all) == 0 || !a.topic || a.wildcard || a.owned() {
 		return nil
 	}
-	// Filling the cache costs no steps, because a restarted node has an empty one and must count the same.
+	// Filling the cache is not charged to the entry's work budget. All nodes must count the same work, and a
+	// restarted node has an empty cache.
 	if a.wildcardGen != w.generation {
 		a.wildcardCache, a.wildcardGen = ad.wildcardsOf(a.name), w.generation
 	}
@@ -125,7 +127,8 @@ func (ad *addressTable) destinations(a *address) iter.Seq[*address] {
 	}
 }
 
-// wanted reports whether a or one of its wildcard targets would keep a message from that client.
+// wanted reports whether a or one of its wildcard targets would keep a message from the client from. A topic
+// keeps a message only if some subscription takes it.
 func (ad *addressTable) wanted(a *address, from *clientKey) bool {
 	for to := range ad.destinations(a) {
 		if to.wants(from) {
@@ -135,8 +138,9 @@ func (ad *addressTable) wanted(a *address, from *clientKey) bool {
 	return false
 }
 
-// wildcardsOf returns the wildcard addresses that match the topic with that name. Events go only to patterns
-// that name the event prefix, because reading them needs a permission that subscribing to # does not.
+// wildcardsOf returns the wildcard addresses that match the topic with that name. A topic of broker events
+// matches only patterns that start with the event prefix. Reading events needs a permission of its own, which a
+// subscriber to # may not have.
 func (ad *addressTable) wildcardsOf(name string) []*address {
 	all := ad.wildcards.matching(name)
 	if !isEvents(name) {

@@ -5,6 +5,17 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
+// Every message enters an address through admit, whether a client sent it or it comes from another address.
+// docs/messaging/message-states.md gives the rules. admit runs in a command's change step, which cannot fail.
+// Limits and quotas are therefore applied earlier, in the check step (admission_capacity.go,
+// admission_quota.go).
+//
+// A message's head is everything before its body. mi is the slab index of a message, and 0 means none. A
+// wildcard target of a topic is an address that collects the messages of all topics that match a pattern.
+//
+// uniformAdmission and coversAllStates are true from feature level 3 on (legacy.go). mutant.On is false except in
+// test builds that inject a bug.
+
 // admission checks limits and quotas, and adds messages to addresses. That includes dead letters, and expired
 // or evicted messages that are forwarded. It has no data of its own.
 type admission struct {
@@ -19,28 +30,25 @@ type admission struct {
 	backlog   *backlog
 }
 
-// Every message enters an address through admit, whether a client sent it or it comes from another address.
-// docs/messaging/message-states.md gives the rules. Only limits and quotas are applied earlier, in the check
-// step (admission_capacity.go, admission_quota.go), because admit runs in the change step and cannot fail.
-
 // incoming is a message on its way into an address.
 type incoming struct {
 	head     msgcodec.Head
 	rawHead  []byte
 	size     uint32 // of the whole message, in bytes
 	priority uint8
-	group    uint32 // see groupCodeOf
+	group    uint32 // its message group, or 0; see groupCodeOf
 	// payload is the whole message if it came with this entry, and nil otherwise.
 	payload []byte
-	// body is the location of its stored body. If it is zero, admit stores the body and sets it.
+	// body is the location of its stored body. If it is zero, admit stores the body and sets this field, so
+	// that further copies of the message share that body.
 	body bodyLocation
-	// overlay holds the annotations of a message that comes from another address, including its past deaths. It
-	// is nil for a message that a client sent.
+	// overlay holds the annotations that the broker adds to a message from another address, such as why it was
+	// dead-lettered. It is nil for a message that a client sent.
 	overlay []byte
 	// expires and due are the expiry and delivery times that the message itself asks for, or 0. See
 	// wallClock.after for their encoding.
 	expires, due int64
-	from         *clientKey // nil if no client sent it
+	from         *clientKey // the sending client, for no-local subscriptions; nil if no client sent it
 	// payer is the user whose quota of stored bytes the message counts against, or nil.
 	payer *account
 	// only is the single subscription of a topic that gets the message, or nil if all do.
@@ -61,10 +69,10 @@ func (in *incoming) read(payload []byte, now *wallClock) {
 // storeSend admits a sent message to a and to a's wildcard targets. It reports whether any of them keeps the
 // message, which a topic does only if a subscription wants it.
 func (am *admission) storeSend(a *address, payload []byte, from *clientKey, payer *account) (stays bool) {
-	fed := am.addresses.wildcardTargets(a)
+	targets := am.addresses.wildcardTargets(a)
 	if a.topic && a.liveSubs == 0 {
 		am.entry.steps++
-		if len(fed) == 0 {
+		if len(targets) == 0 {
 			return false
 		}
 	}
@@ -73,7 +81,7 @@ func (am *admission) storeSend(a *address, payload []byte, from *clientKey, paye
 	if !a.topic || a.liveSubs > 0 {
 		stays = am.admit(a, &in)
 	}
-	for _, to := range fed {
+	for _, to := range targets {
 		if to.liveSubs > 0 && am.admit(to, &in) {
 			stays = true
 		}
@@ -81,13 +89,14 @@ func (am *admission) storeSend(a *address, payload []byte, from *clientKey, paye
 	return stays
 }
 
-// admit appends a message to a and applies a's TTL, delay and last-value rules. It returns false if a is a topic and
-// no subscription wants the message.
+// admit appends a message to a and applies a's TTL, delay and last-value rules. It returns false if a is a
+// topic and no subscription wants the message, which has then been dropped again.
 func (am *admission) admit(a *address, in *incoming) (stays bool) {
 	mi := am.appendMessage(a, in)
 	if !a.topic {
 		am.addresses.requestDispatch(a.queue)
 	}
+	// Below feature level 3, no rules apply to a message from another address.
 	if in.overlay != nil && !am.cluster.uniformAdmission() {
 		return true
 	}
@@ -131,8 +140,9 @@ func (am *admission) appendMessage(a *address, in *incoming) uint32 {
 	return mi
 }
 
-// movable reports whether an operator may move or delete a queue's message. A message that the current entry
-// created is excluded, because the operator cannot have seen it.
+// movable reports whether an operator may move or delete a queue's message. A link must not hold it, and it
+// must not be purged or, below feature level 3, delayed. A message that the current log entry created is not
+// movable either, because the operator cannot have seen it.
 func (am *admission) movable(s *subscription, mi uint32) bool {
 	msg := am.store.messages.At(mi)
 	return msg.created() == 0 && !am.store.isHeld(mi) && !am.store.purged(s, msg.seq, mi) &&

@@ -2,13 +2,19 @@ package state
 
 import "github.com/oncemq/oncemq/internal/broker/command"
 
+// This file checks sends against the limits that policies put on an address's messages and bytes. In a last-value
+// queue, a message replaces the waiting message with the same key, so it may need no further capacity. A prepared
+// transaction reserves capacity for its sends, because its commit cannot be refused.
+//
+// uniformAdmission is true from feature level 3 on (legacy.go).
+
 // demand is the net change that one command would make to an address with a limit.
 type demand struct {
 	address         *address
 	messages, bytes int64
 	largest         uint32 // size of the largest message
 	// values holds, for each last-value key, the size of the command's latest message with that key. It is nil
-	// for a command with one message.
+	// for a command with one message, which cannot replace a message of its own.
 	values map[valueHash]uint32
 }
 
@@ -19,7 +25,8 @@ func plannedAddress(name string, routing command.Routing) *address {
 }
 
 // addDemand adds one message to d. A message that replaces an older one with the same last-value key adds only
-// the difference in size.
+// the difference in size. A delayed message replaces nothing until it is due, and a message that a link holds
+// is never replaced.
 func (am *admission) addDemand(d *demand, in *incoming) {
 	d.messages++
 	d.bytes += int64(in.size)
@@ -58,8 +65,8 @@ func (am *admission) refusing(a *address) bool {
 	return r.maxMessages != 0 && messages >= r.maxMessages || r.maxBytes != 0 && bytes >= r.maxBytes
 }
 
-// checkDemand returns why an address has no capacity for d, or nil if it has. credited is as for
-// policyTable.refuses.
+// checkDemand returns why an address has no capacity for d, or nil if it has. credited is true if the sender
+// can be throttled by withholding credit, in which case when-full=hold accepts the messages.
 func (am *admission) checkDemand(d *demand, credited bool) *command.Refusal {
 	a := d.address
 	r := am.policies.rulesOf(a)
@@ -90,9 +97,9 @@ func (am *admission) checkForward(a *address, in *incoming) *command.Refusal {
 	return am.checkDemand(&d, false)
 }
 
-// checkSendLimits returns why a sent message does not fit into a or one of its wildcard targets, or nil if it
-// does. a is nil if the send will create the address with that name; below feature level 3 such a send passes
-// every limit. credited is as for policyTable.refuses.
+// checkSendLimits returns why a sent message does not fit into a or one of the wildcard addresses that get a
+// copy, or nil if it fits. a is nil if the send will create the address with that name; below feature level 3
+// such a send passes every limit. credited is as for checkDemand.
 func (am *admission) checkSendLimits(
 	a *address, name string, routing command.Routing, message []byte, credited bool,
 ) *command.Refusal {
@@ -120,9 +127,10 @@ func (am *admission) checkSendLimits(
 type demands struct {
 	all     []*demand
 	of      map[*address]*demand
-	planned map[string]*address
+	planned map[string]*address // placeholders for the addresses that the transaction will create, by name
 }
 
+// at returns the demand for a, and adds an empty one if there is none.
 func (ds *demands) at(a *address) *demand {
 	d := ds.of[a]
 	if d == nil {
@@ -147,8 +155,8 @@ func (ds *demands) plan(s *command.TxSend) *address {
 }
 
 // checkCommitLimits returns why some address has no capacity for a transaction's sends, or nil if all have.
-// Duplicates are not counted. Messages that the transaction consumes from a queue are subtracted, or a consumer
-// could not requeue messages in a full queue.
+// Duplicates are not counted, because they are not stored. Messages that the transaction consumes from a queue
+// are subtracted. Otherwise a consumer of a full queue could not take a message and send one back.
 func (am *admission) checkCommitLimits(c *command.Commit, p *plan) *command.Refusal {
 	if len(am.policies.list) == 0 {
 		return nil
@@ -190,7 +198,8 @@ func (am *admission) checkCommitLimits(c *command.Commit, p *plan) *command.Refu
 // reservation is the total that prepared transactions will send to one address.
 type reservation struct{ messages, bytes uint64 }
 
-// reservations maps address names to reservations. It is rebuilt from the branches on load.
+// reservations maps address names to reservations. It is not stored; Load rebuilds it from the prepared
+// transactions.
 type reservations map[string]reservation
 
 func (rs reservations) add(sends []command.TxSend) {

@@ -6,6 +6,13 @@ import (
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
+// This file moves dead, expired and evicted messages to other queues. Each such move is called a death, and is
+// recorded in the message's overlay: the annotations that are merged over its own when it is delivered. mi and di
+// are the slab indexes of a message and of a delivery, which is a message's state in one subscription. A step is
+// the unit in which the work of a log entry is limited, roughly the cost of touching one message.
+//
+// uniformAdmission and coversAllStates are true from feature level 3 on (legacy.go).
+
 // All temporary queues share one default dead-letter queue, and so do all temporary topics. Otherwise each
 // temporary address could leave a dead-letter queue of its own.
 const (
@@ -13,7 +20,8 @@ const (
 	deadTemporaryTopic = DeadLetterPrefix + "temp-topic"
 )
 
-// defaultDeadLetters returns the name of a's default dead-letter queue. A dead-letter queue is its own.
+// defaultDeadLetters returns the name of a's default dead-letter queue. For a default dead-letter queue, that
+// is the queue itself.
 func (a *address) defaultDeadLetters() string {
 	switch {
 	case a.isDLQ:
@@ -30,7 +38,7 @@ func (a *address) defaultDeadLetters() string {
 // description is the receiver's error text, if any. The address of s must not be its own dead-letter queue.
 func (am *admission) deadLetter(s *subscription, di uint32, reason, description string) {
 	if am.addresses.isOwnDLQ(s.address) {
-		panic("state: this message can't be a dead letter")
+		panic("state: dead-lettering from a queue that is its own dead-letter queue")
 	}
 	mi := am.store.deliveries.At(di).message
 	am.totals.counters.DeadLettered++
@@ -39,7 +47,8 @@ func (am *admission) deadLetter(s *subscription, di uint32, reason, description 
 	am.backlog.unref(s, mi)
 }
 
-// expireFor counts a message that expires for s and forwards it to the expiry address. The caller removes it from s.
+// expireFor counts a message that expires in s, and forwards it to the expiry address. Nothing is forwarded if
+// the policy names no such address, or names the queue itself. The caller removes the message from s.
 func (am *admission) expireFor(s *subscription, mi uint32) {
 	am.totals.counters.ExpiredMessages++
 	name := am.policies.rulesOf(s.address).expiryAddress
@@ -57,13 +66,14 @@ func (am *admission) forward(s *subscription, mi uint32, name, reason, descripti
 		name = s.address.defaultDeadLetters()
 	}
 	if name == s.address.name {
-		am.store.forgetValue(mi) // or the copy would compete with the original for its last-value key
+		am.store.forgetValue(mi) // otherwise the copy would compete with the original for its last-value key
 	}
 	am.admit(am.addresses.queueNamed(name), &in)
 }
 
-// canForward reports whether a message may move from the address from to the named queue. A message that leaves
-// a dead-letter queue has no fallback, so it ignores limits, and only a loop or an unusable name stops it.
+// canForward reports whether the named queue can take a message from the address from. It cannot if the name is
+// unusable, the move would continue a loop, or the queue is full. Limits are ignored if from is a dead-letter
+// queue, because its messages have no other queue to fall back on.
 func (am *admission) canForward(from *address, name string, in *incoming) bool {
 	if !am.addresses.usableTarget(name) || loops(in.overlay, name) {
 		return false
@@ -75,9 +85,9 @@ func (am *admission) canForward(from *address, name string, in *incoming) bool {
 	return from.isDLQ || am.checkForward(to, in) == nil
 }
 
-// departure prepares a message of s for admission to another queue, and adds a death to its annotations. The
-// body stays where it is stored, unless the message came with this entry and has not been written yet. The
-// message's own expiry time is not carried over.
+// departure prepares a message of s for admission to another queue, and adds a death to its overlay. The body
+// stays where it is stored, unless the message came with this log entry and has not been written yet. The
+// message loses its own expiry time, but keeps a delivery time that its sender set and that is still ahead.
 func (am *admission) departure(s *subscription, mi uint32, reason, description string) incoming {
 	msg := am.store.messages.At(mi)
 	in := incoming{
@@ -101,8 +111,8 @@ func (am *admission) departure(s *subscription, mi uint32, reason, description s
 	return in
 }
 
-// evict removes messages from a subscription that is over its limit, for about budget steps, and returns the
-// steps used.
+// evict removes messages from a subscription until it is within its limit, and returns the steps used. It stops
+// early after about budget steps.
 func (am *admission) evict(s *subscription, budget int) (used int) {
 	for used < budget && am.backlog.overLimit(s) {
 		mi, steps := am.backlog.victim(s, budget-used)
@@ -135,6 +145,8 @@ func (am *admission) expire(mi uint32) {
 		}
 		return
 	}
+	// In a topic, msg.delivery counts the subscriptions that still have the message. The message is freed with the
+	// last of them, so the loop must stop there.
 	count, seq := msg.delivery, msg.seq
 	for _, s := range a.subs {
 		di := am.store.deliveryOf(s, mi)
@@ -151,8 +163,8 @@ func (am *admission) expire(mi uint32) {
 	}
 }
 
-// expireIn removes an expired message, which no link holds, from s. From feature level 3 on, it does not count
-// as expired if it was purged or the subscription's selector rejects it.
+// expireIn removes an expired message, which no link holds, from s. From feature level 3 on, the message is
+// neither counted nor forwarded if it was purged from s or the subscription's selector rejects it.
 func (am *admission) expireIn(s *subscription, mi uint32) {
 	if !am.cluster.coversAllStates() || am.backlog.has(s, mi) {
 		am.expireFor(s, mi)

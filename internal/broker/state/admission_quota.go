@@ -2,11 +2,13 @@ package state
 
 import "github.com/oncemq/oncemq/internal/broker/command"
 
-// This file checks the quotas "queues" and "stored-bytes". Each check returns a refusal or nil. A command that
-// adds nothing passes even if the user is over its quota. Refusals of numbered sends are stored, so their
-// wording is part of feature level 3.
+// This file checks a user's quotas "queues" and "stored-bytes". Each function named *OverQuota returns a
+// refusal, or nil if the quota allows the command. A command that adds nothing passes even if the user is over
+// its quota. Some refusals are stored, so that a resend gets the same answer. Their wording can therefore
+// change only with a feature level.
 
-// newQueues returns 1 if creating that address adds to the user's count, and 0 otherwise.
+// newQueues returns how much creating that address adds to the user's count of queues. That is 1, unless the
+// address is exempt or is already counted because a prepared transaction will create it.
 func (x *account) newQueues(name string, routing command.Routing) int {
 	if _, counted := x.preparedTo[name]; counted || !countsAsQueue(name, routing) {
 		return 0
@@ -14,8 +16,9 @@ func (x *account) newQueues(name string, routing command.Routing) int {
 	return 1
 }
 
-// maxFreeReplies is how many queues for the broker's own replies a connection may have outside its user's
-// quota. It needs more than one, because several of its sessions may wait for a reply at once.
+// maxFreeReplies is how many temporary queues for the broker's own replies a connection may have without using
+// its user's quota. A connection needs more than one, because several of its sessions may wait for a reply at
+// once.
 const maxFreeReplies = 16
 
 // freeReplies reports whether a new temporary address of that kind is exempt from the user's quota.
@@ -32,8 +35,8 @@ func (c *conn) freeReplies(kind command.Dynamic) bool {
 	return free < maxFreeReplies
 }
 
-// replacesSubscription reports whether a consumer resumes or replaces a link of its session whose subscription ends
-// with that link.
+// replacesSubscription reports whether a new consumer resumes or replaces a link of its session that has an
+// unnamed subscription. That subscription ends with the old link, so the user's count does not grow.
 func replacesSubscription(c *command.LinkOpen, p *plan) bool {
 	if p.session == nil {
 		return false
@@ -42,7 +45,7 @@ func replacesSubscription(c *command.LinkOpen, p *plan) bool {
 	return old != nil && old.sub.ofTopic() && !old.sub.options.Named()
 }
 
-// bytesOverQuota checks that a user may store more additional bytes.
+// bytesOverQuota returns a refusal if the user's stored bytes may not grow by more.
 func (x *account) bytesOverQuota(more int64) *command.Refusal {
 	have := x.bytes + x.preparedBytes
 	if x.quotas.StoredBytes == 0 || more <= 0 || have+uint64(more) <= x.quotas.StoredBytes {
@@ -58,10 +61,11 @@ func (x *account) bytesOverQuota(more int64) *command.Refusal {
 type spending struct {
 	account *account
 	bytes   int64
-	freed   map[uint32]bool // messages that are already subtracted
+	freed   map[uint32]bool // slab indexes of the messages that are already subtracted
 }
 
-// send adds a message once for each address that would keep it, less the last value that it would replace.
+// send adds the size of a message once for each address that would keep it. In a last-value queue, it subtracts
+// the message that the new one would replace.
 func (s *spending) send(am *admission, a *address, message []byte) {
 	if s.account.payer() == nil {
 		return
@@ -114,8 +118,8 @@ func (am *admission) sendOverQuota(
 	return x.bytesOverQuota(s.bytes)
 }
 
-// commitOverQuota checks a transaction, not counting duplicates. The user's own messages that it consumes are
-// subtracted, or a user at its quota could not process them.
+// commitOverQuota checks a transaction, not counting duplicates. The user's own messages that the transaction
+// consumes are subtracted. Otherwise a user at its quota could not consume a message and send the result.
 func (am *admission) commitOverQuota(c *command.Commit, p *plan) *command.Refusal {
 	x := p.conn.account
 	s, queues := spending{account: x}, 0
@@ -141,6 +145,7 @@ func (am *admission) commitOverQuota(c *command.Commit, p *plan) *command.Refusa
 		settle := &c.Settles[i]
 		l := am.clients.linkOf(p.conn, settle)
 		mi := am.store.deliveries.At(am.store.held(l, settle.Ref)).message
+		// A topic's message is freed only by the last subscription that has it. Its delivery field counts them.
 		if last := l.sub.isQueue() || am.store.messages.At(mi).delivery == 1; last && settle.Outcome == command.Accepted {
 			s.free(am, mi)
 		}

@@ -7,6 +7,15 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
+// A log entry holds records, and a record holds commands. Each node numbers the records that it proposes. An epoch
+// is one period in which a node takes part in the cluster; its connections end with it.
+//
+// A step is the unit in which the work of a log entry is limited, roughly the cost of touching one message. Larger
+// work, such as a purge, is a job that continues in later entries. While there is such work, the leader proposes
+// entries with a Tick command. An effect is a notification for a connection or a node.
+//
+// mutant.On is false except in test builds that inject a bug.
+
 // maxIDPosition is the last position in an entry at which a command may create an object, whose ID is derived
 // from that position. Higher positions are reserved for the IDs of auto-created addresses.
 const maxIDPosition = command.MaxPosition - 1024
@@ -24,25 +33,26 @@ const (
 type plan struct {
 	conn   *conn
 	link   *link
-	filter *filter // selector of the link or subscription being opened
-	// subscription is the one that the command acts on. replace is an existing one that must be deleted first.
+	filter *filter // selector of the link or subscription that is being opened
+	// subscription is the subscription that the command acts on. replace is an existing subscription with the
+	// same name, which must be deleted first.
 	subscription, replace *subscription
 	sender                *sender
 	address               *address
 	session               *session
-	conflict              *conn // already has the container ID or client ID that is wanted
-	branch                *branch
-	branches              *userBranches
+	conflict              *conn         // the connection that already has the requested container ID or client ID
+	branch                *branch       // the prepared transaction that the command refers to
+	branches              *userBranches // all prepared transactions of its user
 	status                txStatus
-	outcome               outcomeRecord
-	reason                string      // why a transaction cannot commit
-	anyUser               bool        // the requester may ask about other users' transactions (C3)
-	repeat                bool        // the send's number already has an outcome
-	resent                bool        // the send's message-id is in its link's resend window
-	idHash                idHash      // hash of that message-id, if attachment is set
-	attachment            *attachment // set if the link has a resend window
-	id                    checkedID   // duplicate ID of a single send
-	ids                   []checkedID // duplicate IDs of a transaction's sends
+	outcome               outcomeRecord // the recorded outcome, if status is txDecided
+	reason                string        // why a transaction cannot commit
+	anyUser               bool          // the requester may ask about other users' transactions
+	repeat                bool          // the client has repeated a numbered send
+	resent                bool          // the client has resent a message that its link's resend window remembers
+	idHash                idHash        // hash of the send's message-id, if attachment is set
+	attachment            *attachment   // set if the link has a resend window
+	id                    checkedID     // duplicate ID of a single send
+	ids                   []checkedID   // duplicate IDs of a transaction's sends
 	refusal               *command.Refusal
 	cause                 *command.CommitRefusal // the refusal that caused reason, if any
 }
@@ -99,8 +109,11 @@ func (m *Machine) beginEntry(index uint64, out Changes, effects []command.Effect
 }
 
 // From feature level 3 on, the background work that an entry does is proportional to its own size. One step of
-// a sweep or an expiry takes microseconds, so with a fixed share a few hundred small entries a second would
-// saturate the apply goroutine.
+// a job or an expiry takes microseconds. If every entry did a fixed amount, a few hundred small entries a
+// second would saturate the apply goroutine.
+//
+// Every entry may do minShare steps, and a tick runs jobs for up to tickShare. Timers get one step for each
+// entryBytesPerStep bytes of the entry.
 const (
 	minShare          = 64
 	tickShare         = 2_000
@@ -108,6 +121,7 @@ const (
 )
 
 // share returns how many steps of background work the entry does: wanted, clamped between minShare and limit.
+// Below feature level 3 it is always limit.
 func (m *Machine) share(limit, wanted int) int {
 	if !m.cluster.since(command.Level3) {
 		return limit
@@ -121,13 +135,15 @@ func (m *Machine) endEntry() []command.Effect {
 	jobs, wanted := budget, tickShare
 	if !m.entry.ticked {
 		// Many client entries are in flight at once, and each would wait for the background work of all those
-		// before it. They therefore do little of it. Ticks do the most, because only one is in flight at a time
-		// and the next follows as soon as it is applied.
+		// before it. Client entries therefore do little of that work. Ticks do most of it, because only one
+		// tick is in flight at a time.
 		jobs, wanted = m.entry.minSteps, m.entry.steps
 	}
-	if m.entry.jobsPending { // otherwise a small job can finish in the entry that starts it
+	if m.entry.jobsPending {
+		// a new job keeps the larger budget, so that a small one finishes in the entry that starts it
 		jobs = m.share(jobs, wanted)
 	}
+	// Jobs get four fifths at most, so that some steps are left for dispatch.
 	budget -= m.runJobs(jobs * 4 / 5)
 	m.dispatcher.dispatchAll(budget)
 	m.operator.countDisplaced()
@@ -161,9 +177,10 @@ func (m *Machine) applyRecord() error {
 	return m.decoder.Err()
 }
 
-// inSequence reports whether the current record is the next one in its node's current epoch. This check applies
-// each record exactly once and in order, however often it is proposed [1.1, 1.2]. inSequence also emits the
-// effect that confirms the record, or that asks for a missing one.
+// inSequence reports whether the current record is the next one in its node's current epoch, and if so counts
+// it as applied. This applies each record exactly once and in order, however often it is proposed (see [1.1,
+// 1.2] in docs/internals/rules.md). inSequence also emits the effect that confirms the record, or that asks the
+// node for a missing one.
 func (m *Machine) inSequence() bool {
 	n := m.members.nodes[m.entry.record.Node]
 	former := n != nil && n.epoch != m.entry.record.Epoch
@@ -205,11 +222,11 @@ func (m *Machine) execute(c command.Command) {
 }
 
 // guardedCheck turns a panic in the check step into a refusal. Checks are deterministic and change nothing, so
-// every node refuses alike and the cluster keeps running [4.4].
+// every node refuses the same command and the cluster keeps running.
 func (m *Machine) guardedCheck(c command.Command, p *plan) (v checkResult) {
 	defer func() {
 		if r := recover(); r != nil {
-			if _, local := r.(pageFault); local { // a local read error, which the other nodes do not have
+			if _, local := r.(pageFault); local { // a disk error on this node only, so refusing would make it diverge
 				panic(r)
 			}
 			v = p.refuse(&command.Refusal{
@@ -221,8 +238,9 @@ func (m *Machine) guardedCheck(c command.Command, p *plan) (v checkResult) {
 	return m.check(c, p)
 }
 
-// runJobs continues the work that spans several entries for at most budget steps, and returns the steps taken.
-// It removes retired sessions, returns the deliveries of ended links, deletes and purges, and then sweeps.
+// runJobs continues the work that spans several entries for about budget steps, and returns the steps taken. In
+// this order, it removes the sessions from before a restore, returns the deliveries of ended links, deletes and
+// purges, and applies changed policies to stored messages.
 func (m *Machine) runJobs(budget int) int {
 	before := m.entry.steps
 	m.sessions.forgetRetired(before + budget)
@@ -230,9 +248,9 @@ func (m *Machine) runJobs(budget int) int {
 	return m.entry.steps - before
 }
 
-// applyPart appends one part of a large command to the earlier ones, and executes the result after the last
-// part. A part that is out of order is dropped, because a node sends one large command at a time and its parts
-// in order.
+// applyPart appends one part of a large command to the earlier ones, and executes the command after the last
+// part. A part that is out of order is discarded together with the earlier ones. That does not happen with a
+// correct node, which sends one large command at a time and its parts in order.
 func (m *Machine) applyPart(c *command.Part) error {
 	body, complete := m.members.joinPart(c)
 	if !complete {
@@ -249,8 +267,8 @@ func (m *Machine) applyPart(c *command.Part) error {
 	return m.inner.Err()
 }
 
-// runTimers handles the timers that are due, earliest first, for at most the given number of steps. Every entry
-// handles a few and a Tick handles more, so a million messages that expire at once do not stall clients [4.5].
+// runTimers handles the timers that are due, for about the given number of steps. Every entry handles a few and
+// a Tick handles more, so a million messages that expire at once do not stall clients.
 func (m *Machine) runTimers(steps int) {
 	limit := m.entry.steps + steps
 	m.sessions.expireSessions(limit)

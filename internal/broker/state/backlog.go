@@ -8,8 +8,20 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// backlog keeps the order of the messages that wait in each subscription: priorities, selectors, groups, delays and
-// last values. It finds the next message for a link and the next one to evict.
+// A subscription has three kinds of waiting message. An unread message is at or after the cursor of its priority. A
+// returned message is in the heap s.returned, typically because a link has given it back or its delay has ended. A
+// restricted message was also given back, but excludes some links, because they settled it as undeliverable-here.
+// It is in the list s.restricted instead.
+//
+// mi and di are the slab indexes of a message and of a delivery, which is a message's state in one subscription.
+// Returned and restricted messages have a delivery, and unread ones have none. A link is live until it ends. A step
+// is the unit in which the work of a log entry is limited, roughly the cost of touching one message.
+//
+// mutant.On is false except in test builds that inject a bug.
+
+// backlog keeps the order of the messages that wait in each subscription, taking into account priorities,
+// selectors, groups, delays and last values. It finds the next message for a link, and the next message to
+// evict.
 type backlog struct {
 	writer    *writer
 	entry     *entry
@@ -31,7 +43,9 @@ type dirtyBacklog struct {
 	groups []groupRef
 }
 
-// has reports whether a message belongs to s, in any state.
+// has reports whether a message of the subscription's address belongs to s, whether it is waiting, delayed or
+// held by a link. It is false for a message that was purged from s. In a topic it is also false if s has
+// consumed or skipped the message, or if the selector of s rejects it.
 func (bl *backlog) has(s *subscription, mi uint32) bool {
 	seq := bl.store.messages.At(mi).seq
 	if s.isQueue() {
@@ -45,7 +59,7 @@ func (bl *backlog) has(s *subscription, mi uint32) bool {
 	return seq >= max(pr.cursor, pr.purgeTo) && bl.store.selects(s, mi)
 }
 
-// isRestricted reports whether some live link has marked the delivery undeliverable-here. It first drops the
+// isRestricted reports whether a delivery excludes any live link. As a side effect, it drops the delivery's
 // exclusions of links that have ended.
 func (bl *backlog) isRestricted(s *subscription, di uint32) bool {
 	e, ok := bl.store.excluded[di]
@@ -58,19 +72,24 @@ func (bl *backlog) isRestricted(s *subscription, di uint32) bool {
 	return e.n > 0
 }
 
-// reinsert makes a returned message wait again at its original position.
+// reinsert makes a returned message wait again at its original position: in s.restricted if it excludes links,
+// and otherwise in s.returned.
 func (bl *backlog) reinsert(s *subscription, di uint32) {
 	d := bl.store.deliveries.At(di)
 	d.gen = s.purgeGen
 	seq := bl.store.messages.At(d.message).seq
 	excluded, ok := bl.store.excluded[di]
-	if ok && len(s.restricted) >= maxRestricted { // the list is full, which only a dead-letter queue allows
+	// If the list is full, dispatcher.requeue normally dead-letters the message before it gets here. A queue that
+	// is its own dead-letter queue cannot do that. It keeps the message and drops the exclusions, so at worst a
+	// link gets a message again that it has refused.
+	if ok && len(s.restricted) >= maxRestricted {
 		bl.store.dropExclusions(di)
 		ok = false
 	}
 	if ok {
 		at, _ := slices.BinarySearchFunc(s.restricted, seq, restrictedMessage.compare)
 		s.restricted = slices.Insert(s.restricted, at, restrictedMessage{seq, excluded})
+		// If s evicts when it is full, the message is a candidate again. pushReturned does the same.
 		if s.idle.all {
 			bl.noteIdle(s, seq)
 		}
@@ -82,8 +101,10 @@ func (bl *backlog) reinsert(s *subscription, di uint32) {
 	bl.addresses.requestDispatch(s)
 }
 
-// exclude records that l must not get a held delivery again. It returns false if maxExcluded other live links
-// are already excluded.
+// exclude records that l, which holds the delivery, must not get it again. If maxExcluded other live links are
+// already excluded, it returns false, and the caller must dead-letter the message. A queue that is its own
+// dead-letter queue has nowhere to move the message, so there exclude drops the oldest exclusion and returns
+// true.
 func (bl *backlog) exclude(l *link, di uint32) bool {
 	e := bl.store.excluded[di]
 	if l.ended || e.has(l.id) {
@@ -94,7 +115,7 @@ func (bl *backlog) exclude(l *link, di uint32) bool {
 		if !bl.addresses.isOwnDLQ(l.sub.address) {
 			return false
 		}
-		copy(e.link[:], e.link[1:]) // a dead-letter queue drops the oldest exclusion instead
+		copy(e.link[:], e.link[1:]) // drop the oldest exclusion
 		e.n--
 	}
 	e.link[e.n] = l.id
@@ -103,7 +124,8 @@ func (bl *backlog) exclude(l *link, di uint32) bool {
 	return true
 }
 
-// forgetExclusions drops the exclusions of ended links from the restricted messages of s.
+// forgetExclusions drops the exclusions of ended links from the restricted messages of s. A message that has no
+// exclusions left moves to s.returned.
 func (bl *backlog) forgetExclusions(s *subscription) {
 	keep := s.restricted[:0]
 	for _, p := range s.restricted {
@@ -116,13 +138,13 @@ func (bl *backlog) forgetExclusions(s *subscription) {
 			bl.pushReturned(s, p.seq)
 		}
 	}
-	bl.entry.steps += len(s.restricted) / passedPerStep // cheaper than touching a message
+	bl.entry.steps += len(s.restricted) / passedPerStep // scanning the list costs a fraction of a step per element
 	s.restricted = keep
 	bl.addresses.requestDispatch(s)
 }
 
-// detachWaiting takes a message that no link holds out of the backlog of s. It drops the message's delivery, if
-// there is one, and otherwise accounts for it at the cursor.
+// detachWaiting takes a message that no link holds out of the backlog of s, and drops its delivery if it has
+// one. The message stays stored until the caller calls unref.
 func (bl *backlog) detachWaiting(s *subscription, mi uint32) {
 	di, seq := bl.store.deliveryOf(s, mi), bl.store.messages.At(mi).seq
 	if di == 0 {
@@ -132,24 +154,26 @@ func (bl *backlog) detachWaiting(s *subscription, mi uint32) {
 		}
 		return
 	}
+	// A purged or delayed message is in neither s.returned nor s.restricted.
 	if d := bl.store.deliveries.At(di); d.gen == s.purgeGen && d.flags&deliveryDelayed == 0 {
 		bl.take(s, seq, mi)
 	}
 	bl.store.dropDelivery(s, di)
 }
 
-// markIfAhead adds a skip marker for a message that s is done with but other subscriptions still need. Without
-// the marker, the cursor of s would later reach the message and deliver it.
-func (bl *backlog) markIfAhead(s *subscription, mi uint32) {
+// skipIfAhead makes the cursor of s pass over a topic's message that s no longer needs but other subscriptions
+// do. If the cursor has yet to reach the message, it adds a skip marker, which is a delivery with the flag
+// deliverySkipped. Without the marker, s would deliver the message later.
+func (bl *backlog) skipIfAhead(s *subscription, mi uint32) {
 	if seq := bl.store.messages.At(mi).seq; !s.deleting && seq >= s.priority(seq).cursor &&
 		bl.store.deliveryOf(s, mi) == 0 {
 		bl.addSkipMarker(s, mi)
 	}
 }
 
-// nextFor returns the number of the next message for l, which has no selector: the first waiting message that
-// does not exclude l. passed counts the messages that did exclude it. The caller must have called skipTaken, so
-// that the first cursor with unread messages points at one.
+// nextFor returns the sequence number of the first waiting message that does not exclude l. l must have no
+// selector. passed counts the earlier messages that do exclude l. The caller must have called skipTaken, so
+// that the cursor of the highest priority with unread messages points at an unread message and not at a gap.
 func (bl *backlog) nextFor(s *subscription, l *link) (seq uint64, ok bool, passed int) {
 	seq, ok = bl.firstReturned(s)
 	for at := range s.priorities {
@@ -164,7 +188,9 @@ func (bl *backlog) nextFor(s *subscription, l *link) (seq uint64, ok bool, passe
 	return s.withRestricted(l, seq, ok)
 }
 
-// take removes a waiting message from the cursor's range or from the returned messages, wherever it is.
+// take stops a message from waiting. For an unread message, it advances the cursor, or counts a gap ahead of
+// the cursor. A restricted message is deleted from s.restricted. A returned message is popped from s.returned
+// if it is at the top. Otherwise its entry goes stale, and firstReturned or pushReturned drops it later.
 func (bl *backlog) take(s *subscription, seq uint64, mi uint32) {
 	if bl.store.deliveryOf(s, mi) == 0 {
 		switch pr := s.priority(seq); {
@@ -173,7 +199,7 @@ func (bl *backlog) take(s *subscription, seq uint64, mi uint32) {
 		case seq > pr.cursor:
 			pr.taken++
 		default:
-			panic("state: a message is handed out that doesn't wait")
+			panic("state: took a message that is before the cursor and has no delivery")
 		}
 		return
 	}
@@ -185,18 +211,19 @@ func (bl *backlog) take(s *subscription, seq uint64, mi uint32) {
 		s.returned.Pop()
 	}
 	if s.numReturned--; s.numReturned < 0 {
-		panic("state: a message is handed out that doesn't wait")
+		panic("state: took more returned messages than were waiting")
 	}
 }
 
-// activeLink returns the index in s.ready of the one link that receives from an exclusive subscription. That is
-// the link that got the last message or, if it has ended, the oldest live link. The result is -1 if that link
-// has no credit, or if another link still holds deliveries, which must be settled or returned first to keep the
-// order (C11).
+// activeLink returns the index in s.ready of the active link of an exclusive subscription. Only that link gets
+// messages, and the others are standby links. The active link is the one that got the last message or, if that has
+// ended, the oldest live link. The result is -1 if there is no such link or it has no credit. It is also -1 while
+// another link holds deliveries, which must be settled or returned first to keep the order (rule C11 in
+// docs/internals/rules.md).
 func (s *subscription) activeLink() int {
 	byID := func(l *link, id uint64) int { return cmp.Compare(l.id, id) }
-	at, lives := slices.BinarySearchFunc(s.links, s.lastLink, byID)
-	if !lives {
+	at, live := slices.BinarySearchFunc(s.links, s.lastLink, byID)
+	if !live {
 		at = 0
 	}
 	if len(s.links) == 0 || s.inFlight != uint64(s.links[at].held) {
@@ -208,8 +235,9 @@ func (s *subscription) activeLink() int {
 	return -1
 }
 
-// releaseStandbyGroups frees up to budget groups that standby links own, so that the active link can take them,
-// and returns how many it freed. Standby links hold no deliveries, so the order within each group is safe.
+// releaseStandbyGroups frees up to budget message groups that standby links own, so that the active link can
+// take them, and returns how many it freed. This keeps the order within each group, because activeLink finds a
+// link only if no standby link holds a delivery.
 func (bl *backlog) releaseStandbyGroups(s *subscription, budget int) (used int) {
 	at := s.activeLink()
 	if at < 0 || !bl.cluster.standbyHasGroups(s, s.ready[at]) {

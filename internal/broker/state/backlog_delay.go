@@ -2,14 +2,20 @@ package state
 
 import msgcodec "github.com/oncemq/oncemq/internal/message"
 
+// This file delays the messages whose senders ask for a later delivery. mi and di are the slab indexes of a message
+// and of a delivery, which is a message's state in one subscription.
+//
+// coversAllStates is true from feature level 3 on (legacy.go).
+
 // Annotations that delay a message: until a time in ms since 1970, or for a number of ms.
 const (
 	annotationDeliveryTime  = "x-opt-delivery-time"
 	annotationDeliveryDelay = "x-opt-delivery-delay"
 )
 
-// dueAt returns when a message that arrives now may be delivered, or 0 if it may be delivered at once. See
-// wallClock.after for the encoding.
+// dueAt returns when a message that arrives now may be delivered, or 0 if it may be delivered at once. The
+// result is a message time. A message time is a wall-clock time if it is positive, and a negated steady time if
+// it is negative (see wallClock.after).
 func dueAt(head *msgcodec.Head, t *wallClock) int64 {
 	if head.MessageAnnotations == nil {
 		return 0
@@ -32,9 +38,9 @@ func dueAt(head *msgcodec.Head, t *wallClock) int64 {
 	return due
 }
 
-// delay hides a newly stored message from all subscriptions until the time at. Each subscription gets a
-// delivery without a link, so that its cursor skips the message. Once the message is due, it waits among the
-// returned ones.
+// delay hides a newly stored message from all subscriptions until the message time at. Each subscription that
+// wants the message gets a delivery without a link, so that its cursor passes over the message. Once the
+// message is due, it waits among the returned messages.
 func (bl *backlog) delay(a *address, mi uint32, at int64) {
 	bl.store.setDue(mi, at)
 	if !a.topic {
@@ -44,10 +50,12 @@ func (bl *backlog) delay(a *address, mi uint32, at int64) {
 	seq := bl.store.messages.At(mi).seq
 	for _, s := range a.subs {
 		switch {
+		// The subscription is gone, or has already skipped the message.
 		case s.deleting || seq < s.priority(seq).cursor || bl.store.deliveryOf(s, mi) != 0:
 		case !bl.cluster.coversAllStates() || bl.store.selects(s, mi):
 			bl.delayFor(s, mi)
 		default:
+			// The selector rejects the message. If no other subscription has it, skip frees it.
 			if bl.skip(s, mi); bl.store.find(a, seq) == 0 {
 				return
 			}
@@ -55,6 +63,7 @@ func (bl *backlog) delay(a *address, mi uint32, at int64) {
 	}
 }
 
+// delayFor takes an unread message out of the cursor's way, and gives it a delayed delivery in s.
 func (bl *backlog) delayFor(s *subscription, mi uint32) {
 	seq := bl.store.messages.At(mi).seq
 	if pr := s.priority(seq); pr.cursor == seq {

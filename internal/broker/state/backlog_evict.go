@@ -2,10 +2,19 @@ package state
 
 import "github.com/oncemq/oncemq/internal/broker/state/seqnum"
 
-// An address with when-full=ring or when-full=dead-letter evicts messages at the end of each entry, after
-// dispatch. A subscription that is over its limit is therefore always in addressTable.toDispatch.
+// An address with when-full=ring or when-full=dead-letter accepts messages beyond its limit, and evicts old
+// ones at the end of each log entry, after dispatch. A subscription stays in addressTable.toDispatch for as
+// long as it is over its limit.
+//
+// Two kinds of message can be evicted. An unread message is at or after the subscription's cursor. An idle
+// message has a delivery record but no link: it was returned, or is delayed or in back-off. mi is the slab
+// index of a message, and 0 means none. A step is the unit in which the work of a log entry is limited, roughly
+// the cost of touching one message.
+//
+// coversAllStates is true from feature level 3 on (legacy.go).
 
-// overLimit reports whether s must evict a message. Messages that links hold are neither counted nor evicted.
+// overLimit reports whether s must evict a message. Messages that links hold are never evicted, and from
+// feature level 3 on they are not counted. The limit on bytes never evicts the last message.
 func (bl *backlog) overLimit(s *subscription) bool {
 	a := s.address
 	if s.isQueue() && a.topic || !bl.policies.evicts(a) {
@@ -15,7 +24,7 @@ func (bl *backlog) overLimit(s *subscription) bool {
 	switch {
 	case !bl.cluster.coversAllStates():
 		n, bytes = s.sizeLevel2()
-	case a.sweep != nil: // the sweep may remove enough
+	case a.sweep != nil: // a job is applying changed policies, and may remove enough messages
 		return false
 	case s.purging() || s.discarding() || len(s.purgedReturns) > 0: // the bytes still include purged messages
 		bytes = 0
@@ -24,8 +33,8 @@ func (bl *backlog) overLimit(s *subscription) bool {
 	return r.maxMessages != 0 && n > r.maxMessages || r.maxBytes != 0 && n > 1 && bytes > r.maxBytes
 }
 
-// victim returns the message to evict, which is the oldest one of the lowest priority. It returns 0 if the
-// budget runs out first.
+// victim returns the message to evict, which is the oldest one of the lowest priority. It returns 0 if there is
+// none, or if the budget of steps runs out first.
 func (bl *backlog) victim(s *subscription, budget int) (mi uint32, steps int) {
 	if !bl.cluster.coversAllStates() {
 		return bl.victimLevel2(s, budget)
@@ -41,8 +50,8 @@ func (bl *backlog) victim(s *subscription, budget int) (mi uint32, steps int) {
 	return bl.store.find(s.address, seq), steps
 }
 
-// unreadVictim returns the oldest unread message of the lowest priority, or 0 if there is none. done is false if the
-// budget ran out first.
+// unreadVictim returns the sequence number of the oldest unread message of the lowest priority, or 0 if there
+// is none. It advances that cursor past any gaps. done is false if the budget ran out first.
 func (bl *backlog) unreadVictim(s *subscription, budget int) (seq uint64, steps int, done bool) {
 	for at := len(s.priorities) - 1; at >= 0; at-- {
 		if s.unreadIn(at) != 0 {
@@ -56,7 +65,8 @@ func (bl *backlog) unreadVictim(s *subscription, budget int) (seq uint64, steps 
 	return 0, 0, true
 }
 
-// idleVictim returns the first message to evict among those that have a delivery but no link.
+// idleVictim returns the sequence number of the first idle message to evict. It drops stale entries from the
+// heap.
 func (bl *backlog) idleVictim(s *subscription) (seq uint64, ok bool) {
 	s.idle.complete(s)
 	for {
@@ -68,13 +78,14 @@ func (bl *backlog) idleVictim(s *subscription) (seq uint64, ok bool) {
 	}
 }
 
-// idleHeap orders a subscription's idle messages for eviction. An idle message has a delivery but no link: it
-// is returned, delayed or in back-off. Removal is lazy. A restarted node rebuilds the heap without stale
-// entries, so work on it must cost no steps.
+// idleHeap orders a subscription's idle messages for eviction. Removal is lazy, so it may have stale entries.
+// Work on the heap must cost no steps: all nodes must count the same steps, and a restarted node rebuilds the
+// heap without the stale entries.
 type idleHeap struct {
 	heap seqnum.Heap // results of seqnum.EvictionKey
 	// all is true once the heap includes the returned messages. Until the first eviction it has only the
-	// delayed ones, which are in no other list. That way, subscriptions that never evict do not pay for it.
+	// delayed messages, which are in no other list. Subscriptions that never evict thus avoid keeping their
+	// returned messages in a second heap.
 	all bool
 }
 
@@ -111,7 +122,7 @@ func (bl *backlog) noteIdle(s *subscription, seq uint64) {
 	h.heap.Prune(func(key uint64) bool { return !bl.isIdle(s, seqnum.EvictionKey(key)) })
 }
 
-// removeWaiting removes a message that no link holds from s.
+// removeWaiting removes a message that no link holds from s, and frees it unless another subscription has it.
 func (bl *backlog) removeWaiting(s *subscription, mi uint32) {
 	bl.detachWaiting(s, mi)
 	bl.unref(s, mi)

@@ -8,20 +8,29 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
+// This file finds the next message for a link that has a selector. The link scans the waiting messages of each
+// priority in order, and keeps its scan position between log entries. A returned message may lie before that
+// position, so it is evaluated when it returns.
+//
+// mi and di are the slab indexes of a message and of a delivery, which is a message's state in one subscription. A
+// step is the unit in which the work of a log entry is limited, roughly the cost of touching one message.
+//
+// mutant.On is false except in test builds that inject a bug.
+
 // filter is the selector of a link or a subscription. For a link it also records how far the selector has
 // scanned, so that no message is evaluated twice.
 type filter struct {
 	encoded  []byte
 	selector *selector.Selector
 	text     string   // the selector as the client wrote it; kept only for named subscriptions
-	scan     []uint64 // for each priority, the next number to examine
+	scan     []uint64 // for each priority, the next sequence number to examine
 	// matched holds the returned messages before scan that match. All other waiting messages before scan are
 	// known not to match. The heap may have stale entries.
 	matched seqnum.Heap
 }
 
 // newFilter decodes a selector, and returns nil for an empty one. An error means that this version cannot read
-// the encoding, which only a newer gateway node could have produced.
+// the encoding, which only a node with a newer version could have produced.
 func newFilter(encoded []byte) (*filter, error) {
 	if len(encoded) == 0 {
 		return nil, nil
@@ -41,8 +50,9 @@ func (f *filter) resetScan(a *address) {
 	}
 }
 
-// rescanFrom moves the scan position of one priority back to from. It drops the matches after that position,
-// because a restarted node would not have them either, and the scan finds them again.
+// rescanFrom moves the scan position of the priority with index at back to from. It drops the matches from that
+// position on, which the scan will find again. A restarted node would not have those matches either, and all
+// nodes must behave alike.
 func (f *filter) rescanFrom(at int, from uint64) {
 	f.scan[at] = from
 	f.matched.Prune(func(seq uint64) bool { return seqnum.ComparePriority(seq, from) == 0 && seq >= from })
@@ -64,10 +74,13 @@ func (f *filter) sourceText() string {
 	return f.text
 }
 
-// headPerStep is how many bytes of a message's head a selector reads in one step.
+// headPerStep is how many bytes of a message's head, the sections before its body, a selector reads in one
+// step.
 const headPerStep = 4096
 
-// eligible reports whether a waiting message may go to l, which has a selector.
+// eligible reports whether a waiting message may go to l, which has a selector. The message must match the
+// selector, must not have been settled as undeliverable-here by l, and must not belong to another link's group.
+// A message that any link has settled that way is outside its group.
 func (bl *backlog) eligible(s *subscription, l *link, mi uint32) bool {
 	if s.ofTopic() && !bl.has(s, mi) {
 		return false
@@ -84,6 +97,7 @@ func (bl *backlog) eligible(s *subscription, l *link, mi uint32) bool {
 }
 
 // firstMatched returns the first message before l's scan position that is still waiting and that l may receive.
+// It drops the stale entries before it.
 func (bl *backlog) firstMatched(s *subscription, l *link) (seq uint64, ok bool) {
 	f := l.filter
 	for {
@@ -101,7 +115,8 @@ func (bl *backlog) firstMatched(s *subscription, l *link) (seq uint64, ok bool) 
 }
 
 // nextMatch returns the first waiting message that matches l's selector. It examines about budget messages at
-// most, at one step each, and the next call continues where it stopped.
+// most, at one step each. ok is false if there is no match or the budget ran out; the next call continues where
+// this one stopped.
 func (bl *backlog) nextMatch(s *subscription, l *link, budget int) (seq uint64, ok bool, steps int) {
 	seq, ok = bl.firstMatched(s, l)
 	for at := range l.filter.scan {
@@ -116,14 +131,15 @@ func (bl *backlog) nextMatch(s *subscription, l *link, budget int) (seq uint64, 
 	return seq, ok, steps
 }
 
-// scanPriority does the work of nextMatch for one priority. If it finds a match that comes before *seq, it sets
-// *seq and *ok. done is false if the budget ran out.
+// scanPriority does the work of nextMatch for the priority with index at. If it finds a match that comes before
+// *seq, it sets *seq and *ok. done is false if the budget ran out. used is steps plus the steps of this call.
 func (bl *backlog) scanPriority(
 	s *subscription, l *link, at int, seq *uint64, ok *bool, steps, budget int,
 ) (done bool, used int) {
 	a, scan := s.address, &l.filter.scan[at]
 	for before := *scan; ; steps++ {
 		if *scan != before {
+			// The scan position is stored in the link's credit record.
 			bl.links.markCredit(l)
 		}
 		if *scan >= a.nextSeq[at] || *ok && seqnum.Order(*scan) >= seqnum.Order(*seq) {
@@ -134,6 +150,7 @@ func (bl *backlog) scanPriority(
 		}
 		n := uint64(1)
 		bl.entry.headBuf = bl.entry.headBuf[:0]
+		// Skip a whole chunk of sequence numbers if it has no messages.
 		if chunkNo := *scan >> chunkBits; !bl.store.hasChunk(a, chunkNo) {
 			n = min((chunkNo+1)<<chunkBits, a.nextSeq[at]) - *scan
 		} else if mi := bl.store.find(a, *scan); mi != 0 && bl.store.isWaiting(s, *scan, mi) && bl.eligible(s, l, mi) {
@@ -156,7 +173,8 @@ func (l *link) hasUnscanned() bool {
 	return false
 }
 
-// offer evaluates a returned message for the links whose selectors have already scanned past it.
+// offer evaluates a returned message for the links whose selectors have already scanned past it, and adds it to
+// their matches.
 func (bl *backlog) offer(s *subscription, seq uint64, mi uint32) {
 	for _, l := range s.filtered {
 		if l.filter.scan[s.address.priorityIndex(seq)] <= seq || mutant.On(mutant.BackUnseen) {
@@ -202,9 +220,9 @@ func (bl *backlog) pushReturned(s *subscription, seq uint64) {
 	s.returned.Prune(func(seq uint64) bool { return !bl.isReturned(s, seq) })
 }
 
-// skipTaken advances the cursors past messages that were taken out of order, until one cursor points at a
-// waiting message or all are at the end. It returns how many numbers it skipped. done is false if the budget
-// ran out first.
+// skipTaken advances the cursors past the gaps left by messages that were taken out of order. It goes from the
+// highest priority down, until one cursor points at a waiting message or all are at the end. It returns how
+// many numbers it skipped. done is false if the budget of steps ran out first.
 func (bl *backlog) skipTaken(s *subscription, budget int) (skipped int, done bool) {
 	for at := range s.priorities {
 		n, done := bl.skipTakenIn(s, at, budget*passedPerStep-skipped)

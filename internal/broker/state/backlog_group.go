@@ -10,30 +10,37 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// Message groups. All messages with the same group-id (AMQP 1.0 section 3.2.4, or JMSXGroupID) go to one link,
-// the group's owner: the link that got the first of them, for as long as it is live. A group changes owner only
-// while none of its messages is in flight, so they are processed in order (C11).
+// Message groups. All messages with the same group-id (AMQP 1.0 section 3.2.4, or JMSXGroupID) go to one link, the
+// group's owner. That is the link that got the first of them, for as long as it is live, which means until it ends.
+// A group changes owner only while none of its messages is in flight, so they are processed in order (rule C11 in
+// docs/internals/rules.md).
 //
-// Only the owners and the subscription's scan position are stored. In memory, the waiting messages before the
-// scan position are indexed in heaps, one for each group and one for messages without an owner. A link
-// therefore never has to skip another link's message twice. Load rebuilds the heaps.
+// Each subscription scans its waiting messages and indexes them in heaps: one for each group, and one for the
+// messages without an owner. A link therefore never has to skip another link's message twice. Only the owners
+// and the scan position are stored, and Load rebuilds the heaps.
+//
+// mi and di are the slab indexes of a message and of a delivery, which is a message's state in one
+// subscription.
+//
+// mutant.On is false except in test builds that inject a bug.
 
 // group is one message group in one subscription: its owner and its waiting messages.
 type group struct {
-	id     uint32 // its group code without the lowest bit
+	id     uint32 // its group code (see groupCodeOf), shifted right by one bit
 	stored bool   // has a key on disk
 	marked bool   // is in dirty.groups
 	// closed is true if the last delivered message was marked as the end of the group.
 	closed     bool
 	owner      uint64 // ID of the owning link, or 0; an ended link stays the owner until held is 0
-	assignment uint64 // when it got its owner, as a value of groups.lastAssignment
-	held       uint32 // deliveries of the group that links hold
-	// waiting holds the group's indexed messages. first is the number by which the group is sorted in listedIn,
-	// which is either its owner's heap or groups.orphaned.
+	assignment uint64 // the value of groups.lastAssignment when it got its owner
+	held       uint32 // number of the group's deliveries that links hold
+	// waiting holds the group's indexed messages. first is the sequence number of the first of them, or 0 if
+	// there is none; it may be stale. The group is sorted by first in the heap listedIn, which is either its
+	// owner's link.groups or groups.orphaned.
 	waiting   waitHeap
 	first     uint64
 	listedIn  *timers.Heap[*group]
-	heapIndex [2]int // in listedIn, and in groups.byAge
+	heapIndex [2]int // its index + 1 in listedIn, and in groups.byAge
 }
 
 // groups is the group state of a subscription. It is created with the first grouped message.
@@ -45,7 +52,7 @@ type groups struct {
 	scan     []uint64
 	unowned  waitHeap            // messages that have no group, or whose group had no owner when they were indexed
 	orphaned timers.Heap[*group] // groups that have waiting messages but no live owner
-	byAge    timers.Heap[*group] // stored groups, oldest assignment first
+	byAge    timers.Heap[*group] // groups that have an owner, oldest assignment first
 }
 
 // maxGroups is how many groups a subscription remembers. Above that, it forgets the group with the oldest
@@ -66,6 +73,7 @@ func groupCodeOf(head *msgcodec.Head) uint32 {
 	if len(id) == 0 || mutant.On(mutant.GroupIgnored) {
 		return 0
 	}
+	// The hash is at least 1, so that the code is never 0.
 	code := max(uint32(xxhash.Sum64(id))&^1, 2)
 	if head.GroupSequence() == 1<<32-1 { // ActiveMQ closes a group with the sequence number -1
 		code |= 1
@@ -73,7 +81,8 @@ func groupCodeOf(head *msgcodec.Head) uint32 {
 	return code
 }
 
-// HeapKey sorts groups by their first waiting message in heap 0, and by the age of their assignment in heap 1.
+// HeapKey sorts groups by the age of their assignment in groups.byAge (which == 1). In the other heaps it sorts
+// them by their first waiting message. Key 0 keeps a group out of a heap.
 func (g *group) HeapKey(which int) int64 {
 	switch {
 	case which == 1:
@@ -81,14 +90,16 @@ func (g *group) HeapKey(which int) int64 {
 	case g.first == 0:
 		return 0
 	}
-	return int64(seqnum.Order(g.first) ^ 1<<63) // never 0, because each priority counts from 1
+	// flipping the top bit keeps the order in a signed key; the result is never 0
+	return int64(seqnum.Order(g.first) ^ 1<<63)
 }
 
 func (g *group) Before(other *group) bool { return g.id < other.id }
 func (g *group) HeapIndex(which int) *int { return &g.heapIndex[which] }
 
-// grouping reports whether groups matter for s, which they do if it can have several links. An unshared
-// subscription starts to use them once a link with link.shares has received a grouped message.
+// grouping reports whether s must honour groups, which is the case if it can have several links. An unshared
+// subscription can have several only if they set link.shares. It honours groups once such a link has received a
+// grouped message.
 func (s *subscription) grouping() bool { return s.isQueue() || s.options.Shared || s.groups != nil }
 
 func newGroups() *groups {
@@ -107,14 +118,15 @@ func (bl *backlog) initGroups(s *subscription) *groups {
 	return gs
 }
 
-// mayReceive reports whether l may receive the next message of g. g may be nil.
+// mayReceive reports whether l may receive the next message of g: either l owns g, or g has no live owner and
+// nothing in flight. It is true if g is nil.
 func (bl *backlog) mayReceive(l *link, g *group) bool {
 	return g == nil || g.owner == l.id || g.held == 0 && !bl.links.isLive(g.owner)
 }
 
-// groupAllows reports whether a waiting message has no group, or one that l may receive from. Callers skip this
-// check for a message that was marked undeliverable-here: it has left its group, so that any other link can
-// take it.
+// groupAllows reports whether a waiting message has no group, or a group that l may receive from. Callers skip
+// this check for a message that a link has settled as undeliverable-here. Such a message has left its group, so
+// that a link other than the owner can take it.
 func (bl *backlog) groupAllows(s *subscription, l *link, mi uint32) bool {
 	if s.groups == nil {
 		return true
@@ -136,7 +148,7 @@ func (bl *backlog) joinGroup(s *subscription, l *link, di, code uint32) {
 	}
 	g.held++
 	if g.owner != l.id {
-		bl.assign(s, g, l)
+		bl.assignGroup(s, g, l)
 	}
 	bl.store.deliveries.At(di).flags |= deliveryGrouped
 	if closes := code&1 != 0; closes != g.closed {
@@ -145,8 +157,9 @@ func (bl *backlog) joinGroup(s *subscription, l *link, di, code uint32) {
 	}
 }
 
-// assign makes l the owner of g. If the subscription now has too many groups, it forgets a few old ones.
-func (bl *backlog) assign(s *subscription, g *group, l *link) {
+// assignGroup makes l the owner of g. If the subscription now has too many groups, it forgets a few old ones.
+// An old group with messages in flight cannot be forgotten, so it is treated as newly assigned instead.
+func (bl *backlog) assignGroup(s *subscription, g *group, l *link) {
 	gs := s.groups
 	if g.owner == 0 {
 		bl.totals.groupsKnown++
@@ -222,8 +235,10 @@ func (bl *backlog) releaseGroups(l *link) {
 	if s.groups == nil || l.groupsOwned == 0 {
 		return
 	}
-	bl.entry.steps += l.groupsOwned // not the heap's size, which may differ on a restarted node
+	// All nodes must count the same work. The size of l.groups would not do, because it may differ after a restart.
+	bl.entry.steps += l.groupsOwned
 	mine, free := &l.groups, &s.groups.orphaned
+	// Merge the smaller heap into the larger one.
 	if len(mine.Items) > len(free.Items) {
 		mine.Items, free.Items = free.Items, mine.Items
 		for _, g := range free.Items {
@@ -238,15 +253,15 @@ func (bl *backlog) releaseGroups(l *link) {
 	bl.rescanSelectors(s)
 }
 
-// resumeGroups makes a link that is attached again the owner of the groups of all deliveries that it holds. It
-// may have a different ID than their last owner, because deliveries that are enlisted in a transaction move to
-// a new link when theirs is closed.
+// resumeGroups makes a link that is attached again the owner of the groups of all deliveries that it holds.
+// Those groups may name another link as their owner: when a link is closed, its deliveries in open transactions
+// move to a link with a new ID.
 func (bl *backlog) resumeGroups(l *link) {
 	for di := l.first; di != 0 && l.sub.groups != nil; di = bl.store.deliveries.At(di).next {
 		if d := bl.store.deliveries.At(di); d.flags&deliveryGrouped != 0 {
 			bl.entry.steps++
 			if g := l.sub.groups.byID[bl.store.groupCode(d.message)>>1]; g.owner != l.id {
-				bl.assign(l.sub, g, l)
+				bl.assignGroup(l.sub, g, l)
 			} else {
 				bl.enqueueGroup(l.sub, g)
 			}
@@ -255,12 +270,15 @@ func (bl *backlog) resumeGroups(l *link) {
 }
 
 // rescanSelectors is called when a group has become free. Links with selectors have skipped that group's
-// messages, so they must scan again from the first place where a message can be waiting.
+// messages, so they must scan again from the first place where a message can be waiting. It also requests
+// dispatch.
 func (bl *backlog) rescanSelectors(s *subscription) {
 	bl.addresses.requestDispatch(s)
 	if len(s.filtered) == 0 {
 		return
 	}
+	// low is the first returned message. Higher priorities have none, so their scan restarts at the cursor. Lower
+	// priorities may have returned messages anywhere, so their scan restarts at the beginning.
 	low, anyReturned := bl.firstReturned(s)
 	for at := range s.priorities {
 		from := s.priorities[at].cursor

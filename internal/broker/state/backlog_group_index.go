@@ -5,6 +5,14 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state/timers"
 )
 
+// The group index lets a link find its next message without scanning those of other links' message groups (see
+// backlog_group.go). It consists of heaps of sequence numbers: one for each group, and one for unowned messages.
+// The groups themselves are in heaps too: that of their owning link, or the heap of orphaned groups if that link
+// has ended. Messages are indexed lazily, up to a scan position in each priority.
+//
+// mi is the slab index of a message, and 0 means none. A step is the unit in which the work of a log entry is
+// limited, roughly the cost of touching one message.
+
 // pushWaiting pushes a waiting message onto a heap of the group index. Removal is lazy: stale entries are
 // dropped once the heap grows past x.compactAt.
 func (bl *backlog) pushWaiting(s *subscription, x *waitHeap, seq uint64) {
@@ -13,7 +21,9 @@ func (bl *backlog) pushWaiting(s *subscription, x *waitHeap, seq uint64) {
 		return
 	}
 	x.numbers.Prune(func(seq uint64) bool {
-		if bl.store.pagedOut(s.address, seq) { // it has no delivery, so the cursor decides; don't page in the whole heap
+		// Avoid reading the message from disk. A paged-out message has no delivery, so it is waiting unless the
+		// cursor has passed it.
+		if bl.store.pagedOut(s.address, seq) {
 			return seq < s.priority(seq).cursor
 		}
 		return bl.findWaiting(s, seq) == 0
@@ -36,7 +46,8 @@ func (x *waitHeap) top(bl *backlog, s *subscription) (seq uint64, mi uint32) {
 	}
 }
 
-// findWaiting returns the slab index of a message that is waiting in s and excludes no link, and otherwise 0.
+// findWaiting returns the slab index of a message that is waiting in s, and otherwise 0. It also returns 0 if a
+// link has settled the message as undeliverable-here, because such messages are not indexed.
 func (bl *backlog) findWaiting(s *subscription, seq uint64) uint32 {
 	mi := bl.store.find(s.address, seq)
 	if mi == 0 || !bl.store.isWaiting(s, seq, mi) {
@@ -49,7 +60,8 @@ func (bl *backlog) findWaiting(s *subscription, seq uint64) uint32 {
 	return mi
 }
 
-// indexReturned adds a returned message to the group index, if s needs one.
+// indexReturned adds a returned message to the group index. If s has no index, it creates one for a grouped
+// message.
 func (bl *backlog) indexReturned(s *subscription, seq uint64) {
 	code := bl.store.groupCode(bl.store.find(s.address, seq))
 	switch {
@@ -99,8 +111,8 @@ func (bl *backlog) enqueueGroup(s *subscription, g *group) {
 	}
 }
 
-// firstUnowned returns the first message in the unowned heap that l may receive, or 0. Messages whose group has
-// since got another owner move to that group's heap.
+// firstUnowned returns the first message in the unowned heap that l may receive, or 0. On the way, it moves the
+// messages whose group now belongs to another link to that group's heap.
 func (bl *backlog) firstUnowned(s *subscription, l *link) uint64 {
 	gs := s.groups
 	for {
@@ -113,7 +125,8 @@ func (bl *backlog) firstUnowned(s *subscription, l *link) uint64 {
 	}
 }
 
-// firstInGroups returns the first message that l may receive from the groups in a heap, or 0.
+// firstInGroups returns the first message that l may receive from the groups in a heap, or 0. On the way, it
+// corrects the groups whose place in that heap is out of date.
 func (bl *backlog) firstInGroups(s *subscription, l *link, in *timers.Heap[*group]) uint64 {
 	for len(in.Items) > 0 {
 		g := in.Items[0]
@@ -148,8 +161,8 @@ func (bl *backlog) firstIndexed(s *subscription, l *link) uint64 {
 const indexCost = 16
 
 // nextGrouped returns the next message for l, which has no selector, in a subscription with groups. seq is 0 if
-// there is none. It indexes further messages as needed, and returns what that cost in the units of indexCost.
-// done is false if the budget ran out first.
+// there is none. It indexes further messages as needed, and returns the cost of that in units of
+// 1/passedPerStep of a step. done is false if the budget of steps ran out first.
 func (bl *backlog) nextGrouped(s *subscription, l *link, budget int) (seq uint64, cost int, done bool) {
 	for {
 		seq = bl.firstIndexed(s, l)
@@ -166,7 +179,8 @@ func (bl *backlog) nextGrouped(s *subscription, l *link, budget int) (seq uint64
 }
 
 // firstUnindexed returns the index of the first priority with unindexed messages that would be delivered before
-// seq, or -1. If seq is 0, any unindexed message counts.
+// seq, or -1. If seq is 0, any unindexed message counts. As a side effect, it moves scan positions up to the
+// cursors.
 func (bl *backlog) firstUnindexed(s *subscription, seq uint64) int {
 	for at, next := range s.address.nextSeq {
 		scan := &s.groups.scan[at]
@@ -178,7 +192,8 @@ func (bl *backlog) firstUnindexed(s *subscription, seq uint64) int {
 	return -1
 }
 
-// indexNext indexes the next message of one priority, or skips a chunk that has no messages.
+// indexNext indexes the next message of the priority with index at. It skips a whole chunk of sequence numbers
+// if that has no messages.
 func (bl *backlog) indexNext(s *subscription, at int) {
 	a, scan := s.address, &s.groups.scan[at]
 	bl.addresses.markPosition(s)

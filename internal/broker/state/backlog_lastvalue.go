@@ -10,13 +10,17 @@ import (
 // Last-value queues. If a policy names an application property (command.LastValueKey), a queue keeps only the
 // newest waiting message for each value of that property. The new message goes to the end of the queue as
 // usual. An older message that a link holds is left alone, but is dropped if the link returns it.
+//
+// "Last value" here means one value of that property. mi is the slab index of a message, and 0 means none.
+//
+// uniformAdmission and coversAllStates are true from feature level 3 on (legacy.go).
 
 // valueHash identifies a last value: the first 16 bytes of the SHA-256 of the property's name and encoded
 // value.
 type valueHash [16]byte
 
 type valueKey struct {
-	address uint32 // slot
+	address uint32 // index in addressTable.bySlot
 	hash    valueHash
 }
 
@@ -42,11 +46,13 @@ func (bl *backlog) admitValue(a *address, mi uint32, head *msgcodec.Head) {
 	}
 }
 
-// reviewValue applies the last-value rule to a stored message after a policy change. A sweep runs from new to
-// old, so a message that is already registered for the value is nearly always the newer one.
+// reviewValue applies the last-value rule to a stored message after a policy change. The job that calls it
+// visits messages from new to old. A message that is already registered for the value is therefore taken to be
+// newer, unless it has the same priority and a lower sequence number.
 func (bl *backlog) reviewValue(a *address, mi uint32) {
 	msg := bl.store.messages.At(mi)
 	switch hash, ok := bl.store.storedValue(a, mi); {
+	// A message that its sender has delayed competes only once it is due.
 	case bl.store.scheduled(a.queue, mi):
 	case !ok:
 		if bl.store.forgetValue(mi); msg.size&flagOutdated != 0 {
@@ -63,9 +69,10 @@ func (bl *backlog) reviewValue(a *address, mi uint32) {
 	}
 }
 
-// contestValue keeps the newer of mi and the message that is registered for the same last value. later is true
-// if mi entered a after that message. This settles it, unless one of them has been in a before and was moved
-// back, in which case its first arrival counts.
+// contestValue keeps the newer of mi and the message that is registered for the same last value, and outdates
+// the other. later is true if mi entered a after that message. That normally decides which is newer. But a
+// message that was in a before and has been moved back counts by its first arrival, so that a retried dead
+// letter does not replace a newer value. Below feature level 3, mi always wins.
 func (bl *backlog) contestValue(a *address, mi uint32, hash valueHash, later bool) {
 	if old := bl.newestWith(a, hash); old != 0 && old != mi && bl.cluster.uniformAdmission() {
 		seq, cameBack := formerPosition(bl.store.overlays[mi], a.name)
@@ -89,7 +96,8 @@ func (bl *backlog) takeValue(a *address, mi uint32, hash valueHash) {
 	if old == mi {
 		return
 	}
-	bl.store.forgetValue(mi) // it has another value if the policy now names a different property
+	bl.store.forgetValue(mi) // mi is registered under another value if the policy now names a different property
+	// If the previous message was purged, the purge job drops it.
 	if old != 0 && bl.newestWith(a, hash) == 0 {
 		bl.store.forgetValue(old)
 	} else if old != 0 {
@@ -111,6 +119,7 @@ func (bl *backlog) outdate(a *address, mi uint32) {
 	bl.removeWaiting(a.queue, mi)
 }
 
+// value loads the record that names the newest message with one last value.
 func (m *loader) value(k, v *varint.Reader) error {
 	a := m.addresses.byInc[command.Incarnation(k.BigEndian64())]
 	if a == nil {

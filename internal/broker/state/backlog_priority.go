@@ -7,24 +7,30 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
+// mutant.On is false except in test builds that inject a bug.
+
 // priorityState is a subscription's position in the messages of one priority. An address numbers the messages of
 // each priority separately (see package seqnum), so a subscription has a cursor for each.
 type priorityState struct {
-	cursor uint64 // first number that the subscription has not passed yet
-	taken  uint64 // how many numbers from the cursor onwards have no unread message
-	// purgeFrom and purgeTo are the range that a purge has yet to visit. It drops the messages there that have
-	// no delivery.
+	cursor uint64 // first sequence number that the subscription has not passed yet
+	// number of gaps from the cursor onwards, left by messages that were delivered, delayed or removed out of
+	// order
+	taken uint64
+	// purgeFrom and purgeTo are the range of sequence numbers that a purge has yet to visit; purgeTo is
+	// exclusive. A purge hides messages at once, and a job then drops those in this range that have no
+	// delivery.
 	purgeFrom, purgeTo uint64
 }
 
-// priorityIndex returns the index in a.nextSeq of the priority of seq.
+// priorityIndex returns the index in a.nextSeq of the priority of seq. The address must already use that
+// priority.
 func (a *address) priorityIndex(seq uint64) int {
 	for i, next := range a.nextSeq {
 		if next>>seqnum.CounterBits == seq>>seqnum.CounterBits {
 			return i
 		}
 	}
-	panic("state: a message of a lane that isn't there")
+	panic("state: a sequence number has a priority that its address does not use")
 }
 
 // priority returns the position of s in the priority of seq.
@@ -50,7 +56,8 @@ func (bl *backlog) ensurePriority(a *address, priority uint8) int {
 	return at
 }
 
-// addPriority gives a subscription and its selectors a position in a new priority.
+// addPriority inserts a new priority at the index at of a subscription's cursors, its group scan and the
+// selector scans of its links. All of them start at the sequence number first.
 func (bl *backlog) addPriority(s *subscription, at int, first uint64) {
 	s.priorities = slices.Insert(s.priorities, at, priorityState{cursor: first})
 	bl.entry.steps++

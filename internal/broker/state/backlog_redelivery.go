@@ -1,11 +1,16 @@
 package state
 
+// After a failed delivery attempt, a policy can make the message wait before it is delivered again. That wait is
+// the back-off. di is the slab index of a delivery, which is a message's state in one subscription.
+//
+// coversAllStates is true from feature level 3 on (legacy.go).
+
 // redelivery holds the back-off settings, which delay a message after a failed attempt. Times are in ms.
 type redelivery struct {
 	delay      uint64 // after the first failure; 0 disables back-off
 	multiplier uint64 // growth factor for each further failure, in hundredths
 	maxDelay   uint64 // upper limit; 0 means maxBackoff
-	jitter     uint64 // percent
+	jitter     uint64 // largest random deviation in either direction, in percent
 }
 
 // maxBackoff limits every back-off, in ms.
@@ -54,11 +59,12 @@ func (bl *backlog) startBackoff(s *subscription, di uint32, ms int64) {
 		return
 	}
 	bl.store.backOffUntil(s, di, at)
-	bl.addresses.requestDispatch(s) // it counts against a ring's limit again
+	// a message that no link holds counts against the limit again, and may cause an eviction
+	bl.addresses.requestDispatch(s)
 }
 
-// shortenBackoff ends a back-off earlier if the current rules, counted from the time since, give an earlier
-// end.
+// shortenBackoff applies a changed policy to a running back-off. It recomputes the back-off from since, the time of
+// the change, and uses the result if that ends earlier. since is a negated steady time (see wallClock.after).
 func (bl *backlog) shortenBackoff(s *subscription, di uint32, since int64) {
 	d := bl.store.deliveries.At(di)
 	until := bl.store.lifetimeOf(d.message).due
@@ -66,10 +72,11 @@ func (bl *backlog) shortenBackoff(s *subscription, di uint32, since int64) {
 		until = bl.store.timers.At(t).at
 	}
 	if at := since - bl.backoffDelay(s, d); bl.cluster.wall.sooner(at, until) {
-		// Steady times are negated, so the subtraction has added the delay.
+		// since is negated, so subtracting the delay has made it later.
 		bl.store.backOffUntil(s, di, at)
 	}
 }
 
-// storedBackoff is set in the flags of a delivery record if the end of its back-off follows them.
+// storedBackoff is a bit in the flags of a stored delivery record. It is set if the next field is the time at
+// which the back-off ends.
 const storedBackoff = 1 << 3

@@ -12,18 +12,25 @@ import (
 // message.delivery. It is not stored, because Load can recompute it.
 //
 // A subscription that must not get a message ahead of its cursor has a skip marker for it, which is a delivery
-// with the flag deliverySkipped. Skip markers do not count as references.
+// with the flag deliverySkipped. A subscription with a skip marker does not count as a reference.
+//
+// mi and di are the slab indexes of a message and of a delivery, which is a message's state in one
+// subscription. A step is the unit in which the work of a log entry is limited, roughly the cost of touching
+// one message.
+//
+// mutant.On is false except in test builds that inject a bug.
 
 // topicAddress holds the fields of an address that only a topic uses.
 type topicAddress struct {
-	subs     []*subscription // by ID, including those being deleted
+	subs     []*subscription // sorted by ID, including those being deleted
 	liveSubs int             // how many of subs are not being deleted
-	// noLocal lists those of subs that ignore messages from their own container, by ID.
+	// noLocal lists those of subs that ignore the messages sent under their own client ID, sorted by ID.
 	noLocal     []*subscription
 	published   bool // is in backlog.published
-	skipMarkers int  // skip markers in all its subscriptions
-	// publishedBytes grows with every message, so that publishing need not visit the subscriptions. See
-	// subscription.bytes.
+	skipMarkers int  // number of skip markers in all its subscriptions
+	// publishedBytes is the total size of all messages published since the topic was created or loaded. Each
+	// subscription derives its own size from it (subscription.bytes), so publishing need not visit the
+	// subscriptions.
 	publishedBytes uint64
 }
 
@@ -38,7 +45,8 @@ type topicSubscription struct {
 	// pinnedBy is the connection that keeps the subscription alive while it has no consumers, or nil.
 	pinnedBy *conn
 	refs     int // number of links, including ended ones that still hold deliveries
-	// ending is true once its name has been freed. It is deleted with its last link.
+	// ending is true once the subscription's name has been freed. The subscription is then deleted with its
+	// last link.
 	ending bool
 	// pinUntilClose keeps the pin until the connection ends. Otherwise the first consumer removes it.
 	pinUntilClose bool
@@ -46,9 +54,9 @@ type topicSubscription struct {
 	// markers that the job has yet to visit.
 	deleting   bool
 	remaining  uint64
-	deliveries uint64 // including skip markers
-	// releasedBytes is the part of the topic's publishedBytes that this subscription does not have. Both may
-	// wrap around.
+	deliveries uint64 // number of its deliveries, including skip markers
+	// releasedBytes is the part of the topic's publishedBytes that this subscription never had or no longer
+	// has. Either may wrap around, which leaves their difference correct.
 	releasedBytes uint64
 }
 
@@ -78,8 +86,8 @@ func (s *subscription) fullName() string {
 	return s.address.name + "::" + s.options.Name
 }
 
-// publish makes a new message pending for all subscriptions of a topic, without visiting them. It reports
-// whether any subscription wants the message.
+// publish makes a new message pending for the subscriptions of a topic. It visits only those that must skip the
+// message. It returns false if all subscriptions ignore the sending client; the message has then been dropped.
 func (bl *backlog) publish(a *address, mi uint32, in *incoming) bool {
 	left := a.liveSubs
 	bl.store.messages.At(mi).delivery = uint32(a.liveSubs)
@@ -139,6 +147,7 @@ func (bl *backlog) dispatchPublished() {
 }
 
 // skip excludes a newly published message from s. If the cursor is not at the message, it leaves a skip marker.
+// It drops the message if no other subscription refers to it.
 func (bl *backlog) skip(s *subscription, mi uint32) {
 	seq := bl.store.messages.At(mi).seq
 	bl.entry.steps++
@@ -182,7 +191,7 @@ func (bl *backlog) unref(s *subscription, mi uint32) {
 	msg := bl.store.messages.At(mi)
 	s.releasedBytes += uint64(msg.size & sizeMask)
 	if msg.delivery--; msg.delivery > 0 && !mutant.On(mutant.OneForAll) {
-		bl.markIfAhead(s, mi)
+		bl.skipIfAhead(s, mi)
 		return
 	}
 	for at := 0; a.skipMarkers > 0 && at < len(a.subs); at++ {
@@ -203,14 +212,15 @@ func (s *subscription) discarding() bool {
 	return s.ofTopic() && slices.ContainsFunc(s.priorities, func(pr priorityState) bool { return pr.cursor < pr.purgeTo })
 }
 
-// needsAdvance reports whether the cursors must advance even without a consumer.
+// needsAdvance reports whether the cursors must advance even without a consumer: to apply the subscription's
+// selector to new messages, or to release purged ones.
 func (s *subscription) needsAdvance() bool {
 	return s.filter != nil && s.unread() > 0 || s.discarding()
 }
 
-// advanceCursors moves a subscription's cursors past its purged messages and, if it has a selector, on to the
-// end. Each matching message gets a delivery and waits among the returned ones. It takes about budget steps at
-// most.
+// advanceCursors moves a subscription's cursors past its purged messages. If the subscription has a selector,
+// the cursors go on to the end: each matching message gets a delivery and waits among the returned messages,
+// and the others are released. It stops after about budget steps, and returns the steps used.
 func (bl *backlog) advanceCursors(s *subscription, budget int) (used int) {
 	for at := range s.priorities {
 		pr := &s.priorities[at]
@@ -227,7 +237,7 @@ func (bl *backlog) advanceCursors(s *subscription, budget int) (used int) {
 	return used
 }
 
-// advanceOne moves a cursor forward by one number.
+// advanceOne moves a cursor forward by one sequence number, and returns the steps used.
 func (bl *backlog) advanceOne(s *subscription, pr *priorityState) (used int) {
 	seq := pr.cursor
 	pr.cursor++
@@ -255,10 +265,10 @@ func (bl *backlog) releaseForDeleted(s *subscription, pr *priorityState, mi uint
 	seq := bl.store.messages.At(mi).seq
 	switch di := bl.store.deliveryOf(s, mi); {
 	case di != 0:
-		mark := bl.store.deliveries.At(di).flags&deliverySkipped != 0
+		skipMarker := bl.store.deliveries.At(di).flags&deliverySkipped != 0
 		bl.store.dropDelivery(s, di)
 		s.remaining--
-		if !mark {
+		if !skipMarker {
 			bl.unref(s, mi)
 		}
 	case seq >= pr.cursor:

@@ -10,6 +10,11 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 )
 
+// This file is the offline check of message bodies. A message's record and its body are stored under separate keys,
+// which end in the same location: the incarnation (ID) of the address and the sequence number. A dead letter or a
+// copy has no body of its own. It has a body reference instead, under a key of the kind keys.Moved, which names the
+// location of the original body.
+
 // maxWrong limits how many faults CheckBodies describes. Further ones are only counted.
 const maxWrong = 20
 
@@ -65,8 +70,8 @@ func CheckBodies(group uint16, from KeyReader) (r BodyReport, err error) {
 	return r, err
 }
 
-// mergeCursor is one of the cursors that CheckBodies advances in step. Its location is the current key without
-// group and kind, which leaves the incarnation and the sequence number.
+// mergeCursor is one of the cursors that CheckBodies advances in parallel. location and value belong to its
+// current key, and ok is false at the end of the range.
 type mergeCursor struct {
 	next     Cursor
 	started  bool
@@ -81,7 +86,7 @@ func (s *mergeCursor) step() {
 	s.started, s.location = true, key[min(len(key), keys.HeaderSize):]
 }
 
-// locationSet is a fingerprint of a set of locations, good only for counting and for comparing with another.
+// locationSet is a fingerprint of a set of locations. It can only be counted and compared with another set.
 type locationSet struct{ count, sum uint64 }
 
 func (p *locationSet) add(location []byte) {
@@ -95,11 +100,13 @@ type bodyWalk struct {
 	from          KeyReader
 	out           *BodyReport
 	moved, bodies mergeCursor
-	unmatched     locationSet // bodies that have no message at their own location
-	claimed       locationSet // referenced bodies that have no message at their own location
-	claims        map[string]struct{}
-	copies        bool // an operator's copies share a body, so a surplus body is a fault and not an orphan
-	buf, key      []byte
+	unmatched     locationSet         // bodies that have no message at their own location
+	claimed       locationSet         // those of the unmatched bodies that some message refers to
+	claims        map[string]struct{} // locations of all referenced bodies
+	// some body of a queue is shared by copies, so an unclaimed body is reported as a fault and not as an
+	// orphan
+	copies   bool
+	buf, key []byte
 }
 
 func (w *bodyWalk) run(messages Cursor) error {
@@ -107,7 +114,8 @@ func (w *bodyWalk) run(messages Cursor) error {
 		location := key[min(len(key), keys.HeaderSize):]
 		f := newReader(value)
 		size := uint64(readMessageRecord(&f).size & sizeMask)
-		size -= min(size, uint64(f.Len())) // leaves the size of the body
+		// the rest of the record is the message's head, so this leaves the size of the body
+		size -= min(size, uint64(f.Len()))
 		for !w.moved.started || w.moved.ok && bytes.Compare(w.moved.location, location) < 0 {
 			w.moved.step()
 		}
@@ -152,6 +160,7 @@ func (w *bodyWalk) skipTo(location []byte) {
 	}
 }
 
+// count adds the current body to the report's totals.
 func (w *bodyWalk) count() {
 	w.out.Bodies++
 	w.out.Bytes += uint64(len(w.bodies.value))
@@ -159,6 +168,7 @@ func (w *bodyWalk) count() {
 
 // checkReference checks a message whose body is stored at another location, such as a dead letter.
 func (w *bodyWalk) checkReference(location []byte, size uint64) (err error) {
+	// A reference is a location and one byte of flags. The lowest bit is set if the body came from a topic.
 	if len(w.moved.value) != len(location)+1 {
 		w.out.wrong("%s has a body reference of %d bytes instead of %d",
 			describeLocation(location), len(w.moved.value), len(location)+1)
@@ -182,7 +192,8 @@ func (w *bodyWalk) checkReference(location []byte, size uint64) (err error) {
 }
 
 // claim records a reference to a body. Several messages may refer to one body: dead letters from a topic's
-// subscriptions, or an operator's copies. The original message may still exist too.
+// subscriptions, or an operator's copies. The body is added to w.claimed only once, and only if its original
+// message is gone.
 func (w *bodyWalk) claim(location []byte) error {
 	if _, again := w.claims[string(location)]; again {
 		return nil

@@ -8,6 +8,14 @@ import (
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
+// A branch is a prepared transaction, and its xid is the name that its owner gave it. A decided branch is retained
+// for a while, so that a repeated request gets the same answer. Steady time is wall-clock time without the jumps
+// caused by an operator who sets the clock. A step is the unit in which the work of a log entry is limited, roughly
+// the cost of touching one message.
+//
+// uniformAdmission is true from feature level 3 on (legacy.go). mutant.On is false except in test builds that
+// inject a bug.
+
 // branchTable holds prepared transactions and remembers how they were decided. The transactions component
 // prepares and decides them.
 type branchTable struct {
@@ -19,8 +27,8 @@ type branchTable struct {
 
 	byUser   map[string]*userBranches // by principal
 	byTx     map[command.TxID]*branch
-	retained timers.Heap[*branch]
-	reserved reservations
+	retained timers.Heap[*branch] // decided branches, ordered by when they are forgotten
+	reserved reservations         // capacity for the sends of undecided branches
 
 	dirty dirtyBranches
 }
@@ -30,9 +38,9 @@ type dirtyBranches struct {
 	branches []*branch
 }
 
-// Limits for each user. maxPrepared counts prepared transactions, and those that an operator decided without
-// the owner knowing yet. maxDecided counts decided transactions, which are remembered so that a repeated
-// decision gets the same answer (C15).
+// Limits for each user. maxPrepared counts the undecided transactions, and those that an operator has decided but
+// whose owner has not been told yet. maxDecided counts the other decided transactions, which are remembered so that
+// a repeated decision gets the same answer (rule C15 in docs/internals/rules.md).
 const (
 	maxPrepared = 10_000
 	maxDecided  = 20_000
@@ -42,7 +50,7 @@ const (
 // global transaction.
 type branch struct {
 	persistence
-	id      uint64 // log position of its Prepare
+	id      uint64 // derived from the place of its Prepare command in the log
 	owner   clientKey
 	xid     string
 	tx      command.TxID // zero if the xid is its only ID
@@ -53,16 +61,16 @@ type branch struct {
 	// retainUntil is the steady time at which the branch is forgotten. It is 0 until the owner has been told
 	// the decision.
 	retainUntil int64
-	timer       [2]int
+	timer       [2]int // its index + 1 in branchTable.retained and in userBranches.retained
 
 	sends   []command.TxSend // like settles, nil once the branch is decided
 	settles []preparedSettle
 }
 
-// preparedSettle is a settlement that waits for its branch's decision. A holding link has the delivery until
-// then.
+// preparedSettle is a settlement that waits for its branch's decision. Until then, the delivery belongs to a
+// holding link, which is an internal link without a client.
 type preparedSettle struct {
-	link uint64
+	link uint64 // ID of the holding link
 	ref  command.DeliveryRef
 	command.Disposition
 }
@@ -151,9 +159,10 @@ func (bt *branchTable) reindex(b *branch) {
 	}
 }
 
-// markOwnerNotified starts the retention period of a decided branch. The branch cannot be forgotten right away,
-// because the answer may be lost on its way to the owner.
-func (bt *branchTable) markOwnerNotified(b *branch) {
+// startRetention starts the retention period of a decided branch, because its owner is being told the decision.
+// The branch cannot be forgotten right away, because that answer may be lost. If the user already has
+// maxDecided retained branches, the one that expires first is forgotten.
+func (bt *branchTable) startRetention(b *branch) {
 	if b.retainUntil != 0 {
 		return
 	}
@@ -170,7 +179,8 @@ func (bt *branchTable) retain(b *branch, ms int64) {
 	bt.markBranch(b)
 }
 
-// confirm shortens the doubled retention of command.PrepareUnconfirmed to the normal period.
+// confirm handles a client's confirmation that it knows of a commit. If the branch had a doubled retention, as
+// after command.PrepareUnconfirmed, it shortens that to the normal period.
 func (bt *branchTable) confirm(b *branch) {
 	if b.retainUntil > bt.cluster.wall.steady()+retention {
 		bt.retain(b, retention)
@@ -306,9 +316,10 @@ func (bt *branchTable) reservedAt(a *address) reservation {
 	return bt.reserved[a.name]
 }
 
-// reserveSteps charges steps to the current entry, and reports whether its budget allowed that. A command of a
-// few bytes can decide a large branch, and one entry can hold thousands of such commands. The first call in an
-// entry always succeeds, so every branch can be decided eventually.
+// reserveSteps charges steps to the current log entry's budget for branches. If the budget does not allow that,
+// it returns false, and the caller must tell the client to ask again. The budget is needed because a command of
+// a few bytes can decide a large branch, and one entry can hold thousands of such commands. The first call in
+// an entry always succeeds, so every branch can be decided eventually.
 func (bt *branchTable) reserveSteps(steps int) bool {
 	if bt.entry.branchSteps > 0 && bt.entry.branchSteps+steps > bt.entry.maxSteps {
 		return false

@@ -10,8 +10,15 @@ import (
 	"github.com/oncemq/oncemq/internal/message/selector"
 )
 
+// This file lists messages without consuming them: Slice for clients' queue browsers, and Browse for the admin API.
+// Both read the local replica between log entries, so each call does a limited amount of work, counted in steps. A
+// position is a message's sequence number. An incarnation is the ID of an address from its creation to its
+// deletion. An overlay holds annotations that are merged over a message's own when it is delivered. mi is the slab
+// index of a message, and 0 means none.
+
 const (
-	// browseSteps limits the sequence numbers that one call examines, since most of them may be unused.
+	// browseSteps limits the work of one call. Examining one sequence number costs a step. A limit on the
+	// messages alone would not do, because most numbers may be unused.
 	browseSteps = 4096
 	// matchSteps is the extra cost of evaluating a selector on one message.
 	matchSteps = 3
@@ -35,8 +42,8 @@ func NewBrowser(q command.Browse) (*Browser, error) {
 }
 
 // Slice returns the next messages for a queue browser. The browser has a position in each priority, so it also
-// sees messages that arrive with a higher priority than those it has passed. steps is the cost of the call, and
-// at least 1.
+// sees messages that arrive with a higher priority than those it has passed. The result has Incarnation 0 if
+// the queue or subscription is gone or the request is refused. steps is the cost of the call, and at least 1.
 func (m *Machine) Slice(b *Browser) (s command.BrowseSlice, steps int) {
 	s = command.BrowseSlice{Link: b.Link, Sequence: b.Sequence, Next: b.After}
 	a := m.addresses.byName[b.Queue]
@@ -68,10 +75,10 @@ func (m *Machine) Slice(b *Browser) (s command.BrowseSlice, steps int) {
 	return s, scan.steps + 1
 }
 
-// Browse appends a queue's messages to dst in delivery order, including held and delayed ones. It starts after
-// the position after, or at the beginning if that is 0. It stops at limit messages, or after a fixed amount of
-// work, because no entry can be applied while it runs. If match is not nil, only matching messages are listed.
-// The overlays in the result must not be modified or kept.
+// Browse appends a queue's messages to dst in delivery order, including held and delayed ones. It lists the
+// messages that follow the position given as after, or all if that is 0. It stops at limit messages, or after a
+// fixed amount of work, because no entry can be applied while it runs. If match is not nil, only matching
+// messages are listed. The overlays in the result must not be modified or kept.
 //
 // next is the value of after for the next call, and more is true if there may be further messages. ok is false
 // if the queue does not exist, or if inc is not 0 and is not its incarnation.
@@ -108,12 +115,14 @@ type browseScan struct {
 	list  []command.Browsed
 	limit int
 	steps int
-	// delayed includes messages that are not due yet.
+	// delayed is true for the admin API. It includes the messages that are not due yet, and adds arrival times
+	// and imported deaths to the results.
 	delayed bool
 }
 
-// scanRange examines the numbers from seq to before to, which have the same priority, and returns the first one
-// that it has not examined. If messages cannot be paged in, it makes no progress, and Trim reports the error.
+// scanRange examines the sequence numbers in [seq, to), which have the same priority, and returns the first one
+// that it has not examined. If messages cannot be read from disk, it makes no progress, and the next call of
+// Trim reports the error.
 func (m *Machine) scanRange(scan *browseScan, seq, to uint64) (next uint64) {
 	if next = seq; m.store.pager.failed != nil {
 		return next
@@ -161,9 +170,9 @@ func (m *Machine) collect(scan *browseScan, seq uint64, mi uint32) {
 	scan.limit--
 }
 
-// withImportedDeaths returns the overlay with the deaths from the message's own annotations added, unless it
-// already has deaths. An imported dead letter carries them there, and operators must be able to retry it like
-// any other.
+// withImportedDeaths returns the overlay with the deaths from the message's own annotations added, unless the
+// overlay already has deaths. A death records which queue a message left and why. An imported dead letter
+// carries its deaths in its own annotations, and operators need them to send it back to that queue.
 func (m *Machine) withImportedDeaths(overlay []byte, mi uint32) []byte {
 	m.entry.headBuf = m.store.head(m.entry.headBuf[:0], mi)
 	head := msgcodec.SplitHead(m.entry.headBuf)
@@ -171,9 +180,9 @@ func (m *Machine) withImportedDeaths(overlay []byte, mi uint32) []byte {
 	if deaths == nil || msgcodec.Encoded(overlay).Lookup(annotationDeath) != nil {
 		return overlay
 	}
-	var history msgcodec.MapBuilder
-	history.Encoded(annotationDeath, deaths)
-	return msgcodec.MergeOverlay(overlay, history.Bytes())
+	var added msgcodec.MapBuilder
+	added.Encoded(annotationDeath, deaths)
+	return msgcodec.MergeOverlay(overlay, added.Bytes())
 }
 
 // resumeIndex returns the index of the priority in which a scan continues after position. position may be any
@@ -186,6 +195,7 @@ func (a *address) resumeIndex(position uint64) int {
 	return at
 }
 
+// browsed describes one message of s.
 func (m *Machine) browsed(s *subscription, seq uint64, mi uint32) command.Browsed {
 	b := command.Browsed{
 		Position: seq, Overlay: m.store.overlayOf(s, mi), Expires: m.cluster.wall.toWall(m.store.expiresAt(mi)),

@@ -7,6 +7,9 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
+// A command's check step only reads, and leaves its findings in the plan p for the change step, which cannot fail.
+// An incarnation is the ID of an address from its creation to its deletion.
+
 // catalog handles a client's requests to claim a client ID, and to create, delete or describe addresses and
 // subscriptions. It has no data of its own.
 type catalog struct {
@@ -60,8 +63,8 @@ func (cg *catalog) change(c command.CatalogCommand, p *plan) {
 	cg.entry.reply(p.conn, command.EffectCatalog, c.From().Request, &e)
 }
 
-// refuse answers a refused command. If another connection has the wanted client ID, that connection is probed,
-// because its client may be dead.
+// refuse answers a refused command. If another connection has the requested client ID, its node is asked to
+// probe it. That closes the connection if its client is dead, so that a retry can succeed.
 func (cg *catalog) refuse(c command.CatalogCommand, p *plan) {
 	cg.entry.reply(p.conn, command.EffectCatalog, c.From().Request, &command.Effect{Refusal: p.refusal})
 	if p.conflict != nil {
@@ -112,7 +115,7 @@ func (cg *catalog) checkAddressDelete(c *command.AddressDelete, p *plan) *comman
 }
 
 func (cg *catalog) deleteAddress(a *address) {
-	if a.owned() { // its senders are tracked, so there is no need to notify every connection
+	if a.owned() { // a temporary address knows its senders, so there is no need to notify every connection
 		cg.jobs.removeAddress(a, func(*conn, uint32) bool { return true })
 		return
 	}
@@ -122,8 +125,8 @@ func (cg *catalog) deleteAddress(a *address) {
 // maxExamined limits how many of a topic's subscriptions a query examines to find those of its user.
 const maxExamined = 4096
 
-// describeAddress answers an AddressQuery. name is an address, or the name that a client gave to a temporary
-// one.
+// describeAddress answers an AddressQuery. name is the name of an address, or the name that a client gave to a
+// temporary address. That name lacks the prefix, so both a temporary queue and a temporary topic may have it.
 func (cg *catalog) describeAddress(name string, c *conn) *command.AddressInfo {
 	byName := cg.addresses.byName
 	queue := byName[command.TemporaryAddress(command.Anycast, name)]
@@ -153,9 +156,9 @@ func (cg *catalog) describeAddress(name string, c *conn) *command.AddressInfo {
 	return info
 }
 
-// answersToName reports whether a temporary address can be found by the name that its client gave it. That ends
-// when the owner loses the permissions for the name. Losing them closes the owner's connection, but the address
-// outlives it for a grace period.
+// answersToName reports whether a temporary address can be found by the name that its client gave it. It cannot
+// once the owner has lost the permissions for that name. Losing them closes the owner's connection, but this
+// check is still needed, because the address outlives the connection for a grace period.
 func (cg *catalog) answersToName(a *address) bool {
 	if !a.owned() {
 		return true

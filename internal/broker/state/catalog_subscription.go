@@ -6,6 +6,10 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
+// This file lets a client declare, drop and query a named subscription without attaching a consumer to it. A
+// command's check step only reads, and leaves its findings in the plan p for the change step, which cannot fail. A
+// declared subscription that is not durable is pinned to its connection, which keeps it alive without consumers.
+
 // keyNamed returns the key of the subscription that connection c refers to as n. The key always has c's own
 // user.
 func keyNamed(n command.SubscriptionName, c *conn) subscriptionKey {
@@ -20,7 +24,8 @@ func declared(c *command.SubscriptionDeclare) command.Subscription {
 	}
 }
 
-// checkDeclare sets p.subscription if an equal subscription exists, and p.address if the topic does.
+// checkDeclare checks a SubscriptionDeclare. It sets p.subscription if an equal subscription exists, and
+// p.address if the topic does.
 func (cg *catalog) checkDeclare(c *command.SubscriptionDeclare, p *plan) *command.Refusal {
 	var err error
 	p.filter, err = newFilter(c.Filter)
@@ -75,6 +80,7 @@ func (cg *catalog) checkTopic(c *command.SubscriptionDeclare, p *plan) *command.
 	return nil
 }
 
+// declare creates the topic and the subscription unless they exist.
 func (cg *catalog) declare(c *command.SubscriptionDeclare, p *plan) {
 	s, a := p.subscription, p.address
 	if a == nil {

@@ -8,6 +8,11 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 )
 
+// A connection's gateway node is the node that accepted it. An epoch is one period in which a node takes part in
+// the cluster; its connections end with it. A principal is a user name, and a container ID is AMQP's name for a
+// client ID. When a connection is lost, its client's deliveries stay reserved for a grace period, so that the
+// client can resume.
+
 // clientTable lists the open connections and the clients that they belong to. sessionTable opens and ends them.
 type clientTable struct {
 	writer  *writer
@@ -31,44 +36,44 @@ type dirtyClients struct {
 // clientKey identifies a client across its connections: a user and a container ID.
 type clientKey struct{ principal, container string }
 
-// client collects the connections, sessions and resend windows of one clientKey. It is rebuilt on load, and not
-// stored.
+// client collects the connections, sessions and resend windows of one clientKey. A resend window remembers the
+// latest message-ids of one sender link. A client is rebuilt on load, and not stored.
 type client struct {
 	key      clientKey
-	conns    []*conn // by ID
+	conns    []*conn // sorted by ID
 	sessions map[clientNonce]*session
 	windows  map[windowKey]*window
-	grace    []*session // sessions whose grace period is running, by ID
+	grace    []*session // sessions whose grace period is running, sorted by ID
 }
 
-// clientNonce identifies a session within its client: the nonce of the client process, and that of the request
-// that opened the session.
+// clientNonce identifies a session within its client by two random values: one that the client process chose
+// when it started, and one from the request that opened the session.
 type clientNonce struct{ process, open [16]byte }
 
 // conn is an open client connection.
 type conn struct {
 	persistence
 	id       command.ConnID
-	node     command.NodeID
+	node     command.NodeID // its gateway node
 	epoch    command.Epoch
-	local    uint64
+	local    uint64 // the gateway node's own number for it
 	client   *client
 	account  *account // of its user
-	nonce    [16]byte
-	attempt  uint32
-	sole     bool
+	nonce    [16]byte // identifies the client process; noNonce if the client cannot resume
+	attempt  uint32   // rises with each connection that the process opens
+	sole     bool     // the client asked to be the only connection with its container ID
 	protocol command.Protocol
 	// identity is the key that subscriptions and no-local filtering use. It is the client's key, with the
 	// container ID replaced if the connection has claimed a client ID.
 	identity clientKey
 	claim    claim
-	links    map[uint32]*link
-	senders  map[uint32]*sender
+	links    map[uint32]*link       // consumer links, by link number
+	senders  map[uint32]*sender     // sender links that have a record, by link number
 	attached map[uint32]*attachment // sender links that have a resend window, by link number
-	sessions []*session             // by ID
-	// temporary lists the temporary addresses that it owns, by incarnation.
+	sessions []*session             // sorted by ID
+	// temporary lists the temporary addresses that the connection owns, oldest first.
 	temporary []*address
-	// pinned lists the subscriptions that it keeps alive, by ID.
+	// pinned lists the subscriptions that the connection keeps alive without consumers, sorted by ID.
 	pinned []*subscription
 }
 
@@ -97,12 +102,13 @@ func (ct *clientTable) addConn(c *conn) {
 	c.identity = c.client.key
 	ct.conns[c.id] = c
 	ct.connsOf[c.client.key.principal]++
-	ct.byKey[c.client.key] = c.client          // sessionTable.supersede may have released it
+	// sessionTable.supersede may have removed the client with its previous connection
+	ct.byKey[c.client.key] = c.client
 	c.client.conns = append(c.client.conns, c) // stays sorted, because IDs rise
 }
 
-// endCause is the way in which a connection ended. It determines the grace period, and how the connection's
-// deliveries are counted.
+// endCause is the way in which a connection ended. It determines the grace period, and whether the connection's
+// deliveries count as failed attempts.
 type endCause uint8
 
 const (
@@ -113,8 +119,10 @@ const (
 	endNodeLost                     // its gateway node was lost, or did not report what it had written; graceLost
 )
 
-// Durations in ms. The grace periods, in cluster uptime, are how long a disconnected client's deliveries stay
-// reserved (C6). retention, in steady time, is how long outcomes and settlement results are kept (C2).
+// Durations in ms. The grace periods are how long a disconnected client's deliveries stay reserved (rule C6 in
+// docs/internals/rules.md). They are in cluster uptime, which pauses while the cluster is down. retention is how
+// long transaction outcomes and settlement results are kept (C2). It is in steady time, which ignores an operator's
+// changes to the clock.
 const (
 	graceLost  = 60_000
 	graceReset = 5_000
@@ -160,7 +168,7 @@ func (ct *clientTable) removeConn(c *conn) {
 }
 
 // tooManyConns refuses a connection that would exceed its user's limit. A connection that replaces an earlier
-// one of the same process does not add to the count.
+// connection of the same process does not add to the count.
 func (ct *clientTable) tooManyConns(c *command.ConnOpen) *command.Refusal {
 	a := ct.access.granted[c.Principal]
 	if a == nil || a.Limits.Connections == 0 || ct.connsOf[c.Principal] < a.Limits.Connections {
@@ -186,7 +194,8 @@ func (ct *clientTable) flushConns() {
 	d.conns = resetList(d.conns)
 }
 
-// notifyDeleted tells all connections that an operator deleted a.
+// notifyDeleted tells all connections that a was deleted on request. The state does not track ordinary sender
+// links, so it cannot tell which connections use a.
 func (ct *clientTable) notifyDeleted(a *address) {
 	why := fmt.Sprintf("the %s %q was deleted", a.routing(), a.name)
 	for _, id := range sortedKeys(ct.conns) {
@@ -195,8 +204,9 @@ func (ct *clientTable) notifyDeleted(a *address) {
 	}
 }
 
-// linkOf returns the link of a settlement in a transaction that c decides, or nil. The link may be on another
-// connection. Below feature level 4, that connection must belong to the same user.
+// linkOf returns the consumer link that a transaction's settlement refers to, or nil. c is the connection that
+// decides the transaction. The link may be on another connection, which below feature level 4 must belong to
+// the same user.
 func (ct *clientTable) linkOf(c *conn, s *command.TxSettle) *link {
 	if s.Conn == 0 {
 		return c.links[s.Link]

@@ -7,6 +7,10 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
+// A connection opens with a container ID, which normally serves as its client ID. It can later claim a different
+// client ID, either exclusively or shared with other connections of the same user. Its subscriptions are then found
+// under the claimed ID.
+
 // maxClientID limits a container ID or client ID, in bytes.
 const maxClientID = 4096
 
@@ -14,7 +18,7 @@ const maxClientID = 4096
 type claim uint8
 
 const (
-	unclaimed claim = iota // the identity is the container ID
+	unclaimed claim = iota // the connection uses its container ID
 	claimExclusive
 	claimShared
 )
@@ -24,13 +28,16 @@ const (
 func (ct *clientTable) conflictingClaim(c *conn, id clientKey, shared bool) *conn {
 	all := ct.claims[id]
 	at := slices.IndexFunc(all, func(other *conn) bool { return other != c })
-	if at < 0 || shared && all[at].claim == claimShared { // all claims of an ID are shared if one is
+	if at < 0 || shared && all[at].claim == claimShared {
+		// the claims of one ID are either all shared, or a single exclusive one
 		return nil
 	}
 	return all[at]
 }
 
-// checkClaim refuses a client ID that is in use, and sets p.conflict to the connection that has it.
+// checkClaim refuses a client ID that is in use, and sets p.conflict to the connection that has it. An ID is in
+// use if it has a conflicting claim, or if another connection asked to be the only one with it as container ID.
+// An empty ID gives up the claim, and always passes.
 func (ct *clientTable) checkClaim(c *command.ClientIDClaim, p *plan) *command.Refusal {
 	if len(c.ID) > maxClientID {
 		return refusal(command.CondInvalid, "a client ID has at most 4,096 bytes, not %d", len(c.ID))

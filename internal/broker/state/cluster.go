@@ -13,7 +13,12 @@ import (
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
-// clusterState holds the cluster's identity, its feature level, its two clocks and the list of skipped entries.
+// The feature level is the version of the replicated behaviour. A timeline is the period between two restores or
+// forced recoveries. Steady time is wall-clock time without the jumps caused by an operator who sets the clock.
+// Uptime is the cluster's second clock, which pauses while the cluster is down.
+
+// clusterState holds the cluster's identity, its feature level, its wall clock and uptime, and the list of log
+// entries that an operator had skipped.
 type clusterState struct {
 	writer *writer
 
@@ -28,9 +33,10 @@ type clusterState struct {
 	newSkips     int // how many at the end of skips are not written yet
 }
 
-// standbyHasGroups reports whether a standby link of an exclusive subscription still owns groups from before
-// the subscription became exclusive. Below feature level 3 this is ignored, so their messages wait for as long
-// as the link stands by.
+// standbyHasGroups reports whether a link other than the active one still owns message groups from before the
+// subscription became exclusive. In an exclusive subscription only the active link gets messages, so those
+// groups must be freed. Below feature level 3 the result is always false, and their messages wait until their
+// owner becomes active or ends.
 func (cl *clusterState) standbyHasGroups(s *subscription, active *link) bool {
 	return s.groups != nil && cl.since(command.Level3) &&
 		slices.ContainsFunc(s.links, func(l *link) bool { return l != active && l.groupsOwned > 0 })
@@ -49,10 +55,12 @@ func (cl *clusterState) second() uint32 { return uint32(cl.wall.steady() / 1000)
 // time in ms, which is needed because the log's clocks advance only with entries.
 func (cl *clusterState) age(second uint32, now int64) uint64 {
 	present := uint32((cl.wall.steady() + max(0, now-cl.wall.now)) / 1000)
-	return uint64(max(0, int32((present-second)<<2)>>2)) // modulo 2^30, like an arrivalTime
+	// the difference is taken modulo 2^30, because an arrivalTime has only 30 bits
+	return uint64(max(0, int32((present-second)<<2)>>2))
 }
 
-// arrivalNow returns the arrival time of a message that the current entry stores.
+// arrivalNow returns the arrival time of a message that the current entry stores. From feature level 4 on, that
+// time is written to disk with the message.
 func (cl *clusterState) arrivalNow() arrivalTime {
 	b := arrivalTime(cl.second()) & arrivalSeconds
 	if cl.since(command.Level4) {
@@ -61,7 +69,8 @@ func (cl *clusterState) arrivalNow() arrivalTime {
 	return b
 }
 
-// arrived converts an arrival time to ms since 1970. It returns 0 if the time is only an estimate.
+// arrived converts an arrival time to ms since 1970. It returns 0 if the time was not stored, and is therefore
+// only this node's estimate.
 func (cl *clusterState) arrived(b arrivalTime) int64 {
 	if !b.stored() {
 		return 0
@@ -69,6 +78,8 @@ func (cl *clusterState) arrived(b arrivalTime) int64 {
 	return cl.wall.fromSteady((cl.wall.steady()/1000 - int64(cl.age(b.second(), cl.wall.now))) * 1000)
 }
 
+// unsettledFor returns for how many seconds l's oldest delivery has been its oldest, or 0 if l holds none. It
+// counts from the last Load at the earliest.
 func (cl *clusterState) unsettledFor(l *link, now int64) uint64 {
 	if l.first == 0 {
 		return 0
@@ -77,8 +88,8 @@ func (cl *clusterState) unsettledFor(l *link, now int64) uint64 {
 }
 
 // level is the cluster's feature level. Every change in what an entry does is tied to a level, so that nodes
-// with different binaries compute the same state. Before ClusterInit it is the binary's own level, and has no
-// effect.
+// with different binaries compute the same state. Before ClusterInit it is a placeholder: the highest level
+// that this binary knows.
 type level struct {
 	number  uint32
 	version string // version of the binary that raised it, for display
@@ -132,7 +143,7 @@ func (cl *clusterState) flushLevel() {
 func (m *loader) loadLevel(v *varint.Reader) error {
 	m.cluster.level = level{number: uint32(v.Uint()), version: v.Text()}
 	if v.Err() != nil {
-		return nil // the caller reports it
+		return nil // LoadPaged checks v.Err itself
 	}
 	if err := command.CheckLevel(m.cluster.level.number, m.cluster.level.version); err != nil {
 		return stateError(err)
@@ -146,9 +157,9 @@ type Skipped struct{ Index, Sum uint64 }
 // Skips returns the skipped entries in order of index.
 func (m *Machine) Skips() []Skipped { return append([]Skipped(nil), m.cluster.skips...) }
 
-// Skip is like Apply, but for an entry that makes Apply panic. It advances the clocks and records the skip,
-// which thereby enters the digest. It runs none of the entry's commands, and no timers, jobs or dispatch
-// either, because the panic may have come from those.
+// Skip is used in place of Apply for an entry that makes Apply panic. It advances the clocks and stores a
+// record of the skip, so the state digests reveal a node that did not skip the entry. It runs none of the
+// entry's commands. Nor does it run timers, jobs or dispatch, because the panic may have come from those.
 func (m *Machine) Skip(index uint64, entry []byte, out Changes) error {
 	h, _, err := command.DecodeEntry(entry)
 	if err != nil {

@@ -6,17 +6,23 @@ import (
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
+// The state never reads a real clock. It has two clocks, which the leader advances through the header of each log
+// entry: the wall clock, and the cluster's uptime, which pauses while the cluster is down. An operator can correct
+// the wall clock with the SetTime command.
+
 // wallClock is the wall-clock time according to the log. The leader puts its time in each entry, and the clock
 // moves backwards only by SetTime.
 //
 // It also provides steady time, which advances with the wall clock but does not jump when that is set.
 type wallClock struct {
 	now int64 // ms since 1970
-	// sets counts the SetTime commands. An entry's time is ignored if the leader had not yet applied the latest
-	// SetTime, because it would bring the old time back.
+	// sets counts the SetTime commands. Each entry carries the leader's count. If that differs, the leader had
+	// not yet applied the latest SetTime, and the entry's time is ignored because it would bring the old time
+	// back.
 	sets uint64
-	// shift is the total that SetTime commands have subtracted, so now + shift is the steady time. Retention
-	// periods use it, so that a record kept for a day lasts a day however the clock is set in the meantime.
+	// shift is the total by which SetTime commands have turned the clock back, so now + shift is the steady
+	// time. Retention periods use steady time, so that a record kept for a day lasts a day however the clock is
+	// set in the meantime.
 	shift int64
 
 	last  TimeSet
@@ -29,7 +35,7 @@ type TimeSet struct {
 	Index    uint64
 	From, To int64
 	Node     command.NodeID // the node that received the request
-	By       string
+	By       string         // who asked for it
 }
 
 // advance moves the clock forward to an entry's time.
@@ -53,9 +59,9 @@ func (t *wallClock) fromSteady(steady int64) int64 {
 // after returns the message time that is ms milliseconds from now.
 //
 // A message time, such as an expiry or a delivery time, has one of two forms. A positive value is a wall-clock
-// time that the sender named, which should follow corrections of the clock. A negative value is a negated
-// steady time, used for durations such as a TTL, which SetTime must neither lengthen nor shorten. Zero means
-// none.
+// time that the sender named, so a correction of the clock brings it nearer or pushes it away. A negative value
+// is a negated steady time. It is used for durations such as a TTL, which SetTime must neither lengthen nor
+// shorten. Zero means that there is no such time.
 func (t *wallClock) after(ms int64) int64 { return -(t.steady() + ms) }
 
 // toWall converts a message time to wall-clock time. A later SetTime may change the result.

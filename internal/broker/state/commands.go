@@ -2,8 +2,14 @@ package state
 
 import "github.com/oncemq/oncemq/internal/broker/command"
 
-// check runs the check step of a command: it looks up the objects involved and decides whether the command may
-// proceed. It only reads the state, and leaves its findings in p.
+// This file routes each command to the component that executes it. A command runs in two steps. The check step only
+// reads. It decides whether the command proceeds, is refused or is ignored, and leaves its findings in the plan p.
+// The change step cannot fail.
+//
+// Commands arrive in records, each from one node in one epoch. An epoch is one period in which a node takes part in
+// the cluster; its connections end with it. A record with node 0 holds the leader's system commands.
+
+// check runs the check step of a command.
 func (m *Machine) check(c command.Command, p *plan) checkResult {
 	if m.entry.record.Node == 0 {
 		return m.checkSystem(c)
@@ -110,8 +116,9 @@ func (v checkResult) then(next func() checkResult) checkResult {
 	return next()
 }
 
-// onConn looks up a command's connection. The command is ignored if the connection has ended or belongs to
-// another node or epoch, so a late frame from an old connection never changes anything (C12).
+// onConn looks up a command's connection. The command is ignored if the connection has ended or belongs to another
+// node or epoch, so a late frame from an old connection never changes anything (rule C12 in
+// docs/internals/rules.md).
 func (m *Machine) onConn(id command.ConnID, p *plan) checkResult {
 	c := m.clients.conns[id]
 	if c == nil || c.node != m.entry.record.Node || c.epoch != m.entry.record.Epoch {
@@ -150,7 +157,7 @@ func (m *Machine) onSender(id command.ConnID, number uint32, p *plan) checkResul
 	return proceed
 }
 
-// numbered ignores the command unless its sender link is numbered.
+// numbered ignores the command unless its sender link numbers its sends.
 func numbered(p *plan) checkResult {
 	if p.sender.stream == nil {
 		return ignore
@@ -158,7 +165,8 @@ func numbered(p *plan) checkResult {
 	return proceed
 }
 
-// onSenderEnd looks up the records of a sender link. Most sender links have none.
+// onSenderEnd looks up the records of a sender link. The state has none for most sender links, and then ignores
+// the command.
 func (m *Machine) onSenderEnd(c *command.SenderEnd, p *plan) checkResult {
 	if v := m.onConn(c.Conn, p); v != proceed {
 		return v
@@ -316,8 +324,8 @@ func (m *Machine) refuse(c command.Command, p *plan) {
 	e.Refusal = p.refusal
 }
 
-// refuseConn refuses a new connection. If it conflicts with an existing one, that connection's node is asked to
-// probe it, because its client may be dead.
+// refuseConn refuses a new connection. If it conflicts with an existing connection, that connection's node is
+// asked to probe it. That closes the connection if its client is dead, so that a retry can succeed.
 func (m *Machine) refuseConn(c *command.ConnOpen, p *plan) {
 	m.entry.effects = append(m.entry.effects, command.Effect{
 		Kind: command.EffectConnOpened, Node: m.entry.record.Node, Epoch: m.entry.record.Epoch,
@@ -332,13 +340,13 @@ func (m *Machine) refuseConn(c *command.ConnOpen, p *plan) {
 func (m *Machine) checkSystem(c command.Command) checkResult {
 	switch c := c.(type) {
 	case *command.NodeUp:
-		// Only a current member can start an epoch. A repeated NodeUp must not revive an epoch that has ended:
-		// the node has to ask again with a new nonce.
+		// Only a current member can start an epoch. A repeated NodeUp must not revive an epoch that has ended,
+		// which n.epoch == 0 indicates. The node has to ask again with a new nonce.
 		if n := m.members.nodes[c.Node]; m.members.byID[c.Node] == nil || m.members.hasLeft(m.members.byID[c.Node]) ||
 			n != nil && n.nonce == c.Nonce && n.epoch == 0 {
 			return ignore
 		}
-		if c.Level < m.cluster.level.number { // its binary is too old for this feature level
+		if c.Level < m.cluster.level.number { // the node's binary is too old for the cluster's feature level
 			return ignore
 		}
 	case *command.NodeDown:
@@ -346,6 +354,7 @@ func (m *Machine) checkSystem(c command.Command) checkResult {
 			return ignore
 		}
 	case *command.ClusterInit:
+		// A later ClusterInit must start a new timeline, as it does after a restore or a forced recovery.
 		if m.cluster.bootstrapped && c.Timeline <= m.cluster.timeline {
 			return ignore
 		}
@@ -388,6 +397,7 @@ func (m *Machine) changeSystem(c command.Command) {
 		}
 		m.members.startTimeline(c)
 	case *command.Tick:
+		// A tick exists for background work, so it gets more steps for selector scans and timers.
 		m.entry.ticked = true
 		m.entry.scanBudget = m.entry.maxSteps / 2
 		m.runTimers(m.entry.minSteps)

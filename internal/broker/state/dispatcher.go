@@ -7,6 +7,11 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
+// mi and di are the slab indexes of a message and of a delivery, which is a message's state in one subscription. A
+// link holds a delivery from dispatch until it is consumed or returned. A connection's gateway node is the node
+// that accepted it. A step is the unit in which the work of a log entry is limited, roughly the cost of touching
+// one message.
+
 // dispatcher delivers messages to links, settles them and takes them back.
 type dispatcher struct {
 	writer    *writer
@@ -20,10 +25,10 @@ type dispatcher struct {
 	backlog   *backlog
 	admission *admission
 
-	// resumeAt is the ID of the subscription at which dispatch ran out of steps in the last entry, or 0. The
-	// next entry starts there, so that no subscription starves.
+	// resumeAt is the subscription ID from which dispatch continues because the last log entry ran out of
+	// steps, or 0. Continuing there keeps any subscription from starving.
 	resumeAt uint64
-	results  map[uint64]*results // settlement results that are kept for links that may resume
+	results  map[uint64]*results // settlement results that are kept for links that may resume, by ID
 
 	dirty dirtyDispatcher
 }
@@ -31,20 +36,21 @@ type dispatcher struct {
 // dirtyDispatcher lists what the current entry has changed in dispatcher, for flush to write.
 type dirtyDispatcher struct {
 	results []*results
-	kept    []resultRef
+	kept    []resultRef // single results that were added or forgotten
 }
 
 // storedFlags are the delivery flags that are written to disk.
 const storedFlags = deliverySeen | deliverySkipped | deliveryDelayed | deliveryGrouped
 
-// redeliveryLimit is the default number of failures after which a message is dead-lettered (C13).
+// redeliveryLimit is the default number of failures after which a message is dead-lettered (rule C13 in
+// docs/internals/rules.md).
 const redeliveryLimit = 10
 
 // returnMode specifies how a delivery is counted when it returns to its queue (C8, C13).
 type returnMode struct {
 	count   bool // increment its delivery-count
 	failure bool // count it towards the redelivery limit
-	seen    bool // clear first-acquirer
+	seen    bool // clear AMQP's first-acquirer flag, because a client may have seen the message
 	// why describes the failure. It goes into the dead letter if this failure reaches the redelivery limit.
 	why string
 }
@@ -56,11 +62,13 @@ var (
 	returnFailed    = returnMode{count: true, failure: true, seen: true}
 )
 
-// assign makes l the holder of a message, and returns the slab index of the delivery.
+// assign makes l the holder of a message, and returns the slab index of the delivery, which it creates if
+// necessary.
 func (dp *dispatcher) assign(l *link, mi uint32) uint32 {
 	di := dp.store.deliveryOf(l.sub, mi)
 	if di == 0 {
 		di = dp.store.newDelivery(l.sub, mi)
+		// A client may have seen a dead letter in its original queue.
 		if l.sub.address.isDLQ && dp.store.messages.At(mi).size&flagMoved != 0 {
 			dp.store.deliveries.At(di).flags |= deliverySeen
 		}
@@ -86,7 +94,8 @@ func (dp *dispatcher) unassign(l *link, di uint32) {
 	l.sub.heldBytes -= uint64(dp.store.messages.At(dp.store.deliveries.At(di).message).size & sizeMask)
 	dp.backlog.leaveGroup(l.sub, di)
 	if dp.policies.exclusive(l.sub) {
-		dp.addresses.requestDispatch(l.sub) // the next active link may have been waiting for this delivery
+		// the next link of an exclusive subscription gets nothing while another link holds a delivery
+		dp.addresses.requestDispatch(l.sub)
 	}
 }
 
@@ -102,8 +111,9 @@ func (dp *dispatcher) consume(l *link, di uint32) {
 }
 
 // returnDelivery takes a delivery back from its link. The message normally waits again at its original
-// position, possibly after a back-off. It leaves the subscription instead if it is outdated, has reached the
-// redelivery limit or has expired.
+// position, possibly after a back-off. It leaves the subscription instead if a newer message has replaced it in
+// a last-value queue, if it has reached the redelivery limit, or if it has expired. A queue that is its own
+// dead-letter queue has no redelivery limit.
 func (dp *dispatcher) returnDelivery(l *link, di uint32, mode returnMode) {
 	s := l.sub
 	dp.unassign(l, di)
@@ -112,6 +122,7 @@ func (dp *dispatcher) returnDelivery(l *link, di uint32, mode returnMode) {
 	dp.countAttempt(d, mode)
 	dp.store.markDelivery(di)
 	dp.links.dropIfDrained(l)
+	// The subscription has been deleted, and its deletion job drops the message.
 	if s.unreachable() {
 		return
 	}
@@ -138,8 +149,9 @@ func (dp *dispatcher) returnDelivery(l *link, di uint32, mode returnMode) {
 	}
 }
 
-// requeue makes a message that no link holds wait again. If it excludes a link and too many others already do,
-// it is dead-lettered instead.
+// requeue makes a message that no link holds wait again. If some link has settled it as undeliverable-here and
+// maxRestricted such messages are already waiting, it is dead-lettered instead, unless the queue is its own
+// dead-letter queue.
 func (dp *dispatcher) requeue(s *subscription, di uint32) {
 	if dp.backlog.isRestricted(s, di) && len(s.restricted) >= maxRestricted && !dp.addresses.isOwnDLQ(s.address) {
 		dp.admission.deadLetter(s, di, reasonUndeliverable, "")
@@ -176,8 +188,9 @@ func (dp *dispatcher) countAttempt(d *delivery, mode returnMode) {
 	}
 }
 
-// Limits on undeliverable-here. maxExcluded is how many links one message may exclude, and maxRestricted is how
-// many messages of a subscription may exclude links.
+// Limits on undeliverable-here, the outcome with which a link excludes itself from getting a message again.
+// maxExcluded is how many links one message may exclude, and maxRestricted is how many waiting messages of a
+// subscription may exclude links.
 const (
 	maxExcluded   = 8
 	maxRestricted = 1000
@@ -186,13 +199,13 @@ const (
 // exclusions lists the links that have marked a delivery undeliverable-here, and must not get it again.
 type exclusions struct {
 	n    uint32
-	link [maxExcluded]uint64
+	link [maxExcluded]uint64 // link IDs, oldest first; the first n are in use
 }
 
 func (e *exclusions) has(id uint64) bool { return slices.Contains(e.link[:e.n], id) }
 
 // returnUnwritten returns the deliveries that the gateway node never wrote to the socket. The client cannot
-// have seen them, so they are not counted (C8).
+// have seen them, so their delivery-count and first-acquirer flag stay unchanged (C8).
 func (dp *dispatcher) returnUnwritten(l *link, refs []command.DeliveryRef) {
 	for _, ref := range refs {
 		if di := dp.store.held(l, ref); di != 0 {
@@ -201,9 +214,9 @@ func (dp *dispatcher) returnUnwritten(l *link, refs []command.DeliveryRef) {
 	}
 }
 
-// returnUnreceived returns the deliveries that were dispatched while the gateway node was already ending the
-// link or connection. received is how many deliveries that node had been told of. The later ones never reached
-// it, so they are not counted (C8).
+// returnUnreceived returns, unchanged, the deliveries that were dispatched while the gateway node was already
+// ending the link or withdrawing its credit. received is how many deliveries that node had been told of at that
+// point. It discards the later ones, so the client never sees them (C8).
 func (dp *dispatcher) returnUnreceived(l *link, received uint64) {
 	for di := l.last; di != 0; {
 		d := dp.store.deliveries.At(di)
@@ -218,8 +231,9 @@ func (dp *dispatcher) returnUnreceived(l *link, received uint64) {
 	}
 }
 
-// returnAll returns the deliveries of an ended link, oldest first, until entry.steps reaches limit. Those of a
-// pre-settled link are consumed instead, because they may have been sent.
+// returnAll returns the deliveries of an ended link, oldest first, until entry.steps reaches limit. The
+// deliveries of a pre-settled link are consumed instead: such a link promises at-most-once delivery, and they
+// may have been sent.
 func (dp *dispatcher) returnAll(l *link, limit int) {
 	for l.first != 0 && dp.entry.steps < limit {
 		di := l.first
@@ -234,6 +248,8 @@ func (dp *dispatcher) returnAll(l *link, limit int) {
 		switch l.returnRule {
 		case ruleConnLost:
 			mode = returnCounted
+			// Only the oldest delivery counts as failed. It may have crashed the consumer, while the others were
+			// probably just prefetched.
 			if !l.failureCounted {
 				mode = returnFailed
 				l.failureCounted = true

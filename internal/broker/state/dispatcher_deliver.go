@@ -8,8 +8,16 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 )
 
-// maxSteps limits the work of one entry. minSteps is the budget that jobs and dispatch still get after an entry
-// full of commands.
+// This file dispatches waiting messages to the links that have credit, which are called ready. A restricted message
+// is one that some links must not get again, because they settled it as undeliverable-here. In an exclusive
+// subscription only one link, the active one, gets messages.
+//
+// A step is the unit in which the work of a log entry is limited, roughly the cost of touching one message. Every
+// budget here is in steps. mi and di are the slab indexes of a message and of a delivery, which is a message's
+// state in one subscription.
+
+// maxSteps limits the work of one entry. minSteps is the budget that background jobs and dispatch still get if
+// the entry's commands have used up maxSteps.
 const (
 	maxSteps = 10_000
 	minSteps = 1_000
@@ -20,7 +28,8 @@ const (
 // left for the next entry.
 func (dp *dispatcher) dispatchAll(budget int) {
 	dp.backlog.dispatchPublished()
-	all := dp.addresses.swapToDispatch(nil) // dead-letter queues may be added to the new list meanwhile
+	// eviction and expiry may add dead-letter queues to the new list during the loop
+	all := dp.addresses.swapToDispatch(nil)
 	slices.SortFunc(all, func(a, b *subscription) int { return cmp.Compare(a.id, b.id) })
 	first := 0
 	for first < len(all) && all[first].id < dp.resumeAt {
@@ -39,7 +48,7 @@ func (dp *dispatcher) dispatchAll(budget int) {
 		if (budget <= 0 || dp.entry.scanBudget == 0) && dp.canDispatch(s) {
 			if dp.resumeAt == 0 {
 				dp.resumeAt = s.id
-				if used > 0 { // it has had its turn
+				if used > 0 { // s has had its turn, so start after it
 					dp.resumeAt++
 				}
 			}
@@ -57,7 +66,8 @@ func (dp *dispatcher) dispatchAll(budget int) {
 }
 
 // canDispatch reports whether dispatch may have work to do for s: a message for a ready link, messages that a
-// selector has not examined yet, or messages to evict.
+// selector has not examined yet, purged messages to release, groups to hand to the active link, or messages to
+// evict.
 func (dp *dispatcher) canDispatch(s *subscription) bool {
 	if s.unreachable() {
 		return false
@@ -65,6 +75,7 @@ func (dp *dispatcher) canDispatch(s *subscription) bool {
 	if s.needsAdvance() || dp.backlog.overLimit(s) {
 		return true
 	}
+	// While an ended link's deliveries are being returned, newer messages must not overtake them.
 	if s.returning > 0 || s.paused() {
 		return false
 	}
@@ -117,8 +128,8 @@ func (s *subscription) withRestricted(l *link, seq uint64, ok bool) (next uint64
 	return seq, ok, passed
 }
 
-// passedPerStep is how many skipped messages count as one step. A message excludes at most maxExcluded links,
-// so at most that many links are tried in vain before each delivery.
+// passedPerStep is how many skipped messages count as one step. Skipping stays cheap: a message excludes at
+// most maxExcluded links, so at most that many links skip it before one takes it.
 const passedPerStep = 64
 
 // dispatch delivers the waiting messages of s to its links, and then evicts any that are over its limit. It
@@ -158,6 +169,7 @@ func (dp *dispatcher) dispatchToLinks(s *subscription, budget int) (used int) {
 		seq, ok, steps := dp.choose(s, l, &carry, budget-used)
 		used += steps
 		if !ok {
+			// Try the next link only if it could get a message that this one cannot.
 			if exclusive || l.filter == nil && len(s.restricted) == 0 && s.groups == nil {
 				break
 			}
@@ -187,8 +199,8 @@ func (dp *dispatcher) dispatchToLinks(s *subscription, budget int) (used int) {
 // budget ran out first. carry accumulates the fractions of a step between calls.
 func (dp *dispatcher) choose(s *subscription, l *link, carry *int, budget int) (seq uint64, ok bool, steps int) {
 	if l.filter != nil {
-		// Long selector scans are left to ticks, as jobs are. Otherwise every client entry would wait for a
-		// share of the scan.
+		// Long selector scans are left to the leader's ticks, which have a larger scanBudget. Otherwise every
+		// client entry would wait for a share of the scan.
 		seq, ok, steps = dp.backlog.nextMatch(s, l, min(budget, dp.entry.scanBudget))
 		dp.entry.scanBudget -= min(dp.entry.scanBudget, steps)
 		return seq, ok, steps
@@ -219,11 +231,11 @@ func (dp *dispatcher) choose(s *subscription, l *link, carry *int, budget int) (
 func (dp *dispatcher) dispatchTo(s *subscription, l *link, seq uint64) {
 	mi := dp.store.find(s.address, seq)
 	if mi == 0 {
-		panic("state: a waiting message isn't there")
+		panic("state: the message chosen for dispatch does not exist")
 	}
 	code := dp.store.groupCode(mi)
 	if code != 0 && (!s.grouping() && !l.shares || dp.store.excluded[dp.store.deliveryOf(s, mi)].n > 0) {
-		code = 0 // groups don't apply here, or the message has left its group
+		code = 0 // s has no use for groups, or the message has left its group by being undeliverable-here
 	}
 	dp.backlog.take(s, seq, mi)
 	di := dp.assign(l, mi)
@@ -236,7 +248,7 @@ func (dp *dispatcher) dispatchTo(s *subscription, l *link, seq uint64) {
 	dp.announce(l, di)
 }
 
-// announce emits the effect that makes l's gateway node send a delivery to the client.
+// announce emits the effect that makes the node of l's connection send a delivery to the client.
 func (dp *dispatcher) announce(l *link, di uint32) {
 	d := dp.store.deliveries.At(di)
 	l.announced++
@@ -255,6 +267,7 @@ func (dp *dispatcher) announce(l *link, di uint32) {
 	if msg.size&flagOverlay != 0 || len(dp.store.subOverlays) > 0 {
 		e.Overlay = dp.store.overlayOf(l.sub, d.message)
 	}
+	// A message that came with this entry travels in the effect. The node reads any other message from its disk.
 	if msg.created() != 0 {
 		e.Payload = dp.store.dirty.created[msg.created()-1].payload
 	}

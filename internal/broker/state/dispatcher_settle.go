@@ -9,16 +9,23 @@ import (
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
+// To settle a delivery is to accept, release, reject or modify it. A client that loses its connection may not learn
+// whether a settlement was applied, so it can ask the state to keep the result. di is the slab index of a delivery.
+// A connection's gateway node is the node that accepted it.
+
 // results records how the deliveries of a resumable link were settled, so that a client that resumes can be
-// told. A result is kept until the client has settled its own side, or else as long as the session.
+// told. A result is kept until the client confirms that it has the answer (command.Forget), the link is closed,
+// or the session ends.
 type results struct {
 	persistence
 	id      uint64 // ID of the link that stored the first result
 	session *session
-	name    string
+	name    string // name of the link
 	states  map[resultKey]command.UnsettledState
 }
 
+// resultKey identifies one delivery attempt by its address, the message's sequence number and the attempt's
+// number.
 type resultKey struct {
 	inc     command.Incarnation
 	message uint64
@@ -26,11 +33,11 @@ type resultKey struct {
 }
 
 // maxResults limits the results kept for one link, and further ones are not stored. A client keeps at most
-// 10,000 deliveries unsettled (amqp-extensions.md), so it stays far below.
+// 10,000 deliveries unsettled (docs/reference/amqp-extensions.md), so it stays far below this limit.
 const maxResults = 100_000
 
-// changeSettle settles deliveries outside a transaction. The reply lists those that the link no longer holds as
-// lost, unless they were already settled with the same result.
+// changeSettle settles deliveries outside a transaction. The reply lists as lost the deliveries that the link
+// no longer holds, unless they were already settled with the same result. There is no reply if c.Request is 0.
 func (dp *dispatcher) changeSettle(c *command.Settle, p *plan) {
 	l := p.link
 	var lost []command.DeliveryRef
@@ -47,17 +54,17 @@ func (dp *dispatcher) changeSettle(c *command.Settle, p *plan) {
 		}
 	}
 	if c.Request != 0 {
-		owed := len(c.Refs) == 0 && l != nil && dp.dispatchNow(l)
+		pending := len(c.Refs) == 0 && l != nil && dp.dispatchNow(l)
 		e := dp.entry.emit(p.conn, command.EffectSettled)
-		e.Link, e.Request, e.Refs, e.Pending = c.Link, c.Request, lost, owed
+		e.Link, e.Request, e.Refs, e.Pending = c.Link, c.Request, lost, pending
 	}
 }
 
-// dispatchNow dispatches for l's subscription at once, instead of at the end of the entry, so that the
+// dispatchNow dispatches for l's subscription at once, instead of at the end of the log entry, so that the
 // deliveries precede the reply to the current command. A gateway node sends an empty Settle to learn whether
-// its credit yields any messages. owed is true if more may follow, because the entry's budget ran out or a job
-// is returning messages.
-func (dp *dispatcher) dispatchNow(l *link) (owed bool) {
+// its credit yields any messages. pending is true if more may follow, because the entry's work budget ran out or
+// an ended link's messages are still being returned.
+func (dp *dispatcher) dispatchNow(l *link) (pending bool) {
 	s := l.sub
 	dp.entry.steps += dp.dispatch(s, max(dp.entry.maxSteps-dp.entry.steps, dp.entry.minSteps/10))
 	return l.credit > 0 && l.byteCredit > 0 && (s.returning > 0 || dp.canDispatch(s))
@@ -69,7 +76,7 @@ func (dp *dispatcher) settle(l *link, di uint32, d *command.Disposition) {
 	case command.Accepted:
 		dp.consume(l, di)
 	case command.Released:
-		dp.returnDelivery(l, di, returnSeen) // the client has seen it, but no attempt has failed (C8)
+		dp.returnDelivery(l, di, returnSeen) // the client has seen it, but no attempt has failed
 	case command.Rejected:
 		dp.reject(l, di, d.Reason)
 	case command.Modified:
@@ -80,7 +87,8 @@ func (dp *dispatcher) settle(l *link, di uint32, d *command.Disposition) {
 }
 
 // reject dead-letters a delivery, with the receiver's description of the error. In a queue that is its own
-// dead-letter queue, the message returns to its position instead, and this link does not get it again (C13).
+// dead-letter queue, the message returns to its position instead, and this link does not get it again (rule C13 in
+// docs/internals/rules.md).
 func (dp *dispatcher) reject(l *link, di uint32, description string) {
 	s := l.sub
 	if dp.addresses.isOwnDLQ(s.address) {
@@ -94,6 +102,8 @@ func (dp *dispatcher) reject(l *link, di uint32, description string) {
 	dp.links.dropIfDrained(l) // last, because the subscription may be deleted with the link
 }
 
+// modify applies the modified outcome. It adds the receiver's annotations, unless they are too large, and
+// returns the message to its queue.
 func (dp *dispatcher) modify(l *link, di uint32, d *command.Disposition) {
 	mode := returnSeen
 	if d.Failed {
@@ -102,7 +112,7 @@ func (dp *dispatcher) modify(l *link, di uint32, d *command.Disposition) {
 	if len(d.Annotations) > 0 && len(d.Annotations) <= msgcodec.MaxOverlay {
 		dp.store.annotate(l.sub, di, d.Annotations)
 	}
-	if d.UndeliverableHere && !dp.backlog.exclude(l, di) { // too many live links have refused it
+	if d.UndeliverableHere && !dp.backlog.exclude(l, di) { // too many other links have already refused it
 		dp.unassign(l, di)
 		dp.countAttempt(dp.store.deliveries.At(di), mode)
 		dp.admission.deadLetter(l.sub, di, reasonUndeliverable, "")
@@ -112,7 +122,8 @@ func (dp *dispatcher) modify(l *link, di uint32, d *command.Disposition) {
 	dp.returnDelivery(l, di, mode)
 }
 
-// keepResult records how a delivery was settled, to answer the client's unsettled map when it resumes.
+// keepResult records how a delivery was settled, so that the client can ask when it resumes. It does nothing
+// for a link that cannot resume.
 func (dp *dispatcher) keepResult(l *link, ref command.DeliveryRef, outcome command.DeliveryOutcome) {
 	s := l.session
 	if s == nil {
@@ -165,6 +176,7 @@ func sortedResults(in map[resultKey]command.UnsettledState) []resultKey {
 	return keys
 }
 
+// changeForget drops the results that the client has confirmed.
 func (dp *dispatcher) changeForget(c *command.Forget, p *plan) {
 	l := p.link
 	if l.session == nil || l.session.results[l.name] == nil {
@@ -182,8 +194,8 @@ func (dp *dispatcher) changeForget(c *command.Forget, p *plan) {
 	}
 }
 
-// manyKeys is the number of keys from which a range deletion is used instead of single deletions. Each range
-// slows down all later reads of the store until it is compacted away.
+// manyKeys is the smallest number of keys for which one range deletion is used instead of single deletions.
+// Each range deletion slows down all later reads of the store until it is compacted away.
 const manyKeys = 1000
 
 // dropResults deletes all results of a link.
@@ -194,7 +206,7 @@ func (dp *dispatcher) dropResults(r *results) {
 	if len(r.states) < manyKeys {
 		for _, k := range sortedResults(r.states) {
 			dp.writer.deletions.keys = appendResultKey(dp.writer.deletions.keys, dp.writer.group, r.id, k)
-			dp.writer.deleteKey()
+			dp.writer.finishDeletion()
 			dp.entry.steps++
 		}
 	} else {
@@ -208,7 +220,8 @@ func (dp *dispatcher) dropResults(r *results) {
 type resultRef struct {
 	results *results
 	key     resultKey
-	// stored is false for a new result. Nearly all of those are forgotten soon, and then never reach the disk.
+	// stored is false for a new result. Nearly all results are forgotten soon, and the store then skips writing
+	// those that it knows to be new.
 	stored bool
 }
 
@@ -223,8 +236,10 @@ func (dp *dispatcher) flushResults() {
 		state, ok := k.results.states[k.key]
 		dp.writer.keyBuf = appendResultKey(dp.writer.keyBuf[:0], dp.writer.group, k.results.id, k.key)
 		switch {
-		case !ok: // even if the list was dropped later in this entry, which deleted only the results left in it
-			dp.writer.del(dp.writer.keyBuf)
+		// The result was forgotten. Delete its key even if dropResults ran later in this entry, because that may
+		// have deleted only the results that were still in the map.
+		case !ok:
+			dp.writer.deleteNow(dp.writer.keyBuf)
 		case !k.results.gone:
 			dp.writer.valueBuf = append(dp.writer.valueBuf[:0], byte(state))
 			dp.writer.save(k.stored, dp.writer.keyBuf, dp.writer.valueBuf)

@@ -1,5 +1,12 @@
 package state
 
+// This file handles the timers of messages: the end of a delay that the sender asked for, the end of a back-off
+// after a failed attempt, and expiry. mi and di are the slab indexes of a message and of a delivery, which is a
+// message's state in one subscription. A step is the unit in which the work of a log entry is limited, roughly the
+// cost of touching one message.
+//
+// coversAllStates is true from feature level 3 on (legacy.go).
+
 // endDelay makes a delayed message available in all its subscriptions, because it is now due.
 func (dp *dispatcher) endDelay(mi uint32) {
 	msg := dp.store.messages.At(mi)
@@ -13,6 +20,8 @@ func (dp *dispatcher) endDelay(mi uint32) {
 		dp.makeAvailable(a.queue, mi)
 		return
 	}
+	// In a topic, msg.delivery counts the subscriptions that have the message. The message is freed if all of them
+	// drop it, so the loop must stop there. A subscription with a back-off timer of its own is left to that timer.
 	for left, at := msg.delivery, 0; left > 0 && at < len(a.subs); at++ {
 		s := a.subs[at]
 		di := dp.store.deliveryOf(s, mi)
@@ -46,8 +55,9 @@ func (dp *dispatcher) makeAvailable(s *subscription, mi uint32) bool {
 	if d.flags&deliveryGone != 0 {
 		return false
 	}
-	// From feature level 3 on, a message keeps its last-value key during a back-off, and a message that has
-	// already expired does not take one.
+	// In a last-value queue, the message now replaces the older one with its key. From feature level 3 on, that
+	// applies only before its first delivery, because it keeps its key during a back-off, and only if it has
+	// not expired.
 	if s.isQueue() && (!dp.cluster.coversAllStates() || d.attempt == 0 && !dp.store.expired(mi)) {
 		if hash, ok := dp.store.storedValue(s.address, mi); ok {
 			dp.backlog.takeValue(s.address, mi, hash)
@@ -56,11 +66,12 @@ func (dp *dispatcher) makeAvailable(s *subscription, mi uint32) bool {
 	return true
 }
 
-// runExpiries handles the message timers that are due, until entry.steps reaches limit. The timer of a held
-// message is only removed from its heap. That must cost no steps, because a restarted node has such timers in
-// the heap again.
+// runExpiries handles the message timers that are due, until entry.steps reaches limit. If a link holds the
+// message, its timer is only removed from the heap. That must cost no steps: all nodes must count the same
+// steps, and a restarted node has such timers in the heap again.
 func (dp *dispatcher) runExpiries(limit int) {
 	for dp.entry.steps < limit {
+		// Heap 0 has the timers in wall-clock time, and heap 1 those that measure a duration.
 		h := &dp.store.expiries[0]
 		if !h.reached(dp.store) {
 			h = &dp.store.expiries[1]
@@ -71,8 +82,10 @@ func (dp *dispatcher) runExpiries(limit int) {
 		t := dp.store.timers.At((*h)[0])
 		h.remove(dp.store, (*h)[0])
 		switch {
+		// The timer stands for messages that are paged out of memory.
 		case t.page != 0:
 			dp.store.pager.wake(dp.store, t)
+		// The timer ends the back-off of one subscription of a topic.
 		case t.delivery != 0:
 			if s := dp.store.subscriptionOf(dp.store.deliveries.At(t.delivery)); !s.unreachable() {
 				dp.makeAvailable(s, t.message)

@@ -12,6 +12,14 @@ import (
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
+// A duplicate ID is a key that a sender gives to a message, so that an address stores only one message with it (see
+// duplicates_check.go). The IDs that one address remembers are its window. Steady time is wall-clock time without
+// the jumps caused by an operator who sets the clock. A step is the unit in which the work of a log entry is
+// limited, roughly the cost of touching one message. The mark methods queue an object to be written to disk at the
+// end of the log entry.
+//
+// mutant.On is false except in test builds that inject a bug.
+
 // duplicateTable holds the duplicate IDs of all addresses.
 type duplicateTable struct {
 	writer    *writer
@@ -22,14 +30,14 @@ type duplicateTable struct {
 	addresses *addressTable
 
 	ids        slab.Slab[duplicateID]
-	newest     map[idHash]uint32  // the newest ID with each hash
-	windows    []*duplicateWindow // by slot; slot 0 is unused, and free slots are nil
-	free       []uint32
+	newest     map[idHash]uint32             // index in ids of the newest ID with each hash
+	windows    []*duplicateWindow            // by slot; slot 0 is unused, and free slots are nil
+	free       []uint32                      // free slots of windows
 	byName     map[string]*duplicateWindow   // by address name, without cleared windows
 	lastID     uint64                        // ID of the newest window, which is also the number of windows ever created
-	due        timers.Heap[*duplicateWindow] // ordered by when their oldest ID must be forgotten
-	idle       timers.Heap[*duplicateWindow] // ordered by when they last stored an ID
-	maxWindows int                           // limit on the addresses that remember IDs
+	due        timers.Heap[*duplicateWindow] // windows, ordered by when their oldest ID must be forgotten
+	idle       timers.Heap[*duplicateWindow] // windows, ordered by when they last stored an ID
+	maxWindows int                           // limit on the number of addresses that remember IDs
 	checked    []checkedID                   // scratch
 
 	dirty dirtyDuplicates
@@ -46,7 +54,7 @@ type dirtyDuplicates struct {
 type duplicateID struct {
 	hash   idHash
 	at     int64  // steady time at which its message was stored, in ms
-	window uint32 // slot
+	window uint32 // index in duplicateTable.windows
 	next   uint32 // the next newer ID in the window, or 0
 }
 
@@ -56,16 +64,16 @@ type duplicateWindow struct {
 	persistence
 	id   uint64
 	slot uint32
-	name string
+	name string // name of the address
 	// deleting is true once the window has been cleared. Its IDs no longer match, and are removed over the
 	// following entries.
 	deleting           bool
 	maxIDs             uint64 // limit on the number of IDs, from the policies; 0 while deleting
-	retention          int64  // limit on their age in ms, likewise
+	retention          int64  // limit on their age in ms, from the policies; 0 while deleting
 	first, last        uint32 // oldest and newest ID, as indexes in duplicateTable.ids
-	from, next         uint64 // IDs are numbered from from to before next
+	from, next         uint64 // the window's IDs have the numbers [from, next), which are part of their keys
 	oldestAt, newestAt int64  // steady times of the oldest and the newest ID
-	timer              [2]int // indexes in duplicateTable.due and duplicateTable.idle
+	timer              [2]int // its index + 1 in duplicateTable.due and in duplicateTable.idle
 	// writtenTo is the number after the last ID that was written to disk. firstUnwritten is the slab index of
 	// the first ID that has not been written, or 0.
 	writtenTo      uint64
@@ -78,13 +86,15 @@ const (
 	maxDuplicateWindows = 100_000
 	// duplicateShare is the percentage of the memory budget that duplicate IDs may use.
 	duplicateShare = 10
-	// forgetEvery is the interval in ms at which expired IDs are removed. A tick for each ID would keep an idle
-	// cluster writing.
+	// forgetEvery is the interval in ms at which expired IDs are removed. Removing each ID on time would need a
+	// log entry for each, and keep an idle cluster writing.
 	forgetEvery = 60_000
 )
 
 func (w *duplicateWindow) count() uint64 { return w.next - w.from }
 
+// HeapKey returns the window's key in duplicateTable.idle if which is 1, and otherwise in duplicateTable.due.
+// Key 0 keeps it out of the heap. The due time is rounded up to a multiple of forgetEvery.
 func (w *duplicateWindow) HeapKey(which int) int64 {
 	switch {
 	case w.count() == 0 || w.deleting && which == 1:
@@ -101,8 +111,8 @@ func (w *duplicateWindow) HeapKey(which int) int64 {
 func (w *duplicateWindow) Before(other *duplicateWindow) bool { return w.id < other.id }
 func (w *duplicateWindow) HeapIndex(which int) *int           { return &w.timer[which] }
 
-// remembers reports whether an ID with that hash is remembered. It checks the age against r, because an expired
-// ID may not have been removed yet.
+// remembers reports whether an ID with that hash is remembered. It checks the ID's age against the retention in
+// r, because an expired ID may not have been removed yet.
 func (dt *duplicateTable) remembers(hash idHash, r *rules) bool {
 	i := dt.newest[hash]
 	if i == 0 {
@@ -112,8 +122,8 @@ func (dt *duplicateTable) remembers(hash idHash, r *rules) bool {
 	return !dt.windows[x.window].deleting && dt.cluster.wall.steady()-x.at < int64(r.duplicateRetention)
 }
 
-// rememberID records the duplicate ID of a message. It is called together with storing the message, so neither
-// exists without the other.
+// rememberID records the duplicate ID of a message, if it has one. It must be called in the log entry that
+// stores the message, so that a crash cannot keep one without the other.
 func (dt *duplicateTable) rememberID(a *address, id checkedID) {
 	if !id.present {
 		return
@@ -134,7 +144,7 @@ func (dt *duplicateTable) rememberID(a *address, id checkedID) {
 		dt.dirty.remembered = append(dt.dirty.remembered, w)
 	}
 	dt.entry.steps++
-	dt.forgetOld(w, 2) // one more than was added, so that an excess shrinks
+	dt.forgetOld(w, 2) // one more than was added, so that a window over its limit shrinks
 	if dt.overBudget() {
 		dt.evictIDs(2)
 	}
@@ -285,8 +295,8 @@ func (dt *duplicateTable) forgetFirst(w *duplicateWindow) {
 	dt.entry.steps++
 }
 
-// deleteForgotten deletes the keys of the IDs that a window has forgotten, starting at the number from, and
-// updates its timers.
+// deleteForgotten deletes the keys of the IDs that a window has just forgotten, and updates its timers. from is
+// the value that w.from had before. IDs that were never written have no key.
 func (dt *duplicateTable) deleteForgotten(w *duplicateWindow, from uint64) {
 	to := min(w.from, w.writtenTo)
 	if to >= from+minRun {
@@ -349,7 +359,7 @@ func (m *loader) duplicateRecord(kind byte, k, v *varint.Reader) error {
 		w.from, w.next = number, number
 	}
 	if number != w.next {
-		return missing("the duplicate id before the one")
+		return missing("the preceding duplicate ID")
 	}
 	m.duplicates.appendID(w, duplicateID{at: v.Int(), hash: readID(v)})
 	w.writtenTo = w.next

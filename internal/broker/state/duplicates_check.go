@@ -10,25 +10,30 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// Duplicate IDs (C9). An application can give a message an ID in its application properties. The address that
-// stores the message remembers the ID in the same entry (duplicates.go), and stores no other message with that
-// ID until it forgets it. IDs are kept by address name, so they survive when an auto-delete address is deleted
-// and created again.
+// An application can give a message a duplicate ID in its application properties (rule C9 in
+// docs/internals/rules.md). The address that stores the message remembers the ID in the same log entry
+// (duplicates.go), and stores no other message with that ID until it forgets it. IDs are kept by address name, so
+// they survive when an auto-delete address is deleted and created again.
 //
-// Resends are detected before this check. A repeat of a numbered send, or a resend by Qpid JMS, gets its
-// original result even if the policy refuses duplicates. Capacity is checked after it, because a duplicate
-// needs none.
+// A client library's resend after a failover is detected before this check, by its send number or message-id.
+// It therefore gets its original result even if the policy refuses duplicates. Capacity is checked after this
+// check, because a duplicate needs none.
+//
+// uniformAdmission is true from feature level 3 on (legacy.go). mutant.On is false except in test builds that
+// inject a bug.
 
 // checkedID is the result of checking a message's duplicate ID.
 type checkedID struct {
 	hash    idHash
 	present bool // the message has an ID, and its address remembers IDs
 	known   bool // the ID is already remembered, so the message is not stored
-	// refused is true if the policy refuses duplicates instead of skipping them.
+	// refused is true if the policy refuses duplicates instead of skipping them. It matters only if known is
+	// true.
 	refused bool
 	// restored is true if the message comes from an import, and is stored even if it is a duplicate.
 	restored bool
-	// dropped is true if the message is skipped like a duplicate, but because its temporary address is gone.
+	// dropped is true if the message is no duplicate, but is skipped like one because its temporary address is
+	// gone.
 	dropped bool
 }
 
@@ -68,8 +73,8 @@ func (dt *duplicateTable) checkID(a *address, name string, message []byte) (id c
 	id.present, id.refused, id.hash = true, r.onDuplicate == command.DuplicateReject, hashDuplicateID(name, isText, text)
 	id.known = dt.remembers(id.hash, &r) && !mutant.On(mutant.DuplicateStored)
 	if !isText && !id.known && dt.cluster.since(command.Level3) {
-		// An integer is the same ID in every encoded width. The lookup above finds IDs that were stored below
-		// feature level 3.
+		// From feature level 3 on, an integer is the same ID in every encoded width, so its canonical form is
+		// hashed. The lookup above is still needed for IDs that were stored below that level.
 		id.hash = hashDuplicateID(name, false, value.AppendCanonical(nil))
 		id.known = dt.remembers(id.hash, &r) && !mutant.On(mutant.DuplicateStored)
 	}
@@ -87,8 +92,9 @@ func (id checkedID) exemptRestored() checkedID {
 	return id
 }
 
-// checkIDs calls checkID for each send of a transaction. If two of them have the same ID, the second is a
-// duplicate. The result is valid until the next call.
+// checkIDs calls checkID for each send of a transaction from the client from. If two sends have the same ID,
+// the second is a duplicate, unless the first goes to a topic that would not keep it. The result is valid until
+// the next call.
 func (dt *duplicateTable) checkIDs(c *command.Commit, from *clientKey) []checkedID {
 	ids := dt.checked[:0]
 	var stored map[idHash]bool
@@ -121,7 +127,7 @@ var (
 )
 
 // duplicateValue returns the encoded duplicate ID from a message's application properties, or nil if there is
-// none.
+// none. Artemis's property takes precedence over HornetQ's.
 func duplicateValue(application []byte) (value msgcodec.Encoded) {
 	if !bytes.Contains(application, propDuplicateEnd) {
 		return nil
@@ -147,8 +153,8 @@ func notEmpty(value msgcodec.Encoded) msgcodec.Encoded {
 	return value
 }
 
-// hashDuplicateID hashes an ID together with its address. id is the content of a string, symbol or binary if
-// isText is true, and otherwise an encoded value.
+// hashDuplicateID hashes an ID together with the name of its address. If isText is true, id is the content of a
+// string, symbol or binary. Otherwise it is an AMQP-encoded value.
 func hashDuplicateID(address string, isText bool, id []byte) idHash {
 	b := binary.BigEndian.AppendUint16(make([]byte, 0, 128), uint16(len(address)))
 	b = putBools(append(b, address...), isText)
@@ -177,8 +183,8 @@ type DuplicatesInfo struct {
 	// none.
 	IDs            uint64
 	Oldest, Newest int64
-	// These come from the policies. Most limits the number of IDs, and Retention their age in ms. Refuses is
-	// true if a duplicate is refused instead of skipped.
+	// These come from the policies. Most is the limit on the number of IDs, and Retention the limit on their
+	// age in ms. Refuses is true if a duplicate is refused instead of skipped.
 	Most      uint64
 	Retention int64
 	Refuses   bool

@@ -9,7 +9,11 @@ import (
 )
 
 // This file encodes the values of stored records, and load.go decodes them. docs/format/state.md specifies the
-// format.
+// format. Each method appends to dst. A reference to another object is stored as its ID, or as 0 if there is
+// none.
+//
+// An object whose fields change at different rates is stored as two records. encode writes the one that rarely
+// changes, and encodeProgress, encodePosition or encodeCredit the other.
 
 func (n *node) encode(dst []byte) []byte {
 	dst = putUint(dst, uint64(n.epoch))
@@ -64,6 +68,7 @@ func (s *session) encodeProgress(dst []byte) []byte {
 	dst = putUint(dst, s.last)
 	dst = putUint(dst, s.knownThrough)
 	dst = putUint(dst, uint64(len(s.unknown)))
+	// The numbers ascend, and are stored as differences.
 	var before uint64
 	for _, n := range s.unknown {
 		dst = putUint(dst, n-before)
@@ -111,6 +116,7 @@ func (a *address) encode(dst []byte) []byte {
 	return dst
 }
 
+// encodePosition stores each priority's code and next counter, and then the cursors of a.queue.
 func (a *address) encodePosition(dst []byte) []byte {
 	s := a.queue
 	dst = putUint(dst, uint64(len(a.nextSeq)))
@@ -120,6 +126,7 @@ func (a *address) encodePosition(dst []byte) []byte {
 	return s.encodePosition(dst)
 }
 
+// encodePosition stores sequence numbers without their priority codes, which the address's record has.
 func (s *subscription) encodePosition(dst []byte) []byte {
 	if s.deleting {
 		dst = putUint(dst, s.remaining)
@@ -172,6 +179,7 @@ func (l *link) encode(dst []byte) []byte {
 	}
 	dst = putUint(dst, conn)
 	dst = putUint(dst, uint64(l.number))
+	// A link can belong to a session although a newer link has taken its name there.
 	named := l.session != nil && l.session.links[l.name] == l
 	dst = putBools(dst, l.presettled, l.ended, l.failureCounted, l.session != nil, named, l.filter != nil, l.shares)
 	dst = append(dst, byte(l.graceRule), byte(l.returnRule))
@@ -206,6 +214,7 @@ func putString[T string | []byte](dst []byte, v T) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(v))), v...)
 }
 
+// putBools packs up to eight flags into one byte, the first into the lowest bit.
 func putBools(dst []byte, flags ...bool) []byte {
 	var b byte
 	for i, f := range flags {

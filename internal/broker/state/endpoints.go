@@ -7,6 +7,16 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
+// A consumer link of a resumable session can outlive its connection. It is then detached, and keeps its deliveries
+// for a grace period so that the client can resume it. An ended link gets no more messages, but exists until it
+// holds no deliveries; then it is gone. A delivery is enlisted if an open transaction has settled it. A pre-settled
+// link delivers at most once.
+//
+// An endRule specifies whether returned deliveries count as failed attempts. A connection's gateway node is the
+// node that accepted it. di is the slab index of a delivery.
+//
+// mutant.On is false except in test builds that inject a bug.
+
 // endpoints opens, resumes and ends consumer and sender links. It has no data of its own.
 type endpoints struct {
 	entry      *entry
@@ -23,7 +33,8 @@ type endpoints struct {
 }
 
 // checkAttach runs the checks that consumer and sender links share. It sets p.address, which stays nil if the
-// command will create the address. p.session must be the session with that id, if it exists.
+// command will create the address or names none. The caller must have set p.session to the session with that
+// id, or to nil if there is none.
 func (ep *endpoints) checkAttach(
 	p *plan, number uint32, id command.SessionID, name, address string, create bool, routing command.Routing,
 ) *command.Refusal {
@@ -60,10 +71,11 @@ func (ep *endpoints) replaceLink(old *link) {
 	if old.conn != nil {
 		rule = ruleClosed
 		if old.presettled {
-			rule = ruleNodeLost // its gateway node has not reported what it wrote, so count the messages as lost (C13)
+			rule = ruleNodeLost // its gateway node has not reported what it wrote, so count the messages as lost
 		}
 		ep.entry.emitStolen(old.conn, old.number)
 		ep.jobs.endCreatorLink(old.conn, old.number)
+		// The link was removed with the temporary address that it had created.
 		if old.gone {
 			return
 		}
@@ -71,9 +83,10 @@ func (ep *endpoints) replaceLink(old *link) {
 	ep.endLink(old, rule)
 }
 
-// resume returns the state of each delivery in a resuming client's unsettled map: still held, accepted,
-// returned or lost. It marks the held ones for sendUnseen.
-func (ep *endpoints) resume(l *link, c *command.LinkOpen) []command.Resumed {
+// resolveUnsettled returns the state of each delivery that a resuming client lists as unsettled: still held,
+// accepted, returned or lost. It sets deliveryMarked on the held ones, and the caller must then call sendUnseen
+// to clear it.
+func (ep *endpoints) resolveUnsettled(l *link, c *command.LinkOpen) []command.Resumed {
 	if len(c.Unsettled) == 0 {
 		return nil
 	}
@@ -102,8 +115,9 @@ func (ep *endpoints) resume(l *link, c *command.LinkOpen) []command.Resumed {
 	return all
 }
 
-// sendUnseen sends the link's deliveries again, except for those that resume has marked. The client's unsettled
-// map proves that it never received them (amqp-extensions.md).
+// sendUnseen sends again the link's deliveries that resolveUnsettled has not marked, and clears the marks. The
+// client did not list those deliveries as unsettled, which proves that it never received them
+// (docs/reference/amqp-extensions.md).
 func (ep *endpoints) sendUnseen(l *link) {
 	for di := l.first; di != 0; di = ep.store.deliveries.At(di).next {
 		if d := ep.store.deliveries.At(di); d.flags&deliveryMarked != 0 {
@@ -116,8 +130,9 @@ func (ep *endpoints) sendUnseen(l *link) {
 	}
 }
 
-// changeLinkEnd detaches or closes a consumer link. Deliveries that never reached the client return unchanged.
-// A detached link keeps the others, and a closed link keeps only those that open transactions have enlisted.
+// changeLinkEnd detaches or closes a consumer link at the client's request. Deliveries that never reached the
+// client return unchanged. A link that is only detached keeps the others, and a closed link keeps only those
+// that open transactions have enlisted.
 func (ep *endpoints) changeLinkEnd(c *command.LinkEnd, p *plan) {
 	l := p.link
 	if ep.jobs.endCreatorLink(p.conn, c.Link); l.gone {
@@ -125,13 +140,14 @@ func (ep *endpoints) changeLinkEnd(c *command.LinkEnd, p *plan) {
 	}
 	ep.dispatcher.returnUnwritten(l, c.Unwritten)
 	ep.dispatcher.returnUnreceived(l, c.Received)
-	if l.gone { // it had already ended, and has just returned its last delivery
+	if l.gone { // the link had already ended, and has just returned its last delivery
 		return
 	}
 	if ep.cluster.since(command.Level4) && l.endsSharedSubscription(c.Closed) {
 		ep.addresses.endSubscription(l.sub)
 	}
-	// A link that is only detached may resume, unless it is pre-settled: then its other deliveries are consumed (C13).
+	// A link that is only detached may resume. A pre-settled link cannot, so it ends, which consumes its remaining
+	// deliveries (rule C13 in docs/internals/rules.md).
 	if !c.Closed && !l.presettled {
 		ep.stopLink(l)
 		ep.links.dropIfDrained(l)
@@ -145,7 +161,8 @@ func (ep *endpoints) changeLinkEnd(c *command.LinkEnd, p *plan) {
 	ep.splitEnlisted(l, c.Enlisted)
 	if sub := l.sub; c.Terminus && sub.ofTopic() && sub.options.Durable &&
 		!slices.ContainsFunc(sub.links, func(x *link) bool { return x != l }) {
-		ep.addresses.endSubscription(sub) // closing the link deletes its terminus (AMQP 2.6.4)
+		// the client has closed the last consumer, which unsubscribes (AMQP 1.0 section 2.6.4)
+		ep.addresses.endSubscription(sub)
 	}
 	ep.endLink(l, ruleClosed)
 }
@@ -157,7 +174,8 @@ func (l *link) endsSharedSubscription(closed bool) bool {
 	return final && s.options.Named() && !s.options.Durable && s.pinnedBy == nil && len(s.links) == 1 && s.links[0] == l
 }
 
-// stopLink stops dispatch to a link, which keeps the deliveries that it holds.
+// stopLink ends a link, but leaves it on its connection with the deliveries that it holds. The client can still
+// settle them, or resume the link.
 func (ep *endpoints) stopLink(l *link) {
 	ep.links.setCredit(l, 0, 0)
 	if !l.ended {
@@ -167,7 +185,8 @@ func (ep *endpoints) stopLink(l *link) {
 	}
 }
 
-// leaveSubscription removes a link from its subscription's live links.
+// leaveSubscription removes a link from its subscription's live links, and frees the messages and groups that
+// were tied to it.
 func (ep *endpoints) leaveSubscription(l *link) {
 	if l.filter != nil {
 		removeLink(&l.sub.filtered, l)
@@ -178,12 +197,14 @@ func (ep *endpoints) leaveSubscription(l *link) {
 	}
 	ep.backlog.releaseGroups(l) // after forgetExclusions, which may have returned messages to their groups
 	if ep.policies.exclusive(l.sub) {
-		ep.addresses.requestDispatch(l.sub) // a standby link takes over
+		ep.addresses.requestDispatch(l.sub) // another link may become the only one that receives
 	}
 }
 
 // splitEnlisted moves the deliveries that are enlisted in open transactions to a new, already ended link with
-// the same number. That link keeps them until the transactions are decided.
+// the same number. That link replaces l on its connection, and keeps the deliveries until the transactions are
+// decided. If the log entry has no ID left for a new link, the deliveries stay with l and are returned, so
+// their transactions roll back.
 func (ep *endpoints) splitEnlisted(l *link, refs []command.DeliveryRef) {
 	var stub *link
 	for _, ref := range refs {
@@ -225,7 +246,8 @@ func (ep *endpoints) detachLink(l *link, rule endRule) {
 	ep.entry.steps++
 }
 
-// endLink ends a link permanently. A job returns its deliveries, and counts them according to rule.
+// endLink ends a link permanently. A job returns its deliveries, possibly over several log entries, and counts
+// them according to rule.
 func (ep *endpoints) endLink(l *link, rule endRule) {
 	ep.links.setCredit(l, 0, 0)
 	ep.leaveSubscription(l)
@@ -245,6 +267,7 @@ func (ep *endpoints) endLink(l *link, rule endRule) {
 	ep.links.startReturn(l)
 }
 
+// changeAllow adds to a link's credit.
 func (ep *endpoints) changeAllow(c *command.Allow, p *plan) {
 	l := p.link
 	if l.ended {
@@ -254,6 +277,7 @@ func (ep *endpoints) changeAllow(c *command.Allow, p *plan) {
 		min(l.byteCredit+min(c.Bytes, maxByteCredit), maxByteCredit))
 }
 
+// changeWithdraw takes back a link's credit, and returns the deliveries that its client has not been sent.
 func (ep *endpoints) changeWithdraw(c *command.Withdraw, p *plan) {
 	if l := p.link; l != nil {
 		ep.links.setCredit(l, 0, 0)
@@ -268,7 +292,8 @@ func (ep *endpoints) changeWithdraw(c *command.Withdraw, p *plan) {
 
 // A consumer that hangs while its connection stays up would hold its messages for ever. If a policy sets a
 // settle-timeout, a link must settle its oldest delivery within that time. The time counts from when the
-// delivery became the oldest, so messages that wait in the client's prefetch buffer are not late.
+// delivery became the oldest, so time spent behind other messages in the client's prefetch buffer does not
+// count. The next three methods order links by that deadline.
 
 func (l *link) HeapKey(int) int64       { return l.settleBy }
 func (l *link) Before(other *link) bool { return l.id < other.id }

@@ -7,6 +7,10 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
+// This file attaches consumer links. A command's check step only reads, and leaves its findings in the plan p for
+// the change step, which cannot fail. A dynamic link asks the broker to create a temporary address for it. A link
+// of a resumable session has a name in that session, under which the client can attach it again after a failover.
+
 // checkLinkOpen checks the attach of a consumer, and leaves its address, subscription and selector in p.
 func (ep *endpoints) checkLinkOpen(c *command.LinkOpen, p *plan) checkResult {
 	dynamic := c.Dynamic != command.DynamicNone
@@ -41,6 +45,7 @@ func (ep *endpoints) checkLinkOpen(c *command.LinkOpen, p *plan) checkResult {
 	}
 	var refused *command.Refusal
 	switch {
+	// The address is new, so there is no subscription to look for.
 	case dynamic:
 	case c.Address == "":
 		refused = ep.addresses.checkFind(c, p)
@@ -81,7 +86,10 @@ func (ep *endpoints) changeLinkOpen(c *command.LinkOpen, p *plan) {
 	ep.links.markLink(l)
 	e := ep.entry.emit(p.conn, command.EffectLinkOpened)
 	e.Link, e.Request = c.Link, c.Request
-	detail := &command.LinkOpened{Incarnation: a.inc, Address: a.name, Resumed: ep.resume(l, c), Routing: a.routing()}
+	detail := &command.LinkOpened{
+		Incarnation: a.inc, Address: a.name, Resumed: ep.resolveUnsettled(l, c),
+		Routing: a.routing(),
+	}
 	detail.SettleTimeout = ep.policies.rulesOf(a).settleTimeout
 	if a.topic {
 		detail.Subscription, detail.Filter = l.sub.options, l.sub.filter.bytes()
@@ -105,7 +113,7 @@ func (ep *endpoints) openLink(id uint64, a *address, c *command.LinkOpen, p *pla
 		ep.addresses.noteFilterText(l.sub, c.FilterText)
 	}
 	if !l.sub.pinUntilClose {
-		ep.addresses.unpin(l.sub) // from now on its consumers keep it alive
+		ep.addresses.unpin(l.sub) // its connection no longer needs to keep it alive, because its consumers do
 	}
 	if l.session != nil {
 		l.session.links[l.name] = l
@@ -114,7 +122,8 @@ func (ep *endpoints) openLink(id uint64, a *address, c *command.LinkOpen, p *pla
 }
 
 // resumeLink reattaches the session's link with the requested name, and returns it. It returns nil if there is
-// no such link. If the link exists but does not match the request, it ends that link and returns nil.
+// no such link. If the link exists but cannot be resumed, it ends that link and returns nil. That happens if
+// the client did not ask to resume, either link is pre-settled, or the subscription or selector differs.
 func (ep *endpoints) resumeLink(a *address, c *command.LinkOpen, p *plan) *link {
 	if p.session == nil {
 		return nil
@@ -138,7 +147,8 @@ func (ep *endpoints) resumeLink(a *address, c *command.LinkOpen, p *plan) *link 
 		ep.reattach(old, p.conn, c.Link)
 		return old
 	}
-	if s := p.subscription; s != nil { // the new link needs it, so it must survive the end of the old one
+	if s := p.subscription; s != nil {
+		// the new link needs this subscription, so ending the old link must not delete it
 		s.refs++
 		defer func() { s.refs-- }()
 	}
@@ -162,7 +172,7 @@ func (ep *endpoints) reattach(l *link, c *conn, number uint32) {
 }
 
 // subscribe returns the subscription for a new consumer of a topic: the one that the check step found, or a new
-// one.
+// one. If an existing subscription is unshared, its current consumer is ended.
 func (ep *endpoints) subscribe(a *address, c *command.LinkOpen, p *plan) *subscription {
 	if p.replace != nil {
 		ep.addresses.endSubscription(p.replace)
@@ -181,6 +191,7 @@ func (ep *endpoints) subscribe(a *address, c *command.LinkOpen, p *plan) *subscr
 	if options.Named() || options.NoLocal {
 		key = keyOf(p.conn, &options)
 	} else if ep.access.recordsCreator(p.conn.account) {
+		// An unnamed subscription records its user only for the quota of queues.
 		key.principal = p.conn.account.name
 	}
 	return ep.addresses.newSubscription(a, key, options, p.filter)
@@ -191,6 +202,7 @@ func (ep *endpoints) takeOver(l *link) {
 	rule := ruleClosed
 	if l.conn != nil {
 		if l.presettled {
+			// The link's node has not reported which messages it wrote, so they count as lost.
 			rule = ruleNodeLost
 		}
 		ep.entry.emitStolen(l.conn, l.number)

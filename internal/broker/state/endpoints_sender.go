@@ -2,6 +2,11 @@ package state
 
 import "github.com/oncemq/oncemq/internal/broker/command"
 
+// This file attaches and detaches sender links. The state has records only for those that need one. A numbered link
+// has a stream, which remembers the results of its sends by number. A link whose client resends by message-id has a
+// resend window. A link to a temporary address is listed there. A command's check step only reads, and leaves its
+// findings in the plan p for the change step, which cannot fail.
+
 // checkSenderOpen checks the attach of a sender link. An empty address means the anonymous relay, on which each
 // message names its own destination.
 func (ep *endpoints) checkSenderOpen(c *command.SenderOpen, p *plan) checkResult {
@@ -59,6 +64,7 @@ func (ep *endpoints) changeSenderOpen(c *command.SenderOpen, p *plan) {
 		if st == nil {
 			st = ep.senders.addStream(id, p.session, c.Name)
 		}
+		// The new link replaces any link that uses the same stream.
 		for _, number := range sortedKeys(p.conn.senders) {
 			if old := p.conn.senders[number]; old.stream == st {
 				ep.entry.emitStolen(p.conn, number)
@@ -87,8 +93,9 @@ func (ep *endpoints) changeSenderOpen(c *command.SenderOpen, p *plan) {
 	e.Detail = detail
 }
 
-// changeSenderEnd drops the records of a sender link, and notifies any temporary address that the link created.
-// The resend window is kept unless the link was closed.
+// changeSenderEnd drops the records of a sender link. If the link created a temporary address, that address may
+// be deleted too. The resend window is kept for a later link, unless the link was closed or the window is
+// empty.
 func (ep *endpoints) changeSenderEnd(c *command.SenderEnd, p *plan) {
 	if p.attachment != nil {
 		ep.senders.endAttachment(p.attachment, c.Closed)

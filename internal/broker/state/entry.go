@@ -5,28 +5,30 @@ import "github.com/oncemq/oncemq/internal/broker/command"
 // entry is the scratch state of the log entry being applied: its position, its work budget and its effects.
 // None of it is stored, and every component may change it.
 //
-// Work is counted in steps. One step is roughly the cost of touching one message.
+// Work is counted in steps. One step is roughly the cost of touching one message. An effect is a notification
+// for a connection or a node, which is acted on after the entry. A job is work that continues over several
+// entries.
 type entry struct {
 	index       uint64
-	record      command.Record // contains the current command
-	position    int            // of the current command within the entry
-	ticked      bool           // the entry contains a Tick
+	record      command.Record // the batch of commands from one node that contains the current command
+	position    int            // index of the current command within the entry; -1 before the first
+	ticked      bool           // the entry contains a Tick, which the leader proposes for background work
 	jobsPending bool           // jobs were pending when the entry began
 	fatal       error          // set by a command after which the node must stop
 
-	// maxSteps limits an entry's work. minSteps is the budget that jobs and dispatch still get after an entry
-	// full of commands.
+	// maxSteps limits an entry's work. minSteps is the budget that jobs and dispatch still get if the entry's
+	// commands have used up maxSteps.
 	maxSteps, minSteps int
 	steps              int // taken so far
-	branchSteps        int // steps spent on prepared transactions
+	branchSteps        int // steps spent on prepared transactions, which have a budget of their own
 	scanBudget         int // how many more messages selectors may examine
-	autoIDs            int // positions used for the IDs of auto-created addresses
+	autoIDs            int // how many of the entry's highest positions have become IDs of auto-created addresses
 
 	effects     []command.Effect
-	nodeEffects []command.Effect // EffectApplied and EffectExpected, one per node
+	nodeEffects []command.Effect // the latest EffectApplied and EffectExpected for each node
 
 	scratch []uint64
-	headBuf []byte
+	headBuf []byte // scratch for the sections before a message's body
 }
 
 // emitToNode records an effect that is emitted at the end of the entry. It replaces an earlier effect of the
@@ -57,8 +59,8 @@ func (en *entry) emitReply(c *conn, kind command.EffectKind) *command.Effect {
 	return &en.effects[len(en.effects)-1]
 }
 
-// reply is like emitReply, for an effect that the caller has already filled in because it emitted others in the
-// meantime.
+// reply is like emitReply, but copies an effect that the caller has already filled in. Use it if other effects
+// are emitted while the reply is being built, which would invalidate the pointer from emitReply.
 func (en *entry) reply(c *conn, kind command.EffectKind, request uint64, e *command.Effect) {
 	to := en.emitReply(c, kind)
 	e.Kind, e.Node, e.Epoch, e.Local, e.Request = kind, to.Node, to.Epoch, to.Local, request

@@ -6,8 +6,9 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 )
 
-// flush writes the entry's changes: first the deletions, then the new values, then the clock record with the
-// digest. The digest depends on this order, so the order must never change.
+// flush writes the log entry's changes: first the deletions, then the new values, then the clock record with
+// the digest. The digest is a running hash of all changes, which nodes compare to detect a replica that has
+// diverged. It depends on the order below, so that order must never change.
 func (m *Machine) flush() {
 	m.writer.hash.ResetWithSeed(m.writer.digest)
 	m.writer.flushDeletions()
@@ -37,8 +38,8 @@ func (m *Machine) flush() {
 	m.flushClock()
 }
 
-// flushClock writes the last record of every entry: the two clocks, the counters and the digest. The digest
-// covers all of the entry's changes except its own bytes.
+// flushClock writes the last record of every entry: the wall clock and the cluster's uptime, the counters and
+// the digest. The digest covers all of the entry's changes, including this record up to the digest itself.
 func (m *Machine) flushClock() {
 	v := putInt(m.writer.valueBuf[:0], m.cluster.wall.now)
 	v = putInt(v, m.cluster.uptime)
@@ -51,9 +52,10 @@ func (m *Machine) flushClock() {
 		v = putUint(v, n)
 	}
 	v = putInt(putUint(v, m.cluster.wall.sets), m.cluster.wall.shift)
+	// This adds nothing except in upgrade tests (next_on.go).
 	v = m.appendNext(v)
 	key := m.writer.key(keys.Clock)
-	m.writer.sum(opPut, key, v)
+	m.writer.addToDigest(opPut, key, v)
 	m.writer.digest = m.writer.hash.Sum64()
 	v = binary.BigEndian.AppendUint64(v, m.writer.digest)
 	m.writer.out.Put(key, v)

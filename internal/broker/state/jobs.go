@@ -2,8 +2,16 @@ package state
 
 import "slices"
 
+// A purge or deletion hides its messages at once. A job then drops them, a limited number in each log entry. A step
+// is the unit in which the work of a log entry is limited, roughly the cost of touching one message. Each limit
+// parameter is the value of entry.steps at which to stop. mi and di are the slab indexes of a message and of a
+// delivery, which is a message's state in one subscription. A chunk is a block of 64 consecutive sequence numbers
+// of one address.
+//
+// coversAllStates is true from feature level 3 on (legacy.go).
+
 // jobs starts and continues the work that may take several entries: deleting and purging addresses, returning
-// the deliveries of ended links, and sweeping a backlog after a policy change.
+// the deliveries of ended links, and sweeps, which apply a changed policy to the stored messages.
 type jobs struct {
 	writer     *writer
 	entry      *entry
@@ -19,7 +27,7 @@ type jobs struct {
 	dispatcher *dispatcher
 	senders    *senderTable
 
-	sweeps []*sweep // by incarnation
+	sweeps []*sweep // sorted by the ID of their address
 
 	dirty dirtyJobs
 }
@@ -49,12 +57,13 @@ func (jb *jobs) runUntil(limit int) {
 		}
 		jb.addresses.endCleanup(s)
 		if jb.cluster.coversAllStates() && jb.policies.evicts(s.address) {
-			jb.addresses.requestDispatch(s) // eviction by size was waiting for the purge
+			jb.addresses.requestDispatch(s) // eviction by size waits while the byte count includes purged messages
 		}
 	}
 	if len(jb.sweeps) > 0 {
 		jb.runSweeps(limit)
-		// Expire now, or the end of the entry would evict messages that a shorter TTL has just expired.
+		// Expire now. Otherwise the end of the entry would evict messages from a full queue that a shorter TTL
+		// has just expired.
 		jb.dispatcher.runExpiries(limit)
 	}
 }
@@ -62,6 +71,7 @@ func (jb *jobs) runUntil(limit int) {
 // clean continues the purge or deletion of s, and reports whether it is finished.
 func (jb *jobs) clean(s *subscription, limit int) bool {
 	a := s.address
+	// First drop the messages that had been returned before the purge. A deletion finds them in its range instead.
 	for !s.unreachable() && len(s.purgedReturns) > 0 {
 		di, ok := jb.nextPurged(s, &s.purgedReturns[0])
 		if !ok {
@@ -77,7 +87,7 @@ func (jb *jobs) clean(s *subscription, limit int) bool {
 		jb.backlog.unref(s, mi)
 	}
 	if s.ofTopic() && !s.deleting {
-		return true // backlog.advanceCursors drops the rest of a topic's purge
+		return true // in a topic, backlog.advanceCursors drops the purged messages that are unread
 	}
 	done := jb.cleanRange(s, limit)
 	jb.addresses.markPosition(s)
@@ -96,8 +106,9 @@ func (jb *jobs) clean(s *subscription, limit int) bool {
 	return true
 }
 
-// nextPurged returns the delivery of the first message in a purged heap; ok is false if the heap is empty.
-// Dropping stale entries costs no steps, because a restarted node does not have them.
+// nextPurged returns the delivery of the first message in a purged heap; ok is false if the heap is empty. It
+// drops the stale entries before that message. This costs no steps, because all nodes must count the same and a
+// restarted node has no stale entries.
 func (jb *jobs) nextPurged(s *subscription, heap *purgedHeap) (di uint32, ok bool) {
 	for {
 		seq, ok := heap.numbers.Top()
@@ -112,8 +123,8 @@ func (jb *jobs) nextPurged(s *subscription, heap *purgedHeap) (di uint32, ok boo
 }
 
 // cleanRange drops the messages in the purge ranges of s, and reports whether none is left. A purge works from
-// old to new. A deletion covers all numbers ever used, so it works from new to old, where the remaining
-// messages are.
+// old to new. A deletion's range covers all numbers ever used, most of which are long consumed. It therefore
+// works from new to old, and stops when no message is left.
 func (jb *jobs) cleanRange(s *subscription, limit int) bool {
 	for at := range s.priorities {
 		if !jb.cleanPriority(s, &s.priorities[at], limit) {
@@ -126,8 +137,8 @@ func (jb *jobs) cleanRange(s *subscription, limit int) bool {
 // cleanPriority does the work of cleanRange for one priority.
 func (jb *jobs) cleanPriority(s *subscription, pr *priorityState, limit int) bool {
 	a := s.address
-	r := run{address: a}
-	defer jb.writer.endRun(&r)
+	r := droppedRun{address: a}
+	defer jb.writer.deleteRun(&r)
 	for {
 		switch {
 		case a.deleting && a.depth == 0, s.deleting && s.remaining == 0, pr.purgeFrom >= pr.purgeTo:
@@ -157,8 +168,9 @@ func (jb *jobs) cleanPriority(s *subscription, pr *priorityState, limit int) boo
 }
 
 // skipEmpty takes one step to skip unused numbers from seq on, in the job's direction, and returns how many it
-// skipped. It skips up to chunkSize empty chunks at a time.
-func (jb *jobs) skipEmpty(s *subscription, pr *priorityState, r *run, seq uint64) uint64 {
+// skipped. It skips up to chunkSize empty chunks at a time. It ends the run at a chunk whose bodies are still
+// referenced, so that no range deletion covers them.
+func (jb *jobs) skipEmpty(s *subscription, pr *priorityState, r *droppedRun, seq uint64) uint64 {
 	jb.entry.steps++
 	a := r.address
 	n, chunkNo := uint64(1), seq>>chunkBits
@@ -167,7 +179,7 @@ func (jb *jobs) skipEmpty(s *subscription, pr *priorityState, r *run, seq uint64
 			break
 		}
 		if jb.store.bodyRefs.inChunk(a, chunkNo) {
-			jb.writer.endRun(r)
+			jb.writer.deleteRun(r)
 		}
 		if s.unreachable() {
 			n = seq + 1 - max(chunkNo<<chunkBits, pr.purgeFrom)
@@ -183,27 +195,30 @@ func (jb *jobs) skipEmpty(s *subscription, pr *priorityState, r *run, seq uint64
 	return n
 }
 
-// cleanMessage drops a message that a purge or deletion has reached.
-func (jb *jobs) cleanMessage(s *subscription, r *run, mi uint32) {
+// cleanMessage drops a message that a purge or deletion has reached. If possible, it adds the message to r
+// instead of deleting its keys singly.
+func (jb *jobs) cleanMessage(s *subscription, r *droppedRun, mi uint32) {
 	a := s.address
 	msg := jb.store.messages.At(mi)
 	if a.topic {
 		jb.backlog.dropDeliveries(a, mi)
 	} else if di := jb.store.deliveryOf(s, mi); di != 0 {
-		// A purge spares a message that a link holds, or that was returned after the purge.
+		// A purge spares a message that has a delivery, unless it was delayed at the time of the purge. Either
+		// a link holds it, or it was returned after the purge.
 		if d := jb.store.deliveries.At(di); !a.deleting && (d.flags&deliveryDelayed == 0 || d.gen == s.purgeGen) {
 			jb.entry.steps++
-			jb.writer.endRun(r)
+			jb.writer.deleteRun(r)
 			return
 		}
 		jb.store.dropDelivery(s, di)
 	}
 	if jb.store.bodyRefs.inChunk(a, msg.seq>>chunkBits) {
-		// A body nearby is still referenced, so no range may be deleted here.
-		jb.writer.endRun(r)
+		// A dead letter or copy still refers to a body in this chunk, so no range may be deleted here.
+		jb.writer.deleteRun(r)
 		jb.store.drop(a, mi)
 		return
 	}
+	// A message that this entry created has no keys yet.
 	if msg.created() == 0 {
 		r.extend(msg.seq)
 	}
@@ -211,13 +226,13 @@ func (jb *jobs) cleanMessage(s *subscription, r *run, mi uint32) {
 	jb.store.forgetMessage(a, mi)
 }
 
-// minRun is the number of consecutive messages from which a range deletion is worthwhile. Ranges slow down
-// later reads.
+// minRun is the smallest number of consecutive messages for which a range deletion is worthwhile. Range
+// deletions slow down later reads.
 const minRun = 16
 
-// run is a series of messages that a job has dropped, and whose keys can be deleted as a range. No remaining
-// message lies between them, and no body that a dead letter refers to.
-type run struct {
+// droppedRun is a series of messages that a job has dropped, and whose keys can be deleted as a range. No
+// remaining message lies between them, and no body that a dead letter refers to.
+type droppedRun struct {
 	address  *address
 	low      uint64 // lowest sequence number
 	high     uint64 // highest sequence number + 1
@@ -225,7 +240,7 @@ type run struct {
 	first    [minRun]uint64 // sequence numbers of the first messages, in case the run stays short
 }
 
-func (r *run) extend(seq uint64) {
+func (r *droppedRun) extend(seq uint64) {
 	if r.messages == 0 {
 		r.low, r.high = seq, seq
 	}

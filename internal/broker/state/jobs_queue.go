@@ -7,6 +7,10 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 )
 
+// This file starts deletions and purges. Both take effect for clients at once, and a job (jobs.go) then drops the
+// messages over the following log entries. The mark methods queue an object to be written to disk at the end of the
+// log entry.
+
 // changeQueueDelete makes an address unreachable at once. A job then removes its messages.
 func (jb *jobs) changeQueueDelete(c *command.QueueDelete, p *plan) {
 	a := p.address
@@ -16,18 +20,20 @@ func (jb *jobs) changeQueueDelete(c *command.QueueDelete, p *plan) {
 	e.Request, e.Incarnation, e.Number = c.Request, a.inc, removed
 }
 
-// deleteAddress deletes an address on request, and tells all connections.
+// deleteAddress deletes an address on request. Unlike removeAddress, it also tells all connections and clears
+// the duplicate IDs.
 func (jb *jobs) deleteAddress(a *address) {
 	jb.removeAddress(a, func(*conn, uint32) bool { return true })
 	jb.clients.notifyDeleted(a)
 	jb.duplicates.clearDuplicates(a.name) // a new address with this name starts without IDs
 }
 
-// removeAddress deletes an address and ends its links, after which no link or transaction can reach it. The
-// links for which notify returns true are told.
+// removeAddress deletes an address and ends its links, after which no link or transaction can reach it. It
+// sends the end of a link to its connection only if notify returns true. The duplicate IDs survive unless the
+// address is temporary, because an auto-delete address may be created again.
 func (jb *jobs) removeAddress(a *address, notify func(c *conn, link uint32) bool) {
 	s := a.queue
-	if a.owned() { // its name will not be used again
+	if a.owned() { // a temporary address's name will not be used again
 		jb.duplicates.clearDuplicates(a.name)
 	}
 	a.deleting = true
@@ -65,6 +71,7 @@ func (jb *jobs) removeAddress(a *address, notify func(c *conn, link uint32) bool
 	s.links, s.ready, s.filtered, s.returning, s.inFlight = nil, nil, nil, 0, 0
 	s.returned, s.restricted, s.purgedReturns, s.numReturned, s.delayed = nil, nil, nil, 0, 0
 	for i, next := range a.nextSeq {
+		// Make the job visit every sequence number used so far.
 		s.priorities[i] = priorityState{cursor: s.priorities[i].cursor, purgeFrom: seqnum.FirstOf(next), purgeTo: next}
 	}
 	jb.addresses.markAddressPosition(a)
@@ -75,8 +82,8 @@ func (jb *jobs) removeAddress(a *address, notify func(c *conn, link uint32) bool
 	jb.addresses.startCleanup(s)
 }
 
-// changeQueuePurge makes all waiting messages unreachable at once. A job then drops them. Messages that arrive
-// or are returned later are not affected.
+// changeQueuePurge makes all waiting and delayed messages unreachable at once. A job then drops them. Messages
+// that links hold, or that arrive later, are not affected.
 func (jb *jobs) changeQueuePurge(c *command.QueuePurge, p *plan) {
 	a := p.address
 	removed := uint64(0)
@@ -97,9 +104,10 @@ func (jb *jobs) purge(s *subscription) uint64 {
 	a := s.address
 	removed := s.waiting() + s.delayed
 	if s.delayed > 0 {
-		jb.startSweep(a) // below feature level 3 they stay until they are due
+		jb.startSweep(a) // the sweep job drops the delayed messages; below feature level 3 they stay until they are due
 	}
 	s.delayed, s.idle = 0, idleHeap{}
+	// Messages that exclude links are purged together with the other returned messages.
 	for _, p := range s.restricted {
 		jb.store.dropExclusions(jb.store.deliveryOf(s, jb.store.find(a, p.seq)))
 		s.returned.Push(p.seq)
@@ -113,11 +121,12 @@ func (jb *jobs) purge(s *subscription) uint64 {
 	for _, l := range s.filtered {
 		l.filter.matched = nil
 	}
+	// A delivery without a link counts as purged if it has an older generation.
 	s.purgeGen++
 	jb.backlog.clearGroupIndex(s)
 	for i, next := range a.nextSeq {
 		pr := &s.priorities[i]
-		if s.ofTopic() { // other subscriptions share these messages, so the cursor must release each one
+		if s.ofTopic() { // other subscriptions share these messages, so the cursor must visit and release each one
 			pr.purgeTo = next
 			continue
 		}
@@ -136,8 +145,9 @@ func (jb *jobs) purge(s *subscription) uint64 {
 	return removed
 }
 
-// endCreatorLink is called when a link is detached or replaced. If the link created a temporary address, that
-// address is deleted, either now or once its lifetime policy allows.
+// endCreatorLink is called when link number of c is detached or replaced. If the link created a temporary
+// address, that address is deleted, either now or once its lifetime policy allows. Deleting it also removes the
+// link, so the caller must check whether the link is gone.
 func (jb *jobs) endCreatorLink(c *conn, number uint32) {
 	for _, a := range slices.Clone(c.temporary) {
 		switch t := a.temporary; {
@@ -166,9 +176,9 @@ func (jb *jobs) deleteUnused() {
 	jb.addresses.clearCandidates()
 }
 
-// endTemporaries deletes the temporary addresses of a connection that ends, except for named ones that may wait
-// for the client. It runs before the connection's links end, so that their deliveries are deleted too and not
-// reserved for a resume.
+// endTemporaries deletes the temporary addresses of a connection that ends. Those that the client named may
+// instead wait for it to reconnect. It must run before the connection's links end, so that their deliveries are
+// deleted with the address and not reserved for a resume.
 func (jb *jobs) endTemporaries(c *conn, cause endCause) {
 	for _, a := range slices.Clone(c.temporary) {
 		if !jb.addresses.awaitOwner(a, cause) {
@@ -177,8 +187,8 @@ func (jb *jobs) endTemporaries(c *conn, cause endCause) {
 	}
 }
 
-// endAbandoned deletes the temporary addresses whose owner has not reconnected in time, until entry.steps
-// reaches limit.
+// endAbandoned deletes the temporary addresses whose owner has not reconnected in time. It stops when the
+// entry's work count, entry.steps, reaches limit.
 func (jb *jobs) endAbandoned(limit int) {
 	for due := &jb.addresses.absent.due; due.Next() <= jb.cluster.uptime && jb.entry.steps < limit; {
 		jb.entry.steps++

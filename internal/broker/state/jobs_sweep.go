@@ -8,6 +8,13 @@ import (
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
+// An address's rules are the settings that result from all policies that match it. When they change, a sweep
+// applies them to the messages that are already stored, a limited number in each log entry. A step is the unit in
+// which the work of a log entry is limited, roughly the cost of touching one message. mi and di are the slab
+// indexes of a message and of a delivery, which is a message's state in one subscription.
+//
+// coversAllStates is true from feature level 3 on (legacy.go).
+
 // sweep is a job that visits every message of an address and applies the current rules to it. It recomputes
 // expiry and back-off, applies the last-value key, and drops delayed messages that were purged. A visit is
 // idempotent, so a sweep can start over at any time.
@@ -15,8 +22,9 @@ type sweep struct {
 	persistence
 	address *address
 	since   int64 // when it started, as a message time (see wallClock.after)
-	// ends holds, for each remaining priority, the number after the next message to visit. A sweep runs from
-	// new to old, because the old end of a busy queue is a long run of unused numbers.
+	// ends holds, for each remaining priority, the sequence number after the next message to visit. A sweep
+	// runs from new to old and stops when left is 0. It thus never scans the long range of consumed numbers at
+	// the old end of a busy queue.
 	ends []uint64
 	left uint64 // at most this many messages are still to be visited
 }
@@ -32,8 +40,8 @@ func (r *rules) stored() storedRules {
 	return storedRules{r.defaultTTL, r.maxTTL, r.expiryAddress, r.lastValue, r.redelivery}
 }
 
-// changeRules makes every address look up its rules again, and sweeps those whose stored messages are affected.
-// It relies on each address having the previous rules in its cache, which is why the cache is filled when an
+// changeRules makes every address look up its rules again, and sweeps the addresses whose stored messages are
+// affected. It compares the new rules with the cached ones, which is why that cache is filled as soon as an
 // address is created or loaded.
 func (jb *jobs) changeRules() {
 	jb.policies.invalidateRules()
@@ -45,7 +53,8 @@ func (jb *jobs) changeRules() {
 	}
 }
 
-// startSweep starts a's sweep, or starts it over.
+// startSweep starts a's sweep, or starts it over. It does nothing for an empty or deleted address, or below
+// feature level 3.
 func (jb *jobs) startSweep(a *address) {
 	if a.deleting || a.depth == 0 || !jb.cluster.coversAllStates() {
 		return
@@ -79,7 +88,7 @@ func (jb *jobs) endSweep(a *address) {
 	a.sweep, w.gone = nil, true
 	jb.markSweep(w)
 	if jb.policies.evicts(a) {
-		jb.addresses.requestDispatchAll(a) // eviction was waiting for the sweep
+		jb.addresses.requestDispatchAll(a) // an address does not evict during a sweep
 	}
 }
 
@@ -98,7 +107,8 @@ func (jb *jobs) runSweeps(limit int) {
 	}
 }
 
-// next advances to the next message and returns it. It returns 0 after a step's worth of unused numbers.
+// next advances to the next message and returns its slab index. It returns 0 at the end of a priority, or after
+// skipping as many unused numbers as one step allows. The caller then calls it again.
 func (w *sweep) next(st *messageStore) uint32 {
 	for range passedPerStep {
 		end := &w.ends[0]
@@ -132,14 +142,16 @@ func (jb *jobs) review(a *address, mi uint32, since int64) {
 	}
 	jb.entry.steps += len(a.subs) / subscriptionsPerStep
 	for _, s := range a.subs {
+		// Stop if the last subscription has released the message, which frees it.
 		if !s.deleting && !jb.reviewDelivery(s, mi, since) && jb.store.find(a, seq) == 0 {
 			return
 		}
 	}
 }
 
-// reviewDelivery applies the current rules to a message that is delayed or in back-off in s. It returns false
-// if it removed the message from s.
+// reviewDelivery applies the current rules to a message that is delayed or in back-off in s, and does nothing
+// for any other. It removes the message from s if it was purged or the selector rejects it, and then returns
+// false.
 func (jb *jobs) reviewDelivery(s *subscription, mi uint32, since int64) bool {
 	di := jb.store.deliveryOf(s, mi)
 	if di == 0 || jb.store.deliveries.At(di).flags&deliveryDelayed == 0 {

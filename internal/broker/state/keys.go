@@ -5,6 +5,10 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 )
 
+// This file lets other packages find data in the state's stored keys. A message is stored as a record, which
+// includes its head (the sections before the body), and a separate body. Both keys consist of the Raft group, the
+// incarnation (ID) of the address, and the message's sequence number.
+
 // MessageKey appends the key of a message's body to dst. To read a message, use ReadMessage, which also finds
 // its head and follows a dead letter's reference to its body.
 func MessageKey(dst []byte, group uint16, inc command.Incarnation, message uint64) []byte {
@@ -14,8 +18,8 @@ func MessageKey(dst []byte, group uint16, inc command.Incarnation, message uint6
 // ReadMessage appends a whole message to dst, exactly as it was received. ok is false if the message is gone.
 // get must append a key's value to dst, and return false if there is no such key.
 //
-// It takes two reads, or four for a message whose body is stored at another location, such as a dead letter. It
-// is safe for concurrent use if get is; gateway nodes call it outside Apply.
+// It takes two reads, or four for a message whose body is stored under another message's key, such as a dead
+// letter. It is safe for concurrent use if get is; nodes call it outside Apply to send a message to a client.
 func ReadMessage(dst []byte, group uint16, inc command.Incarnation, message uint64,
 	get func(key, dst []byte) (value []byte, ok bool, err error),
 ) (body []byte, ok bool, err error) {
@@ -62,13 +66,14 @@ func BodyRange(group uint16) (from, to []byte) {
 }
 
 // BulkPrefixes returns, in ascending order, the prefixes of the keys whose values are copied from log entries:
-// the parts of large commands, and message bodies.
+// the parts of large commands, and message bodies. A store may refer to the log for these instead of copying
+// them.
 func BulkPrefixes(group uint16) [][]byte {
 	return [][]byte{keys.Append(nil, group, keys.Part), keys.Append(nil, group, keys.Body)}
 }
 
-// NumberedKeys calls fn with the prefix and the length of each kind of key that ends in a rising number, and is written
-// for every message or transaction.
+// NumberedKeys calls fn with the prefix and the full key length of each kind of key that ends in a rising
+// number and is written for every message or transaction.
 func NumberedKeys(group uint16, fn func(prefix []byte, keyBytes int)) {
 	fn(keys.Append(nil, group, keys.Message), keys.HeaderSize+8+8)
 	fn(keys.Append(nil, group, keys.Body), keys.HeaderSize+8+8)

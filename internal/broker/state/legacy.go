@@ -5,23 +5,24 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 )
 
-// This file holds the behaviour of feature levels 1 and 2 where it differs from today's. A cluster runs at its old
-// level during a rolling upgrade, so this code must compute exactly what those releases did, including their mistakes.
-// TestReplay verifies that against their recorded logs. A difference of only one condition stays in the main code,
-// where it is marked by one of the predicates below or by clusterState.since.
+// This file holds the behaviour of feature levels 1 and 2 where it differs from today's. A feature level is a
+// version of the replicated behaviour. A cluster runs at its old level during a rolling upgrade, so this code
+// must compute exactly what those releases did, including their mistakes. TestReplay verifies that against
+// their recorded logs. Differences that take only one condition stay in the main code, which tests one of the
+// predicates below or clusterState.since.
 
 // levelAccess is the feature level that introduced grants, events and operator commands. Below it, every user
-// is a client of all addresses.
+// may send to and consume from all addresses.
 const levelAccess = 2
 
-// uniformAdmission reports whether every message that enters an address follows its rules, wherever the message
-// comes from. Below feature level 3, messages from other addresses are simply appended, and some sends bypass
-// the limits.
+// uniformAdmission reports whether an address's policies apply to every message that enters it, wherever the
+// message comes from. Below feature level 3, messages from other addresses are simply appended, and some sends
+// bypass the limits.
 func (cl *clusterState) uniformAdmission() bool { return cl.since(command.Level3) }
 
-// coversAllStates reports whether operations and limits also act on delayed messages, and policy changes on the
-// stored backlog. Below feature level 3, most of them see only waiting messages, and a policy affects only
-// later messages.
+// coversAllStates reports whether operations and limits also act on delayed messages, and whether policy
+// changes act on messages that are already stored. Below feature level 3, most operations see only waiting
+// messages, and a policy affects only later messages.
 func (cl *clusterState) coversAllStates() bool { return cl.since(command.Level3) }
 
 // queueCost returns the memory cost of an address. It grew at levelAccess, which added traffic counters.
@@ -32,16 +33,18 @@ func (cl *clusterState) queueCost() uint64 {
 	return queueCost
 }
 
-// subtractReplacedLevel2 adjusts a demand for a send with a last value, below feature level 3. It subtracts the
-// replaced message even if the send is delayed, but does not subtract its bytes.
+// subtractReplacedLevel2 adjusts the capacity that a send to a last-value queue needs, below feature level 3.
+// It subtracts the replaced message from the count even if the send is delayed, but does not subtract its
+// bytes.
 func (am *admission) subtractReplacedLevel2(d *demand, hash valueHash) {
 	if old := am.store.newest[valueKey{d.address.slot, hash}]; old != 0 && !am.store.isHeld(old) {
 		d.messages--
 	}
 }
 
-// sizeLevel2 returns the size that decides whether s evicts, below feature level 3. It includes the bytes of held
-// messages, but ignores the number of delayed messages, and the bytes of a topic.
+// sizeLevel2 returns the size that decides whether s must evict messages, below feature level 3. The count
+// leaves out delayed messages. The bytes include those of messages that links hold, and are always 0 for a
+// topic.
 func (s *subscription) sizeLevel2() (messages, bytes uint64) {
 	if s.address.topic {
 		return s.waiting(), 0
@@ -49,8 +52,9 @@ func (s *subscription) sizeLevel2() (messages, bytes uint64) {
 	return s.waiting(), s.address.bytes
 }
 
-// victimLevel2 is victim below feature level 3. Of the messages with a delivery, it considers only the returned one
-// that would be delivered next, and prefers an unread message if the two have different priorities.
+// victimLevel2 picks the message to evict below feature level 3, in place of victim. It has two candidates: the
+// returned message that would be delivered next, and the oldest unread message of the lowest priority. It picks
+// the unread one if that is older or has a different priority. Delayed messages are never evicted.
 func (bl *backlog) victimLevel2(s *subscription, budget int) (mi uint32, steps int) {
 	seq, ok := bl.firstReturned(s)
 	if len(s.restricted) > 0 && (!ok || seqnum.Compare(s.restricted[0].seq, seq) < 0) {

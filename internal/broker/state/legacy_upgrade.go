@@ -36,13 +36,14 @@ func (jb *jobs) sweepAll() {
 	}
 }
 
-// typed reports whether the selector is in the typed form. A selector with NOT IN or NOT LIKE is encoded in one
-// form up to feature level 2, and in a typed form from level 3. Attaching with a different selector replaces a
-// durable subscription and drops its messages, so the two forms must compare as equal.
+// typed reports whether the selector is in the typed form. A selector with NOT IN or NOT LIKE has two
+// encodings: an untyped form up to feature level 2, and a typed form from level 3.
 
 func (f *filter) typed() bool { return f != nil && f.selector.Typed() }
 
-// same reports whether two filters, either of which may be nil, come from the same selector.
+// same reports whether two filters, either of which may be nil, come from the same selector. The typed and the
+// untyped form count as equal. Otherwise a consumer that attaches after an upgrade would seem to have a new
+// selector, which replaces its durable subscription and drops the messages.
 func (f *filter) same(other *filter) bool {
 	if f == nil || other == nil || f.typed() == other.typed() {
 		return bytes.Equal(f.bytes(), other.bytes())
@@ -59,11 +60,12 @@ func (ad *addressTable) upgradeFilter(s *subscription, wanted *filter) {
 	}
 }
 
-// Overreach is a stored policy that applies to an address although its pattern does not cover it, together with
-// a user who may write that policy but may not manage the address. This can happen only below feature level 3.
+// Overreach describes a policy that reaches further than its author's permissions. Below feature level 3, a
+// policy can apply to an address with # or $ in its name that its pattern does not cover at level 3. User may
+// write Policy, and so affect Address, but has no permission to manage Address.
 type Overreach struct{ Policy, Address, User string }
 
-// Overreach returns one such policy, if there is any. It does not change the state.
+// Overreach returns one such case, if there is any. It does not change the state.
 func (m *Machine) Overreach() (Overreach, bool) {
 	if m.cluster.since(command.Level3) || len(m.policies.list) == 0 || len(m.access.granted) == 0 {
 		return Overreach{}, false

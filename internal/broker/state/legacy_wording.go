@@ -2,9 +2,10 @@ package state
 
 import "github.com/oncemq/oncemq/internal/broker/command"
 
-// The refusal of a numbered send is stored with its description, so that a resend gets the same answer. Its
-// wording is therefore part of the state digest, and can change only with a feature level. That applies to
-// every refusal that checkSend can produce, including those that are not listed here.
+// A client can number its sends. The refusal of such a send is stored with its description, so that a resend
+// gets the same answer. Nodes compare a hash of everything that they store, so the wording must be equal on all
+// of them and can change only with a feature level. That applies to every refusal that checkSend can produce.
+// This file lists only those whose wording has changed.
 
 // storedWording holds the two descriptions of such a refusal: below feature level 3, and from level 3 on.
 type storedWording struct{ belowLevel3, fromLevel3 string }

@@ -8,6 +8,10 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state/timers"
 )
 
+// A delivery is the state of one message in one subscription, and a link holds it from dispatch until it is settled
+// or returned. A link is live until it ends. A connection's gateway node is the node that accepted it. The mark
+// methods queue an object to be written to disk at the end of the log entry.
+
 // linkTable lists the consumer links and keeps their credit. endpoints opens and ends them.
 type linkTable struct {
 	writer    *writer
@@ -18,8 +22,8 @@ type linkTable struct {
 	bySlot    []*link // slot 0 is unused, and free slots are nil
 	freeLink  []uint32
 	byID      map[uint64]*link
-	unsettled timers.Heap[*link] // settle-timeouts, by cluster uptime
-	returning []*link            // ended links whose deliveries a job is returning, by ID
+	unsettled timers.Heap[*link] // links that have a settle-timeout running, ordered by its deadline
+	returning []*link            // ended links whose deliveries a job is returning, sorted by ID
 
 	dirty dirtyLinks
 }
@@ -31,61 +35,63 @@ type dirtyLinks struct {
 }
 
 // link is a consumer link. It is in one of three states: attached to a connection, detached and waiting for its
-// session to resume, or ended. An ended link exists for as long as it holds deliveries, which either a job is
-// returning or an open transaction has enlisted. A holding link, which keeps the deliveries of prepared
-// transactions, is ended from the start.
+// session to resume, or ended. An ended link exists for as long as it holds deliveries. Either a background job
+// is returning them, or they wait to be settled, for example by an open transaction. A holding link is an
+// internal link that keeps the deliveries of prepared transactions, and is ended from the start.
 type link struct {
 	persistence
-	creditRecord persistence // the record of the credit and the delivery counters
-	id           uint64      // log position of the command that opened it
-	slot         uint32
+	creditRecord persistence // bookkeeping of a second stored record, which holds the credit and the delivery counters
+	id           uint64      // derived from the place in the log of the command that opened it
+	slot         uint32      // index in linkTable.bySlot
 	sub          *subscription
-	conn         *conn // nil while detached, or while a job returns its deliveries
-	number       uint32
+	conn         *conn    // nil while detached, or while a job returns its deliveries
+	number       uint32   // identifies it within conn
 	session      *session // nil if the client cannot resume
 	name         string
-	// presettled means at-most-once delivery: a message is consumed once it has been written to the socket
-	// (C13).
+	// presettled means at-most-once delivery: a message is consumed once it has been written to the socket (rule
+	// C13 in docs/internals/rules.md).
 	presettled bool
-	// ended is true if the link gets no more messages, but keeps the deliveries that it holds.
+	// ended is true if the link gets no more messages, but keeps the deliveries that it holds. A link that
+	// ended with a job to return its deliveries has a returnRule instead.
 	ended bool
-	// graceRule is how a detached link's deliveries are counted if its grace period ends.
+	// graceRule is how a detached link's deliveries are counted if its client does not resume in time.
 	graceRule endRule
 	// returnRule is how the job that returns its deliveries counts them. It is 0 unless such a job is running.
 	returnRule endRule
 	// failureCounted is true once that job has counted a failure for the oldest delivery of a lost connection.
 	failureCounted bool
-	// shares is true if the link referred to its subscription by ID. Several such links may read even an
-	// unshared subscription.
+	// shares is true if the link referred to its subscription by ID, as Artemis's core protocol does. Several
+	// such links may read even an unshared subscription.
 	shares bool
 
 	filter *filter // its selector, or nil
 
 	credit     uint32 // how many more messages may be dispatched to it
-	byteCredit uint64
+	byteCredit uint64 // how many more bytes; the last message may exceed it
 	dispatched uint64 // number of deliveries ever dispatched to it
 	announced  uint64 // number of deliveries announced to its gateway node since it was attached
 
-	first, last uint32 // ends of its list of deliveries, oldest first
-	held        uint32
-	oldestSince uint32 // clusterState.second when first became the oldest; 0 if that was before Load
-	settleBy    int64  // uptime by which first must be settled, or 0
-	timer       int    // index in linkTable.unsettled
+	first, last uint32 // slab indexes of the oldest and the newest delivery that it holds, or 0
+	held        uint32 // number of deliveries that it holds
+	oldestSince uint32 // clusterState.second at which first became the oldest delivery; 0 if that was before Load
+	settleBy    int64  // cluster uptime in ms by which first must be settled, or 0
+	timer       int    // index + 1 in linkTable.unsettled
 
-	groups      timers.Heap[*group] // the groups that it owns and that have waiting messages
-	groupsOwned int                 // number of all groups that it owns
+	groups      timers.Heap[*group] // the message groups that it owns and that have waiting messages
+	groupsOwned int                 // number of groups that it owns, with or without waiting messages
 }
 
 // endRule specifies how the deliveries of an ended link are counted when they return to the queue (C8, C13).
 type endRule uint8
 
 const (
-	ruleClosed   endRule = 1 + iota // clear first-acquirer, and leave the delivery-count
-	ruleConnLost                    // raise the delivery-count, and count a failure for the oldest
+	ruleClosed   endRule = 1 + iota // the client closed it: clear first-acquirer, and leave the delivery-count
+	ruleConnLost                    // raise the delivery-count, and count a failure for the oldest delivery
 	ruleNodeLost                    // raise the delivery-count, and count no failure
 	ruleForced                      // like ruleNodeLost, but the gateway node is alive and has reported what it wrote
 )
 
+// ready reports whether a message can be dispatched to l now.
 func (l *link) ready() bool {
 	return l.credit > 0 && l.byteCredit > 0 && l.conn != nil && !l.ended && l.returnRule == 0
 }
@@ -154,8 +160,8 @@ func (lt *linkTable) dropLink(l *link) {
 	lt.addresses.deleteIfUnused(l.sub)
 }
 
-// dropIfDrained removes an ended link once it holds no deliveries. It leaves a link with a return job to that
-// job.
+// dropIfDrained removes an ended link once it holds no deliveries. If a job is returning the link's deliveries,
+// that job removes the link instead.
 func (lt *linkTable) dropIfDrained(l *link) {
 	if !l.ended || l.held != 0 || l.returnRule != 0 {
 		return

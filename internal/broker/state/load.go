@@ -10,24 +10,30 @@ import (
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
+// This file reads the stored records back at start-up. Each loader method takes readers of a record's key (k) and
+// value (v). encode.go has the matching encoders, and docs/format/state.md specifies the fields. The bits of a
+// flags byte are in the order of the encoder's arguments to putBools. A stored ID of 0 means "none".
+//
+// The methods need not check for short records, because the readers keep their first error and LoadPaged checks it.
+
 // loader builds a machine from its stored records. Keys are sorted so that a record refers only to records that
-// have already been loaded.
+// have already been loaded. The exception is a sender link to a temporary address, which waits in awaiting.
 type loader struct {
 	*Machine
-	address  *address                          // of the previous message or delivery key
+	address  *address                          // cache for addressOf
 	awaiting map[command.Incarnation][]*sender // senders whose temporary address has not been loaded yet
-	chunk    chunkKey                          // of the previous message
+	chunk    chunkKey                          // the block of sequence numbers that the previous message was in
 }
 
 // Load rebuilds a machine from its stored records. records must yield all keys with the group's prefix in
-// ascending order, but may leave out BodyRange. Load does not keep the slices. The machine holds all messages
-// in memory. Errors wrap ErrState.
+// ascending order, but may leave out BodyRange. Load copies what it needs, so records may reuse its slices. The
+// machine holds all messages in memory. Errors wrap ErrState.
 func Load(group uint16, records iter.Seq2[[]byte, []byte]) (*Machine, error) {
 	return LoadPaged(group, records, Paging{})
 }
 
-// LoadPaged is like Load for a machine that pages messages out, which it already does while loading. Errors may
-// also wrap ErrPageIn.
+// LoadPaged is like Load, but returns a machine that keeps only part of the waiting messages in memory. It
+// already pages messages out while loading. Errors may also wrap ErrPageIn.
 func LoadPaged(group uint16, records iter.Seq2[[]byte, []byte], paging Paging) (_ *Machine, err error) {
 	defer catchPageFault(&err)
 	ld := &loader{Machine: New(group), awaiting: make(map[command.Incarnation][]*sender)}
@@ -35,7 +41,7 @@ func LoadPaged(group uint16, records iter.Seq2[[]byte, []byte], paging Paging) (
 	var k, v varint.Reader
 	for key, value := range records {
 		if len(key) < keys.HeaderSize || uint16(key[0])<<8|uint16(key[1]) != group {
-			return nil, fmt.Errorf("%w: key %x isn't of group %d", ErrState, key, group)
+			return nil, fmt.Errorf("%w: key %x does not belong to group %d", ErrState, key, group)
 		}
 		k, v = newReader(key[keys.HeaderSize:]), newReader(value)
 		if err := ld.record(key[2], &k, &v); err != nil {
@@ -56,8 +62,9 @@ func LoadPaged(group uint16, records iter.Seq2[[]byte, []byte], paging Paging) (
 // stateError wraps another package's error about a record in ErrState.
 func stateError(err error) error { return fmt.Errorf("%w: %w", ErrState, err) }
 
+// missing returns the error for a record that refers to something that has not been loaded.
 func missing(what string) error {
-	return fmt.Errorf("%w: %s that it refers to isn't there", ErrState, what)
+	return fmt.Errorf("%w: %s that the record refers to is missing", ErrState, what)
 }
 
 func (m *loader) record(kind byte, k, v *varint.Reader) error {
@@ -207,6 +214,7 @@ func (m *loader) conn(k, v *varint.Reader) {
 
 func (m *loader) session(k, v *varint.Reader) error {
 	s := &session{persistence: persistence{stored: true}, id: readID(k)}
+	// A session from before a restore is retired: it only waits for a job to remove it.
 	if s.id.Timeline() != m.cluster.timeline {
 		m.sessions.retired = append(m.sessions.retired, s) // stays sorted, because sessions are loaded in order of ID
 	}
@@ -220,7 +228,7 @@ func (m *loader) session(k, v *varint.Reader) error {
 			if s.conn = m.clients.conns[id]; s.conn == nil {
 				return missing("the connection")
 			}
-			s.conn.sessions = append(s.conn.sessions, s) // likewise sorted
+			s.conn.sessions = append(s.conn.sessions, s) // stays sorted for the same reason
 		}
 		until := v.Int()
 		m.sessions.addSession(s)
@@ -334,6 +342,7 @@ func (m *loader) position(s *subscription, v *varint.Reader) {
 	s.purgeGen = uint32(v.Uint())
 	s.priorities = nil
 	for _, next := range s.address.nextSeq {
+		// Only the counter of a sequence number is stored. The priority code is that of next.
 		number := func() uint64 {
 			if n := v.Uint(); n != 0 {
 				return n | next&^seqnum.CounterMask
@@ -361,6 +370,7 @@ func (m *loader) link(kind byte, k, v *varint.Reader) error {
 		m.links.unsettled.Update(l, false)
 		if l.filter != nil {
 			for at := range l.filter.scan {
+				// addLink has set the scan to the priority's first sequence number, whose counter is 1.
 				l.filter.scan[at] += v.Uint() - 1
 			}
 		}

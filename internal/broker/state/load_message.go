@@ -10,7 +10,11 @@ import (
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
-// addressOf reads an incarnation from a key and returns that address, or nil.
+// This file loads messages, deliveries and message groups. A delivery is the state of one message in one
+// subscription, and mi and di are the slab indexes of a message and a delivery. k and v read a record's key and
+// value, which docs/format/state.md specifies.
+
+// addressOf reads an address's ID from a key and returns that address, or nil.
 func (m *loader) addressOf(k *varint.Reader) *address {
 	inc := command.Incarnation(k.BigEndian64())
 	if m.address == nil || m.address.inc != inc {
@@ -19,6 +23,7 @@ func (m *loader) addressOf(k *varint.Reader) *address {
 	return m.address
 }
 
+// message loads a message's record, its overlay of annotations, or the reference to its body.
 func (m *loader) message(kind byte, k, v *varint.Reader) error {
 	a := m.addressOf(k)
 	if a == nil {
@@ -50,7 +55,8 @@ func (m *loader) message(kind byte, k, v *varint.Reader) error {
 	return nil
 }
 
-// trimBefore pages messages out whenever loading moves on to another chunk.
+// trimBefore pages messages out whenever loading moves on to another chunk of sequence numbers, so that a large
+// backlog is never in memory at once. It invalidates the slab indexes of messages that have no delivery.
 func (m *loader) trimBefore(a *address, seq uint64) {
 	if at := (chunkKey{a.slot, seq >> chunkBits}); at != m.chunk {
 		m.chunk = at
@@ -77,6 +83,7 @@ func (m *loader) delivery(k, v *varint.Reader) error {
 	d := m.store.deliveries.At(di)
 	id := v.Uint()
 	link := m.links.byID[id]
+	// A deleted address has no links, although its deliveries still name them.
 	if id != 0 && link == nil && !s.unreachable() {
 		return missing("the link")
 	}
@@ -100,6 +107,7 @@ func (m *loader) delivery(k, v *varint.Reader) error {
 	for i := range e.n {
 		e.link[i] = v.Uint()
 	}
+	// A purge drops the exclusions of returned messages in memory only, so they are dropped again here.
 	if e.n > 0 && (link != nil || d.gen == s.purgeGen || d.flags&deliveryDelayed != 0) {
 		m.store.excluded[di] = e
 	}
@@ -109,7 +117,8 @@ func (m *loader) delivery(k, v *varint.Reader) error {
 	return m.placeDelivery(s, di, link)
 }
 
-// placeDelivery adds a loaded delivery to its link, or to the returned messages.
+// placeDelivery adds a loaded delivery to its link, or to the returned messages. Skip markers, delayed
+// deliveries and those of a deleted subscription are in neither.
 func (m *loader) placeDelivery(s *subscription, di uint32, link *link) error {
 	d := m.store.deliveries.At(di)
 	switch {
@@ -129,7 +138,8 @@ func (m *loader) placeDelivery(s *subscription, di uint32, link *link) error {
 	return nil
 }
 
-// restoreReturned adds a loaded delivery to the purged, restricted or returned messages of s.
+// restoreReturned adds a loaded delivery that no link holds to one of three lists of s: purgedReturns if it was
+// returned before a purge, restricted if some links must not get it again, and otherwise returned.
 func (m *loader) restoreReturned(s *subscription, di uint32) {
 	d := m.store.deliveries.At(di)
 	seq := m.store.messages.At(d.message).seq
@@ -164,6 +174,7 @@ func (m *loader) groupScan(s *subscription, v *varint.Reader) {
 // groupRecord loads the owner of a message group.
 func (m *loader) groupRecord(k, v *varint.Reader) error {
 	id := k.BigEndian64()
+	// The ID is that of a topic's subscription or of a queue.
 	s := m.addresses.subscriptionByID[id]
 	if a := m.addresses.byInc[command.Incarnation(id)]; s == nil && a != nil {
 		s = a.queue

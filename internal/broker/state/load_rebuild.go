@@ -5,7 +5,11 @@ import (
 	"slices"
 )
 
-// complete rebuilds the state that is not stored, after all records have been loaded.
+// Indexes, reference counts and lists of pending work are not stored. This file rebuilds them after loading, so
+// that the machine behaves exactly like one that never restarted. mi and di are the slab indexes of a message and
+// of a delivery, which is a message's state in one subscription.
+
+// complete rebuilds the state that is not stored. It runs after all records have been loaded.
 func (m *loader) complete() {
 	m.sessions.unlistRetired()
 	for _, w := range m.duplicates.windows[1:] {
@@ -28,6 +32,7 @@ func (m *loader) complete() {
 		if a == nil {
 			continue
 		}
+		// This also fills the address's cache of rules, which jobs.changeRules relies on.
 		m.addresses.throttleIfFull(a)
 		m.rebuildSubscription(a.queue)
 		if a.topic {
@@ -103,7 +108,8 @@ func (m *loader) clearDirty() {
 	m.members.dirty = dirtyMembers{}
 }
 
-// rebuildGroupIndex indexes the returned messages, and the waiting messages before the scan position.
+// rebuildGroupIndex sorts messages into the heaps of their message groups: all returned messages, and the
+// unread ones that the subscription had already scanned.
 func (m *loader) rebuildGroupIndex(s *subscription) {
 	gs := s.groups
 	if gs == nil {
@@ -139,7 +145,9 @@ func (m *loader) rebuildMatches(s *subscription) {
 	}
 }
 
-// countPending recomputes the reference counts of a topic's messages from the cursors.
+// countPending recomputes the reference counts of a topic's messages, and the byte counts of its subscriptions.
+// Each subscription refers to the messages from its cursor to the end. The start and the end of that range are
+// two events, and one pass over all events in order visits each message once.
 func (m *loader) countPending(a *address) {
 	type event struct {
 		seq uint64
@@ -160,7 +168,9 @@ func (m *loader) countPending(a *address) {
 		slices.SortFunc(events, func(a, b event) int { return cmp.Compare(a.seq, b.seq) })
 		count, bytes := 0, uint64(0)
 		for i, e := range events {
-			// Credit each subscription with the bytes between its two events.
+			// bytes is a running total, so this lowers releasedBytes by the size of the messages between the
+			// subscription's two events. A subscription's size is its topic's publishedBytes, now 0, minus
+			// releasedBytes.
 			if count += e.by; e.by > 0 {
 				e.s.releasedBytes += bytes
 			} else {
@@ -173,7 +183,9 @@ func (m *loader) countPending(a *address) {
 	}
 }
 
-// countDelivery corrects the reference count that countPending will compute, for a message that has a delivery.
+// countDelivery corrects in advance the counts that countPending will compute for a topic's message.
+// countPending assumes that a subscription has exactly the messages from its cursor on. A skip marker in that
+// range removes a reference, and a real delivery outside it adds one.
 func (m *loader) countDelivery(s *subscription, d *delivery) {
 	if s.isQueue() || s.address.deleting {
 		return
@@ -181,18 +193,18 @@ func (m *loader) countDelivery(s *subscription, d *delivery) {
 	msg := m.store.messages.At(d.message)
 	pr := s.priority(msg.seq)
 	covered := msg.seq >= pr.cursor && (!s.deleting || msg.seq < pr.purgeTo)
-	switch mark := d.flags&deliverySkipped != 0; {
-	case mark && covered:
+	switch skipMarker := d.flags&deliverySkipped != 0; {
+	case skipMarker && covered:
 		msg.delivery--
 		s.releasedBytes += uint64(msg.size & sizeMask)
-	case !mark && !covered:
+	case !skipMarker && !covered:
 		msg.delivery++
 		s.releasedBytes -= uint64(msg.size & sizeMask)
 	}
 }
 
-// pendingBetween adds count to the reference counts of the messages from from to before to, and returns their
-// total size.
+// pendingBetween adds count to the reference counts of the messages in [from, to), and returns their total
+// size. A paged-out chunk of messages that lies wholly in the range is updated without reading it.
 func (m *loader) pendingBetween(a *address, from, to uint64, count uint32) (bytes uint64) {
 	for seq := from; seq < to; {
 		chunkNo := seq >> chunkBits

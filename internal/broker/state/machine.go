@@ -7,6 +7,12 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
+// An epoch is one period in which a node takes part in the cluster; its connections end with it. A timeline is the
+// period between two restores or forced recoveries. Uptime is the cluster's second clock, which pauses while the
+// cluster is down.
+//
+// mutant.On is false except in test builds that inject a bug.
+
 // Machine is the replicated state of one Raft group. It is not safe for concurrent use.
 //
 // Its data is in its components, which the package documentation describes. A component may use only those that
@@ -40,7 +46,7 @@ type Machine struct {
 	operator     *operator
 	meter        *memoryMeter
 
-	next    nextState
+	next    nextState       // empty except in upgrade tests
 	plan    plan            // passed from a command's check step to its change step
 	decoder command.Decoder // for the commands of a record
 	inner   command.Decoder // for commands that arrived in parts
@@ -56,13 +62,14 @@ func (m *Machine) Next() Due {
 	}
 }
 
-// DispatchPending reports whether later entries may still deliver messages that are already waiting to links
-// that already have credit.
+// DispatchPending reports whether later log entries may deliver more messages even if no message and no credit
+// arrives, because dispatch or the return of deliveries is unfinished.
 func (m *Machine) DispatchPending() bool {
 	return len(m.addresses.toDispatch) > 0 || len(m.links.returning) > 0
 }
 
-// Jobs counts the work that continues in later entries: returns from ended links, purges, deletions and sweeps.
+// Jobs counts the work that continues in later entries: returns from ended links, purges, deletions, and sweeps
+// that apply changed policies.
 func (m *Machine) Jobs() int {
 	return len(m.links.returning) + len(m.addresses.cleanups) + len(m.jobs.sweeps)
 }
@@ -80,8 +87,8 @@ func (m *Machine) Cluster() (id [16]byte, timeline uint16, ok bool) {
 // next leader must not put lower times in its entries.
 func (m *Machine) Times() (wall, uptime int64) { return m.cluster.wall.now, m.cluster.uptime }
 
-// Epoch returns a node's current epoch, and the number that its next record must have. Both are 0 if the node
-// has no epoch.
+// Epoch returns a node's current epoch, and the number that the next record of commands from that node must
+// have. Both are 0 if the node has no epoch.
 func (m *Machine) Epoch(id command.NodeID) (epoch command.Epoch, next uint64) {
 	n := m.members.nodes[id]
 	if n == nil || n.epoch == 0 {
@@ -133,8 +140,8 @@ type ordered interface {
 	~uint16 | ~uint32 | ~uint64 | ~string
 }
 
-// sortedKeys returns a map's keys in ascending order. This package never ranges over a map directly, because
-// the random order would make replicas diverge.
+// sortedKeys returns a map's keys in ascending order. Code that applies entries must range over these and not
+// over the map, whose random order would make replicas diverge.
 func sortedKeys[K ordered, V any](in map[K]V) []K {
 	keys := make([]K, 0, len(in))
 	for k := range in {
@@ -146,8 +153,9 @@ func sortedKeys[K ordered, V any](in map[K]V) []K {
 	return keys
 }
 
-// takeSlot stores x in a free slot of table, or in a new one at its end, and returns the slot. Messages and deliveries
-// refer to other objects by slot, which keeps them free of pointers.
+// takeSlot stores x in a free slot of table, or in a new one at its end, and returns the slot's index. Messages
+// and deliveries refer to other objects by slot instead of by pointer, so the garbage collector need not scan
+// them.
 func takeSlot[T any](table *[]*T, free *[]uint32, x *T) uint32 {
 	n := len(*free)
 	if n == 0 {

@@ -11,7 +11,16 @@ import (
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
-// membership holds the members, their epochs and reports, the join tokens and Raft's configuration.
+// Membership has two layers. A member is a node that the cluster has admitted. The leader then changes the Raft
+// configuration to match the members, so a node is a member before it joins that configuration and until after it
+// has left it. An epoch is one period in which a node takes part in the cluster; its connections end with it. A
+// timeline is the period between two restores or forced recoveries. The mark methods queue an object to be written
+// to disk at the end of the log entry.
+//
+// mutant.On is false except in test builds that inject a bug.
+
+// membership holds the members, their epochs, their reports of digests and capacity, the join tokens and the
+// Raft configuration.
 type membership struct {
 	writer   *writer
 	entry    *entry
@@ -21,11 +30,11 @@ type membership struct {
 	sessions *sessionTable
 
 	byID          map[command.NodeID]*member
-	lastNode      command.NodeID // the highest node ID ever assigned
-	nodes         map[command.NodeID]*node
-	nodeIDs       []command.NodeID // sorted keys of nodes, cached because every entry needs them
-	tokens        map[string]*joinToken
-	configuration Configuration // as of the last entry
+	lastNode      command.NodeID           // the highest node ID ever assigned
+	nodes         map[command.NodeID]*node // runtime state of the members that have been up
+	nodeIDs       []command.NodeID         // sorted keys of nodes, cached because every entry needs them
+	tokens        map[string]*joinToken    // join tokens, by hash
+	configuration Configuration            // as of the last entry
 	// revision counts the changes to members and configuration, so that readers can detect them. It is not
 	// stored.
 	revision uint64
@@ -40,7 +49,7 @@ type dirtyMembers struct {
 	members       []*member
 	tokens        []*joinToken
 	nodes         []*node
-	parts         []*node
+	parts         []*node // nodes whose incomplete large command has grown
 }
 
 const (
@@ -58,8 +67,9 @@ func MaxVoters(level uint32) int {
 	return 3
 }
 
-// VotersAmong returns how many of that many members vote: the largest odd number up to limit. An even number of
-// voters would need a larger majority without surviving more failures.
+// VotersAmong returns how many members vote in a cluster of that size: the largest odd number that exceeds
+// neither members nor limit, and at least 1. An even number of voters would need a larger majority without
+// surviving more failures.
 func VotersAmong(members, limit int) int { return (max(min(members, limit), 1) - 1) | 1 }
 
 // member is a node that belongs to the cluster, from MemberAdd or ClusterInit until it has left the Raft
@@ -67,12 +77,12 @@ func VotersAmong(members, limit int) int { return (max(min(members, limit), 1) -
 type member struct {
 	persistence
 	id        command.NodeID
-	leaving   bool // the leader must remove it from the Raft configuration
-	added     int64
+	leaving   bool  // the leader must remove it from the Raft configuration
+	added     int64 // wall-clock time, in ms
 	name      string
 	addresses command.Addresses
 	key       [32]byte // SHA-256 of its public key; zero if it joined without one
-	token     [32]byte // hash of its join token; zero for a bootstrap node
+	token     [32]byte // hash of its join token; zero for a node that the cluster was bootstrapped with
 }
 
 // MemberInfo describes a member to other nodes and to the admin API.
@@ -175,13 +185,13 @@ func (mb *membership) addMember(x *member) {
 	mb.markMember(x)
 }
 
-// hasLeft reports whether x is leaving and is no longer in the Raft configuration.
+// hasLeft reports whether x is leaving and is no longer in the Raft configuration. x may be nil.
 func (mb *membership) hasLeft(x *member) bool {
 	return x != nil && x.leaving && mb.configuration.Role(x.id) == RoleNone
 }
 
-// markDown ends a member's epoch, and with it its connections.
-func (mb *membership) markDown(x *member) {
+// endMemberEpoch ends a member's epoch, if it has one, and with it its connections. It also tells the node.
+func (mb *membership) endMemberEpoch(x *member) {
 	if n := mb.nodes[x.id]; n != nil && n.epoch != 0 {
 		epoch := n.epoch
 		mb.endEpoch(n)
@@ -193,7 +203,7 @@ func (mb *membership) markDown(x *member) {
 
 // dropMember removes a member that is not in the Raft configuration, and ends its epoch and its connections.
 func (mb *membership) dropMember(x *member) {
-	mb.markDown(x)
+	mb.endMemberEpoch(x)
 	if n := mb.nodes[x.id]; n != nil {
 		mb.setNode(n.id, nil)
 		n.gone = true
@@ -204,8 +214,8 @@ func (mb *membership) dropMember(x *member) {
 	mb.markMember(x)
 }
 
-// applyAnnouncement stores the name and addresses that a member has announced. It ignores a name that another
-// member has, because operators identify nodes by name.
+// applyAnnouncement stores the name and addresses that a member has announced, if they are valid. It ignores a
+// name that another member has, because operators identify nodes by name.
 func (mb *membership) applyAnnouncement(x *member, a *command.Announcement) {
 	name := x.name
 	if a.Name != "" && validMemberName(a.Name) && !mb.nameTaken(a.Name, x) {
@@ -313,8 +323,9 @@ func (mb *membership) changeMemberAdd(c *command.MemberAdd) {
 	e.Request, e.Number, e.Existed = c.Request, uint64(x.id), existed
 }
 
-// checkMemberRemove refuses to leave exactly two voters, unless another member can become the third. Four may
-// remain, because the leader then makes one of them a learner.
+// checkMemberRemove refuses to remove all members, or to leave exactly two voters unless another member can
+// become the third. Four may remain, because the leader then makes one of them a learner. Removing a former
+// member again succeeds.
 func (mb *membership) checkMemberRemove(c *command.MemberRemove, p *plan) checkResult {
 	removed := make(map[command.NodeID]bool, len(c.Nodes))
 	for _, id := range c.Nodes {

@@ -104,19 +104,19 @@ func readConfiguration(f *varint.Reader, c *Configuration) {
 	}
 }
 
-// ConfigurationKey returns the key of the stored configuration. A tool that prepares a state for a different
-// set of nodes replaces its value.
+// ConfigurationKey returns the key of the stored configuration. A tool that prepares a stored state for a
+// different set of nodes replaces that key's value.
 func ConfigurationKey(group uint16) []byte { return keys.Append(nil, group, keys.Configuration) }
 
-// Configuration returns the Raft configuration as of the last entry. ok is false before ClusterInit, when the
-// bootstrap voters form the configuration.
+// Configuration returns the Raft configuration as of the last entry. ok is false before the ClusterInit command
+// has been applied. Until then, the caller must use the voters that the cluster was bootstrapped with.
 func (m *Machine) Configuration() (c Configuration, ok bool) {
 	return m.members.configuration, m.cluster.bootstrapped
 }
 
-// Configure is like Apply for an entry that changes the Raft configuration to c. It takes ownership of c. A
-// leaving member that is not in c loses its epoch and its connections at once, but remains a member until
-// MemberGone.
+// Configure is used in place of Apply for an entry that changes the Raft configuration to c. It takes ownership
+// of c. A member that is being removed and is not in c counts as down at once, and loses its client
+// connections. It remains a member until the leader proposes MemberGone.
 func (m *Machine) Configure(
 	index uint64, c Configuration, out Changes, effects []command.Effect,
 ) (_ []command.Effect, err error) {
@@ -132,7 +132,7 @@ func (m *Machine) Configure(
 	m.members.setConfiguration(c)
 	for _, id := range sortedKeys(m.members.byID) {
 		if x := m.members.byID[id]; x.leaving && c.Role(id) == RoleNone {
-			m.members.markDown(x)
+			m.members.endMemberEpoch(x)
 		}
 	}
 	return m.endEntry(), nil

@@ -2,6 +2,10 @@ package state
 
 import "github.com/oncemq/oncemq/internal/broker/command"
 
+// A digest is a running hash of all changes to the state up to some log index. Each node reports its digests
+// through the log, and the state compares them to detect a replica that has diverged. A node is live if it
+// currently takes part in the cluster, which node.epoch != 0 indicates.
+
 // keptReports is how many digests are kept for each node. Several are needed, because nodes that lag report the
 // same index later than the others.
 const keptReports = 4
@@ -43,9 +47,10 @@ func (m *Machine) Reported(id command.NodeID) (indexes [keptReports]uint64) {
 	return indexes
 }
 
-// compareDigests compares the digests that nodes have reported for one index, to detect replicas that have
-// diverged. If at least two nodes agree and outnumber every other group, the nodes that differ from them are
-// told. Without such a group, all nodes are told, but only once every live node has reported.
+// compareDigests compares the digests that nodes have reported for one index, and emits EffectDigestDiffers if
+// they differ. If at least two nodes agree and outnumber every other group, only the nodes that differ from
+// them get the effect. Without such a group, all nodes that reported get it, with Count 0, but only once every
+// live node has reported.
 func (mb *membership) compareDigests(index uint64) {
 	groups := make(map[uint64]int) // how many nodes reported each digest
 	waiting := 0                   // live nodes that have not reported
@@ -72,7 +77,8 @@ func (mb *membership) compareDigests(index uint64) {
 		}
 	}
 	decided := most >= 2 && most > second
-	// Among five nodes, the first two that agree can still be outvoted by those that have not reported.
+	// Among five nodes, the first two that agree can still be outvoted by those that have not reported. From
+	// feature level 3 on, wait until that is impossible.
 	open := !decided || mb.cluster.since(command.Level3) && most <= second+waiting
 	if open && waiting > 0 {
 		return
@@ -91,8 +97,8 @@ func (mb *membership) compareDigests(index uint64) {
 	}
 }
 
-// recompareDigests repeats the latest comparison after a node has gone down, because it may have been waiting
-// for that node's report.
+// recompareDigests repeats the latest comparison after a node has gone down, because that comparison may have
+// been waiting for the node's report.
 func (mb *membership) recompareDigests() {
 	var newest uint64
 	for _, id := range sortedKeys(mb.nodes) {

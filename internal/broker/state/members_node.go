@@ -8,20 +8,26 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// node is the runtime state of a member that has sent at least one NodeUp.
+// An epoch is one period in which a node takes part in the cluster. It starts with a NodeUp command, and its ID is
+// the index of that log entry. The node's client connections end with it, and its proposals from other epochs are
+// ignored. A timeline is the period between two restores or forced recoveries.
+//
+// mutant.On is false except in test builds that inject a bug.
+
+// node is the replicated runtime state of a member that has had at least one NodeUp.
 type node struct {
 	persistence
 	id    command.NodeID
 	epoch command.Epoch // 0 while the node is down
-	last  uint64        // number of its last applied record in this epoch
-	nonce [16]byte      // of its last NodeUp
+	last  uint64        // number of the last record of commands that was applied from it in this epoch
+	nonce [16]byte      // random value from its last NodeUp, which identifies a repeat of that command
 	level uint32        // the highest feature level that its binary knows
-	// reports holds its recent digests, oldest first.
+	// reports holds the recent hashes of its state that it has reported, oldest first.
 	reports []report
 	disk    command.Capacity // its last report of free disk space
 	memory  uint64           // its memory budget in bytes of state, or 0 if it has not reported one
 
-	parts parts
+	parts parts // its incomplete large command
 }
 
 // nodeUp starts a new epoch for a node, and ends its previous one. A repeat with the same nonce gets the same
@@ -44,8 +50,9 @@ func (mb *membership) nodeUp(c *command.NodeUp) {
 	})
 }
 
-// endEpoch ends a node's epoch, all its connections and its incomplete large command. The node can no longer
-// report what it wrote to its clients, so all their deliveries count as possibly delivered (C8).
+// endEpoch ends a node's epoch and all its connections, and discards its incomplete large command. The node can no
+// longer report what it wrote to its clients, so all messages dispatched to them count as possibly delivered (rule
+// C8 in docs/internals/rules.md).
 func (mb *membership) endEpoch(n *node) {
 	if n.epoch == 0 {
 		return
@@ -95,7 +102,8 @@ func (mb *membership) flushNodes() {
 	d.nodes, d.parts = resetList(d.nodes), resetList(d.parts)
 }
 
-// startTimeline applies ClusterInit, which either gives a new cluster its identity or starts a higher timeline.
+// startTimeline applies ClusterInit, which either gives a new cluster its identity or starts a later timeline.
+// In the second case it ends all epochs and retires all sessions.
 func (mb *membership) startTimeline(c *command.ClusterInit) {
 	if mb.cluster.bootstrapped {
 		for _, id := range sortedKeys(mb.nodes) {
@@ -117,9 +125,10 @@ func (mb *membership) liveNodes() []command.NodeID {
 	return slices.DeleteFunc(slices.Clone(mb.nodeIDs), func(id command.NodeID) bool { return mb.nodes[id].epoch == 0 })
 }
 
-// updateCapacity combines the nodes' reports into the cluster's capacity. Every entry must reach the disks of a
-// majority of the voters, so the disk status is that of the best majority of live voters. The memory budget is
-// the smallest of all nodes, including those that are down, because they must hold the state when they return.
+// updateCapacity combines the nodes' reports into the cluster's capacity. An entry commits once a majority of
+// the voters has stored it, so the disk status is the best one that a majority of live voters has. The memory
+// budget is the smallest of all nodes, including those that are down, because they must hold the state when
+// they return.
 func (mb *membership) updateCapacity() {
 	r := capacity{}
 	worst := command.CapacityOK
@@ -132,8 +141,8 @@ func (mb *membership) updateCapacity() {
 			worst = max(worst, n.disk)
 		}
 	}
-	// Find the best status that a majority has. It is never worse than the worst report, so nodes that are
-	// merely down do not make the disks count as full.
+	// Try the statuses from best to worst. Stop at the worst status that any voter has reported, so that the
+	// disks do not count as full merely because too many nodes are down.
 	for r.disk < worst && !(mb.majorityHas(r.disk, mb.configuration.Voters) &&
 		mb.majorityHas(r.disk, mb.configuration.Outgoing)) {
 		r.disk++

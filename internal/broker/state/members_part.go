@@ -7,8 +7,8 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 )
 
-// Piece locates part of a large command in the log: the Length bytes at offset At of the command are at Offset
-// in the entry with that Index and Term.
+// Piece locates a part of a large command in the log. The part is Length bytes long, and starts at byte At of
+// the command. In the log, it starts at byte Offset of the entry with that Index and Term.
 type Piece = struct {
 	At, Length  int
 	Index, Term uint64
@@ -20,8 +20,9 @@ type Piece = struct {
 type Joiner interface {
 	// Origin returns the location in the log of a subslice of the current entry, if that is known.
 	Origin(part []byte) (piece Piece, ok bool)
-	// Joined announces that values of the current entry may be subslices of whole, which contains copies of the
-	// pieces. Neither argument is modified afterwards.
+	// Joined announces that values written by the current entry may be subslices of whole, a large command that
+	// was joined from its parts. pieces locates those parts in the log. Neither argument is modified
+	// afterwards.
 	Joined(whole []byte, pieces []Piece)
 }
 
@@ -29,12 +30,13 @@ type Joiner interface {
 // command in flight. Until the last part arrives, the earlier ones are kept in memory, and under keys of their
 // own in case of a restart.
 type parts struct {
-	command uint64
+	command uint64 // the node's number for the command
 	data    []byte
-	// flushed is how many bytes of data have been written. stored lists the offsets of their keys.
+	// flushed is how many bytes of data have been written to disk. They are spread over several keys, and
+	// stored lists the offset in data at which each key's value starts.
 	flushed uint64
 	stored  []uint64
-	dirty   bool
+	dirty   bool // the node is in dirtyMembers.parts
 	// origins locates in the log the pieces of data that have arrived since the last restart.
 	origins []Piece
 	// previous is the length of the node's previous large command, as an estimate for the next.
@@ -52,13 +54,15 @@ func (p *parts) add(data []byte, out Changes) {
 			p.origins = append(p.origins, piece)
 		}
 	}
-	if len(data) > cap(p.data)-len(p.data) { // append alone would copy the command again for nearly every part
+	if len(data) > cap(p.data)-len(p.data) {
+		// grow generously, or append would copy the command again for nearly every part
 		p.data = slices.Grow(p.data, max(len(data), len(p.data)/2, min(p.previous, maxPartsGuess)-len(p.data)))
 	}
 	p.data = append(p.data, data...)
 }
 
-// announce tells out, if it is a Joiner, where the command's bytes came from, before any of them are stored.
+// announce tells out, if it is a Joiner, where the command's bytes are in the log. It must be called before any
+// of those bytes are written.
 func (p *parts) announce(out Changes) {
 	if joiner, ok := out.(Joiner); ok {
 		joiner.Joined(p.data, p.origins)
@@ -74,13 +78,14 @@ func (mb *membership) dropParts(n *node) {
 	for _, offset := range n.parts.stored {
 		mb.writer.deletions.keys = keys.AppendPart(mb.writer.deletions.keys, mb.writer.group, uint64(n.id),
 			n.parts.command, offset)
-		mb.writer.deleteKey()
+		mb.writer.finishDeletion()
 	}
 	mb.totals.partBytes -= uint64(len(n.parts.data))
 	n.parts = parts{dirty: n.parts.dirty, previous: n.parts.previous}
 }
 
-// joinPart appends a part to its node's large command, and returns the whole command after the last part.
+// joinPart appends a part to its node's large command, and returns the whole command after the last part. It
+// discards the command if a part is out of order or the command exceeds maxParts.
 func (mb *membership) joinPart(c *command.Part) (body []byte, complete bool) {
 	n := mb.nodes[mb.entry.record.Node]
 	if n == nil {

@@ -15,15 +15,15 @@ const (
 	maxUsedTokens = 1000
 )
 
-// joinToken lets one node join the cluster. A used token is kept until it expires. Otherwise a TokenPut that is
-// repeated after a lost reply could recreate it and admit a second node. Once it has expired, TokenPut refuses
-// it anyway.
+// joinToken lets one node join the cluster. A used token is kept until it expires. Otherwise a TokenPut command
+// that is repeated after a lost reply could recreate the token and admit a second node. After the expiry that
+// is impossible, because TokenPut refuses an expiry in the past.
 type joinToken struct {
 	persistence
-	hash    [32]byte
-	expires int64
-	replace command.NodeID
-	used    bool // no node can join with it any more
+	hash    [32]byte       // SHA-256 of the token's secret
+	expires int64          // wall-clock time, in ms
+	replace command.NodeID // the member that the new node replaces, or 0
+	used    bool           // no node can join with it any more
 }
 
 // TokenInfo describes an unused join token.
@@ -79,6 +79,7 @@ func (mb *membership) joinedWith(hash [32]byte) bool {
 	return false
 }
 
+// changeTokenPut stores a new join token. It also deletes the expired ones, which have no timer of their own.
 func (mb *membership) changeTokenPut(c *command.TokenPut) {
 	existed := mb.tokens[string(c.Hash[:])] != nil
 	if !existed {

@@ -2,7 +2,8 @@ package state
 
 import "github.com/oncemq/oncemq/internal/broker/command"
 
-// memoryMeter adds up the memory that the tables use. It changes nothing.
+// memoryMeter estimates the memory that the state uses, from the number of objects of each kind and the fixed
+// costs in totals.go. It changes nothing.
 type memoryMeter struct {
 	cluster    *clusterState
 	totals     *totals
@@ -18,7 +19,8 @@ type memoryMeter struct {
 }
 
 // memoryUsed returns the bytes that count against the memory budget. Sends are refused based on it, so it must
-// be the same on every node, after a restart, and whichever messages are paged out.
+// be the same on every node. It must therefore not change with a restart, or depend on which messages a node
+// has paged out to disk.
 func (mm *memoryMeter) memoryUsed() uint64 {
 	n := mm.totals.recordBytes
 	n += uint64(mm.store.messages.Len())*messageCost + uint64(mm.store.chunks.Len())*chunkCost +
@@ -34,6 +36,8 @@ func (mm *memoryMeter) memoryUsed() uint64 {
 	n += uint64(len(mm.senders.windows)) * windowCost
 	n += uint64(len(mm.access.users))*userCost + uint64(len(mm.policies.list))*policyCost +
 		uint64(len(mm.store.valueHashes))*valueCost
+	// First count paged-out messages as if they were in memory. From feature level 3 on, subtract what paging
+	// saves.
 	if n += mm.store.pager.weight; mm.cluster.since(command.Level3) {
 		n -= mm.store.pagingSaves()
 	}

@@ -7,6 +7,13 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state/timers"
 )
 
+// This file creates the components of a Machine, and gives each a pointer to the lower components that it uses.
+// doc.go lists them.
+//
+// Two conventions appear below. A table that is indexed by slot starts with length 1, because slot 0 means "none".
+// An object that is in two heaps at once has a key and an index for each, and Which: 1 makes a heap use the second
+// pair.
+
 // New returns an empty machine for a Raft group, ready for its first entry.
 func New(group uint16) *Machine {
 	m := &Machine{}
@@ -14,6 +21,8 @@ func New(group uint16) *Machine {
 	m.addTables()
 	m.addMessaging()
 	m.addControl()
+	// totals refuses sends when memory is full, but the meter reads nearly all other components and is created
+	// last.
 	m.totals.meter = m.meter
 	return m
 }
@@ -24,15 +33,18 @@ func (m *Machine) addBasics(group uint16) {
 	m.entry = &entry{maxSteps: maxSteps, minSteps: minSteps}
 	m.cluster = &clusterState{
 		writer: m.writer,
-		level:  level{number: command.Level},
+		// This is a placeholder until ClusterInit or Load sets the cluster's feature level.
+		level: level{number: command.Level},
 	}
 	m.totals = &totals{cluster: m.cluster}
 }
 
-// addTables creates the components that hold the objects.
+// addTables creates the components that hold policies, users, connections, prepared transactions, addresses,
+// links and messages.
 func (m *Machine) addTables() {
 	m.policies = &policyTable{
 		writer: m.writer, cluster: m.cluster,
+		// A new address has cached its rules at generation 0, so that cache starts out stale.
 		generation: 1,
 	}
 	m.access = &accessControl{
@@ -99,7 +111,8 @@ func (m *Machine) addMessaging() {
 		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies,
 		access: m.access, clients: m.clients, addresses: m.addresses, duplicates: m.duplicates,
 		admission: m.admission,
-		maxLost:   maxUserLost, streams: make(map[uint64]*stream), windows: make(map[uint64]*window),
+		// A resend window is lost while no link is attached to it. lostOf lists those of each user, up to maxLost.
+		maxLost: maxUserLost, streams: make(map[uint64]*stream), windows: make(map[uint64]*window),
 		lostOf: make(map[string]*timers.Heap[*window]),
 	}
 	m.jobs = &jobs{
@@ -132,6 +145,7 @@ func (m *Machine) addControl() {
 	m.members = &membership{
 		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, clients: m.clients,
 		sessions: m.sessions,
+		// revision starts at 1, so that a reader can use 0 for "never read".
 		revision: 1, byID: make(map[command.NodeID]*member), nodes: make(map[command.NodeID]*node),
 		tokens: make(map[string]*joinToken),
 	}

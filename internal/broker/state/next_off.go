@@ -7,7 +7,8 @@ import (
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
-// nextState is empty in normal builds. Upgrade tests use the version in next_on.go.
+// nextState is the state of an artificial next feature level. It is empty in normal builds, and the methods
+// below do nothing. Upgrade tests build with the tag nextlevel, which selects next_on.go instead.
 type nextState struct{}
 
 func (m *Machine) appendNext(v []byte) []byte { return v }

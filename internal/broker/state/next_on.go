@@ -7,9 +7,10 @@ import (
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
-// nextState is the state of an artificial next feature level, for upgrade tests. It counts entries and that
-// level's own command, and is stored in the clock record. Every entry's changes therefore differ from the
-// previous level's, which exposes a node that follows its binary's level instead of the cluster's.
+// nextState is the state of an artificial next feature level, for upgrade tests. It counts log entries and that
+// level's only command, Census, and is stored in the clock record, which every entry writes. Every entry's
+// changes therefore differ from those at the previous level. That exposes a node that follows its binary's
+// level instead of the cluster's.
 type nextState struct{ entries, censuses uint64 }
 
 func (m *Machine) appendNext(v []byte) []byte {
@@ -21,6 +22,7 @@ func (m *Machine) appendNext(v []byte) []byte {
 }
 
 func (m *loader) loadNext(v *varint.Reader) {
+	// The last 8 bytes of the clock record are the digest.
 	if m.cluster.level.number >= command.Level && v.Len() > 8 {
 		m.next = nextState{v.Uint(), v.Uint()}
 	}

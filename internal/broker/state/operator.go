@@ -7,8 +7,13 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
+// A command's check step only reads, and leaves its findings in the plan p for the change step, which cannot fail.
+// A feature level is a version of the replicated behaviour.
+//
+// uniformAdmission is true from feature level 3 on (legacy.go).
+
 // operator executes the administrative commands that affect several components, such as a policy change that
-// sweeps addresses, or a change of permissions that ends connections.
+// affects stored messages, or a change of permissions that ends connections.
 type operator struct {
 	entry      *entry
 	cluster    *clusterState
@@ -26,9 +31,11 @@ type operator struct {
 	sessions   *sessionTable
 	members    *membership
 
-	moves []move // of this entry
+	moves []move // the Move commands of the current log entry
 }
 
+// changeSubscription deletes, purges, pauses or resumes a subscription, and returns how many messages that
+// removes.
 func (op *operator) changeSubscription(s *subscription, action command.SubscriptionAction) (removed uint64) {
 	switch action {
 	case command.SubscriptionDelete:
@@ -65,14 +72,15 @@ func (op *operator) checkPublish(c *command.Publish, p *plan) (refused *command.
 	if p.address, refused = op.addresses.resolveTarget(0, c.Address, routing, false, len(c.Message)); refused != nil {
 		return refused
 	}
+	// A duplicate is accepted but not stored, so no limit applies to it.
 	if p.id = op.duplicates.checkID(p.address, c.Address, c.Message); p.id.known {
 		return nil
 	}
 	if refused = op.totals.checkCapacity(); refused != nil {
 		return refused
 	}
-	// An operator's send uses no credit, so when-full=hold must refuse it. Below feature level 3 it passes that
-	// limit.
+	// when-full=hold normally stops a sender by withholding credit. An operator's send uses no credit, so a
+	// full address must refuse it instead. Below feature level 3 it passes that limit.
 	if refused = op.admission.checkSendLimits(p.address, c.Address, routing, c.Message,
 		!op.cluster.uniformAdmission()); refused != nil {
 		return refused
@@ -86,6 +94,7 @@ func (op *operator) changePublish(c *command.Publish, p *plan) {
 		return
 	}
 	sender := op.access.accounts.find(c.User)
+	// The only address that checkPublish allows to be created is an event topic.
 	a := op.addresses.findOrCreate(0, c.Address, command.Multicast, sender)
 	if op.admission.storeSend(a, c.Message, nil, sender.payer()) {
 		op.duplicates.rememberID(a, p.id)
@@ -100,7 +109,7 @@ func (op *operator) changePublish(c *command.Publish, p *plan) {
 func (op *operator) checkFinalize(c *command.Finalize, p *plan) checkResult {
 	switch {
 	case c.Level == op.cluster.level.number:
-		return proceed // a repeat
+		return proceed // a repeat of an earlier Finalize
 	case c.Level != op.cluster.level.number+1:
 		return p.refuse(refusal(command.CondPrecondition,
 			"the cluster is at feature level %d: it can be raised to %d, not to %d", op.cluster.level.number,
@@ -140,10 +149,11 @@ func (op *operator) changeFinalize(c *command.Finalize) {
 	e.Request, e.Existed = c.Request, repeat
 }
 
+// changeSetTime sets the cluster's wall clock, invalidates all join tokens, and tells all live nodes.
 func (op *operator) changeSetTime(c *command.SetTime) {
 	from := op.cluster.setTime(c, op.entry.index, op.entry.record.Node)
 	for _, hash := range sortedKeys(op.members.tokens) {
-		op.members.spendToken(op.members.tokens[hash]) // its expiry was given by the old clock
+		op.members.spendToken(op.members.tokens[hash]) // its expiry was computed from the old clock
 	}
 	e := op.entry.emitReply(nil, command.EffectCluster)
 	e.Request, e.Wall = c.Request, from

@@ -6,8 +6,8 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// changeAccessPut stores a user's or role's access. It closes the connections that lose a permission in this
-// same entry, instead of leaving that to their gateway nodes, so no later entry can use the lost permission.
+// changeAccessPut stores a user's or role's access. Connections that lose a permission are closed in this same
+// log entry, instead of by the nodes that they are connected to, so no later entry can use the lost permission.
 // Other affected connections are sent their new permissions.
 func (op *operator) changeAccessPut(c *command.AccessPut) {
 	permits := make(map[string]*command.Permit)
@@ -23,6 +23,7 @@ func (op *operator) changeAccessPut(c *command.AccessPut) {
 	if !c.Subject.Role {
 		op.access.reviewQuotas(c.Subject.Name)
 	}
+	// Only the loss of a permission that a connection can use closes it.
 	used := command.ClientPerms
 	if op.cluster.since(command.Level4) {
 		used |= command.PermDelete // Artemis's core protocol can delete a queue
@@ -33,6 +34,7 @@ func (op *operator) changeAccessPut(c *command.AccessPut) {
 			g.Perms &= used
 			return g.Perms != 0 && !now.Includes(op.cluster.level.number, g)
 		}) {
+			// nil means that the user's connections must be closed.
 			now = nil
 		}
 		permits[user] = now

@@ -5,6 +5,16 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
+// This file executes the Move command, with which an operator moves, copies (Keep) or removes (empty To) messages
+// of a queue. The destination is a queue, or a single subscription of a topic. mi is the slab index of a message,
+// and 0 means none.
+//
+// uniformAdmission is true from feature level 3 on (legacy.go). mutant.On is false except in test builds that
+// inject a bug.
+
+// checkMove sets p.address to the source queue, and p.subscription to the destination if that is a
+// subscription. Only copies are checked against the cluster's capacity and the user's quota, because only they
+// add messages.
 func (op *operator) checkMove(c *command.Move, p *plan) *command.Refusal {
 	p.address, p.subscription = op.addresses.byName[c.From], op.addresses.subscriptionByID[c.Subscription]
 	switch to := op.addresses.byName[c.To]; {
@@ -33,11 +43,13 @@ func (op *operator) checkMove(c *command.Move, p *plan) *command.Refusal {
 type move struct {
 	reply   int // index of its reply in entry.effects
 	to      *address
-	numbers []uint64
+	numbers []uint64 // their sequence numbers in to
 }
 
-// changeMove moves, copies or removes messages. It ignores duplicate IDs, which would otherwise swallow a
-// message that is moved back to its original queue.
+// changeMove moves, copies or removes messages. It skips those that are gone, in flight or rejected by the
+// destination's selector. If the destination is full, it stops and sets Pending in the reply. It ignores
+// duplicate IDs, because a message that is moved back to its original queue would be dropped as its own
+// duplicate.
 func (op *operator) changeMove(c *command.Move, p *plan) {
 	a, only, done := p.address, p.subscription, move{to: op.addresses.byName[c.To]}
 	var e command.Effect
@@ -72,8 +84,9 @@ func (op *operator) changeMove(c *command.Move, p *plan) {
 	}
 }
 
-// countDisplaced corrects the replies to this entry's moves for messages that the destination did not keep. It
-// runs at the end of the entry, because that is when a ring evicts.
+// countDisplaced corrects the replies to this entry's moves. A message that the destination has already dropped
+// again is counted in the reply's Count instead of its Number. This runs at the end of the entry, because that
+// is when a full ring queue evicts.
 func (op *operator) countDisplaced() {
 	for _, done := range op.moves {
 		e := &op.entry.effects[done.reply]

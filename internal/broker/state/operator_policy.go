@@ -40,10 +40,12 @@ func (op *operator) applyPolicies() {
 	op.notifyPolicies()
 }
 
-// The state does not track ordinary sender links, so news for senders goes to every connection, which knows its
-// own links. These effects change no state and cost no steps, so they are the same at every feature level.
+// The state does not track ordinary sender links, so a change that concerns senders is sent to every
+// connection, which knows its own links. These notifications change no state and use none of the entry's work
+// budget, so they need no feature level.
 
 // notifyPolicies tells all connections that a policy has changed, and which addresses now have when-full=hold.
+// Such an address withholds credit from its senders when it is full.
 func (op *operator) notifyPolicies() {
 	if len(op.clients.conns) == 0 {
 		return
@@ -62,8 +64,9 @@ func (op *operator) notifyPolicies() {
 	}
 }
 
-// holdWindow returns a fifth of each limit, which is the capacity that is free when throttled senders are
-// released.
+// holdWindow returns a fifth of each of the address's limits, or zero unless it has when-full=hold. Throttled
+// senders get credit again when the address falls below four fifths, so this is the capacity that they then
+// find.
 func (r *rules) holdWindow() command.HoldWindow {
 	if r.whenFull != command.FullHold {
 		return command.HoldWindow{}

@@ -16,6 +16,14 @@ import (
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
+// A policy gives settings to all addresses that match a pattern. An address's rules are the result of all policies
+// that match it. The setting when-full decides what a full address does: refuse messages, hold its senders back by
+// withholding credit, or evict old messages, which it drops (ring) or dead-letters.
+//
+// uniformAdmission (legacy.go) is true from feature level 3 on.
+//
+// mutant.On is false except in test builds that inject a bug.
+
 // policyTable holds the policies and resolves them to the rules of an address.
 type policyTable struct {
 	writer  *writer
@@ -44,25 +52,26 @@ type policy struct {
 }
 
 // rules are the effective settings of one address: the defaults, overridden by each matching policy from the
-// least to the most specific.
+// least to the most specific. Zero disables a limit, TTL or timeout.
 type rules struct {
 	maxMessages, maxBytes      uint64
-	whenFull                   uint64
-	maxFailures                uint64
+	whenFull                   uint64 // a command.Full constant
+	maxFailures                uint64 // failed deliveries after which a message is dead-lettered
 	redelivery                 redelivery
 	deadLetters, expiryAddress string // queue names; empty means the default dead-letter queue, and no expiry queue
 	defaultTTL, maxTTL         uint64 // ms
 	exclusive                  bool
-	lastValue                  string
+	lastValue                  string // the property that makes it a last-value queue, or empty
 	autoCreate                 bool
 	autoDelete                 bool
-	duplicates                 uint64
+	duplicates                 uint64 // how many duplicate IDs it remembers; 0 remembers none
 	duplicateRetention         uint64 // ms
-	onDuplicate                uint64
+	onDuplicate                uint64 // a command.Duplicate constant
 	settleTimeout              uint64 // ms
 }
 
-// defaultRules apply unless a policy overrides them (limits.md).
+// defaultRules apply unless a policy overrides them (docs/reference/limits.md). The multiplier is in
+// hundredths.
 var defaultRules = rules{
 	maxFailures: redeliveryLimit, redelivery: redelivery{multiplier: 100}, autoCreate: true,
 	duplicates: 20_000, duplicateRetention: 24 * 3_600_000,
@@ -113,7 +122,7 @@ func (r *rules) set(v *command.PolicyValue) {
 	case command.SettleTimeout:
 		r.settleTimeout = n
 	default:
-		panic("state: a setting that nobody knows")
+		panic("state: unknown policy setting")
 	}
 }
 
@@ -139,8 +148,9 @@ func (pt *policyTable) rulesFor(name string) rules {
 	return r
 }
 
-// rulesOf returns an address's rules, and refreshes its cache if the policies have changed. That must cost no
-// steps, because a restarted node refreshes at a different time.
+// rulesOf returns an address's rules, and refreshes its cache if the policies have changed. A refresh must not
+// be charged to the entry's work budget: all nodes must count the same work, and a restarted node refreshes at
+// a different time.
 func (pt *policyTable) rulesOf(a *address) *rules {
 	if a.rulesGen != pt.generation {
 		a.rulesGen, a.rules = pt.generation, pt.rulesFor(a.name)
@@ -311,14 +321,16 @@ func (pt *policyTable) deletePolicy(c *command.PolicyDelete) {
 // invalidateRules makes rulesOf look up the rules of each address again.
 func (pt *policyTable) invalidateRules() { pt.generation++ }
 
-// limited reports whether a message that is sent to a must be checked against a limit.
+// limited reports whether a message that is sent to a must be checked against a limit. A topic without
+// subscriptions keeps no messages, so from feature level 3 on it has no limit.
 func (pt *policyTable) limited(a *address) bool {
 	r := pt.rulesOf(a)
 	return (r.maxMessages != 0 || r.maxBytes != 0) && (!a.topic || a.liveSubs > 0 || !pt.cluster.uniformAdmission())
 }
 
 // refuses reports whether a refuses messages when it is full. credited is true if they come from a sender that
-// can be throttled by withholding credit instead.
+// can be throttled by withholding credit instead. A wildcard address has no senders of its own to throttle.
+// From feature level 3 on, an address that should evict but cannot also refuses.
 func (pt *policyTable) refuses(a *address, credited bool) bool {
 	switch pt.rulesOf(a).whenFull {
 	case command.FullRefuse:
@@ -329,8 +341,8 @@ func (pt *policyTable) refuses(a *address, credited bool) bool {
 	return pt.cluster.uniformAdmission() && !pt.evicts(a)
 }
 
-// evicts reports whether a evicts old messages when it is full. A dead-letter queue does not evict by
-// dead-lettering.
+// evicts reports whether a evicts old messages when it is full. With when-full=dead-letter, it does not if it
+// is a default dead-letter queue or its own policy's dead-letter queue.
 func (pt *policyTable) evicts(a *address) bool {
 	if len(pt.list) == 0 {
 		return false
@@ -339,7 +351,7 @@ func (pt *policyTable) evicts(a *address) bool {
 	return r.whenFull == command.FullRing || r.whenFull == command.FullDeadLetter && !a.isDLQ && r.deadLetters != a.name
 }
 
-// exclusive reports whether one link gets all messages of s while the others stand by (command.Exclusive).
+// exclusive reports whether only one link at a time gets the messages of s (command.Exclusive).
 func (pt *policyTable) exclusive(s *subscription) bool {
 	return len(pt.list) > 0 && pt.rulesOf(s.address).exclusive && !mutant.On(mutant.ExclusiveIgnored)
 }
@@ -356,8 +368,8 @@ func (pt *policyTable) checkTargets(values []command.PolicyValue) *command.Refus
 	return nil
 }
 
-// lastValueOf returns the hash of a message's last value. ok is false if the message has none, or if a is not a
-// last-value queue.
+// lastValueOf returns the hash of a message's last value: the property by which a newer message replaces it. ok
+// is false if the message has none, or if a is not a last-value queue.
 func (pt *policyTable) lastValueOf(a *address, head *msgcodec.Head) (hash valueHash, ok bool) {
 	if len(pt.list) == 0 || a.topic {
 		return hash, false
@@ -389,9 +401,10 @@ func (pt *policyTable) hashValue(name string, value msgcodec.Encoded) (sum value
 	return valueHash(all[:16]), true
 }
 
-// ttlApplies reports whether a's TTL policy applies to a message with that overlay. It does not if a is the
-// message's last resort: its own expiry address, or the queue that the message has just left. Expiring there
-// would drop a message that was set aside to be kept, or would repeat for ever.
+// ttlApplies reports whether a's TTL policy applies to a message. overlay holds the broker's annotations on the
+// message, which record the queues that it has left. If a has an expiry address, there are two exceptions for a
+// message that comes from another queue. If a is its own expiry address, expiry would drop a message that was
+// moved here to be kept. If the message has just left a itself, it would expire and return for ever.
 func (pt *policyTable) ttlApplies(a *address, overlay []byte) bool {
 	if len(pt.list) == 0 {
 		return false
@@ -419,8 +432,8 @@ func (pt *policyTable) anyHold() bool {
 	return false
 }
 
-// describeTarget adds the destination to the reply for a send over the anonymous relay, if that address has
-// when-full=hold.
+// describeTarget adds the destination to the reply for a send that named its own address, if that address has
+// when-full=hold. The sender's node needs it to throttle a link that is attached to no address.
 func (pt *policyTable) describeTarget(e *command.Effect, c *command.Send, a *address) {
 	if len(pt.list) == 0 || c.Target != 0 || a == nil {
 		return
@@ -430,7 +443,8 @@ func (pt *policyTable) describeTarget(e *command.Effect, c *command.Send, a *add
 	}
 }
 
-// settleTimeout returns a link's settle-timeout in ms, or 0 if it has none or has nothing to settle.
+// settleTimeout returns how many ms a link has to settle its oldest delivery. It returns 0 if there is no such
+// limit, or if the link is detached, has ended or has nothing to settle.
 func (pt *policyTable) settleTimeout(l *link) int64 {
 	if len(pt.list) == 0 || l.first == 0 || l.conn == nil || l.ended || l.presettled {
 		return 0

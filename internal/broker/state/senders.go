@@ -11,6 +11,13 @@ import (
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
+// There are two ways to recognise a message that a client resends after a failover. On a numbered link, the client
+// numbers its sends, and a stream remembers their results. For clients that cannot do that, a resend window
+// remembers the latest message-ids (senders_resend.go). The mark methods queue an object to be written to disk at
+// the end of the log entry.
+//
+// mutant.On is false except in test builds that inject a bug.
+
 // senderTable executes sends outside transactions. It also holds the records that make a resend harmless: the
 // streams of numbered links, and the resend windows.
 type senderTable struct {
@@ -27,9 +34,10 @@ type senderTable struct {
 
 	streams map[uint64]*stream
 	windows map[uint64]*window
-	lost    timers.Heap[*window]             // windows without an attached link, ordered by when they are forgotten
-	lostOf  map[string]*timers.Heap[*window] // the same, by principal
-	maxLost int                              // limit on the lost windows of one user
+	// lost windows, which have no attached link, ordered by when they are forgotten
+	lost    timers.Heap[*window]
+	lostOf  map[string]*timers.Heap[*window] // the same, for each user
+	maxLost int                              // limit on the number of lost windows of one user
 
 	dirty dirtySenders
 }
@@ -43,16 +51,16 @@ type dirtySenders struct {
 	ids      []*window // windows with IDs that must be written
 }
 
-// stream remembers the send numbers of one sender link of a session. A client that resends after a failover
-// gets the original result for each number, and no message is stored twice (C9). A stream outlives its links
-// and connections.
+// stream remembers the send numbers of one sender link of a session. A client that resends after a failover gets
+// the original result for each number, and no message is stored twice (rule C9 in docs/internals/rules.md). A
+// stream outlives its links and connections.
 type stream struct {
 	persistence
 	id      uint64 // log position of the command that created it
 	session *session
-	name    string
-	last    uint64
-	refused []refusedSend // by number; all other numbers up to last were accepted
+	name    string        // name of the link
+	last    uint64        // highest send number that has arrived
+	refused []refusedSend // sorted by number; all other numbers up to last count as accepted
 }
 
 type refusedSend struct {
@@ -61,8 +69,8 @@ type refusedSend struct {
 	stored  bool
 }
 
-// maxRefused limits the refusals that a stream keeps. A client never has more sends unsettled
-// (amqp-extensions.md).
+// maxRefused limits the refusals that a stream keeps; above it, the oldest is forgotten. That is safe because a
+// client never has more sends unsettled (docs/reference/amqp-extensions.md).
 const maxRefused = 10_000
 
 // maxStreams limits the numbered links of a session, whether they are attached or not.
@@ -78,13 +86,14 @@ type sender struct {
 	address *address // the temporary address that it is attached to, or nil
 }
 
+// find returns the index of a number in s.refused, or where it would be inserted, and whether it is there.
 func (s *stream) find(number uint64) (int, bool) {
 	return slices.BinarySearchFunc(s.refused, number,
 		func(r refusedSend, n uint64) int { return cmp.Compare(r.number, n) })
 }
 
-// outcome returns the original result of send number n. It is neither stored nor refused if that send has not
-// arrived.
+// outcome returns the original result of send number n. If that send has not arrived, the result has neither
+// Stored nor Refusal set.
 func (s *stream) outcome(n uint64) command.SendOutcome {
 	o := command.SendOutcome{Number: n}
 	if at, found := s.find(n); found {
@@ -127,7 +136,8 @@ func (sn *senderTable) dropStream(st *stream) {
 	sn.entry.steps++
 }
 
-// refuseSend records the refusal of a numbered send until the client has settled it.
+// refuseSend records the refusal of a numbered send. It is kept until the client reports that it has the answer
+// (command.SendForget).
 func (sn *senderTable) refuseSend(st *stream, number uint64, refused *command.Refusal) {
 	if len(st.refused) >= maxRefused {
 		sn.forgetRefusal(st, 0)
@@ -237,8 +247,8 @@ func (sn *senderTable) flushStreams() {
 	d.streams, d.refusals, d.senders = resetList(d.streams), resetList(d.refusals), resetList(d.senders)
 }
 
-// dropTemporary detaches a deleted temporary address from its owner and its senders. The senders for which
-// notify returns true are told.
+// dropTemporary detaches a deleted temporary address from its owner and its sender links. It does nothing for
+// any other address. It sends the end of a link to its connection only if notify returns true.
 func (sn *senderTable) dropTemporary(a *address, notify func(c *conn, link uint32) bool) {
 	t := a.temporary
 	if t == nil {
@@ -271,6 +281,7 @@ func (m *loader) senderLink(id command.ConnID, k, v *varint.Reader) error {
 	}
 	s.conn.senders[s.number] = s
 	if inc != 0 {
+		// Addresses are loaded later, and loader.temporary then attaches the link.
 		m.awaiting[inc] = append(m.awaiting[inc], s)
 	}
 	return nil

@@ -12,27 +12,35 @@ import (
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
-// window is the resend window of one sender link: the message-ids that were most recently stored over it (C9).
-// After a lost connection, Qpid JMS attaches the link again and resends its unanswered messages. A message
-// whose ID is in the window from an earlier attachment is accepted, but not stored again.
+// An attachment is one period in which a sender link is attached to a connection. A resend window that has no
+// attachment is called lost. Steady time is wall-clock time without the jumps caused by an operator who sets the
+// clock. A log position is an entry's index combined with a command's position in that entry. The mark methods
+// queue an object to be written to disk at the end of the log entry.
 //
-// A window is identified by principal, container ID, link name and address. It is created with the first
-// attachment, and kept for a day after the last one is lost. It is deleted at once if the client closes the
-// link, its session or its connection, because such a link never returns.
+// mutant.On is false except in test builds that inject a bug.
+
+// window is the resend window of one sender link: the message-ids that were most recently stored over it (rule C9
+// in docs/internals/rules.md). After a lost connection, Qpid JMS attaches the link again and resends its unanswered
+// messages. A message whose ID is in the window from an earlier attachment is accepted, but not stored again.
+//
+// A window is identified by user, container ID, link name and address. It is created with the first attachment,
+// and kept for a day after the last one is lost. It is deleted at once if the client closes the link, its
+// session or its connection, because the client will then not resend.
 type window struct {
 	persistence
 	id     uint64 // log position of its first attachment
 	client *client
 	key    windowKey
-	// attached lists the current attachments by ID. There is only one, unless a client has several connections
-	// with the same container ID.
+	// attached lists the current attachments, sorted by ID. There is at most one, unless a client has several
+	// connections with the same container ID.
 	attached []*attachment
 	// until is the steady time at which the window is forgotten, or 0 while it is attached.
 	until int64
-	timer [2]int // indexes in senderTable.lost and senderTable.lostOf
+	timer [2]int // its index + 1 in senderTable.lost and in its user's heap in senderTable.lostOf
 	ids   []storedID
 	next  uint64 // number of IDs ever stored; ids is a ring buffer, and the next slot is next % windowSize
-	// unwritten and onDisk have a bit for each slot that must be written, and that has a key.
+	// unwritten has a bit for each slot of ids that must be written to disk, and onDisk a bit for each slot
+	// that already has a key there.
 	unwritten, onDisk uint64
 	listed            bool // is in dirty.ids
 }
@@ -44,7 +52,7 @@ type windowKey struct{ link, address string }
 type attachment struct {
 	window *window
 	conn   *conn
-	number uint32 // of the link on conn
+	number uint32 // the link's number on conn
 	id     uint64 // log position of the attach
 }
 
@@ -58,8 +66,8 @@ type storedID struct {
 // find.
 type idHash [16]byte
 
-// windowSize is the number of IDs in a window. maxUserLost limits one user's windows that have lost their
-// connection; above it, the one that was lost first is deleted.
+// windowSize is the number of IDs in a window. maxUserLost limits the lost windows of one user; above it, the
+// window that was lost first is deleted.
 const (
 	windowSize  = 64
 	maxUserLost = 10_000
@@ -86,8 +94,8 @@ func messageID(message []byte) []byte {
 	return head.MessageID()
 }
 
-// resent reports whether a send repeats one that was stored over an earlier attachment of its link. It leaves
-// the ID in p for remember.
+// resent reports whether a send repeats one that was stored over an earlier attachment of its link. If the link
+// has a window, it leaves the attachment and the ID's hash in p for remember.
 func (sn *senderTable) resent(c *command.Send, p *plan) bool {
 	a := p.conn.attached[c.Link]
 	if a == nil || c.Number != 0 {
@@ -102,7 +110,8 @@ func (sn *senderTable) resent(c *command.Send, p *plan) bool {
 	return a.window.has(p.idHash, a.id) && !mutant.On(mutant.ResendStored)
 }
 
-// remember adds a message's ID to its link's window. It is called together with storing the message.
+// remember adds a message's ID to its link's window, if the link has one. It must be called in the log entry
+// that stores the message, so that a crash cannot keep one without the other.
 func (sn *senderTable) remember(p *plan) {
 	if p.attachment == nil || p.address.topic && p.address.liveSubs == 0 {
 		return // a topic without subscriptions stores nothing
@@ -162,7 +171,8 @@ func (w *window) attach(a *attachment) {
 	w.attached = append(w.attached, a) // stays sorted, because IDs rise
 }
 
-// detachWindow removes an attachment, and leaves the fate of its window to the caller.
+// detachWindow removes an attachment from its window. If that was the last one, the caller must attach, drop or
+// retain the window.
 func (sn *senderTable) detachWindow(a *attachment) {
 	w := a.window
 	delete(a.conn.attached, a.number)
@@ -192,8 +202,8 @@ func (sn *senderTable) endAttachments(c *conn, closed bool) {
 	}
 }
 
-// setLost sets when a window is forgotten; 0 means that it is attached. It also enforces the user's limit on
-// lost windows.
+// setLost sets the steady time at which a window is forgotten; 0 means that it is attached. If the user now has
+// too many lost windows, it deletes the oldest.
 func (sn *senderTable) setLost(w *window, until int64) {
 	if w.until == until {
 		return
@@ -231,7 +241,7 @@ func (sn *senderTable) dropWindow(w *window) {
 	for at := range w.ids {
 		if w.onDisk&(1<<at) != 0 {
 			sn.writer.deletions.keys = keys.AppendStoredID(sn.writer.deletions.keys, sn.writer.group, w.id, at)
-			sn.writer.deleteKey()
+			sn.writer.finishDeletion()
 			sn.entry.steps++
 		}
 	}
@@ -274,7 +284,8 @@ func (sn *senderTable) flushWindows() {
 			if w.unwritten&bit == 0 {
 				continue
 			}
-			// The ID's number is the highest one below w.next that maps to this slot.
+			// IDs are numbered in order of arrival. This one has the highest number below w.next that maps to
+			// its slot.
 			number := w.next - 1 - (w.next-1-uint64(at))%windowSize
 			sn.writer.valueBuf = append(putUint(sn.writer.valueBuf[:0], number), w.ids[at].hash[:]...)
 			sn.writer.valueBuf = putUint(sn.writer.valueBuf, w.ids[at].attachment)
@@ -296,7 +307,7 @@ func (m *loader) window(kind byte, k, v *varint.Reader) error {
 		}
 		at := k.Byte()
 		if int(at) != len(w.ids) {
-			return missing("the id before the one")
+			return missing("the preceding message-id")
 		}
 		w.next = max(w.next, v.Uint()+1)
 		w.ids = append(w.ids, storedID{hash: readID(v), attachment: v.Uint()})

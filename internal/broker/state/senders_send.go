@@ -5,11 +5,19 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// maxMessage is the size limit of a message, in bytes (limits.md).
+// This file executes a send outside a transaction. A command's check step only reads, and leaves its findings in
+// the plan p for the change step, which cannot fail. On a numbered link, the client numbers its sends (c.Number),
+// so that the state can recognise a repeat. A relayed send names its address itself, instead of using that of its
+// link (c.Target is 0). A connection's gateway node is the node that accepted it.
+//
+// mutant.On is false except in test builds that inject a bug.
+
+// maxMessage is the size limit of a message, in bytes (docs/reference/limits.md).
 const maxMessage = 64 << 20
 
 // checkSend checks a send outside a transaction. The refusal of a numbered send must be stored with its number,
-// so in that case it leaves the refusal in p and lets the change step run.
+// and a refused duplicate must be counted. In those cases it leaves the refusal in p and lets the change step
+// run.
 func (sn *senderTable) checkSend(c *command.Send, p *plan) checkResult {
 	if c.Number != 0 {
 		if p.sender == nil || p.sender.stream == nil {
@@ -48,21 +56,21 @@ func (sn *senderTable) checkSend(c *command.Send, p *plan) checkResult {
 	return proceed
 }
 
-// replyBytes is how many bytes a connection's temporary queue may hold before a full cluster refuses replies
-// too.
+// replyBytes limits the exemption of looksLikeReply. Once a temporary queue holds that many bytes, a full
+// cluster refuses replies to it too.
 const replyBytes = 256 << 10
 
-// looksLikeReply reports whether a send could be the gateway node's reply to a request for an outcome or a
-// token: an unnumbered, relayed send to the connection's own temporary queue. Such sends are accepted even if
-// the cluster is full. Otherwise a client that needs a reply before it can commit could never drain a full
-// cluster.
+// looksLikeReply reports whether a send could be the gateway node's reply to a client that asked for a
+// transaction's outcome or for a transaction token. Such a reply is an unnumbered, relayed send to the
+// connection's own temporary queue, and is accepted even if the cluster is full. Otherwise a client that needs
+// a reply before it can commit could never consume messages to free space.
 func looksLikeReply(c *command.Send, p *plan) bool {
 	a := p.address
 	return c.Target == 0 && c.Number == 0 && a != nil && a.owned() && a.temporary.owner == p.conn && a.bytes < replyBytes
 }
 
-// isBrokersReply reports whether a send is certainly such a reply, and so exempt from quotas. A client's own
-// sends come over a link, and no link has the number 0.
+// isBrokersReply reports whether a send is certainly the gateway node's reply, which is also exempt from
+// quotas. A client's own sends come over a link, and no link has the number 0.
 func isBrokersReply(c *command.Send, p *plan) bool { return c.Link == 0 && looksLikeReply(c, p) }
 
 // changeSend stores a message, unless the check step found a repeat, a duplicate or a refusal. For a numbered

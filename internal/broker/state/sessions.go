@@ -11,6 +11,16 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
+// A session here is not an AMQP session. It is OncemQ's record of a client's work that outlives a connection. After
+// a lost connection, two periods start. During the grace period, the session's deliveries stay reserved for the
+// client. During the longer retention period, the session can be resumed and its transaction outcomes are kept.
+//
+// Grace periods are in cluster uptime, which pauses while the cluster is down. Retention is in steady time, which
+// ignores an operator's changes to the clock. A timeline is the period between two restores or forced recoveries.
+// The mark methods queue an object to be written to disk at the end of the log entry.
+//
+// mutant.On is false except in test builds that inject a bug.
+
 // sessionTable holds sessions and transaction tokens, with their transaction outcomes. It also opens and ends
 // connections, because that is when sessions move from one connection to another.
 type sessionTable struct {
@@ -28,12 +38,12 @@ type sessionTable struct {
 	endpoints  *endpoints
 
 	byID        map[command.SessionID]*session
-	countByUser map[string]int // the number of sessions, by principal
-	maxPerUser  int            // limit on the sessions and tokens of one user
-	grace       timers.Heap[*session]
-	retain      timers.Heap[*session]
-	// retired lists, by ID, the sessions of earlier timelines that a job still has to remove. They are not in
-	// byID.
+	countByUser map[string]int        // the number of sessions, by principal
+	maxPerUser  int                   // limit on the sessions and tokens of one user
+	grace       timers.Heap[*session] // sessions, ordered by graceUntil
+	retain      timers.Heap[*session] // sessions, ordered by retainUntil
+	// retired lists the sessions of earlier timelines that a background job still has to remove, sorted by ID.
+	// They are not in byID.
 	retired []*session
 
 	dirty dirtySessions
@@ -46,44 +56,48 @@ type dirtySessions struct {
 	outcomes []outcomeRef
 }
 
-// session gives transactions and numbered sends an identity that survives a failover (C1, C9). It is either the
-// session of a client that can resume, or a transaction token (amqp-extensions.md).
+// session gives transactions and numbered sends an identity that survives a failover (rules C1 and C9 in
+// docs/internals/rules.md). It is either the session of a client that can resume, or a transaction token. A token
+// has no links or connection, and only lets any AMQP client give its transactions IDs
+// (docs/reference/amqp-extensions.md).
 type session struct {
 	persistence
-	progress       persistence // the record of knownThrough, unknown, last and retainUntil
+	// bookkeeping of a second stored record, which holds knownThrough, unknown, last and retainUntil
+	progress       persistence
 	id             command.SessionID
 	principal      string
-	client         *client // nil for tokens
-	processNonce   [16]byte
-	openNonce      [16]byte
-	rollBackOnLoss bool
+	client         *client  // nil for tokens
+	processNonce   [16]byte // identifies the client process that opened it
+	openNonce      [16]byte // identifies the request that opened it
+	rollBackOnLoss bool     // its deliveries return at once if the connection is lost
 	token          bool
 	// ended is true once the session accepts no more sends or commits. It is then kept only for its outcomes.
 	ended   bool
-	retired bool // belongs to an earlier timeline, so lookups no longer find it
-	conn    *conn
+	retired bool  // belongs to an earlier timeline, so lookups no longer find it
+	conn    *conn // nil while the client is disconnected, and for tokens
 	// graceUntil is the cluster uptime at which the deliveries reserved for the client return to their queues,
 	// or 0 if no grace period is running.
 	graceUntil int64
 	// retainUntil is the steady time at which the session is forgotten, or 0 while it is on a connection. A
 	// token that has outcomes first ends at that time, and is forgotten one retention period later.
 	retainUntil int64
-	timer       [2]int // indexes in sessionTable.grace and sessionTable.retain
+	timer       [2]int // its index + 1 in sessionTable.grace and in sessionTable.retain
 
-	links   map[string]*link // resumable consumer links, by name
-	streams map[string]*stream
-	results map[string]*results
+	links   map[string]*link    // resumable consumer links, by name
+	streams map[string]*stream  // results of numbered sends, by link name
+	results map[string]*results // results of settlements, by link name
 
-	knownThrough uint64   // the client knows all outcomes up to this number,
-	unknown      []uint64 // except for these
-	last         uint64   // highest decided transaction number
-	outcomes     []outcomeRecord
+	// the client knows the outcomes of all transactions up to this number, except for unknown
+	knownThrough uint64
+	unknown      []uint64          // sorted numbers up to knownThrough whose outcomes the client still needs
+	last         uint64            // highest decided transaction number
+	outcomes     []outcomeRecord   // sorted by transaction number
 	reasons      map[uint64]string // rollback reasons that have no code, by transaction number
 }
 
-// checkSessionOpen sets p.session if the command resumes a session. It finds the session by its ID or, if the
-// reply to the first request was lost, by that request's nonce. Only the process that opened a session can
-// resume it.
+// checkSessionOpen checks a request to open or resume a session, and sets p.session if it resumes one. It finds
+// the session by its ID. If the reply to the first request was lost, the client has no ID, and the session is
+// found by that request's nonce instead. Only the process that opened a session can resume it.
 func (ss *sessionTable) checkSessionOpen(c *command.SessionOpen, p *plan) checkResult {
 	if p.conn.nonce == noNonce {
 		return p.refuse(refusal(command.CondNotAllowed, "a client without a nonce can't have resumable sessions"))
@@ -146,10 +160,10 @@ func (ss *sessionTable) addSession(s *session) {
 
 func compareSessions(a, b *session) int { return bytes.Compare(a.id[:], b.id[:]) }
 
-// attachSession puts a session on a connection. That stops its retention timer, and gives its detached links a
-// full grace period to be attached again.
+// attachSession puts a session on a connection. That stops its retention timer, and gives the client a full
+// grace period to attach the session's links again.
 func (ss *sessionTable) attachSession(s *session, c *conn) {
-	if s.conn != nil { // a client process has at most one live connection
+	if s.conn != nil { // cannot happen: a new connection of the same process first ends the old one
 		panic("state: a session is open on two connections")
 	}
 	s.conn = c
@@ -231,7 +245,7 @@ func (ss *sessionTable) changeSessionEnd(c *command.SessionEnd, p *plan) {
 	ss.acknowledge(s, &c.Known)
 	for _, number := range sortedKeys(s.conn.links) {
 		if l := s.conn.links[number]; l != nil && l.session == s {
-			// l is nil if it ended together with an earlier link's temporary queue.
+			// l is nil if the link was removed with a temporary queue that an earlier link had created.
 			if ss.jobs.endCreatorLink(s.conn, number); !l.gone {
 				ss.endpoints.endLink(l, ruleClosed)
 			}
@@ -249,8 +263,9 @@ func (ss *sessionTable) changeSessionEnd(c *command.SessionEnd, p *plan) {
 }
 
 // finishSession ends a session permanently. The session is kept for 24 hours with its outcomes, unless the
-// client acknowledged everything when it closed (C2). It is kept even if it has no outcomes: a client may still
-// ask about a commit that never reached the log, and can then be told that it was rolled back.
+// client acknowledged everything when it closed, which it does with the highest possible number (C2). The
+// session is kept even if it has no outcomes: a client may still ask about a commit that never reached the log,
+// and can then be told that it was rolled back.
 func (ss *sessionTable) finishSession(s *session) {
 	for _, name := range sortedKeys(s.links) {
 		ss.endpoints.endLink(s.links[name], ruleClosed)
@@ -271,8 +286,8 @@ func (ss *sessionTable) finishSession(s *session) {
 	ss.setRetain(s, ss.cluster.wall.steady()+retention)
 }
 
-// forgetSession removes a session. From then on, queries about its transactions are answered with TxExpired
-// (C5).
+// forgetSession removes a session. From then on, queries about its transactions are answered with TxExpired,
+// which means that the outcome is no longer known (C5).
 func (ss *sessionTable) forgetSession(s *session) {
 	for _, name := range sortedKeys(s.links) {
 		ss.endpoints.endLink(s.links[name], s.links[name].graceRule)
@@ -323,7 +338,7 @@ func (ss *sessionTable) changeTokenOpen(c *command.TokenOpen, p *plan) {
 	e.Tx = command.NewTxID(s.id, 0)
 }
 
-// Limits on the open sessions of one connection, and on the sessions and tokens of one user. The second
+// Limits on the open sessions of one connection, and on the sessions and tokens of one user. The user's limit
 // includes disconnected and ended sessions, which are retained for a day.
 const (
 	maxSessions     = 2048
@@ -339,7 +354,8 @@ func (ss *sessionTable) checkSessionLimit(c *conn) *command.Refusal {
 		"those of disconnected clients expire after a day", ss.maxPerUser)
 }
 
-// expireSessions handles the grace and retention periods that have run out, until entry.steps reaches limit.
+// expireSessions handles the grace and retention periods that have run out. It stops when the log entry's work
+// count, entry.steps, reaches limit.
 func (ss *sessionTable) expireSessions(limit int) {
 	for ss.grace.Next() <= ss.cluster.uptime && ss.entry.steps < limit && !mutant.On(mutant.GraceForever) {
 		ss.entry.steps++
@@ -349,7 +365,7 @@ func (ss *sessionTable) expireSessions(limit int) {
 		ss.entry.steps++
 		s := ss.retain.Items[0]
 		if s.token && !s.ended && len(s.outcomes) > 0 {
-			s.ended = true // unused for 24 hours; its outcomes stay for another 24 (C2)
+			s.ended = true // the token was unused for 24 hours; its outcomes stay for another 24 (C2)
 			ss.markSession(s)
 			ss.setRetain(s, s.retainUntil+retention)
 			continue
@@ -390,7 +406,8 @@ func (ss *sessionTable) flushSessions() {
 	d.sessions, d.progress, d.outcomes = resetList(d.sessions), resetList(d.progress), resetList(d.outcomes)
 }
 
-// HeapKey orders sessions by the end of their grace period in heap 0, and of their retention in heap 1.
+// HeapKey returns the end of the session's grace period for sessionTable.grace (which == 0), and the end of its
+// retention for sessionTable.retain.
 func (s *session) HeapKey(which int) int64 {
 	if which == 0 {
 		return s.graceUntil

@@ -7,6 +7,14 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
+// This file opens and ends connections. A connection's gateway node is the node that accepted it. A client is a
+// user with a container ID, and may run as several processes. A process that can resume identifies itself by a
+// random nonce, and numbers its connection attempts. After a lost connection, its deliveries stay reserved for a
+// grace period. A command's check step only reads, and leaves its findings in the plan p for the change step, which
+// cannot fail.
+//
+// mutant.On is false except in test builds that inject a bug.
+
 // checkConnOpen checks that the user may open another connection, and that the new one does not conflict with
 // an existing connection under the same container ID.
 func (ss *sessionTable) checkConnOpen(c *command.ConnOpen, p *plan) checkResult {
@@ -39,6 +47,7 @@ func (ss *sessionTable) checkConnOpen(c *command.ConnOpen, p *plan) checkResult 
 	for _, old := range cl.conns {
 		same := c.Nonce != noNonce && old.nonce == c.Nonce
 		switch {
+		// A delayed attempt must not replace the newer connection of the same process.
 		case same && c.Attempt < old.attempt:
 			return p.refuse(refusal(command.CondForced,
 				"connection attempt %d of this client is older than its attempt %d, which is connected",
@@ -61,6 +70,8 @@ func (ss *sessionTable) knows(c *command.ConnOpen) bool {
 	return ss.clients.byKey[key] != nil || ss.addresses.absent.byKey[processKey{key, c.Nonce}] != nil
 }
 
+// checkExpected refuses a connection that expects its client to be new, or to be known, if the opposite is
+// true.
 func (ss *sessionTable) checkExpected(c *command.ConnOpen) *command.Refusal {
 	switch {
 	case c.Expect == command.ExpectNew && ss.knows(c):
@@ -90,8 +101,9 @@ func (ss *sessionTable) changeConnOpen(c *command.ConnOpen) {
 }
 
 // supersede cleans up after a client that opens a new connection. It closes the earlier connection of the same
-// process, which the nonce identifies. It also ends the grace periods of the client's other processes, because
-// a new process means that they will not resume (C6).
+// process, which the nonce identifies. It also ends the grace periods of the client's other, disconnected
+// processes. The new process is taken to have replaced them, so their messages need not stay reserved (rule C6 in
+// docs/internals/rules.md).
 func (ss *sessionTable) supersede(cl *client, nonce [16]byte) {
 	for _, old := range slices.Clone(cl.conns) {
 		if old.nonce == nonce && !mutant.On(mutant.FormerConnLives) {
@@ -105,8 +117,8 @@ func (ss *sessionTable) supersede(cl *client, nonce [16]byte) {
 	}
 }
 
-// changeConnEnd ends a connection whose gateway node has reported what it wrote. Deliveries that never reached
-// the client return unchanged first.
+// changeConnEnd ends a connection whose gateway node has reported which deliveries it wrote to the socket.
+// First it returns the others to their queues, with their delivery-counts unchanged.
 func (ss *sessionTable) changeConnEnd(c *command.ConnEnd, p *plan) {
 	for i := range c.Links {
 		if l := p.conn.links[c.Links[i].Link]; l != nil {
@@ -119,7 +131,9 @@ func (ss *sessionTable) changeConnEnd(c *command.ConnEnd, p *plan) {
 	case command.EndClosed:
 		cause = endClosed
 		ss.senders.endAttachments(p.conn, true)
-	case command.EndFailed: // keep the resend windows, because the client may reconnect and resend
+	case command.EndFailed:
+		// ends like a close, but keeps the record of recent message-ids, because the client may reconnect and
+		// resend
 		cause = endClosed
 	case command.EndReset:
 		cause = endReset

@@ -9,14 +9,24 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
+// This file lets a client learn a transaction's outcome after a failover. A transaction's ID is its session's ID
+// and a number. The log entry that decides the transaction also records the outcome in the session, and the record
+// stays until the client acknowledges it. A token is a session without a connection, for clients that cannot
+// acknowledge; it keeps its 1,000 newest outcomes.
+//
+// A branch is a prepared transaction. A timeline is the period between two restores or forced recoveries. A
+// command's check step only reads, and leaves its findings in the plan p for the change step, which cannot fail.
+//
+// mutant.On is false except in test builds that inject a bug.
+
 // outcomeRecord is the outcome of one of a session's transactions. It has no pointers, so the garbage collector
 // need not scan it.
 type outcomeRecord struct {
 	number    uint64
 	decidedAt int64 // wall-clock time of the decision, in ms
 	outcome   command.TxOutcome
-	reason    uint8 // index in reasonCodes + 1, 0 for none, or reasonOther
-	stored    bool
+	reason    uint8 // 0 for no reason, reasonOther, or else an index in reasonCodes + 1
+	stored    bool  // has a key on disk
 }
 
 // reasonCodes lists the rollback reasons that are stored as one byte. The indexes are on disk, so only append
@@ -34,8 +44,8 @@ func reasonCode(reason string) uint8 { return uint8(slices.Index(reasonCodes, re
 // reasonOther is the code of a reason whose text is in session.reasons.
 const reasonOther = 255
 
-// maxOutcomes limits a session's outcome records: 1,000 that the client lists as unknown, and 1,000 above
-// session.knownThrough (C2).
+// maxOutcomes limits a session's outcome records. It allows for the 1,000 older outcomes that the client may list
+// as still unknown, and for 1,000 newer ones that it has not acknowledged yet (rule C2 in docs/internals/rules.md).
 const maxOutcomes = 2 * command.MaxUnknown
 
 // txStatus is what the state knows about a transaction ID before a command acts on it.
@@ -51,7 +61,8 @@ const (
 
 // statusOf looks up a transaction ID, and stores its session and outcome record in p. A missing record means
 // "undecided" only if the session is known and the client has not acknowledged that number. Otherwise the
-// record may have been dropped, and the status is txExpired (C5).
+// record may have been dropped, and the status is txExpired (C5). The lookup is refused for another user's
+// session, unless p.anyUser is set.
 func (ss *sessionTable) statusOf(tx command.TxID, p *plan) txStatus {
 	id := tx.Session()
 	s := ss.byID[id]
@@ -87,7 +98,8 @@ func (s *session) findOutcome(n uint64) (int, bool) {
 	return slices.BinarySearchFunc(s.outcomes, n, func(r outcomeRecord, n uint64) int { return cmp.Compare(r.number, n) })
 }
 
-// lastOutcome returns the outcome of the session's highest decided transaction.
+// lastOutcome returns the outcome of the session's highest decided transaction. It returns TxUnknown if none
+// was decided, and TxExpired if the record has been dropped.
 func (s *session) lastOutcome() command.TxOutcome {
 	if at, found := s.findOutcome(s.last); found {
 		return s.outcomes[at].outcome
@@ -98,8 +110,9 @@ func (s *session) lastOutcome() command.TxOutcome {
 	return command.TxExpired
 }
 
-// queriedTx returns the transaction that an Outcome command asks about. If the command names the session by an
-// unknown nonce, the result belongs to no session.
+// queriedTx returns the transaction that an Outcome command asks about. A client that does not know its
+// session's ID can name the session by the nonce with which it opened it. If that nonce is unknown, the result
+// has a zero session ID, and so has the status txExpired.
 func queriedTx(c *command.Outcome, from *conn) command.TxID {
 	if !c.ByNonce || from == nil {
 		return c.Tx
@@ -164,8 +177,9 @@ func truncate(s string, limit int) string {
 	return s[:limit]
 }
 
-// acknowledge drops the outcomes that the client reports it knows (C2). Acknowledgements only move forward:
-// knownThrough never falls, and an acknowledged number cannot become unknown again.
+// acknowledge drops the outcomes that the client no longer needs: all up to k.Through, except for those in
+// k.Unknown (C2). Acknowledgements only move forward: knownThrough never falls, and an acknowledged number
+// cannot become unknown again.
 func (ss *sessionTable) acknowledge(s *session, k *command.Known) {
 	if k.Through < s.knownThrough || k.Through == 0 {
 		return
@@ -183,7 +197,7 @@ func (ss *sessionTable) acknowledge(s *session, k *command.Known) {
 		unknown = append(unknown, n)
 	}
 	ss.entry.scratch = unknown
-	if len(unknown) > command.MaxUnknown { // give up the oldest
+	if len(unknown) > command.MaxUnknown { // keep the newest, and treat the older ones as acknowledged
 		unknown = unknown[len(unknown)-command.MaxUnknown:]
 	}
 	if k.Through == s.knownThrough && slices.Equal(unknown, s.unknown) {
@@ -237,8 +251,8 @@ func (ss *sessionTable) keepNewest(s *session) {
 	}
 }
 
-// useToken notes that a transaction used number n of a token. That acknowledges the numbers up to n-1,000 and
-// keeps the token alive for another 24 hours (C2).
+// useToken notes that a transaction used number n of a token. That acknowledges the numbers up to n minus
+// 1,000, and keeps the token alive for another 24 hours (C2).
 func (ss *sessionTable) useToken(s *session, n uint64) {
 	ss.setRetain(s, ss.cluster.wall.steady()+retention)
 	if n > command.MaxUnknown {
@@ -299,8 +313,8 @@ type outcomeRef struct {
 	number  uint64
 }
 
-// updateFromBranch replaces the outcome TxPrepared in the session's record with the branch's decision, because
-// the record may outlive the branch.
+// updateFromBranch replaces the outcome TxPrepared in the session's record with the branch's decision. The
+// record may outlive the branch, and must then give the right answer by itself.
 func (ss *sessionTable) updateFromBranch(b *branch) {
 	s := ss.byID[b.tx.Session()]
 	if s == nil {

@@ -6,10 +6,11 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// A new timeline begins when the log may lack entries that were acknowledged: after a restore from backup, and
-// after a forced recovery. In both cases one entry ends every connection, forgets every node and retires every
-// session. Queries about transactions of the old timeline are then answered with TxExpired, and never with a
-// guess (C1, C5). Queues, messages and users are kept.
+// A timeline is a period in which the log is known to be complete. A new timeline begins when the log may lack
+// entries that were acknowledged: after a restore from backup, and after a forced recovery. In both cases one entry
+// ends every connection, resets every node's state and retires every session. A missing outcome record no longer
+// proves anything, so queries about transactions of the old timeline are answered with TxExpired (rules C1 and C5
+// in docs/internals/rules.md). Queues, messages and users are kept.
 
 // sortedSessions returns the sessions in order of ID.
 func sortedSessions(in map[command.SessionID]*session) []*session {
@@ -21,8 +22,9 @@ func sortedSessions(in map[command.SessionID]*session) []*session {
 	return all
 }
 
-// unlistRetired hides the retired sessions from all lookups. There may be a million of them, so forgetRetired
-// removes them over several entries. Their reserved deliveries return to the queues at that point.
+// unlistRetired hides the retired sessions from all lookups. It does not remove them, because there may be a
+// million. forgetRetired does that over several entries, and only then do their reserved deliveries return to
+// the queues.
 func (ss *sessionTable) unlistRetired() {
 	for _, s := range ss.retired {
 		if s.retired {
@@ -37,12 +39,13 @@ func (ss *sessionTable) unlistRetired() {
 	}
 }
 
-// forgetRetired removes sessions of earlier timelines until entry.steps reaches limit.
+// forgetRetired removes sessions of earlier timelines. It stops when the log entry's work count, entry.steps,
+// reaches limit.
 func (ss *sessionTable) forgetRetired(limit int) {
 	n := 0
 	for ; n < len(ss.retired) && ss.entry.steps < limit; n++ {
 		s := ss.retired[n]
-		if s.gone { // its retention ended first
+		if s.gone { // its retention timer has already removed it
 			continue
 		}
 		ss.entry.steps += 1 + len(s.outcomes) + len(s.streams) + len(s.results)
@@ -55,7 +58,8 @@ func (ss *sessionTable) forgetRetired(limit int) {
 
 // retireSessions retires all sessions at the start of a new timeline.
 func (ss *sessionTable) retireSessions() {
-	ss.retired = append(ss.retired, sortedSessions(ss.byID)...) // some may be left from an even earlier timeline
+	// ss.retired may still have sessions of an even earlier timeline
+	ss.retired = append(ss.retired, sortedSessions(ss.byID)...)
 	slices.SortFunc(ss.retired, compareSessions)
 	ss.unlistRetired()
 }

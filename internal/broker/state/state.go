@@ -7,6 +7,9 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state/timers"
 )
 
+// This file has the types through which other packages see the machine. Uptime is the cluster's second clock, which
+// pauses while the cluster is down. An incarnation is the ID of an address from its creation to its deletion.
+
 // ErrState is wrapped by errors about stored records or log entries that the machine cannot process, because
 // they are corrupt or come from a newer version. The node must stop.
 var ErrState = errors.New("oncemq: the replicated state can't go on")
@@ -23,10 +26,10 @@ type Changes interface {
 // Never is a time that is never reached.
 const Never = timers.Never
 
-// Due specifies when the machine needs an entry even if no command arrives. The leader then proposes a
-// command.Tick.
+// Due specifies when the machine needs a log entry even if no command arrives, because it acts only while it
+// applies one. The leader then proposes a command.Tick.
 type Due struct {
-	// These are the next deadlines in ms of cluster uptime and of wall-clock time, or Never.
+	// Uptime and Wall are the next deadlines on each clock in ms, or Never.
 	Uptime, Wall int64
 	// Job is true while unfinished work waits for the next entry, so that a tick is due at once.
 	Job bool
@@ -59,7 +62,7 @@ type QueueInfo struct {
 type ConnInfo struct {
 	Conn                   command.ConnID
 	Node                   command.NodeID
-	Local                  uint64
+	Local                  uint64 // that node's own number for the connection
 	Principal, ContainerID string
 	Links                  int
 	Protocol               command.Protocol
@@ -67,17 +70,18 @@ type ConnInfo struct {
 
 // Counters are totals since the cluster was created. They are equal on all nodes.
 type Counters struct {
-	// LostPresettled counts messages on pre-settled links whose gateway node was lost. They may or may not have
-	// reached the client, and are not sent again (C13).
+	// LostPresettled counts messages on pre-settled (at-most-once) links whose client's node was lost. They may or
+	// may not have reached the client, and are not sent again (rule C13 in docs/internals/rules.md).
 	LostPresettled uint64
 	// DeadLettered counts messages moved to a dead-letter queue.
 	DeadLettered uint64
 	// Committed and RolledBack count decided transactions, including those without an ID.
 	Committed, RolledBack uint64
-	// Expired counts sessions and tokens forgotten after their retention.
+	// Expired counts the sessions and transaction tokens that were forgotten at the end of their retention
+	// period.
 	Expired uint64
-	// Resent counts sends that repeated one from an earlier attachment of their link, and were accepted without
-	// being stored again (C9).
+	// Resent counts messages that a client sent again after reconnecting, and that were recognised by their
+	// message-id and accepted without being stored again (C9).
 	Resent uint64
 	// Duplicates counts messages that were not stored because their address remembered their duplicate ID.
 	// Depending on the policy, they were accepted or refused (C9).
@@ -87,8 +91,8 @@ type Counters struct {
 	// ExpiredMessages counts messages that expired before they were consumed. A topic's message counts once for
 	// each subscription.
 	ExpiredMessages uint64
-	// Displaced counts messages that were dropped in favour of newer ones: evicted from a full ring, or
-	// replaced by one with the same last value. From feature level 4 it also counts late replies that were
-	// dropped because their temporary address was gone.
+	// Displaced counts messages that were dropped in favour of newer ones: evicted from a full ring queue, or
+	// replaced in a last-value queue. From feature level 4 it also counts late replies that were dropped
+	// because their temporary address was gone.
 	Displaced uint64
 }

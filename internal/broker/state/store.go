@@ -8,6 +8,13 @@ import (
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
+// A delivery is the state of one message in one subscription. A message's head is everything before its body. An
+// overlay holds annotations that are merged over a message's own when it is delivered.
+//
+// A message is resident while its record is in memory. Waiting messages can be paged out, which leaves their
+// records only on disk (store_pager.go). In a last-value queue, a message replaces the older one with the same
+// value of a property, its last value.
+
 // messageStore holds the in-memory records of messages and deliveries. Both are addressed by their slab index,
 // which the code calls mi and di. The store finds, creates and drops the records; backlog, admission and
 // dispatcher decide when.
@@ -25,17 +32,17 @@ type messageStore struct {
 	chunks   slab.Slab[chunk]
 	chunkAt  map[chunkKey]uint32
 	cells    slab.Slab[cell]   // message heads
-	overlays map[uint32][]byte // by message; annotations that are merged over the message's own on delivery
+	overlays map[uint32][]byte // by message
 
 	deliveries  slab.Slab[delivery]
-	deliveryAt  map[deliveryKey]uint32 // deliveries of topics
+	deliveryAt  map[deliveryKey]uint32 // deliveries of topics; a queue's are in message.delivery
 	subOverlays map[uint32][]byte      // by delivery; a subscription's own overlay for a topic's message
-	excluded    map[uint32]exclusions  // by delivery; the links that marked it undeliverable-here
+	excluded    map[uint32]exclusions  // by delivery; the links that settled it as undeliverable-here
 
 	timers    slab.Slab[messageTimer]
-	expiries  [2]expiryHeap       // timers in wall-clock time, and in steady time
+	expiries  [2]expiryHeap       // timers in wall-clock time [0], and timers that measure a duration [1]
 	lifetimes map[uint32]lifetime // by message; only if its timer is not enough to recompute its expiry
-	backoffs  map[uint32]uint32   // timers, by delivery; only for topics
+	backoffs  map[uint32]uint32   // by delivery; the timer that ends its redelivery delay; only for topics
 
 	newest      map[valueKey]uint32  // the newest message for each last value
 	valueHashes map[uint32]valueHash // the inverse of newest
@@ -52,25 +59,25 @@ type messageStore struct {
 // dirtyStore lists what the current entry has changed in messageStore, for flush to write.
 type dirtyStore struct {
 	created    []createdMessage
-	overlays   []messageRef
-	changed    []messageRef
+	overlays   []messageRef // messages whose overlay has changed
+	changed    []messageRef // messages whose record has changed
 	values     []valueRef
 	deliveries []uint32
-	freed      []uint32 // deliveries whose slab index flush releases
+	freed      []uint32 // dropped deliveries, whose slab indexes must not be reused until flush has run
 }
 
 // message is the in-memory record of a message. Its body is only on disk. It has no pointers, so the garbage
 // collector need not scan it.
 type message struct {
 	seq      uint64
-	address  uint32 // slot
+	address  uint32 // index in addressTable.bySlot
 	size     uint32 // in bytes, with flags in the upper bits
-	delivery uint32 // in a queue, its delivery or 0; in a topic, its reference count
+	delivery uint32 // in a queue, its delivery or 0; in a topic, the number of subscriptions that still have it
 	arrival  arrivalTime
-	head     uint32 // first cell of its head or 0, combined with headGrouped
+	head     uint32 // slab index of the first cell of its head, or 0; the top bit is headGrouped
 	timer    uint32 // index in messageStore.timers, or 0 if it neither expires nor is delayed
 	chunk    uint32 // slab index
-	weight   uint32 // see messageStore.weigh; 0 during the entry that creates it
+	weight   uint32 // its memory cost (see messageStore.weigh); 0 during the entry that creates it
 }
 
 const (
@@ -86,10 +93,10 @@ const (
 // chunk indexes chunkSize consecutive sequence numbers of an address. It is the unit of paging, and is freed
 // when it has no messages.
 type chunk struct {
-	used    uint32
-	message [chunkSize]uint32
+	used    uint32            // number of its messages
+	message [chunkSize]uint32 // slab indexes; 0 for an unused number
 
-	pins         uint32 // deliveries and last values that refer to its messages
+	pins         uint32 // number of deliveries and last values that refer to its messages, and so keep it resident
 	older, newer uint32 // its neighbours in chunkCache
 	weight       uint64 // chunkCost and the weights of its messages
 }
@@ -99,6 +106,7 @@ const (
 	chunkSize = 1 << chunkBits
 )
 
+// chunkKey identifies a chunk by its address's slot and by its sequence numbers shifted right by chunkBits.
 type chunkKey struct {
 	address uint32
 	number  uint64
@@ -146,7 +154,7 @@ func (st *messageStore) chunk(a *address, chunkNo uint64) uint32 {
 	}
 	c := st.chunkAt[chunkKey{a.slot, chunkNo}]
 	if c != 0 {
-		a.head = chunkMark{chunkNo, c}
+		a.head = cachedChunk{chunkNo, c}
 		st.cache.touch(&st.chunks, c)
 	}
 	return c
@@ -160,7 +168,8 @@ func (st *messageStore) newChunk(a *address, chunkNo uint64) uint32 {
 	return c
 }
 
-// putMessage adds a message to its address's sequence.
+// putMessage adds a new or loaded message to its address and to that address's totals, and returns its slab
+// index.
 func (st *messageStore) putMessage(a *address, seq uint64, size uint32) uint32 {
 	chunkNo := seq >> chunkBits
 	c := st.chunk(a, chunkNo)
@@ -170,14 +179,15 @@ func (st *messageStore) putMessage(a *address, seq uint64, size uint32) uint32 {
 		} else {
 			c = st.newChunk(a, chunkNo)
 		}
-		a.tail = chunkMark{chunkNo, c}
+		a.tail = cachedChunk{chunkNo, c}
 	}
 	a.depth++
 	a.bytes += uint64(size & sizeMask)
 	return st.placeMessage(a, c, seq, size)
 }
 
-// placeMessage makes a message resident in the chunk c.
+// placeMessage allocates a message's record in the chunk c, and returns its slab index. Unlike putMessage it
+// leaves the address's totals alone, so it also serves to page a message in.
 func (st *messageStore) placeMessage(a *address, c uint32, seq uint64, size uint32) uint32 {
 	i := st.messages.Alloc()
 	*st.messages.At(i) = message{seq: seq, address: a.slot, size: size, chunk: c}
@@ -201,8 +211,9 @@ func (st *messageStore) restoreOverlay(mi uint32, overlay []byte) {
 	st.keepOverlay(st.overlays, mi, bytes.Clone(overlay))
 }
 
-// drop deletes a message that was consumed, purged or moved. It must have no deliveries. Its body stays on disk
-// if another message, such as a dead letter, refers to it.
+// drop deletes a message from memory and from disk. It must have no deliveries. Its body stays on disk if
+// another message, such as a dead letter, refers to it. A message that the current entry created has no keys to
+// delete yet.
 func (st *messageStore) drop(a *address, i uint32) {
 	msg := st.messages.At(i)
 	if msg.created() == 0 {
@@ -243,7 +254,7 @@ func (st *messageStore) dropExtras(a *address, i uint32) {
 	}
 }
 
-// forgetMessage removes a message from memory.
+// forgetMessage removes a message from memory and from its address's totals. The caller deletes its keys.
 func (st *messageStore) forgetMessage(a *address, i uint32) {
 	msg := st.messages.At(i)
 	if msg.delivery != 0 {
@@ -276,10 +287,10 @@ func (st *messageStore) freeChunk(a *address, chunkNo uint64, c uint32) {
 	st.cache.remove(&st.chunks, c)
 	st.chunks.Release(c)
 	if a.head.index == c {
-		a.head = chunkMark{}
+		a.head = cachedChunk{}
 	}
 	if a.tail.index == c {
-		a.tail = chunkMark{}
+		a.tail = cachedChunk{}
 	}
 }
 
@@ -322,24 +333,26 @@ func (st *messageStore) overlayOf(s *subscription, mi uint32) []byte {
 			return own
 		}
 	}
-	return st.overlays[mi] // in a topic, only a message that was moved to one subscription has one
+	return st.overlays[mi] // a topic's message has one only if an operator moved it there from a queue
 }
 
-// arrivalTime records when a message entered its address: a clusterState.second in the bits arrivalSeconds,
-// possibly with arrivalStored. During the entry that creates the message, it holds arrivalNew and the message's
-// index in dirty.created + 1 instead. The two uses share a field because the feature level fixes a message's
-// memory cost.
+// arrivalTime records when a message entered its address. Normally its low bits (arrivalSeconds) hold a result
+// of clusterState.second, and arrivalStored may be set. During the log entry that creates the message, it
+// instead holds arrivalNew and the message's index in dirty.created + 1. The two uses share a field to keep the
+// record small, because the memory cost that is counted for a message can change only with a feature level.
 type arrivalTime uint32
 
 const (
 	arrivalNew arrivalTime = 1 << 31
-	// arrivalStored is set if the time is in the message's record, as it is from feature level 4 on. Otherwise
-	// the time is this node's estimate, no earlier than its start, and must never be written.
+	// arrivalStored is set if the time is in the message's stored record, as it is from feature level 4 on.
+	// Otherwise the time is this node's estimate, which is no earlier than the node's start. An estimate
+	// differs between nodes, and so must never be written.
 	arrivalStored  arrivalTime = 1 << 30
 	arrivalSeconds             = arrivalStored - 1
 )
 
-// arrivalRun is how many consecutive messages share one arrival time while their chunk is paged out.
+// arrivalRun is how many consecutive sequence numbers share one arrival time in the summary of a paged-out
+// chunk.
 const arrivalRun = 8
 
 // created returns the message's index in dirty.created + 1 if the current entry created it, and otherwise 0.

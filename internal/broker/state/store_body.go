@@ -5,14 +5,20 @@ import (
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
-// bodyRefs counts, for each body, the messages at other locations that refer to it. It stays in memory while
-// those messages are paged out, so it is compact: a body with a single reference takes one bit.
+// A body is stored once, under the key of the message that first had it. A dead letter or copy has a reference to
+// that location instead, and the body stays on disk until the original message and all references are gone. A chunk
+// is a block of 64 consecutive sequence numbers of one address. An incarnation is the ID of an address from its
+// creation to its deletion.
+
+// bodyRefs counts the references to each body. It stays in memory even while the referring messages are paged
+// out to disk, so it is compact: a body with a single reference takes one bit.
 type bodyRefs struct {
-	referenced map[bodyChunk]uint64    // a bit for each body that is referenced
-	others     map[bodyLocation]uint32 // references beyond the first
+	referenced map[bodyChunk]uint64    // for each chunk, a bit for each body that is referenced
+	others     map[bodyLocation]uint32 // number of references beyond the first
 	bodies     int                     // number of bits set in referenced
 }
 
+// bit returns the key and the bit of a body in bodyRefs.referenced.
 func (o bodyLocation) bit() (bodyChunk, uint64) {
 	return bodyChunk{o.inc, o.seq >> chunkBits}, 1 << (o.seq & (chunkSize - 1))
 }
@@ -66,8 +72,8 @@ func (st *messageStore) setBodyRef(i uint32, from bodyLocation) {
 	st.bodyRefs.add(from)
 }
 
-// existsAt reports whether the message that originally had a body still exists. A topic's message can, even
-// after one of its subscriptions has dead-lettered it.
+// existsAt reports whether the message under whose key a body is stored still exists. It does, for example, if
+// only one of a topic's subscriptions has dead-lettered it.
 func (st *messageStore) existsAt(at bodyLocation) bool {
 	a := st.addresses.byInc[at.inc]
 	return a != nil && (st.resident(a, at.seq) != 0 || st.pagedOut(a, at.seq))
@@ -79,7 +85,7 @@ func (st *messageStore) dropBodyRef(i uint32) {
 	delete(st.moved, i)
 }
 
-// bodyChunk identifies the bodies of one chunk of an address, which may already have been deleted.
+// bodyChunk identifies the bodies of one chunk of an address. The address may already have been deleted.
 type bodyChunk struct {
 	inc    command.Incarnation
 	number uint64

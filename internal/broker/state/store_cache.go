@@ -2,12 +2,17 @@ package state
 
 import "github.com/oncemq/oncemq/internal/broker/state/slab"
 
+// To save memory, waiting messages are paged out: their records stay only on disk (store_pager.go). The unit of
+// paging is a chunk, a block of 64 consecutive sequence numbers. A chunk that is in memory is resident, and its
+// weight is its memory cost in bytes. c and mi are the slab indexes of a chunk and of a message.
+
 // chunkCache is an LRU list of the resident chunks that may be paged out. A pinned chunk is not in the list. A
-// chunk is pinned while a delivery or a last value refers to one of its messages by slab index.
+// chunk is pinned while a delivery or the index of a last-value queue refers to one of its messages, because
+// paging would invalidate that message's slab index.
 type chunkCache struct {
 	oldest, newest uint32
 	count          int
-	weight         uint64 // of the chunks in the list
+	weight         uint64 // total of the chunks in the list
 }
 
 func (cc *chunkCache) add(chunks *slab.Slab[chunk], c uint32) {
@@ -64,15 +69,17 @@ func (cc *chunkCache) unpin(chunks *slab.Slab[chunk], c uint32) {
 
 // setWeight changes how much a message adds to the weight of its chunk.
 func (cc *chunkCache) setWeight(chunks *slab.Slab[chunk], msg *message, weight uint32) {
-	ch, change := chunks.At(msg.chunk), uint64(weight)-uint64(msg.weight) // wraps around if the weight falls
+	// wraps around if the weight falls, and adding it then subtracts
+	ch, change := chunks.At(msg.chunk), uint64(weight)-uint64(msg.weight)
 	msg.weight = weight
 	if ch.weight += change; ch.pins == 0 {
 		cc.weight += change
 	}
 }
 
-// weigh recomputes a message's weight, which is exactly the memory cost that paging it out removes from
-// memoryUsed. It must be called whenever the message's records are written or read.
+// weigh recomputes a message's weight, which must equal what memoryUsed counts for the message while it is
+// resident. memoryUsed adds the weights of paged-out messages back, so that paging does not change its result.
+// Call weigh whenever the message's records are written or read.
 func (st *messageStore) weigh(mi uint32) {
 	msg := st.messages.At(mi)
 	weight := uint32(messageCost)
@@ -98,10 +105,11 @@ func (st *messageStore) weigh(mi uint32) {
 	st.cache.touch(&st.chunks, msg.chunk)
 }
 
-// The size of the chunk cache, in bytes of weight. It is part of feature level 3, because memoryUsed counts it.
+// The size of the chunk cache, in bytes of weight. memoryUsed depends on these values and decides which sends
+// are refused, so changing them needs a new feature level.
 const (
 	baseCache      = 8 << 20
-	cachePerReader = 16 << 10 // for each address and subscription; roughly the chunks at its two ends
+	cachePerReader = 16 << 10 // added for each address and subscription; roughly the chunks at its two ends
 	minCache       = 4 << 20
 )
 
@@ -114,9 +122,9 @@ func (st *messageStore) cacheSize() uint64 {
 	return size
 }
 
-// pagingSaves returns by how much paging lowers the memory in use. With paging, the unpinned chunks cost only
-// one summary each, plus the cache. The result does not depend on which chunks are resident, so it is equal on
-// all nodes.
+// pagingSaves returns by how many bytes paging lowers the memory in use. Without paging, the unpinned chunks
+// would cost their whole weight. With it, they cost one summary each, plus the size of the cache. The result
+// does not depend on which chunks are resident, so it is equal on all nodes.
 func (st *messageStore) pagingSaves() uint64 {
 	weight := st.cache.weight + st.pager.weight
 	if weight <= minCache {

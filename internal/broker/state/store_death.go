@@ -7,8 +7,17 @@ import (
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
-// The annotations that record why a message left its queue. Each departure is called a death. The x-opt-ORIG
-// names are those of Artemis, and describe the first queue that the message left.
+// A death is a message's move out of a queue, as a dead letter, on expiry or by an operator. Deaths are recorded in
+// the message's overlay: the annotations that are merged over its own when it is delivered. A move is automatic if
+// it is due to expiry or a full queue. No client takes part in such moves, so they could loop for ever, and a death
+// counts them as hops.
+//
+// mi and di are the slab indexes of a message and of a delivery, which is a message's state in one subscription.
+//
+// uniformAdmission is true from feature level 3 on (legacy.go).
+
+// The annotations that record a message's deaths. The x-opt-ORIG names are those of Artemis, and describe the
+// first queue that the message left.
 const (
 	annotationDeath           = command.DeathAnnotation
 	annotationOriginalAddress = "x-opt-ORIG-ADDRESS"
@@ -39,7 +48,7 @@ func (st *messageStore) withDeath(s *subscription, mi uint32, reason, descriptio
 	if di := st.deliveryOf(s, mi); di != 0 {
 		d = *st.deliveries.At(di)
 	}
-	deaths, n := st.deaths(before)
+	deaths, n := st.keptDeaths(before)
 	var hops uint32
 	if (reason == reasonExpired || reason == reasonFull) && st.cluster.uniformAdmission() {
 		hops = min(lastHops(before), maxHops) + 1
@@ -60,8 +69,8 @@ func (st *messageStore) withDeath(s *subscription, mi uint32, reason, descriptio
 // maxDeathName limits the length of the address and queue names in an overlay, in bytes.
 const maxDeathName = 1024
 
-// death returns one death as an encoded map. hops is its position in a run of automatic moves, or 0 if the move
-// is not automatic.
+// death returns one death as an encoded map. hops is the number of automatic moves in a row, including this
+// one, or 0 if this move is not automatic.
 func (st *messageStore) death(s *subscription, d *delivery, reason, description string, hops uint32) []byte {
 	var m msgcodec.MapBuilder
 	m.Symbol("reason", reason)
@@ -88,19 +97,22 @@ func (st *messageStore) death(s *subscription, d *delivery, reason, description 
 // with the other annotations.
 const maxDescription = 256
 
-// deaths returns the encoded deaths of an overlay and their number. It drops the oldest as needed, so that one
-// more can be added.
-func (st *messageStore) deaths(overlay msgcodec.Encoded) (list []byte, n int) {
+// keptDeaths returns the encoded deaths of an overlay and their number, without the oldest ones if that is
+// needed to make space for one more.
+func (st *messageStore) keptDeaths(overlay msgcodec.Encoded) (list []byte, n int) {
 	items, n := overlay.Lookup(annotationDeath).List32()
 	for ; n >= maxDeaths; n-- {
-		if items.NextEncoded() == nil { // a consumer has overwritten the annotation, and may claim billions of entries
+		// The list is shorter than it claims, because a consumer has overwritten the annotation. It may claim
+		// billions of entries, so end the loop.
+		if items.NextEncoded() == nil {
 			n = maxDeaths
 		}
 	}
 	return append([]byte(nil), items.Rest()...), n
 }
 
-// maxHops ends a run of automatic moves whose loop is too long to show in the recorded deaths.
+// maxHops limits the automatic moves in a row. It ends a loop that is too long to be seen in the last maxDeaths
+// deaths.
 const maxHops = 32
 
 // pastDeath holds the fields of a recorded death that affect routing.
@@ -127,8 +139,9 @@ func lastHops(overlay []byte) uint32 {
 	return 0
 }
 
-// loops reports whether a message's latest move would continue a loop of automatic moves by entering the named
-// queue.
+// loops reports whether moving a message into the named queue would close a loop: either the message has left
+// that queue during its current series of automatic moves, or that series exceeds maxHops. overlay must already
+// include the death of this move.
 func loops(overlay []byte, name string) bool {
 	for _, d := range slices.Backward(parseDeaths(overlay)) {
 		if d.hops == 0 {
@@ -141,8 +154,8 @@ func loops(overlay []byte, name string) bool {
 	return false
 }
 
-// formerPosition reports whether a message has left the named queue before. seq is the number that it had there
-// if that was its first queue, and 0 otherwise.
+// formerPosition reports whether a message has left the named queue before. seq is the sequence number that it
+// had there if that was its first queue, and 0 otherwise.
 func formerPosition(overlay msgcodec.Encoded, name string) (seq uint64, left bool) {
 	seq, ok := overlay.Lookup(annotationOriginalID).Bits64()
 	if ok && string(overlay.Lookup(annotationOriginalQueue).Name()) == name {
@@ -156,7 +169,8 @@ func formerPosition(overlay msgcodec.Encoded, name string) (seq uint64, left boo
 const annotationLastError = "x-opt-oncemq-last-error"
 
 // returnModeFor decides how a delivery is counted after its commit was rolled back for reason. It counts as a
-// failure only if the message itself could be the cause. cause may be nil.
+// failure, which leads towards dead-lettering, only if the message itself could be the cause. Otherwise only
+// its delivery-count rises. cause may be nil.
 func returnModeFor(reason string, cause *command.CommitRefusal) returnMode {
 	mode := returnFailed
 	mode.why = "the transaction was rolled back: " + reason
@@ -171,6 +185,7 @@ func returnModeFor(reason string, cause *command.CommitRefusal) returnMode {
 			return mode
 		}
 		switch cause.Refusal.Condition {
+		// These refusals are due to the state of the broker, not to the message.
 		case command.CondNotFound, command.CondDeleted, command.CondUnauthorized, command.CondLimit, command.CondLocked:
 		default:
 			return mode
@@ -179,8 +194,8 @@ func returnModeFor(reason string, cause *command.CommitRefusal) returnMode {
 	return returnCounted
 }
 
-// lastError returns the description for a message that has reached its redelivery limit, or "" if none is
-// known.
+// lastError returns the error description for a message that has reached its redelivery limit: the cause in
+// mode, or else the consumer's last report. It returns "" if neither is known.
 func (st *messageStore) lastError(s *subscription, mi uint32, mode returnMode) string {
 	if mode.why != "" || !st.cluster.since(command.Level3) {
 		return mode.why

@@ -5,6 +5,13 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
+// mi and di are the slab indexes of a message and of a delivery, and 0 means none. A purge hides a subscription's
+// messages at once, and a job drops them later. Each purge starts a new generation, so a delivery that no link
+// holds is purged if its generation is old. A back-off is the delay before a failed message is delivered again. A
+// connection's gateway node is the node that accepted it.
+//
+// mutant.On is false except in test builds that inject a bug.
+
 // purged reports whether a message has been purged from s, and is only waiting for the job to drop it.
 func (st *messageStore) purged(s *subscription, seq uint64, mi uint32) bool {
 	di := st.deliveryOf(s, mi)
@@ -21,42 +28,44 @@ func (st *messageStore) selects(s *subscription, mi uint32) bool {
 	return s.filter == nil || st.matches(s.filter.selector, mi, 0)
 }
 
-// scheduled reports whether a message is delayed in s because its sender asked for that, and not in back-off.
+// scheduled reports whether a message is delayed in s because its sender asked for that. It is false during a
+// back-off.
 func (st *messageStore) scheduled(s *subscription, mi uint32) bool {
 	di := st.deliveryOf(s, mi)
 	return di != 0 && st.deliveries.At(di).flags&deliveryDelayed != 0 && st.deliveries.At(di).attempt == 0
 }
 
 // delivery is the state of one message in one subscription. It normally exists from the message's first
-// dispatch, while a link holds it and after it is returned. Delayed messages and skip markers have one too. It
-// has no pointers, so the garbage collector need not scan it.
+// dispatch, while a link holds it and after it is returned. A delayed message has one too, and so does a
+// topic's message that the subscription must skip or that its selector has matched. It has no pointers, so the
+// garbage collector need not scan it.
 type delivery struct {
 	message uint32 // slab index
-	// subscription is the slot of a topic's subscription, or 0 for a queue.
+	// subscription is the index of a topic's subscription in addressTable.subscriptions, or 0 for a queue.
 	subscription uint32
-	link         uint32 // slot of the link that holds it, or 0
+	link         uint32 // index in linkTable.bySlot of the link that holds it, or 0
 	// prev and next are its neighbours in its link's list, which is in order of dispatch.
 	prev, next uint32
-	order      uint64 // link.dispatched when it was assigned to its link
+	order      uint64 // its place in that list, as a value of link.dispatched; Load sorts by it
 	// announced is the value of link.announced when the gateway node was told of this delivery. It is 0 if a
 	// resuming client has reported that it already has the delivery.
 	announced uint64
-	attempt   uint32 // incremented by each dispatch; fences settlements of earlier attempts
-	count     uint32 // AMQP's delivery-count (C8)
-	failures  uint32 // failures that count towards the redelivery limit (C13)
-	gen       uint32 // the subscription's purgeGen when it was returned
+	attempt   uint32 // incremented by each dispatch, so that a late settlement of an earlier attempt is ignored
+	count     uint32 // AMQP's delivery-count
+	failures  uint32 // failures that count towards the redelivery limit
+	gen       uint32 // the subscription's purgeGen when it was returned or delayed
 	flags     uint8
 }
 
 const (
-	deliverySeen    = 1 << iota // a client may have seen it, so first-acquirer is false (C8)
+	deliverySeen    = 1 << iota // a client may have seen it, so first-acquirer is false
 	deliverySkipped             // a skip marker: the subscription's cursor must pass over the message
 	deliveryDelayed             // delayed or in back-off; no link holds it
 	deliveryDirty               // is in dirty.deliveries
 	deliveryStored              // has a key on disk
-	deliveryMarked              // temporary mark, used within one command
+	deliveryMarked              // temporary mark, which one command sets and clears again
 	deliveryGone                // removed in this entry; flush releases its slab index
-	deliveryGrouped             // held by a link, and counted in group.held
+	deliveryGrouped             // held by a link, and counted in its message group's group.held
 )
 
 // chain appends a delivery to a link's list.
@@ -72,6 +81,7 @@ func (st *messageStore) chain(l *link, di uint32) {
 	l.held++
 }
 
+// unchain removes a delivery from a link's list. If it was the oldest, the link's settle-timeout starts again.
 func (st *messageStore) unchain(l *link, di uint32) {
 	d := st.deliveries.At(di)
 	if d.prev != 0 {
@@ -91,8 +101,8 @@ func (st *messageStore) unchain(l *link, di uint32) {
 }
 
 // held returns the delivery that ref names if l holds it with that attempt number, and otherwise 0. This is
-// what makes a late settlement harmless. A message that the current entry created is never found, because no
-// client can have seen it yet.
+// what makes a late settlement harmless. A message that the current log entry created is never found, because
+// no client can have seen it yet. l may be nil.
 func (st *messageStore) held(l *link, ref command.DeliveryRef) uint32 {
 	if l == nil {
 		return 0
@@ -109,6 +119,7 @@ func (st *messageStore) held(l *link, ref command.DeliveryRef) uint32 {
 		if d.link == 0 || !mutant.On(mutant.AnyAttempt) {
 			return 0
 		}
+		// Only a mutant build gets here: this is a deliberate bug that the tests must detect.
 		st.unchain(st.links.bySlot[d.link], di)
 		st.chain(l, di)
 		d.announced = 0
@@ -143,7 +154,7 @@ func (st *messageStore) dropDelivery(s *subscription, di uint32) {
 	st.dirty.freed = append(st.dirty.freed, di)
 }
 
-// keepExclusions sets a delivery's exclusions.
+// keepExclusions sets the links that must not get a delivery again, and marks the delivery to be written.
 func (st *messageStore) keepExclusions(di uint32, e exclusions) {
 	if e.n == 0 {
 		delete(st.excluded, di)
@@ -153,7 +164,8 @@ func (st *messageStore) keepExclusions(di uint32, e exclusions) {
 	st.markDelivery(di)
 }
 
-// dropExclusions forgets a delivery's exclusions without marking it to be written.
+// dropExclusions forgets which links must not get a delivery again. The caller must mark the delivery to be
+// written, unless it is purged; Load ignores the stored exclusions of a purged delivery.
 func (st *messageStore) dropExclusions(di uint32) { delete(st.excluded, di) }
 
 // isWaiting reports whether a message is ready for delivery in s.
@@ -185,7 +197,8 @@ func (st *messageStore) returnedDelivery(s *subscription, seq uint64, gen uint32
 	return di
 }
 
-// backOffUntil sets the end of a back-off. A queue uses the message's timer. Each subscription of a topic has its own.
+// backOffUntil sets the end of a back-off. A queue uses the message's timer. In a topic, each subscription's
+// delivery has a timer of its own.
 func (st *messageStore) backOffUntil(s *subscription, di uint32, at int64) {
 	mi := st.deliveries.At(di).message
 	if s.isQueue() {

@@ -6,18 +6,23 @@ import (
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
-// messageTimer is the timer that expires a message or, before that, ends its delay. It leaves its heap if it
-// fires while a link holds the message, and rearm puts it back. It has no pointers, so the garbage collector
-// need not scan it.
+// All times here are message times. A positive one is a wall-clock time. A negative one is a negated steady time,
+// which measures a duration such as a TTL and ignores an operator's changes to the clock. 0 means none. mi is the
+// slab index of a message, and 0 means none.
+
+// messageTimer is a message's only timer. It first ends the message's delay, if there is one, and then expires
+// the message. If it fires while a link holds the message, it leaves its heap, and rearm puts it back when the
+// message is returned. It has no pointers, so the garbage collector need not scan it.
 type messageTimer struct {
-	at        int64 // when it fires, as a message time (see wallClock.after)
-	expires   int64 // when the message expires, or 0 for never
-	message   uint32
+	at        int64  // when it fires
+	expires   int64  // when the message expires, or 0 for never
+	message   uint32 // slab index
 	heapIndex uint32 // index in its heap + 1, or 0 if it is in none
-	// delivery is set if this timer ends one subscription's back-off (messageStore.backoffs), and is not the
-	// message's own.
+	// delivery is non-zero if this is not the message's own timer, but one that ends the redelivery delay of
+	// that delivery in a topic (messageStore.backoffs).
 	delivery uint32
-	// page is set instead of message if this timer represents the earliest expiry in a chunk that is paged out.
+	// page is set instead of message if this timer stands for the earliest expiry in a chunk of messages that
+	// is paged out of memory. It is an index in pager.pages.
 	page uint32
 }
 
@@ -58,8 +63,8 @@ func (st *messageStore) removeTimer(i uint32) {
 	st.timers.Release(i)
 }
 
-// heapOf returns the heap for a message time. Wall-clock and steady times have separate heaps, because SetTime
-// shifts one against the other.
+// heapOf returns the heap for a message time. Wall-clock and steady times have separate heaps, because setting
+// the clock shifts one against the other.
 func (st *messageStore) heapOf(at int64) *expiryHeap { return &st.expiries[heapFor(at)] }
 
 func heapFor(at int64) int {
@@ -69,10 +74,10 @@ func heapFor(at int64) int {
 	return 0
 }
 
-// earlier compares two message times from the same heap.
+// earlier reports whether a comes before b. Both must be from the same heap, and so have the same sign.
 func earlier(a, b int64) bool { return max(a, -a) < max(b, -b) }
 
-// forgetTimer removes a message's timer and lifetime, if it has them.
+// forgetTimer removes a message's timer and its entry in st.lifetimes, if it has them.
 func (st *messageStore) forgetTimer(msg *message) {
 	if msg.timer != 0 {
 		delete(st.lifetimes, st.timers.At(msg.timer).message)

@@ -7,18 +7,29 @@ import (
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
+// This file writes the messages and deliveries that a log entry has changed. A message has up to three keys: its
+// record with its head (the sections before the body), its body or a reference to another message's body, and its
+// overlay of annotations. A delivery is the state of one message in one subscription. mi and di are the slab
+// indexes of a message and a delivery.
+//
+// coversAllStates is true from feature level 3 on (legacy.go).
+
 type messageRef struct {
 	address *address
 	seq     uint64
 }
 
+// createdMessage is a message that the current entry has created, and that has no keys yet.
 type createdMessage struct {
-	index   uint32       // slab index
-	gone    bool         // dropped in the same entry
-	payload []byte       // nil if its body is already stored, as for most dead letters
-	body    bodyLocation // set if it is gone; the body is still written if another message refers to it
+	index   uint32 // slab index
+	gone    bool   // dropped in the same entry
+	payload []byte // the whole message; nil if its body is already stored, as for most dead letters
+	// where its body belongs, set if it is gone; the body is still written if another message refers to it
+	body bodyLocation
 }
 
+// markCreated queues a new message to be written, and counts it as traffic. Until flush, its arrival field
+// holds its place in that queue.
 func (st *messageStore) markCreated(index uint32, payload []byte) {
 	st.totals.traffic.Stored++
 	st.addresses.bySlot[st.messages.At(index).address].traffic.Stored++
@@ -98,8 +109,11 @@ func (st *messageStore) flushMessages() {
 		}
 		msg := st.messages.At(v.message)
 		s := st.subscriptionOf(v)
-		if s.address.deleting { // its links are gone, but the record must exist because its memory is counted
-			if v.flags&deliveryStored != 0 && !st.cluster.coversAllStates() { // from level 3 on, its back-off is counted too
+		// The address is being deleted, and its links are gone. The record must still be written, because
+		// deliveries count against the memory budget and a restarted node must count the same. From feature level 3
+		// on, a back-off timer counts too, so even an existing record is updated.
+		if s.address.deleting {
+			if v.flags&deliveryStored != 0 && !st.cluster.coversAllStates() {
 				continue
 			}
 			v.link = 0
@@ -125,7 +139,8 @@ func (st *messageStore) flushMessage(c *createdMessage) {
 	st.writer.insert(st.writer.messageKey(keys.Message, inc, msg.seq), st.writer.valueBuf)
 	if msg.size&flagMoved == 0 {
 		st.writer.insert(st.writer.messageKey(keys.Body, inc, msg.seq), c.payload[head:])
-		if msg.size&flagOverlay != 0 { // it was moved in the same entry that stored it
+		if msg.size&flagOverlay != 0 {
+			// it was dead-lettered or moved in the entry that brought it, so it got its own copy of the body
 			st.writer.putOverlay(inc, msg.seq, st.overlays[c.index])
 		}
 		return

@@ -9,8 +9,13 @@ import (
 )
 
 // A message's head consists of the sections before its body (AMQP 1.0 section 3.2). Every decision about a
-// message depends only on its head, so the head is kept in memory and paged with the message's record. The body
-// is read from disk only by the gateway node that delivers it.
+// message depends only on its head, so the state keeps heads in memory and never reads a body. A body is read
+// from disk only by the node that sends the message to a client.
+//
+// mi is the slab index of a message, and 0 means none. A group code is a hash of a message's group-id (see
+// groupCodeOf).
+//
+// mutant.On is false except in test builds that inject a bug.
 
 // cell is a fixed-size piece of a head. Heads are stored as chains of cells, which need no pointers and do not
 // fragment memory.
@@ -82,7 +87,8 @@ func (st *messageStore) forgetHead(msg *message) {
 	msg.head = 0
 }
 
-// matches reports whether a message matches a selector. count is its delivery-count.
+// matches reports whether a message matches a selector. count is its delivery-count. It leaves the message's
+// head in entry.headBuf, from whose length callers compute the cost.
 func (st *messageStore) matches(f *selector.Selector, mi, count uint32) bool {
 	st.entry.headBuf = st.head(st.entry.headBuf[:0], mi)
 	s := msgcodec.SplitHead(st.entry.headBuf)

@@ -7,6 +7,10 @@ import (
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
+// In a last-value queue, a message replaces the older one that has the same value of some property, its last value.
+// This file keeps the index of the newest message with each last value; backlog_lastvalue.go applies the rule. mi
+// is the slab index of a message, and 0 means none.
+
 // storedValue returns the hash of a stored message's last value, like policyTable.lastValueOf.
 func (st *messageStore) storedValue(a *address, mi uint32) (hash valueHash, ok bool) {
 	if st.policies.rulesOf(a).lastValue == "" {
@@ -23,7 +27,8 @@ func (st *messageStore) isHeld(mi uint32) bool {
 	return di != 0 && st.deliveries.At(di).link != 0
 }
 
-// forgetValue unregisters a message as the newest one with its last value, if it is that.
+// forgetValue removes a message from the index. It does nothing unless the message is the newest with its last
+// value.
 func (st *messageStore) forgetValue(mi uint32) {
 	hash, ok := st.valueHashes[mi]
 	if !ok {
@@ -44,13 +49,14 @@ func (st *messageStore) flushValues() {
 			st.writer.valueBuf = binary.BigEndian.AppendUint64(st.writer.valueBuf[:0], st.messages.At(mi).seq)
 			st.writer.put(st.writer.keyBuf, st.writer.valueBuf)
 		} else {
-			st.writer.del(st.writer.keyBuf)
+			st.writer.deleteNow(st.writer.keyBuf)
 		}
 	}
 	d.values = resetList(d.values)
 }
 
-// setNewest records that a message is the newest one with its last value.
+// setNewest records that a message is the newest one with its last value. The index refers to the message by
+// slab index, so this also keeps the message from being paged out of memory.
 func (st *messageStore) setNewest(a *address, mi uint32, hash valueHash) {
 	st.newest[valueKey{a.slot, hash}], st.valueHashes[mi] = mi, hash
 	st.cache.pin(&st.chunks, st.messages.At(mi).chunk)

@@ -6,12 +6,19 @@ import (
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
+// This file computes when a message expires, from its own expiry and its address's TTL policy. It also encodes a
+// message's stored record, which holds the result. A message time is a wall-clock time if it is positive, and a
+// negated steady time if it is negative (see wallClock.after). Steady time ignores an operator's changes to the
+// clock. mi is the slab index of a message, and 0 means none.
+//
+// uniformAdmission is true from feature level 3 on (legacy.go).
+
 // lifetime holds the inputs from which a message's timer is computed, so that a policy change can compute it
-// again. It is kept from feature level 3 on, and only if the timer does not already contain them. All three are
-// message times (see wallClock.after), or 0.
+// again. It is kept from feature level 3 on, and only if it cannot be derived from the timer. All three fields
+// are message times, or 0.
 type lifetime struct {
 	own   int64 // the expiry that the message asked for
-	since int64 // when the TTL policy started to count
+	since int64 // when the address's TTL policy started to count; 0 if none applies
 	due   int64 // when its delay ends, even if it expires before that
 }
 
@@ -22,7 +29,7 @@ func (l lifetime) expiry(r *rules, t *wallClock) int64 {
 		return at
 	}
 	if at == 0 && r.defaultTTL > 0 {
-		at = l.since - int64(r.defaultTTL) // steady times are negated, so this adds the TTL
+		at = l.since - int64(r.defaultTTL) // since is negated, so subtracting the TTL makes it later
 	}
 	if latest := l.since - int64(r.maxTTL); r.maxTTL > 0 && (at == 0 || t.sooner(latest, at)) {
 		at = latest
@@ -85,20 +92,21 @@ func (st *messageStore) schedule(mi uint32, l lifetime, expires int64) {
 	}
 }
 
-// storedLifetime is set in a message record's size if the record has a lifetime.
+// storedLifetime is a bit in the size field of a stored message record. It is set if the record has a lifetime.
 const storedLifetime = 1 << 29
 
-// storedPayer is set in a message record's size if the record has a user name.
+// storedPayer is likewise set if the record names the user whose quota the message counts against.
 const storedPayer = 1 << 30
 
-// storedArrival is set in a message record's size if the record has an arrival time.
+// storedArrival is likewise set if the record has an arrival time.
 const storedArrival = 1 << 31
 
-// messageRecord is the part of a message's record that comes before its head.
+// messageRecord is the part of a message's stored record that comes before its head, the sections before the
+// body.
 type messageRecord struct {
-	size         uint32 // with flagOutdated
+	size         uint32 // of the whole message in bytes, combined with flagOutdated
 	expires, due int64
-	group        uint32
+	group        uint32      // see groupCodeOf
 	arrival      arrivalTime // written only if it has arrivalStored
 	lifetime     lifetime    // zero if none is kept
 	payer        string      // the user whose quota it counts against, or empty

@@ -11,6 +11,13 @@ import (
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
+// This file pages waiting messages out of memory and back in. Their records are on disk anyway, so paging out
+// writes nothing. A chunk is a block of 64 consecutive sequence numbers of one address. It is the unit of paging,
+// and is resident while it is in memory. A pinned chunk has a message that something refers to by slab index, and
+// stays resident. A weight is a memory cost in bytes.
+//
+// mutant.On is false except in test builds that inject a bug.
+
 // ErrPageIn is wrapped by errors about paged-out messages that cannot be read back unchanged. The stored state
 // is then corrupt, and the machine is unusable.
 var ErrPageIn = errors.New("reading waiting messages back from disk")
@@ -21,8 +28,8 @@ type Source interface {
 	Get(key, dst []byte) (value []byte, ok bool, err error)
 }
 
-// Paging lets a machine drop the records of waiting messages from memory and read them again when it needs them. It
-// changes no effect, step count or digest, so every node may page differently.
+// Paging lets a machine drop the records of waiting messages from memory and read them again when it needs
+// them. Paging never changes the result of applying an entry, so every node may page differently.
 type Paging struct {
 	// Source reads the machine's stored keys. If it is nil, all messages stay in memory.
 	Source Source
@@ -39,9 +46,9 @@ type pager struct {
 	Paging
 	pages  slab.Slab[page]
 	pageAt map[chunkKey]uint32
-	weight uint64 // of all pages
-	timers int    // number of timers that represent pages
-	failed error  // error of a page-in outside Apply
+	weight uint64 // total weight of all paged-out chunks
+	timers int    // number of message timers that stand for a page
+	failed error  // error of a page-in outside Apply, which the next Apply or Trim returns
 
 	key, value []byte // scratch
 }
@@ -50,18 +57,20 @@ type pager struct {
 // it.
 type page struct {
 	number  uint64
-	address uint32 // slot
-	pending uint32 // message.delivery, which is the same for all its messages
-	// These have one bit for each sequence number in the chunk: whether the message exists, has an overlay, and
-	// has a body reference.
+	address uint32 // index in addressTable.bySlot
+	pending uint32 // in a topic, the number of subscriptions that still have each of its messages
+	// These have one bit for each sequence number in the chunk: whether the message exists, has an overlay of
+	// annotations, and refers to another message's body.
 	present, overlays, moved uint64
 	bytes, weight            uint64
 	timers                   [2]uint32 // timer for its earliest expiry in each heap of messageStore.expiries, or 0
-	// arrived holds, for each arrivalRun numbers, the second at which the first of those messages arrived.
+	// arrived divides the chunk into ranges of arrivalRun numbers, and holds the second at which the first
+	// message of each range arrived.
 	arrived [chunkSize / arrivalRun]uint32
 }
 
-// pageFault is the panic value of a failed page-in. The lookups that page in have no error result.
+// pageFault is the panic value of a failed page-in. A panic is used because any lookup of a message may page
+// in, and lookups have no error result.
 type pageFault struct{ err error }
 
 // catchPageFault must be deferred. It turns a pageFault into an error, and lets other panics continue.
@@ -82,7 +91,8 @@ func (m *Machine) Trim() error {
 	return m.store.pager.failed
 }
 
-// NeedsTrim reports whether the cache is so far over its size that Trim should be called before the next entry.
+// NeedsTrim reports whether the cache has grown to more than twice its size. Trim should then be called before
+// the next entry.
 func (m *Machine) NeedsTrim() bool {
 	pg := &m.store.pager
 	return pg.Source != nil && m.store.cache.weight/2 > pg.limit(m.store)
@@ -95,8 +105,8 @@ func (pg *pager) limit(st *messageStore) uint64 {
 	return st.cacheSize()
 }
 
-// maxPassedOver is the number of chunks that cannot be paged out after which trim gives up. The next call
-// continues after them.
+// maxPassedOver is how many chunks that cannot be paged out one call of trim examines before it stops. It moves
+// them to the end of the LRU list, so the next call starts with others.
 const maxPassedOver = 16
 
 // trim pages out the least recently used chunks. It invalidates the slab indexes of all messages that are not
@@ -116,9 +126,9 @@ func (pg *pager) trim(st *messageStore) {
 	}
 }
 
-// summarize returns the page for an unpinned chunk. It fails if the messages have different reference counts,
-// as they do around the cursor of a topic's subscription. It also fails if a message is delayed, because a
-// page's timer can only expire messages.
+// summarize returns the page for an unpinned chunk. It fails if the messages of a topic are pending for
+// different numbers of subscriptions, as they are around a cursor, because a page has only one such count. It
+// also fails if a message is delayed, because a page's timer can only expire messages.
 func summarize(st *messageStore, ch *chunk) (summary page, ok bool) {
 	summary = page{weight: ch.weight}
 	for place, mi := range &ch.message {
@@ -145,8 +155,8 @@ func summarize(st *messageStore, ch *chunk) (summary page, ok bool) {
 	return summary, true
 }
 
-// pageOut replaces a chunk with its summary. The totals of its address and of its quota accounts, and its body
-// references, stay as they are.
+// pageOut replaces a chunk with its summary. The messages still count in the totals of their address and of
+// their senders' quotas, and their references to bodies stay valid.
 func (pg *pager) pageOut(st *messageStore, c uint32, summary *page) {
 	var earliest [2]int64
 	for _, mi := range &st.chunks.At(c).message {
@@ -264,9 +274,9 @@ func (pg *pager) read(st *messageStore, kind byte, a *address, seq uint64) varin
 	return newReader(value)
 }
 
-// wake handles a page's timer by paging the chunk in, so that the timers of its messages take over. It does not
-// page in messages that are only waiting to be deleted. Their expiry would do nothing and cost no steps, so one
-// entry could read any number of pages.
+// wake handles a page's timer by paging the chunk in, so that the timers of its messages take over. It leaves
+// the chunk on disk if its messages are only waiting to be deleted. Expiring them would do nothing and use none
+// of the entry's work budget, so one entry could otherwise read any number of pages.
 func (pg *pager) wake(st *messageStore, t *messageTimer) {
 	summary := pg.pages.At(t.page)
 	a, last := st.addresses.bySlot[summary.address], summary.number<<chunkBits|(chunkSize-1)

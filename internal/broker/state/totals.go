@@ -2,20 +2,24 @@ package state
 
 import "github.com/oncemq/oncemq/internal/broker/command"
 
+// Memory is not measured but computed from fixed costs, so that all nodes get the same figure and refuse the same
+// sends. The budget is the amount of state that the smallest node has memory for.
+
 // totals holds the sums that all components add to, and decides whether there is capacity for another send.
 type totals struct {
 	cluster *clusterState
 
 	counters Counters
 	traffic  Traffic
-	// recordBytes is the memory cost of overlays, results, outcomes, branches, refusals and the IDs in resend
-	// windows.
+	// recordBytes is the memory cost of the records that memoryUsed does not count itself: messages' added
+	// annotations, settlement results, transaction outcomes, prepared transactions, refusals of numbered sends
+	// and remembered message-ids.
 	recordBytes uint64
-	partBytes   uint64   // of large commands that are still incomplete
-	groupsKnown int      // stored message groups of all subscriptions
+	partBytes   uint64   // size of the large commands whose last part has not arrived
+	groupsKnown int      // number of stored message groups in all subscriptions
 	capacity    capacity // as of the end of the last entry
-	// meter is the only reference from a component to a higher one. The memory in use depends on nearly all
-	// tables.
+	// meter computes the memory in use, which depends on nearly all components. totals is below those
+	// components, so it reaches the meter through an interface. This is the only upward reference.
 	meter interface{ memoryUsed() uint64 }
 }
 
@@ -52,7 +56,7 @@ const (
 	storedIDCost      = 32
 
 	duplicateWindowCost = 512
-	duplicateCost       = 144 // allows for a hash map that grows early, which depends on its random seed
+	duplicateCost       = 144 // more than the average, because a hash map may grow early, depending on its random seed
 	oldDuplicateCost    = 128 // below feature level 3
 	branchCost          = 512 // plus its xid and container ID
 	operationCost       = 96  // of a branch's operation, plus its bytes
@@ -97,7 +101,7 @@ func (tt *totals) checkCapacity() *command.Refusal {
 
 // CapacityInfo describes the cluster's capacity for the admin API.
 type CapacityInfo struct {
-	// Disk and Memory are the status of each resource, and the first field is the worse of the two.
+	// Disk and Memory are the status of each resource, and Overall is the worse of the two.
 	Overall, Disk, Memory command.Capacity
 	// Used and Budget are in bytes of state. Budget is that of the smallest node, or 0 if it is not known.
 	Used, Budget uint64
@@ -126,7 +130,7 @@ func (s *session) outcomeBytes(r *outcomeRecord) uint64 {
 	return outcomeCost + uint64(len(s.reasons[r.number]))
 }
 
-func (tt *totals) count(outcome command.TxOutcome) {
+func (tt *totals) countOutcome(outcome command.TxOutcome) {
 	if outcome == command.TxCommitted {
 		tt.counters.Committed++
 	} else if outcome == command.TxRolledBack {

@@ -5,14 +5,21 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
+// A command runs in two steps. Its check method only reads, and leaves its findings in the plan p. Its change
+// method then cannot fail. To settle a delivery is to accept, release, reject or modify it, and di is a delivery's
+// slab index.
+//
+// mutant.On is false except in test builds that inject a bug.
+
 // transactions checks, commits, prepares and rolls back transactions. It has no data of its own.
 //
-// A single command carries all of a transaction's sends and settlements, so one log entry decides it. A
-// transaction that has an ID also gets an outcome record in its session, written by that same entry. Repeating
-// the command returns the recorded outcome and changes nothing (C1, C2).
+// A single command carries all of a transaction's sends and settlements, so one log entry decides it. A transaction
+// that has an ID also gets an outcome record in its session, written by that same entry. Repeating the command
+// returns the recorded outcome and changes nothing (rules C1 and C2 in docs/internals/rules.md).
 //
-// An ID comes either from a resumable session or from a transaction token. The commands call the second kind
-// "named". Other AMQP clients send a zero ID, and their outcomes are not recorded.
+// An ID is a session's ID and a number. The session is either that of a client that can resume, or a
+// transaction token, which any AMQP client can obtain. A token's transactions are called "named", and cannot be
+// repeated (see existingOutcome). Other transactions have a zero ID, and their outcomes are not recorded.
 type transactions struct {
 	entry      *entry
 	cluster    *clusterState
@@ -46,13 +53,14 @@ func (tr *transactions) checkCommit(c *command.Commit, p *plan) checkResult {
 }
 
 // checkIdentified looks up the status of a transaction that has an ID, and checks that the connection may
-// decide it.
+// decide it. known lists the outcomes that the command acknowledges, which may free space for a new record.
 func (tr *transactions) checkIdentified(tx command.TxID, named bool, known *command.Known, p *plan) checkResult {
 	p.status = tr.sessions.statusOf(tx, p)
 	s := p.session
 	switch {
 	case p.status == txRefused:
 		return refuse
+	// The session is unknown. The command proceeds, and is answered with TxExpired.
 	case p.status == txExpired && s == nil:
 	case named != s.token:
 		return p.refuse(refusal(command.CondNotAllowed,
@@ -68,6 +76,8 @@ func (tr *transactions) checkIdentified(tx command.TxID, named bool, known *comm
 // checkOperations returns the reason why the transaction cannot commit, or "" if it can. It covers everything
 // that could go wrong, because applyOperations cannot fail halfway.
 func (tr *transactions) checkOperations(c *command.Commit, p *plan) string {
+	// Operations is the client's count, or -1 if it gave none. Counted is what its node received. They differ if
+	// operations were lost, as when a commit is repeated on a node that never saw them.
 	if c.Operations >= 0 && c.Operations != int64(c.Counted) && !mutant.On(mutant.OperationCount) {
 		return command.ReasonIncomplete
 	}
@@ -100,6 +110,7 @@ func (tr *transactions) checkOperations(c *command.Commit, p *plan) string {
 			return p.rollBack(command.ReasonDuplicate, i, refusal(command.CondPrecondition, "its duplicate ID was already used"))
 		}
 	}
+	// A transaction that stores nothing needs no capacity, so consumers can drain a full cluster.
 	if !stores {
 		return ""
 	}
@@ -116,8 +127,9 @@ func (tr *transactions) checkOperations(c *command.Commit, p *plan) string {
 	return ""
 }
 
-// allHeld reports whether each settlement refers to a distinct delivery that its link still holds. It marks
-// deliveries to find repeats, and clears the marks before it returns.
+// allHeld reports whether each settlement refers to a distinct delivery that its link still holds. It flags
+// deliveries to find repeats. It clears the flags before it returns, so the check step still leaves the state
+// unchanged.
 func (tr *transactions) allHeld(c *conn, settles []command.TxSettle) bool {
 	n := 0
 	for ; n < len(settles); n++ {
@@ -135,7 +147,7 @@ func (tr *transactions) allHeld(c *conn, settles []command.TxSettle) bool {
 }
 
 // changeCommit decides a transaction atomically: it applies all operations or none, and records the outcome. If
-// xid is not empty, a transaction that could commit is prepared instead.
+// xid is not empty, a transaction that could commit is instead prepared under that name.
 func (tr *transactions) changeCommit(c *command.Commit, xid string, p *plan) {
 	outcome, reason := p.existingOutcome(c.Named)
 	s := p.session
@@ -146,7 +158,7 @@ func (tr *transactions) changeCommit(c *command.Commit, xid string, p *plan) {
 		} else if xid != "" {
 			outcome = command.TxPrepared
 		}
-		tr.totals.count(outcome)
+		tr.totals.countOutcome(outcome)
 		if s != nil {
 			tr.sessions.decide(s, c.Tx.Number(), outcome, reason)
 		}
@@ -171,9 +183,9 @@ func (tr *transactions) changeCommit(c *command.Commit, xid string, p *plan) {
 	}
 }
 
-// existingOutcome returns the answer for a transaction whose status is not txUndecided. A token's transaction
-// never gets the earlier outcome: a second commit under the same number carries different work, so it is rolled
-// back (amqp-extensions.md).
+// existingOutcome returns the answer for a transaction whose status is not txUndecided. A named transaction never
+// gets the earlier outcome. A second commit under the same number carries different work, so it is rolled back
+// (docs/reference/amqp-extensions.md).
 func (p *plan) existingOutcome(named bool) (command.TxOutcome, string) {
 	switch p.status {
 	case txDecided:
@@ -220,7 +232,7 @@ func (tr *transactions) applyOperations(c *command.Commit, p *plan) {
 
 // rollBackSettles undoes the settlements of a rolled-back transaction. A delivery returns to its queue if the
 // receiver has already settled it or its link has ended. Otherwise it stays with the link, and the failed
-// attempt is counted unless this rollback is a repeat (AMQP 4.4.2, C8).
+// attempt is counted only if first is true, which it is not for a repeated command (AMQP 1.0 section 4.4.2).
 //
 // A rollback for lack of capacity does not count towards the redelivery limit. Consumers retry constantly while
 // the disks are full, and that must not turn good messages into dead letters (C13).
@@ -253,7 +265,7 @@ func (tr *transactions) rollBackSettles(
 func (p *plan) firstTime(named bool) bool { return p.status == txUndecided || named }
 
 // acknowledgeOutcomes drops the outcome records that the client no longer needs. A session's client lists them
-// in known. A token acknowledges old outcomes implicitly, by using a higher number.
+// in known. A token's client cannot, so using a number acknowledges those that are 1,000 or more below it.
 func (tr *transactions) acknowledgeOutcomes(s *session, named bool, number uint64, known *command.Known) {
 	switch {
 	case s.ended:
@@ -289,7 +301,7 @@ func (tr *transactions) changeRollback(c *command.Rollback, p *plan) {
 		if reason == "" {
 			reason = command.ReasonClient
 		}
-		tr.totals.count(outcome)
+		tr.totals.countOutcome(outcome)
 		if s != nil {
 			tr.sessions.decide(s, c.Tx.Number(), outcome, reason)
 		}

@@ -10,17 +10,24 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// Two-phase commit. Prepare runs all the checks of a commit and then promises that the commit will succeed
-// (C15). A prepared transaction therefore must not depend on its client, its session or the fate of any
-// address. Its deliveries move to an ownerless holding link on their subscription. Its messages wait in a
-// branch record, which refers to their addresses by name.
+// Two-phase commit. Prepare runs all the checks of a commit and then promises that the commit will succeed (rule
+// C15 in docs/internals/rules.md). A prepared transaction therefore must not depend on its client, its session or
+// the fate of any address. Its deliveries move to a holding link, which is an internal link without a client. Its
+// messages wait in a record that refers to their addresses by name.
+//
+// That record is called a branch, as in XA, and its xid is the name that its owner gave it. A decision is
+// heuristic if an operator made it in place of the owner. A command's check step only reads, and leaves its
+// findings in the plan p for the change step, which cannot fail.
+//
+// uniformAdmission is true from feature level 3 on (legacy.go). mutant.On is false except in test builds that
+// inject a bug.
 
 // holdingLinkBit turns a subscription's ID into the ID of its holding link. Other link IDs are derived from log
 // indexes, which never reach this bit.
 const holdingLinkBit = 1 << 63
 
-// checkPrepare runs the checks of a commit, and then those of the xid. It sets p.branch if the user already has
-// a branch with that xid.
+// checkPrepare runs the checks of a commit, and then those of the xid. It sets p.reason if the transaction must
+// be rolled back, and p.branch if the user already has a branch with that xid.
 func (tr *transactions) checkPrepare(c *command.Prepare, p *plan) checkResult {
 	if v := tr.checkCommit(&c.Commit, p); v != proceed || p.status != txUndecided || p.reason != "" {
 		return v
@@ -35,6 +42,7 @@ func (tr *transactions) checkPrepare(c *command.Prepare, p *plan) checkResult {
 	switch {
 	case c.XID == "" || len(c.XID) > command.MaxXID:
 		p.reason = command.ReasonRefused
+	// Only XA, which sets a Mode, may reuse an xid, and only once the owner has been told the earlier decision.
 	case p.branch != nil && (c.Mode == 0 || p.branch.retainUntil == 0):
 		p.reason = command.ReasonXIDInUse
 	case tr.entry.position > maxIDPosition, user != nil && len(user.waiting) >= maxPrepared && !c.Mode.Commits():
@@ -43,19 +51,20 @@ func (tr *transactions) checkPrepare(c *command.Prepare, p *plan) checkResult {
 	return proceed
 }
 
-// checkJoined checks the sends that other connections contributed to the transaction. It returns a rollback
-// reason if one of their users has lost the permission to send, and "" otherwise.
+// checkJoined checks the sends that other connections contributed to an XA transaction. They are the last of
+// c.Sends, in the order of c.Joined. It returns a rollback reason if one of their users has lost the permission
+// to send, and "" otherwise.
 func (tr *transactions) checkJoined(c *command.Prepare, p *plan) string {
 	end := len(c.Sends)
 	for _, joined := range slices.Backward(c.Joined) {
 		first, permit := end-int(joined.Count), tr.access.permit(joined.User)
-		var allowed string // the previous send's address
+		var allowed string // the previous send's address, which need not be checked again
 		for i := first; i < end && joined.User != command.Anonymous; i++ {
-			name, rights := c.Sends[i].Address, command.PermSend|command.PermCreate
+			name, perms := c.Sends[i].Address, command.PermSend|command.PermCreate
 			if a := tr.addresses.targetOf(&c.Sends[i]); a != nil {
-				name, rights = a.name, command.PermSend
+				name, perms = a.name, command.PermSend
 			}
-			if name != allowed && !permit.Allows(rights, name) {
+			if name != allowed && !permit.Allows(perms, name) {
 				return p.rollBack(command.ReasonRefused, i, refusal(command.CondUnauthorized,
 					"user %s has lost a permission on %q since it sent the message", joined.User, name))
 			}
@@ -66,7 +75,8 @@ func (tr *transactions) checkJoined(c *command.Prepare, p *plan) string {
 	return ""
 }
 
-// changePrepare prepares a transaction, or commits it in one phase and records that under its xid.
+// changePrepare prepares a transaction. If c.Mode asks for a one-phase commit, it commits the transaction
+// instead and records that under its xid. An earlier branch with the same xid is replaced.
 func (tr *transactions) changePrepare(c *command.Prepare, p *plan) {
 	succeeds := p.status == txUndecided && p.reason == ""
 	if succeeds && p.branch != nil {
@@ -85,7 +95,7 @@ func (tr *transactions) changePrepare(c *command.Prepare, p *plan) {
 		outcome: command.TxCommitted, prepared: now, decided: now,
 	}
 	tr.branches.addBranch(b)
-	if tr.branches.markOwnerNotified(b); c.Mode == command.PrepareUnconfirmed {
+	if tr.branches.startRetention(b); c.Mode == command.PrepareUnconfirmed {
 		tr.branches.retain(b, 2*retention)
 	}
 }
@@ -139,9 +149,10 @@ func (tr *transactions) checkBranch(c *command.Branch, p *plan) checkResult {
 	return proceed
 }
 
-// changeBranch lists, queries, decides or forgets prepared transactions. The first decision is final, and a
-// repeat gets the same answer. An unknown xid is answered with TxExpired, because a missing record proves
-// nothing (C5).
+// changeBranch lists, queries, decides or forgets prepared transactions. p.conn is nil if an operator asks. The
+// first decision is final, and a repeat gets the same answer. An unknown xid is answered with TxExpired and not
+// with a rollback, because the branch may have been decided and forgotten (C5). Pending in the reply means that
+// the log entry had no work budget left, and the requester must ask again.
 func (tr *transactions) changeBranch(c *command.Branch, p *plan) {
 	b := p.branch
 	e := command.Effect{Outcome: command.TxExpired}
@@ -155,9 +166,9 @@ func (tr *transactions) changeBranch(c *command.Branch, p *plan) {
 	case b == nil, c.Action == command.BranchAsk:
 	case c.Action == command.BranchForget && p.conn == nil && b.heuristic && strings.HasPrefix(b.xid, command.XAPrefix) &&
 		tr.cluster.since(command.Level4):
-		// Take the branch off the operator's lists, but keep its record for an owner that is merely late. The
-		// doubled retention makes it one of the last to be evicted.
-		tr.branches.markOwnerNotified(b)
+		// Take the branch off the operator's lists, but keep its record, because its owner may still come to
+		// ask. The doubled retention makes it one of the last to be evicted.
+		tr.branches.startRetention(b)
 		tr.branches.retain(b, 2*retention)
 	case c.Action == command.BranchForget:
 		tr.branches.forgetBranch(b)
@@ -167,8 +178,10 @@ func (tr *transactions) changeBranch(c *command.Branch, p *plan) {
 		if b.outcome == command.TxPrepared || mutant.On(mutant.SecondDecision) {
 			tr.decideBranch(b, c.Action, p.conn == nil)
 		}
+		// The owner learns the decision now. Under XA, a heuristic decision stays listed until the owner forgets
+		// it.
 		if p.conn != nil && (!c.XA || !b.heuristic) {
-			tr.branches.markOwnerNotified(b)
+			tr.branches.startRetention(b)
 		}
 		if c.XA && c.Action == command.BranchCommit {
 			tr.branches.confirm(b)
@@ -180,7 +193,8 @@ func (tr *transactions) changeBranch(c *command.Branch, p *plan) {
 	tr.entry.reply(p.conn, command.EffectBranch, c.Request, &e)
 }
 
-// decideBranch commits or rolls back a prepared transaction. It cannot fail, and applies no limits.
+// decideBranch commits or rolls back a prepared transaction. It cannot fail, and applies no limits, because the
+// prepare has checked them.
 func (tr *transactions) decideBranch(b *branch, action command.BranchAction, heuristic bool) {
 	commit := action == command.BranchCommit
 	tr.releaseSends(b)
@@ -208,7 +222,7 @@ func (tr *transactions) decideBranch(b *branch, action command.BranchAction, heu
 	tr.totals.recordBytes -= b.bytes()
 	b.sends, b.settles, b.heuristic, b.decided = nil, nil, heuristic, tr.cluster.wall.now
 	tr.totals.recordBytes += b.bytes()
-	tr.totals.count(b.outcome)
+	tr.totals.countOutcome(b.outcome)
 	tr.branches.markBranch(b)
 	tr.sessions.updateFromBranch(b)
 }
@@ -227,7 +241,7 @@ func (tr *transactions) releaseSends(b *branch) {
 // storePrepared stores one message of a prepared transaction that commits. If the address was deleted after the
 // prepare, it is created again so that the message is not lost (C13). The exception is a temporary address,
 // whose messages disappear with it. The message is skipped if another one with its duplicate ID was stored in
-// the meantime.
+// the meantime, and dead-lettered if its queue has become a topic.
 func (tr *transactions) storePrepared(s *command.TxSend, from *clientKey) {
 	sender := tr.access.accounts.of(from.principal)
 	if tr.addresses.byName[s.Address] == nil && command.IsTemporary(s.Address) {
@@ -253,9 +267,9 @@ func (tr *transactions) storeStranded(topic *address, message []byte, payer *acc
 	in := incoming{payer: payer}
 	in.read(message, &tr.cluster.wall)
 	in.expires = 0
-	var history msgcodec.MapBuilder
-	history.List(annotationDeath, tr.store.death(topic.queue, &delivery{}, reasonChanged, "", 0), 1)
-	in.overlay = history.Bytes()
+	var overlay msgcodec.MapBuilder
+	overlay.List(annotationDeath, tr.store.death(topic.queue, &delivery{}, reasonChanged, "", 0), 1)
+	in.overlay = overlay.Bytes()
 	tr.totals.counters.DeadLettered++
 	tr.admission.admit(tr.addresses.queueNamed(topic.defaultDeadLetters()), &in)
 }

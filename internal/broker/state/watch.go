@@ -7,7 +7,7 @@ import (
 )
 
 // This file serves monitoring. Its traffic counters and ages are not stored and may differ between nodes, so
-// applying an entry must never depend on them.
+// applying a log entry must never depend on them.
 
 // Traffic counts messages since this machine was loaded.
 type Traffic struct {
@@ -25,16 +25,20 @@ func (t *Traffic) deliver(first bool) {
 // Traffic returns the total for all addresses, including deleted ones.
 func (m *Machine) Traffic() Traffic { return m.totals.traffic }
 
-// Ages are in seconds, and 0 if there is no such message. Unsettled counts from the last restart at the
-// earliest, and so does Waiting for a message that was stored below feature level 4.
+// Ages are in seconds, and 0 if there is no such message. A node does not know for how long a delivery was
+// unsettled before its last restart, so Unsettled counts from that restart at the earliest. The same applies to
+// Waiting for a message that was stored below feature level 4.
 type Ages struct {
-	// Waiting is the age of the oldest message that is next in line. Unsettled is the longest time for which a
-	// delivery has been the oldest one of its link.
+	// Waiting is the age of the oldest message at the front of the queue, which has one front for each priority
+	// and one for returned messages. Unsettled is the longest time for which any link's oldest delivery has
+	// been its oldest.
 	Waiting, Unsettled uint64
 }
 
-// ages raises the values in x to those of a subscription, if they are higher.
-func (m *Machine) ages(x *Ages, s *subscription, now int64) {
+// raiseAges raises the values in x to those of a subscription, if they are higher.
+func (m *Machine) raiseAges(x *Ages, s *subscription, now int64) {
+	// look uses the first message from seq on in the same chunk of sequence numbers. If the chunk is paged out of
+	// memory, it uses the chunk's summary, so that monitoring reads nothing from disk.
 	look := func(seq uint64) {
 		if summary := m.store.pager.of(s.address, seq>>chunkBits); summary != nil {
 			if rest := summary.present &^ (1<<(seq&(chunkSize-1)) - 1); rest != 0 {
@@ -68,7 +72,8 @@ type Watched struct {
 	QueueInfo
 	Traffic
 	Ages
-	// Full is true while its senders are throttled. Temporary is true if it belongs to a connection.
+	// Full is true while its senders get no credit because it has reached a limit. Temporary is true if it
+	// belongs to a connection.
 	Paused, Full, Temporary bool
 	// Refusing is true if it has reached a limit and refuses sends instead of throttling them.
 	Refusing bool
@@ -78,11 +83,11 @@ func (m *Machine) watch(a *address, now int64) Watched {
 	w := Watched{QueueInfo: a.info(), Traffic: a.traffic, Paused: a.pause != nil, Full: a.throttled, Temporary: a.owned()}
 	w.Refusing = m.admission.refusing(a)
 	if !a.topic {
-		m.ages(&w.Ages, a.queue, now)
+		m.raiseAges(&w.Ages, a.queue, now)
 	}
 	for _, s := range a.subs {
 		if !s.deleting {
-			m.ages(&w.Ages, s, now)
+			m.raiseAges(&w.Ages, s, now)
 		}
 	}
 	return w
@@ -133,7 +138,7 @@ func (m *Machine) Subscriptions(now int64) (all []SubscriptionInfo) {
 			Depth: s.waiting() + s.inFlight + s.delayed, InFlight: s.inFlight, Links: s.attached(), Paused: s.paused(),
 			Selector: s.filter.info(),
 		}
-		m.ages(&x.Ages, s, now)
+		m.raiseAges(&x.Ages, s, now)
 		all = append(all, x)
 	}
 	return all
@@ -161,8 +166,8 @@ type LinkInfo struct {
 	Conn ConnInfo
 	// Selector is the link's own, and SubscriptionSelector that of its subscription.
 	Selector, SubscriptionSelector SelectorInfo
-	// These are the link's replicated credit and its deliveries in flight, in messages. Unsettled is as in
-	// Ages.
+	// Credit is how many more messages the state may dispatch to the link, and Held how many are in flight.
+	// Unsettled is as in Ages.
 	Credit, Held uint32
 	Unsettled    uint64
 }
@@ -199,7 +204,7 @@ type NoRecord uint8
 const (
 	// NoSession means that the session never existed, closed with all outcomes acknowledged, or ended too long ago.
 	NoSession NoRecord = iota
-	// OtherTimeline means that the session belongs to a different timeline than the cluster's.
+	// OtherTimeline means that the session is from the other side of a restore or forced recovery.
 	OtherTimeline
 	// Acknowledged means that the session is known, and its client has acknowledged the outcome.
 	Acknowledged

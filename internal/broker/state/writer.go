@@ -9,13 +9,19 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 )
 
-// writer passes an entry's changes to the disk and keeps their digest. Every component may use its buffers and
-// queue deletions in it.
+// While a log entry is being applied, components change only memory. They add the changed objects to dirty lists,
+// and queue deletions with the methods named delete*. At the end of the entry, Machine.flush sends the queued
+// deletions and then the dirty objects to the store. Only code that runs in flush may call put, insert, save, write
+// and deleteNow, which reach the store at once.
+
+// writer passes an entry's changes to the store, and adds each to the digest. The digest is a running hash of
+// all changes, which nodes compare to detect a replica that has diverged. Every component may use the writer's
+// buffers and queue deletions in it.
 type writer struct {
-	group    uint16         // the prefix of all keys
-	out      Changes        // of this entry
-	digest   uint64         // after the last entry
-	hash     *xxhash.Digest // of this entry
+	group    uint16         // the Raft group, which is the prefix of all keys
+	out      Changes        // receives the changes of the current entry
+	digest   uint64         // the digest as of the last completed entry
+	hash     *xxhash.Digest // hashes the current entry's changes, seeded with digest
 	keyBuf   []byte         // scratch
 	valueBuf []byte         // scratch
 
@@ -37,7 +43,9 @@ type persistence struct {
 	gone   bool // removed, so its key must be deleted
 }
 
-// markDirty adds x to a list of changed objects, at most once in each entry. p tracks the record of x that has changed.
+// markDirty adds x to a list of changed objects, at most once in each entry. p is the bookkeeping of the stored
+// record that has changed. It is a separate argument because some objects are stored as two records, each with
+// its own list.
 func markDirty[T any](list *[]*T, x *T, p *persistence) {
 	if !p.marked {
 		p.marked, *list = true, append(*list, x)
@@ -60,29 +68,30 @@ func (wr *writer) messageKey(kind byte, inc command.Incarnation, seq uint64) []b
 	return wr.keyBuf
 }
 
-// deleteKey queues the deletion of the key that the caller has just appended to wr.deletions.keys.
-func (wr *writer) deleteKey() {
+// finishDeletion queues the deletion of the key that the caller has just appended to wr.deletions.keys, by
+// recording where that key ends.
+func (wr *writer) finishDeletion() {
 	wr.deletions.ends = append(wr.deletions.ends, len(wr.deletions.keys))
 }
 
 func (wr *writer) deleteMessageKey(kind byte, inc command.Incarnation, seq uint64) {
 	wr.deletions.keys = keys.AppendNumbered(wr.deletions.keys, wr.group, kind, inc, seq)
-	wr.deleteKey()
+	wr.finishDeletion()
 }
 
 func (wr *writer) deleteDeliveryKey(s *subscription, seq uint64) {
 	wr.deletions.keys = appendDeliveryKey(wr.deletions.keys, wr.group, s, seq)
-	wr.deleteKey()
+	wr.finishDeletion()
 }
 
 func (wr *writer) deleteNumbered(kind byte, id, number uint64) {
 	wr.deletions.keys = keys.AppendNumbered(wr.deletions.keys, wr.group, kind, id, number)
-	wr.deleteKey()
+	wr.finishDeletion()
 }
 
 func (wr *writer) deleteOutcomeKey(id command.SessionID, number uint64) {
 	wr.deletions.keys = keys.AppendOutcome(wr.deletions.keys, wr.group, id, number)
-	wr.deleteKey()
+	wr.finishDeletion()
 }
 
 // deleteUnder queues the deletion of all keys of a kind that start with id.
@@ -94,7 +103,9 @@ func (wr *writer) deleteUnder(kind byte, id uint64) {
 // keyRange is the range from <= key < to.
 type keyRange struct{ from, to []byte }
 
-// deleteRange queues the deletion of a range, and keeps the slices. The entry's writes are applied after it.
+// deleteRange queues the deletion of the keys from <= key < to. It does not copy from and to, so the caller
+// must not reuse them. Keys that the same entry writes in that range survive, because deletions are applied
+// first.
 func (wr *writer) deleteRange(from, to []byte) {
 	wr.deletions.ranges = append(wr.deletions.ranges, keyRange{from, to})
 }
@@ -108,14 +119,14 @@ const (
 
 // put writes a key and adds the change to the digest.
 func (wr *writer) put(key, value []byte) {
-	wr.sum(opPut, key, value)
+	wr.addToDigest(opPut, key, value)
 	wr.out.Put(key, value)
 }
 
-// insert is like put for a key that does not exist yet. If the key is deleted soon, the store may then never
-// write it.
+// insert is like put, but the key must not exist yet. That lets the store skip both the write and the deletion
+// if the key is deleted again while the write is still buffered in memory.
 func (wr *writer) insert(key, value []byte) {
-	wr.sum(opPut, key, value)
+	wr.addToDigest(opPut, key, value)
 	wr.out.Insert(key, value)
 }
 
@@ -128,12 +139,15 @@ func (wr *writer) save(stored bool, key, value []byte) {
 	}
 }
 
-func (wr *writer) del(key []byte) {
-	wr.sum(opDelete, key, nil)
+// deleteNow deletes a key at once instead of queueing the deletion, and adds the change to the digest.
+func (wr *writer) deleteNow(key []byte) {
+	wr.addToDigest(opDelete, key, nil)
 	wr.out.Delete(key)
 }
 
-func (wr *writer) sum(op byte, key, value []byte) {
+// addToDigest hashes one change. The lengths are included, so that the boundary between key and value counts
+// too.
+func (wr *writer) addToDigest(op byte, key, value []byte) {
 	var head [7]byte
 	head[0] = op
 	binary.BigEndian.PutUint16(head[1:], uint16(len(key)))
@@ -143,7 +157,8 @@ func (wr *writer) sum(op byte, key, value []byte) {
 	_, _ = wr.hash.Write(value)
 }
 
-// write flushes one object: it deletes the key if the object is gone, and otherwise stores its value.
+// write brings the stored record of one dirty object up to date, and clears its dirty flag. If the object is
+// gone, it deletes the key. Otherwise it stores the bytes that value appends to dst.
 func (wr *writer) write(o *persistence, key []byte, value func(dst []byte) []byte) {
 	o.marked = false
 	wr.keyBuf = key
@@ -153,21 +168,22 @@ func (wr *writer) write(o *persistence, key []byte, value func(dst []byte) []byt
 		wr.save(o.stored, key, wr.valueBuf)
 		o.stored = true
 	case o.stored:
-		wr.del(key)
+		wr.deleteNow(key)
 		o.stored = false
 	}
 }
 
+// flushDeletions sends the queued deletions to the store.
 func (wr *writer) flushDeletions() {
 	d := &wr.deletions
 	at := 0
 	for _, end := range d.ends {
-		wr.del(d.keys[at:end])
+		wr.deleteNow(d.keys[at:end])
 		at = end
 	}
 	d.keys, d.ends = d.keys[:0], d.ends[:0]
 	for _, r := range d.ranges {
-		wr.sum(opDeleteRange, r.from, r.to)
+		wr.addToDigest(opDeleteRange, r.from, r.to)
 		wr.out.DeleteRange(r.from, r.to)
 	}
 	d.ranges = resetList(d.ranges)
@@ -183,17 +199,19 @@ func resetList[T any](list []T) []T {
 	return list[:0]
 }
 
+// putOverlay writes a message's overlay: the annotations that are merged over its own when it is delivered.
 func (wr *writer) putOverlay(inc command.Incarnation, seq uint64, overlay []byte) {
 	wr.put(wr.messageKey(keys.Overlay, inc, seq), overlay)
 }
 
 func (wr *writer) deleteGroupKey(s *subscription, id uint32) {
 	wr.deletions.keys = keys.AppendGroup(wr.deletions.keys, wr.group, s.id, id)
-	wr.deleteKey()
+	wr.finishDeletion()
 }
 
-// endRun queues the deletion of a run's keys, and resets the run.
-func (wr *writer) endRun(r *run) {
+// deleteRun queues the deletion of the records and bodies of a run of messages that a purge or deletion has
+// dropped, and empties the run. A long run is deleted as two key ranges, and a short one key by key.
+func (wr *writer) deleteRun(r *droppedRun) {
 	inc := r.address.inc
 	if r.messages < minRun {
 		for _, seq := range r.first[:r.messages] {

@@ -8,8 +8,9 @@ import "encoding/binary"
 // HeaderSize is the length of a key's group and kind.
 const HeaderSize = 3
 
-// The kinds of keys, each with its fields and their sizes in bytes. A node loads the kinds in this order, so a record
-// refers only to lower kinds. The values are on disk and must never change.
+// The kinds of keys, each with its fields and their sizes in bytes. A node loads the kinds in this order, so a
+// record normally refers only to lower kinds. The values are on disk and must never change. An incarnation is
+// the ID of an address, and message is a sequence number within that address.
 const (
 	Level           = 0x00
 	Clock           = 0x01
@@ -99,7 +100,8 @@ func AppendResult(dst []byte, group uint16, results, incarnation, seq uint64, at
 	return binary.BigEndian.AppendUint32(dst, attempt)
 }
 
-// AppendStoredID appends the key of one slot of a resend window.
+// AppendStoredID appends the key of one slot of a resend window, which is a ring of a sender link's latest
+// message-ids.
 func AppendStoredID(dst []byte, group uint16, window uint64, slot int) []byte {
 	return append(AppendID(dst, group, StoredID, window), byte(slot))
 }
@@ -109,7 +111,8 @@ func AppendGroup(dst []byte, group uint16, subscription uint64, id uint32) []byt
 	return binary.BigEndian.AppendUint32(AppendID(dst, group, Group, subscription), id)
 }
 
-// PrefixEnd returns the smallest key that is greater than all keys with that prefix.
+// PrefixEnd returns the smallest key that is greater than all keys with that prefix. The prefix must have a
+// byte other than 0xff.
 func PrefixEnd(prefix []byte) []byte {
 	end := append([]byte(nil), prefix...)
 	for i := len(end) - 1; i >= 0; i-- {

@@ -32,7 +32,8 @@ func FirstOf(seq uint64) uint64 { return seq&^CounterMask | 1 }
 // Priority returns the priority of a sequence number.
 func Priority(seq uint64) uint8 { return uint8(DefaultPriority-seq>>CounterBits) & 15 }
 
-// Order returns a sort key for a sequence number. The message that is delivered first has the lowest key.
+// Order returns a sort key for a sequence number. The message that is delivered first has the lowest key. The
+// addition wraps around, so that the codes of the priorities 9 down to 0 become 0 to 9.
 func Order(seq uint64) uint64 { return seq + (maxPriority-DefaultPriority)<<CounterBits }
 
 // Compare compares two sequence numbers by delivery order.

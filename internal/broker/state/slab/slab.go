@@ -4,11 +4,12 @@ package slab
 
 import "math/bits"
 
-// Slab holds values in fixed-size blocks that never move. A block is freed when its last value is released. The zero
-// Slab is empty and ready for use.
+// Slab holds values in fixed-size blocks that never move. A block is freed when its last value is released. The
+// zero Slab is empty and ready for use.
 //
-// Index 0 is never allocated, so callers can use it for "none". Which index a value gets depends on earlier releases,
-// so replicas differ in that, and an index must never affect replicated state.
+// Index 0 is never allocated, so callers can use it for "none". Which index a value gets depends on earlier
+// releases, and so differs between replicas that started at different times. An index must therefore never
+// affect replicated state.
 type Slab[T any] struct {
 	blocks []*block[T] // nil for a freed block
 	freed  []uint32    // numbers of the freed blocks
@@ -16,7 +17,7 @@ type Slab[T any] struct {
 	// filled up or been freed. isOpen records which blocks it lists.
 	open   []uint32
 	isOpen []bool
-	spare  *block[T] // the last freed block, so that filling and emptying a slab does not allocate
+	spare  *block[T] // the last freed block, kept so that a slab that shrinks and grows again need not allocate
 	count  int
 }
 
