@@ -23,6 +23,8 @@ type client struct {
 	hello  *openmq.Packet // the reply
 	number int64          // of the latest request
 	closed bool
+	// session is the ID of its JMS session, if dialSession has opened it.
+	session int64
 
 	replies map[int64]*openmq.Packet
 	inbox   []*openmq.Packet // messages
@@ -73,6 +75,22 @@ func dial(w *gatewaytest.Wire, previous *client) (c *client, err error) {
 	}
 	c.hello, err = c.call(hello)
 	return c, err
+}
+
+// dialSession is dial, followed by the creation of a session. The connection is not started.
+func dialSession(w *gatewaytest.Wire, previous *client) (*client, error) {
+	c, err := dial(w, previous)
+	if err != nil {
+		return nil, err
+	}
+	reply, err := c.call(newPacket(openmq.CreateSession))
+	c.session = long(reply, "SessionID")
+	return c, err
+}
+
+// link builds a request for a destination in the client's session.
+func (c *client) link(t openmq.Type, name string, kind int, more ...any) *openmq.Packet {
+	return newPacket(t, slices.Concat([]any{"Destination", name, "DestType", kind, "SessionID", c.session}, more)...)
 }
 
 // exchange writes bytes, and sorts the packets that come back.
@@ -163,9 +181,8 @@ func (c *client) received() (messages []*openmq.Packet) {
 // peer is a client with one started session, for tests that stop at the first surprise.
 type peer struct {
 	*client
-	t       *testing.T
-	broker  *gatewaytest.Broker
-	session int64
+	t      *testing.T
+	broker *gatewaytest.Broker
 }
 
 func newBroker(t *testing.T) *gatewaytest.Broker { return gatewaytest.NewBroker(t, patient.Codec) }
@@ -180,13 +197,11 @@ func connect(t *testing.T, b *gatewaytest.Broker) *peer {
 // reconnect opens the client's next connection, which is not started yet.
 func (p *peer) reconnect() *peer {
 	p.t.Helper()
-	c, err := dial(p.broker.Connect(gateway.Anonymous), p.client)
+	c, err := dialSession(p.broker.Connect(gateway.Anonymous), p.client)
 	if err != nil {
 		p.t.Fatal(err)
 	}
-	next := &peer{client: c, t: p.t, broker: p.broker}
-	next.session = long(next.must(newPacket(openmq.CreateSession)), "SessionID")
-	return next
+	return &peer{client: c, t: p.t, broker: p.broker}
 }
 
 func (p *peer) must(request *openmq.Packet) *openmq.Packet {
@@ -206,11 +221,6 @@ func (p *peer) refused(request *openmq.Packet, status int32, text string) *openm
 		p.t.Fatalf("%v: got %v, want %d with %q", request.Type, err, status, text)
 	}
 	return reply
-}
-
-// link builds a request for a destination in the peer's session.
-func (p *peer) link(t openmq.Type, name string, kind int, more ...any) *openmq.Packet {
-	return newPacket(t, slices.Concat([]any{"Destination", name, "DestType", kind, "SessionID", p.session}, more)...)
 }
 
 const queue, topic, temporaryQueue = 1, typeTopic, 1 + typeTemporary

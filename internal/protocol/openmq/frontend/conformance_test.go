@@ -25,7 +25,6 @@ func TestConformance(t *testing.T) {
 // driver is the suite's client. It sends the packets that Open MQ's client sends in HA mode.
 type driver struct {
 	*client
-	session   int64
 	producers map[string]int64
 	consumers []int64
 	// tx is the open transaction or 0, and last the latest one.
@@ -61,24 +60,17 @@ func (d *driver) doAll(requests ...*openmq.Packet) error {
 }
 
 func (d *driver) Reconnect(w *gatewaytest.Wire) (gatewaytest.Client, error) {
-	c, err := dial(w, d.client)
+	c, err := dialSession(w, d.client)
 	if err != nil {
 		return nil, err
 	}
-	next := &driver{client: c, producers: map[string]int64{}, last: d.last}
-	reply, err := next.do(newPacket(openmq.CreateSession))
-	next.session = long(reply, "SessionID")
-	next.tell(newPacket(openmq.Start))
-	return next, err
-}
-
-func (d *driver) link(t openmq.Type, name string) *openmq.Packet {
-	return newPacket(t, "Destination", name, "DestType", queue, "SessionID", d.session)
+	c.tell(newPacket(openmq.Start))
+	return &driver{client: c, producers: map[string]int64{}, last: d.last}, nil
 }
 
 func (d *driver) Send(name, text string) error {
 	if d.producers[name] == 0 {
-		reply, err := d.do(d.link(openmq.AddProducer, name))
+		reply, err := d.do(d.link(openmq.AddProducer, name, queue))
 		if err != nil {
 			return err
 		}
@@ -96,9 +88,7 @@ func (d *driver) Send(name, text string) error {
 }
 
 func (d *driver) Consume(name string, n int) error {
-	p := d.link(openmq.AddConsumer, name)
-	p.Properties.AddInt("JMQSize", int32(n))
-	reply, err := d.do(p)
+	reply, err := d.do(d.link(openmq.AddConsumer, name, queue, "Size", n))
 	d.consumers = append(d.consumers, long(reply, "ConsumerID"))
 	return err
 }
@@ -106,7 +96,7 @@ func (d *driver) Consume(name string, n int) error {
 func (*driver) Drain(int) error { return errors.ErrUnsupported }
 
 func (d *driver) Browse(name string) (texts []string, err error) {
-	list, err := d.do(d.link(openmq.Browse, name))
+	list, err := d.do(d.link(openmq.Browse, name, queue))
 	if err != nil {
 		return nil, err
 	}

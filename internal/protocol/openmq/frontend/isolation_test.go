@@ -21,22 +21,19 @@ func TestUsersStayWithinTheirGrants(t *testing.T) {
 // intruder has one session.
 type intruder struct {
 	*client
-	u       *gatewaytest.User
-	session int64
+	u *gatewaytest.User
 	// These are the latest IDs. tx is 0 outside a transaction, and last is the local one before.
 	producer, consumer, tx, last int64
 }
 
 func (x *intruder) Connect(w *gatewaytest.Wire) error {
-	c, err := dial(w, x.client)
+	c, err := dialSession(w, x.client)
 	if err != nil {
 		return err
 	}
 	x.client, x.tx = c, 0
-	reply, err := x.call(newPacket(openmq.CreateSession))
-	x.session = long(reply, "SessionID")
 	x.tell(newPacket(openmq.Start))
-	return err
+	return nil
 }
 
 func (x *intruder) Moves() map[string]func() error {
@@ -55,8 +52,8 @@ func (x *intruder) Moves() map[string]func() error {
 		"close":        func() error { return x.do(newPacket(openmq.DeleteConsumer, "ConsumerID", x.consumer)) },
 		"unsubscribe":  func() error { return x.do(newPacket(openmq.DeleteConsumer, "DurableName", name)) },
 		"client ID":    func() error { return x.do(newPacket(openmq.SetClientID, "ClientID", id)) },
-		"create":       func() error { return x.do(x.about(openmq.CreateDestination, u.Address(), x.kind())) },
-		"destroy":      func() error { return x.do(x.about(openmq.DestroyDestination, u.TemporaryName(), x.kind())) },
+		"create":       func() error { return x.do(x.link(openmq.CreateDestination, u.Address(), x.kind())) },
+		"destroy":      func() error { return x.do(x.link(openmq.DestroyDestination, u.TemporaryName(), x.kind())) },
 		"outcome":      func() error { return x.do(step(openmq.VerifyTransaction, x.anyTransaction())) },
 		"recover":      func() error { return x.do(newPacket(openmq.RecoverTransaction, "XAFlags", openmq.XAStartScan)) },
 		"XA start":     func() error { return x.work(0) },
@@ -78,17 +75,13 @@ func (x *intruder) kind() int {
 	return gatewaytest.Pick(x.u, queue, queue, queue, topic, temporaryQueue)
 }
 
-func (x *intruder) about(t openmq.Type, name string, kind int, more ...any) *openmq.Packet {
-	return newPacket(t, append([]any{"Destination", name, "DestType", kind, "SessionID", x.session}, more...)...)
-}
-
 func (x *intruder) anyTransaction() int64 {
 	return gatewaytest.Pick(x.u, x.last, x.u.Other().(*intruder).last)
 }
 
 func (x *intruder) send() error {
 	name := x.u.Address()
-	reply, err := x.call(x.about(openmq.AddProducer, name, x.kind()))
+	reply, err := x.call(x.link(openmq.AddProducer, name, x.kind()))
 	if err != nil {
 		return err
 	}
@@ -102,7 +95,7 @@ func (x *intruder) sendOver(producer int64, name string) error {
 }
 
 func (x *intruder) addConsumer(name string, kind int, more ...any) error {
-	reply, err := x.call(x.about(openmq.AddConsumer, name, kind, more...))
+	reply, err := x.call(x.link(openmq.AddConsumer, name, kind, more...))
 	x.consumer = cmp.Or(long(reply, "ConsumerID"), x.consumer)
 	return errors.Join(err, x.settle())
 }
@@ -130,7 +123,7 @@ func (x *intruder) settle() (err error) {
 }
 
 func (x *intruder) browse() error {
-	list, err := x.call(x.about(openmq.Browse, x.u.Address(), x.kind()))
+	list, err := x.call(x.link(openmq.Browse, x.u.Address(), x.kind()))
 	if err != nil {
 		return err
 	}
@@ -141,7 +134,7 @@ func (x *intruder) browse() error {
 
 func (x *intruder) verify() error {
 	name := x.u.Address()
-	err := x.do(x.about(openmq.VerifyDestination, name, queue))
+	err := x.do(x.link(openmq.VerifyDestination, name, queue))
 	if err == nil && !command.IsTemporary(name) {
 		x.u.Needs(command.PermBrowse, name, "created a browser")
 	}
@@ -150,7 +143,7 @@ func (x *intruder) verify() error {
 
 func (x *intruder) createTemporary() error {
 	name := gatewaytest.Pick(x.u, x.u.TemporaryName(), x.u.TemporaryName(), openmq.TemporaryQueuePrefix+"10.0.0.1/1")
-	if err := x.do(x.about(openmq.CreateDestination, name, temporaryQueue)); err != nil {
+	if err := x.do(x.link(openmq.CreateDestination, name, temporaryQueue)); err != nil {
 		return err
 	}
 	return x.addConsumer(name, temporaryQueue)
