@@ -13,6 +13,8 @@ import java.util.Map;
 abstract class Vendor {
     private final Map<String, ConnectionFactory> factories = new HashMap<>();
     private final Map<String, Connection> shared = new HashMap<>();
+    /** Guards the broker's slow start, which must not hold up the programs that run on OncemQ. */
+    private final Object starting = new Object();
     private String broker;
 
     /** Starts the broker in this JVM, on loopback and without fsync. */
@@ -31,13 +33,15 @@ abstract class Vendor {
     abstract List<Map.Entry<String, Integer>> extraModes();
 
     /** Returns the address of the real broker, which the first call starts. */
-    final synchronized String broker() throws Exception {
-        if (broker == null) {
-            int port = freePort();
-            start(port);
-            broker = "127.0.0.1:" + port;
+    final String broker() throws Exception {
+        synchronized (starting) {
+            if (broker == null) {
+                int port = freePort();
+                start(port);
+                broker = "127.0.0.1:" + port;
+            }
+            return broker;
         }
-        return broker;
     }
 
     final synchronized ConnectionFactory factory(String address, String settings) throws JMSException {
