@@ -13,8 +13,8 @@ type demand struct {
 	address         *address
 	messages, bytes int64
 	largest         uint32 // size of the largest message
-	// values holds, for each last-value key, the size of the command's latest message with that key. It is nil
-	// for a command with one message, which cannot replace a message of its own.
+	// values holds, for each last-value key, the size of the transaction's latest message with that key. It is
+	// nil outside a transaction, because a single message has no earlier one to replace.
 	values map[valueHash]uint32
 }
 
@@ -66,7 +66,8 @@ func (am *admission) refusing(a *address) bool {
 }
 
 // checkDemand returns why an address has no capacity for d, or nil if it has. credited is true if the sender
-// can be throttled by withholding credit, in which case when-full=hold accepts the messages.
+// can be throttled by withholding credit. The policy when-full=hold then accepts these messages beyond the
+// limit, and gives the sender no further credit.
 func (am *admission) checkDemand(d *demand, credited bool) *command.Refusal {
 	a := d.address
 	r := am.policies.rulesOf(a)

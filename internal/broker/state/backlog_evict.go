@@ -6,10 +6,10 @@ import "github.com/oncemq/oncemq/internal/broker/state/seqnum"
 // ones at the end of each log entry, after dispatch. A subscription stays in addressTable.toDispatch for as
 // long as it is over its limit.
 //
-// Two kinds of message can be evicted. An unread message is at or after the subscription's cursor. An idle
-// message has a delivery record but no link: it was returned, or is delayed or in back-off. mi is the slab
-// index of a message, and 0 means none. A step is the unit in which the work of a log entry is limited, roughly
-// the cost of touching one message.
+// Two kinds of message can be evicted. An unread message was never delivered: it is at or after the cursor that
+// the subscription keeps for its priority. An idle message has a delivery record but no link: a consumer has
+// given it back, or it is delayed or in back-off. mi is the slab index of a message, and 0 means none. A step
+// is the unit in which the work of a log entry is limited, roughly the cost of touching one message.
 //
 // coversAllStates is true from feature level 3 on (legacy.go).
 
@@ -26,7 +26,8 @@ func (bl *backlog) overLimit(s *subscription) bool {
 		n, bytes = s.sizeLevel2()
 	case a.sweep != nil: // a job is applying changed policies, and may remove enough messages
 		return false
-	case s.purging() || s.discarding() || len(s.purgedReturns) > 0: // the bytes still include purged messages
+	case s.purging() || s.discarding() || len(s.purgedReturns) > 0:
+		// The count of bytes still includes purged messages, so the limit on bytes is suspended.
 		bytes = 0
 	}
 	r := bl.policies.rulesOf(a)
@@ -51,7 +52,8 @@ func (bl *backlog) victim(s *subscription, budget int) (mi uint32, steps int) {
 }
 
 // unreadVictim returns the sequence number of the oldest unread message of the lowest priority, or 0 if there
-// is none. It advances that cursor past any gaps. done is false if the budget ran out first.
+// is none. It advances that priority's cursor past messages that are already taken or gone. done is false if
+// the budget ran out first.
 func (bl *backlog) unreadVictim(s *subscription, budget int) (seq uint64, steps int, done bool) {
 	for at := len(s.priorities) - 1; at >= 0; at-- {
 		if s.unreadIn(at) != 0 {
@@ -79,13 +81,14 @@ func (bl *backlog) idleVictim(s *subscription) (seq uint64, ok bool) {
 }
 
 // idleHeap orders a subscription's idle messages for eviction. Removal is lazy, so it may have stale entries.
-// Work on the heap must cost no steps: all nodes must count the same steps, and a restarted node rebuilds the
-// heap without the stale entries.
+//
+// Work on the heap is never charged as steps. A restarted node rebuilds the heap without the stale entries, so
+// it would count fewer steps than the other nodes, and evict different messages within the same budget.
 type idleHeap struct {
 	heap seqnum.Heap // results of seqnum.EvictionKey
-	// all is true once the heap includes the returned messages. Until the first eviction it has only the
-	// delayed messages, which are in no other list. Subscriptions that never evict thus avoid keeping their
-	// returned messages in a second heap.
+	// all is true once the heap includes the messages that consumers gave back, also those that exclude some
+	// links. Until the first eviction, the heap has only the messages that are delayed or in back-off, which
+	// are in no other list. Subscriptions that never evict thus avoid a second heap of their returned messages.
 	all bool
 }
 
