@@ -33,6 +33,9 @@ type conn struct {
 	postponed []*consumer
 	catalog   catalog
 	clientID  string
+	// jms is set if the client is a JMS connection, and not a program of the core API. Artemis 2.57 marks only the
+	// connection's first session, so this is no property of a session.
+	jms bool
 
 	// consumers counts those of all sessions. backlog and assembling count their bytes of waiting packets and of
 	// incomplete large messages.

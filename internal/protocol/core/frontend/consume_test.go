@@ -45,7 +45,8 @@ func TestRollbackCountsOnlyWhatTheApplicationHasSeen(t *testing.T) {
 			r.fill("q", "1", "2", "3")
 			s := r.consumer(core.Newest, c.mode, "q")
 			if c.jms {
-				r.ok(s.call(&core.Metadata{Key: jmsSessionKey, WantsReply: true}))
+				marked, err := s.c.open(autoAck) // a client need not mark every session
+				r.ok(errors.Join(err, marked.call(&core.Metadata{Key: jmsSessionKey, WantsReply: true})))
 			}
 			s.post(ack(r.expect(s, "1", "2", "3")[0]))
 			r.ok(s.rollback(c.lastAsDelivered))

@@ -27,7 +27,6 @@ type session struct {
 	channel int64
 	mode    mode
 	closed  bool
-	jms     bool // it serves a JMS session, and not a program of the core API
 	// latest counts the blocking calls that have arrived. current is its value for the packet that is being handled.
 	latest, current uint64
 
@@ -152,13 +151,13 @@ func (s *session) close() {
 	})
 }
 
-// The metadata keys with which a JMS client marks each of its sessions, and gives its client ID.
+// The metadata keys with which a JMS client marks a session, and gives its client ID.
 const jmsSessionKey, clientIDKey = "jms-session", "jms-client-id"
 
-// onMetadata notes a JMS session or claims a client ID. Other metadata only labels a session in Artemis's console.
+// onMetadata notes a JMS client or claims a client ID. Other metadata only labels a session in Artemis's console.
 func (s *session) onMetadata(p *core.Metadata) {
 	c, request := s.c, s.beginIf(p.WantsReply)
-	s.jms = s.jms || p.Key == jmsSessionKey
+	c.jms = c.jms || p.Key == jmsSessionKey
 	switch {
 	case p.Key != clientIDKey && p.Unique:
 		request.finish(unsupported("unique session metadata other than %s", clientIDKey))

@@ -69,7 +69,7 @@ func (t *transaction) rollback(lastAsDelivered bool) {
 	// In JMS's CLIENT_ACKNOWLEDGE, the client has acknowledged every message that the application has seen, so the next
 	// one is only prefetched. INDIVIDUAL_ACKNOWLEDGE has the same mode on the wire, but its acknowledgements never wait
 	// for a commit. A program of the core API acknowledges for itself, and means what it asks for.
-	onlyPrefetched := s.jms && len(s.consumers.uncommitted) > 0
+	onlyPrefetched := s.c.jms && len(s.consumers.uncommitted) > 0
 	s.consumers.giveBack(lastAsDelivered && !onlyPrefetched)
 	s.consumers.settleAcked(failed)
 	if s.mode.xa {
