@@ -22,6 +22,9 @@ type Node struct {
 	Epoch   command.Epoch
 	// Now is the wall-clock time of the next entry, in milliseconds. It must not go back.
 	Now int64
+	// Browsers holds the unanswered browse requests, and BrowseRequests counts all that were ever queued.
+	Browsers       []Browser
+	BrowseRequests int
 
 	keys          keys
 	index, number uint64
@@ -30,7 +33,7 @@ type Node struct {
 // New starts a cluster at a feature level.
 func New(level uint32) *Node {
 	n := &Node{Machine: state.New(0), Now: Start, keys: keys{}}
-	n.apply(command.Record{Body: encode(
+	n.apply(0, command.Record{Body: encode(
 		&command.ClusterInit{Cluster: [16]byte{1}, Timeline: 1, Voters: []command.NodeID{1}, Level: level},
 		&command.NodeUp{Node: 1, Nonce: [16]byte{1}, Announcement: command.Announcement{Level: command.Level}},
 	)})
@@ -51,23 +54,35 @@ func (n *Node) Apply(commands ...command.Command) []command.Effect {
 }
 
 // ApplyEncoded is Apply for the body of a record.
-func (n *Node) ApplyEncoded(body []byte) []command.Effect {
-	n.number++
-	return n.apply(command.Record{Node: 1, Epoch: n.Epoch, Number: n.number, Body: body})
+func (n *Node) ApplyEncoded(body []byte) []command.Effect { return n.ApplyEntry(n.Now-Start, body) }
+
+// ApplyEntry applies one entry with the given uptime in milliseconds, and a record for each body. Without bodies, it
+// applies a tick.
+func (n *Node) ApplyEntry(uptime int64, bodies ...[]byte) []command.Effect {
+	if len(bodies) == 0 {
+		return n.apply(uptime, command.Record{Body: encode(&command.Tick{})})
+	}
+	var records []command.Record
+	for _, body := range bodies {
+		n.number++
+		records = append(records, command.Record{Node: 1, Epoch: n.Epoch, Number: n.number, Body: body})
+	}
+	return n.apply(uptime, records...)
 }
 
 // Due reports whether the machine wants a tick now.
 func (n *Node) Due() bool { return n.Machine.Next().Now(n.Now, n.Now-Start) }
 
 // Tick applies an entry that only lets the machine work, and returns its effects.
-func (n *Node) Tick() []command.Effect {
-	return n.apply(command.Record{Body: encode(&command.Tick{})})
-}
+func (n *Node) Tick() []command.Effect { return n.ApplyEntry(n.Now - Start) }
 
-func (n *Node) apply(r command.Record) []command.Effect {
+func (n *Node) apply(uptime int64, records ...command.Record) []command.Effect {
 	n.index++
-	entry := command.AppendEntry(nil, command.EntryHeader{Wall: n.Now, Uptime: n.Now - Start})
-	effects, err := n.Machine.Apply(n.index, command.AppendRecord(entry, r), n.keys, nil)
+	entry := command.AppendEntry(nil, command.EntryHeader{Wall: n.Now, Uptime: uptime})
+	for _, r := range records {
+		entry = command.AppendRecord(entry, r)
+	}
+	effects, err := n.Machine.Apply(n.index, entry, n.keys, nil)
 	if err != nil {
 		panic(err)
 	}
@@ -100,6 +115,55 @@ func (n *Node) Message(dst []byte, inc command.Incarnation, position uint64) ([]
 		err = command.ErrNoMessage
 	}
 	return dst, err
+}
+
+// Holds reports whether a queue throttles its senders. For incarnation 0, it reports whether any queue does.
+func (n *Node) Holds(inc command.Incarnation) bool {
+	throttled := n.Machine.Throttled()
+	return slices.Contains(throttled, inc) || inc == 0 && len(throttled) > 0
+}
+
+// Level returns the cluster's feature level.
+func (n *Node) Level() uint32 {
+	level, _ := n.Machine.Level()
+	return level
+}
+
+// Owes reports whether the machine has messages left to dispatch.
+func (n *Node) Owes() bool { return n.Machine.DispatchPending() }
+
+// Browser is a browse request with the function that receives its answer.
+type Browser struct {
+	*state.Browser
+	Done func(*command.BrowseSlice)
+}
+
+// Browse queues a request for AnswerBrowsers in place of the link's previous one. A limit of 0 only cancels that one.
+func (n *Node) Browse(q command.Browse, done func(*command.BrowseSlice)) error {
+	n.Browsers = slices.DeleteFunc(n.Browsers, func(b Browser) bool { return b.Local == q.Local && b.Link == q.Link })
+	b, err := state.NewBrowser(q)
+	if err == nil && q.Limit > 0 {
+		n.Browsers = append(n.Browsers, Browser{b, done})
+		n.BrowseRequests++
+	}
+	return err
+}
+
+// AnswerBrowsers answers the browse requests that have a result, and reports whether it did any work.
+func (n *Node) AnswerBrowsers() (worked bool) {
+	list := n.Browsers
+	n.Browsers = nil
+	for _, b := range list {
+		s, _ := n.Machine.Slice(b.Browser)
+		if b.Wait && s.Incarnation != 0 && len(s.Messages) == 0 {
+			b.After, worked = s.Next, worked || s.More
+			n.Browsers = append(n.Browsers, b)
+			continue
+		}
+		worked = true
+		b.Done(&s)
+	}
+	return worked
 }
 
 // Bodies counts the stored message bodies.

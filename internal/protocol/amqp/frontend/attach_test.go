@@ -8,6 +8,7 @@ import (
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // An invalid or unsupported attach is refused with a null terminus and a Detach with the error. It is never
@@ -92,7 +93,7 @@ func TestRefusedAttaches(t *testing.T) {
 			if got := p.refusal(tc.a); got != tc.want {
 				t.Fatalf("refused with %q, want %s", got, tc.want)
 			}
-			if n := len(r.log.m.Queues()); n != 0 {
+			if n := len(r.log.Machine.Queues()); n != 0 {
 				t.Fatal("a queue was created")
 			}
 			if p.fe.Usage().Consumers+p.fe.Usage().Producers+len(p.amqp.names) != 0 {
@@ -105,9 +106,7 @@ func TestRefusedAttaches(t *testing.T) {
 	null := senderAttach("s", "")
 	null.Target = nil
 	l, err := p.begin().Attach(*null)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	p.wantDetached(l, amqp.ErrCondInvalidField)
 }
 
@@ -146,9 +145,7 @@ func TestStolenLink(t *testing.T) {
 	other := r.open("b")
 	other.attach(other.begin(), receiverAttach("same", "q"))
 	l, err := s2.Attach(*receiverAttach("same", "q"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	p.wantDetached(old, amqp.ErrCondStolen)
 	r.pump()
 	if !l.Attached() {

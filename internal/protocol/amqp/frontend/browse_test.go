@@ -11,6 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 func copying(a *amqp.Attach) { a.Source.DistributionMode = amqp.DistributionCopy }
@@ -28,9 +29,7 @@ func numbers(a, b int) (list []string) {
 // drainNow requests a drain, and checks that the node returns the credit.
 func (p *pair) drainNow(l *engine.Link, credit uint32) {
 	p.r.t.Helper()
-	if err := l.SetCredit(credit, true); err != nil {
-		p.r.t.Fatal(err)
-	}
+	testkit.Must(p.r.t, l.SetCredit(credit, true))
 	p.find(engine.Drained)
 	if l.Credit() != 0 {
 		p.r.t.Fatalf("%d credits are left after a drain", l.Credit())
@@ -71,9 +70,7 @@ func TestBrowserLeavesEverything(t *testing.T) {
 			if bl.Unsettled() != 0 || !all[0].d.Settled {
 				t.Fatalf("%T: we don't settle", state)
 			}
-			if err := bl.SetCredit(5, false); err != nil {
-				t.Fatal(err)
-			}
+			testkit.Must(t, bl.SetCredit(5, false))
 			b.want("3")
 			if r.log.bodies != bodies {
 				t.Fatalf("%T: %d records for a browser", state, r.log.bodies-bodies)
@@ -103,9 +100,7 @@ func TestBrowserDrain(t *testing.T) {
 		c, _ := r.fill("q", numbers(0, n)...)
 		s := c.begin(func(b *amqp.Begin) { b.IncomingWindow = window })
 		l := c.receiver(s, "q", 0, copying, presettled)
-		if err := l.SetCredit(uint32(n+10), true); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, l.SetCredit(uint32(n+10), true))
 		r.pump()
 		c.want(strings.Join(numbers(0, n), " "))
 		c.find(engine.Drained)
@@ -124,16 +119,12 @@ func TestBrowserDrainByCredit(t *testing.T) {
 	r := newRig(t)
 	c, s := r.fill("q", "1", "2", "3")
 	l := c.receiver(s, "q", 0, copying, presettled)
-	if err := l.SetCredit(2, true); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, l.SetCredit(2, true))
 	c.want("1 2")
 	if l.Credit() != 0 {
 		t.Fatalf("%d credits are left", l.Credit())
 	}
-	if err := l.SetCredit(2, false); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, l.SetCredit(2, false))
 	c.want("3")
 }
 
@@ -148,9 +139,7 @@ func TestBrowserSeesItsConnection(t *testing.T) {
 	m.d.Dispose(&amqp.Accepted{}, true)
 	r.pump()
 	bl := c.mustAttach(s, "b", copying)
-	if err := bl.SetCredit(10, true); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, bl.SetCredit(10, true))
 	r.reads()
 	r.log.held = false
 	c.want("2")
@@ -161,9 +150,7 @@ func TestBrowserSeesItsConnection(t *testing.T) {
 	r.log.held = true
 	held.d.Dispose(&amqp.Accepted{}, true)
 	again := c.mustAttach(s, "again", copying)
-	if err := again.SetCredit(10, true); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, again.SetCredit(10, true))
 	r.reads()
 	r.log.held = false
 	c.want("")
@@ -193,9 +180,7 @@ func TestBrowserDrainsAgain(t *testing.T) {
 	l := c.receiver(s, "q", 0, copying, presettled)
 	r.log.held = true
 	for credit := range uint32(2) {
-		if err := l.SetCredit(5+credit, true); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, l.SetCredit(5+credit, true))
 		r.pump()
 	}
 	if len(r.log.barriers) != 1 {
@@ -220,9 +205,7 @@ func (p *pair) mustAttach(s *engine.Session, name string, change ...func(*amqp.A
 		f(a)
 	}
 	l, err := s.Attach(*a)
-	if err != nil {
-		p.r.t.Fatal(err)
-	}
+	testkit.Must(p.r.t, err)
 	return l
 }
 
@@ -235,35 +218,31 @@ func TestBrowserWaits(t *testing.T) {
 	c.want("1")
 	p := r.open("filler2")
 	out := p.sender(p.begin(), "q")
-	bodies, requests := r.log.bodies, r.log.browseRequests
+	bodies, requests := r.log.bodies, r.log.BrowseRequests
 	r.wait(3e9)
-	if r.log.bodies != bodies || r.log.browseRequests != requests {
-		t.Fatalf("an idle browser made %d records and asked %d times", r.log.bodies-bodies, r.log.browseRequests-requests)
+	if r.log.bodies != bodies || r.log.BrowseRequests != requests {
+		t.Fatalf("an idle browser made %d records and asked %d times", r.log.bodies-bodies, r.log.BrowseRequests-requests)
 	}
 	p.sendText(out, "2", "3")
 	c.want("2 3")
 	c.drainNow(l, 5) // replaces the pending request
 	p.sendText(out, "4")
 	c.want("")
-	if err := l.SetCredit(5, false); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, l.SetCredit(5, false))
 	c.want("4")
 	bodies = r.log.bodies
-	if err := l.Detach(true, nil); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, l.Detach(true, nil))
 	r.pump()
 	if r.log.bodies != bodies {
 		t.Fatal("a browser's end went to the log")
 	}
-	if n := len(r.log.browsers); n != 0 {
+	if n := len(r.log.Browsers); n != 0 {
 		t.Fatalf("%d browse requests wait for a browser that is gone", n)
 	}
 	c.receiver(s, "q", 10, copying, presettled)
 	c.want("1 2 3 4")
 	c.lose(command.EndReset)
-	if n := len(r.log.browsers); n != 0 {
+	if n := len(r.log.Browsers); n != 0 {
 		t.Fatalf("%d browse requests wait for a connection that is gone", n)
 	}
 }
@@ -274,27 +253,23 @@ func TestBrowserLateAnswer(t *testing.T) {
 	c, s := r.fill("q")
 	l := c.receiver(s, "q", 10, copying, presettled)
 	r.pump()
-	if len(r.log.browsers) != 1 {
+	if len(r.log.Browsers) != 1 {
 		t.Fatal("it doesn't wait")
 	}
 	p := r.open("filler2")
 	out := p.sender(p.begin(), "q")
 	var late *command.BrowseSlice
-	b := r.log.browsers[0]
-	done := b.done
-	b.done = func(s *command.BrowseSlice) { late = s }
+	b := &r.log.Browsers[0]
+	done := b.Done
+	b.Done = func(s *command.BrowseSlice) { late = s }
 	p.sendText(out, "1", "2")
 	if late == nil {
 		t.Fatal("no answer")
 	}
-	if err := l.SetCredit(10, true); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, l.SetCredit(10, true))
 	c.want("1 2")
 	done(late)
-	if err := l.SetCredit(10, false); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, l.SetCredit(10, false))
 	c.want("")
 }
 
@@ -327,9 +302,7 @@ func TestBrowserSelector(t *testing.T) {
 	if src := l.Remote().Source; src.DistributionMode != amqp.DistributionCopy || len(src.Filter) != 1 {
 		t.Fatalf("the answer's source is %+v", src)
 	}
-	if err := l.SetCredit(10, true); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, l.SetCredit(10, true))
 	c.want("999 1999 2999")
 	c.find(engine.Drained)
 	if l.Credit() != 0 {
@@ -348,9 +321,7 @@ func TestBrowserSkipsMessagesThatAreGone(t *testing.T) {
 	r.pump()
 	c.find(engine.LinkAttached)
 	c.stuck = true
-	if err := l.SetCredit(10, false); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, l.SetCredit(10, false))
 	r.pump()
 	other := r.open("other")
 	other.receiver(other.begin(), "q", 2)
@@ -382,9 +353,7 @@ func TestBrowserCreatesItsQueue(t *testing.T) {
 	p := r.open("filler")
 	p.sendText(p.sender(p.begin(), "q"), "1")
 	c.want("1")
-	if err := l.Detach(true, nil); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, l.Detach(true, nil))
 	r.pump()
 	delete(may, command.PermCreate)
 	c.events = nil
@@ -436,9 +405,7 @@ func TestBrowserShowsWhatHasChanged(t *testing.T) {
 		DeliveryFailed: true, MessageAnnotations: message.Map{{Key: message.Symbol("x-opt-a"), Value: "b"}},
 	}, true)
 	r.pump()
-	if err := l.Detach(true, nil); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, l.Detach(true, nil))
 	r.pump()
 	c.receiver(s, "q", 5, copying)
 	m := c.want("m")[0]
@@ -456,9 +423,7 @@ func TestBrowserUnsettledBound(t *testing.T) {
 	c, _ := r.fill("q", numbers(0, gateway.MaxUnsettled+2)...)
 	s := c.begin(func(b *amqp.Begin) { b.IncomingWindow = 1 << 20 })
 	l := c.receiver(s, "q", 0, copying)
-	if err := l.SetCredit(gateway.MaxUnsettled+100, true); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, l.SetCredit(gateway.MaxUnsettled+100, true))
 	all := c.received()
 	c.find(engine.Drained) // the drain ends at the limit
 	if len(all) != gateway.MaxUnsettled {
@@ -466,8 +431,6 @@ func TestBrowserUnsettledBound(t *testing.T) {
 	}
 	all[len(all)-1].d.DisposeThrough(&amqp.Accepted{}, true)
 	r.pump()
-	if err := l.SetCredit(2, true); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, l.SetCredit(2, true))
 	c.want(strings.Join(numbers(gateway.MaxUnsettled, gateway.MaxUnsettled+2), " "))
 }

@@ -16,12 +16,16 @@ import (
 
 func TestGatewayConformance(t *testing.T) {
 	t.Parallel()
-	gatewaytest.Run(t, gatewaytest.Driver{
+	gatewaytest.Run(t, suiteDriver())
+}
+
+func suiteDriver() gatewaytest.Driver {
+	return gatewaytest.Driver{
 		Adapter: New(Config{IdleTimeout: time.Hour}).Codec,
 		Dial: func(w *gatewaytest.Wire, name string) (gatewaytest.Client, error) {
 			return (&suiteClient{name: name}).Reconnect(w)
 		},
-	})
+	}
 }
 
 // suiteClient is the suite's AMQP client. Like OncemQ's own client, it has a resumable session and numbered

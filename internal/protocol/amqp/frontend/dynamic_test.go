@@ -8,6 +8,7 @@ import (
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // dynamicSource returns the Attach of a receiver that creates a temporary queue. change may be nil.
@@ -60,18 +61,14 @@ func TestDynamicTermini(t *testing.T) {
 			t.Fatalf("%+v", source)
 		}
 		wantLifetime(t, source.DynamicNodeProperties, amqp.DeleteOnClose)
-		if err := l.SetCredit(5, false); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, l.SetCredit(5, false))
 		to := other.sender(other.begin(), source.Address.V)
 		other.sendText(to, "a", "b")
 		r.pump()
 		p.want("a b")
-		if err := l.Detach(closed, nil); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, l.Detach(closed, nil))
 		r.pump()
-		if n := len(r.log.m.Queues()); n != 0 {
+		if n := len(r.log.Machine.Queues()); n != 0 {
 			t.Fatalf("closed %v: %d queues are left", closed, n)
 		}
 		other.wantDetached(to, amqp.ErrCondResourceDeleted)
@@ -88,11 +85,9 @@ func TestDynamicTermini(t *testing.T) {
 	p.sendText(l, "by the link itself")
 	r.pump()
 	r.wantDepth(target.Address.V, "1/0")
-	if err := s.End(nil); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, s.End(nil))
 	r.pump()
-	if n := len(r.log.m.Queues()); n != 0 {
+	if n := len(r.log.Machine.Queues()); n != 0 {
 		t.Fatalf("%d queues are left", n)
 	}
 }
@@ -117,9 +112,7 @@ func TestDynamicTopic(t *testing.T) {
 	other.sendText(to, "a", "b")
 	r.pump()
 	p.want("a a b b")
-	if err := l.Detach(true, nil); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, l.Detach(true, nil))
 	r.pump()
 	other.wantDetached(to, amqp.ErrCondResourceDeleted)
 	m, ev := p.attach(s, dynamicSource(func(x *amqp.Source) {
@@ -128,18 +121,14 @@ func TestDynamicTopic(t *testing.T) {
 	source := ev.Attach.Source
 	wantLifetime(t, source.DynamicNodeProperties, amqp.DeleteOnNoLinks)
 	to = other.sender(other.begin(), source.Address.V)
-	if err := m.Detach(true, nil); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, m.Detach(true, nil))
 	r.pump()
-	if n := len(r.log.m.Queues()); n != 1 {
+	if n := len(r.log.Machine.Queues()); n != 1 {
 		t.Fatalf("%d nodes, one is in use", n)
 	}
-	if err := to.Detach(true, nil); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, to.Detach(true, nil))
 	r.pump()
-	if n := len(r.log.m.Queues()); n != 0 {
+	if n := len(r.log.Machine.Queues()); n != 0 {
 		t.Fatalf("%d nodes are left", n)
 	}
 }
@@ -174,14 +163,12 @@ func TestTemporaryQueueOfAnother(t *testing.T) {
 	p.receiver(s, name, 1, func(a *amqp.Attach) { a.Source.Capabilities = []message.Symbol{amqp.CapTemporaryQueue} })
 	r.pump()
 	p.want("x")
-	if err := l.Detach(true, nil); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, l.Detach(true, nil))
 	r.pump()
 	d = send()
 	r.pump()
 	wantRejected(t, d, amqp.ErrCondNotFound)
-	if n := len(r.log.m.Queues()); n != 0 {
+	if n := len(r.log.Machine.Queues()); n != 0 {
 		t.Fatalf("%d queues", n)
 	}
 }

@@ -80,7 +80,7 @@ func FuzzServerConn(f *testing.F) {
 				n := p.fe.Input(pending, r.now)
 				pending = pending[n:]
 				p.fe.Flush(r.now)
-				r.log.step(t)
+				r.log.step()
 				p.fe.Flush(r.now)
 				out = append(out, p.fe.TakeOutput(nil, r.now)...)
 				p.fe.Flush(r.now)
@@ -101,9 +101,9 @@ func FuzzServerConn(f *testing.F) {
 			t.Fatalf("ended without Close: % x", out)
 		}
 		for range 3 {
-			r.log.step(t)
+			r.log.step()
 		}
-		if n := len(r.log.m.Connections()); n != 0 {
+		if n := len(r.log.Machine.Connections()); n != 0 {
 			t.Fatalf("%d connections stay in the log", n)
 		}
 	})

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"testing"
-	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
@@ -16,12 +15,7 @@ import (
 
 func TestUsersStayWithinTheirGrants(t *testing.T) {
 	t.Parallel()
-	gatewaytest.RunIsolation(t, gatewaytest.Driver{
-		Adapter: New(Config{IdleTimeout: time.Hour}).Codec,
-		Dial: func(w *gatewaytest.Wire, name string) (gatewaytest.Client, error) {
-			return (&suiteClient{name: name}).Reconnect(w)
-		},
-	}, func(u *gatewaytest.User) gatewaytest.Intruder {
+	gatewaytest.RunIsolation(t, suiteDriver(), func(u *gatewaytest.User) gatewaytest.Intruder {
 		id, _ := u.Subscription()
 		return &intruder{suiteClient: &suiteClient{name: id}, u: u}
 	})

@@ -10,6 +10,7 @@ import (
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // Open offers only the supported capabilities, and lists the other nodes.
@@ -75,7 +76,7 @@ func TestFramesPipelinedAfterOpenWait(t *testing.T) {
 	}
 	r.log.held = false
 	for range 5 {
-		r.log.step(t)
+		r.log.step()
 		n += p.fe.Input(b[n:], r.now)
 		p.fe.Flush(r.now)
 	}
@@ -88,9 +89,7 @@ func TestFramesPipelinedAfterOpenWait(t *testing.T) {
 	var names []string
 	for len(out) > 0 {
 		f, n, err := amqp.DecodeFrame(out, amqp.FrameLimits{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		names, out = append(names, amqp.NameOf(f.Body)), out[n:]
 	}
 	if len(names) != 4 || names[0] != "open" || names[1] != "begin" || names[2] != "attach" || names[3] != "transfer" {
@@ -115,7 +114,7 @@ func TestOpenTimeout(t *testing.T) {
 	}
 	r.log.held = false
 	r.pump()
-	if n := len(r.log.m.Connections()); n != 0 {
+	if n := len(r.log.Machine.Connections()); n != 0 {
 		t.Fatalf("%d connections stay in the log", n)
 	}
 }
@@ -213,7 +212,7 @@ func TestIdleTimeout(t *testing.T) {
 		t.Fatal("still open")
 	}
 	r.pump()
-	if n := len(r.log.m.Connections()); n != 0 {
+	if n := len(r.log.Machine.Connections()); n != 0 {
 		t.Fatal("still in the log")
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // durableAs makes a receiver ask for a durable subscription with the given name.
@@ -24,12 +25,8 @@ func TestQualifiedAddresses(t *testing.T) {
 	p := r.open("app")
 	s := p.begin()
 	l := p.receiver(s, "t", 0, durableAs("sub"))
-	if err := l.Detach(false, nil); err != nil {
-		t.Fatal(err)
-	}
-	if err := s.End(nil); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, l.Detach(false, nil))
+	testkit.Must(t, s.End(nil))
 	to := p.sender(p.begin(), "topic://t")
 	p.sendText(to, "1", "2", "3")
 	r.pump()
@@ -39,9 +36,7 @@ func TestQualifiedAddresses(t *testing.T) {
 		a.Source.Capabilities = []message.Symbol{amqp.CapQueue}
 	})
 	other.want("1 2 3")
-	if err := browser.Detach(true, nil); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, browser.Detach(true, nil))
 	for _, kind := range []message.Symbol{amqp.CapQueue, amqp.CapTopic} {
 		l := other.receiver(x, "t::app.sub", 1, func(a *amqp.Attach) {
 			a.Name, a.Source.Capabilities = string(kind), []message.Symbol{kind}
@@ -49,9 +44,7 @@ func TestQualifiedAddresses(t *testing.T) {
 		r.pump()
 		got := other.want(map[message.Symbol]string{amqp.CapQueue: "1", amqp.CapTopic: "2"}[kind])
 		got[0].d.Dispose(&amqp.Accepted{}, true)
-		if err := l.Detach(true, nil); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, l.Detach(true, nil))
 		r.pump()
 	}
 	p.receiver(p.begin(), "t", 5, durableAs("sub"))
@@ -93,7 +86,7 @@ func TestQualifiedRefusals(t *testing.T) {
 			t.Errorf("%+v %+v: refused with %q, want %s", tc.a.Source, tc.a.Target, got, tc.want)
 		}
 	}
-	if n := len(r.log.m.Queues()); n != 1 {
+	if n := len(r.log.Machine.Queues()); n != 1 {
 		t.Fatalf("%d addresses", n)
 	}
 	relay := p.sender(p.begin(), "")

@@ -9,6 +9,7 @@ import (
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // requester is a generic AMQP client that sends requests to $oncemq.outcome.
@@ -57,9 +58,7 @@ func (a *requester) ask(m message.Map) reply {
 	}
 	all[0].d.Dispose(&amqp.Accepted{}, true)
 	app, err := message.DecodeApplicationProperties(s.ApplicationProperties, message.Limits{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	return reply{app, all[0].text}
 }
 

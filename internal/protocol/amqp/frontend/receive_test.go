@@ -10,6 +10,7 @@ import (
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // fill stores messages in a queue, and returns a new connection and session to receive them on.
@@ -145,9 +146,7 @@ func TestDispositionAfterDetach(t *testing.T) {
 		c, s := r.fill("q", "1", "2")
 		l := c.receiver(s, "q", 10)
 		all := c.want("1 2")
-		if err := l.Detach(closed, nil); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, l.Detach(closed, nil))
 		r.pump()
 		if closed {
 			r.wantDepth("q", "2/0")
@@ -161,9 +160,7 @@ func TestDispositionAfterDetach(t *testing.T) {
 		}
 		r.wantDepth("q", "1/1")
 		// The end of the session returns the rest, without raising the delivery-count.
-		if err := s.End(nil); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, s.End(nil))
 		r.wantDepth("q", "1/0")
 		other := r.open("other")
 		other.receiver(other.begin(), "q", 1)

@@ -8,6 +8,7 @@ import (
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // resumed is a resumable client with one session, and what it needs to reconnect.
@@ -308,9 +309,7 @@ func TestResumeOfAGoneSession(t *testing.T) {
 	b := amqp.NewBegin()
 	resumable(5, []byte("no such session!"))(b)
 	s, err := p.cl.Begin(*b)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	if ev := p.find(engine.SessionEnded); ev.Session != s || ev.Err == nil || ev.Err.AMQP.Condition != amqp.ErrCondNotFound {
 		t.Fatalf("%v", ev.Err)
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // A message that arrives after a drain must not overtake one that the consumer returns before it gives credit again.
@@ -38,9 +39,7 @@ func TestReturnedMessageKeepsItsPlaceAfterADrain(t *testing.T) {
 
 func setCredit(t *testing.T, l *engine.Link, credit uint32, drain bool) {
 	t.Helper()
-	if err := l.SetCredit(credit, drain); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, l.SetCredit(credit, drain))
 }
 
 // The defence in stale.go must not affect Qpid JMS's rollback() and close(), or other clients.

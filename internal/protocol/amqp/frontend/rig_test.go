@@ -9,25 +9,21 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/broker/state/statetest"
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // localLog is the log of a single node. It applies commands to a real state machine on request, in the caller's
 // goroutine.
 type localLog struct {
-	m        *state.Machine
-	kv       map[string][]byte
-	index    uint64
-	epoch    command.Epoch
-	number   uint64
+	*statetest.Node
 	queue    [][]byte
 	conns    map[uint64]*gateway.Endpoint
 	barriers []func(bool)
-	browsers []*browsing // unanswered browse requests
 	now      func() time.Time
 	running  int64
 
@@ -38,77 +34,18 @@ type localLog struct {
 	backlog  int // added to the real backlog
 	capacity command.Capacity
 	bodies   int
-	// browseRequests counts the calls of Browse.
-	browseRequests int
-}
-
-func newLocalLog(t testing.TB, now func() time.Time) *localLog {
-	t.Helper()
-	l := &localLog{
-		m: state.New(0), kv: make(map[string][]byte), conns: make(map[uint64]*gateway.Endpoint), now: now,
-		lease: time.Second,
-	}
-	effects := l.apply(t, command.Record{Body: command.Append(
-		command.Append(nil, &command.ClusterInit{
-			Cluster: [16]byte{1}, Timeline: 7, Voters: []command.NodeID{1},
-			Level: command.Level,
-		}),
-		&command.NodeUp{Node: 1, Nonce: [16]byte{2}, Announcement: command.Announcement{Level: command.Level}})})
-	for _, e := range effects {
-		if e.Kind == command.EffectNodeUp {
-			l.epoch = command.Epoch(e.Number)
-		}
-	}
-	if l.epoch == 0 {
-		t.Fatal("no epoch")
-	}
-	return l
-}
-
-func (l *localLog) Put(key, value []byte)    { l.kv[string(key)] = bytes.Clone(value) }
-func (l *localLog) Insert(key, value []byte) { l.Put(key, value) }
-func (l *localLog) Delete(key []byte)        { delete(l.kv, string(key)) }
-func (l *localLog) DeleteRange(from, to []byte) {
-	for k := range l.kv {
-		if k >= string(from) && k < string(to) {
-			delete(l.kv, k)
-		}
-	}
-}
-
-func (l *localLog) apply(t testing.TB, records ...command.Record) []command.Effect {
-	t.Helper()
-	l.index++
-	l.running++
-	e := command.AppendEntry(nil, command.EntryHeader{Wall: l.now().UnixMilli(), Uptime: l.running})
-	for _, r := range records {
-		e = command.AppendRecord(e, r)
-	}
-	effects, err := l.m.Apply(l.index, e, l, nil)
-	if err != nil {
-		t.Fatalf("apply: %v", err)
-	}
-	return effects
 }
 
 // step applies the proposed commands and background jobs. It returns false if there was nothing to do.
-func (l *localLog) step(t testing.TB) bool {
-	t.Helper()
+func (l *localLog) step() bool {
 	if l.held {
 		return false
 	}
-	did := l.browse() || len(l.queue) > 0 || l.m.Next().Job || len(l.barriers) > 0
-	var records []command.Record
-	for _, b := range l.queue {
-		l.number++
-		records = append(records, command.Record{Node: 1, Epoch: l.epoch, Number: l.number, Body: b})
-	}
-	l.queue = nil
-	if len(records) == 0 && l.m.Next().Job {
-		records = append(records, command.Record{Body: command.Append(nil, &command.Tick{})})
-	}
-	if len(records) > 0 {
-		l.deliver(l.apply(t, records...))
+	did := l.AnswerBrowsers() || len(l.queue) > 0 || l.Machine.Next().Job || len(l.barriers) > 0
+	if bodies := l.queue; len(bodies) > 0 || l.Machine.Next().Job {
+		l.queue, l.Now = nil, l.now().UnixMilli()
+		l.running++
+		l.deliver(l.ApplyEntry(l.running, bodies...))
 	}
 	barriers := l.barriers
 	l.barriers = nil
@@ -152,44 +89,6 @@ func (l *localLog) Backlog() int {
 	return n
 }
 
-func (l *localLog) Holds(inc command.Incarnation) bool {
-	return slices.Contains(l.m.Throttled(), inc) || inc == 0 && len(l.m.Throttled()) > 0
-}
-
-// browsing is a pending browse request.
-type browsing struct {
-	of   *state.Browser
-	done func(*command.BrowseSlice)
-}
-
-func (l *localLog) Browse(q command.Browse, done func(*command.BrowseSlice)) error {
-	of, err := state.NewBrowser(q)
-	l.browsers = slices.DeleteFunc(l.browsers, func(b *browsing) bool { return b.of.Local == q.Local && b.of.Link == q.Link })
-	if q.Limit > 0 && err == nil {
-		l.browsers = append(l.browsers, &browsing{of, done})
-		l.browseRequests++
-	}
-	return err
-}
-
-// browse answers the browse requests that have a result, and reports whether it did any work.
-func (l *localLog) browse() (did bool) {
-	list := l.browsers
-	l.browsers = nil
-	for _, b := range list {
-		s, _ := l.m.Slice(b.of)
-		if b.of.Wait && s.Incarnation != 0 && len(s.Messages) == 0 {
-			b.of.After = s.Next
-			did = did || s.More
-			l.browsers = append(l.browsers, b)
-			continue
-		}
-		did = true
-		b.done(&s)
-	}
-	return did
-}
-
 // reads answers barriers and browse requests, without applying anything.
 func (l *localLog) reads() {
 	for len(l.barriers) > 0 {
@@ -197,31 +96,14 @@ func (l *localLog) reads() {
 		l.barriers = l.barriers[1:]
 		done(true)
 	}
-	for l.browse() {
+	for l.AnswerBrowsers() {
 	}
 }
 
 func (l *localLog) Barrier(done func(bool)) { l.barriers = append(l.barriers, done) }
-func (l *localLog) Owes() bool              { return l.m.DispatchPending() }
 func (l *localLog) LeaseUntil() time.Time   { return l.now().Add(l.lease) }
 func (l *localLog) Lag() time.Duration      { return l.lag }
 func (l *localLog) Room() command.Capacity  { return l.capacity }
-
-func (l *localLog) Level() uint32 {
-	level, _ := l.m.Level()
-	return level
-}
-
-func (l *localLog) Message(dst []byte, inc command.Incarnation, message uint64) ([]byte, error) {
-	b, ok, err := state.ReadMessage(dst, 0, inc, message, func(key, dst []byte) ([]byte, bool, error) {
-		v, ok := l.kv[string(key)]
-		return append(dst, v...), ok, nil
-	})
-	if err == nil && !ok {
-		err = command.ErrNoMessage
-	}
-	return b, err
-}
 
 // The gateway's values that the tests expect.
 const (
@@ -258,8 +140,11 @@ type rig struct {
 
 func newRig(t testing.TB, cfg ...settings) *rig {
 	t.Helper()
-	r := &rig{t: t, now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
-	r.log = newLocalLog(t, func() time.Time { return r.now })
+	r := &rig{t: t, now: time.UnixMilli(statetest.Start)}
+	r.log = &localLog{
+		Node: statetest.New(command.Level), conns: make(map[uint64]*gateway.Endpoint), lease: time.Second,
+		now: func() time.Time { return r.now },
+	}
 	c := settings{Dev: true, ContainerID: "node1", Version: "test"}
 	if len(cfg) > 0 {
 		c = cfg[0]
@@ -270,7 +155,7 @@ func newRig(t testing.TB, cfg ...settings) *rig {
 	r.adapter = New(Config{
 		ContainerID: c.ContainerID, Version: c.Version, Servers: c.Servers, IdleTimeout: c.IdleTimeout,
 	}).Codec
-	r.node.EpochBegun(r.log.epoch)
+	r.node.EpochBegun(r.log.Epoch)
 	return r
 }
 
@@ -322,7 +207,7 @@ func (r *rig) pump() {
 		for _, p := range r.pairs {
 			moved = p.move() || moved
 		}
-		moved = r.log.step(r.t) || moved
+		moved = r.log.step() || moved
 		if !moved {
 			return
 		}
@@ -427,9 +312,7 @@ func (r *rig) open(container string, change ...func(*amqp.Open)) *pair {
 	for _, f := range change {
 		f(o)
 	}
-	if err := p.cl.Open(*o); err != nil {
-		r.t.Fatal(err)
-	}
+	testkit.Must(r.t, p.cl.Open(*o))
 	p.find(engine.Opened)
 	return p
 }
@@ -453,9 +336,7 @@ func (p *pair) begin(change ...func(*amqp.Begin)) *engine.Session {
 		f(b)
 	}
 	s, err := p.cl.Begin(*b)
-	if err != nil {
-		p.r.t.Fatal(err)
-	}
+	testkit.Must(p.r.t, err)
 	p.find(engine.SessionBegun)
 	return s
 }
@@ -485,10 +366,21 @@ var allOutcomes = []message.Symbol{
 func (p *pair) attach(s *engine.Session, a *amqp.Attach) (*engine.Link, engine.Event) {
 	p.r.t.Helper()
 	l, err := s.Attach(*a)
-	if err != nil {
-		p.r.t.Fatal(err)
-	}
+	testkit.Must(p.r.t, err)
 	return l, p.find(engine.LinkAttached)
+}
+
+// attachWith applies the changes to a, attaches the link, and fails the test if the broker refuses it.
+func (p *pair) attachWith(s *engine.Session, a *amqp.Attach, change []func(*amqp.Attach)) *engine.Link {
+	p.r.t.Helper()
+	for _, f := range change {
+		f(a)
+	}
+	l, ev := p.attach(s, a)
+	if ev.Refused {
+		p.r.t.Fatalf("refused: %v", p.find(engine.LinkDetached).Err)
+	}
+	return l
 }
 
 func senderAttach(name, address string) *amqp.Attach {
@@ -504,13 +396,7 @@ func senderAttach(name, address string) *amqp.Attach {
 func (p *pair) sender(s *engine.Session, address string, change ...func(*amqp.Attach)) *engine.Link {
 	p.r.t.Helper()
 	a := senderAttach(fmt.Sprintf("s-%s-%d", address, len(p.output)), address)
-	for _, f := range change {
-		f(a)
-	}
-	l, ev := p.attach(s, a)
-	if ev.Refused {
-		p.r.t.Fatalf("refused: %v", p.find(engine.LinkDetached).Err)
-	}
+	l := p.attachWith(s, a, change)
 	p.r.pump()
 	return l
 }
@@ -526,17 +412,9 @@ func receiverAttach(name, address string) *amqp.Attach {
 func (p *pair) receiver(s *engine.Session, address string, credit uint32, change ...func(*amqp.Attach)) *engine.Link {
 	p.r.t.Helper()
 	a := receiverAttach(fmt.Sprintf("r-%s-%d", address, len(p.output)), address)
-	for _, f := range change {
-		f(a)
-	}
-	l, ev := p.attach(s, a)
-	if ev.Refused {
-		p.r.t.Fatalf("refused: %v", p.find(engine.LinkDetached).Err)
-	}
+	l := p.attachWith(s, a, change)
 	if credit > 0 {
-		if err := l.SetCredit(credit, false); err != nil {
-			p.r.t.Fatal(err)
-		}
+		testkit.Must(p.r.t, l.SetCredit(credit, false))
 	}
 	return l
 }
@@ -553,9 +431,7 @@ func (p *pair) send(l *engine.Link, t engine.Transfer) *engine.Delivery {
 		t.Tag = []byte(fmt.Sprint("t", tags))
 	}
 	d, err := l.Send(t)
-	if err != nil {
-		p.r.t.Fatal(err)
-	}
+	testkit.Must(p.r.t, err)
 	return d
 }
 
@@ -653,7 +529,7 @@ func (p *pair) wantDetached(l *engine.Link, condition message.Symbol) {
 
 // depth returns a queue's number of messages and of messages in flight, as "depth/inflight".
 func (r *rig) depth(queue string) string {
-	q, ok := r.log.m.Queue(queue)
+	q, ok := r.log.Machine.Queue(queue)
 	if !ok {
 		return "none"
 	}

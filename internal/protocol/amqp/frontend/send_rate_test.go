@@ -8,6 +8,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // newRigAsAlice returns a rig whose connections belong to a user with the role client.
@@ -67,7 +68,7 @@ func TestSendRateIsSharedByAUsersSenders(t *testing.T) {
 					t.Errorf("sender %d got only %d of %d", i, n, total)
 				}
 			}
-			if q, _ := r.log.m.Queue("q"); q.Depth != uint64(total) {
+			if q, _ := r.log.Machine.Queue("q"); q.Depth != uint64(total) {
 				t.Errorf("%d of %d messages are stored", q.Depth, total)
 			}
 		})
@@ -89,9 +90,7 @@ func TestSendRateHoldsWithALinkPerMessage(t *testing.T) {
 			return 0
 		}
 		p.sendText(l, "m")
-		if err := l.Detach(true, nil); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, l.Detach(true, nil))
 		l = nil
 		return 1
 	}), 100)

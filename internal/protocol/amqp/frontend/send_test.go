@@ -12,6 +12,7 @@ import (
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // A message that one client sends reaches another unchanged.
@@ -336,8 +337,6 @@ func TestSendInFlightAtTheEnd(t *testing.T) {
 // senderAsync attaches a sender without waiting for the answer.
 func (p *pair) senderAsync(s *engine.Session, address string) *engine.Link {
 	l, err := s.Attach(*senderAttach("later", address))
-	if err != nil {
-		p.r.t.Fatal(err)
-	}
+	testkit.Must(p.r.t, err)
 	return l
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // Qpid JMS ends a session without detaching its links first.
@@ -19,9 +20,7 @@ func TestLinksOfAnEndedSessionDoNotCountAgainstTheLimit(t *testing.T) {
 		p.coordinator(s) // each of these fails the test if it is refused
 		p.sender(s, "q")
 		p.receiver(s, "q", 1)
-		if err := s.End(nil); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, s.End(nil))
 		r.pump()
 	}
 }

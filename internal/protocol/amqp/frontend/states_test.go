@@ -10,6 +10,7 @@ import (
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 func TestOpenTransactionKeepsAnAutoDeleteQueue(t *testing.T) {
@@ -28,15 +29,13 @@ func TestOpenTransactionKeepsAnAutoDeleteQueue(t *testing.T) {
 			} else {
 				p.relayIn(id, p.sender(s, ""), "q")
 			}
-			if err := l.Detach(true, nil); err != nil {
-				t.Fatal(err)
-			}
+			testkit.Must(t, l.Detach(true, nil))
 			r.pump()
-			if _, there := r.log.m.Queue("q"); !there {
+			if _, there := r.log.Machine.Queue("q"); !there {
 				t.Fatalf("%s: the queue was deleted under an open transaction", way)
 			}
 			wantState[*amqp.Accepted](t, k.discharge(id, !commits), true)
-			if q, there := r.log.m.Queue("q"); there != commits || commits && q.Depth != 1 {
+			if q, there := r.log.Machine.Queue("q"); there != commits || commits && q.Depth != 1 {
 				t.Errorf("%s, commit %v: %+v", way, commits, q)
 			}
 		}
@@ -62,9 +61,7 @@ func TestExpiredMessageIsDeliveredWithoutItsOldExpiry(t *testing.T) {
 	p.receiver(s, "expired", 1)
 	x := p.want("offer")[0]
 	sections, err := msgcodec.ParseSections(x.d.Payload, msgcodec.Limits{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	props, err := msgcodec.DecodeProperties(sections.Properties, msgcodec.Limits{})
 	none := props.AbsoluteExpiryTime == msgcodec.Opt[msgcodec.Timestamp]{} && x.head.TTL == msgcodec.Opt[uint32]{}
 	if err != nil || !none || props.Subject != "kept" {

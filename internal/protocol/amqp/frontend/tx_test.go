@@ -10,6 +10,7 @@ import (
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // control is a client's coordinator link.
@@ -494,9 +495,7 @@ func (p *pair) acquire(l *engine.Link, credit uint32, id any) {
 		Properties: message.Map{{Key: message.Symbol("txn-id"), Value: id}},
 	}
 	p.r.pump()
-	if err := l.SetCredit(credit, false); err != nil {
-		p.r.t.Fatal(err)
-	}
+	testkit.Must(p.r.t, l.SetCredit(credit, false))
 	p.cl.TakeOutput(nil, p.r.now) // discard the Flow that the client's engine has encoded
 	p.fe.Input(amqp.AppendFlow(nil, l.Session().Channel(), f), p.r.now)
 	p.r.pump()
@@ -671,9 +670,7 @@ func TestReceiverClosedBeforeCommit(t *testing.T) {
 		all := p.want("1 2")
 		id := k.declare()
 		all[0].d.Dispose(inTx(id, &amqp.Accepted{}), true)
-		if err := l.Detach(true, nil); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, l.Detach(true, nil))
 		r.wantDepth("q", "2/1")
 		if commit {
 			k.commit(id)

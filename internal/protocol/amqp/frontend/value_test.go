@@ -25,7 +25,7 @@ func annotated(key message.Symbol, v any) []byte {
 
 func (r *rig) wantDelayed(queue string, want uint64) {
 	r.t.Helper()
-	if q, _ := r.log.m.Queue(queue); q.Delayed != want {
+	if q, _ := r.log.Machine.Queue(queue); q.Delayed != want {
 		r.t.Fatalf("queue %s has %d delayed messages, want %d", queue, q.Delayed, want)
 	}
 }

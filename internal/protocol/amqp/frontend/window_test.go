@@ -95,7 +95,7 @@ func TestDispatchDuringWithdrawalKeepsOrder(t *testing.T) {
 	}
 	r.log.lag, r.log.lease, r.log.held = 0, time.Hour, false
 	r.log.queue = sends
-	r.log.step(t)
+	r.log.step()
 	r.log.queue = append(withdrawal, r.log.queue...)
 	r.wait(time.Second)
 	c.want("1 2 3")
