@@ -14,6 +14,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/leaktest"
 )
 
@@ -235,9 +236,7 @@ func TestRunAnswersAndStops(t *testing.T) {
 		writeJSON(w, http.StatusOK, map[string]int{"per_s": 1})
 	})}
 	s, err := Listen(Config{Addr: "127.0.0.1:0", Node: &fakeNode{}, Dev: true, Routes: routes})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- s.Run(ctx) }()
@@ -246,9 +245,7 @@ func TestRunAnswersAndStops(t *testing.T) {
 	for path, method := range map[string]string{"/api/v1/status": "GET", "/debug/pprof/cmdline": "GET", "/api/v1/bench/raw": "POST"} {
 		req, _ := http.NewRequestWithContext(ctx, method, base+path, nil)
 		resp, err := client.Do(req)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		io.Copy(io.Discard, resp.Body)
 		resp.Body.Close()
 		if resp.StatusCode != 200 {
@@ -256,7 +253,5 @@ func TestRunAnswersAndStops(t *testing.T) {
 		}
 	}
 	cancel()
-	if err := <-done; err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, <-done)
 }

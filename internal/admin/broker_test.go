@@ -17,6 +17,7 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/frontend"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // broker connects a real state machine to the real admin API and AMQP frontend, all in the test's goroutine.
@@ -94,9 +95,7 @@ func (b *broker) pass(millis int64) {
 // request calls the admin API as the team.
 func (b *broker) request(method, path string, body any) (status int, answer string) {
 	encoded, err := json.Marshal(body)
-	if err != nil {
-		b.t.Fatal(err)
-	}
+	testkit.Must(b.t, err)
 	r := httptest.NewRequest(method, "http://127.0.0.1"+path, bytes.NewReader(encoded))
 	r.Header.Set("Authorization", "Bearer "+b.token)
 	r.Header.Set("Content-Type", "application/json")
@@ -141,9 +140,7 @@ func (b *broker) pump() {
 		b.server.Flush(b.now())
 		b.seen, b.down = append(b.seen, out...), append(b.down, out...)
 		n, err := b.client.Input(b.down, b.now())
-		if err != nil {
-			b.t.Fatal(err)
-		}
+		testkit.Must(b.t, err)
 		for ev, ok := b.client.Next(); ok; ev, ok = b.client.Next() {
 			if ev.Kind == engine.Received {
 				b.received = append(b.received, ev.Delivery)
@@ -210,14 +207,8 @@ func (l brokerLog) Browse(q command.Browse, done func(*command.BrowseSlice)) err
 	return err
 }
 
-func (l brokerLog) Owes() bool                   { return l.Machine.DispatchPending() }
 func (l brokerLog) LeaseUntil() time.Time        { return l.now().Add(time.Second) }
 func (brokerLog) Backlog() int                   { return 0 }
 func (brokerLog) Lag() time.Duration             { return 0 }
 func (brokerLog) Room() command.Capacity         { return command.CapacityOK }
 func (brokerLog) Holds(command.Incarnation) bool { return false }
-
-func (l brokerLog) Level() uint32 {
-	level, _ := l.Machine.Level()
-	return level
-}

@@ -7,15 +7,15 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // At the connection limit, the busiest host's oldest unauthenticated connection is closed. If all others are
 // authenticated, the new connection is closed.
 func TestConnectionLimitDisplacesUnauthenticatedClients(t *testing.T) {
 	s, err := Listen(Config{Addr: "127.0.0.1:0", Node: &fakeNode{}, MaxConnections: 3, Token: "own"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- s.Run(ctx) }()
@@ -27,9 +27,7 @@ func TestConnectionLimitDisplacesUnauthenticatedClients(t *testing.T) {
 	}()
 	dial := func(host byte) net.Conn {
 		c, err := (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, host)}}).Dial("tcp", s.Addr().String())
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		t.Cleanup(func() { c.Close() })
 		c.SetDeadline(time.Now().Add(10 * time.Second))
 		return c

@@ -12,6 +12,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // mockNodes are admin APIs with set behaviours. They record every request but the probes.
@@ -104,9 +106,7 @@ func TestFailoverStaysWithTheNodeThatAnswers(t *testing.T) {
 	m, moves := startMocks(t, "crashes ok"), 0
 	m.Failover.Moved = func(string, error) { moves++ }
 	for range 3 {
-		if err := m.Call(t.Context(), http.MethodGet, "/x", nil, nil); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, m.Call(t.Context(), http.MethodGet, "/x", nil, nil))
 	}
 	if m.reached() != "1 2 2 2" || moves != 1 {
 		t.Errorf("reached %q and reported %d moves", m.reached(), moves)

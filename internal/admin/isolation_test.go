@@ -15,6 +15,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 var (
@@ -343,9 +344,7 @@ func (x *isolation) attachAs(name string, source *amqp.Source) {
 	a := amqp.NewAttach(name, amqp.RoleReceiver)
 	a.Source, a.Target = source, &amqp.Target{}
 	link, err := x.session.Attach(*a)
-	if err != nil {
-		x.t.Fatal(err)
-	}
+	testkit.Must(x.t, err)
 	x.pump()
 	if link.Remote().Source != nil && link.SetCredit(100, false) == nil {
 		x.count("attach", true)

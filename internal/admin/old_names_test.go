@@ -4,14 +4,14 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // Package cli tests that each documented pair works.
 func TestEveryOldNameIsDocumented(t *testing.T) {
 	page, err := os.ReadFile("../../docs/reference/old-names.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	want := func(plain, old string) {
 		if !strings.Contains(string(page), "| `"+plain+"` | `"+old+"` |") {
 			t.Errorf("old-names.md lacks the pair %s and %s", plain, old)

@@ -3,6 +3,8 @@ package admin
 import (
 	"strings"
 	"testing"
+
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 func TestAtRiskCountsWhatAPolicyChangeMayDrop(t *testing.T) {
@@ -10,9 +12,7 @@ func TestAtRiskCountsWhatAPolicyChangeMayDrop(t *testing.T) {
 		for line := range strings.SplitSeq(text, ";") {
 			if words := strings.Fields(line); len(words) > 0 {
 				s, err := ParseAssignments(words[1:])
-				if err != nil {
-					t.Fatal(err)
-				}
+				testkit.Must(t, err)
 				all = append(all, Policy{Pattern: words[0], Settings: s})
 			}
 		}

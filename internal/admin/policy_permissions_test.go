@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 func TestPolicyChangesStayWithinTheAuthorsRights(t *testing.T) {
@@ -58,9 +59,7 @@ func TestPolicyChangesStayWithinTheAuthorsRights(t *testing.T) {
 			b := newBroker(t, level, tc.grants...)
 			for pattern, settings := range tc.stored {
 				values, err := ParsePolicy(pattern, assignments(t, settings))
-				if err != nil {
-					t.Fatal(err)
-				}
+				testkit.Must(t, err)
 				b.must(&command.PolicyPut{Pattern: pattern, Values: values})
 			}
 			method := http.MethodPut
@@ -78,8 +77,6 @@ func TestPolicyChangesStayWithinTheAuthorsRights(t *testing.T) {
 func assignments(t *testing.T, text string) Settings {
 	t.Helper()
 	s, err := ParseAssignments(strings.Fields(text))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	return s
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 func TestPolicyRequests(t *testing.T) {
@@ -115,23 +116,17 @@ func TestSettingsRoundTrip(t *testing.T) {
 	}
 	shown := ShowSettings(values)
 	b, err := json.Marshal(shown)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	var args []string
 	for name, v := range shown {
 		args = append(args, fmt.Sprintf("%s=%v", name, v))
 	}
 	body, err := ParseAssignments(args)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	var read Settings
 	d := json.NewDecoder(strings.NewReader(string(b)))
 	d.UseNumber()
-	if err := d.Decode(&read); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, d.Decode(&read))
 	for _, s := range []Settings{read, body} {
 		if got, err := ParseSettings(s); err != nil || !reflect.DeepEqual(got, values) {
 			t.Errorf("%v: %+v %v", s, got, err)

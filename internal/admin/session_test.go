@@ -14,6 +14,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/security/auth"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // browser keeps a session's credentials as the console does.
@@ -74,9 +75,7 @@ const teamLogin = `{"user":"team","password":"first password"}`
 
 func setPassword(b *broker, password auth.Password) {
 	keys, err := auth.NewKeys(password, [16]byte{1}, 4096)
-	if err != nil {
-		b.t.Fatal(err)
-	}
+	testkit.Must(b.t, err)
 	b.must(&command.UserPut{Rule: command.UserChange, Name: "team", Keys: keys})
 }
 

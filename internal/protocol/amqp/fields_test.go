@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // mandatory lists, by descriptor, the positions of the fields that must not be absent or null.
@@ -34,9 +35,7 @@ func fieldsOf(t *testing.T, b []byte) [][]byte {
 	var fields [][]byte
 	for rest := b[6:]; len(rest) > 0; {
 		n, err := message.SkipValue(rest, message.Limits{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		fields = append(fields, rest[:n])
 		rest = rest[n:]
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // goldenFrames are whole frames, written by hand.
@@ -176,9 +177,7 @@ func TestDecoderReuse(t *testing.T) {
 	decode := func(p Performative) Frame {
 		t.Helper()
 		f, _, err := d.Decode(AppendFrame(nil, 0, p, nil))
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		return f
 	}
 	tx := &TransactionalState{TxnID: []byte("one"), Outcome: &Accepted{}}
@@ -213,9 +212,7 @@ func TestAliases(t *testing.T) {
 	}
 	b := AppendFrame(nil, 0, &Transfer{DeliveryTag: []byte("tag"), State: &TransactionalState{TxnID: []byte("txn")}}, []byte("pay"))
 	f, _, err := DecodeFrame(b, FrameLimits{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	tr := f.Body.(*Transfer)
 	state := CloneState(tr.State).(*TransactionalState)
 	mangle(b)
@@ -233,9 +230,7 @@ func TestAliases(t *testing.T) {
 	}, Capabilities: []message.Symbol{"cap", CapQueue}}
 	b = AppendFrame(nil, 0, &Attach{Name: "name", Source: source}, nil)
 	f, _, err = DecodeFrame(b, FrameLimits{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	mangle(b)
 	a := f.Body.(*Attach)
 	if a.Name != "name" || a.Source.Address.V != "address" || !reflect.DeepEqual(a.Source.Filter, source.Filter) ||
@@ -249,9 +244,7 @@ func TestSlicesHaveNoSpareCapacity(t *testing.T) {
 	b := AppendFrame(nil, 0, &Transfer{DeliveryTag: []byte("tag"), MessageFormat: message.Some(uint32(7))}, []byte("pay"))
 	b = append(b, "next frame"...)
 	f, _, err := DecodeFrame(b, FrameLimits{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	before := bytes.Clone(b)
 	_ = append(f.Body.(*Transfer).DeliveryTag, 0xee)
 	_ = append(f.Payload, 0xee)
@@ -264,9 +257,7 @@ func TestLifetimePolicy(t *testing.T) {
 	for _, p := range []LifetimePolicy{DeleteOnClose, DeleteOnNoLinks, DeleteOnNoMessages, DeleteOnNoLinksOrMessages} {
 		v, _, err := message.DecodeValue(message.AppendValue(nil, message.Map{{Key: PropLifetimePolicy, Value: p}}),
 			message.Limits{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		if got, ok := LifetimePolicyOf(v.(message.Map)); !ok || got != p {
 			t.Errorf("policy 0x%x came back as 0x%x, %v", uint64(p), uint64(got), ok)
 		}

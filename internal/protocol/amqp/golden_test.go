@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // wire parses the notation of the golden tables: hexadecimal bytes, and text that starts with a quote.
@@ -259,9 +260,7 @@ func TestGoldenComposites(t *testing.T) {
 				t.Errorf("written %x\n   want %x", got, b)
 			}
 			got, err := readComposite(b, message.Limits{})
-			if err != nil {
-				t.Fatal(err)
-			}
+			testkit.Must(t, err)
 			if !reflect.DeepEqual(got, g.want) {
 				t.Errorf("read %+v\nwant %+v", got, g.want)
 			}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 var long300 = strings.Repeat("x", 300)
@@ -254,9 +255,7 @@ func TestNaNKeepsItsBits(t *testing.T) {
 	for _, s := range []string{"72 7f c0 00 01", "82 ff f8 00 00 00 00 00 07"} {
 		b := wire(t, s)
 		v, _, err := message.DecodeValue(b, message.Limits{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		if got := message.AppendValue(nil, v); !bytes.Equal(got, b) {
 			t.Errorf("%x came back as %x", b, got)
 		}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // goldenSections are single sections, written out from the specification. Each is tested in both directions.
@@ -178,13 +179,9 @@ func TestGoldenSections(t *testing.T) {
 				t.Errorf("written %x\n   want %x", got, b)
 			}
 			s, err := message.ParseSections(b, message.Limits{})
-			if err != nil {
-				t.Fatal(err)
-			}
+			testkit.Must(t, err)
 			got, err := g.read(&s)
-			if err != nil {
-				t.Fatal(err)
-			}
+			testkit.Must(t, err)
 			if !reflect.DeepEqual(got, g.want) {
 				t.Errorf("read %#v\nwant %#v", got, g.want)
 			}
@@ -269,19 +266,13 @@ func TestParseSections(t *testing.T) {
 func TestBareMessageIsNeverEncodedAgain(t *testing.T) {
 	rest := wire(t, wireMA+wireProps+wireAP+wireData+wireFooter)
 	s, err := message.ParseSections(append(wire(t, wireHeader+wireDA), rest...), message.Limits{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	h, err := message.DecodeHeader(s.Header)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	h.DeliveryCount, h.FirstAcquirer = 3, false
 	out := append(message.AppendHeader(nil, &h), s.Rest...)
 	again, err := message.ParseSections(out, message.Limits{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	if got, _ := message.DecodeHeader(again.Header); got.DeliveryCount != 3 || !got.Durable {
 		t.Errorf("the header is %+v", got)
 	}
@@ -363,9 +354,7 @@ func TestLongBody(t *testing.T) {
 func TestValueOfControlMessages(t *testing.T) {
 	s, err := message.ParseSections(wire(t, wireHeader+wireMA+wireProps+`
 		00 53 77 00 a3 11 'amqp:declare:list d0 00 00 00 05 00 00 00 01 40`), message.Limits{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	if v, err := DecodeBody(&s, message.Limits{}); err != nil || !reflect.DeepEqual(v, &Declare{}) {
 		t.Errorf("%#v, %v", v, err)
 	}
@@ -394,9 +383,7 @@ func TestValueOfControlMessages(t *testing.T) {
 func TestPrepareHasNoNumber(t *testing.T) {
 	for _, code := range []string{"80 00 00 00 00 00 00 00", "80 00 00 00 00 00 00 01"} {
 		s, err := message.ParseSections(wire(t, "00 53 77 00 80 "+code+" c0 07 02 a0 01 't a0 01 'x"), message.Limits{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		v, err := DecodeBody(&s, message.Limits{})
 		if _, ok := v.(*message.Described); !ok {
 			t.Errorf("%s is %#v, %v", code, v, err)

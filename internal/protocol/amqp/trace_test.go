@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // The traces in testdata were printed by third-party clients. Each line is parsed into a struct, passed through
@@ -19,9 +20,7 @@ import (
 func traceLines(t testing.TB, file string) []string {
 	t.Helper()
 	b, err := os.ReadFile("testdata/" + file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	var lines []string
 	for _, l := range strings.Split(strings.TrimSpace(string(b)), "\n") {
 		if !strings.HasPrefix(l, "#") {
@@ -323,9 +322,7 @@ func TestTraceMessageOfQpidJMS(t *testing.T) {
 			continue
 		}
 		s, err := message.ParseSections(unescape(m[4]), message.Limits{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		h, _ := message.DecodeHeader(s.Header)
 		if h != (message.Header{Durable: true, Priority: 7, TTL: message.Some(uint32(60000))}) {
 			t.Errorf("header %+v", h)

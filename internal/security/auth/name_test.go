@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 func TestName(t *testing.T) {
@@ -36,9 +37,7 @@ func TestPassword(t *testing.T) {
 	}
 	p := Password("hunter2")
 	enc, err := json.Marshal(map[string]any{"p": p})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	for _, text := range []string{fmt.Sprint(p), fmt.Sprintf("%v %+v %#v %s %q %x", p, p, p, p, p, p), fmt.Sprintf("%+v", struct{ P Password }{p}), string(enc)} {
 		if strings.Contains(text, "hunter2") || strings.Contains(text, fmt.Sprintf("%x", "hunter2")) {
 			t.Errorf("the password is shown: %s", text)
@@ -73,9 +72,7 @@ func FuzzScramServer(f *testing.F) {
 	find := directory(f, map[string]Password{"alice": "secret"})
 	f.Fuzz(func(t *testing.T, first, final string) {
 		s, err := NewScramServer(ScramSHA256, nil, find)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		if _, done, err := s.Step([]byte(first)); err != nil || done {
 			if err == nil {
 				t.Fatalf("let in by %q", first)
@@ -93,18 +90,14 @@ func FuzzScramClient(f *testing.F) {
 	f.Add("x,s=AAAA,i=4096", "v=AAAA")
 	f.Add(",s=,i=0", "e=other-error")
 	keys, err := NewScram(ScramSHA256, "alice", "secret")
-	if err != nil {
-		f.Fatal(err)
-	}
+	testkit.Must(f, err)
 	f.Fuzz(func(t *testing.T, afterNonce, final string) {
 		if iterations(afterNonce) > 5000 {
 			return // more iterations are slow, and reach no other code
 		}
 		c := keys.Begin(nil)
 		start, err := c.Start()
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		_, nonce, _ := strings.Cut(string(start), ",r=")
 		if _, err := c.Answer([]byte("r=" + nonce + afterNonce)); err != nil {
 			return

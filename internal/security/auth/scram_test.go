@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // rounds is a low iteration count, to keep the tests fast.
@@ -24,9 +26,7 @@ func directory(t testing.TB, passwords map[string]Password) Find {
 	users := map[string]User{}
 	for name, p := range passwords {
 		k, err := NewKeys(p, [16]byte{byte(len(name))}, rounds)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		users[name] = User{Name: name, Keys: k, Exists: true}
 	}
 	return func(name string) (User, error) {
@@ -41,9 +41,7 @@ func directory(t testing.TB, passwords map[string]Password) Find {
 func TestRFC7677(t *testing.T) {
 	salt, _ := base64.StdEncoding.DecodeString("W22ZaJ0SNY7soEsUEjb6gQ==")
 	k, err := NewKeys("pencil", [16]byte(salt), 4096)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	message := "n=user,r=rOprNGfwEbeRWgbNEkqO," +
 		"r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096," +
 		"c=biws,r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0"
@@ -100,13 +98,9 @@ func TestScram(t *testing.T) {
 		} {
 			t.Run(mechanism+" "+tc.user, func(t *testing.T) {
 				keys, err := NewScram(mechanism, tc.user, tc.p)
-				if err != nil {
-					t.Fatal(err)
-				}
+				testkit.Must(t, err)
 				s, err := NewScramServer(mechanism, nil, find)
-				if err != nil {
-					t.Fatal(err)
-				}
+				testkit.Must(t, err)
 				clientErr, serverErr := converse(keys.Begin(nil), s)
 				if tc.as == "" {
 					if !errors.Is(serverErr, ErrDenied) || errors.Is(serverErr, ErrLater) {
@@ -128,9 +122,7 @@ func TestChannelBinding(t *testing.T) {
 	one, two := make([]byte, 32), []byte(strings.Repeat("x", 32))
 	for _, mechanism := range []string{ScramSHA256, ScramSHA512} {
 		keys, err := NewScram(mechanism, "alice", "secret")
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		for _, tc := range []struct {
 			what      string
 			client    *ScramClient
@@ -147,9 +139,7 @@ func TestChannelBinding(t *testing.T) {
 			{"bound without an offer", keys.BeginBound(one), mechanism, nil, false},
 		} {
 			s, err := NewScramServer(tc.mechanism, tc.binding, find)
-			if err != nil {
-				t.Fatal(err)
-			}
+			testkit.Must(t, err)
 			clientErr, serverErr := converse(tc.client, s)
 			if clientErr != nil || tc.ok != (serverErr == nil) || !tc.ok && !errors.Is(serverErr, ErrDenied) {
 				t.Errorf("%s, %s: client %v, server %v", mechanism, tc.what, clientErr, serverErr)
@@ -166,9 +156,7 @@ func TestUnknownUserLooksLikeAnother(t *testing.T) {
 	find := directory(t, nil)
 	first := func(name string) string {
 		s, err := NewScramServer(ScramSHA256, nil, find)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		answer, done, err := s.Step([]byte("n,,n=" + name + ",r=abc"))
 		if err != nil || done {
 			t.Fatalf("%s: %v, done %v: an unknown user must get a challenge", name, err, done)
@@ -195,9 +183,7 @@ func TestScramServerRefuses(t *testing.T) {
 	find := directory(t, map[string]Password{"alice": "secret"})
 	step := func(message string) error {
 		s, err := NewScramServer(ScramSHA256, nil, find)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		_, _, err = s.Step([]byte(message))
 		return err
 	}
@@ -244,9 +230,7 @@ func TestScramActingAsAnother(t *testing.T) {
 	find := directory(t, map[string]Password{"alice": "secret", "bob": "secret"})
 	for authz, ok := range map[string]bool{"alice": true, "bob": false} {
 		client, err := hashes[ScramSHA256].NewClient("alice", "secret", authz)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		s, _ := NewScramServer(ScramSHA256, nil, find)
 		_, serverErr := converse(&ScramClient{mechanism: ScramSHA256, conv: client.NewConversation()}, s)
 		if ok != (serverErr == nil) || !ok && !errors.Is(serverErr, ErrDenied) {
@@ -259,9 +243,7 @@ func TestScramActingAsAnother(t *testing.T) {
 func TestMissingUserIsDeniedDespiteValidKeys(t *testing.T) {
 	find := directory(t, map[string]Password{"alice": "secret"})
 	keys, err := NewScram(ScramSHA256, "alice", "secret")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	s, _ := NewScramServer(ScramSHA256, nil, func(name string) (User, error) {
 		u, err := find(name)
 		u.Exists = false
@@ -288,9 +270,7 @@ func TestFailedLookupIsNotADenial(t *testing.T) {
 // The client refuses a server that asks for unsafe parameters, or has no valid proof.
 func TestScramClientRefuses(t *testing.T) {
 	keys, err := NewScram(ScramSHA256, "alice", "secret")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	for _, tc := range []struct{ what, challenge string }{
 		{"one iteration", "r=NONCEx,s=AAAA,i=1"},
 		{"a million and one", "r=NONCEx,s=AAAA,i=1000001"},
@@ -303,9 +283,7 @@ func TestScramClientRefuses(t *testing.T) {
 	} {
 		c := keys.Begin(nil)
 		start, err := c.Start()
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		_, nonce, _ := strings.Cut(string(start), ",r=")
 		if _, err := c.Answer([]byte(strings.ReplaceAll(tc.challenge, "NONCE", nonce))); !errors.Is(err, ErrServer) {
 			t.Errorf("%s: %v", tc.what, err)
@@ -316,9 +294,7 @@ func TestScramClientRefuses(t *testing.T) {
 		s, _ := NewScramServer(ScramSHA256, nil, directory(t, map[string]Password{"alice": "secret"}))
 		start, _ := c.Start()
 		challenge, _, err := s.Step(start)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		if _, err := c.Answer(challenge); err != nil {
 			t.Fatal(err)
 		}

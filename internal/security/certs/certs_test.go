@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/security/certs/certstest"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // The configurations for listeners and clients all require TLS 1.3.
@@ -19,17 +20,11 @@ func TestOldVersionsAreRefused(t *testing.T) {
 	ca := certstest.New(t)
 	cert, key := ca.Issue("server", "127.0.0.1")
 	l, err := NewListener(Files{Cert: cert, Key: key, ClientCA: ca.File}, slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	client, err := Client(ca.File, cert, key)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	system, err := Client("", "", "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	given := Strict(&tls.Config{MinVersion: tls.VersionTLS10, MaxVersion: tls.VersionTLS12})
 	for name, c := range map[string]*tls.Config{
 		"listener": l.Config(), "handshake": l.current(time.Now()), "client": client, "client without a CA file": system, "given": given,
@@ -84,14 +79,10 @@ func TestNames(t *testing.T) {
 	ca, other := certstest.New(t), certstest.New(t)
 	cert, key := ca.Issue("server", "127.0.0.1")
 	l, err := NewListener(Files{Cert: cert, Key: key, ClientCA: ca.File}, slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	with := func(cert, key string) *tls.Config {
 		c, err := Client(ca.File, cert, key)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		return c
 	}
 	st, _, err := handshake(t, l, with(ca.Issue("client", "app.example.org", "alice@example.org", "spiffe://x/y", "10.0.0.1")))
@@ -106,9 +97,7 @@ func TestNames(t *testing.T) {
 		t.Error("a certificate of another CA was accepted")
 	}
 	noCA, err := NewListener(Files{Cert: cert, Key: key}, slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	st, _, err = handshake(t, noCA, with(ca.Issue("client", "app.example.org")))
 	if got := Names(st); err != nil || len(got) != 0 {
 		t.Errorf("the listener asked for no certificate: %q, %v", got, err)
@@ -121,9 +110,7 @@ func TestListenerReloadsChangedFiles(t *testing.T) {
 	ca := certstest.New(t)
 	cert, key := ca.Issue("server", "127.0.0.1")
 	l, err := NewListener(Files{Cert: cert, Key: key}, slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	now := time.Now()
 	shown := func() string {
 		now = now.Add(checkInterval)
@@ -131,41 +118,29 @@ func TestListenerReloadsChangedFiles(t *testing.T) {
 	}
 	// touch makes a change visible on a file system with coarse timestamps.
 	touch := func(file string) {
-		if err := os.Chtimes(file, time.Time{}, time.Now().Add(time.Duration(now.UnixNano()%1e9))); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, os.Chtimes(file, time.Time{}, time.Now().Add(time.Duration(now.UnixNano()%1e9))))
 	}
 	first := shown()
 	if shown() != first {
 		t.Fatal("another certificate without a change")
 	}
 	oldKey, err := os.ReadFile(key)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	ca.Issue("server", "127.0.0.1")
 	touch(cert)
 	newKey, err := os.ReadFile(key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(key, oldKey, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
+	testkit.Must(t, os.WriteFile(key, oldKey, 0o600))
 	if shown() != first {
 		t.Error("a certificate that doesn't fit its key is shown")
 	}
-	if err := os.WriteFile(key, newKey, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, os.WriteFile(key, newKey, 0o600))
 	touch(key)
 	second := shown()
 	if second == first {
 		t.Error("the new certificate isn't shown")
 	}
-	if err := os.Remove(cert); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, os.Remove(cert))
 	if shown() != second {
 		t.Error("a removed file takes the certificate away")
 	}

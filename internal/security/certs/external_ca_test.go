@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/security/certs/certstest"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // bootstrappedExternal returns the directory of node 1 in a cluster with an external CA.
@@ -22,9 +23,7 @@ func bootstrappedExternal(t *testing.T, ca *certstest.CA) Directory {
 	if err == nil {
 		err = d.BootstrapExternal(a, Identity{testCluster, 1})
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	return d
 }
 
@@ -35,12 +34,8 @@ func TestNodesAuthenticateWithAnExternalCA(t *testing.T) {
 	d1 := bootstrappedExternal(t, ca)
 	d2 := Directory(filepath.Join(t.TempDir(), "pki"))
 	a, err := ReadExternalCAs(ca.File, time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(d2.Request(two), d2.Trust(a)); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
+	testkit.Must(t, errors.Join(d2.Request(two), d2.Trust(a)))
 	if _, err := NewPeers(d1, one, slog.New(slog.DiscardHandler)); !errors.Is(err, ErrFiles) || !strings.Contains(err.Error(), "cluster certify") || !strings.Contains(err.Error(), one.String()) {
 		t.Errorf("without a certificate: %v", err)
 	}
@@ -61,9 +56,7 @@ func TestNodesAuthenticateWithAnExternalCA(t *testing.T) {
 	p1, p2 := peersOf(t, d1, one), peersOf(t, d2, two)
 	for _, way := range [][2]*Peers{{p1, p2}, {p2, p1}} {
 		srv, _, err := meet(t, way[0].Server(), way[1].Client(way[0].id.Node))
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		if node, err := way[0].Node(srv); err != nil || node != way[1].id.Node {
 			t.Errorf("it is node %d, %v", node, err)
 		}
@@ -89,9 +82,7 @@ func TestCertifyRefuses(t *testing.T) {
 		t.Fatal(err)
 	}
 	before, err := os.ReadFile(d.path(nodeCertName))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	strangeCert, strangeKey := certstest.New(t).Issue("strange", one.String())
 	otherCert, otherKey := ca.Issue("other", Identity{testCluster, 2}.String())
 	elseCert, elseKey := ca.Issue("else", Identity{[16]byte{9}, 1}.String())
@@ -129,15 +120,11 @@ func TestExternalCAFilesAreValidated(t *testing.T) {
 		var text []byte
 		for _, f := range files {
 			b, err := os.ReadFile(f)
-			if err != nil {
-				t.Fatal(err)
-			}
+			testkit.Must(t, err)
 			text = append(text, b...)
 		}
 		file := filepath.Join(t.TempDir(), "ca")
-		if err := os.WriteFile(file, text, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, os.WriteFile(file, text, 0o600))
 		return ReadExternalCAs(file, time.Now())
 	}
 	a, err := read(ca.File, key, other.File)
@@ -167,9 +154,7 @@ func TestBootstrapExternalRemovesTheBuiltInCA(t *testing.T) {
 	if err == nil {
 		err = d.BootstrapExternal(a, Identity{testCluster, 1})
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	if _, err := d.CA(); !errors.Is(err, ErrNoCAKey) {
 		t.Errorf("the key is still there: %v", err)
 	}

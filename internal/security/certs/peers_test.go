@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 var testCluster = [16]byte{0xab, 1, 2, 3}
@@ -18,9 +20,7 @@ var testCluster = [16]byte{0xab, 1, 2, 3}
 func bootstrapped(t *testing.T, cluster [16]byte) Directory {
 	t.Helper()
 	d := Directory(filepath.Join(t.TempDir(), "pki"))
-	if err := d.Bootstrap(Identity{cluster, 1}, time.Now()); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, d.Bootstrap(Identity{cluster, 1}, time.Now()))
 	return d
 }
 
@@ -29,29 +29,19 @@ func signed(t *testing.T, first Directory, id Identity, now time.Time) Directory
 	t.Helper()
 	d := Directory(filepath.Join(t.TempDir(), "pki"))
 	key, err := d.Key()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	a, err := first.CA()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	der, err := a.Sign(&key.PublicKey, id, now)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := d.Install(a.Certificate(), a.Key(), der); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
+	testkit.Must(t, d.Install(a.Certificate(), a.Key(), der))
 	return d
 }
 
 func peersOf(t *testing.T, d Directory, id Identity) *Peers {
 	t.Helper()
 	p, err := NewPeers(d, id, slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	return p
 }
 
@@ -136,9 +126,7 @@ func expired(t *testing.T, first Directory, id Identity) tls.Certificate {
 	t.Helper()
 	d := signed(t, first, id, time.Now().Add(-2*nodeValidity))
 	pair, err := keyPair(d.path(nodeCertName), d.path(nodeKeyName))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	return pair
 }
 
@@ -147,9 +135,7 @@ func TestPeerConfigurationsAreStrict(t *testing.T) {
 	p := peersOf(t, bootstrapped(t, testCluster), Identity{testCluster, 1})
 	key, _ := Directory(t.TempDir()).Key()
 	join, err := Join(Fingerprint(p.CACertificate()), key)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	for name, c := range map[string]*tls.Config{
 		"server": p.Server(), "peer": p.peerServer(p.keys.value), "client": p.Client(2),
 		"join server": joinServer(p.keys.value), "join": join,
@@ -171,13 +157,9 @@ func TestJoiningNodeTrustsOnlyTheTokensCA(t *testing.T) {
 	d := bootstrapped(t, testCluster)
 	p := peersOf(t, d, Identity{testCluster, 1})
 	key, err := Directory(t.TempDir()).Key()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	c, err := Join(Fingerprint(p.CACertificate()), key)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	srv, _, err := meet(t, p.Server(), c)
 	if err != nil || !p.Joining(srv) {
 		t.Fatalf("joining %v, %v", p.Joining(srv), err)
@@ -222,12 +204,8 @@ func TestPeersReloadChangedFiles(t *testing.T) {
 	key, _ := d.Key()
 	put := func(id Identity) {
 		der, err := a.Sign(&key.PublicKey, id, time.Now())
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := d.write(nodeCertName, certType, der); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
+		testkit.Must(t, d.write(nodeCertName, certType, der))
 	}
 	put(Identity{testCluster, 2})
 	if shown() != first {
@@ -254,9 +232,7 @@ func TestRenew(t *testing.T) {
 		t.Errorf("half over: %v, %v, %v", renewed, expires, err)
 	}
 	peersOf(t, d, one)
-	if err := os.Remove(d.path(caKeyName)); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, os.Remove(d.path(caKeyName)))
 	if renewed, _, err := d.Renew(one, now.Add(nodeValidity)); renewed || err != nil {
 		t.Errorf("without a key: %v, %v", renewed, err)
 	}
@@ -269,9 +245,7 @@ func TestBootstrapCanBeRepeatedAfterACrash(t *testing.T) {
 		d := bootstrapped(t, testCluster)
 		for i, name := range []string{nodeKeyName, caKeyName, nodeCertName, caCertName} {
 			if missing&(1<<i) != 0 {
-				if err := os.Remove(d.path(name)); err != nil {
-					t.Fatal(err)
-				}
+				testkit.Must(t, os.Remove(d.path(name)))
 			}
 		}
 		if err := d.Bootstrap(one, time.Now()); err != nil {

@@ -7,19 +7,17 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 func TestAPipeIsReadOnlyOnce(t *testing.T) {
 	t.Parallel()
 	pipe := filepath.Join(t.TempDir(), "key.pem")
-	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, syscall.Mkfifo(pipe, 0o600))
 	reads := 0
 	w, err := watch(slog.New(slog.DiscardHandler), func() (int, error) { reads++; return reads, nil }, pipe)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	later := time.Now().Add(time.Hour)
 	if err := os.Chtimes(pipe, later, later); err != nil { // as writing the key into it does
 		t.Fatal(err)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // A wrong protocol header is answered with ours, and ends the connection.
@@ -34,9 +35,7 @@ func TestInputInPieces(t *testing.T) {
 	from := 0
 	for to := 1; to <= len(in); to++ {
 		n, err := c.Input(in[from:to], t0)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		from += n
 	}
 	if from != len(in) {
@@ -69,9 +68,7 @@ func TestPipelinedBeforeOpen(t *testing.T) {
 	}
 	p.wantEvents("Opened peer")
 	p.wantFrames()
-	if err := p.c.Open(amqp.Open{ContainerID: "us"}); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, p.c.Open(amqp.Open{ContainerID: "us"}))
 	if n := p.input(in[open:]); n != len(in)-open {
 		t.Fatalf("%d bytes consumed", n)
 	}
@@ -82,12 +79,8 @@ func TestPipelinedBeforeOpen(t *testing.T) {
 	if !errors.Is(err, ErrNotAttached) {
 		t.Fatalf("a send before the answers: %v", err)
 	}
-	if err := s.Begin(amqp.Begin{}); err != nil {
-		t.Fatal(err)
-	}
-	if err := l.Accept(*a); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, s.Begin(amqp.Begin{}))
+	testkit.Must(t, l.Accept(*a))
 	if _, err := l.Send(Transfer{Tag: []byte("1"), Payload: [][]byte{[]byte("m")}}); err != nil {
 		t.Fatal(err)
 	}
@@ -224,9 +217,7 @@ func TestIdleAlive(t *testing.T) {
 // Our Open announces our limits, and half of our idle time-out (2.4.5).
 func TestOpenAnnounces(t *testing.T) {
 	c := New(Config{IdleTimeout: time.Minute, MaxFrameSize: 4096, ChannelMax: 9})
-	if err := c.Open(amqp.Open{ContainerID: "us"}); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, c.Open(amqp.Open{ContainerID: "us"}))
 	f, _, err := amqp.DecodeFrame(c.TakeOutput(nil, t0)[amqp.ProtoHeaderSize:], amqp.FrameLimits{})
 	o, ok := f.Body.(*amqp.Open)
 	if err != nil || !ok || o.IdleTimeout.V != 30_000 || o.MaxFrameSize != 4096 || o.ChannelMax != 9 {

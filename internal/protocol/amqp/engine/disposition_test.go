@@ -7,6 +7,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // receivedN returns a receiver link with n unsettled deliveries, whose IDs start at 0.
@@ -310,9 +311,7 @@ func TestOutcomeFitsSmallFrames(t *testing.T) {
 	var got []string
 	for len(b) > 0 {
 		f, n, err := amqp.DecodeFrame(b, amqp.FrameLimits{MaxFrameSize: 512})
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		d := f.Body.(*amqp.Disposition)
 		if r, ok := d.State.(*amqp.Rejected); ok && r.Error.Condition != amqp.ErrCondResourceLimitExceeded {
 			t.Fatal(r.Error.Condition)

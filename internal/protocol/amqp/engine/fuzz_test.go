@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // FuzzConn feeds a server and a client a valid Open and then arbitrary bytes, in two pieces. The caller answers
@@ -224,9 +225,7 @@ func (w *fuzzedPair) reopen(l *Link) *Session {
 		return l.Session()
 	}
 	s, err := w.client.c.Begin(amqp.Begin{})
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	testkit.Must(w.t, err)
 	return s
 }
 
@@ -241,9 +240,7 @@ func (w *fuzzedPair) send(out *Link, arg int, settled bool) {
 		payload[i] = tag[0]
 	}
 	d, err := out.Send(Transfer{Tag: tag, Settled: settled, Payload: [][]byte{payload[:len(payload)/2], payload[len(payload)/2:]}})
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	testkit.Must(w.t, err)
 	w.sends[out] = append(w.sends[out], d)
 	w.unsettled = append(w.unsettled, d)
 }

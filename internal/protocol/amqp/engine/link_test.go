@@ -7,6 +7,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 func u(v uint32) message.Opt[uint32] { return message.Some(v) }
@@ -19,9 +20,7 @@ func grant(handle, count, credit uint32) *amqp.Flow {
 func mustSend(t *testing.T, l *Link, tag, payload string) *Delivery {
 	t.Helper()
 	d, err := l.Send(Transfer{Tag: []byte(tag), Payload: [][]byte{[]byte(payload)}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	return d
 }
 
@@ -37,9 +36,7 @@ func TestRefuse(t *testing.T) {
 		a.Source, a.Target = &amqp.Source{}, &amqp.Target{}
 		p.send(0, a)
 		l := p.event(LinkAttached).Link
-		if err := l.Refuse(amqp.Error{Condition: amqp.ErrCondNotFound}); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, l.Refuse(amqp.Error{Condition: amqp.ErrCondNotFound}))
 	}
 	p.wantFrames("0 attach x 0 sender target", "0 detach 0 closed amqp:not-found", "0 attach x 1 receiver source", "0 detach 1 closed amqp:not-found")
 	p.send(0, &amqp.Detach{Handle: 0, Closed: true})
@@ -87,9 +84,7 @@ func TestAttachExposesEverything(t *testing.T) {
 	a.SenderSettleMode = amqp.SenderSettleUnsettled
 	a.Unsettled = []amqp.Unsettled{{Tag: []byte("t0")}, {Tag: []byte("t1"), State: &amqp.Received{}}}
 	l, err := s.Attach(*a)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	n.run()
 	if seen == nil || seen.Coordinator == nil || seen.ReceiverSettleMode != amqp.ReceiverSettleSecond || len(seen.Unsettled) != 2 || string(seen.Unsettled[1].Tag) != "t1" {
 		t.Fatalf("%+v", seen)
@@ -254,9 +249,7 @@ func TestDrain(t *testing.T) {
 	out, in := n.link(amqp.ReceiverSettleFirst)
 	set := func(credit uint32, drain bool, wantOut uint32) {
 		t.Helper()
-		if err := in.SetCredit(credit, drain); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, in.SetCredit(credit, drain))
 		n.run()
 		if out.Credit() != wantOut || out.Draining() != drain {
 			t.Fatalf("credit %d, draining %t", out.Credit(), out.Draining())
@@ -335,9 +328,7 @@ func TestReattachPipelined(t *testing.T) {
 	steal.Handle = 5
 	p.send(0, steal)
 	thief := p.event(LinkAttached).Link
-	if err := again.Detach(true, &amqp.Error{Condition: amqp.ErrCondStolen}); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, again.Detach(true, &amqp.Error{Condition: amqp.ErrCondStolen}))
 	_ = thief.Accept(*steal)
 	p.wantFrames("0 detach 1 closed amqp:link:stolen", "0 attach link 0 sender")
 	if !thief.Attached() || again.Attached() {
@@ -349,9 +340,7 @@ func TestReattachPipelined(t *testing.T) {
 func TestDetachBeforeAnswer(t *testing.T) {
 	p, s := begun(t, Config{Server: true})
 	l, err := s.Attach(*amqp.NewAttach("x", amqp.RoleSender))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	_ = l.Detach(true, nil)
 	p.wantFrames("0 attach x 0 sender", "0 detach 0 closed")
 	p.send(0, amqp.NewAttach("x", amqp.RoleReceiver))

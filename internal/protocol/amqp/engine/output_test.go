@@ -5,14 +5,13 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 func TestBurstOfTransfersReusesOneBuffer(t *testing.T) {
 	n := newPair(t, Config{})
 	out, in := n.link(amqp.ReceiverSettleFirst)
-	if err := in.SetCredit(10, false); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, in.SetCredit(10, false))
 	n.run()
 	buffer := make([]byte, 1<<16)
 	for _, body := range []string{"first", "second", "third"} {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // end is one of two connected engines. It answers the events that need an answer, and records the others.
@@ -101,9 +102,7 @@ func (e *end) handle(ev Event) {
 func (n *pair) link(mode amqp.ReceiverSettleMode) (out, in *Link) {
 	n.t.Helper()
 	s, err := n.client.c.Begin(amqp.Begin{})
-	if err != nil {
-		n.t.Fatal(err)
-	}
+	testkit.Must(n.t, err)
 	return n.linkOn(s, "link", mode)
 }
 
@@ -113,9 +112,7 @@ func (n *pair) linkOn(s *Session, name string, mode amqp.ReceiverSettleMode) (ou
 	a.ReceiverSettleMode = mode
 	a.Source, a.Target = &amqp.Source{}, &amqp.Target{}
 	out, err := s.Attach(*a)
-	if err != nil {
-		n.t.Fatal(err)
-	}
+	testkit.Must(n.t, err)
 	n.run()
 	n.server.c.Sessions(func(s *Session) {
 		s.Links(func(l *Link) {

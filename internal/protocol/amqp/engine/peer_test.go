@@ -8,6 +8,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // t0 is the start time of every test.
@@ -36,9 +37,7 @@ func opened(t *testing.T, cfg Config) *rawPeer {
 	p := newRawPeer(t, cfg)
 	p.send(0, amqp.NewOpen("peer"))
 	p.wantEvents("Opened peer")
-	if err := p.c.Open(amqp.Open{ContainerID: "us"}); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, p.c.Open(amqp.Open{ContainerID: "us"}))
 	p.frames()
 	return p
 }
@@ -49,9 +48,7 @@ func begun(t *testing.T, cfg Config) (*rawPeer, *Session) {
 	p := opened(t, cfg)
 	p.send(0, &amqp.Begin{IncomingWindow: 100, OutgoingWindow: 100, HandleMax: 1000})
 	ev := p.event(SessionBegun)
-	if err := ev.Session.Begin(amqp.Begin{}); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, ev.Session.Begin(amqp.Begin{}))
 	p.frames()
 	return p, ev.Session
 }
@@ -73,9 +70,7 @@ func (p *rawPeer) attach(name string, handle uint32, role amqp.Role) *Link {
 	l := p.event(LinkAttached).Link
 	answer := amqp.NewAttach("", false)
 	answer.Source, answer.Target = &amqp.Source{}, &amqp.Target{}
-	if err := l.Accept(*answer); err != nil {
-		p.t.Fatal(err)
-	}
+	testkit.Must(p.t, l.Accept(*answer))
 	p.frames()
 	return l
 }

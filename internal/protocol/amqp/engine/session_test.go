@@ -7,6 +7,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // Frames on a channel without a session are ignored. A session that we have ended ignores all frames until the
@@ -147,9 +148,7 @@ func TestSessionWindows(t *testing.T) {
 	p.wantFrames("0 flow in=0 window=4 out=3", `0 transfer 0 id=3 "d" "m"`)
 
 	in := p.attach("in", 1, amqp.RoleSender)
-	if err := in.SetCredit(100, false); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, in.SetCredit(100, false))
 	p.wantFrames("0 flow handle=1 count=0 credit=100")
 	p.xfer(amqp.Transfer{Handle: 1, DeliveryID: message.Some(uint32(0)), DeliveryTag: []byte("1")}, "")
 	p.wantFrames()
@@ -177,9 +176,7 @@ func TestWrapAround(t *testing.T) {
 	const start = 0xFFFFFFFE
 	n := newPair(t, Config{NextOutgoingID: start, InitialDeliveryCount: start, IncomingWindow: 3})
 	out, in := n.link(amqp.ReceiverSettleFirst)
-	if err := in.SetCredit(10, false); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, in.SetCredit(10, false))
 	n.run()
 	var ids []uint32
 	for i := range 10 {

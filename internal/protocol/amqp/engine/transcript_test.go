@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 var rewrite = flag.Bool("rewrite", false, "rewrite testdata/*.txt instead of comparing")
@@ -27,14 +28,10 @@ func replay(t *testing.T, name string, cfg Config, script func(*transcript)) {
 	script(s)
 	file := "testdata/" + name + ".txt"
 	if *rewrite {
-		if err := os.WriteFile(file, []byte(s.log.String()), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, os.WriteFile(file, []byte(s.log.String()), 0o644))
 	}
 	want, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	if got := s.log.String(); got != string(want) {
 		t.Fatalf("%s differs (see -rewrite):\n%s\nwant:\n%s", file, got, want)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // A large message is split to fit the peer's max-frame-size and arrives intact, however its payload was
@@ -372,9 +373,7 @@ func TestResume(t *testing.T) {
 	_ = in.SetCredit(9, false)
 	n.run()
 	d, err := out.Send(Transfer{Tag: []byte("t"), Resume: true, State: &amqp.Accepted{}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	n.run()
 	got := n.server.received[0]
 	if !got.Resume || showState(got.State) != " accepted" || len(got.Payload) != 0 || !got.Second || !d.Second {
