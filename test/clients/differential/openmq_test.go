@@ -23,6 +23,10 @@ var openMQDifferences = []*known{
 		topic: "`recover()` with `DUPS_OK_ACKNOWLEDGE`", call: "(receive|browse) .*detach.*recover-dups-ok",
 		name: "messages", theirs: anyList, ours: anyList, diverges: true,
 	},
+	{ // The client acknowledges on a timer, so one run can have acknowledged what the other gets again.
+		topic: "`recover()` with `DUPS_OK_ACKNOWLEDGE`", call: "receive .*recover-dups-ok.* mode=dups-ok",
+		name: "messages", theirs: anyList, ours: anyList, holds: oursHasMore, diverges: true,
+	},
 	{
 		topic: "Browsers", call: "browse .* (active|held) ", name: "messages", theirs: anyList, ours: anyList,
 		holds: sameMessages,
