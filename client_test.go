@@ -15,6 +15,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/client"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/leaktest"
 	"github.com/oncemq/oncemq/internal/transport/websocket"
 )
@@ -26,9 +27,7 @@ func bubble(t *testing.T, cfg Config, f func(t *testing.T, n *node, c *Client)) 
 		cfg := cfg
 		cfg.DialContext = n.dial
 		c, err := Dial(t.Context(), "amqp://a,b,c", &cfg)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		f(t, n, c)
 		if err := c.Close(context.Background()); err != nil {
 			t.Error(err)
@@ -42,17 +41,11 @@ func bubble(t *testing.T, cfg Config, f func(t *testing.T, n *node, c *Client)) 
 func openLinks(t *testing.T, c *Client, opts *SessionOptions) (*Session, *Sender, *Receiver) {
 	t.Helper()
 	s, err := c.OpenSession(t.Context(), opts)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	out, err := s.NewSender(t.Context(), "out", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	in, err := s.NewReceiver(t.Context(), "in", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	return s, out, in
 }
 
@@ -68,9 +61,7 @@ func (n *node) put(queue string, bodies ...string) {
 func TestSendReceive(t *testing.T) {
 	bubble(t, Config{}, func(t *testing.T, n *node, c *Client) {
 		s, out, in := openLinks(t, c, nil)
-		if err := out.Send(t.Context(), NewMessage([]byte("hello"))); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, out.Send(t.Context(), NewMessage([]byte("hello"))))
 		if n.depth("out") != 1 {
 			t.Error("not stored")
 		}
@@ -79,18 +70,14 @@ func TestSendReceive(t *testing.T) {
 		if err != nil || string(d.Message.Data) != "m1" || d.Attempt() != 1 {
 			t.Fatalf("%+v, %v", d, err)
 		}
-		if err := d.Accept(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, d.Accept(t.Context()))
 		var last *Delivery
 		for range 2 {
 			if last, err = in.Receive(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if err := in.AcceptThrough(t.Context(), last); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, in.AcceptThrough(t.Context(), last))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		if _, err := in.Receive(ctx); !errors.Is(err, context.DeadlineExceeded) {
@@ -113,9 +100,7 @@ func TestTransaction(t *testing.T) {
 		s, out, in := openLinks(t, c, nil)
 		n.put("in", "m1", "m2")
 		d, err := in.Receive(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		var id TxID
 		err = s.InTx(t.Context(), func(tx *Tx) error {
 			id = tx.ID()
@@ -146,9 +131,7 @@ func TestTransaction(t *testing.T) {
 			_ = s.InTx(t.Context(), func(tx *Tx) error { panic(boom) })
 		}()
 		tx, err := s.Begin(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		if err := tx.Commit(t.Context()); err != nil {
 			t.Error(err)
 		}
@@ -166,9 +149,7 @@ func TestCommitContext(t *testing.T) {
 	bubble(t, Config{}, func(t *testing.T, n *node, c *Client) {
 		s, out, _ := openLinks(t, c, nil)
 		tx, _ := s.Begin(t.Context())
-		if err := tx.Send(t.Context(), out, NewText("1")); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, tx.Send(t.Context(), out, NewText("1")))
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		err := tx.Commit(ctx)
@@ -316,9 +297,7 @@ func TestSendContext(t *testing.T) {
 		}
 		n.set(func() { n.noCredit = true })
 		blocked, err := s.NewSender(t.Context(), "blocked", nil)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		ctx, cancel = context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if err := blocked.Send(ctx, NewText("2")); !errors.Is(err, context.DeadlineExceeded) || errors.Is(err, ErrOutcomeUnknown) {
@@ -343,28 +322,20 @@ func TestSendAsync(t *testing.T) {
 		var receipts []*Receipt
 		for i := range 500 {
 			r, err := out.SendAsync(t.Context(), NewText(fmt.Sprint(i)))
-			if err != nil {
-				t.Fatal(err)
-			}
+			testkit.Must(t, err)
 			receipts = append(receipts, r)
 		}
 		for _, r := range receipts {
-			if err := r.Wait(t.Context()); err != nil {
-				t.Fatal(err)
-			}
+			testkit.Must(t, r.Wait(t.Context()))
 			<-r.Done()
 		}
 		if n.depth("out") != 500 {
 			t.Error(n.depth("out"))
 		}
 		full, err := s.NewSender(t.Context(), "full", nil)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		r, err := full.SendAsync(t.Context(), NewText("x"))
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		var refusal *Error
 		if err := r.Wait(t.Context()); !errors.As(err, &refusal) ||
 			refusal.Condition != string(amqp.ErrCondResourceLimitExceeded) {
@@ -387,9 +358,7 @@ func TestRefusedAttach(t *testing.T) {
 			refusal.Description != "not you" {
 			t.Fatalf("%v", err)
 		}
-		if err := out.Send(t.Context(), NewText("still alive")); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, out.Send(t.Context(), NewText("still alive")))
 		if x, err := s.Sender(t.Context(), "q"); err != nil || x.Address() != "q" {
 			t.Fatal(err)
 		} else if y, _ := s.Sender(t.Context(), "q"); y != x {
@@ -413,9 +382,7 @@ func TestEventsOverFailover(t *testing.T) {
 			t.Error(c.Addr())
 		}
 		n.kill()
-		if err := out.Send(t.Context(), NewText("1")); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, out.Send(t.Context(), NewText("1")))
 		if c.Addr() != "b:5672" {
 			t.Error(c.Addr())
 		}
@@ -434,9 +401,7 @@ func TestOnFailoverRollback(t *testing.T) {
 			func(tx *Tx) error { return tx.Commit(t.Context()) },
 		} {
 			tx, err := s.Begin(t.Context())
-			if err != nil {
-				t.Fatal(err)
-			}
+			testkit.Must(t, err)
 			_ = tx.Send(t.Context(), out, NewText("1"))
 			synctest.Wait()
 			n.kill()
@@ -466,9 +431,7 @@ func TestCloseEndsWaits(t *testing.T) {
 		go func() { _, err := in.Receive(context.Background()); results <- err }()
 		go func() { results <- out.Send(context.Background(), NewText("1")) }()
 		synctest.Wait()
-		if err := c.Close(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, c.Close(t.Context()))
 		for range 2 {
 			if err := <-results; !errors.Is(err, ErrClosed) {
 				t.Error(err)
@@ -535,9 +498,7 @@ func TestDialFails(t *testing.T) {
 		}
 		n.refuse = ""
 		c, err := Dial(t.Context(), "amqp://guest:secret@a,b", &Config{DialContext: n.dial})
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		_ = c.Close(t.Context())
 		n.kill()
 		n.wg.Wait()
@@ -613,9 +574,7 @@ func TestParseURLs(t *testing.T) {
 func TestOverTCPLeavesNoGoroutine(t *testing.T) {
 	defer leaktest.Check(t)()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	overSockets(t, l, l.Addr().String(), func(c net.Conn) (net.Conn, error) { return c, nil })
 }
 
@@ -623,9 +582,7 @@ func TestOverTCPLeavesNoGoroutine(t *testing.T) {
 func TestOverWebSocket(t *testing.T) {
 	defer leaktest.Check(t)()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	overSockets(t, l, "ws://"+l.Addr().String(), func(c net.Conn) (net.Conn, error) { return websocket.Accept(c, nil) })
 }
 
@@ -650,22 +607,16 @@ func overSockets(t *testing.T, l net.Listener, url string, accept func(net.Conn)
 	})
 	// Unlike a real node, the fake sends no heartbeats while a message arrives.
 	c, err := Dial(t.Context(), url, &Config{Failover: Failover{Silence: time.Minute}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	_, out, _ := openLinks(t, c, nil)
 	big := NewMessage(make([]byte, 3<<20))
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute) // the race detector is slow on large messages
 	defer cancel()
 	for range 3 {
-		if err := out.Send(ctx, big); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, out.Send(ctx, big))
 		n.kill()
 	}
-	if err := c.Close(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, c.Close(t.Context()))
 	_ = l.Close()
 	n.kill()
 	wg.Wait()

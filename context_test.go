@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // everyCall returns one function for each call that waits for the broker. Their receiver has buffered messages.
@@ -76,9 +78,7 @@ func TestCloseDoesNotWaitForABlockedCallback(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, release := newNode(t), make(chan struct{})
 		c, err := Dial(t.Context(), "a", &Config{DialContext: n.dial, OnEvent: func(Event) { <-release }})
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		began := time.Now()

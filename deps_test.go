@@ -15,6 +15,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 const module = "github.com/oncemq/oncemq"
@@ -59,9 +61,7 @@ func packages(t *testing.T) []listed {
 func lattice(t *testing.T) map[string][]string {
 	t.Helper()
 	text, err := os.ReadFile("ARCHITECTURE.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	_, table, ok := strings.Cut(string(text), "| package | may import (internal) |")
 	if !ok {
 		t.Fatal("ARCHITECTURE.md has no table \"| package | may import (internal) |\"")
@@ -234,9 +234,7 @@ func TestOneMakerOfTLS(t *testing.T) {
 			return
 		}
 		file, err := parser.ParseFile(token.NewFileSet(), path, text, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		ast.Inspect(file, func(n ast.Node) bool {
 			lit, ok := n.(*ast.CompositeLit)
 			if !ok {
@@ -299,9 +297,7 @@ func TestSizes(t *testing.T) {
 		}
 		set := token.NewFileSet()
 		file, err := parser.ParseFile(set, path, text, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		for _, d := range file.Decls {
 			f, ok := d.(*ast.FuncDecl)
 			if !ok || strings.HasSuffix(path, "_test.go") {
@@ -326,9 +322,7 @@ func TestMethodsPerType(t *testing.T) {
 			return
 		}
 		file, err := parser.ParseFile(token.NewFileSet(), path, text, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		for _, d := range file.Decls {
 			if f, ok := d.(*ast.FuncDecl); ok && f.Recv != nil {
 				name, _, _ := strings.Cut(strings.TrimPrefix(types.ExprString(f.Recv.List[0].Type), "*"), "[")
@@ -383,9 +377,7 @@ func eachGoFile(t *testing.T, root string, fn func(path string, text []byte)) {
 		}
 		return err
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 }
 
 // sources parses the Go files of one directory, tests apart.
@@ -402,9 +394,7 @@ func sources(t *testing.T, dir string) map[string]*ast.File {
 			continue
 		}
 		file, err := parser.ParseFile(set, name, nil, parser.ParseComments)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		files[name] = file
 	}
 	return files

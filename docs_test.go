@@ -15,6 +15,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // Every package of the module, and every exported name, has a doc comment.
@@ -24,9 +26,7 @@ func TestPackagesAreDocumented(t *testing.T) {
 			continue
 		}
 		rel, err := filepath.Rel(mustWd(t), p.Dir)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		documented := false
 		for path, file := range sources(t, rel) {
 			if file.Doc != nil && len(file.Doc.Text()) > 60 {
@@ -90,9 +90,7 @@ func exportedReceiver(f *ast.FuncDecl) bool {
 func mustWd(t *testing.T) string {
 	t.Helper()
 	wd, err := os.Getwd()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	return wd
 }
 
@@ -103,9 +101,7 @@ var sourceRef = regexp.MustCompile("`((?:internal|cmd|examples)/[a-z0-9_/]+\\.go
 // least ten.
 func TestArchitectureNamesWhatExists(t *testing.T) {
 	text, err := os.ReadFile("ARCHITECTURE.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	_, commit, ok := strings.Cut(string(text), "## What happens on commit")
 	if !ok {
 		t.Fatal("ARCHITECTURE.md has no \"What happens on commit\"")
@@ -137,9 +133,7 @@ func TestArchitectureNamesWhatExists(t *testing.T) {
 // The index of docs/format links every page there, and only pages that exist.
 func TestFormatPages(t *testing.T) {
 	index, err := os.ReadFile("docs/format/README.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	pages, err := filepath.Glob("docs/format/*.md")
 	if err != nil || len(pages) < 4 {
 		t.Fatalf("docs/format has %d pages: %v", len(pages), err)
@@ -159,9 +153,7 @@ func TestFormatPages(t *testing.T) {
 // Each `make x` that these documents name is a target.
 func TestReadmeTargetsExist(t *testing.T) {
 	makefile, err := os.ReadFile("Makefile")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	for _, m := range regexp.MustCompile(`(?m)^include (\S+)`).FindAllSubmatch(makefile, -1) {
 		makefile = slices.Concat(makefile, must(os.ReadFile(string(m[1]))))
 	}
@@ -169,9 +161,7 @@ func TestReadmeTargetsExist(t *testing.T) {
 	found := 0
 	for _, name := range append(must(filepath.Glob("docs/internals/testing/*.md")), "README.md", "CONTRIBUTING.md") {
 		text, err := os.ReadFile(name)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		for _, m := range target.FindAllStringSubmatch(string(text), -1) {
 			found++
 			if !regexp.MustCompile(`(?m)^` + m[1] + `:`).Match(makefile) {

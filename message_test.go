@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 func TestMessageRoundTrip(t *testing.T) {
@@ -31,9 +32,7 @@ func TestMessageRoundTrip(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			b, err := m.encode()
-			if err != nil {
-				t.Fatal(err)
-			}
+			testkit.Must(t, err)
 			var got Message
 			if _, err := got.decode(b); err != nil {
 				t.Fatal(err)
@@ -87,9 +86,7 @@ func TestPriorityAndDelayEncoding(t *testing.T) {
 		{Message{DeliveryDelay: time.Microsecond, Annotations: map[string]any{annotationDeliveryTime: int64(5)}}, 4, 1},
 	} {
 		b, err := c.m.encode()
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		s, _ := message.ParseSections(b, message.Limits{})
 		h, _ := message.DecodeHeader(s.Header)
 		annotations, _ := message.DecodeMessageAnnotations(s.MessageAnnotations, message.Limits{})

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // Invalid options are refused before the broker is asked, with an error that explains the fix.
@@ -97,9 +99,7 @@ func TestRequesterErrors(t *testing.T) {
 			t.Errorf("%v", err)
 		}
 		q, err := c.NewRequester(t.Context(), "requests")
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		if _, err := q.Request(t.Context(), nil); err == nil {
 			t.Error("a request without a message")
 		}

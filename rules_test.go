@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 const (
@@ -132,8 +134,6 @@ func filesEndingIn(t *testing.T, suffixes ...string) (paths []string) {
 		}
 		return nil
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	return paths
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/datadir/dirtest"
 	"github.com/oncemq/oncemq/internal/storage/kv"
 	"github.com/oncemq/oncemq/internal/storage/wal"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // CheckBounds raises the commit index to the applied index, and refuses a log that ends too early (faults 58,
@@ -33,23 +34,17 @@ func TestCheckBoundsRefusesALogThatEndsEarly(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			d, s := dirtest.OpenState(t, vfs.NewCrashableMem(), kv.StateOptions{})
 			l, err := d.OpenLog(dirtest.SmallLog)
-			if err != nil {
-				t.Fatal(err)
-			}
+			testkit.Must(t, err)
 			defer func() { _ = l.Close() }()
 			a := wal.Append{State: wal.HardState{Term: 1, Commit: c.commit}}
 			for i := range c.last {
 				a.Entries = append(a.Entries, wal.Entry{Index: i + 1, Term: 1})
 			}
 			if c.last > 0 {
-				if err := l.Append(a); err != nil {
-					t.Fatal(err)
-				}
+				testkit.Must(t, l.Append(a))
 			}
 			if c.applied > 0 {
-				if err := s.Apply(nil, c.applied); err != nil {
-					t.Fatal(err)
-				}
+				testkit.Must(t, s.Apply(nil, c.applied))
 			}
 			start, err := datadir.CheckBounds(l, s)
 			if !errors.Is(err, c.want) || err == nil && start.State.Commit != c.commits {

@@ -16,6 +16,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/datadir/dirtest"
 	"github.com/oncemq/oncemq/internal/storage/kv"
 	"github.com/oncemq/oncemq/internal/storage/wal"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
@@ -35,9 +36,7 @@ func TestCrashImages(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // the many starts create much short-lived garbage
 	began := time.Now()
 	sims, total, seen, err := crashImages(*imageSeed, *images)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	for _, what := range []string{
 		"append", "conflict", "cut", "flush", "compact", "install", "renew", "restart", "crash", "voters", "reserve",
 		"offer", "link a value file", "remove a value file",

@@ -10,6 +10,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/datadir/dirtest"
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 	"github.com/oncemq/oncemq/internal/storage/wal"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
@@ -99,14 +100,10 @@ func TestCrashEverywhere(t *testing.T) {
 			c := &logCrasher{t: t, mem: vfs.NewCrashableMem(), nested: true}
 			fs := &testdisk.WatchedFS{FS: c.mem}
 			d, l, err := dirtest.OpenDirLog(fs, dirtest.SmallLog)
-			if err != nil {
-				t.Fatal(err)
-			}
+			testkit.Must(t, err)
 			fs.After = c.crash
 			c.script(l, rand.New(rand.NewPCG(seed, 7)), 45)
-			if err := c.acked.Check(l); err != nil {
-				t.Fatal(err)
-			}
+			testkit.Must(t, c.acked.Check(l))
 			fs.After = nil
 			if l.FirstIndex() == 1 || c.count < 50 {
 				t.Fatalf("the script covers too little: first index %d, %d crashes", l.FirstIndex(), c.count)
@@ -131,9 +128,7 @@ func (c *logCrasher) script(l *wal.Log, rng *rand.Rand, steps int) {
 			c.append(l, wal.Append{State: state})
 		case n <= 3 && len(c.acked.Entries) > 4:
 			c.acked.Cut = max(c.acked.Cut, uint64(len(c.acked.Entries))-2)
-			if err := l.Cut(c.acked.Cut); err != nil {
-				c.t.Fatal(err)
-			}
+			testkit.Must(c.t, l.Cut(c.acked.Cut))
 		default:
 			next := uint64(len(c.acked.Entries)) + 1
 			if n == 4 && next-c.acked.Cut > 2 { // a new leader replaces a suffix
@@ -157,9 +152,7 @@ func (c *logCrasher) script(l *wal.Log, rng *rand.Rand, steps int) {
 func (c *logCrasher) append(l *wal.Log, a wal.Append) {
 	then := c.acked.With(a)
 	c.inFlight = &then
-	if err := l.Append(a); err != nil {
-		c.t.Fatal(err)
-	}
+	testkit.Must(c.t, l.Append(a))
 	c.acked, c.inFlight = then, nil
 }
 
@@ -168,9 +161,7 @@ func TestCrashBeforeFirstAppend(t *testing.T) {
 	c := &logCrasher{t: t, mem: vfs.NewCrashableMem(), nested: true}
 	fs := &testdisk.WatchedFS{FS: c.mem, After: c.crash}
 	d, l, err := dirtest.OpenDirLog(fs, dirtest.SmallLog)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	if !l.Empty() || c.count < 8 {
 		t.Fatalf("empty %v, %d crashes", l.Empty(), c.count)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage"
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 	"github.com/oncemq/oncemq/internal/storage/datadir/dirtest"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
@@ -29,15 +30,11 @@ func TestForeignDirectoryIsRefused(t *testing.T) {
 		t.Fatalf("before: empty %v, %v", empty, err)
 	}
 	d, err := open(datadir.Options{Node: 3})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	if _, err := open(datadir.Options{Node: 3}); !errors.Is(err, storage.ErrLocked) {
 		t.Errorf("opened twice: %v", err)
 	}
-	if err := d.SetCluster(one, 4); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, d.SetCluster(one, 4))
 	if err := d.SetCluster(two, 5); !errors.Is(err, storage.ErrForeign) {
 		t.Errorf("another cluster: %v", err)
 	}
@@ -91,14 +88,10 @@ func TestCorruptIdentityFileIsNotReplaced(t *testing.T) {
 	}
 	mem := vfs.NewCrashableMem()
 	d, l, err := dirtest.OpenDirLog(mem, dirtest.SmallLog)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	_ = l.Close()
 	_ = d.Close()
-	if err := mem.Remove("/data/STAMP"); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, mem.Remove("/data/STAMP"))
 	if _, err := datadir.Open(datadir.Options{Dir: "/data", FS: mem, Node: 1}); !errors.Is(err, storage.ErrCorrupt) {
 		t.Errorf("a log without an identity file: %v", err)
 	}
@@ -118,9 +111,7 @@ func TestSecondProcess(t *testing.T) {
 	}
 	dir := t.TempDir()
 	d, err := datadir.Open(datadir.Options{Dir: dir, Node: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	defer func() { _ = d.Close() }()
 	cmd := exec.Command(os.Args[0], "-test.run=^TestSecondProcess$")
 	cmd.Env = append(os.Environ(), "STORE_TEST_DIR="+dir)
@@ -134,9 +125,7 @@ func TestDeepDirectorySurvives(t *testing.T) {
 	fs := testdisk.NewMemFS()
 	dir := "/var/lib/oncemq/node1"
 	d, err := datadir.Open(datadir.Options{Dir: dir, FS: fs, Node: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	defer func() { _ = d.Close() }()
 	if empty, err := datadir.Empty(testdisk.CrashFS(fs, 1, 0), dir); empty || err != nil {
 		t.Errorf("after a loss of power the directory is gone: %v %v", empty, err)
@@ -147,9 +136,7 @@ func TestDeepDirectorySurvives(t *testing.T) {
 func TestReserveIsHeldWhollyOrNotAtAll(t *testing.T) {
 	fs := &dirtest.LimitedSpace{FS: vfs.NewCrashableMem(), Left: 1 << 20}
 	d, err := datadir.Open(datadir.Options{Dir: "/data", FS: fs, Node: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	defer func() { _ = d.Close() }()
 	r := d.Reserve(datadir.ReserveFile)
 	if r.Held() {
@@ -176,18 +163,14 @@ func TestReserveIsHeldWhollyOrNotAtAll(t *testing.T) {
 func TestRecoveriesInQuickSuccessionAreCounted(t *testing.T) {
 	mem := vfs.NewCrashableMem()
 	d, err := datadir.Open(datadir.Options{Dir: "/data", FS: mem, Node: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	defer func() { _ = d.Close() }()
 	now := int64(1_000_000)
 	for i := range 3 {
 		if n := d.Recoveries(now); n != i {
 			t.Errorf("%d, want %d", n, i)
 		}
-		if err := d.NoteRecovery(now); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, d.NoteRecovery(now))
 		now += datadir.RecoveryWindow.Milliseconds()
 	}
 	if n := d.Recoveries(now + 1); n != 0 {

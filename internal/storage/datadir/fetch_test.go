@@ -12,24 +12,21 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 	"github.com/oncemq/oncemq/internal/storage/datadir/dirtest"
 	"github.com/oncemq/oncemq/internal/storage/fsys"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // flip changes one byte of a file.
 func flip(t *testing.T, fs fsys.FS, path string, offset int64) {
 	t.Helper()
 	f, err := fs.OpenReadWrite(path, vfs.WriteCategoryUnspecified)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	defer func() { _ = f.Close() }()
 	var b [1]byte
 	_, err = f.ReadAt(b[:], offset)
 	if b[0] ^= 0x10; err == nil || errors.Is(err, io.EOF) {
 		_, err = f.WriteAt(b[:], offset)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 }
 
 // A corrupt byte is found before anything is installed, whether it changed in transit or was already wrong when
@@ -55,9 +52,7 @@ func TestFetchDetectsCorruptFiles(t *testing.T) {
 					mem := vfs.NewCrashableMem()
 					dirtest.NewTarget(t, mem)
 					o, err := dirtest.Start(mem)
-					if err != nil {
-						t.Fatal(err)
-					}
+					testkit.Must(t, err)
 					if err := src.FetchAll(o.D, 1<<20); !errors.Is(err, storage.ErrFetched) {
 						t.Errorf("%s, byte %d: %v", file.Name, offset, err)
 					} else {
@@ -85,14 +80,10 @@ func TestFetchRefusesWrongLengthsAndTimelines(t *testing.T) {
 	mem := vfs.NewCrashableMem()
 	dirtest.NewTarget(t, mem)
 	o, err := dirtest.Start(mem)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	defer o.Close()
 	f, err := o.D.BeginFetch(src.Checkpoint.Manifest.Encode())
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	file, offset, err := f.Next() // may skip empty files, which Next itself creates
 	if file == 0 || offset != 0 || err != nil {
 		t.Fatalf("next: file %d from %d, %v", file, offset, err)
@@ -112,9 +103,7 @@ func TestFetchRefusesWrongLengthsAndTimelines(t *testing.T) {
 	}
 	f.Close()
 	// The next fetch resumes, finds that the stored bytes are wrong, and fetches them again.
-	if err := src.FetchAll(o.D, 777); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, src.FetchAll(o.D, 777))
 	m := src.Checkpoint.Manifest
 	m.Timeline = 3
 	if _, err := o.D.BeginFetch(m.Encode()); !errors.Is(err, storage.ErrForeign) {

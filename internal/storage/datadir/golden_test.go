@@ -8,6 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // The encodings of the identity file and the voters in docs/format/log.md must never change.
@@ -89,16 +90,12 @@ func TestLossFlagsRaiseTheIdentityVersion(t *testing.T) {
 // The voters can be read back, and any truncation or flipped bit is detected.
 func TestVotersRoundTripAndDetectCorruption(t *testing.T) {
 	d, err := Open(Options{Dir: "/d", FS: vfs.NewMem(), Node: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	defer func() { _ = d.Close() }()
 	if v, err := d.Voters(); v != nil || err != nil {
 		t.Errorf("before: %v, %v", v, err)
 	}
-	if err := d.SetVoters([]uint64{1, 2, 30}); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, d.SetVoters([]uint64{1, 2, 30}))
 	if v, err := d.Voters(); len(v) != 3 || v[2] != 30 || err != nil {
 		t.Errorf("after: %v, %v", v, err)
 	}

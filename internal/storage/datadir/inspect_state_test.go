@@ -16,6 +16,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/datadir/dirtest"
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 	"github.com/oncemq/oncemq/internal/storage/kv"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
@@ -25,9 +26,7 @@ func inspectAll(t *testing.T, fs fsys.FS) *datadir.Inspection {
 	x, err := datadir.Inspect(datadir.InspectOptions{Dir: "/data", FS: fs, State: func(s *kv.State) error {
 		return s.IterateRange([]byte{0}, []byte{1}, func(_, v []byte) bool { return len(v) > 0 })
 	}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	t.Cleanup(func() { x.Close() })
 	return x
 }
@@ -37,9 +36,7 @@ func snapshotOf(t *testing.T, fs fsys.FS, dir string) map[string]string {
 	t.Helper()
 	all := map[string]string{}
 	names, err := fs.List(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	for _, name := range names {
 		path := fs.PathJoin(dir, name)
 		if info, err := fs.Stat(path); err == nil && info.IsDir() {
@@ -49,9 +46,7 @@ func snapshotOf(t *testing.T, fs fsys.FS, dir string) map[string]string {
 			continue
 		}
 		b, err := fsys.ReadFile(fs, path, 1<<30)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		all[path] = string(b)
 	}
 	return all
@@ -63,12 +58,8 @@ func TestInspectDirectory(t *testing.T) {
 	dirtest.NewTarget(t, mem)
 	src := newSource(t)
 	d, l, err := dirtest.OpenBare(mem, dirtest.SmallLog)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(d.SetVoters([]uint64{1, 2, 3}), src.FetchAll(d, 1<<20), l.Close(), d.Close()); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
+	testkit.Must(t, errors.Join(d.SetVoters([]uint64{1, 2, 3}), src.FetchAll(d, 1<<20), l.Close(), d.Close()))
 	before := snapshotOf(t, mem, "/data")
 	x := inspectAll(t, mem)
 	if len(x.Corruption) > 0 || x.State.Applied != dirtest.TargetApplied || !x.State.Opened || x.State.Tables == 0 ||
@@ -93,9 +84,7 @@ func TestInspectDirectory(t *testing.T) {
 	}
 	x.Close()
 	o, err := dirtest.Start(mem)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	o.Close()
 	if x := inspectAll(t, mem); len(x.Corruption) > 0 || x.Generation != 1 || x.State.Applied != dirtest.SourceIndex ||
 		len(x.Notes) != 0 {
@@ -108,12 +97,8 @@ func TestInspectFindsFlips(t *testing.T) {
 	mem := vfs.NewCrashableMem()
 	dirtest.NewTarget(t, mem)
 	d, err := datadir.Open(datadir.Options{Dir: "/data", FS: mem, Node: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(d.SetVoters([]uint64{1, 2, 3}), d.Close()); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
+	testkit.Must(t, errors.Join(d.SetVoters([]uint64{1, 2, 3}), d.Close()))
 	rng := rand.New(rand.NewPCG(1, 1))
 	found, tried := map[string]int{}, map[string]int{}
 	for _, path := range slices.Sorted(maps.Keys(snapshotOf(t, mem, "/data"))) {
@@ -166,29 +151,21 @@ func TestInspectNamesTheMissingPart(t *testing.T) {
 		mem := vfs.NewCrashableMem()
 		dirtest.NewTarget(t, mem)
 		d, l, err := dirtest.OpenBare(mem, dirtest.SmallLog)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		err = d.SetVoters([]uint64{1, 2, 3})
 		if tc.part == storage.PartBounds { // so that the state cannot be rebuilt from the log
 			err = errors.Join(err, l.Cut(dirtest.TargetLast))
 		}
-		if err := errors.Join(err, l.Close(), d.Close()); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, errors.Join(err, l.Close(), d.Close()))
 		dir, prefix := "/data", tc.gone
 		if i := strings.IndexByte(tc.gone, '/'); i > 0 {
 			dir, prefix = "/data/"+tc.gone[:i], tc.gone[i+1:]
 		}
 		names, err := mem.List(dir)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		for _, name := range names {
 			if strings.HasPrefix(name, prefix) {
-				if err := mem.RemoveAll(mem.PathJoin(dir, name)); err != nil {
-					t.Fatal(err)
-				}
+				testkit.Must(t, mem.RemoveAll(mem.PathJoin(dir, name)))
 			}
 		}
 		x := inspectAll(t, mem)

@@ -17,6 +17,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 	"github.com/oncemq/oncemq/internal/storage/kv"
 	"github.com/oncemq/oncemq/internal/storage/wal"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
@@ -24,13 +25,9 @@ func newSource(t *testing.T) *dirtest.Source {
 	t.Helper()
 	src := &dirtest.Source{Values: map[string]string{}}
 	d, err := datadir.Open(datadir.Options{Dir: "/source", FS: vfs.NewCrashableMem(), Node: 2, Cluster: [16]byte{9}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	s, err := d.OpenState(dirtest.SmallState)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	dirtest.Fill(t, s, src.Values, "new", 1, dirtest.SourceIndex)
 	src.Checkpoint, err = d.MakeCheckpoint(s, func(m *datadir.Manifest, in *kv.State) error {
 		m.Term, m.Digest, m.Voters = dirtest.SourceTerm, 77, []uint64{1, 2, 3}
@@ -39,14 +36,10 @@ func newSource(t *testing.T) *dirtest.Source {
 		}
 		return nil
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	// Later changes to the state must not affect the checkpoint.
 	dirtest.Fill(t, s, maps.Clone(src.Values), "later", dirtest.SourceIndex+1, dirtest.SourceIndex+20)
-	if err := s.Flush(); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, s.Flush())
 	t.Cleanup(func() { _ = s.Close(); _ = d.Close() })
 	return src
 }
@@ -95,9 +88,7 @@ func TestCrashWhileInstalling(t *testing.T) {
 	// Do not crash while Pebble opens. It relies on directory changes becoming durable in order, which this
 	// file system does not guarantee.
 	o, err := dirtest.Start(mem)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	o.D.SetFS(fs)
 	fs.After = crash
 	src.FetchUnsynced(t, o.D)
@@ -176,12 +167,8 @@ func TestInstallDropsUnusableCheckpoints(t *testing.T) {
 		mem := vfs.NewCrashableMem()
 		dirtest.NewTarget(t, mem)
 		o, err := dirtest.Start(mem)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := src.FetchAll(o.D, 1<<20); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
+		testkit.Must(t, src.FetchAll(o.D, 1<<20))
 		return mem, o
 	}
 	for name, c := range map[string]struct {
@@ -201,16 +188,12 @@ func TestInstallDropsUnusableCheckpoints(t *testing.T) {
 			}
 		}, dirtest.SourceIndex + 3},
 		"a file is missing": {func(t *testing.T, mem *vfs.MemFS, o *dirtest.Opened) {
-			if err := mem.Remove(o.D.FetchedPath(&src.Checkpoint.Manifest.Files[0])); err != nil {
-				t.Fatal(err)
-			}
+			testkit.Must(t, mem.Remove(o.D.FetchedPath(&src.Checkpoint.Manifest.Files[0])))
 		}, dirtest.TargetLast},
 		"another cluster": {func(t *testing.T, mem *vfs.MemFS, o *dirtest.Opened) {
 			m := src.Checkpoint.Manifest
 			m.Cluster[3] = 1
-			if err := fsys.ReplaceFile(mem, o.D.Path(datadir.FetchName), datadir.CompleteName, m.Encode()); err != nil {
-				t.Fatal(err)
-			}
+			testkit.Must(t, fsys.ReplaceFile(mem, o.D.Path(datadir.FetchName), datadir.CompleteName, m.Encode()))
 		}, dirtest.TargetLast},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -219,9 +202,7 @@ func TestInstallDropsUnusableCheckpoints(t *testing.T) {
 			o.Close()
 			o, err := dirtest.Start(mem)
 			defer func() { o.Close() }()
-			if err != nil {
-				t.Fatal(err)
-			}
+			testkit.Must(t, err)
 			if o.S.AppliedIndex() != dirtest.TargetApplied || o.L.LastIndex() != c.last || o.D.Identity().Generation != 0 {
 				t.Errorf("applied %d, last %d, generation %d", o.S.AppliedIndex(), o.L.LastIndex(), o.D.Identity().Generation)
 			}
@@ -239,9 +220,7 @@ func TestInstallDiscardsConflictingEntries(t *testing.T) {
 	mem := vfs.NewCrashableMem()
 	dirtest.NewTarget(t, mem)
 	o, err := dirtest.Start(mem)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	var entries []wal.Entry
 	for i := uint64(dirtest.TargetLast + 1); i <= dirtest.SourceIndex+3; i++ {
 		entries = append(entries, wal.Entry{Index: i, Term: 6, Data: []byte("e")})
@@ -265,12 +244,8 @@ func TestMissingGenerationFailsTheStart(t *testing.T) {
 	mem := vfs.NewCrashableMem()
 	dirtest.NewTarget(t, mem)
 	d, err := datadir.Open(datadir.Options{Dir: "/data", FS: mem, Node: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := d.SwitchTo(3); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
+	testkit.Must(t, d.SwitchTo(3))
 	_ = d.Close()
 	o, err := dirtest.Start(mem)
 	o.Close()
@@ -290,12 +265,8 @@ func TestInstallFullDisk(t *testing.T) {
 		mem := vfs.NewCrashableMem()
 		old := dirtest.NewTarget(t, mem)
 		o, err := dirtest.Start(mem)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := src.FetchAll(o.D, 1<<20); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
+		testkit.Must(t, src.FetchAll(o.D, 1<<20))
 		o.Close()
 		hit := false
 		o, err = dirtest.Start(testdisk.FaultFS(mem, func(name string, bytes int) testdisk.Fault {

@@ -11,6 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage"
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 	"github.com/oncemq/oncemq/internal/storage/fsys"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
@@ -35,9 +36,7 @@ func TestJoinCreatesTheNewNodesDirectory(t *testing.T) {
 		t.Fatalf("before: %v, %v", ok, err)
 	}
 	for range 2 { // repeat the join, as a node does after a crash
-		if err := join(mem, "/d", testJoined); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, join(mem, "/d", testJoined))
 	}
 	other := testJoined
 	other.Node = 5
@@ -49,9 +48,7 @@ func TestJoinCreatesTheNewNodesDirectory(t *testing.T) {
 		t.Errorf("identity %+v, %v, %v", s, ok, err)
 	}
 	d, err := datadir.Open(datadir.Options{Dir: "/d", FS: mem, Node: 4, Cluster: testJoined.Cluster})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	defer d.Close()
 	voters, err := d.Voters()
 	members, err2 := d.Members()

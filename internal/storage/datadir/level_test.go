@@ -11,6 +11,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/storage"
 	"github.com/oncemq/oncemq/internal/storage/datadir"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // filesIn returns the contents of every file below dir, by path.
@@ -25,9 +26,7 @@ func filesIn(t *testing.T, dir string) map[string]string {
 		all[path] = string(b)
 		return err
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	return all
 }
 
@@ -36,13 +35,9 @@ func filesIn(t *testing.T, dir string) map[string]string {
 func TestLevelFile(t *testing.T) {
 	dir := t.TempDir()
 	d, err := datadir.Open(datadir.Options{Dir: dir, Node: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	const version = "v0.2.0 \"quoted\"\nand more"
-	if err := errors.Join(d.SetLevel(1, ""), d.SetLevel(2, version), d.Close()); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, errors.Join(d.SetLevel(1, ""), d.SetLevel(2, version), d.Close()))
 	before := filesIn(t, dir)
 	tooHigh := errors.New("level too high")
 	refuse := func(level uint32, by string) error {
@@ -59,17 +54,11 @@ func TestLevelFile(t *testing.T) {
 		t.Error("something was written")
 	}
 	path := filepath.Join(dir, datadir.LevelName)
-	if err := os.WriteFile(path, []byte("level 3\nversion \"\"\ncrc32c 00000000\n"), 0o666); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, os.WriteFile(path, []byte("level 3\nversion \"\"\ncrc32c 00000000\n"), 0o666))
 	d, err = datadir.Open(datadir.Options{Dir: dir, Node: 1, CheckLevel: refuse})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	defer d.Close()
-	if err := d.SetLevel(2, version); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, d.SetLevel(2, version))
 	if b, err := os.ReadFile(path); err != nil || string(b) != before[path] {
 		t.Errorf("not written again: %q %v", b, err)
 	}
@@ -80,39 +69,29 @@ func TestLevelFile(t *testing.T) {
 func TestSkipFile(t *testing.T) {
 	dir := t.TempDir()
 	d, err := datadir.Open(datadir.Options{Dir: dir, Node: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	defer d.Close()
 	if s, err := d.Skips(); s != nil || err != nil {
 		t.Fatalf("%v %v", s, err)
 	}
 	want := []datadir.Skip{{7, 2}, {7, 3}, {1 << 60, 1}}
-	if err := d.SetSkips([]datadir.Skip{want[2], want[1], want[0], want[1]}); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, d.SetSkips([]datadir.Skip{want[2], want[1], want[0], want[1]}))
 	if got, err := d.Skips(); err != nil || !slices.Equal(got, want) {
 		t.Fatalf("%v %v", got, err)
 	}
 	path := filepath.Join(dir, datadir.SkipName)
 	b, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	for _, bad := range []string{
 		"", string(b[:len(b)-1]), strings.Replace(string(b), "7", "8", 1),
 		string(datadir.AppendChecksumLine([]byte("index x term 1\n"))),
 	} {
-		if err := os.WriteFile(path, []byte(bad), 0o666); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, os.WriteFile(path, []byte(bad), 0o666))
 		if s, err := d.Skips(); !errors.Is(err, storage.ErrCorrupt) {
 			t.Errorf("%q: %v %v", bad, s, err)
 		}
 	}
-	if err := d.SetSkips(nil); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, d.SetSkips(nil))
 	if s, err := d.Skips(); s != nil || err != nil {
 		t.Errorf("%v %v", s, err)
 	}

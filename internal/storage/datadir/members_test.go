@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/storage/fsys"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
@@ -13,18 +14,14 @@ import (
 func TestMembersFile(t *testing.T) {
 	files := testdisk.NewMemFS()
 	d, err := Open(Options{Dir: "/data", FS: files, Node: 4})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	defer d.Close()
 	if got, err := d.Members(); got != nil || err != nil {
 		t.Fatalf("before: %v, %v", got, err)
 	}
 	want := map[uint64]string{1: "10.0.0.1:5673", 2: "", 11: "mq.example:5673"}
 	for range 2 {
-		if err := d.SetMembers(want); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, d.SetMembers(want))
 	}
 	if got, err := d.Members(); err != nil || !maps.Equal(got, want) {
 		t.Fatalf("%v, %v", got, err)
@@ -45,9 +42,7 @@ func TestMembersFile(t *testing.T) {
 			t.Fatalf("the first %d bytes are accepted: %v", i, got)
 		}
 	}
-	if err := fsys.ReplaceFile(d.fs, d.path, membersName, enc[1:]); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, fsys.ReplaceFile(d.fs, d.path, membersName, enc[1:]))
 	if got, err := d.Members(); got != nil || err == nil {
 		t.Fatalf("%v, %v", got, err)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 	"github.com/oncemq/oncemq/internal/storage/kv"
 	"github.com/oncemq/oncemq/internal/storage/wal"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
@@ -58,20 +59,14 @@ func TestCrashWhileInstallingAConfirmedCheckpoint(t *testing.T) {
 		}
 	}
 	d, err := datadir.Open(datadir.Options{Dir: "/data", FS: fs, Node: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	fs.After = crash
-	if err := d.MarkLoss(storage.LostPromise, errors.New("found out")); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, d.MarkLoss(storage.LostPromise, errors.New("found out")))
 	marked = true
 	if why := d.CorruptionCause(); !errors.Is(why, storage.ErrCorrupt) || !strings.Contains(why.Error(), "found out") {
 		t.Errorf("the cause is %v", why)
 	}
-	if err := src.FetchConfirmed(d, confirmed); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, src.FetchConfirmed(d, confirmed))
 	if m, err := d.Install(dirtest.SmallLog); err != nil || m == nil {
 		t.Fatalf("installed %v, %v", m, err)
 	}
@@ -108,9 +103,7 @@ func TestLostPromiseNeedsALaterConfirmation(t *testing.T) {
 		mem := vfs.NewCrashableMem()
 		dirtest.NewTarget(t, mem)
 		d, err := datadir.Open(datadir.Options{Dir: "/data", FS: mem, Node: 1})
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		fetch := func(with *datadir.Confirmation) {
 			switch {
 			case with == nil:
@@ -119,14 +112,10 @@ func TestLostPromiseNeedsALaterConfirmation(t *testing.T) {
 			default:
 				err = src.FetchConfirmed(d, *with)
 			}
-			if err != nil {
-				t.Fatal(err)
-			}
+			testkit.Must(t, err)
 		}
 		fetch(c.before)
-		if err := d.MarkLoss(storage.LostPromise, errors.New("found out")); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, d.MarkLoss(storage.LostPromise, errors.New("found out")))
 		fetch(c.after)
 		m, err := d.Install(dirtest.SmallLog)
 		if err != nil || (m != nil) != c.recovered || (d.Loss() == 0) != c.recovered {
@@ -144,9 +133,7 @@ func TestConfirmationMustMatchItsCheckpoint(t *testing.T) {
 	mem := vfs.NewCrashableMem()
 	dirtest.NewTarget(t, mem)
 	d, err := datadir.Open(datadir.Options{Dir: "/data", FS: mem, Node: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	defer func() { _ = d.Close() }()
 	for _, c := range []datadir.Confirmation{{[16]byte{1}, dirtest.SourceTerm, 2}, {id, dirtest.SourceTerm - 1, 2}} {
 		if err := src.FetchConfirmed(d, c); !errors.Is(err, storage.ErrFetched) {
@@ -154,9 +141,7 @@ func TestConfirmationMustMatchItsCheckpoint(t *testing.T) {
 		}
 	}
 	good := datadir.Confirmation{id, dirtest.SourceTerm, 2}
-	if err := src.FetchConfirmed(d, good); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, src.FetchConfirmed(d, good))
 	if c, m, ok := d.Confirmation(); !ok || c != good || m.Index != dirtest.SourceIndex {
 		t.Errorf("%+v of entry %d, %v", c, m.Index, ok)
 	}
@@ -173,9 +158,7 @@ func TestConfirmationMustMatchItsCheckpoint(t *testing.T) {
 func TestKnowsOthers(t *testing.T) {
 	mem := vfs.NewCrashableMem()
 	d, err := datadir.Open(datadir.Options{Dir: "/data", FS: mem, Node: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	defer func() { _ = d.Close() }()
 	knows := func(want bool, what string) {
 		t.Helper()
@@ -184,22 +167,16 @@ func TestKnowsOthers(t *testing.T) {
 		}
 	}
 	knows(false, "no list")
-	if err := errors.Join(d.SetVoters([]uint64{1}), d.SetMembers(map[uint64]string{1: "a:1"})); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, errors.Join(d.SetVoters([]uint64{1}), d.SetMembers(map[uint64]string{1: "a:1"})))
 	knows(false, "alone in both")
-	if err := d.SetMembers(map[uint64]string{1: "a:1", 4: "b:1"}); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, d.SetMembers(map[uint64]string{1: "a:1", 4: "b:1"}))
 	knows(true, "a member")
 	dirtest.FlipByte(t, mem, "/data/STAMP", 30)
 	dirtest.FlipByte(t, mem, "/data/VOTERS", 0)
 	knows(true, "a member, and the rest is corrupt")
 	dirtest.FlipByte(t, mem, "/data/MEMBERS", 0)
 	knows(false, "all is corrupt")
-	if err := d.SetVoters([]uint64{1, 2, 3}); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, d.SetVoters([]uint64{1, 2, 3}))
 	knows(true, "voters, and the members are corrupt")
 }
 
@@ -234,30 +211,18 @@ func TestIdentityIsRebuiltFromTheLog(t *testing.T) {
 	} {
 		mem := vfs.NewCrashableMem()
 		d, err := datadir.Open(datadir.Options{Dir: "/data", FS: mem, Node: 1, Cluster: [16]byte{9}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := d.SetCluster([16]byte{9}, 4); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
+		testkit.Must(t, d.SetCluster([16]byte{9}, 4))
 		l, err := d.OpenLog(dirtest.SmallLog)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := l.Append(wal.Append{State: wal.HardState{Term: 3, Vote: 1}}); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
+		testkit.Must(t, l.Append(wal.Append{State: wal.HardState{Term: 3, Vote: 1}}))
 		s, err := d.OpenState(dirtest.SmallState)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		_ = s.Close()
 		_ = l.Close()
 		key := d.Key()
 		_ = d.Close()
-		if err := c.do(mem); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, c.do(mem))
 		owner, ok, err := datadir.IdentityFromLog(mem, "/data")
 		if want := (datadir.Identity{Cluster: [16]byte{9}, Node: 1, Timeline: 4}); err != nil ||
 			ok != (c.what != "no segment") ||

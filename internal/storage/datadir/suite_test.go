@@ -11,6 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/kv"
 	"github.com/oncemq/oncemq/internal/storage/storagetest"
 	"github.com/oncemq/oncemq/internal/storage/wal"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
@@ -60,9 +61,7 @@ func TestLogSuite(t *testing.T) {
 		d := newDisk(t)
 		return storagetest.Disk[storagetest.Log]{Crash: d.crash, Open: func() storagetest.Log {
 			l, err := d.open().OpenLog(wal.LogOptions{SegmentBytes: 32 << 10, TailBytes: 6 << 10, SpareSegments: 2})
-			if err != nil {
-				t.Fatal(err)
-			}
+			testkit.Must(t, err)
 			d.inUse = l
 			return l
 		}}
@@ -76,9 +75,7 @@ func TestStateSuite(t *testing.T) {
 				d := newDisk(t)
 				return storagetest.Disk[storagetest.State]{Crash: d.crash, Open: func() storagetest.State {
 					s, err := d.open().OpenState(opts)
-					if err != nil {
-						t.Fatal(err)
-					}
+					testkit.Must(t, err)
 					d.inUse = s
 					return s
 				}}

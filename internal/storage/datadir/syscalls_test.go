@@ -18,6 +18,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/datadir/dirtest"
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 	"github.com/oncemq/oncemq/internal/storage/kv"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
@@ -177,20 +178,14 @@ func TestFetchDoesNotTrustAFileWhoseSyncFailed(t *testing.T) {
 		failed = true
 		return testdisk.Fault{Err: syscall.EIO}
 	}))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	defer o.Close()
 	if err := src.FetchAll(o.D, 32<<10); !errors.Is(err, syscall.EIO) {
 		t.Fatalf("the first attempt: %v", err)
 	}
-	if err := src.FetchAll(o.D, 32<<10); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, src.FetchAll(o.D, 32<<10))
 	after, err := dirtest.Start(disk.CrashKeeping(0, nil))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	defer after.Close()
 	if isNew, err := after.CheckGeneration(old, src.Values); err != nil || !isNew {
 		t.Errorf("the checkpoint did not survive a power loss: %v", err)

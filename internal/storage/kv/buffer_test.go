@@ -12,6 +12,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 	"github.com/oncemq/oncemq/internal/storage/datadir/dirtest"
 	"github.com/oncemq/oncemq/internal/storage/kv"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
@@ -109,9 +110,7 @@ func TestBufferAndPebbleMatchTheModel(t *testing.T) {
 	versions = append(versions, contents{})
 	for i := uint64(1); i <= 4000; i++ {
 		m.step(r, b)
-		if err := s.Apply(b, i); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, s.Apply(b, i))
 		c := make(contents, len(m))
 		for k, v := range m {
 			c[k] = v
@@ -124,13 +123,9 @@ func TestBufferAndPebbleMatchTheModel(t *testing.T) {
 			continue
 		}
 		d2, err := datadir.Open(datadir.Options{Dir: "/data", FS: testdisk.CrashFS(mem, i, 50), Node: 1})
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		s2, err := d2.OpenState(kv.StateOptions{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		versions[s2.AppliedIndex()].check(t, s2, true)
 		s2.Close()
 		d2.Close()
@@ -144,9 +139,7 @@ func TestInsertedAndDeletedIsNeverStored(t *testing.T) {
 	index := uint64(0)
 	apply := func() {
 		index++
-		if err := s.Apply(b, index); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, s.Apply(b, index))
 	}
 	for i := range 10_000 {
 		b.Insert(fmt.Appendf(nil, "\x00\x00%06d", i), make([]byte, 1000))
@@ -154,9 +147,7 @@ func TestInsertedAndDeletedIsNeverStored(t *testing.T) {
 		b.Delete(fmt.Appendf(nil, "\x00\x00%06d", i))
 		apply()
 	}
-	if err := s.Flush(); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, s.Flush())
 	if m := s.DB().Metrics().Total(); m.TableBytesFlushed > 20<<10 {
 		t.Fatalf("%d bytes were stored of 10 MB that came and went", m.TableBytesFlushed)
 	}
@@ -174,13 +165,9 @@ func TestShortLivedKeysDoNotFillTheBuffer(t *testing.T) {
 		if i >= living {
 			b.Delete(fmt.Appendf(nil, "\x00\x00%06d", i-living))
 		}
-		if err := s.Apply(b, uint64(i+1)); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, s.Apply(b, uint64(i+1)))
 	}
-	if err := s.Flush(); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, s.Flush())
 	if points, _ := s.Tombstones(); points > 0 {
 		t.Errorf("%d keys reached Pebble", points)
 	}
@@ -206,9 +193,7 @@ func TestReadersWhileApplying(t *testing.T) {
 	for i := uint64(1); i <= 20_000; i++ {
 		b.Insert(kept(i), make([]byte, 500))
 		b.Put([]byte("\x00\x00hot"), make([]byte, 100))
-		if err := s.Apply(b, i); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, s.Apply(b, i))
 		told <- i - i/3
 	}
 	close(told)

@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/oncemq/oncemq/internal/storage/fsys"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
@@ -19,9 +20,7 @@ func TestCoalescedWritesAreSynced(t *testing.T) {
 	for name, sync := range map[string]func(vfs.File) error{"Sync": vfs.File.Sync, "SyncData": vfs.File.SyncData} {
 		disk := vfs.NewCrashableMem()
 		f, err := coalescingFS{disk}.Create("/1.sst", vfs.WriteCategoryUnspecified)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		want := make([]byte, 3*coalesceBytes+5)
 		rand.NewChaCha8([32]byte{}).Read(want)
 		for _, piece := range [][]byte{want[:7], want[7 : 2*coalesceBytes+9], want[2*coalesceBytes+9:]} {
@@ -29,13 +28,9 @@ func TestCoalescedWritesAreSynced(t *testing.T) {
 				t.Fatal(n, err)
 			}
 		}
-		if err := errors.Join(sync(f), fsys.SyncDir(disk, "/")); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, errors.Join(sync(f), fsys.SyncDir(disk, "/")))
 		left, err := disk.CrashClone(vfs.CrashCloneCfg{}).Open("/1.sst")
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		if got, err := io.ReadAll(left); err != nil || !bytes.Equal(got, want) {
 			t.Errorf("%s: %d bytes of %d, %v", name, len(got), len(want), err)
 		}
@@ -52,9 +47,7 @@ func TestCoalescedWriteErrorIsFinal(t *testing.T) {
 		return fault
 	})
 	f, err := coalescingFS{once}.Create("1.sst", vfs.WriteCategoryUnspecified)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	if _, err := f.Write([]byte("held")); err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/datadir/dirtest"
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 	"github.com/oncemq/oncemq/internal/storage/kv"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
@@ -45,9 +46,7 @@ func tabledKey(n int) []byte { return fmt.Appendf(nil, "\x00\x00k%06d", n) }
 
 func (s *tabled) must(err error) {
 	s.t.Helper()
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	testkit.Must(s.t, err)
 }
 
 func (s *tabled) change(count int, each func(b *kv.Batch, n int)) {

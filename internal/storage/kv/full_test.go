@@ -15,6 +15,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/datadir/dirtest"
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 	"github.com/oncemq/oncemq/internal/storage/kv"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
@@ -48,20 +49,14 @@ func TestFlushWaitsForDiskSpace(t *testing.T) {
 	fs := failWhileFull(mem, &full)
 	fatal := func(err error) { t.Errorf("fatal: %v", err) }
 	d, err := datadir.Open(datadir.Options{Dir: "/data", FS: fs, Node: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	s, err := d.OpenState(kv.StateOptions{Wait: w.wait, Fatal: fatal})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	apply := func(from, to uint64) {
 		for i := from; i <= to; i++ {
 			var b kv.Batch
 			b.Put(fmt.Appendf(nil, "key %d", i), make([]byte, 1000))
-			if err := s.Apply(&b, i); err != nil {
-				t.Fatal(err)
-			}
+			testkit.Must(t, s.Apply(&b, i))
 		}
 	}
 	apply(1, 10)
@@ -109,9 +104,7 @@ func TestFlushWaitsForDiskSpace(t *testing.T) {
 	go func() { closed <- errors.Join(s.Close(), d.Close()) }()
 	select {
 	case err := <-closed:
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 	case <-time.After(30 * time.Second):
 		t.Fatal("the state doesn't close on a full disk")
 	}

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // Get returns the latest value regardless of what was read ahead, also with longer keys between the neighbours
@@ -78,9 +80,7 @@ func TestReadAheadDiscardsPageDuringSpill(t *testing.T) {
 	store := func(index uint64, value string) {
 		var b Batch
 		b.Put(key, []byte(value))
-		if err := errors.Join(s.Apply(&b, index), s.Flush()); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, errors.Join(s.Apply(&b, index), s.Flush()))
 	}
 	store(1, "old")
 	for range 2 {
@@ -134,9 +134,7 @@ func BenchmarkDrain(b *testing.B) {
 
 func aheadState(t testing.TB) *State {
 	s, err := Open(vfs.Default, t.TempDir(), StateOptions{Group: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	t.Cleanup(func() { s.Close() })
 	return s
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/storage/datadir/dirtest"
 	"github.com/oncemq/oncemq/internal/storage/kv"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // runKeys is how many numbers each of the two queues of a runModel has.
@@ -109,9 +110,7 @@ func TestRunsMatchTheModel(t *testing.T) {
 	files := vfs.NewMem()
 	open := func(layout kv.Layout) *kv.State {
 		s, err := kv.Open(files, "/", kv.StateOptions{Layout: layout, MemTableBytes: 1 << 20})
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		return s
 	}
 	s, m := open(runLayout), &runModel{contents: contents{}, rng: rand.New(rand.NewPCG(1, 2))}
@@ -121,9 +120,7 @@ func TestRunsMatchTheModel(t *testing.T) {
 			m.batch.From(index, 1, nil)
 		}
 		m.change()
-		if err := s.Apply(&m.batch, index); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, s.Apply(&m.batch, index))
 		if m.rng.IntN(3) == 0 {
 			m.checkRange(t, s, m.bound(0, m.rng.IntN(runKeys)), m.bound(m.rng.IntN(2), m.rng.IntN(runKeys)))
 		}
@@ -134,9 +131,7 @@ func TestRunsMatchTheModel(t *testing.T) {
 			t.Fatalf("%d runs before they were allowed", runs)
 		}
 		if index%200 == 0 {
-			if err := s.Flush(); err != nil {
-				t.Fatal(err)
-			}
+			testkit.Must(t, s.Flush())
 			_ = s.Close()
 			s = open(kv.Layout{})
 			m.checkRange(t, s, nil, []byte{1})
@@ -152,15 +147,11 @@ func countKeys(t *testing.T, s *kv.State, from, to string) (n int) {
 		bounds.LowerBound = []byte(from)
 	}
 	it, err := s.DB().NewIter(bounds)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	for it.First(); it.Valid(); it.Next() {
 		n++
 	}
-	if err := it.Close(); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, it.Close())
 	return n
 }
 

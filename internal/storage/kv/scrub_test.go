@@ -13,24 +13,19 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 	"github.com/oncemq/oncemq/internal/storage/datadir/dirtest"
 	"github.com/oncemq/oncemq/internal/storage/kv"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // Scrub finds a flipped bit in any table or manifest, and ignores a table that is compacted away meanwhile.
 func TestScrubState(t *testing.T) {
 	mem := vfs.NewCrashableMem()
 	d, err := datadir.Open(datadir.Options{Dir: "/data", FS: mem, Node: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	s, err := d.OpenState(dirtest.SmallState)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	t.Cleanup(func() { _ = s.Close(); _ = d.Close() })
 	dirtest.Fill(t, s, map[string]string{}, "x", 1, 100)
-	if err := s.Flush(); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, s.Flush())
 	tables, err := kv.UsedTables(s.DB())
 	if err != nil || len(tables) == 0 {
 		t.Fatal(tables, err)
@@ -49,17 +44,13 @@ func TestScrubState(t *testing.T) {
 	for _, name := range tables {
 		path := mem.PathJoin(s.Path(), name)
 		info, err := mem.Stat(path)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		for _, at := range []int64{3, info.Size() / 2, info.Size() - 3} {
 			found("a table", path, at)
 		}
 	}
 	names, err := mem.List(s.Path())
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	for _, name := range names {
 		if strings.HasPrefix(name, "MANIFEST-") {
 			found("a list of tables", mem.PathJoin(s.Path(), name), 30)
@@ -78,18 +69,12 @@ func TestVerifyManifest(t *testing.T) {
 	i := slices.IndexFunc(names, func(name string) bool { return strings.HasPrefix(name, "MANIFEST-") })
 	path := "/data/state/" + names[i]
 	f, err := mem.Open(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	whole, err := io.ReadAll(f)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	verify := func(b []byte) error {
 		f, err := mem.Create("/data/state/m", vfs.WriteCategoryUnspecified)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		if _, err := f.Write(bytes.Clone(b)); err != nil {
 			t.Fatal(err)
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/datadir/dirtest"
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 	"github.com/oncemq/oncemq/internal/storage/kv"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
@@ -50,25 +51,17 @@ func TestStateCrash(t *testing.T) {
 		if i%50 == 0 {
 			b.DeleteRange(key(i-20), key(i-2))
 		}
-		if err := s.Apply(b, i); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, s.Apply(b, i))
 		want = append(want, digest(s))
 		if i%10 != 0 {
 			continue
 		}
 		durable, err := s.DurableIndex()
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		d2, err := datadir.Open(datadir.Options{Dir: "/data", FS: testdisk.CrashFS(mem, i, int(i/10%3)*50), Node: 1})
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		s2, err := d2.OpenState(kv.StateOptions{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		applied := s2.AppliedIndex()
 		if applied < durable || applied > i {
 			t.Fatalf("after a crash at %d: applied index %d, durable was %d", i, applied, durable)
@@ -96,9 +89,7 @@ func TestStateReads(t *testing.T) {
 	if b.Empty() || b.Len() < 20 {
 		t.Error("the batch is reported as empty")
 	}
-	if err := s.Apply(b, 1); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, s.Apply(b, 1))
 	if !b.Empty() {
 		t.Error("the batch is not empty after Apply")
 	}
@@ -136,26 +127,18 @@ func TestFailedFlushIsFatal(t *testing.T) {
 	mem := vfs.NewCrashableMem()
 	fs := &createFails{FS: mem}
 	d, err := datadir.Open(datadir.Options{Dir: "/data", FS: fs, Node: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	defer d.Close()
 	fatal := make(chan error, 100)
 	s, err := d.OpenState(kv.StateOptions{Fatal: func(err error) {
 		fs.fail.Store(false) // Pebble retries the flush, so let it succeed
 		fatal <- err
 	}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	defer s.Close()
 	fs.fail.Store(true)
-	if err := s.Apply(nil, 1); err != nil {
-		t.Fatal(err)
-	}
-	if err := s.Flush(); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, s.Apply(nil, 1))
+	testkit.Must(t, s.Flush())
 	if err := <-fatal; !errors.Is(err, storage.ErrDisk) {
 		t.Errorf("fatal error: %v", err)
 	}
@@ -182,9 +165,7 @@ func TestSpillInApply(t *testing.T) {
 	var spilled []uint64
 	for i := uint64(1); i <= 300; i++ {
 		b.Put(key(i), make([]byte, 10<<10))
-		if err := s.Apply(b, i); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, s.Apply(b, i))
 		if got, err := s.ReadApplied(&pebble.IterOptions{}); err != nil {
 			t.Fatal(err)
 		} else if got == i {
@@ -205,19 +186,13 @@ func TestSpillInApply(t *testing.T) {
 func TestStateVersion(t *testing.T) {
 	mem := vfs.NewCrashableMem()
 	d, err := datadir.Open(datadir.Options{Dir: "/data", FS: mem, Node: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	defer d.Close()
 	s, err := d.OpenState(kv.StateOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	s.Close()
 	f, err := mem.Create("/data/state/marker.format-version.000900.999", vfs.WriteCategoryUnspecified)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	f.Close()
 	if _, err := d.OpenState(kv.StateOptions{}); !errors.Is(err, storage.ErrVersion) {
 		t.Errorf("a newer format: %v", err)
@@ -234,9 +209,7 @@ func TestDeletedRangesFreeTheDisk(t *testing.T) {
 	for i := range n {
 		b.Insert(key(i), body)
 		if i%100 == 99 {
-			if err := s.Apply(b, uint64(i)); err != nil {
-				t.Fatal(err)
-			}
+			testkit.Must(t, s.Apply(b, uint64(i)))
 		}
 	}
 	if err := errors.Join(s.Flush(), s.Compact()); err != nil {
@@ -249,13 +222,9 @@ func TestDeletedRangesFreeTheDisk(t *testing.T) {
 	}
 	for i := 0; i < n; i += 1000 {
 		b.DeleteRange(key(i), key(i+1000))
-		if err := s.Apply(b, uint64(n+i)); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, s.Apply(b, uint64(n+i)))
 	}
-	if err := s.Flush(); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, s.Flush())
 	for begin := time.Now(); size() > n*1000/4; runtime.Gosched() {
 		if time.Since(begin) > 20*time.Second {
 			t.Fatalf("%d bytes on disk after the deletion:\n%s", size(), s.Report())

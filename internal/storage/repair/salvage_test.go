@@ -19,6 +19,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/kv"
 	"github.com/oncemq/oncemq/internal/storage/repair"
 	"github.com/oncemq/oncemq/internal/storage/wal"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
@@ -56,22 +57,16 @@ func newTestNode(t *testing.T, last, applied, change, stale uint64) *testNode {
 	if err == nil {
 		err = errors.Join(d.SetVoters([]uint64{1, 2, 3}), d.SetCluster([16]byte{9}, 0))
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	l, err := d.OpenLog(dirtest.SmallLog)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	add := func(i, term, commit uint64) {
 		p.hard = wal.HardState{Term: term, Vote: 2, Commit: min(i-1, commit)}
 		p.want[i] = wal.Entry{
 			Index: i, Term: term,
 			Data: fmt.Appendf(nil, "%d %d %s", i, term, strings.Repeat("x", int(i%7)*400)),
 		}
-		if err := l.Append(wal.Append{State: p.hard, Entries: []wal.Entry{p.want[i]}}); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, l.Append(wal.Append{State: p.hard, Entries: []wal.Entry{p.want[i]}}))
 		seq, _ := wal.ParseSegmentName(p.fs.PathBase(file))
 		at := ends[seq]
 		ends[seq] += int64(written)
@@ -87,13 +82,9 @@ func newTestNode(t *testing.T, last, applied, change, stale uint64) *testNode {
 		add(i, 4, max(applied, change-1))
 	}
 	s, err := d.OpenState(dirtest.SmallState)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	p.apply(s, applied)
-	if err := errors.Join(s.Flush(), s.Close(), l.Close(), d.Close()); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, errors.Join(s.Flush(), s.Close(), l.Close(), d.Close()))
 	return p
 }
 
@@ -102,9 +93,7 @@ func (p *testNode) apply(s *kv.State, to uint64) {
 	b := s.NewBatch()
 	for i := s.AppliedIndex() + 1; i <= to; i++ {
 		b.Put(fmt.Appendf(nil, "\x00\x00%04d", i), p.want[i].Data)
-		if err := s.Apply(b, i); err != nil {
-			p.t.Fatal(err)
-		}
+		testkit.Must(p.t, s.Apply(b, i))
 	}
 }
 
@@ -118,9 +107,7 @@ func (p *testNode) lose(from, to uint64) *testNode {
 }
 
 func (p *testNode) loseState() *testNode {
-	if err := p.fs.RemoveAll("/data/state"); err != nil {
-		p.t.Fatal(err)
-	}
+	testkit.Must(p.t, p.fs.RemoveAll("/data/state"))
 	return p
 }
 
@@ -152,9 +139,7 @@ func (p *testNode) helpedBy(others ...*testNode) (done *repair.Result, err error
 					return
 				}
 				x, ok, err := o.s.ReadRange(q)
-				if err != nil {
-					p.t.Fatal(err)
-				}
+				testkit.Must(p.t, err)
 				if ok {
 					more = p.s.AddRange(&x) == nil || more
 				}
@@ -229,9 +214,7 @@ func TestNodesRepairEachOtherWithoutALeader(t *testing.T) {
 			err = errors.Join(l.Append(wal.Append{State: p.hard}),
 				l.Append(wal.Append{State: wal.HardState{Term: p.hard.Term + 1}}), l.Close(), d.Close())
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		return p
 	}
 	for _, c := range []struct {
@@ -317,9 +300,7 @@ func TestRepairNeverUsesReplacedEntries(t *testing.T) {
 		{"only what was replaced", newTestNode(t, 40, 5, 20, 0).lose(11, 22), false},
 	} {
 		p := broken()
-		if err := errors.Join(p.examine(p.fs, storage.LostLog), c.helper.examine(c.helper.fs, storage.LostLog)); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, errors.Join(p.examine(p.fs, storage.LostLog), c.helper.examine(c.helper.fs, storage.LostLog)))
 		done, err := p.helpedBy(c.helper)
 		if err != nil || (done != nil) != c.repaired {
 			t.Errorf("%s: %+v, %v", c.name, done, err)
@@ -337,9 +318,7 @@ func TestRepairNeverUsesReplacedEntries(t *testing.T) {
 func TestRepairAcceptsOnlyEntriesOfTheSameLog(t *testing.T) {
 	p := newTestNode(t, 40, 10, 20, 0).lose(22, 25) // term 4
 	other := newTestNode(t, 40, 10, 41, 0)          // term 3 throughout, so a different log
-	if err := errors.Join(p.examine(p.fs, storage.LostLog), other.examine(other.fs, storage.LostLog)); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, errors.Join(p.examine(p.fs, storage.LostLog), other.examine(other.fs, storage.LostLog)))
 	q, _ := p.s.NextQuery(10)
 	if q != (wal.RangeQuery{Lowest: 10, Last: 25, Anchor: 26}) {
 		t.Fatalf("it wants %+v", q)
@@ -352,9 +331,7 @@ func TestRepairAcceptsOnlyEntriesOfTheSameLog(t *testing.T) {
 		t.Errorf("entries of another log: %v", err)
 	}
 	same := newTestNode(t, 40, 10, 20, 0)
-	if err := same.examine(same.fs, storage.LostLog); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, same.examine(same.fs, storage.LostLog))
 	if x, ok, err = same.s.ReadRange(q); err != nil || !ok {
 		t.Fatal(ok, err)
 	}
@@ -407,9 +384,7 @@ func TestRepairAcceptsOnlyACheckpointThatFits(t *testing.T) {
 	} {
 		p := newTestNode(t, 40, 31, 20, 0).loseState().lose(22, 30)
 		helper := newTestNode(t, 50, c.at, 20, 0)
-		if err := errors.Join(p.examine(p.fs, storage.LostLog), helper.examine(helper.fs, storage.LostLog)); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, errors.Join(p.examine(p.fs, storage.LostLog), helper.examine(helper.fs, storage.LostLog)))
 		cp, err := helper.s.Checkpoint(func(m *datadir.Manifest, _ *kv.State) error { m.Term = c.term; return nil })
 		if err == nil {
 			err = (&dirtest.Source{Checkpoint: cp}).FetchAll(p.d, 20_000)
@@ -483,9 +458,7 @@ func TestCrashWhileRepairing(t *testing.T) {
 				}
 			}
 		}
-		if err := errors.Join(helper.examine(helper.fs, storage.LostLog), p.examine(fs, storage.LostLog)); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, errors.Join(helper.examine(helper.fs, storage.LostLog), p.examine(fs, storage.LostLog)))
 		marked, fs.After = true, crash
 		if done, err := p.helpedBy(helper); done == nil || err != nil {
 			t.Fatalf("%s: %+v, %v", name, done, err)
@@ -507,9 +480,7 @@ func TestCrashWhileRepairing(t *testing.T) {
 func TestRepairOnFullDiskChangesNothing(t *testing.T) {
 	p := newTestNode(t, 60, 40, 30, 0).lose(10, 12)
 	fs := &testdisk.FailingDisk{FS: p.fs}
-	if err := p.examine(fs, storage.LostLog); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, p.examine(fs, storage.LostLog))
 	fs.OnWrite = fmt.Errorf("writing: %w", syscall.ENOSPC)
 	for range 2 {
 		if done, err := p.s.Repair(dirtest.SmallLog); done != nil || !errors.Is(err, storage.ErrFull) {
@@ -535,9 +506,7 @@ func TestRepairOnFullDiskChangesNothing(t *testing.T) {
 func TestRepairReusesFetchedEntries(t *testing.T) {
 	for _, corrupt := range []bool{false, true} {
 		p, helper := newTestNode(t, 60, 10, 30, 0).lose(20, 25), newTestNode(t, 60, 10, 30, 0)
-		if err := errors.Join(p.examine(p.fs, storage.LostLog), helper.examine(helper.fs, storage.LostLog)); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, errors.Join(p.examine(p.fs, storage.LostLog), helper.examine(helper.fs, storage.LostLog)))
 		q, _ := p.s.NextQuery(10)
 		x, _, err := helper.s.ReadRange(q)
 		if err = errors.Join(err, p.s.AddRange(&x), p.s.Close(), p.d.Close()); err != nil {
@@ -560,16 +529,12 @@ func TestUnconfirmedCheckpointIsKeptUnlessAPromiseIsLost(t *testing.T) {
 		storage.LostLog | storage.LostPromise: false,
 	} {
 		p, helper := newTestNode(t, 40, 31, 20, 0), newTestNode(t, 50, 35, 20, 0)
-		if err := errors.Join(p.examine(p.fs, mark), helper.examine(helper.fs, storage.LostLog)); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, errors.Join(p.examine(p.fs, mark), helper.examine(helper.fs, storage.LostLog)))
 		c, err := helper.s.Checkpoint(func(*datadir.Manifest, *kv.State) error { return nil })
 		if err == nil {
 			err = (&dirtest.Source{Checkpoint: c}).FetchAll(p.d, 20_000)
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		installed, err := p.d.Install(dirtest.SmallLog)
 		if installed != nil || err != nil {
 			t.Errorf("marked with %d: %v, %v", mark, installed, err)
@@ -584,9 +549,7 @@ func TestUnconfirmedCheckpointIsKeptUnlessAPromiseIsLost(t *testing.T) {
 func TestStateWithUncertainTermIsNotOffered(t *testing.T) {
 	// The applied entry 24 is lost. The earlier piece still has the stale entry 24 that it replaced.
 	p := newTestNode(t, 40, 24, 20, 6).lose(20, 26)
-	if err := p.examine(p.fs, storage.LostLog); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, p.examine(p.fs, storage.LostLog))
 	if got := p.s.OfferIndex(); got != 0 {
 		t.Errorf("it offers the state of entry %d", got)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/datadir/dirtest"
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 	"github.com/oncemq/oncemq/internal/storage/repair"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
@@ -40,9 +41,7 @@ func salvage(t *testing.T, files fsys.FS) (s *repair.Salvage, done func()) {
 	if err == nil {
 		s, err = repair.Open(d, 0, nil)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	return s, func() { _, _ = s.Close(), d.Close() }
 }
 
@@ -58,9 +57,7 @@ func takeEntries(t *testing.T, s *repair.Salvage, others ...*repair.Salvage) {
 				if more = more || ok; ok {
 					err = s.AddRange(&x)
 				}
-				if err != nil {
-					t.Fatal(err)
-				}
+				testkit.Must(t, err)
 			}
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/datadir/dirtest"
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 	"github.com/oncemq/oncemq/internal/storage/wal"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
@@ -34,18 +35,14 @@ type writtenLog struct {
 func writeLog(t testing.TB) *writtenLog {
 	w := &writtenLog{mem: vfs.NewCrashableMem()}
 	d, l, err := dirtest.OpenDirLog(w.mem, dirtest.SmallLog)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	state := wal.HardState{Term: 2, Vote: 1}
 	for i := uint64(1); l.LastSeq() < 3 || w.batches[len(w.batches)-3].seq != 3; i++ {
 		a := wal.Append{
 			State:   state,
 			Entries: []wal.Entry{{Index: i, Term: 2, Data: []byte(strings.Repeat(fmt.Sprint("entry ", i), int(i%7)*150))}},
 		}
-		if err := l.Append(a); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, l.Append(a))
 		w.model = w.model.With(a)
 		start := int64(0)
 		if seg := l.Live()[len(l.Live())-1]; seg.End() == int64(len(l.Buf())) {
@@ -73,18 +70,12 @@ func (w *writtenLog) edit(t testing.TB, seq uint64, change func([]byte) []byte) 
 	fs := testdisk.CrashFS(w.mem, 1, 100)
 	path := "/data/log/" + wal.SegmentName(seq)
 	f, err := fs.Open(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	b, err := io.ReadAll(f)
 	f.Close()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	f, err = fs.Create(path, vfs.WriteCategoryUnspecified)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	if _, err := f.Write(change(b)); err != nil {
 		t.Fatal(err)
 	}
@@ -154,9 +145,7 @@ func TestBitFlips(t *testing.T) {
 func TestCorruptOnlyBatchIsNotTakenForTorn(t *testing.T) {
 	w := &writtenLog{mem: vfs.NewCrashableMem()}
 	d, l, err := dirtest.OpenDirLog(w.mem, dirtest.SmallLog)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	i := uint64(0)
 	for l.LastSeq() < 3 {
 		i++
@@ -167,9 +156,7 @@ func TestCorruptOnlyBatchIsNotTakenForTorn(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := l.Cut(i); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, l.Cut(i))
 	if l.FirstIndex() != i {
 		t.Fatalf("the log begins at %d, with a segment for %d", l.FirstIndex(), i)
 	}
@@ -249,9 +236,7 @@ func TestTruncation(t *testing.T) {
 		d.Close()
 	}
 	fs := testdisk.CrashFS(w.mem, 1, 100)
-	if err := fs.Remove("/data/log/" + wal.SegmentName(2)); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, fs.Remove("/data/log/"+wal.SegmentName(2)))
 	if got, err := w.outcome(fs); got != "corrupt" {
 		t.Errorf("segment 2 removed: %s, %v", got, err)
 	}
@@ -262,9 +247,7 @@ func TestTruncation(t *testing.T) {
 		t.Errorf("all segments removed: %s, %v", got, err)
 	}
 	f, err := w.mem.Create("/data/log/"+wal.SegmentName(4), vfs.WriteCategoryUnspecified)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	f.Close()
 	if got, err := w.outcome(testdisk.CrashFS(w.mem, 1, 100)); err != nil || got != "intact" {
 		t.Errorf("an empty spare segment: %s, %v", got, err)
@@ -290,9 +273,7 @@ func TestStaleRecords(t *testing.T) {
 	// Use a whole old file as the next spare segment.
 	fs := testdisk.CrashFS(w.mem, 1, 100)
 	f, err := fs.Create("/data/log/"+wal.SegmentName(4), vfs.WriteCategoryUnspecified)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	f.Write(old)
 	f.Close()
 	if got, err := w.outcome(fs); err != nil || got != "intact" {
@@ -310,15 +291,11 @@ func TestStaleRecords(t *testing.T) {
 func TestReadingACorruptEntryFails(t *testing.T) {
 	w := writeLog(t)
 	d, l, err := dirtest.OpenDirLog(w.mem, dirtest.SmallLog)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	defer d.Close()
 	defer l.Close()
 	f, err := w.mem.OpenReadWrite("/data/log/"+wal.SegmentName(1), vfs.WriteCategoryUnspecified)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	f.WriteAt([]byte{0xAA, 0xAA}, w.batches[3].start+w.batches[3].used-2)
 	f.Close()
 	if _, err := l.Entries(nil, 4, 5, 0); !errors.Is(err, storage.ErrCorrupt) {
@@ -335,13 +312,9 @@ func TestOpenSyncsDataLeftInPageCache(t *testing.T) {
 	mem := vfs.NewCrashableMem()
 	fs := &testdisk.FailingDisk{FS: mem}
 	d, l, err := dirtest.OpenDirLog(fs, dirtest.SmallLog)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	m := dirtest.Model{}.With(wal.Append{State: wal.HardState{Term: 1}, Entries: []wal.Entry{{Index: 1, Term: 1}}})
-	if err := l.Append(wal.Append{State: m.State, Entries: m.Entries}); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, l.Append(wal.Append{State: m.State, Entries: m.Entries}))
 	fs.OnSync = errors.New("EIO")
 	err = l.Append(wal.Append{Entries: []wal.Entry{{Index: 2, Term: 1}}})
 	if !errors.Is(err, storage.ErrDisk) {
@@ -360,9 +333,7 @@ func TestOpenSyncsDataLeftInPageCache(t *testing.T) {
 	d.Close()
 
 	d, l, err = dirtest.OpenDirLog(mem, dirtest.SmallLog)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	if l.LastIndex() != 2 {
 		t.Fatalf("last index %d in the page cache", l.LastIndex())
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/datadir/dirtest"
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 	"github.com/oncemq/oncemq/internal/storage/wal"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
@@ -38,16 +39,12 @@ func TestPowerLossWhileSpareSegmentsAreRemovedLeavesNoGap(t *testing.T) {
 	disk, rng := testdisk.NewCrashDisk(), rand.New(rand.NewPCG(1, 1))
 	files := &testdisk.WatchedFS{FS: disk}
 	d, l, err := dirtest.OpenDirLog(files, wal.LogOptions{SegmentBytes: 32 << 10})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	defer func() { _, _ = l.Close(), d.Close() }()
 	for range 6 {
 		appendSegment(t, l)
 	}
-	if err := l.Cut(6); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, l.Cut(6))
 	removed := 0
 	files.After = func(op string) {
 		if strings.HasPrefix(op, "remove") {
@@ -66,9 +63,7 @@ func TestPowerLossWhileSpareSegmentsAreRemovedLeavesNoGap(t *testing.T) {
 func TestSegmentThatAKilledProcessCreatedSurvivesAPowerLoss(t *testing.T) {
 	disk := testdisk.NewCrashDisk()
 	d, l, err := dirtest.OpenDirLog(disk, dirtest.SmallLog)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	appendSegment(t, l)
 	// The process is killed after it creates the next segment, before it syncs the directory.
 	if _, err := disk.Create(l.SegmentPath(l.NextSegment()), fsys.WriteCategoryUnspecified); err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage"
 	"github.com/oncemq/oncemq/internal/storage/datadir/dirtest"
 	"github.com/oncemq/oncemq/internal/storage/wal"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
@@ -21,9 +22,7 @@ func TestAppendSucceedsAfterDiskWasFull(t *testing.T) {
 		for _, percent := range []int{0, 50, 100} {
 			fs := &testdisk.FailingDisk{FS: vfs.NewCrashableMem()}
 			d, l, err := dirtest.OpenDirLog(fs, dirtest.SmallLog)
-			if err != nil {
-				t.Fatal(err)
-			}
+			testkit.Must(t, err)
 			dirtest.MustAppend(t, l, wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.MakeEntries(1, 1, 1, 100)})
 			next := wal.Append{State: wal.HardState{Term: 2, Vote: 1}, Entries: dirtest.MakeEntries(2, 4, 2, 3000)}
 			if begins {
@@ -75,9 +74,7 @@ func TestSyncOnFullDiskIsFinal(t *testing.T) {
 		return testdisk.Fault{}
 	})
 	d, l, err := dirtest.OpenDirLog(fs, dirtest.SmallLog)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	defer func() { _ = d.Close() }()
 	defer func() { _ = l.Close() }()
 	fail = true
@@ -94,9 +91,7 @@ func TestSyncOnFullDiskIsFinal(t *testing.T) {
 func TestLowDiskSpaceShrinksSegmentsAndRemovesSpares(t *testing.T) {
 	fs := &dirtest.LimitedSpace{FS: vfs.NewCrashableMem(), Left: 5 << 20}
 	d, l, err := dirtest.OpenDirLog(fs, wal.LogOptions{SegmentBytes: 2 << 20})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	defer func() { _ = d.Close() }()
 	defer func() { _ = l.Close() }()
 	l.SetLowDiskSpace(true)
@@ -118,9 +113,7 @@ func TestLowDiskSpaceShrinksSegmentsAndRemovesSpares(t *testing.T) {
 	if err != nil || len(names) != len(l.Live()) {
 		t.Errorf("%v for %d segments: %v", names, len(l.Live()), err)
 	}
-	if err := l.Cut(last); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, l.Cut(last))
 	fs.Left = 1 << 40
 	dirtest.MustAppend(t, l, wal.Append{Entries: dirtest.MakeEntries(last+1, last+1, 1, 200<<10)})
 	if len(l.Ready()) > 1 || len(l.Live()) > 2 {
@@ -131,9 +124,7 @@ func TestLowDiskSpaceShrinksSegmentsAndRemovesSpares(t *testing.T) {
 	for i := last + 2; i <= last+40; i++ {
 		dirtest.MustAppend(t, l, wal.Append{Entries: dirtest.MakeEntries(i, i, 1, 200<<10)})
 	}
-	if err := l.Cut(last + 40); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, l.Cut(last+40))
 	for more := true; more; {
 		if more, err = l.Prepare(); err != nil {
 			t.Fatal(err)
@@ -151,9 +142,7 @@ func TestNewSegmentsRespectTheLimit(t *testing.T) {
 	allowed := int64(600 << 10)
 	d, l, err := dirtest.OpenDirLog(testdisk.NewCrashDisk(),
 		wal.LogOptions{SegmentBytes: 1 << 20, NewSegmentLimit: func() int64 { return allowed }})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	defer func() { _ = d.Close() }()
 	defer func() { _ = l.Close() }()
 	entry := func(i uint64) wal.Append {
@@ -172,9 +161,7 @@ func TestNewSegmentsRespectTheLimit(t *testing.T) {
 
 func TestIdleLogRemovesItsSpareSegments(t *testing.T) {
 	d, l, err := dirtest.OpenDirLog(testdisk.NewCrashDisk(), wal.LogOptions{SegmentBytes: 32 << 10})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	defer func() { _ = d.Close() }()
 	defer func() { _ = l.Close() }()
 	for i := uint64(1); i <= 5; i++ {

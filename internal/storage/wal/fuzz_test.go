@@ -12,6 +12,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 	"github.com/oncemq/oncemq/internal/storage/datadir/dirtest"
 	"github.com/oncemq/oncemq/internal/storage/wal"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -27,21 +28,15 @@ func FuzzRecord(f *testing.F) {
 		}
 		mem := vfs.NewMem()
 		d, err := datadir.Open(datadir.Options{Dir: "/data", FS: mem, Node: 1, Random: func() uint64 { return 1 }})
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		defer d.Close()
 		b = expand(b)
 		if fix {
 			fixChecksums(b, 1, wal.Salt(1, 1))
 		}
-		if err := mem.MkdirAll("/data/log", 0o700); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, mem.MkdirAll("/data/log", 0o700))
 		file, err := mem.Create("/data/log/"+wal.SegmentName(1), vfs.WriteCategoryUnspecified)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		file.Write(b)
 		file.Close()
 		l, err := d.OpenLog(dirtest.SmallLog)

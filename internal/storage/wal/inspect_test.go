@@ -10,6 +10,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/datadir/dirtest"
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 	"github.com/oncemq/oncemq/internal/storage/wal"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
@@ -30,9 +31,7 @@ func TestInspectPieces(t *testing.T) {
 	}
 	gone := func(seq uint64) fsys.FS {
 		fs := testdisk.CrashFS(w.mem, 1, 100)
-		if err := fs.Remove("/data/log/" + wal.SegmentName(seq)); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, fs.Remove("/data/log/"+wal.SegmentName(seq)))
 		return fs
 	}
 	firstOf2 := uint64(0)
@@ -72,9 +71,7 @@ func TestInspectPieces(t *testing.T) {
 		}), fmt.Sprintf("1-%d…", last-2), false},
 	} {
 		x, err := dirtest.InspectLog(tc.fs)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		if got := dirtest.Pieces(x.Log); got != tc.want || x.Log.StateCertain != tc.certain {
 			t.Errorf("%s: %s, hard state certain: %v; want %s, %v; %+v", tc.name, got, x.Log.StateCertain, tc.want, tc.certain,
 				x.Corruption)
@@ -116,14 +113,10 @@ func TestInspectPlacesThePieceAfterAHole(t *testing.T) {
 	} {
 		mem := vfs.NewCrashableMem()
 		d, l, err := dirtest.OpenDirLog(mem, dirtest.SmallLog)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		var at []int64
 		for _, a := range c.log {
-			if err := l.Append(a); err != nil {
-				t.Fatal(err)
-			}
+			testkit.Must(t, l.Append(a))
 			at = append(at, l.Live()[0].End()-int64(len(l.Buf())))
 		}
 		l.Close()
@@ -132,9 +125,7 @@ func TestInspectPlacesThePieceAfterAHole(t *testing.T) {
 			dirtest.FlipByte(t, mem, "/data/log/"+wal.SegmentName(1), at[i]+wal.BatchHeaderBytes+9)
 		}
 		x, err := dirtest.InspectLog(mem)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		if got := dirtest.Pieces(x.Log); got != c.want || x.Log.StateCertain != c.certain {
 			t.Errorf("%s: %s, hard state certain: %v; want %s, %v; %+v", c.name, got, x.Log.StateCertain, c.want, c.certain,
 				x.Corruption)

@@ -17,6 +17,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/datadir/dirtest"
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 	"github.com/oncemq/oncemq/internal/storage/wal"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
@@ -25,9 +26,7 @@ func TestCutSegmentsAreReused(t *testing.T) {
 	mem := vfs.NewCrashableMem()
 	fs := &testdisk.WatchedFS{FS: mem}
 	d, l, err := dirtest.OpenDirLog(fs, dirtest.SmallLog)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	defer func() { _ = d.Close() }()
 	defer func() { _ = l.Close() }()
 	for i := uint64(1); i <= 400; i++ {
@@ -39,9 +38,7 @@ func TestCutSegmentsAreReused(t *testing.T) {
 			}
 		}
 		dirtest.MustAppend(t, l, wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.MakeEntries(i, i, 1, 3000)})
-		if err := l.Cut(i - min(i, 12)); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, l.Cut(i-min(i, 12)))
 	}
 	names, err := mem.List("/data/log")
 	if err != nil || len(names) > 6 || l.LastSeq() < 30 {
@@ -53,14 +50,10 @@ func TestCutSegmentsAreReused(t *testing.T) {
 func TestPrepareZeroesAheadOfSmallAppends(t *testing.T) {
 	dir := t.TempDir()
 	d, err := datadir.Open(datadir.Options{Dir: dir, Node: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	defer func() { _ = d.Close() }()
 	l, err := d.OpenLog(wal.LogOptions{SegmentBytes: 1 << 20})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	defer func() { _ = l.Close() }()
 	prepare := func() {
 		for n, more := 0, true; more; n++ {
@@ -71,14 +64,10 @@ func TestPrepareZeroesAheadOfSmallAppends(t *testing.T) {
 	}
 	size := func() (n int64) {
 		files, err := os.ReadDir(dir + "/log")
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		for _, f := range files {
 			info, err := f.Info()
-			if err != nil {
-				t.Fatal(err)
-			}
+			testkit.Must(t, err)
 			n += info.Size()
 		}
 		return n
@@ -114,9 +103,7 @@ func TestPrepareZeroesAheadOfSmallAppends(t *testing.T) {
 func TestFullDiskFailsAppendButNotPrepare(t *testing.T) {
 	fs := &testdisk.FailingDisk{FS: vfs.NewCrashableMem()}
 	d, l, err := dirtest.OpenDirLog(fs, dirtest.SmallLog)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	defer func() { _ = d.Close() }()
 	defer func() { _ = l.Close() }()
 	dirtest.MustAppend(t, l, wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.MakeEntries(1, 1, 1, 24<<10)})
@@ -140,9 +127,7 @@ func TestFullDiskFailsAppendButNotPrepare(t *testing.T) {
 func TestShortWrite(t *testing.T) {
 	fs := &testdisk.FailingDisk{FS: vfs.NewCrashableMem()}
 	d, l, err := dirtest.OpenDirLog(fs, dirtest.SmallLog)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	dirtest.MustAppend(t, l, wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.MakeEntries(1, 1, 1, 100)})
 	fs.OnWrite = errors.New("EIO")
 	if err := l.Append(wal.Append{Entries: dirtest.MakeEntries(2, 2, 1, 9000)}); !errors.Is(err, storage.ErrDisk) {
@@ -167,9 +152,7 @@ func TestShortWrite(t *testing.T) {
 // While the log is appended to, cut and recycled, a reader gets either the entry as it was appended or ErrCut.
 func TestConcurrentReads(t *testing.T) {
 	d, l, err := dirtest.OpenDirLog(vfs.NewCrashableMem(), dirtest.SmallLog)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	defer func() { _ = d.Close() }()
 	defer func() { _ = l.Close() }()
 	var stop atomic.Bool
@@ -203,9 +186,7 @@ func TestConcurrentReads(t *testing.T) {
 	for i := uint64(1); i <= 1500; i++ {
 		dirtest.MustAppend(t, l, wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.MakeEntries(i, i, 1, 2000)})
 		if i%40 == 0 {
-			if err := l.Cut(i - 20); err != nil {
-				t.Fatal(err)
-			}
+			testkit.Must(t, l.Cut(i-20))
 		}
 	}
 	stop.Store(true)
@@ -262,9 +243,7 @@ func wantEntries(t *testing.T, l *wal.Log, entries []wal.Entry) {
 
 func TestInvalidSegmentSizesAreRefused(t *testing.T) {
 	d, l, err := dirtest.OpenDirLog(vfs.NewCrashableMem(), dirtest.SmallLog)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	defer func() { _ = d.Close() }()
 	defer func() { _ = l.Close() }()
 	for _, size := range []int64{1, 2 << 30} {
@@ -278,13 +257,9 @@ func TestInvalidSegmentSizesAreRefused(t *testing.T) {
 func TestSafetyOff(t *testing.T) {
 	mem := vfs.NewCrashableMem()
 	d, err := datadir.Open(datadir.Options{Dir: "/d", FS: mem, Node: 1, SafetyOff: true})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	l, err := d.OpenLog(dirtest.SmallLog)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	if !l.Options().NoSync {
 		t.Error("the log syncs in a directory that is marked safety off")
 	}
@@ -298,9 +273,7 @@ func TestSafetyOff(t *testing.T) {
 // ReadRange returns as many entries as fit into an answer, counting down from the last one requested.
 func TestReadRangeReturnsWhatFits(t *testing.T) {
 	d, l, err := dirtest.OpenDirLog(vfs.NewCrashableMem(), wal.LogOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	defer func() { _ = d.Close() }()
 	defer func() { _ = l.Close() }()
 	for i := uint64(1); i <= 20; i++ {

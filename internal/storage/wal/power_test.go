@@ -10,6 +10,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage"
 	"github.com/oncemq/oncemq/internal/storage/datadir/dirtest"
 	"github.com/oncemq/oncemq/internal/storage/wal"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
@@ -123,9 +124,7 @@ func TestFlippedBitLosesAtMostTheLastAppend(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 3))
 		d := testdisk.NewCrashDisk()
 		dir, l, err := dirtest.OpenDirLog(d, dirtest.SmallLog)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		for i := range uint64(10) {
 			dirtest.MustAppend(t, l, wal.Append{
 				State:   wal.HardState{Term: 1},
@@ -167,9 +166,7 @@ func TestPrepareKeepsBatchWithTruncatedPadding(t *testing.T) {
 	d := testdisk.NewCrashDisk()
 	for restart := range 2 {
 		dir, l, err := dirtest.OpenDirLog(d, dirtest.SmallLog)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, err)
 		if restart == 0 {
 			for i := range uint64(8) { // reach the second segment, which has no zeros ahead
 				dirtest.MustAppend(t, l, wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.MakeEntries(i+1, i+1, 1, 100)})
@@ -182,9 +179,7 @@ func TestPrepareKeepsBatchWithTruncatedPadding(t *testing.T) {
 		_ = dir.Close()
 	}
 	dir, l, err := dirtest.OpenDirLog(d, dirtest.SmallLog)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	defer func() { _ = dir.Close() }()
 	defer func() { _ = l.Close() }()
 	if l.LastIndex() != 8 {

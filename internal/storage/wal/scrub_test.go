@@ -11,15 +11,14 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/datadir/dirtest"
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 	"github.com/oncemq/oncemq/internal/storage/wal"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // scrubbedLog returns an open log of several segments.
 func scrubbedLog(t *testing.T, files fsys.FS) *wal.Log {
 	t.Helper()
 	d, l, err := dirtest.OpenBare(files, dirtest.SmallLog)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	t.Cleanup(func() { _ = l.Close(); _ = d.Close() })
 	for i := uint64(1); i <= 40; i += 4 {
 		dirtest.MustAppend(t, l, wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.MakeEntries(i, i+3, 1, 2000)})
@@ -70,9 +69,7 @@ func TestScrubIgnoresRecycledSegments(t *testing.T) {
 			dirtest.MustAppend(t, l, wal.Append{Entries: dirtest.MakeEntries(next, next+3, 1, 2000)})
 			next += 4
 		}
-		if err := l.Cut(next - 2); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, l.Cut(next-2))
 	}
 	if err := l.Scrub(func(int) error { work(); return nil }); err != nil {
 		t.Errorf("cut between two reads: %v", err)

@@ -14,6 +14,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/datadir/dirtest"
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 	"github.com/oncemq/oncemq/internal/storage/wal"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
@@ -80,9 +81,7 @@ func TestOpenRewritesTheLastBatch(t *testing.T) {
 	var ops []string
 	fs.After = func(op string) { ops = append(ops, op) }
 	d, l, err := dirtest.OpenDirLog(fs, dirtest.SmallLog)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	defer d.Close()
 	defer l.Close()
 	last := w.batches[len(w.batches)-1]
