@@ -9,6 +9,9 @@
 set -euo pipefail
 
 baseline=22f7a1b
+# Go lines are compared with a later commit, which passed these rules. Many files have been both moved and
+# rewritten since the baseline, so git would not match them, and would take all their lines for new.
+go_baseline=5258348
 root=$(git rev-parse --show-toplevel)
 rules=$root/test/lint
 cache=$root/.cache
@@ -51,7 +54,7 @@ golangci() {
   check env -C "$1" "$cache/bin/golangci-lint" run --allow-parallel-runners --show-stats=false "${@:2}"
 }
 
-lint_new_go() { golangci "$1" --config "$rules/golangci-new.yml" --new-from-rev "$baseline" "${@:2}"; }
+lint_new_go() { golangci "$1" --config "$rules/golangci-new.yml" --new-from-rev "$go_baseline" "${@:2}"; }
 
 lint_go() {
   local dir module file tag
