@@ -55,7 +55,7 @@ func (a *api) backup(w http.ResponseWriter, r *http.Request) {
 			"cannot back up this node: %w; retry, here or on another node", err))
 		return
 	}
-	defer snapshot.Close()
+	defer func() { _ = snapshot.Close() }()
 	w.Header().Set("Content-Type", "application/octet-stream")
 	out := &deadlineWriter{w: w, control: http.NewResponseController(w)}
 	if err := snapshot.WriteTo(r.Context(), out, rate); err != nil {

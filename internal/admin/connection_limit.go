@@ -34,7 +34,7 @@ func (b *limitedListener) Accept() (net.Conn, error) {
 		c.host, _ = origin.Of(nc.RemoteAddr())
 		evicted := b.add(c)
 		if evicted != nil {
-			evicted.Close()
+			_ = evicted.Close()
 		}
 		if evicted != c {
 			return c, nil

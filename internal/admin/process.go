@@ -126,5 +126,5 @@ func (a *api) listEvents(w http.ResponseWriter, r *http.Request) {
 // goroutines writes the stack traces without argument values, which might reveal secrets.
 func (a *api) goroutines(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	pprof.Lookup("goroutine").WriteTo(w, 1) // an error means that the client has gone
+	_ = pprof.Lookup("goroutine").WriteTo(w, 1) // an error means that the client has gone
 }

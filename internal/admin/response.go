@@ -36,7 +36,7 @@ type Done struct {
 func writeAs(w http.ResponseWriter, code int, media string, body []byte) {
 	w.Header().Set("Content-Type", media)
 	w.WriteHeader(code)
-	w.Write(append(body, '\n')) // an error means that the client has gone
+	_, _ = w.Write(append(body, '\n')) // an error means that the client has gone
 }
 
 // encode returns the JSON of a response, with plain and old keys. This package's types always encode.

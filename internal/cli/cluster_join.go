@@ -92,7 +92,7 @@ func showBootstrapped(c *cobra.Command, cluster *node.Bootstrapped, data string)
 				cluster.User, string(cluster.Password))
 		}
 		if cluster.Uncertified != "" {
-			io.WriteString(out, signingHelp(data, cluster.Uncertified))
+			_, _ = io.WriteString(out, signingHelp(data, cluster.Uncertified))
 		}
 		next := "oncemq serve --data " + data + " --peer-listen ADDR, where ADDR is"
 		if configFile(c) != "" {

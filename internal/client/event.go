@@ -9,9 +9,9 @@ type EventKind uint8
 const (
 	// Finished reports that Op has ended.
 	Finished EventKind = iota + 1
-	// Queued reports that the send with this Op has stopped waiting for credit, so the driver can release its
-	// caller. Usually the message was queued for writing on the connection. If its transaction ended first, it
-	// was dropped, and the Op has the error ErrTxDone.
+	// Queued reports that the send with this Op has stopped waiting for credit, so the driver can unblock the
+	// application's call. Usually the message was queued for writing on the connection. If its transaction
+	// ended first, it was dropped, and the Op has the error ErrTxDone.
 	Queued
 	// Available reports that Receiver has a delivery to take, or has failed.
 	Available

@@ -84,7 +84,10 @@ func (s *Session) sendEnd() {
 	}
 	var e *amqp.Error
 	if s.acks.count() > 0 || len(s.txs) > 0 {
-		e = &amqp.Error{Condition: amqp.ErrCondOutcomesUnknown, Description: "the client holds outcomes that no caller has seen"}
+		e = &amqp.Error{
+			Condition:   amqp.ErrCondOutcomesUnknown,
+			Description: "the client holds outcomes that no caller has seen",
+		}
 	}
 	_ = s.amqpSession.End(e)
 	s.endSent = true

@@ -125,8 +125,8 @@ func (tx *Tx) Abort(reason error) {
 	}
 }
 
-// failure returns what a rollback does with the deliveries that were settled in the transaction. The zero value
-// counts a failed attempt.
+// failure returns what a rollback does with the deliveries that were settled in the transaction. With the zero
+// value, the broker adds a failed attempt to the count of each message.
 func (tx *Tx) failure() amqp.Failure {
 	if tx.OnRollback == nil {
 		return amqp.Failure{}
@@ -135,8 +135,8 @@ func (tx *Tx) failure() amqp.Failure {
 }
 
 // annotateRollback adds annotations to a commit, or to a rollback if fail is set. They tell the broker what to
-// do with the transaction's deliveries if it rolls back. For a commit, the broker decides that by the cause of
-// the rollback.
+// do with the transaction's deliveries if it rolls back. If a commit fails, the broker decides that by the
+// cause of the failure.
 func (tx *Tx) annotateRollback(notes message.Map, fail bool) message.Map {
 	if tx.OnRollback == nil || len(tx.enlisted) == 0 {
 		return notes
@@ -156,7 +156,7 @@ func (tx *Tx) annotateRollback(notes message.Map, fail bool) message.Map {
 
 // requestNext grants credit for the next message of tx.Next directly after the commit, so that the broker can
 // put both into one log entry. The flush keeps the credit from overtaking the commit. If the commit fails, the
-// message that it returns is therefore delivered next, and order is preserved.
+// message that the rollback puts back in the queue is therefore delivered next, and order is preserved.
 func (tx *Tx) requestNext() {
 	r := tx.Next
 	if tx.Next = nil; r == nil || r.prefetch != 1 || r.head < len(r.buffer) {

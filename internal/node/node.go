@@ -26,8 +26,8 @@ import (
 // stopTimeout limits each stage of a graceful shutdown, except for the final flush.
 const stopTimeout = 5 * time.Second
 
-// ErrKilled, as the cause of the cancellation of a node's context, simulates a crash: the node stops without
-// notifying its peers and without a flush.
+// ErrKilled simulates a crash, if it is the cause of the cancellation of a node's context: the node stops
+// without notifying its peers and without a flush.
 var ErrKilled = errors.New("oncemq: killed")
 
 // Options are what a node needs besides its configuration.

@@ -91,7 +91,8 @@ func (p *poller) drained() {
 	p.polling = false
 	for _, m := range p.due {
 		if m.seen == 0 && p.got < pollCredit {
-			p.w.fail("K7", "%s drained %s of %d messages, and %s, which was stored before, did not come", p.a.name, p.queue, p.got, m.about())
+			p.w.fail("K7", "%s drained %s of %d messages, and %s, which was stored before, did not come", p.a.name, p.queue,
+				p.got, m.about())
 			break
 		}
 	}

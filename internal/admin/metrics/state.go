@@ -137,5 +137,5 @@ func (x *State) writeQueues(to io.Writer) {
 			w.Write(append(strconv.AppendUint(w.AvailableBuffer(), f.value(q), 10), '\n'))
 		}
 	}
-	w.Flush() // an error means that the scraper has gone
+	_ = w.Flush() // an error means that the scraper has gone
 }

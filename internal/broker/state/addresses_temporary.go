@@ -95,8 +95,8 @@ func (a *address) autoDeletes() bool {
 // number 1, because only an address with an owner records its creating link.
 const neverUsed = 1
 
-// autoCreate creates an address because a client uses its name. creatorLink is 0 if a link is attaching to it,
-// and otherwise neverUsed.
+// autoCreate creates an address because a client uses its name. creatorLink is 0, which means "used", if a link
+// is attaching to it, and otherwise neverUsed.
 func (ad *addressTable) autoCreate(
 	inc command.Incarnation, name string, routing command.Routing, creatorLink uint32, user *account,
 ) *address {

@@ -34,10 +34,11 @@ type dirtyLinks struct {
 	credits []*link
 }
 
-// link is a consumer link. It is in one of three states: attached to a connection, detached and waiting for its
-// session to resume, or ended. An ended link exists for as long as it holds deliveries. Either a background job
-// is returning them, or they wait to be settled, for example by an open transaction. A holding link is an
-// internal link that keeps the deliveries of prepared transactions, and is ended from the start.
+// link is a consumer link. It is attached to a connection, or detached and waiting for its session to resume.
+// Either way it may have ended, and then gets no new deliveries. An ended link exists for as long as it holds
+// deliveries. Either a background job is returning them, or they wait to be settled, for example by an open
+// transaction. A holding link is an internal link that keeps the deliveries of prepared transactions, and is
+// ended from the start.
 type link struct {
 	persistence
 	creditRecord persistence // bookkeeping of a second stored record, which holds the credit and the delivery counters

@@ -112,6 +112,6 @@ func (cs clients) close() {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 	for _, c := range cs {
-		c.Close(ctx) // a failure to close does not affect the measurement
+		_ = c.Close(ctx) // a failure to close does not affect the measurement
 	}
 }

@@ -167,7 +167,7 @@ func (n *Network) admit(conn net.Conn, r *bufio.Reader, certified uint64) (hello
 	}
 	own := n.currentIdentity()
 	if refused := n.checkHello(own, h); refused != nil {
-		writeFrame(conn, frameRefusal, []byte(refused.Error()))
+		_ = writeFrame(conn, frameRefusal, []byte(refused.Error()))
 		return h, refused
 	}
 	w := hello{version: Version, purpose: h.purpose, to: h.identity.Node, identity: own, address: n.config.Address}

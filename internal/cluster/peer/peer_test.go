@@ -146,7 +146,7 @@ func TestGoneAndLost(t *testing.T) {
 	ls, a, b := pair(t)
 	a.mu.Lock()
 	for conn := range a.accepted {
-		conn.Close() // breaks b's streams to a
+		_ = conn.Close() // breaks b's streams to a
 	}
 	a.mu.Unlock()
 	b.want(t, event{"lost", 1, ""})

@@ -14,7 +14,7 @@ import (
 )
 
 // appendJob is one unit of work for the append step, which is the only writer of the log. Exactly one of its
-// fields is set: message is Raft's request to store entries and hard state, and truncate asks to discard the
+// three fields is set. message is Raft's request to store entries and hard state. truncate asks to discard the
 // log's segments below that index.
 type appendJob struct {
 	message  *pb.Message
@@ -31,7 +31,7 @@ type appender struct {
 	onSync  func(took time.Duration, entries, bytes int)
 	// blocked holds the jobs that are waiting for disk space. Its first retryJobs jobs formed the append that
 	// failed. They must be retried as exactly the same append, because some of its bytes may already be on
-	// disk.
+	// disk, and a different append might not overwrite them all.
 	blocked   []appendJob
 	retryJobs int
 }
@@ -81,7 +81,7 @@ func (a *appender) step(jobs []appendJob) (responses []*pb.Message, err error) {
 			}
 		}
 		if m.GetSnapshot() != nil {
-			// This cannot happen: consensus.onSnapshot hides from Raft any snapshot that it would restore.
+			// This cannot happen: consensus.onSnapshot never passes Raft a snapshot that Raft would restore.
 			return nil, fmt.Errorf("raft restored the snapshot of entry %d, which this node doesn't have; report this as a bug", m.GetSnapshot().GetMetadata().GetIndex())
 		}
 		for _, e := range m.GetEntries() {
@@ -99,9 +99,10 @@ func (a *appender) step(jobs []appendJob) (responses []*pb.Message, err error) {
 	return responses[:done], err
 }
 
-// raiseCommit persists a commit index that another node reported (see learn.go), and returns the error that
-// makes the replica reopen. err is the result of writing the jobs before this one, and is returned if it is not
-// nil. The responses of those jobs are dropped, which is safe because Raft repeats its requests.
+// raiseCommit persists a commit index that another node reported (see learn.go), and returns an error that
+// makes the replica close its directory and start again, because Raft reads the commit index only when it
+// starts. If the parameter err reports that an earlier write failed, it returns that instead. The responses of
+// those jobs are dropped, which is safe because Raft repeats its requests.
 //
 // Raft has kept running since the index was learned, so raiseCommit takes the term and vote from the log as it
 // is now, and checks the entry's term again. If the disk is too full for the new index, the replica still has

@@ -12,8 +12,8 @@ import (
 )
 
 // applyEntry applies one Raft entry to the state machine, unless the operator has asked to skip it. It adds the
-// changes to a.batch, and appends the entry's effects, which are its results for connections and nodes, to
-// effects.
+// changes to a.batch, and its effects to effects. An effect is a result for a connection or a node, such as a
+// delivery or the answer to a commit.
 func (a *applier) applyEntry(e *pb.Entry, effects []command.Effect) ([]command.Effect, error) {
 	index := e.GetIndex()
 	if e.GetType() == pb.EntryConfChangeV2 {
@@ -38,7 +38,8 @@ func (a *applier) applyEntry(e *pb.Entry, effects []command.Effect) ([]command.E
 		return effects, nil
 	}
 	if a.level >= command.Level3 {
-		// releases before feature level 3 cannot read values that the store leaves in the log's files
+		// This lets the store point into the log's files instead of copying large values, which binaries below
+		// feature level 3 cannot read.
 		a.batch.From(index, e.GetTerm(), e.Data)
 	}
 	effects, err := stored.Apply(a.machine, index, e.GetTerm(), e.Data, a.batch, effects)
@@ -70,10 +71,10 @@ func (a *applier) persistLevel() error {
 // peers. In such an effect, Number is the log index of the comparison, and Count is the number of nodes that
 // agree on another digest, or 0 if no two nodes agree.
 //
-// The check runs before the changes are stored. A node that crashes before its directory is marked therefore
-// applies the entry again and gets the same error, so it never continues with a diverged state. If no two nodes
-// agree, all of them mark their directories. No leader is then left to repair them, and they wait for the
-// operator.
+// The check runs before the entry's changes and its applied index are stored. A node that crashes before its
+// directory is marked therefore applies the entry again and gets the same error, so it never continues with a
+// diverged state. If no two nodes agree, all of them mark their directories. No leader is then left to repair
+// them, and they wait for the operator.
 func (a *applier) checkDigest(effects []command.Effect) error {
 	for i := range effects {
 		e := &effects[i]

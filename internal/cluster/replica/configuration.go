@@ -111,7 +111,7 @@ func (a *applier) configure(e *pb.Entry, effects []command.Effect) ([]command.Ef
 	return a.machine.Configure(e.GetIndex(), after, a.batch, effects)
 }
 
-// reconfigure passes the configuration changes that this replica has applied to Raft. It must run before Raft
+// reconfigure tells Raft about the configuration changes that this replica has applied. It must run before Raft
 // learns that their entries are applied, because Raft then assumes that their configuration is in force.
 func (c *consensus) reconfigure(changes []confChange) {
 	for i := range changes {

@@ -199,7 +199,10 @@ func (o *output) reset() {
 	clear(o.applies)
 	clear(o.sends)
 	clear(o.records)
-	*o = output{appends: o.appends[:0], applies: o.applies[:0], sends: o.sends[:0], records: o.records[:0], notes: o.notes[:0]}
+	*o = output{
+		appends: o.appends[:0], applies: o.applies[:0], sends: o.sends[:0], records: o.records[:0],
+		notes: o.notes[:0],
+	}
 }
 
 // transferring reports whether a leadership transfer is in progress. Nothing is proposed during one.
@@ -348,7 +351,8 @@ func (c *consensus) leaderTimers() {
 	if !c.isLeader() {
 		return
 	}
-	if c.tickIndex != c.progress.index && len(c.packer.system) == 0 && (c.progress.index >= c.tickEntry || c.packer.idle()) {
+	if c.tickIndex != c.progress.index && len(c.packer.system) == 0 &&
+		(c.progress.index >= c.tickEntry || c.packer.idle()) {
 		wall, uptime := c.clock.times(c.now, c.wall)
 		due := c.progress.due
 		// A million messages may expire at once. The pause until tickAfter leaves about half of the time to

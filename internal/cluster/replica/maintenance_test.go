@@ -54,7 +54,10 @@ func TestLogTruncationPoint(t *testing.T) {
 		{what: "all are past it", first: 501, syncedByAll: 800, durable: 1000, offer: 599, want: 800, dropped: true},
 	} {
 		log, state := &fakeLog{first: c.first}, &fakeState{applied: 1000, durable: c.durable}
-		s := newSteps(Options{Limits: Limits{RetainBytes: retain, HoldBytes: hold, LogFlushBytes: 1 << 20, OfferFor: time.Minute}}, time.Now(), func([]byte) {})
+		s := newSteps(Options{Limits: Limits{
+			RetainBytes: retain, HoldBytes: hold, LogFlushBytes: 1 << 20,
+			OfferFor: time.Minute,
+		}}, time.Now(), func([]byte) {})
 		s.log, s.state, s.logger = log, state, slog.New(slog.DiscardHandler)
 		s.offers.log, s.offers.drop = log, func(Offer) {}
 		s.offers.make = func() (Offer, error) { return Offer{}, nil }
@@ -79,7 +82,8 @@ func TestLogTruncationPoint(t *testing.T) {
 // The end of a purge flushes the state to free its disk space, but at most once per reclaimEvery.
 func TestFinishedPurgeFlushesTheState(t *testing.T) {
 	log, state := &fakeLog{first: 1}, &fakeState{applied: 1000, durable: 900}
-	s := newSteps(Options{Limits: Limits{RetainBytes: 1 << 20, LogFlushBytes: 1 << 20, OfferFor: time.Minute}}, time.Now(), func([]byte) {})
+	s := newSteps(Options{Limits: Limits{RetainBytes: 1 << 20, LogFlushBytes: 1 << 20, OfferFor: time.Minute}},
+		time.Now(), func([]byte) {})
 	s.log, s.state, s.logger = log, state, slog.New(slog.DiscardHandler)
 	s.offers.log, s.offers.drop, s.offers.recentApplied = log, func(Offer) {}, noRecentApplied
 	now := time.Second
@@ -127,7 +131,14 @@ func TestOfferExpires(t *testing.T) {
 		pass        time.Duration
 		syncedByAll uint64
 		offered     bool
-	}{{50 * time.Second, 1, true}, {50 * time.Second, 1, true}, {50 * time.Second, 7, true}, {50 * time.Second, 8, true}, {59 * time.Second, 8, true}, {2 * time.Second, 8, false}} {
+	}{
+		{50 * time.Second, 1, true},
+		{50 * time.Second, 1, true},
+		{50 * time.Second, 7, true},
+		{50 * time.Second, 8, true},
+		{59 * time.Second, 8, true},
+		{2 * time.Second, 8, false},
+	} {
 		if got := step(c.pass, c.syncedByAll); got != c.offered {
 			t.Errorf("step %d: offered %v", i, got)
 		}

@@ -48,7 +48,7 @@ func newSingleNode(t *testing.T, files fsys.FS) *singleNode {
 		Send: func(uint64, bool, []byte) bool { return false }, Rand: rand.New(rand.NewPCG(1, 1)), Stream: 1, Began: time.Unix(0, 0),
 	})
 	must(err)
-	return &singleNode{Stepper: s, t: t, end: func() { disk.Close(); log.Close(); d.Close() }}
+	return &singleNode{Stepper: s, t: t, end: func() { _, _, _ = disk.Close(), log.Close(), d.Close() }}
 }
 
 // until runs the steps until ok returns true, and checks it between any two of them.

@@ -89,7 +89,7 @@ func TestSkipEntry(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	reopened.Close()
+	_ = reopened.Close()
 
 	for _, e := range all {
 		has := 0

@@ -13,5 +13,6 @@ import pb "go.etcd.io/raft/v3/raftpb"
 // Dropping a genuine acknowledgement of index 0 is harmless, because Raft probes again after the next
 // heartbeat.
 func (c *consensus) staleAppResp(m *pb.Message) bool {
-	return m.GetType() == pb.MsgAppResp && m.GetIndex() == 0 && !m.GetReject() && m.GetTerm() <= c.node.BasicStatus().GetTerm()
+	return m.GetType() == pb.MsgAppResp && m.GetIndex() == 0 && !m.GetReject() &&
+		m.GetTerm() <= c.node.BasicStatus().GetTerm()
 }

@@ -19,18 +19,20 @@ const (
 	confirmedBytes = 44
 )
 
-// Confirmation is a leader's statement that a checkpoint, a copy of its state, can replace everything that this
-// node may have lost to corruption: its acknowledged entries and its vote (storage.LostPromise).
+// Confirmation is a leader's statement that this node may rejoin after it has installed a checkpoint (a copy of
+// the leader's state). The node asks for one if corruption may have destroyed entries that it acknowledged, or
+// its vote (storage.LostPromise).
 //
 // Before it confirms, the leader of Term runs a read barrier (Raft's ReadIndex) with a majority that excludes
-// this node. The checkpoint reaches at least to where the leader's log ended when this node reported the loss.
-// This is safe for three reasons:
+// this node. The checkpoint's applied index is at least the leader's last index at the time of the node's
+// request. This is safe for three reasons:
 //
 //   - The checkpoint contains every entry that this node acknowledged and that is or can still be committed.
 //   - No candidate of a term after Term has won, or can still win, with this node's lost vote. With three
 //     voters, that candidate would be in the barrier's majority, and would have rejected the leader's older
-//     term. With five it may be outside. So candidates ignore votes 3 s after they start to campaign, and the
-//     leader starts its barrier 3.5 s after the report, which allows for clock drift (replica/confirm.go).
+//     term. With five voters, the candidate may be outside that majority. But it counts votes for only 3 s, and
+//     the leader waits 3.5 s before the barrier. By then the candidate has given up or won, and a winner's
+//     majority overlaps the barrier's (replica/confirm.go).
 //   - Installing the checkpoint creates a new log that records a vote for Leader in Term, so this node cannot
 //     vote for a second node in that term.
 type Confirmation struct {
@@ -53,7 +55,8 @@ func (c *Confirmation) encode() []byte {
 
 func decodeConfirmed(b []byte) (c Confirmation, ok bool) {
 	le := binary.LittleEndian
-	if len(b) != confirmedBytes || le.Uint64(b) != confirmedMagic || le.Uint32(b[8:]) != crc32.Checksum(b[12:], castagnoli) {
+	if len(b) != confirmedBytes || le.Uint64(b) != confirmedMagic ||
+		le.Uint32(b[8:]) != crc32.Checksum(b[12:], castagnoli) {
 		return c, false
 	}
 	c = Confirmation{ID: [16]byte(b[12:28]), Term: le.Uint64(b[28:]), Leader: le.Uint64(b[36:])}

@@ -47,8 +47,8 @@ type Fetch struct {
 
 // BeginFetch starts fetching the checkpoint with the given encoded manifest, or resumes an earlier fetch of it.
 // It removes the files of any other checkpoint. It fails if the manifest is invalid or the disk is too full. It
-// returns ErrForeign if the checkpoint is from another cluster, or from the other side of a restore (another
-// timeline).
+// returns ErrForeign if the checkpoint is from another cluster, or from another timeline (a restore lies
+// between the two).
 func (d *Dir) BeginFetch(manifest []byte) (*Fetch, error) {
 	m, err := DecodeManifest(manifest)
 	if err != nil {

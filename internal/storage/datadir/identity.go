@@ -13,8 +13,9 @@ import (
 )
 
 // Identity is the contents of the identity file, STAMP. It names the directory's owner and its current
-// generation, which is a log together with its state. The file also holds a random key that salts the log's
-// checksums. docs/format/log.md describes the file.
+// generation. A generation is a Raft log together with the broker's state, and each installed checkpoint or
+// repair starts a new one. The file also holds a random key that salts the log's checksums. docs/format/log.md
+// describes the file.
 type Identity struct {
 	// Cluster is the cluster ID. It is zero until Options.Cluster or Dir.SetCluster provides it.
 	Cluster [16]byte
@@ -27,7 +28,7 @@ type Identity struct {
 	SafetyOff bool
 
 	HasLog     bool         // a log was created, so a missing log is corruption
-	Generation uint32       // number of the current log and state
+	Generation uint32       // identifies the current log and state
 	Loss       storage.Loss // what corruption has destroyed, or 0 if the directory is intact
 }
 
@@ -47,7 +48,8 @@ func (id Identity) check(dir string, opts Options) error {
 			id.Node, opts.Node)
 	}
 	if id.Cluster != [16]byte{} && opts.Cluster != [16]byte{} && id.Cluster != opts.Cluster {
-		return fmt.Errorf("%w: %s belongs to cluster %x, this is cluster %x; check --data and --peers, or use an empty directory",
+		return fmt.Errorf("%w: %s belongs to cluster %x, this is cluster %x; "+
+			"check --data and --peers, or use an empty directory",
 			storage.ErrForeign, dir, id.Cluster, opts.Cluster)
 	}
 	if id.SafetyOff && !opts.SafetyOff {
@@ -113,7 +115,7 @@ func readIdentityFile(files fsys.FS, path string) (Identity, uint64, error) {
 	if err != nil {
 		return Identity{}, 0, fmt.Errorf("opening %s: %w", path, err)
 	}
-	defer f.Close()
+	defer func() { _ = f.Close() }()
 	var b [identityBytes + 1]byte
 	n, err := io.ReadFull(f, b[:])
 	if err != nil && !fsys.IsEOF(err) {

@@ -41,7 +41,7 @@ func (d *Dir) readCheckedLines(name string) (lines []string, found, ok bool, err
 	if err != nil {
 		return nil, false, false, fmt.Errorf("opening %s: %w", path, err)
 	}
-	defer f.Close()
+	defer func() { _ = f.Close() }()
 	b, err := io.ReadAll(io.LimitReader(f, 64<<10))
 	if err != nil {
 		return nil, true, false, nil //nolint:nilerr // an unreadable file counts as corrupt

@@ -296,7 +296,7 @@ func TestReadingACorruptEntryFails(t *testing.T) {
 	defer l.Close()
 	f, err := w.mem.OpenReadWrite("/data/log/"+wal.SegmentName(1), vfs.WriteCategoryUnspecified)
 	testkit.Must(t, err)
-	f.WriteAt([]byte{0xAA, 0xAA}, w.batches[3].start+w.batches[3].used-2)
+	_, _ = f.WriteAt([]byte{0xAA, 0xAA}, w.batches[3].start+w.batches[3].used-2)
 	f.Close()
 	if _, err := l.Entries(nil, 4, 5, 0); !errors.Is(err, storage.ErrCorrupt) {
 		t.Errorf("reading a corrupt entry: %v", err)

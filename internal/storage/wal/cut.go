@@ -20,13 +20,13 @@ const (
 // journal. But the zeros double the bytes written, which pays only if the syncs are small and many.
 const largeAppend = 32 << 10
 
-// zeros is the source of both padding and the zeros that are written ahead.
+// zeros supplies the padding that fills the last block of a batch, and the zeros that are written ahead.
 var zeros [zeroStep]byte
 
 // Cut discards a prefix of the log: it recycles the segments whose entries are all below index. The entry at
 // index stays readable, and the active segment, which takes the appends, is never cut. Afterwards FirstIndex
-// returns the first remaining entry, and Term still works for the entry before it. After SetIdle or
-// SetLowDiskSpace, Cut also removes spare segment files.
+// returns the first remaining entry, and Term still works for the entry before it. A recycled segment becomes a
+// spare file for reuse. While the log is marked as idle or low on disk space, Cut also removes spare files.
 //
 // After a crash the broker's state is replayed from the log, so the caller must pass at most the state's
 // DurableIndex()+1. It should also keep the entries that a peer still needs.
@@ -127,8 +127,8 @@ func (l *Log) zeroedAhead() (seg *segment, bytes int64) {
 	return nil, bytes
 }
 
-// writeZeros writes and syncs zeros from seg.zeroed up to end. Reserving the space is not enough: the first
-// write to a reserved block makes the append's sync commit the file system's journal.
+// writeZeros writes and syncs zeros from seg.zeroed up to end. Preallocating the file is not enough: after the
+// first write to a preallocated block, a sync must also write the file system's journal.
 func (l *Log) writeZeros(seg *segment, end int64) error {
 	end = min(end, seg.size)
 	for seg.zeroed < end {

@@ -31,8 +31,8 @@ const (
 // and the vote in its data.
 //
 // A base record declares that the log continues after the entry with the record's index and term, and voids any
-// later entries that were written before it. There is one at the start of every segment, and one wherever a new
-// leader's entries replace the end of the log.
+// entries with a higher index that were written earlier. There is one at the start of every segment, and one
+// wherever a new leader's entries replace the end of the log.
 const (
 	kindEntry = 1
 	kindState = 2
@@ -69,11 +69,12 @@ type segmentHeader struct {
 	cluster  [16]byte
 	node     uint64
 	timeline uint16
-	first    uint64   // index of the next entry, for information only
+	first    uint64   // the index that the first entry would have when the segment was started; for information only
 	prevEnd  position // where the log ended in the previous segment
 	prevCRC  uint32   // checksum of the last batch header before this segment, or 0
 	mark     position // the log was synced up to here when this header was written
-	// random; if a crash makes the log write this header again, old batches do not chain to the new one
+	// A random number. It changes the header's checksum, which the first batch repeats. So if a crash makes the
+	// log write this header again, old batches do not chain to the new header.
 	nonce uint64
 
 	crc uint32 // checksum of this header, which the first batch repeats
@@ -100,8 +101,8 @@ func (h *segmentHeader) encode(b []byte) {
 }
 
 // decode parses the header at the start of b and reports whether it is intact. This checksum is not salted. A
-// header from another node, an earlier use of the file or a newer version therefore still decodes, and is not
-// mistaken for corruption.
+// header from another node, from an earlier use of the file or from a newer version therefore still decodes,
+// and is not mistaken for corruption.
 func (h *segmentHeader) decode(b []byte) bool {
 	le := binary.LittleEndian
 	if len(b) < segmentHeaderBytes || le.Uint64(b) != segmentMagic ||

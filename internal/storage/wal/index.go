@@ -78,7 +78,7 @@ func (l *Log) push(seg *segment, e *Entry, offset uint32) {
 }
 
 // cacheTail adds entries to the tail, and evicts the oldest ones while the tail exceeds limit bytes. It always
-// keeps the newest.
+// keeps the newest entry, however large.
 func (l *Log) cacheTail(entries []Entry, limit int64) {
 	l.tail = append(l.tail, entries...)
 	for i := range entries {
