@@ -6,6 +6,7 @@ import { readFileSync } from "node:fs";
 /**
  * @typedef {object} Schema
  * @property {string} [type]
+ * @property {boolean} [deprecated]
  * @property {string} [$ref]
  * @property {Schema[]} [allOf]
  * @property {Schema} [items]
@@ -21,7 +22,11 @@ function typeOf({ type, $ref, allOf, items, properties, additionalProperties }) 
   if ($ref) return $ref.slice($ref.lastIndexOf("/") + 1);
   if (allOf) return typeOf(allOf[0]);
   if (items) return `${typeOf(items)}[]`;
-  if (properties) return `{ ${Object.entries(properties).map(([key, s]) => `"${key}": ${typeOf(s)};`).join(" ")} }`;
+  if (properties) {
+    // The old names are left out, so that the console cannot use them.
+    const current = Object.entries(properties).filter(([, s]) => !s.deprecated);
+    return `{ ${current.map(([key, s]) => `"${key}": ${typeOf(s)};`).join(" ")} }`;
+  }
   if (additionalProperties) return `Record<string, ${typeOf(additionalProperties)}>`;
   return type === "integer" ? "number" : type ?? "unknown";
 }
