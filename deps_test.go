@@ -145,6 +145,7 @@ func TestPureCores(t *testing.T) {
 		"broker/command":       append([]string{"time", "unicode"}, banned...),
 		"message":              append([]string{"time", "unicode"}, banned...),
 		"message/selector":     append([]string{"time", "unicode"}, banned...),
+		"cluster/forming":      append([]string{"time", "unicode"}, banned...),
 		"varint":               append([]string{"time", "unicode"}, banned...),
 		"protocol/amqp":        banned,
 		"protocol/amqp/engine": banned,

@@ -20,6 +20,9 @@ type Resources struct {
 	Disk      string `json:"disk"`
 	DiskFree  uint64 `json:"disk_free_bytes"`
 	DiskTotal uint64 `json:"disk_total_bytes"`
+	// Drained reports that the node refuses clients, and Behind that it has no leader or lags.
+	Drained bool `json:"drained,omitempty"`
+	Behind  bool `json:"behind,omitempty"`
 }
 
 // EncodeResources returns a node's response to another node's [Config.PeerActivity] for [ResourcesList].

@@ -41,6 +41,9 @@ type Config struct {
 	Monitor    Monitor
 	Codec      Codec
 	Tasks      Tasks
+	// Forming, if not nil, returns the reason why the node's cluster is not open yet, or nil. While Node is nil, it
+	// must return an error.
+	Forming func() error
 	// Console, if not nil, serves the web console's files under /console/.
 	Console http.Handler
 	// Activity lists the sessions, links and transactions of this node's clients.
@@ -168,7 +171,7 @@ func Handler(cfg Config) http.Handler {
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		writeError(w, http.StatusNotFound, fmt.Errorf("no such path: %s; /api/v1/openapi.json lists them", r.URL.Path))
 	})
-	return Guard(mux)
+	return Guard(whileForming(&cfg, mux))
 }
 
 // mountProfiles mounts net/http/pprof at its usual paths.

@@ -52,6 +52,9 @@ func (s *Serve) ignoredForPeers(dir Directory) []ignoreRule {
 		{"retain-log", alone, single},
 		{"snapshot-rate", alone, single},
 		{"bootstrap", s.Name == "", "it is compared with the setting name, which is not set"},
+		{"bootstrap", s.Members != nil, "with members, the first of them creates the cluster"},
+		{"join-token-file", s.Members != nil, "with members, an empty node gets its own join token"},
+		{"admin-password-file", s.Members == nil && s.Bootstrap == "", "it needs members or bootstrap"},
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.PeerHints)) {
 		own := id == dir.Node

@@ -34,6 +34,7 @@ type ServeFlags struct {
 	AdvertiseFlags
 	WatchFlags
 	ProtocolFlags
+	FormingFlags
 	Timeouts
 
 	AdminTLS, Bootstrap, JoinTokenFile string
@@ -104,6 +105,7 @@ type Serve struct {
 	Watch
 	Protocols
 	Timeouts
+	Forming
 	// AdminTLS is the host:port of the admin API with TLS, or empty.
 	AdminTLS string
 	// If JoinTokenFile is set, a node with an empty directory joins a cluster with the token in that file. The
@@ -155,12 +157,12 @@ func (f ServeFlags) Parse() (Serve, error) {
 	if f.ScrubEvery != 0 && (f.ScrubEvery < time.Second || f.ScrubEvery > maxScrubEvery) {
 		fault("scrub-every", f.ScrubEvery.String(), "out of range", "1s to "+maxScrubEvery.String())
 	}
-	if f.Bootstrap != "" && f.JoinTokenFile == "" {
+	if f.Bootstrap != "" && f.JoinTokenFile == "" && f.Members == "" {
 		fault("bootstrap", f.Bootstrap, "the other nodes would each start their own cluster",
 			"use it with --join-token-file")
 	}
 	faults = slices.Concat(faults, s.Sizes.parse(f.SizeFlags), s.Watch.parse(f.WatchFlags), s.parsePeers(f.Peers), s.Advertised.parse(f.AdvertiseFlags), s.checkTLS(), s.parseWS(f.WSOrigins))
-	faults = slices.Concat(faults, s.checkAddresses(listenOff), s.parseProtocols(f.ProtocolFlags))
+	faults = slices.Concat(faults, s.parseForming(&f), s.checkAddresses(listenOff), s.parseProtocols(f.ProtocolFlags))
 	var err error
 	if s.PeerHints, err = parsePeerHints(f.PeerHints); err != nil {
 		faults = append(faults, err)

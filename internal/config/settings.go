@@ -93,8 +93,8 @@ func (f *ServeFlags) nodeSettings() []Setting {
 	return []Setting{
 		{
 			"peer-listen", "", 0, &f.PeerListen,
-			"`ADDR` to listen on for other nodes (default: this node's entry in --peers, or " + DefaultPeerListen +
-				")",
+			"`ADDR` to listen on for other nodes (default: from this node's entry in --members or --peers, or " +
+				DefaultPeerListen + ")",
 		},
 		{"peers", "", 0, &f.Peers, "peer addresses of all nodes including this one, " +
 			"as `1=ADDR,2=ADDR,3=ADDR` (default: the members recorded in the data directory, or a single node)"},
@@ -113,7 +113,7 @@ func (f *ServeFlags) nodeSettings() []Setting {
 		},
 		{
 			"advertise-peer", "", 0, &f.AdvertisePeer,
-			"`ADDR` that other nodes use to reach --peer-listen (default: --peer-listen)",
+			"`ADDR` that other nodes use to reach --peer-listen (default: its entry in --members, or --peer-listen)",
 		},
 		{"admin", DefaultAdmin, 0, &f.Admin, "loopback `ADDR` of the HTTP admin API"},
 		{"admin-tls", "", 0, &f.AdminTLS, "`ADDR` of the admin API with TLS, for other machines (default: none)"},
@@ -173,6 +173,16 @@ func (f *ServeFlags) operationSettings() []Setting {
 		},
 		{"prepared-timeout", "", Reloads, &f.PreparedTimeout, "`TIME` after which the leader rolls back a prepared " +
 			"transaction, as a heuristic outcome, 1s or more; the current leader's value applies (default: never)"},
+		{"members", "", 0, &f.Members, "the same comma-separated `LIST` on every node, from which a cluster forms " +
+			"itself; an item is NAME=HOST:PORT, or a DNS name that begins with the node's name (port 5673)"},
+		{
+			"cluster-secret-file", "", Path, &f.ClusterSecretFile,
+			"`FILE` with the secret that the members share, at least 32 characters; whoever has it can join",
+		},
+		{
+			"admin-password-file", "", Path, &f.AdminPasswordFile,
+			"`FILE` with the first password of the user admin; read only when --members or --bootstrap creates the cluster",
+		},
 		{"bootstrap", "", 0, &f.Bootstrap, "`NAME` of the node that bootstraps a new cluster if its directory is empty; " +
 			"only for the first start of containers"},
 		{

@@ -69,6 +69,8 @@ func (a *adminNode) Ready() map[string]error {
 	checks := map[string]error{"replica": a.Replica.Ready(), "service": nil, "disk": nil}
 	if a.stop.on.Load() {
 		checks["service"] = errStopping
+	} else if err := a.service.node.opts.formation.waiting(); err != nil {
+		checks["service"] = err
 	} else if a.service.drained() {
 		checks["service"] = errDrained
 	}
@@ -102,6 +104,7 @@ func (n *Node) resources() admin.Resources {
 		Node: uint64(n.replica.Status().Node), Version: n.opts.Version,
 		MemoryUsed: residentMemory(), MemoryLimit: uint64(PlanMemory(n.opts.Config.Sizes).Total),
 		Disk: capacity.Disk, DiskFree: capacity.DiskFree, DiskTotal: capacity.DiskTotal,
+		Drained: n.service.drained(), Behind: n.replica.Ready() != nil,
 	}
 }
 
@@ -137,8 +140,8 @@ func (n *Node) listenAdmin(connections int) (err error) {
 	cfg := &n.opts.Config
 	n.view = &adminNode{Replica: n.replica, stop: &n.stop, version: n.opts.Version, pid: os.Getpid(), service: n.service, certificates: n.certificates}
 	n.admin, err = admin.Listen(admin.Config{
-		Addr: cfg.Admin, AddrTLS: cfg.AdminTLS, TLS: n.tlsConfig(), Token: n.ownToken(), MaxConnections: connections,
-		Dev: cfg.Dev, Logger: n.opts.Logger,
+		Addr: cfg.Admin, AddrTLS: cfg.AdminTLS, TLS: n.opts.tlsConfig(), Token: n.ownToken(), MaxConnections: connections,
+		Dev: cfg.Dev, Logger: n.opts.Logger, Forming: n.opts.formation.waiting,
 		Node: n.view, Users: n.users, Members: &members{node: n}, Leadership: &leadership{node: n}, Service: n.service,
 		Backups: backups{n.replica}, Process: n.opts.process, Metrics: n.scrape, Activity: n.server.Activity,
 		PeerActivity: n.replica.AskActivity, Resources: n.resources,

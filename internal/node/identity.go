@@ -14,9 +14,10 @@ import (
 
 // These are entries of a data directory.
 const (
-	pkiName    = "pki"      // peer certificates and keys
-	joinMarker = "JOINING"  // marks an unfinished Join
-	initMarker = "FOUNDING" // marks an unfinished Init, whose password may not have been shown
+	pkiName       = "pki"      // peer certificates and keys
+	joinMarker    = "JOINING"  // marks an unfinished Join
+	initMarker    = "FOUNDING" // marks an unfinished Init, whose password may not have been shown
+	formingMarker = "FORMING"  // holds the forming.State of a node whose cluster has not opened yet
 )
 
 // ErrIncomplete refuses a data directory in which "cluster init", "cluster join" or a forced recovery was

@@ -18,7 +18,7 @@ func IgnoredSettings(values config.Values, cfg *config.Serve, starting bool) []s
 	dir := config.Directory{Node: cmp.Or(cfg.Node, uint64(owner.Node))}
 	undecided := err != nil || owner.Node == 0 && !starting && !cfg.Dev
 	dir.Certificates = certs.Directory(filepath.Join(cfg.Data, pkiName)).Exists() ||
-		owner.Node == 0 && cfg.JoinTokenFile != "" || undecided && len(cfg.Peers) == 0
+		owner.Node == 0 && (cfg.JoinTokenFile != "" || cfg.Members != nil) || undecided && len(cfg.Peers) == 0
 	dir.Others = datadir.KnowsOthers(nil, cfg.Data, dir.Node)
 	return values.Ignored(cfg, dir)
 }

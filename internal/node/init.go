@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/base32"
@@ -28,6 +29,8 @@ type InitOptions struct {
 	// User is the name of the first user, who gets a generated password. It is ignored if the directory already
 	// has users.
 	User string
+	// Password replaces the generated password, unless it is empty.
+	Password auth.Password
 	// OwnCA is a PEM file with the external CAs that sign peer certificates. If it is empty, Init creates a CA.
 	OwnCA string
 	// Show reports the result to the operator. Init counts as finished only after Show has returned nil.
@@ -82,7 +85,7 @@ func Init(ctx context.Context, opts InitOptions) error {
 	if err != nil {
 		return err
 	}
-	f := Bootstrapped{Node: max(uint64(owner.Node), 1), User: opts.User}
+	f := Bootstrapped{Node: max(uint64(owner.Node), 1), User: opts.User, Password: opts.Password}
 	if err := f.bootstrap(ctx, &opts, marker); err != nil {
 		return err
 	}
@@ -212,10 +215,10 @@ func (f *Bootstrapped) putUser(ctx context.Context, u *users, grown bool) error 
 		}
 	}
 	if grown && len(all) > 0 {
-		f.User = ""
+		f.User, f.Password = "", ""
 		return nil
 	}
-	f.Password = auth.Password(generatePassword())
+	f.Password = cmp.Or(f.Password, auth.Password(generatePassword()))
 	eff, err := u.PutUser(ctx, rule, f.User, admin.Secret{Password: &f.Password})
 	if err == nil && eff.Refusal == nil { // the only refusal is that of feature level 1, at which users need no grants
 		_, err = u.replica.Request(ctx, &command.AccessPut{

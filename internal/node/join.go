@@ -23,9 +23,11 @@ import (
 
 // joinHandler admits new nodes to the cluster. It implements peer.Joiner.
 type joinHandler struct {
-	replica *replica.Replica
-	peerTLS *peerTLS
-	logger  *slog.Logger
+	replica   *replica.Replica // nil on an empty node, which only answers status requests
+	formation *formation       // nil without a cluster secret
+	members   members
+	peerTLS   *peerTLS
+	logger    *slog.Logger
 }
 
 // Join implements peer.Joiner. A request without a valid join token appends nothing to the log, so an
@@ -33,6 +35,9 @@ type joinHandler struct {
 func (d *joinHandler) Join(ctx context.Context, st tls.ConnectionState, request peer.JoinRequest) (peer.JoinAnswer,
 	error,
 ) {
+	if d.replica == nil {
+		return peer.JoinAnswer{}, fmt.Errorf("%w: this node belongs to no cluster yet", peer.ErrLater)
+	}
 	add, err := memberAdd(st, request)
 	if err != nil {
 		return peer.JoinAnswer{}, err

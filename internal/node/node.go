@@ -55,7 +55,8 @@ type Options struct {
 	DevRoutes DevRoutes
 
 	process   *process
-	announced bool // the ready line was printed before Serve reopened the node
+	formation *formation // nil without a cluster secret
+	announced bool       // the ready line was printed before Serve reopened the node
 }
 
 // Node is one assembled node.
@@ -91,6 +92,9 @@ func Open(opts Options) (*Node, error) {
 	if err := n.listen(clients); err != nil {
 		return nil, err
 	}
+	if opts.formation.waiting() != nil {
+		n.server.StopAccepting()
+	}
 	if secure {
 		if n.peerTLS, err = openPeerTLS(&opts.Config, pki, opts.Logger); err != nil {
 			return nil, errors.Join(err, n.server.Close())
@@ -112,7 +116,7 @@ func (n *Node) openReplica() (err error) {
 	for id, addr := range cfg.Peers {
 		peers[command.NodeID(id)] = addr
 	}
-	joiner := &joinHandler{peerTLS: n.peerTLS, logger: n.opts.Logger}
+	joiner := &joinHandler{peerTLS: n.peerTLS, logger: n.opts.Logger, formation: n.opts.formation, members: members{n}}
 	n.replica, err = replica.Open(replica.Options{
 		Node:      command.NodeID(cfg.Node),
 		Peers:     peers,
@@ -167,7 +171,7 @@ func (n *Node) listen(clients int) error {
 	var err error
 	n.server, err = server.New(server.Config{
 		Listen:    cfg.Listen,
-		ListenTLS: cfg.ListenTLS, TLS: n.tlsConfig(),
+		ListenTLS: cfg.ListenTLS, TLS: n.opts.tlsConfig(),
 		ListenWS: cfg.ListenWS, ListenWSS: cfg.ListenWSS, Origins: cfg.WSOrigins,
 		ListenOpenMQ: cfg.ListenOpenMQ, ListenCore: cfg.ListenCore, Advertise: cfg.AMQP, AdvertiseTLS: cfg.AMQPS,
 		MaxConnections: clients,
@@ -192,8 +196,8 @@ func (n *Node) listen(clients int) error {
 }
 
 // tlsConfig returns the configuration of the client and admin TLS listeners, or nil if there are none.
-func (n *Node) tlsConfig() *tls.Config {
-	if l := n.opts.process.tls; l != nil {
+func (o *Options) tlsConfig() *tls.Config {
+	if l := o.process.tls; l != nil {
 		return l.Config()
 	}
 	return nil
@@ -243,7 +247,9 @@ func (n *Node) Run(ctx context.Context) error {
 	var background sync.WaitGroup
 	backgroundCtx, stopBackground := context.WithCancel(base)
 	defer stopBackground()
-	for _, task := range []func(context.Context){n.peerTLS.keepRenewed, n.watch, n.recordSamples, n.supervise} {
+	for _, task := range []func(context.Context){
+		n.peerTLS.keepRenewed, n.watch, n.recordSamples, n.supervise, n.finishForming,
+	} {
 		background.Go(func() { task(backgroundCtx) })
 	}
 
@@ -251,7 +257,7 @@ func (n *Node) Run(ctx context.Context) error {
 	if err == nil {
 		select {
 		case <-ctx.Done():
-			n.notify("STOPPING=1")
+			n.opts.notify("STOPPING=1")
 			n.opts.Logger.Info("stopping", "event", "node.stopping", "node", n.opts.Config.Node)
 		case err = <-failed:
 		}
@@ -314,7 +320,7 @@ func (n *Node) announce(ctx context.Context, failed <-chan error) error {
 // ready reports whether the wait for readiness is over. If the node can never serve, it sets *err and returns
 // true.
 func (n *Node) ready(ctx context.Context, err *error) bool {
-	if n.replica.Ready() != nil {
+	if n.replica.Ready() != nil || n.opts.formation.waiting() != nil {
 		return false
 	}
 	if n.opts.Config.Dev {

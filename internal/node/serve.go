@@ -29,13 +29,30 @@ func Serve(ctx context.Context, opts Options) error {
 		return err
 	}
 	defer opts.process.log.Configure(nil, "") // closes the audit log
-	if err := initOrJoin(ctx, &opts); ctx.Err() != nil {
-		return nil
-	} else if err != nil {
-		return err
+	opts.formation, err = newFormation(ctx, &opts)
+	for err == nil {
+		if err = initOrJoin(ctx, &opts); err != nil {
+			break
+		}
+		running, stop := context.WithCancelCause(ctx)
+		if opts.formation != nil {
+			opts.formation.stop = stop
+		}
+		err = run(running, &opts)
+		if stop(nil); !errors.Is(context.Cause(running), errDiscarded) {
+			return err
+		}
 	}
-	for {
-		n, err := Open(opts)
+	if ctx.Err() != nil {
+		return nil
+	}
+	return err
+}
+
+// run runs a node whose directory is complete, and reopens it when necessary.
+func run(ctx context.Context, opts *Options) error {
+	for ctx.Err() == nil {
+		n, err := Open(*opts)
 		if err != nil {
 			return err
 		}
@@ -44,15 +61,13 @@ func Serve(ctx context.Context, opts Options) error {
 		}
 		opts.Logger.Info("the node is reopening its data", "event", "node.again", "node", opts.Config.Node, "because",
 			err)
-		if ctx.Err() != nil {
-			return nil
-		}
 		if opts.Config.Listen != "" {
 			opts.Config.Listen = n.server.Addr().String()
 		}
 		opts.Config.Admin = n.admin.Addr().String()
 		opts.announced = opts.announced || n.announced.Load()
 	}
+	return nil
 }
 
 // limits returns the replica's limits. A zero field selects the replica's default.

@@ -9,11 +9,11 @@ import (
 )
 
 // notify sends a state to systemd, if it has given the node a socket. See sd_notify(3).
-func (n *Node) notify(text string) {
-	if n.opts.NotifySocket == "" {
+func (o *Options) notify(text string) {
+	if o.NotifySocket == "" {
 		return
 	}
-	if c, err := net.Dial("unixgram", n.opts.NotifySocket); err == nil {
+	if c, err := net.Dial("unixgram", o.NotifySocket); err == nil {
 		_ = c.SetDeadline(time.Now().Add(time.Second))
 		_, _ = c.Write([]byte(text)) // if the write fails, systemd's timeout or watchdog acts
 		c.Close()
@@ -24,7 +24,7 @@ func (n *Node) notify(text string) {
 // reports READY without waiting for a quorum, because systemd would otherwise give up on the first of three
 // nodes to start.
 func (n *Node) supervise(ctx context.Context) {
-	n.notify("READY=1")
+	n.opts.notify("READY=1")
 	var feed <-chan time.Time
 	if micros, _ := strconv.ParseInt(os.Getenv("WATCHDOG_USEC"), 10, 48); micros > 0 {
 		feed = time.Tick(time.Duration(micros) * time.Microsecond / 4)
@@ -43,7 +43,7 @@ func (n *Node) supervise(ctx context.Context) {
 			asked = n.opts.Reload
 		case <-feed:
 			if n.replica.Live() == nil {
-				n.notify("WATCHDOG=1")
+				n.opts.notify("WATCHDOG=1")
 			}
 		case <-ctx.Done():
 			return

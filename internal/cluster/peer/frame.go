@@ -24,9 +24,11 @@ const (
 	frameQuery   = 9
 
 	// These are used only by the join protocol.
-	frameJoin     = 32
-	frameAdmitted = 33
-	frameLater    = 34
+	frameJoin      = 32
+	frameAdmitted  = 33
+	frameLater     = 34
+	frameAskStatus = 35
+	frameStatus    = 36
 )
 
 const (

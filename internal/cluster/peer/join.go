@@ -69,23 +69,27 @@ type Joiner interface {
 	Join(ctx context.Context, state tls.ConnectionState, request JoinRequest) (JoinAnswer, error)
 }
 
-// serveJoin answers one join request.
+// serveJoin answers one join request or status request.
 func (n *Network) serveJoin(ctx context.Context, v incoming) error {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
 	v.conn.SetDeadline(time.Now().Add(n.config.DialTimeout + joinTimeout))
+	v.conn.SetReadDeadline(time.Now().Add(secureTimeout))
 	if n.config.Joiner == nil {
 		return writeFrame(v.conn, frameLater, []byte("this node doesn't accept joins"))
+	}
+	kind, body, _, err := readFrame(bufio.NewReaderSize(v.conn, maxHelloBytes), nil, maxJoin)
+	if err != nil {
+		return err
+	}
+	if kind == frameAskStatus {
+		return n.serveStatus(ctx, v, body)
 	}
 	select {
 	case n.joins <- struct{}{}:
 		defer func() { <-n.joins }()
 	default:
 		return writeFrame(v.conn, frameLater, []byte("other nodes are joining here; retry, here or on another node"))
-	}
-	kind, body, _, err := readFrame(bufio.NewReaderSize(v.conn, maxHelloBytes), nil, maxJoin)
-	if err != nil {
-		return err
 	}
 	request, err := decodeJoin(kind, body)
 	if err != nil {

@@ -40,6 +40,8 @@ type addressBook struct {
 	// hints holds addresses that have not been confirmed. hints[n][from] is the address that the node from has
 	// reported for node n, and from is 0 for the operator. Guarded by mu.
 	hints map[uint64]map[uint64]string
+	// observed holds the addresses from which peers have connected. Guarded by mu.
+	observed map[uint64]observation
 }
 
 // link returns the link to a peer, or nil.
@@ -101,6 +103,7 @@ func (n *Network) SetMembers(m Members) {
 			delete(b.links, id)
 			delete(b.announced, id)
 			delete(b.hints, id)
+			delete(b.observed, id)
 		}
 	}
 	b.mu.Unlock()
@@ -218,7 +221,7 @@ func (n *Network) assignConn(conn net.Conn, node uint64) {
 // initBook fills the address book from the configuration, and creates a link to each node that it names.
 func initBook(n *Network, config *Config) {
 	n.book.links, n.book.announced = map[uint64]*link{}, map[uint64]string{}
-	n.book.hints = map[uint64]map[uint64]string{}
+	n.book.hints, n.book.observed = map[uint64]map[uint64]string{}, map[uint64]observation{}
 	for id, address := range config.Hints {
 		n.book.hints[id] = map[uint64]string{0: address}
 	}

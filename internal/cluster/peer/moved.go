@@ -101,12 +101,15 @@ func reachedPeer(err error) bool {
 	return err == nil || errors.Is(err, errNotBootstrapped) || errors.Is(err, errRecovering) || errors.Is(err, ErrRemoved)
 }
 
-// dialAndGreet connects to a peer at its known address, or else at a hinted one. It returns ECONNREFUSED only
-// if every address refused the connection, because callers take that error to mean that the peer's process is
-// gone.
+// dialAndGreet connects to a peer at its observed address, its known one, or else a hinted one. It returns
+// ECONNREFUSED only if the known address and every hinted one refused the connection, because callers take that error
+// to mean that the peer's process is gone.
 func (n *Network) dialAndGreet(ctx context.Context, peer uint64, what purpose) (conn net.Conn, identity Identity,
 	err error,
 ) {
+	if conn, identity, err = n.dialObserved(ctx, peer, what); reachedPeer(err) {
+		return conn, identity, err
+	}
 	known, err := n.address(peer)
 	if err == nil {
 		if conn, identity, err = n.dialAt(ctx, known, peer, what); reachedPeer(err) {

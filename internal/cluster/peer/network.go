@@ -210,6 +210,7 @@ func (n *Network) receive(ctx context.Context, conn net.Conn, handshakeDone func
 		return
 	}
 	n.assignConn(conn, h.identity.Node)
+	n.observe(h.identity.Node, h.address, conn.RemoteAddr())
 	n.serve(ctx, in, r, h)
 }
 

@@ -19,6 +19,17 @@ const (
 	bySmallDisk                      // the test of package replica that fills a small disk
 	byRepair                         // the tests of package repair
 	byValueFiles                     // the tests of package kv
+	byForming                        // the simulation of a cluster that forms itself
+)
+
+// Mutants of a cluster that forms itself.
+var (
+	// SilentIsEmpty takes a member that does not answer for an empty one.
+	SilentIsEmpty = define("silent-member-is-empty", "raft", byForming)
+	// OneRoundOfAnswers creates a cluster from answers that were not all true at once.
+	OneRoundOfAnswers = define("one-round-of-answers", "raft", byForming)
+	// OpenBeforeAllVote serves clients while other members may still discard their data.
+	OpenBeforeAllVote = define("open-before-all-vote", "raft", byForming)
 )
 
 // Mutants of the replicated state.

@@ -41,3 +41,6 @@ func Repairs() []Mutant { return foundBy(byRepair) }
 
 // ValueFiles returns the mutants of value files and runs, which the tests of package kv must find.
 func ValueFiles() []Mutant { return foundBy(byValueFiles) }
+
+// Forming returns the mutants that the simulation of a forming cluster must find.
+func Forming() []Mutant { return foundBy(byForming) }
