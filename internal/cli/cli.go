@@ -69,7 +69,9 @@ func rootCommand(stdout io.Writer) *cobra.Command {
 	group("Access", userCommand(), roleCommand(), grantCommand(), limitCommand(), tokenCommand())
 	group("Watch", statusCommand(), topCommand(), checkCommand(), eventsCommand(), connCommand(), sessionCommand(),
 		linkCommand(), consumerCommand(), traceCommand(), reportCommand())
-	group("Data", backupCommand(), fsckCommand(), recoverCommand())
+	backups := backupCommand()
+	backups.AddCommand(pruneBackupsCommand())
+	group("Data", backups, fsckCommand(), recoverCommand())
 	root.SetFlagErrorFunc(flagError)
 	root.SetOut(stdout)
 	root.InitDefaultCompletionCmd()

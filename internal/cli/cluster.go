@@ -49,6 +49,7 @@ All commands except init, join and certify use the admin API of a running node.`
 	for _, x := range []*cobra.Command{initCommand(), joinCommand(), certifyCommand()} {
 		c.AddCommand(defaultToSettings(withOutput(x)))
 	}
+	c.AddCommand(prepareStopCommand())
 	c.AddCommand(withWatch(remote("status", "Show the members, with their memory and disk space", clusterStatus)))
 	return c
 }
@@ -344,27 +345,32 @@ still votes and replicates the log.`,
 }
 
 func drain(c *cobra.Command, over, timeout time.Duration) error {
-	var s admin.NodeService
-	err := callAPI(c, http.MethodPost, "/api/v1/node/drain", map[string]string{"over": over.String()}, &s)
+	s, err := awaitDrained(c, over, timeout)
+	if err != nil {
+		return err
+	}
+	return printResult(c, s, "node %d is drained, %d connections are left", s.Node, s.Connections)
+}
+
+// awaitDrained drains the node, and waits until its clients and leadership have moved.
+func awaitDrained(c *cobra.Command, over, timeout time.Duration) (s admin.NodeService, err error) {
+	err = callAPI(c, http.MethodPost, "/api/v1/node/drain", map[string]string{"over": over.String()}, &s)
 	late := time.After(over + timeout)
 	defer waiting(c.ErrOrStderr(), func() string { return "clients and leadership to move to other nodes" })()
 	for err == nil && timeout > 0 && (s.Connections > 0 || s.Leads && !onlyCandidate(c)) {
 		select {
 		case <-time.After(pollEvery):
 		case <-late:
-			return fmt.Errorf("node %d still has %d connections after %s (leader: %v); it continues to drain",
+			return s, fmt.Errorf("node %d still has %d connections after %s (leader: %v); it continues to drain",
 				s.Node, s.Connections, over+timeout, s.Leads)
 		case <-c.Context().Done():
-			return c.Context().Err()
+			return s, c.Context().Err()
 		}
 		if err = callAPI(c, http.MethodGet, "/api/v1/node", nil, &s); err == nil && !s.Drained {
-			return fmt.Errorf("node %d was undrained in the meantime", s.Node)
+			return s, fmt.Errorf("node %d was undrained in the meantime", s.Node)
 		}
 	}
-	if err != nil {
-		return err
-	}
-	return printResult(c, s, "node %d is drained, %d connections are left", s.Node, s.Connections)
+	return s, err
 }
 
 // onlyCandidate reports whether no other voter is up, so that leadership cannot move.

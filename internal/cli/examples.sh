@@ -157,6 +157,7 @@ oncemq status
 oncemq cluster await-quorum
 oncemq cluster transfer mq2
 oncemq cluster step-down
+oncemq cluster prepare-stop --over 1s
 oncemq cluster drain --over 1s
 oncemq cluster undrain
 	says 'is open to clients' oncemq cluster revive
@@ -166,6 +167,7 @@ oncemq cluster set-time
 oncemq cluster remove mq2 mq3 --dry-run
 oncemq backup create friday.backup
 oncemq backup verify friday.backup
+oncemq backup prune . --keep 7
 oncemq backup restore friday.backup --data restored
 	next=$(($(oncemq backup verify friday.backup -o yaml | sed -n 's/^entry: //p') + 1000)); kill $(jobs -p); wait
 oncemq fsck oncemq-data

@@ -40,7 +40,7 @@ const adminTimeout = 15 * time.Second
 // oneNodeCommands act on the node that they contact, so they never fail over: draining another node, or
 // reporting its health, would be worse than an error.
 var oneNodeCommands = []string{
-	"cluster drain", "cluster undrain", "cluster rebalance", "cluster await-quorum",
+	"cluster drain", "cluster undrain", "cluster rebalance", "cluster await-quorum", "cluster prepare-stop",
 	"check node", "check ready", "check disk", "check cert",
 	"config running", "config diff", "config reload",
 }

@@ -1,0 +1,108 @@
+package cli
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oncemq/oncemq/internal/admin"
+)
+
+// stopDrainTimeout is how long prepare-stop waits for clients and leadership to move, after --over.
+const stopDrainTimeout = 10 * time.Second
+
+func prepareStopCommand() *cobra.Command {
+	var over, outage time.Duration
+	c := remote("prepare-stop", `Drain this node, and wait while the others need it for their majority
+It is meant for a stop hook, such as that of the Helm chart. It waits without a limit while
+another node serves clients and would lose its majority without this one. If no other node serves
+clients, as when all are being stopped, it returns after --outage. Nodes that prepare to stop at
+the same time take turns. "cluster undrain" ends the wait, with exit status 1.`,
+		func(c *call) error { return prepareStop(c, over, outage) })
+	c.Flags().DurationVar(&over, "over", 10*time.Second, "period over which to close the connections")
+	c.Flags().DurationVar(&outage, "outage", 15*time.Second, "how long to wait while no other node serves clients")
+	return c
+}
+
+func prepareStop(c *call, over, outage time.Duration) error {
+	// Draining comes first, because that is how the other nodes learn that this one is about to stop.
+	if _, err := awaitDrained(c.Command, over, stopDrainTimeout); err != nil {
+		notice(c.ErrOrStderr(), "%v", err) // clients that linger are no reason to give up the majority
+	}
+	defer waiting(c.ErrOrStderr(), func() string { return "a majority of the other voters to be up to date" })()
+	for lastServed := time.Now(); ; {
+		v, err := readStopView(c)
+		switch {
+		case err != nil && admin.StatusOf(err) != http.StatusServiceUnavailable:
+			return err
+		case err == nil && !v.service.Drained:
+			return fmt.Errorf("node %d is not drained", v.service.Node)
+		case err == nil && v.majorityStays():
+			return c.printResult(v.quorum, "%s", v.quorum.Why)
+		case err == nil && v.othersServe():
+			lastServed = time.Now()
+		case time.Since(lastServed) >= outage:
+			const why = "no other node serves clients, so none needs this one"
+			return c.printResult(admin.Quorum{MayStop: true, Why: why}, why)
+		}
+		if !sleep(c.Context(), pollEvery) {
+			return c.Context().Err()
+		}
+	}
+}
+
+// stopView is what a node knows about the effect of stopping it. Reading it needs no majority.
+type stopView struct {
+	service admin.NodeService
+	quorum  admin.Quorum
+	cluster admin.Cluster
+	// answers has an item for each member that answered.
+	answers []admin.Resources
+}
+
+func readStopView(c *call) (v stopView, err error) {
+	if err = c.get(admin.Path("node"), &v.service); err != nil {
+		return v, err
+	}
+	if err = c.get(admin.Path("cluster")+"?stale=true", &v.cluster); err != nil {
+		return v, err
+	}
+	v.answers, _, err = admin.List[admin.Resources](c.Context(), c.api, admin.Path("cluster", admin.ResourcesList),
+		admin.ResourcesList, nil)
+	if err != nil {
+		return v, err
+	}
+	err = c.get(admin.Path("node", "quorum"), &v.quorum)
+	return v, err
+}
+
+// majorityStays reports whether a majority of the voters stays up to date without this node. Drained nodes stop in
+// the order of their IDs, so one with a lower ID does not count: it may be counting on this node.
+func (v *stopView) majorityStays() bool {
+	voters, staying, votes := 0, 0, false
+	for i := range v.cluster.Members {
+		m := &v.cluster.Members[i]
+		if m.Role != "voter" {
+			continue
+		}
+		voters++
+		if m.Node == v.service.Node {
+			votes = true
+		} else if slices.ContainsFunc(v.answers, func(r admin.Resources) bool {
+			return r.Node == m.Node && !r.Behind && (!r.Drained || r.Node > v.service.Node)
+		}) {
+			staying++
+		}
+	}
+	return v.quorum.MayStop && (!votes || voters == 1 || staying > voters/2)
+}
+
+// othersServe reports whether another node accepts clients.
+func (v *stopView) othersServe() bool {
+	return slices.ContainsFunc(v.answers, func(r admin.Resources) bool {
+		return r.Node != v.service.Node && !r.Drained && !r.Behind
+	})
+}
