@@ -1,0 +1,31 @@
+package config
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestMembersSetThePeerAddresses(t *testing.T) {
+	for _, c := range []struct{ members, want string }{
+		{"a.mq.svc, b.mq.svc, c", "b.mq.svc:5673 0.0.0.0:5673"},
+		{"b=10.0.0.2:7000", "10.0.0.2:7000 10.0.0.2:7000"},
+		{"a,b", "2 nodes"},
+		{"a,b,b.other", "repeats"},
+		{"a,b,10.0.0.3", "isn't NAME=HOST:PORT"},
+		{"a,b,c=host", "isn't NAME=HOST:PORT"},
+		{"a,b,", "isn't NAME=HOST:PORT"},
+	} {
+		s, err := ServeFlags{
+			Data: "d", Listen: DefaultListen, Admin: DefaultAdmin, Safety: DefaultSafety,
+			WatchFlags:     WatchFlags{LogFormat: "auto", LogLevel: "info", MetricsQueues: "1"},
+			AdvertiseFlags: AdvertiseFlags{Name: "b"}, FormingFlags: FormingFlags{Members: c.members, ClusterSecretFile: "s"},
+		}.Parse()
+		got := s.Peer + " " + s.PeerListen
+		if err != nil {
+			got = err.Error()
+		}
+		if !strings.Contains(got, c.want) {
+			t.Errorf("%q: %s", c.members, got)
+		}
+	}
+}
