@@ -112,6 +112,7 @@ func TestAddressChanges(t *testing.T) {
 	}
 	b := memberOf(t, 2, ls, members(2, ls, 1, 2))
 	a.wait(t, "up", 2)
+	b.wait(t, "up", 1) // a hello that is still in flight would bring the old address back
 	b.stop()
 	a.wait(t, "lost", 2)
 	moved := map[uint64]net.Listener{1: ls[1], 2: ls[3]}

@@ -107,12 +107,17 @@ func reachedPeer(err error) bool {
 func (n *Network) dialAndGreet(ctx context.Context, peer uint64, what purpose) (conn net.Conn, identity Identity,
 	err error,
 ) {
-	if conn, identity, err = n.dialObserved(ctx, peer, what); reachedPeer(err) {
+	if conn, identity, err = n.dialObserved(ctx, peer, what, false); reachedPeer(err) {
 		return conn, identity, err
 	}
 	known, err := n.address(peer)
 	if err == nil {
 		if conn, identity, err = n.dialAt(ctx, known, peer, what); reachedPeer(err) {
+			return conn, identity, err
+		}
+	}
+	if !errors.Is(err, syscall.ECONNREFUSED) {
+		if conn, identity, err := n.dialObserved(ctx, peer, what, true); reachedPeer(err) {
 			return conn, identity, err
 		}
 	}

@@ -14,7 +14,7 @@ import (
 // observation is the address from which a peer has connected, with the port that it announces.
 type observation struct {
 	address string
-	useless bool // a dial has failed there, as it does if the peer is behind NAT
+	silent  bool // the last dial there got no answer, as happens if the peer is behind NAT
 }
 
 // observe records where an admitted connection came from.
@@ -31,21 +31,23 @@ func (n *Network) observe(peer uint64, announced string, remote net.Addr) {
 	}
 }
 
-// dialObserved dials a peer at its observed address. It returns errNoAddress if there is none to try.
-func (n *Network) dialObserved(ctx context.Context, peer uint64, what purpose) (net.Conn, Identity, error) {
+// dialObserved dials a peer at its observed address. It returns errNoAddress if there is none to try. A silent
+// address would delay every dial, so it is tried only as a last resort.
+func (n *Network) dialObserved(ctx context.Context, peer uint64, what purpose, lastResort bool) (
+	net.Conn, Identity, error,
+) {
 	b := &n.book
 	b.mu.RLock()
 	seen := b.observed[peer]
 	b.mu.RUnlock()
-	if seen.address == "" || seen.useless {
+	if seen.address == "" || seen.silent && !lastResort {
 		return nil, Identity{}, errNoAddress
 	}
 	conn, identity, err := n.dialAt(ctx, seen.address, peer, what)
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	// A timeout would delay every later dial, so the address is given up. Other failures cost little.
-	if b.observed[peer] == seen && ctx.Err() == nil && (isTimeout(err) || errors.Is(err, syscall.EHOSTUNREACH)) {
-		b.observed[peer] = observation{seen.address, true}
+	if b.observed[peer] == seen {
+		b.observed[peer] = observation{seen.address, isTimeout(err) || errors.Is(err, syscall.EHOSTUNREACH)}
 	}
 	return conn, identity, err
 }

@@ -25,8 +25,9 @@ func byName(t *testing.T, dial func(address, actual string) (net.Conn, error)) m
 
 func TestPeerWithAStaleNameIsDialledWhereItConnectedFrom(t *testing.T) {
 	t.Parallel()
+	var tries atomic.Int32
 	waitAllConnected(t, byName(t, func(address, actual string) (net.Conn, error) {
-		if address != actual {
+		if address != actual || tries.Add(1) == 1 { // one timeout must not rule the address out
 			return nil, os.ErrDeadlineExceeded
 		}
 		return net.Dial("tcp", actual)
