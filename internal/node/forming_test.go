@@ -161,7 +161,8 @@ func TestClusterFormsReplacesALostVolumeAndGrows(t *testing.T) {
 	if got := n[0].call(t, "GET", "/api/v1/cluster"); strings.Count(got, `"voter"`) != 3 {
 		t.Errorf("ready without three voters: %s", got)
 	}
-	client, err := oncemq.Dial(t.Context(), "amqp://admin:"+strings.ReplaceAll(firstPassword, " ", "%20")+"@"+n[0].Listen, nil)
+	client, err := oncemq.Dial(t.Context(), "amqp://admin:"+strings.ReplaceAll(firstPassword, " ", "%20")+"@"+
+		n[0].Listen, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -92,7 +92,9 @@ func createCluster(ctx context.Context, opts *Options) error {
 
 // neighbours returns the peer addresses at which a bootstrap node may find its former cluster. They are its peer
 // hints and, if it advertises POD.SERVICE.NAMESPACE.svc, the pods of that Kubernetes service.
-func neighbours(ctx context.Context, cfg *config.Serve, lookup func(context.Context, string) ([]string, error)) []string {
+func neighbours(ctx context.Context, cfg *config.Serve,
+	lookup func(context.Context, string) ([]string, error),
+) []string {
 	all := slices.Collect(maps.Values(cfg.PeerHints))
 	host, port, _ := net.SplitHostPort(cfg.Peer)
 	if labels := strings.Split(host, "."); len(labels) >= 4 && labels[3] == "svc" {

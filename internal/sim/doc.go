@@ -24,5 +24,7 @@
 // The scripted scenarios replay specific interleavings, numbered like [1.1], without randomness. testdata holds
 // their transcripts, and testdata/README.md lists them.
 //
+// A second, smaller simulation (forming_test.go) runs package forming with a model of Raft.
+//
 // To replay a failure, run `make sim SEEDS=1 SEED=n`, which prints the transcript.
 package sim

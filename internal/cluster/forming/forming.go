@@ -7,7 +7,8 @@
 //
 //   - A cluster is created only after a moment at which every listed member was empty.
 //   - A new cluster serves no client before every listed member has recorded on disk that it votes.
-//   - A node discards its data only if no listed member has recorded that, so the data holds nothing from a client.
+//   - A node discards its data only if no listed member has that record. So no client was served, unless every member
+//     has lost its data since.
 package forming
 
 import (
