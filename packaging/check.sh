@@ -17,7 +17,12 @@ if [ "$(id -u)" = 0 ]; then # as in the image: no library, no /tmp, no /proc, no
 	ONCEMQ_DATA=/data unshare --net --pid --fork --kill-child sh -ec 'ip link set lo up
 		run="chroot --userspec 65532:65532 $0 /usr/bin/oncemq"
 		$run serve --log-level error &
-		$run check probe --wait 1m' "$work"
+		$run check probe --wait 1m
+		$run report - >$0/report.zip
+		$run backup create - --keep-free 0 >$0/backup 2>$0/backup.log
+		$run backup verify - <$0/backup' "$work"
+	python3 -m zipfile --test "$work/report.zip"
+	if grep warning "$work/backup.log" || compgen -G "$work/data/.oncemq-verify-*"; then exit 1; fi
 fi
 
 if have systemd-analyze; then

@@ -3,6 +3,9 @@ package cli
 import (
 	"fmt"
 	"io"
+	"os"
+	"os/signal"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -51,6 +54,7 @@ FILE, it is named after the current time.`,
 	verify := &cobra.Command{
 		Use: "verify FILE|-", Short: "Check every checksum of a backup", Args: oneFile(false),
 		RunE: func(c *cobra.Command, args []string) error {
+			prepareTempDir(c)
 			return fromFile(c, args[0], func(r io.Reader) error {
 				info, err := backup.Verify(r)
 				if err != nil {
@@ -132,6 +136,8 @@ func createBackup(c *cobra.Command, f backupFlags, file string) error {
 	var got meter
 	stream, end := io.TeeReader(body, &got), progress(c, "MiB", 0, func() uint64 { return got.bytes.Load() >> 20 })
 	if file == "-" {
+		prepareTempDir(c)
+		signal.Ignore(syscall.SIGPIPE) // a reader that goes away must not leave the temporary files behind
 		info, err := backup.Copy(terminal.Raw(c.OutOrStdout()), stream, uint64(keepFree))
 		end()
 		if err != nil {
@@ -146,6 +152,23 @@ func createBackup(c *cobra.Command, f backupFlags, file string) error {
 		return err
 	}
 	return printBackup(c, "created", file, &info)
+}
+
+// prepareTempDir sets TMPDIR to the local node's data directory if it is not set and /tmp cannot be written. In a
+// container with a read-only root, that volume is the only place for the files that a verification needs.
+func prepareTempDir(c *cobra.Command) {
+	if os.Getenv("TMPDIR") != "" || isWritable(os.TempDir()) {
+		return
+	}
+	own, _ := localSettings(c) // an invalid setting elsewhere does not matter
+	if data := own.Of("data").Text; data != "" && isWritable(data) {
+		_ = os.Setenv("TMPDIR", data) // fails only for an invalid name
+	}
+}
+
+func isWritable(dir string) bool {
+	probe, err := os.MkdirTemp(dir, ".oncemq-verify-")
+	return err == nil && os.Remove(probe) == nil
 }
 
 // fromFile calls fn with a file, or with standard input if file is "-". It adds a file's name to fn's error.

@@ -115,6 +115,8 @@ oncemq conn close $(oncemq conn ls --where client=till-1 -o name)
 oncemq top --once
 oncemq events '^audit.heuristic'
 oncemq report report.zip
+oncemq report - > piped.zip
+	says '^PK' head -c 2 piped.zip
 oncemq check node
 oncemq check queue orders --max-depth 1000 --max-age 10m --format nagios
 	says 'CRITICAL.* \| consumers=. depth=4.*exit 2' oncemq check queue orders --max-depth 0 --format nagios

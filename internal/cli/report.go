@@ -15,6 +15,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/cli/terminal"
+	"github.com/oncemq/oncemq/internal/config"
 )
 
 // reportPaths are the API paths that a report includes. They need only the view permission, which reveals
@@ -23,40 +25,68 @@ var reportPaths = strings.Fields("status node node/config node/events node/gorou
 	"queues subscriptions consumers connections transactions policies roles users")
 
 func reportCommand() *cobra.Command {
-	return remote("report [FILE]", `Write a zip file of diagnostics for a support request
+	return remote("report [FILE|-]", `Write a zip file of diagnostics for a support request
 It contains settings, events, metrics, and the names and statistics of queues, users and
 clients. It contains no passwords, tokens, keys or messages. Parts that the node cannot provide,
-for example without a quorum, are noted in the file.`, report)
+for example without a quorum, are noted in the file. With -, it goes to standard output.`, report)
 }
 
 func report(c *call) error {
+	name := append(c.args, time.Now().Format("oncemq-report-20060102-150405.zip"))[0]
+	if name == "-" && terminal.Is(c.OutOrStdout()) {
+		return fmt.Errorf("%w: refusing to write a zip file to a terminal; name a file or redirect the output",
+			config.ErrUsage)
+	}
 	if err := c.get(admin.Path("status"), nil); err != nil {
 		return err
 	}
-	name := append(c.args, time.Now().Format("oncemq-report-20060102-150405.zip"))[0]
-	file, err := os.OpenFile(name, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	var missing []string
+	var err error
+	if name == "-" {
+		missing, err = c.writeReport(terminal.Raw(c.OutOrStdout()))
+		name = "standard output"
+		c.SetOut(c.ErrOrStderr())
+	} else {
+		missing, err = c.saveReport(name)
+	}
 	if err != nil {
 		return err
 	}
-	bundle, missing := zip.NewWriter(file), []string{}
-	for _, part := range reportPaths {
-		body, suffix, failed := c.fetch(path.Join(admin.Path(), part))
-		if failed != nil {
-			body, suffix, missing = []byte(failed.Error()), ".error", append(missing, path.Base(part))
-		}
-		var w io.Writer
-		if w, err = bundle.CreateHeader(&zip.FileHeader{Name: path.Base(part) + suffix, Method: zip.Deflate, Modified: time.Now()}); err == nil {
-			_, err = w.Write(body)
-		}
-		if err != nil {
-			break
-		}
-	}
-	if err = errors.Join(err, bundle.Close(), file.Close()); err != nil {
-		return errors.Join(err, os.Remove(name))
-	}
 	return c.printResult(object{"file": name, "missing": missing}, "%s has %d of %d parts", name,
 		len(reportPaths)-len(missing), len(reportPaths))
+}
+
+// saveReport is writeReport to a new file, which it removes after an error.
+func (c *call) saveReport(name string) (missing []string, err error) {
+	file, err := os.OpenFile(name, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	missing, err = c.writeReport(file)
+	if err = errors.Join(err, file.Close()); err != nil {
+		return nil, errors.Join(err, os.Remove(name))
+	}
+	return missing, nil
+}
+
+// writeReport writes the zip file, and returns the names of the parts that the node could not provide.
+func (c *call) writeReport(to io.Writer) ([]string, error) {
+	bundle, missing := zip.NewWriter(to), []string{}
+	for _, part := range reportPaths {
+		body, suffix, err := c.fetch(path.Join(admin.Path(), part))
+		if err != nil {
+			body, suffix, missing = []byte(err.Error()), ".error", append(missing, path.Base(part))
+		}
+		header := zip.FileHeader{Name: path.Base(part) + suffix, Method: zip.Deflate, Modified: time.Now()}
+		w, err := bundle.CreateHeader(&header)
+		if err != nil {
+			return nil, err
+		}
+		if _, err := w.Write(body); err != nil {
+			return nil, err
+		}
+	}
+	return missing, bundle.Close()
 }
 
 func (c *call) fetch(path string) (body []byte, suffix string, err error) {
