@@ -7,6 +7,7 @@ oncemq completion zsh > _oncemq
 oncemq completion fish > oncemq.fish
 oncemq completion powershell > oncemq.ps1
 oncemq config schema > oncemq.schema.json
+oncemq config secrets secrets --hosts mq1.example.org,mq2.example.org,mq3.example.org
 	echo 'log-level: info' > oncemq.yaml; echo 's3cret' > password.txt
 oncemq config check -c oncemq.yaml
 oncemq config show -c oncemq.yaml --set memory=1GiB --effective --origin
