@@ -56,6 +56,8 @@ type Config struct {
 	Metrics func(w http.ResponseWriter, r *http.Request, only *regexp.Regexp)
 	// Dev gives unauthenticated callers every permission, and mounts /debug/pprof and Routes.
 	Dev bool
+	// InsecureDev allows an Addr that is not on loopback. Requests must still name a loopback host; see [Guard].
+	InsecureDev bool
 	// Routes are additional handlers by net/http pattern, mounted only with Dev. RequestTimeout does not apply
 	// to them, so they must set their own limits.
 	Routes map[string]http.Handler
@@ -76,7 +78,7 @@ type Server struct {
 }
 
 // Listen binds the addresses and returns a server that starts to respond when Run is called. It refuses an Addr
-// that is not loopback.
+// that is not loopback, unless InsecureDev is set.
 func Listen(cfg Config) (*Server, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -91,7 +93,7 @@ func Listen(cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("admin listener %s: %w", cfg.Addr, err)
 	}
-	if a, ok := l.Addr().(*net.TCPAddr); !ok || !a.IP.IsLoopback() {
+	if a, ok := l.Addr().(*net.TCPAddr); !cfg.InsecureDev && (!ok || !a.IP.IsLoopback()) {
 		l.Close()
 		return nil, fmt.Errorf("admin listener %s: not a loopback address, so tokens would be sent unencrypted: "+
 			"use admin-tls for remote access", cfg.Addr)

@@ -110,7 +110,7 @@ func findListeners(c *cobra.Command, t target) (string, error) {
 	_, port, err := net.SplitHostPort(listen.Text)
 	listens := err == nil && port != "0" && t["ca"] == "" && (fault == nil || listen.Origin != config.FromDefault)
 	if listens && t["admin"] == "" {
-		return "amqp://" + listen.Text, nil
+		return "amqp://" + viaLoopback(listen.Text), nil
 	}
 	api, err := clientOf(c)
 	var cl admin.Cluster
@@ -122,7 +122,7 @@ func findListeners(c *cobra.Command, t target) (string, error) {
 	case status != http.StatusForbidden && status != http.StatusUnauthorized:
 		return "", err
 	case listens && t["admin"] == own.Of("admin").Text:
-		return "amqp://" + listen.Text, nil
+		return "amqp://" + viaLoopback(listen.Text), nil
 	default:
 		return "", fmt.Errorf("cannot ask for the cluster's AMQP addresses, so pass --url: %w", err)
 	}

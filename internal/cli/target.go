@@ -150,6 +150,14 @@ func localSettings(c *cobra.Command) (config.Values, error) {
 	return config.Sources{File: configFile(c), Env: os.LookupEnv}.LoadContext(commandContext(c))
 }
 
+// viaLoopback returns the address at which this machine reaches its own listener, which may be on all interfaces.
+func viaLoopback(listen string) string {
+	if host, port, err := net.SplitHostPort(listen); err == nil && net.ParseIP(host).IsUnspecified() {
+		return net.JoinHostPort("127.0.0.1", port)
+	}
+	return listen
+}
+
 // clientKey is the key of a command's admin.Client in its context.
 type clientKey struct{}
 
@@ -190,7 +198,7 @@ func endpointsOf(c *cobra.Command) (nodes []admin.Endpoint, err error) {
 	if fault != nil && t["admin"] == "" && own.Of("admin").Origin == config.FromDefault {
 		return nil, fault
 	}
-	addrs, err := adminAddresses(cmp.Or(t["admin"], own.Of("admin").Text))
+	addrs, err := adminAddresses(cmp.Or(t["admin"], viaLoopback(own.Of("admin").Text)))
 	if err != nil {
 		return nil, err
 	}

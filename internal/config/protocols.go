@@ -55,7 +55,7 @@ func (s *Serve) parseProtocols(f ProtocolFlags) []error {
 		flag, value, protocol string
 		public                bool // other machines may reach it
 	}{
-		{"listen-openmq", s.ListenOpenMQ, "openmq", !s.Dev},
+		{"listen-openmq", s.ListenOpenMQ, "openmq", !s.Dev || s.InsecureDev},
 		{"listen-core", s.ListenCore, "core", s.Insecure},
 		{"listen-ws", s.ListenWS, "amqp", true}, // parseWS and checkTLS check these two addresses
 		{"listen-wss", s.ListenWSS, "amqp", true},

@@ -48,6 +48,7 @@ type ServeFlags struct {
 	TLSClientCA string
 	Plain       bool
 	Insecure    bool
+	InsecureDev bool
 }
 
 // These are the defaults of `oncemq serve`.
@@ -87,14 +88,18 @@ type Serve struct {
 	WSOrigins           []string
 	// Plain allows SASL PLAIN, over TLS and from this machine.
 	Plain bool
-	// Insecure allows plaintext client listeners on addresses that other machines can reach. It excludes Dev.
+	// Insecure allows plaintext client listeners on addresses that other machines can reach. It excludes Dev,
+	// unless InsecureDev is set.
 	Insecure bool
+	// InsecureDev marks a throwaway single node, whose plaintext client and admin listeners may have any address. It
+	// implies Dev and Insecure.
+	InsecureDev bool
 	// Peers has the peer addresses of all 1, 3 or 5 nodes, including this one. If it is empty, the node uses
 	// the members in its data directory, or runs as a single node.
 	Peers map[uint64]string
 	// PeerHints has the addresses to try, by node ID, if a node is not at its known address. It may be nil.
 	PeerHints map[uint64]string
-	// Dev allows anonymous clients and profiling. It requires all addresses to be loopback addresses.
+	// Dev allows anonymous clients and profiling. Without InsecureDev, all addresses must be on loopback.
 	Dev bool
 	// SafetyOff acknowledges operations before they are replicated and synced. It exists for the demo.
 	SafetyOff bool
@@ -129,7 +134,10 @@ func (f ServeFlags) Parse() (Serve, error) {
 		Bootstrap: f.Bootstrap, JoinTokenFile: f.JoinTokenFile,
 		Timeouts: f.Timeouts,
 	}
-	var faults []error
+	if f.InsecureDev {
+		s.InsecureDev, s.Dev, s.Insecure = true, true, true
+	}
+	faults := f.checkInsecureDev()
 	fault := func(flag, value, why, allowed string) {
 		faults = append(faults, Fault(flag, value, why, allowed))
 	}
@@ -167,9 +175,6 @@ func (f ServeFlags) Parse() (Serve, error) {
 	if s.PeerHints, err = parsePeerHints(f.PeerHints); err != nil {
 		faults = append(faults, err)
 	}
-	if s.Insecure && s.Dev {
-		fault(InsecureFlag, "true", "with --dev, anyone on the network would have full access", "only one of the two")
-	}
 	faults = slices.Concat(faults, s.clashes(), s.Timeouts.check())
 	if len(faults) > 0 {
 		return Serve{}, errors.Join(faults...)
@@ -186,7 +191,8 @@ func (s *Serve) checkAddresses(listenOff bool) (faults []error) {
 			continue
 		}
 		check := Loopback
-		if a.flag == "listen" && s.Insecure || a.flag == "peer-listen" && len(s.Peers) == 0 && !s.Dev {
+		if a.flag == "listen" && s.Insecure || a.flag == "admin" && s.InsecureDev ||
+			a.flag == "peer-listen" && len(s.Peers) == 0 && !s.Dev {
 			check = address
 		}
 		if err := check(a.flag, a.value); err != nil {

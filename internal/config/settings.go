@@ -82,6 +82,11 @@ func (f *ServeFlags) listenerSettings() []Setting {
 			"allow the client listeners without TLS on addresses that other machines can reach",
 		},
 		{
+			InsecureDevFlag, "false", Switch, &f.InsecureDev,
+			"run a throwaway node for a container: like --dev, but --listen and --admin default to all interfaces, " +
+				"so anyone who can reach them has full access",
+		},
+		{
 			"sasl-plain", "false", Switch, &f.Plain,
 			"allow passwords in clear, over TLS or from this machine: SASL PLAIN, Open MQ's basic login, " +
 				"and the login of HornetQ and Artemis clients",

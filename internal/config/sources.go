@@ -128,6 +128,7 @@ func (s Sources) LoadContext(ctx context.Context) (Values, error) {
 			faults = append(faults, vs[i].clean())
 		}
 	}
+	vs.applyInsecureDev()
 	return vs, errors.Join(append(faults, s.resolvePaths(vs)...)...)
 }
 

@@ -141,7 +141,7 @@ func (n *Node) listenAdmin(connections int) (err error) {
 	n.view = &adminNode{Replica: n.replica, stop: &n.stop, version: n.opts.Version, pid: os.Getpid(), service: n.service, certificates: n.certificates}
 	n.admin, err = admin.Listen(admin.Config{
 		Addr: cfg.Admin, AddrTLS: cfg.AdminTLS, TLS: n.opts.tlsConfig(), Token: n.ownToken(), MaxConnections: connections,
-		Dev: cfg.Dev, Logger: n.opts.Logger, Forming: n.opts.formation.waiting,
+		Dev: cfg.Dev, InsecureDev: cfg.InsecureDev, Logger: n.opts.Logger, Forming: n.opts.formation.waiting,
 		Node: n.view, Users: n.users, Members: &members{node: n}, Leadership: &leadership{node: n}, Service: n.service,
 		Backups: backups{n.replica}, Process: n.opts.process, Metrics: n.scrape, Activity: n.server.Activity,
 		PeerActivity: n.replica.AskActivity, Resources: n.resources,

@@ -163,7 +163,11 @@ func boundAddress(addr net.Addr) string {
 // listen binds the clients' listeners.
 func (n *Node) listen(clients int) error {
 	cfg := n.opts.Config
-	if cfg.Insecure {
+	if cfg.InsecureDev {
+		n.opts.Logger.Warn("INSECURE THROWAWAY NODE: no TLS and no logins; anyone who can reach its ports can read, "+
+			"change and delete everything", "event", "config.insecure",
+			"listen", cfg.Listen, "admin", cfg.Admin, "flag", "--"+config.InsecureDevFlag)
+	} else if cfg.Insecure {
 		n.opts.Logger.Warn("a listener without TLS is reachable from other machines: "+
 			"anyone on the network path can read and change messages", "event", "config.insecure",
 			"listen", cfg.Listen, "listen-ws", cfg.ListenWS, "flag", "--"+config.InsecureFlag)
@@ -176,7 +180,7 @@ func (n *Node) listen(clients int) error {
 		ListenOpenMQ: cfg.ListenOpenMQ, ListenCore: cfg.ListenCore, Advertise: cfg.AMQP, AdvertiseTLS: cfg.AMQPS,
 		MaxConnections: clients,
 		Dev:            cfg.Dev, Users: n.users, Plain: cfg.Plain, Insecure: cfg.Insecure,
-		Guests:    !n.opts.StrictLogin,
+		Guests: !n.opts.StrictLogin, InsecureDev: cfg.InsecureDev,
 		Protocols: n.protocols(), WriteTimeout: cfg.IdleTimeout,
 		Gateway: gateway.Config{
 			Decided: n.opts.process.metrics.Decided,
@@ -324,7 +328,7 @@ func (n *Node) ready(ctx context.Context, err *error) bool {
 		return false
 	}
 	if n.opts.Config.Dev {
-		return true // loopback only, and no user is needed
+		return true // no user is needed
 	}
 	e := n.users.check(ctx, n.server.Exposed())
 	if errors.Is(e, ErrNoUser) {

@@ -46,7 +46,10 @@ type topology struct{ node *Node }
 
 // Topology implements protocol.Cluster.
 func (t topology) Topology(s protocol.Socket) protocol.Topology {
-	return topologyOf(t.node.replica.Members(), t.node.replica.Status(), s)
+	all := topologyOf(t.node.replica.Members(), t.node.replica.Status(), s)
+	// Clients reach a throwaway node through a mapped port or by its container's name, so each keeps its own address.
+	all.Complete = all.Complete && !t.node.opts.Config.InsecureDev
+	return all
 }
 
 func topologyOf(members []state.MemberInfo, status replica.Status, s protocol.Socket) protocol.Topology {

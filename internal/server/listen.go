@@ -62,6 +62,9 @@ func bind(cfg *Config) (all []listener, err error) {
 // bind opens the socket of l. After an error, it is closed.
 func (l *listener) bind(address string, cfg *Config) (err error) {
 	loopbackOnly := cfg.Dev || l.tls == nil && !cfg.Insecure && !l.directoryOnly
+	if cfg.InsecureDev && l.tls == nil {
+		loopbackOnly = false
+	}
 	if loopbackOnly {
 		if err := checkLoopback(address); err != nil {
 			return err

@@ -74,8 +74,19 @@ func (c *conn) answerDirectory(nc net.Conn, speaks sniff.Protocol) bool {
 
 // ports returns the ports that the client can use on the host that it has dialed, without and with TLS, or 0.
 func (c *conn) ports() (plain, secure uint16) {
-	own := c.listener
-	if own.tls == nil && (c.loopback || !own.directoryOnly) {
+	switch own, cfg := c.listener, &c.s.cfg; {
+	case own.tls != nil:
+	case cfg.InsecureDev:
+		// The request does not say which port the client has dialed. The node's own port could lead the client to
+		// another broker on its host.
+		advertised, ok := protocol.ParseAddress(cfg.Advertise)
+		if plain = advertised.Port; !ok {
+			c.s.warnedOfMapping.Do(func() {
+				c.s.log.Warn("Open MQ's port mapper does not know the mapped port: set advertise, "+
+					"or connect to mqtcp://HOST:PORT/jms", "event", "config.no-advertise")
+			})
+		}
+	case c.loopback || !own.directoryOnly:
 		plain = c.describe().Dialed.Port
 	}
 	for i := range c.s.listeners {

@@ -40,6 +40,9 @@ type Config struct {
 	Advertise, AdvertiseTLS string
 	// Dev admits anonymous clients, on loopback only.
 	Dev bool
+	// InsecureDev lets the plaintext listeners of a Dev node have any address. Such a node is usually behind a mapped
+	// port, so its port mapper names only the port of Advertise.
+	InsecureDev bool
 	// Guests accepts any password for a name that belongs to no user. It has no effect without Dev.
 	Guests bool
 	// Users looks up the users that may connect by password or certificate. It may be nil only with Dev, and
@@ -140,6 +143,8 @@ type Server struct {
 	accepted atomic.Uint64
 	panics   atomic.Uint64
 	wg       sync.WaitGroup
+
+	warnedOfMapping sync.Once
 }
 
 // New checks the configuration and binds the listeners, but starts no goroutine. If Run is never called, call
