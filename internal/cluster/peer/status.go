@@ -34,6 +34,7 @@ func (n *Network) serveStatus(ctx context.Context, v incoming, request []byte) e
 // StatusRefusal is the text with which a node has refused a status request.
 type StatusRefusal string
 
+// Error implements error.
 func (r StatusRefusal) Error() string { return string(r) }
 
 // AskStatus sends a status request to address, and returns the answer. request builds it once TLS is established. The
