@@ -39,13 +39,5 @@ if have docker-compose; then
 	echo "compose.yaml is valid"
 fi
 if have helm; then
-	helm lint --strict --quiet packaging/helm --set image=oncemq
-	helm template mq packaging/helm --set image=oncemq,found=true | settings
-	for value in bootstrap found; do
-		helm template mq packaging/helm --set "image=oncemq,$value=true" | grep ONCEMQ_BOOTSTRAP >/dev/null
-	done
-	if helm template mq packaging/helm --set image=oncemq | grep ONCEMQ_BOOTSTRAP; then exit 1; fi
-	helm template mq packaging/helm --set image=oncemq,replicas=5 | grep 'replicas: 5' >/dev/null
-	if helm template mq packaging/helm --set image=oncemq,replicas=4 >/dev/null 2>&1; then exit 1; fi
-	echo "the chart is linted, and renders"
+	bash packaging/check-chart.sh "$oncemq"
 fi

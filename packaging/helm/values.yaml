@@ -1,18 +1,72 @@
-# An image built from packaging/Containerfile.
+# docs/operations/kubernetes.md explains these values, and values.schema.json refuses any others.
+
+# The default is oncemq:APPVERSION. The image must not be older than the chart.
 image: ""
-# How many nodes: 3, or 5 to survive the loss of two. Before lowering it, remove the last pods from the cluster.
+imagePullPolicy: ""
+imagePullSecrets: [] # such as [{name: registry}]
+
+# 3, or 5 to survive the loss of two nodes. Before you lower it, remove the last two pods from the cluster.
 replicas: 3
-# Set this only for the first install: while it is true, pod 0 creates a new cluster if its volume is empty.
-bootstrap: false
-# Another name for bootstrap; either one turns it on.
-found: false
-# A secret with tls.crt and tls.key, for the names RELEASE and *.RELEASE-nodes.NAMESPACE.svc.
-tlsSecret: oncemq-tls
+# The volume of each pod. Kubernetes lets no upgrade change these.
 storage: {size: 20Gi, className: ""}
+# The broker's setting "memory" is three quarters of the memory limit, or of the request if there is no limit.
 resources:
   requests: {cpu: "1", memory: 2Gi}
   limits: {memory: 2Gi}
-# Set to false to let nodes share a machine, for trials.
-spread: true
 # More settings, by the names in "oncemq serve --help".
-settings: {memory: 1536MiB}
+settings: {}
+# The text of a definitions file (--set-file). Every install, upgrade and rollback applies it.
+definitions: ""
+
+# The names of Secrets of your own. The chart generates those that you do not name.
+clusterSecret: "" # with the key "secret": at least 32 characters, which the nodes share
+adminSecret: "" # with the key "password", the first password of the user admin
+tlsSecret: "" # with tls.crt and tls.key, for RELEASE.NAMESPACE.svc and *.RELEASE-nodes.NAMESPACE.svc
+tls:
+  # More DNS names or IP addresses for the certificate, such as those of a load balancer.
+  extraNames: []
+  # A cert-manager issuer for the certificate, such as {name: internal, kind: ClusterIssuer}.
+  issuerRef: {}
+  # The CAs that sign your clients' certificates, as PEM text.
+  clientCA: ""
+
+# Set to false to let pods share a machine, for trials.
+spread: true
+# Whether pods must be spread evenly over the zones: preferred, required or none.
+zoneSpread: preferred
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+podAnnotations: {}
+podLabels: {}
+# How long a deleted pod keeps voting while the others need it for their majority: one week.
+terminationGracePeriodSeconds: 604800
+
+service:
+  type: ClusterIP
+  annotations: {}
+
+networkPolicy:
+  enabled: false
+  # The peers that may reach the client port, and the admin port. Empty means the pods of this namespace.
+  clients: []
+  admins: []
+
+# For the Prometheus Operator.
+serviceMonitor:
+  enabled: false
+  interval: 30s
+  labels: {}
+
+backup:
+  # A cron schedule turns backups on. They go to an existing PersistentVolumeClaim.
+  schedule: ""
+  claim: ""
+  keep: 7
+
+# Pods start without the broker, so that you can restore or recover their volumes.
+maintenance: false
+
+# These have no effect any more: the cluster forms by itself.
+bootstrap: false
+found: false

@@ -1,7 +1,9 @@
-{{- $labels := dict "app.kubernetes.io/name" "oncemq" "app.kubernetes.io/instance" .Release.Name | toJson }}
-{{- $replicas := .Values.replicas | default 3 | int }}
-{{- if not (has $replicas (list 3 5)) }}{{ fail "replicas must be 3 or 5" }}{{ end }}
-{{- $host := printf "$(ONCEMQ_NAME).%s-nodes.%s.svc" .Release.Name .Release.Namespace -}}
+{{- $labels := include "oncemq.labels" . }}
+{{- $host := printf "$(ONCEMQ_NAME).%s" (include "oncemq.domain" .) }}
+{{- $clientCAs := or (include "oncemq.hasClients" .) (.Values.tls).clientCA }}
+{{- if and $clientCAs (get (.Values.settings | default dict) "tls-client-ca") }}
+{{- fail "settings.tls-client-ca would lock out the chart's own clients; put your CAs in tls.clientCA instead" }}
+{{- end -}}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata: {name: {{ .Release.Name }}}
@@ -13,32 +15,53 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: {{ .Release.Name }}}
 spec:
-  replicas: {{ $replicas }}
+  replicas: {{ .Values.replicas | default 3 | int }}
   serviceName: {{ .Release.Name }}-nodes
   podManagementPolicy: Parallel
-  minReadySeconds: 10
+  # DNS caches keep a restarted pod's old address for 30 s. The next pod's clients and its successor need the new one.
+  minReadySeconds: 30
   selector: {matchLabels: {{ $labels }}}
   template:
-    metadata: {labels: {{ $labels }}}
+    metadata:
+      labels: {{ include "oncemq.strings" (merge (fromJson $labels) (.Values.podLabels | default dict)) }}
+      {{- with .Values.podAnnotations }}
+      annotations: {{ include "oncemq.strings" . }}
+      {{- end }}
     spec:
-      automountServiceAccountToken: false
-      enableServiceLinks: false
-      terminationGracePeriodSeconds: 120
-      securityContext: {runAsNonRoot: true, runAsUser: 65532, fsGroup: 65532, fsGroupChangePolicy: OnRootMismatch, seccompProfile: {type: RuntimeDefault}}
+      {{- include "oncemq.pod" . | nindent 6 }}
+      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds | default 604800 | int }}
       {{- if .Values.spread }}
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
             - {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {{ $labels }}}}
       {{- end }}
+      {{- with get (dict "preferred" "ScheduleAnyway" "required" "DoNotSchedule") (.Values.zoneSpread | default "preferred") }}
+      topologySpreadConstraints:
+        - {topologyKey: topology.kubernetes.io/zone, maxSkew: 1, whenUnsatisfiable: {{ . }}, labelSelector: {matchLabels: {{ $labels }}}}
+      {{- end }}
       containers:
         - name: oncemq
-          image: {{ required "set image to one built from packaging/Containerfile" .Values.image | quote }}
+          {{- include "oncemq.container" . | nindent 10 }}
+          {{- if .Values.maintenance }}
+          # The image has no sleep. This waits for a node that never starts.
+          args: [check, ready, --wait, 8760h]
+          {{- else }}
           args:
             - serve
+            # An image that is too old refuses this flag. It would ignore a variable, and start as a single node.
+            - --members={{ include "oncemq.hosts" . }}
             {{- range $name, $value := .Values.settings }}
-            - {{ printf "--set=%s=%v" $name $value | quote }}
+            {{- if not (kindIs "invalid" $value) }}
+            - {{ printf "--set=%s=%s" $name (include "oncemq.text" $value) | quote }}
             {{- end }}
+            {{- end }}
+          startupProbe: {httpGet: {path: /startupz, port: admin, scheme: HTTPS}, periodSeconds: 1, failureThreshold: 1800, terminationGracePeriodSeconds: 60}
+          readinessProbe: {httpGet: {path: /readyz, port: admin, scheme: HTTPS}, periodSeconds: 1, timeoutSeconds: 2}
+          livenessProbe: {httpGet: {path: /livez, port: admin, scheme: HTTPS}, timeoutSeconds: 5, failureThreshold: 12, terminationGracePeriodSeconds: 60}
+          # A rolling update deletes a pod even if another is down. The hook keeps it voting until that is safe.
+          lifecycle: {preStop: {exec: {command: [oncemq, cluster, prepare-stop, --over, 5s]}}}
+          {{- end }}
           env:
             - {name: ONCEMQ_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: ONCEMQ_LISTEN_TLS, value: "0.0.0.0:5671"}
@@ -48,21 +71,34 @@ spec:
             - {name: ONCEMQ_ADVERTISE_PEER, value: "{{ $host }}:5673"}
             - {name: ONCEMQ_TLS_CERT, value: /tls/tls.crt}
             - {name: ONCEMQ_TLS_KEY, value: /tls/tls.key}
-            - {name: ONCEMQ_JOIN_TOKEN_FILE, value: "/join/$(ONCEMQ_NAME)"}
-            {{- if or .Values.bootstrap .Values.found }}
-            - {name: ONCEMQ_BOOTSTRAP, value: {{ .Release.Name }}-0}
+            - {name: ONCEMQ_CLUSTER_SECRET_FILE, value: /secrets/cluster}
+            - {name: ONCEMQ_ADMIN_PASSWORD_FILE, value: /secrets/admin}
+            {{- if $clientCAs }}
+            - {name: ONCEMQ_TLS_CLIENT_CA, value: /secrets/client-cas.crt}
+            {{- end }}
+            {{- with include "oncemq.memory" . }}
+            - {name: ONCEMQ_MEMORY, value: {{ quote . }}}
             {{- end }}
           ports: [{name: amqps, containerPort: 5671}, {name: peer, containerPort: 5673}, {name: admin, containerPort: 8162}]
-          startupProbe: {httpGet: {path: /startupz, port: admin, scheme: HTTPS}, periodSeconds: 2, failureThreshold: 900}
-          readinessProbe: {httpGet: {path: /readyz, port: admin, scheme: HTTPS}, periodSeconds: 2}
-          livenessProbe: {httpGet: {path: /livez, port: admin, scheme: HTTPS}, timeoutSeconds: 5, failureThreshold: 12}
-          lifecycle: {preStop: {exec: {command: [oncemq, cluster, drain, --over, 5s, --timeout, 20s]}}}
-          securityContext: {readOnlyRootFilesystem: true, allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           resources: {{ toJson .Values.resources }}
-          volumeMounts: [{name: data, mountPath: /data}, {name: tls, mountPath: /tls}, {name: join, mountPath: /join}]
+          volumeMounts:
+            - {name: data, mountPath: /data}
+            - {name: tls, mountPath: /tls}
+            - {name: secrets, mountPath: /secrets}
+            - {name: tmp, mountPath: /tmp}
       volumes:
-        - {name: tls, secret: {secretName: {{ .Values.tlsSecret }}}}
-        - {name: join, secret: {secretName: {{ .Release.Name }}-join, optional: true}}
+        - {name: tls, secret: {secretName: {{ include "oncemq.tlsSecret" . | quote }}}}
+        - {name: tmp, emptyDir: {}}
+        - name: secrets
+          projected:
+            defaultMode: 0440
+            sources:
+              - secret: {name: {{ .Values.clusterSecret | default (printf "%s-cluster" .Release.Name) | quote }}, items: [{key: secret, path: cluster}]}
+              - secret: {name: {{ .Values.adminSecret | default (printf "%s-admin" .Release.Name) | quote }}, items: [{key: password, path: admin}]}
+              {{- if $clientCAs }}
+              - secret: {name: {{ .Release.Name }}-clients, items: [{key: trusted.crt, path: client-cas.crt}]}
+              {{- end }}
+  # Like the selector and the pod management policy, these are immutable.
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:

@@ -1,15 +1,20 @@
 apiVersion: v1
 kind: Service
-metadata: {name: {{ .Release.Name }}}
+metadata:
+  name: {{ .Release.Name }}
+  {{- with (.Values.service).annotations }}
+  annotations: {{ include "oncemq.strings" . }}
+  {{- end }}
 spec:
-  selector: {app.kubernetes.io/name: oncemq, app.kubernetes.io/instance: {{ .Release.Name }}}
+  type: {{ (.Values.service).type | default "ClusterIP" }}
+  selector: {{ include "oncemq.labels" . }}
   ports: [{name: amqps, port: 5671}, {name: admin, port: 8162}]
 ---
 apiVersion: v1
 kind: Service
-metadata: {name: {{ .Release.Name }}-nodes}
+metadata: {name: {{ .Release.Name }}-nodes, labels: {{ include "oncemq.labels" . }}}
 spec:
   clusterIP: None
-  publishNotReadyAddresses: true # none is ready before two have found each other
-  selector: {app.kubernetes.io/name: oncemq, app.kubernetes.io/instance: {{ .Release.Name }}}
-  ports: [{name: peer, port: 5673}]
+  publishNotReadyAddresses: true # no pod is ready before it has found the others
+  selector: {{ include "oncemq.labels" . }}
+  ports: [{name: peer, port: 5673}, {name: admin, port: 8162}]

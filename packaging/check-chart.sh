@@ -1,0 +1,38 @@
+#!/bin/bash
+# Checks what the chart renders, without a Kubernetes. Its argument is an oncemq binary.
+set -euo pipefail
+oncemq=$1
+
+render() { helm template mq packaging/helm "$@"; }
+# has takes a text that must be rendered, and Helm's flags.
+has() { render "${@:2}" | grep -F -- "$1" >/dev/null || { echo "not rendered: $*" >&2; exit 1; }; }
+# refuses takes a text that the error must contain, and Helm's flags.
+refuses() {
+  local message
+  if message=$(render "${@:2}" 2>&1) || [[ $message != *"$1"* ]]; then echo "not refused: $*" >&2; exit 1; fi
+}
+
+helm lint --strict --quiet packaging/helm
+# Each variable of the broker's pods must be a setting.
+render --show-only templates/nodes.yaml --set tls.clientCA=x | grep -oP 'ONCEMQ_\K[A-Z_]+' | sort -u | tr 'A-Z_' 'a-z-' |
+  sed 's/.*/--set &=x/' | xargs "$oncemq" config show >/dev/null
+
+has 'image: "example.org/mq:1"' --set image=example.org/mq:1,bootstrap=true,found=true,spread=false
+has 'storageClassName: fast' --set storage.className=fast
+has 'secretName: "own"' --set tlsSecret=own
+has 'mq-4.mq-nodes.default.svc' --set replicas=5
+has '--set=retain-log=10000000000' --set-json settings.retain-log=10000000000
+has '--set=protocols=amqp,core' --set 'settings.protocols={amqp,core}'
+has 'ONCEMQ_MEMORY, value: "1207959552"' --set resources.limits.memory=1.5Gi
+has 'ONCEMQ_MEMORY, value: "375000000"' --set resources.limits=null,resources.requests.memory=500M
+has 'whenUnsatisfiable: DoNotSchedule' --set zoneSpread=required
+has 'imagePullSecrets: [{"name":"registry"}]' --set 'imagePullSecrets[0].name=registry'
+has '"mq.default.svc"' --set tls.issuerRef.name=internal
+
+refuses replicas --set replicas=4
+refuses replica --set replica=5
+refuses shedule --set backup.shedule=@daily
+refuses backup.claim --set backup.schedule=@daily
+refuses tls.issuerRef --set tlsSecret=own,tls.issuerRef.name=internal
+refuses tls.clientCA --set settings.tls-client-ca=/tls/ca.crt,serviceMonitor.enabled=true
+echo "the chart is linted, and renders"

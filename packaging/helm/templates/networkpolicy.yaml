@@ -1,0 +1,18 @@
+{{- if (.Values.networkPolicy).enabled }}
+{{- $namespace := list (dict "podSelector" dict) -}}
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: {{ .Release.Name }}}
+spec:
+  podSelector: {matchLabels: {{ include "oncemq.labels" . }}}
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{port: peer}]
+      from: [{podSelector: {matchLabels: {{ include "oncemq.labels" . }}}}]
+    - ports: [{port: admin}]
+      from: [{podSelector: {matchLabels: {{ include "oncemq.jobLabels" . }}}}]
+    - ports: [{port: admin}]
+      from: {{ .Values.networkPolicy.admins | default $namespace | toJson }}
+    - ports: [{port: amqps}]
+      from: {{ .Values.networkPolicy.clients | default $namespace | toJson }}
+{{- end }}
