@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -245,6 +246,24 @@ func (r *release) awaitCluster(n int, id string) {
 	}
 }
 
+// These flags select how pods are deleted.
+const (
+	graceful = "--grace-period=-1"
+	abrupt   = "--now"
+)
+
+// deletePods returns once the pods are gone. kubectl's own wait can miss that if a pod of the same name follows at
+// once.
+func (r *release) deletePods(how string, pods ...string) {
+	r.Helper()
+	old := r.podUIDs(pods...)
+	r.kubectl(append([]string{"delete", "pods", how, "--wait=false", "--ignore-not-found"}, pods...)...)
+	r.await(fmt.Sprint("the end of ", pods), func() bool {
+		now := strings.Fields(r.field("pods", ".items[*].metadata.uid"))
+		return !slices.ContainsFunc(old, func(uid string) bool { return slices.Contains(now, uid) })
+	})
+}
+
 // takeDown keeps a pod from running until its machine is uncordoned, and returns that machine. This affects all
 // releases, so the test must not be parallel.
 func (r *release) takeDown(pod string) (machine string) {
@@ -252,7 +271,7 @@ func (r *release) takeDown(pod string) (machine string) {
 	machine = r.field("pod/"+pod, ".spec.nodeName")
 	r.kubectl("cordon", machine)
 	r.Cleanup(func() { r.kubectl("uncordon", machine) })
-	r.kubectl("delete", "pod", pod, "--timeout", stepTimeout.String())
+	r.deletePods(graceful, pod)
 	return machine
 }
 
@@ -262,5 +281,5 @@ func (r *release) loseVolumes(pods ...string) {
 	for _, pod := range pods {
 		r.kubectl("delete", "persistentvolumeclaim", "data-"+pod, "--wait=false")
 	}
-	r.kubectl(append([]string{"delete", "pod", "--now"}, pods...)...)
+	r.deletePods(abrupt, pods...)
 }

@@ -156,9 +156,9 @@ func TestRollbackAndThenALostVolume(t *testing.T) {
 func TestAllPodsDeletedAtOnce(t *testing.T) {
 	t.Parallel()
 	r, id, l := installed(t)
-	for _, grace := range []string{"--grace-period=-1", "--grace-period=1"} {
+	for _, grace := range []string{graceful, abrupt} {
 		began := time.Now()
-		r.kubectl("delete", "pods", brokerPods, grace, "--timeout=90s")
+		r.deletePods(grace, "mq-0", "mq-1", "mq-2")
 		r.Logf("kubectl delete %s took %v", grace, time.Since(began).Round(time.Second))
 		r.awaitCluster(3, id)
 	}
@@ -193,7 +193,7 @@ func (r *release) installReleased(password string) string {
 	r.kubectl("create", "secret", "generic", "mq-join",
 		"--from-literal=mq-1="+r.oncemq("mq-0", "cluster token"), "--from-literal=mq-2="+r.oncemq("mq-0", "cluster token"))
 	// A pod sees a new Secret only after up to a minute, unless the pod is new too.
-	r.kubectl("delete", "pods", "mq-1", "mq-2", "--now")
+	r.deletePods(abrupt, "mq-1", "mq-2")
 	r.awaitRollout(3)
 	r.oncemq("mq-0", "check cluster --wait 2m")
 	r.feed("mq-0", "user passwd admin --password-file -", password)

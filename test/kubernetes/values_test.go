@@ -97,7 +97,7 @@ func TestOptionalValues(t *testing.T) {
 func (r *release) setMaintenance(on string) {
 	r.Helper()
 	r.upgrade("--set=maintenance=" + on)
-	r.kubectl("delete", "pods", brokerPods, "--timeout=2m")
+	r.deletePods(graceful, "mq-0", "mq-1", "mq-2")
 }
 
 // The steps are those of docs/operations/kubernetes.md.
