@@ -1,16 +1,21 @@
-# Three nodes on one machine; docs/operations/packages.md describes the first start.
+# Three nodes on one machine: "docker compose up". docs/operations/packages.md describes how to connect.
 name: oncemq
 
-x-node: &node
+x-container: &container
   build: {context: .., dockerfile: packaging/Containerfile}
   read_only: true
   cap_drop: [ALL]
+
+x-node: &node
+  <<: *container
+  depends_on: {secrets: {condition: service_completed_successfully}}
   restart: unless-stopped
   stop_grace_period: 1m
 
 x-settings: &settings
-  ONCEMQ_BOOTSTRAP: ${BOOTSTRAP:-}
-  ONCEMQ_FOUNDER: ${FOUNDER:-} # the old name
+  ONCEMQ_MEMBERS: mq1=mq1:5673,mq2=mq2:5673,mq3=mq3:5673
+  ONCEMQ_CLUSTER_SECRET_FILE: /secrets/cluster-secret
+  ONCEMQ_ADMIN_PASSWORD_FILE: /secrets/admin-password
   ONCEMQ_LISTEN_TLS: 0.0.0.0:5671
   ONCEMQ_ADMIN_TLS: 0.0.0.0:8162
   ONCEMQ_PEER_LISTEN: 0.0.0.0:5673
@@ -19,6 +24,16 @@ x-settings: &settings
   ONCEMQ_MEMORY: 1GiB
 
 services:
+  # Creates the files that ./secrets lacks, and exits. It runs as root because Docker creates that directory for root,
+  # and gives the files to the nodes' user.
+  secrets:
+    <<: *container
+    command: [config, secrets, /secrets, --owner, "65532"]
+    user: "0:0"
+    cap_add: [CHOWN, DAC_OVERRIDE]
+    network_mode: none
+    healthcheck: {disable: true}
+    volumes: ["./secrets:/secrets"]
   mq1:
     <<: *node
     ports: ["127.0.0.1:15671:5671", "127.0.0.1:18162:8162"]
@@ -26,9 +41,7 @@ services:
     environment:
       <<: *settings
       ONCEMQ_NAME: mq1
-      ONCEMQ_ADVERTISE_PEER: mq1:5673
       ONCEMQ_ADVERTISE_TLS: localhost:15671
-      ONCEMQ_JOIN_TOKEN_FILE: /secrets/mq1
   mq2:
     <<: *node
     ports: ["127.0.0.1:25671:5671", "127.0.0.1:28162:8162"]
@@ -36,9 +49,7 @@ services:
     environment:
       <<: *settings
       ONCEMQ_NAME: mq2
-      ONCEMQ_ADVERTISE_PEER: mq2:5673
       ONCEMQ_ADVERTISE_TLS: localhost:25671
-      ONCEMQ_JOIN_TOKEN_FILE: /secrets/mq2
   mq3:
     <<: *node
     ports: ["127.0.0.1:35671:5671", "127.0.0.1:38162:8162"]
@@ -46,8 +57,6 @@ services:
     environment:
       <<: *settings
       ONCEMQ_NAME: mq3
-      ONCEMQ_ADVERTISE_PEER: mq3:5673
       ONCEMQ_ADVERTISE_TLS: localhost:35671
-      ONCEMQ_JOIN_TOKEN_FILE: /secrets/mq3
 
 volumes: {mq1: {}, mq2: {}, mq3: {}}

@@ -10,6 +10,9 @@ data: /var/lib/oncemq
 # tls-cert: /etc/oncemq/mq1.pem
 # tls-key: /etc/oncemq/mq1.key
 
-# In a cluster, after "sudo -u oncemq oncemq cluster init" or "... join":
+# To form a cluster, set these before the first start. Only the name differs between the nodes.
+# name: mq1
+# members: mq1.example.org,mq2.example.org,mq3.example.org
 # peer-listen: 0.0.0.0:5673
-# advertise-peer: mq1.example.org:5673
+# cluster-secret-file: /etc/oncemq/secrets/cluster-secret
+# admin-password-file: /etc/oncemq/secrets/admin-password
