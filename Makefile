@@ -251,14 +251,24 @@ $(BIN)/nfpm:
 $(BIN)/cyclonedx-gomod:
 	$(WITH) GOARCH= $(GO) install github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@v1.10.0
 
-dist: $(BIN)/nfpm $(BIN)/cyclonedx-gomod ## Release: build the static binary, the Debian package and the SBOM in dist/; VERSION overrides git
-	$(WITH) VERSION=$(VERSION) sh packaging/dist.sh
+$(BIN)/mkimage: $(wildcard packaging/mkimage/*)
+	cd packaging/mkimage && $(WITH) GOARCH= $(GO) install .
 
-test-packaging: dist setup-tools ## Release: check dist/, the systemd unit and, if their tools can be had, the chart and compose file
+setup-helm: ## Set-up: install Helm and Docker Compose from conda-forge, if micromamba is there
 	@test -d $(CACHE)/containers || ! command -v micromamba >/dev/null || micromamba create -q -y -p $(CURDIR)/$(CACHE)/containers -c conda-forge kubernetes-helm docker-compose
+
+DIST_TOOLS := $(BIN)/nfpm $(BIN)/cyclonedx-gomod $(BIN)/mkimage setup-helm build-jms
+
+dist: $(DIST_TOOLS) ## Release: build all files of a release in dist/, for amd64 and arm64 or only GOARCH; needs Helm
+	$(WITH) VERSION=$(VERSION) ARCHES='$(or $(GOARCH),amd64 arm64)' sh packaging/dist.sh
+
+dist-host: $(DIST_TOOLS) ## Release: the same for this machine's architecture only, which saves minutes
+	$(WITH) VERSION=$(VERSION) ARCHES=$$($(GO) env GOHOSTARCH) HELM=optional sh packaging/dist.sh
+
+test-packaging: dist-host setup-tools ## Release: check dist/, the systemd unit and, if their tools can be had, the chart and compose file
 	$(WITH) bash packaging/check.sh
 
-test-systemd: dist ## Release: run the Debian package under a real systemd in a container; needs root
+test-systemd: dist-host ## Release: run the Debian package under a real systemd in a container; needs root
 	bash packaging/boot.sh
 
 VULNDB ?= https://vuln.go.dev

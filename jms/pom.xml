@@ -2,7 +2,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>io.github.oncemq</groupId>
   <artifactId>oncemq-jms-parent</artifactId>
-  <version>0.1.0</version>
+  <version>0.4.0</version>
   <packaging>pom</packaging>
   <description>Qpid JMS with a commit that tells the truth, for OncemQ</description>
   <licenses>
@@ -36,4 +36,27 @@
       </plugin>
     </plugins>
   </build>
+  <profiles>
+    <!-- "make dist" uses this. Older versions of the jar plugin ignore project.build.outputTimestamp. -->
+    <profile>
+      <id>release</id>
+      <build>
+        <plugins>
+          <plugin>
+            <artifactId>maven-jar-plugin</artifactId>
+            <version>3.5.1</version>
+          </plugin>
+          <plugin>
+            <artifactId>maven-source-plugin</artifactId>
+            <version>3.3.1</version>
+            <executions>
+              <execution>
+                <goals><goal>jar-no-fork</goal></goals>
+              </execution>
+            </executions>
+          </plugin>
+        </plugins>
+      </build>
+    </profile>
+  </profiles>
 </project>

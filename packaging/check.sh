@@ -5,24 +5,62 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 have() { command -v "$1" >/dev/null || { echo "$1: skipped, it isn't here"; return 1; }; }
 
-dpkg-deb --extract dist/*.deb "$work"
+arch=$(go env GOHOSTARCH)
+version=${VERSION:-$(cat packaging/VERSION)}
+version=${version#v}
+binary=dist/oncemq_${version}_linux_$arch
+(cd dist && diff <(sort SHA256SUMS) <(sha256sum oncemq* | sort))
+"$binary" version | grep -F "oncemq v$version "
+for jar in oncemq-jms oncemq-jms-javax; do
+	python3 -m zipfile --list "dist/$jar-$version.jar" | grep OncemqConnectionFactory.class >/dev/null
+	python3 -m zipfile --list "dist/$jar-$version-sources.jar" | grep OncemqConnectionFactory.java >/dev/null
+done
+
+dpkg-deb --extract dist/*_"$arch".deb "$work"
 oncemq=$work/usr/bin/oncemq
 test -s "$work/usr/share/man/man1/oncemq-queue-why.1.gz"
-grep -q go.etcd.io/raft dist/oncemq.cdx.json
+cmp "$binary" "$oncemq"
+grep -q go.etcd.io/raft "$binary.cdx.json"
 "$oncemq" config check -c "$work/etc/oncemq/oncemq.yaml"
 
-if [ "$(id -u)" = 0 ]; then # as in the image: no library, no /tmp, no /proc, not root
-	install -d -o 65532 "$work/data"
-	chmod 755 "$work"
-	ONCEMQ_DATA=/data unshare --net --pid --fork --kill-child sh -ec 'ip link set lo up
-		run="chroot --userspec 65532:65532 $0 /usr/bin/oncemq"
-		$run serve --log-level error &
+# blob prints the file of the image that its manifest.json names under a key.
+blob() {
+	local path
+	path=$(tar -xOf "$binary.image.tar" manifest.json | grep -oP "\"$1\":\[?\"\K[^\"]+")
+	tar -xOf "$binary.image.tar" "$path"
+}
+image=$work/image
+install -d "$image"
+blob Layers | tar -xz -C "$image"
+cmp "$binary" "$image/usr/bin/oncemq"
+blob Config | grep -F '"Healthcheck":{"Test":["CMD","oncemq","check","ready"]' >/dev/null
+
+# in_image runs a script in which $run is the image's entry point: no library, no /tmp, no /proc, not root, and only
+# /data can be written. It has a network of its own, in which 192.0.2.1 stands for the container's address.
+in_image() {
+	find "$image/data" -mindepth 1 -delete
+	work=$work run="env ONCEMQ_DATA=/data chroot --userspec 65532:65532 $image /usr/bin/oncemq" \
+		unshare --net --pid --fork --kill-child sh -ec "ip link set lo up; ip addr add 192.0.2.1/32 dev lo; $1"
+}
+# shellcheck disable=SC2016 # the inner shell expands the scripts
+if [ "$(id -u)" = 0 ]; then
+	in_image '$run serve --log-level error &
 		$run check probe --wait 1m
-		$run report - >$0/report.zip
-		$run backup create - --keep-free 0 >$0/backup 2>$0/backup.log
-		$run backup verify - <$0/backup' "$work"
+		$run report - >$work/report.zip
+		$run backup create - --keep-free 0 >$work/backup 2>$work/backup.log
+		$run backup verify - <$work/backup'
 	python3 -m zipfile --test "$work/report.zip"
-	if grep warning "$work/backup.log" || compgen -G "$work/data/.oncemq-verify-*"; then exit 1; fi
+	if grep warning "$work/backup.log" || compgen -G "$image/data/.oncemq-verify-*"; then exit 1; fi
+
+	in_image 'export ONCEMQ_INSECURE_DEV=true
+		$run serve 2>$work/dev.log &
+		$run check ready --wait 1m
+		$run queue create orders
+		$run msg send orders pears
+		$run msg export orders - >$work/orders
+		$run msg import orders - --url amqp://192.0.2.1:5672 <$work/orders
+		curl -fsS --noproxy "*" -o /dev/null -H "Host: localhost:18161" http://192.0.2.1:8161/api/v1/queues'
+	grep -q 'INSECURE THROWAWAY NODE' "$work/dev.log"
 fi
 
 if have systemd-analyze; then

@@ -1,27 +1,72 @@
 #!/bin/sh
-# Makes dist/ from the project's root; "make dist" brings the tools. One commit and one version of Go give the same bytes anywhere.
+# Builds all files of a release in dist/, for the architectures in ARCHES. Run it by "make dist", which installs the
+# tools. One commit and one set of tools give the same bytes anywhere.
 set -eu
 umask 022
-VERSION=${VERSION:-$(git describe --tags --always | sed -E 's/-([0-9]+)-g/+\1.g/; s/^[^v]/v0.0.0+g&/')}
-GOARCH=$(go env GOARCH) SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)
-export VERSION GOARCH SOURCE_DATE_EPOCH CGO_ENABLED=0 TZ=UTC
-build() { go build -trimpath -buildvcs=false -ldflags "-s -X main.version=$VERSION" -o "$1" ./cmd/oncemq; }
-
-s=dist/share
+packaging/version.sh
+own=$(cat packaging/VERSION)
+number=${VERSION:-$own}
+number=${number#v}
+VERSION=v$number SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)
+export VERSION SOURCE_DATE_EPOCH CGO_ENABLED=0 TZ=UTC
+host=$(go env GOHOSTARCH)
+work=dist/work
 rm -rf dist
-mkdir -p $s/oncemq $s/bash-completion/completions $s/zsh/vendor-completions $s/fish/vendor_completions.d
-build dist/oncemq
-(GOARCH=$(go env GOHOSTARCH) && build dist/host)
-dist/host man $s/man/man1
-gzip -9n $s/man/man1/*
-dist/host completion bash > $s/bash-completion/completions/oncemq
-dist/host completion zsh > $s/zsh/vendor-completions/_oncemq
-dist/host completion fish > $s/fish/vendor_completions.d/oncemq.fish
-dist/host config schema > $s/oncemq/oncemq.schema.json
-rm dist/host
-cp docs/openapi.json packaging/watch/alerts.yaml packaging/watch/dashboard.json $s/oncemq
-find dist -exec touch -d "@$SOURCE_DATE_EPOCH" {} +
-nfpm package --config packaging/deb/nfpm.yaml --packager deb --target dist
-cyclonedx-gomod bin -json -std -noserial -notimestamp -version "$VERSION" -output dist/oncemq.cdx.json dist/oncemq
+mkdir -p $work
+
+binary() { echo "dist/oncemq_${number}_linux_$1"; }
+build() { GOARCH=$1 go build -trimpath -buildvcs=false -ldflags "-s -X main.version=$VERSION" -o "$2" ./cmd/oncemq; }
+backdate() { find "$@" -exec touch -d "@$SOURCE_DATE_EPOCH" {} +; }
+
+# The binary writes its own manual pages, completions and schema for the Debian package.
+shared_files() {
+	s=$work/share
+	mkdir -p $s/oncemq $s/bash-completion/completions $s/zsh/vendor-completions $s/fish/vendor_completions.d
+	"$1" man $s/man/man1
+	gzip -9n $s/man/man1/*
+	"$1" completion bash >$s/bash-completion/completions/oncemq
+	"$1" completion zsh >$s/zsh/vendor-completions/_oncemq
+	"$1" completion fish >$s/fish/vendor_completions.d/oncemq.fish
+	"$1" config schema >$s/oncemq/oncemq.schema.json
+	cp docs/openapi.json packaging/watch/alerts.yaml packaging/watch/dashboard.json $s/oncemq
+}
+
+platform() {
+	name=$(binary "$1")
+	if [ "$1" = "$host" ]; then cp $work/host "$name"; else build "$1" "$name"; fi
+	cp "$name" $work/oncemq
+	backdate $work
+	GOARCH=$1 nfpm package --config packaging/deb/nfpm.yaml --packager deb --target dist
+	cyclonedx-gomod bin -json -std -noserial -notimestamp -version "$VERSION" -output "$name.cdx.json" "$name"
+	mkimage packaging/Containerfile "$name" "$1" "oncemq:$VERSION" "$name.image.tar"
+}
+
+chart() {
+	cp -R packaging/helm $work/chart
+	backdate $work/chart
+	helm package $work/chart --version "$number" --app-version "$VERSION" --destination dist
+}
+
+# The jars are built in a copy, so that they contain nothing from an earlier build.
+jars() {
+	mkdir $work/jms
+	tar -C jms --exclude target -cf - . | tar -C $work/jms -xf -
+	sed -zi -E "s#(oncemq-jms-parent</artifactId>\s*<version>)$own#\1$number#" $work/jms/pom.xml $work/jms/*/pom.xml
+	mvn -q -B -f $work/jms/pom.xml -P release -Dproject.build.outputTimestamp="$SOURCE_DATE_EPOCH" package
+	cp $work/jms/pom.xml "dist/oncemq-jms-parent-$number.pom"
+	for module in jakarta/oncemq-jms javax/oncemq-jms-javax; do
+		from=$work/jms/${module%/*} artifact=${module#*/}
+		cp "$from/pom.xml" "dist/$artifact-$number.pom"
+		cp "$from/target/$artifact.jar" "dist/$artifact-$number.jar"
+		cp "$from/target/$artifact-sources.jar" "dist/$artifact-$number-sources.jar"
+	done
+}
+
+build "$host" $work/host
+shared_files $work/host
+for arch in $ARCHES; do platform "$arch"; done
+if [ "${HELM:-}" = optional ] && ! command -v helm >/dev/null; then echo "helm: skipped, it isn't here"; else chart; fi
+jars
+rm -r $work
 cd dist
-sha256sum oncemq ./*.deb oncemq.cdx.json | tee SHA256SUMS
+sha256sum oncemq* | tee SHA256SUMS

@@ -30,7 +30,7 @@
     <dependency>
       <groupId>io.github.oncemq</groupId>
       <artifactId>oncemq-jms</artifactId>
-      <version>0.1.0</version>
+      <version>0.4.0</version>
     </dependency>
   </dependencies>
 </project>

@@ -9,8 +9,8 @@ description: Highly available transactional message broker for AMQP 1.0 and JMS
 depends: [passwd]
 scripts: {postinstall: packaging/deb/postinst, preremove: packaging/deb/prerm}
 contents:
-  - {src: dist/oncemq, dst: /usr/bin/oncemq}
-  - {src: dist/share, dst: /usr/share, type: tree}
+  - {src: dist/work/oncemq, dst: /usr/bin/oncemq}
+  - {src: dist/work/share, dst: /usr/share, type: tree}
   - {src: packaging/oncemq.service, dst: /lib/systemd/system/oncemq.service}
   - {src: packaging/oncemq.yaml, dst: /etc/oncemq/oncemq.yaml, type: config|noreplace}
   - {src: LICENSE, dst: /usr/share/doc/oncemq/copyright}

@@ -8,7 +8,7 @@ test-compat: setup-compat ## Release: compare the public surface with that of ev
 test-install: setup-databases ## Release: install the binary and the Go packages from a git repository, and run them
 	cd test && ONCEMQ_SETUP=1 $(GO) test -count=1 ./install
 
-test-deb: dist ## Release: unpack the Debian package and run the demo with its binary
+test-deb: dist-host ## Release: unpack the Debian package and run the demo with its binary
 	cd test && ONCEMQ_DEB="$$(realpath ../dist/*.deb)" $(GO) test -count=1 -run TestDebianPackage ./install
 
 setup-compat: $(BIN)/apidiff $(JAVA_TOOLS)/ready build-jms

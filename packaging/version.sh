@@ -1,0 +1,29 @@
+#!/bin/sh
+# packaging/VERSION has the version of the next release. Maven, Helm and the manual need copies of it.
+#
+#   version.sh        fails if a copy differs
+#   version.sh X.Y.Z  sets the version and all copies
+set -eu
+cd "$(dirname "$0")/.."
+number='[0-9]+\.[0-9]+\.[0-9]+'
+version=${1:-$(cat packaging/VERSION)}
+echo "$version" | grep -qxE "$number" || { echo "$version is not a version such as 1.2.3" >&2; exit 2; }
+write=${1:+yes}
+status=0
+
+# copies checks or sets the version in files, wherever it follows the pattern $1. Each file must have it.
+copies() {
+	pattern=$1
+	shift
+	for file; do
+		[ -z "$write" ] || sed -zi -E "s#($pattern)$number#\1$version#g" "$file"
+		found=$(grep -zoE "($pattern)$number" "$file" | grep -zoE "$number\$" | tr '\0' '\n' | sort -u | xargs)
+		[ "$found" = "$version" ] || { echo "$file has version ${found:-none}, not $version" >&2; status=1; }
+	done
+}
+
+copies '^' packaging/VERSION
+copies 'oncemq-jms[a-z-]*</artifactId>\s*<version>' jms/pom.xml jms/*/pom.xml examples/spring/pom.xml
+copies '\sversion: |appVersion: "?v' packaging/helm/Chart.yaml
+copies 'oncemq:v|oncemq[a-z-]*[_-]|version is ' docs/start/install.md docs/operations/packages.md docs/clients/jms.md
+exit $status
