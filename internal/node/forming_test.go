@@ -107,7 +107,7 @@ func (x *listedNode) call(t *testing.T, method, path string) string {
 	if err != nil {
 		return err.Error()
 	}
-	defer response.Body.Close()
+	defer func() { _ = response.Body.Close() }()
 	body, _ := io.ReadAll(response.Body)
 	return fmt.Sprintf("status %d %s", response.StatusCode, body)
 }

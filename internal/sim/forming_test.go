@@ -316,7 +316,9 @@ func TestFormingFindsMutants(t *testing.T) {
 	}
 	defer mutant.Set("")
 	for _, m := range mutant.Forming() {
-		mutant.Set(m)
+		if !mutant.Set(m) {
+			t.Fatalf("there is no mutant %q", m)
+		}
 		seed, violation := uint64(0), ""
 		for ; violation == "" && seed < 10*formingSeeds; seed++ {
 			violation = simulateForming(seed, map[string]int{})

@@ -63,7 +63,7 @@ lint_go() {
     [ "$(git ls-files -co --exclude-standard -- "$dir/*.go" | grep -vc /testdata/)" != 0 ] || continue
     module=$(module_of "$dir")
     patterns[$module]+=" ./$(realpath --relative-to="$module" "$dir")/..."
-    if [ "$dir" = . ]; then patterns[onceotel]=./... patterns[test]=./...; fi
+    if [ "$dir" = . ]; then patterns[onceotel]=./... patterns[test]=./... patterns[packaging/mkimage]=./...; fi
   done
   for module in "${!patterns[@]}"; do
     read -ra packages <<<"${patterns[$module]}"

@@ -74,7 +74,7 @@ func (n *Network) serveJoin(ctx context.Context, v incoming) error {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
 	v.conn.SetDeadline(time.Now().Add(n.config.DialTimeout + joinTimeout))
-	v.conn.SetReadDeadline(time.Now().Add(secureTimeout))
+	_ = v.conn.SetReadDeadline(time.Now().Add(secureTimeout))
 	if n.config.Joiner == nil {
 		return writeFrame(v.conn, frameLater, []byte("this node doesn't accept joins"))
 	}

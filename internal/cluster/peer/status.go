@@ -46,8 +46,8 @@ func AskStatus(ctx context.Context, address string, secure *tls.Config, request 
 	if err != nil {
 		return nil, state, err
 	}
-	defer conn.Close()
-	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	defer func() { _ = conn.Close() }()
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	secured := tls.Client(conn, secure)
 	if err := secured.HandshakeContext(ctx); err != nil {
 		return nil, state, err

@@ -15,7 +15,7 @@ func TestProofHoldsOnlyForItsSecretSideAndConnection(t *testing.T) {
 	}
 	connect := func() (client, server tls.ConnectionState) {
 		a, b := net.Pipe()
-		defer a.Close()
+		defer func() { _ = a.Close() }()
 		c, s := tls.Client(a, anonymous.Client(0)), tls.Server(b, anonymous.Server())
 		done := make(chan error)
 		go func() { done <- s.Handshake() }()
