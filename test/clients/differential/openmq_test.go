@@ -62,6 +62,14 @@ var openMQDifferences = []*known{
 		theirs: anyList, ours: anyList, diverges: true,
 	},
 	{
+		topic: "An XA rollback beside another branch", call: "message .*rollback-beside", name: "JMSRedelivered",
+		theirs: "false", ours: "true",
+	},
+	{
+		topic: "An XA rollback beside another branch", call: "message .*rollback-beside", name: deliveryCount,
+		theirs: "Integer:1", ours: "Integer:2",
+	},
+	{
 		topic: "An XA rollback beside another branch", call: "receive .*rollback-beside", name: "result",
 		theirs: "JMSException C4036", ours: "ok", diverges: true,
 	},
