@@ -51,10 +51,10 @@ func serve(args []string) int {
 		}
 		_ = json.NewEncoder(w).Encode(admin.Queue{Name: r.PathValue("name"), Depth: 5})
 	})
+	term := make(chan os.Signal, 1)
+	signal.Notify(term, syscall.SIGTERM) // before it is ready, or an early stop would kill it
 	failed := make(chan error, 1)
 	go func() { failed <- http.ListenAndServe(*addr, mux) }()
-	term := make(chan os.Signal, 1)
-	signal.Notify(term, syscall.SIGTERM)
 	select {
 	case <-term:
 		return 0
