@@ -1,7 +1,7 @@
 # The long forms of the checks, in parts that are each meant to take under an hour on two cores. Most need root.
 # The top-level Makefile includes this file.
 LONG_PARTS := long-sim-1 long-sim-2 long-sim-3 long-sim-4 long-model long-mutants long-storage long-failover \
-	long-clients long-database long-examples long-faults long-disk-faults long-soak long-differential-artemis \
+	long-clients long-workers long-database long-examples long-faults long-disk-faults long-soak long-differential-artemis \
 	long-differential-openmq long-fuzz long-platforms long-bench-peers long-bench-own
 
 LONG_TEST := cd test && ONCEMQ_SETUP=1 ONCEMQ_LONG=1 $(GO) test -count=1 -p 1 -parallel 1 -timeout 0
@@ -29,6 +29,9 @@ long-failover: setup-tests ## Long checks: commit outcomes, failovers, membershi
 
 long-clients: setup-tests ## Long checks: every release of the stock clients, XA, the admin API and the console
 	$(LONG_TEST) ./clients/... ./interop ./xa ./admin ./console
+
+long-workers: setup-tests ## Long checks: the example workers through 50 kills, 40 cut replies and 40 cut commits
+	$(LONG_TEST) -v ./workers
 
 long-database: setup-tests ## Long checks: oncesql, JTA and the demo's ledger, under kills
 	$(LONG_TEST) -skip $(EXAMPLE_TESTS) ./database
