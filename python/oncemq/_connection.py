@@ -1,0 +1,304 @@
+"""One AMQP connection to one node, as blocking calls on Proton's protocol engine."""
+
+import contextlib
+import re
+import time
+import uuid
+from collections.abc import Callable
+from typing import Any, NamedTuple, Self
+
+import proton
+from proton import Condition, Delivery, Described, Endpoint, Link, Receiver, Sender, Terminus, symbol
+
+from ._deadline import POLL, Deadline
+from ._errors import FORCED, FULL, UNAUTHORIZED, ConnectionLost, Refused, Reject, RolledBack, is_blameless
+from ._message import Message, decode
+from ._settings import Node, Settings
+from ._wire import SILENCE, Wire
+
+_TRANSACTIONAL_STATE = 0x34
+
+
+class Source(NamedTuple):
+    """What a receiver reads."""
+
+    address: str
+    selector: str | None = None
+    subscription: str | None = None
+
+
+class Connection:
+    """A connection with the links that transactions need. One thread may use it at a time.
+
+    A method that waits raises TimeoutError when its deadline passes, and ConnectionLost if the connection or one of
+    its links ends. Except for a time-out of receive, the connection must then be closed.
+    """
+
+    def __init__(self, node: Node, settings: Settings) -> None:
+        """Open the socket, or raise OSError."""
+        self.node, self._settings = node, settings
+        self._wire = Wire(node, settings.tls)
+        self._amqp, self._transport = proton.Connection(), proton.Transport()
+        self._session = self._amqp.session()
+        self._links: list[Link] = []
+        self._receivers: dict[Source, Receiver] = {}
+        self._greeting = b""  # the node's first bytes, which name its SASL mechanisms
+        self._heard = time.monotonic()
+
+    def open(self, identity: uuid.UUID, attempt: int, deadline: Deadline) -> None:
+        """Log in, and end any connection with the same identity and a lower attempt. Raises Refused."""
+        amqp, settings, sasl = self._amqp, self._settings, self._transport.sasl()
+        amqp.container, amqp.hostname = f"oncemq-python-{identity}", self.node.host
+        amqp.desired_capabilities = [symbol("oncemq:client-1")]
+        hello: Any = {"product": "oncemq-python", "oncemq:nonce": identity, "oncemq:attempt": proton.uint(attempt)}
+        amqp.properties = hello
+        if settings.user and settings.password:
+            amqp.user, amqp.password = settings.user, settings.password
+        sasl.allowed_mechs("SCRAM-SHA-512 SCRAM-SHA-256 PLAIN" if settings.user else "EXTERNAL ANONYMOUS")
+        sasl.allow_insecure_mechs = self._wire.private
+        self._transport.idle_timeout = 2 * SILENCE / 3  # Proton announces half of it
+        self._transport.bind(amqp)
+        amqp.open()
+        self._session.open()
+        self._wait(lambda: self._session.state & Endpoint.REMOTE_ACTIVE, deadline)
+        self._wire.start_heartbeats(self._transport.remote_idle_timeout / 2 or 10)
+
+        self._control, self._relay = self._sender(None), self._sender(None)
+        self._control.target.type = Terminus.COORDINATOR
+        self._names, self._questions = self._sender("$oncemq.tx"), self._sender("$oncemq.outcome")
+        self._answers = self._session.receiver("answers")
+        self._answers.source.dynamic = True
+        self._answers.snd_settle_mode = Link.SND_SETTLED
+        self._attach(deadline, self._control, self._relay, self._names, self._questions, self._answers)
+
+    def _sender(self, address: str | None) -> Sender:
+        link = self._session.sender(str(uuid.uuid4()))
+        link.target.type = Terminus.TARGET
+        if address:
+            link.target.address = address
+        return link
+
+    def _attach(self, deadline: Deadline, *links: Link) -> None:
+        def attached(link: Link) -> bool:
+            if refusal := link.remote_condition:
+                raise Refused(f"{refusal.description} ({refusal.name})", refusal.name)
+            terminus = link.remote_target if link.is_sender else link.remote_source
+            return bool(terminus.type != Terminus.UNSPECIFIED)
+
+        for link in links:
+            link.open()
+        self._wait(lambda: all(map(attached, links)), deadline)
+        self._links += links
+
+    def subscribe(self, source: Source, deadline: Deadline) -> Self:
+        """Attach a receiver, unless there is one. Raises Refused."""
+        if source in self._receivers:
+            return self
+        link = self._session.receiver(f"{source.subscription or ''}|{uuid.uuid4()}")
+        link.source.address = source.address
+        if source.selector:
+            selector = Described(symbol("apache.org:selector-filter:string"), source.selector)
+            link.source.filter.put_dict({symbol("selector"): selector})
+        if source.subscription:
+            link.source.durability, link.source.expiry_policy = Terminus.DELIVERIES, Terminus.EXPIRE_NEVER
+            link.source.capabilities.put_object(proton.SymbolList(["topic", "shared", "global"]).to_array())
+        try:
+            self._attach(deadline, link)
+        except Refused:
+            link.close()
+            raise
+        self._receivers[source] = link
+        return self
+
+    def unsubscribe(self) -> None:
+        """Detach all receivers, which returns their messages. Durable subscriptions remain."""
+        for link in self._receivers.values():
+            self._links.remove(link)
+            link.detach()
+            self._flush()
+            link.free()
+        self._receivers.clear()
+
+    def receive(self, source: Source, deadline: Deadline) -> tuple[Delivery, bytes]:
+        """Return the next message of a subscribed source. Only one is requested, so that none waits in the client."""
+        return self._take(self._receivers[source], deadline)
+
+    def _take(self, link: Receiver, deadline: Deadline) -> tuple[Delivery, bytes]:
+        if not link.credit:
+            link.flow(1)
+        delivery: Delivery = self._wait(lambda: (d := link.current) and not d.partial and d, deadline)
+        sections = bytes(link.recv(delivery.pending) or b"")
+        link.advance()
+        return delivery, sections
+
+    def give_back(self, delivery: Delivery, cause: BaseException | None) -> None:
+        """Return a message to its queue. The cause decides whether that is a failure, or makes it a dead letter."""
+        if cause is None or is_blameless(cause):
+            delivery.update(Delivery.RELEASED)
+        elif isinstance(cause, Reject):
+            delivery.local.condition = Condition("oncemq:rejected", _shorten(str(cause)))
+            delivery.update(Delivery.REJECTED)
+        else:
+            delivery.local.failed = True
+            delivery.local.annotations = {symbol("x-opt-oncemq-last-error"): _shorten(repr(cause))}
+            delivery.update(Delivery.MODIFIED)
+        delivery.settle()
+        self._flush()
+
+    def ask(self, question: dict[str, Any], deadline: Deadline) -> Message:
+        """Return the answer of $oncemq.outcome. Raises Refused."""
+        request = proton.Message(reply_to=self._answers.remote_source.address, properties=question)
+        if refusal := self._call(self._questions, request, deadline)[1]:
+            raise Refused(f"{refusal.description} ({refusal.name})", refusal.name)
+        delivery, sections = self._take(self._answers, deadline)
+        delivery.settle()
+        answer = decode(sections)
+        if "error" in (fields := answer.properties):
+            raise Refused(f"{fields['description']} ({fields['error']})", fields["error"])
+        return answer
+
+    def stage(self, name: str, sends: list[bytes], deliveries: list[Delivery], deadline: Deadline) -> bytes:
+        """Declare a transaction, and transfer its name and work. Return its handle for commit. Raises RolledBack."""
+        declared, refusal = self._call(self._control, _control("amqp:declare:list", None), deadline)
+        if refusal:
+            raise RolledBack(f"the transaction was refused: {refusal.description}", refusal.name)
+        handle = declared[0]
+        label = proton.Message(f"{name}/{len(sends) + len(deliveries)}").encode()
+        for link, sections in [(self._names, label), *((self._relay, each) for each in sends)]:
+            try:
+                self._await_credit(link, deadline)
+            except TimeoutError:
+                self._call(self._control, _control("amqp:discharge:list", handle, True), Deadline(SILENCE))
+                raise RolledBack("the transaction is rolled back: the broker is full", FULL) from None
+            _enlist(_transfer(link, sections), [handle])
+        # The commit goes over another link, and must not overtake a transfer.
+        self._wait(lambda: not self._names.queued and not self._relay.queued, deadline)
+        for delivery in deliveries:
+            _enlist(delivery, [handle, Described(proton.ulong(Delivery.ACCEPTED), [])])
+        self._flush()
+        return bytes(handle)
+
+    def _await_credit(self, link: Sender, deadline: Deadline) -> None:
+        self._wait(lambda: link.credit > 0, deadline)
+
+    def commit(self, handle: bytes, deadline: Deadline) -> None:
+        """Commit a staged transaction. Raises RolledBack."""
+        discharge = _control("amqp:discharge:list", handle, False)
+        discharge.annotations = {symbol("x-opt-oncemq-on-rollback"): "by-cause"}
+        if refusal := self._call(self._control, discharge, deadline)[1]:
+            info = refusal.info if isinstance(refusal.info, dict) else {}
+            raise RolledBack(str(refusal.description), str(info.get("cause", refusal.name)))
+
+    def _call(self, link: Sender, request: proton.Message, deadline: Deadline) -> tuple[list[bytes], Condition | None]:
+        """Send a request. Return the fields of its outcome, and the error if it was rejected."""
+        delivery = _transfer(link, request.encode())
+        state = self._wait(lambda: delivery.remote_state, deadline)
+        if state in (Delivery.RELEASED, Delivery.MODIFIED):
+            raise ConnectionLost("the node did not take the request")
+        refusal = delivery.remote.condition or Condition("", "rejected") if state == Delivery.REJECTED else None
+        fields = [] if refusal else [bytes(each) for each in delivery.remote.data or []]
+        delivery.settle()
+        return fields, refusal
+
+    def check(self) -> None:
+        """Raise ConnectionLost if the connection is known to have ended."""
+        while self._pump(0):
+            self._check_state()
+
+    def _wait(self, ready: Callable[[], Any], deadline: Deadline) -> Any:
+        """Return the first true result of ready."""
+        self._heard, wait = time.monotonic(), 0.0
+        while not (result := ready()):
+            self._check_state()
+            if wait and deadline.passed():
+                raise TimeoutError(f"{self.node} did not answer in time")
+            if not self._pump(wait) and time.monotonic() - self._heard > SILENCE:
+                raise ConnectionLost(f"the node was silent for {SILENCE:g} s")
+            wait = POLL
+        return result
+
+    def _flush(self) -> None:
+        """Write what the engine has queued. The next wait reports a failure."""
+        with contextlib.suppress(ConnectionLost):
+            self._pump(0)
+
+    def _pump(self, wait: float) -> bool:
+        """Move bytes between the engine and the socket. Return whether any arrived."""
+        transport, frames = self._transport, bytearray()
+        while (size := transport.pending()) > 0:
+            frames += transport.peek(size) or b""
+            transport.pop(size)
+        received = self._wire.exchange(bytes(frames), wait)
+        self._greeting += received[: max(0, 512 - len(self._greeting))]
+        at = 0
+        while at < len(received) and (size := transport.capacity()) > 0:
+            transport.push(received[at : at + size])
+            at += size
+        if received:
+            self._heard = time.monotonic()
+        return bool(received)
+
+    def _check_state(self) -> None:
+        if self._amqp.state & Endpoint.REMOTE_CLOSED:
+            error = self._amqp.remote_condition or Condition(FORCED, "the node closed the connection")
+            if not self._links and error.name == UNAUTHORIZED:
+                raise Refused(f"{error.description} ({error.name})", error.name)
+            raise ConnectionLost(error.description)
+        if not self._links:
+            self._check_login()
+        if failure := self._transport.condition:
+            raise ConnectionLost(failure.description)
+        for endpoint in (self._session, *self._links):
+            if (ended := endpoint.remote_condition) or endpoint.state & Endpoint.REMOTE_CLOSED:
+                raise ConnectionLost(ended.description if ended else "the node closed a link")
+
+    def _check_login(self) -> None:
+        sasl, user = self._transport.sasl(), self._settings.user
+        if sasl.outcome in (None, proton.SASL.OK):
+            return
+        if wrong := re.search(rb"WRONG-PORT[A-Z-]*", self._greeting):
+            raise ConnectionLost(f"this is the wrong port or scheme: {wrong[0].decode()}")
+        if sasl.outcome == proton.SASL.TEMP:
+            raise ConnectionLost("the node cannot check logins now")
+        if sasl.mech:
+            why = f"the user {user!r} or its password is wrong" if user else "the certificate names no user"
+        elif not user:
+            why = "the node needs a user and password"
+        elif not self._wire.private:
+            why = "a password is sent to another machine only over amqps://"
+        else:
+            why = "the node does not offer SASL PLAIN, and this Proton has no SCRAM; set sasl-plain on the nodes"
+        raise Refused(f"cannot log in to {self.node}: {why}", UNAUTHORIZED)
+
+    def close(self, wait: float = 0) -> None:
+        """Close, and wait some seconds for the node's answer. A clean close counts no failure for held messages."""
+        try:
+            self._amqp.close()
+            self._flush()
+            with contextlib.suppress(ConnectionLost, TimeoutError, Refused):
+                self._wait(lambda: not wait or self._amqp.state & Endpoint.REMOTE_CLOSED, Deadline(wait))
+        finally:
+            self._wire.close()
+            self._transport.unbind()
+
+
+def _control(descriptor: str, *fields: Any) -> proton.Message:
+    return proton.Message(Described(symbol(descriptor), list(fields)))
+
+
+def _transfer(link: Sender, sections: bytes) -> Delivery:
+    delivery = link.delivery(link.delivery_tag())
+    link.stream(sections)
+    link.advance()
+    return delivery
+
+
+def _enlist(delivery: Delivery, state: list[Any]) -> None:
+    """Settle a delivery within a transaction. The commit reports any refusal."""
+    delivery.local.data = state
+    delivery.update(_TRANSACTIONAL_STATE)
+    delivery.settle()
+
+
+def _shorten(text: str) -> str:
+    return text.encode(errors="replace")[:1000].decode(errors="ignore")

@@ -1,0 +1,121 @@
+"""Failover between nodes, and the outcomes of transactions."""
+
+import enum
+import itertools
+import logging
+import ssl
+import time
+import uuid
+from collections.abc import Callable
+from typing import TypeVar
+
+from ._connection import Connection, Source
+from ._deadline import Deadline
+from ._errors import ConnectionLost, OutcomeExpired, OutcomeUnknown, Refused, Unavailable
+from ._settings import Node, Settings
+
+log = logging.getLogger("oncemq")
+
+_T = TypeVar("_T")
+_TOKEN_SECONDS = 12 * 3600  # the broker forgets a token 24 h after its last use
+
+
+class Outcome(enum.Enum):
+    """What became of a transaction."""
+
+    COMMITTED = "committed"
+    ROLLED_BACK = "rolled-back"
+
+
+class Session:
+    """A series of connections, and the transaction token that outlives them. One thread may use it at a time."""
+
+    def __init__(self, settings: Settings) -> None:
+        self.connection: Connection | None = None
+        self._settings = settings
+        self._identity, self._attempts = uuid.uuid4(), 0
+        self._token, self._number, self._token_used = "", 0, 0.0
+
+    def run(self, work: Callable[[Connection], _T], deadline: Deadline) -> _T:
+        """Call work, which must be safe to repeat, on one node after the other until it returns.
+
+        Raises Unavailable at the deadline.
+        """
+        nodes, problems = self._settings.nodes, dict[Node, Exception]()
+        for failures in itertools.count(1):
+            try:
+                return work(self.connection or self._connect(deadline))
+            except (ConnectionLost, OSError) as error:
+                problems[nodes[(self._attempts - 1) % len(nodes)]] = error
+                self.drop(error)
+            except (KeyboardInterrupt, SystemExit):
+                self.close()  # an answer may be outstanding, and would be taken for the next one
+                raise
+            if sum(isinstance(each, ssl.SSLCertVerificationError) for each in problems.values()) == len(set(nodes)):
+                raise Refused(f"no node has a certificate that ca_file or the system trusts: {_list(problems)}")
+            if failures == 2 * len(nodes):
+                log.warning("no node is available, still trying: %s", _list(problems))
+            if failures % len(nodes) == 0:
+                deadline.back_off(failures // len(nodes), longest=1)
+            if deadline.passed():
+                break
+        raise Unavailable(f"no node with a majority answered in time: {_list(problems)}")
+
+    def _connect(self, deadline: Deadline) -> Connection:
+        nodes = self._settings.nodes
+        self._attempts += 1
+        connection = Connection(nodes[(self._attempts - 1) % len(nodes)], self._settings)
+        try:
+            connection.open(self._identity, self._attempts, deadline)
+        except BaseException:
+            connection.close()
+            raise
+        log.info("connected to %s", connection.node)
+        self.connection = connection
+        return connection
+
+    def subscribe(self, source: Source, deadline: Deadline) -> Connection:
+        """Return a connection that has a receiver for source. Raises Refused and Unavailable."""
+        return self.run(lambda connection: connection.subscribe(source, deadline), deadline)
+
+    def drop(self, cause: BaseException) -> None:
+        """Give up the connection, if there is one. The next call of run starts with the next node."""
+        if connection := self.connection:
+            log.warning("leaving %s: %s", connection.node, cause)
+            self.connection = None
+            connection.close()
+
+    def close(self) -> None:
+        """Close the connection cleanly."""
+        connection, self.connection = self.connection, None
+        if connection:
+            connection.close(wait=1)
+
+    def next_id(self, connection: Connection, deadline: Deadline) -> str:
+        """Return a transaction ID that has never been used."""
+        if not self._token or time.time() - self._token_used > _TOKEN_SECONDS:
+            self._token, self._number = str(connection.ask({"token": True}, deadline).body), 0
+        self._number += 1
+        self._token_used = time.time()  # the monotonic clock stands still while the machine sleeps
+        return f"{self._token}/{self._number}"
+
+    def retire_token(self) -> None:
+        """Use a new token from now on. The broker keeps the last 1,000 outcomes of the old one for 24 h."""
+        self._token = ""
+
+    def resolve(self, id: str, deadline: Deadline) -> Outcome:
+        """Return a transaction's outcome, and roll it back if it has none. Raises OutcomeUnknown and Refused."""
+        try:
+            answer = self.run(lambda connection: connection.ask({"tx": id}, deadline), deadline)
+        except Unavailable as error:
+            raise OutcomeUnknown(f"the outcome of transaction {id} is unknown: {error}", id) from None
+        outcome = answer.properties["outcome"]
+        if outcome == "expired":
+            raise OutcomeExpired(f"the broker has no record of transaction {id}: check your own data", id)
+        if outcome == "prepared":
+            raise OutcomeUnknown(f"transaction {id} is prepared, and waits for its coordinator", id)
+        return Outcome(outcome)
+
+
+def _list(problems: dict[Node, Exception]) -> str:
+    return "; ".join(f"{node}: {problem}" for node, problem in problems.items())

@@ -1,0 +1,85 @@
+"""The address list, the credentials and the TLS settings of a client."""
+
+import os
+import re
+import ssl
+from dataclasses import dataclass, field
+from typing import NamedTuple
+from urllib.parse import unquote
+
+_PORTS = {"amqp": 5672, "amqps": 5671}
+_NAME = r"[\w-]{1,63}(?:\.[\w-]{1,63})*\.?"
+_HOST = re.compile(rf"(?:\[(?P<ipv6>[0-9A-Fa-f:.]+)\]|(?P<name>{_NAME}))(?::(?P<port>[0-9]+))?/?", re.ASCII)
+
+
+class Node(NamedTuple):
+    """The address of one node."""
+
+    host: str
+    port: int
+
+    def __str__(self) -> str:
+        return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
+
+
+@dataclass(frozen=True)
+class Settings:
+    """Everything that is needed to connect. tls is None for amqp://."""
+
+    nodes: list[Node]
+    tls: ssl.SSLContext | None
+    user: str | None
+    password: str | None = field(repr=False)
+
+
+def read_settings(
+    urls: str,
+    user: str | None,
+    password: str | None,
+    ca_file: str | os.PathLike[str] | None,
+    tls: ssl.SSLContext | None,
+) -> Settings:
+    """Check the arguments of connect. The errors quote no part of urls but the scheme, as it may hold a password."""
+    scheme, login, nodes = _parse(urls)
+    if login and user is None:
+        name, colon, secret = login.partition(":")
+        user, password = unquote(name), unquote(secret) if colon else password
+    if bool(user) != bool(password):
+        raise ValueError("give both a user and a password, or neither")
+    if scheme == "amqp" and (ca_file is not None or tls):
+        raise ValueError("ca_file and tls need amqps:// addresses")
+    if ca_file is not None and tls:
+        raise ValueError("give either ca_file or tls")
+    if scheme == "amqps" and not tls:
+        try:
+            tls = ssl.create_default_context(cafile=ca_file)
+        except OSError as error:
+            raise ValueError(f"cannot read CA certificates from {ca_file}: {error}") from error
+        tls.minimum_version = ssl.TLSVersion.TLSv1_3
+    return Settings(nodes, tls, user, password)
+
+
+def _parse(urls: str) -> tuple[str, str, list[Node]]:
+    """Return the scheme, the percent-encoded credentials and the nodes."""
+    schemes, logins, nodes = set(), set(), list[Node]()
+    for url in re.split(r",\s*(?=[A-Za-z]+://)", urls.strip()):
+        prefix = re.match(r"([A-Za-z][A-Za-z0-9+.-]*)://", url)
+        scheme = prefix[1].lower() if prefix else "amqp"
+        if scheme not in _PORTS:
+            raise ValueError(f"the address list has the scheme {scheme}://: want amqp:// or amqps://")
+        schemes.add(scheme)
+        login, _, hosts = url[prefix.end() if prefix else 0 :].rpartition("@")
+        if re.search("[@/]", login) or "," in login and login.count(":") != 1:
+            raise ValueError("the address list is ambiguous: give the user and password once, percent-encoded")
+        logins.add(login)
+        for host in hosts.split(","):
+            found = _HOST.fullmatch(host.strip())
+            if not found or not 0 < (port := int(found["port"] or _PORTS[scheme])) < 65536:
+                raise ValueError(
+                    f"address {len(nodes) + 1} of the list is invalid: want host or host:port, as in "
+                    "amqp://mq1,mq2:5672, with an IPv6 address in brackets, and no path or query"
+                )
+            nodes.append(Node(found["ipv6"] or found["name"], port))
+    if len(schemes) > 1 or len(logins - {""}) > 1:
+        raise ValueError("the address list mixes schemes or credentials")
+    return schemes.pop(), max(logins), nodes
