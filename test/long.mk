@@ -30,8 +30,8 @@ long-failover: setup-tests ## Long checks: commit outcomes, failovers, membershi
 long-clients: setup-tests ## Long checks: every release of the stock clients, XA, the admin API and the console
 	$(LONG_TEST) ./clients/... ./interop ./xa ./admin ./console
 
-long-workers: setup-tests ## Long checks: the example workers through 50 kills, 40 cut replies and 40 cut commits
-	$(LONG_TEST) -v ./workers
+long-workers: setup-tests ## Long checks: the example workers through 50 kills and 80 cuts; a Python handler of 3 minutes
+	$(LONG_TEST) -v ./workers ./python
 
 long-database: setup-tests ## Long checks: oncesql, JTA and the demo's ledger, under kills
 	$(LONG_TEST) -skip $(EXAMPLE_TESTS) ./database

@@ -11,12 +11,17 @@ import proton
 from proton import Condition, Delivery, Described, Endpoint, Link, Receiver, Sender, Terminus, symbol
 
 from ._deadline import POLL, Deadline
-from ._errors import FORCED, FULL, UNAUTHORIZED, ConnectionLost, Refused, Reject, RolledBack, is_blameless
+from ._errors import FORCED, FULL, UNAUTHORIZED, ConnectionLost, Refused, Reject, RolledBack, WrongPort, is_blameless
 from ._message import Message, decode
 from ._settings import Node, Settings
 from ._wire import SILENCE, Wire
 
 _TRANSACTIONAL_STATE = 0x34
+_NAMES = "$oncemq.tx"
+_CACHED_SENDERS = 64
+
+Send = tuple[str, bytes]
+"""An address and an encoded message."""
 
 
 class Source(NamedTuple):
@@ -40,7 +45,8 @@ class Connection:
         self._wire = Wire(node, settings.tls)
         self._amqp, self._transport = proton.Connection(), proton.Transport()
         self._session = self._amqp.session()
-        self._links: list[Link] = []
+        self._links: list[Link] = []  # the connection is lost if one of these ends
+        self._senders: dict[str, Sender] = {}
         self._receivers: dict[Source, Receiver] = {}
         self._greeting = b""  # the node's first bytes, which name its SASL mechanisms
         self._heard = time.monotonic()
@@ -63,13 +69,15 @@ class Connection:
         self._wait(lambda: self._session.state & Endpoint.REMOTE_ACTIVE, deadline)
         self._wire.start_heartbeats(self._transport.remote_idle_timeout / 2 or 10)
 
-        self._control, self._relay = self._sender(None), self._sender(None)
+        self._control = self._sender(None)
         self._control.target.type = Terminus.COORDINATOR
-        self._names, self._questions = self._sender("$oncemq.tx"), self._sender("$oncemq.outcome")
+        self._names, self._questions = self._sender(_NAMES), self._sender("$oncemq.outcome")
         self._answers = self._session.receiver("answers")
         self._answers.source.dynamic = True
         self._answers.snd_settle_mode = Link.SND_SETTLED
-        self._attach(deadline, self._control, self._relay, self._names, self._questions, self._answers)
+        links = [self._control, self._names, self._questions, self._answers]
+        self._attach(deadline, *links)
+        self._links = links
 
     def _sender(self, address: str | None) -> Sender:
         link = self._session.sender(str(uuid.uuid4()))
@@ -81,14 +89,23 @@ class Connection:
     def _attach(self, deadline: Deadline, *links: Link) -> None:
         def attached(link: Link) -> bool:
             if refusal := link.remote_condition:
-                raise Refused(f"{refusal.description} ({refusal.name})", refusal.name)
+                raise _refused(refusal)
             terminus = link.remote_target if link.is_sender else link.remote_source
             return bool(terminus.type != Terminus.UNSPECIFIED)
 
         for link in links:
             link.open()
-        self._wait(lambda: all(map(attached, links)), deadline)
-        self._links += links
+        try:
+            self._wait(lambda: all(map(attached, links)), deadline)
+        except Refused:
+            for link in links:
+                self._detach(link)
+            raise
+
+    def _detach(self, link: Link) -> None:
+        link.detach()
+        self._flush()
+        link.free()
 
     def subscribe(self, source: Source, deadline: Deadline) -> Self:
         """Attach a receiver, unless there is one. Raises Refused."""
@@ -102,11 +119,8 @@ class Connection:
         if source.subscription:
             link.source.durability, link.source.expiry_policy = Terminus.DELIVERIES, Terminus.EXPIRE_NEVER
             link.source.capabilities.put_object(proton.SymbolList(["topic", "shared", "global"]).to_array())
-        try:
-            self._attach(deadline, link)
-        except Refused:
-            link.close()
-            raise
+        self._attach(deadline, link)
+        self._links.append(link)
         self._receivers[source] = link
         return self
 
@@ -114,9 +128,7 @@ class Connection:
         """Detach all receivers, which returns their messages. Durable subscriptions remain."""
         for link in self._receivers.values():
             self._links.remove(link)
-            link.detach()
-            self._flush()
-            link.free()
+            self._detach(link)
         self._receivers.clear()
 
     def receive(self, source: Source, deadline: Deadline) -> tuple[Delivery, bytes]:
@@ -149,37 +161,50 @@ class Connection:
         """Return the answer of $oncemq.outcome. Raises Refused."""
         request = proton.Message(reply_to=self._answers.remote_source.address, properties=question)
         if refusal := self._call(self._questions, request, deadline)[1]:
-            raise Refused(f"{refusal.description} ({refusal.name})", refusal.name)
+            raise _refused(refusal)
         delivery, sections = self._take(self._answers, deadline)
         delivery.settle()
         answer = decode(sections)
         if "error" in (fields := answer.properties):
-            raise Refused(f"{fields['description']} ({fields['error']})", fields["error"])
+            raise _refused(Condition(fields["error"], fields["description"]))
         return answer
 
-    def stage(self, name: str, sends: list[bytes], deliveries: list[Delivery], deadline: Deadline) -> bytes:
-        """Declare a transaction, and transfer its name and work. Return its handle for commit. Raises RolledBack."""
+    def stage(self, name: str, sends: list[Send], deliveries: list[Delivery], deadline: Deadline) -> bytes:
+        """Declare a transaction, and transfer its name and work. Return its handle. Raises Refused."""
+        label = proton.Message(f"{name}/{len(sends) + len(deliveries)}").encode()
+        links = self._attach_senders({address for address, _ in sends}, deadline) | {_NAMES: self._names}
         declared, refusal = self._call(self._control, _control("amqp:declare:list", None), deadline)
         if refusal:
-            raise RolledBack(f"the transaction was refused: {refusal.description}", refusal.name)
+            raise _refused(refusal)
         handle = declared[0]
-        label = proton.Message(f"{name}/{len(sends) + len(deliveries)}").encode()
-        for link, sections in [(self._names, label), *((self._relay, each) for each in sends)]:
-            try:
-                self._await_credit(link, deadline)
-            except TimeoutError:
+        for address, sections in [(_NAMES, label), *sends]:
+            if refusal := self._await_credit(links[address], deadline):
                 self._call(self._control, _control("amqp:discharge:list", handle, True), Deadline(SILENCE))
-                raise RolledBack("the transaction is rolled back: the broker is full", FULL) from None
-            _enlist(_transfer(link, sections), [handle])
+                raise _refused(refusal)
+            _enlist(_transfer(links[address], sections), [handle])
         # The commit goes over another link, and must not overtake a transfer.
-        self._wait(lambda: not self._names.queued and not self._relay.queued, deadline)
+        self._wait(lambda: all(not link.queued or _ended(link) for link in links.values()), deadline)
         for delivery in deliveries:
             _enlist(delivery, [handle, Described(proton.ulong(Delivery.ACCEPTED), [])])
-        self._flush()
-        return bytes(handle)
+        return handle
 
-    def _await_credit(self, link: Sender, deadline: Deadline) -> None:
-        self._wait(lambda: link.credit > 0, deadline)
+    def _attach_senders(self, addresses: set[str], deadline: Deadline) -> dict[str, Sender]:
+        """Return a link for each address. On the anonymous relay, one full address would block sends to all."""
+        for address, link in list(self._senders.items()):
+            if _ended(link) or len(self._senders) > _CACHED_SENDERS and address not in addresses:
+                self._detach(self._senders.pop(address))
+        for address in addresses - self._senders.keys():
+            self._attach(deadline, link := self._sender(address))
+            self._senders[address] = link
+        return {address: self._senders[address] for address in addresses}
+
+    def _await_credit(self, link: Sender, deadline: Deadline) -> Condition | None:
+        """Return why the link can take no message, or None once it can."""
+        try:
+            self._wait(lambda: link.credit > 0 or _ended(link), deadline)
+        except TimeoutError:
+            return Condition(FULL, f"{link.target.address!r} or the broker is full")
+        return _ended(link)
 
     def commit(self, handle: bytes, deadline: Deadline) -> None:
         """Commit a staged transaction. Raises RolledBack."""
@@ -203,7 +228,8 @@ class Connection:
     def check(self) -> None:
         """Raise ConnectionLost if the connection is known to have ended."""
         while self._pump(0):
-            self._check_state()
+            pass
+        self._check_state()
 
     def _wait(self, ready: Callable[[], Any], deadline: Deadline) -> Any:
         """Return the first true result of ready."""
@@ -242,22 +268,22 @@ class Connection:
         if self._amqp.state & Endpoint.REMOTE_CLOSED:
             error = self._amqp.remote_condition or Condition(FORCED, "the node closed the connection")
             if not self._links and error.name == UNAUTHORIZED:
-                raise Refused(f"{error.description} ({error.name})", error.name)
+                raise _refused(error)
             raise ConnectionLost(error.description)
         if not self._links:
             self._check_login()
         if failure := self._transport.condition:
             raise ConnectionLost(failure.description)
         for endpoint in (self._session, *self._links):
-            if (ended := endpoint.remote_condition) or endpoint.state & Endpoint.REMOTE_CLOSED:
-                raise ConnectionLost(ended.description if ended else "the node closed a link")
+            if ended := _ended(endpoint):
+                raise ConnectionLost(ended.description)
 
     def _check_login(self) -> None:
         sasl, user = self._transport.sasl(), self._settings.user
         if sasl.outcome in (None, proton.SASL.OK):
             return
         if wrong := re.search(rb"WRONG-PORT[A-Z-]*", self._greeting):
-            raise ConnectionLost(f"this is the wrong port or scheme: {wrong[0].decode()}")
+            raise WrongPort(wrong[0].decode())
         if sasl.outcome == proton.SASL.TEMP:
             raise ConnectionLost("the node cannot check logins now")
         if sasl.mech:
@@ -280,6 +306,16 @@ class Connection:
         finally:
             self._wire.close()
             self._transport.unbind()
+
+
+def _ended(endpoint: Link | proton.Session) -> Condition | None:
+    """Return why the node has ended the link or session, or None if it has not."""
+    closed = endpoint.state & Endpoint.REMOTE_CLOSED
+    return endpoint.remote_condition or (Condition(FORCED, "the node closed a link") if closed else None)
+
+
+def _refused(error: Condition) -> Refused:
+    return Refused(f"{error.description} ({error.name})", error.name)
 
 
 def _control(descriptor: str, *fields: Any) -> proton.Message:

@@ -49,6 +49,10 @@ class ConnectionLost(Exception):
     """The connection is unusable, and another node may do better. Applications see it only as a cause."""
 
 
+class WrongPort(ConnectionLost):
+    """The node's port is for another protocol, or needs TLS."""
+
+
 def is_blameless(error: BaseException) -> bool:
     """Return whether the error comes from the state of the broker or the process, rather than from a message."""
     if isinstance(error, RolledBack | Refused):

@@ -65,7 +65,7 @@ def encode(address: str, message: Message | str | bytes, duplicate_id: str | Non
 
 
 def _check(address: str, message: Message) -> None:
-    if not isinstance(address, str) or not address or "\0" in address:
+    if not isinstance(address, str) or not address or "\0" in address or address.startswith("$oncemq."):
         raise ValueError(f"the address {address!r} is not the name of a queue or topic")
     if not 0 <= message.priority <= 9:
         raise ValueError(f"the priority is {message.priority}: want 0 to 9")
@@ -73,6 +73,8 @@ def _check(address: str, message: Message) -> None:
         raise ValueError(f"the ttl is {message.ttl} s: want 1 ms to 49 days, or None")
     if message.delay is not None and message.delay < 0:
         raise ValueError(f"the delay is {message.delay} s: it must not be negative")
+    if not all(isinstance(each, str | bytes | int | UUID | None) for each in (message.id, message.correlation_id)):
+        raise TypeError("id and correlation_id must be text, bytes, an int or a UUID")
     for name, value in message.properties.items():
         if not isinstance(value, str | int | float | bytes | UUID | None):
             raise TypeError(f"the property {name!r} is a {type(value).__name__}: want text, a number, bytes or a UUID")

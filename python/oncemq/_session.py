@@ -11,7 +11,7 @@ from typing import TypeVar
 
 from ._connection import Connection, Source
 from ._deadline import Deadline
-from ._errors import ConnectionLost, OutcomeExpired, OutcomeUnknown, Refused, Unavailable
+from ._errors import ConnectionLost, OutcomeExpired, OutcomeUnknown, Refused, Unavailable, WrongPort
 from ._settings import Node, Settings
 
 log = logging.getLogger("oncemq")
@@ -51,8 +51,8 @@ class Session:
             except (KeyboardInterrupt, SystemExit):
                 self.close()  # an answer may be outstanding, and would be taken for the next one
                 raise
-            if sum(isinstance(each, ssl.SSLCertVerificationError) for each in problems.values()) == len(set(nodes)):
-                raise Refused(f"no node has a certificate that ca_file or the system trusts: {_list(problems)}")
+            if sum(map(_is_mistake, problems.values())) == len(set(nodes)):
+                raise Refused(f"check the scheme, the ports and the certificates: {_list(problems)}")
             if failures == 2 * len(nodes):
                 log.warning("no node is available, still trying: %s", _list(problems))
             if failures % len(nodes) == 0:
@@ -115,6 +115,13 @@ class Session:
         if outcome == "prepared":
             raise OutcomeUnknown(f"transaction {id} is prepared, and waits for its coordinator", id)
         return Outcome(outcome)
+
+
+def _is_mistake(error: Exception) -> bool:
+    """Return whether a failed connection points to wrong settings, rather than to an outage."""
+    if isinstance(error, ssl.SSLError):
+        return str(error.reason).endswith(("VERIFY_FAILED", "HANDSHAKE_FAILURE", "UNKNOWN_CA", "BAD_CERTIFICATE"))
+    return isinstance(error, WrongPort)
 
 
 def _list(problems: dict[Node, Exception]) -> str:

@@ -7,7 +7,7 @@ from typing import Self
 
 from proton import Delivery, ProtonException
 
-from ._connection import Connection, Source
+from ._connection import Connection, Send, Source
 from ._deadline import Deadline
 from ._errors import FORCED, ConnectionLost, Error, OutcomeUnknown, Refused, Reject, RolledBack, Unavailable
 from ._message import Message, decode, encode
@@ -31,7 +31,7 @@ class Transaction:
         self.id: str | None = None
         """The ID for Client.resolve. It is None until a commit has been sent."""
         self._session, self._timeout, self._stopping, self._release = session, timeout, stopping, release
-        self._sends: list[bytes] = []
+        self._sends: list[Send] = []
         self._deliveries: list[Delivery] = []
         self._holder: Connection | None = None  # the connection that the deliveries belong to
         self._result: Outcome | Error | None = None  # None while the transaction is open
@@ -48,7 +48,7 @@ class Transaction:
     def send(self, address: str, message: Message | str | bytes, *, duplicate_id: str | None = None) -> None:
         """Add a message for a queue or topic. If the broker refuses it, the commit raises RolledBack."""
         self._require_open()
-        self._sends.append(encode(address, message, duplicate_id))
+        self._sends.append((address, encode(address, message, duplicate_id)))
 
     def receive(self, address: str, *, timeout: float | None = None, selector: str | None = None) -> Message | None:
         """Return a queue's next message, which the commit consumes, or None if none arrives within timeout seconds.

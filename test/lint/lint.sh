@@ -138,7 +138,7 @@ lint_clients "${clients[@]}"
 ((${#shell[@]} == 0)) || check "$cache/bin/shellcheck" "${shell[@]}"
 ((${#javascript[@]} == 0)) || check "$rules/javascript.sh"
 ((${#python[@]} == 0)) || check "$cache/python/bin/ruff" check -q -n --config "$rules/ruff.toml" "${python[@]}"
-((${#typed[@]} == 0)) || check env PYTHONPATH="$cache/python" \
+((${#typed[@]} == 0)) || check env PYTHONPATH="$cache/python" MYPYPATH=python \
   "$cache/proton/bin/python" -m mypy --strict --cache-dir "$cache/mypy" "${typed[@]}"
 
 if ((status == 0)); then echo "lint: no findings"; fi

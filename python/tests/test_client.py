@@ -1,0 +1,217 @@
+"""Messages, transactions and workers, on one node."""
+
+import dataclasses
+import os
+import signal
+import threading
+import time
+import unittest
+import uuid
+from concurrent.futures import ThreadPoolExecutor
+
+import nodes
+
+import oncemq
+
+WAIT = 60
+
+
+def setUpModule():
+    global cluster
+    cluster = nodes.Cluster(unittest.addModuleCleanup, 1, "--dev")
+
+
+class ClientTest(unittest.TestCase):
+    def setUp(self):
+        self.client = self.enterContext(oncemq.connect(cluster.urls))
+        self.queue = self._testMethodName
+
+    def take(self, queue=None, **options):
+        with oncemq.connect(cluster.urls) as client, client.transaction() as tx:
+            return tx.receive(queue or self.queue, timeout=WAIT, **options)
+
+    def consume(self, *steps, **options):
+        """Give one delivery to each step, and return the messages."""
+        seen = []
+
+        def handle(tx, message):
+            seen.append(message)
+            if len(seen) == len(steps):
+                self.client.stop()
+            if isinstance(step := steps[len(seen) - 1], BaseException):
+                raise step
+            step(tx)
+
+        self.client.consume(self.queue, handle, **options)
+        return seen
+
+    def test_every_field_arrives(self):
+        properties = {"text": "ü", "n": -5, "x": 1.5, "yes": True, "raw": b"\0", "none": None, "id": uuid.uuid4()}
+        full = oncemq.Message(
+            b"\0\xff", properties=properties, duplicate_id="d", id=b"i", correlation_id="c", reply_to="r", subject="s"
+        )
+        full.content_type, full.group_id, full.priority = "a/b", "g", 0
+        bodies = ["", b"", "€", None, {"k": [b"v"]}, os.urandom(5 << 20)]
+        for message in [full, *map(oncemq.Message, bodies)]:
+            self.client.send(self.queue, message)
+            self.assertTrue(self.take() == message, repr(message)[:200])
+
+    def test_delay_ttl_and_selector_choose_the_message(self):
+        self.client.send(self.queue, oncemq.Message("later", delay=3600, properties={"n": 2}))
+        self.client.send(self.queue, oncemq.Message("other", properties={"n": 1}))
+        self.client.send(self.queue, oncemq.Message("wanted", ttl=3600, properties={"n": 2}))
+        message = self.take(selector="n = 2")
+        self.assertEqual(message.body, "wanted")
+        self.assertAlmostEqual(message.ttl, 3600, delta=WAIT)
+
+    def test_bad_message_is_refused_before_it_is_sent(self):
+        good = oncemq.Message("x")
+        changes = [{"body": object()}, {"body": 2**70}, {"properties": {"a": []}}, {"properties": {1: 1}}]
+        for change in [*changes, {"priority": 10}, {"ttl": 0}, {"delay": -1}, {"id": 1.5}, {"subject": 1}]:
+            with self.subTest(change), self.assertRaises((TypeError, ValueError)):
+                self.client.send(self.queue, dataclasses.replace(good, **change))
+
+    def test_duplicate_id_is_stored_once(self):
+        for _ in range(2):
+            self.client.send(self.queue, "x", duplicate_id="one")
+        self.assertEqual(cluster.depth(self.queue), 1)
+
+    def test_transaction_is_all_or_nothing(self):
+        with self.client.transaction() as tx:
+            for n in range(3000):  # more than a link's credit
+                tx.send(self.queue, str(n))
+        self.assertIs(self.client.resolve(tx.id), oncemq.Outcome.COMMITTED)
+        self.assertRaisesRegex(oncemq.Error, "is committed", tx.rollback)
+        self.assertRaisesRegex(oncemq.Error, "has ended", tx.send, self.queue, "late")
+        with self.assertRaises(KeyError), self.client.transaction() as tx:
+            self.assertEqual([tx.receive(self.queue).body for _ in range(2)], ["0", "1"])
+            tx.send(self.queue, "never")
+            raise KeyError
+        self.assertRaises(oncemq.RolledBack, tx.commit)
+        again = self.take()
+        self.assertEqual((again.body, again.delivery_count, again.redelivered), ("0", 1, True))
+        self.assertEqual(cluster.depth(self.queue), 2999)
+
+    def test_receive_that_timed_out_holds_no_later_message(self):
+        for _ in range(3):
+            with self.client.transaction() as tx:
+                self.assertIsNone(tx.receive(self.queue, timeout=0))
+        self.client.send(self.queue, "x")
+        self.assertEqual(self.take().delivery_count, 0)
+
+    def test_refused_send_names_its_cause(self):
+        cluster.run("policy", "set", "missing", "auto-create=false")
+        for call in (lambda: self.client.send("missing", "x"), lambda: self.client.consume("missing", print)):
+            with self.assertRaisesRegex(oncemq.Error, 'no queue "missing"') as caught:
+                call()
+            self.assertEqual(caught.exception.condition, "amqp:not-found")
+        self.assertRaisesRegex(oncemq.Refused, "selector", self.client.consume, self.queue, print, selector="a ==")
+        for when_full in ("refuse", "hold"):
+            cluster.run("policy", "set", when_full, "max-messages=1", f"when-full={when_full}")
+            self.client.send(when_full, "fits")
+            with self.assertRaises(oncemq.RolledBack) as caught, self.client.transaction() as tx:
+                tx.send(when_full, "does not fit")
+                tx.commit(timeout=2)
+            self.assertEqual(caught.exception.condition, "amqp:resource-limit-exceeded")
+            self.assertEqual(cluster.depth(when_full), 1)
+
+    def test_send_outlives_the_deletion_of_its_queue_and_many_other_addresses(self):
+        self.client.send(self.queue, "deleted")
+        cluster.run("queue", "delete", self.queue, "--yes")
+        with self.assertNoLogs("oncemq", "INFO"):
+            for address in [f"other.{n}" for n in range(80)] + [self.queue, "other.0"]:
+                self.client.send(address, "x")
+        self.assertEqual((cluster.depth(self.queue), cluster.depth("other.0")), (1, 2))
+
+    def test_unknown_transaction_is_not_guessed(self):
+        self.assertRaises(oncemq.OutcomeExpired, self.client.resolve, "0" * 31 + "1/1")
+        self.assertRaisesRegex(ValueError, "not a transaction ID", self.client.resolve, "4711")
+
+    def test_only_the_messages_own_errors_count_as_failures(self):
+        cluster.run("policy", "set", self.queue, "max-failures=2")
+        cluster.run("policy", "set", "absent", "auto-create=false")
+        self.client.send(self.queue, "x")
+        with self.assertLogs("oncemq") as logs:
+            self.consume(oncemq.RetryLater("down"), lambda tx: tx.send("absent", "y"), KeyError(1), KeyError("last"))
+        self.assertIn("Traceback", logs.output[-1])
+        self.assertIn("KeyError('last')", cluster.run("msg", "peek", "DLQ." + self.queue, "-o", "json"))
+
+    def test_reject_makes_a_dead_letter_at_once(self):
+        self.client.send(self.queue, "x")
+        with self.assertLogs("oncemq"):
+            self.consume(oncemq.Reject("no such article"))
+        self.assertIn("no such article", cluster.run("msg", "peek", "DLQ." + self.queue, "-o", "json"))
+
+    def test_async_handler_consumes_nothing(self):
+        async def handle(tx, message):
+            pass
+
+        self.client.send(self.queue, "x")
+        self.assertRaisesRegex(TypeError, "async", self.client.consume, self.queue, handle)
+        self.assertEqual(self.take().delivery_count, 0)
+
+    def test_subscription_keeps_messages_between_workers(self):
+        cluster.run("topic", "create", self.queue)
+        publishing = threading.Event()
+
+        def publish():
+            while not publishing.wait(0.01):  # nothing is stored before the subscription exists
+                self.client.send(self.queue, "early")
+
+        with ThreadPoolExecutor() as pool:
+            pool.submit(publish)
+            self.consume(lambda tx: publishing.set(), subscription="audit")
+        self.client.send(self.queue, oncemq.Message("while away", priority=9))
+        self.client = self.enterContext(oncemq.connect(cluster.urls))
+        self.assertEqual(self.consume(lambda tx: None, subscription="audit")[0].body, "while away")
+
+    def test_busy_handler_holds_up_no_other_message(self):
+        for n in range(20):
+            self.client.send(self.queue, str(n))
+        rest = []
+        self.consume(lambda tx: rest.extend(self.take().body for _ in range(19)))
+        self.assertEqual(rest, [str(n) for n in range(1, 20)])
+
+    def test_threads_and_forked_children_share_a_client(self):
+        program = """import os
+with oncemq.connect(sys.argv[1]) as client:
+    client.send(sys.argv[2], "parent")
+    child = os.fork()
+    for _ in range(20):
+        client.send(sys.argv[2], "both")
+sys.exit(child and os.wait()[1] > 0)"""
+        process = nodes.python(self.addCleanup, program, cluster.urls, self.queue)
+        with ThreadPoolExecutor(4) as pool:
+            list(pool.map(lambda n: self.client.send(self.queue, str(n)), range(100)))
+        self.assertEqual(process.wait(WAIT), 0)
+        self.assertEqual(cluster.depth(self.queue), 141)
+
+    def test_sigterm_lets_the_running_handler_commit(self):
+        program = """with oncemq.connect(sys.argv[1]) as client:
+    client.consume(sys.argv[2], lambda tx, message: tx.send(sys.argv[2] + ".out", input("handling\\n")))"""
+        for body in ("first", "second"):
+            self.client.send(self.queue, body)
+        process = nodes.python(self.addCleanup, program, cluster.urls, self.queue)
+        process.stdout.readline()
+        process.send_signal(signal.SIGTERM)
+        print("finished", file=process.stdin, flush=True)
+        self.assertEqual(process.wait(WAIT), 0)
+        self.assertEqual(self.take(self.queue + ".out").body, "finished")
+        left = self.take()
+        self.assertEqual((left.body, left.redelivered), ("second", False))
+
+    def test_slow_handler_keeps_its_connection_and_transaction(self):
+        long = os.environ.get("ONCEMQ_LONG")
+        limits = [] if long else ["--idle-timeout", "2s", "--tx-idle-timeout", "100ms"]
+        own = nodes.Cluster(self.addCleanup, 1, "--dev", *limits)
+        self.client = self.enterContext(oncemq.connect(own.urls))
+        self.client.send(self.queue, "x")
+
+        def handle(tx):
+            tx.send("out", "before")
+            time.sleep(180 if long else 3)  # the handler's work
+            tx.send("out", "after")
+
+        with self.assertNoLogs("oncemq", "INFO"):
+            self.consume(handle)
+        self.assertEqual((own.depth(self.queue), own.depth("out")), (0, 2))

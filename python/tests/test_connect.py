@@ -1,0 +1,87 @@
+"""Addresses, TLS and logins. $CERTIFICATES names the CA file, the node's certificate and key, and those of "shop"."""
+
+import os
+import ssl
+import unittest
+from unittest import mock
+
+import nodes
+import proton
+
+import oncemq
+from oncemq._settings import read_settings
+
+CA, NODE_CERT, NODE_KEY, SHOP_CERT, SHOP_KEY = os.environ["CERTIFICATES"].split(os.pathsep)
+PASSWORD = "pass word, ü@/"
+
+
+class AddressTest(unittest.TestCase):
+    def test_spellings(self):
+        for urls, want in {
+            "mq1": "mq1:5672 None None",
+            "AMQPS://mq1, mq2.example.org:1/,[::1]": "mq1:5671 mq2.example.org:1 [::1]:5671 None None",
+            "amqp://a%40b:p%2F,@mq1,amqp://mq2:9": "mq1:5672 mq2:9 a@b p/,",
+        }.items():
+            settings = read_settings(urls, None, None, None, None)
+            self.assertEqual(" ".join(map(str, [*settings.nodes, settings.user, settings.password])), want)
+
+    def test_bad_list_is_refused_without_quoting_it(self):
+        hosts = ["", "a,", "a:0", "a:65536", "a:secret", "::1", "a/queue", "a?x=1", "a..b", "a b", "u:secret@"]
+        lists = ["http://a", "ws://a", "amqp:/a", "amqp://a,amqps://b", "amqp://u:se/cret@a", "u:secret@a,v:w@b"]
+        for urls in lists + ["amqp://" + each for each in hosts]:
+            with self.subTest(urls), self.assertRaisesRegex(ValueError, "list") as caught:
+                read_settings(urls, None, None, None, None)
+            self.assertNotIn("cret", str(caught.exception))
+
+
+class LoginTest(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        tls = ["--listen-tls", "127.0.0.1:0", "--tls-cert", NODE_CERT, "--tls-key", NODE_KEY, "--tls-client-ca", CA]
+        cls.node = nodes.Cluster(cls.addClassCleanup, 1, "--sasl-plain", *tls)
+        cls.url = next(word for word in cls.node.ready.replace(",", " ").split() if word.startswith("amqps://"))
+        cls.node.run("user", "add", "shop", "--password-file", "-", stdin=PASSWORD)
+        cls.node.run("grant", "set", "shop", "orders=send,consume,create")
+
+    def connect(self, url=None, **changes):
+        options = {"user": "shop", "password": PASSWORD, "ca_file": CA} | changes
+        return self.enterContext(oncemq.connect(url or self.url, **options))
+
+    def test_password_and_certificate_log_in(self):
+        tls = ssl.create_default_context(cafile=CA)
+        tls.load_cert_chain(SHOP_CERT, SHOP_KEY)
+        large = os.urandom(3 << 20)
+        self.connect().send("orders", large)
+        with self.connect(user=None, password=None, ca_file=None, tls=tls).transaction() as tx:
+            self.assertTrue(tx.receive("orders").body == large)
+
+    def test_tls_does_not_need_protons(self):
+        with mock.patch.object(proton.Transport, "ssl", side_effect=proton.SSLUnavailable):
+            self.connect()
+
+    def test_mistakes_are_named(self):
+        plain = self.url.replace("amqps", "amqp")
+        for kind, text, url, changes in [
+            (oncemq.Refused, "'shop' or its password is wrong", None, {"password": "wrong"}),
+            (oncemq.Refused, "needs a user and password", None, {"user": None, "password": None}),
+            (oncemq.Refused, "certificate verify failed", None, {"ca_file": None}),
+            (oncemq.Refused, "not valid for 'localhost'", self.url.replace("127.0.0.1", "localhost"), {}),
+            (oncemq.Refused, "NEEDS-TLS", plain, {"ca_file": None}),
+            (oncemq.Refused, "check the scheme", self.node.urls.replace("amqp", "amqps"), {}),
+            (oncemq.Unavailable, "refused", nodes.free_addresses(1)[0], {"ca_file": None, "timeout": 0.01}),
+            (ValueError, "nowhere.pem", None, {"ca_file": "nowhere.pem"}),
+            (ValueError, "need amqps://", plain, {}),
+            (ValueError, "both a user and a password", None, {"password": None}),
+        ]:
+            with self.subTest(text), self.assertRaisesRegex(kind, text):
+                self.connect(url, **changes)
+
+    def test_missing_permission_is_named(self):
+        client = self.connect()
+        self.assertRaisesRegex(oncemq.RolledBack, "send.*salaries", client.send, "salaries", "x")
+        self.assertRaisesRegex(oncemq.Refused, "consume.*salaries", client.consume, "salaries", print)
+
+    @unittest.skipIf(proton.SASL.extended(), "this Proton has SCRAM")
+    def test_node_without_plain_is_explained(self):
+        node = nodes.Cluster(self.addCleanup, 1, "--sasl-plain=false")
+        self.assertRaisesRegex(oncemq.Refused, "sasl-plain", self.connect, node.urls, ca_file=None)

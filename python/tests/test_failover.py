@@ -1,0 +1,71 @@
+"""Frozen nodes and lost majorities. test/workers has the kills and the cut commits."""
+
+import unittest
+from unittest import mock
+
+import nodes
+
+import oncemq
+from oncemq._connection import Connection
+
+
+def before_next_commit(action):
+    """Run action(connection, deadline) once, when a transaction's work has been sent and its commit has not."""
+    commit, actions = Connection.commit, [action]
+
+    def interrupted(connection, handle, deadline):
+        if actions:
+            actions.pop()(connection, deadline)
+        commit(connection, handle, deadline)
+
+    return mock.patch.object(Connection, "commit", interrupted)
+
+
+class FailoverTest(unittest.TestCase):
+    def setUp(self):
+        self.cluster = nodes.Cluster(self.addCleanup, 3, "--dev")
+        self.client = self.enterContext(oncemq.connect(self.cluster.urls, timeout=60))
+        self.logs = self.enterContext(self.assertLogs("oncemq"))
+
+    def freeze_own(self, connection, deadline):
+        self.cluster.freeze(self.cluster.addresses.index(str(connection.node)))
+
+    def freeze_others(self, connection, deadline):
+        self.cluster.freeze(*{0, 1, 2} - {self.cluster.addresses.index(str(connection.node))})
+        deadline.__init__(2)  # the time limit starts only now, however slow the machine is
+
+    def test_send_leaves_a_frozen_node_and_is_stored_once(self):
+        with before_next_commit(self.freeze_own):
+            self.client.send("orders", "x")
+        self.assertIn("silent for 3 s", "".join(self.logs.output))
+        self.cluster.thaw()  # the node now reads the first commit
+        with self.client.transaction() as tx:
+            self.assertEqual(tx.receive("orders").body, "x")
+            self.assertIsNone(tx.receive("orders", timeout=0.5))
+
+    def test_received_message_comes_again_after_its_node_is_lost(self):
+        self.client.send("orders", "x")
+        with self.assertRaises(oncemq.RolledBack), self.client.transaction() as tx:
+            tx.send("orders", oncemq.Message("never", priority=9))
+            tx.receive("orders")
+            self.cluster.processes[self.cluster.addresses.index(str(tx._holder.node))].kill()
+        with self.client.transaction() as tx:
+            again = tx.receive("orders")
+        self.assertEqual((again.body, again.redelivered), ("x", True))
+
+    def test_outcome_is_unknown_without_a_majority_and_another_process_resolves_it(self):
+        self.client.send("orders", oncemq.Message("last", priority=0))
+        tx = self.client.transaction()
+        tx.send("orders", "in doubt")
+        with before_next_commit(self.freeze_others):
+            self.assertRaises(oncemq.OutcomeUnknown, tx.commit)
+        with self.assertRaises(oncemq.OutcomeUnknown) as caught:
+            tx.commit(timeout=0.1)
+        self.cluster.thaw()
+
+        program = "print(oncemq.connect(sys.argv[1]).resolve(sys.argv[2]).name)"
+        outcome = nodes.python(self.addCleanup, program, self.cluster.urls, caught.exception.id).stdout.readline()
+        with self.client.transaction() as reading:
+            stored = reading.receive("orders").body == "in doubt"
+        self.assertEqual(outcome, "COMMITTED\n" if stored else "ROLLED_BACK\n")
+        tx.commit() if stored else self.assertRaises(oncemq.RolledBack, tx.commit)
