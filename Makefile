@@ -257,7 +257,7 @@ $(BIN)/mkimage: $(wildcard packaging/mkimage/*)
 setup-helm: ## Set-up: install Helm and Docker Compose from conda-forge, if micromamba is there
 	@test -d $(CACHE)/containers || ! command -v micromamba >/dev/null || micromamba create -q -y -p $(CURDIR)/$(CACHE)/containers -c conda-forge kubernetes-helm docker-compose
 
-DIST_TOOLS := $(BIN)/nfpm $(BIN)/cyclonedx-gomod $(BIN)/mkimage setup-helm build-jms
+DIST_TOOLS := $(BIN)/nfpm $(BIN)/cyclonedx-gomod $(BIN)/mkimage setup-helm build-jms $(PROTON)/ready
 
 dist: $(DIST_TOOLS) ## Release: build all files of a release in dist/, for amd64 and arm64 or only GOARCH; needs Helm
 	$(WITH) VERSION=$(VERSION) ARCHES='$(or $(GOARCH),amd64 arm64)' sh packaging/dist.sh

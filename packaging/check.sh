@@ -16,6 +16,12 @@ for jar in oncemq-jms oncemq-jms-javax; do
 	python3 -m zipfile --list "dist/$jar-$version-sources.jar" | grep OncemqConnectionFactory.java >/dev/null
 done
 
+# The wheel works by itself, outside the source tree.
+python=$PWD/.cache/proton/bin/python
+"$python" -m pip install -q --disable-pip-version-check --no-deps --target "$work/python" dist/oncemq-*-py3-none-any.whl
+test -f "$work/python/oncemq/py.typed"
+env -C "$work/python" "$python" -c 'import oncemq; oncemq.connect'
+
 dpkg-deb --extract dist/*_"$arch".deb "$work"
 oncemq=$work/usr/bin/oncemq
 test -s "$work/usr/share/man/man1/oncemq-queue-why.1.gz"

@@ -62,11 +62,19 @@ jars() {
 	done
 }
 
+# A version such as 1.2.3-rc1 becomes 1.2.3rc1, as Python spells it.
+wheel() {
+	cp -R python $work/python
+	sed -i "s/^version = .*/version = \"$number\"/" $work/python/pyproject.toml
+	.cache/proton/bin/python -m pip wheel -q --disable-pip-version-check --no-deps --wheel-dir dist $work/python
+}
+
 build "$host" $work/host
 shared_files $work/host
 for arch in $ARCHES; do platform "$arch"; done
 if [ "${HELM:-}" = optional ] && ! command -v helm >/dev/null; then echo "helm: skipped, it isn't here"; else chart; fi
 jars
+wheel
 rm -r $work
 cd dist
 sha256sum oncemq* | tee SHA256SUMS
