@@ -28,7 +28,7 @@ func (m *Message) Append(dst []byte) []byte {
 func (m *Message) encodedSize() int {
 	const fixed = 288 // descriptors, sizes, times, the content type and the names of annotations
 	return fixed + len(m.MessageID) + len(m.CorrelationID) + len(m.CorrelationBytes) + len(m.JMSType) +
-		len(m.GroupID) + len(m.UserID) + len(m.To.Name) + len(m.ReplyTo.Name) + len(m.Body) +
+		len(m.GroupID) + len(m.UserID) + len(m.To.Name) + len(m.ReplyTo.Name) + len(m.Body) + len(m.ContentType) +
 		m.Properties.encodedSize() + m.Annotations.encodedSize() + m.Items.encodedSize()
 }
 
@@ -84,10 +84,12 @@ func (m *Message) appendProperties(dst []byte) []byte {
 	} else {
 		putID(&w, m.CorrelationID)
 	}
-	switch m.Type {
-	case BodyBytes:
+	switch {
+	case m.ContentType != nil:
+		w.Put(appendSized(w.Buffer(), message.CodeSymbol8, m.ContentType))
+	case m.Type == BodyBytes:
 		w.NeedSym(contentBytes)
-	case BodyObject:
+	case m.Type == BodyObject:
 		w.NeedSym(contentObject)
 	default:
 		w.Null()

@@ -74,6 +74,8 @@ type Message struct {
 	JMSType, GroupID, UserID []byte
 	GroupSequence            message.Opt[int32]
 	To, ReplyTo              Destination
+	// ContentType is the sender's media type in ASCII, which JMS cannot show. It is nil if Type implies it.
+	ContentType []byte
 	// Properties are the application's properties.
 	Properties Fields
 	// Annotations are the message annotations that have a JMS value and no field above. Their names must be ASCII.

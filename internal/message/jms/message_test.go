@@ -186,8 +186,9 @@ func TestBodiesOfOtherAMQPClients(t *testing.T) {
 			Message{Type: BodyBytes, Properties: Fields{{[]byte("l"), Bytes([]byte{message.CodeList0})}}},
 		},
 	} {
-		c.want.Priority = message.DefaultPriority
-		if got := describe(read(t, c.stored)); got != describe(&c.want) {
+		m := read(t, c.stored)
+		c.want.Priority, m.ContentType = message.DefaultPriority, nil // JMS does not see it
+		if got := describe(m); got != describe(&c.want) {
 			t.Errorf("%s:\n got %s\nwant %s", name, got, describe(&c.want))
 		}
 	}

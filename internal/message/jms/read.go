@@ -101,6 +101,9 @@ func (r *reader) properties(section []byte) {
 		m.CorrelationBytes, _ = correlation.Text()
 	}
 	r.contentType = fields.nextText()
+	if t := string(r.contentType); t != contentBytes && t != contentObject {
+		m.ContentType = r.contentType
+	}
 	fields.next() // content-encoding
 	if at := fields.next().Integer(); at != 0 {
 		m.Expiration = at
