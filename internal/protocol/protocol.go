@@ -21,6 +21,15 @@ type Protocol interface {
 	Handshake(ctx context.Context, login Login) Handshake
 }
 
+// Framed is a Protocol whose WebSocket clients expect one frame in each message, and may send text messages.
+type Framed interface {
+	Protocol
+	// Subprotocols returns its WebSocket subprotocols, the preferred one first. "" takes clients that offer none.
+	Subprotocols() []string
+	// FrameSize returns the size in bytes of the first frame in some output, which consists of whole frames.
+	FrameSize(output []byte) int
+}
+
 // Handshake takes one connection from its first byte to its login. One goroutine owns it.
 type Handshake interface {
 	// Step handles input that has not been consumed yet. It may block in calls on the Login. ctx ends when the

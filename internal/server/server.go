@@ -53,7 +53,7 @@ type Config struct {
 	// Insecure permits a plaintext listener that other machines can reach. It has no effect with Dev.
 	Insecure bool
 	// Protocols are served on every listener, and are told apart by their first bytes. The first one also takes
-	// WebSocket connections and bytes that are not recognised.
+	// bytes that are not recognised. On WebSocket listeners, the subprotocol chooses.
 	Protocols []protocol.Protocol
 	// Gateway holds the settings of all connections. Its Dev field is overwritten with Dev.
 	Gateway gateway.Config

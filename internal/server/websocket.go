@@ -2,8 +2,10 @@ package server
 
 import (
 	"errors"
+	"slices"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/protocol"
 	"github.com/oncemq/oncemq/internal/transport/sniff"
 	"github.com/oncemq/oncemq/internal/transport/websocket"
 )
@@ -15,7 +17,11 @@ func (c *conn) upgrade() bool {
 		return true
 	}
 	_ = c.nc.SetDeadline(time.Now().Add(c.s.cfg.TLSTimeout))
-	ws, err := websocket.Accept(c.nc, c.s.cfg.Origins)
+	var offered []string
+	for _, p := range c.s.cfg.Protocols {
+		offered = append(offered, subprotocolsOf(p)...)
+	}
+	ws, err := websocket.Accept(c.nc, c.s.cfg.Origins, offered...)
 	if errors.Is(err, sniff.ErrRefused) {
 		return false
 	}
@@ -26,4 +32,27 @@ func (c *conn) upgrade() bool {
 	}
 	c.ws, c.nc = ws, ws
 	return true
+}
+
+// subprotocolsOf returns the names by which WebSocket clients ask for a protocol.
+func subprotocolsOf(p protocol.Protocol) []string {
+	if framed, ok := p.(protocol.Framed); ok {
+		return framed.Subprotocols()
+	} else if p.Speaks() == sniff.AMQP {
+		return []string{websocket.Subprotocol}
+	}
+	return nil
+}
+
+// webProtocol returns the protocol that the WebSocket handshake has chosen, and adapts the WebSocket to it.
+func (c *conn) webProtocol() protocol.Protocol {
+	for _, p := range c.s.cfg.Protocols {
+		if slices.Contains(subprotocolsOf(p), c.ws.Subprotocol()) {
+			if framed, ok := p.(protocol.Framed); ok {
+				c.ws.CarryFrames(framed.FrameSize)
+			}
+			return p
+		}
+	}
+	return nil
 }

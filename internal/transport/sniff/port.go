@@ -75,6 +75,10 @@ func (port *Port) explain(p Protocol) string {
 	switch {
 	case p == TLS && port.Role == Clients && !port.Secure:
 		return "this OncemQ port has no TLS; connect to the port of listen-tls, or without TLS (amqp://, mq://, tcp://)"
+	case p == STOMP && port.Role == Clients && port.Secure:
+		return "this OncemQ port serves STOMP only with TLS"
+	case p == STOMP && port.Role == WebSocketClients:
+		return fmt.Sprintf("this OncemQ port serves STOMP only over WebSocket; connect with %s://", scheme)
 	case p == TLS || p == port.speaks():
 		return fmt.Sprintf("this OncemQ port serves %s %s TLS; connect with %s://", a.serves, with, scheme)
 	case p == OpenMQ, p == OpenMQPortMapper, p == Core:

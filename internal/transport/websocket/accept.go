@@ -7,7 +7,9 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strconv"
+	"strings"
 
 	coder "github.com/coder/websocket"
 )
@@ -23,9 +25,15 @@ const (
 // they come from the requested host or from one in origins. An origin is a host, with a port unless that is the
 // scheme's default, or a pattern such as *.example.org.
 //
+// The client must offer one of the subprotocols, by default Subprotocol. The empty one admits a client that offers none.
+//
 // On success the Conn owns the socket. An error wraps ErrHandshake and has been reported to the client, and the
 // caller must then close the socket.
-func Accept(socket net.Conn, origins []string) (*Conn, error) {
+func Accept(socket net.Conn, origins []string, subprotocols ...string) (*Conn, error) {
+	if len(subprotocols) == 0 {
+		subprotocols = []string{Subprotocol}
+	}
+	named := slices.DeleteFunc(slices.Clone(subprotocols), func(name string) bool { return name == "" })
 	limited := &io.LimitedReader{R: socket, N: maxRequest}
 	in := bufio.NewReaderSize(limited, buffered)
 	w := &responseWriter{socket: socket, in: in, header: http.Header{}}
@@ -35,13 +43,15 @@ func Accept(socket net.Conn, origins []string) (*Conn, error) {
 		w.refuse(http.StatusRequestHeaderFieldsTooLarge, fmt.Sprintf("the request is larger than %d bytes", maxRequest))
 		return nil, fmt.Errorf("%w: the request is too large", ErrHandshake)
 	case err != nil:
-		w.refuse(http.StatusBadRequest, "this port accepts only AMQP over WebSocket")
+		w.refuse(http.StatusBadRequest, "this port accepts only WebSocket connections")
 		return nil, fmt.Errorf("%w: %w", ErrHandshake, err)
-	case !offers(r):
-		w.refuse(http.StatusBadRequest, "the WebSocket subprotocol \""+Subprotocol+"\" is required")
-		return nil, fmt.Errorf("%w: the client doesn't offer the subprotocol %q", ErrHandshake, Subprotocol)
+	case !offers(r, subprotocols):
+		w.refuse(http.StatusBadRequest, "one of these WebSocket subprotocols is required: "+strings.Join(named, ", "))
+		return nil, fmt.Errorf("%w: the client offers none of the subprotocols %q", ErrHandshake, named)
 	}
-	ws, err := coder.Accept(w, r, &coder.AcceptOptions{Subprotocols: []string{Subprotocol}, OriginPatterns: origins, CompressionMode: coder.CompressionDisabled})
+	ws, err := coder.Accept(w, r, &coder.AcceptOptions{
+		Subprotocols: named, OriginPatterns: origins, CompressionMode: coder.CompressionDisabled,
+	})
 	if err != nil {
 		w.send()
 		return nil, fmt.Errorf("%w: %w", ErrHandshake, err)
@@ -49,14 +59,16 @@ func Accept(socket net.Conn, origins []string) (*Conn, error) {
 	return newConn(socket, ws), nil
 }
 
-// offers reports whether the client offers the AMQP subprotocol. It also returns true for a request without an
+// offers reports whether the client offers one of the subprotocols. It also returns true for a request without an
 // upgrade, which the library refuses with its own status.
-func offers(r *http.Request) bool {
-	for _, line := range r.Header.Values("Sec-WebSocket-Protocol") {
-		for name := range bytes.SplitSeq([]byte(line), []byte{','}) {
-			if string(bytes.TrimSpace(name)) == Subprotocol {
-				return true
-			}
+func offers(r *http.Request, subprotocols []string) bool {
+	offered := strings.Join(r.Header.Values("Sec-WebSocket-Protocol"), ",")
+	if offered == "" && slices.Contains(subprotocols, "") {
+		return true
+	}
+	for name := range strings.SplitSeq(offered, ",") {
+		if name = strings.TrimSpace(name); name != "" && slices.Contains(subprotocols, name) {
+			return true
 		}
 	}
 	return r.Header.Get("Upgrade") == ""

@@ -7,11 +7,12 @@ import (
 	"io"
 	"net"
 	"time"
+	"unicode/utf8"
 
 	coder "github.com/coder/websocket"
 )
 
-// Subprotocol is the name that both sides must agree on.
+// Subprotocol is the name of AMQP, which Connect asks for.
 const Subprotocol = "amqp"
 
 const (
@@ -35,6 +36,7 @@ type Conn struct {
 	ws        *coder.Conn // over the socket
 	message   io.Reader   // the message being read, or nil between messages
 	readError error
+	frameSize func(b []byte) int // see CarryFrames
 }
 
 func newConn(socket net.Conn, ws *coder.Conn) *Conn {
@@ -42,7 +44,14 @@ func newConn(socket net.Conn, ws *coder.Conn) *Conn {
 	return &Conn{Conn: socket, ws: ws}
 }
 
-// Read returns the next bytes of the binary messages. It returns io.EOF after a proper WebSocket close, and
+// Subprotocol returns the subprotocol that the handshake has chosen, or "" for none.
+func (c *Conn) Subprotocol() string { return c.ws.Subprotocol() }
+
+// CarryFrames makes Write send each frame as one message, which is text if it is valid UTF-8, and makes Read take text
+// messages too. size returns the size of the first frame in b. Call it before the first Read or Write.
+func (c *Conn) CarryFrames(size func(b []byte) int) { c.frameSize = size }
+
+// Read returns the next bytes of the messages. It returns io.EOF after a proper WebSocket close, and
 // io.ErrUnexpectedEOF if the socket ends without one. Every error is permanent.
 func (c *Conn) Read(p []byte) (int, error) {
 	if len(p) == 0 {
@@ -78,7 +87,7 @@ func (c *Conn) next() error {
 	if err != nil {
 		return err
 	}
-	if kind != coder.MessageBinary {
+	if kind != coder.MessageBinary && c.frameSize == nil {
 		_ = c.SetDeadline(time.Now().Add(time.Second)) // for sending the close frame
 		_ = c.ws.Close(coder.StatusUnsupportedData, "AMQP requires binary messages")
 		return ErrText
@@ -87,11 +96,16 @@ func (c *Conn) next() error {
 	return nil
 }
 
-// Write sends b in one or more binary messages.
+// Write sends b in one or more messages.
 func (c *Conn) Write(b []byte) (n int, err error) {
 	for n < len(b) && err == nil {
-		piece := b[n:min(len(b), n+maxMessage)]
-		if err = c.ws.Write(context.Background(), coder.MessageBinary, piece); err == nil {
+		piece, kind := b[n:min(len(b), n+maxMessage)], coder.MessageBinary
+		if c.frameSize != nil {
+			if piece = b[n : n+c.frameSize(b[n:])]; utf8.Valid(piece) {
+				kind = coder.MessageText
+			}
+		}
+		if err = c.ws.Write(context.Background(), kind, piece); err == nil {
 			n += len(piece)
 		}
 	}
