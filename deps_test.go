@@ -151,11 +151,13 @@ func TestPureCores(t *testing.T) {
 		"protocol/amqp/engine": banned,
 		"protocol/core":        banned,
 		"protocol/openmq":      banned,
+		"protocol/stomp":       banned,
 		// These share counters and a login service between connections, but do no I/O.
 		"gateway":                  noIO,
 		"protocol/amqp/frontend":   noIO,
 		"protocol/openmq/frontend": noIO,
 		"protocol/core/frontend":   noIO,
+		"protocol/stomp/frontend":  noIO,
 	}
 	seen := 0
 	for _, p := range packages(t) {
@@ -179,6 +181,7 @@ func TestCoresReadNoClock(t *testing.T) {
 	for _, dir := range []string{
 		"internal/protocol/amqp", "internal/protocol/amqp/engine", "internal/client", "internal/protocol/amqp/frontend",
 		"internal/gateway", "internal/protocol/openmq/frontend", "internal/protocol/core/frontend",
+		"internal/protocol/stomp/frontend",
 	} {
 		for path, file := range sources(t, dir) {
 			ast.Inspect(file, func(n ast.Node) bool {

@@ -18,7 +18,7 @@ type Connection struct {
 	// Client is the connection's container ID, or the client ID that it has set.
 	Client    string `json:"client"`
 	Consumers int    `json:"consumers"`
-	// Protocol is amqp, openmq or core.
+	// Protocol is amqp, openmq, core or stomp.
 	Protocol string `json:"protocol"`
 	Socket
 }

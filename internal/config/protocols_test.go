@@ -8,7 +8,7 @@ import (
 
 func TestProtocolsAreChosenByName(t *testing.T) {
 	for list, unserved := range map[string][]string{
-		"": nil, "amqp,openmq,core": nil, " AMQP , Core": {"openmq"}, "openmq": {"amqp", "core"},
+		"": nil, "amqp,openmq,core,stomp": nil, " AMQP , Core": {"openmq", "stomp"}, "openmq": {"amqp", "core", "stomp"},
 	} {
 		f := defaults()
 		f.Protocols = list

@@ -66,8 +66,8 @@ func (f *ServeFlags) listenerSettings() []Setting {
 		{"data", DefaultData, Path, &f.Data, "data `DIR`; each node needs its own"},
 		{"listen", DefaultListen, 0, &f.Listen, "loopback `ADDR` for clients without TLS, or \"off\""},
 		{"listen-tls", "", 0, &f.ListenTLS, "`ADDR` for clients with TLS (default: none)"},
-		{"listen-ws", "", 0, &f.ListenWS, "loopback `ADDR` for AMQP over WebSocket without TLS (default: none)"},
-		{"listen-wss", "", 0, &f.ListenWSS, "`ADDR` for AMQP over WebSocket with TLS (default: none)"},
+		{"listen-ws", "", 0, &f.ListenWS, "loopback `ADDR` for AMQP and STOMP over WebSocket without TLS (default: none)"},
+		{"listen-wss", "", 0, &f.ListenWSS, "`ADDR` for AMQP and STOMP over WebSocket with TLS (default: none)"},
 		{"ws-origin", "", 0, &f.WSOrigins, "comma-separated `HOSTS` whose web pages may connect over WebSocket, " +
 			"such as app.example.org,*.example.net (default: the node's own host)"},
 		{

@@ -18,12 +18,14 @@ type Catalog struct{ c *Conn }
 func (c *Conn) Catalog() Catalog { return Catalog{c} }
 
 // RequireLevel3 refuses a feature, named by what, while the cluster is below feature level 3.
-func (c *Conn) RequireLevel3(what string) *Refusal {
-	if c.log.Level() >= command.Level3 {
+func (c *Conn) RequireLevel3(what string) *Refusal { return c.requireLevel(command.Level3, what) }
+
+func (c *Conn) requireLevel(level uint32, what string) *Refusal {
+	if c.log.Level() >= level {
 		return nil
 	}
 	return refuse(command.CondPrecondition,
-		what+" needs feature level 3: upgrade every node, then run oncemq cluster finalize")
+		fmt.Sprintf("%s needs feature level %d: upgrade every node, then run oncemq cluster finalize", what, level))
 }
 
 // Sync calls done once all earlier commands of the connection are applied, unless the connection ends first.

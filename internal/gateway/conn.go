@@ -76,18 +76,19 @@ func (c *Conn) Open(h Hello) {
 		return
 	}
 	c.phase, c.clientID, c.unexpected = phaseOpening, h.ClientID, h.Unexpected
-	if c.opts.Protocol != command.ProtocolAMQP || h.Expect != command.ExpectAny {
-		if r := c.RequireLevel3("the " + c.opts.Protocol.String() + " protocol"); r != nil {
+	open := &command.ConnOpen{
+		Local: c.opts.Local, Principal: c.opts.Principal, ContainerID: h.ClientID, SoleConnection: h.Sole,
+		Nonce: h.Nonce, Attempt: h.Attempt, Protocol: c.opts.Protocol, Expect: h.Expect,
+	}
+	if level := command.LevelOf(open); level > command.Level1 {
+		if r := c.requireLevel(level, "the "+c.opts.Protocol.String()+" protocol"); r != nil {
 			c.refuseOpen(r)
 			return
 		}
 	}
 	c.timers.heartbeats, c.timers.openBy = h.Heartbeats, c.now.Add(c.node.cfg.OpenTimeout)
 	c.wakeBy(c.timers.openBy)
-	c.records.add(&command.ConnOpen{
-		Local: c.opts.Local, Principal: c.opts.Principal, ContainerID: h.ClientID, SoleConnection: h.Sole,
-		Nonce: h.Nonce, Attempt: h.Attempt, Protocol: c.opts.Protocol, Expect: h.Expect,
-	})
+	c.records.add(open)
 }
 
 func (c *Conn) onOpened(e *command.Effect) {

@@ -13,7 +13,7 @@ import (
 
 // adapted maps the protocols that sniff detects to those that have an adapter.
 var adapted = map[sniff.Protocol]command.Protocol{
-	sniff.AMQP: command.ProtocolAMQP, sniff.Core: command.ProtocolCore,
+	sniff.AMQP: command.ProtocolAMQP, sniff.Core: command.ProtocolCore, sniff.STOMP: command.ProtocolSTOMP,
 	sniff.OpenMQ: command.ProtocolOpenMQ, sniff.OpenMQPortMapper: command.ProtocolOpenMQ,
 }
 
@@ -21,11 +21,11 @@ var adapted = map[sniff.Protocol]command.Protocol{
 func ProtocolName(p protocol.Protocol) string { return adapted[p.Speaks()].String() }
 
 // recognise chooses the connection's protocol by its first bytes, which it returns too. The first protocol of the list
-// takes WebSocket connections and unknown bytes. The result is nil if the client is refused, or only wanted a port.
+// takes unknown bytes. The result is nil if the client is refused, or only wanted a port.
 func (c *conn) recognise() (p protocol.Protocol, first []byte) {
 	served, l := c.s.cfg.Protocols, c.listener
 	if c.web {
-		return served[0], nil
+		return c.webProtocol(), nil
 	}
 	speaks, first, _ := sniff.Read(c.nc) // the next read meets the same error
 	if c.answerDirectory(c.nc, speaks) {

@@ -7,6 +7,7 @@ import "fmt"
 var vendorClients = []func(w *workload, name, in, out string, transactions int) job{
 	newOpenMQClient,
 	newArtemisClient,
+	newSTOMPClient,
 }
 
 // startVendors starts one or two of each, on the queues that the AMQP clients use. It starts at most maxClients

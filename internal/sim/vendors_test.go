@@ -21,7 +21,7 @@ func TestVendorClients(t *testing.T) {
 	}
 	for _, what := range []string{
 		"Open MQ: commit", "Open MQ: a request waits out a reconnect", "core: commit", "core: a late answer",
-		"core: a packet waits out a failover",
+		"core: a packet waits out a failover", "STOMP: commit", "STOMP: an outcome is asked for after a failover",
 	} {
 		if seen[what] == 0 {
 			t.Errorf("no world had: %s", what)

@@ -80,7 +80,13 @@ func (c *PolicyPut) level() uint32 {
 	return level
 }
 
-func (c *ConnOpen) level() uint32    { return level3If(c.extended()) }
+func (c *ConnOpen) level() uint32 {
+	if c.Protocol >= ProtocolSTOMP {
+		return Level4
+	}
+	return level3If(c.extended())
+}
+
 func (c *LinkOpen) level() uint32    { return level3If(c.extended()) }
 func (c *Outcome) level() uint32     { return level3If(c.ByNonce) }
 func (c *AccessPut) level() uint32   { return level3If(c.Access.Limits.Quotas != Quotas{}) }

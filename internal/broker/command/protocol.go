@@ -7,7 +7,8 @@ type Protocol uint8
 const (
 	ProtocolAMQP Protocol = iota
 	ProtocolOpenMQ
-	ProtocolCore // of HornetQ and Artemis
+	ProtocolCore  // of HornetQ and Artemis
+	ProtocolSTOMP // needs feature level 4
 )
 
 // String returns the protocol's name in settings, metrics and lists of connections.
@@ -19,6 +20,8 @@ func (p Protocol) String() string {
 		return "openmq"
 	case ProtocolCore:
 		return "core"
+	case ProtocolSTOMP:
+		return "stomp"
 	}
 	return "unknown"
 }

@@ -211,7 +211,7 @@ func TestHornetQIsReadByItsOwnRules(t *testing.T) {
 			`{'queues':['a','a.b'],'roles':{'r':{'grants':{'a.b':['consume','browse']}}}}`, "not declared",
 		},
 		"TLS":    {listener("Netty", "ssl-enabled", "true"), `{}`, `"tls-cert"`},
-		"STOMP":  {listener("Netty", "protocol", "stomp"), `{}`, "does not speak STOMP"},
+		"MQTT":   {listener("Netty", "protocol", "mqtt"), `{}`, "does not speak MQTT"},
 		"in-VM":  {listener("InVMAcceptorFactory", "server-id", "0"), `{}`, "inside a JVM"},
 		"a ping": {tags("connection-ttl-override", "5"), `{}`, `"idle-timeout"`},
 	} {

@@ -25,6 +25,14 @@ func NewBroker(t *testing.T, adapter gateway.Adapter) *Broker {
 	return &Broker{n}
 }
 
+// NewBrokerAt is NewBroker at a feature level, for connections that name their protocol to the state.
+func NewBrokerAt(t *testing.T, adapter gateway.Adapter, protocol command.Protocol, level uint32) *Broker {
+	n := newNodeWith(t, Driver{Adapter: adapter}, level, gateway.Config{})
+	n.protocol = protocol
+	t.Cleanup(n.close)
+	return &Broker{n}
+}
+
 // Connect returns the socket of a new connection whose user has logged in. gateway.Anonymous may do everything.
 func (b *Broker) Connect(principal string) *Wire { return b.n.newWire(principal) }
 

@@ -41,10 +41,12 @@ func (list grants) allow(rights command.Permission, address string) bool {
 // allowName reports whether the grants allow a temporary queue or topic with a name.
 func (list grants) allowName(name string) bool {
 	requests, isRequestor := strings.CutSuffix(name, "."+otherUUID)
-	return name == ownerUUID || name == otherUUID || strings.HasPrefix(name, "temporary_destination://") ||
+	return uuid.MatchString(name) || strings.HasPrefix(name, "temporary_destination://") ||
 		isRequestor && list.allow(command.PermSend, requests) || command.IsTemporary(name) ||
 		list.allow(command.PermCreate, name) && list.allow(command.PermConsume, name)
 }
+
+var uuid = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 
 var grantExpressions = func() map[string]*regexp.Regexp {
 	all := map[string]*regexp.Regexp{}

@@ -120,7 +120,7 @@ func use(pattern string) command.Grant {
 }
 
 func (n *node) newWire(principal string) *Wire {
-	w := &Wire{n: n}
+	w := &Wire{n: n, principal: principal}
 	n.wires = append(n.wires, w)
 	w.conn = gateway.NewDriver(n.gateway.Accept(n.driver.Adapter, gateway.Options{
 		Peer: gateway.Peer{Local: uint64(len(n.wires)), Principal: principal, Host: n.host, Protocol: n.protocol},

@@ -9,16 +9,17 @@ import (
 
 // Wire is the socket between a Client and the broker.
 type Wire struct {
-	n      *node
-	conn   *gateway.Driver
-	mail   gateway.Mail
-	up     []byte // from the client, not read yet
-	held   []byte // read, and not consumed
-	down   []byte // from the broker
-	active bool   // something has moved in this step
-	over   bool
-	logged []string
-	tap    func(b []byte) // if set, it sees what the broker writes
+	n         *node
+	conn      *gateway.Driver
+	mail      gateway.Mail
+	up        []byte // from the client, not read yet
+	held      []byte // read, and not consumed
+	down      []byte // from the broker
+	principal string
+	active    bool // something has moved in this step
+	over      bool
+	logged    []string
+	tap       func(b []byte) // if set, it sees what the broker writes
 
 	// delayed keeps the client's bytes from the broker, and deaf the broker's from the client.
 	delayed, deaf bool
@@ -36,6 +37,10 @@ func (w *Wire) Exchange(out []byte) (in []byte, ok bool) {
 	in, w.down = w.down, nil
 	return in, !w.over
 }
+
+// Redial replaces a socket that the broker has closed with a new one for the same user. It is for a Client whose
+// protocol ends the connection at every error.
+func (w *Wire) Redial() *Wire { return w.n.newWire(w.principal) }
 
 // Now returns the suite's time.
 func (w *Wire) Now() time.Time { return w.n.now }

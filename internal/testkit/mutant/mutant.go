@@ -140,6 +140,10 @@ var (
 	EarlyAnswer = define("discharge-answered-at-once", "C3", bySim)
 	// EarlySent confirms a send before its entry is applied.
 	EarlySent = define("send-answered-at-once", "C9", bySim)
+	// AckOutsideTransaction applies a STOMP client's ACK at once, although it names a transaction.
+	AckOutsideTransaction = define("stomp-ack-outside-transaction", "C1", bySim)
+	// CommitNameIgnored commits a STOMP transaction without recording the outcome under its name.
+	CommitNameIgnored = define("stomp-commit-name-ignored", "C4", bySim)
 	// UnknownRolledBack makes the client report an unknown outcome as rolled back.
 	UnknownRolledBack = define("unknown-is-called-rolled-back", "S5", bySim)
 	// ClientRepeats makes the client give a repeated send a new number.

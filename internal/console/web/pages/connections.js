@@ -13,7 +13,7 @@ import { figure } from "../ui/table.js";
 
 /** @import { Column } from "../ui/table.js" */
 
-const protocols = new Map([["amqp", "AMQP 1.0"], ["openmq", "Open MQ"], ["core", "Core"]]);
+const protocols = new Map([["amqp", "AMQP 1.0"], ["openmq", "Open MQ"], ["core", "Core"], ["stomp", "STOMP"]]);
 
 /** @param {API.Connection} c */
 function askClose(c) {

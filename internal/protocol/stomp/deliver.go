@@ -1,0 +1,95 @@
+package stomp
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"math"
+	"strconv"
+	"strings"
+
+	"github.com/oncemq/oncemq/internal/message/jms"
+)
+
+// AddMessage adds the headers of m to a MESSAGE frame, and sets its body, which may alias that of m. The caller has
+// added the headers of the delivery, and reply-to. Only text goes without content-length.
+func (f *Frame) AddMessage(m *jms.Message) {
+	contentType := string(m.ContentType)
+	if f.Body = m.Body; m.Type == jms.BodyMap || m.Type == jms.BodyStream {
+		f.Body, contentType = itemsAsJSON(m), "application/json"
+	}
+	if m.Type != jms.BodyText {
+		f.Add(contentLength, strconv.Itoa(len(f.Body)))
+	}
+	f.Add("content-type", contentType)
+	f.Add(messageID, textOf(m.MessageID))
+	f.Add("correlation-id", textOf(m.CorrelationID))
+	f.Add("type", textOf(m.JMSType))
+	f.Add("JMSXGroupID", textOf(m.GroupID))
+	if m.GroupSequence.Set {
+		f.Add("JMSXGroupSeq", strconv.Itoa(int(m.GroupSequence.V)))
+	}
+	f.Add("priority", strconv.Itoa(int(m.Priority)))
+	f.Add("persistent", strconv.FormatBool(m.Durable))
+	f.Add("expires", strconv.FormatInt(m.Expiration, 10))
+	if _, own := m.Properties.Get("timestamp"); !own {
+		f.Add("timestamp", strconv.FormatInt(m.Timestamp, 10))
+	}
+	standard := Frame{Headers: f.Headers}
+	for _, fields := range [...]jms.Fields{m.Annotations, m.Properties} {
+		for _, p := range fields {
+			name := textOf(p.Name)
+			if _, taken := standard.Lookup(name); !taken && name != "" && !describesFrame(name) &&
+				p.Value.Kind != jms.KindNull {
+				f.Headers = append(f.Headers, Header{name, valueText(p.Value)})
+			}
+		}
+	}
+}
+
+// textOf returns JMS text as UTF-8, which cannot hold half of a surrogate pair.
+func textOf(text []byte) string { return strings.ToValidUTF8(string(text), "\uFFFD") }
+
+// valueText writes a value as a header's text. Bytes are in Base64.
+func valueText(v jms.Value) string {
+	switch v.Kind {
+	case jms.KindString:
+		return textOf(v.Data)
+	case jms.KindBytes:
+		return base64.StdEncoding.EncodeToString(v.Data)
+	case jms.KindBool:
+		return strconv.FormatBool(v.Bits != 0)
+	case jms.KindChar:
+		return string(rune(v.Bits))
+	case jms.KindFloat:
+		return strconv.FormatFloat(float64(math.Float32frombits(uint32(v.Bits))), 'g', -1, 32)
+	case jms.KindDouble:
+		return strconv.FormatFloat(math.Float64frombits(uint64(v.Bits)), 'g', -1, 64)
+	default:
+		return strconv.FormatInt(v.Bits, 10)
+	}
+}
+
+// itemsAsJSON writes a map message as an object, and a stream message as an array.
+func itemsAsJSON(m *jms.Message) []byte {
+	object, array := map[string]any{}, []any{}
+	for _, item := range m.Items {
+		text := valueText(item.Value)
+		var value any = text
+		switch item.Value.Kind {
+		case jms.KindNull:
+			value = nil
+		case jms.KindString, jms.KindBytes, jms.KindChar:
+		default:
+			if json.Valid([]byte(text)) { // NaN and the infinities stay strings
+				value = json.RawMessage(text)
+			}
+		}
+		object[textOf(item.Name)], array = value, append(array, value)
+	}
+	var all any = array
+	if m.Type == jms.BodyMap {
+		all = object
+	}
+	body, _ := json.Marshal(all) // every value is valid
+	return body
+}

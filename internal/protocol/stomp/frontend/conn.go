@@ -1,0 +1,257 @@
+package frontend
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/message/jms"
+	"github.com/oncemq/oncemq/internal/protocol/stomp"
+)
+
+// maxName limits, in bytes, the names that a client gives to its subscriptions and transactions.
+const maxName = 1024
+
+// conn is one connection after its login. It implements gateway.Codec.
+type conn struct {
+	cfg *Config
+	gw  *gateway.Conn
+	// session is nil until CONNECTED is written.
+	session *gateway.Session
+	// opening is set while CONNECT waits for its answer.
+	opening, wantsToken bool
+	// clientID is the client's own, or empty.
+	clientID string
+
+	in     stomp.Reader
+	out    output
+	beats  heartbeats
+	sender sender
+	subs   subscriptions
+	txs    transactions
+	// temporaries maps the client's names of its temporary queues and topics to their addresses.
+	temporaries map[string]string
+}
+
+func newConn(cfg *Config, gw *gateway.Conn) *conn {
+	c := &conn{cfg: cfg, gw: gw, in: stomp.Reader{MaxBody: gateway.MaxMessageSize}, temporaries: map[string]string{}}
+	c.sender.c, c.subs.c, c.txs.c = c, c, c
+	return c
+}
+
+func (c *conn) Input(b []byte, now time.Time) (consumed int) {
+	c.beats.heard = now
+	c.sender.resume()
+	for !c.Held() && !c.ending() {
+		n, complete, err := c.in.Next(b[consumed:])
+		if err != nil {
+			c.gw.LogFault(err.Error())
+			c.out.accept(&c.in.Frame).finish(invalid(err))
+		}
+		if consumed += n; !complete {
+			break
+		}
+		c.handle(&c.in.Frame)
+	}
+	if c.ending() {
+		return len(b)
+	}
+	return consumed
+}
+
+func (c *conn) handle(f *stomp.Frame) {
+	if c.session == nil {
+		if no := c.onConnect(f); no != nil {
+			c.Refused(no)
+		}
+		return
+	}
+	r := c.out.accept(f)
+	var no *gateway.Refusal
+	switch name := f.Command; {
+	case name == "SEND":
+		no = c.sender.onSend(r, f)
+	case name == "ACK", name == "NACK":
+		no = c.subs.onAck(r, f)
+	case name == "BEGIN":
+		no = c.txs.onBegin(r, f)
+	case name == "COMMIT", name == "ABORT":
+		no = c.txs.onFinish(r, f)
+	case name == "SUBSCRIBE":
+		no = c.subs.onSubscribe(r, f)
+	case name == "UNSUBSCRIBE":
+		no = c.subs.onUnsubscribe(r, f)
+	case name == "DISCONNECT":
+		c.onDisconnect(r)
+	case f.IsConnect():
+		no = refusal(command.CondIllegalState, "the client is connected already")
+	default:
+		no = refusal(command.CondInvalid, "%.40q is not a command of STOMP clients", name)
+		c.gw.LogFault(no.Description)
+	}
+	if no != nil {
+		r.finish(no)
+	}
+}
+
+func (c *conn) onConnect(f *stomp.Frame) *gateway.Refusal {
+	version, ok := stomp.Negotiate(f)
+	if !f.IsConnect() {
+		return invalid(errNotConnected)
+	} else if !ok {
+		return refusal(condVersion, "the supported versions are "+stomp.AllVersions)
+	}
+	c.in.Version, c.out.version = version, version
+	if no := c.beats.negotiate(f, version); no != nil {
+		return no
+	}
+	c.opening, c.wantsToken, c.clientID = true, f.Is(headerToken), strings.Clone(f.Get("client-id"))
+	// No-local goes by the client ID, so a client without one needs one of its own.
+	c.gw.Open(gateway.Hello{ClientID: cmp.Or(c.clientID, "stomp-"+c.randomName())})
+	return nil
+}
+
+// randomName returns a new UUID.
+func (c *conn) randomName() string {
+	var uuid [16]byte
+	c.cfg.Random(uuid[:])
+	return string(jms.AppendUUID(nil, uuid))
+}
+
+func (c *conn) Opened() {
+	if !c.wantsToken {
+		c.connected()
+		return
+	}
+	c.gw.NewToken(func(a gateway.Answer) {
+		if a.Refusal != nil {
+			c.Refused(a.Refusal)
+			return
+		}
+		c.txs.setToken(a.Token)
+		c.connected()
+	})
+}
+
+func (c *conn) connected() {
+	c.opening, c.session = false, c.gw.NewSession(sessionPort{})
+	f := stomp.Frame{Command: "CONNECTED"}
+	f.Add("version", c.out.version.String())
+	f.Add("server", strings.TrimSuffix("OncemQ/"+c.cfg.Version, "/"))
+	f.Add("session", fmt.Sprint(c.gw.ID()))
+	f.Add("heart-beat", c.beats.header())
+	if c.wantsToken {
+		f.Add(headerToken, c.txs.token.String())
+	}
+	c.out.write(&f)
+	c.gw.WakeBy(c.gw.Now())
+}
+
+// sessionPort is the port of the connection's one session, which is never opened in the state.
+type sessionPort struct{}
+
+func (sessionPort) Opened(*command.SessionOpened) {}
+func (sessionPort) Refused(*gateway.Refusal)      {}
+func (sessionPort) Channel() uint16               { return 0 }
+
+// Refused ends the connection with an ERROR frame, after the answers to the frames in the log. No message is at fault.
+func (c *conn) Refused(no *gateway.Refusal) {
+	r, unsent := c.sender.waiting.Receipt.(*request)
+	if !unsent {
+		r = c.out.accept(&stomp.Frame{})
+	}
+	r.counted = true
+	r.finish(no)
+}
+
+func (c *conn) Closed(no *gateway.Refusal, _ bool) {
+	c.out.end(errorFrame(no), command.EndForced)
+}
+
+// onDisconnect gives back what the client holds before the receipt, so that its next connection finds it in the queues.
+func (c *conn) onDisconnect(r *request) {
+	c.out.ending, r.last = true, true
+	c.gw.ExpectClose(true)
+	for _, k := range c.subs.all {
+		k.gw.Close(gateway.Leave)
+	}
+	c.gw.Abandon(func(*gateway.Tx) bool { return true })
+	c.gw.Sync(r.ok)
+}
+
+// ending reports whether the connection takes no more frames and delivers no more messages.
+func (c *conn) ending() bool { return c.out.ending || c.gw.Done() }
+
+// TakeOutput also closes the connection after its last frame. The gateway calls it only once a denial is confirmed.
+func (c *conn) TakeOutput(spare []byte, now time.Time) []byte {
+	if c.out.cause != 0 && !c.gw.Done() {
+		c.gw.Close(c.out.cause)
+	}
+	b := c.out.take(spare)
+	if len(b) > 0 {
+		c.beats.wrote = now
+	}
+	return b
+}
+
+func (c *conn) Held() bool {
+	return !c.ending() && (c.opening || c.subs.opening() || c.sender.starved() || c.out.full())
+}
+
+func (c *conn) Pending() int { return len(c.out.buf) }
+
+// Deferrable is never true. Deliveries are encoded at once, so they must leave under the lease that admitted them.
+func (*conn) Deferrable() bool { return false }
+func (*conn) Flush()           {}
+
+func (c *conn) Heartbeat() {
+	if c.session != nil && len(c.out.buf) == 0 && c.out.cause == 0 {
+		c.out.buf = append(c.out.buf, '\n')
+	}
+}
+
+func (c *conn) Tick(now time.Time, paused bool) (next time.Time) {
+	if c.session == nil || c.ending() {
+		return next
+	}
+	if paused || c.Held() { // the client waits for this node
+		c.beats.heard = now
+	}
+	if c.beats.silent(now) {
+		c.out.end(errorFrame(refusal(command.CondForced, "the client's heart-beats have stopped")), command.EndSilent)
+		c.gw.Close(command.EndSilent)
+		return next
+	}
+	// While the socket is not read, only a write can show that the client has gone.
+	if c.beats.due(now) || c.sender.starved() && now.Sub(c.beats.wrote) >= probeInterval {
+		c.beats.wrote = now
+		c.Heartbeat()
+	}
+	c.txs.checkToken(now)
+	return c.beats.next()
+}
+
+// nameOf returns a header that names something of the client's, in memory of its own.
+func nameOf(f *stomp.Frame, header string) (string, *gateway.Refusal) {
+	name := f.Get(header)
+	if name == "" || len(name) > maxName {
+		return "", refusal(command.CondInvalid, "%s needs the header %s, with 1 to %d bytes", f.Command, header, maxName)
+	}
+	return strings.Clone(name), nil
+}
+
+func refusal(condition, format string, args ...any) *gateway.Refusal {
+	return &gateway.Refusal{Condition: condition, Description: fmt.Sprintf(format, args...)}
+}
+
+// invalid returns the refusal for a frame that package stomp cannot take.
+func invalid(err error) *gateway.Refusal {
+	if errors.Is(err, stomp.ErrTooLarge) {
+		return refusal(command.CondTooLarge, "%v", err)
+	}
+	return refusal(command.CondInvalid, "%v", err)
+}

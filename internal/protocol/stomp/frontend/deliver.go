@@ -1,0 +1,130 @@
+package frontend
+
+import (
+	"strconv"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/message/jms"
+	"github.com/oncemq/oncemq/internal/protocol/stomp"
+)
+
+// ackMode is the value of the header ack.
+type ackMode int
+
+const (
+	ackAuto       ackMode = iota // a message is consumed once it is written
+	ackCumulative                // an ACK also covers the earlier messages
+	ackIndividual
+)
+
+// subscription is one SUBSCRIBE. It implements gateway.ConsumerPort.
+type subscription struct {
+	t  *subscriptions
+	gw *gateway.Consumer
+	// id and destination are as the client wrote them. number is unique within the connection.
+	id, destination string
+	number          uint64
+	from            destination
+	mode            ackMode
+	prefetch        int
+	// implied is set if a reply-to header has opened it.
+	implied, browses bool
+	opening          *request
+
+	delivered uint64
+	// held are the deliveries that no ACK or NACK has covered yet.
+	held run
+}
+
+func (k *subscription) Opened(*command.LinkOpened) {
+	if r := k.opening; r != nil {
+		k.opening = nil
+		r.ok()
+	}
+	if k.browses {
+		k.gw.Flow(true)
+	}
+}
+
+func (k *subscription) Refused(no *gateway.Refusal) {
+	if k.opening == nil {
+		k.t.c.Refused(no)
+		return
+	}
+	k.opening.finish(no)
+}
+
+// Ended closes the connection, because STOMP cannot end one subscription, and the client would wait for ever.
+func (k *subscription) Ended(no *gateway.Refusal) {
+	k.t.c.Refused(refusal(no.Condition, "the subscription %q has ended: %s", k.id, no.Description))
+}
+
+func (k *subscription) Credit() uint32 {
+	if k.t.c.ending() {
+		return 0
+	}
+	return uint32(k.prefetch - len(k.held))
+}
+
+func (k *subscription) Window() uint32                 { return k.Credit() }
+func (k *subscription) Unsettled() int                 { return len(k.held) }
+func (*subscription) IsSettled(*gateway.Delivery) bool { return true }
+func (*subscription) Unsubscribed()                    {} // the catalog deletes subscriptions
+
+// Drained marks the end of a browsed queue, as ActiveMQ does.
+func (k *subscription) Drained() {
+	f := k.begin(k.destination)
+	f.Add("browser", "end")
+	k.t.c.out.write(f)
+	k.prefetch = 0
+}
+
+// begin starts a MESSAGE frame. Its message-id is new for each delivery, and contains the connection's ID. An ACK that
+// a client sends after it has reconnected can therefore never name another message.
+func (k *subscription) begin(destination string) *stomp.Frame {
+	k.delivered++
+	f := &k.t.frame
+	*f = stomp.Frame{Command: "MESSAGE", Headers: f.Headers[:0]}
+	id := deliveryID{k.t.c.gw.ID(), k.number, k.delivered}.String()
+	f.Add("subscription", k.id)
+	f.Add("message-id", id)
+	f.Add("destination", destination)
+	if k.mode != ackAuto {
+		f.Add("ack", id)
+	}
+	return f
+}
+
+// Deliver encodes a message at once. The gateway calls it only directly before it takes the output.
+func (k *subscription) Deliver(d *gateway.Delivery, stored []byte) (gateway.Transfer, error) {
+	m, e, out := &k.t.message, d.Envelope(), &k.t.c.out
+	if err := m.Read(stored, e.Overlay, e.Expires); err != nil {
+		return nil, gateway.ErrTooLarge // a consumer with another protocol may be able to take it
+	}
+	destination := k.destination
+	if command.IsWildcard(k.from.address) && len(m.To.Name) > 0 {
+		destination = spell(jms.Destination{Name: m.To.Name, Kind: jms.Topic})
+	}
+	f := k.begin(destination)
+	f.Add("redelivered", strconv.FormatBool(e.Count > 0 || !e.First && !k.browses))
+	f.Add("JMSXDeliveryCount", strconv.FormatUint(uint64(e.Count)+1, 10))
+	f.Add("reply-to", spell(m.ReplyTo))
+	f.AddMessage(m)
+	out.buf = f.Append(out.buf, out.version)
+	if f.Body = nil; len(stored) > smallMessage {
+		f.Headers = nil
+	}
+	if m.Reset(); k.mode != ackAuto && !k.browses {
+		k.held = append(k.held, held{d, k.delivered})
+	}
+	return written{}, nil
+}
+
+// written is the gateway.Transfer of every delivery.
+type written struct{}
+
+func (written) Started() bool { return true }
+func (written) Written() bool { return true }
+func (written) Sent() bool    { return true }
+func (written) Abort() bool   { return false }

@@ -1,0 +1,137 @@
+package frontend
+
+import (
+	"strconv"
+	"strings"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/protocol/stomp"
+)
+
+// The connection takes no input while either limit is reached, so a client that sends without reading waits.
+const (
+	maxUnanswered = 4096
+	// maxReceiptBytes limits the receipts that are not due yet, together with those that the socket has not taken.
+	maxReceiptBytes = 1 << 20
+)
+
+// keptBuffer is the size in bytes of the largest buffer that a connection keeps for reuse.
+const keptBuffer = 1 << 20
+
+// condVersion is the condition for a client that accepts none of the versions.
+const condVersion = "unsupported-version"
+
+// output answers requests in order, and collects the frames for the client.
+type output struct {
+	version stomp.Version
+	buf     []byte
+	waiting []*request // oldest first
+	// owedBytes is the size of the waiting requests' receipts, and answerBytes that of the answers in buf.
+	owedBytes, answerBytes int
+	// ending is set once the request is known whose answer will be the last frame. cause is set once that is in buf.
+	ending bool
+	cause  command.EndCause
+}
+
+// request is a frame that is being worked on. Each must be finished, even if the client wants no receipt.
+type request struct {
+	out     *output
+	receipt string
+	// headers are added to its RECEIPT or ERROR.
+	headers []stomp.Header
+	refusal *gateway.Refusal
+	// last marks DISCONNECT. counted means that its failure needs no counting against the messages that the client has.
+	done, last, counted bool
+}
+
+func (o *output) accept(f *stomp.Frame) *request {
+	r := &request{out: o, receipt: strings.Clone(f.Get("receipt"))}
+	o.waiting, o.owedBytes = append(o.waiting, r), o.owedBytes+len(r.receipt)
+	return r
+}
+
+func (r *request) ok() { r.finish(nil) }
+
+// finish reports the request's refusal, or success if that is nil. Only the first call counts.
+func (r *request) finish(no *gateway.Refusal) {
+	if r.done {
+		return
+	}
+	o := r.out
+	r.done, r.refusal, o.ending = true, no, o.ending || no != nil
+	for len(o.waiting) > 0 && o.waiting[0].done {
+		first := o.waiting[0]
+		o.waiting[0], o.waiting = nil, o.waiting[1:]
+		o.owedBytes -= len(first.receipt)
+		o.answer(first)
+	}
+}
+
+func (o *output) answer(r *request) {
+	f := &stomp.Frame{Command: "RECEIPT"}
+	if r.refusal != nil {
+		f = errorFrame(r.refusal)
+	}
+	f.Add("receipt-id", r.receipt)
+	f.Headers = append(f.Headers, r.headers...)
+	switch {
+	case r.refusal != nil && r.counted:
+		o.end(f, command.EndFailed)
+	case r.refusal != nil:
+		// This counts as a lost connection. Otherwise a message that makes its worker send a bad frame would come back
+		// for ever, and never become a dead letter.
+		o.end(f, command.EndReset)
+	case r.receipt != "":
+		o.write(f)
+	}
+	if r.last {
+		o.end(nil, command.EndClosed)
+	}
+}
+
+// errorFrame describes a refusal. Its condition loses the prefix of AMQP.
+func errorFrame(no *gateway.Refusal) *stomp.Frame {
+	f := &stomp.Frame{Command: "ERROR", Body: []byte(no.Description + "\n")}
+	f.Add("message", no.Description)
+	f.Add("oncemq-condition", no.Condition[strings.LastIndexByte(no.Condition, ':')+1:])
+	if no.Condition == condVersion {
+		f.Add("version", stomp.AllVersions)
+	}
+	f.Add("content-type", "text/plain")
+	f.Add("content-length", strconv.Itoa(len(f.Body)))
+	return f
+}
+
+// write adds a frame other than MESSAGE, unless the last frame has been written.
+func (o *output) write(f *stomp.Frame) {
+	if before := len(o.buf); o.cause == 0 {
+		o.buf = f.Append(o.buf, o.version)
+		o.answerBytes += len(o.buf) - before
+	}
+}
+
+// end writes the last frame, which may be nil. Only the first call counts.
+func (o *output) end(f *stomp.Frame, cause command.EndCause) {
+	if f != nil {
+		o.write(f)
+	}
+	if o.ending = true; o.cause == 0 {
+		o.cause = cause
+	}
+}
+
+// take returns the collected bytes, and continues in spare.
+func (o *output) take(spare []byte) (b []byte) {
+	if cap(spare) > keptBuffer {
+		spare = nil
+	}
+	if len(o.buf) > 0 || cap(o.buf) == 0 {
+		b, o.buf, o.answerBytes = o.buf, spare[:0], 0
+	}
+	return b
+}
+
+func (o *output) full() bool {
+	return len(o.waiting) >= maxUnanswered || o.owedBytes+o.answerBytes >= maxReceiptBytes
+}

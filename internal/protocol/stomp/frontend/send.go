@@ -1,0 +1,129 @@
+package frontend
+
+import (
+	"strconv"
+	"strings"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/message/jms"
+	"github.com/oncemq/oncemq/internal/protocol/stomp"
+)
+
+// smallMessage is the size in bytes of the largest message whose buffers a connection keeps for reuse.
+const smallMessage = 64 << 10
+
+// sender stores a connection's messages through one anonymous producer. It implements gateway.ProducerPort.
+//
+// STOMP has no credit. A message for which the producer has none waits here, and the socket is not read meanwhile.
+type sender struct {
+	c *conn
+	// gw is added with the first message, so that a client that only consumes uses no link for it.
+	gw     *gateway.Producer
+	credit uint32
+	sent   uint64
+	// waiting is the message that lacks credit, if its Receipt is set. waitingIn is its transaction, or nil.
+	waiting   gateway.Message
+	waitingIn *transaction
+
+	message jms.Message
+	stored  []byte
+}
+
+func (s *sender) onSend(r *request, f *stomp.Frame) (no *gateway.Refusal) {
+	c, text := s.c, f.Get("destination")
+	if text == "" {
+		return refusal(command.CondInvalid, "SEND needs the header destination")
+	}
+	to, no := c.resolve(text, f.Get("destination-type"))
+	switch {
+	case no != nil:
+		return no
+	case to.address == gateway.AddressOutcome:
+		return c.txs.onQuestion(r, f)
+	case to.queue != "" && (to.queue != to.address || to.routing == command.Multicast):
+		return refusal(command.CondNotImplemented, "sending to one subscription is not supported: send to its topic")
+	}
+	m := gateway.Message{Receipt: r}
+	if m.To, no = c.gw.Route(strings.Clone(to.address), to.routing); no != nil {
+		return no
+	}
+	m.To.DropIfGone = true // a requester that has left must not end its responder's connection
+	tx, no := c.txs.of(f)
+	if no == nil {
+		no = s.encode(&m, f, to)
+	}
+	if no == nil && s.gw == nil {
+		s.gw, no = c.session.AddProducer(gateway.ProducerOptions{Name: "stomp"}, s)
+	}
+	if no == nil {
+		s.waiting, s.waitingIn = m, tx
+		s.resume()
+	}
+	return no
+}
+
+// encode sets the payload of m, which stays valid until the next call.
+func (s *sender) encode(m *gateway.Message, f *stomp.Frame, to destination) *gateway.Refusal {
+	c, view := s.c, &s.message
+	if err := f.ToMessage(view, c.gw.Now().UnixMilli()); err != nil {
+		return invalid(err)
+	}
+	view.To = to.stored(view)
+	if s.sent++; view.MessageID == nil {
+		id := strconv.AppendUint(append(view.Scratch(), "ID:stomp-"...), uint64(c.gw.ID()), 16)
+		view.MessageID = view.Commit(strconv.AppendUint(append(id, '-'), s.sent, 10))
+	}
+	if text := f.Get("reply-to"); text != "" {
+		replyTo, no := c.resolve(text, "")
+		if no != nil || replyTo.queue != "" { // only its reader has to understand it
+			replyTo = destination{address: text}
+		} else if no = c.subs.awaitReplies(text, replyTo); no != nil {
+			return no
+		}
+		view.ReplyTo = replyTo.stored(view)
+	}
+	m.Payload = view.Append(s.stored[:0])
+	if view.Reset(); len(m.Payload) <= smallMessage {
+		s.stored = m.Payload
+	} else {
+		s.stored, m.Owned = nil, true
+	}
+	return nil
+}
+
+func (s *sender) starved() bool { return s.waiting.Receipt != nil && s.credit == 0 }
+
+// resume sends the waiting message if there is credit for it.
+func (s *sender) resume() {
+	m, tx := s.waiting, s.waitingIn
+	if m.Receipt == nil || s.credit == 0 || s.c.ending() {
+		return
+	}
+	s.waiting, s.waitingIn = gateway.Message{}, nil
+	if s.credit--; tx != nil {
+		tx.gw.Send(s.gw, m)
+	} else {
+		s.gw.Send(m)
+	}
+}
+
+func (*sender) Opened(*command.SenderOpened)  {}
+func (s *sender) Refused(no *gateway.Refusal) { s.Ended(no) }
+func (s *sender) Ended(no *gateway.Refusal)   { s.c.Closed(no, false) } // its sends get no answers any more
+func (s *sender) Credit() uint32              { return s.credit }
+func (s *sender) SetCredit(n uint32)          { s.credit = n }
+func (*sender) Unsettled() int                { return 0 } // output.full limits them
+func (*sender) Partial() (command.TxID, bool) { return command.TxID{}, false }
+
+func (*sender) Accepted(receipt any, _ *gateway.Tx) { receipt.(*request).ok() }
+
+func (*sender) Rejected(receipt any, tx *gateway.Tx, no *gateway.Refusal) {
+	r := receipt.(*request)
+	if tx != nil {
+		if cause, early := tx.RolledBack(); early {
+			r.counted, no = true, rolledBack(cause)
+		}
+	}
+	r.finish(no)
+}
