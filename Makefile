@@ -284,6 +284,7 @@ include test/lint/lint.mk
 include test/compat/compat.mk
 include test/console/console.mk
 include test/clients/clients.mk
+include test/stomp/stomp.mk
 include test/kubernetes/kubernetes.mk
 include test/long.mk
 include test/aliases.mk

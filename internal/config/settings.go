@@ -89,7 +89,7 @@ func (f *ServeFlags) listenerSettings() []Setting {
 		{
 			"sasl-plain", "false", Switch, &f.Plain,
 			"allow passwords in clear, over TLS or from this machine: SASL PLAIN, Open MQ's basic login, " +
-				"and the login of HornetQ and Artemis clients",
+				"and the login of STOMP, HornetQ and Artemis clients",
 		},
 	}
 }
@@ -171,7 +171,7 @@ func (f *ServeFlags) operationSettings() []Setting {
 			"is disconnected, 1s to 24h; raise it for clients that block while they work (default: 40s)"},
 		{"tx-idle-timeout", "", 0, &f.TxIdleTimeout, "`TIME` without an operation after which a transaction is rolled " +
 			"back, 100ms or more; an empty transaction never times out (default: 60s; for the clients of " +
-			"Artemis, HornetQ and Open MQ, 5m in XA and otherwise never)"},
+			"Artemis, HornetQ, Open MQ and STOMP, 5m in XA and otherwise never)"},
 		{
 			"tx-timeout", "", 0, &f.TxTimeout,
 			"`TIME` from its first operation after which a transaction is rolled back, 100ms or more (default: 15m)",

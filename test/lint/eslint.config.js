@@ -27,6 +27,7 @@ export default [
         ({ property, message: "Build elements with h() from lib/dom.js, so that text stays text." }))],
     },
   },
+  { files: ["stomp/**"], languageOptions: { globals: globals.node } },
   // Browser tests run in Node.js, and pass functions to the page.
   { files: ["tools/**"], languageOptions: { globals: { ...globals.node, ...globals.browser } } },
 ];

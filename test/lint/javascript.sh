@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Checks the console, its tests and these tools with ESLint, and their JSDoc types with tsc.
 # In the findings, web/ is internal/console/web, and tools/ has the files of test/console and test/lint.
+# stomp/ has those of examples/javascript and test/stomp.
 set -euo pipefail
 
 root=$(git rev-parse --show-toplevel)
@@ -12,6 +13,9 @@ cd "$work"
 cp -r "$root/internal/console/web" web
 mkdir tools
 cp "$root"/test/console/browser/*.js "$root"/test/lint/*.js tools/
+mkdir stomp
+cp "$root"/examples/javascript/{*.js,package.json} "$root"/test/stomp/*.js stomp/
+ln -s "$root/.cache/stomp/node_modules" stomp/
 node tools/api-types.js "$root/docs/openapi.json" >api.d.ts
 
 status=0
@@ -21,5 +25,6 @@ check_types() {
 }
 check_types web/main.js web/demo/main.js
 check_types --types node tools/*.js
-"$tools/node_modules/.bin/eslint" --config tools/eslint.config.js web tools || status=1
+check_types --types node stomp/*.js
+"$tools/node_modules/.bin/eslint" --config tools/eslint.config.js web tools stomp || status=1
 exit $status

@@ -11,14 +11,14 @@ import (
 )
 
 // AddMessage adds the headers of m to a MESSAGE frame, and sets its body, which may alias that of m. The caller has
-// added the headers of the delivery, and reply-to. Only text goes without content-length.
+// added the headers of the delivery, and reply-to.
 func (f *Frame) AddMessage(m *jms.Message) {
 	contentType := string(m.ContentType)
 	if f.Body = m.Body; m.Type == jms.BodyMap || m.Type == jms.BodyStream {
 		f.Body, contentType = itemsAsJSON(m), "application/json"
 	}
-	if m.Type != jms.BodyText {
-		f.Add(contentLength, strconv.Itoa(len(f.Body)))
+	if f.Add(contentLength, strconv.Itoa(len(f.Body))); m.Type == jms.BodyText {
+		f.Add("amq-msg-type", "text")
 	}
 	f.Add("content-type", contentType)
 	f.Add(messageID, textOf(m.MessageID))
