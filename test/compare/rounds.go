@@ -13,8 +13,8 @@ import (
 	"github.com/oncemq/oncemq/internal/cli/bench"
 )
 
-// vendors are the rows that use the client of Artemis or Open MQ. The part "clients" measures them.
-var vendors = []string{oursCore, pairCore, oursOpenMQ, openMQ}
+// vendors are the rows that use the client of Artemis or Open MQ, or STOMP. The part "clients" measures them.
+var vendors = []string{oursCore, pairCore, oursOpenMQ, openMQ, oursSTOMP, pairSTOMP}
 
 // compare measures the workloads, with Go clients and Qpid JMS.
 func (r *results) compare() {
@@ -36,14 +36,14 @@ func (r *results) compareFailovers() {
 	}
 }
 
-// compareClients measures the workloads with the clients of Artemis and Open MQ.
+// compareClients measures the workloads with the clients of Artemis and Open MQ, and with STOMP.
 func (r *results) compareClients() {
 	o, brokers := r.start("clients", workloads, true)
 	defer stopAll(o, brokers)
 	for round := -*warm; round < *rounds; round++ {
 		r.round(round, workloads, brokers)
 	}
-	r.profileWorkloads(o, oursCore, oursOpenMQ)
+	r.profileWorkloads(o, oursCore, oursOpenMQ, oursSTOMP)
 }
 
 // compareSteady measures the steady workloads. The JVMs first get a short run that is not counted.
@@ -62,7 +62,7 @@ func (r *results) compareSteady() {
 func (r *results) start(part string, works []workload, vendorClients bool) (*cluster, map[string]broker) {
 	o := startOurs(3)
 	starters := peerStarters()
-	for _, name := range []string{ours, oursJMS, ownLog, oursCore, oursOpenMQ} {
+	for _, name := range []string{ours, oursJMS, ownLog, oursCore, oursOpenMQ, oursSTOMP} {
 		starters[name] = func() broker { return o }
 	}
 	brokers := map[string]broker{}
@@ -99,7 +99,7 @@ func peerStarters() map[string]func() broker {
 	rabbits := sync.OnceValue(func() broker { return startRabbit() })
 	kafkas := sync.OnceValue(startKafka)
 	return map[string]func() broker{
-		pair: pairs, pairCore: pairs, rabbit: rabbits, rabbitJMS: rabbits,
+		pair: pairs, pairCore: pairs, pairSTOMP: pairs, rabbit: rabbits, rabbitJMS: rabbits,
 		singleArtemis: sync.OnceValue(func() broker { return startArtemis(1) }),
 		stream:        sync.OnceValue(func() broker { return startNATS() }),
 		openMQ:        sync.OnceValue(func() broker { return startOpenMQ() }),
@@ -134,13 +134,14 @@ func stopAll(o *cluster, brokers map[string]broker) {
 // warm up the JVMs.
 func (r *results) round(round int, works []workload, brokers map[string]broker) {
 	for _, w := range works {
-		names := append(slices.Clone(w.on), former+ours, former+oursJMS, former+oursCore, former+oursOpenMQ)
+		names := append(slices.Clone(w.on), former+ours, former+oursJMS, former+oursCore, former+oursOpenMQ,
+			former+oursSTOMP)
 		if round%2 != 0 {
 			slices.Reverse(names)
 		}
 		for _, name := range names {
 			cold := javaClient(name) != "" && (!strings.HasPrefix(name, ours) || round == -1) ||
-				strings.HasPrefix(name, kafkaLazy)
+				strings.HasPrefix(name, kafkaLazy) || name == pairSTOMP
 			if !w.wants(strings.TrimPrefix(name, former)) || brokers[name] == nil || round < 0 && !cold {
 				continue
 			}

@@ -41,7 +41,7 @@ var targets = slices.Concat([]target{
 	{"W8", "worst gap", ours, rabbit, 1},
 	{"W8tx", "gap", oursJMS, pair, .25},
 	{"W8tx", "worst gap", oursJMS, pair, .25},
-}, aheadOf(ours, rabbit), aheadOf(oursJMS, rabbitJMS), aheadOf(ours, kafkaSynced))
+}, aheadOf(ours, rabbit), aheadOf(oursJMS, rabbitJMS), aheadOf(ours, kafkaSynced), aheadOf(oursSTOMP, pairSTOMP))
 
 // aheadOf returns targets for being ahead of a broker in each main workload. A target is not judged if the
 // broker does not run its workload.
@@ -92,7 +92,7 @@ func (r *results) targets() string {
 func (r *results) compareBuilds() string {
 	text := heading("workload", "of", "now", "divided by before")
 	for _, w := range allWorkloads() {
-		for _, name := range []string{ours, oursJMS, oursCore, oursOpenMQ} {
+		for _, name := range []string{ours, oursJMS, oursCore, oursOpenMQ, oursSTOMP} {
 			now, then := r.Runs[w.id][name], r.Runs[w.id][former+name]
 			for figure := range strings.FieldsSeq(shown[w.kind()] + " CPU client") {
 				if len(then) > 0 {

@@ -118,6 +118,9 @@ func (t *trial) do(w workload, name string) bench.Result {
 	if library := javaClient(name); library != "" {
 		return t.jms(library, w.kind())
 	}
+	if strings.HasSuffix(name, ", STOMP") {
+		t.broker = overSTOMP{t.broker}
+	}
 	if name == ownLog {
 		if t.Admin = []string{t.broker.(*cluster).leader().Admin}; w.kind() == "W5" {
 			t.Outstanding = w.sessions

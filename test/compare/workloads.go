@@ -23,6 +23,8 @@ const (
 	pairCore    = "Artemis pair, Artemis client"
 	oursOpenMQ  = "OncemQ, Open MQ client"
 	openMQ      = "Open MQ, Open MQ client"
+	oursSTOMP   = "OncemQ, STOMP"
+	pairSTOMP   = "Artemis pair, STOMP"
 
 	former = "former " // prefix for an OncemQ row that runs the -before binary
 )
@@ -47,17 +49,23 @@ var workloads = []workload{
 	{
 		"W1", "single send", "One sender waits for each confirmation before it sends the next message.",
 		1,
-		[]string{kafkaLazy, kafkaSynced, ours, rabbit, rabbitJMS, oursJMS, pair, oursCore, pairCore},
+		[]string{kafkaLazy, kafkaSynced, ours, rabbit, rabbitJMS, oursJMS, pair, oursCore, pairCore, oursSTOMP, pairSTOMP},
 	},
 	{
 		"W2", "pipelined sends", "Sixteen senders keep 64 messages in flight each.",
 		16,
-		[]string{kafkaLazy, kafkaSynced, ownLog, ours, stream, rabbit, rabbitJMS, oursJMS, pair, oursCore, pairCore},
+		[]string{
+			kafkaLazy, kafkaSynced, ownLog, ours, stream, rabbit, rabbitJMS, oursJMS, pair, oursCore, pairCore,
+			oursSTOMP, pairSTOMP,
+		},
 	},
 	{
 		"W3", "transactions", "Sixteen sessions commit transactions of 10 sends. An operation is one transaction.",
 		16,
-		[]string{kafkaLazy, kafkaSynced, rabbit, stream, ours, pair, oursJMS, oursCore, pairCore, oursOpenMQ, openMQ},
+		[]string{
+			kafkaLazy, kafkaSynced, rabbit, stream, ours, pair, oursJMS, oursCore, pairCore, oursOpenMQ, openMQ,
+			oursSTOMP, pairSTOMP,
+		},
 	},
 	{
 		"W4", "draining a queue", "Sixteen consumers empty a queue that was filled beforehand.",
