@@ -12,7 +12,7 @@ import (
 )
 
 // overSTOMP reaches a broker's usual port with one STOMP client, whichever broker it is.
-type overSTOMP struct{ broker }
+type overSTOMP struct{}
 
 func (overSTOMP) dial(urls []string, queue string) client {
 	_, address, _ := strings.Cut(urls[0], "://")

@@ -61,6 +61,7 @@ type trial struct {
 	bench.Config
 	ctx     context.Context
 	broker  broker
+	dialer  dialer // the broker's own, unless the row has another client
 	urls    []string
 	clients []client
 	span    *span
@@ -102,7 +103,10 @@ func runTrial(b broker, name string, do func(*trial) bench.Result) run {
 }
 
 func (t *trial) dial() client {
-	t.clients = append(t.clients, t.broker.(dialer).dial(t.urls, t.Queue))
+	if t.dialer == nil {
+		t.dialer = t.broker.(dialer)
+	}
+	t.clients = append(t.clients, t.dialer.dial(t.urls, t.Queue))
 	return t.clients[len(t.clients)-1]
 }
 
@@ -119,7 +123,7 @@ func (t *trial) do(w workload, name string) bench.Result {
 		return t.jms(library, w.kind())
 	}
 	if strings.HasSuffix(name, ", STOMP") {
-		t.broker = overSTOMP{t.broker}
+		t.dialer = overSTOMP{}
 	}
 	if name == ownLog {
 		if t.Admin = []string{t.broker.(*cluster).leader().Admin}; w.kind() == "W5" {

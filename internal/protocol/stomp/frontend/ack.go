@@ -101,12 +101,12 @@ func (t *subscriptions) onAck(r *request, f *stomp.Frame) *gateway.Refusal {
 		return refusal(command.CondIllegalState, "the subscription %q has ack:auto, so its messages are consumed when "+
 			"they are sent: subscribe with ack:client-individual", k.id)
 	case taken == nil:
-		return notHeld(text)
+		return notHeld(id)
 	case tx != nil && !mutant.On(mutant.AckOutsideTransaction):
 		tx.settle(k, taken, outcome)
 		r.ok()
 	default:
-		t.settling = append(t.settling, settlement{r, text, len(taken)})
+		t.settling = append(t.settling, settlement{r, id, len(taken)})
 		_ = k.gw.Settle(taken.deliveries(), outcome, false) // only annotations can be refused
 	}
 	return nil
@@ -128,7 +128,7 @@ func (t *subscriptions) take(id deliveryID) (*subscription, run) {
 	return k, t.c.txs.takeCovered(k, id.number)
 }
 
-func notHeld(id string) *gateway.Refusal {
+func notHeld(id deliveryID) *gateway.Refusal {
 	return refusal(command.CondIllegalState, "the message %s is not this connection's to acknowledge: an earlier ACK or "+
 		"NACK covered it, or it went back to its queue in an ABORT, an UNSUBSCRIBE, a time-out or a reconnect", id)
 }
@@ -136,7 +136,7 @@ func notHeld(id string) *gateway.Refusal {
 // settlement is an ACK or NACK outside a transaction, and the number of its deliveries that are not resolved yet.
 type settlement struct {
 	r    *request
-	id   string
+	id   deliveryID
 	left int
 }
 
