@@ -158,7 +158,8 @@ func TestRecordingIsWhatArtemisDoes(t *testing.T) {
 
 func TestJavaScriptPageOpensWithTheWorker(t *testing.T) {
 	worker := string(must(os.ReadFile("../../examples/javascript/worker.js")))
-	if page := string(must(os.ReadFile("../../docs/clients/javascript.md"))); !strings.Contains(page,
+	page := string(must(os.ReadFile("../../docs/clients/javascript.md")))
+	if !strings.Contains(page,
 		"```js\n"+worker+"```") {
 		t.Error("docs/clients/javascript.md does not show examples/javascript/worker.js")
 	}

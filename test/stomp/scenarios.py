@@ -111,7 +111,7 @@ for version, kind in {"1.0": stomp.Connection10, "1.1": stomp.Connection11, "1.2
         return m.body.decode(), m.headers["colour"], m.headers["destination"] == q, remaining(q)
 
     if version != "1.0":
-        SCENARIOS[f"escapes in {version}"] = lambda q, t, kind=kind: picked(echo(q, client=Client(kind), a="\\n:\n"), "a")
+        SCENARIOS[f"escapes in {version}"] = lambda q, t, k=kind: picked(echo(q, client=Client(k), a="\\n:\n"), "a")
 
 SCENARIOS |= {
     "WebSocket": lambda q, t: echo(q, client=Client(stomp.WSConnection, WEB)).body,

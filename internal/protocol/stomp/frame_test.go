@@ -122,7 +122,8 @@ func FuzzReader(f *testing.F) {
 	f.Fuzz(func(t *testing.T, stream []byte, version, piece byte) {
 		v := Version(version % 3)
 		frames, err := readAll(v, stream, len(stream)+1)
-		if cut, cutErr := readAll(v, stream, int(piece)+1); !reflect.DeepEqual(frames, cut) ||
+		cut, cutErr := readAll(v, stream, int(piece)+1)
+		if !reflect.DeepEqual(frames, cut) ||
 			(err == nil) != (cutErr == nil) {
 			t.Fatalf("whole: %q, %v; in pieces: %q, %v", frames, err, cut, cutErr)
 		}

@@ -25,7 +25,7 @@ const (
 // they come from the requested host or from one in origins. An origin is a host, with a port unless that is the
 // scheme's default, or a pattern such as *.example.org.
 //
-// The client must offer one of the subprotocols, by default Subprotocol. The empty one admits a client that offers none.
+// The client must offer one of the subprotocols, by default Subprotocol. "" admits a client that offers none.
 //
 // On success the Conn owns the socket. An error wraps ErrHandshake and has been reported to the client, and the
 // caller must then close the socket.

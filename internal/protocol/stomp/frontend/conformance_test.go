@@ -88,7 +88,8 @@ func (d *driver) Browse(queue string) (texts []string, err error) {
 
 func (d *driver) Received() (all []gatewaytest.Message) {
 	for _, f := range d.take() {
-		all = append(all, gatewaytest.Message{Text: string(f.Body), Redelivered: f.Get("JMSXDeliveryCount") != "1", Handle: f})
+		failed := f.Get("JMSXDeliveryCount") != "1"
+		all = append(all, gatewaytest.Message{Text: string(f.Body), Redelivered: failed, Handle: f})
 	}
 	return all
 }

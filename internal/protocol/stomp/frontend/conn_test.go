@@ -69,7 +69,8 @@ func TestMistakesGetAnErrorThatNamesThem(t *testing.T) {
 
 func TestClusterBelowLevel4RefusesWithAnError(t *testing.T) {
 	b := gatewaytest.NewBrokerAt(t, adapter, command.ProtocolSTOMP, command.Level3)
-	if c, err := dial(b.Connect(gateway.Anonymous)); !strings.Contains(fmt.Sprint(err), "needs feature level 4") || !c.closed {
+	c, err := dial(b.Connect(gateway.Anonymous))
+	if !strings.Contains(fmt.Sprint(err), "needs feature level 4") || !c.closed {
 		t.Errorf("got %v", err)
 	}
 }
@@ -136,7 +137,7 @@ func TestSharedSubscriptionDividesItsMessages(t *testing.T) {
 	}
 	first.fill("/topic/t.a", "1", "2")
 	if got := append(first.take(), second.take()...); len(got) != 2 || got[0].Get("destination") != "/topic/t.a" {
-		t.Errorf("got %q", got)
+		t.Errorf("got %v", got)
 	}
 }
 
