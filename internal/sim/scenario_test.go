@@ -31,7 +31,9 @@ type scenario struct {
 
 // scenarios returns all scenarios, which testdata/README.md lists too.
 func scenarios() []scenario {
-	return slices.Concat(identityScenarios(), transactionScenarios(), deliveryScenarios(), addressScenarios(), logScenarios(), snapshotScenarios(), clusterScenarios())
+	return slices.Concat(identityScenarios(), transactionScenarios(), deliveryScenarios(), addressScenarios(),
+		logScenarios(), snapshotScenarios(), clusterScenarios(),
+		earlyCommitScenarios())
 }
 
 // stage is a scenario's simulation. It has three nodes: n1 is the leader, n2 is the gateway node that clients

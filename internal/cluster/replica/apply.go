@@ -143,7 +143,7 @@ func (a *applier) step(jobs []applyJob) error {
 		job := &jobs[i]
 		switch job.kind {
 		case jobBarrier:
-			a.barriers = append(a.barriers, *job)
+			a.addBarrier(job)
 		case jobStaleRead:
 			job.waiters[0].done(true)
 		case jobBrowse:
@@ -386,6 +386,14 @@ func (a *applier) endEpoch(reason string) {
 	a.proposals.end()
 	a.requests.endAll()
 	a.mailbox.EpochEnded(reason)
+}
+
+// addBarrier queues an answered barrier. It was sent after the queued ones, so its index is enough for them too.
+func (a *applier) addBarrier(job *applyJob) {
+	for i := 0; job.index > 0 && i < len(a.barriers); i++ {
+		a.barriers[i].index = min(a.barriers[i].index, job.index)
+	}
+	a.barriers = append(a.barriers, *job)
 }
 
 // releaseBarriers answers the waiters of every barrier whose index is applied. A failed barrier has index 0, so

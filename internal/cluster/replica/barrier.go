@@ -2,14 +2,15 @@ package replica
 
 import (
 	"encoding/binary"
+	"slices"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
 // A read barrier is Raft's ReadIndex: the leader checks with a majority that it still leads, and returns its
-// commit index. A node that has applied up to that index has seen everything that was committed before it
-// asked.
+// commit index, or the index of its last early notice if that is higher (see early_commit.go). A node that has applied
+// up to that index has seen everything that was committed before it asked.
 //
 // A successful barrier also gives the node a lease, which allows it to write deliveries to its clients for a
 // short time. A node that is cut off or paused loses its lease before the leader ends its epoch, the period in
@@ -41,6 +42,8 @@ type barriers struct {
 	// newLeader is set if a leader has become known since the last barrier was sent. That leader has not seen
 	// the unanswered barriers, so another barrier is sent at once.
 	newLeader bool
+	// index is the last answer, and term is the term in which its barrier was sent.
+	index, term uint64
 
 	wanted      bool          // the node needs a lease, because it has clients
 	wantedSince time.Duration // when the need began, or when the lease was last renewed
@@ -61,6 +64,8 @@ type sentBarrier struct {
 	seq     uint64
 	at      time.Duration
 	waiters []waiter
+	term    uint64
+	floor   uint64 // the barrierFloor when a leader sent it to itself
 }
 
 // Owes reports whether the state has put off work that may still deliver waiting messages to consumers that
@@ -90,12 +95,12 @@ func (b *barriers) lastSent() (at time.Duration, open bool) {
 	return b.sent[len(b.sent)-1].at, true
 }
 
-// due reports whether a barrier should be sent now.
-func (b *barriers) due(now time.Duration) bool {
+// due reports whether a barrier should be sent now. needed asks for one even if nobody waits and the lease is fresh.
+func (b *barriers) due(now time.Duration, needed bool) bool {
 	if at, open := b.lastSent(); open {
 		return b.newLeader || now >= at+barrierRetry
 	}
-	return len(b.waiters) > 0 || b.wanted && now >= b.lease-leaseLength+leaseRenew
+	return needed || len(b.waiters) > 0 || b.wanted && now >= b.lease-leaseLength+leaseRenew
 }
 
 // wake returns when the next retry or lease renewal is due, or 0 if none is. An overdue renewal gives at least
@@ -114,11 +119,17 @@ func (b *barriers) wake() time.Duration {
 func (c *consensus) barrierTimer() {
 	b := &c.barriers
 	b.expire(c)
-	if !b.due(c.now) || c.commitIndexStale() {
+	// An index from an earlier leader may be beyond the end of the new leader's log. Only a new answer can tell.
+	doubtful := c.lead != 0 && b.term < c.term && max(b.index, c.lag.known) > c.commit
+	if !b.due(c.now, doubtful) || c.commitIndexStale() {
 		return
 	}
 	b.seq++
-	b.sent = append(b.sent, sentBarrier{b.seq, c.now, b.waiters})
+	sent := sentBarrier{seq: b.seq, at: c.now, waiters: b.waiters, term: c.term}
+	if c.isLeader() {
+		sent.floor = c.barrierFloor()
+	}
+	b.sent = append(b.sent, sent)
 	b.waiters, b.newLeader = nil, false
 	var ctx [8]byte
 	binary.LittleEndian.PutUint64(ctx[:], b.seq)
@@ -163,24 +174,30 @@ func (b *barriers) expire(c *consensus) {
 
 // barrierAnswered handles Raft's answer to barrier seq: every entry that was committed when it was sent is at
 // or below index. The answer also serves the waiters of all earlier barriers.
+//
+// The entry at index may be uncommitted, and can be lost with its leader. An idle cluster would then never reach that
+// index, so each answer replaces the higher ones before it.
 func (c *consensus) barrierAnswered(seq, index uint64) {
 	b := &c.barriers
 	c.heardMajority(seq)
-	// a heartbeat's commit index stops at the end of this node's log, but this index does not
-	c.lag.known = max(c.lag.known, index)
-	for len(b.sent) > 0 && b.sent[0].seq <= seq {
-		s := b.sent[0]
-		b.sent = b.sent[1:]
-		if s.seq == seq {
-			if s.at >= b.lease {
-				b.leaseIndex = index
-			}
-			b.lease = s.at + leaseLength
-			b.wantedSince, b.noLeaseYet = c.now, false
+	if at := slices.IndexFunc(b.sent, func(s sentBarrier) bool { return s.seq == seq }); at >= 0 {
+		s := b.sent[at]
+		// A heartbeat's commit index stops at the end of this node's log, but this index does not.
+		c.lag.answered(max(index, c.commit), b.term < s.term)
+		index = max(index, s.floor)
+		if b.leaseIndex = min(b.leaseIndex, index); s.at >= b.lease {
+			b.leaseIndex = index
 		}
-		if len(s.waiters) > 0 {
-			c.out.applies = append(c.out.applies, applyJob{kind: jobBarrier, index: index, waiters: s.waiters})
+		b.lease = s.at + leaseLength
+		b.wantedSince, b.noLeaseYet = c.now, false
+		var waiters []waiter
+		for i := range at + 1 {
+			waiters = append(waiters, b.sent[i].waiters...)
 		}
+		if len(waiters) > 0 || index < b.index {
+			c.out.applies = append(c.out.applies, applyJob{kind: jobBarrier, index: index, waiters: waiters})
+		}
+		b.sent, b.index, b.term = b.sent[at+1:], index, s.term
 	}
 	c.barrierTimer()
 }

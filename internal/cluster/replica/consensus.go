@@ -73,6 +73,7 @@ type consensus struct {
 	sender          sender
 	barriers        barriers
 	notices         notices
+	early           earlyCommit
 	epochs          epochs
 	failover        failover
 	lag             lagMeter
@@ -237,6 +238,7 @@ func (c *consensus) step(now time.Duration, wall int64, events []event) (wake ti
 		c.sendRecords() // ready may have revealed a new leader, which needs the records again
 		c.pack()        // a commit may have made room for another entry in flight
 	}
+	c.sendEarlyNotices()
 	c.out.sends = c.notices.due(c.out.sends, now, ticks || c.transferring())
 	return c.wake()
 }
@@ -282,6 +284,9 @@ func (c *consensus) handle(e *event) {
 			return
 		}
 		for _, m := range e.messages {
+			if m.GetType() == pb.MsgAppResp && c.isLeader() && m.GetTerm() == c.term {
+				c.packer.onSynced(m.GetIndex(), c.now) // a leader acknowledges its own entries to itself
+			}
 			_ = c.node.Step(m)
 		}
 	case evRecords:

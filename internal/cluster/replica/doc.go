@@ -39,6 +39,7 @@
 // The other files add rules to these steps:
 //
 //   - Fencing: epoch.go and barrier.go.
+//   - Telling followers of commits: notice.go and early_commit.go.
 //   - Elections and leadership: failover.go, leadership.go, stall.go and learn.go.
 //   - Membership: bootstrap.go, member.go and configuration.go.
 //   - Lagging nodes: snapshot.go and fetch.go.

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3"
@@ -213,6 +214,15 @@ const lagSampleEvery = 100 * time.Millisecond
 func (l *lagMeter) committed(index uint64, kind pb.MessageType, _ time.Duration) {
 	if kind == pb.MsgApp || kind == pb.MsgHeartbeat {
 		l.known = max(l.known, index)
+	}
+}
+
+// answered records the index of a read barrier. If it is the first of a new term, it replaces any higher index,
+// because the entries of an earlier leader's early notice may be lost.
+func (l *lagMeter) answered(index uint64, newTerm bool) {
+	if l.known = max(l.known, index); newTerm {
+		l.known = index
+		l.samples = slices.DeleteFunc(l.samples, func(s lagSample) bool { return s.index > index })
 	}
 }
 

@@ -17,7 +17,7 @@ const (
 	// maxInflightMessages and maxInflightBytes limit the unacknowledged appends to one peer.
 	maxInflightMessages = 256
 	maxInflightBytes    = 8 << 20
-	// maxUncommittedBytes is Raft's own limit on uncommitted proposals. Limits.EntriesInFlight keeps the leader
+	// maxUncommittedBytes is Raft's own limit on uncommitted proposals. Limits.BytesInFlight keeps the leader
 	// far below it.
 	maxUncommittedBytes = 64 << 20
 	// maxApplyingBytes limits the committed entries that Raft queues for the apply step.

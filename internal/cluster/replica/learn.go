@@ -22,14 +22,18 @@ import (
 // learnedCommit identifies an entry that another node has reported as committed.
 type learnedCommit struct{ index, term uint64 }
 
-// shareCommit sends this node's commit index to the sender of m, if m is a vote request. The index travels in a
+// shareCommit sends this node's applied index to the sender of m, if m is a vote request. The index travels in a
 // note, a message outside Raft, with the entry's term in Number. Raft answers the vote request separately.
+//
+// Raft's commit index would not do. Its entry may not be on this node's disk yet, where an overwritten one can still
+// have that index, and after an early notice it is not committed until it is.
 func (c *consensus) shareCommit(m *pb.Message) {
-	if t := m.GetType(); t != pb.MsgPreVote && t != pb.MsgVote || !c.safety || c.commit == 0 {
+	index := c.progress.index
+	if t := m.GetType(); t != pb.MsgPreVote && t != pb.MsgVote || !c.safety || index == 0 {
 		return
 	}
-	if term, err := c.storage.Term(c.commit); err == nil {
-		c.out.notes = append(c.out.notes, outNote{m.GetFrom(), peer.Note{Kind: peer.NoteCommit, Index: c.commit, Number: term}})
+	if term, err := c.storage.Term(index); err == nil {
+		c.out.notes = append(c.out.notes, outNote{m.GetFrom(), peer.Note{Kind: peer.NoteCommit, Index: index, Number: term}})
 	}
 }
 

@@ -29,6 +29,7 @@ type notices struct {
 type follower struct {
 	id         uint64
 	commit     uint64      // the commit index of the last append that was sent or held
+	early      uint64      // the commit index of the last early notice (see early_commit.go)
 	held       *pb.Message // the notice that is held back, or nil
 	eagerUntil time.Duration
 }
@@ -41,7 +42,7 @@ type ack struct{ to, term, index uint64 }
 func (n *notices) reset(now time.Duration) {
 	n.allUntil, n.acked = now+eagerFor, ack{}
 	for i := range n.followers {
-		n.followers[i].commit = 0
+		n.followers[i].commit, n.followers[i].early = 0, 0
 	}
 }
 
@@ -72,6 +73,15 @@ func (n *notices) markEager(id uint64, now time.Duration) {
 	}
 }
 
+func (n *notices) eager(f *follower, now time.Duration) bool {
+	return now < max(f.eagerUntil, n.allUntil)
+}
+
+// awaited reports whether an eager follower has had no early notice of index yet.
+func (n *notices) awaited(index uint64, now time.Duration) bool {
+	return slices.ContainsFunc(n.followers, func(f follower) bool { return f.early < index && n.eager(&f, now) })
+}
+
 // hold inspects an outgoing append. If it is a notice, hold keeps it for due and returns true. Any append
 // replaces the notice held before, because it carries at least the same commit index. An empty append without a
 // new commit index is Raft's probe of the follower's log, and is not held.
@@ -88,11 +98,11 @@ func (n *notices) hold(m *pb.Message) bool {
 	return f.held != nil
 }
 
-// due appends to sends the held notices of eager followers, or of all followers if all is set. The caller sets
-// all on every Raft tick, because Raft may be waiting for the answer to a notice before it sends more entries.
+// due appends to sends the held notices that are news to an eager follower, or all of them if all is set. The caller
+// sets all on every Raft tick, because Raft may be waiting for the answer to a notice before it sends more entries.
 func (n *notices) due(sends []*pb.Message, now time.Duration, all bool) []*pb.Message {
 	for i := range n.followers {
-		if f := &n.followers[i]; f.held != nil && (all || now < max(f.eagerUntil, n.allUntil)) {
+		if f := &n.followers[i]; f.held != nil && (all || n.eager(f, now) && f.held.GetCommit() > f.early) {
 			sends, f.held = append(sends, f.held), nil
 		}
 	}

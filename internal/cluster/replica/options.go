@@ -108,8 +108,9 @@ type Limits struct {
 	// EntryBytes is the maximum size of an entry, unless it holds a single larger record (one node's batch of
 	// commands). The default is 256 KiB.
 	EntryBytes int
-	// EntriesInFlight is how many uncommitted entries the leader may have. The default is 4.
-	EntriesInFlight int
+	// EntriesInFlight is how many uncommitted entries the leader may have, by default 64. BytesInFlight is the size
+	// from which it adds no more, by default that of four full entries.
+	EntriesInFlight, BytesInFlight int
 	// ApplyBehindBytes is how many bytes the leader may have proposed and not applied before it stops
 	// proposing. The default is 4 MiB.
 	ApplyBehindBytes int
@@ -171,7 +172,8 @@ func (l Limits) withDefaults() Limits {
 	l.LogFlushBytes = cmp.Or(l.LogFlushBytes, 256<<20)
 	l.SegmentBytes = cmp.Or(l.SegmentBytes, maxSegmentBytes)
 	l.EntryBytes = cmp.Or(l.EntryBytes, 256<<10)
-	l.EntriesInFlight = cmp.Or(l.EntriesInFlight, 4)
+	l.EntriesInFlight = cmp.Or(l.EntriesInFlight, 64)
+	l.BytesInFlight = cmp.Or(l.BytesInFlight, 4*l.EntryBytes)
 	l.ApplyBehindBytes = cmp.Or(l.ApplyBehindBytes, 4<<20)
 	l.PeerQueueBytes = cmp.Or(l.PeerQueueBytes, 16<<20)
 	return l

@@ -22,10 +22,12 @@ type packer struct {
 	held   []byte            // an entry that Raft has refused, to be proposed again
 	spare  []byte            // the last entry's buffer, which is reusable because Raft copies proposals
 
-	window    []proposal // entries that are proposed and not yet applied, by index
-	unindexed int        // the number of proposed entries that Raft has not given an index yet
-	commit    uint64
-	bytes     int // the total size of window
+	window []proposal // entries that are proposed and not yet applied, by index
+	// the number and size of the proposed entries that Raft has not given an index yet
+	unindexed, unindexedBytes int
+	commit                    uint64
+	synced                    uint64 // the last index of this term that is on the leader's own disk
+	bytes                     int    // the total size of window
 
 	// gathering is set while a small entry is held back so that more records can join it, at most until
 	// gatherUntil.
@@ -62,6 +64,7 @@ func (p *queuedRecord) size() int {
 type proposal struct {
 	index uint64
 	bytes int
+	at    time.Duration
 }
 
 func newPacker() *packer {
@@ -113,13 +116,19 @@ func (p *packer) receive(from, id uint64, data []byte) error {
 	return nil
 }
 
-// inFlight returns how many entries are proposed and not yet committed.
-func (p *packer) inFlight() int {
-	n := p.unindexed
+// inFlight returns how many entries are proposed and not yet committed, and their size.
+func (p *packer) inFlight() (entries, bytes int) {
+	entries, bytes = p.unindexed, p.unindexedBytes
 	for i := len(p.window) - 1; i >= 0 && p.window[i].index > p.commit; i-- {
-		n++
+		entries, bytes = entries+1, bytes+p.window[i].bytes
 	}
-	return n
+	return entries, bytes
+}
+
+// full reports whether the leader must wait before it proposes another entry.
+func (p *packer) full(l *Limits) bool {
+	entries, bytes := p.inFlight()
+	return entries >= l.EntriesInFlight || bytes >= l.BytesInFlight || p.bytes >= l.ApplyBehindBytes
 }
 
 // idle reports whether this replica has applied every entry that it proposed.
@@ -197,17 +206,24 @@ func (p *packer) nextStream() (due *stream) {
 
 // gatherFor is the longest that a small entry waits for more records while an earlier entry is uncommitted.
 // Waiting pays, because each entry costs every node an fsync and several network calls, and the disks are busy
-// with the earlier entry anyway. But if it waited until that entry commits, a slow network would have only one
-// entry in flight.
+// with the earlier entry anyway.
 const gatherFor = 5 * time.Millisecond
 
-// pack proposes entries while records are queued. It stops when Limits.EntriesInFlight entries are uncommitted,
-// or Limits.ApplyBehindBytes are unapplied.
+// onSynced records that the leader's own disk has the entries up to index. If that is all of them, a small entry waits
+// only as long again as that write took, which gives the followers' disks the same time. The rest of the time until
+// the commit is the network's, and waiting for it would add a part of a round trip.
+func (p *packer) onSynced(index uint64, now time.Duration) {
+	p.synced = max(p.synced, index)
+	if n := len(p.window); n > 0 && p.window[n-1].index == index && p.unindexed == 0 {
+		p.gatherUntil = min(p.gatherUntil, now+(now-p.window[n-1].at))
+	}
+}
+
+// pack proposes entries while records are queued, until too much is uncommitted or unapplied.
 func (c *consensus) pack() {
 	p := c.packer
 	p.gathering = false
-	for c.isLeader() && !c.transferring() && p.inFlight() < c.limits.EntriesInFlight &&
-		p.bytes < c.limits.ApplyBehindBytes {
+	for c.isLeader() && !c.transferring() && !p.full(&c.limits) {
 		entry := p.held
 		if entry == nil {
 			waiting := p.waiting(c.limits.EntryBytes)
@@ -215,7 +231,8 @@ func (c *consensus) pack() {
 				return
 			}
 			small := waiting < c.limits.EntryBytes/2
-			if p.gathering = small && c.safety && p.inFlight() > 0 && c.now < p.gatherUntil; p.gathering {
+			uncommitted, _ := p.inFlight()
+			if p.gathering = small && c.safety && uncommitted > 0 && c.now < p.gatherUntil; p.gathering {
 				return
 			}
 			entry = p.next(c.limits.EntryBytes, c.clock.nextHeader(c.now, c.wall))
@@ -230,14 +247,15 @@ func (c *consensus) pack() {
 			return
 		}
 		p.held, p.spare = nil, entry
-		p.unindexed++
+		p.unindexed, p.unindexedBytes = p.unindexed+1, p.unindexedBytes+len(entry)
 		p.gatherUntil = c.now + gatherFor
 	}
 }
 
 // appended adds an entry that Raft has put into this leader's log to the window.
-func (p *packer) appended(index uint64, bytes int) {
-	p.window = append(p.window, proposal{index, bytes})
+func (p *packer) appended(index uint64, bytes int, now time.Duration) {
+	p.window = append(p.window, proposal{index, bytes, now})
+	p.unindexed, p.unindexedBytes = max(0, p.unindexed-1), max(0, p.unindexedBytes-bytes)
 	p.bytes += bytes
 }
 

@@ -95,6 +95,9 @@ func (c *consensus) trackEntries(entries []*pb.Entry) {
 		if c.termStart == 0 && c.isLeader() && e.GetTerm() == c.term {
 			c.termStart = e.GetIndex()
 		}
+		if e.GetType() != pb.EntryNormal {
+			c.early.lastChange = e.GetIndex()
+		}
 		if len(e.Data) == 0 || e.GetType() != pb.EntryNormal {
 			continue
 		}
@@ -102,8 +105,7 @@ func (c *consensus) trackEntries(entries []*pb.Entry) {
 			c.clock.observe(h)
 		}
 		if c.isLeader() && e.GetTerm() == c.term {
-			c.packer.appended(e.GetIndex(), len(e.Data))
-			c.packer.unindexed = max(0, c.packer.unindexed-1)
+			c.packer.appended(e.GetIndex(), len(e.Data), c.now)
 		}
 	}
 	if (!c.safety || mutant.On(mutant.EarlyApply)) && c.isLeader() {
@@ -118,6 +120,9 @@ func (c *consensus) trackEntries(entries []*pb.Entry) {
 func (c *consensus) send(m *pb.Message) {
 	if m.GetType() == pb.MsgReadIndexResp && c.withholdsLease(m.GetTo()) {
 		return // the node will ask again
+	}
+	if m.GetType() == pb.MsgReadIndexResp {
+		m.Index = new(max(m.GetIndex(), c.barrierFloor()))
 	}
 	if _, ended := c.epochs.proposedDown[m.GetTo()]; ended && m.GetType() == pb.MsgReadIndexResp {
 		// This leader has proposed to end the peer's epoch, and that entry may have been applied after Raft
@@ -184,7 +189,7 @@ func (c *consensus) elected() {
 	c.packer.reset()
 	c.clock.elected(c.now)
 	c.tickIndex, c.tickEntry = 0, 0
-	c.termStart = 0
+	c.termStart, c.early = 0, earlyCommit{}
 	c.planAt, c.changeAt, c.planCommit = 0, 0, math.MaxUint64
 	c.transferUntil = 0
 	c.epochs.elected(c.now)

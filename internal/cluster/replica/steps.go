@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 	"log/slog"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"sync/atomic"
@@ -126,7 +127,7 @@ func (s *steps) build(identity peer.Identity, rng *rand.Rand, stream uint64) err
 		dropEntry: s.opts.testDrop,
 	}
 	if s.opts.SafetyOff {
-		c.limits.EntriesInFlight = 1 << 20
+		c.limits.EntriesInFlight, c.limits.BytesInFlight = math.MaxInt, math.MaxInt
 	}
 	c.announcement = command.Announcement{Level: command.Level, Name: s.opts.Name, Addresses: s.opts.Addresses}
 	s.offers.log = s.log

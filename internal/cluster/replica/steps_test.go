@@ -278,8 +278,8 @@ func TestUptimeIsWrittenWhileATimerIsPending(t *testing.T) {
 func TestOneTickAtATime(t *testing.T) {
 	c := &consensus{role: raft.StateLeader, packer: packerOf(1), housekeepAt: time.Hour}
 	p := c.packer
-	p.appended(6, 10)
-	p.appended(7, 10)
+	p.appended(6, 10, 0)
+	p.appended(7, 10, 0)
 	step := func(applied uint64, want int, when string) {
 		t.Helper()
 		c.progress = progress{index: applied, due: state.Due{Uptime: state.Never, Wall: state.Never, Job: true}}
@@ -292,7 +292,7 @@ func TestOneTickAtATime(t *testing.T) {
 	}
 	step(5, 1, "a job is running")
 	for i := uint64(8); i <= 11; i++ { // the Tick is in entry 8
-		p.appended(i, 10)
+		p.appended(i, 10, 0)
 	}
 	step(6, 0, "an entry before the tick's is applied")
 	step(7, 0, "another")

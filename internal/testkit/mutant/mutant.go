@@ -20,6 +20,7 @@ const (
 	byRepair                         // the tests of package repair
 	byValueFiles                     // the tests of package kv
 	byForming                        // the simulation of a cluster that forms itself
+	byScenario                       // the simulator's scripted scenarios alone
 )
 
 // Mutants of a cluster that forms itself.
@@ -130,6 +131,16 @@ var (
 	GivenUpEpochStays = define("given-up-epoch-stays", "[3.5]", bySim)
 	// StalledLeaderStays keeps a leader that cannot commit from handing over.
 	StalledLeaderStays = define("stalled-leader-stays", "[3.5]", bySim)
+	// EarlyCommitOfLearner takes the leader and a learner for a majority.
+	EarlyCommitOfLearner = define("early-commit-with-a-learner", "C14", bySim)
+	// EarlyCommitOfFive takes the leader and one follower for a majority of five voters.
+	EarlyCommitOfFive = define("early-commit-of-five-voters", "C14", bySim)
+	// EarlyCommitInChange takes the leader and one follower for a majority while the voters change.
+	EarlyCommitInChange = define("early-commit-during-a-change", "[8.8]", bySim)
+	// EarlyCommitOfOldTerm lets a follower commit an earlier leader's entry because two disks have it.
+	EarlyCommitOfOldTerm = define("early-commit-of-an-old-term", "raft", byScenario)
+	// BarrierBeforeEarlyCommit answers a read barrier without the entries that only a follower knows as committed.
+	BarrierBeforeEarlyCommit = define("barrier-misses-an-early-commit", "C16", byScenario)
 	// NoHeadroom lets compactions, moved values and the log use the space that flushes need.
 	NoHeadroom = define("no-headroom-on-disk", "[8.5]", bySmallDisk)
 )
