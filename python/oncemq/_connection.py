@@ -36,7 +36,7 @@ class Connection:
     """A connection with the links that transactions need. One thread may use it at a time.
 
     A method that waits raises TimeoutError when its deadline passes, and ConnectionLost if the connection or one of
-    its links ends. Except for a time-out of receive, the connection must then be closed.
+    its links ends. The connection must then be closed.
     """
 
     def __init__(self, node: Node, settings: Settings) -> None:
@@ -46,6 +46,7 @@ class Connection:
         self._amqp, self._transport = proton.Connection(), proton.Transport()
         self._session = self._amqp.session()
         self._links: list[Link] = []  # the connection is lost if one of these ends
+        self._closing: list[Link] = []
         self._senders: dict[str, Sender] = {}
         self._receivers: dict[Source, Receiver] = {}
         self._greeting = b""  # the node's first bytes, which name its SASL mechanisms
@@ -103,9 +104,12 @@ class Connection:
             raise
 
     def _detach(self, link: Link) -> None:
-        link.detach()
+        """Close a link, and free the earlier ones that the node has closed too. Proton leaks one freed sooner."""
+        link.close()
+        self._closing.append(link)
         self._flush()
-        link.free()
+        while self._closing and self._closing[0].state & Endpoint.REMOTE_CLOSED:
+            self._closing.pop(0).free()
 
     def subscribe(self, source: Source, deadline: Deadline) -> Self:
         """Attach a receiver, unless there is one. Raises Refused."""
@@ -118,22 +122,34 @@ class Connection:
             link.source.filter.put_dict({symbol("selector"): selector})
         if source.subscription:
             link.source.durability, link.source.expiry_policy = Terminus.DELIVERIES, Terminus.EXPIRE_NEVER
-            link.source.capabilities.put_object(proton.SymbolList(["topic", "shared", "global"]).to_array())
+            capabilities: Any = proton.SymbolList(["topic", "shared", "global"])
+            link.source.capabilities.put_object(capabilities.to_array())
         self._attach(deadline, link)
         self._links.append(link)
         self._receivers[source] = link
         return self
 
     def unsubscribe(self) -> None:
-        """Detach all receivers, which returns their messages. Durable subscriptions remain."""
+        """Close all receivers. This would delete a durable subscription, which closing the connection does not."""
         for link in self._receivers.values():
             self._links.remove(link)
             self._detach(link)
         self._receivers.clear()
 
-    def receive(self, source: Source, deadline: Deadline) -> tuple[Delivery, bytes]:
-        """Return the next message of a subscribed source. Only one is requested, so that none waits in the client."""
-        return self._take(self._receivers[source], deadline)
+    def receive(self, source: Source, deadline: Deadline) -> tuple[Delivery, bytes] | None:
+        """Return the next message of a subscribed source, or None if it is empty at the deadline.
+
+        Only one message is requested, so that none waits in the client.
+        """
+        link = self._receivers[source]
+        with contextlib.suppress(TimeoutError):
+            return self._take(link, deadline)
+        if deadline.cancelled():
+            return None
+        link.drain(0)  # the node answers with a message that is available now, or by using up the credit
+        self._wait(lambda: link.current or not link.credit, Deadline(None))
+        link.drain_mode = False
+        return self._take(link, Deadline(None)) if link.current else None
 
     def _take(self, link: Receiver, deadline: Deadline) -> tuple[Delivery, bytes]:
         if not link.credit:
@@ -274,8 +290,8 @@ class Connection:
             self._check_login()
         if failure := self._transport.condition:
             raise ConnectionLost(failure.description)
-        for endpoint in (self._session, *self._links):
-            if ended := _ended(endpoint):
+        for ended in (_ended(self._session), *map(_ended, self._links)):
+            if ended:
                 raise ConnectionLost(ended.description)
 
     def _check_login(self) -> None:

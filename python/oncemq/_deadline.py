@@ -14,11 +14,11 @@ class Deadline:
 
     def __init__(self, seconds: float | None, cancelled: Callable[[], bool] = bool) -> None:
         self._end = math.inf if seconds is None else time.monotonic() + seconds
-        self._cancelled = cancelled
+        self.cancelled = cancelled
 
     def passed(self) -> bool:
         """Return whether to stop waiting."""
-        return time.monotonic() >= self._end or self._cancelled()
+        return time.monotonic() >= self._end or self.cancelled()
 
     def back_off(self, failures: int, longest: float) -> None:
         """Pause for a time that doubles with each failure, from 50 ms to longest seconds, or until the deadline."""

@@ -8,6 +8,8 @@ import proton
 
 _DUPLICATE_ID = "_AMQ_DUPL_ID"
 _SAME_IN_PROTON = ("id", "correlation_id", "reply_to", "subject", "content_type", "group_id", "priority", "ttl")
+_MAX_SIZE = 64 << 20
+_BODY_PARTS = (0x75, 0x76, "amqp:data:binary", "amqp:amqp-sequence:list")
 _MAX_TTL = (2**32 - 1) / 1000
 
 
@@ -59,9 +61,12 @@ def encode(address: str, message: Message | str | bytes, duplicate_id: str | Non
         for name in _SAME_IN_PROTON:
             if (value := getattr(message, name)) is not None:
                 setattr(out, name, value)
-        return bytes(out.encode())
+        sections = bytes(out.encode())
     except (KeyError, OverflowError, proton.ProtonException) as error:
         raise TypeError(f"the message has a value that AMQP cannot carry: {error}") from error
+    if len(sections) > _MAX_SIZE:
+        raise ValueError(f"the message has {len(sections):,} bytes, and the limit is 64 MiB")
+    return sections
 
 
 def _check(address: str, message: Message) -> None:
@@ -84,7 +89,9 @@ def decode(sections: bytes) -> Message:
     """Return the message that the AMQP sections hold."""
     source = proton.Message()
     source.decode(sections)
-    message = Message(_own(source.body), properties=_own(source.properties or {}))
+    in_parts = source.inferred and source.body is not None
+    message = Message(_join_body(sections) if in_parts else _own(source.body))
+    message.properties = _own(source.properties or {})
     for name in _SAME_IN_PROTON:
         setattr(message, name, _own(getattr(source, name)))
     if isinstance(message.properties.get(_DUPLICATE_ID), str):
@@ -95,6 +102,21 @@ def decode(sections: bytes) -> Message:
     message.delivery_count = source.delivery_count
     message.redelivered = source.delivery_count > 0 or not source.first_acquirer
     return message
+
+
+def _join_body(sections: bytes) -> bytes | list[Any]:
+    """Return a body of data or sequence sections. If there are several, Proton's Message keeps only the last."""
+    parts: list[Any] = []
+    rest: Any = memoryview(sections)
+    while rest:
+        data = proton.Data()
+        rest = rest[data.decode(rest) :]
+        data.rewind()
+        data.next()
+        section: Any = data.get_object()
+        if section.descriptor in _BODY_PARTS:
+            parts.append(_own(section.value))
+    return b"".join(parts) if isinstance(parts[0], bytes) else [item for part in parts for item in part]
 
 
 def _own(value: Any) -> Any:

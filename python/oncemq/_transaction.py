@@ -53,6 +53,7 @@ class Transaction:
     def receive(self, address: str, *, timeout: float | None = None, selector: str | None = None) -> Message | None:
         """Return a queue's next message, which the commit consumes, or None if none arrives within timeout seconds.
 
+        With a timeout of 0, it returns a message that is already there.
         Raises Refused, Unavailable, and RolledBack if messages that were received before are lost in a failover.
         """
         return self._receive(Source(address, selector), Deadline(timeout))
@@ -65,10 +66,10 @@ class Transaction:
                 self._end(lost := _rolled_back(_DELIVERIES_LOST))
                 raise lost
             try:
-                delivery, sections = connection.receive(source, deadline)
+                if not (received := connection.receive(source, deadline)):
+                    return None
+                delivery, sections = received
                 message = decode(sections)
-            except TimeoutError:
-                return None
             except ConnectionLost as error:
                 self._session.drop(error)
             except (ProtonException, ValueError, TypeError) as error:

@@ -10,8 +10,8 @@ import uuid
 from concurrent.futures import ThreadPoolExecutor
 
 import nodes
-
 import oncemq
+from proton.utils import BlockingConnection
 
 WAIT = 60
 
@@ -67,9 +67,20 @@ class ClientTest(unittest.TestCase):
     def test_bad_message_is_refused_before_it_is_sent(self):
         good = oncemq.Message("x")
         changes = [{"body": object()}, {"body": 2**70}, {"properties": {"a": []}}, {"properties": {1: 1}}]
+        changes += [{"body": bytes(64 << 20)}, {"body": "\ud800"}]
         for change in [*changes, {"priority": 10}, {"ttl": 0}, {"delay": -1}, {"id": 1.5}, {"subject": 1}]:
-            with self.subTest(change), self.assertRaises((TypeError, ValueError)):
+            with self.subTest(list(change)), self.assertRaises((TypeError, ValueError)):
                 self.client.send(self.queue, dataclasses.replace(good, **change))
+
+    def test_body_in_parts_is_joined(self):
+        connection = BlockingConnection(cluster.urls)
+        self.addCleanup(connection.close)
+        link = connection.create_sender(self.queue).link
+        delivery = link.delivery("1")
+        link.stream(b"\0\x53\x75\xa0\x02ab\0\x53\x75\xa0\x02cd")
+        link.advance()
+        connection.wait(lambda: delivery.settled)
+        self.assertEqual(self.take().body, b"abcd")
 
     def test_duplicate_id_is_stored_once(self):
         for _ in range(2):
@@ -92,12 +103,14 @@ class ClientTest(unittest.TestCase):
         self.assertEqual((again.body, again.delivery_count, again.redelivered), ("0", 1, True))
         self.assertEqual(cluster.depth(self.queue), 2999)
 
-    def test_receive_that_timed_out_holds_no_later_message(self):
-        for _ in range(3):
-            with self.client.transaction() as tx:
-                self.assertIsNone(tx.receive(self.queue, timeout=0))
-        self.client.send(self.queue, "x")
-        self.assertEqual(self.take().delivery_count, 0)
+    def test_receive_without_waiting_finds_what_is_there_and_holds_nothing_else(self):
+        with self.client.transaction() as tx:
+            self.assertIsNone(tx.receive(self.queue, timeout=0))
+            for body in ("first", "second"):
+                self.client.send(self.queue, body)
+            self.assertEqual(self.take().body, "first")
+            self.assertEqual(tx.receive(self.queue, timeout=0).body, "second")
+            self.assertIsNone(tx.receive(self.queue, timeout=0))
 
     def test_refused_send_names_its_cause(self):
         cluster.run("policy", "set", "missing", "auto-create=false")

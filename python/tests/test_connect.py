@@ -6,9 +6,8 @@ import unittest
 from unittest import mock
 
 import nodes
-import proton
-
 import oncemq
+import proton
 from oncemq._settings import read_settings
 
 CA, NODE_CERT, NODE_KEY, SHOP_CERT, SHOP_KEY = os.environ["CERTIFICATES"].split(os.pathsep)

@@ -4,7 +4,6 @@ import unittest
 from unittest import mock
 
 import nodes
-
 import oncemq
 from oncemq._connection import Connection
 
