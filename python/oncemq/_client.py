@@ -1,9 +1,12 @@
 """The client, and its pool of sessions."""
 
+import contextlib
+import inspect
 import os
 import re
 import ssl
 import threading
+from collections.abc import Sequence
 from typing import Self
 
 from ._connection import Source
@@ -17,7 +20,7 @@ from ._worker import Handler, on_sigterm, work
 
 
 def connect(
-    urls: str,
+    urls: str | Sequence[str],
     *,
     user: str | None = None,
     password: str | None = None,
@@ -34,6 +37,7 @@ def connect(
     """
     if not timeout > 0:
         raise ValueError(f"the timeout is {timeout} s: it must be positive")
+    urls = urls if isinstance(urls, str) else ",".join(urls)
     return Client(read_settings(urls, user, password, ca_file, tls), timeout)
 
 
@@ -84,6 +88,11 @@ class Client:
         """
         if not address:
             raise ValueError("the address is empty")
+        with contextlib.suppress(ValueError):  # a built-in function may have no signature
+            try:
+                inspect.signature(handler).bind("tx", "message")
+            except TypeError as error:  # it would fail every message, until all are dead letters
+                raise TypeError(f"the handler must take the arguments (tx, message): {error}") from None
         session = self._acquire()
         with on_sigterm(self.stop):
             try:

@@ -298,8 +298,9 @@ class Connection:
         sasl, user = self._transport.sasl(), self._settings.user
         if sasl.outcome in (None, proton.SASL.OK):
             return
-        if wrong := re.search(rb"WRONG-PORT[A-Z-]*", self._greeting):
-            raise WrongPort(wrong[0].decode())
+        if wrong := re.search(rb"WRONG-PORT-([A-Z-]+)", self._greeting):
+            kind = wrong[1].decode().lower()
+            raise WrongPort("this port needs amqps://" if kind == "needs-tls" else f"this is the node's {kind} port")
         if sasl.outcome == proton.SASL.TEMP:
             raise ConnectionLost("the node cannot check logins now")
         if sasl.mech:

@@ -72,6 +72,8 @@ def encode(address: str, message: Message | str | bytes, duplicate_id: str | Non
 def _check(address: str, message: Message) -> None:
     if not isinstance(address, str) or not address or "\0" in address or address.startswith("$oncemq."):
         raise ValueError(f"the address {address!r} is not the name of a queue or topic")
+    if not all(isinstance(each, int | float | None) for each in (message.ttl, message.delay)):
+        raise TypeError("ttl and delay must be numbers of seconds")
     if not 0 <= message.priority <= 9:
         raise ValueError(f"the priority is {message.priority}: want 0 to 9")
     if message.ttl is not None and not 0.001 <= message.ttl <= _MAX_TTL:

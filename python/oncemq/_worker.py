@@ -7,7 +7,7 @@ from collections.abc import Callable, Coroutine, Iterator
 
 from ._connection import Source
 from ._deadline import Deadline
-from ._errors import FULL, Error, OutcomeExpired, OutcomeUnknown, Refused, RolledBack, Unavailable, is_blameless
+from ._errors import FULL, Error, OutcomeExpired, OutcomeUnknown, Refused, Reject, RolledBack, Unavailable, is_blameless
 from ._message import Message
 from ._session import Session, log
 from ._transaction import Transaction
@@ -50,6 +50,8 @@ def _handle(
                 raise _Misuse
     except _Misuse:
         raise TypeError("the handler is an async function: consume needs a blocking one") from None
+    except Reject as error:
+        log.warning("the handler of %r rejected a message: %s", address, error)
     except Exception as error:
         if not is_blameless(error):
             log.exception("the handler of %r failed", address)

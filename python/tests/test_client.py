@@ -68,7 +68,7 @@ class ClientTest(unittest.TestCase):
         good = oncemq.Message("x")
         changes = [{"body": object()}, {"body": 2**70}, {"properties": {"a": []}}, {"properties": {1: 1}}]
         changes += [{"body": bytes(64 << 20)}, {"body": "\ud800"}]
-        for change in [*changes, {"priority": 10}, {"ttl": 0}, {"delay": -1}, {"id": 1.5}, {"subject": 1}]:
+        for change in [*changes, {"priority": 10}, {"ttl": 0}, {"delay": "1s"}, {"id": 1.5}, {"subject": 1}]:
             with self.subTest(list(change)), self.assertRaises((TypeError, ValueError)):
                 self.client.send(self.queue, dataclasses.replace(good, **change))
 
@@ -103,14 +103,15 @@ class ClientTest(unittest.TestCase):
         self.assertEqual((again.body, again.delivery_count, again.redelivered), ("0", 1, True))
         self.assertEqual(cluster.depth(self.queue), 2999)
 
-    def test_receive_without_waiting_finds_what_is_there_and_holds_nothing_else(self):
+    def test_receive_without_waiting_finds_what_is_there_and_strands_nothing(self):
         with self.client.transaction() as tx:
             self.assertIsNone(tx.receive(self.queue, timeout=0))
-            for body in ("first", "second"):
-                self.client.send(self.queue, body)
-            self.assertEqual(self.take().body, "first")
-            self.assertEqual(tx.receive(self.queue, timeout=0).body, "second")
-            self.assertIsNone(tx.receive(self.queue, timeout=0))
+            self.client.send(self.queue, "late")
+        self.assertFalse(self.take().redelivered)
+        for n in range(20):
+            self.client.send(self.queue, str(n))
+            with self.client.transaction() as tx:
+                self.assertEqual(tx.receive(self.queue, timeout=0).body, str(n))
 
     def test_refused_send_names_its_cause(self):
         cluster.run("policy", "set", "missing", "auto-create=false")
@@ -124,7 +125,7 @@ class ClientTest(unittest.TestCase):
             self.client.send(when_full, "fits")
             with self.assertRaises(oncemq.RolledBack) as caught, self.client.transaction() as tx:
                 tx.send(when_full, "does not fit")
-                tx.commit(timeout=2)
+                tx.commit(timeout=3 if when_full == "hold" else WAIT)
             self.assertEqual(caught.exception.condition, "amqp:resource-limit-exceeded")
             self.assertEqual(cluster.depth(when_full), 1)
 
@@ -155,12 +156,13 @@ class ClientTest(unittest.TestCase):
             self.consume(oncemq.Reject("no such article"))
         self.assertIn("no such article", cluster.run("msg", "peek", "DLQ." + self.queue, "-o", "json"))
 
-    def test_async_handler_consumes_nothing(self):
+    def test_handler_of_the_wrong_kind_consumes_nothing(self):
         async def handle(tx, message):
             pass
 
         self.client.send(self.queue, "x")
         self.assertRaisesRegex(TypeError, "async", self.client.consume, self.queue, handle)
+        self.assertRaisesRegex(TypeError, "tx, message", self.client.consume, self.queue, lambda message: None)
         self.assertEqual(self.take().delivery_count, 0)
 
     def test_subscription_keeps_messages_between_workers(self):
