@@ -63,6 +63,7 @@ const (
 	KindSubscriptionDeclare
 	KindSubscriptionDrop
 	KindSubscriptionQuery
+	KindSwitchover
 	kindEnd // one past the last
 )
 
@@ -205,6 +206,8 @@ var newCommands = [kindEnd]func() Command{
 	KindSubscriptionDeclare: func() Command { return new(SubscriptionDeclare) },
 	KindSubscriptionDrop:    func() Command { return new(SubscriptionDrop) },
 	KindSubscriptionQuery:   func() Command { return new(SubscriptionQuery) },
+
+	KindSwitchover: func() Command { return new(Switchover) },
 }
 
 func newCommand(kind Kind) Command {

@@ -101,6 +101,8 @@ func samples() []Command {
 		&SubscriptionDeclare{Requester{5, 8}, SubscriptionName{"c", "s", true}, "t", true, true, true, []byte{1}, "a=1"},
 		&SubscriptionDrop{Requester{5, 8}, SubscriptionName{"c", "s", true}},
 		&SubscriptionQuery{Requester{5, 8}, SubscriptionName{"c", "s", true}},
+		&Switchover{Request: 8, Site: "dr"},
+		&TokenPut{Request: 8, Hash: [32]byte{7}, Expires: 1_700_000_000_000, Site: "dr"},
 	}
 }
 

@@ -97,6 +97,8 @@ type TokenPut struct {
 	Expires int64
 	// Replace is the member to remove once the new node has caught up, or 0.
 	Replace NodeID
+	// Site is the site that the node joins (level 4). If it is empty, that is the site of Replace, or the active one.
+	Site string
 }
 
 // Kind implements Command.
@@ -106,13 +108,20 @@ func (c *TokenPut) append(dst []byte) []byte {
 	dst = appendUint(dst, c.Request)
 	dst = append(dst, c.Hash[:]...)
 	dst = appendInt(dst, c.Expires)
-	return appendUint(dst, uint64(c.Replace))
+	if dst = appendUint(dst, uint64(c.Replace)); c.Site == "" {
+		return dst
+	}
+	return appendString(dst, c.Site)
 }
 
 func (c *TokenPut) decode(r *reader) {
 	c.Request = r.Uint()
 	r.Fill(c.Hash[:])
-	c.Expires, c.Replace = r.Int(), NodeID(r.Uint())
+	if c.Expires, c.Replace, c.Site = r.Int(), NodeID(r.Uint()), ""; r.Len() > 0 {
+		if c.Site = r.Text(); c.Site == "" {
+			r.Failf("an empty site")
+		}
+	}
 }
 
 // MemberAdd consumes a join token and adds a learner, whose ID is one above the highest ever assigned [8.2]. If

@@ -44,6 +44,8 @@ func RequestOf(c Command) (request *uint64, answer EffectKind) {
 		return &c.Request, EffectMember
 	case *MemberRemove:
 		return &c.Request, EffectMember
+	case *Switchover:
+		return &c.Request, EffectMember
 	case *Finalize:
 		return &c.Request, EffectCluster
 	case *SetTime:

@@ -433,6 +433,8 @@ func (m *Machine) checkOperation(c command.Command, p *plan) checkResult {
 		}
 	case *command.SubscriptionCreate:
 		p.refusal = m.addresses.checkSubscriptionCreate(c, p)
+	case *command.Switchover:
+		return m.members.checkSwitchover(c, p)
 	case *command.QueuePause:
 		return m.addresses.checkQueue(c.Name, p)
 	case *command.Publish:
@@ -470,6 +472,9 @@ func (m *Machine) changeOperation(c command.Command, p *plan) {
 	case *command.Publish:
 		e.Existed = p.id.known
 		m.operator.changePublish(c, p)
+	case *command.Switchover:
+		m.members.changeSwitchover(c)
+		return
 	case *command.Move:
 		m.operator.changeMove(c, p)
 		return

@@ -76,6 +76,7 @@ func (m *loader) record(kind byte, k, v *varint.Reader) error {
 	case keys.Cluster:
 		m.cluster.id, m.cluster.bootstrapped = readID(v), true
 		m.cluster.timeline, m.members.lastNode = uint16(v.Uint()), command.NodeID(v.Uint())
+		m.members.activeSite = readSite(v)
 	case keys.Node:
 		m.node(k, v)
 	case keys.Part:

@@ -35,6 +35,7 @@ type membership struct {
 	nodeIDs       []command.NodeID         // sorted keys of nodes, cached because every entry needs them
 	tokens        map[string]*joinToken    // join tokens, by hash
 	configuration Configuration            // as of the last entry
+	activeSite    string                   // in its stored form (see members_site.go)
 	// revision counts the changes to members and configuration, so that readers can detect them. It is not
 	// stored.
 	revision uint64
@@ -53,7 +54,7 @@ type dirtyMembers struct {
 }
 
 const (
-	// maxMembers limits the members of a cluster, including those that are leaving.
+	// maxMembers limits the members of a site, including those that are leaving.
 	maxMembers = 9
 	// maxStaying limits the members that are not leaving. The rest of maxMembers is reserved for replacements.
 	maxStaying = 6
@@ -80,6 +81,7 @@ type member struct {
 	leaving   bool  // the leader must remove it from the Raft configuration
 	added     int64 // wall-clock time, in ms
 	name      string
+	site      string // in its stored form
 	addresses command.Addresses
 	key       [32]byte // SHA-256 of its public key; zero if it joined without one
 	token     [32]byte // hash of its join token; zero for a node that the cluster was bootstrapped with
@@ -93,6 +95,9 @@ type MemberInfo struct {
 	Addresses command.Addresses
 	// Leaving is true if the member will be removed from the cluster as soon as that is safe.
 	Leaving bool
+	// Site is the name of its site. Standby is true if that is not the active site.
+	Site    string
+	Standby bool
 	// Role is its current role in the Raft configuration.
 	Role Role
 	// Level is the highest feature level that its binary knew when it last started, or 0 if it has never been
@@ -132,7 +137,7 @@ func (m *Machine) Member(id command.NodeID) (MemberInfo, bool) {
 func (mb *membership) memberInfo(x *member) MemberInfo {
 	info := MemberInfo{
 		ID: x.id, Name: x.name, Addresses: x.addresses, Leaving: x.leaving, Role: mb.configuration.Role(x.id),
-		Added: x.added, Key: x.key,
+		Added: x.added, Key: x.key, Site: siteName(x.site), Standby: x.site != mb.activeSite,
 	}
 	if n := mb.nodes[x.id]; n != nil {
 		info.Level, info.Up = n.level, n.epoch != 0
@@ -152,21 +157,21 @@ func (m *Machine) Removed(id command.NodeID) bool {
 	return m.cluster.bootstrapped && id <= m.members.lastNode && m.members.byID[id] == nil
 }
 
-// resetMembers makes the voters of a new timeline the only members. Those that were already members keep their
-// names, addresses and keys. All join tokens are deleted.
-func (mb *membership) resetMembers(voters []command.NodeID) {
+// resetMembers makes keep, which includes the voters of a new timeline, the only members. Those that were already
+// members keep their names, addresses and keys. All join tokens are deleted.
+func (mb *membership) resetMembers(voters, keep []command.NodeID) {
 	for _, id := range sortedKeys(mb.byID) {
 		x := mb.byID[id]
-		if !slices.Contains(voters, id) {
+		if !slices.Contains(keep, id) {
 			mb.dropMember(x)
-		} else if x.leaving {
-			x.leaving = false
+		} else if x.leaving || x.site != mb.activeSite {
+			x.leaving, x.site = false, mb.activeSite
 			mb.markMember(x)
 		}
 	}
 	for _, id := range voters {
 		if mb.byID[id] == nil {
-			mb.addMember(&member{id: id, name: defaultName(id)})
+			mb.addMember(&member{id: id, name: defaultName(id), site: mb.activeSite})
 		}
 	}
 	for _, hash := range sortedKeys(mb.tokens) {
@@ -272,9 +277,13 @@ func (mb *membership) checkMemberAdd(c *command.MemberAdd, p *plan) checkResult 
 		return proceed
 	}
 	t := mb.tokens[string(c.Token[:])]
+	var site []*member
+	if t != nil {
+		site = mb.atSite(mb.siteOf(t.site, t.replace))
+	}
 	staying := 0
-	for _, id := range sortedKeys(mb.byID) {
-		if x := mb.byID[id]; !x.leaving && (t == nil || t.replace != id) {
+	for _, x := range site {
+		if !x.leaving && t.replace != x.id {
 			staying++
 		}
 	}
@@ -296,9 +305,11 @@ func (mb *membership) checkMemberAdd(c *command.MemberAdd, p *plan) checkResult 
 			command.MaxAddress))
 	case c.Name != "" && mb.nameTaken(c.Name, mb.byID[t.replace]):
 		return p.refuse(refusal(command.CondPrecondition, "another member has the name %.100q", c.Name))
-	case len(mb.byID) >= maxMembers || staying >= maxStaying:
+	case mb.checkSite(t.site, t.replace) != nil:
+		return p.refuse(mb.checkSite(t.site, t.replace))
+	case len(site) >= maxMembers || staying >= maxStaying:
 		return p.refuse(refusal(command.CondLimit, "the cluster has %d members, which is the limit; remove one first",
-			len(mb.byID)))
+			len(site)))
 	}
 	return proceed
 }
@@ -309,7 +320,7 @@ func (mb *membership) changeMemberAdd(c *command.MemberAdd) {
 	if !existed {
 		t := mb.tokens[string(c.Token[:])]
 		x = &member{id: mb.lastNode + 1, name: c.Name, addresses: c.Addresses, key: c.Key, token: c.Token}
-		if x.name == "" {
+		if x.site = mb.siteOf(t.site, t.replace); x.name == "" {
 			x.name = defaultName(x.id)
 		}
 		mb.addMember(x)
@@ -325,7 +336,7 @@ func (mb *membership) changeMemberAdd(c *command.MemberAdd) {
 
 // checkMemberRemove refuses to remove all members, or to leave exactly two voters unless another member can
 // become the third. Four may remain, because the leader then makes one of them a learner. Removing a former
-// member again succeeds.
+// member again succeeds. Standbys do not count.
 func (mb *membership) checkMemberRemove(c *command.MemberRemove, p *plan) checkResult {
 	removed := make(map[command.NodeID]bool, len(c.Nodes))
 	for _, id := range c.Nodes {
@@ -336,7 +347,7 @@ func (mb *membership) checkMemberRemove(c *command.MemberRemove, p *plan) checkR
 	}
 	staying, voters := 0, 0
 	for _, id := range sortedKeys(mb.byID) {
-		if mb.byID[id].leaving || removed[id] {
+		if mb.byID[id].leaving || removed[id] || mb.standby(id) {
 			continue
 		}
 		staying++
@@ -344,7 +355,10 @@ func (mb *membership) checkMemberRemove(c *command.MemberRemove, p *plan) checkR
 			voters++
 		}
 	}
-	switch {
+	switch _, two := mb.standbySite(); {
+	case staying == 0 && two:
+		return p.refuse(refusal(command.CondPrecondition,
+			`no member of the active site would be left; run "oncemq cluster switchover" first`))
 	case staying == 0:
 		return p.refuse(refusal(command.CondPrecondition, "no member would be left; to shut down a cluster, stop its nodes"))
 	case voters == 2 && staying == 2 && len(mb.configuration.Voters) > 3:
@@ -384,7 +398,7 @@ func (x *member) encode(dst []byte) []byte {
 	dst = putInt(dst, x.added)
 	dst = putString(dst, x.name)
 	dst = command.AppendAddresses(dst, &x.addresses)
-	return append(append(dst, x.key[:]...), x.token[:]...)
+	return putSite(append(append(dst, x.key[:]...), x.token[:]...), x.site)
 }
 
 func (mb *membership) flushMembers() {
@@ -416,6 +430,7 @@ func (m *loader) member(k, v *varint.Reader) error {
 	v.Take(v.Len() - len(rest))
 	v.Fill(x.key[:])
 	v.Fill(x.token[:])
+	x.site = readSite(v)
 	m.members.byID[x.id] = x
 	return nil
 }

@@ -1,6 +1,10 @@
 package state
 
-import "github.com/oncemq/oncemq/internal/broker/command"
+import (
+	"slices"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
 
 // A digest is a running hash of all changes to the state up to some log index. Each node reports its digests
 // through the log, and the state compares them to detect a replica that has diverged. A node is live if it
@@ -50,11 +54,11 @@ func (m *Machine) Reported(id command.NodeID) (indexes [keptReports]uint64) {
 // compareDigests compares the digests that nodes have reported for one index, and emits EffectDigestDiffers if
 // they differ. If at least two nodes agree and outnumber every other group, only the nodes that differ from
 // them get the effect. Without such a group, all nodes that reported get it, with Count 0, but only once every
-// live node has reported.
+// live node has reported. Standbys are only compared with the result.
 func (mb *membership) compareDigests(index uint64) {
 	groups := make(map[uint64]int) // how many nodes reported each digest
 	waiting := 0                   // live nodes that have not reported
-	ids := sortedKeys(mb.nodes)
+	ids := slices.DeleteFunc(sortedKeys(mb.nodes), mb.standby)
 	for _, id := range ids {
 		n := mb.nodes[id]
 		if r := n.reportAt(index); r != nil {
@@ -62,9 +66,6 @@ func (mb *membership) compareDigests(index uint64) {
 		} else if n.epoch != 0 {
 			waiting++
 		}
-	}
-	if len(groups) < 2 {
-		return
 	}
 	var majority uint64
 	most, second := 0, 0
@@ -80,7 +81,13 @@ func (mb *membership) compareDigests(index uint64) {
 	// Among five nodes, the first two that agree can still be outvoted by those that have not reported. From
 	// feature level 3 on, wait until that is impossible.
 	open := !decided || mb.cluster.since(command.Level3) && most <= second+waiting
-	if open && waiting > 0 {
+	if open && waiting > 0 || len(groups) == 0 {
+		return
+	}
+	if decided || len(groups) == 1 {
+		mb.compareStandbys(index, majority, most)
+	}
+	if len(groups) == 1 {
 		return
 	}
 	for _, id := range ids {

@@ -82,7 +82,7 @@ func (mb *membership) flushNodes() {
 	if d.cluster {
 		d.cluster = false
 		mb.writer.valueBuf = putUint(append(mb.writer.valueBuf[:0], mb.cluster.id[:]...), uint64(mb.cluster.timeline))
-		mb.writer.valueBuf = putUint(mb.writer.valueBuf, uint64(mb.lastNode))
+		mb.writer.valueBuf = putSite(putUint(mb.writer.valueBuf, uint64(mb.lastNode)), mb.activeSite)
 		mb.writer.put(mb.writer.key(keys.Cluster), mb.writer.valueBuf)
 	}
 	for _, n := range d.nodes {
@@ -114,10 +114,13 @@ func (mb *membership) startTimeline(c *command.ClusterInit) {
 			mb.markNode(n)
 		}
 	}
+	keep := mb.activateSite(c)
 	mb.cluster.setIdentity(c)
 	mb.dirty.cluster = true
-	mb.resetMembers(c.Voters)
-	mb.sessions.retireSessions()
+	mb.resetMembers(c.Voters, keep)
+	if !mutant.On(mutant.SessionsOutliveTimeline) {
+		mb.sessions.retireSessions()
+	}
 }
 
 // liveNodes returns the nodes that have an epoch, in ascending order.
@@ -128,13 +131,13 @@ func (mb *membership) liveNodes() []command.NodeID {
 // updateCapacity combines the nodes' reports into the cluster's capacity. An entry commits once a majority of
 // the voters has stored it, so the disk status is the best one that a majority of live voters has. The memory
 // budget is the smallest of all nodes, including those that are down, because they must hold the state when
-// they return.
+// they return. Standbys do not count.
 func (mb *membership) updateCapacity() {
 	r := capacity{}
 	worst := command.CapacityOK
 	for _, id := range mb.nodeIDs {
 		n := mb.nodes[id]
-		if n.memory > 0 && (r.budget == 0 || n.memory < r.budget) {
+		if n.memory > 0 && (r.budget == 0 || n.memory < r.budget) && !mb.standby(id) {
 			r.budget = n.memory
 		}
 		if role := mb.configuration.Role(id); role == RoleVoter || role == RoleOutgoing {

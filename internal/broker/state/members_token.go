@@ -23,6 +23,7 @@ type joinToken struct {
 	hash    [32]byte       // SHA-256 of the token's secret
 	expires int64          // wall-clock time, in ms
 	replace command.NodeID // the member that the new node replaces, or 0
+	site    string         // as in command.TokenPut
 	used    bool           // no node can join with it any more
 }
 
@@ -55,13 +56,15 @@ func (mb *membership) checkTokenPut(c *command.TokenPut, p *plan) checkResult {
 	case c.Expires <= mb.cluster.wall.now:
 		return p.refuse(refusal(command.CondNotAllowed,
 			"the token would already have expired by the cluster's clock; give it a later expiry"))
-	case t != nil && t.expires == c.Expires && t.replace == c.Replace:
+	case t != nil && t.expires == c.Expires && t.replace == c.Replace && t.site == c.Site:
 		return proceed // a repeat of the same command
 	case t != nil || mb.joinedWith(c.Hash):
 		return p.refuse(refusal(command.CondPrecondition, "this token already exists; create another one"))
 	case c.Replace != 0 && mb.byID[c.Replace] == nil:
 		return p.refuse(refusal(command.CondNotFound, "node %d, which is to be replaced, is not a member of this cluster",
 			c.Replace))
+	case mb.checkSite(c.Site, c.Replace) != nil:
+		return p.refuse(mb.checkSite(c.Site, c.Replace))
 	case len(mb.usableTokens()) >= maxTokens:
 		return p.refuse(refusal(command.CondLimit,
 			"there are %d unused join tokens, which is the limit; use one, or wait for one to expire", maxTokens))
@@ -88,7 +91,7 @@ func (mb *membership) changeTokenPut(c *command.TokenPut) {
 				mb.dropToken(t)
 			}
 		}
-		t := &joinToken{hash: c.Hash, expires: c.Expires, replace: c.Replace}
+		t := &joinToken{hash: c.Hash, expires: c.Expires, replace: c.Replace, site: c.Site}
 		mb.tokens[string(t.hash[:])] = t
 		mb.markToken(t)
 	}
@@ -120,12 +123,13 @@ func (mb *membership) dropToken(t *joinToken) {
 func (mb *membership) markToken(t *joinToken) { markDirty(&mb.dirty.tokens, t, &t.persistence) }
 
 func (t *joinToken) encode(dst []byte) []byte {
-	return putBools(putUint(putInt(dst, t.expires), uint64(t.replace)), t.used)
+	return putSite(putBools(putUint(putInt(dst, t.expires), uint64(t.replace)), t.used), t.site)
 }
 
 func (m *loader) token(k, v *varint.Reader) {
 	t := &joinToken{
 		persistence: persistence{stored: true}, expires: v.Int(), replace: command.NodeID(v.Uint()), used: v.Byte()&1 != 0,
+		site: readSite(v),
 	}
 	k.Fill(t.hash[:])
 	m.members.tokens[string(t.hash[:])] = t

@@ -121,6 +121,7 @@ func (op *operator) checkFinalize(c *command.Finalize, p *plan) checkResult {
 	for _, x := range op.members.memberInfos() {
 		switch {
 		case x.Leaving || x.Level >= c.Level:
+		case x.StandsBy() && !x.Up: // if it is too old, it stops at this entry until it is upgraded
 		case x.Level == 0:
 			return p.refuse(refusal(command.CondPrecondition,
 				"node %d (%s) has not been up since it became a member, so its version is unknown", x.ID, x.Name))

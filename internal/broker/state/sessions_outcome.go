@@ -66,7 +66,8 @@ const (
 func (ss *sessionTable) statusOf(tx command.TxID, p *plan) txStatus {
 	id := tx.Session()
 	s := ss.byID[id]
-	if s == nil || id.Timeline() != ss.cluster.timeline || id.Group() != ss.writer.group {
+	if s == nil || id.Timeline() != ss.cluster.timeline && !mutant.On(mutant.SessionsOutliveTimeline) ||
+		id.Group() != ss.writer.group {
 		return txExpired
 	}
 	if p.conn != nil && !p.anyUser && s.principal != p.conn.client.key.principal {

@@ -21,6 +21,7 @@ const (
 	byValueFiles                     // the tests of package kv
 	byForming                        // the simulation of a cluster that forms itself
 	byScenario                       // the simulator's scripted scenarios alone
+	byStandby                        // the simulator's runs with two sites
 )
 
 // Mutants of a cluster that forms itself.
@@ -31,6 +32,18 @@ var (
 	OneRoundOfAnswers = define("one-round-of-answers", "raft", byForming)
 	// OpenBeforeAllVote serves clients while other members may still discard their data.
 	OpenBeforeAllVote = define("open-before-all-vote", "raft", byForming)
+)
+
+// Mutants of a standby site.
+var (
+	// StandbyVotes lets the leader make a standby a voter.
+	StandbyVotes = define("standby-votes", "[8.8]", byStandby)
+	// BatchWithGap joins appends for a standby although they are not consecutive.
+	BatchWithGap = define("standby-batch-with-gap", "raft", byStandby)
+	// FirstStandbyPromoted promotes the standby with the lowest ID, whatever its data.
+	FirstStandbyPromoted = define("first-standby-promoted", "[8.7]", byStandby)
+	// SessionsOutliveTimeline answers for transactions that a promoted standby may have missed.
+	SessionsOutliveTimeline = define("sessions-outlive-timeline", "C5", byStandby)
 )
 
 // Mutants of the replicated state.

@@ -44,3 +44,6 @@ func ValueFiles() []Mutant { return foundBy(byValueFiles) }
 
 // Forming returns the mutants that the simulation of a forming cluster must find.
 func Forming() []Mutant { return foundBy(byForming) }
+
+// Standby returns the mutants that the simulator's runs with two sites must find.
+func Standby() []Mutant { return foundBy(byStandby) }
