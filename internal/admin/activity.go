@@ -186,7 +186,9 @@ func (a *api) askMembers(
 // listClusterActivity answers with the parts of all members that can be asked, and names the others.
 func (a *api) listClusterActivity(w http.ResponseWriter, r *http.Request) {
 	key := path.Base(r.Pattern)
-	parts, missing, err := a.askMembers(r.Context(), key, func(*state.MemberInfo) bool { return true })
+	parts, missing, err := a.askMembers(r.Context(), key, func(m *state.MemberInfo) bool {
+		return !m.StandsBy() || key == EventsList && m.Up // a standby has no clients
+	})
 	if err != nil {
 		writeError(w, http.StatusServiceUnavailable, err)
 		return

@@ -18,7 +18,8 @@ type Members interface {
 	Cluster(ctx context.Context) (Cluster, error)
 	// Token creates a join token that is valid once, within lifetime. If replace is not 0, that member is
 	// removed once the new node has caught up. The error is ErrNoJoining if this node has no peer certificates.
-	Token(ctx context.Context, lifetime time.Duration, replace uint64) (JoinToken, command.Effect, error)
+	// site is as in command.TokenPut.
+	Token(ctx context.Context, lifetime time.Duration, replace uint64, site string) (JoinToken, command.Effect, error)
 	// Remove starts the removal of members, all in one configuration change.
 	Remove(ctx context.Context, nodes []uint64) (command.Effect, error)
 }
@@ -61,6 +62,8 @@ type Cluster struct {
 	Node     uint64   `json:"node"`   // the node that responded
 	Leader   uint64   `json:"leader"` // 0 if unknown
 	Members  []Member `json:"members"`
+	// Site is the active site. The members of any other are standbys, or become so in a switchover.
+	Site string `json:"site"`
 	// Level is the cluster's feature level, and LevelBy the version that raised it. Supported is the highest
 	// level that every member's binary supports; finalize can raise Level to it.
 	Level     uint32 `json:"level"`
@@ -78,8 +81,11 @@ type Cluster struct {
 type Member struct {
 	Node uint64 `json:"node"`
 	Name string `json:"name"`
-	// Role is voter, learner, or joining for a member that is not yet in the Raft configuration.
+	Site string `json:"site"`
+	// Role is voter, learner, standby, or joining for a member that is not yet in the Raft configuration.
 	Role string `json:"role"`
+	// Lag is set for a standby, while there is a leader to measure it.
+	Lag *Lag `json:"lag,omitempty"`
 	// Leaving reports that the member will be removed as soon as that is safe.
 	Leaving bool `json:"leaving"`
 	// Up reports that the member currently takes part in the cluster.
@@ -167,10 +173,11 @@ func (a *api) createJoinToken(w http.ResponseWriter, r *http.Request) {
 		lifetime, err = time.ParseDuration(want.Lifetime)
 	}
 	if err != nil || lifetime < time.Minute || lifetime > maxLifetime {
-		writeError(w, http.StatusBadRequest, fmt.Errorf(`want {"lifetime": "24h", "replace": NODE}, both optional, a lifetime of 1m to %s`, maxLifetime))
+		writeError(w, http.StatusBadRequest, fmt.Errorf(`want {"lifetime": "24h", "replace": NODE, "site": NAME}, `+
+			`all optional, a lifetime of 1m to %s`, maxLifetime))
 		return
 	}
-	token, eff, err := a.Members.Token(r.Context(), lifetime, want.Replace)
+	token, eff, err := a.Members.Token(r.Context(), lifetime, want.Replace, want.Site)
 	if succeeded(w, eff, err, adviseCheck) {
 		writeJSON(w, http.StatusCreated, token)
 	}
@@ -277,6 +284,7 @@ func bodyOf(r *http.Request, into any) error {
 type joinBody struct {
 	Lifetime string `json:"lifetime"`
 	Replace  uint64 `json:"replace"`
+	Site     string `json:"site"`
 }
 
 type removeBody struct {

@@ -28,7 +28,9 @@ func (f *fakeCluster) Cluster(context.Context) (Cluster, error) {
 	return Cluster{ID: "ab", Leader: 1, Members: []Member{{Node: 1, Role: "voter"}}}, f.err
 }
 
-func (f *fakeCluster) Token(_ context.Context, lifetime time.Duration, replace uint64) (JoinToken, command.Effect, error) {
+func (f *fakeCluster) Token(_ context.Context, lifetime time.Duration, replace uint64, _ string) (JoinToken,
+	command.Effect, error,
+) {
 	f.ask("token %s %d", lifetime, replace)
 	return JoinToken{Token: "secret"}, f.effect, f.err
 }

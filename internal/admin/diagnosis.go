@@ -133,7 +133,7 @@ const (
 
 // Check selects a health check and its thresholds.
 type Check struct {
-	// Name is node, ready, cluster, cert, disk or queue.
+	// Name is node, ready, cluster, standby, cert, disk or queue.
 	Name string
 	// Days is how long every certificate must remain valid (cert).
 	Days uint64

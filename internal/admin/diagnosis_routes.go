@@ -30,6 +30,8 @@ func diagnosisOperations() []operation {
 			view, diagnosing(diagnosis.checkQueue), nil, Finding{}, "max-depth max-age min-consumers"),
 		op("GET /api/v1/checks/cluster", "Check that there is a leader and that all members are up",
 			viewer, check, nil, Finding{}, ""),
+		op("GET /api/v1/checks/standby", "Check that all standbys are up and less than 30 s behind",
+			viewer, check, nil, Finding{}, ""),
 		op("GET /api/v1/checks/node", "Check that this node is running and has no alarms",
 			viewer, check, nil, Finding{}, ""),
 		op("GET /api/v1/checks/cert", "Check when this node's certificates expire",

@@ -15,6 +15,7 @@ var parameterDocs = map[string]string{
 	"after":    "the next value from the previous response",
 	"selector": "only messages that match this JMS selector",
 	"bodies":   "false returns only positions and overlays, without the messages",
+	"standbys": "false leaves the standbys out",
 	"exclude":  "comma-separated names of checks to skip",
 	"queue":    "a regular expression for queue names",
 	"user":     "the transaction's owner",

@@ -107,8 +107,12 @@ func showOverview(a *api, w http.ResponseWriter, r *http.Request) {
 // nil.
 func (o *Overview) assess(notReady error) (health, summary string) {
 	var down []string
+	var behind string
 	voters, serving := 0, 0
 	for _, n := range o.Nodes {
+		if n.Lag != nil && n.Lag.Seconds >= StandbyLagLimit.Seconds() {
+			behind = fmt.Sprintf("The standby %s is %.0f s behind.", n.Name, n.Lag.Seconds)
+		}
 		if !n.Serving {
 			down = append(down, cmp.Or(n.Name, fmt.Sprint("node ", n.Node)))
 		}
@@ -129,6 +133,8 @@ func (o *Overview) assess(notReady error) (health, summary string) {
 	case len(down) > 0:
 		return HealthWarning, fmt.Sprintf("%s %s down; the cluster still has a majority and serves clients.",
 			strings.Join(down, " and "), map[bool]string{true: "is", false: "are"}[len(down) == 1])
+	case behind != "":
+		return HealthWarning, behind
 	case len(o.Status.Alarms) > 0:
 		return HealthWarning, "This node has an alarm: " + strings.TrimSuffix(o.Status.Alarms[0], ".") + "."
 	case o.Status.Safety == "off":

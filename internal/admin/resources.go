@@ -33,6 +33,9 @@ func (a *api) listResources(w http.ResponseWriter, r *http.Request) {
 	own, down := a.Node.Status(), []Unreachable{}
 	known := own.Leader != 0 && own.Safety != "off" // otherwise Up is unreliable
 	parts, missing, err := a.askMembers(r.Context(), ResourcesList, func(m *state.MemberInfo) bool {
+		if m.StandsBy() && r.URL.Query().Get("standbys") == "false" {
+			return false
+		}
 		ask := m.Up || !known || uint64(m.ID) == own.Node
 		if !ask {
 			down = append(down, Unreachable{uint64(m.ID), m.Name, "it is down"})

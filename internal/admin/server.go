@@ -63,6 +63,8 @@ type Config struct {
 	Routes map[string]http.Handler
 	// Logger receives the HTTP server's errors and the audit events. If it is nil, they are discarded.
 	Logger *slog.Logger
+	// Promoter promotes a standby site.
+	Promoter Promoter
 	// RequestTimeout limits each request. 0 means 10 s.
 	RequestTimeout time.Duration
 	// MaxConnections limits the connections of each listener. Unauthenticated connections are closed first. 0

@@ -39,6 +39,7 @@ func checkCommand() *cobra.Command {
 		checker("node", "Check that the node is running and has no alarms", diagnoseHealth),
 		checker("ready", "Check that the node is ready for clients; needs no API token", diagnoseHealth),
 		checker("cluster", "Check that there is a leader and that all members are up", diagnoseHealth),
+		checker("standby", "Check that all standbys are up and less than 30 s behind", diagnoseHealth),
 		checker("probe", "Check that a message can be stored, read and removed, using the queue "+probeQueue,
 			checkProbe))
 }

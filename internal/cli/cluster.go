@@ -49,7 +49,7 @@ All commands except init, join and certify use the admin API of a running node.`
 	for _, x := range []*cobra.Command{initCommand(), joinCommand(), certifyCommand()} {
 		c.AddCommand(defaultToSettings(withOutput(x)))
 	}
-	c.AddCommand(prepareStopCommand())
+	c.AddCommand(prepareStopCommand(), switchoverCommand(), promoteCommand())
 	c.AddCommand(withWatch(remote("status", "Show the members, with their memory and disk space", clusterStatus)))
 	return c
 }
@@ -81,6 +81,7 @@ func (c *call) writeMembers(out io.Writer, cl *admin.Cluster, resources []admin.
 	rows := viaJSON[[]object](cl.Members)
 	for i := range rows {
 		rows[i]["state"], rows[i]["clients"] = stateOf(&cl.Members[i], cl.Leader), clientsOf(&cl.Members[i])
+		rows[i]["lag"] = lagText(cl.Members[i].Lag)
 		for _, r := range resources {
 			if r.Node == cl.Members[i].Node {
 				rows[i]["memory"], rows[i]["version"] = shareOf(r.MemoryUsed, r.MemoryLimit), r.Version
@@ -96,12 +97,13 @@ func shareOf(used, total uint64) string {
 	if total == 0 {
 		return ""
 	}
-	size := func(n uint64) string {
-		power := min(max(bits.Len64(n)-1, 0)/10, 4)
-		unit := []string{"B", "KiB", "MiB", "GiB", "TiB"}[power]
-		return fmt.Sprintf("%.1f%s", float64(n)/float64(uint64(1)<<(10*power)), unit)
-	}
-	return size(used) + "/" + size(total)
+	return byteSize(used) + "/" + byteSize(total)
+}
+
+func byteSize(n uint64) string {
+	power := min(max(bits.Len64(n)-1, 0)/10, 4)
+	unit := []string{"B", "KiB", "MiB", "GiB", "TiB"}[power]
+	return fmt.Sprintf("%.1f%s", float64(n)/float64(uint64(1)<<(10*power)), unit)
 }
 
 func clusterStatus(c *call) error {
@@ -126,7 +128,12 @@ func clusterStatus(c *call) error {
 			fmt.Fprintf(out, "every member supports feature level %d; \"oncemq cluster finalize\" enables it, "+
 				"after which you cannot downgrade\n", cl.Supported)
 		}
-		if err := c.writeMembers(out, &cl, resources, memberColumns); err != nil {
+		columns := memberColumns
+		if slices.ContainsFunc(cl.Members, func(m admin.Member) bool { return m.Site != cl.Site }) {
+			columns = siteColumns
+			_, _ = fmt.Fprintf(out, "the active site is %s\n", cl.Site)
+		}
+		if err := c.writeMembers(out, &cl, resources, columns); err != nil {
 			return err
 		}
 		for _, t := range cl.Tokens {
@@ -266,7 +273,7 @@ func downAfterRemoval(members []admin.Member, removed []uint64) (down []string, 
 	up := 0
 	for i := range members {
 		switch m := &members[i]; {
-		case m.Leaving || slices.Contains(removed, m.Node):
+		case m.Leaving || m.Role == admin.RoleStandby || slices.Contains(removed, m.Node):
 		case m.Up:
 			up++
 		default:

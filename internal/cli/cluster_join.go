@@ -105,7 +105,7 @@ func showBootstrapped(c *cobra.Command, cluster *node.Bootstrapped, data string)
 
 func joinTokenCommand() *cobra.Command {
 	var expires time.Duration
-	var replace string
+	var replace, site string
 	c := &cobra.Command{
 		Use: "token", Short: "Create a single-use join token for a new node", Args: noArgs,
 		Long: `Create a join token that lets one node join the cluster. Keep it secret: anyone who has it can
@@ -113,6 +113,9 @@ become a member. It contains the members' addresses and the fingerprint of the c
 that the new node can verify the cluster. The cluster stores only its hash.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			want := map[string]any{"lifetime": expires.String()}
+			if site != "" { // an older node refuses the key
+				want["site"] = site
+			}
 			if replace != "" {
 				id, err := nodeID(c, replace)
 				if err != nil {
@@ -129,6 +132,8 @@ that the new node can verify the cluster. The cluster stores only its hash.`,
 	}
 	c.Flags().DurationVar(&expires, "expires", 24*time.Hour, "how long the token is valid, 1m to 720h")
 	c.Flags().StringVar(&replace, "replace", "", "`NODE`, by id or name, to remove once the new node has caught up")
+	c.Flags().StringVar(&site, "site", "", "`NAME` of the node's site; at any but the active one it is a standby "+
+		"(default: the site of --replace, or the active site)")
 	return c
 }
 

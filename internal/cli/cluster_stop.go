@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 	"time"
 
@@ -71,12 +72,20 @@ func readStopView(c *call) (v stopView, err error) {
 		return v, err
 	}
 	v.answers, _, err = admin.List[admin.Resources](c.Context(), c.api, admin.Path("cluster", admin.ResourcesList),
-		admin.ResourcesList, nil)
+		admin.ResourcesList, v.withoutStandbys())
 	if err != nil {
 		return v, err
 	}
 	err = c.get(admin.Path("node", "quorum"), &v.quorum)
 	return v, err
+}
+
+// withoutStandbys returns the query that leaves standbys out, because they neither vote nor serve clients.
+func (v *stopView) withoutStandbys() url.Values {
+	if !slices.ContainsFunc(v.cluster.Members, func(m admin.Member) bool { return m.Role == admin.RoleStandby }) {
+		return nil // an older node does not know the parameter
+	}
+	return url.Values{"standbys": {"false"}}
 }
 
 // majorityStays reports whether a majority of the voters stays up to date without this node. Drained nodes stop in

@@ -168,11 +168,19 @@ oncemq cluster rebalance
 oncemq cluster finalize
 oncemq cluster set-time
 oncemq cluster remove mq2 mq3 --dry-run
+oncemq cluster token --site dr > dr1.token
+	printf 'data: dr1\nlisten: 127.0.0.4:5672\npeer-listen: 127.0.0.4:5673\nadmin: 127.0.0.4:8161\n' > dr1.yaml
+	oncemq serve -c dr1.yaml --join-token-file dr1.token &
+oncemq check standby --wait 1m
+oncemq cluster switchover main
 oncemq backup create friday.backup
 oncemq backup verify friday.backup
 oncemq backup prune . --keep 7
 oncemq backup restore friday.backup --data restored
 	next=$(($(oncemq backup verify friday.backup -o yaml | sed -n 's/^entry: //p') + 1000)); kill $(jobs -p); wait
+	oncemq serve -c dr1.yaml & oncemq check node -c dr1.yaml --wait 1m
+oncemq cluster promote -c dr1.yaml --dry-run
+	kill $(jobs -p); wait
 oncemq fsck oncemq-data
 oncemq recover skip --data n2 --index $next --term 9
 oncemq recover --force-new-cluster --data oncemq-data --yes

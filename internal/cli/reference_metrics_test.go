@@ -23,7 +23,7 @@ func scrape(t *testing.T, s *metrics.State) string {
 	t.Helper()
 	n := &metrics.Node{
 		Status:  admin.Status{Certificates: []admin.Certificate{{For: "clients"}}},
-		Replica: replica.Status{Peers: make([]replica.PeerStatus, 1)},
+		Replica: replica.Status{Peers: make([]replica.PeerStatus, 1), Standbys: make([]replica.StandbyLag, 1)},
 		Server: server.Stats{
 			Closed: map[string]uint64{"ended": 1}, Logins: map[server.Login]uint64{{}: 1},
 			Protocols: map[string]uint64{"amqp": 1}, Faults: map[string]uint64{"amqp": 1},

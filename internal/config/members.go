@@ -23,8 +23,9 @@ type Forming struct {
 	AdminPasswordFile string
 }
 
-// Member is one item of the setting members: a node's name, and the host:port of its peer listener.
-type Member struct{ Name, Peer string }
+// Member is one item of the setting members: a node's name, the host:port of its peer listener, and its site.
+// Site is empty for the main site.
+type Member struct{ Name, Peer, Site string }
 
 // defaultPeerPort is the port of an item that is only a host.
 const defaultPeerPort = "5673"
@@ -64,26 +65,38 @@ func (s *Serve) parseForming(f *ServeFlags) (faults []error) {
 }
 
 func parseMembers(list string) (all []Member, err error) {
-	const allowed = "one, three or five items, each NAME=HOST:PORT, or a DNS name whose first label is the node's name"
+	const allowed = "one, three or five items, each NAME=HOST:PORT, or a DNS name whose first label is the node's name" +
+		"; then as many for a standby site, each followed by @SITE"
+	sizes := map[string]int{}
 	for item := range strings.SplitSeq(list, ",") {
-		m, ok := parseMember(strings.TrimSpace(item))
-		if !ok {
+		node, site, sited := strings.Cut(item, "@")
+		m, ok := parseMember(strings.TrimSpace(node))
+		if m.Site = strings.TrimSpace(site); m.Site == "main" {
+			m.Site, sited = "", false
+		}
+		if !ok || sited && (m.Site == "" || NodeName("members", m.Site) != nil) {
 			return nil, Fault("members", list, fmt.Sprintf("%q isn't NAME=HOST:PORT or a DNS name", item), allowed)
 		}
 		if slices.ContainsFunc(all, func(x Member) bool { return x.Name == m.Name || x.Peer == m.Peer }) {
 			return nil, Fault("members", list, fmt.Sprintf("%q repeats a name or an address", item), allowed)
 		}
 		all = append(all, m)
+		sizes[m.Site]++
 	}
-	if n := len(all); n != 1 && n != 3 && n != 5 {
-		return nil, Fault("members", list, fmt.Sprintf("%d nodes", n), allowed)
+	if all[0].Site != "" || len(sizes) > 2 {
+		return nil, Fault("members", list, "the first item must be at the main site, and one more site may follow", allowed)
+	}
+	for _, m := range all {
+		if n := sizes[m.Site]; n != 1 && n != 3 && n != 5 {
+			return nil, Fault("members", list, fmt.Sprintf("%d nodes", n), allowed)
+		}
 	}
 	return all, nil
 }
 
 func parseMember(item string) (m Member, ok bool) {
 	if name, peer, named := strings.Cut(item, "="); named {
-		m = Member{strings.TrimSpace(name), strings.TrimSpace(peer)}
+		m = Member{Name: strings.TrimSpace(name), Peer: strings.TrimSpace(peer)}
 	} else if net.ParseIP(item) == nil && !strings.Contains(item, ":") {
 		m.Name, _, _ = strings.Cut(item, ".")
 		m.Peer = net.JoinHostPort(item, defaultPeerPort)

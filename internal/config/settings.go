@@ -179,7 +179,8 @@ func (f *ServeFlags) operationSettings() []Setting {
 		{"prepared-timeout", "", Reloads, &f.PreparedTimeout, "`TIME` after which the leader rolls back a prepared " +
 			"transaction, as a heuristic outcome, 1s or more; the current leader's value applies (default: never)"},
 		{"members", "", 0, &f.Members, "the same comma-separated `LIST` on every node, from which a cluster forms " +
-			"itself; an item is NAME=HOST:PORT, or a DNS name that begins with the node's name (port 5673)"},
+			"itself; an item is NAME=HOST:PORT, or a DNS name that begins with the node's name (port 5673), " +
+			"followed by @SITE for a standby"},
 		{
 			"cluster-secret-file", "", Path, &f.ClusterSecretFile,
 			"`FILE` with the secret that the members share, at least 32 characters; whoever has it can join",

@@ -71,6 +71,8 @@ func (a *adminNode) Ready() map[string]error {
 		checks["service"] = errStopping
 	} else if err := a.service.node.opts.formation.waiting(); err != nil {
 		checks["service"] = err
+	} else if a.Replica.Status().Standby {
+		checks["service"] = errStandby
 	} else if a.service.drained() {
 		checks["service"] = errDrained
 	}
@@ -144,7 +146,7 @@ func (n *Node) listenAdmin(connections int) (err error) {
 		Dev: cfg.Dev, InsecureDev: cfg.InsecureDev, Logger: n.opts.Logger, Forming: n.opts.formation.waiting,
 		Node: n.view, Users: n.users, Members: &members{node: n}, Leadership: &leadership{node: n}, Service: n.service,
 		Backups: backups{n.replica}, Process: n.opts.process, Metrics: n.scrape, Activity: n.server.Activity,
-		PeerActivity: n.replica.AskActivity, Resources: n.resources,
+		PeerActivity: n.replica.AskActivity, Resources: n.resources, Promoter: &members{node: n},
 		Routes:    n.devRoutes(),
 		Diagnoses: diagnose.Service{}, Codec: diagnose.Service{}, Tasks: tasks.Service{},
 		Monitor: monitor{&n.opts.process.history, n.replica}, Console: console.Handler(),

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
@@ -10,6 +11,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -68,7 +70,9 @@ func newFormation(ctx context.Context, opts *Options) (*formation, error) {
 	}
 	var items []string
 	for _, m := range cfg.Members {
-		items, f.machine.Names = append(items, m.Name+"="+m.Peer), append(f.machine.Names, m.Name)
+		item := strings.TrimSuffix(m.Name+"="+m.Peer+"@"+m.Site, "@")
+		items, f.machine.Names = append(items, item), append(f.machine.Names, m.Name)
+		f.machine.Remote = append(f.machine.Remote, m.Site != "")
 	}
 	f.machine.Self, f.own = cfg.Listed(), forming.Status{Name: cfg.Name, List: strings.Join(items, ",")}
 	f.tls, err = certs.NewAnonymous()
@@ -118,7 +122,7 @@ func (f *formation) wait(ctx context.Context, reason string, pause time.Duration
 
 // prepare returns once the directory belongs to a cluster. An empty node creates one or joins one first.
 func (f *formation) prepare(ctx context.Context, opts *Options) error {
-	f.setCluster("")
+	f.setCluster(stored.Owner{})
 	s, err := loadFormingState(&f.cfg)
 	switch {
 	case err != nil:
@@ -137,15 +141,32 @@ func (f *formation) prepare(ctx context.Context, opts *Options) error {
 		return err
 	}
 	owner, err := stored.ReadOwnerForStart(f.cfg.Data)
-	f.setCluster(hex.EncodeToString(owner.Cluster[:]))
+	f.setCluster(owner)
 	f.become(s)
 	return err
 }
 
-func (f *formation) setCluster(id string) {
+// setCluster changes the cluster that the node reports. A promotion keeps the cluster's ID, so the timeline is part of
+// it: an empty node must not join the site that was given up.
+func (f *formation) setCluster(owner stored.Owner) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.own.Cluster = id
+	switch {
+	case owner == stored.Owner{}:
+		f.own.Cluster = ""
+	case owner.Timeline == 0:
+		f.own.Cluster = hex.EncodeToString(owner.Cluster[:])
+	default:
+		f.own.Cluster = fmt.Sprintf("%x/%d", owner.Cluster, owner.Timeline)
+	}
+}
+
+// site returns the site that this node asks to join. It is empty if the list names only one.
+func (f *formation) site() string {
+	if f.machine.Self < 0 || !slices.Contains(f.machine.Remote, true) {
+		return ""
+	}
+	return cmp.Or(f.cfg.Members[f.machine.Self].Site, command.MainSite)
 }
 
 // whileEmpty answers status requests and probes until the node has created a cluster or joined one.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/cluster/forming"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
@@ -31,6 +32,7 @@ type statusRequest struct {
 	Proof []byte `json:"proof"`
 	Name  string `json:"name"`
 	Peer  string `json:"peer"`
+	Site  string `json:"site,omitempty"`
 	Join  bool   `json:"join,omitempty"`
 }
 
@@ -60,7 +62,8 @@ func (f *formation) ask(ctx context.Context, address string, join bool) (reply s
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	body, st, err := peer.AskStatus(ctx, address, f.tls.Client(0), func(st tls.ConnectionState) []byte {
-		request, _ := json.Marshal(statusRequest{f.secret.Proof(st, false), f.cfg.Name, f.cfg.Peer, join}) // never fails
+		// Marshal never fails.
+		request, _ := json.Marshal(statusRequest{f.secret.Proof(st, false), f.cfg.Name, f.cfg.Peer, f.site(), join})
 		return request
 	})
 	var refusal peer.StatusRefusal
@@ -125,7 +128,10 @@ func (d *joinHandler) grant(ctx context.Context, request *statusRequest) (string
 	if old.Up || slices.ContainsFunc(d.replica.Status().Peers, connected) {
 		return "", fmt.Errorf("the member %s is still running, as node %d", old.Name, old.ID)
 	}
-	token, eff, err := d.members.Token(ctx, tokenLifetime, uint64(old.ID))
+	if request.Site == command.MainSite && d.replica.Level() < command.Level4 {
+		request.Site = "" // such a cluster has no other site
+	}
+	token, eff, err := d.members.Token(ctx, tokenLifetime, uint64(old.ID), request.Site)
 	if eff.Refusal != nil {
 		err = errors.New(eff.Refusal.Description)
 	}

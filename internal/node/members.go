@@ -32,6 +32,7 @@ func (m *members) Cluster(ctx context.Context) (admin.Cluster, error) {
 			c.Members = append(c.Members, member(&x, counts[i].connections))
 		}
 		addVersions(m, &c)
+		c.Site = m.ActiveSite()
 		for _, t := range m.Tokens() {
 			c.Tokens = append(c.Tokens, admin.OpenToken{Expires: time.UnixMilli(t.Expires).UTC(), Replace: uint64(t.Replace)})
 		}
@@ -41,7 +42,11 @@ func (m *members) Cluster(ctx context.Context) (admin.Cluster, error) {
 		return admin.Cluster{}, err
 	}
 	c = <-found
-	c.Leader = uint64(r.Status().Leader)
+	status := r.Status()
+	c.Leader = uint64(status.Leader)
+	for i := range c.Members {
+		c.Members[i].Lag = lagOf(&status, c.Members[i].Node)
+	}
 	return c, nil
 }
 
@@ -50,7 +55,7 @@ func addVersions(m *state.Machine, c *admin.Cluster) {
 	c.Level, c.LevelBy = m.Level()
 	c.Supported = command.Level
 	for _, x := range m.Members() {
-		if !x.Leaving {
+		if !x.Leaving && (x.Up || !x.StandsBy()) {
 			c.Supported = min(c.Supported, x.Level)
 		}
 	}
@@ -65,14 +70,21 @@ func addVersions(m *state.Machine, c *admin.Cluster) {
 }
 
 func member(x *state.MemberInfo, connections int) admin.Member {
+	role := roleOf(x.Role)
+	if x.StandsBy() {
+		role = admin.RoleStandby
+	}
 	return admin.Member{
-		Node: uint64(x.ID), Name: x.Name, Role: roleOf(x.Role), Leaving: x.Leaving, Up: x.Up, Connections: uint64(connections), Level: x.Level,
+		Node: uint64(x.ID), Name: x.Name, Site: x.Site, Role: role, Leaving: x.Leaving, Up: x.Up,
+		Connections: uint64(connections), Level: x.Level,
 		Peer: x.Addresses.Peer, AMQP: x.Addresses.AMQP, AMQPS: x.Addresses.AMQPS, Admin: x.Addresses.Admin, Added: time.UnixMilli(x.Added).UTC(),
 	}
 }
 
 // Token implements admin.Members.
-func (m *members) Token(ctx context.Context, lifetime time.Duration, replace uint64) (admin.JoinToken, command.Effect, error) {
+func (m *members) Token(ctx context.Context, lifetime time.Duration, replace uint64, site string) (
+	admin.JoinToken, command.Effect, error,
+) {
 	n := m.node
 	if n.peerTLS.peers == nil {
 		return admin.JoinToken{}, command.Effect{}, admin.ErrNoJoining
@@ -83,11 +95,14 @@ func (m *members) Token(ctx context.Context, lifetime time.Duration, replace uin
 	}
 	expires := time.Now().Add(lifetime)
 	t := certs.NewToken(certs.Fingerprint(n.peerTLS.peers.CACertificate()), addresses)
-	eff, err := n.replica.Request(ctx, &command.TokenPut{Hash: t.Hash(), Expires: expires.UnixMilli(), Replace: command.NodeID(replace)})
+	eff, err := n.replica.Request(ctx, &command.TokenPut{
+		Hash: t.Hash(), Expires: expires.UnixMilli(), Replace: command.NodeID(replace), Site: site,
+	})
 	if err != nil || eff.Refusal != nil {
 		return admin.JoinToken{}, eff, err
 	}
-	n.opts.Logger.Info("a join token was created", "event", "audit.member", "expires", expires, "replace", replace)
+	n.opts.Logger.Info("a join token was created", "event", "audit.member", "expires", expires, "replace", replace,
+		"site", site)
 	return admin.JoinToken{Token: t.Text(), Expires: expires.UTC().Truncate(time.Second)}, eff, nil
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/cluster/replica"
+	"github.com/oncemq/oncemq/internal/cluster/stored"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/server"
@@ -136,6 +137,10 @@ func (n *Node) openReplica() (err error) {
 		Listener:  n.peerTLS.listener, Security: n.peerTLS.security(), Joiner: joiner,
 	})
 	joiner.replica, n.users.replica = n.replica, n.replica
+	if f := n.opts.formation; f != nil && err == nil { // opening may have completed a promotion
+		id, _ := n.replica.Identity() // an error concerns only the voters
+		f.setCluster(stored.Owner{Node: command.NodeID(id.Node), Cluster: id.Cluster, Timeline: id.Timeline})
+	}
 	return err
 }
 
@@ -252,7 +257,7 @@ func (n *Node) Run(ctx context.Context) error {
 	backgroundCtx, stopBackground := context.WithCancel(base)
 	defer stopBackground()
 	for _, task := range []func(context.Context){
-		n.peerTLS.keepRenewed, n.watch, n.recordSamples, n.supervise, n.finishForming,
+		n.peerTLS.keepRenewed, n.watch, n.recordSamples, n.supervise, n.finishForming, n.shedWhileStandby,
 	} {
 		background.Go(func() { task(backgroundCtx) })
 	}

@@ -20,15 +20,20 @@ func (n *Node) servers(secure bool) []frontend.Server {
 }
 
 // serversOf omits members that are leaving. It also omits loopback addresses of members on other machines,
-// because a client that dialed one would not reach that member.
+// because a client that dialed one would not reach that member. Standbys come last.
 func serversOf(members []state.MemberInfo, self command.NodeID, secure bool) (all []frontend.Server) {
+	var standbys []frontend.Server
 	for i := range members {
 		x := &members[i]
-		if a, ok := clientAddress(x, secure); ok && x.ID != self && !x.Leaving {
+		switch a, ok := clientAddress(x, secure); {
+		case !ok || x.ID == self || x.Leaving:
+		case x.StandsBy():
+			standbys = append(standbys, frontend.Server{Host: a.Host, Port: a.Port, Standby: true})
+		default:
 			all = append(all, frontend.Server{Host: a.Host, Port: a.Port})
 		}
 	}
-	return all
+	return append(all, standbys...)
 }
 
 // clientAddress returns where another node's clients can reach member x, with TLS or without.
@@ -64,11 +69,11 @@ func topologyOf(members []state.MemberInfo, status replica.Status, s protocol.So
 		}
 		a, ok := clientAddress(x, s.Secure)
 		if !ok {
-			t.Complete = false
+			t.Complete = t.Complete && x.StandsBy()
 			continue
 		}
 		up := slices.ContainsFunc(status.Peers, func(p replica.PeerStatus) bool { return p.Node == x.ID && p.Connected })
-		t.Members = append(t.Members, protocol.Member{Address: a, ID: uint64(x.ID), Up: up})
+		t.Members = append(t.Members, protocol.Member{Address: a, ID: uint64(x.ID), Up: up && !x.StandsBy()})
 	}
 	slices.SortFunc(t.Members, func(a, b protocol.Member) int { return cmp.Compare(a.ID, b.ID) })
 	return t

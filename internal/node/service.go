@@ -125,7 +125,7 @@ func (s *service) Rebalance(ctx context.Context, over time.Duration) (admin.Reba
 // nodeCount is the number of clients that one member has.
 type nodeCount struct {
 	node        command.NodeID
-	up          bool
+	up          bool // it can serve clients
 	connections int
 }
 
@@ -140,7 +140,7 @@ func countsOf(m *state.Machine) []nodeCount {
 	at := map[command.NodeID]int{}
 	for _, x := range m.Members() {
 		at[x.ID] = len(all)
-		all = append(all, nodeCount{node: x.ID, up: x.Up})
+		all = append(all, nodeCount{node: x.ID, up: x.Up && !x.StandsBy()})
 	}
 	for _, c := range m.Connections() {
 		if i, ok := at[c.Node]; ok {

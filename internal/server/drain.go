@@ -71,6 +71,14 @@ func (s *Server) Shed(ctx context.Context, n int, over time.Duration) error {
 	return s.end(ctx, n, over, "this node has more connections than others: connect to another node")
 }
 
+// Dismiss tells all connections to end for the given reason, as Drain does, but does not affect new ones.
+func (s *Server) Dismiss(ctx context.Context, over time.Duration, reason string) error {
+	s.mu.Lock()
+	n := s.sockets
+	s.mu.Unlock()
+	return s.end(ctx, n, over, reason)
+}
+
 func (s *Server) countShedding(by int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -23,6 +23,11 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "Two nodes cannot reach each other."}
+      - alert: OncemqStandbyBehind
+        expr: oncemq_standby_lag_seconds >= 30
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "A standby is 30 s or more behind. Promoting it would lose that much."}
       - alert: OncemqLeaderFlaps
         expr: increase(oncemq_raft_leader_changes_total[15m]) > 6
         for: 1m

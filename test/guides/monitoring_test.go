@@ -66,7 +66,8 @@ func TestMetrics(t *testing.T) {
 		json.Unmarshal(dashboard, new(any))))
 	for _, name := range regexp.MustCompile(`oncemq_\w+`).FindAllString(rules+
 		string(must(os.ReadFile(root+"/packaging/watch/alerts.yaml"))), -1) {
-		if ofPeers := name == "oncemq_raft_peer_up" || name == "oncemq_raft_follower_lag_entries"; !ofPeers &&
+		if ofPeers := name == "oncemq_raft_peer_up" || name == "oncemq_raft_follower_lag_entries" ||
+			strings.HasPrefix(name, "oncemq_standby_lag_"); !ofPeers &&
 			!regexp.MustCompile("\n"+name+"[ {]").MatchString(all) {
 			t.Errorf("there is no %s", name)
 		}

@@ -28,7 +28,7 @@ func (Service) Check(ctx context.Context, from admin.Source, check admin.Check) 
 
 var checks = map[string]func(context.Context, admin.Source, admin.Check) (admin.Finding, error){
 	"ready": checkReady, "node": checkNode, "cluster": checkCluster,
-	"cert": checkCert, "disk": checkDisk, "queue": checkQueue,
+	"cert": checkCert, "disk": checkDisk, "queue": checkQueue, "standby": checkStandby,
 }
 
 // Failed returns the finding of a check that ended with err. It is critical if the node answered that the subject is
@@ -91,12 +91,35 @@ func checkCluster(ctx context.Context, from admin.Source, _ admin.Check) (admin.
 	cluster, err := get[admin.Cluster](ctx, from, admin.Path("cluster"))
 	members, voting := len(cluster.Members), 0
 	for _, m := range cluster.Members {
-		if m.Up && m.Role == "voter" && !m.Leaving {
+		if m.Role == admin.RoleStandby {
+			members--
+		} else if m.Up && m.Role == "voter" && !m.Leaving {
 			voting++
 		}
 	}
 	return finding(voting < members, values{"members": float64(members), "voting": float64(voting)},
 		"%d of %d members are up and voting, node %d leads", voting, members, cluster.Leader), err
+}
+
+// checkStandby is also critical if there is no standby.
+func checkStandby(ctx context.Context, from admin.Source, _ admin.Check) (admin.Finding, error) {
+	cluster, err := get[admin.Cluster](ctx, from, admin.Path("cluster"))
+	standbys, current, worst := 0, 0, admin.Lag{}
+	for _, m := range cluster.Members {
+		if m.Role == admin.RoleStandby {
+			standbys++
+		}
+		if m.Lag != nil {
+			worst = admin.Lag{Seconds: max(worst.Seconds, m.Lag.Seconds), Bytes: max(worst.Bytes, m.Lag.Bytes)}
+			if m.Up && m.Lag.Seconds < admin.StandbyLagLimit.Seconds() {
+				current++
+			}
+		}
+	}
+	measured := values{"standbys": float64(standbys), "lag_seconds": worst.Seconds, "lag_bytes": float64(worst.Bytes)}
+	return finding(current < max(standbys, 1), measured,
+		"%d of %d standbys are up and current; the largest lag is %.1fs, %d bytes",
+		current, standbys, worst.Seconds, worst.Bytes), err
 }
 
 func checkQueue(ctx context.Context, from admin.Source, check admin.Check) (admin.Finding, error) {

@@ -167,6 +167,7 @@ func (n *Node) collect(s series) {
 				float64(r.Commit-min(r.Commit, p.Match)), "peer", peer)
 		}
 	}
+	n.collectStandbys(s)
 	s.put("disk_free_bytes", "Free space on the data directory's disk.", float64(capacity.DiskFree))
 	s.put("disk_size_bytes", "Size of the data directory's disk.", float64(capacity.DiskTotal))
 	s.put("disk_reclaimable_bytes", "Space that consumed, purged and expired messages still take in the state's files.",
@@ -184,6 +185,20 @@ func (n *Node) collect(s series) {
 	}
 	s.put("backup_last_success_timestamp_seconds", "Time when this process last completed a backup; 0 if never.",
 		float64(n.BackedUp))
+}
+
+func (n *Node) collectStandbys(s series) {
+	r := &n.Replica
+	s.put("standby", "1 if this node is a standby.", zeroOrOne(r.Standby))
+	if r.Leader != r.Node {
+		return
+	}
+	for _, l := range r.Standbys {
+		peer := strconv.FormatUint(uint64(l.Node), 10)
+		s.put("standby_lag_seconds", "Age of the oldest committed entry that the standby lacks. Leader only.",
+			l.Time.Seconds(), "peer", peer)
+		s.put("standby_lag_bytes", "Bytes of the log that the standby lacks. Leader only.", float64(l.Bytes), "peer", peer)
+	}
 }
 
 func (n *Node) collectClients(s series) {

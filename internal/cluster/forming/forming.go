@@ -6,7 +6,8 @@
 // Invariants:
 //
 //   - A cluster is created only after a moment at which every listed member was empty.
-//   - A new cluster serves no client before every listed member has recorded on disk that it votes.
+//   - A new cluster serves no client before every listed member of the main site has recorded on disk that it
+//     votes. The members of the other site join only after that.
 //   - A node discards its data only if no listed member has that record. So no client was served, unless every member
 //     has lost its data since.
 package forming
@@ -44,7 +45,7 @@ type Status struct {
 	State State  `json:"state"`
 	// Instance is random, and changes whenever the node starts or its State changes.
 	Instance string `json:"instance"`
-	// Cluster is the ID of the node's cluster, or empty if it has none.
+	// Cluster identifies the node's cluster and timeline, or is empty if it has none.
 	Cluster string `json:"cluster,omitempty"`
 }
 
@@ -97,6 +98,8 @@ type Machine struct {
 	// Names are the listed members, and Self is this node's position among them.
 	Names []string
 	Self  int
+	// Remote is true at the positions of the members that are not at the main site. It may be nil.
+	Remote []bool
 
 	last   []Answer
 	rounds int // how many rounds in a row had the answers in last
@@ -118,6 +121,7 @@ func (m *Machine) Step(own Status, votes bool, answers []Answer) Decision {
 		if a.Problem == "" && a.Name != m.Names[i] {
 			answers[i] = Answer{Problem: fmt.Sprintf("has an address at which %q answers", a.Name)}
 		}
+		answers[i].Name = m.Names[i]
 	}
 	// A node behind NAT may be unable to reach its own address, so only an answer from another node counts.
 	twin := answers[m.Self].Problem == "" && answers[m.Self].Instance != own.Instance
@@ -147,6 +151,14 @@ func (m *Machine) stepEmpty(own Status) Decision {
 				m.Names[via[0]], a.Name)}
 		}
 	}
+	if via != nil && m.remote(m.Self) {
+		// A member that lists only its own site could create a second cluster after that site has lost its data.
+		via = slices.DeleteFunc(via, func(i int) bool { return m.last[i].State != Member || m.last[i].List != own.List })
+		if len(via) == 0 {
+			return Decision{Reason: "a standby joins once the cluster is open, through a member with the same list: " +
+				m.unless(own, func(a Answer) bool { return a.State == Empty })}
+		}
+	}
 	if via != nil {
 		return Decision{Action: Join, Via: via}
 	}
@@ -169,7 +181,9 @@ func (m *Machine) stepWithData(own Status, votes bool) Decision {
 	if own.State == Learner && votes {
 		return Decision{Action: Promote}
 	}
-	missing := m.unless(own, func(a Answer) bool { return a.State == Voter && a.Cluster == own.Cluster })
+	missing := m.unless(own, func(a Answer) bool {
+		return a.State == Voter && a.Cluster == own.Cluster || m.remote(slices.Index(m.Names, a.Name))
+	})
 	if missing == "" || own.State == Voter && mutant.On(mutant.OpenBeforeAllVote) {
 		return Decision{Action: Open}
 	}
@@ -180,6 +194,8 @@ func (m *Machine) stepWithData(own Status, votes bool) Decision {
 	}
 	return Decision{Reason: "the new cluster opens when all members vote: " + missing}
 }
+
+func (m *Machine) remote(i int) bool { return i >= 0 && i < len(m.Remote) && m.Remote[i] }
 
 // unless describes the members whose answers are not ok. It returns "" if all are.
 func (m *Machine) unless(own Status, ok func(Answer) bool) string {

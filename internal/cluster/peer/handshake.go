@@ -109,6 +109,9 @@ func checkIdentities(own, other Identity, identityOnly bool) error {
 		return fmt.Errorf("node %d has timeline %d, node %d has timeline %d; one of them was restored or recovered, "+
 			"so the other must join with an empty directory",
 			own.Node, own.Timeline, other.Node, other.Timeline)
+	case rivals(own, other):
+		return fmt.Errorf("nodes %d and %d were both promoted; stop one, and let it join with an empty directory",
+			own.Voters[0], other.Voters[0])
 	}
 	return nil
 }
@@ -127,6 +130,7 @@ func (n *Network) greet(conn net.Conn, peer uint64, what purpose) (Identity, err
 	}
 	switch kind {
 	case frameRefusal:
+		n.noteRefusal(peer, string(body))
 		return Identity{}, refusal(string(body))
 	case frameWelcome:
 	default:
@@ -186,6 +190,9 @@ func (n *Network) checkHello(own Identity, h hello) error {
 		return fmt.Errorf("this is node %d, you dialled node %d; check --peers", own.Node, h.to)
 	case h.purpose < purposeAsk || h.purpose > purposeFetch:
 		return fmt.Errorf("unknown purpose %d", h.purpose)
+	}
+	if refused := n.succession(own, h.identity); refused != nil {
+		return refused
 	}
 	if refused := checkIdentities(own, h.identity, h.purpose == purposeAsk); refused != nil {
 		return refused

@@ -99,6 +99,9 @@ const (
 	// NoteCommit tells a candidate that entry Index, whose term is Number, is committed. With an Index of 0 it
 	// carries an address instead, and never reaches the Handler (see addressNote).
 	NoteCommit
+	// NoteStandby tells all nodes the lag of the standby Node: Index in bytes, and Number in milliseconds. Only a
+	// cluster at feature level 4 has standbys, so no older version gets one.
+	NoteStandby
 	noteEnd
 )
 
@@ -149,6 +152,10 @@ type Config struct {
 	FetchBytes int64
 	// FetchOnly disables the streams, for a recovering node. Fetches and queries still work in both directions.
 	FetchOnly bool
+	// Superseded, if not nil, is called whenever a dialled peer reports that this node's timeline has ended.
+	Superseded func(peer uint64, s Succession)
+	// Fenced, unless it is zero, is reported to every node of an earlier timeline that dials this one.
+	Fenced Succession
 	// Logger defaults to slog.Default().
 	Logger *slog.Logger
 	// QueueBytes limits the send queue of each stream. The default is 16 MiB.

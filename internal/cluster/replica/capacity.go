@@ -120,17 +120,17 @@ const (
 	peerIsFull
 )
 
-// peerSpace summarises the recent reports of the other nodes.
+// peerSpace summarises the recent reports of the other nodes, except standbys.
 func (c *consensus) peerSpace() peerSpace {
-	heard := 0
-	for _, id := range c.others {
+	heard, others := 0, slices.DeleteFunc(slices.Clone(c.others), c.standsBy)
+	for _, id := range others {
 		if other, ok := c.capacity.others[id]; ok && c.now-other.at < capacityStale {
 			if heard++; other.disk == command.CapacityFull {
 				return peerIsFull
 			}
 		}
 	}
-	if heard == 0 || heard < len(c.others) {
+	if heard == 0 || heard < len(others) {
 		return peersUnknown
 	}
 	return peersHaveSpace

@@ -74,6 +74,8 @@ type consensus struct {
 	barriers        barriers
 	notices         notices
 	early           earlyCommit
+	standbys        standbys
+	leaderHeardAt   time.Duration // when a leader last sent a heartbeat or an append, or this node last led
 	epochs          epochs
 	failover        failover
 	lag             lagMeter
@@ -240,6 +242,7 @@ func (c *consensus) step(now time.Duration, wall int64, events []event) (wake ti
 	}
 	c.sendEarlyNotices()
 	c.out.sends = c.notices.due(c.out.sends, now, ticks || c.transferring())
+	c.out.sends = c.standbys.due(c.out.sends, now)
 	return c.wake()
 }
 
@@ -262,7 +265,7 @@ func (c *consensus) afterPause(slept time.Duration) {
 func (c *consensus) handle(e *event) {
 	switch e.kind {
 	case evMessage:
-		c.epochs.received(e.message, c.now)
+		c.heard(e.message)
 		if err := c.checkHeartbeat(e.message); err != nil {
 			c.out.fatal = err
 			return
@@ -330,6 +333,7 @@ func (c *consensus) timers() {
 			c.checkStall()
 		}
 	}
+	c.forgetSilentLeader()
 	c.campaignTimer()
 	c.barrierTimer()
 	c.epochTimers()
@@ -374,6 +378,7 @@ func (c *consensus) leaderTimers() {
 	if c.now >= c.housekeepAt {
 		c.housekeepAt = c.now + c.limits.MaintainEvery
 		c.announceSynced()
+		c.measureStandbys()
 		c.repeatOffers()
 		c.checkClock()
 		c.nextLevelTimer()
@@ -396,6 +401,11 @@ func (c *consensus) wake() time.Duration {
 	if c.lead != 0 {
 		earlier(c.digests.wake())
 	}
+	for _, s := range c.standbys {
+		if s.batch != nil {
+			earlier(s.sendAt)
+		}
+	}
 	if c.isLeader() {
 		if c.packer.gathering {
 			earlier(c.packer.gatherUntil)
@@ -413,7 +423,7 @@ func (c *consensus) wake() time.Duration {
 // onProgress handles the apply step's report.
 func (c *consensus) onProgress(p progress) {
 	if p.members != c.progress.members {
-		c.out.members, c.planAt = p.members, 0
+		c.out.members, c.planAt, c.standbys = p.members, 0, c.standbys.of(p.members)
 		if p.members.outside(c.self) && !c.removed {
 			c.removed = true
 			c.logger.Warn("this node was removed from the cluster; it no longer serves clients, "+

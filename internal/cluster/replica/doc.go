@@ -42,6 +42,7 @@
 //   - Telling followers of commits: notice.go and early_commit.go.
 //   - Elections and leadership: failover.go, leadership.go, stall.go and learn.go.
 //   - Membership: bootstrap.go, member.go and configuration.go.
+//   - A standby site: standby.go and promotion.go.
 //   - Lagging nodes: snapshot.go and fetch.go.
 //   - Corruption: recover.go, confirm.go, lost_entries.go, digest.go and scrub.go.
 //   - Full disks: capacity.go.

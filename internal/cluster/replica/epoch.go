@@ -331,7 +331,11 @@ func (c *consensus) onNote(e *event) {
 			c.proposeSystem(&command.NodeDown{Node: ne.node, Epoch: ne.epoch})
 		}
 	case peer.NoteRefused:
-		c.epochs.refusedDial(n.Node, e.from, c.now)
+		if !c.standsBy(e.from) { // a firewall between the sites can refuse connections to a node that is running
+			c.epochs.refusedDial(n.Node, e.from, c.now)
+		}
+	case peer.NoteStandby:
+		c.onStandbyNote(&n)
 	case peer.NoteClock:
 		c.clock.sample(e.from, n.Clock, c.now)
 	case peer.NoteSynced:

@@ -75,6 +75,11 @@ func (s *steps) maintain(now time.Duration) error {
 
 // maintainOffers creates a checkpoint if one has been requested, and drops one that is no longer useful.
 func (s *steps) maintainOffers(now time.Duration) error {
+	if s.lowSpace.Load() && s.onlyStandbysLag.Load() {
+		// A checkpoint holds on to files and to the log. A standby must not cost the last of the space, so it waits.
+		s.offers.forget(s.offers.made.Load())
+		return nil
+	}
 	if err := s.offers.step(now, s.state.AppliedIndex(), s.logger); err != nil {
 		return err
 	}

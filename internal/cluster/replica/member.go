@@ -12,6 +12,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
 // The desired members are part of the replicated state, so any node can add or remove one with a command. The
@@ -165,11 +166,17 @@ func (s *memberView) leaving(id command.NodeID) bool {
 // voters returns the desired voters in ascending order. It picks first the voters that stay, then learners that
 // have caught up, and then departing voters, which keep their place until a replacement is ready. If that does
 // not give the odd number that the cluster should have, it returns the current voters.
+//
+// It never picks a standby. After a switchover, all votes therefore move in one change, once enough members of the
+// active site have caught up.
 func (s *memberView) voters() []command.NodeID {
 	var want, ready, leaving []command.NodeID
 	staying := 0
 	for i := range s.members {
 		m := &s.members[i]
+		if m.Standby && !mutant.On(mutant.StandbyVotes) {
+			continue
+		}
 		voter := s.config.Role(m.ID) == state.RoleVoter
 		if !m.Leaving {
 			staying++

@@ -115,8 +115,8 @@ func (c *consensus) trackEntries(entries []*pb.Entry) {
 
 // send queues a Raft message for a peer, with three additions. An answer to a read barrier gives the peer a
 // lease to write deliveries, so it is recorded, or dropped if the peer is about to be declared dead (see
-// epoch.go). An append that only announces a commit may be held back (see notice.go). A heartbeat response is
-// accompanied by this node's wall-clock time every clockEvery.
+// epoch.go). An append that only announces a commit may be held back (see notice.go), and so is any append to a
+// standby (see standby.go). A heartbeat response is accompanied by this node's wall-clock time every clockEvery.
 func (c *consensus) send(m *pb.Message) {
 	if m.GetType() == pb.MsgReadIndexResp && c.withholdsLease(m.GetTo()) {
 		return // the node will ask again
@@ -130,7 +130,11 @@ func (c *consensus) send(m *pb.Message) {
 		// uses the lease.
 		m.Index = new(max(m.GetIndex(), c.progress.index))
 	}
-	if m.GetType() == pb.MsgApp && c.notices.hold(m) {
+	if s := c.standbys.find(m.GetTo()); s != nil && m.GetType() == pb.MsgApp {
+		if m = s.gather(m, c.now); m == nil {
+			return
+		}
+	} else if m.GetType() == pb.MsgApp && c.notices.hold(m) {
 		return
 	}
 	c.out.sends = append(c.out.sends, m)

@@ -48,6 +48,9 @@ type Replica struct {
 	recovering atomic.Bool         // corruption != nil, for goroutines that may run during Open
 	recoverer  *recovery.Recoverer // nil unless the node recovers
 
+	timelineEnded atomic.Bool     // a promotion has ended the timeline, and the replica is about to reopen
+	fenced        peer.Succession // the promotion that has fenced this node, or zero
+
 	inUse  sync.RWMutex // read-locked while a backup is being created
 	closed bool         // the files are closed; guarded by inUse
 
@@ -80,7 +83,7 @@ func Open(opts Options) (*Replica, error) {
 	r.events.runInline = r.runner.try
 	src := &source{
 		helper: healthyHelper{&r.steps, r.done}, provider: &r.provider, inUse: &r.offers.touched,
-		activity: opts.Activity,
+		activity: opts.Activity, standby: r.answerStandby,
 	}
 	r.peers = peer.New(peer.Config{
 		Identity: r.roster.identity(), Addresses: r.roster.fixed(), Members: r.knownMembers(), Address: r.opts.Addresses.Peer,
@@ -88,8 +91,8 @@ func Open(opts Options) (*Replica, error) {
 		Handler: peerHandler{r.events, r.events.add, r.events.addBounded}, Drained: r.events.run,
 		Logger: r.logger, QueueBytes: opts.Limits.PeerQueueBytes,
 		Source: src, FetchBytes: r.opts.Limits.FetchBytes, Security: opts.Security, Joiner: opts.Joiner,
-		FetchOnly: r.corruption != nil,
-		Hints:     opts.PeerHints,
+		FetchOnly: r.corruption != nil || r.fenced.Timeline != 0,
+		Hints:     opts.PeerHints, Superseded: r.superseded, Fenced: r.fenced,
 	})
 	r.network = r.peers
 	r.fetcher = &snapshot.Fetcher{Dir: r.dir, Peers: r.peers, Logger: r.logger, Applied: r.state.AppliedIndex}
@@ -136,7 +139,7 @@ func (o *Options) hasOthers() bool {
 // log or the state.
 func (r *Replica) openFiles() (err error) {
 	o := &r.opts
-	if r.dir, err = datadir.Open(datadir.Options{
+	if err = r.openDir(datadir.Options{
 		Dir: o.Dir, FS: o.FS, Node: uint64(o.Node), SafetyOff: o.SafetyOff, CheckLevel: command.CheckLevel, Recover: o.hasOthers(),
 	}); err != nil {
 		return err
@@ -265,8 +268,11 @@ func (r *Replica) Run(ctx context.Context) error {
 }
 
 // prepareLoops bootstraps the cluster if necessary, builds the steps, and returns the loops that Run must
-// start. A recovering node has only the recovery loop.
+// start. A recovering node has only the recovery loop, and a fenced one only waits to exit.
 func (r *Replica) prepareLoops(ctx context.Context) ([]func(<-chan struct{}), error) {
+	if r.fenced.Timeline != 0 {
+		return []func(<-chan struct{}){withContext(r.linger)}, nil
+	}
 	if r.corruption != nil {
 		return []func(<-chan struct{}){withContext(r.recoverer.Run)}, nil
 	}

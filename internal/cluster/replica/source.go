@@ -23,6 +23,7 @@ type source struct {
 	provider *snapshot.Provider
 	inUse    *atomic.Bool // set whenever the offered checkpoint is read, so that it does not expire
 	activity func(ctx context.Context, list string) ([]byte, error)
+	standby  func(query byte) ([]byte, error)
 }
 
 // OpenFetch implements peer.Source.
@@ -35,6 +36,8 @@ func (s *source) OpenQuery(from uint64, question []byte) (_ io.ReadCloser, err e
 	var answer []byte
 	if len(question) > 0 && question[0] == queryActivity {
 		answer, err = s.activityFor(string(question[1:]))
+	} else if len(question) == 1 && (question[0] == queryPosition || question[0] == queryPromote) {
+		answer, err = s.standby(question[0])
 	} else {
 		answer, err = recovery.Answer(s.helper, from, question)
 	}

@@ -48,6 +48,9 @@ type Status struct {
 	Stop    string
 	// Alone is set if this node is the only voter.
 	Alone bool
+	// Standby is set if this node is a standby without a vote. Standbys has the known lags, ordered by ID.
+	Standby  bool
+	Standbys []StandbyLag
 	// Peers describes the other nodes in the configuration, ordered by ID.
 	Peers []PeerStatus
 }
@@ -81,7 +84,9 @@ func (s *steps) publish() {
 	status := &Status{
 		Node: s.opts.Node, Leader: command.NodeID(c.lead), Role: roleName(c.role), Term: c.term, Commit: c.commit,
 		Cluster: c.identity.Cluster, Epoch: epoch, SafetyOff: s.opts.SafetyOff, Alone: c.soleVoter(),
+		Standby: c.standsBy(c.self), Standbys: c.standbys.lags(c.now),
 	}
+	s.onlyStandbysLag.Store(c.onlyStandbysLag())
 	status.MayStop, status.Stop = c.mayStop()
 	for _, other := range c.others {
 		status.Peers = append(status.Peers, PeerStatus{

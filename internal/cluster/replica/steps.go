@@ -88,6 +88,8 @@ type steps struct {
 	lagNanos    atomic.Int64
 	capacity    sharedCapacity
 	lowSpace    atomic.Bool // disk space is low
+
+	onlyStandbysLag atomic.Bool // see consensus.onlyStandbysLag
 }
 
 // newSteps creates the queues. Call load and then build to complete the result.

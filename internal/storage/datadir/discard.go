@@ -22,7 +22,7 @@ func Discard(files fsys.FS, dir string) error {
 	for _, name := range names {
 		if _, generation := parseGenerationName(name); generation || slices.Contains([]string{
 			identityName, corruptIdentityName, wal.DirName, kv.DirName, checkpointName, confirmedName, fetchName,
-			levelName, causeName, membersName, recoveriesName, skipName, votersName,
+			levelName, causeName, membersName, recoveriesName, skipName, successorName, votersName,
 		}, name) {
 			err = errors.Join(err, d.fs.RemoveAll(d.Path(name)))
 		}

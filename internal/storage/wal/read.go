@@ -70,6 +70,18 @@ func (l *Log) SuffixStart(bytes int64) uint64 {
 	return index
 }
 
+// BytesFrom returns how many bytes of the log's files hold the entries from index on.
+func (l *Log) BytesFrom(index uint64) (bytes int64) {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	for _, seg := range l.live {
+		if len(seg.offsets) > 0 && index <= seg.last() {
+			bytes += seg.end - int64(seg.offsets[max(index, seg.first)-seg.first])
+		}
+	}
+	return bytes
+}
+
 // Term returns the term of the entry at index, from memory. It returns ErrCut, which means that the entry was
 // discarded, below FirstIndex()-1. It returns ErrUnavailable above LastIndex. Term(0) is 0 if nothing was
 // discarded.

@@ -182,6 +182,8 @@ ln -s "$((leader % 3 + 1)).yaml" follower.yaml
 json cluster drain -c follower.yaml --over 1ms
 json cluster revive -c follower.yaml
 json cluster transfer "mq$leader"
+newer=1 json cluster switchover main
+newer=1 record 1 cluster promote --dry-run
 json cluster remove mq2 mq3
 
 # Removal.

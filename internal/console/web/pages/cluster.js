@@ -53,8 +53,9 @@ function askUndrain(n) {
  * @param {API.Status} status
  * @param {boolean} drained whether the node that serves the console is
  * @param {AllResources} all
+ * @param {boolean} twoSites whether the cluster has a standby site
  */
-function member(n, status, drained, all) {
+function member(n, status, drained, all, twoSites) {
   const [self, leads] = [n.node === status.node, n.node === status.leader && n.serving];
   const own = all.resources.find((r) => r.node === n.node);
   const options = { small: true, lacks: lacks("manage") };
@@ -64,7 +65,8 @@ function member(n, status, drained, all) {
   ];
   return card(nodeName(n), [
     padded(facts([
-      ["Role", `${n.role}, ID ${n.node}`], ["Connections", number(n.connections)],
+      ["Role", `${n.role}, ID ${n.node}`], ["Site", twoSites && n.site],
+      ["Lag", n.lag && `${n.lag.seconds.toFixed(1)} s, ${bytes(n.lag.bytes)}`], ["Connections", number(n.connections)],
       ["Clients", (n.amqps || n.amqp) && mono(n.amqps || n.amqp)], ["Peers", n.peer && mono(n.peer)],
       ["Joined", moment(n.added)], ["Version", own?.version],
     ]), own ? [usage("Memory", own.memory_used_bytes, own.memory_limit_bytes),
@@ -74,7 +76,7 @@ function member(n, status, drained, all) {
     actions.some(Boolean) && h("footer", {}, actions),
   ], h("div", { class: "row" },
     self && badge("this node"), self && drained && badge("drained", "warning"),
-    n.leaving && badge("leaving", "warning"),
+    n.role === "standby" && badge("standby", "info"), n.leaving && badge("leaving", "warning"),
     leads && badge("leader", "info"), n.serving ? badge("up", "ok") : badge("down", "critical")));
 }
 
@@ -94,10 +96,11 @@ async function members() {
   const [o, service, found] =
     await Promise.all([overview(), get(["node"]), unless(get(["cluster", "resources"]), 503)]);
   const all = found ?? { resources: [], unreachable: [] };
+  const twoSites = o.nodes.some((n) => n.site !== o.nodes[0].site);
   const { capacity, ...s } = o.status;
   return [
     healthSentence(o),
-    h("div", { class: "nodes" }, o.nodes.map((n) => member(n, o.status, service.drained, all))),
+    h("div", { class: "nodes" }, o.nodes.map((n) => member(n, o.status, service.drained, all, twoSites))),
     columns(
       card("This node", padded(facts([
         ["Raft", `${s.role} in term ${number(s.term)}`],

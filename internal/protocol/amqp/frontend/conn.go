@@ -3,6 +3,7 @@ package frontend
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -18,6 +19,8 @@ import (
 type Server struct {
 	Host string
 	Port uint16
+	// Standby is set if the node serves clients only after a switchover, so that none is redirected to it.
+	Standby bool
 }
 
 // Config holds a node's AMQP settings. A zero field selects its default.
@@ -170,7 +173,8 @@ func (c *conn) onClosed(err *engine.Error) {
 func (c *conn) Closed(r *gateway.Refusal, moved bool) {
 	err := amqpError(r)
 	if moved && c.quirks.followsRedirect {
-		if servers := c.others(); len(servers) > 0 {
+		servers := slices.DeleteFunc(slices.Clone(c.others()), func(s Server) bool { return s.Standby })
+		if len(servers) > 0 {
 			to := servers[c.gw.Peer().Local%uint64(len(servers))]
 			err.Condition = amqp.ErrCondConnectionRedirect
 			err.Info = message.Map{{Key: amqp.InfoNetworkHost, Value: to.Host}, {Key: amqp.InfoPort, Value: to.Port}}

@@ -1,0 +1,203 @@
+package replica
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"go.etcd.io/raft/v3"
+	pb "go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/cluster/peer"
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
+)
+
+// A standby is a learner at another site. No commit waits for it, so the leader sends it entries in batches, which
+// keeps the encryption and the system calls off the path of each commit. To Raft that looks like larger messages.
+
+const (
+	// standbyBatchDelay and standbyBatchBytes limit how long and how much the leader gathers for a standby.
+	standbyBatchDelay = 20 * time.Millisecond
+	standbyBatchBytes = 256 << 10
+	// lagStale is the age at which the leader's report of a standby's lag is no longer shown.
+	lagStale = 5 * time.Second
+)
+
+// StandbyLag is how far a standby's disk is behind, as the leader measures it once a second. If the leader's log no
+// longer reaches back to the standby's, both values are lower bounds.
+type StandbyLag struct {
+	Node command.NodeID
+	// Time is the age of the oldest committed entry that the standby lacks, and Bytes the size of the log from there.
+	Time  time.Duration
+	Bytes int64
+}
+
+// standby is the Raft step's record of one member that stands by, which may be this node.
+type standby struct {
+	StandbyLag
+	measured time.Duration // when the lag was measured or reported, or 0
+
+	// On the leader, the standby lacked entry match+1 when that had the timestamp since, in ms.
+	match uint64
+	since int64
+
+	batch      *pb.Message // the gathered appends, or nil
+	batchBytes int
+	sendAt     time.Duration
+}
+
+// standbys holds the members that stand by, in order of ID.
+type standbys []*standby
+
+func (all standbys) find(id uint64) *standby {
+	for _, s := range all {
+		if uint64(s.Node) == id {
+			return s
+		}
+	}
+	return nil
+}
+
+// of returns the records for a new member list. The batch of a former standby is lost, and Raft sends it again.
+func (all standbys) of(members *membership) (next standbys) {
+	if members == nil {
+		return nil
+	}
+	for i := range members.all {
+		if x := &members.all[i]; x.StandsBy() {
+			next = append(next, cmp.Or(all.find(uint64(x.ID)), &standby{StandbyLag: StandbyLag{Node: x.ID}}))
+		}
+	}
+	return next
+}
+
+// gather adds an append to the standby's batch. It returns the previous batch if m does not continue it, or if it is
+// large enough, and otherwise nil.
+func (s *standby) gather(m *pb.Message, now time.Duration) (full *pb.Message) {
+	b := s.batch
+	if b != nil && (b.GetTerm() != m.GetTerm() || s.batchBytes >= standbyBatchBytes ||
+		b.GetIndex()+uint64(len(b.Entries)) != m.GetIndex() && !mutant.On(mutant.BatchWithGap)) {
+		full, b = b, nil
+	}
+	if b == nil {
+		m.Entries = slices.Clone(m.Entries) // the array is Raft's
+		s.batch, s.batchBytes, s.sendAt = m, 0, now+standbyBatchDelay
+	} else {
+		b.Entries, b.Commit = append(b.Entries, m.Entries...), m.Commit
+	}
+	s.batchBytes += payload{m}.Size()
+	return full
+}
+
+// due appends to sends the batches that have waited long enough.
+func (all standbys) due(sends []*pb.Message, now time.Duration) []*pb.Message {
+	for _, s := range all {
+		if s.batch != nil && (now >= s.sendAt || s.batchBytes >= standbyBatchBytes) {
+			sends, s.batch = append(sends, s.batch), nil
+		}
+	}
+	return sends
+}
+
+// lags returns the lags that are known.
+func (all standbys) lags(now time.Duration) (known []StandbyLag) {
+	for _, s := range all {
+		if s.measured != 0 && now-s.measured < lagStale {
+			known = append(known, s.StandbyLag)
+		}
+	}
+	return known
+}
+
+// standsBy reports whether a node is a standby without a vote.
+func (c *consensus) standsBy(id uint64) bool { return c.standbys.find(id) != nil }
+
+// measureStandbys makes the leader measure each standby's lag, and tell all nodes.
+func (c *consensus) measureStandbys() {
+	c.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
+		s := c.standbys.find(id)
+		if s == nil {
+			return
+		}
+		// A new leader has no acknowledgement from a standby that is down.
+		s.measure(c.storage.log, cmp.Or(pr.Match, c.syncedByAll), c.commit, max(c.wall, c.clock.wall))
+		s.measured = c.now
+		for _, other := range c.others {
+			c.out.notes = append(c.out.notes, outNote{other, peer.Note{
+				Kind: peer.NoteStandby, Node: id, Index: uint64(s.Bytes), Number: uint64(s.Time.Milliseconds()),
+			}})
+		}
+	})
+}
+
+// measure computes the lag of a standby that has the log up to match. wall is the time in ms.
+func (s *standby) measure(log Log, match, commit uint64, wall int64) {
+	if s.Time, s.Bytes = 0, 0; match >= commit {
+		return
+	}
+	from := max(match+1, log.FirstIndex())
+	if s.match != match || s.since == 0 {
+		s.match, s.since = match, wall
+		// Only entries with commands have a timestamp. An error leaves the lag to grow from now on.
+		entries, _ := log.Entries(nil, from, max(from, min(from+8, log.LastIndex()+1)), 64<<10)
+		for i := range entries {
+			h, _, err := command.DecodeEntry(entries[i].Data)
+			if err == nil && pb.EntryType(entries[i].Type) == pb.EntryNormal {
+				s.since = h.Wall
+				break
+			}
+		}
+	}
+	s.Time = time.Duration(max(wall-s.since, 0)) * time.Millisecond
+	if sized, ok := log.(interface{ BytesFrom(uint64) int64 }); ok {
+		s.Bytes = sized.BytesFrom(from)
+	}
+}
+
+// onStandbyNote records the leader's report of a standby's lag.
+func (c *consensus) onStandbyNote(n *peer.Note) {
+	if s := c.standbys.find(n.Node); s != nil {
+		s.Time, s.Bytes, s.measured = time.Duration(n.Number)*time.Millisecond, int64(n.Index), c.now
+	}
+}
+
+// heard notes who has shown with m that it is alive.
+func (c *consensus) heard(m *pb.Message) {
+	c.epochs.received(m, c.now)
+	if t := m.GetType(); t == pb.MsgHeartbeat || t == pb.MsgApp {
+		c.leaderHeardAt = c.now
+	}
+}
+
+// forgetSilentLeader makes a standby stop naming a leader that it no longer hears. A voter would campaign instead.
+func (c *consensus) forgetSilentLeader() {
+	if c.isLeader() {
+		c.leaderHeardAt = c.now
+	} else if c.lead != 0 && c.now-c.leaderHeardAt > silenceLimit && c.standsBy(c.self) {
+		_ = c.node.ForgetLeader()
+	}
+}
+
+// onlyStandbysLag reports whether this node leads, and any checkpoint that it offers is for a standby.
+func (c *consensus) onlyStandbysLag() bool {
+	only := c.isLeader() && len(c.standbys) > 0
+	if only {
+		c.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
+			only = only && (id == c.self || c.standsBy(id) || c.failover.up[id] && pr.State == tracker.StateReplicate)
+		})
+	}
+	return only
+}
+
+// siteOf returns a member's site, or "" if the member is not known.
+func siteOf(members []state.MemberInfo, id command.NodeID) string {
+	for i := range members {
+		if members[i].ID == id {
+			return members[i].Site
+		}
+	}
+	return ""
+}

@@ -1,0 +1,76 @@
+package replica
+
+import (
+	"testing"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/cluster/peer"
+	"github.com/oncemq/oncemq/internal/storage/wal"
+)
+
+func withStandbys() *consensus {
+	return &consensus{
+		self: 1, others: []uint64{2, 3, 4, 5}, epochs: newEpochs(), now: time.Hour,
+		standbys: standbys{{StandbyLag: StandbyLag{Node: 4}}, {StandbyLag: StandbyLag{Node: 5}}},
+	}
+}
+
+// Otherwise a firewall between the sites could end a running voter's epoch while it has a lease.
+func TestStandbyIsNoWitnessOfADeadProcess(t *testing.T) {
+	c := withStandbys()
+	for _, from := range []uint64{4, 5, 3, 1} {
+		c.onNote(&event{from: from, note: peer.Note{Kind: peer.NoteRefused, Node: 2}})
+		if gone := c.epochs.processGone(2, c.now); gone != (from == 1) {
+			t.Errorf("after the note of node %d, gone is %v", from, gone)
+		}
+	}
+}
+
+func TestFullOrSilentStandbyIsNotShortOfThePeersSpace(t *testing.T) {
+	c := withStandbys()
+	for from, disk := range map[uint64]command.Capacity{2: 0, 3: 0, 4: command.CapacityFull} {
+		c.onCapacityNote(from, peer.Note{Number: uint64(disk)})
+	}
+	if got := c.peerSpace(); got != peersHaveSpace {
+		t.Errorf("got %d", got)
+	}
+}
+
+// timedLog has the entries from first to 100. Each has 10 bytes, and its index in seconds as its timestamp.
+type timedLog struct {
+	Log
+	first uint64
+}
+
+func (l timedLog) FirstIndex() uint64         { return l.first }
+func (timedLog) LastIndex() uint64            { return 100 }
+func (timedLog) BytesFrom(index uint64) int64 { return int64(101-index) * 10 }
+
+func (timedLog) Entries(_ []wal.Entry, lo, _, _ uint64) ([]wal.Entry, error) {
+	return []wal.Entry{{Data: command.AppendEntry(nil, command.EntryHeader{Wall: int64(lo) * 1000})}}, nil
+}
+
+func TestLagIsTheAgeOfTheOldestMissingEntryAlsoAfterItIsTruncated(t *testing.T) {
+	var s standby
+	for _, c := range []struct {
+		first, match uint64
+		want         StandbyLag
+	}{
+		{1, 39, StandbyLag{Time: 80 * time.Second, Bytes: 610}},
+		{91, 39, StandbyLag{Time: 80 * time.Second, Bytes: 100}},
+		{91, 99, StandbyLag{Time: 20 * time.Second, Bytes: 10}},
+		{91, 100, StandbyLag{}},
+	} {
+		if s.measure(timedLog{first: c.first}, c.match, 100, 120_000); s.StandbyLag != c.want {
+			t.Errorf("%+v: got %+v", c, s.StandbyLag)
+		}
+	}
+}
+
+func TestMostAdvancedPrefersTheLaterTermToTheLongerLog(t *testing.T) {
+	all := []Position{{Node: 4, Term: 2, Index: 12}, {Node: 5, Term: 3, Index: 9}, {Node: 6, Term: 3, Index: 10}}
+	if got := MostAdvanced(all).Node; got != 6 {
+		t.Errorf("got node %d", got)
+	}
+}
