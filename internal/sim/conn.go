@@ -52,9 +52,10 @@ func (anyLogin) Audit(string, error)       {}
 func (anyLogin) Password(context.Context, protocol.Credentials) error      { return nil }
 func (anyLogin) Digest(context.Context, string, func([16]byte) bool) error { return nil }
 
-// accept accepts a client's socket. It returns false if the node is down, is drained or has no epoch.
+// accept accepts a client's socket. It returns false if the node is down, is drained, is a standby or has no
+// epoch.
 func (n *node) accept(s *socket) bool {
-	if !n.up || n.epoch == 0 || n.drained {
+	if !n.up || n.epoch == 0 || n.drained || n.step.Status().Standby {
 		return false
 	}
 	n.lastLocal++

@@ -82,6 +82,7 @@ func (w *cluster) noteConfiguration(n *node, index uint64) {
 	c, _ := n.step.Machine().Configuration()
 	w.configs = append(w.configs, configured{index, c})
 	w.count("configuration changed")
+	w.checkSites(n.step.Machine(), &c)
 	if len(c.LearnersNext) > 0 {
 		w.count("voter becomes a learner")
 	}
@@ -256,11 +257,12 @@ func (w *cluster) unsettled() string {
 		return "no node is up"
 	}
 	c, _ := m.Configuration()
-	members := m.Members()
+	members := activeMembers(m)
 	switch want := state.VotersAmong(len(members), state.MaxVoters(command.Level)); {
 	case slices.ContainsFunc(members, func(x state.MemberInfo) bool { return x.Leaving }):
 		return "a member hasn't left"
-	case c.Joint() || len(c.Voters) != want:
+	case c.Joint() || len(c.Voters) != want ||
+		!slices.ContainsFunc(members, func(x state.MemberInfo) bool { return x.ID == c.Voters[0] }):
 		return "the configuration isn't what it is to be"
 	}
 	for _, n := range w.nodes {
@@ -281,12 +283,14 @@ func (w *cluster) unsettled() string {
 	return w.operator.unkept(m)
 }
 
-// leaves reports whether a node was removed or is not in the configuration, so that it need not serve clients.
+// leaves reports whether a node was removed, is not in the configuration or is a standby, so that it need not serve
+// clients.
 func (w *cluster) leaves(n *node) bool {
 	m := w.machine()
 	if m == nil || w.operator == nil {
 		return false
 	}
 	c, _ := m.Configuration()
-	return m.Removed(command.NodeID(n.id)) || c.Role(command.NodeID(n.id)) == state.RoleNone
+	x, _ := m.Member(command.NodeID(n.id))
+	return x.Standby || m.Removed(command.NodeID(n.id)) || c.Role(command.NodeID(n.id)) == state.RoleNone
 }

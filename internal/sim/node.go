@@ -212,6 +212,9 @@ func (n *node) watch() {
 		n.w.leaders[st.Term] = n.id
 	}
 	n.leads = leads
+	if st.Standby && len(n.order) > 0 {
+		n.drain(time.Second)
+	}
 }
 
 // plan schedules each step of the replica that has pending work.

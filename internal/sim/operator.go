@@ -27,12 +27,20 @@ type operator struct {
 	// joined and left list the nodes whose addition or removal was confirmed.
 	joined, left []command.NodeID
 	turn         int // numbers the requests, so that a late answer can be ignored
+
+	site     string // the site that new nodes join, or "" for the active one
+	switched bool   // the operator has asked for a switchover or a promotion
 }
 
 // startOperator chooses the operator's steps at random, and starts it. Call it before any node has joined.
 func (w *cluster) startOperator() {
 	o := &operator{w: w, most: len(w.nodes)}
 	w.operator = o
+	if w.cfg.Standby {
+		o.planStandby()
+		o.begin()
+		return
+	}
 	if w.cfg.Five {
 		o.planFive()
 		o.extras()
@@ -189,7 +197,9 @@ func (o *operator) letIn(replace command.NodeID) {
 	} else {
 		w.logf("the operator lets a node join in the place of n%d", replace)
 	}
-	put := func() command.Command { return &command.TokenPut{Hash: token, Expires: 1 << 50, Replace: replace} }
+	put := func() command.Command {
+		return &command.TokenPut{Hash: token, Expires: 1 << 50, Replace: replace, Site: o.site}
+	}
 	o.ask(put, func(e command.Effect) {
 		switch {
 		// The token may already exist from an unanswered request.

@@ -22,6 +22,8 @@ type Config struct {
 	Nodes int
 	// Five gives the cluster five voters, of which two fail at once. Nodes must be 0.
 	Five bool
+	// Standby adds a second site, switches over between the two, and finally promotes one. Nodes must be 0.
+	Standby bool
 	// Vendors adds clients that speak the protocols of other brokers.
 	Vendors bool
 	// Skip leaves out the faults with these numbers, counted in the order of planning. The shrinker sets it.
@@ -100,6 +102,7 @@ func Run(cfg Config) (r *Result) {
 func (w *simulation) finalChecks() *Result {
 	w.drain()
 	w.check()
+	w.loseSite()
 	w.close()
 	w.checker.judge()
 	w.logf("end: %d operations, %d faults, %d violations", w.ops, w.injector.faults, len(w.violations))
@@ -269,7 +272,7 @@ func (w *simulation) turnKnobs() knobs {
 	if k.ordeal = w.cfg.Nodes == 0 && w.cfg.Seed/4%8 == 2; k.ordeal {
 		k.limits.MaintainEvery = w.between(20*ms, 100*ms)
 	}
-	if k.members = w.cfg.Nodes == 0 && w.cfg.Seed/4%8 == 5; k.members {
+	if k.members = w.cfg.Nodes == 0 && (w.cfg.Seed/4%8 == 5 || w.cfg.Standby); k.members {
 		w.turnMemberKnobs(&k)
 	}
 	w.turnTraitKnobs(&k)

@@ -27,6 +27,8 @@ var (
 	jobs = flag.Int("jobs", 0, "how many clients there are at most, as a shrunk failure names it")
 	five = flag.Bool("five", false, "whether every world has five voters")
 
+	standby = flag.Bool("standby", false, "whether every world has a standby site")
+
 	liveness = flag.Bool("liveness", false, "whether every world runs in liveness mode")
 
 	vendors = flag.Bool("vendors", false, "whether every world has clients of other brokers' protocols")
@@ -42,6 +44,7 @@ const firstFiveSeed = 1000
 func configOf(seed uint64) sim.Config {
 	cfg := sim.Config{Seed: seed, Liveness: *liveness || seed%4 == 0, Jobs: *jobs, Judge: judge}
 	cfg.Five = *five || seed >= firstFiveSeed && seed%7 == 3
+	cfg.Standby = *standby || !cfg.Five && seed >= firstFiveSeed && seed%11 == 5
 	cfg.Vendors = *vendors || seed >= firstFiveSeed && seed%3 == 1
 	for _, f := range strings.Split(*skip, ",") {
 		if n, err := strconv.Atoi(f); err == nil {
@@ -152,7 +155,8 @@ var found = []uint64{
 func TestSeedsThatOnceFailedPass(t *testing.T) {
 	for _, seed := range found {
 		cfg := configOf(seed)
-		if seed < 1e9 { // these were found on fewer nodes, with AMQP alone
+		cfg.Standby = false // none of these had a standby site
+		if seed < 1e9 {     // these were found on fewer nodes, with AMQP alone
 			cfg.Five, cfg.Vendors = false, false
 		}
 		for _, v := range sim.Run(cfg).Violations {
@@ -179,7 +183,7 @@ func explain(t *testing.T, all *tally) {
 	if n := undecided.Load(); n > 0 {
 		t.Logf("%8d histories without a verdict of K7 within %v", n, judgeTime)
 	}
-	if all.seeds < 200 {
+	if all.seeds < 200 || *standby {
 		return
 	}
 	wanted := mustHappen

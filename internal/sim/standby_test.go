@@ -1,0 +1,52 @@
+package sim
+
+import (
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
+)
+
+func standbyConfig(seed uint64) Config {
+	return Config{Seed: seed, Standby: true, Liveness: seed%4 == 0}
+}
+
+// Every guarantee holds through switchovers under faults, and a promoted site answers no outcome falsely.
+func TestStandbySiteKeepsTheGuarantees(t *testing.T) {
+	seen := map[string]int{}
+	for seed := range uint64(8) {
+		r := Run(standbyConfig(seed))
+		if len(r.Violations) > 0 {
+			t.Errorf("seed %d: %s", seed, r.Violations[0])
+		}
+		for what, n := range r.Coverage {
+			seen[what] += n
+		}
+	}
+	for _, what := range []string{
+		"switchover to dr", "switchover to main", "promotion loses entries", "outcome asked after a promotion",
+	} {
+		if seen[what] == 0 {
+			t.Errorf("no run had: %s", what)
+		}
+	}
+}
+
+func TestStandbyFindsMutants(t *testing.T) {
+	if !mutant.Enabled {
+		t.Skip("only with -tags mutants")
+	}
+	defer mutant.Set("")
+	for _, m := range mutant.Standby() {
+		mutant.Set(m)
+		var found []string
+		seed := uint64(0)
+		for ; found == nil && seed < 200; seed++ {
+			found = Run(standbyConfig(seed)).Violations
+		}
+		if found == nil {
+			t.Errorf("%s was not found", m)
+			continue
+		}
+		t.Logf("%s: seed %d: %.150s", m, seed-1, found[0])
+	}
+}
