@@ -135,6 +135,10 @@ test-faults: ## Faults and random tests: run every fault scenario on real proces
 test-soak: ## Faults and random tests: inject random combinations of those faults for MINUTES
 	cd test && ONCEMQ_LONG=1 ONCEMQ_SOAK_MINUTES=$(MINUTES) ONCEMQ_SEED=$(SEED) $(GO) test -v -count=1 -timeout 0 -run TestRandomFaultCombinationsLoseNothing ./faults
 
+test-standby: ## Faults and random tests: switch over under load with crashes, promote, and simulate two sites
+	cd test && ONCEMQ_LONG=1 $(GO) test -v -count=1 -run TestSwitchoverUnderLoad ./deployment
+	cd test && $(GO) test -count=1 -timeout 0 -run 'TestSeeds$$' ./sim -standby -seeds 1000
+
 test-power-loss: ## Faults and random tests: cut the power of all nodes LOSSES times, under load; needs root
 	cd test && ONCEMQ_LOSSES=$(LOSSES) $(GO) test -v -count=1 -timeout 0 -run TestPowerLossOfAllNodesLosesNothing ./faults
 
@@ -159,7 +163,7 @@ test-mutants-short: ## Faults and random tests: check the mutants of the scripte
 	cd test && $(GO) test -tags mutants ./sim -run 'TestMutants$$' -count=1 -v -budget 500 -mutant $(SOME_MUTANTS)
 
 test-mutants: ## Faults and random tests: check that the tests find each deliberate bug within BUDGET seeds
-	$(GO) test -tags mutants ./internal/sim -run 'TestScenariosFind|TestFormingFindsMutants' -count=1
+	$(GO) test -tags mutants ./internal/sim -run 'TestScenariosFind|TestFormingFindsMutants|TestStandbyFindsMutants' -count=1
 	$(GO) test -tags mutants ./internal/cluster/replica -run 'TestMembersFindMutants|TestSmallDiskTestFindsMissingHeadroom' -count=1
 	$(GO) test -tags mutants ./internal/storage/repair -run 'TestRepairTestsFindMutants' -count=1
 	$(GO) test -tags mutants ./internal/storage/kv -run 'TestValueFileTestsFindMutants' -count=1
@@ -215,6 +219,9 @@ fuzz: ## Faults and random tests: run each fuzz target for SECONDS
 
 bench: build ## Benchmarks: benchmark three nodes on this machine
 	bin/oncemq bench all
+
+bench-standby: ## Benchmarks: compare commit latency with a standby 100 ms away and without one
+	cd test && $(GO) test -v -count=1 -run TestBenchmarkStandbyLatency ./deployment -bench-standby
 
 PEERS   ?= $(CURDIR)/$(CACHE)/peers
 COMPARE ?=

@@ -46,7 +46,7 @@ func guide(paths ...string) string {
 func TestSingleNodeGuidesRun(t *testing.T) {
 	enter(t)
 	paths := []string{firstHour}
-	elsewhere := append([]string{"README.md", firstHour, threeNodes, recovery}, underLoad...)
+	elsewhere := append([]string{"README.md", firstHour, threeNodes, recovery, standbySite}, underLoad...)
 	for _, page := range must(manual.Guides(root)) {
 		if page.Code("sh") != "" && !slices.Contains(elsewhere, page.Path) {
 			paths = append(paths, page.Path)
