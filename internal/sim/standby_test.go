@@ -40,7 +40,7 @@ func TestStandbyFindsMutants(t *testing.T) {
 		mutant.Set(m)
 		var found []string
 		seed := uint64(0)
-		for ; found == nil && seed < 200; seed++ {
+		for ; found == nil && seed < 40; seed++ {
 			found = Run(standbyConfig(seed)).Violations
 		}
 		if found == nil {

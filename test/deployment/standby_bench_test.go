@@ -47,6 +47,9 @@ func (c committer) addDistantStandby(t *testing.T) {
 	m.serve()
 	dep.wrap = nil
 	c.leader.await("the standby", votesAt("main"))
+	if proxy.Accepted() == 0 {
+		t.Fatal("the standby is not behind the proxy")
+	}
 }
 
 // measure commits for a while, and appends each commit's latency.
@@ -75,8 +78,8 @@ func TestBenchmarkStandbyLatency(t *testing.T) {
 	var ratios []float64
 	for pair := range 5 {
 		var a, b []time.Duration
-		for range 8 {
-			a, b = without.measure(t, a, 500*time.Millisecond), with.measure(t, b, 500*time.Millisecond)
+		for range 20 {
+			a, b = without.measure(t, a, 250*time.Millisecond), with.measure(t, b, 250*time.Millisecond)
 		}
 		slices.Sort(a)
 		slices.Sort(b)

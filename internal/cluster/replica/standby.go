@@ -12,7 +12,6 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
 // A standby is a learner at another site. No commit waits for it, so the leader sends it entries in batches, which
@@ -79,7 +78,7 @@ func (all standbys) of(members *membership) (next standbys) {
 func (s *standby) gather(m *pb.Message, now time.Duration) (full *pb.Message) {
 	b := s.batch
 	if b != nil && (b.GetTerm() != m.GetTerm() || s.batchBytes >= standbyBatchBytes ||
-		b.GetIndex()+uint64(len(b.Entries)) != m.GetIndex() && !mutant.On(mutant.BatchWithGap)) {
+		b.GetIndex()+uint64(len(b.Entries)) != m.GetIndex()) {
 		full, b = b, nil
 	}
 	if b == nil {

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	pb "go.etcd.io/raft/v3/raftpb"
+
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
 	"github.com/oncemq/oncemq/internal/storage/wal"
@@ -72,5 +74,25 @@ func TestMostAdvancedPrefersTheLaterTermToTheLongerLog(t *testing.T) {
 	all := []Position{{Node: 4, Term: 2, Index: 12}, {Node: 5, Term: 3, Index: 9}, {Node: 6, Term: 3, Index: 10}}
 	if got := MostAdvanced(all).Node; got != 6 {
 		t.Errorf("got node %d", got)
+	}
+}
+
+func TestOnlyConsecutiveAppendsOfOneTermAreBatched(t *testing.T) {
+	appendAfter := func(index, term uint64) *pb.Message {
+		return &pb.Message{Index: &index, Term: &term, Commit: &index, Entries: []*pb.Entry{{Index: new(index + 1)}}}
+	}
+	all := standbys{{}}
+	s := all[0]
+	if s.gather(appendAfter(1, 1), 0) != nil || s.gather(appendAfter(2, 1), 0) != nil || all.due(nil, 0) != nil {
+		t.Fatal("a batch is sent early")
+	}
+	if b := s.gather(appendAfter(1, 1), 0); len(b.GetEntries()) != 2 || b.GetIndex() != 1 || b.GetCommit() != 2 {
+		t.Errorf("before a repeat: %v", b)
+	}
+	if b := s.gather(appendAfter(2, 2), 0); len(b.GetEntries()) != 1 {
+		t.Errorf("before another term: %v", b)
+	}
+	if sends := all.due(nil, standbyBatchDelay); len(sends) != 1 || sends[0].GetTerm() != 2 {
+		t.Errorf("after the delay: %v", sends)
 	}
 }

@@ -38,8 +38,6 @@ var (
 var (
 	// StandbyVotes lets the leader make a standby a voter.
 	StandbyVotes = define("standby-votes", "[8.8]", byStandby)
-	// BatchWithGap joins appends for a standby although they are not consecutive.
-	BatchWithGap = define("standby-batch-with-gap", "raft", byStandby)
 	// FirstStandbyPromoted promotes the standby with the lowest ID, whatever its data.
 	FirstStandbyPromoted = define("first-standby-promoted", "[8.7]", byStandby)
 	// SessionsOutliveTimeline answers for transactions that a promoted standby may have missed.
