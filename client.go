@@ -21,6 +21,11 @@ type Config struct {
 	// Credentials authenticate the client. If they are zero, the client authenticates with its certificate (SASL
 	// EXTERNAL), or anonymously (SASL ANONYMOUS) if it has none.
 	Credentials Credentials
+	// Token, if not nil, returns an OpenID Connect access token, which replaces Credentials (SASL XOAUTH2). The client
+	// calls it before each dial, and again before the token expires; it renews the login without interrupting the
+	// connection. After an error it tries again. Token must be safe for concurrent use, and should cache its result. It
+	// requires amqps:// or wss:// addresses, unless all of them are on loopback.
+	Token func(ctx context.Context) (string, error)
 	// ClientID is the AMQP container ID; if empty, a random one is generated. Two running processes must not share one.
 	// If a process restarts with the same ClientID, the broker immediately releases the deliveries that were reserved
 	// for its predecessor. Durable subscriptions require a ClientID unless they are Global.
@@ -49,6 +54,7 @@ type Credentials struct {
 	// client's certificate (SASL EXTERNAL).
 	User, Password string
 	// Plain sends the password itself (SASL PLAIN) instead of using SCRAM. It requires amqps:// or wss:// addresses.
+	// An account in an LDAP directory needs it.
 	Plain bool
 }
 

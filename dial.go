@@ -108,6 +108,11 @@ func newClient(c Config, addrs []string, web bool, dialTLS func() (*tls.Config, 
 	var seed [24]byte
 	_, _ = rand.Read(seed[:]) // never fails
 	d := &driver{cfg: c, web: web, tls: dialTLS, wake: make(chan struct{}, 1), done: make(chan struct{}), notify: make(chan struct{}, 1), up: newWaiter()}
+	if d.login = newTokenLogin(c.Token); d.login != nil {
+		mechanisms = func([]byte) []engine.SASLMechanism { return d.login.mechanisms(d.token) }
+		// Without TLS, a token must not follow the nodes' list to another machine.
+		c.Failover.IgnoreServerList = c.Failover.IgnoreServerList || dialTLS == nil
+	}
 	d.machine = client.New(client.Config{
 		Addrs: addrs, ContainerID: c.ClientID, Nonce: [16]byte(seed[:16]), Seed: binary.BigEndian.Uint64(seed[16:]),
 		Mechanisms:  func() []engine.SASLMechanism { return mechanisms(d.binding) },

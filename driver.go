@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/client"
+	"github.com/oncemq/oncemq/internal/security/auth"
 	"github.com/oncemq/oncemq/internal/security/certs"
 	"github.com/oncemq/oncemq/internal/transport/tlsconn"
 	"github.com/oncemq/oncemq/internal/transport/websocket"
@@ -21,6 +22,7 @@ type driver struct {
 	cfg    Config
 	web    bool                        // over WebSocket
 	tls    func() (*tls.Config, error) // returns the TLS configuration for a dial; nil for plaintext
+	login  *tokenLogin                 // nil without Config.Token
 	wake   chan struct{}               // wakes run; capacity 1
 	done   chan struct{}               // closed when run has ended
 	wg     sync.WaitGroup
@@ -32,7 +34,8 @@ type driver struct {
 	serial  uint32 // the serial of sock
 	// binding is the TLS channel binding of the latest connection, for SCRAM.
 	binding []byte
-	armed   time.Time // the deadline that run's timer is set to
+	token   auth.Password // the access token of the latest connection
+	armed   time.Time     // the deadline that run's timer is set to
 	queue   []Event
 	up      *waiter // finished at the first connection, or when the client shuts down
 	upDone  bool    // up has been finished
@@ -182,7 +185,11 @@ func hangUp(c net.Conn) {
 func (d *driver) connect(ctx context.Context, s *socket, addr string) {
 	defer d.wg.Done()
 	defer s.cancel()
-	conn, err := d.dial(ctx, addr)
+	var conn net.Conn
+	token, err := d.login.get(ctx)
+	if err == nil {
+		conn, err = d.dial(ctx, addr)
+	}
 	d.mu.Lock()
 	if d.sock != s {
 		d.mu.Unlock()
@@ -191,7 +198,7 @@ func (d *driver) connect(ctx context.Context, s *socket, addr string) {
 		}
 		return
 	}
-	d.binding = nil
+	d.binding, d.token = nil, token
 	if err == nil {
 		d.binding = binding(conn)
 	}
@@ -200,6 +207,9 @@ func (d *driver) connect(ctx context.Context, s *socket, addr string) {
 		s.conn = conn
 		d.wg.Add(1)
 		go d.write(ctx, s)
+		if d.login != nil {
+			d.wg.Go(func() { d.keepRenewed(ctx, addr, token) })
+		}
 		poke(s.kick)
 	}
 	d.dispatch()

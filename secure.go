@@ -51,6 +51,12 @@ func (c *Config) mechanisms(secure, local bool) (func(binding []byte) []engine.S
 		return func([]byte) []engine.SASLMechanism { return []engine.SASLMechanism{m()} }
 	}
 	switch {
+	case c.Token != nil && creds != Credentials{}:
+		return nil, errors.New("oncemq: Config.Token cannot be combined with a user or a password")
+	case c.Token != nil && !secure && !local:
+		return nil, errors.New("oncemq: Config.Token would be sent unencrypted: use amqps:// or wss:// addresses")
+	case c.Token != nil:
+		return nil, nil // see tokenLogin
 	case creds.User == "" && (creds.Password != "" || creds.Plain):
 		return nil, errors.New("oncemq: Config.Credentials has no User")
 	case creds.Password == "" && certified:

@@ -74,7 +74,7 @@ func (a *api) serve(w http.ResponseWriter, r *http.Request, op *operation) {
 		w = recorder
 		defer func() { // The query is not logged, because a selector may reveal message contents.
 			a.Logger.Info("admin API request", "event", "audit.request", "user", callerOf(r).name, "peer", r.RemoteAddr,
-				"method", r.Method, "path", path, "status", recorder.status)
+				"source", callerOf(r).source(), "method", r.Method, "path", path, "status", recorder.status)
 		}()
 		if _, streams := op.out.(stream); streams {
 			withoutDeadlines(http.HandlerFunc(func(w http.ResponseWriter,

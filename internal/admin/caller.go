@@ -18,14 +18,17 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/security/auth"
-	"github.com/oncemq/oncemq/internal/security/certs"
 )
 
 // caller is the authenticated sender of a request. The zero value means unauthenticated.
 type caller struct {
 	name   string
 	permit *command.Permit
+	// external is the source of an external user, and otherwise empty.
+	external string
 }
+
+func (c caller) source() string { return cmp.Or(c.external, "local") }
 
 type callerKey struct{}
 
@@ -60,7 +63,7 @@ func identify(m *state.Machine, token string, names []string) caller {
 			_, ok := m.User(name)
 			return auth.User{Name: name, Exists: ok}, nil
 		})
-		return caller{u.Name, m.Permit(u.Name)}
+		return caller{name: u.Name, permit: m.Permit(u.Name)}
 	}
 	encoded, _, _ := strings.Cut(strings.TrimPrefix(token, tokenPrefix), ".")
 	name, _ := base64.RawURLEncoding.DecodeString(encoded) // an invalid name fails the hash check below
@@ -71,14 +74,27 @@ func identify(m *state.Machine, token string, names []string) caller {
 	}) {
 		return caller{}
 	}
-	return caller{string(name), m.Permit(string(name))}
+	return caller{name: string(name), permit: m.Permit(string(name))}
 }
 
-// authenticate finds the caller by its token, login session or client certificate.
+// authenticate finds the caller by its token, password, login session or client certificate.
 func (a *api) authenticate(r *http.Request, n need) (caller, error) {
 	var c credentials
 	_, c.token, _ = strings.Cut(r.Header.Get("Authorization"), " ")
-	if c.token == "" && r.Header.Get(CSRFHeader) != "" {
+	if user, password, basic := r.BasicAuth(); basic || auth.Password(c.token).IsToken() {
+		login := Login{User: user, Password: password}
+		if !basic {
+			login.Token = c.token
+		}
+		var err error
+		if c, err = a.credentialsOf(r, login); err != nil {
+			a.auditRefusal(r, "admin API login failed", c, err)
+			if isRefusal(err) {
+				return caller{}, nil
+			}
+			return caller{}, err
+		}
+	} else if c.token == "" && r.Header.Get(CSRFHeader) != "" {
 		s := a.sessions.find(r, time.Now())
 		if s == nil {
 			// This applies with --dev too. Otherwise a user whose session has ended would gain every
@@ -87,7 +103,7 @@ func (a *api) authenticate(r *http.Request, n need) (caller, error) {
 		}
 		c = s.credentials
 	} else if r.TLS != nil {
-		c.names = certs.Names(*r.TLS)
+		c.names = a.Logins.CertificateNames(*r.TLS)
 	}
 	return a.resolve(r, c, n)
 }
@@ -99,10 +115,10 @@ func (a *api) resolve(r *http.Request, c credentials, n need) (caller, error) {
 	switch all := command.BuiltinRoles[command.RoleAdmin]; {
 	case c.user != "":
 	case r.TLS == nil && c.token != "" && subtle.ConstantTimeCompare([]byte(c.token), []byte(a.Token)) == 1:
-		return caller{operator, all}, nil
+		return caller{name: operator, permit: all}, nil
 	case a.Dev && (c.token == "" || IsNodeToken(auth.Password(c.token))):
 		// The command line may have found another node's token.
-		return caller{command.Anonymous, all}, nil
+		return caller{name: command.Anonymous, permit: all}, nil
 	case c.token == "" && len(c.names) == 0:
 		return caller{}, nil
 	}
@@ -134,7 +150,7 @@ func (n need) metBy(c caller, r *http.Request) bool {
 	return c.permit.Allows(n.permission, n.address(r))
 }
 
-var errUnauthenticated = errors.New("the request has no valid token or client certificate: " +
+var errUnauthenticated = errors.New("the request has no valid token, password or client certificate: " +
 	"on the node's machine, use " + TokenFile + " from its data directory, " +
 	"or create an API token with oncemq token add")
 

@@ -46,7 +46,9 @@ type Client struct {
 	Addr  string
 	TLS   *tls.Config
 	Token auth.Password
-	// Failover, if not nil, chooses the node for each request, in place of the three fields above.
+	// User, if not empty, makes Token the password of that user.
+	User string
+	// Failover, if not nil, chooses the node for each request, in place of the four fields above.
 	Failover *Failover
 	// Timeout is how long a node may be silent, before its answer or in the middle of it; 0 means no limit.
 	Timeout time.Duration

@@ -1,6 +1,9 @@
 package admin
 
-import "github.com/oncemq/oncemq/internal/broker/command"
+import (
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/security/openid"
+)
 
 // consoleOperations are the operations that the web console needs beyond those of the command line.
 func consoleOperations() []operation {
@@ -10,6 +13,8 @@ func consoleOperations() []operation {
 			public, (*api).logIn, Login{}, Identity{}, ""),
 		op("GET /api/v1/session", "Show who the caller is, and its permissions",
 			public, (*api).showIdentity, nil, Identity{}, "address"),
+		op("POST /api/v1/session/sign-on", "Begin a single sign-on; the browser then visits the URL in the answer",
+			public, (*api).beginSignOn, signOnBody{}, openid.SignOn{}, ""),
 		op("DELETE /api/v1/session", "Log out", public, (*api).logOut, nil, Identity{}, ""),
 
 		op("GET /api/v1/overview", "Sum up the cluster's health as this node sees it; works without a quorum",

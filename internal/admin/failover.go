@@ -20,6 +20,7 @@ type Endpoint struct {
 	Addr  string
 	TLS   *tls.Config
 	Token auth.Password
+	User  string
 }
 
 // Failover lets a [Client] use any of several nodes of one cluster. It is safe for concurrent use, and must not be
@@ -84,7 +85,7 @@ func (c Client) Current() string {
 
 // at returns a client that uses only the given node.
 func (c Client) at(node *Endpoint) Client {
-	c.Addr, c.TLS, c.Token, c.Failover = node.Addr, node.TLS, node.Token, nil
+	c.Addr, c.TLS, c.Token, c.User, c.Failover = node.Addr, node.TLS, node.Token, node.User, nil
 	return c
 }
 

@@ -16,6 +16,9 @@ var operationIDs = map[string]string{
 	"POST /api/v1/queues/{name}/messages":     "sendMessage",
 	"POST /api/v1/queues/{name}/move":         "moveMessages",
 
+	"POST /api/v1/session/sign-on":         "beginSignOn",
+	"POST /api/v1/users/{name}/login-test": "testLogin",
+
 	"GET /api/v1/subscriptions":                             "listSubscriptions",
 	"POST /api/v1/queues/{name}/subscriptions":              "createSubscription",
 	"DELETE /api/v1/queues/{name}/subscriptions/{id}":       "deleteSubscription",

@@ -162,6 +162,8 @@ func userOperations() []operation {
 			manager, (*api).deleteUser, nil, Done{}, ""),
 		op("PUT /api/v1/users/{name}/password", "Change a password",
 			manager, (*api).changePassword, passwordBody{}, Done{}, ""),
+		op("POST /api/v1/users/{name}/login-test", "Show each step of a login and the roles that it gives; changes nothing",
+			manager, (*api).testLogin, loginTestBody{}, LoginTest{}, ""),
 		op("GET /api/v1/users/{name}/access", "Read a user's roles, grants and limits",
 			viewer, (*api).readAccess, nil, Access{}, ""),
 		op("PUT /api/v1/users/{name}/access",

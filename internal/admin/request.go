@@ -22,6 +22,9 @@ import (
 // ErrMayHaveApplied is wrapped by the error of a change that was sent but not answered, and is not safe to repeat.
 var ErrMayHaveApplied = errors.New("the request may have taken effect: check before you repeat it")
 
+// wideColon stands for a colon in the name of HTTP Basic, which cannot have one. SASLprep turns it back.
+const wideColon = "\uff1a"
+
 // open makes one request to c.Addr. Errors of the connection, also while the body is read, are a *url.Error.
 func (c Client) open(ctx context.Context, method, path string, body any) (*http.Response, error) {
 	var connected atomic.Bool
@@ -85,7 +88,9 @@ func (c Client) newRequest(ctx context.Context, method, path string, body any) (
 	if body != nil {
 		req.Header.Set("Content-Type", jsonType)
 	}
-	if c.Token != "" {
+	if c.User != "" {
+		req.SetBasicAuth(strings.ReplaceAll(c.User, ":", wideColon), string(c.Token))
+	} else if c.Token != "" {
 		req.Header.Set("Authorization", "Bearer "+string(c.Token))
 	}
 	return req, nil

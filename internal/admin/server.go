@@ -17,6 +17,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/security/auth"
+	"github.com/oncemq/oncemq/internal/security/logins"
 	"github.com/oncemq/oncemq/internal/transport/sniff"
 )
 
@@ -41,6 +42,8 @@ type Config struct {
 	Monitor    Monitor
 	Codec      Codec
 	Tasks      Tasks
+	// Logins admits external users. It may be nil.
+	Logins *logins.Service
 	// Forming, if not nil, returns the reason why the node's cluster is not open yet, or nil. While Node is nil, it
 	// must return an error.
 	Forming func() error
@@ -161,7 +164,8 @@ func Handler(cfg Config) http.Handler {
 	}
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	mux := http.NewServeMux()
-	(&api{Config: cfg, routes: mux, passwords: newPasswordChecker()}).mount(mux)
+	a := &api{Config: cfg, routes: mux, passwords: newPasswordChecker(), sessions: sessionStore{logins: cfg.Logins}}
+	a.mount(mux)
 	if cfg.Console != nil {
 		mux.Handle("GET /console/", http.StripPrefix("/console", cfg.Console))
 		mux.Handle("GET /{$}", http.RedirectHandler("/console/", http.StatusFound))

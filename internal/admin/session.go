@@ -1,13 +1,12 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math"
-	"net"
 	"net/http"
-	"net/netip"
 	"strconv"
 	"strings"
 	"time"
@@ -15,14 +14,17 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/security/auth"
-	"github.com/oncemq/oncemq/internal/transport/origin"
 )
 
-// Login is the body of POST /api/v1/session: a user and its password, or a token.
+// Login is the body of POST /api/v1/session: a user and its password, a token, or the code of a single sign-on
+// with the redirect and the verifier from its start.
 type Login struct {
 	User     string `json:"user,omitempty"`
 	Password string `json:"password,omitempty"`
 	Token    string `json:"token,omitempty"`
+	Code     string `json:"code,omitempty"`
+	Verifier string `json:"verifier,omitempty"`
+	Redirect string `json:"redirect,omitempty"`
 }
 
 // Identity describes the caller. User is empty if the caller has not logged in.
@@ -30,6 +32,8 @@ type Identity struct {
 	User string `json:"user"`
 	// Dev reports that the node requires no authentication.
 	Dev bool `json:"dev"`
+	// SignOn reports that the node offers single sign-on.
+	SignOn bool `json:"sign_on,omitempty"`
 	// ClusterPermissions are the caller's permissions on $cluster, Permissions those on the address that the
 	// request names, and AnyPermissions those that it has on at least one address.
 	ClusterPermissions []string `json:"cluster_rights"`
@@ -66,8 +70,7 @@ func newPasswordChecker() passwordChecker {
 
 // check returns nil, errWrongLogin, lockedOut or ctx's error. An unknown user costs as much as a wrong password.
 func (p passwordChecker) check(ctx context.Context, u *auth.User, password auth.Password, peer string) error {
-	address, _ := netip.ParseAddrPort(peer) // net/http has formatted it
-	host, _ := origin.Of(net.TCPAddrFromAddrPort(address))
+	host := hostOf(peer)
 	select {
 	case p.turn <- struct{}{}:
 	case <-ctx.Done():
@@ -115,12 +118,9 @@ func (a *api) passwordCredentials(r *http.Request, login Login) (credentials, er
 
 // verifyLogin returns the credentials of a login and the caller that they identify.
 func (a *api) verifyLogin(r *http.Request, login Login) (c credentials, who caller, err error) {
-	if login.Token == "" {
-		if c, err = a.passwordCredentials(r, login); err != nil {
-			return c, who, err
-		}
-	} else {
-		c.token = strings.TrimSpace(login.Token)
+	login.Token = strings.TrimSpace(login.Token)
+	if c, err = a.credentialsOf(r, login); err != nil {
+		return c, who, err
 	}
 	if who, err = a.resolve(r, c, public); err == nil && who.name == "" {
 		err = errWrongToken
@@ -131,7 +131,7 @@ func (a *api) verifyLogin(r *http.Request, login Login) (c credentials, who call
 func (a *api) logIn(w http.ResponseWriter, r *http.Request) {
 	var login Login
 	// The parser's error is left out, because it may quote the password.
-	if err := bodyOf(r, &login); err != nil || (login.User == "") == (strings.TrimSpace(login.Token) == "") {
+	if err := bodyOf(r, &login); err != nil || (login.User+login.Code == "") == (strings.TrimSpace(login.Token) == "") {
 		writeError(w, http.StatusBadRequest, errors.New(
 			`want {"user": "...", "password": "..."} or {"token": "..."}, with Content-Type application/json`))
 		return
@@ -142,21 +142,26 @@ func (a *api) logIn(w http.ResponseWriter, r *http.Request) {
 	case locked:
 		w.Header().Set("Retry-After", strconv.Itoa(wait.seconds()))
 		writeError(w, http.StatusTooManyRequests, err)
-	case errors.Is(err, errWrongLogin), errors.Is(err, errWrongToken):
-		a.Logger.Warn("console login failed", "event", "audit.refused", "user", c.user, "peer", r.RemoteAddr)
+	case isRefusal(err):
+		a.auditRefusal(r, "console login failed", c, err)
 		writeError(w, http.StatusUnauthorized, err)
 	case err != nil:
-		a.Logger.Warn("console login could not be verified", "event", "audit.refused", "user", c.user, "peer",
-			r.RemoteAddr)
+		a.auditRefusal(r, "console login could not be verified", c, err)
 		writeError(w, http.StatusServiceUnavailable, fmt.Errorf("cannot verify your credentials now: %w", err))
 	default:
 		identity := a.identityOf(who, "")
 		var cookie string
 		cookie, identity.CSRF = a.sessions.open(who.name, c, time.Now())
 		setSessionCookie(w, r, cookie)
-		a.Logger.Info("console login", "event", "audit.session", "user", who.name, "peer", r.RemoteAddr)
+		a.Logger.Info("console login", "event", "audit.session", "user", who.name, "peer", r.RemoteAddr,
+			"source", who.source())
 		writeJSON(w, http.StatusOK, identity)
 	}
+}
+
+func (a *api) auditRefusal(r *http.Request, what string, c credentials, err error) {
+	a.Logger.Warn(what, "event", "audit.refused", "user", c.user, "source", cmp.Or(c.external.Source, "local"),
+		"peer", r.RemoteAddr, "error", cmp.Or(c.failure, err))
 }
 
 func (a *api) logOut(w http.ResponseWriter, r *http.Request) {
@@ -189,6 +194,7 @@ func (a *api) identityOf(who caller, address string) Identity {
 	}
 	return Identity{
 		User: who.name, Dev: a.Dev, AnyPermissions: permissions(who.permit.Has),
+		SignOn:             a.Logins.Settings().Provider.OffersSignOn(),
 		ClusterPermissions: permissions(func(x command.Permission) bool { return who.permit.Allows(x, toCluster) }),
 		Permissions: permissions(func(x command.Permission) bool {
 			return address != "" &&

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"crypto/rand"
 	"crypto/sha256"
 	"crypto/subtle"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/security/logins"
 )
 
 const (
@@ -30,16 +32,22 @@ type credentials struct {
 	user  string
 	key   [32]byte
 	names []string
+	// external has a Source if user is an external one. failure is why that source has refused it, for the log.
+	external logins.Identity
+	failure  error
 }
 
 func (c credentials) identify(m *state.Machine) caller {
+	if c.external.Source != "" {
+		return identifyExternal(m, c.external)
+	}
 	if c.user == "" {
 		return identify(m, c.token, c.names)
 	}
 	if u, ok := m.User(c.user); !ok || u.Keys.Stored256 != c.key {
 		return caller{}
 	}
-	return caller{c.user, m.Permit(c.user)}
+	return caller{name: c.user, permit: m.Permit(c.user)}
 }
 
 // loginSession keeps credentials and not permissions, so that every change to the user applies to its next request.
@@ -47,10 +55,14 @@ type loginSession struct {
 	credentials
 	owner, csrf string
 	expires     time.Time
+	// release ends the rechecks of an external user.
+	release context.CancelFunc
 }
 
 // sessionStore has this node's login sessions, in memory. The zero value is ready, and safe for concurrent use.
 type sessionStore struct {
+	logins *logins.Service // rechecks the sessions of external users
+
 	mu sync.Mutex
 	// byHash is keyed by the cookie's hash, so that the duration of a lookup reveals nothing about a cookie.
 	byHash map[[sha256.Size]byte]*loginSession
@@ -70,14 +82,21 @@ func (s *sessionStore) open(owner string, c credentials, now time.Time) (cookie,
 		}
 	}
 	if len(own) >= maxSessionsPerUser {
-		delete(s.byHash, slices.MinFunc(own, func(a, b [sha256.Size]byte) int {
+		oldest := slices.MinFunc(own, func(a, b [sha256.Size]byte) int {
 			return s.byHash[a].expires.Compare(s.byHash[b].expires)
-		}))
+		})
+		s.byHash[oldest].release()
+		delete(s.byHash, oldest)
 	}
 	if s.byHash == nil {
 		s.byHash = map[[sha256.Size]byte]*loginSession{}
 	}
-	s.byHash[sha256.Sum256([]byte(cookie))] = &loginSession{c, owner, csrf, now.Add(sessionLifetime)}
+	x := &loginSession{c, owner, csrf, now.Add(sessionLifetime), func() {}}
+	if s.byHash[sha256.Sum256([]byte(cookie))] = x; c.external.Source != "" {
+		var held context.Context
+		held, x.release = context.WithDeadline(context.Background(), x.expires)
+		s.logins.Hold(held, c.external, func(string) { s.close(x) })
+	}
 	return cookie, csrf
 }
 
@@ -100,6 +119,7 @@ func (s *sessionStore) close(x *loginSession) {
 	defer s.mu.Unlock()
 	for hash, other := range s.byHash {
 		if other == x {
+			x.release()
 			delete(s.byHash, hash)
 		}
 	}

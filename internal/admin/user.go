@@ -34,6 +34,8 @@ type Secret struct {
 // User is an item of GET /api/v1/users.
 type User struct {
 	Name string `json:"name"`
+	// Source is "ldap" or "oidc" for an external user, and "local" for another.
+	Source string `json:"source"`
 	// Password is false if the user can authenticate only with a certificate or an API token.
 	Password bool `json:"password"`
 	// Digest is true if the user may use Open MQ's digest login.
@@ -45,6 +47,9 @@ type User struct {
 	Usage  Usage   `json:"usage"`
 }
 
+// External reports whether the user's account is in a directory or at an identity provider.
+func (u *User) External() bool { return u.Source != "" && u.Source != "local" }
+
 type passwordBody struct {
 	Password *string `json:"password"`
 	Digest   *bool   `json:"openmq_digest,omitempty"`
@@ -55,7 +60,7 @@ func (a *api) listUsers(w http.ResponseWriter, r *http.Request) {
 		for _, info := range m.Users() {
 			x, _ := m.Access(command.Subject{Name: info.Name})
 			u := User{Name: info.Name, Password: !info.Keys.None(), Changed: timeOf(info.Changed), Access: ShowAccess(&x.Access)}
-			u.Digest = info.Keys.HasDigest()
+			u.Digest, u.Source = info.Keys.HasDigest(), sourceOf(info)
 			u.Usage = showUsage(m.Usage(info.Name, time.Now().UnixMilli()), x.Limits.Quotas)
 			for _, t := range x.Tokens {
 				u.Tokens = append(u.Tokens, Token{Name: t.Name, Expires: timeOf(t.Expires)})

@@ -162,7 +162,9 @@ func checkConfig(c *call) error {
 	for _, text := range warnings {
 		c.PrintErrln("warning:", text)
 	}
-	if _, err := node.CheckFiles(&cfg, quietLogger(c.Command)); err != nil {
+	_, err = node.CheckFiles(&cfg, quietLogger(c.Command))
+	_, err2 = node.LoadLogins(&cfg)
+	if err = errors.Join(err, err2); err != nil {
 		return fmt.Errorf("%w: %w", config.ErrUsage, err)
 	}
 	return c.printResult(object{"file": sources.File, "valid": true, "warnings": warnings},

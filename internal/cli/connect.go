@@ -98,7 +98,10 @@ func brokerOf(c *cobra.Command, urlFlag string) (b broker, err error) {
 			b.login.CertFile, b.login.KeyFile = t["admin-cert"], t["admin-key"]
 		}
 	}
-	return b, nil
+	if t["user"] == "" && !strings.Contains(b.urls, "@") {
+		err = b.useAdminLogin(c, t)
+	}
+	return b, err
 }
 
 // findListeners returns the AMQP addresses of the node in the local settings, or those of the cluster that t's

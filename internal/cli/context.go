@@ -105,7 +105,8 @@ const aboutFailover = `A context can list several nodes. A command uses the firs
 that one fails. It never repeats a request that must not be applied twice. Commands about one node,
 such as "cluster drain" and "check ready", use the first node listed; select another with --admin.`
 
-const contextColumns = "name selected admin | admin-token-file admin-ca admin-cert admin-key url user password-file ca"
+const contextColumns = "name selected admin | admin-token-file admin-ca admin-cert admin-key admin-user " +
+	"admin-password-file url user password-file ca"
 
 func contextCommand() *cobra.Command {
 	verb := func(use, about string, run func(*call, *contexts) error) *cobra.Command {

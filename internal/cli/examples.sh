@@ -30,6 +30,7 @@ oncemq user passwd shop --password-file - < password.txt
 oncemq user roles shop orders monitor
 oncemq user ls
 oncemq user info shop
+oncemq user test shop --password-file password.txt
 oncemq grant set shop 'prices.#=consume' 'temp-queue=send'
 oncemq grant ls shop
 oncemq grant test shop orders.eu send

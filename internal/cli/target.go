@@ -32,6 +32,8 @@ var targetFlags = [][2]string{
 	{"admin-ca", "PEM `FILE` with the CAs that sign the node's certificate (default: the system's)"},
 	{"admin-cert", "PEM `FILE` with a client certificate that names a user, instead of an API token"},
 	{"admin-key", "PEM `FILE` with the private key for --admin-cert"},
+	{"admin-user", "`NAME` of a local user or a directory account, instead of an API token"},
+	{"admin-password-file", "`FILE` whose first line is the password of --admin-user"},
 }
 
 // adminTimeout is how long a node's admin API may be silent.
@@ -172,6 +174,7 @@ func clientOf(c *cobra.Command) (admin.Client, error) {
 		return admin.Client{}, err
 	}
 	api := admin.Client{Addr: nodes[0].Addr, TLS: nodes[0].TLS, Token: nodes[0].Token, Timeout: adminTimeout}
+	api.User = nodes[0].User
 	api.Waiting = func(who string) func() {
 		return waiting(c.ErrOrStderr(), func() string { return who + " to answer" })
 	}
@@ -203,7 +206,12 @@ func endpointsOf(c *cobra.Command) (nodes []admin.Endpoint, err error) {
 		return nil, err
 	}
 	var plain, secure admin.Endpoint
-	if file := t["admin-token-file"]; file != "" {
+	if plain.User = t["admin-user"]; plain.User != "" {
+		if plain.Token, err = adminPassword(c, t); err != nil {
+			return nil, err
+		}
+		secure.Token = plain.Token
+	} else if file := t["admin-token-file"]; file != "" {
 		if plain.Token, err = tokenIn(c, file); err != nil {
 			return nil, err
 		}

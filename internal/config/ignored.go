@@ -20,7 +20,7 @@ type Directory struct {
 
 // Ignored returns a sentence for each value that was given but has no effect. s is the result of Parse.
 func (vs Values) Ignored(s *Serve, dir Directory) (all []string) {
-	for _, r := range slices.Concat(s.ignoredForPeers(dir), s.ignoredForClients(), s.ignoredTimes()) {
+	for _, r := range slices.Concat(s.ignoredForPeers(dir), s.ignoredForClients(), s.ignoredTimes(), s.ignoredForLogins()) {
 		if v := vs.Of(r.setting); r.applies && v.Origin != FromDefault && v.Text != "" {
 			all = append(all, fmt.Sprintf("%s has no effect: %s", v.place(), r.why))
 		}
@@ -69,7 +69,8 @@ func (s *Serve) ignoredForClients() []ignoreRule {
 	plain := []string{s.Listen, s.ListenWS, s.ListenCore, s.ListenOpenMQ}
 	exposed := slices.ContainsFunc(plain, func(a string) bool { return a != "" && Loopback("", a) != nil })
 	const unserved = ", so clients would be sent to an address that this node does not serve"
-	refused := s.OpenMQLogin == "basic" && s.Serves("openmq") && !s.Plain && !s.Dev
+	refused := s.OpenMQLogin == "basic" && s.Serves("openmq") && !s.Plain && !s.Dev &&
+		(s.NoPlain || s.ListenTLS == "")
 	return []ignoreRule{
 		{"advertise", cmp.Or(s.Listen, s.ListenCore, s.ListenOpenMQ) == "", "listen is off" + unserved},
 		{"advertise-tls", s.ListenTLS == "", "listen-tls is not set" + unserved},

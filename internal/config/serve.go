@@ -35,6 +35,7 @@ type ServeFlags struct {
 	WatchFlags
 	ProtocolFlags
 	FormingFlags
+	LoginFlags
 	Timeouts
 
 	AdminTLS, Bootstrap, JoinTokenFile string
@@ -111,6 +112,7 @@ type Serve struct {
 	Protocols
 	Timeouts
 	Forming
+	Logins
 	// AdminTLS is the host:port of the admin API with TLS, or empty.
 	AdminTLS string
 	// If JoinTokenFile is set, a node with an empty directory joins a cluster with the token in that file. The
@@ -175,7 +177,7 @@ func (f ServeFlags) Parse() (Serve, error) {
 	if s.PeerHints, err = parsePeerHints(f.PeerHints); err != nil {
 		faults = append(faults, err)
 	}
-	faults = slices.Concat(faults, s.clashes(), s.Timeouts.check())
+	faults = slices.Concat(faults, s.clashes(), s.Timeouts.check(), s.parseLogins(&f.LoginFlags))
 	if len(faults) > 0 {
 		return Serve{}, errors.Join(faults...)
 	}

@@ -27,7 +27,7 @@ const (
 type Setting struct {
 	Name, Default string
 	Traits        Trait
-	// field is a *string, *bool or *time.Duration that points into a ServeFlags.
+	// field is a *string, *bool, *time.Duration or optionalSwitch that points into a ServeFlags.
 	field any
 	// Usage is a line of help, with the name of the value in backquotes.
 	Usage string
@@ -56,7 +56,8 @@ func canonical(name string) string {
 func Settings() []Setting { return new(ServeFlags).settings() }
 
 func (f *ServeFlags) settings() []Setting {
-	return slices.Concat(f.listenerSettings(), f.protocolSettings(), f.nodeSettings(), f.operationSettings())
+	return slices.Concat(f.listenerSettings(), f.protocolSettings(), f.nodeSettings(), f.operationSettings(),
+		f.loginSettings())
 }
 
 func (f *ServeFlags) listenerSettings() []Setting {
@@ -87,9 +88,10 @@ func (f *ServeFlags) listenerSettings() []Setting {
 				"so anyone who can reach them has full access",
 		},
 		{
-			"sasl-plain", "false", Switch, &f.Plain,
+			"sasl-plain", "", Switch | Reloads, optionalSwitch{&f.Plain, &f.plainGiven},
 			"allow passwords in clear, over TLS or from this machine: SASL PLAIN, Open MQ's basic login, " +
-				"and the login of STOMP, HornetQ and Artemis clients",
+				"and the login of STOMP, HornetQ and Artemis clients (default: over TLS only, and only with " +
+				"external users or in a cluster newer than v0.3)",
 		},
 	}
 }

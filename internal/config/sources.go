@@ -227,6 +227,10 @@ func (vs Values) Parse() (Serve, error) {
 			*to = text
 		case *bool:
 			*to, err = input.Bool(text)
+		case optionalSwitch:
+			if *to.given = text != ""; *to.given {
+				*to.on, err = input.Bool(text)
+			}
 		case *time.Duration:
 			*to, err = input.Duration(cmp.Or(text, "0"))
 		}

@@ -149,7 +149,7 @@ func (n *Node) listenAdmin(connections int) (err error) {
 		PeerActivity: n.replica.AskActivity, Resources: n.resources, Promoter: &members{node: n},
 		Routes:    n.devRoutes(),
 		Diagnoses: diagnose.Service{}, Codec: diagnose.Service{}, Tasks: tasks.Service{},
-		Monitor: monitor{&n.opts.process.history, n.replica}, Console: console.Handler(),
+		Monitor: monitor{&n.opts.process.history, n.replica}, Console: console.Handler(), Logins: n.users.logins,
 	})
 	return err
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/oncemq/oncemq/internal/cluster/stored"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/security/logins"
 	"github.com/oncemq/oncemq/internal/server"
 )
 
@@ -89,6 +90,7 @@ func Open(opts Options) (*Node, error) {
 		peerTLS: &peerTLS{logger: opts.Logger},
 	}
 	n.service = &service{node: n}
+	n.users.logins = logins.New(opts.process.logins.Load, opts.Logger)
 	clients, admins := connectionLimits(descriptors())
 	if err := n.listen(clients); err != nil {
 		return nil, err
@@ -136,7 +138,7 @@ func (n *Node) openReplica() (err error) {
 		Logger:    n.opts.Logger,
 		Listener:  n.peerTLS.listener, Security: n.peerTLS.security(), Joiner: joiner,
 	})
-	joiner.replica, n.users.replica = n.replica, n.replica
+	joiner.replica, n.users.replica, n.users.logins.Replica = n.replica, n.replica, n.replica
 	if f := n.opts.formation; f != nil && err == nil { // opening may have completed a promotion
 		id, _ := n.replica.Identity() // an error concerns only the voters
 		f.setCluster(stored.Owner{Node: command.NodeID(id.Node), Cluster: id.Cluster, Timeline: id.Timeline})
@@ -184,7 +186,7 @@ func (n *Node) listen(clients int) error {
 		ListenWS: cfg.ListenWS, ListenWSS: cfg.ListenWSS, Origins: cfg.WSOrigins,
 		ListenOpenMQ: cfg.ListenOpenMQ, ListenCore: cfg.ListenCore, Advertise: cfg.AMQP, AdvertiseTLS: cfg.AMQPS,
 		MaxConnections: clients,
-		Dev:            cfg.Dev, Users: n.users, Plain: cfg.Plain, Insecure: cfg.Insecure,
+		Dev:            cfg.Dev, Users: n.users, Logins: n.users.logins, Insecure: cfg.Insecure,
 		Guests: !n.opts.StrictLogin, InsecureDev: cfg.InsecureDev,
 		Protocols: n.protocols(), WriteTimeout: cfg.IdleTimeout,
 		Gateway: gateway.Config{
@@ -258,6 +260,7 @@ func (n *Node) Run(ctx context.Context) error {
 	defer stopBackground()
 	for _, task := range []func(context.Context){
 		n.peerTLS.keepRenewed, n.watch, n.recordSamples, n.supervise, n.finishForming, n.shedWhileStandby,
+		n.users.logins.Run,
 	} {
 		background.Go(func() { task(backgroundCtx) })
 	}

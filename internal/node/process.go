@@ -2,6 +2,7 @@ package node
 
 import (
 	"errors"
+	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"github.com/oncemq/oncemq/internal/admin/metrics"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/security/certs"
+	"github.com/oncemq/oncemq/internal/security/logins"
 )
 
 // process holds the state that survives when Serve reopens a node: the event log, the metrics and the
@@ -26,6 +28,7 @@ type process struct {
 	history  history.Recorder
 	sources  config.Sources
 	watch    atomic.Pointer[config.Watch]
+	logins   atomic.Pointer[logins.Settings]
 	tls      *certs.Listener // nil if no listener has TLS
 	backedUp atomic.Int64    // Unix time of the last backup, in seconds
 
@@ -51,18 +54,24 @@ func CheckFiles(cfg *config.Serve, logger *slog.Logger) (*certs.Listener, error)
 	if cfg.TLSCert == "" {
 		return nil, nil
 	}
-	return certs.NewListener(certs.Files{Cert: cfg.TLSCert, Key: cfg.TLSKey, ClientCA: cfg.TLSClientCA}, logger)
+	return certs.NewListener(
+		certs.Files{Cert: cfg.TLSCert, Key: cfg.TLSKey, ClientCA: cfg.TLSClientCA, TLS12: cfg.TLS12}, logger)
 }
 
 // configure applies the reloadable settings, except for the certificates, which it loads and returns. On error
 // nothing has changed.
 func (p *process) configure(cfg *config.Serve) (*certs.Listener, error) {
+	rules, err := LoadLogins(cfg)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", config.ErrUsage, err)
+	}
 	tls, err := CheckFiles(cfg, p.logger)
 	if err == nil {
 		err = p.log.Configure(cfg.LogLevels, cfg.AuditLog)
 	}
 	if err == nil {
 		p.watch.Store(new(cfg.Watch))
+		p.logins.Store(rules)
 	}
 	return tls, err
 }

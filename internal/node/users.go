@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strings"
 
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/cluster/replica"
 	"github.com/oncemq/oncemq/internal/security/auth"
+	"github.com/oncemq/oncemq/internal/security/logins"
 )
 
 // ErrNoUser refuses to start a node that other machines can reach while there is no user who could log in.
@@ -21,6 +23,7 @@ var ErrNoUser = errors.New("oncemq: there is no user")
 type users struct {
 	replica *replica.Replica
 	logger  *slog.Logger
+	logins  *logins.Service // nil while a cluster is created
 	// deriving is a semaphore that allows one key derivation at a time, because PBKDF2 occupies a core.
 	deriving chan struct{}
 }
@@ -65,6 +68,9 @@ func (u *users) PutUser(
 	var err error
 	if c.Name, err = auth.Name(name); err != nil {
 		return command.Effect{}, err
+	}
+	if rule == command.UserNew && u.logins.Settings().External() && command.HasExternalPrefix(strings.ToLower(c.Name)) {
+		return command.Effect{}, fmt.Errorf("%w: names that begin with ldap: or oidc: belong to external users", auth.ErrName)
 	}
 	_, _ = rand.Read(c.Seed[:]) // never fails
 	if s.Password != nil {
@@ -128,7 +134,7 @@ func (u *users) DeleteUser(ctx context.Context, name string) (command.Effect, er
 func (u *users) check(ctx context.Context, exposed bool) error {
 	all, err := u.all(ctx)
 	switch {
-	case err != nil || len(all) > 0:
+	case err != nil || len(all) > 0 || u.logins.Settings().External():
 		return err
 	case exposed:
 		return fmt.Errorf(`%w, so no client could log in on a listener that other machines can reach: `+

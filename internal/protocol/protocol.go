@@ -103,11 +103,20 @@ type Login interface {
 	Audit(mechanism string, err error)
 }
 
+// TokenLogin is a Login that also takes an access token by itself. A protocol without a mechanism for that passes a
+// token to Password, like any password.
+type TokenLogin interface {
+	// Token checks an access token. Its errors are those of Login.
+	Token(ctx context.Context, b auth.Bearer) error
+}
+
 // Methods lists the ways in which a client may log in.
 type Methods struct {
 	Anonymous, Password, Certificate, Digest bool
 	// Scram permits SCRAM, and ScramPlus its variants that are bound to the TLS channel.
 	Scram, ScramPlus bool
+	// Token permits an access token. The Login is then a TokenLogin.
+	Token bool
 }
 
 // Credentials are the arguments of Login.Password.

@@ -61,6 +61,7 @@ func (c *conn) handshake(ctx context.Context) (h protocol.Handshake, rest []byte
 		switch status = step.Status; {
 		case status == protocol.LoggedIn && login.principal != "":
 			c.principal = login.principal
+			c.holdExternal(ctx, login.external)
 			return h, buf
 		case status == protocol.LoggedIn, status == protocol.Failed:
 			if step.Fault != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol"
 	"github.com/oncemq/oncemq/internal/security/auth"
 	"github.com/oncemq/oncemq/internal/security/certs"
+	"github.com/oncemq/oncemq/internal/security/logins"
 )
 
 // attempt authenticates one client, whatever its protocol. It implements protocol.Login.
@@ -18,20 +19,24 @@ type attempt struct {
 	c         *conn
 	methods   protocol.Methods
 	scram     *auth.ScramServer
-	user      string // the name that the client claims, for the log
-	principal string // the authenticated user
-	guest     bool   // on a --dev node, the name belongs to no user
-	unknown   bool   // the claimed user does not exist
+	user      string          // the name that the client claims, for the log
+	principal string          // the authenticated user
+	guest     bool            // on a --dev node, the name belongs to no user
+	unknown   bool            // the claimed user does not exist
+	external  logins.Identity // zero unless a directory or identity provider was asked
 }
 
 // newLogin decides which methods the client may use. A cleartext password needs TLS or a peer on this machine.
 func (c *conn) newLogin(ctx context.Context) *attempt {
-	cfg, scram := &c.s.cfg, c.offersScram(ctx)
+	cfg, users, rules := &c.s.cfg, c.offersScram(ctx), c.s.cfg.Logins.Settings()
+	private, scram := c.tls != nil || c.loopback, users && !rules.NoScram
+	plain := cfg.Plain && private || cfg.Logins.PermitsPlain(ctx, c.tls != nil, c.loopback)
 	return &attempt{c: c, methods: protocol.Methods{
 		Anonymous: cfg.Dev,
-		Password:  cfg.Guests || cfg.Users != nil && cfg.Plain && (c.tls != nil || c.loopback),
+		Password:  cfg.Guests || cfg.Users != nil && plain,
+		Token:     rules.Provider != nil && private,
 		Digest:    cfg.Guests || cfg.Users != nil,
-		Scram:     scram, ScramPlus: scram && c.tls != nil, Certificate: scram && len(c.names()) > 0,
+		Scram:     scram, ScramPlus: scram && c.binding() != nil, Certificate: users && len(c.names()) > 0,
 	}}
 }
 
@@ -40,7 +45,7 @@ func (x *attempt) Socket() protocol.Socket   { return x.c.describe() }
 func (x *attempt) Started()                  { x.c.loginStarted.Store(true) }
 
 func (x *attempt) Anonymous() error {
-	if !x.methods.Anonymous {
+	if x.external = (logins.Identity{}); !x.methods.Anonymous {
 		return protocol.ErrMethod
 	}
 	x.principal = gateway.Anonymous
@@ -48,7 +53,7 @@ func (x *attempt) Anonymous() error {
 }
 
 func (x *attempt) Certificate(ctx context.Context, name string) error {
-	if !x.methods.Certificate {
+	if x.external = (logins.Identity{}); !x.methods.Certificate {
 		return protocol.ErrMethod
 	}
 	u, err := auth.CertificateUser(name, x.c.names(), func(name string) (auth.User, error) {
@@ -92,6 +97,12 @@ func (x *attempt) Password(ctx context.Context, c protocol.Credentials) error {
 		x.user, _ = auth.Name(c.Name)
 		return fmt.Errorf("%w: this client sends its password in clear, which needs the node's setting sasl-plain, "+
 			"and TLS unless the client is on the node's machine", protocol.ErrMethod)
+	}
+	if c.ActAs == "" || c.ActAs == c.Name {
+		err := x.logInExternal(ctx, logins.Attempt{Name: c.Name, Secret: auth.Password(c.Password)})
+		if !errors.Is(err, logins.ErrLocal) {
+			return err
+		}
 	}
 	if x.isGuest(ctx, c.Name) {
 		x.principal = gateway.Anonymous
@@ -149,13 +160,17 @@ func (x *attempt) Digest(ctx context.Context, claimed string, matches func(key [
 func (x *attempt) Audit(mechanism string, err error) {
 	c, s, kind := x.c, x.c.s, Login{cmp.Or(mechanism, "none"), "denied"}
 	log := s.log.With("user", x.user, "mechanism", mechanism, "peer", c.nc.RemoteAddr().String(), "tls", c.tls != nil,
-		"protocol", c.protocol.String())
+		"protocol", c.protocol.String(), "source", cmp.Or(x.external.Source, "local"))
 	if err == nil {
 		kind.Result = "ok"
 		log.Debug("a client authenticated", "event", "audit.login")
 	} else {
 		if x.unknown && !x.guest && errors.Is(err, auth.ErrDenied) {
 			err = fmt.Errorf("%w: there is no such user", auth.ErrDenied) // only the log may tell
+			if s.cfg.Logins.Settings().External() {
+				err = fmt.Errorf("%w here; an external user must send its password itself, by SASL PLAIN or "+
+					"Open MQ's basic login", err)
+			}
 		}
 		log.Warn("a client failed to authenticate", "event", "audit.refused", "error", err)
 	}
@@ -212,5 +227,5 @@ func (c *conn) names() []string {
 	if c.tls == nil {
 		return nil
 	}
-	return certs.Names(c.tls.ConnectionState())
+	return c.s.cfg.Logins.CertificateNames(c.tls.ConnectionState())
 }

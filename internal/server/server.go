@@ -17,6 +17,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/protocol"
+	"github.com/oncemq/oncemq/internal/security/logins"
 	"github.com/oncemq/oncemq/internal/transport/sniff"
 )
 
@@ -48,7 +49,9 @@ type Config struct {
 	// Users looks up the users that may connect by password or certificate. It may be nil only with Dev, and
 	// all clients are then anonymous.
 	Users Users
-	// Plain permits cleartext passwords, over TLS or from this machine.
+	// Logins admits external users, and has the rules for logins that a reload can change. It may be nil.
+	Logins *logins.Service
+	// Plain permits cleartext passwords, over TLS or from this machine, whatever those rules are.
 	Plain bool
 	// Insecure permits a plaintext listener that other machines can reach. It has no effect with Dev.
 	Insecure bool

@@ -67,6 +67,9 @@ func Export(ctx context.Context, api admin.Client) (*File, error) {
 		}
 	}
 	for _, u := range users {
+		if u.External() { // its source defines it
+			continue
+		}
 		f.Users[u.Name] = u.Access
 		f.hasSecret[u.Name] = u.Password || slices.ContainsFunc(u.Tokens, func(t admin.Token) bool {
 			return t.Expires.IsZero() || t.Expires.After(time.Now())

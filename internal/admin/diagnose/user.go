@@ -62,11 +62,11 @@ func lastAdministrator(user *admin.User, users []admin.User, roles []admin.Role)
 			return slices.Contains(u.Roles, r.Name) && allows(r.Access)
 		})
 	}
-	if !administers(user) {
+	if user.External() || !administers(user) {
 		return false, nil
 	}
 	for _, u := range users {
-		if u.Name == user.Name || !administers(&u) {
+		if u.Name == user.Name || u.External() || !administers(&u) {
 			continue
 		}
 		if u.Password || len(u.Tokens) > 0 {

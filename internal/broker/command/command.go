@@ -64,6 +64,7 @@ const (
 	KindSubscriptionDrop
 	KindSubscriptionQuery
 	KindSwitchover
+	KindExternalUserPut
 	kindEnd // one past the last
 )
 
@@ -207,7 +208,8 @@ var newCommands = [kindEnd]func() Command{
 	KindSubscriptionDrop:    func() Command { return new(SubscriptionDrop) },
 	KindSubscriptionQuery:   func() Command { return new(SubscriptionQuery) },
 
-	KindSwitchover: func() Command { return new(Switchover) },
+	KindSwitchover:      func() Command { return new(Switchover) },
+	KindExternalUserPut: func() Command { return new(ExternalUserPut) },
 }
 
 func newCommand(kind Kind) Command {

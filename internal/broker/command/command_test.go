@@ -103,6 +103,7 @@ func samples() []Command {
 		&SubscriptionQuery{Requester{5, 8}, SubscriptionName{"c", "s", true}},
 		&Switchover{Request: 8, Site: "dr"},
 		&TokenPut{Request: 8, Hash: [32]byte{7}, Expires: 1_700_000_000_000, Site: "dr"},
+		&ExternalUserPut{8, "ldap:anna", 1000, []string{"client", "shop"}},
 	}
 }
 

@@ -28,6 +28,8 @@ func RequestOf(c Command) (request *uint64, answer EffectKind) {
 		return &c.Request, EffectUser
 	case *UserDelete:
 		return &c.Request, EffectUser
+	case *ExternalUserPut:
+		return &c.Request, EffectUser
 	case *AccessPut:
 		return &c.Request, EffectUser
 	case *PolicyPut:

@@ -21,6 +21,8 @@ type accessControl struct {
 	roles, granted map[string]*access // access records: roles by role name, and granted by user name
 	requireUser    bool               // true once any user has been created; see mayOpen
 	userSeed       [32]byte           // random secret from the first UserPut; see Machine.UserSeed
+	offersPlain    bool               // the first user was created at level 4 or later; see Machine.OffersPlain
+	externals      int                // how many of users are external
 	accounts       accounts
 
 	dirty dirtyAccess
@@ -123,6 +125,8 @@ func (ac *accessControl) checkAccessPut(c *command.AccessPut) *command.Refusal {
 		return refusal(command.CondNotFound, "there is no %.300s", s)
 	case c.Revision != command.AnyRevision && c.Revision != old.Revision:
 		return refusal(command.CondPrecondition, "%.300s has changed since you read it: read it again", s)
+	case !s.Role && ac.isExternal(s.Name):
+		return checkExternalAccess(c, &old)
 	// The remaining cases apply only to roles.
 	case !s.Role:
 	case command.BuiltinRoles[s.Name] != nil:
@@ -134,7 +138,7 @@ func (ac *accessControl) checkAccessPut(c *command.AccessPut) *command.Refusal {
 	case !exists && len(ac.roles) >= maxRoles:
 		return refusal(command.CondLimit, "there are %d roles, which is the limit", maxRoles)
 	case c.Delete:
-		if users := ac.usersOf(s); len(users) > 0 {
+		if users := slices.DeleteFunc(ac.usersOf(s), ac.isExternal); len(users) > 0 {
 			return refusal(command.CondLocked, "%d users have %s, such as %q: remove it from them first",
 				len(users), s, users[0])
 		}

@@ -11,7 +11,7 @@ import (
 // A command's check step only reads, and leaves its findings in the plan p for the change step, which cannot fail.
 // The mark methods queue an object to be written to disk at the end of the log entry.
 
-// maxUsers limits the number of users, because all of them are kept in memory.
+// maxUsers limits the number of local users, and that of external ones, because all of them are kept in memory.
 const maxUsers = 10_000
 
 // minIterations is the lowest SCRAM iteration count that is accepted (RFC 7677).
@@ -23,6 +23,8 @@ type user struct {
 	name    string
 	keys    command.ScramKeys
 	changed int64 // wall-clock time of the last UserPut, in ms
+	// external is set if the account is in a directory or at an identity provider. It then has no keys.
+	external bool
 }
 
 // UserInfo describes a user, for authentication and for the admin API.
@@ -31,20 +33,22 @@ type UserInfo struct {
 	Keys command.ScramKeys
 	// Changed is the wall-clock time of the last UserPut, in ms.
 	Changed int64
+	// External is set if the account is in a directory or at an identity provider.
+	External bool
 }
 
-func (u *user) info() UserInfo { return UserInfo{Name: u.name, Keys: u.keys, Changed: u.changed} }
+func (u *user) info() UserInfo { return UserInfo{u.name, u.keys, u.changed, u.external} }
 
-// User returns the user with that name.
+// User returns the local user with that name.
 func (m *Machine) User(name string) (UserInfo, bool) {
 	u := m.access.users[name]
-	if u == nil {
+	if u == nil || u.external {
 		return UserInfo{}, false
 	}
 	return u.info(), true
 }
 
-// Users returns all users, sorted by name.
+// Users returns all local and external users, sorted by name.
 func (m *Machine) Users() []UserInfo {
 	all := make([]UserInfo, 0, len(m.access.users))
 	for _, name := range sortedKeys(m.access.users) {
@@ -76,6 +80,8 @@ func validUser(name string) bool {
 func (ac *accessControl) checkUserPut(c *command.UserPut, p *plan) checkResult {
 	u := ac.users[c.Name]
 	switch {
+	case u != nil && u.external:
+		return p.refuse(refusal(command.CondNotAllowed, "user %q is external, so it has no password here", c.Name))
 	case c.Rule == command.UserChange && u == nil:
 		return p.refuse(refusal(command.CondNotFound, "there is no user %.300q", c.Name))
 	case c.Rule == command.UserNew && u != nil:
@@ -87,7 +93,7 @@ func (ac *accessControl) checkUserPut(c *command.UserPut, p *plan) checkResult {
 	case !c.Keys.None() && c.Keys.Iterations < minIterations:
 		return p.refuse(refusal(command.CondNotAllowed, "keys of %d iterations: at least %d are needed", c.Keys.Iterations,
 			minIterations))
-	case u == nil && len(ac.users) >= maxUsers:
+	case u == nil && len(ac.users)-ac.externals >= maxUsers:
 		return p.refuse(refusal(command.CondLimit, "there are %d users, which is the limit", maxUsers))
 	}
 	return proceed
@@ -95,7 +101,7 @@ func (ac *accessControl) checkUserPut(c *command.UserPut, p *plan) checkResult {
 
 func (ac *accessControl) changeUserPut(c *command.UserPut) {
 	if !ac.requireUser {
-		ac.requireUser, ac.userSeed = true, c.Seed
+		ac.requireUser, ac.userSeed, ac.offersPlain = true, c.Seed, ac.cluster.since(command.Level4)
 		ac.dirty.seed = true
 	}
 	u := ac.users[c.Name]
@@ -125,6 +131,9 @@ func (ac *accessControl) mayOpen(principal string) bool {
 func (ac *accessControl) markUser(u *user) { markDirty(&ac.dirty.users, u, &u.persistence) }
 
 func (u *user) encode(dst []byte) []byte {
+	if u.external {
+		return append(putInt(dst, u.changed), externalMark)
+	}
 	return command.AppendScramKeys(putInt(dst, u.changed), &u.keys)
 }
 
@@ -132,7 +141,11 @@ func (ac *accessControl) flushUsers() {
 	d := &ac.dirty
 	if d.seed {
 		d.seed = false
-		ac.writer.insert(ac.writer.key(keys.Seed), ac.userSeed[:])
+		value := ac.userSeed[:]
+		if ac.offersPlain {
+			value = append(value, 1)
+		}
+		ac.writer.insert(ac.writer.key(keys.Seed), value)
 	}
 	for _, u := range d.users {
 		ac.writer.write(&u.persistence, append(ac.writer.key(keys.User), u.name...), u.encode)
@@ -142,7 +155,12 @@ func (ac *accessControl) flushUsers() {
 
 func (m *loader) user(k, v *varint.Reader) error {
 	u := &user{persistence: persistence{stored: true}, name: string(k.Rest()), changed: v.Int()}
-	scram, err := command.DecodeScramKeys(v.Rest())
+	rest := v.Rest()
+	if u.external = len(rest) == 1 && rest[0] == externalMark; u.external {
+		rest = nil
+		m.access.externals++
+	}
+	scram, err := command.DecodeScramKeys(rest)
 	if err != nil {
 		return stateError(err)
 	}
@@ -153,7 +171,9 @@ func (m *loader) user(k, v *varint.Reader) error {
 
 // deleteUser deletes a user with its permissions and quotas. The caller ends its connections.
 func (ac *accessControl) deleteUser(u *user) {
-	delete(ac.users, u.name)
+	if delete(ac.users, u.name); u.external {
+		ac.externals--
+	}
 	ac.dropAccess(command.Subject{Name: u.name})
 	ac.reviewQuotas(u.name)
 	u.gone = true

@@ -55,6 +55,8 @@ type plan struct {
 	ids                   []checkedID   // duplicate IDs of a transaction's sends
 	refusal               *command.Refusal
 	cause                 *command.CommitRefusal // the refusal that caused reason, if any
+
+	evicted *user // the external user that makes room for a new one
 }
 
 // rollBack records which of a transaction's sends was refused and why, and returns reason. send is -1 if the

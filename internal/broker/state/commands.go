@@ -419,6 +419,8 @@ func (m *Machine) checkOperation(c command.Command, p *plan) checkResult {
 	switch c := c.(type) {
 	case *command.AccessPut:
 		p.refusal = m.access.checkAccessPut(c)
+	case *command.ExternalUserPut:
+		p.refusal = m.operator.checkExternalUserPut(c, p)
 	case *command.ConnClose:
 		if m.clients.conns[c.Target] == nil {
 			p.refusal = refusal(command.CondNotFound, "there is no such connection; it may have closed")
@@ -456,6 +458,9 @@ func (m *Machine) changeOperation(c command.Command, p *plan) {
 	switch c := c.(type) {
 	case *command.AccessPut:
 		m.operator.changeAccessPut(c)
+		return
+	case *command.ExternalUserPut:
+		m.operator.changeExternalUserPut(c, p)
 		return
 	case *command.ConnClose:
 		m.sessions.forceClose(m.clients.conns[c.Target], refusal(command.CondForced, "an operator has closed the connection"))

@@ -93,7 +93,7 @@ func (m *loader) record(kind byte, k, v *varint.Reader) error {
 		m.cluster.skips = append(m.cluster.skips, Skipped{Index: k.BigEndian64(), Sum: v.BigEndian64()})
 	case keys.Seed:
 		v.Fill(m.access.userSeed[:])
-		m.access.requireUser = true
+		m.access.requireUser, m.access.offersPlain = true, v.Len() > 0 && v.Byte() == 1
 	case keys.User:
 		return m.user(k, v)
 	case keys.Policy:

@@ -54,10 +54,14 @@ func (op *operator) changeAccessPut(c *command.AccessPut) {
 func (op *operator) changeUserDelete(c *command.UserDelete) {
 	u := op.access.users[c.Name]
 	op.access.deleteUser(u)
+	op.closeConnsOf(u.name, refusal(command.CondUnauthorized, "user %q was deleted", u.name))
+	op.entry.emitReply(nil, command.EffectUser).Request = c.Request
+}
+
+func (op *operator) closeConnsOf(user string, why *command.Refusal) {
 	for _, id := range sortedKeys(op.clients.conns) {
-		if x := op.clients.conns[id]; x.client.key.principal == u.name {
-			op.sessions.forceClose(x, refusal(command.CondUnauthorized, "user %q was deleted", u.name))
+		if x := op.clients.conns[id]; x.client.key.principal == user {
+			op.sessions.forceClose(x, why)
 		}
 	}
-	op.entry.emitReply(nil, command.EffectUser).Request = c.Request
 }

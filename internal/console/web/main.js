@@ -5,7 +5,7 @@ import { h } from "./lib/dom.js";
 import { refreshDue } from "./lib/health.js";
 import { followInPlace, forgetRegions, poll, refreshEvery, reload } from "./lib/live.js";
 import { current } from "./lib/route.js";
-import { identify, logOut, me } from "./lib/session.js";
+import { finishSignOn, identify, logOut, me } from "./lib/session.js";
 import { applyTheme } from "./lib/theme.js";
 import { loginPage } from "./pages/login.js";
 import { pageFor } from "./pages/sections.js";
@@ -60,9 +60,10 @@ function showPage() {
 
 async function start() {
   try {
+    const refusal = await finishSignOn();
     const ended = await identify();
     if (me.user) showConsole();
-    else showLogin(ended ? "Your session has ended. Log in again to continue." : "");
+    else showLogin(ended ? "Your session has ended. Log in again to continue." : refusal);
   } catch (error) {
     replaceAll(h("main", { class: "login" }, failure(error)));
     setTimeout(start, refreshEvery);

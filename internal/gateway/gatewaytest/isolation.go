@@ -36,7 +36,8 @@ type Intruder interface {
 //
 // An owner keeps messages, subscriptions, a temporary queue and XA branches in the broker, and sends through the
 // driver. Two users with random grants make random moves. Between any two log entries, their grants can change and they
-// can be deleted. Every change of the state, and every byte that they get, is judged by the grants at that moment.
+// can be deleted. In a third of the seeds one is external. Every change of the state, and every byte that they get,
+// is judged by the grants at that moment.
 func RunIsolation(t *testing.T, driver Driver, newIntruder func(*User) Intruder) {
 	done := map[string]int{"read a message": 0, "stored a message": 0, "removed a message": 0}
 	for seed := *isolationSeed; seed < *isolationSeed+*isolationSeeds; seed++ {
@@ -90,7 +91,11 @@ func (x *isolation) text(author, address string) string {
 func (x *isolation) run(newIntruder func(*User) Intruder) {
 	x.owner.x, x.judge.x = x, x
 	x.owner.furnish()
-	for i, name := range []string{"eve", "mallory"} {
+	names := []string{"eve", "mallory"}
+	if x.seed%3 == 0 { // an external user, beside a local one with the same account name
+		names = []string{command.LDAPPrefix + "mallory", "mallory"}
+	}
+	for i, name := range names {
 		u := &User{Rand: x.r, x: x, name: name}
 		x.users[i], u.client = u, newIntruder(u)
 		u.changeGrants()
@@ -238,6 +243,13 @@ func (u *User) changeGrants() {
 	}
 	u.x.note("%s gets %v", u.name, next)
 	u.grants, u.recent, u.ever = next, slices.Concat(u.recent, next), slices.Concat(u.ever, next)
+	if command.HasExternalPrefix(u.name) {
+		u.x.count("got roles as an external user", true)
+		role := command.Subject{Role: true, Name: u.x.text(u.name, "a role")}
+		apply(&command.AccessPut{Subject: role, Revision: command.AnyRevision, Access: command.Access{Grants: next}})
+		apply(&command.ExternalUserPut{Name: u.name, Roles: []string{role.Name}})
+		return
+	}
 	apply(&command.UserPut{Rule: command.UserNew, Name: u.name}) // refused if it exists
 	apply(&command.AccessPut{
 		Subject: command.Subject{Name: u.name}, Revision: command.AnyRevision, Access: command.Access{Grants: next},

@@ -39,6 +39,26 @@ func Client(ca, cert, key string) (*tls.Config, error) {
 	return c, nil
 }
 
+// Outbound returns the configuration for a directory or an identity provider, many of which lack TLS 1.3. ca is as for
+// Client.
+func Outbound(ca string) (*tls.Config, error) {
+	c, err := Client(ca, "", "")
+	if err == nil {
+		allowTLS12(c)
+	}
+	return c, err
+}
+
+// allowTLS12 adds TLS 1.2, with only the cipher suites that have forward secrecy and authenticated encryption.
+func allowTLS12(c *tls.Config) {
+	c.MinVersion = tls.VersionTLS12
+	c.CipherSuites = []uint16{
+		tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256, tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,
+		tls.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384, tls.TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384,
+		tls.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256, tls.TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256,
+	}
+}
+
 // Strict returns a copy of c that requires TLS 1.3.
 func Strict(c *tls.Config) *tls.Config {
 	c = c.Clone()

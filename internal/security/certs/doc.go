@@ -4,7 +4,7 @@
 //
 // Invariants:
 //
-//   - Only TLS 1.3 is accepted.
+//   - Only TLS 1.3 is accepted, except by [Outbound] and by a listener with Files.TLS12.
 //   - Every certificate that a peer is asked for is verified, except that a joining node only proves possession
 //     of its key. A node's certificate must be signed by a CA of the cluster, and name the cluster and the
 //     node.

@@ -15,6 +15,8 @@ type Files struct {
 	// ClientCA holds the CAs for client certificates, which are optional for clients. If it is empty, the
 	// listener asks for none.
 	ClientCA string
+	// TLS12 lets clients use TLS 1.2.
+	TLS12 bool
 }
 
 // Listener provides a listener's TLS configuration, and reloads it when its files change. It starts no
@@ -65,6 +67,9 @@ func load(f Files) (*tls.Config, error) {
 		return nil, err
 	}
 	c := base()
+	if f.TLS12 {
+		allowTLS12(c)
+	}
 	c.Certificates = []tls.Certificate{pair}
 	// A resumed session would skip the check of certificates, which may have been replaced or lost their CA
 	// since.

@@ -3,7 +3,9 @@
 import { change, get, hasSession, keepCsrf, signals } from "./api.js";
 
 /** @type {API.Identity} */
-export let me = { user: "", dev: false, cluster_permissions: [], permissions: [], any_permissions: [], csrf: "" };
+export let me = {
+  user: "", dev: false, sign_on: false, cluster_permissions: [], permissions: [], any_permissions: [], csrf: "",
+};
 
 /** Asks the node who we are. Returns whether a session has just ended. */
 export async function identify() {
@@ -25,6 +27,30 @@ export async function checkSession() {
 export async function logIn(login) {
   me = await change("POST", ["session"], { body: login });
   keepCsrf(me.csrf);
+}
+
+const signOnKey = "oncemq-sign-on";
+const redirect = () => location.origin + location.pathname;
+
+/** Leaves for the identity provider. This tab keeps the secrets that tie the provider's answer to it. */
+export async function beginSignOn() {
+  const { url, state, verifier } = await change("POST", ["session", "sign-on"], { body: { redirect: redirect() } });
+  sessionStorage.setItem(signOnKey, JSON.stringify({ state, verifier, view: location.hash }));
+  location.assign(url);
+}
+
+/** Logs in if the identity provider has just sent the browser back. Returns why that has failed, or "". */
+export async function finishSignOn() {
+  const answer = new URLSearchParams(location.search);
+  if (!answer.has("state")) return "";
+  const begun = JSON.parse(sessionStorage.getItem(signOnKey) ?? "{}");
+  sessionStorage.removeItem(signOnKey);
+  history.replaceState(null, "", location.pathname + (begun.view ?? ""));
+  const code = answer.get("code");
+  if (answer.get("state") !== begun.state) return "This sign-on did not begin in this tab. Try again.";
+  if (!code) return `The identity provider refused the sign-on: ${answer.get("error")}.`;
+  return logIn({ code, verifier: begun.verifier, redirect: redirect() })
+    .then(() => "", (error) => `You are not logged in: ${error.message}.`);
 }
 
 export async function logOut() {

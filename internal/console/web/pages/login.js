@@ -1,9 +1,10 @@
 // The login form.
 
 import { h } from "../lib/dom.js";
-import { logIn, me } from "../lib/session.js";
+import { beginSignOn, logIn, me } from "../lib/session.js";
 import { form } from "../ui/form.js";
-import { button, mono, notice, padded } from "../ui/parts.js";
+import { button, messageOf, mono, notice, padded } from "../ui/parts.js";
+import { toast } from "../ui/toast.js";
 
 /** @type {import("../ui/form.js").Field[]} */
 const passwordFields = [
@@ -34,10 +35,12 @@ export function loginPage(reason, done) {
     slot.querySelector("input")?.focus();
   };
   const other = button("", swap);
+  const signOn = () => beginSignOn().catch((error) => toast(messageOf(error), "critical"));
   swap();
   return h("main", { class: "login" },
     h("div", { class: "brand" }, h("img", { src: "logo.svg", alt: "", width: 36, height: 36 }), "OncemQ"),
     h("div", { class: "card" }, padded(h("h1", {}, "Log in to the console"), reason && notice("info", reason), slot,
+      me.sign_on && button("Single sign-on", signOn),
       other, me.dev && button("Continue without logging in", () => location.reload()))),
     h("p", { class: "muted" }, mono("oncemq cluster init"), " printed the password of the user admin. ",
       "If the node has no user yet, log in with the token in its file ", mono("admin.token"), "."));

@@ -16,12 +16,18 @@ import { userPage } from "./user.js";
 
 /** @import { Column } from "../ui/table.js" */
 
+/** @param {API.User} u */
+function passwordOf(u) {
+  if (u.source !== "local") return u.source;
+  return u.password ? "set" : "none";
+}
+
 /** @type {Column<API.User>[]} */
 const userColumns = [
   { title: "Name", sort: "name", cell: (u) => name(u.name, href(["users", "user", u.name])) },
   { title: "Roles", cell: (u) => u.roles?.map((role) => badge(role, "info")) },
   { title: "Own grants", wraps: true, minor: true, cell: (u) => pairs(Object.entries(u.grants ?? {})) },
-  { title: "Password", minor: true, cell: (u) => muted(u.password ? "set" : "none") },
+  { title: "Password", minor: true, cell: (u) => muted(passwordOf(u)) },
   { title: "API tokens", numeric: true, minor: true, cell: (u) => figure(u.tokens?.length ?? 0) },
   { title: "Connections", numeric: true, cell: (u) => figure(u.usage.connections) },
 ];

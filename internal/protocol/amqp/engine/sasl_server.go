@@ -56,6 +56,9 @@ func NewSASLServer(mechanisms ...message.Symbol) *SASLServer {
 	return &SASLServer{mechanisms: mechanisms, limits: amqp.FrameLimits{MaxFrameSize: amqp.MinMaxFrameSize}}
 }
 
+// AllowFrames raises the limit of a frame from 512 to size bytes. Call it before the first Input.
+func (s *SASLServer) AllowFrames(size uint32) { s.limits.MaxFrameSize = size }
+
 // Input processes bytes from the client as Conn.Input does, with frames of at most 512 bytes. It consumes
 // nothing while a step is unanswered, or after the outcome. After an error, write the output and close the
 // socket.

@@ -52,7 +52,7 @@ func New(cfg Config) *Protocol {
 func (*Protocol) Speaks() sniff.Protocol { return sniff.AMQP }
 
 // MaxRequest implements protocol.Protocol. The engine refuses a larger frame by its first bytes.
-func (*Protocol) MaxRequest() (handshake, open int) { return 2 << 10, amqp.DefaultMaxFrameSize }
+func (*Protocol) MaxRequest() (handshake, open int) { return maxTokenFrame, amqp.DefaultMaxFrameSize }
 
 // Codec is the gateway.Adapter for a connection that has passed SASL. Its input begins with the AMQP protocol header.
 func (p *Protocol) Codec(gw *gateway.Conn) gateway.Codec {

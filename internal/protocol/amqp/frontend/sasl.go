@@ -15,6 +15,9 @@ import (
 
 const mechanismAnonymous = "ANONYMOUS"
 
+// maxTokenFrame limits a SASL frame in bytes if it may hold an access token, for which AMQP's 512 are too few.
+const maxTokenFrame = 16 << 10
+
 var errNotOffered = errors.New("the client asked for a mechanism that is not offered on this connection")
 
 // handshake is the SASL layer of one connection. It implements protocol.Handshake.
@@ -31,7 +34,9 @@ type handshake struct {
 func (p *Protocol) Handshake(_ context.Context, login protocol.Login) protocol.Handshake {
 	methods := login.Methods()
 	layer := engine.NewSASLServer(mechanisms(methods)...)
-	layer.AllowSkip = methods.Anonymous
+	if layer.AllowSkip = methods.Anonymous; methods.Token {
+		layer.AllowFrames(maxTokenFrame)
+	}
 	return &handshake{Protocol: p, login: login, layer: layer}
 }
 
@@ -48,6 +53,9 @@ func mechanisms(m protocol.Methods) (list []message.Symbol) {
 	}
 	if m.Password {
 		list = append(list, auth.Plain)
+	}
+	if m.Token {
+		list = append(list, auth.XOAuth2)
 	}
 	if m.Anonymous {
 		list = append(list, mechanismAnonymous)
@@ -115,6 +123,8 @@ func (h *handshake) check(ctx context.Context, response []byte) (answer []byte, 
 		return h.login.Scram(ctx, string(h.mechanism), response)
 	case auth.Plain:
 		return nil, true, h.checkPlain(ctx, response)
+	case auth.XOAuth2:
+		return nil, true, h.login.(protocol.TokenLogin).Token(ctx, auth.ParseBearer(response))
 	case auth.External:
 		return nil, true, h.login.Certificate(ctx, string(response))
 	}

@@ -99,7 +99,7 @@ func (h *handshake) logIn(ctx context.Context, p *core.CreateSession) protocol.S
 		return protocol.LoggedIn
 	case errors.Is(err, auth.ErrLater):
 		h.control.refuseSession(exception(core.CodeTryLater, "this node cannot check the login now, because it has no "+
-			"majority or has seen too many wrong passwords: try again"))
+			"majority, cannot reach the user's directory or has seen too many wrong passwords: try again"))
 		return protocol.Continue
 	case p.User == "":
 		h.control.refuseSession(exception(core.CodeSecurity, "log in with a user name and password, or with a "+

@@ -1,0 +1,45 @@
+package command
+
+import "strings"
+
+// The prefixes of the names of external users, whose accounts are in a directory or at an identity provider.
+const (
+	LDAPPrefix = "ldap:"
+	OIDCPrefix = "oidc:"
+)
+
+// HasExternalPrefix reports whether name has the form of an external user's name.
+func HasExternalPrefix(name string) bool {
+	return strings.HasPrefix(name, LDAPPrefix) || strings.HasPrefix(name, OIDCPrefix)
+}
+
+// ExternalUserPut creates an external user or replaces its roles, as a node has learnt them from the user's source. It
+// closes the connections that lose a permission, as AccessPut does, and all of them if Roles is empty. It is refused if
+// a local user has the name. It needs feature level 4. EffectUser answers it.
+type ExternalUserPut struct {
+	Request uint64
+	Name    string
+	// AsOf is the wall-clock time in ms at which the source gave the roles. The command changes nothing if the stored
+	// roles are newer, so that an old token cannot bring a removed role back.
+	AsOf int64
+	// Roles are sorted. One that does not exist gives no permissions until it is created.
+	Roles []string
+}
+
+// Kind implements Command.
+func (*ExternalUserPut) Kind() Kind { return KindExternalUserPut }
+
+func (c *ExternalUserPut) append(dst []byte) []byte {
+	dst = appendUint(appendInt(appendString(appendUint(dst, c.Request), c.Name), c.AsOf), uint64(len(c.Roles)))
+	for _, role := range c.Roles {
+		dst = appendString(dst, role)
+	}
+	return dst
+}
+
+func (c *ExternalUserPut) decode(r *reader) {
+	*c = ExternalUserPut{Request: r.Uint(), Name: r.Text(), AsOf: r.Int()}
+	for n := r.Uint(); n > 0 && r.Err() == nil; n-- {
+		c.Roles = append(c.Roles, r.Text())
+	}
+}

@@ -1,0 +1,77 @@
+package auth
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"strings"
+	"time"
+)
+
+// XOAuth2 is the SASL mechanism in which a client sends an access token.
+const XOAuth2 = "XOAUTH2"
+
+// Trace receives the steps of a login, for an operator. The arguments after step are those of fmt.Sprintf, and hold no
+// secret.
+type Trace func(step, format string, args ...any)
+
+// NoTrace is a Trace that discards the steps.
+func NoTrace(string, string, ...any) {}
+
+// Bearer is the client's message in XOAUTH2. Lease and Renews are extensions that only the Go client sends.
+type Bearer struct {
+	Token Password
+	// Lease is a secret of the client. A later login with the same user and Lease extends the life of this one.
+	Lease string
+	// Renews is set if the client has logged in before. An expired token then means "try later", because the client
+	// will get another.
+	Renews bool
+}
+
+// Encode returns the SASL response.
+func (b Bearer) Encode() []byte {
+	text := "user=oncemq\x01auth=Bearer " + string(b.Token) + "\x01lease=" + b.Lease
+	if b.Renews {
+		text += "\x01renews=1"
+	}
+	return []byte(text + "\x01\x01")
+}
+
+// ParseBearer is the inverse of Encode. It ignores the user's name and unknown fields, and leaves missing ones empty.
+func ParseBearer(response []byte) (b Bearer) {
+	for field := range strings.SplitSeq(string(response), "\x01") {
+		switch key, value, _ := strings.Cut(field, "="); key {
+		case "auth":
+			_, token, _ := strings.Cut(value, " ")
+			b.Token = Password(token)
+		case "lease":
+			b.Lease = value
+		case "renews":
+			b.Renews = true
+		}
+	}
+	return b
+}
+
+// IsToken reports whether p has the form of a JSON Web Token. It verifies nothing.
+func (p Password) IsToken() bool {
+	var header struct{ Alg string }
+	return p.decodePart(0, &header) && header.Alg != ""
+}
+
+// Expiry returns the time at which the token p claims to expire, or the zero time. It verifies nothing.
+func (p Password) Expiry() time.Time {
+	var claims struct{ Exp float64 }
+	if !p.decodePart(1, &claims) || claims.Exp == 0 {
+		return time.Time{}
+	}
+	return time.Unix(int64(claims.Exp), 0)
+}
+
+func (p Password) decodePart(i int, into any) bool {
+	parts := strings.SplitN(string(p), ".", 4)
+	if len(parts) != 3 {
+		return false
+	}
+	text, err := base64.RawURLEncoding.DecodeString(parts[i])
+	return err == nil && json.Unmarshal(text, into) == nil
+}

@@ -1,0 +1,43 @@
+package logins
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/security/auth"
+)
+
+const (
+	// maxCalls limits a node's concurrent calls to one source, and maxAdmitted those plus the ones that wait. That is
+	// below the limits on unopened connections, so a source that hangs leaves room for local users.
+	maxCalls, maxAdmitted = 16, 128
+	// sourceTimeout limits a call with its wait. It leaves time to answer within a login's 10 s.
+	sourceTimeout = 8 * time.Second
+)
+
+// gate bounds the calls to a source in number and time.
+type gate struct{ admitted, calling chan struct{} }
+
+func newGate() gate { return gate{make(chan struct{}, maxAdmitted), make(chan struct{}, maxCalls)} }
+
+var errBusy = fmt.Errorf("%w: too many logins are waiting for their source", auth.ErrLater)
+
+// pass returns the result of call, or errBusy.
+func (g gate) pass(ctx context.Context, call func(context.Context) error) error {
+	select {
+	case g.admitted <- struct{}{}:
+		defer func() { <-g.admitted }()
+	default:
+		return errBusy
+	}
+	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
+	defer cancel()
+	select {
+	case g.calling <- struct{}{}:
+		defer func() { <-g.calling }()
+		return call(ctx)
+	case <-ctx.Done():
+		return errBusy
+	}
+}

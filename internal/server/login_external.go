@@ -1,0 +1,45 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/oncemq/oncemq/internal/protocol"
+	"github.com/oncemq/oncemq/internal/security/auth"
+	"github.com/oncemq/oncemq/internal/security/logins"
+)
+
+// Token implements protocol.TokenLogin.
+func (x *attempt) Token(ctx context.Context, b auth.Bearer) error {
+	if !x.methods.Token {
+		return protocol.ErrMethod
+	}
+	err := x.logInExternal(ctx, logins.Attempt{Secret: b.Token, Lease: b.Lease, Renews: b.Renews})
+	if errors.Is(err, logins.ErrLocal) {
+		return fmt.Errorf("%w: the response has no JSON Web Token", auth.ErrDenied)
+	}
+	return err
+}
+
+// logInExternal returns logins.ErrLocal if the attempt is for a local user.
+func (x *attempt) logInExternal(ctx context.Context, a logins.Attempt) (err error) {
+	a.Host = x.c.host
+	x.external, err = x.c.s.cfg.Logins.LogIn(ctx, a)
+	if x.user = x.external.Name; err == nil {
+		x.principal = x.external.Name
+	}
+	return err
+}
+
+// holdExternal closes the connection of an external user when its source withdraws the login.
+func (c *conn) holdExternal(ctx context.Context, id logins.Identity) {
+	if id.Source == "" {
+		return
+	}
+	c.s.cfg.Logins.Hold(ctx, id, func(reason string) {
+		c.s.mu.Lock()
+		defer c.s.mu.Unlock()
+		c.s.tellToEnd(c, reason, false)
+	})
+}
