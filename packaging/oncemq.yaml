@@ -10,6 +10,8 @@ data: /var/lib/oncemq
 # tls-cert: /etc/oncemq/mq1.pem
 # tls-key: /etc/oncemq/mq1.key
 
+# The settings ldap-... and oidc-... admit the accounts of a directory or an identity provider.
+
 # To form a cluster, set these before the first start. Only the name differs between the nodes.
 # name: mq1
 # members: mq1.example.org,mq2.example.org,mq3.example.org

@@ -22,6 +22,8 @@ definitions: ""
 clusterSecret: "" # with the key "secret": at least 32 characters, which the nodes share
 adminSecret: "" # with the key "password", the first password of the user admin
 tlsSecret: "" # with tls.crt and tls.key, for RELEASE.NAMESPACE.svc and *.RELEASE-nodes.NAMESPACE.svc
+# A Secret whose keys become files in /logins, for settings such as ldap-password-file, ldap-ca and tls-subjects.
+loginSecret: ""
 tls:
   # More DNS names or IP addresses for the certificate, such as those of a load balancer.
   extraNames: []

@@ -39,7 +39,7 @@ func (m *Machine) dump() string {
 		m.store.cache.weight+m.store.pager.weight)
 	m.pageAllIn()
 	p("capacity %+v kept %d parts %d", m.CapacityInfo(), m.totals.recordBytes, m.totals.partBytes)
-	p("seed %x %v", m.access.userSeed, m.access.requireUser)
+	p("seed %x %v %v %d", m.access.userSeed, m.access.requireUser, m.access.offersPlain, m.access.externals)
 	for _, name := range sortedKeys(m.access.users) {
 		u := m.access.users[name]
 		p("user %q %x changed %d", u.name, command.AppendScramKeys(nil, &u.keys), u.changed)

@@ -86,7 +86,13 @@ spec:
             - {name: tls, mountPath: /tls}
             - {name: secrets, mountPath: /secrets}
             - {name: tmp, mountPath: /tmp}
+            {{- if .Values.loginSecret }}
+            - {name: logins, mountPath: /logins}
+            {{- end }}
       volumes:
+        {{- with .Values.loginSecret }}
+        - {name: logins, secret: {secretName: {{ quote . }}, defaultMode: 0440}}
+        {{- end }}
         - {name: tls, secret: {secretName: {{ include "oncemq.tlsSecret" . | quote }}}}
         - {name: tmp, emptyDir: {}}
         - name: secrets

@@ -1,0 +1,133 @@
+package logins
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/rand"
+	"encoding/base64"
+	"encoding/json"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/oncemq/oncemq"
+)
+
+// provider publishes one signing key, and issues the tokens that a real provider would not.
+type provider struct {
+	*httptest.Server
+	key  atomic.Pointer[ed25519.PrivateKey]
+	down atomic.Bool
+}
+
+type object = map[string]any
+
+var base64URL = base64.RawURLEncoding.EncodeToString
+
+func encode(o object) string {
+	text, _ := json.Marshal(o) // it has only strings and numbers
+	return base64URL(text)
+}
+
+func startProvider(t *testing.T) *provider {
+	p := &provider{}
+	p.rotate()
+	p.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if p.down.Load() {
+			w.WriteHeader(http.StatusBadGateway)
+			return
+		}
+		public := base64URL((*p.key.Load())[32:])
+		_ = json.NewEncoder(w).Encode(object{ // both the discovery document and the key set
+			"issuer": p.URL, "jwks_uri": p.URL, "keys": []object{{"kty": "OKP", "crv": "Ed25519", "x": public, "kid": public}},
+		})
+	}))
+	t.Cleanup(p.Close)
+	return p
+}
+
+func (p *provider) rotate() {
+	p.key.Store(new(ed25519.NewKeyFromSeed([]byte(rand.Text() + rand.Text())[:32])))
+}
+
+func (p *provider) settings() []string {
+	return []string{
+		"oidc-issuer=" + p.URL, "oidc-audience=oncemq", "oidc-roles-claim=realm.roles", "oidc-roles=apps=client,ops=admin",
+		"login-recheck=1s",
+	}
+}
+
+// token returns a token of several kilobytes, with some claims replaced.
+func (p *provider) token(life time.Duration, changes object) string {
+	key := *p.key.Load()
+	claims := object{
+		"iss": p.URL, "aud": "oncemq", "sub": "shop", "iat": time.Now().Unix(), "exp": time.Now().Add(life).Unix(),
+		"realm": object{"roles": []string{"apps", "ops"}}, "padding": strings.Repeat("x", 2000),
+	}
+	maps.Copy(claims, changes)
+	signed := encode(object{"alg": "EdDSA", "kid": base64URL(key[32:])}) + "." + encode(claims)
+	return signed + "." + base64URL(ed25519.Sign(key, []byte(signed)))
+}
+
+func fixed(token string) oncemq.Config {
+	return oncemq.Config{Token: func(context.Context) (string, error) { return token, nil }}
+}
+
+func TestOnlyValidTokensLogIn(t *testing.T) {
+	t.Parallel()
+	p := startProvider(t)
+	c := start(t, 1, p.settings()...)
+	valid := p.token(time.Hour, nil)
+	parts, other := strings.Split(valid, "."), strings.Split(p.token(time.Hour, object{"sub": "other"}), ".")
+	for name, token := range map[string]string{
+		"expired":        p.token(-time.Minute, nil),
+		"unsigned":       encode(object{"alg": "none"}) + "." + parts[1] + ".",
+		"wrong audience": p.token(time.Hour, object{"aud": "payroll"}),
+		"wrong issuer":   p.token(time.Hour, object{"iss": "https://other.test"}),
+		"altered":        parts[0] + "." + other[1] + "." + parts[2],
+		"without roles":  p.token(time.Hour, object{"sub": "other", "realm": nil}),
+	} {
+		c.want(name+": "+c.try(fixed(token)), denied)
+		c.want(name+": "+c.try(plain("any", token)), denied)
+		c.want(name+": "+c.run(c.nodes[0], token, "user ls --admin-token-file -"), "no valid token")
+		t.Logf("%s: refused by XOAUTH2, PLAIN and the admin API", name)
+	}
+	c.want(c.try(fixed(valid))+c.try(plain("admin", valid)), "okok")
+	c.want(c.stomp("any", valid), "CONNECTED")
+	c.want(c.run(c.nodes[0], valid, "user ls --admin-token-file -"), "oidc:shop")
+	c.want(c.run(c.nodes[0], valid, "user test any --password-file -"), "user      oidc:shop\nroles     admin, client")
+
+	p.down.Store(true)
+	c.awaitAudit("cannot be rechecked")
+	p.rotate()
+	c.want(c.try(fixed(valid)), "ok")
+	c.want(c.try(fixed(p.token(time.Hour, nil))), later)
+	p.down.Store(false)
+	c.want(c.try(fixed(p.token(time.Hour, nil))), "ok")
+	c.want(c.try(fixed(valid)), denied)
+}
+
+func TestExpiryEndsOnlyConnectionsThatDoNotRenew(t *testing.T) {
+	t.Parallel()
+	const life = 6 * time.Second
+	p := startProvider(t)
+	c := start(t, 1, p.settings()...)
+	c.want(c.try(fixed(p.token(time.Hour, nil))), "ok") // the node now knows the key
+	renewing := c.connect(oncemq.Config{Token: func(context.Context) (string, error) { return p.token(life, nil), nil }})
+	expiring := c.connect(oncemq.Config{Token: firstOnly(func() string { return p.token(life, nil) })})
+	commits := renewing.commitUntil(func() bool { return expiring.losses.Load() > 0 })
+	if t.Logf("%d commits, none failed, %d lost connections", commits, renewing.losses.Load()); renewing.losses.Load() > 0 {
+		t.Fail()
+	}
+}
+
+// firstOnly returns a source that never renews its token.
+func firstOnly(issue func() string) func(context.Context) (string, error) {
+	token := sync.OnceValue(issue)
+	return func(context.Context) (string, error) { return token(), nil }
+}
