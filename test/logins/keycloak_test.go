@@ -77,7 +77,6 @@ func keycloakToken(issuer, client string) (string, error) {
 }
 
 func TestKeycloakLogsInClientsAndTheConsole(t *testing.T) {
-	cluster.Binary(t)
 	issuer := startKeycloak(t)
 	c := start(t, 1, "oidc-issuer="+issuer, "oidc-audience=oncemq", "oidc-roles-claim=realm_access.roles",
 		"oidc-roles=ops=admin", "oidc-client-id=console", "login-recheck=2s")
