@@ -17,7 +17,7 @@ import (
 func migrateCommand() *cobra.Command {
 	var properties []string
 	artemis := local("artemis FILE...", "Translate the configuration of ActiveMQ Artemis or HornetQ into definitions\n"+
-		"Give broker.xml, and optionally artemis-users.properties and artemis-roles.properties.\n"+
+		"Give broker.xml, and any of artemis-users.properties, artemis-roles.properties and login.config.\n"+
 		"For HornetQ, give hornetq-configuration.xml, hornetq-jms.xml and hornetq-users.xml.\n"+
 		"The definitions go to standard output, for \"oncemq def apply\". Everything that they\n"+
 		"do not express exactly is listed on standard error.",

@@ -20,7 +20,8 @@ type Directory struct {
 
 // Ignored returns a sentence for each value that was given but has no effect. s is the result of Parse.
 func (vs Values) Ignored(s *Serve, dir Directory) (all []string) {
-	for _, r := range slices.Concat(s.ignoredForPeers(dir), s.ignoredForClients(), s.ignoredTimes(), s.ignoredForLogins()) {
+	for _, r := range slices.Concat(s.ignoredForPeers(dir), s.ignoredForClients(), s.ignoredTimes(),
+		s.ignoredForLogins()) {
 		if v := vs.Of(r.setting); r.applies && v.Origin != FromDefault && v.Text != "" {
 			all = append(all, fmt.Sprintf("%s has no effect: %s", v.place(), r.why))
 		}

@@ -109,7 +109,8 @@ func (s *Serve) parseLogins(f *LoginFlags) (faults []error) {
 		fault("oidc-issuer", "…", "not a provider's URL", "https://HOST/PATH, or http:// on loopback")
 	}
 	for _, r := range [][4]string{
-		{"ldap-url", f.LDAPURL, "ldap-base", f.LDAPBase}, {"ldap-url", f.LDAPURL, "ldap-roles", f.LDAPRoles},
+		{"ldap-url", f.LDAPURL, "ldap-base", f.LDAPBase},
+		{"ldap-url", f.LDAPURL, "ldap-roles", f.LDAPRoles},
 		{"ldap-bind-dn", f.LDAPBindDN, "ldap-password-file", f.LDAPPasswordFile},
 		{"ldap-password-file", f.LDAPPasswordFile, "ldap-bind-dn", f.LDAPBindDN},
 		{"oidc-issuer", f.OIDCIssuer, "oidc-audience", f.OIDCAudience},

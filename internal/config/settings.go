@@ -88,7 +88,8 @@ func (f *ServeFlags) listenerSettings() []Setting {
 				"so anyone who can reach them has full access",
 		},
 		{
-			"sasl-plain", "", Switch | Reloads, optionalSwitch{&f.Plain, &f.plainGiven},
+			"sasl-plain", "", Switch | Reloads,
+			optionalSwitch{&f.Plain, &f.plainGiven},
 			"allow passwords in clear, over TLS or from this machine: SASL PLAIN, Open MQ's basic login, " +
 				"and the login of STOMP, HornetQ and Artemis clients (default: over TLS only, and only with " +
 				"external users or in a cluster newer than v0.3)",

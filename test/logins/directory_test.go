@@ -61,9 +61,16 @@ func TestDirectoryAccountsLogIn(t *testing.T) {
 	c := start(t, 1, d.Settings()...)
 	n := c.nodes[0]
 	for _, x := range [][3]string{
-		{"anna", Password, "ok"}, {"ANNA", Password, "ok"}, {"o(d*d)", Password, "ok"}, {"anna", "wrong", denied},
-		{"ann*", Password, denied}, {"anna)(uid=*", Password, denied}, {"outsider", Password, denied},
-		{"admin", Password, denied}, {"admin", localPassword, "ok"}, {"Admin", localPassword, denied},
+		{"anna", Password, "ok"},
+		{"ANNA", Password, "ok"},
+		{"o(d*d)", Password, "ok"},
+		{"anna", "wrong", denied},
+		{"ann*", Password, denied},
+		{"anna)(uid=*", Password, denied},
+		{"outsider", Password, denied},
+		{"admin", Password, denied},
+		{"admin", localPassword, "ok"},
+		{"Admin", localPassword, denied},
 		{"ldap:admin", Password, "ok"},
 	} {
 		c.want(x[0]+": "+c.try(plain(x[0], x[1])), x[2])

@@ -17,10 +17,13 @@ func Artemis(ctx context.Context, source Source, files []string) (*Result, error
 	r := newReport(source.Property)
 	users := newUsers(r, "")
 	config := &element{}
+	var directory *ldapLogin
 	for _, name := range files {
 		var err error
 		if strings.EqualFold(filepath.Ext(name), ".properties") {
 			err = users.readProperties(ctx, source, name)
+		} else if strings.EqualFold(filepath.Ext(name), ".config") {
+			directory, err = readLoginConfig(ctx, source, r, name)
 		} else {
 			err = loadConfiguration(ctx, source, r, config, name)
 		}
@@ -33,6 +36,7 @@ func Artemis(ctx context.Context, source Source, files []string) (*Result, error
 	old := artemis{names, settings, readSecurity(r, config, names, settings)}
 	users.readXML(config)
 	result, err := translateBroker(r, old, names.declared, users)
+	directory.finish(result)
 	old.reportUnusedLimits()
 	reportAcceptors(r, config)
 	reportUntaken(r, config, explainArtemis)

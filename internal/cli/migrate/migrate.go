@@ -52,6 +52,10 @@ type Result struct {
 	Notes []Note `json:"notes"`
 	// Checked counts the declared addresses and witness names for which the definitions were compared with the files.
 	Checked int `json:"checked"`
+	// Settings are the node's settings for the old broker's LDAP login, if it had one. The notes list them too.
+	Settings map[string]string `json:"settings,omitempty"`
+
+	roles map[string][]string // the roles that represent each old one
 }
 
 // Source gives access to the files and to the values of ${properties}.

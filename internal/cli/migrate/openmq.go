@@ -51,6 +51,7 @@ func OpenMQ(ctx context.Context, source Source, files []string) (*Result, error)
 	old.readAccounts(users)
 	old.declareNamed()
 	result, err := translateBroker(r, old, old.declared, users)
+	old.directory.finish(result)
 	reportUntaken(r, config, explainOpenMQ)
 	return r.finish(result, err)
 }
@@ -62,6 +63,8 @@ type openMQ struct {
 	config   *element
 	declared *addresses
 	accounts []account
+	// directory is nil unless the users were in LDAP.
+	directory *ldapLogin
 	// access is nil without an access control file. unrestricted is set if the broker did not use one.
 	access       *accessControl
 	unrestricted *element

@@ -94,7 +94,7 @@ func TestOpenMQSettingsKeepTheirMeaning(t *testing.T) {
 				"c", "imq.authentication.type=basic\nimq.authentication.basic.user_repository=ldap",
 				"a", openAccess + sends, "p", "x:0:user:1",
 			},
-			`'roles':{'user':{'grants':{'#':['send']}}}}`, "add each one",
+			`'roles':{'user':{'grants':{'#':['send']}}}}`, `ldap-roles: "user=user"`,
 		},
 		"a typo in a rule": {[]string{"a", openAccess + "queue.a.prodcue.deny.user=*"}, "", "is it misspelt?"},
 		"a password":       {[]string{"c", "imq.keystore.password=hush"}, "", `imq.keystore.password: set "listen-tls"`},

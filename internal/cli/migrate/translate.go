@@ -71,7 +71,8 @@ func translateBroker(r *report, old oldBroker, declared *addresses, users *users
 		Queues: declared.names(admin.KindQueue), Topics: declared.names(admin.KindTopic),
 		Policies: writePolicies(r, probes), Roles: roles.access, Users: users.finish(roles),
 	}
-	return &Result{Definitions: file, Checked: len(probes)}, verify(file, roles.names, probes, management)
+	return &Result{Definitions: file, Checked: len(probes), roles: roles.names},
+		verify(file, roles.names, probes, management)
 }
 
 // ask returns the probes from the least to the most specific pattern.

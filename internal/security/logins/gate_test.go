@@ -1,0 +1,36 @@
+package logins
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/security/auth"
+)
+
+func TestHangingSourceHoldsFewLoginsForALimitedTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var calls atomic.Int64
+		g, began, results := newGate(), time.Now(), make(chan error, 1000)
+		for range cap(results) {
+			go func() {
+				results <- g.pass(t.Context(), func(ctx context.Context) error {
+					calls.Add(1)
+					<-ctx.Done()
+					return auth.ErrLater
+				})
+			}()
+		}
+		if synctest.Wait(); calls.Load() != maxCalls || len(results) != cap(results)-maxAdmitted {
+			t.Errorf("%d calls, and %d logins answered at once", calls.Load(), len(results))
+		}
+		for range cap(results) {
+			if err := <-results; !errors.Is(err, auth.ErrLater) || time.Since(began) > sourceTimeout {
+				t.Fatalf("%v after %v", err, time.Since(began))
+			}
+		}
+	})
+}
