@@ -31,6 +31,7 @@ has '"mq.default.svc"' --set tls.issuerRef.name=internal
 
 refuses replicas --set replicas=4
 refuses replica --set replica=5
+refuses 20GB --set storage.size=20GB
 refuses shedule --set backup.shedule=@daily
 refuses backup.claim --set backup.schedule=@daily
 refuses tls.issuerRef --set tlsSecret=own,tls.issuerRef.name=internal
