@@ -62,6 +62,8 @@ type Cluster struct {
 	Node     uint64   `json:"node"`   // the node that responded
 	Leader   uint64   `json:"leader"` // 0 if unknown
 	Members  []Member `json:"members"`
+	// Forming is the reason why a new cluster is not open yet. Members then lacks those that have not joined.
+	Forming string `json:"forming,omitempty"`
 	// Site is the active site. The members of any other are standbys, or become so in a switchover.
 	Site string `json:"site"`
 	// Level is the cluster's feature level, and LevelBy the version that raised it. Supported is the highest
@@ -155,6 +157,11 @@ func (a *api) showCluster(w http.ResponseWriter, r *http.Request) {
 	}
 	if c.Tokens == nil {
 		c.Tokens = []OpenToken{}
+	}
+	if a.Forming != nil {
+		if reason := a.Forming(); reason != nil {
+			c.Forming = reason.Error()
+		}
 	}
 	writeJSON(w, http.StatusOK, c)
 }

@@ -150,7 +150,7 @@ func TestClusterFormsReplacesALostVolumeAndGrows(t *testing.T) {
 	t.Parallel()
 	n := listedNodes(t, 5)
 	startListed(t, n[0], n[1])
-	n[0].awaitReadyz(t, "are up and empty: mq2 does not answer at "+n[2].Peer)
+	n[0].awaitReadyz(t, "known to be empty: mq2 does not answer at "+n[2].Peer)
 	for path, want := range map[string]string{"/livez": "200", "/startupz": "200", "/readyz": "503", "/metrics": "503"} {
 		if got := n[0].call(t, "GET", path); !strings.HasPrefix(got, "status "+want) {
 			t.Errorf("%s of a waiting node: %s", path, got)
@@ -226,6 +226,9 @@ func TestClusterFormsAgainIfItsCreatorIsLostBeforeOthersVote(t *testing.T) {
 	if got := n[0].call(t, "PUT", "/api/v1/queues/early"); !strings.HasPrefix(got, "status 503") {
 		t.Errorf("a change before the cluster is open: %s", got)
 	}
+	if got := n[0].call(t, "GET", "/api/v1/checks/cluster"); !strings.Contains(got, "opens when all members vote") {
+		t.Errorf("the check of a cluster that is not open: %s", got)
+	}
 	early, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
 	if _, err := oncemq.Dial(early, "amqp://"+n[0].Listen, nil); !strings.Contains(fmt.Sprint(err), "connection refused") {
@@ -256,7 +259,7 @@ func TestAClusterWithoutTheSecretIsNotCreatedAgain(t *testing.T) {
 	old.stop()
 
 	startListed(t, n[0], n[2])
-	n[0].awaitReadyz(t, "are up and empty: mq1 refuses: it has data")
+	n[0].awaitReadyz(t, "known to be empty: mq1 refuses: it has data")
 	n[1].stop()
 	n[1].ClusterSecretFile = settings.ClusterSecretFile
 	startListed(t, n[1])

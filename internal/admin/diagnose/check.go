@@ -97,7 +97,11 @@ func checkCluster(ctx context.Context, from admin.Source, _ admin.Check) (admin.
 			voting++
 		}
 	}
-	return finding(voting < members, values{"members": float64(members), "voting": float64(voting)},
+	measured := values{"members": float64(members), "voting": float64(voting)}
+	if cluster.Forming != "" {
+		return finding(true, measured, "%s", cluster.Forming), err
+	}
+	return finding(voting < members, measured,
 		"%d of %d members are up and voting, node %d leads", voting, members, cluster.Leader), err
 }
 

@@ -167,7 +167,7 @@ func (m *Machine) stepEmpty(own Status) Decision {
 	})
 	switch {
 	case missing != "":
-		return Decision{Reason: "a cluster is created only when all members are up and empty: " + missing}
+		return Decision{Reason: "no member offers a cluster to join, and not all are known to be empty: " + missing}
 	case m.Self != 0 || m.rounds < createRounds && !mutant.On(mutant.OneRoundOfAnswers):
 		return Decision{Reason: "all members are empty, and " + m.Names[0] + " is about to create the cluster"}
 	}
