@@ -103,3 +103,18 @@ func TestNewTimelineMakesItsVotersSiteActive(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyARunningOldStandbyHoldsUpFinalize(t *testing.T) {
+	b := newBroker(t)
+	standby, next := b.addStandby(1), uint32(command.Level+1)
+	for _, id := range ids(1, 2, 3) {
+		b.m.members.nodes[id].level = next
+	}
+	check := func() checkResult { return b.m.operator.checkFinalize(&command.Finalize{Level: next}, &plan{}) }
+	if check() != refuse {
+		t.Error("finalize would stop a running standby")
+	}
+	if b.stopNode(standby); check() != proceed {
+		t.Error("a standby that is down holds up finalize")
+	}
+}

@@ -96,3 +96,14 @@ func TestOnlyConsecutiveAppendsOfOneTermAreBatched(t *testing.T) {
 		t.Errorf("after the delay: %v", sends)
 	}
 }
+
+func TestLeaderLowOnSpaceKeepsNoCheckpointForAStandby(t *testing.T) {
+	s, dropped := &steps{}, 0
+	s.offers.drop = func(Offer) { dropped++ }
+	s.offers.made.Store(&Offer{Index: 1})
+	s.lowSpace.Store(true)
+	s.onlyStandbysLag.Store(true)
+	if err := s.maintainOffers(0); err != nil || dropped != 1 || s.offers.made.Load() != nil {
+		t.Errorf("%d dropped, %v", dropped, err)
+	}
+}
