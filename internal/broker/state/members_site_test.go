@@ -108,7 +108,7 @@ func TestOnlyARunningOldStandbyHoldsUpFinalize(t *testing.T) {
 	b := newBroker(t)
 	standby, next := b.addStandby(1), uint32(command.Level+1)
 	for _, id := range ids(1, 2, 3) {
-		b.m.members.nodes[id].level = next
+		b.system(&command.NodeUp{Node: id, Nonce: [16]byte{9}, Announcement: command.Announcement{Level: next}})
 	}
 	check := func() checkResult { return b.m.operator.checkFinalize(&command.Finalize{Level: next}, &plan{}) }
 	if check() != refuse {
