@@ -11,6 +11,7 @@ const client = new Client({
   connectHeaders: { login: process.env.MQ_USER ?? "", passcode: process.env.MQ_PASSWORD ?? "", "oncemq-token": "true" },
   reconnectDelay: 200, connectionTimeout: 5000, heartbeatIncoming: 2000, discardWebsocketOnCommFailure: true,
   onStompError: (error) => console.error(error.headers.message),
+  onWebSocketError: (error) => console.error(error.message),
 });
 /** @param {string} tx */
 const ask = (tx) => client.publish({ destination: "$oncemq.outcome", headers: { "oncemq-tx": tx, receipt: tx } });

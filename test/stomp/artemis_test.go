@@ -30,7 +30,8 @@ var differences = map[string]difference{
 	"stomp.py default persistence": {"No `persistent` header", "['true']"},
 	"stomp.py send without begin":  {"SEND in an unknown transaction", "ERROR"},
 	"stomp.py bad ack mode":        {"An unknown `ack` mode", "ERROR"},
-	"stompjs missing destination":  {"An empty `destination`", `"ERROR"`},
+	"stompjs missing destination":  {"An empty `destination`, or an unknown prefix", `"ERROR"`},
+	"stomp.py unknown prefix":      {"An empty `destination`, or an unknown prefix", "ERROR"},
 	"stomp.py JMS headers": {
 		"Headers of MESSAGE", "['7', 't', 'true', 'g', '4102444800000', 'c', '/queue/r', 'text/plain']",
 	},

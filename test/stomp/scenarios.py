@@ -128,6 +128,7 @@ SCENARIOS |= {
     "heart-beats": lambda q, t: Client(heartbeats=(5000, 7000)).connected["heart-beat"],
     "unknown command": lambda q, t: Client().call("SNED", {}) and "ok",
     "missing destination": lambda q, t: Client().call("SEND", {}) and "ok",
+    "unknown prefix": lambda q, t: Client().send("/queues/a", "x"),
     "bad priority": lambda q, t: Client().send(q, "x", priority="high"),
     "bad selector": lambda q, t: Client().subscribe(q, {"selector": "a ="}) and "ok",
     "bad ack mode": lambda q, t: Client().subscribe(q, ack="manual") and "ok",

@@ -2,7 +2,6 @@ package stomp
 
 import (
 	"encoding/base64"
-	"encoding/json"
 	"math"
 	"strconv"
 	"strings"
@@ -10,12 +9,13 @@ import (
 	"github.com/oncemq/oncemq/internal/message/jms"
 )
 
-// AddMessage adds the headers of m to a MESSAGE frame, and sets its body, which may alias that of m. The caller has
-// added the headers of the delivery, and reply-to.
-func (f *Frame) AddMessage(m *jms.Message) {
+// AddMessage adds the headers of m to a MESSAGE frame, and sets its body, which may alias that of m. stored is what m
+// was read from. The caller has added the headers of the delivery, and reply-to.
+func (f *Frame) AddMessage(m *jms.Message, stored []byte) {
 	contentType := string(m.ContentType)
-	if f.Body = m.Body; m.Type == jms.BodyMap || m.Type == jms.BodyStream {
-		f.Body, contentType = itemsAsJSON(m), "application/json"
+	f.Body = m.Body
+	if body := structureAsJSON(m, stored); body != nil {
+		f.Body, contentType = body, "application/json"
 	}
 	if f.Add(contentLength, strconv.Itoa(len(f.Body))); m.Type == jms.BodyText {
 		f.Add("amq-msg-type", "text")
@@ -31,7 +31,7 @@ func (f *Frame) AddMessage(m *jms.Message) {
 	f.Add("priority", strconv.Itoa(int(m.Priority)))
 	f.Add("persistent", strconv.FormatBool(m.Durable))
 	f.Add("expires", strconv.FormatInt(m.Expiration, 10))
-	if _, own := m.Properties.Get("timestamp"); !own {
+	if _, own := m.Properties.Get("timestamp"); !own && m.Timestamp != 0 {
 		f.Add("timestamp", strconv.FormatInt(m.Timestamp, 10))
 	}
 	standard := Frame{Headers: f.Headers}
@@ -67,29 +67,4 @@ func valueText(v jms.Value) string {
 	default:
 		return strconv.FormatInt(v.Bits, 10)
 	}
-}
-
-// itemsAsJSON writes a map message as an object, and a stream message as an array.
-func itemsAsJSON(m *jms.Message) []byte {
-	object, array := map[string]any{}, []any{}
-	for _, item := range m.Items {
-		text := valueText(item.Value)
-		var value any = text
-		switch item.Value.Kind {
-		case jms.KindNull:
-			value = nil
-		case jms.KindString, jms.KindBytes, jms.KindChar:
-		default:
-			if json.Valid([]byte(text)) { // NaN and the infinities stay strings
-				value = json.RawMessage(text)
-			}
-		}
-		object[textOf(item.Name)], array = value, append(array, value)
-	}
-	var all any = array
-	if m.Type == jms.BodyMap {
-		all = object
-	}
-	body, _ := json.Marshal(all) // every value is valid
-	return body
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/jms"
 )
 
@@ -106,11 +107,31 @@ func TestJMSValuesBecomeText(t *testing.T) {
 	m.Properties.Add([]byte("content-length"), jms.Int(1))
 	m.Properties.Add([]byte("priority"), jms.Int(1))
 	f := Frame{Command: "MESSAGE"}
-	f.AddMessage(&m)
+	f.AddMessage(&m, nil)
 	want := "MESSAGE\ncontent-length:48\ncontent-type:application/json\npriority:4\npersistent:false\nexpires:0\n" +
-		"timestamp:0\nn:-7\n\n" + `{"a":0.1,"b":"NaN","c":true,"d":"AQ==","e":null}` + "\x00"
+		"n:-7\n\n" + `{"a":0.1,"b":"NaN","c":true,"d":"AQ==","e":null}` + "\x00"
 	if got := string(f.Append(nil, V12)); got != want {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestAMQPValuesBecomeJSONAndBytesStayBytes(t *testing.T) {
+	nested := message.AppendAMQPValue(nil, message.Map{{Key: int32(1), Value: message.List{"ä", math.Inf(1), nil}}})
+	for _, c := range []struct {
+		stored []byte
+		want   string
+	}{
+		{nested, `{"1":["ä","+Inf",null]}`},
+		{message.AppendAMQPValue(nil, int64(5)), "5"},
+		{message.AppendData(nil, nested), string(nested)},
+		{message.AppendAMQPValue(nil, nested), string(nested)},
+	} {
+		var m jms.Message
+		var f Frame
+		err := m.Read(c.stored, nil, 0)
+		if f.AddMessage(&m, c.stored); err != nil || string(f.Body) != c.want {
+			t.Errorf("got %q, %v; want %q", f.Body, err, c.want)
+		}
 	}
 }
 
@@ -143,11 +164,12 @@ func checkDelivery(t *testing.T, sent *Frame, v Version) {
 	if sent.ToMessage(&in, 1) != nil {
 		return
 	}
-	if err := out.Read(in.Append(nil), nil, 0); err != nil {
+	stored := in.Append(nil)
+	if err := out.Read(stored, nil, 0); err != nil {
 		t.Fatalf("%q is stored malformed: %v", sent, err)
 	}
 	f := Frame{Command: "MESSAGE"}
-	f.AddMessage(&out)
+	f.AddMessage(&out, stored)
 	written := f.Append(nil, v)
 	if size := FrameSize(append(written, written...)); size != len(written) || !bytes.Equal(f.Body, sent.Body) {
 		t.Fatalf("%q is delivered as %q, measured as %d bytes", sent, written, size)

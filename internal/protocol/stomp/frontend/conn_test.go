@@ -44,6 +44,7 @@ func TestMistakesGetAnErrorThatNamesThem(t *testing.T) {
 		`priority is "high"`:            {"SEND", "destination:q", "priority:high"},
 		"no BEGIN on this connection":   {"SEND", "destination:q", "transaction:t"},
 		"write /topic/logs.error":       {"SEND", "destination:/exchange/logs/error"},
+		"has an unknown prefix":         {"SEND", "destination:/queues/q"},
 		"routing type cannot be":        {"SEND", "destination:/queue/q", "destination-type:MULTICAST"},
 		"needs the headers oncemq-tx":   {"SEND", "destination:$oncemq.outcome"},
 		"is not a transaction's name":   {"SEND", "destination:$oncemq.outcome", "oncemq-tx:mine"},

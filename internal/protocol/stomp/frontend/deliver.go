@@ -110,7 +110,7 @@ func (k *subscription) Deliver(d *gateway.Delivery, stored []byte) (gateway.Tran
 	f.Add("redelivered", strconv.FormatBool(e.Count > 0 || !e.First && !k.browses))
 	f.Add("JMSXDeliveryCount", strconv.FormatUint(uint64(e.Count)+1, 10))
 	f.Add("reply-to", spell(m.ReplyTo))
-	f.AddMessage(m)
+	f.AddMessage(m, stored)
 	out.buf = f.Append(out.buf, out.version)
 	if f.Body = nil; len(stored) > smallMessage {
 		f.Headers = nil

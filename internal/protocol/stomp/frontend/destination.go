@@ -58,8 +58,10 @@ func cutPrefix(text string) (d destination, no *gateway.Refusal) {
 	}
 	rest, ok := strings.CutPrefix(text, "/exchange/")
 	if !ok {
-		d.address, d.routing = command.CutPrefix(text)
-		return d, nil
+		if d.address, d.routing = command.CutPrefix(text); strings.HasPrefix(text, "/") && d.address == text {
+			no = refusal(command.CondInvalid, "%.300q has an unknown prefix: write /queue/NAME or /topic/NAME", text)
+		}
+		return d, no
 	}
 	exchange, key, _ := strings.Cut(rest, "/")
 	switch {
