@@ -35,7 +35,7 @@ public final class Clients {
 
     /** Returns "imq", "hornetq", "artemis" or "qpid". */
     public static String family() {
-        return name().split("-")[0];
+        return name().split("-")[0].replace("imqra", "imq");
     }
 
     /** Reports whether the client implements more than JMS 1.1. */
