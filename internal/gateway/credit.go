@@ -39,6 +39,7 @@ type credit struct {
 	unapplied int    // bytes of its sends in the log
 	starved   bool   // it is in inflow.starved
 	waiting   bool   // it has had no credit since it was starved
+	wide      bool   // it is the target of a bridge, and gets more
 }
 
 func (in *inflow) busy() bool { return in.unapplied > 2*MaxBacklog }
@@ -50,7 +51,10 @@ func (p *Producer) Replenish() {
 	case !p.open || p.over || p.credit.starved:
 	case p.pacing.active():
 		p.pace()
-	case p.port.Credit() <= p.credit.given/2:
+	case p.port.Credit() > p.credit.given/2:
+	case p.credit.wide:
+		p.topUp(bridgeCredit)
+	default:
 		p.topUp(producerCredit)
 	}
 }
@@ -62,6 +66,8 @@ func (p *Producer) topUp(limit uint32) {
 	crowded := backlog > crowdedBytes
 	if crowded {
 		window = shareBytes
+	} else if p.credit.wide {
+		window = bridgeBytes
 	}
 	want := uint32(min(int(limit), max(2, window/max(1, p.credit.size)), max(0, MaxUnsettled-p.port.Unsettled())))
 	switch {

@@ -67,7 +67,7 @@ func (k *Consumer) onDispatched(e *command.Effect) {
 	}
 	k.outbox.queue.push(dispatched{size: e.Size, payload: e.Payload, Envelope: Envelope{
 		Ref: e.Ref, Incarnation: e.Incarnation, Count: e.Count, First: e.FirstAcquirer, Overlay: e.Overlay,
-		Expires: expires,
+		Expires: expires, Order: e.Request,
 	}})
 	k.outbox.queueBytes += int(e.Size)
 	if a := &k.replicated; a.messages > 0 {

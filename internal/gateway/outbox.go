@@ -16,6 +16,8 @@ type Envelope struct {
 	Expires int64
 	// Overlay is an encoded AMQP map of message annotations that replace the stored ones, such as a dead letter's.
 	Overlay []byte
+	// Order is the rising number of a delivery to a bridge, and otherwise 0.
+	Order uint64
 }
 
 // dispatched is a message that the state has assigned to a consumer.

@@ -20,6 +20,8 @@ type Message struct {
 	To Destination
 	// Number is the message's number on a numbered producer, from 1. Transactions ignore it.
 	Number uint64
+	// Step is set on a producer that is the target of a bridge: see Producer.ClaimTarget.
+	Step command.BridgeStep
 	// NoAnswer means that the client does not wait for the result.
 	NoAnswer bool
 	// Receipt comes back with the answer.
@@ -90,7 +92,7 @@ func (p *Producer) Send(m Message) {
 		return
 	}
 	s, size := &c.records.scratch.send, len(m.Payload)
-	*s = command.Send{Conn: c.id, Link: p.link, Target: p.inc, Message: m.Payload}
+	*s = command.Send{Conn: c.id, Link: p.link, Target: p.inc, Message: m.Payload, Step: m.Step}
 	if p.numbered {
 		s.Number = m.Number
 	}

@@ -63,6 +63,10 @@ const (
 	KindSubscriptionDeclare
 	KindSubscriptionDrop
 	KindSubscriptionQuery
+	KindBridgePut
+	KindBridgeChange
+	KindBridgeReport
+	KindBridgeClaim
 	KindSwitchover
 	KindExternalUserPut
 	kindEnd // one past the last
@@ -210,6 +214,10 @@ var newCommands = [kindEnd]func() Command{
 
 	KindSwitchover:      func() Command { return new(Switchover) },
 	KindExternalUserPut: func() Command { return new(ExternalUserPut) },
+	KindBridgePut:       func() Command { return new(BridgePut) },
+	KindBridgeChange:    func() Command { return new(BridgeChange) },
+	KindBridgeReport:    func() Command { return new(BridgeReport) },
+	KindBridgeClaim:     func() Command { return new(BridgeClaim) },
 }
 
 func newCommand(kind Kind) Command {

@@ -104,6 +104,17 @@ func samples() []Command {
 		&Switchover{Request: 8, Site: "dr"},
 		&TokenPut{Request: 8, Hash: [32]byte{7}, Expires: 1_700_000_000_000, Site: "dr"},
 		&ExternalUserPut{8, "ldap:anna", 1000, []string{"client", "shop"}},
+		&BridgePut{Request: 8, Filter: []byte{1}, OnlyNew: true, Bridge: Bridge{
+			Name: "b", From: BridgeEnd{Address: "out", Topic: true},
+			To:       BridgeEnd{Hosts: []string{"eu1:5671", "eu2:5671"}, TLS: true, Address: "in"},
+			Selector: "a = 1", User: "link", Password: "secret", CA: "pem", AllowCleartext: true, UntilEmpty: true,
+		}},
+		&BridgeChange{Request: 8, Name: "b", Action: BridgeReset},
+		&BridgeReport{Request: 8, Name: "b", Revision: 5, Run: 1 << 33, State: BridgeBlocked, Error: "full"},
+		&BridgeClaim{
+			Conn: conn, Request: 8, Link: 2, Name: "b@1", Generation: 9, Run: 3, Numbered: true, Last: 7, Final: true,
+		},
+		&Send{Conn: conn, Link: 2, Request: 8, Target: 4, Message: []byte{1}, Step: BridgeStep{After: 6, Number: 9}},
 	}
 }
 

@@ -28,7 +28,8 @@ const (
 	// settle-timeout expired. Refusal gives the reason.
 	EffectLinkEnded
 	// EffectDeliver delivers the message Ref to Link. It sets Count, FirstAcquirer, Incarnation, Size, Overlay
-	// and possibly Payload. Number is the time in ms until the message expires, or 0 for never.
+	// and possibly Payload. Number is the time in ms until the message expires, or 0 for never. Request is the
+	// delivery's number if the link is the source of a bridge.
 	EffectDeliver
 	// EffectWithdrawn answers Withdraw.
 	EffectWithdrawn

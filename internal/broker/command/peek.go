@@ -17,7 +17,8 @@ func BodyConn(body []byte) ConnID {
 		return 0
 	}
 	switch kind := Kind(body[0]); {
-	case kind == KindPrepare, kind == KindBranch, kind >= KindClientIDClaim && kind <= KindSubscriptionQuery:
+	case kind == KindPrepare, kind == KindBranch, kind == KindBridgeClaim,
+		kind >= KindClientIDClaim && kind <= KindSubscriptionQuery:
 	case kind == KindConnOpen, kind >= KindPart:
 		return 0
 	}

@@ -24,6 +24,12 @@ func RequestOf(c Command) (request *uint64, answer EffectKind) {
 		return &c.Request, EffectQueue
 	case *Move:
 		return &c.Request, EffectQueue
+	case *BridgePut:
+		return &c.Request, EffectQueue
+	case *BridgeChange:
+		return &c.Request, EffectQueue
+	case *BridgeReport:
+		return &c.Request, EffectQueue
 	case *UserPut:
 		return &c.Request, EffectUser
 	case *UserDelete:

@@ -16,6 +16,8 @@ type Send struct {
 	Create  bool
 	// Message is the encoded message with all its sections, as received. It shares memory with the record.
 	Message []byte
+	// Step is set for a message from a bridge. Message may then be empty, which only uses up the number.
+	Step BridgeStep
 }
 
 // Kind implements Command.
@@ -28,7 +30,7 @@ func (c *Send) append(dst []byte) []byte {
 	dst = appendUint(dst, c.Number)
 	dst = appendUint(dst, uint64(c.Target))
 	dst = appendRelayed(dst, c.Address, c.Routing, c.Create)
-	return appendBytes(dst, c.Message)
+	return c.Step.append(appendBytes(dst, c.Message))
 }
 
 func (c *Send) decode(r *reader) {
@@ -39,6 +41,7 @@ func (c *Send) decode(r *reader) {
 	c.Target = Incarnation(r.Uint())
 	c.Address, c.Routing, c.Create = r.relayed()
 	c.Message = r.Bytes()
+	c.Step = r.bridgeStep()
 }
 
 // appendRelayed encodes the destination of a relayed message. It omits routing and create if address is empty.

@@ -97,6 +97,9 @@ func (m *Machine) Permit(user string) *command.Permit {
 
 // permit implements Machine.Permit.
 func (ac *accessControl) permit(user string) *command.Permit {
+	if user == command.BridgePrincipal {
+		return bridgePermit
+	}
 	own, ok := ac.subjectInfo(command.Subject{Name: user})
 	if !ok {
 		return nil

@@ -125,7 +125,8 @@ func (ac *accessControl) checkUserDelete(c *command.UserDelete, p *plan) checkRe
 // the password, but the user may have been deleted since. If the cluster never had a user, any principal
 // passes. ANONYMOUS always passes, because nodes admit it only if they run with --dev.
 func (ac *accessControl) mayOpen(principal string) bool {
-	return !ac.requireUser || principal == command.Anonymous || ac.users[principal] != nil
+	return !ac.requireUser || principal == command.Anonymous || principal == command.BridgePrincipal ||
+		ac.users[principal] != nil
 }
 
 func (ac *accessControl) markUser(u *user) { markDirty(&ac.dirty.users, u, &u.persistence) }

@@ -269,7 +269,7 @@ func (ad *addressTable) checkSubscriptionCreate(c *command.SubscriptionCreate, p
 		return refusal(command.CondInvalid, "a subscription needs a name of 1 to 4,096 bytes without |")
 	case len(c.Container) > maxSubscriptionName || c.Container == "" && !c.Shared:
 		return refusal(command.CondInvalid, "an unshared subscription needs a client ID, which has at most 4,096 bytes")
-	case c.User != command.Anonymous && ad.access.users[c.User] == nil:
+	case c.User != command.Anonymous && c.User != command.BridgePrincipal && ad.access.users[c.User] == nil:
 		return refusal(command.CondNotFound, "there is no user %+.300q", c.User)
 	}
 	key, options := createdAs(c)

@@ -74,6 +74,8 @@ func (m *Machine) checkLinks(c command.Command, p *plan) checkResult {
 	case *command.SenderOpen:
 		p.session = m.sessions.byID[c.Session]
 		return m.onConn(c.Conn, p).then(func() checkResult { return m.endpoints.checkSenderOpen(c, p) })
+	case *command.BridgeClaim:
+		return m.onConn(c.Conn, p).then(func() checkResult { return m.endpoints.checkBridgeClaim(c, p) })
 	case *command.LinkEnd:
 		return m.onLink(c.Conn, c.Link, p)
 	case *command.Allow:
@@ -245,6 +247,8 @@ func (m *Machine) changeLinks(c command.Command, p *plan) {
 	switch c := c.(type) {
 	case *command.LinkOpen:
 		m.endpoints.changeLinkOpen(c, p)
+	case *command.BridgeClaim:
+		m.endpoints.changeBridgeClaim(c, p)
 	case *command.LinkEnd:
 		m.endpoints.changeLinkEnd(c, p)
 	case *command.SenderOpen:
@@ -306,6 +310,9 @@ func (m *Machine) refuse(c command.Command, p *plan) {
 		e.Request, e.Tx = c.Request, c.Tx
 	case *command.TokenOpen:
 		e = m.entry.emit(p.conn, command.EffectTokenOpened)
+		e.Request = c.Request
+	case *command.BridgeClaim:
+		e = m.entry.emit(p.conn, command.EffectQueue)
 		e.Request = c.Request
 	case *command.Prepare:
 		m.refuse(&c.Commit, p)
@@ -439,6 +446,11 @@ func (m *Machine) checkOperation(c command.Command, p *plan) checkResult {
 		return m.members.checkSwitchover(c, p)
 	case *command.QueuePause:
 		return m.addresses.checkQueue(c.Name, p)
+	case *command.BridgePut:
+		p.refusal = m.operator.checkBridgePut(c, p)
+	case *command.BridgeChange:
+		p.refusal = m.operator.checkBridgeChange(c)
+	case *command.BridgeReport:
 	case *command.Publish:
 		p.refusal = m.operator.checkPublish(c, p)
 	case *command.Move:
@@ -474,6 +486,12 @@ func (m *Machine) changeOperation(c command.Command, p *plan) {
 		m.addresses.noteFilterText(p.subscription, c.FilterText)
 	case *command.QueuePause:
 		m.addresses.setPaused(p.address, c.Paused)
+	case *command.BridgePut:
+		e.Existed = m.operator.changeBridgePut(c, p)
+	case *command.BridgeChange:
+		m.operator.changeBridge(c)
+	case *command.BridgeReport:
+		m.operator.changeBridgeReport(c)
 	case *command.Publish:
 		e.Existed = p.id.known
 		m.operator.changePublish(c, p)

@@ -19,6 +19,7 @@ type dispatcher struct {
 	cluster   *clusterState
 	totals    *totals
 	policies  *policyTable
+	bridges   *bridgeTable
 	addresses *addressTable
 	links     *linkTable
 	store     *messageStore

@@ -258,6 +258,9 @@ func (dp *dispatcher) announce(l *link, di uint32) {
 	e.Link = l.number
 	e.Ref = command.DeliveryRef{Message: msg.seq, Attempt: d.attempt}
 	e.Count = d.count
+	if l.bridge != nil {
+		e.Request = d.order
+	}
 	e.FirstAcquirer = d.flags&deliverySeen == 0
 	dp.totals.traffic.deliver(e.FirstAcquirer)
 	l.sub.address.traffic.deliver(e.FirstAcquirer)

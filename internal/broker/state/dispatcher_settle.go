@@ -74,6 +74,9 @@ func (dp *dispatcher) dispatchNow(l *link) (pending bool) {
 func (dp *dispatcher) settle(l *link, di uint32, d *command.Disposition) {
 	switch d.Outcome {
 	case command.Accepted:
+		if l.bridge != nil {
+			dp.bridges.advance(l.bridge, dp.store.deliveries.At(di).order)
+		}
 		dp.consume(l, di)
 	case command.Released:
 		dp.returnDelivery(l, di, returnSeen) // the client has seen it, but no attempt has failed

@@ -67,6 +67,7 @@
 //	access        users, roles, permissions and quota accounts
 //	clients       open connections and their clients
 //	branches      prepared transactions
+//	bridges       bridges, and their claims on addresses
 //	addresses     addresses and subscriptions
 //	links         consumer links and their credit
 //	store         the records of messages and deliveries, and their timers

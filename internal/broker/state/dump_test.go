@@ -111,6 +111,18 @@ func (m *Machine) dump() string {
 		p("sweep %x since %d ends %x left %d", w.address.inc, w.since, w.ends, w.left)
 	}
 	p("reserved %v", m.branches.reserved)
+	for _, name := range sortedKeys(m.bridges.byName) {
+		p("bridge %x", m.bridges.byName[name].encode(nil))
+	}
+	var claims []string
+	for _, k := range m.bridges.claims {
+		l := m.endpoints.claimedLink(k)
+		claims = append(claims, fmt.Sprintf("claim %x %v %v", k.encode(nil), l != nil && l.bridge == k,
+			m.bridges.targets[command.ConnID(k.holder)] == k))
+	}
+	for _, claim := range slices.Sorted(slices.Values(claims)) {
+		p("%s", claim)
+	}
 	touched := slices.Clone(m.addresses.toDispatch)
 	slices.SortFunc(touched, func(a, b *subscription) int { return cmp.Compare(a.id, b.id) })
 	for _, s := range touched {
@@ -414,7 +426,7 @@ func (m *Machine) verify() error {
 		if living := !l.ended && l.returnRule == 0; living != slices.Contains(l.sub.links, l) {
 			return fmt.Errorf("link %x: live is %v", id, living)
 		}
-		if l.conn == nil && l.returnRule == 0 && l.id&holdingLinkBit == 0 &&
+		if l.conn == nil && l.returnRule == 0 && l.id&holdingLinkBit == 0 && l.bridge == nil &&
 			(l.session == nil || l.session.links[l.name] != l) {
 			return fmt.Errorf("link %x: it is unreachable", id)
 		}

@@ -51,9 +51,28 @@ func (id checkedID) countSkipped(c *Counters) {
 
 // checkID looks up a message's duplicate ID among those that its address remembers. a is nil if the send will
 // create the address with that name.
-func (dt *duplicateTable) checkID(a *address, name string, message []byte) (id checkedID) {
+func (dt *duplicateTable) checkID(a *address, name string, message []byte) checkedID {
 	head := msgcodec.SplitHead(message)
-	value := duplicateValue(head.ApplicationProperties)
+	return dt.checkValue(a, name, &head, duplicateValue(head.ApplicationProperties))
+}
+
+// checkSent is checkID for a send outside a transaction. A bridge from another kind of broker gives an ID to a message
+// that has none, in a delivery annotation. No policy refuses such a duplicate.
+func (dt *duplicateTable) checkSent(a *address, c *command.Send) checkedID {
+	id := dt.checkID(a, c.Address, c.Message)
+	if c.Step.Number != 0 && !id.present {
+		head := msgcodec.SplitHead(c.Message)
+		value := msgcodec.SectionValue(head.DeliveryAnnotations).Lookup(command.BridgeIDAnnotation)
+		id = dt.checkValue(a, c.Address, &head, value)
+		id.refused = false
+	}
+	return id
+}
+
+// checkValue is checkID for the encoded ID value, which may be nil.
+func (dt *duplicateTable) checkValue(
+	a *address, name string, head *msgcodec.Head, value msgcodec.Encoded,
+) (id checkedID) {
 	if value == nil {
 		return id
 	}

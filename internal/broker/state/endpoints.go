@@ -23,6 +23,7 @@ type endpoints struct {
 	cluster    *clusterState
 	policies   *policyTable
 	access     *accessControl
+	bridges    *bridgeTable
 	addresses  *addressTable
 	links      *linkTable
 	store      *messageStore
@@ -249,6 +250,13 @@ func (ep *endpoints) detachLink(l *link, rule endRule) {
 // endLink ends a link permanently. A job returns its deliveries, possibly over several log entries, and counts
 // them according to rule.
 func (ep *endpoints) endLink(l *link, rule endRule) {
+	if l.bridge != nil {
+		if l.bridge.numbered && !mutant.On(mutant.BridgeReturnsHeld) {
+			ep.parkLink(l)
+			return
+		}
+		rule = ruleClosed // a bridge's failure is never the fault of a message
+	}
 	ep.links.setCredit(l, 0, 0)
 	ep.leaveSubscription(l)
 	ep.links.unlinkConn(l)

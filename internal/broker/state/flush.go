@@ -35,6 +35,7 @@ func (m *Machine) flush() {
 	m.jobs.flushSweeps()
 	m.store.flushMessages()
 	m.store.flushValues()
+	m.bridges.flushBridges()
 	m.flushClock()
 }
 

@@ -66,6 +66,8 @@ type link struct {
 	shares bool
 
 	filter *filter // its selector, or nil
+	// bridge is set if the link is the source of a bridge. It is stored with the claim.
+	bridge *bridgeClaim
 
 	credit     uint32 // how many more messages may be dispatched to it
 	byteCredit uint64 // how many more bytes; the last message may exceed it

@@ -143,6 +143,11 @@ func (m *loader) addressRecord(kind byte, k, v *varint.Reader) error {
 		return m.delivery(k, v)
 	case keys.Newest:
 		return m.value(k, v)
+	case keys.Bridge:
+		return m.bridge(k, v)
+	case keys.BridgeClaim:
+		m.bridgeClaim(k, v)
+		return nil
 	case keys.Body:
 		return nil
 	}

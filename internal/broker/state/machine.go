@@ -27,6 +27,7 @@ type Machine struct {
 	access    *accessControl
 	clients   *clientTable
 	branches  *branchTable
+	bridges   *bridgeTable
 	addresses *addressTable
 	links     *linkTable
 	store     *messageStore

@@ -10,6 +10,7 @@ type memoryMeter struct {
 	policies   *policyTable
 	access     *accessControl
 	clients    *clientTable
+	bridges    *bridgeTable
 	addresses  *addressTable
 	links      *linkTable
 	store      *messageStore
@@ -34,6 +35,7 @@ func (mm *memoryMeter) memoryUsed() uint64 {
 	n += uint64(len(mm.clients.conns))*connCost + uint64(len(mm.sessions.byID))*sessionCost +
 		uint64(len(mm.senders.streams))*streamCost
 	n += uint64(len(mm.senders.windows)) * windowCost
+	n += uint64(len(mm.bridges.byName))*bridgeCost + uint64(len(mm.bridges.claims))*claimCost
 	n += uint64(len(mm.access.users))*userCost + uint64(len(mm.policies.list))*policyCost +
 		uint64(len(mm.store.valueHashes))*valueCost
 	// First count paged-out messages as if they were in memory. From feature level 3 on, subtract what paging

@@ -61,6 +61,10 @@ func (m *Machine) addTables() {
 		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, access: m.access,
 		reserved: reservations{}, byUser: make(map[string]*userBranches), byTx: make(map[command.TxID]*branch),
 	}
+	m.bridges = &bridgeTable{
+		writer: m.writer, cluster: m.cluster, byName: make(map[string]*bridge),
+		claims: make(map[claimKey]*bridgeClaim), targets: make(map[command.ConnID]*bridgeClaim),
+	}
 	m.addresses = &addressTable{
 		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies,
 		access: m.access, branches: m.branches,
@@ -105,12 +109,12 @@ func (m *Machine) addMessaging() {
 	m.dispatcher = &dispatcher{
 		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies,
 		addresses: m.addresses, links: m.links, store: m.store, backlog: m.backlog, admission: m.admission,
-		results: make(map[uint64]*results),
+		bridges: m.bridges, results: make(map[uint64]*results),
 	}
 	m.senders = &senderTable{
 		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies,
 		access: m.access, clients: m.clients, addresses: m.addresses, duplicates: m.duplicates,
-		admission: m.admission,
+		admission: m.admission, bridges: m.bridges,
 		// A resend window is lost while no link is attached to it. lostOf lists those of each user, up to maxLost.
 		maxLost: maxUserLost, streams: make(map[uint64]*stream), windows: make(map[uint64]*window),
 		lostOf: make(map[string]*timers.Heap[*window]),
@@ -127,7 +131,7 @@ func (m *Machine) addControl() {
 	m.endpoints = &endpoints{
 		entry: m.entry, cluster: m.cluster, policies: m.policies, access: m.access, addresses: m.addresses,
 		links: m.links, store: m.store, backlog: m.backlog, dispatcher: m.dispatcher, senders: m.senders,
-		jobs: m.jobs,
+		jobs: m.jobs, bridges: m.bridges,
 	}
 	m.catalog = &catalog{entry: m.entry, access: m.access, clients: m.clients, addresses: m.addresses, jobs: m.jobs}
 	m.sessions = &sessionTable{
@@ -153,10 +157,11 @@ func (m *Machine) addControl() {
 		entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies, access: m.access,
 		clients: m.clients, addresses: m.addresses, links: m.links, store: m.store, backlog: m.backlog,
 		duplicates: m.duplicates, admission: m.admission, jobs: m.jobs, sessions: m.sessions, members: m.members,
+		bridges: m.bridges, endpoints: m.endpoints,
 	}
 	m.meter = &memoryMeter{
 		cluster: m.cluster, totals: m.totals, policies: m.policies, access: m.access, clients: m.clients,
 		addresses: m.addresses, links: m.links, store: m.store, duplicates: m.duplicates, senders: m.senders,
-		sessions: m.sessions,
+		sessions: m.sessions, bridges: m.bridges,
 	}
 }

@@ -21,6 +21,7 @@ type operator struct {
 	policies   *policyTable
 	access     *accessControl
 	clients    *clientTable
+	bridges    *bridgeTable
 	addresses  *addressTable
 	links      *linkTable
 	store      *messageStore
@@ -28,6 +29,7 @@ type operator struct {
 	duplicates *duplicateTable
 	admission  *admission
 	jobs       *jobs
+	endpoints  *endpoints
 	sessions   *sessionTable
 	members    *membership
 

@@ -446,7 +446,7 @@ func (pt *policyTable) describeTarget(e *command.Effect, c *command.Send, a *add
 // settleTimeout returns how many ms a link has to settle its oldest delivery. It returns 0 if there is no such
 // limit, or if the link is detached, has ended or has nothing to settle.
 func (pt *policyTable) settleTimeout(l *link) int64 {
-	if len(pt.list) == 0 || l.first == 0 || l.conn == nil || l.ended || l.presettled {
+	if len(pt.list) == 0 || l.first == 0 || l.conn == nil || l.ended || l.presettled || l.bridge != nil {
 		return 0
 	}
 	return int64(pt.rulesOf(l.sub.address).settleTimeout)

@@ -72,6 +72,10 @@ func record(t testing.TB) *recording {
 		rec.add(itemBegin, 0, nil)
 		runRecorded(t, data, rec)
 	}
+	for _, scenario := range []func(*testBroker){bridgeSourceScenario, bridgeLifeScenario} {
+		rec.add(itemBegin, 0, nil)
+		scenario(newRecordedBroker(t, rec))
+	}
 	rec.add(itemBegin, 0, nil)
 	b := newRecordedBroker(t, rec)
 	for i := range uint64(6) { // all digests agree, one differs, or all differ

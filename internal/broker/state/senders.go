@@ -28,6 +28,7 @@ type senderTable struct {
 	policies   *policyTable
 	access     *accessControl
 	clients    *clientTable
+	bridges    *bridgeTable
 	addresses  *addressTable
 	duplicates *duplicateTable
 	admission  *admission

@@ -19,6 +19,15 @@ const maxMessage = 64 << 20
 // and a refused duplicate must be counted. In those cases it leaves the refusal in p and lets the change step
 // run.
 func (sn *senderTable) checkSend(c *command.Send, p *plan) checkResult {
+	if c.Step.Number != 0 {
+		if p.refusal = sn.checkStep(c, p.conn); p.refusal != nil {
+			return refuse
+		}
+		if len(c.Message) == 0 {
+			p.id = droppedSend
+			return proceed
+		}
+	}
 	if c.Number != 0 {
 		if p.sender == nil || p.sender.stream == nil {
 			return p.refuse(refusal(command.CondIllegalState, "a numbered send on link %d, which isn't a numbered link", c.Link))
@@ -37,7 +46,7 @@ func (sn *senderTable) checkSend(c *command.Send, p *plan) checkResult {
 	}
 	if p.address, p.refusal = sn.addresses.resolveTarget(c.Target, c.Address, c.Routing, c.Create,
 		len(c.Message)); p.refusal == nil {
-		if p.id = sn.duplicates.checkID(p.address, c.Address, c.Message); p.id.known {
+		if p.id = sn.duplicates.checkSent(p.address, c); p.id.known {
 			if p.id.refused {
 				p.refusal = refusal(command.CondPrecondition, "a message with this duplicate id was stored there before")
 			}
@@ -54,6 +63,18 @@ func (sn *senderTable) checkSend(c *command.Send, p *plan) checkResult {
 		return refuse
 	}
 	return proceed
+}
+
+// checkStep refuses a bridge's message unless it comes from the latest run, and directly follows the last message that
+// has crossed. So nothing overtakes a refused message.
+func (sn *senderTable) checkStep(c *command.Send, from *conn) *command.Refusal {
+	switch k := sn.bridges.targets[from.id]; {
+	case k == nil:
+		return refusal(command.CondStolen, "this run of the bridge is over")
+	case c.Step.After != k.last && !mutant.On(mutant.BridgeOvertakes):
+		return refusal(command.CondIllegalState, "an earlier message of the bridge has not been stored")
+	}
+	return nil
 }
 
 // replyBytes limits the exemption of looksLikeReply. Once a temporary queue holds that many bytes, a full
@@ -94,6 +115,9 @@ func (sn *senderTable) changeSend(c *command.Send, p *plan) {
 			sn.access.meterSends(sender, p.conn, 1)
 		}
 		sn.remember(p)
+	}
+	if c.Step.Number != 0 && refused == nil {
+		sn.bridges.advance(sn.bridges.targets[p.conn.id], c.Step.Number)
 	}
 	if c.Number != 0 && !p.repeat {
 		st := p.sender.stream

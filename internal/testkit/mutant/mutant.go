@@ -22,6 +22,7 @@ const (
 	byForming                        // the simulation of a cluster that forms itself
 	byScenario                       // the simulator's scripted scenarios alone
 	byStandby                        // the simulator's runs with two sites
+	byBridges                        // the simulation of a bridge between two clusters
 )
 
 // Mutants of a cluster that forms itself.
@@ -42,6 +43,22 @@ var (
 	FirstStandbyPromoted = define("first-standby-promoted", "[8.7]", byStandby)
 	// SessionsOutliveTimeline answers for transactions that a promoted standby may have missed.
 	SessionsOutliveTimeline = define("sessions-outlive-timeline", "C5", byStandby)
+)
+
+// Mutants of bridges.
+var (
+	// BridgeUnfenced lets an earlier run of a bridge claim an end after a later one.
+	BridgeUnfenced = define("bridge-run-not-fenced", "C12", byBridges)
+	// BridgeReturnsHeld returns the deliveries of a bridge that loses its connection to the source.
+	BridgeReturnsHeld = define("bridge-returns-held-messages", "C9", byBridges)
+	// BridgeConsumesAll takes every message that was in flight for one that has crossed.
+	BridgeConsumesAll = define("bridge-consumes-held-messages", "C13", byBridges)
+	// BridgeOvertakes stores a bridge's message although the one before it was refused.
+	BridgeOvertakes = define("bridge-overtakes-refusal", "C11", byBridges)
+	// BridgeIgnoresRestore lets a bridge go on after one of its ends has lost its latest entries.
+	BridgeIgnoresRestore = define("bridge-ignores-restore", "C5", byBridges)
+	// BridgeAcceptsEarly consumes a message at the source before the target has answered.
+	BridgeAcceptsEarly = define("bridge-accepts-early", "C14", byBridges)
 )
 
 // Mutants of the replicated state.

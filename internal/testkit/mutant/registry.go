@@ -47,3 +47,6 @@ func Forming() []Mutant { return foundBy(byForming) }
 
 // Standby returns the mutants that the simulator's runs with two sites must find.
 func Standby() []Mutant { return foundBy(byStandby) }
+
+// Bridges returns the mutants that the simulation of a bridge must find.
+func Bridges() []Mutant { return foundBy(byBridges) }

@@ -55,6 +55,8 @@ const (
 	Moved           = 0x32 // incarnation(8) message(8)
 	Delivery        = 0x33 // incarnation(8) subscription(8) message(8)
 	Newest          = 0x34 // incarnation(8) hash(16)
+	Bridge          = 0x40 // bridge(8)
+	BridgeClaim     = 0x41 // claim(8)
 	Body            = 0x80 // incarnation(8) message(8)
 	BodyEnd         = 0x81 // not a kind: the end of the range of bodies
 )

@@ -39,9 +39,12 @@ func parseTag(tag []byte) (u command.Unsettled, ok bool) {
 // Deliver queues a transfer. The engine.Delivery is the gateway.Transfer, and its Data is the gateway.Delivery.
 func (k *receiver) Deliver(d *gateway.Delivery, message []byte) (gateway.Transfer, error) {
 	var pieces [3][]byte
-	var tag [tagSize]byte
+	var tag [tagSize + 8]byte
 	e := d.Envelope()
 	t := engine.Transfer{Tag: appendTag(tag[:0], e.Incarnation, e.Ref), Settled: k.presettled, Resume: e.Resumed}
+	if e.Order != 0 {
+		t.Tag = binary.BigEndian.AppendUint64(t.Tag, e.Order)
+	}
 	if k.browses {
 		t.Tag, t.Settled = t.Tag[:browseTagSize], true // if the link's mode allows it
 	}

@@ -143,7 +143,7 @@ func (k *receiver) Opened(detail *command.LinkOpened) {
 	if reply.Target == nil {
 		reply.Target = &amqp.Target{}
 	}
-	k.accept(reply)
+	k.acceptOrClaim(reply, k.gw.ClaimSource, func() {}, k.abort)
 }
 
 // resumedStates returns the unsettled map for the answer to a resume. Each delivery that both ends still hold

@@ -27,6 +27,10 @@ func (p *sender) onTransfer(d *engine.Delivery) {
 		p.fail(notImplemented("resuming a delivery"))
 		return
 	}
+	if p.bridged {
+		p.onBridged(d, amqpError(oversize))
+		return
+	}
 	sections, err := parse(d)
 	if err == nil {
 		err = amqpError(oversize)

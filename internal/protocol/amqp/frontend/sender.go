@@ -15,6 +15,7 @@ type sender struct {
 	link
 	gw        *gateway.Producer
 	numbered  bool
+	bridged   bool // it is the target of a bridge
 	temporary gateway.Temporary
 }
 
@@ -84,7 +85,7 @@ func (p *sender) Opened(detail *command.SenderOpened) {
 			reply.Unsettled = sendOutcomes(detail.Held)
 		}
 	}
-	p.accept(reply)
+	p.acceptOrClaim(reply, p.gw.ClaimTarget, func() { p.bridged = true; p.gw.Replenish() }, p.abort)
 }
 
 // sendOutcomes returns the unsettled map for the answer to a resume, with the outcome of each decided send

@@ -32,7 +32,11 @@ func (c *conn) onBegin(eng *engine.Session, b *amqp.Begin) {
 	nonce, _ := b.Properties.Lookup(string(amqp.PropNonce))
 	id, ok := nonce.(message.UUID)
 	if !c.resumable || !ok || !symbolIn(b.DesiredCapabilities, amqp.CapOncemqSession) {
-		_ = eng.Begin(amqp.Begin{})
+		var reply amqp.Begin
+		if symbolIn(b.DesiredCapabilities, amqp.CapOncemqBridge) {
+			reply.IncomingWindow = amqp.BridgeWindow
+		}
+		_ = eng.Begin(reply)
 		return
 	}
 	options, err := sessionOptions(id, b.Properties)

@@ -1,0 +1,246 @@
+package command
+
+// A bridge moves messages from a source to a target; docs/internals/bridges.md explains the protocol. Everything in
+// this file needs feature level 4, and EffectQueue answers its commands.
+
+// BridgePrincipal is the user as which a bridge connects to its own cluster. Nobody can log in under this name,
+// because SASLprep replaces the no-break space in it.
+const BridgePrincipal = "internal\u00a0bridge"
+
+// CondDiverged refuses a bridge whose two ends no longer agree on what has crossed.
+const CondDiverged = "oncemq:bridge:diverged"
+
+// BridgeIDAnnotation is the delivery annotation that holds the duplicate ID of a message from another kind of broker.
+const BridgeIDAnnotation = "x-opt-oncemq-duplicate-id"
+
+// BridgeEnd is the source or the target of a bridge.
+type BridgeEnd struct {
+	// Hosts are the host:port addresses of another broker. There are none if the end is in this cluster.
+	Hosts   []string
+	TLS     bool
+	Address string
+	Topic   bool
+}
+
+// Local reports whether the end is in the cluster that runs the bridge.
+func (e *BridgeEnd) Local() bool { return len(e.Hosts) == 0 }
+
+// Secret is a password that formats as a placeholder.
+type Secret string
+
+// String hides the password.
+func (Secret) String() string { return "(hidden)" }
+
+// GoString hides the password.
+func (s Secret) GoString() string { return s.String() }
+
+// MarshalText hides the password.
+func (s Secret) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
+
+// Bridge is the configuration of a bridge. At most one of its ends is on another broker.
+type Bridge struct {
+	Name     string
+	From, To BridgeEnd
+	Selector string
+	// User and Password log in to the other broker. CA holds the PEM certificates that sign its own.
+	User     string
+	Password Secret
+	CA       string
+	// AllowCleartext permits sending the password without TLS. UntilEmpty ends the bridge when its source is empty.
+	AllowCleartext, UntilEmpty bool
+}
+
+// AppendBridge appends the encoding of b, which commands and the stored state share.
+func AppendBridge(dst []byte, b *Bridge) []byte {
+	dst = appendString(dst, b.Name)
+	for _, e := range []*BridgeEnd{&b.From, &b.To} {
+		dst = appendUint(dst, uint64(len(e.Hosts)))
+		for _, host := range e.Hosts {
+			dst = appendString(dst, host)
+		}
+		dst = appendBool(appendString(appendBool(dst, e.TLS), e.Address), e.Topic)
+	}
+	for _, text := range []string{b.Selector, b.User, string(b.Password), b.CA} {
+		dst = appendString(dst, text)
+	}
+	return appendBool(appendBool(dst, b.AllowCleartext), b.UntilEmpty)
+}
+
+// DecodeBridge reads what AppendBridge wrote. Errors wrap ErrEncoding.
+func DecodeBridge(src []byte) (Bridge, error) {
+	r := newReader(src)
+	b := r.bridge()
+	return b, r.End()
+}
+
+func (r *reader) bridge() (b Bridge) {
+	b.Name = r.Text()
+	for _, e := range []*BridgeEnd{&b.From, &b.To} {
+		for range r.Count(1) {
+			e.Hosts = append(e.Hosts, r.Text())
+		}
+		e.TLS, e.Address, e.Topic = r.bool(), r.Text(), r.bool()
+	}
+	b.Selector, b.User, b.Password, b.CA = r.Text(), r.Text(), Secret(r.Text()), r.Text()
+	b.AllowCleartext, b.UntilEmpty = r.bool(), r.bool()
+	return b
+}
+
+// BridgeState is what a bridge is doing. The values are stored.
+type BridgeState uint8
+
+// The states. A node works for the bridge in those up to BridgeRemoving.
+const (
+	BridgeConnecting BridgeState = iota
+	BridgeRunning
+	BridgeBlocked // the target takes no messages now
+	BridgePausing // its ends have yet to agree on the messages that were in flight
+	BridgeRemoving
+	BridgePaused
+	BridgeDone    // its source was empty, and UntilEmpty is set
+	BridgeHalted  // an end was restored, and an operator must reset the bridge
+	BridgeRemoved // only in a report, which then deletes the bridge
+)
+
+// Active reports whether a node works for a bridge in this state.
+func (s BridgeState) Active() bool { return s <= BridgeRemoving }
+
+// String returns the name that operators see.
+func (s BridgeState) String() string {
+	return [...]string{
+		"connecting", "running", "blocked", "pausing", "removing", "paused", "done", "halted", "removed",
+	}[min(s, BridgeRemoved)]
+}
+
+// BridgePut creates a bridge, or changes how it connects. Without a password, a bridge keeps that of its user. The
+// answer's Existed tells which happened.
+type BridgePut struct {
+	Request uint64
+	Bridge  Bridge
+	Filter  []byte // the parsed selector
+	OnlyNew bool   // refuse to change an existing bridge
+}
+
+// Kind implements Command.
+func (*BridgePut) Kind() Kind { return KindBridgePut }
+
+func (c *BridgePut) append(dst []byte) []byte {
+	return appendBool(appendBytes(AppendBridge(appendUint(dst, c.Request), &c.Bridge), c.Filter), c.OnlyNew)
+}
+
+func (c *BridgePut) decode(r *reader) { *c = BridgePut{r.Uint(), r.bridge(), r.Bytes(), r.bool()} }
+
+// BridgeAction is what an operator does to a bridge.
+type BridgeAction uint8
+
+// The actions.
+const (
+	BridgePause BridgeAction = iota
+	BridgeResume
+	// BridgeReset lets a halted bridge go on as a new generation. Messages that were in flight cross again.
+	BridgeReset
+	// BridgeRemove deletes a bridge once its ends agree on the messages in flight. BridgeDelete does not wait for that.
+	BridgeRemove
+	BridgeDelete
+	// BridgeRelease forgets another cluster's bridge, and returns the messages that it holds here.
+	BridgeRelease
+)
+
+// BridgeChange applies an action to a bridge.
+type BridgeChange struct {
+	Request uint64
+	// Name is that of the bridge or, for BridgeRelease, the one that it claims its ends under.
+	Name   string
+	Action BridgeAction
+}
+
+// Kind implements Command.
+func (*BridgeChange) Kind() Kind { return KindBridgeChange }
+
+func (c *BridgeChange) append(dst []byte) []byte {
+	return append(appendString(appendUint(dst, c.Request), c.Name), byte(c.Action))
+}
+
+func (c *BridgeChange) decode(r *reader) {
+	*c = BridgeChange{r.Uint(), r.Text(), BridgeAction(r.Byte())}
+}
+
+// BridgeReport is the word of the node that runs a bridge. It is ignored if the bridge has another revision by now, or
+// a later run has claimed one of its ends.
+type BridgeReport struct {
+	Request       uint64
+	Name          string
+	Revision, Run uint64
+	State         BridgeState
+	Error         string // the latest error, or empty if there is no new one
+}
+
+// Kind implements Command.
+func (*BridgeReport) Kind() Kind { return KindBridgeReport }
+
+func (c *BridgeReport) append(dst []byte) []byte {
+	dst = appendUint(appendUint(appendString(appendUint(dst, c.Request), c.Name), c.Revision), c.Run)
+	return appendString(append(dst, byte(c.State)), c.Error)
+}
+
+func (c *BridgeReport) decode(r *reader) {
+	*c = BridgeReport{r.Uint(), r.Text(), r.Uint(), r.Uint(), BridgeState(r.Byte()), r.Text()}
+}
+
+// BridgeClaim makes a link the source or the target of a bridge, and fences all earlier runs of that bridge. At the
+// source it also decides the deliveries that the previous run left. The answer's Number is the number of the last
+// message that the target has, and its Detail is the ID of the cluster, a [16]byte.
+type BridgeClaim struct {
+	Conn    ConnID
+	Request uint64
+	// Link is the consumer if this end is the source, and 0 if it is the target.
+	Link uint32
+	// Name identifies the bridge among all that the connection's user has.
+	Name string
+	// Generation rises when the bridge is created or reset, and Run with each attempt to connect within a generation.
+	Generation, Run uint64
+	// Numbered is set if both ends are OncemQ clusters. At the source, Last is then the target's answer.
+	Numbered bool
+	Last     uint64
+	// Final makes this end forget the bridge.
+	Final bool
+}
+
+// Kind implements Command.
+func (*BridgeClaim) Kind() Kind { return KindBridgeClaim }
+
+func (c *BridgeClaim) append(dst []byte) []byte {
+	dst = appendString(appendUint(appendUint(appendUint(dst, uint64(c.Conn)), c.Request), uint64(c.Link)), c.Name)
+	dst = appendBool(appendUint(appendUint(dst, c.Generation), c.Run), c.Numbered)
+	return appendBool(appendUint(dst, c.Last), c.Final)
+}
+
+func (c *BridgeClaim) decode(r *reader) {
+	*c = BridgeClaim{ConnID(r.Uint()), r.Uint(), r.uint32(), r.Text(), r.Uint(), r.Uint(), r.bool(), r.Uint(), r.bool()}
+}
+
+// BridgeStep places a Send in the sequence of the bridge whose target its connection has claimed. The send is refused
+// unless After is the number of the last message that the target has. The zero value marks an ordinary send.
+type BridgeStep struct{ After, Number uint64 }
+
+func (s BridgeStep) append(dst []byte) []byte {
+	if s.Number == 0 {
+		return dst
+	}
+	return appendUint(appendUint(dst, s.After), s.Number)
+}
+
+func (r *reader) bridgeStep() (s BridgeStep) {
+	if r.more() {
+		s = BridgeStep{r.Uint(), r.Uint()}
+		r.needed(s.Number != 0)
+	}
+	return s
+}
+
+func (c *Send) level() uint32 {
+	if c.Step.Number != 0 {
+		return Level4
+	}
+	return Level1
+}

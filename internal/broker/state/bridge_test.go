@@ -1,0 +1,130 @@
+package state
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
+)
+
+// claimSource attaches a consumer to the queue out, and claims it for a run of another cluster's bridge.
+func (b *testBroker) claimSource(run, last uint64) *peer {
+	p := b.connect(1, fmt.Sprint("source", run))
+	p.receiver(1, "out", 0)
+	b.do(1, &command.BridgeClaim{Conn: p.id, Link: 1, Name: "b@1", Generation: 1, Run: run, Numbered: true, Last: last})
+	return p
+}
+
+func (b *testBroker) claimTarget(generation, run uint64) (p *peer, last uint64) {
+	p = b.connect(1, fmt.Sprint("target", run))
+	b.do(1, &command.BridgeClaim{Conn: p.id, Name: "b@1", Generation: generation, Run: run, Numbered: true})
+	return p, b.one(command.EffectQueue).Number
+}
+
+func (p *peer) step(body string, after, number uint64) {
+	p.do(1, &command.Send{
+		Conn: p.id, Link: 1, Address: "in", Message: []byte(note(body)),
+		Step: command.BridgeStep{After: after, Number: number},
+	})
+}
+
+const year = 365 * retention
+
+func bridgeSourceScenario(b *testBroker) {
+	b.queues("out")
+	b.connect(2, "producer").send("out", note("a"), note("b"), note("c"))
+	first := b.claimSource(1, 0)
+	first.allow(1, 10)
+	b.do(1, &command.ConnEnd{Conn: first.id, Cause: command.EndReset})
+	b.tick(year)
+	b.wantContents("out", "a! b! c!")
+	b.claimSource(1, 1)
+	b.wantRefusal("a later run")
+	b.claimSource(2, 4)
+	b.wantRefusal("lost its record")
+	second := b.claimSource(3, 2)
+	b.wantContents("out", "c")
+	if second.allow(1, 10); b.one(command.EffectDeliver).Request != 4 {
+		b.Fatalf("the returned message has the number %d, want 4", b.one(command.EffectDeliver).Request)
+	}
+	b.claimSource(4, 1)
+	b.wantRefusal("the target no longer knows")
+	b.newTimeline()
+	b.claimSource(5, 2)
+	b.wantRefusal("restored")
+	b.wantContents("out", "c!")
+	b.do(1, &command.BridgeChange{Name: "b@1", Action: command.BridgeRelease})
+	b.wantContents("out", "c")
+	b.wantNoKeys(keys.BridgeClaim)
+}
+
+func TestBridgeSourceHoldsMessagesUntilTheTargetsNumberDecidesThem(t *testing.T) {
+	bridgeSourceScenario(newBroker(t))
+}
+
+func TestBridgeTargetTakesOnlyTheNextMessageOfTheLatestRun(t *testing.T) {
+	b := newBroker(t)
+	b.queues("in")
+	old, _ := b.claimTarget(1, 1)
+	old.step("a", 0, 3)
+	old.step("c", 4, 5)
+	b.wantRefusal("an earlier message")
+	b.tick(year)
+	current, last := b.claimTarget(1, 2)
+	if last != 3 {
+		t.Fatalf("after a year, the last number is %d, want 3", last)
+	}
+	old.step("b", 3, 4)
+	b.wantRefusal("this run of the bridge is over")
+	current.step("b", 3, 4)
+	if _, last = b.claimTarget(2, 1); last != 0 {
+		t.Fatalf("a new generation starts at %d", last)
+	}
+	b.claimTarget(1, 3)
+	b.wantRefusal("a later run")
+	b.wantContents("in", "a b")
+}
+
+func bridgeLifeScenario(b *testBroker) {
+	b.do(1, &command.QueueCreate{Name: "prices", Routing: command.Multicast})
+	put := &command.BridgePut{Bridge: command.Bridge{
+		Name: "b", From: command.BridgeEnd{Address: "prices"}, To: command.BridgeEnd{Hosts: []string{"eu:1"}, Address: "in"},
+		User: "link", Password: "canary",
+	}}
+	b.do(1, put)
+	put.Bridge.Password, put.Bridge.To.Hosts = "", []string{"us:1"}
+	b.do(1, put)
+	b.connect(2, "publisher").send("prices", note("a"))
+	info := b.m.Bridges(b.wall)[0]
+	if shown := fmt.Sprintf("%v %+v %#v", info, info, info); info.Password != "canary" || info.Waiting != 1 ||
+		info.To.Hosts[0] != "us:1" || strings.Contains(shown, "canary") {
+		b.Fatal(shown)
+	}
+	put.Bridge.To.Address = "other"
+	b.do(1, put)
+	b.wantRefusal("cannot change")
+	wantState := func(want command.BridgeState) {
+		b.Helper()
+		if got := b.m.Bridges(b.wall)[0].State; got != want {
+			b.Fatalf("the bridge is %s, want %s", got, want)
+		}
+	}
+	b.do(1, &command.BridgeReport{Name: "b", Revision: info.Revision, Run: 1, State: command.BridgeBlocked, Error: "full"})
+	wantState(command.BridgeBlocked)
+	b.do(1, &command.BridgeChange{Name: "b", Action: command.BridgePause})
+	b.do(1, &command.BridgeReport{Name: "b", Revision: info.Revision, Run: 1, State: command.BridgeRunning})
+	wantState(command.BridgePaused)
+	b.newTimeline()
+	b.do(1, &command.BridgeChange{Name: "b", Action: command.BridgeResume})
+	wantState(command.BridgeHalted)
+	b.do(1, &command.BridgeChange{Name: "b", Action: command.BridgeReset})
+	wantState(command.BridgeConnecting)
+	b.do(1, &command.BridgeChange{Name: "b", Action: command.BridgeDelete})
+	b.wantNoKeys(keys.Bridge, keys.Subscription)
+}
+
+func TestBridgeKeepsItsPasswordAndSubscriptionUntilItIsDeleted(t *testing.T) {
+	bridgeLifeScenario(newBroker(t))
+}

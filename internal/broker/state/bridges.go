@@ -1,0 +1,270 @@
+package state
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
+	"github.com/oncemq/oncemq/internal/varint"
+)
+
+// A bridge moves messages from a source to a target (docs/internals/bridges.md). The cluster that runs it stores its
+// configuration. Each cluster that has one of its ends stores a claim, which nothing expires or evicts. A run is one
+// attempt to connect both ends. A timeline is the period between two restores or forced recoveries.
+
+// bridgeTable holds this cluster's bridges, and the claims of all bridges that have an end here.
+type bridgeTable struct {
+	writer  *writer
+	cluster *clusterState
+
+	byName  map[string]*bridge
+	claims  map[claimKey]*bridgeClaim
+	targets map[command.ConnID]*bridgeClaim // by the connection that may send, which can have ended
+
+	dirty dirtyBridges
+}
+
+// dirtyBridges lists what the current entry has changed in bridgeTable, for flush to write.
+type dirtyBridges struct {
+	bridges []*bridge
+	claims  []*bridgeClaim
+}
+
+// bridge is a bridge that this cluster runs.
+type bridge struct {
+	persistence
+	command.Bridge
+	id         uint64 // log position of the command that created it
+	claimName  string // its name, "@" and the start of the cluster's ID
+	generation uint64 // rises with each reset, and is higher than that of an earlier bridge of this name
+	revision   uint64 // changes with everything that an operator does to it
+	timeline   uint16 // in which the generation began
+	// inDoubt is set while the source may hold deliveries of which only the target knows whether they have crossed.
+	inDoubt   bool
+	state     command.BridgeState
+	node      command.NodeID // the last that has reported on it
+	lastError string
+	errorAt   int64 // wall-clock time in ms
+}
+
+// claimKey identifies one end of a bridge.
+type claimKey struct {
+	principal, name string
+	source          bool
+}
+
+// bridgeClaim is what this cluster knows of the bridge that uses one of its addresses.
+type bridgeClaim struct {
+	persistence
+	id              uint64 // log position of the command that created it
+	key             claimKey
+	generation, run uint64
+	timeline        uint16 // in which the generation first claimed this end
+	numbered        bool   // both ends are OncemQ clusters
+	// holder is the ID of the source's link, or of the target's connection. Either may be gone.
+	holder uint64
+	// last is the number of the last message that the target has stored, or that the source has seen accepted. moved
+	// counts those messages.
+	last, moved uint64
+}
+
+// The memory costs in bytes of state, and the limits on the bridges of a cluster and on the claims of a user.
+const (
+	bridgeCost = 2048
+	claimCost  = 512
+	maxBridges = 1000
+	maxClaims  = 2 * maxBridges
+)
+
+// bridgePermit lets a bridge use the local addresses that exist.
+var bridgePermit = &command.Permit{
+	Grants: []command.Grant{{Pattern: command.AnyWords, Perms: command.PermSend | command.PermConsume}},
+}
+
+// restoredHere explains why a new timeline halts a bridge.
+const restoredHere = "this cluster was restored or recovered by force, so messages may be missing or may cross again"
+
+// stateOf returns the state of b. A restore halts every bridge, so a copy of a cluster never takes the original's
+// messages.
+func (bt *bridgeTable) stateOf(b *bridge) command.BridgeState {
+	if b.timeline != bt.cluster.timeline {
+		return command.BridgeHalted
+	}
+	return b.state
+}
+
+// claimOf returns b's claim on a local end, or nil.
+func (bt *bridgeTable) claimOf(b *bridge, source bool) *bridgeClaim {
+	return bt.claims[claimKey{command.BridgePrincipal, b.claimName, source}]
+}
+
+// claiming returns the local bridge that claims ends under a name, or nil.
+func (bt *bridgeTable) claiming(claimName string) *bridge {
+	name, _, _ := strings.Cut(claimName, "@")
+	return bt.byName[name]
+}
+
+func (bt *bridgeTable) addBridge(b *bridge) {
+	bt.byName[b.Name] = b
+}
+
+func (bt *bridgeTable) dropBridge(b *bridge) {
+	delete(bt.byName, b.Name)
+	b.gone = true
+	bt.markBridge(b)
+}
+
+func (bt *bridgeTable) addClaim(k *bridgeClaim) {
+	bt.claims[k.key] = k
+}
+
+func (bt *bridgeTable) dropClaim(k *bridgeClaim) {
+	delete(bt.claims, k.key)
+	k.gone = true
+	bt.markClaim(k)
+}
+
+// setHolder gives an end to a link or connection, or to nobody if holder is 0.
+func (bt *bridgeTable) setHolder(k *bridgeClaim, holder uint64) {
+	if !k.key.source {
+		delete(bt.targets, command.ConnID(k.holder))
+		if holder != 0 {
+			bt.targets[command.ConnID(holder)] = k
+		}
+	}
+	k.holder = holder
+}
+
+// advance records that the message with a number has crossed.
+func (bt *bridgeTable) advance(k *bridgeClaim, number uint64) {
+	k.last = max(k.last, number)
+	k.moved++
+	bt.markClaim(k)
+}
+
+func (bt *bridgeTable) markBridge(b *bridge)     { markDirty(&bt.dirty.bridges, b, &b.persistence) }
+func (bt *bridgeTable) markClaim(k *bridgeClaim) { markDirty(&bt.dirty.claims, k, &k.persistence) }
+
+func (bt *bridgeTable) flushBridges() {
+	d := &bt.dirty
+	for _, b := range d.bridges {
+		bt.writer.write(&b.persistence, bt.writer.idKey(keys.Bridge, b.id), b.encode)
+	}
+	for _, k := range d.claims {
+		bt.writer.write(&k.persistence, bt.writer.idKey(keys.BridgeClaim, k.id), k.encode)
+	}
+	d.bridges, d.claims = resetList(d.bridges), resetList(d.claims)
+}
+
+func (b *bridge) encode(dst []byte) []byte {
+	dst = putUint(putUint(putUint(putString(dst, b.claimName), b.generation), b.revision), uint64(b.timeline))
+	dst = putUint(append(putBools(dst, b.inDoubt), byte(b.state)), uint64(b.node))
+	return command.AppendBridge(putInt(putString(dst, b.lastError), b.errorAt), &b.Bridge)
+}
+
+func (m *loader) bridge(k, v *varint.Reader) (err error) {
+	b := &bridge{
+		persistence: persistence{stored: true}, id: k.BigEndian64(), claimName: v.Text(), generation: v.Uint(),
+		revision: v.Uint(), timeline: uint16(v.Uint()), inDoubt: v.Byte()&1 != 0, state: command.BridgeState(v.Byte()),
+		node: command.NodeID(v.Uint()), lastError: v.Text(), errorAt: v.Int(),
+	}
+	if b.Bridge, err = command.DecodeBridge(v.Rest()); err != nil {
+		return stateError(err)
+	}
+	m.bridges.addBridge(b)
+	return nil
+}
+
+func (k *bridgeClaim) encode(dst []byte) []byte {
+	dst = putString(putString(putBools(dst, k.key.source, k.numbered), k.key.principal), k.key.name)
+	for _, n := range [...]uint64{k.generation, k.run, uint64(k.timeline), k.last, k.moved, k.holder} {
+		dst = putUint(dst, n)
+	}
+	return dst
+}
+
+func (m *loader) bridgeClaim(k, v *varint.Reader) {
+	flags := v.Byte()
+	x := &bridgeClaim{
+		persistence: persistence{stored: true}, id: k.BigEndian64(), key: claimKey{v.Text(), v.Text(), flags&1 != 0},
+		numbered: flags&2 != 0, generation: v.Uint(), run: v.Uint(), timeline: uint16(v.Uint()), last: v.Uint(),
+		moved: v.Uint(),
+	}
+	m.bridges.addClaim(x)
+	m.bridges.setHolder(x, v.Uint())
+	if l := m.links.byID[x.holder]; l != nil && x.key.source {
+		l.bridge = x
+	}
+}
+
+// BridgeInfo describes a bridge of this cluster. It includes the password.
+type BridgeInfo struct {
+	command.Bridge
+	// ClaimName, Generation and Revision identify the bridge in commands.
+	ClaimName            string
+	Generation, Revision uint64
+	// InDoubt is set if the bridge must reach both ends before it can be paused or removed.
+	InDoubt bool
+	State   command.BridgeState
+	Node    command.NodeID
+	// Error is the latest error, and ErrorAt its wall-clock time in ms.
+	Error   string
+	ErrorAt int64
+	// Moved counts the messages of this generation that have crossed.
+	Moved uint64
+	// Waiting counts the messages at a local source, including those in flight. Oldest is in seconds.
+	Waiting, Oldest uint64
+}
+
+// Bridges describes the bridges, sorted by name. now is the current wall-clock time in ms.
+func (m *Machine) Bridges(now int64) (all []BridgeInfo) {
+	for _, name := range sortedKeys(m.bridges.byName) {
+		b := m.bridges.byName[name]
+		x := BridgeInfo{
+			Bridge: b.Bridge, ClaimName: b.claimName, Generation: b.generation, Revision: b.revision, InDoubt: b.inDoubt,
+			State: m.bridges.stateOf(b), Node: b.node, Error: b.lastError, ErrorAt: b.errorAt,
+		}
+		if b.timeline != m.cluster.timeline {
+			x.Error, x.ErrorAt = restoredHere, 0
+		}
+		if k := cmp.Or(m.bridges.claimOf(b, false), m.bridges.claimOf(b, true)); k != nil {
+			x.Moved = k.moved
+		}
+		if s := m.operator.sourceOf(b); s != nil {
+			var ages Ages
+			m.raiseAges(&ages, s, now)
+			x.Waiting, x.Oldest = s.waiting()+s.inFlight+s.delayed, ages.Waiting
+			if l := m.endpoints.claimedLink(m.bridges.claimOf(b, true)); l != nil && l.first != 0 {
+				arrival := m.store.messages.At(m.store.deliveries.At(l.first).message).arrival
+				x.Oldest = max(x.Oldest, m.cluster.age(arrival.second(), now))
+			}
+		}
+		all = append(all, x)
+	}
+	return all
+}
+
+// ClaimInfo describes an end that another cluster's bridge has here.
+type ClaimInfo struct {
+	Name, Principal   string
+	Source, Connected bool
+	// Moved counts the messages that have crossed, and Held those that the source has in flight.
+	Moved, Held uint64
+}
+
+// BridgeClaims describes the ends of other clusters' bridges, in no particular order.
+func (m *Machine) BridgeClaims() (all []ClaimInfo) {
+	for key, k := range m.bridges.claims {
+		x := ClaimInfo{Name: key.name, Principal: key.principal, Source: key.source, Moved: k.moved}
+		if l := m.endpoints.claimedLink(k); l != nil {
+			x.Connected, x.Held = l.conn != nil, uint64(l.held)
+		} else if !key.source {
+			x.Connected = m.clients.conns[command.ConnID(k.holder)] != nil
+		}
+		if key.principal != command.BridgePrincipal {
+			all = append(all, x)
+		}
+	}
+	return all
+}

@@ -1,0 +1,166 @@
+package state
+
+import (
+	"cmp"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
+)
+
+// This file lets a run of a bridge claim an end (docs/internals/bridges.md). A run claims the target first, which
+// fences earlier runs, and learns the number of the last message that has crossed. It then claims the source with that
+// number. The source's link numbers its deliveries, and keeps them when it ends, so the number decides each of them.
+//
+// mutant.On is false except in test builds that inject a bug.
+
+// maxClaimName limits the name under which a bridge claims its ends, in bytes.
+const maxClaimName = 255
+
+func keyOfClaim(c *command.BridgeClaim, p *plan) claimKey {
+	return claimKey{p.conn.client.key.principal, c.Name, c.Link != 0}
+}
+
+// claimedLink returns the link of a source, or nil if k is nil or has none.
+func (ep *endpoints) claimedLink(k *bridgeClaim) *link {
+	if k == nil || !k.key.source {
+		return nil
+	}
+	return ep.links.byID[k.holder]
+}
+
+func (ep *endpoints) checkBridgeClaim(c *command.BridgeClaim, p *plan) checkResult {
+	key := keyOfClaim(c, p)
+	k, own, l := ep.bridges.claims[key], ep.bridges.claiming(c.Name), p.conn.links[c.Link]
+	switch sending := ep.bridges.targets[p.conn.id]; {
+	case key.source && (l == nil || l.ended || l.presettled || l.session != nil || l.bridge != nil || l.dispatched != 0),
+		!key.source && sending != nil && sending != k:
+		p.refusal = refusal(command.CondIllegalState, "a bridge needs a new link, without credit, on a plain session")
+	case c.Name == "" || len(c.Name) > maxClaimName:
+		p.refusal = refusal(command.CondInvalid, "a bridge's name must have 1 to %d bytes", maxClaimName)
+	case key.principal == command.BridgePrincipal &&
+		(own == nil || own.generation != c.Generation || !ep.bridges.stateOf(own).Active()):
+		p.refusal = refusal(command.CondStolen, "the bridge has been stopped or changed")
+	case k != nil && cmp.Or(cmp.Compare(c.Generation, k.generation), cmp.Compare(c.Run, k.run)) <= 0 &&
+		!mutant.On(mutant.BridgeUnfenced):
+		p.refusal = refusal(command.CondStolen, "a later run of bridge %q has claimed this end", c.Name)
+	case k == nil && (ep.entry.position > maxIDPosition || ep.countClaims(key.principal) >= maxClaims):
+		p.refusal = refusal(command.CondLimit, "a user's bridges can have %d ends here: see oncemq bridge ends", maxClaims)
+	case c.Final:
+	case k == nil || k.generation != c.Generation:
+		p.refusal = ep.checkAgreement(c, nil)
+	default:
+		p.refusal = ep.checkAgreement(c, k)
+	}
+	if p.refusal != nil {
+		return refuse
+	}
+	return proceed
+}
+
+func (ep *endpoints) countClaims(principal string) (n int) {
+	for key := range ep.bridges.claims {
+		if key.principal == principal {
+			n++
+		}
+	}
+	return n
+}
+
+// checkAgreement refuses a claim if going on could skip a message. k is the claim of the same generation, or nil.
+func (ep *endpoints) checkAgreement(c *command.BridgeClaim, k *bridgeClaim) *command.Refusal {
+	switch l := ep.claimedLink(k); {
+	case mutant.On(mutant.BridgeIgnoresRestore):
+	case k != nil && k.timeline != ep.cluster.timeline:
+		return refusal(command.CondDiverged,
+			"its cluster was restored or recovered by force, so messages may be missing or may cross again")
+	case c.Link == 0 || !c.Numbered:
+	case k == nil && c.Last != 0, l != nil && c.Last > l.dispatched:
+		return refusal(command.CondDiverged,
+			"it has lost its record of messages that the target has stored, so they may cross again")
+	case k != nil && k.numbered && k.last > c.Last:
+		return refusal(command.CondDiverged,
+			"the target no longer knows of messages that it had stored, so they may be missing there")
+	}
+	return nil
+}
+
+func (ep *endpoints) changeBridgeClaim(c *command.BridgeClaim, p *plan) {
+	key := keyOfClaim(c, p)
+	k := ep.bridges.claims[key]
+	if k == nil {
+		k = &bridgeClaim{id: command.IndexPosition(ep.entry.index, ep.entry.position), key: key}
+		ep.bridges.addClaim(k)
+	}
+	// Only a claim that is Final gets here from another timeline, and its numbers prove nothing.
+	continues := k.generation == c.Generation && k.timeline == ep.cluster.timeline
+	crossed, next := uint64(0), c.Last
+	if old := ep.claimedLink(k); old != nil && continues && k.numbered && c.Numbered && c.Last <= old.dispatched {
+		crossed, next = c.Last, old.dispatched
+	}
+	ep.releaseClaim(k, crossed)
+	if k.generation != c.Generation || key.source && !(c.Numbered && k.numbered) {
+		k.last = 0
+	}
+	if k.generation != c.Generation {
+		k.generation, k.timeline, k.moved = c.Generation, ep.cluster.timeline, 0
+	}
+	k.run, k.numbered = c.Run, c.Numbered
+	switch l := p.conn.links[c.Link]; {
+	case c.Final:
+		ep.bridges.dropClaim(k)
+	case key.source:
+		l.bridge, l.dispatched = k, next
+		ep.links.markCredit(l)
+		ep.bridges.setHolder(k, l.id)
+	default:
+		ep.bridges.setHolder(k, uint64(p.conn.id))
+	}
+	ep.bridges.markClaim(k)
+	if b := ep.bridges.claiming(c.Name); key.principal == command.BridgePrincipal && b.inDoubt != c.Numbered {
+		b.inDoubt = c.Numbered
+		ep.bridges.markBridge(b)
+	}
+	e := ep.entry.emit(p.conn, command.EffectQueue)
+	e.Request, e.Number, e.Detail = c.Request, k.last, ep.cluster.id
+}
+
+// releaseClaim takes an end away from its holder. A source's deliveries are consumed up to the number crossed, and
+// the others return to their places.
+func (ep *endpoints) releaseClaim(k *bridgeClaim, crossed uint64) {
+	l := ep.claimedLink(k)
+	ep.bridges.setHolder(k, 0)
+	if l == nil {
+		return
+	}
+	if l.conn != nil && !l.ended {
+		e := ep.entry.emit(l.conn, command.EffectLinkEnded)
+		e.Link, e.Refusal = l.number, refusal(command.CondStolen, "this run of the bridge is over")
+	}
+	if mutant.On(mutant.BridgeConsumesAll) && crossed != 0 {
+		crossed = l.dispatched
+	}
+	for l.first != 0 && ep.store.deliveries.At(l.first).order <= crossed {
+		ep.dispatcher.settle(l, l.first, &command.Disposition{Outcome: command.Accepted})
+		ep.entry.steps++
+	}
+	if l.bridge = nil; !l.gone && l.returnRule == 0 {
+		ep.endLink(l, ruleClosed)
+	}
+}
+
+// parkLink ends the link of a bridge's source, and keeps its deliveries for the next run to decide.
+func (ep *endpoints) parkLink(l *link) {
+	ep.stopLink(l)
+	ep.links.unlinkConn(l)
+	ep.links.resetSettleTimer(l)
+	ep.links.markLink(l)
+	ep.links.dropIfDrained(l)
+}
+
+// forgetClaim releases an end without asking the other one, and deletes its record. k may be nil.
+func (ep *endpoints) forgetClaim(k *bridgeClaim) {
+	if k != nil {
+		ep.releaseClaim(k, 0)
+		ep.bridges.dropClaim(k)
+	}
+}

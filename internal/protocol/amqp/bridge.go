@@ -1,0 +1,62 @@
+package amqp
+
+import "github.com/oncemq/oncemq/internal/message"
+
+// The extension for bridges (docs/reference/amqp-extensions.md).
+const (
+	// CapOncemqBridge, in Begin, asks for a session window that is wide enough for a long line.
+	CapOncemqBridge message.Symbol = "oncemq:bridge-1"
+	// PropBridge, in Attach.Properties, holds a BridgeClaim. In the reply it holds a BridgeGrant.
+	PropBridge message.Symbol = "oncemq:bridge"
+	// ErrCondBridgeDiverged refuses a bridge whose ends no longer agree on what has crossed.
+	ErrCondBridgeDiverged message.Symbol = "oncemq:bridge:diverged"
+)
+
+// BridgeWindow is the incoming window of a bridge's session, in transfer frames.
+const BridgeWindow = 1 << 15
+
+// BridgeClaim asks to make a link the source or the target of a bridge. Its fields are those of command.BridgeClaim.
+type BridgeClaim struct {
+	Name                  string
+	Generation, Run, Last uint64
+	Numbered, Final       bool
+}
+
+// Properties returns the claim as the properties of an Attach.
+func (c *BridgeClaim) Properties() message.Map {
+	return message.Map{{Key: PropBridge, Value: message.List{c.Name, c.Generation, c.Run, c.Last, c.Numbered, c.Final}}}
+}
+
+// ParseBridgeClaim reads the value of PropBridge, and returns false if it is malformed.
+func ParseBridgeClaim(v any) (c BridgeClaim, ok bool) {
+	list, _ := v.(message.List)
+	ok = item(list, 0, &c.Name) && item(list, 1, &c.Generation) && item(list, 2, &c.Run) && item(list, 3, &c.Last) &&
+		item(list, 4, &c.Numbered) && item(list, 5, &c.Final)
+	return c, ok
+}
+
+// BridgeGrant answers a BridgeClaim with the number of the last message that has crossed, and the cluster's ID.
+type BridgeGrant struct {
+	Last    uint64
+	Cluster message.UUID
+}
+
+// Properties returns the grant as the properties of an Attach.
+func (g BridgeGrant) Properties() message.Map {
+	return message.Map{{Key: PropBridge, Value: message.List{g.Last, g.Cluster}}}
+}
+
+// ParseBridgeGrant finds the grant in the properties of an Attach, and returns false if there is none.
+func ParseBridgeGrant(properties message.Map) (g BridgeGrant, ok bool) {
+	v, _ := properties.Lookup(string(PropBridge))
+	list, _ := v.(message.List)
+	ok = item(list, 0, &g.Last) && item(list, 1, &g.Cluster)
+	return g, ok
+}
+
+func item[T any](list message.List, at int, into *T) (ok bool) {
+	if at < len(list) {
+		*into, ok = list[at].(T)
+	}
+	return ok
+}
