@@ -44,6 +44,9 @@ type Receiver struct {
 	temporary     bool          // the broker creates a new queue at each attach
 	presettled    bool          // messages arrive already settled
 	prefetch      int
+	window        int // limits the credit and the held deliveries together
+	options       LinkOptions
+	granted       message.Map
 	link          *engine.Link
 	err           error
 	closing       bool
@@ -88,7 +91,10 @@ func (s *Session) Receive(from Source) *Receiver {
 	r := &Receiver{
 		session: s, name: from.Name, address: from.Address, selector: from.Selector, subscription: from.Subscription,
 		lookupOnly: from.LookupOnly, temporary: from.Temporary, presettled: from.Settled || from.Browse,
-		prefetch: min(from.Prefetch, maxHeld),
+		prefetch: min(from.Prefetch, maxHeld), options: from.LinkOptions,
+	}
+	if !s.plain {
+		r.window = maxHeld
 	}
 	if from.Browse {
 		r.browser = &browser{}
@@ -128,6 +134,9 @@ func (r *Receiver) attach() {
 	a := *amqp.NewAttach(r.name, amqp.RoleReceiver)
 	a.SenderSettleMode = amqp.SenderSettleUnsettled
 	a.ReceiverSettleMode = amqp.ReceiverSettleSecond
+	if a.Properties = r.options.Properties; r.session.foreign() {
+		a.ReceiverSettleMode = amqp.ReceiverSettleFirst
+	}
 	if r.presettled {
 		a.SenderSettleMode, a.ReceiverSettleMode = amqp.SenderSettleSettled, amqp.ReceiverSettleFirst
 	}
@@ -181,7 +190,7 @@ func (r *Receiver) wantedCredit() int {
 	if r.lookupOnly || r.prefetch == 1 && !r.callerWaiting {
 		return 0
 	}
-	return max(0, min(r.prefetch-(len(r.buffer)-r.head), maxHeld-r.heldCount))
+	return max(0, min(r.prefetch-(len(r.buffer)-r.head), r.window-r.heldCount))
 }
 
 // topUp raises the link's credit to wantedCredit, but only if that adds at least half of the prefetch. That
@@ -238,6 +247,7 @@ func (r *Receiver) onAttach(ev *engine.Event) {
 			r.resuming = nil
 		}
 	}
+	r.granted = ev.Attach.Properties
 	r.session.client.finish(&r.Attaching, nil)
 }
 

@@ -105,7 +105,9 @@ func (c *Client) dropConnection(err error, now time.Time) {
 	}
 	c.conn, c.sasl, c.replyDue, c.gotReply = nil, nil, false, false
 	for _, s := range c.sessions {
-		s.onDisconnect()
+		if s.onDisconnect(); s.plain && was == phaseOpen {
+			s.fail(err)
+		}
 	}
 	c.removeClosedSessions()
 	if c.closing {

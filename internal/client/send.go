@@ -24,6 +24,7 @@ type Send struct {
 	tx          *Tx
 	request     *Request // if set, the request encodes the payload again for each transmission
 	payload     [1][]byte
+	tag         []byte // if set, it replaces the number as the delivery-tag
 	number      uint64 // the delivery-tag, by which the broker recognises a resend; 0 until assigned
 	transfer    *engine.Delivery
 	written     bool // it was written before a failover, so the broker may have stored it
@@ -103,6 +104,9 @@ func (snd *Sender) transmit(x *Send) bool {
 	var tag [8]byte
 	binary.BigEndian.PutUint64(tag[:], x.number)
 	t := engine.Transfer{Tag: tag[:], Payload: x.payload[:]}
+	if x.tag != nil {
+		t.Tag = x.tag
+	}
 	if x.tx != nil {
 		t.State = &x.tx.transferState
 	}

@@ -27,6 +27,8 @@ type Sender struct {
 
 	session       *Session
 	name, address string
+	options       LinkOptions
+	granted       message.Map
 	link          *engine.Link
 	err           error // set once the sender has failed permanently
 	closing       bool
@@ -48,7 +50,10 @@ func (s *Session) NewSender(address, name string) *Sender {
 	if name == "" {
 		name = s.linkName("s", address)
 	}
-	snd := &Sender{session: s, name: name, address: address}
+	return s.addSender(&Sender{session: s, name: name, address: address})
+}
+
+func (s *Session) addSender(snd *Sender) *Sender {
 	if s.err != nil {
 		snd.err = s.err
 		s.client.finish(&snd.Attaching, s.err)
@@ -79,6 +84,10 @@ func (snd *Sender) attach() {
 	a.Source = &amqp.Source{Address: message.Some(snd.session.client.cfg.ContainerID), Outcomes: supportedOutcomes}
 	a.Target = &amqp.Target{Address: message.Some(snd.address)}
 	a.DesiredCapabilities = []message.Symbol{amqp.CapOncemqNumbered}
+	if snd.session.plain {
+		a.SenderSettleMode, a.ReceiverSettleMode = amqp.SenderSettleUnsettled, amqp.ReceiverSettleFirst
+		a.DesiredCapabilities, a.Properties, a.Target.Capabilities = nil, snd.options.Properties, snd.options.Capabilities
+	}
 	if snd.Attaching.done {
 		a.Unsettled = []amqp.Unsettled{}
 		for x := snd.first; x != nil; x = x.next {
@@ -126,6 +135,7 @@ func (snd *Sender) onAttach(ev *engine.Event) {
 			}
 		}
 	}
+	snd.granted = ev.Attach.Properties
 	snd.session.client.finish(&snd.Attaching, nil)
 }
 
@@ -133,7 +143,7 @@ func (snd *Sender) onAttach(ev *engine.Event) {
 func (snd *Sender) onDetach(ev *engine.Event) {
 	_ = ev.Link.Detach(true, nil)
 	snd.link = nil
-	if snd.survivesDetach(ev.Err) {
+	if !snd.session.plain && snd.survivesDetach(ev.Err) {
 		snd.suspend(&ev.Err.AMQP)
 		return
 	}

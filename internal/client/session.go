@@ -32,6 +32,7 @@ type Session struct {
 	RollbackOnFailover bool
 
 	client      *Client
+	plain       bool      // see OpenPlainSession
 	id          SessionID // zero until the session is open, and again while it is being reopened
 	nonce       [16]byte
 	amqpSession *engine.Session // its AMQP session on the current connection, or nil
@@ -60,7 +61,10 @@ type Session struct {
 
 // OpenSession creates a session and starts to open it. rollback sets RollbackOnFailover.
 func (c *Client) OpenSession(rollback bool) *Session {
-	s := &Session{client: c, RollbackOnFailover: rollback, nonce: c.uuid()}
+	return c.openSession(&Session{client: c, RollbackOnFailover: rollback, nonce: c.uuid()})
+}
+
+func (c *Client) openSession(s *Session) *Session {
 	if c.phase == phaseClosed || c.closing {
 		s.err = c.closedErr()
 		c.finish(&s.Opening, s.err)
@@ -100,6 +104,9 @@ func (s *Session) begin() {
 		{Key: amqp.PropNonce, Value: message.UUID(s.nonce)},
 		{Key: amqp.PropRollback, Value: s.RollbackOnFailover},
 	}
+	if s.plain {
+		b.DesiredCapabilities, b.Properties, b.IncomingWindow = []message.Symbol{amqp.CapOncemqBridge}, nil, amqp.BridgeWindow
+	}
 	es, err := s.client.conn.Begin(b)
 	if isEndedError(err) {
 		return
@@ -125,6 +132,10 @@ func (s *Session) onBegin(b *amqp.Begin) {
 	if b == nil || s.closed {
 		return
 	}
+	if s.plain {
+		s.onUp()
+		return
+	}
 	v, _ := b.Properties.Lookup(string(amqp.PropSession))
 	raw, _ := v.([]byte)
 	if len(raw) != len(s.id) {
@@ -145,6 +156,11 @@ func (s *Session) onBegin(b *amqp.Begin) {
 		s.lastNumber = max(s.lastNumber, last)
 		s.acks.through = s.lastNumber
 	}
+	s.onUp()
+}
+
+// onUp attaches the links of a session that the broker has accepted.
+func (s *Session) onUp() {
 	s.up, s.refusals = true, 0
 	s.client.gotReply = true
 	s.client.finish(&s.Opening, nil)
@@ -260,7 +276,7 @@ func (s *Session) hasUnanswered() bool {
 // awaitsReply reports whether the node owes this session a reply, in which case a silent node is abandoned. A
 // send that is waiting for credit does not count, because a healthy node may withhold credit and send nothing.
 func (s *Session) awaitsReply() bool {
-	if s.amqpSession == nil {
+	if s.amqpSession == nil || s.foreign() {
 		return false
 	}
 	if !s.up || s.endSent || s.hasUnanswered() || s.coordinator.awaitsReply() {

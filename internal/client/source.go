@@ -25,6 +25,7 @@ type Source struct {
 	// Settled makes the broker consume each message as it delivers it. The deliveries cannot be settled. Those
 	// that the receiver has already buffered can still be taken after a failover.
 	Settled bool
+	LinkOptions
 }
 
 // source returns the AMQP source for the receiver's Attach.
@@ -35,6 +36,7 @@ func (r *Receiver) source() *amqp.Source {
 			{Key: amqp.FilterSelector, Value: &message.Described{Descriptor: amqp.FilterSelector, Value: r.selector}},
 		}
 	}
+	s.Capabilities = r.options.Capabilities
 	if r.subscription != nil {
 		r.subscription.applyTo(s)
 	}

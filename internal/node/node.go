@@ -260,7 +260,7 @@ func (n *Node) Run(ctx context.Context) error {
 	defer stopBackground()
 	for _, task := range []func(context.Context){
 		n.peerTLS.keepRenewed, n.watch, n.recordSamples, n.supervise, n.finishForming, n.shedWhileStandby,
-		n.users.logins.Run,
+		n.users.logins.Run, n.runBridges,
 	} {
 		background.Go(func() { task(backgroundCtx) })
 	}

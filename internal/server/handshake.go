@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -35,6 +36,9 @@ func (c *conn) handshake(ctx context.Context) (h protocol.Handshake, rest []byte
 	var limit int
 	limit, c.maxRequest = p.MaxRequest()
 	login := c.newLogin(ctx)
+	if c.listener.internal != nil {
+		login.methods = protocol.Methods{Anonymous: true}
+	}
 	h = p.Handshake(ctx, login)
 	buf := append(make([]byte, 0, max(limit, len(first))), first...)
 	for status := protocol.Continue; ; {
@@ -60,7 +64,7 @@ func (c *conn) handshake(ctx context.Context) (h protocol.Handshake, rest []byte
 		buf = buf[:copy(buf, buf[step.Consumed:])]
 		switch status = step.Status; {
 		case status == protocol.LoggedIn && login.principal != "":
-			c.principal = login.principal
+			c.principal = cmp.Or(c.listener.principal, login.principal)
 			c.holdExternal(ctx, login.external)
 			return h, buf
 		case status == protocol.LoggedIn, status == protocol.Failed:

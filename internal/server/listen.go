@@ -7,6 +7,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/protocol"
 	"github.com/oncemq/oncemq/internal/transport/sniff"
 )
 
@@ -24,6 +25,9 @@ type listener struct {
 	advertised    string // host:port, or empty
 	gate          *gate
 	release       func() // undoes closeFirst
+	// internal and principal are the protocol and the user of a connection from within the process.
+	internal  protocol.Protocol
+	principal string
 }
 
 // Close closes the socket. It may be called more than once.

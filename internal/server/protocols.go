@@ -24,6 +24,9 @@ func ProtocolName(p protocol.Protocol) string { return adapted[p.Speaks()].Strin
 // takes unknown bytes. The result is nil if the client is refused, or only wanted a port.
 func (c *conn) recognise() (p protocol.Protocol, first []byte) {
 	served, l := c.s.cfg.Protocols, c.listener
+	if l.internal != nil {
+		return l.internal, nil
+	}
 	if c.web {
 		return c.webProtocol(), nil
 	}

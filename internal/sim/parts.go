@@ -111,6 +111,13 @@ func newSimulation(cfg Config) *simulation {
 		coverage: map[string]int{},
 	}
 	w := &simulation{kernel: k}
+	w.addParts()
+	return w
+}
+
+// addParts creates the parts above the kernel. Two clusters that a bridge connects share one kernel.
+func (w *simulation) addParts() {
+	k := w.kernel
 	w.checker = &checker{kernel: k, queues: map[string]*Object{}, churned: map[string]bool{}}
 	w.checker.history = history{w: w.checker, messages: map[string]*message{}}
 	w.cluster = &cluster{
@@ -118,5 +125,4 @@ func newSimulation(cfg Config) *simulation {
 	}
 	w.workload = &workload{kernel: k, checker: w.checker, cluster: w.cluster}
 	w.injector = &injector{kernel: k, cluster: w.cluster, workload: w.workload}
-	return w
 }

@@ -1,0 +1,195 @@
+package host
+
+import (
+	"context"
+	"math/rand/v2"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/bridge"
+	"github.com/oncemq/oncemq/internal/client"
+	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
+)
+
+// readBuffer is the initial size of a connection's input buffer. It grows to hold a whole frame.
+const readBuffer = 256 << 10
+
+// worker drives one revision of a bridge. It has a goroutine for the timers, and a reader and a writer for each socket.
+type worker struct {
+	cfg       bridge.Config
+	dialLocal func() (net.Conn, error)
+	stop      context.CancelFunc
+	done      chan struct{} // closed when all its goroutines have ended
+	wake      chan struct{} // tells run that the deadline has moved closer
+	running   sync.WaitGroup
+
+	mu      sync.Mutex // guards the fields below, and the bridge's clients
+	bridge  *bridge.Bridge
+	sockets [2]*socket
+	armed   time.Time // when run's timer fires
+	binding []byte    // the TLS channel binding of the latest connection to the other broker
+}
+
+// socket is one dial of a client, and the resulting connection.
+type socket struct {
+	client *client.Client
+	serial uint32
+	cancel context.CancelFunc
+	output chan struct{} // tells the writer that there is something to write
+}
+
+// newWorker returns a worker, and the function that runs it until it is stopped, ctx ends or its bridge is done.
+func newWorker(ctx context.Context, cfg bridge.Config, dialLocal func() (net.Conn, error)) (*worker, func()) {
+	w := &worker{dialLocal: dialLocal, done: make(chan struct{}), wake: make(chan struct{}, 1)}
+	cfg.Local, cfg.Seed = "this node", rand.Uint64()
+	cfg.Mechanisms = func() []engine.SASLMechanism { return mechanisms(&w.cfg.Bridge, w.binding) }
+	w.cfg, w.bridge = cfg, bridge.New(cfg)
+	ctx, w.stop = context.WithCancel(ctx)
+	return w, func() { w.run(ctx.Done()) }
+}
+
+func (w *worker) status() bridge.Status {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.bridge.Status()
+}
+
+func (w *worker) stopped() bool {
+	select {
+	case <-w.done:
+		return true
+	default:
+		return false
+	}
+}
+
+func (w *worker) run(stop <-chan struct{}) {
+	defer close(w.done)
+	defer w.running.Wait()
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for done := false; !done; {
+		select {
+		case <-stop:
+			stop = nil
+			w.do(w.bridge.Stop)
+		case <-w.wake:
+		case <-timer.C:
+		}
+		w.do(func(time.Time) {})
+		w.mu.Lock()
+		if done, w.armed = w.bridge.Done(), w.bridge.Deadline(); !w.armed.IsZero() {
+			timer.Reset(time.Until(w.armed))
+		}
+		w.mu.Unlock()
+	}
+}
+
+// do calls f with the lock held, lets the bridge work, and wakes the goroutines that have something to do.
+func (w *worker) do(f func(now time.Time)) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	now := time.Now()
+	f(now)
+	w.bridge.Step(now)
+	for side := range w.sockets {
+		if s := w.syncSocket(bridge.Side(side)); s != nil && s.client.HasOutput() {
+			poke(s.output)
+		}
+	}
+	if due := w.bridge.Deadline(); w.bridge.Done() || !due.IsZero() && (w.armed.IsZero() || due.Before(w.armed)) {
+		poke(w.wake)
+	}
+}
+
+func poke(ch chan struct{}) {
+	select {
+	case ch <- struct{}{}:
+	default:
+	}
+}
+
+// syncSocket closes a side's socket and dials another if its client asks for that, and returns the current one.
+func (w *worker) syncSocket(side bridge.Side) *socket {
+	c, old := w.bridge.Client(side), w.sockets[side]
+	var serial uint32
+	var addr string
+	if c != nil {
+		serial, addr = c.Socket()
+	}
+	if old != nil && old.client == c && old.serial == serial {
+		return old
+	}
+	if w.sockets[side] = nil; old != nil {
+		old.cancel()
+	}
+	if serial != 0 {
+		ctx, cancel := context.WithCancel(context.Background())
+		s := &socket{client: c, serial: serial, cancel: cancel, output: make(chan struct{}, 1)}
+		w.sockets[side] = s
+		w.running.Go(func() { w.connect(ctx, s, side, addr) })
+	}
+	return w.sockets[side]
+}
+
+// connect dials, and then reads until the socket breaks or ctx ends.
+func (w *worker) connect(ctx context.Context, s *socket, side bridge.Side, addr string) {
+	var conn net.Conn
+	var binding []byte
+	var err error
+	local := w.cfg.End(side).Local()
+	if local {
+		if conn, err = w.dialLocal(); err == nil {
+			closeWith(ctx, conn)
+		}
+	} else {
+		conn, binding, err = dial(ctx, &w.cfg.Bridge, addr)
+	}
+	w.do(func(now time.Time) {
+		if !local {
+			w.binding = binding
+		}
+		s.client.Dialed(s.serial, err, now)
+	})
+	if err == nil {
+		w.running.Go(func() { w.write(ctx, s, conn) })
+		w.read(s, conn)
+	}
+}
+
+func (w *worker) read(s *socket, conn net.Conn) {
+	buf, have := make([]byte, readBuffer), 0
+	for wanted := true; wanted; {
+		if have == len(buf) {
+			buf = append(buf, make([]byte, len(buf))...)
+		}
+		n, err := conn.Read(buf[have:])
+		w.do(func(now time.Time) {
+			var used int
+			used, wanted = s.client.Input(s.serial, buf[:have+n], now)
+			if have = copy(buf, buf[used:have+n]); err != nil {
+				s.client.Lost(s.serial, err, now)
+				wanted = false
+			}
+		})
+	}
+}
+
+func (w *worker) write(ctx context.Context, s *socket, conn net.Conn) {
+	var buf []byte
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.output:
+		}
+		if w.do(func(now time.Time) { buf = s.client.TakeOutput(s.serial, buf[:0], now) }); len(buf) == 0 {
+			continue
+		}
+		if _, err := conn.Write(buf); err != nil {
+			w.do(func(now time.Time) { s.client.Lost(s.serial, err, now) })
+			return
+		}
+	}
+}

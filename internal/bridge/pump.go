@@ -1,0 +1,242 @@
+package bridge
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/client"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
+)
+
+// The limits on the messages in flight.
+const (
+	// maxWindow fills a line of 50 ms at 100,000 messages a second. foreignWindow applies if an end is another kind of
+	// broker. It limits the duplicates after a failure, and stays far below the 20,000 duplicate IDs of a queue.
+	maxWindow     = 10_000
+	foreignWindow = 1_000
+	// windowBytes sets the window by the size of recent messages. Credit cannot be taken back in time, so a run starts
+	// over with a smaller window if larger messages exceed maxBytes.
+	windowBytes = 16 << 20
+	maxBytes    = 192 << 20
+)
+
+const (
+	// blockedAfter is how long the target may leave a message unanswered before the bridge counts as blocked.
+	blockedAfter = 2 * time.Second
+	// emptyAfter is how long a source must have had no message before it counts as empty.
+	emptyAfter = 5 * time.Second
+)
+
+var (
+	errNoCredit  = errors.New("target: it takes no messages now, so it is probably full")
+	errWithdrawn = errors.New("withdrawn")
+	errTooLarge  = errors.New("the messages have become much larger: starting over with fewer in flight")
+	accepted     = &amqp.Accepted{}
+)
+
+// item is a message that the source has delivered.
+type item struct {
+	*crossing
+	delivery *client.Delivery
+	number   uint64
+	send     *client.Send       // its latest attempt, or nil
+	rejected *client.Settlement // set while the source makes it a dead letter
+}
+
+// pump moves messages in order, with many in flight. It acknowledges each at the source once the target has stored it.
+type pump struct {
+	r        *run
+	messages *translator
+	// queue has the unsettled messages, oldest first. The first sent of them have been passed to the target.
+	queue []*item
+	sent  int
+	bytes int
+	// stored is the number of the last message that the target has, and numbered that of the last from the source.
+	stored, numbered uint64
+	// limit is how many messages may await the target's answer. After a refusal it starts again at 1, so that a
+	// series of refused messages does not send the whole window again each time.
+	limit     int
+	refusals  int  // in a row
+	rewinding bool // the first message was refused, and later ones still await their answers
+	retryAt   time.Time
+	changed   time.Time  // when the first message left the queue, or the queue was no longer empty
+	drain     *client.Op // asks whether the source is empty
+	due       time.Time  // when step has work without any input
+}
+
+func newPump(r *run, now time.Time) *pump {
+	return &pump{r: r, messages: newTranslator(r), stored: r.last, numbered: r.last, limit: maxWindow, changed: now}
+}
+
+// step moves what it can. finished is set if nothing is in flight, and the bridge is stopping or its source is empty.
+func (p *pump) step(now time.Time) (finished bool, err error) {
+	b := p.r.b
+	if err := cmp.Or(at(Source, p.r.receiver.Err()), at(Target, p.r.sender.Err()), p.receive(now)); err != nil {
+		return false, err
+	}
+	for len(p.queue) > 0 && p.settleFirst(now) {
+	}
+	if len(p.queue) > 0 && p.queue[0].rejected != nil && p.queue[0].rejected.Err() != nil {
+		return false, at(Source, p.queue[0].rejected.Err())
+	}
+	if !b.stopBy.IsZero() {
+		p.due = time.Time{}
+		return p.sent == 0, nil
+	}
+	p.send(now)
+	window := maxWindow
+	if !p.r.numbered() {
+		window = foreignWindow
+	}
+	p.r.receiver.SetWindow(min(window, max(2, windowBytes/b.size)))
+	return p.watch(now), nil
+}
+
+// receive takes the source's deliveries.
+func (p *pump) receive(now time.Time) error {
+	b := p.r.b
+	for d := p.r.receiver.Take(); d != nil; d = p.r.receiver.Take() {
+		if len(p.queue) == 0 {
+			p.changed = now
+		}
+		if p.numbered++; p.r.numbered() {
+			if len(d.Tag()) != numberedTag {
+				return at(Source, client.ErrBadReply)
+			}
+			p.numbered = binary.BigEndian.Uint64(d.Tag()[numberedTag-8:])
+		}
+		p.queue = append(p.queue, &item{crossing: p.messages.read(d), delivery: d, number: p.numbered})
+		b.size = max(1, len(d.Payload), b.size-b.size/8)
+		if p.bytes += len(d.Payload); p.bytes > maxBytes {
+			return errTooLarge
+		}
+	}
+	return nil
+}
+
+// send passes messages to the target. It stops at one that must become a dead letter: once a later number has crossed,
+// the source takes every earlier message that it still holds for one that has crossed too.
+func (p *pump) send(now time.Time) {
+	for !p.rewinding && !now.Before(p.retryAt) && p.sent < min(len(p.queue), p.limit) && p.queue[p.sent].dead == nil {
+		x, after := p.queue[p.sent], p.stored
+		if p.sent > 0 {
+			after = p.queue[p.sent-1].number
+		}
+		if p.r.peers[Target].oncemq {
+			x.send = p.r.sender.SendStep(p.messages.write(x.crossing, now), x.number, after)
+		} else {
+			x.send = p.r.sender.Send(p.messages.write(x.crossing, now))
+		}
+		if p.sent++; mutant.On(mutant.BridgeAcceptsEarly) {
+			x.delivery.SettleUnconfirmed(accepted)
+		}
+	}
+}
+
+// settleFirst acts on the answer to the oldest message, and reports whether there is more to do.
+func (p *pump) settleFirst(now time.Time) bool {
+	b, x := p.r.b, p.queue[0]
+	switch {
+	case x.rejected != nil:
+		if !x.rejected.Done() || x.rejected.Err() != nil {
+			return false
+		}
+	case x.dead != nil && x.echo:
+		x.delivery.SettleUnconfirmed(accepted)
+	case x.dead != nil:
+		b.note(b.status.State, fmt.Errorf("a message became a dead letter at the source: %w", x.dead))
+		outcome := &amqp.Rejected{Error: &amqp.Error{
+			Condition: x.dead.Condition, Description: "bridge " + b.cfg.Name + ": " + x.dead.Description,
+		}}
+		if p.r.peers[Source].oncemq {
+			x.rejected = x.delivery.Settle(outcome)
+			return false
+		}
+		x.delivery.SettleUnconfirmed(outcome)
+	case x.send == nil || !x.send.Done():
+		return false
+	case x.send.Err() != nil:
+		return p.rewind(now)
+	default:
+		x.delivery.SettleUnconfirmed(accepted)
+		p.stored, p.sent, p.limit, p.refusals, b.failures = x.number, p.sent-1, min(p.limit+1, maxWindow), 0, 0
+		b.note(command.BridgeRunning, nil)
+	}
+	p.queue[0], p.queue, p.bytes, p.changed = nil, p.queue[1:], p.bytes-len(x.delivery.Payload), now
+	return true
+}
+
+// rewind handles the refusal of the oldest message, and reports whether all later ones have been answered. OncemQ
+// refuses them too, but another broker may have stored some.
+func (p *pump) rewind(now time.Time) bool {
+	inFlight := p.queue[:p.sent]
+	for _, x := range slices.Backward(inFlight) {
+		if !x.send.Done() && (x.send.Transmitted() || !x.send.Withdraw(errWithdrawn)) {
+			p.rewinding = true
+			return false
+		}
+	}
+	first := p.queue[0]
+	if err := first.send.Err(); isFinal(err) {
+		errors.As(err, &first.dead)
+	} else {
+		p.r.b.note(command.BridgeBlocked, at(Target, err))
+		p.retryAt = now.Add(p.r.b.backoff(p.refusals))
+		p.refusals++
+	}
+	p.queue = slices.DeleteFunc(p.queue, func(x *item) bool {
+		stored := x.send != nil && x.send.Err() == nil
+		if x.send = nil; stored {
+			x.delivery.SettleUnconfirmed(accepted)
+			p.bytes -= len(x.delivery.Payload)
+		}
+		return stored
+	})
+	p.sent, p.limit, p.rewinding, p.changed = 0, 1, false, now
+	return true
+}
+
+// isFinal reports whether the target would refuse the message again, whatever becomes of its queue or its users.
+func isFinal(err error) bool {
+	var refusal *amqp.Error
+	if !errors.As(err, &refusal) {
+		return false
+	}
+	switch refusal.Condition {
+	case amqp.ErrCondMessageSizeExceeded, amqp.ErrCondDecodeError, amqp.ErrCondInvalidField, command.CondPrecondition:
+		return true
+	}
+	return false
+}
+
+// watch notices a target that does not answer, reports whether the bridge has emptied its source, and sets due.
+func (p *pump) watch(now time.Time) (empty bool) {
+	p.due = time.Time{}
+	elapsed := func(due time.Time) bool {
+		if now.Before(due) {
+			p.due = due
+		}
+		return !now.Before(due)
+	}
+	switch {
+	case !elapsed(p.retryAt):
+	case len(p.queue) > 0:
+		if p.drain = nil; p.sent > 0 && elapsed(p.changed.Add(blockedAfter)) && !p.queue[0].send.Transmitted() {
+			p.r.b.note(command.BridgeBlocked, errNoCredit)
+		}
+	case !p.r.b.cfg.UntilEmpty:
+	case !elapsed(p.changed.Add(emptyAfter)):
+		p.drain = nil
+	case p.drain == nil:
+		p.drain = p.r.receiver.Drain()
+	default:
+		return errors.Is(p.drain.Err(), client.ErrNoMessage)
+	}
+	return false
+}

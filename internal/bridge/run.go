@@ -1,0 +1,266 @@
+package bridge
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/client"
+	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+)
+
+// phase is the stage of a run.
+type phase uint8
+
+const (
+	connecting phase = iota
+	claimingTarget
+	claimingSource
+	moving
+	unsubscribing // the bridge is being removed
+	forgetting    // the target forgets the removed bridge
+	closing
+)
+
+// replyTime limits each phase in which a run waits for an answer. Other brokers may never give one.
+const replyTime = 30 * time.Second
+
+var (
+	errNoReply = errors.New("a link was not attached within 30 s")
+	errTooOld  = errors.New("its version has no bridges: upgrade it, then run oncemq cluster finalize there")
+)
+
+// run is one attempt to connect both ends of a bridge.
+type run struct {
+	b      *Bridge
+	number uint64
+	// moves is false if the run only lets the ends agree on what has crossed.
+	moves    bool
+	phase    phase
+	since    time.Time // when the phase began
+	clients  [2]*client.Client
+	sessions [2]*client.Session
+	peers    [2]peer
+	sender   *client.Sender
+	receiver *client.Receiver
+	last     uint64 // the target's answer to the claim
+	pump     *pump
+}
+
+// peer is the broker at one side.
+type peer struct {
+	product string // in lower case
+	oncemq  bool
+	// place identifies the queue or topic among those of all brokers.
+	place string
+}
+
+func newRun(b *Bridge, now time.Time) *run {
+	r := &run{b: b, number: b.cfg.Runs.next(), moves: b.goal == command.BridgeRunning}
+	for _, side := range []Side{Source, Target} {
+		cfg := client.Config{
+			Addrs: []string{b.cfg.Local}, ContainerID: b.cfg.ClaimName, Seed: b.rng.Uint64(), IgnoreServerList: true,
+			MinBackoff: minBackoff, MaxBackoff: maxBackoff,
+		}
+		binary.BigEndian.PutUint64(cfg.Nonce[:], b.rng.Uint64()|1)
+		if hosts := b.cfg.End(side).Hosts; len(hosts) > 0 {
+			first := b.failures % len(hosts) // a host that keeps failing runs must not get them all
+			cfg.Addrs, cfg.Mechanisms, cfg.Silence = slices.Concat(hosts[first:], hosts[:first]), b.cfg.Mechanisms, 4*time.Second
+		}
+		r.clients[side] = client.New(cfg, now)
+		r.sessions[side] = r.clients[side].OpenPlainSession()
+	}
+	return r
+}
+
+func at(side Side, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s: %w", side, err)
+}
+
+// step advances the run as far as it can. over is set once it has done its work and has closed its connections.
+func (r *run) step(now time.Time) (over bool, err error) {
+	for side, c := range r.clients {
+		if due := c.Deadline(); !due.IsZero() && !now.Before(due) {
+			c.Tick(now)
+		}
+		if err := r.takeEvents(Side(side)); err != nil && r.phase != closing {
+			return false, err
+		}
+	}
+	for err == nil && r.phase != closing {
+		was := r.phase
+		if err = r.advance(now); r.phase != was {
+			r.since = now
+		} else if err == nil && was != connecting && was != moving && now.Sub(r.since) >= replyTime {
+			err = errNoReply
+		} else {
+			return false, err
+		}
+	}
+	return err == nil && r.clients[Source].IsClosed() && r.clients[Target].IsClosed(), err
+}
+
+// takeEvents returns why one side has failed. The run looks at its operations itself, and needs no other event.
+func (r *run) takeEvents(side Side) (err error) {
+	c := r.clients[side]
+	for ev, ok := c.Next(); ok; ev, ok = c.Next() {
+		switch {
+		case ev.Kind == client.ReconnectFailed && r.b.goal != command.BridgeRemoved:
+			r.b.note(command.BridgeConnecting, at(side, ev.Err)) // the client goes on to the next host
+		case ev.Kind == client.ReconnectFailed, ev.Kind == client.Disconnected, ev.Kind == client.Closed:
+			err = cmp.Or(err, ev.Err)
+		}
+	}
+	return at(side, cmp.Or(err, r.sessions[side].Err()))
+}
+
+func (r *run) advance(now time.Time) (err error) {
+	switch r.phase {
+	case connecting, claimingTarget, claimingSource:
+		if !r.b.stopBy.IsZero() {
+			r.close(now)
+			return nil
+		}
+		return r.claim(now)
+	case moving:
+		var finished bool
+		if finished, err = r.pump.step(now); finished {
+			r.close(now)
+		}
+	case unsubscribing:
+		if !r.receiver.Closing.Done() {
+			break
+		}
+		if r.phase = forgetting; r.peers[Target].oncemq {
+			r.number = r.b.cfg.Runs.next()
+			r.b.status.Run = r.number
+			r.attachTarget(true)
+		}
+	case forgetting:
+		if r.sender.Attaching.Done() {
+			r.close(now)
+		}
+	case closing:
+	}
+	return err
+}
+
+// claim waits for both connections, and then claims the target and the source, in that order.
+func (r *run) claim(now time.Time) (err error) {
+	switch {
+	case r.phase == connecting && r.sessions[Source].Opening.Done() && r.sessions[Target].Opening.Done():
+		for side, c := range r.clients {
+			product, oncemq := c.Peer()
+			r.peers[side] = peer{product: strings.ToLower(product), oncemq: oncemq}
+		}
+		r.phase = claimingTarget
+		r.attachTarget(false)
+	case r.phase == claimingTarget && r.sender.Attaching.Done():
+		if r.last, err = r.granted(Target, r.sender.Attaching.Err(), r.sender.Granted()); err == nil {
+			r.phase = claimingSource
+			r.attachSource()
+		} else if r.b.goal != command.BridgeRunning && !r.numbered() {
+			r.phase, err = claimingSource, nil // only the source has anything left to do
+			r.attachSource()
+		}
+	case r.phase == claimingSource && r.receiver.Attaching.Done():
+		switch _, err = r.granted(Source, r.receiver.Attaching.Err(), r.receiver.Granted()); {
+		case err != nil:
+		case r.moves:
+			r.phase, r.pump = moving, newPump(r, now)
+			r.b.note(command.BridgeRunning, nil)
+		case r.b.goal == command.BridgeRemoved:
+			r.phase = unsubscribing
+			r.receiver.Unsubscribe()
+		default:
+			r.close(now)
+		}
+	}
+	return err
+}
+
+// granted reads the answer to an attach, and returns the number of the last message that has crossed.
+func (r *run) granted(side Side, refused error, properties message.Map) (last uint64, err error) {
+	p, end := &r.peers[side], r.b.cfg.End(side)
+	grant, ok := amqp.ParseBridgeGrant(properties)
+	switch {
+	case refused != nil:
+		return 0, at(side, refused)
+	case !p.oncemq:
+		p.place = placeOf([]byte(slices.Min(end.Hosts)), end.Address)
+	case !ok:
+		return 0, at(side, errTooOld)
+	default:
+		p.place = placeOf(grant.Cluster[:], end.Address)
+	}
+	return grant.Last, nil
+}
+
+// numbered reports whether the source numbers the messages, so that they cross exactly once.
+func (r *run) numbered() bool { return r.peers[Source].oncemq && r.peers[Target].oncemq }
+
+// link returns the address and the options of one side's link.
+func (r *run) link(side Side, final bool) (address string, o client.LinkOptions) {
+	cfg, end := &r.b.cfg, r.b.cfg.End(side)
+	if o.Capabilities = []message.Symbol{amqp.CapQueue}; end.Topic {
+		o.Capabilities = []message.Symbol{amqp.CapTopic}
+	}
+	switch p := &r.peers[side]; {
+	case p.oncemq:
+		claim := amqp.BridgeClaim{
+			Name: cfg.ClaimName, Generation: cfg.Generation, Run: r.number, Last: r.last, Numbered: r.numbered(), Final: final,
+		}
+		o.Properties = claim.Properties()
+	case p.product != "rabbitmq":
+	case strings.HasPrefix(end.Address, "queues/"), strings.HasPrefix(end.Address, "exchanges/"):
+		return "/" + end.Address, client.LinkOptions{}
+	case end.Topic:
+		return "/exchanges/" + url.PathEscape(end.Address), client.LinkOptions{}
+	default:
+		return "/queues/" + url.PathEscape(end.Address), client.LinkOptions{}
+	}
+	return end.Address, o
+}
+
+func (r *run) attachTarget(final bool) {
+	address, options := r.link(Target, final)
+	r.sender = r.sessions[Target].NewPlainSender(address, fmt.Sprintf("%s:%d", r.b.cfg.Name, r.number), options)
+}
+
+func (r *run) attachSource() {
+	cfg := &r.b.cfg
+	from := client.Source{Name: cfg.Name, Selector: cfg.Selector}
+	if from.Address, from.LinkOptions = r.link(Source, r.b.goal == command.BridgeRemoved); cfg.From.Topic {
+		from.Subscription = &client.Subscription{Name: cfg.Name, Durable: true}
+	}
+	r.receiver = r.sessions[Source].Receive(from)
+}
+
+func (r *run) close(now time.Time) {
+	r.phase = closing
+	for _, c := range r.clients {
+		c.Close(now)
+	}
+}
+
+func (r *run) deadline() time.Time {
+	due := earliest(r.clients[Source].Deadline(), r.clients[Target].Deadline())
+	switch r.phase {
+	case connecting, closing:
+		return due
+	case moving:
+		return earliest(due, r.pump.due)
+	default:
+		return earliest(due, r.since.Add(replyTime))
+	}
+}

@@ -1,0 +1,83 @@
+package client
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+)
+
+// This file has what a bridge needs besides the usual sessions: sessions that any AMQP 1.0 broker accepts, control
+// over a link's Attach and credit, and the numbers of docs/internals/bridges.md.
+
+// OpenPlainSession starts a session that leaves no record in the broker, and so works with any AMQP 1.0 broker. It has
+// no transactions, and fails with the connection. Its receivers get no credit until SetWindow is called.
+func (c *Client) OpenPlainSession() *Session {
+	return c.openSession(&Session{client: c, plain: true, RollbackOnFailover: true, nonce: c.uuid()})
+}
+
+// Peer returns the product name of the connected broker, and whether it is an OncemQ node.
+func (c *Client) Peer() (product string, oncemq bool) {
+	if !c.isOpen() {
+		return "", false
+	}
+	open := c.conn.Remote()
+	v, _ := open.Properties.Lookup(string(amqp.PropProduct))
+	product, _ = v.(string)
+	return product, slices.Contains(open.OfferedCapabilities, amqp.CapOncemqClient)
+}
+
+// foreign reports whether the session is with another kind of broker. Those send no heartbeats while they owe a reply,
+// and may not confirm settlements.
+func (s *Session) foreign() bool {
+	if !s.plain {
+		return false
+	}
+	_, oncemq := s.client.Peer()
+	return !oncemq
+}
+
+// LinkOptions add to the Attach of a link.
+type LinkOptions struct {
+	Properties message.Map
+	// Capabilities are those of the source or target, such as amqp.CapQueue.
+	Capabilities []message.Symbol
+}
+
+// NewPlainSender creates a sender on a plain session, and starts to attach it.
+func (s *Session) NewPlainSender(address, name string, o LinkOptions) *Sender {
+	return s.addSender(&Sender{session: s, name: name, address: address, options: o})
+}
+
+// Granted returns the properties of the broker's Attach, once Attaching has ended.
+func (snd *Sender) Granted() message.Map { return snd.granted }
+
+// Granted returns the properties of the broker's Attach, once Attaching has ended.
+func (r *Receiver) Granted() message.Map { return r.granted }
+
+// SendStep is Send for the target of a bridge. The broker stores the message only if it has the one numbered after,
+// and none that is later.
+func (snd *Sender) SendStep(payload []byte, number, after uint64) *Send {
+	x := &Send{sender: snd, tag: binary.BigEndian.AppendUint64(numberTag(number), after)}
+	x.payload[0] = payload
+	snd.enqueue(x)
+	return x
+}
+
+// SetWindow limits the receiver's credit and its unsettled deliveries together to n, which is at most 10,000.
+func (r *Receiver) SetWindow(n int) {
+	r.window, r.prefetch = min(n, maxHeld), min(n, maxHeld)
+	r.topUp()
+}
+
+// Tag returns the delivery-tag, which the caller must not modify.
+func (d *Delivery) Tag() []byte { return d.tag }
+
+// SettleUnconfirmed settles d with an outcome, and does not ask the broker to confirm it.
+func (d *Delivery) SettleUnconfirmed(state amqp.DeliveryState) {
+	if d.checkSettleable() == nil && d.transfer != nil {
+		d.transfer.Dispose(state, true)
+		d.markDone()
+	}
+}
