@@ -17,6 +17,7 @@ var parameterDocs = map[string]string{
 	"bodies":   "false returns only positions and overlays, without the messages",
 	"standbys": "false leaves the standbys out",
 	"exclude":  "comma-separated names of checks to skip",
+	"force":    "true does not wait for the other broker, and may leave messages at both ends",
 	"queue":    "a regular expression for queue names",
 	"user":     "the transaction's owner",
 	"xid":      "the XID as shown in the list of transactions",

@@ -26,6 +26,16 @@ var operationIDs = map[string]string{
 	"PUT /api/v1/queues/{name}/subscriptions/{id}/pause":    "pauseSubscription",
 	"DELETE /api/v1/queues/{name}/subscriptions/{id}/pause": "resumeSubscription",
 
+	"GET /api/v1/bridges":                 "listBridges",
+	"GET /api/v1/bridges/{name}":          "getBridge",
+	"PUT /api/v1/bridges/{name}":          "putBridge",
+	"DELETE /api/v1/bridges/{name}":       "deleteBridge",
+	"PUT /api/v1/bridges/{name}/pause":    "pauseBridge",
+	"DELETE /api/v1/bridges/{name}/pause": "resumeBridge",
+	"POST /api/v1/bridges/{name}/reset":   "resetBridge",
+	"GET /api/v1/bridge-ends":             "listBridgeEnds",
+	"DELETE /api/v1/bridge-ends/{name}":   "releaseBridgeEnd",
+
 	"GET /api/v1/addresses/{name}/policy": "getAddressPolicy",
 	"GET /api/v1/policies":                "listPolicies",
 	"GET /api/v1/policies/{name}":         "getPolicy",

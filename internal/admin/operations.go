@@ -69,7 +69,7 @@ func op(
 func operations() []operation {
 	return withOldRoutes(slices.Concat(
 		addressOperations(), statusOperations(), userOperations(), clusterOperations(), diagnosisOperations(),
-		consoleOperations()))
+		consoleOperations(), bridgeOperations()))
 }
 
 func addressOperations() []operation {

@@ -65,7 +65,7 @@ func rootCommand(stdout io.Writer) *cobra.Command {
 	}
 	group("Run", serveCommand(), demoCommand(), benchCommand(), configCommand(), clusterCommand())
 	group("Messages", queueCommand(), addressCommand(admin.KindTopic, topicColumns), subCommand(), msgCommand(),
-		dlqCommand(), txCommand(), policyCommand(), defCommand(), migrateCommand())
+		dlqCommand(), txCommand(), policyCommand(), bridgeCommand(), defCommand(), migrateCommand())
 	group("Access", userCommand(), roleCommand(), grantCommand(), limitCommand(), tokenCommand())
 	group("Watch", statusCommand(), topCommand(), checkCommand(), eventsCommand(), connCommand(), sessionCommand(),
 		linkCommand(), consumerCommand(), traceCommand(), reportCommand())

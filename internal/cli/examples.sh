@@ -101,6 +101,21 @@ oncemq topic pause prices
 oncemq topic resume prices
 oncemq topic why prices
 oncemq topic purge prices
+	oncemq queue create outbox; oncemq queue create archive
+oncemq bridge add keep --from outbox --to archive --selector "region = 'EU'"
+	echo s3cret > link.password
+oncemq bridge add to-eu --from outbox --to amqps://localhost:15671/orders --user link --password-file link.password
+oncemq bridge set to-eu --to amqps://localhost:15671,localhost:25671/orders
+oncemq bridge ls
+oncemq bridge info to-eu
+oncemq bridge why to-eu
+oncemq bridge pause keep
+oncemq bridge resume keep
+oncemq bridge reset keep --dry-run
+oncemq bridge rm keep
+oncemq bridge rm to-eu --force
+oncemq bridge ends
+oncemq bridge release from-us@3f9a1c07b2e4 --dry-run
 oncemq sub create prices audit --user shop --selector "region = 'EU'"
 oncemq sub ls
 oncemq sub info prices till

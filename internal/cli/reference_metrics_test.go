@@ -36,11 +36,14 @@ func scrape(t *testing.T, s *metrics.State) string {
 	return w.Body.String()
 }
 
-// stateWithQuota has a user for the series of quotas.
+// stateWithQuota has a user for the series of quotas, and a bridge.
 func stateWithQuota() *state.Machine {
 	n := statetest.New(command.Level)
 	n.Apply(&command.UserPut{Rule: command.UserNew, Name: "shop"}, &command.AccessPut{
 		Subject: command.Subject{Name: "shop"}, Access: command.Access{Limits: command.Limits{Connections: 1}},
+	})
+	n.Apply(&command.QueueCreate{Name: "out"}, &command.QueueCreate{Name: "in"}, &command.BridgePut{
+		Bridge: command.Bridge{Name: "b", From: command.BridgeEnd{Address: "out"}, To: command.BridgeEnd{Address: "in"}},
 	})
 	return n.Machine
 }

@@ -68,6 +68,11 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations: {summary: "A prepared transaction is waiting for its owner. See oncemq tx ls."}
+      - alert: OncemqBridgeStopped
+        expr: max without (instance, state) (oncemq_bridge_state{state!~"running|paused|done"}) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "A bridge moves no messages. See oncemq bridge why."}
       - alert: OncemqCertificateEnds
         expr: oncemq_cert_expiry_timestamp_seconds - time() < 14 * 86400
         for: 10m

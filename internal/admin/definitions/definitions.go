@@ -1,11 +1,12 @@
-// Package definitions describes a cluster's queues, topics, policies, roles and users in one file, and computes
-// the admin API requests that make a cluster match that file. The file contains no secrets: passwords and
-// tokens are neither read nor changed.
+// Package definitions describes a cluster's queues, topics, policies, roles, users and bridges in one file, and
+// computes the admin API requests that make a cluster match that file. The file contains no secrets:
+// passwords and tokens are neither read nor changed.
 package definitions
 
 import (
 	"cmp"
 	"context"
+	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -17,11 +18,12 @@ import (
 
 // File is the content of a definitions file. Its maps are keyed by name, or by pattern for policies.
 type File struct {
-	Queues   []string                  `json:"queues,omitempty"`
-	Topics   []string                  `json:"topics,omitempty"`
-	Policies map[string]admin.Settings `json:"policies,omitempty"`
-	Roles    map[string]admin.Access   `json:"roles,omitempty"`
-	Users    map[string]admin.Access   `json:"users,omitempty"`
+	Queues   []string                    `json:"queues,omitempty"`
+	Topics   []string                    `json:"topics,omitempty"`
+	Policies map[string]admin.Settings   `json:"policies,omitempty"`
+	Roles    map[string]admin.Access     `json:"roles,omitempty"`
+	Users    map[string]admin.Access     `json:"users,omitempty"`
+	Bridges  map[string]admin.BridgeSpec `json:"bridges,omitempty"`
 
 	// Export fills these in.
 	found     map[string]admin.Queue // all addresses
@@ -30,7 +32,7 @@ type File struct {
 
 // Empty reports whether the file defines nothing.
 func (f *File) Empty() bool {
-	return len(f.Queues)+len(f.Topics)+len(f.Policies)+len(f.Roles)+len(f.Users) == 0
+	return len(f.Queues)+len(f.Topics)+len(f.Policies)+len(f.Roles)+len(f.Users)+len(f.Bridges) == 0
 }
 
 // Export reads a cluster's definitions. It omits the addresses that the broker creates by itself: temporary
@@ -75,5 +77,16 @@ func Export(ctx context.Context, api admin.Client) (*File, error) {
 			return t.Expires.IsZero() || t.Expires.After(time.Now())
 		})
 	}
-	return f, cmp.Or(err, err2, err3)
+	return f, cmp.Or(err, err2, err3, f.exportBridges(ctx, api))
+}
+
+func (f *File) exportBridges(ctx context.Context, api admin.Client) error {
+	bridges, _, err := admin.List[admin.Bridge](ctx, api, admin.Path("bridges"), "bridges", nil)
+	f.Bridges = map[string]admin.BridgeSpec{}
+	for _, b := range bridges {
+		if b.State != command.BridgeRemoving.String() {
+			f.Bridges[b.Name] = b.BridgeSpec
+		}
+	}
+	return unless(http.StatusNotFound, err) // an older node has no bridges
 }

@@ -22,7 +22,7 @@ const (
 // Change is one difference between a cluster and a file.
 type Change struct {
 	Action string `json:"action"`
-	// Kind is queue, topic, policy, role or user.
+	// Kind is queue, topic, policy, role, user or bridge.
 	Kind string `json:"kind"`
 	Name string `json:"name"`
 	Was  any    `json:"was,omitempty"`
@@ -41,6 +41,7 @@ func Diff(have, want *File, prune bool) (changes []Change, kept []Kept, err erro
 	policies, oldPolicies := compare("policy", have.Policies, want.Policies)
 	roles, oldRoles := compare("role", have.Roles, want.Roles)
 	users, oldUsers := compare("user", have.Users, want.Users)
+	bridges, oldBridges := compare("bridge", have.Bridges, want.Bridges)
 	changes, wanted := append([]Change{}, policies...), map[string]bool{}
 	for i, name := range slices.Concat(want.Queues, want.Topics) {
 		kind := admin.KindQueue
@@ -54,9 +55,10 @@ func Diff(have, want *File, prune bool) (changes []Change, kept []Kept, err erro
 				name, q.Kind, kind)
 		}
 	}
-	if changes = append(append(changes, roles...), users...); !prune {
+	if changes = append(changes, slices.Concat(roles, users, bridges)...); !prune {
 		return changes, nil, nil
 	}
+	changes = append(changes, oldBridges...)
 	creators := newCreators(want)
 	for _, name := range slices.Concat(have.Queues, have.Topics) {
 		q := have.found[name]
@@ -113,10 +115,10 @@ func compare[T any](kind string, have, want map[string]T) (put, removed []Change
 	return put, removed
 }
 
-// Apply makes the change. A new user has no password. It is not an error if the change has been made in the
-// meantime, for example by a second run with the same file.
+// Apply makes the change. A new user or bridge has no password. It is not an error if the change has been made in
+// the meantime, for example by a second run with the same file.
 func (c *Change) Apply(ctx context.Context, api admin.Client) error {
-	list, ok := map[string]string{"policy": "policies", "role": "roles", "user": "users"}[c.Kind]
+	list, ok := map[string]string{"policy": "policies", "role": "roles", "user": "users", "bridge": "bridges"}[c.Kind]
 	path := admin.Path(list, c.Name)
 	if !ok {
 		path = admin.Path("queues", c.Name) + "?kind=" + c.Kind

@@ -34,6 +34,7 @@ func Parse(text []byte) (*File, error) {
 	each(&p, p.file.Policies, p.checkPolicy)
 	each(&p, p.file.Roles, p.checkRole)
 	each(&p, p.file.Users, p.checkUser)
+	each(&p, p.file.Bridges, p.checkBridge)
 	return p.file, errors.Join(p.faults...)
 }
 
@@ -116,6 +117,13 @@ func (p *parser) checkPolicy(pattern string) {
 	values, err := admin.ParsePolicy(pattern, settings)
 	p.fault(err, "policy", "policies", pattern)
 	p.file.Policies[pattern] = admin.ShowSettings(values)
+}
+
+func (p *parser) checkBridge(name string) {
+	put, err := p.file.Bridges[name].Parse(name)
+	if p.fault(err, "bridge", "bridges", name); err == nil {
+		p.file.Bridges[name] = admin.ShowBridge(&put.Bridge)
+	}
 }
 
 func (p *parser) checkRole(name string) {

@@ -22,6 +22,7 @@ type State struct {
 	all      []state.Watched
 	chosen   []*state.Watched
 	quotas   []quota
+	bridges  []state.BridgeInfo
 }
 
 // Look copies the figures out of a state machine.
@@ -29,7 +30,7 @@ func Look(m *state.Machine) *State {
 	now := time.Now().UnixMilli()
 	return &State{
 		counters: m.Counters(), traffic: m.Traffic(), branches: m.Branches(), all: m.WatchAll(now),
-		quotas: quotasOf(m, now),
+		quotas: quotasOf(m, now), bridges: m.Bridges(now),
 	}
 }
 
@@ -85,6 +86,9 @@ func (x *State) collect(s series) {
 	s.put("tx_oldest_prepared_age_seconds", "Age of the oldest prepared transaction.", oldest)
 	for i := range x.quotas {
 		x.quotas[i].collect(s)
+	}
+	for i := range x.bridges {
+		collectBridge(s, &x.bridges[i])
 	}
 }
 

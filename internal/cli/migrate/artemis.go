@@ -37,6 +37,9 @@ func Artemis(ctx context.Context, source Source, files []string) (*Result, error
 	users.readXML(config)
 	result, err := translateBroker(r, old, names.declared, users)
 	directory.finish(result)
+	if err == nil {
+		readBridges(r, config, result.Definitions)
+	}
 	old.reportUnusedLimits()
 	reportAcceptors(r, config)
 	reportUntaken(r, config, explainArtemis)

@@ -1,9 +1,6 @@
 package migrate
 
-import (
-	"regexp"
-	"slices"
-)
+import "regexp"
 
 // hint explains the elements whose whole name matches an expression.
 type hint struct {
@@ -32,7 +29,7 @@ func reportUntaken(r *report, e *element, explain func(e *element) (Kind, string
 		switch {
 		case child.taken:
 			reportUntaken(r, child, explain)
-		case slices.Contains([]string{"diverts", "bridges"}, child.name) && len(child.children) > 0:
+		case child.name == "diverts" && len(child.children) > 0:
 			reportUntaken(r, child, explain) // name each one
 		case e.peek(child.name).taken:
 			r.note(Changed, child, "it is repeated, and the last one applies")

@@ -1,6 +1,7 @@
 package faultproxy
 
 import (
+	"cmp"
 	"net"
 	"time"
 )
@@ -110,7 +111,7 @@ func (p *Proxy) Disarm() (armed bool, toServer, toClient int) {
 
 // pump forwards one direction of c, and closes c when that direction ends.
 func (p *Proxy) pump(c *conn, d Direction, from, to net.Conn) {
-	chunks := make(chan chunk, maxQueuedChunks)
+	chunks := make(chan chunk, cmp.Or(p.Window/chunkSize, maxQueuedChunks))
 	go p.read(d, from, chunks)
 	open := true
 	for b := range chunks { // after a close, this drains the queue so that the reader ends

@@ -34,6 +34,9 @@ type Proxy struct {
 	Target string
 	// ReadBuffer, if not 0, is the size in bytes of the kernel's receive buffer for each socket.
 	ReadBuffer int
+	// Window, if not 0, is how many bytes can be on their way in each direction of a connection, in place of 256 KiB.
+	// With a Delay, it limits the throughput as a TCP window does.
+	Window int
 	// NewFilter, if not nil, creates a filter for each connection.
 	NewFilter func() Filter
 

@@ -125,6 +125,10 @@ json topic ls
 for verb in info pause why resume purge; do json topic $verb prices; done
 json sub ls
 newer=1 json sub create prices audit --user shop
+newer=1 json bridge add copy --from prices --to orders --selector never
+for verb in pause info why resume rm; do newer=1 json bridge $verb copy; done
+newer=1 json bridge ls
+newer=1 json bridge ends
 for verb in info pause purge resume; do json sub $verb prices till; done
 for noun in consumer session link conn; do json $noun ls; done
 newer=1 json link ls --local

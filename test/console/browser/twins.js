@@ -205,6 +205,14 @@ function clusterTwins() {
     arrange: prepare, view: "transactions/prepared",
     observe: async () => [await contents(), (await api(`transactions?where=xid=twin-${serial}&fields=state`))],
   };
+  const bridge = {
+    view: "bridges", observe: async () => (await api("bridges/twin")).state.slice(0, 4),
+    arrange: async () => {
+      await call("DELETE", "bridges/twin?force=true");
+      await withQueues()();
+      await call("PUT", "bridges/twin", { from: "twin.q", to: "twin.to" });
+    },
+  };
   let connection = "";
   const connect = async () => {
     await withQueues("fill")();
@@ -215,6 +223,9 @@ function clusterTwins() {
     { ...tx, name: "roll back", button: ["Roll back", "twin-"], result: /rolled-back/ },
     { ...tx, name: "forget", arrange: () => prepare().then(() => decide("rollback")), view: "transactions/heuristic",
       button: ["Forget", "twin-"] },
+    { ...bridge, name: "pause a bridge", button: ["Pause"], result: /paus/ },
+    { ...bridge, name: "remove a bridge", button: ["Remove"], result: /false/,
+      observe: async () => (await api("bridges?where=state!=removing")).total > 0 },
     { name: "close a connection", arrange: connect, view: "connections?search=twin", button: ["Close"],
       observe: async () => (await api(`connections?where=id=${connection}`)).total },
     { name: "move the leadership", arrange: () => call("POST", "cluster/transfer", { to: 2 }), view: "cluster",

@@ -3,6 +3,7 @@
 import { h } from "../lib/dom.js";
 import { lacks } from "../lib/session.js";
 import { empty, heading } from "../ui/parts.js";
+import { bridgesPage } from "./bridges.js";
 import { clusterPage } from "./cluster.js";
 import { connectionsPage } from "./connections.js";
 import { deadLettersPage } from "./dead-letters.js";
@@ -38,6 +39,7 @@ export const sections = [
   { path: "send", title: "Send", icon: "send", page: sendPage },
   { path: "dead-letters", title: "Dead letters", icon: "dead", page: deadLettersPage },
   { path: "transactions", title: "Transactions", icon: "transactions", page: transactionsPage, cluster: true },
+  { path: "bridges", title: "Bridges", icon: "bridges", page: bridgesPage, cluster: true },
   { path: "connections", title: "Connections", icon: "connections", page: connectionsPage, cluster: true },
   { path: "policies", title: "Policies", icon: "policies", page: policiesPage, group: "Administration" },
   { path: "users", title: "Users", icon: "users", page: usersPage, cluster: true },

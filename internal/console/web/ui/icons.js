@@ -11,6 +11,7 @@ const paths = {
   send: "M17.5 2.5l-15 6l6.5 2.5l2.5 6.5zM9 11l8.5-8.5",
   dead: "M3 4.5h14v11H3zM8 8l4 4M12 8l-4 4",
   transactions: "M3 6.5h13M13 3.5l3 3l-3 3M17 13.5H4M7 10.5l-3 3l3 3",
+  bridges: "M2 7h16M2.5 7v8.5h3a4.5 4.5 0 0 1 9 0h3V7",
   connections: "M7 2.5v4M13 2.5v4M4.5 6.5h11v2a5.5 5.5 0 0 1-11 0zM10 14v3.5",
   users: "M10 3a3.2 3.2 0 1 0 0 6.4a3.2 3.2 0 0 0 0-6.4M3.5 17c.5-6 12.5-6 13 0",
   policies: "M3 6h7M14 6h3M3 14h3M10 14h7M10 4h4v4h-4zM6 12h4v4H6z",

@@ -1,0 +1,176 @@
+package admin
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/security/auth"
+)
+
+// Bridge is an item of GET /api/v1/bridges.
+type Bridge struct {
+	Name string `json:"name"`
+	BridgeSpec
+	// Password reports whether the bridge has a password, which is never shown.
+	Password bool `json:"password"`
+	// State is connecting, running, blocked, pausing, paused, done, halted or removing. Why explains it.
+	State string `json:"state"`
+	Why   string `json:"why"`
+	// Node is the node that runs the bridge, or that ran it last.
+	Node uint64 `json:"node"`
+	// Error is the latest error, which may be over.
+	Error   string    `json:"error,omitempty"`
+	ErrorAt time.Time `json:"error_at,omitzero"`
+	// Moved counts the messages that have crossed since the bridge was created or reset.
+	Moved uint64 `json:"moved"`
+	// Waiting counts the messages at the source, and Oldest is the age of the oldest. Both are absent if the source is
+	// on another broker.
+	Waiting *uint64 `json:"waiting,omitempty"`
+	Oldest  *uint64 `json:"oldest_s,omitempty"`
+}
+
+// NewBridge is the body of PUT /api/v1/bridges/NAME.
+type NewBridge struct {
+	BridgeSpec
+	// Password is that of User. If it is absent, a bridge keeps its password unless the user changes.
+	Password string `json:"password,omitempty"`
+}
+
+// BridgeEnd is an item of GET /api/v1/bridge-ends: a source or target that another cluster's bridge has here.
+type BridgeEnd struct {
+	// Name is the bridge's name, "@" and the start of its cluster's ID.
+	Name string `json:"name"`
+	User string `json:"user"`
+	// Side is source or target.
+	Side      string `json:"side"`
+	Connected bool   `json:"connected"`
+	Moved     uint64 `json:"moved"`
+	// Held counts the messages that are in flight. Only the bridge can tell which of them have crossed.
+	Held uint64 `json:"held"`
+}
+
+func bridgeOperations() []operation {
+	return []operation{
+		op("GET /api/v1/bridges", "List bridges", viewer, (*api).listBridges, nil, listOf{"bridges", Bridge{}}, ""),
+		op("GET /api/v1/bridges/{name}", "Read a bridge", viewer, (*api).readBridge, nil, Bridge{}, ""),
+		op("PUT /api/v1/bridges/{name}", "Create a bridge or change how it connects; with If-None-Match: *, only create it",
+			manager, (*api).putBridge, NewBridge{}, Done{}, ""),
+		op("DELETE /api/v1/bridges/{name}", "Remove a bridge once its ends agree on the messages in flight",
+			manager, changeBridge(command.BridgeRemove), nil, Done{}, "force"),
+		op("PUT /api/v1/bridges/{name}/pause", "Pause a bridge", manager, changeBridge(command.BridgePause), nil, Done{}, ""),
+		op("DELETE /api/v1/bridges/{name}/pause", "Resume a bridge that is paused or done",
+			manager, changeBridge(command.BridgeResume), nil, Done{}, ""),
+		op("POST /api/v1/bridges/{name}/reset", "Let a halted bridge go on; messages may be missing or cross again",
+			manager, changeBridge(command.BridgeReset), nil, Done{}, ""),
+		op("GET /api/v1/bridge-ends", "List the sources and targets that other clusters' bridges have here",
+			viewer, (*api).listBridgeEnds, nil, listOf{"bridge-ends", BridgeEnd{}}, ""),
+		op("DELETE /api/v1/bridge-ends/{name}", "Forget another cluster's bridge, and return the messages that it holds",
+			manager, changeBridge(command.BridgeRelease), nil, Done{}, ""),
+	}
+}
+
+// explainBridge says what each state means, and what to do about it. %s is the bridge's name.
+var explainBridge = map[command.BridgeState]string{
+	command.BridgeConnecting: "It is not connected to both ends, and keeps trying. Messages wait at the source.",
+	command.BridgeRunning:    "It moves messages as they arrive.",
+	command.BridgeBlocked: "Its target is missing, is full or refuses the bridge's user. Messages wait at the source, " +
+		"and it goes on by itself.",
+	command.BridgePausing: "It will be paused once it has reached both ends, to learn which messages have crossed.",
+	command.BridgeRemoving: "It will be removed once it has reached both ends, to learn which messages have crossed. " +
+		`"oncemq bridge rm %s --force" does not wait, but may leave copies of them at the source.`,
+	command.BridgePaused: `It is paused. "oncemq bridge resume %s" starts it again.`,
+	command.BridgeDone:   `Its source was empty. Remove it, or start it again with "oncemq bridge resume %s".`,
+	command.BridgeHalted: "Its ends no longer agree on which messages have crossed. Check what the restored side has " +
+		`lost, then run "oncemq bridge reset %s".`,
+}
+
+func bridgesOf(m *state.Machine) (all []Bridge) {
+	for _, x := range m.Bridges(time.Now().UnixMilli()) {
+		b := Bridge{
+			Name: x.Name, BridgeSpec: ShowBridge(&x.Bridge), Password: x.Password != "", State: x.State.String(),
+			Why: strings.ReplaceAll(explainBridge[x.State], "%s", x.Name), Node: uint64(x.Node), Error: x.Error,
+			ErrorAt: timeOf(x.ErrorAt), Moved: x.Moved,
+		}
+		if x.From.Local() {
+			b.Waiting, b.Oldest = &x.Waiting, &x.Oldest
+		}
+		all = append(all, b)
+	}
+	return all
+}
+
+func (a *api) listBridges(w http.ResponseWriter, r *http.Request) {
+	if all, ok := read(a, w, r, bridgesOf); ok {
+		writePage(w, r, "bridges", "", all)
+	}
+}
+
+func (a *api) readBridge(w http.ResponseWriter, r *http.Request) {
+	name := r.PathValue("name")
+	notFound := fmt.Errorf("there is no bridge %.300q; see oncemq bridge ls", name)
+	if b, ok := find(a, w, r, notFound, func(m *state.Machine) (Bridge, bool) {
+		all := bridgesOf(m)
+		if at := slices.IndexFunc(all, func(b Bridge) bool { return b.Name == name }); at >= 0 {
+			return all[at], true
+		}
+		return Bridge{}, false
+	}); ok {
+		writeTagged(w, r, b)
+	}
+}
+
+func (a *api) putBridge(w http.ResponseWriter, r *http.Request) {
+	var want NewBridge
+	err := bodyOf(r, &want)
+	put, invalid := want.Parse(r.PathValue("name"))
+	if err = cmp.Or(err, invalid); err == nil && want.Password != "" &&
+		(want.User == "" || len(want.Password) > auth.MaxPassword || strings.ContainsRune(want.Password, 0)) {
+		err = fmt.Errorf("a password needs a user, and has up to %d bytes of text", auth.MaxPassword)
+	}
+	if err != nil {
+		writeError(w, http.StatusBadRequest, err)
+		return
+	}
+	put.Bridge.Password, put.OnlyNew = command.Secret(want.Password), conditional(r)
+	e, err := a.Node.Request(r.Context(), put)
+	if e.Refusal != nil && e.Refusal.Condition == command.CondPrecondition && put.OnlyNew {
+		writeError(w, http.StatusPreconditionFailed, errors.New(e.Refusal.Description))
+	} else if succeeded(w, e, err, adviseCheck) {
+		writeJSON(w, putStatus(e.Existed), Done{Name: put.Bridge.Name, Existed: e.Existed})
+	}
+}
+
+func changeBridge(action command.BridgeAction) func(*api, http.ResponseWriter, *http.Request) {
+	return func(a *api, w http.ResponseWriter, r *http.Request) {
+		c := &command.BridgeChange{Name: r.PathValue("name"), Action: action}
+		if action == command.BridgeRemove && r.URL.Query().Get("force") == "true" {
+			c.Action = command.BridgeDelete
+		}
+		if _, ok := a.change(w, r, c); ok {
+			writeJSON(w, http.StatusOK, Done{Name: c.Name, Existed: true})
+		}
+	}
+}
+
+func (a *api) listBridgeEnds(w http.ResponseWriter, r *http.Request) {
+	claims, ok := read(a, w, r, (*state.Machine).BridgeClaims)
+	if !ok {
+		return
+	}
+	var all []BridgeEnd
+	for _, k := range claims {
+		side := map[bool]string{true: "source", false: "target"}[k.Source]
+		all = append(all, BridgeEnd{k.Name, k.Principal, side, k.Connected, k.Moved, k.Held})
+	}
+	slices.SortFunc(all, func(x, y BridgeEnd) int {
+		return cmp.Or(cmp.Compare(x.Name, y.Name), cmp.Compare(x.User, y.User), cmp.Compare(x.Side, y.Side))
+	})
+	writePage(w, r, "bridge-ends", "", all)
+}

@@ -1,0 +1,143 @@
+package admin
+
+import (
+	"cmp"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/message/selector"
+)
+
+// BridgeSpec is the configuration of a bridge, without its password.
+type BridgeSpec struct {
+	// From and To are each the name of a queue or topic of this cluster, or amqp[s]://HOST[:PORT][,HOST...]/ADDRESS. A
+	// topic of another broker is written topic://NAME.
+	From string `json:"from"`
+	To   string `json:"to"`
+	// Selector is a JMS selector. Other messages stay at the source.
+	Selector string `json:"selector,omitempty"`
+	// User logs in to the other broker. CA holds the PEM certificates that sign that broker's; without it, the
+	// system's are used.
+	User string `json:"user,omitempty"`
+	CA   string `json:"ca,omitempty"`
+	// AllowCleartext permits sending the password to another machine without TLS.
+	AllowCleartext bool `json:"allow_cleartext,omitempty"`
+	// UntilEmpty ends the bridge once its source has had no message for 5 s.
+	UntilEmpty bool `json:"until_empty,omitempty"`
+}
+
+// The limits of a bridge's configuration.
+const (
+	maxBridgeHosts = 16
+	maxBridgeCA    = 64 << 10
+)
+
+var (
+	bridgeName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,99}$`)
+	anyScheme  = regexp.MustCompile(`^([A-Za-z][A-Za-z0-9+]*)://`)
+)
+
+// Parse checks everything that needs no cluster, and returns the command that stores the bridge.
+func (s BridgeSpec) Parse(name string) (*command.BridgePut, error) {
+	put := &command.BridgePut{Bridge: command.Bridge{
+		Name: name, Selector: s.Selector, User: s.User, CA: s.CA, AllowCleartext: s.AllowCleartext, UntilEmpty: s.UntilEmpty,
+	}}
+	b := &put.Bridge
+	if err := cmp.Or(parseEnd("from", s.From, &b.From), parseEnd("to", s.To, &b.To)); err != nil {
+		return nil, err
+	}
+	switch local := b.From.Local() && b.To.Local(); {
+	case !bridgeName.MatchString(name):
+		return nil, errors.New("a bridge's name has 1 to 100 letters, digits, dots, hyphens and underscores")
+	case !b.From.Local() && !b.To.Local():
+		return nil, errors.New("from or to must be in this cluster: use two bridges, with a queue between them")
+	case local && b.From.Address == b.To.Address:
+		return nil, errors.New("from and to are the same address")
+	case local && (s.User != "" || s.AllowCleartext):
+		return nil, errors.New("both ends are in this cluster, so the bridge needs no login")
+	case len(s.User) > command.MaxName || strings.ContainsRune(s.User, 0):
+		return nil, fmt.Errorf("user: want up to %d bytes of text", command.MaxName)
+	case s.CA != "" && !b.From.TLS && !b.To.TLS:
+		return nil, errors.New("a CA is for TLS: use amqps://")
+	case strings.Contains(s.CA, "PRIVATE KEY"):
+		return nil, errors.New("the CA contains a private key: give only certificates")
+	case s.CA != "" && (len(s.CA) > maxBridgeCA || !x509.NewCertPool().AppendCertsFromPEM([]byte(s.CA))):
+		return nil, errors.New("the CA must be up to 64 KiB of certificates in PEM format")
+	}
+	if s.Selector != "" {
+		parsed, err := selector.Parse(s.Selector)
+		if err != nil {
+			return nil, fmt.Errorf("selector: %w", err)
+		}
+		put.Filter = parsed.AppendTo(nil)
+	}
+	return put, nil
+}
+
+// parseEnd reads from or to. Its errors quote no part of a URL, which may contain a password.
+func parseEnd(field, text string, e *command.BridgeEnd) error {
+	if m := anyScheme.FindStringSubmatch(text); m != nil && m[1] != "queue" && m[1] != "topic" {
+		port, known := map[string]string{"amqp": "5672", "amqps": "5671"}[strings.ToLower(m[1])]
+		hosts, address, _ := strings.Cut(text[len(m[0]):], "/")
+		switch {
+		case !known:
+			return fmt.Errorf("%s: a URL must begin with amqp:// or amqps://", field)
+		case strings.Contains(hosts, "@"):
+			return fmt.Errorf("%s: the URL must not contain credentials: give the user and the password separately", field)
+		}
+		for host := range strings.SplitSeq(hosts, ",") {
+			u, err := url.Parse("//" + host)
+			if err != nil || u.Host != host || u.Hostname() == "" || !validPort(cmp.Or(u.Port(), port)) ||
+				strings.Contains(u.Hostname(), ":") && host[0] != '[' || len(e.Hosts) == maxBridgeHosts || address == "" {
+				return fmt.Errorf("%s: want %s://HOST[:PORT]/ADDRESS, with up to %d hosts separated by commas",
+					field, m[1], maxBridgeHosts)
+			}
+			e.Hosts = append(e.Hosts, net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), port)))
+		}
+		e.TLS, text = port == "5671", address
+	}
+	// Another broker may really have a queue named jms.queue.NAME.
+	name, routing := command.CutPrefix(text)
+	if !e.Local() && !anyScheme.MatchString(text) {
+		name, routing = text, command.AnyRouting
+	}
+	e.Address, e.Topic = name, routing == command.Multicast
+	if err := CheckName(name); err != nil {
+		return fmt.Errorf("%s: %w", field, err)
+	}
+	if e.Local() && command.IsWildcard(name) {
+		return fmt.Errorf("%s: want one queue or topic, not a pattern", field)
+	}
+	return nil
+}
+
+func validPort(text string) bool {
+	n, err := strconv.ParseUint(text, 10, 16)
+	return err == nil && n > 0
+}
+
+// ShowBridge returns a bridge's configuration in its normal form.
+func ShowBridge(b *command.Bridge) BridgeSpec {
+	return BridgeSpec{showEnd(&b.From), showEnd(&b.To), b.Selector, b.User, b.CA, b.AllowCleartext, b.UntilEmpty}
+}
+
+func showEnd(e *command.BridgeEnd) string {
+	if e.Local() {
+		return e.Address
+	}
+	scheme, prefix := "amqp://", ""
+	if e.TLS {
+		scheme = "amqps://"
+	}
+	if e.Topic {
+		prefix = "topic://"
+	}
+	return scheme + strings.Join(e.Hosts, ",") + "/" + prefix + e.Address
+}

@@ -1,0 +1,185 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/input"
+)
+
+const bridgeColumns = "name state from to waiting oldest_s moved error | node error_at selector user password " +
+	"allow_cleartext until_empty"
+
+func bridgeCommand() *cobra.Command {
+	remove := destructive(remote("rm NAME", `Remove a bridge
+It first asks both ends which messages in flight have crossed. A topic's subscription is deleted
+with the messages that wait in it.`, removeBridge))
+	remove.Flags().Bool("force", false, "do not wait for the other broker; messages in flight may stay at both ends")
+	ends := lister("bridge-ends", "List the sources and targets that other clusters' bridges have here",
+		"name user side connected moved held")
+	ends.Use = "ends [REGEXP]"
+	return noun("bridge", `Move messages to or from another cluster or broker
+Between OncemQ clusters, a bridge moves each message exactly once and in order.`,
+		addBridgeCommand(), setBridgeCommand(), lister("bridges", "List the bridges", bridgeColumns),
+		inspector("NAME", "bridge", "bridges", "name", bridgeColumns),
+		remote("why NAME", "Explain what a bridge is doing, and what holds it up", explainBridge),
+		remote("pause NAME", "Stop a bridge; messages wait at its source", func(c *call) error {
+			return c.changeBridge(http.MethodPut, "/pause", "pausing", "paused")
+		}),
+		remote("resume NAME", "Start a bridge that is paused or done", func(c *call) error {
+			return c.changeBridge(http.MethodDelete, "/pause", "", "resumed")
+		}),
+		destructive(remote("reset NAME", `Let a bridge go on after a restore or forced recovery has halted it
+A restored source sends messages again that have crossed since its backup. A restored target lacks
+the messages that crossed since its backup, and the bridge cannot send them again.`, func(c *call) error {
+			if err := c.confirm("Messages may be missing at the target, or arrive twice. Reset %s?", c.args[0]); err != nil {
+				return err
+			}
+			return c.changeBridge(http.MethodPost, "/reset", "", "reset")
+		})), remove, ends,
+		destructive(remote("release END", `Forget a bridge of a cluster that is gone for good
+END is a name from "oncemq bridge ends". The messages that it holds return to their queue, although
+some may have crossed. If the bridge comes back, it halts.`, func(c *call) error {
+			if err := c.confirm("Forget what bridge %s has moved?", c.args[0]); err != nil {
+				return err
+			}
+			return c.change(http.MethodDelete, admin.Path("bridge-ends", c.args[0]), "bridge "+c.args[0], "released")
+		})))
+}
+
+func addBridgeCommand() *cobra.Command {
+	c := remote("add NAME", `Create a bridge
+An end is a queue or topic of this cluster, or amqp[s]://HOST[:PORT][,HOST...]/ADDRESS. Write a
+topic of another broker as topic://NAME in place of ADDRESS. At least one end must be in this
+cluster. The command needs feature level 4.`, func(c *call) error {
+		if c.text("from") == "" || c.text("to") == "" || c.text("user") != "" && c.text("password-file") == "" {
+			return fmt.Errorf("%w: want --from and --to, and --password-file with --user", config.ErrUsage)
+		}
+		return c.putBridge(c.api.OnlyNew(), admin.BridgeSpec{Selector: c.text("selector")}, "created")
+	})
+	c.Flags().StringP("selector", "s", "", "move only messages that match this JMS `SELECTOR`")
+	return withBridgeFlags(c)
+}
+
+func setBridgeCommand() *cobra.Command {
+	return withBridgeFlags(remote("set NAME", `Change a bridge's hosts or login
+Whatever you do not give stays as it is. The addresses and the selector cannot change.`, func(c *call) error {
+		var b admin.Bridge
+		if err := c.get(admin.Path("bridges", c.args[0]), &b); err != nil {
+			return err
+		}
+		return c.putBridge(c.api, b.BridgeSpec, "changed")
+	}))
+}
+
+func withBridgeFlags(c *cobra.Command) *cobra.Command {
+	c.Flags().String("from", "", "the source: an `ADDRESS` here, or a URL")
+	c.Flags().String("to", "", "the target: an `ADDRESS` here, or a URL")
+	c.Flags().String("user", "", "`NAME` of the user on the other broker")
+	c.Flags().String("password-file", "", "`FILE` whose first line is that user's password; - is standard input")
+	c.Flags().String("remote-ca", "", "`FILE` with the CA certificates of the other broker (default: the system's)")
+	c.Flags().Bool("allow-cleartext", false, "send the password without TLS if the other broker has no SCRAM")
+	c.Flags().Bool("until-empty", false, "end the bridge once its source has had no message for 5 s")
+	return c
+}
+
+// putBridge stores spec, with the changes that the flags make.
+func (c *call) putBridge(api admin.Client, spec admin.BridgeSpec, done string) (err error) {
+	want := admin.NewBridge{BridgeSpec: spec}
+	for flag, field := range map[string]*string{"from": &want.From, "to": &want.To, "user": &want.User} {
+		if c.Flags().Changed(flag) {
+			*field = c.text(flag)
+		}
+	}
+	for flag, field := range map[string]*bool{"allow-cleartext": &want.AllowCleartext, "until-empty": &want.UntilEmpty} {
+		if c.Flags().Changed(flag) {
+			*field = c.is(flag)
+		}
+	}
+	if file := c.text("remote-ca"); file != "" {
+		want.CA, err = readSecret(c.Command, file, func(r io.Reader) (string, error) {
+			text, err := input.Read(r, input.MaxDefinitions)
+			return string(text), err
+		})
+	} else if c.Flags().Changed("remote-ca") {
+		want.CA = ""
+	}
+	if file := c.text("password-file"); file != "" && err == nil {
+		want.Password, err = readSecret(c.Command, file, input.Password)
+	}
+	if err != nil {
+		return err
+	}
+	if _, err := want.Parse(c.args[0]); err != nil {
+		return fmt.Errorf("%w: %w", config.ErrUsage, err)
+	}
+	var answer admin.Done
+	if err := api.Call(c.Context(), http.MethodPut, admin.Path("bridges", c.args[0]), want, &answer); err != nil {
+		return err
+	}
+	return c.printResult(answer, `bridge %s was %s; "oncemq bridge why %[1]s" shows whether it works`, c.args[0], done)
+}
+
+func explainBridge(c *call) error {
+	var b admin.Bridge
+	if err := c.get(admin.Path("bridges", c.args[0]), &b); err != nil {
+		return err
+	}
+	return show(c.Command, b, func(out io.Writer) error {
+		fmt.Fprintf(out, "bridge %s is %s: %s -> %s\n%s\n", b.Name, b.State, b.From, b.To, b.Why)
+		if fmt.Fprintf(out, "moved: %s\n", counted(b.Moved, "message")); b.Waiting != nil && b.Oldest != nil {
+			fmt.Fprintf(out, "waiting: %s, the oldest for %v\n", counted(*b.Waiting, "message"),
+				time.Duration(*b.Oldest)*time.Second)
+		}
+		if b.Error != "" && !b.ErrorAt.IsZero() {
+			b.Error += " (" + b.ErrorAt.Local().Format(time.DateTime) + ")"
+		}
+		if b.Error != "" {
+			fmt.Fprintf(out, "last error: %s\n", quoteIfUnsafe(b.Error))
+		}
+		return nil
+	})
+}
+
+func removeBridge(c *call) error {
+	var b admin.Bridge
+	if err := c.get(admin.Path("bridges", c.args[0]), &b); err != nil {
+		return err
+	}
+	if err := c.confirm("Remove bridge %s from %s to %s?", b.Name, b.From, b.To); err != nil {
+		return err
+	}
+	return c.changeBridge(http.MethodDelete, "?force="+c.text("force"), "removing", "removed")
+}
+
+// settleTime is how long a command waits for a bridge to reach both of its ends.
+const settleTime = 15 * time.Second
+
+// changeBridge sends a request, and waits while the bridge is in the state meanwhile.
+func (c *call) changeBridge(method, suffix, meanwhile, done string) error {
+	name, path := c.args[0], admin.Path("bridges", c.args[0])
+	if meanwhile == "" || c.is("dry-run") {
+		return c.change(method, path+suffix, "bridge "+name, done)
+	}
+	var answer admin.Done
+	if err := c.do(method, path+suffix, nil, &answer); err != nil {
+		return err
+	}
+	for until := time.Now().Add(settleTime); ; {
+		var b admin.Bridge
+		switch err := c.get(path, &b); {
+		case err != nil && admin.StatusOf(err) != http.StatusNotFound:
+			return err
+		case b.State != meanwhile && b.State != "halted":
+			return c.printResult(answer, "bridge %s was %s", name, done)
+		case b.State != meanwhile || time.Now().After(until) || !sleep(c.Context(), 50*time.Millisecond):
+			return fmt.Errorf("bridge %s is %s. %s Last error: %s", name, b.State, b.Why, b.Error)
+		}
+	}
+}

@@ -1,0 +1,100 @@
+package migrate
+
+import (
+	"cmp"
+	"net"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/definitions"
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
+
+// notInBridgeName matches the characters that the name of a bridge cannot have.
+var notInBridgeName = regexp.MustCompile(`^[^A-Za-z0-9]+|[^A-Za-z0-9._-]+`)
+
+// readBridges translates the core bridges that read a declared queue.
+func readBridges(r *report, config *element, file *definitions.File) {
+	for _, e := range config.all("bridges", "bridge") {
+		name := strings.TrimPrefix(notInBridgeName.ReplaceAllString(r.text(e.take("name")), "-"), "-")
+		spec, why := readBridge(r, config, e)
+		put, err := spec.Parse(name)
+		switch _, repeated := file.Bridges[name]; {
+		case why != "":
+		case err != nil:
+			why = err.Error()
+		case !slices.Contains(file.Queues, spec.From):
+			why = "it does not read an anycast queue of the same name as its address; add it with oncemq bridge add"
+		case repeated:
+			why = "another bridge has the same name"
+		}
+		if why != "" {
+			e.takeTree()
+			r.note(Unsupported, e, "%s", why)
+			continue
+		}
+		if file.Bridges == nil {
+			file.Bridges = map[string]admin.BridgeSpec{}
+		}
+		file.Bridges[name] = admin.ShowBridge(&put.Bridge)
+		r.note(Changed, e, "it speaks AMQP 1.0, which the other broker's port must accept")
+		if password := e.take("password"); spec.User != "" {
+			r.note(Manual, cmp.Or(password, e), "run: oncemq bridge set %s --password-file FILE", name)
+		}
+		for _, child := range e.children {
+			if !child.taken {
+				child.takeTree()
+				r.note(Unneeded, child, "a bridge always reconnects, and sets its window and duplicate IDs by itself")
+			}
+		}
+	}
+}
+
+// readBridge returns a bridge's configuration, or why it has no equivalent.
+func readBridge(r *report, config, e *element) (spec admin.BridgeSpec, why string) {
+	spec.From, _ = command.CutPrefix(r.text(e.take("queue-name")))
+	spec.Selector, spec.User = r.text(e.take("filter").take("string")), r.text(e.take("user"))
+	address := cmp.Or(r.text(e.take("forwarding-address")), r.text(e.peek("queue-name")))
+	if strings.EqualFold(r.text(e.take("routing-type")), "MULTICAST") {
+		address = "topic://" + address
+	}
+	scheme := "amqp://"
+	var hosts []string
+	for _, ref := range e.all("static-connectors", "connector-ref") {
+		u := connectorURL(r, config, r.text(ref))
+		if u == nil {
+			return spec, "its connector is missing, or is not of the form tcp://HOST:PORT"
+		}
+		hosts = append(hosts, net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "61616")))
+		if acceptorTLS.MatchString(u.String()) {
+			scheme = "amqps://"
+		}
+	}
+	spec.To = scheme + strings.Join(hosts, ",") + "/" + address
+	switch {
+	case e.peek("transformer") != nil || e.peek("transformer-class-name") != nil:
+		why = "a bridge does not change messages, and Java classes cannot be plugged in"
+	case len(hosts) == 0:
+		why = "a bridge needs static connectors; add it with oncemq bridge add"
+	}
+	return spec, why
+}
+
+// connectorURL returns the URL of the connector with a name, or nil.
+func connectorURL(r *report, config *element, name string) *url.URL {
+	if list := config.peek("connectors"); list != nil {
+		for _, connector := range list.children {
+			if connector.label() != name {
+				continue
+			}
+			text, err := r.substitute(connector, nil)
+			if u, bad := url.Parse(strings.TrimSpace(text)); err == nil && bad == nil && u.Scheme == "tcp" {
+				return u
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,48 @@
+package migrate
+
+import (
+	"maps"
+	"strings"
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/testkit"
+)
+
+func TestCoreBridgesAreTranslatedWithoutTheirPasswords(t *testing.T) {
+	const static = `<static-connectors><connector-ref>eu1</connector-ref><connector-ref>eu2</connector-ref>
+		</static-connectors>`
+	r, err := translate(core(queues("orders") + `
+		<connectors>
+			<connector name="eu1">tcp://eu1:61617?sslEnabled=true;trustStorePassword=canary</connector>
+			<connector name="eu2">tcp://eu2:61617?sslEnabled=true</connector>
+		</connectors>
+		<bridges>
+			<bridge name="to eu"><queue-name>orders</queue-name><forwarding-address>in</forwarding-address>
+				<filter string="region = 'EU'"/><retry-interval>5</retry-interval>
+				<user>link</user><password>canary</password>` + static + `</bridge>
+			<bridge name="java"><queue-name>orders</queue-name><password>canary</password>
+				<transformer-class-name>x.Y</transformer-class-name>` + static + `</bridge>
+			<bridge name="udp"><queue-name>orders</queue-name><discovery-group-ref discovery-group-name="g"/></bridge>
+			<bridge name="typo"><queue-name>ordres</queue-name>` + static + `</bridge>
+		</bridges>`))
+	testkit.Must(t, err)
+	want := map[string]admin.BridgeSpec{
+		"to-eu": {From: "orders", To: "amqps://eu1:61617,eu2:61617/in", Selector: "region = 'EU'", User: "link"},
+	}
+	if !maps.Equal(r.Definitions.Bridges, want) {
+		t.Errorf("the bridges are %+v", r.Definitions.Bridges)
+	}
+	notes := notesOf(r)
+	for _, text := range []string{
+		"oncemq bridge set to-eu --password-file", "retry-interval", "Java classes", "needs static connectors",
+		"does not read an anycast queue",
+	} {
+		if !strings.Contains(notes, text) {
+			t.Errorf("the notes lack %q:\n%s", text, notes)
+		}
+	}
+	if strings.Contains(notes+valid(t, r), "canary") {
+		t.Error("a password is shown")
+	}
+}
