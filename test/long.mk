@@ -2,7 +2,7 @@
 # The top-level Makefile includes this file.
 LONG_PARTS := long-sim-1 long-sim-2 long-sim-3 long-sim-4 long-model long-mutants long-storage long-failover \
 	long-clients long-workers long-database long-examples long-faults long-disk-faults long-soak long-differential-artemis \
-	long-differential-openmq long-fuzz long-platforms long-bench-peers long-bench-own
+	long-differential-openmq long-bridges long-fuzz long-platforms long-bench-peers long-bench-own
 
 LONG_TEST := cd test && ONCEMQ_SETUP=1 ONCEMQ_LONG=1 $(GO) test -count=1 -p 1 -parallel 1 -timeout 0
 # These patterns each split one package's tests into two parts.
@@ -50,6 +50,13 @@ long-soak: setup-tools test-soak test-power-loss ## Long checks: test-soak and t
 # 5,000 programs take about 50 minutes for each broker.
 long-differential-%: ## Long checks: test-differential against artemis or openmq
 	$(MAKE) test-differential BROKER=$* SEED=$(SEED)
+
+$(CACHE)/brokers/ready: test/bridge/install.sh | build-jms
+	sh test/bridge/install.sh $(@D)
+
+long-bridges: setup-tests $(CACHE)/brokers/ready ## Long checks: bridges in the simulator, under kills, with other brokers, and their speed
+	$(GO) test ./internal/sim -run TestBridgeMoves -count=1 -timeout 0 -bridge.seeds 3000 -bridge.seed $(SEED)
+	$(LONG_TEST) -v -bench . -benchtime 1x ./bridge
 
 long-fuzz: fuzz ## Long checks: fuzz
 

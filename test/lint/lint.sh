@@ -107,7 +107,7 @@ lint_clients() {
     client=${client% }
     classpath="$(test/clients/run.sh "$client" --classpath):$cache/clients/joram/*"
     read -ra files <<<"${groups[$dir]}"
-    if [ "$dir" = hornetq ]; then files=(test/clients/target/"$client"/src/*.java); fi # rewritten for javax.jms
+    if [[ $dir =~ ^(hornetq|hqbridge)$ ]]; then files=(test/clients/target/"$client"/src/*.java); fi # rewritten for javax.jms
     lint_java "$classpath" "${files[@]}"
   done
 }
