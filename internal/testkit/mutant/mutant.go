@@ -11,7 +11,7 @@ package mutant
 type Mutant string
 
 // finders is a set of the test suites that must find a mutant.
-type finders uint8
+type finders uint16
 
 const (
 	bySim        finders = 1 << iota // the simulator's random seeds
