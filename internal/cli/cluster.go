@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/config"
 )
 
@@ -129,7 +130,8 @@ func clusterStatus(c *call) error {
 				"after which you cannot downgrade\n", cl.Supported)
 		}
 		columns := memberColumns
-		if slices.ContainsFunc(cl.Members, func(m admin.Member) bool { return m.Site != cl.Site }) {
+		elsewhere := func(m admin.Member) bool { return m.Site != "" && m.Site != command.MainSite }
+		if slices.ContainsFunc(cl.Members, elsewhere) {
 			columns = siteColumns
 			_, _ = fmt.Fprintf(out, "the active site is %s\n", cl.Site)
 		}

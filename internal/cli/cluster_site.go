@@ -14,7 +14,7 @@ import (
 	"github.com/oncemq/oncemq/internal/config"
 )
 
-// siteColumns replaces memberColumns for a cluster with two sites.
+// siteColumns replaces memberColumns for a cluster with members outside the main site.
 const siteColumns = "node name site role state lag connections peer clients memory disk | level added version"
 
 func switchoverCommand() *cobra.Command {

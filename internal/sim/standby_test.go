@@ -37,7 +37,9 @@ func TestStandbyFindsMutants(t *testing.T) {
 	}
 	defer mutant.Set("")
 	for _, m := range mutant.Standby() {
-		mutant.Set(m)
+		if !mutant.Set(m) {
+			t.Fatalf("there is no mutant %q", m)
+		}
 		var found []string
 		seed := uint64(0)
 		for ; found == nil && seed < 40; seed++ {

@@ -49,6 +49,7 @@ func TestListedStandbyIsPromotedAndTheOldSiteJoinsIt(t *testing.T) {
 	says kept oncemq queue ls -c 2.yaml
 	kill -STOP ${pid[1]}
 	oncemq cluster promote -c 2.yaml --yes
+	says 'active site is dr' oncemq cluster status -c 2.yaml
 	kill -CONT ${pid[1]}; wait ${pid[1]} && exit 1; grep 'is fenced' 1.log
 	kill -9 ${pid[2]}; wait ${pid[2]} || true
 	says 'is fenced.*exit 1' oncemq serve -c 1.yaml

@@ -121,7 +121,10 @@ func checkStandby(ctx context.Context, from admin.Source, _ admin.Check) (admin.
 		}
 	}
 	measured := values{"standbys": float64(standbys), "lag_seconds": worst.Seconds, "lag_bytes": float64(worst.Bytes)}
-	return finding(current < max(standbys, 1), measured,
+	if standbys == 0 {
+		return finding(true, measured, `the cluster has no standby; "oncemq cluster token --site" admits one`), err
+	}
+	return finding(current < standbys, measured,
 		"%d of %d standbys are up and current; the largest lag is %.1fs, %d bytes",
 		current, standbys, worst.Seconds, worst.Bytes), err
 }

@@ -148,6 +148,10 @@ func (r *Replica) read(ctx context.Context, schedule func(done func(ok bool)), f
 	})
 	select {
 	case ok := <-answer:
+		if !ok && r.Status().Standby {
+			return fmt.Errorf(`%w; this node is a standby: if the active site is lost, see "oncemq cluster promote"`,
+				ErrNoQuorum)
+		}
 		if !ok {
 			return ErrNoQuorum
 		}
