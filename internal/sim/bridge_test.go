@@ -373,7 +373,9 @@ func TestBridgeSimulationFindsMutants(t *testing.T) {
 	}
 	defer mutant.Set("")
 	for _, m := range mutant.Bridges() {
-		mutant.Set(m)
+		if !mutant.Set(m) {
+			t.Fatalf("there is no mutant %q", m)
+		}
 		var violations []string
 		seed := uint64(0)
 		for ; violations == nil && seed < 500; seed++ {
