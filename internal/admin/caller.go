@@ -82,16 +82,13 @@ func (a *api) authenticate(r *http.Request, n need) (caller, error) {
 	var c credentials
 	_, c.token, _ = strings.Cut(r.Header.Get("Authorization"), " ")
 	if user, password, basic := r.BasicAuth(); basic || auth.Password(c.token).IsToken() {
-		login := Login{User: user, Password: password}
+		login := Login{User: strings.ReplaceAll(user, escapedColon, ":"), Password: password}
 		if !basic {
 			login.Token = c.token
 		}
 		var err error
 		if c, err = a.credentialsOf(r, login); err != nil {
 			a.auditRefusal(r, "admin API login failed", c, err)
-			if isRefusal(err) {
-				return caller{}, nil
-			}
 			return caller{}, err
 		}
 	} else if c.token == "" && r.Header.Get(CSRFHeader) != "" {
@@ -163,6 +160,9 @@ func (a *api) admit(w http.ResponseWriter, r *http.Request, n need) *http.Reques
 	c, err := a.authenticate(r, n)
 	r = r.WithContext(context.WithValue(r.Context(), callerKey{}, c))
 	switch {
+	case isRefusal(err):
+		w.Header().Set("WWW-Authenticate", "Bearer")
+		writeError(w, http.StatusUnauthorized, fmt.Errorf("%w; an operator can see why with oncemq user test", err))
 	case err != nil:
 		writeError(w, http.StatusServiceUnavailable, fmt.Errorf(
 			"cannot verify your credentials now: %w; use another node, or this node's %s", err, TokenFile))
@@ -197,8 +197,12 @@ func (a *api) deny(w http.ResponseWriter, r *http.Request, right command.Permiss
 	if address != anyAddress {
 		address = strconv.Quote(address)
 	}
-	writeError(w, http.StatusForbidden, fmt.Errorf(
-		"user %s lacks the %s permission on %s: an operator can give it with oncemq grant set", user, right, address))
+	advice := "an operator can give it with oncemq grant set"
+	if source := callerOf(r).external; source != "" {
+		advice = "it needs a group to which the setting " + source + "-roles gives such a role"
+	}
+	writeError(w, http.StatusForbidden,
+		fmt.Errorf("user %s lacks the %s permission on %s: %s", user, right, address, advice))
 }
 
 // canView reports whether the caller may see list items that belong to an address.

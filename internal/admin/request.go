@@ -22,8 +22,8 @@ import (
 // ErrMayHaveApplied is wrapped by the error of a change that was sent but not answered, and is not safe to repeat.
 var ErrMayHaveApplied = errors.New("the request may have taken effect: check before you repeat it")
 
-// wideColon stands for a colon in the name of HTTP Basic, which cannot have one. SASLprep turns it back.
-const wideColon = "\uff1a"
+// escapedColon stands for a colon in the name of HTTP Basic, which cannot have one.
+const escapedColon = "%3A"
 
 // open makes one request to c.Addr. Errors of the connection, also while the body is read, are a *url.Error.
 func (c Client) open(ctx context.Context, method, path string, body any) (*http.Response, error) {
@@ -89,7 +89,7 @@ func (c Client) newRequest(ctx context.Context, method, path string, body any) (
 		req.Header.Set("Content-Type", jsonType)
 	}
 	if c.User != "" {
-		req.SetBasicAuth(strings.ReplaceAll(c.User, ":", wideColon), string(c.Token))
+		req.SetBasicAuth(strings.ReplaceAll(c.User, ":", escapedColon), string(c.Token))
 	} else if c.Token != "" {
 		req.Header.Set("Authorization", "Bearer "+string(c.Token))
 	}

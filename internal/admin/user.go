@@ -34,8 +34,6 @@ type Secret struct {
 // User is an item of GET /api/v1/users.
 type User struct {
 	Name string `json:"name"`
-	// Source is "ldap" or "oidc" for an external user, and "local" for another.
-	Source string `json:"source"`
 	// Password is false if the user can authenticate only with a certificate or an API token.
 	Password bool `json:"password"`
 	// Digest is true if the user may use Open MQ's digest login.
@@ -45,6 +43,8 @@ type User struct {
 	Access
 	Tokens []Token `json:"tokens,omitempty"`
 	Usage  Usage   `json:"usage"`
+	// Source is "ldap" or "oidc" for an external user, and "local" for another.
+	Source string `json:"source"`
 }
 
 // External reports whether the user's account is in a directory or at an identity provider.

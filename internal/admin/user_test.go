@@ -146,8 +146,8 @@ func TestFormsAreRefused(t *testing.T) {
 func TestListUsers(t *testing.T) {
 	for want, all := range map[string][]command.Command{
 		`{"total":0,"users":[]}`: nil,
-		`{"total":1,"users":[{"name":"alice","source":"local","password":true,"changed":"2026-01-02T03:04:05Z",` +
-			`"usage":{"connections":0,"queues":0}}]}`: {
+		`{"total":1,"users":[{"name":"alice","password":true,"changed":"2026-01-02T03:04:05Z",` +
+			`"usage":{"connections":0,"queues":0},"source":"local"}]}`: {
 			&command.UserPut{Rule: command.UserNew, Name: "alice", Keys: command.ScramKeys{Iterations: 5000}},
 		},
 	} {

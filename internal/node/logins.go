@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"fmt"
 	"time"
 
@@ -43,7 +44,7 @@ func LoadLogins(cfg *config.Serve) (s *logins.Settings, err error) {
 }
 
 func loadDirectory(l *config.Logins) (*directory.Directory, error) {
-	secure, err := certs.Outbound(l.LDAPCA)
+	secure, err := trusting("ldap-ca", l.LDAPCA)
 	password, err2 := secretIn("ldap-password-file", l.LDAPPasswordFile)
 	if err = cmp.Or(err, err2); err != nil {
 		return nil, err
@@ -56,13 +57,21 @@ func loadDirectory(l *config.Logins) (*directory.Directory, error) {
 }
 
 func loadProvider(l *config.Logins) (*openid.Provider, error) {
-	secure, err := certs.Outbound(l.OIDCCA)
+	secure, err := trusting("oidc-ca", l.OIDCCA)
 	secret, err2 := secretIn("oidc-client-secret-file", l.OIDCClientSecretFile)
 	return openid.New(openid.Config{
 		Issuer: l.OIDCIssuer, Audience: l.OIDCAudience, TLS: secure, UserClaim: cmp.Or(l.OIDCUserClaim, "sub"),
 		RolesClaim: cmp.Or(l.OIDCRolesClaim, "groups"), ClientID: l.OIDCClientID, ClientSecret: secret,
 		Scopes: input.List(cmp.Or(l.OIDCScopes, "openid")),
 	}), cmp.Or(err, err2)
+}
+
+func trusting(setting, ca string) (*tls.Config, error) {
+	secure, err := certs.Outbound(ca)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", setting, err)
+	}
+	return secure, nil
 }
 
 // secretIn returns the first line of a file, or nothing if file is empty.

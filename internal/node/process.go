@@ -71,6 +71,9 @@ func (p *process) configure(cfg *config.Serve) (*certs.Listener, error) {
 	}
 	if err == nil {
 		p.watch.Store(new(cfg.Watch))
+		if old := p.logins.Load(); old != nil {
+			rules.Provider.Inherit(old.Provider)
+		}
 		p.logins.Store(rules)
 	}
 	return tls, err

@@ -95,6 +95,8 @@ func TestDirectoryAccountsLogIn(t *testing.T) {
 	for _, name := range []string{`CORP\Anna`, "anna.upn@corp.test", "anna@example.org"} {
 		c.want(c.run(n, Password, "user test --password-file - "+name), "user      ldap:anna\nroles     admin, client")
 	}
+	c.reload(append(d.Settings(), "ldap-roles=*=admn")...)
+	c.want(c.run(n, "", "user test outsider"), `there is no role "admn"`)
 	for _, mistake := range []string{"ldap-ca=" + c.ca.File, "ldap-base=dc=typo", "ldap-bind-dn=cn=typo"} {
 		c.reload(append(d.Settings(), mistake)...)
 		c.want(c.try(plain("anna", Password)), later)

@@ -94,7 +94,7 @@ func TestOnlyValidTokensLogIn(t *testing.T) {
 	} {
 		c.want(name+": "+c.try(fixed(token)), denied)
 		c.want(name+": "+c.try(plain("any", token)), denied)
-		c.want(name+": "+c.run(c.nodes[0], token, "user ls --admin-token-file -"), "no valid token")
+		c.want(name+": "+c.run(c.nodes[0], token, "user ls --admin-token-file -"), "the token is not valid")
 		t.Logf("%s: refused by XOAUTH2, PLAIN and the admin API", name)
 	}
 	c.want(c.try(fixed(valid))+c.try(plain("admin", valid)), "okok")
@@ -105,11 +105,17 @@ func TestOnlyValidTokensLogIn(t *testing.T) {
 	p.down.Store(true)
 	c.awaitAudit("cannot be rechecked")
 	p.rotate()
+	c.reload(p.settings()...)
 	c.want(c.try(fixed(valid)), "ok")
 	c.want(c.try(fixed(p.token(time.Hour, nil))), later)
 	p.down.Store(false)
 	c.want(c.try(fixed(p.token(time.Hour, nil))), "ok")
 	c.want(c.try(fixed(valid)), denied)
+
+	open := c.connect(fixed(p.token(time.Hour, nil)))
+	c.reload(append(p.settings(), "oidc-roles=apps=client")...)
+	c.await("the end of the connection", func() bool { return open.losses.Load() > 0 })
+	c.want(c.run(c.nodes[0], "", "user info oidc:shop --json"), `"roles":["client"]`)
 }
 
 func TestExpiryEndsOnlyConnectionsThatDoNotRenew(t *testing.T) {

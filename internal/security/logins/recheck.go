@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -70,7 +71,7 @@ func (s *Service) each(source string, visit func(*hold)) {
 func (s *Service) extend(id Identity) {
 	s.each(id.Source, func(h *hold) {
 		if h.Name == id.Name && h.lease == id.lease && id.expires.After(h.expires) {
-			h.expires, h.overdue = id.expires, false
+			h.expires, h.asOf, h.Roles, h.groups, h.overdue = id.expires, id.asOf, id.Roles, id.groups, false
 		}
 	})
 }
@@ -151,6 +152,7 @@ func (s *Service) recheckAccount(ctx context.Context, name string) error {
 // recheckTokens fetches the provider's keys, which also shows whether it is up. If so, it renews the expired tokens of
 // single sign-ons, and ends the other holds whose token had already expired in the round before.
 func (s *Service) recheckTokens(ctx context.Context) (err error) {
+	s.remap(ctx)
 	provider := s.Settings().Provider
 	if provider != nil {
 		err = provider.Refresh(ctx)
@@ -174,6 +176,24 @@ func (s *Service) recheckTokens(ctx context.Context) (err error) {
 	return err
 }
 
+// remap ends the holds whose token has lost a role because a reload has changed the mapping.
+func (s *Service) remap(ctx context.Context) {
+	mapping, demoted := s.Settings().OIDCRoles, map[*hold]Identity{}
+	s.each("oidc", func(h *hold) {
+		id := h.Identity
+		id.Roles = rolesOf(mapping, h.groups)
+		if slices.ContainsFunc(h.Roles, func(role string) bool { return !slices.Contains(id.Roles, role) }) {
+			demoted[h] = id
+		}
+	})
+	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
+	defer cancel()
+	for h, id := range demoted {
+		_ = s.admit(ctx, id) // after a failure, the next login stores the roles
+		s.revoke(h, "the setting oidc-roles has taken a role from this user: connect again")
+	}
+}
+
 // renew gets a new token for a single sign-on. Only this goroutine uses the refresh token of a hold.
 func (s *Service) renew(ctx context.Context, h *hold) error {
 	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
@@ -188,7 +208,7 @@ func (s *Service) renew(ctx context.Context, h *hold) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if h.refresh = cmp.Or(id.refresh, h.refresh); err == nil {
-		h.expires = id.expires
+		h.expires, h.asOf, h.Roles, h.groups = id.expires, id.asOf, id.Roles, id.groups
 	}
 	return err
 }

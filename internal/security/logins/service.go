@@ -140,6 +140,7 @@ type Identity struct {
 	Roles []string
 
 	asOf, expires time.Time
+	groups        []string // those of its token
 	lease         string
 	refresh       auth.Password
 }
@@ -246,7 +247,7 @@ func (s *Service) verify(ctx context.Context, set *Settings, a Attempt, note aut
 	}
 	return Identity{
 		Source: "oidc", Name: command.OIDCPrefix + c.User, Roles: rolesOf(set.OIDCRoles, c.Groups), asOf: c.Issued,
-		expires: c.Expires, lease: a.Lease,
+		expires: c.Expires, lease: a.Lease, groups: c.Groups,
 	}, nil
 }
 

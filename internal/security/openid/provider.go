@@ -70,6 +70,15 @@ func New(cfg Config) *Provider {
 	}
 }
 
+// Inherit takes over the keys of the provider that p replaces, if that has the same issuer, so that a reload during an
+// outage refuses no valid token. Either may be nil.
+func (p *Provider) Inherit(old *Provider) {
+	if p != nil && old != nil && p.cfg.Issuer == old.cfg.Issuer {
+		p.known.Store(old.known.Load())
+		p.down.Store(old.down.Load())
+	}
+}
+
 // Refresh fetches the provider's endpoints and signing keys. After a failure the old ones stay in use. Concurrent calls
 // share a fetch that began after them.
 func (p *Provider) Refresh(ctx context.Context) error {
