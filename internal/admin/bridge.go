@@ -80,8 +80,8 @@ func bridgeOperations() []operation {
 var explainBridge = map[command.BridgeState]string{
 	command.BridgeConnecting: "It is not connected to both ends, and keeps trying. Messages wait at the source.",
 	command.BridgeRunning:    "It moves messages as they arrive.",
-	command.BridgeBlocked: "Its target is missing, is full or refuses the bridge's user. Messages wait at the source, " +
-		"and it goes on by itself.",
+	command.BridgeBlocked: "An end is missing or refuses the bridge's user, or the target is full. Messages wait at " +
+		"the source, and it goes on by itself.",
 	command.BridgePausing: "It will be paused once it has reached both ends, to learn which messages have crossed.",
 	command.BridgeRemoving: "It will be removed once it has reached both ends, to learn which messages have crossed. " +
 		`"oncemq bridge rm %s --force" does not wait, but may leave copies of them at the source.`,

@@ -42,6 +42,7 @@ const (
 var (
 	bridgeName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,99}$`)
 	anyScheme  = regexp.MustCompile(`^([A-Za-z][A-Za-z0-9+]*)://`)
+	oneSlash   = regexp.MustCompile(`^(?i)amqps?:/[^/]`)
 )
 
 // Parse checks everything that needs no cluster, and returns the command that stores the bridge.
@@ -83,6 +84,9 @@ func (s BridgeSpec) Parse(name string) (*command.BridgePut, error) {
 
 // parseEnd reads from or to. Its errors quote no part of a URL, which may contain a password.
 func parseEnd(field, text string, e *command.BridgeEnd) error {
+	if oneSlash.MatchString(text) {
+		return fmt.Errorf("%s: a URL must begin with amqp:// or amqps://, with two slashes", field)
+	}
 	if m := anyScheme.FindStringSubmatch(text); m != nil && m[1] != "queue" && m[1] != "topic" {
 		port, known := map[string]string{"amqp": "5672", "amqps": "5671"}[strings.ToLower(m[1])]
 		hosts, address, _ := strings.Cut(text[len(m[0]):], "/")

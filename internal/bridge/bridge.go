@@ -125,12 +125,12 @@ func (b *Bridge) endRun(err error, now time.Time) {
 	case err == nil && r.moves: // the source is empty, and one more run makes sure that it has all acknowledgements
 		b.goal = command.BridgeDone
 		return
-	case err == nil, b.goal == command.BridgeRemoved && !b.cfg.InDoubt:
+	case err == nil, b.goal == command.BridgeRemoved && (!b.cfg.InDoubt || r.neverBegan(refusal)):
 		b.status.State, b.done = b.goal, true
 		return
 	case refusal != nil && refusal.Condition == amqp.ErrCondBridgeDiverged:
 		b.status.State, b.done = command.BridgeHalted, true
-	case refusal != nil && r.phase == claimingTarget:
+	case refusal != nil && (r.phase == claimingTarget || r.phase == claimingSource):
 		b.note(command.BridgeBlocked, nil)
 	default:
 		b.note(command.BridgeConnecting, nil)

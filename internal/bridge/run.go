@@ -14,6 +14,7 @@ import (
 	"github.com/oncemq/oncemq/internal/client"
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
 // phase is the stage of a run.
@@ -34,6 +35,7 @@ const replyTime = 30 * time.Second
 
 var (
 	errNoReply = errors.New("a link was not attached within 30 s")
+	errNoUser  = errors.New("it requires a login: give the bridge --user and --password-file")
 	errTooOld  = errors.New("its version has no bridges: upgrade it, then run oncemq cluster finalize there")
 )
 
@@ -114,6 +116,9 @@ func (r *run) step(now time.Time) (over bool, err error) {
 func (r *run) takeEvents(side Side) (err error) {
 	c := r.clients[side]
 	for ev, ok := c.Next(); ok; ev, ok = c.Next() {
+		if r.b.cfg.User == "" && errors.Is(ev.Err, engine.ErrMechanism) {
+			ev.Err = errNoUser
+		}
 		switch {
 		case ev.Kind == client.ReconnectFailed && r.b.goal != command.BridgeRemoved:
 			r.b.note(command.BridgeConnecting, at(side, ev.Err)) // the client goes on to the next host
@@ -204,6 +209,13 @@ func (r *run) granted(side Side, refused error, properties message.Map) (last ui
 		p.place = placeOf(grant.Cluster[:], end.Address)
 	}
 	return grant.Last, nil
+}
+
+// neverBegan reports whether the source has refused a bridge that has moved nothing, as it does after a typing error.
+// No message can then be at both ends.
+func (r *run) neverBegan(refusal *amqp.Error) bool {
+	return refusal != nil && r.phase == claimingSource && r.numbered() && r.last == 0 &&
+		(refusal.Condition == amqp.ErrCondNotFound || refusal.Condition == amqp.ErrCondUnauthorizedAccess)
 }
 
 // numbered reports whether the source numbers the messages, so that they cross exactly once.

@@ -13,7 +13,7 @@ import (
 	"github.com/oncemq/oncemq/internal/input"
 )
 
-const bridgeColumns = "name state from to waiting oldest_s moved error | node error_at selector user password " +
+const bridgeColumns = "name state from to waiting oldest_s moved | error error_at node selector user password " +
 	"allow_cleartext until_empty"
 
 func bridgeCommand() *cobra.Command {

@@ -166,7 +166,8 @@ func (b *broker) fill(address string, from, to int, edit ...func(int, *amqp.Mess
 		}
 	}
 	for i, r := range receipts {
-		if state, err := r.Wait(ctx); err != nil || fmt.Sprintf("%T", state) != "*amqp.StateAccepted" {
+		state, err := r.Wait(ctx)
+		if _, accepted := state.(*amqp.StateAccepted); !accepted {
 			return from + i, fmt.Errorf("message %d: %v, %w", from+i, state, err)
 		}
 	}

@@ -242,6 +242,12 @@ func TestBridgeLogsInAndHidesItsPassword(t *testing.T) {
 	there.connect()
 	there.takeInOrder("in", 0, 3)
 
+	here.cli("bridge add denied --to out --user link --from amqps://"+secure+"/in --remote-ca "+ca.File,
+		"--password-file", file(t, canary))
+	here.await("denied", "blocked", "lacks the consume permission")
+	here.cli("bridge rm denied --yes") // nothing has crossed, so it need not wait for the source
+	here.refuses("bridge add typo --from out --to amqps:/"+secure+"/in", "two slashes")
+
 	exported := here.cli("def export")
 	if diff := here.cli("def diff --prune", file(t, exported)); !strings.Contains(diff, "nothing to change") {
 		t.Error(diff)
