@@ -106,7 +106,7 @@ that one fails. It never repeats a request that must not be applied twice. Comma
 such as "cluster drain" and "check ready", use the first node listed; select another with --admin.`
 
 const contextColumns = "name selected admin | admin-token-file admin-ca admin-cert admin-key admin-user " +
-	"admin-password-file url user password-file ca"
+	"admin-user-password-file url user password-file ca"
 
 func contextCommand() *cobra.Command {
 	verb := func(use, about string, run func(*call, *contexts) error) *cobra.Command {

@@ -33,7 +33,7 @@ var targetFlags = [][2]string{
 	{"admin-cert", "PEM `FILE` with a client certificate that names a user, instead of an API token"},
 	{"admin-key", "PEM `FILE` with the private key for --admin-cert"},
 	{"admin-user", "`NAME` of a local user or a directory account, instead of an API token"},
-	{"admin-password-file", "`FILE` whose first line is the password of --admin-user"},
+	{"admin-user-password-file", "`FILE` whose first line is the password of --admin-user"},
 }
 
 // adminTimeout is how long a node's admin API may be silent.

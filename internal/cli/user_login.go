@@ -50,10 +50,10 @@ func testLogin(c *call) (err error) {
 
 // adminPassword returns the password of a target's admin-user.
 func adminPassword(c *cobra.Command, t target) (auth.Password, error) {
-	if t["admin-password-file"] == "" {
-		return "", fmt.Errorf("%w: --admin-user needs --admin-password-file", config.ErrUsage)
+	if t["admin-user-password-file"] == "" {
+		return "", fmt.Errorf("%w: --admin-user needs --admin-user-password-file", config.ErrUsage)
 	}
-	password, err := readSecret(c, t["admin-password-file"], input.Password)
+	password, err := readSecret(c, t["admin-user-password-file"], input.Password)
 	return auth.Password(password), err
 }
 

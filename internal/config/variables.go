@@ -10,7 +10,10 @@ import (
 const envPrefix = "ONCEMQ_"
 
 // commandFlags are the flags, other than settings, that the commands also read from the environment.
-var commandFlags = []string{"config", "context", "admin-token-file", "admin-ca", "admin-cert", "admin-key"}
+var commandFlags = []string{
+	"config", "context", "admin-token-file", "admin-ca", "admin-cert", "admin-key", "admin-user",
+	"admin-user-password-file",
+}
 
 var (
 	// kubernetesVariable matches the NAME=VALUE pairs that a pod gets for a Service whose name begins with oncemq.
@@ -18,7 +21,7 @@ var (
 		`^\w+_(SERVICE_(HOST|PORT\w*)=|PORT_\d+_(TCP|UDP|SCTP)\w*=|PORT=(tcp|udp|sctp)://)`)
 	// toolVariable matches the names that the demo and the project's tests use, and pass on to their nodes.
 	toolVariable = regexp.MustCompile(`^` + envPrefix + `((DEMO|FAULTS|SOAK|TEST)_\w+|` +
-		`CATCHUP|DEB|FIXTURE|LONG|LOSSES|MUTANT|SCREENSHOTS|SEED|SETUP|TOOLS)$`)
+		`CATCHUP|DEB|FIXTURE|KEYCLOAK|LONG|LOSSES|MUTANT|SCREENSHOTS|SEED|SETUP|TOOLS)$`)
 )
 
 // UnknownVariables returns a sentence for each variable that looks like a setting but is none. environ has NAME=VALUE

@@ -77,8 +77,8 @@ func TestDirectoryAccountsLogIn(t *testing.T) {
 	}
 	c.want(c.stomp("ben", Password), "CONNECTED")
 	c.want(c.stomp("ben", ""), "ERROR")
-	c.want(c.run(n, Password, "user ls --admin-user anna --admin-password-file -"), "ldap:anna", "ldap:admin")
-	c.want(c.run(n, Password, "user ls --admin-user ldap:admin --admin-password-file -"), "ldap:admin lacks the view")
+	c.want(c.run(n, Password, "user ls --admin-user anna --admin-user-password-file -"), "ldap:anna", "ldap:admin")
+	c.want(c.run(n, Password, "user ls --admin-user ldap:admin --admin-user-password-file -"), "ldap:admin lacks the view")
 	c.want(c.run(n, Password, "user test anna --password-file -"),
 		"uid=anna,dc=example", "Apps, ops, team", "password  correct", "roles     admin, client")
 	c.want(c.run(n, "", "user test outsider"), "gives none of its groups a role")
