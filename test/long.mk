@@ -24,7 +24,7 @@ long-mutants: test-mutants ## Long checks: test-mutants
 long-storage: test-crash-images test-small-disk ## Long checks: crash images, small disks, and the seeded storage tests with the race detector
 	$(GO) test -race -count=1 -timeout 0 -run $(SEEDED) $(SEEDED_WHERE)
 
-long-failover: setup-tests ## Long checks: commit outcomes, failovers, membership changes and upgrades
+long-failover: setup-tests test-standby ## Long checks: commit outcomes, failovers, membership changes and upgrades
 	$(LONG_TEST) ./delivery ./failover ./deployment ./cluster
 
 long-clients: setup-tests ## Long checks: every release of the stock clients, XA, the admin API and the console

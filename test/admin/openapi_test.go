@@ -38,9 +38,14 @@ func fillLists(t *testing.T, c *cluster.Cluster) {
 		"token add q t --expires 1h", "role set q q=send", "policy set q max-messages=100", "topic create t",
 		"queue create q", "queue create from", "msg send q held --duplicate-id d --id m",
 		"msg send q later --delay 1h", "msg send from moved", "msg move from q",
+		"queue create out", "queue create in", "bridge add q --from out --to " + c.URLs() + "/in",
 	} {
 		run(t, c, line)
 	}
+	c.Await("the bridge to claim its target", func() bool {
+		_, body := fetch(t, c, "/api/v1/bridge-ends")
+		return bytes.Contains(body, []byte(`"target"`))
+	})
 	_, s := openSession(t, c, 0, "q", "client")
 	_, err := s.NewReceiver(ctx, "t", nil)
 	c.Check(err)
@@ -85,7 +90,8 @@ func TestAnswersMatchTheOpenAPIDocument(t *testing.T) {
 		}
 		resp, body := fetch(t, c, strings.NewReplacer("{name}", "q", "/trace", "/trace?message-id=m").Replace(path))
 		answer := item.Get.Responses.Status(resp.StatusCode)
-		if strings.Contains(path, "{id}") { // nothing has this ID
+		// Nothing has this ID, and only a standby can be promoted.
+		if strings.Contains(path, "{id}") || strings.HasSuffix(path, "/promotion") {
 			answer = item.Get.Responses.Default()
 		} else if answer == nil {
 			t.Fatalf("%s: %s %s", path, resp.Status, body)
