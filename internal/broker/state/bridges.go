@@ -2,6 +2,7 @@ package state
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -52,6 +53,15 @@ type bridge struct {
 type claimKey struct {
 	principal, name string
 	source          bool
+}
+
+// sortedClaims returns the keys of claims in order of the claims' IDs.
+func sortedClaims(claims map[claimKey]*bridgeClaim) (all []claimKey) {
+	for key := range claims {
+		all = append(all, key)
+	}
+	slices.SortFunc(all, func(a, b claimKey) int { return cmp.Compare(claims[a].id, claims[b].id) })
+	return all
 }
 
 // bridgeClaim is what this cluster knows of the bridge that uses one of its addresses.
@@ -255,7 +265,8 @@ type ClaimInfo struct {
 
 // BridgeClaims describes the ends of other clusters' bridges, in no particular order.
 func (m *Machine) BridgeClaims() (all []ClaimInfo) {
-	for key, k := range m.bridges.claims {
+	for _, key := range sortedClaims(m.bridges.claims) {
+		k := m.bridges.claims[key]
 		x := ClaimInfo{Name: key.name, Principal: key.principal, Source: key.source, Moved: k.moved}
 		if l := m.endpoints.claimedLink(k); l != nil {
 			x.Connected, x.Held = l.conn != nil, uint64(l.held)

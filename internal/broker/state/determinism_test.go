@@ -9,6 +9,7 @@ import (
 	"go/types"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -84,7 +85,8 @@ func inspect(t *testing.T, fset *token.FileSet, f *ast.File, info *types.Info, f
 					t.Errorf("%s: the type of what is ranged over isn't known", fset.Position(n.Pos()))
 					return true
 				}
-				if _, isMap := typ.Underlying().(*types.Map); isMap && (fn == nil || fn.Name.Name != "sortedKeys" && fn.Name.Name != "sortedResults" && fn.Name.Name != "sortedSessions") {
+				sorters := []string{"sortedKeys", "sortedResults", "sortedSessions", "sortedClaims"}
+				if _, isMap := typ.Underlying().(*types.Map); isMap && (fn == nil || !slices.Contains(sorters, fn.Name.Name)) {
 					t.Errorf("%s: ranges over a map", fset.Position(n.Pos()))
 				}
 			case *ast.GoStmt, *ast.SelectStmt, *ast.SendStmt:

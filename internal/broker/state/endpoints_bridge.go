@@ -58,7 +58,7 @@ func (ep *endpoints) checkBridgeClaim(c *command.BridgeClaim, p *plan) checkResu
 }
 
 func (ep *endpoints) countClaims(principal string) (n int) {
-	for key := range ep.bridges.claims {
+	for _, key := range sortedClaims(ep.bridges.claims) {
 		if key.principal == principal {
 			n++
 		}

@@ -91,6 +91,7 @@ func TestAnnouncement(t *testing.T) {
 	} {
 		m, _ := b.m.Member(want.ID)
 		want.Role, want.Level, want.Up, want.Added = RoleVoter, command.Level, true, m.Added
+		want.Site = command.MainSite
 		if m != want {
 			t.Errorf("%d: %+v, want %+v", i, m, want)
 		}

@@ -3,7 +3,6 @@ package state
 import (
 	"cmp"
 	"encoding/hex"
-	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
@@ -115,12 +114,11 @@ func (op *operator) revise(b *bridge, state command.BridgeState) {
 
 // foreignClaims returns the claims that other clusters' bridges have under a name, in order of ID.
 func (op *operator) foreignClaims(name string) (all []*bridgeClaim) {
-	for key, k := range op.bridges.claims {
+	for _, key := range sortedClaims(op.bridges.claims) {
 		if key.name == name && key.principal != command.BridgePrincipal {
-			all = append(all, k)
+			all = append(all, op.bridges.claims[key])
 		}
 	}
-	slices.SortFunc(all, func(a, b *bridgeClaim) int { return cmp.Compare(a.id, b.id) })
 	return all
 }
 

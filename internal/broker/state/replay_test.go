@@ -72,7 +72,7 @@ func record(t testing.TB) *recording {
 		rec.add(itemBegin, 0, nil)
 		runRecorded(t, data, rec)
 	}
-	for _, scenario := range []func(*testBroker){bridgeSourceScenario, bridgeLifeScenario} {
+	for _, scenario := range []func(*testBroker){bridgeSourceScenario, bridgeLifeScenario, siteAndLoginScenario} {
 		rec.add(itemBegin, 0, nil)
 		scenario(newRecordedBroker(t, rec))
 	}
@@ -96,6 +96,16 @@ func record(t testing.TB) *recording {
 	b.numbers[1]++ // a record is missing
 	b.do(1, &command.QueueCreate{Name: "q"})
 	return rec
+}
+
+// siteAndLoginScenario has the commands of standby sites and external users, both accepted and refused.
+func siteAndLoginScenario(b *testBroker) {
+	for _, site := range []string{command.MainSite, "nowhere"} {
+		b.do(1, &command.Switchover{Request: 1, Site: site})
+	}
+	for _, name := range []string{"ldap:anna", "oidc:7", "ldap:anna", "anna"} {
+		b.do(1, &command.ExternalUserPut{Request: 2, Name: name, AsOf: 1000, Roles: []string{"client"}})
+	}
 }
 
 // replayed counts what a recording contained.
