@@ -81,7 +81,7 @@ func TestAccessTableOfTheAPI(t *testing.T) {
 			}
 			t.Logf("%-6s %-42s %-8s %-9s %v", method, path, permission, to, got)
 			open := path == "/livez" || path == "/startupz" || path == "/api/v1/session" ||
-				strings.HasPrefix(path, "/readyz")
+				path == "/api/v1/session/sign-on" || strings.HasPrefix(path, "/readyz")
 			if open != (permission == "") || !open && !slices.Equal(got[:3], []int{401, 401, 403}) || got[3] == 401 ||
 				got[3] == 403 || got[3] >= 500 || method != "GET" && permission == "view" {
 				t.Errorf("%s %s: no token, a wrong token, without the permission, with it: %v", method, path, got)

@@ -58,6 +58,8 @@ func TestMetrics(t *testing.T) {
 		!strings.Contains(more, "shallow") || strings.Contains(more, `"de\"`) {
 		t.Errorf("detailed: %s", more)
 	}
+	sh(t, "oncemq queue create from; oncemq queue create to; oncemq bridge add b --from from --to to")
+	all = n.text("/metrics")
 	dashboard, rules := must(os.ReadFile(root+"/packaging/watch/dashboard.json")), "groups:\n- name: d\n  rules:\n"
 	for i, m := range regexp.MustCompile(`"expr": (".*?[^\\]")`).FindAllSubmatch(dashboard, -1) {
 		rules += fmt.Sprintf("  - {record: r%d, expr: %s}\n", i, strings.ReplaceAll(string(m[1]), "$__rate_interval", "1m"))
