@@ -31,7 +31,10 @@ type Watch struct {
 }
 
 // Components are the first words of event codes, such as raft in raft.leader.
-var Components = []string{"audit", "clock", "cluster", "config", "connection", "disk", "message", "node", "queue", "raft", "snapshot", "tls", "transaction"}
+var Components = []string{
+	"audit", "bridge", "clock", "cluster", "config", "connection", "disk", "message", "node", "queue", "raft",
+	"snapshot", "tls", "transaction",
+}
 
 func (w *Watch) parse(f WatchFlags) (faults []error) {
 	*w = Watch{

@@ -2,7 +2,6 @@ package host
 
 import (
 	"context"
-	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"net"
@@ -51,7 +50,7 @@ func dial(ctx context.Context, b *command.Bridge, addr string) (conn net.Conn, b
 	if closeWith(ctx, conn); !remote(b).TLS {
 		return conn, nil, nil
 	}
-	cfg := certs.Strict(&tls.Config{})
+	cfg, _ := certs.Client("", "", "") // only files can make it fail
 	if cfg.ServerName, _, _ = net.SplitHostPort(addr); b.CA != "" {
 		cfg.RootCAs = x509.NewCertPool()
 		cfg.RootCAs.AppendCertsFromPEM([]byte(b.CA)) // the admin API has checked it
