@@ -267,7 +267,7 @@ func (s *realState) Clean(tight bool) error {
 }
 
 // each calls fn with the name and contents of every file, for the hash of the run. It skips the contents of
-// Pebble's manifests, which contain the real time.
+// Pebble's manifests, which contain the real time, and Pebble's own empty logs, which it deletes in the background.
 func (r *realDisk) each(fn func(b []byte)) {
 	piece := make([]byte, 16<<10)
 	for _, at := range []struct {
@@ -280,6 +280,9 @@ func (r *realDisk) each(fn func(b []byte)) {
 		}
 		slices.Sort(names)
 		for _, name := range names {
+			if at.files == r.stateFiles && strings.HasSuffix(name, ".log") {
+				continue
+			}
 			fn([]byte(name))
 			if strings.HasPrefix(name, "MANIFEST") {
 				continue
