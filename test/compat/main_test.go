@@ -60,8 +60,13 @@ func (s surface) add(format string, args ...any) { s[fmt.Sprintf(format, args...
 
 // missingFrom returns the statements of s that newer lacks, sorted.
 func (s surface) missingFrom(newer surface) []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(s)), func(statement string) bool { return newer[statement] })
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(s)), func(statement string) bool {
+		return newer[statement] || newer[extended.Replace(statement)]
+	})
 }
+
+// extended maps a default that lists everything available to today's longer list, which keeps all that it had.
+var extended = strings.NewReplacer("amqp,openmq,core", "amqp,openmq,core,stomp")
 
 // requireKept fails the test for each statement that was true of the release and no longer is.
 func requireKept(t *testing.T, release version, before, now surface) {

@@ -42,6 +42,9 @@ var moreArguments = map[string]string{
 // notReads are the commands that have --admin, but need more than the admin API or do not ask a node.
 var notReads = regexp.MustCompile(`^(bench|context|serve|config (check|show|diff)|msg (import|recv)|check probe)`)
 
+// unreleased are the commands for features that no released node has.
+var unreleased = regexp.MustCompile(`^(bridge|check standby|cluster promote)`)
+
 // TestTodaysReadCommandsWorkWithReleasedNodes finds the read commands by trying all commands on today's node: they
 // are those that send no request that changes something. During an upgrade, each must work with a released node too.
 func TestTodaysReadCommandsWorkWithReleasedNodes(t *testing.T) {
@@ -77,7 +80,8 @@ func allCommands(t *testing.T) (all [][]string) {
 	reference := string(readFile(t, filepath.Join(today.tree(t), "docs", "reference", "commands.md")))
 	for _, heading := range commandHeading.FindAllStringSubmatch(reference, -1) {
 		name, usage := heading[1], heading[2]
-		if notReads.MatchString(name) || regexp.MustCompile("# `"+name+" [a-z]").MatchString(reference) {
+		if notReads.MatchString(name) || unreleased.MatchString(name) ||
+			regexp.MustCompile("# `"+name+" [a-z]").MatchString(reference) {
 			continue // the latter only groups other commands
 		}
 		command := strings.Fields(name)
