@@ -152,6 +152,7 @@ func TestPureCores(t *testing.T) {
 		"protocol/core":        banned,
 		"protocol/openmq":      banned,
 		"protocol/stomp":       banned,
+		"bridge":               {"context", "sync", "net", "os", "log", "log/slog", "crypto/rand", "io/fs", "syscall"},
 		// These share counters and a login service between connections, but do no I/O.
 		"gateway":                  noIO,
 		"protocol/amqp/frontend":   noIO,
@@ -181,7 +182,7 @@ func TestCoresReadNoClock(t *testing.T) {
 	for _, dir := range []string{
 		"internal/protocol/amqp", "internal/protocol/amqp/engine", "internal/client", "internal/protocol/amqp/frontend",
 		"internal/gateway", "internal/protocol/openmq/frontend", "internal/protocol/core/frontend",
-		"internal/protocol/stomp/frontend",
+		"internal/protocol/stomp/frontend", "internal/bridge",
 	} {
 		for path, file := range sources(t, dir) {
 			ast.Inspect(file, func(n ast.Node) bool {

@@ -37,6 +37,8 @@ var (
 	errNoReply = errors.New("a link was not attached within 30 s")
 	errNoUser  = errors.New("it requires a login: give the bridge --user and --password-file")
 	errTooOld  = errors.New("its version has no bridges: upgrade it, then run oncemq cluster finalize there")
+
+	errStillConnected = errors.New("it still has the bridge's previous connection: waiting until that times out")
 )
 
 // run is one attempt to connect both ends of a bridge.
@@ -69,7 +71,7 @@ func newRun(b *Bridge, now time.Time) *run {
 	for _, side := range []Side{Source, Target} {
 		cfg := client.Config{
 			Addrs: []string{b.cfg.Local}, ContainerID: b.cfg.ClaimName, Seed: b.rng.Uint64(), IgnoreServerList: true,
-			MinBackoff: minBackoff, MaxBackoff: maxBackoff,
+			MinBackoff: minBackoff, MaxBackoff: maxBackoff, Bridge: true,
 		}
 		binary.BigEndian.PutUint64(cfg.Nonce[:], b.rng.Uint64()|1)
 		if hosts := b.cfg.End(side).Hosts; len(hosts) > 0 {
@@ -118,6 +120,8 @@ func (r *run) takeEvents(side Side) (err error) {
 	for ev, ok := c.Next(); ok; ev, ok = c.Next() {
 		if r.b.cfg.User == "" && errors.Is(ev.Err, engine.ErrMechanism) {
 			ev.Err = errNoUser
+		} else if isSecondConnection(ev.Err) {
+			ev.Err = errStillConnected
 		}
 		switch {
 		case ev.Kind == client.ReconnectFailed && r.b.goal != command.BridgeRemoved:
@@ -127,6 +131,16 @@ func (r *run) takeEvents(side Side) (err error) {
 		}
 	}
 	return at(side, cmp.Or(err, r.sessions[side].Err()))
+}
+
+// isSecondConnection reports whether a broker has refused a connection because it has one with that container ID.
+func isSecondConnection(err error) bool {
+	var refusal *amqp.Error
+	if !errors.As(err, &refusal) || refusal.Condition != amqp.ErrCondInvalidField {
+		return false
+	}
+	field, _ := refusal.Info.Lookup(string(amqp.InfoInvalidField))
+	return field == amqp.InfoContainerID
 }
 
 func (r *run) advance(now time.Time) (err error) {

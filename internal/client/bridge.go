@@ -2,7 +2,6 @@ package client
 
 import (
 	"encoding/binary"
-	"slices"
 
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
@@ -25,7 +24,7 @@ func (c *Client) Peer() (product string, oncemq bool) {
 	open := c.conn.Remote()
 	v, _ := open.Properties.Lookup(string(amqp.PropProduct))
 	product, _ = v.(string)
-	return product, slices.Contains(open.OfferedCapabilities, amqp.CapOncemqClient)
+	return product, product == amqp.Product
 }
 
 // foreign reports whether the session is with another kind of broker. Those send no heartbeats while they owe a reply,

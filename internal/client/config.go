@@ -34,6 +34,9 @@ type Config struct {
 	IgnoreServerList bool
 	// Version, if not empty, is sent in the Open frame.
 	Version string
+	// Bridge makes the Open frame suit any AMQP 1.0 broker. It also asks another kind of broker to refuse the
+	// connection while an earlier one with this ContainerID is open, which may still hold messages.
+	Bridge bool
 }
 
 func (c Config) withDefaults() Config {

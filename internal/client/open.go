@@ -19,10 +19,15 @@ func (c *Client) sendOpen() error {
 	o := *amqp.NewOpen(c.cfg.ContainerID)
 	o.Hostname = c.cfg.Hostname
 	o.DesiredCapabilities = []message.Symbol{amqp.CapOncemqClient}
+	nonce := message.Pair{Key: amqp.PropNonce, Value: message.UUID(c.cfg.Nonce)}
+	if c.cfg.Bridge { // RabbitMQ closes a connection that has a UUID among its properties
+		nonce = message.Pair{Key: amqp.PropBridge, Value: c.cfg.Nonce[:]}
+		o.DesiredCapabilities = append(o.DesiredCapabilities, amqp.CapSoleConnection)
+	}
 	o.Properties = message.Map{
 		{Key: amqp.PropProduct, Value: "oncemq"},
 		{Key: amqp.PropPlatform, Value: "Go"},
-		{Key: amqp.PropNonce, Value: message.UUID(c.cfg.Nonce)},
+		nonce,
 		{Key: amqp.PropAttempt, Value: c.serial},
 	}
 	if c.cfg.Version != "" {

@@ -51,6 +51,11 @@ func newBroker(tb testing.TB) (b *broker, port string) {
 	return b, portOf(b.addr)
 }
 
+// login returns the flags with which a bridge logs in.
+func (b *broker) login() []string {
+	return []string{"--user", b.user, "--password-file", file(b.tb, b.password)}
+}
+
 func portOf(addr string) string { return addr[strings.LastIndex(addr, ":")+1:] }
 
 func (b *broker) run(line ...string) {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -37,10 +38,9 @@ func bothDirections(t *testing.T, other *broker, dedups bool) {
 	const messages = 10_000
 	here := startSite(t, 3, "out", "in", "small", "echo")
 	line := cluster.NewProxy(t, other.addr)
-	login := []string{"--user", other.user, "--password-file", file(t, other.password)}
 	add := func(name, from, to string) {
 		remote := strings.NewReplacer("other:", "amqp://"+line.Addr+"/")
-		here.cli(remote.Replace(fmt.Sprintf("bridge add %s --from %s --to %s", name, from, to)), login...)
+		here.cli(remote.Replace(fmt.Sprintf("bridge add %s --from %s --to %s", name, from, to)), other.login()...)
 	}
 
 	add("push", "out", "other:in")
@@ -96,6 +96,42 @@ func bothDirections(t *testing.T, other *broker, dedups bool) {
 	}
 }
 
+// A node that freezes leaves its connection open, and Artemis keeps that connection's messages from other consumers.
+func TestNoMessageOvertakesThoseThatArtemisHoldsForAFrozenNode(t *testing.T) {
+	const messages = 5000
+	other, here := startArtemis(t, "out"), startSite(t, 3, "in")
+	line := cluster.NewProxy(t, other.addr)
+	line.SetBoth(slowLine)
+	must(other.fill("out", 0, messages))
+	here.cli("bridge add b --to in --from amqp://"+line.Addr+"/out", other.login()...)
+	here.awaitBridge("b", "moves", func(b admin.Bridge) bool { return b.Moved > 500 })
+	frozen := here.Leader()
+	frozen.Signal(syscall.SIGSTOP)
+	rest := *here
+	rest.Cluster = &cluster.Cluster{Nodes: slices.DeleteFunc(slices.Clone(here.Nodes), func(n *cluster.Node) bool {
+		return n == frozen
+	})}
+	rest.awaitBridge("b", "waits for Artemis", func(b admin.Bridge) bool {
+		return strings.Contains(b.Error, "previous connection") || b.Moved > messages/2
+	})
+	frozen.Kill()
+	here.takeInOrder("in", 0, messages)
+}
+
+func TestBridgeReadsAndWritesArtemisTopicsWithASelector(t *testing.T) {
+	other, here := startArtemis(t, "unused"), startSite(t, 1, "out", "in")
+	news := "amqp://" + other.addr + "/topic://news"
+	here.cli("bridge add pull --to in --selector wanted --from "+news, other.login()...)
+	here.await("pull", "running", "")
+	here.cli("bridge pause pull") // its subscription must last
+	here.cli("bridge add push --from out --to "+news, other.login()...)
+	here.fill("out", 0, 20, 8, func(n int, m *oncemq.Message) { m.Properties = map[string]any{"wanted": n >= 10} })
+	here.awaitDepth("out", 0)
+	here.cli("bridge resume pull")
+	here.takeInOrder("in", 10, 20)
+	here.cli("bridge rm pull")
+}
+
 // The guide's commands run as they stand, while a program sends to Artemis and both brokers are killed.
 func TestGuideMovesFromArtemisWithoutStopping(t *testing.T) {
 	const backlog, live = 5000, 10_000
@@ -147,25 +183,20 @@ func TestGuideMovesFromArtemisWithoutStopping(t *testing.T) {
 	repeats := here.bridge("orders").Moved - backlog - live
 	old.kill()
 	nextStep() // the removal
-	// The order is Artemis's to choose, and it has been seen to change across a reconnect.
-	seen, highest, late := map[int]bool{}, 0, 0
-	for _, m := range here.take("orders", backlog+live) {
+	for i, m := range here.take("orders", backlog+live) {
 		n, err := strconv.Atoi(fmt.Sprint(m.Properties["count"]))
 		if err != nil {
 			n = backlog + numberOf(m.Data)
 		}
-		if seen[n] {
-			t.Fatalf("message %d arrived twice: %+v", n, m)
-		}
-		if seen[n], highest = true, max(highest, n); n < highest {
-			late++
+		if n != i {
+			t.Fatalf("message %d came in place of %d", n, i)
 		}
 	}
 	if len(blocks) > 0 || here.bridge("orders").Name != "" {
 		t.Error("the guide has further steps, or has left its bridge")
 	}
-	t.Logf("%d messages once, %d of them late, through 6 kills of OncemQ's leader and 2 of Artemis; %d repeats dropped",
-		backlog+live, late, repeats)
+	t.Logf("%d messages once and in order, through 6 kills of OncemQ's leader and 2 of Artemis; %d repeats dropped",
+		backlog+live, repeats)
 }
 
 // textsOf returns the bodies of text messages.

@@ -6,11 +6,15 @@ import "github.com/oncemq/oncemq/internal/message"
 const (
 	// CapOncemqBridge, in Begin, asks for a session window that is wide enough for a long line.
 	CapOncemqBridge message.Symbol = "oncemq:bridge-1"
-	// PropBridge, in Attach.Properties, holds a BridgeClaim. In the reply it holds a BridgeGrant.
+	// PropBridge, in Attach.Properties, holds a BridgeClaim. In the reply it holds a BridgeGrant. In Open.Properties
+	// it replaces PropNonce, as binary.
 	PropBridge message.Symbol = "oncemq:bridge"
 	// ErrCondBridgeDiverged refuses a bridge whose ends no longer agree on what has crossed.
 	ErrCondBridgeDiverged message.Symbol = "oncemq:bridge:diverged"
 )
+
+// Product is the value of PropProduct in a node's Open. By it a bridge knows even a node that is too old for bridges.
+const Product = "OncemQ"
 
 // BridgeWindow is the incoming window of a bridge's session, in transfer frames.
 const BridgeWindow = 1 << 15

@@ -34,6 +34,11 @@ func (c *conn) onOpen(o *amqp.Open) {
 	c.quirks = quirksOf(o.Properties)
 	hello := gateway.Hello{ClientID: o.ContainerID, Sole: symbolIn(o.DesiredCapabilities, amqp.CapSoleConnection)}
 	nonce, _ := o.Properties.Lookup(string(amqp.PropNonce))
+	bridge, _ := o.Properties.Lookup(string(amqp.PropBridge))
+	if raw, ok := bridge.([]byte); ok && len(raw) == len(message.UUID{}) {
+		// Claims decide between a bridge's connections, so a new one need not wait until the old one has timed out.
+		nonce, hello.Sole = message.UUID(raw), false
+	}
 	if id, ok := nonce.(message.UUID); ok && id != (message.UUID{}) &&
 		symbolIn(o.DesiredCapabilities, amqp.CapOncemqClient) {
 		attempt, _ := o.Properties.Lookup(string(amqp.PropAttempt))
@@ -51,7 +56,7 @@ func (c *conn) Opened() {
 	if c.resumable {
 		o.OfferedCapabilities = append(o.OfferedCapabilities, amqp.CapOncemqClient)
 	}
-	o.Properties = message.Map{{Key: amqp.PropProduct, Value: "OncemQ"}, {Key: amqp.PropVersion, Value: c.cfg.Version}}
+	o.Properties = message.Map{{Key: amqp.PropProduct, Value: amqp.Product}, {Key: amqp.PropVersion, Value: c.cfg.Version}}
 	if symbolIn(c.eng.Remote().DesiredCapabilities, amqp.CapSoleConnection) {
 		o.OfferedCapabilities = append(o.OfferedCapabilities, amqp.CapSoleConnection)
 		o.Properties = append(o.Properties, soleProperties...)
