@@ -11,6 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/admin/definitions"
 	"github.com/oncemq/oncemq/internal/broker/command"
+	corewire "github.com/oncemq/oncemq/internal/protocol/core"
 )
 
 // notInBridgeName matches the characters that the name of a bridge cannot have.
@@ -41,6 +42,10 @@ func readBridges(r *report, config *element, file *definitions.File) {
 		}
 		file.Bridges[name] = admin.ShowBridge(&put.Bridge)
 		r.note(Changed, e, "it speaks AMQP 1.0, which the other broker's port must accept")
+		if put.Bridge.To.TLS {
+			r.note(Manual, e, "trust stores are not read: if a private CA signed the other broker's certificate, "+
+				"add the CA's certificate to this bridge in the file, as ca")
+		}
 		if password := e.take("password"); spec.User != "" {
 			r.note(Manual, cmp.Or(password, e), "run: oncemq bridge set %s --password-file FILE", name)
 		}
@@ -56,7 +61,11 @@ func readBridges(r *report, config *element, file *definitions.File) {
 // readBridge returns a bridge's configuration, or why it has no equivalent.
 func readBridge(r *report, config, e *element) (spec admin.BridgeSpec, why string) {
 	spec.From, _ = command.CutPrefix(r.text(e.take("queue-name")))
-	spec.Selector, spec.User = r.text(e.take("filter").take("string")), r.text(e.take("user"))
+	spec.User = r.text(e.take("user"))
+	var err error
+	if spec.Selector, err = corewire.Selector(corewire.Newest, r.text(e.take("filter").take("string"))); err != nil {
+		return spec, "its filter has no equivalent: " + err.Error()
+	}
 	address := cmp.Or(r.text(e.take("forwarding-address")), r.text(e.peek("queue-name")))
 	if strings.EqualFold(r.text(e.take("routing-type")), "MULTICAST") {
 		address = "topic://" + address

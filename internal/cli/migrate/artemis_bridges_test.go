@@ -19,16 +19,17 @@ func TestCoreBridgesAreTranslatedWithoutTheirPasswords(t *testing.T) {
 		</connectors>
 		<bridges>
 			<bridge name="to eu"><queue-name>orders</queue-name><forwarding-address>in</forwarding-address>
-				<filter string="region = 'EU'"/><retry-interval>5</retry-interval>
+				<filter string="AMQPriority > 3"/><retry-interval>5</retry-interval>
 				<user>link</user><password>canary</password>` + static + `</bridge>
 			<bridge name="java"><queue-name>orders</queue-name><password>canary</password>
 				<transformer-class-name>x.Y</transformer-class-name>` + static + `</bridge>
 			<bridge name="udp"><queue-name>orders</queue-name><discovery-group-ref discovery-group-name="g"/></bridge>
+			<bridge name="big"><queue-name>orders</queue-name><filter string="AMQSize > 9"/>` + static + `</bridge>
 			<bridge name="typo"><queue-name>ordres</queue-name>` + static + `</bridge>
 		</bridges>`))
 	testkit.Must(t, err)
 	want := map[string]admin.BridgeSpec{
-		"to-eu": {From: "orders", To: "amqps://eu1:61617,eu2:61617/in", Selector: "region = 'EU'", User: "link"},
+		"to-eu": {From: "orders", To: "amqps://eu1:61617,eu2:61617/in", Selector: "JMSPriority > 3", User: "link"},
 	}
 	if !maps.Equal(r.Definitions.Bridges, want) {
 		t.Errorf("the bridges are %+v", r.Definitions.Bridges)
@@ -36,7 +37,7 @@ func TestCoreBridgesAreTranslatedWithoutTheirPasswords(t *testing.T) {
 	notes := notesOf(r)
 	for _, text := range []string{
 		"oncemq bridge set to-eu --password-file", "retry-interval", "Java classes", "needs static connectors",
-		"does not read an anycast queue",
+		"does not read an anycast queue", "AMQSize is not supported", "trust stores are not read",
 	} {
 		if !strings.Contains(notes, text) {
 			t.Errorf("the notes lack %q:\n%s", text, notes)
