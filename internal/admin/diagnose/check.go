@@ -101,7 +101,7 @@ func checkCluster(ctx context.Context, from admin.Source, _ admin.Check) (admin.
 	if cluster.Forming != "" {
 		return finding(true, measured, "%s", cluster.Forming), err
 	}
-	return finding(voting < members, measured,
+	return finding(voting < max(members, 1), measured,
 		"%d of %d members are up and voting, node %d leads", voting, members, cluster.Leader), err
 }
 

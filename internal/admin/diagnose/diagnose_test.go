@@ -83,3 +83,11 @@ func TestChecksTellCriticalFromUnknown(t *testing.T) {
 		}
 	}
 }
+
+// A node that has applied no entry yet knows no members.
+func TestClusterWithoutMembersIsCritical(t *testing.T) {
+	t.Parallel()
+	if f := (Service{}).Check(t.Context(), failing{}, admin.Check{Name: "cluster"}); f.Status != admin.CheckCritical {
+		t.Errorf("%+v", f)
+	}
+}
