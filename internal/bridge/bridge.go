@@ -130,7 +130,7 @@ func (b *Bridge) endRun(err error, now time.Time) {
 		return
 	case refusal != nil && refusal.Condition == amqp.ErrCondBridgeDiverged:
 		b.status.State, b.done = command.BridgeHalted, true
-	case refusal != nil && (r.phase == claimingTarget || r.phase == claimingSource):
+	case r.refused:
 		b.note(command.BridgeBlocked, nil)
 	default:
 		b.note(command.BridgeConnecting, nil)

@@ -55,6 +55,7 @@ type run struct {
 	sender   *client.Sender
 	receiver *client.Receiver
 	last     uint64 // the target's answer to the claim
+	refused  bool   // the latest claim has failed
 	pump     *pump
 }
 
@@ -212,7 +213,10 @@ func (r *run) claim(now time.Time) (err error) {
 func (r *run) granted(side Side, refused error, properties message.Map) (last uint64, err error) {
 	p, end := &r.peers[side], r.b.cfg.End(side)
 	grant, ok := amqp.ParseBridgeGrant(properties)
+	r.refused = refused != nil || p.oncemq && !ok
 	switch {
+	case refused != nil && !end.Topic && strings.HasSuffix(refused.Error(), "is a topic, not a queue"):
+		return 0, at(side, fmt.Errorf("%w: remove the bridge, and add it with topic://%s", refused, end.Address))
 	case refused != nil:
 		return 0, at(side, refused)
 	case !p.oncemq:
@@ -229,7 +233,9 @@ func (r *run) granted(side Side, refused error, properties message.Map) (last ui
 // No message can then be at both ends.
 func (r *run) neverBegan(refusal *amqp.Error) bool {
 	return refusal != nil && r.phase == claimingSource && r.numbered() && r.last == 0 &&
-		(refusal.Condition == amqp.ErrCondNotFound || refusal.Condition == amqp.ErrCondUnauthorizedAccess)
+		slices.Contains([]message.Symbol{
+			amqp.ErrCondNotFound, amqp.ErrCondUnauthorizedAccess, amqp.ErrCondNotAllowed, command.CondPrecondition,
+		}, refusal.Condition)
 }
 
 // numbered reports whether the source numbers the messages, so that they cross exactly once.

@@ -118,7 +118,8 @@ func promotionText(p *admin.Promotion) string {
 	for _, u := range p.Unreachable {
 		text += fmt.Sprintf("%s may have more data, which would be discarded. It did not answer: %s\n", u.Name, u.Error)
 	}
-	return text + "Asking for the outcome of an earlier transaction will give Expired.\n"
+	return text + "Asking for the outcome of an earlier transaction will give Expired.\n" +
+		"Bridges from and to this cluster will halt until you run oncemq bridge reset.\n"
 }
 
 // lagText returns a member's entry in the column LAG.

@@ -180,7 +180,7 @@ func remoteTopicIsRead(t *testing.T, here, there *site) {
 	}
 }
 
-func mistakesAreExplained(_ *testing.T, here, _ *site) {
+func mistakesAreExplained(_ *testing.T, here, there *site) {
 	here.cli("queue create q")
 	for line, want := range map[string]string{
 		"add b --from q":                                            "--to",
@@ -205,6 +205,14 @@ func mistakesAreExplained(_ *testing.T, here, _ *site) {
 	here.refuses("bridge add lost --from q --to r", "exists")
 	here.refuses("bridge reset lost", "is connecting")
 	here.cli("bridge rm lost")
+
+	there.cli("topic create t")
+	there.cli("queue create u")
+	for address, want := range map[string]string{"t": "topic://t", "topic://u": "is a queue, not a topic"} {
+		here.cli("bridge add kind --to q --from " + there.url(address))
+		here.await("kind", "blocked", want)
+		here.cli("bridge rm kind --yes")
+	}
 }
 
 func largeMessagesFollowSmallOnes(t *testing.T, here, there *site) {
