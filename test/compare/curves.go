@@ -119,7 +119,7 @@ func (r *results) backlog() {
 	}
 	r.measureCurve(o, c, func(millions int) {
 		if missing := millions*1e6 - waiting; missing > 0 {
-			check(bench.Fill(ctx, bench.Config{URLs: o.create("")[0], Queue: "deep", Size: 100, Outstanding: 4096}, missing))
+			fillDeep(o.create("")[0], "deep", missing)
 			waiting += missing
 		}
 	})

@@ -20,7 +20,7 @@ import (
 	"github.com/oncemq/oncemq/internal/cli/bench"
 )
 
-const allParts = "peers,failover,clients,steady,storage,overload,curves,backlog"
+const allParts = "peers,failover,clients,steady,storage,overload,curves,backlog,cliffs"
 
 var (
 	peers     = flag.String("peers", "", "directory that install.sh filled; if empty, measure only OncemQ")
@@ -28,7 +28,7 @@ var (
 	parts     = flag.String("parts", allParts, "parts to measure, or none to only rewrite the page")
 	idleWait  = flag.Duration("idle-wait", 5*time.Second, "longest wait for an idle machine before a run")
 	steadyFor = flag.Duration("steady", time.Minute, "duration of each steady run")
-	deepest   = flag.Int("deepest", 10_000_000, "messages in the deep queue of the part storage")
+	deepest   = flag.Int("deepest", 10_000_000, "messages in the deep queue of the parts storage and cliffs")
 	rounds    = flag.Int("rounds", 5, "runs of each workload on each broker")
 	warm      = flag.Int("warm", 3, "uncounted warm-up rounds for brokers and clients that have a JVM")
 	only      = flag.String("only", "", "only the runs that match this regexp, such as \"single send, OncemQ$\"; no page")
@@ -53,6 +53,8 @@ type results struct {
 	Curves              map[string][]run
 	Overload            []run
 	Storage             *storage `json:",omitempty"`
+	// Cliffs has the figures of each cliff, by its name.
+	Cliffs map[string]pairs `json:",omitempty"`
 }
 
 // run is a Result with its CPU usage, the largest node's peak resident MiB, and its X value if it is on a
@@ -81,6 +83,7 @@ func (r *results) parts() map[string]func() {
 	return map[string]func(){
 		"peers": r.compare, "clients": r.compareClients, "steady": r.compareSteady, "storage": r.measureStorage,
 		"overload": r.overload, "curves": r.curves, "backlog": r.backlog, "failover": r.compareFailovers,
+		"cliffs": r.measureCliffs,
 	}
 }
 
@@ -97,7 +100,7 @@ func main() {
 	}
 	scratch = must(os.MkdirTemp("/var/tmp", "oncemq-compare-")) // /tmp may be a tmpfs
 	if *only != "" {
-		for _, part := range []string{"peers", "failover", "clients", "steady"} {
+		for _, part := range []string{"peers", "failover", "clients", "steady", "cliffs"} {
 			if strings.Contains(*parts, part) {
 				r.parts()[part]()
 			}

@@ -47,8 +47,20 @@ func (r *results) measureStorage() {
 		part(o)
 		o.stop()
 	}
+	r.Storage.DiskStall = diskStall()
+}
+
+// diskStall returns the longest wait in ms of three plain synced writers at 40 MB/s each.
+func diskStall() float64 {
 	awaitIdle()
-	r.Storage.DiskStall = float64(plainWrites(bench.Config{Duration: 10 * *duration, Rate: 600}, 200<<10).Max) / 1000
+	res := plainWrites(bench.Config{Duration: 10 * *duration, Rate: 600}, 200<<10)
+	progress("plain writers: p50 %d, p99.9 %d, max %d", res.P50, res.P999, res.Max)
+	return float64(res.Max) / 1000
+}
+
+// progress prints one line about a finished run.
+func progress(format string, args ...any) {
+	fmt.Fprintln(os.Stderr, time.Now().Format(time.TimeOnly), fmt.Sprintf(format, args...))
 }
 
 // deviceWrites returns the bytes that the device of the scratch directory has written, once all data has reached it.
@@ -110,15 +122,17 @@ func plainWrites(c bench.Config, bytes int) bench.Result {
 	return res
 }
 
+// fillDeep sends count small messages to a queue, as fast as it can.
+func fillDeep(url, queue string, count int) {
+	check(bench.Fill(ctx, bench.Config{URLs: url, Queue: queue, Size: deepSize, Outstanding: 4096}, count))
+}
+
 func (s *storage) backlog(o *cluster) {
 	url := o.create("")[0]
-	fill := func(queue string, count int) {
-		check(bench.Fill(ctx, bench.Config{URLs: url, Queue: queue, Size: deepSize, Outstanding: 4096}, count))
-	}
 	call := func(method string, body any, path ...string) {
 		check(admin.Call(ctx, o.leader().Admin, method, admin.Path(path...), body, nil))
 	}
-	s.Growing = probeDuring(url, func() { fill("deep", s.Deep) })
+	s.Growing = probeDuring(url, func() { fillDeep(url, "deep", s.Deep) })
 	awaitIdle()
 	s.DeepMiB = memory(o.pids(), "VmRSS:")
 	rate := func(queue string) float64 {
@@ -142,7 +156,7 @@ func (s *storage) backlog(o *cluster) {
 		s.DeepRate = append(s.DeepRate, rates["deep"]/rates["empty"])
 	}
 	s.Purged = probeDuring(url, func() { call(http.MethodPost, nil, "queues", "deep", "purge"); o.awaitEmpty("deep") })
-	fill("expiring", s.Deep/10)
+	fillDeep(url, "expiring", s.Deep/10)
 	s.Expiring = probeDuring(url, func() {
 		output("bin/oncemq", "--admin", o.leader().Admin, "policy", "set", "expiring", "max-ttl=1s", "--yes")
 		o.awaitEmpty("expiring")
@@ -159,6 +173,7 @@ func probeDuring(url string, work func()) float64 {
 	if probe.Errors > 0 {
 		check(fmt.Errorf("%d sends of the probe failed", probe.Errors))
 	}
+	progress("probe: p50 %d, p99.9 %d, max %d", probe.P50, probe.P999, probe.Max)
 	return float64(probe.P999) / 1000
 }
 
@@ -200,11 +215,16 @@ func (s *storage) targets() (text string) {
 		return ""
 	}
 	for _, x := range s.rows() {
-		sign, met := "≤", median(x.values) <= x.target
-		if x.atLeast {
-			sign, met = "≥", median(x.values) >= x.target
-		}
-		text += row(x.name, ours, "", spread(x.values), fmt.Sprint(sign, " ", x.target), targetLabels[met])
+		text += x.judge(ours, "")
 	}
 	return text
+}
+
+// judge compares the median with the target, and returns a row for the table of targets.
+func (x storageRow) judge(of, against string) string {
+	sign, met := "≤", median(x.values) <= x.target
+	if x.atLeast {
+		sign, met = "≥", median(x.values) >= x.target
+	}
+	return row(x.name, of, against, spread(x.values), fmt.Sprint(sign, " ", x.target), targetLabels[met])
 }

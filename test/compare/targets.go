@@ -84,7 +84,7 @@ func (r *results) targets() string {
 		memory := fmt.Sprintf("%.1f MiB; %.1f without the binary's pages", r.IdleMiB, r.IdleOwnMiB)
 		text += row("idle memory", "a node", "", memory, "≤ 30", targetLabels[r.IdleMiB <= 30])
 	}
-	return text + r.Storage.targets()
+	return text + r.Storage.targets() + r.cliffTargets()
 }
 
 // compareBuilds returns the ratios of bin/oncemq's figures to those of the -before binary, followed by the
