@@ -2,6 +2,7 @@ package kv
 
 import (
 	"bytes"
+	"math/bits"
 	"slices"
 )
 
@@ -12,24 +13,39 @@ type blockChanges struct {
 	// buffered deletion. stored has the keys of either set that may also exist in Pebble.
 	present, deleted, stored uint64
 	// split is set if a deleted range begins or ends inside the block.
-	split  bool
-	values [blockKeys]struct{ offset, length uint32 } // in blockBuffer.data
+	split bool
+	// placed has the keys that have had a buffered value. Their places are at blockBuffer.places[first:], in key
+	// order, with room for capacity of them. A block with few values, or with deletions only, thus stays small.
+	placed          uint64
+	first, capacity uint32
 }
 
-// blockChangesBytes is the approximate size of a blockChanges in memory.
-const blockChangesBytes = 720
+// place is the position of a value in blockBuffer.data.
+type place struct{ offset, length uint32 }
+
+// The approximate memory use of a blockChanges with its map entry, and that of a place.
+const (
+	blockChangesBytes = 176
+	placeBytes        = 8
+)
+
+// index returns the index in blockBuffer.places for the key at a position.
+func (c *blockChanges) index(at int) int { return int(c.first) + bits.OnesCount64(c.placed&(1<<at-1)) }
 
 // blockBuffer is the part of a buffer that holds numbered keys. Consecutive changes to the same block need no
 // map lookup and no allocation.
 type blockBuffer struct {
-	byID map[blockID]*blockChanges
-	all  []*blockChanges // elements beyond the length are kept for reuse
-	last []*blockChanges // the block that was changed last, for each kind of numbered key
-	data []byte
+	byID   map[blockID]*blockChanges
+	all    []*blockChanges // elements beyond the length are kept for reuse
+	last   []*blockChanges // the block that was changed last, for each kind of numbered key
+	places []place
+	data   []byte
 }
 
 // size returns the approximate memory use of the changes, in bytes.
-func (b *blockBuffer) size() int { return len(b.data) + len(b.all)*blockChangesBytes }
+func (b *blockBuffer) size() int {
+	return len(b.data) + len(b.places)*placeBytes + len(b.all)*blockChangesBytes
+}
 
 // of returns the changes of the block that contains key, and the key's position in it.
 func (b *blockBuffer) of(kind int, key []byte) (c *blockChanges, at int) {
@@ -54,14 +70,18 @@ func (b *blockBuffer) block(id blockID) *blockChanges {
 		b.all[n] = new(blockChanges)
 	}
 	c = b.all[n]
-	c.id, c.present, c.deleted, c.stored, c.split = id, 0, 0, 0, false
+	*c = blockChanges{id: id}
 	b.byID[id] = c
 	return c
 }
 
 func (b *blockBuffer) put(kind int, key, value []byte, fresh bool) {
 	c, at := b.of(kind, key)
-	bit, place := uint64(1)<<at, &c.values[at]
+	bit := uint64(1) << at
+	if c.placed&bit == 0 {
+		b.addPlace(c, at)
+	}
+	place := &b.places[c.index(at)]
 	if c.present&bit != 0 && len(value) <= int(place.length) {
 		copy(b.data[place.offset:], value)
 	} else {
@@ -72,6 +92,21 @@ func (b *blockBuffer) put(kind int, key, value []byte, fresh bool) {
 		c.stored |= bit
 	}
 	c.present, c.deleted = c.present|bit, c.deleted&^bit
+}
+
+// addPlace gives the key at a position a place, whose contents are undefined.
+func (b *blockBuffer) addPlace(c *blockChanges, at int) {
+	count := uint32(bits.OnesCount64(c.placed))
+	if count == c.capacity {
+		old, end := b.places[c.first:][:count], len(b.places)
+		c.first, c.capacity = uint32(end), max(4, 4*count)
+		b.places = slices.Grow(b.places, int(c.capacity))[:end+int(c.capacity)]
+		copy(b.places[end:], old)
+	}
+	if i, end := c.index(at), int(c.first+count); i < end {
+		copy(b.places[i+1:], b.places[i:end])
+	}
+	c.placed |= 1 << at
 }
 
 func (b *blockBuffer) remove(kind int, key []byte) {
@@ -113,7 +148,8 @@ func (b *blockBuffer) get(key []byte) (value []byte, exists, known bool) {
 }
 
 func (b *blockBuffer) value(c *blockChanges, at int) []byte {
-	return b.data[c.values[at].offset:][:c.values[at].length]
+	place := b.places[c.index(at)]
+	return b.data[place.offset:][:place.length]
 }
 
 // sorted appends the blocks that need writing to dst, in key order.
@@ -130,8 +166,10 @@ func (b *blockBuffer) sorted(dst []*blockChanges) []*blockChanges {
 func (b *blockBuffer) reset() {
 	clear(b.byID)
 	clear(b.last)
-	b.all, b.data = b.all[:0], b.data[:0]
-	if cap(b.data)+cap(b.all)*blockChangesBytes > 4*bufferBytes { // release the memory after an unusually large batch
-		b.byID, b.all, b.data = map[blockID]*blockChanges{}, nil, nil
-	}
+	b.all, b.places, b.data = b.all[:0], b.places[:0], b.data[:0]
+}
+
+// allocated returns the approximate memory that the buffer keeps for reuse, in bytes.
+func (b *blockBuffer) allocated() int {
+	return cap(b.data) + cap(b.places)*placeBytes + cap(b.all)*blockChangesBytes
 }

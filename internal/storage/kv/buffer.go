@@ -8,8 +8,11 @@ import (
 	"strings"
 )
 
-// bufferBytes is the size at which the write buffer is spilled to Pebble.
+// bufferBytes is the size at which the write buffer is spilled to Pebble, unless its changes are scattered.
 const bufferBytes = 1 << 20
+
+// blockShareBytes is the part of the write buffer that each changed block may fill before a spill; see buffer.limit.
+const blockShareBytes = 512
 
 // maxBufferBytes is how far the write buffer grows while Pebble is busy with the previous one. Then Apply waits.
 const maxBufferBytes = 16 << 20
@@ -18,8 +21,9 @@ const maxBufferBytes = 16 << 20
 // thus reaches Pebble only with its last value, and a message that is stored and consumed does not reach it at
 // all. It is not safe for concurrent use.
 type buffer struct {
-	numbering numbering
-	blocks    blockBuffer // changes of numbered keys; the fields below hold all other keys
+	numbering      numbering
+	scatteredBytes int         // how far scattered changes may raise the limit
+	blocks         blockBuffer // changes of numbered keys; the fields below hold all other keys
 
 	indexes map[string]int // index in changes, by key
 	changes []change
@@ -66,9 +70,9 @@ func compareKeys(x, y sortKey) int {
 	return strings.Compare(x.key, y.key)
 }
 
-func newBuffer(n numbering) *buffer {
+func newBuffer(n numbering, scatteredBytes int) *buffer {
 	blocks := blockBuffer{byID: map[blockID]*blockChanges{}, last: make([]*blockChanges, len(n))}
-	return &buffer{numbering: n, blocks: blocks, indexes: make(map[string]int)}
+	return &buffer{numbering: n, scatteredBytes: scatteredBytes, blocks: blocks, indexes: make(map[string]int)}
 }
 
 func (b *buffer) put(key, value []byte, fresh bool) {
@@ -183,8 +187,19 @@ func (b *buffer) inRanges(id *blockID) (keys uint64) {
 // size returns the approximate memory use of the changes, in bytes.
 func (b *buffer) size() int { return b.arena.used + b.blocks.size() }
 
+// limit returns the size at which the buffer should be spilled. A spill reads and writes a block's run whether one of
+// its keys has changed or all. With many queues or consumers, each in a block of its own, the buffer therefore grows
+// until the blocks have collected several changes each. It stays small once it has a deleted range, because
+// removeRange visits all changes.
+func (b *buffer) limit() int {
+	if len(b.ranges) > 0 {
+		return bufferBytes
+	}
+	return max(bufferBytes, min(len(b.blocks.all)*blockShareBytes, b.scatteredBytes))
+}
+
 // full reports whether the buffer should be spilled.
-func (b *buffer) full() bool { return b.size() >= bufferBytes }
+func (b *buffer) full() bool { return b.size() >= b.limit() }
 
 // sorted returns the changes of the keys that are not numbered. They are in key order, in which a memtable
 // inserts fastest. Other goroutines may call get meanwhile.
@@ -201,6 +216,12 @@ func (b *buffer) sorted() []sortKey {
 
 // reset empties the buffer.
 func (b *buffer) reset() {
+	// Release the memory after an unusually large batch.
+	keep := 4 * b.limit()
+	if cap(b.changes)+cap(b.ranges) > 1<<16 || len(b.arena.chunks)*arenaChunk > keep || b.blocks.allocated() > keep {
+		*b = *newBuffer(b.numbering, b.scatteredBytes)
+		return
+	}
 	clear(b.indexes)
 	clear(b.changes)
 	clear(b.order)
@@ -208,10 +229,6 @@ func (b *buffer) reset() {
 	b.changes, b.free, b.order, b.ranges = b.changes[:0], b.free[:0], b.order[:0], b.ranges[:0]
 	b.arena.reset()
 	b.blocks.reset()
-	// Release the memory after an unusually large batch.
-	if cap(b.changes)+cap(b.ranges) > 1<<16 || len(b.arena.chunks)*arenaChunk > 4*bufferBytes {
-		*b = *newBuffer(b.numbering)
-	}
 }
 
 // arenaChunk is the size of an arena's chunks. A value above a quarter of that is allocated separately.

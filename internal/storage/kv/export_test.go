@@ -1,6 +1,10 @@
 package kv
 
-import "github.com/cockroachdb/pebble/v2"
+import (
+	"errors"
+
+	"github.com/cockroachdb/pebble/v2"
+)
 
 // This file gives the external tests access to internals. They are external because they open a real data directory,
 // and package datadir imports this package.
@@ -26,3 +30,16 @@ func (s *State) Tombstones() (points, ranges uint64) {
 	}
 	return points, ranges
 }
+
+// PebbleOperations counts the sets and deletions that Pebble has received, by the sequence number of a new batch.
+func (s *State) PebbleOperations() int {
+	b := s.db.NewBatch()
+	defer func() { _ = b.Close() }()
+	if err := errors.Join(b.Delete([]byte{0xFF, 0xFF, 't'}, nil), b.Commit(pebble.NoSync)); err != nil {
+		panic(err)
+	}
+	return int(b.SeqNum())
+}
+
+// BufferBytes returns the size of the write buffer.
+func (s *State) BufferBytes() int { return s.buffer.size() }

@@ -235,3 +235,68 @@ func BenchmarkFillAndDrain(b *testing.B) {
 		})
 	}
 }
+
+// changeInTurn makes rounds batches. Each changes one more key in each of many blocks, as that many queues or
+// consumers do. It returns the number of operations that reached Pebble.
+func changeInTurn(t *testing.T, s *kv.State, blocks, rounds int, change func(b *kv.Batch, key []byte)) int {
+	t.Helper()
+	before, b := s.PebbleOperations(), s.NewBatch()
+	for round := range rounds {
+		for block := range blocks {
+			change(b, runKey(0, 64*block+round))
+			if block%100 == 99 {
+				b.From(1, 1, nil)
+				testkit.Must(t, s.Apply(b, s.AppliedIndex()+1))
+			}
+		}
+	}
+	testkit.Must(t, s.Flush())
+	return s.PebbleOperations() - before
+}
+
+func TestScatteredChangesShareWritesOfRuns(t *testing.T) {
+	t.Parallel()
+	const blocks, rounds = 10_000, 8
+	_, s := dirtest.OpenState(t, vfs.NewMem(), kv.StateOptions{Layout: runLayout, SpillInApply: true})
+	insert := func(b *kv.Batch, key []byte) { b.Insert(key, key) }
+	if n := changeInTurn(t, s, blocks, rounds, insert); n > 2*blocks {
+		t.Errorf("%d operations stored %d keys in each of %d blocks", n, rounds, blocks)
+	}
+	if n := changeInTurn(t, s, blocks, rounds-1, (*kv.Batch).Delete); n > 2*blocks {
+		t.Errorf("%d operations deleted %d keys in each of %d blocks", n, rounds-1, blocks)
+	}
+	for block := range blocks {
+		key := runKey(0, 64*block+rounds-1)
+		if value, ok, err := s.Get(key, nil); !ok || err != nil || !bytes.Equal(value, key) {
+			t.Fatalf("key %x: %x, %v, %v", key, value, ok, err)
+		}
+	}
+}
+
+// The write buffer grows only for scattered changes, and never beyond half of a memtable.
+func TestBufferGrowsOnlyForScatteredChanges(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		stride, least, most int
+		deleteRange         bool
+	}{
+		"consecutive":            {stride: 1, least: 1 << 19, most: 1 << 20},
+		"scattered":              {stride: 64, least: 1 << 20, most: 2 << 20},
+		"scattered with a range": {stride: 64, least: 1 << 19, most: 1 << 20, deleteRange: true},
+	} {
+		opts := kv.StateOptions{Layout: runLayout, SpillInApply: true, MemTableBytes: 4 << 20}
+		_, s := dirtest.OpenState(t, vfs.NewMem(), opts)
+		b, largest := s.NewBatch(), 0
+		if c.deleteRange {
+			b.DeleteRange(runKey(1, 0), runKey(1, 64))
+		}
+		for n := 0; s.BufferBytes() >= largest && largest <= c.most; n++ {
+			largest = s.BufferBytes()
+			b.Insert(runKey(0, n*c.stride), make([]byte, 100))
+			testkit.Must(t, s.Apply(b, uint64(n+1)))
+		}
+		if largest <= c.least || largest > c.most {
+			t.Errorf("%s: the buffer grew to %d bytes, want %d to %d", name, largest, c.least, c.most)
+		}
+	}
+}

@@ -124,7 +124,7 @@ func (w *spiller) block(c *blockChanges) {
 func (w *spiller) writeRun(c *blockChanges) (was, is uint64) {
 	var small uint64
 	for at := range positions(c.present) {
-		if c.values[at].length <= maxRunValueBytes {
+		if len(w.from.blocks.value(c, at)) <= maxRunValueBytes {
 			small |= 1 << at
 		}
 	}

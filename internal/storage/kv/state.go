@@ -153,12 +153,12 @@ func open(fs fsys.FS, parent string, opts StateOptions) (*State, error) {
 	if err != nil {
 		return nil, s.openError(err)
 	}
-	if err := s.init(db, opts.Layout.Numbered); err != nil {
+	s.maxBuffer = int(min(maxBufferBytes, 2*opts.tableBytes()))
+	if err := s.init(db, opts.Layout.Numbered, min(s.maxBuffer, int(options.MemTableSize))/2); err != nil {
 		return nil, err
 	}
 	s.cleaner.state, s.cleaner.files, s.cleaner.mover.space = s, files, opts.Space
 	s.compactor.open(db, opts.tableBytes())
-	s.maxBuffer = int(min(maxBufferBytes, 2*opts.tableBytes()))
 	if err := s.linker.open(&s.values, &opts); err != nil {
 		return nil, errors.Join(fmt.Errorf("listing %s: %w", s.path, err), s.Close())
 	}
@@ -169,8 +169,8 @@ func open(fs fsys.FS, parent string, opts StateOptions) (*State, error) {
 }
 
 // init sets s up with an open database, and closes that on an error. numbered is used if no numbering is stored
-// yet.
-func (s *State) init(db *pebble.DB, numbered numbering) error {
+// yet. scatteredBytes is how far scattered changes may grow a write buffer.
+func (s *State) init(db *pebble.DB, numbered numbering, scatteredBytes int) error {
 	s.db, s.spiller = db, spiller{db: db, batch: db.NewBatch(pebble.WithMaxRetainedSizeBytes(4 * bufferBytes))}
 	s.spilled.L = &s.mu
 	applied, err := s.readApplied(&pebble.IterOptions{})
@@ -187,7 +187,7 @@ func (s *State) init(db *pebble.DB, numbered numbering) error {
 	if s.runs.inUse.Store(s.numbering != nil); s.numbering == nil {
 		s.numbering = numbered
 	}
-	s.buffer, s.spare = newBuffer(s.numbering), newBuffer(s.numbering)
+	s.buffer, s.spare = newBuffer(s.numbering, scatteredBytes), newBuffer(s.numbering, scatteredBytes)
 	s.values.fs, s.values.dir = s.fs, s.path
 	s.values.marker.Store(marker)
 	s.applied.Store(applied)

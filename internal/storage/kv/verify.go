@@ -25,7 +25,7 @@ func View(fs fsys.FS, path string, group uint16) (*State, error) {
 	if err != nil {
 		return nil, s.openError(err)
 	}
-	if err := s.init(db, nil); err != nil {
+	if err := s.init(db, nil, 0); err != nil {
 		return nil, err
 	}
 	return s, nil
