@@ -27,7 +27,7 @@ long-storage: test-crash-images test-small-disk ## Long checks: crash images, sm
 long-failover: setup-tests test-standby ## Long checks: commit outcomes, failovers, membership changes and upgrades
 	$(LONG_TEST) ./delivery ./failover ./deployment ./cluster
 
-long-clients: setup-tests ## Long checks: every release of the stock clients, XA, the admin API and the console
+long-clients: setup-tests test-external ## Long checks: every release of the stock clients, the suites, XA, the admin API and the console
 	$(LONG_TEST) ./clients/... ./interop ./xa ./admin ./console
 
 long-workers: setup-tests ## Long checks: the example workers through 50 kills and 80 cuts; a Python handler of 3 minutes
