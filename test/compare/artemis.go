@@ -18,6 +18,9 @@ type artemisNode struct {
 	port, pid int
 }
 
+// artemisPeerOffset is added to the port of a node's clients to get the port for replication.
+const artemisPeerOffset = 5
+
 const haPolicy = `<ha-policy><replication><%[1]s><manager><class-name>org.apache.activemq.artemis.lockmanager.file.FileBasedLockManager</class-name>
 <properties><property key="locks-folder" value="%s"/></properties></manager>%s</%[1]s></replication></ha-policy>`
 
@@ -28,16 +31,35 @@ func startArtemis(nodes int) (a artemis) {
 		flags := fmt.Sprint("--silent --aio --user a --password a --allow-anonymous --no-web --no-amqp-acceptor --no-mqtt-acceptor --no-stomp-acceptor",
 			" --no-hornetq-acceptor --host 127.0.0.1 --default-port ", n.port)
 		if nodes == 2 {
-			flags += fmt.Sprint(" --clustered --replicated --cluster-user c --cluster-password c --staticCluster tcp://127.0.0.1:", first+1-i)
+			flags += fmt.Sprint(" --clustered --replicated --cluster-user c --cluster-password c",
+				" --staticCluster tcp://127.0.0.1:", first+1-i+artemisPeerOffset)
 		}
 		output(append([]string{*peers + "/artemis/bin/artemis", "create", n.dir}, strings.Fields(flags)...)...)
 		file, policy := n.dir+"/etc/broker.xml", fmt.Sprintf(haPolicy, role, locks, strings.Repeat("<allow-failback>false</allow-failback>", i))
 		text := regexp.MustCompile(`(?s)<ha-policy>.*</ha-policy>`).ReplaceAllLiteralString(read(file), policy)
+		if nodes == 2 {
+			text = n.withPeerPort(text)
+		}
 		write(file, strings.Replace(text, "<max-disk-usage>90", "<max-disk-usage>100", 1))
 		n.start(i == 1)
 		a = append(a, n)
 	}
 	return a
+}
+
+// withPeerPort changes a node's settings so that it announces a second port to the other node, with the same options.
+func (n *artemisNode) withPeerPort(settings string) string {
+	port, peerPort := fmt.Sprint(":", n.port), fmt.Sprint(":", n.port+artemisPeerOffset)
+	acceptor := regexp.MustCompile(`<acceptor name="artemis">.*</acceptor>`).FindString(settings)
+	second := strings.NewReplacer(`"artemis"`, `"peer"`, port, peerPort).Replace(acceptor)
+	return strings.NewReplacer(acceptor, acceptor+second, port+"</connector>", peerPort+"</connector>").Replace(settings)
+}
+
+func (a artemis) peerPorts() (ports []int) {
+	for _, n := range a {
+		ports = append(ports, n.port+artemisPeerOffset)
+	}
+	return ports
 }
 
 func (n *artemisNode) start(backup bool) {

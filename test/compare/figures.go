@@ -19,6 +19,10 @@ var figures = map[string]func(run) float64{
 	"CPU":       func(x run) float64 { return x.CPU },
 	"client":    func(x run) float64 { return x.Client },
 	"idle":      func(x run) float64 { return x.Idle },
+
+	"round trip":         func(x run) float64 { return x.RoundTrip / 1000 },
+	"longest round trip": func(x run) float64 { return x.LongestRoundTrip / 1000 },
+	"delay CPU":          func(x run) float64 { return x.DelayCPU },
 }
 
 func values(runs []run, figure string) (all []float64) {

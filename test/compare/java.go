@@ -27,20 +27,21 @@ func javaClient(name string) string {
 
 // jms runs a kind of workload in a JVM, with the JMS client whose class path is library.
 func (t *trial) jms(library, kind string) bench.Result {
-	url, queue, millis, number := t.urls[0], t.Queue, t.Duration.Milliseconds(), t.drained()
-	_, address, _ := strings.Cut(url, "://")
+	queue, millis, number := t.Queue, t.Duration.Milliseconds(), t.drained()
+	format := "amqp://%s"
 	switch _, isRabbit := t.broker.(rabbits); {
 	case isRabbit:
 		queue = "/queues/" + queue
 	case library == artemisJars && kind == "W2": // without a window, the client's asynchronous sends block
-		url = "tcp://" + address + "?confirmationWindowSize=1048576"
+		format = "tcp://%s?confirmationWindowSize=1048576"
 	case library == artemisJars:
-		url = "tcp://" + address
+		format = "tcp://%s"
 	case library == openMQJars:
-		if url = "mq://" + address; kind == "W5" {
+		if format = "mq://%s"; kind == "W5" {
 			kind = "S5" // Open MQ would take minutes to fill a long queue
 		}
 	}
+	url := t.javaURLs(format)
 	switch kind {
 	case "W4":
 		millis = 0
@@ -52,6 +53,17 @@ func (t *trial) jms(library, kind string) bench.Result {
 		url, number = "failover:("+t.URLs+")?failover.useReconnectBackOff=false", pid
 	}
 	return java(library, t.span, kind, url, queue, t.Sessions, millis, number)
+}
+
+// javaURLs puts the address of each node that gets clients into format, and joins the results with "|".
+func (t *trial) javaURLs(format string) string {
+	var urls []string
+	for i, url := range t.urls {
+		if _, address, _ := strings.Cut(url, "://"); i == 0 || t.spread {
+			urls = append(urls, fmt.Sprintf(format, address))
+		}
+	}
+	return strings.Join(urls, "|")
 }
 
 // jvm is a running process of Compare.java.

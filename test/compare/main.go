@@ -14,13 +14,14 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/cli/bench"
 )
 
-const allParts = "peers,failover,clients,steady,storage,overload,curves,backlog,cliffs"
+const allParts = "peers,failover,clients,steady,distance,distance-jms,storage,overload,curves,backlog,cliffs"
 
 var (
 	peers     = flag.String("peers", "", "directory that install.sh filled; if empty, measure only OncemQ")
@@ -35,6 +36,7 @@ var (
 	before    = flag.String("before", "", "with -only: another binary of OncemQ, which takes turns with bin/oncemq")
 	profiling = flag.Bool("profile", true, "run each OncemQ workload once more, with a CPU profile")
 	duration  = flag.Duration("duration", 2*time.Second, "duration of each run")
+	hold      = flag.Duration("hold", 0, "only delay packets by this time; the distance parts start such a process")
 
 	ctx     = context.Background()
 	scratch string // directory for the brokers' data and logs
@@ -55,6 +57,8 @@ type results struct {
 	Storage             *storage `json:",omitempty"`
 	// Cliffs has the figures of each cliff, by its name.
 	Cliffs map[string]pairs `json:",omitempty"`
+	// IdleLink is the network with a delay between the nodes, and without any load.
+	IdleLink link `json:",omitzero"`
 }
 
 // run is a Result with its CPU usage, the largest node's peak resident MiB, and its X value if it is on a
@@ -62,6 +66,7 @@ type results struct {
 type run struct {
 	bench.Result
 	usage
+	link
 	MiB, X float64 `json:",omitempty"`
 	// Shares maps each stage to its percentage of all nodes' CPU. It is nil if the run was not profiled.
 	Shares map[string]float64 `json:",omitempty"`
@@ -83,12 +88,14 @@ func (r *results) parts() map[string]func() {
 	return map[string]func(){
 		"peers": r.compare, "clients": r.compareClients, "steady": r.compareSteady, "storage": r.measureStorage,
 		"overload": r.overload, "curves": r.curves, "backlog": r.backlog, "failover": r.compareFailovers,
-		"cliffs": r.measureCliffs,
+		"cliffs": r.measureCliffs, "distance": r.compareAtADistance, "distance-jms": r.compareJMSAtADistance,
 	}
 }
 
 func main() {
-	flag.Parse()
+	if flag.Parse(); *hold > 0 {
+		holdPackets(*hold)
+	}
 	if os.Getpid() != 1 && (*parts != "none" || *only != "") || *rounds < 1 || *before != "" && *only == "" {
 		fmt.Fprintln(os.Stderr, "run this with make compare and at least one round; -before needs -only")
 		os.Exit(2)
@@ -100,8 +107,8 @@ func main() {
 	}
 	scratch = must(os.MkdirTemp("/var/tmp", "oncemq-compare-")) // /tmp may be a tmpfs
 	if *only != "" {
-		for _, part := range []string{"peers", "failover", "clients", "steady", "cliffs"} {
-			if strings.Contains(*parts, part) {
+		for _, part := range []string{"peers", "failover", "clients", "steady", "distance", "distance-jms", "cliffs"} {
+			if slices.Contains(strings.Split(*parts, ","), part) {
 				r.parts()[part]()
 			}
 		}

@@ -39,7 +39,13 @@ func (c *natsCluster) create(queue string) (urls []string) {
 		s, err := c.js.CreateStream(ctx, jetstream.StreamConfig{Name: queue, Replicas: 3, Retention: jetstream.WorkQueuePolicy, AllowAtomicPublish: true})
 		if err == nil {
 			urls = []string{"127.0.0.1:" + s.CachedInfo().Cluster.Leader}
+			for _, follower := range s.CachedInfo().Cluster.Replicas {
+				urls = append(urls, "127.0.0.1:"+follower.Name)
+			}
 			_, err = s.CreateConsumer(ctx, jetstream.ConsumerConfig{Durable: "c", MaxAckPending: 20_000})
+		}
+		if err == nil && len(urls) != len(c.nodes) {
+			return fmt.Errorf("stream %s is only on %v", queue, urls)
 		}
 		return err
 	})
@@ -55,7 +61,8 @@ func (c *natsCluster) remove(queue string) {
 	})
 }
 
-func (c *natsCluster) pids() []int { return c.nodes }
+func (*natsCluster) peerPorts() []int { return []int{6310, 6311, 6312} }
+func (c *natsCluster) pids() []int    { return c.nodes }
 
 type natsClient struct {
 	jetstream.JetStream

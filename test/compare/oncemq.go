@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -54,6 +55,13 @@ func (c *cluster) pids() (pids []int) {
 		pids = append(pids, n.PID())
 	}
 	return pids
+}
+
+func (c *cluster) peerPorts() (ports []int) {
+	for _, n := range c.Nodes() {
+		ports = append(ports, int(netip.MustParseAddrPort(n.Peer).Port()))
+	}
+	return ports
 }
 
 func (c *cluster) prepareKill() (int, func()) {

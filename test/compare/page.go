@@ -59,9 +59,12 @@ var shown = map[string]string{
 	"W8": "gap", "W8tx": "gap", "S2": "rate", "S3": "rate", "S5": "rate",
 }
 
-// Workloads returns a section for each workload, with a row for each broker.
-func (p page) Workloads() (text string) {
-	for _, w := range allWorkloads() {
+// Workloads returns the sections of the workloads that run without a delay between the nodes.
+func (p page) Workloads() string { return p.sections(slices.Concat(workloads, steady, kills)) }
+
+// sections returns a section for each workload, with a row for each broker.
+func (p page) sections(works []workload) (text string) {
+	for _, w := range works {
 		if len(p.Runs[w.id]) == 0 {
 			continue
 		}

@@ -72,6 +72,7 @@ func (r rabbits) remove(queue string) {
 	r.manage(func(c *amqp.Channel) error { _, err := c.QueueDelete(queue, false, false, false); return err })
 }
 
+func (rabbits) peerPorts() []int             { return []int{6210, 6211, 6212} }
 func (r rabbits) pids() []int                { return r }
 func (r rabbits) prepareKill() (int, func()) { return r[0], func() { r.start(0) } }
 

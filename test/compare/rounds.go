@@ -16,20 +16,23 @@ import (
 // vendors are the rows that use the client of Artemis or Open MQ, or STOMP. The part "clients" measures them.
 var vendors = []string{oursCore, pairCore, oursOpenMQ, openMQ, oursSTOMP, pairSTOMP}
 
+func vendorClient(name string) bool { return slices.Contains(vendors, name) }
+func commonClient(name string) bool { return !vendorClient(name) }
+
 // compare measures the workloads, with Go clients and Qpid JMS.
 func (r *results) compare() {
-	o, brokers := r.start("peers", workloads, false)
+	o, brokers := r.start("peers", workloads, commonClient)
 	defer stopAll(o, brokers)
 	r.IdleMiB, r.IdleOwnMiB = resident(o.pids()), memory(o.pids(), "RssAnon:")
 	for round := -*warm; round < *rounds; round++ {
 		r.round(round, workloads, brokers)
 	}
-	r.profileWorkloads(o, ours, oursJMS)
+	r.profileWorkloads(o, workloads, ours, oursJMS)
 }
 
 // compareFailovers measures how soon each broker serves again after its leader is killed.
 func (r *results) compareFailovers() {
-	o, brokers := r.start("failover", kills, false)
+	o, brokers := r.start("failover", kills, commonClient)
 	defer stopAll(o, brokers)
 	for round := range *rounds {
 		r.round(round, kills, brokers)
@@ -38,17 +41,17 @@ func (r *results) compareFailovers() {
 
 // compareClients measures the workloads with the clients of Artemis and Open MQ, and with STOMP.
 func (r *results) compareClients() {
-	o, brokers := r.start("clients", workloads, true)
+	o, brokers := r.start("clients", workloads, vendorClient)
 	defer stopAll(o, brokers)
 	for round := -*warm; round < *rounds; round++ {
 		r.round(round, workloads, brokers)
 	}
-	r.profileWorkloads(o, oursCore, oursOpenMQ, oursSTOMP)
+	r.profileWorkloads(o, workloads, oursCore, oursOpenMQ, oursSTOMP)
 }
 
 // compareSteady measures the steady workloads. The JVMs first get a short run that is not counted.
 func (r *results) compareSteady() {
-	o, brokers := r.start("steady", steady, false)
+	o, brokers := r.start("steady", steady, commonClient)
 	defer stopAll(o, brokers)
 	defer func(usual time.Duration) { *duration = usual }(*duration)
 	*duration = *steadyFor / 3
@@ -57,9 +60,9 @@ func (r *results) compareSteady() {
 	r.round(0, steady, brokers)
 }
 
-// start starts the brokers that a part needs, and returns them by row name. It discards the part's earlier
-// runs.
-func (r *results) start(part string, works []workload, vendorClients bool) (*cluster, map[string]broker) {
+// start starts the brokers for the rows that a part has, and returns them by row name. It discards the part's
+// earlier runs.
+func (r *results) start(part string, works []workload, rows func(name string) bool) (*cluster, map[string]broker) {
 	o := startOurs(3)
 	starters := peerStarters()
 	for _, name := range []string{ours, oursJMS, ownLog, oursCore, oursOpenMQ, oursSTOMP} {
@@ -72,7 +75,7 @@ func (r *results) start(part string, works []workload, vendorClients bool) (*clu
 			r.Runs[w.id] = map[string][]run{}
 		}
 		for _, name := range w.on {
-			if slices.Contains(vendors, name) != vendorClients {
+			if !rows(name) {
 				continue
 			}
 			if delete(r.Runs[w.id], name); w.wants(name) && starters[name] != nil {
@@ -156,12 +159,12 @@ func (r *results) round(round int, works []workload, brokers map[string]broker) 
 
 // profileWorkloads runs each workload once more for the named OncemQ rows, for twice as long and with a
 // profile.
-func (r *results) profileWorkloads(o *cluster, names ...string) {
+func (r *results) profileWorkloads(o *cluster, works []workload, names ...string) {
 	r.Profiles = slices.DeleteFunc(r.Profiles, func(x run) bool {
-		_, name, _ := strings.Cut(x.Name, ", ")
-		return slices.Contains(names, name)
+		id, name, _ := strings.Cut(x.Name, ", ")
+		return slices.Contains(names, name) && slices.ContainsFunc(works, func(w workload) bool { return w.id == id })
 	})
-	for _, w := range workloads {
+	for _, w := range works {
 		for _, name := range names {
 			if *profiling && w.wants(name) {
 				r.Profiles = append(r.Profiles, runTrial(o, w.id+", "+name, func(t *trial) bench.Result {

@@ -41,7 +41,8 @@ var targets = slices.Concat([]target{
 	{"W8", "worst gap", ours, rabbit, 1},
 	{"W8tx", "gap", oursJMS, pair, .25},
 	{"W8tx", "worst gap", oursJMS, pair, .25},
-}, aheadOf(ours, rabbit), aheadOf(oursJMS, rabbitJMS), aheadOf(ours, kafkaSynced), aheadOf(oursSTOMP, pairSTOMP))
+}, aheadOf(ours, rabbit), aheadOf(oursJMS, rabbitJMS), aheadOf(ours, kafkaSynced), aheadOf(oursSTOMP, pairSTOMP),
+	distantTargets())
 
 // aheadOf returns targets for being ahead of a broker in each main workload. A target is not judged if the
 // broker does not run its workload.

@@ -63,6 +63,7 @@ type trial struct {
 	broker  broker
 	dialer  dialer // the broker's own, unless the row has another client
 	urls    []string
+	spread  bool // each client connects to the next of urls, instead of the first
 	clients []client
 	span    *span
 	shares  func() map[string]float64 // waits for the profile; nil if the run is not profiled
@@ -94,6 +95,7 @@ func runTrial(b broker, name string, do func(*trial) bench.Result) run {
 	if x.usage = between(t.span.from, t.span.to, x.PerS); t.shares != nil {
 		x.Shares = t.shares()
 	}
+	x.link = delayed.during(t.span.from.at, t.span.to.at)
 	t.closeClients()
 	x.Name, x.MiB, x.PerS, x.Rates, x.Tail = name, math.Round(resident(b.pids())), math.Round(x.PerS), nil, nil
 	b.remove(t.Queue)
@@ -106,7 +108,11 @@ func (t *trial) dial() client {
 	if t.dialer == nil {
 		t.dialer = t.broker.(dialer)
 	}
-	t.clients = append(t.clients, t.dialer.dial(t.urls, t.Queue))
+	urls := t.urls
+	if t.spread {
+		urls = rotated(urls, len(t.clients))
+	}
+	t.clients = append(t.clients, t.dialer.dial(urls, t.Queue))
 	return t.clients[len(t.clients)-1]
 }
 
@@ -119,6 +125,9 @@ func (t *trial) closeClients() {
 
 func (t *trial) do(w workload, name string) bench.Result {
 	t.Sessions, t.Connections = w.sessions, w.sessions
+	if strings.HasSuffix(w.id, spreadSuffix) {
+		t.spreadClients()
+	}
 	if library := javaClient(name); library != "" {
 		return t.jms(library, w.kind())
 	}
@@ -209,9 +218,9 @@ func (t *trial) circulate() bench.Result {
 	if k, ok := t.broker.(*kafka); ok {
 		return k.circulate(t)
 	}
-	filler := t.dial()
-	for range (t.Sessions + 1) * 1000 / batch {
-		check(filler.commit(t.ctx, bench.Body(size)))
+	fill := t.op("W2")
+	for range (t.Sessions+1)*1000 + window {
+		check(fill(t.ctx))
 	}
 	return must(t.Measure(t.ctx, "", t.Sessions, func(int) (bench.Op, error) { return t.dial().(mover).move, nil }))
 }

@@ -8,9 +8,10 @@ import java.util.concurrent.*;
 import java.util.concurrent.atomic.*;
 
 /**
- * Runs the workloads of test/compare through the JMS client on the class path. Each input line, WORK URL QUEUE
- * SESSIONS MILLIS NUMBER, starts one run. Two output lines mark the measured part, and a line of JSON gives the
- * result. One process serves all runs and brokers of a client, so it is equally warm for each.
+ * Runs the workloads of test/compare through the JMS client on the class path. Each input line, WORK URLS QUEUE
+ * SESSIONS MILLIS NUMBER, starts one run. The URLs are separated by "|", and the connections use them in turn. Two
+ * output lines mark the measured part, and a line of JSON gives the result. One process serves all runs and brokers
+ * of a client, so it is equally warm for each.
  */
 public final class Compare {
     private static final byte[] BODY = new byte[1024];
@@ -21,13 +22,14 @@ public final class Compare {
     private interface Op { void run() throws Exception; }
     private interface Opener { Op open(Session s) throws Exception; }
 
-    private final String url, queue;
+    private final String[] urls;
+    private final String queue;
     private final int sessions;
     private final long nanos, number;
     private final List<Connection> connections = new ArrayList<>();
 
     private Compare(String[] words) {
-        url = words[1];
+        urls = words[1].split("\\|");
         queue = words[2];
         sessions = Integer.parseInt(words[3]);
         nanos = Long.parseLong(words[4]) * 1_000_000;
@@ -64,7 +66,7 @@ public final class Compare {
     }
 
     /** Chooses the client by the URL. It uses reflection, because each process has only one client. */
-    private ConnectionFactory factory() throws JMSException {
+    private static ConnectionFactory factory(String url) throws JMSException {
         try {
             if (url.startsWith("mq:")) {
                 Object f = Class.forName("com.sun.messaging.ConnectionFactory").getConstructor().newInstance();
@@ -82,7 +84,7 @@ public final class Compare {
     }
 
     private Session session(boolean transacted) throws JMSException {
-        Connection c = factory().createConnection();
+        Connection c = factory(urls[connections.size() % urls.length]).createConnection();
         connections.add(c);
         c.start();
         return c.createSession(transacted ? Session.SESSION_TRANSACTED : Session.AUTO_ACKNOWLEDGE);
@@ -126,7 +128,7 @@ public final class Compare {
 
     /** Each transaction sends its message back to the same queue, so the work never runs out. */
     private String circulate() throws Exception {
-        fill((sessions + 1) * (url.startsWith("mq:") ? OPEN_MQ_PREFETCH : PREFETCH));
+        fill((sessions + 1) * (urls[0].startsWith("mq:") ? OPEN_MQ_PREFETCH : PREFETCH));
         return receive(true, Long.MAX_VALUE, queue);
     }
 
