@@ -79,6 +79,8 @@ class Connection:
         links = [self._control, self._names, self._questions, self._answers]
         self._attach(deadline, *links)
         self._links = links
+        self._declare()
+        self._flush()
 
     def _sender(self, address: str | None) -> Sender:
         link = self._session.sender(str(uuid.uuid4()))
@@ -111,8 +113,8 @@ class Connection:
         while self._closing and self._closing[0].state & Endpoint.REMOTE_CLOSED:
             self._closing.pop(0).free()
 
-    def subscribe(self, source: Source, deadline: Deadline) -> Self:
-        """Attach a receiver, unless there is one. Raises Refused."""
+    def subscribe(self, source: Source, deadline: Deadline, request: bool) -> Self:
+        """Attach a receiver, unless there is one. With request, it asks for its first message too. Raises Refused."""
         if source in self._receivers:
             return self
         link = self._session.receiver(f"{source.subscription or ''}|{uuid.uuid4()}")
@@ -124,6 +126,7 @@ class Connection:
             link.source.durability, link.source.expiry_policy = Terminus.DELIVERIES, Terminus.EXPIRE_NEVER
             capabilities: Any = proton.SymbolList(["topic", "shared", "global"])
             link.source.capabilities.put_object(capabilities.to_array())
+        link.flow(int(request))
         self._attach(deadline, link)
         self._links.append(link)
         self._receivers[source] = link
@@ -144,8 +147,15 @@ class Connection:
         link = self._receivers[source]
         with contextlib.suppress(TimeoutError):
             return self._take(link, deadline)
-        if deadline.cancelled():
-            return None
+        return None if deadline.cancelled() else self._drain(link)
+
+    def cancel_request(self, source: Source) -> None:
+        """Take back the request that went with a commit, and release its message if that has come."""
+        link = self._receivers.get(source)
+        if link and link.credit and (received := self._drain(link)):
+            self.give_back(received[0], None)
+
+    def _drain(self, link: Receiver) -> tuple[Delivery, bytes] | None:
         link.drain(0)  # the node answers with a message that is available now, or by using up the credit
         self._wait(lambda: link.current or not link.credit, Deadline(None))
         link.drain_mode = False
@@ -176,7 +186,7 @@ class Connection:
     def ask(self, question: dict[str, Any], deadline: Deadline) -> Message:
         """Return the answer of $oncemq.outcome. Raises Refused."""
         request = proton.Message(reply_to=self._answers.remote_source.address, properties=question)
-        if refusal := self._call(self._questions, request, deadline)[1]:
+        if refusal := self._outcome(_transfer(self._questions, request.encode()), deadline)[1]:
             raise _refused(refusal)
         delivery, sections = self._take(self._answers, deadline)
         delivery.settle()
@@ -186,16 +196,17 @@ class Connection:
         return answer
 
     def stage(self, name: str, sends: list[Send], deliveries: list[Delivery], deadline: Deadline) -> bytes:
-        """Declare a transaction, and transfer its name and work. Return its handle. Raises Refused."""
+        """Transfer the name and work of the declared transaction. Return its handle. Raises Refused."""
         label = proton.Message(f"{name}/{len(sends) + len(deliveries)}").encode()
         links = self._attach_senders({address for address, _ in sends}, deadline) | {_NAMES: self._names}
-        declared, refusal = self._call(self._control, _control("amqp:declare:list", None), deadline)
+        declared, refusal = self._outcome(self._declared, deadline)
         if refusal:
+            self._declare()
             raise _refused(refusal)
         handle = declared[0]
         for address, sections in [(_NAMES, label), *sends]:
             if refusal := self._await_credit(links[address], deadline):
-                self._call(self._control, _control("amqp:discharge:list", handle, True), Deadline(SILENCE))
+                self._outcome(self._discharge(_control("amqp:discharge:list", handle, True)), Deadline(SILENCE))
                 raise _refused(refusal)
             _enlist(_transfer(links[address], sections), [handle])
         # The commit goes over another link, and must not overtake a transfer.
@@ -222,17 +233,30 @@ class Connection:
             return Condition(FULL, f"{link.target.address!r} or the broker is full")
         return _ended(link)
 
-    def commit(self, handle: bytes, deadline: Deadline) -> None:
-        """Commit a staged transaction. Raises RolledBack."""
+    def commit(self, handle: bytes, deadline: Deadline, request: Source | None) -> None:
+        """Commit a staged transaction, and ask with it for the next message of request. Raises RolledBack."""
         discharge = _control("amqp:discharge:list", handle, False)
         discharge.annotations = {symbol("x-opt-oncemq-on-rollback"): "by-cause"}
-        if refusal := self._call(self._control, discharge, deadline)[1]:
+        delivery = self._discharge(discharge)
+        if request and not (link := self._receivers[request]).credit:
+            # Proton would write the credit first, and the next message could overtake one that the commit returns.
+            self._transport.pending()
+            link.flow(1)
+        if refusal := self._outcome(delivery, deadline)[1]:
             info = refusal.info if isinstance(refusal.info, dict) else {}
             raise RolledBack(str(refusal.description), str(info.get("cause", refusal.name)))
 
-    def _call(self, link: Sender, request: proton.Message, deadline: Deadline) -> tuple[list[bytes], Condition | None]:
-        """Send a request. Return the fields of its outcome, and the error if it was rejected."""
-        delivery = _transfer(link, request.encode())
+    def _declare(self) -> None:
+        """Declare the next transaction ahead, which saves it a round trip. An empty one never times out."""
+        self._declared = _transfer(self._control, _control("amqp:declare:list", None).encode())
+
+    def _discharge(self, request: proton.Message) -> Delivery:
+        delivery = _transfer(self._control, request.encode())
+        self._declare()
+        return delivery
+
+    def _outcome(self, delivery: Delivery, deadline: Deadline) -> tuple[list[bytes], Condition | None]:
+        """Wait for the answer to a request. Return the fields of its outcome, and the error if it was rejected."""
         state = self._wait(lambda: delivery.remote_state, deadline)
         if state in (Delivery.RELEASED, Delivery.MODIFIED):
             raise ConnectionLost("the node did not take the request")

@@ -74,9 +74,17 @@ class Session:
         self.connection = connection
         return connection
 
-    def subscribe(self, source: Source, deadline: Deadline) -> Connection:
-        """Return a connection that has a receiver for source. Raises Refused and Unavailable."""
-        return self.run(lambda connection: connection.subscribe(source, deadline), deadline)
+    def subscribe(self, source: Source, deadline: Deadline, request: bool) -> Connection:
+        """Return a connection after Connection.subscribe on it. Raises Refused and Unavailable."""
+        return self.run(lambda connection: connection.subscribe(source, deadline, request), deadline)
+
+    def cancel_request(self, source: Source) -> None:
+        """Make sure that no message of source waits in the client."""
+        try:
+            if self.connection:
+                self.connection.cancel_request(source)
+        except ConnectionLost as error:
+            self.drop(error)
 
     def drop(self, cause: BaseException) -> None:
         """Give up the connection, if there is one. The next call of run starts with the next node."""

@@ -34,6 +34,7 @@ class Transaction:
         self._sends: list[Send] = []
         self._deliveries: list[Delivery] = []
         self._holder: Connection | None = None  # the connection that the deliveries belong to
+        self._next: Source | None = None  # a worker's source, whose next message the commit requests
         self._result: Outcome | Error | None = None  # None while the transaction is open
 
     def __enter__(self) -> Self:
@@ -61,7 +62,7 @@ class Transaction:
     def _receive(self, source: Source, deadline: Deadline) -> Message | None:
         self._require_open()
         while True:
-            connection = self._session.subscribe(source, Deadline(self._timeout, self._stopping))
+            connection = self._session.subscribe(source, Deadline(self._timeout, self._stopping), not self._holder)
             if self._holder not in (None, connection):
                 self._end(lost := _rolled_back(_DELIVERIES_LOST))
                 raise lost
@@ -125,7 +126,7 @@ class Transaction:
                 return
             self._result = OutcomeUnknown(f"the commit of transaction {self.id} was interrupted", self.id)
             try:
-                connection.commit(handle, deadline)
+                connection.commit(handle, deadline, self._next)
                 self._result = Outcome.COMMITTED
             except RolledBack as error:
                 if error.condition == "oncemq:transaction:decided":

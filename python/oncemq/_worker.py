@@ -23,10 +23,10 @@ def work(session: Session, source: Source, handler: Handler, timeout: float, sto
     while not stopping():
         tx = Transaction(session, timeout, stopping, release=lambda: None)
         try:
-            session.subscribe(source, until_stopped)
+            session.subscribe(source, until_stopped, request=True)
             passing = {FULL, "amqp:not-found", "amqp:resource-deleted"}  # no longer a typo: the queue may come back
             message = tx._receive(source, until_stopped)
-            problem = message and _handle(tx, message, handler, source.address, stopping)
+            problem = message and _handle(tx, message, handler, source, stopping)
         except Unavailable:
             continue
         except Refused as error:
@@ -36,18 +36,22 @@ def work(session: Session, source: Source, handler: Handler, timeout: float, sto
         setbacks = setbacks + 1 if problem else 0
         if problem:
             log.warning("consuming %r: %s", source.address, problem)
+            session.cancel_request(source)  # other workers may take that message during the pause
             until_stopped.back_off(setbacks, _LONGEST_PAUSE)
 
 
 def _handle(
-    tx: Transaction, message: Message, handler: Handler, address: str, stopping: Callable[[], bool]
+    tx: Transaction, message: Message, handler: Handler, source: Source, stopping: Callable[[], bool]
 ) -> Exception | None:
     """Run the handler and end its transaction. Return the error if it is a reason to back off."""
+    address = source.address
     try:
         with tx:
             if isinstance(result := handler(tx, message), Coroutine):
                 result.close()
                 raise _Misuse
+            if not stopping():
+                tx._next = source  # only now, so that no message waits behind a handler that commits by itself
     except _Misuse:
         raise TypeError("the handler is an async function: consume needs a blocking one") from None
     except Reject as error:

@@ -8,9 +8,11 @@ import time
 import unittest
 import uuid
 from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
 
 import nodes
 import oncemq
+from oncemq._deadline import Deadline
 from proton.utils import BlockingConnection
 
 WAIT = 60
@@ -186,6 +188,28 @@ class ClientTest(unittest.TestCase):
         rest = []
         self.consume(lambda tx: rest.extend(self.take().body for _ in range(19)))
         self.assertEqual(rest, [str(n) for n in range(1, 20)])
+
+    def test_handler_that_commits_by_itself_holds_up_no_other_message(self):
+        for body in "ab":
+            self.client.send(self.queue, body)
+        rest = []
+        self.consume(lambda tx: (tx.commit(), rest.append(self.take()), self.client.send(self.queue, "c")), bool)
+        self.assertEqual((rest[0].body, rest[0].redelivered), ("b", False))
+
+    def test_message_of_a_failed_commit_is_neither_overtaken_nor_held_during_the_pause(self):
+        for body in "ab":
+            self.client.send(self.queue, body)
+        seen = []
+
+        def pause(*arguments):
+            seen.extend([self.take(), self.take()])
+            self.client.stop()
+
+        cluster.run("policy", "set", full := self.queue + ".full", "max-messages=1", "when-full=refuse")
+        self.client.send(full, "x")
+        with self.assertLogs("oncemq"), mock.patch.object(Deadline, "back_off", pause):
+            self.client.consume(self.queue, lambda tx, message: tx.send(full, "y"))
+        self.assertEqual([(m.body, m.delivery_count, m.redelivered) for m in seen], [("a", 1, True), ("b", 0, False)])
 
     def test_threads_and_forked_children_share_a_client(self):
         program = """import os

@@ -12,10 +12,10 @@ def before_next_commit(action):
     """Run action(connection, deadline) once, when a transaction's work has been sent and its commit has not."""
     commit, actions = Connection.commit, [action]
 
-    def interrupted(connection, handle, deadline):
+    def interrupted(connection, handle, deadline, request):
         if actions:
             actions.pop()(connection, deadline)
-        commit(connection, handle, deadline)
+        commit(connection, handle, deadline, request)
 
     return mock.patch.object(Connection, "commit", interrupted)
 
