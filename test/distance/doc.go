@@ -1,0 +1,3 @@
+// Package distance counts the round trips that each client waits for, to its node and between the nodes. Its tests
+// keep the table in docs/operations/round-trips.md true.
+package distance
