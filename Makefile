@@ -223,6 +223,9 @@ bench: build ## Benchmarks: benchmark three nodes on this machine
 bench-standby: ## Benchmarks: compare commit latency with a standby 100 ms away and without one
 	cd test && $(GO) test -v -count=1 -run TestBenchmarkStandbyLatency ./deployment -bench-standby
 
+bench-round-trips: build-jms setup-clients $(PROTON)/ready ## Benchmarks: count each client's round trips, and check docs/operations/round-trips.md
+	cd test && ONCEMQ_SETUP=1 $(GO) test -v -count=1 -run TestRoundTripsAreAsDocumented ./distance -round-trip 200ms
+
 PEERS   ?= $(CURDIR)/$(CACHE)/peers
 COMPARE ?=
 

@@ -2,7 +2,8 @@
 # The top-level Makefile includes this file.
 LONG_PARTS := long-sim-1 long-sim-2 long-sim-3 long-sim-4 long-model long-mutants long-storage long-failover \
 	long-clients long-workers long-database long-examples long-faults long-disk-faults long-soak long-differential-artemis \
-	long-differential-openmq long-bridges long-fuzz long-platforms long-bench-peers long-bench-own
+	long-differential-openmq long-bridges long-fuzz long-platforms long-bench-peers \
+	long-bench-distance long-bench-own
 
 LONG_TEST := cd test && ONCEMQ_SETUP=1 ONCEMQ_LONG=1 $(GO) test -count=1 -p 1 -parallel 1 -timeout 0
 # These patterns each split one package's tests into two parts.
@@ -64,6 +65,9 @@ long-platforms: test-replay test-prometheus test-appservers ## Long checks: test
 
 long-bench-peers: ## Long checks: the benchmarks against other brokers, into .cache/benchmarks.md
 	$(MAKE) compare COMPARE="-out $(CACHE)/benchmarks -parts peers,failover,clients,steady"
+
+long-bench-distance: bench-round-trips ## Long checks: bench-round-trips, and the benchmarks with a delay between nodes, into the same page
+	$(MAKE) compare COMPARE="-out $(CACHE)/benchmarks -parts distance,distance-jms"
 
 long-bench-own: ## Long checks: the other benchmarks, into the same page
 	$(MAKE) compare COMPARE="-out $(CACHE)/benchmarks -parts storage,overload,curves,backlog"
