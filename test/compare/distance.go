@@ -64,7 +64,7 @@ func (r *results) measureDelayed(part string, rows func(name string) bool) {
 	from := time.Now()
 	<-time.After(time.Second)
 	r.IdleLink = delayed.during(from, time.Now())
-	for round := -*warm; round < *rounds; round++ {
+	for round := -2 * *warm; round < *rounds; round++ { // with fewer operations, the JVMs need more rounds
 		r.round(round, distant, brokers)
 		check(r.checkDelayed())
 	}

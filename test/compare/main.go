@@ -31,7 +31,8 @@ var (
 	steadyFor = flag.Duration("steady", time.Minute, "duration of each steady run")
 	deepest   = flag.Int("deepest", 10_000_000, "messages in the deep queue of the parts storage and cliffs")
 	rounds    = flag.Int("rounds", 5, "runs of each workload on each broker")
-	warm      = flag.Int("warm", 3, "uncounted warm-up rounds for brokers and clients that have a JVM")
+	warm      = flag.Int("warm", 3,
+		"uncounted warm-up rounds for brokers and clients that have a JVM; twice as many at a distance")
 	only      = flag.String("only", "", "only the runs that match this regexp, such as \"single send, OncemQ$\"; no page")
 	before    = flag.String("before", "", "with -only: another binary of OncemQ, which takes turns with bin/oncemq")
 	profiling = flag.Bool("profile", true, "run each OncemQ workload once more, with a CPU profile")
