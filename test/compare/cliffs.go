@@ -58,6 +58,10 @@ func besideGrowingBacklog(binary string) float64 {
 	o := startBinary(binary, 3)
 	defer o.stop()
 	url := o.create("")[0]
+	if *profiling {
+		wait := o.profile(10 * *duration)
+		defer func() { progress("%% of the nodes' CPU: %v", saveProfile(wait(), binary+" backlog")) }()
+	}
 	return probeDuring(url, func() {
 		began := time.Now()
 		fillDeep(url, "deep", *deepest)
