@@ -17,6 +17,7 @@ var figures = map[string]func(run) float64{
 	"MiB":       func(x run) float64 { return x.MiB },
 	"worst gap": func(x run) float64 { return float64(x.Max) / 1000 },
 	"CPU":       func(x run) float64 { return x.CPU },
+	"busiest":   func(x run) float64 { return x.Busiest },
 	"client":    func(x run) float64 { return x.Client },
 	"idle":      func(x run) float64 { return x.Idle },
 

@@ -119,7 +119,7 @@ func singles(first string, runs []run, names ...string) string {
 
 // details returns the tables that the page leaves out: every figure of the workloads and curves, and the profiles.
 func (r *results) details() (text string) {
-	names := []string{"rate", "p50", "p99", "max", "CPU", "client", "idle", "MiB"}
+	names := []string{"rate", "p50", "p99", "max", "CPU", "busiest", "client", "idle", "MiB"}
 	for _, w := range allWorkloads() {
 		text += heading(append([]string{w.name}, names...)...)
 		for _, name := range w.on {

@@ -13,6 +13,9 @@ import (
 type usage struct {
 	// CPU is the µs of CPU per operation in all nodes together, and Client is the same for the clients.
 	CPU, Client float64 `json:",omitempty"`
+	// Busiest is the part of CPU that the busiest node has used. It would limit the rate if the nodes had a machine
+	// each.
+	Busiest float64 `json:",omitempty"`
 	// Idle is the percentage of the machine's CPU that was unused.
 	Idle float64 `json:",omitempty"`
 }
@@ -21,6 +24,7 @@ type usage struct {
 type reading struct {
 	at                  time.Time
 	nodes, client, idle float64
+	each                map[int]float64 // the parts of nodes, by process ID
 }
 
 // idle returns the µs that the cores have spent idle or waiting for I/O, according to proc(5).
@@ -34,7 +38,12 @@ func readCores(nodes []int) reading {
 	if pid := javaPID.Load(); pid != 0 {
 		clients = append(clients, int(pid))
 	}
-	return reading{time.Now(), cpu(nodes), cpu(clients), idle()}
+	r := reading{at: time.Now(), client: cpu(clients), idle: idle(), each: map[int]float64{}}
+	for _, pid := range nodes {
+		r.each[pid] = cpu([]int{pid})
+		r.nodes += r.each[pid]
+	}
+	return r
 }
 
 // span is the measured part of a run. It excludes preparation, such as filling a queue or opening connections.
@@ -72,8 +81,13 @@ func between(from, to reading, perS float64) usage {
 	if perS == 0 || seconds <= 0 {
 		return usage{}
 	}
+	busiest := 0.0
+	for pid, used := range to.each {
+		busiest = max(busiest, used-from.each[pid])
+	}
 	return usage{
-		CPU: math.Round((to.nodes - from.nodes) / seconds / perS), Client: math.Round((to.client - from.client) / seconds / perS),
+		Busiest: math.Round(busiest / seconds / perS),
+		CPU:     math.Round((to.nodes - from.nodes) / seconds / perS), Client: math.Round((to.client - from.client) / seconds / perS),
 		Idle: math.Round((to.idle - from.idle) / seconds / 1e4 / float64(runtime.NumCPU())),
 	}
 }
