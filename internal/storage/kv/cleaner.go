@@ -68,7 +68,6 @@ type fileUse struct {
 //
 // Call it about once a second, from one goroutine, and not during Close. Its errors are ErrDisk and ErrCorrupt.
 func (s *State) Clean(lowSpace bool) error {
-	s.pace.lowSpace.Store(lowSpace)
 	err := s.compactor.run(s, lowSpace)
 	if err == nil {
 		err = s.cleaner.run(lowSpace)

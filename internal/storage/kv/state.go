@@ -102,7 +102,6 @@ type State struct {
 	// may be nil.
 	compactor compactor
 	limited   *compactionFS
-	pace      compactionPace
 	maxBuffer int // bytes to which the buffer grows while Pebble is busy with the previous one
 	// the mover has changed the buffer, which needs a spill even at the same applied index; guarded by mu
 	moved bool
@@ -144,7 +143,7 @@ func open(fs fsys.FS, parent string, opts StateOptions) (*State, error) {
 		files = s.limited
 	}
 	if !opts.SpillInApply {
-		files = coalescingFS{pacedCompactionFS{pacedRemoveFS{files, &s.closing}, &s.pace, &s.closing}}
+		files = coalescingFS{pacedRemoveFS{files, &s.closing}}
 	}
 	options := opts.pebble(files, s.path)
 	if s.limited != nil {
@@ -333,7 +332,6 @@ func (s *State) commit(b *buffer, applied uint64, runs bool) error {
 		err = s.spiller.batch.Set(appendAppliedKey(key[:0], s.group), value[:], nil)
 	}
 	if err == nil {
-		s.pace.sublevels.Store(s.db.Metrics().Levels[0].Sublevels)
 		s.limited.awaitCompactions(s.db, &s.closing)
 		err = s.compactor.spans.commit(s.spiller.batch)
 	}

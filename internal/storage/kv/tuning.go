@@ -22,12 +22,11 @@ const tableBlockBytes = 32 << 10
 // log's syncs for longer; see pacedRemoveFS.
 const defaultTableBytes = 8 << 20
 
-// compactSublevels is the depth of level 0 at which it is compacted, and maxSublevels that at which writes wait for
-// the compaction. neverStall is a depth that is never reached.
+// maxSublevels is the depth of level 0 at which writes wait for a compaction. neverStall is a depth that is
+// never reached.
 const (
-	compactSublevels = 12
-	maxSublevels     = 24
-	neverStall       = 1 << 20
+	maxSublevels = 24
+	neverStall   = 1 << 20
 )
 
 func (o StateOptions) tableBytes() int64 { return cmp.Or(o.TableBytes, defaultTableBytes) }
@@ -67,7 +66,7 @@ func (o StateOptions) pebble(files fsys.FS, path string) *pebble.Options {
 		CacheSize:                   o.CacheBytes + 2*int64(o.MemTableBytes),
 		MemTableSize:                o.MemTableBytes,
 		MemTableStopWritesThreshold: 4, // memtables that may queue up before Apply stalls on a slow disk
-		L0CompactionThreshold:       compactSublevels,
+		L0CompactionThreshold:       12,
 		L0StopWritesThreshold:       maxSublevels,
 		LBaseMaxBytes:               8 * o.tableBytes(),
 		MaxManifestFileSize:         o.tableBytes(),
