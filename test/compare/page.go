@@ -18,6 +18,9 @@ var pageTemplate string
 // them out for any other. After a new measurement, check the explanations and update this constant.
 const explainedCommit = "2f4c25d6"
 
+// explainedDistanceCommit is the same for the part "distance-jms".
+const explainedDistanceCommit = "6ccb9ab5"
+
 // page provides the methods that page.md.tmpl calls.
 type page struct{ *results }
 
@@ -48,6 +51,9 @@ func (p page) Measured() (text string) {
 
 // Explained reports whether the template's explanations apply to a part of the results.
 func (p page) Explained(part string) bool {
+	if part == "distance-jms" {
+		return strings.Contains(p.About[part], "commit "+explainedDistanceCommit)
+	}
 	return strings.Contains(p.About[part], "commit "+explainedCommit)
 }
 
