@@ -87,7 +87,8 @@ func between(from, to reading, perS float64) usage {
 	}
 	return usage{
 		Busiest: math.Round(busiest / seconds / perS),
-		CPU:     math.Round((to.nodes - from.nodes) / seconds / perS), Client: math.Round((to.client - from.client) / seconds / perS),
-		Idle: math.Round((to.idle - from.idle) / seconds / 1e4 / float64(runtime.NumCPU())),
+		CPU:     math.Round((to.nodes - from.nodes) / seconds / perS),
+		Client:  math.Round((to.client - from.client) / seconds / perS),
+		Idle:    math.Round((to.idle - from.idle) / seconds / 1e4 / float64(runtime.NumCPU())),
 	}
 }
