@@ -183,7 +183,7 @@ func explain(t *testing.T, all *tally) {
 	if n := undecided.Load(); n > 0 {
 		t.Logf("%8d histories without a verdict of K7 within %v", n, judgeTime)
 	}
-	if all.seeds < 200 || *standby {
+	if all.seeds < 1000 || *standby { // one in three runs of 200 seeds would miss a rare event by chance
 		return
 	}
 	wanted := mustHappen
