@@ -290,6 +290,9 @@ func (w *bridgeWorld) check(from int) {
 func (w *bridgeWorld) loseEntries(site *simulation) {
 	w.change(command.BridgeResume)
 	w.await("the bridge runs again", w.is(command.BridgeRunning))
+	if slices.ContainsFunc(site.cluster.nodes, func(n *node) bool { return n.lostData }) {
+		return // a disk has lied, so that node is no survivor whose log can be trusted
+	}
 	w.await("all nodes are up to date", site.cluster.allCaughtUp)
 	survivor := site.cluster.otherThan(site.cluster.leader())
 	survivor.crash(false)
