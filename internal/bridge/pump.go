@@ -31,6 +31,9 @@ const (
 	blockedAfter = 2 * time.Second
 	// emptyAfter is how long a source must have had no message before it counts as empty.
 	emptyAfter = 5 * time.Second
+	// returnTime is how long another kind of source gets to put an earlier run's messages back in their places.
+	// Artemis does that after it has let the next connection in, and gives no sign of it.
+	returnTime = 2 * time.Second
 )
 
 var (
@@ -65,13 +68,18 @@ type pump struct {
 	refusals  int  // in a row
 	rewinding bool // the first message was refused, and later ones still await their answers
 	retryAt   time.Time
+	creditAt  time.Time  // when the source gets its first credit
 	changed   time.Time  // when the first message left the queue, or the queue was no longer empty
 	drain     *client.Op // asks whether the source is empty
 	due       time.Time  // when step has work without any input
 }
 
 func newPump(r *run, now time.Time) *pump {
-	return &pump{r: r, messages: newTranslator(r), stored: r.last, numbered: r.last, limit: maxWindow, changed: now}
+	p := &pump{r: r, messages: newTranslator(r), stored: r.last, numbered: r.last, limit: maxWindow, changed: now}
+	if !r.peers[Source].oncemq {
+		p.creditAt = now.Add(returnTime)
+	}
+	return p
 }
 
 // step moves what it can. finished is set if nothing is in flight, and the bridge is stopping or its source is empty.
@@ -88,6 +96,10 @@ func (p *pump) step(now time.Time) (finished bool, err error) {
 	if !b.stopBy.IsZero() {
 		p.due = time.Time{}
 		return p.sent == 0, nil
+	}
+	if now.Before(p.creditAt) {
+		p.due = p.creditAt
+		return false, nil
 	}
 	p.send(now)
 	window := maxWindow
