@@ -53,8 +53,13 @@ func rateAt(name string, x int) func(binary string) float64 {
 	}
 }
 
+// afterDeletion is how long a disk may still be busy with freeing a deleted backlog. Its stalls would count for the
+// plain writers that run next.
+const afterDeletion = 10 * time.Second
+
 // besideGrowingBacklog returns another queue's p99.9 in ms while a backlog grows on a new cluster.
 func besideGrowingBacklog(binary string) float64 {
+	defer func() { awaitIdle(); <-time.After(afterDeletion) }()
 	o := startBinary(binary, 3)
 	defer o.stop()
 	url := o.create("")[0]

@@ -14,19 +14,17 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
+	"regexp"
 	"strings"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/cli/bench"
 )
 
-const allParts = "peers,failover,clients,steady,distance,distance-jms,storage,overload,curves,backlog,cliffs"
-
 var (
 	peers     = flag.String("peers", "", "directory that install.sh filled; if empty, measure only OncemQ")
 	out       = flag.String("out", "docs/reference/benchmarks", "directory for plots and results; the page is DIR.md")
-	parts     = flag.String("parts", allParts, "parts to measure, or none to only rewrite the page")
+	parts     = flag.String("parts", partNames(), "parts to measure, with commas, or none to only rewrite the page")
 	idleWait  = flag.Duration("idle-wait", 5*time.Second, "longest wait for an idle machine before a run")
 	steadyFor = flag.Duration("steady", time.Minute, "duration of each steady run")
 	deepest   = flag.Int("deepest", 10_000_000, "messages in the deep queue of the parts storage and cliffs")
@@ -84,50 +82,68 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// parts maps each part's name to the function that measures it.
-func (r *results) parts() map[string]func() {
-	return map[string]func(){
-		"peers": r.compare, "clients": r.compareClients, "steady": r.compareSteady, "storage": r.measureStorage,
-		"overload": r.overload, "curves": r.curves, "backlog": r.backlog, "failover": r.compareFailovers,
-		"cliffs": r.measureCliffs, "distance": r.compareAtADistance, "distance-jms": r.compareJMSAtADistance,
+// refuse reports a mistake in the flags, and exits.
+func refuse(problem any) {
+	fmt.Fprintln(os.Stderr, "compare:", problem)
+	os.Exit(2)
+}
+
+// checkFlags returns the parts to measure. It exits if a flag is wrong, before anything is measured or written.
+func checkFlags() []part {
+	chosen, err := parseParts(*parts)
+	if err != nil {
+		refuse(err)
 	}
+	if _, err := regexp.Compile(*only); err != nil {
+		refuse("-only: " + err.Error())
+	}
+	switch {
+	case os.Getpid() != 1 && len(chosen) > 0:
+		refuse("run this with make compare")
+	case *rounds < 1:
+		refuse("-rounds must be at least 1")
+	case *before != "" && *only == "":
+		refuse("-before needs -only")
+	}
+	return chosen
 }
 
 func main() {
 	if flag.Parse(); *hold > 0 {
 		holdPackets(*hold)
 	}
-	if os.Getpid() != 1 && (*parts != "none" || *only != "") || *rounds < 1 || *before != "" && *only == "" {
-		fmt.Fprintln(os.Stderr, "run this with make compare and at least one round; -before needs -only")
-		os.Exit(2)
-	}
-	r, file := results{About: map[string]string{}, Curves: map[string][]run{}}, filepath.Join(*out, "results.json")
-	r.Runs = map[string]map[string][]run{}
-	if text, err := os.ReadFile(file); err == nil && *only == "" {
-		check(json.Unmarshal(text, &r))
-	}
+	chosen := checkFlags()
 	scratch = must(os.MkdirTemp("/var/tmp", "oncemq-compare-")) // /tmp may be a tmpfs
+	r := results{About: map[string]string{}, Curves: map[string][]run{}, Runs: map[string]map[string][]run{}}
 	if *only != "" {
-		for _, part := range []string{"peers", "failover", "clients", "steady", "distance", "distance-jms", "cliffs"} {
-			if slices.Contains(strings.Split(*parts, ","), part) {
-				r.parts()[part]()
-			}
-		}
-		check(os.RemoveAll(scratch))
-		fmt.Print(r.compareBuilds())
-		return
-	}
-	for name := range strings.SplitSeq(*parts, ",") {
-		part, ok := r.parts()[name]
-		if ok {
-			r.About[name] = about()
-			part()
-		} else if name != "none" {
-			check(fmt.Errorf("there is no part %q; see -help", name))
-		}
-		write(file, strings.ReplaceAll(string(must(json.Marshal(r))), `{"name"`, "\n"+`{"name"`)+"\n")
-		r.publish()
+		r.measureMatching(chosen)
+	} else {
+		r.measureAndPublish(chosen)
 	}
 	check(os.RemoveAll(scratch))
+}
+
+// measureMatching measures the runs that match -only, and prints their figures.
+func (r *results) measureMatching(chosen []part) {
+	for _, p := range chosen {
+		if p.filters {
+			p.measure(r)
+		}
+	}
+	fmt.Print(r.compareBuilds())
+}
+
+// measureAndPublish replaces the chosen parts of the stored results, writes the page, and prints the details.
+func (r *results) measureAndPublish(chosen []part) {
+	file := filepath.Join(*out, "results.json")
+	if text, err := os.ReadFile(file); err == nil {
+		check(json.Unmarshal(text, r))
+	}
+	for _, p := range chosen {
+		r.About[p.name] = about()
+		p.measure(r)
+		write(file, strings.ReplaceAll(string(must(json.Marshal(r))), `{"name"`, "\n"+`{"name"`)+"\n")
+	}
+	r.publish()
 	fmt.Print(r.details(), r.targets())
 }

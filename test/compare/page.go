@@ -35,12 +35,12 @@ func (r *results) page() string {
 func (p page) Measured() (text string) {
 	var descriptions []string
 	names := map[string][]string{}
-	for part := range strings.SplitSeq(allParts, ",") {
-		if description := p.About[part]; description != "" {
+	for _, part := range allParts {
+		if description := p.About[part.name]; description != "" {
 			if names[description] == nil {
 				descriptions = append(descriptions, description)
 			}
-			names[description] = append(names[description], "`"+part+"`")
+			names[description] = append(names[description], "`"+part.name+"`")
 		}
 	}
 	for _, description := range descriptions {

@@ -1,0 +1,26 @@
+package main
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestMistypedPartIsRefusedBeforeAnyIsMeasured(t *testing.T) {
+	chosen, err := parseParts("peers,clifs")
+	if chosen != nil || err == nil || !strings.Contains(err.Error(), `"clifs"`) || !strings.Contains(err.Error(), "cliffs") {
+		t.Errorf("got %d parts and the error %v", len(chosen), err)
+	}
+}
+
+func TestPartsAreMeasuredInTheOrderGiven(t *testing.T) {
+	for list, want := range map[string]string{"none": "", "cliffs,peers": "cliffs,peers", partNames(): partNames()} {
+		chosen, err := parseParts(list)
+		var names []string
+		for _, p := range chosen {
+			names = append(names, p.name)
+		}
+		if got := strings.Join(names, ","); got != want || err != nil {
+			t.Errorf("%s: got %q and %v, want %q", list, got, err, want)
+		}
+	}
+}
