@@ -31,7 +31,8 @@ var (
 	rounds    = flag.Int("rounds", 5, "runs of each workload on each broker")
 	warm      = flag.Int("warm", 3,
 		"uncounted warm-up rounds for brokers and clients that have a JVM; twice as many at a distance")
-	only      = flag.String("only", "", "only the runs that match this regexp, such as \"single send, OncemQ$\"; no page")
+	only = flag.String("only", "", "print only the runs that match this regexp, such as \"single send, OncemQ$\"; "+
+		"writes no page, and skips the parts storage, overload, curves and backlog")
 	before    = flag.String("before", "", "with -only: another binary of OncemQ, which takes turns with bin/oncemq")
 	profiling = flag.Bool("profile", true, "run each OncemQ workload once more, with a CPU profile")
 	duration  = flag.Duration("duration", 2*time.Second, "duration of each run")
@@ -121,6 +122,9 @@ func main() {
 		r.measureAndPublish(chosen)
 	}
 	check(os.RemoveAll(scratch))
+	if *only != "" && trials == 0 && len(r.Cliffs) == 0 {
+		refuse(fmt.Sprintf("no run of the parts %s matches -only %q", *parts, *only))
+	}
 }
 
 // measureMatching measures the runs that match -only, and prints their figures.

@@ -14,12 +14,11 @@ import (
 //go:embed page.md.tmpl
 var pageTemplate string
 
-// explainedCommit identifies the measurement that the explanations in page.md.tmpl describe. The page leaves
-// them out for any other. After a new measurement, check the explanations and update this constant.
-const explainedCommit = "2f4c25d6"
-
-// explainedDistanceCommit is the same for the part "distance-jms".
-const explainedDistanceCommit = "6ccb9ab5"
+// explained maps a part to the commit of the measurement that its explanations in page.md.tmpl describe. The page
+// leaves them out for any other. After a new measurement, check the explanations and update the commit.
+var explained = map[string]string{
+	"peers": "2f4c25d6", "distance-jms": "6ccb9ab5", "storage": "2f4c25d6", "curves": "2f4c25d6", "backlog": "2f4c25d6",
+}
 
 // page provides the methods that page.md.tmpl calls.
 type page struct{ *results }
@@ -51,10 +50,7 @@ func (p page) Measured() (text string) {
 
 // Explained reports whether the template's explanations apply to a part of the results.
 func (p page) Explained(part string) bool {
-	if part == "distance-jms" {
-		return strings.Contains(p.About[part], "commit "+explainedDistanceCommit)
-	}
-	return strings.Contains(p.About[part], "commit "+explainedCommit)
+	return explained[part] != "" && strings.Contains(p.About[part], "commit "+explained[part])
 }
 
 func (p page) Rounds() int { return len(p.Runs[workloads[0].id][ours]) }

@@ -69,7 +69,7 @@ func TestPageMatchesTheStoredResults(t *testing.T) {
 func TestExplanationsAreLeftOutForAnotherMeasurement(t *testing.T) {
 	const explanation = "Where OncemQ loses"
 	r := storedResults(t)
-	r.About["peers"] = "commit " + explainedCommit
+	r.About["peers"] = "commit " + explained["peers"]
 	if !strings.Contains(r.page(), explanation) {
 		t.Error("the measurement that is explained has no explanations")
 	}
