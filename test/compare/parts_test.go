@@ -7,8 +7,11 @@ import (
 
 func TestMistypedPartIsRefusedBeforeAnyIsMeasured(t *testing.T) {
 	chosen, err := parseParts("peers,clifs")
-	if chosen != nil || err == nil || !strings.Contains(err.Error(), `"clifs"`) || !strings.Contains(err.Error(), "cliffs") {
-		t.Errorf("got %d parts and the error %v", len(chosen), err)
+	if chosen != nil || err == nil {
+		t.Fatalf("got %d parts and the error %v", len(chosen), err)
+	}
+	if !strings.Contains(err.Error(), `"clifs"`) || !strings.Contains(err.Error(), "cliffs") {
+		t.Errorf("%q does not name both the typo and the part that exists", err)
 	}
 }
 
