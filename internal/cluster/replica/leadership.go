@@ -11,6 +11,13 @@ import (
 	"github.com/oncemq/oncemq/internal/cluster/peer"
 )
 
+// keepsUp reports whether another node is connected, accepts this leader's entries, and has answered within an election
+// timeout. Raft's RecentActive cannot tell the last: each quorum check clears it for all nodes until their next answer.
+func (c *consensus) keepsUp(id uint64, pr tracker.Progress) bool {
+	return c.failover.up[id] && pr.State == tracker.StateReplicate &&
+		c.now-c.epochs.lastAnswer[id] < electionTicks*c.limits.Tick
+}
+
 // mayStop reports whether this node can be stopped without costing the cluster its majority, and explains why.
 // The only voter of a cluster may always be stopped, because waiting would not help. A leader counts the voters
 // that are connected and keeping up. A follower knows only which are connected.
@@ -29,7 +36,7 @@ func (c *consensus) mayStop() (ok bool, why string) {
 	}
 	if c.isLeader() {
 		c.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-			fit[command.NodeID(id)] = fit[command.NodeID(id)] && pr.RecentActive && pr.State == tracker.StateReplicate
+			fit[command.NodeID(id)] = c.keepsUp(id, pr)
 		})
 	}
 	for _, voters := range [][]command.NodeID{c.config.Voters, c.config.Outgoing} {

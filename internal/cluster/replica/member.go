@@ -259,8 +259,7 @@ func (c *consensus) reconcile() {
 	}
 	caughtUp := map[command.NodeID]bool{}
 	c.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-		caughtUp[command.NodeID(id)] = pr.RecentActive && c.failover.up[id] && pr.State == tracker.StateReplicate &&
-			pr.Match >= before
+		caughtUp[command.NodeID(id)] = c.keepsUp(id, pr) && pr.Match >= before
 	})
 	m := plan(&memberView{
 		self: command.NodeID(c.self), members: c.progress.members.all, config: c.config, level: c.progress.level,
