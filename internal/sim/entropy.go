@@ -12,5 +12,5 @@ func (constant) Read(b []byte) (int, error) {
 
 // Raft takes its election time-outs from crypto/rand.Reader, which all simulations in a process share. A
 // constant source makes each of them repeatable. Raft then always uses its shortest time-out. Elections still
-// vary, through the simulated ticks and the replica's own pauses, which come from the seed.
+// vary, through the replica's own pauses and the nodes' ticks. Both come from the seed, and no two ticks are equal.
 func init() { rand.Reader = constant{} }

@@ -33,6 +33,10 @@ func (w *cluster) newNode(exact bool) *node {
 		n.limits.Tick = 100 * time.Millisecond
 	}
 	n.limits.Tick += time.Duration(w.rng.IntN(20)) * time.Millisecond
+	// Raft's election timeout is not random here (see entropy.go), so equal ticks could split the vote for minutes.
+	for slices.ContainsFunc(w.nodes, func(other *node) bool { return other.limits.Tick == n.limits.Tick }) {
+		n.limits.Tick += time.Millisecond
+	}
 	// Nodes page differently, so that comparing their digests shows any influence of paging.
 	n.limits.MessageCacheBytes = [...]uint64{1, 2 << 10, 0}[(w.cfg.Seed+uint64(n.id))%3]
 	n.disk = NewDisk(rand.New(rand.NewPCG(w.rng.Uint64(), uint64(n.id))), DiskOptions{FlushBytes: w.knobs.flush, Real: w.knobs.real && w.cfg.Retain == 0})

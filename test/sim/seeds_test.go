@@ -152,15 +152,25 @@ var found = []uint64{
 	50839, 53012, 54420, 55239, 57997, 9565, 72055, 82229, 207104, 5876, 1743329276, 1743330320,
 }
 
+// foundAsConfigured lists more such seeds, which need exactly the cluster that configOf gives them.
+var foundAsConfigured = []uint64{910044472}
+
 func TestSeedsThatOnceFailedPass(t *testing.T) {
+	var configs []sim.Config
+	for _, seed := range foundAsConfigured {
+		configs = append(configs, configOf(seed))
+	}
 	for _, seed := range found {
 		cfg := configOf(seed)
 		cfg.Standby = false // none of these had a standby site
 		if seed < 1e9 {     // these were found on fewer nodes, with AMQP alone
 			cfg.Five, cfg.Vendors = false, false
 		}
+		configs = append(configs, cfg)
+	}
+	for _, cfg := range configs {
 		for _, v := range sim.Run(cfg).Violations {
-			t.Errorf("seed %d: %s", seed, v)
+			t.Errorf("seed %d: %s", cfg.Seed, v)
 		}
 	}
 }
