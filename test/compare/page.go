@@ -17,7 +17,8 @@ var pageTemplate string
 // explained maps a part to the commit of the measurement that its explanations in page.md.tmpl describe. The page
 // leaves them out for any other. After a new measurement, check the explanations and update the commit.
 var explained = map[string]string{
-	"peers": "2f4c25d6", "distance-jms": "6ccb9ab5", "storage": "2f4c25d6", "curves": "2f4c25d6", "backlog": "2f4c25d6",
+	"peers": "88581827", "distance-jms": "6ccb9ab5", "storage": "88581827", "curves": "88581827", "backlog": "88581827",
+	"cliffs": "88581827",
 }
 
 // page provides the methods that page.md.tmpl calls.
