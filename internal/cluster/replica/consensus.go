@@ -407,9 +407,7 @@ func (c *consensus) wake() time.Duration {
 		}
 	}
 	if c.isLeader() {
-		if c.packer.gathering {
-			earlier(c.packer.gatherUntil)
-		}
+		earlier(c.packer.group.until)
 		if c.now < c.tickAfter {
 			earlier(c.tickAfter)
 		}

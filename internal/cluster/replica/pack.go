@@ -29,10 +29,9 @@ type packer struct {
 	synced                    uint64 // the last index of this term that is on the leader's own disk
 	bytes                     int    // the total size of window
 
-	// gathering is set while a small entry is held back so that more records can join it, at most until
-	// gatherUntil.
-	gathering   bool
-	gatherUntil time.Duration
+	// packed counts the records that went into entries, and finished those of them whose entries are applied.
+	packed, finished int
+	group            groupCommit
 }
 
 // stream holds the records that have arrived from one node. id rises whenever that node starts resending.
@@ -62,9 +61,10 @@ func (p *queuedRecord) size() int {
 
 // proposal is an entry that has been proposed and not yet applied.
 type proposal struct {
-	index uint64
-	bytes int
-	at    time.Duration
+	index  uint64
+	bytes  int
+	at     time.Duration
+	packed int // packer.packed after this entry
 }
 
 func newPacker() *packer {
@@ -188,6 +188,7 @@ func (p *packer) next(limit int, header command.EntryHeader) []byte {
 		}
 		*r = queuedRecord{}
 		s.records = s.records[1:]
+		p.packed++
 		count++
 	}
 	return entry
@@ -204,35 +205,39 @@ func (p *packer) nextStream() (due *stream) {
 	return due
 }
 
-// gatherFor is the longest that a small entry waits for more records while an earlier entry is uncommitted.
-// Waiting pays, because each entry costs every node an fsync and several network calls, and the disks are busy
-// with the earlier entry anyway.
-const gatherFor = 5 * time.Millisecond
-
-// onSynced records that the leader's own disk has the entries up to index. If that is all of them, a small entry waits
-// only as long again as that write took, which gives the followers' disks the same time. The rest of the time until
-// the commit is the network's, and waiting for it would add a part of a round trip.
+// onSynced records that the leader's own disk has the entries up to index.
 func (p *packer) onSynced(index uint64, now time.Duration) {
 	p.synced = max(p.synced, index)
-	if n := len(p.window); n > 0 && p.window[n-1].index == index && p.unindexed == 0 {
-		p.gatherUntil = min(p.gatherUntil, now+(now-p.window[n-1].at))
+	for i := len(p.window) - 1; i >= 0 && p.window[i].index >= index; i-- {
+		if p.window[i].index == index {
+			p.group.synced(now, now-p.window[i].at, i == len(p.window)-1 && p.unindexed == 0)
+		}
 	}
+}
+
+// hold reports whether the next entry, which has size of at most limit bytes, should wait for more records.
+func (p *packer) hold(now time.Duration, size, limit int) bool {
+	uncommitted, _ := p.inFlight()
+	work := pendingWork{
+		unapplied:   p.packed - p.finished,
+		uncommitted: uncommitted > 0 && size < limit/2,
+		enough:      size >= limit/3 || len(p.system) > 0,
+	}
+	for _, id := range p.order {
+		work.queued += len(p.streams[id].records)
+	}
+	return p.group.hold(now, work)
 }
 
 // pack proposes entries while records are queued, until too much is uncommitted or unapplied.
 func (c *consensus) pack() {
 	p := c.packer
-	p.gathering = false
+	p.group.until = 0
 	for c.isLeader() && !c.transferring() && !p.full(&c.limits) {
 		entry := p.held
 		if entry == nil {
 			waiting := p.waiting(c.limits.EntryBytes)
-			if waiting == 0 {
-				return
-			}
-			small := waiting < c.limits.EntryBytes/2
-			uncommitted, _ := p.inFlight()
-			if p.gathering = small && c.safety && uncommitted > 0 && c.now < p.gatherUntil; p.gathering {
+			if waiting == 0 || c.safety && p.hold(c.now, waiting, c.limits.EntryBytes) {
 				return
 			}
 			entry = p.next(c.limits.EntryBytes, c.clock.nextHeader(c.now, c.wall))
@@ -248,13 +253,13 @@ func (c *consensus) pack() {
 		}
 		p.held, p.spare = nil, entry
 		p.unindexed, p.unindexedBytes = p.unindexed+1, p.unindexedBytes+len(entry)
-		p.gatherUntil = c.now + gatherFor
+		p.group.proposed(c.now)
 	}
 }
 
 // appended adds an entry that Raft has put into this leader's log to the window.
 func (p *packer) appended(index uint64, bytes int, now time.Duration) {
-	p.window = append(p.window, proposal{index, bytes, now})
+	p.window = append(p.window, proposal{index, bytes, now, p.packed})
 	p.unindexed, p.unindexedBytes = max(0, p.unindexed-1), max(0, p.unindexedBytes-bytes)
 	p.bytes += bytes
 }
@@ -263,7 +268,7 @@ func (p *packer) appended(index uint64, bytes int, now time.Duration) {
 func (p *packer) applied(index uint64) {
 	n := 0
 	for n < len(p.window) && p.window[n].index <= index {
-		p.bytes -= p.window[n].bytes
+		p.bytes, p.finished = p.bytes-p.window[n].bytes, p.window[n].packed
 		n++
 	}
 	p.window = p.window[n:]
