@@ -5,6 +5,9 @@ import "github.com/oncemq/oncemq/internal/broker/command"
 // operationCost is roughly the memory in bytes that an operation holds besides its message.
 const operationCost = 256
 
+// maxArena is the size in bytes of the largest allocation that a transaction's messages share.
+const maxArena = 64 << 10
+
 // txWork holds the operations that a transaction has collected.
 type txWork struct {
 	sends      []command.TxSend
@@ -25,16 +28,18 @@ type txWork struct {
 func (w *txWork) count() int { return len(w.sends) + len(w.settles) }
 
 // keep returns a message's bytes in memory that the transaction owns.
-func (w *txWork) keep(m *Message) []byte {
+func (t *Tx) keep(m *Message) []byte {
 	if m.Owned {
 		return m.Payload
 	}
-	if cap(w.arena)-len(w.arena) < len(m.Payload) {
-		w.arena = make([]byte, 0, max(len(m.Payload), min(2*cap(w.arena), 64<<10), 2<<10))
+	if all := &t.c.txs; cap(t.arena)-len(t.arena) < len(m.Payload) {
+		// A connection's transactions tend to be alike, so the first allocation is usually the only one.
+		size := min(max(2*cap(t.arena), all.arenaHint+all.arenaHint/16), maxArena)
+		t.arena, all.arenaHint = make([]byte, 0, max(len(m.Payload), size)), 0
 	}
-	at := len(w.arena)
-	w.arena = append(w.arena, m.Payload...)
-	return w.arena[at:len(w.arena):len(w.arena)]
+	at := len(t.arena)
+	t.arena = append(t.arena, m.Payload...)
+	return t.arena[at:len(t.arena):len(t.arena)]
 }
 
 // reserve accounts for one more operation with a message of size bytes. If that exceeds a limit of the transaction,
@@ -66,7 +71,7 @@ func (t *Tx) reserve(size int) bool {
 func (t *Tx) release() {
 	c := t.c
 	t.unpin()
-	c.txs.bytes -= t.bytes
+	c.txs.bytes, c.txs.arenaHint = c.txs.bytes-t.bytes, t.bytes
 	if c.phase != phaseOver {
 		c.node.txBytes.Add(-t.held)
 		c.txs.held -= t.held

@@ -85,6 +85,7 @@ func (t *Tx) decide() {
 	doomed := t.phase == txDead || t.cause.Reason != ""
 	t.phase, t.used = txDeciding, c.now
 	c.txs.deciding++
+	t.s.deciding++
 	if d.Rollback || doomed {
 		t.proposeRollback()
 		return
@@ -133,6 +134,7 @@ func (t *Tx) hasPartialSend() bool {
 func onDecided(r request, e *command.Effect) {
 	t, c := r.tx, r.tx.c
 	c.txs.deciding--
+	t.s.deciding--
 	if tell := c.node.cfg.Decided; tell != nil {
 		tell(c.now.Sub(t.began), c.now.Sub(t.used))
 	}

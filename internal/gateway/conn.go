@@ -64,6 +64,9 @@ type Hello struct {
 	Attempt uint32
 	// Heartbeats asks for Codec.Heartbeat twice a second while the client waits for an answer and the node is healthy.
 	Heartbeats bool
+	// ChainsTxs means that a session of the client does no work in its next transaction until the previous one is
+	// decided. The answers about both can then share one write.
+	ChainsTxs bool
 	// Expect specifies whether the state must already know the client. If that check fails, Unexpected is
 	// called unless it is nil. It may call Open again; if it does not, the connection is refused.
 	Expect     command.Expect
@@ -86,6 +89,7 @@ func (c *Conn) Open(h Hello) {
 			return
 		}
 	}
+	c.txs.chained = h.ChainsTxs
 	c.timers.heartbeats, c.timers.openBy = h.Heartbeats, c.now.Add(c.node.cfg.OpenTimeout)
 	c.wakeBy(c.timers.openBy)
 	c.records.add(open)

@@ -129,9 +129,9 @@ func (e *Endpoint) TakeOutput(spare []byte, now time.Time) []byte {
 	if cap(spare) == 0 {
 		spare, e.spare = e.spare, nil
 	}
-	// If every transaction is being decided, the answers within them can go out with the decisions. That saves both
+	// If the client waits for decisions anyway, the answers within its transactions can go with them. That saves both
 	// ends a wake-up when a client sends a whole transaction at once.
-	if c.txs.deciding > 0 && c.txs.deciding == len(c.txs.byID) && c.codec.Deferrable() {
+	if c.codec.Deferrable() && c.txs.onlyAwaitDecisions() {
 		e.spare = spare
 		return nil
 	}

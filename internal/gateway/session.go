@@ -15,6 +15,7 @@ type Session struct {
 	id   command.SessionID
 	// lastDecided is the highest transaction number that is known to be decided.
 	lastDecided   uint64
+	deciding      int // its part of txTable.deciding
 	opening, over bool
 }
 

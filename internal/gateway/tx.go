@@ -16,11 +16,28 @@ type txTable struct {
 	c        *Conn
 	byID     map[command.TxID]*Tx
 	deciding int   // how many have their decision in the log
+	chained  bool  // see Hello.ChainsTxs
 	bytes    int   // of their messages
 	held     int64 // their part of Node.txBytes
+	// arenaHint is the size of the last transaction's messages, until the next transaction has used it.
+	arenaHint int
 	// failed are those that were rolled back early, and in which the client may still work. An XA branch can be here
 	// after it has left byID.
 	failed []*Tx
+}
+
+// onlyAwaitDecisions reports whether none of the transactions can get more work before a decision is answered.
+func (all *txTable) onlyAwaitDecisions() bool {
+	open := len(all.byID) - all.deciding
+	if !all.chained || all.deciding == 0 || open > all.deciding {
+		return all.deciding > 0 && open == 0
+	}
+	for _, t := range all.byID {
+		if t.phase != txDeciding && (t.s.deciding == 0 || !t.empty()) {
+			return false
+		}
+	}
+	return true
 }
 
 // txPhase is the stage of a transaction's lifecycle.

@@ -33,6 +33,7 @@ var soleProperties = message.Map{
 func (c *conn) onOpen(o *amqp.Open) {
 	c.quirks = quirksOf(o.Properties)
 	hello := gateway.Hello{ClientID: o.ContainerID, Sole: symbolIn(o.DesiredCapabilities, amqp.CapSoleConnection)}
+	hello.ChainsTxs = c.quirks.chainsTxs
 	nonce, _ := o.Properties.Lookup(string(amqp.PropNonce))
 	bridge, _ := o.Properties.Lookup(string(amqp.PropBridge))
 	if raw, ok := bridge.([]byte); ok && len(raw) == len(message.UUID{}) {

@@ -22,6 +22,8 @@ type quirks struct {
 	// resends the unanswered messages with their original message-ids, which are unique (amqp-extensions.md).
 	// It is empty if the client does not do that.
 	resendPrefix string
+	// chainsTxs is set if the client sends each discharge together with the next declare, and waits for both answers.
+	chainsTxs bool
 }
 
 // quirksOf looks up a client's quirks by the product in its Open.
@@ -30,7 +32,7 @@ func quirksOf(properties message.Map) quirks {
 	product, _ := stringOf(v)
 	switch product {
 	case "QpidJMS":
-		return quirks{invertedRollback: true, followsRedirect: true, resendPrefix: "qpid-jms:sender:"}
+		return quirks{invertedRollback: true, followsRedirect: true, resendPrefix: "qpid-jms:sender:", chainsTxs: true}
 	}
 	return quirks{}
 }
