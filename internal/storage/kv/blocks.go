@@ -85,7 +85,7 @@ func (b *blockBuffer) put(kind int, key, value []byte, fresh bool) {
 	if c.present&bit != 0 && len(value) <= int(place.length) {
 		copy(b.data[place.offset:], value)
 	} else {
-		place.offset, b.data = uint32(len(b.data)), append(b.data, value...)
+		place.offset, b.data = uint32(len(b.data)), append(withRoom(b.data, len(value)), value...)
 	}
 	place.length = uint32(len(value))
 	if !fresh && c.present&bit == 0 {
@@ -94,13 +94,22 @@ func (b *blockBuffer) put(kind int, key, value []byte, fresh bool) {
 	c.present, c.deleted = c.present|bit, c.deleted&^bit
 }
 
+// withRoom returns s with capacity for n more elements. It doubles the capacity, because append grows a large slice by
+// only a quarter, and would copy a buffer of several megabytes many times over.
+func withRoom[T any](s []T, n int) []T {
+	if cap(s)-len(s) >= n {
+		return s
+	}
+	return append(make([]T, 0, 2*len(s)+n), s...)
+}
+
 // addPlace gives the key at a position a place, whose contents are undefined.
 func (b *blockBuffer) addPlace(c *blockChanges, at int) {
 	count := uint32(bits.OnesCount64(c.placed))
 	if count == c.capacity {
 		old, end := b.places[c.first:][:count], len(b.places)
 		c.first, c.capacity = uint32(end), max(4, 4*count)
-		b.places = slices.Grow(b.places, int(c.capacity))[:end+int(c.capacity)]
+		b.places = withRoom(b.places, int(c.capacity))[:end+int(c.capacity)]
 		copy(b.places[end:], old)
 	}
 	if i, end := c.index(at), int(c.first+count); i < end {

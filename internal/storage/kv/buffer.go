@@ -12,7 +12,7 @@ import (
 const bufferBytes = 1 << 20
 
 // blockShareBytes is the part of the write buffer that each changed block may fill before a spill; see buffer.limit.
-const blockShareBytes = 512
+const blockShareBytes = 1024
 
 // maxBufferBytes is how far the write buffer grows while Pebble is busy with the previous one. Then Apply waits.
 const maxBufferBytes = 16 << 20

@@ -273,7 +273,7 @@ func TestScatteredChangesShareWritesOfRuns(t *testing.T) {
 	}
 }
 
-// The write buffer grows only for scattered changes, and never beyond half of a memtable.
+// The write buffer grows only for scattered changes, and never beyond the size of a memtable.
 func TestBufferGrowsOnlyForScatteredChanges(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -281,7 +281,7 @@ func TestBufferGrowsOnlyForScatteredChanges(t *testing.T) {
 		deleteRange         bool
 	}{
 		"consecutive":            {stride: 1, least: 1 << 19, most: 1 << 20},
-		"scattered":              {stride: 64, least: 1 << 20, most: 2 << 20},
+		"scattered":              {stride: 64, least: 2 << 20, most: 4 << 20},
 		"scattered with a range": {stride: 64, least: 1 << 19, most: 1 << 20, deleteRange: true},
 	} {
 		opts := kv.StateOptions{Layout: runLayout, SpillInApply: true, MemTableBytes: 4 << 20}

@@ -154,7 +154,7 @@ func open(fs fsys.FS, parent string, opts StateOptions) (*State, error) {
 		return nil, s.openError(err)
 	}
 	s.maxBuffer = int(min(maxBufferBytes, 2*opts.tableBytes()))
-	if err := s.init(db, opts.Layout.Numbered, min(s.maxBuffer, int(options.MemTableSize))/2); err != nil {
+	if err := s.init(db, opts.Layout.Numbered, min(s.maxBuffer, int(options.MemTableSize))); err != nil {
 		return nil, err
 	}
 	s.cleaner.state, s.cleaner.files, s.cleaner.mover.space = s, files, opts.Space
