@@ -8,11 +8,11 @@ import (
 
 // Prepare fills the files with zeros ahead of the appends, because syncing an overwritten block is faster than
 // syncing a new one. It starts when fewer than lowAhead zeroed bytes are left, and continues in steps of
-// zeroStep until there are highAhead.
+// zeroStep until there are highAhead. An append may have to wait for one step.
 const (
 	lowAhead  = 4 << 20
 	highAhead = 12 << 20
-	zeroStep  = 1 << 20
+	zeroStep  = 256 << 10
 )
 
 // largeAppend is the average size of an append, in bytes, at which Prepare stops writing zeros ahead of the
