@@ -45,8 +45,9 @@ help: ## Build and run: list these targets
 		$(MAKEFILE_LIST)
 	@echo 'Random tests start from a new seed, unless you pass SEED.'
 
+# Releases have no cgo either, so benchmarks measure what users run.
 build: ## Build and run: build bin/oncemq
-	$(GO) build -o bin/oncemq ./cmd/oncemq
+	CGO_ENABLED=0 $(GO) build -o bin/oncemq ./cmd/oncemq
 
 demo: ## Build and run: run 60 s of transactions under kill -9, and check the results
 	$(GO) run ./cmd/oncemq demo --duration 60s

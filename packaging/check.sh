@@ -46,7 +46,7 @@ blob Config | grep -F '"Healthcheck":{"Test":["CMD","oncemq","check","ready"]' >
 in_image() {
 	find "$image/data" -mindepth 1 -delete
 	work=$work run="env ONCEMQ_DATA=/data chroot --userspec 65532:65532 $image /usr/bin/oncemq" \
-		unshare --net --pid --fork --kill-child sh -ec "ip link set lo up; ip addr add 192.0.2.1/32 dev lo; $1"
+		unshare --net --pid --mount-proc --kill-child sh -ec "ip link set lo up; ip addr add 192.0.2.1/32 dev lo; $1"
 }
 # shellcheck disable=SC2016 # the inner shell expands the scripts
 if [ "$(id -u)" = 0 ]; then
@@ -67,6 +67,12 @@ if [ "$(id -u)" = 0 ]; then
 		$run msg import orders - --url amqp://192.0.2.1:5672 <$work/orders
 		curl -fsS --noproxy "*" -o /dev/null -H "Host: localhost:18161" http://192.0.2.1:8161/api/v1/queues'
 	grep -q 'INSECURE THROWAWAY NODE' "$work/dev.log"
+
+	# A node sets the timer slack of all its threads, which a binary with cgo could not do.
+	slack=$(in_image '$run serve --log-level error >&2 &
+		$run check ready --wait 1m >&2
+		for thread in $(ls /proc/$!/task); do cat /proc/$thread/timerslack_ns; done' | sort -u)
+	[ "$slack" = 300000 ] || { echo "the threads' timer slack is $slack ns, want 300000"; exit 1; }
 fi
 
 if have systemd-analyze; then

@@ -65,6 +65,7 @@ func serve(c *cobra.Command, _ []string) error {
 	if err = errors.Join(err, err2); err != nil {
 		return err
 	}
+	relaxTimers()
 	tuneMemory(node.PlanMemory(cfg.Sizes))
 	logger := slog.New(events.Handler(c.ErrOrStderr(), cfg.LogFormat == "json" || cfg.LogFormat == "auto" && !isTerminal(c.ErrOrStderr())))
 	for _, text := range values.Warnings() {
