@@ -5,8 +5,11 @@ import "github.com/oncemq/oncemq/internal/broker/command"
 // operationCost is roughly the memory in bytes that an operation holds besides its message.
 const operationCost = 256
 
-// maxArena is the size in bytes of the largest allocation that a transaction's messages share.
-const maxArena = 64 << 10
+// A transaction's small messages share allocations, which usually grow from minArena to maxArena bytes.
+const (
+	minArena = 2 << 10
+	maxArena = 64 << 10
+)
 
 // txWork holds the operations that a transaction has collected.
 type txWork struct {
@@ -33,9 +36,13 @@ func (t *Tx) keep(m *Message) []byte {
 		return m.Payload
 	}
 	if all := &t.c.txs; cap(t.arena)-len(t.arena) < len(m.Payload) {
-		// A connection's transactions tend to be alike, so the first allocation is usually the only one.
-		size := min(max(2*cap(t.arena), all.arenaHint+all.arenaHint/16), maxArena)
-		t.arena, all.arenaHint = make([]byte, 0, max(len(m.Payload), size)), 0
+		// A session's transactions tend to be alike, so the first allocation is usually the only one. Unused capacity
+		// counts against no limit, so only a connection's sole transaction may guess.
+		first := minArena
+		if len(all.byID) == 1 {
+			first = all.lastBytes + all.lastBytes/16
+		}
+		t.arena = make([]byte, 0, max(len(m.Payload), min(max(2*cap(t.arena), first), maxArena)))
 	}
 	at := len(t.arena)
 	t.arena = append(t.arena, m.Payload...)
@@ -71,7 +78,7 @@ func (t *Tx) reserve(size int) bool {
 func (t *Tx) release() {
 	c := t.c
 	t.unpin()
-	c.txs.bytes, c.txs.arenaHint = c.txs.bytes-t.bytes, t.bytes
+	c.txs.bytes, c.txs.lastBytes = c.txs.bytes-t.bytes, t.bytes
 	if c.phase != phaseOver {
 		c.node.txBytes.Add(-t.held)
 		c.txs.held -= t.held

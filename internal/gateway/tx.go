@@ -19,8 +19,8 @@ type txTable struct {
 	chained  bool  // see Hello.ChainsTxs
 	bytes    int   // of their messages
 	held     int64 // their part of Node.txBytes
-	// arenaHint is the size of the last transaction's messages, until the next transaction has used it.
-	arenaHint int
+	// lastBytes is the size of the messages of the transaction that ended last.
+	lastBytes int
 	// failed are those that were rolled back early, and in which the client may still work. An XA branch can be here
 	// after it has left byID.
 	failed []*Tx
