@@ -23,7 +23,7 @@ const (
 //   - A group: most of the records that have recently been under way together. Clients that were answered together
 //     return together, and the first of them would otherwise get an entry to itself.
 //
-// Both waits end after twice the time of a sync, so they never include the network's time. The zero value is ready.
+// Both waits end after twice the time of a sync, however slow the network is. The zero value is ready.
 type groupCommit struct {
 	// until is when the current wait ends, or 0 if no entry is waiting.
 	until time.Duration
@@ -33,7 +33,7 @@ type groupCommit struct {
 	queuedAt    time.Duration // when the next entry first had to wait, or 0
 	concurrency float64       // decaying peak of the number of records that are queued or unapplied
 	// Clients that send at their own pace form no groups. So backoff doubles when a wait for a group times out, and
-	// halves when one succeeds. skip is how many more entries go without such a wait.
+	// halves when an entry has its group or needs none. skip is how many more entries go without such a wait.
 	backoff, skip int
 	incomplete    bool // the next entry has fewer records than it has waited for
 }

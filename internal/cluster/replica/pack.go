@@ -64,7 +64,7 @@ type proposal struct {
 	index  uint64
 	bytes  int
 	at     time.Duration
-	packed int // packer.packed after this entry
+	packed int // packer.packed when the entry got its index
 }
 
 func newPacker() *packer {
@@ -215,7 +215,8 @@ func (p *packer) onSynced(index uint64, now time.Duration) {
 	}
 }
 
-// hold reports whether the next entry, which has size of at most limit bytes, should wait for more records.
+// hold reports whether the next entry should wait for more records. size is its size in bytes so far, and limit is
+// that of a full entry.
 func (p *packer) hold(now time.Duration, size, limit int) bool {
 	uncommitted, _ := p.inFlight()
 	work := pendingWork{
