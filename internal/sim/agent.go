@@ -266,6 +266,7 @@ type goMachine struct {
 	gone     func(err error) // called when the client has closed
 	breaks   int             // the number of connections that it has lost
 	broke    time.Duration   // when it lost the last one
+	returned time.Duration   // when it last reconnected after more than resetGrace
 	spare    []byte          // the buffer of its last output, for reuse
 }
 
@@ -325,6 +326,9 @@ func (k *goMachine) events() (moved bool) {
 				f()
 			}
 		case client.Connected:
+			if k.a.away && k.a.w.now-k.broke > resetGrace {
+				k.returned = k.a.w.now
+			}
 			k.a.away = false
 			k.a.w.logf("%s is on %s", k.a.name, ev.Addr)
 			if ev.Failover {

@@ -32,6 +32,9 @@ type jmsApp struct {
 	sent       int
 	busy       bool // a call is in progress
 	closed     bool
+	// unfenced is set if a new connection does not end the previous one. An unanswered send can then be stored after
+	// later ones.
+	unfenced bool
 }
 
 // newJMSApp returns an application that begins once start is called.
@@ -133,7 +136,9 @@ func (x *jmsApp) send() {
 	}
 	x.session.send(view, func(v opResult) {
 		if m.tx == nil {
-			m.sent = v
+			if m.sent = v; v == pending && x.unfenced {
+				m.producer = ""
+			}
 			w.checker.known(m)
 		}
 		x.after(v)

@@ -56,6 +56,7 @@ type stompDelivery struct {
 func newSTOMPClient(w *workload, name, in, out string, transactions int) job {
 	c := &stompClient{dialer: w.newDialer(name), ackMode: []string{"client", "client-individual"}[w.rng.IntN(2)]}
 	c.app, c.a.m, c.a.protocol = newJMSApp(&c.dialer, in, out, transactions), c, c.adapter
+	c.app.unfenced = true
 	c.ended = func() bool { return c.a.dead || c.closed && !c.open }
 	return c.app
 }

@@ -19,6 +19,7 @@ type subscriber struct {
 	r         *client.Receiver
 	snd       *client.Sender // it also publishes, and a no-local subscription must not deliver those messages
 	session   client.SessionID
+	attached  time.Duration // when r was created
 	last      map[string]int
 	open      int         // settlements and transactions that have no answer yet
 	away      bool        // it has no receiver
@@ -26,6 +27,9 @@ type subscriber struct {
 	number    int         // the number of transactions that it has begun
 	has       cachedCheck // whether it has received all published messages
 }
+
+// resetGrace is how long the broker keeps the links of a client whose socket was reset.
+const resetGrace = 5 * time.Second
 
 // awayTime is the longest that a subscriber stays detached.
 const awayTime = 2 * time.Second
@@ -88,7 +92,7 @@ func (x *subscriber) attach() {
 		x.last = map[string]int{}
 	}
 	r := x.s.Receive(s.source([]int{1, 3, 50}[w.rng.IntN(3)]))
-	x.r, x.away, x.open, x.session = r, false, 0, x.s.ID()
+	x.r, x.away, x.open, x.session, x.attached = r, false, 0, x.s.ID(), w.now
 	x.k.available[r] = func() {
 		if x.r == r {
 			x.take()
@@ -289,9 +293,9 @@ func (x *subscriber) over() bool {
 }
 
 // missing returns a message that the subscription must still deliver, or nil. It also returns nil if the
-// subscription may have ended, as a non-durable one does with its session.
+// subscription may have ended, as a non-durable one does with its session or its grace period.
 func (x *subscriber) missing() *message {
-	if x.r.Err() != nil || !x.sub.durable && x.s.ID() != x.session {
+	if x.r.Err() != nil || !x.sub.durable && (x.s.ID() != x.session || x.k.returned > x.attached) {
 		return nil
 	}
 	for _, m := range x.w.checker.history.list {
