@@ -131,7 +131,7 @@ func (e *Endpoint) TakeOutput(spare []byte, now time.Time) []byte {
 	}
 	// If the client waits for decisions anyway, the answers within its transactions can go with them. That saves both
 	// ends a wake-up when a client sends a whole transaction at once.
-	if c.codec.Deferrable() && c.txs.onlyAwaitDecisions() {
+	if c.txs.onlyAwaitDecisions() && c.codec.Deferrable() {
 		e.spare = spare
 		return nil
 	}
