@@ -70,4 +70,4 @@ long-bench-distance: bench-round-trips ## Long checks: bench-round-trips, and th
 	$(MAKE) compare COMPARE="-out $(CACHE)/benchmarks -parts distance,distance-jms"
 
 long-bench-own: ## Long checks: the other benchmarks, into the same page
-	$(MAKE) compare COMPARE="-out $(CACHE)/benchmarks -parts storage,overload,curves,backlog"
+	$(MAKE) compare COMPARE="-out $(CACHE)/benchmarks -parts storage,overload,curves,backlog,cliffs"
