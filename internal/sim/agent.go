@@ -46,7 +46,8 @@ type agent struct {
 	queue  []func()      // work that waits for the end of a pause
 	dead   bool
 	timer  timer
-	busy   bool // pump is running
+	busy   bool            // pump is running
+	resets []time.Duration // when a running node saw one of its sockets end
 
 	// protocol returns the adapter that a node serves this client with. If it is nil, the client speaks AMQP.
 	protocol func(*node) protocol.Protocol
@@ -135,6 +136,7 @@ func (a *agent) dial(serial uint32, addr string) {
 func (a *agent) open(n *node, serial uint32) {
 	s := a.w.cluster.connect(fmt.Sprintf("%s-n%d", a.name, n.id))
 	s.node, s.user, s.protocol = n, a.user, a.protocol
+	s.resetSeen = func() { a.resets = append(a.resets, a.w.now) }
 	a.sock, a.in, a.stuck = s, nil, false
 	s.down.got = func(b []byte) { a.got(s, serial, b) }
 	s.down.ended = func(bool) {

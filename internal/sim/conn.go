@@ -203,6 +203,9 @@ func (c *conn) lost(cause command.EndCause) {
 		c.close()
 		return
 	}
+	if cause == command.EndReset && c.s.resetSeen != nil {
+		c.s.resetSeen()
+	}
 	c.driver.Lost(cause, c.n.clock())
 	c.turn()
 }

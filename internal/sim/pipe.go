@@ -11,8 +11,9 @@ const socketBytes = 64 << 10
 
 // socket is a TCP connection between a client and a node.
 type socket struct {
-	user     string                        // the authenticated user, or "" for an anonymous client
-	protocol func(*node) protocol.Protocol // as in agent
+	user      string                        // the authenticated user, or "" for an anonymous client
+	protocol  func(*node) protocol.Protocol // as in agent
+	resetSeen func()                        // if not nil, called when the node ends the connection as reset
 
 	w        *cluster
 	id       int

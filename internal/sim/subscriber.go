@@ -3,6 +3,7 @@ package sim
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/client"
@@ -292,10 +293,18 @@ func (x *subscriber) over() bool {
 	return x.has.holds(x.w.now, func() bool { return x.missing() == nil })
 }
 
+// outstayedGrace reports whether the client has reconnected too late after a reset, since it attached. A node's failure
+// does not count, because the grace period is then longer than any fault.
+func (x *subscriber) outstayedGrace() bool {
+	return slices.ContainsFunc(x.a.resets, func(at time.Duration) bool {
+		return at >= x.attached && x.k.returned-at > resetGrace
+	})
+}
+
 // missing returns a message that the subscription must still deliver, or nil. It also returns nil if the
 // subscription may have ended, as a non-durable one does with its session or its grace period.
 func (x *subscriber) missing() *message {
-	if x.r.Err() != nil || !x.sub.durable && (x.s.ID() != x.session || x.k.returned > x.attached) {
+	if x.r.Err() != nil || !x.sub.durable && (x.s.ID() != x.session || x.outstayedGrace()) {
 		return nil
 	}
 	for _, m := range x.w.checker.history.list {
