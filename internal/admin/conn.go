@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"maps"
 	"net/http"
 	"time"
@@ -73,9 +74,44 @@ func (a *api) listConnections(w http.ResponseWriter, r *http.Request) {
 	}))
 }
 
+// closeConnection asks the connection's own node to close it, so that this node delivers nothing that another consumer
+// has got meanwhile. If that takes half of the request's time, it ends the connection without that node.
 func (a *api) closeConnection(w http.ResponseWriter, r *http.Request) {
-	if _, ok := a.change(w, r, &command.ConnClose{Target: command.ConnID(pathID(r))}); ok {
-		writeJSON(w, http.StatusOK, Done{Name: r.PathValue("id"), Existed: true})
+	id := command.ConnID(pathID(r))
+	byGateway, ok := read(a, w, r, func(m *state.Machine) bool {
+		level, _ := m.Level()
+		return level >= command.Level4
+	})
+	if !ok {
+		return
+	}
+	if _, ok := a.change(w, r, &command.ConnClose{Target: id, ByGateway: byGateway}); !ok {
+		return
+	}
+	if byGateway && !a.awaitClosed(r.Context(), id) {
+		// A refusal means only that the connection has closed by now.
+		_, err := a.Node.Request(r.Context(), &command.ConnClose{Target: id})
+		if !succeeded(w, command.Effect{}, err, adviseRetry) {
+			return
+		}
+	}
+	writeJSON(w, http.StatusOK, Done{Name: r.PathValue("id"), Existed: true})
+}
+
+// awaitClosed reports whether a connection that this node's replica knows ends within half of a request's time.
+func (a *api) awaitClosed(ctx context.Context, id command.ConnID) bool {
+	ctx, cancel := context.WithTimeout(ctx, a.RequestTimeout/2)
+	defer cancel()
+	for {
+		open, err := Ask(ctx, a.Node.ReadStale, func(m *state.Machine) bool { return m.HasConnection(id) })
+		if err != nil || !open {
+			return err == nil
+		}
+		select {
+		case <-time.After(5 * time.Millisecond):
+		case <-ctx.Done():
+			return false
+		}
 	}
 }
 

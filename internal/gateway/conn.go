@@ -168,6 +168,8 @@ func (c *Conn) onEffect(e *command.Effect) {
 		c.onOpened(e)
 	case command.EffectConnEnded:
 		c.onEnded(e)
+	case command.EffectCloseRequested:
+		c.Force(e.Reason)
 	case command.EffectPermit:
 		c.access.onPermit(e)
 	case command.EffectSendRate:

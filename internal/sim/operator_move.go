@@ -49,7 +49,9 @@ func (x *moveOperator) step() {
 		next("")(command.Effect{})
 	case pick == 0 && len(n.step.Machine().Connections()) > 0:
 		all := n.step.Machine().Connections()
-		x.do(&command.ConnClose{Target: all[w.rng.IntN(len(all))].Conn}, next("operator closes a connection"))
+		level, _ := n.step.Machine().Level()
+		x.do(&command.ConnClose{Target: all[w.rng.IntN(len(all))].Conn, ByGateway: level >= command.Level4},
+			next("operator closes a connection"))
 	case pick < 4:
 		x.sent++
 		m := msgcodec.AppendApplicationProperties(nil,

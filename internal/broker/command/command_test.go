@@ -81,7 +81,7 @@ func samples() []Command {
 		&AccessPut{Request: 1, Subject: Subject{true, "r"}, Revision: 2, Delete: true, Access: Access{
 			[]string{"a"}, []Grant{{"a.#", PermView}}, Limits{1, 2, 3, Quotas{}}, []APIToken{{"t", [32]byte{4}, 5}},
 		}},
-		&ConnClose{1, 2},
+		&ConnClose{1, 2, false},
 		&SubscriptionChange{1, "t", 2, SubscriptionPause},
 		&QueuePause{1, "q", true},
 		&Publish{1, "q", []byte("m"), ""},
@@ -115,6 +115,7 @@ func samples() []Command {
 			Conn: conn, Request: 8, Link: 2, Name: "b@1", Generation: 9, Run: 3, Numbered: true, Last: 7, Final: true,
 		},
 		&Send{Conn: conn, Link: 2, Request: 8, Target: 4, Message: []byte{1}, Step: BridgeStep{After: 6, Number: 9}},
+		&ConnClose{1, 2, true},
 	}
 }
 

@@ -93,6 +93,8 @@ const (
 	EffectSendRate
 	// EffectCatalog answers a CatalogCommand, with Existed and Detail as the command describes.
 	EffectCatalog
+	// EffectCloseRequested tells the gateway node to close the connection for Reason, and to send ConnEnd.
+	EffectCloseRequested
 )
 
 // Refusal is the reason why an operation was refused. It is shared, and must not be modified.

@@ -87,6 +87,13 @@ func (c *ConnOpen) level() uint32 {
 	return level3If(c.extended())
 }
 
+func (c *ConnClose) level() uint32 {
+	if c.ByGateway {
+		return Level4
+	}
+	return Level1
+}
+
 func (c *LinkOpen) level() uint32    { return level3If(c.extended()) }
 func (c *Outcome) level() uint32     { return level3If(c.ByNonce) }
 func (c *AccessPut) level() uint32   { return level3If(c.Access.Limits.Quotas != Quotas{}) }

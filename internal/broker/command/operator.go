@@ -7,15 +7,29 @@ package command
 type ConnClose struct {
 	Request uint64
 	Target  ConnID
+	// ByGateway leaves the closing to the connection's gateway node, which gets EffectCloseRequested. The messages then
+	// return only after that node has stopped delivering them (K11). It needs feature level 4.
+	ByGateway bool
 }
 
 // Kind implements Command.
 func (*ConnClose) Kind() Kind { return KindConnClose }
 
 func (c *ConnClose) append(dst []byte) []byte {
-	return appendUint(appendUint(dst, c.Request), uint64(c.Target))
+	dst = appendUint(appendUint(dst, c.Request), uint64(c.Target))
+	if c.ByGateway {
+		dst = appendBool(dst, true)
+	}
+	return dst
 }
-func (c *ConnClose) decode(r *reader) { *c = ConnClose{r.Uint(), ConnID(r.Uint())} }
+
+func (c *ConnClose) decode(r *reader) {
+	*c = ConnClose{Request: r.Uint(), Target: ConnID(r.Uint())}
+	if r.more() {
+		c.ByGateway = r.bool()
+		r.needed(c.ByGateway)
+	}
+}
 
 // SubscriptionAction is what an operator does to a subscription.
 type SubscriptionAction uint8

@@ -136,7 +136,7 @@ func (m *Machine) changeOperation(c command.Command, p *plan) {
 		m.operator.changeExternalUserPut(c, p)
 		return
 	case *command.ConnClose:
-		m.sessions.forceClose(m.clients.conns[c.Target], refusal(command.CondForced, "an operator has closed the connection"))
+		m.sessions.changeConnClose(c)
 	case *command.SubscriptionChange:
 		e.Number = m.operator.changeSubscription(m.addresses.subscriptionByID[c.ID], c.Action)
 	case *command.SubscriptionCreate:

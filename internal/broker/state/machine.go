@@ -130,6 +130,9 @@ func (m *Machine) Connections() []ConnInfo {
 	return all
 }
 
+// HasConnection reports whether a connection is open.
+func (m *Machine) HasConnection(id command.ConnID) bool { return m.clients.conns[id] != nil }
+
 // Sessions counts the sessions and transaction tokens, including ended ones that are still retained.
 func (m *Machine) Sessions() int { return len(m.sessions.byID) }
 

@@ -169,6 +169,15 @@ func (ss *sessionTable) endConn(c *conn, cause endCause) {
 	ss.clients.removeConn(c)
 }
 
+func (ss *sessionTable) changeConnClose(c *command.ConnClose) {
+	const reason = "an operator has closed the connection"
+	if target := ss.clients.conns[c.Target]; c.ByGateway {
+		ss.entry.emit(target, command.EffectCloseRequested).Reason = reason
+	} else {
+		ss.forceClose(target, refusal(command.CondForced, reason))
+	}
+}
+
 // forceClose ends a connection as if its gateway node had been lost. No report says which deliveries were
 // written to the socket, so all of them count as possibly delivered (C8).
 func (ss *sessionTable) forceClose(c *conn, why *command.Refusal) {
