@@ -227,8 +227,8 @@ func (o *operator) admit(token [32]byte, replace command.NodeID) {
 	}
 	o.ask(add, func(e command.Effect) {
 		switch {
-		case e.Refusal != nil && w.timeSet && e.Refusal.Condition == command.CondUnauthorized:
-			w.count("token ended by the time that was set") // a frozen node submitted the token late
+		case e.Refusal != nil && (w.timeSet || w.setting) && e.Refusal.Condition == command.CondUnauthorized:
+			w.count("token ended by the time that was set") // SetTime may be applied before it is answered
 			o.letIn(replace)
 			return
 		case e.Refusal != nil && e.Refusal.Condition == command.CondLimit && replace == 0 &&
