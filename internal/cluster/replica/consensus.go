@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -266,7 +267,7 @@ func (c *consensus) handle(e *event) {
 	switch e.kind {
 	case evMessage:
 		c.heard(e.message)
-		if err := c.checkHeartbeat(e.message); err != nil {
+		if err := cmp.Or(c.checkHeartbeat(e.message), c.checkAppend(e.message)); err != nil {
 			c.out.fatal = err
 			return
 		}
