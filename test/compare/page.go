@@ -17,8 +17,8 @@ var pageTemplate string
 // explained maps a part to the commit of the measurement that its explanations in page.md.tmpl describe. The page
 // leaves them out for any other. After a new measurement, check the explanations and update the commit.
 var explained = map[string]string{
-	"peers": "88581827", "distance-jms": "6ccb9ab5", "storage": "88581827", "curves": "88581827", "backlog": "88581827",
-	"cliffs": "88581827",
+	"peers": "bae1e54e", "distance-jms": "bae1e54e", "storage": "bae1e54e", "curves": "bae1e54e", "backlog": "bae1e54e",
+	"cliffs": "bae1e54e",
 }
 
 // page provides the methods that page.md.tmpl calls.
