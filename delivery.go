@@ -60,9 +60,10 @@ func newDelivery(r *Receiver, x *client.Delivery) (d *Delivery, expired bool, er
 		d.lastError = text
 		m.dropAnnotation(string(amqp.AnnotationLastError))
 	}
-	m.dropAnnotation(string(amqp.AnnotationVia))
-	if m.DuplicateID != "" && !r.inner.Browses() {
-		m.DuplicateID = received.ID(m.DuplicateID, r.Address())
+	// An ID that is no string stays among the properties, so its itinerary must stay among the annotations.
+	if via, ok := m.Annotations[message.ViaAnnotation].(string); ok && m.DuplicateID != "" {
+		m.DuplicateID = received.ID(m.DuplicateID, received.Origin{Address: r.Address(), Via: via})
+		m.dropAnnotation(message.ViaAnnotation)
 	}
 	remaining := e.expiresIn
 	switch { // an older broker states only the remaining TTL

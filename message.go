@@ -22,7 +22,7 @@ type Message struct {
 	// address, the broker skips the message and the send succeeds. By default an address remembers 20,000 IDs for 24 h.
 	// It is sent as the application property _AMQ_DUPL_ID.
 	//
-	// A received message, or a copy of it, is not skipped if it is sent back to the address that it came from.
+	// A received message, or a copy of it, is not skipped if it is sent back to an address that it has been in.
 	DuplicateID string
 
 	// Data, Value and Sequence are the body.

@@ -51,16 +51,6 @@ func (m *Message) check() error {
 // millis converts a positive duration to milliseconds, rounding up.
 func millis(d time.Duration) int64 { return int64((d-1)/time.Millisecond) + 1 }
 
-// encodeFor is encode for a send to address. If m is on its way back to where it was received, the address remembers
-// its duplicate ID, and is told to store it all the same.
-func (m *Message) encodeFor(address string) ([]byte, error) {
-	payload, err := m.encode()
-	if err != nil || m.encoded != nil || !received.From(m.DuplicateID, cmp.Or(address, m.To)) {
-		return payload, err
-	}
-	return message.MarkRestored(payload)
-}
-
 // encode returns the encoded sections of m.
 func (m *Message) encode() ([]byte, error) {
 	if m == nil {
@@ -118,6 +108,9 @@ func (m *Message) annotations() (message.Map, error) {
 	list, err := toMap(m.Annotations, true)
 	if err != nil {
 		return nil, err
+	}
+	if via := received.OriginOf(m.DuplicateID).Via; via != "" && m.Annotations[message.ViaAnnotation] == nil {
+		list = append(list, message.Pair{Key: message.Symbol(message.ViaAnnotation), Value: via})
 	}
 	key, ms := message.Symbol(annotationDeliveryTime), int64(0)
 	switch {

@@ -99,7 +99,7 @@ func (s *Sender) SendAsync(ctx context.Context, m *Message) (*Receipt, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	payload, err := m.encodeFor(s.Address())
+	payload, err := m.encode()
 	if err != nil {
 		return nil, err
 	}

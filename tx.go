@@ -43,7 +43,7 @@ func (tx *Tx) Send(ctx context.Context, to *Sender, m *Message) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	payload, err := m.encodeFor(to.Address())
+	payload, err := m.encode()
 	if err != nil {
 		return err
 	}

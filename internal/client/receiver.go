@@ -114,9 +114,6 @@ func (s *Session) Receive(from Source) *Receiver {
 	return r
 }
 
-// Browses reports whether the receiver gets copies, and consumes nothing. That never changes.
-func (r *Receiver) Browses() bool { return r.browser != nil }
-
 // Address returns the receiver's address. A temporary queue gets a new one with each connection.
 func (r *Receiver) Address() string { return r.address }
 

@@ -9,6 +9,10 @@ import (
 // the message is delivered. It holds the annotations of modified outcomes and the history of a dead letter.
 const MaxOverlay = 4 << 10
 
+// ViaAnnotation is the message annotation that lists, as text, the addresses that a message with a duplicate ID has
+// been in. The broker sets it on delivery. If the message is sent back with it, those addresses store it again.
+const ViaAnnotation = "x-opt-oncemq-via"
+
 // MergeOverlay returns the entries of under whose keys are not in over, followed by the entries of over. Keys are
 // compared by their encoding. A malformed map counts as empty, and if over is empty the result is under itself. If the
 // entries would exceed MaxOverlay, only those of over are kept.
@@ -48,6 +52,18 @@ func hasKey(entries Cursor, want Encoded) bool {
 type MapBuilder struct {
 	entries []byte
 	count   int // of keys and values
+}
+
+// MapWithout returns a builder with the entries of an encoded map, except the one with the given name.
+func MapWithout(encoded Encoded, name string) (m MapBuilder) {
+	entries := encoded.Entries()
+	for key, value := entries.NextPair(); key != nil; key, value = entries.NextPair() {
+		if string(key.Name()) != name {
+			m.entries = append(append(m.entries, key...), value...)
+			m.count += 2
+		}
+	}
+	return m
 }
 
 // key counts a new entry and returns the entries with its key appended.

@@ -1,6 +1,5 @@
 """Messages, and their conversion to and from AMQP."""
 
-import re
 from dataclasses import KW_ONLY, dataclass, field
 from typing import Any
 from uuid import UUID
@@ -9,7 +8,7 @@ import proton
 
 _DUPLICATE_ID = "_AMQ_DUPL_ID"
 _SAME_IN_PROTON = ("id", "correlation_id", "reply_to", "subject", "content_type", "group_id", "priority", "ttl")
-_ADDRESS_AFFIXES = re.compile(r"^(queue://|topic://|/queue/|/topic/|jms\.queue\.|jms\.topic\.)|::.*")
+_VIA = proton.symbol("x-opt-oncemq-via")
 _MAX_SIZE = 64 << 20
 _BODY_PARTS = (0x75, 0x76, "amqp:data:binary", "amqp:amqp-sequence:list")
 _MAX_TTL = (2**32 - 1) / 1000
@@ -29,7 +28,7 @@ class Message:
     duplicate_id: str | None = None
     """An address stores only the first message with this ID, and skips the others without an error.
 
-    A received message that is sent back to its address, also from the default dead-letter queue, is stored each time.
+    A received message that is sent back to an address that it has been in is stored each time.
     """
     id: str | bytes | int | UUID | None = None
     correlation_id: str | bytes | int | UUID | None = None
@@ -47,8 +46,8 @@ class Message:
     """The number of earlier deliveries that failed."""
     redelivered: bool = field(default=False, init=False)
     """Whether a consumer may have seen the message before."""
-    _origin: tuple[str, str] = field(default=("", ""), repr=False, compare=False)
-    """The address and duplicate ID with which it was received. As a field, it survives dataclasses.replace."""
+    _via: str | None = field(default=None, repr=False, compare=False)
+    """The broker's list of the addresses that it has been in. As a field, it survives dataclasses.replace."""
 
 
 def encode(address: str, message: Message | str | bytes, duplicate_id: str | None) -> bytes:
@@ -62,12 +61,12 @@ def encode(address: str, message: Message | str | bytes, duplicate_id: str | Non
     binary = isinstance(message.body, bytes | bytearray | memoryview)
     out: Any = proton.Message(bytes(message.body) if binary else message.body)
     out.address, out.durable, out.inferred, out.properties = address, True, binary, properties or None
-    target = _ADDRESS_AFFIXES.sub("", address)
-    if duplicate_id and message._origin in ((target, duplicate_id), ("DLQ." + target, duplicate_id)):
-        # The address remembers the ID because of this very message, and would skip it.
-        out.instructions = {proton.symbol("x-opt-oncemq-restore"): True}
+    annotations: dict[str, str | int] = {}
+    if message._via:
+        annotations[_VIA] = message._via
     if message.delay:
-        out.annotations = {proton.symbol("x-opt-delivery-delay"): round(message.delay * 1000)}
+        annotations[proton.symbol("x-opt-delivery-delay")] = round(message.delay * 1000)
+    out.annotations = annotations or None
     try:
         for name in _SAME_IN_PROTON:
             if (value := getattr(message, name)) is not None:
@@ -98,8 +97,8 @@ def _check(address: str, message: Message) -> None:
             raise TypeError(f"the property {name!r} is a {type(value).__name__}: want text, a number, bytes or a UUID")
 
 
-def decode(sections: bytes, address: str = "") -> Message:
-    """Return the message that the AMQP sections hold. address is the one that delivered it."""
+def decode(sections: bytes) -> Message:
+    """Return the message that the AMQP sections hold."""
     source = proton.Message()
     source.decode(sections)
     in_parts = source.inferred and source.body is not None
@@ -108,8 +107,9 @@ def decode(sections: bytes, address: str = "") -> Message:
     for name in _SAME_IN_PROTON:
         setattr(message, name, _own(getattr(source, name)))
     if isinstance(message.properties.get(_DUPLICATE_ID), str):
-        message._origin = (_ADDRESS_AFFIXES.sub("", address), message.properties[_DUPLICATE_ID])
         message.duplicate_id = message.properties.pop(_DUPLICATE_ID)
+    if source.annotations and isinstance(via := source.annotations.get(_VIA), str):
+        message._via = via
     # Proton reports a missing content type as the text "None".
     message.content_type = None if source.content_type in ("None", "") else str(source.content_type)
     message.ttl = source.ttl or None

@@ -94,7 +94,7 @@ class Work:
                 return None
             received, sections = arrival
             try:
-                message = decode(sections, source.address)
+                message = decode(sections)
             except MemoryError:
                 raise
             except Exception as error:

@@ -2,9 +2,11 @@
 import { spawn, spawnSync } from "node:child_process";
 import { EventEmitter, on } from "node:events";
 import { createInterface } from "node:readline";
+import { Client } from "@stomp/stompjs";
+import { WebSocket } from "ws";
 import { Consumer, Reject, RetryLater } from "./consumer.js";
 
-/** @import { IMessage } from "@stomp/stompjs" */
+/** @import { IMessage, IPublishParams } from "@stomp/stompjs" */
 /** @import { Options, Transaction } from "./consumer.js" */
 
 const steps = new EventEmitter();
@@ -14,6 +16,8 @@ const attempts = new Map();
 const transactions = new Map();
 /** @type {Consumer[]} */
 let consumers = [];
+/** @type {string[]} */
+let urls = [];
 
 /** @type {Record<string, Options["handler"]>} */
 const lazyHandlers = {
@@ -45,6 +49,9 @@ async function handle(tx, message) {
       case "resend":
         tx.send(`/queue/${first}`, body, { ...headers, "x-delay": second });
         break;
+      case "resend-alone":
+        await sendAlone({ destination: `/queue/${first}`, body, headers });
+        break;
       case "ping":
         console.log("pong", id);
         break;
@@ -75,11 +82,28 @@ async function handle(tx, message) {
   }
 }
 
+/**
+ * Sends without a transaction, on a connection of its own.
+ * @param {IPublishParams} frame
+ */
+async function sendAlone(frame) {
+  const client = new Client({ webSocketFactory: () => new WebSocket(urls[0], "v12.stomp") });
+  await new Promise((resolve) => {
+    client.onConnect = () => {
+      client.watchForReceipt("sent", resolve);
+      client.publish({ ...frame, headers: { ...frame.headers, receipt: "sent" } });
+    };
+    client.activate();
+  });
+  await client.deactivate();
+}
+
 /** @param {Record<string, string>} settings */
 async function consume(settings) {
   const { subscription, selector } = settings;
+  urls = settings.nodes.split(",").map((node) => `ws://${node}`);
   consumers = Array.from({ length: Number(settings.workers) }, () => new Consumer({
-    urls: settings.nodes.split(",").map((node) => `ws://${node}`),
+    urls,
     login: settings.user,
     passcode: settings.password,
     silenceMs: Number(settings.silence) || undefined,

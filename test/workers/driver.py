@@ -112,6 +112,8 @@ class Worker:
                     tx.send(address, body)
                 case ["resend", address, millis]:
                     tx.send(address, dataclasses.replace(message, delay=int(millis) / 1000))
+                case ["resend-alone", address]:
+                    self.client.send(address, message)
                 case ["commit"]:
                     say("outcome", attempt, outcome_of(tx))
                 case ["rollback"]:

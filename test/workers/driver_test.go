@@ -169,6 +169,12 @@ func (w *goWorker) perform(ctx context.Context, a *goAttempt, step string, args 
 	case "resend":
 		a.delivery.Message.DeliveryDelay = millis(args[1])
 		return a.send(ctx, args[0], a.delivery.Message)
+	case "resend-alone":
+		sender, err := a.tx.Session().Sender(ctx, args[0])
+		if err != nil {
+			return err
+		}
+		return sender.Send(ctx, a.delivery.Message)
 	case "commit":
 		err := a.tx.Commit(w.commits)
 		fmt.Println("outcome", a.id, outcomeOf(err))

@@ -75,13 +75,16 @@ func endsItsTransaction(r *run) {
 	w.awaitError("after-the-commit")
 }
 
-func sendsBack(r *run) {
+func sendsBack(r *run)      { sendsBackBy(r, "resend", r.in, 100) }
+func sendsBackAlone(r *run) { sendsBackBy(r, "resend-alone", r.in) }
+
+func sendsBackBy(r *run, step ...any) {
 	r.orderLike(1, oncemq.Message{DuplicateID: "order-1"}, 0)
 	w := r.start()
 	for i := range 2 {
 		a := w.next(1)
 		a.sentBack = true
-		a.do("resend", r.in, 100).succeed()
+		a.do(step...).succeed()
 		r.awaitDepth(r.out, i+1)
 		if r.hasDepth(r.in, 0) {
 			return // the final check reports the loss

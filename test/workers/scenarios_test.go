@@ -35,6 +35,10 @@ var scenarios = []scenario{
 		promise: "A message with a duplicate ID is sent back with a delay, twice.",
 	},
 	{
+		name: "send-back-alone", play: sendsBackAlone, basic: true,
+		promise: "It is also stored if it is sent back outside the transaction.",
+	},
+	{
 		name: "async-sends", play: sendsWithoutWaiting, basic: true,
 		promise: "Sends that nobody waited for share their transaction's outcome.",
 	},

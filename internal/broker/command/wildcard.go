@@ -12,6 +12,10 @@ const DeadLetterPrefix = "DLQ."
 // DeathAnnotation is the message annotation that lists when and why a message has left queues.
 const DeathAnnotation = "x-opt-oncemq-death"
 
+// RestoreAnnotation is the delivery annotation with which an import asks for a message to be stored even if its
+// duplicate ID is remembered. It takes effect from level 3 on.
+const RestoreAnnotation = "x-opt-oncemq-restore"
+
 // MaxName is the longest name of an address, in bytes.
 const MaxName = 255
 

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
 // waysIn lists every way for the message "m", which has a last-value key, to enter the existing queue "q".
@@ -312,7 +311,7 @@ func (b *testBroker) entryAt(wall int64, c command.Command) {
 }
 
 func TestImportStoresDuplicatesFromLevel3On(t *testing.T) {
-	mark := append(appendSymbol(nil, msgcodec.RestoreAnnotation), 0x41)
+	mark := append(appendSymbol(nil, command.RestoreAnnotation), 0x41)
 	restored := send("q", string(section(sectionDelivery, wrapMap(mark, 2)...))+string(once("1")))
 	for level, want := range map[uint32]uint64{command.Level2: 1, command.Level3: 3} {
 		b := newBrokerAt(t, level)

@@ -35,7 +35,7 @@ var uses = map[string]string{
 	"backlog":      "policies addresses links store",
 	"duplicates":   "policies clients addresses store",
 	"admission":    "policies access clients addresses store backlog",
-	"dispatcher":   "policies bridges addresses links store backlog admission",
+	"dispatcher":   "policies bridges addresses links store backlog duplicates admission",
 	"senders":      "policies access clients bridges addresses duplicates admission",
 	"jobs":         "policies access clients addresses links store backlog duplicates dispatcher senders",
 	"endpoints":    "policies access bridges addresses links store backlog dispatcher senders jobs",

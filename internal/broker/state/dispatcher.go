@@ -14,17 +14,18 @@ import (
 
 // dispatcher delivers messages to links, settles them and takes them back.
 type dispatcher struct {
-	writer    *writer
-	entry     *entry
-	cluster   *clusterState
-	totals    *totals
-	policies  *policyTable
-	bridges   *bridgeTable
-	addresses *addressTable
-	links     *linkTable
-	store     *messageStore
-	backlog   *backlog
-	admission *admission
+	writer     *writer
+	entry      *entry
+	cluster    *clusterState
+	totals     *totals
+	policies   *policyTable
+	bridges    *bridgeTable
+	addresses  *addressTable
+	links      *linkTable
+	store      *messageStore
+	backlog    *backlog
+	duplicates *duplicateTable
+	admission  *admission
 
 	// resumeAt is the subscription ID from which dispatch continues because the last log entry ran out of
 	// steps, or 0. Continuing there keeps any subscription from starving.

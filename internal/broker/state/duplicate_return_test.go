@@ -119,3 +119,15 @@ func TestSubscriberCanSendAMessageBackButItDoesNotEcho(t *testing.T) {
 		p.wantDuplicates(1)
 	}
 }
+
+func TestMessageReturnsToItsTopicFromARetryQueue(t *testing.T) {
+	p := newBroker(t).connect(1, "p")
+	p.subscribed(1, "t", "s", nil)
+	p.receiver(2, "retry", 0)
+	p.sendOnce("t", "x")
+	for range 3 {
+		p.passOn(1, "retry")
+		p.passOn(2, "t")
+	}
+	p.wantDuplicates(0)
+}

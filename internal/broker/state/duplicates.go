@@ -41,6 +41,7 @@ type duplicateTable struct {
 	idle       timers.Heap[*duplicateWindow] // windows, ordered by when they last stored an ID
 	maxWindows int                           // limit on the number of addresses that remember IDs
 	checked    []checkedID                   // scratch
+	head       []byte                        // scratch
 
 	dirty dirtyDuplicates
 }

@@ -30,15 +30,15 @@ type checkedID struct {
 	// refused is true if the policy refuses duplicates instead of skipping them. It matters only if known is
 	// true.
 	refused bool
-	// restored is true if the message has msgcodec.RestoreAnnotation, and is stored even if it is a duplicate.
+	// restored is true if the message comes from an import, and is stored even if it is a duplicate.
 	restored bool
-	// returns is true if the address remembers the ID from the message that this one passes on. known is then false.
+	// returns is true if the address remembers the ID from this very message. known is then false.
 	returns bool
 	// dropped is true if the message is no duplicate, but is skipped like one because its temporary address is
 	// gone.
 	dropped bool
-	// itinerary is that of the message that this one passes on, or nil (duplicates_return.go).
-	itinerary *itinerary
+	// inherited is the itinerary that the message gets from its transaction, or nil (duplicates_return.go).
+	inherited itinerary
 }
 
 // droppedSend is the checkedID of a message for which addressTable.dropsSend is true.
@@ -54,16 +54,17 @@ func (id checkedID) countSkipped(c *Counters) {
 }
 
 // checkID looks up a message's duplicate ID among those that its address remembers. a is nil if the send will
-// create the address with that name.
-func (dt *duplicateTable) checkID(a *address, name string, message []byte) checkedID {
+// create the address with that name. accepted is nil outside a transaction.
+func (dt *duplicateTable) checkID(a *address, name string, message []byte, accepted itineraries) checkedID {
 	head := msgcodec.SplitHead(message)
-	return dt.checkValue(a, name, &head, duplicateValue(head.ApplicationProperties))
+	id := dt.checkValue(a, name, &head, duplicateValue(head.ApplicationProperties))
+	return dt.checkReturn(id, a, name, &head, accepted)
 }
 
 // checkSent is checkID for a send outside a transaction. A bridge from another kind of broker gives an ID to a message
 // that has none, in a delivery annotation. No policy refuses such a duplicate.
 func (dt *duplicateTable) checkSent(a *address, c *command.Send) checkedID {
-	id := dt.checkID(a, c.Address, c.Message)
+	id := dt.checkID(a, c.Address, c.Message, nil)
 	if c.Step.Number != 0 && !id.present {
 		head := msgcodec.SplitHead(c.Message)
 		value := msgcodec.SectionValue(head.DeliveryAnnotations).Lookup(command.BridgeIDAnnotation)
@@ -102,7 +103,7 @@ func (dt *duplicateTable) checkValue(
 		id.known = dt.remembers(id.hash, &r) && !mutant.On(mutant.DuplicateStored)
 	}
 	id.restored = dt.cluster.uniformAdmission() &&
-		msgcodec.SectionValue(head.DeliveryAnnotations).Lookup(msgcodec.RestoreAnnotation) != nil
+		msgcodec.SectionValue(head.DeliveryAnnotations).Lookup(command.RestoreAnnotation) != nil
 	return id.exemptRestored()
 }
 
@@ -110,12 +111,12 @@ func (dt *duplicateTable) checkValue(
 // ID: it must be stored, and its ID is already remembered.
 func (id checkedID) exemptRestored() checkedID {
 	if id.restored && id.known {
-		return checkedID{itinerary: id.itinerary}
+		return checkedID{inherited: id.inherited}
 	}
 	return id
 }
 
-// checkIDs calls checkTxSend for each send of a transaction of connection from. If two sends have the same ID,
+// checkIDs calls checkID for each send of a transaction of connection from. If two sends have the same ID,
 // the second is a duplicate, unless the first goes to a topic that would not keep it. The result is valid until
 // the next call.
 func (dt *duplicateTable) checkIDs(c *command.Commit, from *conn) []checkedID {
@@ -133,7 +134,7 @@ func (dt *duplicateTable) checkIDs(c *command.Commit, from *conn) []checkedID {
 			continue
 		}
 		a := dt.addresses.targetOf(s)
-		id := dt.checkTxSend(a, s, accepted)
+		id := dt.checkID(a, s.Address, s.Message, accepted)
 		if id.present && !id.known && len(c.Sends) > 1 && (a == nil || dt.addresses.wanted(a, &from.identity)) {
 			if stored == nil {
 				stored = make(map[idHash]bool)

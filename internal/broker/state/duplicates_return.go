@@ -1,8 +1,9 @@
 package state
 
 import (
+	"bytes"
 	"crypto/sha256"
-	"encoding/binary"
+	"encoding/hex"
 	"slices"
 	"strings"
 
@@ -10,93 +11,82 @@ import (
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
-// A transaction passes a message on if it accepts the message and sends one with the same duplicate ID. From feature
-// level 5, such a send is no duplicate at an address that the accepted message has been in. That address remembers
-// the ID because of this very message, so skipping the send would lose it. Every other address checks the ID as usual,
-// so two copies that take different ways to one queue are still stored once.
+// From feature level 5, a message is no duplicate at an address that it has been in. That address remembers the ID
+// because of this very message, so skipping the send would lose it. Every other address checks the ID as usual, so
+// two copies that take different ways to one queue are still stored once.
+//
+// A message with a duplicate ID is delivered with its itinerary, in msgcodec.ViaAnnotation. A consumer that sends the
+// message on sends the itinerary with it. A transaction need not do that: its sends inherit the itineraries of the
+// messages with the same ID that it accepts.
 
-// annotationVia is the annotation that lists the queues from which a message was passed on, as addressCodes.
-const annotationVia = "x-opt-oncemq-via"
+// visit names one address that a message has been in: queueVisit or topicVisit, then a hash in hexadecimal.
+type visit [17]byte
 
-// maxVia is how many queues annotationVia lists. Those that the message left longest ago are dropped.
-const maxVia = 32
+const (
+	queueVisit = 'q'
+	topicVisit = 't'
+	// maxVisits limits an itinerary. The addresses that the message left longest ago are dropped.
+	maxVisits = 32
+)
 
-// addressCode is a hash of an address's name. Names are too long for a list in an overlay.
-type addressCode uint64
+func (v visit) isTopic() bool { return v[0] == topicVisit }
 
-func codeOf(name string) addressCode {
-	sum := sha256.Sum256([]byte(name))
-	return addressCode(binary.BigEndian.Uint64(sum[:]))
-}
-
-// itinerary holds the addresses that the accepted messages with one duplicate ID have been in.
-type itinerary struct {
-	// queues is recorded in the message that is passed on. The most recent queue is last.
-	queues []addressCode
-	// topics is not recorded. Relays between two topics rely on the ID to stop a message that echoes back.
-	topics map[addressCode]bool
-}
-
-func (it *itinerary) addQueue(code addressCode) {
-	it.queues = slices.DeleteFunc(it.queues, func(other addressCode) bool { return other == code })
-	it.queues = append(it.queues, code)
-	if len(it.queues) > maxVia {
-		it.queues = it.queues[1:]
-	}
-}
-
-func (it *itinerary) add(address string, isTopic bool) {
+// visitOf returns the visit of the message with an idKey to an address. It means nothing for another duplicate ID,
+// or for an address of the same name in another cluster.
+func (dt *duplicateTable) visitOf(key idHash, address string, isTopic bool) visit {
+	input := append(make([]byte, 0, 128), dt.cluster.id[:]...)
+	input = append(input, key[:]...)
+	sum := sha256.Sum256(append(input, address...))
+	v := visit{queueVisit}
 	if isTopic {
-		it.topics[codeOf(address)] = true
-	} else {
-		it.addQueue(codeOf(address))
+		v[0] = topicVisit
 	}
+	hex.Encode(v[1:], sum[:8])
+	return v
 }
 
-// addLeft adds a queue that a death names, or the topic if it names a subscription.
-func (it *itinerary) addLeft(fullName string) {
-	address, _, isTopic := strings.Cut(fullName, "::")
-	it.add(address, isTopic)
-}
+// itinerary lists the addresses that a message has been in. The most recent is last.
+type itinerary []visit
 
-// addRecorded adds the addresses that a message's overlay names. Consumers can write to an overlay, so it may be
-// malformed.
-func (it *itinerary) addRecorded(overlay msgcodec.Encoded) {
-	items, _ := overlay.Lookup(annotationVia).List32()
-	for item := items.NextEncoded(); item != nil; item = items.NextEncoded() {
-		if code, ok := item.Bits64(); ok {
-			it.addQueue(addressCode(code))
-		}
-	}
-	if first := overlay.Lookup(annotationOriginalQueue).Name(); len(first) > 0 {
-		it.addLeft(string(first))
-	}
-	for _, death := range parseDeaths(overlay) {
-		it.addLeft(death.queue)
-	}
-}
-
-// overlay returns the overlay of the message that is passed on, or nil if it needs none. it may be nil.
-func (it *itinerary) overlay() []byte {
-	if it == nil || len(it.queues) == 0 {
+// parseItinerary reads the itinerary in a map of annotations. Clients can write anything there, but gain only what
+// they could have by leaving out the duplicate ID.
+func parseItinerary(annotations msgcodec.Encoded) (it itinerary) {
+	text, _ := annotations.Lookup(msgcodec.ViaAnnotation).Text()
+	if len(text) > maxVisits*len(visit{}) || len(bytes.Trim(text, "qt0123456789abcdef")) > 0 {
 		return nil
 	}
-	var items []byte
-	for _, code := range it.queues {
-		items = append(items, msgcodec.CodeLong)
-		items = binary.BigEndian.AppendUint64(items, uint64(code))
+	for ; len(text) >= len(visit{}); text = text[len(visit{}):] {
+		it = append(it, visit(text))
 	}
-	var m msgcodec.MapBuilder
-	m.List(annotationVia, items, len(it.queues))
+	return it
+}
+
+// followedBy returns the itinerary with more visits at its end. It reuses the receiver's memory.
+func (it itinerary) followedBy(visits itinerary) itinerary {
+	for _, v := range visits {
+		it = slices.DeleteFunc(it, func(other visit) bool { return other == v })
+		it = append(it, v)
+	}
+	return it[max(0, len(it)-maxVisits):]
+}
+
+// addTo returns an overlay, which may be nil, with this itinerary in place of its own.
+func (it itinerary) addTo(overlay []byte) []byte {
+	if len(it) == 0 {
+		return overlay
+	}
+	var text strings.Builder
+	for i := range it {
+		text.Write(it[i][:])
+	}
+	m := msgcodec.MapWithout(overlay, msgcodec.ViaAnnotation)
+	m.Text(msgcodec.ViaAnnotation, text.String())
 	return m.Bytes()
 }
 
-// itineraries holds the itineraries of the messages that one transaction accepts, by idKey.
-type itineraries map[idHash]*itinerary
-
 // idKey identifies a message's duplicate ID, whatever its address. ok is false if the message has none.
-func idKey(message []byte) (key idHash, ok bool) {
-	value := duplicateValue(msgcodec.SplitHead(message).ApplicationProperties)
+func idKey(head *msgcodec.Head) (key idHash, ok bool) {
+	value := duplicateValue(head.ApplicationProperties)
 	if value == nil {
 		return key, false
 	}
@@ -107,13 +97,61 @@ func idKey(message []byte) (key idHash, ok bool) {
 	return hashDuplicateID("", isText, text), true
 }
 
-// newItineraries returns an empty table, or nil if none of these sends can pass a message on.
+// itineraryOf returns the idKey and the itinerary of the message mi in s. The itinerary is nil if the message has no
+// duplicate ID.
+func (dt *duplicateTable) itineraryOf(s *subscription, mi uint32) (idHash, itinerary) {
+	dt.head = dt.store.head(dt.head[:0], mi)
+	head := msgcodec.SplitHead(dt.head)
+	key, ok := idKey(&head)
+	if !ok {
+		return key, nil
+	}
+	overlay := msgcodec.Encoded(dt.store.overlayOf(s, mi))
+	var sinceSent itinerary
+	for _, fullName := range queuesLeft(overlay) {
+		address, _, isTopic := strings.Cut(fullName, "::")
+		sinceSent = append(sinceSent, dt.visitOf(key, address, isTopic))
+	}
+	sinceSent = append(sinceSent, dt.visitOf(key, s.address.name, s.ofTopic()))
+
+	earlier := parseItinerary(msgcodec.SectionValue(head.MessageAnnotations)).followedBy(parseItinerary(overlay))
+	if slices.ContainsFunc(sinceSent, visit.isTopic) {
+		// Relays between two topics rely on the ID to stop a message that echoes back.
+		earlier = slices.DeleteFunc(earlier, visit.isTopic)
+	}
+	return key, earlier.followedBy(sinceSent)
+}
+
+// queuesLeft returns the full names of the queues and subscriptions that a dead letter's overlay names.
+func queuesLeft(overlay msgcodec.Encoded) (names []string) {
+	if first := overlay.Lookup(annotationOriginalQueue).Name(); len(first) > 0 {
+		names = append(names, string(first))
+	}
+	for _, death := range parseDeaths(overlay) {
+		names = append(names, death.queue)
+	}
+	return names
+}
+
+// withItinerary returns the overlay with which l delivers the message mi, given the stored one.
+func (dt *duplicateTable) withItinerary(overlay []byte, l *link, mi uint32) []byte {
+	if len(dt.newest) == 0 || l.bridge != nil || !dt.cluster.since(command.Level5) {
+		return overlay
+	}
+	_, it := dt.itineraryOf(l.sub, mi)
+	return it.addTo(overlay)
+}
+
+// itineraries holds the itineraries of the messages that one transaction accepts, by idKey.
+type itineraries map[idHash]itinerary
+
+// newItineraries returns an empty table, or nil if none of these sends can inherit an itinerary.
 func (dt *duplicateTable) newItineraries(sends []command.TxSend, settlements int) itineraries {
 	if settlements == 0 || !dt.cluster.since(command.Level5) {
 		return nil
 	}
 	for i := range sends {
-		if _, ok := idKey(sends[i].Message); ok {
+		if duplicateValue(msgcodec.SplitHead(sends[i].Message).ApplicationProperties) != nil {
 			return itineraries{}
 		}
 	}
@@ -131,29 +169,28 @@ func (dt *duplicateTable) noteSettlement(
 	if di == 0 {
 		return
 	}
-	mi := dt.store.deliveries.At(di).message
-	key, ok := idKey(dt.store.head(nil, mi))
-	if !ok {
-		return
+	if key, it := dt.itineraryOf(l.sub, dt.store.deliveries.At(di).message); it != nil {
+		all[key] = all[key].followedBy(it)
 	}
-	if all[key] == nil {
-		all[key] = &itinerary{topics: map[addressCode]bool{}}
-	}
-	all[key].addRecorded(dt.store.overlayOf(l.sub, mi))
-	all[key].add(l.sub.address.name, l.sub.ofTopic())
 }
 
-// checkTxSend is checkID for a send of a transaction, which may pass on one of the accepted messages. a is nil if the
-// send will create its address.
-func (dt *duplicateTable) checkTxSend(a *address, s *command.TxSend, accepted itineraries) checkedID {
-	id := dt.checkID(a, s.Address, s.Message)
-	if len(accepted) == 0 {
+// checkReturn completes the check of a sent message's ID, which is no duplicate if the message returns to the address.
+// a is nil if the send will create the address with that name.
+func (dt *duplicateTable) checkReturn(
+	id checkedID, a *address, name string, head *msgcodec.Head, accepted itineraries,
+) checkedID {
+	if !id.known && len(accepted) == 0 || !dt.cluster.since(command.Level5) {
 		return id
 	}
-	if key, ok := idKey(s.Message); ok {
-		id.itinerary = accepted[key]
+	key, ok := idKey(head)
+	if !ok {
+		return id
 	}
-	if id.known && id.itinerary != nil && dt.hasBeenIn(id.itinerary, a, s.Address) {
+	own := parseItinerary(msgcodec.SectionValue(head.MessageAnnotations))
+	if !slices.Equal(own, accepted[key]) {
+		id.inherited = accepted[key]
+	}
+	if id.known && dt.hasBeenIn(append(own, id.inherited...), key, a, name) {
 		id.known = false
 		id.returns = true
 	}
@@ -161,15 +198,14 @@ func (dt *duplicateTable) checkTxSend(a *address, s *command.TxSend, accepted it
 }
 
 // hasBeenIn reports whether an itinerary includes the address a or, if that is nil, the one with the given name.
-func (dt *duplicateTable) hasBeenIn(it *itinerary, a *address, name string) bool {
+func (dt *duplicateTable) hasBeenIn(it itinerary, key idHash, a *address, name string) bool {
 	if a != nil {
 		name = a.name
 		for _, wildcard := range dt.addresses.wildcardTargets(a) {
-			if it.topics[codeOf(wildcard.name)] {
+			if slices.Contains(it, dt.visitOf(key, wildcard.name, true)) {
 				return true
 			}
 		}
 	}
-	code := codeOf(name)
-	return slices.Contains(it.queues, code) || it.topics[code]
+	return slices.Contains(it, dt.visitOf(key, name, false)) || slices.Contains(it, dt.visitOf(key, name, true))
 }

@@ -109,7 +109,7 @@ func (m *Machine) addMessaging() {
 	m.dispatcher = &dispatcher{
 		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies,
 		addresses: m.addresses, links: m.links, store: m.store, backlog: m.backlog, admission: m.admission,
-		bridges: m.bridges, results: make(map[uint64]*results),
+		duplicates: m.duplicates, bridges: m.bridges, results: make(map[uint64]*results),
 	}
 	m.senders = &senderTable{
 		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies,

@@ -75,7 +75,7 @@ func (op *operator) checkPublish(c *command.Publish, p *plan) (refused *command.
 		return refused
 	}
 	// A duplicate is accepted but not stored, so no limit applies to it.
-	if p.id = op.duplicates.checkID(p.address, c.Address, c.Message); p.id.known {
+	if p.id = op.duplicates.checkID(p.address, c.Address, c.Message, nil); p.id.known {
 		return nil
 	}
 	if refused = op.totals.checkCapacity(); refused != nil {

@@ -254,13 +254,13 @@ func (tr *transactions) storePrepared(s *command.TxSend, from *clientKey, accept
 		tr.storeStranded(a, s.Message, sender.payer())
 		return
 	}
-	id := tr.duplicates.checkTxSend(tr.addresses.byName[s.Address], s, accepted)
+	id := tr.duplicates.checkID(tr.addresses.byName[s.Address], s.Address, s.Message, accepted)
 	if id.known {
 		tr.totals.counters.Duplicates++
 		return
 	}
 	a := tr.addresses.findOrCreate(0, s.Address, s.Routing, sender)
-	if tr.admission.storeSend(a, s.Message, id.itinerary.overlay(), from, sender.payer()) {
+	if tr.admission.storeSend(a, s.Message, id.inherited.addTo(nil), from, sender.payer()) {
 		tr.duplicates.rememberID(a, id)
 	}
 }

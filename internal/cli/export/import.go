@@ -9,7 +9,6 @@ import (
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/input"
-	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
 const (
@@ -146,7 +145,7 @@ func lineMessage(text []byte, restores bool) (*oncemq.Message, error) {
 	}
 	b, err := l.message()
 	if err == nil && restores {
-		b, err = msgcodec.MarkRestored(b)
+		b, err = markRestored(b)
 	}
 	if err != nil {
 		return nil, err

@@ -107,7 +107,7 @@ func sections(message []byte) (all []section, err error) {
 // encode returns the JSON line for a message whose place in the queue is in l. It adds the wire format if the
 // JSON sections cannot represent the message exactly.
 func (l line) encode(message, overlay []byte) ([]byte, error) {
-	message = msgcodec.UnmarkRestored(message)
+	message = unmarkRestored(message)
 	if len(overlay) > 0 {
 		var err error
 		if message, err = annotated(message, overlay); err != nil {

@@ -14,43 +14,56 @@ import (
 	"weak"
 )
 
-// origin describes one string that ID has returned.
-type origin struct {
-	// data becomes nil before the string's memory is reused, which may be before the entry is deleted.
-	data    weak.Pointer[byte]
-	length  int
-	address string
+// Origin says where a message was received.
+type Origin struct {
+	// Address is the receiver's address.
+	Address string
+	// Via is the broker's list of the addresses that the message has been in, or empty.
+	Via string
 }
 
-// origins maps the memory address of each such string to its origin, until the string is garbage.
+// record describes one string that ID has returned.
+type record struct {
+	// data becomes nil before the string's memory is reused, which may be before the entry is deleted.
+	data   weak.Pointer[byte]
+	length int
+	Origin
+}
+
+// origins maps the memory address of each such string to its record, until the string is garbage.
 var origins sync.Map
 
-// ID returns a copy of id that From recognises as received from address.
-func ID(id, address string) string {
+// ID returns a copy of id for which OriginOf returns from.
+func ID(id string, from Origin) string {
 	if id == "" {
 		return ""
 	}
 	id = strings.Clone(id)
 	data := unsafe.StringData(id)
 	key := uintptr(unsafe.Pointer(data))
-	entry := origin{data: weak.Make(data), length: len(id), address: address}
+	entry := record{data: weak.Make(data), length: len(id), Origin: from}
 	origins.Store(key, entry)
 	runtime.AddCleanup(data, func(key uintptr) { origins.CompareAndDelete(key, entry) }, key)
 	return id
 }
 
-// From reports whether ID returned this very string for the address or its default dead-letter queue, in any spelling.
-func From(id, address string) bool {
+// OriginOf returns what ID was given for this very string, or the zero Origin for any other string.
+func OriginOf(id string) Origin {
 	if id == "" {
-		return false
+		return Origin{}
 	}
 	data := unsafe.StringData(id)
 	value, _ := origins.Load(uintptr(unsafe.Pointer(data)))
-	entry, ok := value.(origin)
+	entry, ok := value.(record)
 	if !ok || entry.data.Value() != data || entry.length != len(id) {
-		return false
+		return Origin{}
 	}
-	source, target := nameOf(entry.address), nameOf(address)
+	return entry.Origin
+}
+
+// Is reports whether the message was received from the address or its default dead-letter queue, in any spelling.
+func (o Origin) Is(address string) bool {
+	source, target := nameOf(o.Address), nameOf(address)
 	return source == target || source == "DLQ."+target
 }
 

@@ -13,7 +13,11 @@ import (
 const serializedNull = "\xac\xed\x00\x05\x70"
 
 // Append appends the stored form of m. The result is well-formed whatever m holds, because invalid text is repaired.
+// It moves the property _ONCEMQ_VIA to m's annotations.
 func (m *Message) Append(dst []byte) []byte {
+	if via, ok := m.Properties.Take(propertyVia); ok {
+		m.Annotations.Add(m.Keep(message.ViaAnnotation), via)
+	}
 	start := len(dst)
 	dst = m.appendHead(slices.Grow(dst, m.encodedSize()), nil)
 	w := contentWriter{buf: dst, start: len(dst)}

@@ -43,6 +43,9 @@ type Destination struct {
 	Kind DestinationKind
 }
 
+// propertyVia stands for message.ViaAnnotation, because these clients keep only properties when they send a message on.
+const propertyVia = "_ONCEMQ_VIA"
+
 // The message annotations that fields of Message are stored in.
 const (
 	annotationType         = "x-opt-jms-msg-type"

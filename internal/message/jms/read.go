@@ -44,6 +44,10 @@ func (m *Message) Read(stored, overlay []byte, expires int64) error {
 		s.ApplicationProperties, s.Body = content[:len(s.ApplicationProperties)], content[len(s.ApplicationProperties):]
 	}
 	r.applicationProperties(s.ApplicationProperties)
+	if via, ok := m.Annotations.Take(message.ViaAnnotation); ok {
+		m.Properties.Take(propertyVia)
+		m.Properties.Add(m.Keep(propertyVia), via)
+	}
 	r.body(&s)
 	if restore {
 		restoreSurrogates(r.surrogates, content)

@@ -15,8 +15,6 @@ const (
 	AnnotationOnRollback message.Symbol = "x-opt-oncemq-on-rollback"
 	// AnnotationLastError is the error of a failed attempt: on a discharge, in a modified outcome and on a message.
 	AnnotationLastError message.Symbol = "x-opt-oncemq-last-error"
-	// AnnotationVia, on a message, is the broker's record of the queues from which transactions have passed it on.
-	AnnotationVia message.Symbol = "x-opt-oncemq-via"
 	// AnnotationExpiresIn is a delivery annotation: the time in ms until the message expires.
 	AnnotationExpiresIn message.Symbol = "x-opt-oncemq-expires-in"
 )

@@ -14,16 +14,12 @@ import (
 // messageID is the header for a message's own ID, as in RabbitMQ. The header message-id names one delivery.
 const messageID = "amqp-message-id"
 
-// Source is the header of a MESSAGE with a duplicate ID that names the address which delivered it. A SEND to the same
-// address that repeats the header sends the message back, and is not skipped as a duplicate.
-const Source = "oncemq-source"
-
 // describesFrame reports whether a header belongs to a frame rather than to its message. Such a header is never stored
 // as a property, so a client can copy all headers of a MESSAGE into a SEND. A property of that name is never delivered.
 func describesFrame(name string) bool {
 	switch name {
 	case "destination", "destination-type", "transaction", "receipt", contentLength, "amq-msg-type",
-		"message-id", "subscription", "ack", "redelivered", "JMSXDeliveryCount", "browser", Source:
+		"message-id", "subscription", "ack", "redelivered", "JMSXDeliveryCount", "browser":
 		return true
 	}
 	return false

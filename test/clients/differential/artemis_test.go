@@ -7,6 +7,10 @@ var artemisDifferences = []*known{
 		theirs: "Boolean:(true|false)", ours: absent,
 	},
 	{
+		topic: "Sending a message back", call: "message .* duplicate-", name: "property _ONCEMQ_VIA",
+		theirs: absent, ours: ".+",
+	},
+	{
 		topic: "Browsers", call: "browse .* (active|held) ", name: "messages", theirs: anyList, ours: anyList,
 		holds: oursHasMore,
 	},

@@ -223,6 +223,12 @@ public final class WorkerDriver {
                     producer(step[1]).setDeliveryDelay(Long.parseLong(step[2]));
                     producer(step[1]).send(message);
                 }
+                case "resend-alone" -> {
+                    try (Connection other = connect()) {
+                        other.createSession(false, Session.AUTO_ACKNOWLEDGE).createProducer(Clients.queue(step[1]))
+                            .send(message);
+                    }
+                }
                 case "commit" -> commit();
                 case "rollback" -> abort();
                 case "ping" -> say("pong " + attempt);

@@ -217,7 +217,13 @@ func (m *model) noteOrigins(tx *transaction) {
 			if e.duplicate != "" && e.duplicate == s.duplicate {
 				first := e.left[:min(1, len(e.left))]
 				latest := e.left[max(0, len(e.left)-4):] // a message records four deaths
-				s.beenIn = slices.Concat(s.beenIn, e.via, first, latest, []string{q.name})
+				sinceSent := slices.Concat(first, latest, []string{q.name})
+				earlier := slices.Clone(e.via)
+				ofTopic := func(name string) bool { return strings.Contains(name, "::") }
+				if slices.ContainsFunc(sinceSent, ofTopic) {
+					earlier = slices.DeleteFunc(earlier, ofTopic)
+				}
+				s.beenIn = slices.Concat(s.beenIn, earlier, sinceSent)
 			}
 		})
 	}
@@ -302,7 +308,7 @@ func (m *model) store(s send) (subscribed bool) {
 		}
 		for _, q := range queues {
 			e := &entry{message: s.message, stored: stored}
-			e.via = slices.DeleteFunc(slices.Clone(s.beenIn), func(name string) bool { return strings.Contains(name, "::") })
+			e.via = s.beenIn
 			if s.ttl != 0 {
 				e.expires = m.now + s.ttl
 			}

@@ -111,9 +111,6 @@ func (k *subscription) Deliver(d *gateway.Delivery, stored []byte) (gateway.Tran
 	f.Add("JMSXDeliveryCount", strconv.FormatUint(uint64(e.Count)+1, 10))
 	f.Add("reply-to", spell(m.ReplyTo))
 	f.AddMessage(m, stored)
-	if !k.browses && f.Get("_AMQ_DUPL_ID", "_HQ_DUPL_ID") != "" {
-		f.Add(stomp.Source, k.from.address)
-	}
 	out.buf = f.Append(out.buf, out.version)
 	if f.Body = nil; len(stored) > smallMessage {
 		f.Headers = nil

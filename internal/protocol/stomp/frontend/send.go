@@ -6,7 +6,6 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
-	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/jms"
 	"github.com/oncemq/oncemq/internal/protocol/stomp"
 )
@@ -90,13 +89,6 @@ func (s *sender) encode(m *gateway.Message, f *stomp.Frame, to destination) *gat
 		s.stored = m.Payload
 	} else {
 		s.stored, m.Owned = nil, true
-	}
-	if source := f.Get(stomp.Source); source == to.address || source == command.DeadLetterPrefix+to.address {
-		marked, err := message.MarkRestored(m.Payload)
-		if err != nil {
-			return invalid(err)
-		}
-		m.Payload = marked
 	}
 	return nil
 }

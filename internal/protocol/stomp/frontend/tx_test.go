@@ -139,7 +139,7 @@ func TestMessageThatIsSentBackWithItsHeadersIsNoDuplicate(t *testing.T) {
 	u.ok("SUBSCRIBE", "id:1", "destination:/queue/in", "ack:client-individual")
 	u.ok("SEND", "destination:in", "_AMQ_DUPL_ID:x")
 	m := u.take()[0]
-	source := "oncemq-source:" + m.Get("oncemq-source")
+	source := "_ONCEMQ_VIA:" + m.Get("_ONCEMQ_VIA")
 	for _, to := range []string{"in", "out", "out"} {
 		u.ok("SEND", "destination:"+to, "_AMQ_DUPL_ID:x", source)
 	}
@@ -147,6 +147,4 @@ func TestMessageThatIsSentBackWithItsHeadersIsNoDuplicate(t *testing.T) {
 	u.ok("ACK", id(m))
 	b.Depth("in", 1)
 	b.Depth("out", 1)
-	u.ok("SEND", "destination:in", "_AMQ_DUPL_ID:x", "oncemq-source:DLQ.in")
-	b.Depth("in", 2)
 }
