@@ -164,7 +164,7 @@ type brokerNode struct {
 
 func (n brokerNode) Request(_ context.Context, c command.Command) (command.Effect, error) {
 	for _, e := range n.broker.route(n.broker.Apply(c)) {
-		if _, kind := command.RequestOf(c); e.Local == 0 && e.Kind == kind {
+		if e.Local == 0 && e.Kind == c.Header().Answer {
 			return e, nil
 		}
 	}

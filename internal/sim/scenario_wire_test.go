@@ -41,7 +41,7 @@ func (f *frame) has(kind command.Kind) bool {
 		var d command.Decoder
 		d.Reset(r.Body)
 		for c := d.Next(); c != nil; c = d.Next() {
-			if c.Kind() == kind {
+			if c.Header().Kind == kind {
 				return true
 			}
 		}

@@ -107,8 +107,17 @@ type AccessPut struct {
 	Access   Access
 }
 
-// Kind implements Command.
-func (*AccessPut) Kind() Kind { return KindAccessPut }
+// KindAccessPut is the kind of AccessPut.
+const KindAccessPut Kind = 42
+
+func init() { register[AccessPut]() }
+
+// Header implements Command.
+func (c *AccessPut) Header() Header {
+	return Header{Kind: KindAccessPut, Level: Level2, From: FromNode, Request: &c.Request, Answer: EffectUser}
+}
+
+func (c *AccessPut) level() uint32 { return level3If(c.Access.Limits.Quotas != Quotas{}) }
 
 func (c *AccessPut) append(dst []byte) []byte {
 	dst = appendString(appendBool(appendUint(dst, c.Request), c.Subject.Role), c.Subject.Name)

@@ -121,8 +121,15 @@ type BridgePut struct {
 	OnlyNew bool   // refuse to change an existing bridge
 }
 
-// Kind implements Command.
-func (*BridgePut) Kind() Kind { return KindBridgePut }
+// KindBridgePut is the kind of BridgePut.
+const KindBridgePut Kind = 56
+
+func init() { register[BridgePut]() }
+
+// Header implements Command.
+func (c *BridgePut) Header() Header {
+	return Header{Kind: KindBridgePut, Level: Level4, From: FromNode, Request: &c.Request, Answer: EffectQueue}
+}
 
 func (c *BridgePut) append(dst []byte) []byte {
 	return appendBool(appendBytes(AppendBridge(appendUint(dst, c.Request), &c.Bridge), c.Filter), c.OnlyNew)
@@ -154,8 +161,15 @@ type BridgeChange struct {
 	Action BridgeAction
 }
 
-// Kind implements Command.
-func (*BridgeChange) Kind() Kind { return KindBridgeChange }
+// KindBridgeChange is the kind of BridgeChange.
+const KindBridgeChange Kind = 57
+
+func init() { register[BridgeChange]() }
+
+// Header implements Command.
+func (c *BridgeChange) Header() Header {
+	return Header{Kind: KindBridgeChange, Level: Level4, From: FromNode, Request: &c.Request, Answer: EffectQueue}
+}
 
 func (c *BridgeChange) append(dst []byte) []byte {
 	return append(appendString(appendUint(dst, c.Request), c.Name), byte(c.Action))
@@ -175,8 +189,15 @@ type BridgeReport struct {
 	Error         string // the latest error, or empty if there is no new one
 }
 
-// Kind implements Command.
-func (*BridgeReport) Kind() Kind { return KindBridgeReport }
+// KindBridgeReport is the kind of BridgeReport.
+const KindBridgeReport Kind = 58
+
+func init() { register[BridgeReport]() }
+
+// Header implements Command.
+func (c *BridgeReport) Header() Header {
+	return Header{Kind: KindBridgeReport, Level: Level4, From: FromNode, Request: &c.Request, Answer: EffectQueue}
+}
 
 func (c *BridgeReport) append(dst []byte) []byte {
 	dst = appendUint(appendUint(appendString(appendUint(dst, c.Request), c.Name), c.Revision), c.Run)
@@ -206,8 +227,18 @@ type BridgeClaim struct {
 	Final bool
 }
 
-// Kind implements Command.
-func (*BridgeClaim) Kind() Kind { return KindBridgeClaim }
+// KindBridgeClaim is the kind of BridgeClaim.
+const KindBridgeClaim Kind = 59
+
+func init() { register[BridgeClaim]() }
+
+// Header implements Command.
+func (c *BridgeClaim) Header() Header {
+	return Header{
+		Kind: KindBridgeClaim, Level: Level4, From: FromConn, Conn: c.Conn,
+		Request: &c.Request, Answer: EffectQueue,
+	}
+}
 
 func (c *BridgeClaim) append(dst []byte) []byte {
 	dst = appendString(appendUint(appendUint(appendUint(dst, uint64(c.Conn)), c.Request), uint64(c.Link)), c.Name)

@@ -10,7 +10,7 @@ func TestSettlementByCauseNeedsLevel3(t *testing.T) {
 		settles := []TxSettle{{Settled: true, ByCause: byCause, Disposition: Disposition{Outcome: Accepted}}}
 		commit := Commit{Settles: settles}
 		for _, c := range []Command{&commit, &Prepare{Commit: commit}, &Rollback{Settles: settles}} {
-			if got := LevelOf(c); got != max(want, c.Kind().level()) {
+			if got := LevelOf(c); got != max(want, c.Header().Level) {
 				t.Errorf("%T with ByCause %v needs level %d", c, byCause, got)
 			}
 		}

@@ -40,8 +40,15 @@ type NodeRoom struct {
 	Memory uint64
 }
 
-// Kind implements Command.
-func (*NodeRoom) Kind() Kind { return KindNodeRoom }
+// KindNodeRoom is the kind of NodeRoom.
+const KindNodeRoom Kind = 30
+
+func init() { register[NodeRoom]() }
+
+// Header implements Command.
+func (c *NodeRoom) Header() Header {
+	return Header{Kind: KindNodeRoom, Level: Level1, From: FromLeader}
+}
 
 func (c *NodeRoom) append(dst []byte) []byte {
 	dst = append(appendUint(dst, uint64(c.Node)), byte(c.Disk))

@@ -33,8 +33,18 @@ type ClientIDClaim struct {
 	Shared bool
 }
 
-// Kind implements Command.
-func (*ClientIDClaim) Kind() Kind { return KindClientIDClaim }
+// KindClientIDClaim is the kind of ClientIDClaim.
+const KindClientIDClaim Kind = 49
+
+func init() { register[ClientIDClaim]() }
+
+// Header implements Command.
+func (c *ClientIDClaim) Header() Header {
+	return Header{
+		Kind: KindClientIDClaim, Level: Level3, From: FromConn, Conn: c.Conn,
+		Request: &c.Request, Answer: EffectCatalog,
+	}
+}
 
 func (c *ClientIDClaim) append(dst []byte) []byte {
 	return appendBool(appendString(c.appendRequester(dst), c.ID), c.Shared)
@@ -49,8 +59,18 @@ type TemporaryCreate struct {
 	Address string
 }
 
-// Kind implements Command.
-func (*TemporaryCreate) Kind() Kind { return KindTemporaryCreate }
+// KindTemporaryCreate is the kind of TemporaryCreate.
+const KindTemporaryCreate Kind = 50
+
+func init() { register[TemporaryCreate]() }
+
+// Header implements Command.
+func (c *TemporaryCreate) Header() Header {
+	return Header{
+		Kind: KindTemporaryCreate, Level: Level3, From: FromConn, Conn: c.Conn,
+		Request: &c.Request, Answer: EffectCatalog,
+	}
+}
 
 func (c *TemporaryCreate) append(dst []byte) []byte {
 	return appendString(c.appendRequester(dst), c.Address)
@@ -65,8 +85,18 @@ type AddressDelete struct {
 	Routing Routing
 }
 
-// Kind implements Command.
-func (*AddressDelete) Kind() Kind { return KindAddressDelete }
+// KindAddressDelete is the kind of AddressDelete.
+const KindAddressDelete Kind = 51
+
+func init() { register[AddressDelete]() }
+
+// Header implements Command.
+func (c *AddressDelete) Header() Header {
+	return Header{
+		Kind: KindAddressDelete, Level: Level3, From: FromConn, Conn: c.Conn,
+		Request: &c.Request, Answer: EffectCatalog,
+	}
+}
 
 func (c *AddressDelete) append(dst []byte) []byte {
 	return append(appendString(c.appendRequester(dst), c.Address), byte(c.Routing))
@@ -81,8 +111,18 @@ type AddressQuery struct {
 	Name string
 }
 
-// Kind implements Command.
-func (*AddressQuery) Kind() Kind { return KindAddressQuery }
+// KindAddressQuery is the kind of AddressQuery.
+const KindAddressQuery Kind = 52
+
+func init() { register[AddressQuery]() }
+
+// Header implements Command.
+func (c *AddressQuery) Header() Header {
+	return Header{
+		Kind: KindAddressQuery, Level: Level3, From: FromConn, Conn: c.Conn,
+		Request: &c.Request, Answer: EffectCatalog,
+	}
+}
 
 func (c *AddressQuery) append(dst []byte) []byte { return appendString(c.appendRequester(dst), c.Name) }
 func (c *AddressQuery) decode(r *reader)         { *c = AddressQuery{r.requester(), r.Text()} }

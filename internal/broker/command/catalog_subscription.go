@@ -34,8 +34,18 @@ type SubscriptionDeclare struct {
 	FilterText string
 }
 
-// Kind implements Command.
-func (*SubscriptionDeclare) Kind() Kind { return KindSubscriptionDeclare }
+// KindSubscriptionDeclare is the kind of SubscriptionDeclare.
+const KindSubscriptionDeclare Kind = 53
+
+func init() { register[SubscriptionDeclare]() }
+
+// Header implements Command.
+func (c *SubscriptionDeclare) Header() Header {
+	return Header{
+		Kind: KindSubscriptionDeclare, Level: Level3, From: FromConn, Conn: c.Conn,
+		Request: &c.Request, Answer: EffectCatalog,
+	}
+}
 
 func (c *SubscriptionDeclare) append(dst []byte) []byte {
 	dst = appendString(c.appendName(c.appendRequester(dst)), c.Topic)
@@ -55,8 +65,18 @@ type SubscriptionDrop struct {
 	SubscriptionName
 }
 
-// Kind implements Command.
-func (*SubscriptionDrop) Kind() Kind { return KindSubscriptionDrop }
+// KindSubscriptionDrop is the kind of SubscriptionDrop.
+const KindSubscriptionDrop Kind = 54
+
+func init() { register[SubscriptionDrop]() }
+
+// Header implements Command.
+func (c *SubscriptionDrop) Header() Header {
+	return Header{
+		Kind: KindSubscriptionDrop, Level: Level3, From: FromConn, Conn: c.Conn,
+		Request: &c.Request, Answer: EffectCatalog,
+	}
+}
 
 func (c *SubscriptionDrop) append(dst []byte) []byte { return c.appendName(c.appendRequester(dst)) }
 func (c *SubscriptionDrop) decode(r *reader) {
@@ -70,8 +90,18 @@ type SubscriptionQuery struct {
 	SubscriptionName
 }
 
-// Kind implements Command.
-func (*SubscriptionQuery) Kind() Kind { return KindSubscriptionQuery }
+// KindSubscriptionQuery is the kind of SubscriptionQuery.
+const KindSubscriptionQuery Kind = 55
+
+func init() { register[SubscriptionQuery]() }
+
+// Header implements Command.
+func (c *SubscriptionQuery) Header() Header {
+	return Header{
+		Kind: KindSubscriptionQuery, Level: Level3, From: FromConn, Conn: c.Conn,
+		Request: &c.Request, Answer: EffectCatalog,
+	}
+}
 
 func (c *SubscriptionQuery) append(dst []byte) []byte { return c.appendName(c.appendRequester(dst)) }
 func (c *SubscriptionQuery) decode(r *reader) {

@@ -162,14 +162,11 @@ func TestKeysRoundTrip(t *testing.T) {
 func TestEveryKindHasASample(t *testing.T) {
 	seen := make(map[Kind]bool)
 	for _, c := range samples() {
-		seen[c.Kind()] = true
+		seen[c.Header().Kind] = true
 	}
-	for k := Kind(1); k < kindEnd; k++ {
+	for _, k := range Kinds() {
 		if !seen[k] {
-			t.Errorf("kind %d has no sample", k)
-		}
-		if got := newCommand(k).Kind(); got != k {
-			t.Errorf("kind %d makes a command of kind %d", k, got)
+			t.Errorf("%T has no sample", New(k))
 		}
 	}
 }
@@ -196,7 +193,8 @@ func TestRoundTrip(t *testing.T) {
 
 // same compares two commands. It treats empty and nil slices as equal.
 func same(a, b Command) bool {
-	return a != nil && b != nil && a.Kind() == b.Kind() && fmt.Sprintf("%+v", a) == fmt.Sprintf("%+v", b) && bytes.Equal(Append(nil, a), Append(nil, b))
+	return a != nil && b != nil && fmt.Sprintf("%+v", a) == fmt.Sprintf("%+v", b) &&
+		bytes.Equal(Append(nil, a), Append(nil, b))
 }
 
 // The encodings are stored and replicated: these bytes never change under version 1.
@@ -254,7 +252,7 @@ func TestEntryAndRecords(t *testing.T) {
 func TestFaults(t *testing.T) {
 	long := Append(nil, &Send{Message: []byte("message")})
 	for name, body := range map[string][]byte{
-		"unknown kind":    {byte(kindEnd), 0},
+		"unknown kind":    {maxKinds - 2, 0},
 		"kind 0":          {0, 0},
 		"no length":       {byte(KindTick)},
 		"short":           long[:len(long)-1],
@@ -326,7 +324,7 @@ func TestBodyConn(t *testing.T) {
 			}
 		}
 		body := Append(Append(nil, c), &Tick{})
-		if got := BodyConn(body); got != want {
+		if got := BodyConn(body); got != want || c.Header().Conn != want {
 			t.Errorf("%T: %x, want %x", c, got, want)
 		}
 	}

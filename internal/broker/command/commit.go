@@ -53,8 +53,21 @@ type Commit struct {
 	Settles []TxSettle
 }
 
-// Kind implements Command.
-func (*Commit) Kind() Kind { return KindCommit }
+// KindCommit is the kind of Commit.
+const KindCommit Kind = 15
+
+func init() { register[Commit]() }
+
+// Header implements Command.
+func (c *Commit) Header() Header {
+	return Header{
+		Kind: KindCommit, Level: Level1, From: FromConn, Conn: c.Conn,
+		Request: &c.Request, Answer: EffectDecided,
+	}
+}
+
+// NameSubject implements SubjectNamer.
+func (c *Commit) NameSubject(answer *Effect) { answer.Tx = c.Tx }
 
 func (c *Commit) append(dst []byte) []byte {
 	dst = appendUint(dst, uint64(c.Conn))
@@ -106,8 +119,21 @@ type Rollback struct {
 	Settles []TxSettle
 }
 
-// Kind implements Command.
-func (*Rollback) Kind() Kind { return KindRollback }
+// KindRollback is the kind of Rollback.
+const KindRollback Kind = 16
+
+func init() { register[Rollback]() }
+
+// Header implements Command.
+func (c *Rollback) Header() Header {
+	return Header{
+		Kind: KindRollback, Level: Level1, From: FromConn, Conn: c.Conn,
+		Request: &c.Request, Answer: EffectDecided,
+	}
+}
+
+// NameSubject implements SubjectNamer.
+func (c *Rollback) NameSubject(answer *Effect) { answer.Tx = c.Tx }
 
 func (c *Rollback) append(dst []byte) []byte {
 	dst = appendUint(dst, uint64(c.Conn))

@@ -39,8 +39,25 @@ const (
 
 func (c *ConnOpen) extended() bool { return c.Protocol != ProtocolAMQP || c.Expect != ExpectAny }
 
-// Kind implements Command.
-func (*ConnOpen) Kind() Kind { return KindConnOpen }
+// KindConnOpen is the kind of ConnOpen.
+const KindConnOpen Kind = 1
+
+func init() { register[ConnOpen]() }
+
+// Header implements Command.
+func (c *ConnOpen) Header() Header {
+	return Header{Kind: KindConnOpen, Level: Level1, From: FromNode, Answer: EffectConnOpened}
+}
+
+// NameSubject implements SubjectNamer.
+func (c *ConnOpen) NameSubject(answer *Effect) { answer.Local = c.Local }
+
+func (c *ConnOpen) level() uint32 {
+	if c.Protocol >= ProtocolSTOMP {
+		return Level4
+	}
+	return level3If(c.extended())
+}
 
 func (c *ConnOpen) append(dst []byte) []byte {
 	dst = appendUint(dst, c.Local)
@@ -111,8 +128,15 @@ type ConnEnd struct {
 	Links []LinkUnwritten
 }
 
-// Kind implements Command.
-func (*ConnEnd) Kind() Kind { return KindConnEnd }
+// KindConnEnd is the kind of ConnEnd.
+const KindConnEnd Kind = 2
+
+func init() { register[ConnEnd]() }
+
+// Header implements Command.
+func (c *ConnEnd) Header() Header {
+	return Header{Kind: KindConnEnd, Level: Level1, From: FromConn, Conn: c.Conn}
+}
 
 func (c *ConnEnd) append(dst []byte) []byte {
 	dst = appendUint(dst, uint64(c.Conn))

@@ -7,8 +7,15 @@ type DuplicatesClear struct {
 	Address string
 }
 
-// Kind implements Command.
-func (*DuplicatesClear) Kind() Kind { return KindDuplicatesClear }
+// KindDuplicatesClear is the kind of DuplicatesClear.
+const KindDuplicatesClear Kind = 39
+
+func init() { register[DuplicatesClear]() }
+
+// Header implements Command.
+func (c *DuplicatesClear) Header() Header {
+	return Header{Kind: KindDuplicatesClear, Level: Level1, From: FromNode, Request: &c.Request, Answer: EffectQueue}
+}
 
 func (c *DuplicatesClear) append(dst []byte) []byte {
 	return appendString(appendUint(dst, c.Request), c.Address)

@@ -23,9 +23,6 @@ const (
 	newestLevel = Level5
 )
 
-// LastKind is the highest kind of command, leaving out that of the nextlevel build tag.
-const LastKind = kindEnd - 1
-
 // MaxVersion is the longest version string in a command, in bytes.
 const MaxVersion = 64
 
@@ -43,28 +40,11 @@ type leveled interface {
 // or value that it uses. Older binaries cannot decode such a command, so in a state below that level it stops
 // every node.
 func LevelOf(c Command) uint32 {
-	level := c.Kind().level()
+	level := c.Header().Level
 	if l, ok := c.(leveled); ok {
 		return max(level, l.level())
 	}
 	return level
-}
-
-// level returns the feature level that introduced the kind.
-func (k Kind) level() uint32 {
-	switch {
-	case k <= KindBranch:
-		return Level1
-	case k <= KindMove:
-		return Level2
-	case k <= KindSubscriptionQuery:
-		return Level3
-	case k <= KindExternalUserPut:
-		return Level4
-	case k < kindEnd:
-		return Level5
-	}
-	return newestLevel + 1 // the kind that the nextlevel build tag adds
 }
 
 // level returns the feature level that introduced the setting.
@@ -74,41 +54,6 @@ func (s Setting) level() uint32 {
 	}
 	return Level5
 }
-
-func (c *PolicyPut) level() uint32 {
-	level := uint32(Level1)
-	for _, v := range c.Values {
-		level = max(level, v.Setting.level())
-	}
-	return level
-}
-
-func (c *ConnOpen) level() uint32 {
-	if c.Protocol >= ProtocolSTOMP {
-		return Level4
-	}
-	return level3If(c.extended())
-}
-
-func (c *ConnClose) level() uint32 {
-	if c.ByGateway {
-		return Level4
-	}
-	return Level1
-}
-
-func (c *LinkOpen) level() uint32 {
-	if c.KeepMessages {
-		return Level5
-	}
-	return max(level3If(c.extended()), c.Disposal.level())
-}
-
-func (c *Outcome) level() uint32     { return level3If(c.ByNonce) }
-func (c *AccessPut) level() uint32   { return level3If(c.Access.Limits.Quotas != Quotas{}) }
-func (c *QueueCreate) level() uint32 { return max(level3If(c.User != ""), c.Disposal.level()) }
-func (c *Publish) level() uint32     { return level3If(c.User != "") }
-func (c *Move) level() uint32        { return level3If(c.User != "" || c.Subscription != 0) }
 
 func level3If(usesNewField bool) uint32 {
 	if usesNewField {
@@ -126,8 +71,15 @@ type Finalize struct {
 	Version string // version of the proposing binary, for display; at most MaxVersion bytes
 }
 
-// Kind implements Command.
-func (*Finalize) Kind() Kind { return KindFinalize }
+// KindFinalize is the kind of Finalize.
+const KindFinalize Kind = 34
+
+func init() { register[Finalize]() }
+
+// Header implements Command.
+func (c *Finalize) Header() Header {
+	return Header{Kind: KindFinalize, Level: Level1, From: FromNode, Request: &c.Request, Answer: EffectCluster}
+}
 
 func (c *Finalize) append(dst []byte) []byte {
 	dst = appendUint(dst, c.Request)

@@ -102,8 +102,28 @@ func (c *LinkOpen) extended() bool {
 	return c.SubscriptionID != 0 || c.FilterText != "" || c.NoTakeOver || c.KeepMessages || !c.Disposal.IsZero()
 }
 
-// Kind implements Command.
-func (*LinkOpen) Kind() Kind { return KindLinkOpen }
+// KindLinkOpen is the kind of LinkOpen.
+const KindLinkOpen Kind = 5
+
+func init() { register[LinkOpen]() }
+
+// Header implements Command.
+func (c *LinkOpen) Header() Header {
+	return Header{
+		Kind: KindLinkOpen, Level: Level1, From: FromConn, Conn: c.Conn,
+		Request: &c.Request, Answer: EffectLinkOpened,
+	}
+}
+
+// NameSubject implements SubjectNamer.
+func (c *LinkOpen) NameSubject(answer *Effect) { answer.Link = c.Link }
+
+func (c *LinkOpen) level() uint32 {
+	if c.KeepMessages {
+		return Level5
+	}
+	return max(level3If(c.extended()), c.Disposal.level())
+}
 
 func (c *LinkOpen) append(dst []byte) []byte {
 	dst = appendUint(dst, uint64(c.Conn))
@@ -191,8 +211,15 @@ type LinkEnd struct {
 	Enlisted  []DeliveryRef
 }
 
-// Kind implements Command.
-func (*LinkEnd) Kind() Kind { return KindLinkEnd }
+// KindLinkEnd is the kind of LinkEnd.
+const KindLinkEnd Kind = 6
+
+func init() { register[LinkEnd]() }
+
+// Header implements Command.
+func (c *LinkEnd) Header() Header {
+	return Header{Kind: KindLinkEnd, Level: Level1, From: FromConn, Conn: c.Conn}
+}
 
 func (c *LinkEnd) append(dst []byte) []byte {
 	dst = appendUint(dst, uint64(c.Conn))
@@ -241,8 +268,21 @@ type SenderOpen struct {
 	Lifetime Lifetime
 }
 
-// Kind implements Command.
-func (*SenderOpen) Kind() Kind { return KindSenderOpen }
+// KindSenderOpen is the kind of SenderOpen.
+const KindSenderOpen Kind = 7
+
+func init() { register[SenderOpen]() }
+
+// Header implements Command.
+func (c *SenderOpen) Header() Header {
+	return Header{
+		Kind: KindSenderOpen, Level: Level1, From: FromConn, Conn: c.Conn,
+		Request: &c.Request, Answer: EffectSenderOpened,
+	}
+}
+
+// NameSubject implements SubjectNamer.
+func (c *SenderOpen) NameSubject(answer *Effect) { answer.Link = c.Link }
 
 func (c *SenderOpen) append(dst []byte) []byte {
 	dst = appendUint(dst, uint64(c.Conn))
@@ -283,8 +323,15 @@ type SenderEnd struct {
 	Closed bool
 }
 
-// Kind implements Command.
-func (*SenderEnd) Kind() Kind { return KindSenderEnd }
+// KindSenderEnd is the kind of SenderEnd.
+const KindSenderEnd Kind = 8
+
+func init() { register[SenderEnd]() }
+
+// Header implements Command.
+func (c *SenderEnd) Header() Header {
+	return Header{Kind: KindSenderEnd, Level: Level1, From: FromConn, Conn: c.Conn}
+}
 
 func (c *SenderEnd) append(dst []byte) []byte {
 	return appendBool(appendUint(appendUint(dst, uint64(c.Conn)), uint64(c.Link)), c.Closed)
@@ -303,8 +350,15 @@ type Allow struct {
 	Bytes    uint64 // the last message may exceed it
 }
 
-// Kind implements Command.
-func (*Allow) Kind() Kind { return KindAllow }
+// KindAllow is the kind of Allow.
+const KindAllow Kind = 9
+
+func init() { register[Allow]() }
+
+// Header implements Command.
+func (c *Allow) Header() Header {
+	return Header{Kind: KindAllow, Level: Level1, From: FromConn, Conn: c.Conn}
+}
 
 func (c *Allow) append(dst []byte) []byte {
 	dst = appendUint(dst, uint64(c.Conn))
@@ -330,8 +384,21 @@ type Withdraw struct {
 	Unwritten []DeliveryRef
 }
 
-// Kind implements Command.
-func (*Withdraw) Kind() Kind { return KindWithdraw }
+// KindWithdraw is the kind of Withdraw.
+const KindWithdraw Kind = 10
+
+func init() { register[Withdraw]() }
+
+// Header implements Command.
+func (c *Withdraw) Header() Header {
+	return Header{
+		Kind: KindWithdraw, Level: Level1, From: FromConn, Conn: c.Conn,
+		Request: &c.Request, Answer: EffectWithdrawn,
+	}
+}
+
+// NameSubject implements SubjectNamer.
+func (c *Withdraw) NameSubject(answer *Effect) { answer.Link = c.Link }
 
 func (c *Withdraw) append(dst []byte) []byte {
 	dst = appendUint(dst, uint64(c.Conn))

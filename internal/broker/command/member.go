@@ -101,8 +101,15 @@ type TokenPut struct {
 	Site string
 }
 
-// Kind implements Command.
-func (*TokenPut) Kind() Kind { return KindTokenPut }
+// KindTokenPut is the kind of TokenPut.
+const KindTokenPut Kind = 31
+
+func init() { register[TokenPut]() }
+
+// Header implements Command.
+func (c *TokenPut) Header() Header {
+	return Header{Kind: KindTokenPut, Level: Level1, From: FromNode, Request: &c.Request, Answer: EffectMember}
+}
 
 func (c *TokenPut) append(dst []byte) []byte {
 	dst = appendUint(dst, c.Request)
@@ -137,8 +144,15 @@ type MemberAdd struct {
 	Addresses Addresses
 }
 
-// Kind implements Command.
-func (*MemberAdd) Kind() Kind { return KindMemberAdd }
+// KindMemberAdd is the kind of MemberAdd.
+const KindMemberAdd Kind = 32
+
+func init() { register[MemberAdd]() }
+
+// Header implements Command.
+func (c *MemberAdd) Header() Header {
+	return Header{Kind: KindMemberAdd, Level: Level1, From: FromNode, Request: &c.Request, Answer: EffectMember}
+}
 
 func (c *MemberAdd) append(dst []byte) []byte {
 	dst = appendUint(dst, c.Request)
@@ -164,8 +178,15 @@ type MemberRemove struct {
 	Nodes   []NodeID // ascending, at most MaxRemoved
 }
 
-// Kind implements Command.
-func (*MemberRemove) Kind() Kind { return KindMemberRemove }
+// KindMemberRemove is the kind of MemberRemove.
+const KindMemberRemove Kind = 33
+
+func init() { register[MemberRemove]() }
+
+// Header implements Command.
+func (c *MemberRemove) Header() Header {
+	return Header{Kind: KindMemberRemove, Level: Level1, From: FromNode, Request: &c.Request, Answer: EffectMember}
+}
 
 func (c *MemberRemove) append(dst []byte) []byte {
 	return appendNodes(appendUint(dst, c.Request), c.Nodes)
@@ -216,8 +237,15 @@ type MemberGone struct {
 	Node NodeID
 }
 
-// Kind implements Command.
-func (*MemberGone) Kind() Kind { return KindMemberGone }
+// KindMemberGone is the kind of MemberGone.
+const KindMemberGone Kind = 36
+
+func init() { register[MemberGone]() }
+
+// Header implements Command.
+func (c *MemberGone) Header() Header {
+	return Header{Kind: KindMemberGone, Level: Level1, From: FromLeader}
+}
 
 func (c *MemberGone) append(dst []byte) []byte { return appendUint(dst, uint64(c.Node)) }
 

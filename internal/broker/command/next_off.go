@@ -4,8 +4,3 @@ package command
 
 // nextLevels is 1 with the build tag nextlevel, which simulates the next feature level for tests of upgrades.
 const nextLevels = 0
-
-// kinds is one past the last kind that this binary knows.
-const kinds = kindEnd
-
-func newNext(Kind) Command { return nil }

@@ -9,8 +9,15 @@ type NodeUp struct {
 	Announcement
 }
 
-// Kind implements Command.
-func (*NodeUp) Kind() Kind { return KindNodeUp }
+// KindNodeUp is the kind of NodeUp.
+const KindNodeUp Kind = 23
+
+func init() { register[NodeUp]() }
+
+// Header implements Command.
+func (c *NodeUp) Header() Header {
+	return Header{Kind: KindNodeUp, Level: Level1, From: FromLeader}
+}
 
 func (c *NodeUp) append(dst []byte) []byte {
 	dst = appendUint(dst, uint64(c.Node))
@@ -31,8 +38,15 @@ type NodeDown struct {
 	Epoch Epoch
 }
 
-// Kind implements Command.
-func (*NodeDown) Kind() Kind { return KindNodeDown }
+// KindNodeDown is the kind of NodeDown.
+const KindNodeDown Kind = 24
+
+func init() { register[NodeDown]() }
+
+// Header implements Command.
+func (c *NodeDown) Header() Header {
+	return Header{Kind: KindNodeDown, Level: Level1, From: FromLeader}
+}
 
 func (c *NodeDown) append(dst []byte) []byte {
 	return appendUint(appendUint(dst, uint64(c.Node)), uint64(c.Epoch))
@@ -44,8 +58,15 @@ func (c *NodeDown) decode(r *reader) { c.Node, c.Epoch = NodeID(r.Uint()), Epoch
 // proposes one when the state's next deadline is due. It appears only in system records.
 type Tick struct{}
 
-// Kind implements Command.
-func (*Tick) Kind() Kind { return KindTick }
+// KindTick is the kind of Tick.
+const KindTick Kind = 25
+
+func init() { register[Tick]() }
+
+// Header implements Command.
+func (c *Tick) Header() Header {
+	return Header{Kind: KindTick, Level: Level1, From: FromLeader}
+}
 
 func (*Tick) append(dst []byte) []byte { return dst }
 func (*Tick) decode(*reader)           {}
@@ -64,8 +85,15 @@ type ClusterInit struct {
 	Version  string   // that binary's version, for display; at most MaxVersion bytes
 }
 
-// Kind implements Command.
-func (*ClusterInit) Kind() Kind { return KindClusterInit }
+// KindClusterInit is the kind of ClusterInit.
+const KindClusterInit Kind = 26
+
+func init() { register[ClusterInit]() }
+
+// Header implements Command.
+func (c *ClusterInit) Header() Header {
+	return Header{Kind: KindClusterInit, Level: Level1, From: FromLeader}
+}
 
 func (c *ClusterInit) append(dst []byte) []byte {
 	dst = append(dst, c.Cluster[:]...)
@@ -89,8 +117,15 @@ type Digest struct {
 	Sum   uint64
 }
 
-// Kind implements Command.
-func (*Digest) Kind() Kind { return KindDigest }
+// KindDigest is the kind of Digest.
+const KindDigest Kind = 27
+
+func init() { register[Digest]() }
+
+// Header implements Command.
+func (c *Digest) Header() Header {
+	return Header{Kind: KindDigest, Level: Level1, From: FromLeader}
+}
 
 func (c *Digest) append(dst []byte) []byte {
 	dst = appendUint(dst, uint64(c.Node))

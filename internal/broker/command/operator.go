@@ -12,8 +12,22 @@ type ConnClose struct {
 	ByGateway bool
 }
 
-// Kind implements Command.
-func (*ConnClose) Kind() Kind { return KindConnClose }
+// KindConnClose is the kind of ConnClose.
+const KindConnClose Kind = 43
+
+func init() { register[ConnClose]() }
+
+// Header implements Command.
+func (c *ConnClose) Header() Header {
+	return Header{Kind: KindConnClose, Level: Level2, From: FromNode, Request: &c.Request, Answer: EffectQueue}
+}
+
+func (c *ConnClose) level() uint32 {
+	if c.ByGateway {
+		return Level4
+	}
+	return Level1
+}
 
 func (c *ConnClose) append(dst []byte) []byte {
 	dst = appendUint(appendUint(dst, c.Request), uint64(c.Target))
@@ -51,8 +65,15 @@ type SubscriptionChange struct {
 	Action  SubscriptionAction
 }
 
-// Kind implements Command.
-func (*SubscriptionChange) Kind() Kind { return KindSubscriptionChange }
+// KindSubscriptionChange is the kind of SubscriptionChange.
+const KindSubscriptionChange Kind = 44
+
+func init() { register[SubscriptionChange]() }
+
+// Header implements Command.
+func (c *SubscriptionChange) Header() Header {
+	return Header{Kind: KindSubscriptionChange, Level: Level2, From: FromNode, Request: &c.Request, Answer: EffectQueue}
+}
 
 func (c *SubscriptionChange) append(dst []byte) []byte {
 	return append(appendUint(appendString(appendUint(dst, c.Request), c.Topic), c.ID), byte(c.Action))
@@ -69,8 +90,15 @@ type QueuePause struct {
 	Paused  bool
 }
 
-// Kind implements Command.
-func (*QueuePause) Kind() Kind { return KindQueuePause }
+// KindQueuePause is the kind of QueuePause.
+const KindQueuePause Kind = 45
+
+func init() { register[QueuePause]() }
+
+// Header implements Command.
+func (c *QueuePause) Header() Header {
+	return Header{Kind: KindQueuePause, Level: Level2, From: FromNode, Request: &c.Request, Answer: EffectQueue}
+}
 
 func (c *QueuePause) append(dst []byte) []byte {
 	return appendBool(appendString(appendUint(dst, c.Request), c.Name), c.Paused)
@@ -87,8 +115,17 @@ type Publish struct {
 	User string
 }
 
-// Kind implements Command.
-func (*Publish) Kind() Kind { return KindPublish }
+// KindPublish is the kind of Publish.
+const KindPublish Kind = 46
+
+func init() { register[Publish]() }
+
+// Header implements Command.
+func (c *Publish) Header() Header {
+	return Header{Kind: KindPublish, Level: Level2, From: FromNode, Request: &c.Request, Answer: EffectQueue}
+}
+
+func (c *Publish) level() uint32 { return level3If(c.User != "") }
 
 func (c *Publish) append(dst []byte) []byte {
 	return appendUser(appendBytes(appendString(appendUint(dst, c.Request), c.Address), c.Message), c.User)
@@ -119,8 +156,17 @@ type Move struct {
 	User         string
 }
 
-// Kind implements Command.
-func (*Move) Kind() Kind { return KindMove }
+// KindMove is the kind of Move.
+const KindMove Kind = 47
+
+func init() { register[Move]() }
+
+// Header implements Command.
+func (c *Move) Header() Header {
+	return Header{Kind: KindMove, Level: Level2, From: FromNode, Request: &c.Request, Answer: EffectQueue}
+}
+
+func (c *Move) level() uint32 { return level3If(c.User != "" || c.Subscription != 0) }
 
 func (c *Move) append(dst []byte) []byte {
 	dst = appendUint(appendString(appendUint(dst, c.Request), c.From), uint64(c.Incarnation))

@@ -45,8 +45,23 @@ type Outcome struct {
 	SessionNonce [16]byte
 }
 
-// Kind implements Command.
-func (*Outcome) Kind() Kind { return KindOutcome }
+// KindOutcome is the kind of Outcome.
+const KindOutcome Kind = 17
+
+func init() { register[Outcome]() }
+
+// Header implements Command.
+func (c *Outcome) Header() Header {
+	return Header{
+		Kind: KindOutcome, Level: Level1, From: FromConnOrNode, Conn: c.Conn,
+		Request: &c.Request, Answer: EffectOutcome,
+	}
+}
+
+// NameSubject implements SubjectNamer.
+func (c *Outcome) NameSubject(answer *Effect) { answer.Tx = c.Tx }
+
+func (c *Outcome) level() uint32 { return level3If(c.ByNonce) }
 
 func (c *Outcome) append(dst []byte) []byte {
 	dst = appendUint(dst, uint64(c.Conn))
@@ -78,8 +93,18 @@ type TokenOpen struct {
 	Nonce   [4]byte
 }
 
-// Kind implements Command.
-func (*TokenOpen) Kind() Kind { return KindTokenOpen }
+// KindTokenOpen is the kind of TokenOpen.
+const KindTokenOpen Kind = 18
+
+func init() { register[TokenOpen]() }
+
+// Header implements Command.
+func (c *TokenOpen) Header() Header {
+	return Header{
+		Kind: KindTokenOpen, Level: Level1, From: FromConn, Conn: c.Conn,
+		Request: &c.Request, Answer: EffectTokenOpened,
+	}
+}
 
 func (c *TokenOpen) append(dst []byte) []byte {
 	dst = appendUint(dst, uint64(c.Conn))

@@ -15,8 +15,15 @@ type Part struct {
 // MaxPartBytes is the largest record body that is sent in one piece, and the most data in one Part.
 const MaxPartBytes = 256 << 10
 
-// Kind implements Command.
-func (*Part) Kind() Kind { return KindPart }
+// KindPart is the kind of Part.
+const KindPart Kind = 22
+
+func init() { register[Part]() }
+
+// Header implements Command.
+func (c *Part) Header() Header {
+	return Header{Kind: KindPart, Level: Level1, From: FromNode}
+}
 
 func (c *Part) append(dst []byte) []byte {
 	dst = appendUint(dst, c.Command)

@@ -13,13 +13,7 @@ var ErrNoMessage = errors.New("oncemq: the message is no longer stored")
 // malformed body.
 func BodyConn(body []byte) ConnID {
 	const head = 5 // the kind and the padded length; see Append
-	if len(body) <= head {
-		return 0
-	}
-	switch kind := Kind(body[0]); {
-	case kind == KindPrepare, kind == KindBranch, kind == KindBridgeClaim,
-		kind >= KindClientIDClaim && kind <= KindSubscriptionQuery:
-	case kind == KindConnOpen, kind >= KindPart:
+	if len(body) <= head || !Kind(body[0]).hasConn() {
 		return 0
 	}
 	v, n := binary.Uvarint(body[head:])

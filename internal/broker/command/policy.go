@@ -199,8 +199,23 @@ type PolicyPut struct {
 	Values  []PolicyValue // sorted by setting, without repeats
 }
 
-// Kind implements Command.
-func (*PolicyPut) Kind() Kind { return KindPolicyPut }
+// KindPolicyPut is the kind of PolicyPut.
+const KindPolicyPut Kind = 37
+
+func init() { register[PolicyPut]() }
+
+// Header implements Command.
+func (c *PolicyPut) Header() Header {
+	return Header{Kind: KindPolicyPut, Level: Level1, From: FromNode, Request: &c.Request, Answer: EffectPolicy}
+}
+
+func (c *PolicyPut) level() uint32 {
+	level := uint32(Level1)
+	for _, v := range c.Values {
+		level = max(level, v.Setting.level())
+	}
+	return level
+}
 
 func (c *PolicyPut) append(dst []byte) []byte {
 	dst = appendString(appendUint(dst, c.Request), c.Pattern)
@@ -220,8 +235,15 @@ type PolicyDelete struct {
 	Pattern string
 }
 
-// Kind implements Command.
-func (*PolicyDelete) Kind() Kind { return KindPolicyDelete }
+// KindPolicyDelete is the kind of PolicyDelete.
+const KindPolicyDelete Kind = 38
+
+func init() { register[PolicyDelete]() }
+
+// Header implements Command.
+func (c *PolicyDelete) Header() Header {
+	return Header{Kind: KindPolicyDelete, Level: Level1, From: FromNode, Request: &c.Request, Answer: EffectPolicy}
+}
 
 func (c *PolicyDelete) append(dst []byte) []byte {
 	return appendString(appendUint(dst, c.Request), c.Pattern)

@@ -41,8 +41,18 @@ const (
 // Commits reports whether the transaction is committed instead of being kept.
 func (m PrepareMode) Commits() bool { return m == PrepareOnePhase || m == PrepareUnconfirmed }
 
-// Kind implements Command.
-func (*Prepare) Kind() Kind { return KindPrepare }
+// KindPrepare is the kind of Prepare.
+const KindPrepare Kind = 40
+
+func init() { register[Prepare]() }
+
+// Header implements Command.
+func (c *Prepare) Header() Header {
+	return Header{
+		Kind: KindPrepare, Level: Level1, From: FromConn, Conn: c.Conn,
+		Request: &c.Request, Answer: EffectDecided,
+	}
+}
 
 func (c *Prepare) level() uint32 {
 	if len(c.Joined) > 0 {
@@ -123,8 +133,18 @@ type Branch struct {
 // XAPrefix begins the XID of a branch that an XA transaction manager has named.
 const XAPrefix = "xa:"
 
-// Kind implements Command.
-func (*Branch) Kind() Kind { return KindBranch }
+// KindBranch is the kind of Branch.
+const KindBranch Kind = 41
+
+func init() { register[Branch]() }
+
+// Header implements Command.
+func (c *Branch) Header() Header {
+	return Header{
+		Kind: KindBranch, Level: Level1, From: FromConnOrNode, Conn: c.Conn,
+		Request: &c.Request, Answer: EffectBranch,
+	}
+}
 
 func (c *Branch) level() uint32 { return level3If(c.Action >= BranchRelease || c.XA) }
 

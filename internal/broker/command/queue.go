@@ -13,8 +13,20 @@ type QueueCreate struct {
 	Disposal Disposal
 }
 
-// Kind implements Command.
-func (*QueueCreate) Kind() Kind { return KindQueueCreate }
+// KindQueueCreate is the kind of QueueCreate.
+const KindQueueCreate Kind = 19
+
+func init() { register[QueueCreate]() }
+
+// Header implements Command.
+func (c *QueueCreate) Header() Header {
+	return Header{
+		Kind: KindQueueCreate, Level: Level1, From: FromConnOrNode, Conn: c.Conn,
+		Request: &c.Request, Answer: EffectQueue,
+	}
+}
+
+func (c *QueueCreate) level() uint32 { return max(level3If(c.User != ""), c.Disposal.level()) }
 
 func (c *QueueCreate) extended() bool { return c.User != "" || !c.Disposal.IsZero() }
 
@@ -46,8 +58,18 @@ type QueueDelete struct {
 	Name    string
 }
 
-// Kind implements Command.
-func (*QueueDelete) Kind() Kind { return KindQueueDelete }
+// KindQueueDelete is the kind of QueueDelete.
+const KindQueueDelete Kind = 20
+
+func init() { register[QueueDelete]() }
+
+// Header implements Command.
+func (c *QueueDelete) Header() Header {
+	return Header{
+		Kind: KindQueueDelete, Level: Level1, From: FromConnOrNode, Conn: c.Conn,
+		Request: &c.Request, Answer: EffectQueue,
+	}
+}
 
 func (c *QueueDelete) append(dst []byte) []byte { return appendQueue(dst, c.Conn, c.Request, c.Name) }
 func (c *QueueDelete) decode(r *reader)         { c.Conn, c.Request, c.Name = r.queue() }
@@ -60,8 +82,18 @@ type QueuePurge struct {
 	Name    string
 }
 
-// Kind implements Command.
-func (*QueuePurge) Kind() Kind { return KindQueuePurge }
+// KindQueuePurge is the kind of QueuePurge.
+const KindQueuePurge Kind = 21
+
+func init() { register[QueuePurge]() }
+
+// Header implements Command.
+func (c *QueuePurge) Header() Header {
+	return Header{
+		Kind: KindQueuePurge, Level: Level1, From: FromConnOrNode, Conn: c.Conn,
+		Request: &c.Request, Answer: EffectQueue,
+	}
+}
 
 func (c *QueuePurge) append(dst []byte) []byte { return appendQueue(dst, c.Conn, c.Request, c.Name) }
 func (c *QueuePurge) decode(r *reader)         { c.Conn, c.Request, c.Name = r.queue() }

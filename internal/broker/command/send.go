@@ -20,8 +20,21 @@ type Send struct {
 	Step BridgeStep
 }
 
-// Kind implements Command.
-func (*Send) Kind() Kind { return KindSend }
+// KindSend is the kind of Send.
+const KindSend Kind = 11
+
+func init() { register[Send]() }
+
+// Header implements Command.
+func (c *Send) Header() Header {
+	return Header{Kind: KindSend, Level: Level1, From: FromConn, Conn: c.Conn, Request: &c.Request, Answer: EffectSent}
+}
+
+// NameSubject implements SubjectNamer.
+func (c *Send) NameSubject(answer *Effect) {
+	answer.Link = c.Link
+	answer.Number = c.Number
+}
 
 func (c *Send) append(dst []byte) []byte {
 	dst = appendUint(dst, uint64(c.Conn))
@@ -68,8 +81,15 @@ type SendForget struct {
 	Numbers []uint64
 }
 
-// Kind implements Command.
-func (*SendForget) Kind() Kind { return KindSendForget }
+// KindSendForget is the kind of SendForget.
+const KindSendForget Kind = 12
+
+func init() { register[SendForget]() }
+
+// Header implements Command.
+func (c *SendForget) Header() Header {
+	return Header{Kind: KindSendForget, Level: Level1, From: FromConn, Conn: c.Conn}
+}
 
 func (c *SendForget) append(dst []byte) []byte {
 	dst = appendUint(dst, uint64(c.Conn))

@@ -48,8 +48,18 @@ type SessionOpen struct {
 	Rollback bool
 }
 
-// Kind implements Command.
-func (*SessionOpen) Kind() Kind { return KindSessionOpen }
+// KindSessionOpen is the kind of SessionOpen.
+const KindSessionOpen Kind = 3
+
+func init() { register[SessionOpen]() }
+
+// Header implements Command.
+func (c *SessionOpen) Header() Header {
+	return Header{
+		Kind: KindSessionOpen, Level: Level1, From: FromConn, Conn: c.Conn,
+		Request: &c.Request, Answer: EffectSessionOpened,
+	}
+}
 
 func (c *SessionOpen) append(dst []byte) []byte {
 	dst = appendUint(dst, uint64(c.Conn))
@@ -75,8 +85,15 @@ type SessionEnd struct {
 	Known   Known
 }
 
-// Kind implements Command.
-func (*SessionEnd) Kind() Kind { return KindSessionEnd }
+// KindSessionEnd is the kind of SessionEnd.
+const KindSessionEnd Kind = 4
+
+func init() { register[SessionEnd]() }
+
+// Header implements Command.
+func (c *SessionEnd) Header() Header {
+	return Header{Kind: KindSessionEnd, Level: Level1, From: FromConn, Conn: c.Conn}
+}
 
 func (c *SessionEnd) append(dst []byte) []byte {
 	dst = appendUint(dst, uint64(c.Conn))

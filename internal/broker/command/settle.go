@@ -73,8 +73,24 @@ type Settle struct {
 	Refs []DeliveryRef
 }
 
-// Kind implements Command.
-func (*Settle) Kind() Kind { return KindSettle }
+// KindSettle is the kind of Settle.
+const KindSettle Kind = 13
+
+func init() { register[Settle]() }
+
+// Header implements Command.
+func (c *Settle) Header() Header {
+	return Header{
+		Kind: KindSettle, Level: Level1, From: FromConn, Conn: c.Conn,
+		Request: &c.Request, Answer: EffectSettled,
+	}
+}
+
+// NameSubject implements SubjectNamer.
+func (c *Settle) NameSubject(answer *Effect) {
+	answer.Link = c.Link
+	answer.Refs = append(answer.Refs, c.Refs...)
+}
 
 func (c *Settle) append(dst []byte) []byte {
 	dst = appendUint(dst, uint64(c.Conn))
@@ -102,8 +118,15 @@ type Forget struct {
 	Refs []DeliveryRef
 }
 
-// Kind implements Command.
-func (*Forget) Kind() Kind { return KindForget }
+// KindForget is the kind of Forget.
+const KindForget Kind = 14
+
+func init() { register[Forget]() }
+
+// Header implements Command.
+func (c *Forget) Header() Header {
+	return Header{Kind: KindForget, Level: Level1, From: FromConn, Conn: c.Conn}
+}
 
 func (c *Forget) append(dst []byte) []byte {
 	dst = appendUint(dst, uint64(c.Conn))

@@ -10,8 +10,15 @@ type Switchover struct {
 	Site    string
 }
 
-// Kind implements Command.
-func (*Switchover) Kind() Kind { return KindSwitchover }
+// KindSwitchover is the kind of Switchover.
+const KindSwitchover Kind = 60
+
+func init() { register[Switchover]() }
+
+// Header implements Command.
+func (c *Switchover) Header() Header {
+	return Header{Kind: KindSwitchover, Level: Level4, From: FromNode, Request: &c.Request, Answer: EffectMember}
+}
 
 func (c *Switchover) append(dst []byte) []byte {
 	return appendString(appendUint(dst, c.Request), c.Site)

@@ -18,8 +18,15 @@ type SubscriptionCreate struct {
 	FilterText string
 }
 
-// Kind implements Command.
-func (*SubscriptionCreate) Kind() Kind { return KindSubscriptionCreate }
+// KindSubscriptionCreate is the kind of SubscriptionCreate.
+const KindSubscriptionCreate Kind = 48
+
+func init() { register[SubscriptionCreate]() }
+
+// Header implements Command.
+func (c *SubscriptionCreate) Header() Header {
+	return Header{Kind: KindSubscriptionCreate, Level: Level3, From: FromNode, Request: &c.Request, Answer: EffectQueue}
+}
 
 func (c *SubscriptionCreate) append(dst []byte) []byte {
 	dst = appendUint(dst, c.Request)

@@ -15,8 +15,15 @@ type SetTime struct {
 // MaxWall is the limit for SetTime: the end of the year 9999.
 const MaxWall = 253_402_300_800_000
 
-// Kind implements Command.
-func (*SetTime) Kind() Kind { return KindSetTime }
+// KindSetTime is the kind of SetTime.
+const KindSetTime Kind = 35
+
+func init() { register[SetTime]() }
+
+// Header implements Command.
+func (c *SetTime) Header() Header {
+	return Header{Kind: KindSetTime, Level: Level1, From: FromNode, Request: &c.Request, Answer: EffectCluster}
+}
 
 func (c *SetTime) append(dst []byte) []byte {
 	return appendString(appendInt(appendUint(dst, c.Request), c.Wall), c.By)

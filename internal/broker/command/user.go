@@ -107,8 +107,15 @@ type UserPut struct {
 	Keys ScramKeys
 }
 
-// Kind implements Command.
-func (*UserPut) Kind() Kind { return KindUserPut }
+// KindUserPut is the kind of UserPut.
+const KindUserPut Kind = 28
+
+func init() { register[UserPut]() }
+
+// Header implements Command.
+func (c *UserPut) Header() Header {
+	return Header{Kind: KindUserPut, Level: Level1, From: FromNode, Request: &c.Request, Answer: EffectUser}
+}
 
 func (c *UserPut) level() uint32 { return level3If(c.Keys.HasDigest()) }
 
@@ -139,8 +146,15 @@ type UserDelete struct {
 	Name    string
 }
 
-// Kind implements Command.
-func (*UserDelete) Kind() Kind { return KindUserDelete }
+// KindUserDelete is the kind of UserDelete.
+const KindUserDelete Kind = 29
+
+func init() { register[UserDelete]() }
+
+// Header implements Command.
+func (c *UserDelete) Header() Header {
+	return Header{Kind: KindUserDelete, Level: Level1, From: FromNode, Request: &c.Request, Answer: EffectUser}
+}
 
 func (c *UserDelete) append(dst []byte) []byte {
 	return appendString(appendUint(dst, c.Request), c.Name)

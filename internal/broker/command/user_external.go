@@ -26,8 +26,15 @@ type ExternalUserPut struct {
 	Roles []string
 }
 
-// Kind implements Command.
-func (*ExternalUserPut) Kind() Kind { return KindExternalUserPut }
+// KindExternalUserPut is the kind of ExternalUserPut.
+const KindExternalUserPut Kind = 61
+
+func init() { register[ExternalUserPut]() }
+
+// Header implements Command.
+func (c *ExternalUserPut) Header() Header {
+	return Header{Kind: KindExternalUserPut, Level: Level4, From: FromNode, Request: &c.Request, Answer: EffectUser}
+}
 
 func (c *ExternalUserPut) append(dst []byte) []byte {
 	dst = appendUint(appendInt(appendString(appendUint(dst, c.Request), c.Name), c.AsOf), uint64(len(c.Roles)))

@@ -120,7 +120,7 @@ func (ac *accessControl) manages(c *conn) bool {
 
 // checkAccessPut checks a change to a user's or role's access. Unless the command has AnyRevision, it must name
 // the current revision, so that concurrent edits cannot overwrite each other.
-func (ac *accessControl) checkAccessPut(c *command.AccessPut) *command.Refusal {
+func (ac *accessControl) checkAccessPut(c *command.AccessPut, _ *plan) *command.Refusal {
 	s := c.Subject
 	old, exists := ac.subjectInfo(s)
 	switch {

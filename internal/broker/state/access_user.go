@@ -99,7 +99,7 @@ func (ac *accessControl) checkUserPut(c *command.UserPut, p *plan) checkResult {
 	return proceed
 }
 
-func (ac *accessControl) changeUserPut(c *command.UserPut) {
+func (ac *accessControl) changeUserPut(c *command.UserPut, _ *plan) {
 	if !ac.requireUser {
 		ac.requireUser, ac.userSeed, ac.offersPlain = true, c.Seed, ac.cluster.since(command.Level4)
 		ac.dirty.seed = true

@@ -214,18 +214,23 @@ func (m *Machine) execute(c command.Command) {
 	}
 	m.plan = plan{}
 	p := &m.plan
-	switch m.guardedCheck(c, p) {
+	header := c.Header()
+	if !m.findProposer(&header, p) {
+		return
+	}
+	h := &m.handlers[header.Kind]
+	switch h.guardedCheck(c, p) {
 	case refuse:
 		m.refuse(c, p)
 	case proceed:
-		m.change(c, p)
+		h.change(c, p)
 	case ignore:
 	}
 }
 
 // guardedCheck turns a panic in the check step into a refusal. Checks are deterministic and change nothing, so
 // every node refuses the same command and the cluster keeps running.
-func (m *Machine) guardedCheck(c command.Command, p *plan) (v checkResult) {
+func (h *handler) guardedCheck(c command.Command, p *plan) (v checkResult) {
 	defer func() {
 		if r := recover(); r != nil {
 			if _, local := r.(pageFault); local { // a disk error on this node only, so refusing would make it diverge
@@ -237,7 +242,7 @@ func (m *Machine) guardedCheck(c command.Command, p *plan) (v checkResult) {
 			})
 		}
 	}()
-	return m.check(c, p)
+	return h.check(c, p)
 }
 
 // runJobs continues the work that spans several entries for about budget steps, and returns the steps taken. In
@@ -267,6 +272,13 @@ func (m *Machine) applyPart(c *command.Part) error {
 		}
 	}
 	return m.inner.Err()
+}
+
+// changeTick gives selector scans and timers more steps, because a tick exists for background work.
+func (m *Machine) changeTick(*command.Tick, *plan) {
+	m.entry.ticked = true
+	m.entry.scanBudget = m.entry.maxSteps / 2
+	m.runTimers(m.entry.minSteps)
 }
 
 // runTimers handles the timers that are due, for about the given number of steps. Every entry handles a few and

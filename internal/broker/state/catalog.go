@@ -20,56 +20,40 @@ type catalog struct {
 	jobs      *jobs
 }
 
-func (cg *catalog) check(c command.CatalogCommand, p *plan) checkResult {
-	switch c := c.(type) {
-	case *command.ClientIDClaim:
-		p.refusal = cg.clients.checkClaim(c, p)
-	case *command.TemporaryCreate:
-		p.refusal = cg.checkTemporaryCreate(c, p)
-	case *command.AddressDelete:
-		p.refusal = cg.checkAddressDelete(c, p)
-	case *command.SubscriptionDeclare:
-		p.refusal = cg.checkDeclare(c, p)
-	case *command.SubscriptionDrop:
-		p.refusal = cg.checkDrop(c, p)
-	}
-	if p.refusal != nil {
-		return refuse
-	}
-	return proceed
+func (cg *catalog) changeClaim(c *command.ClientIDClaim, p *plan) command.Effect {
+	cg.clients.changeClaim(c, p.conn)
+	return command.Effect{}
 }
 
-func (cg *catalog) change(c command.CatalogCommand, p *plan) {
-	var e command.Effect
-	switch c := c.(type) {
-	case *command.ClientIDClaim:
-		cg.clients.changeClaim(c, p.conn)
-	case *command.TemporaryCreate:
-		if e.Existed = p.address != nil; !e.Existed {
-			cg.addresses.addNamedTemporary(cg.incarnation(), c.Address, p.conn)
-		}
-	case *command.AddressDelete:
-		cg.deleteAddress(p.address)
-	case *command.AddressQuery:
-		e.Detail = cg.describeAddress(c.Name, p.conn)
-	case *command.SubscriptionDeclare:
-		e.Existed = p.subscription != nil
-		cg.declare(c, p)
-	case *command.SubscriptionDrop:
-		cg.addresses.endSubscription(p.subscription)
-	case *command.SubscriptionQuery:
-		e.Detail = cg.describeSubscription(c.SubscriptionName, p.conn)
+func (cg *catalog) changeTemporaryCreate(c *command.TemporaryCreate, p *plan) command.Effect {
+	if p.address == nil {
+		cg.addresses.addNamedTemporary(cg.incarnation(), c.Address, p.conn)
 	}
-	cg.entry.reply(p.conn, command.EffectCatalog, c.From().Request, &e)
+	return command.Effect{Existed: p.address != nil}
 }
 
-// refuse answers a refused command. If another connection has the requested client ID, its node is asked to
-// probe it. That closes the connection if its client is dead, so that a retry can succeed.
-func (cg *catalog) refuse(c command.CatalogCommand, p *plan) {
-	cg.entry.reply(p.conn, command.EffectCatalog, c.From().Request, &command.Effect{Refusal: p.refusal})
-	if p.conflict != nil {
-		cg.entry.emit(p.conflict, command.EffectProbe)
-	}
+func (cg *catalog) changeAddressDelete(_ *command.AddressDelete, p *plan) command.Effect {
+	cg.deleteAddress(p.address)
+	return command.Effect{}
+}
+
+func (cg *catalog) changeDeclare(c *command.SubscriptionDeclare, p *plan) command.Effect {
+	existed := p.subscription != nil
+	cg.declare(c, p)
+	return command.Effect{Existed: existed}
+}
+
+func (cg *catalog) changeDrop(_ *command.SubscriptionDrop, p *plan) command.Effect {
+	cg.addresses.endSubscription(p.subscription)
+	return command.Effect{}
+}
+
+func (cg *catalog) queryAddress(c *command.AddressQuery, p *plan) command.Effect {
+	return command.Effect{Detail: cg.describeAddress(c.Name, p.conn)}
+}
+
+func (cg *catalog) querySubscription(c *command.SubscriptionQuery, p *plan) command.Effect {
+	return command.Effect{Detail: cg.describeSubscription(c.SubscriptionName, p.conn)}
 }
 
 // incarnation returns the incarnation for an address that the current command creates.

@@ -111,7 +111,7 @@ func (cl *clusterState) checkLevel(c command.Command) error {
 	if needed := command.LevelOf(c); needed > cl.level.number {
 		return fmt.Errorf(
 			"%w: a command of kind %d needs feature level %d, but the cluster is at %d; please report this as a bug",
-			ErrState, c.Kind(), needed, cl.level.number)
+			ErrState, c.Header().Kind, needed, cl.level.number)
 	}
 	return nil
 }

@@ -199,7 +199,7 @@ func (dt *duplicateTable) checkDuplicatesClear(c *command.DuplicatesClear, p *pl
 	return proceed
 }
 
-func (dt *duplicateTable) changeDuplicatesClear(c *command.DuplicatesClear) {
+func (dt *duplicateTable) changeDuplicatesClear(c *command.DuplicatesClear, _ *plan) {
 	n := dt.clearDuplicates(c.Address)
 	e := dt.entry.emitReply(nil, command.EffectQueue)
 	e.Request, e.Number = c.Request, n

@@ -47,10 +47,11 @@ type Machine struct {
 	operator     *operator
 	meter        *memoryMeter
 
-	next    nextState       // empty except in upgrade tests
-	plan    plan            // passed from a command's check step to its change step
-	decoder command.Decoder // for the commands of a record
-	inner   command.Decoder // for commands that arrived in parts
+	handlers []handler       // by command.Kind
+	next     nextState       // empty except in upgrade tests
+	plan     plan            // passed from a command's check step to its change step
+	decoder  command.Decoder // for the commands of a record
+	inner    command.Decoder // for commands that arrived in parts
 }
 
 // Next returns when the machine needs its next entry, even if no command arrives.

@@ -314,7 +314,7 @@ func (mb *membership) checkMemberAdd(c *command.MemberAdd, p *plan) checkResult 
 	return proceed
 }
 
-func (mb *membership) changeMemberAdd(c *command.MemberAdd) {
+func (mb *membership) changeMemberAdd(c *command.MemberAdd, _ *plan) {
 	x := mb.joined(c)
 	existed := x != nil
 	if !existed {
@@ -372,7 +372,7 @@ func (mb *membership) checkMemberRemove(c *command.MemberRemove, p *plan) checkR
 	return proceed
 }
 
-func (mb *membership) changeMemberRemove(c *command.MemberRemove) {
+func (mb *membership) changeMemberRemove(c *command.MemberRemove, _ *plan) {
 	for _, id := range c.Nodes {
 		x := mb.byID[id]
 		if x == nil || x.leaving {

@@ -18,7 +18,7 @@ const keptReports = 4
 type report struct{ index, sum uint64 }
 
 // noteDigest stores a node's digest, and compares it with those of the other nodes.
-func (mb *membership) noteDigest(c *command.Digest) {
+func (mb *membership) noteDigest(c *command.Digest, _ *plan) {
 	n := mb.nodes[c.Node]
 	if n.reportAt(c.Index) == nil {
 		if len(n.reports) == keptReports {

@@ -32,7 +32,7 @@ type node struct {
 
 // nodeUp starts a new epoch for a node, and ends its previous one. A repeat with the same nonce gets the same
 // epoch again.
-func (mb *membership) nodeUp(c *command.NodeUp) {
+func (mb *membership) nodeUp(c *command.NodeUp, _ *plan) {
 	n := mb.nodes[c.Node]
 	if n == nil {
 		n = &node{id: c.Node}

@@ -134,7 +134,7 @@ func (mb *membership) checkSwitchover(c *command.Switchover, p *plan) checkResul
 	return proceed
 }
 
-func (mb *membership) changeSwitchover(c *command.Switchover) {
+func (mb *membership) changeSwitchover(c *command.Switchover, _ *plan) {
 	mb.activeSite, mb.dirty.cluster = storedSite(c.Site), true
 	mb.revision++
 	mb.entry.emitReply(nil, command.EffectMember).Request = c.Request

@@ -83,7 +83,7 @@ func (mb *membership) joinedWith(hash [32]byte) bool {
 }
 
 // changeTokenPut stores a new join token. It also deletes the expired ones, which have no timer of their own.
-func (mb *membership) changeTokenPut(c *command.TokenPut) {
+func (mb *membership) changeTokenPut(c *command.TokenPut, _ *plan) {
 	existed := mb.tokens[string(c.Hash[:])] != nil
 	if !existed {
 		for _, hash := range sortedKeys(mb.tokens) {

@@ -21,6 +21,7 @@ func New(group uint16) *Machine {
 	m.addTables()
 	m.addMessaging()
 	m.addControl()
+	m.addHandlers()
 	// totals refuses sends when memory is full, but the meter reads nearly all other components and is created
 	// last.
 	m.totals.meter = m.meter

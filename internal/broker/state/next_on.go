@@ -31,15 +31,6 @@ func (m *loader) loadNext(v *varint.Reader) {
 // Censuses returns how many commands of the next level have been applied.
 func (m *Machine) Censuses() uint64 { return m.next.censuses }
 
-func (m *Machine) checkNext(c command.Command) checkResult {
-	if _, ok := c.(*command.Census); ok {
-		return proceed
-	}
-	return ignore
-}
-
-func (m *Machine) changeNext(c command.Command) {
-	if _, ok := c.(*command.Census); ok {
-		m.next.censuses++
-	}
+func (m *Machine) nextHandlers() []handler {
+	return []handler{on(always, func(*command.Census, *plan) { m.next.censuses++ })}
 }

@@ -90,10 +90,10 @@ func (op *operator) checkPublish(c *command.Publish, p *plan) (refused *command.
 	return op.admission.sendOverQuota(op.access.accounts.find(c.User), p.address, c.Address, routing, c.Message)
 }
 
-func (op *operator) changePublish(c *command.Publish, p *plan) {
+func (op *operator) changePublish(c *command.Publish, p *plan) command.Effect {
 	if p.id.known {
 		op.totals.counters.Duplicates++
-		return
+		return command.Effect{Existed: p.id.known}
 	}
 	sender := op.access.accounts.find(c.User)
 	// The only address that checkPublish allows to be created is an event topic.
@@ -104,6 +104,7 @@ func (op *operator) changePublish(c *command.Publish, p *plan) {
 	if sender.quotas.SendRate != 0 {
 		op.access.meterSends(sender, nil, 1)
 	}
+	return command.Effect{Existed: p.id.known}
 }
 
 // checkFinalize allows the feature level to rise by one, once every member that is not leaving has announced
@@ -138,7 +139,7 @@ func (op *operator) checkFinalize(c *command.Finalize, p *plan) checkResult {
 
 // changeFinalize raises the feature level. A binary that does not know the new level stops here, before it has
 // changed anything.
-func (op *operator) changeFinalize(c *command.Finalize) {
+func (op *operator) changeFinalize(c *command.Finalize, _ *plan) {
 	repeat := c.Level == op.cluster.level.number
 	if !repeat {
 		if err := command.CheckLevel(c.Level, c.Version); err != nil {
@@ -153,7 +154,7 @@ func (op *operator) changeFinalize(c *command.Finalize) {
 }
 
 // changeSetTime sets the cluster's wall clock, invalidates all join tokens, and tells all live nodes.
-func (op *operator) changeSetTime(c *command.SetTime) {
+func (op *operator) changeSetTime(c *command.SetTime, _ *plan) {
 	from := op.cluster.setTime(c, op.entry.index, op.entry.record.Node)
 	for _, hash := range sortedKeys(op.members.tokens) {
 		op.members.spendToken(op.members.tokens[hash]) // its expiry was computed from the old clock

@@ -9,7 +9,7 @@ import (
 // changeAccessPut stores a user's or role's access. Connections that lose a permission are closed in this same
 // log entry, instead of by the nodes that they are connected to, so no later entry can use the lost permission.
 // Other affected connections are sent their new permissions.
-func (op *operator) changeAccessPut(c *command.AccessPut) {
+func (op *operator) changeAccessPut(c *command.AccessPut, _ *plan) {
 	permits := make(map[string]*command.Permit)
 	for _, user := range op.access.usersOf(c.Subject) {
 		if op.clients.connsOf[user] > 0 {
@@ -51,7 +51,7 @@ func (op *operator) changeAccessPut(c *command.AccessPut) {
 }
 
 // changeUserDelete deletes a user, and closes its connections in the same entry.
-func (op *operator) changeUserDelete(c *command.UserDelete) {
+func (op *operator) changeUserDelete(c *command.UserDelete, _ *plan) {
 	u := op.access.users[c.Name]
 	op.access.deleteUser(u)
 	op.closeConnsOf(u.name, refusal(command.CondUnauthorized, "user %q was deleted", u.name))

@@ -70,8 +70,8 @@ func (op *operator) checkBridgePut(c *command.BridgePut, p *plan) *command.Refus
 	return nil
 }
 
-// changeBridgePut reports whether the bridge existed.
-func (op *operator) changeBridgePut(c *command.BridgePut, p *plan) (existed bool) {
+// changeBridgePut answers whether the bridge existed.
+func (op *operator) changeBridgePut(c *command.BridgePut, p *plan) command.Effect {
 	want := c.Bridge
 	b, existed := op.bridges.byName[want.Name]
 	if !existed {
@@ -93,7 +93,7 @@ func (op *operator) changeBridgePut(c *command.BridgePut, p *plan) (existed bool
 	}
 	b.Bridge = want
 	op.revise(b, b.state)
-	return existed
+	return command.Effect{Existed: existed}
 }
 
 // startGeneration makes b a new bridge to its ends. A generation must be higher than all earlier ones, even after a
@@ -122,7 +122,7 @@ func (op *operator) foreignClaims(name string) (all []*bridgeClaim) {
 	return all
 }
 
-func (op *operator) checkBridgeChange(c *command.BridgeChange) *command.Refusal {
+func (op *operator) checkBridgeChange(c *command.BridgeChange, _ *plan) *command.Refusal {
 	b := op.bridges.byName[c.Name]
 	switch {
 	case c.Action > command.BridgeRelease:
@@ -143,7 +143,7 @@ func (op *operator) checkBridgeChange(c *command.BridgeChange) *command.Refusal 
 	return nil
 }
 
-func (op *operator) changeBridge(c *command.BridgeChange) {
+func (op *operator) changeBridge(c *command.BridgeChange, _ *plan) command.Effect {
 	switch b := op.bridges.byName[c.Name]; c.Action {
 	case command.BridgePause:
 		if b.inDoubt {
@@ -170,6 +170,7 @@ func (op *operator) changeBridge(c *command.BridgeChange) {
 			op.endpoints.forgetClaim(k)
 		}
 	}
+	return command.Effect{}
 }
 
 func (op *operator) forgetClaims(b *bridge) {
@@ -185,19 +186,19 @@ func (op *operator) deleteBridge(b *bridge) {
 	op.bridges.dropBridge(b)
 }
 
-func (op *operator) changeBridgeReport(c *command.BridgeReport) {
+func (op *operator) changeBridgeReport(c *command.BridgeReport, _ *plan) command.Effect {
 	b := op.bridges.byName[c.Name]
 	if b == nil || b.revision != c.Revision || !op.bridges.stateOf(b).Active() || c.State > command.BridgeRemoved {
-		return
+		return command.Effect{}
 	}
 	for _, source := range []bool{false, true} {
 		if k := op.bridges.claimOf(b, source); k != nil && k.run > c.Run {
-			return
+			return command.Effect{}
 		}
 	}
 	if c.State == command.BridgeRemoved {
 		op.deleteBridge(b)
-		return
+		return command.Effect{}
 	}
 	b.state, b.node = c.State, op.entry.record.Node
 	b.inDoubt = b.inDoubt && c.State != command.BridgePaused && c.State != command.BridgeDone
@@ -205,4 +206,5 @@ func (op *operator) changeBridgeReport(c *command.BridgeReport) {
 		b.lastError, b.errorAt = truncate(c.Error, maxBridgeError), op.cluster.wall.now
 	}
 	op.bridges.markBridge(b)
+	return command.Effect{}
 }

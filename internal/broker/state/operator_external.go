@@ -60,5 +60,5 @@ func (op *operator) changeExternalUserPut(c *command.ExternalUserPut, p *plan) {
 	old, _ := ac.subjectInfo(subject)
 	op.changeAccessPut(&command.AccessPut{
 		Request: c.Request, Subject: subject, Access: command.Access{Roles: c.Roles, Limits: old.Limits},
-	})
+	}, p)
 }

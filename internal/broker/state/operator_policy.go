@@ -6,14 +6,14 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-func (op *operator) changePolicyPut(c *command.PolicyPut) {
+func (op *operator) changePolicyPut(c *command.PolicyPut, _ *plan) {
 	found := op.policies.putPolicy(c)
 	op.applyPolicies()
 	e := op.entry.emitReply(nil, command.EffectPolicy)
 	e.Request, e.Existed = c.Request, found
 }
 
-func (op *operator) changePolicyDelete(c *command.PolicyDelete) {
+func (op *operator) changePolicyDelete(c *command.PolicyDelete, _ *plan) {
 	op.policies.deletePolicy(c)
 	op.applyPolicies()
 	op.entry.emitReply(nil, command.EffectPolicy).Request = c.Request

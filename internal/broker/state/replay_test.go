@@ -226,7 +226,7 @@ func (r *replayed) count(entry []byte) {
 		var d command.Decoder
 		d.Reset(rec.Body)
 		for c := d.Next(); c != nil; c = d.Next() {
-			r.commands[c.Kind()]++
+			r.commands[c.Header().Kind]++
 		}
 	}
 }
@@ -241,7 +241,7 @@ var (
 func TestRecord(t *testing.T) {
 	rec := record(t)
 	r := replay(t, rec.data)
-	for k := command.KindConnOpen; k <= command.LastKind; k++ {
+	for _, k := range command.Kinds() {
 		if r.commands[k] < 2 && k != command.KindClusterInit {
 			t.Errorf("%d commands of kind %d are in the recording", r.commands[k], k)
 		}

@@ -19,6 +19,7 @@ const maxMessage = 64 << 20
 // and a refused duplicate must be counted. In those cases it leaves the refusal in p and lets the change step
 // run.
 func (sn *senderTable) checkSend(c *command.Send, p *plan) checkResult {
+	p.sender = p.conn.senders[c.Link]
 	if c.Step.Number != 0 {
 		if p.refusal = sn.checkStep(c, p.conn); p.refusal != nil {
 			return refuse

@@ -239,6 +239,11 @@ func (ss *sessionTable) endGrace(s *session) {
 	}
 }
 
+func (ss *sessionTable) checkSessionEnd(c *command.SessionEnd, p *plan) checkResult {
+	p.session = ss.byID[c.Session]
+	return ignoredIf(p.session == nil || p.session.conn != p.conn)
+}
+
 // changeSessionEnd ends a session and its links at the client's request.
 func (ss *sessionTable) changeSessionEnd(c *command.SessionEnd, p *plan) {
 	s := p.session
@@ -316,7 +321,7 @@ func (ss *sessionTable) forgetSession(s *session) {
 	}
 }
 
-func (ss *sessionTable) checkTokenOpen(p *plan) checkResult {
+func (ss *sessionTable) checkTokenOpen(_ *command.TokenOpen, p *plan) checkResult {
 	if refused := ss.checkSessionLimit(p.conn); refused != nil {
 		return p.refuse(refused)
 	}

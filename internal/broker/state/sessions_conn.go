@@ -82,7 +82,7 @@ func (ss *sessionTable) checkExpected(c *command.ConnOpen) *command.Refusal {
 	return nil
 }
 
-func (ss *sessionTable) changeConnOpen(c *command.ConnOpen) {
+func (ss *sessionTable) changeConnOpen(c *command.ConnOpen, _ *plan) {
 	known := ss.knows(c)
 	cl := ss.clients.client(clientKey{c.Principal, c.ContainerID})
 	if c.Nonce != noNonce {
@@ -169,13 +169,21 @@ func (ss *sessionTable) endConn(c *conn, cause endCause) {
 	ss.clients.removeConn(c)
 }
 
-func (ss *sessionTable) changeConnClose(c *command.ConnClose) {
+func (ss *sessionTable) checkConnClose(c *command.ConnClose, _ *plan) *command.Refusal {
+	if ss.clients.conns[c.Target] == nil {
+		return refusal(command.CondNotFound, "there is no such connection; it may have closed")
+	}
+	return nil
+}
+
+func (ss *sessionTable) changeConnClose(c *command.ConnClose, _ *plan) command.Effect {
 	const reason = "an operator has closed the connection"
 	if target := ss.clients.conns[c.Target]; c.ByGateway {
 		ss.entry.emit(target, command.EffectCloseRequested).Reason = reason
 	} else {
 		ss.forceClose(target, refusal(command.CondForced, reason))
 	}
+	return command.Effect{}
 }
 
 // forceClose ends a connection as if its gateway node had been lost. No report says which deliveries were

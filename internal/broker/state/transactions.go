@@ -146,6 +146,8 @@ func (tr *transactions) allHeld(c *conn, settles []command.TxSettle) bool {
 	return n == len(settles)
 }
 
+func (tr *transactions) changeOnePhase(c *command.Commit, p *plan) { tr.changeCommit(c, "", p) }
+
 // changeCommit decides a transaction atomically: it applies all operations or none, and records the outcome. If
 // xid is not empty, a transaction that could commit is instead prepared under that name.
 func (tr *transactions) changeCommit(c *command.Commit, xid string, p *plan) {

@@ -63,12 +63,12 @@ func (q *requests) endAll() {
 // called once on the apply goroutine, with the effect or with ErrEpochEnded, and must not block. If request
 // returns an error, such as ErrNoEpoch, done is not called.
 func (s *steps) request(cmd command.Command, done func(command.Effect, error)) (id uint64, err error) {
-	request, _ := command.RequestOf(cmd)
-	if request == nil {
-		return 0, fmt.Errorf("oncemq: a node makes no requests of kind %d", cmd.Kind())
+	h := cmd.Header()
+	if h.Request == nil || h.From == command.FromConn {
+		return 0, fmt.Errorf("oncemq: a node makes no requests of kind %d", h.Kind)
 	}
 	id = s.requests.begin(done)
-	*request = id
+	*h.Request = id
 	if !s.Propose(command.Append(nil, cmd)) {
 		s.requests.forget(id)
 		return 0, ErrNoEpoch

@@ -1,0 +1,50 @@
+package state
+
+import "github.com/oncemq/oncemq/internal/broker/command"
+
+func (op *operator) checkQueueDelete(c *command.QueueDelete, p *plan) checkResult {
+	return op.addresses.checkQueue(c.Name, p)
+}
+
+func (op *operator) checkQueuePurge(c *command.QueuePurge, p *plan) checkResult {
+	return op.addresses.checkQueue(c.Name, p)
+}
+
+func (op *operator) checkQueuePause(c *command.QueuePause, p *plan) *command.Refusal {
+	op.addresses.checkQueue(c.Name, p)
+	return p.refusal
+}
+
+func (op *operator) changeQueuePause(c *command.QueuePause, p *plan) command.Effect {
+	op.addresses.setPaused(p.address, c.Paused)
+	return command.Effect{}
+}
+
+func (op *operator) changeSubscriptionCreate(c *command.SubscriptionCreate, p *plan) command.Effect {
+	existed := p.subscription != nil
+	if !existed {
+		key, options := createdAs(c)
+		p.subscription = op.addresses.newSubscription(p.address, key, options, p.filter)
+	}
+	op.addresses.dropDisposal(p.subscription) // an operator relies on it from now on
+	op.addresses.noteFilterText(p.subscription, c.FilterText)
+	return command.Effect{Existed: existed}
+}
+
+func (op *operator) checkSubscriptionChange(c *command.SubscriptionChange, p *plan) *command.Refusal {
+	s := op.addresses.subscriptionByID[c.ID]
+	switch {
+	case s == nil || s.unreachable() || s.address.name != c.Topic:
+		return refusal(command.CondNotFound, "topic %+.300q has no such subscription", c.Topic)
+	case c.Action > command.SubscriptionResume:
+		return refusal(command.CondInvalid, "there is no action %d for a subscription", c.Action)
+	case c.Action == command.SubscriptionDelete && s.attached() > 0:
+		return refusal(command.CondLocked, "subscription %q is in use: close its consumers first", s.fullName())
+	}
+	p.subscription = s
+	return nil
+}
+
+func (op *operator) changeSubscriptionChange(c *command.SubscriptionChange, p *plan) command.Effect {
+	return command.Effect{Number: op.changeSubscription(p.subscription, c.Action)}
+}
