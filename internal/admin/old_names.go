@@ -27,18 +27,19 @@ var plainKeys = map[string]string{
 }
 
 // oldRoutes maps a route to the old route that does the same.
-var oldRoutes = map[string]string{
-	"GET /api/v1/samples":                  "GET /api/v1/history",
-	"GET /api/v1/queues/{name}/samples":    "GET /api/v1/queues/{name}/history",
-	"GET /api/v1/users/{name}/permissions": "GET /api/v1/users/{name}/rights",
-	"POST /api/v1/node/undrain":            "POST /api/v1/node/revive",
+var oldRoutes = map[string]struct{ id, route string }{
+	"GET /api/v1/samples":                  {"getHistory", "GET /api/v1/history"},
+	"GET /api/v1/queues/{name}/samples":    {"getQueueHistory", "GET /api/v1/queues/{name}/history"},
+	"GET /api/v1/users/{name}/permissions": {"listUserGrants", "GET /api/v1/users/{name}/rights"},
+	"POST /api/v1/node/undrain":            {"undrainNode", "POST /api/v1/node/revive"},
 }
 
 // withOldRoutes appends a copy of each operation that has an old route.
 func withOldRoutes(all []operation) []operation {
 	for _, op := range all {
 		if old, ok := oldRoutes[op.route]; ok {
-			op.route, op.replacedBy = old, op.route
+			op.replacedBy = op.route
+			op.id, op.route = old.id, old.route
 			all = append(all, op)
 		}
 	}

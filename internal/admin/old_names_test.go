@@ -22,7 +22,7 @@ func TestEveryOldNameIsDocumented(t *testing.T) {
 	}
 	short := strings.NewReplacer("GET /api/v1/", "", "POST /api/v1/", "", "{name}", "NAME").Replace
 	for plain, old := range oldRoutes {
-		want(short(plain), short(old))
+		want(short(plain), short(old.route))
 	}
 }
 

@@ -114,7 +114,7 @@ func (s schemas) operation(op *operation) object {
 			"content":     content(problemType, s.of(reflect.TypeFor[Problem]())),
 		},
 	}}
-	o["operationId"] = operationIDs[op.route]
+	o["operationId"] = op.id
 	o["x-permission"], o["x-permission-on"] = op.need.permission.String(), op.need.to
 	o["x-right"], o["x-right-to"] = o["x-permission"], o["x-permission-on"] // their old names
 	if op.replacedBy != "" {
