@@ -58,13 +58,13 @@ func addGrants(a *admin.Access, args []string) error {
 
 func grantCommand() *cobra.Command {
 	return noun("grant", "Manage a user's permissions on addresses\n"+aboutGrants,
-		remote("ls USER", "List a user's grants, including those from its roles",
+		onCluster("ls USER", "List a user's grants, including those from its roles",
 			func(c *call) error { return listGrants(c, "", "") }),
-		remote("set USER GRANT...", "Replace a user's permissions for the given patterns; other grants are kept\n"+
+		onCluster("set USER GRANT...", "Replace a user's permissions for the given patterns; other grants are kept\n"+
 			aboutGrants, func(c *call) error {
 			return c.editAccess(func(a *admin.Access) error { return addGrants(a, c.args[1:]) })
 		}),
-		destructive(remote("rm USER PATTERN", "Revoke a grant", func(c *call) error {
+		destructive(onCluster("rm USER PATTERN", "Revoke a grant", func(c *call) error {
 			return c.editAccess(func(a *admin.Access) error {
 				if a.Grants[c.args[1]] == nil {
 					return fmt.Errorf("user %s has no direct grant for %q; see oncemq grant ls", c.args[0], c.args[1])
@@ -73,7 +73,7 @@ func grantCommand() *cobra.Command {
 				return nil
 			})
 		})),
-		remote("test USER ADDRESS [PERMISSION]",
+		onCluster("test USER ADDRESS [PERMISSION]",
 			"Show the grants that apply to an address; exit status 2 if there are none", func(c *call) error {
 				return listGrants(c, c.args[1], append(c.args, "")[2])
 			}))
@@ -101,7 +101,7 @@ func roleCommand() *cobra.Command {
 		"Assign roles with \"oncemq user roles\".",
 		lister("roles", "List the roles", "name builtin grants"),
 		inspector("ROLE", "role", "roles", "name", "name builtin grants"),
-		withNew(remote("set ROLE GRANT...", "Create a role, or replace all its grants\n"+aboutGrants, func(c *call) error {
+		withNew(onCluster("set ROLE GRANT...", "Create a role, or replace all its grants\n"+aboutGrants, func(c *call) error {
 			a := admin.Access{Grants: map[string][]string{}}
 			err := addGrants(&a, c.args[1:])
 			if err == nil {
@@ -112,7 +112,7 @@ func roleCommand() *cobra.Command {
 			}
 			return c.details(a, "grants")
 		})),
-		destructive(remote("rm ROLE", "Delete a role that no user has",
+		destructive(onCluster("rm ROLE", "Delete a role that no user has",
 			func(c *call) error { return c.remove("role", "roles", "name") })))
 }
 
@@ -153,7 +153,7 @@ func (c *call) remove(kind, list, field string) error {
 
 func tokenCommand() *cobra.Command {
 	path := func(c *call) string { return admin.Path("users", c.args[0], "tokens", c.args[1]) }
-	add := remote("add USER NAME", "Create an API token and print it once; replaces a token of the same name",
+	add := onCluster("add USER NAME", "Create an API token and print it once; replaces a token of the same name",
 		func(c *call) error {
 			var t admin.Token
 			if err := c.do(http.MethodPost, path(c), object{"lifetime": c.text("expires")}, &t); err != nil {
@@ -164,14 +164,14 @@ func tokenCommand() *cobra.Command {
 	add.Flags().Duration("expires", 0, "`TIME` until the token expires (default: valid until revoked)")
 	return noun("token", "Manage API tokens for the admin API\nA token has the permissions of its user. "+
 		"The cluster stores only its hash.", add,
-		remote("ls USER", "List a user's tokens", func(c *call) error {
+		onCluster("ls USER", "List a user's tokens", func(c *call) error {
 			u, err := findOne[admin.User](c, "user "+c.args[0], "users", "name="+c.args[0])
 			if err != nil {
 				return err
 			}
 			return c.table("tokens", u.Tokens, "name expires")
 		}),
-		destructive(remote("rm USER NAME", "Revoke an API token", func(c *call) error {
+		destructive(onCluster("rm USER NAME", "Revoke an API token", func(c *call) error {
 			return c.change(http.MethodDelete, path(c), "token "+c.args[1]+" of "+c.args[0], "revoked")
 		})))
 }

@@ -49,6 +49,7 @@ Exit status: 0 all targets met, 2 a target was missed, 1 the benchmark could not
 			return f.backlog(c, cfg)
 		},
 	}
+	startsNodes.mark(c)
 	flags := c.Flags()
 	flags.IntVar(&cfg.Messages, "messages", 10_000_000, "total number of messages")
 	flags.IntVar(&cfg.Queues, "queues", 1, "number of queues to spread them over")

@@ -44,7 +44,7 @@ FILE, it is named after the current time.`,
 		Args: oneFile(true),
 		RunE: func(c *cobra.Command, args []string) error { return createBackup(c, f, append(args, "")[0]) },
 	}
-	withTarget(create)
+	withTarget(create, anyNode)
 	create.Flags().StringVar(&f.rate, "rate", "128MiB",
 		"maximum `BYTES` per second to read from the node's disk; 0 means no limit")
 	create.Flags().StringVar(&f.keepFree, "keep-free", "256MiB",

@@ -54,6 +54,8 @@ in every operation that it delayed.`,
 		},
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
+	failsOver.mark(c)
+	startsNodesOnRequest.mark(c)
 	flags := c.PersistentFlags()
 	addTargetFlags(flags)
 	showLastResort(flags.Lookup("admin"), config.DefaultAdmin)
@@ -76,6 +78,7 @@ Exit status: 0 all targets met, 2 a target was missed or an operation failed, 1 
 could not run.`,
 		RunE: func(c *cobra.Command, _ []string) error { return f.runAll(c) },
 	}
+	startsNodes.mark(all)
 	all.Flags().BoolVar(&f.short, "short", false,
 		"run one round of one second each; targets are shown but not enforced")
 	all.Flags().IntVar(&f.rounds, "rounds", 5, "number of rounds; medians are shown")

@@ -17,7 +17,7 @@ const bridgeColumns = "name state from to waiting oldest_s moved | error error_a
 	"allow_cleartext until_empty"
 
 func bridgeCommand() *cobra.Command {
-	remove := destructive(remote("rm NAME", `Remove a bridge
+	remove := destructive(onCluster("rm NAME", `Remove a bridge
 It first asks both ends which messages in flight have crossed. A topic's subscription is deleted
 with the messages that wait in it.`, removeBridge))
 	remove.Flags().Bool("force", false, "do not wait for the other broker; messages in flight may stay at both ends")
@@ -28,14 +28,14 @@ with the messages that wait in it.`, removeBridge))
 Between OncemQ clusters, a bridge moves each message exactly once and in order.`,
 		addBridgeCommand(), setBridgeCommand(), lister("bridges", "List the bridges", bridgeColumns),
 		inspector("NAME", "bridge", "bridges", "name", bridgeColumns),
-		remote("why NAME", "Explain what a bridge is doing, and what holds it up", explainBridge),
-		remote("pause NAME", "Stop a bridge; messages wait at its source", func(c *call) error {
+		onCluster("why NAME", "Explain what a bridge is doing, and what holds it up", explainBridge),
+		onCluster("pause NAME", "Stop a bridge; messages wait at its source", func(c *call) error {
 			return c.changeBridge(http.MethodPut, "/pause", "pausing", "paused")
 		}),
-		remote("resume NAME", "Start a bridge that is paused or done", func(c *call) error {
+		onCluster("resume NAME", "Start a bridge that is paused or done", func(c *call) error {
 			return c.changeBridge(http.MethodDelete, "/pause", "", "resumed")
 		}),
-		destructive(remote("reset NAME", `Let a bridge go on after a restore or forced recovery has halted it
+		destructive(onCluster("reset NAME", `Let a bridge go on after a restore or forced recovery has halted it
 A restored source sends messages again that have crossed since its backup. A restored target lacks
 the messages that crossed since its backup, and the bridge cannot send them again.`, func(c *call) error {
 			if err := c.confirm("Messages may be missing at the target, or arrive twice. Reset %s?", c.args[0]); err != nil {
@@ -43,7 +43,7 @@ the messages that crossed since its backup, and the bridge cannot send them agai
 			}
 			return c.changeBridge(http.MethodPost, "/reset", "", "reset")
 		})), remove, ends,
-		destructive(remote("release END", `Forget a bridge of a cluster that is gone for good
+		destructive(onCluster("release END", `Forget a bridge of a cluster that is gone for good
 END is a name from "oncemq bridge ends". The messages that it holds return to their queue, although
 some may have crossed. If the bridge comes back, it halts.`, func(c *call) error {
 			if err := c.confirm("Forget what bridge %s has moved?", c.args[0]); err != nil {
@@ -54,7 +54,7 @@ some may have crossed. If the bridge comes back, it halts.`, func(c *call) error
 }
 
 func addBridgeCommand() *cobra.Command {
-	c := remote("add NAME", `Create a bridge
+	c := onCluster("add NAME", `Create a bridge
 An end is a queue or topic of this cluster, or amqp[s]://HOST[:PORT][,HOST...]/ADDRESS. Write a
 topic of another broker as topic://NAME in place of ADDRESS. At least one end must be in this
 cluster. The command needs feature level 4.`, func(c *call) error {
@@ -68,7 +68,7 @@ cluster. The command needs feature level 4.`, func(c *call) error {
 }
 
 func setBridgeCommand() *cobra.Command {
-	return withBridgeFlags(remote("set NAME", `Change a bridge's hosts or login
+	return withBridgeFlags(onCluster("set NAME", `Change a bridge's hosts or login
 Whatever you do not give stays as it is. The addresses and the selector cannot change.`, func(c *call) error {
 		var b admin.Bridge
 		if err := c.get(admin.Path("bridges", c.args[0]), &b); err != nil {

@@ -77,14 +77,23 @@ func local(use, about string, run func(*call) error) *cobra.Command {
 	return described(withOutput(c), about)
 }
 
-// remote returns a verb that uses a node's admin API.
-func remote(use, about string, run func(*call) error) *cobra.Command {
+// onCluster returns a verb that any node's admin API can answer.
+func onCluster(use, about string, run func(*call) error) *cobra.Command {
+	return remote(anyNode, use, about, run)
+}
+
+// onNode returns a verb that acts on the node that it contacts.
+func onNode(use, about string, run func(*call) error) *cobra.Command {
+	return remote(thisNode, use, about, run)
+}
+
+func remote(nodes reach, use, about string, run func(*call) error) *cobra.Command {
 	c := withTarget(local(use, about, func(c *call) (err error) {
 		if c.api, err = clientOf(c.Command); err != nil {
 			return err
 		}
 		return run(c)
-	}))
+	}), nodes)
 	c.ValidArgsFunction = complete
 	return c
 }

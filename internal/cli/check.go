@@ -26,25 +26,25 @@ import (
 var errUnknown = errors.New("oncemq: a check could not be run")
 
 func checkCommand() *cobra.Command {
-	queue := checker("queue QUEUE", "Check a queue's depth, age and consumers", diagnoseHealth)
+	queue := checker(anyNode, "queue QUEUE", "Check a queue's depth, age and consumers", diagnoseHealth)
 	queue.Flags().Uint64("max-depth", 0, "critical above `N` messages (default: no limit)")
 	queue.Flags().Duration("max-age", 0, "critical if a message has waited longer than `TIME` (default: no limit)")
 	queue.Flags().Uint64("min-consumers", 0, "critical below `N` consumers")
-	cert := checker("cert", "Check when the node's certificates expire", diagnoseHealth)
+	cert := checker(thisNode, "cert", "Check when the node's certificates expire", diagnoseHealth)
 	cert.Flags().Uint64("days", admin.DefaultCertDays, "critical if a certificate expires within `N` days")
-	disk := checker("disk", "Check the node's free disk space", diagnoseHealth)
+	disk := checker(thisNode, "disk", "Check the node's free disk space", diagnoseHealth)
 	disk.Flags().Uint64("min-free", admin.DefaultMinFree, "critical below `PERCENT` free")
 	return noun("check", "Run health checks for monitoring systems\nExit status: 0 OK, 2 critical, 3 unknown.", queue,
 		cert, disk,
-		checker("node", "Check that the node is running and has no alarms", diagnoseHealth),
-		checker("ready", "Check that the node is ready for clients; needs no API token", diagnoseHealth),
-		checker("cluster", "Check that there is a leader and that all members are up", diagnoseHealth),
-		checker("standby", "Check that all standbys are up and less than 30 s behind", diagnoseHealth),
-		checker("probe", "Check that a message can be stored, read and removed, using the queue "+probeQueue,
+		checker(thisNode, "node", "Check that the node is running and has no alarms", diagnoseHealth),
+		checker(thisNode, "ready", "Check that the node is ready for clients; needs no API token", diagnoseHealth),
+		checker(anyNode, "cluster", "Check that there is a leader and that all members are up", diagnoseHealth),
+		checker(anyNode, "standby", "Check that all standbys are up and less than 30 s behind", diagnoseHealth),
+		checker(anyNode, "probe", "Check that a message can be stored, read and removed, using the queue "+probeQueue,
 			checkProbe))
 }
 
-func checker(use, about string, check func(*call) admin.Finding) *cobra.Command {
+func checker(nodes reach, use, about string, check func(*call) admin.Finding) *cobra.Command {
 	var wait time.Duration
 	c := withTarget(local(use, about, func(c *call) (err error) {
 		format := c.text("format")
@@ -70,7 +70,7 @@ func checker(use, about string, check func(*call) admin.Finding) *cobra.Command 
 				return cmp.Or(printFinding(c, &f, format), failure)
 			}
 		}
-	}))
+	}), nodes)
 	c.Flags().String("format", "text", "`FORMAT`: text, nagios, prometheus or json")
 	c.Flags().DurationVar(&wait, "wait", 0, "retry for up to `TIME` until the check passes")
 	return c

@@ -42,16 +42,18 @@ All commands except init, join and certify use the admin API of a running node.`
 			Use: "step-down", Short: "Move leadership to another node", Args: noArgs,
 			RunE: func(c *cobra.Command, _ []string) error { return moveLeader(c, "/api/v1/cluster/step-down", nil) },
 		},
-		awaitQuorumCommand(), drainCommand(), undrainCommand(), rebalanceCommand(),
 	}
 	for _, x := range remotes {
-		c.AddCommand(withTarget(withOutput(x)))
+		c.AddCommand(withTarget(withOutput(x), anyNode))
+	}
+	for _, x := range []*cobra.Command{awaitQuorumCommand(), drainCommand(), undrainCommand(), rebalanceCommand()} {
+		c.AddCommand(withTarget(withOutput(x), thisNode))
 	}
 	for _, x := range []*cobra.Command{initCommand(), joinCommand(), certifyCommand()} {
 		c.AddCommand(defaultToSettings(withOutput(x)))
 	}
 	c.AddCommand(prepareStopCommand(), switchoverCommand(), promoteCommand())
-	c.AddCommand(withWatch(remote("status", "Show the members, with their memory and disk space", clusterStatus)))
+	c.AddCommand(withWatch(onCluster("status", "Show the members, with their memory and disk space", clusterStatus)))
 	return c
 }
 

@@ -19,7 +19,7 @@ const siteColumns = "node name site role state lag connections peer clients memo
 
 func switchoverCommand() *cobra.Command {
 	var timeout time.Duration
-	c := remote("switchover SITE", `Move the votes and the clients to a site, and make the other one the standby
+	c := onCluster("switchover SITE", `Move the votes and the clients to a site, and make the other one the standby
 Nothing is lost, and the outcomes of earlier transactions stay known. Both sites must be up. The
 cluster completes a switchover by itself, also after a crash or after --timeout. It is safe to
 repeat the command. To call a switchover off, or to go back, name the other site.`,
@@ -66,7 +66,7 @@ func (c *call) awaitSite(site string, timeline uint16, timeout time.Duration) (a
 
 func promoteCommand() *cobra.Command {
 	var timeout time.Duration
-	c := remote("promote", `Make the standby site active after the other site is lost
+	c := onCluster("promote", `Make the standby site active after the other site is lost
 Run it on a standby's machine, with -c. It picks the standby with the most data, and prints what
 may be lost. It then asks on a terminal; elsewhere it changes nothing without --yes.
 

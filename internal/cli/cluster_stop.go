@@ -17,7 +17,7 @@ const stopDrainTimeout = 10 * time.Second
 
 func prepareStopCommand() *cobra.Command {
 	var over, outage time.Duration
-	c := remote("prepare-stop", `Drain this node, and wait while the others need it for their majority
+	c := onNode("prepare-stop", `Drain this node, and wait while the others need it for their majority
 It is meant for a stop hook, such as that of the Helm chart. It waits without a limit while
 another node serves clients and would lose its majority without this one. If no other node serves
 clients, as when all are being stopped, it returns after --outage. Nodes that prepare to stop at

@@ -104,15 +104,15 @@ func configCommand() *cobra.Command {
 			e.SetIndent("", "  ")
 			return e.Encode(config.Schema())
 		}),
-		remote("running", "Show the settings of a running node", func(c *call) error {
+		onNode("running", "Show the settings of a running node", func(c *call) error {
 			running, err := c.running()
 			if err != nil {
 				return err
 			}
 			return c.settingsTable(running, "name value origin reloads")
 		}),
-		remote("diff", "Compare the settings file with a running node's settings", diffConfig),
-		remote("reload", "Reload a running node's settings, like SIGHUP\nIf any setting is invalid, nothing changes.",
+		onNode("diff", "Compare the settings file with a running node's settings", diffConfig),
+		onNode("reload", "Reload a running node's settings, like SIGHUP\nIf any setting is invalid, nothing changes.",
 			func(c *call) error {
 				var done admin.Reloaded
 				if err := c.do(http.MethodPost, admin.Path("reload"), nil, &done); err != nil {

@@ -18,7 +18,7 @@ const (
 
 func connCommand() *cobra.Command {
 	verb := func(use, about string, run func(*call, object) error) *cobra.Command {
-		return remote(use, about, func(c *call) error {
+		return onCluster(use, about, func(c *call) error {
 			x, err := findOne[object](c, "connection "+c.args[0], "connections", "id="+c.args[0])
 			if err != nil {
 				return err

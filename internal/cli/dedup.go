@@ -14,7 +14,7 @@ import (
 
 func dedupCommand() *cobra.Command {
 	path := func(c *call) string { return admin.Path("queues", c.args[0], "duplicates") }
-	lookup := remote("show ADDRESS", "Show how many duplicate IDs an address remembers, or look one up",
+	lookup := onCluster("show ADDRESS", "Show how many duplicate IDs an address remembers, or look one up",
 		func(c *call) error {
 			var d admin.DuplicateIDs
 			if err := c.get(path(c)+"?id="+url.QueryEscape(c.text("id")), &d); err != nil {
@@ -27,7 +27,7 @@ func dedupCommand() *cobra.Command {
 A message with the application property _AMQ_DUPL_ID is stored only once. The address remembers
 the ID, and accepts later messages with that ID without storing them. Policies set how many IDs
 it remembers, for how long, and whether it rejects duplicates instead; see "oncemq policy".`, lookup,
-		destructive(remote("clear ADDRESS", "Forget all of an address's duplicate IDs, so that they can be stored again",
+		destructive(onCluster("clear ADDRESS", "Forget all of an address's duplicate IDs, so that they can be stored again",
 			func(c *call) error {
 				var d admin.DuplicateIDs
 				if c.is("dry-run") {

@@ -16,11 +16,13 @@ import (
 )
 
 func defCommand() *cobra.Command {
-	diff := remote("diff FILE", "Show what apply would change", func(c *call) error { return applyDefinitions(c, false) })
+	diff := onCluster("diff FILE", "Show what apply would change",
+		func(c *call) error { return applyDefinitions(c, false) })
 	diff.Flags().Bool("exit-code", false, "exit with status 2 if there is a difference")
-	apply := destructive(remote("apply FILE", "Change the cluster to match a definitions file\nChanges are applied one "+
-		"by one; if the command is interrupted, run it again. A new user has no\npassword until you run \"oncemq "+
-		"user passwd\".",
+	apply := destructive(onCluster("apply FILE",
+		"Change the cluster to match a definitions file\nChanges are applied one "+
+			"by one; if the command is interrupted, run it again. A new user has no\npassword until you run \"oncemq "+
+			"user passwd\".",
 		func(c *call) error { return applyDefinitions(c, !c.is("dry-run")) }))
 	apply.Flags().Bool("force", false, "also prune addresses that have messages, consumers or subscriptions")
 	for _, c := range []*cobra.Command{diff, apply} {
@@ -29,7 +31,7 @@ func defCommand() *cobra.Command {
 	}
 	return noun("def", "Manage queues, topics, policies, roles, users and bridges from a file\n"+
 		"The file is YAML or JSON and contains no secrets. Use - for standard input.", diff, apply,
-		remote("export", "Print the cluster's current definitions", func(c *call) error {
+		onCluster("export", "Print the cluster's current definitions", func(c *call) error {
 			f, err := definitions.Export(c.Context(), c.api)
 			if err != nil {
 				return err

@@ -50,6 +50,7 @@ are kept), 1 the demo could not run.`,
 			return runDemo(c, cfg, asJSON)
 		},
 	}
+	startsNodes.mark(c)
 	flags := c.Flags()
 	flags.IntVar(&cfg.Nodes, "nodes", 3, "number of nodes: 3, or 5 to lose two at once")
 	flags.DurationVar(&cfg.Duration, "duration", 60*time.Second, "how long to produce orders")

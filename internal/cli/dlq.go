@@ -16,7 +16,7 @@ import (
 )
 
 func dlqCommand() *cobra.Command {
-	retry := destructive(withSelection(remote("retry QUEUE",
+	retry := destructive(withSelection(onCluster("retry QUEUE",
 		"Move dead letters back to the queue or subscription that they came from"+aboutMoves+`
 The failure count restarts at 0. A topic's dead letter goes back to its own subscription only.
 Dead letters from a deleted queue or subscription are skipped; use "oncemq msg move" for those.`, retry), 0))
@@ -26,10 +26,10 @@ Dead letters from a deleted queue or subscription are skipped; use "oncemq msg m
 		"as shown by \"dlq explain\", it may have * in place of every number and ID")
 	return noun("dlq", "Inspect and retry dead letters\nQUEUE is the dead-letter queue, such as DLQ.orders.", retry,
 		lister("queues", "List the queues whose names start with \"DLQ.\"", queueColumns, `name~^DLQ\.`),
-		withSelection(remote("browse QUEUE", "List dead letters", func(c *call) error {
+		withSelection(onCluster("browse QUEUE", "List dead letters", func(c *call) error {
 			return c.browse(c.args[0], "position id from reason description body | properties bytes arrived")
 		}), 20),
-		withSelection(remote("explain QUEUE", "Count dead letters by source queue, reason and description\n"+
+		withSelection(onCluster("explain QUEUE", "Count dead letters by source queue, reason and description\n"+
 			"Descriptions that differ only in numbers and IDs count as one, and have * in their place.", explain), 0),
 		dlqPurgeCommand())
 }
@@ -102,7 +102,7 @@ func (c *call) warnOfNoMatch(reasons, sources map[string]bool) {
 }
 
 func traceCommand() *cobra.Command {
-	c := remote("trace MESSAGE-ID", `Find a message in any queue and show where it has been
+	c := onCluster("trace MESSAGE-ID", `Find a message in any queue and show where it has been
 The command scans stored messages in batches. It cannot find a message that has been consumed.`, trace)
 	c.Flags().String("in", "", "search only queues that match `REGEXP`")
 	return c

@@ -13,7 +13,7 @@ import (
 )
 
 func dlqPurgeCommand() *cobra.Command {
-	return destructive(remote("purge QUEUE", `Remove all dead letters from a queue
+	return destructive(onCluster("purge QUEUE", `Remove all dead letters from a queue
 The command refuses an ordinary queue, so that "orders" in place of "DLQ.orders" loses nothing.`, func(c *call) error {
 		if err := c.requireDeadLetterQueue(c.args[0]); err != nil {
 			return err

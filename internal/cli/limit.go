@@ -26,7 +26,7 @@ Lowering a limit closes and deletes nothing.`
 func limitCommand() *cobra.Command {
 	c := noun("limit", "Manage per-user limits and quotas"+aboutLimits,
 		lister("users", "List the users' limits and their current usage", "name limits usage"),
-		remote("set USER LIMIT=N...", "Set limits; 0 means no limit"+aboutLimits, func(c *call) error {
+		onCluster("set USER LIMIT=N...", "Set limits; 0 means no limit"+aboutLimits, func(c *call) error {
 			return c.editAccess(func(a *admin.Access) error {
 				for _, arg := range c.args[1:] {
 					if err := setLimit(&a.Limits, arg); err != nil {
@@ -36,7 +36,7 @@ func limitCommand() *cobra.Command {
 				return nil
 			})
 		}),
-		destructive(remote("rm USER", "Remove all of a user's limits", func(c *call) error {
+		destructive(onCluster("rm USER", "Remove all of a user's limits", func(c *call) error {
 			return c.editAccess(func(a *admin.Access) error { a.Limits = admin.Limits{}; return nil })
 		})))
 	c.Aliases = []string{"quota"}

@@ -45,21 +45,21 @@ func msgCommand() *cobra.Command {
 		return c.move(c.args[0], func(*admin.Message) destination { return d })
 	}
 	mover := func(use, about string) *cobra.Command {
-		c := withPositions(destructive(withSelection(remote(use, about, to), 0)))
+		c := withPositions(destructive(withSelection(onCluster(use, about, to), 0)))
 		c.Flags().String("id", "", "the `ID` of a subscription of the topic TO, from \"sub ls -o wide\"")
 		return c
 	}
-	count := withSelection(remote("count QUEUE", "Count messages", countMessages), 0)
+	count := withSelection(onCluster("count QUEUE", "Count messages", countMessages), 0)
 	count.Flags().String("by", "", "count per value of this application `PROPERTY`")
 	c := noun("msg", "Send, inspect, move and remove messages", sendCommand(), count,
-		withSelection(remote("browse QUEUE", "List messages without consuming them",
+		withSelection(onCluster("browse QUEUE", "List messages without consuming them",
 			func(c *call) error { return c.browse(c.args[0], messageColumns) }), 20),
-		remote("get QUEUE POSITION", "Show one message in full", getMessage),
-		withSelection(remote("recv QUEUE", "Consume waiting messages and print their bodies\nEach message is removed "+
+		onCluster("get QUEUE POSITION", "Show one message in full", getMessage),
+		withSelection(onCluster("recv QUEUE", "Consume waiting messages and print their bodies\nEach message is removed "+
 			"before it is printed. Use this for experiments; programs should use AMQP.", receive), 1),
 		mover("move QUEUE TO", "Move messages to another queue, or to the subscription TOPIC::NAME"+aboutMoves),
 		mover("copy QUEUE TO", "Copy messages to another queue, or to the subscription TOPIC::NAME"),
-		withPositions(destructive(withSelection(remote("rm QUEUE", "Remove messages by position or selector",
+		withPositions(destructive(withSelection(onCluster("rm QUEUE", "Remove messages by position or selector",
 			removeSelected), 0))))
 	c.AddCommand(exportCommands()...)
 	return c
@@ -208,7 +208,7 @@ func receive(c *call) error {
 func sendCommand() *cobra.Command {
 	var m oncemq.Message
 	var properties []string
-	c := remote("send ADDRESS [TEXT]", "Send TEXT, or standard input, to an existing queue or topic",
+	c := onCluster("send ADDRESS [TEXT]", "Send TEXT, or standard input, to an existing queue or topic",
 		func(c *call) (err error) {
 			m.ID, m.CreatedAt, m.Properties = cmp.Or(c.text("id"), "ID:"+rand.Text()), time.Now(), object{}
 			for _, p := range properties {

@@ -33,7 +33,7 @@ relative delay, rather than a delivery time, waits for the full delay again when
 		Args: queueAndFile,
 		RunE: func(c *cobra.Command, args []string) error { return exportQueue(c, f, args) },
 	}
-	withTarget(out).Flags().StringP("selector", "s", "", "only messages that match this JMS `SELECTOR`")
+	withTarget(out, anyNode).Flags().StringP("selector", "s", "", "only messages that match this JMS `SELECTOR`")
 	out.Flags().Uint64Var(&f.after, "after", 0,
 		"only messages after this `POSITION`, such as the end of an earlier export")
 	in := &cobra.Command{
@@ -53,7 +53,7 @@ The import connects over AMQP, so it needs a user rather than an API token.`,
 	in.Flags().Uint64Var(&f.after, "after", 0, "skip up to and including this `LINE`, counted from 1")
 	in.Flags().BoolVar(&f.skipDuplicates, "skip-duplicates", false,
 		"apply duplicate detection; skipped messages still count as committed")
-	return []*cobra.Command{out, withLogin(withTarget(in), "url")}
+	return []*cobra.Command{out, withLogin(withTarget(in, anyNode), "url")}
 }
 
 // queueAndFile accepts a queue and an optional file.

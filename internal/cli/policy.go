@@ -26,15 +26,15 @@ merged, and the more specific pattern wins. Settings:
 `+settingsHelp(),
 		lister("policies", "List the policies, the least specific first", "pattern settings | changed"),
 		inspector("PATTERN", "policy", "policies", "pattern", "pattern settings changed"),
-		withNew(withYes(remote("set PATTERN SETTING=VALUE...", "Create or replace a policy\n"+settingsHelp(), setPolicy))),
-		destructive(remote("rm PATTERN", "Delete a policy", func(c *call) error {
+		withNew(withYes(onCluster("set PATTERN SETTING=VALUE...", "Create or replace a policy\n"+settingsHelp(), setPolicy))),
+		destructive(onCluster("rm PATTERN", "Delete a policy", func(c *call) error {
 			// A less specific policy takes over, and may be stricter.
 			if err := c.confirmPolicy(c.args[0], nil); err != nil {
 				return err
 			}
 			return c.remove("policy", "policies", "pattern")
 		})),
-		remote("test ADDRESS", "Show the policy settings for an address, whether or not it exists",
+		onCluster("test ADDRESS", "Show the policy settings for an address, whether or not it exists",
 			func(c *call) error {
 				rows, err := c.policyOf(c.args[0])
 				if err != nil {

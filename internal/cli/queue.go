@@ -32,14 +32,14 @@ func addressCommand(kind, columns string) *cobra.Command {
 	}
 	return noun(kind, "Create, inspect, pause and purge "+kind+"s",
 		lister("queues", "List the "+kind+"s", columns, "kind="+kind),
-		withWatch(remote("info"+arg, "Show a "+kind+"'s statistics", func(c *call) error {
+		withWatch(onCluster("info"+arg, "Show a "+kind+"'s statistics", func(c *call) error {
 			q, err := c.address(kind, c.args[0])
 			if err != nil {
 				return err
 			}
 			return c.details(q, columns)
 		})),
-		remote("create"+arg, "Create a "+kind+" if it does not exist", func(c *call) error {
+		onCluster("create"+arg, "Create a "+kind+" if it does not exist", func(c *call) error {
 			var done admin.Done
 			if err := c.do(http.MethodPut, addressPath(kind, c.args[0]), nil, &done); err != nil {
 				return err
@@ -47,17 +47,17 @@ func addressCommand(kind, columns string) *cobra.Command {
 			return c.printResult(done, "%s %s was %s",
 				kind, done.Name, map[bool]string{false: "created", true: "already there"}[done.Existed])
 		}),
-		withYes(remote("update"+arg+" SETTING=VALUE...",
+		withYes(onCluster("update"+arg+" SETTING=VALUE...",
 			"Change the policy for exactly this "+kind+"; see oncemq policy",
 			func(c *call) error { return updatePolicy(c, kind) })),
-		destructive(remote("rm"+arg, "Delete a "+kind+" and its messages",
+		destructive(onCluster("rm"+arg, "Delete a "+kind+" and its messages",
 			func(c *call) error { return c.deleteAddress(kind, c.args[0]) })),
-		destructive(remote("purge"+arg, "Remove the messages that no consumer holds",
+		destructive(onCluster("purge"+arg, "Remove the messages that no consumer holds",
 			func(c *call) error { return c.purgeAddress(kind, c.args[0]) })),
-		remote("pause"+arg, "Stop delivery until resumed, even across restarts; sends are still accepted",
+		onCluster("pause"+arg, "Stop delivery until resumed, even across restarts; sends are still accepted",
 			pause(http.MethodPut, "paused")),
-		remote("resume"+arg, "Resume delivery", pause(http.MethodDelete, "resumed")),
-		remote("why"+arg, "Explain why messages are waiting, and show the policies that apply",
+		onCluster("resume"+arg, "Resume delivery", pause(http.MethodDelete, "resumed")),
+		onCluster("why"+arg, "Explain why messages are waiting, and show the policies that apply",
 			func(c *call) error { return why(c, kind) }))
 }
 

@@ -83,10 +83,14 @@ func TestCommandsFollowTheContextAndFailOver(t *testing.T) {
 	}
 }
 
-func TestOneNodeCommandsExist(t *testing.T) {
-	for _, name := range oneNodeCommands {
-		if c, _, err := rootCommand(io.Discard).Find(strings.Fields(name)); err != nil || c.CommandPath() != "oncemq "+name {
-			t.Errorf("there is no command %q", name)
+func TestCommandsAboutOneNodeDoNotFailOver(t *testing.T) {
+	for name, want := range map[string]bool{
+		"cluster drain": false, "cluster prepare-stop": false, "check ready": false, "config reload": false,
+		"cluster status": true, "check cluster": true, "queue purge": true, "bench send": true,
+	} {
+		c, _, err := rootCommand(io.Discard).Find(strings.Fields(name))
+		if err != nil || c.CommandPath() != "oncemq "+name || failsOver.of(c) != want {
+			t.Errorf("%q must exist, with failsOver %v: %v", name, want, err)
 		}
 	}
 }

@@ -25,7 +25,7 @@ var reportPaths = strings.Fields("status node node/config node/events node/gorou
 	"queues subscriptions consumers connections transactions bridges policies roles users")
 
 func reportCommand() *cobra.Command {
-	return remote("report [FILE|-]", `Write a zip file of diagnostics for a support request
+	return onCluster("report [FILE|-]", `Write a zip file of diagnostics for a support request
 It contains settings, events, metrics, and the names and statistics of queues, users and
 clients. It contains no passwords, tokens, keys or messages. Parts that the node cannot provide,
 for example without a quorum, are noted in the file. With -, it goes to standard output.`, report)

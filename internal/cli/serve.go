@@ -46,6 +46,7 @@ ends by SIGABRT, which a shell reports as 134.`,
 		Args: noArgs,
 		RunE: serve,
 	}
+	startsNodes.mark(c)
 	return withSettings(c, true)
 }
 

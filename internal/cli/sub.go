@@ -31,7 +31,7 @@ func subCommand() *cobra.Command {
 
 // subVerb returns a verb that acts on one existing subscription.
 func subVerb(use, about string, run func(*call, admin.Subscription) error) *cobra.Command {
-	c := remote(use, about, func(c *call) error {
+	c := onCluster(use, about, func(c *call) error {
 		if _, err := c.peek(admin.KindTopic, c.args[0]); err != nil {
 			return err
 		}
@@ -76,7 +76,7 @@ func (c *call) changeSub(x admin.Subscription, method, done string, part ...stri
 
 func createSubCommand() *cobra.Command {
 	var s admin.NewSubscription
-	c := remote("create TOPIC NAME", `Create a durable subscription, which keeps messages until its consumers attach
+	c := onCluster("create TOPIC NAME", `Create a durable subscription, which keeps messages until its consumers attach
 A subscription belongs to one user, and its name is unique across that user's topics. Without
 --client-id, all of the user's clients share it: in JMS, use createSharedDurableConsumer on a
 connection without a client ID; in Go, set Durable, Shared and Global.

@@ -39,17 +39,23 @@ var targetFlags = [][2]string{
 // adminTimeout is how long a node's admin API may be silent.
 const adminTimeout = 15 * time.Second
 
-// oneNodeCommands act on the node that they contact, so they never fail over: draining another node, or
-// reporting its health, would be worse than an error.
-var oneNodeCommands = []string{
-	"cluster drain", "cluster undrain", "cluster rebalance", "cluster await-quorum", "cluster prepare-stop",
-	"check node", "check ready", "check disk", "check cert",
-	"config running", "config diff", "config reload",
-}
+// reach says which of a target's nodes may answer a command.
+type reach int
+
+const (
+	// thisNode is for a command that acts on the node that it contacts. It never fails over: draining another node, or
+	// reporting its health, would be worse than an error.
+	thisNode reach = iota
+	// anyNode lets a command fail over to the target's other nodes.
+	anyNode
+)
 
 // withTarget adds the flags of a target to a command.
-func withTarget(c *cobra.Command) *cobra.Command {
+func withTarget(c *cobra.Command, nodes reach) *cobra.Command {
 	addTargetFlags(c.Flags())
+	if nodes == anyNode {
+		failsOver.mark(c)
+	}
 	return c
 }
 
@@ -178,7 +184,7 @@ func clientOf(c *cobra.Command) (admin.Client, error) {
 	api.Waiting = func(who string) func() {
 		return waiting(c.ErrOrStderr(), func() string { return who + " to answer" })
 	}
-	if len(nodes) > 1 && !slices.Contains(oneNodeCommands, strings.TrimPrefix(c.CommandPath(), "oncemq ")) {
+	if len(nodes) > 1 && failsOver.of(c) {
 		api.Failover = &admin.Failover{Nodes: nodes, Moved: func(to string, why error) {
 			notice(c.ErrOrStderr(), "using %s: %v", to, why)
 		}}

@@ -62,7 +62,7 @@ func (r *rates) sample(c *call) (all []queueRates, sum queueRates, err error) {
 
 func topCommand() *cobra.Command {
 	var every time.Duration
-	c := remote("top", "Watch the cluster and its busiest queues, until q or Ctrl-C\nLong names are "+
+	c := onCluster("top", "Watch the cluster and its busiest queues, until q or Ctrl-C\nLong names are "+
 		"shortened to fit the terminal, or 80 columns; -o wide shows them in full.", func(c *call) error {
 		var r rates
 		out := c.OutOrStdout()
@@ -132,7 +132,7 @@ func (r *rates) draw(c *call, columns int) error {
 }
 
 func eventsCommand() *cobra.Command {
-	c := remote("events [REGEXP]", "Show a node's recent events, optionally filtered by code\nEvents from all nodes "+
+	c := onCluster("events [REGEXP]", "Show a node's recent events, optionally filtered by code\nEvents from all nodes "+
 		"are also published on the topics $events.#. docs/reference/events.md\nexplains each code.",
 		func(c *call) error {
 			var seen events.Event

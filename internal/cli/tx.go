@@ -17,7 +17,7 @@ const txColumns = "xid state heuristic age_s user client holds sends | id prepar
 
 func txCommand() *cobra.Command {
 	verbs := []*cobra.Command{
-		remote("show XID|TOKEN/N", "Show a transaction's state without deciding it", showTx),
+		onCluster("show XID|TOKEN/N", "Show a transaction's state without deciding it", showTx),
 		decideCommand("commit", "Commit a prepared transaction on behalf of its owner", "committed"),
 		decideCommand("rollback", "Roll back a prepared transaction on behalf of its owner", "rolled back"),
 		decideCommand("forget", "Forget a heuristic outcome that its owner has not collected", "forgotten"),
@@ -70,7 +70,7 @@ func showTx(c *call) error {
 }
 
 func decideCommand(action, about, done string) *cobra.Command {
-	return destructive(remote(action+" XID", about, func(c *call) error {
+	return destructive(onCluster(action+" XID", about, func(c *call) error {
 		x, err := c.transaction()
 		if err != nil {
 			return err

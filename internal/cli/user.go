@@ -16,12 +16,12 @@ import (
 
 func userCommand() *cobra.Command {
 	var roles []string
-	add := remote("add NAME", "Create a user, with no permissions until it gets a role or a grant",
+	add := onCluster("add NAME", "Create a user, with no permissions until it gets a role or a grant",
 		func(c *call) error { return addUser(c, roles) })
 	add.Flags().Bool("no-password", false,
 		"set no password; the user authenticates with a TLS certificate for NAME, or an API token")
 	add.Flags().StringSliceVar(&roles, "role", nil, "the user's `ROLES`, such as client, monitor or admin")
-	passwd := remote("passwd USER", "Change a user's password", func(c *call) error {
+	passwd := onCluster("passwd USER", "Change a user's password", func(c *call) error {
 		body, err := passwordBody(c)
 		if err == nil {
 			err = c.do(http.MethodPut, admin.Path("users", c.args[0], "password"), body, nil)
@@ -46,13 +46,13 @@ are never taken from the command line, where other users could see them. The clu
 salted hashes, unless you give --openmq-digest.`, add, passwd, testLoginCommand(),
 		lister("users", "List the users", "name password roles grants | source limits openmq_digest changed"),
 		inspector("USER", "user", "users", "name", "name source password openmq_digest roles grants limits changed"),
-		destructive(remote("roles USER ROLE...", "Replace a user's roles; - removes all", func(c *call) error {
+		destructive(onCluster("roles USER ROLE...", "Replace a user's roles; - removes all", func(c *call) error {
 			return c.editAccess(func(a *admin.Access) error {
 				a.Roles = slices.DeleteFunc(c.args[1:], func(role string) bool { return role == "-" })
 				return nil
 			})
 		})),
-		destructive(remote("rm USER", `Delete a user with its grants and tokens, and close its connections
+		destructive(onCluster("rm USER", `Delete a user with its grants and tokens, and close its connections
 Its durable subscriptions and prepared transactions stay, and a new user of the same name inherits
 them. The command names them, and on a terminal it asks first, as it does for the last administrator.`, removeUser)))
 }

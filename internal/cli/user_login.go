@@ -17,7 +17,7 @@ import (
 )
 
 func testLoginCommand() *cobra.Command {
-	c := remote("test NAME", `Show each step of a login, and the roles that it gives
+	c := onCluster("test NAME", `Show each step of a login, and the roles that it gives
 NAME is a local user or a directory account. For an access token, give any name. Without
 --password-file the account is only looked up. It changes nothing, and fails if the login would.`, testLogin)
 	c.Flags().String("password-file", "", "`FILE` whose first line is the password or access token; - is standard input")
