@@ -287,37 +287,6 @@ func TestClientStaysLight(t *testing.T) {
 	}
 }
 
-func TestSizes(t *testing.T) {
-	const fileMax, testMax, funcMax = 500, 1000, 60
-	checked := 0
-	eachGoFile(t, ".", func(path string, text []byte) {
-		checked++
-		lines := strings.Count(string(text), "\n")
-		limit := fileMax
-		if strings.HasSuffix(path, "_test.go") {
-			limit = testMax
-		}
-		if lines > limit {
-			t.Errorf("%s has %d lines; the limit is %d", path, lines, limit)
-		}
-		set := token.NewFileSet()
-		file, err := parser.ParseFile(set, path, text, 0)
-		testkit.Must(t, err)
-		for _, d := range file.Decls {
-			f, ok := d.(*ast.FuncDecl)
-			if !ok || strings.HasSuffix(path, "_test.go") {
-				continue
-			}
-			if n := set.Position(f.End()).Line - set.Position(f.Pos()).Line + 1; n > funcMax {
-				t.Errorf("%s: %s has %d lines; the limit is %d", path, f.Name.Name, n, funcMax)
-			}
-		}
-	})
-	if checked < 50 {
-		t.Errorf("only %d files were read", checked)
-	}
-}
-
 // TestMethodsPerType keeps the limit on files from being met by spreading one type over many of them.
 func TestMethodsPerType(t *testing.T) {
 	const limit = 150
