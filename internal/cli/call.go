@@ -210,7 +210,7 @@ func listing(
 	about, columns string, where []string, display func(*call, url.Values) (shown, total int, err error),
 ) *cobra.Command {
 	var more []string
-	c := withWatch(remote("ls [REGEXP]", about+"\n"+listHelp,
+	c := withWatch(onCluster("ls [REGEXP]", about+"\n"+listHelp,
 		func(c *call) error {
 			query := url.Values{"where": slices.Concat(where, more), "sort": {c.text("sort")}}
 			for _, re := range c.args {
