@@ -98,7 +98,7 @@ func (a *api) authenticate(r *http.Request, n need) (caller, error) {
 			// permission.
 			return caller{}, nil
 		}
-		c = s.credentials
+		c = s.current()
 	} else if r.TLS != nil {
 		c.names = a.Logins.CertificateNames(*r.TLS)
 	}

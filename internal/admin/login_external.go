@@ -100,11 +100,11 @@ func isRefusal(err error) bool {
 
 // identifyExternal returns the caller for an external user that still has a role.
 func identifyExternal(m *state.Machine, id logins.Identity) caller {
-	access, _ := m.Access(command.Subject{Name: id.Name})
-	if _, ok := m.ExternalUser(id.Name); !ok || len(access.Roles) == 0 {
+	permit := id.Permit(m)
+	if permit == nil {
 		return caller{}
 	}
-	return caller{name: id.Name, permit: m.Permit(id.Name), external: id.Source}
+	return caller{name: id.Name, permit: permit, external: id.Source}
 }
 
 func (a *api) beginSignOn(w http.ResponseWriter, r *http.Request) {
@@ -192,9 +192,8 @@ func (a *api) testAdmission(ctx context.Context, id logins.Identity, note auth.T
 		return errors.New(`external users need feature level 4: upgrade all nodes, then run "oncemq cluster finalize"`)
 	case f.local:
 		return fmt.Errorf("%w: a local user has the name %q", auth.ErrDenied, id.Name)
-	case len(id.Roles) > command.MaxRoles || len(id.Name) > command.MaxUserName:
-		return fmt.Errorf("%w: a user can have %d roles, and a name of %d bytes", auth.ErrDenied, command.MaxRoles,
-			command.MaxUserName)
+	case len(id.Name) > command.MaxUserName:
+		return fmt.Errorf("%w: a user's name can have %d bytes", auth.ErrDenied, command.MaxUserName)
 	}
 	for _, role := range id.Roles {
 		if !slices.Contains(f.roles, role) {

@@ -57,6 +57,17 @@ type loginSession struct {
 	expires     time.Time
 	// release ends the rechecks of an external user.
 	release context.CancelFunc
+	// renewed returns an external login with the roles of its latest token. It is nil for a local user.
+	renewed func() logins.Identity
+}
+
+// current returns the credentials for the session's next request.
+func (x *loginSession) current() credentials {
+	c := x.credentials
+	if x.renewed != nil {
+		c.external = x.renewed()
+	}
+	return c
 }
 
 // sessionStore has this node's login sessions, in memory. The zero value is ready, and safe for concurrent use.
@@ -91,11 +102,11 @@ func (s *sessionStore) open(owner string, c credentials, now time.Time) (cookie,
 	if s.byHash == nil {
 		s.byHash = map[[sha256.Size]byte]*loginSession{}
 	}
-	x := &loginSession{c, owner, csrf, now.Add(sessionLifetime), func() {}}
+	x := &loginSession{credentials: c, owner: owner, csrf: csrf, expires: now.Add(sessionLifetime), release: func() {}}
 	if s.byHash[sha256.Sum256([]byte(cookie))] = x; c.external.Source != "" {
 		var held context.Context
 		held, x.release = context.WithDeadline(context.Background(), x.expires)
-		s.logins.Hold(held, c.external, func(string) { s.close(x) })
+		x.renewed = s.logins.Hold(held, c.external, func(string) { s.close(x) })
 	}
 	return cookie, csrf
 }

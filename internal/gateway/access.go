@@ -17,6 +17,9 @@ const maxDenials = 10_000
 type access struct {
 	c      *Conn
 	permit *command.Permit
+	// roles are the connection's own, as the state knows them. ceiling, if not nil, limits permit.
+	roles   []string
+	ceiling *command.Permit
 	// denials lists the denials that a barrier has not confirmed yet. A grant may be committed that this
 	// replica has not applied, so no output leaves while the list is not empty (C16).
 	denials []denial
@@ -40,10 +43,27 @@ func (a *access) has(right command.Permission, address string) bool {
 		return cfg.Authorize(principal, right, address)
 	case principal == Anonymous:
 		return cfg.Dev
-	case IsReserved(address), right == command.PermCreate && command.IsTemporary(address):
-		return a.permit.Has(command.PermSend | command.PermConsume | command.PermManage)
 	}
-	return a.permit.Allows(right, address)
+	return gives(a.permit, right, address) && (a.ceiling == nil || gives(a.ceiling, right, address))
+}
+
+func gives(permit *command.Permit, right command.Permission, address string) bool {
+	if IsReserved(address) || right == command.PermCreate && command.IsTemporary(address) {
+		return permit.Has(command.PermSend | command.PermConsume | command.PermManage)
+	}
+	return permit.Allows(right, address)
+}
+
+// adoptCredential keeps the connection within the roles of its credential (C18). Below feature level 5 the state knows
+// only the user's roles, which may be those of a stronger credential, so the gateway has to limit them.
+func (a *access) adoptCredential() {
+	switch own := a.c.opts.Credential; {
+	case own == nil:
+	case a.c.log.Level() >= command.Level5:
+		a.roles = own.Roles
+	default:
+		a.ceiling = own.Permit
+	}
 }
 
 // hasAny reports whether the user has any permission on an address.

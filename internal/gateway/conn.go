@@ -80,9 +80,10 @@ func (c *Conn) Open(h Hello) {
 		return
 	}
 	c.phase, c.clientID, c.unexpected = phaseOpening, h.ClientID, h.Unexpected
+	c.access.adoptCredential()
 	open := &command.ConnOpen{
 		Local: c.opts.Local, Principal: c.opts.Principal, ContainerID: h.ClientID, SoleConnection: h.Sole,
-		Nonce: h.Nonce, Attempt: h.Attempt, Protocol: c.opts.Protocol, Expect: h.Expect,
+		Nonce: h.Nonce, Attempt: h.Attempt, Protocol: c.opts.Protocol, Expect: h.Expect, Roles: c.access.roles,
 	}
 	if level := command.LevelOf(open); level > command.Level1 {
 		if r := c.requireLevel(level, "the "+c.opts.Protocol.String()+" protocol"); r != nil {

@@ -12,6 +12,8 @@ type Peer struct {
 	Local uint64
 	// Principal is the user's name, or Anonymous.
 	Principal string
+	// Credential is nil if the client has the roles of its user.
+	Credential *command.Credential
 	// Host names the machine that the client connects from.
 	Host string
 	// Secure is set if the client uses TLS, and Web if it uses WebSocket.

@@ -68,6 +68,7 @@ type sharedBranch struct {
 type share struct {
 	conn    command.ConnID
 	user    string
+	roles   []string     // the connection's own
 	stale   *atomic.Bool // see XA.stale; nil once the connection has left
 	active  int          // associations
 	sends   []command.TxSend
@@ -157,7 +158,8 @@ func (bt *branchTable) join(b *Branch, resume bool) *XAError {
 // enter returns b's share, which it creates if necessary.
 func (s *sharedBranch) enter(b *Branch) *share {
 	if b.shared == nil {
-		b.shared, b.share = s, &share{conn: b.x.c.id, user: b.x.c.opts.Principal, stale: &b.x.stale}
+		b.shared = s
+		b.share = &share{conn: b.x.c.id, user: b.x.c.opts.Principal, roles: b.x.c.access.roles, stale: &b.x.stale}
 		s.shares = append(s.shares, b.share)
 	}
 	return b.share
@@ -221,7 +223,7 @@ func (bt *branchTable) claim(b *Branch, rollback bool) (others joinedWork, was b
 		}
 		others.sends, others.bytes = append(others.sends, other.sends...), others.bytes+other.bytes
 		if n := len(other.sends); n > 0 {
-			others.senders = append(others.senders, command.JoinedSends{User: other.user, Count: uint32(n)})
+			others.senders = append(others.senders, command.JoinedSends{User: other.user, Count: uint32(n), Roles: other.roles})
 		}
 		for _, settle := range other.settles {
 			settle.Conn = other.conn

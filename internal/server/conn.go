@@ -39,7 +39,8 @@ type conn struct {
 	acceptedAt   time.Time
 	loginStarted atomic.Bool // the client has begun to log in
 	principal    string
-	toldToEnd    bool // a drain has told it to end; guarded by Server.mu
+	credential   *command.Credential // nil unless the login has its own roles
+	toldToEnd    bool                // a drain has told it to end; guarded by Server.mu
 	local        uint64
 	driver       *gateway.Driver
 	// maxRequest is the size in bytes to which the read buffer may grow.
@@ -140,6 +141,7 @@ func (c *conn) serve(ctx context.Context) (why error) {
 	c.driver = gateway.NewDriver(node.Accept(h.Codec, gateway.Options{
 		Peer: gateway.Peer{
 			Local: c.local, Principal: c.principal, Host: c.host, Secure: c.tls != nil, Web: c.web, Protocol: c.protocol,
+			Credential: c.credential,
 		},
 		Barrier: c.mail.barrier, Browsed: c.mail.browsed, Fault: c.fault, Refused: c.refused,
 	}, time.Now()), (*driverSocket)(c))

@@ -66,6 +66,7 @@ func (c *conn) handshake(ctx context.Context) (h protocol.Handshake, rest []byte
 		switch status = step.Status; {
 		case status == protocol.LoggedIn && login.principal != "":
 			c.principal = cmp.Or(c.listener.principal, login.principal)
+			c.credential = login.external.Credential
 			c.holdExternal(ctx, login.external)
 			return h, buf, nil
 		case status == protocol.LoggedIn, status == protocol.Failed:

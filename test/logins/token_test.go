@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"encoding/base64"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"net/http"
 	"net/http/httptest"
@@ -115,7 +116,50 @@ func TestOnlyValidTokensLogIn(t *testing.T) {
 	open := c.connect(fixed(p.token(time.Hour, nil)))
 	c.reload(append(p.settings(), "oidc-roles=apps=client")...)
 	c.await("the end of the connection", func() bool { return open.losses.Load() > 0 })
-	c.want(c.run(c.nodes[0], "", "user info oidc:shop --json"), `"roles":["client"]`)
+}
+
+func withGroups(groups ...string) object { return object{"realm": object{"roles": groups}} }
+
+func TestEachTokenHasOnlyItsOwnRoles(t *testing.T) {
+	t.Parallel()
+	p := startProvider(t)
+	c := start(t, 1, append(p.settings(), "oidc-roles=read=monitor,ops=admin")...)
+	addUser := func(token string) string {
+		return c.run(c.nodes[0], token, "user add --no-password --admin-token-file - "+rand.Text())
+	}
+	weak := p.token(time.Hour, withGroups("read"))
+	strong := p.token(time.Hour, withGroups("read", "ops"))
+	reader := c.connect(fixed(weak))
+	writer := c.connect(fixed(strong))
+	c.want(addUser(strong), "created")
+	_, err := reader.Sender(c.ctx, "orders")
+	c.want(fmt.Sprint(err), "lacks the send permission")
+	c.want(addUser(weak), "lacks the manage permission")
+
+	c.want(c.try(fixed(p.token(time.Hour, withGroups("read")))), "ok")
+	c.want(c.try(fixed(p.token(time.Hour, withGroups()))), denied)
+	writer.commitUntil(func() bool { return true })
+	if writer.losses.Load() > 0 {
+		t.Error("a weaker token has closed the connection of a stronger one")
+	}
+
+	c.reload(append(p.settings(), "oidc-roles=read=monitor")...)
+	c.want(addUser(strong), "lacks the manage permission")
+}
+
+func TestRenewalWithFewerRolesDoesNotKeepTheOldOnes(t *testing.T) {
+	t.Parallel()
+	p := startProvider(t)
+	c := start(t, 1, p.settings()...)
+	var demoted atomic.Bool
+	c.connect(oncemq.Config{Token: func(context.Context) (string, error) {
+		if demoted.Load() {
+			return p.token(time.Hour, withGroups("apps")), nil
+		}
+		return p.token(8*time.Second, nil), nil
+	}})
+	demoted.Store(true)
+	c.awaitAudit("the new access token gives other roles")
 }
 
 func TestExpiryEndsOnlyConnectionsThatDoNotRenew(t *testing.T) {

@@ -23,6 +23,9 @@ type ConnOpen struct {
 	// Protocol and Expect need feature level 3 unless they are zero.
 	Protocol Protocol
 	Expect   Expect
+	// Roles are those of the connection's own credential, such as an access token. They replace the user's roles for
+	// this connection. They need feature level 5 unless there are none.
+	Roles []string
 }
 
 // Expect specifies whether the state must already know a client. It knows one that has a connection, a session
@@ -37,7 +40,9 @@ const (
 	ExpectKnown
 )
 
-func (c *ConnOpen) extended() bool { return c.Protocol != ProtocolAMQP || c.Expect != ExpectAny }
+func (c *ConnOpen) extended() bool {
+	return c.Protocol != ProtocolAMQP || c.Expect != ExpectAny || len(c.Roles) > 0
+}
 
 // KindConnOpen is the kind of ConnOpen.
 const KindConnOpen Kind = 1
@@ -53,6 +58,9 @@ func (c *ConnOpen) Header() Header {
 func (c *ConnOpen) NameSubject(answer *Effect) { answer.Local = c.Local }
 
 func (c *ConnOpen) level() uint32 {
+	if len(c.Roles) > 0 {
+		return Level5
+	}
 	if c.Protocol >= ProtocolSTOMP {
 		return Level4
 	}
@@ -69,6 +77,9 @@ func (c *ConnOpen) append(dst []byte) []byte {
 	if c.extended() {
 		dst = append(dst, byte(c.Protocol), byte(c.Expect))
 	}
+	if len(c.Roles) > 0 {
+		dst = AppendRoles(dst, c.Roles)
+	}
 	return dst
 }
 
@@ -80,8 +91,13 @@ func (c *ConnOpen) decode(r *reader) {
 	c.Attempt = r.uint32()
 	c.SoleConnection = r.bool()
 	c.Protocol, c.Expect = ProtocolAMQP, ExpectAny
+	c.Roles = nil
 	if r.more() {
 		c.Protocol, c.Expect = Protocol(r.Byte()), Expect(r.Byte())
+		if r.more() {
+			c.Roles = ReadRoles(&r.Reader)
+			r.needed(len(c.Roles) > 0)
+		}
 		r.needed(c.extended())
 	}
 }

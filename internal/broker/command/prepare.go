@@ -1,5 +1,7 @@
 package command
 
+import "slices"
+
 // MaxXID is the longest XID, in bytes. An XID must not be empty. An X/Open XID of 4 + 64 + 64 bytes fits.
 const MaxXID = 256
 
@@ -22,6 +24,12 @@ type Prepare struct {
 type JoinedSends struct {
 	User  string
 	Count uint32
+	// Roles are that connection's ConnOpen.Roles. They need level 5 unless there are none.
+	Roles []string
+}
+
+func (c *Prepare) hasJoinedRoles() bool {
+	return slices.ContainsFunc(c.Joined, func(j JoinedSends) bool { return len(j.Roles) > 0 })
 }
 
 // PrepareMode selects a variant of Prepare for XA. With any of them, the XID replaces that of a finished transaction
@@ -55,6 +63,9 @@ func (c *Prepare) Header() Header {
 }
 
 func (c *Prepare) level() uint32 {
+	if c.hasJoinedRoles() {
+		return Level5
+	}
 	if len(c.Joined) > 0 {
 		return Level4
 	}
@@ -71,6 +82,11 @@ func (c *Prepare) append(dst []byte) []byte {
 			dst = appendUint(appendString(dst, j.User), uint64(j.Count))
 		}
 	}
+	if c.hasJoinedRoles() {
+		for _, j := range c.Joined {
+			dst = AppendRoles(dst, j.Roles)
+		}
+	}
 	return dst
 }
 
@@ -85,12 +101,18 @@ func (c *Prepare) decode(r *reader) {
 	if r.more() {
 		var total uint64
 		for range r.Count(2) {
-			j := JoinedSends{r.Text(), r.uint32()}
+			j := JoinedSends{User: r.Text(), Count: r.uint32()}
 			c.Joined, total = append(c.Joined, j), total+uint64(j.Count)
 		}
 		if r.needed(len(c.Joined) > 0); total > uint64(len(c.Sends)) {
 			r.Failf("more joined sends than sends")
 		}
+	}
+	if r.more() {
+		for i := range c.Joined {
+			c.Joined[i].Roles = ReadRoles(&r.Reader)
+		}
+		r.needed(c.hasJoinedRoles())
 	}
 }
 

@@ -25,7 +25,7 @@ func TestXAFieldsNeedLevel3(t *testing.T) {
 func TestJoinedSendsNeedLevel4AndMustBeAmongTheSends(t *testing.T) {
 	c := &Prepare{
 		Commit: Commit{Sends: []TxSend{{Target: 3, Message: []byte("m")}}}, XID: "x", Mode: PrepareXA,
-		Joined: []JoinedSends{{"bob", 1}},
+		Joined: []JoinedSends{{User: "bob", Count: 1}},
 	}
 	var d Decoder
 	d.Reset(Append(nil, c))
@@ -35,5 +35,20 @@ func TestJoinedSendsNeedLevel4AndMustBeAmongTheSends(t *testing.T) {
 	c.Joined[0].Count++
 	if d.Reset(Append(nil, c)); d.Next() != nil || d.Err() == nil {
 		t.Error("decoded more joined sends than sends")
+	}
+}
+
+func TestRolesOfACredentialNeedLevel5(t *testing.T) {
+	sends := []TxSend{{Target: 3, Message: []byte("m")}, {Target: 3, Message: []byte("n")}}
+	joined := []JoinedSends{{User: "bob", Count: 1}, {User: "oidc:anna", Count: 1, Roles: []string{"shop"}}}
+	var d Decoder
+	for _, c := range []Command{
+		&ConnOpen{Local: 1, Principal: "oidc:anna", Roles: []string{"client", "shop"}},
+		&Prepare{Commit: Commit{Sends: sends}, XID: "x", Mode: PrepareXA, Joined: joined},
+	} {
+		d.Reset(Append(nil, c))
+		if got := d.Next(); !reflect.DeepEqual(got, c) || LevelOf(c) != Level5 {
+			t.Errorf("decoded %+v (%v) of level %d, want %+v", got, d.Err(), LevelOf(c), c)
+		}
 	}
 }

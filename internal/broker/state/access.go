@@ -92,11 +92,21 @@ func (m *Machine) Roles() []string {
 // Permit returns a user's effective permissions, including those of its roles, or nil if the user does not
 // exist.
 func (m *Machine) Permit(user string) *command.Permit {
-	return m.access.permit(user)
+	return m.access.permit(user, nil)
 }
 
-// permit implements Machine.Permit.
-func (ac *accessControl) permit(user string) *command.Permit {
+// CredentialPermit is like Permit for a credential whose roles replace the user's. Without roles it is Permit.
+func (m *Machine) CredentialPermit(user string, roles []string) *command.Permit {
+	return m.access.permit(user, roles)
+}
+
+// permitOf returns a connection's effective permissions.
+func (ac *accessControl) permitOf(c *conn) *command.Permit {
+	return ac.permit(c.client.key.principal, c.roles)
+}
+
+// permit implements Machine.CredentialPermit.
+func (ac *accessControl) permit(user string, roles []string) *command.Permit {
 	if user == command.BridgePrincipal {
 		return bridgePermit
 	}
@@ -105,7 +115,10 @@ func (ac *accessControl) permit(user string) *command.Permit {
 		return nil
 	}
 	p := &command.Permit{Grants: slices.Clone(own.Grants), Limits: own.Limits}
-	for _, name := range own.Roles {
+	if len(roles) == 0 {
+		roles = own.Roles
+	}
+	for _, name := range roles {
 		role, _ := ac.subjectInfo(command.Subject{Role: true, Name: name})
 		p.Grants = append(p.Grants, role.Grants...)
 	}
@@ -115,7 +128,7 @@ func (ac *accessControl) permit(user string) *command.Permit {
 // manages reports whether a connection's user may manage the cluster. Such a user may ask for the outcomes of other
 // users' transactions (rule C3 in docs/internals/rules.md).
 func (ac *accessControl) manages(c *conn) bool {
-	return ac.permit(c.client.key.principal).Allows(command.PermManage, command.ClusterAddress)
+	return ac.permitOf(c).Allows(command.PermManage, command.ClusterAddress)
 }
 
 // checkAccessPut checks a change to a user's or role's access. Unless the command has AnyRevision, it must name

@@ -43,3 +43,14 @@ func checkExternalAccess(c *command.AccessPut, old *AccessInfo) *command.Refusal
 	}
 	return nil
 }
+
+// checkUnsubscribe refuses to let a connection with its own roles delete a subscription that it may not read. A
+// stronger credential of the same user may depend on its messages (C18).
+func (ac *accessControl) checkUnsubscribe(c *conn, s *subscription) *command.Refusal {
+	if len(c.roles) == 0 || command.IsTemporary(s.address.name) ||
+		ac.permitOf(c).Allows(command.PermConsume, s.address.name) {
+		return nil
+	}
+	return refusal(command.CondUnauthorized, "the roles of this login lack the consume permission on the topic of "+
+		"subscription %q", s.fullName())
+}

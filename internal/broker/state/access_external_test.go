@@ -74,3 +74,26 @@ func TestOnlyClustersWithoutEarlierUsersOfferPlain(t *testing.T) {
 		}
 	}
 }
+
+func TestConnectionKeepsTheRolesOfItsCredential(t *testing.T) {
+	const anna = "oidc:anna"
+	b := newBroker(t)
+	setRole := func(perms command.Permission) {
+		b.do(1, &command.AccessPut{
+			Subject: command.Subject{Role: true, Name: "shop"}, Revision: command.AnyRevision,
+			Access: command.Access{Grants: []command.Grant{{Pattern: "orders", Perms: perms}}},
+		})
+	}
+	setRole(command.PermSend)
+	b.do(1, &command.ExternalUserPut{Name: anna, Roles: []string{"shop"}})
+	b.connectAs(1, &command.ConnOpen{Local: 1, Principal: anna, ContainerID: "c", Roles: []string{"shop"}})
+	for _, others := range [][]string{{command.RoleAdmin}, nil} {
+		b.do(1, &command.ExternalUserPut{Name: anna, Roles: others})
+		permit, _ := b.one(command.EffectPermit).Detail.(*command.Permit)
+		if !permit.Allows(command.PermSend, "orders") || permit.Has(command.PermManage) {
+			t.Errorf("after a token with the roles %v: %+v", others, permit)
+		}
+	}
+	setRole(command.PermBrowse)
+	b.one(command.EffectConnEnded)
+}

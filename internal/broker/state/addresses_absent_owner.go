@@ -37,6 +37,7 @@ func (c *conn) process() processKey { return processKey{c.client.key, c.nonce} }
 // for it. It is stored in the records of those addresses.
 type absentOwner struct {
 	key       processKey
+	roles     []string   // the own roles of its last connection
 	until     int64      // uptime at which the addresses are deleted
 	addresses []*address // sorted by incarnation, which is their order of creation; never empty
 	timer     int        // index + 1 in absentOwners.due
@@ -54,7 +55,11 @@ func (x *absentOwner) Before(other *absentOwner) bool {
 
 func (x *absentOwner) encode(dst []byte) []byte {
 	dst = putString(putString(dst, x.key.client.principal), x.key.client.container)
-	return putInt(append(dst, x.key.nonce[:]...), x.until)
+	dst = putInt(append(dst, x.key.nonce[:]...), x.until)
+	if len(x.roles) > 0 {
+		dst = command.AppendRoles(dst, x.roles)
+	}
+	return dst
 }
 
 // absentOwners lists the disconnected owners of temporary addresses.
@@ -108,6 +113,7 @@ func (ad *addressTable) awaitOwner(a *address, cause endCause) bool {
 	}
 	ad.disown(a)
 	ad.absent.add(a, c.process(), ad.cluster.uptime+grace)
+	a.temporary.absent.roles = c.roles
 	ad.markAddress(a)
 	ad.entry.steps++
 	return true

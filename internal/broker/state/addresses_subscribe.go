@@ -84,7 +84,7 @@ func (ad *addressTable) checkSubscribe(c *command.LinkOpen, p *plan) *command.Re
 		}
 	}
 	p.replace = s
-	return nil
+	return ad.access.checkUnsubscribe(p.conn, s)
 }
 
 // checkReplaceable returns a refusal if replacing s by a subscription of topic would lose messages. With another topic
@@ -114,7 +114,7 @@ func (ad *addressTable) checkFind(c *command.LinkOpen, p *plan) *command.Refusal
 		return refusal(command.CondLocked, "subscription %q is in use: close its consumers first", s.fullName())
 	}
 	p.subscription, p.address = s, s.address
-	return nil
+	return ad.access.checkUnsubscribe(p.conn, s)
 }
 
 // newSubscription creates a subscription that receives the messages published from now on.

@@ -249,6 +249,9 @@ func (m *loader) temporary(a *address, v *varint.Reader) error {
 		a.temporary = &temporary{creatorLink: creatorLink, lifetime: until}
 		if command.IsNamedTemporary(a.name) {
 			m.addresses.absent.add(a, processKey{clientKey{v.Text(), v.Text()}, readID(v)}, v.Int())
+			if v.Len() > 0 {
+				a.temporary.absent.roles = command.ReadRoles(v)
+			}
 		}
 	} else {
 		return missing("the connection")

@@ -148,12 +148,15 @@ func (cg *catalog) answersToName(a *address) bool {
 		return true
 	}
 	var owner string
+	var roles []string
 	if t := a.temporary; t.owner != nil {
 		owner = t.owner.client.key.principal
+		roles = t.owner.roles
 	} else {
 		owner = t.absent.key.client.principal
+		roles = t.absent.roles
 	}
-	permit := cg.access.permit(owner)
+	permit := cg.access.permit(owner, roles)
 	name := command.ClaimedName(a.name, permit.Allows)
 	return name == "" || owner == command.Anonymous || permit.Allows(command.PermCreate|command.PermConsume, name)
 }

@@ -104,7 +104,7 @@ func (cg *catalog) checkDrop(c *command.SubscriptionDrop, p *plan) *command.Refu
 	case s.attached() > 0:
 		return refusal(command.CondLocked, "subscription %q is in use: close its consumers first", s.fullName())
 	}
-	return nil
+	return cg.access.checkUnsubscribe(p.conn, p.subscription)
 }
 
 func (cg *catalog) describeSubscription(name command.SubscriptionName, c *conn) *command.SubscriptionInfo {

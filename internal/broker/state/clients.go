@@ -63,6 +63,7 @@ type conn struct {
 	attempt  uint32   // rises with each connection that the process opens
 	sole     bool     // the client asked to be the only connection with its container ID
 	protocol command.Protocol
+	roles    []string // those of its own credential; nil if it has its user's
 	// identity is the key that subscriptions and no-local filtering use. It is the client's key, with the
 	// container ID replaced if the connection has claimed a client ID.
 	identity clientKey

@@ -67,6 +67,9 @@ func (m *Machine) dump() string {
 		c := m.clients.conns[id]
 		p("conn %x node %d %d local %d %v nonce %x attempt %d sole %v", id, c.node, c.epoch, c.local, c.client.key, c.nonce, c.attempt, c.sole)
 		p("  protocol %v identity %v claim %d of %d", c.protocol, c.identity, c.claim, len(m.clients.claims[c.identity]))
+		if c.roles != nil {
+			p("  roles %q", c.roles)
+		}
 		for _, s := range c.pinned {
 			p("  holds %x", s.id)
 		}

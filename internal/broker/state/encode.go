@@ -36,12 +36,15 @@ func (c *conn) encode(dst []byte) []byte {
 	dst = putString(dst, c.client.key.container)
 	dst = append(dst, c.nonce[:]...)
 	dst = putUint(dst, uint64(c.attempt))
-	dst = putBools(dst, c.sole, c.claim != unclaimed, c.protocol != command.ProtocolAMQP)
+	dst = putBools(dst, c.sole, c.claim != unclaimed, c.protocol != command.ProtocolAMQP, len(c.roles) > 0)
 	if c.claim != unclaimed {
 		dst = putString(append(dst, byte(c.claim)), c.identity.container)
 	}
 	if c.protocol != command.ProtocolAMQP {
 		dst = append(dst, byte(c.protocol))
+	}
+	if len(c.roles) > 0 {
+		dst = command.AppendRoles(dst, c.roles)
 	}
 	return dst
 }

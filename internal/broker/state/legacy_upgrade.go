@@ -83,7 +83,7 @@ func (m *Machine) Overreach() (Overreach, bool) {
 				continue
 			}
 			for _, user := range sortedKeys(m.access.granted) {
-				permit := m.access.permit(user)
+				permit := m.Permit(user)
 				if permit.Allows(command.PermManage, p.pattern) && !permit.Allows(command.PermManage, name) &&
 					!permit.Allows(command.PermManage, command.ClusterAddress) {
 					return Overreach{p.pattern, name, user}, true

@@ -218,6 +218,9 @@ func (m *loader) conn(k, v *varint.Reader) {
 	if flags&4 != 0 {
 		c.protocol = command.Protocol(v.Byte())
 	}
+	if flags&8 != 0 {
+		c.roles = command.ReadRoles(v)
+	}
 }
 
 func (m *loader) session(k, v *varint.Reader) error {

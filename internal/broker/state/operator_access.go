@@ -10,12 +10,7 @@ import (
 // log entry, instead of by the nodes that they are connected to, so no later entry can use the lost permission.
 // Other affected connections are sent their new permissions.
 func (op *operator) changeAccessPut(c *command.AccessPut, _ *plan) {
-	permits := make(map[string]*command.Permit)
-	for _, user := range op.access.usersOf(c.Subject) {
-		if op.clients.connsOf[user] > 0 {
-			permits[user] = op.access.permit(user)
-		}
-	}
+	affected := op.connsAffectedBy(c.Subject)
 	e := command.Effect{Existed: op.access.dropAccess(c.Subject)}
 	if !c.Delete {
 		e.Number = op.access.grant(c.Subject, c.Access)
@@ -23,31 +18,65 @@ func (op *operator) changeAccessPut(c *command.AccessPut, _ *plan) {
 	if !c.Subject.Role {
 		op.access.reviewQuotas(c.Subject.Name)
 	}
-	// Only the loss of a permission that a connection can use closes it.
+	for _, x := range affected {
+		change := x.change
+		if change.after == nil {
+			change.after = op.access.permitOf(x.conn)
+			change.loses = op.losesPermission(change.before, change.after)
+		}
+		if change.loses || change.after == nil {
+			op.sessions.forceClose(x.conn, refusal(command.CondForced, "this user has lost a permission: connect again"))
+		} else {
+			op.entry.emit(x.conn, command.EffectPermit).Detail = change.after
+		}
+	}
+	op.entry.reply(nil, command.EffectUser, c.Request, &e)
+}
+
+// permitChange is what an AccessPut does to all connections with the same user and roles.
+type permitChange struct {
+	before, after *command.Permit
+	loses         bool
+}
+
+type affectedConn struct {
+	conn   *conn
+	change *permitChange
+}
+
+// connsAffectedBy returns the connections whose permissions or limits depend on s, sorted by ID.
+func (op *operator) connsAffectedBy(s command.Subject) (affected []affectedConn) {
+	type credential struct{ user, roles string }
+	changes := make(map[credential]*permitChange)
+	users := op.access.usersOf(s)
+	for _, id := range sortedKeys(op.clients.conns) {
+		x := op.clients.conns[id]
+		_, depends := slices.BinarySearch(users, x.client.key.principal)
+		if s.Role && len(x.roles) > 0 {
+			depends = slices.Contains(x.roles, s.Name)
+		}
+		if !depends {
+			continue
+		}
+		key := credential{x.client.key.principal, string(command.AppendRoles(nil, x.roles))}
+		if changes[key] == nil {
+			changes[key] = &permitChange{before: op.access.permitOf(x)}
+		}
+		affected = append(affected, affectedConn{x, changes[key]})
+	}
+	return affected
+}
+
+// losesPermission reports whether after lacks a permission of before that a connection can use.
+func (op *operator) losesPermission(before, after *command.Permit) bool {
 	used := command.ClientPerms
 	if op.cluster.since(command.Level4) {
 		used |= command.PermDelete // Artemis's core protocol can delete a queue
 	}
-	for _, user := range sortedKeys(permits) {
-		now := op.access.permit(user)
-		if slices.ContainsFunc(permits[user].Grants, func(g command.Grant) bool {
-			g.Perms &= used
-			return g.Perms != 0 && !now.Includes(op.cluster.level.number, g)
-		}) {
-			// nil means that the user's connections must be closed.
-			now = nil
-		}
-		permits[user] = now
-	}
-	for _, id := range sortedKeys(op.clients.conns) {
-		x := op.clients.conns[id]
-		if permit, concerned := permits[x.client.key.principal]; permit != nil {
-			op.entry.emit(x, command.EffectPermit).Detail = permit
-		} else if concerned {
-			op.sessions.forceClose(x, refusal(command.CondForced, "this user has lost a permission: connect again"))
-		}
-	}
-	op.entry.reply(nil, command.EffectUser, c.Request, &e)
+	return slices.ContainsFunc(before.Grants, func(g command.Grant) bool {
+		g.Perms &= used
+		return g.Perms != 0 && !after.Includes(op.cluster.level.number, g)
+	})
 }
 
 // changeUserDelete deletes a user, and closes its connections in the same entry.
@@ -58,9 +87,12 @@ func (op *operator) changeUserDelete(c *command.UserDelete, _ *plan) {
 	op.entry.emitReply(nil, command.EffectUser).Request = c.Request
 }
 
+// closeConnsOf closes a user's connections. Those with their own roles stay for as long as the user exists.
 func (op *operator) closeConnsOf(user string, why *command.Refusal) {
+	deleted := op.access.users[user] == nil
 	for _, id := range sortedKeys(op.clients.conns) {
-		if x := op.clients.conns[id]; x.client.key.principal == user {
+		x := op.clients.conns[id]
+		if x.client.key.principal == user && (deleted || len(x.roles) == 0) {
 			op.sessions.forceClose(x, why)
 		}
 	}

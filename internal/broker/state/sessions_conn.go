@@ -25,7 +25,7 @@ func (ss *sessionTable) checkConnOpen(c *command.ConnOpen, p *plan) checkResult 
 		return p.refuse(refusal(command.CondInvalid, "container-id or user name of %d bytes is too long",
 			max(len(c.Principal), len(c.ContainerID))))
 	}
-	if !ss.access.mayOpen(c.Principal) {
+	if !ss.access.mayOpen(c.Principal) || len(c.Roles) > 0 && !ss.access.isExternal(c.Principal) {
 		return p.refuse(refusal(command.CondUnauthorized, "user %.300q no longer exists", c.Principal))
 	}
 	if refused := ss.clients.tooManyConns(c); refused != nil {
@@ -92,12 +92,13 @@ func (ss *sessionTable) changeConnOpen(c *command.ConnOpen, _ *plan) {
 		id: command.ConnID(command.IndexPosition(ss.entry.index, ss.entry.position)), node: ss.entry.record.Node,
 		epoch: ss.entry.record.Epoch, local: c.Local,
 		client: cl, nonce: c.Nonce, attempt: c.Attempt, sole: c.SoleConnection, protocol: c.Protocol,
+		roles: slices.Clone(c.Roles),
 	}
 	ss.clients.addConn(n)
 	ss.clients.markConn(n)
 	ss.addresses.returnTemporaries(n)
 	e := ss.entry.emit(n, command.EffectConnOpened)
-	e.Detail = &command.ConnOpened{Conn: n.id, Permit: ss.access.permit(c.Principal), Known: known}
+	e.Detail = &command.ConnOpened{Conn: n.id, Permit: ss.access.permitOf(n), Known: known}
 }
 
 // supersede cleans up after a client that opens a new connection. It closes the earlier connection of the same

@@ -57,7 +57,7 @@ func (tr *transactions) checkPrepare(c *command.Prepare, p *plan) checkResult {
 func (tr *transactions) checkJoined(c *command.Prepare, p *plan) string {
 	end := len(c.Sends)
 	for _, joined := range slices.Backward(c.Joined) {
-		first, permit := end-int(joined.Count), tr.access.permit(joined.User)
+		first, permit := end-int(joined.Count), tr.access.permit(joined.User, joined.Roles)
 		var allowed string // the previous send's address, which need not be checked again
 		for i := first; i < end && joined.User != command.Anonymous; i++ {
 			name, perms := c.Sends[i].Address, command.PermSend|command.PermCreate

@@ -36,8 +36,8 @@ type Intruder interface {
 //
 // An owner keeps messages, subscriptions, a temporary queue and XA branches in the broker, and sends through the
 // driver. Two users with random grants make random moves. Between any two log entries, their grants can change and they
-// can be deleted. In a third of the seeds one is external. Every change of the state, and every byte that they get,
-// is judged by the grants at that moment.
+// can be deleted. In a third of the seeds one is external, and in a sixth they are two access tokens of one user.
+// Every change of the state, and every byte that they get, is judged by the grants at that moment.
 func RunIsolation(t *testing.T, driver Driver, newIntruder func(*User) Intruder) {
 	done := map[string]int{"read a message": 0, "stored a message": 0, "removed a message": 0}
 	for seed := *isolationSeed; seed < *isolationSeed+*isolationSeeds; seed++ {
@@ -96,7 +96,11 @@ func (x *isolation) run(newIntruder func(*User) Intruder) {
 		names = []string{command.LDAPPrefix + "mallory", "mallory"}
 	}
 	for i, name := range names {
-		u := &User{Rand: x.r, x: x, name: name}
+		u := &User{Rand: x.r, x: x, name: name, principal: name}
+		if x.seed%6 == 1 {
+			u.principal = command.OIDCPrefix + "shared"
+			u.credential = &command.Credential{Roles: []string{name}}
+		}
 		x.users[i], u.client = u, newIntruder(u)
 		u.changeGrants()
 	}
@@ -152,6 +156,9 @@ type User struct {
 	name   string
 	client Intruder
 	wire   *Wire
+	// principal differs from name if this is one of several credentials of a user.
+	principal  string
+	credential *command.Credential
 	// grants are the current grants. recent adds those that were in force during the current move, and ever all
 	// that the user has had.
 	grants, recent, ever grants
@@ -162,6 +169,9 @@ func Pick[T any](u *User, from ...T) T { return from[u.IntN(len(from))] }
 
 // Other returns the other user's client.
 func (u *User) Other() Intruder { return u.x.users[1-slices.Index(u.x.users[:], u)].client }
+
+// SharesUser reports whether the other client has a credential of the same user, and so shares its outcomes.
+func (u *User) SharesUser() bool { return u.credential != nil }
 
 // Address returns the name of a queue, topic or pattern, which may not exist. It prefers the user's own.
 func (u *User) Address() string {
@@ -213,7 +223,7 @@ func (u *User) connect() bool {
 		u.wire.conn.Lost(Pick(u, command.EndReset, command.EndClosed), u.x.now)
 	}
 	u.x.note("%s connects", u.name)
-	u.wire = u.x.newWire(u.name)
+	u.wire = u.x.newWireWith(u.principal, u.credential)
 	u.wire.tap = func(b []byte) { u.x.judge.saw(u, b) }
 	if u.client.Connect(u.wire) != nil {
 		u.wire = nil
@@ -228,7 +238,7 @@ func (u *User) changeGrants() {
 	apply := func(c command.Command) { u.x.deliver(u.x.log.Apply(c)) }
 	next := slices.Clone(u.grants)
 	switch n := u.IntN(8); {
-	case len(next) > 0 && n == 0:
+	case len(next) > 0 && n == 0 && u.credential == nil:
 		u.x.note("%s is deleted", u.name)
 		u.grants = nil
 		apply(&command.UserDelete{Name: u.name})
@@ -243,6 +253,14 @@ func (u *User) changeGrants() {
 	}
 	u.x.note("%s gets %v", u.name, next)
 	u.grants, u.recent, u.ever = next, slices.Concat(u.recent, next), slices.Concat(u.ever, next)
+	if u.credential != nil {
+		u.x.count("got roles as one of several credentials", true)
+		role := command.Subject{Role: true, Name: u.name}
+		apply(&command.AccessPut{Subject: role, Revision: command.AnyRevision, Access: command.Access{Grants: next}})
+		// The user has also logged in with a third token, which permits everything.
+		apply(&command.ExternalUserPut{Name: u.principal, Roles: []string{command.RoleAdmin}})
+		return
+	}
 	if command.HasExternalPrefix(u.name) {
 		u.x.count("got roles as an external user", true)
 		role := command.Subject{Role: true, Name: u.x.text(u.name, "a role")}

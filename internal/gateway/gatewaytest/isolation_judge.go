@@ -225,6 +225,10 @@ func (j *judge) reviewSubscriptions(now snapshot) {
 			!x.actor.grants.allow(command.PermDelete, s.Topic) {
 			x.fail("%s has deleted the owner's subscription of %s", x.actor.name, s.Topic)
 		}
+		if _, stays := now.subscriptions[id]; !stays && s.Durable && x.actor.SharesUser() &&
+			!x.actor.recent.allow(command.PermConsume|command.PermDelete, s.Topic) {
+			x.fail("%s has deleted another credential's subscription of %s", x.actor.name, s.Topic)
+		}
 	}
 	for id, s := range now.subscriptions {
 		if _, old := j.last.subscriptions[id]; !old && !command.IsTemporary(s.Topic) &&

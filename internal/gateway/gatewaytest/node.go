@@ -119,11 +119,15 @@ func use(pattern string) command.Grant {
 	return command.Grant{Pattern: pattern, Perms: command.PermSend | command.PermConsume | command.PermCreate}
 }
 
-func (n *node) newWire(principal string) *Wire {
+func (n *node) newWire(principal string) *Wire { return n.newWireWith(principal, nil) }
+
+func (n *node) newWireWith(principal string, own *command.Credential) *Wire {
 	w := &Wire{n: n, principal: principal}
 	n.wires = append(n.wires, w)
 	w.conn = gateway.NewDriver(n.gateway.Accept(n.driver.Adapter, gateway.Options{
-		Peer: gateway.Peer{Local: uint64(len(n.wires)), Principal: principal, Host: n.host, Protocol: n.protocol},
+		Peer: gateway.Peer{
+			Local: uint64(len(n.wires)), Principal: principal, Credential: own, Host: n.host, Protocol: n.protocol,
+		},
 		Barrier: func(id uint64, ok bool) {
 			w.mail.Barriers = append(w.mail.Barriers, gateway.BarrierResult{ID: id, OK: ok})
 		},

@@ -30,13 +30,19 @@ type hold struct {
 }
 
 // Hold watches a connection or session until ctx ends. If its account is disabled, it loses its last role or its token
-// expires, Hold calls end once, on another goroutine. end must not block.
-func (s *Service) Hold(ctx context.Context, id Identity, end func(reason string)) {
+// expires, Hold calls end once, on another goroutine. end must not block. The result returns the login as it is now,
+// because a single sign-on gets new roles with each new token.
+func (s *Service) Hold(ctx context.Context, id Identity, end func(reason string)) (current func() Identity) {
 	h := &hold{Identity: id, end: end}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.holds[h] = struct{}{}
 	context.AfterFunc(ctx, func() { s.release(h) })
+	return func() Identity {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		return h.Identity
+	}
 }
 
 // release reports whether h was still held.
@@ -67,13 +73,30 @@ func (s *Service) each(source string, visit func(*hold)) {
 	}
 }
 
-// extend gives the connections with the same user and lease the expiry of a newer token.
+// extend gives the connections with the same user and lease the expiry of a newer token. A connection's roles cannot
+// change, so it ends those whose roles differ.
 func (s *Service) extend(id Identity) {
+	var changed []*hold
 	s.each(id.Source, func(h *hold) {
-		if h.Name == id.Name && h.lease == id.lease && id.expires.After(h.expires) {
-			h.expires, h.asOf, h.Roles, h.groups, h.overdue = id.expires, id.asOf, id.Roles, id.groups, false
+		switch {
+		case h.Name != id.Name || h.lease != id.lease:
+		case !slices.Equal(h.Roles, id.Roles):
+			changed = append(changed, h)
+		case id.expires.After(h.expires):
+			h.adopt(id)
 		}
 	})
+	for _, h := range changed {
+		s.revoke(h, "the new access token gives other roles: connect again")
+	}
+}
+
+// adopt replaces the hold's token. The caller holds Service.mu.
+func (h *hold) adopt(id Identity) {
+	h.Roles = id.Roles
+	h.groups = id.groups
+	h.expires = id.expires
+	h.overdue = false
 }
 
 // Run rechecks the held users until ctx ends. Each source has its own goroutine, so that neither delays the other.
@@ -146,13 +169,13 @@ func (s *Service) recheckAccount(ctx context.Context, name string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
 	defer cancel()
-	return s.admit(ctx, id)
+	return s.admit(ctx, &id)
 }
 
 // recheckTokens fetches the provider's keys, which also shows whether it is up. If so, it renews the expired tokens of
 // single sign-ons, and ends the other holds whose token had already expired in the round before.
 func (s *Service) recheckTokens(ctx context.Context) (err error) {
-	s.remap(ctx)
+	s.remap()
 	provider := s.Settings().Provider
 	if provider != nil {
 		err = provider.Refresh(ctx)
@@ -177,20 +200,17 @@ func (s *Service) recheckTokens(ctx context.Context) (err error) {
 }
 
 // remap ends the holds whose token has lost a role because a reload has changed the mapping.
-func (s *Service) remap(ctx context.Context) {
-	mapping, demoted := s.Settings().OIDCRoles, map[*hold]Identity{}
+func (s *Service) remap() {
+	mapping := s.Settings().OIDCRoles
+	var demoted []*hold
 	s.each("oidc", func(h *hold) {
-		id := h.Identity
-		id.Roles = rolesOf(mapping, h.groups)
-		if slices.ContainsFunc(h.Roles, func(role string) bool { return !slices.Contains(id.Roles, role) }) {
-			demoted[h] = id
+		roles := rolesOf(mapping, h.groups)
+		if slices.ContainsFunc(h.Roles, func(role string) bool { return !slices.Contains(roles, role) }) {
+			demoted = append(demoted, h)
 		}
 	})
-	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
-	defer cancel()
-	for h, id := range demoted {
-		_ = s.admit(ctx, id) // after a failure, the next login stores the roles
-		s.revoke(h, "the setting oidc-roles has taken a role from this user: connect again")
+	for _, h := range demoted {
+		s.revoke(h, "a change of the node's settings has taken a role from this token: connect again")
 	}
 }
 
@@ -207,8 +227,9 @@ func (s *Service) renew(ctx context.Context, h *hold) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if h.refresh = cmp.Or(id.refresh, h.refresh); err == nil {
-		h.expires, h.asOf, h.Roles, h.groups = id.expires, id.asOf, id.Roles, id.groups
+	h.refresh = cmp.Or(id.refresh, h.refresh)
+	if err == nil {
+		h.adopt(id)
 	}
 	return err
 }

@@ -1,7 +1,7 @@
 // Package logins admits external users, whose accounts are in an LDAP directory or at an OpenID Connect provider.
 //
-// A login runs on the goroutine of its handshake or request. It asks the source, maps groups to roles, and proposes
-// those if the state has others, so the replicated state decides every permission, as it does for local users. A
+// A login runs on the goroutine of its handshake or request. It asks the source, and maps groups to roles. The
+// replicated state decides what those roles permit, as it does for local users. A
 // local user's name and password never reach a source. Only a source's definite answer revokes access; its failure
 // makes new logins try later, and ends nothing.
 package logins
@@ -13,7 +13,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -138,6 +137,9 @@ type Identity struct {
 	// Name begins with the prefix of the source. After a failure it may be empty.
 	Name  string
 	Roles []string
+	// Credential is set after a login with an access token, whose roles are its own. A directory account has one set of
+	// roles for all of its logins, which the state keeps.
+	Credential *command.Credential
 
 	asOf, expires time.Time
 	groups        []string // those of its token
@@ -153,7 +155,7 @@ var ErrLocal = errors.New("oncemq: not an external login")
 func (s *Service) LogIn(ctx context.Context, a Attempt) (Identity, error) {
 	id, err := s.identify(ctx, a, &a.Secret, auth.NoTrace)
 	if err == nil {
-		err = s.admit(ctx, id)
+		err = s.admit(ctx, &id)
 	}
 	if err == nil && id.lease != "" {
 		s.extend(id)
@@ -168,14 +170,10 @@ func (s *Service) Test(ctx context.Context, a Attempt, note auth.Trace) (Identit
 		password = nil
 	}
 	id, err := s.identify(ctx, a, password, note)
-	if err == nil && len(id.Roles) == 0 {
-		err = id.noRoles()
+	if err == nil {
+		err = id.checkRoles()
 	}
 	return id, err
-}
-
-func (id Identity) noRoles() error {
-	return fmt.Errorf("%w: the setting %s-roles gives none of its groups a role", auth.ErrDenied, id.Source)
 }
 
 // identify chooses the source of an attempt, and asks it.
@@ -249,53 +247,6 @@ func (s *Service) verify(ctx context.Context, set *Settings, a Attempt, note aut
 		Source: "oidc", Name: command.OIDCPrefix + c.User, Roles: rolesOf(set.OIDCRoles, c.Groups), asOf: c.Issued,
 		expires: c.Expires, lease: a.Lease, groups: c.Groups,
 	}, nil
-}
-
-func rolesOf(mapping map[string][]string, groups []string) []string {
-	roles := slices.Clone(mapping["*"])
-	for _, group := range groups {
-		roles = append(roles, mapping[group]...)
-	}
-	slices.Sort(roles)
-	return slices.Compact(roles)
-}
-
-// admit makes the state agree with what the source has said, and denies a user without roles.
-func (s *Service) admit(ctx context.Context, id Identity) error {
-	stored := func(m *state.Machine) []string {
-		if _, ok := m.ExternalUser(id.Name); !ok {
-			return nil
-		}
-		access, _ := m.Access(command.Subject{Name: id.Name})
-		return access.Roles
-	}
-	old, err := read(ctx, s.Replica.Read, stored)
-	if err != nil {
-		return err
-	}
-	now := old
-	if !slices.Equal(old, id.Roles) {
-		e, err := s.Replica.Request(ctx, &command.ExternalUserPut{Name: id.Name, AsOf: id.asOf.UnixMilli(), Roles: id.Roles})
-		switch no := e.Refusal; {
-		case err != nil:
-			return fmt.Errorf("%w: %w", auth.ErrLater, err)
-		case no != nil && (no.Condition == command.CondNotImplemented || no.Condition == command.CondLimit):
-			return fmt.Errorf("%w: external logins: %s", auth.ErrLater, no.Description)
-		case no != nil:
-			return fmt.Errorf("%w: %s", auth.ErrDenied, no.Description)
-		}
-		if now, err = read(ctx, s.Replica.ReadStale, stored); err != nil {
-			return err
-		}
-	}
-	if !slices.Equal(old, now) {
-		s.logger.Info("an external user's roles have changed", "event", "audit.user", "user", id.Name, "source", id.Source,
-			"roles", strings.Join(now, ","))
-	}
-	if len(id.Roles) == 0 || len(now) == 0 {
-		return id.noRoles()
-	}
-	return nil
 }
 
 // read returns the result of fn, which by runs on the state. Errors wrap auth.ErrLater.

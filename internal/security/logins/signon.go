@@ -32,7 +32,7 @@ func (s *Service) exchange(
 		return id, err
 	}
 	if id, err = s.verify(ctx, set, Attempt{Secret: grant.Access}, auth.NoTrace); err == nil {
-		err = s.admit(ctx, id)
+		err = s.admit(ctx, &id)
 	}
 	id.refresh = grant.Refresh
 	return id, err

@@ -201,7 +201,8 @@ func (x *intruder) askOutcome() error {
 		return gatewaytest.ErrNoAnswer
 	}
 	reply, err := x.question(gateway.AddressOutcome, "tx", whose.txID())
-	if outcome, told := reply.Lookup("outcome"); told && whose != x && outcome != command.TxExpired.String() {
+	outcome, told := reply.Lookup("outcome")
+	if told && whose != x && !x.u.SharesUser() && outcome != command.TxExpired.String() {
 		x.u.Fail("learned the outcome of another user's transaction")
 	}
 	return err

@@ -91,7 +91,7 @@ func (x *intruder) transact() error {
 func (x *intruder) ask() error {
 	name := gatewaytest.Pick(x.u, x.last, x.u.Other().(*intruder).last)
 	answer, err := x.call("SEND", "destination:$oncemq.outcome", "oncemq-tx:"+name)
-	if err == nil && name != x.last && answer.Get("oncemq-outcome") != command.TxExpired.String() {
+	if err == nil && name != x.last && !x.u.SharesUser() && answer.Get("oncemq-outcome") != command.TxExpired.String() {
 		x.u.Fail("learned the outcome of another user's transaction")
 	}
 	return err
