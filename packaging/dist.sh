@@ -41,6 +41,14 @@ platform() {
 	mkimage packaging/Containerfile "$name" "$1" "oncemq:$VERSION" "$name.image.tar"
 }
 
+# These binaries are for the commands and "serve --dev" on a laptop. LAPTOPS lists the systems.
+laptop() (
+	export GOOS="$1"
+	name=dist/oncemq_${number}_$1_$2
+	build "$2" "$name$(go env GOEXE)"
+	cyclonedx-gomod bin -json -std -noserial -notimestamp -version "$VERSION" -output "$name.cdx.json" "$name$(go env GOEXE)"
+)
+
 # The names without a version are for this machine's architecture, or for the only one that was built.
 short_names() {
 	name=$(binary "$host")
@@ -80,7 +88,10 @@ wheel() {
 
 build "$host" $work/host
 shared_files $work/host
-for arch in $ARCHES; do platform "$arch"; done
+for arch in $ARCHES; do
+	platform "$arch"
+	for system in ${LAPTOPS:-}; do laptop "$system" "$arch"; done
+done
 short_names
 if [ "${HELM:-}" = optional ] && ! command -v helm >/dev/null; then echo "helm: skipped, it isn't here"; else chart; fi
 jars

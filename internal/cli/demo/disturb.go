@@ -217,7 +217,11 @@ func (d *Demo) kill(ctx context.Context, victims []*localcluster.Node, leader *l
 
 // pause stops the nodes' processes for pauseTime. Their connections stay open, but silent.
 func (d *Demo) pause(ctx context.Context, victims []*localcluster.Node, leader *localcluster.Node) error {
-	hits, err := d.signal(victims, leader, syscall.SIGSTOP)
+	if !localcluster.CanFreeze {
+		d.logf("no node is frozen, because this system cannot stop a process")
+		return nil
+	}
+	hits, err := d.signal(victims, leader, localcluster.Freeze)
 	if err != nil {
 		return err
 	}
@@ -229,7 +233,7 @@ func (d *Demo) pause(ctx context.Context, victims []*localcluster.Node, leader *
 		d.logf("kill -STOP node %d (pid %d) for %v: %s", h.ID, h.pid, pauseTime, role(h.leads, h.workers))
 	}
 	err = wait(ctx, pauseTime)
-	_, resumed := d.signal(victims, leader, syscall.SIGCONT)
+	_, resumed := d.signal(victims, leader, localcluster.Thaw)
 	return errors.Join(err, resumed)
 }
 

@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"os"
 	"os/exec"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -172,8 +173,12 @@ func (n *Node) stop(grace time.Duration) error {
 		return nil
 	default:
 	}
+	if runtime.GOOS == "windows" { // it has no SIGTERM
+		defer n.Wait()
+		return n.Signal(syscall.SIGKILL)
+	}
 	// A paused process handles SIGTERM only after SIGCONT.
-	if err := errors.Join(n.Signal(syscall.SIGTERM), n.Signal(syscall.SIGCONT)); err != nil &&
+	if err := errors.Join(n.Signal(syscall.SIGTERM), n.Signal(Thaw)); err != nil &&
 		!errors.Is(err, os.ErrProcessDone) {
 		return err
 	}

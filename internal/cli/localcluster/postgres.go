@@ -76,7 +76,7 @@ func (p *Postgres) init(initdb, password string) error {
 	}
 	err := os.WriteFile(secret, []byte(password), 0o600)
 	if os.Getuid() == 0 {
-		p.server.User = &syscall.Credential{Uid: unprivilegedID, Gid: unprivilegedID}
+		p.server.User = unprivilegedID
 		err = errors.Join(err, os.Chown(secret, unprivilegedID, unprivilegedID),
 			os.Chown(p.dir, unprivilegedID, unprivilegedID))
 	}

@@ -16,8 +16,8 @@ type Process struct {
 	Args, Env []string
 	// Log is the file that its output is appended to.
 	Log string
-	// User, if set, is the user that runs the program.
-	User *syscall.Credential
+	// User, if not 0, is the ID of the user and group that run the program. Only root may set it.
+	User uint32
 
 	cmd   *exec.Cmd
 	ended chan struct{}
@@ -32,7 +32,9 @@ func (p *Process) Start() error {
 	defer func() { _ = log.Close() }()
 	cmd, started, ended := exec.Command(p.Args[0], p.Args[1:]...), make(chan error), make(chan struct{})
 	cmd.Env, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = append(os.Environ(), p.Env...), log, log, childAttr()
-	cmd.SysProcAttr.Credential = p.User
+	if p.User != 0 {
+		runAs(cmd.SysProcAttr, p.User)
+	}
 	go func() {
 		defer close(ended)
 		runtime.LockOSThread() // see spawner
@@ -66,6 +68,9 @@ func (p *Process) Stop(signal syscall.Signal) error {
 		return nil
 	}
 	defer func() { p.cmd = nil }()
+	if runtime.GOOS == "windows" {
+		signal = syscall.SIGKILL // there is no other
+	}
 	if p.cmd.Process.Signal(signal) != nil {
 		return cmp.Or(p.Wait(), fmt.Errorf("%s exited unexpectedly", p.Args[0]))
 	}

@@ -12,6 +12,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"time"
 )
@@ -261,6 +262,9 @@ func WriteFile(path string, text []byte) error {
 
 // SyncDir makes the renames and removals in a directory durable.
 func SyncDir(path string) error {
+	if runtime.GOOS == "windows" {
+		return nil // it refuses to sync a directory
+	}
 	dir, err := os.Open(path)
 	if err != nil {
 		return err
