@@ -56,11 +56,13 @@ type item struct {
 type pump struct {
 	r        *run
 	messages *translator
-	// queue has the unsettled messages, oldest first. The first sent of them have been passed to the target.
+	// queue has the unsettled messages, oldest first.
 	queue []*item
+	// sent counts the messages at the front of queue that have been passed to the target, so sent <= len(queue).
 	sent  int
 	bytes int
 	// stored is the number of the last message that the target has, and numbered that of the last from the source.
+	// Each send names the number before its own, which for the first in queue is stored.
 	stored, numbered uint64
 	// limit is how many messages may await the target's answer. After a refusal it starts again at 1, so that a
 	// series of refused messages does not send the whole window again each time.

@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-var rewrite = flag.Bool("rewrite", false, "rewrite testdata: only for a new entry version")
+var rewrite = flag.Bool("rewrite", false, "rewrite testdata: only for new samples or a new entry version")
 
 // samples returns at least one command of each kind, with all fields set.
 func samples() []Command {

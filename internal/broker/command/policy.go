@@ -1,7 +1,5 @@
 package command
 
-import "slices"
-
 // Setting identifies one value of a policy. The numbers are stored and replicated, so new ones may only be
 // appended.
 type Setting uint8
@@ -288,9 +286,4 @@ func DecodePolicyValues(src []byte) (values []PolicyValue, err error) {
 		return nil, r.Err()
 	}
 	return values, nil
-}
-
-// SortPolicyValues sorts values into the order that PolicyPut requires.
-func SortPolicyValues(values []PolicyValue) {
-	slices.SortFunc(values, func(a, b PolicyValue) int { return int(a.Setting) - int(b.Setting) })
 }

@@ -13,8 +13,7 @@ import (
 // A message's head is everything before its body. mi is the slab index of a message, and 0 means none. A
 // wildcard target of a topic is an address that collects the messages of all topics that match a pattern.
 //
-// uniformAdmission and coversAllStates are true from feature level 3 on (legacy.go). mutant.On is false except in
-// test builds that inject a bug.
+// uniformAdmission and coversAllStates are true from feature level 3 on (legacy.go).
 
 // admission checks limits and quotas, and adds messages to addresses. That includes dead letters, and expired
 // or evicted messages that are forwarded. It has no data of its own.

@@ -13,8 +13,6 @@ import (
 // A step is the unit in which the work of a log entry is limited, roughly the cost of touching one message. Larger
 // work, such as a purge, is a job that continues in later entries. While there is such work, the leader proposes
 // entries with a Tick command. An effect is a notification for a connection or a node.
-//
-// mutant.On is false except in test builds that inject a bug.
 
 // maxIDPosition is the last position in an entry at which a command may create an object, whose ID is derived
 // from that position. Higher positions are reserved for the IDs of auto-created addresses.

@@ -16,8 +16,6 @@ import (
 // mi and di are the slab indexes of a message and of a delivery, which is a message's state in one subscription.
 // Returned and restricted messages have a delivery, and unread ones have none. A link is live until it ends. A step
 // is the unit in which the work of a log entry is limited, roughly the cost of touching one message.
-//
-// mutant.On is false except in test builds that inject a bug.
 
 // backlog keeps the order of the messages that wait in each subscription, taking into account priorities,
 // selectors, groups, delays and last values. It finds the next message for a link, and the next message to

@@ -14,8 +14,6 @@ import (
 //
 // mi and di are the slab indexes of a message and of a delivery, which is a message's state in one subscription. A
 // step is the unit in which the work of a log entry is limited, roughly the cost of touching one message.
-//
-// mutant.On is false except in test builds that inject a bug.
 
 // filter is the selector of a link or a subscription. For a link it also records how far the selector has
 // scanned, so that no message is evaluated twice.

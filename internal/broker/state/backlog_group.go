@@ -21,8 +21,6 @@ import (
 //
 // mi and di are the slab indexes of a message and of a delivery, which is a message's state in one
 // subscription.
-//
-// mutant.On is false except in test builds that inject a bug.
 
 // group is one message group in one subscription: its owner and its waiting messages.
 type group struct {

@@ -7,8 +7,6 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// mutant.On is false except in test builds that inject a bug.
-
 // priorityState is a subscription's position in the messages of one priority. An address numbers the messages of
 // each priority separately (see package seqnum), so a subscription has a cursor for each.
 type priorityState struct {

@@ -17,8 +17,6 @@ import (
 // mi and di are the slab indexes of a message and of a delivery, which is a message's state in one
 // subscription. A step is the unit in which the work of a log entry is limited, roughly the cost of touching
 // one message.
-//
-// mutant.On is false except in test builds that inject a bug.
 
 // topicAddress holds the fields of an address that only a topic uses.
 type topicAddress struct {

@@ -13,8 +13,7 @@ import (
 // caused by an operator who sets the clock. A step is the unit in which the work of a log entry is limited, roughly
 // the cost of touching one message.
 //
-// uniformAdmission is true from feature level 3 on (legacy.go). mutant.On is false except in test builds that
-// inject a bug.
+// uniformAdmission is true from feature level 3 on (legacy.go).
 
 // branchTable holds prepared transactions and remembers how they were decided. The transactions component
 // prepares and decides them.

@@ -17,8 +17,6 @@ import (
 // the jumps caused by an operator who sets the clock. A step is the unit in which the work of a log entry is
 // limited, roughly the cost of touching one message. The mark methods queue an object to be written to disk at the
 // end of the log entry.
-//
-// mutant.On is false except in test builds that inject a bug.
 
 // duplicateTable holds the duplicate IDs of all addresses.
 type duplicateTable struct {

@@ -19,8 +19,7 @@ import (
 // It therefore gets its original result even if the policy refuses duplicates. Capacity is checked after this
 // check, because a duplicate needs none.
 //
-// uniformAdmission is true from feature level 3 on (legacy.go). mutant.On is false except in test builds that
-// inject a bug.
+// uniformAdmission is true from feature level 3 on (legacy.go).
 
 // checkedID is the result of checking a message's duplicate ID.
 type checkedID struct {

@@ -14,8 +14,6 @@ import (
 //
 // An endRule specifies whether returned deliveries count as failed attempts. A connection's gateway node is the
 // node that accepted it. di is the slab index of a delivery.
-//
-// mutant.On is false except in test builds that inject a bug.
 
 // endpoints opens, resumes and ends consumer and sender links. It has no data of its own.
 type endpoints struct {

@@ -10,8 +10,6 @@ import (
 // This file lets a run of a bridge claim an end (docs/internals/bridges.md). A run claims the target first, which
 // fences earlier runs, and learns the number of the last message that has crossed. It then claims the source with that
 // number. The source's link numbers its deliveries, and keeps them when it ends, so the number decides each of them.
-//
-// mutant.On is false except in test builds that inject a bug.
 
 // maxClaimName limits the name under which a bridge claims its ends, in bytes.
 const maxClaimName = 255

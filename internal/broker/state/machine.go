@@ -10,8 +10,6 @@ import (
 // An epoch is one period in which a node takes part in the cluster; its connections end with it. A timeline is the
 // period between two restores or forced recoveries. Uptime is the cluster's second clock, which pauses while the
 // cluster is down.
-//
-// mutant.On is false except in test builds that inject a bug.
 
 // Machine is the replicated state of one Raft group. It is not safe for concurrent use.
 //

@@ -16,8 +16,6 @@ import (
 // has left it. An epoch is one period in which a node takes part in the cluster; its connections end with it. A
 // timeline is the period between two restores or forced recoveries. The mark methods queue an object to be written
 // to disk at the end of the log entry.
-//
-// mutant.On is false except in test builds that inject a bug.
 
 // membership holds the members, their epochs, their reports of digests and capacity, the join tokens and the
 // Raft configuration.

@@ -11,8 +11,6 @@ import (
 // An epoch is one period in which a node takes part in the cluster. It starts with a NodeUp command, and its ID is
 // the index of that log entry. The node's client connections end with it, and its proposals from other epochs are
 // ignored. A timeline is the period between two restores or forced recoveries.
-//
-// mutant.On is false except in test builds that inject a bug.
 
 // node is the replicated runtime state of a member that has had at least one NodeUp.
 type node struct {

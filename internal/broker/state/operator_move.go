@@ -9,8 +9,7 @@ import (
 // of a queue. The destination is a queue, or a single subscription of a topic. mi is the slab index of a message,
 // and 0 means none.
 //
-// uniformAdmission is true from feature level 3 on (legacy.go). mutant.On is false except in test builds that
-// inject a bug.
+// uniformAdmission is true from feature level 3 on (legacy.go).
 
 // checkMove sets p.address to the source queue, and p.subscription to the destination if that is a
 // subscription. Only copies are checked against the cluster's capacity and the user's quota, because only they

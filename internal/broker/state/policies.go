@@ -21,8 +21,6 @@ import (
 // withholding credit, or evict old messages, which it drops (ring) or dead-letters.
 //
 // uniformAdmission (legacy.go) is true from feature level 3 on.
-//
-// mutant.On is false except in test builds that inject a bug.
 
 // policyTable holds the policies and resolves them to the rules of an address.
 type policyTable struct {

@@ -15,8 +15,6 @@ import (
 // numbers its sends, and a stream remembers their results. For clients that cannot do that, a resend window
 // remembers the latest message-ids (senders_resend.go). The mark methods queue an object to be written to disk at
 // the end of the log entry.
-//
-// mutant.On is false except in test builds that inject a bug.
 
 // senderTable executes sends outside transactions. It also holds the records that make a resend harmless: the
 // streams of numbered links, and the resend windows.

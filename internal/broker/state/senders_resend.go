@@ -16,8 +16,6 @@ import (
 // attachment is called lost. Steady time is wall-clock time without the jumps caused by an operator who sets the
 // clock. A log position is an entry's index combined with a command's position in that entry. The mark methods
 // queue an object to be written to disk at the end of the log entry.
-//
-// mutant.On is false except in test builds that inject a bug.
 
 // window is the resend window of one sender link: the message-ids that were most recently stored over it (rule C9
 // in docs/internals/rules.md). After a lost connection, Qpid JMS attaches the link again and resends its unanswered

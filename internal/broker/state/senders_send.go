@@ -9,8 +9,6 @@ import (
 // the plan p for the change step, which cannot fail. On a numbered link, the client numbers its sends (c.Number),
 // so that the state can recognise a repeat. A relayed send names its address itself, instead of using that of its
 // link (c.Target is 0). A connection's gateway node is the node that accepted it.
-//
-// mutant.On is false except in test builds that inject a bug.
 
 // maxMessage is the size limit of a message, in bytes (docs/reference/limits.md).
 const maxMessage = 64 << 20

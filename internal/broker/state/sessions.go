@@ -18,8 +18,6 @@ import (
 // Grace periods are in cluster uptime, which pauses while the cluster is down. Retention is in steady time, which
 // ignores an operator's changes to the clock. A timeline is the period between two restores or forced recoveries.
 // The mark methods queue an object to be written to disk at the end of the log entry.
-//
-// mutant.On is false except in test builds that inject a bug.
 
 // sessionTable holds sessions and transaction tokens, with their transaction outcomes. It also opens and ends
 // connections, because that is when sessions move from one connection to another.

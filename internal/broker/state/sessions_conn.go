@@ -12,8 +12,6 @@ import (
 // random nonce, and numbers its connection attempts. After a lost connection, its deliveries stay reserved for a
 // grace period. A command's check step only reads, and leaves its findings in the plan p for the change step, which
 // cannot fail.
-//
-// mutant.On is false except in test builds that inject a bug.
 
 // checkConnOpen checks that the user may open another connection, and that the new one does not conflict with
 // an existing connection under the same container ID.

@@ -16,8 +16,6 @@ import (
 //
 // A branch is a prepared transaction. A timeline is the period between two restores or forced recoveries. A
 // command's check step only reads, and leaves its findings in the plan p for the change step, which cannot fail.
-//
-// mutant.On is false except in test builds that inject a bug.
 
 // outcomeRecord is the outcome of one of a session's transactions. It has no pointers, so the garbage collector
 // need not scan it.

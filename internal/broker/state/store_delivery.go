@@ -9,8 +9,6 @@ import (
 // messages at once, and a job drops them later. Each purge starts a new generation, so a delivery that no link
 // holds is purged if its generation is old. A back-off is the delay before a failed message is delivered again. A
 // connection's gateway node is the node that accepted it.
-//
-// mutant.On is false except in test builds that inject a bug.
 
 // purged reports whether a message has been purged from s, and is only waiting for the job to drop it.
 func (st *messageStore) purged(s *subscription, seq uint64, mi uint32) bool {

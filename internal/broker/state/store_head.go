@@ -14,8 +14,6 @@ import (
 //
 // mi is the slab index of a message, and 0 means none. A group code is a hash of a message's group-id (see
 // groupCodeOf).
-//
-// mutant.On is false except in test builds that inject a bug.
 
 // cell is a fixed-size piece of a head. Heads are stored as chains of cells, which need no pointers and do not
 // fragment memory.

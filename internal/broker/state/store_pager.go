@@ -15,8 +15,6 @@ import (
 // writes nothing. A chunk is a block of 64 consecutive sequence numbers of one address. It is the unit of paging,
 // and is resident while it is in memory. A pinned chunk has a message that something refers to by slab index, and
 // stays resident. A weight is a memory cost in bytes.
-//
-// mutant.On is false except in test builds that inject a bug.
 
 // ErrPageIn is wrapped by errors about paged-out messages that cannot be read back unchanged. The stored state
 // is then corrupt, and the machine is unusable.

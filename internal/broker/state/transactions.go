@@ -8,8 +8,6 @@ import (
 // A command runs in two steps. Its check method only reads, and leaves its findings in the plan p. Its change
 // method then cannot fail. To settle a delivery is to accept, release, reject or modify it, and di is a delivery's
 // slab index.
-//
-// mutant.On is false except in test builds that inject a bug.
 
 // transactions checks, commits, prepares and rolls back transactions. It has no data of its own.
 //

@@ -19,8 +19,7 @@ import (
 // heuristic if an operator made it in place of the owner. A command's check step only reads, and leaves its
 // findings in the plan p for the change step, which cannot fail.
 //
-// uniformAdmission is true from feature level 3 on (legacy.go). mutant.On is false except in test builds that
-// inject a bug.
+// uniformAdmission is true from feature level 3 on (legacy.go).
 
 // holdingLinkBit turns a subscription's ID into the ID of its holding link. Other link IDs are derived from log
 // indexes, which never reach this bit.

@@ -140,6 +140,3 @@ func (m *Message) FromModifiedUTF8(b []byte) ([]byte, bool) {
 
 // FromUTF16LE is AppendFromUTF16LE into the scratch memory.
 func (m *Message) FromUTF16LE(b []byte) []byte { return m.Commit(AppendFromUTF16LE(m.Scratch(), b)) }
-
-// FromUTF16BE is AppendFromUTF16BE into the scratch memory.
-func (m *Message) FromUTF16BE(b []byte) []byte { return m.Commit(AppendFromUTF16BE(m.Scratch(), b)) }
