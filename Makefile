@@ -1,5 +1,5 @@
-# "make help" lists the targets. "make build" and "make demo" need only Go. "make setup" installs what the others
-# need, and must run as root because it calls apt-get.
+# "make help" lists the targets. "make build", "make demo" and "make quick" need only Go. "make setup" installs what
+# the others need, and must run as root because it calls apt-get.
 GO      ?= go
 SECONDS ?= 60
 SEEDS   ?= 1000
@@ -22,7 +22,9 @@ LINT_VERSION := v2.12.0
 PROTON  := $(CACHE)/proton
 PROTON_VERSION := 0.40.0
 RHEA    := $(CACHE)/rhea
-SHARED  := ../shared
+# An optional folder with other projects' test suites and samples. The checks that use it are skipped without it.
+SHARED  ?= ../shared
+export ONCEMQ_SHARED := $(abspath $(SHARED))
 
 # Without paths in the build, every clone and every exported release shares one build cache. Tests skip
 # go vet, because "make lint" runs all of its checks.
@@ -104,11 +106,28 @@ SEEDED_WHERE := ./internal/cluster/replica ./internal/storage/datadir ./internal
 # The step tests read no clock, so they run at the lowest priority, on the CPU time that the others leave. The tests
 # with the race detector have nodes with short election time-outs, so they don't share the disk with the processes.
 test: ## Everyday checks: set up and run the tests in their fast form, except test-compat and test-install
-	$(MAKE) -j2 -k test-steps test-after-setup
+	$(MAKE) -j2 -k test-steps $(if $(filter 0,$(shell id -u)),test-after-setup,test-without-root)
 
 test-after-setup:
 	$(MAKE) -j1 setup-tests
 	$(MAKE) -j1 -k test-processes test-race
+
+# Without root, the set-up cannot install system packages. The tests that need one, or root itself, skip themselves
+# unless ONCEMQ_SETUP is set, and gotestsum lists them with their reasons.
+test-without-root: $(BIN)/gotestsum
+	@echo 'Setting up what needs no root; the output is in $(CACHE)/setup.log.'
+	@$(MAKE) -j1 -k setup-tests >$(CACHE)/setup.log 2>&1 || \
+		sed -nE 's/.*\*\*\* \[.*: (.*)\] Error.*/skipped: set-up of \1/p' $(CACHE)/setup.log
+	$(MAKE) -j1 -k test-race test-processes TEST_PROCESSES='ONCEMQ_SETUP= $(abspath $<) --'
+
+$(BIN)/gotestsum:
+	GOBIN=$(abspath $(BIN)) $(GO) install gotest.tools/gotestsum@v1.13.0
+
+# These packages inject faults or wait for time-outs, for minutes in all. Whole clusters still run in oncetest's tests.
+SLOW := /internal/(sim(/.*)?|cluster/replica|node|server|storage/datadir)$$
+
+quick: ## Everyday checks: test the product in about a minute; needs only Go
+	$(GO) test -short -p 4 $$($(GO) list ./... | grep -vE '$(SLOW)')
 
 test-unit: test-steps test-race ## Everyday checks: test the product's module, with the race detector where there are goroutines
 
@@ -122,8 +141,10 @@ test-race:
 		./internal/cluster/replica ./internal/node $$($(GO) list ./... | grep -vE '$(STEPS)')
 	$(GO) test -count=1 -run TestBudget ./internal/node # the race detector allocates
 
+TEST_PROCESSES := ONCEMQ_SETUP=1 $(GO) test
+
 test-processes: ## Everyday checks: run the tests under test/, against the real binary
-	cd test && ONCEMQ_SETUP=1 $(GO) test -count=1 -p 2 -parallel 3 -timeout 30m \
+	cd test && $(TEST_PROCESSES) -count=1 -p 2 -parallel 3 -timeout 30m \
 		$$($(GO) list ./... | grep -vE '/test/(compat|install)$$')
 
 test-model: ## Faults and random tests: run 20,000 histories against the reference model, and 10,000 of user isolation
@@ -146,6 +167,10 @@ test-power-loss: ## Faults and random tests: cut the power of all nodes LOSSES t
 test-invariants: ## Everyday checks: test the packages that read frames, overwriting each buffer when it is released
 	$(GO) test -tags invariants -count=1 -timeout 20m . \
 		$(addprefix ./internal/,protocol/amqp protocol/amqp/engine gateway protocol/amqp/frontend client server cli/export sim node)
+
+test-cross: ## Release: build the binary, and vet the public Go packages and their tests, for macOS and Windows
+	for target in darwin/arm64 windows/amd64; do export GOOS=$${target%/*} GOARCH=$${target#*/} CGO_ENABLED=0; \
+		$(GO) build -o /dev/null ./cmd/oncemq && $(GO) vet . ./oncesql ./oncetest && $(GO) -C onceotel vet ./... || exit; done
 
 $(LINT):
 	GOBIN=$(CURDIR)/$(BIN) $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(LINT_VERSION)
@@ -206,7 +231,7 @@ test-small-disk: ## Faults and random tests: fill and free a small simulated dis
 	$(GO) test ./internal/cluster/replica -run TestSmallDiskAlwaysAcceptsSendsAgain -count=1 -timeout 0 -disk.seed $(SEED) -disk.seeds 500
 	$(GO) test ./internal/cluster/replica -run TestSmallDiskAlwaysAcceptsSendsAgain -count=1 -timeout 0 -disk.seed $(SEED) -disk.seeds 10 -disk.mib 240
 
-check: lint test-unit test-invariants ## Everyday checks: what every commit must pass: lint, test-unit, test-invariants and 10 s of each fuzz target
+check: lint test-unit test-invariants ## Everyday checks: before a pull request: lint, test-unit, test-invariants and 10 s of each fuzz target
 	$(MAKE) fuzz SECONDS=10
 
 test-amqp: setup ## Tests of one subject: run the tests of each row of docs/internals/testing/conformance.md
@@ -272,9 +297,9 @@ setup-helm: ## Set-up: install Helm and Docker Compose from conda-forge, if micr
 DIST_TOOLS := $(BIN)/nfpm $(BIN)/cyclonedx-gomod $(BIN)/mkimage setup-helm build-jms $(PROTON)/ready
 
 dist: $(DIST_TOOLS) ## Release: build all files of a release in dist/, for amd64 and arm64 or only GOARCH; needs Helm
-	$(WITH) VERSION=$(VERSION) ARCHES='$(or $(GOARCH),amd64 arm64)' sh packaging/dist.sh
+	$(WITH) VERSION=$(VERSION) ARCHES='$(or $(GOARCH),amd64 arm64)' LAPTOPS='darwin windows' sh packaging/dist.sh
 
-dist-host: $(DIST_TOOLS) ## Release: the same for this machine's architecture only, which saves minutes
+dist-host: $(DIST_TOOLS) ## Release: the same for Linux on this machine's architecture only, which saves minutes
 	$(WITH) VERSION=$(VERSION) ARCHES=$$($(GO) env GOHOSTARCH) HELM=optional sh packaging/dist.sh
 
 test-packaging: dist-host setup-tools ## Release: check dist/, the systemd unit and, if their tools can be had, the chart and compose file

@@ -72,9 +72,9 @@ func (s *sample) follow() {
 }
 
 func compileSamples(t *testing.T) (classes string) {
-	sources, _ := filepath.Glob("../../../shared/samples/FailoverQ*.java") // the pattern is valid
+	sources, _ := filepath.Glob(filepath.Join(os.Getenv("ONCEMQ_SHARED"), "samples/FailoverQ*.java")) // or none
 	if len(sources) == 0 {
-		t.Skip("skipped: the samples are not in ../shared/samples")
+		t.Skip("skipped: Open MQ's samples are not part of this repository")
 	}
 	classes = t.TempDir()
 	args := []string{"-J-XX:TieredStopAtLevel=1", "-cp", clients.Run(t, samplesClient, "--classpath"), "-d", classes}

@@ -9,9 +9,12 @@ MYPY_VERSION       := 2.4.1
 lint: setup-lint build-jms build-spring setup-clients ## Everyday checks: run all linters, on the whole checkout or on DIRS
 	test/lint/lint.sh $(DIRS)
 
-setup-lint: $(LINT) $(BIN)/shellcheck $(JAVA_TOOLS)/ready $(PYTHON_TOOLS)/ready
+setup-lint: $(LINT) $(BIN)/shellcheck $(BIN)/actionlint $(JAVA_TOOLS)/ready $(PYTHON_TOOLS)/ready
 
 setup: setup-lint
+
+$(BIN)/actionlint:
+	GOBIN=$(abspath $(BIN)) $(GO) install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 
 # The pinned version is Debian 12's. Other distributions don't have it, and get their own.
 $(BIN)/shellcheck:

@@ -112,7 +112,7 @@ lint_clients() {
   done
 }
 
-java=() clients=() spring=() artemis=() beans=() shell=() python=() typed=() javascript=()
+java=() clients=() spring=() artemis=() beans=() shell=() python=() typed=() javascript=() workflows=()
 while read -r file; do
   case $file in
     examples/spring/*.java) spring+=("$file") ;;
@@ -120,6 +120,7 @@ while read -r file; do
     examples/appserver/*.java) beans+=("$file") ;;
     test/clients/*.java) clients+=("$file") ;;
     *.java) java+=("$file") ;;
+    .github/workflows/*) workflows+=("$file") ;;
     *.js) javascript+=("$file") ;;
     *.sh | *.bash) shell+=("$file") ;;
     test/*.py | */test/*.py | */tests/*.py | */test_*.py | *_test.py) python+=("$file") ;;
@@ -136,6 +137,7 @@ lint_clients "${clients[@]}"
 ((${#artemis[@]} == 0)) || lint_java 'examples/spring-artemis/target/lib/*' "${artemis[@]}"
 ((${#beans[@]} == 0)) || lint_java "$cache/clients/jakartaee/*" "${beans[@]}"
 ((${#shell[@]} == 0)) || check "$cache/bin/shellcheck" "${shell[@]}"
+((${#workflows[@]} == 0)) || check "$cache/bin/actionlint" -shellcheck "$cache/bin/shellcheck" "${workflows[@]}"
 ((${#javascript[@]} == 0)) || check "$rules/javascript.sh"
 ((${#python[@]} == 0)) || check "$cache/python/bin/ruff" check -q -n --config "$rules/ruff.toml" "${python[@]}"
 ((${#typed[@]} == 0)) || check env PYTHONPATH="$cache/python" MYPYPATH=python \

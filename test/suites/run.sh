@@ -42,7 +42,7 @@ if [ "$1" = restart ]; then
 fi
 
 suites=${1:?folder of the suites}
-[ -d "$suites" ] || { echo "suites: skipped, $suites is not there"; exit 0; }
+[ -d "$suites" ] || { echo "suites: skipped, they are other projects' and not part of this repository"; exit 0; }
 dir=$(mktemp -d)
 running=
 end() {
