@@ -23,6 +23,7 @@ type clusterState struct {
 	writer *writer
 
 	id           [16]byte
+	formerID     [16]byte // the first ID that was replaced at feature level 5 or above, or zero
 	timeline     uint16
 	bootstrapped bool // ClusterInit has been applied
 	level        level
@@ -44,8 +45,14 @@ func (cl *clusterState) standbyHasGroups(s *subscription, active *link) bool {
 
 // setIdentity takes the cluster's ID and timeline from c.
 func (cl *clusterState) setIdentity(c *command.ClusterInit) {
+	if cl.bootstrapped && c.Cluster != cl.id && cl.since(command.Level5) {
+		cl.formerID = cl.lineage()
+	}
 	cl.id, cl.timeline, cl.bootstrapped = c.Cluster, c.Timeline, true
 }
+
+// lineage returns an ID of the cluster that restores and forced recoveries do not change, from feature level 5 on.
+func (cl *clusterState) lineage() [16]byte { return cmp.Or(cl.formerID, cl.id) }
 
 // second returns the steady time of the current entry in seconds. Ages are measured in it, so they do not jump
 // when the clock is set.

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
 // passingOn receives one message on a link. It returns a transaction that accepts it, and sends the ID "x" to each
@@ -130,4 +131,59 @@ func TestMessageReturnsToItsTopicFromARetryQueue(t *testing.T) {
 		p.passOn(2, "t")
 	}
 	p.wantDuplicates(0)
+}
+
+func TestMessageCanBeSentBackAfterRestores(t *testing.T) {
+	b := newBroker(t)
+	p := b.connect(1, "p")
+	p.receiver(1, "q", 0)
+	p.sendOnce("q", "x")
+	p.passOn(1, "retry")
+	for range 2 {
+		id, timeline, _ := b.m.Cluster()
+		id[0]++
+		b.system(&command.ClusterInit{Cluster: id, Timeline: timeline + 1, Voters: ids(1)})
+	}
+	b.up(1)
+	p = b.connect(1, "p")
+	p.receiver(1, "retry", 0)
+	p.passOn(1, "q")
+	p.wantDepth("q", 1, 0)
+	p.sendOnce("q", "x")
+	p.wantDuplicates(1)
+}
+
+// withAnnotations returns the message with the ID "x", and with an encoded map as its annotations.
+func withAnnotations(annotations []byte) string {
+	return "\x00\x53\x72" + string(annotations) + string(once("x"))
+}
+
+func TestMessageThatCrossedABridgeCanBeSentBack(t *testing.T) {
+	b := newBroker(t)
+	b.queues("out")
+	p := b.connect(2, "p")
+	p.sendOnce("out", "x")
+	b.claimSource(1, 0).allow(1, 1)
+	overlay := b.one(command.EffectDeliver).Overlay
+	if overlay == nil {
+		t.Fatal("the bridge got no itinerary")
+	}
+	p.send("out", withAnnotations(overlay))
+	p.wantDepth("out", 2, 1)
+}
+
+func TestHistoryOfADeadLetterCountsOnlyIfItWasImported(t *testing.T) {
+	imported := msgcodec.AppendDeliveryAnnotations(nil,
+		msgcodec.Map{{Key: msgcodec.Symbol(command.RestoreAnnotation), Value: true}})
+	for mark, duplicates := range map[string]uint64{string(imported): 0, "": 1} {
+		p := newBroker(t).connect(1, "p")
+		p.receiver(1, "q", 0)
+		p.receiver(2, "parked", 0)
+		p.sendOnce("q", "x")
+		history := msgcodec.MapWithout(nil, annotationOriginalQueue)
+		history.Text(annotationOriginalQueue, "q")
+		p.send("parked", mark+withAnnotations(history.Bytes()))
+		p.passOn(2, "q")
+		p.wantDuplicates(duplicates)
+	}
 }

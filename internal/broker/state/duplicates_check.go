@@ -101,9 +101,13 @@ func (dt *duplicateTable) checkValue(
 		id.hash = hashDuplicateID(name, false, value.AppendCanonical(nil))
 		id.known = dt.remembers(id.hash, &r) && !mutant.On(mutant.DuplicateStored)
 	}
-	id.restored = dt.cluster.uniformAdmission() &&
-		msgcodec.SectionValue(head.DeliveryAnnotations).Lookup(command.RestoreAnnotation) != nil
+	id.restored = dt.cluster.uniformAdmission() && isRestored(head)
 	return id.exemptRestored()
+}
+
+// isRestored reports whether a message comes from an import.
+func isRestored(head *msgcodec.Head) bool {
+	return msgcodec.SectionValue(head.DeliveryAnnotations).Lookup(command.RestoreAnnotation) != nil
 }
 
 // exemptRestored returns id, unless it is a restored duplicate. Such a message is treated as having no

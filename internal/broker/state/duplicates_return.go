@@ -32,9 +32,10 @@ const (
 func (v visit) isTopic() bool { return v[0] == topicVisit }
 
 // visitOf returns the visit of the message with an idKey to an address. It means nothing for another duplicate ID,
-// or for an address of the same name in another cluster.
+// or for an address of the same name in another cluster. It stays valid after a restore.
 func (dt *duplicateTable) visitOf(key idHash, address string, isTopic bool) visit {
-	input := append(make([]byte, 0, 128), dt.cluster.id[:]...)
+	cluster := dt.cluster.lineage()
+	input := append(make([]byte, 0, 128), cluster[:]...)
 	input = append(input, key[:]...)
 	sum := sha256.Sum256(append(input, address...))
 	v := visit{queueVisit}
@@ -107,14 +108,21 @@ func (dt *duplicateTable) itineraryOf(s *subscription, mi uint32) (idHash, itine
 		return key, nil
 	}
 	overlay := msgcodec.Encoded(dt.store.overlayOf(s, mi))
+	annotations := msgcodec.SectionValue(head.MessageAnnotations)
+	left := queuesLeft(overlay)
+	if isRestored(&head) {
+		// An export has merged the overlay into the annotations. Those of any other message may name the queues of
+		// another broker.
+		left = append(queuesLeft(annotations), left...)
+	}
 	var sinceSent itinerary
-	for _, fullName := range queuesLeft(overlay) {
+	for _, fullName := range left {
 		address, _, isTopic := strings.Cut(fullName, "::")
 		sinceSent = append(sinceSent, dt.visitOf(key, address, isTopic))
 	}
 	sinceSent = append(sinceSent, dt.visitOf(key, s.address.name, s.ofTopic()))
 
-	earlier := parseItinerary(msgcodec.SectionValue(head.MessageAnnotations)).followedBy(parseItinerary(overlay))
+	earlier := parseItinerary(annotations).followedBy(parseItinerary(overlay))
 	if slices.ContainsFunc(sinceSent, visit.isTopic) {
 		// Relays between two topics rely on the ID to stop a message that echoes back.
 		earlier = slices.DeleteFunc(earlier, visit.isTopic)
@@ -135,7 +143,7 @@ func queuesLeft(overlay msgcodec.Encoded) (names []string) {
 
 // withItinerary returns the overlay with which l delivers the message mi, given the stored one.
 func (dt *duplicateTable) withItinerary(overlay []byte, l *link, mi uint32) []byte {
-	if len(dt.newest) == 0 || l.bridge != nil || !dt.cluster.since(command.Level5) {
+	if len(dt.newest) == 0 || !dt.cluster.since(command.Level5) {
 		return overlay
 	}
 	_, it := dt.itineraryOf(l.sub, mi)

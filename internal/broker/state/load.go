@@ -77,6 +77,9 @@ func (m *loader) record(kind byte, k, v *varint.Reader) error {
 		m.cluster.id, m.cluster.bootstrapped = readID(v), true
 		m.cluster.timeline, m.members.lastNode = uint16(v.Uint()), command.NodeID(v.Uint())
 		m.members.activeSite = readSite(v)
+		if v.Len() > 0 {
+			m.cluster.formerID = readID(v)
+		}
 	case keys.Node:
 		m.node(k, v)
 	case keys.Part:

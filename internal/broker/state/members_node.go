@@ -80,7 +80,12 @@ func (mb *membership) flushNodes() {
 	if d.cluster {
 		d.cluster = false
 		mb.writer.valueBuf = putUint(append(mb.writer.valueBuf[:0], mb.cluster.id[:]...), uint64(mb.cluster.timeline))
-		mb.writer.valueBuf = putSite(putUint(mb.writer.valueBuf, uint64(mb.lastNode)), mb.activeSite)
+		mb.writer.valueBuf = putUint(mb.writer.valueBuf, uint64(mb.lastNode))
+		if former := mb.cluster.formerID; former != [16]byte{} {
+			mb.writer.valueBuf = append(putString(mb.writer.valueBuf, mb.activeSite), former[:]...)
+		} else {
+			mb.writer.valueBuf = putSite(mb.writer.valueBuf, mb.activeSite)
+		}
 		mb.writer.put(mb.writer.key(keys.Cluster), mb.writer.valueBuf)
 	}
 	for _, n := range d.nodes {
