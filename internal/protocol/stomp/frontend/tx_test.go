@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
 	"github.com/oncemq/oncemq/internal/protocol/stomp"
 )
@@ -147,4 +148,20 @@ func TestMessageThatIsSentBackWithItsHeadersIsNoDuplicate(t *testing.T) {
 	u.ok("ACK", id(m))
 	b.Depth("in", 1)
 	b.Depth("out", 1)
+}
+
+func TestAckBeforeASendToAForbiddenOrMissingAddressCountsNoFailure(t *testing.T) {
+	for to, left := range map[string]uint64{"forbidden": 1, "in.missing": 1, "/bad/name": 0} {
+		b := gatewaytest.NewBroker(t, adapter)
+		b.Operate(&command.PolicyPut{Pattern: "in", Values: []command.PolicyValue{{Setting: command.MaxFailures, Number: 1}}})
+		connect(t, b).fill("in", "1")
+		b.Grant("ann", command.Grant{Pattern: "in.#", Perms: command.PermSend | command.PermConsume})
+		u := connectAs(t, b, "ann")
+		u.ok("SUBSCRIBE", "id:1", "destination:in", "ack:client-individual")
+		u.ok("BEGIN", "transaction:a")
+		u.ok("ACK", id(u.expect("1")[0]), "transaction:a")
+		u.refused(to, "SEND", "destination:"+to, "transaction:a")
+		b.Wait(time.Second)
+		b.Depth("in", left)
+	}
 }
