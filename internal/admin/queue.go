@@ -100,7 +100,7 @@ func (a *api) createQueue(w http.ResponseWriter, r *http.Request) {
 		if !e.Existed {
 			a.logQueueChange(name, "made")
 		}
-		writeJSON(w, putStatus(e.Existed), Done{Name: name, Existed: e.Existed})
+		writeJSON(w, putStatus(e.Existed), Done{Name: name, Existed: e.Existed, MadePermanent: e.Number > 0})
 	}
 }
 

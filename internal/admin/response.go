@@ -31,6 +31,8 @@ type Done struct {
 	Existed bool `json:"existed"`
 	// Removed counts the messages or duplicate IDs that were removed.
 	Removed uint64 `json:"removed"`
+	// MadePermanent reports that the queue is no longer deleted when it lacks consumers.
+	MadePermanent bool `json:"made_permanent,omitempty"`
 }
 
 func writeAs(w http.ResponseWriter, code int, media string, body []byte) {

@@ -29,6 +29,8 @@ type CreatedSubscription struct {
 	User  string `json:"user"`
 	// Existed reports that an equal subscription was already there.
 	Existed bool `json:"existed"`
+	// MadePermanent reports that the subscription is no longer deleted when it lacks consumers.
+	MadePermanent bool `json:"made_permanent,omitempty"`
 }
 
 func (a *api) createSubscription(w http.ResponseWriter, r *http.Request) {
@@ -55,7 +57,7 @@ func (a *api) createSubscription(w http.ResponseWriter, r *http.Request) {
 		if !e.Existed {
 			a.logQueueChange(c.Topic, "subscription created")
 		}
-		writeJSON(w, putStatus(e.Existed), CreatedSubscription{c.Topic, c.Name, c.User, e.Existed})
+		writeJSON(w, putStatus(e.Existed), CreatedSubscription{c.Topic, c.Name, c.User, e.Existed, e.Number > 0})
 	}
 }
 

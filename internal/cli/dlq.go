@@ -27,6 +27,7 @@ Dead letters from a deleted queue or subscription are skipped; use "oncemq msg m
 	return noun("dlq", "Inspect and retry dead letters\nQUEUE is the dead-letter queue, such as DLQ.orders.", retry,
 		lister("queues", "List the queues whose names start with \"DLQ.\"", queueColumns, `name~^DLQ\.`),
 		withSelection(onCluster("browse QUEUE", "List dead letters", func(c *call) error {
+			c.suggestDeadLetterQueue(c.args[0])
 			return c.browse(c.args[0], "position id from reason description body | properties bytes arrived")
 		}), 20),
 		withSelection(onCluster("explain QUEUE", "Count dead letters by source queue, reason and description\n"+
@@ -40,6 +41,7 @@ func explain(c *call) error {
 	if err != nil {
 		return err
 	}
+	c.suggestDeadLetterQueue(c.args[0])
 	return c.table("groups", result.Groups, "from reason messages time description | example")
 }
 
@@ -49,6 +51,7 @@ func retry(c *call) error {
 		return err
 	}
 	warned, reasons, sources, matched := map[string]bool{}, map[string]bool{}, map[string]bool{}, false
+	returned := false
 	err = c.move(c.args[0], func(m *admin.Message) (to destination) {
 		d := diagnose.LastDeath(diagnose.Deaths(m))
 		reasons[d.Reason], sources[d.Queue] = true, true
@@ -64,12 +67,24 @@ func retry(c *call) error {
 			c.PrintErrf("warning: skipping dead letters from %s, which was deleted or cannot be identified; "+
 				"use \"oncemq msg move\" for those\n", quoteIfUnsafe(d.Queue))
 		}
+		returned = returned || to.address != ""
 		return to
 	})
 	if err == nil && !matched {
 		c.warnOfNoMatch(reasons, sources)
 	}
+	if err == nil && !returned {
+		c.suggestDeadLetterQueue(c.args[0])
+	}
 	return err
+}
+
+// suggestDeadLetterQueue helps a user who has named a queue in place of its dead-letter queue.
+func (c *call) suggestDeadLetterQueue(name string) {
+	if q, err := c.address(admin.KindQueue, "DLQ."+name); err == nil && q.Depth > 0 {
+		c.PrintErrf("warning: the dead letters of %s are in %s\n",
+			quoteIfUnsafe(name), quoteIfUnsafe(q.Name))
+	}
 }
 
 // warnOfNoMatch warns that the filters of a retry, if it has any, matched nothing, and lists the values that it

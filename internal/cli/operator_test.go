@@ -45,6 +45,7 @@ func TestOperatorCommands(t *testing.T) {
 		"a mistaken move names the mistake":                          mistakenMoveNamesTheMistake,
 		"definitions escape direction overrides":                     definitionsEscapeOverrides,
 		"top fits 80 columns":                                        topFits80Columns,
+		"create says what it made permanent":                         createSaysWhatItMadePermanent,
 		"a created subscription keeps its messages for the consumer": createdSubscriptionKeepsMessages,
 	} {
 		t.Run(name, func(t *testing.T) { test(operator{t, n.admin}, n) })
@@ -91,6 +92,9 @@ func dlqPurgeSparesLiveMessages(o operator, n testNode) {
 	}
 	refused()
 	rejectOne(o, n, "live")
+	for _, line := range []string{"dlq retry live", "dlq explain live", "dlq browse live"} {
+		wantText(o.T, line, o.run(exitOK, line), "the dead letters of live are in DLQ.live")
+	}
 	o.all("dlq retry DLQ.live")
 	refused()
 

@@ -44,8 +44,7 @@ func addressCommand(kind, columns string) *cobra.Command {
 			if err := c.do(http.MethodPut, addressPath(kind, c.args[0]), nil, &done); err != nil {
 				return err
 			}
-			return c.printResult(done, "%s %s was %s",
-				kind, done.Name, map[bool]string{false: "created", true: "already there"}[done.Existed])
+			return c.printResult(done, "%s %s was %s", kind, done.Name, creation(done.Existed, done.MadePermanent))
 		}),
 		withYes(onCluster("update"+arg+" SETTING=VALUE...",
 			"Change the policy for exactly this "+kind+"; see oncemq policy",
@@ -59,6 +58,17 @@ func addressCommand(kind, columns string) *cobra.Command {
 		onCluster("resume"+arg, "Resume delivery", pause(http.MethodDelete, "resumed")),
 		onCluster("why"+arg, "Explain why messages are waiting, and show the policies that apply",
 			func(c *call) error { return why(c, kind) }))
+}
+
+// creation says what a create command has done.
+func creation(existed, madePermanent bool) string {
+	switch {
+	case madePermanent:
+		return "already there, and is now permanent"
+	case existed:
+		return "already there"
+	}
+	return "created"
 }
 
 func queueCommand() *cobra.Command {

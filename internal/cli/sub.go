@@ -81,7 +81,7 @@ A subscription belongs to one user, and its name is unique across that user's to
 --client-id, all of the user's clients share it: in JMS, use createSharedDurableConsumer on a
 connection without a client ID; in Go, set Durable, Shared and Global.
 
-A consumer that asks for the same name with another selector replaces the subscription and drops
+A JMS consumer that asks for the same name with another selector replaces the subscription and drops
 its messages. One that attaches to TOPIC::NAME reads it as it is.
 
 The command never replaces a subscription. It needs feature level 3.`, func(c *call) error {
@@ -94,7 +94,7 @@ The command never replaces a subscription. It needs feature level 3.`, func(c *c
 			return err
 		}
 		return c.printResult(done, "subscription %q of topic %s was %s for user %s", done.Name, done.Topic,
-			map[bool]string{false: "created", true: "already there"}[done.Existed], done.User)
+			creation(done.Existed, done.MadePermanent), done.User)
 	})
 	c.Flags().StringVar(&s.User, "user", "", "`NAME` of the owner (default: the API token's user, or the only user)")
 	c.Flags().StringVar(&s.Client, "client-id", "", "client `ID` of its consumers (default: any)")

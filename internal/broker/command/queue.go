@@ -1,7 +1,7 @@
 package command
 
 // QueueCreate creates a queue or topic, unless it exists already. Conn is 0 for a request from the admin API.
-// EffectQueue answers it, with Existed.
+// EffectQueue answers it, with Existed. Its Number is 1 if the command has removed the Disposal of an existing queue.
 type QueueCreate struct {
 	Conn    ConnID
 	Request uint64

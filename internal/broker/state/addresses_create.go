@@ -64,6 +64,7 @@ func (ad *addressTable) checkQueueCreate(c *command.QueueCreate, p *plan) checkR
 func (ad *addressTable) changeQueueCreate(c *command.QueueCreate, p *plan) {
 	existed := p.address != nil
 	a := p.address
+	var dropped uint64
 	if !existed {
 		inc := command.Incarnation(command.IndexPosition(ad.entry.index, ad.entry.position))
 		// A client needs the address for a send that names its own destination, or for a browser. The address may
@@ -76,9 +77,10 @@ func (ad *addressTable) changeQueueCreate(c *command.QueueCreate, p *plan) {
 			ad.access.noteCreator(a, ad.access.creatorOf(c, p))
 		}
 	} else if p.conn == nil {
-		ad.dropDisposal(a.queue) // an operator relies on the queue from now on
+		dropped = ad.dropDisposal(a.queue) // an operator relies on the queue from now on
 	}
 	e := ad.entry.emitReply(p.conn, command.EffectQueue)
+	e.Number = dropped
 	e.Request, e.Existed, e.Incarnation = c.Request, existed, a.inc
 }
 

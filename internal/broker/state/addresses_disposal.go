@@ -56,12 +56,15 @@ func (ad *addressTable) reviewDisposal(s *subscription) {
 }
 
 // dropDisposal removes the disposal of s, if it has one.
-func (ad *addressTable) dropDisposal(s *subscription) {
-	if x := s.disposal; x != nil {
-		s.disposal = nil
-		x.gone = true
-		ad.scheduleDisposal(x, 0)
+func (ad *addressTable) dropDisposal(s *subscription) (dropped uint64) {
+	x := s.disposal
+	if x == nil {
+		return 0
 	}
+	s.disposal = nil
+	x.gone = true
+	ad.scheduleDisposal(x, 0)
+	return 1
 }
 
 func (ad *addressTable) scheduleDisposal(x *disposal, due int64) {

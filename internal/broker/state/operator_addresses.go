@@ -26,9 +26,9 @@ func (op *operator) changeSubscriptionCreate(c *command.SubscriptionCreate, p *p
 		key, options := createdAs(c)
 		p.subscription = op.addresses.newSubscription(p.address, key, options, p.filter)
 	}
-	op.addresses.dropDisposal(p.subscription) // an operator relies on it from now on
+	dropped := op.addresses.dropDisposal(p.subscription) // an operator relies on it from now on
 	op.addresses.noteFilterText(p.subscription, c.FilterText)
-	return command.Effect{Existed: existed}
+	return command.Effect{Existed: existed, Number: dropped}
 }
 
 func (op *operator) checkSubscriptionChange(c *command.SubscriptionChange, p *plan) *command.Refusal {
