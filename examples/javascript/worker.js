@@ -1,4 +1,4 @@
-// Turns each order into a receipt, exactly once. Usage: node worker.js wss://mq1:5673 wss://mq2:5673 wss://mq3:5673
+// Turns each order into a receipt, exactly once. Usage: node worker.js wss://mq1:8443 wss://mq2:8443 wss://mq3:8443
 import { Consumer } from "./consumer.js";
 
 const consumer = new Consumer({

@@ -80,27 +80,22 @@ func theirsIsHigher(theirs, ours string) bool {
 
 func oursIsHigher(theirs, ours string) bool { return theirsIsHigher(ours, theirs) }
 
-// callsHeading begins the table that has only differences which the programs find.
-const callsHeading = "### Results of single calls\n"
-
 func TestManualListsTheKnownDifferences(t *testing.T) {
 	for _, v := range vendors {
 		page, err := os.ReadFile("../../../docs/clients/" + v.name + ".md")
 		must(t, err)
-		rows := firstCells(string(page))
+		// This page has only differences which the programs find.
+		calls, err := os.ReadFile("../../../docs/reference/" + v.name + "-calls.md")
+		must(t, err)
+		rows := firstCells(string(page) + string(calls))
 		for _, k := range v.known {
 			if !slices.Contains(rows, k.topic) {
 				t.Errorf("%s.md has no row %q", v.name, k.topic)
 			}
 		}
-		_, section, found := strings.Cut(string(page), callsHeading)
-		if !found {
-			t.Fatalf("%s.md lacks %q", v.name, callsHeading)
-		}
-		section, _, _ = strings.Cut(section, "\n#")
-		for _, topic := range firstCells(section)[1:] {
+		for _, topic := range firstCells(string(calls))[1:] {
 			if !slices.ContainsFunc(v.known, func(k *known) bool { return k.topic == topic }) {
-				t.Errorf("%s.md has the row %q, which is no known difference", v.name, topic)
+				t.Errorf("%s-calls.md has the row %q, which is no known difference", v.name, topic)
 			}
 		}
 	}
