@@ -21,6 +21,8 @@ type backupFlags struct {
 	rate, keepFree    string
 	stale             bool
 	data, node, peers string
+	recipients        []string
+	identity          string
 }
 
 func backupCommand() *cobra.Command {
@@ -31,8 +33,8 @@ func backupCommand() *cobra.Command {
 		Long: `Create, verify and restore backups. A backup is a consistent snapshot of the whole cluster,
 taken while it runs.
 
-A backup contains all messages and the password hashes. Anyone who has the file can read the
-messages and try to guess the passwords. It is created readable only by its owner; keep it so.`,
+A backup contains all messages and the password hashes. Unless it is encrypted with --recipient,
+anyone who has the file can read the messages and try to guess the passwords.`,
 		Args: noVerb,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
@@ -51,11 +53,13 @@ FILE, it is named after the current time.`,
 		"`BYTES` that must stay free on FILE's disk, which may also be the node's")
 	create.Flags().BoolVar(&f.stale, "stale", false,
 		"allow a node without a quorum; the backup may lack the latest changes")
+	create.Flags().StringSliceVar(&f.recipients, "recipient", nil,
+		"encrypt the backup for this public age `KEY`; repeat it for several")
 	verify := &cobra.Command{
 		Use: "verify FILE|-", Short: "Check every checksum of a backup", Args: oneFile(false),
 		RunE: func(c *cobra.Command, args []string) error {
 			prepareTempDir(c)
-			return fromFile(c, args[0], func(r io.Reader) error {
+			return fromBackup(c, args[0], f.identity, func(r io.Reader) error {
 				info, err := backup.Verify(r)
 				if err != nil {
 					return err
@@ -64,6 +68,7 @@ FILE, it is named after the current time.`,
 			})
 		},
 	}
+	addIdentityFlag(verify, &f)
 	for _, x := range []*cobra.Command{create, verify, restoreCommand()} {
 		c.AddCommand(withOutput(x))
 	}
@@ -89,6 +94,7 @@ unsettled are redelivered. Do not let the old and the new cluster serve the same
 	restore.Flags().StringVar(&f.node, "node", config.DefaultNode, "`ID` of the node to restore")
 	restore.Flags().StringVar(&f.peers, "peers", "",
 		"`IDS` of all nodes of the new cluster, such as 1,2,3, or their --peers value (default: only this node)")
+	addIdentityFlag(restore, &f)
 	return restore
 }
 
@@ -116,8 +122,15 @@ func createBackup(c *cobra.Command, f backupFlags, file string) error {
 	if err != nil {
 		return config.Fault("keep-free", f.keepFree, err.Error(), "a number of bytes such as 256MiB, or 0")
 	}
+	recipients, err := recipientsOf(c, f.recipients)
+	if err != nil {
+		return err
+	}
 	if file == "" {
-		file = time.Now().Format("oncemq-20060102-150405.backup")
+		file = time.Now().Format(backupNameLayout)
+		if len(recipients) > 0 {
+			file += encryptedSuffix
+		}
 	}
 	if file == "-" && terminal.Is(c.OutOrStdout()) {
 		return fmt.Errorf("%w: refusing to write a backup to a terminal; name a file or redirect the output",
@@ -135,10 +148,10 @@ func createBackup(c *cobra.Command, f backupFlags, file string) error {
 	defer body.Close()
 	var got meter
 	stream, end := io.TeeReader(body, &got), progress(c, "MiB", 0, func() uint64 { return got.bytes.Load() >> 20 })
+	prepareTempDir(c)
 	if file == "-" {
-		prepareTempDir(c)
 		signal.Ignore(syscall.SIGPIPE) // a reader that goes away must not leave the temporary files behind
-		info, err := backup.Copy(terminal.Raw(c.OutOrStdout()), stream, uint64(keepFree))
+		info, err := backup.Copy(terminal.Raw(c.OutOrStdout()), stream, uint64(keepFree), recipients...)
 		end()
 		if err != nil {
 			return err
@@ -146,7 +159,7 @@ func createBackup(c *cobra.Command, f backupFlags, file string) error {
 		c.SetOut(c.ErrOrStderr())
 		return printBackup(c, "created", "standard output", &info)
 	}
-	info, err := backup.Save(stream, file, uint64(keepFree))
+	info, err := backup.Save(stream, file, uint64(keepFree), recipients...)
 	end()
 	if err != nil {
 		return err
@@ -195,7 +208,7 @@ func restoreBackup(c *cobra.Command, f backupFlags, file string) error {
 	if f.data == "" {
 		return config.Fault("data", f.data, "no directory", "the path of a directory that doesn't exist, or is empty")
 	}
-	return fromFile(c, file, func(r io.Reader) error {
+	return fromBackup(c, file, f.identity, func(r io.Reader) error {
 		info, err := backup.Restore(r, backup.RestoreOptions{Dir: f.data, Node: node, Voters: nodes})
 		if err != nil {
 			return err

@@ -3,6 +3,7 @@ package cli
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -31,7 +32,8 @@ func pruneBackups(c *call) error {
 	}
 	names := []string{}
 	for _, e := range entries {
-		if _, err := time.Parse(backupNameLayout, e.Name()); err == nil && e.Type().IsRegular() {
+		_, err := time.Parse(backupNameLayout, strings.TrimSuffix(e.Name(), encryptedSuffix))
+		if err == nil && e.Type().IsRegular() {
 			names = append(names, e.Name())
 		}
 	}

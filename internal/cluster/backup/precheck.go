@@ -16,9 +16,9 @@ import (
 // no space for its temporary copies, it gives up and sets Info.Unchecked, because an unchecked backup is better
 // than none.
 type precheck struct {
-	parent   string // where to create the temporary directory
-	keepFree uint64 // how many bytes must stay free on parent's disk
-	shared   bool   // the backup is written to the same disk
+	parent      string // where to create the temporary directory
+	keepFree    uint64 // how many bytes must stay free on parent's disk
+	destination string // the directory of the backup's file, which may be on the same disk; empty for a stream
 
 	info *Info
 	v    *verifier // nil if it has given up
@@ -27,13 +27,14 @@ type precheck struct {
 func (p *precheck) begin(info *Info) error {
 	p.info = info
 	need := p.keepFree
-	free, known := fsys.FreeBytes(p.parent)
-	if p.shared {
-		if need += uint64(info.Manifest.Bytes()) + uint64(info.Manifest.Bytes())/1000; known && free < need {
+	if p.destination != "" {
+		need += uint64(info.Manifest.Bytes()) + uint64(info.Manifest.Bytes())/1000
+		if free, known := fsys.FreeBytes(p.destination); known && free < need {
 			return fmt.Errorf("the backup needs %d bytes, including %d to keep free, and %s has %d; "+
-				"name a file on another disk, or use - and redirect the output", need, p.keepFree, p.parent, free)
+				"name a file on another disk, or use - and redirect the output", need, p.keepFree, p.destination, free)
 		}
 	}
+	free, known := fsys.FreeBytes(p.parent)
 	if scratch := scratchBytes(&info.Manifest); known && free < need+scratch {
 		info.Unchecked = fmt.Errorf("%s has no space for %d bytes of temporary files", p.parent, scratch)
 		return nil

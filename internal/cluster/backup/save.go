@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 
+	"filippo.io/age"
+
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
@@ -24,7 +26,10 @@ func Absent(path string) error {
 // Save writes the backup in r to a new file with mode 0600. The file appears at path only once the whole backup
 // has arrived and been verified. keepFree is how many bytes must stay free on its disk. Save returns ErrCorrupt
 // if the stream breaks off or the node's data was corrupt, or an I/O error.
-func Save(r io.Reader, path string, keepFree uint64) (Info, error) {
+//
+// With recipients, the file is encrypted for each of them. The temporary files of the verification are not, so they
+// then go under os.TempDir instead of beside the file.
+func Save(r io.Reader, path string, keepFree uint64, recipients ...age.Recipient) (Info, error) {
 	if err := Absent(path); err != nil {
 		return Info{}, err
 	}
@@ -33,8 +38,11 @@ func Save(r io.Reader, path string, keepFree uint64) (Info, error) {
 	if err != nil {
 		return Info{}, err
 	}
-	check := &precheck{parent: filepath.Dir(path), keepFree: keepFree, shared: true}
-	info, err := read(io.TeeReader(r, &syncingWriter{file: f}), check)
+	check := &precheck{parent: filepath.Dir(path), keepFree: keepFree, destination: filepath.Dir(path)}
+	if len(recipients) > 0 {
+		check.parent = os.TempDir()
+	}
+	info, err := readInto(&syncingWriter{file: f}, r, check, recipients)
 	check.close()
 	if err == nil {
 		err = f.Sync()
@@ -60,10 +68,11 @@ func Save(r io.Reader, path string, keepFree uint64) (Info, error) {
 
 // Copy copies a backup from r to w and verifies it on the way, using temporary files under os.TempDir. keepFree
 // is how many bytes must stay free there. Copy returns ErrCorrupt, ErrVersion or an I/O error.
-func Copy(w io.Writer, r io.Reader, keepFree uint64) (Info, error) {
+// With recipients, the copy is encrypted for each of them.
+func Copy(w io.Writer, r io.Reader, keepFree uint64, recipients ...age.Recipient) (Info, error) {
 	check := &precheck{parent: os.TempDir(), keepFree: keepFree}
 	defer check.close()
-	return read(io.TeeReader(r, w), check)
+	return readInto(w, r, check, recipients)
 }
 
 // syncEvery is the number of bytes between two syncs. One large final sync would stall other users of the disk.
