@@ -158,6 +158,7 @@ func (a *api) admit(w http.ResponseWriter, r *http.Request, n need) *http.Reques
 		return r
 	}
 	c, err := a.authenticate(r, n)
+	a.auditLogin(r, c)
 	r = r.WithContext(context.WithValue(r.Context(), callerKey{}, c))
 	switch {
 	case isRefusal(err):
@@ -178,6 +179,14 @@ func (a *api) admit(w http.ResponseWriter, r *http.Request, n need) *http.Reques
 		a.deny(w, r, n.permission, n.address(r))
 	}
 	return nil
+}
+
+// auditLogin logs the first request of an authenticated caller on each connection.
+func (a *api) auditLogin(r *http.Request, c caller) {
+	if c.name != "" && c.name != command.Anonymous && isNewCaller(r.Context(), c.name) {
+		a.Logger.Debug("an admin API caller authenticated", "event", "audit.login", "user", c.name, "peer", r.RemoteAddr,
+			"tls", r.TLS != nil, "protocol", "http", "source", c.source())
+	}
 }
 
 // require checks an additional permission, such as one on an address in the body. On failure it writes the

@@ -68,6 +68,7 @@ type limitedConn struct {
 	listener      *limitedListener
 	host          string
 	authenticated atomic.Bool
+	user          atomic.Value // the name of its latest caller
 }
 
 // Close implements net.Conn.
@@ -93,4 +94,10 @@ func markAuthenticated(ctx context.Context) {
 	if c, ok := ctx.Value(connKey{}).(*limitedConn); ok {
 		c.authenticated.Store(true)
 	}
+}
+
+// isNewCaller notes the user of a request, and reports whether the previous request on its connection had another.
+func isNewCaller(ctx context.Context, user string) bool {
+	c, ok := ctx.Value(connKey{}).(*limitedConn)
+	return ok && c.user.Swap(user) != user
 }

@@ -175,6 +175,7 @@ func (a *api) logOut(w http.ResponseWriter, r *http.Request) {
 
 func (a *api) showIdentity(w http.ResponseWriter, r *http.Request) {
 	who, err := a.authenticate(r, public)
+	a.auditLogin(r, who)
 	if err != nil && !isRefusal(err) {
 		writeError(w, http.StatusServiceUnavailable, fmt.Errorf("cannot verify your credentials now: %w", err))
 		return

@@ -2,13 +2,14 @@
 // The code's first word is its component. docs/reference/events.md explains each code.
 //
 // A record goes to standard error, to the list of recent events that the admin API shows, and to the stream
-// that the node publishes on $events.#. Records of the component audit also go to the audit log. Each code is
-// rate-limited, except for the audit records of changes.
+// that the node publishes on $events.#. Records of the component audit, and reloads, also go to the audit log. Each
+// code is rate-limited, but both logs get every successful login and every change.
 package events
 
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -46,9 +47,26 @@ const (
 // have them all.
 var unlimitedCodes = []string{"audit.request", "audit.granted", "audit.heuristic"}
 
-// alwaysWritten is the code whose records all reach the node's log, because each is the only trace of why a client was
-// cut off. The rate limit still keeps a drain from displacing all other recent events.
-const alwaysWritten = "connection.ended"
+// audited reports whether the records of a code belong in the audit log.
+func audited(code string) bool {
+	switch code {
+	case "config.reloaded", "config.refused", "config.insecure", "tls.renewed":
+		return true
+	}
+	return strings.HasPrefix(code, "audit.")
+}
+
+// alwaysWritten reports whether all records of a code reach the logs. The rate limit still keeps a burst of them from
+// displacing all other recent events.
+func alwaysWritten(code string) bool {
+	switch code {
+	case "connection.ended": // the only trace of why a client was cut off
+		return true
+	case "audit.refused", "audit.denied": // they need no permission, so anyone could fill the disk with them
+		return false
+	}
+	return audited(code)
+}
 
 // Log receives the records of one node. It is safe for concurrent use, and starts no goroutine.
 type Log struct {
@@ -153,17 +171,20 @@ func (l *Log) record(r *slog.Record, e Event) (write bool, audit *os.File) {
 	write = r.Level >= minLevel
 	l.counts[e.Code]++
 	ok, omitted := l.allow(e.Code, r.Time)
-	if !ok {
-		return write && e.Code == alwaysWritten, nil
+	if !ok && !alwaysWritten(e.Code) {
+		return false, nil
 	}
-	if omitted > 0 && e.Code != alwaysWritten {
+	if audited(e.Code) {
+		audit = l.audit
+	}
+	if !ok {
+		return write, audit
+	}
+	if omitted > 0 && !alwaysWritten(e.Code) {
 		r.Add("omitted", omitted)
 	}
 	l.last++
 	e.Number = l.last
-	if component == "audit" {
-		audit = l.audit
-	}
 	if write {
 		l.recent = append(l.recent[max(0, len(l.recent)-kept+1):], e)
 	}
@@ -172,6 +193,22 @@ func (l *Log) record(r *slog.Record, e Event) (write bool, audit *os.File) {
 	default:
 	}
 	return write, audit
+}
+
+// writeAudit appends r to file, or to its successor if a reload has closed it in the meantime.
+func (l *Log) writeAudit(ctx context.Context, file *os.File, r slog.Record) error {
+	for {
+		err := Handler(file, true).Handle(ctx, r)
+		if !errors.Is(err, os.ErrClosed) {
+			return err
+		}
+		l.mu.Lock()
+		file = l.audit
+		l.mu.Unlock()
+		if file == nil {
+			return err
+		}
+	}
 }
 
 // handler adapts a Log to slog.Handler. It ignores groups, which OncemQ does not use.
@@ -209,7 +246,7 @@ func (h handler) Handle(ctx context.Context, in slog.Record) error {
 	e.Code = cmp.Or(e.Code, "node.other")
 	write, audit := h.log.record(&r, e)
 	if audit != nil {
-		if err := Handler(audit, true).Handle(ctx, r); err != nil {
+		if err := h.log.writeAudit(ctx, audit, r); err != nil {
 			r.Add("audit-log", err) // the record then reaches at least the node's log
 			write = true
 		}

@@ -11,11 +11,13 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 func TestRepeatsAreBoundedButChangesAreNot(t *testing.T) {
@@ -95,4 +97,36 @@ func TestEveryEventHasACodeAndAPage(t *testing.T) {
 	if len(used) > 0 {
 		t.Errorf("docs/reference/events.md lacks %v", used)
 	}
+}
+
+func TestAuditLogKeepsEveryLoginAndChangeWhileItIsReopened(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		file := filepath.Join(t.TempDir(), "audit")
+		l := New(slog.DiscardHandler)
+		testkit.Must(t, l.Configure(nil, file))
+		want := map[string]int{
+			"audit.login": kept, "audit.user": kept, "audit.session": kept, "audit.member": kept, "audit.revoked": kept,
+			"config.reloaded": kept, "tls.renewed": kept, "audit.refused": burst, "audit.denied": burst, "raft.role": 0,
+		}
+		var writers sync.WaitGroup
+		for code := range want {
+			writers.Go(func() {
+				for range kept {
+					l.Logger().Debug("text", "event", code)
+				}
+			})
+		}
+		for range kept {
+			testkit.Must(t, l.Configure(nil, file))
+		}
+		writers.Wait()
+		testkit.Must(t, l.Configure(nil, ""))
+		text, err := os.ReadFile(file)
+		testkit.Must(t, err)
+		for code, n := range want {
+			if got := strings.Count(string(text), code); got != n {
+				t.Errorf("%s %d times, want %d", code, got, n)
+			}
+		}
+	})
 }
