@@ -18,7 +18,7 @@ import (
 type Bridge struct {
 	Name string `json:"name"`
 	BridgeSpec
-	// Password reports whether the bridge has a password, which is never shown.
+	// Password reports whether the bridge has a password in the cluster's data. It is never shown.
 	Password bool `json:"password"`
 	// State is connecting, running, blocked, pausing, paused, done, halted or removing. Why explains it.
 	State string `json:"state"`
@@ -40,6 +40,7 @@ type Bridge struct {
 type NewBridge struct {
 	BridgeSpec
 	// Password is that of User. If it is absent, a bridge keeps its password unless the user changes.
+	// It is stored in clear, so prefer Secret.
 	Password string `json:"password,omitempty"`
 }
 
@@ -133,14 +134,33 @@ func (a *api) readBridge(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// StoredPasswordWarning returns the warning for a bridge whose password is in the replicated state.
+func StoredPasswordWarning(bridge string) string {
+	return fmt.Sprintf("the password of bridge %s lies in clear in the nodes' data and backups: put a new one in the "+
+		`directory of the setting bridge-secrets, and run "oncemq bridge set %[1]s --secret NAME"`, bridge)
+}
+
+// checkBridgePassword returns an error if want has a password that must not be stored.
+func (a *api) checkBridgePassword(want *NewBridge) error {
+	switch {
+	case want.Password == "":
+		return nil
+	case want.Secret != "":
+		return errors.New("give either a password or a secret, not both")
+	case want.User == "" || len(want.Password) > auth.MaxPassword || strings.ContainsRune(want.Password, 0):
+		return fmt.Errorf("a password needs a user, and has up to %d bytes of text", auth.MaxPassword)
+	case a.HasBridgeSecrets != nil && a.HasBridgeSecrets():
+		return errors.New("this node has the setting bridge-secrets, so it stores no password: " +
+			"put it in a file there on every node, and name that with --secret")
+	}
+	return nil
+}
+
 func (a *api) putBridge(w http.ResponseWriter, r *http.Request) {
 	var want NewBridge
 	err := bodyOf(r, &want)
 	put, invalid := want.Parse(r.PathValue("name"))
-	if err = cmp.Or(err, invalid); err == nil && want.Password != "" &&
-		(want.User == "" || len(want.Password) > auth.MaxPassword || strings.ContainsRune(want.Password, 0)) {
-		err = fmt.Errorf("a password needs a user, and has up to %d bytes of text", auth.MaxPassword)
-	}
+	err = cmp.Or(err, invalid, a.checkBridgePassword(&want))
 	if err != nil {
 		writeError(w, http.StatusBadRequest, err)
 		return

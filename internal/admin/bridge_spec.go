@@ -27,6 +27,8 @@ type BridgeSpec struct {
 	// system's are used.
 	User string `json:"user,omitempty"`
 	CA   string `json:"ca,omitempty"`
+	// Secret names the file with User's password, in the directory of each node's setting bridge-secrets.
+	Secret string `json:"secret,omitempty"`
 	// AllowCleartext permits sending the password to another machine without TLS.
 	AllowCleartext bool `json:"allow_cleartext,omitempty"`
 	// UntilEmpty ends the bridge once its source has had no message for 5 s.
@@ -49,6 +51,7 @@ var (
 func (s BridgeSpec) Parse(name string) (*command.BridgePut, error) {
 	put := &command.BridgePut{Bridge: command.Bridge{
 		Name: name, Selector: s.Selector, User: s.User, CA: s.CA, AllowCleartext: s.AllowCleartext, UntilEmpty: s.UntilEmpty,
+		SecretName: s.Secret,
 	}}
 	b := &put.Bridge
 	if err := cmp.Or(parseEnd("from", s.From, &b.From), parseEnd("to", s.To, &b.To)); err != nil {
@@ -65,6 +68,11 @@ func (s BridgeSpec) Parse(name string) (*command.BridgePut, error) {
 		return nil, errors.New("both ends are in this cluster, so the bridge needs no login")
 	case len(s.User) > command.MaxName || strings.ContainsRune(s.User, 0):
 		return nil, fmt.Errorf("user: want up to %d bytes of text", command.MaxName)
+	case s.Secret != "" && !bridgeName.MatchString(s.Secret):
+		return nil, errors.New("secret: want the name of a file in the nodes' bridge-secrets, without a directory: " +
+			"1 to 100 letters, digits, dots, hyphens and underscores")
+	case s.Secret != "" && s.User == "":
+		return nil, errors.New("a secret needs a user")
 	case s.CA != "" && !b.From.TLS && !b.To.TLS:
 		return nil, errors.New("a CA is for TLS: use amqps://")
 	case strings.Contains(s.CA, "PRIVATE KEY"):
@@ -129,7 +137,10 @@ func validPort(text string) bool {
 
 // ShowBridge returns a bridge's configuration in its normal form.
 func ShowBridge(b *command.Bridge) BridgeSpec {
-	return BridgeSpec{showEnd(&b.From), showEnd(&b.To), b.Selector, b.User, b.CA, b.AllowCleartext, b.UntilEmpty}
+	return BridgeSpec{
+		From: showEnd(&b.From), To: showEnd(&b.To), Selector: b.Selector, User: b.User, CA: b.CA, Secret: b.SecretName,
+		AllowCleartext: b.AllowCleartext, UntilEmpty: b.UntilEmpty,
+	}
 }
 
 func showEnd(e *command.BridgeEnd) string {

@@ -45,6 +45,8 @@ type Status struct {
 	// Alarms has a sentence for each condition that needs an operator's attention.
 	Alarms []string `json:"alarms"`
 	Scrub  Scrub    `json:"scrub"`
+	// Warnings has a sentence for each choice of an operator that exposes passwords. They fail no check.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // Scrub reports on the background scan that reads the log and the state to detect corruption.

@@ -17,6 +17,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/security/auth"
+	"github.com/oncemq/oncemq/internal/security/certs"
 	"github.com/oncemq/oncemq/internal/security/logins"
 	"github.com/oncemq/oncemq/internal/transport/sniff"
 )
@@ -28,6 +29,8 @@ type Config struct {
 	// AddrTLS is the host:port of an optional second listener, which uses TLS and may be on any interface.
 	AddrTLS string
 	TLS     *tls.Config
+	// Certificates tells when a client certificate is withdrawn. It may be nil.
+	Certificates *certs.Listener
 	// Token is the node's own token, or empty. It has every permission, but is accepted only on Addr.
 	Token auth.Password
 	// These are the parts of the node that the API exposes.
@@ -47,6 +50,8 @@ type Config struct {
 	// Forming, if not nil, returns the reason why the node's cluster is not open yet or has given way to another,
 	// or nil. While Node is nil, it must return an error.
 	Forming func() error
+	// HasBridgeSecrets, if not nil, reports whether the node has a directory for the passwords of bridges.
+	HasBridgeSecrets func() bool
 	// Console, if not nil, serves the web console's files under /console/.
 	Console http.Handler
 	// Activity lists the sessions, links and transactions of this node's clients.
@@ -117,7 +122,7 @@ func Listen(cfg Config) (*Server, error) {
 		listeners = append(listeners, secureListener{sockets, cfg.TLS, port})
 	}
 	return &Server{cfg: cfg, listeners: listeners, http: &http.Server{
-		Handler:           Handler(cfg),
+		Handler:           holdCertificates(&cfg, Handler(cfg)),
 		ConnContext:       withConn,
 		ReadHeaderTimeout: headerTimeout,
 		ReadTimeout:       10 * time.Second,

@@ -35,7 +35,7 @@ const replyTime = 30 * time.Second
 
 var (
 	errNoReply = errors.New("a link was not attached within 30 s")
-	errNoUser  = errors.New("it requires a login: give the bridge --user and --password-file")
+	errNoUser  = errors.New("it requires a login: give the bridge --user and --secret")
 	errTooOld  = errors.New("its version has no bridges: upgrade it, then run oncemq cluster finalize there")
 
 	errStillConnected = errors.New("it still has the bridge's previous connection: waiting until that times out")

@@ -14,7 +14,7 @@ import (
 )
 
 const bridgeColumns = "name state from to waiting oldest_s moved | error error_at node selector user password " +
-	"allow_cleartext until_empty"
+	"secret allow_cleartext until_empty"
 
 func bridgeCommand() *cobra.Command {
 	remove := destructive(onCluster("rm NAME", `Remove a bridge
@@ -58,8 +58,8 @@ func addBridgeCommand() *cobra.Command {
 An end is a queue or topic of this cluster, or amqp[s]://HOST[:PORT][,HOST...]/ADDRESS. Write a
 topic of another broker as topic://NAME in place of ADDRESS. At least one end must be in this
 cluster. The command needs feature level 4.`, func(c *call) error {
-		if c.text("from") == "" || c.text("to") == "" || c.text("user") != "" && c.text("password-file") == "" {
-			return fmt.Errorf("%w: want --from and --to, and --password-file with --user", config.ErrUsage)
+		if c.text("from") == "" || c.text("to") == "" || c.text("user") != "" && c.text("secret")+c.text("password-file") == "" {
+			return fmt.Errorf("%w: want --from and --to, and --secret or --password-file with --user", config.ErrUsage)
 		}
 		return c.putBridge(c.api.OnlyNew(), admin.BridgeSpec{Selector: c.text("selector")}, "created")
 	})
@@ -82,7 +82,9 @@ func withBridgeFlags(c *cobra.Command) *cobra.Command {
 	c.Flags().String("from", "", "the source: an `ADDRESS` here, or a URL")
 	c.Flags().String("to", "", "the target: an `ADDRESS` here, or a URL")
 	c.Flags().String("user", "", "`NAME` of the user on the other broker")
-	c.Flags().String("password-file", "", "`FILE` whose first line is that user's password; - is standard input")
+	c.Flags().String("secret", "", "`NAME` of the file with that user's password, in each node's bridge-secrets")
+	c.Flags().String("password-file", "",
+		"`FILE` with a password to store in clear, in place of --secret; - is standard input")
 	c.Flags().String("remote-ca", "", "`FILE` with the CA certificates of the other broker (default: the system's)")
 	c.Flags().Bool("allow-cleartext", false, "send the password without TLS if the other broker has no SCRAM")
 	c.Flags().Bool("until-empty", false, "end the bridge once its source has had no message for 5 s")
@@ -96,6 +98,9 @@ func (c *call) putBridge(api admin.Client, spec admin.BridgeSpec, done string) (
 		if c.Flags().Changed(flag) {
 			*field = c.text(flag)
 		}
+	}
+	if c.Flags().Changed("secret") || c.text("password-file") != "" || want.User == "" {
+		want.Secret = c.text("secret")
 	}
 	for flag, field := range map[string]*bool{"allow-cleartext": &want.AllowCleartext, "until-empty": &want.UntilEmpty} {
 		if c.Flags().Changed(flag) {
@@ -122,6 +127,9 @@ func (c *call) putBridge(api admin.Client, spec admin.BridgeSpec, done string) (
 	var answer admin.Done
 	if err := api.Call(c.Context(), http.MethodPut, admin.Path("bridges", c.args[0]), want, &answer); err != nil {
 		return err
+	}
+	if want.Password != "" {
+		c.PrintErrln("warning:", admin.StoredPasswordWarning(c.args[0]))
 	}
 	return c.printResult(answer, `bridge %s was %s; "oncemq bridge why %[1]s" shows whether it works`, c.args[0], done)
 }

@@ -103,8 +103,7 @@ oncemq topic why prices
 oncemq topic purge prices
 	oncemq queue create outbox; oncemq queue create archive
 oncemq bridge add keep --from outbox --to archive --selector "region = 'EU'"
-	echo s3cret > link.password
-oncemq bridge add to-eu --from outbox --to amqps://localhost:15671/orders --user link --password-file link.password
+oncemq bridge add to-eu --from outbox --to amqps://localhost:15671/orders --user link --secret eu-link
 oncemq bridge set to-eu --to amqps://localhost:15671,localhost:25671/orders
 oncemq bridge ls
 oncemq bridge info to-eu

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"time"
 )
@@ -70,15 +71,21 @@ func (s *Serve) ignoredForClients() []ignoreRule {
 	plain := []string{s.Listen, s.ListenWS, s.ListenCore, s.ListenOpenMQ}
 	exposed := slices.ContainsFunc(plain, func(a string) bool { return a != "" && Loopback("", a) != nil })
 	const unserved = ", so clients would be sent to an address that this node does not serve"
-	refused := s.OpenMQLogin == "basic" && s.Serves("openmq") && !s.Plain && !s.Dev &&
+	refused := s.OpenMQLogin == "basic" && s.Serves("openmq") && !s.Plain && !s.Dev && len(s.CleartextNetworks) == 0 &&
 		(s.NoPlain || s.ListenTLS == "")
 	return []ignoreRule{
 		{"advertise", cmp.Or(s.Listen, s.ListenCore, s.ListenOpenMQ) == "", "listen is off" + unserved},
 		{"advertise-tls", s.ListenTLS == "", "listen-tls is not set" + unserved},
 		{InsecureFlag, s.Insecure && !exposed, "no listener without TLS has an address that other machines can reach"},
+		{"cleartext-networks", !exposed && !slices.ContainsFunc(s.CleartextNetworks, includesLoopback),
+			"other machines can reach no listener without TLS; see listen and " + InsecureFlag},
 		{"openmq-login", s.OpenMQLogin != "" && !s.Serves("openmq"), "protocols lacks openmq"},
 		{"openmq-login", refused, "the node refuses basic logins without sasl-plain"},
 	}
+}
+
+func includesLoopback(network netip.Prefix) bool {
+	return network.Addr().IsLoopback() || network.Bits() == 0
 }
 
 // defaultTxTimeout is what the gateway uses if Timeouts.TxTimeout is 0.

@@ -36,6 +36,7 @@ type ServeFlags struct {
 	ProtocolFlags
 	FormingFlags
 	LoginFlags
+	SecurityFlags
 	Timeouts
 
 	AdminTLS, Bootstrap, JoinTokenFile string
@@ -113,6 +114,7 @@ type Serve struct {
 	Timeouts
 	Forming
 	Logins
+	Security
 	// AdminTLS is the host:port of the admin API with TLS, or empty.
 	AdminTLS string
 	// If JoinTokenFile is set, a node with an empty directory joins a cluster with the token in that file. The
@@ -178,6 +180,7 @@ func (f ServeFlags) Parse() (Serve, error) {
 		faults = append(faults, err)
 	}
 	faults = slices.Concat(faults, s.clashes(), s.Timeouts.check(), s.parseLogins(&f.LoginFlags))
+	faults = append(faults, s.parseSecurity(&f)...)
 	if len(faults) > 0 {
 		return Serve{}, errors.Join(faults...)
 	}

@@ -57,7 +57,7 @@ func Settings() []Setting { return new(ServeFlags).settings() }
 
 func (f *ServeFlags) settings() []Setting {
 	return slices.Concat(f.listenerSettings(), f.protocolSettings(), f.nodeSettings(), f.operationSettings(),
-		f.loginSettings())
+		f.loginSettings(), f.securitySettings())
 }
 
 func (f *ServeFlags) listenerSettings() []Setting {

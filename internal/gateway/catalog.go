@@ -147,7 +147,12 @@ func (cat Catalog) DeleteAddress(address string, routing command.Routing, done f
 			return r
 		}
 		return cat.CheckDelete(address)
-	}, func(e *command.Effect) { done(e.Refusal) })
+	}, func(e *command.Effect) {
+		if tell := cat.c.node.cfg.Deleted; tell != nil && e.Refusal == nil && !command.IsTemporary(address) {
+			tell(cat.c.opts.Principal, address)
+		}
+		done(e.Refusal)
+	})
 }
 
 // CheckDelete checks the delete permission on an address. An adapter calls it before DeleteSubscription if the request

@@ -14,6 +14,9 @@ type Config struct {
 	Dev bool
 	// Denied is told of each confirmed denial. It may be nil, and must be quick.
 	Denied func(principal string, right command.Permission, address string)
+	// Deleted is told of each queue or topic that a client deletes, except temporary ones. It may be nil, and must be
+	// quick.
+	Deleted func(principal, address string)
 	// Decided is told how long each transaction lasted, and how long its decision took. It may be nil, and must be quick.
 	Decided func(total, decision time.Duration)
 	// OpenTimeout limits the wait for a connection to be opened in the log (default 5 s).

@@ -111,6 +111,9 @@ func ReadPEM(name string) ([]byte, error) {
 	return FromFile(context.Background(), name, func(r io.Reader) ([]byte, error) { return read(r, MaxPEM, true) })
 }
 
+// PEM is ReadPEM for a reader, with a limit in bytes.
+func PEM(r io.Reader, limit int64) ([]byte, error) { return read(r, limit, true) }
+
 func read(r io.Reader, limit int64, pem bool) ([]byte, error) {
 	raw, err := Bytes(r, limit)
 	if err != nil {

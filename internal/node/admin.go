@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -39,6 +40,8 @@ type adminNode struct {
 	certificates func() []admin.Certificate
 	// overreach is a stored policy that exceeds a user's grants, or nil. Node.watch keeps it current.
 	overreach atomic.Pointer[state.Overreach]
+	// security is nil until Node.watchSecurity has run.
+	security atomic.Pointer[securityFindings]
 
 	version string
 	pid     int
@@ -55,10 +58,12 @@ func (a *adminNode) Status() admin.Status {
 	if o := a.overreach.Load(); o != nil {
 		all = append(all, overreachAlarm(o))
 	}
+	security := cmp.Or(a.security.Load(), &securityFindings{})
+	all = append(all, security.alarms...)
 	return admin.Status{
 		Node: uint64(st.Node), Leader: uint64(st.Leader), Role: st.Role, Term: st.Term, AppliedIndex: st.Applied,
 		PID: a.pid, Version: a.version, Safety: safety, Recovering: st.Recovering, Certificates: a.certificates(),
-		LagMillis: st.Lag.Milliseconds(), Capacity: showCapacity(capacity), Alarms: all,
+		LagMillis: st.Lag.Milliseconds(), Capacity: showCapacity(capacity), Alarms: all, Warnings: security.warnings,
 		Scrub: admin.Scrub{Passes: scrub.Passes, Bytes: scrub.Bytes, Corruption: scrub.Corruption},
 	}
 }
@@ -145,6 +150,7 @@ func (n *Node) listenAdmin(connections int) (err error) {
 		Node: n.view, Users: n.users, Members: &members{node: n}, Leadership: &leadership{node: n}, Service: n.service,
 		Backups: backups{n.replica}, Process: n.opts.process, Metrics: n.scrape, Activity: n.server.Activity,
 		PeerActivity: n.replica.AskActivity, Resources: n.resources, Promoter: &members{node: n},
+		Certificates: n.opts.process.tls, HasBridgeSecrets: func() bool { return n.opts.process.bridgeSecrets() != "" },
 		Routes:    n.devRoutes(),
 		Diagnoses: diagnose.Service{}, Codec: diagnose.Service{}, Tasks: tasks.Service{},
 		Monitor: monitor{&n.opts.process.history, n.replica}, Console: console.Handler(), Logins: n.users.logins,

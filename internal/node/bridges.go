@@ -13,7 +13,8 @@ func (n *Node) runBridges(ctx context.Context) {
 	amqp := n.allProtocols()[0] // a bridge speaks AMQP to its own node, even if clients may not
 	h := host.Host{
 		Node: command.NodeID(n.opts.Config.Node), Replica: n.replica, Logger: n.opts.Logger,
-		DialLocal: func() (net.Conn, error) { return n.server.Dial(amqp, command.BridgePrincipal) },
+		DialLocal:  func() (net.Conn, error) { return n.server.Dial(amqp, command.BridgePrincipal) },
+		SecretsDir: n.opts.process.bridgeSecrets,
 		Term: func() uint64 {
 			if st := n.replica.Status(); st.Leader == st.Node && st.Role == "leader" && n.opts.formation.serves() {
 				return st.Term

@@ -188,6 +188,7 @@ func (n *Node) listen(clients int) error {
 		ListenTLS: cfg.ListenTLS, TLS: n.opts.tlsConfig(),
 		ListenWS: cfg.ListenWS, ListenWSS: cfg.ListenWSS, Origins: cfg.WSOrigins,
 		ListenOpenMQ: cfg.ListenOpenMQ, ListenCore: cfg.ListenCore, Advertise: cfg.AMQP, AdvertiseTLS: cfg.AMQPS,
+		Certificates: n.opts.process.tls, TrustsNetwork: n.opts.process.trustsNetwork,
 		MaxConnections: clients,
 		Dev:            cfg.Dev, Users: n.users, Logins: n.users.logins, Insecure: cfg.Insecure,
 		Guests: !n.opts.StrictLogin, InsecureDev: cfg.InsecureDev,
@@ -197,6 +198,9 @@ func (n *Node) listen(clients int) error {
 			Denied: func(user string, right command.Permission, address string) {
 				n.opts.Logger.Warn("permission denied", "event", "audit.denied", "user", user,
 					"permission", right.String(), "right", right.String(), "address", address)
+			},
+			Deleted: func(user, address string) {
+				n.opts.Logger.Info("a client deleted an address", "event", "audit.deleted", "user", user, "address", address)
 			},
 			TxBytes: PlanMemory(cfg.Sizes).Transactions,
 			TxIdle:  cfg.TxIdleTimeout,
@@ -263,7 +267,7 @@ func (n *Node) Run(ctx context.Context) error {
 	defer stopBackground()
 	for _, task := range []func(context.Context){
 		n.peerTLS.keepRenewed, n.watch, n.recordSamples, n.supervise, n.compareMembers, n.shedWhileStandby,
-		n.users.logins.Run, n.runBridges, n.watchVolume,
+		n.users.logins.Run, n.runBridges, n.watchSecurity, n.watchVolume,
 	} {
 		background.Go(func() { task(backgroundCtx) })
 	}

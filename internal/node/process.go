@@ -29,6 +29,7 @@ type process struct {
 	sources  config.Sources
 	watch    atomic.Pointer[config.Watch]
 	logins   atomic.Pointer[logins.Settings]
+	security atomic.Pointer[config.Security]
 	tls      *certs.Listener // nil if no listener has TLS
 	backedUp atomic.Int64    // Unix time of the last backup, in seconds
 
@@ -55,7 +56,7 @@ func loadCertificates(cfg *config.Serve, logger *slog.Logger) (*certs.Listener, 
 		return nil, nil
 	}
 	return certs.NewListener(
-		certs.Files{Cert: cfg.TLSCert, Key: cfg.TLSKey, ClientCA: cfg.TLSClientCA, TLS12: cfg.TLS12}, logger)
+		certs.Files{Cert: cfg.TLSCert, Key: cfg.TLSKey, ClientCA: cfg.TLSClientCA, CRL: cfg.TLSCRL, TLS12: cfg.TLS12}, logger)
 }
 
 // configure applies the reloadable settings, except for the certificates, which it loads and returns. On error
@@ -71,6 +72,7 @@ func (p *process) configure(cfg *config.Serve) (*certs.Listener, error) {
 	}
 	if err == nil {
 		p.watch.Store(new(cfg.Watch))
+		p.setSecurity(cfg.Security)
 		if old := p.logins.Load(); old != nil {
 			rules.Provider.Inherit(old.Provider)
 		}

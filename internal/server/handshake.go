@@ -46,7 +46,7 @@ func (c *conn) handshake(ctx context.Context) (h protocol.Handshake, rest []byte
 		if status == protocol.NeedInput {
 			n, err := c.nc.Read(buf[len(buf):cap(buf)])
 			if n == 0 { // the socket has ended, or the buffer is full
-				return nil, nil, stageError("the login", cmp.Or(err, errOversize))
+				return nil, nil, login.explainOffer(stageError("the login", cmp.Or(err, errOversize)))
 			}
 			buf = buf[:len(buf)+n]
 		}
@@ -68,7 +68,7 @@ func (c *conn) handshake(ctx context.Context) (h protocol.Handshake, rest []byte
 			c.principal = cmp.Or(c.listener.principal, login.principal)
 			c.credential = login.external.Credential
 			c.holdExternal(ctx, login.external)
-			return h, buf, nil
+			return h, buf, c.holdCertificate(ctx, login)
 		case status == protocol.LoggedIn, status == protocol.Failed:
 			if step.Fault != nil {
 				c.fault(step.Fault.Error())

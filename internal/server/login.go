@@ -25,17 +25,21 @@ type attempt struct {
 	unknown   bool            // the claimed user does not exist
 	external  logins.Identity // zero unless a directory or identity provider was asked
 	refused   bool            // Audit has logged a failure
+
+	byCertificate bool // the client has logged in with its certificate
 }
 
-// newLogin decides which methods the client may use. A cleartext password needs TLS or a peer on this machine.
+// newLogin decides which methods the client may use. A cleartext password needs TLS, or a peer on this machine
+// or on a trusted network.
 func (c *conn) newLogin(ctx context.Context) *attempt {
 	cfg, users, rules := &c.s.cfg, c.offersScram(ctx), c.s.cfg.Logins.Settings()
 	private, scram := c.tls != nil || c.loopback, users && !rules.NoScram
 	plain := cfg.Plain && private || cfg.Logins.PermitsPlain(ctx, c.tls != nil, c.loopback)
+	trusted := c.onTrustedNetwork()
 	return &attempt{c: c, methods: protocol.Methods{
 		Anonymous: cfg.Dev,
-		Password:  cfg.Guests || cfg.Users != nil && plain,
-		Token:     rules.Provider != nil && private,
+		Password:  cfg.Guests || cfg.Users != nil && (plain || trusted),
+		Token:     rules.Provider != nil && (private || trusted),
 		Digest:    cfg.Guests || cfg.Users != nil,
 		Scram:     scram, ScramPlus: scram && c.binding() != nil, Certificate: users && len(c.names()) > 0,
 	}}
@@ -62,6 +66,7 @@ func (x *attempt) Certificate(ctx context.Context, name string) error {
 	})
 	if x.user = u.Name; err == nil {
 		x.principal = u.Name
+		x.byCertificate = true
 	}
 	return err
 }
@@ -96,8 +101,8 @@ func (x *attempt) Scram(ctx context.Context, mechanism string, message []byte) (
 func (x *attempt) Password(ctx context.Context, c protocol.Credentials) error {
 	if !x.methods.Password {
 		x.user, _ = auth.Name(c.Name)
-		return fmt.Errorf("%w: this client sends its password in clear, which needs the node's setting sasl-plain, "+
-			"and TLS unless the client is on the node's machine", protocol.ErrMethod)
+		return fmt.Errorf("%w: this client sends its password in clear, which needs %s",
+			protocol.ErrMethod, x.c.cleartextNeeds())
 	}
 	if c.ActAs == "" || c.ActAs == c.Name {
 		err := x.logInExternal(ctx, logins.Attempt{Name: c.Name, Secret: auth.Password(c.Password)})
@@ -174,7 +179,7 @@ func (x *attempt) Audit(mechanism string, err error) {
 			}
 		}
 		x.refused = true
-		log.Warn("a client failed to authenticate", "event", "audit.refused", "error", err)
+		log.Warn("a client failed to authenticate", "event", "audit.refused", "error", x.explainOffer(err))
 	}
 	if errors.Is(err, auth.ErrLater) {
 		kind.Result = "later"

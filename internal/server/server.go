@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"maps"
 	"net"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,6 +18,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/protocol"
+	"github.com/oncemq/oncemq/internal/security/certs"
 	"github.com/oncemq/oncemq/internal/security/logins"
 	"github.com/oncemq/oncemq/internal/transport/sniff"
 )
@@ -29,6 +31,10 @@ type Config struct {
 	// ListenTLS is the host:port of the TLS listener, or empty for none. TLS is its configuration.
 	ListenTLS string
 	TLS       *tls.Config
+	// Certificates tells when a client certificate is withdrawn. It may be nil.
+	Certificates *certs.Listener
+	// TrustsNetwork, if not nil, reports whether a client may send a password or a token without TLS.
+	TrustsNetwork func(client netip.Addr) bool
 	// ListenWS and ListenWSS are the host:port of the WebSocket listeners without and with TLS, or empty. They
 	// follow the same rules as Listen and ListenTLS. Origins are the hosts whose web pages may connect (see
 	// websocket.Accept).

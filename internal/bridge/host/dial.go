@@ -18,8 +18,6 @@ import (
 // dialTimeout limits one dial, including the TLS handshake.
 const dialTimeout = 3 * time.Second
 
-var errNoPassword = errors.New("the bridge has a user but no password: set one with oncemq bridge set --password-file")
-
 // remote returns the end of b that is on another broker.
 func remote(b *command.Bridge) *command.BridgeEnd {
 	if b.From.Local() {
@@ -35,9 +33,6 @@ func closeWith(ctx context.Context, conn net.Conn) {
 
 // dial connects to one host of the other broker, until ctx ends. binding is the TLS channel binding, or nil.
 func dial(ctx context.Context, b *command.Bridge, addr string) (conn net.Conn, binding []byte, err error) {
-	if b.User != "" && b.Password == "" {
-		return nil, nil, errNoPassword
-	}
 	limited, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	if conn, err = new(net.Dialer).DialContext(limited, "tcp", addr); err != nil {
@@ -64,13 +59,13 @@ func dial(ctx context.Context, b *command.Bridge, addr string) (conn net.Conn, b
 
 // mechanisms returns the ways in which b may log in, strongest first. The password itself is sent only over TLS, to
 // this machine, or if the operator has allowed it.
-func mechanisms(b *command.Bridge, binding []byte) (all []engine.SASLMechanism) {
+func mechanisms(b *command.Bridge, password command.Secret, binding []byte) (all []engine.SASLMechanism) {
 	if b.User == "" {
 		return nil
 	}
 	var unbound []engine.SASLMechanism
 	for _, name := range []string{auth.ScramSHA256, auth.ScramSHA512} {
-		k, err := auth.NewScram(name, b.User, auth.Password(b.Password))
+		k, err := auth.NewScram(name, b.User, auth.Password(password))
 		if err != nil { // SCRAM does not allow these credentials, but the other broker may
 			continue
 		}
@@ -80,7 +75,7 @@ func mechanisms(b *command.Bridge, binding []byte) (all []engine.SASLMechanism) 
 	}
 	all = append(all, unbound...)
 	if end := remote(b); end.TLS || b.AllowCleartext || !slices.ContainsFunc(end.Hosts, elsewhere) {
-		all = append(all, engine.Plain(b.User, string(b.Password)))
+		all = append(all, engine.Plain(b.User, string(password)))
 	}
 	return all
 }

@@ -33,7 +33,9 @@ type Host struct {
 	Term func() uint64
 	// DialLocal connects to this node as command.BridgePrincipal.
 	DialLocal func() (net.Conn, error)
-	Logger    *slog.Logger
+	// SecretsDir returns the current directory of the secrets that bridges name, or "".
+	SecretsDir func() string
+	Logger     *slog.Logger
 
 	runs    *bridge.Runs
 	workers map[string]*worker
@@ -89,7 +91,7 @@ func (h *Host) poll(ctx context.Context) {
 	}
 	for name, info := range wanted {
 		if h.workers[name] == nil {
-			w, run := newWorker(ctx, bridge.Config{BridgeInfo: *info, Runs: h.runs}, h.DialLocal)
+			w, run := newWorker(ctx, bridge.Config{BridgeInfo: *info, Runs: h.runs}, h)
 			h.workers[name] = w
 			h.running.Go(run)
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/bridge"
+	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/client"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -17,18 +18,19 @@ const readBuffer = 256 << 10
 
 // worker drives one revision of a bridge. It has a goroutine for the timers, and a reader and a writer for each socket.
 type worker struct {
-	cfg       bridge.Config
-	dialLocal func() (net.Conn, error)
-	stop      context.CancelFunc
-	done      chan struct{} // closed when all its goroutines have ended
-	wake      chan struct{} // tells run that the deadline has moved closer
-	running   sync.WaitGroup
+	cfg     bridge.Config
+	host    *Host // only its exported fields may be used
+	stop    context.CancelFunc
+	done    chan struct{} // closed when all its goroutines have ended
+	wake    chan struct{} // tells run that the deadline has moved closer
+	running sync.WaitGroup
 
-	mu      sync.Mutex // guards the fields below, and the bridge's clients
-	bridge  *bridge.Bridge
-	sockets [2]*socket
-	armed   time.Time // when run's timer fires
-	binding []byte    // the TLS channel binding of the latest connection to the other broker
+	mu       sync.Mutex // guards the fields below, and the bridge's clients
+	bridge   *bridge.Bridge
+	sockets  [2]*socket
+	armed    time.Time      // when run's timer fires
+	binding  []byte         // the TLS channel binding of the latest connection to the other broker
+	password command.Secret // read for that connection, so that a secret can change while the bridge runs
 }
 
 // socket is one dial of a client, and the resulting connection.
@@ -40,10 +42,10 @@ type socket struct {
 }
 
 // newWorker returns a worker, and the function that runs it until it is stopped, ctx ends or its bridge is done.
-func newWorker(ctx context.Context, cfg bridge.Config, dialLocal func() (net.Conn, error)) (*worker, func()) {
-	w := &worker{dialLocal: dialLocal, done: make(chan struct{}), wake: make(chan struct{}, 1)}
+func newWorker(ctx context.Context, cfg bridge.Config, h *Host) (*worker, func()) {
+	w := &worker{host: h, done: make(chan struct{}), wake: make(chan struct{}, 1)}
 	cfg.Local, cfg.Seed = "this node", rand.Uint64()
-	cfg.Mechanisms = func() []engine.SASLMechanism { return mechanisms(&w.cfg.Bridge, w.binding) }
+	cfg.Mechanisms = func() []engine.SASLMechanism { return mechanisms(&w.cfg.Bridge, w.password, w.binding) }
 	w.cfg, w.bridge = cfg, bridge.New(cfg)
 	ctx, w.stop = context.WithCancel(ctx)
 	return w, func() { w.run(ctx.Done()) }
@@ -137,18 +139,20 @@ func (w *worker) syncSocket(side bridge.Side) *socket {
 func (w *worker) connect(ctx context.Context, s *socket, side bridge.Side, addr string) {
 	var conn net.Conn
 	var binding []byte
+	var password command.Secret
 	var err error
 	local := w.cfg.End(side).Local()
 	if local {
-		if conn, err = w.dialLocal(); err == nil {
+		if conn, err = w.host.DialLocal(); err == nil {
 			closeWith(ctx, conn)
 		}
-	} else {
+	} else if password, err = Password(ctx, &w.cfg.Bridge, w.host.SecretsDir()); err == nil {
 		conn, binding, err = dial(ctx, &w.cfg.Bridge, addr)
 	}
 	w.do(func(now time.Time) {
-		if !local {
+		if !local && w.sockets[side] == s {
 			w.binding = binding
+			w.password = password
 		}
 		s.client.Dialed(s.serial, err, now)
 	})

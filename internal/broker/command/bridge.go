@@ -46,12 +46,31 @@ type Bridge struct {
 	User     string
 	Password Secret
 	CA       string
+	// SecretName names the file from which each node reads the password, in place of Password. It needs level 5.
+	SecretName string
 	// AllowCleartext permits sending the password without TLS. UntilEmpty ends the bridge when its source is empty.
 	AllowCleartext, UntilEmpty bool
 }
 
-// AppendBridge appends the encoding of b, which commands and the stored state share.
-func AppendBridge(dst []byte, b *Bridge) []byte {
+// AppendBridge appends the stored form of b, which must be the end of its value.
+func AppendBridge(dst []byte, b *Bridge) []byte { return b.appendTail(b.append(dst)) }
+
+// appendTail appends the optional fields, which end a command or a stored value.
+func (b *Bridge) appendTail(dst []byte) []byte {
+	if b.SecretName == "" {
+		return dst
+	}
+	return appendString(dst, b.SecretName)
+}
+
+func (b *Bridge) decodeTail(r *reader) {
+	if r.more() {
+		b.SecretName = r.Text()
+		r.needed(b.SecretName != "")
+	}
+}
+
+func (b *Bridge) append(dst []byte) []byte {
 	dst = appendString(dst, b.Name)
 	for _, e := range []*BridgeEnd{&b.From, &b.To} {
 		dst = appendUint(dst, uint64(len(e.Hosts)))
@@ -70,6 +89,7 @@ func AppendBridge(dst []byte, b *Bridge) []byte {
 func DecodeBridge(src []byte) (Bridge, error) {
 	r := newReader(src)
 	b := r.bridge()
+	b.decodeTail(&r)
 	return b, r.End()
 }
 
@@ -112,8 +132,8 @@ func (s BridgeState) String() string {
 	}[min(s, BridgeRemoved)]
 }
 
-// BridgePut creates a bridge, or changes how it connects. Without a password, a bridge keeps that of its user. The
-// answer's Existed tells which happened.
+// BridgePut creates a bridge, or changes how it connects. Without a password or a secret, a bridge keeps the stored
+// password of its user. The answer's Existed tells which happened.
 type BridgePut struct {
 	Request uint64
 	Bridge  Bridge
@@ -132,10 +152,22 @@ func (c *BridgePut) Header() Header {
 }
 
 func (c *BridgePut) append(dst []byte) []byte {
-	return appendBool(appendBytes(AppendBridge(appendUint(dst, c.Request), &c.Bridge), c.Filter), c.OnlyNew)
+	dst = c.Bridge.append(appendUint(dst, c.Request))
+	dst = appendBool(appendBytes(dst, c.Filter), c.OnlyNew)
+	return c.Bridge.appendTail(dst)
 }
 
-func (c *BridgePut) decode(r *reader) { *c = BridgePut{r.Uint(), r.bridge(), r.Bytes(), r.bool()} }
+func (c *BridgePut) decode(r *reader) {
+	*c = BridgePut{r.Uint(), r.bridge(), r.Bytes(), r.bool()}
+	c.Bridge.decodeTail(r)
+}
+
+func (c *BridgePut) level() uint32 {
+	if c.Bridge.SecretName != "" {
+		return Level5
+	}
+	return Level4
+}
 
 // BridgeAction is what an operator does to a bridge.
 type BridgeAction uint8

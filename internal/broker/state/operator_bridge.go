@@ -88,7 +88,8 @@ func (op *operator) changeBridgePut(c *command.BridgePut, p *plan) command.Effec
 		key, options := createdAs(subscriptionFor(&want, b.claimName, nil))
 		op.addresses.noteFilterText(op.addresses.newSubscription(p.address, key, options, p.filter), want.Selector)
 	}
-	if want.From.Topic, want.To.Topic = b.From.Topic, b.To.Topic; want.User == b.User {
+	want.From.Topic, want.To.Topic = b.From.Topic, b.To.Topic
+	if want.User == b.User && want.SecretName == "" {
 		want.Password = cmp.Or(want.Password, b.Password)
 	}
 	b.Bridge = want

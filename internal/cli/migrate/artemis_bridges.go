@@ -47,7 +47,8 @@ func readBridges(r *report, config *element, file *definitions.File) {
 				"add the CA's certificate to this bridge in the file, as ca")
 		}
 		if password := e.take("password"); spec.User != "" {
-			r.note(Manual, cmp.Or(password, e), "run: oncemq bridge set %s --password-file FILE", name)
+			r.note(Manual, cmp.Or(password, e), "put the password in a file %s in the directory of the nodes' setting "+
+				`"bridge-secrets", and add "secret: %[1]s" to this bridge in the file`, name)
 		}
 		for _, child := range e.children {
 			if !child.taken {

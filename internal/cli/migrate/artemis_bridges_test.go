@@ -36,7 +36,7 @@ func TestCoreBridgesAreTranslatedWithoutTheirPasswords(t *testing.T) {
 	}
 	notes := notesOf(r)
 	for _, text := range []string{
-		"oncemq bridge set to-eu --password-file", "retry-interval", "Java classes", "needs static connectors",
+		"secret: to-eu", "retry-interval", "Java classes", "needs static connectors",
 		"does not read an anycast queue", "AMQSize is not supported", "trust stores are not read",
 	} {
 		if !strings.Contains(notes, text) {

@@ -152,9 +152,12 @@ func acceptorURL(e *element) string {
 	return url
 }
 
+// remoteAdvice ends the advice for a listener that has no TLS.
+const remoteAdvice = `; clients on other machines need "listen-tls", or else "insecure-plaintext" and, to send a ` +
+	`password in clear, their networks in "cleartext-networks"`
+
 // listenerAdvice names the settings without which an acceptor's clients cannot connect and log in.
 func listenerAdvice(tls, coreClients bool) string {
-	const remote = `; clients on other machines need "listen-tls"`
 	const login = `; Artemis and HornetQ clients need "sasl-plain" to log in with a password`
 	const secure = `set "listen-tls", "tls-cert" and "tls-key" in the node's settings`
 	switch {
@@ -163,8 +166,8 @@ func listenerAdvice(tls, coreClients bool) string {
 	case tls:
 		return secure
 	case coreClients:
-		return `set "listen" or "listen-core" in the node's settings` + remote + login
+		return `set "listen" or "listen-core" in the node's settings` + remoteAdvice + login
 	default:
-		return `set "listen" in the node's settings` + remote
+		return `set "listen" in the node's settings` + remoteAdvice
 	}
 }

@@ -263,7 +263,7 @@ func (o *openMQ) management() ruling {
 var openMQHints = []hint{
 	newHint(Unneeded, `imq\.instanceconfig\.version`, "it is the version of the file"),
 	newHint(Manual, `imq\.portmapper\.(port|hostname)|imq\.hostname|imq\.jms\.tcp\..*`,
-		`set "listen" or "listen-openmq" in the node's settings; clients on other machines need "listen-tls"`),
+		`set "listen" or "listen-openmq" in the node's settings`+remoteAdvice),
 	newHint(Manual, `imq\.ssljms\.tls\..*|imq\.keystore\..*`,
 		`set "listen-tls", "tls-cert" and "tls-key" in the node's settings`),
 	newHint(Manual, `imq\.service\.activelist`,

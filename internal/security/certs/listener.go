@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -15,14 +16,20 @@ type Files struct {
 	// ClientCA holds the CAs for client certificates, which are optional for clients. If it is empty, the
 	// listener asks for none.
 	ClientCA string
+	// CRL holds the revocation lists for client certificates. It may be empty.
+	CRL string
 	// TLS12 lets clients use TLS 1.2.
 	TLS12 bool
 }
 
 // Listener provides a listener's TLS configuration, and reloads it when its files change. It starts no
-// goroutine, but checks the files when a handshake begins. It is safe for concurrent use.
+// goroutine, but checks the files when it is used. It is safe for concurrent use.
 type Listener struct {
 	files atomic.Pointer[watched[*tls.Config]]
+	// The revocation lists are watched separately, so that a broken certificate does not delay a revocation.
+	revocations atomic.Pointer[watched[*revocations]]
+	holders     sync.Map // the keys are of type *Holder
+	logger      *slog.Logger
 }
 
 // NewListener reads the files. Errors wrap ErrFiles. Errors in later reloads are logged.
@@ -31,19 +38,48 @@ func NewListener(files Files, logger *slog.Logger) (*Listener, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := new(Listener)
+	lists, err := watch(logger, func() (*revocations, error) { return loadRevocations(files.CRL) }, files.CRL)
+	if err != nil {
+		return nil, err
+	}
+	l := &Listener{logger: logger}
+	l.revocations.Store(lists)
 	l.files.Store(w)
 	return l, nil
 }
 
 // Adopt makes l use the files of other from now on.
-func (l *Listener) Adopt(other *Listener) { l.files.Store(other.files.Load()) }
+func (l *Listener) Adopt(other *Listener) {
+	l.files.Store(other.files.Load())
+	l.revocations.Store(other.revocations.Load())
+}
 
 // Config returns a configuration for tls.Server that uses the current files at each handshake.
 func (l *Listener) Config() *tls.Config {
 	c := base()
-	c.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) { return l.current(time.Now()), nil }
+	c.GetConfigForClient = l.configFor
 	return c
+}
+
+func (l *Listener) configFor(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+	t := l.trust(time.Now())
+	if len(t.revocations.revoked) == 0 {
+		return t.config, nil
+	}
+	c := t.config.Clone()
+	c.VerifyConnection = func(st tls.ConnectionState) error {
+		err := t.revocations.check(st.VerifiedChains)
+		if err != nil {
+			l.logger.Warn("a client presented a revoked certificate", "event", "audit.refused", "source", "certificate",
+				"peer", hello.Conn.RemoteAddr().String(), "error", err)
+		}
+		return err
+	}
+	return c, nil
+}
+
+func (l *Listener) trust(now time.Time) trust {
+	return trust{l.current(now), l.revocations.Load().current(now)}
 }
 
 // Expires returns the expiry time of the current certificate.

@@ -44,6 +44,7 @@ func (w *watched[T]) current(now time.Time) T {
 	w.checked = now
 	found := statAll(w.names)
 	if same(found, w.versions) || slices.ContainsFunc(found, fileVersion.isPipe) {
+		w.failed = nil
 		return w.value
 	}
 	value, err := w.load()
@@ -58,6 +59,13 @@ func (w *watched[T]) current(now time.Time) T {
 			err)
 	}
 	return w.value
+}
+
+// failing reports whether the files could not be loaded when they were last checked.
+func (w *watched[T]) failing() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.failed != nil
 }
 
 // fileVersion holds the metadata that reveals a change of a file.

@@ -57,6 +57,7 @@ const columns = [
   {
     title: "State", sort: "state",
     cell: (b) => h("div", { class: "stack" }, badge(b.state, tones[b.state] ?? "info"),
+      b.password && badge("password in clear", "warning"),
       b.state !== "running" && b.error && h("small", {}, b.error)),
   },
   { title: "Waiting", numeric: true, cell: (b) => (b.waiting === undefined ? muted("unknown") : figure(b.waiting)) },

@@ -86,7 +86,13 @@ export class Shell {
     const tone = this.#state === "ready" ? o?.health ?? "ok" : "critical";
     patch(this.#node, h("span", { class: `dot ${tone}` }),
       muted(self ? `Connected to ${nodeName(self)}` : location.host, me.dev && " (dev)"));
-    patch(this.#banner, this.#trouble());
+    patch(this.#banner, this.#trouble(), this.#insecurity());
+  }
+
+  #insecurity() {
+    const [first, ...others] = this.#overview?.status.warnings ?? [];
+    return first && notice("warning", h("strong", {}, "Insecure: "), `${first}.`,
+      others.length > 0 && ` The Bridges page marks ${others.length} more with a password in clear.`);
   }
 
   #trouble() {

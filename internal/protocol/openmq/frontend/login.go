@@ -121,6 +121,9 @@ func (h *handshake) onAuthenticate(ctx context.Context, p *openmq.Packet) (proto
 		h.out.accept(p).fail(openmq.StatusUnavailable, "logins cannot be checked now: try again later")
 	case errors.Is(err, protocol.ErrMethod):
 		h.out.accept(p).fail(openmq.StatusForbidden, err.Error())
+	case !h.login.Methods().Password && !h.login.Socket().Secure:
+		h.out.accept(p).fail(openmq.StatusForbidden, "wrong user name or password, or the user has no digest login; "+
+			"the basic login needs TLS, or this client's address in the node's setting cleartext-networks")
 	default:
 		h.out.accept(p).fail(openmq.StatusForbidden, "wrong user name or password")
 	}

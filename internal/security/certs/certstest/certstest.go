@@ -36,7 +36,7 @@ func New(t testing.TB) *CA {
 	a := &CA{t: t, dir: t.TempDir(), key: newKey(t)}
 	a.cert = &x509.Certificate{
 		SerialNumber: serial(t), Subject: pkix.Name{CommonName: "test CA"}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
-		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
+		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 	}
 	der, err := x509.CreateCertificate(rand.Reader, a.cert, a.cert, &a.key.PublicKey, a.key)
 	if err != nil {
@@ -119,6 +119,42 @@ func (a *CA) Sign(file, request string, usages ...x509.ExtKeyUsage) (cert string
 	cert = filepath.Join(a.dir, file+".pem")
 	write(a.t, cert, "CERTIFICATE", der)
 	return cert
+}
+
+// Revoke replaces the CA's revocation list by one of the given certificate files, and returns its path. The list is
+// due to be updated in an hour.
+func (a *CA) Revoke(certs ...string) (crl string) {
+	a.t.Helper()
+	list := &x509.RevocationList{Number: serial(a.t), ThisUpdate: time.Now(), NextUpdate: time.Now().Add(time.Hour)}
+	for _, file := range certs {
+		list.RevokedCertificateEntries = append(list.RevokedCertificateEntries,
+			x509.RevocationListEntry{SerialNumber: a.Chain(file)[0].SerialNumber, RevocationTime: time.Now()})
+	}
+	der, err := x509.CreateRevocationList(rand.Reader, list, a.cert, a.key)
+	if err != nil {
+		a.t.Fatal(err)
+	}
+	crl = filepath.Join(a.dir, "crl.pem")
+	write(a.t, crl+".new", "X509 CRL", der)
+	if err := os.Rename(crl+".new", crl); err != nil {
+		a.t.Fatal(err)
+	}
+	return crl
+}
+
+// Chain returns the certificate in a file that the CA has written, and then the CA's own.
+func (a *CA) Chain(file string) []*x509.Certificate {
+	a.t.Helper()
+	text, err := os.ReadFile(file)
+	if err != nil {
+		a.t.Fatal(err)
+	}
+	block, _ := pem.Decode(text)
+	cert, err := x509.ParseCertificate(block.Bytes)
+	if err != nil {
+		a.t.Fatal(err)
+	}
+	return []*x509.Certificate{cert, a.cert}
 }
 
 func newKey(t testing.TB) *ecdsa.PrivateKey {

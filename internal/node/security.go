@@ -1,0 +1,97 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/bridge/host"
+	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/config"
+)
+
+// securityEvery is how often a node rechecks its clients' certificates and the bridges' secrets.
+const securityEvery = time.Second
+
+// securityFindings are sentences for the fields of the same names in admin.Status.
+type securityFindings struct{ alarms, warnings []string }
+
+func (p *process) setSecurity(s config.Security) {
+	p.security.Store(&s)
+	if len(s.CleartextNetworks) > 0 {
+		p.logger.Warn(cleartextWarning(s.CleartextNetworks), "event", "config.insecure", "flag", "--cleartext-networks")
+	}
+}
+
+func cleartextWarning(networks []netip.Prefix) string {
+	return fmt.Sprintf("the setting cleartext-networks accepts passwords without TLS from %v: "+
+		"anyone on the network path can read them", networks)
+}
+
+func (p *process) bridgeSecrets() string { return p.security.Load().BridgeSecrets }
+
+// trustsNetwork implements server.Config.TrustsNetwork.
+func (p *process) trustsNetwork(client netip.Addr) bool {
+	client = client.Unmap().WithZone("")
+	return slices.ContainsFunc(p.security.Load().CleartextNetworks, func(network netip.Prefix) bool {
+		return network.Contains(client)
+	})
+}
+
+// watchSecurity closes the connections of withdrawn certificates, and keeps the node's securityFindings current, until
+// ctx ends.
+func (n *Node) watchSecurity(ctx context.Context) {
+	p := n.opts.process
+	tick := time.NewTicker(securityEvery)
+	defer tick.Stop()
+	var bridges securityFindings
+	for {
+		var found securityFindings
+		if err := p.tls.Recheck(time.Now()); err != nil {
+			found.alarms = append(found.alarms, err.Error())
+		}
+		if networks := p.security.Load().CleartextNetworks; len(networks) > 0 {
+			found.warnings = append(found.warnings, cleartextWarning(networks))
+		}
+		bridges = n.checkBridgePasswords(ctx, bridges)
+		found.alarms = append(found.alarms, bridges.alarms...)
+		found.warnings = append(found.warnings, bridges.warnings...)
+		n.view.security.Store(&found)
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// checkBridgePasswords finds stored passwords and unreadable secrets, and logs the warnings that last lacks. Followers
+// and standbys check too, or a missing file would show only after a failover. It returns last if the state is busy.
+func (n *Node) checkBridgePasswords(ctx context.Context, last securityFindings) (found securityFindings) {
+	limited, cancel := context.WithTimeout(ctx, securityEvery)
+	defer cancel()
+	bridges, err := admin.Ask(limited, n.replica.ReadStale, func(m *state.Machine) []state.BridgeInfo {
+		return m.Bridges(time.Now().UnixMilli())
+	})
+	if err != nil {
+		return last
+	}
+	for _, b := range bridges {
+		switch {
+		case b.Password != "":
+			warning := admin.StoredPasswordWarning(b.Name)
+			found.warnings = append(found.warnings, warning)
+			if !slices.Contains(last.warnings, warning) {
+				n.opts.Logger.Warn(warning, "event", "bridge.password", "bridge", b.Name)
+			}
+		case b.SecretName != "":
+			if _, err := host.Password(ctx, &b.Bridge, n.opts.process.bridgeSecrets()); err != nil {
+				found.alarms = append(found.alarms, fmt.Sprintf("bridge %s cannot log in from this node: %v", b.Name, err))
+			}
+		}
+	}
+	return found
+}
