@@ -72,8 +72,9 @@ func (a *api) send(w http.ResponseWriter, r *http.Request) {
 	if n := len(body.Encoded); err == nil && (n == 0 || n > limit) {
 		err = fmt.Errorf("the message is %d bytes; this operation accepts 1 to %d", n, limit)
 	}
+	var sections message.Sections
 	if err == nil {
-		_, err = message.ParseSections(body.Encoded, message.Limits{})
+		sections, err = message.ParseSections(body.Encoded, message.Limits{})
 	}
 	if err != nil {
 		writeError(w, http.StatusBadRequest, err)
@@ -82,7 +83,18 @@ func (a *api) send(w http.ResponseWriter, r *http.Request) {
 	if !a.awaitSendRate(w, r) {
 		return
 	}
-	publish := &command.Publish{Address: name, Message: body.Encoded, User: callerOf(r).withQuotas()}
+	level, ok := read(a, w, r, func(m *state.Machine) uint32 {
+		level, _ := m.Level()
+		return level
+	})
+	if !ok {
+		return
+	}
+	head, _ := sections.NumericHead()
+	publish := &command.Publish{Address: name, Message: sections.WithHead(head), User: callerOf(r).withQuotas()}
+	if level >= command.Level5 {
+		publish.User = callerOf(r).name // a policy may stamp it on the message
+	}
 	if e, err := a.Node.Request(r.Context(), publish); succeeded(w, e, err, adviseCheck) {
 		writeJSON(w, putStatus(e.Existed), Done{Name: name, Existed: e.Existed})
 	}

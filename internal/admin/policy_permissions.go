@@ -74,6 +74,10 @@ func (c *policyChange) check(author *command.Permit) *missingPermission {
 	if no := c.checkSource(author, c.pattern); no != nil {
 		return no
 	}
+	// Its author could otherwise send a false name while the setting is off, and then move that message anywhere.
+	if c.changes(command.StampSender) {
+		return &missingPermission{command.PermManage, toCluster, "stamp-sender decides which senders' names can be trusted"}
+	}
 	if c.level >= command.Level3 || !actsOnMessages(c.new) {
 		return nil
 	}

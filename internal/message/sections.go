@@ -1,5 +1,7 @@
 package message
 
+import "slices"
+
 // BodyKind is the type of a message's body sections (AMQP 1.0 3.2).
 type BodyKind uint8
 
@@ -49,6 +51,25 @@ func ParseSections(payload []byte, lim Limits) (Sections, error) {
 		return Sections{}, p.r.err
 	}
 	return p.finish(), nil
+}
+
+// NumericHead returns the five sections before the body, in order and with numeric descriptors, which are the only
+// ones that SplitHead finds. changed reports whether one had a symbolic descriptor.
+func (s *Sections) NumericHead() (head [5][]byte, changed bool) {
+	head = [...][]byte{s.Header, s.DeliveryAnnotations, s.MessageAnnotations, s.Properties, s.ApplicationProperties}
+	for i, section := range head {
+		if len(section) > 1 && typeOfCode[section[1]] == TypeSymbol {
+			value := section[1+valueSize(section[1:], 1):]
+			head[i] = append([]byte{CodeDescribed, CodeUlong8, SectionHeader + byte(i)}, value...)
+			changed = true
+		}
+	}
+	return head, changed
+}
+
+// WithHead returns the message in a new slice, with head in place of the sections before its body.
+func (s *Sections) WithHead(head [5][]byte) []byte {
+	return slices.Concat(append(head[:], s.Body, s.Footer)...)
 }
 
 // sectionParser records where the parts of a message begin.

@@ -46,6 +46,8 @@ class Message:
     """The number of earlier deliveries that failed."""
     redelivered: bool = field(default=False, init=False)
     """Whether a consumer may have seen the message before."""
+    user_id: str | None = field(default=None, init=False)
+    """The sender's JMSXUserID. It is only a claim, unless the address has the policy setting stamp-sender."""
     _via: str | None = field(default=None, repr=False, compare=False)
     """The broker's list of the addresses that it has been in. As a field, it survives dataclasses.replace."""
 
@@ -112,6 +114,7 @@ def decode(sections: bytes) -> Message:
         message._via = via
     # Proton reports a missing content type as the text "None".
     message.content_type = None if source.content_type in ("None", "") else str(source.content_type)
+    message.user_id = bytes(source.user_id or b"").decode(errors="replace") or None
     message.ttl = source.ttl or None
     message.delivery_count = source.delivery_count
     message.redelivered = source.delivery_count > 0 or not source.first_acquirer

@@ -111,7 +111,7 @@ type Publish struct {
 	Request uint64
 	Address string
 	Message []byte // all sections; shares memory with the record
-	// User is the sender, if it has quotas. It needs feature level 3.
+	// User is the sender. It needs feature level 3, and below level 5 is set only if the sender has quotas.
 	User string
 }
 

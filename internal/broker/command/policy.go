@@ -54,6 +54,8 @@ const (
 	// SettleTimeout is the time in ms for which a delivery may be the oldest unsettled one of its link, before
 	// the link is closed [8.9].
 	SettleTimeout
+	// StampSender is 1 if the broker replaces each message's user-id with the user that sent it. It needs level 5.
+	StampSender
 	settingEnd // one past the last
 )
 
@@ -169,6 +171,7 @@ var Settings = []SettingInfo{
 		SettleTimeout, "settle-timeout", SettingNumber, maxDelay, nil,
 		"ms a consumer has to settle its oldest delivery before it is detached; 0 means no limit",
 	},
+	{StampSender, "stamp-sender", SettingFlag, 1, nil, "set each message's JMSXUserID to the user that sent it"},
 }
 
 // Info describes the setting. It returns nil for an unknown one.

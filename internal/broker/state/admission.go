@@ -66,8 +66,11 @@ func (in *incoming) read(payload []byte, now *wallClock) {
 }
 
 // storeSend admits a sent message to a and to a's wildcard targets. It reports whether any of them keeps the
-// message, which a topic does only if a subscription wants it. overlay may be nil.
-func (am *admission) storeSend(a *address, payload, overlay []byte, from *clientKey, payer *account) (stays bool) {
+// message, which a topic does only if a subscription wants it. overlay may be nil. user has sent it, and is empty
+// for an event.
+func (am *admission) storeSend(
+	a *address, payload, overlay []byte, user string, from *clientKey, payer *account,
+) (stays bool) {
 	targets := am.addresses.wildcardTargets(a)
 	if a.topic && a.liveSubs == 0 {
 		am.entry.steps++
@@ -76,7 +79,7 @@ func (am *admission) storeSend(a *address, payload, overlay []byte, from *client
 		}
 	}
 	in := incoming{overlay: overlay, from: from, payer: payer}
-	in.read(payload, &am.cluster.wall)
+	in.read(am.stamped(a, payload, user), &am.cluster.wall)
 	if !a.topic || a.liveSubs > 0 {
 		stays = am.admit(a, &in)
 	}

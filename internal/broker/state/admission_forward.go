@@ -68,7 +68,7 @@ func (am *admission) forward(s *subscription, mi uint32, name, reason, descripti
 	if name == s.address.name {
 		am.store.forgetValue(mi) // otherwise the copy would compete with the original for its last-value key
 	}
-	am.admit(am.addresses.queueNamed(name), &in)
+	am.admitFrom(s.address, am.addresses.queueNamed(name), &in)
 }
 
 // canForward reports whether the named queue can take a message from the address from. It cannot if the name is

@@ -505,7 +505,7 @@ func (c *chaos) policyStep() {
 func (c *chaos) policyPut(of string) *command.PolicyPut {
 	put := &command.PolicyPut{Request: 1, Pattern: of}
 	for _, info := range command.Settings {
-		if !c.chance(35) {
+		if info.Setting == command.StampSender || !c.chance(35) { // the checks recognise a message by its bytes
 			continue
 		}
 		v := command.PolicyValue{Setting: info.Setting}

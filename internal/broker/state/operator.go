@@ -98,7 +98,7 @@ func (op *operator) changePublish(c *command.Publish, p *plan) command.Effect {
 	sender := op.access.accounts.find(c.User)
 	// The only address that checkPublish allows to be created is an event topic.
 	a := op.addresses.findOrCreate(0, c.Address, command.Multicast, sender)
-	if op.admission.storeSend(a, c.Message, nil, nil, sender.payer()) {
+	if op.admission.storeSend(a, c.Message, nil, c.User, nil, sender.payer()) {
 		op.duplicates.rememberID(a, p.id)
 	}
 	if sender.quotas.SendRate != 0 {

@@ -68,7 +68,7 @@ func (op *operator) changeMove(c *command.Move, p *plan) {
 			}
 			at := op.backlog.ensurePriority(to, in.priority)
 			done.numbers = append(done.numbers, to.nextSeq[at])
-			op.admission.admit(to, &in)
+			op.admission.admitFrom(a, to, &in)
 			op.addresses.throttleIfFull(to)
 		}
 		if e.Number++; !c.Keep && !mutant.On(mutant.MovedStays) {

@@ -62,6 +62,7 @@ type rules struct {
 	lastValue                  string // the property that makes it a last-value queue, or empty
 	autoCreate                 bool
 	autoDelete                 bool
+	stampSender                bool
 	duplicates                 uint64 // how many duplicate IDs it remembers; 0 remembers none
 	duplicateRetention         uint64 // ms
 	onDuplicate                uint64 // a command.Duplicate constant
@@ -119,6 +120,8 @@ func (r *rules) set(v *command.PolicyValue) {
 		r.onDuplicate = n
 	case command.SettleTimeout:
 		r.settleTimeout = n
+	case command.StampSender:
+		r.stampSender = n != 0
 	default:
 		panic("state: unknown policy setting")
 	}
@@ -142,6 +145,10 @@ func (pt *policyTable) rulesFor(name string) rules {
 		for i := range p.values {
 			r.set(&p.values[i])
 		}
+	}
+	// Otherwise a dead letter would lose its sender when it is retried.
+	if origin, dead := strings.CutPrefix(name, DeadLetterPrefix); dead && !r.stampSender && !isDeadLetterName(origin) {
+		r.stampSender = pt.rulesFor(origin).stampSender
 	}
 	return r
 }

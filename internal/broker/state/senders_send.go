@@ -107,7 +107,7 @@ func (sn *senderTable) changeSend(c *command.Send, p *plan) {
 	case refused == nil:
 		sender := p.conn.account
 		p.address = sn.addresses.findOrCreate(c.Target, c.Address, c.Routing, sender)
-		if sn.admission.storeSend(p.address, c.Message, nil, &p.conn.identity, sender.payer()) {
+		if sn.admission.storeSend(p.address, c.Message, nil, p.conn.identity.principal, &p.conn.identity, sender.payer()) {
 			sn.duplicates.rememberID(p.address, p.id)
 		}
 		if sender.quotas.SendRate != 0 && c.Link != 0 {

@@ -224,7 +224,8 @@ func (tr *transactions) applyOperations(c *command.Commit, p *plan) {
 		}
 		s, sender := &c.Sends[i], p.conn.account
 		a := tr.addresses.findOrCreate(s.Target, s.Address, s.Routing, sender)
-		if tr.admission.storeSend(a, s.Message, p.ids[i].inherited.addTo(nil), &p.conn.identity, sender.payer()) {
+		from := &p.conn.identity
+		if tr.admission.storeSend(a, s.Message, p.ids[i].inherited.addTo(nil), from.principal, from, sender.payer()) {
 			tr.duplicates.rememberID(a, p.ids[i])
 		}
 	}

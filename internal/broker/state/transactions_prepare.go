@@ -250,7 +250,7 @@ func (tr *transactions) storePrepared(s *command.TxSend, from *clientKey, accept
 	}
 	if a := tr.addresses.byName[s.Address]; a != nil && a.topic && s.Routing == command.Anycast &&
 		tr.cluster.uniformAdmission() {
-		tr.storeStranded(a, s.Message, sender.payer())
+		tr.storeStranded(a, s.Message, from.principal, sender.payer())
 		return
 	}
 	id := tr.duplicates.checkID(tr.addresses.byName[s.Address], s.Address, s.Message, accepted)
@@ -259,20 +259,21 @@ func (tr *transactions) storePrepared(s *command.TxSend, from *clientKey, accept
 		return
 	}
 	a := tr.addresses.findOrCreate(0, s.Address, s.Routing, sender)
-	if tr.admission.storeSend(a, s.Message, id.inherited.addTo(nil), from, sender.payer()) {
+	if tr.admission.storeSend(a, s.Message, id.inherited.addTo(nil), from.principal, from, sender.payer()) {
 		tr.duplicates.rememberID(a, id)
 	}
 }
 
 // storeStranded dead-letters a prepared message whose queue has been replaced by a topic. The topic might drop
 // the message or deliver it to the wrong consumers.
-func (tr *transactions) storeStranded(topic *address, message []byte, payer *account) {
+func (tr *transactions) storeStranded(topic *address, message []byte, user string, payer *account) {
+	to := tr.addresses.queueNamed(topic.defaultDeadLetters())
 	in := incoming{payer: payer}
-	in.read(message, &tr.cluster.wall)
+	in.read(tr.admission.stamped(to, message, user), &tr.cluster.wall)
 	in.expires = 0
 	var overlay msgcodec.MapBuilder
 	overlay.List(annotationDeath, tr.store.death(topic.queue, &delivery{}, reasonChanged, "", 0), 1)
 	in.overlay = overlay.Bytes()
 	tr.totals.counters.DeadLettered++
-	tr.admission.admit(tr.addresses.queueNamed(topic.defaultDeadLetters()), &in)
+	tr.admission.admit(to, &in)
 }

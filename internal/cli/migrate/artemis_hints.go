@@ -38,9 +38,10 @@ var artemisHints = []hint{
 	newHint(Unsupported, "(temporary-queue|uuid)-namespace", "temporary addresses follow only the policies for * and #"),
 	newHint(Unsupported, "default-(queue|address)-routing-type",
 		"the client specifies whether it means a queue or a topic"),
+	newHint(Manual, "populate-validated-user", `for true, add "stamp-sender: true" to the policy for # in the file`),
 	newHint(Unsupported, "mqtt-.*", "OncemQ does not speak MQTT"),
 	newHint(Unsupported, "(default-)?(group-(rebalance|rebalance-pause-dispatch|buckets|first-key)|"+
-		"(consumers|delay)-before-dispatch)|enable-ingress-timestamp|(populate|reject-empty)-validated-user|"+
+		"(consumers|delay)-before-dispatch)|enable-ingress-timestamp|reject-empty-validated-user|"+
 		"connection-routers|(wild-card-)?routing-enabled|enabled|user|ring-size|exclusive|last-value(-key)?|durable",
 		"OncemQ has nothing like it here"),
 	newHint(Unsupported, "entry", "there is no JNDI; bind the name in the client"),

@@ -24,6 +24,7 @@ func (f *Frame) AddMessage(m *jms.Message, stored []byte) {
 	f.Add(messageID, textOf(m.MessageID))
 	f.Add("correlation-id", textOf(m.CorrelationID))
 	f.Add("type", textOf(m.JMSType))
+	f.Add("JMSXUserID", textOf(m.UserID))
 	f.Add("JMSXGroupID", textOf(m.GroupID))
 	if m.GroupSequence.Set {
 		f.Add("JMSXGroupSeq", strconv.Itoa(int(m.GroupSequence.V)))
@@ -35,9 +36,12 @@ func (f *Frame) AddMessage(m *jms.Message, stored []byte) {
 		f.Add("timestamp", strconv.FormatInt(m.Timestamp, 10))
 	}
 	standard := Frame{Headers: f.Headers}
-	for _, fields := range [...]jms.Fields{m.Annotations, m.Properties} {
-		for _, p := range fields {
+	for _, fields := range [...]*jms.Fields{&m.Annotations, &m.Properties} {
+		for _, p := range *fields {
 			name := textOf(p.Name)
+			if name == "JMSXUserID" && fields == &m.Annotations { // any earlier consumer can add an annotation
+				continue
+			}
 			if _, taken := standard.Lookup(name); !taken && name != "" && !describesFrame(name) &&
 				p.Value.Kind != jms.KindNull {
 				f.Headers = append(f.Headers, Header{name, valueText(p.Value)})

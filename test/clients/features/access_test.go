@@ -53,6 +53,14 @@ func TestMissingPermissionsAreSecurityExceptions(t *testing.T) {
 	})
 }
 
+func TestEveryJMSClientReadsTheRealSender(t *testing.T) {
+	t.Parallel()
+	eachClient(t, startBroker(t, 1), allClients(), func(t *testing.T, s scope, client string) {
+		cli(t, s.b, "policy", "set", s.queue(), "stamp-sender=true")
+		s.run(client, "AccessFeatures.claimAnotherSender", s.addUser("--role", "client"))
+	})
+}
+
 func TestSubscriptionsBelongToTheirUser(t *testing.T) {
 	withEachClient(t, func(_ *testing.T, s scope, client string) {
 		s.run(client, "CrossingFeatures.subscribe")

@@ -2,6 +2,7 @@ import jakarta.jms.Connection;
 import jakarta.jms.ConnectionFactory;
 import jakarta.jms.JMSException;
 import jakarta.jms.JMSSecurityException;
+import jakarta.jms.Message;
 import jakarta.jms.MessageConsumer;
 import jakarta.jms.MessageProducer;
 import jakarta.jms.Session;
@@ -52,6 +53,25 @@ public final class AccessFeatures {
         }
         session.createConsumer(session.createTemporaryQueue());
         FeatureCase.send(session, c.queue(), "allowed");
+    }
+
+    /** The queue stamps senders. The messages claim another one, in each way that the client allows. */
+    public static void claimAnotherSender(FeatureCase c) throws JMSException {
+        Session session = c.connect(null).createSession(true, Session.SESSION_TRANSACTED);
+        String user = c.parameter("user");
+        MessageConsumer consumer = session.createConsumer(c.queue(), "JMSXUserID = '" + user + "'");
+        for (String property : List.of("JMSXUserID", "_AMQ_VALIDATED_USER", "_HQ_VALIDATED_USER", "unrelated")) {
+            String body = "x".repeat(property.startsWith("JMS") ? 300_000 : 1);
+            Message sent = session.createTextMessage(body);
+            sent.setStringProperty(property, "boss");
+            session.createProducer(c.queue()).send(sent);
+            session.commit();
+            Message received = FeatureCase.expect(consumer, body);
+            FeatureCase.equal(user, received.getStringProperty("JMSXUserID"), "the sender");
+            FeatureCase.equal(property.equals("unrelated"), "boss".equals(received.getObjectProperty(property)),
+                    property + " is kept");
+        }
+        session.commit();
     }
 
     public static void receiveAllowed(FeatureCase c) throws JMSException {

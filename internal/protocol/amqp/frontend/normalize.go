@@ -24,18 +24,7 @@ var delayPrefix = []byte("x-opt-delivery-")
 // normalize rewrites d.Payload and s if the state machine would misread the message. It refuses a delay that is
 // not a number.
 func normalize(d *engine.Delivery, s *message.Sections) *amqp.Error {
-	head := [...][]byte{s.Header, s.DeliveryAnnotations, s.MessageAnnotations, s.Properties, s.ApplicationProperties}
-	size, changed := 0, false
-	for i, section := range head {
-		size += len(section)
-		if len(section) > 1 && (section[1] == 0xa3 || section[1] == 0xb3) { // a symbolic descriptor
-			n, err := message.SkipValue(section[1:], message.Limits{})
-			if err != nil {
-				return refuse(amqp.ErrCondDecodeError, err.Error())
-			}
-			head[i], changed = append([]byte{0, 0x53, sectionHeader + byte(i)}, section[1+n:]...), true
-		}
-	}
+	head, changed := s.NumericHead()
 	if bytes.Contains(s.MessageAnnotations, delayPrefix) {
 		annotations, err := normalizeDelay(s.MessageAnnotations)
 		if err != nil {
@@ -48,7 +37,7 @@ func normalize(d *engine.Delivery, s *message.Sections) *amqp.Error {
 	if !changed {
 		return nil
 	}
-	d.Payload, d.Owned = append(bytes.Join(head[:], nil), d.Payload[size:]...), true
+	d.Payload, d.Owned = s.WithHead(head), true
 	var err *amqp.Error
 	*s, err = parse(d)
 	return err

@@ -1,0 +1,40 @@
+package state
+
+import msgcodec "github.com/oncemq/oncemq/internal/message"
+
+// This file applies the policy setting stamp-sender. In an address that has it, a message's user-id is the user that
+// sent it, or absent if the broker cannot tell. The setting exists only from feature level 5 on.
+
+// stamped returns a message that user sends to a, as it must be stored. A topic shares the message with its wildcard
+// addresses, so the policy of any of them is enough.
+func (am *admission) stamped(a *address, payload []byte, user string) []byte {
+	if len(am.policies.list) == 0 {
+		return payload
+	}
+	for to := range am.addresses.destinations(a) {
+		if am.policies.rulesOf(to).stampSender {
+			head := msgcodec.SplitHead(payload)
+			return append(head.WithSender(user), payload[head.Size:]...)
+		}
+	}
+	return payload
+}
+
+// admitFrom admits a message from another address. If only the destination stamps senders, the message loses its
+// user-id, which is its sender's own claim.
+func (am *admission) admitFrom(from, to *address, in *incoming) {
+	if am.policies.rulesOf(to).stampSender && !am.policies.rulesOf(from).stampSender {
+		in.replaceHead(in.head.WithSender(""))
+	}
+	am.admit(to, in)
+}
+
+// replaceHead gives the message another head with the same priority, group and times.
+func (in *incoming) replaceHead(head []byte) {
+	if in.payload != nil {
+		in.payload = append(head, in.payload[len(in.rawHead):]...)
+	}
+	in.size += uint32(len(head) - len(in.rawHead))
+	in.rawHead = head
+	in.head = msgcodec.SplitHead(head)
+}

@@ -1,0 +1,85 @@
+package state
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
+)
+
+// forged is a message that claims to be from the user boss.
+func forged() string {
+	m := msgcodec.AppendProperties(nil, &msgcodec.Properties{UserID: []byte("boss")})
+	m = msgcodec.AppendApplicationProperties(m, msgcodec.Map{{Key: "JMSXUserID", Value: "boss"}})
+	return string(msgcodec.AppendData(m, []byte("pay")))
+}
+
+func connectSender(t *testing.T, stamping ...string) *peer {
+	b := newBroker(t)
+	b.queues("q", "from")
+	for _, pattern := range stamping {
+		b.policy(pattern, number(command.StampSender, 1))
+	}
+	return b.connect(1, "p")
+}
+
+// wantSender checks the first message of the queue q, and returns it.
+func (p *peer) wantSender(want string) string {
+	p.t.Helper()
+	p.receiver(9, "q", 1)
+	stored := p.body(p.one(command.EffectDeliver))
+	sections, err := msgcodec.ParseSections([]byte(stored), msgcodec.Limits{})
+	properties, _ := msgcodec.DecodeProperties(sections.Properties, msgcodec.Limits{})
+	if err != nil || string(properties.UserID) != want || want != "boss" && strings.Contains(stored, "boss") {
+		p.t.Errorf("want the sender %q in %q: %v", want, stored, err)
+	}
+	return stored
+}
+
+func TestEveryWayInStampsTheSender(t *testing.T) {
+	for way, bring := range waysIn {
+		t.Run(way, func(t *testing.T) {
+			p := connectSender(t, "#")
+			bring(p)
+			if way == "publish" { // it names no user
+				p.wantSender("")
+			} else {
+				p.wantSender("alice")
+			}
+		})
+	}
+}
+
+func TestClaimedSenderDoesNotEnterAStampingQueue(t *testing.T) {
+	for way, bring := range map[string]func(*peer){
+		"move": func(p *peer) {
+			p.send("from", forged())
+			p.do(1, p.move("from", "q", false, nil))
+		},
+		"eviction in the entry of the send": func(p *peer) {
+			p.policy("from", number(command.MaxMessages, 1), number(command.WhenFull, command.FullDeadLetter),
+				text(command.DeadLetterAddress, "q"))
+			p.commit(command.Commit{Sends: []command.TxSend{send("from", forged()), send("from", forged())}})
+		},
+	} {
+		for pattern, want := range map[string]string{"q": "", "*": "alice", "other": "boss"} {
+			t.Run(way+"/"+pattern, func(t *testing.T) {
+				p := connectSender(t, pattern)
+				bring(p)
+				if stored := p.wantSender(want); !strings.HasSuffix(stored, "pay") {
+					t.Errorf("the body has changed: %q", stored)
+				}
+			})
+		}
+	}
+}
+
+func TestRetriedDeadLetterKeepsItsSender(t *testing.T) {
+	p := connectSender(t, "q")
+	p.send("q", forged())
+	p.receiver(1, "q", 0)
+	p.settleNext(1, rejection)
+	p.do(1, p.move("DLQ.q", "q", false, nil))
+	p.wantSender("alice")
+}
