@@ -18,6 +18,9 @@ type Config struct {
 	// used. CertFile and KeyFile are the client's certificate and key; leave both empty for none. The files are read
 	// again on every dial. They require amqps:// or wss:// addresses and cannot be combined with TLS.
 	CAFile, CertFile, KeyFile string
+	// AllowCleartext lets Credentials.Plain and Token be sent without TLS, for example to a service mesh that encrypts
+	// them. The node must have the client's address in its setting cleartext-networks.
+	AllowCleartext bool
 	// Credentials authenticate the client. If they are zero, the client authenticates with its certificate (SASL
 	// EXTERNAL), or anonymously (SASL ANONYMOUS) if it has none.
 	Credentials Credentials
@@ -53,8 +56,8 @@ type Credentials struct {
 	// the client detects a node that does not know it. A User without a Password selects one of the names in the
 	// client's certificate (SASL EXTERNAL).
 	User, Password string
-	// Plain sends the password itself (SASL PLAIN) instead of using SCRAM. It requires amqps:// or wss:// addresses.
-	// An account in an LDAP directory needs it.
+	// Plain sends the password itself (SASL PLAIN) instead of using SCRAM. It requires amqps:// or wss:// addresses,
+	// or Config.AllowCleartext. An account in an LDAP directory needs it.
 	Plain bool
 }
 

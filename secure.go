@@ -53,8 +53,9 @@ func (c *Config) mechanisms(secure, local bool) (func(binding []byte) []engine.S
 	switch {
 	case c.Token != nil && creds != Credentials{}:
 		return nil, errors.New("oncemq: Config.Token cannot be combined with a user or a password")
-	case c.Token != nil && !secure && !local:
-		return nil, errors.New("oncemq: Config.Token would be sent unencrypted: use amqps:// or wss:// addresses")
+	case c.Token != nil && !secure && !local && !c.AllowCleartext:
+		return nil, errors.New("oncemq: Config.Token would be sent unencrypted: use amqps:// or wss:// addresses, " +
+			"or Config.AllowCleartext on a trusted network")
 	case c.Token != nil:
 		return nil, nil // see tokenLogin
 	case creds.User == "" && (creds.Password != "" || creds.Plain):
@@ -63,9 +64,9 @@ func (c *Config) mechanisms(secure, local bool) (func(binding []byte) []engine.S
 		return always(func() engine.SASLMechanism { return engine.External(creds.User) }), nil
 	case creds.User == "":
 		return always(engine.Anonymous), nil
-	case creds.Plain && !secure:
+	case creds.Plain && !secure && !c.AllowCleartext:
 		return nil, fmt.Errorf("oncemq: Config.Credentials.Plain would send the password of %q unencrypted: "+
-			"use amqps:// or wss:// addresses", creds.User)
+			"use amqps:// or wss:// addresses, or Config.AllowCleartext on a trusted network", creds.User)
 	case creds.Plain:
 		return always(func() engine.SASLMechanism { return engine.Plain(creds.User, creds.Password) }), nil
 	}

@@ -4,6 +4,7 @@ import os
 import re
 import ssl
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 from typing import Self, TypeVar
 
 from ._connection import Source
@@ -27,19 +28,22 @@ def connect(
     password: str | None = None,
     ca_file: str | os.PathLike[str] | None = None,
     tls: ssl.SSLContext | None = None,
+    allow_cleartext: bool = False,
     timeout: float = 30,
 ) -> "Client":
     """Connect to the first node of urls that answers, such as "amqps://mq1,mq2,mq3:5671".
 
     For amqps://, ca_file replaces the system's CA certificates; tls replaces all TLS settings, for example to log in
     with a client certificate. timeout is how many seconds this call, and each later commit, tries to reach a majority.
+    allow_cleartext sends the password without TLS to a node that has this client in its setting cleartext-networks.
 
     Raises ValueError for a bad argument, Refused for a bad login or certificate, and Unavailable.
     """
     if not timeout > 0:
         raise ValueError(f"the timeout is {timeout} s: it must be positive")
     urls = urls if isinstance(urls, str) else ",".join(urls)
-    return Client(read_settings(urls, user, password, ca_file, tls), timeout)
+    settings = read_settings(urls, user, password, ca_file, tls)
+    return Client(replace(settings, allow_cleartext=allow_cleartext), timeout)
 
 
 class Client:

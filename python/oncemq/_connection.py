@@ -95,7 +95,7 @@ class Connection:
         if settings.user and settings.password:
             amqp.user, amqp.password = settings.user, settings.password
         sasl.allowed_mechs("SCRAM-SHA-512 SCRAM-SHA-256 PLAIN" if settings.user else "EXTERNAL ANONYMOUS")
-        sasl.allow_insecure_mechs = self._wire.private
+        sasl.allow_insecure_mechs = self._wire.private or settings.allow_cleartext
         self._transport.idle_timeout = 2 * SILENCE / 3  # Proton announces half of it
         self._transport.bind(amqp)
         amqp.open()
@@ -402,8 +402,10 @@ class Connection:
             why = f"the user {user!r} or its password is wrong" if user else "the certificate names no user"
         elif not user:
             why = "the node needs a user and password"
+        elif not sasl.allow_insecure_mechs:
+            why = "a password is sent to another machine only over amqps://, or with allow_cleartext"
         elif not self._wire.private:
-            why = "a password is sent to another machine only over amqps://"
+            why = "the node takes a password without TLS only from the addresses in its setting cleartext-networks"
         else:
             why = "the node does not offer SASL PLAIN, and this Proton has no SCRAM; set sasl-plain on the nodes"
         raise Refused(f"cannot log in to {self.node}: {why}", UNAUTHORIZED)

@@ -30,6 +30,7 @@ class Settings:
     tls: ssl.SSLContext | None
     user: str | None
     password: str | None = field(repr=False)
+    allow_cleartext: bool = False
 
 
 def read_settings(

@@ -76,6 +76,19 @@ class LoginTest(unittest.TestCase):
             with self.subTest(text), self.assertRaisesRegex(kind, text):
                 self.connect(url, **changes)
 
+    @unittest.skipIf(proton.SASL.extended(), "this Proton has SCRAM")
+    def test_password_goes_to_another_machine_in_clear_only_if_allowed(self):
+        with mock.patch("ipaddress.IPv4Address.is_loopback", False):
+            self.assertRaisesRegex(oncemq.Refused, "allow_cleartext", self.connect, self.node.urls, ca_file=None)
+            self.connect(self.node.urls, ca_file=None, allow_cleartext=True)
+
+    def test_stamped_sender_is_read(self):
+        self.node.run("policy", "set", "orders", "stamp-sender=true")
+        client = self.connect()
+        client.send("orders", "x")
+        with client.transaction() as tx:
+            self.assertEqual(tx.receive("orders").user_id, "shop")
+
     def test_missing_permission_is_named(self):
         client = self.connect()
         self.assertRaisesRegex(oncemq.RolledBack, "send.*salaries", client.send, "salaries", "x")
