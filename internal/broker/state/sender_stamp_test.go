@@ -26,13 +26,13 @@ func connectSender(t *testing.T, stamping ...string) *peer {
 
 // wantSender checks the first message of the queue q, and returns it.
 func (p *peer) wantSender(want string) string {
-	p.t.Helper()
+	p.Helper()
 	p.receiver(9, "q", 1)
 	stored := p.body(p.one(command.EffectDeliver))
 	sections, err := msgcodec.ParseSections([]byte(stored), msgcodec.Limits{})
 	properties, _ := msgcodec.DecodeProperties(sections.Properties, msgcodec.Limits{})
 	if err != nil || string(properties.UserID) != want || want != "boss" && strings.Contains(stored, "boss") {
-		p.t.Errorf("want the sender %q in %q: %v", want, stored, err)
+		p.Errorf("want the sender %q in %q: %v", want, stored, err)
 	}
 	return stored
 }

@@ -3,6 +3,7 @@ package features
 import (
 	"io"
 	"net"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/security/certs/certstest"
+	"github.com/oncemq/oncemq/test/cluster"
 )
 
 // withEachClient runs a test for all clients on one node.
@@ -91,6 +93,16 @@ func TestFullQueueRefusesOrHoldsSenders(t *testing.T) {
 		})
 		sending.resume().passed()
 	})
+}
+
+func TestClientsWithoutSCRAMLogInFromATrustedNetwork(t *testing.T) {
+	t.Parallel()
+	b := cluster.StartWith(t, localcluster.Config{
+		Dir: t.TempDir(), Nodes: 1, Flags: []string{"--dev=false", "--sasl-scram=false", "--cleartext-networks=127.0.0.1"},
+	})
+	token := filepath.Join(b.Nodes[0].Dir, admin.TokenFile)
+	addUser(t, b, "app", "--role", "client", "--admin-token-file", token)
+	eachClient(t, b, allClients(), func(_ *testing.T, s scope, client string) { s.run(client, "AccessFeatures.work") })
 }
 
 func TestClientsConnectWithTLS(t *testing.T) {

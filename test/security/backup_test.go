@@ -1,0 +1,55 @@
+package security
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"filippo.io/age"
+
+	"github.com/oncemq/oncemq/test/cluster"
+)
+
+func TestEncryptedBackupOpensOnlyWithItsKeys(t *testing.T) {
+	t.Parallel()
+	n := start(t, nil)
+	const body = "a confidential order"
+	n.cli("queue create q")
+	n.cli("msg send q", body)
+	key := must(age.GenerateX25519Identity())
+	spare := must(age.GenerateX25519Identity())
+	keyFile := file(t, "# a comment\r\n"+key.String()+"\r\n")
+	dir := t.TempDir()
+	backup := filepath.Join(dir, "oncemq-20260102-000000.backup.age")
+
+	for _, wrong := range []string{"", key.String()} {
+		want(t, failure(n.try("backup create", backup, "--recipient", wrong)), "want a public key")
+	}
+	if strings.Contains(n.printed, key.String()) {
+		t.Error("an error shows the private key")
+	}
+	n.cli("backup create", backup, "--recipient", key.Recipient().String(), "--recipient", spare.Recipient().String())
+	streamed, _, err := cluster.Run(t, "", "backup", "create", "-", "-c", n.config, "--recipient="+key.Recipient().String())
+	check(err)
+	stranger := file(t, must(age.GenerateX25519Identity()).String())
+	for _, text := range []string{streamed, string(must(os.ReadFile(backup)))} {
+		if strings.Contains(text, body) {
+			t.Error("the backup has a message in clear")
+		}
+		want(t, must(run(t, "backup verify --identity", keyFile, file(t, text))), "intact")
+		want(t, failure(run(t, "backup verify", file(t, text))), "--identity")
+		want(t, failure(run(t, "backup verify --identity", stranger, file(t, text))), "not for a key")
+		want(t, failure(run(t, "backup verify --identity", keyFile, file(t, text[:len(text)-1]))), "decrypt")
+	}
+
+	n.cli("backup create", filepath.Join(dir, "oncemq-20260101-000000.backup"))
+	want(t, must(run(t, "backup prune --keep 1", dir)), "deleted 1")
+
+	check(n.Stop(syscall.SIGKILL))
+	n.configure(settings{"data": t.TempDir()})
+	must(run(t, "backup restore", backup, "--data", n.settings["data"], "--identity", file(t, spare.String())))
+	n.serve()
+	want(t, string(n.next("q").Body), body)
+}
