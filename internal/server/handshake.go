@@ -46,7 +46,8 @@ func (c *conn) handshake(ctx context.Context) (h protocol.Handshake, rest []byte
 		if status == protocol.NeedInput {
 			n, err := c.nc.Read(buf[len(buf):cap(buf)])
 			if n == 0 { // the socket has ended, or the buffer is full
-				return nil, nil, login.explainOffer(stageError("the login", cmp.Or(err, errOversize)))
+				login.noteGivingUp()
+				return nil, nil, stageError("the login", cmp.Or(err, errOversize))
 			}
 			buf = buf[:len(buf)+n]
 		}

@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 
+	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/protocol"
 	"github.com/oncemq/oncemq/internal/security/certs"
 )
@@ -35,6 +36,14 @@ func (x *attempt) explainOffer(err error) error {
 		return err
 	}
 	return fmt.Errorf("%w; a client without SCRAM needs %s", err, x.c.cleartextNeeds())
+}
+
+// noteGivingUp logs an AMQP client that has left when it saw that PLAIN is not offered.
+func (x *attempt) noteGivingUp() {
+	c := x.c
+	if c.protocol == command.ProtocolAMQP && !c.loginStarted.Load() && !x.methods.Password && !x.methods.Anonymous {
+		c.refused("the client chose none of the SASL mechanisms; PLAIN needs " + c.cleartextNeeds())
+	}
 }
 
 // holdCertificate closes the connection when its client certificate is withdrawn, even if the client has logged in

@@ -11,13 +11,16 @@ import (
 // The programs use ServerLocator and ClientSession instead of JMS, and check the results themselves.
 func TestCoreAPIOfHornetQAndArtemis(t *testing.T) {
 	t.Parallel()
-	address := cluster.Start(t, 1).Nodes[0].AMQP
+	node := cluster.Start(t, 1).Nodes[0]
 	for _, client := range clients.Pick(clients.HornetQ, clients.Artemis) {
 		t.Run(client, func(t *testing.T) {
 			t.Parallel()
-			out := clients.Run(t, client, "CoreApi", address, strings.ReplaceAll(client, ".", "_"))
+			out := clients.Run(t, client, "CoreApi", node.AMQP, strings.ReplaceAll(client, ".", "_"))
 			if !strings.Contains(out, "ok confirmed") {
 				t.Errorf("the last case did not run:\n%s", out)
+			}
+			if node.CountInLog("audit.deleted") == 0 {
+				t.Error("the deletion of a queue was not audited")
 			}
 		})
 	}

@@ -119,7 +119,7 @@ func TestClearPasswordsAreAcceptedOnlyFromListedNetworks(t *testing.T) {
 	plain := oncemq.Config{Credentials: oncemq.Credentials{User: "app", Password: n.password, Plain: true}}
 	want(t, failure(dial(t, url, plain)), "AllowCleartext")
 	plain.AllowCleartext = true
-	want(t, failure(dial(t, url, plain)), "PLAIN")
+	want(t, failure(dial(t, url, plain)), "no SASL mechanism")
 	n.awaitIn("log", "127.0.0.1 in its setting cleartext-networks")
 	want(t, failure(from("127.0.0.6")), "127.0.0.6 in its setting cleartext-networks")
 

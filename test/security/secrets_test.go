@@ -190,7 +190,7 @@ func TestNoPlantedSecretIsFound(t *testing.T) {
 	}
 	found := h.find(marker)
 	for _, place := range []string{
-		"data/.*/log/.*", "data/.*!rows", "restored/.*!rows", "backup", "log", "audit", "export", "definitions", "printed",
+		"data/log/.*", "data/.*!rows", "restored/.*!rows", "backup", "log", "audit", "export", "definitions", "printed",
 		"report!.*metrics.*",
 	} {
 		if !slices.ContainsFunc(found, regexp.MustCompile("^"+place+"$").MatchString) {

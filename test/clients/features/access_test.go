@@ -5,6 +5,7 @@ import (
 	"net"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/security/certs/certstest"
+	"github.com/oncemq/oncemq/test/clients"
 	"github.com/oncemq/oncemq/test/cluster"
 )
 
@@ -97,12 +99,25 @@ func TestFullQueueRefusesOrHoldsSenders(t *testing.T) {
 
 func TestClientsWithoutSCRAMLogInFromATrustedNetwork(t *testing.T) {
 	t.Parallel()
-	b := cluster.StartWith(t, localcluster.Config{
-		Dir: t.TempDir(), Nodes: 1, Flags: []string{"--dev=false", "--sasl-scram=false", "--cleartext-networks=127.0.0.1"},
+	b := startBroker(t, 1)
+	addrs, err := localcluster.FreeAddrs(2)
+	must(t, err)
+	data := t.TempDir()
+	// The usual nodes have --dev, and so take any password.
+	strict := localcluster.Process{Log: filepath.Join(t.TempDir(), "log"), Args: []string{
+		cluster.Binary(t), "serve", "--data", data, "--listen", addrs[0], "--admin", addrs[1], "--disk-reserve=16MiB",
+		"--sasl-scram=false", "--openmq-login=basic", "--cleartext-networks=127.0.0.1",
+	}}
+	must(t, strict.Start())
+	t.Cleanup(func() { must(t, strict.Stop(syscall.SIGKILL)) })
+	cluster.CLI(t, addrs[1], "", "check", "ready", "--wait", "1m")
+	cluster.CLI(t, addrs[1], password, "user", "add", "mesh", "--role", "client", "--password-file", "-",
+		"--admin-token-file", filepath.Join(data, admin.TokenFile))
+	names := []string{"imqra-6.5.0", clients.NewestHornetQ, clients.NewestArtemis, clients.Qpid}
+	eachClient(t, b, names, func(_ *testing.T, s scope, client string) {
+		s.run(client, "AccessFeatures.failToLogIn", "address="+addrs[0], "user="+s.prefix)
+		s.run(client, "AccessFeatures.work", "address="+addrs[0], "user=mesh")
 	})
-	token := filepath.Join(b.Nodes[0].Dir, admin.TokenFile)
-	addUser(t, b, "app", "--role", "client", "--admin-token-file", token)
-	eachClient(t, b, allClients(), func(_ *testing.T, s scope, client string) { s.run(client, "AccessFeatures.work") })
 }
 
 func TestClientsConnectWithTLS(t *testing.T) {
