@@ -39,6 +39,11 @@ has '--members=mq-0.a,mq-1.a,mq-2.a,far.b@dr' --set 'members={mq-0.a,mq-1.a,mq-2
 
 everything=(--set 'definitions=x,backup.schedule=@daily,backup.claim=backups,serviceMonitor.enabled=true')
 diff <(render "${everything[@]}") <(render "${everything[@]}")
+has '--recipient=age1b' "${everything[@]}" --set 'backup.recipients={age1a,age1b}'
+has 'mountPath: /tmp' "${everything[@]}" --set 'backup.recipients={age1a}'
+has 'ONCEMQ_BRIDGE_SECRETS' --set bridgeSecret=links
+has 'ONCEMQ_CLEARTEXT_NETWORKS, value: "127.0.0.6,10.0.0.0/8"' --set 'cleartextNetworks={127.0.0.6,10.0.0.0/8}'
+lacks ': ?5672|emptyDir:' "${everything[@]}"
 lacks '^kind: Secret' "${everything[@]}"
 lacks 'runAsUser|fsGroup:' "${everything[@]}" --set uid=auto
 lacks '^kind: (Job|Role)' --set clusterSecret=a,adminSecret=b,tlsSecret=c
@@ -50,6 +55,7 @@ refuses networkPolicy.peers --set 'members={mq-0.a,mq-1.a,mq-2.a,far.b@dr},netwo
 refuses replicas --set replicas=4
 refuses replica --set replica=5
 refuses 20GB --set storage.size=20GB
+refuses recipients --set 'backup.recipients={AGE-SECRET-KEY-1}'
 refuses shedule --set backup.shedule=@daily
 refuses backup.claim --set backup.schedule=@daily
 refuses tls.issuerRef --set tlsSecret=own,tls.issuerRef.name=internal

@@ -26,8 +26,12 @@ definitions: ""
 clusterSecret: "" # with the key "secret": at least 32 characters, which the nodes share
 adminSecret: "" # with the key "password", the first password of the user admin
 tlsSecret: "" # with tls.crt and tls.key, for RELEASE.NAMESPACE.svc and *.RELEASE-nodes.NAMESPACE.svc
-# A Secret whose keys become files in /logins, for settings such as ldap-password-file, ldap-ca and tls-subjects.
+# A Secret whose keys become files in /logins, for settings such as ldap-password-file, ldap-ca, tls-subjects and tls-crl.
 loginSecret: ""
+# A Secret with a key for each password that a bridge names as its secret.
+bridgeSecret: ""
+# If this lists networks, port 5672 is open without TLS, and takes passwords from them. It is meant for a service mesh.
+cleartextNetworks: []
 tls:
   # More DNS names or IP addresses for the certificate, such as those of a load balancer.
   extraNames: []
@@ -71,6 +75,8 @@ backup:
   schedule: ""
   claim: ""
   keep: 7
+  # Public age keys. With any, the backups are encrypted.
+  recipients: []
 
 # Pods start without the broker, so that you can restore or recover their volumes.
 maintenance: false

@@ -17,13 +17,27 @@ spec:
           # Old backups are deleted only after a new one has been verified.
           initContainers:
             - name: create
-              {{- include "oncemq.jobContainer" . | nindent 14 }}
-              args: [backup, create, {{ include "oncemq.adminFlag" . | quote }}]
+              {{- $create := include "oncemq.jobContainer" . | fromYaml }}
+              {{- if .Values.backup.recipients }}
+              {{- $_ := set $create "volumeMounts" (append $create.volumeMounts (dict "name" "scratch" "mountPath" "/tmp")) }}
+              {{- end }}
+              {{- toYaml $create | nindent 14 }}
+              args:
+                - backup
+                - create
+                - {{ include "oncemq.adminFlag" . | quote }}
+                {{- range .Values.backup.recipients }}
+                - --recipient={{ . }}
+                {{- end }}
           containers:
             - name: prune
               {{- include "oncemq.jobContainer" . | nindent 14 }}
               args: [backup, prune, /files, --keep={{ .Values.backup.keep | default 7 | int }}]
           volumes:
+            {{- if .Values.backup.recipients }}
+            # The verification needs a copy in clear, which must stay off the backups' volume.
+            - {name: scratch, emptyDir: {}}
+            {{- end }}
             - name: files
               persistentVolumeClaim:
                 claimName: {{ required "backup.claim must name a PersistentVolumeClaim for the backups" .Values.backup.claim | quote }}

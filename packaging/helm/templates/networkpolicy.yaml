@@ -18,6 +18,6 @@ spec:
       from: [{podSelector: {matchLabels: {{ include "oncemq.jobLabels" . }}}}]
     - ports: [{port: admin}]
       from: {{ .Values.networkPolicy.admins | default $namespace | toJson }}
-    - ports: [{port: amqps}]
+    - ports: [{port: amqps}{{ if .Values.cleartextNetworks }}, {port: amqp}{{ end }}]
       from: {{ .Values.networkPolicy.clients | default $namespace | toJson }}
 {{- end }}

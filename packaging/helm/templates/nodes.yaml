@@ -94,20 +94,41 @@ spec:
             {{- if $clientCAs }}
             - {name: ONCEMQ_TLS_CLIENT_CA, value: /secrets/client-cas.crt}
             {{- end }}
+            {{- if .Values.bridgeSecret }}
+            - {name: ONCEMQ_BRIDGE_SECRETS, value: /bridges}
+            {{- end }}
+            {{- with .Values.cleartextNetworks }}
+            - {name: ONCEMQ_LISTEN, value: "0.0.0.0:5672"}
+            - {name: ONCEMQ_ADVERTISE, value: "{{ $host }}:5672"}
+            - {name: ONCEMQ_INSECURE_PLAINTEXT, value: "true"}
+            - {name: ONCEMQ_CLEARTEXT_NETWORKS, value: {{ join "," . | quote }}}
+            {{- end }}
             {{- with include "oncemq.memory" . }}
             - {name: ONCEMQ_MEMORY, value: {{ quote . }}}
             {{- end }}
-          ports: [{name: amqps, containerPort: 5671}, {name: peer, containerPort: 5673}, {name: admin, containerPort: 8162}]
+          ports:
+            - {name: amqps, containerPort: 5671}
+            - {name: peer, containerPort: 5673}
+            - {name: admin, containerPort: 8162}
+            {{- if .Values.cleartextNetworks }}
+            - {name: amqp, containerPort: 5672}
+            {{- end }}
           resources: {{ toJson .Values.resources }}
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: secrets, mountPath: /tls}
             - {name: secrets, mountPath: /secrets}
+            {{- if .Values.bridgeSecret }}
+            - {name: bridges, mountPath: /bridges}
+            {{- end }}
             {{- if .Values.loginSecret }}
             - {name: logins, mountPath: /logins}
             {{- end }}
       # An emptyDir here would make "kubectl drain" refuse the pod.
       volumes:
+        {{- with .Values.bridgeSecret }}
+        - {name: bridges, secret: {secretName: {{ quote . }}, defaultMode: 0440}}
+        {{- end }}
         {{- with .Values.loginSecret }}
         - {name: logins, secret: {secretName: {{ quote . }}, defaultMode: 0440}}
         {{- end }}
