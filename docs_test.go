@@ -179,19 +179,36 @@ func TestEveryPromiseNamesTestsThatExist(t *testing.T) {
 	promises := map[string]bool{}
 	for _, row := range regexp.MustCompile(`(?m)^\| ([SC]\d+|limits) .*`).FindAllStringSubmatch(page, -1) {
 		promises[row[1]] = true
-		tests := regexp.MustCompile(`([a-z/]+): (Test\w+)`).FindAllStringSubmatch(row[0], -1)
-		if len(tests) == 0 {
-			t.Errorf("no test in %s", row[0])
-		}
-		for _, m := range tests {
-			declares := func(file string) bool { return strings.Contains(string(must(os.ReadFile(file))), "func "+m[2]+"(") }
-			if !slices.ContainsFunc(must(filepath.Glob(m[1]+"/*_test.go")), declares) {
-				t.Errorf("%s: there is no %s in %s", row[1], m[2], m[1])
-			}
-		}
+		wantTestsIn(t, row[0])
 	}
 	if len(promises) != 9+17+1 {
 		t.Errorf("%d promises, want S1 to S9, C1 to C17 and the limits", len(promises))
+	}
+}
+
+func TestEverySecurityStatementNamesTestsThatExist(t *testing.T) {
+	page := strings.ReplaceAll(string(must(os.ReadFile("SECURITY.md"))), "| Statement | Tests |", "")
+	rows := regexp.MustCompile(`(?m)^\| .*`).FindAllString(page, -1)
+	if len(rows) == 0 {
+		t.Error("SECURITY.md has no statements")
+	}
+	for _, row := range rows {
+		wantTestsIn(t, row)
+	}
+}
+
+// wantTestsIn checks that a row of a table names tests as "DIR: NAME", and that all of them exist.
+func wantTestsIn(t *testing.T, row string) {
+	t.Helper()
+	tests := regexp.MustCompile(`([a-z/]+): ((?:Test|Fuzz)\w+)`).FindAllStringSubmatch(row, -1)
+	if len(tests) == 0 {
+		t.Errorf("no test in %s", row)
+	}
+	for _, m := range tests {
+		declares := func(file string) bool { return strings.Contains(string(must(os.ReadFile(file))), "func "+m[2]+"(") }
+		if !slices.ContainsFunc(must(filepath.Glob(m[1]+"/*_test.go")), declares) {
+			t.Errorf("there is no %s in %s", m[2], m[1])
+		}
 	}
 }
 
