@@ -29,6 +29,7 @@ func recipientsOf(c *cobra.Command, keys []string) ([]age.Recipient, error) {
 	if !c.Flags().Changed("recipient") {
 		return nil, nil
 	}
+	//nolint:staticcheck // Its successor refuses the X25519 keys that most people have; this takes both kinds.
 	recipients, err := age.ParseRecipients(strings.NewReader(strings.Join(keys, "\n")))
 	if err != nil {
 		return nil, fmt.Errorf("%w: --recipient: %w", config.ErrUsage, errNotPublicKey)

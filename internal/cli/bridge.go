@@ -58,7 +58,8 @@ func addBridgeCommand() *cobra.Command {
 An end is a queue or topic of this cluster, or amqp[s]://HOST[:PORT][,HOST...]/ADDRESS. Write a
 topic of another broker as topic://NAME in place of ADDRESS. At least one end must be in this
 cluster. The command needs feature level 4.`, func(c *call) error {
-		if c.text("from") == "" || c.text("to") == "" || c.text("user") != "" && c.text("secret")+c.text("password-file") == "" {
+		noPassword := c.text("secret") == "" && c.text("password-file") == ""
+		if c.text("from") == "" || c.text("to") == "" || c.text("user") != "" && noPassword {
 			return fmt.Errorf("%w: want --from and --to, and --secret or --password-file with --user", config.ErrUsage)
 		}
 		return c.putBridge(c.api.OnlyNew(), admin.BridgeSpec{Selector: c.text("selector")}, "created")

@@ -113,6 +113,7 @@ oncemq bridge resume keep
 oncemq bridge reset keep --dry-run
 oncemq bridge rm keep
 oncemq bridge rm to-eu --force
+	oncemq check node --wait 1m # the missing secret has raised an alarm
 oncemq bridge ends
 oncemq bridge release from-us@3f9a1c07b2e4 --dry-run
 oncemq sub create prices audit --user shop --selector "region = 'EU'"

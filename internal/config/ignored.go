@@ -77,8 +77,10 @@ func (s *Serve) ignoredForClients() []ignoreRule {
 		{"advertise", cmp.Or(s.Listen, s.ListenCore, s.ListenOpenMQ) == "", "listen is off" + unserved},
 		{"advertise-tls", s.ListenTLS == "", "listen-tls is not set" + unserved},
 		{InsecureFlag, s.Insecure && !exposed, "no listener without TLS has an address that other machines can reach"},
-		{"cleartext-networks", !exposed && !slices.ContainsFunc(s.CleartextNetworks, includesLoopback),
-			"other machines can reach no listener without TLS; see listen and " + InsecureFlag},
+		{
+			"cleartext-networks", !exposed && !slices.ContainsFunc(s.CleartextNetworks, includesLoopback),
+			"other machines can reach no listener without TLS; see listen and " + InsecureFlag,
+		},
 		{"openmq-login", s.OpenMQLogin != "" && !s.Serves("openmq"), "protocols lacks openmq"},
 		{"openmq-login", refused, "the node refuses basic logins without sasl-plain"},
 	}

@@ -18,8 +18,8 @@ func TestEncryptedBackupOpensOnlyWithItsKeys(t *testing.T) {
 	const body = "a confidential order"
 	n.cli("queue create q")
 	n.cli("msg send q", body)
-	key := must(age.GenerateX25519Identity())
-	spare := must(age.GenerateX25519Identity())
+	key := must(age.GenerateHybridIdentity())
+	spare := must(age.GenerateHybridIdentity())
 	keyFile := file(t, "# a comment\r\n"+key.String()+"\r\n")
 	dir := t.TempDir()
 	backup := filepath.Join(dir, "oncemq-20260102-000000.backup.age")
@@ -31,9 +31,10 @@ func TestEncryptedBackupOpensOnlyWithItsKeys(t *testing.T) {
 		t.Error("an error shows the private key")
 	}
 	n.cli("backup create", backup, "--recipient", key.Recipient().String(), "--recipient", spare.Recipient().String())
-	streamed, _, err := cluster.Run(t, "", "backup", "create", "-", "-c", n.config, "--recipient="+key.Recipient().String())
+	streamed, _, err := cluster.Run(t, "", "backup", "create", "-", "-c", n.config,
+		"--recipient="+key.Recipient().String())
 	check(err)
-	stranger := file(t, must(age.GenerateX25519Identity()).String())
+	stranger := file(t, must(age.GenerateHybridIdentity()).String())
 	for _, text := range []string{streamed, string(must(os.ReadFile(backup)))} {
 		if strings.Contains(text, body) {
 			t.Error("the backup has a message in clear")

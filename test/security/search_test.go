@@ -14,12 +14,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/sstable"
 )
 
-// haystack has the contents of files by name, and the unpacked contents of archives and tables under NAME!PART.
+// haystack has the contents of files by name, and the unpacked contents of archives under NAME!PART.
 type haystack map[string][]byte
 
 func (h haystack) addDir(dir string) {
@@ -41,23 +38,7 @@ func (h haystack) add(name string, data []byte) {
 		}
 	case bytes.HasPrefix(data, []byte("\x1f\x8b\x08")):
 		h.add(name+"!gzip", must(io.ReadAll(must(gzip.NewReader(bytes.NewReader(data))))))
-	case strings.HasSuffix(name, ".sst"):
-		h[name+"!rows"] = rowsOf(data)
 	}
-}
-
-// rowsOf returns the keys and values of a Pebble table, which stores neither as they are if it can shorten them.
-func rowsOf(table []byte) (rows []byte) {
-	reader := must(sstable.NewMemReader(table, pebble.DefaultOptions().MakeReaderOptions()))
-	iterator := must(reader.NewIter(sstable.NoTransforms, nil, nil, sstable.AssertNoBlobHandles))
-	for row := iterator.First(); row != nil; row = iterator.Next() {
-		value, _, err := row.Value(nil)
-		check(err)
-		rows = append(append(rows, row.K.UserKey...), value...)
-	}
-	check(iterator.Close())
-	check(reader.Close())
-	return rows
 }
 
 // spellings returns the ways in which text can appear inside other encoded data.

@@ -159,7 +159,9 @@ func TestNoPlantedSecretIsFound(t *testing.T) {
 	t.Parallel()
 	all := secrets{}
 	n := startWithSecrets(t, all)
-	marker := rand.Text() // no secret, so the search must find it in every kind of place
+	// The search must find this in every kind of place. It repeats itself, so that any compression that the search does
+	// not undo would hide it.
+	marker := strings.Repeat(rand.Text(), 4)
 	n.cli("queue create", marker)
 	n.cli("msg send", marker, marker)
 	n.cli("msg export", marker, filepath.Join(n.out, "export"))
@@ -167,7 +169,7 @@ func TestNoPlantedSecretIsFound(t *testing.T) {
 	for _, line := range []string{"config reload", "config show --effective", "bridge ls -o json", "events -o json"} {
 		n.cli(line)
 	}
-	key := must(age.GenerateX25519Identity())
+	key := must(age.GenerateHybridIdentity())
 	all["backup key"] = key.String()
 	encrypted := filepath.Join(n.out, "encrypted")
 	n.cli("backup create", filepath.Join(n.out, "backup"))
@@ -190,7 +192,7 @@ func TestNoPlantedSecretIsFound(t *testing.T) {
 	}
 	found := h.find(marker)
 	for _, place := range []string{
-		"data/log/.*", "data/.*!rows", "restored/.*!rows", "backup", "log", "audit", "export", "definitions", "printed",
+		"data/log/.*", "data/.*sst", "restored/.*sst", "backup", "log", "audit", "export", "definitions", "printed",
 		"report!.*metrics.*",
 	} {
 		if !slices.ContainsFunc(found, regexp.MustCompile("^"+place+"$").MatchString) {

@@ -70,7 +70,7 @@ func readRevocations(r io.Reader) (*revocations, error) {
 }
 
 func (r *revocations) add(der []byte) error {
-	//nolint:staticcheck // x509.ParseRevocationList refuses version 1, which "openssl ca" writes without a crlnumber.
+	// x509.ParseRevocationList refuses version 1, which "openssl ca" writes without a crlnumber.
 	var list pkix.CertificateList
 	rest, err := asn1.Unmarshal(der, &list)
 	if err != nil || len(rest) > 0 {

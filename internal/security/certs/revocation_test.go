@@ -3,6 +3,7 @@ package certs
 import (
 	"crypto/x509"
 	"encoding/pem"
+	"fmt"
 	"log/slog"
 	"os"
 	"strings"
@@ -64,7 +65,7 @@ func TestHoldersEndOnlyWhenTheirCertificateIsWithdrawn(t *testing.T) {
 		t.Helper()
 		now = now.Add(time.Minute)
 		err := l.Recheck(now)
-		if ended != wantEnded || (err == nil) != (wantAlarm == "") || err != nil && !strings.Contains(err.Error(), wantAlarm) {
+		if ended != wantEnded || (err == nil) != (wantAlarm == "") || !strings.Contains(fmt.Sprint(err), wantAlarm) {
 			t.Fatalf("ended %q with alarm %v; want %q and %q", ended, err, wantEnded, wantAlarm)
 		}
 	}
