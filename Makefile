@@ -325,6 +325,7 @@ include test/clients/clients.mk
 include test/stomp/stomp.mk
 include test/logins/logins.mk
 include test/kubernetes/kubernetes.mk
+include packaging/site/site.mk
 include test/long.mk
 include test/aliases.mk
 
