@@ -15,7 +15,7 @@ import (
 	"github.com/oncemq/oncemq/test/manual"
 )
 
-// readmeProgram runs the README's worker until it has made two receipts, and prints them.
+// readmeProgram runs the README's worker until it has made four receipts, and prints them.
 const readmeProgram = `package main
 
 import (
@@ -42,7 +42,7 @@ func main() {
 	go func() { panic(example(context.Background())) }()
 	session := must(must(oncemq.Dial(ctx, "amqp://127.0.0.1", nil)).OpenSession(ctx, nil))
 	receipts := must(session.NewReceiver(ctx, "receipts", nil))
-	for range 2 {
+	for range 4 {
 		fmt.Println(must(receipts.Receive(ctx)).Message.Value)
 	}
 }
@@ -60,20 +60,23 @@ func installed(t *testing.T, path string) string {
 
 func fileText(name string) string { return string(must(os.ReadFile(name))) }
 
-// TestReadmeRuns runs the quick start, then the JMS and Go examples against the node that it has started. There are
-// two exceptions: the demo is shortened, and the make commands are only compared with those that CI runs.
+// TestReadmeRuns runs the quick start, then the clients' examples against the node that it has started. The demo is
+// shortened, and the make commands are only compared with those that CI runs. Helm is left to test/kubernetes.
 func TestReadmeRuns(t *testing.T) {
 	lib := installed(t, "test/jms/target/lib")
+	python := installed(t, ".cache/proton/bin/python")
+	packages := root + "/python:" + installed(t, ".cache/stomp/python")
 	enter(t)
 	readme := must(manual.Read(root, "README.md"))
 	for _, b := range readme.Blocks {
-		if !slices.Contains([]string{"sh", "text", "go", "java"}, b.Language) {
+		if !slices.Contains([]string{"sh", "text", "go", "java", "python", "console"}, b.Language) {
 			t.Errorf("README.md:%d: no test runs a block of %q", b.Line, b.Language)
 		}
 	}
 	main := "public static void main(String[] args) throws Exception {\n" + readme.Code("java") + "}\n"
 	check(os.WriteFile("Readme.java", []byte(manual.JavaClass("Readme", main)), 0o600))
 	check(os.WriteFile("worker.go", fmt.Appendf(nil, readmeProgram, readme.Code("go")), 0o600))
+	check(os.WriteFile("readme.py", []byte(readme.Code("python")), 0o600))
 	dir := must(os.Getwd())
 	build := exec.CommandContext(t.Context(), "go", "build", "-C", root, "-o", dir+"/worker", dir+"/worker.go")
 	if out, err := build.CombinedOutput(); err != nil {
@@ -83,12 +86,13 @@ func TestReadmeRuns(t *testing.T) {
 	quickStart := strings.Replace(readme.Code("sh"), "make demo", "oncemq demo --duration 1s --rate 50 > demo", 1)
 	sh(t, `make() { echo "make $*" >> made; }`+"\n"+quickStart+
 		"java -XX:TieredStopAtLevel=1 -cp '"+lib+"/*' Readme.java > java.out\n"+
+		"PYTHONPATH='"+packages+"' '"+python+"' readme.py\n"+
 		"./worker | sort > receipts\n")
 
 	if got := fileText("java.out"); got != "" {
 		t.Errorf("the JMS example printed %q", got)
 	}
-	if got, want := fileText("receipts"), "paid: a fig\npaid: two pears\n"; got != want {
+	if got, want := fileText("receipts"), "paid: a fig\npaid: a lime\npaid: a plum\npaid: two pears\n"; got != want {
 		t.Errorf("receipts %q, want %q", got, want)
 	}
 	if got, want := wording(fileText("demo")), wording(readme.Code("text")); want == "" || !strings.HasSuffix(got, want) {
