@@ -18,10 +18,7 @@ theme:
     - {media: "(prefers-color-scheme: light)", scheme: default}
     - {media: "(prefers-color-scheme: dark)", scheme: slate}
 
-plugins:
-  - search:
-      separator: '[\s,=()/]+' # not the hyphen, so that a setting's name is one word
-  - offline
+plugins: [search, offline]
 extra:
   polyfills: [iframe-worker.js]
 
