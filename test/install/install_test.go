@@ -24,7 +24,7 @@ func TestInstallsFromGitWithoutTags(t *testing.T) {
 	// The steps run in order, so that the later ones reuse the packages that the first has compiled.
 	t.Run("binary", func(t *testing.T) {
 		bin := t.TempDir()
-		user.with("GOBIN="+bin).run(t, bin, "go", "install", module+"/cmd/oncemq@"+commit)
+		user.with("GOBIN="+bin).run(t, bin, "go", "install", module+"/cmd/oncemq@latest")
 		binary := filepath.Join(bin, "oncemq")
 		if version := user.run(t, bin, binary, "version"); !strings.Contains(version, commit[:12]) {
 			t.Errorf("%q does not name commit %s", version, commit)
@@ -34,14 +34,14 @@ func TestInstallsFromGitWithoutTags(t *testing.T) {
 	t.Run("onceotel alone", func(t *testing.T) {
 		// This gets the client version that onceotel/go.mod requires, which must exist and be new enough.
 		dir := user.newModule(t)
-		user.run(t, dir, "go", "get", module+"/onceotel@"+commit)
+		user.run(t, dir, "go", "get", module+"/onceotel@latest")
 		user.run(t, dir, "go", "build", module+"/onceotel")
 	})
 	t.Run("client, oncetest, oncesql and onceotel", func(t *testing.T) {
 		dir := user.newModule(t)
 		check(t, os.CopyFS(dir, os.DirFS("testdata/app")))
-		user.run(t, dir, "go", "get", module+"@"+commit, module+"/oncetest@"+commit, module+"/oncesql@"+commit,
-			module+"/onceotel@"+commit)
+		user.run(t, dir, "go", "get", module+"@latest", module+"/oncetest@latest", module+"/oncesql@latest",
+			module+"/onceotel@latest")
 		// This adds the application's own imports, such as the database driver.
 		user.run(t, dir, "go", "get", ".")
 		user.run(t, dir, "go", "build", "-o", "app", ".")
@@ -91,6 +91,7 @@ func publish(t *testing.T) (repository, commit string) {
 	tree := git.run(t, root, "git", "write-tree")
 	commit = git.run(t, root, "git", "commit-tree", "--no-gpg-sign", "-p", "HEAD", "-m", "working tree", tree)
 	git.run(t, root, "git", "update-ref", "refs/heads/published", commit)
+	git.run(t, root, "git", "symbolic-ref", "HEAD", "refs/heads/published") // without tags, @latest is HEAD
 	return repository, commit
 }
 
