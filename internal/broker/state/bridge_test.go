@@ -128,3 +128,23 @@ func bridgeLifeScenario(b *testBroker) {
 func TestBridgeKeepsItsPasswordAndSubscriptionUntilItIsDeleted(t *testing.T) {
 	bridgeLifeScenario(newBroker(t))
 }
+
+func TestSecretReplacesAPasswordFromLevel4(t *testing.T) {
+	b := newBrokerAt(t, command.Level4)
+	b.queues("out")
+	put := &command.BridgePut{Bridge: command.Bridge{
+		Name: "b", From: command.BridgeEnd{Address: "out"}, To: command.BridgeEnd{Hosts: []string{"eu:1"}, Address: "in"},
+		User: "link", Password: "stored",
+	}}
+	b.do(1, put)
+	put.Bridge.Password = ""
+	put.Bridge.SecretName = "eu-link"
+	if level := command.LevelOf(put); level != command.Level5 {
+		t.Errorf("a secret needs level %d", level)
+	}
+	b.finalize()
+	b.do(1, put)
+	if got := b.m.Bridges(0)[0]; got.Password != "" || got.SecretName != "eu-link" {
+		t.Errorf("password %q, secret %q", string(got.Password), got.SecretName)
+	}
+}
