@@ -42,8 +42,6 @@ type request struct {
 	// headers are added to its RECEIPT or ERROR.
 	headers []stomp.Header
 	refusal *gateway.Refusal
-	// tx is the transaction of a SEND, or nil.
-	tx *transaction
 	// last marks DISCONNECT. counted means that its failure needs no counting against the messages that the client has.
 	done, last, counted bool
 }

@@ -44,21 +44,21 @@ func (s *sender) onSend(r *request, f *stomp.Frame) (no *gateway.Refusal) {
 	case to.queue != "" && (to.queue != to.address || to.routing == command.Multicast):
 		return refusal(command.CondNotImplemented, "sending to one subscription is not supported: send to its topic")
 	}
-	if r.tx, no = c.txs.of(f); no != nil {
-		return no
-	}
 	m := gateway.Message{Receipt: r, Disposal: c.sendArguments(f, to)}
 	if m.To, no = c.gw.Route(strings.Clone(to.address), to.routing); no != nil {
-		r.excuse(no)
+		r.counted = f.Get("transaction") != "" && blameless(no)
 		return no
 	}
 	m.To.DropIfGone = true // a requester that has left must not end its responder's connection
-	no = s.encode(&m, f, to)
+	tx, no := c.txs.of(f)
+	if no == nil {
+		no = s.encode(&m, f, to)
+	}
 	if no == nil && s.gw == nil {
 		s.gw, no = c.session.AddProducer(gateway.ProducerOptions{Name: "stomp"}, s)
 	}
 	if no == nil {
-		s.waiting, s.waitingIn = m, r.tx
+		s.waiting, s.waitingIn = m, tx
 		s.resume()
 	}
 	return no
@@ -122,20 +122,12 @@ func (*sender) Accepted(receipt any, _ *gateway.Tx) { receipt.(*request).ok() }
 func (*sender) Rejected(receipt any, tx *gateway.Tx, no *gateway.Refusal) {
 	r := receipt.(*request)
 	if tx != nil {
-		r.excuse(no)
+		r.counted = blameless(no)
 		if cause, early := tx.RolledBack(); early {
 			r.counted, no = true, rolledBack(cause)
 		}
 	}
 	r.finish(no)
-}
-
-// excuse spares the client's messages a failure if the refused SEND is in a transaction and is blameless.
-func (r *request) excuse(no *gateway.Refusal) {
-	if r.tx != nil && blameless(no) {
-		r.counted = true
-		r.tx.excused = true
-	}
 }
 
 // blameless reports whether a send was refused for the state of its address. As in a failed commit, that does not count

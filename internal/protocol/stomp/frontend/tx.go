@@ -44,8 +44,6 @@ type transaction struct {
 	// operations counts its acknowledged messages, which the gateway does not know of while they are in covered.
 	operations int
 	commits    bool
-	// excused means that its rollback counts no failure for the messages that it has acknowledged.
-	excused bool
 }
 
 type coverage struct {
@@ -208,8 +206,8 @@ func rolledBack(cause gateway.Cause) *gateway.Refusal {
 func (*transaction) Begun(any)     {}
 func (*transaction) Broken(string) {}
 
-func (tx *transaction) OnRollback(gateway.Cause, gateway.RollbackStage) (command.Disposition, bool) {
-	return command.Disposition{Outcome: command.Released}, tx.excused
+func (*transaction) OnRollback(gateway.Cause, gateway.RollbackStage) (command.Disposition, bool) {
+	return command.Disposition{}, false
 }
 
 // onQuestion answers a SEND to $oncemq.outcome in its RECEIPT. An undecided transaction is first recorded as rolled

@@ -160,7 +160,10 @@ func TestAckBeforeASendToAForbiddenOrMissingAddressCountsNoFailure(t *testing.T)
 		u.ok("SUBSCRIBE", "id:1", "destination:in", "ack:client-individual")
 		u.ok("BEGIN", "transaction:a")
 		u.ok("ACK", id(u.expect("1")[0]), "transaction:a")
-		u.refused(to, "SEND", "destination:"+to, "transaction:a")
+		u.tell(frame("SEND", "destination:"+to, "transaction:a"), frame("COMMIT", "transaction:a"))
+		if !u.closed {
+			t.Fatalf("the send to %s was not refused", to)
+		}
 		b.Wait(time.Second)
 		b.Depth("in", left)
 	}
