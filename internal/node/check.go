@@ -56,6 +56,9 @@ func checkDirectory(ctx context.Context, cfg *config.Serve, logger *slog.Logger)
 	if err := checkCertified(cfg); err != nil {
 		return err
 	}
+	if _, err := loadHalt(cfg.Data); err != nil && cfg.ClusterSecretFile != "" {
+		return err
+	}
 	pki, secure, err := resolve(cfg)
 	if err != nil {
 		return err

@@ -42,7 +42,8 @@ type formation struct {
 	tls    *certs.Anonymous
 	stop   context.CancelCauseFunc // stops the running node
 
-	secretFailed bool // the secret's file was unusable in the last round
+	secretFailed bool         // the secret's file was unusable in the last round
+	halt         forming.Halt // what the data directory has
 
 	mu       sync.Mutex
 	machine  *forming.Machine // guarded by mu
@@ -99,7 +100,7 @@ func (f *formation) waiting() error {
 	case f.machine.State() != forming.Member:
 		return errors.New("waiting for the cluster: " + cmp.Or(f.reason, "asking the other members"))
 	case f.machine.Halted():
-		return errors.New(f.reason)
+		return errors.New(f.machine.HaltReason())
 	}
 	return nil
 }
@@ -180,6 +181,9 @@ func (f *formation) prepare(ctx context.Context, opts *Options) error {
 	if err == nil {
 		s, err = loadFormingState(&f.cfg)
 	}
+	if err == nil {
+		f.halt, err = loadHalt(f.cfg.Data)
+	}
 	if err != nil {
 		return err
 	}
@@ -192,6 +196,7 @@ func (f *formation) setCluster(id peer.Identity) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.machine.SetCluster(id.Cluster, id.Timeline, id.Voters)
+	f.machine.Recall(f.halt)
 }
 
 // whileEmpty answers status requests and probes until the node has created a cluster or joined one.
@@ -253,17 +258,17 @@ func (f *formation) listen(ctx context.Context, opts *Options) (stop func(), err
 func (f *formation) join(ctx context.Context, via []int) (done bool, err error) {
 	var refusals []string
 	for _, i := range via {
-		reply, problem := f.ask(ctx, f.cfg.Members[i].Peer, f.status(forming.View{}), true)
-		token, err := certs.ParseToken(reply.Token)
+		answer, granted := f.ask(ctx, f.cfg.Members[i].Peer, f.status(forming.View{}), true)
+		token, err := certs.ParseToken(granted)
 		if err != nil {
-			refusals = append(refusals, f.cfg.Members[i].Name+" "+problem)
+			refusals = append(refusals, f.cfg.Members[i].Name+" "+answer.Problem)
 			continue
 		}
 		if f.observeEmpty().Swapped {
 			return false, nil // the next round exits
 		}
 		f.become(forming.Busy)
-		if err := saveFormingState(f.cfg.Data, forming.AfterJoin(reply.State)); err != nil {
+		if err := saveFormingState(f.cfg.Data, forming.AfterJoin(answer.State)); err != nil {
 			return false, err
 		}
 		// The member's own idea of its address may be a name that this node cannot resolve yet.

@@ -42,7 +42,9 @@ func (n *Node) compareMembers(ctx context.Context) {
 		case forming.Exit:
 			return // watchVolume ends the process
 		default:
-			f.wait(ctx, d.Reason, n.admitClients(ctx))
+			pause := n.admitClients(ctx)
+			err = f.saveHalt()
+			f.wait(ctx, d.Reason, pause)
 		}
 		if err != nil {
 			f.wait(ctx, err.Error(), joinRetry)

@@ -52,6 +52,43 @@ func TestStrayNodeHaltsAndJoinsOnceItIsEmpty(t *testing.T) {
 	}
 }
 
+func TestClustersWithDifferentSecretsHaltAlsoAfterARestart(t *testing.T) {
+	t.Parallel()
+	n := listedNodes(t, 3)[:2]
+	n[1].ClusterSecretFile = fileWith(t, strings.ToUpper(clusterSecret))
+	for _, x := range n {
+		initCluster(t, x.Data)
+	}
+	startListed(t, n...)
+	for _, x := range n {
+		x.awaitReadyz(t, "give all nodes the same cluster secret")
+	}
+	n[0].stop()
+	n[1].loseVolume(t)
+	startListed(t, n[0])
+	n[0].awaitReadyz(t, "belongs to another cluster than mq1")
+
+	startListed(t, n[1])
+	n[0].awaitReadyz(t, "status 200")
+	n[0].stop()
+	if _, err := os.Stat(filepath.Join(n[0].Data, haltMarker)); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("the halt is still stored: %v", err)
+	}
+}
+
+func TestUnreadableHaltIsRefused(t *testing.T) {
+	t.Parallel()
+	x := listedNodes(t, 3)[0]
+	initCluster(t, x.Data)
+	testkit.Must(t, os.WriteFile(filepath.Join(x.Data, haltMarker), []byte("{}"), 0o600))
+	_, checked := Check(t.Context(), x.Serve, slog.New(slog.DiscardHandler))
+	for _, err := range []error{checked, <-x.serveUntilFailure(t)} {
+		if err == nil || !strings.Contains(err.Error(), "HALTED is unreadable") {
+			t.Error(err)
+		}
+	}
+}
+
 func TestWaitingNodeExitsWhenItsVolumeAppears(t *testing.T) {
 	t.Parallel()
 	x, volume := listedNodes(t, 3)[0], filepath.Join(t.TempDir(), "volume")

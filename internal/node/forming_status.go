@@ -45,19 +45,16 @@ func (f *formation) askAll(ctx context.Context, own forming.Status) []forming.An
 	answers := make([]forming.Answer, len(f.cfg.Members))
 	var asking sync.WaitGroup
 	for i, m := range f.cfg.Members {
-		asking.Go(func() {
-			reply, problem := f.ask(ctx, m.Peer, own, false)
-			answers[i] = forming.Answer{Status: reply.Status, Problem: problem}
-		})
+		asking.Go(func() { answers[i], _ = f.ask(ctx, m.Peer, own, false) })
 	}
 	asking.Wait()
 	return answers
 }
 
-// ask asks one member for its status, and for a join token if join is set. If there is no authentic reply, problem
-// completes a sentence that begins with the member's name.
+// ask asks one member for its status, and for a join token if join is set. If there is no authentic reply, the answer's
+// Problem completes a sentence that begins with the member's name.
 func (f *formation) ask(ctx context.Context, address string, own forming.Status, join bool) (
-	reply statusReply, problem string,
+	answer forming.Answer, token string,
 ) {
 	secret := f.secret.Load()
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
@@ -67,21 +64,25 @@ func (f *formation) ask(ctx context.Context, address string, own forming.Status,
 		request, _ := json.Marshal(statusRequest{secret.Proof(st, false), own, f.cfg.Peer, f.machine.Site(), join})
 		return request
 	})
+	answer.Claim = certs.ClaimedCluster(st)
+	var reply statusReply
 	var refusal peer.StatusRefusal
 	var lookup *net.DNSError
 	switch {
 	case errors.As(err, &refusal):
-		return reply, fmt.Sprintf("refuses: %s", refusal)
+		answer.Problem = fmt.Sprintf("refuses: %s", refusal)
 	case errors.As(err, &lookup):
-		return reply, "is not in DNS as " + lookup.Name
-	case err != nil && certs.ClaimsMembership(st):
-		return reply, "has data but gives no status, perhaps because it runs an older release"
+		answer.Problem = "is not in DNS as " + lookup.Name
+	case err != nil && answer.Claim != "":
+		answer.Problem = "has data but gives no status, perhaps because it runs an older release"
 	case err != nil:
-		return reply, "does not answer at " + address
+		answer.Problem = "does not answer at " + address
 	case json.Unmarshal(body, &reply) != nil || !secret.Proves(reply.Proof, st, true):
-		return statusReply{}, "does not prove the cluster secret"
+		answer.Problem = "does not prove the cluster secret"
+	default:
+		return forming.Answer{Status: reply.Status}, reply.Token
 	}
-	return reply, ""
+	return answer, ""
 }
 
 // Status implements peer.StatusServer. It reveals nothing to a node that does not prove the secret.

@@ -128,7 +128,8 @@ func findMember(ctx context.Context, addresses []string) string {
 	for i := 0; err == nil && i < len(addresses); i++ {
 		ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 		_, st, _ := peer.AskStatus(ctx, addresses[i], anonymous.Client(0), func(tls.ConnectionState) []byte { return nil })
-		if cancel(); certs.ClaimsMembership(st) {
+		cancel()
+		if certs.ClaimedCluster(st) != "" {
 			return addresses[i]
 		}
 	}

@@ -10,7 +10,7 @@
 //     votes. The members of the other site join only after that.
 //   - A node discards its data only if no listed member has that record. So no client was served, unless every member
 //     has lost its data since. Even then the data is only moved aside.
-//   - Of two members that exchange statuses and belong to different clusters, one stops serving (see rivals.go).
+//   - Of two members that reach each other and belong to different clusters, one stops serving (see rivals.go).
 package forming
 
 import (
@@ -56,6 +56,8 @@ type Status struct {
 	// Live is set if the node follows a leader or is one, and Serving if it may also serve clients.
 	Live    bool `json:"live,omitempty"`
 	Serving bool `json:"serving,omitempty"`
+	// Waiting is set if the node has not served since it started or last halted.
+	Waiting bool `json:"waiting,omitempty"`
 	// Halted is set if the node has given way to another cluster.
 	Halted bool `json:"halted,omitempty"`
 }
@@ -64,6 +66,8 @@ type Status struct {
 type Answer struct {
 	Status
 	Problem string
+	// Claim is the cluster ID, in hex, in the unverified certificate of a member that gives no Status, or empty.
+	Claim string
 }
 
 // Action is what a node must do next.
@@ -117,15 +121,15 @@ type Machine struct {
 	rounds int // how many rounds in a row had the answers in last
 
 	callers  map[string]Status // the nodes that have asked since the last round, by address
-	winners  map[string]Status // the rivals for which this node has halted, by address
-	compared bool              // the node has been live for a round as a Member
+	winners  map[string]Winner // the rivals for which this node has halted, by address
+	compared bool              // the node has been live for a round as a Member, and has not halted since
 }
 
 // New returns the machine of the node with that name, and keeps list. Only a node with data may be missing from it.
 func New(name string, list List) *Machine {
 	return &Machine{
 		list: list, self: list.named(name), own: Status{Name: name, List: list.String()},
-		callers: map[string]Status{}, winners: map[string]Status{},
+		callers: map[string]Status{}, winners: map[string]Winner{},
 	}
 }
 
@@ -144,12 +148,16 @@ func (m *Machine) State() State { return m.own.State }
 // SetCluster records the identity of the node's data. voters are the first voters of the timeline. A promotion keeps
 // the cluster's ID, so the timeline counts too: an empty node must not join the site that was given up.
 func (m *Machine) SetCluster(id [16]byte, timeline uint16, voters []uint64) {
+	before := m.own.Cluster
 	m.own.Cluster = fmt.Sprintf("%x", id)
 	if timeline > 0 {
 		m.own.Cluster += fmt.Sprint("/", timeline)
 		if len(voters) == 1 {
 			m.own.Origin = voters[0]
 		}
+	}
+	if m.own.Cluster != before {
+		clear(m.winners)
 	}
 }
 
@@ -161,6 +169,7 @@ func (m *Machine) Status(v View) Status {
 	}
 	s.Live = v.live
 	s.Serving = v.live && m.Serves()
+	s.Waiting = !m.compared
 	s.Halted = m.Halted()
 	for _, id := range v.status.Configuration.Voters {
 		s.Voters++

@@ -1,6 +1,7 @@
 package forming
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -18,6 +19,11 @@ func TestOnlyTheWrongSideHalts(t *testing.T) {
 	oldRelease := Status{State: Member, List: three, Cluster: "z"}
 	starting, unrelated := healthy, serving("y", 5, 5)
 	starting.Serving = false
+	starting.Waiting = true
+	electing := Status{State: Member, List: three, Cluster: "x", Listed: 3, Voters: 3}
+	survivor := restored
+	survivor.Serving = false
+	survivor.Waiting = true
 	unrelated.List = "c=c:1"
 	for name, c := range map[string]struct {
 		a, b, c Status
@@ -31,6 +37,9 @@ func TestOnlyTheWrongSideHalts(t *testing.T) {
 		"straying beside an old release": {serving("y", 1, 1), oldRelease, oldRelease, true},
 		"returning after a recovery":     {starting, starting, restored, true},
 		"old nodes return":               {restored, starting, starting, false},
+		"starting beside a survivor":     {starting, starting, survivor, true},
+		"starting beside old nodes":      {survivor, starting, starting, false},
+		"a stray during an election":     {electing, electing, survivor, false},
 		"a promotion":                    {healthy, healthy, serving("x/1", 1, 1), true},
 	} {
 		m, answers := New("a", parseList(three)), []Answer{{Status: c.a}, {Status: c.b}, {Status: c.c}}
@@ -82,6 +91,49 @@ func TestLearnerIsReadyOnlyIfNoVoteIsDue(t *testing.T) {
 		}}
 		if err := v.AwaitsVote(parseList(c.list)); (err == nil) != c.ready {
 			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestUnverifiedClusterHaltsOnlyOneThatIsNoLarger(t *testing.T) {
+	for _, c := range []struct {
+		list, clusters string // one letter for each member; 0 is an empty node
+		halts          bool
+	}{
+		{three, "xyz", true},
+		{three, "xyy", true},
+		{three, "xxy", false},
+		{three, "x00", false},
+		{"a=a:1,b=b:1@dr", "xy", false},
+		{"a=a:1@dr,b=b:1", "xy", true},
+	} {
+		m := New("a", parseList(c.list))
+		own := Status{Name: "a", State: Member, Cluster: "x", Live: true}
+		var answers, silence []Answer
+		for _, id := range c.clusters {
+			answers = append(answers, Answer{Problem: SecretsDiffer, Claim: strings.Trim(string(id), "0")})
+			silence = append(silence, Answer{Problem: "does not answer"})
+		}
+		m.Step(own, View{}, answers)
+		m.Step(own, View{}, silence)
+		if m.Halted() != c.halts {
+			t.Errorf("%+v: halted is %v", c, m.Halted())
+		}
+	}
+}
+
+func TestStoredHaltLastsUntilTheOperatorOverrulesIt(t *testing.T) {
+	stored := Halt{Cluster: strings.Repeat("0", 32), List: three, Winners: map[string]Winner{"b:1": {Name: "b"}}}
+	for _, c := range []struct {
+		list     string
+		timeline uint16
+		halted   bool
+	}{{three, 0, true}, {"a=a:1,b=b:1,d=d:1", 0, true}, {"a=a:1", 0, false}, {three, 1, false}} {
+		m := New("a", parseList(c.list))
+		m.SetCluster([16]byte{}, c.timeline, nil)
+		m.Recall(stored)
+		if m.Halted() != c.halted {
+			t.Errorf("%+v: halted is %v", c, m.Halted())
 		}
 	}
 }

@@ -2,7 +2,6 @@ package forming
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -47,7 +46,7 @@ func (m *Machine) stepMember(own Status, others map[string]Status) Decision {
 	allyServes := slices.ContainsFunc(m.last, func(a Answer) bool { return a.Serving && sameCluster(a.Status, own) })
 	if allyServes {
 		// Otherwise silence changes nothing: a restart of the right cluster must not open the wrong one.
-		maps.DeleteFunc(m.winners, func(peer string, _ Status) bool { return others[peer].Name == "" })
+		maps.DeleteFunc(m.winners, func(peer string, _ Winner) bool { return others[peer].Name == "" })
 	}
 	var faults []string
 	for peer, other := range others {
@@ -55,15 +54,16 @@ func (m *Machine) stepMember(own Status, others map[string]Status) Decision {
 		if rival {
 			faults = append(faults, other.Name+" belongs to another cluster")
 		}
-		if rival && m.yields(own, other, sameCluster(m.winners[peer], other)) {
-			m.winners[peer] = other
+		if rival && m.yields(own, other, m.winners[peer].is(other)) {
+			m.winners[peer] = Winner{Name: other.Name, Cluster: other.Cluster, Origin: other.Origin}
 		} else {
 			delete(m.winners, peer)
 		}
 	}
-	m.compared = m.compared || own.Live
+	faults = append(faults, m.compareClaims(own, others)...)
+	m.compared = (m.compared || own.Live) && !m.Halted()
 	if m.Halted() {
-		return Decision{Reason: m.haltReason()}
+		return Decision{Reason: m.HaltReason()}
 	}
 	for _, a := range m.last {
 		if strings.HasSuffix(a.Problem, SecretsDiffer) {
@@ -107,7 +107,9 @@ func (m *Machine) yields(own, rival Status, before bool) bool {
 func supersedes(a, b Status) bool {
 	idA, timelineA := a.lineage()
 	idB, timelineB := b.lineage()
-	return timelineA > timelineB && (idA == idB || a.Serving && !b.Serving)
+	// A sole voter is about to serve, so old nodes that start together with it must not race it.
+	starting := !a.Halted && (a.Live || a.Voters == 1)
+	return timelineA > timelineB && (idA == idB || a.Serving && !b.Serving || starting && b.Waiting)
 }
 
 // outranks is a total order of rivals. Its last two keys only break ties.
@@ -132,15 +134,4 @@ func (s *Status) lineage() (id string, timeline int) {
 		timeline, _ = strconv.Atoi(text) // an invalid timeline supersedes nothing
 	}
 	return id, timeline
-}
-
-func (m *Machine) haltReason() string {
-	var names []string
-	for _, s := range m.winners {
-		names = append(names, s.Name)
-	}
-	slices.Sort(names)
-	return fmt.Sprintf("this node belongs to another cluster than %[1]s, so it serves no clients and keeps its data; "+
-		"to let it join them, stop it, move its data directory away and start it; "+
-		"to continue with this node's data instead, do that on %[1]s", strings.Join(names, ", "))
 }

@@ -82,12 +82,15 @@ func (*Anonymous) Node(tls.ConnectionState) (uint64, error) {
 // Joining reports whether an accepted connection uses JoinProtocol.
 func (*Anonymous) Joining(st tls.ConnectionState) bool { return st.NegotiatedProtocol == JoinProtocol }
 
-// ClaimsMembership reports whether the other side has presented a certificate that names a node of some cluster. The
+// ClaimedCluster returns the cluster ID, in hex, of the node that the other side's certificate names, or "". The
 // certificate is not verified, so the result may only be a reason not to act.
-func ClaimsMembership(st tls.ConnectionState) bool {
+func ClaimedCluster(st tls.ConnectionState) string {
 	if len(st.PeerCertificates) == 0 {
-		return false
+		return ""
 	}
-	_, err := identityOf(st.PeerCertificates[0])
-	return err == nil
+	id, err := identityOf(st.PeerCertificates[0])
+	if err != nil {
+		return ""
+	}
+	return fmt.Sprintf("%x", id.Cluster)
 }

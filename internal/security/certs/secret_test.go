@@ -36,7 +36,7 @@ func TestProofHoldsOnlyForItsSecretSideAndConnection(t *testing.T) {
 		secret.Proves(nil, server, false) {
 		t.Error("an invalid proof is accepted")
 	}
-	if text := fmt.Sprintf("%v %+v", secret, *secret); strings.Contains(text, "zz") || ClaimsMembership(client) {
+	if text := fmt.Sprintf("%v %+v", secret, *secret); strings.Contains(text, "zz") || ClaimedCluster(client) != "" {
 		t.Errorf("the secret is printed as %s, or an empty node looks like a member", text)
 	}
 }

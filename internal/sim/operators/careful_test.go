@@ -197,12 +197,31 @@ func (w *world) recoverCluster() {
 		h.stop()
 	}
 	w.configure(survivor)
-	w.await("the survivor is ready", survivor.ready)
-	w.configure(w.listed...)
-	for _, h := range w.listed {
-		if h != survivor {
-			w.await("an old node halts", h.halted)
-			h.wipe()
-		}
+	w.await("the survivor has started", survivor.hasReplica)
+	if w.oneIn(2) {
+		w.await("the survivor is ready", survivor.ready)
 	}
+	w.configure(w.listed...)
+	old := slices.DeleteFunc(slices.Clone(w.listed), func(h *host) bool { return h == survivor })
+	for _, h := range old {
+		w.await("an old node halts", h.halted)
+	}
+	if w.oneIn(2) {
+		w.restartWithout(survivor)
+	}
+	for _, h := range old {
+		h.wipe()
+	}
+}
+
+// restartWithout restarts the halted nodes while the node for which they have halted is down. None may serve.
+func (w *world) restartWithout(winner *host) {
+	winner.stop()
+	for _, h := range w.listed {
+		h.kill()
+	}
+	if w.within(3*time.Second, func() bool { return slices.ContainsFunc(w.listed, (*host).serves) }) {
+		w.fail("a halted node serves after a restart")
+	}
+	w.configure(winner)
 }

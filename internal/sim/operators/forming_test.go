@@ -1,6 +1,7 @@
 package operators
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 	"time"
@@ -79,24 +80,28 @@ func (p *process) beginRound() {
 	}
 }
 
-// dial returns the process at a listed address, or the reason why it gives no status.
-func (p *process) dial(x forming.Item) (other *process, problem string) {
+// dial returns the process at a listed address, or the answer of one that gives no status.
+func (p *process) dial(x forming.Item) (other *process, failure forming.Answer) {
 	for _, h := range p.w.hosts {
 		switch {
 		case h.Peer != x.Peer || !p.w.reaches(p.host, h):
 		case h.secret != p.host.secret:
-			return nil, "refuses: " + forming.SecretsDiffer
+			failure.Problem = "refuses: " + forming.SecretsDiffer
+			if v := h.process.opened; v != nil {
+				failure.Claim = fmt.Sprintf("%x", [16]byte{v.cluster.id})
+			}
+			return nil, failure
 		default:
-			return h.process, ""
+			return h.process, failure
 		}
 	}
-	return nil, "does not answer"
+	return nil, forming.Answer{Problem: "does not answer"}
 }
 
 func (p *process) ask(x forming.Item) forming.Answer {
-	other, problem := p.dial(x)
+	other, failure := p.dial(x)
 	if other == nil {
-		return forming.Answer{Problem: problem}
+		return failure
 	}
 	other.machine.Heard(p.round.own)
 	return forming.Answer{Status: other.machine.Status(other.observe())}
@@ -129,6 +134,9 @@ func (p *process) act(d forming.Decision) {
 		w.note(h, "notices another volume")
 		h.kill()
 	case forming.Wait:
+		if p.opened != nil {
+			p.opened.halt = p.machine.Halt()
+		}
 		p.round.next = w.now + p.pause()
 	}
 }

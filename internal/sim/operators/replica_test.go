@@ -94,6 +94,7 @@ func (p *process) open(v *volume) {
 	})
 	w.must(err)
 	p.machine.SetCluster(id, v.cluster.timeline, []uint64{uint64(v.cluster.origin)})
+	p.machine.Recall(v.halt)
 	p.become(v.marker)
 }
 

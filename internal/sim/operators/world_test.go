@@ -33,6 +33,7 @@ type volume struct {
 	cluster cluster
 	node    command.NodeID
 	marker  forming.State
+	halt    forming.Halt
 	disk    *sim.Disk
 	removed bool // a member has told its node that it was removed
 }
@@ -197,9 +198,10 @@ func (w *world) checkOneCluster() {
 	}
 }
 
+// split leaves out promotions between nodes with different secrets. Package peer fences those, and does not run here.
 func (w *world) split(a, b *host) bool {
 	return a.volume != nil && b.volume != nil && a.volume.cluster != b.volume.cluster && a.serves() && b.serves() &&
-		w.reaches(a, b) && a.secret == b.secret &&
+		w.reaches(a, b) && (a.secret == b.secret || a.volume.cluster.id != b.volume.cluster.id) &&
 		slices.Contains(a.process.list, b.Item) && slices.Contains(b.process.list, a.Item)
 }
 

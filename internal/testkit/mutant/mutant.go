@@ -33,6 +33,10 @@ var (
 	OneRoundOfAnswers = define("one-round-of-answers", "raft", byForming)
 	// OpenBeforeAllVote serves clients while other members may still discard their data.
 	OpenBeforeAllVote = define("open-before-all-vote", "raft", byForming)
+	// ClaimsNotCompared lets members with different secrets serve as different clusters.
+	ClaimsNotCompared = define("claims-not-compared", "C17", byForming)
+	// HaltForgotten lets a halted node decide again after a restart.
+	HaltForgotten = define("halt-forgotten", "C17", byForming)
 	// ClustersNotCompared lets a member serve whatever cluster the other listed members belong to.
 	ClustersNotCompared = define("clusters-not-compared", "C17", byForming)
 	// ListsNotCompared lets a node with another cluster's list replace its namesake.
