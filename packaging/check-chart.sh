@@ -24,6 +24,7 @@ render --show-only templates/nodes.yaml --set tls.clientCA=x | grep -oP 'ONCEMQ_
   sed 's/.*/--set &=x/' | xargs "$oncemq" config show >/dev/null
 
 has 'image: "example.org/mq:1"' --set image=example.org/mq:1,bootstrap=true,found=true,spread=false
+has 'mountPath: /tmp'
 has 'storageClassName: fast' --set storage.className=fast
 has 'secret: {name: "own"}' --set tlsSecret=own
 has 'mq-4.mq-nodes.default.svc' --set replicas=5

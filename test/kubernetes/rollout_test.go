@@ -71,6 +71,8 @@ func TestInstall(t *testing.T) {
 		r.Errorf("the report has only %d bytes", len(report))
 	}
 	r.wantText(r.feed("mq-2", "backup verify -", r.oncemq("mq-1", "backup create -")), "intact")
+	r.oncemq("mq-1", "backup create /tmp/backup")
+	r.wantText(r.oncemq("mq-1", "backup verify /tmp/backup"), "intact")
 	l.finish(commitLimit)
 
 	// The last pods must not wait for the first to return.

@@ -47,6 +47,9 @@ func TestRoundTrip(t *testing.T) {
 		voters []uint64
 	}{{1, []uint64{1}}, {12, []uint64{12}}, {1, []uint64{1, 2, 3}}, {40, []uint64{5, 40, 41}}} {
 		files := testdisk.NewMemFS()
+		if err := files.MkdirAll("/a/b/.tmp", 0o700); err != nil { // as on a volume of the Helm chart
+			t.Fatal(err)
+		}
 		if _, err := Restore(oneByteReader{bytes.NewReader(stream.Bytes())},
 			RestoreOptions{Dir: "/a/b", FS: files, Node: tc.node, Voters: tc.voters}); err != nil {
 			t.Fatal(err)

@@ -116,7 +116,8 @@ func (r *Restore) ensureEmpty() error {
 		return nil
 	}
 	for _, name := range names {
-		if name != lockName && name != restoreName+".tmp" && name != "lost+found" {
+		// The Helm chart mounts .tmp as its pods' /tmp.
+		if !slices.Contains([]string{lockName, restoreName + ".tmp", "lost+found", ".tmp"}, name) {
 			return fmt.Errorf("%w: %s holds %s; use another directory, or empty this one if its contents aren't needed",
 				storage.ErrNotEmpty, d.path, name)
 		}

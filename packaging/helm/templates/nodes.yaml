@@ -116,6 +116,7 @@ spec:
           resources: {{ toJson .Values.resources }}
           volumeMounts:
             - {name: data, mountPath: /data}
+            - {name: data, mountPath: /tmp, subPath: .tmp}
             - {name: secrets, mountPath: /tls}
             - {name: secrets, mountPath: /secrets}
             {{- if .Values.bridgeSecret }}
