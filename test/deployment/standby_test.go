@@ -105,3 +105,31 @@ func TestSwitchoverUnderLoadLosesNothing(t *testing.T) {
 	m5.call(http.MethodGet, "/api/v1/queues/late", nil, nil)
 	m5.wantOutcome(early, "expired")
 }
+
+func TestStandbyThatMissesAPromotionKeepsWhatOnlyItHad(t *testing.T) {
+	t.Parallel()
+	s := newSites(t, 1, 2)
+	s.addStandbys(s.main, s.dr, "dr")
+	behind, ahead := s.dr[0], s.dr[1]
+	behind.stop(syscall.SIGKILL)
+	s.commitOne()
+	before := ahead.depth("once")
+	s.main[0].stop(syscall.SIGKILL)
+	ahead.stop(syscall.SIGKILL)
+	behind.serve()
+	behind.green("node")
+	behind.ok("promote", "--yes")
+	ahead.serve()
+	ahead.green("ready")
+
+	rescuer := s.addMachine(4)
+	if err := os.Rename(ahead.data()+"/discarded-1", rescuer.data()); err != nil {
+		t.Fatal(err)
+	}
+	s.must("", "recover", "--force-new-cluster", "--yes", "--data", rescuer.data())
+	rescuer.serve()
+	rescuer.green("ready")
+	if rescued := rescuer.depth("once"); before != 1 || rescued != 1 {
+		t.Errorf("the standby had %d messages, and %d are rescued; want 1", before, rescued)
+	}
+}

@@ -38,12 +38,21 @@ func SetAside(files fsys.FS, dir string, also ...string) (err error) {
 			err = errors.Join(err, d.fs.Rename(d.Path(name), d.fs.PathJoin(aside, name)))
 		}
 	}
+	if err != nil {
+		return err
+	}
+	return d.numberAside(aside)
+}
+
+// numberAside durably renames a complete directory to the first free discarded-N.
+func (d *Dir) numberAside(aside string) error {
+	names, err := d.fs.List(d.path)
 	if err = errors.Join(err, fsys.SyncDir(d.fs, aside)); err != nil {
 		return err
 	}
 	for n := 1; ; n++ {
 		if name := fmt.Sprintf("%s-%d", asideName, n); !slices.Contains(names, name) {
-			return errors.Join(d.fs.Rename(aside, d.Path(name)), fsys.SyncDir(d.fs, dir))
+			return errors.Join(d.fs.Rename(aside, d.Path(name)), fsys.SyncDir(d.fs, d.path))
 		}
 	}
 }

@@ -56,6 +56,9 @@ func (d *Dir) removeUnused() error {
 	if err := d.adoptVoters(); err != nil {
 		return err
 	}
+	if err := d.moveSuperseded(); err != nil {
+		return fmt.Errorf("moving aside the data from before a promotion: %w", err)
+	}
 	names, err := d.fs.List(d.path)
 	if err != nil {
 		return fmt.Errorf("listing %s: %w", d.path, err)

@@ -47,9 +47,12 @@ func (d *Dir) Successor() (s Successor, err error) {
 }
 
 // Follow moves the directory to the timeline of a promoted node, in which it has never voted. Its log and state may
-// have entries that this timeline lacks, so it marks them as lost. They stay on disk until a leader's checkpoint
+// have entries that this timeline lacks, so it marks them as lost. They are moved aside when a leader's checkpoint
 // replaces them. The timeline is written last, so that the node is told again after a crash.
 func (d *Dir) Follow(s Successor) error {
+	if err := d.keepGeneration(); err != nil {
+		return err
+	}
 	why := fmt.Errorf("node %d was promoted and has started timeline %d, so this node's data is out of date",
 		s.Node, s.Timeline)
 	if err := errors.Join(d.MarkLoss(storage.LostPromise, why), d.DropFetch()); err != nil {

@@ -1,0 +1,65 @@
+package datadir
+
+import (
+	"errors"
+	"io/fs"
+
+	"github.com/oncemq/oncemq/internal/storage/fsys"
+	"github.com/oncemq/oncemq/internal/storage/kv"
+	"github.com/oncemq/oncemq/internal/storage/wal"
+)
+
+// A standby that follows a promoted node may have confirmed messages which that node lacked, and has no proof that it
+// does not. So its generation is moved aside instead of deleted, as a data directory of its own.
+
+// supersededName is that directory until it is complete.
+const supersededName = "superseded"
+
+// keepGeneration copies the files that describe the current generation, so that moveSuperseded will keep it. The
+// identity file goes last. It is copied only once, because Follow then changes the original.
+func (d *Dir) keepGeneration() error {
+	aside := d.Path(supersededName)
+	if _, err := d.fs.Stat(d.fs.PathJoin(aside, identityName)); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err := fsys.MakeDirs(d.fs, aside); err != nil {
+		return err
+	}
+	for _, name := range []string{votersName, levelName, skipName, identityName} {
+		text, err := fsys.ReadFile(d.fs, d.Path(name), 1<<20)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		if err == nil {
+			err = fsys.ReplaceFile(d.fs, aside, name, text)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// moveSuperseded moves the generation that keepGeneration has described to discarded-N, once another is current. It
+// continues after a crash.
+func (d *Dir) moveSuperseded() error {
+	aside := d.Path(supersededName)
+	identity := d.fs.PathJoin(aside, identityName)
+	if _, err := d.fs.Stat(identity); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	old, _, err := readIdentityFile(d.fs, identity)
+	if err = errors.Join(err, d.checkOwner()); err != nil || old.Generation == d.Identity().Generation {
+		return err
+	}
+	names := []string{wal.DirName, kv.DirName}
+	if old.Generation > 0 {
+		names = []string{generationName(old.Generation)}
+	}
+	for _, name := range names {
+		if err := d.fs.Rename(d.Path(name), d.fs.PathJoin(aside, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return d.numberAside(aside)
+}
