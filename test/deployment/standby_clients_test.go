@@ -153,8 +153,10 @@ func (s *sites) addStandbys(active, standbys []*machine, site string) {
 
 // promote loses the main site once a standby has all its data.
 func (s *sites) promote() {
-	// Nodes tell their workers about new members once a second, and nothing shows from outside that they have.
-	<-time.After(2 * time.Second)
+	for _, m := range s.dr {
+		_, port, _ := strings.Cut(m.amqp, ":")
+		s.work("learn " + port) // see Forward.java
+	}
 	s.wantEmptyQueues(s.dr[0])
 	for _, m := range s.main {
 		m.stop(syscall.SIGKILL)

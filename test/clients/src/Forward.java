@@ -10,7 +10,7 @@ import java.util.Arrays;
 /**
  * Turns each order into a receipt until it is killed. The arguments are the addresses, the queue of orders, and further
  * settings. It keeps one connection, unless the system property "reopen" is true. The property "layer" selects
- * OncemQ's factory.
+ * OncemQ's factory. The order "QUEUE learn PORT" waits until a node has announced that port to the client.
  */
 public final class Forward {
     private static final boolean REOPEN = Boolean.getBoolean("reopen");
@@ -22,7 +22,7 @@ public final class Forward {
         ConnectionFactory factory = factory(args[0], Arrays.copyOfRange(args, 2, args.length));
         do {
             try {
-                forward(factory.createConnection(), args[1]);
+                forward(factory, args[1]);
             } catch (JMSException e) {
                 report(e);
             }
@@ -37,7 +37,8 @@ public final class Forward {
             .getConstructor(String.class).newInstance("failover:(amqp://" + addresses.replace(",", ",amqp://") + ")");
     }
 
-    private static void forward(Connection connection, String queue) throws JMSException, InterruptedException {
+    private static void forward(ConnectionFactory factory, String queue) throws Exception {
+        Connection connection = factory.createConnection();
         try {
             Session session = connection.createSession(true, Session.SESSION_TRANSACTED);
             MessageConsumer orders = session.createConsumer(Clients.queue(queue));
@@ -51,6 +52,10 @@ public final class Forward {
                         failed = false;
                     }
                     if (orders.receive(1000) instanceof TextMessage order) {
+                        String[] words = order.getText().split(" ");
+                        while (words[1].equals("learn") && !REOPEN && !knows(factory, connection, words[2])) {
+                            Thread.sleep(20);
+                        }
                         receipts.send(session.createTextMessage("paid: " + order.getText()));
                         session.commit();
                     }
@@ -62,6 +67,25 @@ public final class Forward {
         } finally {
             connection.close();
         }
+    }
+
+    /** Reports whether the client knows a node's port. Qpid JMS has all ports from its URL. */
+    private static boolean knows(ConnectionFactory factory, Connection connection, String port)
+            throws ReflectiveOperationException {
+        return switch (Clients.family()) {
+            case "imq" -> get(connection, "BrokerAddressList").contains(":" + port);
+            case "artemis", "hornetq" -> get(factory, "ServerLocator", "Topology", "Members").contains("port=" + port);
+            default -> true;
+        };
+    }
+
+    /** Follows a chain of getters, and returns the last value as text. */
+    private static String get(Object first, String... properties) throws ReflectiveOperationException {
+        Object value = first;
+        for (String property : properties) {
+            value = value.getClass().getMethod("get" + property).invoke(value);
+        }
+        return String.valueOf(value);
     }
 
     private static void report(JMSException e) throws InterruptedException {
