@@ -110,7 +110,9 @@ func (o *Overview) assess(notReady error) (health, summary string) {
 	var behind string
 	voters, serving := 0, 0
 	for _, n := range o.Nodes {
-		if n.Lag != nil && n.Lag.Seconds >= StandbyLagLimit.Seconds() {
+		if n.Lag != nil && n.Lag.Unknown {
+			behind = fmt.Sprintf("The standby %s has not confirmed a copy of the data yet.", n.Name)
+		} else if n.Lag != nil && n.Lag.Seconds >= StandbyLagLimit.Seconds() {
 			behind = fmt.Sprintf("The standby %s is %.0f s behind.", n.Name, n.Lag.Seconds)
 		}
 		if !n.Serving {

@@ -31,6 +31,8 @@ type Lag struct {
 	// Seconds is the age of the oldest committed entry that it lacks, and Bytes the size of the log from there on.
 	Seconds float64 `json:"seconds"`
 	Bytes   int64   `json:"bytes"`
+	// Unknown is set if it needs a snapshot or has confirmed nothing to the leader, as before its first copy.
+	Unknown bool `json:"unknown,omitempty"`
 }
 
 // Promotion is the response to /api/v1/node/promotion.

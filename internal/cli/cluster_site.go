@@ -116,7 +116,7 @@ func promotionText(p *admin.Promotion) string {
 			p.Name, p.SilentSeconds, p.Lag.Seconds, p.Lag.Bytes)
 	}
 	for _, u := range p.Unreachable {
-		text += fmt.Sprintf("%s may have more data, which would be discarded. It did not answer: %s\n", u.Name, u.Error)
+		text += fmt.Sprintf("%s may have more data, which it would set aside. It did not answer: %s\n", u.Name, u.Error)
 	}
 	return text + "Asking for the outcome of an earlier transaction will give Expired.\n" +
 		"Bridges from and to this cluster will halt until you run oncemq bridge reset.\n"
@@ -126,6 +126,9 @@ func promotionText(p *admin.Promotion) string {
 func lagText(l *admin.Lag) string {
 	if l == nil {
 		return ""
+	}
+	if l.Unknown {
+		return "unknown"
 	}
 	return fmt.Sprintf("%.1fs/%s", l.Seconds, byteSize(uint64(l.Bytes)))
 }

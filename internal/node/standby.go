@@ -33,7 +33,7 @@ func showLag(l *replica.StandbyLag) *admin.Lag {
 	if l == nil {
 		return nil
 	}
-	return &admin.Lag{Seconds: l.Time.Seconds(), Bytes: l.Bytes}
+	return &admin.Lag{Seconds: l.Time.Seconds(), Bytes: l.Bytes, Unknown: l.Unknown}
 }
 
 // lagOf returns a standby's lag, or nil if it is not known.

@@ -143,3 +143,21 @@ func TestStandbyMayBePromotedOnceItsCheckIsGreen(t *testing.T) {
 		active, standby = standby, active
 	}
 }
+
+func TestLagOfAStandbyIsUnknownUntilItHasACopy(t *testing.T) {
+	t.Parallel()
+	dep := newDeployment(t)
+	leader := dep.bootstrap()
+	follower, standby := dep.join(leader, 2), dep.addMachine(3)
+	token := leader.ok("token", "--site", "dr")
+	dep.must(token, "cluster", "join", "--token-file", "-", "--data", standby.data(), "--peer-listen", standby.peer)
+	unknown := func(want bool) func(*admin.Cluster) bool {
+		return func(c *admin.Cluster) bool {
+			lag := c.Members[len(c.Members)-1].Lag
+			return lag != nil && lag.Unknown == want
+		}
+	}
+	follower.await("an unknown lag", unknown(true))
+	standby.serve()
+	follower.await("a known lag", unknown(false))
+}

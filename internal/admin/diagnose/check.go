@@ -147,7 +147,7 @@ func checkStandby(ctx context.Context, from admin.Source, _ admin.Check) (admin.
 		standbys++
 		if m.Lag != nil {
 			worst = admin.Lag{Seconds: max(worst.Seconds, m.Lag.Seconds), Bytes: max(worst.Bytes, m.Lag.Bytes)}
-			if m.Up && m.Lag.Seconds < admin.StandbyLagLimit.Seconds() {
+			if m.Up && !m.Lag.Unknown && m.Lag.Seconds < admin.StandbyLagLimit.Seconds() {
 				current++
 			}
 		}

@@ -198,6 +198,8 @@ func (n *Node) collectStandbys(s series) {
 		s.put("standby_lag_seconds", "Age of the oldest committed entry that the standby lacks. Leader only.",
 			l.Time.Seconds(), "peer", peer)
 		s.put("standby_lag_bytes", "Bytes of the log that the standby lacks. Leader only.", float64(l.Bytes), "peer", peer)
+		s.put("standby_lag_unknown", "1 if the standby needs a snapshot or has confirmed no copy yet. Leader only.",
+			zeroOrOne(l.Unknown), "peer", peer)
 	}
 }
 

@@ -99,8 +99,8 @@ const (
 	// NoteCommit tells a candidate that entry Index, whose term is Number, is committed. With an Index of 0 it
 	// carries an address instead, and never reaches the Handler (see addressNote).
 	NoteCommit
-	// NoteStandby tells all nodes the lag of the standby Node: Index in bytes, and Number in milliseconds. Only a
-	// cluster at feature level 4 has standbys, so no older version gets one.
+	// NoteStandby tells all nodes the lag of the standby Node: Index in bytes, and Number in milliseconds. Clock is 1
+	// if the lag is unknown. Only a cluster at feature level 4 has standbys, so no older version gets one.
 	NoteStandby
 	noteEnd
 )

@@ -25,13 +25,15 @@ const (
 	lagStale = 5 * time.Second
 )
 
-// StandbyLag is how far a standby's disk is behind, as the leader measures it once a second. If the leader's log no
-// longer reaches back to the standby's, both values are lower bounds.
+// StandbyLag is how far a standby's disk is behind, as the leader measures it once a second.
 type StandbyLag struct {
 	Node command.NodeID
 	// Time is the age of the oldest committed entry that the standby lacks, and Bytes the size of the log from there.
 	Time  time.Duration
 	Bytes int64
+	// Unknown is set if the standby needs a snapshot or has acknowledged nothing to this leader, as before its first
+	// copy. Time and Bytes are then lower bounds.
+	Unknown bool `json:",omitempty"`
 }
 
 // standby is the Raft step's record of one member that stands by, which may be this node.
@@ -118,23 +120,27 @@ func (c *consensus) standsBy(id uint64) bool { return c.standbys.find(id) != nil
 func (c *consensus) measureStandbys() {
 	c.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
 		s := c.standbys.find(id)
-		if s == nil {
-			return
+		if s == nil || pr.Match == 0 && c.now-c.termBegan < silenceLimit {
+			return // a new leader gives it time to answer
 		}
-		// A new leader has no acknowledgement from a standby that is down.
-		s.measure(c.storage.log, cmp.Or(pr.Match, c.syncedByAll), c.commit, max(c.wall, c.clock.wall))
+		s.measure(c.storage.log, pr.Match, c.syncedByAll, c.commit, max(c.wall, c.clock.wall))
 		s.measured = c.now
+		note := peer.Note{Kind: peer.NoteStandby, Node: id, Index: uint64(s.Bytes), Number: uint64(s.Time.Milliseconds())}
+		if s.Unknown {
+			note.Clock = 1
+		}
 		for _, other := range c.others {
-			c.out.notes = append(c.out.notes, outNote{other, peer.Note{
-				Kind: peer.NoteStandby, Node: id, Index: uint64(s.Bytes), Number: uint64(s.Time.Milliseconds()),
-			}})
+			c.out.notes = append(c.out.notes, outNote{other, note})
 		}
 	})
 }
 
-// measure computes the lag of a standby that has the log up to match. wall is the time in ms.
-func (s *standby) measure(log Log, match, commit uint64, wall int64) {
-	if s.Time, s.Bytes = 0, 0; match >= commit {
+// measure computes the lag of a standby that has acknowledged the log up to match. If that is 0, it counts from
+// syncedByAll, which is right for a standby that went down under an earlier leader. wall is the time in ms.
+func (s *standby) measure(log Log, match, syncedByAll, commit uint64, wall int64) {
+	s.StandbyLag = StandbyLag{Node: s.Node, Unknown: match == 0 || match+1 < log.FirstIndex()}
+	match = cmp.Or(match, syncedByAll)
+	if match >= commit && !s.Unknown {
 		return
 	}
 	from := max(match+1, log.FirstIndex())
@@ -159,7 +165,10 @@ func (s *standby) measure(log Log, match, commit uint64, wall int64) {
 // onStandbyNote records the leader's report of a standby's lag.
 func (c *consensus) onStandbyNote(n *peer.Note) {
 	if s := c.standbys.find(n.Node); s != nil {
-		s.Time, s.Bytes, s.measured = time.Duration(n.Number)*time.Millisecond, int64(n.Index), c.now
+		s.Time = time.Duration(n.Number) * time.Millisecond
+		s.Bytes = int64(n.Index)
+		s.Unknown = n.Clock != 0
+		s.measured = c.now
 	}
 }
 

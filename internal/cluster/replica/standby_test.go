@@ -60,11 +60,13 @@ func TestLagIsTheAgeOfTheOldestMissingEntryAlsoAfterItIsTruncated(t *testing.T) 
 		want         StandbyLag
 	}{
 		{1, 39, StandbyLag{Time: 80 * time.Second, Bytes: 610}},
-		{91, 39, StandbyLag{Time: 80 * time.Second, Bytes: 100}},
+		{91, 39, StandbyLag{Time: 80 * time.Second, Bytes: 100, Unknown: true}},
 		{91, 99, StandbyLag{Time: 20 * time.Second, Bytes: 10}},
 		{91, 100, StandbyLag{}},
+		{91, 0, StandbyLag{Time: 19 * time.Second, Unknown: true}},
 	} {
-		if s.measure(timedLog{first: c.first}, c.match, 100, 120_000); s.StandbyLag != c.want {
+		s.measure(timedLog{first: c.first}, c.match, 100, 100, 120_000)
+		if s.StandbyLag != c.want {
 			t.Errorf("%+v: got %+v", c, s.StandbyLag)
 		}
 	}

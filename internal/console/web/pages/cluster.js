@@ -66,7 +66,8 @@ function member(n, status, drained, all, twoSites) {
   return card(nodeName(n), [
     padded(facts([
       ["Role", `${n.role}, ID ${n.node}`], ["Site", twoSites && n.site],
-      ["Lag", n.lag && `${n.lag.seconds.toFixed(1)} s, ${bytes(n.lag.bytes)}`], ["Connections", number(n.connections)],
+      ["Lag", n.lag?.unknown ? "no copy confirmed" : n.lag && `${n.lag.seconds.toFixed(1)} s, ${bytes(n.lag.bytes)}`],
+      ["Connections", number(n.connections)],
       ["Clients", (n.amqps || n.amqp) && mono(n.amqps || n.amqp)], ["Peers", n.peer && mono(n.peer)],
       ["Joined", moment(n.added)], ["Version", own?.version],
     ]), own ? [usage("Memory", own.memory_used_bytes, own.memory_limit_bytes),
