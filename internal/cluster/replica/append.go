@@ -20,7 +20,7 @@ import (
 type appendJob struct {
 	message  *pb.Message
 	truncate uint64
-	learned  *learnedCommit // a commit index to persist before the replica reopens; see learnCommit
+	learned  *learnedCommit // a commit index to persist before the replica reopens; see learn.go
 	// syncCommit, with an empty message, forces the commit index to disk. That index is at least syncCommit.
 	syncCommit uint64
 }
@@ -87,7 +87,7 @@ func (a *appender) step(jobs []appendJob) (responses []*pb.Message, err error) {
 			}
 		}
 		if m.GetSnapshot() != nil {
-			// This cannot happen: consensus.onSnapshot never passes Raft a snapshot that Raft would restore.
+			// This cannot happen: logGuard.onSnapshot never passes Raft a snapshot that Raft would restore.
 			return nil, fmt.Errorf("raft restored the snapshot of entry %d, which this node doesn't have; report this as a bug", m.GetSnapshot().GetMetadata().GetIndex())
 		}
 		job.addTo(&batch)

@@ -115,51 +115,50 @@ func (b *barriers) wake() time.Duration {
 	return 0
 }
 
-// barrierTimer fails the waiters that have timed out, and sends a barrier if one is due.
-func (c *consensus) barrierTimer() {
-	b := &c.barriers
-	b.expire(c)
+// timer fails the waiters that have timed out, and sends a barrier if one is due. l is nil on a follower.
+func (b *barriers) timer(v *raftView, l *leader) {
+	b.expire(v)
 	// An index from an earlier leader may be beyond the end of the new leader's log. Only a new answer can tell.
-	doubtful := c.lead != 0 && b.term < c.term && max(b.index, c.lag.known) > c.commit
-	if !b.due(c.now, doubtful) || c.commitIndexStale() {
+	doubtful := v.lead != 0 && b.term < v.term && max(b.index, v.lag.known) > v.commit
+	if !b.due(v.now, doubtful) || commitIndexStale(v, l) {
 		return
 	}
 	b.seq++
-	sent := sentBarrier{seq: b.seq, at: c.now, waiters: b.waiters, term: c.term}
-	if c.isLeader() {
-		sent.floor = c.barrierFloor()
+	sent := sentBarrier{seq: b.seq, at: v.now, waiters: b.waiters, term: v.term}
+	if l != nil {
+		sent.floor = l.early.barrierFloor()
 	}
 	b.sent = append(b.sent, sent)
 	b.waiters, b.newLeader = nil, false
 	var ctx [8]byte
 	binary.LittleEndian.PutUint64(ctx[:], b.seq)
 	if mutant.On(mutant.LocalBarrier) {
-		c.barrierAnswered(b.seq, c.commit)
+		b.answered(v, l, b.seq, v.commit)
 		return
 	}
-	c.node.ReadIndex(ctx[:])
+	v.node.ReadIndex(ctx[:])
 }
 
 // commitIndexStale reports whether this node is the only voter and must not answer a read barrier yet.
 //
 // After a restart, the commit index comes from the last write to the log, so it can be lower than entries that
 // the node has already acknowledged to clients. Raft normally holds a barrier until an entry of the leader's
-// own term is committed, but it skips that check for a single voter. The result is also true while c.role is
-// not leader, because c.role is updated only after events are handled, and Raft may already lead.
-func (c *consensus) commitIndexStale() bool {
-	return c.soleVoter() && (!c.isLeader() || c.termStart == 0 || c.commit < c.termStart)
+// own term is committed, but it skips that check for a single voter. The result is also true while l is
+// nil, because it is created only after events are handled, and Raft may already lead.
+func commitIndexStale(v *raftView, l *leader) bool {
+	return v.soleVoter() && (l == nil || l.termStart == 0 || v.commit < l.termStart)
 }
 
 // expire fails the waiters that have waited longer than barrierTimeout, by queueing a job with index 0 for the
 // apply step. It also forgets barriers that have no waiters and are too old to give a lease.
-func (b *barriers) expire(c *consensus) {
+func (b *barriers) expire(v *raftView) {
 	keep := func(ws []waiter) []waiter {
 		n := 0
-		for n < len(ws) && c.now-ws[n].since > barrierTimeout {
+		for n < len(ws) && v.now-ws[n].since > barrierTimeout {
 			n++
 		}
 		if n > 0 {
-			c.out.applies = append(c.out.applies, applyJob{kind: jobBarrier, waiters: ws[:n:n]})
+			v.out.applies = append(v.out.applies, applyJob{kind: jobBarrier, waiters: ws[:n:n]})
 		}
 		return ws[n:]
 	}
@@ -167,39 +166,40 @@ func (b *barriers) expire(c *consensus) {
 	for i := range b.sent {
 		b.sent[i].waiters = keep(b.sent[i].waiters)
 	}
-	for len(b.sent) > 1 && len(b.sent[0].waiters) == 0 && c.now-b.sent[0].at > leaseLength {
+	for len(b.sent) > 1 && len(b.sent[0].waiters) == 0 && v.now-b.sent[0].at > leaseLength {
 		b.sent = b.sent[1:]
 	}
 }
 
-// barrierAnswered handles Raft's answer to barrier seq: every entry that was committed when it was sent is at
+// answered handles Raft's answer to barrier seq: every entry that was committed when it was sent is at
 // or below index. The answer also serves the waiters of all earlier barriers.
 //
 // The entry at index may be uncommitted, and can be lost with its leader. An idle cluster would then never reach that
 // index, so each answer replaces the higher ones before it.
-func (c *consensus) barrierAnswered(seq, index uint64) {
-	b := &c.barriers
-	c.heardMajority(seq)
+func (b *barriers) answered(v *raftView, l *leader, seq, index uint64) {
+	if l != nil {
+		l.confirms.heardMajority(v.term, seq)
+	}
 	if at := slices.IndexFunc(b.sent, func(s sentBarrier) bool { return s.seq == seq }); at >= 0 {
 		s := b.sent[at]
 		// A heartbeat's commit index stops at the end of this node's log, but this index does not.
-		c.lag.answered(max(index, c.commit), b.term < s.term)
+		v.lag.answered(max(index, v.commit), b.term < s.term)
 		index = max(index, s.floor)
 		if b.leaseIndex = min(b.leaseIndex, index); s.at >= b.lease {
 			b.leaseIndex = index
 		}
 		b.lease = s.at + leaseLength
-		b.wantedSince, b.noLeaseYet = c.now, false
+		b.wantedSince, b.noLeaseYet = v.now, false
 		var waiters []waiter
 		for i := range at + 1 {
 			waiters = append(waiters, b.sent[i].waiters...)
 		}
 		if len(waiters) > 0 || index < b.index {
-			c.out.applies = append(c.out.applies, applyJob{kind: jobBarrier, index: index, waiters: waiters})
+			v.out.applies = append(v.out.applies, applyJob{kind: jobBarrier, index: index, waiters: waiters})
 		}
 		b.sent, b.index, b.term = b.sent[at+1:], index, s.term
 	}
-	c.barrierTimer()
+	b.timer(v, l)
 }
 
 // usableLease returns when the lease expires, or 0 if the applied index is too low to use it.

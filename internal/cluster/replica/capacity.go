@@ -54,59 +54,58 @@ type capacityTracker struct {
 }
 
 // onDiskSpace records this node's free-space level. If the level has changed, the next report is due at once.
-func (c *consensus) onDiskSpace(disk command.Capacity) {
-	if disk != c.capacity.own.disk {
-		c.capacity.own.disk, c.capacity.reportAt = disk, 0
+func (t *capacityTracker) onDiskSpace(disk command.Capacity) {
+	if disk != t.own.disk {
+		t.own.disk, t.reportAt = disk, 0
 	}
 }
 
-// onCapacityNote records another node's capacity report. The note carries the free-space level in Number, and
+// onNote records another node's capacity report. The note carries the free-space level in Number, and
 // the memory budget in Index.
-func (c *consensus) onCapacityNote(from uint64, n peer.Note) {
+func (t *capacityTracker) onNote(now time.Duration, from uint64, n peer.Note) {
 	if n.Number > uint64(command.CapacityFull) {
 		return // a level that only a newer version knows
 	}
-	if c.capacity.others == nil {
-		c.capacity.others = map[uint64]capacityReport{}
+	if t.others == nil {
+		t.others = map[uint64]capacityReport{}
 	}
-	c.capacity.others[from] = capacityReport{command.Capacity(n.Number), n.Index, c.now}
+	t.others[from] = capacityReport{command.Capacity(n.Number), n.Index, now}
 }
 
-// capacityTimer reports this node's capacity to the others. On the leader, it also proposes the reports that
-// differ from the state, and transfers leadership if the leader's own disk is full.
-func (c *consensus) capacityTimer() {
-	r := &c.capacity
-	if c.now >= r.reportAt {
-		r.reportAt, r.peerSpace = c.now+capacityEvery, c.peerSpace()
-		for _, other := range c.others {
-			c.out.notes = append(c.out.notes, outNote{
+// report sends this node's capacity to the others.
+func (t *capacityTracker) report(v *raftView) {
+	if v.now >= t.reportAt {
+		t.reportAt, t.peerSpace = v.now+capacityEvery, t.summarize(v)
+		for _, other := range v.others {
+			v.out.notes = append(v.out.notes, outNote{
 				other,
-				peer.Note{Kind: peer.NoteCapacity, Number: uint64(r.own.disk), Index: r.own.memory},
+				peer.Note{Kind: peer.NoteCapacity, Number: uint64(t.own.disk), Index: t.own.memory},
 			})
 		}
 	}
-	if !c.isLeader() {
-		return
-	}
-	r.own.at = c.now
-	for _, known := range c.progress.capacities {
+}
+
+// lead proposes the reports that differ from the state, and transfers leadership if the leader's own disk is full.
+func (t *capacityTracker) lead(l *leader) {
+	t.own.at = l.now
+	for _, known := range l.progress.capacities {
 		node := uint64(known.Node)
-		report, ok := r.others[node]
-		if node == c.self {
-			report, ok = r.own, true
+		report, ok := t.others[node]
+		if node == l.self {
+			report, ok = t.own, true
 		}
-		if ok && c.now-report.at < capacityStale && (report.disk != known.Disk || report.memory != known.Memory) {
-			c.proposeCapacity(node, report)
+		if ok && l.now-report.at < capacityStale && (report.disk != known.Disk || report.memory != known.Memory) {
+			t.propose(l, node, report)
 		}
 	}
-	if r.own.disk == command.CapacityFull && !c.transferring() && c.now >= r.transferAt {
-		r.transferAt = c.now + fullTransferEvery
-		c.transfer(func(id uint64) bool {
-			other, ok := r.others[id]
-			return ok && other.disk < command.CapacityFull && c.now-other.at < capacityStale
+	if t.own.disk == command.CapacityFull && !l.transferring() && l.now >= t.transferAt {
+		t.transferAt = l.now + fullTransferEvery
+		l.transfer(func(id uint64) bool {
+			other, ok := t.others[id]
+			return ok && other.disk < command.CapacityFull && l.now-other.at < capacityStale
 		})
-		if c.transferring() {
-			c.logger.Warn("this node's disk is full; handing leadership over", "event", "disk.full")
+		if l.transferring() {
+			l.logger.Warn("this node's disk is full; handing leadership over", "event", "disk.full")
 		}
 	}
 }
@@ -120,12 +119,13 @@ const (
 	peerIsFull
 )
 
-// peerSpace summarises the recent reports of the other nodes, except standbys.
-func (c *consensus) peerSpace() peerSpace {
-	heard, others := 0, slices.DeleteFunc(slices.Clone(c.others), c.standsBy)
+// summarize combines the recent reports of the other nodes, except standbys.
+func (t *capacityTracker) summarize(v *raftView) peerSpace {
+	heard, others := 0, slices.DeleteFunc(slices.Clone(v.others), v.standsBy)
 	for _, id := range others {
-		if other, ok := c.capacity.others[id]; ok && c.now-other.at < capacityStale {
-			if heard++; other.disk == command.CapacityFull {
+		if other, ok := t.others[id]; ok && v.now-other.at < capacityStale {
+			heard++
+			if other.disk == command.CapacityFull {
 				return peerIsFull
 			}
 		}
@@ -136,17 +136,17 @@ func (c *consensus) peerSpace() peerSpace {
 	return peersHaveSpace
 }
 
-// proposeCapacity proposes a node's capacity, unless the same values were proposed within capacityEvery.
-func (c *consensus) proposeCapacity(node uint64, report capacityReport) {
-	if last, ok := c.capacity.proposed[node]; ok && last.disk == report.disk && last.memory == report.memory &&
-		c.now-last.at < capacityEvery {
+// propose proposes a node's capacity, unless the same values were proposed within capacityEvery.
+func (t *capacityTracker) propose(l *leader, node uint64, report capacityReport) {
+	if last, ok := t.proposed[node]; ok && last.disk == report.disk && last.memory == report.memory &&
+		l.now-last.at < capacityEvery {
 		return
 	}
-	if c.capacity.proposed == nil {
-		c.capacity.proposed = map[uint64]capacityReport{}
+	if t.proposed == nil {
+		t.proposed = map[uint64]capacityReport{}
 	}
-	c.capacity.proposed[node] = capacityReport{report.disk, report.memory, c.now}
-	c.proposeSystem(&command.NodeRoom{Node: command.NodeID(node), Disk: report.disk, Memory: report.memory})
+	t.proposed[node] = capacityReport{report.disk, report.memory, l.now}
+	l.proposeSystem(&command.NodeRoom{Node: command.NodeID(node), Disk: report.disk, Memory: report.memory})
 }
 
 // CapacityStatus describes the capacity of the cluster and of this node's disk.

@@ -1,8 +1,11 @@
 package replica
 
 import (
+	"fmt"
 	"slices"
 	"time"
+
+	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
@@ -33,6 +36,7 @@ type logClock struct {
 	sets uint64
 
 	uptimeAt time.Duration // the monotonic time at which uptime was current
+	sentAt   time.Duration // when this node last sent its wall-clock time to the leader
 	others   map[uint64]clockSample
 	voters   int
 	voter    map[uint64]bool // true for each voter other than this node
@@ -127,13 +131,24 @@ func (l *logClock) nearMedian(node uint64, now time.Duration, own int64) bool {
 	return known && sampled && max(skew, -skew) < maxClockSkew.Milliseconds()
 }
 
-// checkClock makes a leader with a wrong clock transfer leadership to a node with a correct one [4.5].
-func (c *consensus) checkClock() {
-	skew := c.clock.skew(c.now, c.wall)
-	if skew < maxClockSkew || c.now < c.skewSeenAt+skewRetryEvery && c.skewSeenAt != 0 {
-		return
+// loadLastTimes reads the timestamps of the newest entry that has any; empty entries and configuration changes
+// have none. It looks at no more than 100 entries. If this node becomes leader, its entries must not have
+// earlier timestamps.
+func (l *logClock) loadLastTimes(s *raftStorage) error {
+	for i, n := s.start.Last, 0; i >= s.start.First && i > 0 && n < 100; i, n = i-1, n+1 {
+		entries, err := s.Entries(i, i+1, 0)
+		if err != nil {
+			return err
+		}
+		if len(entries) == 0 || len(entries[0].Data) == 0 || entries[0].GetType() != pb.EntryNormal {
+			continue
+		}
+		h, _, err := command.DecodeEntry(entries[0].Data)
+		if err != nil {
+			return fmt.Errorf("entry %d of the log: %w", i, err)
+		}
+		l.observe(h)
+		return nil
 	}
-	c.skewSeenAt = c.now
-	c.logger.Error("this node's clock differs from the other nodes'; check NTP", "event", "clock.skewed", "by", skew)
-	c.transfer(func(id uint64) bool { return c.clock.nearMedian(id, c.now, c.wall) })
+	return nil
 }

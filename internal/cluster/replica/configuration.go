@@ -133,7 +133,9 @@ func (c *consensus) reconfigure(changes []confChange) {
 			c.jointEnd = jointEnd{index: x.index, before: c.config}
 		}
 		c.setConfig(config)
-		c.planAt = 0
+		if c.leader != nil {
+			c.leader.reconciler.planAt = 0
+		}
 	}
 }
 
@@ -147,27 +149,18 @@ func (c *consensus) setConfig(config state.Configuration) {
 			c.others = append(c.others, uint64(id))
 		}
 	}
-	c.packer.setNodes(append([]uint64{c.self}, c.others...))
-	c.epochs.setNodes(c.others, c.now)
+	if c.leader != nil {
+		c.leader.reconfigured()
+	}
+	c.liveness.setNodes(c.others, c.now)
 	c.notices.setNodes(c.others, c.now)
 	c.clock.setVoters(raftIDs(config.Voters), c.self)
-	for id := range c.failover.up {
+	for id := range c.connected {
 		if r := c.progress.members; r != nil && r.removed(id) {
-			delete(c.failover.up, id)
+			delete(c.connected, id)
 		}
 	}
 	c.rerun = true
-}
-
-// isVoter reports whether a node's vote counts. That includes the outgoing voters of a joint configuration.
-func (c *consensus) isVoter(id uint64) bool {
-	r := c.config.Role(command.NodeID(id))
-	return r == state.RoleVoter || r == state.RoleOutgoing
-}
-
-// soleVoter reports whether this node is the only one whose vote counts.
-func (c *consensus) soleVoter() bool {
-	return len(c.config.Voters) == 1 && c.isVoter(c.self) && !c.config.Joint()
 }
 
 // votersOf returns the voters of the configuration in a stored state, or initial if it has none.

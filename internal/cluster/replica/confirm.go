@@ -37,16 +37,16 @@ const (
 
 // expiredVote reports whether m is a vote for a candidacy of this node that began more than candidacyLimit ago.
 // The caller must drop such a vote.
-func (c *consensus) expiredVote(m *pb.Message) bool {
-	return m.GetType() == pb.MsgVoteResp && !m.GetReject() && c.role == raft.StateCandidate &&
-		c.now-c.termBegan > candidacyLimit
+func (g *logGuard) expiredVote(m *pb.Message) bool {
+	return m.GetType() == pb.MsgVoteResp && !m.GetReject() && g.role == raft.StateCandidate &&
+		g.now-g.termBegan > candidacyLimit
 }
 
 // confirmDelay returns how long a leader waits between a request and the read barrier that confirms it.
-func (c *consensus) confirmDelay() time.Duration {
+func confirmDelay(v *raftView) time.Duration {
 	voting := 0
-	for _, id := range c.config.Nodes() {
-		if c.isVoter(uint64(id)) {
+	for _, id := range v.config.Nodes() {
+		if v.isVoter(uint64(id)) {
 			voting++
 		}
 	}
@@ -71,52 +71,50 @@ type confirmRequest struct {
 	heard bool
 }
 
+// confirmRequests holds the requests that a leader has had, by node ID.
+type confirmRequests map[uint64]*confirmRequest
+
 // confirm handles a recovering node's request, which the node repeats with the same id until it is confirmed.
-// It returns this leader's term, and the index that the checkpoint must reach. term is 0 if this node is not
-// the leader or is transferring leadership, and last is 0 until a majority has answered.
-func (c *consensus) confirm(from uint64, id [16]byte) (term, last uint64) {
-	if !c.isLeader() || c.transferring() {
-		return 0, 0
+// It returns this leader's term, and the index that the checkpoint must reach. last is 0 until a majority
+// has answered.
+func (all confirmRequests) confirm(v *raftView, b *barriers, from uint64, id [16]byte) (term, last uint64) {
+	a := all[from]
+	if a == nil || a.id != id || a.term != v.term {
+		a = &confirmRequest{id: id, term: v.term, last: v.lastIndex, at: v.now}
+		all[from] = a
 	}
-	a := c.confirmRequests[from]
-	if a == nil || a.id != id || a.term != c.term {
-		a = &confirmRequest{id: id, term: c.term, last: c.lastIndex, at: c.now}
-		if c.confirmRequests == nil {
-			c.confirmRequests = map[uint64]*confirmRequest{}
-		}
-		c.confirmRequests[from] = a
-	}
-	if !a.listening && c.now-a.at >= c.confirmDelay() {
-		a.listening, a.seq = true, c.barriers.seq
-		c.barriers.wait(c.now, func(bool) {})
+	if !a.listening && v.now-a.at >= confirmDelay(v) {
+		a.listening, a.seq = true, b.seq
+		b.wait(v.now, func(bool) {})
 	}
 	if !a.heard && !mutant.On(mutant.RequesterCounts) {
-		return c.term, 0
+		return v.term, 0
 	}
 	if mutant.On(mutant.LowCheckpoint) {
-		return c.term, 1
+		return v.term, 1
 	}
-	return c.term, a.last
+	return v.term, a.last
 }
 
 // heardMajority confirms the requests that were waiting for read barrier seq, which has just been answered.
-func (c *consensus) heardMajority(seq uint64) {
-	for _, a := range c.confirmRequests {
-		if c.isLeader() && a.term == c.term && a.listening && seq > a.seq {
+func (all confirmRequests) heardMajority(term, seq uint64) {
+	for _, a := range all {
+		if a.term == term && a.listening && seq > a.seq {
 			a.heard = true
 		}
 	}
 }
 
-// confirmation builds the answer to a recovering node from the results of confirm. If this node does not lead,
+// confirmation answers a recovering node's request. If this node does not lead, or is transferring leadership,
 // the answer only names the leader. Otherwise it has an offer once the request is confirmed and a checkpoint
-// that reaches last exists.
-func (s *steps) confirmation(term, last uint64) Confirmation {
-	c := Confirmation{Term: term}
-	if term == 0 {
-		c.Leader = s.consensus.lead
-		return c
+// that reaches far enough exists.
+func (s *steps) confirmation(from uint64, id [16]byte) Confirmation {
+	l := s.consensus.leader
+	if l == nil || l.transferring() {
+		return Confirmation{Leader: s.consensus.lead}
 	}
+	term, last := l.confirms.confirm(l.raftView, &s.consensus.barriers, from, id)
+	c := Confirmation{Term: term}
 	if last == 0 {
 		return c
 	}

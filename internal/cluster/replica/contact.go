@@ -24,13 +24,13 @@ type contact struct {
 // update reports a change of contact after a Raft step. The node is cut off if it is connected neither to a
 // majority nor to a leader, or if it has known no leader for leaderlessLimit. A standby always is, so that
 // it admits no clients. In the demo's unsafe mode it never is.
-func (k *contact) update(c *consensus, report func(bool)) {
-	if c.lead != 0 {
-		k.lastLeader = c.now
+func (k *contact) update(v *raftView, report func(bool)) {
+	if v.lead != 0 {
+		k.lastLeader = v.now
 	}
-	connected := c.majorityConnected() || c.lead != 0 && !c.isLeader() && c.failover.up[c.lead]
-	connected = connected && !c.standsBy(c.self)
-	if cutOff := c.safety && (!connected || c.now-k.lastLeader > leaderlessLimit); cutOff != k.cutOff.Load() {
+	connected := v.majorityConnected() || v.lead != 0 && !v.isLeader() && v.connected[v.lead]
+	connected = connected && !v.standsBy(v.self)
+	if cutOff := v.safety && (!connected || v.now-k.lastLeader > leaderlessLimit); cutOff != k.cutOff.Load() {
 		k.set(cutOff, false, report)
 	}
 }

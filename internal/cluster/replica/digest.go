@@ -44,14 +44,13 @@ func (d *digestReports) wake() time.Duration {
 	return d.at
 }
 
-// digestTimer sends the unrecorded digests to the leader.
-func (c *consensus) digestTimer() {
-	d := &c.digests
-	if len(d.waiting) == 0 || c.lead == 0 || c.now < d.at {
+// send sends the unrecorded digests to the leader.
+func (d *digestReports) send(v *raftView, notify func(peer.Note)) {
+	if len(d.waiting) == 0 || v.lead == 0 || v.now < d.at {
 		return
 	}
-	d.at = c.now + digestRetry
+	d.at = v.now + digestRetry
 	for _, n := range d.waiting {
-		c.notifyLeader(n)
+		notify(n)
 	}
 }

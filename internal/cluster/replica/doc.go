@@ -36,9 +36,12 @@
 // goroutines (drive.go). A [Stepper] lets its caller run them, so that the simulator can run a whole cluster on
 // one goroutine.
 //
+// The parts of the Raft step share one view of the node (view.go). The leader's state is a value that each election
+// creates (leader.go).
+//
 // The other files add rules to these steps:
 //
-//   - Fencing: epoch.go and barrier.go.
+//   - Fencing: epoch.go, liveness.go and barrier.go.
 //   - Telling followers of commits: notice.go and early_commit.go.
 //   - Elections and leadership: failover.go, leadership.go, stall.go and learn.go.
 //   - Membership: bootstrap.go, member.go and configuration.go.

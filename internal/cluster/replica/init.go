@@ -4,11 +4,9 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 
 	"go.etcd.io/raft/v3"
-	pb "go.etcd.io/raft/v3/raftpb"
-
-	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
 const (
@@ -26,17 +24,17 @@ const (
 
 // init creates the Raft node on top of s. The streams on which this node forwards commands to the leader get
 // IDs above stream (see propose.go).
-func (c *consensus) init(s *raftStorage, stream uint64) error {
-	c.packer = newPacker()
-	c.packer.commit = c.commit
-	c.epochs = newEpochs()
-	c.failover.up, c.failover.term = map[uint64]bool{}, c.term
+func (c *consensus) init(s *raftStorage, rng *rand.Rand, stream uint64) error {
+	c.guard = logGuard{&c.raftView, s.log.LastIndex, s.log.Term}
+	c.liveness = newLiveness()
+	c.connected = map[uint64]bool{}
+	c.failover = failover{term: c.term, rng: rng}
 	c.clock = logClock{others: map[uint64]clockSample{}}
 	c.storage = s
 	c.setConfig(s.conf)
 	c.sender.stream = stream
-	c.barriers.seq = c.rng.Uint64() >> 1
-	if err := c.loadLastTimes(s); err != nil {
+	c.barriers.seq = rng.Uint64() >> 1
+	if err := c.clock.loadLastTimes(s); err != nil {
 		return err
 	}
 	config := &raft.Config{
@@ -57,28 +55,6 @@ func (c *consensus) init(s *raftStorage, stream uint64) error {
 		return fmt.Errorf("starting raft: %w", err)
 	}
 	c.node = node
-	return nil
-}
-
-// loadLastTimes reads the timestamps of the newest entry that has any; empty entries and configuration changes
-// have none. It looks at no more than 100 entries. If this node becomes leader, its entries must not have
-// earlier timestamps.
-func (c *consensus) loadLastTimes(s *raftStorage) error {
-	for i, n := s.start.Last, 0; i >= s.start.First && i > 0 && n < 100; i, n = i-1, n+1 {
-		entries, err := s.Entries(i, i+1, 0)
-		if err != nil {
-			return err
-		}
-		if len(entries) == 0 || len(entries[0].Data) == 0 || entries[0].GetType() != pb.EntryNormal {
-			continue
-		}
-		h, _, err := command.DecodeEntry(entries[0].Data)
-		if err != nil {
-			return fmt.Errorf("entry %d of the log: %w", i, err)
-		}
-		c.clock.observe(h)
-		return nil
-	}
 	return nil
 }
 

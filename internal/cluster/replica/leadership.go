@@ -11,38 +11,31 @@ import (
 	"github.com/oncemq/oncemq/internal/cluster/peer"
 )
 
-// keepsUp reports whether another node is connected, accepts this leader's entries, and has answered within an election
-// timeout. Raft's RecentActive cannot tell the last: each quorum check clears it for all nodes until their next answer.
-func (c *consensus) keepsUp(id uint64, pr tracker.Progress) bool {
-	return c.failover.up[id] && pr.State == tracker.StateReplicate &&
-		c.now-c.epochs.lastAnswer[id] < electionTicks*c.limits.Tick
-}
-
 // mayStop reports whether this node can be stopped without costing the cluster its majority, and explains why.
 // The only voter of a cluster may always be stopped, because waiting would not help. A leader counts the voters
 // that are connected and keeping up. A follower knows only which are connected.
-func (c *consensus) mayStop() (ok bool, why string) {
+func mayStop(v *raftView, l *leader) (ok bool, why string) {
 	switch {
-	case c.soleVoter():
+	case v.soleVoter():
 		return true, "this node is the only voter: the cluster is unavailable without it"
-	case !c.isVoter(c.self):
+	case !v.isVoter(v.self):
 		return true, "this node doesn't vote"
-	case c.lead == 0:
+	case v.lead == 0:
 		return false, "no leader is known"
 	}
 	fit := map[command.NodeID]bool{}
-	for id, up := range c.failover.up {
+	for id, up := range v.connected {
 		fit[command.NodeID(id)] = up
 	}
-	if c.isLeader() {
-		c.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-			fit[command.NodeID(id)] = c.keepsUp(id, pr)
+	if l != nil {
+		v.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
+			fit[command.NodeID(id)] = l.keepsUp(id, pr)
 		})
 	}
-	for _, voters := range [][]command.NodeID{c.config.Voters, c.config.Outgoing} {
+	for _, voters := range [][]command.NodeID{v.config.Voters, v.config.Outgoing} {
 		n := 0
 		for _, id := range voters {
-			if uint64(id) != c.self && fit[id] {
+			if uint64(id) != v.self && fit[id] {
 				n++
 			}
 		}

@@ -19,6 +19,15 @@ import (
 // therefore trust the report, whoever sent it. The Raft library offers no way to raise a commit index, so the
 // node writes the index to its log and reopens the replica.
 
+// deadlockTicks is how long a node must be without a leader before it uses another node's commit index. Normal
+// elections finish sooner.
+const deadlockTicks = 4 * electionTicks
+
+// commitLearner adopts the commit indexes that other nodes report.
+type commitLearner struct {
+	leadChangedAt time.Duration // when the leader last changed
+}
+
 // learnedCommit identifies an entry that another node has reported as committed.
 type learnedCommit struct{ index, term uint64 }
 
@@ -27,41 +36,37 @@ type learnedCommit struct{ index, term uint64 }
 //
 // Raft's commit index would not do. Its entry may not be on this node's disk yet, where an overwritten one can still
 // have that index, and after an early notice it is not committed until it is.
-func (c *consensus) shareCommit(m *pb.Message) {
-	index := c.progress.index
-	if t := m.GetType(); t != pb.MsgPreVote && t != pb.MsgVote || !c.safety || index == 0 {
+func shareCommit(v *raftView, m *pb.Message) {
+	index := v.progress.index
+	if t := m.GetType(); t != pb.MsgPreVote && t != pb.MsgVote || !v.safety || index == 0 {
 		return
 	}
-	if term, err := c.storage.Term(index); err == nil {
-		c.out.notes = append(c.out.notes, outNote{m.GetFrom(), peer.Note{Kind: peer.NoteCommit, Index: index, Number: term}})
+	if term, err := v.storage.Term(index); err == nil {
+		v.out.notes = append(v.out.notes, outNote{m.GetFrom(), peer.Note{Kind: peer.NoteCommit, Index: index, Number: term}})
 	}
 }
 
-// deadlockAfter returns how long a node must be without a leader before it uses another node's commit index.
-// Normal elections finish sooner.
-func (c *consensus) deadlockAfter() time.Duration { return 4 * electionTicks * c.limits.Tick }
-
-// learnCommit adopts the commit index that another node has reported. It does so only if there has been no
-// leader for deadlockAfter, this log has the same entry, and the newly committed entries include a
+// learn adopts the commit index that another node has reported. It does so only if there has been no
+// leader for deadlockTicks, this log has the same entry, and the newly committed entries include a
 // configuration change.
-func (c *consensus) learnCommit(n *peer.Note) {
-	if !c.safety || c.lead != 0 || c.now-c.leadChangedAt < c.deadlockAfter() || n.Index <= c.commit ||
-		n.Index > c.lastIndex {
+func (k *commitLearner) learn(v *raftView, n *peer.Note) {
+	if !v.safety || v.lead != 0 || v.now-k.leadChangedAt < deadlockTicks*v.limits.Tick || n.Index <= v.commit ||
+		n.Index > v.lastIndex {
 		return
 	}
-	if term, err := c.storage.Term(n.Index); err != nil || term != n.Number {
+	if term, err := v.storage.Term(n.Index); err != nil || term != n.Number {
 		return
 	}
-	entries, err := c.storage.Entries(c.commit+1, n.Index+1, 1<<20)
+	entries, err := v.storage.Entries(v.commit+1, n.Index+1, 1<<20)
 	if err != nil {
 		return
 	}
 	for _, e := range entries {
 		if e.GetType() != pb.EntryNormal {
-			c.logger.Info(
+			v.logger.Info(
 				"another node reports a committed change of voters; this node is reopening its data to apply it",
 				"event", "cluster.changed", "entry", n.Index)
-			c.out.learned = &learnedCommit{n.Index, n.Number}
+			v.out.learned = &learnedCommit{n.Index, n.Number}
 			return
 		}
 	}

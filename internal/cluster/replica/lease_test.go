@@ -16,7 +16,7 @@ func TestNoLeaseAfterNodeDownIsProposed(t *testing.T) {
 	w.until("a lease", func() bool { return f.lease.Load() > 0 })
 	f.paused = true
 	w.until("its end is proposed", func() bool {
-		return leader.consensus.epochs.endProposed(f.id, leader.consensus.progress.epochs)
+		return leader.consensus.liveness.endProposed(f.id, leader.consensus.progress.epochs)
 	})
 	third.paused, f.paused, f.diskHangs = true, false, true // the end cannot be committed without f's disk
 	had, until := f.lease.Load(), w.now+300*time.Millisecond

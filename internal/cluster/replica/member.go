@@ -230,54 +230,47 @@ func (s *memberView) fittest(voters []command.NodeID, n int) []command.NodeID {
 	return voters[:n]
 }
 
-// leavingVoter reports whether a node is being removed by the current joint change. Such a node gets no more
-// leases, which are short permissions to write deliveries to clients. When the change ends, the cluster gives
-// the messages of the node's clients to other consumers, so its last lease must have expired by then [3.8].
-func (c *consensus) leavingVoter(id uint64) bool {
-	return c.config.Role(command.NodeID(id)) == state.RoleOutgoing && c.progress.members.leaving(id)
+// reconciler paces the leader's steps towards the desired members.
+type reconciler struct {
+	planAt   time.Duration // when it next runs
+	changeAt time.Duration // when it may next propose a change of members
+	commit   uint64        // the commit index when it last ran
 }
 
-// leavingVoterHasLease reports whether a node that the joint change removes may still have a lease.
-func (c *consensus) leavingVoterHasLease() bool {
-	return slices.ContainsFunc(c.config.Outgoing, func(id command.NodeID) bool {
-		return uint64(id) != c.self && c.leavingVoter(uint64(id)) && !c.epochs.leaseExpired(uint64(id), c.now)
-	})
-}
-
-// reconcile makes the leader take the next step towards the desired members. It works from replicated state, so
+// run makes the leader take the next step towards the desired members. It works from replicated state, so
 // the next leader continues where this one stops.
-func (c *consensus) reconcile() {
-	if !c.isLeader() || !c.safety || c.now < c.planAt || c.transferring() || !c.progress.bootstrapped ||
-		c.progress.members == nil {
+func (r *reconciler) run(l *leader) {
+	if !l.safety || l.now < r.planAt || l.transferring() || !l.progress.bootstrapped ||
+		l.progress.members == nil {
 		return
 	}
-	c.planAt = c.now + planEvery
-	before := c.planCommit
-	c.planCommit = c.commit
-	if c.termStart == 0 || c.progress.index < c.termStart {
+	r.planAt = l.now + planEvery
+	before := r.commit
+	r.commit = l.commit
+	if l.termStart == 0 || l.progress.index < l.termStart {
 		return // Raft accepts no change until an entry of this term is applied
 	}
 	caughtUp := map[command.NodeID]bool{}
-	c.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-		caughtUp[command.NodeID(id)] = c.keepsUp(id, pr) && pr.Match >= before
+	l.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
+		caughtUp[command.NodeID(id)] = l.keepsUp(id, pr) && pr.Match >= before
 	})
 	m := plan(&memberView{
-		self: command.NodeID(c.self), members: c.progress.members.all, config: c.config, level: c.progress.level,
+		self: command.NodeID(l.self), members: l.progress.members.all, config: l.config, level: l.progress.level,
 		caughtUp: func(id command.NodeID) bool { return caughtUp[id] },
 	})
 	switch {
 	case m.gone != 0:
-		c.proposeSystem(&command.MemberGone{Node: m.gone})
+		l.proposeSystem(&command.MemberGone{Node: m.gone})
 	case m.transfer != 0:
-		c.logger.Info("handing leadership over because this node is being removed", "event", "raft.handover", "to",
+		l.logger.Info("handing leadership over because this node is being removed", "event", "raft.handover", "to",
 			uint64(m.transfer))
-		c.transfer(func(id uint64) bool { return id == uint64(m.transfer) })
-	case m.change != nil && c.config.Joint() && c.leavingVoterHasLease():
-	case m.change != nil && c.now >= c.changeAt:
-		c.changeAt = c.now + changeRetry
-		c.logger.Info("changing the configuration", "event", "cluster.changed", "change", raft.DescribeConfChange(m.change))
-		if err := c.node.ProposeConfChange(m.change); err != nil {
-			c.changeAt = 0
+		l.transfer(func(id uint64) bool { return id == uint64(m.transfer) })
+	case m.change != nil && l.config.Joint() && l.leavingVoterHasLease():
+	case m.change != nil && l.now >= r.changeAt:
+		r.changeAt = l.now + changeRetry
+		l.logger.Info("changing the configuration", "event", "cluster.changed", "change", raft.DescribeConfChange(m.change))
+		if err := l.node.ProposeConfChange(m.change); err != nil {
+			r.changeAt = 0
 		}
 	}
 }

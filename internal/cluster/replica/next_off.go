@@ -3,4 +3,4 @@
 package replica
 
 // nextLevelTimer does nothing in a real binary. See next_on.go for the build that upgrade tests use.
-func (c *consensus) nextLevelTimer() {}
+func (l *leader) nextLevelTimer() {}

@@ -67,12 +67,6 @@ type proposal struct {
 	packed int // packer.packed when the entry got its index
 }
 
-func newPacker() *packer {
-	p := &packer{}
-	p.reset()
-	return p
-}
-
 // setNodes sets the nodes that may send records. The queued records of a node that has left are dropped,
 // because the replicated state machine would ignore them.
 func (p *packer) setNodes(nodes []uint64) {
@@ -85,11 +79,10 @@ func (p *packer) setNodes(nodes []uint64) {
 	}
 }
 
-// reset drops everything that is queued. It is called when this node gains or loses leadership.
-func (p *packer) reset() {
-	*p = packer{order: p.order, streams: map[uint64]*stream{}, commit: p.commit, spare: p.spare}
-	for _, id := range p.order {
-		p.streams[id] = &stream{}
+// peerLost accepts any ID for a peer's next stream of records, because a restarted peer may use a lower one.
+func (p *packer) peerLost(id uint64) {
+	if s := p.streams[id]; s != nil {
+		s.id = 0
 	}
 }
 
@@ -230,23 +223,24 @@ func (p *packer) hold(now time.Duration, size, limit int) bool {
 	return p.group.hold(now, work)
 }
 
-// pack proposes entries while records are queued, until too much is uncommitted or unapplied.
-func (c *consensus) pack() {
-	p := c.packer
+// pack proposes entries while records are queued, until too much is uncommitted or unapplied. drop is nil except
+// in tests.
+func (l *leader) pack(drop func(entry []byte) bool) {
+	p := l.packer
 	p.group.until = 0
-	for c.isLeader() && !c.transferring() && !p.full(&c.limits) {
+	for !l.transferring() && !p.full(&l.limits) {
 		entry := p.held
 		if entry == nil {
-			waiting := p.waiting(c.limits.EntryBytes)
-			if waiting == 0 || c.safety && p.hold(c.now, waiting, c.limits.EntryBytes) {
+			waiting := p.waiting(l.limits.EntryBytes)
+			if waiting == 0 || l.safety && p.hold(l.now, waiting, l.limits.EntryBytes) {
 				return
 			}
-			entry = p.next(c.limits.EntryBytes, c.clock.nextHeader(c.now, c.wall))
+			entry = p.next(l.limits.EntryBytes, l.clock.nextHeader(l.now, l.wall))
 		}
-		if c.dropEntry != nil && c.dropEntry(entry) {
+		if drop != nil && drop(entry) {
 			continue
 		}
-		if err := c.node.Propose(entry); err != nil {
+		if err := l.node.Propose(entry); err != nil {
 			// Raft can refuse one proposal and accept the next. Keep this entry, so that later records cannot
 			// overtake the ones in it [1.1].
 			p.held = entry
@@ -254,7 +248,7 @@ func (c *consensus) pack() {
 		}
 		p.held, p.spare = nil, entry
 		p.unindexed, p.unindexedBytes = p.unindexed+1, p.unindexedBytes+len(entry)
-		p.group.proposed(c.now)
+		p.group.proposed(l.now)
 	}
 }
 

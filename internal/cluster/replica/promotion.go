@@ -66,10 +66,10 @@ func MostAdvanced(all []Position) Position {
 
 func (c *consensus) position() Position {
 	p := Position{
-		Node: command.NodeID(c.self), Index: c.lastOnDisk(), Wall: c.clock.wall,
-		Silence: c.now - c.leaderHeardAt,
+		Node: command.NodeID(c.self), Index: c.guard.lastOnDisk(), Wall: c.clock.wall,
+		Silence: c.now - c.failover.leaderHeardAt,
 	}
-	p.Term, _ = c.termAt(p.Index) // fails only if a leader is replacing that entry, which forbids a promotion
+	p.Term, _ = c.guard.termAt(p.Index) // fails only if a leader is replacing that entry, which forbids a promotion
 	if s := c.standbys.find(c.self); s != nil && s.measured != 0 {
 		p.Lag = new(s.StandbyLag)
 	}

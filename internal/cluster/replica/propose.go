@@ -26,6 +26,8 @@ const (
 // records, in order. The sender starts a new one, from the oldest unapplied record, for each new leader and
 // whenever a record may have been lost (see [1.1] in docs/internals/rules.md).
 type sender struct {
+	proposals *proposalQueue
+
 	stream  uint64 // the current stream's ID, which rises with every new stream
 	rewound bool   // the next send starts a new stream
 
@@ -53,29 +55,28 @@ func (s *sender) expected(now time.Duration, n uint64) {
 // lost record.
 func (s *sender) progress(now time.Duration) { s.since = now }
 
-// sendRecords forwards the unsent records of the proposal queue to the leader.
-func (c *consensus) sendRecords() {
-	s := &c.sender
-	if c.lead == 0 || !c.isLeader() && !c.failover.up[c.lead] || c.transferring() {
+// sendRecords forwards the unsent records of the proposal queue to the leader. l is nil on a follower.
+func (s *sender) sendRecords(v *raftView, l *leader) {
+	if v.lead == 0 || l == nil && !v.connected[v.lead] || l.transferring() {
 		return
 	}
-	if oldest := c.proposals.oldest(); oldest == 0 || oldest != s.oldest {
-		s.oldest, s.since = oldest, c.now
-	} else if c.now-s.since > stuckAfter {
-		c.logger.Warn("records are stuck; sending them again", "event", "raft.stuck", "oldest", oldest, "leader", c.lead)
-		s.restart(c.now)
+	if oldest := s.proposals.oldest(); oldest == 0 || oldest != s.oldest {
+		s.oldest, s.since = oldest, v.now
+	} else if v.now-s.since > stuckAfter {
+		v.logger.Warn("records are stuck; sending them again", "event", "raft.stuck", "oldest", oldest, "leader", v.lead)
+		s.restart(v.now)
 	}
 	if s.rewound {
 		s.rewound = false
 		s.stream++
-		c.proposals.rewind()
+		s.proposals.rewind()
 	}
-	if c.isLeader() {
-		c.packOwnRecords()
+	if l != nil {
+		s.packOwnRecords(l)
 		return
 	}
 	for {
-		s.scratch = c.proposals.take(s.scratch[:0], command.NodeID(c.self), recordsBytes)
+		s.scratch = s.proposals.take(s.scratch[:0], command.NodeID(v.self), recordsBytes)
 		if len(s.scratch) == 0 {
 			return
 		}
@@ -87,37 +88,25 @@ func (c *consensus) sendRecords() {
 		for i := range s.scratch {
 			data = command.AppendRecord(data, s.scratch[i])
 		}
-		c.out.records = append(c.out.records, outRecords{
-			to: c.lead, epoch: s.scratch[0].Epoch, first: s.scratch[0].Number,
-			records: peer.Records{Term: c.term, Stream: s.stream, Data: data},
+		v.out.records = append(v.out.records, outRecords{
+			to: v.lead, epoch: s.scratch[0].Epoch, first: s.scratch[0].Number,
+			records: peer.Records{Term: v.term, Stream: s.stream, Data: data},
 		})
 	}
 }
 
 // packOwnRecords moves the leader's own records straight from its proposal queue to the packer, which builds
 // the entries.
-func (c *consensus) packOwnRecords() {
-	own := c.packer.streams[c.self]
-	if own.id != c.sender.stream {
-		own.id, own.records = c.sender.stream, nil
+func (s *sender) packOwnRecords(l *leader) {
+	own := l.packer.streams[l.self]
+	if own.id != s.stream {
+		own.id, own.records = s.stream, nil
 	}
-	if len(own.records) > 0 && c.packer.waiting(c.limits.EntryBytes) >= c.limits.EntryBytes {
+	if len(own.records) > 0 && l.packer.waiting(l.limits.EntryBytes) >= l.limits.EntryBytes {
 		return // the next entry is full, so the rest stays in the proposal queue
 	}
-	c.sender.scratch = c.proposals.take(c.sender.scratch[:0], command.NodeID(c.self), c.limits.EntryBytes)
-	for i := range c.sender.scratch {
-		own.records = append(own.records, queuedRecord{record: c.sender.scratch[i]})
-	}
-}
-
-// onRecords queues a peer's records if this node leads the term that they were sent for. Otherwise it drops
-// them, and the peer resends them once it knows the new leader.
-func (c *consensus) onRecords(e *event) {
-	c.notices.markEager(e.from, c.now)
-	if !c.isLeader() || e.term != c.term {
-		return
-	}
-	if err := c.packer.receive(e.from, e.stream, e.data); err != nil {
-		c.logger.Error("bad records from a peer", "event", "cluster.peer", "peer", e.from, "error", err)
+	s.scratch = s.proposals.take(s.scratch[:0], command.NodeID(l.self), l.limits.EntryBytes)
+	for i := range s.scratch {
+		own.records = append(own.records, queuedRecord{record: s.scratch[i]})
 	}
 }

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"encoding/binary"
-	"math"
 	"slices"
 
 	"go.etcd.io/raft/v3"
@@ -23,7 +22,9 @@ func (c *consensus) ready() {
 			c.termBegan = c.now
 		}
 		c.term, c.commit = max(c.term, rd.HardState.GetTerm()), max(c.commit, rd.HardState.GetCommit())
-		c.packer.commit = c.commit
+		if c.leader != nil {
+			c.leader.packer.commit = c.commit
+		}
 		c.lag.known = max(c.lag.known, c.commit)
 	}
 	if rd.SoftState != nil {
@@ -31,7 +32,7 @@ func (c *consensus) ready() {
 	}
 	for _, s := range rd.ReadStates {
 		if len(s.RequestCtx) == 8 {
-			c.barrierAnswered(binary.LittleEndian.Uint64(s.RequestCtx), s.Index)
+			c.barriers.answered(&c.raftView, c.leader, binary.LittleEndian.Uint64(s.RequestCtx), s.Index)
 		}
 	}
 	c.trackEntries(rd.Entries)
@@ -92,20 +93,14 @@ func (c *consensus) trackEntries(entries []*pb.Entry) {
 	}
 	c.lastIndex = entries[len(entries)-1].GetIndex()
 	for _, e := range entries {
-		if c.termStart == 0 && c.isLeader() && e.GetTerm() == c.term {
-			c.termStart = e.GetIndex()
-		}
-		if e.GetType() != pb.EntryNormal {
-			c.early.lastChange = e.GetIndex()
+		if c.leader != nil {
+			c.leader.appended(e)
 		}
 		if len(e.Data) == 0 || e.GetType() != pb.EntryNormal {
 			continue
 		}
 		if h, _, err := command.DecodeEntry(e.Data); err == nil {
 			c.clock.observe(h)
-		}
-		if c.isLeader() && e.GetTerm() == c.term {
-			c.packer.appended(e.GetIndex(), len(e.Data), c.now)
 		}
 	}
 	if (!c.safety || mutant.On(mutant.EarlyApply)) && c.isLeader() {
@@ -115,16 +110,20 @@ func (c *consensus) trackEntries(entries []*pb.Entry) {
 
 // send queues a Raft message for a peer, with three additions. An answer to a read barrier gives the peer a
 // lease to write deliveries, so it is recorded, or dropped if the peer is about to be declared dead (see
-// epoch.go). An append that only announces a commit may be held back (see notice.go), and so is any append to a
+// liveness.go). An append that only announces a commit may be held back (see notice.go), and so is any append to a
 // standby (see standby.go). A heartbeat response is accompanied by this node's wall-clock time every clockEvery.
 func (c *consensus) send(m *pb.Message) {
-	if m.GetType() == pb.MsgReadIndexResp && c.withholdsLease(m.GetTo()) {
+	if m.GetType() == pb.MsgReadIndexResp && c.liveness.withholdsLease(&c.raftView, m.GetTo()) {
 		return // the node will ask again
 	}
 	if m.GetType() == pb.MsgReadIndexResp {
-		m.Index = new(max(m.GetIndex(), c.barrierFloor()))
+		floor := c.formerFloor
+		if c.leader != nil {
+			floor = c.leader.early.barrierFloor()
+		}
+		m.Index = new(max(m.GetIndex(), floor))
 	}
-	if _, ended := c.epochs.proposedDown[m.GetTo()]; ended && m.GetType() == pb.MsgReadIndexResp {
+	if _, ended := c.liveness.proposedDown[m.GetTo()]; ended && m.GetType() == pb.MsgReadIndexResp {
 		// This leader has proposed to end the peer's epoch, and that entry may have been applied after Raft
 		// chose the index. Raise the index, so that the peer applies the entry and closes its clients before it
 		// uses the lease.
@@ -140,13 +139,13 @@ func (c *consensus) send(m *pb.Message) {
 	c.out.sends = append(c.out.sends, m)
 	switch m.GetType() {
 	case pb.MsgHeartbeatResp:
-		if c.now < c.clockSentAt+clockEvery {
+		if c.now < c.clock.sentAt+clockEvery {
 			return
 		}
-		c.clockSentAt = c.now
+		c.clock.sentAt = c.now
 		c.out.notes = append(c.out.notes, outNote{m.GetTo(), peer.Note{Kind: peer.NoteClock, Clock: c.wall}})
 	case pb.MsgReadIndexResp:
-		c.epochs.granted(m.GetTo(), c.now)
+		c.liveness.granted(m.GetTo(), c.now)
 	default:
 	}
 }
@@ -164,7 +163,7 @@ func (c *consensus) roleChanged(role raft.StateType, lead uint64) {
 	}
 	c.role = role
 	if lead != c.lead {
-		c.lead, c.leadChangedAt = lead, c.now
+		c.lead, c.learner.leadChangedAt = lead, c.now
 		c.failover.leaderChanged(lead)
 		c.barriers.newLeader = lead != 0
 	}
@@ -173,31 +172,24 @@ func (c *consensus) roleChanged(role raft.StateType, lead uint64) {
 		c.elected()
 	}
 	if role != raft.StateLeader && was == raft.StateLeader {
-		c.packer.reset()
-		c.transferUntil = 0
+		c.formerFloor = c.leader.early.barrierFloor()
+		c.leader = nil
 		if !c.safety || mutant.On(mutant.EarlyApply) {
 			// A job without entries drops those that wait to be applied before their commit.
 			c.out.applies = append(c.out.applies, applyJob{kind: jobEarly})
 		}
 	}
 	c.rerun = true
-	c.clockSentAt = -clockEvery // send the time to a new leader at once
+	c.clock.sentAt = -clockEvery // send the time to a new leader at once
 	c.sender.restart(c.now)
 	c.notices.reset(c.now)
-	c.epochs.requestAt = 0
+	c.epoch.requestAt = 0
 	c.digests.at = c.now
 }
 
-// elected resets the leader's state at the start of its term.
+// elected creates the leader's state at the start of its term.
 func (c *consensus) elected() {
-	c.packer.reset()
-	c.clock.elected(c.now)
-	c.tickIndex, c.tickEntry = 0, 0
-	c.termStart, c.early = 0, earlyCommit{}
-	c.planAt, c.changeAt, c.planCommit = 0, 0, math.MaxUint64
-	c.transferUntil = 0
-	c.epochs.elected(c.now)
-	c.stall.reset(c.now)
+	c.leader = newLeader(&c.raftView, &c.clock, &c.liveness, &c.pacing)
 	if !c.progress.bootstrapped {
 		// ClusterInit must be the first command of a cluster, and the first after each restore. An earlier
 		// leader may already have proposed it, but repeating it is harmless.
@@ -208,7 +200,7 @@ func (c *consensus) elected() {
 		for _, v := range c.identity.Voters {
 			clusterInit.Voters = append(clusterInit.Voters, command.NodeID(v))
 		}
-		c.proposeSystem(clusterInit)
+		c.leader.proposeSystem(clusterInit)
 	}
 }
 

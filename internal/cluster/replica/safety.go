@@ -9,7 +9,7 @@ import (
 )
 
 // With --safety off, a node answers before replication and fsync, so that the demo's checker has losses to
-// find. The differences are in this file, or are guarded by consensus.safety or Options.SafetyOff:
+// find. The differences are in this file, or are guarded by raftView.safety or Options.SafetyOff:
 //
 //   - The log is not synced.
 //   - The leader applies an entry, and so answers its clients, as soon as it has proposed it (jobEarly). It

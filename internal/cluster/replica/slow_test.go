@@ -63,10 +63,10 @@ func TestHungDiskOfTheLeader(t *testing.T) {
 // [4.5].
 func TestUptimeStopsWhileTheLeaderIsPaused(t *testing.T) {
 	c := &consensus{
-		limits: Limits{}.withDefaults(), role: raft.StateLeader, logger: slog.New(slog.DiscardHandler),
-		epochs: newEpochs(), clock: logClock{uptime: 1000, voters: 1},
+		raftView: raftView{limits: Limits{}.withDefaults(), role: raft.StateLeader, logger: slog.New(slog.DiscardHandler)},
+		liveness: newLiveness(), clock: logClock{uptime: 1000, voters: 1},
 	}
-	c.clock.elected(0)
+	c.elected()
 	c.now = time.Minute
 	c.afterPause(time.Minute)
 	tick := c.limits.Tick.Milliseconds()

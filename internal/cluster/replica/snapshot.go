@@ -10,7 +10,6 @@ import (
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
-	"go.etcd.io/raft/v3/tracker"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/oncemq/oncemq/internal/cluster/snapshot"
@@ -54,8 +53,8 @@ func decodeOffer(m *pb.Message) (o Offer, first uint64, ok bool) {
 // modified, on to Raft. Raft may only see an offer that it will decline, and its reply then tells the leader
 // how far this node's log goes. If Raft accepted an offer, it would discard the log before the checkpoint is
 // here.
-func (c *consensus) onSnapshot(m *pb.Message) (step bool) {
-	status := c.node.BasicStatus()
+func (g *logGuard) onSnapshot(m *pb.Message) (step bool) {
+	status := g.node.BasicStatus()
 	o, first, ok := decodeOffer(m)
 	switch {
 	case m.GetTerm() < status.GetTerm():
@@ -65,7 +64,7 @@ func (c *consensus) onSnapshot(m *pb.Message) (step bool) {
 	case o.Index <= status.GetCommit():
 		return true
 	}
-	if term, err := c.termAt(o.Index); err == nil && term == o.Term {
+	if term, err := g.termAt(o.Index); err == nil && term == o.Term {
 		return true // the log already has that entry, so Raft only learns that it is committed
 	}
 	if status.GetCommit()+1 >= first {
@@ -76,25 +75,10 @@ func (c *consensus) onSnapshot(m *pb.Message) (step bool) {
 		m.Snapshot = older
 		return true
 	}
-	c.out.fetch = &o
+	g.out.fetch = &o
 	// count this as lag; heartbeats do not reveal it, because their commit index stops at this node's log
-	c.lag.known = max(c.lag.known, o.Index)
+	g.lag.known = max(g.lag.known, o.Index)
 	return false
-}
-
-// repeatOffers makes Raft send its offers again, by reporting that they failed. An offer may have been lost,
-// its checkpoint may be gone, or the node may have installed it by now. A node that is still fetching ignores
-// the repeat.
-func (c *consensus) repeatOffers() {
-	var waiting []uint64
-	c.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-		if pr.State == tracker.StateSnapshot {
-			waiting = append(waiting, id)
-		}
-	})
-	for _, id := range waiting {
-		c.node.ReportSnapshot(id, raft.SnapshotFailure)
-	}
 }
 
 // offers manages the checkpoint that this node offers to others. There is at most one at a time, in made. The

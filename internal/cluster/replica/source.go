@@ -56,7 +56,7 @@ type healthyHelper struct {
 // Confirm implements recovery.Helper. The Raft step decides the answer.
 func (h healthyHelper) Confirm(from uint64, id [16]byte) (Confirmation, error) {
 	s, answer := h.steps, make(chan Confirmation, 1)
-	s.events.put(event{kind: evCall, call: func() { answer <- s.confirmation(s.consensus.confirm(from, id)) }})
+	s.events.put(event{kind: evCall, call: func() { answer <- s.confirmation(from, id) }})
 	timer := time.NewTimer(barrierTimeout)
 	defer timer.Stop()
 	select {

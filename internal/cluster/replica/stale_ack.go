@@ -12,7 +12,7 @@ import pb "go.etcd.io/raft/v3/raftpb"
 //
 // Dropping a genuine acknowledgement of index 0 is harmless, because Raft probes again after the next
 // heartbeat.
-func (c *consensus) staleAppResp(m *pb.Message) bool {
+func (g *logGuard) staleAppResp(m *pb.Message) bool {
 	return m.GetType() == pb.MsgAppResp && m.GetIndex() == 0 && !m.GetReject() &&
-		m.GetTerm() <= c.node.BasicStatus().GetTerm()
+		m.GetTerm() <= g.node.BasicStatus().GetTerm()
 }

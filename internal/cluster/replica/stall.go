@@ -60,7 +60,7 @@ func (w *stallWatch) observe(now time.Duration, done, target uint64) (slow, stuc
 	return w.trailing >= slowTicks, now-w.since > diskStall
 }
 
-// checkStall transfers leadership if this node is holding the cluster up: its disk is stuck or slower than the
+// check transfers leadership if this node is holding the cluster up: its disk is stuck or slower than the
 // others', or it applies entries more than applyStall late. Disks that are all equally slow are no reason to
 // transfer. A stuck leader accepts any reachable successor, and a slow one only a successor that has all
 // committed entries.
@@ -70,30 +70,29 @@ func (w *stallWatch) observe(now time.Duration, done, target uint64) (slow, stuc
 // the slowest disk, whether it is the leader's or a follower's. So the leader instead compares the commit index
 // with the longest follower log. A transfer to that follower is speculative: it helps if the follower can reach
 // the voter that this node cannot.
-func (c *consensus) checkStall() {
-	w := &c.stall
-	own, best, missing := c.commit, c.commit, false
+func (w *stallWatch) check(l *leader) {
+	own, best, missing := l.commit, l.commit, false
 	upToDate := map[uint64]bool{} // the peers that have all committed entries
-	c.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-		if id == c.self {
+	l.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
+		if id == l.self {
 			own = pr.Match
-		} else if c.isVoter(id) {
-			upToDate[id], best = pr.Match >= c.commit, max(best, pr.Match)
-			missing = missing || c.epochs.silent(id, c.now)
+		} else if l.isVoter(id) {
+			upToDate[id], best = pr.Match >= l.commit, max(best, pr.Match)
+			missing = missing || l.liveness.silent(id, l.now)
 		}
 	})
-	mayGuess := (c.term == w.guessTerm || c.now >= w.guessAgain) && !mutant.On(mutant.StalledLeaderStays)
-	done, target := own, c.commit
+	mayGuess := (l.term == w.guessTerm || l.now >= w.guessAgain) && !mutant.On(mutant.StalledLeaderStays)
+	done, target := own, l.commit
 	if missing && mayGuess {
-		done, target = min(own, c.commit), best
+		done, target = min(own, l.commit), best
 	}
-	slow, stuck := w.observe(c.now, done, target)
-	lag := c.lag.at(c.now)
-	if c.transferring() || !slow && !stuck && (lag <= applyStall || !mayGuess) {
+	slow, stuck := w.observe(l.now, done, target)
+	lag := l.lag.at(l.now)
+	if l.transferring() || !slow && !stuck && (lag <= applyStall || !mayGuess) {
 		return
 	}
-	c.transfer(func(id uint64) bool { return c.stays(id) && (stuck || upToDate[id]) })
-	if !c.transferring() {
+	l.transfer(func(id uint64) bool { return l.stays(id) && (stuck || upToDate[id]) })
+	if !l.transferring() {
 		return // no node can take over
 	}
 	w.trailing = 0
@@ -105,7 +104,7 @@ func (c *consensus) checkStall() {
 		reason = "this node's followers write too slowly, and it cannot reach the other nodes"
 	}
 	if missing || !slow && !stuck {
-		w.guessTerm, w.guessAgain = c.term, c.now+guessPause
+		w.guessTerm, w.guessAgain = l.term, l.now+guessPause
 	}
-	c.logger.Error(reason+"; handing leadership over", "event", "disk.slow", "for", max(c.now-w.since, lag))
+	l.logger.Error(reason+"; handing leadership over", "event", "disk.slow", "for", max(l.now-w.since, lag))
 }

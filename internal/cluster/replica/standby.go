@@ -113,24 +113,21 @@ func (all standbys) lags(now time.Duration) (known []StandbyLag) {
 	return known
 }
 
-// standsBy reports whether a node is a standby without a vote.
-func (c *consensus) standsBy(id uint64) bool { return c.standbys.find(id) != nil }
-
-// measureStandbys makes the leader measure each standby's lag, and tell all nodes.
-func (c *consensus) measureStandbys() {
-	c.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-		s := c.standbys.find(id)
-		if s == nil || pr.Match == 0 && c.now-c.termBegan < silenceLimit {
+// measure makes the leader measure each standby's lag, and tell all nodes.
+func (all standbys) measure(l *leader) {
+	l.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
+		s := all.find(id)
+		if s == nil || pr.Match == 0 && l.now-l.termBegan < silenceLimit {
 			return // a new leader gives it time to answer
 		}
-		s.measure(c.storage.log, pr.Match, c.syncedByAll, c.commit, max(c.wall, c.clock.wall))
-		s.measured = c.now
+		s.measure(l.storage.log, pr.Match, l.syncedByAll, l.commit, max(l.wall, l.clock.wall))
+		s.measured = l.now
 		note := peer.Note{Kind: peer.NoteStandby, Node: id, Index: uint64(s.Bytes), Number: uint64(s.Time.Milliseconds())}
 		if s.Unknown {
 			note.Clock = 1
 		}
-		for _, other := range c.others {
-			c.out.notes = append(c.out.notes, outNote{other, note})
+		for _, other := range l.others {
+			l.out.notes = append(l.out.notes, outNote{other, note})
 		}
 	})
 }
@@ -162,42 +159,14 @@ func (s *standby) measure(log Log, match, syncedByAll, commit uint64, wall int64
 	}
 }
 
-// onStandbyNote records the leader's report of a standby's lag.
-func (c *consensus) onStandbyNote(n *peer.Note) {
-	if s := c.standbys.find(n.Node); s != nil {
+// onNote records the leader's report of a standby's lag.
+func (all standbys) onNote(now time.Duration, n *peer.Note) {
+	if s := all.find(n.Node); s != nil {
 		s.Time = time.Duration(n.Number) * time.Millisecond
 		s.Bytes = int64(n.Index)
 		s.Unknown = n.Clock != 0
-		s.measured = c.now
+		s.measured = now
 	}
-}
-
-// heard notes who has shown with m that it is alive.
-func (c *consensus) heard(m *pb.Message) {
-	c.epochs.received(m, c.now)
-	if t := m.GetType(); t == pb.MsgHeartbeat || t == pb.MsgApp {
-		c.leaderHeardAt = c.now
-	}
-}
-
-// forgetSilentLeader makes a standby stop naming a leader that it no longer hears. A voter would campaign instead.
-func (c *consensus) forgetSilentLeader() {
-	if c.isLeader() {
-		c.leaderHeardAt = c.now
-	} else if c.lead != 0 && c.now-c.leaderHeardAt > silenceLimit && c.standsBy(c.self) {
-		_ = c.node.ForgetLeader()
-	}
-}
-
-// onlyStandbysLag reports whether this node leads, and any checkpoint that it offers is for a standby.
-func (c *consensus) onlyStandbysLag() bool {
-	only := c.isLeader() && len(c.standbys) > 0
-	if only {
-		c.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-			only = only && (id == c.self || c.standsBy(id) || c.failover.up[id] && pr.State == tracker.StateReplicate)
-		})
-	}
-	return only
 }
 
 // siteOf returns a member's site, or "" if the member is not known.

@@ -13,8 +13,11 @@ import (
 
 func withStandbys() *consensus {
 	return &consensus{
-		self: 1, others: []uint64{2, 3, 4, 5}, epochs: newEpochs(), now: time.Hour,
-		standbys: standbys{{StandbyLag: StandbyLag{Node: 4}}, {StandbyLag: StandbyLag{Node: 5}}},
+		liveness: newLiveness(),
+		raftView: raftView{
+			self: 1, others: []uint64{2, 3, 4, 5}, now: time.Hour,
+			standbys: standbys{{StandbyLag: StandbyLag{Node: 4}}, {StandbyLag: StandbyLag{Node: 5}}},
+		},
 	}
 }
 
@@ -23,7 +26,7 @@ func TestStandbyIsNoWitnessOfADeadProcess(t *testing.T) {
 	c := withStandbys()
 	for _, from := range []uint64{4, 5, 3, 1} {
 		c.onNote(&event{from: from, note: peer.Note{Kind: peer.NoteRefused, Node: 2}})
-		if gone := c.epochs.processGone(2, c.now); gone != (from == 1) {
+		if gone := c.liveness.processGone(2, c.now); gone != (from == 1) {
 			t.Errorf("after the note of node %d, gone is %v", from, gone)
 		}
 	}
@@ -32,9 +35,9 @@ func TestStandbyIsNoWitnessOfADeadProcess(t *testing.T) {
 func TestFullOrSilentStandbyIsNotShortOfThePeersSpace(t *testing.T) {
 	c := withStandbys()
 	for from, disk := range map[uint64]command.Capacity{2: 0, 3: 0, 4: command.CapacityFull} {
-		c.onCapacityNote(from, peer.Note{Number: uint64(disk)})
+		c.capacity.onNote(c.now, from, peer.Note{Number: uint64(disk)})
 	}
-	if got := c.peerSpace(); got != peersHaveSpace {
+	if got := c.capacity.summarize(&c.raftView); got != peersHaveSpace {
 		t.Errorf("got %d", got)
 	}
 }

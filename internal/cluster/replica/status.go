@@ -76,9 +76,9 @@ type PeerStatus struct {
 // adds the values that change faster.
 func (s *steps) publish() {
 	c := s.consensus
-	s.lease.Store(int64(c.leaseUntil()))
+	s.lease.Store(int64(c.epoch.leaseUntil(&c.raftView, &c.barriers)))
 	s.lagNanos.Store(int64(c.lag.at(c.now)))
-	s.contact.update(c, s.opts.CutOff)
+	s.contact.update(&c.raftView, s.opts.CutOff)
 	old := s.status.Load()
 	epoch, _, _ := s.proposals.currentEpoch()
 	if old.Role == roleName(c.role) && uint64(old.Leader) == c.lead && old.Term == c.term && old.Epoch == epoch &&
@@ -92,11 +92,11 @@ func (s *steps) publish() {
 		Epoch: epoch, SafetyOff: s.opts.SafetyOff, Alone: c.soleVoter(),
 		Standby: c.standsBy(c.self), Standbys: c.standbys.lags(c.now), Configuration: s.lastingConfiguration(),
 	}
-	s.onlyStandbysLag.Store(c.onlyStandbysLag())
-	status.MayStop, status.Stop = c.mayStop()
+	s.onlyStandbysLag.Store(c.leader.onlyStandbysLag())
+	status.MayStop, status.Stop = mayStop(&c.raftView, c.leader)
 	for _, other := range c.others {
 		status.Peers = append(status.Peers, PeerStatus{
-			Node: command.NodeID(other), Connected: c.failover.up[other], Role: c.config.Role(command.NodeID(other)),
+			Node: command.NodeID(other), Connected: c.connected[other], Role: c.config.Role(command.NodeID(other)),
 		})
 	}
 	if c.isLeader() {

@@ -202,7 +202,7 @@ func (s *Stepper) Wanted() (o Offer, ok bool) {
 // That node picks requestID at random after each start, and repeats the request until the answer holds an
 // offer. Call Confirm between steps.
 func (s *Stepper) Confirm(from uint64, requestID [16]byte) Confirmation {
-	c := s.confirmation(s.consensus.confirm(from, requestID))
+	c := s.confirmation(from, requestID)
 	s.events.kick()
 	return c
 }

@@ -89,7 +89,7 @@ type steps struct {
 	capacity    sharedCapacity
 	lowSpace    atomic.Bool // disk space is low
 
-	onlyStandbysLag atomic.Bool // see consensus.onlyStandbysLag
+	onlyStandbysLag atomic.Bool // see leader.onlyStandbysLag
 }
 
 // newSteps creates the queues. Call load and then build to complete the result.
@@ -123,18 +123,20 @@ func (s *steps) publishStarting() {
 // build creates the Raft node and the three steps. The IDs of record streams start above stream.
 func (s *steps) build(identity peer.Identity, rng *rand.Rand, stream uint64) error {
 	c := &consensus{
-		self: uint64(s.opts.Node), limits: s.opts.Limits, safety: !s.opts.SafetyOff, logger: s.logger,
-		rng: rng, proposals: s.proposals, version: s.opts.Version, lastOnDisk: s.log.LastIndex, termAt: s.log.Term,
-		lastIndex: s.start.Last, term: s.start.State.Term, commit: s.start.State.Commit, identity: identity,
-		dropEntry: s.opts.testDrop,
+		raftView: raftView{
+			self: uint64(s.opts.Node), limits: s.opts.Limits, safety: !s.opts.SafetyOff, logger: s.logger,
+			lastIndex: s.start.Last, term: s.start.State.Term, commit: s.start.State.Commit,
+		},
+		sender: sender{proposals: s.proposals}, epoch: ownEpoch{proposals: s.proposals},
+		identity: identity, version: s.opts.Version, dropEntry: s.opts.testDrop,
 	}
 	if s.opts.SafetyOff {
 		c.limits.EntriesInFlight, c.limits.BytesInFlight = math.MaxInt, math.MaxInt
 	}
-	c.announcement = command.Announcement{Level: command.Level, Name: s.opts.Name, Addresses: s.opts.Addresses}
+	c.epoch.announcement = command.Announcement{Level: command.Level, Name: s.opts.Name, Addresses: s.opts.Addresses}
 	s.offers.log = s.log
 	s.disk = &raftStorage{log: s.log, start: s.start, conf: s.configuration(identity), offered: s.offers.offered}
-	if err := c.init(s.disk, stream); err != nil {
+	if err := c.init(s.disk, rng, stream); err != nil {
 		return err
 	}
 	s.consensus = c

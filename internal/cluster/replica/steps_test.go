@@ -41,7 +41,7 @@ func encoded(node command.NodeID, from, to uint64, size int) (data []byte) {
 
 // packerOf returns a packer with a stream for each node.
 func packerOf(nodes ...uint64) *packer {
-	p := newPacker()
+	p := new(packer)
 	p.setNodes(nodes)
 	return p
 }
@@ -256,16 +256,20 @@ func TestEarlyEntries(t *testing.T) {
 	}
 }
 
+func soleLeader() *leader {
+	return newLeader(&raftView{self: 1}, new(logClock), new(liveness), &pacing{housekeepAt: time.Hour})
+}
+
 // While an uptime timer is pending, the leader writes the uptime to the log regularly, and otherwise it does
 // not. The next leader continues from the written value, so without this a timer might never fire in an idle
 // cluster with frequent elections [4.5].
 func TestUptimeIsWrittenWhileATimerIsPending(t *testing.T) {
 	for _, due := range []int64{60_000, state.Never} {
-		c := &consensus{role: raft.StateLeader, packer: packerOf([]uint64{1}...), housekeepAt: time.Hour}
+		c := soleLeader()
 		c.progress = progress{index: 5, due: state.Due{Uptime: due, Wall: state.Never}}
 		for c.now < 1500*time.Millisecond {
 			c.now += 100 * time.Millisecond
-			c.leaderTimers()
+			c.timers()
 		}
 		if got, want := len(c.packer.system), map[bool]int{true: 0, false: 1}[due == state.Never]; got != want {
 			t.Errorf("due at %d: %d ticks, want %d", due, got, want)
@@ -276,7 +280,7 @@ func TestUptimeIsWrittenWhileATimerIsPending(t *testing.T) {
 // While a job runs, only one Tick is in flight, however many other entries are. A Tick that is lost is replaced
 // [4.2].
 func TestOneTickAtATime(t *testing.T) {
-	c := &consensus{role: raft.StateLeader, packer: packerOf(1), housekeepAt: time.Hour}
+	c := soleLeader()
 	p := c.packer
 	p.appended(6, 10, 0)
 	p.appended(7, 10, 0)
@@ -284,7 +288,7 @@ func TestOneTickAtATime(t *testing.T) {
 		t.Helper()
 		c.progress = progress{index: applied, due: state.Due{Uptime: state.Never, Wall: state.Never, Job: true}}
 		p.applied(applied)
-		c.leaderTimers()
+		c.timers()
 		if got := len(p.system); got != want {
 			t.Fatalf("%s: %d ticks, want %d", when, got, want)
 		}
@@ -372,7 +376,7 @@ func TestLeaseAfterALapseWaitsForApply(t *testing.T) {
 		b.seq++
 		b.sent = append(b.sent, sentBarrier{seq: b.seq, at: at})
 		c.now = at + time.Millisecond
-		c.barrierAnswered(b.seq, index)
+		b.answered(&c.raftView, nil, b.seq, index)
 	}
 	for _, s := range []struct {
 		at             time.Duration

@@ -1,0 +1,220 @@
+package replica
+
+import (
+	"math"
+	"time"
+
+	"go.etcd.io/raft/v3"
+	pb "go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/cluster/peer"
+)
+
+// leader is this node's state as the leader. Each election that it wins creates one, which is dropped with everything
+// queued in it when the node stops leading.
+type leader struct {
+	*raftView
+	// These belong to the node, and outlast the term.
+	clock    *logClock
+	liveness *liveness
+	pacing   *pacing
+
+	termStart     uint64        // the index of this leader's first entry in its term, or 0 until it is appended
+	transferUntil time.Duration // when the current leadership transfer times out
+	packer        *packer
+	early         earlyCommit
+	reconciler    reconciler
+	confirms      confirmRequests
+}
+
+// pacing limits how often a node does things as the leader. It outlasts a term, so that a node which is elected again
+// does not repeat them at once.
+type pacing struct {
+	housekeepAt time.Duration
+	skewSeenAt  time.Duration // when this node last found its clock to be wrong
+	ticks       ticker
+	stall       stallWatch
+}
+
+// newLeader starts a term as the leader.
+func newLeader(v *raftView, clock *logClock, peers *liveness, pace *pacing) *leader {
+	clock.elected(v.now)
+	peers.elected(v.now)
+	pace.ticks.elected()
+	pace.stall.reset(v.now)
+	l := &leader{
+		raftView: v, clock: clock, liveness: peers, pacing: pace,
+		packer: &packer{commit: v.commit}, reconciler: reconciler{commit: math.MaxUint64}, confirms: confirmRequests{},
+	}
+	l.reconfigured()
+	return l
+}
+
+// reconfigured adopts the current configuration.
+func (l *leader) reconfigured() { l.packer.setNodes(append([]uint64{l.self}, l.others...)) }
+
+// appended records an entry that Raft is about to append.
+func (l *leader) appended(e *pb.Entry) {
+	own := e.GetTerm() == l.term
+	if own && l.termStart == 0 {
+		l.termStart = e.GetIndex()
+	}
+	if e.GetType() != pb.EntryNormal {
+		l.early.lastChange = e.GetIndex()
+	} else if own && len(e.Data) > 0 {
+		l.packer.appended(e.GetIndex(), len(e.Data), l.now)
+	}
+}
+
+// timers runs the leader's work that is triggered by time.
+func (l *leader) timers() {
+	l.endDeadEpochs()
+	l.pacing.ticks.propose(l)
+	if l.now >= l.pacing.housekeepAt {
+		l.pacing.housekeepAt = l.now + l.limits.MaintainEvery
+		l.announceSynced()
+		l.standbys.measure(l)
+		l.repeatOffers()
+		l.checkClock()
+		l.nextLevelTimer()
+	}
+	l.reconciler.run(l)
+}
+
+// transferring reports whether a leadership transfer is in progress. Nothing is proposed during one. l may be nil.
+func (l *leader) transferring() bool { return l != nil && l.now < l.transferUntil }
+
+// transferTo transfers leadership to the node to, or to any voter if to is 0. It never picks a node that is
+// being removed.
+func (l *leader) transferTo(to uint64) {
+	l.transfer(func(id uint64) bool { return l.stays(id) && (to == 0 || id == to) })
+}
+
+// transfer transfers leadership to the reachable voter with the longest log among those for which fits returns
+// true. It does nothing if there is none.
+func (l *leader) transfer(fits func(id uint64) bool) {
+	best, match := uint64(0), uint64(0)
+	l.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
+		votes := l.config.Role(command.NodeID(id)) == state.RoleVoter
+		reachable := l.connected[id] && !l.liveness.silent(id, l.now)
+		if id != l.self && reachable && pr.Match >= match && votes && fits(id) {
+			best, match = id, pr.Match
+		}
+	})
+	if best != 0 {
+		l.transferUntil = l.now + transferTimeout
+		l.node.TransferLeader(best)
+	}
+}
+
+// proposeSystem queues a command of the leader itself. Unlike the commands of clients, it has no sequence
+// number and is not resent, so the caller must repeat it if it is lost.
+func (l *leader) proposeSystem(cmd command.Command) {
+	l.packer.system = append(l.packer.system, cmd)
+}
+
+// keepsUp reports whether another node is connected, accepts this leader's entries, and has answered within an election
+// timeout. Raft's RecentActive cannot tell the last: each quorum check clears it for all nodes until their next answer.
+func (l *leader) keepsUp(id uint64, pr tracker.Progress) bool {
+	return l.connected[id] && pr.State == tracker.StateReplicate &&
+		l.now-l.liveness.lastAnswer[id] < electionTicks*l.limits.Tick
+}
+
+// announceSynced computes the highest committed index that every node has on disk, and announces it when it
+// rises. Nodes truncate their logs up to that index, and past it only if the log has grown too long (see [6.2]
+// in docs/internals/rules.md).
+//
+// The index is also repeated to every voter that has not acknowledged it to this leader. Such a node may have
+// lost entries that it acknowledged to an earlier leader, and has no other way to find out (see
+// lost_entries.go).
+func (l *leader) announceSynced() {
+	synced := l.commit
+	var lagging []uint64
+	l.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
+		synced = min(synced, pr.Match)
+		// A learner may never have had these entries, and no majority depends on it.
+		if id != l.self && pr.Match < l.syncedByAll && l.isVoter(id) {
+			lagging = append(lagging, id)
+		}
+	})
+	recipients := lagging
+	if synced > l.syncedByAll {
+		l.syncedByAll, l.out.syncedByAll = synced, synced
+		recipients = l.others
+	}
+	for _, other := range recipients {
+		l.out.notes = append(l.out.notes, outNote{other, peer.Note{Kind: peer.NoteSynced, Index: l.syncedByAll}})
+	}
+}
+
+// repeatOffers makes Raft send its offers again, by reporting that they failed. An offer may have been lost,
+// its checkpoint may be gone, or the node may have installed it by now. A node that is still fetching ignores
+// the repeat.
+func (l *leader) repeatOffers() {
+	var waiting []uint64
+	l.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
+		if pr.State == tracker.StateSnapshot {
+			waiting = append(waiting, id)
+		}
+	})
+	for _, id := range waiting {
+		l.node.ReportSnapshot(id, raft.SnapshotFailure)
+	}
+}
+
+// checkClock makes a leader with a wrong clock transfer leadership to a node with a correct one [4.5].
+func (l *leader) checkClock() {
+	skew := l.clock.skew(l.now, l.wall)
+	if skew < maxClockSkew || l.now < l.pacing.skewSeenAt+skewRetryEvery && l.pacing.skewSeenAt != 0 {
+		return
+	}
+	l.pacing.skewSeenAt = l.now
+	l.logger.Error("this node's clock differs from the other nodes'; check NTP", "event", "clock.skewed", "by", skew)
+	l.transfer(func(id uint64) bool { return l.clock.nearMedian(id, l.now, l.wall) })
+}
+
+// onlyStandbysLag reports whether this node leads, and any checkpoint that it offers is for a standby.
+// l may be nil.
+func (l *leader) onlyStandbysLag() bool {
+	only := l != nil && len(l.standbys) > 0
+	if only {
+		l.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
+			only = only && (id == l.self || l.standsBy(id) || l.connected[id] && pr.State == tracker.StateReplicate)
+		})
+	}
+	return only
+}
+
+// onRequest handles a note in which a node, which may be this one, asks the leader for something.
+func (l *leader) onRequest(from uint64, n peer.Note) {
+	switch n.Kind {
+	case peer.NoteNodeUp:
+		if !l.liveness.silent(from, l.now) {
+			l.proposeNodeUp(from, n)
+		}
+	case peer.NoteNodeDown:
+		// A lagging node keeps asking after its epoch has ended, because it has not applied the end yet.
+		if ne := (nodeEpoch{command.NodeID(from), command.Epoch(n.Index)}); l.mayBeCurrent(ne) {
+			l.proposeSystem(&command.NodeDown{Node: ne.node, Epoch: ne.epoch})
+		}
+	case peer.NoteTransfer:
+		l.transferTo(n.Node)
+	case peer.NoteDigest:
+		l.proposeSystem(&command.Digest{Node: command.NodeID(from), Index: n.Index, Sum: n.Number})
+	default: // onNote passes no other kinds
+	}
+}
+
+// onRecords queues a peer's records if this node leads the term that they were sent for. Otherwise it drops
+// them, and the peer resends them once it knows the new leader. l may be nil.
+func (l *leader) onRecords(e *event) {
+	if l == nil || e.term != l.term {
+		return
+	}
+	if err := l.packer.receive(e.from, e.stream, e.data); err != nil {
+		l.logger.Error("bad records from a peer", "event", "cluster.peer", "peer", e.from, "error", err)
+	}
+}
