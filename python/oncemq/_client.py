@@ -26,12 +26,18 @@ def connect(
     *,
     user: str | None = None,
     password: str | None = None,
+    plain: bool = False,
+    token: Callable[[], str] | None = None,
     ca_file: str | os.PathLike[str] | None = None,
     tls: ssl.SSLContext | None = None,
     allow_cleartext: bool = False,
     timeout: float = 30,
 ) -> "Client":
     """Connect to the first node of urls that answers, such as "amqps://mq1,mq2,mq3:5671".
+
+    plain sends the password itself instead of using SCRAM, as a directory account needs. token returns an OpenID
+    Connect access token, in place of a user and password. It is called for each login and before a token expires, on
+    any thread, so it should cache its token. If it raises, its previous token is used.
 
     For amqps://, ca_file replaces the system's CA certificates; tls replaces all TLS settings, for example to log in
     with a client certificate. timeout is how many seconds this call, and each later commit, tries to reach a majority.
@@ -42,7 +48,7 @@ def connect(
     if not timeout > 0:
         raise ValueError(f"the timeout is {timeout} s: it must be positive")
     urls = urls if isinstance(urls, str) else ",".join(urls)
-    settings = read_settings(urls, user, password, ca_file, tls)
+    settings = read_settings(urls, user, password, ca_file, tls, token, plain)
     return Client(replace(settings, allow_cleartext=allow_cleartext), timeout)
 
 

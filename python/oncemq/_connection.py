@@ -4,6 +4,7 @@ import contextlib
 import logging
 import math
 import re
+import threading
 import time
 import uuid
 from collections.abc import Callable, Collection
@@ -74,6 +75,9 @@ class Connection:
         """Open the socket, or raise ConnectionLost."""
         self._log = log
         self.node, self._settings = node, settings
+        self._user = settings.tokens.user_name() if settings.tokens else settings.user
+        self.password = settings.tokens.get() if settings.tokens else settings.password or ""
+        self.closed = threading.Event()
         self._wire = Wire(node, settings.tls)
         self._amqp, self._transport = proton.Connection(), proton.Transport()
         self._session = self._amqp.session()
@@ -85,17 +89,19 @@ class Connection:
         self._greeting = b""  # the node's first bytes, which name its SASL mechanisms
         self._heard = time.monotonic()
 
-    def open(self, identity: uuid.UUID, attempt: int, deadline: Deadline) -> None:
+    def log_in(self, identity: uuid.UUID, attempt: int, deadline: Deadline) -> None:
         """Log in, and end any connection with the same identity and a lower attempt. Raises Refused."""
-        amqp, settings, sasl = self._amqp, self._settings, self._transport.sasl()
+        amqp, sasl = self._amqp, self._transport.sasl()
         amqp.container, amqp.hostname = f"oncemq-python-{identity}", self.node.host
         amqp.desired_capabilities = [symbol("oncemq:client-1")]
         hello: Any = {"product": "oncemq-python", "oncemq:nonce": identity, "oncemq:attempt": proton.uint(attempt)}
         amqp.properties = hello
-        if settings.user and settings.password:
-            amqp.user, amqp.password = settings.user, settings.password
-        sasl.allowed_mechs("SCRAM-SHA-512 SCRAM-SHA-256 PLAIN" if settings.user else "EXTERNAL ANONYMOUS")
-        sasl.allow_insecure_mechs = self._wire.private or settings.allow_cleartext
+        if self._user:
+            amqp.user, amqp.password = self._user, self.password
+            sasl.allowed_mechs("PLAIN" if self._settings.plain else "SCRAM-SHA-512 SCRAM-SHA-256 PLAIN")
+        else:
+            sasl.allowed_mechs("EXTERNAL ANONYMOUS")
+        sasl.allow_insecure_mechs = self._wire.private or self._settings.allow_cleartext
         self._transport.idle_timeout = 2 * SILENCE / 3  # Proton announces half of it
         self._transport.bind(amqp)
         amqp.open()
@@ -103,6 +109,9 @@ class Connection:
         self._wait(lambda: self._session.state & Endpoint.REMOTE_ACTIVE, deadline)
         self._wire.heartbeat_interval = self._transport.remote_idle_timeout / 2 or 10
 
+    def open(self, identity: uuid.UUID, attempt: int, deadline: Deadline) -> None:
+        """Call log_in, and prepare the first transaction. Raises Refused."""
+        self.log_in(identity, attempt, deadline)
         self._control = self._sender(None)
         self._control.target.type = Terminus.COORDINATOR
         self._names, self._questions = self._sender(_NAMES), self._sender("$oncemq.outcome")
@@ -389,7 +398,7 @@ class Connection:
                 raise ConnectionLost(ended.description)
 
     def _check_login(self) -> None:
-        sasl, user = self._transport.sasl(), self._settings.user
+        sasl, user = self._transport.sasl(), self._user
         if sasl.outcome in (None, proton.SASL.OK):
             return
         if wrong := re.search(rb"WRONG-PORT-([A-Z-]+)", self._greeting):
@@ -398,7 +407,9 @@ class Connection:
             raise Misconfigured(why)
         if sasl.outcome == proton.SASL.TEMP:
             raise ConnectionLost("the node cannot check logins now")
-        if sasl.mech:
+        if sasl.mech and self._settings.tokens:
+            why = "the access token is not valid, or gives no role"
+        elif sasl.mech:
             why = f"the user {user!r} or its password is wrong" if user else "the certificate names no user"
         elif not user:
             why = "the node needs a user and password"
@@ -407,7 +418,7 @@ class Connection:
         elif not self._wire.private:
             why = "the node takes a password without TLS only from the addresses in its setting cleartext-networks"
         else:
-            why = "the node does not offer SASL PLAIN, and this Proton has no SCRAM; set sasl-plain on the nodes"
+            why = "the node does not offer SASL PLAIN, and SCRAM cannot be used; set sasl-plain on the nodes"
         raise Refused(f"cannot log in to {self.node}: {why}", UNAUTHORIZED)
 
     def close(self, wait: float) -> None:
@@ -420,6 +431,7 @@ class Connection:
 
     def abandon(self) -> None:
         """Close the socket without writing what Proton has queued."""
+        self.closed.set()
         self._wire.close()
         self._transport.unbind()
 

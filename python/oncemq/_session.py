@@ -12,6 +12,7 @@ from typing import TypeVar
 from ._connection import Connection, Source
 from ._deadline import Deadline, back_off
 from ._errors import ConnectionLost, Misconfigured, OutcomeExpired, OutcomeUnknown, Refused, Unavailable, without_frames
+from ._renewal import keep_renewed
 from ._settings import Node, Settings
 
 _T = TypeVar("_T")
@@ -67,6 +68,7 @@ class Session:
         except (ConnectionLost, Refused):
             self.close(wait=0)
             raise
+        keep_renewed(connection, self._settings)
         self.log(logging.INFO, f"connected to {connection.node}")
         return connection
 

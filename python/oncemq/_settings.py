@@ -3,9 +3,12 @@
 import os
 import re
 import ssl
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import NamedTuple
 from urllib.parse import unquote
+
+from ._tokens import AccessTokens
 
 _PORTS = {"amqp": 5672, "amqps": 5671}
 _NAME = r"[\w-]{1,63}(?:\.[\w-]{1,63})*\.?"
@@ -30,6 +33,9 @@ class Settings:
     tls: ssl.SSLContext | None
     user: str | None
     password: str | None = field(repr=False)
+    tokens: AccessTokens | None = None
+    plain: bool = False
+    """Whether the node needs the password itself, so that SCRAM is of no use."""
     allow_cleartext: bool = False
 
 
@@ -39,12 +45,18 @@ def read_settings(
     password: str | None,
     ca_file: str | os.PathLike[str] | None,
     tls: ssl.SSLContext | None,
+    token: Callable[[], str] | None = None,
+    plain: bool = False,
 ) -> Settings:
     """Check the arguments of connect. The errors quote no part of urls but the scheme, as it may hold a password."""
     scheme, login, nodes = _parse(urls)
     if login and user is None:
         name, colon, secret = login.partition(":")
         user, password = unquote(name), unquote(secret) if colon else password
+    if token is not None and not callable(token):
+        raise ValueError("token must be a function that returns the current access token")
+    if token and (user or password):
+        raise ValueError("give either a token source, or a user and a password")
     if bool(user) != bool(password):
         raise ValueError("give both a user and a password, or neither")
     if scheme == "amqp" and (ca_file is not None or tls):
@@ -57,7 +69,7 @@ def read_settings(
         except OSError as error:
             raise ValueError(f"cannot read CA certificates from {ca_file}: {error}") from error
         tls.minimum_version = ssl.TLSVersion.TLSv1_3
-    return Settings(nodes, tls, user, password)
+    return Settings(nodes, tls, user, password, AccessTokens(token) if token else None, plain or bool(token))
 
 
 def _parse(urls: str) -> tuple[str, str, list[Node]]:

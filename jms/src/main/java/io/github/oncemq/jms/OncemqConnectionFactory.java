@@ -11,6 +11,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Queue;
 import java.util.UUID;
+import java.util.concurrent.Callable;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.CopyOnWriteArrayList;
@@ -40,6 +41,7 @@ public class OncemqConnectionFactory extends JmsConnectionFactory {
     private final Map<List<Object>, Queue<Token>> spareTokens = new ConcurrentHashMap<>(); // by URI and user
     private long outcomeTimeout; // 0: the default. No initial value, which would overwrite what a URI says
     private boolean localRecover;
+    private transient AccessTokens accessTokens; // null without a token source
 
     /** Creates a factory without a URI; set one before connecting. */
     public OncemqConnectionFactory() {}
@@ -100,6 +102,16 @@ public class OncemqConnectionFactory extends JmsConnectionFactory {
         localRecover = local;
     }
 
+    /**
+     * Makes connections without a password log in with OpenID Connect access tokens, which must all be of one user.
+     * The source is called for each login and before a token expires, on any thread, so it should cache its token.
+     * Open connections stay open across tokens with the same roles. If the source fails, its previous token is used.
+     * The source is not serialized with the factory.
+     */
+    public void setTokenSource(Callable<String> source) {
+        accessTokens = new AccessTokens(this, Objects.requireNonNull(source));
+    }
+
     /** Adds a listener for the events of this factory's connections. */
     public void addConnectionListener(ConnectionListener listener) {
         listeners.add(Objects.requireNonNull(listener));
@@ -139,11 +151,11 @@ public class OncemqConnectionFactory extends JmsConnectionFactory {
     }
 
     private JmsConnection open(Connections.Kind kind, String username, String password) throws JMSException {
-        JmsConnectionInfo info = configureConnectionInfo(username, password);
+        JmsConnectionInfo info = infoFor(username, password);
         LayerProvider provider;
         OwnAddresses addresses;
         try {
-            Provider transport = createProvider(FailoverDefaults.apply(uri()));
+            Provider transport = transportFor(info, FailoverDefaults.apply(uri()));
             addresses = new OwnAddresses(transport, uri());
             provider = new LayerProvider(transport, info, localRecover);
         } catch (Exception e) {
@@ -154,7 +166,26 @@ public class OncemqConnectionFactory extends JmsConnectionFactory {
         connection.setExceptionListener(getExceptionListener());
         connection.addConnectionListener(new Watch(provider, outcomes, addresses, listeners));
         Connections.connect(connection, provider);
+        if (usesAccessTokens(info)) {
+            accessTokens.keepRenewed(connection, provider);
+        }
         return connection;
+    }
+
+    private JmsConnectionInfo infoFor(String username, String password) throws JMSException {
+        JmsConnectionInfo info = configureConnectionInfo(username, password);
+        if (accessTokens != null && (password == null || password.isEmpty())) {
+            accessTokens.configure(info);
+        }
+        return info;
+    }
+
+    private boolean usesAccessTokens(JmsConnectionInfo info) {
+        return accessTokens != null && accessTokens.serves(info);
+    }
+
+    private Provider transportFor(JmsConnectionInfo info, URI uri) throws Exception {
+        return createProvider(usesAccessTokens(info) ? AccessTokens.withMechanism(uri) : uri);
     }
 
     URI uri() {
@@ -163,14 +194,14 @@ public class OncemqConnectionFactory extends JmsConnectionFactory {
 
     /** Prepares a connection to one node with this factory's settings. Each step of connecting may take timeout ms. */
     LayerProvider providerFor(URI node, long timeout, String username, String password) throws JMSException {
-        JmsConnectionInfo info = configureConnectionInfo(username, password);
+        JmsConnectionInfo info = infoFor(username, password);
         info.setClientId("oncemq-jms:" + UUID.randomUUID(), false); // the application's may be in use
         info.setAwaitClientID(false);
         info.setConnectTimeout(timeout);
         info.setCloseTimeout(Math.min(timeout, 500));
         info.setTracer(JmsNoOpTracer.INSTANCE); // closing the connection would close the application's tracer
         try {
-            Provider provider = createProvider(
+            Provider provider = transportFor(info,
                     URISupport.applyParameters(node, Map.of("transport.connectTimeout", Long.toString(timeout))));
             return new LayerProvider(provider, info, false);
         } catch (Exception e) {
@@ -183,7 +214,7 @@ public class OncemqConnectionFactory extends JmsConnectionFactory {
      * for each message would need as many tokens.
      */
     Queue<Token> spareTokens(JmsConnectionInfo info) {
-        if (info.getExtensionMap().containsKey(JmsConnectionExtensions.USERNAME_OVERRIDE)) {
+        if (info.getExtensionMap().containsKey(JmsConnectionExtensions.USERNAME_OVERRIDE) && !usesAccessTokens(info)) {
             return new ConcurrentLinkedQueue<>(); // the next connection may have another user
         }
         return spareTokens.computeIfAbsent(

@@ -16,6 +16,7 @@ import java.util.stream.Collectors;
 import org.apache.qpid.jms.JmsConnection;
 import org.apache.qpid.jms.exceptions.JmsExceptionSupport;
 import org.apache.qpid.jms.provider.ProviderException;
+import org.apache.qpid.jms.provider.exceptions.ProviderConnectionSecuritySaslException;
 import org.apache.qpid.jms.util.PropertyUtil;
 import org.apache.qpid.jms.util.URISupport;
 
@@ -69,7 +70,7 @@ final class Outcomes {
         }
         for (String address : addresses) {
             if (nodes.stream().noneMatch(known -> address.equals(known.getAuthority()))) {
-                nodes.add(URI.create(node.toString().replace("//" + node.getAuthority(), "//" + address)));
+                nodes.add(withAddress(node, address));
             }
         }
     }
@@ -103,6 +104,29 @@ final class Outcomes {
         } catch (JMSException e) {
             throw new TransactionOutcomeUnknownException(id, e);
         }
+    }
+
+    /** Logs in to a node with the URI's options for it, and closes the connection. Each step may take timeout ms. */
+    void logIn(URI node, long timeout) throws JMSException {
+        String address = node.getAuthority();
+        URI model = nodes.stream().filter(own -> address.equals(own.getAuthority())).findFirst().orElse(nodes.get(0));
+        LayerProvider provider = factory.providerFor(withAddress(model, address), timeout, username, password);
+        try (JmsConnection connection = new Connections.Unified(provider, this)) {
+            Connections.connect(connection, provider);
+        }
+    }
+
+    private static URI withAddress(URI node, String address) {
+        return URI.create(node.toString().replace("//" + node.getAuthority(), "//" + address));
+    }
+
+    private static boolean isTemporary(Throwable refusal) {
+        for (Throwable cause = refusal; cause != null; cause = cause.getCause()) {
+            if (cause instanceof ProviderConnectionSecuritySaslException) {
+                return ((ProviderConnectionSecuritySaslException) cause).isSysTempFailure();
+            }
+        }
+        return false;
     }
 
     /** One question, repeated until a node answers or the outcome time-out has passed. */
@@ -182,9 +206,11 @@ final class Outcomes {
                     throw new JMSException("the connection was lost");
                 }
                 return new Question(wire, connection.getId(), Math.min(left(), limit)).ask(property, value);
-            } catch (JMSSecurityException e) {
-                throw e; // every node would say the same
             } catch (ProviderException | JMSException e) {
+                // Nodes of version 0.4 and before say "try later" with a SASL outcome.
+                if (e instanceof JMSSecurityException && !isTemporary(e)) {
+                    throw (JMSSecurityException) e; // every node would say the same
+                }
                 nextNode = (at + 1) % nodes.size();
                 if (left() > 0 || !errors.containsKey(node.getAuthority())) { // an attempt cut short says little
                     note(node.getAuthority(), e);

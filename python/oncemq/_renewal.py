@@ -1,0 +1,51 @@
+"""Keeps a connection open across the expiry of its access token.
+
+SASL cannot be repeated on an open connection. So each new token is shown on a short second connection to the same node,
+under the same lease. That has a thread of its own, because the first connection's may be waiting for a message.
+"""
+
+import logging
+import threading
+import time
+import uuid
+
+from ._connection import Connection
+from ._deadline import Deadline
+from ._errors import ConnectionLost, Refused
+from ._settings import Node, Settings
+from ._tokens import AccessTokens, expiry
+
+log = logging.getLogger("oncemq")
+
+_SHORTEST, _LONGEST = 1.0, 3600.0  # seconds between two calls of the source
+_TIMEOUT = 10.0  # seconds for showing a token
+
+
+def keep_renewed(connection: Connection, settings: Settings) -> None:
+    """Renew the login of an open connection until it is closed, if it has used a token."""
+    if settings.tokens:
+        settings.tokens.accepted = True
+        arguments = (connection.node, connection.password, connection.closed, settings, settings.tokens)
+        threading.Thread(target=_renew, args=arguments, name="oncemq-token-renewal", daemon=True).start()
+
+
+def _renew(node: Node, shown: str, closed: threading.Event, settings: Settings, tokens: AccessTokens) -> None:
+    # A source may keep a token until near its end, so it is asked whenever half of the remaining time has passed.
+    while not closed.wait(min(max((expiry(shown) - time.time()) / 2, _SHORTEST), _LONGEST)):
+        try:
+            if tokens.get() != shown:
+                shown = _show(node, settings)
+            elif expiry(shown) < time.time():
+                log.warning("the access token has expired, and the token source fails or gives no new one")
+        except (ConnectionLost, Refused) as error:
+            log.warning("could not show a new access token to %s: %s", node, str(error))
+
+
+def _show(node: Node, settings: Settings) -> str:
+    """Log in and leave. Return the token that was used."""
+    connection = Connection(node, settings, log.log)
+    try:
+        connection.log_in(uuid.uuid4(), 1, Deadline(_TIMEOUT))
+    finally:
+        connection.close(wait=0)
+    return connection.password
