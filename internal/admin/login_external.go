@@ -109,7 +109,7 @@ func identifyExternal(m *state.Machine, id logins.Identity) caller {
 
 func (a *api) beginSignOn(w http.ResponseWriter, r *http.Request) {
 	var body signOnBody
-	provider := a.Logins.Settings().Provider
+	provider := a.Logins.Settings().Providers.ForSignOn()
 	if !provider.OffersSignOn() {
 		writeError(w, http.StatusNotFound, errors.New("single sign-on needs the settings oidc-issuer and oidc-client-id"))
 	} else if err := bodyOf(r, &body); err != nil || body.Redirect == "" {

@@ -128,7 +128,7 @@ func Listen(cfg Config) (*Server, error) {
 		ReadTimeout:       10 * time.Second,
 		WriteTimeout:      cfg.RequestTimeout + 5*time.Second,
 		IdleTimeout:       60 * time.Second,
-		MaxHeaderBytes:    16 << 10,
+		MaxHeaderBytes:    2 * auth.MaxToken, // Basic authentication enlarges a token by a third
 		ErrorLog:          slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
 	}}, nil
 }

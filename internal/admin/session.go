@@ -195,7 +195,7 @@ func (a *api) identityOf(who caller, address string) Identity {
 	}
 	return Identity{
 		User: who.name, Dev: a.Dev, AnyPermissions: permissions(who.permit.Has),
-		SignOn:             a.Logins.Settings().Provider.OffersSignOn(),
+		SignOn:             a.Logins.Settings().Providers.ForSignOn().OffersSignOn(),
 		ClusterPermissions: permissions(func(x command.Permission) bool { return who.permit.Allows(x, toCluster) }),
 		Permissions: permissions(func(x command.Permission) bool {
 			return address != "" &&

@@ -28,8 +28,9 @@ func scrape(t *testing.T, s *metrics.State) string {
 			Closed: map[string]uint64{"ended": 1}, Logins: map[server.Login]uint64{{}: 1},
 			Protocols: map[string]uint64{"amqp": 1}, Faults: map[string]uint64{"amqp": 1},
 		},
-		Ready:  map[string]error{"disk": nil},
-		Events: map[string]uint64{"raft.leader": 1},
+		LoginSources: map[string]error{"ldap": nil},
+		Ready:        map[string]error{"disk": nil},
+		Events:       map[string]uint64{"raft.leader": 1},
 	}
 	w := httptest.NewRecorder()
 	metrics.New().Serve(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/metrics", nil), n, s)

@@ -69,6 +69,9 @@ func (c *Client) Lost(serial uint32, err error, now time.Time) {
 	}
 	switch c.phase {
 	case phaseOpening, phaseOpen:
+		if c.sasl != nil && c.sasl.AwaitsAnswer() {
+			err = fmt.Errorf("the node did not answer the login, so it may be unable to check it now: %w", err)
+		}
 		c.dropConnection(fmt.Errorf("connection to %s: %w", c.addrs[c.addrIndex], err), now)
 	case phaseClosing:
 		c.shutDown(nil)

@@ -2,7 +2,6 @@ package config
 
 import (
 	"cmp"
-	"net"
 	"net/url"
 	"slices"
 	"strings"
@@ -27,6 +26,7 @@ type LoginTexts struct {
 	LDAPCA, LDAPBindDN, LDAPPasswordFile, LDAPBase, LDAPUserAttribute, LDAPUserFilter string
 	LDAPGroupBase, LDAPGroupFilter                                                    string
 	OIDCIssuer, OIDCAudience, OIDCCA, OIDCUserClaim, OIDCRolesClaim                   string
+	OIDCKeys, OIDCSignOnParameters                                                    string
 	OIDCClientID, OIDCClientSecretFile, OIDCScopes, TLSSubjects                       string
 }
 
@@ -34,7 +34,10 @@ type LoginTexts struct {
 type Logins struct {
 	LoginTexts
 	LDAPURLs []*url.URL
-	// LDAPRoles and OIDCRoles list the roles of each group. The groups of LDAPRoles are in lower case.
+	// Issuers are the providers of tokens. The console uses the first, with SignOnParameters.
+	Issuers          []Issuer
+	SignOnParameters map[string]string
+	// LDAPRoles and OIDCRoles list the roles of each group.
 	LDAPRoles, OIDCRoles map[string][]string
 	LoginRecheck         time.Duration
 	// NoPlain and NoScram are set if sasl-plain or sasl-scram was switched off, and TLS12 if clients may use TLS 1.2.
@@ -68,15 +71,23 @@ func (f *LoginFlags) loginSettings() []Setting {
 		{"ldap-group-base", "", Reloads, &f.LDAPGroupBase, "`DN` under which the groups are (default: --ldap-base)"},
 		{"ldap-group-filter", "", Reloads, &f.LDAPGroupFilter, "`FILTER` that finds the groups of {dn} or {name}, or " +
 			"memberOf (default: by member, uniqueMember and memberUid; memberOf for Active Directory)"},
-		{"ldap-roles", "", Reloads, &f.LDAPRoles, "comma-separated `GROUP=ROLE` pairs; the group * is every account"},
-		{"oidc-issuer", "", Reloads, &f.OIDCIssuer, "`URL` of the OpenID Connect provider, as in its tokens' claim iss"},
-		{"oidc-audience", "", Reloads, &f.OIDCAudience, "`NAME` that a token's claim aud must include"},
-		{"oidc-ca", "", file, &f.OIDCCA, "PEM `FILE` with the CAs of the provider (default: the system's)"},
-		{"oidc-user-claim", "", Reloads, &f.OIDCUserClaim, "`CLAIM` that names the user; users must be unable to " +
-			"change it (default: sub)"},
-		{"oidc-roles-claim", "", Reloads, &f.OIDCRolesClaim, "`CLAIM` that lists the user's groups, such as " +
-			"realm_access.roles (default: groups)"},
-		{"oidc-roles", "", Reloads, &f.OIDCRoles, "comma-separated `GROUP=ROLE` pairs; the group * is every token"},
+		{"ldap-roles", "", Reloads, &f.LDAPRoles, "comma-separated `GROUP=ROLE` pairs; a group is a DN, a bare name, or " +
+			"* for every account"},
+		{"oidc-issuer", "", Reloads, &f.OIDCIssuer, "`URL` of the OpenID Connect provider, as in its tokens' claim iss; " +
+			"further ones follow as NAME=URL, with commas"},
+		{"oidc-audience", "", Reloads, &f.OIDCAudience, "comma-separated `AUDIENCES`, one of which a token must have; " +
+			"NAME=AUDIENCE is for that issuer"},
+		{"oidc-ca", "", file, &f.OIDCCA, "PEM `FILE` with the CAs of the providers (default: the system's)"},
+		{"oidc-keys", "", file, &f.OIDCKeys, "`FILE` with the issuer's public keys as JWKS or PEM, or a folder with a " +
+			"file NAME.keys for some of several issuers (default: ask the provider)"},
+		{"oidc-user-claim", "", Reloads, &f.OIDCUserClaim, "comma-separated `CLAIMS`, of which the first in a token names " +
+			"the user; users must be unable to change it; NAME=CLAIM is for that issuer (default: sub)"},
+		{"oidc-roles-claim", "", Reloads, &f.OIDCRolesClaim, "comma-separated `CLAIMS` that list the user's groups, such " +
+			"as realm_access.roles; NAME=CLAIM is for that issuer (default: groups)"},
+		{"oidc-roles", "", Reloads, &f.OIDCRoles, "comma-separated `GROUP=ROLE` pairs; the group * is every token; " +
+			"write NAME:GROUP for an issuer with a name"},
+		{"oidc-sign-on-parameters", "", Reloads, &f.OIDCSignOnParameters, "comma-separated `NAME=VALUE` pairs that the " +
+			"console adds to its authorization request, such as Auth0's audience"},
 		{"oidc-client-id", "", Reloads, &f.OIDCClientID, "client `ID` for the console's single sign-on (default: none)"},
 		{"oidc-client-secret-file", "", file, &f.OIDCClientSecretFile, "`FILE` with that client's secret, if it has one"},
 		{"oidc-scopes", "", Reloads, &f.OIDCScopes, "comma-separated `SCOPES` that the console asks for (default: openid)"},
@@ -104,10 +115,6 @@ func (s *Serve) parseLogins(f *LoginFlags) (faults []error) {
 		}
 		l.LDAPURLs = append(l.LDAPURLs, u)
 	}
-	if u := parseURL(f.OIDCIssuer); f.OIDCIssuer != "" && u.Scheme != "https" &&
-		(u.Scheme != "http" || Loopback("", net.JoinHostPort(u.Hostname(), "80")) != nil) {
-		fault("oidc-issuer", "…", "not a provider's URL", "https://HOST/PATH, or http:// on loopback")
-	}
 	for _, r := range [][4]string{
 		{"ldap-url", f.LDAPURL, "ldap-base", f.LDAPBase},
 		{"ldap-url", f.LDAPURL, "ldap-roles", f.LDAPRoles},
@@ -121,9 +128,9 @@ func (s *Serve) parseLogins(f *LoginFlags) (faults []error) {
 		}
 	}
 	var ldapFaults, oidcFaults []error
-	l.LDAPRoles, ldapFaults = parseRoles("ldap-roles", f.LDAPRoles, strings.ToLower)
-	l.OIDCRoles, oidcFaults = parseRoles("oidc-roles", f.OIDCRoles, input.Trim)
-	return slices.Concat(faults, ldapFaults, oidcFaults)
+	l.LDAPRoles, ldapFaults = parseRoles("ldap-roles", f.LDAPRoles)
+	l.OIDCRoles, oidcFaults = parseRoles("oidc-roles", f.OIDCRoles)
+	return slices.Concat(faults, ldapFaults, oidcFaults, l.parseIssuers(), l.parseSignOnParameters())
 }
 
 // parseURL returns an empty URL unless text has a host, and no credentials or query.
@@ -133,20 +140,6 @@ func parseURL(text string) *url.URL {
 		return &url.URL{}
 	}
 	return u
-}
-
-func parseRoles(flag, list string, fold func(string) string) (roles map[string][]string, faults []error) {
-	for _, item := range input.List(list) {
-		group, role, _ := input.Assignment(item)
-		if group == "" || role == "" || strings.Contains(role, "=") {
-			faults = append(faults, Fault(flag, item, "not GROUP=ROLE", "a group's name, not its DN, as in mq-admins=admin"))
-		}
-		if roles == nil {
-			roles = map[string][]string{}
-		}
-		roles[fold(group)] = append(roles[fold(group)], role)
-	}
-	return roles, faults
 }
 
 func (s *Serve) ignoredForLogins() (all []ignoreRule) {

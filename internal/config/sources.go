@@ -138,6 +138,9 @@ func (v *Value) clean() error {
 		return v.fault(err)
 	}
 	v.Text = input.Clean(v.Text)
+	if v.Name == "ldap-roles" {
+		v.Warning = bareGroupsWarning(v.Text)
+	}
 	if unpadded := input.Unpadded(v.Text); v.Traits&Numeric != 0 && unpadded != v.Text {
 		v.Warning = fmt.Sprintf("%q is read as %s, not as octal; write it without the leading zero", v.Text, unpadded)
 		v.Text = unpadded

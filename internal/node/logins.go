@@ -4,7 +4,11 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/config"
@@ -20,7 +24,7 @@ import (
 // reload while a source is down.
 func loadLogins(cfg *config.Serve) (s *logins.Settings, err error) {
 	s = &logins.Settings{
-		LDAPRoles: cfg.LDAPRoles, OIDCRoles: cfg.OIDCRoles, Recheck: cmp.Or(cfg.LoginRecheck, time.Minute),
+		OIDCRoles: cfg.OIDCRoles, Recheck: cmp.Or(cfg.LoginRecheck, time.Minute),
 		Plain: cfg.Plain, NoPlain: cfg.NoPlain, NoScram: cfg.NoScram,
 	}
 	if cfg.TLSSubjects != "" {
@@ -36,9 +40,12 @@ func loadLogins(cfg *config.Serve) (s *logins.Settings, err error) {
 		if s.Directory, err = loadDirectory(&cfg.Logins); err != nil {
 			return nil, err
 		}
+		if s.LDAPRoles, err = rolesByGroupKey(s.Directory, cfg.LDAPRoles); err != nil {
+			return nil, err
+		}
 	}
 	if cfg.OIDCIssuer != "" {
-		s.Provider, err = loadProvider(&cfg.Logins)
+		s.Providers, err = loadProviders(&cfg.Logins)
 	}
 	return s, err
 }
@@ -56,14 +63,76 @@ func loadDirectory(l *config.Logins) (*directory.Directory, error) {
 	})
 }
 
-func loadProvider(l *config.Logins) (*openid.Provider, error) {
+func rolesByGroupKey(d *directory.Directory, byGroup map[string][]string) (map[string][]string, error) {
+	byKey := map[string][]string{}
+	for group, roles := range byGroup {
+		key, err := d.GroupKey(group)
+		if err != nil {
+			return nil, fmt.Errorf("ldap-roles: %w", err)
+		}
+		byKey[key] = append(byKey[key], roles...)
+	}
+	return byKey, nil
+}
+
+func loadProviders(l *config.Logins) (all openid.Providers, err error) {
 	secure, err := trusting("oidc-ca", l.OIDCCA)
 	secret, err2 := secretIn("oidc-client-secret-file", l.OIDCClientSecretFile)
-	return openid.New(openid.Config{
-		Issuer: l.OIDCIssuer, Audience: l.OIDCAudience, TLS: secure, UserClaim: cmp.Or(l.OIDCUserClaim, "sub"),
-		RolesClaim: cmp.Or(l.OIDCRolesClaim, "groups"), ClientID: l.OIDCClientID, ClientSecret: secret,
-		Scopes: input.List(cmp.Or(l.OIDCScopes, "openid")),
-	}), cmp.Or(err, err2)
+	if err = cmp.Or(err, err2); err != nil {
+		return nil, err
+	}
+	files, err := keyFiles(l)
+	if err != nil {
+		return nil, fmt.Errorf("oidc-keys: %w", err)
+	}
+	if l.OIDCClientID != "" && files[0] != "" {
+		return nil, errors.New("oidc-client-id: the console must contact the first issuer, so that cannot use oidc-keys")
+	}
+	for i, x := range l.Issuers {
+		cfg := openid.Config{
+			Name: x.Name, Issuer: x.URL, Audiences: x.Audiences, KeysFile: files[i], TLS: secure,
+			UserClaims: x.UserClaims, RolesClaims: x.RolesClaims,
+		}
+		if i == 0 {
+			cfg.ClientID = l.OIDCClientID
+			cfg.ClientSecret = secret
+			cfg.Scopes = input.List(cmp.Or(l.OIDCScopes, "openid"))
+			cfg.Parameters = l.SignOnParameters
+		}
+		p, err := openid.New(cfg)
+		if err != nil {
+			return nil, fmt.Errorf("oidc-keys: %w", err)
+		}
+		all = append(all, p)
+	}
+	return all, nil
+}
+
+// keyFiles returns the file with the keys of each issuer, or "" if the issuer is asked for them. Issuers never share a
+// file, because each could then sign for the other.
+func keyFiles(l *config.Logins) ([]string, error) {
+	files := make([]string, len(l.Issuers))
+	if l.OIDCKeys == "" {
+		return files, nil
+	}
+	switch info, err := os.Stat(l.OIDCKeys); {
+	case err != nil:
+		return nil, err
+	case !info.IsDir() && len(files) == 1:
+		return []string{l.OIDCKeys}, nil
+	case !info.IsDir():
+		return nil, errors.New("with several issuers, it must be a folder with files named NAME.keys")
+	}
+	for i, x := range l.Issuers {
+		name := filepath.Join(l.OIDCKeys, cmp.Or(x.Name, config.DefaultIssuer)+".keys")
+		if _, err := os.Stat(name); !errors.Is(err, os.ErrNotExist) || !x.Contactable() {
+			files[i] = name
+		}
+	}
+	if slices.Max(files) == "" {
+		return nil, fmt.Errorf("%s has neither %s.keys nor NAME.keys for any issuer", l.OIDCKeys, config.DefaultIssuer)
+	}
+	return files, nil
 }
 
 func trusting(setting, ca string) (*tls.Config, error) {

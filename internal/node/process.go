@@ -74,7 +74,7 @@ func (p *process) configure(cfg *config.Serve) (*certs.Listener, error) {
 		p.watch.Store(new(cfg.Watch))
 		p.setSecurity(cfg.Security)
 		if old := p.logins.Load(); old != nil {
-			rules.Provider.Inherit(old.Provider)
+			rules.Providers.Inherit(old.Providers)
 		}
 		p.logins.Store(rules)
 	}

@@ -36,7 +36,7 @@ func (n *Node) scrape(w http.ResponseWriter, r *http.Request, only *regexp.Regex
 	if only == nil {
 		maxQueues, own = p.watch.Load().MetricsQueues, &metrics.Node{
 			Status: n.view.Status(), Replica: n.replica.Status(), Server: n.server.Stats(), Ready: n.view.Ready(), Events: p.log.Counts(),
-			Insecure: n.opts.Config.Insecure, BackedUp: p.backedUp.Load(),
+			Insecure: n.opts.Config.Insecure, BackedUp: p.backedUp.Load(), LoginSources: n.users.logins.Sources(),
 		}
 	}
 	var replicated *metrics.State

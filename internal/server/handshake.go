@@ -9,6 +9,9 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol"
 )
 
+// loginBuffer is enough, in bytes, for a login without a large access token.
+const loginBuffer = 4 << 10
+
 // secure performs the TLS handshake if the listener has TLS.
 func (c *conn) secure(ctx context.Context) error {
 	if c.tls == nil {
@@ -41,9 +44,12 @@ func (c *conn) handshake(ctx context.Context) (h protocol.Handshake, rest []byte
 		login.methods = protocol.Methods{Anonymous: true}
 	}
 	h = p.Handshake(ctx, login)
-	buf := append(make([]byte, 0, max(limit, len(first))), first...)
+	buf := append(make([]byte, 0, max(min(limit, loginBuffer), len(first))), first...)
 	for status := protocol.Continue; ; {
 		if status == protocol.NeedInput {
+			if len(buf) == cap(buf) && len(buf) < limit {
+				buf = append(make([]byte, 0, limit), buf...)
+			}
 			n, err := c.nc.Read(buf[len(buf):cap(buf)])
 			if n == 0 { // the socket has ended, or the buffer is full
 				login.noteGivingUp()

@@ -39,7 +39,7 @@ func (c *conn) newLogin(ctx context.Context) *attempt {
 	return &attempt{c: c, methods: protocol.Methods{
 		Anonymous: cfg.Dev,
 		Password:  cfg.Guests || cfg.Users != nil && (plain || trusted),
-		Token:     rules.Provider != nil && (private || trusted),
+		Token:     rules.Providers != nil && (private || trusted),
 		Digest:    cfg.Guests || cfg.Users != nil,
 		Scram:     scram, ScramPlus: scram && c.binding() != nil, Certificate: users && len(c.names()) > 0,
 	}}

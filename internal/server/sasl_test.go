@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"io"
 	"log/slog"
 	"net"
 	"strings"
@@ -23,6 +24,9 @@ import (
 	"github.com/oncemq/oncemq/internal/security/certs/certstest"
 	"github.com/oncemq/oncemq/internal/transport/sniff"
 )
+
+// noOutcome stands for a socket that is closed in place of an outcome, which means "try later".
+const noOutcome amqp.SASLCode = 255
 
 // fakeUsers implements Users with a few fixed users.
 type fakeUsers struct {
@@ -91,6 +95,9 @@ func login(t testing.TB, nc net.Conn, ms ...engine.SASLMechanism) error {
 		}
 		b := make([]byte, 4096)
 		k, err := nc.Read(b)
+		if errors.Is(err, io.EOF) && layer.AwaitsAnswer() {
+			return &engine.SASLError{Code: noOutcome}
+		}
 		if err != nil {
 			t.Fatalf("%T: %v", ms, err)
 		}
@@ -185,7 +192,7 @@ func TestUsersAreRefused(t *testing.T) {
 	}
 	b.down.Store(true)
 	for _, m := range mechanisms("bob", "hunter2") {
-		if got := code(t, login(t, n.dial(), m)); got != amqp.SASLCodeSysTemp {
+		if got := code(t, login(t, n.dial(), m)); got != noOutcome {
 			t.Errorf("%s without a barrier: code %d", m.Name(), got)
 		}
 	}
@@ -205,7 +212,7 @@ func TestLockedOut(t *testing.T) {
 	waiting := 0
 	for range 10 {
 		switch got := code(t, login(t, n.dial(), engine.Plain("alice", "guess"))); got {
-		case amqp.SASLCodeSysTemp:
+		case noOutcome:
 			waiting++
 		case amqp.SASLCodeAuth:
 			if waiting > 0 {
@@ -218,7 +225,7 @@ func TestLockedOut(t *testing.T) {
 	if waiting != 6 {
 		t.Errorf("%d of 10 guesses had to wait, want 6: three are free, the fourth begins it", waiting)
 	}
-	if got := code(t, login(t, n.dial(), scramOf(t, auth.ScramSHA256, "alice", "secret"))); got != amqp.SASLCodeSysTemp {
+	if got := code(t, login(t, n.dial(), scramOf(t, auth.ScramSHA256, "alice", "secret"))); got != noOutcome {
 		t.Errorf("the right password while locked out: code %d", got)
 	}
 	if err := login(t, n.dial(), engine.Plain("bob", "hunter2")); err != nil {
@@ -686,7 +693,7 @@ func TestCertificates(t *testing.T) {
 	b := n.s.cfg.Users.(*fakeUsers)
 	b.down.Store(true)
 	cert, key := ca.Issue("client", "alice")
-	if got := code(t, login(t, n.dialTLS(ca, cert, key), engine.External(""))); got != amqp.SASLCodeSysTemp {
+	if got := code(t, login(t, n.dialTLS(ca, cert, key), engine.External(""))); got != noOutcome {
 		t.Errorf("without a barrier: code %d", got)
 	}
 }

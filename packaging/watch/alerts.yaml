@@ -73,6 +73,11 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "A bridge moves no messages. See oncemq bridge why."}
+      - alert: OncemqLoginSourceDown
+        expr: oncemq_login_source_up == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "External users may be unable to log in or fail over. See oncemq check node."}
       - alert: OncemqCertificateEnds
         expr: oncemq_cert_expiry_timestamp_seconds - time() < 14 * 86400
         for: 10m

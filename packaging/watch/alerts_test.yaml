@@ -21,6 +21,7 @@ tests:
       - {series: 'oncemq_messages_dead_lettered_total{instance="b"}', values: _x41 3x30 4x20}
       - {series: 'oncemq_tx_oldest_prepared_age_seconds', values: 0x59 0+60x30}
       - {series: 'oncemq_cert_expiry_timestamp_seconds', values: 1213200x90}
+      - {series: 'oncemq_login_source_up{source="ldap"}', values: 1x59 0x30}
       - {series: 'oncemq_bridge_state{bridge="b", state="halted"}', values: 0x59 1x30}
       - {series: 'oncemq_insecure', values: 0x59 1x30}
     promql_expr_test:
@@ -42,5 +43,6 @@ tests:
           - {labels: '{alertname="OncemqDeadLetters"}', value: 1}
           - {labels: '{alertname="OncemqTransactionInDoubt"}', value: 1}
           - {labels: '{alertname="OncemqBridgeStopped"}', value: 1}
+          - {labels: '{alertname="OncemqLoginSourceDown"}', value: 1}
           - {labels: '{alertname="OncemqCertificateEnds"}', value: 1}
           - {labels: '{alertname="OncemqInsecure"}', value: 1}

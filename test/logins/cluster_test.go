@@ -23,7 +23,7 @@ const localPassword = "only for the local admin"
 
 // secured is a cluster that requires logins, with the local user admin.
 type secured struct {
-	*testing.T
+	testing.TB
 	ctx   context.Context
 	ca    *certstest.CA
 	nodes []*member
@@ -32,14 +32,16 @@ type secured struct {
 type member struct {
 	localcluster.Process
 	config, base, tls, admin string
+	// plain and web are its listeners without TLS, for TCP and WebSocket.
+	plain, web string
 }
 
-func start(t *testing.T, nodes int, settings ...string) *secured {
+func start(t testing.TB, nodes int, settings ...string) *secured {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	t.Cleanup(cancel)
-	c, dir := &secured{T: t, ctx: ctx, ca: certstest.New(t)}, t.TempDir()
+	c, dir := &secured{TB: t, ctx: ctx, ca: certstest.New(t)}, t.TempDir()
 	cert, key := c.ca.Issue("server", "127.0.0.1")
-	addrs, err := localcluster.FreeAddrs(3 * nodes)
+	addrs, err := localcluster.FreeAddrs(5 * nodes)
 	c.must(err)
 	var peers []string
 	for i := range nodes {
@@ -48,9 +50,12 @@ func start(t *testing.T, nodes int, settings ...string) *secured {
 	for i := range nodes {
 		data := filepath.Join(dir, fmt.Sprint("mq", i+1))
 		n := &member{config: data + ".yaml", tls: addrs[nodes+i], admin: addrs[2*nodes+i]}
-		n.base = fmt.Sprintf("node: %d\ndata: %s\npeers: %s\nlisten: 'off'\nlisten-tls: %s\nadmin: %s\ntls-cert: %s\n"+
+		n.base = fmt.Sprintf("node: %d\ndata: %s\npeers: %s\nlisten-tls: %s\nadmin: %s\ntls-cert: %s\n"+
 			"tls-key: %s\ndisk-reserve: 16MiB\naudit-log: %[2]s.audit\n", i+1, data, strings.Join(peers, ","), n.tls, n.admin,
 			cert, key)
+		n.plain = addrs[3*nodes+i]
+		n.web = addrs[4*nodes+i]
+		n.base += fmt.Sprintf("listen: %s\nlisten-ws: %s\n", n.plain, n.web)
 		n.Args, n.Log = []string{cluster.Binary(t), "serve", "-c", n.config}, data+".log"
 		c.write(n, settings)
 		c.must(n.Start())
@@ -101,7 +106,7 @@ func (c *secured) reload(settings ...string) {
 
 // run returns all output of a command.
 func (c *secured) run(n *member, stdin, args string) string {
-	out, complaints, _ := cluster.Run(c.T, stdin, append(strings.Fields(args), "-c", n.config)...)
+	out, complaints, _ := cluster.Run(c.TB, stdin, append(strings.Fields(args), "-c", n.config)...)
 	return out + complaints
 }
 
@@ -112,7 +117,7 @@ func (c *secured) audit(n *member) string {
 
 func (c *secured) await(what string, cond func() bool) {
 	c.Helper()
-	cluster.Eventually(c.T, cluster.WaitTimeout, what, cond)
+	cluster.Eventually(c.TB, cluster.WaitTimeout, what, cond)
 }
 
 func (c *secured) awaitAudit(text string) {
@@ -135,17 +140,22 @@ func (c *secured) try(cfg oncemq.Config) string {
 	return "ok"
 }
 
-// The SASL outcomes in the result of try.
-const denied, later = "SASL code 1", "with code 4"
+// The refusals in the result of try.
+const denied, later = "SASL code 1", "did not answer the login"
+
+// addresses returns one address of each node, with commas.
+func (c *secured) addresses(of func(*member) string) string {
+	var all []string
+	for _, n := range c.nodes {
+		all = append(all, of(n))
+	}
+	return strings.Join(all, ",")
+}
 
 func (c *secured) dial(cfg oncemq.Config) (*oncemq.Client, error) {
-	var addrs []string
-	for _, n := range c.nodes {
-		addrs = append(addrs, n.tls)
-	}
 	cfg.CAFile, cfg.Logger = c.ca.File, slog.New(slog.DiscardHandler)
 	cfg.Failover.Silence, cfg.Failover.ConnectTimeout = time.Minute, time.Minute
-	return oncemq.Dial(c.ctx, "amqps://"+strings.Join(addrs, ","), &cfg)
+	return oncemq.Dial(c.ctx, "amqps://"+c.addresses(func(n *member) string { return n.tls }), &cfg)
 }
 
 // app is a client whose transactions do not survive the loss of its connection.

@@ -55,6 +55,45 @@ func (c *secured) console(user string) func() string {
 	return func() string { return call(http.MethodGet, "").User }
 }
 
+// http returns the first node's answer to a request of the local administrator.
+func (c *secured) http(method, path, body string) string {
+	r, err := http.NewRequest(method, "http://"+c.nodes[0].admin+path, strings.NewReader(body))
+	c.must(err)
+	r.Header.Set("Content-Type", "application/json")
+	r.SetBasicAuth("admin", localPassword)
+	response, err := http.DefaultClient.Do(r)
+	c.must(err)
+	defer func() { _ = response.Body.Close() }()
+	text, err := input.Bytes(response.Body, 1<<20)
+	c.must(err)
+	return string(text)
+}
+
+func (c *secured) metrics() string { return c.http(http.MethodGet, "/metrics", "") }
+
+func TestRoleGoesOnlyToTheGroupThatIsNamed(t *testing.T) {
+	t.Parallel()
+	d := StartSlapd(t)
+	lookalike := strings.NewReplacer(",", `\2C`, "=", `\3D`).Replace("cn=ops," + suffix)
+	d.Modify("dn: ou=test," + suffix + "\nobjectClass: organizationalUnit\n\n" + group("ops,ou=test", "uid=ben") +
+		group(lookalike, "uid=ben") + group(`Köln\, Süd`, "uid=outsider") + person("JSmith") +
+		"dn: cn=unix," + suffix + "\nobjectClass: posixGroup\ngidNumber: 7\nmemberUid: JSmith\n")
+	c := start(t, 1, d.Settings()...)
+	n := c.nodes[0]
+	const warning = `"ops" in ldap-roles matches 2 groups`
+	alarmed := func() bool { return strings.Contains(c.http(http.MethodGet, "/api/v1/status", ""), "matches 2 groups") }
+	c.await("the alarm", alarmed)
+	c.want(c.run(n, "", "user test ben"), warning)
+	c.want(c.run(n, "", "config check"), "write the DN of OPS, apps")
+
+	roles := `ldap-roles=unix=client,CN=Ops, DC=example, DC=org=admin,cn=KÖLN\, SÜD,` + suffix + "=client"
+	c.reload(append(d.Settings(), roles)...)
+	for name, want := range map[string]string{"anna": "ok", "ben": denied, "jsmith": "ok", "outsider": "ok"} {
+		c.want(name+": "+c.try(plain(name, Password)), want)
+	}
+	c.await("the end of the alarm", func() bool { return !alarmed() })
+}
+
 func TestDirectoryAccountsLogIn(t *testing.T) {
 	t.Parallel()
 	d := StartSlapd(t)
@@ -80,7 +119,7 @@ func TestDirectoryAccountsLogIn(t *testing.T) {
 	c.want(c.run(n, Password, "user ls --admin-user anna --admin-user-password-file -"), "ldap:anna", "ldap:admin")
 	c.want(c.run(n, Password, "user ls --admin-user ldap:admin --admin-user-password-file -"), "ldap:admin lacks the view")
 	c.want(c.run(n, Password, "user test anna --password-file -"),
-		"uid=anna,dc=example", "Apps, ops, team", "password  correct", "roles     admin, client")
+		"uid=anna,dc=example", "cn=Apps,"+suffix+"; cn=ops,", "password  correct", "roles     admin, client")
 	c.want(c.run(n, "", "user test outsider"), "gives none of its groups a role")
 	c.want(c.run(n, "", "user add LDAP：ben --no-password"), "belong to external users")
 	c.want(c.run(n, "", "token add ldap:anna laptop"), "is external")
@@ -92,9 +131,10 @@ func TestDirectoryAccountsLogIn(t *testing.T) {
 	dead, err := localcluster.FreeAddrs(1)
 	c.must(err)
 	c.reload(append(d.Settings(), "ldap-user-attribute=sAMAccountName", "ldap-url=ldaps://"+dead[0]+","+d.StartTLS)...)
-	for _, name := range []string{`CORP\Anna`, "anna.upn@corp.test", "anna@example.org"} {
+	for _, name := range []string{`EXAMPLE\Anna`, `example.org\anna`, "anna.upn@corp.test", "anna@example.org"} {
 		c.want(c.run(n, Password, "user test --password-file - "+name), "user      ldap:anna\nroles     admin, client")
 	}
+	c.want(c.try(plain(`OTHER\anna`, Password)), denied)
 	c.reload(append(d.Settings(), "ldap-roles=*=admn")...)
 	c.want(c.run(n, "", "user test outsider"), `there is no role "admn"`)
 	for _, mistake := range []string{"ldap-ca=" + c.ca.File, "ldap-base=dc=typo", "ldap-bind-dn=cn=typo"} {
@@ -135,8 +175,11 @@ func TestDirectoryOutageFailsNoCommit(t *testing.T) {
 	c.want(c.try(plain("ben", Password)), later)
 	c.want(c.try(plain("admin", localPassword)), "ok")
 	c.want(session(), "ldap:anna")
+	c.want(c.run(c.nodes[0], "", "check node"), "CRITICAL", "the login source ldap fails")
+	c.want(c.metrics(), `oncemq_login_source_up{source="ldap"} 0`)
 	d.Restart()
 	commits += anna.commitUntil(logged("rechecked again"))
+	c.want(c.metrics(), `oncemq_login_source_up{source="ldap"} 1`)
 	c.want(c.try(plain("ben", Password)), "ok")
 	if t.Logf("%d commits, none failed, %d lost connections", commits, anna.losses.Load()); anna.losses.Load() > 0 {
 		t.Fail()

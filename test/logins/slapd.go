@@ -1,5 +1,5 @@
-// Package logins tests external users against a real OpenLDAP and, in the long form, a real Keycloak. It also runs that
-// directory for other tests.
+// Package logins tests external users against a real OpenLDAP and, in the long form, a real Keycloak and a Samba
+// domain controller. It also runs OpenLDAP for other tests.
 package logins
 
 import (
@@ -28,6 +28,7 @@ const (
 	slapdConfig = `include /etc/ldap/schema/core.schema
 include /etc/ldap/schema/cosine.schema
 include /etc/ldap/schema/inetorgperson.schema
+include /etc/ldap/schema/nis.schema
 attributetype (1.2.840.113556.1.4.221 NAME 'sAMAccountName' SUP name)
 attributetype (1.2.840.113556.1.4.656 NAME 'userPrincipalName' SUP name)
 attributetype (1.2.840.113556.1.4.8 NAME 'userAccountControl' SUP name)
@@ -35,6 +36,7 @@ objectclass (1.2.840.113556.1.5.9 NAME 'user' AUXILIARY MAY (sAMAccountName $ us
 modulepath /usr/lib/ldap
 moduleload back_mdb
 moduleload memberof
+moduleload ppolicy
 allow bind_anon_dn
 TLSCertificateFile %s
 TLSCertificateKeyFile %s
@@ -44,12 +46,16 @@ rootdn ` + rootDN + `
 rootpw "%s"
 directory %s
 dbnosync
+maxsize 100000000
+index objectClass,uid,cn,member,uniqueMember,memberUid eq
 overlay memberof
+overlay ppolicy
+ppolicy_default cn=policy,` + suffix + `
 `
 )
 
 // Slapd is a directory. The accounts anna, ben, admin and "o(d*d)" are in the group team, which is in apps and has
-// apps as a member too. anna is also in ops. outsider is in no group.
+// apps as a member too. anna is also in ops. outsider is in no group. Five wrong passwords lock an account.
 type Slapd struct {
 	localcluster.Process
 	CA *certstest.CA
@@ -76,20 +82,29 @@ func StartSlapd(tb testing.TB) *Slapd {
 	s.Log = filepath.Join(s.dir, "log")
 	s.Restart()
 	tb.Cleanup(func() { testkit.Must(tb, s.Stop(syscall.SIGKILL)) })
-	entries := "dn: " + suffix + "\nobjectClass: domain\ndc: example\n\n"
+	entries := "dn: " + suffix + "\nobjectClass: domain\ndc: example\n\n" +
+		"dn: cn=policy," + suffix + "\nobjectClass: device\nobjectClass: pwdPolicy\npwdAttribute: userPassword\n" +
+		"pwdLockout: TRUE\npwdMaxFailure: 5\n\n"
 	for _, name := range []string{"anna", "ben", "admin", "o(d*d)", "outsider"} {
-		entries += fmt.Sprintf("dn: uid=%[1]s,%s\nobjectClass: inetOrgPerson\nobjectClass: user\nuid: %[1]s\ncn: %[1]s\n"+
-			"sn: %[1]s\nsAMAccountName: %[1]s\nuserPrincipalName: %[1]s.upn@corp.test\nuserPassword: %[3]s\n\n",
-			name, suffix, Password)
-	}
-	group := func(name string, members ...string) string {
-		return fmt.Sprintf("dn: cn=%[1]s,%[2]s\nobjectClass: groupOfNames\ncn: %[1]s\nmember: %[3]s,%[2]s\n\n", name, suffix,
-			strings.Join(members, ","+suffix+"\nmember: "))
+		entries += person(name)
 	}
 	s.Modify(entries + group("team", "uid=anna", "uid=ben", "uid=admin", "uid=o(d*d)", "cn=Apps") +
 		group("Apps", "cn=team") + group("ops", "uid=anna", "cn=root") + "dn: ou=abroad," + suffix +
 		"\nobjectClass: referral\nobjectClass: extensibleObject\nou: abroad\nref: " + s.StartTLS + "/dc=abroad\n")
 	return s
+}
+
+// person returns the LDIF of an account.
+func person(name string) string {
+	return fmt.Sprintf("dn: uid=%[1]s,%s\nobjectClass: inetOrgPerson\nobjectClass: user\nuid: %[1]s\ncn: %[1]s\n"+
+		"sn: %[1]s\nsAMAccountName: %[1]s\nuserPrincipalName: %[1]s.upn@corp.test\nuserPassword: %[3]s\n\n",
+		name, suffix, Password)
+}
+
+// group returns the LDIF of a group. Its name may be followed by its unit, and its members lack the suffix.
+func group(name string, members ...string) string {
+	return fmt.Sprintf("dn: cn=%[1]s,%[2]s\nobjectClass: groupOfNames\nmember: %[3]s,%[2]s\n\n", name, suffix,
+		strings.Join(members, ","+suffix+"\nmember: "))
 }
 
 // Restart starts the stopped directory, and waits until it listens.

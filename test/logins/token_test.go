@@ -45,6 +45,7 @@ func startProvider(t *testing.T) *provider {
 		}
 		public := base64URL((*p.key.Load())[32:])
 		_ = json.NewEncoder(w).Encode(object{ // both the discovery document and the key set
+			"access_token_issuer": p.URL + "/services/trust", "authorization_endpoint": p.URL + "/authorize",
 			"issuer": p.URL, "jwks_uri": p.URL, "keys": []object{{"kty": "OKP", "crv": "Ed25519", "x": public, "kid": public}},
 		})
 	}))

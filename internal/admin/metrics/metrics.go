@@ -77,6 +77,8 @@ type Node struct {
 	// process's last backup in seconds, or 0.
 	Insecure bool
 	BackedUp int64
+	// LoginSources has the failure of each source of external users, or nil.
+	LoginSources map[string]error
 }
 
 // Serve responds to a scrape. If n is nil, it writes only the per-queue series. s is nil unless the node is the
@@ -182,6 +184,10 @@ func (n *Node) collect(s series) {
 	for _, c := range n.Status.Certificates {
 		s.put("cert_expiry_timestamp_seconds", "Expiry time of the listener's certificate.", float64(c.Expires.Unix()),
 			"listener", c.For)
+	}
+	for source, err := range n.LoginSources {
+		s.put("login_source_up", "1 if the directory (ldap) or all identity providers (oidc) pass this node's checks.",
+			zeroOrOne(err == nil), "source", source)
 	}
 	s.put("backup_last_success_timestamp_seconds", "Time when this process last completed a backup; 0 if never.",
 		float64(n.BackedUp))

@@ -71,7 +71,8 @@ func (l *ldapLogin) finish(result *Result) {
 	}
 	l.set("ldap-roles", strings.Join(pairs, ","))
 	l.r.note(Changed, l.from, "users and groups are searched in whole subtrees, nested groups count, and a group's "+
-		`name is the first value of its DN; check some users with "oncemq user test"`)
+		`name is the first value of its DN; check some users with "oncemq user test", and replace the names in `+
+		`"ldap-roles" by the DNs that it prints`)
 	for _, name := range slices.Sorted(maps.Keys(l.settings)) {
 		l.r.note(Manual, l.from, "add to each node's settings: %s: %q", name, l.settings[name])
 	}

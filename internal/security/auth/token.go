@@ -10,6 +10,9 @@ import (
 // XOAuth2 is the SASL mechanism in which a client sends an access token.
 const XOAuth2 = "XOAUTH2"
 
+// MaxToken is the size of the largest access token, in bytes. Every protocol's login has room for one.
+const MaxToken = 32 << 10
+
 // Trace receives the steps of a login, for an operator. The arguments after step are those of fmt.Sprintf, and hold no
 // secret.
 type Trace func(step, format string, args ...any)
@@ -17,7 +20,7 @@ type Trace func(step, format string, args ...any)
 // NoTrace is a Trace that discards the steps.
 func NoTrace(string, string, ...any) {}
 
-// Bearer is the client's message in XOAUTH2. Lease and Renews are extensions that only the Go client sends.
+// Bearer is the client's message in XOAUTH2. Lease and Renews are extensions of OncemQ's own clients.
 type Bearer struct {
 	Token Password
 	// Lease is a secret of the client. A later login with the same user and Lease extends the life of this one.
@@ -37,8 +40,18 @@ func (b Bearer) Encode() []byte {
 }
 
 // ParseBearer is the inverse of Encode. It ignores the user's name and unknown fields, and leaves missing ones empty.
-func ParseBearer(response []byte) (b Bearer) {
-	for field := range strings.SplitSeq(string(response), "\x01") {
+func ParseBearer(response []byte) Bearer { return parseFields(string(response), "\x01") }
+
+// BearerOf returns the Bearer of a client that sends a token as its password. Its user name can hold the extensions, as
+// in "lease=SECRET,renews=1". Any other name means nothing.
+func BearerOf(name string, token Password) Bearer {
+	b := parseFields(name, ",")
+	b.Token = token
+	return b
+}
+
+func parseFields(text, separator string) (b Bearer) {
+	for field := range strings.SplitSeq(text, separator) {
 		switch key, value, _ := strings.Cut(field, "="); key {
 		case "auth":
 			_, token, _ := strings.Cut(value, " ")
@@ -65,6 +78,13 @@ func (p Password) Expiry() time.Time {
 		return time.Time{}
 	}
 	return time.Unix(int64(claims.Exp), 0)
+}
+
+// Issuer returns the issuer that the token p claims to have, or "". It verifies nothing.
+func (p Password) Issuer() string {
+	var claims struct{ Iss string }
+	p.decodePart(1, &claims)
+	return claims.Iss
 }
 
 func (p Password) decodePart(i int, into any) bool {

@@ -9,12 +9,9 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
-	"net"
 	"net/url"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/go-ldap/ldap/v3"
@@ -47,19 +44,22 @@ type Config struct {
 	UserFilter, GroupFilter string
 }
 
-// Directory is safe for concurrent use. It keeps no connection between calls.
+// Directory is safe for concurrent use. It keeps its connections until they have been idle for a while, or until
+// Disconnect.
 type Directory struct {
 	cfg       Config
 	groupBase *ldap.DN
-	active    bool         // it follows the conventions of Active Directory
-	first     atomic.Int64 // the index of the server to try first
+	active    bool // it follows the conventions of Active Directory
+	servers   *servers
+	passwords *passwordGuard
 }
 
 // Account is a user of the directory.
 type Account struct {
 	// Name is the value of Config.UserAttribute in lower case, however the user has spelled it.
 	Name string
-	// Groups are the names of its groups under Config.GroupBase, including those that it is in through others.
+	// Groups has each of its groups under Config.GroupBase, including those that it is in through others, in the forms
+	// that GroupKey returns: as a DN and, unless it is a mailing list, as a bare name.
 	Groups []string
 }
 
@@ -87,6 +87,8 @@ func New(cfg Config) (*Directory, error) {
 		return nil, fmt.Errorf("ldap-group-filter %q is neither memberOf nor a filter such as (member={dn})",
 			cfg.GroupFilter)
 	}
+	d.passwords = newPasswordGuard()
+	d.servers = newServers(&d.cfg)
 	return d, nil
 }
 
@@ -97,14 +99,8 @@ func isFilter(filter, placeholder string) bool {
 
 func (d *Directory) followsMemberOf() bool { return strings.EqualFold(d.cfg.GroupFilter, MemberOf) }
 
-// Fold returns the form of a typed name that is searched for: in lower case, with single spaces, and for Active
-// Directory without a leading DOMAIN\.
-func (d *Directory) Fold(name string) string {
-	if _, bare, ok := strings.Cut(name, `\`); ok && d.active {
-		name = bare
-	}
-	return strings.ToLower(strings.Join(strings.Fields(name), " "))
-}
+// Fold returns the form of a typed name that is searched for: in lower case, and with single spaces.
+func Fold(name string) string { return strings.ToLower(strings.Join(strings.Fields(name), " ")) }
 
 // Find returns the account with a name, and checks its password unless that is nil. An error wraps auth.ErrDenied if
 // the directory has answered that the account is missing or disabled, or that the password is wrong. Any other failure
@@ -113,92 +109,48 @@ func (d *Directory) Find(ctx context.Context, name string, password *auth.Passwo
 	if password != nil && *password == "" {
 		return Account{}, fmt.Errorf("%w: the password is empty", auth.ErrDenied)
 	}
-	var failures []error
-	for i, first := 0, int(d.first.Load()); i < len(d.cfg.URLs) && ctx.Err() == nil; i++ {
-		at := (first + i) % len(d.cfg.URLs)
-		account, err := d.ask(ctx, d.cfg.URLs[at], d.Fold(name), password, note)
-		if err == nil || errors.Is(err, auth.ErrDenied) {
-			return account, err
+	var account Account
+	err := d.servers.use(ctx, note, func(l *link) error {
+		s := search{d, l}
+		entry, own, err := s.account(Fold(name), note)
+		if err != nil {
+			return err
 		}
-		note("server", "%s failed: %v", d.cfg.URLs[at], err)
-		failures = append(failures, fmt.Errorf("%s: %w", d.cfg.URLs[at], err))
-		d.first.CompareAndSwap(int64(at), int64((at+1)%len(d.cfg.URLs)))
+		account.Name = Fold(own)
+		account.Groups, err = s.groups(ctx, entry, own, note)
+		if err != nil || password == nil {
+			return err
+		}
+		return l.checkPassword(ctx, d.passwords, entry, *password)
+	})
+	if err != nil {
+		return Account{}, err
 	}
-	return Account{}, fmt.Errorf("%w: the directory failed: %w", auth.ErrLater,
-		cmp.Or(errors.Join(failures...), ctx.Err()))
+	if password != nil {
+		note("password", "correct")
+	}
+	return account, nil
 }
 
-// ask does the work of Find on one server.
-func (d *Directory) ask(
-	ctx context.Context, server *url.URL, name string, password *auth.Password, note auth.Trace,
-) (Account, error) {
-	ctx, hangUp := context.WithCancel(ctx)
-	defer hangUp()
-	conn, err := d.connect(ctx, server)
-	if err != nil {
-		return Account{}, err
-	}
-	defer func() { hangUp(); _ = conn.Close() }() // nothing is left to send
-	if d.cfg.BindDN != "" {
-		if err := conn.Bind(d.cfg.BindDN, string(d.cfg.BindPassword)); err != nil {
-			return Account{}, fmt.Errorf("binding as ldap-bind-dn: %w", err)
-		}
-	}
-	note("server", "%s, searching as %s", server, cmp.Or(d.cfg.BindDN, "anonymous"))
-	s := search{d, conn}
-	entry, name, err := s.account(name, note)
-	if err != nil {
-		return Account{}, err
-	}
-	// The groups come first, because a user may not be allowed to read them.
-	groups, err := s.groups(entry, name)
-	if err != nil {
-		return Account{}, err
-	}
-	note("groups", "%s", cmp.Or(strings.Join(groups, ", "), "none"))
-	if password == nil {
-		return Account{name, groups}, nil
-	}
-	err = conn.Bind(entry.DN, string(*password))
-	if ldap.IsErrorAnyOf(err, ldap.LDAPResultInvalidCredentials, ldap.LDAPResultInappropriateAuthentication,
-		ldap.LDAPResultConstraintViolation) {
-		return Account{}, fmt.Errorf("%w: the directory refused the password: %w", auth.ErrDenied, err)
-	} else if err != nil {
-		return Account{}, fmt.Errorf("binding as the user: %w", err)
-	}
-	note("password", "correct")
-	return Account{name, groups}, nil
+// Ping returns an error that wraps auth.ErrLater unless a server answers a search for accounts.
+func (d *Directory) Ping(ctx context.Context) error {
+	return d.servers.use(ctx, auth.NoTrace, func(l *link) error {
+		_, err := l.entries(d.cfg.Base, ldap.ScopeWholeSubtree, fill(d.cfg.UserFilter, "oncemq-ping", ""), noAttributes)
+		return err
+	})
 }
 
-// connect returns a connection with TLS, whose socket is closed when ctx ends.
-func (d *Directory) connect(ctx context.Context, server *url.URL) (*ldap.Conn, error) {
-	port, direct := "389", server.Scheme == "ldaps"
-	if direct {
-		port = "636"
+// CheckSearchAccount binds as Config.BindDN again. An open connection outlives a change of that password, so the
+// change would otherwise show only at the next restart of a server. Errors wrap auth.ErrLater.
+func (d *Directory) CheckSearchAccount(ctx context.Context) error {
+	return d.servers.use(ctx, auth.NoTrace, func(l *link) error {
+		return l.withBinder(ctx, func(conn *connection) error { return d.servers.bind(ctx, conn) })
+	})
+}
+
+// Disconnect closes all connections. A later call opens new ones. d may be nil.
+func (d *Directory) Disconnect() {
+	if d != nil {
+		d.servers.disconnect()
 	}
-	dialer := net.Dialer{Timeout: stepTimeout}
-	socket, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(server.Hostname(), cmp.Or(server.Port(), port)))
-	if err != nil {
-		return nil, err
-	}
-	hangUp := func() { _ = socket.Close() } // the pending call reports the failure
-	context.AfterFunc(ctx, hangUp)
-	defer time.AfterFunc(stepTimeout, hangUp).Stop()
-	secure, layer := d.cfg.TLS.Clone(), socket
-	if secure.ServerName = server.Hostname(); direct {
-		client := tls.Client(socket, secure)
-		if err := client.HandshakeContext(ctx); err != nil {
-			return nil, fmt.Errorf("TLS: %w", err)
-		}
-		layer = client
-	}
-	conn := ldap.NewConn(layer, direct)
-	conn.SetTimeout(stepTimeout)
-	if conn.Start(); !direct {
-		if err := conn.StartTLS(secure); err != nil {
-			_ = conn.Close() // the first error matters
-			return nil, fmt.Errorf("StartTLS: %w", err)
-		}
-	}
-	return conn, nil
 }

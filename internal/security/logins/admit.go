@@ -13,7 +13,7 @@ import (
 )
 
 func rolesOf(mapping map[string][]string, groups []string) []string {
-	roles := slices.Clone(mapping["*"])
+	var roles []string
 	for _, group := range groups {
 		roles = append(roles, mapping[group]...)
 	}
@@ -63,6 +63,11 @@ func (id *Identity) recordIn(m *state.Machine) record {
 	return record{exists: true, roles: access.Roles, asOfMillis: u.Changed}
 }
 
+func (id *Identity) storedIn(m *state.Machine) bool {
+	old := id.recordIn(m)
+	return slices.Equal(old.roles, id.Roles) || old.exists && old.asOfMillis > id.asOf.UnixMilli()
+}
+
 // admit makes sure that the state knows the user, and sets id.Credential. It denies a login without roles. For a
 // directory account that also ends the other logins, whereas a token says nothing about the user's other tokens.
 func (s *Service) admit(ctx context.Context, id *Identity) error {
@@ -91,8 +96,18 @@ func (s *Service) admit(ctx context.Context, id *Identity) error {
 
 // store proposes the user's roles, unless the state has the same or newer ones.
 func (s *Service) store(ctx context.Context, id *Identity) error {
-	old, err := read(ctx, s.Replica.Read, id.recordIn)
-	if err != nil || slices.Equal(old.roles, id.Roles) || old.exists && old.asOfMillis > id.asOf.UnixMilli() {
+	stored, err := read(ctx, s.Replica.Read, id.storedIn)
+	if err != nil || stored {
+		return err
+	}
+	// Of the logins that a user begins together, only the first has to propose.
+	release, err := s.storing.Take(ctx, id.Name)
+	if err != nil {
+		return err
+	}
+	defer release()
+	stored, err = read(ctx, s.Replica.ReadStale, id.storedIn)
+	if err != nil || stored {
 		return err
 	}
 	e, err := s.Replica.Request(ctx, &command.ExternalUserPut{Name: id.Name, AsOf: id.asOf.UnixMilli(), Roles: id.Roles})

@@ -10,8 +10,8 @@ import (
 
 const (
 	// maxCalls limits a node's concurrent calls to one source, and maxAdmitted those plus the ones that wait. That is
-	// below the limits on unopened connections, so a source that hangs leaves room for local users.
-	maxCalls, maxAdmitted = 16, 128
+	// below the node's limit on unopened connections, so a source that hangs leaves room for local users.
+	maxCalls, maxAdmitted = 16, 768
 	// sourceTimeout limits a call with its wait. It leaves time to answer within a login's 10 s.
 	sourceTimeout = 8 * time.Second
 )
@@ -25,6 +25,11 @@ var errBusy = fmt.Errorf("%w: too many logins are waiting for their source", aut
 
 // pass returns the result of call, or errBusy.
 func (g gate) pass(ctx context.Context, call func(context.Context) error) error {
+	return g.admit(ctx, func(ctx context.Context) error { return g.call(ctx, call) })
+}
+
+// admit is the first half of pass, for a login that may wait but need not call the source.
+func (g gate) admit(ctx context.Context, login func(context.Context) error) error {
 	select {
 	case g.admitted <- struct{}{}:
 		defer func() { <-g.admitted }()
@@ -33,6 +38,11 @@ func (g gate) pass(ctx context.Context, call func(context.Context) error) error 
 	}
 	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
 	defer cancel()
+	return login(ctx)
+}
+
+// call is the second half of pass.
+func (g gate) call(ctx context.Context, call func(context.Context) error) error {
 	select {
 	case g.calling <- struct{}{}:
 		defer func() { <-g.calling }()

@@ -14,12 +14,8 @@ import (
 	"github.com/oncemq/oncemq/internal/security/openid"
 )
 
-const (
-	// tokenRound is the longest time between two looks for expired tokens. A client has one round to renew its token.
-	tokenRound = 10 * time.Second
-	// maxRechecks limits the concurrent look-ups of a round, which leaves most of maxCalls to logins.
-	maxRechecks = 4
-)
+// maxRechecks limits the concurrent look-ups of a round, which leaves most of maxCalls to logins.
+const maxRechecks = 4
 
 // hold is an open connection or console session of an external user.
 type hold struct {
@@ -82,7 +78,7 @@ func (s *Service) extend(id Identity) {
 		case h.Name != id.Name || h.lease != id.lease:
 		case !slices.Equal(h.Roles, id.Roles):
 			changed = append(changed, h)
-		case id.expires.After(h.expires):
+		case id.token.Expires.After(h.token.Expires):
 			h.adopt(id)
 		}
 	})
@@ -94,41 +90,8 @@ func (s *Service) extend(id Identity) {
 // adopt replaces the hold's token. The caller holds Service.mu.
 func (h *hold) adopt(id Identity) {
 	h.Roles = id.Roles
-	h.groups = id.groups
-	h.expires = id.expires
+	h.token = id.token
 	h.overdue = false
-}
-
-// Run rechecks the held users until ctx ends. Each source has its own goroutine, so that neither delays the other.
-func (s *Service) Run(ctx context.Context) {
-	var both sync.WaitGroup
-	both.Go(func() { s.repeat(ctx, "ldap", time.Hour, s.recheckAccounts) })
-	s.repeat(ctx, "oidc", tokenRound, s.recheckTokens)
-	both.Wait()
-}
-
-// repeat runs a round every Settings.Recheck, or every longest if that is less. It logs the start and end of an outage.
-func (s *Service) repeat(ctx context.Context, source string, longest time.Duration, round func(context.Context) error) {
-	const poll = time.Second // a reload may shorten the wait
-	for last, failing := time.Now(), false; ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(poll):
-		}
-		if time.Since(last) < min(s.Settings().Recheck, longest) {
-			continue
-		}
-		last = time.Now()
-		err := round(ctx)
-		if err != nil && !failing && ctx.Err() == nil {
-			s.logger.Warn("external users cannot be rechecked, and keep their access", "event", "audit.source",
-				"source", source, "error", err)
-		} else if err == nil && failing {
-			s.logger.Info("external users are rechecked again", "event", "audit.source", "source", source)
-		}
-		failing = err != nil
-	}
 }
 
 // recheckAccounts looks up each directory user that has a hold. It returns one of the failures.
@@ -160,33 +123,33 @@ func (s *Service) recheckAccount(ctx context.Context, name string) error {
 	if set.Directory == nil {
 		return auth.ErrDenied
 	}
-	id, err := s.find(ctx, set, strings.TrimPrefix(name, command.LDAPPrefix), nil, auth.NoTrace)
+	ctx, cancel := context.WithTimeout(ctx, 2*sourceTimeout)
+	defer cancel()
+	id, err := s.accounts.find(ctx, set, strings.TrimPrefix(name, command.LDAPPrefix), nil, auth.NoTrace)
 	if errors.Is(err, auth.ErrLater) {
 		return err
 	}
 	if id.Name != name { // the account was renamed
 		id.Name, id.Roles = name, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
-	defer cancel()
+	if id.checkRoles() != nil {
+		s.accounts.expireResults()
+	}
 	return s.admit(ctx, &id)
 }
 
-// recheckTokens fetches the provider's keys, which also shows whether it is up. If so, it renews the expired tokens of
-// single sign-ons, and ends the other holds whose token had already expired in the round before.
-func (s *Service) recheckTokens(ctx context.Context) (err error) {
+// recheckTokens fetches the providers' keys, which also shows whether they are up. For those that are, it renews the
+// expired tokens of single sign-ons, and ends the other holds whose token had already expired in the round before.
+func (s *Service) recheckTokens(ctx context.Context, set *Settings) error {
 	s.remap()
-	provider := s.Settings().Provider
-	if provider != nil {
-		err = provider.Refresh(ctx)
-	}
+	err := set.Providers.Refresh(ctx)
 	var renewable, ended []*hold
 	s.each("oidc", func(h *hold) {
-		expired := err == nil && time.Now().After(h.expires)
-		if provider == nil || expired && h.overdue && h.refresh == "" {
-			ended = append(ended, h)
-		} else if expired && h.refresh != "" {
+		expired := time.Now().After(h.token.Expires) && !set.Providers.Down(h.token)
+		if expired && h.refresh != "" {
 			renewable = append(renewable, h)
+		} else if expired && h.overdue {
+			ended = append(ended, h)
 		}
 		h.overdue = expired
 	})
@@ -199,13 +162,13 @@ func (s *Service) recheckTokens(ctx context.Context) (err error) {
 	return err
 }
 
-// remap ends the holds whose token has lost a role because a reload has changed the mapping.
+// remap ends the holds whose token is no longer accepted, or has lost a role, because of a reload.
 func (s *Service) remap() {
-	mapping := s.Settings().OIDCRoles
 	var demoted []*hold
 	s.each("oidc", func(h *hold) {
-		roles := rolesOf(mapping, h.groups)
-		if slices.ContainsFunc(h.Roles, func(role string) bool { return !slices.Contains(roles, role) }) {
+		now, _ := s.Settings().identityOf(h.token, auth.NoTrace) // it has no roles after a failure
+		lost := func(role string) bool { return !slices.Contains(now.Roles, role) }
+		if now.Name != h.Name || slices.ContainsFunc(h.Roles, lost) {
 			demoted = append(demoted, h)
 		}
 	})

@@ -1,9 +1,9 @@
 // Package logins admits external users, whose accounts are in an LDAP directory or at an OpenID Connect provider.
 //
 // A login runs on the goroutine of its handshake or request. It asks the source, and maps groups to roles. The
-// replicated state decides what those roles permit, as it does for local users. A
-// local user's name and password never reach a source. Only a source's definite answer revokes access; its failure
-// makes new logins try later, and ends nothing.
+// replicated state decides what those roles permit, as it does for local users. A local user's name and password never
+// reach a source. Only a source's definite answer revokes access; its failure makes new logins try later, and ends
+// nothing.
 package logins
 
 import (
@@ -28,11 +28,11 @@ import (
 
 // Settings are a node's rules for logins. They must not be modified; a reload replaces them.
 type Settings struct {
-	// Directory and Provider are nil if that source is not set up.
+	// Directory and Providers are nil if that source is not set up.
 	Directory *directory.Directory
-	Provider  *openid.Provider
+	Providers openid.Providers
 	// LDAPRoles and OIDCRoles list the roles of each group, and under "*" those of every account. The groups of
-	// LDAPRoles are in lower case.
+	// LDAPRoles are results of Directory.GroupKey.
 	LDAPRoles, OIDCRoles map[string][]string
 	// Recheck is how often the accounts of open connections and sessions are looked up again.
 	Recheck  time.Duration
@@ -43,7 +43,7 @@ type Settings struct {
 }
 
 // External reports whether there is a source of external users.
-func (s *Settings) External() bool { return s.Directory != nil || s.Provider != nil }
+func (s *Settings) External() bool { return s.Directory != nil || s.Providers != nil }
 
 // Replica is the node's replicated state; see package replica.
 type Replica interface {
@@ -58,20 +58,23 @@ type Service struct {
 	// Replica must be set before the first login.
 	Replica Replica
 
-	settings   func() *Settings
-	logger     *slog.Logger
-	ldap, oidc gate
-	plain      atomic.Pointer[bool] // the final result of state.Machine.OffersPlain
+	settings func() *Settings
+	logger   *slog.Logger
+	accounts *accounts
+	signOns  gate
+	storing  auth.Turns
+	plain    atomic.Pointer[bool] // the final result of state.Machine.OffersPlain
 
-	mu      sync.Mutex // guards the fields below, and the identities in holds
-	lockout *auth.Lockout
-	holds   map[*hold]struct{}
+	mu          sync.Mutex       // guards the fields below, and the identities in holds
+	failures    map[string]error // the result of the latest round, by source
+	ambiguities []string         // see Settings.ambiguities
+	holds       map[*hold]struct{}
 }
 
 // New returns a service that follows the current result of settings. Run keeps its users up to date.
 func New(settings func() *Settings, logger *slog.Logger) *Service {
 	return &Service{
-		settings: settings, logger: logger, ldap: newGate(), oidc: newGate(), lockout: auth.NewLockout(),
+		settings: settings, logger: logger, accounts: newAccounts(), signOns: newGate(), failures: map[string]error{},
 		holds: map[*hold]struct{}{},
 	}
 }
@@ -120,7 +123,7 @@ func (s *Service) CertificateNames(st tls.ConnectionState) []string {
 
 // Attempt is what a client presents.
 type Attempt struct {
-	// Name is ignored if Secret is an access token.
+	// Name is as in auth.BearerOf if Secret is an access token.
 	Name   string
 	Secret auth.Password
 	// Lease and Renews are as in auth.Bearer.
@@ -128,6 +131,8 @@ type Attempt struct {
 	Renews bool
 	// Host is the client's address, for the lock-out.
 	Host string
+
+	test bool // see Service.Test
 }
 
 // Identity is an external user.
@@ -141,10 +146,10 @@ type Identity struct {
 	// roles for all of its logins, which the state keeps.
 	Credential *command.Credential
 
-	asOf, expires time.Time
-	groups        []string // those of its token
-	lease         string
-	refresh       auth.Password
+	asOf    time.Time
+	token   *openid.Token // nil for a directory account
+	lease   string
+	refresh auth.Password
 }
 
 // ErrLocal means that an attempt is not for an external source, so the caller must check it against the local users.
@@ -153,7 +158,7 @@ var ErrLocal = errors.New("oncemq: not an external login")
 // LogIn checks an attempt, and stores the user's roles in the state. Other errors than ErrLocal wrap auth.ErrDenied
 // or auth.ErrLater, and their text is for the log.
 func (s *Service) LogIn(ctx context.Context, a Attempt) (Identity, error) {
-	id, err := s.identify(ctx, a, &a.Secret, auth.NoTrace)
+	id, err := s.identify(ctx, a, auth.NoTrace)
 	if err == nil {
 		err = s.admit(ctx, &id)
 	}
@@ -163,13 +168,10 @@ func (s *Service) LogIn(ctx context.Context, a Attempt) (Identity, error) {
 	return id, err
 }
 
-// Test is LogIn without a change to the state. It skips the password if Secret is empty.
+// Test is LogIn without a change to the state, and without the cache. It skips the password if Secret is empty.
 func (s *Service) Test(ctx context.Context, a Attempt, note auth.Trace) (Identity, error) {
-	password := &a.Secret
-	if a.Secret == "" {
-		password = nil
-	}
-	id, err := s.identify(ctx, a, password, note)
+	a.test = true
+	id, err := s.identify(ctx, a, note)
 	if err == nil {
 		err = id.checkRoles()
 	}
@@ -177,9 +179,9 @@ func (s *Service) Test(ctx context.Context, a Attempt, note auth.Trace) (Identit
 }
 
 // identify chooses the source of an attempt, and asks it.
-func (s *Service) identify(ctx context.Context, a Attempt, password *auth.Password, note auth.Trace) (Identity, error) {
+func (s *Service) identify(ctx context.Context, a Attempt, note auth.Trace) (Identity, error) {
 	set := s.Settings()
-	if set.Provider != nil && a.Secret.IsToken() {
+	if set.Providers != nil && a.Secret.IsToken() {
 		return s.verify(ctx, set, a, note)
 	}
 	name, err := auth.Name(a.Name)
@@ -195,58 +197,38 @@ func (s *Service) identify(ctx context.Context, a Attempt, password *auth.Passwo
 	if local || err != nil {
 		return Identity{}, cmp.Or(err, ErrLocal)
 	}
-	name = set.Directory.Fold(strings.TrimPrefix(name, command.LDAPPrefix))
-	s.mu.Lock()
-	wait := s.lockout.Wait(name, a.Host, time.Now())
-	s.mu.Unlock()
-	if wait > 0 {
-		return ldapUser(name), fmt.Errorf("%w: too many failures for this user from this host; try again in %v",
-			auth.ErrLater, wait.Round(time.Millisecond))
-	}
-	id, err := s.find(ctx, set, name, password, note)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if password != nil && err == nil {
-		s.lockout.Passed(name, a.Host)
-	} else if password != nil && errors.Is(err, auth.ErrDenied) {
-		s.lockout.Failed(name, a.Host, time.Now())
-	}
-	return id, err
-}
-
-func ldapUser(account string) Identity {
-	return Identity{Source: "ldap", Name: command.LDAPPrefix + account, asOf: time.Now()}
-}
-
-func (s *Service) find(
-	ctx context.Context, set *Settings, name string, password *auth.Password, note auth.Trace,
-) (Identity, error) {
-	id := ldapUser(name)
-	err := s.ldap.pass(ctx, func(ctx context.Context) error {
-		account, err := set.Directory.Find(ctx, name, password, note)
-		if err == nil {
-			for i, group := range account.Groups {
-				account.Groups[i] = strings.ToLower(group)
-			}
-			id.Name, id.Roles = command.LDAPPrefix+account.Name, rolesOf(set.LDAPRoles, account.Groups)
-		}
-		return err
-	})
-	return id, err
+	a.Name = directory.Fold(strings.TrimPrefix(name, command.LDAPPrefix))
+	return s.accounts.logIn(ctx, set, a, note)
 }
 
 // verify passes no gate, because a token costs no request unless its key is new, and those logins share one.
 func (s *Service) verify(ctx context.Context, set *Settings, a Attempt, note auth.Trace) (Identity, error) {
 	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
 	defer cancel()
-	c, err := set.Provider.Verify(ctx, a.Secret, a.Renews, note)
+	named := auth.BearerOf(a.Name, a.Secret)
+	token, err := set.Providers.Verify(ctx, a.Secret, a.Renews || named.Renews, note)
 	if err != nil {
 		return Identity{Source: "oidc"}, err
 	}
-	return Identity{
-		Source: "oidc", Name: command.OIDCPrefix + c.User, Roles: rolesOf(set.OIDCRoles, c.Groups), asOf: c.Issued,
-		expires: c.Expires, lease: a.Lease, groups: c.Groups,
-	}, nil
+	id, err := set.identityOf(token, note)
+	id.lease = cmp.Or(a.Lease, named.Lease)
+	return id, err
+}
+
+// identityOf returns the user and the roles that a token has under these settings.
+func (s *Settings) identityOf(token *openid.Token, note auth.Trace) (Identity, error) {
+	c, err := s.Providers.Read(token, note)
+	if err != nil {
+		return Identity{Source: "oidc"}, err
+	}
+	id := Identity{
+		Source: "oidc", Name: command.OIDCPrefix + c.User, Roles: rolesOf(s.OIDCRoles, c.Groups), asOf: token.Issued,
+		token: token,
+	}
+	if len(id.Roles) == 0 && c.Omission != "" {
+		return id, fmt.Errorf("%w: %s", auth.ErrDenied, c.Omission)
+	}
+	return id, nil
 }
 
 // read returns the result of fn, which by runs on the state. Errors wrap auth.ErrLater.

@@ -21,12 +21,14 @@ func (s *Service) exchange(
 	ctx context.Context, get func(context.Context, *openid.Provider) (openid.Grant, error),
 ) (id Identity, err error) {
 	set := s.Settings()
-	if id.Source = "oidc"; !set.Provider.OffersSignOn() {
+	id.Source = "oidc"
+	provider := set.Providers.ForSignOn()
+	if provider == nil {
 		return id, fmt.Errorf("%w: single sign-on needs the setting oidc-client-id", auth.ErrDenied)
 	}
 	var grant openid.Grant
-	if err = s.oidc.pass(ctx, func(ctx context.Context) (err error) {
-		grant, err = get(ctx, set.Provider)
+	if err = s.signOns.pass(ctx, func(ctx context.Context) (err error) {
+		grant, err = get(ctx, provider)
 		return err
 	}); err != nil {
 		return id, err

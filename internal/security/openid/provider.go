@@ -1,4 +1,4 @@
-// Package openid verifies the access tokens of an OpenID Connect provider, and gets tokens for the console by the
+// Package openid verifies the access tokens of OpenID Connect providers, and gets tokens for the console by the
 // authorization code flow with PKCE.
 //
 // Errors wrap auth.ErrDenied if a token or grant is certainly invalid, and otherwise auth.ErrLater. They never contain
@@ -8,10 +8,7 @@ package openid
 import (
 	"context"
 	"crypto/tls"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"sync/atomic"
 	"time"
@@ -20,6 +17,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	"golang.org/x/oauth2"
 
+	"github.com/oncemq/oncemq/internal/input"
 	"github.com/oncemq/oncemq/internal/security/auth"
 )
 
@@ -33,15 +31,23 @@ const (
 
 // Config describes a provider.
 type Config struct {
-	// Issuer is its URL, and Audience the value that a token's aud claim must include.
-	Issuer, Audience string
-	TLS              *tls.Config
-	// UserClaim names the user, and RolesClaim lists its groups. A dot leads into a nested object.
-	UserClaim, RolesClaim string
+	// Name, unless empty, keeps its users and groups apart from those of other providers: they begin with "NAME:".
+	Name string
+	// Issuer is its URL. A token must be for one of the Audiences.
+	Issuer    string
+	Audiences []string
+	// KeysFile, unless empty, has its signing keys, and the provider is then never contacted.
+	KeysFile string
+	TLS      *tls.Config
+	// The first of UserClaims that a token has names the user. All RolesClaims list its groups. A dot leads into a nested
+	// object.
+	UserClaims, RolesClaims []string
 	// ClientID, ClientSecret and Scopes are for the console. The secret is empty for a public client.
 	ClientID     string
 	ClientSecret auth.Password
 	Scopes       []string
+	// Parameters are added to the console's authorization request.
+	Parameters map[string]string
 }
 
 // Provider is safe for concurrent use. It starts no goroutine, and makes no request until it is used.
@@ -49,7 +55,7 @@ type Provider struct {
 	cfg    Config
 	client *http.Client
 	known  atomic.Pointer[metadata] // nil until the provider has answered
-	down   atomic.Bool              // the latest fetch has failed
+	down   atomic.Bool              // the latest request for its keys has failed
 
 	turn    chan struct{} // holds a value during a fetch, and guards the fields below
 	fetched time.Time     // when the latest fetch began
@@ -60,23 +66,20 @@ type Provider struct {
 type metadata struct {
 	endpoint oauth2.Endpoint
 	keys     jose.JSONWebKeySet
+	// tokenIssuer is the claim iss of access tokens, if that is not the issuer's URL, as with AD FS.
+	tokenIssuer string
 }
 
-// New returns the provider that cfg describes.
-func New(cfg Config) *Provider {
+// New returns the provider that cfg describes. It fails only if Config.KeysFile has no usable keys.
+func New(cfg Config) (*Provider, error) {
 	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: cfg.TLS, DisableKeepAlives: true}
-	return &Provider{
+	p := &Provider{
 		cfg: cfg, client: &http.Client{Transport: transport, Timeout: requestTimeout}, turn: make(chan struct{}, 1),
 	}
-}
-
-// Inherit takes over the keys of the provider that p replaces, if that has the same issuer, so that a reload during an
-// outage refuses no valid token. Either may be nil.
-func (p *Provider) Inherit(old *Provider) {
-	if p != nil && old != nil && p.cfg.Issuer == old.cfg.Issuer {
-		p.known.Store(old.known.Load())
-		p.down.Store(old.down.Load())
+	if cfg.KeysFile != "" {
+		return p, p.readKeys()
 	}
+	return p, nil
 }
 
 // Refresh fetches the provider's endpoints and signing keys. After a failure the old ones stay in use. Concurrent calls
@@ -101,7 +104,7 @@ func (p *Provider) Refresh(ctx context.Context) error {
 	if err := p.fetch(ctx); err != nil {
 		p.failure = unavailable(err)
 	}
-	p.down.Store(p.failure != nil)
+	p.down.Store(p.failure != nil && p.cfg.KeysFile == "")
 	return p.failure
 }
 
@@ -110,12 +113,16 @@ func unavailable(err error) error {
 }
 
 func (p *Provider) fetch(ctx context.Context) error {
+	if p.cfg.KeysFile != "" {
+		return p.readKeys()
+	}
 	discovered, err := oidc.NewProvider(oidc.ClientContext(ctx, p.client), p.cfg.Issuer)
 	if err != nil {
 		return err
 	}
 	var where struct {
-		Keys string `json:"jwks_uri"`
+		Keys        string `json:"jwks_uri"`
+		TokenIssuer string `json:"access_token_issuer"`
 	}
 	if err := discovered.Claims(&where); err != nil {
 		return err
@@ -128,19 +135,12 @@ func (p *Provider) fetch(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = response.Body.Close() }() // it is only read
-	var set struct{ Keys []json.RawMessage }
-	_ = json.NewDecoder(io.LimitReader(response.Body, maxKeySet)).Decode(&set) // a failure leaves no keys
-	m := &metadata{endpoint: discovered.Endpoint()}
-	for _, text := range set.Keys {
-		var key jose.JSONWebKey
-		if key.UnmarshalJSON(text) == nil && key.IsPublic() && key.Use != "enc" { // others may be of unknown types
-			m.keys.Keys = append(m.keys.Keys, key)
-		}
+	defer func() { _ = response.Body.Close() }()     // it is only read
+	text, _ := input.Bytes(response.Body, maxKeySet) // a failure leaves no keys
+	keys := parseKeySet(text)
+	if len(keys.Keys) == 0 {
+		return fmt.Errorf("%s has no signing keys: %s", where.Keys, response.Status)
 	}
-	if len(m.keys.Keys) == 0 {
-		return errors.New(where.Keys + " has no signing keys: " + response.Status)
-	}
-	p.known.Store(m)
+	p.known.Store(&metadata{endpoint: discovered.Endpoint(), keys: keys, tokenIssuer: where.TokenIssuer})
 	return nil
 }

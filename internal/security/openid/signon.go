@@ -33,7 +33,11 @@ func (p *Provider) Begin(ctx context.Context, redirect string) (SignOn, error) {
 		return SignOn{}, err
 	}
 	s := SignOn{State: rand.Text(), Verifier: oauth2.GenerateVerifier()}
-	s.URL = c.AuthCodeURL(s.State, oauth2.S256ChallengeOption(s.Verifier))
+	options := []oauth2.AuthCodeOption{oauth2.S256ChallengeOption(s.Verifier)}
+	for name, value := range p.cfg.Parameters {
+		options = append(options, oauth2.SetAuthURLParam(name, value))
+	}
+	s.URL = c.AuthCodeURL(s.State, options...)
 	return s, nil
 }
 

@@ -1,11 +1,9 @@
 package openid
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
@@ -19,73 +17,41 @@ var algorithms = []string{
 	oidc.RS256, oidc.RS384, oidc.RS512, oidc.PS256, oidc.PS384, oidc.PS512, oidc.ES256, oidc.ES384, oidc.ES512, oidc.EdDSA,
 }
 
-// Claims are the contents of a valid token.
-type Claims struct {
-	User            string
-	Groups          []string
+// Token is an access token whose signature is valid. It holds no secret, and must not be modified.
+type Token struct {
 	Issued, Expires time.Time
+
+	issuer string // the Config.Issuer of its provider
+	claims map[string]any
 }
 
-// Verify checks a token's signature, issuer, audience and expiry. It asks the provider only for a key that it does not
-// know. If renews is set, or the provider is down, an expired token is reported with auth.ErrLater.
-func (p *Provider) Verify(ctx context.Context, token auth.Password, renews bool, note auth.Trace) (Claims, error) {
+func invalid(format string, args ...any) error {
+	return fmt.Errorf("%w: the token is not valid: %.400s", auth.ErrDenied, fmt.Sprintf(format, args...))
+}
+
+// verify checks that p has signed a token with that claim iss, and that the token is valid now.
+func (p *Provider) verify(ctx context.Context, text auth.Password, issuer string, renews bool) (*Token, error) {
 	keys := &keySet{p: p}
-	verifier := oidc.NewVerifier(p.cfg.Issuer, keys,
-		&oidc.Config{ClientID: p.cfg.Audience, SupportedSigningAlgs: algorithms})
-	verified, err := verifier.Verify(ctx, string(token))
-	var all map[string]any
+	verifier := oidc.NewVerifier(issuer, keys, &oidc.Config{SkipClientIDCheck: true, SupportedSigningAlgs: algorithms})
+	verified, err := verifier.Verify(ctx, string(text))
+	t := &Token{issuer: p.cfg.Issuer}
 	if err == nil {
-		err = verified.Claims(&all)
+		err = verified.Claims(&t.claims)
 	}
 	switch _, expired := errors.AsType[*oidc.TokenExpiredError](err); {
 	case keys.failure != nil:
-		return Claims{}, keys.failure
+		return nil, keys.failure
 	case expired && (renews || p.down.Load()):
-		return Claims{}, fmt.Errorf("%w: %w", auth.ErrLater, err)
+		return nil, fmt.Errorf("%w: %w", auth.ErrLater, err)
 	case err != nil:
-		return Claims{}, fmt.Errorf("%w: the token is not valid: %.300s", auth.ErrDenied, err.Error())
+		return nil, invalid("%v", err)
 	}
-	note("token", "signed by %s for %s, valid until %s", p.cfg.Issuer, p.cfg.Audience,
-		verified.Expiry.UTC().Format(time.RFC3339))
-	c := Claims{Groups: texts(claim(all, p.cfg.RolesClaim)), Issued: verified.IssuedAt, Expires: verified.Expiry}
-	if c.User, _ = claim(all, p.cfg.UserClaim).(string); c.User == "" {
-		return Claims{}, fmt.Errorf("%w: the token has no claim %q with a name", auth.ErrDenied, p.cfg.UserClaim)
+	t.Expires = verified.Expiry
+	t.Issued = verified.IssuedAt
+	if t.Issued.IsZero() {
+		t.Issued = time.Now()
 	}
-	if p.cfg.UserClaim == "email" && all["email_verified"] != true {
-		return Claims{}, fmt.Errorf("%w: the token's e-mail address is not verified", auth.ErrDenied)
-	}
-	if c.Issued.IsZero() {
-		c.Issued = time.Now()
-	}
-	note("groups", "%s, from the claim %s", cmp.Or(strings.Join(c.Groups, ", "), "none"), p.cfg.RolesClaim)
-	return c, nil
-}
-
-// claim returns the value at a path, or nil. A claim's own name may contain dots, as a URL does.
-func claim(object map[string]any, path string) any {
-	if value, ok := object[path]; ok {
-		return value
-	}
-	for i := range len(path) {
-		if inner, ok := object[path[:i]].(map[string]any); ok && path[i] == '.' {
-			return claim(inner, path[i+1:])
-		}
-	}
-	return nil
-}
-
-// texts returns the strings of a list, or the words of a string such as the claim scope.
-func texts(value any) (all []string) {
-	if text, ok := value.(string); ok {
-		return strings.Fields(text)
-	}
-	list, _ := value.([]any)
-	for _, item := range list {
-		if text, ok := item.(string); ok {
-			all = append(all, text)
-		}
-	}
-	return all
+	return t, nil
 }
 
 // keySet serves one verification. Unlike the library's, it tells an outage from a bad signature, limits its requests
@@ -106,18 +72,30 @@ func (k *keySet) VerifySignature(ctx context.Context, token string) ([]byte, err
 		return nil, err
 	}
 	id := signed.Signatures[0].Header.KeyID
-	if m := k.p.known.Load(); m == nil || id != "" && len(m.keys.Key(id)) == 0 {
-		if k.failure = k.p.Refresh(ctx); k.failure != nil {
-			return nil, k.failure
-		}
+	m := k.p.known.Load()
+	payload, err := m.verify(signed, id)
+	// The provider may have a new key, unless the token names a known one.
+	if err != nil && (m == nil || id == "" || len(m.keys.Key(id)) == 0) {
+		k.failure = k.p.Refresh(ctx)
+		return k.p.known.Load().verify(signed, id)
 	}
-	for _, key := range k.p.known.Load().keys.Keys {
-		if id != "" && id != key.KeyID {
+	return payload, err
+}
+
+var errUnsigned = errors.New("no key of the provider has signed it")
+
+// verify tries the keys that can have the given ID. m may be nil.
+func (m *metadata) verify(signed *jose.JSONWebSignature, id string) ([]byte, error) {
+	if m == nil {
+		return nil, errUnsigned
+	}
+	for _, key := range m.keys.Keys {
+		if id != "" && key.KeyID != "" && id != key.KeyID {
 			continue
 		}
 		if payload, err := signed.Verify(key); err == nil {
 			return payload, nil
 		}
 	}
-	return nil, errors.New("no key of the provider has signed it")
+	return nil, errUnsigned
 }

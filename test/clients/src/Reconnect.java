@@ -1,4 +1,5 @@
 import jakarta.jms.Connection;
+import jakarta.jms.ConnectionFactory;
 import jakarta.jms.JMSException;
 import jakarta.jms.MessageConsumer;
 import jakarta.jms.MessageProducer;
@@ -9,7 +10,8 @@ import java.io.InputStreamReader;
 
 /**
  * Keeps one connection with failover to the address in the first argument. It sends each line of its input through a
- * queue, and prints "echo" and the line when it comes back. It prints "refused" if it cannot connect.
+ * queue, and prints "echo" and the line when it comes back. It prints "refused" if it cannot connect. A user and a
+ * password may follow the address.
  */
 public final class Reconnect {
     private Reconnect() {
@@ -18,7 +20,8 @@ public final class Reconnect {
     public static void main(String[] args) throws Exception {
         Connection connection;
         try {
-            connection = Clients.factory(args[0], Clients.failover()).createConnection();
+            ConnectionFactory factory = Clients.factory(args[0], Clients.failover());
+            connection = args.length > 1 ? factory.createConnection(args[1], args[2]) : factory.createConnection();
         } catch (JMSException e) {
             System.out.println("refused " + e);
             System.exit(0);

@@ -222,5 +222,8 @@ func (s *SASLClient) TakeOutput(spare []byte) []byte {
 	return b
 }
 
+// AwaitsAnswer reports whether the client has begun a login that has not succeeded yet.
+func (s *SASLClient) AwaitsAnswer() bool { return s.chosen != nil && !s.done }
+
 // Done reports whether the login has succeeded. All further bytes belong to the Conn.
 func (s *SASLClient) Done() bool { return s.done }

@@ -16,7 +16,7 @@ import (
 const mechanismAnonymous = "ANONYMOUS"
 
 // maxTokenFrame limits a SASL frame in bytes if it may hold an access token, for which AMQP's 512 are too few.
-const maxTokenFrame = 16 << 10
+const maxTokenFrame = auth.MaxToken + 4<<10
 
 var errNotOffered = errors.New("the client asked for a mechanism that is not offered on this connection")
 
@@ -77,6 +77,9 @@ func (h *handshake) Step(ctx context.Context, input []byte) (s protocol.Step) {
 	switch code, skipped, done := h.layer.Done(); {
 	case fault != nil:
 		s.Status = protocol.Failed
+	case errors.Is(h.err, auth.ErrLater):
+		h.login.Audit(string(h.mechanism), h.err)
+		s.Status = protocol.Failed
 	case !done:
 	case skipped:
 		_ = h.login.Anonymous() // the server checks that it has succeeded
@@ -104,7 +107,8 @@ func (h *handshake) answer(ctx context.Context, step engine.SASLStep) {
 	answer, done, err := h.check(ctx, step.Response)
 	switch h.err = err; {
 	case errors.Is(err, auth.ErrLater):
-		h.layer.Outcome(amqp.SASLCodeSysTemp, nil)
+		// The socket is closed without an outcome. SASL has sys-temp for this, but Proton and rhea take that for a wrong
+		// password and never try again (C16).
 	case err != nil:
 		h.layer.Outcome(amqp.SASLCodeAuth, nil)
 	case done:

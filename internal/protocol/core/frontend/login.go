@@ -97,6 +97,10 @@ func (h *handshake) logIn(ctx context.Context, p *core.CreateSession) protocol.S
 	case err == nil:
 		h.user, h.restoring = credentialsOf(p), h.control.restores(p)
 		return protocol.LoggedIn
+	case errors.Is(err, auth.ErrLater) && h.control.restores(p):
+		// After CodeTryLater, a client that is failing over would ask this node every 10 ms, and never another.
+		h.control.abortRestore()
+		return protocol.Failed
 	case errors.Is(err, auth.ErrLater):
 		h.control.refuseSession(exception(core.CodeTryLater, "this node cannot check the login now, because it has no "+
 			"majority, cannot reach the user's directory or has seen too many wrong passwords: try again"))

@@ -5,6 +5,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/protocol"
+	"github.com/oncemq/oncemq/internal/security/auth"
 	"github.com/oncemq/oncemq/internal/transport/sniff"
 )
 
@@ -13,7 +14,7 @@ const (
 	maxBody = 2 * gateway.MaxMessageSize
 	// maxFrame limits a frame after the login, and maxLoginFrame one before it.
 	maxFrame      = maxBody - 4
-	maxLoginFrame = 8 << 10
+	maxLoginFrame = 2*auth.MaxToken + 8<<10 // a long password is sent in UTF-16
 )
 
 // Config holds what the protocol needs from its node. Every field is required.

@@ -17,11 +17,16 @@ import (
 )
 
 const (
-	// maxLoginPacket limits, in bytes, the packets of a client that has not logged in.
-	maxLoginPacket = 8 << 10
+	// maxLoginPacket limits, in bytes, the packets of a client that has not logged in. Its password may be a token, in
+	// Base64.
+	maxLoginPacket = auth.MaxToken * 3 / 2
 	// defaultUser is the name that the client sends if the application gives none.
 	defaultUser = "guest"
+	// clientPasswordLimit is one line of Base64, in bytes. The client's encoder drops the rest of a password.
+	clientPasswordLimit = 57
 )
+
+var errPasswordCut = errors.New("the client of Open MQ sends only the first 57 bytes of a password or token")
 
 // handshake handles HELLO and AUTHENTICATE. It implements protocol.Handshake.
 type handshake struct {
@@ -124,6 +129,8 @@ func (h *handshake) onAuthenticate(ctx context.Context, p *openmq.Packet) (proto
 	case !h.login.Methods().Password && !h.login.Socket().Secure:
 		h.out.accept(p).fail(openmq.StatusForbidden, "wrong user name or password, or the user has no digest login; "+
 			"the basic login needs TLS, or this client's address in the node's setting cleartext-networks")
+	case errors.Is(err, errPasswordCut):
+		h.out.accept(p).fail(openmq.StatusForbidden, "wrong user name or password; "+errPasswordCut.Error())
 	default:
 		h.out.accept(p).fail(openmq.StatusForbidden, "wrong user name or password")
 	}
@@ -148,7 +155,11 @@ func (h *handshake) check(ctx context.Context, user, proof string) (mechanism st
 	if err != nil {
 		return h.method, fmt.Errorf("%w: the password is not in Base64", auth.ErrDenied)
 	}
-	return h.method, h.login.Password(ctx, protocol.Credentials{Name: user, Password: string(password)})
+	err = h.login.Password(ctx, protocol.Credentials{Name: user, Password: string(password)})
+	if errors.Is(err, auth.ErrDenied) && len(password) == clientPasswordLimit {
+		err = fmt.Errorf("%w: %w", err, errPasswordCut)
+	}
+	return h.method, err
 }
 
 // signedHex writes a hash as the client does: as a signed number in hexadecimal, without leading zeros.

@@ -71,6 +71,8 @@ func TestLogin(t *testing.T) {
 		{"", "5.1.4", plain, LoginBasic, "Z3Vl\r\nc3Q=", ""},
 		{"", "5.1.4", plain, LoginBasic, "d3Jvbmc=", "403 wrong user name"},
 		{"", "5.1.4", plain, LoginBasic, "?", "403 wrong user name"},
+		{"", "5.1.4", plain, LoginBasic, strings.Repeat("eHh4", clientPasswordLimit/3), "only the first 57 bytes"},
+		{"", "5.1.4", plain, LoginBasic, strings.Repeat("eHh4", auth.MaxToken/3+1), "403 wrong user name"},
 		{"", "5.1.4", noPlain, LoginDigest, proof, ""},
 		{"", "6.5.0", plain, LoginDigest, proof, ""},
 		{"", "6.5.0", plain, LoginDigest, proof[1:], "403 wrong user name"},

@@ -15,7 +15,7 @@ import (
 )
 
 // maxConnect limits, in bytes, the frame of a client that has not logged in. Its passcode may be a large token.
-const maxConnect = 32 << 10
+const maxConnect = auth.MaxToken + 4<<10
 
 // Config holds a node's settings for STOMP.
 type Config struct {

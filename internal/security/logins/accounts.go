@@ -1,0 +1,133 @@
+package logins
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/security/auth"
+)
+
+// maxCacheAge is how long a successful login stands for later ones with the same name and password, unless
+// Settings.Recheck is shorter.
+const maxCacheAge = 10 * time.Second
+
+// accounts checks the logins of directory accounts. Those with one name take turns. A crowd of them therefore costs one
+// look-up, and cannot pass the lock-out together.
+type accounts struct {
+	gate    gate
+	turns   auth.Turns
+	results *auth.Memo[result]
+
+	mu      sync.Mutex
+	lockout *auth.Lockout
+	expired time.Time // results from before it stand for no other login
+}
+
+func newAccounts() *accounts {
+	return &accounts{gate: newGate(), results: auth.NewMemo[result](), lockout: auth.NewLockout()}
+}
+
+// result is the latest look-up with one name and password. It began at id.asOf.
+type result struct {
+	settings *Settings
+	id       Identity
+	err      error
+}
+
+// answers reports whether r can stand for a login that arrived at asked. A refusal is never older than that (C16).
+func (r *result) answers(set *Settings, asked time.Time) bool {
+	if r.settings != set {
+		return false
+	}
+	succeeded := r.err == nil && r.id.checkRoles() == nil
+	return r.id.asOf.After(asked) || succeeded && asked.Sub(r.id.asOf) < min(maxCacheAge, set.Recheck)
+}
+
+// logIn checks an attempt whose name is folded.
+func (as *accounts) logIn(ctx context.Context, set *Settings, a Attempt, note auth.Trace) (Identity, error) {
+	id := ldapUser(a.Name)
+	asked := time.Now()
+	err := as.gate.admit(ctx, func(ctx context.Context) error {
+		release, err := as.turns.Take(ctx, a.Name)
+		if err != nil {
+			return err
+		}
+		defer release()
+		if a.test && a.Secret == "" {
+			id, err = as.find(ctx, set, a.Name, nil, note)
+		} else {
+			id, err = as.checkPassword(ctx, set, a, asked, note)
+		}
+		return err
+	})
+	if a.test && err == nil {
+		warnings, _ := set.ambiguities(ctx) // a failure here is not that of the login
+		for _, text := range warnings {
+			note("warning", "%s", text)
+		}
+	}
+	return id, err
+}
+
+func (as *accounts) checkPassword(
+	ctx context.Context, set *Settings, a Attempt, asked time.Time, note auth.Trace,
+) (Identity, error) {
+	as.mu.Lock()
+	wait := as.lockout.Wait(a.Name, a.Host, time.Now())
+	expired := as.expired
+	as.mu.Unlock()
+	if wait > 0 {
+		return ldapUser(a.Name), fmt.Errorf("%w: too many failures for this user from this host; try again in %v",
+			auth.ErrLater, wait.Round(time.Millisecond))
+	}
+	last := as.results.Get(a.Name, a.Secret)
+	if !a.test && last.id.asOf.After(expired) && last.answers(set, asked) {
+		return last.id, last.err
+	}
+	// Other logins are waiting for this look-up, so it goes on if its own client gives up.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), sourceTimeout)
+	defer cancel()
+	id, err := as.find(ctx, set, a.Name, &a.Secret, note)
+	as.results.Put(a.Name, a.Secret, result{set, id, err})
+	as.mu.Lock()
+	defer as.mu.Unlock()
+	// A repeated password is no new guess, so a forgotten instance does not hold up the others on its host.
+	if err == nil {
+		as.lockout.Passed(a.Name, a.Host)
+	} else if errors.Is(err, auth.ErrDenied) && !errors.Is(last.err, auth.ErrDenied) {
+		as.lockout.Failed(a.Name, a.Host, time.Now())
+	}
+	return id, err
+}
+
+// expireResults empties the cache after a revocation. The cache has names as they were typed, so the entries of one
+// account cannot be found.
+func (as *accounts) expireResults() {
+	as.mu.Lock()
+	defer as.mu.Unlock()
+	as.expired = time.Now()
+}
+
+func ldapUser(account string) Identity {
+	return Identity{Source: "ldap", Name: command.LDAPPrefix + account, asOf: time.Now()}
+}
+
+// find asks the directory. It skips the password if that is nil.
+func (as *accounts) find(
+	ctx context.Context, set *Settings, name string, password *auth.Password, note auth.Trace,
+) (Identity, error) {
+	id := ldapUser(name)
+	err := as.gate.call(ctx, func(ctx context.Context) error {
+		account, err := set.Directory.Find(ctx, name, password, note)
+		if err == nil {
+			id.Name = command.LDAPPrefix + account.Name
+			id.Roles = rolesOf(set.LDAPRoles, append(account.Groups, "*"))
+		}
+		return err
+	})
+	return id, err
+}
