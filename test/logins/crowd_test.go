@@ -1,10 +1,12 @@
 package logins
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"log"
 	"log/slog"
+	"net"
 	"os"
 	"os/exec"
 	"strings"
@@ -66,8 +68,8 @@ func TestLoginsShareConnectionsAndLookUps(t *testing.T) {
 	c.want(c.try(plain("ben", "wrong")), later)
 }
 
-// BenchmarkDirectoryFailover kills the leader, which has all clients, and measures until the last is back. They use
-// the default settings for failover. The other nodes have not looked up any account yet.
+// BenchmarkDirectoryFailover kills the leader, which has all clients, and measures until the last is back. The
+// other nodes have not looked up any account yet.
 func BenchmarkDirectoryFailover(b *testing.B) {
 	b.Run("TCP", func(b *testing.B) { failOver(b, "amqp", func(n *member) string { return n.plain }) })
 	b.Run("TLS", func(b *testing.B) { failOver(b, "amqps", func(n *member) string { return n.tls }) })
@@ -113,21 +115,43 @@ func failOver(b *testing.B, scheme string, address func(*member) string) {
 	c.must(c.nodes[0].Stop(syscall.SIGKILL))
 	c.await("all clients are back", func() bool { return elsewhere.Load() == crowd })
 	b.StopTimer()
-	b.Logf("%d clients back in %.1f s; load average before: %.14s", crowd, b.Elapsed().Seconds(), load)
+	b.Logf("%d clients back in %.1f s; load average before: %.4s", crowd, b.Elapsed().Seconds(), load)
 	if b.Elapsed() > goal {
 		b.Errorf("the goal is %v", goal)
 	}
 }
 
+// connecting lets 200 clients connect at a time, which is what a node admits from one other machine. With all at once,
+// this one process would answer so slowly that the nodes evict its sockets as silent.
+var connecting = make(chan struct{}, 200)
+
 // join connects a client until the test ends. elsewhere counts it while it is on another node than the first.
 func (c *secured) join(user, scheme string, address func(*member) string, elsewhere *atomic.Int64) error {
 	cfg := plain(user, Password)
+	cfg.AllowCleartext = scheme == "amqp"
 	if scheme == "amqps" {
 		cfg.CAFile = c.ca.File
 	}
+	cfg.Failover.ConnectTimeout = time.Minute // it includes the wait for a slot
+	var hasSlot atomic.Bool
+	cfg.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		if !hasSlot.Load() {
+			select {
+			case connecting <- struct{}{}:
+				hasSlot.Store(true)
+			case <-ctx.Done():
+				return nil, ctx.Err()
+			}
+		}
+		return new(net.Dialer).DialContext(ctx, network, addr)
+	}
 	cfg.Logger = slog.New(slog.DiscardHandler)
 	cfg.OnEvent = func(e oncemq.Event) {
-		if now, ok := e.(oncemq.Connected); ok && now.Addr != address(c.nodes[0]) {
+		now, connected := e.(oncemq.Connected)
+		if connected && hasSlot.Swap(false) {
+			<-connecting
+		}
+		if connected && now.Addr != address(c.nodes[0]) {
 			elsewhere.Add(1)
 		}
 		if was, ok := e.(oncemq.Disconnected); ok && was.Addr != address(c.nodes[0]) {
