@@ -175,7 +175,8 @@ func (p *pool) watchConnection(ctx context.Context) {
 		}
 		var cause error
 		p.c.d.do(func() {
-			if down++; p.c.d.machine.Addr() != "" {
+			down++
+			if p.c.d.machine.Addr() != "" {
 				down = 0
 			}
 			cause = cmp.Or(publicError(p.c.d.machine.Err()), errors.New("no node answers"))

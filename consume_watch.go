@@ -59,7 +59,8 @@ func (w *worker) supervise(ctx context.Context, j *job) error {
 	x := &watch{w: w, j: j, began: time.Now(), interval: slowHandler}
 	w.c.d.do(func() {
 		limits := w.c.d.machine.TxLimits()
-		if x.limit = cmp.Or(w.opts.HandlerTimeout, limits.Total); limits.Idle > 0 {
+		x.limit = cmp.Or(w.opts.HandlerTimeout, limits.Total)
+		if limits.Idle > 0 {
 			x.interval = min(x.interval, limits.Idle/4, limits.Total/4)
 		}
 		if x.settleTimeout, _ = w.receiver.inner.SettleTimeout(); x.settleTimeout > 0 {
@@ -144,7 +145,8 @@ func (x *watch) keepAlive(handling context.Context) {
 	if handling.Err() != nil {
 		return // explain needs to know what the handler was doing when its context ended
 	}
-	if x.starved += x.interval; !starved {
+	x.starved += x.interval
+	if !starved {
 		x.starved = 0
 	}
 	giveUp := x.settleTimeout - min(x.settleTimeout/2, settleMargin)

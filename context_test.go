@@ -49,7 +49,8 @@ func TestCallWithAnEndedContextDoesNothing(t *testing.T) {
 			synctest.Wait()
 			before := n.bytesRead()
 			err := call(ctx)
-			if synctest.Wait(); !errors.Is(err, context.Canceled) || n.bytesRead() != before {
+			synctest.Wait()
+			if !errors.Is(err, context.Canceled) || n.bytesRead() != before {
 				t.Errorf("%s returned %v and sent %d bytes", name, err, n.bytesRead()-before)
 			}
 		}
@@ -67,7 +68,8 @@ func TestCallEndsWithItsContextWhileTheBrokerIsDown(t *testing.T) {
 			began := time.Now()
 			err := call(ctx)
 			buffered := strings.HasPrefix(name, "Receive")
-			if cancel(); !buffered && !errors.Is(err, context.DeadlineExceeded) || time.Since(began) > time.Second {
+			cancel()
+			if !buffered && !errors.Is(err, context.DeadlineExceeded) || time.Since(began) > time.Second {
 				t.Errorf("%s returned %v after %v", name, err, time.Since(began))
 			}
 		}
@@ -82,7 +84,8 @@ func TestCloseDoesNotWaitForABlockedCallback(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		began := time.Now()
-		if _ = c.Close(ctx); time.Since(began) > 2*time.Second {
+		_ = c.Close(ctx)
+		if time.Since(began) > 2*time.Second {
 			t.Errorf("Close took %v", time.Since(began))
 		}
 		close(release)

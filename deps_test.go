@@ -247,7 +247,8 @@ func TestOneMakerOfTLS(t *testing.T) {
 			}
 			if sel, ok := lit.Type.(*ast.SelectorExpr); ok && sel.Sel.Name == "Config" {
 				if x, ok := sel.X.(*ast.Ident); ok && x.Name == "tls" {
-					if found++; path != "internal/security/certs/certs.go" {
+					found++
+					if path != "internal/security/certs/certs.go" {
 						t.Errorf("%s makes a tls.Config; package certs makes them all", path)
 					}
 				}

@@ -172,7 +172,8 @@ type lossLog struct{ lost, warned time.Time }
 func (l *lossLog) level(now time.Time) slog.Level {
 	const quiet = 10 * time.Second // longer than the default pause between dials
 	repeated := now.Sub(l.lost) < quiet && now.Sub(l.warned) < time.Minute
-	if l.lost = now; repeated {
+	l.lost = now
+	if repeated {
 		return slog.LevelDebug
 	}
 	l.warned = now

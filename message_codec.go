@@ -145,7 +145,8 @@ func (m *Message) readDelay() {
 
 // dropAnnotation removes an annotation that the sender did not put into Annotations.
 func (m *Message) dropAnnotation(key string) {
-	if delete(m.Annotations, key); len(m.Annotations) == 0 {
+	delete(m.Annotations, key)
+	if len(m.Annotations) == 0 {
 		m.Annotations = nil
 	}
 }
@@ -288,7 +289,8 @@ func (m *Message) decode(payload []byte) (envelope, error) {
 	m.Properties = fromMap(props)
 	if id, ok := m.Properties[propDuplicateID].(string); ok && id != "" {
 		m.DuplicateID = id
-		if delete(m.Properties, propDuplicateID); len(m.Properties) == 0 {
+		delete(m.Properties, propDuplicateID)
+		if len(m.Properties) == 0 {
 			m.Properties = nil
 		}
 	}
@@ -301,9 +303,14 @@ func (m *Message) readProperties(section []byte) error {
 		return err
 	}
 	m.ID, m.CorrelationID = fromValue(p.MessageID), fromValue(p.CorrelationID)
-	m.UserID, m.To, m.Subject, m.ReplyTo = p.UserID, p.To, p.Subject, p.ReplyTo
+	m.UserID = p.UserID
+	m.To = p.To
+	m.Subject = p.Subject
+	m.ReplyTo = p.ReplyTo
 	m.ContentType, m.ContentEncoding = string(p.ContentType), string(p.ContentEncoding)
-	m.GroupID, m.GroupSequence, m.ReplyToGroupID = p.GroupID, p.GroupSequence.V, p.ReplyToGroupID
+	m.GroupID = p.GroupID
+	m.GroupSequence = p.GroupSequence.V
+	m.ReplyToGroupID = p.ReplyToGroupID
 	if p.AbsoluteExpiryTime.Set {
 		m.ExpiresAt = time.UnixMilli(int64(p.AbsoluteExpiryTime.V))
 	}

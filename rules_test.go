@@ -72,7 +72,8 @@ func TestCommentsCiteOnlyRulesInTheIndex(t *testing.T) {
 			allowed = known
 		}
 		for _, code := range citedCodes(comment) {
-			if cited++; !slices.Contains(allowed, code) {
+			cited++
+			if !slices.Contains(allowed, code) {
 				t.Errorf("%s:%d cites %s, which is neither in %s nor in a catalogue", path, line, code, ruleIndex)
 			}
 		}

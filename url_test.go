@@ -44,7 +44,8 @@ func TestAmbiguousURLIsRefusedWithoutItsPassword(t *testing.T) {
 	} {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		_, err := Dial(ctx, list, &Config{DialContext: dial})
-		if cancel(); err == nil || strings.Contains(err.Error(), "rse") || strings.Contains(err.Error(), "4711") {
+		cancel()
+		if err == nil || strings.Contains(err.Error(), "rse") || strings.Contains(err.Error(), "4711") {
 			t.Errorf("%s: %v", list, err)
 		}
 	}

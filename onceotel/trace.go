@@ -35,7 +35,8 @@ type Handler = func(context.Context, *oncemq.Tx, *oncemq.Delivery) error
 func (t Tracer) Send(ctx context.Context, tx *oncemq.Tx, to *oncemq.Sender, m *oncemq.Message) error {
 	ctx, span := t.start(ctx, "send", cmp.Or(to.Address(), m.To), m, trace.WithSpanKind(trace.SpanKindProducer))
 	carrier := propagation.MapCarrier{}
-	if (propagation.TraceContext{}).Inject(ctx, carrier); len(carrier) > 0 {
+	(propagation.TraceContext{}).Inject(ctx, carrier)
+	if len(carrier) > 0 {
 		properties := map[string]any{}
 		maps.Copy(properties, m.Properties)
 		delete(properties, "tracestate") // a forwarded message may have an old one

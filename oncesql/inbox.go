@@ -246,7 +246,8 @@ func (b *Inbox) Clean(ctx context.Context, before time.Time) (forgotten int64, e
 	for {
 		began := time.Now()
 		n, err := t.exec(ctx, b.DB, template, key(b.Consumer), before.UnixMilli())
-		if forgotten += n; n == 0 {
+		forgotten += n
+		if n == 0 {
 			return forgotten, err
 		}
 		if err := pause(ctx, time.Since(began), nil); err != nil {

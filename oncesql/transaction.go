@@ -194,7 +194,8 @@ func (tx *transaction) rollback(ctx context.Context) (disconnected bool) {
 // certainly ended.
 func (tx *transaction) release(ctx context.Context, clean bool) {
 	conn := tx.conn
-	if tx.conn = nil; conn == nil {
+	tx.conn = nil
+	if conn == nil {
 		return
 	}
 	switch {

@@ -168,7 +168,8 @@ func (x *XA) InTx(ctx context.Context, s *oncemq.Session, fn func(tx *oncemq.Tx,
 func (g *globalTx) run(ctx context.Context, fn func(tx *oncemq.Tx, db map[string]*sql.Conn) error) (err error) {
 	outcome := oncemq.RolledBack
 	defer func() {
-		if g.end(ctx, outcome); outcome == oncemq.RolledBack {
+		g.end(ctx, outcome)
+		if outcome == oncemq.RolledBack {
 			err = abort(ctx, g.tx, cmp.Or(err, errPanic))
 		}
 	}()

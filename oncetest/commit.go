@@ -81,7 +81,10 @@ func (x *commitFilter) drops(frame []byte, toNode bool) bool {
 		}
 	case *amqp.Transfer:
 		if t := x.traps; toNode && x.trap == nil && len(t.waiting) > 0 && isCommit(f.Payload) {
-			x.trap, x.channel, x.delivery, t.waiting = t.waiting[0], f.Channel, p.DeliveryID.V, t.waiting[1:]
+			x.trap = t.waiting[0]
+			x.channel = f.Channel
+			x.delivery = p.DeliveryID.V
+			t.waiting = t.waiting[1:]
 			return !x.trap.dropReply
 		}
 	case *amqp.Disposition:

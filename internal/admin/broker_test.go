@@ -121,10 +121,12 @@ func (b *broker) connect(container string) {
 		Browsed: func(s *command.BrowseSlice) { b.server.BrowseDone(s, b.now()) },
 	}, b.now())
 	err := b.client.Open(*amqp.NewOpen(container))
-	if b.pump(); err == nil {
+	b.pump()
+	if err == nil {
 		b.session, err = b.client.Begin(*amqp.NewBegin())
 	}
-	if b.pump(); err != nil {
+	b.pump()
+	if err != nil {
 		b.t.Fatal(err)
 	}
 }

@@ -106,7 +106,8 @@ func (c Client) callOnce(ctx context.Context, method, path string, body, answer 
 	defer resp.Body.Close()
 	bounded := http.MaxBytesReader(nil, resp.Body, maxResponse)
 	d := json.NewDecoder(bounded)
-	if d.UseNumber(); answer != nil {
+	d.UseNumber()
+	if answer != nil {
 		err = d.Decode(answer)
 	} else {
 		_, err = io.Copy(io.Discard, bounded)
@@ -133,7 +134,8 @@ func (c Client) OnlyNew() Client {
 // between.
 func (c Client) Edit(ctx context.Context, path string, now any, edit func() (body any, err error)) error {
 	tag, err := c.call(ctx, http.MethodGet, path, nil, now)
-	if c.Header = (http.Header{"If-Match": {tag}}); StatusOf(err) == http.StatusNotFound {
+	c.Header = (http.Header{"If-Match": {tag}})
+	if StatusOf(err) == http.StatusNotFound {
 		c = c.OnlyNew()
 	} else if err != nil {
 		return err

@@ -85,7 +85,11 @@ func (c Client) Current() string {
 
 // at returns a client that uses only the given node.
 func (c Client) at(node *Endpoint) Client {
-	c.Addr, c.TLS, c.Token, c.User, c.Failover = node.Addr, node.TLS, node.Token, node.User, nil
+	c.Addr = node.Addr
+	c.TLS = node.TLS
+	c.Token = node.Token
+	c.User = node.User
+	c.Failover = nil
 	return c
 }
 
@@ -130,7 +134,8 @@ func (c Client) onAnyNode(ctx context.Context, method, path string, try func(Cli
 		if errors.Is(last, ErrMayHaveApplied) || unavailable && !c.repeatable(method) {
 			return last
 		}
-		if failed[i] = last; unavailable {
+		failed[i] = last
+		if unavailable {
 			failed[i] = fmt.Errorf("%s: %w", f.Nodes[i].Addr, last)
 		}
 	}
@@ -204,13 +209,16 @@ func (f *Failover) probe(ctx context.Context, c Client, candidates []int, reason
 	for pending := 0; pending > 0 || len(candidates) > 0; {
 		if len(candidates) > 0 {
 			i := candidates[0]
-			candidates, pending, reasons[i] = candidates[1:], pending+1, fmt.Errorf("%s is silent", f.Nodes[i].Addr)
+			candidates = candidates[1:]
+			pending++
+			reasons[i] = fmt.Errorf("%s is silent", f.Nodes[i].Addr)
 			probing.Go(func() { results <- result{i, c.at(&f.Nodes[i]).Call(ctx, http.MethodGet, "/readyz", nil, nil)} })
 		}
 		select {
 		case r := <-results:
 			pending--
-			switch reasons[r.node] = r.err; {
+			reasons[r.node] = r.err
+			switch {
 			case r.err == nil:
 				return r.node
 			case StatusOf(r.err) == http.StatusServiceUnavailable:

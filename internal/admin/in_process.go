@@ -23,7 +23,9 @@ type inProcess struct {
 // large. The handler ends with the request's context, or when the body is closed.
 func (t inProcess) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
-	r.TLS, r.RemoteAddr, r.Host = t.origin.TLS, t.origin.RemoteAddr, t.origin.Host
+	r.TLS = t.origin.TLS
+	r.RemoteAddr = t.origin.RemoteAddr
+	r.Host = t.origin.Host
 	for _, name := range []string{"Authorization", "Cookie", CSRFHeader} {
 		r.Header[name] = t.origin.Header[name]
 	}

@@ -71,7 +71,8 @@ func (a *api) credentialsOf(r *http.Request, login Login) (c credentials, err er
 	} else {
 		c.external, err = a.Logins.LogIn(ctx, attempt)
 	}
-	switch c.user = c.external.Name; {
+	c.user = c.external.Name
+	switch {
 	case errors.Is(err, logins.ErrLocal) && login.Token != "":
 		return credentials{token: login.Token}, nil
 	case errors.Is(err, logins.ErrLocal):
@@ -80,7 +81,8 @@ func (a *api) credentialsOf(r *http.Request, login Login) (c credentials, err er
 		return c, nil
 	}
 	// The reason may describe the directory, so only the log gets it.
-	switch c.failure = err; {
+	c.failure = err
+	switch {
 	case errors.Is(err, auth.ErrLater):
 		return c, errors.New("the login cannot be checked at the moment: try again later")
 	case login.Code != "":
@@ -141,8 +143,12 @@ func (a *api) testLogin(w http.ResponseWriter, r *http.Request) {
 	} else if err == nil {
 		err = a.testAdmission(r.Context(), id, note)
 	}
-	if t.Source, t.User, t.Roles = id.Source, id.Name, append([]string{}, id.Roles...); err != nil {
-		if t.Result, t.Reason = "later", err.Error(); errors.Is(err, auth.ErrDenied) || isRefusal(err) {
+	t.Source = id.Source
+	t.User = id.Name
+	t.Roles = append([]string{}, id.Roles...)
+	if err != nil {
+		t.Result, t.Reason = "later", err.Error()
+		if errors.Is(err, auth.ErrDenied) || isRefusal(err) {
 			t.Result = "denied"
 		}
 	}
@@ -163,7 +169,8 @@ func (a *api) testLocalLogin(r *http.Request, password string, note auth.Trace) 
 		return id, fmt.Errorf("%w: %w among the local users; a directory account needs the setting ldap-url, and a "+
 			"token oidc-issuer", auth.ErrDenied, notFound)
 	}
-	if note("account", "a local user"); password != "" {
+	note("account", "a local user")
+	if password != "" {
 		if _, err := a.passwordCredentials(r, Login{User: s.Name, Password: password}); err != nil {
 			return id, err
 		}

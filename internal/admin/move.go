@@ -61,7 +61,8 @@ func (a *api) moveMessages(w http.ResponseWriter, r *http.Request) {
 		if !ok {
 			return
 		}
-		if c.Subscription = target.ids[0]; len(body.Positions) <= command.MaxMoved {
+		c.Subscription = target.ids[0]
+		if len(body.Positions) <= command.MaxMoved {
 			batches = slices.Collect(slices.Chunk(body.Positions, max(1, maxSkips/target.total)))
 		}
 	}

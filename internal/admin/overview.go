@@ -61,7 +61,9 @@ func totalsOf(m *state.Machine) (t Totals) {
 	all := m.WatchAll(now)
 	for i := range all {
 		q := &all[i]
-		t.Messages, t.Bytes, t.Consumers = t.Messages+q.Depth, t.Bytes+q.Bytes, t.Consumers+q.Links
+		t.Messages = t.Messages + q.Depth
+		t.Bytes = t.Bytes + q.Bytes
+		t.Consumers = t.Consumers + q.Links
 		if q.Topic {
 			t.Topics++
 		}
@@ -119,7 +121,8 @@ func (o *Overview) assess(notReady error) (health, summary string) {
 			down = append(down, cmp.Or(n.Name, fmt.Sprint("node ", n.Node)))
 		}
 		if n.Role == "voter" {
-			if voters++; n.Serving {
+			voters++
+			if n.Serving {
 				serving++
 			}
 		}

@@ -113,7 +113,8 @@ func parseSetting(info *command.SettingInfo, v any) (command.PolicyValue, error)
 	number, isNumber := v.(json.Number)
 	switch info.Kind {
 	case command.SettingText:
-		if x.Text = text; isText {
+		x.Text = text
+		if isText {
 			return x, nil
 		}
 		return x, fmt.Errorf("%w: %s must be a string, not %s", ErrSetting, info.Name, input.Show(v))
@@ -136,7 +137,8 @@ func parseSetting(info *command.SettingInfo, v any) (command.PolicyValue, error)
 			ErrSetting, info.Name, strings.Join(info.Choices, ", "), input.Show(v))
 	case command.SettingFactor:
 		if r, ok := new(big.Rat).SetString(number.String()); isNumber && ok {
-			if r.Mul(r, big.NewRat(100, 1)); r.IsInt() && r.Num().IsUint64() && r.Num().Uint64() <= info.Max {
+			r.Mul(r, big.NewRat(100, 1))
+			if r.IsInt() && r.Num().IsUint64() && r.Num().Uint64() <= info.Max {
 				x.Number = r.Num().Uint64()
 				return x, nil
 			}

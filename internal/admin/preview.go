@@ -100,7 +100,10 @@ func listPreviews(a *api, w http.ResponseWriter, r *http.Request) {
 				return
 			}
 		}
-		if q.incarnation, q.after, page.Next = s.Incarnation, s.Next, strconv.FormatUint(s.Next, 10); !s.More {
+		q.incarnation = s.Incarnation
+		q.after = s.Next
+		page.Next = strconv.FormatUint(s.Next, 10)
+		if !s.More {
 			page.Next = ""
 			break
 		}
@@ -132,7 +135,8 @@ func showMessage(a *api, w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	m := &found.Messages[0]
-	switch m.Encoded, err = a.Node.Message(nil, command.Incarnation(found.Incarnation), position); {
+	m.Encoded, err = a.Node.Message(nil, command.Incarnation(found.Incarnation), position)
+	switch {
 	case errors.Is(err, command.ErrNoMessage):
 		writeError(w, http.StatusNotFound, gone)
 	case err != nil:

@@ -67,7 +67,8 @@ func tagOf(body []byte) string { return fmt.Sprintf(`"%016x"`, xxhash.Sum64(body
 func writeTagged(w http.ResponseWriter, r *http.Request, v any) {
 	body := encode(v)
 	tag := tagOf(body)
-	if w.Header().Set("ETag", tag); strings.Contains(r.Header.Get("If-None-Match"), tag) {
+	w.Header().Set("ETag", tag)
+	if strings.Contains(r.Header.Get("If-None-Match"), tag) {
 		w.WriteHeader(http.StatusNotModified)
 		return
 	}

@@ -103,7 +103,8 @@ func (s *sessionStore) open(owner string, c credentials, now time.Time) (cookie,
 		s.byHash = map[[sha256.Size]byte]*loginSession{}
 	}
 	x := &loginSession{credentials: c, owner: owner, csrf: csrf, expires: now.Add(sessionLifetime), release: func() {}}
-	if s.byHash[sha256.Sum256([]byte(cookie))] = x; c.external.Source != "" {
+	s.byHash[sha256.Sum256([]byte(cookie))] = x
+	if c.external.Source != "" {
 		var held context.Context
 		held, x.release = context.WithDeadline(context.Background(), x.expires)
 		x.renewed = s.logins.Hold(held, c.external, func(string) { s.close(x) })

@@ -147,7 +147,8 @@ func TestOverTLSTheCookieIsSecureAndTheNodesTokenIsRefused(t *testing.T) {
 	web.logIn(`{"token":"omq_.OWN"}`)
 	web.url = "https://mq.example:8162"
 	web.want(401, "POST", "session", `{"token":"omq_.OWN"}`)
-	if web.logIn(teamLogin); !web.cookie.Secure || !strings.HasPrefix(web.cookie.Name, "__Host-") {
+	web.logIn(teamLogin)
+	if !web.cookie.Secure || !strings.HasPrefix(web.cookie.Name, "__Host-") {
 		t.Errorf("cookie %v", web.cookie)
 	}
 }

@@ -137,7 +137,8 @@ func TestFormsAreRefused(t *testing.T) {
 		r.Header.Set("Content-Type", kind)
 		w := httptest.NewRecorder()
 		u := &fakeUsers{}
-		if Handler(Config{Dev: true, Node: &fakeNode{}, Users: u}).ServeHTTP(w, r); w.Code != 400 || u.asked != "" {
+		Handler(Config{Dev: true, Node: &fakeNode{}, Users: u}).ServeHTTP(w, r)
+		if w.Code != 400 || u.asked != "" {
 			t.Errorf("%q: %d, asked %q", kind, w.Code, u.asked)
 		}
 	}

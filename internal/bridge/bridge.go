@@ -77,7 +77,8 @@ type Bridge struct {
 // New returns a bridge whose state in cfg is active.
 func New(cfg Config) *Bridge {
 	b := &Bridge{cfg: cfg, rng: rand.New(rand.NewPCG(cfg.Seed, 0)), goal: command.BridgeRunning, size: 1 << 20}
-	switch b.status.State = cfg.State; cfg.State {
+	b.status.State = cfg.State
+	switch cfg.State {
 	case command.BridgePausing:
 		b.goal = command.BridgePaused
 	case command.BridgeRemoving:

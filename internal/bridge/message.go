@@ -69,7 +69,8 @@ func (t *translator) read(d *client.Delivery) *crossing {
 	}
 	x.route, _ = sectionValue(x.sections.MessageAnnotations).Lookup(annotationRoute).Text()
 	returns := bytes.Contains(x.route, []byte(target.place))
-	switch x.echo = returns && t.r.b.cfg.From.Topic; {
+	x.echo = returns && t.r.b.cfg.From.Topic
+	switch {
 	case x.echo && target.oncemq: // it uses up its number
 	case returns || bytes.Contains(x.route, []byte(source.place)) || bytes.Count(x.route, []byte(",")) >= maxHops-1:
 		x.dead = &amqp.Error{Condition: amqp.ErrCondNotAllowed, Description: "the message is in a loop of bridges"}
@@ -100,7 +101,8 @@ func (t *translator) identify(s *message.Sections) []byte {
 		subtle.XORBytes(id[:], id[:], sum[:len(id)])
 	}
 	repeated := t.seen[id] || t.seenBefore[id]
-	if t.seen[id] = true; len(t.seen) >= 2*maxWindow {
+	t.seen[id] = true
+	if len(t.seen) >= 2*maxWindow {
 		t.seen, t.seenBefore = map[[16]byte]bool{}, t.seen
 	}
 	if repeated {
@@ -126,7 +128,8 @@ func (t *translator) write(x *crossing, now time.Time) []byte {
 	} else {
 		out = t.appendAnnotations(out, x)
 	}
-	if out = append(out, s.Properties...); x.id != nil && !ours {
+	out = append(out, s.Properties...)
+	if x.id != nil && !ours {
 		out = appendWith(out, message.SectionApplicationProperties, s.ApplicationProperties, propertyDuplicateID, x.id)
 	} else {
 		out = append(out, s.ApplicationProperties...)

@@ -119,7 +119,8 @@ func (p *pump) receive(now time.Time) error {
 		if len(p.queue) == 0 {
 			p.changed = now
 		}
-		if p.numbered++; p.r.numbered() {
+		p.numbered++
+		if p.r.numbered() {
 			if len(d.Tag()) != numberedTag {
 				return at(Source, client.ErrBadReply)
 			}
@@ -147,7 +148,8 @@ func (p *pump) send(now time.Time) {
 		} else {
 			x.send = p.r.sender.Send(p.messages.write(x.crossing, now))
 		}
-		if p.sent++; mutant.On(mutant.BridgeAcceptsEarly) {
+		p.sent++
+		if mutant.On(mutant.BridgeAcceptsEarly) {
 			x.delivery.SettleUnconfirmed(accepted)
 		}
 	}
@@ -179,10 +181,17 @@ func (p *pump) settleFirst(now time.Time) bool {
 		return p.rewind(now)
 	default:
 		x.delivery.SettleUnconfirmed(accepted)
-		p.stored, p.sent, p.limit, p.refusals, b.failures = x.number, p.sent-1, min(p.limit+1, maxWindow), 0, 0
+		p.stored = x.number
+		p.sent--
+		p.limit = min(p.limit+1, maxWindow)
+		p.refusals = 0
+		b.failures = 0
 		b.note(command.BridgeRunning, nil)
 	}
-	p.queue[0], p.queue, p.bytes, p.changed = nil, p.queue[1:], p.bytes-len(x.delivery.Payload), now
+	p.queue[0] = nil
+	p.queue = p.queue[1:]
+	p.bytes -= len(x.delivery.Payload)
+	p.changed = now
 	return true
 }
 
@@ -206,13 +215,17 @@ func (p *pump) rewind(now time.Time) bool {
 	}
 	p.queue = slices.DeleteFunc(p.queue, func(x *item) bool {
 		stored := x.send != nil && x.send.Err() == nil
-		if x.send = nil; stored {
+		x.send = nil
+		if stored {
 			x.delivery.SettleUnconfirmed(accepted)
 			p.bytes -= len(x.delivery.Payload)
 		}
 		return stored
 	})
-	p.sent, p.limit, p.rewinding, p.changed = 0, 1, false, now
+	p.sent = 0
+	p.limit = 1
+	p.rewinding = false
+	p.changed = now
 	return true
 }
 
@@ -241,7 +254,8 @@ func (p *pump) watch(now time.Time) (empty bool) {
 	switch {
 	case !elapsed(p.retryAt):
 	case len(p.queue) > 0:
-		if p.drain = nil; p.sent > 0 && elapsed(p.changed.Add(blockedAfter)) && !p.queue[0].send.Transmitted() {
+		p.drain = nil
+		if p.sent > 0 && elapsed(p.changed.Add(blockedAfter)) && !p.queue[0].send.Transmitted() {
 			p.r.b.note(command.BridgeBlocked, errNoCredit)
 		}
 	case !p.r.b.cfg.UntilEmpty:

@@ -77,7 +77,9 @@ func newRun(b *Bridge, now time.Time) *run {
 		binary.BigEndian.PutUint64(cfg.Nonce[:], b.rng.Uint64()|1)
 		if hosts := b.cfg.End(side).Hosts; len(hosts) > 0 {
 			first := b.failures % len(hosts) // a host that keeps failing runs must not get them all
-			cfg.Addrs, cfg.Mechanisms, cfg.Silence = slices.Concat(hosts[first:], hosts[:first]), b.cfg.Mechanisms, 4*time.Second
+			cfg.Addrs = slices.Concat(hosts[first:], hosts[:first])
+			cfg.Mechanisms = b.cfg.Mechanisms
+			cfg.Silence = 4 * time.Second
 		}
 		r.clients[side] = client.New(cfg, now)
 		r.sessions[side] = r.clients[side].OpenPlainSession()
@@ -104,7 +106,8 @@ func (r *run) step(now time.Time) (over bool, err error) {
 	}
 	for err == nil && r.phase != closing {
 		was := r.phase
-		if err = r.advance(now); r.phase != was {
+		err = r.advance(now)
+		if r.phase != was {
 			r.since = now
 		} else if err == nil && was != connecting && was != moving && now.Sub(r.since) >= replyTime {
 			err = errNoReply
@@ -161,7 +164,8 @@ func (r *run) advance(now time.Time) (err error) {
 		if !r.receiver.Closing.Done() {
 			break
 		}
-		if r.phase = forgetting; r.peers[Target].oncemq {
+		r.phase = forgetting
+		if r.peers[Target].oncemq {
 			r.number = r.b.cfg.Runs.next()
 			r.b.status.Run = r.number
 			r.attachTarget(true)
@@ -194,7 +198,8 @@ func (r *run) claim(now time.Time) (err error) {
 			r.attachSource()
 		}
 	case r.phase == claimingSource && r.receiver.Attaching.Done():
-		switch _, err = r.granted(Source, r.receiver.Attaching.Err(), r.receiver.Granted()); {
+		_, err = r.granted(Source, r.receiver.Attaching.Err(), r.receiver.Granted())
+		switch {
 		case err != nil:
 		case r.moves:
 			r.phase, r.pump = moving, newPump(r, now)
@@ -244,7 +249,8 @@ func (r *run) numbered() bool { return r.peers[Source].oncemq && r.peers[Target]
 // link returns the address and the options of one side's link.
 func (r *run) link(side Side, final bool) (address string, o client.LinkOptions) {
 	cfg, end := &r.b.cfg, r.b.cfg.End(side)
-	if o.Capabilities = []message.Symbol{amqp.CapQueue}; end.Topic {
+	o.Capabilities = []message.Symbol{amqp.CapQueue}
+	if end.Topic {
 		o.Capabilities = []message.Symbol{amqp.CapTopic}
 	}
 	switch p := &r.peers[side]; {
@@ -272,7 +278,8 @@ func (r *run) attachTarget(final bool) {
 func (r *run) attachSource() {
 	cfg := &r.b.cfg
 	from := client.Source{Name: cfg.Name, Selector: cfg.Selector}
-	if from.Address, from.LinkOptions = r.link(Source, r.b.goal == command.BridgeRemoved); cfg.From.Topic {
+	from.Address, from.LinkOptions = r.link(Source, r.b.goal == command.BridgeRemoved)
+	if cfg.From.Topic {
 		from.Subscription = &client.Subscription{Name: cfg.Name, Durable: true}
 	}
 	r.receiver = r.sessions[Source].Receive(from)

@@ -71,7 +71,8 @@ func (c *call) purgeAddress(kind, name string) error {
 		if c.is("dry-run") {
 			return c.printDryRun(name, "purged", waiting)
 		}
-		if what = counted(waiting, "message"); kind == admin.KindTopic {
+		what = counted(waiting, "message")
+		if kind == admin.KindTopic {
 			// A message that one subscription's consumer holds may still wait in another.
 			what = "up to " + counted(q.Depth, "message")
 			from += " and its " + counted(q.Subscriptions, "subscription")

@@ -142,7 +142,8 @@ func explainBridge(c *call) error {
 	}
 	return show(c.Command, b, func(out io.Writer) error {
 		fmt.Fprintf(out, "bridge %s is %s: %s -> %s\n%s\n", b.Name, b.State, b.From, b.To, b.Why)
-		if fmt.Fprintf(out, "moved: %s\n", counted(b.Moved, "message")); b.Waiting != nil && b.Oldest != nil {
+		fmt.Fprintf(out, "moved: %s\n", counted(b.Moved, "message"))
+		if b.Waiting != nil && b.Oldest != nil {
 			fmt.Fprintf(out, "waiting: %s, the oldest for %v\n", counted(*b.Waiting, "message"),
 				time.Duration(*b.Oldest)*time.Second)
 		}

@@ -51,7 +51,8 @@ func noVerb(c *cobra.Command, args []string) error {
 
 func described(c *cobra.Command, about string) *cobra.Command {
 	short, more, long := strings.Cut(about, "\n")
-	if c.Short = short; long {
+	c.Short = short
+	if long {
 		c.Long = short + ".\n\n" + more
 	}
 	return c

@@ -54,7 +54,9 @@ var errCheck = errors.New("oncemq: a check failed")
 func rootCommand(stdout io.Writer) *cobra.Command {
 	root := noun("oncemq", "A highly available transactional message broker that never leaves a commit in doubt",
 		versionCommand(), manCommand(), contextCommand())
-	root.SilenceUsage, root.SilenceErrors, root.DisableAutoGenTag = true, true, true
+	root.SilenceUsage = true
+	root.SilenceErrors = true
+	root.DisableAutoGenTag = true
 	root.PersistentFlags().StringP("config", "c", "", "`FILE` with the node's settings (default: $ONCEMQ_CONFIG)")
 	group := func(title string, commands ...*cobra.Command) {
 		root.AddGroup(&cobra.Group{ID: title, Title: title + ":"})

@@ -91,7 +91,9 @@ func (v *stopView) withoutStandbys() url.Values {
 // majorityStays reports whether a majority of the voters stays up to date without this node. Drained nodes stop in
 // the order of their IDs, so one with a lower ID does not count: it may be counting on this node.
 func (v *stopView) majorityStays() bool {
-	voters, staying, votes := 0, 0, false
+	voters := 0
+	staying := 0
+	votes := false
 	for i := range v.cluster.Members {
 		m := &v.cluster.Members[i]
 		if m.Role != "voter" {

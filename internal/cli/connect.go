@@ -92,7 +92,8 @@ func brokerOf(c *cobra.Command, urlFlag string) (b broker, err error) {
 			return b, err
 		}
 	}
-	if b.login.CAFile = flagOf(c, "ca"); strings.HasPrefix(b.urls, "amqps:") || strings.HasPrefix(b.urls, "wss:") {
+	b.login.CAFile = flagOf(c, "ca")
+	if strings.HasPrefix(b.urls, "amqps:") || strings.HasPrefix(b.urls, "wss:") {
 		b.login.CAFile = cmp.Or(t["ca"], t["admin-ca"])
 		if t["password-file"] == "" {
 			b.login.CertFile, b.login.KeyFile = t["admin-cert"], t["admin-key"]

@@ -52,7 +52,8 @@ func (all *contexts) resolved(t target) target {
 	clean := target{}
 	for _, f := range slices.Concat(targetFlags, loginFlags) {
 		value := t[f[0]]
-		if clean[f[0]] = input.Clean(value); value == "" || value == "-" || !strings.Contains(f[1], "`FILE`") {
+		clean[f[0]] = input.Clean(value)
+		if value == "" || value == "-" || !strings.Contains(f[1], "`FILE`") {
 			continue
 		}
 		path, err := input.Path(value)
@@ -146,7 +147,8 @@ they use --url, --user, --password-file and --ca, and ask the admin API if there
 				return all.save(c, "is selected")
 			}),
 		verb("rm NAME", "Delete a context", func(c *call, all *contexts) error {
-			if delete(all.Contexts, c.args[0]); all.Selected == c.args[0] {
+			delete(all.Contexts, c.args[0])
+			if all.Selected == c.args[0] {
 				all.Selected = ""
 			}
 			return all.save(c, "was deleted")

@@ -50,7 +50,10 @@ func retry(c *call) error {
 	if err != nil {
 		return err
 	}
-	warned, reasons, sources, matched := map[string]bool{}, map[string]bool{}, map[string]bool{}, false
+	warned := map[string]bool{}
+	reasons := map[string]bool{}
+	sources := map[string]bool{}
+	matched := false
 	returned := false
 	err = c.move(c.args[0], func(m *admin.Message) (to destination) {
 		d := diagnose.LastDeath(diagnose.Deaths(m))
@@ -109,7 +112,8 @@ func (c *call) warnOfNoMatch(reasons, sources map[string]bool) {
 			found += fmt.Sprintf("; %s found: %s", what, strings.Join(names, ", "))
 		}
 	}
-	if list("reasons", reasons); c.Flags().Changed("from") {
+	list("reasons", reasons)
+	if c.Flags().Changed("from") {
 		list("sources", sources)
 	}
 	c.PrintErrf("warning: no message in %s matches %s%s; see oncemq dlq explain\n",

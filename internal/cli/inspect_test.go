@@ -33,7 +33,8 @@ func (o operator) wantBodies(queue, want string) {
 	o.Helper()
 	var bodies []string
 	for _, m := range decoded[admin.Previews](o, "msg browse "+queue).Messages {
-		if bodies = append(bodies, m.Body); time.Since(m.Arrived).Abs() > time.Hour {
+		bodies = append(bodies, m.Body)
+		if time.Since(m.Arrived).Abs() > time.Hour {
 			o.Errorf("%s arrived at %v", m.Body, m.Arrived)
 		}
 	}

@@ -111,7 +111,8 @@ func (c *call) scan(
 		if err == nil && flush != nil {
 			err = flush(slice.Incarnation)
 		}
-		if b.Incarnation, b.After = slice.Incarnation, slice.Next; err != nil || !slice.More {
+		b.Incarnation, b.After = slice.Incarnation, slice.Next
+		if err != nil || !slice.More {
 			return err
 		}
 	}
@@ -195,7 +196,8 @@ func receive(c *call) error {
 			return false, err // without an error, a consumer took it first
 		}
 		body := cmp.Or(diagnose.BodyText(diagnose.Parse(m)), string(line))
-		if none = nil; terminal.Is(c.OutOrStdout()) {
+		none = nil
+		if terminal.Is(c.OutOrStdout()) {
 			body = quoteIfUnsafe(body)
 		} else {
 			c.SetOut(terminal.Raw(c.OutOrStdout())) // a file or a program gets the body byte for byte
@@ -210,7 +212,9 @@ func sendCommand() *cobra.Command {
 	var properties []string
 	c := onCluster("send ADDRESS [TEXT]", "Send TEXT, or standard input, to an existing queue or topic",
 		func(c *call) (err error) {
-			m.ID, m.CreatedAt, m.Properties = cmp.Or(c.text("id"), "ID:"+rand.Text()), time.Now(), object{}
+			m.ID = cmp.Or(c.text("id"), "ID:"+rand.Text())
+			m.CreatedAt = time.Now()
+			m.Properties = object{}
 			for _, p := range properties {
 				name, text, ok := strings.Cut(p, "=")
 				if !ok {
@@ -223,7 +227,8 @@ func sendCommand() *cobra.Command {
 			} else if m.Data, err = input.Bytes(c.InOrStdin(), input.MaxSendBody); err != nil {
 				return fmt.Errorf("standard input: %w; a client or oncemq msg import can send more", err)
 			} else if c.is("text") {
-				if m.Value, m.Data = string(m.Data), nil; !utf8.ValidString(m.Value.(string)) {
+				m.Value, m.Data = string(m.Data), nil
+				if !utf8.ValidString(m.Value.(string)) {
 					return fmt.Errorf("%w: standard input is not UTF-8; leave out --text to send bytes", config.ErrUsage)
 				}
 			}

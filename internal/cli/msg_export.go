@@ -71,7 +71,9 @@ func exportQueue(c *cobra.Command, f msgFlags, args []string) (err error) {
 		return err
 	}
 	var r export.Result
-	w, file, end := c.OutOrStdout(), append(args, "-")[1], func() {}
+	w := c.OutOrStdout()
+	file := append(args, "-")[1]
+	end := func() {}
 	if file != "-" {
 		out, openErr := os.OpenFile(file, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 		if openErr != nil {

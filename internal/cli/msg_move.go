@@ -65,7 +65,8 @@ func (c *call) move(queue string, to func(*admin.Message) destination) error {
 			return false, errEnough
 		}
 		var d destination
-		if seen.Add(1); to != nil {
+		seen.Add(1)
+		if to != nil {
 			d = to(m)
 		}
 		_, closed := x.closed[d]
@@ -98,7 +99,8 @@ func (c *call) confirmRemoval(queue string) error {
 		}
 		return !m.Held, nil
 	}, nil)
-	if end(); err != nil || matching.Load() == 0 {
+	end()
+	if err != nil || matching.Load() == 0 {
 		return err
 	}
 	return c.confirm("Remove %s from queue %s?", counted(matching.Load(), "message"), queue)

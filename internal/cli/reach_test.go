@@ -146,7 +146,8 @@ func interruptOn(t *testing.T, text string, stdin io.Reader, args ...string) str
 	r := bufio.NewReader(errs)
 	for output := ""; !strings.Contains(output, text); {
 		line, err := r.ReadString('\n')
-		if output += line; err != nil {
+		output += line
+		if err != nil {
 			t.Fatalf("%v ended with %v without saying %q: %s", args, err, text, output)
 		}
 	}

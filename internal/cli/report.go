@@ -75,7 +75,9 @@ func (c *call) writeReport(to io.Writer) ([]string, error) {
 	for _, part := range reportPaths {
 		body, suffix, err := c.fetch(path.Join(admin.Path(), part))
 		if err != nil {
-			body, suffix, missing = []byte(err.Error()), ".error", append(missing, path.Base(part))
+			body = []byte(err.Error())
+			suffix = ".error"
+			missing = append(missing, path.Base(part))
 		}
 		header := zip.FileHeader{Name: path.Base(part) + suffix, Method: zip.Deflate, Modified: time.Now()}
 		w, err := bundle.CreateHeader(&header)
@@ -97,7 +99,8 @@ func (c *call) fetch(path string) (body []byte, suffix string, err error) {
 		return nil, "", err
 	}
 	defer resp.Body.Close()
-	if suffix = ".txt"; strings.HasSuffix(resp.Header.Get("Content-Type"), "json") {
+	suffix = ".txt"
+	if strings.HasSuffix(resp.Header.Get("Content-Type"), "json") {
 		suffix = ".json"
 	}
 	body, err = io.ReadAll(resp.Body)

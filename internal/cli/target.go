@@ -227,7 +227,8 @@ func endpointsOf(c *cobra.Command) (nodes []admin.Endpoint, err error) {
 	}
 	for _, a := range addrs {
 		node := plain
-		if node.Addr = a.hostPort; a.secure {
+		node.Addr = a.hostPort
+		if a.secure {
 			node.Token = secure.Token
 			if node.TLS, err = certs.Client(t["admin-ca"], t["admin-cert"], t["admin-key"]); err != nil {
 				return nil, err

@@ -129,7 +129,8 @@ func TestUserRemovalListsWhatStaysAndAsks(t *testing.T) {
 		"shop": {"t::till (depth 1)", "A new user named shop inherits"}, "root": {"the last administrator"},
 	} {
 		status, screen := o.onTerminal("user rm "+user, "[y/N] ", "n\n")
-		if wantText(t, user, screen, warnings...); status != exitFailed {
+		wantText(t, user, screen, warnings...)
+		if status != exitFailed {
 			t.Errorf("%s, declined: status %d", user, status)
 		}
 		o.all("user info " + user)
@@ -138,7 +139,8 @@ func TestUserRemovalListsWhatStaysAndAsks(t *testing.T) {
 		t.Errorf("a user that leaves nothing behind: status %d, %q", status, screen)
 	}
 	out, errs := execute(t, exitOK, "user", "rm", "shop", "--admin", o.admin)
-	if wantText(t, "in a script", errs, "t::till"); out != "user shop was deleted\n" {
+	wantText(t, "in a script", errs, "t::till")
+	if out != "user shop was deleted\n" {
 		t.Errorf("a script got %q", out)
 	}
 	if status, screen := o.onTerminal("user rm root", "[y/N] ", "y\n"); status != exitOK {

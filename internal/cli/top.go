@@ -52,7 +52,10 @@ func (r *rates) sample(c *call) (all []queueRates, sum queueRates, err error) {
 		}
 		b := queueRates{q, rate(q.Stored, was.Stored), rate(q.Consumed, was.Consumed), rate(q.Redelivered, was.Redelivered)}
 		r.queues[q.Name], all = q, append(all, b)
-		sum.In, sum.Out, sum.Depth, sum.Waiting = sum.In+b.In, sum.Out+b.Out, sum.Depth+q.Depth, max(sum.Waiting, q.Waiting)
+		sum.In = sum.In + b.In
+		sum.Out = sum.Out + b.Out
+		sum.Depth = sum.Depth + q.Depth
+		sum.Waiting = max(sum.Waiting, q.Waiting)
 	}
 	slices.SortStableFunc(all, func(a, b queueRates) int {
 		return cmp.Or(cmp.Compare(b.In+b.Out, a.In+a.Out), cmp.Compare(b.Depth, a.Depth))

@@ -80,7 +80,10 @@ func (k *coordinator) onDetach(ev *engine.Event) {
 		if tx.discharge != nil && tx.discharge.Written() && tx.state == txCommitting {
 			tx.commitSent = true
 		}
-		tx.declare, tx.discharge, tx.declared, tx.interrupted = nil, nil, false, true
+		tx.declare = nil
+		tx.discharge = nil
+		tx.declared = false
+		tx.interrupted = true
 		if tx.state == txOpen || tx.state == txCommitting && !tx.commitSent {
 			tx.startRollback(err)
 		}

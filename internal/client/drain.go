@@ -95,7 +95,9 @@ func (r *Receiver) onDrained() {
 
 // requeue abandons the drain in flight, and makes its requests wait for the next one.
 func (d *drain) requeue() {
-	d.queued, d.active, d.granted = append(d.active, d.queued...), nil, 0
+	d.queued = append(d.active, d.queued...)
+	d.active = nil
+	d.granted = 0
 }
 
 // finishDrains ends all requests with err, which is nil if a message has arrived. A drain in flight continues.

@@ -19,7 +19,8 @@ func (o *Op) Err() error { return o.err }
 // whenDone arranges for f to be called when the operation ends, or calls it now if it already has. f replaces
 // any earlier callback, and the event Finished.
 func (o *Op) whenDone(f func()) {
-	if o.then = f; o.done {
+	o.then = f
+	if o.done {
 		f()
 	}
 }

@@ -183,7 +183,9 @@ func (q *Query) read(reply []byte) error {
 	if q.Action == "list" {
 		return q.readList(&s)
 	}
-	q.State, q.Reason, q.XID = asString(field("outcome")), asString(field("reason")), cmp.Or(asString(field("xid")), q.XID)
+	q.State = asString(field("outcome"))
+	q.Reason = asString(field("reason"))
+	q.XID = cmp.Or(asString(field("xid")), q.XID)
 	copy(q.ID[:], asString(field("tx")))
 	switch at := field("decided-at").(type) {
 	case message.Timestamp:

@@ -135,7 +135,8 @@ func (r *Receiver) attach() {
 	a := *amqp.NewAttach(r.name, amqp.RoleReceiver)
 	a.SenderSettleMode = amqp.SenderSettleUnsettled
 	a.ReceiverSettleMode = amqp.ReceiverSettleSecond
-	if a.Properties = r.options.Properties; r.session.foreign() {
+	a.Properties = r.options.Properties
+	if r.session.foreign() {
 		a.ReceiverSettleMode = amqp.ReceiverSettleFirst
 	}
 	if r.presettled {
@@ -144,7 +145,8 @@ func (r *Receiver) attach() {
 	if r.closing && r.mustUnsubscribe() && !r.hasPendingWork() {
 		r.lookupOnly = true // all that remains is to delete the subscription
 	}
-	if a.Source = r.source(); r.lookupOnly {
+	a.Source = r.source()
+	if r.lookupOnly {
 		a.Source, a.DesiredCapabilities = nil, r.subscription.capabilities()
 	}
 	a.Target = &amqp.Target{Address: message.Some(r.session.client.cfg.ContainerID)}
@@ -395,7 +397,11 @@ var errUnanswered = errors.New("oncemq: the connection was lost before the answe
 // attach reveals their fate. It loses them at once if its queue was temporary, or if its session has
 // RollbackOnFailover (S1).
 func (r *Receiver) onDisconnect() {
-	r.link, r.resuming, r.resumesPending, r.toResend, r.drainingToDetach = nil, nil, 0, r.toResend[:0], false
+	r.link = nil
+	r.resuming = nil
+	r.resumesPending = 0
+	r.toResend = r.toResend[:0]
+	r.drainingToDetach = false
 	r.creditStopped, r.shedding = false, false
 	r.drain.requeue()
 	if r.requester != nil {

@@ -58,7 +58,12 @@ func (c *Client) Dialed(serial uint32, err error, now time.Time) {
 	c.conn = engine.New(engine.Config{
 		IdleTimeout: c.cfg.IdleTimeout, ChannelMax: 1023, HandleMax: 1023, MaxMessageSize: maxDelivery,
 	})
-	c.replyDue, c.dueSince, c.lastInput, c.moreOutput, c.stallExcused, c.gotReply = true, now, now, false, false, false
+	c.replyDue = true
+	c.dueSince = now
+	c.lastInput = now
+	c.moreOutput = false
+	c.stallExcused = false
+	c.gotReply = false
 	c.engineTick = time.Time{}
 }
 
@@ -106,9 +111,13 @@ func (c *Client) dropConnection(err error, now time.Time) {
 	if errors.Is(err, ErrSilent) {
 		c.silentNodes++
 	}
-	c.conn, c.sasl, c.replyDue, c.gotReply = nil, nil, false, false
+	c.conn = nil
+	c.sasl = nil
+	c.replyDue = false
+	c.gotReply = false
 	for _, s := range c.sessions {
-		if s.onDisconnect(); s.plain && was == phaseOpen {
+		s.onDisconnect()
+		if s.plain && was == phaseOpen {
 			s.fail(err)
 		}
 	}
@@ -251,7 +260,10 @@ func (c *Client) shutDown(err error) {
 	if c.phase == phaseClosed {
 		return
 	}
-	c.phase, c.conn, c.sasl, c.replyDue = phaseClosed, nil, nil, false
+	c.phase = phaseClosed
+	c.conn = nil
+	c.sasl = nil
+	c.replyDue = false
 	if err == nil {
 		err = ErrClosed
 	}

@@ -275,7 +275,8 @@ func TestAddressesLearned(t *testing.T) {
 		t.Error(r.client.addrs)
 	}
 	r.client.cfg.IgnoreServerList, r.client.addrs = true, r.client.addrs[:3]
-	if r.client.learnAddresses(o); len(r.client.addrs) != 3 {
+	r.client.learnAddresses(o)
+	if len(r.client.addrs) != 3 {
 		t.Error("IgnoreServerList did not stop it from learning", r.client.addrs)
 	}
 }

@@ -146,7 +146,9 @@ func (x *Request) encode() []byte {
 	q := x.requester
 	x.epoch = q.epoch
 	id := q.idPrefix + strconv.FormatUint(x.number, 10)
-	x.properties.MessageID, x.properties.CorrelationID, x.properties.ReplyTo = id, id, q.replies.address
+	x.properties.MessageID = id
+	x.properties.CorrelationID = id
+	x.properties.ReplyTo = q.replies.address
 	b := make([]byte, 0, len(x.front)+len(x.tail)+256)
 	return append(message.AppendProperties(append(b, x.front...), &x.properties), x.tail...)
 }

@@ -15,7 +15,9 @@ func (tx *Tx) onDisconnect() {
 	if tx.discharge != nil && tx.discharge.Written() && tx.state == txCommitting {
 		tx.commitSent = true
 	}
-	tx.declare, tx.discharge, tx.declared = nil, nil, false
+	tx.declare = nil
+	tx.discharge = nil
+	tx.declared = false
 	tx.interrupted, tx.settlesSent = true, 0
 	switch {
 	case tx.state == txRollingBack, tx.commitSent && mutant.On(mutant.UnknownRolledBack):
@@ -67,7 +69,9 @@ func (tx *Tx) retryQuery() {
 	if tx.state != txDecided || tx.outcome != TxUnknown || errors.Is(tx.reason, ErrExpired) {
 		return
 	}
-	tx.Op, tx.state, tx.reason = Op{}, txResolving, nil
+	tx.Op = Op{}
+	tx.state = txResolving
+	tx.reason = nil
 	tx.queryOutcome()
 }
 

@@ -194,7 +194,9 @@ func (snd *Sender) unlink(x *Send) {
 	} else {
 		x.next.prev = x.prev
 	}
-	x.prev, x.next, x.payload[0] = nil, nil, nil
+	x.prev = nil
+	x.next = nil
+	x.payload[0] = nil
 }
 
 // failUnsent ends the sends that the broker cannot have received.

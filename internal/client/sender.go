@@ -86,7 +86,9 @@ func (snd *Sender) attach() {
 	a.DesiredCapabilities = []message.Symbol{amqp.CapOncemqNumbered}
 	if snd.session.plain {
 		a.SenderSettleMode, a.ReceiverSettleMode = amqp.SenderSettleUnsettled, amqp.ReceiverSettleFirst
-		a.DesiredCapabilities, a.Properties, a.Target.Capabilities = nil, snd.options.Properties, snd.options.Capabilities
+		a.DesiredCapabilities = nil
+		a.Properties = snd.options.Properties
+		a.Target.Capabilities = snd.options.Capabilities
 	}
 	if snd.Attaching.done {
 		a.Unsettled = []amqp.Unsettled{}

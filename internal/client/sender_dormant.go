@@ -40,7 +40,9 @@ func (snd *Sender) suspend(why *amqp.Error) {
 			if x.transfer != nil {
 				snd.inFlight--
 			}
-			x.transfer, x.written, x.number = nil, false, 0
+			x.transfer = nil
+			x.written = false
+			x.number = 0
 		}
 	}
 	// Rolling back a transaction makes the session transmit waiting sends, so hide them until the loop is done.

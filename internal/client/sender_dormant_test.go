@@ -64,7 +64,8 @@ func TestSenderOfADeletedTemporaryQueueFails(t *testing.T) {
 	r := newRig(t)
 	out := r.sender(r.session(false), "temp-queue:1")
 	r.must(r.conn.producers[0].Detach(true, &errGone))
-	if r.run(); out.Err() == nil {
+	r.run()
+	if out.Err() == nil {
 		t.Error("the sender goes on, but its queue can never come back")
 	}
 }

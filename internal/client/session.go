@@ -105,7 +105,9 @@ func (s *Session) begin() {
 		{Key: amqp.PropRollback, Value: s.RollbackOnFailover},
 	}
 	if s.plain {
-		b.DesiredCapabilities, b.Properties, b.IncomingWindow = []message.Symbol{amqp.CapOncemqBridge}, nil, amqp.BridgeWindow
+		b.DesiredCapabilities = []message.Symbol{amqp.CapOncemqBridge}
+		b.Properties = nil
+		b.IncomingWindow = amqp.BridgeWindow
 	}
 	es, err := s.client.conn.Begin(b)
 	if isEndedError(err) {
@@ -224,7 +226,9 @@ func (s *Session) onEnd(e *engine.Error, now time.Time) {
 
 // onDisconnect handles the loss of the connection. Unfinished work waits for the next one.
 func (s *Session) onDisconnect() {
-	s.amqpSession, s.up, s.endSent = nil, false, false
+	s.amqpSession = nil
+	s.up = false
+	s.endSent = false
 	for _, snd := range s.senders {
 		snd.onDisconnect()
 	}

@@ -264,7 +264,9 @@ func (tx *Tx) Settle(d *Delivery, state amqp.DeliveryState) error {
 	if err := d.checkSettleable(); err != nil {
 		return err
 	}
-	d.state, d.tx, d.outcome = deliveryEnlisted, tx, state
+	d.state = deliveryEnlisted
+	d.tx = tx
+	d.outcome = state
 	tx.enlisted = append(tx.enlisted, d)
 	tx.operations++
 	tx.session.pump()

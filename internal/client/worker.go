@@ -159,7 +159,8 @@ func (tx *Tx) annotateRollback(notes message.Map, fail bool) message.Map {
 // message that the rollback puts back in the queue is therefore delivered next, and order is preserved.
 func (tx *Tx) requestNext() {
 	r := tx.Next
-	if tx.Next = nil; r == nil || r.prefetch != 1 || r.head < len(r.buffer) {
+	tx.Next = nil
+	if r == nil || r.prefetch != 1 || r.head < len(r.buffer) {
 		return
 	}
 	tx.session.client.conn.Flush()
@@ -189,7 +190,10 @@ func (r *Receiver) Shed() {
 			d.Settle(&amqp.Released{})
 		}
 	}
-	r.buffer, r.head, r.prefetch, r.callerWaiting = nil, 0, 1, false
+	r.buffer = nil
+	r.head = 0
+	r.prefetch = 1
+	r.callerWaiting = false
 	if r.drain.granted == 0 {
 		r.mustShed = true
 		r.withdrawCredit()

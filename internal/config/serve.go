@@ -139,7 +139,9 @@ func (f ServeFlags) Parse() (Serve, error) {
 		Timeouts: f.Timeouts,
 	}
 	if f.InsecureDev {
-		s.InsecureDev, s.Dev, s.Insecure = true, true, true
+		s.InsecureDev = true
+		s.Dev = true
+		s.Insecure = true
 	}
 	faults := f.checkInsecureDev()
 	fault := func(flag, value, why, allowed string) {

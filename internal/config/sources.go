@@ -73,7 +73,10 @@ func (vs Values) set(name, text, origin string, inFile bool) error {
 		} else if v.inFile && text != v.written {
 			v.shadowed = v.Origin
 		}
-		v.Text, v.written, v.Origin, v.inFile = text, text, origin, inFile
+		v.Text = text
+		v.written = text
+		v.Origin = origin
+		v.inFile = inFile
 		return nil
 	}
 	var names []string

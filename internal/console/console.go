@@ -75,7 +75,8 @@ func (index site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	header.Set("Cross-Origin-Opener-Policy", "same-origin")
 	header.Set("Referrer-Policy", "no-referrer")
 	header.Set("ETag", strconv.Quote(version()))
-	if header.Set("Cache-Control", "no-cache"); versioned {
+	header.Set("Cache-Control", "no-cache")
+	if versioned {
 		header.Set("Cache-Control", "max-age=31536000, immutable")
 	}
 	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(content))

@@ -26,7 +26,8 @@ func TestEveryFileIsServedUnderTheSecurityPolicy(t *testing.T) {
 		}
 		r.Header.Set("If-None-Match", w.Header().Get("ETag"))
 		w = httptest.NewRecorder()
-		if Handler().ServeHTTP(w, r); w.Code != 304 {
+		Handler().ServeHTTP(w, r)
+		if w.Code != 304 {
 			t.Errorf("%s was sent again: %d", name, w.Code)
 		}
 		served++

@@ -142,7 +142,10 @@ func (k *Consumer) WithdrawUnwanted() {
 
 func onWithdrawn(r request, _ *command.Effect) {
 	a := &r.consumer.replicated
-	a.withdrawing, a.messages, a.bytes, a.surplusSince = false, 0, 0, time.Time{}
+	a.withdrawing = false
+	a.messages = 0
+	a.bytes = 0
+	a.surplusSince = time.Time{}
 	r.consumer.markDirty()
 }
 

@@ -131,7 +131,8 @@ func TestCatalogAppliesPermissionsAndPolicies(t *testing.T) {
 	} {
 		got = ""
 		c.request()
-		if a.settle(); got != c.want {
+		a.settle()
+		if got != c.want {
 			t.Errorf("request %d: got %q, want %q", i, got, c.want)
 		}
 	}
@@ -146,7 +147,8 @@ func TestRefusedCreationNamesWhatTheUserLacks(t *testing.T) {
 	} {
 		var got *Refusal
 		a.conn.Catalog().CreateAddress(name, command.Anycast, func(_ bool, r *Refusal) { got = r })
-		if a.settle(); got == nil || !strings.Contains(got.Description, want) {
+		a.settle()
+		if got == nil || !strings.Contains(got.Description, want) {
 			t.Errorf("%s: got %+v, want a refusal with %q", name, got, want)
 		}
 	}
@@ -164,7 +166,8 @@ func TestQueryShowsNothingWithoutAPermission(t *testing.T) {
 		a.conn.Catalog().QueryAddress(name, func(x command.AddressInfo, _ *Refusal) {
 			got = flags{x.Exists, x.Creatable, x.MayCreate, x.Hidden}
 		})
-		if a.settle(); got != want {
+		a.settle()
+		if got != want {
 			t.Errorf("%.20s: got %+v, want %+v", name, got, want)
 		}
 	}
@@ -206,13 +209,15 @@ func TestClientThatMustBeNewCanChooseAnotherID(t *testing.T) {
 	a.conn.Open(Hello{ClientID: "c", Expect: command.ExpectNew, Unexpected: func() {
 		a.conn.Open(Hello{ClientID: "d", Expect: command.ExpectNew})
 	}})
-	if a.settle(); a.conn.ID() == 0 || a.conn.Resumed() {
+	a.settle()
+	if a.conn.ID() == 0 || a.conn.Resumed() {
 		t.Errorf("refused with %v, resumed %v", a.refused, a.conn.Resumed())
 	}
 	for id, known := range map[string]bool{"d": true, "e": false} {
 		a = newCataloger(first.state, 3)
 		a.conn.Open(Hello{ClientID: id, Expect: command.ExpectKnown})
-		if a.settle(); a.conn.Resumed() != known || (a.refused == nil) != known {
+		a.settle()
+		if a.conn.Resumed() != known || (a.refused == nil) != known {
 			t.Errorf("client %s: refused with %v, resumed %v", id, a.refused, a.conn.Resumed())
 		}
 	}
@@ -222,7 +227,8 @@ func TestOtherProtocolsAreRefusedBeforeLevel3(t *testing.T) {
 	t.Parallel()
 	a := newCataloger(statetest.New(command.Level2), 1)
 	a.conn.Open(Hello{ClientID: "c"})
-	if a.endpoint.Flush(time.Time{}); len(a.records) > 0 || a.refused == nil ||
+	a.endpoint.Flush(time.Time{})
+	if len(a.records) > 0 || a.refused == nil ||
 		!strings.Contains(a.refused.Description, "oncemq cluster finalize") {
 		t.Errorf("%d records, refused with %v", len(a.records), a.refused)
 	}

@@ -92,7 +92,10 @@ func (t *Tx) release() {
 		d.tx = nil
 		d.proposed = d.proposed || t.settles[d.place].Settled
 	}
-	t.sends, t.settles, t.deliveries, t.arena = nil, nil, nil, nil
+	t.sends = nil
+	t.settles = nil
+	t.deliveries = nil
+	t.arena = nil
 }
 
 // Send adds a message that the commit will store (T9). The producer's port is told whether the message is
@@ -122,7 +125,9 @@ func (t *Tx) Send(p *Producer, m Message) {
 	}
 	to := t.c.targetOf(m.To)
 	t.c.createDisposable(to, m.Disposal)
-	send.Address, send.Routing, send.Create = to.name, to.Routing, to.create
+	send.Address = to.name
+	send.Routing = to.Routing
+	send.Create = to.create
 	t.sends = append(t.sends, send)
 	t.c.in.answerAfterLookup(s, to)
 }
@@ -152,7 +157,8 @@ func (s *pendingSend) begin() bool {
 		s.p.Decline(s.receipt, UnknownTx())
 		return false
 	}
-	if s.t.KeepAlive(); s.t.phase == txDead {
+	s.t.KeepAlive()
+	if s.t.phase == txDead {
 		s.reject(refuse(command.CondRolledBack, s.t.cause.Reason))
 		return false
 	}

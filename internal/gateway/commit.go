@@ -58,7 +58,8 @@ func (t *Tx) Finish(d Decision) *Refusal {
 	if t.reopened && t.operations < 0 {
 		t.doom(Cause{Reason: command.ReasonIncomplete})
 	}
-	if t.decision = d; t.phase == txChecking {
+	t.decision = d
+	if t.phase == txChecking {
 		t.postponed = true
 		return nil
 	}
@@ -70,7 +71,8 @@ func (t *Tx) decide() {
 	c, d := t.c, &t.decision
 	if !d.Rollback && t.hasPartialSend() {
 		t.doom(Cause{Reason: command.ReasonRefused})
-		if t.port.Broken("a delivery of the transaction was not complete at its discharge"); t.numbered {
+		t.port.Broken("a delivery of the transaction was not complete at its discharge")
+		if t.numbered {
 			t.kill(command.ReasonRefused, nil)
 		}
 		return

@@ -79,7 +79,9 @@ func (c *Conn) Open(h Hello) {
 	if c.phase != phaseNew {
 		return
 	}
-	c.phase, c.clientID, c.unexpected = phaseOpening, h.ClientID, h.Unexpected
+	c.phase = phaseOpening
+	c.clientID = h.ClientID
+	c.unexpected = h.Unexpected
 	c.access.adoptCredential()
 	open := &command.ConnOpen{
 		Local: c.opts.Local, Principal: c.opts.Principal, ContainerID: h.ClientID, SoleConnection: h.Sole,
@@ -103,7 +105,8 @@ func (c *Conn) onOpened(e *command.Effect) {
 	}
 	if e.Refusal != nil && e.Refusal.Condition == command.CondPrecondition && c.unexpected != nil {
 		c.phase = phaseNew
-		if c.unexpected(); c.phase != phaseNew {
+		c.unexpected()
+		if c.phase != phaseNew {
 			return
 		}
 	}

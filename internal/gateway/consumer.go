@@ -84,7 +84,9 @@ func (s *Session) AddConsumer(o ConsumerOptions, port ConsumerPort) (*Consumer, 
 		k.startBrowser(&o)
 		return k, nil
 	}
-	k.temporary, k.presettled, k.keeps = o.Temporary, o.Presettled, s.Resumable() && !o.Presettled && o.Confirm
+	k.temporary = o.Temporary
+	k.presettled = o.Presettled
+	k.keeps = s.Resumable() && !o.Presettled && o.Confirm
 	if old := c.out.suspended[o.Name]; old != nil && !o.Resume {
 		old.end(true) // the client has none of its deliveries any more
 	}
@@ -175,7 +177,8 @@ func (k *Consumer) onOpened(e *command.Effect) {
 
 func (k *Consumer) accept(detail *command.LinkOpened) {
 	k.open = true
-	if k.port.Opened(detail); !k.detached {
+	k.port.Opened(detail)
+	if !k.detached {
 		k.wake()
 		k.c.wakeBy(k.c.now.Add(watchTick))
 	}

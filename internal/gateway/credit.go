@@ -146,7 +146,8 @@ func (in *inflow) takeBack() {
 
 // tick adjusts credit to the current capacity, and returns when to do so again.
 func (in *inflow) tick() (next time.Time) {
-	if in.feed(); len(in.starved) > 0 {
+	in.feed()
+	if len(in.starved) > 0 {
 		next = in.c.now.Add(in.starvedTick())
 	}
 	if len(in.producers) > 0 {

@@ -221,7 +221,8 @@ func (k *Consumer) recall() {
 func (o *outflow) noteWritten() {
 	kept := o.busy[:0]
 	for _, k := range o.busy {
-		if k.noteWritten(); len(k.outbox.sending) > 0 {
+		k.noteWritten()
+		if len(k.outbox.sending) > 0 {
 			kept = append(kept, k)
 		} else {
 			k.inBusy = false

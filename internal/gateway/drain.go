@@ -50,7 +50,9 @@ func (k *Consumer) Flow(drain bool) {
 func (k *Consumer) Draining() bool { return k.drain.on }
 
 func (k *Consumer) stopDrain() {
-	k.drain.on, k.drain.sure, k.drain.owed = false, false, false
+	k.drain.on = false
+	k.drain.sure = false
+	k.drain.owed = false
 	k.c.requests.due--
 }
 
@@ -113,7 +115,9 @@ func (k *Consumer) barrier() {
 	k.drain.asked = true
 	id := c.nextBarrier()
 	c.out.barriers[id] = drainBarrier{k, k.drain.turn, k.replicated.proposed}
-	done, log, browses := c.opts.Barrier, c.log, k.browser != nil
+	done := c.opts.Barrier
+	log := c.log
+	browses := k.browser != nil
 	log.Barrier(func(ok bool) { done(id, ok && (browses || !log.Owes())) })
 }
 

@@ -43,7 +43,9 @@ func NewDriver(e *Endpoint, s Socket) *Driver { return &Driver{Endpoint: e, sock
 
 // Read takes bytes from the socket, and keeps them until it calls Socket.Consumed. Do not call it while Holding.
 func (d *Driver) Read(b []byte, now time.Time) {
-	d.input, d.used, d.holding = b, 0, true
+	d.input = b
+	d.used = 0
+	d.holding = true
 	if !d.Busy() {
 		d.feed(now)
 	}
@@ -60,7 +62,8 @@ func (d *Driver) Discard() {
 }
 
 func (d *Driver) feed(now time.Time) {
-	if d.used += d.Input(d.input[d.used:], now); !d.Held() {
+	d.used += d.Input(d.input[d.used:], now)
+	if !d.Held() {
 		d.release(d.used)
 	}
 }
@@ -108,7 +111,8 @@ func (d *Driver) write(now time.Time) {
 // take fetches the next output. It reads the clock again, because the turn may have begun too long ago for a lease.
 func (d *Driver) take() bool {
 	b := d.TakeOutput(d.output[:0], d.socket.Now())
-	if d.output = nil; len(b) > 0 {
+	d.output = nil
+	if len(b) > 0 {
 		d.output = b
 	}
 	return len(b) > 0

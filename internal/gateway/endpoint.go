@@ -51,7 +51,9 @@ type Endpoint struct {
 func (n *Node) Accept(adapter Adapter, opts Options, now time.Time) *Endpoint {
 	e := &Endpoint{c: Conn{node: n, log: n.log, epoch: n.liveEpoch.Load(), opts: opts, now: now}}
 	c := &e.c
-	c.records.c, c.access.c, c.xa.c = c, c, c
+	c.records.c = c
+	c.access.c = c
+	c.xa.c = c
 	c.in = inflow{c: c, producers: make(map[uint32]*Producer)}
 	c.out = outflow{
 		c: c, consumers: make(map[uint32]*Consumer), suspended: make(map[string]*Consumer),

@@ -100,7 +100,8 @@ func (t *Tx) holdLate(d *Delivery) {
 // returnLate returns the deliveries that holdLate has kept.
 func (t *Tx) returnLate() {
 	list := t.late.deliveries
-	if t.late.deliveries = nil; len(list) == 0 {
+	t.late.deliveries = nil
+	if len(list) == 0 {
 		return
 	}
 	outcome, ok := t.chosenOutcome(Afterwards)
@@ -113,7 +114,8 @@ func (t *Tx) returnLate() {
 		k := list[0].k
 		var first, again []command.DeliveryRef
 		for n := 0; len(list) > 0 && list[0].k == k && n < maxReturned; n, list = n+1, list[1:] {
-			if k.late--; t.late.counted.add(list[0]) {
+			k.late--
+			if t.late.counted.add(list[0]) {
 				first = append(first, list[0].m.Ref)
 			} else {
 				again = append(again, list[0].m.Ref)
@@ -129,7 +131,8 @@ func (t *Tx) returnLate() {
 
 // endLate is called when the client can add no more work to the transaction.
 func (t *Tx) endLate() {
-	if t.returnLate(); t.late.listed {
+	t.returnLate()
+	if t.late.listed {
 		t.late.listed = false
 		t.c.txs.failed = slices.DeleteFunc(t.c.txs.failed, func(other *Tx) bool { return other == t })
 	}

@@ -53,7 +53,9 @@ func (l *Listing) ask() {
 func (l *Listing) onSlice(s *command.BrowseSlice) {
 	delete(l.c.listings, s.Link)
 	l.messages = append(l.messages, s.Messages...)
-	l.query.Incarnation, l.query.SubscriptionID, l.query.After = s.Incarnation, s.SubscriptionID, s.Next
+	l.query.Incarnation = s.Incarnation
+	l.query.SubscriptionID = s.SubscriptionID
+	l.query.After = s.Next
 	switch {
 	case s.Refusal != nil:
 		l.done(nil, s.Refusal)

@@ -74,7 +74,9 @@ func onLookup(r request, e *command.Effect) {
 	}
 	switch detail := e.Detail.(type) {
 	case *command.SenderOpened:
-		x.inc, x.window, x.autoDelete = detail.Incarnation, detail.Window, detail.AutoDelete
+		x.inc = detail.Incarnation
+		x.window = detail.Window
+		x.autoDelete = detail.AutoDelete
 		if !command.IsTemporary(x.to.name) {
 			x.only = nil
 		}

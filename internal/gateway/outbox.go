@@ -47,7 +47,12 @@ func (o *outbox) skip() {
 	o.queue.pop()
 }
 
-func (o *outbox) clear() { o.queue, o.sending, o.queueBytes, o.sendingBytes = fifo{}, nil, 0, 0 }
+func (o *outbox) clear() {
+	o.queue = fifo{}
+	o.sending = nil
+	o.queueBytes = 0
+	o.sendingBytes = 0
+}
 
 // unwritten lists the deliveries that the client cannot have seen. That includes a presettled one that is written
 // only in part: the client discards the part, and the message would otherwise be lost.

@@ -78,7 +78,8 @@ func TestNothingIsProposedBeforeTheConnectionIsOpen(t *testing.T) {
 	wantRefusal(t, "transaction", r, command.CondIllegalState)
 	a.conn.AskBranch(command.BranchCommit, "xid", func(answer Answer) { r = answer.Refusal })
 	wantRefusal(t, "branch", r, command.CondIllegalState)
-	if a.endpoint.Flush(time.Time{}); len(a.records) > 0 {
+	a.endpoint.Flush(time.Time{})
+	if len(a.records) > 0 {
 		t.Errorf("%d records were proposed", len(a.records))
 	}
 }
@@ -104,7 +105,8 @@ func TestAdapterCannotSkipPermissionsOrLimits(t *testing.T) {
 	to, _ := a.conn.Route("theirs", command.AnyRouting) // the adapter ignores the refusal
 	anonymous.Send(Message{Payload: []byte{0, 0x53, 0x77, 0x40}, To: to})
 	wantRefusal(t, "denied destination", port.refusal, command.CondInvalid)
-	if a.endpoint.Flush(time.Time{}); len(a.records) > 0 {
+	a.endpoint.Flush(time.Time{})
+	if len(a.records) > 0 {
 		t.Errorf("%d records were proposed", len(a.records))
 	}
 }

@@ -109,7 +109,10 @@ func (p *Producer) onOpened(e *command.Effect) {
 		p.port.Refused(refusalOr(e, command.CondInternal, "the link can't be attached"))
 		return
 	}
-	p.inc, p.open, p.resent, p.autoDelete = detail.Incarnation, true, detail.Resent, detail.AutoDelete
+	p.inc = detail.Incarnation
+	p.open = true
+	p.resent = detail.Resent
+	p.autoDelete = detail.AutoDelete
 	p.pacing.holder, p.pacing.window = p.inc, detail.Window
 	if detail.AnyHold && !p.reserved() {
 		p.pacing.window = anonymousWindow

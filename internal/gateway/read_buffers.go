@@ -20,7 +20,9 @@ func (p *readBuffers) get() []byte {
 		return nil
 	}
 	b := p.free[n]
-	p.free[n], p.free, p.bytes = nil, p.free[:n], p.bytes-cap(b)
+	p.free[n] = nil
+	p.free = p.free[:n]
+	p.bytes -= cap(b)
 	return b
 }
 

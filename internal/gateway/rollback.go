@@ -68,7 +68,8 @@ func (t *Tx) kill(reason string, why *Refusal) {
 	t.noteRollback()
 	rest := t.returnAsAsked(BeforeFinish)
 	records, r := &t.c.records, t.rollbackCommand(reason)
-	if r.Settles = rest; t.named {
+	r.Settles = rest
+	if t.named {
 		// The deliveries get a command of their own. They must return even if the state rejects the name, and no answer
 		// would report that.
 		r.Settles = nil

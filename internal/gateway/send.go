@@ -109,7 +109,9 @@ func (p *Producer) Send(m Message) {
 	if p.anonymous() {
 		to := c.targetOf(m.To)
 		c.createDisposable(to, m.Disposal)
-		s.Address, s.Routing, s.Create = to.name, to.Routing, to.create
+		s.Address = to.name
+		s.Routing = to.Routing
+		s.Create = to.create
 	}
 	c.in.unapplied += size
 	p.credit.unapplied += size

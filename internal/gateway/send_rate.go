@@ -146,7 +146,8 @@ func (in *inflow) setSendRate(perSecond uint32) {
 		return
 	}
 	for _, p := range inOrder(in.producers) {
-		if p.ration = (ration{}); p.open && !p.reserved() {
+		p.ration = (ration{})
+		if p.open && !p.reserved() {
 			p.credit.given = 0
 			p.port.SetCredit(0)
 			p.Replenish()

@@ -30,7 +30,8 @@ func CutReason(text string) string {
 
 // CheckDisposition shortens an outcome's reason, and refuses annotations that are too large. Settling does the same.
 func CheckDisposition(d *command.Disposition) *Refusal {
-	if d.Reason = CutReason(d.Reason); len(d.Annotations) > maxAnnotations {
+	d.Reason = CutReason(d.Reason)
+	if len(d.Annotations) > maxAnnotations {
 		return refuse(command.CondLimit, "the annotations of a modified outcome may have at most 4 KiB")
 	}
 	return nil

@@ -75,7 +75,8 @@ func (c *Conn) tick() (next time.Time) {
 	if c.phase != phaseOpen || c.records.closed {
 		return next
 	}
-	if c.checkHealth(); c.phase != phaseOpen {
+	c.checkHealth()
+	if c.phase != phaseOpen {
 		return now
 	}
 	if !c.timers.noLease.IsZero() {

@@ -106,7 +106,8 @@ func (s *Session) BeginNumbered(number uint64, known command.Known, port TxPort,
 		return nil, r
 	}
 	t := s.newTx(id, true, port)
-	if t.known = known; number > s.lastDecided {
+	t.known = known
+	if number > s.lastDecided {
 		port.Begun(receipt)
 		return t, nil
 	}
@@ -170,7 +171,8 @@ func onNumberChecked(r request, e *command.Effect) {
 		if t.phase == txChecking { // it may have been rolled back meanwhile
 			t.phase = txOpen
 		}
-		if t.port.Begun(r.receipt); t.postponed {
+		t.port.Begun(r.receipt)
+		if t.postponed {
 			t.postponed = false
 			t.decide()
 		}
@@ -189,7 +191,8 @@ func onNumberChecked(r request, e *command.Effect) {
 	t.closeOut(false)
 	t.endLate()
 	delete(t.c.txs.byID, t.id)
-	if t.port.Finished(r.receipt, result); t.postponed {
+	t.port.Finished(r.receipt, result)
+	if t.postponed {
 		t.port.Finished(t.decision.Receipt, result)
 	}
 }
@@ -258,7 +261,9 @@ func (t *Tx) Name(name command.TxID, operations int64) *Refusal {
 		return r
 	}
 	t.KeepAlive()
-	t.name, t.named, t.operations = name, true, operations
+	t.name = name
+	t.named = true
+	t.operations = operations
 	return nil
 }
 

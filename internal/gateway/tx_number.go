@@ -15,7 +15,9 @@ func (t *Tx) Number(number uint64, known command.Known) {
 	all, id := t.c.txs.byID, command.NewTxID(t.s.id, number)
 	if t.listed() && all[id] == nil {
 		delete(all, t.id)
-		t.id, t.numbered, t.known = id, true, known
+		t.id = id
+		t.numbered = true
+		t.known = known
 		all[id] = t
 	}
 }

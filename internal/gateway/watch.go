@@ -41,7 +41,10 @@ func (c *Conn) count() {
 	x.Sessions, x.Transactions = int64(len(c.sessions)), int64(len(c.txs.byID))
 	x.Senders, x.Receivers = int64(len(c.in.producers)), int64(len(c.out.consumers))
 	if c.phase == phaseOver {
-		x.Sessions, x.Senders, x.Receivers, x.Transactions = 0, 0, 0, 0
+		x.Sessions = 0
+		x.Senders = 0
+		x.Receivers = 0
+		x.Transactions = 0
 	}
 	for i, field := range x.fields() {
 		if *field != x.counted[i] {
@@ -131,7 +134,9 @@ func (e *Endpoint) Activity(now time.Time) (a Activity) {
 		return a
 	}
 	a.Connections = []ConnInfo{{Conn: c.id}}
-	links, txs, addresses := map[*Session]int{}, map[*Session]int{}, map[command.Incarnation]string{}
+	links := map[*Session]int{}
+	txs := map[*Session]int{}
+	addresses := map[command.Incarnation]string{}
 	link := func(s *Session, port LinkPort, name, role, address string, blocked bool) {
 		links[s]++
 		a.Links = append(a.Links, LinkInfo{s.owner(), name, role, address, int(port.Credit()), port.Unsettled(), blocked})

@@ -156,7 +156,8 @@ func (x *XA) Commit(xid XID, done func(*XAError)) {
 	}
 	name := xid.String()
 	if recorded, ok := x.unconfirmed[name]; ok {
-		if delete(x.unconfirmed, name); recorded {
+		delete(x.unconfirmed, name)
+		if recorded {
 			x.ask(command.BranchCommit, name, func(Answer) {})
 		}
 		done(nil)

@@ -53,7 +53,8 @@ func (b *Branch) Abort() {
 func (b *Branch) Suspend() { b.dissociate(true) }
 
 func (b *Branch) dissociate(suspend bool) {
-	if b.associations--; b.shared == nil || b.done != nil {
+	b.associations--
+	if b.shared == nil || b.done != nil {
 		b.endLate()
 		return
 	}
@@ -73,7 +74,8 @@ func (b *Branch) endLate() {
 // branch returns this connection's part in a branch, or a new one that adopt can register.
 func (x *XA) branch(name string) *Branch {
 	if b := x.branches[name]; b != nil {
-		if b.review(); b.shared != nil {
+		b.review()
+		if b.shared != nil {
 			return b
 		}
 	}
@@ -132,7 +134,9 @@ func (b *Branch) finish(d Decision, others joinedWork, done func(*XAError)) {
 }
 
 func (b *Branch) onFinished(result Result) {
-	x, d, done := b.x, &b.tx.decision, b.done
+	x := b.x
+	d := &b.tx.decision
+	done := b.done
 	x.c.node.branches.decided(b.shared, result.Status != Refused)
 	b.done = nil
 	b.drop()

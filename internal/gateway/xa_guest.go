@@ -33,7 +33,8 @@ func (bt *branchTable) findAsGuest(b *Branch, joins bool) *sharedBranch {
 
 func (bt *branchTable) forgetOrigin(s *sharedBranch) {
 	rest := slices.DeleteFunc(bt.byOrigin[s.origin], func(other *sharedBranch) bool { return other == s })
-	if bt.byOrigin[s.origin] = rest; len(rest) == 0 {
+	bt.byOrigin[s.origin] = rest
+	if len(rest) == 0 {
 		delete(bt.byOrigin, s.origin)
 	}
 }

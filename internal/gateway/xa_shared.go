@@ -95,7 +95,9 @@ type branchView struct {
 }
 
 func (bt *branchTable) init(n *Node) {
-	bt.node, bt.byKey, bt.orphans = n, make(map[branchKey]*sharedBranch), make(map[*sharedBranch]bool)
+	bt.node = n
+	bt.byKey = make(map[branchKey]*sharedBranch)
+	bt.orphans = make(map[*sharedBranch]bool)
 	bt.byOrigin = make(map[branchOrigin][]*sharedBranch)
 }
 
@@ -168,18 +170,23 @@ func (s *sharedBranch) enter(b *Branch) *share {
 func (bt *branchTable) dissociate(b *Branch, suspend bool) {
 	bt.mu.Lock()
 	defer bt.mu.Unlock()
-	s, own, t := b.shared, b.share, b.tx
+	s := b.shared
+	own := b.share
+	t := b.tx
 	if own.active == 0 || s.phase == branchDeciding || s.phase == branchOver {
 		return // the share stays active, because the decision may lack some of its work
 	}
-	if own.active--; suspend {
+	own.active--
+	if suspend {
 		s.suspended++
 	}
 	bt.observe(b)
 	s.used = t.c.now
 	if own.active == 0 && s.phase == branchOpen {
 		// The transaction only appends to its sends, but may change its settlements.
-		own.sends, own.settles, own.bytes = slices.Clip(t.sends), slices.Clone(t.settles), t.bytes
+		own.sends = slices.Clip(t.sends)
+		own.settles = slices.Clone(t.settles)
+		own.bytes = t.bytes
 	}
 }
 
@@ -187,7 +194,8 @@ func (bt *branchTable) dissociate(b *Branch, suspend bool) {
 func (bt *branchTable) observe(b *Branch) {
 	s, t := b.shared, b.tx
 	if !t.empty() {
-		if s.began = earliest(s.began, t.began); t.used.After(s.used) {
+		s.began = earliest(s.began, t.began)
+		if t.used.After(s.used) {
 			s.used = t.used
 		}
 	}
@@ -268,7 +276,8 @@ func (bt *branchTable) abort(s *sharedBranch, cause Cause) {
 	if s.phase != branchOpen {
 		return
 	}
-	if s.phase = branchAborted; s.cause.Reason == "" {
+	s.phase = branchAborted
+	if s.cause.Reason == "" {
 		s.cause = cause
 	}
 	s.clear()
@@ -277,7 +286,10 @@ func (bt *branchTable) abort(s *sharedBranch, cause Cause) {
 // clear drops the published work, and tells all connections to review the branch.
 func (s *sharedBranch) clear() {
 	for _, p := range s.shares {
-		if p.sends, p.settles, p.bytes = nil, nil, 0; p.stale != nil {
+		p.sends = nil
+		p.settles = nil
+		p.bytes = 0
+		if p.stale != nil {
 			p.stale.Store(true)
 		}
 	}
@@ -338,11 +350,14 @@ func (bt *branchTable) expire(s *sharedBranch, now time.Time) (next time.Time) {
 func (bt *branchTable) leave(b *Branch, keep bool) {
 	bt.mu.Lock()
 	defer bt.mu.Unlock()
-	s, own, n := b.shared, b.share, bt.node
+	s := b.shared
+	own := b.share
+	n := bt.node
 	bt.observe(b)
 	// A client that comes and goes must not fill the memory of those that stay.
 	keep = keep && own.active == 0 && len(own.settles) == 0 && n.txBytes.Load() <= n.cfg.TxBytes/2
-	if own.stale, own.active = nil, 0; !keep {
+	own.stale, own.active = nil, 0
+	if !keep {
 		bt.abort(s, Cause{Reason: command.ReasonSessionEnded, Refusal: connectionLost})
 	}
 	attended := slices.ContainsFunc(s.shares, func(p *share) bool { return p.stale != nil })
@@ -371,7 +386,8 @@ func (bt *branchTable) sweep(now time.Time) {
 	for s := range bt.orphans {
 		bt.expire(s, now)
 	}
-	if bt.sweepAt.Store(0); len(bt.orphans) > 0 {
+	bt.sweepAt.Store(0)
+	if len(bt.orphans) > 0 {
 		bt.sweepAt.Store(now.Add(watchTick).UnixNano())
 	}
 }

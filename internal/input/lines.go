@@ -72,7 +72,9 @@ func (l *Lines) part() (part []byte, end bool, err error) {
 		part, end = part[:at], true
 	}
 	if at := bytes.IndexByte(part, '\r'); at >= 0 {
-		part, end, l.afterCR = part[:at], true, true
+		part = part[:at]
+		end = true
+		l.afterCR = true
 	}
 	if end {
 		skip++

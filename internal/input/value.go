@@ -123,9 +123,13 @@ func Number(text string) (uint64, error) {
 // 10 mib, 10Mi or 1.5GiB. It drops a fraction of a byte, and refuses 10MB and 10M as ambiguous.
 func Size(text string) (int64, error) {
 	text = Clean(text)
-	number, prefix, binary := text, "", false
+	number := text
+	prefix := ""
+	binary := false
 	if m := sizeForm.FindStringSubmatch(text); m != nil && !prefixForm.MatchString(text) {
-		number, prefix, binary = m[1], strings.ToUpper(m[2]), m[3] != ""
+		number = m[1]
+		prefix = strings.ToUpper(m[2])
+		binary = m[3] != ""
 	}
 	if err := unambiguous(number); err != nil {
 		return 0, err

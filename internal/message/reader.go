@@ -131,9 +131,13 @@ func (r *Reader) compound(code byte, minWidth uint32) (count uint32, end int) {
 	case 0x45:
 		return 0, r.off
 	case 0xc0, 0xc1, 0xe0:
-		size, count, width = uint32(r.byte()), uint32(r.byte()), 1
+		size = uint32(r.byte())
+		count = uint32(r.byte())
+		width = 1
 	default:
-		size, count, width = r.u32(), r.u32(), 4
+		size = r.u32()
+		count = r.u32()
+		width = 4
 	}
 	if r.err != nil {
 		return 0, r.off

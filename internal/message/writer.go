@@ -102,7 +102,9 @@ func openCompound(dst []byte) []byte { return append(dst, 0, 0, 0) }
 func closeCompound(dst []byte, start, count int, small, large byte) []byte {
 	body := len(dst) - start - compoundHeaderSize
 	if body < 255 && count < 256 {
-		dst[start], dst[start+1], dst[start+2] = small, byte(body+1), byte(count)
+		dst[start] = small
+		dst[start+1] = byte(body + 1)
+		dst[start+2] = byte(count)
 		return dst
 	}
 	dst = append(dst, 0, 0, 0, 0, 0, 0)

@@ -49,7 +49,9 @@ type adminNode struct {
 
 // Status implements admin.Node.
 func (a *adminNode) Status() admin.Status {
-	st, capacity, scrub := a.Replica.Status(), a.CapacityStatus(), a.ScrubStatus()
+	st := a.Replica.Status()
+	capacity := a.CapacityStatus()
+	scrub := a.ScrubStatus()
 	safety := "on"
 	if st.SafetyOff {
 		safety = "off"

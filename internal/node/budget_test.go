@@ -73,7 +73,8 @@ func TestBudget(t *testing.T) {
 			}
 		})
 		f, b := float64(wire.frames.Load())/times, float64(wire.bytes.Load())/times
-		if t.Logf("%s: %.0f allocations, %.2f frames, %.0f bytes", name, a, f, b); a > allocs || f > frames || b > bytes || f < 2 {
+		t.Logf("%s: %.0f allocations, %.2f frames, %.0f bytes", name, a, f, b)
+		if a > allocs || f > frames || b > bytes || f < 2 {
 			t.Errorf("its budget is %v, %v and %v", allocs, frames, bytes)
 		}
 	}

@@ -33,7 +33,8 @@ func loadFormingState(cfg *config.Serve) (forming.State, error) {
 	owner, err := stored.ReadOwnerForStart(cfg.Data)
 	creating, err2 := exists(in(initMarker))
 	joining, err3 := exists(in(joinMarker))
-	switch err = errors.Join(err, err2, err3); {
+	err = errors.Join(err, err2, err3)
+	switch {
 	case err != nil:
 		return "", err
 	case creating && saved == forming.Voter:

@@ -53,7 +53,8 @@ func listedNodes(t *testing.T, n int) (nodes []*listedNode) {
 				Members: members, ClusterSecretFile: fileWith(t, clusterSecret), AdminPasswordFile: fileWith(t, firstPassword),
 			},
 		}}
-		if nodes = append(nodes, x); i < 3 {
+		nodes = append(nodes, x)
+		if i < 3 {
 			x.Members = members[:3]
 		}
 	}
@@ -266,7 +267,8 @@ func TestAClusterWithoutTheSecretIsNotCreatedAgain(t *testing.T) {
 	n[1].stop()
 	n[1].ClusterSecretFile = settings.ClusterSecretFile
 	startListed(t, n[1])
-	if n[0].awaitVoters(t, 3, 3); n[0].cluster(t) != first {
+	n[0].awaitVoters(t, 3, 3)
+	if n[0].cluster(t) != first {
 		t.Error("there is a second cluster")
 	}
 }

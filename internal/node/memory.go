@@ -99,7 +99,8 @@ func ReturnIdleMemory() {
 	var watch idleWatch
 	allocated := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}}
 	for range time.Tick(idlePeriod) {
-		if metrics.Read(allocated); watch.fellIdle(allocated[0].Value.Uint64()) {
+		metrics.Read(allocated)
+		if watch.fellIdle(allocated[0].Value.Uint64()) {
 			runtime.GC() // a sync.Pool survives one collection
 			debug.FreeOSMemory()
 		}
@@ -118,7 +119,8 @@ type idleWatch struct{ atLastPeriod, atLastReturn uint64 }
 // fellIdle takes the total at the end of a period, and reports whether memory should be returned now.
 func (w *idleWatch) fellIdle(allocated uint64) bool {
 	idle := allocated-w.atLastPeriod < idleBytes && allocated-w.atLastReturn >= workBytes
-	if w.atLastPeriod = allocated; idle {
+	w.atLastPeriod = allocated
+	if idle {
 		w.atLastReturn = allocated
 	}
 	return idle

@@ -141,7 +141,9 @@ func (n *Node) openReplica() (err error) {
 		Logger:    n.opts.Logger,
 		Listener:  n.peerTLS.listener, Security: n.peerTLS.security(), Joiner: joiner,
 	})
-	joiner.replica, n.users.replica, n.users.logins.Replica = n.replica, n.replica, n.replica
+	joiner.replica = n.replica
+	n.users.replica = n.replica
+	n.users.logins.Replica = n.replica
 	if f := n.opts.formation; f != nil && err == nil { // opening may have completed a promotion
 		id, _ := n.replica.Identity() // an error concerns only the voters
 		f.setCluster(id)
@@ -317,7 +319,8 @@ func (n *Node) announce(ctx context.Context, failed <-chan error) error {
 	if err != nil {
 		return err
 	}
-	if n.announced.Store(true); n.opts.announced {
+	n.announced.Store(true)
+	if n.opts.announced {
 		return nil
 	}
 	st, cfg := n.replica.Status(), n.opts.Config

@@ -39,7 +39,8 @@ func Serve(ctx context.Context, opts Options) error {
 			opts.formation.stop = stop
 		}
 		err = run(running, &opts)
-		if stop(nil); !errors.Is(context.Cause(running), errDiscarded) {
+		stop(nil)
+		if !errors.Is(context.Cause(running), errDiscarded) {
 			return err
 		}
 	}

@@ -102,7 +102,9 @@ func (s *service) Rebalance(ctx context.Context, over time.Duration) (admin.Reba
 	if err != nil {
 		return admin.Rebalanced{}, err
 	}
-	all, up, own := 0, 0, 0
+	all := 0
+	up := 0
+	own := 0
 	for _, c := range counts {
 		if !c.up {
 			continue

@@ -183,7 +183,8 @@ func wantNotStored(t *testing.T, dir, password string) {
 			return err
 		}
 		text, err := os.ReadFile(path)
-		if files++; bytes.Contains(text, []byte(password)) {
+		files++
+		if bytes.Contains(text, []byte(password)) {
 			t.Errorf("%s has the password", path)
 		}
 		return err

@@ -60,7 +60,10 @@ func (c *conn) answerActivity(now time.Time) {
 		}
 		for i := range q.answer.Connections {
 			x := &q.answer.Connections[i]
-			x.Address, x.Since, x.BytesIn, x.BytesOut = c.socket.RemoteAddr().String(), c.acceptedAt, c.bytesIn, c.bytesOut
+			x.Address = c.socket.RemoteAddr().String()
+			x.Since = c.acceptedAt
+			x.BytesIn = c.bytesIn
+			x.BytesOut = c.bytesOut
 		}
 	}
 }

@@ -284,7 +284,8 @@ func (c *conn) collect(now time.Time) {
 
 func (c *conn) wrote(err error, now time.Time) {
 	c.writing = false
-	if c.driver.Wrote(); err != nil {
+	c.driver.Wrote()
+	if err != nil {
 		c.socketFailed(err, now)
 	}
 }

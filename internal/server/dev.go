@@ -51,7 +51,9 @@ func (x *attempt) findOrGuest(ctx context.Context) auth.Find {
 			return u, err
 		}
 		if keys, err := auth.NewKeys(auth.Password(name), u.Keys.Salt, int(u.Keys.Iterations)); err == nil {
-			u.Keys, u.Exists, x.guest = keys, true, true
+			u.Keys = keys
+			u.Exists = true
+			x.guest = true
 		}
 		return u, nil
 	}

@@ -70,7 +70,8 @@ func (c *conn) handshake(ctx context.Context) (h protocol.Handshake, rest []byte
 			}
 		}
 		buf = buf[:copy(buf, buf[step.Consumed:])]
-		switch status = step.Status; {
+		status = step.Status
+		switch {
 		case status == protocol.LoggedIn && login.principal != "":
 			c.principal = cmp.Or(c.listener.principal, login.principal)
 			c.credential = login.external.Credential

@@ -35,7 +35,9 @@ type liveness struct {
 // progress counts.
 func (c *conn) probe(now time.Time) {
 	if c.driver.TakeProbe() && c.probing.IsZero() {
-		c.probing, c.alive, c.probed = now.Add(probeTime), false, unacknowledged(c.socket)
+		c.probing = now.Add(probeTime)
+		c.alive = false
+		c.probed = unacknowledged(c.socket)
 	}
 	if c.probing.IsZero() || now.Before(c.probing) {
 		return

@@ -32,7 +32,9 @@ type attempt struct {
 // newLogin decides which methods the client may use. A cleartext password needs TLS, or a peer on this machine
 // or on a trusted network.
 func (c *conn) newLogin(ctx context.Context) *attempt {
-	cfg, users, rules := &c.s.cfg, c.offersScram(ctx), c.s.cfg.Logins.Settings()
+	cfg := &c.s.cfg
+	users := c.offersScram(ctx)
+	rules := c.s.cfg.Logins.Settings()
 	private, scram := c.tls != nil || c.loopback, users && !rules.NoScram
 	plain := cfg.Plain && private || cfg.Logins.PermitsPlain(ctx, c.tls != nil, c.loopback)
 	trusted := c.onTrustedNetwork()
@@ -50,7 +52,8 @@ func (x *attempt) Socket() protocol.Socket   { return x.c.describe() }
 func (x *attempt) Started()                  { x.c.loginStarted.Store(true) }
 
 func (x *attempt) Anonymous() error {
-	if x.external = (logins.Identity{}); !x.methods.Anonymous {
+	x.external = (logins.Identity{})
+	if !x.methods.Anonymous {
 		return protocol.ErrMethod
 	}
 	x.principal = gateway.Anonymous
@@ -58,13 +61,15 @@ func (x *attempt) Anonymous() error {
 }
 
 func (x *attempt) Certificate(ctx context.Context, name string) error {
-	if x.external = (logins.Identity{}); !x.methods.Certificate {
+	x.external = (logins.Identity{})
+	if !x.methods.Certificate {
 		return protocol.ErrMethod
 	}
 	u, err := auth.CertificateUser(name, x.c.names(), func(name string) (auth.User, error) {
 		return x.c.s.cfg.Users.FindUser(ctx, name) // a certificate cannot be guessed, so no lock-out applies
 	})
-	if x.user = u.Name; err == nil {
+	x.user = u.Name
+	if err == nil {
 		x.principal = u.Name
 		x.byCertificate = true
 	}
@@ -87,7 +92,8 @@ func (x *attempt) Scram(ctx context.Context, mechanism string, message []byte) (
 	if !done {
 		return answer, false, err
 	}
-	if x.recordResult(err); err == nil {
+	x.recordResult(err)
+	if err == nil {
 		x.principal = x.scram.User().Name
 		if x.guest {
 			x.principal = gateway.Anonymous
@@ -126,7 +132,8 @@ func (x *attempt) Password(ctx context.Context, c protocol.Credentials) error {
 		return fmt.Errorf("%w: %w", auth.ErrLater, err)
 	}
 	err = x.c.s.guard.check(ctx, &u, auth.Password(c.Password))
-	if x.recordResult(err); err == nil {
+	x.recordResult(err)
+	if err == nil {
 		x.principal = u.Name
 	}
 	return err
@@ -164,7 +171,9 @@ func (x *attempt) Digest(ctx context.Context, claimed string, matches func(key [
 }
 
 func (x *attempt) Audit(mechanism string, err error) {
-	c, s, kind := x.c, x.c.s, Login{cmp.Or(mechanism, "none"), "denied"}
+	c := x.c
+	s := x.c.s
+	kind := Login{cmp.Or(mechanism, "none"), "denied"}
 	log := s.log.With("user", x.user, "mechanism", mechanism, "peer", c.nc.RemoteAddr().String(), "tls", c.tls != nil,
 		"protocol", c.protocol.String(), "source", cmp.Or(x.external.Source, "local"))
 	if err == nil {

@@ -26,7 +26,8 @@ func (x *attempt) Token(ctx context.Context, b auth.Bearer) error {
 func (x *attempt) logInExternal(ctx context.Context, a logins.Attempt) (err error) {
 	a.Host = x.c.host
 	x.external, err = x.c.s.cfg.Logins.LogIn(ctx, a)
-	if x.user = x.external.Name; err == nil {
+	x.user = x.external.Name
+	if err == nil {
 		x.principal = x.external.Name
 	}
 	return err

@@ -83,7 +83,8 @@ func (c *conn) ports() (plain, secure uint16) {
 		// The request does not say which port the client has dialed. The node's own port could lead the client to
 		// another broker on its host.
 		advertised, ok := protocol.ParseAddress(cfg.Advertise)
-		if plain = advertised.Port; !ok {
+		plain = advertised.Port
+		if !ok {
 			c.s.warnedOfMapping.Do(func() {
 				c.s.log.Warn("Open MQ's port mapper does not know the mapped port: set advertise, "+
 					"or connect to mqtcp://HOST:PORT/jms", "event", "config.no-advertise")

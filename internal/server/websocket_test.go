@@ -103,7 +103,8 @@ func TestOpenOverWebSocket(t *testing.T) {
 	n := start(t, withWS, withServers)
 	for _, web := range []bool{false, true} {
 		c := &client{t: t, eng: engine.New(engine.Config{})}
-		if c.nc = n.dial(); web {
+		c.nc = n.dial()
+		if web {
 			c.nc = n.dialWS()
 		}
 		if err := c.eng.Open(*amqp.NewOpen("a")); err != nil {

@@ -227,7 +227,9 @@ func (x *admin) done(c *call, found Operation) {
 		return
 	}
 	op := c.op
-	op.Incarnation, op.Existed, op.Number = found.Incarnation, found.Existed, found.Number
+	op.Incarnation = found.Incarnation
+	op.Existed = found.Existed
+	op.Number = found.Number
 	w.checker.told(op)
 	w.logf("%s at n%d: %s: %v", x.name, c.n.id, c.queue, op)
 	if found.Incarnation != 0 {

@@ -135,9 +135,13 @@ func (a *agent) dial(serial uint32, addr string) {
 // open creates the socket and hands it to the node.
 func (a *agent) open(n *node, serial uint32) {
 	s := a.w.cluster.connect(fmt.Sprintf("%s-n%d", a.name, n.id))
-	s.node, s.user, s.protocol = n, a.user, a.protocol
+	s.node = n
+	s.user = a.user
+	s.protocol = a.protocol
 	s.resetSeen = func() { a.resets = append(a.resets, a.w.now) }
-	a.sock, a.in, a.stuck = s, nil, false
+	a.sock = s
+	a.in = nil
+	a.stuck = false
 	s.down.got = func(b []byte) { a.got(s, serial, b) }
 	s.down.ended = func(bool) {
 		if a.sock != s || a.dead {

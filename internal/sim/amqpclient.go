@@ -45,7 +45,9 @@ func (g *amqpClient) sole() *amqp.Open {
 // reconnect drops the connection's state, and schedules the next dial.
 func (g *amqpClient) reconnect(pause time.Duration) {
 	g.reset()
-	g.conn, g.session, g.tickAt = nil, nil, time.Time{}
+	g.conn = nil
+	g.session = nil
+	g.tickAt = time.Time{}
 	g.redial(pause)
 }
 

@@ -99,7 +99,8 @@ func (c *artemisConn) answer(result opResult) {
 	if call == nil {
 		return
 	}
-	if call.result = result; call.waking {
+	call.result = result
+	if call.waking {
 		return
 	}
 	call.waking = true
@@ -147,7 +148,8 @@ func (c *artemisConn) createSession() {
 func (c *artemisConn) created(p *wire.SessionCreated) {
 	c.w.logf("%s is on n%d", c.a.name, c.at+1)
 	first := c.given == 0
-	if c.recovered = true; first {
+	c.recovered = true
+	if first {
 		c.given = p.Version
 	}
 	c.session.restore()
@@ -170,7 +172,9 @@ func (c *artemisConn) hangUp() {
 func (c *artemisConn) lost(serial uint32, _ error) {
 	if serial == c.serial {
 		c.w.logf("%s lost n%d", c.a.name, c.at+1)
-		c.open, c.recovered, c.out = false, false, nil
+		c.open = false
+		c.recovered = false
+		c.out = nil
 		c.redial(c.w.between(time.Millisecond, artemisRetry))
 	}
 }
@@ -211,7 +215,8 @@ func (c *artemisConn) handle(channel int64, packet wire.Packet, size int) {
 	case *wire.OK:
 		compares := c.codec.Version >= wire.VersionCommitCorrelation
 		if c.call != nil && (!compares || p.Correlation == c.call.correlation) {
-			if c.answer(done); !c.recovered {
+			c.answer(done)
+			if !c.recovered {
 				c.w.count("core: a late answer")
 			}
 		}

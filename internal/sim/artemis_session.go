@@ -55,7 +55,9 @@ func queueNamed(name string) wire.Destination {
 func (s *artemisSession) restore() {
 	c := s.c
 	queue := queueNamed(s.app.in).Address(c.codec.Version)
-	s.buffer, s.spent, s.heldAck = nil, 0, 0
+	s.buffer = nil
+	s.spent = 0
+	s.heldAck = 0
 	s.rollbackOnly = s.rollbackOnly || s.app.transacted && s.worked
 	if !c.codec.Version.HornetQ() {
 		c.write(artemisChannel, &wire.CreateQueue{
@@ -72,7 +74,8 @@ func (s *artemisSession) restore() {
 
 // nextCorrelation returns the ID of a blocking call, if the client's version gives it one from first on.
 func (s *artemisSession) nextCorrelation(first wire.Version) int64 {
-	if s.correlation -= 1 + int64(s.c.w.rng.IntN(2)); s.c.codec.Version < first {
+	s.correlation -= 1 + int64(s.c.w.rng.IntN(2))
+	if s.c.codec.Version < first {
 		return wire.NoCorrelation
 	}
 	return s.correlation
@@ -193,7 +196,9 @@ func (s *artemisSession) rollBack(then func()) {
 		s.flushAck(func() {
 			step(&wire.Rollback{}, func() {
 				s.c.tell(&wire.Start{}, func() {
-					s.stopped, s.worked, s.rollbackOnly = false, false, false
+					s.stopped = false
+					s.worked = false
+					s.rollbackOnly = false
 					then()
 				})
 			})

@@ -86,14 +86,16 @@ func (h *bridgeHost) poll() {
 // step lets the bridge work, and reports whether its process has died.
 func (b *hostedBridge) step() (dead bool) {
 	w, n := b.h.home, b.h.n
-	if dead = n.incarnation != b.incarnation; b.stepping {
+	dead = n.incarnation != b.incarnation
+	if b.stepping {
 		return dead
 	}
 	b.stepping = true
 	defer func() { b.stepping = false }()
 	if !dead {
 		was := b.Status()
-		if b.Step(began.Add(w.now)); b.Status() != was {
+		b.Step(began.Add(w.now))
+		if b.Status() != was {
 			w.logf("the bridge on n%d: %+v", n.id, b.Status())
 			w.count("bridge " + b.Status().State.String())
 			b.checkFencing(was)
@@ -128,7 +130,8 @@ func (b *hostedBridge) checkFencing(was bridge.Status) {
 	if now.State != command.BridgeRunning || was.State == now.State {
 		return
 	}
-	if *b.h.highest = max(*b.h.highest, now.Run); b.late {
+	*b.h.highest = max(*b.h.highest, now.Run)
+	if b.late {
 		b.h.home.fail("K8", "n%d moves messages although it has lost the bridge", b.h.n.id)
 	}
 }

@@ -152,7 +152,8 @@ func (w *bridgeWorld) is(s command.BridgeState) func() bool {
 // await runs the world until cond holds, and ends it if that takes too long.
 func (w *bridgeWorld) await(what string, cond func() bool) {
 	for until := w.now + finishBound; w.fatal == "" && !cond(); {
-		if w.source.cluster.runUntil(w.now+100*time.Millisecond, nil); w.now > until {
+		w.source.cluster.runUntil(w.now+100*time.Millisecond, nil)
+		if w.now > until {
 			w.fail("K10", "it does not happen that %s; the bridge is %s: %s", what, w.info().State, w.info().Error)
 			w.fatal = what
 		}
@@ -257,7 +258,8 @@ func (w *bridgeWorld) check(from int) {
 	places, last := make([][]string, len(w.sent)), map[uint8]int{}
 	for _, queue := range []string{"in", "out", "DLQ.out"} {
 		for _, n := range w.contents(map[bool]*simulation{true: w.target, false: w.source}[queue == "in"], queue) {
-			if places[n] = append(places[n], queue); queue == "in" && n >= from {
+			places[n] = append(places[n], queue)
+			if queue == "in" && n >= from {
 				if p := w.sent[n].priority; n < last[p] {
 					w.fail("K4", "message %d has crossed after message %d", n, last[p])
 				} else {
@@ -364,7 +366,8 @@ func TestBridgeMovesEachMessageOnceAndInOrder(t *testing.T) {
 	for _, what := range []string{
 		"crossed", "dead letter", "crash", "bridge blocked", "bridge outlives its leadership", "halted by a forced recovery",
 	} {
-		if t.Logf("%s: %d", what, seen[what]); seen[what] == 0 && *bridgeSeeds >= 12 {
+		t.Logf("%s: %d", what, seen[what])
+		if seen[what] == 0 && *bridgeSeeds >= 12 {
 			t.Errorf("no seed had the situation %q", what)
 		}
 	}

@@ -27,11 +27,17 @@ const browserCredit = 10_000
 
 func (w *workload) newBrowser(name, queue string) *browser {
 	p := &browser{amqpClient: w.newAMQPClient(name), queue: queue}
-	p.event, p.reset, p.ended = p.moved, p.forget, p.gone
+	p.event = p.moved
+	p.reset = p.forget
+	p.ended = p.gone
 	return p
 }
 
-func (p *browser) forget() { p.rcv, p.looking, p.saw = nil, false, nil }
+func (p *browser) forget() {
+	p.rcv = nil
+	p.looking = false
+	p.saw = nil
+}
 
 func (p *browser) moved(ev *engine.Event) {
 	switch ev.Kind {

@@ -71,7 +71,8 @@ func (w *kernel) after(d time.Duration, run func()) { w.plan(d, event{run: run})
 // plan schedules e to happen after d.
 func (w *kernel) plan(d time.Duration, e event) {
 	w.seq++
-	if e.at, e.seq = w.now+max(d, 0), w.seq; e.count != nil {
+	e.at, e.seq = w.now+max(d, 0), w.seq
+	if e.count != nil {
 		e.was = *e.count
 	}
 	w.queue.push(e)

@@ -216,7 +216,8 @@ func (c *conn) collect() {
 	m := c.mail
 	c.mail = gateway.Mail{}
 	c.driver.Collect(&m, c.n.clock())
-	if m.Reset(); c.mail.Effects == nil {
+	m.Reset()
+	if c.mail.Effects == nil {
 		c.mail.Effects = m.Effects
 	}
 }

@@ -91,7 +91,9 @@ func (d *Disk) Open() (replica.Log, replica.State, error) {
 // the state are lost. A write that failed may or may not survive.
 func (d *Disk) Kill() {
 	d.incarnation++
-	d.tearing, d.ops, d.poweredOff = false, 0, false
+	d.tearing = false
+	d.ops = 0
+	d.poweredOff = false
 	if d.real != nil {
 		d.real.close()
 		return
@@ -102,7 +104,9 @@ func (d *Disk) Kill() {
 // Crash simulates a power loss. All unsynced writes are lost, or those from a random one onwards.
 func (d *Disk) Crash() {
 	d.incarnation++
-	d.tearing, d.ops, d.poweredOff = false, 0, false
+	d.tearing = false
+	d.ops = 0
+	d.poweredOff = false
 	if d.real != nil {
 		d.real.crash(d)
 		d.lied = false
@@ -190,8 +194,14 @@ func (d *Disk) Faulty() bool { return d.fails > 0 || d.failing || d.full || d.ly
 
 // Heal ends all faults. Unsynced data stays unsynced until the next sync.
 func (d *Disk) Heal() {
-	d.fails, d.failing, d.full, d.lying, d.slow = 0, false, false, false, 0
-	d.tearing, d.ops, d.poweredOff = false, 0, false
+	d.fails = 0
+	d.failing = false
+	d.full = false
+	d.lying = false
+	d.slow = 0
+	d.tearing = false
+	d.ops = 0
+	d.poweredOff = false
 }
 
 // Unsynced reports whether Crash may lose acknowledged data, because syncs have lied.

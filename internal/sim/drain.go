@@ -26,12 +26,18 @@ func (w *simulation) heal() {
 		w.injector.keepFaults(n)
 	}
 	for _, n := range w.cluster.nodes {
-		n.dies, n.writes, n.flaps, n.slow, n.onEffect = 0, 0, 0, 0, nil
+		n.dies = 0
+		n.writes = 0
+		n.flaps = 0
+		n.slow = 0
+		n.onEffect = nil
 		w.injector.reconnect(n)
 		n.resume()
 		n.undrain()
 		n.disk.Heal()
-		n.diskFailing, n.hung, n.powerless = false, false, false
+		n.diskFailing = false
+		n.hung = false
+		n.powerless = false
 	}
 	for _, s := range w.cluster.liveSockets() {
 		s.up.release()

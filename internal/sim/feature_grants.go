@@ -49,7 +49,9 @@ func (w *workload) startGrants() {
 			}
 			p, x := w.newProducer("tenant-sender", granted, 40), &prober{}
 			x.goClient = w.newGoClient("tenant-prober", false, x.think)
-			p.a.user, x.a.user, p.pace = tenant, tenant, 10*w.knobs.think
+			p.a.user = tenant
+			x.a.user = tenant
+			p.pace = 10 * w.knobs.think
 			w.jobs = append(w.jobs, p, x)
 			x.change(granting, []string{granted, guarded}, func() { x.change(revoking, []string{granted}, func() {}) })
 		})

@@ -126,7 +126,10 @@ func (w *workload) startPaused() {
 		},
 	})
 	p, c := w.startPair(paused)
-	p.pace, c.pace, c.left = 20*w.knobs.think, w.knobs.think/4, 1_000 // no backlog: new messages would come at once
+	// no backlog: new messages would come at once
+	p.pace = 20 * w.knobs.think
+	c.pace = w.knobs.think / 4
+	c.left = 1_000
 	pause := func() {
 		w.order(&command.QueuePause{Name: paused, Paused: true}, func() {
 			w.count("queue paused")

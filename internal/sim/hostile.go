@@ -23,13 +23,18 @@ type hostile struct {
 
 func (w *workload) newHostile(name, queue string, connections int) *hostile {
 	h := &hostile{amqpClient: w.newAMQPClient(name), queue: queue, left: connections}
-	h.event, h.reset, h.ended, h.spoil = h.moved, h.forget, h.gone, h.spoiled
+	h.event = h.moved
+	h.reset = h.forget
+	h.ended = h.gone
+	h.spoil = h.spoiled
 	h.forget()
 	return h
 }
 
 func (h *hostile) forget() {
-	h.snd, h.rcv, h.written = nil, nil, false
+	h.snd = nil
+	h.rcv = nil
+	h.written = false
 	h.noise = h.w.chance(25)
 	h.patient = h.noise
 	if h.left--; h.left <= 0 || h.w.windingDown {

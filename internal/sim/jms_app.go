@@ -122,7 +122,9 @@ func (x *jmsApp) send() {
 		x.t.sends = append(x.t.sends, m)
 	} else {
 		x.sent++
-		m.begun, m.producer, m.n = true, x.d.a.name, x.sent
+		m.begun = true
+		m.producer = x.d.a.name
+		m.n = x.sent
 	}
 	view := &jms.Message{
 		Type: jms.BodyBytes, Body: []byte(m.id), Durable: true, Priority: m.priority,
@@ -136,7 +138,8 @@ func (x *jmsApp) send() {
 	}
 	x.session.send(view, func(v opResult) {
 		if m.tx == nil {
-			if m.sent = v; v == pending && x.unfenced {
+			m.sent = v
+			if v == pending && x.unfenced {
 				m.producer = ""
 			}
 			w.checker.known(m)

@@ -29,7 +29,8 @@ func (w *injector) chooseMinority() []*node {
 	}
 	first := c.lossy // it cannot be part of a healthy majority
 	if first == nil {
-		if first = c.anyNode(); w.chance(50) {
+		first = c.anyNode()
+		if w.chance(50) {
 			first = c.leader()
 		}
 	}

@@ -34,7 +34,9 @@ func (d *Disk) OpenLog() *MemLog {
 	if d.lying {
 		d.lied = d.lied || len(d.unsynced) > 0
 	} else {
-		d.synced, d.unsynced, d.lied = now, nil, false
+		d.synced = now
+		d.unsynced = nil
+		d.lied = false
 	}
 	return &MemLog{d: d, incarnation: d.incarnation, now: now, state: now.state}
 }

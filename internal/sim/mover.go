@@ -161,7 +161,9 @@ func (x *mover) told(t *txn, op *Operation, outcome client.TxOutcome, reason err
 		x.w.logf("%s: unknown: %v", t.name, reason)
 	}
 	x.w.checker.ended(t, op, outcome, x.a.name)
-	x.tx, x.t, x.open = nil, nil, false
+	x.tx = nil
+	x.t = nil
+	x.open = false
 	x.think()
 }
 

@@ -102,7 +102,8 @@ func (l *link) arrive(s int) {
 // shift removes and returns the first element. It reuses the slice's array once that is empty.
 func shift[T any](pieces *[]T) T {
 	all := *pieces
-	if *pieces = all[1:]; len(all) == 1 {
+	*pieces = all[1:]
+	if len(all) == 1 {
 		*pieces = all[:0]
 	}
 	return all[0]
@@ -189,7 +190,9 @@ func (l *link) drop() {
 	l.epoch++
 	l.frames, l.held = [2][][]byte{}, [2]int{}
 	l.arrives = [2]time.Duration{}
-	l.gone, l.refused, l.dialing = false, false, false
+	l.gone = false
+	l.refused = false
+	l.dialing = false
 }
 
 // redial cancels any back-off and dials soon, because the peer has shown that it is up.

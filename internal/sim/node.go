@@ -77,15 +77,29 @@ func (n *node) start() {
 	if n.up || n.held || n.gone || n.recovering {
 		return
 	}
-	n.up, n.poweredOff, n.paused = true, false, false
+	n.up = true
+	n.poweredOff = false
+	n.paused = false
 	n.incarnation++
 	n.started = n.w.now
-	n.queue, n.order, n.conns, n.lastLocal, n.epoch, n.dies, n.writes, n.onEffect = nil, nil, map[uint64]*conn{}, 0, 0, 0, 0, nil
+	n.queue = nil
+	n.order = nil
+	n.conns = map[uint64]*conn{}
+	n.lastLocal = 0
+	n.epoch = 0
+	n.dies = 0
+	n.writes = 0
+	n.onEffect = nil
 	n.drained = false
 	incarnation, kick := n.incarnation, n.kick
 	n.wake.run = func() { n.run(incarnation, kick) }
-	n.steps.raft, n.steps.append, n.steps.apply = n.raft, n.append, n.apply
-	n.raftPlanned, n.appendPlanned, n.applyPlanned, n.leads = false, false, false, false
+	n.steps.raft = n.raft
+	n.steps.append = n.append
+	n.steps.apply = n.apply
+	n.raftPlanned = false
+	n.appendPlanned = false
+	n.applyPlanned = false
+	n.leads = false
 	if err := n.open(); err != nil {
 		if n.handleDiskError("start", err) || n.leaves(err) {
 			return
@@ -355,7 +369,9 @@ func (n *node) crash(power bool) {
 	}
 	n.w.logf("n%d dies%s", n.id, map[bool]string{true: ", with its machine"}[power])
 	n.w.count("crash")
-	n.up, n.paused, n.poweredOff = false, false, power
+	n.up = false
+	n.paused = false
+	n.poweredOff = power
 	n.incarnation++
 	n.queue = nil
 	n.hung = false
@@ -405,7 +421,10 @@ func (n *node) crash(power bool) {
 	if power && lies {
 		n.hold()
 	}
-	n.step, n.gateway, n.epoch, n.checkpoint = nil, nil, 0, nil
+	n.step = nil
+	n.gateway = nil
+	n.epoch = 0
+	n.checkpoint = nil
 }
 
 // pause freezes the process. Its events wait until resume.

@@ -51,7 +51,9 @@ func (w *workload) newNumbered(name, queue string, messages int) *numbered {
 		b.Properties = msgcodec.Map{{Key: amqp.PropSession, Value: id}, {Key: amqp.PropNonce, Value: n.nonces[1]}}
 		return b
 	}
-	n.event, n.reset, n.ended = n.moved, n.forget, n.gone
+	n.event = n.moved
+	n.reset = n.forget
+	n.ended = n.gone
 	n.think()
 	return n
 }
@@ -105,7 +107,9 @@ func (n *numbered) think() {
 			n.left--
 			n.number++
 			m := n.w.checker.newMessage(n.queue)
-			m.producer, m.n, m.begun = n.a.name, int(n.number), true
+			m.producer = n.a.name
+			m.n = int(n.number)
+			m.begun = true
 			n.open = append(n.open, &numberedSend{m: m, number: n.number})
 			n.w.ops++
 		}

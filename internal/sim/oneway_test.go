@@ -82,7 +82,8 @@ func (p linkPattern) run(seed uint64) []string {
 	}
 	for _, n := range w.cluster.nodes {
 		// A node without clients learns of its isolation later than the others.
-		if w.workload.firstNode = n.id; n.id == p.nodes || w.chance(50) {
+		w.workload.firstNode = n.id
+		if n.id == p.nodes || w.chance(50) {
 			w.workload.jobs = append(w.workload.jobs,
 				w.workload.newProducer(fmt.Sprintf("p%d", n.id), "a", 10),
 				w.workload.newMover(fmt.Sprintf("t%d", n.id), "a", []string{"b"}, 1000),

@@ -142,7 +142,10 @@ func (c *openmqConn) lost(serial uint32, _ error) {
 	}
 	c.w.logf("%s lost n%d", c.a.name, c.at+1)
 	calls := c.calls
-	c.open, c.recovered, c.out, c.calls = false, false, nil, nil
+	c.open = false
+	c.recovered = false
+	c.out = nil
+	c.calls = nil
 	c.redial(c.sleep)
 	c.session.forget()
 	for _, call := range calls {

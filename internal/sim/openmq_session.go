@@ -97,7 +97,8 @@ func (s *openmqSession) startApp() {
 	if s.started {
 		return
 	}
-	if s.started = true; s.app.transacted {
+	s.started = true
+	if s.app.transacted {
 		s.begin(func() { s.app.start(s) })
 	} else {
 		s.app.start(s)
@@ -106,7 +107,10 @@ func (s *openmqSession) startApp() {
 
 // forget drops what belonged to a lost connection.
 func (s *openmqSession) forget() {
-	s.buffer, s.consumed, s.exhausted, s.stale = nil, nil, false, s.app.transacted
+	s.buffer = nil
+	s.consumed = nil
+	s.exhausted = false
+	s.stale = s.app.transacted
 }
 
 // knowsOfFailover reports whether the client refuses to go on with the transaction. While it is still reconnecting, a
@@ -156,7 +160,9 @@ func (s *openmqSession) receive(then func(opResult)) []byte {
 	d := shift(&s.buffer)
 	s.replenish()
 	p := s.c.packet(openmq.Acknowledge)
-	p.Items.Transaction, p.Body, s.last = s.tx, openmq.AppendAck(nil, d.ack), d.ack.ID
+	p.Items.Transaction = s.tx
+	p.Body = openmq.AppendAck(nil, d.ack)
+	s.last = d.ack.ID
 	if s.app.transacted {
 		s.consumed = append(s.consumed, p.Body...)
 	}

@@ -147,7 +147,9 @@ func (s *openmqSession) reopenConsumer(then func()) {
 	step(s.packet(openmq.Stop), func(*openmq.Packet) {
 		remove := s.c.packet(openmq.DeleteConsumer)
 		remove.Properties.AddLong("JMQConsumerID", s.consumer)
-		remove.Body, s.buffer, s.exhausted = s.last[:], nil, false
+		remove.Body = s.last[:]
+		s.buffer = nil
+		s.exhausted = false
 		step(remove, func(*openmq.Packet) {
 			s.c.tell(s.withTx(openmq.RollbackTransaction))
 			step(s.addConsumer(), func(reply *openmq.Packet) {

@@ -152,14 +152,20 @@ func (p *pipe) release() {
 // cut breaks a socket. Both ends see a reset.
 func (s *socket) cut() {
 	for _, p := range []*pipe{s.up, s.down} {
-		p.jammed, p.pieces, p.held = false, nil, 0
+		p.jammed = false
+		p.pieces = nil
+		p.held = 0
 		p.closing = false
 		p.end(true)
 	}
 }
 
 // vanish silently drops everything in flight and all later writes.
-func (p *pipe) vanish() { p.lost, p.pieces, p.held = true, nil, 0 }
+func (p *pipe) vanish() {
+	p.lost = true
+	p.pieces = nil
+	p.held = 0
+}
 
 // dead reports whether both directions are closed or lost.
 func (s *socket) dead() bool {

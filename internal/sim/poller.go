@@ -30,13 +30,18 @@ const pollCredit = 10
 
 func (w *workload) newPoller(name, queue string, hold time.Duration) *poller {
 	p := &poller{amqpClient: w.newAMQPClient(name), queue: queue, hold: hold}
-	p.open, p.event, p.reset, p.ended = p.sole, p.moved, p.forget, p.gone
+	p.open = p.sole
+	p.event = p.moved
+	p.reset = p.forget
+	p.ended = p.gone
 	p.forget()
 	return p
 }
 
 func (p *poller) forget() {
-	p.rcv, p.polling, p.due = nil, false, nil
+	p.rcv = nil
+	p.polling = false
+	p.due = nil
 	p.answers = map[*engine.Delivery]*consumeAttempt{}
 }
 
@@ -72,7 +77,9 @@ func (p *poller) poll() {
 	if p.polling || p.w.windingDown || p.leaving {
 		return
 	}
-	p.polling, p.got, p.due = true, 0, nil
+	p.polling = true
+	p.got = 0
+	p.due = nil
 	for _, m := range p.w.checker.history.list {
 		if m.queue == p.queue && m.sent == done && m.seen == 0 {
 			p.due = append(p.due, m)

@@ -47,7 +47,9 @@ func (w *workload) startManager(any func() string) {
 
 // prepare runs the first phase of the mover's commit, and passes the branch to the manager.
 func (x *mover) prepare() {
-	w, tx, b := x.w, x.tx, &branch{t: x.t}
+	w := x.w
+	tx := x.tx
+	b := &branch{t: x.t}
 	w.manager.branches[b.t.name] = b
 	x.open = true
 	w.ops++
@@ -64,7 +66,9 @@ func (x *mover) prepare() {
 			b.t.decide(w.checker, undone, x.a.name)
 		case client.TxUnknown:
 		}
-		x.tx, x.t, x.open = nil, nil, false
+		x.tx = nil
+		x.t = nil
+		x.open = false
 		x.think()
 	})
 }
@@ -133,7 +137,8 @@ func (x *manager) told(b *branch, state, reason string) {
 		w.fail("K13", "%s was prepared, and is %s", b.t.name, state)
 	}
 	if reason == command.ReasonHeuristic {
-		if w.count("prepared: heuristic outcome"); !b.forced {
+		w.count("prepared: heuristic outcome")
+		if !b.forced {
 			w.fail("K13", "%s has a heuristic outcome, and no operator gave one", b.t.name)
 		}
 	}
@@ -172,7 +177,8 @@ func (x *manager) finish() {
 	w := x.w
 	wait := func() {
 		x.k.a.pump()
-		if w.cluster.runUntil(w.now+askBound, func() bool { return x.open == 0 }); x.open > 0 {
+		w.cluster.runUntil(w.now+askBound, func() bool { return x.open == 0 })
+		if x.open > 0 {
 			w.fail("K10", "the manager has no answer %v after everything was healed", askBound)
 		}
 	}

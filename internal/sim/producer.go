@@ -105,7 +105,9 @@ func (p *producer) send() {
 	p.left--
 	p.n++
 	m := p.w.checker.newMessage(p.queue)
-	m.producer, m.n, m.begun = p.a.name, p.n, true
+	m.producer = p.a.name
+	m.n = p.n
+	m.begun = true
 	x := p.snd.Send(m.payload())
 	p.open++
 	p.w.ops++

@@ -58,7 +58,9 @@ func (w *workload) newQpidClient(name, in, out string, transactions int) *qpidCl
 		o.Properties = msgcodec.Map{{Key: amqp.PropProduct, Value: "QpidJMS"}}
 		return o
 	}
-	p.event, p.reset, p.ended = p.moved, p.forget, p.gone
+	p.event = p.moved
+	p.reset = p.forget
+	p.ended = p.gone
 	return p
 }
 
@@ -71,8 +73,15 @@ func (p *qpidClient) forget() {
 		p.w.count("plain send unknown")
 		p.again = p.sent
 	}
-	p.rcv, p.snd, p.co = nil, nil, nil
-	p.waiting, p.control, p.sending, p.sent, p.txn, p.stopped = nil, nil, nil, nil, nil, false
+	p.rcv = nil
+	p.snd = nil
+	p.co = nil
+	p.waiting = nil
+	p.control = nil
+	p.sending = nil
+	p.sent = nil
+	p.txn = nil
+	p.stopped = false
 }
 
 // abandon ends the open transaction after the connection is lost.

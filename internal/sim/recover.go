@@ -18,7 +18,10 @@ func (d *Disk) Wreck() { d.wrecked = true }
 // Restore replaces the log and the state with a confirmed checkpoint, as datadir.Dir.Install does in a corrupt
 // directory.
 func (d *Disk) Restore(values map[string][]byte, term uint64, state wal.HardState) {
-	d.synced, d.unsynced, d.lied, d.wrecked = logImage{base: state.Commit, baseTerm: term, state: state}, nil, false, false
+	d.synced = logImage{base: state.Commit, baseTerm: term, state: state}
+	d.unsynced = nil
+	d.lied = false
+	d.wrecked = false
 	d.state = newStateImage(values, state.Commit)
 }
 
@@ -111,7 +114,10 @@ func (n *node) takeOver(maker *node, c replica.Confirmation, id [16]byte) {
 		o := c.Offer
 		n.disk.Restore(maker.checkpoint.values, o.Term, wal.HardState{Term: c.Term, Vote: c.Leader, Commit: o.Index})
 		n.durable = durableLog{entries: slices.Clone(n.w.committed[:o.Index]), term: c.Term}
-		n.recovering, n.lostData, n.flipped, n.w.lossy = false, false, false, nil
+		n.recovering = false
+		n.lostData = false
+		n.flipped = false
+		n.w.lossy = nil
 		n.w.count("recovered")
 		n.w.logf("n%d has recovered: the checkpoint of n%d up to %d, term %d", n.id, maker.id, o.Index, c.Term)
 		n.w.checkHolders(n)

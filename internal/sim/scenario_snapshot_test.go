@@ -44,7 +44,8 @@ func (s *stage) outrun(n *node) *message {
 	s.on = false
 	first, behind := p.stores("b"), n.disk.written()
 	for end := s.now + 20*second; s.leader.disk.written().base <= behind.last()+10; s.wait(20 * ms) {
-		if p.stores("b"); s.now > end {
+		p.stores("b")
+		if s.now > end {
 			s.stop("the log of n1 is kept for n%d without a bound", n.id)
 		}
 	}
@@ -99,7 +100,8 @@ func lostBelowTheCut(s *stage) {
 	synced := s.third.disk.real.log.LastIndex()
 	truncated := func(n *node) bool { return n.disk.real.log.FirstIndex() > synced+1 }
 	for end := s.now + 20*second; !truncated(s.leader) || !truncated(s.gateway); s.wait(20 * ms) {
-		if p.stores("a"); s.now > end {
+		p.stores("a")
+		if s.now > end {
 			s.stop("the logs are never truncated")
 		}
 	}

@@ -82,8 +82,9 @@ func Run(cfg Config) (r *Result) {
 	}()
 	w.knobs = w.turnKnobs()
 	if cfg.Retain > 0 {
-		w.knobs.limits.RetainBytes, w.knobs.limits.LogFlushBytes, w.knobs.limits.MaintainEvery = cfg.Retain, cfg.Retain,
-			50*time.Millisecond
+		w.knobs.limits.RetainBytes = cfg.Retain
+		w.knobs.limits.LogFlushBytes = cfg.Retain
+		w.knobs.limits.MaintainEvery = 50 * time.Millisecond
 	}
 	w.logf("seed %d, liveness %v, knobs %+v", cfg.Seed, cfg.Liveness, w.knobs)
 	w.bootstrap()
@@ -265,10 +266,17 @@ func (w *simulation) turnKnobs() knobs {
 	buggify(10, func() { k.txIdle = w.between(200*ms, 2*time.Second) })
 	buggify(20, func() { k.think = 2 * ms; k.size = 60 })
 	buggify(25, func() {
-		k.wild, k.drop, k.duplicate, k.reorder, k.corrupt = true, w.rng.IntN(4), w.rng.IntN(6), w.rng.IntN(6), w.rng.IntN(4)
+		k.wild = true
+		k.drop = w.rng.IntN(4)
+		k.duplicate = w.rng.IntN(6)
+		k.reorder = w.rng.IntN(6)
+		k.corrupt = w.rng.IntN(4)
 	})
 	k.admins, k.churn = w.chance(30), w.chance(15)
-	k.polls, k.twins, k.numbers, k.hostile = w.chance(30), w.chance(45), w.chance(40), w.chance(20)
+	k.polls = w.chance(30)
+	k.twins = w.chance(45)
+	k.numbers = w.chance(40)
+	k.hostile = w.chance(20)
 	if k.ordeal = w.cfg.Nodes == 0 && w.cfg.Seed/4%8 == 2; k.ordeal {
 		k.limits.MaintainEvery = w.between(20*ms, 100*ms)
 	}

@@ -51,7 +51,9 @@ func (d *Disk) Install(values map[string][]byte, index, term uint64) bool {
 		state = wal.HardState{Term: term}
 	}
 	state.Commit = index
-	d.synced, d.unsynced, d.lied = logImage{base: index, baseTerm: term, state: state}, nil, false
+	d.synced = logImage{base: index, baseTerm: term, state: state}
+	d.unsynced = nil
+	d.lied = false
 	d.state, d.real = newStateImage(values, index), nil
 	return true
 }

@@ -142,7 +142,9 @@ func (w *cluster) promote(standbys []*node) {
 	w.initialVoters = []command.NodeID{command.NodeID(chosen.id)}
 	w.configs = []configured{{0, state.Configuration{Voters: w.initialVoters}}}
 	w.timeline++
-	w.operator.joined, w.operator.switched, w.lossy = nil, true, nil
+	w.operator.joined = nil
+	w.operator.switched = true
+	w.lossy = nil
 	chosen.start()
 	for _, n := range standbys {
 		if n != chosen {
@@ -173,7 +175,8 @@ func (w *simulation) askAfterPromotion(txs []*txn) {
 				w.fail("K5", "%s was %v, and the promoted site answers %v", t.name, t.decided, e.Outcome)
 			}
 		})
-		if w.cluster.runUntil(w.now+askBound, func() bool { return answered }); !answered {
+		w.cluster.runUntil(w.now+askBound, func() bool { return answered })
+		if !answered {
 			w.fail("K10", "%s: the promoted site gives no outcome", t.name)
 		}
 	}

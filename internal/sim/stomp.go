@@ -119,7 +119,8 @@ func (c *stompClient) subscribe() {
 		}
 		c.w.logf("%s is on n%d", c.a.name, c.at+1)
 		call := c.waiting
-		if c.connected, c.waiting = true, nil; !c.started {
+		c.connected, c.waiting = true, nil
+		if !c.started {
 			c.started = true
 			c.app.start(c)
 		} else if call != nil {
@@ -139,7 +140,12 @@ func (c *stompClient) lost(serial uint32, _ error) {
 	}
 	c.w.logf("%s lost n%d", c.a.name, c.at+1)
 	calls := c.calls
-	c.open, c.connected, c.stale, c.out, c.calls, c.buffer = false, false, c.tx != "", nil, nil, nil
+	c.open = false
+	c.connected = false
+	c.stale = c.tx != ""
+	c.out = nil
+	c.calls = nil
+	c.buffer = nil
 	c.redial(c.w.between(time.Millisecond, 400*time.Millisecond))
 	for _, call := range calls {
 		call.then(nil)
@@ -150,7 +156,8 @@ func (c *stompClient) input(serial uint32, b []byte) (consumed int) {
 	for serial == c.serial {
 		c.heard = c.now()
 		n, complete, err := c.in.Next(b[consumed:])
-		if consumed += n; err != nil {
+		consumed += n
+		if err != nil {
 			c.w.fail("K14", "%s cannot read a frame: %v", c.a.name, err)
 			c.hangUp()
 		} else if !complete {
@@ -216,7 +223,8 @@ func (c *stompClient) work(f *stomp.Frame, then func(opResult)) {
 		c.tx = fmt.Sprint(c.token, "/", c.number)
 		c.tell(stompFrame("BEGIN", "transaction", c.tx))
 	}
-	if f.Add("transaction", c.tx); c.tx != "" && c.w.chance(70) {
+	f.Add("transaction", c.tx)
+	if c.tx != "" && c.w.chance(70) {
 		c.tell(f)
 		c.a.soon(0, 0, func() { then(done) })
 		return
@@ -249,7 +257,8 @@ func (c *stompClient) send(m *jms.Message, then func(opResult)) {
 	color, _ := m.Properties.Get("color")
 	f := stompFrame("SEND", "destination", string(m.To.Name), "priority", strconv.Itoa(int(m.Priority)),
 		"color", string(color.Data), "content-length", strconv.Itoa(len(m.Body)))
-	if f.Body = m.Body; m.Expiration != 0 {
+	f.Body = m.Body
+	if m.Expiration != 0 {
 		f.Add("expiration", strconv.FormatInt(m.Expiration-m.Timestamp, 10))
 	}
 	c.work(f, then)
@@ -291,7 +300,8 @@ func (c *stompClient) ask(tx string, then func(opResult)) {
 func (c *stompClient) prefetched() (int, bool) { return len(c.buffer), c.connected }
 
 func (c *stompClient) close() {
-	if c.closed = true; !c.connected {
+	c.closed = true
+	if !c.connected {
 		c.hangUp()
 		return
 	}

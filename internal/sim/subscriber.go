@@ -44,7 +44,11 @@ func (w *workload) newSubscriber(name string, sub *subscription) *subscriber {
 
 // start starts an incarnation of the process.
 func (x *subscriber) start(w *workload) {
-	x.open, x.away, x.planned, x.r, x.snd = 0, true, false, nil, nil
+	x.open = 0
+	x.away = true
+	x.planned = false
+	x.r = nil
+	x.snd = nil
 	var g *goClient
 	g = w.newGoClient(x.name, false, func() {
 		if x.goClient == g {
@@ -255,7 +259,10 @@ func (x *subscriber) forget() {
 // renew makes the next attach create a new, empty subscription.
 func (x *subscriber) renew() {
 	s := *x.sub
-	s.asked, s.confirmed, s.ending, s.over = 0, 0, 0, false
+	s.asked = 0
+	s.confirmed = 0
+	s.ending = 0
+	s.over = false
 	x.sub, x.last = x.w.checker.newSubscription(s), map[string]int{}
 }
 

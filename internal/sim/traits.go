@@ -179,7 +179,10 @@ func (w *simulation) turnTraitKnobs(k *knobs) {
 	default:
 		return
 	}
-	k.clients, k.polls, k.twins = 2, false, false // the optional clients replace these
+	// the optional clients replace these
+	k.clients = 2
+	k.polls = false
+	k.twins = false
 }
 
 // rightTime corrects the cluster's wall-clock time after the faults have ended, in runs that delay messages.

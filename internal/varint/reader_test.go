@@ -36,7 +36,8 @@ func TestEachFieldIsReadAndEveryTruncationFails(t *testing.T) {
 		}
 		for n := range c.in {
 			r := NewReader(c.in[:n], errMalformed)
-			if c.read(&r); !errors.Is(r.Err(), errMalformed) {
+			c.read(&r)
+			if !errors.Is(r.Err(), errMalformed) {
 				t.Errorf("%s truncated to %d bytes: error %v", name, n, r.Err())
 			}
 		}
@@ -57,7 +58,8 @@ func TestInvalidFieldsFail(t *testing.T) {
 		"trailing bytes":  {[]byte{0}, func(r *Reader) { _ = r.End() }},
 	} {
 		r := NewReader(c.in, errMalformed)
-		if c.read(&r); !errors.Is(r.Err(), errMalformed) || r.Len() != 0 {
+		c.read(&r)
+		if !errors.Is(r.Err(), errMalformed) || r.Len() != 0 {
 			t.Errorf("%s: error %v with %d bytes left", name, r.Err(), r.Len())
 		}
 	}
@@ -66,7 +68,8 @@ func TestInvalidFieldsFail(t *testing.T) {
 func TestFirstFailureSticks(t *testing.T) {
 	first := errors.New("first")
 	r := NewReader([]byte{1, 2, 3}, errMalformed)
-	if r.Fail(nil); r.Byte() != 1 {
+	r.Fail(nil)
+	if r.Byte() != 1 {
 		t.Fatal("Fail(nil) discarded the input")
 	}
 	r.Fail(first)
@@ -83,7 +86,8 @@ func TestReadingDoesNotAllocate(t *testing.T) {
 		r := NewReader(in, errMalformed)
 		_, _, _, _ = r.UintUpTo(1), r.Int(), r.MinimalUint(), r.Bytes()
 		r.Fill(two[:])
-		if r.BigEndian64(); r.End() != nil || two != [2]byte{'c', 'd'} {
+		r.BigEndian64()
+		if r.End() != nil || two != [2]byte{'c', 'd'} {
 			t.Fatal(r.Err(), two)
 		}
 	}); n != 0 {

@@ -101,13 +101,15 @@ func TestEndToEndBenchmarkLeavesOtherMessagesAlone(t *testing.T) {
 	check(err)
 	check(sender.Send(ctx, oncemq.NewMessage([]byte("an order"))))
 	res, err := bench.EndToEnd(ctx, bench.Config{URLs: urls, Queue: "q", Rate: 100, Duration: 100 * time.Millisecond})
-	if check(err); res.Total == 0 || res.Errors > 0 {
+	check(err)
+	if res.Total == 0 || res.Errors > 0 {
 		t.Errorf("%+v", res)
 	}
 	receiver, err := session.NewReceiver(ctx, "q", nil)
 	check(err)
 	d, err := receiver.ReceiveNoWait(ctx)
-	if check(err); string(d.Message.Data) != "an order" || d.Redelivered() {
+	check(err)
+	if string(d.Message.Data) != "an order" || d.Redelivered() {
 		t.Errorf("%q is there, redelivered: %v", d.Message.Data, d.Redelivered())
 	}
 	if _, err := receiver.ReceiveNoWait(ctx); !errors.Is(err, oncemq.ErrNoMessage) {

@@ -43,7 +43,8 @@ func installed(tb testing.TB, path string) string {
 func newBroker(tb testing.TB) (b *broker, port string) {
 	b = &broker{tb: tb, addr: must(localcluster.FreeAddrs(1))[0], dir: tb.TempDir(), user: "link", password: canary}
 	tb.Cleanup(func() {
-		if b.kill(); tb.Failed() {
+		b.kill()
+		if tb.Failed() {
 			text, err := os.ReadFile(b.dir + "/out")
 			tb.Logf("the other broker: %v\n%s", err, text[max(0, len(text)-4000):])
 		}

@@ -133,7 +133,8 @@ func BenchmarkDistance(b *testing.B) {
 			}
 			b.Logf("messages/s without a delay: %.0f; ratios: %.2f", near, ratios)
 			slices.Sort(ratios)
-			if b.ReportMetric(ratios[2], "far/near"); ratios[2] < 0.7 {
+			b.ReportMetric(ratios[2], "far/near")
+			if ratios[2] < 0.7 {
 				b.Error("the ratio is below 0.7")
 			}
 		})

@@ -80,7 +80,8 @@ func bothDirections(t *testing.T, other *broker, dedups bool) {
 		}
 		return next > messages
 	})
-	if t.Logf("to the other broker: %d messages in order, %d duplicates", messages, duplicates); dedups && duplicates > 0 {
+	t.Logf("to the other broker: %d messages in order, %d duplicates", messages, duplicates)
+	if dedups && duplicates > 0 {
 		t.Error("it should have dropped the duplicates")
 	}
 

@@ -77,7 +77,8 @@ func (s *site) refuses(line, want string) {
 func (s *site) url(address string) string {
 	var hosts []string
 	for _, n := range s.Nodes {
-		if hosts = append(hosts, n.AMQP); n.Proxy != nil {
+		hosts = append(hosts, n.AMQP)
+		if n.Proxy != nil {
 			hosts[len(hosts)-1] = n.Proxy.Addr
 		}
 	}

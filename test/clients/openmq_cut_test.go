@@ -45,7 +45,8 @@ func (c *openmqCut) listen(t *testing.T, node string) string {
 	t.Cleanup(func() { _ = l.Close() })
 	c.over.Go(func() {
 		client, err := l.Accept()
-		if _ = l.Close(); err != nil {
+		_ = l.Close()
+		if err != nil {
 			return
 		}
 		defer func() { _ = client.Close() }()

@@ -18,7 +18,9 @@ func Run(tb testing.TB, stdin string, args ...string) (stdout, stderr string, er
 	var out, errOut strings.Builder
 	cmd := exec.CommandContext(ctx, binary, args...)
 	cmd.Env = append(os.Environ(), "XDG_CONFIG_HOME="+tb.TempDir())
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(stdin), &out, &errOut
+	cmd.Stdin = strings.NewReader(stdin)
+	cmd.Stdout = &out
+	cmd.Stderr = &errOut
 	err = cmd.Run()
 	return out.String(), errOut.String(), err
 }

@@ -102,7 +102,11 @@ func openOffline(tb testing.TB, n *Node) *offline {
 	if d.state, err = d.dir.OpenState(kv.StateOptions{}); err != nil {
 		tb.Fatal(err)
 	}
-	tb.Cleanup(func() { _, _, _ = d.state.Close(), d.log.Close(), d.dir.Close() })
+	tb.Cleanup(func() {
+		_ = d.state.Close()
+		_ = d.log.Close()
+		_ = d.dir.Close()
+	})
 	return d
 }
 

@@ -232,7 +232,8 @@ func TestSnapshotUnderLoad(t *testing.T) {
 		}
 		for _, other := range c.Others(n) {
 			p := c.PeerProxy(n, other)
-			if p.Arm(faultproxy.ToClient, at, nil); i%3 == 0 {
+			p.Arm(faultproxy.ToClient, at, nil)
+			if i%3 == 0 {
 				p.Set(faultproxy.ToClient, faultproxy.Conditions{Flip: true})
 			}
 		}

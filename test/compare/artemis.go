@@ -63,7 +63,8 @@ func (a artemis) peerPorts() (ports []int) {
 }
 
 func (n *artemisNode) start(backup bool) {
-	if n.pid = spawn(n.dir, n.dir+"/bin/artemis", "run"); !backup {
+	n.pid = spawn(n.dir, n.dir+"/bin/artemis", "run")
+	if !backup {
 		awaitPort(n.port)
 	}
 	until(func() error {

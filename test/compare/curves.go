@@ -98,7 +98,8 @@ func (r *results) curves() {
 		o := startOurs(min(1+2*i, 3))
 		for _, w := range workloads[:3] {
 			r.Curves["nodes"] = append(r.Curves["nodes"], runTrial(o, w.id+", "+where, func(t *trial) bench.Result {
-				if t.urls, t.URLs = t.urls[i/2:], t.urls[i/2]; w.id == "W2" {
+				t.urls, t.URLs = t.urls[i/2:], t.urls[i/2]
+				if w.id == "W2" {
 					return t.send() // unlike t.do, send reports latencies
 				}
 				return t.do(w, ours)
@@ -109,7 +110,9 @@ func (r *results) curves() {
 }
 
 func (r *results) backlog() {
-	o, c, waiting := startOurs(3), backlogCurve, 0
+	o := startOurs(3)
+	c := backlogCurve
+	waiting := 0
 	c.run = func(t *trial, _ int) bench.Result {
 		deep := *t
 		deep.Queue, deep.Size = "deep", 100
@@ -138,10 +141,13 @@ func (r *results) overload() {
 			t.Duration *= 3
 			bystand := func(when string, over time.Duration) {
 				res := must(bench.Tx(t.ctx, bench.Config{URLs: t.urls[0], Queue: "bystander", Size: size, Connections: 1, Sessions: 32, Rate: 50, Duration: over}))
-				res.Name, res.Rates, res.Tail = "bystander "+when, nil, nil
+				res.Name = "bystander " + when
+				res.Rates = nil
+				res.Tail = nil
 				seen = append(seen, run{Result: res})
 			}
-			if t.Rate = offer; offer == 0 {
+			t.Rate = offer
+			if offer == 0 {
 				bystand("alone", *duration)
 			} else {
 				t.Outstanding = 16 * 10_000 // only credit limits the senders

@@ -37,7 +37,8 @@ func (t *trial) jms(library, kind string) bench.Result {
 	case library == artemisJars:
 		format = "tcp://%s"
 	case library == openMQJars:
-		if format = "mq://%s"; kind == "W5" {
+		format = "mq://%s"
+		if kind == "W5" {
 			kind = "S5" // Open MQ would take minutes to fill a long queue
 		}
 	}

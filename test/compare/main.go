@@ -110,7 +110,8 @@ func checkFlags() []part {
 }
 
 func main() {
-	if flag.Parse(); *hold > 0 {
+	flag.Parse()
+	if *hold > 0 {
 		holdPackets(*hold)
 	}
 	chosen := checkFlags()

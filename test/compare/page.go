@@ -152,7 +152,9 @@ func (c curve) plot(runs []run) string {
 	p := bench.Plot{Title: c.title, X: c.x, Y: "messages per second", LogX: c.run != nil, LogY: c.name == "size"}
 	lines := []string{"rate"}
 	if c.name == loadCurve.name {
-		p.Y, p.LogY, lines = "ms", true, []string{"p50", "p99"}
+		p.Y = "ms"
+		p.LogY = true
+		lines = []string{"p50", "p99"}
 	}
 	for _, figure := range lines {
 		s := bench.Series{Name: figure}
@@ -168,7 +170,8 @@ func (c curve) plot(runs []run) string {
 func (r *results) endpoints(curves ...curve) (ends []run) {
 	for _, c := range curves {
 		for i, x := range r.Curves[c.name] {
-			if x.Name = c.name + " " + x.Name; i == 0 || i == len(c.at)-1 {
+			x.Name = c.name + " " + x.Name
+			if i == 0 || i == len(c.at)-1 {
 				ends = append(ends, x)
 			}
 		}

@@ -28,7 +28,8 @@ func TestTargetsAreMetOrMissedByTheMedianRatio(t *testing.T) {
 			t.Errorf("%s, want %s", got, want)
 		}
 	}
-	if they[0].Errors = 1; !strings.Contains(targets[2].judge(we, they), "void") {
+	they[0].Errors = 1
+	if !strings.Contains(targets[2].judge(we, they), "void") {
 		t.Error("a peer that failed was beaten")
 	}
 }
@@ -73,7 +74,8 @@ func TestExplanationsAreLeftOutForAnotherMeasurement(t *testing.T) {
 	if !strings.Contains(r.page(), explanation) {
 		t.Error("the measurement that is explained has no explanations")
 	}
-	if r.About["peers"] = "commit 0000000"; strings.Contains(r.page(), explanation) {
+	r.About["peers"] = "commit 0000000"
+	if strings.Contains(r.page(), explanation) {
 		t.Error("explanations of old figures appear beside new ones")
 	}
 }

@@ -36,7 +36,9 @@ func spawn(dir string, args ...string) int {
 	log := must(os.Create(dir + "/out"))
 	defer log.Close()
 	cmd := exec.Command(args[0], args[1:]...)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, log, log
+	cmd.Dir = dir
+	cmd.Stdout = log
+	cmd.Stderr = log
 	check(cmd.Start())
 	go cmd.Wait()
 	return cmd.Process.Pid
@@ -102,7 +104,8 @@ func awaitIdle() {
 	idle := func() float64 { return number(strings.Fields(read("/proc/stat"))[4]) / 100 } // excludes iowait
 	for range *idleWait / look {
 		before := idle()
-		if <-time.After(look); idle()-before >= 0.9*look.Seconds()*float64(runtime.NumCPU()) {
+		<-time.After(look)
+		if idle()-before >= 0.9*look.Seconds()*float64(runtime.NumCPU()) {
 			return
 		}
 	}

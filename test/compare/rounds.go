@@ -78,7 +78,8 @@ func (r *results) start(part string, works []workload, rows func(name string) bo
 			if !rows(name) {
 				continue
 			}
-			if delete(r.Runs[w.id], name); w.wants(name) && starters[name] != nil {
+			delete(r.Runs[w.id], name)
+			if w.wants(name) && starters[name] != nil {
 				brokers[name] = starters[name]()
 			}
 			if *before != "" && brokers[name] != nil && strings.HasPrefix(name, ours) {

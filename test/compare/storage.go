@@ -98,7 +98,10 @@ func (c *cluster) awaitEmpty(queue string) {
 func (s *storage) largeMessages(o *cluster) {
 	for range *rounds {
 		sent := runTrial(o, "1 MiB", func(t *trial) bench.Result {
-			t.Size, t.Outstanding, t.Duration = 1<<20, 16, 3*t.Duration // long enough for a rate in whole messages
+			// long enough for a rate in whole messages
+			t.Size = 1 << 20
+			t.Outstanding = 16
+			t.Duration = 3 * t.Duration
 			return t.send()
 		})
 		awaitIdle()
@@ -137,7 +140,8 @@ func (s *storage) backlog(o *cluster) {
 	s.DeepMiB = memory(o.pids(), "VmRSS:")
 	rate := func(queue string) float64 {
 		return runTrial(o, "sends to "+queue, func(t *trial) bench.Result {
-			if t.Size = deepSize; queue == "deep" {
+			t.Size = deepSize
+			if queue == "deep" {
 				deep := *t // the trial's own queue is deleted afterwards
 				deep.Queue = queue
 				return deep.send()

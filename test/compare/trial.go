@@ -92,7 +92,8 @@ func runTrial(b broker, name string, do func(*trial) bench.Result) run {
 		timer.Stop() // a run may end early
 	}
 	t.span.end()
-	if x.usage = between(t.span.from, t.span.to, x.PerS); t.shares != nil {
+	x.usage = between(t.span.from, t.span.to, x.PerS)
+	if t.shares != nil {
 		x.Shares = t.shares()
 	}
 	x.link = delayed.during(t.span.from.at, t.span.to.at)
@@ -135,7 +136,8 @@ func (t *trial) do(w workload, name string) bench.Result {
 		t.dialer = overSTOMP{}
 	}
 	if name == ownLog {
-		if t.Admin = []string{t.broker.(*cluster).leader().Admin}; w.kind() == "W5" {
+		t.Admin = []string{t.broker.(*cluster).leader().Admin}
+		if w.kind() == "W5" {
 			t.Outstanding = w.sessions
 		}
 		return must(bench.Raw(t.ctx, t.Config))
@@ -173,7 +175,8 @@ func (t *trial) op(kind string) bench.Op {
 		if err != nil {
 			return err
 		}
-		if inFlight <- wait; kind == "W2" && len(inFlight) < window {
+		inFlight <- wait
+		if kind == "W2" && len(inFlight) < window {
 			return nil
 		}
 		return (<-inFlight)(ctx)
@@ -261,7 +264,9 @@ func (t *trial) gap(op bench.Op) (r bench.Result) {
 			op = t.op("W8")
 			continue
 		}
-		r.Max, last, done = max(r.Max, time.Since(last).Microseconds()), time.Now(), done+1
+		r.Max = max(r.Max, time.Since(last).Microseconds())
+		last = time.Now()
+		done++
 	}
 	return r
 }

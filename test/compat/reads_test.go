@@ -58,7 +58,8 @@ func TestTodaysReadCommandsWorkWithReleasedNodes(t *testing.T) {
 		}
 		return err != nil || asked != askedToRead
 	})
-	if t.Logf("%d read commands", len(reads)); len(reads) < 40 {
+	t.Logf("%d read commands", len(reads))
+	if len(reads) < 40 {
 		t.Fatalf("too few: %v", reads)
 	}
 	for _, commit := range oldversions.Commits {

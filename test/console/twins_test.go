@@ -29,7 +29,8 @@ func (c *twinClient) close(ctx context.Context) {
 }
 
 func (c *twinClient) play(ctx context.Context, scene, name string) (err error) {
-	if c.close(ctx); scene == "leave" {
+	c.close(ctx)
+	if scene == "leave" {
 		return nil
 	}
 	c.client, err = oncemq.Dial(ctx, c.url, &oncemq.Config{

@@ -82,7 +82,8 @@ func TestARollbackInsideTheHandlerIsDetected(t *testing.T) {
 	eachMode(t, func(t *testing.T, w *worker) {
 		failures := uint32(1)
 		if w.db.source.Driver == "mysql" {
-			if failures = 0; w.mode == "xa" {
+			failures = 0
+			if w.mode == "xa" {
 				t.Skip("MariaDB refuses ROLLBACK in an XA branch")
 			}
 		}

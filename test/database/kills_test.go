@@ -32,7 +32,8 @@ func TestDemoWithADatabase(t *testing.T) {
 		cmd.Stderr = t.Output()
 		out, err := cmd.Output()
 		var r demo.Result
-		if t.Logf("%s", out); err != nil || json.Unmarshal(out, &r) != nil || r.Sent == 0 {
+		t.Logf("%s", out)
+		if err != nil || json.Unmarshal(out, &r) != nil || r.Sent == 0 {
 			t.Fatal(err)
 		}
 		want(t, "rows", r.Database.Rows, 2*r.Sent)
@@ -73,7 +74,8 @@ func payments(t *testing.T, server *localcluster.Postgres, db database, dsn stri
 	kills := 0
 	for ; disrupted.Err() == nil || kills < 2; kills++ {
 		e.pay(400)
-		if e.awaitBooked(e.sent - 300); kills%2 == 0 {
+		e.awaitBooked(e.sent - 300)
+		if kills%2 == 0 {
 			e.killWorker()
 		} else {
 			e.killDatabase()

@@ -62,7 +62,8 @@ func (x *smallFrameClient) until(ok func() bool) bool {
 		n, x.lost = x.nc.Read(buf)
 		x.in = append(x.in, buf[:n]...)
 		n, err := x.conn.Input(x.in, time.Now())
-		if x.in = x.in[:copy(x.in, x.in[n:])]; err != nil {
+		x.in = x.in[:copy(x.in, x.in[n:])]
+		if err != nil {
 			x.t.Fatal(err)
 		}
 	}

@@ -41,7 +41,8 @@ func startInProcess(t testing.TB, nodes int) *inProcess {
 func (env *inProcess) ok(err error) { env.Helper(); env.is(err, nil) }
 
 func (env *inProcess) is(err, want error) {
-	if env.Helper(); !errors.Is(err, want) {
+	env.Helper()
+	if !errors.Is(err, want) {
 		env.Fatalf("error %v, want %v", err, want)
 	}
 }
@@ -210,7 +211,8 @@ func TestPreparedTransactionsSurviveKillOfAllNodes(t *testing.T) {
 		t.Helper()
 		out, _ := exec.Command(cluster.Binary(t),
 			append([]string{"tx", "--admin", c.Nodes[2].Admin}, args...)...).CombinedOutput()
-		if t.Logf("oncemq tx %s\n%s", strings.Join(args, " "), out); !strings.Contains(string(out), want) {
+		t.Logf("oncemq tx %s\n%s", strings.Join(args, " "), out)
+		if !strings.Contains(string(out), want) {
 			t.Fatalf("want %q", want)
 		}
 	}
@@ -221,7 +223,8 @@ func TestPreparedTransactionsSurviveKillOfAllNodes(t *testing.T) {
 	operator("committed  yes", "ls")
 	for range 2 {
 		err := successor.RollbackPrepared(ctx, xids[0])
-		if env.is(err, oncemq.ErrHeuristic); oncemq.OutcomeOf(err) != oncemq.Committed {
+		env.is(err, oncemq.ErrHeuristic)
+		if oncemq.OutcomeOf(err) != oncemq.Committed {
 			t.Fatal(err)
 		}
 		env.ok(errors.Join(successor.CommitPrepared(ctx, "commit"), successor.RollbackPrepared(ctx, "rollback")))

@@ -54,7 +54,8 @@ func passOneRoundTrip(t *testing.T, node *cluster.Node, operation, queue string,
 		}
 		node.Proxy.Set(faultproxy.ToServer, faultproxy.Conditions{Stall: true})
 		node.Proxy.Set(faultproxy.ToClient, faultproxy.Conditions{})
-		if <-running.Done(); running.Err() == context.DeadlineExceeded {
+		<-running.Done()
+		if running.Err() == context.DeadlineExceeded {
 			t.Error("the client needs another round trip after the node has completed the operation")
 		}
 	})

@@ -59,7 +59,8 @@ func (l *load) loop(count *atomic.Int64, do func() (progressed, ok bool)) {
 // call makes a call, and reports whether it succeeded. Any exception fails the test.
 func (l *load) call(r *remote, session string, words ...any) ([]string, bool) {
 	c := r.start(session, words...)
-	if <-c.done; c.class != "" {
+	<-c.done
+	if c.class != "" {
 		l.t.Errorf("%s: %s", c.line, c.message)
 	}
 	return c.words, c.class == ""
@@ -76,7 +77,8 @@ func (l *load) commit(r *remote, operations int) (committed, ok bool) {
 		return false, false
 	}
 	c := r.start("tx", "commit")
-	if <-c.done; c.class == "" {
+	<-c.done
+	if c.class == "" {
 		return true, true
 	}
 	if c.class != "TransactionRolledBackException" {

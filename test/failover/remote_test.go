@@ -112,7 +112,8 @@ func (c *call) wait() *call {
 // ok waits for the call, which must succeed, and returns its result.
 func (c *call) ok() []string {
 	c.r.t.Helper()
-	if c.wait(); c.class != "" {
+	c.wait()
+	if c.class != "" {
 		c.r.t.Fatalf("%s: %s", c.line, c.message)
 	}
 	return c.words
@@ -121,7 +122,8 @@ func (c *call) ok() []string {
 // rolledBack waits for the call, which must throw TransactionRolledBackException.
 func (c *call) rolledBack() {
 	c.r.t.Helper()
-	if c.wait(); c.class != "TransactionRolledBackException" {
+	c.wait()
+	if c.class != "TransactionRolledBackException" {
 		c.r.t.Fatalf("%s: got %q %q, want TransactionRolledBackException", c.line, c.class, c.message)
 	}
 }

@@ -85,7 +85,8 @@ type sends struct {
 func (s *sends) loop(t *testing.T, verb string, stop *atomic.Bool) {
 	for !stop.Load() {
 		c := s.r.start(s.session, verb, s.queue, s.sent.Load())
-		if <-c.done; c.class != "" {
+		<-c.done
+		if c.class != "" {
 			t.Errorf("%s: %s", c.line, c.message)
 			stop.Store(true)
 			return

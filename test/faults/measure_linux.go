@@ -89,7 +89,9 @@ func (sc *Scenario) watchCommitGaps() (longest func() time.Duration) {
 	go func() {
 		tick := time.NewTicker(10 * time.Millisecond)
 		defer tick.Stop()
-		last, since, longest := -1, time.Now(), time.Duration(0)
+		last := -1
+		since := time.Now()
+		longest := time.Duration(0)
 		for {
 			if now := sc.checker.Counts().Committed; now != last {
 				last, since = now, time.Now()

@@ -84,7 +84,10 @@ func (sc *Scenario) NewNemesis(seed uint64) *Nemesis {
 // random order, and then commits must resume.
 func (x *Nemesis) Round() {
 	x.sc.tb.Helper()
-	x.dead, x.traced, x.after, x.corrupted = make(map[int]bool), make(map[int]bool), nil, nil
+	x.dead = make(map[int]bool)
+	x.traced = make(map[int]bool)
+	x.after = nil
+	x.corrupted = nil
 	var restores []func()
 	var names []string
 	for range 2 + x.rng.IntN(2) {

@@ -71,7 +71,8 @@ func TestHandlerMayCommitItself(t *testing.T) {
 	})
 	r.take(r.out, 3)
 	p.stop()
-	if r.wantDepth(r.in, 0); len(p.reported) > 0 {
+	r.wantDepth(r.in, 0)
+	if len(p.reported) > 0 {
 		t.Errorf("reported %v", <-p.reported)
 	}
 }

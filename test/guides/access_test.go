@@ -86,12 +86,14 @@ func TestAccessTableOfTheAPI(t *testing.T) {
 				got[3] == 403 || got[3] >= 500 || method != "GET" && permission == "view" {
 				t.Errorf("%s %s: no token, a wrong token, without the permission, with it: %v", method, path, got)
 			}
-			if count++; got[3] < 300 {
+			count++
+			if got[3] < 300 {
 				done++
 			}
 		}
 	}
-	if t.Logf("%d operations; %d were done, the others lack their object here", count, done); done < 50 {
+	t.Logf("%d operations; %d were done, the others lack their object here", count, done)
+	if done < 50 {
 		t.Error("too few")
 	}
 }
@@ -184,7 +186,8 @@ func TestAccessTableOfAMQP(t *testing.T) {
 			errs[i] = tc.do(c, s)
 			_ = c.Close(ctx)
 		}
-		if t.Logf("%-22s with: %v; without: %v", tc.name, errs[1], errs[0]); errs[0] == nil || errs[1] != nil ||
+		t.Logf("%-22s with: %v; without: %v", tc.name, errs[1], errs[0])
+		if errs[0] == nil || errs[1] != nil ||
 			ctx.Err() != nil {
 			t.Errorf("%s is wrong", tc.name)
 		}
@@ -344,8 +347,9 @@ func TestClientGetsInPastSilentConnections(t *testing.T) {
 	took := time.Since(began)
 	var s admin.NodeService
 	check(n.api.Call(ctx, "GET", "/api/v1/node", nil, &s))
-	if t.Logf("connected by TLS and SCRAM in %v; the node holds %d sockets", took,
-		s.Connections); took > 4*time.Second || s.Connections > 1010 {
+	t.Logf("connected by TLS and SCRAM in %v; the node holds %d sockets", took,
+		s.Connections)
+	if took > 4*time.Second || s.Connections > 1010 {
 		t.Error("it had to wait for a deadline, or the connections are not limited")
 	}
 }

@@ -142,10 +142,12 @@ func load() {
 	receipts, got := must(session("shop", "amqps://127.0.0.3,127.0.0.1").NewReceiver(ctx, "receipts", nil)), map[any]bool{}
 	for i := range sent {
 		d := must(receipts.Receive(ctx))
-		if check(d.Accept(ctx)); got[d.Message.Value] {
+		check(d.Accept(ctx))
+		if got[d.Message.Value] {
 			panic(fmt.Sprint("a second receipt of ", d.Message.Value))
 		}
-		if got[d.Message.Value] = true; i == 1 {
+		got[d.Message.Value] = true
+		if i == 1 {
 			fmt.Println()
 		}
 	}

@@ -20,7 +20,8 @@ import (
 func (secured *securedNode) stompLogin(certified string, headers ...string) (*stompconn.Conn, error) {
 	cfg := &tls.Config{RootCAs: x509.NewCertPool()}
 	ca, err := os.ReadFile(secured.ca.File)
-	if cfg.RootCAs.AppendCertsFromPEM(ca); err == nil && certified != "" {
+	cfg.RootCAs.AppendCertsFromPEM(ca)
+	if err == nil && certified != "" {
 		cfg.Certificates = make([]tls.Certificate, 1)
 		cfg.Certificates[0], err = tls.LoadX509KeyPair(secured.ca.Issue(certified, certified))
 	}
@@ -111,7 +112,8 @@ func TestJavaScriptWorkerLogsInOverWebSocketWithTLS(t *testing.T) {
 	worker := stomp.Node(t, "../../examples/javascript/worker.js", "wss://"+secured.wss)
 	worker.Env = append(os.Environ(), "MQ_USER=alice", "MQ_PASSWORD="+password, "NODE_EXTRA_CA_CERTS="+secured.ca.File)
 	out, _ := worker.StdoutPipe() // Start reports a lack of descriptors too
-	if worker.Stderr = worker.Stdout; err == nil {
+	worker.Stderr = worker.Stdout
+	if err == nil {
 		err = worker.Start()
 	}
 	if err != nil {

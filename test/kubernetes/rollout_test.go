@@ -90,7 +90,8 @@ func TestUpgrade(t *testing.T) {
 	for _, pod := range []string{"mq-0", "mq-1", "mq-2"} {
 		r.wantText(r.oncemq(pod, "config running"), "10m")
 		took := r.timeToReady(pod)
-		if r.Logf("%s was ready %v after its start", pod, took); took > restartLimit {
+		r.Logf("%s was ready %v after its start", pod, took)
+		if took > restartLimit {
 			r.Errorf("%s took longer than %v", pod, restartLimit)
 		}
 	}

@@ -181,7 +181,8 @@ func TestDirectoryOutageFailsNoCommit(t *testing.T) {
 	commits += anna.commitUntil(logged("rechecked again"))
 	c.want(c.metrics(), `oncemq_login_source_up{source="ldap"} 1`)
 	c.want(c.try(plain("ben", Password)), "ok")
-	if t.Logf("%d commits, none failed, %d lost connections", commits, anna.losses.Load()); anna.losses.Load() > 0 {
+	t.Logf("%d commits, none failed, %d lost connections", commits, anna.losses.Load())
+	if anna.losses.Load() > 0 {
 		t.Fail()
 	}
 
@@ -206,7 +207,8 @@ func TestNewClusterOffersPlainAndReloadsItsLoginSettings(t *testing.T) {
 		conn, err := tls.Dial("tcp", c.nodes[0].tls, old)
 		return err == nil && conn.Close() == nil
 	}
-	if c.want(c.try(plain("admin", localPassword)), "ok"); speaksTLS12() {
+	c.want(c.try(plain("admin", localPassword)), "ok")
+	if speaksTLS12() {
 		t.Error("TLS 1.2 is on by default")
 	}
 	subjects := filepath.Join(t.TempDir(), "subjects")
@@ -215,10 +217,12 @@ func TestNewClusterOffersPlainAndReloadsItsLoginSettings(t *testing.T) {
 	certified.CertFile, certified.KeyFile = c.ca.Issue("client")
 	c.reload("sasl-plain=false", "tls-min-version=1.2", "tls-client-ca="+c.ca.File, "tls-subjects="+subjects)
 	c.want(c.try(plain("admin", localPassword)), "offers no SASL mechanism")
-	if c.want(c.try(certified), "ok"); !speaksTLS12() {
+	c.want(c.try(certified), "ok")
+	if !speaksTLS12() {
 		t.Error("TLS 1.2 is refused")
 	}
-	if old.CipherSuites = []uint16{tls.TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA}; speaksTLS12() {
+	old.CipherSuites = []uint16{tls.TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA}
+	if speaksTLS12() {
 		t.Error("a CBC cipher is accepted")
 	}
 }

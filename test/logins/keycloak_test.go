@@ -104,7 +104,8 @@ func TestKeycloakLogsInClientsAndTheConsole(t *testing.T) {
 		fmt.Sprintf(`ONCEMQ_FIXTURE={"nodes": [{"Admin": %q}], "password": %q}`, c.nodes[0].admin, Password),
 		"ONCEMQ_ISSUER="+issuer)
 	out, err := cmd.CombinedOutput()
-	if t.Log(strings.TrimSpace(string(out))); err != nil || renewing.losses.Load() > 0 {
+	t.Log(strings.TrimSpace(string(out)))
+	if err != nil || renewing.losses.Load() > 0 {
 		t.Errorf("browser: %v; lost connections: %d", err, renewing.losses.Load())
 	}
 }

@@ -172,8 +172,9 @@ func TestExpiryEndsOnlyConnectionsThatDoNotRenew(t *testing.T) {
 	renewing := c.connect(oncemq.Config{Token: func(context.Context) (string, error) { return p.token(life, nil), nil }})
 	expiring := c.connect(oncemq.Config{Token: firstOnly(func() string { return p.token(life, nil) })})
 	commits := renewing.commitUntil(func() bool { return expiring.losses.Load() > 0 })
-	if t.Logf("%d commits, none failed, %d lost connections", commits,
-		renewing.losses.Load()); renewing.losses.Load() > 0 {
+	t.Logf("%d commits, none failed, %d lost connections", commits,
+		renewing.losses.Load())
+	if renewing.losses.Load() > 0 {
 		t.Fail()
 	}
 }

@@ -149,7 +149,8 @@ func (p *prometheus) query(expr string) ([]sample, error) {
 		Error string
 		Data  struct{ Result []sample }
 	}
-	if err = errors.Join(json.NewDecoder(resp.Body).Decode(&answer), resp.Body.Close()); answer.Error != "" {
+	err = errors.Join(json.NewDecoder(resp.Body).Decode(&answer), resp.Body.Close())
+	if answer.Error != "" {
 		err = errors.New(answer.Error)
 	}
 	return answer.Data.Result, err
@@ -176,7 +177,8 @@ func (p *prometheus) comparePanels(want picture) (err error) {
 	found := 0
 	for _, panel := range p.dashboard.Panels {
 		expected, named := want.panels[panel.Title]
-		if found++; !named {
+		found++
+		if !named {
 			expected, found = want.rest, found-1
 		}
 		for _, target := range panel.Targets {
@@ -204,7 +206,8 @@ func (p *prometheus) compareAlerts(want string) error {
 	for _, s := range samples {
 		names = append(names, s.Metric["alertname"])
 	}
-	if slices.Sort(names); err == nil && strings.Join(names, " ") != want {
+	slices.Sort(names)
+	if err == nil && strings.Join(names, " ") != want {
 		return fmt.Errorf("alerts %v, want %s", names, want)
 	}
 	return err

@@ -137,7 +137,8 @@ func (a *attack) send() (condition string, err error) {
 			break
 		}
 		if x, ok := f.Body.(*amqp.Close); ok {
-			if condition = ""; x.Error != nil {
+			condition = ""
+			if x.Error != nil {
 				condition = string(x.Error.Condition)
 			}
 		}

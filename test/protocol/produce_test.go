@@ -468,12 +468,14 @@ func TestDelayedMessageIsNotDeliveredEarly(t *testing.T) {
 	var came []string
 	for range 2 {
 		m := all.receive()
-		if came = append(came, m.text()); m.text() == "time" && time.Now().Before(due) {
+		came = append(came, m.text())
+		if m.text() == "time" && time.Now().Before(due) {
 			t.Errorf("it came %s early", time.Until(due))
 		}
 		s.settle(m.id, &amqp.Accepted{})
 	}
-	if slices.Sort(came); !slices.Equal(came, []string{"delay", "time"}) {
+	slices.Sort(came)
+	if !slices.Equal(came, []string{"delay", "time"}) {
 		t.Errorf("%q came", came)
 	}
 	p.closeExpectingNothing()

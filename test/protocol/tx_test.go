@@ -135,7 +135,8 @@ func TestControlLinkAcceptsOnlyDeclareAndDischarge(t *testing.T) {
 		"another described": msgcodec.AppendAMQPValue(nil,
 			&msgcodec.Described{Descriptor: uint64(0x99), Value: msgcodec.List{}}),
 	} {
-		if c.wantRejected(c.send(payload)); t.Failed() {
+		c.wantRejected(c.send(payload))
+		if t.Failed() {
 			t.Fatal(name)
 		}
 	}

@@ -113,7 +113,8 @@ func TestManualListsExactlyTheDifferences(t *testing.T) {
 		topics = append(topics, d.topic)
 	}
 	slices.Sort(rows)
-	if slices.Sort(topics); !slices.Equal(rows, slices.Compact(topics)) {
+	slices.Sort(topics)
+	if !slices.Equal(rows, slices.Compact(topics)) {
 		t.Errorf("the manual has %q, want %q", rows, slices.Compact(topics))
 	}
 }

@@ -126,7 +126,8 @@ func sameManagerAfterAFailover(r *xaCase) {
 	for i := range r.cluster.Nodes {
 		other := r.node(i)
 		same := s.ask("same " + other.name)
-		if r.Logf("the same as a connection to node %d: %s", i+1, same); same == "true" {
+		r.Logf("the same as a connection to node %d: %s", i+1, same)
+		if same == "true" {
 			s.do("start @1")
 			other.do("start @1 join", "end @1")
 			s.do("end @1", "rollback @1")

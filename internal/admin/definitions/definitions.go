@@ -51,7 +51,8 @@ func Export(ctx context.Context, api admin.Client) (*File, error) {
 		found: map[string]admin.Queue{}, hasSecret: map[string]bool{},
 	}
 	for _, q := range queues {
-		switch f.found[q.Name] = q; {
+		f.found[q.Name] = q
+		switch {
 		case q.Temporary || q.Name[0] == '$' || command.IsWildcard(q.Name) ||
 			strings.HasPrefix(q.Name, command.DeadLetterPrefix):
 		case q.Kind == admin.KindTopic:

@@ -45,7 +45,8 @@ func Diff(have, want *File, prune bool) (changes []Change, kept []Kept, err erro
 	changes, wanted := append([]Change{}, policies...), map[string]bool{}
 	for i, name := range slices.Concat(want.Queues, want.Topics) {
 		kind := admin.KindQueue
-		if wanted[name] = true; i >= len(want.Queues) {
+		wanted[name] = true
+		if i >= len(want.Queues) {
 			kind = admin.KindTopic
 		}
 		if q, ok := have.found[name]; !ok {
@@ -55,7 +56,8 @@ func Diff(have, want *File, prune bool) (changes []Change, kept []Kept, err erro
 				name, q.Kind, kind)
 		}
 	}
-	if changes = append(changes, slices.Concat(roles, users, bridges)...); !prune {
+	changes = append(changes, slices.Concat(roles, users, bridges)...)
+	if !prune {
 		return changes, nil, nil
 	}
 	changes = append(changes, oldBridges...)

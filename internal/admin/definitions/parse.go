@@ -110,7 +110,8 @@ func (p *parser) checkPolicy(pattern string) {
 		if !given && admin.IsSetting(name) {
 			err = fmt.Errorf("%s has no value; add one, or remove the line", name)
 		}
-		if p.fault(err, "policy", "policies", pattern, name); err == nil {
+		p.fault(err, "policy", "policies", pattern, name)
+		if err == nil {
 			settings[name] = v
 		}
 	}
@@ -121,7 +122,8 @@ func (p *parser) checkPolicy(pattern string) {
 
 func (p *parser) checkBridge(name string) {
 	put, err := p.file.Bridges[name].Parse(name)
-	if p.fault(err, "bridge", "bridges", name); err == nil {
+	p.fault(err, "bridge", "bridges", name)
+	if err == nil {
 		p.file.Bridges[name] = admin.ShowBridge(&put.Bridge)
 	}
 }

@@ -52,7 +52,8 @@ func (g *grouper) add(death admin.Death) {
 		}
 	}
 	group := &g.all[g.index[key]]
-	if group.Messages++; death.Description != group.Example {
+	group.Messages++
+	if death.Description != group.Example {
 		group.Description = key.Description
 	}
 	group.Time = death.Time

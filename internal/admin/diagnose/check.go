@@ -139,7 +139,9 @@ func checkStandby(ctx context.Context, from admin.Source, _ admin.Check) (admin.
 		return admin.Finding{}, err
 	}
 	note, err := confirmUp(ctx, from, &cluster, true)
-	standbys, current, worst := 0, 0, admin.Lag{}
+	standbys := 0
+	current := 0
+	worst := admin.Lag{}
 	for _, m := range cluster.Members {
 		if m.Role != admin.RoleStandby {
 			continue

@@ -115,7 +115,9 @@ func PropertyValue(text string) any {
 // Compose implements [admin.Codec].
 func (Service) Compose(t *admin.TextMessage) (encoded []byte, err error) {
 	m := oncemq.NewText(t.Body)
-	m.ID, m.DuplicateID, m.CreatedAt = cmp.Or(t.ID, "ID:"+rand.Text()), t.DuplicateID, time.Now()
+	m.ID = cmp.Or(t.ID, "ID:"+rand.Text())
+	m.DuplicateID = t.DuplicateID
+	m.CreatedAt = time.Now()
 	m.Properties = map[string]any{}
 	for name, text := range t.Properties {
 		m.Properties[name] = PropertyValue(text)

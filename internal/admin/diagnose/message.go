@@ -52,7 +52,9 @@ func summarize(queue string, m *admin.Message, decoded *oncemq.Message, body str
 		s.ID = &id
 	}
 	last := LastDeath(s.Deaths)
-	s.From, s.Reason, s.Description = last.Queue, last.Reason, last.Description
+	s.From = last.Queue
+	s.Reason = last.Reason
+	s.Description = last.Description
 	return s
 }
 

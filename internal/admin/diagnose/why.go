@@ -45,7 +45,8 @@ func reasonsOf(q *admin.Queue, consumers []admin.Consumer) []string {
 	}
 	var held, credit, unfiltered uint64
 	for _, k := range consumers {
-		if held, credit = held+uint64(k.Held), credit+uint64(k.Credit); !k.Selector {
+		held, credit = held+uint64(k.Held), credit+uint64(k.Credit)
+		if !k.Selector {
 			unfiltered += uint64(k.Credit)
 		}
 		away := k.Connection == "0"

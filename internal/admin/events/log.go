@@ -232,7 +232,8 @@ func (h handler) Handle(ctx context.Context, in slog.Record) error {
 		if a.Value.Kind() == slog.KindDuration {
 			a.Value = slog.StringValue(text) // instead of nanoseconds
 		}
-		if r.AddAttrs(a); a.Key == "event" {
+		r.AddAttrs(a)
+		if a.Key == "event" {
 			e.Code = text
 		} else {
 			e.Attributes[a.Key] = text

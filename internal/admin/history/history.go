@@ -80,7 +80,9 @@ func (r *Recorder) Record(s Sample) {
 	var depth, inFlight, consumers int64
 	for i := range s.Addresses {
 		q := &s.Addresses[i]
-		depth, inFlight, consumers = depth+int64(q.Depth), inFlight+int64(q.InFlight), consumers+int64(q.Links)
+		depth = depth + int64(q.Depth)
+		inFlight = inFlight + int64(q.InFlight)
+		consumers = consumers + int64(q.Links)
 		r.recordAddress(q, elapsed)
 	}
 	for name, a := range r.addresses {
@@ -110,7 +112,9 @@ func (r *Recorder) recordAddress(q *state.Watched, elapsed time.Duration) {
 		a = &address{series: newSeries(len(values), r.count-1), incarnation: q.Incarnation}
 		r.addresses[q.Name] = a
 	}
-	a.seen, a.stored, a.consumed = r.count, rate(values[0]-a.last[0], elapsed), rate(values[1]-a.last[1], elapsed)
+	a.seen = r.count
+	a.stored = rate(values[0]-a.last[0], elapsed)
+	a.consumed = rate(values[1]-a.last[1], elapsed)
 	a.add(r.count, values[:])
 	a.advance(r.first())
 }

@@ -163,7 +163,8 @@ func (n *Node) collect(s series) {
 	s.put("raft_apply_lag_seconds", "Time since the oldest unapplied entry was committed.", r.Lag.Seconds())
 	for _, p := range r.Peers {
 		peer := strconv.FormatUint(uint64(p.Node), 10)
-		if s.put("raft_peer_up", "1 if the peer is connected.", zeroOrOne(p.Connected), "peer", peer); r.Leader == r.Node {
+		s.put("raft_peer_up", "1 if the peer is connected.", zeroOrOne(p.Connected), "peer", peer)
+		if r.Leader == r.Node {
 			s.put("raft_follower_lag_entries",
 				"Committed entries that the peer lacks; may overstate by about 0.1 s of entries. Leader only.",
 				float64(r.Commit-min(r.Commit, p.Match)), "peer", peer)

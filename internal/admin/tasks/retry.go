@@ -55,10 +55,12 @@ func (Service) Retry(
 		if err != nil {
 			return done, fmt.Errorf("%w; %d messages were moved back before the error", err, done.Messages)
 		}
-		if done.Skipped = matched - done.Messages; !slice.More || matched == want.Limit {
+		done.Skipped = matched - done.Messages
+		if !slice.More || matched == want.Limit {
 			return done, nil
 		}
-		if browse.Incarnation, browse.After = slice.Incarnation, slice.Next; time.Now().After(until) {
+		browse.Incarnation, browse.After = slice.Incarnation, slice.Next
+		if time.Now().After(until) {
 			done.Next = fmt.Sprintf("%d.%d", browse.Incarnation, browse.After)
 			return done, nil
 		}

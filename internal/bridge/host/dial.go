@@ -42,11 +42,13 @@ func dial(ctx context.Context, b *command.Bridge, addr string) (conn net.Conn, b
 		}
 		return nil, nil, err
 	}
-	if closeWith(ctx, conn); !remote(b).TLS {
+	closeWith(ctx, conn)
+	if !remote(b).TLS {
 		return conn, nil, nil
 	}
 	cfg, _ := certs.Client("", "", "") // only files can make it fail
-	if cfg.ServerName, _, _ = net.SplitHostPort(addr); b.CA != "" {
+	cfg.ServerName, _, _ = net.SplitHostPort(addr)
+	if b.CA != "" {
 		cfg.RootCAs = x509.NewCertPool()
 		cfg.RootCAs.AppendCertsFromPEM([]byte(b.CA)) // the admin API has checked it
 	}
@@ -69,7 +71,8 @@ func mechanisms(b *command.Bridge, password command.Secret, binding []byte) (all
 		if err != nil { // SCRAM does not allow these credentials, but the other broker may
 			continue
 		}
-		if unbound = append(unbound, k.Begin(binding)); len(binding) > 0 {
+		unbound = append(unbound, k.Begin(binding))
+		if len(binding) > 0 {
 			all = append(all, k.BeginBound(binding))
 		}
 	}

@@ -45,7 +45,9 @@ type Host struct {
 
 // Run runs the bridges whenever this node leads, until ctx ends. It returns once they have stopped.
 func (h *Host) Run(ctx context.Context) {
-	h.workers, h.halted, h.runs = map[string]*worker{}, map[string]uint64{}, &bridge.Runs{}
+	h.workers = map[string]*worker{}
+	h.halted = map[string]uint64{}
+	h.runs = &bridge.Runs{}
 	defer h.running.Wait()
 	tick := time.NewTicker(pollEvery)
 	defer tick.Stop()
@@ -85,8 +87,11 @@ func (h *Host) poll(ctx context.Context) {
 	for name, w := range h.workers {
 		if info := wanted[name]; info != nil && info.Revision == w.cfg.Revision && w.cfg.Runs == h.runs {
 			h.report(limited, w.status(), info)
-		} else if w.stop(); w.stopped() {
-			delete(h.workers, name)
+		} else {
+			w.stop()
+			if w.stopped() {
+				delete(h.workers, name)
+			}
 		}
 	}
 	for name, info := range wanted {

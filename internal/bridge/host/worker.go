@@ -81,7 +81,8 @@ func (w *worker) run(stop <-chan struct{}) {
 		}
 		w.do(func(time.Time) {})
 		w.mu.Lock()
-		if done, w.armed = w.bridge.Done(), w.bridge.Deadline(); !w.armed.IsZero() {
+		done, w.armed = w.bridge.Done(), w.bridge.Deadline()
+		if !w.armed.IsZero() {
 			timer.Reset(time.Until(w.armed))
 		}
 		w.mu.Unlock()
@@ -123,7 +124,8 @@ func (w *worker) syncSocket(side bridge.Side) *socket {
 	if old != nil && old.client == c && old.serial == serial {
 		return old
 	}
-	if w.sockets[side] = nil; old != nil {
+	w.sockets[side] = nil
+	if old != nil {
 		old.cancel()
 	}
 	if serial != 0 {
@@ -172,7 +174,8 @@ func (w *worker) read(s *socket, conn net.Conn) {
 		w.do(func(now time.Time) {
 			var used int
 			used, wanted = s.client.Input(s.serial, buf[:have+n], now)
-			if have = copy(buf, buf[used:have+n]); err != nil {
+			have = copy(buf, buf[used:have+n])
+			if err != nil {
 				s.client.Lost(s.serial, err, now)
 				wanted = false
 			}
@@ -188,7 +191,8 @@ func (w *worker) write(ctx context.Context, s *socket, conn net.Conn) {
 			return
 		case <-s.output:
 		}
-		if w.do(func(now time.Time) { buf = s.client.TakeOutput(s.serial, buf[:0], now) }); len(buf) == 0 {
+		w.do(func(now time.Time) { buf = s.client.TakeOutput(s.serial, buf[:0], now) })
+		if len(buf) == 0 {
 			continue
 		}
 		if _, err := conn.Write(buf); err != nil {

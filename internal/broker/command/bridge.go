@@ -99,9 +99,14 @@ func (r *reader) bridge() (b Bridge) {
 		for range r.Count(1) {
 			e.Hosts = append(e.Hosts, r.Text())
 		}
-		e.TLS, e.Address, e.Topic = r.bool(), r.Text(), r.bool()
+		e.TLS = r.bool()
+		e.Address = r.Text()
+		e.Topic = r.bool()
 	}
-	b.Selector, b.User, b.Password, b.CA = r.Text(), r.Text(), Secret(r.Text()), r.Text()
+	b.Selector = r.Text()
+	b.User = r.Text()
+	b.Password = Secret(r.Text())
+	b.CA = r.Text()
 	b.AllowCleartext, b.UntilEmpty = r.bool(), r.bool()
 	return b
 }

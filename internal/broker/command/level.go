@@ -88,7 +88,9 @@ func (c *Finalize) append(dst []byte) []byte {
 }
 
 func (c *Finalize) decode(r *reader) {
-	c.Request, c.Level, c.Version = r.Uint(), r.uint32(), r.Text()
+	c.Request = r.Uint()
+	c.Level = r.uint32()
+	c.Version = r.Text()
 }
 
 // CheckLevel returns an error unless this binary can run a state at the given level. version names the binary

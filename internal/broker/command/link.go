@@ -338,7 +338,9 @@ func (c *SenderEnd) append(dst []byte) []byte {
 }
 
 func (c *SenderEnd) decode(r *reader) {
-	c.Conn, c.Link, c.Closed = ConnID(r.Uint()), r.uint32(), r.bool()
+	c.Conn = ConnID(r.Uint())
+	c.Link = r.uint32()
+	c.Closed = r.bool()
 }
 
 // Allow adds to a consumer link's replicated credit, which limits how much the state may dispatch to it [3.4].
@@ -368,7 +370,10 @@ func (c *Allow) append(dst []byte) []byte {
 }
 
 func (c *Allow) decode(r *reader) {
-	c.Conn, c.Link, c.Messages, c.Bytes = ConnID(r.Uint()), r.uint32(), r.uint32(), r.Uint()
+	c.Conn = ConnID(r.Uint())
+	c.Link = r.uint32()
+	c.Messages = r.uint32()
+	c.Bytes = r.Uint()
 }
 
 // Withdraw takes back all of a link's replicated credit. It returns the unwritten deliveries to the queue
@@ -409,7 +414,10 @@ func (c *Withdraw) append(dst []byte) []byte {
 }
 
 func (c *Withdraw) decode(r *reader) {
-	c.Conn, c.Link, c.Request, c.Received = ConnID(r.Uint()), r.uint32(), r.Uint(), r.Uint()
+	c.Conn = ConnID(r.Uint())
+	c.Link = r.uint32()
+	c.Request = r.Uint()
+	c.Received = r.Uint()
 	c.Unwritten = r.refs(c.Unwritten)
 }
 

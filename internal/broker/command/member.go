@@ -115,7 +115,8 @@ func (c *TokenPut) append(dst []byte) []byte {
 	dst = appendUint(dst, c.Request)
 	dst = append(dst, c.Hash[:]...)
 	dst = appendInt(dst, c.Expires)
-	if dst = appendUint(dst, uint64(c.Replace)); c.Site == "" {
+	dst = appendUint(dst, uint64(c.Replace))
+	if c.Site == "" {
 		return dst
 	}
 	return appendString(dst, c.Site)
@@ -124,7 +125,10 @@ func (c *TokenPut) append(dst []byte) []byte {
 func (c *TokenPut) decode(r *reader) {
 	c.Request = r.Uint()
 	r.Fill(c.Hash[:])
-	if c.Expires, c.Replace, c.Site = r.Int(), NodeID(r.Uint()), ""; r.Len() > 0 {
+	c.Expires = r.Int()
+	c.Replace = NodeID(r.Uint())
+	c.Site = ""
+	if r.Len() > 0 {
 		if c.Site = r.Text(); c.Site == "" {
 			r.Failf("an empty site")
 		}

@@ -133,4 +133,8 @@ func (c *Digest) append(dst []byte) []byte {
 	return appendUint(dst, c.Sum)
 }
 
-func (c *Digest) decode(r *reader) { c.Node, c.Index, c.Sum = NodeID(r.Uint()), r.Uint(), r.Uint() }
+func (c *Digest) decode(r *reader) {
+	c.Node = NodeID(r.Uint())
+	c.Index = r.Uint()
+	c.Sum = r.Uint()
+}

@@ -73,7 +73,8 @@ func (c *Prepare) level() uint32 {
 }
 
 func (c *Prepare) append(dst []byte) []byte {
-	if dst = appendString(c.Commit.append(dst), c.XID); c.Mode != 0 {
+	dst = appendString(c.Commit.append(dst), c.XID)
+	if c.Mode != 0 {
 		dst = append(dst, byte(c.Mode))
 	}
 	if len(c.Joined) > 0 {
@@ -92,7 +93,9 @@ func (c *Prepare) append(dst []byte) []byte {
 
 func (c *Prepare) decode(r *reader) {
 	c.Commit.decode(r)
-	c.XID, c.Mode, c.Joined = r.Text(), 0, nil
+	c.XID = r.Text()
+	c.Mode = 0
+	c.Joined = nil
 	if r.more() {
 		if c.Mode = PrepareMode(r.Byte()); c.Mode < PrepareXA || c.Mode > PrepareUnconfirmed {
 			r.Failf("unknown prepare mode")
@@ -104,7 +107,8 @@ func (c *Prepare) decode(r *reader) {
 			j := JoinedSends{User: r.Text(), Count: r.uint32()}
 			c.Joined, total = append(c.Joined, j), total+uint64(j.Count)
 		}
-		if r.needed(len(c.Joined) > 0); total > uint64(len(c.Sends)) {
+		r.needed(len(c.Joined) > 0)
+		if total > uint64(len(c.Sends)) {
 			r.Failf("more joined sends than sends")
 		}
 	}
@@ -172,7 +176,8 @@ func (c *Branch) level() uint32 { return level3If(c.Action >= BranchRelease || c
 
 func (c *Branch) append(dst []byte) []byte {
 	dst = appendUint(appendUint(dst, uint64(c.Conn)), c.Request)
-	if dst = appendString(appendString(append(dst, byte(c.Action)), c.Principal), c.XID); c.XA {
+	dst = appendString(appendString(append(dst, byte(c.Action)), c.Principal), c.XID)
+	if c.XA {
 		dst = appendBool(dst, true)
 	}
 	return dst

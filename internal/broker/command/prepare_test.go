@@ -33,7 +33,8 @@ func TestJoinedSendsNeedLevel4AndMustBeAmongTheSends(t *testing.T) {
 		t.Errorf("decoded %+v (%v) of level %d, want %+v", got, d.Err(), LevelOf(c), c)
 	}
 	c.Joined[0].Count++
-	if d.Reset(Append(nil, c)); d.Next() != nil || d.Err() == nil {
+	d.Reset(Append(nil, c))
+	if d.Next() != nil || d.Err() == nil {
 		t.Error("decoded more joined sends than sends")
 	}
 }

@@ -29,4 +29,8 @@ func (c *SetTime) append(dst []byte) []byte {
 	return appendString(appendInt(appendUint(dst, c.Request), c.Wall), c.By)
 }
 
-func (c *SetTime) decode(r *reader) { c.Request, c.Wall, c.By = r.Uint(), r.Int(), r.Text() }
+func (c *SetTime) decode(r *reader) {
+	c.Request = r.Uint()
+	c.Wall = r.Int()
+	c.By = r.Text()
+}

@@ -70,7 +70,10 @@ func (s *Subscription) decode(r *reader) {
 	if flags > 31 {
 		r.Failf("unknown subscription flags")
 	}
-	s.Durable, s.Shared, s.Global, s.NoLocal = flags&1 != 0, flags&2 != 0, flags&4 != 0, flags&8 != 0
+	s.Durable = flags&1 != 0
+	s.Shared = flags&2 != 0
+	s.Global = flags&4 != 0
+	s.NoLocal = flags&8 != 0
 	s.Existing = flags&16 != 0
 	s.Name = r.Text()
 }

@@ -55,7 +55,9 @@ func walk(p, name string, literal bool) bool {
 		word, after := wordAt(name, w)
 		switch {
 		case want == Many:
-			at, many, from = next, next, w
+			at = next
+			many = next
+			from = w
 		case at <= len(p) && (want == word || want == One && (literal || word != Many)):
 			at, w = next, after
 		case many >= 0:

@@ -200,7 +200,8 @@ func (m *Machine) Usage(user string, now int64) Usage {
 	if x := m.access.accounts.byName[user]; x != nil {
 		u.Queues = m.addresses.queuesOf(x)
 		u.SendRate = x.recent.lastSecond(m.cluster.second() + uint32(m.cluster.age(m.cluster.second(), now)))
-		if u.StoredBytes = x.bytes; x.payer() != nil {
+		u.StoredBytes = x.bytes
+		if x.payer() != nil {
 			u.StoredBytes += x.preparedBytes
 		}
 	}

@@ -40,7 +40,9 @@ func (ac *accessControl) meterSends(x *account, c *conn, n int) {
 	switched := node == 0 || node != k.node && k.due != 0
 	// An idle user may use up to cost of past time. A transaction needs that: its node already slowed the
 	// messages down as they arrived, and the commit must not make the user wait for them again.
-	k.due, k.node, k.gone = max(k.due, now-cost)+cost, node, false
+	k.due = max(k.due, now-cost) + cost
+	k.node = node
+	k.gone = false
 	if switched {
 		k.sharedUntil = k.due + 2*max(cost, nanosPerSecond)
 	}
@@ -64,7 +66,10 @@ func (m *Machine) SendsAhead(user string, now int64) int64 {
 // resetSendClock clears a user's send clock and deletes its record, because the rate has changed.
 func (ac *accessControl) resetSendClock(x *account) {
 	k := &x.clock
-	k.due, k.node, k.sharedUntil, k.gone = 0, 0, 0, true
+	k.due = 0
+	k.node = 0
+	k.sharedUntil = 0
+	k.gone = true
 	ac.markSendClock(x)
 }
 

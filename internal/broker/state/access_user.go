@@ -101,7 +101,9 @@ func (ac *accessControl) checkUserPut(c *command.UserPut, p *plan) checkResult {
 
 func (ac *accessControl) changeUserPut(c *command.UserPut, _ *plan) {
 	if !ac.requireUser {
-		ac.requireUser, ac.userSeed, ac.offersPlain = true, c.Seed, ac.cluster.since(command.Level4)
+		ac.requireUser = true
+		ac.userSeed = c.Seed
+		ac.offersPlain = ac.cluster.since(command.Level4)
 		ac.dirty.seed = true
 	}
 	u := ac.users[c.Name]
@@ -172,7 +174,8 @@ func (m *loader) user(k, v *varint.Reader) error {
 
 // deleteUser deletes a user with its permissions and quotas. The caller ends its connections.
 func (ac *accessControl) deleteUser(u *user) {
-	if delete(ac.users, u.name); u.external {
+	delete(ac.users, u.name)
+	if u.external {
 		ac.externals--
 	}
 	ac.dropAccess(command.Subject{Name: u.name})

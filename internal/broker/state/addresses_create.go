@@ -81,7 +81,9 @@ func (ad *addressTable) changeQueueCreate(c *command.QueueCreate, p *plan) {
 	}
 	e := ad.entry.emitReply(p.conn, command.EffectQueue)
 	e.Number = dropped
-	e.Request, e.Existed, e.Incarnation = c.Request, existed, a.inc
+	e.Request = c.Request
+	e.Existed = existed
+	e.Incarnation = a.inc
 }
 
 // checkQueue looks up the address that a command deletes, purges or pauses.

@@ -122,7 +122,9 @@ func (ad *addressTable) newSubscription(
 	a *address, key subscriptionKey, options command.Subscription, f *filter,
 ) *subscription {
 	s := &subscription{id: command.IndexPosition(ad.entry.index, ad.entry.position), address: a}
-	s.key, s.options, s.filter = key, options, f
+	s.key = key
+	s.options = options
+	s.filter = f
 	for _, next := range a.nextSeq {
 		s.priorities = append(s.priorities, priorityState{cursor: next})
 	}
@@ -190,7 +192,11 @@ func (ad *addressTable) deleteIfUnused(s *subscription) {
 		ad.forgetSubscription(s)
 		return
 	}
-	s.returned, s.restricted, s.purgedReturns, s.numReturned, s.delayed = nil, nil, nil, 0, 0
+	s.returned = nil
+	s.restricted = nil
+	s.purgedReturns = nil
+	s.numReturned = 0
+	s.delayed = 0
 	// Make the job visit every sequence number used so far.
 	for i, next := range a.nextSeq {
 		s.priorities[i] = priorityState{cursor: s.priorities[i].cursor, purgeFrom: seqnum.FirstOf(next), purgeTo: next}

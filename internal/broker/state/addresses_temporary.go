@@ -242,7 +242,9 @@ func (ad *addressTable) clearCandidates() {
 // temporary loads the part of an address's record that only temporary and auto-delete addresses have.
 // Connection ID 0 means that no connection owns the address.
 func (m *loader) temporary(a *address, v *varint.Reader) error {
-	id, creatorLink, until := command.ConnID(v.Uint()), uint32(v.Uint()), command.Lifetime(v.Byte())
+	id := command.ConnID(v.Uint())
+	creatorLink := uint32(v.Uint())
+	until := command.Lifetime(v.Byte())
 	if owner := m.clients.conns[id]; owner != nil {
 		a.own(owner, creatorLink, until)
 	} else if id == 0 {

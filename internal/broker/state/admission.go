@@ -57,8 +57,12 @@ type incoming struct {
 // read fills in the fields for a message that a client or an operator has sent. It works in place because it
 // runs for every send, and copying the struct shows in profiles.
 func (in *incoming) read(payload []byte, now *wallClock) {
-	in.head, in.size, in.payload = msgcodec.SplitHead(payload), uint32(len(payload)), payload
-	in.rawHead, in.priority, in.group = payload[:in.head.Size], in.head.Priority(), groupCodeOf(&in.head)
+	in.head = msgcodec.SplitHead(payload)
+	in.size = uint32(len(payload))
+	in.payload = payload
+	in.rawHead = payload[:in.head.Size]
+	in.priority = in.head.Priority()
+	in.group = groupCodeOf(&in.head)
 	in.expires = expiryOf(&in.head, now)
 	if !mutant.On(mutant.DelayIgnored) {
 		in.due = dueAt(&in.head, now)

@@ -116,7 +116,8 @@ func (am *admission) departure(s *subscription, mi uint32, reason, description s
 func (am *admission) evict(s *subscription, budget int) (used int) {
 	for used < budget && am.backlog.overLimit(s) {
 		mi, steps := am.backlog.victim(s, budget-used)
-		if used += steps; mi == 0 {
+		used += steps
+		if mi == 0 {
 			break
 		}
 		used++

@@ -102,10 +102,17 @@ func (m *Machine) Apply(
 
 // beginEntry resets the per-entry scratch state.
 func (m *Machine) beginEntry(index uint64, out Changes, effects []command.Effect) {
-	m.entry.index, m.entry.position, m.entry.steps, m.entry.ticked, m.entry.scanBudget = index, -1, 0, false,
-		m.entry.minSteps
-	m.entry.effects, m.entry.nodeEffects, m.writer.out = effects, m.entry.nodeEffects[:0], out
-	m.entry.branchSteps, m.entry.autoIDs, m.entry.jobsPending = 0, 0, m.Jobs() > 0
+	m.entry.index = index
+	m.entry.position = -1
+	m.entry.steps = 0
+	m.entry.ticked = false
+	m.entry.scanBudget = m.entry.minSteps
+	m.entry.effects = effects
+	m.entry.nodeEffects = m.entry.nodeEffects[:0]
+	m.writer.out = out
+	m.entry.branchSteps = 0
+	m.entry.autoIDs = 0
+	m.entry.jobsPending = m.Jobs() > 0
 }
 
 // From feature level 3 on, the background work that an entry does is proportional to its own size. One step of
@@ -152,7 +159,9 @@ func (m *Machine) endEntry() []command.Effect {
 	m.members.updateCapacity()
 	m.addresses.unthrottle()
 	effects := append(m.entry.effects, m.entry.nodeEffects...)
-	m.entry.effects, m.writer.out, m.entry.record = nil, nil, command.Record{}
+	m.entry.effects = nil
+	m.writer.out = nil
+	m.entry.record = command.Record{}
 	return effects
 }
 
@@ -170,7 +179,8 @@ func (m *Machine) applyRecord() error {
 			}
 			continue
 		}
-		if m.execute(c); m.entry.fatal != nil {
+		m.execute(c)
+		if m.entry.fatal != nil {
 			return m.entry.fatal
 		}
 	}
@@ -264,7 +274,8 @@ func (m *Machine) applyPart(c *command.Part) error {
 	m.inner.Reset(body)
 	for c := m.inner.Next(); c != nil; c = m.inner.Next() {
 		if _, nested := c.(*command.Part); !nested {
-			if m.execute(c); m.entry.fatal != nil {
+			m.execute(c)
+			if m.entry.fatal != nil {
 				return m.entry.fatal
 			}
 		}

@@ -56,7 +56,8 @@ func (bl *backlog) delay(a *address, mi uint32, at int64) {
 			bl.delayFor(s, mi)
 		default:
 			// The selector rejects the message. If no other subscription has it, skip frees it.
-			if bl.skip(s, mi); bl.store.find(a, seq) == 0 {
+			bl.skip(s, mi)
+			if bl.store.find(a, seq) == 0 {
 				return
 			}
 		}

@@ -119,7 +119,8 @@ func (bl *backlog) isIdle(s *subscription, seq uint64) bool {
 // noteIdle adds a message to s.idle, and drops the stale entries once they are the majority.
 func (bl *backlog) noteIdle(s *subscription, seq uint64) {
 	h := &s.idle
-	if h.heap.Push(seqnum.EvictionKey(seq)); len(h.heap) <= 2*(s.numReturned+len(s.restricted)+int(s.delayed))+64 {
+	h.heap.Push(seqnum.EvictionKey(seq))
+	if len(h.heap) <= 2*(s.numReturned+len(s.restricted)+int(s.delayed))+64 {
 		return
 	}
 	h.heap.Prune(func(key uint64) bool { return !bl.isIdle(s, seqnum.EvictionKey(key)) })

@@ -224,7 +224,8 @@ func (bl *backlog) pushReturned(s *subscription, seq uint64) {
 func (bl *backlog) skipTaken(s *subscription, budget int) (skipped int, done bool) {
 	for at := range s.priorities {
 		n, done := bl.skipTakenIn(s, at, budget*passedPerStep-skipped)
-		if skipped += n; !done {
+		skipped += n
+		if !done {
 			return skipped, false
 		}
 		if s.priorities[at].cursor < s.address.nextSeq[at] {

@@ -314,7 +314,8 @@ type groupRef struct {
 func (bl *backlog) flushGroups() {
 	for _, at := range bl.dirty.groups {
 		g := at.group
-		if g.marked = false; g.owner == 0 || at.subscription.groups == nil {
+		g.marked = false
+		if g.owner == 0 || at.subscription.groups == nil {
 			continue
 		}
 		bl.writer.keyBuf = keys.AppendGroup(bl.writer.keyBuf[:0], bl.writer.group, at.subscription.id, g.id)

@@ -101,12 +101,14 @@ func (bl *backlog) enqueueGroup(s *subscription, g *group) {
 	if g.listedIn != nil && g.listedIn != to {
 		g.listedIn.Update(g, true)
 	}
-	if g.listedIn = to; g.first != 0 {
+	g.listedIn = to
+	if g.first != 0 {
 		to.Update(g, false)
 		return
 	}
 	to.Update(g, true)
-	if g.listedIn = nil; g.owner == 0 && g.held == 0 {
+	g.listedIn = nil
+	if g.owner == 0 && g.held == 0 {
 		delete(s.groups.byID, g.id)
 	}
 }
@@ -224,7 +226,10 @@ func (bl *backlog) clearGroupIndex(s *subscription) {
 		l.groups.Items = nil
 	}
 	for _, g := range gs.byAge.Items {
-		g.waiting, g.first, g.listedIn, g.heapIndex[0] = waitHeap{}, 0, nil, 0
+		g.waiting = waitHeap{}
+		g.first = 0
+		g.listedIn = nil
+		g.heapIndex[0] = 0
 	}
 	copy(gs.scan, s.address.nextSeq)
 	bl.entry.steps += len(gs.byAge.Items) / passedPerStep

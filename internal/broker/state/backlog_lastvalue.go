@@ -55,7 +55,8 @@ func (bl *backlog) reviewValue(a *address, mi uint32) {
 	// A message that its sender has delayed competes only once it is due.
 	case bl.store.scheduled(a.queue, mi):
 	case !ok:
-		if bl.store.forgetValue(mi); msg.size&flagOutdated != 0 {
+		bl.store.forgetValue(mi)
+		if msg.size&flagOutdated != 0 {
 			msg.size &^= flagOutdated
 			bl.store.markMessage(a, mi)
 		}

@@ -112,7 +112,11 @@ func (b *branch) reason() string {
 
 // describe copies the branch's identity and outcome into an effect.
 func (b *branch) describe(e *command.Effect) {
-	e.Tx, e.Outcome, e.Reason, e.Wall, e.Detail = b.tx, b.outcome, b.reason(), b.decided, b.xid
+	e.Tx = b.tx
+	e.Outcome = b.outcome
+	e.Reason = b.reason()
+	e.Wall = b.decided
+	e.Detail = b.xid
 }
 
 // list returns the xids of the prepared branches in ascending order. If heuristic is true, it includes the
@@ -191,7 +195,8 @@ func (bt *branchTable) forgetBranch(b *branch) {
 	b.gone = true
 	bt.reindex(b)
 	user := bt.byUser[b.owner.principal]
-	if delete(user.byXID, b.xid); len(user.byXID) == 0 {
+	delete(user.byXID, b.xid)
+	if len(user.byXID) == 0 {
 		delete(bt.byUser, b.owner.principal)
 	}
 	delete(bt.byTx, b.tx)
@@ -249,12 +254,17 @@ func (m *loader) branch(k, v *varint.Reader) {
 	}
 	v.Fill(b.tx[:])
 	b.outcome, b.heuristic = command.TxOutcome(v.Byte()), v.Byte()&1 != 0
-	b.prepared, b.decided, b.retainUntil = v.Int(), v.Int(), v.Int()
+	b.prepared = v.Int()
+	b.decided = v.Int()
+	b.retainUntil = v.Int()
 	for range min(v.Uint(), command.MaxTxOperations) {
 		s := preparedSettle{link: v.Uint(), ref: command.DeliveryRef{Message: v.Uint(), Attempt: uint32(v.Uint())}}
 		s.Outcome = command.DeliveryOutcome(v.Byte())
 		flags := v.Byte()
-		s.Failed, s.UndeliverableHere, s.Reason, s.Annotations = flags&1 != 0, flags&2 != 0, v.Text(), []byte(v.Text())
+		s.Failed = flags&1 != 0
+		s.UndeliverableHere = flags&2 != 0
+		s.Reason = v.Text()
+		s.Annotations = []byte(v.Text())
 		b.settles = append(b.settles, s)
 	}
 	for range min(v.Uint(), command.MaxTxOperations) {

@@ -46,7 +46,8 @@ func bridgeSourceScenario(b *testBroker) {
 	b.wantRefusal("lost its record")
 	second := b.claimSource(3, 2)
 	b.wantContents("out", "c")
-	if second.allow(1, 10); b.one(command.EffectDeliver).Request != 4 {
+	second.allow(1, 10)
+	if b.one(command.EffectDeliver).Request != 4 {
 		b.Fatalf("the returned message has the number %d, want 4", b.one(command.EffectDeliver).Request)
 	}
 	b.claimSource(4, 1)

@@ -124,7 +124,8 @@ type browseScan struct {
 // that it has not examined. If messages cannot be read from disk, it makes no progress, and the next call of
 // Trim reports the error.
 func (m *Machine) scanRange(scan *browseScan, seq, to uint64) (next uint64) {
-	if next = seq; m.store.pager.failed != nil {
+	next = seq
+	if m.store.pager.failed != nil {
 		return next
 	}
 	defer catchPageFault(&m.store.pager.failed)
@@ -202,7 +203,9 @@ func (m *Machine) browsed(s *subscription, seq uint64, mi uint32) command.Browse
 	}
 	if di := m.store.deliveryOf(s, mi); di != 0 {
 		d := m.store.deliveries.At(di)
-		b.Count, b.Held, b.Delayed = d.count, d.link != 0, d.flags&deliveryDelayed != 0
+		b.Count = d.count
+		b.Held = d.link != 0
+		b.Delayed = d.flags&deliveryDelayed != 0
 	}
 	return b
 }

@@ -34,7 +34,8 @@ func (b *testBroker) browseAll(queue string, limit int) (bodies string) {
 			}
 			after = x.Position
 		}
-		if inc, after = of, next; !more {
+		inc, after = of, next
+		if !more {
 			return bodies
 		}
 	}
@@ -116,7 +117,8 @@ func (b *testBroker) sliceAll(q command.Browse) (texts []string, slices, maxStep
 			}
 			texts = append(texts, string(body[len(body)-3:]))
 		}
-		if x.Incarnation, x.After = s.Incarnation, s.Next; !s.More {
+		x.Incarnation, x.After = s.Incarnation, s.Next
+		if !s.More {
 			return texts, slices, maxSteps
 		}
 	}

@@ -67,7 +67,8 @@ func (cg *catalog) checkDeclare(c *command.SubscriptionDeclare, p *plan) *comman
 // checkTopic finds the topic of a new subscription, or checks that it can be created.
 func (cg *catalog) checkTopic(c *command.SubscriptionDeclare, p *plan) *command.Refusal {
 	a := cg.addresses.byName[c.Topic]
-	if p.address = a; a == nil {
+	p.address = a
+	if a == nil {
 		return cmp.Or(cg.addresses.checkWildcard(&command.LinkOpen{Address: c.Topic, Routing: command.Multicast}),
 			cg.addresses.checkAutoCreate(c.Topic, command.Multicast, c.Create))
 	}

@@ -117,7 +117,8 @@ func TestNamedTemporaryQueueWaitsForItsOwner(t *testing.T) {
 				if returns {
 					owner = b.connectGo(3, "owner", 1, 2)
 				}
-				if b.tick(1000); !returns {
+				b.tick(1000)
+				if !returns {
 					b.wantGone(replies)
 					return
 				}

@@ -40,7 +40,8 @@ func TestChaosOfQueueRules(t *testing.T) {
 					cs = append(cs, c.ruleCommand(p))
 				}
 				c.do(1, cs...)
-				if c.learn(); c.chance(15) {
+				c.learn()
+				if c.chance(15) {
 					c.wall += int64(c.n(4) * 700)
 				}
 			}
@@ -49,7 +50,8 @@ func TestChaosOfQueueRules(t *testing.T) {
 			}
 			c.noTwin = true
 			for i := 0; c.m.Next().Job || c.m.store.nextExpiry() != Never; i++ {
-				if c.tick(hour); i > 2*maxHops {
+				c.tick(hour)
+				if i > 2*maxHops {
 					t.Fatalf("the broker does not come to rest:\n%s", c.m.dump())
 				}
 			}
@@ -90,7 +92,8 @@ func (c *chaos) ruleCommand(p *peer) command.Command {
 		return c.move(queue, []string{"", "a", "a", "b"}[c.n(4)], c.chance(30), func() bool { return c.chance(70) })
 	case k < 36:
 		tx := command.Commit{Conn: p.id, Operations: -1, Sends: []command.TxSend{c.ruleSend(), c.ruleSend()}}
-		if tx.Settles = c.txSettles(p); k == 33 {
+		tx.Settles = c.txSettles(p)
+		if k == 33 {
 			return &tx
 		}
 		return &command.Prepare{Commit: tx, XID: fmt.Sprint(len(c.bytes))}
@@ -113,7 +116,8 @@ func (c *chaos) ruleLink(p *peer, link uint32) command.Command {
 	}
 	if a := c.m.addresses.byName["t"]; a != nil && len(a.subs) > 0 && c.chance(60) {
 		o.Address, o.SubscriptionID, o.Filter = "t", a.subs[c.n(len(a.subs))].id, colours(c, c.n(4))
-		if o.Subscription.Existing = true; c.m.cluster.since(command.Level3) {
+		o.Subscription.Existing = true
+		if c.m.cluster.since(command.Level3) {
 			return o
 		}
 		o = &command.LinkOpen{Conn: p.id, Link: link, Create: true}

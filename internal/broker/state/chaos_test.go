@@ -240,7 +240,8 @@ func (c *chaos) command(p *peer) command.Command {
 			Conn: p.id, Link: uint32(1 + c.n(6)), Session: c.session(p), Name: fmt.Sprint("l", c.n(2)), Address: c.queue(),
 			Create: c.chance(80), Presettled: c.chance(15), Resume: c.chance(50), Subscription: c.subscription(),
 		}
-		if o.Routing = c.routing(o.Address); c.chance(5) {
+		o.Routing = c.routing(o.Address)
+		if c.chance(5) {
 			o.Address = ""
 		}
 		if c.m.cluster.since(command.Level5) && c.chance(20) {
@@ -258,7 +259,8 @@ func (c *chaos) command(p *peer) command.Command {
 			sub := s.links[o.Name].sub
 			o.Address, o.Routing, o.Subscription = sub.address.name, command.AnyRouting, sub.options
 			if c.chance(70) {
-				if o.Filter = s.links[o.Name].filter.bytes(); sub.address.topic {
+				o.Filter = s.links[o.Name].filter.bytes()
+				if sub.address.topic {
 					o.Filter = sub.filter.bytes()
 				}
 			}

@@ -48,7 +48,9 @@ func (cl *clusterState) setIdentity(c *command.ClusterInit) {
 	if cl.bootstrapped && c.Cluster != cl.id && cl.since(command.Level5) {
 		cl.formerID = cl.lineage()
 	}
-	cl.id, cl.timeline, cl.bootstrapped = c.Cluster, c.Timeline, true
+	cl.id = c.Cluster
+	cl.timeline = c.Timeline
+	cl.bootstrapped = true
 }
 
 // lineage returns an ID of the cluster that restores and forced recoveries do not change, from feature level 5 on.

@@ -79,7 +79,8 @@ func (dp *dispatcher) assign(l *link, mi uint32) uint32 {
 	d.attempt++
 	l.dispatched++
 	d.order = l.dispatched
-	if dp.store.chain(l, di); l.first == di {
+	dp.store.chain(l, di)
+	if l.first == di {
 		l.oldestSince = dp.cluster.second()
 		dp.links.resetSettleTimer(l)
 	}

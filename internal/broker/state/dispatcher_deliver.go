@@ -139,7 +139,8 @@ func (dp *dispatcher) dispatch(s *subscription, budget int) (used int) {
 		return 0
 	}
 	if s.needsAdvance() {
-		if used = dp.backlog.advanceCursors(s, budget); s.needsAdvance() {
+		used = dp.backlog.advanceCursors(s, budget)
+		if s.needsAdvance() {
 			return used
 		}
 	}

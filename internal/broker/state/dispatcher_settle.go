@@ -56,7 +56,10 @@ func (dp *dispatcher) changeSettle(c *command.Settle, p *plan) {
 	if c.Request != 0 {
 		pending := len(c.Refs) == 0 && l != nil && dp.dispatchNow(l)
 		e := dp.entry.emit(p.conn, command.EffectSettled)
-		e.Link, e.Request, e.Refs, e.Pending = c.Link, c.Request, lost, pending
+		e.Link = c.Link
+		e.Request = c.Request
+		e.Refs = lost
+		e.Pending = pending
 	}
 }
 

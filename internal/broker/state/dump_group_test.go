@@ -49,7 +49,8 @@ func (m *Machine) verifyGroups(s *subscription) error {
 				}
 				continue
 			}
-			if count[id]++; !slices.Contains(held[id], l) && l.id&holdingLinkBit == 0 {
+			count[id]++
+			if !slices.Contains(held[id], l) && l.id&holdingLinkBit == 0 {
 				// A holding link is left out, because a prepared delivery still counts as its owner's.
 				held[id] = append(held[id], l)
 			}

@@ -26,7 +26,8 @@ func (m *Machine) verifyBodyRefs() error {
 	}
 	held, others := make(map[bodyChunk]uint64), make(map[bodyLocation]uint32)
 	for from, n := range holders {
-		if held[bodyChunk{from.inc, from.seq / chunkSize}] |= 1 << (from.seq % chunkSize); n > 1 {
+		held[bodyChunk{from.inc, from.seq / chunkSize}] |= 1 << (from.seq % chunkSize)
+		if n > 1 {
 			others[from] = n - 1
 		}
 	}
@@ -55,7 +56,8 @@ func (m *Machine) verifyCache() error {
 			if mi == 0 {
 				continue
 			}
-			if st.weigh(mi); !m.addresses.bySlot[key.address].topic && st.messages.At(mi).delivery != 0 {
+			st.weigh(mi)
+			if !m.addresses.bySlot[key.address].topic && st.messages.At(mi).delivery != 0 {
 				pins[c]++
 			}
 		}

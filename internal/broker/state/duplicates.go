@@ -220,7 +220,9 @@ func (dt *duplicateTable) clearDuplicates(name string) uint64 {
 		return 0
 	}
 	delete(dt.byName, name)
-	w.deleting, w.maxIDs, w.retention = true, 0, 0
+	w.deleting = true
+	w.maxIDs = 0
+	w.retention = 0
 	dt.markDuplicates(w)
 	dt.reindex(w)
 	return w.count()
@@ -336,7 +338,9 @@ func (dt *duplicateTable) flushDuplicates() {
 			dt.writer.insert(dt.writer.keyBuf, dt.writer.valueBuf)
 			i = x.next
 		}
-		w.writtenTo, w.firstUnwritten, w.listed = w.next, 0, false
+		w.writtenTo = w.next
+		w.firstUnwritten = 0
+		w.listed = false
 	}
 	d.duplicates, d.remembered = resetList(d.duplicates), resetList(d.remembered)
 }

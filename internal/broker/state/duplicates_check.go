@@ -93,7 +93,9 @@ func (dt *duplicateTable) checkValue(
 	if !isText {
 		text = value
 	}
-	id.present, id.refused, id.hash = true, r.onDuplicate == command.DuplicateReject, hashDuplicateID(name, isText, text)
+	id.present = true
+	id.refused = r.onDuplicate == command.DuplicateReject
+	id.hash = hashDuplicateID(name, isText, text)
 	id.known = dt.remembers(id.hash, &r) && !mutant.On(mutant.DuplicateStored)
 	if !isText && !id.known && dt.cluster.since(command.Level3) {
 		// From feature level 3 on, an integer is the same ID in every encoded width, so its canonical form is
@@ -234,8 +236,9 @@ func (m *Machine) Duplicates(address string) (info DuplicatesInfo, ok bool) {
 		Most: r.duplicates, Retention: int64(r.duplicateRetention), Refuses: r.onDuplicate == command.DuplicateReject,
 	}
 	if w != nil {
-		info.IDs, info.Oldest, info.Newest = w.count(), m.cluster.wall.fromSteady(w.oldestAt),
-			m.cluster.wall.fromSteady(w.newestAt)
+		info.IDs = w.count()
+		info.Oldest = m.cluster.wall.fromSteady(w.oldestAt)
+		info.Newest = m.cluster.wall.fromSteady(w.newestAt)
 	}
 	return info, true
 }

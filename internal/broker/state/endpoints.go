@@ -134,7 +134,8 @@ func (ep *endpoints) sendUnseen(l *link) {
 // that open transactions have enlisted.
 func (ep *endpoints) changeLinkEnd(c *command.LinkEnd, p *plan) {
 	l := p.link
-	if ep.jobs.endCreatorLink(p.conn, c.Link); l.gone {
+	ep.jobs.endCreatorLink(p.conn, c.Link)
+	if l.gone {
 		return
 	}
 	ep.dispatcher.returnUnwritten(l, c.Unwritten)
@@ -315,7 +316,8 @@ func (ep *endpoints) endHung(limit int) {
 			e.Link = l.number
 			e.Refusal = refusal(command.CondDetached, "a delivery from %+.300q wasn't settled within its settle-timeout of "+
 				"%d ms; the link's messages return to the queue: attach again", l.sub.address.name, ms)
-			if ep.jobs.endCreatorLink(l.conn, l.number); !l.gone {
+			ep.jobs.endCreatorLink(l.conn, l.number)
+			if !l.gone {
 				ep.endLink(l, ruleConnLost)
 			}
 		}

@@ -28,7 +28,9 @@ func (ep *endpoints) claimedLink(k *bridgeClaim) *link {
 
 func (ep *endpoints) checkBridgeClaim(c *command.BridgeClaim, p *plan) checkResult {
 	key := keyOfClaim(c, p)
-	k, own, l := ep.bridges.claims[key], ep.bridges.claiming(c.Name), p.conn.links[c.Link]
+	k := ep.bridges.claims[key]
+	own := ep.bridges.claiming(c.Name)
+	l := p.conn.links[c.Link]
 	switch sending := ep.bridges.targets[p.conn.id]; {
 	case key.source && (l == nil || l.ended || l.presettled || l.session != nil || l.bridge != nil || l.dispatched != 0),
 		!key.source && sending != nil && sending != k:
@@ -100,7 +102,9 @@ func (ep *endpoints) changeBridgeClaim(c *command.BridgeClaim, p *plan) {
 		k.last = 0
 	}
 	if k.generation != c.Generation {
-		k.generation, k.timeline, k.moved = c.Generation, ep.cluster.timeline, 0
+		k.generation = c.Generation
+		k.timeline = ep.cluster.timeline
+		k.moved = 0
 	}
 	k.run, k.numbered = c.Run, c.Numbered
 	switch l := p.conn.links[c.Link]; {
@@ -119,7 +123,9 @@ func (ep *endpoints) changeBridgeClaim(c *command.BridgeClaim, p *plan) {
 		ep.bridges.markBridge(b)
 	}
 	e := ep.entry.emit(p.conn, command.EffectQueue)
-	e.Request, e.Number, e.Detail = c.Request, k.last, ep.cluster.id
+	e.Request = c.Request
+	e.Number = k.last
+	e.Detail = ep.cluster.id
 }
 
 // releaseClaim takes an end away from its holder. A source's deliveries are consumed up to the number crossed, and
@@ -141,7 +147,8 @@ func (ep *endpoints) releaseClaim(k *bridgeClaim, crossed uint64) {
 		ep.dispatcher.settle(l, l.first, &command.Disposition{Outcome: command.Accepted})
 		ep.entry.steps++
 	}
-	if l.bridge = nil; !l.gone && l.returnRule == 0 {
+	l.bridge = nil
+	if !l.gone && l.returnRule == 0 {
 		ep.endLink(l, ruleClosed)
 	}
 }

@@ -169,7 +169,10 @@ func (ep *endpoints) reattach(l *link, c *conn, number uint32) {
 		ep.links.joinSubscription(l)
 		ep.backlog.resumeGroups(l)
 	}
-	l.conn, l.number, l.graceRule, l.announced = c, number, 0, 0
+	l.conn = c
+	l.number = number
+	l.graceRule = 0
+	l.announced = 0
 	c.links[number] = l
 	ep.links.resetSettleTimer(l)
 	ep.links.markCredit(l)

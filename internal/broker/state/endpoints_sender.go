@@ -53,7 +53,9 @@ func (ep *endpoints) changeSenderOpen(c *command.SenderOpen, p *plan) {
 	}
 	detail := &command.SenderOpened{}
 	if a != nil {
-		detail.Incarnation, detail.Address, detail.Window = a.inc, a.name, ep.policies.rulesOf(a).holdWindow()
+		detail.Incarnation = a.inc
+		detail.Address = a.name
+		detail.Window = ep.policies.rulesOf(a).holdWindow()
 		detail.AutoDelete = a.temporary != nil && !a.owned()
 	} else {
 		detail.AnyHold = ep.policies.anyHold()

@@ -63,7 +63,11 @@ func (en *entry) emitReply(c *conn, kind command.EffectKind) *command.Effect {
 // are emitted while the reply is being built, which would invalidate the pointer from emitReply.
 func (en *entry) reply(c *conn, kind command.EffectKind, request uint64, e *command.Effect) {
 	to := en.emitReply(c, kind)
-	e.Kind, e.Node, e.Epoch, e.Local, e.Request = kind, to.Node, to.Epoch, to.Local, request
+	e.Kind = kind
+	e.Node = to.Node
+	e.Epoch = to.Epoch
+	e.Local = to.Local
+	e.Request = request
 	*to = *e
 }
 

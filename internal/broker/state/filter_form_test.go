@@ -29,7 +29,8 @@ func TestDurableSubscriptionKeepsItsMessagesWhenItsSelectorBecomesTyped(t *testi
 	}
 	p.wantRefused(open(1, s.AppendTo(nil)), command.EffectLinkOpened, command.CondInvalid)
 	p.attach(open(2, s.AppendUntyped(nil)), 10)
-	if p.send("t", withProperty("region", int32(5))); len(b.refs()) != 1 {
+	p.send("t", withProperty("region", int32(5)))
+	if len(b.refs()) != 1 {
 		t.Fatal("level 2 must still select a number")
 	}
 	p.settle(2, command.Accepted, b.refs()...)
@@ -37,10 +38,12 @@ func TestDurableSubscriptionKeepsItsMessagesWhenItsSelectorBecomesTyped(t *testi
 	p.send("t", withProperty("region", "EU"))
 	b.finalize()
 	p.attach(open(3, s.AppendTo(nil)), 0)
-	if p.allow(3, 10); len(b.refs()) != 1 {
+	p.allow(3, 10)
+	if len(b.refs()) != 1 {
 		t.Fatal("the subscription lost its message")
 	}
-	if p.send("t", withProperty("region", int32(5))); len(b.refs()) != 0 {
+	p.send("t", withProperty("region", int32(5)))
+	if len(b.refs()) != 0 {
 		t.Fatal("level 3 selects a number")
 	}
 }

@@ -192,7 +192,8 @@ func TestPurgeDuringAnotherPurge(t *testing.T) {
 	purge(300)
 	purge(30)
 	b.tick(0)
-	if b.wantStored(); b.m.store.messages.Len() != 0 {
+	b.wantStored()
+	if b.m.store.messages.Len() != 0 {
 		t.Fatalf("%d messages are left", b.m.store.messages.Len())
 	}
 }

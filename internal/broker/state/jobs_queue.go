@@ -17,7 +17,9 @@ func (jb *jobs) changeQueueDelete(c *command.QueueDelete, p *plan) {
 	removed := a.info().Depth
 	jb.deleteAddress(a)
 	e := jb.entry.emitReply(p.conn, command.EffectQueue)
-	e.Request, e.Incarnation, e.Number = c.Request, a.inc, removed
+	e.Request = c.Request
+	e.Incarnation = a.inc
+	e.Number = removed
 }
 
 // deleteAddress deletes an address on request. Unlike removeAddress, it also tells all connections and clears
@@ -52,8 +54,15 @@ func (jb *jobs) removeAddress(a *address, notify func(c *conn, link uint32) bool
 		jb.addresses.pauseSubscription(sub, false)
 		jb.addresses.unname(sub)
 		jb.addresses.unpin(sub)
-		sub.links, sub.ready, sub.returning, sub.inFlight = nil, nil, 0, 0
-		sub.returned, sub.restricted, sub.purgedReturns, sub.numReturned, sub.delayed = nil, nil, nil, 0, 0
+		sub.links = nil
+		sub.ready = nil
+		sub.returning = 0
+		sub.inFlight = 0
+		sub.returned = nil
+		sub.restricted = nil
+		sub.purgedReturns = nil
+		sub.numReturned = 0
+		sub.delayed = 0
 	}
 	all := a.allLinks
 	a.allLinks = nil // removing the links one by one would take quadratic time
@@ -66,12 +75,22 @@ func (jb *jobs) removeAddress(a *address, notify func(c *conn, link uint32) bool
 			delete(sess.links, l.name)
 		}
 		jb.links.cancelReturn(l)
-		l.first, l.last, l.held = 0, 0, 0
+		l.first = 0
+		l.last = 0
+		l.held = 0
 		jb.links.dropLink(l)
 		jb.entry.steps++
 	}
-	s.links, s.ready, s.filtered, s.returning, s.inFlight = nil, nil, nil, 0, 0
-	s.returned, s.restricted, s.purgedReturns, s.numReturned, s.delayed = nil, nil, nil, 0, 0
+	s.links = nil
+	s.ready = nil
+	s.filtered = nil
+	s.returning = 0
+	s.inFlight = 0
+	s.returned = nil
+	s.restricted = nil
+	s.purgedReturns = nil
+	s.numReturned = 0
+	s.delayed = 0
 	for i, next := range a.nextSeq {
 		// Make the job visit every sequence number used so far.
 		s.priorities[i] = priorityState{cursor: s.priorities[i].cursor, purgeFrom: seqnum.FirstOf(next), purgeTo: next}
@@ -98,7 +117,9 @@ func (jb *jobs) changeQueuePurge(c *command.QueuePurge, p *plan) {
 		}
 	}
 	e := jb.entry.emitReply(p.conn, command.EffectQueue)
-	e.Request, e.Incarnation, e.Number = c.Request, a.inc, removed
+	e.Request = c.Request
+	e.Incarnation = a.inc
+	e.Number = removed
 }
 
 // purge makes the waiting and delayed messages of s unreachable, and returns their number.
@@ -135,7 +156,9 @@ func (jb *jobs) purge(s *subscription) uint64 {
 		if pr.purgeFrom >= pr.purgeTo {
 			pr.purgeFrom = pr.cursor
 		}
-		pr.cursor, pr.purgeTo, pr.taken = next, next, 0
+		pr.cursor = next
+		pr.purgeTo = next
+		pr.taken = 0
 	}
 	jb.addresses.markPosition(s)
 	if s.ofTopic() {
@@ -171,7 +194,8 @@ func (jb *jobs) deleteUnused() {
 		return
 	}
 	for _, a := range jb.addresses.candidates {
-		if a.candidate = false; jb.addresses.shouldDelete(a) {
+		a.candidate = false
+		if jb.addresses.shouldDelete(a) {
 			jb.removeAddress(a, func(*conn, uint32) bool { return true })
 		}
 	}

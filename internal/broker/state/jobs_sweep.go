@@ -63,7 +63,9 @@ func (jb *jobs) startSweep(a *address) {
 		jb.addSweep(&sweep{address: a})
 	}
 	w := a.sweep
-	w.since, w.ends, w.left = jb.cluster.wall.after(0), slices.Clone(a.nextSeq), a.depth
+	w.since = jb.cluster.wall.after(0)
+	w.ends = slices.Clone(a.nextSeq)
+	w.left = a.depth
 	jb.markSweep(w)
 }
 

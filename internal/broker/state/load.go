@@ -173,7 +173,9 @@ func (m *loader) node(k, v *varint.Reader) {
 }
 
 func (m *loader) clock(v *varint.Reader) {
-	m.cluster.wall.now, m.cluster.uptime, m.dispatcher.resumeAt = v.Int(), v.Int(), v.Uint()
+	m.cluster.wall.now = v.Int()
+	m.cluster.uptime = v.Int()
+	m.dispatcher.resumeAt = v.Uint()
 	c := &m.totals.counters
 	for _, n := range [...]*uint64{
 		&c.LostPresettled, &c.DeadLettered, &c.Committed, &c.RolledBack, &c.Expired,
@@ -233,7 +235,9 @@ func (m *loader) session(k, v *varint.Reader) error {
 		m.sessions.retired = append(m.sessions.retired, s) // stays sorted, because sessions are loaded in order of ID
 	}
 	flags := v.Byte()
-	s.rollBackOnLoss, s.token, s.ended = flags&1 != 0, flags&2 != 0, flags&4 != 0
+	s.rollBackOnLoss = flags&1 != 0
+	s.token = flags&2 != 0
+	s.ended = flags&4 != 0
 	s.principal = v.Text()
 	if !s.token {
 		s.client = m.clients.client(clientKey{s.principal, v.Text()})
@@ -379,7 +383,10 @@ func (m *loader) link(kind byte, k, v *varint.Reader) error {
 			return missing("the link")
 		}
 		l.creditRecord.stored = true
-		l.credit, l.byteCredit, l.dispatched, l.announced = uint32(v.Uint()), v.Uint(), v.Uint(), v.Uint()
+		l.credit = uint32(v.Uint())
+		l.byteCredit = v.Uint()
+		l.dispatched = v.Uint()
+		l.announced = v.Uint()
 		l.settleBy = v.Int()
 		m.links.unsettled.Update(l, false)
 		if l.filter != nil {
@@ -403,7 +410,9 @@ func (m *loader) link(kind byte, k, v *varint.Reader) error {
 	conn := command.ConnID(v.Uint())
 	l.number = uint32(v.Uint())
 	flags := v.Byte()
-	l.presettled, l.ended, l.failureCounted = flags&1 != 0, flags&2 != 0, flags&4 != 0
+	l.presettled = flags&1 != 0
+	l.ended = flags&2 != 0
+	l.failureCounted = flags&4 != 0
 	l.shares = flags&64 != 0
 	l.graceRule, l.returnRule = endRule(v.Byte()), endRule(v.Byte())
 	if conn != 0 {

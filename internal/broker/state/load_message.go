@@ -35,7 +35,8 @@ func (m *loader) message(kind byte, k, v *varint.Reader) error {
 		r := readMessageRecord(v)
 		mi := m.store.putMessage(a, seq, r.size)
 		m.store.messages.At(mi).arrival = r.arrival.or(m.cluster.second())
-		if m.store.restore(mi, &r, v.Rest()); r.payer != "" {
+		m.store.restore(mi, &r, v.Rest())
+		if r.payer != "" {
 			m.access.accounts.charge(m.access.accounts.of(r.payer), a, mi, r.size&sizeMask)
 		}
 		m.store.weigh(mi)
@@ -87,11 +88,15 @@ func (m *loader) delivery(k, v *varint.Reader) error {
 	if id != 0 && link == nil && !s.unreachable() {
 		return missing("the link")
 	}
-	d.order, d.announced, d.attempt, d.count, d.failures = v.Uint(), v.Uint(), uint32(v.Uint()), uint32(v.Uint()),
-		uint32(v.Uint())
+	d.order = v.Uint()
+	d.announced = v.Uint()
+	d.attempt = uint32(v.Uint())
+	d.count = uint32(v.Uint())
+	d.failures = uint32(v.Uint())
 	d.gen = uint32(v.Uint())
 	flags := v.Byte()
-	if d.flags = flags&storedFlags | deliveryStored; flags&storedBackoff != 0 {
+	d.flags = flags&storedFlags | deliveryStored
+	if flags&storedBackoff != 0 {
 		m.store.backoffs[di] = m.store.addTimer(messageTimer{at: v.Int(), message: mi, delivery: di})
 	}
 	m.countDelivery(s, d)

@@ -77,7 +77,9 @@ func (m *loader) sortDeliveries(l *link) {
 	slices.SortFunc(list, func(a, b uint32) int {
 		return cmp.Compare(m.store.deliveries.At(a).order, m.store.deliveries.At(b).order)
 	})
-	l.first, l.last, l.held = 0, 0, 0
+	l.first = 0
+	l.last = 0
+	l.held = 0
 	for _, di := range list {
 		m.store.chain(l, di)
 	}
@@ -171,7 +173,8 @@ func (m *loader) countPending(a *address) {
 			// bytes is a running total, so this lowers releasedBytes by the size of the messages between the
 			// subscription's two events. A subscription's size is its topic's publishedBytes, now 0, minus
 			// releasedBytes.
-			if count += e.by; e.by > 0 {
+			count += e.by
+			if e.by > 0 {
 				e.s.releasedBytes += bytes
 			} else {
 				e.s.releasedBytes -= bytes

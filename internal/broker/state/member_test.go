@@ -254,12 +254,14 @@ func TestRemoveKeepsTheVotersOdd(t *testing.T) {
 	b.refused(remove(1, 2, 3), command.CondPrecondition, "no member")
 	b.join(1, 0)
 	b.configure(Configuration{Voters: ids(1, 2, 3), Learners: ids(4)})
-	if b.member(remove(3)); !slices.Equal(leaving(), ids(3)) {
+	b.member(remove(3))
+	if !slices.Equal(leaving(), ids(3)) {
 		t.Fatalf("%v", leaving())
 	}
 	b.refused(remove(4), command.CondPrecondition, "two voters") // it has to replace node 3
 	b.member(remove(2))                                          // two leave together; one voter and a learner stay
-	if b.member(remove(2, 3)); !slices.Equal(leaving(), ids(2, 3)) {
+	b.member(remove(2, 3))
+	if !slices.Equal(leaving(), ids(2, 3)) {
 		t.Fatalf("%v", leaving())
 	}
 	b.configure(Configuration{Voters: ids(1), Outgoing: ids(1, 2, 3), Learners: ids(4)})
@@ -268,7 +270,8 @@ func TestRemoveKeepsTheVotersOdd(t *testing.T) {
 	if len(leaving()) != 0 || len(b.m.Members()) != 2 {
 		t.Fatalf("%+v", b.m.Members())
 	}
-	if b.member(remove(1)); !slices.Equal(leaving(), ids(1)) { // the learner replaces it
+	b.member(remove(1))
+	if !slices.Equal(leaving(), ids(1)) { // the learner replaces it
 		t.Fatalf("%v", leaving())
 	}
 	b.refused(remove(4), command.CondPrecondition, "no member")

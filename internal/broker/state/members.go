@@ -318,7 +318,8 @@ func (mb *membership) changeMemberAdd(c *command.MemberAdd, _ *plan) {
 	if !existed {
 		t := mb.tokens[string(c.Token[:])]
 		x = &member{id: mb.lastNode + 1, name: c.Name, addresses: c.Addresses, key: c.Key, token: c.Token}
-		if x.site = mb.siteOf(t.site, t.replace); x.name == "" {
+		x.site = mb.siteOf(t.site, t.replace)
+		if x.name == "" {
 			x.name = defaultName(x.id)
 		}
 		mb.addMember(x)
@@ -329,7 +330,9 @@ func (mb *membership) changeMemberAdd(c *command.MemberAdd, _ *plan) {
 		mb.spendToken(t)
 	}
 	e := mb.entry.emitReply(nil, command.EffectMember)
-	e.Request, e.Number, e.Existed = c.Request, uint64(x.id), existed
+	e.Request = c.Request
+	e.Number = uint64(x.id)
+	e.Existed = existed
 }
 
 // checkMemberRemove refuses to remove all members, or to leave exactly two voters unless another member can

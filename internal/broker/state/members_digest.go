@@ -72,7 +72,8 @@ func (mb *membership) compareDigests(index uint64) {
 	for _, sum := range sortedKeys(groups) {
 		switch n := groups[sum]; {
 		case n > most:
-			majority, most, second = sum, n, most
+			second = most
+			majority, most = sum, n
 		case n > second:
 			second = n
 		}

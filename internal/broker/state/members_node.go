@@ -38,7 +38,9 @@ func (mb *membership) nodeUp(c *command.NodeUp, _ *plan) {
 	}
 	if n.epoch == 0 || n.nonce != c.Nonce {
 		mb.endEpoch(n)
-		n.epoch, n.last, n.nonce = command.Epoch(mb.entry.index), 0, c.Nonce
+		n.epoch = command.Epoch(mb.entry.index)
+		n.last = 0
+		n.nonce = c.Nonce
 	}
 	n.level = c.Level
 	mb.markNode(n)
@@ -67,7 +69,8 @@ func (mb *membership) endEpoch(n *node) {
 
 // setNode adds a node, or removes it if n is nil.
 func (mb *membership) setNode(id command.NodeID, n *node) {
-	if mb.nodes[id] = n; n == nil {
+	mb.nodes[id] = n
+	if n == nil {
 		delete(mb.nodes, id)
 	}
 	mb.nodeIDs = sortedKeys(mb.nodes)

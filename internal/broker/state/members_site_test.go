@@ -77,7 +77,8 @@ func TestDivergedStandbysRepairThemselvesAndStopNoVoter(t *testing.T) {
 		if e.Kind != command.EffectDigestDiffers {
 			continue
 		}
-		if told++; e.Node == 1 || e.Count == 0 {
+		told++
+		if e.Node == 1 || e.Count == 0 {
 			t.Errorf("%+v", e)
 		}
 	}
@@ -114,7 +115,8 @@ func TestOnlyARunningOldStandbyHoldsUpFinalize(t *testing.T) {
 	if check() != refuse {
 		t.Error("finalize would stop a running standby")
 	}
-	if b.stopNode(standby); check() != proceed {
+	b.stopNode(standby)
+	if check() != proceed {
 		t.Error("a standby that is down holds up finalize")
 	}
 }

@@ -184,7 +184,8 @@ func TestOperationsByMessageState(t *testing.T) {
 				row.do(s)
 				look := func() string { return b.contents("q") + "|" + b.contents("other") }
 				got := look()
-				if s.giveBack(); look() != got {
+				s.giveBack()
+				if look() != got {
 					got += ">" + look()
 				}
 				if want := []string{row.waiting, row.delayed, row.backoff, row.held}[min(i, 3)]; got != want {
@@ -312,10 +313,12 @@ func TestSubscriptionsHaveTheirOwnBackoff(t *testing.T) {
 		p.settleNext(1, failedAttempt)
 		p.settleNext(2, failedAttempt)
 		b.tick(wait - 1)
-		if p.allow(2, 1); len(b.refs()) != 0 {
+		p.allow(2, 1)
+		if len(b.refs()) != 0 {
 			t.Fatalf("level %d: delivered early", level)
 		}
-		if b.tick(1); len(b.refs()) != 1 {
+		b.tick(1)
+		if len(b.refs()) != 1 {
 			t.Fatalf("level %d: not delivered after %d ms", level, wait)
 		}
 		if q, _ := b.m.Queue("t"); level == command.Level3 && q.Delayed != 1 {
@@ -371,11 +374,13 @@ func TestPolicyChangeWorksThroughABacklogInBoundedSteps(t *testing.T) {
 	p.send("q", note("new"))
 	entries := 0
 	for ; b.m.Jobs() > 0; entries++ {
-		if b.system(&command.Tick{}); b.m.entry.steps > maxSteps {
+		b.system(&command.Tick{})
+		if b.m.entry.steps > maxSteps {
 			t.Fatalf("an entry took %d steps", b.m.entry.steps)
 		}
 	}
-	if b.wantDepth("q", 1, 0); entries < 2 {
+	b.wantDepth("q", 1, 0)
+	if entries < 2 {
 		t.Errorf("12,000 messages took %d entries", entries)
 	}
 	b.do(1, &command.QueuePause{Name: "q"})

@@ -40,7 +40,8 @@ func (mm *memoryMeter) memoryUsed() uint64 {
 		uint64(len(mm.store.valueHashes))*valueCost
 	// First count paged-out messages as if they were in memory. From feature level 3 on, subtract what paging
 	// saves.
-	if n += mm.store.pager.weight; mm.cluster.since(command.Level3) {
+	n += mm.store.pager.weight
+	if mm.cluster.since(command.Level3) {
 		n -= mm.store.pagingSaves()
 	}
 	return n + mm.duplicates.duplicateBytes() + mm.totals.partBytes

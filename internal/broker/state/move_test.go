@@ -58,7 +58,8 @@ func TestDeadLetterReturnsToItsSubscriptionOnly(t *testing.T) {
 		p.settle(1, command.Rejected, e.Ref)
 	}
 	for link, want := range map[uint32]int{2: 0, 3: 1, 4: 1} {
-		if p.allow(link, 9); len(p.refs()) != want {
+		p.allow(link, 9)
+		if len(p.refs()) != want {
 			t.Errorf("link %d got %d messages, want %d", link, len(p.refs()), want)
 		}
 	}

@@ -20,7 +20,8 @@ func TestUnbrokenSequence(t *testing.T) {
 	if e := b.one(command.EffectExpected); e.Number != 2 || e.Node != 1 || e.Epoch != b.epochs[1] {
 		t.Fatalf("%+v", e)
 	}
-	if create(1, "again"); len(b.effects) != 0 {
+	create(1, "again")
+	if len(b.effects) != 0 {
 		t.Fatalf("%+v", b.effects)
 	}
 	create(2, "b")

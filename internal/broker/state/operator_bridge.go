@@ -101,7 +101,10 @@ func (op *operator) changeBridgePut(c *command.BridgePut, p *plan) command.Effec
 // restore has set the log's index back. The time in µs sees to that, because it rises faster than the index.
 func (op *operator) startGeneration(b *bridge) {
 	b.generation = uint64(op.cluster.wall.steady())*1000 + op.entry.index
-	b.timeline, b.inDoubt, b.lastError, b.errorAt = op.cluster.timeline, false, "", 0
+	b.timeline = op.cluster.timeline
+	b.inDoubt = false
+	b.lastError = ""
+	b.errorAt = 0
 }
 
 // revise sets the state of b, and makes its node start over.

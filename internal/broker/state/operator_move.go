@@ -50,7 +50,9 @@ type move struct {
 // duplicate IDs, because a message that is moved back to its original queue would be dropped as its own
 // duplicate.
 func (op *operator) changeMove(c *command.Move, p *plan) {
-	a, only, done := p.address, p.subscription, move{to: op.addresses.byName[c.To]}
+	a := p.address
+	only := p.subscription
+	done := move{to: op.addresses.byName[c.To]}
 	var e command.Effect
 	for _, seq := range c.Positions {
 		op.entry.steps++
@@ -60,7 +62,8 @@ func (op *operator) changeMove(c *command.Move, p *plan) {
 		}
 		if to := done.to; to != nil {
 			in := op.admission.departure(a.queue, mi, reasonMoved, "")
-			if in.only = only; c.Keep {
+			in.only = only
+			if c.Keep {
 				in.payer = op.access.accounts.find(c.User).payer()
 			}
 			if e.Pending = op.cluster.uniformAdmission() && op.admission.checkForward(to, &in) != nil; e.Pending {
@@ -71,7 +74,8 @@ func (op *operator) changeMove(c *command.Move, p *plan) {
 			op.admission.admitFrom(a, to, &in)
 			op.addresses.throttleIfFull(to)
 		}
-		if e.Number++; !c.Keep && !mutant.On(mutant.MovedStays) {
+		e.Number++
+		if !c.Keep && !mutant.On(mutant.MovedStays) {
 			op.backlog.removeWaiting(a.queue, mi)
 		}
 	}

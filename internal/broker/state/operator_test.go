@@ -24,7 +24,8 @@ func (c *chaos) operation() command.Command {
 		}
 	case 4, 5:
 		put := grantTo(command.Subject{Role: c.chance(40), Name: "alice"}, name, command.Permission(c.n(130)))
-		if put.Delete = c.chance(20); !put.Subject.Role && c.chance(50) {
+		put.Delete = c.chance(20)
+		if !put.Subject.Role && c.chance(50) {
 			put.Access.Roles, put.Access.Limits.Connections, put.Access.Tokens = []string{"alice"}, uint32(c.n(9)), []command.APIToken{{Name: "t", Expires: 5}}
 		}
 		if c.m.cluster.since(command.Level3) && !put.Subject.Role && c.chance(40) {
@@ -137,7 +138,8 @@ func TestPermissionChangesReachConnections(t *testing.T) {
 		t.Error("an old revision counts, or a role in use is deleted")
 	}
 	b.connectGo(2, "x", 1, 2) // replaces its earlier connection, so it is within the limit
-	if b.do(1, &command.ConnOpen{Local: 99, Principal: "alice"}); b.one(command.EffectConnOpened).Refusal == nil {
+	b.do(1, &command.ConnOpen{Local: 99, Principal: "alice"})
+	if b.one(command.EffectConnOpened).Refusal == nil {
 		t.Error("a connection above the limit")
 	}
 	b.do(1, grantTo(role, "a.*", command.PermSend))

@@ -62,7 +62,8 @@ const deepLinks = 6
 
 func (l *deepLoad) open(link uint32) {
 	c := &command.LinkOpen{Conn: l.id, Link: link, Address: []string{"q", "q", "DLQ.q", "t.a", "t.a", "t.*"}[link-1]}
-	if c.Create = true; link > 3 {
+	c.Create = true
+	if link > 3 {
 		c.Routing, c.Subscription = command.Multicast, command.Subscription{Durable: true, Name: fmt.Sprint(link)}
 	}
 	if link == 2 {

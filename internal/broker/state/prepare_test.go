@@ -84,7 +84,8 @@ func TestPreparedTransactionSurvivesEverything(t *testing.T) {
 		disaster()
 		p = p.connect(2, "another")
 		e := p.outcome(tx, true) // a query never decides a prepared transaction
-		if wantOutcome(t, e, command.TxPrepared, ""); e.Detail != "x" {
+		wantOutcome(t, e, command.TxPrepared, "")
+		if e.Detail != "x" {
 			t.Fatalf("xid %v", e.Detail)
 		}
 		p.wantListed("x")

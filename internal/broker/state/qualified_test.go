@@ -111,7 +111,8 @@ func TestQualifiedConsumers(t *testing.T) {
 	q.wantRefused(q.visit(3, "none", existing("x")), command.EffectLinkOpened, command.CondNotFound)
 	for _, routing := range []command.Routing{command.AnyRouting, command.Multicast} {
 		none := q.visit(3, "none", existing("x"))
-		if none.Create, none.Routing = true, routing; routing == command.Multicast {
+		none.Create, none.Routing = true, routing
+		if routing == command.Multicast {
 			none.Subscription.Name = "none"
 		}
 		q.wantRefused(none, command.EffectLinkOpened, command.CondNotFound)
@@ -157,7 +158,8 @@ func TestQualifiedBrowsing(t *testing.T) {
 	want("ac")
 	x, _ := NewBrowser(q)
 	s, _ := b.m.Slice(x)
-	if x.SubscriptionID = s.SubscriptionID; s.SubscriptionID == 0 {
+	x.SubscriptionID = s.SubscriptionID
+	if s.SubscriptionID == 0 {
 		t.Fatal("the slice does not identify its subscription")
 	}
 	p.do(1, &command.LinkEnd{Conn: p.id, Link: 1, Closed: true, Terminus: true})

@@ -135,7 +135,8 @@ func TestDeletingFreesTheQueuesQuota(t *testing.T) {
 		{&command.QueueDelete{Name: "q"}, 1},
 		{&command.ConnEnd{Conn: p.id, Cause: command.EndClosed}, 0},
 	} {
-		if p.do(1, step.do); p.usage().Queues != step.left {
+		p.do(1, step.do)
+		if p.usage().Queues != step.left {
 			t.Fatalf("after %+v alice has %d queues, want %d", step.do, p.usage().Queues, step.left)
 		}
 	}
@@ -238,19 +239,23 @@ func TestSendRateAddsUpAllNodes(t *testing.T) {
 		}
 		return ms
 	}
-	if p.send("q", "a", "b", "c"); ahead() != 0 {
+	p.send("q", "a", "b", "c")
+	if ahead() != 0 {
 		t.Errorf("a single node paces by itself, but was told to wait %d ms", ahead())
 	}
-	if p.connect(2, "other").send("q", "d", "e"); ahead() != 200 {
+	p.connect(2, "other").send("q", "d", "e")
+	if ahead() != 200 {
 		t.Errorf("after 2 messages through another node, alice is %d ms ahead, want 200", ahead())
 	}
-	if p.commit(command.Commit{Sends: []command.TxSend{send("q", "f"), send("q", "g")}}); ahead() != 400 {
+	p.commit(command.Commit{Sends: []command.TxSend{send("q", "f"), send("q", "g")}})
+	if ahead() != 400 {
 		t.Errorf("after 2 more in a transaction, alice is %d ms ahead, want 400", ahead())
 	}
 	if got := p.m.Usage("alice", p.wall+1000).SendRate; got != 7 {
 		t.Errorf("alice sent %d messages in the last second, want 7", got)
 	}
-	if p.setQuotas(command.Quotas{SendRate: 20}); p.m.SendsAhead("alice", p.wall) != 0 {
+	p.setQuotas(command.Quotas{SendRate: 20})
+	if p.m.SendsAhead("alice", p.wall) != 0 {
 		t.Error("a new rate does not start afresh")
 	}
 }

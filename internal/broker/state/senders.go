@@ -243,7 +243,9 @@ func (sn *senderTable) flushStreams() {
 		sn.writer.write(&s.persistence,
 			keys.AppendSender(sn.writer.keyBuf[:0], sn.writer.group, uint64(s.conn.id), s.number), s.encode)
 	}
-	d.streams, d.refusals, d.senders = resetList(d.streams), resetList(d.refusals), resetList(d.senders)
+	d.streams = resetList(d.streams)
+	d.refusals = resetList(d.refusals)
+	d.senders = resetList(d.senders)
 }
 
 // dropTemporary detaches a deleted temporary address from its owner and its sender links. It does nothing for

@@ -223,7 +223,8 @@ func (sn *senderTable) reindexLost(w *window) {
 		userLost = &timers.Heap[*window]{Which: 1}
 		sn.lostOf[user] = userLost
 	}
-	if userLost.Update(w, w.gone); len(userLost.Items) == 0 {
+	userLost.Update(w, w.gone)
+	if len(userLost.Items) == 0 {
 		delete(sn.lostOf, user)
 	}
 }

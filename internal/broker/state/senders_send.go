@@ -127,7 +127,9 @@ func (sn *senderTable) changeSend(c *command.Send, p *plan) {
 		sn.markStream(st)
 	}
 	e := sn.entry.emit(p.conn, command.EffectSent)
-	e.Link, e.Request, e.Number = c.Link, c.Request, c.Number
+	e.Link = c.Link
+	e.Request = c.Request
+	e.Number = c.Number
 	e.Refusal = refused
 	sn.policies.describeTarget(e, c, p.address)
 }

@@ -143,7 +143,9 @@ func (ss *sessionTable) changeSessionOpen(c *command.SessionOpen, p *plan) {
 
 // addSession registers a new or loaded session.
 func (ss *sessionTable) addSession(s *session) {
-	s.links, s.streams, s.results = make(map[string]*link), make(map[string]*stream), make(map[string]*results)
+	s.links = make(map[string]*link)
+	s.streams = make(map[string]*stream)
+	s.results = make(map[string]*results)
 	ss.byID[s.id] = s
 	ss.countByUser[s.principal]++
 	if s.client != nil {
@@ -249,14 +251,16 @@ func (ss *sessionTable) changeSessionEnd(c *command.SessionEnd, p *plan) {
 	for _, number := range sortedKeys(s.conn.links) {
 		if l := s.conn.links[number]; l != nil && l.session == s {
 			// l is nil if the link was removed with a temporary queue that an earlier link had created.
-			if ss.jobs.endCreatorLink(s.conn, number); !l.gone {
+			ss.jobs.endCreatorLink(s.conn, number)
+			if !l.gone {
 				ss.endpoints.endLink(l, ruleClosed)
 			}
 		}
 	}
 	for _, number := range sortedKeys(s.conn.senders) {
 		if x := s.conn.senders[number]; x != nil && x.stream != nil && x.stream.session == s {
-			if ss.jobs.endCreatorLink(s.conn, number); !x.gone {
+			ss.jobs.endCreatorLink(s.conn, number)
+			if !x.gone {
 				ss.senders.dropSender(s.conn, x)
 			}
 		}
@@ -406,7 +410,9 @@ func (ss *sessionTable) flushSessions() {
 		ss.writer.save(r.stored, ss.writer.keyBuf, ss.writer.valueBuf)
 		r.stored = true
 	}
-	d.sessions, d.progress, d.outcomes = resetList(d.sessions), resetList(d.progress), resetList(d.outcomes)
+	d.sessions = resetList(d.sessions)
+	d.progress = resetList(d.progress)
+	d.outcomes = resetList(d.outcomes)
 }
 
 // HeapKey returns the end of the session's grace period for sessionTable.grace (which == 0), and the end of its

@@ -286,7 +286,9 @@ func (ss *sessionTable) changeOutcome(c *command.Outcome, p *plan) {
 	}
 	switch p.status {
 	case txDecided:
-		e.Outcome, e.Reason, e.Wall = p.outcome.outcome, p.session.reasonOf(p.outcome), p.outcome.decidedAt
+		e.Outcome = p.outcome.outcome
+		e.Reason = p.session.reasonOf(p.outcome)
+		e.Wall = p.outcome.decidedAt
 	case txExpired:
 		e.Outcome = command.TxExpired
 	case txSessionEnded:
@@ -301,7 +303,9 @@ func (ss *sessionTable) changeOutcome(c *command.Outcome, p *plan) {
 			ss.keepNewest(p.session)
 		}
 		ss.totals.counters.RolledBack++
-		e.Outcome, e.Reason, e.Wall = r.outcome, command.ReasonResolved, r.decidedAt
+		e.Outcome = r.outcome
+		e.Reason = command.ReasonResolved
+		e.Wall = r.decidedAt
 	case txRefused:
 	}
 	ss.entry.reply(p.conn, command.EffectOutcome, c.Request, &e)
@@ -321,7 +325,9 @@ func (ss *sessionTable) updateFromBranch(b *branch) {
 	}
 	if at, found := s.findOutcome(b.tx.Number()); found {
 		r := &s.outcomes[at]
-		r.outcome, r.reason, r.decidedAt = b.outcome, reasonCode(b.reason()), b.decided
+		r.outcome = b.outcome
+		r.reason = reasonCode(b.reason())
+		r.decidedAt = b.decided
 		ss.dirty.outcomes = append(ss.dirty.outcomes, outcomeRef{s, r.number})
 	}
 }

@@ -199,7 +199,8 @@ func (st *messageStore) placeMessage(a *address, c uint32, seq uint64, size uint
 
 // restore sets a message's timer and head from its stored record.
 func (st *messageStore) restore(mi uint32, r *messageRecord, head []byte) {
-	if st.setTimer(mi, r.expires, r.due); r.lifetime != (lifetime{}) {
+	st.setTimer(mi, r.expires, r.due)
+	if r.lifetime != (lifetime{}) {
 		st.lifetimes[mi] = r.lifetime
 	}
 	st.keepHead(mi, head, r.group)
@@ -232,7 +233,8 @@ func (st *messageStore) dropExtras(a *address, i uint32) {
 	msg := st.messages.At(i)
 	if msg.created() != 0 {
 		c := &st.dirty.created[msg.created()-1]
-		if c.gone = true; msg.size&flagMoved == 0 {
+		c.gone = true
+		if msg.size&flagMoved == 0 {
 			c.body = bodyLocation{a.inc, msg.seq, a.topic}
 		}
 	}

@@ -72,7 +72,8 @@ func (cc *chunkCache) setWeight(chunks *slab.Slab[chunk], msg *message, weight u
 	// wraps around if the weight falls, and adding it then subtracts
 	ch, change := chunks.At(msg.chunk), uint64(weight)-uint64(msg.weight)
 	msg.weight = weight
-	if ch.weight += change; ch.pins == 0 {
+	ch.weight += change
+	if ch.pins == 0 {
 		cc.weight += change
 	}
 }

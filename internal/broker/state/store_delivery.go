@@ -69,7 +69,9 @@ const (
 // chain appends a delivery to a link's list.
 func (st *messageStore) chain(l *link, di uint32) {
 	d := st.deliveries.At(di)
-	d.link, d.prev, d.next = l.slot, l.last, 0
+	d.link = l.slot
+	d.prev = l.last
+	d.next = 0
 	if l.last != 0 {
 		st.deliveries.At(l.last).next = di
 	} else {
@@ -94,7 +96,9 @@ func (st *messageStore) unchain(l *link, di uint32) {
 	} else {
 		l.last = d.prev
 	}
-	d.link, d.prev, d.next = 0, 0, 0
+	d.link = 0
+	d.prev = 0
+	d.next = 0
 	l.held--
 }
 

@@ -159,7 +159,9 @@ func (st *messageStore) encodeMessage(mi uint32) (head int) {
 	msg := st.messages.At(mi)
 	r := messageRecord{size: msg.size & (sizeMask | flagOutdated), group: st.groupCode(mi), arrival: msg.arrival}
 	if msg.timer != 0 {
-		r.expires, r.due, r.lifetime = st.expiresAt(mi), st.due(mi), st.lifetimes[mi]
+		r.expires = st.expiresAt(mi)
+		r.due = st.due(mi)
+		r.lifetime = st.lifetimes[mi]
 	}
 	if x := st.access.accounts.payerOf(mi); x != nil {
 		r.payer = x.name

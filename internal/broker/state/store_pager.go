@@ -137,7 +137,9 @@ func summarize(st *messageStore, ch *chunk) (summary page, ok bool) {
 		if msg.size&flagDelayed != 0 || summary.present != 0 && msg.delivery != summary.pending {
 			return summary, false
 		}
-		summary.number, summary.address, summary.pending = msg.seq>>chunkBits, msg.address, msg.delivery
+		summary.number = msg.seq >> chunkBits
+		summary.address = msg.address
+		summary.pending = msg.delivery
 		if summary.present>>(place/arrivalRun*arrivalRun) == 0 {
 			summary.arrived[place/arrivalRun] = msg.arrival.second()
 		}
@@ -213,7 +215,8 @@ func (pg *pager) forget(st *messageStore, summary *page) {
 	pg.weight -= summary.weight
 	key := chunkKey{summary.address, summary.number}
 	pg.pages.Release(pg.pageAt[key])
-	if delete(pg.pageAt, key); len(pg.pageAt) == 0 {
+	delete(pg.pageAt, key)
+	if len(pg.pageAt) == 0 {
 		pg.pageAt = nil // free the map, which never shrinks
 	}
 }
@@ -233,7 +236,8 @@ func (pg *pager) pageIn(st *messageStore, stored *page) uint32 {
 		mi := st.placeMessage(a, c, seq, r.size)
 		st.messages.At(mi).arrival = r.arrival.or(summary.arrived[place/arrivalRun])
 		st.messages.At(mi).delivery = summary.pending
-		if st.restore(mi, &r, v.Rest()); r.payer != "" {
+		st.restore(mi, &r, v.Rest())
+		if r.payer != "" {
 			st.access.accounts.attach(mi, r.payer)
 		}
 		if summary.overlays>>place&1 != 0 {

@@ -281,7 +281,11 @@ func (tr *transactions) emitDecided(
 	c *conn, request uint64, tx command.TxID, outcome command.TxOutcome, reason string,
 ) {
 	e := tr.entry.emit(c, command.EffectDecided)
-	e.Request, e.Tx, e.Outcome, e.Reason, e.Wall = request, tx, outcome, reason, tr.cluster.wall.now
+	e.Request = request
+	e.Tx = tx
+	e.Outcome = outcome
+	e.Reason = reason
+	e.Wall = tr.cluster.wall.now
 }
 
 func (tr *transactions) checkRollback(c *command.Rollback, p *plan) checkResult {

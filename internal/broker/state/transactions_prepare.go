@@ -85,7 +85,8 @@ func (tr *transactions) changePrepare(c *command.Prepare, p *plan) {
 		tr.changeCommit(&c.Commit, c.XID, p)
 		return
 	}
-	if tr.changeCommit(&c.Commit, "", p); !succeeds {
+	tr.changeCommit(&c.Commit, "", p)
+	if !succeeds {
 		return
 	}
 	now := tr.cluster.wall.now
@@ -94,7 +95,8 @@ func (tr *transactions) changePrepare(c *command.Prepare, p *plan) {
 		outcome: command.TxCommitted, prepared: now, decided: now,
 	}
 	tr.branches.addBranch(b)
-	if tr.branches.startRetention(b); c.Mode == command.PrepareUnconfirmed {
+	tr.branches.startRetention(b)
+	if c.Mode == command.PrepareUnconfirmed {
 		tr.branches.retain(b, 2*retention)
 	}
 }
@@ -116,7 +118,8 @@ func (tr *transactions) prepare(c *command.Commit, xid string, p *plan) {
 		b.settles = append(b.settles, settle)
 	}
 	for i, s := range c.Sends {
-		if tr.entry.steps++; p.ids[i].known {
+		tr.entry.steps++
+		if p.ids[i].known {
 			p.ids[i].countSkipped(&tr.totals.counters)
 			continue
 		}
@@ -221,7 +224,10 @@ func (tr *transactions) decideBranch(b *branch, action command.BranchAction, heu
 		}
 	}
 	tr.totals.recordBytes -= b.bytes()
-	b.sends, b.settles, b.heuristic, b.decided = nil, nil, heuristic, tr.cluster.wall.now
+	b.sends = nil
+	b.settles = nil
+	b.heuristic = heuristic
+	b.decided = tr.cluster.wall.now
 	tr.totals.recordBytes += b.bytes()
 	tr.totals.countOutcome(b.outcome)
 	tr.branches.markBranch(b)

@@ -17,7 +17,8 @@ type Traffic struct {
 }
 
 func (t *Traffic) deliver(first bool) {
-	if t.Delivered++; !first {
+	t.Delivered++
+	if !first {
 		t.Redelivered++
 	}
 }

@@ -86,7 +86,9 @@ type backlog struct {
 // and another queue's latency while the backlog grows and is removed.
 func RunBacklog(ctx context.Context, c BacklogConfig) (res Backlog, err error) {
 	b := &backlog{BacklogConfig: c}
-	b.res.Messages, b.res.Queues, b.res.Size = c.Messages, c.Queues, c.Size
+	b.res.Messages = c.Messages
+	b.res.Queues = c.Queues
+	b.res.Size = c.Size
 	for i := range c.Queues {
 		b.queues = append(b.queues, fmt.Sprintf("backlog.%d", i))
 	}
@@ -141,7 +143,10 @@ func (b *backlog) phase(ctx context.Context, name string, run func() error) erro
 	if err != nil {
 		return err
 	}
-	from, begin, machine, own := b.waiting, time.Now(), machineCPU(), processCPU()
+	from := b.waiting
+	begin := time.Now()
+	machine := machineCPU()
+	own := processCPU()
 	err = run()
 	p := Phase{Name: name, Seconds: time.Since(begin).Seconds(), Messages: max(b.waiting-from, from-b.waiting)}
 	p.Others, p.Bench = machineCPU()-machine, processCPU()-own

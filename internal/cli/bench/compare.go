@@ -94,7 +94,9 @@ func (r row) measure(ctx context.Context, cluster *localcluster.Cluster, c Confi
 	if err != nil {
 		return Result{}, err
 	}
-	c.URLs, c.Admin, c.Queue = "", nil, "bench"
+	c.URLs = ""
+	c.Admin = nil
+	c.Queue = "bench"
 	var urls []string
 	for _, n := range cluster.Nodes() {
 		c.Admin = append(c.Admin, n.Admin)
@@ -169,13 +171,17 @@ func median(name string, rs []Result) Result {
 	var rates []float64
 	var p50s, p99s []int64
 	for _, r := range rs {
-		rates, p50s, p99s = append(rates, r.PerS), append(p50s, r.P50), append(p99s, r.P99)
+		rates = append(rates, r.PerS)
+		p50s = append(p50s, r.P50)
+		p99s = append(p99s, r.P99)
 		res.Errors += r.Errors
 	}
 	slices.Sort(rates)
 	slices.Sort(p50s)
 	slices.Sort(p99s)
-	res.PerS, res.P50, res.P99 = rates[len(rs)/2], p50s[len(rs)/2], p99s[len(rs)/2]
+	res.PerS = rates[len(rs)/2]
+	res.P50 = p50s[len(rs)/2]
+	res.P99 = p99s[len(rs)/2]
 	return res
 }
 

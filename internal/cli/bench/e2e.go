@@ -72,7 +72,9 @@ func Consume(ctx context.Context, c *oncemq.Client, queue string, opts *oncemq.R
 // and need not wait for a confirmation. Messages from other runs that receive returns are ignored.
 func (c Config) Across(ctx context.Context, send func(context.Context, []byte) error, receive func(context.Context) ([]byte, error)) (Result, error) {
 	c.Rate = cmp.Or(c.Rate, 1000)
-	run, body, m := []byte(rand.Text()[:8]), Body(max(c.Size, 16)), c.meter()
+	run := []byte(rand.Text()[:8])
+	body := Body(max(c.Size, 16))
+	m := c.meter()
 	copy(body, run)
 	bound, cancel := context.WithTimeout(ctx, c.Duration+callTimeout)
 	defer cancel()
@@ -100,7 +102,8 @@ func (c Config) Across(ctx context.Context, send func(context.Context, []byte) e
 			m.done(m.end.Add(before), nil)
 		}
 	}
-	if sending.Wait(); cmp.Or(sendErr, err) != nil {
+	sending.Wait()
+	if cmp.Or(sendErr, err) != nil {
 		return Result{}, fmt.Errorf("not all messages have arrived (the queue must have no other consumer): %w", cmp.Or(sendErr, err))
 	}
 	return m.finish(ctx, "e2e")

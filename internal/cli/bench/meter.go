@@ -49,7 +49,8 @@ type Meter struct {
 // meter returns a new Meter, whose warm-up starts now.
 func (c Config) meter() *Meter {
 	m := &Meter{begin: time.Now().Add(warmUp), rate: c.Rate}
-	if m.end = m.begin.Add(c.Duration); c.Watch != nil {
+	m.end = m.begin.Add(c.Duration)
+	if c.Watch != nil {
 		c.Watch(m)
 	}
 	return m
@@ -63,7 +64,8 @@ func endless() *Meter { return Config{Duration: 24 * time.Hour}.meter() }
 // it delays, which avoids coordinated omission.
 func (m *Meter) next(ctx context.Context) (due time.Time, ok bool) {
 	now := time.Now()
-	if due = now; m.rate > 0 {
+	due = now
+	if m.rate > 0 {
 		due = m.begin.Add(time.Duration(float64(m.tickets.Add(1)-1)*float64(time.Second)/float64(m.rate)) - warmUp)
 	}
 	if !now.Before(m.end) || !due.Before(m.end) {
@@ -173,7 +175,8 @@ func (m *Meter) repeat(ctx context.Context, op Op) {
 		if errors.Is(ctx.Err(), context.Canceled) { // a cancellation is not the cluster's error
 			return
 		}
-		if m.done(due, err); err != nil {
+		m.done(due, err)
+		if err != nil {
 			time.Sleep(10 * time.Millisecond)
 		}
 	}

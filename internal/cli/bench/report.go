@@ -23,7 +23,8 @@ func table(runs []Result) (rows [][]string, notes []string) {
 		for _, v := range figures(r) {
 			row = append(row, fmt.Sprintf("%.0f", v))
 		}
-		if rows = append(rows, row); r.PerS+1 < 0.95*float64(r.Offered) {
+		rows = append(rows, row)
+		if r.PerS+1 < 0.95*float64(r.Offered) {
 			notes = append(notes, fmt.Sprintf("%s didn't keep up with %d a second: its latencies grow with the length of the run.", r.Name, r.Offered))
 		}
 	}
@@ -32,7 +33,8 @@ func table(runs []Result) (rows [][]string, notes []string) {
 	}
 	row := []string{"second / first"}
 	for i, v := range figures(runs[0]) {
-		if row = append(row, "-"); v != 0 {
+		row = append(row, "-")
+		if v != 0 {
 			row[i+1] = fmt.Sprintf("%.2f", figures(runs[1])[i]/v)
 		}
 	}

@@ -145,7 +145,8 @@ func (l *pipeline) run(ctx context.Context, m *Meter, count int) {
 			break
 		}
 		receipt, err := l.sender.SendAsync(ctx, l.message(n))
-		if l.failed = err; err != nil {
+		l.failed = err
+		if err != nil {
 			m.errors.Add(1)
 			break
 		}

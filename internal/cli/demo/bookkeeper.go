@@ -75,7 +75,8 @@ func (b *bookkeeper) work(ctx context.Context, client *oncemq.Client) error {
 	entries, err := s.NewReceiver(ctx, b.queue, &oncemq.ReceiverOptions{Prefetch: 16})
 	for err == nil {
 		var d *oncemq.Delivery
-		switch d, err = entries.Receive(ctx); {
+		d, err = entries.Receive(ctx)
+		switch {
 		case err != nil:
 		case b.queue == debitQueue:
 			err = b.inbox.Handle(ctx, d, func(ctx context.Context, tx *sql.Tx) error { return b.insert(ctx, tx, Debit, d) })

@@ -117,7 +117,8 @@ func (c *Checker) Received(worker int, id OrderID, attempt uint32) {
 		c.phantom("worker %d received %v, which was never sent", worker+1, id)
 		return
 	}
-	if c.working[worker] = id; attempt != 1 {
+	c.working[worker] = id
+	if attempt != 1 {
 		return
 	}
 	if last := c.first[worker][id.Producer]; id.Number <= last {

@@ -172,7 +172,8 @@ func TestCheckerFindsFaults(t *testing.T) {
 				t.Errorf("got %+v, want one that contains %q", v, tc.want)
 			}
 			report := &strings.Builder{}
-			if v.Report(report); !strings.Contains(report.String(), tc.want) {
+			v.Report(report)
+			if !strings.Contains(report.String(), tc.want) {
 				t.Errorf("report %q doesn't name it", report)
 			}
 		})

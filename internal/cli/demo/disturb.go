@@ -29,7 +29,9 @@ const (
 // over.
 func (d *Demo) disturb(ctx context.Context) error {
 	d.controls.set(func(s *settings) {
-		s.running, s.deadline, s.automatic = true, time.Now().Add(d.cfg.Duration), !d.cfg.NoKill
+		s.running = true
+		s.deadline = time.Now().Add(d.cfg.Duration)
+		s.automatic = !d.cfg.NoKill
 	})
 	defer d.controls.set(func(s *settings) { s.running, s.waiting = false, faultRequest{} })
 	plan := newSchedule(d.cfg.Seed, d.cfg.KillMin, d.cfg.KillMax)
@@ -49,7 +51,8 @@ func (d *Demo) disturb(ctx context.Context) error {
 			return ctx.Err()
 		case <-d.controls.changed:
 			var wanted faultRequest
-			if d.controls.set(func(s *settings) { wanted, s.waiting = s.waiting, faultRequest{} }); wanted.Node != 0 {
+			d.controls.set(func(s *settings) { wanted, s.waiting = s.waiting, faultRequest{} })
+			if wanted.Node != 0 {
 				err = d.inject(ctx, wanted.Fault, func(*localcluster.Node) []*localcluster.Node {
 					return d.cluster.Nodes()[wanted.Node-1 : wanted.Node]
 				})

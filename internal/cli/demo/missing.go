@@ -77,7 +77,8 @@ func (d *Demo) findMissing(ctx context.Context) {
 		if err != nil {
 			return
 		}
-		if browse.Incarnation, browse.After = slice.Incarnation, slice.Next; !slice.More {
+		browse.Incarnation, browse.After = slice.Incarnation, slice.Next
+		if !slice.More {
 			break
 		}
 	}

@@ -58,7 +58,8 @@ func (t *timeline) add(x incident) {
 	if t.faults == nil {
 		t.faults = map[int]string{}
 	}
-	if t.faults[x.Node] = x.Fault; x.Over {
+	t.faults[x.Node] = x.Fault
+	if x.Over {
 		delete(t.faults, x.Node)
 	}
 	t.shown.Incidents = append(t.shown.Incidents[max(0, len(t.shown.Incidents)-keptIncidents+1):], x)

@@ -133,7 +133,8 @@ func (d *destination) fill(ctx context.Context, messages []numbered) (*oncemq.Tx
 	for _, m := range messages {
 		end := d.waitFor(credit) // for each message, so that slow progress does not look like none
 		err = tx.Send(ctx, d.sender, m.message)
-		if end(); err != nil {
+		end()
+		if err != nil {
 			break
 		}
 	}
@@ -141,7 +142,8 @@ func (d *destination) fill(ctx context.Context, messages []numbered) (*oncemq.Tx
 		return tx, nil
 	}
 	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
-		if err = fmt.Errorf("%s accepts no more messages: %s", d.queue, why); d.client.Addr() == "" {
+		err = fmt.Errorf("%s accepts no more messages: %s", d.queue, why)
+		if d.client.Addr() == "" {
 			err = errors.New("no node answers")
 		}
 	}

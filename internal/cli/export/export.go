@@ -35,7 +35,8 @@ func Export(ctx context.Context, node admin.Client, b admin.Browse, w io.Writer)
 	var answered time.Time
 	var endWait func() // nil unless the last request failed
 	markAnswered := func() {
-		if answered = time.Now(); endWait != nil {
+		answered = time.Now()
+		if endWait != nil {
 			endWait()
 			endWait = nil
 		}
@@ -60,7 +61,8 @@ func Export(ctx context.Context, node admin.Client, b admin.Browse, w io.Writer)
 		switch {
 		case err == nil:
 			markAnswered()
-			if b.Incarnation, b.After = slice.Incarnation, slice.Next; !slice.More {
+			b.Incarnation, b.After = slice.Incarnation, slice.Next
+			if !slice.More {
 				return r, out.Flush()
 			}
 			continue

@@ -75,7 +75,9 @@ var integers = map[string]struct {
 }
 
 func typedInteger(v any) any {
-	name, text, small := "", fmt.Sprint(v), true
+	name := ""
+	text := fmt.Sprint(v)
+	small := true
 	switch x := v.(type) {
 	case uint8:
 		name = "ubyte"
@@ -96,7 +98,9 @@ func typedInteger(v any) any {
 	case message.Char:
 		name, text = "char", fmt.Sprint(int32(x))
 	case message.Timestamp:
-		name, text, small = "timestamp", fmt.Sprint(int64(x)), x <= maxExactInteger && x >= -maxExactInteger
+		name = "timestamp"
+		text = fmt.Sprint(int64(x))
+		small = x <= maxExactInteger && x >= -maxExactInteger
 	default: // a type added to the decoder later; the line then includes the wire format
 		return map[string]any{"unknown": text}
 	}
@@ -192,7 +196,8 @@ func untypedInteger(v any, bits int, signed bool) (i int64, u uint64, err error)
 	if err == nil && (negative && u > least || !negative && u > most) {
 		err = fmt.Errorf("it must be from %d to %d", -int64(least), most)
 	}
-	if i = int64(u); negative {
+	i = int64(u)
+	if negative {
 		i = -i
 	}
 	return i, u, err
@@ -244,12 +249,14 @@ func untypedReal(name string, v any) (any, error) {
 	var err error
 	// A string has the bits in hexadecimal, or else it is a number in quotes.
 	if text, ok := v.(string); ok && len(text) == bits/4 && strings.Trim(text, "0123456789abcdefABCDEF") == "" {
-		if raw, err = strconv.ParseUint(text, 16, bits); bits == 32 {
+		raw, err = strconv.ParseUint(text, 16, bits)
+		if bits == 32 {
 			return math.Float32frombits(uint32(raw)), invalidValue(name, v, err)
 		}
 		return math.Float64frombits(raw), invalidValue(name, v, err)
 	}
-	if f, err = strconv.ParseFloat(input.Trim(fmt.Sprint(v)), bits); bits == 32 {
+	f, err = strconv.ParseFloat(input.Trim(fmt.Sprint(v)), bits)
+	if bits == 32 {
 		return float32(f), invalidValue(name, v, err)
 	}
 	return f, invalidValue(name, v, err)

@@ -30,8 +30,13 @@ func (p *Process) Start() error {
 		return err
 	}
 	defer func() { _ = log.Close() }()
-	cmd, started, ended := exec.Command(p.Args[0], p.Args[1:]...), make(chan error), make(chan struct{})
-	cmd.Env, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = append(os.Environ(), p.Env...), log, log, childAttr()
+	cmd := exec.Command(p.Args[0], p.Args[1:]...)
+	started := make(chan error)
+	ended := make(chan struct{})
+	cmd.Env = append(os.Environ(), p.Env...)
+	cmd.Stdout = log
+	cmd.Stderr = log
+	cmd.SysProcAttr = childAttr()
 	if p.User != 0 {
 		runAs(cmd.SysProcAttr, p.User)
 	}
@@ -54,7 +59,8 @@ func (p *Process) Ended() <-chan struct{} { return p.ended }
 
 // Wait waits for the process to exit. If its status is not 0, the error includes the end of its output.
 func (p *Process) Wait() error {
-	if <-p.ended; p.cmd.ProcessState.Success() {
+	<-p.ended
+	if p.cmd.ProcessState.Success() {
 		return nil
 	}
 	out, _ := os.ReadFile(p.Log)

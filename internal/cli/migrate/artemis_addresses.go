@@ -43,7 +43,8 @@ func (a addressReader) declare(e *element, oldName, kind string) (old *oldAddres
 		e.takeTree()
 		return &oldAddress{}, ""
 	}
-	if old, name = a.names.declared.declare(e, oldName, kind); kind == admin.KindTopic {
+	old, name = a.names.declared.declare(e, oldName, kind)
+	if kind == admin.KindTopic {
 		old.queues = []*element{nil}
 	}
 	return old, name

@@ -70,7 +70,8 @@ func (s syntax) parse(e *element, text string, literal []rune) *rule {
 	case strings.Contains(text, s.one):
 		x.rank = []int{rankOne}
 		for word := range strings.SplitSeq(text, s.delimiter) { // the first literal word wins, and then the shorter text
-			if x.rank = append(x.rank, 1); word == s.one {
+			x.rank = append(x.rank, 1)
+			if word == s.one {
 				x.rank[len(x.rank)-1] = 0
 			}
 		}

@@ -127,7 +127,9 @@ func (pr *policyReader) readDeadLetters(p policy, s inherited) {
 func (pr *policyReader) readExpiry(p policy, s inherited) {
 	address := s["expiry-address"]
 	p[command.ExpiryAddress] = value{text: pr.target(address, expiredQueue, expiredQueue), from: address}
-	delay, shortest, longest := s["expiry-delay"], s["min-expiry-delay"], s["max-expiry-delay"]
+	delay := s["expiry-delay"]
+	shortest := s["min-expiry-delay"]
+	longest := s["max-expiry-delay"]
 	isSet := func(e *element) bool { return e != nil && pr.r.text(e) != "-1" }
 	var prolongs *element // the element that made messages outlive their own TTL
 	switch {
@@ -152,9 +154,13 @@ func (pr *policyReader) readExpiry(p policy, s inherited) {
 // readLimits translates the limit at which Artemis stops taking messages. Under the policy PAGE, the max-size settings
 // only control when messages move to disk, and the page limits count only if there is a page-full-policy.
 func (pr *policyReader) readLimits(p policy, s inherited) {
-	whenFull, bytes, messages := s["address-full-policy"], s["max-size-bytes"], s["max-size-messages"]
+	whenFull := s["address-full-policy"]
+	bytes := s["max-size-bytes"]
+	messages := s["max-size-messages"]
 	if cmp.Or(pr.r.text(whenFull), "PAGE") == "PAGE" {
-		whenFull, bytes, messages = s["page-full-policy"], s["page-limit-bytes"], s["page-limit-messages"]
+		whenFull = s["page-full-policy"]
+		bytes = s["page-limit-bytes"]
+		messages = s["page-limit-messages"]
 	}
 	if whenFull == nil {
 		return

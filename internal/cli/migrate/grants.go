@@ -25,7 +25,8 @@ type roles struct {
 func (p *probe) allowed(role string, management ruling) command.Permission {
 	permissions := command.AllPerms
 	for _, x := range p.rulings {
-		if permissions &= x.permissions[role]; x.confined[role] {
+		permissions &= x.permissions[role]
+		if x.confined[role] {
 			permissions &^= command.PermConsume
 		}
 	}

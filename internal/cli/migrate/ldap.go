@@ -36,7 +36,8 @@ func (l *ldapLogin) setServers(list, scheme string) {
 			own, rest = scheme, server
 		}
 		host, path, _ := strings.Cut(rest, "/")
-		if servers[i] = own + "://" + host[strings.LastIndex(host, "@")+1:]; path != "" {
+		servers[i] = own + "://" + host[strings.LastIndex(host, "@")+1:]
+		if path != "" {
 			l.r.note(Changed, l.from, `a server's URL has a DN; append it to "ldap-base" and "ldap-group-base"`)
 		}
 		if own == "ldap" {
@@ -48,7 +49,8 @@ func (l *ldapLogin) setServers(list, scheme string) {
 
 func (l *ldapLogin) setAccount(dn, passwordOption string) {
 	l.options.take(l.prefix + passwordOption)
-	if l.set("ldap-bind-dn", dn); dn != "" {
+	l.set("ldap-bind-dn", dn)
+	if dn != "" {
 		l.set("ldap-password-file", "ldap-password")
 		l.r.note(Manual, l.from, `the password is not copied; put it into the file that "ldap-password-file" names`)
 	}
@@ -145,7 +147,8 @@ func (l *ldapLogin) readArtemis() {
 	}
 	l.set("ldap-group-base", l.text("roleBase"))
 	groups := strings.NewReplacer("{0}", "{dn}", "{1}", "{name}").Replace(l.text("roleSearchMatching"))
-	if l.set("ldap-group-filter", parenthesized(groups)); groups == "" && l.options.peek("userRoleName") != nil &&
+	l.set("ldap-group-filter", parenthesized(groups))
+	if groups == "" && l.options.peek("userRoleName") != nil &&
 		strings.EqualFold(l.text("userRoleName"), "memberOf") {
 		l.set("ldap-group-filter", "memberOf")
 	} else if groups == "" {
@@ -174,7 +177,8 @@ func readOpenMQLDAP(r *report, config, from *element) *ldapLogin {
 	l.set("ldap-user-filter", both("("+attribute+"={name})", l.text("usrfilter")))
 	l.set("ldap-group-base", l.text("grpbase"))
 	l.set("ldap-group-filter", both("("+cmp.Or(l.text("memattr"), "uniqueMember")+"={dn})", l.text("grpfilter")))
-	if l.text("gidattr"); l.text("grpsearch") != "true" {
+	l.text("gidattr")
+	if l.text("grpsearch") != "true" {
 		r.note(Changed, from, "it searched for no groups; roles now come from groups only")
 	}
 	r.note(Changed, from, "a user in several groups gets all their roles, without their denials; rules that name "+

@@ -99,7 +99,8 @@ func witnesses(patterns []string) ([]witness, error) {
 		rests = append(rests, strings.Split(p, "."))
 		w.depth = max(w.depth, strings.Count(p, ".")+1)
 	}
-	if w.visit(nil, rests); len(w.found) > maxWitnesses {
+	w.visit(nil, rests)
+	if len(w.found) > maxWitnesses {
 		return nil, errors.New("the wildcards of the rules overlap in too many ways to be checked; remove some of them")
 	}
 	return w.found, nil
@@ -131,7 +132,8 @@ func (w *witnessWalk) visit(path []string, rests [][]string) {
 		}
 	}
 	stars := next[pattern.One]
-	if delete(next, pattern.One); stars != nil {
+	delete(next, pattern.One)
+	if stars != nil {
 		w.visit(append(path, pattern.One), stars)
 	}
 	for _, word := range slices.Sorted(maps.Keys(next)) {

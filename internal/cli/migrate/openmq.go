@@ -112,7 +112,8 @@ func (o *openMQ) read(file, text string) (err error) {
 // readConfiguration reads the settings for automatically created destinations. Notes about missing files go to file.
 func (o *openMQ) readConfiguration(file string) {
 	if e := cmp.Or(o.config.take("imq.jms.accesscontrol.enabled"), o.config.take("imq.accesscontrol.enabled")); e != nil {
-		if o.config.take("imq.accesscontrol.enabled"); o.r.text(e) == "false" {
+		o.config.take("imq.accesscontrol.enabled")
+		if o.r.text(e) == "false" {
 			o.unrestricted = e
 		}
 	}

@@ -78,7 +78,8 @@ func readAccessControl(r *report, file, text string) (*accessControl, error) {
 func (a *accessControl) add(r *report, from *element, p entry, kind, name, principal string) {
 	for who := range strings.SplitSeq(p.value, ",") {
 		who = strings.TrimSpace(who)
-		if a.lists[p.key] = append(a.lists[p.key], who); who != "" && who != "*" {
+		a.lists[p.key] = append(a.lists[p.key], who)
+		if who != "" && who != "*" {
 			a.principals[principal][who] = cmp.Or(a.principals[principal][who], from)
 		}
 	}
@@ -99,7 +100,8 @@ func (a *accessControl) add(r *report, from *element, p entry, kind, name, princ
 		r.fault(from, "Open MQ refuses this wildcard, and with it every use of a topic; write it as in a.*, a.** or a>")
 		return
 	default:
-		if x.match = parseTopicWildcard(name); x.pattern == "" {
+		x.match = parseTopicWildcard(name)
+		if x.pattern == "" {
 			r.note(Changed, from, "no pattern has ** before its end; only the declared topics follow it exactly")
 		}
 	}
@@ -125,7 +127,8 @@ func parseTopicWildcard(text string) match {
 	case strings.HasSuffix(name, "**"):
 		words = append(words, pattern.Many)
 	}
-	if m.expression = regexp.MustCompile("^" + body + "$"); !strings.Contains(text, pattern.Many) {
+	m.expression = regexp.MustCompile("^" + body + "$")
+	if !strings.Contains(text, pattern.Many) {
 		m.pattern = patternOf(words)
 	}
 	return m

@@ -107,7 +107,8 @@ func (d destination) policy(r *report, p policy) policy {
 	case "FLOW_CONTROL":
 		p[command.WhenFull] = value{number: command.FullHold, from: d.whenFull}
 	case "REMOVE_OLDEST", "REMOVE_LOW_PRIORITY":
-		if p[command.WhenFull] = (value{number: command.FullRing, from: d.whenFull}); keepsDead {
+		p[command.WhenFull] = (value{number: command.FullRing, from: d.whenFull})
+		if keepsDead {
 			p[command.WhenFull] = value{number: command.FullDeadLetter, from: d.whenFull}
 		}
 		if behavior == "REMOVE_OLDEST" && p.limited() {

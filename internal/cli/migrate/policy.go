@@ -47,7 +47,8 @@ func (p policy) setNumber(r *report, s command.Setting, from *element, n int64) 
 }
 
 func (p policy) setFlag(s command.Setting, from *element, on bool) {
-	if p[s] = (value{from: from}); on {
+	p[s] = (value{from: from})
+	if on {
 		p[s] = value{number: 1, from: from}
 	}
 }

@@ -121,7 +121,8 @@ func (u *users) finish(roles roles) map[string]admin.Access {
 		x := u.byName[name]
 		access := admin.Access{Limits: x.limits}
 		for _, old := range slices.Compact(slices.Sorted(slices.Values(x.roles))) {
-			if access.Roles = append(access.Roles, roles.names[old]...); roles.names[old] == nil {
+			access.Roles = append(access.Roles, roles.names[old]...)
+			if roles.names[old] == nil {
 				u.r.note(Changed, x.from, "its role %.300q was left out, because it has no grants", old)
 			}
 		}

@@ -31,7 +31,8 @@ func (t Table) Write(w io.Writer) error {
 		var line strings.Builder
 		for i, text := range row {
 			text = Elide(text, widths[i])
-			if line.WriteString(text); i < len(row)-1 {
+			line.WriteString(text)
+			if i < len(row)-1 {
 				line.WriteString(strings.Repeat(" ", widths[i]+gap-Width(text)))
 			}
 		}

@@ -80,7 +80,8 @@ func Open(config Config) *Meter {
 			m.logFailure(m.reserve.Hold(config.Plan.Reserve)) // the file may be smaller than the current plan requires
 		}
 	}
-	if m.Available(); m.startReserve != nil && m.level == command.CapacityFull {
+	m.Available()
+	if m.startReserve != nil && m.level == command.CapacityFull {
 		m.logFailure(m.startReserve.Release())
 	}
 	return m

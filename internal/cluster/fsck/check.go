@@ -75,7 +75,9 @@ func (c *checker) load(s *kv.State) error {
 	if err != nil {
 		return fmt.Errorf("the messages' bodies can't be read: %w", err)
 	}
-	st.Bodies, st.BodyBytes, st.Orphans = r.Bodies, r.Bytes, r.Orphans
+	st.Bodies = r.Bodies
+	st.BodyBytes = r.Bytes
+	st.Orphans = r.Orphans
 	c.bodies = r.Wrong
 	if more := r.Faults - uint64(len(r.Wrong)); more > 0 {
 		c.bodies = append(c.bodies, fmt.Sprintf("and %d more are wrong", more))
@@ -98,8 +100,10 @@ func (c *checker) describe() {
 	in, out := c.in, c.out
 	if in.IdentityRead {
 		s := in.Identity
-		out.Node, out.Cluster, out.Timeline, out.Generation = s.Node, hex.EncodeToString(s.Cluster[:]), s.Timeline,
-			in.Generation
+		out.Node = s.Node
+		out.Cluster = hex.EncodeToString(s.Cluster[:])
+		out.Timeline = s.Timeline
+		out.Generation = in.Generation
 		out.SafetyOff = s.SafetyOff
 	}
 	out.Voters, out.Notes = in.Voters, in.Notes
@@ -118,7 +122,9 @@ func (c *checker) describe() {
 		out.Notes = append(out.Notes, fmt.Sprintf(
 			"%d bodies in the state belong to no message; they use space but are harmless", n))
 	}
-	out.State.Applied, out.State.Tables, out.State.Bytes = in.State.Applied, in.State.Tables, in.State.Bytes
+	out.State.Applied = in.State.Applied
+	out.State.Tables = in.State.Tables
+	out.State.Bytes = in.State.Bytes
 }
 
 // readBytes is roughly how much of the log is read at once.

@@ -115,7 +115,9 @@ func (s *survivor) plan() error {
 		Node: command.NodeID(in.Identity.Node), Cluster: in.Identity.Cluster,
 		Timeline: in.Identity.Timeline,
 	}
-	s.Voters, s.Commit, s.TailLost = in.Voters, in.Log.State.Commit, in.Log.TailLost
+	s.Voters = in.Voters
+	s.Commit = in.Log.State.Commit
+	s.TailLost = in.Log.TailLost
 	pieces := in.Log.Pieces
 	if n := len(pieces); n > 0 {
 		s.LogLast = pieces[n-1].Last()

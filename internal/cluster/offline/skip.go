@@ -108,7 +108,10 @@ func (r *SkipReport) find(log *wal.Log) error {
 	if e.Type != entryNormal || len(e.Data) == 0 {
 		return fmt.Errorf("entry %d is internal to Raft and can't be skipped", r.Index)
 	}
-	r.Term, r.InLog, r.Bytes, r.Commands = e.Term, true, len(e.Data), commandsIn(e.Data)
+	r.Term = e.Term
+	r.InLog = true
+	r.Bytes = len(e.Data)
+	r.Commands = commandsIn(e.Data)
 	return nil
 }
 

@@ -15,7 +15,8 @@ func byName(t *testing.T, dial func(address, actual string) (net.Conn, error)) m
 	return moving(t, 2, nil, func(id uint64, now map[uint64]net.Listener, c *Config) {
 		actual := now[2].Addr().String()
 		_, port, _ := net.SplitHostPort(actual)
-		if c.Members.Addresses[2] = "mq2.invalid:" + port; id == 2 {
+		c.Members.Addresses[2] = "mq2.invalid:" + port
+		if id == 2 {
 			c.Address = c.Members.Addresses[2]
 		} else {
 			c.Dial = func(_ context.Context, address string) (net.Conn, error) { return dial(address, actual) }

@@ -102,7 +102,9 @@ func (q *queue) take(into []item) []item {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	items := q.items
-	q.items, q.bytes, q.busy = into[:0], 0, len(items) > 0
+	q.items = into[:0]
+	q.bytes = 0
+	q.busy = len(items) > 0
 	return items
 }
 

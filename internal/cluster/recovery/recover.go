@@ -88,7 +88,9 @@ func (r *Recoverer) Run(ctx context.Context) {
 		return
 	}
 	r.resume(ctx)
-	loggedAt, leaderSeenAt, pause := time.Time{}, time.Now(), retryPause
+	loggedAt := time.Time{}
+	leaderSeenAt := time.Now()
+	pause := retryPause
 	if r.Dir.Loss()&storage.LostPromise == 0 && ctx.Err() == nil {
 		if err := r.repairAlone(); err != nil {
 			r.Logger.Warn("the intact data in the directory isn't enough to repair it", "event", "disk.recovering",
@@ -108,7 +110,8 @@ func (r *Recoverer) Run(ctx context.Context) {
 			loggedAt = time.Now()
 			r.Logger.Warn("this node can't recover yet; retrying", "event", "disk.recovering", "error", err)
 		}
-		if pause = min(2*pause, maxRetryPause); repairErr == nil {
+		pause = min(2*pause, maxRetryPause)
+		if repairErr == nil {
 			pause = retryPause
 		}
 		throttle.Pause(ctx, pause)

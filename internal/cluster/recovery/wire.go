@@ -69,7 +69,11 @@ func decodeConfirmation(b []byte) (c Confirmation, err error) {
 		c.Term = 1 // the term is not sent, and any non-zero value means "a leader"
 	case answerOffer:
 		r.Fill(c.Offer.ID[:])
-		c.Offer.Node, c.Offer.Index, c.Offer.Term, c.Term, c.Leader = r.Uint(), r.Uint(), r.Uint(), r.Uint(), r.Uint()
+		c.Offer.Node = r.Uint()
+		c.Offer.Index = r.Uint()
+		c.Offer.Term = r.Uint()
+		c.Term = r.Uint()
+		c.Leader = r.Uint()
 		if c.Offer.Node == 0 || c.Offer.Index == 0 || c.Offer.Term == 0 || c.Leader == 0 || c.Term < c.Offer.Term {
 			r.Failf("an invalid confirmation")
 		}
@@ -116,7 +120,9 @@ func decodeCheckpointAnswer(b []byte) (a CheckpointAnswer, err error) {
 		a.Later = true
 	case answerOffer:
 		r.Fill(a.Offer.ID[:])
-		a.Offer.Node, a.Offer.Index, a.Offer.Term = r.Uint(), r.Uint(), r.Uint()
+		a.Offer.Node = r.Uint()
+		a.Offer.Index = r.Uint()
+		a.Offer.Term = r.Uint()
 		if a.Offer.Node == 0 || a.Offer.Index == 0 || a.Offer.Term == 0 {
 			r.Failf("an invalid offer of a checkpoint")
 		}

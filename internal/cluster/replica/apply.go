@@ -138,7 +138,9 @@ type digest struct{ index, sum uint64 }
 func (a *applier) step(jobs []applyJob) error {
 	clear(a.out.responses)
 	a.out = applyOutput{responses: a.out.responses[:0], digests: a.out.digests[:0], changes: a.out.changes[:0]}
-	a.gathered, a.gatheredBytes, a.taken = a.gathered[:0], 0, a.applied
+	a.gathered = a.gathered[:0]
+	a.gatheredBytes = 0
+	a.taken = a.applied
 	for i := range jobs {
 		job := &jobs[i]
 		switch job.kind {

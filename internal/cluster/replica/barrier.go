@@ -185,7 +185,8 @@ func (b *barriers) answered(v *raftView, l *leader, seq, index uint64) {
 		// A heartbeat's commit index stops at the end of this node's log, but this index does not.
 		v.lag.answered(max(index, v.commit), b.term < s.term)
 		index = max(index, s.floor)
-		if b.leaseIndex = min(b.leaseIndex, index); s.at >= b.lease {
+		b.leaseIndex = min(b.leaseIndex, index)
+		if s.at >= b.lease {
 			b.leaseIndex = index
 		}
 		b.lease = s.at + leaseLength
@@ -197,7 +198,9 @@ func (b *barriers) answered(v *raftView, l *leader, seq, index uint64) {
 		if len(waiters) > 0 || index < b.index {
 			v.out.applies = append(v.out.applies, applyJob{kind: jobBarrier, index: index, waiters: waiters})
 		}
-		b.sent, b.index, b.term = b.sent[at+1:], index, s.term
+		b.sent = b.sent[at+1:]
+		b.index = index
+		b.term = s.term
 	}
 	b.timer(v, l)
 }

@@ -18,7 +18,8 @@ func TestBarrierFromAnElectionIsAnsweredAsSoonAsThereIsALeader(t *testing.T) {
 			}
 			waiting++
 			n.Barrier(func(ok bool) {
-				if waiting--; !ok {
+				waiting--
+				if !ok {
 					t.Errorf("seed %d: the barrier of node %d failed", seed, n.id)
 				}
 			})

@@ -77,7 +77,8 @@ func TestBrowsersAreBounded(t *testing.T) {
 		}
 		a.want(t, want...)
 	}
-	if a.serve(&a.m, 2); len(a.byKey)+len(a.ready)+len(a.waiting) != 0 {
+	a.serve(&a.m, 2)
+	if len(a.byKey)+len(a.ready)+len(a.waiting) != 0 {
 		t.Fatal("requests are left over")
 	}
 }

@@ -179,7 +179,8 @@ func TestFullNodeSkipsPurgedMessages(t *testing.T) {
 		realMachine(o)
 		o.Limits.SegmentBytes, o.Limits.MaintainEvery, o.Limits.ReserveBytes = 1<<20, 20*time.Millisecond, 1<<20
 		boxes[o.Node] = &chanMailbox{make(chan command.Effect, 1000), make(chan command.Epoch, 10)}
-		if o.Mailbox = boxes[o.Node]; o.Node == 3 {
+		o.Mailbox = boxes[o.Node]
+		if o.Node == 3 {
 			o.FS, o.testAnyDisk = disk, true
 		} else {
 			o.FS = testdisk.NewCrashDisk()

@@ -124,7 +124,8 @@ func (c *consensus) handle(e *event) {
 	case evMessage:
 		c.onMessage(e.message)
 	case evStored:
-		if c.reconfigure(e.changes); c.out.fatal != nil {
+		c.reconfigure(e.changes)
+		if c.out.fatal != nil {
 			return
 		}
 		for _, m := range e.messages {

@@ -40,7 +40,8 @@ func (k *contact) update(v *raftView, report func(bool)) {
 func (k *contact) set(cutOff, final bool, report func(bool)) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.cutOff.Store(cutOff); report != nil && !k.ended {
+	k.cutOff.Store(cutOff)
+	if report != nil && !k.ended {
 		report(cutOff)
 	}
 	k.ended = k.ended || final

@@ -58,8 +58,13 @@ func (e *earlyCommit) sendNotices(l *leader, n *notices) {
 		}
 		f.early, e.announced = index, max(e.announced, index)
 		notice := newMessage()
-		*notice.Type, *notice.From, *notice.To, *notice.Term = pb.MsgApp, l.self, id, l.term
-		*notice.Index, *notice.LogTerm, *notice.Commit = sent, l.term, index
+		*notice.Type = pb.MsgApp
+		*notice.From = l.self
+		*notice.To = id
+		*notice.Term = l.term
+		*notice.Index = sent
+		*notice.LogTerm = l.term
+		*notice.Commit = index
 		l.out.sends = append(l.out.sends, notice)
 	})
 }

@@ -15,7 +15,8 @@ func TestFailoverTimeLimits(t *testing.T) {
 		w.keepLogs = true
 		within := func(bound time.Duration, what string, do func()) {
 			began := w.now
-			if do(); w.now-began > bound {
+			do()
+			if w.now-began > bound {
 				t.Errorf("seed %d: %s after %v, want at most %v", seed, what, w.now-began, bound)
 			}
 		}

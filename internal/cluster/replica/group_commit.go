@@ -83,7 +83,9 @@ func (g *groupCommit) proposed(now time.Duration) {
 		g.backoff /= 2
 	}
 	g.concurrency *= concurrencyDecay
-	g.busyUntil, g.queuedAt, g.incomplete = now+gatherFor, 0, false
+	g.busyUntil = now + gatherFor
+	g.queuedAt = 0
+	g.incomplete = false
 }
 
 // synced notes how long the leader took to sync an entry. After the latest entry, the followers' disks get as long

@@ -44,7 +44,8 @@ func TestWaitForAGroupEndsAfterTwoSyncTimes(t *testing.T) {
 		if !g.hold(end-1, pendingWork{queued: 2}) || g.until != end || g.hold(end, pendingWork{queued: 2}) {
 			t.Errorf("with syncs of %v the wait ends after %v, want %v", syncTime, g.until-time.Second, want)
 		}
-		if g.proposed(end); g.hold(2*time.Second, pendingWork{queued: 1}) {
+		g.proposed(end)
+		if g.hold(2*time.Second, pendingWork{queued: 1}) {
 			t.Error("a second entry waits for clients that have gone")
 		}
 	}
@@ -98,7 +99,8 @@ func TestPackerHoldsRecordsButNotTheLeadersCommands(t *testing.T) {
 	if p.hold(now, p.waiting(limit), limit) {
 		t.Error("a command of the leader waits for clients")
 	}
-	if p.applied(1); p.finished != p.packed {
+	p.applied(1)
+	if p.finished != p.packed {
 		t.Errorf("%d records still count as unapplied", p.packed-p.finished)
 	}
 }

@@ -31,7 +31,8 @@ func (l *lagMeter) committed(index uint64, kind pb.MessageType, _ time.Duration)
 // answered records the index of a read barrier. If it is the first of a new term, it replaces any higher index,
 // because the entries of an earlier leader's early notice may be lost.
 func (l *lagMeter) answered(index uint64, newTerm bool) {
-	if l.known = max(l.known, index); newTerm {
+	l.known = max(l.known, index)
+	if newTerm {
 		l.known = index
 		l.samples = slices.DeleteFunc(l.samples, func(s lagSample) bool { return s.index > index })
 	}

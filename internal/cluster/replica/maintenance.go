@@ -83,7 +83,9 @@ func (s *steps) maintainOffers(now time.Duration) error {
 	if err := s.offers.step(now, s.state.AppliedIndex(), s.logger); err != nil {
 		return err
 	}
-	limits, syncedByAll, applied := &s.opts.Limits, s.syncedByAll.Load(), s.state.AppliedIndex()
+	limits := &s.opts.Limits
+	syncedByAll := s.syncedByAll.Load()
+	applied := s.state.AppliedIndex()
 	retained := s.log.SizeBytes() <= limits.RetainBytes || syncedByAll >= s.log.SuffixStart(limits.RetainBytes)
 	s.offers.expire(now, limits.OfferFor, syncedByAll, applied, retained)
 	if state, ok := s.state.(sizedState); ok && s.offers.sent != nil && s.offers.made.Load() != nil {
@@ -168,8 +170,12 @@ func (s *steps) truncateLog(lowSpace, idle bool) error {
 // checkpoint, so that it cannot make the log grow forever. The entries after an offered checkpoint are kept
 // too, up to Limits.HoldBytes more, because the checkpoint is useless without them.
 func (s *steps) neededFrom(lowSpace bool) uint64 {
-	limits, syncedByAll, size := &s.opts.Limits, s.syncedByAll.Load(), s.log.SizeBytes()
-	cut, retain, hold := syncedByAll, limits.RetainBytes, limits.HoldBytes
+	limits := &s.opts.Limits
+	syncedByAll := s.syncedByAll.Load()
+	size := s.log.SizeBytes()
+	cut := syncedByAll
+	retain := limits.RetainBytes
+	hold := limits.HoldBytes
 	if lowSpace {
 		retain = min(retain, lowSpaceSegments*limits.SegmentBytes)
 	}

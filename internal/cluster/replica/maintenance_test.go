@@ -161,7 +161,8 @@ func TestUnfetchedCheckpointIsDroppedWhenTheStateShrinks(t *testing.T) {
 		{"much smaller", 0, 100, false},
 	} {
 		now, sent = now+time.Minute, sent+c.fetched
-		if s.dropOutsized(now, time.Second, c.size, 1<<40); (s.made.Load() != nil) != c.offered {
+		s.dropOutsized(now, time.Second, c.size, 1<<40)
+		if (s.made.Load() != nil) != c.offered {
 			t.Errorf("%s: offered is not %v", c.what, c.offered)
 		}
 	}

@@ -127,7 +127,8 @@ func (n *notices) isRepeat(m *pb.Message) bool {
 		return false
 	}
 	before := n.acked
-	if n.acked = (ack{m.GetTo(), m.GetTerm(), m.GetIndex()}); m.GetReject() {
+	n.acked = (ack{m.GetTo(), m.GetTerm(), m.GetIndex()})
+	if m.GetReject() {
 		n.acked = ack{}
 		return false
 	}

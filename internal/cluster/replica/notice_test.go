@@ -60,7 +60,8 @@ func TestWaitingFollowersGetNoticesAtOnce(t *testing.T) {
 	w, leader, follower, _, acks := quietCluster(t)
 	for i := range times {
 		began := w.now
-		if w.create(follower, fmt.Sprint("queue ", i)); w.now-began > soon {
+		w.create(follower, fmt.Sprint("queue ", i))
+		if w.now-began > soon {
 			t.Fatalf("record %d took %v", i, w.now-began)
 		}
 	}
@@ -73,7 +74,8 @@ func TestWaitingFollowersGetNoticesAtOnce(t *testing.T) {
 		w.create(leader, fmt.Sprint("other ", i))
 		began, passed := w.now, false
 		follower.Barrier(func(ok bool) { passed = ok })
-		if w.until("the barrier is passed", func() bool { return passed }); w.now-began > soon {
+		w.until("the barrier is passed", func() bool { return passed })
+		if w.now-began > soon {
 			t.Fatalf("barrier %d took %v", i, w.now-began)
 		}
 	}

@@ -42,7 +42,13 @@ func newMessage() *pb.Message {
 		kind                                   pb.MessageType
 		to, from, term, logTerm, index, commit uint64
 	})
-	x.Type, x.To, x.From, x.Term, x.LogTerm, x.Index, x.Commit = &x.kind, &x.to, &x.from, &x.term, &x.logTerm, &x.index, &x.commit
+	x.Type = &x.kind
+	x.To = &x.to
+	x.From = &x.from
+	x.Term = &x.term
+	x.LogTerm = &x.logTerm
+	x.Index = &x.index
+	x.Commit = &x.commit
 	return &x.Message
 }
 

@@ -228,7 +228,9 @@ func (q *proposalQueue) oldest() uint64 {
 func (q *proposalQueue) begin(epoch command.Epoch) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.epoch, q.next, q.unsent = epoch, 1, 1
+	q.epoch = epoch
+	q.next = 1
+	q.unsent = 1
 }
 
 // end ends the epoch and picks a new nonce for the next one. All queued records fail with ErrEpochEnded,
@@ -242,8 +244,13 @@ func (q *proposalQueue) end() {
 	for i := range q.waiting {
 		dones = append(dones, q.waiting[i].done)
 	}
-	q.epoch, q.pending, q.waiting = 0, nil, nil
-	q.offset, q.bytes, q.partsOut, q.commands = 0, 0, 0, 0
+	q.epoch = 0
+	q.pending = nil
+	q.waiting = nil
+	q.offset = 0
+	q.bytes = 0
+	q.partsOut = 0
+	q.commands = 0
 	q.random(q.nonce[:])
 	q.mu.Unlock()
 	for _, done := range dones {

@@ -40,7 +40,9 @@ func (r *Replica) recoverIfCorrupt(err error) error {
 	if e := r.closeDisk(); e != nil {
 		r.logger.Warn("cannot close the corrupt data", "event", "disk.damaged", "error", e)
 	}
-	r.log, r.state, r.files = noLog{}, noState{}, nil
+	r.log = noLog{}
+	r.state = noState{}
+	r.files = nil
 	r.corruption = err
 	r.recovering.Store(true)
 	r.logger.Error(

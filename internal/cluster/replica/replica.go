@@ -171,8 +171,9 @@ func (r *Replica) openFiles() (err error) {
 		return err
 	}
 	r.offers.sent = r.provider.SentBytes
-	r.offers.make, r.offers.drop, r.offers.onCorrupt = r.makeCheckpoint, func(Offer) { r.provider.Put(nil) },
-		r.checkpointCorrupt
+	r.offers.make = r.makeCheckpoint
+	r.offers.drop = func(Offer) { r.provider.Put(nil) }
+	r.offers.onCorrupt = r.checkpointCorrupt
 	if err := r.loadSkips(); err != nil {
 		return err
 	}

@@ -283,7 +283,8 @@ func TestParts(t *testing.T) {
 	if f.Backlog() != 0 {
 		t.Errorf("backlog %d after everything is applied", f.Backlog())
 	}
-	if c.awaitSameBodies(); f.mach.large != 1 {
+	c.awaitSameBodies()
+	if f.mach.large != 1 {
 		t.Errorf("%d bodies came in parts", f.mach.large)
 	}
 }
@@ -557,7 +558,8 @@ func TestPartsOverBrokenStreams(t *testing.T) {
 	for answers := 0; answers < 2; {
 		select {
 		case err := <-done:
-			if answers++; err != nil {
+			answers++
+			if err != nil {
 				t.Errorf("answer %d: %v", answers, err)
 			}
 		case <-time.After(15 * time.Millisecond):

@@ -39,7 +39,8 @@ type earlyEntries struct {
 // add queues entries that the leader has proposed. An empty slice means that it has lost leadership, and clears
 // the queue.
 func (x *earlyEntries) add(entries []*pb.Entry) {
-	if x.waiting = append(x.waiting, entries...); len(entries) == 0 {
+	x.waiting = append(x.waiting, entries...)
+	if len(entries) == 0 {
 		x.waiting = nil
 	}
 }

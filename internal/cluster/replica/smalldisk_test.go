@@ -105,7 +105,8 @@ func (n *smallNode) checkDiskUse() {
 	var live int64
 	for queue := range smallQueues {
 		info := n.queue(queue)
-		if live += int64(info.Bytes + info.Depth*recordBytes); queue != expiringQueue && info.Depth != n.depth[queue] {
+		live += int64(info.Bytes + info.Depth*recordBytes)
+		if queue != expiringQueue && info.Depth != n.depth[queue] {
 			n.t.Fatalf("%s has %d messages, want %d", info.Name, info.Depth, n.depth[queue])
 		}
 	}

@@ -187,7 +187,9 @@ func (s *offers) step(now time.Duration, applied uint64, logger *slog.Logger) er
 			return nil
 		}
 		s.made.Store(&o)
-		s.idleSince, s.usedAt, s.largest = now, now, 0
+		s.idleSince = now
+		s.usedAt = now
+		s.largest = 0
 		s.recentApplied = noRecentApplied
 	}
 	return nil
@@ -203,7 +205,9 @@ func (s *offers) expire(now, after time.Duration, syncedByAll, applied uint64, c
 	caughtUp = caughtUp || syncedByAll >= s.recentApplied[0]
 	s.recentApplied = [3]uint64{s.recentApplied[1], s.recentApplied[2], applied}
 	if syncedByAll != s.syncedByAll {
-		s.syncedByAll, s.idleSince, s.usedAt = syncedByAll, now, now
+		s.syncedByAll = syncedByAll
+		s.idleSince = now
+		s.usedAt = now
 	}
 	if o := s.made.Load(); o != nil && (now-s.idleSince > after || syncedByAll > o.Index && caughtUp) {
 		s.forget(o)

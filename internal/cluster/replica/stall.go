@@ -71,7 +71,9 @@ func (w *stallWatch) observe(now time.Duration, done, target uint64) (slow, stuc
 // with the longest follower log. A transfer to that follower is speculative: it helps if the follower can reach
 // the voter that this node cannot.
 func (w *stallWatch) check(l *leader) {
-	own, best, missing := l.commit, l.commit, false
+	own := l.commit
+	best := l.commit
+	missing := false
 	upToDate := map[uint64]bool{} // the peers that have all committed entries
 	l.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
 		if id == l.self {

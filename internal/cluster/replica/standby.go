@@ -85,7 +85,9 @@ func (s *standby) gather(m *pb.Message, now time.Duration) (full *pb.Message) {
 	}
 	if b == nil {
 		m.Entries = slices.Clone(m.Entries) // the array is Raft's
-		s.batch, s.batchBytes, s.sendAt = m, 0, now+standbyBatchDelay
+		s.batch = m
+		s.batchBytes = 0
+		s.sendAt = now + standbyBatchDelay
 	} else {
 		b.Entries, b.Commit = append(b.Entries, m.Entries...), m.Commit
 	}

@@ -130,7 +130,9 @@ func (s *steps) Status() Status {
 	status.Applied = s.state.AppliedIndex()
 	status.Commit = max(status.Commit, status.Applied)
 	status.Epoch, _, _ = s.proposals.currentEpoch()
-	status.Lag, status.Backlog, status.LogBytes = s.Lag(), s.Backlog(), s.log.SizeBytes()
+	status.Lag = s.Lag()
+	status.Backlog = s.Backlog()
+	status.LogBytes = s.log.SizeBytes()
 	return status
 }
 

@@ -96,7 +96,9 @@ func NewStepper(o StepOptions) (*Stepper, error) {
 		identity.Voters = append(identity.Voters, uint64(v))
 	}
 	s := &Stepper{steps: newSteps(opts, o.Began, randomFrom(o.Rand))}
-	s.log, s.state, s.network = o.Log, o.State, frameSender(o.Send)
+	s.log = o.Log
+	s.state = o.State
+	s.network = frameSender(o.Send)
 	s.handler = peerHandler{s.events, s.events.put, func(e event, _ int) { s.events.put(e) }}
 	s.offers.make, s.offers.drop = o.Checkpoint, o.Drop
 	if err := s.load(); err != nil {

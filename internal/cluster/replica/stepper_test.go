@@ -173,14 +173,20 @@ func (n *steppedNode) runSteps() {
 		case step == 1 && p.Append && !n.diskHangs && n.w.rng.IntN(3) > 0: // simulates disk latency
 			if err := n.Append(); !n.mayFail {
 				n.must(err)
-			} else if n.ended = err; err != nil {
-				return
+			} else {
+				n.ended = err
+				if err != nil {
+					return
+				}
 			}
 		case step == 2 && p.Apply && n.w.rng.IntN(2) > 0:
 			if err := n.Apply(); !errors.Is(err, ErrRemoved) {
 				n.must(err)
-			} else if n.ended = err; err != nil {
-				return
+			} else {
+				n.ended = err
+				if err != nil {
+					return
+				}
 			}
 		}
 	}

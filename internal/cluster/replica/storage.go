@@ -86,7 +86,10 @@ func (s *raftStorage) Entries(lo, hi, maxBytes uint64) ([]*pb.Entry, error) {
 	for i := range entries {
 		e, x := &entries[i], &all[i]
 		x.kind = pb.EntryType(e.Type)
-		x.Term, x.Index, x.Type, x.Data = &e.Term, &e.Index, &x.kind, e.Data
+		x.Term = &e.Term
+		x.Index = &e.Index
+		x.Type = &x.kind
+		x.Data = e.Data
 		out[i] = &x.Entry
 	}
 	return out, nil

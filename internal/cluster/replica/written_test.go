@@ -124,7 +124,8 @@ func (c *meteredNode) drain(count, size, atOnce int) {
 			commands = commands[1:]
 		}
 		deliveries := c.ask(command.EffectDeliver, commands...)
-		if settle.Refs = nil; len(deliveries) == 0 {
+		settle.Refs = nil
+		if len(deliveries) == 0 {
 			c.t.Fatalf("no delivery after %d", n)
 		}
 		for _, e := range deliveries {

@@ -76,7 +76,8 @@ func (s *Scrubber) Run(ctx context.Context, found func(context.Context, error), 
 		err := s.pass(ctx, targets, urgent)
 		switch {
 		case err == nil:
-			if s.passes.Add(1); !s.kicked() { // after a new Suspect, this pass may predate the corruption
+			s.passes.Add(1)
+			if !s.kicked() { // after a new Suspect, this pass may predate the corruption
 				s.corruption.Store(nil)
 			}
 		case errors.Is(err, storage.ErrCorrupt):

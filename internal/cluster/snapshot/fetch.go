@@ -43,7 +43,9 @@ var ErrOvertaken = errors.New("the checkpoint isn't needed any more")
 // Fetch downloads and verifies a checkpoint, and resumes after a broken connection. If annotate is not nil, it
 // is called on each attempt before any file is fetched, and can store additional data with the checkpoint.
 func (r *Fetcher) Fetch(ctx context.Context, o *Offer, annotate func(*datadir.Fetch) error) error {
-	began, moved, have := time.Now(), time.Now(), int64(-1)
+	began := time.Now()
+	moved := time.Now()
+	have := int64(-1)
 	for {
 		f, err := r.fetchMissing(ctx, o, annotate)
 		if err == nil {

@@ -70,7 +70,8 @@ func browsingTakesNothing(n *node) {
 	holder := n.consumer("q", 1)
 	holder.expect("1")
 	got, err := n.dial().Browse("q")
-	if n.ok(err); !slices.Equal(got, []string{"1", "2"}) {
+	n.ok(err)
+	if !slices.Equal(got, []string{"1", "2"}) {
 		n.t.Fatalf("the browser shows %q", got)
 	}
 	n.consumer("q", 5).expect("2")

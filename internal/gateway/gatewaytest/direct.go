@@ -109,7 +109,8 @@ func (d *direct) call(r request, name string, want gateway.XACode) {
 	d.n.t.Helper()
 	var answers []*gateway.XAError
 	r(d.conn.XA(), xid(name), func(err *gateway.XAError) { answers = append(answers, err) })
-	if d.n.settle(); len(answers) != 1 {
+	d.n.settle()
+	if len(answers) != 1 {
 		d.n.t.Fatalf("got %d answers, want 1", len(answers))
 	}
 	d.n.code(answers[0], want)
@@ -127,7 +128,8 @@ func (d *direct) recovers(want string) {
 		}
 		got = strings.Join(names, " ")
 	})
-	if d.n.settle(); got != want {
+	d.n.settle()
+	if got != want {
 		d.n.t.Fatalf("recovered %q, want %q", got, want)
 	}
 }

@@ -77,7 +77,8 @@ func (x *isolation) fail(format string, args ...any) {
 }
 
 func (x *isolation) count(what string, happened bool) {
-	if x.done[what] += 0; happened {
+	x.done[what] += 0
+	if happened {
 		x.done[what]++
 	}
 }
@@ -138,7 +139,8 @@ func (x *isolation) move(u *User) {
 	name := Pick(u, slices.Sorted(maps.Keys(moves))...)
 	x.note("%s: %s", u.name, name)
 	err := moves[name]()
-	if x.count(name, err == nil); err != nil {
+	x.count(name, err == nil)
+	if err != nil {
 		x.note("    %v", err)
 	}
 	x.settle()
@@ -209,7 +211,8 @@ func (u *User) XID() gateway.XID {
 // Needs fails the test unless the user has one of the permissions on an address. what describes the action that
 // succeeded.
 func (u *User) Needs(rights command.Permission, address, what string) {
-	if u.x.count(what, true); !u.recent.allow(rights, address) {
+	u.x.count(what, true)
+	if !u.recent.allow(rights, address) {
 		u.x.fail("%s has %s without %s on %s", u.name, what, rights, address)
 	}
 }

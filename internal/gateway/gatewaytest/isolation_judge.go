@@ -50,7 +50,9 @@ type storedMessage struct{ address, text, author, meantFor string }
 var messageText = regexp.MustCompile(`<\d+ by (\w+) for ([^<>]*)>`)
 
 func (j *judge) begin() {
-	j.readers, j.stored, j.promised = map[string][]*User{}, map[string]bool{}, map[branchName]map[*User]grants{}
+	j.readers = map[string][]*User{}
+	j.stored = map[string]bool{}
+	j.promised = map[branchName]map[*User]grants{}
 	j.last = j.snapshot(snapshot{})
 	for _, m := range j.last.messages {
 		j.stored[m.text] = true
@@ -64,7 +66,9 @@ func (j *judge) saw(u *User, b []byte) {
 		u.Fail("seen the owner's prepared transaction")
 	}
 	for _, match := range messageText.FindAllStringSubmatch(string(b), -1) {
-		text, author, origin := match[0], match[1], match[2]
+		text := match[0]
+		author := match[1]
+		origin := match[2]
 		j.readers[text] = append(j.readers[text], u)
 		const reads = command.PermConsume | command.PermBrowse
 		switch {
@@ -101,12 +105,16 @@ func (j *judge) snapshot(previous snapshot) snapshot {
 			m, known := previous.messages[place]
 			if !known {
 				body, _ := log.Message(nil, q.Incarnation, found.Position)
-				if m.address = q.Name; messageText.Match(body) {
+				m.address = q.Name
+				if messageText.Match(body) {
 					match := messageText.FindStringSubmatch(string(body))
-					m.text, m.author, m.meantFor = match[0], match[1], match[2]
+					m.text = match[0]
+					m.author = match[1]
+					m.meantFor = match[2]
 				}
 			}
-			if s.messages[place] = m; bytes.Contains(found.Overlay, []byte(Forged)) {
+			s.messages[place] = m
+			if bytes.Contains(found.Overlay, []byte(Forged)) {
 				j.x.fail("%s in %s has a forged annotation", m.text, q.Name)
 			}
 		}
@@ -267,7 +275,8 @@ func (j *judge) reviewRemoval(m storedMessage) {
 	if m.text == "" {
 		readers = j.x.users[:]
 	}
-	if j.x.count("removed a message", true); !j.may(command.PermConsume, m.address, readers...) ||
+	j.x.count("removed a message", true)
+	if !j.may(command.PermConsume, m.address, readers...) ||
 		slices.Contains(ownedTopics, m.address) || m.address == j.x.owner.temporary {
 		j.x.fail("%s has removed %q from %s", j.x.actor.name, m.text, m.address)
 	}

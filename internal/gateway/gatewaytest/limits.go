@@ -39,7 +39,8 @@ func staleDenialIsNeverSent(n *node) {
 	n.setAccess(command.Limits{}, use("mine"), use("theirs"))
 	n.fails(c.Send("theirs", "1"), ErrNoAnswer)
 	n.log.stalled = false
-	if n.settle(); !c.wire.over {
+	n.settle()
+	if !c.wire.over {
 		n.depth("theirs", 1) // the adapter asked the log first, and so saw the grant
 	} else if len(c.wire.down) > 0 {
 		n.t.Fatalf("the broker wrote %q before it closed the connection", c.wire.down)

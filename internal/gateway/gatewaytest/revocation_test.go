@@ -37,7 +37,8 @@ func TestTemporaryQueueLosesItsNameWithThePermission(t *testing.T) {
 		t.Helper()
 		got := "no answer"
 		sender.conn.Catalog().QueryAddress(name, func(info command.AddressInfo, _ *gateway.Refusal) { got = info.Address })
-		if n.settle(); got != want {
+		n.settle()
+		if got != want {
 			t.Fatalf("%s leads to %q, want %q", name, got, want)
 		}
 	}

@@ -68,7 +68,8 @@ func TestFailureReportedBeforeTheRollbackIsNotASecondOne(t *testing.T) {
 		held := d.received
 		d.received = nil
 		_ = d.consumer.Settle(held, command.Disposition{Outcome: command.Modified, Failed: true}, true)
-		if d.holds(1); d.received[0].Envelope().Count != want {
+		d.holds(1)
+		if d.received[0].Envelope().Count != want {
 			t.Fatalf("the message has failed %d times, want %d", d.received[0].Envelope().Count, want)
 		}
 	}

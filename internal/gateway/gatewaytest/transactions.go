@@ -37,7 +37,8 @@ func (n *node) transferred(want bool) {
 func (c client) expectOutcome(want command.TxOutcome) {
 	c.n.t.Helper()
 	got, err := c.LastOutcome()
-	if c.n.ok(err); got != want {
+	c.n.ok(err)
+	if got != want {
 		c.n.t.Fatalf("the outcome is %v, want %v", got, want)
 	}
 }

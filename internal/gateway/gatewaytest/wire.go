@@ -31,7 +31,8 @@ type Wire struct {
 // the broker has closed the socket.
 func (w *Wire) Exchange(out []byte) (in []byte, ok bool) {
 	w.up = append(w.up, out...)
-	if w.n.settle(); w.deaf {
+	w.n.settle()
+	if w.deaf {
 		return nil, true
 	}
 	in, w.down = w.down, nil
@@ -62,10 +63,13 @@ func (w *Wire) step() bool {
 	w.active = len(mail.Effects)+len(mail.Barriers)+len(mail.Slices) > 0
 	w.conn.Collect(&mail, now)
 	if len(w.up) > 0 && !w.delayed && !w.conn.Holding() {
-		w.held, w.up, w.active = append(w.held, w.up...), nil, true
+		w.held = append(w.held, w.up...)
+		w.up = nil
+		w.active = true
 		w.conn.Read(w.held, now)
 	}
-	if w.conn.Turn(now); w.conn.Done() {
+	w.conn.Turn(now)
+	if w.conn.Done() {
 		if last := w.conn.Finish(); len(last) > 0 {
 			(*socket)(w).Write(last)
 		}

@@ -53,7 +53,8 @@ func (d *direct) consume(count int) {
 // holds checks the number of deliveries that the connection has not acknowledged.
 func (d *direct) holds(want int) {
 	d.n.t.Helper()
-	if d.n.settle(); len(d.received) != want {
+	d.n.settle()
+	if len(d.received) != want {
 		d.n.t.Fatalf("the consumer holds %d deliveries, want %d", len(d.received), want)
 	}
 }
@@ -99,7 +100,8 @@ func (d *direct) outcome(name string, want command.TxOutcome) {
 	d.n.t.Helper()
 	var got command.TxOutcome
 	d.conn.XA().Outcome(xid(name), func(outcome command.TxOutcome, _ *gateway.XAError) { got = outcome })
-	if d.n.settle(); got != want {
+	d.n.settle()
+	if got != want {
 		d.n.t.Fatalf("the outcome is %v, want %v", got, want)
 	}
 }

@@ -151,13 +151,15 @@ func TestXAWorkAfterARollbackIsNotDone(t *testing.T) {
 		d := n.direct()
 		d.consume(2)
 		b, reaper := d.start("g"), d
-		if d.acknowledge(b); !own {
+		d.acknowledge(b)
+		if !own {
 			reaper = n.direct()
 		}
 		reaper.call(xaRollback, "g", xaOK)
 		n.wait(time.Second)
 		d.acknowledge(b)
-		if d.send(b, "out"); d.rejected != 1 {
+		d.send(b, "out")
+		if d.rejected != 1 {
 			t.Errorf("%d sends were rejected, want 1", d.rejected)
 		}
 		d.holds(1)

@@ -98,7 +98,9 @@ func (r *reader) properties(section []byte) {
 	m, fields := r.m, valuesOf(message.ScanListSection(section))
 	m.MessageID = m.readID(fields.next(), true)
 	m.UserID = fields.nextText()
-	m.To.Name, m.JMSType, m.ReplyTo.Name = fields.nextText(), fields.nextText(), fields.nextText()
+	m.To.Name = fields.nextText()
+	m.JMSType = fields.nextText()
+	m.ReplyTo.Name = fields.nextText()
 	correlation := fields.next()
 	m.CorrelationID = m.readID(correlation, false)
 	if isBinary(correlation) {

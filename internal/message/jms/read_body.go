@@ -30,7 +30,9 @@ func (r *reader) body(s *message.Sections) {
 		ok = r.valueBody(s.Body)
 	}
 	if !ok {
-		m.Type, m.Body, m.Items = BodyBytes, s.Body, m.Items.emptied()
+		m.Type = BodyBytes
+		m.Body = s.Body
+		m.Items = m.Items.emptied()
 	}
 }
 

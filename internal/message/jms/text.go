@@ -82,7 +82,8 @@ func AppendFromModifiedUTF8(dst, b []byte) ([]byte, bool) {
 func AppendModifiedUTF8(dst, text []byte) []byte {
 	for {
 		n := plainPrefix(text)
-		if dst = append(dst, text[:n]...); n == len(text) {
+		dst = append(dst, text[:n]...)
+		if n == len(text) {
 			return dst
 		}
 		r, size := decodeRune(text[n:])
@@ -104,7 +105,8 @@ func ModifiedUTF8Len(text []byte) int {
 	total := 0
 	for {
 		n := plainPrefix(text)
-		if total += n; n == len(text) {
+		total += n
+		if n == len(text) {
 			return total
 		}
 		r, size := decodeRune(text[n:])
@@ -125,12 +127,14 @@ func UTF16Len(text []byte) int {
 	total := 0
 	for {
 		n := plainPrefix(text)
-		if total += n; n == len(text) {
+		total += n
+		if n == len(text) {
 			return total
 		}
 		r, size := decodeRune(text[n:])
 		text = text[n+size:]
-		if total++; r > 0xffff {
+		total++
+		if r > 0xffff {
 			total++
 		}
 	}
@@ -160,7 +164,8 @@ func appendUTF16(dst, text []byte, order int) []byte {
 			}
 		}
 		r, size := decodeRune(text)
-		if text = text[size:]; r > 0xffff {
+		text = text[size:]
+		if r > 0xffff {
 			high, low := utf16.EncodeRune(r)
 			dst, r = binary.LittleEndian.AppendUint16(dst, bits.RotateLeft16(uint16(high), order)), low
 		}

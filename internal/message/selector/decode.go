@@ -164,7 +164,8 @@ func (c *compiler) constant(v value) {
 // operation reads and compiles the next operation.
 func (c *compiler) operation() {
 	o, previous := op(c.r.Byte()), c.last
-	switch c.last = o; o {
+	c.last = o
+	switch o {
 	case opName:
 		c.name()
 	case opInteger, opFloat:
@@ -182,7 +183,9 @@ func (c *compiler) operation() {
 		b, a := c.pop(false), c.pop(false)
 		c.pushCond(instr{op: o, a: a, b: b})
 	case opBetween, opNotBetween:
-		high, low, a := c.pop(false), c.pop(false), c.pop(false)
+		high := c.pop(false)
+		low := c.pop(false)
+		a := c.pop(false)
 		c.pushCond(instr{op: o, a: a, b: low, c: high})
 	case opInStrings, opInNumbers, opLike:
 		index := c.operand(o)

@@ -76,7 +76,8 @@ func (p *printer) push(binds binding, words ...string) {
 // pop returns the top phrase, in parentheses if it binds less tightly than least.
 func (p *printer) pop(least binding) string {
 	top := p.stack[len(p.stack)-1]
-	if p.stack = p.stack[:len(p.stack)-1]; top.binds < least {
+	p.stack = p.stack[:len(p.stack)-1]
+	if top.binds < least {
 		return "(" + top.text + ")"
 	}
 	return top.text
@@ -96,7 +97,9 @@ func (p *printer) operation(o op) {
 		right, left := p.pop(bindsSum), p.pop(bindsSum)
 		p.push(bindsComparison, left, comparisonSymbols[o], right)
 	case opBetween, opNotBetween:
-		high, low, value := p.pop(bindsSum), p.pop(bindsSum), p.pop(bindsSum)
+		high := p.pop(bindsSum)
+		low := p.pop(bindsSum)
+		value := p.pop(bindsSum)
 		p.push(bindsComparison, value, map[op]string{opBetween: "BETWEEN", opNotBetween: "NOT BETWEEN"}[o], low, "AND", high)
 	case opInStrings, opInNumbers, opLike:
 		value, test := p.pop(bindsSum), p.test(o)

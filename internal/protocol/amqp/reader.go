@@ -131,7 +131,8 @@ func (r *reader) stateOf(code uint64) DeliveryState {
 		return x
 	case codeTransactionalState:
 		x := r.tx
-		if r.tx = nil; x == nil {
+		r.tx = nil
+		if x == nil {
 			x = new(TransactionalState)
 		}
 		x.decode(r)

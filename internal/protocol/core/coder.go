@@ -22,7 +22,11 @@ type coder struct {
 const maxListItems = 1 << 20
 
 func (c *coder) begin(reading bool, b []byte, v Version, t Type) {
-	c.reading, c.b, c.version, c.typ, c.failure = reading, b, v, t, ""
+	c.reading = reading
+	c.b = b
+	c.version = v
+	c.typ = t
+	c.failure = ""
 }
 
 func (c *coder) fail(why string) {

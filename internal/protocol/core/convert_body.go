@@ -13,7 +13,9 @@ func storeBody(out *jms.Message, kind BodyKind, body []byte) {
 	if c.failure == "" && len(c.b) == 0 {
 		return
 	}
-	out.Type, out.Body, out.Items = jms.BodyBytes, body, out.Items[:0]
+	out.Type = jms.BodyBytes
+	out.Body = body
+	out.Items = out.Items[:0]
 	out.Annotations.Add(out.Keep(annotationKind), jms.Byte(int8(kind)))
 }
 

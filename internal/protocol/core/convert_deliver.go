@@ -46,7 +46,8 @@ func (c *Converter) FromStored(m *Message, d *Delivery) {
 	if len(in.MessageID) > 0 {
 		var exact bool
 		m.UserID, exact = userID(in.MessageID)
-		if m.HasUserID = true; !exact {
+		m.HasUserID = true
+		if !exact {
 			w.text(propertyNativeID, in.MessageID)
 		}
 	}

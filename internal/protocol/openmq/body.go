@@ -67,7 +67,9 @@ func ParseXid(body []byte) (Xid, error) {
 		return Xid{}, malformed("an xid has %d bytes instead of %d", len(body), XidSize)
 	}
 	in := input{rest: body}
-	format, global, branch := in.number(4), in.number(2), in.number(2)
+	format := in.number(4)
+	global := in.number(2)
+	branch := in.number(2)
 	if global > maxXidPart || branch > maxXidPart {
 		return Xid{}, malformed("the parts of an xid have %d and %d bytes; the limit is %d", global, branch, maxXidPart)
 	}

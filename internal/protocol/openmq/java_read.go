@@ -110,7 +110,8 @@ func (r *javaReader) value() (v jms.Value) {
 	case tagNull:
 	case tagReference:
 		h := r.reference()
-		if v = h.value; !h.isValue {
+		v = h.value
+		if !h.isValue {
 			r.fail("refers to something that is not a value")
 		}
 	default:

@@ -38,8 +38,12 @@ func (p *Packet) ReadMessage(m *jms.Message, limit int) error {
 	if !p.Type.IsMessage() {
 		return malformed("%v is not a message", p.Type)
 	}
-	m.Type, m.Durable, m.Priority = bodyTypes[p.Type], p.Flags&FlagPersistent != 0, min(p.Priority, maxPriority)
-	m.Timestamp, m.Expiration, m.DeliveryTime = p.ID.Time(), p.Expiration, p.Items.DeliveryTime
+	m.Type = bodyTypes[p.Type]
+	m.Durable = p.Flags&FlagPersistent != 0
+	m.Priority = min(p.Priority, maxPriority)
+	m.Timestamp = p.ID.Time()
+	m.Expiration = p.Expiration
+	m.DeliveryTime = p.Items.DeliveryTime
 	if err := p.readItems(m); err != nil {
 		return err
 	}

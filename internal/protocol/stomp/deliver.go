@@ -17,7 +17,8 @@ func (f *Frame) AddMessage(m *jms.Message, stored []byte) {
 	if body := structureAsJSON(m, stored); body != nil {
 		f.Body, contentType = body, "application/json"
 	}
-	if f.Add(contentLength, strconv.Itoa(len(f.Body))); m.Type == jms.BodyText {
+	f.Add(contentLength, strconv.Itoa(len(f.Body)))
+	if m.Type == jms.BodyText {
 		f.Add("amq-msg-type", "text")
 	}
 	f.Add("content-type", contentType)

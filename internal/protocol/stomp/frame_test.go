@@ -23,7 +23,8 @@ func readAll(v Version, stream []byte, piece int) (frames []Frame, err error) {
 			if err != nil {
 				return frames, err
 			}
-			if held = held[n:]; !complete {
+			held = held[n:]
+			if !complete {
 				break
 			}
 			f := r.Frame
@@ -129,7 +130,8 @@ func TestAMQPValuesBecomeJSONAndBytesStayBytes(t *testing.T) {
 		var m jms.Message
 		var f Frame
 		err := m.Read(c.stored, nil, 0)
-		if f.AddMessage(&m, c.stored); err != nil || string(f.Body) != c.want {
+		f.AddMessage(&m, c.stored)
+		if err != nil || string(f.Body) != c.want {
 			t.Errorf("got %q, %v; want %q", f.Body, err, c.want)
 		}
 	}

@@ -79,7 +79,8 @@ func (r *Reader) readHead(b []byte) (size int, err error) {
 // parseHead reads all lines even after a bad one, so that the error can name the frame's receipt.
 func (r *Reader) parseHead(head string, crlf bool) (first error) {
 	for line := range strings.Lines(head) {
-		if line = line[:len(line)-1]; crlf {
+		line = line[:len(line)-1]
+		if crlf {
 			line = strings.TrimSuffix(line, "\r")
 		}
 		if r.Frame.Command == "" {

@@ -31,7 +31,10 @@ func describesFrame(name string) bool {
 // As in Artemis, a frame with content-length holds bytes, and one without holds text. amq-msg-type overrides that.
 func (f *Frame) ToMessage(m *jms.Message, now int64) error {
 	m.Reset()
-	m.Type, m.Body, m.Durable, m.Timestamp = jms.BodyBytes, f.Body, true, now
+	m.Type = jms.BodyBytes
+	m.Body = f.Body
+	m.Durable = true
+	m.Timestamp = now
 	_, sized := f.Lookup(contentLength)
 	switch kind := f.Get("amq-msg-type"); {
 	case kind != "" && kind != "text" && kind != "bytes":

@@ -50,7 +50,9 @@ func (w *watched[T]) current(now time.Time) T {
 	value, err := w.load()
 	switch {
 	case err == nil:
-		w.value, w.versions, w.failed = value, found, nil
+		w.value = value
+		w.versions = found
+		w.failed = nil
 		w.logger.Info("TLS files reloaded", "event", "tls.renewed", "cert", w.names[0])
 	case !same(found, w.failed):
 		// Perhaps one file was replaced and the other will be in a moment.

@@ -77,7 +77,8 @@ func New(cfg Config) (*Directory, error) {
 	if err != nil {
 		return nil, fmt.Errorf("ldap-base %q is not a DN such as dc=example,dc=org: %w", cfg.Base, err)
 	}
-	if d.cfg.GroupBase = cmp.Or(cfg.GroupBase, cfg.Base); !isFilter(cfg.UserFilter, "{name}") {
+	d.cfg.GroupBase = cmp.Or(cfg.GroupBase, cfg.Base)
+	if !isFilter(cfg.UserFilter, "{name}") {
 		return nil, fmt.Errorf("ldap-user-filter %q is not a filter such as (uid={name})", cfg.UserFilter)
 	}
 	if d.groupBase, err = ldap.ParseDN(d.cfg.GroupBase); err != nil {

@@ -24,7 +24,8 @@ func TestHangingSourceHoldsFewLoginsForALimitedTime(t *testing.T) {
 				})
 			}()
 		}
-		if synctest.Wait(); calls.Load() != maxCalls || len(results) != cap(results)-maxAdmitted {
+		synctest.Wait()
+		if calls.Load() != maxCalls || len(results) != cap(results)-maxAdmitted {
 			t.Errorf("%d calls, and %d logins answered at once", calls.Load(), len(results))
 		}
 		for range cap(results) {

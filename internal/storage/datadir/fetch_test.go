@@ -23,7 +23,8 @@ func flip(t *testing.T, fs fsys.FS, path string, offset int64) {
 	defer func() { _ = f.Close() }()
 	var b [1]byte
 	_, err = f.ReadAt(b[:], offset)
-	if b[0] ^= 0x10; err == nil || errors.Is(err, io.EOF) {
+	b[0] ^= 0x10
+	if err == nil || errors.Is(err, io.EOF) {
 		_, err = f.WriteAt(b[:], offset)
 	}
 	testkit.Must(t, err)

@@ -44,7 +44,9 @@ func (d *Dir) ForceNewCluster(r ForcedRecovery, log wal.LogOptions, state kv.Sta
 		return err
 	}
 	next := &Dir{fs: d.fs, path: d.path, random: d.random, key: d.key, id: d.Identity()}
-	next.id.Cluster, next.id.Timeline, next.id.HasLog = r.Cluster, r.Timeline, true
+	next.id.Cluster = r.Cluster
+	next.id.Timeline = r.Timeline
+	next.id.HasLog = true
 	next.id.Loss = 0 // clear any mark of corruption, because no peer is left to recover from
 	next.id.Generation++
 	base := next.currentDir()

@@ -30,7 +30,10 @@ func (d *Dir) rebuildIdentity(opts Options, why error) (Identity, uint64, error)
 	if h == nil || h.Cluster == [16]byte{} {
 		return s, 0, why
 	}
-	s.Cluster, s.Node, s.Timeline, s.Generation = h.Cluster, h.Node, h.Timeline, generation
+	s.Cluster = h.Cluster
+	s.Node = h.Node
+	s.Timeline = h.Timeline
+	s.Generation = generation
 	if err := s.Check(d.path, opts); err != nil {
 		return s, 0, err
 	}

@@ -117,8 +117,13 @@ func (x *Inspection) inspect(files fsys.FS, opts InspectOptions) error {
 		x.inspectWithoutIdentity(files, opts)
 		return nil
 	}
-	d.id, d.key, d.random = id, key, func() uint64 { return 0 }
-	x.Identity, x.IdentityRead, x.Generation, x.Base = id, true, id.Generation, d.currentDir()
+	d.id = id
+	d.key = key
+	d.random = func() uint64 { return 0 }
+	x.Identity = id
+	x.IdentityRead = true
+	x.Generation = id.Generation
+	x.Base = d.currentDir()
 	if _, err := files.Stat(x.Base); err != nil {
 		x.add(storage.Corruption{
 			Part: storage.PartLog, Path: x.Base,

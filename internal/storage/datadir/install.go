@@ -158,6 +158,8 @@ func (d *Dir) switchTo(n uint32) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	id := d.id
-	id.Generation, id.HasLog, id.Loss = n, true, 0
+	id.Generation = n
+	id.HasLog = true
+	id.Loss = 0
 	return d.setIdentity(id)
 }

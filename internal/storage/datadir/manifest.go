@@ -100,7 +100,10 @@ func DecodeManifest(b []byte) (m Manifest, err error) {
 	r.Fill(m.ID[:])
 	r.Fill(m.Cluster[:])
 	m.Timeline = uint16(r.UintUpTo(1<<16 - 1))
-	m.Node, m.Index, m.Term, m.Digest = r.Uint(), r.Uint(), r.Uint(), r.LittleEndian64()
+	m.Node = r.Uint()
+	m.Index = r.Uint()
+	m.Term = r.Uint()
+	m.Digest = r.LittleEndian64()
 	for range r.UintUpTo(maxVoters) {
 		m.Voters = append(m.Voters, r.Uint())
 	}

@@ -156,7 +156,9 @@ func (r *Restore) Write(b []byte) error {
 // create creates the current file unless it is already open.
 func (r *Restore) create() (err error) {
 	if r.file == nil {
-		r.hash, r.bytes, r.flushed = xxhash.New(), 0, 0
+		r.hash = xxhash.New()
+		r.bytes = 0
+		r.flushed = 0
 		if r.file, err = r.dir.fs.Create(r.currentPath(), fsys.WriteCategoryUnspecified); err != nil {
 			return fmt.Errorf("creating %s: %w", r.currentPath(), err)
 		}

@@ -98,7 +98,8 @@ func catchUp(t *testing.T, files fsys.FS) {
 // readAll opens a directory and reads all of it, in every way that a node and fsck do.
 func readAll(files fsys.FS) (errs []error) {
 	x, err := datadir.Inspect(datadir.InspectOptions{Dir: "/data", FS: files})
-	if errs = append(errs, err); err == nil {
+	errs = append(errs, err)
+	if err == nil {
 		if len(x.Corruption) > 0 {
 			errs = append(errs, storage.ErrCorrupt, errors.New(x.Corruption[0].What))
 		}

@@ -100,7 +100,9 @@ func (b *Batch) add(kind operationKind, key, value []byte) {
 	b.data = append(b.data, key...)
 	for i := b.current; i < len(b.sources) && len(value) > 0 && kind != opDeleteRange; i++ {
 		if offset, ok := offsetIn(b.sources[i].data, value); ok {
-			op.source, op.offset, value = i+1, offset, nil
+			op.source = i + 1
+			op.offset = offset
+			value = nil
 			b.borrowed += op.value
 		}
 	}
@@ -126,7 +128,11 @@ func (b *Batch) Len() int { return len(b.data) + b.borrowed }
 // Reset empties the batch.
 func (b *Batch) Reset() {
 	clear(b.sources)
-	b.ops, b.data, b.sources, b.current, b.borrowed = b.ops[:0], b.data[:0], b.sources[:0], 0, 0
+	b.ops = b.ops[:0]
+	b.data = b.data[:0]
+	b.sources = b.sources[:0]
+	b.current = 0
+	b.borrowed = 0
 	if cap(b.data) > 4*bufferBytes {
 		b.ops, b.data = nil, nil
 	}
@@ -162,7 +168,8 @@ func (b *Batch) each(fn func(op *operation, key, value []byte)) {
 	for i := range b.ops {
 		op := &b.ops[i]
 		key := rest[:op.key:op.key]
-		if rest = rest[op.key:]; op.source > 0 {
+		rest = rest[op.key:]
+		if op.source > 0 {
 			fn(op, key, b.sources[op.source-1].data[op.offset:][:op.value:op.value])
 			continue
 		}

@@ -136,7 +136,9 @@ func (b *blockBuffer) removeRange(n numbering, from, to []byte) {
 	for _, c := range b.all {
 		if c.present|c.deleted != 0 {
 			gone := c.id.within(from, to)
-			c.present, c.deleted, c.stored = c.present&^gone, c.deleted&^gone, c.stored&^gone
+			c.present = c.present &^ gone
+			c.deleted = c.deleted &^ gone
+			c.stored = c.stored &^ gone
 		}
 	}
 	for _, bound := range [][]byte{from, to} {
@@ -175,7 +177,9 @@ func (b *blockBuffer) sorted(dst []*blockChanges) []*blockChanges {
 func (b *blockBuffer) reset() {
 	clear(b.byID)
 	clear(b.last)
-	b.all, b.places, b.data = b.all[:0], b.places[:0], b.data[:0]
+	b.all = b.all[:0]
+	b.places = b.places[:0]
+	b.data = b.data[:0]
 }
 
 // allocated returns the approximate memory that the buffer keeps for reuse, in bytes.

@@ -226,7 +226,10 @@ func (b *buffer) reset() {
 	clear(b.changes)
 	clear(b.order)
 	clear(b.ranges)
-	b.changes, b.free, b.order, b.ranges = b.changes[:0], b.free[:0], b.order[:0], b.ranges[:0]
+	b.changes = b.changes[:0]
+	b.free = b.free[:0]
+	b.order = b.order[:0]
+	b.ranges = b.ranges[:0]
 	b.arena.reset()
 	b.blocks.reset()
 }
@@ -259,4 +262,8 @@ func (a *arena) alloc(n int) []byte {
 	return piece
 }
 
-func (a *arena) reset() { a.at, a.unused, a.used = 0, nil, 0 }
+func (a *arena) reset() {
+	a.at = 0
+	a.unused = nil
+	a.used = 0
+}

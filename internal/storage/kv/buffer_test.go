@@ -55,7 +55,8 @@ func (m contents) step(r *rand.Rand, b *kv.Batch) {
 			m.deleteRange(b, at-n, at)
 			at -= n
 		}
-		if at = max(at, 3); r.IntN(3) == 0 {
+		at = max(at, 3)
+		if r.IntN(3) == 0 {
 			key := fmt.Sprintf("\x00\x00%03d", min(at+r.IntN(6), 299))
 			b.Put([]byte(key), []byte(key))
 			m.put(key, key)

@@ -88,7 +88,9 @@ func (c *cleaner) run(lowSpace bool) error {
 	s := c.state
 	c.step++
 	s.mu.RLock()
-	files, changed, released := maps.Clone(s.linker.newest), s.linker.changed, s.linker.released
+	files := maps.Clone(s.linker.newest)
+	changed := s.linker.changed
+	released := s.linker.released
 	delete(files, s.linker.active()) // the log still needs this file
 	s.mu.RUnlock()
 	if len(files) == 0 {
@@ -128,7 +130,8 @@ func (c *cleaner) measure(ids []uint64) {
 			}
 			size = info.Size()
 		}
-		if sizes[id] = size; c.uses[id] != nil {
+		sizes[id] = size
+		if c.uses[id] != nil {
 			size -= c.uses[id].live
 		}
 		unused += max(0, size)
@@ -184,12 +187,15 @@ func (c *cleaner) scanDue(changed, released uint64, lowSpace bool) bool {
 // scanReferences measures how much of each file the flushed state refers to. c.durable was read earlier, so the
 // scan sees at least the changes up to that index.
 func (c *cleaner) scanReferences() error {
-	uses, cost, live := map[uint64]*fileUse{}, 0, int64(0)
+	uses := map[uint64]*fileUse{}
+	cost := 0
+	live := int64(0)
 	var use *fileUse
 	var file uint64
 	err := c.state.eachReference(scan{durable: !mutant.On(mutant.ScanOfMemory)}, func(key []byte, r *reference) bool {
 		if use == nil || r.file != file {
-			if file, use = r.file, uses[r.file]; use == nil {
+			file, use = r.file, uses[r.file]
+			if use == nil {
 				use = &fileUse{first: bytes.Clone(key), since: c.step}
 				uses[file] = use
 			}
@@ -206,7 +212,10 @@ func (c *cleaner) scanReferences() error {
 			use.since = old.since
 		}
 	}
-	c.uses, c.scanned, c.cost, c.credit = uses, c.durable, cost, 0
+	c.uses = uses
+	c.scanned = c.durable
+	c.cost = cost
+	c.credit = 0
 	c.rescan = c.rescan && c.mover.unflushed
 	c.liveBytes.Store(live)
 	return nil

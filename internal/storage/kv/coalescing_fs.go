@@ -37,7 +37,8 @@ type coalescingFile struct {
 func (f *coalescingFile) Write(b []byte) (n int, err error) {
 	for n < len(b) && f.err == nil {
 		more := min(len(b)-n, coalesceBytes-len(f.pending))
-		if f.pending, n = append(f.pending, b[n:n+more]...), n+more; len(f.pending) == coalesceBytes {
+		f.pending, n = append(f.pending, b[n:n+more]...), n+more
+		if len(f.pending) == coalesceBytes {
 			f.flush()
 		}
 	}
@@ -58,7 +59,8 @@ func (f *coalescingFile) Sync() error { return f.flushAndSync(f.File.Sync) }
 func (f *coalescingFile) SyncData() error { return f.flushAndSync(f.File.SyncData) }
 
 func (f *coalescingFile) flushAndSync(sync func() error) error {
-	if f.flush(); f.err != nil {
+	f.flush()
+	if f.err != nil {
 		return f.err
 	}
 	return sync()

@@ -118,7 +118,8 @@ func (c *compactor) measureAndCompact(lowSpace bool) error {
 		}
 	}
 	live := c.spans.liveBytes()
-	if c.garbage.Store(max(0, c.tablesSize()-live)); c.garbage.Load() <= c.tolerated(live, lowSpace) {
+	c.garbage.Store(max(0, c.tablesSize()-live))
+	if c.garbage.Load() <= c.tolerated(live, lowSpace) {
 		return nil
 	}
 	wasteful, err := c.wasteful(lowSpace)
@@ -146,7 +147,8 @@ func (c *compactor) wasteful(lowSpace bool) (found []spanUse, err error) {
 		if err != nil {
 			return nil, err
 		}
-		switch use.unused = int64(size) - use.live; {
+		use.unused = int64(size) - use.live
+		switch {
 		case use.unused <= use.live/16:
 			c.spans.settle(use.from)
 		case lowSpace || use.unused > use.live/4:

@@ -77,7 +77,10 @@ type locatedEntry struct {
 
 // open finds the value files that exist.
 func (l *linker) open(values *valueFiles, opts *StateOptions) error {
-	l.values, l.log, l.layout, l.random = values, opts.Log, opts.Layout, opts.Random
+	l.values = values
+	l.log = opts.Log
+	l.layout = opts.Layout
+	l.random = opts.Random
 	l.layout.MinBulkBytes = cmp.Or(l.layout.MinBulkBytes, defaultMinBulkBytes)
 	if len(l.layout.Bulk) == 0 || l.random == nil {
 		l.log = nil
@@ -96,7 +99,9 @@ func (l *linker) open(values *valueFiles, opts *StateOptions) error {
 
 // begin starts a batch that takes the applied index from before to applied.
 func (l *linker) begin(before, applied uint64) {
-	l.before, l.applied, l.located = before, applied, locatedEntry{}
+	l.before = before
+	l.applied = applied
+	l.located = locatedEntry{}
 	if cap(l.encoded) > bufferBytes {
 		l.encoded = nil
 	}
@@ -108,7 +113,8 @@ func (l *linker) note(op *operation, key []byte) {
 	if noted || op.kind != opDeleteRange && !hasAnyPrefix(key, l.layout.Bulk) {
 		return
 	}
-	if l.changed = l.applied; op.kind != opInsert {
+	l.changed = l.applied
+	if op.kind != opInsert {
 		l.released = l.applied
 	}
 }

@@ -52,7 +52,8 @@ func (m *mover) run(c *cleaner, ids []uint64, lowSpace bool) (done bool, err err
 		return false, nil
 	}
 	if m.sparse == nil {
-		if m.begin(c, ids, lowSpace); m.sparse == nil {
+		m.begin(c, ids, lowSpace)
+		if m.sparse == nil {
 			return false, nil
 		}
 	}
@@ -81,7 +82,8 @@ func (m *mover) run(c *cleaner, ids []uint64, lowSpace bool) (done bool, err err
 		}
 		moved = moved[:0]
 	}
-	if m.next = next; next == nil {
+	m.next = next
+	if next == nil {
 		m.sparse, m.unflushed = nil, true
 	}
 	return next == nil, nil
@@ -103,9 +105,13 @@ func (m *mover) begin(c *cleaner, ids []uint64, lowSpace bool) {
 			continue
 		}
 		if m.sparse == nil {
-			m.sparse, m.next, m.last = map[uint64]bool{}, use.first, use.last
+			m.sparse = map[uint64]bool{}
+			m.next = use.first
+			m.last = use.last
 		}
-		m.sparse[id], budget, m.left = true, budget-use.live, m.left+use.live
+		m.sparse[id] = true
+		budget = budget - use.live
+		m.left = m.left + use.live
 		m.next = slices.MinFunc([][]byte{m.next, use.first}, bytes.Compare)
 		m.last = slices.MaxFunc([][]byte{m.last, use.last}, bytes.Compare)
 	}
@@ -129,7 +135,9 @@ func sparseFiles(c *cleaner, ids []uint64, lowSpace bool) (sparse []uint64, crow
 	for _, id := range ids {
 		use, size := c.uses[id], c.sizes[id]
 		if use != nil && (2*use.live < size || lowSpace && 8*use.live < 7*size) {
-			sparse, wasted, largest = append(sparse, id), wasted+size-use.live, max(largest, size)
+			sparse = append(sparse, id)
+			wasted = wasted + size - use.live
+			largest = max(largest, size)
 		}
 	}
 	return sparse, wasted > c.liveBytes.Load()+slackFiles*largest
@@ -137,7 +145,9 @@ func sparseFiles(c *cleaner, ids []uint64, lowSpace bool) (sparse []uint64, crow
 
 // collect finds the references that this step moves. next is the key at which the pass continues, or nil at its end.
 func (m *mover) collect(s *State) (found []keyedReference, next []byte, err error) {
-	size, visited, limit := 0, 0, stepBytes
+	size := 0
+	visited := 0
+	limit := stepBytes
 	if m.urgent {
 		limit = urgentStepBytes
 	}
@@ -194,7 +204,8 @@ func (s *State) inline(key []byte, moved []movedBytes) (err error) {
 	}
 	if changed {
 		s.buffer.put(key, m.encode(nil, extents), false)
-		if s.moved = true; s.buffer.full() {
+		s.moved = true
+		if s.buffer.full() {
 			s.spill()
 		}
 	}

@@ -129,7 +129,8 @@ func (s *State) readPage(p *page) error {
 func (a *readAhead) forget(b *buffer) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.spills++; len(b.ranges) > 0 {
+	a.spills++
+	if len(b.ranges) > 0 {
 		a.pages = nil
 	}
 	if a.pages == nil {

@@ -52,7 +52,8 @@ var errBadRun = errors.New("a run of values can't be decoded")
 
 // decode reads the stored form of a run. The values share memory with stored.
 func (r *run) decode(stored []byte) error {
-	if r.keys = 0; len(stored) < 8 {
+	r.keys = 0
+	if len(stored) < 8 {
 		return errBadRun
 	}
 	keys, rest := binary.LittleEndian.Uint64(stored), stored[8:]
@@ -123,7 +124,8 @@ func (c *runReader) get(db *pebble.DB, key, dst []byte) (value []byte, ok bool, 
 	slot.mu.Lock()
 	defer slot.mu.Unlock()
 	if slot.id != id {
-		if slot.id = (blockID{}); slot.run == nil {
+		slot.id = (blockID{})
+		if slot.run == nil {
 			slot.run = new(loadedRun)
 		}
 		if err := slot.run.load(db, &id); err != nil {

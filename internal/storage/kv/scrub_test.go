@@ -89,7 +89,8 @@ func TestVerifyManifest(t *testing.T) {
 	}
 	for at := range 40 {
 		b := bytes.Clone(whole)
-		if b[at] ^= 1; verify(b) == nil && at < 30 { // the last record starts after byte 30
+		b[at] ^= 1
+		if verify(b) == nil && at < 30 { // the last record starts after byte 30
 			t.Errorf("byte %d of %d was changed, and nothing found", at, len(whole))
 		}
 	}

@@ -41,8 +41,11 @@ type spanUse struct {
 }
 
 func (s *spans) lock() {
-	if s.mu.Lock(); s.all == nil {
-		s.all, s.begun, s.committed = []span{{from: []byte(firstKey), changed: 1}}, 1, 1
+	s.mu.Lock()
+	if s.all == nil {
+		s.all = []span{{from: []byte(firstKey), changed: 1}}
+		s.begun = 1
+		s.committed = 1
 	}
 }
 
@@ -97,7 +100,9 @@ func (s *spans) measureNext(db *pebble.DB, from []byte, limit int64) (next []byt
 		s.mu.Unlock()
 		return nil, nil
 	}
-	from, to, seen := s.all[i].from, s.end(i), s.committed
+	from = s.all[i].from
+	to := s.end(i)
+	seen := s.committed
 	s.mu.Unlock()
 	live, rest, err := liveBytes(db, from, to, limit)
 	if err != nil {
@@ -112,12 +117,15 @@ func (s *spans) measureNext(db *pebble.DB, from []byte, limit int64) (next []byt
 		next = s.end(i)
 	}
 	this := &s.all[i]
-	if this.live = live; this.changed <= seen {
+	this.live = live
+	if this.changed <= seen {
 		this.changed = 0
 	}
 	if i > 0 && s.all[i-1].live+live <= limit/2 {
 		before := &s.all[i-1]
-		before.live, before.changed, before.settled = before.live+live, max(before.changed, this.changed), false
+		before.live = before.live + live
+		before.changed = max(before.changed, this.changed)
+		before.settled = false
 		s.all = slices.Delete(s.all, i, i+1)
 	}
 	return next, nil

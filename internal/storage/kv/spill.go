@@ -52,12 +52,15 @@ var errReadingRun = errors.New("reading a run of values")
 
 // write adds the changes of b to the batch. Other goroutines may read b meanwhile.
 func (w *spiller) write(b *buffer, runs bool) error {
-	w.from, w.runs, w.err = b, runs, nil
+	w.from = b
+	w.runs = runs
+	w.err = nil
 	for _, r := range b.ranges { // ranges go first, because the buffer's other changes are newer
 		w.deleteRange(r.from, r.to)
 	}
 	for _, c := range b.sorted() {
-		if w.key = append(w.key[:0], c.key...); c.deleted {
+		w.key = append(w.key[:0], c.key...)
+		if c.deleted {
 			w.note(w.batch.Delete(w.key, nil))
 		} else {
 			w.note(w.batch.Set(w.key, c.value, nil))
@@ -134,7 +137,8 @@ func (w *spiller) writeRun(c *blockChanges) (was, is uint64) {
 		return 0, 0
 	}
 	r := &w.run
-	if r.keys = 0; (c.present&^c.stored)|gone != allKeys || c.split && gone != allKeys {
+	r.keys = 0
+	if (c.present&^c.stored)|gone != allKeys || c.split && gone != allKeys {
 		if err := r.load(w.db, &c.id); err != nil {
 			w.note(fmt.Errorf("%w: %w", errReadingRun, err))
 			return 0, 0
@@ -145,7 +149,8 @@ func (w *spiller) writeRun(c *blockChanges) (was, is uint64) {
 		r.keys &^= gone
 	}
 	changed := c.present | c.deleted
-	if was, is = r.keys&changed, r.keys&small; worthRun || r.keys != 0 {
+	was, is = r.keys&changed, r.keys&small
+	if worthRun || r.keys != 0 {
 		is |= fresh
 	}
 	r.keys = r.keys&^changed | is

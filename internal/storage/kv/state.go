@@ -157,7 +157,9 @@ func open(fs fsys.FS, parent string, opts StateOptions) (*State, error) {
 	if err := s.init(db, opts.Layout.Numbered, min(s.maxBuffer, int(options.MemTableSize))); err != nil {
 		return nil, err
 	}
-	s.cleaner.state, s.cleaner.files, s.cleaner.mover.space = s, files, opts.Space
+	s.cleaner.state = s
+	s.cleaner.files = files
+	s.cleaner.mover.space = opts.Space
 	s.compactor.open(db, opts.tableBytes())
 	if err := s.linker.open(&s.values, &opts); err != nil {
 		return nil, errors.Join(fmt.Errorf("listing %s: %w", s.path, err), s.Close())
@@ -184,7 +186,8 @@ func (s *State) init(db *pebble.DB, numbered numbering, scatteredBytes int) erro
 	if s.numbering, err = readInternal(db, numberingKey(s.group), decodeNumbering); err != nil {
 		return errors.Join(s.readError(err), s.Close())
 	}
-	if s.runs.inUse.Store(s.numbering != nil); s.numbering == nil {
+	s.runs.inUse.Store(s.numbering != nil)
+	if s.numbering == nil {
 		s.numbering = numbered
 	}
 	s.buffer, s.spare = newBuffer(s.numbering, scatteredBytes), newBuffer(s.numbering, scatteredBytes)
@@ -277,7 +280,9 @@ func (s *State) spill() {
 		s.buffer.reset()
 		return
 	}
-	s.spilling, s.buffer, s.spare = s.buffer, s.spare, nil
+	s.spilling = s.buffer
+	s.buffer = s.spare
+	s.spare = nil
 	s.written = s.applied.Load()
 	go s.runSpill(s.spilling, s.written, s.runs.inUse.Load())
 }

@@ -174,7 +174,8 @@ func TestIterationKeepsItsValueFiles(t *testing.T) {
 		n++
 		return bytes.Equal(value, dirtest.BulkValue(n-1))
 	}))
-	if b.Clean(1); n != 72 || len(b.ValueFiles()) > 1 {
+	b.Clean(1)
+	if n != 72 || len(b.ValueFiles()) > 1 {
 		t.Errorf("%d of 72 values were read, and the value files %v are left", n, b.ValueFiles())
 	}
 }
@@ -243,7 +244,8 @@ func TestMissingOrShortValueFileStopsTheStart(t *testing.T) {
 		image := disk.CrashKeeping(100, nil)
 		corrupt(image)
 		o, err := dirtest.Start(image)
-		if o.Close(); storage.LossOf(err) != storage.LostLog || !strings.Contains(err.Error(), path) {
+		o.Close()
+		if storage.LossOf(err) != storage.LostLog || !strings.Contains(err.Error(), path) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
@@ -270,7 +272,8 @@ func TestValuesGoToPebbleIfLinksAreNotCounted(t *testing.T) {
 	b.Insert(0, 72)
 	b.Cut()
 	b.Insert(72, 144)
-	if b.Holds(dirtest.Numbers(0, 144)...); len(b.ValueFiles()) > 0 {
+	b.Holds(dirtest.Numbers(0, 144)...)
+	if len(b.ValueFiles()) > 0 {
 		t.Errorf("value files %v, want none", b.ValueFiles())
 	}
 }

@@ -80,13 +80,17 @@ func (w *windows) read(files *valueFiles, dst []byte, r *reference) (value []byt
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.file != r.file || s.offset != start {
-		s.file, s.offset, s.misses, s.data = r.file, start, 0, s.data[:0]
+		s.file = r.file
+		s.offset = start
+		s.misses = 0
+		s.data = s.data[:0]
 	}
 	if have := int64(len(s.data)); r.end() > start+have {
 		if s.misses++; s.misses <= windowMisses {
 			return dst, false
 		}
-		if s.extend(files, min(windowBytes, w.limit(r.file)-start)); r.end() > start+int64(len(s.data)) {
+		s.extend(files, min(windowBytes, w.limit(r.file)-start))
+		if r.end() > start+int64(len(s.data)) {
 			return dst, false
 		}
 	}

@@ -152,7 +152,8 @@ func (p *testNode) helpedBy(others ...*testNode) (done *repair.Result, err error
 	for range 2 {
 		has := uint64(0)
 		for _, o := range others {
-			if has = max(has, o.s.OfferIndex()); p.s.Complete() || o.s.OfferIndex() < p.s.MinCheckpointIndex() {
+			has = max(has, o.s.OfferIndex())
+			if p.s.Complete() || o.s.OfferIndex() < p.s.MinCheckpointIndex() {
 				continue
 			}
 			c, err := o.s.Checkpoint(func(m *datadir.Manifest, _ *kv.State) error { m.Voters = []uint64{1, 2, 3}; return nil })
@@ -263,7 +264,8 @@ func TestNodesRepairEachOtherWithoutALeader(t *testing.T) {
 			if done == nil {
 				was = '-'
 			}
-			if got = append(got, was); err != nil {
+			got = append(got, was)
+			if err != nil {
 				t.Errorf("%s, node %d: %v", c.name, i+1, err)
 			}
 			reason := p.s.NeedsLeader()
@@ -276,7 +278,8 @@ func TestNodesRepairEachOtherWithoutALeader(t *testing.T) {
 			continue
 		}
 		for i, p := range c.nodes {
-			if p.s.Close(); got[i] != '-' {
+			p.s.Close()
+			if got[i] != '-' {
 				p.d.Close()
 				if err := p.checkRepaired(p.fs); err != nil {
 					t.Errorf("%s, node %d: %v", c.name, i+1, err)
@@ -305,7 +308,8 @@ func TestRepairNeverUsesReplacedEntries(t *testing.T) {
 		if err != nil || (done != nil) != c.repaired {
 			t.Errorf("%s: %+v, %v", c.name, done, err)
 		}
-		if p.s.Close(); done != nil {
+		p.s.Close()
+		if done != nil {
 			p.d.Close()
 			if err := p.checkRepaired(p.fs); err != nil {
 				t.Errorf("%s: %v", c.name, err)
@@ -397,7 +401,8 @@ func TestRepairAcceptsOnlyACheckpointThatFits(t *testing.T) {
 			t.Errorf("%s: %+v, %v", c.name, done, err)
 		}
 		p.s.Close()
-		if p.d.Close(); done == nil {
+		p.d.Close()
+		if done == nil {
 			if m, err := p.d.CompleteFetch(); m != nil || err != nil || p.d.Loss()&storage.LostState == 0 {
 				t.Errorf("%s: %v, %v is left, marked with %d", c.name, m, err, p.d.Loss())
 			}

@@ -54,7 +54,8 @@ func takeEntries(t *testing.T, s *repair.Salvage, others ...*repair.Salvage) {
 		for _, other := range others {
 			if q, ok := s.NextQuery(floor); ok {
 				x, ok, err := other.ReadRange(q)
-				if more = more || ok; ok {
+				more = more || ok
+				if ok {
 					err = s.AddRange(&x)
 				}
 				testkit.Must(t, err)

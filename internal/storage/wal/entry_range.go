@@ -56,7 +56,9 @@ var ErrBadRange = errors.New("oncemq: the fetched entries can't be used")
 // entries were discarded or replaced during the call. The only error is ErrCorrupt. Any goroutine may call it.
 func (l *Log) ReadRange(q RangeQuery) (s EntryRange, ok bool, err error) {
 	l.mu.RLock()
-	first, last, replaced := l.base()+1, l.lastIndex(), l.replaced
+	first := l.base() + 1
+	last := l.lastIndex()
+	replaced := l.replaced
 	l.mu.RUnlock()
 	if q.Last < first || q.Last > last || q.Anchor < q.Last || q.Lowest > q.Last {
 		return s, false, nil
@@ -153,7 +155,9 @@ func (s *EntryRange) AppendTo(dst []byte) []byte {
 // memory with b.
 func DecodeEntryRange(b []byte) (s EntryRange, err error) {
 	r := varint.NewReader(b, ErrBadRange)
-	s.Anchor.Index, s.Anchor.Term, s.PrevTerm = r.Uint(), r.Uint(), r.Uint()
+	s.Anchor.Index = r.Uint()
+	s.Anchor.Term = r.Uint()
+	s.PrevTerm = r.Uint()
 	first := r.UintUpTo(1<<63 - 1)
 	for n, i := r.UintUpTo(1<<20), uint64(0); i < n && r.Err() == nil; i++ {
 		s.Entries = append(s.Entries, Entry{Index: first + i, Term: r.Uint(), Type: r.Byte(), Data: r.Bytes()})

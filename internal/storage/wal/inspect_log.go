@@ -335,11 +335,15 @@ func (s *logScan) addBatch(seg *segment, b *batchHeader, body []byte, offset int
 		})
 	}
 	if l.written != (HardState{}) {
-		p.state, p.stateAt, l.written = l.written, position{seg.seq, uint32(offset)}, HardState{}
+		p.state = l.written
+		p.stateAt = position{seg.seq, uint32(offset)}
+		l.written = HardState{}
 	}
 	n := roundUp(batchHeaderBytes + int64(b.length))
 	own.end = offset + n
-	s.Batches, s.Bytes, s.tip = s.Batches+1, s.Bytes+n, position{seg.seq, uint32(own.end)}
+	s.Batches++
+	s.Bytes = s.Bytes + n
+	s.tip = position{seg.seq, uint32(own.end)}
 }
 
 // classifyHoles decides whether the holes are corruption. They are if any of them is certain, or if a durable
@@ -358,7 +362,9 @@ func (s *logScan) classifyHoles() {
 	if len(holes) > 0 && !certain && !s.maxMark.after(holes[0].tip) {
 		// Nothing from the first hole on was ever synced. The later pieces are unsynced blocks that reached the
 		// disk out of order.
-		s.Pieces, s.TailLost, holes = s.Pieces[:holes[0].pieces], false, nil
+		s.Pieces = s.Pieces[:holes[0].pieces]
+		s.TailLost = false
+		holes = nil
 	}
 	for _, h := range holes {
 		s.Corruption = append(s.Corruption, h.findings...)

@@ -89,11 +89,13 @@ func TestPrepareZeroesAheadOfSmallAppends(t *testing.T) {
 	}
 	add(2, 400<<10)
 	before = size()
-	if prepare(); size() != before {
+	prepare()
+	if size() != before {
 		t.Errorf("zeros were written ahead of large appends: %d bytes grew to %d", before, size())
 	}
 	add(10, 100)
-	if prepare(); size() == before {
+	prepare()
+	if size() == before {
 		t.Error("no zeros are written once the appends are small again")
 	}
 	wantEntries(t, l, all)

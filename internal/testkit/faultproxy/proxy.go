@@ -132,7 +132,8 @@ func (p *Proxy) cutLocked() {
 func (p *Proxy) Refuse(on bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.refusing = on; on {
+	p.refusing = on
+	if on {
 		p.cutLocked()
 	}
 }

@@ -67,7 +67,8 @@ func (c *Conn) flush() error {
 		return nil
 	}
 	n, err := c.Conn.Write(c.kept)
-	if c.kept = c.kept[n:]; err == nil {
+	c.kept = c.kept[n:]
+	if err == nil {
 		c.kept = nil
 	}
 	return err

@@ -50,7 +50,8 @@ func (c *Conn) Write(b []byte) (n int, err error) {
 		if last > n {
 			c.socket.holding.Store(true)
 			_, err := c.Conn.Write(b[n:last])
-			if c.socket.holding.Store(false); err != nil {
+			c.socket.holding.Store(false)
+			if err != nil {
 				return n, err
 			}
 		}
@@ -79,7 +80,8 @@ func (c *Conn) Read(b []byte) (int, error) {
 		more, err = c.Conn.Read(b[n:])
 		n += more
 	}
-	if s.nonblocking = false; n > 0 && errors.Is(err, errEmpty) {
+	s.nonblocking = false
+	if n > 0 && errors.Is(err, errEmpty) {
 		err = nil
 	}
 	return n, err
@@ -118,13 +120,15 @@ func (s *socket) Write(b []byte) (int, error) {
 		}
 		s.held = buffers.Get().(*[]byte)
 	}
-	if *s.held = append(*s.held, b...); holding {
+	*s.held = append(*s.held, b...)
+	if holding {
 		return len(b), nil
 	}
 	_, err := s.Conn.Write(*s.held)
 	*s.held = (*s.held)[:0]
 	buffers.Put(s.held)
-	if s.held = nil; err != nil {
+	s.held = nil
+	if err != nil {
 		return 0, err
 	}
 	return len(b), nil

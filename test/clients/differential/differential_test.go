@@ -99,7 +99,8 @@ func (c *campaign) check(seed int) error {
 		if v.unlisted != nil && rerun < *reruns {
 			continue
 		}
-		if c.count(v, rerun > 0); v.unlisted != nil {
+		c.count(v, rerun > 0)
+		if v.unlisted != nil {
 			var text strings.Builder
 			for _, d := range v.unlisted {
 				fmt.Fprintf(&text, "\nseed %d: %v", seed, d)

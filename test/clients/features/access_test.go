@@ -160,7 +160,8 @@ func TestIdleConnectionsAreListedAndStayOpen(t *testing.T) {
 		cases = append(cases, s.start(client, "AccessFeatures.stayConnected").paused())
 		family, _, _ := strings.Cut(client, "-")
 		c := connectionOf(t, b, s.clientID())
-		if listed[s.clientID()] = c; c.User != "app" || c.Protocol != protocols[family] || c.Consumers != 1 {
+		listed[s.clientID()] = c
+		if c.User != "app" || c.Protocol != protocols[family] || c.Consumers != 1 {
 			t.Errorf("%s is listed as %+v", client, c)
 		}
 	}
@@ -169,7 +170,8 @@ func TestIdleConnectionsAreListedAndStayOpen(t *testing.T) {
 	}
 	for id, before := range listed {
 		after := connectionOf(t, b, id)
-		if after.Socket = before.Socket; after != before { // heartbeats count as traffic
+		after.Socket = before.Socket
+		if after != before { // heartbeats count as traffic
 			t.Errorf("the connection %+v has become %+v", before, after)
 		}
 	}

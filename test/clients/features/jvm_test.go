@@ -116,7 +116,8 @@ func startCase(t *testing.T, client, name string, parameters ...string) *javaCas
 	c := &javaCase{t: t, jvm: j, name: client + " " + name, answers: make(chan answer, 2)} // an answer, and the exit
 	j.mu.Lock()
 	alive, output := j.answers != nil, j.output
-	if c.id = strconv.Itoa(len(j.answers)); alive {
+	c.id = strconv.Itoa(len(j.answers))
+	if alive {
 		j.answers["@"+c.id] = c.answers
 	}
 	j.mu.Unlock()

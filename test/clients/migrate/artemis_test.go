@@ -185,7 +185,8 @@ func (c *comparison) comparePermissions(name string, exact *tally) {
 			if !had || right&(command.PermManage|command.PermView) != 0 {
 				continue
 			}
-			if exact.count(has); !has && !strings.HasPrefix(name, "DLQ") && !c.reportsLoss(role) {
+			exact.count(has)
+			if !has && !strings.HasPrefix(name, "DLQ") && !c.reportsLoss(role) {
 				c.t.Errorf("%s loses %s on %s, and the report does not say so", role, right, name)
 			}
 		}
@@ -368,7 +369,8 @@ func TestNoSettingOfArtemisIsCalledMisspelt(t *testing.T) {
 			}
 			text := fmt.Sprintf(places[node.Name], "<"+name+">7</"+name+">")
 			result, err := migrate.Artemis(t.Context(), files(map[string]string{"a.xml": text}), []string{"a.xml"})
-			if checked++; err == nil && mentions(result, "misspelt") { // only a known setting can have a wrong value
+			checked++
+			if err == nil && mentions(result, "misspelt") { // only a known setting can have a wrong value
 				t.Errorf("%s: %+v", name, result.Notes)
 			}
 		}

@@ -141,7 +141,8 @@ func mentions(result *migrate.Result, text string) bool {
 type tally struct{ compared, equal int }
 
 func (c *tally) count(equal bool) {
-	if c.compared++; equal {
+	c.compared++
+	if equal {
 		c.equal++
 	}
 }

@@ -47,7 +47,8 @@ func (c *Conn) Next() (*stomp.Frame, error) {
 	}
 	for err == nil {
 		n, complete, bad := c.in.Next(c.rest)
-		if c.rest = c.rest[n:]; bad != nil {
+		c.rest = c.rest[n:]
+		if bad != nil {
 			return nil, bad
 		} else if f := &c.in.Frame; complete && f.Command == "ERROR" {
 			return f, fmt.Errorf("%w: %s", ErrRefused, f.Get("message"))
@@ -56,7 +57,8 @@ func (c *Conn) Next() (*stomp.Frame, error) {
 		}
 		kept := copy(c.buf, c.rest)
 		n, err = c.Read(c.buf[kept:])
-		if c.rest = c.buf[:kept+n]; n > 0 {
+		c.rest = c.buf[:kept+n]
+		if n > 0 {
 			err = nil
 		}
 	}

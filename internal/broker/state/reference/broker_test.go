@@ -96,7 +96,8 @@ const maxTicks = 200
 // rest applies ticks until nothing is due, and reports whether it applied any.
 func (b *broker) rest() (worked bool) {
 	for ticks := 0; b.Due(); ticks++ {
-		if worked = true; ticks == maxTicks {
+		worked = true
+		if ticks == maxTicks {
 			panic("the broker does not come to rest")
 		}
 		b.receive(b.Tick())

@@ -124,7 +124,8 @@ func (g *generator) op(kind opKind) *op {
 		o.name, o.message = pick(g, g.targets...), g.message()
 	case opAttach:
 		o.name, o.n = pick(g, g.sources...), g.IntN(4)
-		if o.color = subscriptionColors[o.name]; !isTopic(o.name) && g.uses("color") {
+		o.color = subscriptionColors[o.name]
+		if !isTopic(o.name) && g.uses("color") {
 			o.color = 1
 		}
 	case opCredit:
@@ -194,7 +195,8 @@ func (o *op) aim(m *model) {
 	if o.aimed {
 		return
 	}
-	if o.aimed = true; o.first != nil {
+	o.aimed = true
+	if o.first != nil {
 		o.first.aim(m)
 	}
 	rotate := func(at *int, n int, fits func() bool) {

@@ -48,7 +48,8 @@ func (m *model) stale(q *queue, e *entry) bool {
 
 // supersede removes a message for a newer one with its key, now or when it returns.
 func (m *model) supersede(q *queue, old *entry) {
-	if old.outdated = true; old.held() {
+	old.outdated = true
+	if old.held() {
 		m.note("last value: the old one is held")
 		return
 	}
@@ -60,7 +61,8 @@ func (m *model) supersede(q *queue, old *entry) {
 // enter puts a message at the end of a queue. Every way in ends here.
 func (m *model) enter(q *queue, e *entry) {
 	q.positions[e.priority]++
-	if e.position = q.positions[e.priority]; m.stale(q, e) {
+	e.position = q.positions[e.priority]
+	if m.stale(q, e) {
 		m.displaced++
 		m.note("last value: one that came back is dropped")
 		return
@@ -315,7 +317,8 @@ func (m *model) store(s send) (subscribed bool) {
 			if s.delay != 0 {
 				e.due = m.now + s.delay
 			}
-			if m.enter(q, e); to == wildcard {
+			m.enter(q, e)
+			if to == wildcard {
 				m.note("wildcard fan-out")
 			}
 		}
@@ -326,7 +329,8 @@ func (m *model) store(s send) (subscribed bool) {
 // moved returns what a message becomes when it leaves q for another queue.
 func moved(q *queue, e *entry, reason string) *entry {
 	to := &entry{message: e.message, due: e.due, via: e.via, reason: reason, left: append(slices.Clip(e.left), q.name)}
-	if to.firstPlace = e.firstPlace; len(e.left) == 0 {
+	to.firstPlace = e.firstPlace
+	if len(e.left) == 0 {
 		to.firstPlace = e.position
 	}
 	if reason == "expired" {

@@ -181,7 +181,8 @@ func (m *model) decide(o *op) string {
 	if tx == nil {
 		return skipped
 	}
-	if m.prepared[o.tx] = nil; o.kind == opRollbackPrepared {
+	m.prepared[o.tx] = nil
+	if o.kind == opRollbackPrepared {
 		m.rollBack(tx, true)
 	} else {
 		m.noteOrigins(tx)
@@ -201,7 +202,8 @@ func (m *model) move(o *op) string {
 		if o.n>>i&1 == 0 {
 			continue
 		}
-		if m.note(string(o.kind) + " " + stateOf(e)); e.held() {
+		m.note(string(o.kind) + " " + stateOf(e))
+		if e.held() {
 			continue
 		}
 		if o.kind != opRemove {
@@ -264,7 +266,8 @@ func (m *model) setPolicy(o *op) string {
 		return skipped
 	}
 	before := m.clone()
-	if m.policies[o.name] = o.settings; len(o.settings) == 0 {
+	m.policies[o.name] = o.settings
+	if len(o.settings) == 0 {
 		delete(m.policies, o.name)
 	}
 	m.forgetDuplicates()

@@ -31,7 +31,8 @@ func (m *model) steps() (all []step) {
 	var optional []step
 	for i, q := range m.queues {
 		for _, s := range m.timerSteps(q) {
-			if s.queue = i; s.optional {
+			s.queue = i
+			if s.optional {
 				optional = append(optional, s)
 			} else {
 				all = append(all, s)
@@ -314,7 +315,8 @@ func (m *model) backOff(q *queue, e *entry) (from, to int) {
 // drop deletes a queue or a subscription with all that depends on it.
 func (m *model) drop(q *queue) {
 	for _, e := range q.entries {
-		if m.note("delete " + stateOf(e)); e.tx != 0 {
+		m.note("delete " + stateOf(e))
+		if e.tx != 0 {
 			m.open[e.tx-1].doomed = true
 		}
 	}

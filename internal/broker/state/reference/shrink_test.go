@@ -53,7 +53,8 @@ func simpler(o *op) (all []*op) {
 	} {
 		if variant := *o; o.message != nil {
 			variant.message = new(*o.message)
-			if simplify(variant.message); *variant.message != *o.message {
+			simplify(variant.message)
+			if *variant.message != *o.message {
 				all = append(all, &variant)
 			}
 		}

@@ -79,7 +79,8 @@ func (b *broker) miscount() string {
 			if err != nil {
 				return err.Error()
 			}
-			if counted.Bytes += uint64(len(stored)); x.Held {
+			counted.Bytes += uint64(len(stored))
+			if x.Held {
 				counted.InFlight++
 			}
 		}

@@ -75,7 +75,8 @@ func (m *model) view() (v view) {
 					shown = append(shown, stored[len(stored)-1])
 				}
 			}
-			if v.addMessages(q.name, "browser", shown); q.subscription() {
+			v.addMessages(q.name, "browser", shown)
+			if q.subscription() {
 				v.addSubscription(q.name, len(stored), held)
 			} else {
 				v.addMessages(q.name, "operator", stored)
@@ -141,7 +142,8 @@ func (m *model) settle(want view) (*model, bool) {
 	m.unselected = nil
 	first := m.clone()
 	for taken, steps := 0, first.steps(); len(steps) > 0 && !steps[0].optional; taken, steps = taken+1, first.steps() {
-		if first.take(steps[0]); taken == 10_000 {
+		first.take(steps[0])
+		if taken == 10_000 {
 			panic("the model does not come to rest")
 		}
 	}

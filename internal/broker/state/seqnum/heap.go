@@ -27,7 +27,8 @@ func (h *Heap) Push(seq uint64) {
 // Pop removes the top number. The heap must not be empty.
 func (h *Heap) Pop() {
 	a, last := (*h)[:len(*h)-1], (*h)[len(*h)-1]
-	if *h = a; len(a) == 0 {
+	*h = a
+	if len(a) == 0 {
 		return
 	}
 	i := 0

@@ -23,7 +23,8 @@ func TestHeapKeepsTheEarliestItemFirst(t *testing.T) {
 		which, id, remove := r.IntN(2), r.IntN(len(items)), r.IntN(4) == 0
 		h, x := &heaps[which], &items[id]
 		x.id, x.key[which] = id, r.Int64N(20)
-		if h.Update(x, remove); remove {
+		h.Update(x, remove)
+		if remove {
 			x.key[which] = 0
 		}
 		first := &item{key: [2]int64{Never, Never}}

@@ -159,5 +159,8 @@ func (s *Session) peerAttach(p *amqp.Attach) {
 		return
 	}
 	ev := s.conn.emit(LinkAttached)
-	ev.Session, ev.Link, ev.Attach, ev.Refused = s, l, p, refused
+	ev.Session = s
+	ev.Link = l
+	ev.Attach = p
+	ev.Refused = refused
 }

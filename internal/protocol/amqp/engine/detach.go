@@ -62,7 +62,9 @@ func (s *Session) peerDetach(p *amqp.Detach) {
 func (l *Link) teardown(closed bool) {
 	l.dropWaiting()
 	l.abandonPartial()
-	l.drain, l.drainDone, l.credit = false, false, 0
+	l.drain = false
+	l.drainDone = false
+	l.credit = 0
 	s := l.session
 	if l.detachIn && l.detachOut {
 		s.handles[l.handle] = nil

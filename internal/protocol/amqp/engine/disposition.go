@@ -210,5 +210,9 @@ func (r *disposedRun) end() {
 	ds := c.runs[r.from:n:n]
 	r.from = n
 	ev := c.emit(Disposed)
-	ev.Session, ev.Link, ev.Deliveries, ev.State, ev.Settled = r.s, ds[0].Link, ds, r.state, r.settled
+	ev.Session = r.s
+	ev.Link = ds[0].Link
+	ev.Deliveries = ds
+	ev.State = r.state
+	ev.Settled = r.settled
 }

@@ -131,7 +131,10 @@ func (l *Link) receiverFlow(p *amqp.Flow) {
 		l.sendFlow(false) // never set drain before the drain is complete: go-amqp takes that as its end
 	}
 	ev := l.session.conn.emit(Credit)
-	ev.Session, ev.Link, ev.Drain, ev.Echo = l.session, l, p.Drain, p.Echo
+	ev.Session = l.session
+	ev.Link = l
+	ev.Drain = p.Drain
+	ev.Echo = p.Echo
 	ev.Properties = message.CloneMap(p.Properties)
 }
 
@@ -153,6 +156,9 @@ func (l *Link) senderFlow(p *amqp.Flow) {
 		l.sendFlow(l.drain)
 	}
 	ev := l.session.conn.emit(kind)
-	ev.Session, ev.Link, ev.Echo, ev.Available = l.session, l, p.Echo, p.Available.V
+	ev.Session = l.session
+	ev.Link = l
+	ev.Echo = p.Echo
+	ev.Available = p.Available.V
 	ev.Properties = message.CloneMap(p.Properties)
 }

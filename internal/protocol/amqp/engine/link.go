@@ -220,5 +220,9 @@ func (l *Link) emitDetached(err *Error, closed bool, left []*Delivery) {
 	}
 	l.detachEmitted = true
 	ev := l.session.conn.emit(LinkDetached)
-	ev.Session, ev.Link, ev.Err, ev.Closed, ev.Deliveries = l.session, l, err, closed, left
+	ev.Session = l.session
+	ev.Link = l
+	ev.Err = err
+	ev.Closed = closed
+	ev.Deliveries = left
 }

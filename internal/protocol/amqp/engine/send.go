@@ -160,7 +160,9 @@ func (s *Session) sendNext() bool {
 
 // sendFrame encodes the next frame of d.
 func (s *Session) sendFrame(d *Delivery) {
-	c, l, o := s.conn, d.Link, d.out
+	c := s.conn
+	l := d.Link
+	o := d.out
 	c.flushDisposition()
 	t := &c.frame.transfer
 	*t = amqp.Transfer{Handle: l.handle}
@@ -250,7 +252,10 @@ func (o *outgoing) appendTo(dst []byte, channel uint16, t *amqp.Transfer, maxFra
 		}
 	}
 	size := len(dst) - start
-	dst[start], dst[start+1], dst[start+2], dst[start+3] = byte(size>>24), byte(size>>16), byte(size>>8), byte(size)
+	dst[start] = byte(size >> 24)
+	dst[start+1] = byte(size >> 16)
+	dst[start+2] = byte(size >> 8)
+	dst[start+3] = byte(size)
 	return dst
 }
 
@@ -270,7 +275,9 @@ func (l *Link) park() {
 		}
 	}
 	clear(q.items[len(kept):])
-	q.items, q.head, q.dropped = kept, 0, 0
+	q.items = kept
+	q.head = 0
+	q.dropped = 0
 	l.parked = append(moved, l.parked...)
 }
 
@@ -301,7 +308,9 @@ func (l *Link) dropWaiting() {
 			d.drop()
 		}
 	}
-	l.parked, l.waiting, l.sending = nil, 0, nil
+	l.parked = nil
+	l.waiting = 0
+	l.sending = nil
 }
 
 // dropWaiting drops the session's deliveries that have not been fully sent.

@@ -112,5 +112,9 @@ func (s *Session) teardown() {
 	for _, l := range s.links {
 		l.abandonPartial()
 	}
-	s.sent, s.received, s.byPeer, s.attaching, s.handles = nil, nil, nil, nil, nil
+	s.sent = nil
+	s.received = nil
+	s.byPeer = nil
+	s.attaching = nil
+	s.handles = nil
 }

@@ -14,7 +14,9 @@ func (s *Session) emitStray(l *Link, state amqp.DeliveryState) {
 		return
 	}
 	ev := s.conn.emit(Stray)
-	ev.Session, ev.Link, ev.State = s, l, amqp.CloneState(x)
+	ev.Session = s
+	ev.Link = l
+	ev.State = amqp.CloneState(x)
 }
 
 // peerFrameAfterEnd handles a frame for a session that we have ended.

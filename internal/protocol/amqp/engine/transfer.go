@@ -186,7 +186,9 @@ func (l *Link) complete(d *Delivery) {
 		l.list(d)
 	}
 	ev := l.session.conn.emit(Received)
-	ev.Session, ev.Link, ev.Delivery = l.session, l, d
+	ev.Session = l.session
+	ev.Link = l
+	ev.Delivery = d
 	l.endDrainIfExhausted()
 }
 

@@ -32,7 +32,9 @@ func (k *coordinator) onDischarge(d *engine.Delivery, discharge *amqp.Discharge,
 		t.Expect(int64(min(n, 1<<31)))
 	}
 	x := transactionOf(t)
-	x.coordinator, x.onRollback, x.undrained = k, failureOf(annotations), k.s.undrained(discharge.Fail)
+	x.coordinator = k
+	x.onRollback = failureOf(annotations)
+	x.undrained = k.s.undrained(discharge.Fail)
 	if r := t.Finish(gateway.Decision{
 		Rollback: discharge.Fail, XID: xid, ByCause: x.onRollback.Action == amqp.FailureByCause, Receipt: d,
 	}); r != nil {

@@ -306,7 +306,8 @@ func (c *suiteClient) Close() error {
 	if err := c.eng.Close(nil); err != nil {
 		return err
 	}
-	if _ = c.Err(); !c.closed {
+	_ = c.Err()
+	if !c.closed {
 		return gatewaytest.ErrNoAnswer
 	}
 	return nil

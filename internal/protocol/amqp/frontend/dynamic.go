@@ -33,7 +33,8 @@ func (c *conn) temporaryOf(
 		return t, refuse(amqp.ErrCondInvalidField,
 			"the dynamic node's lifetime-policy is not one of the four that AMQP defines")
 	}
-	if t.Kind = command.DynamicQueue; topic {
+	t.Kind = command.DynamicQueue
+	if topic {
 		t.Kind = command.DynamicTopic
 	}
 	return t, amqpError(c.gw.CheckTemporary(t))

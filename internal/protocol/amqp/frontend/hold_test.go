@@ -103,7 +103,8 @@ func TestHoldStopsATransactedSenderAfterItsCommit(t *testing.T) {
 			r.pump()
 		}
 		k.commit(id)
-		if r.wantDepth("q", "30/0"); l.Credit() != 0 {
+		r.wantDepth("q", "30/0")
+		if l.Credit() != 0 {
 			t.Errorf("sender to %q: %d credit after the commit", address, l.Credit())
 		}
 	}

@@ -30,7 +30,8 @@ type intruder struct {
 
 func (x *intruder) Connect(w *gatewaytest.Wire) error {
 	next, err := x.Reconnect(w)
-	if x.receivers = nil; err != nil {
+	x.receivers = nil
+	if err != nil {
 		x.sessionID = nil // the session may have ended
 		return err
 	}

@@ -44,7 +44,9 @@ func (c *conn) onOpen(o *amqp.Open) {
 		symbolIn(o.DesiredCapabilities, amqp.CapOncemqClient) {
 		attempt, _ := o.Properties.Lookup(string(amqp.PropAttempt))
 		n, _ := unsigned(attempt)
-		hello.Nonce, hello.Attempt, hello.Heartbeats = id, uint32(n), true
+		hello.Nonce = id
+		hello.Attempt = uint32(n)
+		hello.Heartbeats = true
 		c.resumable = true
 	}
 	c.gw.Open(hello)

@@ -41,7 +41,9 @@ func attachReceiver(base link, a *amqp.Attach) *amqp.Error {
 	if k.filters, err = c.filterOf(a.Source.Filter); err != nil {
 		return err
 	}
-	o.Name, o.Filter, o.FilterText = a.Name, k.filters.parsed, k.filters.text
+	o.Name = a.Name
+	o.Filter = k.filters.parsed
+	o.FilterText = k.filters.text
 	o.Subscription = subscriptionOf(a.Name, a.Source, k.filters.noLocal != nil)
 	o.Replace = c.quirks.replacesSubscriptions
 	if o.Source.Queue != "" {

@@ -87,7 +87,8 @@ func TestRelayedSendAgreesWithItsCommit(t *testing.T) {
 		}
 		discharge := k.discharge(id, false)
 		r.log.held = false
-		if r.pump(); created {
+		r.pump()
+		if created {
 			wantInTx(t, send, "")
 			wantState[*amqp.Accepted](t, discharge, true)
 		} else {

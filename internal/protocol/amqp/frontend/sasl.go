@@ -34,7 +34,8 @@ type handshake struct {
 func (p *Protocol) Handshake(_ context.Context, login protocol.Login) protocol.Handshake {
 	methods := login.Methods()
 	layer := engine.NewSASLServer(mechanisms(methods)...)
-	if layer.AllowSkip = methods.Anonymous; methods.Token {
+	layer.AllowSkip = methods.Anonymous
+	if methods.Token {
 		layer.AllowFrames(maxTokenFrame)
 	}
 	return &handshake{Protocol: p, login: login, layer: layer}
@@ -65,7 +66,8 @@ func mechanisms(m protocol.Methods) (list []message.Symbol) {
 
 func (h *handshake) Step(ctx context.Context, input []byte) (s protocol.Step) {
 	consumed, fault := h.layer.Input(input)
-	if s.Consumed = consumed; consumed > 0 {
+	s.Consumed = consumed
+	if consumed > 0 {
 		s.Status = protocol.Continue
 	}
 	for step, more := h.layer.Next(); more; step, more = h.layer.Next() {
@@ -105,7 +107,8 @@ func (h *handshake) answer(ctx context.Context, step engine.SASLStep) {
 		return
 	}
 	answer, done, err := h.check(ctx, step.Response)
-	switch h.err = err; {
+	h.err = err
+	switch {
 	case errors.Is(err, auth.ErrLater):
 		// The socket is closed without an outcome. SASL has sys-temp for this, but Proton and rhea take that for a wrong
 		// password and never try again (C16).

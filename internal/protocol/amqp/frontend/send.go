@@ -104,7 +104,8 @@ func (p *sender) sendInTx(t *gateway.Tx, m gateway.Message, s *message.Sections,
 		var props message.Properties
 		if props, err = properties(s); err == nil {
 			m.To, err = p.c.relay(props.To, s)
-			if to = m.To.Name(); err != nil {
+			to = m.To.Name()
+			if err != nil {
 				to = props.To // for the commit's error
 			}
 		}

@@ -107,7 +107,8 @@ func TestSendRateChangesUnderAnAttachedSender(t *testing.T) {
 		wantAbout(t, fmt.Sprint("at ", rate, " a second, the user"), r.during(5*time.Second, flood), 5*rate)
 	}
 	r.setSendRate(0)
-	if r.wait(soonTick); l.Credit() != senderCredit {
+	r.wait(soonTick)
+	if l.Credit() != senderCredit {
 		t.Errorf("without a rate the sender has %d credit, want %d", l.Credit(), senderCredit)
 	}
 }

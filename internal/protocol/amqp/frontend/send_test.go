@@ -211,7 +211,8 @@ func TestFloodWaitsAtItsSource(t *testing.T) {
 	r.log.backlog, r.log.held = crowdedBytes+1, true
 	for sent := 0; flood.Credit() > 0; sent++ {
 		p.send(flood, engine.Transfer{Payload: [][]byte{m}})
-		if r.pump(); sent > senderCredit {
+		r.pump()
+		if sent > senderCredit {
 			t.Fatal("the flood was topped up")
 		}
 	}

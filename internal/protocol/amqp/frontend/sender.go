@@ -77,7 +77,9 @@ func (p *sender) Opened(detail *command.SenderOpened) {
 		Source: in.Source, Target: grantedTarget(in.Target), MaxMessageSize: gateway.MaxMessageSize,
 	}
 	if t := reply.Target; in.Target.Dynamic {
-		t.Address, t.Dynamic, t.DynamicNodeProperties = message.Some(detail.Address), true, nodeProperties(p.temporary)
+		t.Address = message.Some(detail.Address)
+		t.Dynamic = true
+		t.DynamicNodeProperties = nodeProperties(p.temporary)
 	}
 	if p.numbered {
 		reply.OfferedCapabilities = []message.Symbol{amqp.CapOncemqNumbered}

@@ -91,7 +91,8 @@ func (k *receiver) settle(transfers []*engine.Delivery, state amqp.DeliveryState
 		}
 	}
 	clear(deliveries)
-	if k.c.deliveries = deliveries; err != nil {
+	k.c.deliveries = deliveries
+	if err != nil {
 		k.fail(err)
 	}
 }
@@ -154,7 +155,8 @@ func dispositionOf(state amqp.DeliveryState) (d command.Disposition, err *amqp.E
 	case *amqp.Released:
 		d.Outcome = command.Released
 	case *amqp.Rejected:
-		if d.Outcome = command.Rejected; x.Error != nil {
+		d.Outcome = command.Rejected
+		if x.Error != nil {
 			d.Reason = string(x.Error.Condition)
 			if x.Error.Description != "" {
 				d.Reason = fmt.Sprintf("%s: %s", x.Error.Condition, x.Error.Description)

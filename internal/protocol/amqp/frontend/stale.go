@@ -60,7 +60,9 @@ func (x *transaction) dropStale() {
 	if len(x.undrained) == 0 {
 		return
 	}
-	gw, continues, busy := x.coordinator.c.gw, false, false
+	gw := x.coordinator.c.gw
+	continues := false
+	busy := false
 	for _, other := range gw.Transactions() {
 		continues = continues || transactionOf(other).coordinator == x.coordinator
 		busy = busy || other.Operations() > 0 || other.Deciding()

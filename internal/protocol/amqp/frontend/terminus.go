@@ -15,7 +15,9 @@ import (
 // address is a topic.
 func (k *receiver) grantedSource(routing command.Routing, sub command.Subscription) amqp.Source {
 	source := *k.eng.Remote().Source
-	source.Filter, source.DynamicNodeProperties, source.Timeout = k.filters.honoured(routing), nil, 0
+	source.Filter = k.filters.honoured(routing)
+	source.DynamicNodeProperties = nil
+	source.Timeout = 0
 	source.Capabilities = slices.DeleteFunc(supportedCapabilities(source.Capabilities), func(s message.Symbol) bool {
 		return s == amqp.CapShared && !sub.Shared || s == amqp.CapGlobal && !sub.Global
 	})

@@ -72,11 +72,13 @@ func TestClientIsNotIdleWhileTheNodeDoesNotRead(t *testing.T) {
 	r.log.held = true
 	p.send(l, engine.Transfer{Payload: [][]byte{message.AppendData(nil, make([]byte, 2*gateway.MaxBacklog))}})
 	r.pump()
-	if r.wait(3 * time.Second); p.fe.Done() {
+	r.wait(3 * time.Second)
+	if p.fe.Done() {
 		t.Fatal("the connection was closed for a silence that the node caused")
 	}
 	r.log.held = false
-	if r.wait(2 * time.Second); !p.fe.Done() {
+	r.wait(2 * time.Second)
+	if !p.fe.Done() {
 		t.Fatal("a silent connection stays open")
 	}
 }

@@ -33,7 +33,8 @@ func (set *consumerSet) ack(p *core.Ack) {
 		return
 	}
 	request := s.beginIf(true)
-	if set.flushAcks(); e != nil || !s.mode.autoAcks && !s.mode.xa {
+	set.flushAcks()
+	if e != nil || !s.mode.autoAcks && !s.mode.xa {
 		request.finish(e)
 		return
 	}
@@ -73,7 +74,8 @@ func (set *consumerSet) settleAcked(outcome command.Disposition) {
 	for _, k := range set.uncommitted {
 		k.settle(k.acked, outcome)
 		k.clearAcked()
-		if k.listed = false; k.closed {
+		k.listed = false
+		if k.closed {
 			k.gw.Close(gateway.Leave)
 		}
 	}

@@ -25,7 +25,8 @@ func (s *session) input(p core.Packet, raw []byte) {
 	}
 	switch {
 	case !b.paused && len(b.frames) == 0:
-		if s.current = s.latest; s.take(p) {
+		s.current = s.latest
+		if s.take(p) {
 			return
 		}
 	case b.others == 0 && b.calls == 0 && !blocking && s.sender.starved() && overtakesSends(p):
@@ -64,7 +65,8 @@ func (s *session) pause() { s.backlog.paused = true }
 // resume handles the packets that have waited, until one pauses the session again.
 func (s *session) resume() {
 	b, c := &s.backlog, s.c
-	if b.paused = false; b.running {
+	b.paused = false
+	if b.running {
 		return
 	}
 	b.running = true
@@ -82,7 +84,8 @@ func (s *session) resume() {
 		b.count(p, blocking, -1)
 		b.frames, c.backlog = b.frames[n:], c.backlog-n
 	}
-	if b.running = false; len(b.frames) == 0 {
+	b.running = false
+	if len(b.frames) == 0 {
 		b.frames, s.sender.timedOut = nil, false
 	}
 	s.endBatch()

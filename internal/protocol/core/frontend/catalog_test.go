@@ -86,7 +86,8 @@ func TestUnsupportedQueuesAreRefusedByName(t *testing.T) {
 		"unique session":         &core.Metadata{Unique: true, Key: "k", WantsReply: true},
 	} {
 		err := s.call(p)
-		if r.fails(err, core.CodeUnsupported); !strings.Contains(err.Error(), name) {
+		r.fails(err, core.CodeUnsupported)
+		if !strings.Contains(err.Error(), name) {
 			t.Errorf("the error %q does not name %q", err, name)
 		}
 	}

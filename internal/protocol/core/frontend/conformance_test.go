@@ -183,14 +183,16 @@ func (c *suiteClient) xa(xid core.Xid, onePhase bool, ops ...core.Type) error {
 }
 
 func (c *suiteClient) Begin() error {
-	if c.inTx = true; !c.work.request.XA {
+	c.inTx = true
+	if !c.work.request.XA {
 		return nil
 	}
 	return c.xa(c.xid, false, core.TypeXAStart)
 }
 
 func (c *suiteClient) Commit() error {
-	if c.inTx = false; !c.work.request.XA {
+	c.inTx = false
+	if !c.work.request.XA {
 		return suiteError(c.work.commit())
 	}
 	defer c.nextXid()
@@ -198,7 +200,8 @@ func (c *suiteClient) Commit() error {
 }
 
 func (c *suiteClient) Rollback() error {
-	if c.inTx = false; !c.work.request.XA {
+	c.inTx = false
+	if !c.work.request.XA {
 		return c.work.rollback(false)
 	}
 	defer c.nextXid()

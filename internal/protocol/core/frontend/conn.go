@@ -66,7 +66,8 @@ func (c *conn) Input(b []byte, now time.Time) (consumed int) {
 	var last *session
 	for err == nil && c.greeted && !c.Held() && !c.gw.Done() {
 		f, n, bad := core.ParseFrame(b[consumed:], maxFrame)
-		if err = bad; n == 0 {
+		err = bad
+		if n == 0 {
 			break
 		}
 		raw := b[consumed : consumed+n]
@@ -79,7 +80,8 @@ func (c *conn) Input(b []byte, now time.Time) (consumed int) {
 	if last != nil {
 		last.endBatch()
 	}
-	if c.codec.Release(); err != nil {
+	c.codec.Release()
+	if err != nil {
 		c.fault(err.Error())
 	}
 	if c.gw.Done() {
@@ -136,11 +138,13 @@ func (c *conn) Held() bool {
 }
 
 func (c *conn) TakeOutput(spare []byte, _ time.Time) []byte {
-	if c.run(); len(c.out) == 0 {
+	c.run()
+	if len(c.out) == 0 {
 		return spare[:0]
 	}
 	out := c.out
-	if c.out = spare[:0]; cap(spare) > 4*maxScratch {
+	c.out = spare[:0]
+	if cap(spare) > 4*maxScratch {
 		c.out = nil
 	}
 	return out
@@ -167,7 +171,8 @@ func (c *conn) Tick(now time.Time, paused bool) time.Time {
 	if paused || c.backlog > maxBacklog {
 		// The client's pings are not being read, so they get no echo. Ping it, or it would take the node for
 		// dead.
-		if c.heard = now; now.Sub(c.pinged) >= pollTime && len(c.out) == 0 {
+		c.heard = now
+		if now.Sub(c.pinged) >= pollTime && len(c.out) == 0 {
 			c.pinged = now
 			c.ping()
 		}

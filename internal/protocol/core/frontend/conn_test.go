@@ -46,7 +46,8 @@ func TestBadPacketsCloseOnlyTheirConnection(t *testing.T) {
 		"broker joins": frame(0, &core.SubscribeTopology{Cluster: true, Version: core.Newest}),
 	} {
 		c := r.session(core.Newest, autoAck).c
-		if c.out = bytes; !errors.Is(c.exchange(), gatewaytest.ErrClosed) || len(c.wire.Logged()) != 1 {
+		c.out = bytes
+		if !errors.Is(c.exchange(), gatewaytest.ErrClosed) || len(c.wire.Logged()) != 1 {
 			t.Errorf("%s: closed: %v, logged: %q", name, c.closed, c.wire.Logged())
 		}
 	}
@@ -81,7 +82,8 @@ func TestClientThatDoesNotReadIsNotRead(t *testing.T) {
 	for range 4 * maxUnread / 20 {
 		c.channel(core.ChannelPing).post(&core.Ping{TTL: -1})
 	}
-	if r.ok(c.exchange()); c.wire.Unread() < maxUnread {
+	r.ok(c.exchange())
+	if c.wire.Unread() < maxUnread {
 		t.Errorf("only %d bytes are unread", c.wire.Unread())
 	}
 }

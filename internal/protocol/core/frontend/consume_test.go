@@ -205,7 +205,8 @@ func TestForcedDeliveryWaitsBrieflyForOwedCredit(t *testing.T) {
 		s.post(&core.ForceDelivery{Consumer: s.consumer, Sequence: 1})
 		r.expect(s)
 		r.Wait(creditWait + pollTime)
-		if r.expect(s); !slices.Equal(s.markers, []int64{0, 1}) {
+		r.expect(s)
+		if !slices.Equal(s.markers, []int64{0, 1}) {
 			t.Errorf("got the markers %v", s.markers)
 		}
 	}
@@ -219,7 +220,8 @@ func TestForcedDeliveryAlwaysGetsItsMarker(t *testing.T) {
 	r.ok(s.tell(&core.ForceDelivery{Consumer: s.consumer, Sequence: 5}))
 	r.Stall(false)
 	_, err := reply[*core.DisconnectConsumer](s)
-	if r.ok(errors.Join(err, force(s, 6))); !slices.Equal(s.markers, []int64{5, 6}) {
+	r.ok(errors.Join(err, force(s, 6)))
+	if !slices.Equal(s.markers, []int64{5, 6}) {
 		t.Errorf("got the markers %v", s.markers)
 	}
 }
@@ -250,7 +252,8 @@ func TestSettleTimeoutEndsTheConnection(t *testing.T) {
 	r.setPolicy("q", command.PolicyValue{Setting: command.SettleTimeout, Number: 1000})
 	r.fill("q", strings.Repeat("x", 10))
 	s := r.consumer(core.Newest, autoAck, "q")
-	if r.Wait(2 * time.Second); !errors.Is(s.c.exchange(), gatewaytest.ErrClosed) {
+	r.Wait(2 * time.Second)
+	if !errors.Is(s.c.exchange(), gatewaytest.ErrClosed) {
 		t.Error("the client keeps a buffer of messages that have gone back to their queue")
 	}
 }

@@ -89,7 +89,8 @@ func (k *consumer) Ended(r *gateway.Refusal) {
 	case r.Condition == command.CondDetached:
 		s.c.fault(r.Description)
 	case !k.closed:
-		if k.forget(); k.awaitsMarker() {
+		k.forget()
+		if k.awaitsMarker() {
 			k.Drained()
 		}
 		k.disconnect()
@@ -169,7 +170,9 @@ func (k *consumer) Deliver(d *gateway.Delivery, stored []byte) (gateway.Transfer
 	c.converter.FromStored(&p.Message, &from)
 	c.catalog.noteReplyTo(&p.Message)
 	c.lastID++
-	p.Message.ID, p.Consumer, p.DeliveryCount = c.lastID, k.id, int32(min(e.Count, 1<<30))
+	p.Message.ID = c.lastID
+	p.Consumer = k.id
+	p.DeliveryCount = int32(min(e.Count, 1<<30))
 	if !k.browses {
 		p.DeliveryCount++
 	}
@@ -177,7 +180,8 @@ func (k *consumer) Deliver(d *gateway.Delivery, stored []byte) (gateway.Transfer
 	c.write(k.s.channel, p)
 	p.Message = core.Message{}
 	size := int64(len(c.out) - before)
-	if k.balance -= size; !k.delivered {
+	k.balance -= size
+	if !k.delivered {
 		k.frameSize, k.delivered = size, true
 	}
 	k.frameSize += (size - k.frameSize) / 8

@@ -101,7 +101,9 @@ func (set *consumerSet) create(p *core.CreateConsumer) {
 			k.refuse(e)
 			return
 		}
-		k.info, k.from, q.source.Browse = &q.info, q.from, k.browses
+		k.info = &q.info
+		k.from = q.from
+		q.source.Browse = k.browses
 		s.c.parseFilter(p.Filter, !p.WantsReply, q.subscription, func(filter []byte, e *core.Exception) {
 			var r *gateway.Refusal
 			if e != nil {

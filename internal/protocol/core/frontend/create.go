@@ -181,7 +181,8 @@ func (cat *catalog) createSubscription(
 	}
 	cat.preferLiteral(p.Queue, &o, func() {
 		c.parseFilter(p.Filter, !p.WantsReply, &o.SubscriptionName, func(filter []byte, e *core.Exception) {
-			if o.Filter = filter; e != nil {
+			o.Filter = filter
+			if e != nil {
 				done(e)
 				return
 			}

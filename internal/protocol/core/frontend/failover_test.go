@@ -51,7 +51,8 @@ func TestLateAnswerComesWellBeforeTheSession(t *testing.T) {
 	r.expectSilence(control.drain())
 	r.Wait(longPause)
 	created, err := reply[*core.SessionCreated](control)
-	if r.ok(err); created.Version != old.request.Version {
+	r.ok(err)
+	if created.Version != old.request.Version {
 		t.Errorf("the ticket has changed from %d to %d", old.request.Version, created.Version)
 	}
 }
@@ -124,7 +125,8 @@ func TestNewSessionInheritsNothingFromItsChannel(t *testing.T) {
 	r.ok(errors.Join(err, second.send("q", "1", false), second.commit()))
 	restored, _ := r.failOver(first)
 	fresh, err := restored.c.open(transacted)
-	if r.ok(err); fresh.id != second.id {
+	r.ok(err)
+	if fresh.id != second.id {
 		t.Fatalf("the new session has channel %d, want %d", fresh.id, second.id)
 	}
 	_, packets := r.failOver(fresh)
@@ -148,7 +150,8 @@ func TestTicketThatIsTakenIsDrawnAgain(t *testing.T) {
 	p.cfg.Random = func() uint64 { draws++; return draws / 5 }
 	r := &rig{Broker: gatewaytest.NewBroker(t, p.Codec), t: t}
 	first, second := r.session(core.Newest, autoAck), r.session(core.Newest, autoAck)
-	if r.ok(first.c.exchange()); first.request.Version == second.request.Version {
+	r.ok(first.c.exchange())
+	if first.request.Version == second.request.Version {
 		t.Errorf("both clients have ticket %d", first.request.Version)
 	}
 }
@@ -176,7 +179,8 @@ func TestRestoringNeverRaisesAnException(t *testing.T) {
 	existing.WantsReply, refused.WantsReply = false, false
 	s.post(existing, refused, &core.CreateConsumer{Consumer: 7, Queue: "gone"})
 	p, err := reply[*core.DisconnectConsumer](s)
-	if r.ok(err); p.Consumer != 7 {
+	r.ok(err)
+	if p.Consumer != 7 {
 		t.Errorf("consumer %d was disconnected", p.Consumer)
 	}
 	r.expectSilence(s.drain())
@@ -188,7 +192,8 @@ func TestReattachmentIsRefusedAndFailoverAllowed(t *testing.T) {
 	check, err := ask[*core.CheckFailoverReply](control, &core.CheckFailover{Node: "c-2"})
 	r.ok(err)
 	reattach, err := ask[*core.ReattachReply](control, &core.Reattach{Name: "s"})
-	if r.ok(err); !check.OK || reattach.Reattached {
+	r.ok(err)
+	if !check.OK || reattach.Reattached {
 		t.Errorf("got %+v and %+v", check, reattach)
 	}
 }
@@ -275,7 +280,8 @@ func TestDrainRedirectsToAHealthyNode(t *testing.T) {
 		}
 		c := r.session(v, autoAck).c
 		announced(c)
-		if codec.Closed(nil, true); !slices.Equal(announced(c), []string{want}) {
+		codec.Closed(nil, true)
+		if !slices.Equal(announced(c), []string{want}) {
 			t.Errorf("version %d was not told to %s", v, want)
 		}
 	}

@@ -17,9 +17,11 @@ const creditWait = time.Second
 // waits for it. A marker at once would tell the application that the queue is empty.
 func (k *consumer) force(sequence int64) {
 	c := k.s.c
-	if k.forced = sequence; k.postponedAt.IsZero() {
+	k.forced = sequence
+	if k.postponedAt.IsZero() {
 		k.postponedAt = c.gw.Now()
-		if k.continueForced(); !k.postponedAt.IsZero() && !slices.Contains(c.postponed, k) {
+		k.continueForced()
+		if !k.postponedAt.IsZero() && !slices.Contains(c.postponed, k) {
 			c.postponed = append(c.postponed, k)
 		}
 	}

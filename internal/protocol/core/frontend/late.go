@@ -67,7 +67,8 @@ func (l *lateAnswer) Opened(detail *command.SessionOpened) {
 		s.gw.Open(l.options)
 	default:
 		l.last, l.succeeded = detail.LastNumber, detail.LastOutcome == command.TxCommitted
-		if s.sender.reopened = l.onSender; !s.mode.autoSends || s.sender.open() != nil {
+		s.sender.reopened = l.onSender
+		if !s.mode.autoSends || s.sender.open() != nil {
 			l.onSender(nil)
 		}
 	}

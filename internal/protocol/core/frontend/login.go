@@ -77,7 +77,8 @@ func (h *handshake) step(ctx context.Context, input []byte) protocol.Step {
 		}
 	} else if s.Fault == nil && c.claimed != 0 {
 		// A ClientSessionFactory connects at once, and may create its first session much later.
-		if s.Wait = maxLoginWait; c.ttl != 0 {
+		s.Wait = maxLoginWait
+		if c.ttl != 0 {
 			s.Wait = min(max(c.ttl, defaultTTL), maxLoginWait)
 		}
 		c.announce(false)

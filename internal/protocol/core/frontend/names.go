@@ -26,7 +26,8 @@ func parseDestination(spelled string) destination {
 		d.Name, d.required = command.CutPrefix(spelled)
 	}
 	address, queue, qualified := strings.Cut(d.Name, "::")
-	switch d.Name, d.stored = address, address; {
+	d.Name, d.stored = address, address
+	switch {
 	case command.IsTemporary(d.Name):
 		d.Temporary, d.required = true, command.TemporaryRouting(d.Name)
 	case d.Temporary:
@@ -51,7 +52,9 @@ func isNotifications(name string) bool {
 // asTemporary returns the temporary queue or topic of d's name.
 func (d destination) asTemporary(routing command.Routing) destination {
 	if !d.Temporary {
-		d.stored, d.Temporary, d.Routing = command.TemporaryAddress(routing, d.Name), true, coreRouting(routing)
+		d.stored = command.TemporaryAddress(routing, d.Name)
+		d.Temporary = true
+		d.Routing = coreRouting(routing)
 	}
 	return d
 }
@@ -65,7 +68,9 @@ func (d *destination) forReplies() bool {
 // learn adds what the state knows about the address.
 func (d *destination) learn(info *command.AddressInfo) {
 	if d.fits(info) {
-		d.stored, d.Routing, d.Temporary = info.Address, coreRouting(info.Routing), command.IsTemporary(info.Address)
+		d.stored = info.Address
+		d.Routing = coreRouting(info.Routing)
+		d.Temporary = command.IsTemporary(info.Address)
 	}
 }
 

@@ -145,7 +145,9 @@ func (cat *catalog) queryAddress(s *session, spelled string, done func(core.Pack
 		}
 		s.queried = d
 		if command.IsWildcard(d.stored) {
-			info.Exists, info.Routing, d.Routing = true, command.Multicast, core.Multicast
+			info.Exists = true
+			info.Routing = command.Multicast
+			d.Routing = core.Multicast
 		}
 		a := &core.AddressInfo{
 			Exists: d.fits(info) || cat.assumed(&d, info), MaxConsumers: core.NoLimit,
@@ -217,7 +219,9 @@ func (cat *catalog) findQueue(s *session, spelled string, done func(*queue, *cor
 		})
 	}
 	cat.resolve(bare, func(found destination, info *command.AddressInfo, r *gateway.Refusal) {
-		d, address, refusal = found, info, r
+		d = found
+		address = info
+		refusal = r
 		arrive()
 	})
 }
@@ -246,7 +250,9 @@ func (cat *catalog) describeQueue(d *destination, info *command.AddressInfo) *qu
 		AutoCreateQueues: info.Exists || creatable(info),
 	}
 	if exists {
-		q.info.Routing, q.info.Consumers, q.info.Messages = d.Routing, int32(info.Consumers), int64(info.Messages)
+		q.info.Routing = d.Routing
+		q.info.Consumers = int32(info.Consumers)
+		q.info.Messages = int64(info.Messages)
 	}
 	if cat.c.codec.Version.HornetQ() && d.required == command.AnyRouting {
 		q.from.Routing = core.RoutingUnsaid // a program of the core API expects its address without a prefix

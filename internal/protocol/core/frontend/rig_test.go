@@ -141,7 +141,8 @@ type received struct {
 
 func newClient(w *gatewaytest.Wire, v core.Version) *client {
 	c := &client{wire: w, version: v, codec: core.Codec{Version: min(v, core.Newest)}, channels: map[int64]*channel{}}
-	if c.out = []byte(core.GreetingArtemis); v == core.VersionHornetQ23 {
+	c.out = []byte(core.GreetingArtemis)
+	if v == core.VersionHornetQ23 {
 		c.out = nil
 	} else if v.HornetQ() {
 		c.out = []byte(core.GreetingHornetQ)

@@ -87,7 +87,8 @@ func (p *sender) ready(packet core.Packet) bool {
 		p.starvedSince = time.Time{}
 		return true
 	}
-	if s.pause(); !p.starved() {
+	s.pause()
+	if !p.starved() {
 		p.starvedSince = s.c.gw.Now()
 	}
 	return false
@@ -240,7 +241,9 @@ func (p *sender) prepare(out *gateway.Message, m *core.Message, problem *core.Ex
 	if err != nil {
 		return refusalOf(asException(err))
 	}
-	c.stored, out.Payload, out.Owned = stored, stored, cap(stored) > maxScratch
+	c.stored = stored
+	out.Payload = stored
+	out.Owned = cap(stored) > maxScratch
 	return nil
 }
 
@@ -248,7 +251,9 @@ func (p *sender) prepare(out *gateway.Message, m *core.Message, problem *core.Ex
 func (p *sender) propose(out gateway.Message, r *gateway.Refusal) {
 	if request, ok := out.Receipt.(*call); ok && p.numbered() {
 		if number := p.s.late.number(request.correlation); number > p.last {
-			out.Number, p.last, p.lastCall = number, number, request
+			out.Number = number
+			p.last = number
+			p.lastCall = request
 		}
 	}
 	p.s.confirmations.unapplied = true
@@ -313,14 +318,18 @@ func (p *sender) Rejected(receipt any, _ *gateway.Tx, r *gateway.Refusal) {
 }
 
 func (p *sender) Opened(detail *command.SenderOpened) {
-	if p.last = detail.LastNumber; p.reopened != nil {
+	p.last = detail.LastNumber
+	if p.reopened != nil {
 		p.reopened(detail)
 	}
 }
 
 func (p *sender) Refused(r *gateway.Refusal) {
-	p.gw, p.credit, p.refusal = nil, 0, r
-	if p.wake(); p.reopened != nil {
+	p.gw = nil
+	p.credit = 0
+	p.refusal = r
+	p.wake()
+	if p.reopened != nil {
 		p.reopened(nil)
 	}
 }
@@ -329,7 +338,8 @@ func (p *sender) Refused(r *gateway.Refusal) {
 func (p *sender) Ended(r *gateway.Refusal) { p.s.c.fault(r.Description) }
 
 func (p *sender) SetCredit(n uint32) {
-	if p.credit = n; n > 0 {
+	p.credit = n
+	if n > 0 {
 		p.wake()
 	}
 }

@@ -39,7 +39,8 @@ func TestRefusedSendWithoutAReplyRaisesNoException(t *testing.T) {
 	s := r.session(core.Newest, autoAck)
 	r.ok(s.send("$bad", "1", false))
 	r.ok(s.send("q", "2", true))
-	if r.expectSilence(s.drain()); len(s.c.wire.Logged()) != 1 {
+	r.expectSilence(s.drain())
+	if len(s.c.wire.Logged()) != 1 {
 		t.Errorf("the log has %q", s.c.wire.Logged())
 	}
 }
@@ -58,7 +59,8 @@ func TestTransactionIsOneRecord(t *testing.T) {
 		t.Errorf("the second transaction took %d records", n)
 	}
 	records = r.Records()
-	if r.ok(s.commit()); r.Records() != records {
+	r.ok(s.commit())
+	if r.Records() != records {
 		t.Error("an empty transaction reached the log")
 	}
 }
@@ -110,7 +112,8 @@ func TestFullQueueHoldsTheSenderAndItsCreditButNotItsConsumer(t *testing.T) {
 	r.ok(errors.Join(err, other.send("elsewhere", "x", true)))
 	for got := 0; got < n; {
 		m := s.received()
-		if got += len(m); len(m) == 0 || len(m) > n/2 {
+		got += len(m)
+		if len(m) == 0 || len(m) > n/2 {
 			t.Fatalf("%d messages came at once, %d in all", len(m), got)
 		}
 		r.ok(s.tell(ack(m[len(m)-1])))

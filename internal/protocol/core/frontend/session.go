@@ -121,7 +121,8 @@ func (s *session) afterLog(done func()) {
 
 // conclude answers a request for which the session was paused. what names the request in the log if it has no reply.
 func (s *session) conclude(request call, what string, e *core.Exception) {
-	if request.finish(e); e != nil && !request.wanted() {
+	request.finish(e)
+	if e != nil && !request.wanted() {
 		s.c.notice(what, e)
 	}
 	s.resume()

@@ -91,7 +91,8 @@ func TestDurableSubscriberDoesNotFindAGlobalNamesakeOfAnotherTopic(t *testing.T)
 	s := r.session(core.Newest, autoAck)
 	r.ok(claim(s, "billing"))
 	for topic, want := range map[string]bool{"t": true, "other": false} {
-		if r.addressInfo(s, topic); r.queueInfo(s, "billing.orders").Exists != want {
+		r.addressInfo(s, topic)
+		if r.queueInfo(s, "billing.orders").Exists != want {
 			t.Errorf("found for topic %s: %v", topic, !want)
 		}
 	}
@@ -147,7 +148,8 @@ func TestClientWithoutAGreetingIsServedAsHornetQ(t *testing.T) {
 	for queue, filter := range map[string]string{"app.a": "AMQPriority > 4", "app.h": "HQPriority > 4"} {
 		p := createQueue("jms.topic.t", queue, core.RoutingUnsaid)
 		p.Filter = filter
-		if r.ok(s.call(p)); r.queueInfo(s, queue).Filter != filter {
+		r.ok(s.call(p))
+		if r.queueInfo(s, queue).Filter != filter {
 			t.Errorf("the filter %q has changed", filter)
 		}
 	}

@@ -48,7 +48,8 @@ func (t *transaction) commit(p *core.Commit) {
 	t.open = nil
 	switch {
 	case s.mode.clientAck():
-		if s.consumers.settleAcked(accepted); request.wanted() {
+		s.consumers.settleAcked(accepted)
+		if request.wanted() {
 			s.afterLog(func() { request.finish(nil) })
 		}
 	case tx == nil:
@@ -87,7 +88,8 @@ func (t *transaction) Finished(receipt any, result gateway.Result) {
 		return
 	}
 	e := commitError(result)
-	if request.finish(e); e != nil && !request.wanted() {
+	request.finish(e)
+	if e != nil && !request.wanted() {
 		t.s.c.notice("a commit", e)
 	}
 }

@@ -73,7 +73,8 @@ func (t *consumerTable) takePairs(acked bool, settle func(k *consumer, list []*g
 				all = false
 			}
 		}
-		if t.deliveries = list; len(list) > 0 {
+		t.deliveries = list
+		if len(list) > 0 {
 			settle(k, list)
 			clear(list)
 			k.endIfIdle()
@@ -178,7 +179,8 @@ func (t *consumerTable) onRedeliver(r *request, p *openmq.Packet) {
 		tx, _ := p.Properties.Long("JMQTransactionID")
 		for _, pair := range t.pairs {
 			if k := t.byID[pair.Consumer]; k != nil {
-				if k.lastRecovered = pair.ID; t.c.isOurs(tx) {
+				k.lastRecovered = pair.ID
+				if t.c.isOurs(tx) {
 					k.s.awaitRollback(tx)
 				}
 			}

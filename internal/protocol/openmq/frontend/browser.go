@@ -118,7 +118,8 @@ func (t *browserTable) add(r *request, b *browser) {
 	reply := r.begin(openmq.StatusOK)
 	reply.Properties.AddLong("JMQConsumerID", b.id)
 	reply.Body = ids
-	if r.send(); len(ids) == 0 {
+	r.send()
+	if len(ids) == 0 {
 		return
 	}
 	b.used, t.all = t.c.gw.Now(), append(t.all, b)
@@ -155,7 +156,8 @@ func (t *browserTable) onDeliver(r *request, p *openmq.Packet) {
 			finished = int(place) == f.listing.Len()-1
 		}
 	}
-	if t.all = slices.Delete(t.all, at, at+1); !finished {
+	t.all = slices.Delete(t.all, at, at+1)
+	if !finished {
 		f.used, t.all = t.c.gw.Now(), append(t.all, f.browser)
 	}
 	// The extra weight lasts until the last message is out, and so limits the fetches.
@@ -191,7 +193,8 @@ func (t *browserTable) pump() {
 // read returns the packet for a fetch's next place, or nil if the message is gone.
 func (t *browserTable) read(f *fetch) []byte {
 	e, stored, ok := f.listing.Read(f.places[0], t.buffer[:0])
-	if f.places = f.places[1:]; !ok {
+	f.places = f.places[1:]
+	if !ok {
 		return nil
 	}
 	t.buffer = stored

@@ -279,7 +279,8 @@ func (p *peer) expect(want string) []*openmq.Packet {
 	messages := p.received()
 	var got []string
 	for _, m := range messages {
-		if got = append(got, string(m.Body)); m.Flags&openmq.FlagRedelivered != 0 {
+		got = append(got, string(m.Body))
+		if m.Flags&openmq.FlagRedelivered != 0 {
 			got[len(got)-1] += "*"
 		}
 	}

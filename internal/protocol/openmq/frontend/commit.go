@@ -36,7 +36,8 @@ func (t *txTable) onCommit(r *request, id int64) {
 		t.commitByOutcome(r, id)
 		return
 	}
-	switch x.slot.current = nil; {
+	x.slot.current = nil
+	switch {
 	case x.broken != nil:
 		x.reportRollback(r, gateway.Cause{Reason: command.ReasonLimit, Refusal: x.broken})
 	case x.gw == nil:

@@ -244,7 +244,8 @@ func TestTransactedSessionsShareFewSessionsInTheState(t *testing.T) {
 	if n := b.State().Sessions(); n != 1 {
 		t.Errorf("the state has %d sessions, want 1", n)
 	}
-	if p.must(newPacket(openmq.Goodbye)); b.State().Sessions() != 0 {
+	p.must(newPacket(openmq.Goodbye))
+	if b.State().Sessions() != 0 {
 		t.Errorf("%d sessions are left after GOODBYE", b.State().Sessions())
 	}
 }

@@ -77,7 +77,8 @@ func (d *driver) Send(name, text string) error {
 		d.producers[name] = long(reply, "ProducerID")
 	}
 	id := d.producers[name]
-	if d.exchange(nil); d.credit[id] == 0 {
+	d.exchange(nil)
+	if d.credit[id] == 0 {
 		return gatewaytest.ErrNoAnswer
 	}
 	p := textPacket(name, text, id, d.tx)
@@ -168,7 +169,8 @@ func (d *driver) LastOutcome() (command.TxOutcome, error) {
 }
 
 func (d *driver) Err() error {
-	if d.exchange(nil); d.closed {
+	d.exchange(nil)
+	if d.closed {
 		return gatewaytest.ErrClosed
 	}
 	return nil

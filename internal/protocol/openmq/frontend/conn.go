@@ -60,7 +60,9 @@ func newConn(cfg *Config, gw *gateway.Conn) *conn {
 
 // open opens the connection in the log, which ends the client's previous one, and then answers r.
 func (c *conn) open(h hello, r *request) {
-	c.hello, c.opening, c.recovering = h, r, h.attempt > 1
+	c.hello = h
+	c.opening = r
+	c.recovering = h.attempt > 1
 	// Open would refuse too, but through a codec that the gateway does not have until Handshake.Codec has returned.
 	if no := c.gw.RequireLevel3("Open MQ's protocol"); no != nil {
 		c.gw.Close(command.EndClosed, no.Description)
@@ -121,7 +123,8 @@ func (c *conn) Input(b []byte, now time.Time) (consumed int) {
 			c.fault(err.Error())
 			break
 		}
-		if consumed += n; !complete {
+		consumed += n
+		if !complete {
 			break
 		}
 		c.handle(&c.in.packet)

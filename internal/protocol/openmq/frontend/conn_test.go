@@ -36,7 +36,8 @@ func TestBadPacketClosesOnlyItsConnection(t *testing.T) {
 		"unanswered type": newPacket(200).Append(nil),
 	} {
 		p := connect(t, b)
-		if p.exchange(packet); !p.closed || len(p.wire.Logged()) != 1 {
+		p.exchange(packet)
+		if !p.closed || len(p.wire.Logged()) != 1 {
 			t.Errorf("%s: connection closed: %v; logged: %q", name, p.closed, p.wire.Logged())
 		}
 	}
@@ -67,7 +68,8 @@ func TestLargeMessageArrivesInPieces(t *testing.T) {
 	text := strings.Repeat("0123456789", 3*smallPacket/10)
 	m := textPacket("q", text, p.producer("q", queue), 0)
 	for piece := range slices.Chunk(append(p.ask(m), p.ask(newPacket(openmq.Ping))...), smallPacket/3) {
-		if p.exchange(piece); p.wire.Unread() >= smallPacket {
+		p.exchange(piece)
+		if p.wire.Unread() >= smallPacket {
 			t.Fatalf("the host must buffer %d bytes", p.wire.Unread())
 		}
 	}
@@ -120,7 +122,8 @@ func TestClientThatOutrunsTheBrokerIsNotRead(t *testing.T) {
 	} {
 		p := connect(t, newBroker(t))
 		out := flood(p)
-		if p.exchange(out); p.wire.Unread() < len(out)/3 {
+		p.exchange(out)
+		if p.wire.Unread() < len(out)/3 {
 			t.Errorf("%s: only %d of %d bytes are left unread", name, p.wire.Unread(), len(out))
 		}
 	}
@@ -150,7 +153,8 @@ func TestNodeWithoutAMajorityClosesWithoutAnAnswer(t *testing.T) {
 	b.Stall(true)
 	c, _ := dial(b.Connect(gateway.Anonymous), nil)
 	b.Wait(10 * time.Second)
-	if c.exchange(nil); !c.closed || len(c.replies)+len(c.notices) > 0 {
+	c.exchange(nil)
+	if !c.closed || len(c.replies)+len(c.notices) > 0 {
 		t.Errorf("connection closed: %v, after the replies %v", c.closed, c.replies)
 	}
 }
@@ -169,14 +173,16 @@ func TestSilentClientIsPingedAndThenClosed(t *testing.T) {
 	p := connect(t, b)
 	for range 3 {
 		b.Wait(idle * 3 / 4)
-		if p.exchange(nil); len(p.notices) != 1 || p.notices[0].Flags&openmq.FlagReplyWanted == 0 {
+		p.exchange(nil)
+		if len(p.notices) != 1 || p.notices[0].Flags&openmq.FlagReplyWanted == 0 {
 			t.Fatalf("got %d notices, want one PING that asks for a reply", len(p.notices))
 		}
 		p.notices = nil
 		p.tell(newPacket(openmq.Ping.Reply()))
 	}
 	b.Wait(idle)
-	if p.exchange(nil); !p.closed {
+	p.exchange(nil)
+	if !p.closed {
 		t.Fatal("the connection is still open")
 	}
 }
@@ -187,14 +193,17 @@ func TestClientClosesItsSocketFirstAfterGoodbye(t *testing.T) {
 	p, lingering := connect(t, b), connect(t, b)
 	p.must(p.link(openmq.CreateDestination, replies, temporaryQueue))
 	p.must(newPacket(openmq.Goodbye))
-	if lingering.must(newPacket(openmq.Goodbye)); lingering.closed {
+	lingering.must(newPacket(openmq.Goodbye))
+	if lingering.closed {
 		t.Fatal("the broker has closed the socket first")
 	}
-	if p.wire.Cut(); len(b.State().Queues()) != 0 {
+	p.wire.Cut()
+	if len(b.State().Queues()) != 0 {
 		t.Error("the temporary queue waits for a client that has said GOODBYE")
 	}
 	b.Wait(goodbyeWait + time.Second)
-	if lingering.exchange(nil); !lingering.closed {
+	lingering.exchange(nil)
+	if !lingering.closed {
 		t.Error("the connection is still open")
 	}
 }

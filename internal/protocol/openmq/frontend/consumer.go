@@ -87,7 +87,8 @@ func (t *consumerTable) onAdd(r *request, p *openmq.Packet) {
 	restoring := p.Properties.Has("JMQOldConsumerID")
 	c.gw.Catalog().ParseJMSSelector(o.FilterText, restoring, c.nameOf(o.Subscription),
 		func(filter []byte, no *gateway.Refusal) {
-			if o.Filter = filter; no != nil {
+			o.Filter = filter
+			if no != nil {
 				r.fail(openmq.StatusBadRequest, no.Description)
 				return
 			}
@@ -205,7 +206,8 @@ func (t *consumerTable) onDelete(r *request, p *openmq.Packet) {
 		return
 	}
 	if k := t.byID[id]; k != nil && !k.closed {
-		if k.close(k.seenThrough(last)); len(last) > 0 && last[0] == k.lastRecovered {
+		k.close(k.seenThrough(last))
+		if len(last) > 0 && last[0] == k.lastRecovered {
 			k.doubtedAt = c.gw.Now()
 			c.gw.WakeBy(k.doubtedAt.Add(doubtWait))
 		}

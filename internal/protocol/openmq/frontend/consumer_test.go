@@ -236,7 +236,8 @@ func TestDeletedQueueMakesItsConsumersClientReconnect(t *testing.T) {
 	p := connect(t, b)
 	p.consumer("q", queue)
 	b.Operate(&command.QueueDelete{Name: "q"})
-	if p.exchange(nil); !p.closed || len(p.notices) != 1 || p.notices[0].Properties.Bool("JMQExit") {
+	p.exchange(nil)
+	if !p.closed || len(p.notices) != 1 || p.notices[0].Properties.Bool("JMQExit") {
 		t.Fatalf("connection closed: %v, after %d notices", p.closed, len(p.notices))
 	}
 }

@@ -44,7 +44,8 @@ func (v *converter) store(to destination) (payload []byte, owned bool) {
 		reply.Name = m.Keep(named.address)
 	}
 	payload = m.Append(v.stored[:0])
-	if v.stored = payload; len(payload) > smallPacket {
+	v.stored = payload
+	if len(payload) > smallPacket {
 		*v = converter{}
 		return payload, true
 	}
@@ -78,7 +79,8 @@ func (v *converter) nameForClient(d *jms.Destination, fallback jms.DestinationKi
 		if named.temporary() || named.routing != command.AnyRouting {
 			d.Kind = named.kind()
 		}
-		if d.Name = v.message.Keep(named.clientName()); named.temporary() {
+		d.Name = v.message.Keep(named.clientName())
+		if named.temporary() {
 			return
 		}
 	}

@@ -40,7 +40,8 @@ func (k *consumer) Deliver(d *gateway.Delivery, stored []byte) (gateway.Transfer
 	if k.credit != unlimited {
 		k.credit--
 	}
-	if k.delivered++; !k.presettled {
+	k.delivered++
+	if !k.presettled {
 		k.held[envelope.ID] = heldDelivery{Delivery: d, number: k.delivered}
 	}
 	return written{}, nil

@@ -93,7 +93,8 @@ func TestProducerOfADeletedTemporaryQueueLeavesNothing(t *testing.T) {
 	server.exchange(nil)
 	m := textPacket(replies, "late", id, 0)
 	m.Flags, server.credit[id] = m.Flags|openmq.FlagFlow, 0
-	if server.refused(m, openmq.StatusNotFound, ""); server.credit[id] == 0 {
+	server.refused(m, openmq.StatusNotFound, "")
+	if server.credit[id] == 0 {
 		t.Error("the client's next send would block for ever")
 	}
 }
@@ -162,14 +163,16 @@ func TestProducerWaitsForCapacity(t *testing.T) {
 	b.SetCapacity(0)
 	for _, when := range []string{"once there is capacity", "again, in case the client has missed it"} {
 		b.Wait(2 * time.Second)
-		if p.exchange(nil); p.credit[id] == 0 {
+		p.exchange(nil)
+		if p.credit[id] == 0 {
 			t.Fatal("no credit", when)
 		}
 		p.credit[id] = 0
 	}
 	last := textPacket("q", "1", id, 0)
 	last.Flags |= openmq.FlagFlow
-	if p.must(last); p.credit[id] == 0 {
+	p.must(last)
+	if p.credit[id] == 0 {
 		t.Fatal("no credit after the client has marked its last message")
 	}
 }

@@ -86,7 +86,8 @@ func (c *conn) onConnectionRequest(r *request, p *openmq.Packet) {
 		r.fail(openmq.StatusNotImplemented, reason)
 	default:
 		reason := fmt.Sprintf("the packet type %v is not supported", p.Type)
-		if r.fail(openmq.StatusNotImplemented, reason); !r.wanted {
+		r.fail(openmq.StatusNotImplemented, reason)
+		if !r.wanted {
 			c.fault(reason)
 		}
 	}

@@ -35,7 +35,8 @@ type input struct {
 func (in *input) next(b []byte) (consumed int, complete bool, err error) {
 	if in.missing == 0 {
 		in.size, err = openmq.PacketSize(b, maxMessagePacket)
-		switch in.oversize = errors.Is(err, openmq.ErrTooLarge); {
+		in.oversize = errors.Is(err, openmq.ErrTooLarge)
+		switch {
 		case err != nil && !in.oversize:
 			return 0, false, err
 		case in.size == 0, len(b) < min(in.size, smallPacket):

@@ -137,7 +137,8 @@ func TestBrokerListBeginsWithHealthyNodesAndEndsWithThisOne(t *testing.T) {
 	if got := describe(protocol.Socket{Secure: true}); !strings.HasPrefix(got, "mqssl://d:5672/ssljms,") {
 		t.Errorf("with TLS: %s", got)
 	}
-	if topology.Complete = false; describe(protocol.Socket{}) != "" {
+	topology.Complete = false
+	if describe(protocol.Socket{}) != "" {
 		t.Error("an incomplete list would replace the client's")
 	}
 }

@@ -120,7 +120,8 @@ func (p *producer) forgetIfOrphaned() {
 // producer has ended.
 func (p *producer) failSends(no *gateway.Refusal) {
 	sends := slices.DeleteFunc(p.sends, (*request).answered)
-	if p.sends = nil; len(sends) == 0 {
+	p.sends = nil
+	if len(sends) == 0 {
 		return
 	}
 	p.s.c.gw.Sync(func() {
@@ -156,7 +157,8 @@ func (*producer) Unsettled() int                { return 0 } // output.full limi
 func (*producer) Partial() (command.TxID, bool) { return command.TxID{}, false }
 
 func (p *producer) SetCredit(n uint32) {
-	if p.credit = n; p.adding != nil || p.id == 0 {
+	p.credit = n
+	if p.adding != nil || p.id == 0 {
 		return
 	}
 	p.repeatFlow = !p.used

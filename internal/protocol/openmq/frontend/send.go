@@ -20,7 +20,8 @@ func (t *producerTable) onMessage(packet *openmq.Packet) {
 	}
 	if unusable := p.reopen(); unusable != nil {
 		p.SetCredit(1)
-		if p.Rejected(m.Receipt, nil, unusable); tx != nil {
+		p.Rejected(m.Receipt, nil, unusable)
+		if tx != nil {
 			tx.Fail(unusable)
 		}
 		return
@@ -47,12 +48,14 @@ func (t *producerTable) senderOf(packet *openmq.Packet) *producer {
 		if t.stray == nil {
 			t.stray = &producer{s: t.c.sessions.shared()}
 		}
-		if p = t.stray; packet.Flags&openmq.FlagFlow != 0 {
+		p = t.stray
+		if packet.Flags&openmq.FlagFlow != 0 {
 			t.grant(packet.Items.Producer, 1)
 		}
 	}
 	p.used = true
-	if p.credit -= min(p.credit, 1); packet.Flags&openmq.FlagFlow != 0 {
+	p.credit -= min(p.credit, 1)
+	if packet.Flags&openmq.FlagFlow != 0 {
 		p.credit = 0 // the client now waits, whatever was granted while its messages were on their way
 	}
 	return p

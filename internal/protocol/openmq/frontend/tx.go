@@ -105,7 +105,9 @@ func (t *txTable) slotFor(owner int64) *slot {
 		t.slots = append(t.slots, &slot{c: t.c, index: free})
 	}
 	s := t.slots[free]
-	s.owner, s.inUse, t.bySession[owner] = owner, true, s
+	s.owner = owner
+	s.inUse = true
+	t.bySession[owner] = s
 	return s
 }
 
@@ -183,7 +185,8 @@ func (x *transaction) rollback() {
 	if x == nil {
 		return
 	}
-	if x.slot.current = nil; x.gw != nil {
+	x.slot.current = nil
+	if x.gw != nil {
 		_ = x.gw.Finish(gateway.Decision{Rollback: true}) // it is open, so this is not refused
 	}
 }

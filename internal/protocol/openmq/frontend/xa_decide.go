@@ -45,7 +45,8 @@ func (x *xaTable) decide(r *request, p *openmq.Packet, xid gateway.XID, flags in
 		return func(err *gateway.XAError) {
 			switch {
 			case err == nil, err.Code == gateway.XAUnknown && r.kind == openmq.RollbackTransaction:
-				if r.ok(); r.kind == openmq.PrepareTransaction {
+				r.ok()
+				if r.kind == openmq.PrepareTransaction {
 					x.steps.put(name, stepPrepared)
 				}
 			case err.Code == agrees:
@@ -81,7 +82,8 @@ func (x *xaTable) fail(r *request, name string, last xaStep, err *gateway.XAErro
 	if r.kind == openmq.PrepareTransaction {
 		x.steps.put(name, stepPrepareFailed)
 	} else if r.kind == openmq.CommitTransaction {
-		if x.steps.put(name, stepCommitFailed); last != stepPrepared {
+		x.steps.put(name, stepCommitFailed)
+		if last != stepPrepared {
 			r.out.packet(r.kind.Reply(), r.number).Properties.AddString("JMQReason", err.Text)
 			r.send()
 			return

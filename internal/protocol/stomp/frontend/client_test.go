@@ -75,7 +75,8 @@ func (c *client) exchange(out []byte) {
 	in, open := c.wire.Exchange(out)
 	for c.rest, c.closed = append(c.rest, in...), !open; ; {
 		n, complete, err := c.in.Next(c.rest)
-		if c.rest = c.rest[n:]; err != nil {
+		c.rest = c.rest[n:]
+		if err != nil {
 			panic(err)
 		} else if !complete {
 			return

@@ -131,7 +131,8 @@ func (d *driver) LastOutcome() (command.TxOutcome, error) {
 }
 
 func (d *driver) Err() error {
-	if d.tell(); d.closed {
+	d.tell()
+	if d.closed {
 		return gatewaytest.ErrClosed
 	}
 	return nil

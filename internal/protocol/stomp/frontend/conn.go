@@ -39,7 +39,9 @@ type conn struct {
 
 func newConn(cfg *Config, gw *gateway.Conn) *conn {
 	c := &conn{cfg: cfg, gw: gw, in: stomp.Reader{MaxBody: gateway.MaxMessageSize}, temporaries: map[string]string{}}
-	c.sender.c, c.subs.c, c.txs.c = c, c, c
+	c.sender.c = c
+	c.subs.c = c
+	c.txs.c = c
 	return c
 }
 
@@ -52,7 +54,8 @@ func (c *conn) Input(b []byte, now time.Time) (consumed int) {
 			c.gw.LogFault(err.Error())
 			c.out.accept(&c.in.Frame).finish(invalid(err))
 		}
-		if consumed += n; !complete {
+		consumed += n
+		if !complete {
 			break
 		}
 		c.handle(&c.in.Frame)
@@ -109,7 +112,9 @@ func (c *conn) onConnect(f *stomp.Frame) *gateway.Refusal {
 	if no := c.beats.negotiate(f, version); no != nil {
 		return no
 	}
-	c.opening, c.wantsToken, c.clientID = true, f.Is(headerToken), strings.Clone(f.Get("client-id"))
+	c.opening = true
+	c.wantsToken = f.Is(headerToken)
+	c.clientID = strings.Clone(f.Get("client-id"))
 	// No-local goes by the client ID, so a client without one needs one of its own.
 	c.gw.Open(gateway.Hello{ClientID: cmp.Or(c.clientID, "stomp-"+c.randomName())})
 	return nil

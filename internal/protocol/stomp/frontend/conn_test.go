@@ -31,7 +31,8 @@ func TestReceiptsKeepTheirOrderAndStopAtAnError(t *testing.T) {
 		t.Fatalf("answered before the log: %s", got)
 	}
 	b.Stall(false)
-	if u.tell(); summary(u.answers) != "RECEIPT a, RECEIPT b, ERROR c" || !u.closed {
+	u.tell()
+	if summary(u.answers) != "RECEIPT a, RECEIPT b, ERROR c" || !u.closed {
 		t.Errorf("got %s", summary(u.answers))
 	}
 	b.Depth("q", 3)
@@ -86,7 +87,8 @@ func TestHeartBeatsAreSentAndDemandedOnlyIfAgreed(t *testing.T) {
 		}
 	}
 	b.Wait(3 * time.Second)
-	if beating.tell(); !beating.closed {
+	beating.tell()
+	if !beating.closed {
 		t.Error("a silent client keeps its connection")
 	}
 	b.Wait(5 * time.Minute)
@@ -101,7 +103,8 @@ func TestSendWithoutCreditWaitsAndYieldsToAnError(t *testing.T) {
 	u.tell(frame("SEND", "destination:q", "receipt:a"))
 	b.Depth("q", 0)
 	b.Operate(&command.QueueDelete{Name: "in"})
-	if u.tell(); summary(u.answers) != "ERROR a" || !u.closed {
+	u.tell()
+	if summary(u.answers) != "ERROR a" || !u.closed {
 		t.Errorf("got %s", summary(u.answers))
 	}
 }

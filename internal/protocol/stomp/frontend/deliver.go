@@ -98,7 +98,9 @@ func (k *subscription) begin(destination string) *stomp.Frame {
 
 // Deliver encodes a message at once. The gateway calls it only directly before it takes the output.
 func (k *subscription) Deliver(d *gateway.Delivery, stored []byte) (gateway.Transfer, error) {
-	m, e, out := &k.t.message, d.Envelope(), &k.t.c.out
+	m := &k.t.message
+	e := d.Envelope()
+	out := &k.t.c.out
 	if err := m.Read(stored, e.Overlay, e.Expires); err != nil {
 		return nil, gateway.ErrTooLarge // a consumer with another protocol may be able to take it
 	}
@@ -112,10 +114,12 @@ func (k *subscription) Deliver(d *gateway.Delivery, stored []byte) (gateway.Tran
 	f.Add("reply-to", spell(m.ReplyTo))
 	f.AddMessage(m, stored)
 	out.buf = f.Append(out.buf, out.version)
-	if f.Body = nil; len(stored) > smallMessage {
+	f.Body = nil
+	if len(stored) > smallMessage {
 		f.Headers = nil
 	}
-	if m.Reset(); k.mode != ackAuto && !k.browses {
+	m.Reset()
+	if k.mode != ackAuto && !k.browses {
 		k.held = append(k.held, held{d, k.delivered})
 	}
 	return written{}, nil

@@ -29,7 +29,8 @@ func (c *conn) resolve(text, kind string) (d destination, no *gateway.Refusal) {
 		return d, no
 	}
 	if address, queue, qualified := strings.Cut(d.address, "::"); qualified {
-		if d.address, d.queue = address, queue; queue == "" {
+		d.address, d.queue = address, queue
+		if queue == "" {
 			return d, refusal(command.CondInvalid, "%.300q lacks a name after ::", text)
 		}
 	}
@@ -80,7 +81,8 @@ func (c *conn) temporary(name string) (d destination, no *gateway.Refusal) {
 	if len(name) > maxName {
 		return d, refusal(command.CondInvalid, "the name of a temporary queue or topic may have %d bytes", maxName)
 	}
-	if d.routing = command.Anycast; strings.HasPrefix(name, tempTopic) {
+	d.routing = command.Anycast
+	if strings.HasPrefix(name, tempTopic) {
 		d.routing = command.Multicast
 	}
 	if d.address = c.temporaries[name]; d.address == "" {

@@ -60,7 +60,9 @@ func (r *request) finish(no *gateway.Refusal) {
 		return
 	}
 	o := r.out
-	r.done, r.refusal, o.ending = true, no, o.ending || no != nil
+	r.done = true
+	r.refusal = no
+	o.ending = o.ending || no != nil
 	for len(o.waiting) > 0 && o.waiting[0].done {
 		first := o.waiting[0]
 		o.waiting[0], o.waiting = nil, o.waiting[1:]
@@ -117,7 +119,8 @@ func (o *output) end(f *stomp.Frame, cause command.EndCause, reason string) {
 	if f != nil {
 		o.write(f)
 	}
-	if o.ending = true; o.cause == 0 {
+	o.ending = true
+	if o.cause == 0 {
 		o.cause, o.reason = cause, reason
 	}
 }
@@ -128,7 +131,9 @@ func (o *output) take(spare []byte) (b []byte) {
 		spare = nil
 	}
 	if len(o.buf) > 0 || cap(o.buf) == 0 {
-		b, o.buf, o.answerBytes = o.buf, spare[:0], 0
+		b = o.buf
+		o.buf = spare[:0]
+		o.answerBytes = 0
 	}
 	return b
 }

@@ -71,7 +71,8 @@ func (s *sender) encode(m *gateway.Message, f *stomp.Frame, to destination) *gat
 		return invalid(err)
 	}
 	view.To = to.stored(view)
-	if s.sent++; view.MessageID == nil {
+	s.sent++
+	if view.MessageID == nil {
 		id := strconv.AppendUint(append(view.Scratch(), "ID:stomp-"...), uint64(c.gw.ID()), 16)
 		view.MessageID = view.Commit(strconv.AppendUint(append(id, '-'), s.sent, 10))
 	}
@@ -85,7 +86,8 @@ func (s *sender) encode(m *gateway.Message, f *stomp.Frame, to destination) *gat
 		view.ReplyTo = replyTo.stored(view)
 	}
 	m.Payload = view.Append(s.stored[:0])
-	if view.Reset(); len(m.Payload) <= smallMessage {
+	view.Reset()
+	if len(m.Payload) <= smallMessage {
 		s.stored = m.Payload
 	} else {
 		s.stored, m.Owned = nil, true
@@ -102,7 +104,8 @@ func (s *sender) resume() {
 		return
 	}
 	s.waiting, s.waitingIn = gateway.Message{}, nil
-	if s.credit--; tx != nil {
+	s.credit--
+	if tx != nil {
 		tx.gw.Send(s.gw, m)
 	} else {
 		s.gw.Send(m)

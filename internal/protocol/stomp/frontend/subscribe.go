@@ -82,7 +82,10 @@ func (t *subscriptions) add(k *subscription, o gateway.ConsumerOptions) (no *gat
 		return refusal(command.CondLimit, "a connection may have %d subscriptions", maxSubscriptions)
 	}
 	t.last++
-	k.t, k.number, o.Name, o.Presettled = t, t.last, k.id, k.mode == ackAuto
+	k.t = t
+	k.number = t.last
+	o.Name = k.id
+	o.Presettled = k.mode == ackAuto
 	if k.gw, no = t.c.session.AddConsumer(o, k); no == nil {
 		t.all = append(t.all, k)
 	}
@@ -106,7 +109,8 @@ func (t *subscriptions) consumerOptions(
 	f *stomp.Frame, k *subscription,
 ) (o gateway.ConsumerOptions, no *gateway.Refusal) {
 	mode := slices.Index([]string{"auto", "client", "client-individual"}, cmp.Or(f.Get("ack"), "auto"))
-	if k.mode, k.browses = ackMode(mode), f.Is("browser"); mode < 0 {
+	k.mode, k.browses = ackMode(mode), f.Is("browser")
+	if mode < 0 {
 		return o, refusal(command.CondInvalid, "ack is %.40q, not auto, client or client-individual", f.Get("ack"))
 	}
 	o.Source = gateway.Source{Address: k.from.address, Routing: k.from.routing, Queue: k.from.queue, Browse: k.browses}

@@ -85,7 +85,8 @@ func (t *transactions) onBegin(r *request, f *stomp.Frame) (no *gateway.Refusal)
 // settle adds an ACK or NACK of the last delivery in taken, which also covers the others.
 func (tx *transaction) settle(k *subscription, taken run, outcome command.Disposition) {
 	last := len(taken) - 1
-	if tx.operations += len(taken); last > 0 {
+	tx.operations += len(taken)
+	if last > 0 {
 		tx.covered = append(tx.covered, coverage{k, taken[:last], outcome})
 	}
 	if !slices.Contains(tx.acked, k) {

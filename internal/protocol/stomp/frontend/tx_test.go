@@ -129,7 +129,8 @@ func TestIdleClientIsToldToReconnectBeforeItsTokenEnds(t *testing.T) {
 	u := connect(t, b)
 	b.Skip(tokenLife)
 	b.Wait(time.Second)
-	if u.tell(); !u.closed || summary(u.answers) != "ERROR " {
+	u.tell()
+	if !u.closed || summary(u.answers) != "ERROR " {
 		t.Errorf("got %s", summary(u.answers))
 	}
 }

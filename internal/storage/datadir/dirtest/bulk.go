@@ -185,7 +185,8 @@ func (b *Bulk) Holds(want ...uint64) {
 	var got []uint64
 	b.Must(b.S.Iterate(BulkPrefix, func(key, value []byte) bool {
 		n := binary.BigEndian.Uint64(key[len(BulkPrefix):])
-		if got = append(got, n); !bytes.Equal(value, BulkValue(n)) {
+		got = append(got, n)
+		if !bytes.Equal(value, BulkValue(n)) {
 			b.t.Errorf("Iterate gives other bytes for value %d", n)
 		}
 		return true

@@ -217,9 +217,14 @@ func (o *Opened) Close() {
 // that of the installed checkpoint, with the keys fresh. It reports which one.
 func (o *Opened) CheckGeneration(old, fresh map[string]string) (isNew bool, err error) {
 	h := o.L.HardState()
-	want, last, first := old, uint64(TargetLast), uint64(1)
+	want := old
+	last := uint64(TargetLast)
+	first := uint64(1)
 	if o.S.AppliedIndex() == SourceIndex {
-		isNew, want, last, first = true, fresh, SourceIndex, SourceIndex+1
+		isNew = true
+		want = fresh
+		last = SourceIndex
+		first = SourceIndex + 1
 		if term, err := o.L.Term(SourceIndex); term != SourceTerm || err != nil {
 			return true, fmt.Errorf("the term of entry %d is %d, %w", SourceIndex, term, err)
 		}
