@@ -51,6 +51,7 @@ type plan struct {
 	attachment            *attachment   // set if the link has a resend window
 	id                    checkedID     // duplicate ID of a single send
 	ids                   []checkedID   // duplicate IDs of a transaction's sends
+	senders               senderRuns    // users of a transaction's sends
 	refusal               *command.Refusal
 	cause                 *command.CommitRefusal // the refusal that caused reason, if any
 

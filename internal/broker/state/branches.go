@@ -62,7 +62,8 @@ type branch struct {
 	retainUntil int64
 	timer       [2]int // its index + 1 in branchTable.retained and in userBranches.retained
 
-	sends   []command.TxSend // like settles, nil once the branch is decided
+	sends   []command.TxSend // like senders and settles, nil once the branch is decided
+	senders senderRuns
 	settles []preparedSettle
 }
 
@@ -93,6 +94,9 @@ func (b *branch) bytes() uint64 {
 	}
 	for i := range b.settles {
 		n += len(b.settles[i].Reason) + len(b.settles[i].Annotations)
+	}
+	for _, run := range b.senders {
+		n += operationCost + len(run.user)
 	}
 	return uint64(n)
 }
@@ -244,7 +248,7 @@ func (b *branch) encode(dst []byte) []byte {
 		s := &b.sends[i]
 		dst = putString(append(putString(dst, s.Address), byte(s.Routing)), s.Message)
 	}
-	return dst
+	return b.senders.encode(dst)
 }
 
 func (m *loader) branch(k, v *varint.Reader) {
@@ -272,6 +276,7 @@ func (m *loader) branch(k, v *varint.Reader) {
 			Address: v.Text(), Routing: command.Routing(v.Byte()), Message: []byte(v.Text()),
 		})
 	}
+	b.senders = readSenderRuns(v, len(b.sends))
 	m.branches.addBranch(b)
 }
 

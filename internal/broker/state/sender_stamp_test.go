@@ -83,3 +83,21 @@ func TestRetriedDeadLetterKeepsItsSender(t *testing.T) {
 	p.do(1, p.move("DLQ.q", "q", false, nil))
 	p.wantSender("alice")
 }
+
+func TestEachUserOfAnXABranchIsTheSenderOfItsOwnMessages(t *testing.T) {
+	for _, mode := range []command.PrepareMode{command.PrepareXA, command.PrepareOnePhase} {
+		for at, want := range []string{"alice", command.Anonymous} {
+			p := connectSender(t, "q")
+			p.sendOnce("from", "known")
+			// The prepare drops the duplicate, which moves the other sends.
+			sends := []command.TxSend{send("from", string(once("known"))), send("from", forged()), send("from", forged())}
+			sends[1+at] = send("q", forged())
+			p.do(p.node, &command.Prepare{
+				Commit: command.Commit{Conn: p.id, Request: p.next(), Operations: -1, Sends: sends},
+				XID:    "x", Mode: mode, Joined: []command.JoinedSends{{User: command.Anonymous, Count: 1}},
+			})
+			p.branch(command.BranchCommit, "x")
+			p.wantSender(want)
+		}
+	}
+}

@@ -225,7 +225,8 @@ func (tr *transactions) applyOperations(c *command.Commit, p *plan) {
 		s, sender := &c.Sends[i], p.conn.account
 		a := tr.addresses.findOrCreate(s.Target, s.Address, s.Routing, sender)
 		from := &p.conn.identity
-		if tr.admission.storeSend(a, s.Message, p.ids[i].inherited.addTo(nil), from.principal, from, sender.payer()) {
+		user := p.senders.userOf(i, from.principal)
+		if tr.admission.storeSend(a, s.Message, p.ids[i].inherited.addTo(nil), user, from, sender.payer()) {
 			tr.duplicates.rememberID(a, p.ids[i])
 		}
 	}

@@ -34,6 +34,9 @@ func (tr *transactions) checkPrepare(c *command.Prepare, p *plan) checkResult {
 	if p.reason = tr.checkJoined(c, p); p.reason != "" {
 		return proceed
 	}
+	if tr.cluster.since(command.Level5) {
+		p.senders = senderRunsOf(c)
+	}
 	user := tr.branches.byUser[p.conn.client.key.principal]
 	if user != nil {
 		p.branch = user.byXID[c.XID]
@@ -126,6 +129,8 @@ func (tr *transactions) prepare(c *command.Commit, xid string, p *plan) {
 		if a := tr.addresses.targetOf(&s); a != nil {
 			s.Address, s.Routing = a.name, a.routing()
 		}
+		user := p.senders.userOf(i, b.owner.principal)
+		b.senders = b.senders.with(len(b.sends), user, b.owner.principal)
 		b.sends = append(b.sends, command.TxSend{Address: s.Address, Routing: s.Routing, Message: bytes.Clone(s.Message)})
 	}
 	tr.branches.addBranch(b)
@@ -220,10 +225,11 @@ func (tr *transactions) decideBranch(b *branch, action command.BranchAction, heu
 	if commit {
 		b.outcome = command.TxCommitted
 		for i := range b.sends {
-			tr.storePrepared(&b.sends[i], &b.owner, accepted)
+			tr.storePrepared(&b.sends[i], b.senders.userOf(i, b.owner.principal), &b.owner, accepted)
 		}
 	}
 	tr.totals.recordBytes -= b.bytes()
+	b.senders = nil
 	b.sends = nil
 	b.settles = nil
 	b.heuristic = heuristic
@@ -249,14 +255,14 @@ func (tr *transactions) releaseSends(b *branch) {
 // prepare, it is created again so that the message is not lost (C13). The exception is a temporary address,
 // whose messages disappear with it. The message is skipped if another one with its duplicate ID was stored in
 // the meantime, and dead-lettered if its queue has become a topic.
-func (tr *transactions) storePrepared(s *command.TxSend, from *clientKey, accepted itineraries) {
+func (tr *transactions) storePrepared(s *command.TxSend, user string, from *clientKey, accepted itineraries) {
 	sender := tr.access.accounts.of(from.principal)
 	if tr.addresses.byName[s.Address] == nil && command.IsTemporary(s.Address) {
 		return
 	}
 	if a := tr.addresses.byName[s.Address]; a != nil && a.topic && s.Routing == command.Anycast &&
 		tr.cluster.uniformAdmission() {
-		tr.storeStranded(a, s.Message, from.principal, sender.payer())
+		tr.storeStranded(a, s.Message, user, sender.payer())
 		return
 	}
 	id := tr.duplicates.checkID(tr.addresses.byName[s.Address], s.Address, s.Message, accepted)
@@ -265,7 +271,7 @@ func (tr *transactions) storePrepared(s *command.TxSend, from *clientKey, accept
 		return
 	}
 	a := tr.addresses.findOrCreate(0, s.Address, s.Routing, sender)
-	if tr.admission.storeSend(a, s.Message, id.inherited.addTo(nil), from.principal, from, sender.payer()) {
+	if tr.admission.storeSend(a, s.Message, id.inherited.addTo(nil), user, from, sender.payer()) {
 		tr.duplicates.rememberID(a, id)
 	}
 }
