@@ -151,7 +151,8 @@ func createBackup(c *cobra.Command, f backupFlags, file string) error {
 	prepareTempDir(c)
 	if file == "-" {
 		signal.Ignore(syscall.SIGPIPE) // a reader that goes away must not leave the temporary files behind
-		info, err := backup.Copy(terminal.Raw(c.OutOrStdout()), stream, uint64(keepFree), recipients...)
+		out := interruptibleWriter(c.Context(), terminal.Raw(c.OutOrStdout()))
+		info, err := backup.Copy(out, stream, uint64(keepFree), recipients...)
 		end()
 		if err != nil {
 			return err

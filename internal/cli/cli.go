@@ -95,6 +95,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 func runWith(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	out, errs := terminal.NewWriter(stdout), terminal.NewWriter(stderr)
 	root := rootCommand(out)
+	ctx, stop := endOnHangUp(ctx, root, args)
+	defer stop()
 	root.SetErr(errs)
 	root.SetIn(standardInput(ctx, stdin, errs))
 	root.SetArgs(args)

@@ -1,7 +1,11 @@
 package security
 
 import (
+	"crypto/rand"
+	"io"
 	"os"
+	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -53,4 +57,35 @@ func TestEncryptedBackupOpensOnlyWithItsKeys(t *testing.T) {
 	must(run(t, "backup restore", backup, "--data", n.settings["data"], "--identity", file(t, spare.String())))
 	n.serve()
 	want(t, string(n.next("q").Body), body)
+}
+
+func TestInterruptedBackupLeavesNoClearCopy(t *testing.T) {
+	t.Parallel()
+	n := start(t, nil)
+	n.cli("queue create q")
+	body := make([]byte, 500<<10)
+	for range 4 { // more than a pipe holds
+		must(rand.Read(body))
+		_, _, err := cluster.Run(t, string(body), "msg", "send", "q", "-c", n.config)
+		check(err)
+	}
+	recipient := must(age.GenerateHybridIdentity()).Recipient().String()
+	for _, stop := range []os.Signal{syscall.SIGTERM, syscall.SIGHUP} {
+		if signal.Ignored(stop) { // the tests run under nohup
+			continue
+		}
+		temp := t.TempDir()
+		cmd := exec.CommandContext(t.Context(), cluster.Binary(t), "backup", "create", "-", "-c", n.config,
+			"--recipient", recipient, "--keep-free", "0")
+		cmd.Env = append(os.Environ(), "TMPDIR="+temp)
+		out := must(cmd.StdoutPipe())
+		check(cmd.Start())
+		must(io.CopyN(io.Discard, out, 256<<10))
+		n.await("the temporary copy", func() bool { return len(must(os.ReadDir(temp))) > 0 })
+		check(cmd.Process.Signal(stop))
+		err := cmd.Wait()
+		if left := must(os.ReadDir(temp)); err == nil || len(left) > 0 {
+			t.Errorf("%v: the command ended with %v, and left %v", stop, err, left)
+		}
+	}
 }
