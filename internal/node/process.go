@@ -75,6 +75,7 @@ func (p *process) configure(cfg *config.Serve) (*certs.Listener, error) {
 		p.setSecurity(cfg.Security)
 		if old := p.logins.Load(); old != nil {
 			rules.Providers.Inherit(old.Providers)
+			rules.Directory.Inherit(old.Directory)
 		}
 		p.logins.Store(rules)
 	}

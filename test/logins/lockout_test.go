@@ -37,9 +37,14 @@ func TestOldPasswordReachesTheDirectoryOnce(t *testing.T) {
 	c := start(t, 1, d.Settings()...)
 	for range 3 {
 		together(20, func(int) { c.want(c.try(plain("ben", "another")), denied) })
+		c.reload(d.Settings()...)
 	}
 	if n := d.failures("ben"); n != 1 {
 		t.Errorf("the directory has counted %d failures", n)
+	}
+	c.want(c.run(c.nodes[0], "another", "user test ben --password-file -"), "refused the password")
+	if n := d.failures("ben"); n != 2 {
+		t.Errorf("user test has not asked the directory, which has counted %d failures", n)
 	}
 	c.want(c.try(plain("ben", Password)), "ok")
 

@@ -11,6 +11,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -52,6 +53,7 @@ type Directory struct {
 	active    bool // it follows the conventions of Active Directory
 	servers   *servers
 	passwords *passwordGuard
+	retries   bool // see Retrying
 }
 
 // Account is a user of the directory.
@@ -93,6 +95,26 @@ func New(cfg Config) (*Directory, error) {
 	return d, nil
 }
 
+// Inherit takes over the refused passwords of users from the directory that d replaces, if they share a server. Each
+// reload would otherwise bring those accounts closer to a lock. Call it before d is used. Either may be nil.
+func (d *Directory) Inherit(replaced *Directory) {
+	if d == nil || replaced == nil {
+		return
+	}
+	for _, old := range replaced.cfg.URLs {
+		if slices.ContainsFunc(d.cfg.URLs, func(u *url.URL) bool { return u.Host == old.Host }) {
+			d.passwords = replaced.passwords
+		}
+	}
+}
+
+// Retrying returns a view of d whose Find sends a password even if it was refused before. The answer then counts for d.
+func (d *Directory) Retrying() *Directory {
+	view := *d
+	view.retries = true
+	return &view
+}
+
 func isFilter(filter, placeholder string) bool {
 	_, err := ldap.CompileFilter(filter)
 	return err == nil && strings.Contains(filter, placeholder)
@@ -121,6 +143,9 @@ func (d *Directory) Find(ctx context.Context, name string, password *auth.Passwo
 		account.Groups, err = s.groups(ctx, entry, own, note)
 		if err != nil || password == nil {
 			return err
+		}
+		if d.retries {
+			d.passwords.forget(entry, *password)
 		}
 		return l.checkPassword(ctx, d.passwords, entry, *password)
 	})

@@ -128,6 +128,11 @@ func (g *passwordGuard) check(
 	return fmt.Errorf("binding as %s: %w", account.DN, err)
 }
 
+// forget makes the next check of a password ask the directory.
+func (g *passwordGuard) forget(account *ldap.Entry, password auth.Password) {
+	g.history.Put(strings.ToLower(account.DN), password, bindHistory{})
+}
+
 // stillWrong reports whether the latest refusal stands for an account that now shows this state.
 func (h *bindHistory) stillWrong(now passwordState) bool {
 	switch {

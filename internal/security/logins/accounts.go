@@ -91,7 +91,11 @@ func (as *accounts) checkPassword(
 	// Other logins are waiting for this look-up, so it goes on if its own client gives up.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), sourceTimeout)
 	defer cancel()
-	id, err := as.find(ctx, set, a.Name, &a.Secret, note)
+	source := *set
+	if a.test {
+		source.Directory = set.Directory.Retrying()
+	}
+	id, err := as.find(ctx, &source, a.Name, &a.Secret, note)
 	as.results.Put(a.Name, a.Secret, result{set, id, err})
 	as.mu.Lock()
 	defer as.mu.Unlock()
