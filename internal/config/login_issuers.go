@@ -1,9 +1,11 @@
 package config
 
 import (
+	"maps"
 	"net"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/oncemq/oncemq/internal/input"
 )
@@ -24,7 +26,11 @@ func (x *Issuer) Contactable() bool {
 	return u.Scheme == "https" || u.Scheme == "http" && Loopback("", net.JoinHostPort(u.Hostname(), "80")) == nil
 }
 
-var issuerName = regexp.MustCompile(`^[\w-]+$`) // read only
+// These expressions are read only.
+var (
+	issuerName = regexp.MustCompile(`^[\w-]+$`)
+	runOnURLs  = regexp.MustCompile(`[;\s].*://`)
+)
 
 // cutIssuerName splits NAME=VALUE. An item of another form has no name.
 func cutIssuerName(item string) (name, value string) {
@@ -41,6 +47,8 @@ func (l *Logins) parseIssuers() (faults []error) {
 		x.Name, x.URL = cutIssuerName(item)
 		clashes := func(other Issuer) bool { return other.Name == x.Name || other.URL == x.URL }
 		switch {
+		case runOnURLs.MatchString(x.URL):
+			faults = append(faults, Fault("oidc-issuer", "…", "not one URL", "commas between the issuers"))
 		case x.URL == "" || l.OIDCKeys == "" && !x.Contactable():
 			faults = append(faults, Fault("oidc-issuer", "…", "not a provider's URL",
 				"https://HOST/PATH, or http:// on loopback"))
@@ -60,7 +68,7 @@ func (l *Logins) parseIssuers() (faults []error) {
 				"AUDIENCE for all issuers, or NAME=AUDIENCE for each"))
 		}
 	}
-	return slices.Concat(faults, l.checkIssuerNames("oidc-audience", l.OIDCAudience),
+	return slices.Concat(faults, l.checkGroupsHaveIssuers(), l.checkIssuerNames("oidc-audience", l.OIDCAudience),
 		l.checkIssuerNames("oidc-user-claim", l.OIDCUserClaim), l.checkIssuerNames("oidc-roles-claim", l.OIDCRolesClaim))
 }
 
@@ -89,11 +97,27 @@ func (l *Logins) valuesFor(issuer, list string, defaults ...string) []string {
 	return defaults
 }
 
-// checkIssuerNames finds misspelled names. With a single issuer, an equals sign is part of the value.
+// checkIssuerNames finds misspelled names. If no issuer has a name, an equals sign is part of the value.
 func (l *Logins) checkIssuerNames(flag, list string) (faults []error) {
+	named := slices.ContainsFunc(l.Issuers, func(x Issuer) bool { return x.Name != "" })
 	for _, item := range input.List(list) {
-		if name, _ := cutIssuerName(item); name != "" && len(l.Issuers) > 1 && !l.hasIssuer(name) {
+		if name, _ := cutIssuerName(item); name != "" && named && !l.hasIssuer(name) {
 			faults = append(faults, Fault(flag, item, "no issuer has that name", "a name from --oidc-issuer"))
+		}
+	}
+	return faults
+}
+
+// checkGroupsHaveIssuers finds the groups of OIDCRoles that no token can have.
+func (l *Logins) checkGroupsHaveIssuers() (faults []error) {
+	if len(l.Issuers) == 0 || l.hasIssuer("") {
+		return nil
+	}
+	for _, group := range slices.Sorted(maps.Keys(l.OIDCRoles)) {
+		name, _, qualified := strings.Cut(group, ":")
+		if !qualified || !l.hasIssuer(name) {
+			faults = append(faults, Fault("oidc-roles", group, "the group belongs to no issuer",
+				"NAME:GROUP=ROLE, with a name from --oidc-issuer"))
 		}
 	}
 	return faults

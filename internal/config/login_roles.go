@@ -19,8 +19,8 @@ var (
 	dnEnd   = regexp.MustCompile(`(?i)^\s*(dc|o|ou|c|l|st|cn)\s*=(?:\\.|[^=\\])+=[^=]*$`)
 	// dnWithoutRole matches what would otherwise be taken for the groups "cn" and "dc".
 	dnWithoutRole = regexp.MustCompile(`(?i)^\s*cn\s*=.*,\s*(dc|ou|o)\s*=`)
-	// runOnDNs matches two DNs of which the first lacks its role.
-	runOnDNs = regexp.MustCompile(`(?i),\s*dc\s*=[^,]*,\s*cn\s*=`)
+	// runOnDNs matches two DNs of which the first lacks its role, or the comma after it.
+	runOnDNs = regexp.MustCompile(`(?i)(,\s*dc\s*=.*,\s*|=[^,]*=[^,]*[;\s])cn\s*=`)
 )
 
 // parseRoles reads a list of GROUP=ROLE. A group can be a DN, which has commas and equals signs of its own. Flags and
@@ -48,6 +48,9 @@ func parseRoles(flag, list string) (roles map[string][]string, faults []error) {
 			roles = map[string][]string{}
 		}
 		roles[group] = append(roles[group], role)
+	}
+	if roles == nil && list != "" {
+		faults = append(faults, Fault(flag, list, "not GROUP=ROLE", allowed))
 	}
 	return roles, faults
 }

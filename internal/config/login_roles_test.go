@@ -14,6 +14,10 @@ func TestRolesCanNameGroupsByDN(t *testing.T) {
 		`CORP\ops=admin,cn=client`:                        `map[CORP\ops:[admin] cn:[client]]`,
 		"cn=x,ou=y,dc=org":                                "a DN without a role",
 		"cn=x,dc=org,cn=y,dc=org=admin":                   "not GROUP=ROLE",
+		"cn=x,dc=org,a=client,cn=y,dc=org=admin":          "not GROUP=ROLE",
+		"cn=x,o=a=admin;cn=y,o=a=client":                  "not GROUP=ROLE",
+		"cn=x,o=a=admin cn=y,o=a=client":                  "not GROUP=ROLE",
+		",":                                               "not GROUP=ROLE",
 		"cn=x,dc=org=":                                    "not GROUP=ROLE",
 		"apps=client=admin":                               "not GROUP=ROLE",
 		"apps":                                            "not GROUP=ROLE",
@@ -36,8 +40,12 @@ func TestSeveralIssuersNeedNamesAndAudiences(t *testing.T) {
 		{"https://a,b=http://b.test", "mq", "not a provider's URL"},
 		{"https://a,b=https://b", "b=mq", "an issuer has no audience"},
 		{"https://a,b=https://b", "mq,c=mq", "no issuer has that name"},
+		{"b=https://b", "c=mq", "no issuer has that name"},
+		{"b=https://b", "mq", "the group belongs to no issuer"},
+		{"https://a/ b=https://b", "mq", "commas between"},
 	} {
 		l := Logins{LoginTexts: LoginTexts{OIDCIssuer: x[0], OIDCAudience: x[1]}}
+		l.OIDCRoles = map[string][]string{"shop": {"client"}}
 		if got := fmt.Sprint(l.parseIssuers()); !strings.Contains(got, x[2]) {
 			t.Errorf("%q: %s", x, got)
 		}

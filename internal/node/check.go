@@ -36,6 +36,7 @@ func Check(ctx context.Context, cfg config.Serve, logger *slog.Logger) (warnings
 	for _, doubt := range doubts {
 		warnings = append(warnings, fmt.Sprint("the node cannot start here as it is: ", doubt))
 	}
+	warnings = append(warnings, checkBridgeSecrets(cfg.BridgeSecrets)...)
 	err = errors.Join(faults...)
 	if err != nil && !errors.Is(err, config.ErrUsage) {
 		err = fmt.Errorf("%w: %w", config.ErrUsage, err)

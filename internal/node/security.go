@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"os"
 	"slices"
 	"time"
 
@@ -32,6 +33,15 @@ func cleartextWarning(networks []netip.Prefix) string {
 }
 
 func (p *process) bridgeSecrets() string { return p.security.Load().BridgeSecrets }
+
+// checkBridgeSecrets warns if dir is set and is no directory. A node starts anyway, because only its bridges need it.
+func checkBridgeSecrets(dir string) (warnings []string) {
+	info, err := os.Stat(dir)
+	if dir == "" || err == nil && info.IsDir() {
+		return nil
+	}
+	return []string{fmt.Sprintf("bridge-secrets: found no directory %s, so no bridge can read its secret", dir)}
+}
 
 // trustsNetwork implements server.Config.TrustsNetwork.
 func (p *process) trustsNetwork(client netip.Addr) bool {

@@ -47,6 +47,8 @@ func TestBridgeMovesFromAStoredPasswordToASecret(t *testing.T) {
 	n.awaitWarnings(0)
 	n.awaitOutput("check node", "lacks the setting bridge-secrets")
 	secret := filepath.Join(t.TempDir(), "link")
+	n.configure(settings{"bridge-secrets": secret})
+	want(t, n.cli("config check"), "found no directory")
 	n.reload(settings{"bridge-secrets": filepath.Dir(secret)})
 	n.awaitOutput("check node", "no such file")
 	want(t, failure(n.try("bridge set b --password-file", file(t, n.password))), "stores no password")
