@@ -51,3 +51,12 @@ func TestSeveralIssuersNeedNamesAndAudiences(t *testing.T) {
 		}
 	}
 }
+
+func TestAudienceWithACommaStillMatches(t *testing.T) {
+	var l Logins
+	l.OIDCIssuer = "https://a"
+	l.OIDCAudience = "mq,prod"
+	if faults := l.parseIssuers(); len(faults) > 0 || strings.Join(l.Issuers[0].Audiences, " ") != "mq prod mq,prod" {
+		t.Errorf("got %+v, %v", l.Issuers, faults)
+	}
+}
