@@ -84,7 +84,8 @@ type Failover struct {
 	// MaxElapsed is how long the client may be without a connection before it gives up and closes. Zero means that it
 	// retries forever.
 	MaxElapsed time.Duration
-	// ConnectTimeout limits one dial, including the TLS handshake. The default is 2 s.
+	// ConnectTimeout limits one dial, including the TLS handshake. The default is 2 s. A process runs at most 100
+	// handshakes with one node at a time, and a dial may first wait as long again for its turn.
 	ConnectTimeout time.Duration
 	// Silence is how long a node may send nothing, while a reply is pending, before the client fails over. The default
 	// is 2 s; nodes send a heartbeat every 500 ms.

@@ -233,6 +233,12 @@ func binding(conn net.Conn) []byte {
 
 // dial opens the socket, with TLS and WebSocket as the URL's scheme requires.
 func (d *driver) dial(ctx context.Context, addr string) (net.Conn, error) {
+	if d.tls != nil {
+		if err := handshakes.begin(ctx, addr, d.cfg.Failover.ConnectTimeout); err != nil {
+			return nil, err
+		}
+		defer handshakes.end(addr)
+	}
 	ctx, cancel := context.WithTimeout(ctx, d.cfg.Failover.ConnectTimeout)
 	defer cancel()
 	conn, err := d.dialSocket(ctx, addr)

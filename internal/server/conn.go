@@ -38,6 +38,7 @@ type conn struct {
 	pending      *list.Element // its element in Server.waiting, or nil once it is open; guarded by Server.mu
 	acceptedAt   time.Time
 	loginStarted atomic.Bool // the client has begun to log in
+	spoken       bool        // see hasSpoken
 	principal    string
 	credential   *command.Credential // nil unless the login has its own roles
 	toldToEnd    bool                // a drain has told it to end; guarded by Server.mu

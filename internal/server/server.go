@@ -260,10 +260,11 @@ func (s *Server) admit(nc net.Conn, l *listener) {
 	c.cancel = cancel
 	s.mu.Lock()
 	var refusal error
-	if s.stopped || s.node == nil || !s.canServe() {
-		refusal = errNotServing
-	} else if !s.reserveSlot(c) {
+	serves := func() bool { return !s.stopped && s.node != nil && s.canServe() }
+	if serves() && !s.awaitSlot(c) {
 		refusal = errCrowded
+	} else if !serves() { // that may have changed during the wait
+		refusal = errNotServing
 	}
 	if refusal != nil {
 		s.closed["refused"]++

@@ -1,12 +1,10 @@
 package logins
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"log"
 	"log/slog"
-	"net"
 	"os"
 	"os/exec"
 	"strings"
@@ -121,10 +119,6 @@ func failOver(b *testing.B, scheme string, address func(*member) string) {
 	}
 }
 
-// connecting lets 200 clients connect at a time, which is what a node admits from one other machine. With all at once,
-// this one process would answer so slowly that the nodes evict its sockets as silent.
-var connecting = make(chan struct{}, 200)
-
 // join connects a client until the test ends. elsewhere counts it while it is on another node than the first.
 func (c *secured) join(user, scheme string, address func(*member) string, elsewhere *atomic.Int64) error {
 	cfg := plain(user, Password)
@@ -132,25 +126,9 @@ func (c *secured) join(user, scheme string, address func(*member) string, elsewh
 	if scheme == "amqps" {
 		cfg.CAFile = c.ca.File
 	}
-	cfg.Failover.ConnectTimeout = time.Minute // it includes the wait for a slot
-	var hasSlot atomic.Bool
-	cfg.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
-		if !hasSlot.Load() {
-			select {
-			case connecting <- struct{}{}:
-				hasSlot.Store(true)
-			case <-ctx.Done():
-				return nil, ctx.Err()
-			}
-		}
-		return new(net.Dialer).DialContext(ctx, network, addr)
-	}
 	cfg.Logger = slog.New(slog.DiscardHandler)
 	cfg.OnEvent = func(e oncemq.Event) {
 		now, connected := e.(oncemq.Connected)
-		if connected && hasSlot.Swap(false) {
-			<-connecting
-		}
 		if connected && now.Addr != address(c.nodes[0]) {
 			elsewhere.Add(1)
 		}
