@@ -14,6 +14,9 @@ const (
 	maxCalls, maxAdmitted = 16, 768
 	// sourceTimeout limits a call with its wait. It leaves time to answer within a login's 10 s.
 	sourceTimeout = 8 * time.Second
+	// busyWait is how long a login beyond maxAdmitted waits for a place. Its client dials again as soon as it is turned
+	// away, so without the wait a crowd would take the CPU time that the look-ups need.
+	busyWait = 200 * time.Millisecond
 )
 
 // gate bounds the calls to a source in number and time.
@@ -33,7 +36,7 @@ func (g gate) admit(ctx context.Context, login func(context.Context) error) erro
 	select {
 	case g.admitted <- struct{}{}:
 		defer func() { <-g.admitted }()
-	default:
+	case <-time.After(busyWait):
 		return errBusy
 	}
 	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)

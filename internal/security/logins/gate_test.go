@@ -24,9 +24,10 @@ func TestHangingSourceHoldsFewLoginsForALimitedTime(t *testing.T) {
 				})
 			}()
 		}
+		<-time.After(busyWait) // in virtual time
 		synctest.Wait()
 		if calls.Load() != maxCalls || len(results) != cap(results)-maxAdmitted {
-			t.Errorf("%d calls, and %d logins answered at once", calls.Load(), len(results))
+			t.Errorf("%d calls, and %d logins were turned away", calls.Load(), len(results))
 		}
 		for range cap(results) {
 			if err := <-results; !errors.Is(err, auth.ErrLater) || time.Since(began) > sourceTimeout {
