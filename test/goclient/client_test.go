@@ -1,5 +1,5 @@
-// Package goclient tests the parts of the worker API that only the Go client has, and its message round trip, against the
-// real binary. Package goclients has the scenarios that all clients share.
+// Package goclient tests the parts of the worker API that only the Go client has, and its message round trip, against
+// the real binary. Package workers has the scenarios that all clients share.
 package goclient
 
 import (

@@ -135,7 +135,7 @@ func TestControlLinkAcceptsOnlyDeclareAndDischarge(t *testing.T) {
 		"another described": msgcodec.AppendAMQPValue(nil,
 			&msgcodec.Described{Descriptor: uint64(0x99), Value: msgcodec.List{}}),
 	} {
-		c.wantRejected(c.send(payload))
+		_ = c.wantRejected(c.send(payload))
 		if t.Failed() {
 			t.Fatal(name)
 		}

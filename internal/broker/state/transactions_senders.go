@@ -1,7 +1,7 @@
 package state
 
 import (
-	"sort"
+	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/varint"
@@ -31,7 +31,7 @@ func senderRunsOf(c *command.Prepare) (runs senderRuns) {
 
 // userOf returns the user that made the send with an index.
 func (runs senderRuns) userOf(send int, owner string) string {
-	next := sort.Search(len(runs), func(i int) bool { return runs[i].first > send })
+	next, _ := slices.BinarySearchFunc(runs, send+1, func(run senderRun, first int) int { return run.first - first })
 	if next == 0 {
 		return owner
 	}

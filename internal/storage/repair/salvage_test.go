@@ -278,7 +278,7 @@ func TestNodesRepairEachOtherWithoutALeader(t *testing.T) {
 			continue
 		}
 		for i, p := range c.nodes {
-			p.s.Close()
+			_ = p.s.Close()
 			if got[i] != '-' {
 				p.d.Close()
 				if err := p.checkRepaired(p.fs); err != nil {
@@ -308,7 +308,7 @@ func TestRepairNeverUsesReplacedEntries(t *testing.T) {
 		if err != nil || (done != nil) != c.repaired {
 			t.Errorf("%s: %+v, %v", c.name, done, err)
 		}
-		p.s.Close()
+		_ = p.s.Close()
 		if done != nil {
 			p.d.Close()
 			if err := p.checkRepaired(p.fs); err != nil {
@@ -401,7 +401,7 @@ func TestRepairAcceptsOnlyACheckpointThatFits(t *testing.T) {
 			t.Errorf("%s: %+v, %v", c.name, done, err)
 		}
 		p.s.Close()
-		p.d.Close()
+		_ = p.d.Close()
 		if done == nil {
 			if m, err := p.d.CompleteFetch(); m != nil || err != nil || p.d.Loss()&storage.LostState == 0 {
 				t.Errorf("%s: %v, %v is left, marked with %d", c.name, m, err, p.d.Loss())
