@@ -24,7 +24,7 @@ PROTON_VERSION := 0.40.0
 RHEA    := $(CACHE)/rhea
 # An optional folder with other projects' test suites and samples. The checks that use it are skipped without it.
 SHARED  ?= ../shared
-export ONCEMQ_SHARED := $(abspath $(SHARED))
+export THIRD_PARTY_TESTS := $(abspath $(SHARED))
 
 # Without paths in the build, every clone and every exported release shares one build cache. Tests skip
 # go vet, because "make lint" runs all of its checks.

@@ -72,7 +72,7 @@ func (s *sample) follow() {
 }
 
 func compileSamples(t *testing.T) (classes string) {
-	sources, _ := filepath.Glob(filepath.Join(os.Getenv("ONCEMQ_SHARED"), "samples/FailoverQ*.java")) // or none
+	sources, _ := filepath.Glob(filepath.Join(os.Getenv("THIRD_PARTY_TESTS"), "samples/FailoverQ*.java"))
 	if len(sources) == 0 {
 		t.Skip("skipped: Open MQ's samples are not part of this repository")
 	}

@@ -150,8 +150,8 @@ func TestFactoryWithoutASessionMayWaitButNotSendMuch(t *testing.T) {
 	if step.Wait != maxLoginWait {
 		t.Errorf("a client that pings may wait for %v", step.Wait)
 	}
-	if step = h.Step(context.Background(), []byte{0, 1, 0, 0}); step.Status != protocol.Failed || step.Fault == nil {
-		t.Errorf("a frame of 64 KiB gave %+v", step)
+	if step = h.Step(context.Background(), []byte{0, 1, 0x20, 1}); step.Status != protocol.Failed || step.Fault == nil {
+		t.Errorf("a frame above the 72 KiB that the largest token needs gave %+v", step)
 	}
 }
 
