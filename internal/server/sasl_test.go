@@ -254,7 +254,7 @@ func TestLockOutAppliesToExchangesInFlight(t *testing.T) {
 		}
 		codes = append(codes, outcome(t, nc))
 	}
-	want := []amqp.SASLCode{1, 1, 1, 1, 4, 4}
+	want := []amqp.SASLCode{1, 1, 1, 1, noOutcome, noOutcome}
 	for i := range want {
 		if codes[i] != want[i] {
 			t.Fatalf("codes %v, want %v", codes, want)
@@ -262,7 +262,7 @@ func TestLockOutAppliesToExchangesInFlight(t *testing.T) {
 	}
 }
 
-// outcome reads frames until the SASL outcome, and returns its code.
+// outcome reads frames until the SASL outcome, and returns its code, or noOutcome.
 func outcome(t testing.TB, nc net.Conn) amqp.SASLCode {
 	t.Helper()
 	var buf []byte
@@ -270,6 +270,9 @@ func outcome(t testing.TB, nc net.Conn) amqp.SASLCode {
 		b := make([]byte, 4096)
 		k, err := nc.Read(b)
 		buf = append(buf, b[:k]...)
+		if errors.Is(err, io.EOF) {
+			return noOutcome
+		}
 		if err != nil {
 			t.Fatalf("no outcome: %v; read %q", err, buf)
 		}

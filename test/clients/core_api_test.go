@@ -15,11 +15,12 @@ func TestCoreAPIOfHornetQAndArtemis(t *testing.T) {
 	for _, client := range clients.Pick(clients.HornetQ, clients.Artemis) {
 		t.Run(client, func(t *testing.T) {
 			t.Parallel()
-			out := clients.Run(t, client, "CoreApi", node.AMQP, strings.ReplaceAll(client, ".", "_"))
+			prefix := strings.ReplaceAll(client, ".", "_")
+			out := clients.Run(t, client, "CoreApi", node.AMQP, prefix)
 			if !strings.Contains(out, "ok confirmed") {
 				t.Errorf("the last case did not run:\n%s", out)
 			}
-			if node.CountInLog("audit.deleted") == 0 {
+			if node.CountInLog("audit.deleted user=ANONYMOUS address="+prefix) == 0 {
 				t.Error("the deletion of a queue was not audited")
 			}
 		})

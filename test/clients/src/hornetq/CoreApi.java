@@ -76,6 +76,7 @@ public final class CoreApi {
         again.acknowledge();
         session.commit();
         check(consumer.receiveImmediate(), null);
+        session.deleteQueue(first);
         session.close();
         System.out.println("ok transaction");
     }
