@@ -37,7 +37,8 @@ func TestMetrics(t *testing.T) {
 	if _, err := exec.LookPath("promtool"); err != nil && os.Getenv("ONCEMQ_SETUP") == "" {
 		t.Skip("make setup installs promtool")
 	}
-	n := start(t, "metrics-queues: 1", "oidc-issuer: https://127.0.0.1:8162/no-provider", "oidc-audience: oncemq")
+	n := start(t, "metrics-queues: 1", "oidc-issuer: https://127.0.0.1:8162/no-provider", "oidc-audience: oncemq",
+		"oidc-roles: workers=client")
 	n.user("u", "client")
 	_, s := n.session(t, "u")
 	for _, q := range []string{"shallow", `de"e\p`, `de"e\p`} {
