@@ -25,7 +25,6 @@ copies() {
 copies '^' packaging/VERSION
 copies 'oncemq-jms[a-z-]*</artifactId>\s*<version>' jms/pom.xml jms/*/pom.xml examples/spring/pom.xml
 copies '\sversion = "' python/pyproject.toml
-copies 'oncemq-' docs/clients/python.md
 copies '\sversion: |appVersion: "?v' packaging/helm/Chart.yaml
 copies 'oncemq:v|oncemq[a-z-]*[_-]|version is ' docs/start/install.md docs/operations/packages.md docs/clients/jms.md
 exit $status
