@@ -53,7 +53,7 @@ func (r *Receiver) startDrain() {
 	if len(d.queued) == 0 || d.granted > 0 || r.closing || r.resumesPending > 0 || r.link == nil || !r.link.Attached() {
 		return
 	}
-	credit := min(r.prefetch-(len(r.buffer)-r.head), r.window-r.heldCount)
+	credit := min(r.prefetch-(len(r.buffer)-r.head), r.windowLeft())
 	if credit <= 0 {
 		r.finishDrains(ErrHeld)
 		return

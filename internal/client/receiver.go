@@ -44,7 +44,7 @@ type Receiver struct {
 	temporary     bool          // the broker creates a new queue at each attach
 	presettled    bool          // messages arrive already settled
 	prefetch      int
-	window        int // limits the credit and the held deliveries together
+	window        int // limits the credit and the held deliveries outside transactions together
 	options       LinkOptions
 	granted       message.Map
 	link          *engine.Link
@@ -58,6 +58,7 @@ type Receiver struct {
 	// first and last are the ends of the list of held deliveries, in order of arrival.
 	first, last   *Delivery
 	heldCount     int
+	enlistedCount int         // the held deliveries that are settled in a transaction
 	lastSeq       uint64      // the seq of the newest delivery
 	callerWaiting bool        // the last Take found no delivery
 	buffer        []*Delivery // buffer[head:] are the deliveries that Take has not returned yet
@@ -152,6 +153,7 @@ func (r *Receiver) attach() {
 	a.Target = &amqp.Target{Address: message.Some(r.session.client.cfg.ContainerID)}
 	r.resuming, r.resumesPending = nil, 0
 	if r.Attaching.done && r.canResume() && !r.lookupOnly {
+		r.dropUnresumable()
 		a.Unsettled = make([]amqp.Unsettled, 0, r.heldCount)
 		r.resuming = make(map[string]*Delivery, r.heldCount)
 		for d := r.first; d != nil; d = d.next {
@@ -181,6 +183,21 @@ func (r *Receiver) attach() {
 	_ = l.SetCredit(uint32(credit), false)
 }
 
+// dropUnresumable gives the held deliveries up if a large transaction has made them too many for one Attach frame. The
+// transaction is then rolled back, unless it was committed already. Settlements in flight still learn their results.
+func (r *Receiver) dropUnresumable() {
+	if r.heldCount <= maxHeld {
+		return
+	}
+	for d := r.first; d != nil; {
+		next := d.next
+		if d.settling == nil {
+			d.markLost()
+		}
+		d = next
+	}
+}
+
 // canResume reports whether the receiver keeps its held deliveries across a failover.
 func (r *Receiver) canResume() bool {
 	return !r.session.RollbackOnFailover && !r.temporary && !r.presettled
@@ -193,8 +210,10 @@ func (r *Receiver) wantedCredit() int {
 	if r.lookupOnly || r.prefetch == 1 && !r.callerWaiting {
 		return 0
 	}
-	return max(0, min(r.prefetch-(len(r.buffer)-r.head), r.window-r.heldCount))
+	return max(0, min(r.prefetch-(len(r.buffer)-r.head), r.windowLeft()))
 }
+
+func (r *Receiver) windowLeft() int { return r.window - r.heldCount + r.enlistedCount }
 
 // topUp raises the link's credit to wantedCredit, but only if that adds at least half of the prefetch. That
 // saves frames.

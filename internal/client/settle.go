@@ -37,8 +37,8 @@ type Delivery struct {
 	held       bool // it is in the receiver's list of held deliveries
 	seq        uint64
 	settling   *Settlement
-	tx         *Tx
-	outcome    amqp.DeliveryState // the outcome that tx applies if it commits
+	enlisted   bool               // it counts in its receiver's enlistedCount while it is held
+	outcome    amqp.DeliveryState // the outcome that its transaction applies if it commits
 	failure    amqp.Failure       // how it returns to its queue after a rollback
 	prev, next *Delivery
 }
@@ -212,7 +212,6 @@ func (d *Delivery) markLost() {
 // case the broker, not the client, decides what happens to the message.
 func (d *Delivery) markDone() {
 	d.unlink()
-	d.tx = nil
 	d.state = deliveryDone
 }
 
@@ -220,7 +219,6 @@ func (d *Delivery) markDone() {
 // transaction's settlement has reached the broker, the broker has already returned d. If d has not been resumed
 // since a failover, it is returned once it has been.
 func (d *Delivery) returnToQueue() {
-	d.tx = nil
 	switch {
 	case !d.held:
 	case d.transfer == nil && d.receiver.err == nil && !d.receiver.session.closed:
@@ -251,6 +249,9 @@ func (d *Delivery) unlink() {
 	}
 	d.prev, d.next = nil, nil
 	r.heldCount--
+	if d.enlisted {
+		r.enlistedCount--
+	}
 }
 
 // Settle enlists d in the transaction, which means that the outcome state takes effect at the commit.
@@ -265,7 +266,8 @@ func (tx *Tx) Settle(d *Delivery, state amqp.DeliveryState) error {
 		return err
 	}
 	d.state = deliveryEnlisted
-	d.tx = tx
+	d.enlisted = true
+	d.receiver.enlistedCount++
 	d.outcome = state
 	tx.enlisted = append(tx.enlisted, d)
 	tx.operations++

@@ -66,7 +66,8 @@ func (k *Consumer) unsettledLeft() int {
 	if k.late >= maxLate {
 		return 0
 	}
-	return MaxUnsettled - k.port.Unsettled() - len(k.outbox.sending) - k.outbox.queue.len()
+	limit := MaxUnsettled + min(k.unsettledInTx, command.MaxTxOperations)
+	return limit - k.port.Unsettled() - len(k.outbox.sending) - k.outbox.queue.len()
 }
 
 // wants returns how large the replicated credit should be.

@@ -57,10 +57,9 @@ func (t *Tx) keep(m *Message) []byte {
 // the connection or the node [8.14], it rolls the transaction back at once, which frees its memory, and returns false.
 func (t *Tx) reserve(size int) bool {
 	c, all := t.c, &t.c.txs
-	if t.count() >= command.MaxTxOperations || t.bytes+size > command.MaxTxBytes ||
+	if t.count() >= c.TxOperationLimit() || t.bytes+size > command.MaxTxBytes ||
 		all.bytes+size > 2*command.MaxTxBytes {
-		t.kill(command.ReasonTooLarge, refuse(command.CondLimit,
-			"a transaction may have 10,000 operations and 64 MiB of messages, and those of one connection 128 MiB"))
+		t.kill(command.ReasonTooLarge, c.txTooLarge())
 		return false
 	}
 	if more := int64(size + operationCost); c.phase != phaseOver {
@@ -90,6 +89,7 @@ func (t *Tx) release() {
 	t.bytes, t.held = 0, 0
 	for _, d := range t.deliveries {
 		d.tx = nil
+		d.setUnsettledInTx(false)
 		d.proposed = d.proposed || t.settles[d.place].Settled
 	}
 	t.sends = nil
@@ -220,11 +220,13 @@ func (t *Tx) enlist(d *Delivery, outcome command.Disposition, settled bool) {
 	open := t.phase == txOpen || t.phase == txChecking
 	if d.tx != t && d.awaitsDecision() && d.tx.decision.Rollback {
 		d.tx = nil // that rollback comes first in the log, and leaves the delivery with the client
+		d.setUnsettledInTx(false)
 	}
 	switch {
 	case d.tx == t && open:
 		s := &t.settles[d.place]
 		s.Disposition, s.Settled = outcome, s.Settled || settled
+		d.setUnsettledInTx(!s.Settled)
 	case d.tx == t:
 		// The decision already has the earlier outcome.
 		d.releaseAfterDecision()
@@ -239,6 +241,7 @@ func (t *Tx) enlist(d *Delivery, outcome command.Disposition, settled bool) {
 		t.doom(Cause{Reason: command.ReasonDeliveryLost}) // it was settled before
 	case open && t.reserve(0):
 		d.tx, d.place = t, len(t.settles)
+		d.setUnsettledInTx(!settled)
 		t.settles = append(t.settles, command.TxSettle{
 			Link: d.k.link, Ref: d.m.Ref, Settled: settled, Disposition: outcome,
 		})

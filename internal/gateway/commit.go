@@ -84,6 +84,7 @@ func (t *Tx) decide() {
 		return
 	}
 	t.stopAcquiring()
+	t.checkCommandSize()
 	doomed := t.phase == txDead || t.cause.Reason != ""
 	t.phase, t.used = txDeciding, c.now
 	c.txs.deciding++

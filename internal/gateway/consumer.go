@@ -24,6 +24,8 @@ type Consumer struct {
 
 	// late counts its deliveries that wait in transactions which were rolled back early.
 	late int
+	// unsettledInTx counts its deliveries that have that flag.
+	unsettledInTx int
 
 	open        bool
 	redelivered bool // see Redelivered

@@ -35,6 +35,8 @@ type Delivery struct {
 	buf      []byte // holds the message if it was read from the store
 	// proposed is set once an outcome for it is in a record.
 	proposed bool
+	// unsettledInTx is set by setUnsettledInTx.
+	unsettledInTx bool
 	// tx is the transaction that has its outcome, at index place.
 	tx    *Tx
 	place int

@@ -14,13 +14,15 @@ import (
 //
 //   - A delivery that is settled late waits here until the client ends the transaction, so it does not come again.
 //   - The transaction counts at most one failure for each message.
+//
+// A client that has reached a limit is still at work, so it also keeps the deliveries that it had settled before.
 
 const (
 	// maxLate limits the late deliveries of one consumer. At the limit, it gets no more messages until the
 	// transaction ends.
-	maxLate = 100_000
+	maxLate = 2 * command.MaxTxOperations
 	// maxCounted limits the messages that a transaction remembers. Further ones return without a failure.
-	maxCounted = 2 * maxLate
+	maxCounted = maxLate + command.MaxTxOperations
 	// maxReturned limits the deliveries of one settlement, because an entry of the log does bounded work.
 	maxReturned = 2000
 )
@@ -95,6 +97,25 @@ func (t *Tx) holdLate(d *Delivery) {
 		d.k.late++
 		t.late.deliveries = append(t.late.deliveries, d)
 	}
+}
+
+// holdSettled takes the settled deliveries out of the transaction, and keeps them like late ones.
+func (t *Tx) holdSettled() {
+	var settles []command.TxSettle // a new list, because an XA branch may have published the old one
+	var deliveries []*Delivery
+	for _, d := range t.deliveries {
+		s := t.settles[d.place]
+		if s.Settled && d.acquired == nil {
+			d.tx = nil
+			t.holdLate(d)
+			continue
+		}
+		d.place = len(settles)
+		settles = append(settles, s)
+		deliveries = append(deliveries, d)
+	}
+	t.settles = settles
+	t.deliveries = deliveries
 }
 
 // returnLate returns the deliveries that holdLate has kept.

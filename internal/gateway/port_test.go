@@ -24,6 +24,7 @@ func (*careless) Barrier(func(bool))             {}
 func (*careless) Backlog() int                   { return 0 }
 func (*careless) Room() command.Capacity         { return 0 }
 func (*careless) Holds(command.Incarnation) bool { return false }
+func (*careless) Level() uint32                  { return command.Level5 }
 func (*careless) Opened()                        {}
 
 // carelessProducer records the last answer to a send.

@@ -36,7 +36,7 @@ func (t *Tx) chosenOutcome(stage RollbackStage) (command.Disposition, bool) {
 func (t *Tx) returnAsAsked(stage RollbackStage) (rest []command.TxSettle) {
 	outcome, ok := t.chosenOutcome(stage)
 	if !ok {
-		return t.settles
+		return forRollback(t.settles)
 	}
 	for _, s := range t.settles {
 		if !s.Settled {
@@ -47,7 +47,7 @@ func (t *Tx) returnAsAsked(stage RollbackStage) (rest []command.TxSettle) {
 			Conn: t.c.id, Link: s.Link, Refs: []command.DeliveryRef{s.Ref}, Disposition: outcome,
 		})
 	}
-	return rest
+	return forRollback(rest)
 }
 
 // rollbackCommand returns the connection's scratch Rollback, filled in for the transaction.
@@ -59,12 +59,16 @@ func (t *Tx) rollbackCommand(reason string) *command.Rollback {
 	return r
 }
 
-// kill rolls the transaction back before Finish. Its deliveries return at once, and Finish will report why.
+// kill rolls the transaction back before Finish. Its deliveries return at once, unless it has reached a limit.
+// Finish will report why.
 func (t *Tx) kill(reason string, why *Refusal) {
 	if t.phase == txDead || t.phase == txDeciding {
 		return
 	}
 	t.cause = Cause{Reason: reason, Refusal: why}
+	if reason == command.ReasonTooLarge || reason == command.ReasonLimit {
+		t.holdSettled()
+	}
 	t.noteRollback()
 	rest := t.returnAsAsked(BeforeFinish)
 	records, r := &t.c.records, t.rollbackCommand(reason)

@@ -116,8 +116,8 @@ func (b *Branch) finish(d Decision, others joinedWork, done func(*XAError)) {
 	if others.cause.Reason != "" {
 		t.doom(others.cause)
 	}
-	if t.count() > command.MaxTxOperations || t.bytes+others.bytes > command.MaxTxBytes {
-		t.doom(Cause{Reason: command.ReasonTooLarge})
+	if t.count() > t.c.TxOperationLimit() || t.bytes+others.bytes > command.MaxTxBytes {
+		t.doom(Cause{Reason: command.ReasonTooLarge, Refusal: t.c.txTooLarge()})
 	}
 	b.done = done
 	switch cause := t.cause; {

@@ -53,6 +53,17 @@ class ClientTest(unittest.TestCase):
             self.client.send(self.queue, message)
             self.assertTrue(self.take() == message, repr(message)[:200])
 
+    def test_transaction_takes_more_messages_than_a_link_holds(self):
+        count = 10_100
+        with self.client.transaction() as tx:
+            for number in range(count):
+                tx.send(self.queue, str(number))
+        self.client.send(self.queue, "end")
+        with self.client.transaction() as tx:
+            for number in range(count):
+                self.assertEqual(tx.receive(self.queue, timeout=WAIT).body, str(number))
+        self.assertEqual(self.take().body, "end")
+
     def test_delay_ttl_and_selector_choose_the_message(self):
         self.client.send(self.queue, oncemq.Message("later", delay=3600, properties={"n": 2}))
         self.client.send(self.queue, oncemq.Message("other", properties={"n": 1}))

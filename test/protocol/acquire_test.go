@@ -199,11 +199,11 @@ func closeAndExpectReturn(t *testing.T, p *peer, q string) {
 	awaitTexts(t, q, "1")
 }
 
-// A transaction of 10,000 operations commits. With one more, the commit is refused.
+// A transaction of 100,000 operations commits. With one more, the commit is refused.
 //
 // Row 101.
-func TestTransactionHoldsTenThousandOperations(t *testing.T) {
-	for _, n := range []int{10_000, 10_001} {
+func TestTransactionHoldsAHundredThousandOperations(t *testing.T) {
+	for _, n := range []int{100_000, 100_001} {
 		q := queueName(t)
 		p := open(t)
 		s := p.begin()
@@ -217,7 +217,7 @@ func TestTransactionHoldsTenThousandOperations(t *testing.T) {
 				}
 			}
 		}
-		if n > 10_000 {
+		if n > 100_000 {
 			c.wantRejected(c.sendDischarge(txn, false), amqp.ErrCondTransactionRollback, amqp.ErrCondResourceLimitExceeded)
 			p.closeExpectingNothing()
 			wantQueue(t, q)

@@ -28,9 +28,38 @@ type TxSettle struct {
 
 // Limits of one transaction; see limits.md.
 const (
-	MaxTxOperations = 10_000
-	MaxTxBytes      = 64 << 20
+	// MaxTxOperations is the highest result of TxOperationLimit.
+	MaxTxOperations = 100_000
+	// MaxTxBytes limits its messages.
+	MaxTxBytes = 64 << 20
+	// MaxCommandBytes limits an encoded command: a transaction's messages, and its other fields.
+	MaxCommandBytes = MaxTxBytes + 8<<20
 )
+
+// TxOperationLimit returns how many sends and settlements a transaction may have at a feature level.
+func TxOperationLimit(level uint32) int {
+	if level < Level5 {
+		return 10_000
+	}
+	return MaxTxOperations
+}
+
+// FitsCommand reports whether a transaction's operations, with their addresses and outcomes, are sure to stay within
+// MaxCommandBytes. The state discards a larger command without an answer.
+func FitsCommand(sends []TxSend, settles []TxSettle) bool {
+	const (
+		otherFields  = 1 << 20
+		perOperation = 48 // its numbers, flags and lengths
+	)
+	size := otherFields + (len(sends)+len(settles))*perOperation
+	for i := range sends {
+		size += len(sends[i].Address) + len(sends[i].Message)
+	}
+	for i := range settles {
+		size += len(settles[i].Reason) + len(settles[i].Annotations)
+	}
+	return size <= MaxCommandBytes
+}
 
 // Commit applies all sends and settlements of a transaction, or none, and records the outcome in the same step
 // (C1). The state first looks for a recorded outcome, which it repeats. It then checks the number of
@@ -165,7 +194,7 @@ const (
 	// ReasonTimeout means that the transaction was idle for longer than tx-idle-timeout, or open for longer than
 	// tx-timeout. Commit sooner, or raise the setting.
 	ReasonTimeout = "timeout"
-	// ReasonTooLarge means that the transaction exceeded 10,000 operations or 64 MiB, or the connection's open
+	// ReasonTooLarge means that the transaction exceeded TxOperationLimit or 64 MiB, or the connection's open
 	// transactions together exceeded 128 MiB. Split the work.
 	ReasonTooLarge = "too large"
 	// ReasonDeliveryLost means that the client no longer held a delivery that the transaction settled. Do not repeat

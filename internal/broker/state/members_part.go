@@ -69,10 +69,6 @@ func (p *parts) announce(out Changes) {
 	}
 }
 
-// maxParts limits the size of a large command in bytes: a transaction's 64 MiB of messages, and its other
-// fields.
-const maxParts = command.MaxTxBytes + 8<<20
-
 // dropParts discards a node's incomplete large command and deletes its keys.
 func (mb *membership) dropParts(n *node) {
 	for _, offset := range n.parts.stored {
@@ -85,7 +81,7 @@ func (mb *membership) dropParts(n *node) {
 }
 
 // joinPart appends a part to its node's large command, and returns the whole command after the last part. It
-// discards the command if a part is out of order or the command exceeds maxParts.
+// discards the command if a part is out of order or the command exceeds command.MaxCommandBytes.
 func (mb *membership) joinPart(c *command.Part) (body []byte, complete bool) {
 	n := mb.nodes[mb.entry.record.Node]
 	if n == nil {
@@ -96,7 +92,7 @@ func (mb *membership) joinPart(c *command.Part) (body []byte, complete bool) {
 		mb.dropParts(n)
 		n.parts.command = c.Command
 	}
-	if c.Offset != uint64(len(n.parts.data)) || len(n.parts.data)+len(c.Data) > maxParts {
+	if c.Offset != uint64(len(n.parts.data)) || len(n.parts.data)+len(c.Data) > command.MaxCommandBytes {
 		mb.dropParts(n)
 		return nil, false
 	}

@@ -79,7 +79,7 @@ func (tr *transactions) checkOperations(c *command.Commit, p *plan) string {
 	if c.Operations >= 0 && c.Operations != int64(c.Counted) && !mutant.On(mutant.OperationCount) {
 		return command.ReasonIncomplete
 	}
-	if len(c.Sends)+len(c.Settles) > command.MaxTxOperations {
+	if len(c.Sends)+len(c.Settles) > command.TxOperationLimit(tr.cluster.level.number) {
 		return command.ReasonTooLarge
 	}
 	total := 0

@@ -67,7 +67,7 @@ func (c Config) Validate() error {
 		bounded{"sessions", c.Sessions, 1, 10_000},
 		bounded{"outstanding", c.Outstanding, 1, 4096},
 		bounded{"size", c.Size, 0, 1 << 20},
-		bounded{"batch", c.Batch, 0, 10_000},
+		bounded{"batch", c.Batch, 0, 100_000},
 		bounded{"queues", c.Spread, 0, 10_000},
 		bounded{"rate", c.Rate, 0, 100_000_000},
 	)

@@ -92,7 +92,7 @@ func TestWorkAfterATimeoutOutlivesItsConsumer(t *testing.T) {
 }
 
 func TestWorkAfterATimeoutIsLimited(t *testing.T) {
-	const limit, stored = 100_000, 102_000
+	const limit, stored = 200_000, 202_000
 	n := newXANode(t)
 	d := n.direct()
 	d.consume(1)

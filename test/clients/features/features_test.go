@@ -27,6 +27,19 @@ func TestJMSFeatures(t *testing.T) {
 	})
 }
 
+func TestBatchJobsFit(t *testing.T) {
+	t.Parallel()
+	newest := []string{clients.NewestOpenMQ, clients.NewestHornetQ, clients.NewestArtemis, clients.Qpid}
+	eachClient(t, startBroker(t, 1), newest, func(_ *testing.T, s scope, client string) {
+		if !long() {
+			s.run(client, "BatchFeatures.takeAllInOneTransaction", "count=11000")
+			return
+		}
+		s.run(client, "BatchFeatures.takeAllInOneTransaction", "count=50000")
+		s.run(client, "BatchFeatures.getNothingTwicePastTheLimit", "count=20000")
+	})
+}
+
 // eachPair runs a subtest for each ordered pair of different clients in which at least one is its family's newest.
 func eachPair(t *testing.T, test func(s scope, first, second string)) {
 	t.Parallel()

@@ -39,6 +39,8 @@ type Config struct {
 	// MaxUnsettled limits the unsettled deliveries of one link (default 10,000). At the limit, Link.Send fails,
 	// and an incoming delivery detaches the link with amqp:resource-limit-exceeded.
 	MaxUnsettled int
+	// ExtraUnsettled is how many more a link may have if this end sends on it.
+	ExtraUnsettled int
 
 	// IncomingWindow is a session's incoming window, in transfer frames (default 2,048). It is reopened when
 	// half of it is used.

@@ -60,7 +60,7 @@ func (l *Link) Send(t Transfer) (*Delivery, error) {
 		d.Settled = t.Settled
 	case amqp.SenderSettleUnsettled:
 	}
-	if !d.Settled && l.unsettled+l.waiting >= s.conn.cfg.MaxUnsettled {
+	if !d.Settled && l.unsettled+l.waiting >= s.conn.cfg.MaxUnsettled+s.conn.cfg.ExtraUnsettled {
 		return nil, ErrUnsettledFull
 	}
 	o := s.conn.newOutgoing()

@@ -59,7 +59,7 @@ func (*Protocol) MaxRequest() (handshake, open int) { return maxTokenFrame, amqp
 func (p *Protocol) Codec(gw *gateway.Conn) gateway.Codec {
 	return &conn{cfg: &p.cfg, gw: gw, names: make(map[linkKey]*engine.Link), eng: engine.New(engine.Config{
 		Server: true, IdleTimeout: p.cfg.IdleTimeout, MaxMessageSize: gateway.MaxMessageSize,
-		MaxUnsettled: gateway.MaxUnsettled,
+		MaxUnsettled: gateway.MaxUnsettled, ExtraUnsettled: command.MaxTxOperations,
 	})}
 }
 

@@ -181,7 +181,7 @@ type pair struct {
 // connect creates a connection whose client has not sent Open yet.
 func (r *rig) connect() *pair {
 	r.local++
-	p := &pair{r: r, cl: engine.New(engine.Config{}), local: r.local}
+	p := &pair{r: r, cl: engine.New(engine.Config{MaxUnsettled: command.MaxTxOperations}), local: r.local}
 	adapter := func(gw *gateway.Conn) gateway.Codec {
 		p.amqp = r.adapter(gw).(*conn)
 		return p.amqp

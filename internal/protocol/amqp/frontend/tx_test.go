@@ -587,7 +587,7 @@ func TestTransactionTimeout(t *testing.T) {
 	}
 }
 
-// A transaction may have 10,000 operations. One that exceeds the size limit is rolled back as too large, and
+// A transaction may have 100,000 operations. One that exceeds the size limit is rolled back as too large, and
 // frees its memory.
 //
 // Rows 101.
@@ -616,7 +616,7 @@ func TestTransactionSize(t *testing.T) {
 		p.send(l, engine.Transfer{Payload: [][]byte{message.AppendData(nil, big)}, State: inTx(id, nil)})
 		r.pump()
 	}
-	r.wantDepth("q", "1/0")
+	r.wantDepth("q", "1/1")
 	if n := p.fe.Usage().Transactions; n != 1 || p.fe.Usage().TxBytes != 0 {
 		t.Fatalf("%d transactions hold %d bytes", n, p.fe.Usage().TxBytes)
 	}
@@ -625,6 +625,7 @@ func TestTransactionSize(t *testing.T) {
 	if reason, _ := err.Info.Lookup("reason"); reason != command.ReasonTooLarge {
 		t.Fatalf("reason %v", reason)
 	}
+	r.wantDepth("q", "1/0")
 }
 
 // A session may have several transactions, a transaction may span two sessions, and plain operations may run

@@ -87,7 +87,7 @@ func TestAcknowledgementsOutliveTheirConsumer(t *testing.T) {
 
 func TestClientAcknowledgeHasNoneOfATransactionsLimits(t *testing.T) {
 	r := newRig(t)
-	const n = gateway.MaxUnsettled + command.MaxTxOperations/10
+	const n = command.MaxTxOperations + gateway.MaxUnsettled/10
 	writer := r.session(core.Newest, autoAck)
 	for range n {
 		writer.post(&core.Send{Message: textMessage("q", "x")})

@@ -93,7 +93,7 @@ func (tx *transaction) settle(k *subscription, taken run, outcome command.Dispos
 		tx.acked = append(tx.acked, k)
 	}
 	_ = tx.gw.Settle(k.gw, taken[last:].deliveries(), outcome, true) // it is open, and has no annotations
-	if tx.operations > command.MaxTxOperations {
+	if tx.operations > k.t.c.gw.TxOperationLimit() {
 		tx.enlist(nil) // the gateway then rolls it back
 	}
 }

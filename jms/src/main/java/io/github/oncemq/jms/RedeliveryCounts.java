@@ -20,7 +20,7 @@ final class RedeliveryCounts {
     private static final int MESSAGE_BYTES = 16;
     private static final int TAG_BYTES = 20;
     /** The most operations that a transaction can have. */
-    private static final int MAX_RECEIVED = 10_000;
+    private static final int MAX_RECEIVED = 100_000;
 
     private static final class Sighting {
         int attempt; // of the latest delivery
