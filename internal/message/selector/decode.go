@@ -320,7 +320,8 @@ func (c *compiler) finish() {
 	if c.r.Err() != nil {
 		return
 	}
-	first := s.names + len(c.constants)
+	s.constants = len(c.constants)
+	first := s.names + s.constants
 	s.values = make([]value, first+c.values)
 	copy(s.values[s.names:], c.constants)
 	for i := len(s.code) - 1; i >= 0; i-- {

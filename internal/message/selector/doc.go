@@ -64,7 +64,9 @@ type Selector struct {
 	values []value
 	// names is the number of registers for names.
 	names int
-	conds []cond
+	// constants is the number of registers for literals.
+	constants int
+	conds     []cond
 
 	header, properties []fieldSlot
 	counts             []fieldSlot

@@ -14,16 +14,21 @@ const formVersion = 1
 // appendTo appends the parsed form, which docs/format/selector.md describes.
 func (p *program) appendTo(dst []byte) []byte {
 	dst = append(dst, formVersion)
-	dst = binary.AppendUvarint(dst, uint64(len(p.names)))
-	for _, n := range p.names {
+	dst = appendNames(dst, p.names)
+	dst = binary.AppendUvarint(dst, uint64(len(p.items)))
+	for i := range p.items {
+		dst = p.items[i].appendTo(dst)
+	}
+	return dst
+}
+
+func appendNames(dst []byte, names []name) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(names)))
+	for _, n := range names {
 		dst = append(dst, byte(n.field))
 		if n.field.keyed() {
 			dst = appendText(dst, n.key)
 		}
-	}
-	dst = binary.AppendUvarint(dst, uint64(len(p.items)))
-	for i := range p.items {
-		dst = p.items[i].appendTo(dst)
 	}
 	return dst
 }

@@ -64,6 +64,7 @@ func FuzzDecode(f *testing.F) {
 		if _, err := Text(form); err != nil {
 			t.Fatal(err)
 		}
+		checkKey(t, s, m)
 		first := s.Match(m)
 		if second := s.Match(m); !bytes.Equal(s.AppendTo(nil), form) || first != second {
 			t.Fatalf("%x changes its form or its result", form)

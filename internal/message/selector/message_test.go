@@ -109,6 +109,7 @@ func result(t testing.TB, text string, m *Message) cond {
 	if a, b := string(parsed.AppendTo(nil)), string(s.AppendTo(nil)); a != b {
 		t.Errorf("%.80s: form %x became %x", text, a, b)
 	}
+	checkKey(t, s, m)
 	s.fill(m)
 	c := s.run()
 	if s.Match(m) != (c == condTrue) || parsed.Match(m) != (c == condTrue) || s.Match(m) != (c == condTrue) {
