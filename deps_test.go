@@ -139,6 +139,7 @@ func TestPureCores(t *testing.T) {
 	pure := map[string][]string{
 		"broker/state":         append([]string{"time", "unicode"}, banned...),
 		"broker/state/keys":    append([]string{"time", "unicode"}, banned...),
+		"broker/state/match":   append([]string{"time", "unicode"}, banned...),
 		"broker/state/seqnum":  append([]string{"time", "unicode"}, banned...),
 		"broker/state/slab":    append([]string{"time", "unicode"}, banned...),
 		"broker/state/timers":  append([]string{"time", "unicode"}, banned...),

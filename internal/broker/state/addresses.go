@@ -7,6 +7,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
+	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 	"github.com/oncemq/oncemq/internal/broker/state/timers"
 )
 
@@ -101,6 +102,8 @@ type address struct {
 	// head and tail cache the chunks that were last read and last appended to. A chunk is a block of
 	// consecutive sequence numbers.
 	head, tail cachedChunk
+	usedChunks seqnum.Sparse // the numbers of the chunks that have messages
+	indexes    *keyIndexes   // nil until a link scans with an equality selector
 }
 
 // cachedChunk is a chunk's number within its address, and its slab index. Index 0 means that nothing is cached.

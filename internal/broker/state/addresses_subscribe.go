@@ -131,6 +131,7 @@ func (ad *addressTable) newSubscription(
 	ad.addSubscription(s)
 	ad.markSubscription(s)
 	ad.markPosition(s)
+	ad.park(s)
 	return s
 }
 
@@ -140,6 +141,7 @@ func (ad *addressTable) addSubscription(s *subscription) {
 	ad.subscriptionByID[s.id] = s
 	a := s.address
 	a.subs = append(a.subs, s) // stays sorted, because IDs rise
+	a.addAwake(s)
 	// The subscription has none of the messages that were published before it.
 	s.releasedBytes = a.publishedBytes
 	if s.options.NoLocal {
@@ -180,6 +182,9 @@ func (ad *addressTable) deleteIfUnused(s *subscription) {
 	}
 	a := s.address
 	a.liveSubs--
+	if s.parked() {
+		a.parked.Remove(s.filter.key, s)
+	}
 	ad.access.accounts.of(s.key.principal).queues--
 	s.remaining = s.unread() + s.deliveries
 	s.deleting, s.lastLink = true, 0
@@ -211,6 +216,9 @@ func (ad *addressTable) forgetSubscription(s *subscription) {
 	a := s.address
 	same := func(x *subscription) bool { return x == s }
 	a.subs = slices.DeleteFunc(a.subs, same)
+	if !s.parked() {
+		a.removeAwake(s)
+	}
 	a.noLocal = slices.DeleteFunc(a.noLocal, same)
 	ad.cleanups = slices.DeleteFunc(ad.cleanups, same)
 	s.gone = true
@@ -232,7 +240,7 @@ func (m *loader) subscription(kind byte, k, v *varint.Reader) error {
 		}
 		s.position.stored = true
 		m.position(s, v)
-		return nil
+		return m.restoreParked(s)
 	}
 	s := &subscription{persistence: persistence{stored: true}, id: id}
 	if s.address = m.addresses.byInc[command.Incarnation(v.Uint())]; s.address == nil {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
+	"github.com/oncemq/oncemq/internal/broker/state/match"
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 )
 
@@ -38,8 +39,8 @@ type subscription struct {
 	purgedReturns []purgedHeap
 	purgeGen      uint32   // incremented by each purge; a delivery returned in an earlier generation is purged
 	links         []*link  // links that have not ended, whether attached or waiting to resume; sorted by ID
-	ready         []*link  // those of links that have credit
-	filtered      []*link  // those of links that have a selector
+	ready         []*link  // those of links that have credit and are not parked
+	filtered      []*link  // those of links that have a selector and are not parked
 	groups        *groups  // nil until the first grouped message
 	lastLink      uint64   // ID of the link that got the last message, for round-robin
 	delayed       uint64   // number of delayed messages, not counting purged ones
@@ -49,6 +50,8 @@ type subscription struct {
 	// number of ended links whose deliveries a job is returning; dispatch waits for them to keep the order
 	// (C11)
 	returning int
+	// parkedLinks holds those of links that wait for a message with their selector's key (links_park.go).
+	parkedLinks match.Table[*link]
 }
 
 // purgedHeap holds the messages that were in subscription.returned at the time of a purge. Each purge takes

@@ -96,10 +96,11 @@ func (am *admission) storeSend(
 }
 
 // admit appends a message to a and applies a's TTL, delay and last-value rules. It returns false if a is a
-// topic and no subscription wants the message, which has then been dropped again.
+// topic whose subscriptions all ignore the sending client. Selectors do not affect the result.
 func (am *admission) admit(a *address, in *incoming) (stays bool) {
 	mi := am.appendMessage(a, in)
 	if !a.topic {
+		am.backlog.wakeLinks(a.queue, mi)
 		am.addresses.requestDispatch(a.queue)
 	}
 	// Below feature level 3, no rules apply to a message from another address.
@@ -107,9 +108,12 @@ func (am *admission) admit(a *address, in *incoming) (stays bool) {
 		return true
 	}
 	am.store.startLifetime(a, mi, in)
-	stays = !a.topic || am.backlog.publish(a, mi, in)
+	stays = true
 	switch {
-	case !stays:
+	case a.parked.Len() > 0:
+		am.backlog.route(a, mi, in)
+	case a.topic && !am.backlog.publish(a, mi, in):
+		stays = false
 	case in.due != 0:
 		am.backlog.delay(a, mi, in.due)
 	default:
@@ -136,6 +140,7 @@ func (am *admission) appendMessage(a *address, in *incoming) uint32 {
 		am.store.keepOverlay(am.store.overlays, mi, in.overlay)
 	}
 	am.store.keepHead(mi, in.rawHead, in.group)
+	am.store.addToIndexes(a, mi)
 	if in.payer != nil {
 		am.access.accounts.charge(in.payer, a, mi, in.size)
 	}

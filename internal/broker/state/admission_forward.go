@@ -149,7 +149,7 @@ func (am *admission) expire(mi uint32) {
 	// In a topic, msg.delivery counts the subscriptions that still have the message. The message is freed with the
 	// last of them, so the loop must stop there.
 	count, seq := msg.delivery, msg.seq
-	for _, s := range a.subs {
+	for _, s := range am.backlog.audience(a, mi) {
 		di := am.store.deliveryOf(s, mi)
 		switch {
 		case s.deleting: // its deletion job releases the message

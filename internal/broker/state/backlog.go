@@ -213,36 +213,33 @@ func (bl *backlog) take(s *subscription, seq uint64, mi uint32) {
 	}
 }
 
-// activeLink returns the index in s.ready of the active link of an exclusive subscription. Only that link gets
+// activeLink returns the active link of an exclusive subscription. Only that link gets
 // messages, and the others are standby links. The active link is the one that got the last message or, if that has
-// ended, the oldest live link. The result is -1 if there is no such link or it has no credit. It is also -1 while
+// ended, the oldest live link. The result is nil if there is no such link or it has no credit. It is also nil while
 // another link holds deliveries, which must be settled or returned first to keep the order (rule C11 in
 // docs/internals/rules.md).
-func (s *subscription) activeLink() int {
+func (s *subscription) activeLink() *link {
 	byID := func(l *link, id uint64) int { return cmp.Compare(l.id, id) }
 	at, live := slices.BinarySearchFunc(s.links, s.lastLink, byID)
 	if !live {
 		at = 0
 	}
-	if len(s.links) == 0 || s.inFlight != uint64(s.links[at].held) {
-		return -1
+	if len(s.links) == 0 || s.inFlight != uint64(s.links[at].held) || !s.links[at].ready() {
+		return nil
 	}
-	if ready, found := slices.BinarySearchFunc(s.ready, s.links[at].id, byID); found {
-		return ready
-	}
-	return -1
+	return s.links[at]
 }
 
 // releaseStandbyGroups frees up to budget message groups that standby links own, so that the active link can
 // take them, and returns how many it freed. This keeps the order within each group, because activeLink finds a
 // link only if no standby link holds a delivery.
 func (bl *backlog) releaseStandbyGroups(s *subscription, budget int) (used int) {
-	at := s.activeLink()
-	if at < 0 || !bl.cluster.standbyHasGroups(s, s.ready[at]) {
+	active := s.activeLink()
+	if active == nil || !bl.cluster.standbyHasGroups(s, active) {
 		return 0
 	}
 	for _, id := range sortedKeys(s.groups.byID) {
-		if g := s.groups.byID[id]; used < budget && g.owner != s.ready[at].id && bl.links.isLive(g.owner) {
+		if g := s.groups.byID[id]; used < budget && g.owner != active.id && bl.links.isLive(g.owner) {
 			bl.forgetGroup(s, g)
 			used++
 		}

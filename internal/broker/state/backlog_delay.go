@@ -48,9 +48,9 @@ func (bl *backlog) delay(a *address, mi uint32, at int64) {
 		return
 	}
 	seq := bl.store.messages.At(mi).seq
-	for _, s := range a.subs {
+	for _, s := range bl.audience(a, mi) {
 		switch {
-		// The subscription is gone, or has already skipped the message.
+		// The subscription is gone or parked, or has already skipped the message.
 		case s.deleting || seq < s.priority(seq).cursor || bl.store.deliveryOf(s, mi) != 0:
 		case !bl.cluster.coversAllStates() || bl.store.selects(s, mi):
 			bl.delayFor(s, mi)
@@ -69,7 +69,7 @@ func (bl *backlog) delayFor(s *subscription, mi uint32) {
 	seq := bl.store.messages.At(mi).seq
 	if pr := s.priority(seq); pr.cursor == seq {
 		pr.cursor++
-	} else {
+	} else if !pr.parked() {
 		pr.taken++
 	}
 	di := bl.store.newDelivery(s, mi)

@@ -3,14 +3,13 @@ package state
 import (
 	"bytes"
 
+	"github.com/oncemq/oncemq/internal/broker/state/match"
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 	"github.com/oncemq/oncemq/internal/message/selector"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// This file finds the next message for a link that has a selector. The link scans the waiting messages of each
-// priority in order, and keeps its scan position between log entries. A returned message may lie before that
-// position, so it is evaluated when it returns.
+// This file holds selectors, which backlog_scan.go applies, and deals with the gaps that they leave by taking messages
+// out of order.
 //
 // mi and di are the slab indexes of a message and of a delivery, which is a message's state in one subscription. A
 // step is the unit in which the work of a log entry is limited, roughly the cost of touching one message.
@@ -22,8 +21,12 @@ type filter struct {
 	selector *selector.Selector
 	text     string   // the selector as the client wrote it; kept only for named subscriptions
 	scan     []uint64 // for each priority, the next sequence number to examine
-	// matched holds the returned messages before scan that match. All other waiting messages before scan are
-	// known not to match. The heap may have stale entries.
+	key      match.Key
+	parked   bool // the link is parked, and scan is empty
+	// again holds the numbers to examine once more. The link cannot receive any other message before scan.
+	again seqnum.Spans
+	// matched takes the place of again below feature level 5. It holds the returned messages before scan that match,
+	// and may have stale entries.
 	matched seqnum.Heap
 }
 
@@ -37,7 +40,7 @@ func newFilter(encoded []byte) (*filter, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &filter{encoded: bytes.Clone(encoded), selector: s}, nil
+	return &filter{encoded: bytes.Clone(encoded), selector: s, key: match.KeyOf(s)}, nil
 }
 
 // resetScan makes the filter scan from the start of each priority.
@@ -46,14 +49,6 @@ func (f *filter) resetScan(a *address) {
 	for _, next := range a.nextSeq {
 		f.scan = append(f.scan, seqnum.FirstOf(next))
 	}
-}
-
-// rescanFrom moves the scan position of the priority with index at back to from. It drops the matches from that
-// position on, which the scan will find again. A restarted node would not have those matches either, and all
-// nodes must behave alike.
-func (f *filter) rescanFrom(at int, from uint64) {
-	f.scan[at] = from
-	f.matched.Prune(func(seq uint64) bool { return seqnum.ComparePriority(seq, from) == 0 && seq >= from })
 }
 
 // bytes returns the encoded selector, or nil if f is nil.
@@ -76,115 +71,18 @@ func (f *filter) sourceText() string {
 // step.
 const headPerStep = 4096
 
-// eligible reports whether a waiting message may go to l, which has a selector. The message must match the
-// selector, must not have been settled as undeliverable-here by l, and must not belong to another link's group.
-// A message that any link has settled that way is outside its group.
-func (bl *backlog) eligible(s *subscription, l *link, mi uint32) bool {
+// openTo reports in ok whether a waiting message belongs to s and l has not settled it as undeliverable-here. count is
+// its delivery-count. outside is true if another link has settled it that way, which takes it out of its group.
+func (bl *backlog) openTo(s *subscription, l *link, mi uint32) (count uint32, outside, ok bool) {
 	if s.ofTopic() && !bl.has(s, mi) {
-		return false
+		return 0, false, false
 	}
-	count, outside := uint32(0), false
-	if di := bl.store.deliveryOf(s, mi); di != 0 {
-		e := bl.store.excluded[di]
-		if e.has(l.id) {
-			return false
-		}
-		count, outside = bl.store.deliveries.At(di).count, e.n > 0
+	di := bl.store.deliveryOf(s, mi)
+	if di == 0 {
+		return 0, false, true
 	}
-	return (outside || bl.groupAllows(s, l, mi)) && bl.store.matches(l.filter.selector, mi, count)
-}
-
-// firstMatched returns the first message before l's scan position that is still waiting and that l may receive.
-// It drops the stale entries before it.
-func (bl *backlog) firstMatched(s *subscription, l *link) (seq uint64, ok bool) {
-	f := l.filter
-	for {
-		if seq, ok = f.matched.Top(); !ok {
-			return 0, false
-		}
-		if di := bl.store.returnedDelivery(s, seq, s.purgeGen); di != 0 {
-			if e := bl.store.excluded[di]; !e.has(l.id) &&
-				(e.n > 0 || bl.groupAllows(s, l, bl.store.deliveries.At(di).message)) {
-				return seq, true
-			}
-		}
-		f.matched.Pop() // stale entry
-	}
-}
-
-// nextMatch returns the first waiting message that matches l's selector. It examines about budget messages at
-// most, at one step each. ok is false if there is no match or the budget ran out; the next call continues where
-// this one stopped.
-func (bl *backlog) nextMatch(s *subscription, l *link, budget int) (seq uint64, ok bool, steps int) {
-	seq, ok = bl.firstMatched(s, l)
-	for at := range l.filter.scan {
-		if ok && seqnum.Order(l.filter.scan[at]) >= seqnum.Order(seq) {
-			break
-		}
-		var done bool
-		if done, steps = bl.scanPriority(s, l, at, &seq, &ok, steps, budget); !done {
-			return 0, false, steps
-		}
-	}
-	return seq, ok, steps
-}
-
-// scanPriority does the work of nextMatch for the priority with index at. If it finds a match that comes before
-// *seq, it sets *seq and *ok. done is false if the budget ran out. used is steps plus the steps of this call.
-func (bl *backlog) scanPriority(
-	s *subscription, l *link, at int, seq *uint64, ok *bool, steps, budget int,
-) (done bool, used int) {
-	a, scan := s.address, &l.filter.scan[at]
-	for before := *scan; ; steps++ {
-		if *scan != before {
-			// The scan position is stored in the link's credit record.
-			bl.links.markCredit(l)
-		}
-		if *scan >= a.nextSeq[at] || *ok && seqnum.Order(*scan) >= seqnum.Order(*seq) {
-			return true, steps
-		}
-		if steps >= budget {
-			return false, steps
-		}
-		n := uint64(1)
-		bl.entry.headBuf = bl.entry.headBuf[:0]
-		// Skip a whole chunk of sequence numbers if it has no messages.
-		if chunkNo := *scan >> chunkBits; !bl.store.hasChunk(a, chunkNo) {
-			n = min((chunkNo+1)<<chunkBits, a.nextSeq[at]) - *scan
-		} else if mi := bl.store.find(a, *scan); mi != 0 && bl.store.isWaiting(s, *scan, mi) && bl.eligible(s, l, mi) {
-			*seq, *ok = *scan, true
-			return true, steps
-		} else {
-			steps += len(bl.entry.headBuf) / headPerStep
-		}
-		*scan += n
-	}
-}
-
-// hasUnscanned reports whether there are messages that l's selector has not examined yet.
-func (l *link) hasUnscanned() bool {
-	for at, scan := range l.filter.scan {
-		if scan < l.sub.address.nextSeq[at] {
-			return true
-		}
-	}
-	return false
-}
-
-// offer evaluates a returned message for the links whose selectors have already scanned past it, and adds it to
-// their matches.
-func (bl *backlog) offer(s *subscription, seq uint64, mi uint32) {
-	for _, l := range s.filtered {
-		if l.filter.scan[s.address.priorityIndex(seq)] <= seq || mutant.On(mutant.BackUnseen) {
-			continue
-		}
-		bl.entry.headBuf = bl.entry.headBuf[:0]
-		fits := bl.eligible(s, l, mi)
-		bl.entry.steps += 1 + len(bl.entry.headBuf)/headPerStep
-		if fits {
-			l.filter.matched.Push(seq)
-		}
-	}
+	e := bl.store.excluded[di]
+	return bl.store.deliveries.At(di).count, e.n > 0, !e.has(l.id)
 }
 
 // firstReturned returns the first returned message of s. It drops the stale entries at the top of the heap,
@@ -235,7 +133,8 @@ func (bl *backlog) skipTaken(s *subscription, budget int) (skipped int, done boo
 	return skipped, true
 }
 
-// skipTakenIn does the work of skipTaken for one priority, and skips at most limit numbers.
+// skipTakenIn does the work of skipTaken for one priority, and skips at most limit numbers. From feature level 5,
+// a series of chunks without messages counts as one.
 func (bl *backlog) skipTakenIn(s *subscription, at, limit int) (skipped int, done bool) {
 	a, pr := s.address, &s.priorities[at]
 	for ; pr.taken > 0 && pr.cursor < a.nextSeq[at]; skipped++ {
@@ -247,8 +146,12 @@ func (bl *backlog) skipTakenIn(s *subscription, at, limit int) (skipped int, don
 			break
 		}
 		bl.dropSkipMarker(s, mi)
-		pr.cursor++
-		pr.taken--
+		next := pr.cursor + 1
+		if bl.cluster.indexesSelectors() {
+			next = a.nextStored(next, a.nextSeq[at])
+		}
+		pr.taken -= next - pr.cursor
+		pr.cursor = next
 		bl.addresses.markPosition(s)
 	}
 	return skipped, true

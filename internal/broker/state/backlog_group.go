@@ -51,6 +51,8 @@ type groups struct {
 	unowned  waitHeap            // messages that have no group, or whose group had no owner when they were indexed
 	orphaned timers.Heap[*group] // groups that have waiting messages but no live owner
 	byAge    timers.Heap[*group] // groups that have an owner, oldest assignment first
+	// passed holds, by group, the messages that a link's selector matched while another link had the group.
+	passed map[uint32]seqnum.Spans
 }
 
 // maxGroups is how many groups a subscription remembers. Above that, it forgets the group with the oldest
@@ -101,7 +103,9 @@ func (g *group) HeapIndex(which int) *int { return &g.heapIndex[which] }
 func (s *subscription) grouping() bool { return s.isQueue() || s.options.Shared || s.groups != nil }
 
 func newGroups() *groups {
-	return &groups{byID: make(map[uint32]*group), byAge: timers.Heap[*group]{Which: 1}}
+	return &groups{
+		byID: make(map[uint32]*group), byAge: timers.Heap[*group]{Which: 1}, passed: make(map[uint32]seqnum.Spans),
+	}
 }
 
 // initGroups creates the group state of s. All returned messages start without an owner.
@@ -205,7 +209,7 @@ func (bl *backlog) leaveGroup(s *subscription, di uint32) {
 		bl.forgetGroup(s, g)
 	case !bl.links.isLive(g.owner):
 		bl.enqueueGroup(s, g)
-		bl.rescanSelectors(s)
+		bl.offerGroups(s, g)
 	}
 }
 
@@ -223,7 +227,7 @@ func (bl *backlog) forgetGroup(s *subscription, g *group) {
 		bl.writer.deleteGroupKey(s, g.id)
 	}
 	bl.enqueueGroup(s, g)
-	bl.rescanSelectors(s)
+	bl.offerGroups(s, g)
 }
 
 // releaseGroups gives up the groups of a link that ends. Other links can take each group once its deliveries in
@@ -248,7 +252,7 @@ func (bl *backlog) releaseGroups(l *link) {
 		free.Update(g, false)
 	}
 	mine.Items = nil
-	bl.rescanSelectors(s)
+	bl.offerGroups(s, s.groups.passedOf(l)...)
 }
 
 // resumeGroups makes a link that is attached again the owner of the groups of all deliveries that it holds.
@@ -265,37 +269,6 @@ func (bl *backlog) resumeGroups(l *link) {
 			}
 		}
 	}
-}
-
-// rescanSelectors is called when a group has become free. Links with selectors have skipped that group's
-// messages, so they must scan again from the first place where a message can be waiting. It also requests
-// dispatch.
-func (bl *backlog) rescanSelectors(s *subscription) {
-	bl.addresses.requestDispatch(s)
-	if len(s.filtered) == 0 {
-		return
-	}
-	// low is the first returned message. Higher priorities have none, so their scan restarts at the cursor. Lower
-	// priorities may have returned messages anywhere, so their scan restarts at the beginning.
-	low, anyReturned := bl.firstReturned(s)
-	for at := range s.priorities {
-		from := s.priorities[at].cursor
-		if anyReturned {
-			switch first := seqnum.FirstOf(from); {
-			case first == seqnum.FirstOf(low):
-				from = min(from, low)
-			case seqnum.Order(first) > seqnum.Order(low):
-				from = first
-			}
-		}
-		for _, l := range s.filtered {
-			if l.filter.scan[at] > from {
-				l.filter.rescanFrom(at, from)
-				bl.links.markCredit(l)
-			}
-		}
-	}
-	bl.entry.steps += len(s.filtered)
 }
 
 // markGroup notes that a group's record must be written.
@@ -320,6 +293,7 @@ func (bl *backlog) flushGroups() {
 		}
 		bl.writer.keyBuf = keys.AppendGroup(bl.writer.keyBuf[:0], bl.writer.group, at.subscription.id, g.id)
 		bl.writer.valueBuf = putBools(putUint(putUint(bl.writer.valueBuf[:0], g.owner), g.assignment), g.closed)
+		bl.writer.valueBuf = putSpans(bl.writer.valueBuf, at.subscription.groups.passed[g.id])
 		bl.writer.save(g.stored, bl.writer.keyBuf, bl.writer.valueBuf)
 		g.stored = true
 	}

@@ -202,6 +202,9 @@ func (bl *backlog) indexNext(s *subscription, at int) {
 	seq := *scan
 	if chunkNo := seq >> chunkBits; !bl.store.hasChunk(a, chunkNo) {
 		*scan = min((chunkNo+1)<<chunkBits, a.nextSeq[at])
+		if bl.cluster.indexesSelectors() {
+			*scan = a.nextStored(*scan, a.nextSeq[at])
+		}
 		return
 	}
 	*scan++

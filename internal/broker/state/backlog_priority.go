@@ -57,6 +57,9 @@ func (bl *backlog) ensurePriority(a *address, priority uint8) int {
 // addPriority inserts a new priority at the index at of a subscription's cursors, its group scan and the
 // selector scans of its links. All of them start at the sequence number first.
 func (bl *backlog) addPriority(s *subscription, at int, first uint64) {
+	if s.parked() {
+		first |= seqnum.CounterMask
+	}
 	s.priorities = slices.Insert(s.priorities, at, priorityState{cursor: first})
 	bl.entry.steps++
 	if s.groups != nil {
@@ -78,6 +81,9 @@ func (s *subscription) unread() (n uint64) {
 
 // unreadIn is like unread, for the priority with index i.
 func (s *subscription) unreadIn(i int) uint64 {
+	if s.priorities[i].parked() {
+		return 0
+	}
 	return s.address.nextSeq[i] - s.priorities[i].cursor - s.priorities[i].taken
 }
 

@@ -20,6 +20,7 @@ import (
 
 // topicAddress holds the fields of an address that only a topic uses.
 type topicAddress struct {
+	parking
 	subs     []*subscription // sorted by ID, including those being deleted
 	liveSubs int             // how many of subs are not being deleted
 	// noLocal lists those of subs that ignore the messages sent under their own client ID, sorted by ID.
@@ -35,6 +36,7 @@ type topicAddress struct {
 // topicSubscription holds the fields of a subscription that only a topic's subscription uses.
 type topicSubscription struct {
 	slot    uint32 // index in addressTable.subscriptions; 0 means that this is a queue
+	awakeAt int    // index in parking.awake, unless it is parked
 	options command.Subscription
 	key     subscriptionKey
 	// filter is the subscription's selector, or nil. It is applied as messages arrive, without waiting for a
@@ -54,7 +56,8 @@ type topicSubscription struct {
 	remaining  uint64
 	deliveries uint64 // number of its deliveries, including skip markers
 	// releasedBytes is the part of the topic's publishedBytes that this subscription never had or no longer
-	// has. Either may wrap around, which leaves their difference correct.
+	// has. Either may wrap around, which leaves their difference correct. While the subscription is parked,
+	// publishedBytes counts as 0.
 	releasedBytes uint64
 }
 
@@ -62,6 +65,9 @@ type topicSubscription struct {
 func (s *subscription) bytes() uint64 {
 	if s.isQueue() {
 		return s.address.bytes
+	}
+	if s.parked() {
+		return -s.releasedBytes
 	}
 	return s.address.publishedBytes - s.releasedBytes
 }
@@ -84,19 +90,19 @@ func (s *subscription) fullName() string {
 	return s.address.name + "::" + s.options.Name
 }
 
-// publish makes a new message pending for the subscriptions of a topic. It visits only those that must skip the
+// publish makes a new message pending for the subscriptions that are awake. It visits only those that must skip the
 // message. It returns false if all subscriptions ignore the sending client; the message has then been dropped.
 func (bl *backlog) publish(a *address, mi uint32, in *incoming) bool {
 	left := a.liveSubs
-	bl.store.messages.At(mi).delivery = uint32(a.liveSubs)
+	bl.store.messages.At(mi).delivery += uint32(a.liveSubs - a.parked.Len())
 	a.publishedBytes += uint64(bl.store.messages.At(mi).size & sizeMask)
 	if !a.published {
 		a.published = true
 		bl.published = append(bl.published, a)
 	}
 	if in.only != nil {
-		for _, s := range a.subs {
-			if s != in.only && !s.deleting {
+		for _, s := range bl.audience(a, mi) {
+			if s != in.only && !s.deleting && !s.parked() {
 				bl.skip(s, mi)
 			}
 		}
@@ -135,7 +141,7 @@ func (bl *backlog) dispatchPublished() {
 	for _, a := range bl.published {
 		a.published = false
 		bounded := bl.policies.evicts(a)
-		for _, s := range a.subs {
+		for _, s := range a.awake {
 			if bounded || s.filter != nil || len(s.ready) > 0 {
 				bl.addresses.requestDispatch(s)
 			}
@@ -192,8 +198,17 @@ func (bl *backlog) unref(s *subscription, mi uint32) {
 		bl.skipIfAhead(s, mi)
 		return
 	}
-	for at := 0; a.skipMarkers > 0 && at < len(a.subs); at++ {
-		other := a.subs[at]
+	bl.dropUnwanted(a, mi)
+}
+
+// dropUnwanted drops a topic's message to which no subscription refers, with its skip markers.
+func (bl *backlog) dropUnwanted(a *address, mi uint32) {
+	var subs []*subscription
+	if a.skipMarkers > 0 {
+		subs = bl.audience(a, mi)
+	}
+	for at := 0; a.skipMarkers > 0 && at < len(subs); at++ {
+		other := subs[at]
 		if di := bl.store.deliveryOf(other, mi); di != 0 { // only skip markers are left
 			bl.store.dropDelivery(other, di)
 			if other.deleting {
@@ -247,14 +262,19 @@ func (bl *backlog) advanceOne(s *subscription, pr *priorityState) (used int) {
 		bl.dropSkipMarker(s, mi)
 		pr.taken--
 	case seq >= pr.purgeTo && bl.store.matches(s.filter.selector, mi, 0):
-		di := bl.store.newDelivery(s, mi)
-		bl.store.deliveries.At(di).gen = s.purgeGen
-		bl.store.markDelivery(di)
-		bl.pushReturned(s, seq)
+		bl.keepMatch(s, seq, mi)
 	default:
 		bl.unref(s, mi)
 	}
 	return 1 + len(bl.entry.headBuf)/headPerStep
+}
+
+// keepMatch makes a message that lies before the cursor of s, and that its selector matches, wait in s.
+func (bl *backlog) keepMatch(s *subscription, seq uint64, mi uint32) {
+	di := bl.store.newDelivery(s, mi)
+	bl.store.deliveries.At(di).gen = s.purgeGen
+	bl.store.markDelivery(di)
+	bl.pushReturned(s, seq)
 }
 
 // releaseForDeleted drops the reference or skip marker, if any, that a deleted subscription has for a message.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/match"
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/selector"
@@ -129,9 +130,14 @@ func (m *Machine) scanRange(scan *browseScan, seq, to uint64) (next uint64) {
 		return next
 	}
 	defer catchPageFault(&m.store.pager.failed)
+	var key match.Key
+	if scan.match != nil && scan.a.indexed() {
+		key = match.KeyOf(scan.match)
+	}
 	for ; seq < to && scan.limit > 0 && scan.steps < browseSteps; scan.steps++ {
-		if !m.store.hasChunk(scan.a, seq>>chunkBits) {
-			seq = min((seq>>chunkBits+1)<<chunkBits, to)
+		if candidate, steps := scan.a.nextCandidate(key, seq, to); candidate > seq {
+			seq = candidate
+			scan.steps += steps
 			continue
 		}
 		if mi := m.store.find(scan.a, seq); mi != 0 {

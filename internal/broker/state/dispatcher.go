@@ -27,8 +27,8 @@ type dispatcher struct {
 	duplicates *duplicateTable
 	admission  *admission
 
-	// resumeAt is the subscription ID from which dispatch continues because the last log entry ran out of
-	// steps, or 0. Continuing there keeps any subscription from starving.
+	// resumeAt is the ID of the address from which dispatch continues because the last log entry ran out of steps,
+	// or 0. Continuing there keeps any address from starving. Below feature level 5 it is a subscription's ID.
 	resumeAt uint64
 	results  map[uint64]*results // settlement results that are kept for links that may resume, by ID
 

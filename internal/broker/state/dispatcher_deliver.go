@@ -23,48 +23,6 @@ const (
 	minSteps = 1_000
 )
 
-// dispatchAll runs at the end of an entry, and serves the subscriptions that may have something to deliver. It
-// visits them in order of ID, starting where the previous entry ran out of steps. Work beyond the budget is
-// left for the next entry.
-func (dp *dispatcher) dispatchAll(budget int) {
-	dp.backlog.dispatchPublished()
-	// eviction and expiry may add dead-letter queues to the new list during the loop
-	all := dp.addresses.swapToDispatch(nil)
-	slices.SortFunc(all, func(a, b *subscription) int { return cmp.Compare(a.id, b.id) })
-	first := 0
-	for first < len(all) && all[first].id < dp.resumeAt {
-		first++
-	}
-	dp.resumeAt = 0
-	left := all[:0]
-	order := append(append(make([]*subscription, 0, len(all)), all[first:]...), all[:first]...)
-	for _, s := range order {
-		used := 0
-		if budget > 0 {
-			used = dp.dispatch(s, budget)
-			budget -= used
-		}
-		s.needsDispatch = false
-		if (budget <= 0 || dp.entry.scanBudget == 0) && dp.canDispatch(s) {
-			if dp.resumeAt == 0 {
-				dp.resumeAt = s.id
-				if used > 0 { // s has had its turn, so start after it
-					dp.resumeAt++
-				}
-			}
-			s.needsDispatch = true
-			left = append(left, s)
-		}
-	}
-	clear(all[len(left):])
-	for _, s := range dp.addresses.toDispatch {
-		if s.needsDispatch = dp.canDispatch(s); s.needsDispatch {
-			left = append(left, s)
-		}
-	}
-	dp.addresses.swapToDispatch(left)
-}
-
 // canDispatch reports whether dispatch may have work to do for s: a message for a ready link, messages that a
 // selector has not examined yet, purged messages to release, groups to hand to the active link, or messages to
 // evict.
@@ -81,13 +39,14 @@ func (dp *dispatcher) canDispatch(s *subscription) bool {
 	}
 	ready := s.ready
 	if dp.policies.exclusive(s) {
-		at := s.activeLink()
-		if at < 0 {
+		active := s.activeLink()
+		if active == nil {
 			return false
 		}
-		if ready = ready[at : at+1]; dp.cluster.standbyHasGroups(s, ready[0]) {
+		if dp.cluster.standbyHasGroups(s, active) {
 			return true
 		}
+		ready = []*link{active}
 	}
 	for _, l := range ready {
 		switch {
@@ -144,7 +103,8 @@ func (dp *dispatcher) dispatch(s *subscription, budget int) (used int) {
 			return used
 		}
 	}
-	if s.returning == 0 && !s.paused() && len(s.ready) > 0 {
+	dp.addresses.park(s)
+	if s.returning == 0 && !s.paused() && len(s.ready)+s.parkedLinks.Len() > 0 {
 		used += dp.dispatchToLinks(s, budget-used)
 	}
 	return used + dp.admission.evict(s, budget-used)
@@ -156,13 +116,15 @@ func (dp *dispatcher) dispatchToLinks(s *subscription, budget int) (used int) {
 	if exclusive {
 		used = dp.backlog.releaseStandbyGroups(s, budget)
 	}
-	at, _ := slices.BinarySearchFunc(s.ready, s.lastLink+1, func(l *link, id uint64) int { return cmp.Compare(l.id, id) })
+	at := s.readyFrom(s.lastLink + 1)
 	for tried, carry := 0, 0; used < budget && len(s.ready) > 0 && tried < len(s.ready); {
 		switch {
 		case exclusive:
-			if at = s.activeLink(); at < 0 {
+			active := s.activeLink()
+			if active == nil || active.parked() {
 				return used
 			}
+			at = s.readyFrom(active.id)
 		case at >= len(s.ready):
 			at = 0
 		}
@@ -173,6 +135,14 @@ func (dp *dispatcher) dispatchToLinks(s *subscription, budget int) (used int) {
 			// Try the next link only if it could get a message that this one cannot.
 			if exclusive || l.filter == nil && len(s.restricted) == 0 && s.groups == nil {
 				break
+			}
+			if l.parked() { // it has left s.ready
+				continue
+			}
+			if steps > 0 && l.filter != nil && l.hasUnscanned() && dp.cluster.indexesSelectors() {
+				// A long scan counts as a turn, so that it does not hold up the other links.
+				s.lastLink = l.id
+				dp.addresses.markPosition(s)
 			}
 			at++
 			tried++
@@ -194,6 +164,12 @@ func (dp *dispatcher) dispatchToLinks(s *subscription, budget int) (used int) {
 		}
 	}
 	return used
+}
+
+// readyFrom returns the index in s.ready of the first link whose ID is at least id.
+func (s *subscription) readyFrom(id uint64) int {
+	at, _ := slices.BinarySearchFunc(s.ready, id, func(l *link, id uint64) int { return cmp.Compare(l.id, id) })
+	return at
 }
 
 // choose finds the next message for l, and returns the steps taken. ok is false if there is none, or if the

@@ -22,8 +22,9 @@ func (dp *dispatcher) endDelay(mi uint32) {
 	}
 	// In a topic, msg.delivery counts the subscriptions that have the message. The message is freed if all of them
 	// drop it, so the loop must stop there. A subscription with a back-off timer of its own is left to that timer.
-	for left, at := msg.delivery, 0; left > 0 && at < len(a.subs); at++ {
-		s := a.subs[at]
+	subs := dp.backlog.audience(a, mi)
+	for left, at := msg.delivery, 0; left > 0 && at < len(subs); at++ {
+		s := subs[at]
 		di := dp.store.deliveryOf(s, mi)
 		if di == 0 || s.deleting || dp.store.deliveries.At(di).flags&deliveryDelayed == 0 || dp.store.backoffs[di] != 0 {
 			continue

@@ -49,8 +49,9 @@
 // # Packages below this one
 //
 // Package keys encodes the stored keys, seqnum defines the sequence numbers of messages and their order, slab stores
-// values without pointers, and timers is a heap of objects that wait for a time. Package statetest runs a machine for
-// the tests of other packages, and reference tests it against a model that is written from the manual.
+// values without pointers, and timers is a heap of objects that wait for a time. Package match indexes equality
+// selectors and the messages that they look for. Package statetest runs a machine for the tests of other packages,
+// and reference tests it against a model that is written from the manual.
 //
 // # Components
 //

@@ -17,7 +17,7 @@ func (m *Machine) dumpGroups(p func(string, ...any), s *subscription) {
 	for i := range s.priorities {
 		scan = append(scan, max(gs.scan[i], s.priorities[i].cursor))
 	}
-	p("    groups last %d scan %x", gs.lastAssignment, scan)
+	p("    groups last %d scan %x passed %x", gs.lastAssignment, scan, gs.passed)
 	for _, id := range sortedKeys(gs.byID) {
 		if g := gs.byID[id]; g.owner != 0 {
 			p("    group %x link %x since %d closed %v held %d", id, g.owner, g.assignment, g.closed, g.held)

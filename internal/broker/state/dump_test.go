@@ -289,7 +289,7 @@ func (m *Machine) dumpQueues(p func(string, ...any)) {
 			p("  shares")
 		}
 		if f := l.filter; f != nil {
-			p("  selector %x scan %d matched %v", f.encoded, f.scan, m.validMatched(l))
+			p("  selector %x scan %d matched %v again %x parked %v", f.encoded, f.scan, m.validMatched(l), f.again, f.parked)
 		}
 		for di := l.first; di != 0; di = m.store.deliveries.At(di).next {
 			p("  holds %d", m.store.messages.At(m.store.deliveries.At(di).message).seq)
@@ -429,7 +429,7 @@ func (m *Machine) verify() error {
 		if l.conn != nil && l.conn.links[l.number] != l {
 			return fmt.Errorf("link %x isn't its connection's number %d", id, l.number)
 		}
-		if l.ready() != slices.Contains(l.sub.ready, l) {
+		if (l.ready() && !l.parked()) != slices.Contains(l.sub.ready, l) {
 			return fmt.Errorf("link %x: ready is %v", id, l.ready())
 		}
 		if living := !l.ended && l.returnRule == 0; living != slices.Contains(l.sub.links, l) {

@@ -206,8 +206,28 @@ func (l *link) encodeCredit(dst []byte) []byte {
 		for _, scan := range l.filter.scan {
 			dst = putUint(dst, scan&seqnum.CounterMask)
 		}
+		dst = putSpans(dst, l.filter.again)
 	}
 	return dst
+}
+
+// putSpans stores each bound as its distance from the previous one. The spans must come last in their record.
+func putSpans(dst []byte, spans seqnum.Spans) []byte {
+	last := uint64(0)
+	for _, x := range spans {
+		dst = putUint(putUint(dst, x.From-last), x.To-x.From)
+		last = x.To
+	}
+	return dst
+}
+
+func readSpans(v *varint.Reader) (spans seqnum.Spans) {
+	for last := uint64(0); v.Len() > 0 && v.Err() == nil; {
+		from := last + v.Uint()
+		last = from + v.Uint()
+		spans = append(spans, seqnum.Span{From: from, To: last})
+	}
+	return spans
 }
 
 func putUint(dst []byte, v uint64) []byte { return binary.AppendUvarint(dst, v) }

@@ -189,7 +189,9 @@ func (ep *endpoints) stopLink(l *link) {
 // were tied to it.
 func (ep *endpoints) leaveSubscription(l *link) {
 	if l.filter != nil {
+		ep.links.wake(l)
 		removeLink(&l.sub.filtered, l)
+		l.filter.again = nil
 		l.filter.scan, l.filter.matched = nil, nil
 	}
 	if removeLink(&l.sub.links, l) && !l.sub.address.deleting && len(l.sub.restricted) > 0 {

@@ -115,6 +115,8 @@ func (ep *endpoints) openLink(id uint64, a *address, c *command.LinkOpen, p *pla
 	ep.links.addLink(l)
 	if l.filter == nil {
 		ep.addresses.noteFilterText(l.sub, c.FilterText)
+	} else {
+		ep.store.makeRoomForIndex(a, l.filter.key)
 	}
 	if !l.sub.pinUntilClose {
 		ep.addresses.unpin(l.sub) // its connection no longer needs to keep it alive, because its consumers do

@@ -34,6 +34,7 @@ func (m *Machine) flush() {
 	m.links.flushLinks()
 	m.backlog.flushGroups()
 	m.jobs.flushSweeps()
+	m.store.flushIndexes()
 	m.store.flushMessages()
 	m.store.flushValues()
 	m.bridges.flushBridges()

@@ -42,6 +42,7 @@ func (jb *jobs) removeAddress(a *address, notify func(c *conn, link uint32) bool
 	jb.access.accounts.forgetQueues(a)
 	jb.addresses.setPaused(a, false)
 	jb.endSweep(a)
+	jb.store.dropIndexes(a)
 	jb.addresses.unlist(a)
 	jb.senders.dropTemporary(a, notify)
 	a.liveSubs = 0

@@ -25,8 +25,12 @@ func (cl *clusterState) uniformAdmission() bool { return cl.since(command.Level3
 // messages, and a policy affects only later messages.
 func (cl *clusterState) coversAllStates() bool { return cl.since(command.Level3) }
 
-// queueCost returns the memory cost of an address. It grew at levelAccess, which added traffic counters.
+// queueCost returns the memory cost of an address. It grew at levelAccess, which added traffic counters, and at
+// feature level 5.
 func (cl *clusterState) queueCost() uint64 {
+	if cl.since(command.Level5) {
+		return queueCost + 256
+	}
 	if cl.level.number >= levelAccess {
 		return queueCost + 64
 	}

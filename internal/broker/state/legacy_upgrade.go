@@ -18,6 +18,8 @@ func (op *operator) upgradeTo(level uint32) {
 	case command.Level3:
 		op.applyPolicies() // this level matches policies to addresses differently
 		op.jobs.sweepAll()
+	case command.Level5:
+		op.links.restartScans()
 	}
 }
 

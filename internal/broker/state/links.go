@@ -118,6 +118,7 @@ func (lt *linkTable) addLink(l *link) {
 func (lt *linkTable) joinSubscription(l *link) {
 	insertLink(&l.sub.links, l)
 	if l.filter != nil {
+		lt.addresses.wake(l.sub, 0)
 		insertLink(&l.sub.filtered, l)
 		l.filter.resetScan(l.sub.address)
 	}
@@ -186,7 +187,9 @@ func (lt *linkTable) setCredit(l *link, messages uint32, bytes uint64) {
 	l.credit, l.byteCredit = messages, bytes
 	lt.markCredit(l)
 	if l.ready() {
-		insertLink(&l.sub.ready, l)
+		if !l.parked() {
+			insertLink(&l.sub.ready, l)
+		}
 		lt.addresses.requestDispatch(l.sub)
 	} else {
 		removeLink(&l.sub.ready, l)

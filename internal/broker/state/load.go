@@ -140,6 +140,8 @@ func (m *loader) addressRecord(kind byte, k, v *varint.Reader) error {
 		return m.disposal(k, v)
 	case keys.Sweep:
 		return m.sweep(k, v)
+	case keys.Indexes:
+		return m.keyIndexes(k, v)
 	case keys.Group:
 		return m.groupRecord(k, v)
 	case keys.Message, keys.Overlay, keys.Moved:
@@ -389,11 +391,18 @@ func (m *loader) link(kind byte, k, v *varint.Reader) error {
 		l.announced = v.Uint()
 		l.settleBy = v.Int()
 		m.links.unsettled.Update(l, false)
-		if l.filter != nil {
+		switch {
+		case l.filter == nil || !m.links.isLive(id):
+		case v.Len() == 0 && m.cluster.indexesSelectors():
+			if !l.moveToParked() {
+				return missing("the equality selector")
+			}
+		default:
 			for at := range l.filter.scan {
 				// addLink has set the scan to the priority's first sequence number, whose counter is 1.
 				l.filter.scan[at] += v.Uint() - 1
 			}
+			l.filter.again = readSpans(v)
 		}
 		return nil
 	}

@@ -36,6 +36,7 @@ func (m *loader) message(kind byte, k, v *varint.Reader) error {
 		mi := m.store.putMessage(a, seq, r.size)
 		m.store.messages.At(mi).arrival = r.arrival.or(m.cluster.second())
 		m.store.restore(mi, &r, v.Rest())
+		m.store.addToIndexes(a, mi)
 		if r.payer != "" {
 			m.access.accounts.charge(m.access.accounts.of(r.payer), a, mi, r.size&sizeMask)
 		}
@@ -189,6 +190,9 @@ func (m *loader) groupRecord(k, v *varint.Reader) error {
 	}
 	g := &group{id: k.BigEndian32(), stored: true, owner: v.Uint(), assignment: v.Uint()}
 	g.closed = v.Byte()&1 != 0
+	if v.Len() > 0 {
+		s.groups.passed[g.id] = readSpans(v)
+	}
 	s.groups.byID[g.id] = g
 	s.groups.byAge.Update(g, false)
 	m.totals.groupsKnown++

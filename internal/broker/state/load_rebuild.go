@@ -20,7 +20,7 @@ func (m *loader) complete() {
 			continue
 		}
 		m.sortDeliveries(l)
-		if l.ready() {
+		if l.ready() && !l.parked() {
 			insertLink(&l.sub.ready, l)
 		}
 		if l.returnRule != 0 {
@@ -58,7 +58,9 @@ func (m *loader) complete() {
 // rebuildSubscription rebuilds a subscription's indexes, and queues its dispatch and any unfinished job.
 func (m *loader) rebuildSubscription(s *subscription) {
 	m.rebuildGroupIndex(s)
-	m.rebuildMatches(s)
+	if !m.cluster.indexesSelectors() {
+		m.rebuildMatches(s)
+	}
 	m.addresses.requestDispatch(s)
 	if s.ofTopic() && s.address.deleting {
 		return // the topic's deletion job covers it
@@ -121,7 +123,7 @@ func (m *loader) rebuildGroupIndex(s *subscription) {
 		m.backlog.indexMessage(s, seq, m.store.groupCode(m.store.find(s.address, seq)))
 	}
 	for at := range s.priorities {
-		for seq := s.priorities[at].cursor; seq < gs.scan[at]; seq++ {
+		for seq := s.priorities[at].cursor; seq < gs.scan[at]; seq = s.address.nextStored(seq+1, gs.scan[at]) {
 			m.trimBefore(s.address, seq)
 			if mi := m.backlog.findWaiting(s, seq); mi != 0 && m.store.deliveryOf(s, mi) == 0 {
 				m.backlog.indexMessage(s, seq, m.store.groupCode(mi))
@@ -219,7 +221,7 @@ func (m *loader) pendingBetween(a *address, from, to uint64, count uint32) (byte
 			continue
 		}
 		if !m.store.hasChunk(a, chunkNo) {
-			seq = end
+			seq = a.nextStored(end, to)
 			continue
 		}
 		if mi := m.store.find(a, seq); mi != 0 {

@@ -23,7 +23,7 @@ type memoryMeter struct {
 // be the same on every node. It must therefore not change with a restart, or depend on which messages a node
 // has paged out to disk.
 func (mm *memoryMeter) memoryUsed() uint64 {
-	n := mm.totals.recordBytes
+	n := mm.totals.recordBytes + mm.totals.indexBytes
 	n += uint64(mm.store.messages.Len())*messageCost + uint64(mm.store.chunks.Len())*chunkCost +
 		uint64(mm.store.deliveries.Len())*deliveryCost + uint64(mm.store.cells.Len())*cellCost
 	n += uint64(mm.store.timers.Len()-mm.store.pager.timers)*expiryCost + uint64(mm.totals.groupsKnown)*groupCost

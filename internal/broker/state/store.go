@@ -6,6 +6,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	"github.com/oncemq/oncemq/internal/broker/state/slab"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/message/selector"
 )
 
 // A delivery is the state of one message in one subscription. A message's head is everything before its body. An
@@ -53,11 +54,15 @@ type messageStore struct {
 	cache chunkCache
 	pager pager
 
+	keyHead     []byte           // scratch for keyFields
+	keySections selector.Message // its result
+
 	dirty dirtyStore
 }
 
 // dirtyStore lists what the current entry has changed in messageStore, for flush to write.
 type dirtyStore struct {
+	indexes    []*address
 	created    []createdMessage
 	overlays   []messageRef // messages whose overlay has changed
 	changed    []messageRef // messages whose record has changed
@@ -178,6 +183,7 @@ func (st *messageStore) putMessage(a *address, seq uint64, size uint32) uint32 {
 			c = st.pager.pageIn(st, summary)
 		} else {
 			c = st.newChunk(a, chunkNo)
+			a.usedChunks.Add(chunkNo)
 		}
 		a.tail = cachedChunk{chunkNo, c}
 	}
@@ -267,6 +273,7 @@ func (st *messageStore) forgetMessage(a *address, i uint32) {
 	st.cache.setWeight(&st.chunks, msg, 0)
 	ch := st.chunks.At(c)
 	ch.message[msg.seq&(chunkSize-1)] = 0
+	st.removeFromIndexes(a, i)
 	st.forgetHead(msg)
 	st.forgetTimer(msg)
 	st.forgetValue(i)
@@ -280,6 +287,7 @@ func (st *messageStore) forgetMessage(a *address, i uint32) {
 	}
 	if ch.used--; ch.used == 0 {
 		st.freeChunk(a, chunkNo, c)
+		a.usedChunks.Remove(chunkNo)
 	}
 	st.messages.Release(i)
 }

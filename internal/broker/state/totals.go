@@ -16,6 +16,7 @@ type totals struct {
 	// and remembered message-ids.
 	recordBytes uint64
 	partBytes   uint64   // size of the large commands whose last part has not arrived
+	indexBytes  uint64   // memory cost of the indexes of messages for selectors
 	groupsKnown int      // number of stored message groups in all subscriptions
 	capacity    capacity // as of the end of the last entry
 	// meter computes the memory in use, which depends on nearly all components. totals is below those

@@ -51,6 +51,7 @@ const (
 	Pause           = 0x27 // incarnation(8), optionally subscription(8)
 	Sweep           = 0x28 // incarnation(8)
 	Disposal        = 0x29 // subscription(8)
+	Indexes         = 0x2a // incarnation(8)
 	Message         = 0x30 // incarnation(8) message(8)
 	Overlay         = 0x31 // incarnation(8) message(8)
 	Moved           = 0x32 // incarnation(8) message(8)

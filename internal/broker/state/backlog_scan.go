@@ -1,0 +1,197 @@
+package state
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
+)
+
+// This file finds the next message for a link that has a selector. The link scans the messages of each priority in
+// order, and keeps its position between log entries. A message before that position that becomes available to the
+// link, because it returns or its group becomes free, is noted in filter.again.
+//
+// A queue's link with an equality selector is parked once it has scanned everything. It then has no position, and
+// costs nothing until a message with its key wakes it.
+//
+// mi is the slab index of a message. A step is the unit in which the work of a log entry is limited, roughly the cost
+// of touching one message.
+
+// The most spans in filter.again, and for one group in groups.passed. Beyond that, spans are joined, and the messages
+// between them are scanned again too.
+const (
+	maxAgain  = 1024
+	maxPassed = 8
+)
+
+// nextMatch returns the first waiting message that l's selector matches and that l may receive. ok is false if there
+// is none or the budget of steps ran out; the next call continues where this one stopped.
+func (bl *backlog) nextMatch(s *subscription, l *link, budget int) (seq uint64, ok bool, steps int) {
+	if !bl.cluster.indexesSelectors() {
+		return bl.nextMatchLevel4(s, l, budget)
+	}
+	f := l.filter
+	for at := range f.scan {
+		for len(f.again) > 0 && seqnum.Compare(f.again[0].From, f.scan[at]) < 0 {
+			from := seqnum.Later(f.again[0].From, seqnum.FirstOf(f.scan[at]))
+			to := seqnum.Later(from, seqnum.Earlier(f.again[0].To, f.scan[at]))
+			seq, ok = bl.search(l, from, to, &steps, budget)
+			f.again.DropBefore(seq)
+			bl.links.markCredit(l)
+			if seq < to {
+				return seq, ok, steps
+			}
+		}
+		to := s.address.nextSeq[at]
+		seq, ok = bl.search(l, f.scan[at], to, &steps, budget)
+		if seq != f.scan[at] {
+			f.scan[at] = seq
+			f.again.DropBefore(seq)
+			bl.links.markCredit(l)
+		}
+		if seq < to {
+			return seq, ok, steps
+		}
+	}
+	if len(f.again) > 0 {
+		f.again = nil
+		bl.links.markCredit(l)
+	}
+	bl.links.park(l)
+	return 0, false, steps
+}
+
+// search looks for a message for l in [from, to), which lies in one priority, and adds to *steps until they reach
+// budget. It returns the number at which it stopped, and whether that is such a message.
+func (bl *backlog) search(l *link, from, to uint64, steps *int, budget int) (seq uint64, found bool) {
+	s, a := l.sub, l.sub.address
+	index := bl.store.openIndex(a, l.filter.key)
+	for seq = a.nextStored(from, to); seq < to && *steps < budget; {
+		if index != nil && !index.covers(seq) {
+			*steps += bl.store.extendIndex(a, index)
+			continue
+		}
+		next, cost := a.nextCandidate(l.filter.key, seq, to)
+		*steps += cost
+		if next == to {
+			return to, false
+		}
+		bl.entry.headBuf = bl.entry.headBuf[:0]
+		if mi := bl.store.find(a, next); mi != 0 && bl.store.isWaiting(s, next, mi) && bl.examine(l, mi) {
+			return next, true
+		}
+		*steps += 1 + len(bl.entry.headBuf)/headPerStep
+		seq = next + 1
+	}
+	return seq, false
+}
+
+// examine reports whether a waiting message may go to l. If only its group prevents that, the group remembers the
+// message. A message that any link has settled as undeliverable-here is outside its group.
+func (bl *backlog) examine(l *link, mi uint32) bool {
+	s := l.sub
+	count, outside, ok := bl.openTo(s, l, mi)
+	if !ok || !bl.store.matches(l.filter.selector, mi, count) {
+		return false
+	}
+	if outside || bl.groupAllows(s, l, mi) {
+		return true
+	}
+	id, seq := bl.store.groupCode(mi)>>1, bl.store.messages.At(mi).seq
+	passed := s.groups.passed[id]
+	passed.Add(seqnum.Span{From: seq, To: seq + 1}, maxPassed)
+	s.groups.passed[id] = passed
+	bl.markGroup(s, s.groups.byID[id])
+	return false
+}
+
+// hasUnscanned reports whether there are messages that l's selector has yet to examine.
+func (l *link) hasUnscanned() bool {
+	for at, scan := range l.filter.scan {
+		if scan < l.sub.address.nextSeq[at] {
+			return true
+		}
+	}
+	return len(l.filter.again) > 0
+}
+
+// offer evaluates a returned message for the links whose selectors have already scanned past it.
+func (bl *backlog) offer(s *subscription, seq uint64, mi uint32) {
+	if mutant.On(mutant.BackUnseen) {
+		return
+	}
+	bl.wakeLinks(s, mi)
+	for _, l := range s.filtered {
+		if l.filter.scan[s.address.priorityIndex(seq)] <= seq {
+			continue
+		}
+		bl.entry.headBuf = bl.entry.headBuf[:0]
+		switch {
+		case !bl.cluster.indexesSelectors():
+			bl.offerLevel4(l, seq, mi)
+		case bl.examine(l, mi):
+			l.filter.again.Add(seqnum.Span{From: seq, To: seq + 1}, maxAgain)
+			bl.links.markCredit(l)
+		}
+		bl.entry.steps += 1 + len(bl.entry.headBuf)/headPerStep
+	}
+}
+
+// wakeLinks makes the parked links that may match a new or returned message examine it.
+func (bl *backlog) wakeLinks(s *subscription, mi uint32) {
+	if s.parkedLinks.Len() == 0 {
+		return
+	}
+	var buf [8]*link
+	woken := s.parkedLinks.AppendCandidates(buf[:0], bl.store.keyFields(mi))
+	slices.SortFunc(woken, func(a, b *link) int { return cmp.Compare(a.id, b.id) })
+	seq := bl.store.messages.At(mi).seq
+	for _, l := range woken {
+		bl.links.wake(l)
+		l.filter.again.Add(seqnum.Span{From: seq, To: seq + 1}, maxAgain)
+	}
+	bl.entry.steps += len(woken)
+}
+
+// offerGroups is called when groups have become free. It makes the links with selectors return to the messages that
+// they had to leave to those groups' owners, and requests dispatch.
+func (bl *backlog) offerGroups(s *subscription, freed ...*group) {
+	bl.addresses.requestDispatch(s)
+	if !bl.cluster.indexesSelectors() {
+		bl.rescanLevel4(s)
+		return
+	}
+	var passed seqnum.Spans
+	for _, g := range freed {
+		for _, span := range s.groups.passed[g.id] {
+			passed.Add(span, maxPassed)
+			bl.markGroup(s, g)
+		}
+		delete(s.groups.passed, g.id)
+	}
+	if len(passed) == 0 {
+		return
+	}
+	for _, l := range s.links {
+		if l.filter == nil {
+			continue
+		}
+		bl.links.wake(l)
+		for _, span := range passed {
+			l.filter.again.Add(span, maxAgain)
+		}
+		bl.links.markCredit(l)
+		bl.entry.steps++
+	}
+}
+
+// passedOf returns the groups of l that are in gs.passed, sorted by ID.
+func (gs *groups) passedOf(l *link) (owned []*group) {
+	for _, id := range sortedKeys(gs.passed) {
+		if g := gs.byID[id]; g.owner == l.id {
+			owned = append(owned, g)
+		}
+	}
+	return owned
+}
