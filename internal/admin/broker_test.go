@@ -212,5 +212,7 @@ func (l brokerLog) Browse(q command.Browse, done func(*command.BrowseSlice)) err
 func (l brokerLog) LeaseUntil() time.Time        { return l.now().Add(time.Second) }
 func (brokerLog) Backlog() int                   { return 0 }
 func (brokerLog) Lag() time.Duration             { return 0 }
+func (brokerLog) RoomAt(string) command.Capacity { return command.CapacityOK }
+func (brokerLog) Writable(int) bool              { return true }
 func (brokerLog) Room() command.Capacity         { return command.CapacityOK }
 func (brokerLog) Holds(command.Incarnation) bool { return false }

@@ -39,6 +39,10 @@ type Queue struct {
 	Paused    bool `json:"paused"`
 	Full      bool `json:"full"`
 	Temporary bool `json:"temporary"`
+	// HeldBack means that its senders wait because the cluster is short of memory or disk space. Heaviest marks the
+	// address that uses the most of it.
+	HeldBack bool `json:"held_back,omitempty"`
+	Heaviest bool `json:"heaviest,omitempty"`
 }
 
 // Ages is the JSON form of state.Ages.
@@ -54,7 +58,7 @@ func showQueue(q *state.Watched) Queue {
 	}
 	return Queue{
 		q.Name, kind, q.Depth, q.InFlight, q.Delayed, q.Bytes, q.Links, q.Subscriptions, Ages(q.Ages),
-		q.Stored, q.Delivered, q.Redelivered, q.Consumed, q.Paused, q.Full || q.Refusing, q.Temporary,
+		q.Stored, q.Delivered, q.Redelivered, q.Consumed, q.Paused, q.Full || q.Refusing, q.Temporary, q.HeldBack, q.Heaviest,
 	}
 }
 

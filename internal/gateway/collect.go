@@ -29,6 +29,7 @@ type txWork struct {
 	// unanswered are sends whose answer depends on the decision.
 	unanswered []pendingSend
 	pins       pins
+	exempt     exemptSends
 }
 
 // count returns the number of operations: sends and distinct settled deliveries.
@@ -109,7 +110,7 @@ func (t *Tx) Send(p *Producer, m Message) {
 	case r != nil:
 		s.fail(command.ReasonRefused, r)
 		return
-	case t.c.log.Room() == command.CapacityFull:
+	case t.c.shortOfRoom() && !p.sendWhileShort(&m, t):
 		s.fail(command.ReasonLimit, clusterFull())
 		return
 	case !t.reserve(len(m.Payload)):

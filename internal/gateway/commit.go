@@ -93,6 +93,7 @@ func (t *Tx) decide() {
 		t.proposeRollback()
 		return
 	}
+	t.pauseIfGrowing()
 	t.proposeCommit()
 }
 

@@ -40,6 +40,7 @@ type credit struct {
 	starved   bool   // it is in inflow.starved
 	waiting   bool   // it has had no credit since it was starved
 	wide      bool   // it is the target of a bridge, and gets more
+	aim       string // the address by which a shortage judges an anonymous producer
 }
 
 func (in *inflow) busy() bool { return in.unapplied > 2*MaxBacklog }
@@ -64,6 +65,10 @@ func (p *Producer) topUp(limit uint32) {
 	have := p.port.Credit()
 	backlog, window := p.c.log.Backlog(), producerBytes
 	crowded := backlog > crowdedBytes
+	if p.c.shortOfRoom() && !p.reserved() {
+		crowded = true
+		limit = min(limit, p.creditWhileShort())
+	}
 	if crowded {
 		window = shareBytes
 	} else if p.credit.wide {
@@ -90,7 +95,7 @@ func (p *Producer) grant(n uint32) {
 // capacity.
 func (p *Producer) lacksCapacity() bool {
 	log, holder := p.c.log, p.pacing.holder
-	return !p.reserved() && (log.Room() >= command.CapacityLow || holder != 0 && log.Holds(holder))
+	return !p.reserved() && (p.heldBack() || holder != 0 && log.Holds(holder))
 }
 
 // stop takes the credit back until feed finds capacity.
@@ -98,7 +103,9 @@ func (p *Producer) stop() {
 	if p.port.Credit() > 0 {
 		p.port.SetCredit(0)
 	}
-	p.starve()
+	if !p.credit.starved {
+		p.starve()
+	}
 }
 
 func (p *Producer) starve() {

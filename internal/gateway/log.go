@@ -32,6 +32,11 @@ type Log interface {
 	Lag() time.Duration
 	// Room is the cluster's free capacity, as this replica has applied it [8.5].
 	Room() command.Capacity
+	// RoomAt is the same for one address, or for a sender that has named none yet if the name is empty. With CapacityLow
+	// its senders wait, and with CapacityFull their sends would be refused. It matters only if Room is not CapacityOK.
+	RoomAt(address string) command.Capacity
+	// Writable reports whether this node's disk can take bytes more, and still has the space that freeing space needs.
+	Writable(bytes int) bool
 	// Holds reports whether an address is full and its policy withholds credit. With 0, it asks about any address.
 	Holds(inc command.Incarnation) bool
 	// Level is the feature level that this replica has applied. Nothing may be proposed that needs a higher one.

@@ -94,7 +94,7 @@ func (p *Producer) Send(m Message) {
 	r := p.checkMessage(&m)
 	// A full cluster would refuse the message too, but only after writing it to the log. A possible repeat is left to
 	// the state, because a refusal here would claim that it was never stored.
-	if r == nil && (!p.numbered || p.neverRepeats) && !p.resent && c.log.Room() == command.CapacityFull {
+	if r == nil && c.shortOfRoom() && !p.sendWhileShort(&m, nil) && (!p.numbered || p.neverRepeats) && !p.resent {
 		r = clusterFull()
 	}
 	if r != nil {
@@ -122,6 +122,7 @@ func (p *Producer) Send(m Message) {
 	})
 	c.records.add(s)
 	s.Message = nil
+	p.stopIfHeldBack()
 	if m.NoAnswer {
 		c.records.markUnanswered()
 	} else if mutant.On(mutant.EarlySent) {

@@ -17,6 +17,7 @@ type Session struct {
 	lastDecided   uint64
 	deciding      int // its part of txTable.deciding
 	opening, over bool
+	worker        worker
 }
 
 // NewSession starts a session, which can be used at once.

@@ -241,6 +241,13 @@ func (bt *branchTable) claim(b *Branch, rollback bool) (others joinedWork, was b
 	return others, was, nil
 }
 
+// joined reports whether another connection takes part in b's branch.
+func (bt *branchTable) joined(b *Branch) bool {
+	bt.mu.Lock()
+	defer bt.mu.Unlock()
+	return b.shared != nil && len(b.shared.shares) > 1
+}
+
 func (s *sharedBranch) active() bool {
 	return slices.ContainsFunc(s.shares, func(p *share) bool { return p.active > 0 })
 }

@@ -27,8 +27,13 @@ func showCapacity(r replica.CapacityStatus) admin.Room {
 // alarms returns a sentence for each condition that needs an operator's attention.
 func alarms(r replica.CapacityStatus, lag time.Duration, scrub replica.ScrubStatus) (list []string) {
 	add := func(format string, args ...any) { list = append(list, fmt.Sprintf(format, args...)) }
-	const effect = "; senders get no credit"
-	const refused = "; sends are refused until messages are consumed, purged or deleted, or capacity is added"
+	var heaviest string
+	if r.Heaviest != "" {
+		heaviest = fmt.Sprintf("; the address %q uses the most", r.Heaviest)
+	}
+	effect := heaviest + "; senders to large or growing backlogs get no credit"
+	refused := heaviest + "; sends are refused if they add to a backlog, " +
+		"until messages are consumed, purged or deleted, or capacity is added"
 	switch {
 	case r.Waiting:
 		add("this node's disk is full, and it has stopped writing: free some space or enlarge the disk")

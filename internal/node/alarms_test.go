@@ -34,6 +34,11 @@ func TestEachProblemRaisesItsOwnAlarm(t *testing.T) {
 			0,
 			[]string{"are refused", "no credit"},
 		},
+		{
+			replica.CapacityStatus{Cluster: state.CapacityInfo{Memory: command.CapacityLow}, Heaviest: "orders"},
+			0,
+			[]string{`"orders" uses the most`},
+		},
 	} {
 		got := alarms(tt.room, tt.lag, replica.ScrubStatus{})
 		ok := len(got) == len(tt.want)

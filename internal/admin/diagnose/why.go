@@ -58,6 +58,8 @@ func reasonsOf(q *admin.Queue, consumers []admin.Consumer) []string {
 	waits, topic := q.Depth > q.InFlight+q.Delayed && !q.Paused, q.Kind == admin.KindTopic
 	add(q.Paused, "it is paused: oncemq %s resume %s", q.Kind, q.Name)
 	add(q.Full, "it is full, so sends are refused or held back")
+	add(q.Heaviest, "the cluster is short of memory or disk space, and %q uses the most: consume or purge it", q.Name)
+	add(q.HeldBack, "its senders are held back until it is consumed, or the cluster has room again")
 	add(q.Delayed > 0, "%d are waiting for their delivery time or a redelivery delay", q.Delayed)
 	add(q.InFlight > held, "%d belong to transactions that are prepared or undecided: oncemq tx ls", q.InFlight-held)
 	add(topic && q.Subscriptions == 0, "it has no direct subscriptions, so it stores nothing")

@@ -180,7 +180,7 @@ func (n *Node) collect(s series) {
 	s.by("store_bytes", "Size of the log on disk, and accounted size of the state in memory.", "kind",
 		map[string]uint64{"log": uint64(r.LogBytes), "memory": capacity.MemoryUsed})
 	s.put("memory_limit_bytes", "Memory that the state may use, set by the smallest node.", float64(capacity.MemoryBudget))
-	s.put("senders_blocked", "1 while senders get no credit because disk or memory is low.",
+	s.put("senders_blocked", "1 while disk or memory is low, so senders to backlogs get no credit.",
 		zeroOrOne(capacity.Cluster != "ok"))
 	for _, c := range n.Status.Certificates {
 		s.put("cert_expiry_timestamp_seconds", "Expiry time of the listener's certificate.", float64(c.Expires.Unix()),

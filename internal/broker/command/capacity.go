@@ -10,10 +10,10 @@ type Capacity uint8
 const (
 	// CapacityOK means that there is enough space.
 	CapacityOK Capacity = iota
-	// CapacityLow means that senders get no credit.
+	// CapacityLow means that the senders of the addresses that use the space get no credit.
 	CapacityLow
-	// CapacityFull means that sends are refused, also in transactions. Settlements, purges and deletions still
-	// work, because they free space.
+	// CapacityFull means that sends are refused, unless they help to work a backlog off. Settlements, purges and
+	// deletions still work, because they free space.
 	CapacityFull
 )
 
@@ -28,6 +28,24 @@ func (r Capacity) String() string {
 		return "full"
 	}
 	return "room " + strconv.Itoa(int(r))
+}
+
+// Volume is an amount of messages.
+type Volume struct{ Messages, Bytes uint64 }
+
+// Add counts one message of size bytes.
+func (v *Volume) Add(size int) {
+	v.Messages++
+	v.Bytes += uint64(size)
+}
+
+// headerGrowth is how many bytes a worker may add to a message that it passes on, as for a trace ID or a retry count.
+const headerGrowth = 256
+
+// Replaces reports whether sending v and consuming other leaves the backlog no larger. The result decides which
+// commits a full cluster accepts, so changing it needs a new feature level.
+func (v Volume) Replaces(other Volume) bool {
+	return v.Messages <= other.Messages && v.Bytes <= other.Bytes+headerGrowth*v.Messages
 }
 
 // NodeRoom reports a node's free disk space and memory budget. The leader proposes it when they have changed.

@@ -72,3 +72,6 @@ func (ad *addressTable) usage(a *address) (messages, bytes uint64) {
 	r := ad.branches.reservedAt(a)
 	return messages + r.messages, bytes + r.bytes
 }
+
+// preparedBytes returns the size of the messages that prepared transactions will send to a.
+func (ad *addressTable) preparedBytes(a *address) uint64 { return ad.branches.reservedAt(a).bytes }

@@ -100,9 +100,10 @@ func (s *spending) free(am *admission, mi uint32) {
 	s.bytes -= int64(am.store.messages.At(mi).size & sizeMask)
 }
 
-// sendOverQuota checks one send. a is nil if the send will create the address with that name.
+// sendOverQuota checks one send. a is nil if the send will create the address with that name. from is nil for an
+// operator's send.
 func (am *admission) sendOverQuota(
-	x *account, a *address, name string, routing command.Routing, message []byte,
+	x *account, from *conn, a *address, name string, routing command.Routing, message []byte,
 ) *command.Refusal {
 	if !x.limited() {
 		return nil
@@ -115,7 +116,11 @@ func (am *admission) sendOverQuota(
 	}
 	s := spending{account: x}
 	s.send(am, a, message)
-	return x.bytesOverQuota(s.bytes)
+	refused := x.bytesOverQuota(s.bytes)
+	if refused != nil && x.canOverdraw(s.bytes) && am.sendMayOverdraw(from, a) {
+		return nil
+	}
+	return refused
 }
 
 // commitOverQuota checks a transaction, not counting duplicates. The user's own messages that the transaction
@@ -150,7 +155,11 @@ func (am *admission) commitOverQuota(c *command.Commit, p *plan) *command.Refusa
 			s.free(am, mi)
 		}
 	}
-	return x.bytesOverQuota(s.bytes)
+	refused := x.bytesOverQuota(s.bytes)
+	if refused != nil && x.canOverdraw(s.bytes) && am.commitMayOverdraw(c, p) {
+		return nil
+	}
+	return refused
 }
 
 // copyOverQuota checks the copies that a Move would make of a's messages.

@@ -2,6 +2,7 @@ package state
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -69,7 +70,7 @@ func TestFullDisksRefuseSends(t *testing.T) {
 	b := newBroker(t)
 	p := b.connect(1, "c")
 	p.receiver(1, "q", 3)
-	p.send("q", "a", "b", "c", "d")
+	p.send("q", "a", "b", "c", strings.Repeat("d", allowanceBytes))
 	refs := b.refs()
 	b.disks(command.CapacityFull, command.CapacityLow)
 	if got := p.trySend("q", "x"); got != "" {
@@ -83,7 +84,7 @@ func TestFullDisksRefuseSends(t *testing.T) {
 		t.Fatalf("a queue that isn't there: %q", got)
 	}
 	e := p.commit(command.Commit{
-		Sends:   []command.TxSend{{Address: "q", Message: []byte("z")}},
+		Sends:   []command.TxSend{send("q", "y"), send("q", "z")},
 		Settles: []command.TxSettle{{Link: 1, Ref: refs[0], Settled: true, Disposition: command.Disposition{Outcome: command.Accepted}}},
 	})
 	if e.Outcome != command.TxRolledBack || e.Reason != command.ReasonLimit {
@@ -110,12 +111,12 @@ func TestFullDisksMakeNoDeadLetters(t *testing.T) {
 	b := newBroker(t)
 	p := b.connect(1, "c")
 	p.receiver(1, "q", 100)
-	p.send("q", "a")
+	p.send("q", strings.Repeat("a", allowanceBytes))
 	b.disks(command.CapacityFull, command.CapacityFull)
 	for range 3 * redeliveryLimit {
 		refs := b.refs()
 		wantOutcome(t, p.commit(command.Commit{
-			Sends:   []command.TxSend{send("q", "z")},
+			Sends:   []command.TxSend{send("q", "y"), send("q", "z")},
 			Settles: accept(1, refs...),
 		}), command.TxRolledBack, command.ReasonLimit)
 	}
@@ -132,6 +133,7 @@ func TestCapacityRefusalIsKeptForResends(t *testing.T) {
 	b := newBroker(t)
 	p, id := goClient(b, 1, 1)
 	inc := p.numbered(id).Incarnation
+	p.send("q", strings.Repeat("x", allowanceBytes))
 	b.disks(command.CapacityFull, command.CapacityFull)
 	p.wantSend(1, inc, "one", command.CondLimit)
 	b.disks(command.CapacityOK, command.CapacityOK)
@@ -176,6 +178,7 @@ func TestRepliesNeedNoCapacity(t *testing.T) {
 	b := newBroker(t)
 	p, other := b.connect(1, "asker"), b.connect(1, "other")
 	replies := p.attach(&command.LinkOpen{Link: 1, Name: "r", Dynamic: command.DynamicQueue}, 0).Address
+	other.trySend(replies, "unread")
 	b.system(&command.NodeRoom{Node: 1, Memory: 1})
 	for i, from := range []*peer{other, p, p} {
 		b.do(1, &command.Send{Conn: from.id, Link: 9, Request: 1, Address: replies, Message: make([]byte, replyBytes)})

@@ -47,6 +47,7 @@ type Machine struct {
 
 	handlers []handler       // by command.Kind
 	next     nextState       // empty except in upgrade tests
+	survey   survey          // see Shortage
 	plan     plan            // passed from a command's check step to its change step
 	decoder  command.Decoder // for the commands of a record
 	inner    command.Decoder // for commands that arrived in parts

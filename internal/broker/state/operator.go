@@ -87,7 +87,7 @@ func (op *operator) checkPublish(c *command.Publish, p *plan) (refused *command.
 		!op.cluster.uniformAdmission()); refused != nil {
 		return refused
 	}
-	return op.admission.sendOverQuota(op.access.accounts.find(c.User), p.address, c.Address, routing, c.Message)
+	return op.admission.sendOverQuota(op.access.accounts.find(c.User), nil, p.address, c.Address, routing, c.Message)
 }
 
 func (op *operator) changePublish(c *command.Publish, p *plan) command.Effect {

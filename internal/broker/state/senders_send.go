@@ -51,11 +51,11 @@ func (sn *senderTable) checkSend(c *command.Send, p *plan) checkResult {
 			}
 			return proceed // changeSend counts the duplicate
 		}
-		if p.refusal = sn.totals.checkCapacity(); p.refusal == nil || looksLikeReply(c, p) {
+		if p.refusal = sn.admission.checkSendRoom(p.address); p.refusal == nil || looksLikeReply(c, p) {
 			p.refusal = sn.admission.checkSendLimits(p.address, c.Address, c.Routing, c.Message, true)
 		}
 		if p.refusal == nil && p.conn.account.limited() && !isBrokersReply(c, p) {
-			p.refusal = sn.admission.sendOverQuota(p.conn.account, p.address, c.Address, c.Routing, c.Message)
+			p.refusal = sn.admission.sendOverQuota(p.conn.account, p.conn, p.address, c.Address, c.Routing, c.Message)
 		}
 	}
 	if p.refusal != nil && c.Number == 0 {

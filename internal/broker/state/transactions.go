@@ -112,7 +112,7 @@ func (tr *transactions) checkOperations(c *command.Commit, p *plan) string {
 	if !stores {
 		return ""
 	}
-	refused := tr.totals.checkCapacity()
+	refused := tr.admission.checkCommitRoom(c, p)
 	if refused == nil {
 		refused = tr.admission.checkCommitLimits(c, p)
 	}

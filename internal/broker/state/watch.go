@@ -78,11 +78,18 @@ type Watched struct {
 	Paused, Full, Temporary bool
 	// Refusing is true if it has reached a limit and refuses sends instead of throttling them.
 	Refusing bool
+	// HeldBack is true while its senders wait because the cluster is short of room. Heaviest is true if it uses the
+	// most of that room.
+	HeldBack, Heaviest bool
 }
 
 func (m *Machine) watch(a *address, now int64) Watched {
 	w := Watched{QueueInfo: a.info(), Traffic: a.traffic, Paused: a.pause != nil, Full: a.throttled, Temporary: a.owned()}
 	w.Refusing = m.admission.refusing(a)
+	if short := m.survey.result; short != nil {
+		w.HeldBack = short.RoomAt(a.name) != command.CapacityOK
+		w.Heaviest = short.Heaviest == a.name
+	}
 	if !a.topic {
 		m.raiseAges(&w.Ages, a.queue, now)
 	}

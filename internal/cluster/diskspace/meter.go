@@ -108,6 +108,20 @@ func (m *Meter) holdStartReserve() {
 // CompactionFloor is the free space, in bytes, that a compaction leaves for flushes and the log.
 func (m *Meter) CompactionFloor() int64 { return m.config.Plan.compactionFloor() }
 
+// Spare returns how many bytes workers may still send to a full cluster, as of the latest measurement. It can be
+// negative.
+func (m *Meter) Spare() int64 {
+	status := m.status.Load()
+	if status.Total == 0 {
+		return math.MaxInt64
+	}
+	spare := int64(status.Free) - m.config.Plan.workerFloor()
+	if status.Held {
+		spare += m.config.Plan.Reserve
+	}
+	return spare
+}
+
 // NewSegmentLimit measures the disk, and returns how many bytes a new log segment may take.
 func (m *Meter) NewSegmentLimit() int64 {
 	available := m.Available()

@@ -29,8 +29,9 @@ var ErrTooSmall = errors.New("oncemq: the disk is too small")
 // senders stop while the headroom is still free, and each kind of write leaves a floor for those that it depends on.
 //
 //	free space       what stops
-//	headroom         credit for senders
-//	headroom / 2     sends; the reserve is released
+//	headroom         credit for senders to backlogs
+//	headroom / 2     sends that add to a backlog; the reserve is released
+//	headroom / 3     all sends
 //	headroom / 4     compactions
 //	headroom / 6     the log, except for small segments after a flush
 //	0                flushes
@@ -92,6 +93,9 @@ func (p Plan) logFloor() int64 {
 	}
 	return p.Headroom / 6
 }
+
+// workerFloor is the free space that the sends of workers leave for compactions.
+func (p Plan) workerFloor() int64 { return p.Headroom / 3 }
 
 // compactionFloor is the free space that a compaction leaves for flushes and the log.
 func (p Plan) compactionFloor() int64 { return p.Headroom / 4 }

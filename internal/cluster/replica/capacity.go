@@ -153,6 +153,8 @@ func (t *capacityTracker) propose(l *leader, node uint64, report capacityReport)
 type CapacityStatus struct {
 	// Cluster is the disk and memory capacity of the cluster, as this replica has applied it.
 	Cluster state.CapacityInfo
+	// Heaviest names the address that uses the most room, while the cluster is short of it.
+	Heaviest string
 	// Disk is the free-space level of this node's disk at the last measurement.
 	Disk command.Capacity
 	// Total is the size of the disk and Free its free space, in bytes, or 0 if the system does not report them.
@@ -174,6 +176,7 @@ type sharedCapacity struct {
 	full    atomic.Bool                        // an append is waiting for disk space
 	peers   atomic.Uint32                      // a peerSpace, as of the last Raft step
 	blocked atomic.Pointer[blockedAddresses]
+	short   atomic.Pointer[state.Shortage]
 	level   atomic.Uint32 // the feature level, as applied
 }
 
@@ -195,16 +198,34 @@ func (s *steps) Holds(inc command.Incarnation) bool {
 	return found
 }
 
-// Room returns the cluster's capacity level, as this replica has applied it. When it is low, senders get no
-// credit. When it is full, sends are refused [8.5].
+// Room returns the cluster's capacity level, as this replica has applied it.
 func (s *steps) Room() command.Capacity { return command.Capacity(s.capacity.cluster.Load()) }
 
-// publishCapacity publishes the cluster's capacity after an apply step.
+// RoomAt returns the capacity level of one address: see [state.Shortage.RoomAt].
+func (s *steps) RoomAt(address string) command.Capacity {
+	return s.capacity.short.Load().RoomAt(address)
+}
+
+// Writable reports whether this node's disk can take bytes more, and still has the space that freeing space needs.
+func (s *steps) Writable(bytes int) bool {
+	return !s.capacity.full.Load() && (s.spare == nil || int64(bytes) <= s.spare())
+}
+
+// publishShortage updates the results of RoomAt.
+func (s *steps) publishShortage() {
+	s.capacity.short.Store(s.machine.Shortage())
+}
+
+// publishCapacity publishes the cluster's capacity. It runs before effects are delivered, because a connection
+// that gets the answer to a send must see whether that send filled its address.
 func (s *steps) publishCapacity() {
 	if s.machine == nil {
 		return
 	}
 	info := s.machine.CapacityInfo()
+	if info.Overall != command.CapacityOK || s.Room() != command.CapacityOK {
+		s.publishShortage()
+	}
 	if old := s.capacity.detail.Load(); old == nil || *old != info {
 		s.capacity.detail.Store(new(info))
 		s.capacity.cluster.Store(uint32(info.Overall))
@@ -215,12 +236,8 @@ func (s *steps) publishCapacity() {
 // Level returns the feature level that this replica has applied.
 func (s *steps) Level() uint32 { return s.capacity.level.Load() }
 
-// publishSenders updates the results of Holds and Level. It runs before effects are delivered, because a
-// connection that gets the answer to a send must see whether that send filled its address.
+// publishSenders updates the results of Holds and Level.
 func (s *steps) publishSenders() {
-	if s.machine == nil {
-		return
-	}
 	level, _ := s.machine.Level()
 	s.capacity.level.Store(level)
 	if old, generation := s.capacity.blocked.Load(), s.machine.ThrottleGeneration(); generation > 0 &&
@@ -281,6 +298,7 @@ func (r *Replica) openLogAndState(plan diskspace.Plan, logOptions wal.LogOptions
 		return err
 	}
 	r.log, r.lend = log, r.meter.Lend
+	r.spare = r.meter.Spare
 	log.SetLowDiskSpace(level != command.CapacityOK)
 	if level == command.CapacityFull {
 		log.SetIdle(true)
@@ -345,6 +363,9 @@ func (r *Replica) CapacityStatus() CapacityStatus {
 	}
 	if detail := r.capacity.detail.Load(); detail != nil {
 		status.Cluster = *detail
+	}
+	if short := r.capacity.short.Load(); short != nil {
+		status.Heaviest = short.Heaviest
 	}
 	return status
 }

@@ -40,6 +40,8 @@ type maintenance struct {
 	smallState int64
 	// lend lets the log's next segment use the free space that is normally left for flushes. It may be nil.
 	lend func()
+	// spare is diskspace.Meter.Spare. It may be nil.
+	spare func() int64
 
 	wasLowSpace bool          // disk space was low at the last step
 	segment     uint64        // the log's active segment at the last step

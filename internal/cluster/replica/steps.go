@@ -146,7 +146,7 @@ func (s *steps) build(identity peer.Identity, rng *rand.Rand, stream uint64) err
 		node: s.opts.Node, machine: s.fsm, state: s.state, batch: new(kv.Batch),
 		proposals: s.proposals, mailbox: s.opts.Mailbox, requests: s.requests, applied: s.start.Applied,
 		timeline: identity.Timeline,
-		logger:   s.logger, saveLevel: s.saveLevel, skips: s.skips, publish: s.publishSenders,
+		logger:   s.logger, saveLevel: s.saveLevel, skips: s.skips, publish: s.publishCapacity,
 	}
 	if _, _, bootstrapped := s.fsm.Cluster(); bootstrapped {
 		s.applier.level, _ = s.fsm.Level()
@@ -300,12 +300,13 @@ func (s *steps) apply() error {
 		events = append(events, event{kind: evStored, messages: slices.Clone(out.responses), changes: slices.Clone(out.changes)})
 	}
 	if out.advanced {
-		s.publishCapacity()
 		if s.hadJob && !out.progress.due.Job {
 			s.jobEnded.Store(true)
 		}
 		s.hadJob = out.progress.due.Job
 		events = append(events, event{kind: evProgress, progress: out.progress})
+	} else if s.Room() != command.CapacityOK {
+		s.publishShortage() // the last survey may have been put off, and no further entry may come
 	}
 	if out.expected != 0 {
 		events = append(events, event{kind: evExpected, term: out.expected})

@@ -19,6 +19,8 @@ type memoryLog struct {
 	noLease  bool
 	backlog  int
 	capacity command.Capacity
+	// exhausted leaves no disk space even for workers.
+	exhausted bool
 	// beforeRecord, if set, is called before each record is applied.
 	beforeRecord func()
 }
@@ -63,4 +65,9 @@ func (l *memoryLog) LeaseUntil() time.Time {
 func (l *memoryLog) Barrier(done func(ok bool)) { l.barriers = append(l.barriers, done) }
 func (l *memoryLog) Backlog() int               { return l.backlog }
 func (l *memoryLog) Lag() time.Duration         { return 0 }
-func (l *memoryLog) Room() command.Capacity     { return l.capacity }
+func (l *memoryLog) Room() command.Capacity     { return max(l.capacity, l.Machine.Capacity()) }
+func (l *memoryLog) Writable(int) bool          { return !l.exhausted }
+
+func (l *memoryLog) RoomAt(address string) command.Capacity {
+	return max(l.capacity, l.Node.RoomAt(address))
+}

@@ -39,6 +39,13 @@ var cases = map[string]func(*node){
 	"limits/message size":                           messageSizeIsLimited,
 	"limits/links":                                  linksAreLimited,
 	"limits/full cluster":                           fullClusterRefusesSends,
+	"shortage/heaviest address waits first":         heaviestAddressWaitsFirst,
+	"shortage/worker drains":                        workerDrainsAFullCluster,
+	"shortage/worker without transactions drains":   plainWorkerDrainsAFullCluster,
+	"shortage/worker requeues":                      workerRequeuesInAFullCluster,
+	"shortage/growing worker pauses":                growingWorkerPauses,
+	"shortage/exhausted disk":                       exhaustedDiskStopsWorkers,
+	"shortage/worker at its quota":                  workerOverdrawsItsQuota,
 	"limits/backlog":                                backlogWithholdsCredit,
 }
 

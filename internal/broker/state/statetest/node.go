@@ -70,6 +70,11 @@ func (n *Node) ApplyEntry(uptime int64, bodies ...[]byte) []command.Effect {
 	return n.apply(uptime, records...)
 }
 
+// Report applies a report of the node's disk space and memory budget, and returns its effects.
+func (n *Node) Report(disk command.Capacity, memory uint64) []command.Effect {
+	return n.apply(n.Now-Start, command.Record{Body: encode(&command.NodeRoom{Node: 1, Disk: disk, Memory: memory})})
+}
+
 // Due reports whether the machine wants a tick now.
 func (n *Node) Due() bool { return n.Machine.Next().Now(n.Now, n.Now-Start) }
 
@@ -122,6 +127,12 @@ func (n *Node) Holds(inc command.Incarnation) bool {
 	throttled := n.Machine.Throttled()
 	return slices.Contains(throttled, inc) || inc == 0 && len(throttled) > 0
 }
+
+// RoomAt rates the room of an address.
+func (n *Node) RoomAt(address string) command.Capacity { return n.Machine.Shortage().RoomAt(address) }
+
+// Writable is always true, because the node has no disk.
+func (*Node) Writable(int) bool { return true }
 
 // Level returns the cluster's feature level.
 func (n *Node) Level() uint32 {

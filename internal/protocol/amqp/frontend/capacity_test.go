@@ -46,7 +46,7 @@ func TestFullClusterRefusesSends(t *testing.T) {
 	p.receiver(s, "q", 3)
 	r.pump()
 	got := p.want("a b c")
-	l, k := p.sender(s, "q"), p.coordinator(s)
+	l, k := p.sender(p.begin(), "q"), p.coordinator(s) // a session that receives would count as a worker
 	sending, settling := k.declare(), k.declare()
 	r.log.capacity = command.CapacityFull
 	bodies := r.log.bodies

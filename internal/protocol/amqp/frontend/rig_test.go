@@ -100,10 +100,11 @@ func (l *localLog) reads() {
 	}
 }
 
-func (l *localLog) Barrier(done func(bool)) { l.barriers = append(l.barriers, done) }
-func (l *localLog) LeaseUntil() time.Time   { return l.now().Add(l.lease) }
-func (l *localLog) Lag() time.Duration      { return l.lag }
-func (l *localLog) Room() command.Capacity  { return l.capacity }
+func (l *localLog) Barrier(done func(bool))        { l.barriers = append(l.barriers, done) }
+func (l *localLog) LeaseUntil() time.Time          { return l.now().Add(l.lease) }
+func (l *localLog) Lag() time.Duration             { return l.lag }
+func (l *localLog) RoomAt(string) command.Capacity { return l.capacity }
+func (l *localLog) Room() command.Capacity         { return l.capacity }
 
 // The gateway's values that the tests expect.
 const (

@@ -83,6 +83,9 @@ func (p *sender) ready(packet core.Packet) bool {
 	if !s.c.catalog.lookUp(s, cmp.Or(address, p.defaultAddress), &p.to) {
 		return false
 	}
+	if p.gw != nil {
+		p.gw.Aim(p.to.stored)
+	}
 	if p.credit > 0 || p.refusal != nil || p.timedOut {
 		p.starvedSince = time.Time{}
 		return true

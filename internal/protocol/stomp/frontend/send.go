@@ -45,7 +45,8 @@ func (s *sender) onSend(r *request, f *stomp.Frame) (no *gateway.Refusal) {
 		return refusal(command.CondNotImplemented, "sending to one subscription is not supported: send to its topic")
 	}
 	m := gateway.Message{Receipt: r, Disposal: c.sendArguments(f, to)}
-	if m.To, no = c.gw.Route(strings.Clone(to.address), to.routing); no != nil {
+	address := strings.Clone(to.address)
+	if m.To, no = c.gw.Route(address, to.routing); no != nil {
 		r.counted = f.Get("transaction") != "" && blameless(no)
 		return no
 	}
@@ -58,6 +59,7 @@ func (s *sender) onSend(r *request, f *stomp.Frame) (no *gateway.Refusal) {
 		s.gw, no = c.session.AddProducer(gateway.ProducerOptions{Name: "stomp"}, s)
 	}
 	if no == nil {
+		s.gw.Aim(address)
 		s.waiting, s.waitingIn = m, tx
 		s.resume()
 	}
