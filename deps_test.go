@@ -138,6 +138,7 @@ func TestPureCores(t *testing.T) {
 	noIO := []string{"net", "os", "log", "log/slog", "math/rand", "math/rand/v2", "io", "io/fs", "syscall"}
 	pure := map[string][]string{
 		"broker/state":         append([]string{"time", "unicode"}, banned...),
+		"broker/state/compact": append([]string{"time", "unicode"}, banned...),
 		"broker/state/keys":    append([]string{"time", "unicode"}, banned...),
 		"broker/state/match":   append([]string{"time", "unicode"}, banned...),
 		"broker/state/seqnum":  append([]string{"time", "unicode"}, banned...),

@@ -155,14 +155,14 @@ func (a *address) info() QueueInfo {
 		}
 		for _, s := range a.subs {
 			q.InFlight += s.inFlight
-			q.Delayed += s.delayed
+			q.Delayed += s.delayed.Len()
 			q.Links += s.attached()
 		}
 		return q
 	}
 	return QueueInfo{
 		Name: a.name, Incarnation: a.inc,
-		Depth: s.waiting() + s.inFlight + s.delayed, InFlight: s.inFlight, Delayed: s.delayed, Bytes: a.bytes,
+		Depth: s.waiting() + s.inFlight + s.delayed.Len(), InFlight: s.inFlight, Delayed: s.delayed.Len(), Bytes: a.bytes,
 		Links: s.attached(),
 	}
 }

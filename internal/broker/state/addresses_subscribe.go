@@ -94,7 +94,7 @@ func (s *subscription) checkReplaceable(topic *address) *command.Refusal {
 		return refusal(command.CondNotAllowed, "the subscription name %q is in use for topic %q: use another name for "+
 			"each topic, or delete that subscription first (oncemq sub rm)", s.options.Name, s.address.name)
 	}
-	if s.waiting()+s.inFlight+s.delayed > 0 {
+	if s.waiting()+s.inFlight+s.delayed.Len() > 0 {
 		return refusal(command.CondNotAllowed, "subscription %q has another selector or no-local setting, and a change "+
 			"would drop its messages: consume them or delete the subscription first (oncemq sub rm)", s.fullName())
 	}
@@ -197,11 +197,7 @@ func (ad *addressTable) deleteIfUnused(s *subscription) {
 		ad.forgetSubscription(s)
 		return
 	}
-	s.returned = nil
-	s.restricted = nil
-	s.purgedReturns = nil
-	s.numReturned = 0
-	s.delayed = 0
+	s.forgetWaiting()
 	// Make the job visit every sequence number used so far.
 	for i, next := range a.nextSeq {
 		s.priorities[i] = priorityState{cursor: s.priorities[i].cursor, purgeFrom: seqnum.FirstOf(next), purgeTo: next}

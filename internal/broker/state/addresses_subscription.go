@@ -28,25 +28,24 @@ type subscription struct {
 	priorities        []priorityState // parallel to address.nextSeq
 	// returned holds the sequence numbers of the messages that links have returned. They are delivered again in
 	// their original order, before the unread messages of their priority (rule C11 in docs/internals/rules.md).
-	// Removal is lazy, so the heap may have stale entries; numReturned counts the valid ones.
-	returned    seqnum.Heap
-	numReturned int
+	returned     seqnum.Set
+	staleReturns seqnum.Heap // only below feature level 5; see legacy_returned.go
+	// delayed holds the messages that are not due yet or in back-off, except purged ones.
+	delayed seqnum.Set
 	// restricted holds, in delivery order, the returned messages that some link has settled as
 	// undeliverable-here. They are not in returned.
 	restricted []restrictedMessage
-	// purgedReturns holds the returned messages that a purge job has yet to drop: one heap for each purge,
+	// purgedReturns holds the returned messages that a purge job has yet to drop: one set for each purge,
 	// oldest first.
-	purgedReturns []purgedHeap
-	purgeGen      uint32   // incremented by each purge; a delivery returned in an earlier generation is purged
-	links         []*link  // links that have not ended, whether attached or waiting to resume; sorted by ID
-	ready         []*link  // those of links that have credit and are not parked
-	filtered      []*link  // those of links that have a selector and are not parked
-	groups        *groups  // nil until the first grouped message
-	lastLink      uint64   // ID of the link that got the last message, for round-robin
-	delayed       uint64   // number of delayed messages, not counting purged ones
-	inFlight      uint64   // number of messages that links hold
-	heldBytes     uint64   // total size of those messages
-	idle          idleHeap // delayed and returned messages, in order of eviction
+	purgedReturns []purgedSet
+	purgeGen      uint32  // incremented by each purge; a delivery returned in an earlier generation is purged
+	links         []*link // links that have not ended, whether attached or waiting to resume; sorted by ID
+	ready         []*link // those of links that have credit and are not parked
+	filtered      []*link // those of links that have a selector and are not parked
+	groups        *groups // nil until the first grouped message
+	lastLink      uint64  // ID of the link that got the last message, for round-robin
+	inFlight      uint64  // number of messages that links hold
+	heldBytes     uint64  // total size of those messages
 	// number of ended links whose deliveries a job is returning; dispatch waits for them to keep the order
 	// (C11)
 	returning int
@@ -54,11 +53,11 @@ type subscription struct {
 	parkedLinks match.Table[*link]
 }
 
-// purgedHeap holds the messages that were in subscription.returned at the time of a purge. Each purge takes
-// over the heap as it is, which costs constant time even if the previous purge has not finished.
-type purgedHeap struct {
-	gen     uint32 // the subscription's purgeGen before the purge
-	numbers seqnum.Heap
+// purgedSet holds the messages that were in subscription.returned at the time of a purge. Each purge takes
+// over the set as it is, which costs constant time even if the previous purge has not finished.
+type purgedSet struct {
+	gen     uint32     // the subscription's purgeGen before the purge
+	numbers seqnum.Set // may list messages that have expired since
 }
 
 // restrictedMessage is a waiting message that some links must not receive. excluded is a copy of its delivery's
@@ -79,7 +78,15 @@ func (s *subscription) waiting() uint64 {
 			n -= min(n, pr.purgeTo-pr.cursor)
 		}
 	}
-	return n + uint64(s.numReturned+len(s.restricted))
+	return n + s.returned.Len() + uint64(len(s.restricted))
+}
+
+// forgetWaiting empties the lists of a deleted subscription, whose job finds the messages by their numbers.
+func (s *subscription) forgetWaiting() {
+	s.returned = seqnum.Set{}
+	s.delayed = seqnum.Set{}
+	s.restricted = nil
+	s.purgedReturns = nil
 }
 
 // attached counts the links that are on a connection.

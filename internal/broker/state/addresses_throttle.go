@@ -67,7 +67,7 @@ func (ad *addressTable) targetOf(s *command.TxSend) *address {
 func (ad *addressTable) usage(a *address) (messages, bytes uint64) {
 	messages, bytes = a.depth, a.bytes
 	if s := a.queue; !a.topic {
-		messages = s.waiting() + s.inFlight + s.delayed
+		messages = s.waiting() + s.inFlight + s.delayed.Len()
 	}
 	r := ad.branches.reservedAt(a)
 	return messages + r.messages, bytes + r.bytes

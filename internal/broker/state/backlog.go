@@ -9,7 +9,7 @@ import (
 )
 
 // A subscription has three kinds of waiting message. An unread message is at or after the cursor of its priority. A
-// returned message is in the heap s.returned, typically because a link has given it back or its delay has ended. A
+// returned message is in the set s.returned, typically because a link has given it back or its delay has ended. A
 // restricted message was also given back, but excludes some links, because they settled it as undeliverable-here.
 // It is in the list s.restricted instead.
 //
@@ -87,10 +87,6 @@ func (bl *backlog) reinsert(s *subscription, di uint32) {
 	if ok {
 		at, _ := slices.BinarySearchFunc(s.restricted, seq, restrictedMessage.compare)
 		s.restricted = slices.Insert(s.restricted, at, restrictedMessage{seq, excluded})
-		// If s evicts when it is full, the message is a candidate again. pushReturned does the same.
-		if s.idle.all {
-			bl.noteIdle(s, seq)
-		}
 	} else {
 		bl.pushReturned(s, seq)
 	}
@@ -187,9 +183,11 @@ func (bl *backlog) nextFor(s *subscription, l *link) (seq uint64, ok bool, passe
 }
 
 // take stops a message from waiting. For an unread message, it advances the cursor, or counts a gap ahead of
-// the cursor. A restricted message is deleted from s.restricted. A returned message is popped from s.returned
-// if it is at the top. Otherwise its entry goes stale, and firstReturned or pushReturned drops it later.
+// the cursor. Any other is removed from s.restricted or s.returned.
 func (bl *backlog) take(s *subscription, seq uint64, mi uint32) {
+	if s.groups != nil {
+		s.groups.unowned.Remove(seq)
+	}
 	if bl.store.deliveryOf(s, mi) == 0 {
 		switch pr := s.priority(seq); {
 		case seq == pr.cursor:
@@ -205,12 +203,10 @@ func (bl *backlog) take(s *subscription, seq uint64, mi uint32) {
 		s.restricted = slices.Delete(s.restricted, at, at+1)
 		return
 	}
-	if top, ok := s.returned.Top(); ok && top == seq {
-		s.returned.Pop()
+	if !s.returned.Remove(seq) {
+		panic("state: took a returned message that was not waiting")
 	}
-	if s.numReturned--; s.numReturned < 0 {
-		panic("state: took more returned messages than were waiting")
-	}
+	bl.noteStaleLevel4(s, seq)
 }
 
 // activeLink returns the active link of an exclusive subscription. Only that link gets

@@ -76,8 +76,7 @@ func (bl *backlog) delayFor(s *subscription, mi uint32) {
 	d := bl.store.deliveries.At(di)
 	d.flags |= deliveryDelayed
 	d.gen = s.purgeGen
-	s.delayed++
-	bl.noteIdle(s, seq)
+	s.delayed.Add(seq)
 	bl.store.markDelivery(di)
 	bl.addresses.markPosition(s)
 	bl.entry.steps++

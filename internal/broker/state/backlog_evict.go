@@ -1,6 +1,10 @@
 package state
 
-import "github.com/oncemq/oncemq/internal/broker/state/seqnum"
+import (
+	"slices"
+
+	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
+)
 
 // An address with when-full=ring or when-full=dead-letter accepts messages beyond its limit, and evicts old
 // ones at the end of each log entry, after dispatch. A subscription stays in addressTable.toDispatch for as
@@ -20,7 +24,7 @@ func (bl *backlog) overLimit(s *subscription) bool {
 	if s.isQueue() && a.topic || !bl.policies.evicts(a) {
 		return false
 	}
-	n, bytes := s.waiting()+s.delayed, s.bytes()-s.heldBytes
+	n, bytes := s.waiting()+s.delayed.Len(), s.bytes()-s.heldBytes
 	switch {
 	case !bl.cluster.coversAllStates():
 		n, bytes = s.sizeLevel2()
@@ -40,7 +44,7 @@ func (bl *backlog) victim(s *subscription, budget int) (mi uint32, steps int) {
 	if !bl.cluster.coversAllStates() {
 		return bl.victimLevel2(s, budget)
 	}
-	seq, ok := bl.idleVictim(s)
+	seq, ok := s.idleVictim()
 	unread, steps, done := bl.unreadVictim(s, budget)
 	switch {
 	case !done || !ok && unread == 0:
@@ -67,63 +71,25 @@ func (bl *backlog) unreadVictim(s *subscription, budget int) (seq uint64, steps 
 	return 0, 0, true
 }
 
-// idleVictim returns the sequence number of the first idle message to evict. It drops stale entries from the
-// heap.
-func (bl *backlog) idleVictim(s *subscription) (seq uint64, ok bool) {
-	s.idle.complete(s)
-	for {
-		key, ok := s.idle.heap.Top()
-		if !ok || bl.isIdle(s, seqnum.EvictionKey(key)) {
-			return seqnum.EvictionKey(key), ok
+// idleVictim returns the sequence number of the oldest idle message of the lowest priority.
+func (s *subscription) idleVictim() (seq uint64, ok bool) {
+	for _, next := range slices.Backward(s.address.nextSeq) {
+		seq = next
+		if first, ok := s.returned.FirstLike(next); ok {
+			seq = first
 		}
-		s.idle.heap.Pop()
+		if first, ok := s.delayed.FirstLike(next); ok {
+			seq = min(seq, first)
+		}
+		at, _ := slices.BinarySearchFunc(s.restricted, seqnum.FirstOf(next), restrictedMessage.compare)
+		if at < len(s.restricted) && s.restricted[at].compare(seq) < 0 {
+			seq = s.restricted[at].seq
+		}
+		if seq != next {
+			return seq, true
+		}
 	}
-}
-
-// idleHeap orders a subscription's idle messages for eviction. Removal is lazy, so it may have stale entries.
-//
-// Work on the heap is never charged as steps. A restarted node rebuilds the heap without the stale entries, so
-// it would count fewer steps than the other nodes, and evict different messages within the same budget.
-type idleHeap struct {
-	heap seqnum.Heap // results of seqnum.EvictionKey
-	// all is true once the heap includes the messages that consumers gave back, also those that exclude some
-	// links. Until the first eviction, the heap has only the messages that are delayed or in back-off, which
-	// are in no other list. Subscriptions that never evict thus avoid a second heap of their returned messages.
-	all bool
-}
-
-// complete adds the returned messages to the heap, unless it already has them.
-func (h *idleHeap) complete(s *subscription) {
-	if h.all {
-		return
-	}
-	h.all = true
-	for _, seq := range s.returned {
-		h.heap.Push(seqnum.EvictionKey(seq))
-	}
-	for i := range s.restricted {
-		h.heap.Push(seqnum.EvictionKey(s.restricted[i].seq))
-	}
-}
-
-// isIdle reports whether s has a delivery of a message that is returned, delayed or in back-off.
-func (bl *backlog) isIdle(s *subscription, seq uint64) bool {
-	mi := bl.store.resident(s.address, seq)
-	if mi == 0 || bl.store.deliveryOf(s, mi) == 0 {
-		return false
-	}
-	d := bl.store.deliveries.At(bl.store.deliveryOf(s, mi))
-	return d.link == 0 && d.gen == s.purgeGen && d.flags&deliverySkipped == 0
-}
-
-// noteIdle adds a message to s.idle, and drops the stale entries once they are the majority.
-func (bl *backlog) noteIdle(s *subscription, seq uint64) {
-	h := &s.idle
-	h.heap.Push(seqnum.EvictionKey(seq))
-	if len(h.heap) <= 2*(s.numReturned+len(s.restricted)+int(s.delayed))+64 {
-		return
-	}
-	h.heap.Prune(func(key uint64) bool { return !bl.isIdle(s, seqnum.EvictionKey(key)) })
+	return 0, false
 }
 
 // removeWaiting removes a message that no link holds from s, and frees it unless another subscription has it.

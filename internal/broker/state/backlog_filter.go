@@ -85,40 +85,16 @@ func (bl *backlog) openTo(s *subscription, l *link, mi uint32) (count uint32, ou
 	return bl.store.deliveries.At(di).count, e.n > 0, !e.has(l.id)
 }
 
-// firstReturned returns the first returned message of s. It drops the stale entries at the top of the heap,
-// which are left when a message is taken out of order.
-func (bl *backlog) firstReturned(s *subscription) (seq uint64, ok bool) {
-	for {
-		if seq, ok = s.returned.Top(); !ok || len(s.returned) == s.numReturned || bl.isReturned(s, seq) {
-			return seq, ok
-		}
-		s.returned.Pop()
-	}
-}
-
-// isReturned reports whether an entry of s.returned is still valid.
-func (bl *backlog) isReturned(s *subscription, seq uint64) bool {
-	di := bl.store.returnedDelivery(s, seq, s.purgeGen)
-	return di != 0 && bl.store.excluded[di].n == 0
-}
-
-// pushReturned adds a message to s.returned, and compacts the heap once most of its entries are stale.
+// pushReturned adds a message to s.returned, and to the index of its group.
 func (bl *backlog) pushReturned(s *subscription, seq uint64) {
-	s.returned.Push(seq)
-	s.numReturned++
-	if s.idle.all {
-		bl.noteIdle(s, seq)
-	}
+	s.returned.Add(seq)
+	s.pruneStaleLevel4()
 	bl.indexReturned(s, seq)
-	if len(s.returned) <= 2*s.numReturned+64 {
-		return
-	}
-	s.returned.Prune(func(seq uint64) bool { return !bl.isReturned(s, seq) })
 }
 
 // skipTaken advances the cursors past the gaps left by messages that were taken out of order. It goes from the
-// highest priority down, until one cursor points at a waiting message or all are at the end. It returns how
-// many numbers it skipped. done is false if the budget of steps ran out first.
+// highest priority down, until one cursor points at a waiting message or all are at the end. It returns its
+// cost, which is normally how many numbers it skipped. done is false if the budget of steps ran out first.
 func (bl *backlog) skipTaken(s *subscription, budget int) (skipped int, done bool) {
 	for at := range s.priorities {
 		n, done := bl.skipTakenIn(s, at, budget*passedPerStep-skipped)
@@ -141,11 +117,14 @@ func (bl *backlog) skipTakenIn(s *subscription, at, limit int) (skipped int, don
 		if skipped >= limit {
 			return skipped, false
 		}
-		mi := bl.store.find(a, pr.cursor)
-		if mi != 0 && bl.store.deliveryOf(s, mi) == 0 {
+		delivered := bl.store.hasDelivery(s, pr.cursor)
+		if !delivered && bl.store.exists(a, pr.cursor) {
 			break
 		}
-		bl.dropSkipMarker(s, mi)
+		if delivered && s.ofTopic() && !s.returned.Has(pr.cursor) && !s.delayed.Has(pr.cursor) {
+			bl.dropSkipMarker(s, bl.store.find(a, pr.cursor))
+			skipped += bl.cluster.readSteps() * passedPerStep
+		}
 		next := pr.cursor + 1
 		if bl.cluster.indexesSelectors() {
 			next = a.nextStored(next, a.nextSeq[at])

@@ -48,7 +48,7 @@ type groups struct {
 	// scan is the scan position of each priority. The waiting messages before it, and all returned messages,
 	// are in the heaps.
 	scan     []uint64
-	unowned  waitHeap            // messages that have no group, or whose group had no owner when they were indexed
+	unowned  seqnum.Set          // messages that have no group, or whose group had no owner when they were indexed
 	orphaned timers.Heap[*group] // groups that have waiting messages but no live owner
 	byAge    timers.Heap[*group] // groups that have an owner, oldest assignment first
 	// passed holds, by group, the messages that a link's selector matched while another link had the group.
@@ -111,7 +111,7 @@ func newGroups() *groups {
 // initGroups creates the group state of s. All returned messages start without an owner.
 func (bl *backlog) initGroups(s *subscription) *groups {
 	gs := newGroups()
-	gs.unowned.numbers = append(gs.unowned.numbers, s.returned...)
+	gs.unowned = s.returned.Clone()
 	for i := range s.priorities {
 		gs.scan = append(gs.scan, s.priorities[i].cursor)
 	}

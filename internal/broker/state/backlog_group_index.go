@@ -6,7 +6,7 @@ import (
 )
 
 // The group index lets a link find its next message without scanning those of other links' message groups (see
-// backlog_group.go). It consists of heaps of sequence numbers: one for each group, and one for unowned messages.
+// backlog_group.go). It consists of a heap of sequence numbers for each group, and a set of the unowned messages.
 // The groups themselves are in heaps too: that of their owning link, or the heap of orphaned groups if that link
 // has ended. Messages are indexed lazily, up to a scan position in each priority.
 //
@@ -20,50 +20,36 @@ func (bl *backlog) pushWaiting(s *subscription, x *waitHeap, seq uint64) {
 	if len(x.numbers) <= x.compactAt {
 		return
 	}
-	x.numbers.Prune(func(seq uint64) bool {
-		// Avoid reading the message from disk. A paged-out message has no delivery, so it is waiting unless the
-		// cursor has passed it.
-		if bl.store.pagedOut(s.address, seq) {
-			return seq < s.priority(seq).cursor
-		}
-		return bl.findWaiting(s, seq) == 0
-	})
+	x.numbers.Prune(func(seq uint64) bool { return !bl.waits(s, seq) })
 	x.compactAt = 2*len(x.numbers) + 64
 }
 
-// top returns the first message in the heap that is still waiting, or zeros if there is none. It drops the
+// top returns the first message in the heap that is still waiting, or 0 if there is none. It drops the
 // stale entries before it.
-func (x *waitHeap) top(bl *backlog, s *subscription) (seq uint64, mi uint32) {
+func (x *waitHeap) top(bl *backlog, s *subscription) uint64 {
 	for {
-		seq, ok := x.numbers.Top()
-		if !ok {
-			return 0, 0
-		}
-		if mi = bl.findWaiting(s, seq); mi != 0 {
-			return seq, mi
+		if seq, ok := x.numbers.Top(); !ok || bl.waits(s, seq) {
+			return seq
 		}
 		x.numbers.Pop()
 	}
 }
 
-// findWaiting returns the slab index of a message that is waiting in s, and otherwise 0. It also returns 0 if a
-// link has settled the message as undeliverable-here, because such messages are not indexed.
-func (bl *backlog) findWaiting(s *subscription, seq uint64) uint32 {
-	mi := bl.store.find(s.address, seq)
-	if mi == 0 || !bl.store.isWaiting(s, seq, mi) {
-		return 0
-	}
-	if di := bl.store.deliveryOf(s, mi); di != 0 &&
-		(bl.store.deliveries.At(di).flags&deliverySkipped != 0 || bl.store.excluded[di].n > 0) {
-		return 0
-	}
-	return mi
+// waits reports whether a message is waiting in s, without reading from disk. It is false if a link has settled the
+// message as undeliverable-here, because such messages are not indexed.
+func (bl *backlog) waits(s *subscription, seq uint64) bool {
+	return bl.isUnread(s, seq) || s.returned.Has(seq)
+}
+
+// isUnread is like waits, but false for a returned message.
+func (bl *backlog) isUnread(s *subscription, seq uint64) bool {
+	return seq >= s.priority(seq).cursor && bl.store.exists(s.address, seq) && !bl.store.hasDelivery(s, seq)
 }
 
 // indexReturned adds a returned message to the group index. If s has no index, it creates one for a grouped
 // message.
 func (bl *backlog) indexReturned(s *subscription, seq uint64) {
-	code := bl.store.groupCode(bl.store.find(s.address, seq))
+	code := bl.store.groupOf(s.address, seq)
 	switch {
 	case s.groups != nil:
 		bl.indexMessage(s, seq, code)
@@ -73,12 +59,12 @@ func (bl *backlog) indexReturned(s *subscription, seq uint64) {
 }
 
 // indexMessage puts a message in its group's heap if the group has a live owner or deliveries in flight, and
-// otherwise in the heap of unowned messages.
+// otherwise in the set of unowned messages.
 func (bl *backlog) indexMessage(s *subscription, seq uint64, code uint32) {
 	if g := s.groups.byID[code>>1]; code != 0 && g != nil && (g.held > 0 || bl.links.isLive(g.owner)) {
 		bl.pushToGroup(s, g, seq)
 	} else {
-		bl.pushWaiting(s, &s.groups.unowned, seq)
+		s.groups.unowned.Add(seq)
 	}
 }
 
@@ -113,17 +99,23 @@ func (bl *backlog) enqueueGroup(s *subscription, g *group) {
 	}
 }
 
-// firstUnowned returns the first message in the unowned heap that l may receive, or 0. On the way, it moves the
+// firstUnowned returns the first message in the unowned set that l may receive, or 0. On the way, it moves the
 // messages whose group now belongs to another link to that group's heap.
 func (bl *backlog) firstUnowned(s *subscription, l *link) uint64 {
 	gs := s.groups
 	for {
-		seq, mi := gs.unowned.top(bl, s)
-		if mi == 0 || bl.groupAllows(s, l, mi) {
-			return seq
+		seq, ok := gs.unowned.First()
+		if !ok {
+			return 0
 		}
-		gs.unowned.numbers.Pop()
-		bl.pushToGroup(s, gs.byID[bl.store.groupCode(mi)>>1], seq)
+		if bl.waits(s, seq) {
+			g := gs.byID[bl.store.groupOf(s.address, seq)>>1]
+			if bl.mayReceive(l, g) {
+				return seq
+			}
+			bl.pushToGroup(s, g, seq)
+		}
+		gs.unowned.Remove(seq)
 	}
 }
 
@@ -132,7 +124,7 @@ func (bl *backlog) firstUnowned(s *subscription, l *link) uint64 {
 func (bl *backlog) firstInGroups(s *subscription, l *link, in *timers.Heap[*group]) uint64 {
 	for len(in.Items) > 0 {
 		g := in.Items[0]
-		switch seq, _ := g.waiting.top(bl, s); {
+		switch seq := g.waiting.top(bl, s); {
 		case seq != g.first:
 			g.first = seq
 			bl.enqueueGroup(s, g)
@@ -208,8 +200,8 @@ func (bl *backlog) indexNext(s *subscription, at int) {
 		return
 	}
 	*scan++
-	if mi := bl.findWaiting(s, seq); mi != 0 && bl.store.deliveryOf(s, mi) == 0 { // returned messages are already indexed
-		bl.indexMessage(s, seq, bl.store.groupCode(mi))
+	if bl.isUnread(s, seq) { // returned messages are already indexed
+		bl.indexMessage(s, seq, bl.store.groupCode(bl.store.find(a, seq)))
 	}
 }
 
@@ -224,7 +216,7 @@ func (bl *backlog) clearGroupIndex(s *subscription) {
 			delete(gs.byID, g.id)
 		}
 	}
-	gs.unowned, gs.orphaned.Items = waitHeap{}, nil
+	gs.unowned, gs.orphaned.Items = seqnum.Set{}, nil
 	for _, l := range s.links {
 		l.groups.Items = nil
 	}

@@ -32,7 +32,7 @@ type valueRef struct {
 
 // newestWith returns the newest message of a with that last value, or 0 if there is none or it was purged.
 func (bl *backlog) newestWith(a *address, hash valueHash) uint32 {
-	mi := bl.store.newest[valueKey{a.slot, hash}]
+	mi := bl.store.findNewest(a, hash)
 	if mi != 0 && bl.cluster.coversAllStates() && bl.store.purged(a.queue, bl.store.messages.At(mi).seq, mi) {
 		return 0
 	}
@@ -93,7 +93,7 @@ func (bl *backlog) contestValue(a *address, mi uint32, hash valueHash, later boo
 
 // takeValue registers mi as the newest message with its last value, and outdates the previous one.
 func (bl *backlog) takeValue(a *address, mi uint32, hash valueHash) {
-	old := bl.store.newest[valueKey{a.slot, hash}]
+	old := bl.store.findNewest(a, hash)
 	if old == mi {
 		return
 	}
@@ -127,11 +127,10 @@ func (m *loader) value(k, v *varint.Reader) error {
 		return missing("the queue")
 	}
 	hash := valueHash(readID(k))
-	mi := m.store.find(a, v.BigEndian64())
-	if mi == 0 {
+	seq := v.BigEndian64()
+	if !m.store.exists(a, seq) {
 		return missing("the message")
 	}
-	m.store.newest[valueKey{a.slot, hash}], m.store.valueHashes[mi] = mi, hash
-	m.store.cache.pin(&m.store.chunks, m.store.messages.At(mi).chunk)
+	m.store.indexValue(m.store.chunk(a, seq>>chunkBits), seq, hash)
 	return nil
 }

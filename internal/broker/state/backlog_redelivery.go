@@ -51,8 +51,7 @@ func (bl *backlog) startBackoff(s *subscription, di uint32, ms int64) {
 	d := bl.store.deliveries.At(di)
 	d.flags |= deliveryDelayed
 	d.gen = s.purgeGen
-	s.delayed++
-	bl.noteIdle(s, bl.store.messages.At(d.message).seq)
+	s.delayed.Add(bl.store.messages.At(d.message).seq)
 	at := bl.cluster.wall.after(ms)
 	if !bl.cluster.coversAllStates() {
 		bl.backOffLevel2(s, d.message, at)

@@ -244,7 +244,7 @@ func (m *Machine) Bridges(now int64) (all []BridgeInfo) {
 		if s := m.operator.sourceOf(b); s != nil {
 			var ages Ages
 			m.raiseAges(&ages, s, now)
-			x.Waiting, x.Oldest = s.waiting()+s.inFlight+s.delayed, ages.Waiting
+			x.Waiting, x.Oldest = s.waiting()+s.inFlight+s.delayed.Len(), ages.Waiting
 			if l := m.endpoints.claimedLink(m.bridges.claimOf(b, true)); l != nil && l.first != 0 {
 				arrival := m.store.messages.At(m.store.deliveries.At(l.first).message).arrival
 				x.Oldest = max(x.Oldest, m.cluster.age(arrival.second(), now))

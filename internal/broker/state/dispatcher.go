@@ -80,6 +80,7 @@ func (dp *dispatcher) assign(l *link, mi uint32) uint32 {
 	l.dispatched++
 	d.order = l.dispatched
 	dp.store.chain(l, di)
+	dp.store.pin(di)
 	if l.first == di {
 		l.oldestSince = dp.cluster.second()
 		dp.links.resetSettleTimer(l)
@@ -93,6 +94,7 @@ func (dp *dispatcher) assign(l *link, mi uint32) uint32 {
 // unassign takes a delivery away from the link that holds it.
 func (dp *dispatcher) unassign(l *link, di uint32) {
 	dp.store.unchain(l, di)
+	dp.store.unpin(di)
 	l.sub.inFlight--
 	l.sub.heldBytes -= uint64(dp.store.messages.At(dp.store.deliveries.At(di).message).size & sizeMask)
 	dp.backlog.leaveGroup(l.sub, di)

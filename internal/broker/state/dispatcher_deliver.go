@@ -59,7 +59,7 @@ func (dp *dispatcher) canDispatch(s *subscription) bool {
 				dp.backlog.firstUnindexed(s, 0) >= 0 {
 				return true
 			}
-		case s.numReturned > 0 || s.unread() > 0:
+		case s.returned.Len() > 0 || s.unread() > 0:
 			return true
 		case slices.ContainsFunc(s.restricted, func(p restrictedMessage) bool { return !p.excluded.has(l.id) }):
 			return true

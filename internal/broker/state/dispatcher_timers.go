@@ -20,6 +20,7 @@ func (dp *dispatcher) endDelay(mi uint32) {
 		dp.makeAvailable(a.queue, mi)
 		return
 	}
+	dp.entry.steps += dp.cluster.readSteps()
 	// In a topic, msg.delivery counts the subscriptions that have the message. The message is freed if all of them
 	// drop it, so the loop must stop there. A subscription with a back-off timer of its own is left to that timer.
 	subs := dp.backlog.audience(a, mi)
@@ -46,9 +47,7 @@ func (dp *dispatcher) makeAvailable(s *subscription, mi uint32) bool {
 		dp.backlog.unref(s, mi)
 		return false
 	}
-	if s.delayed--; s.delayed == 0 && !s.idle.all {
-		s.idle.heap = nil
-	}
+	s.delayed.Remove(dp.store.messages.At(mi).seq)
 	d.flags &^= deliveryDelayed
 	dp.store.forgetBackoff(di)
 	dp.store.markDelivery(di)
@@ -84,8 +83,8 @@ func (dp *dispatcher) runExpiries(limit int) {
 		h.remove(dp.store, (*h)[0])
 		switch {
 		// The timer stands for messages that are paged out of memory.
-		case t.page != 0:
-			dp.store.pager.wake(dp.store, t)
+		case t.alarm != 0:
+			dp.store.wake(*t)
 		// The timer ends the back-off of one subscription of a topic.
 		case t.delivery != 0:
 			if s := dp.store.subscriptionOf(dp.store.deliveries.At(t.delivery)); !s.unreachable() {

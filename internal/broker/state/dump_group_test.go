@@ -89,11 +89,12 @@ func (m *Machine) verifyGroupIndex(s *subscription) error {
 	gs := s.groups
 	for seq := range numbers(s.address) {
 		at := s.address.priorityIndex(seq)
-		mi := m.backlog.findWaiting(s, seq)
-		if mi == 0 || m.store.deliveryOf(s, mi) == 0 && (seq >= gs.scan[at] || seq < s.priorities[at].purgeTo) {
+		mi := m.store.find(s.address, seq)
+		if !m.backlog.waits(s, seq) ||
+			m.store.deliveryOf(s, mi) == 0 && (seq >= gs.scan[at] || seq < s.priorities[at].purgeTo) {
 			continue
 		}
-		if slices.Contains(gs.unowned.numbers, seq) {
+		if gs.unowned.Has(seq) {
 			continue
 		}
 		g := gs.byID[m.store.groupCode(mi)>>1]

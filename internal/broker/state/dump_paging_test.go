@@ -13,10 +13,20 @@ func (b *testBroker) trim(m *Machine) {
 }
 
 func (m *Machine) pageAllIn() {
-	for _, i := range m.store.pager.pageAt {
-		m.store.pager.pageIn(m.store, m.store.pager.pages.At(i))
+	for _, c := range m.store.chunkAt {
+		ch := m.store.chunks.At(c)
+		a := m.addresses.bySlot[ch.address]
+		for seq := range ch.each(ch.present) {
+			mi := m.store.find(a, seq)
+			for _, s := range a.subs {
+				m.store.deliveryOf(s, mi)
+			}
+		}
 	}
 }
+
+// pagedChunks counts the chunks that have no resident message.
+func (m *Machine) pagedChunks() int { return m.store.chunks.Len() - m.store.frames.Len() }
 
 // verifyBodyRefs recounts the references to bodies. No message may be paged out.
 func (m *Machine) verifyBodyRefs() error {
@@ -38,44 +48,80 @@ func (m *Machine) verifyBodyRefs() error {
 	return nil
 }
 
-// verifyCache recounts the pins and weights of the resident chunks. No message may be paged out.
+// verifyCache recounts the chunks' summaries and the store's usage. No message may be paged out.
 func (m *Machine) verifyCache() error {
 	st := m.store
-	pins := make(map[uint32]uint32)
-	for mi := range st.valueHashes {
-		pins[st.messages.At(mi).chunk]++
-	}
-	for key := range st.deliveryAt {
-		pins[st.messages.At(key.message).chunk]++
-	}
-	var want chunkCache
+	var want storeUsage
 	for key, c := range st.chunkAt {
-		k := st.chunks.At(c)
-		before := k.weight
-		for _, mi := range k.message {
-			if mi == 0 {
-				continue
-			}
-			st.weigh(mi)
-			if !m.addresses.bySlot[key.address].topic && st.messages.At(mi).delivery != 0 {
-				pins[c]++
-			}
+		if err := m.verifyChunk(st.chunks.At(c), &want); err != nil {
+			return fmt.Errorf("chunk %v: %w", key, err)
 		}
-		if k.weight != before || k.pins != pins[c] {
-			return fmt.Errorf("chunk %v has %d pins and weighs %d, counted %d and %d", key, pins[c], k.weight, k.pins, before)
-		}
-		if k.pins == 0 {
-			want.count++
-			want.weight += k.weight
-		}
+	}
+	for _, overlay := range st.subOverlays {
+		want.subOverlays += overlayWeight(overlay)
 	}
 	listed := 0
-	for c := st.cache.oldest; c != 0; c = st.chunks.At(c).newer {
+	for i := st.cache.oldest; i != 0; i = st.frames.At(i).newer {
 		listed++
 	}
-	if want.count != st.cache.count || want.count != listed || want.weight != st.cache.weight || st.pager.weight != 0 {
-		return fmt.Errorf("the cache is %+v with %d listed, counted %+v; pages weigh %d", st.cache, listed, want,
-			st.pager.weight)
+	_, value := st.pagedValues.Ceiling(0)
+	if want != st.usage || listed != st.cache.count || st.alarms.Len() != 0 || value != nil || m.pagedChunks() != 0 {
+		return fmt.Errorf("the usage is %+v, counted %+v; %d of %d frames are listed; %d alarms", st.usage, want, listed,
+			st.cache.count, st.alarms.Len())
+	}
+	return nil
+}
+
+// verifyChunk checks a chunk against its records, and adds them to sum.
+func (m *Machine) verifyChunk(ch *chunk, sum *storeUsage) error {
+	st, a := m.store, m.addresses.bySlot[ch.address]
+	weight, tracked := uint64(chunkCost), uint32(0)
+	sharing := make(map[*subscription]bool)
+	for seq := range ch.each(ch.present) {
+		mi := st.residentIn(ch, seq)
+		own, holders := uint64(st.weightOf(mi)), uint32(0)
+		weight += own
+		sum.messages += own
+		_, newest := st.valueHashes[mi]
+		if newest {
+			tracked++
+			own += valueCost
+		}
+		for _, s := range append([]*subscription{a.queue}, a.subs...) {
+			di := st.deliveryOf(s, mi)
+			if st.hasDelivery(s, seq) != (di != 0) {
+				return fmt.Errorf("the summary is wrong about the delivery of %x in %x", seq, s.id)
+			}
+			if di == 0 {
+				continue
+			}
+			tracked++
+			sharing[s] = true
+			switch {
+			case st.deliveries.At(di).link == 0:
+				continue
+			case a.topic:
+				sum.held += topicDeliveryWeight(st.subOverlays[di], false)
+			default:
+				sum.held += deliveryCost
+			}
+			holders++
+		}
+		if holders > 0 {
+			sum.held += own
+			sum.heldMessages++
+		}
+		if holders != st.messages.At(mi).holders || newest != ch.newest.has(seq) {
+			return fmt.Errorf("message %+v has %d holders; newest: %v", *st.messages.At(mi), holders, newest)
+		}
+	}
+	delete(sharing, a.queue)
+	sum.shares += len(sharing)
+	if tracked == 0 {
+		sum.plain.add(ch)
+	}
+	if weight != ch.weight || tracked != ch.tracked {
+		return fmt.Errorf("it tracks %d and weighs %d, counted %d and %d", ch.tracked, ch.weight, tracked, weight)
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"iter"
 	"maps"
+	"math/bits"
 	"slices"
 	"strings"
 
@@ -36,8 +37,10 @@ func (m *Machine) dump() string {
 		p("node %d epoch %d last %d nonce %x level %d reports %v disk %s memory %d parts %d %x", id, n.epoch, n.last, n.nonce, n.level,
 			n.reports, n.disk, n.memory, n.parts.command, n.parts.data)
 	}
-	p("capacity %+v, %d chunks of weight %d may be paged", m.CapacityInfo(), m.store.cache.count+m.store.pager.pages.Len(),
-		m.store.cache.weight+m.store.pager.weight)
+	u := &m.store.usage
+	p("capacity %+v, plain %v, %d shares, %d held weigh %d of %d, %d back-offs, %d values", m.CapacityInfo(), u.plain,
+		u.shares, u.heldMessages, u.held, m.store.residentWeight()+u.paged, len(m.store.backoffs)+u.pagedBackoffs,
+		len(m.store.valueHashes)+u.pagedValues)
 	m.pageAllIn()
 	p("capacity %+v kept %d parts %d", m.CapacityInfo(), m.totals.recordBytes, m.totals.partBytes)
 	p("seed %x %v %v %d", m.access.userSeed, m.access.requireUser, m.access.offersPlain, m.access.externals)
@@ -252,7 +255,7 @@ func (m *Machine) dumpQueues(p func(string, ...any)) {
 		p("queue %x %q next %x depth %d bytes %d deleting %v dead %v named %v", inc, q.name, q.nextSeq, q.depth, q.bytes,
 			q.deleting, q.isDLQ, m.addresses.byName[q.name] == q)
 		p("  priorities %x turn %x gen %d inflight %d delayed %d returning %d", s.priorities, s.lastLink, s.purgeGen,
-			s.inFlight, s.delayed, s.returning)
+			s.inFlight, slices.Collect(s.delayed.All()), s.returning)
 		if q.deleting {
 			s = &subscription{}
 		}
@@ -338,10 +341,12 @@ func sorted(h seqnum.Heap) []uint64 {
 	return all
 }
 
-// validReturned returns the entries of s.returned that are not stale, in ascending order.
+// validReturned returns the entries of s.returned whose deliveries agree, in ascending order.
 func (m *Machine) validReturned(s *subscription) []uint64 {
-	return slices.Compact(slices.DeleteFunc(sorted(s.returned),
-		func(seq uint64) bool { return !m.backlog.isReturned(s, seq) }))
+	return slices.DeleteFunc(slices.Sorted(s.returned.All()), func(seq uint64) bool {
+		di := m.store.returnedDelivery(s, seq, s.purgeGen)
+		return di == 0 || m.store.excluded[di].n > 0
+	})
 }
 
 func (m *Machine) validMatched(l *link) []uint64 {
@@ -354,7 +359,7 @@ func (m *Machine) validMatched(l *link) []uint64 {
 
 func (m *Machine) purgedNumbers(s *subscription) (all [][]uint64) {
 	for _, x := range s.purgedReturns {
-		numbers := slices.Compact(slices.DeleteFunc(sorted(x.numbers), func(seq uint64) bool {
+		numbers := slices.Compact(slices.DeleteFunc(slices.Sorted(x.numbers.All()), func(seq uint64) bool {
 			mi := m.store.find(s.address, seq)
 			if mi == 0 || m.store.deliveryOf(s, mi) == 0 {
 				return true
@@ -409,7 +414,7 @@ func (m *Machine) verify() error {
 		}
 	}
 	for _, c := range m.store.chunkAt {
-		used += int(m.store.chunks.At(c).used)
+		used += bits.OnesCount64(uint64(m.store.chunks.At(c).present))
 	}
 	if err := cmp.Or(m.verifyBodyRefs(), m.verifyCache()); err != nil {
 		return err
@@ -524,8 +529,8 @@ func (m *Machine) verifyQueue(q *address) (total int, err error) {
 	for _, seq := range returned {
 		places[seq]++
 	}
-	if len(returned) != s.numReturned && !q.deleting {
-		return 0, fmt.Errorf("%d are returned, but the counter is %d", len(returned), s.numReturned)
+	if uint64(len(returned)) != s.returned.Len() && !q.deleting {
+		return 0, fmt.Errorf("%d are returned, but the counter is %d", len(returned), s.returned.Len())
 	}
 	for _, x := range s.restricted {
 		places[x.seq]++
@@ -625,8 +630,8 @@ func (m *Machine) verifyQueue(q *address) (total int, err error) {
 		}
 		held += uint64(n)
 	}
-	if delayed != s.delayed {
-		return 0, fmt.Errorf("%d are delayed, but the counter is %d", delayed, s.delayed)
+	if delayed != s.delayed.Len() {
+		return 0, fmt.Errorf("%d are delayed, but the counter is %d", delayed, s.delayed.Len())
 	}
 	if inFlight != s.inFlight || held != inFlight {
 		return 0, fmt.Errorf("%d in flight, %d held, but the counter is %d", inFlight, held, s.inFlight)

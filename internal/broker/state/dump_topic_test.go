@@ -120,8 +120,8 @@ func (m *Machine) verifySubscription(s *subscription, pending map[uint64]uint32)
 			s.options, s.ending, s.deleting)
 	}
 	returned := m.validReturned(s)
-	if len(returned) != s.numReturned {
-		return fmt.Errorf("%d are returned, but the counter is %d", len(returned), s.numReturned)
+	if uint64(len(returned)) != s.returned.Len() {
+		return fmt.Errorf("%d are returned, but the counter is %d", len(returned), s.returned.Len())
 	}
 	for _, seq := range returned {
 		places[seq]++
@@ -191,8 +191,8 @@ func (m *Machine) verifySubscription(s *subscription, pending map[uint64]uint32)
 			}
 		}
 	}
-	if !s.deleting && delayed != s.delayed {
-		return fmt.Errorf("%d are delayed, but the counter is %d", delayed, s.delayed)
+	if !s.deleting && delayed != s.delayed.Len() {
+		return fmt.Errorf("%d are delayed, but the counter is %d", delayed, s.delayed.Len())
 	}
 	if deliveries != s.deliveries || s.deleting && left != s.remaining {
 		return fmt.Errorf("%d deliveries, %d are left; the counters are %d and %d", deliveries, left, s.deliveries,

@@ -149,7 +149,7 @@ func TestPurgeDuringAnotherPurge(t *testing.T) {
 	b.m.entry.maxSteps, b.m.entry.minSteps = 2000, 50
 	p := b.connect(1, "p")
 	p.receiver(1, "q", 400)
-	purge := func(n int) (returned seqnum.Heap) {
+	purge := func(n int) (returned seqnum.Set) {
 		p.send("q", bodies(1, n)...)
 		if n < 400 {
 			p.allow(1, uint32(n))
@@ -169,9 +169,9 @@ func TestPurgeDuringAnotherPurge(t *testing.T) {
 	purge(400)
 	second := purge(30)
 	q := b.m.addresses.byName["q"]
-	if d := q.queue.purgedReturns; len(d) != 2 || len(d[0].numbers) == 0 || len(d[1].numbers) != 30 ||
-		&d[1].numbers[0] != &second[0] {
-		t.Fatalf("the heap of the second purge was not taken as it is: %v", b.m.purgedNumbers(q.queue))
+	if d := q.queue.purgedReturns; len(d) != 2 || d[0].numbers.Len() == 0 || d[1].numbers.Len() != 30 ||
+		!slices.Equal(slices.Collect(d[1].numbers.All()), slices.Collect(second.All())) {
+		t.Fatalf("the set of the second purge was not taken as it is: %v", b.m.purgedNumbers(q.queue))
 	}
 	loaded, err := Load(testGroup, b.disk.records(testGroup))
 	if err != nil {

@@ -81,8 +81,11 @@ func (jb *jobs) clean(s *subscription, limit int) bool {
 		if jb.entry.steps >= limit {
 			return false
 		}
-		s.purgedReturns[0].numbers.Pop()
 		mi := jb.store.deliveries.At(di).message
+		s.purgedReturns[0].numbers.Remove(jb.store.messages.At(mi).seq)
+		if s.ofTopic() {
+			jb.entry.steps += jb.cluster.readSteps()
+		}
 		jb.store.dropDelivery(s, di)
 		jb.backlog.unref(s, mi)
 	}
@@ -106,19 +109,19 @@ func (jb *jobs) clean(s *subscription, limit int) bool {
 	return true
 }
 
-// nextPurged returns the delivery of the first message in a purged heap; ok is false if the heap is empty. It
+// nextPurged returns the delivery of the first message in a purged set; ok is false if the set is empty. It
 // drops the stale entries before that message. This costs no steps, because all nodes must count the same and a
 // restarted node has no stale entries.
-func (jb *jobs) nextPurged(s *subscription, heap *purgedHeap) (di uint32, ok bool) {
+func (jb *jobs) nextPurged(s *subscription, purged *purgedSet) (di uint32, ok bool) {
 	for {
-		seq, ok := heap.numbers.Top()
+		seq, ok := purged.numbers.First()
 		if !ok {
 			return 0, false
 		}
-		if di = jb.store.returnedDelivery(s, seq, heap.gen); di != 0 {
+		if di = jb.store.returnedDelivery(s, seq, purged.gen); di != 0 {
 			return di, true
 		}
-		heap.numbers.Pop()
+		purged.numbers.Remove(seq)
 	}
 }
 

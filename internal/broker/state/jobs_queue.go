@@ -59,11 +59,7 @@ func (jb *jobs) removeAddress(a *address, notify func(c *conn, link uint32) bool
 		sub.ready = nil
 		sub.returning = 0
 		sub.inFlight = 0
-		sub.returned = nil
-		sub.restricted = nil
-		sub.purgedReturns = nil
-		sub.numReturned = 0
-		sub.delayed = 0
+		sub.forgetWaiting()
 	}
 	all := a.allLinks
 	a.allLinks = nil // removing the links one by one would take quadratic time
@@ -76,9 +72,7 @@ func (jb *jobs) removeAddress(a *address, notify func(c *conn, link uint32) bool
 			delete(sess.links, l.name)
 		}
 		jb.links.cancelReturn(l)
-		l.first = 0
-		l.last = 0
-		l.held = 0
+		jb.store.abandon(l)
 		jb.links.dropLink(l)
 		jb.entry.steps++
 	}
@@ -87,11 +81,7 @@ func (jb *jobs) removeAddress(a *address, notify func(c *conn, link uint32) bool
 	s.filtered = nil
 	s.returning = 0
 	s.inFlight = 0
-	s.returned = nil
-	s.restricted = nil
-	s.purgedReturns = nil
-	s.numReturned = 0
-	s.delayed = 0
+	s.forgetWaiting()
 	for i, next := range a.nextSeq {
 		// Make the job visit every sequence number used so far.
 		s.priorities[i] = priorityState{cursor: s.priorities[i].cursor, purgeFrom: seqnum.FirstOf(next), purgeTo: next}
@@ -126,22 +116,21 @@ func (jb *jobs) changeQueuePurge(c *command.QueuePurge, p *plan) {
 // purge makes the waiting and delayed messages of s unreachable, and returns their number.
 func (jb *jobs) purge(s *subscription) uint64 {
 	a := s.address
-	removed := s.waiting() + s.delayed
-	if s.delayed > 0 {
+	removed := s.waiting() + s.delayed.Len()
+	if s.delayed.Len() > 0 {
 		jb.startSweep(a) // the sweep job drops the delayed messages; below feature level 3 they stay until they are due
 	}
-	s.delayed, s.idle = 0, idleHeap{}
+	s.delayed = seqnum.Set{}
 	// Messages that exclude links are purged together with the other returned messages.
 	for _, p := range s.restricted {
 		jb.store.dropExclusions(jb.store.deliveryOf(s, jb.store.find(a, p.seq)))
-		s.returned.Push(p.seq)
-		s.numReturned++
+		s.returned.Add(p.seq)
 	}
 	s.restricted = nil
-	if s.numReturned > 0 {
-		s.purgedReturns = append(s.purgedReturns, purgedHeap{s.purgeGen, s.returned})
+	if s.returned.Len() > 0 {
+		s.purgedReturns = append(s.purgedReturns, purgedSet{s.purgeGen, s.returned})
 	}
-	s.returned, s.numReturned = nil, 0
+	s.returned, s.staleReturns = seqnum.Set{}, nil
 	for _, l := range s.filtered {
 		l.filter.matched = nil
 	}

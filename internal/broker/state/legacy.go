@@ -41,7 +41,7 @@ func (cl *clusterState) queueCost() uint64 {
 // It subtracts the replaced message from the count even if the send is delayed, but does not subtract its
 // bytes.
 func (am *admission) subtractReplacedLevel2(d *demand, hash valueHash) {
-	if old := am.store.newest[valueKey{d.address.slot, hash}]; old != 0 && !am.store.isHeld(old) {
+	if old := am.store.findNewest(d.address, hash); old != 0 && !am.store.isHeld(old) {
 		d.messages--
 	}
 }

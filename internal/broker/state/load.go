@@ -5,6 +5,7 @@ import (
 	"iter"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/compact"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 	"github.com/oncemq/oncemq/internal/varint"
@@ -23,6 +24,8 @@ type loader struct {
 	address  *address                          // cache for addressOf
 	awaiting map[command.Incarnation][]*sender // senders whose temporary address has not been loaded yet
 	chunk    chunkKey                          // the block of sequence numbers that the previous message was in
+	// corrections has, by the slab index of a chunk, what its deliveries change in a topic's reference counts.
+	corrections compact.Map[[]correction]
 }
 
 // Load rebuilds a machine from its stored records. records must yield all keys with the group's prefix in

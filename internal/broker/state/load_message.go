@@ -58,14 +58,15 @@ func (m *loader) message(kind byte, k, v *varint.Reader) error {
 }
 
 // trimBefore pages messages out whenever loading moves on to another chunk of sequence numbers, so that a large
-// backlog is never in memory at once. It invalidates the slab indexes of messages that have no delivery.
+// backlog is never in memory at once. It invalidates the slab indexes of messages that no link holds.
 func (m *loader) trimBefore(a *address, seq uint64) {
 	if at := (chunkKey{a.slot, seq >> chunkBits}); at != m.chunk {
 		m.chunk = at
-		m.store.pager.trim(m.store)
+		m.store.trim()
 	}
 }
 
+// delivery loads a delivery. If its message is paged out and no link holds it, it starts out paged out too.
 func (m *loader) delivery(k, v *varint.Reader) error {
 	a := m.addressOf(k)
 	if a == nil {
@@ -77,95 +78,77 @@ func (m *loader) delivery(k, v *varint.Reader) error {
 			return missing("the subscription")
 		}
 	}
-	mi := m.store.find(a, k.BigEndian64())
-	if mi == 0 {
+	seq := k.BigEndian64()
+	if !m.store.exists(a, seq) {
 		return missing("the message")
 	}
-	di := m.store.newDelivery(s, mi)
-	d := m.store.deliveries.At(di)
-	id := v.Uint()
-	link := m.links.byID[id]
-	// A deleted address has no links, although its deliveries still name them.
-	if id != 0 && link == nil && !s.unreachable() {
-		return missing("the link")
+	m.trimBefore(a, seq)
+	r := readDeliveryRecord(s, v)
+	mi := m.store.resident(a, seq)
+	if r.linkID != 0 {
+		mi = m.store.find(a, seq)
 	}
-	d.order = v.Uint()
-	d.announced = v.Uint()
-	d.attempt = uint32(v.Uint())
-	d.count = uint32(v.Uint())
-	d.failures = uint32(v.Uint())
-	d.gen = uint32(v.Uint())
-	flags := v.Byte()
-	d.flags = flags&storedFlags | deliveryStored
-	if flags&storedBackoff != 0 {
-		m.store.backoffs[di] = m.store.addTimer(messageTimer{at: v.Int(), message: mi, delivery: di})
+	c := m.store.chunk(a, seq>>chunkBits)
+	s.deliveries++
+	m.store.noteDelivery(s, m.store.chunks.At(c), seq, true)
+	m.countDelivery(s, c, seq, r.flags&deliverySkipped != 0)
+	switch {
+	case r.linkID != 0:
+		return m.restoreHeld(s, m.store.restoreDelivery(s, mi, &r), m.links.byID[r.linkID])
+	case mi != 0:
+		m.store.restoreDelivery(s, mi, &r)
+	case s.isQueue():
+		m.store.usage.paged += deliveryCost
+	default:
+		m.store.notePagedDelivery(c, m.store.shareOf(m.store.chunks.At(c), s.slot), seq, r.overlay, r.backoff)
 	}
-	m.countDelivery(s, d)
-	if d.flags&deliverySkipped != 0 {
-		s.address.skipMarkers++
+	switch {
+	case r.flags&deliverySkipped != 0:
+		a.skipMarkers++
+	case s.unreachable():
+	case r.flags&deliveryDelayed == 0:
+		s.restoreReturned(seq, &r)
+	case r.gen == s.purgeGen:
+		s.delayed.Add(seq)
 	}
-	if d.flags&deliveryDelayed != 0 && d.gen == s.purgeGen && !s.unreachable() {
-		s.delayed++
-		m.backlog.noteIdle(s, m.store.messages.At(mi).seq)
-	}
-	var e exclusions
-	e.n = uint32(min(v.Uint(), maxExcluded))
-	for i := range e.n {
-		e.link[i] = v.Uint()
-	}
-	// A purge drops the exclusions of returned messages in memory only, so they are dropped again here.
-	if e.n > 0 && (link != nil || d.gen == s.purgeGen || d.flags&deliveryDelayed != 0) {
-		m.store.excluded[di] = e
-	}
-	if v.Len() > 0 {
-		m.store.keepOverlay(m.store.subOverlays, di, slices.Clone(v.Rest()))
-	}
-	return m.placeDelivery(s, di, link)
+	return nil
 }
 
-// placeDelivery adds a loaded delivery to its link, or to the returned messages. Skip markers, delayed
-// deliveries and those of a deleted subscription are in neither.
-func (m *loader) placeDelivery(s *subscription, di uint32, link *link) error {
+// restoreHeld gives a loaded delivery to its link.
+func (m *loader) restoreHeld(s *subscription, di uint32, l *link) error {
+	if l == nil {
+		return missing("the link")
+	}
 	d := m.store.deliveries.At(di)
-	switch {
-	case s.unreachable():
-	case d.flags&deliverySkipped != 0:
-	case d.flags&deliveryDelayed != 0:
-	case link != nil:
-		m.store.chain(link, di)
-		s.inFlight++
-		s.heldBytes += uint64(m.store.messages.At(d.message).size & sizeMask)
-		if d.flags&deliveryGrouped != 0 {
-			return m.countHeld(s, d.message)
-		}
-	default:
-		m.restoreReturned(s, di)
+	m.store.chain(l, di)
+	m.store.pin(di)
+	s.inFlight++
+	s.heldBytes += uint64(m.store.messages.At(d.message).size & sizeMask)
+	if d.flags&deliveryGrouped != 0 {
+		return m.countHeld(s, d.message)
 	}
 	return nil
 }
 
 // restoreReturned adds a loaded delivery that no link holds to one of three lists of s: purgedReturns if it was
 // returned before a purge, restricted if some links must not get it again, and otherwise returned.
-func (m *loader) restoreReturned(s *subscription, di uint32) {
-	d := m.store.deliveries.At(di)
-	seq := m.store.messages.At(d.message).seq
+func (s *subscription) restoreReturned(seq uint64, d *deliveryRecord) {
 	if d.gen != s.purgeGen {
-		at, found := slices.BinarySearchFunc(s.purgedReturns, d.gen, func(x purgedHeap, gen uint32) int {
+		at, found := slices.BinarySearchFunc(s.purgedReturns, d.gen, func(x purgedSet, gen uint32) int {
 			return cmp.Compare(x.gen-s.purgeGen, gen-s.purgeGen) // oldest first, even if the generation has wrapped around
 		})
 		if !found {
-			s.purgedReturns = slices.Insert(s.purgedReturns, at, purgedHeap{gen: d.gen})
+			s.purgedReturns = slices.Insert(s.purgedReturns, at, purgedSet{gen: d.gen})
 		}
-		s.purgedReturns[at].numbers.Push(seq)
+		s.purgedReturns[at].numbers.Add(seq)
 		return
 	}
-	if excluded, ok := m.store.excluded[di]; ok {
+	if d.excluded.n > 0 {
 		at, _ := slices.BinarySearchFunc(s.restricted, seq, restrictedMessage.compare)
-		s.restricted = slices.Insert(s.restricted, at, restrictedMessage{seq, excluded})
+		s.restricted = slices.Insert(s.restricted, at, restrictedMessage{seq, d.excluded})
 		return
 	}
-	s.returned.Push(seq)
-	s.numReturned++
+	s.returned.Add(seq)
 }
 
 // groupScan loads the scan position of a subscription that has message groups.

@@ -39,6 +39,7 @@ func (m *loader) complete() {
 			m.countPending(a)
 		}
 	}
+	m.correctPending()
 	for _, s := range m.addresses.subscriptions {
 		if s != nil {
 			m.rebuildSubscription(s)
@@ -119,14 +120,13 @@ func (m *loader) rebuildGroupIndex(s *subscription) {
 	if gs == nil {
 		return
 	}
-	for _, seq := range s.returned {
-		m.backlog.indexMessage(s, seq, m.store.groupCode(m.store.find(s.address, seq)))
+	for seq := range s.returned.All() {
+		m.backlog.indexMessage(s, seq, m.store.groupOf(s.address, seq))
 	}
 	for at := range s.priorities {
 		for seq := s.priorities[at].cursor; seq < gs.scan[at]; seq = s.address.nextStored(seq+1, gs.scan[at]) {
-			m.trimBefore(s.address, seq)
-			if mi := m.backlog.findWaiting(s, seq); mi != 0 && m.store.deliveryOf(s, mi) == 0 {
-				m.backlog.indexMessage(s, seq, m.store.groupCode(mi))
+			if m.backlog.isUnread(s, seq) {
+				m.backlog.indexMessage(s, seq, m.store.groupOf(s.address, seq))
 			}
 		}
 	}
@@ -136,11 +136,12 @@ func (m *loader) rebuildGroupIndex(s *subscription) {
 func (m *loader) rebuildMatches(s *subscription) {
 	for _, l := range s.filtered {
 		add := func(seq uint64) {
+			m.trimBefore(s.address, seq)
 			if seq < l.filter.scan[s.address.priorityIndex(seq)] && m.backlog.eligible(s, l, m.store.find(s.address, seq)) {
 				l.filter.matched.Push(seq)
 			}
 		}
-		for _, seq := range s.returned {
+		for seq := range s.returned.All() {
 			add(seq)
 		}
 		for i := range s.restricted {
@@ -188,47 +189,73 @@ func (m *loader) countPending(a *address) {
 	}
 }
 
-// countDelivery corrects in advance the counts that countPending will compute for a topic's message.
-// countPending assumes that a subscription has exactly the messages from its cursor on. A skip marker in that
-// range removes a reference, and a real delivery outside it adds one.
-func (m *loader) countDelivery(s *subscription, d *delivery) {
+// correction lists the messages of one chunk about which countPending is wrong. It assumes that a subscription has
+// exactly the messages from its cursor on. A skip marker in that range removes a reference, and a real delivery outside
+// it adds one.
+type correction struct {
+	s              *subscription
+	added, removed places
+}
+
+// countDelivery notes the correction that a delivery in the chunk c needs, if any.
+func (m *loader) countDelivery(s *subscription, c uint32, seq uint64, skipMarker bool) {
 	if s.isQueue() || s.address.deleting {
 		return
 	}
-	msg := m.store.messages.At(d.message)
-	pr := s.priority(msg.seq)
-	covered := msg.seq >= pr.cursor && (!s.deleting || msg.seq < pr.purgeTo)
-	switch skipMarker := d.flags&deliverySkipped != 0; {
-	case skipMarker && covered:
-		msg.delivery--
-		s.releasedBytes += uint64(msg.size & sizeMask)
-	case !skipMarker && !covered:
-		msg.delivery++
-		s.releasedBytes -= uint64(msg.size & sizeMask)
+	pr := s.priority(seq)
+	if covered := seq >= pr.cursor && (!s.deleting || seq < pr.purgeTo); covered != skipMarker {
+		return
+	}
+	list := m.corrections.Ensure(uint64(c))
+	if len(*list) == 0 || (*list)[len(*list)-1].s != s {
+		*list = append(*list, correction{s: s})
+	}
+	last := &(*list)[len(*list)-1]
+	last.added.set(seq, !skipMarker)
+	last.removed.set(seq, skipMarker)
+}
+
+// correctPending applies the corrections. They need the messages' sizes, so it goes chunk by chunk, and reads each
+// message once however many subscriptions have it.
+func (m *loader) correctPending() {
+	for c, list := range m.corrections.All() {
+		ch := m.store.chunks.At(uint32(c))
+		for _, x := range *list {
+			for seq := range ch.each(x.added) {
+				msg := m.store.messages.At(m.store.find(x.s.address, seq))
+				msg.delivery++
+				x.s.releasedBytes -= uint64(msg.size & sizeMask)
+			}
+			for seq := range ch.each(x.removed) {
+				msg := m.store.messages.At(m.store.find(x.s.address, seq))
+				msg.delivery--
+				x.s.releasedBytes += uint64(msg.size & sizeMask)
+			}
+		}
+		m.store.trim()
 	}
 }
 
 // pendingBetween adds count to the reference counts of the messages in [from, to), and returns their total
 // size. A paged-out chunk of messages that lies wholly in the range is updated without reading it.
 func (m *loader) pendingBetween(a *address, from, to uint64, count uint32) (bytes uint64) {
-	for seq := from; seq < to; {
-		chunkNo := seq >> chunkBits
-		end := (chunkNo + 1) << chunkBits
-		if summary := m.store.pager.of(a, chunkNo); summary != nil && seq == chunkNo<<chunkBits && end <= to {
-			summary.pending += count
-			bytes += summary.bytes
-			seq = end
+	for at := a.nextStored(from, to); at < to; at = a.nextStored((at>>chunkBits+1)<<chunkBits, to) {
+		ch := m.store.chunks.At(m.store.chunk(a, at>>chunkBits))
+		if ch.frame == 0 && from <= ch.seq(0) && ch.seq(chunkSize-1) < to {
+			for seq := range ch.each(ch.paged) {
+				m.store.topicChunks.At(ch.topic).pending.Set(placeOf(seq), count)
+			}
+			bytes += ch.pagedBytes
 			continue
 		}
-		if !m.store.hasChunk(a, chunkNo) {
-			seq = a.nextStored(end, to)
-			continue
+		m.trimBefore(a, ch.seq(0))
+		for seq := range ch.each(ch.present) {
+			if from <= seq && seq < to {
+				msg := m.store.messages.At(m.store.find(a, seq))
+				msg.delivery += count
+				bytes += uint64(msg.size & sizeMask)
+			}
 		}
-		if mi := m.store.find(a, seq); mi != 0 {
-			m.store.messages.At(mi).delivery += count
-			bytes += uint64(m.store.messages.At(mi).size & sizeMask)
-		}
-		seq++
 	}
 	return bytes
 }

@@ -1,7 +1,5 @@
 package state
 
-import "github.com/oncemq/oncemq/internal/broker/command"
-
 // memoryMeter estimates the memory that the state uses, from the number of objects of each kind and the fixed
 // costs in totals.go. It changes nothing.
 type memoryMeter struct {
@@ -26,7 +24,7 @@ func (mm *memoryMeter) memoryUsed() uint64 {
 	n := mm.totals.recordBytes + mm.totals.indexBytes
 	n += uint64(mm.store.messages.Len())*messageCost + uint64(mm.store.chunks.Len())*chunkCost +
 		uint64(mm.store.deliveries.Len())*deliveryCost + uint64(mm.store.cells.Len())*cellCost
-	n += uint64(mm.store.timers.Len()-mm.store.pager.timers)*expiryCost + uint64(mm.totals.groupsKnown)*groupCost
+	n += uint64(mm.store.residentTimers())*expiryCost + uint64(mm.totals.groupsKnown)*groupCost
 	n += uint64(len(mm.store.lifetimes))*lifetimeCost + uint64(len(mm.store.backoffs))*backoffCost
 	n += uint64(len(mm.access.accounts.payers)) * payerCost
 	n += uint64(len(mm.store.moved))*movedCost + mm.store.bodyRefs.cost(mm.cluster)
@@ -38,11 +36,6 @@ func (mm *memoryMeter) memoryUsed() uint64 {
 	n += uint64(len(mm.bridges.byName))*bridgeCost + uint64(len(mm.bridges.claims))*claimCost
 	n += uint64(len(mm.access.users))*userCost + uint64(len(mm.policies.list))*policyCost +
 		uint64(len(mm.store.valueHashes))*valueCost
-	// First count paged-out messages as if they were in memory. From feature level 3 on, subtract what paging
-	// saves.
-	n += mm.store.pager.weight
-	if mm.cluster.since(command.Level3) {
-		n -= mm.store.pagingSaves()
-	}
+	n = mm.store.withPaging(n + mm.store.usage.paged)
 	return n + mm.duplicates.duplicateBytes() + mm.totals.partBytes
 }

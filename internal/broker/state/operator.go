@@ -41,7 +41,7 @@ type operator struct {
 func (op *operator) changeSubscription(s *subscription, action command.SubscriptionAction) (removed uint64) {
 	switch action {
 	case command.SubscriptionDelete:
-		removed = s.waiting() + s.delayed
+		removed = s.waiting() + s.delayed.Len()
 		op.addresses.endSubscription(s)
 	case command.SubscriptionPurge:
 		removed = op.jobs.purge(s)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"reflect"
+	"slices"
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -58,22 +59,25 @@ type deepLoad struct {
 	held map[uint32][]command.DeliveryRef // by link
 }
 
-const deepLinks = 6
+const deepLinks = 7
 
 func (l *deepLoad) open(link uint32) {
-	c := &command.LinkOpen{Conn: l.id, Link: link, Address: []string{"q", "q", "DLQ.q", "t.a", "t.a", "t.*"}[link-1]}
-	c.Create = true
+	addresses := [deepLinks]string{"q", "q", "DLQ.q", "t.a", "t.a", "t.*", "t.a"}
+	c := &command.LinkOpen{Conn: l.id, Link: link, Address: addresses[link-1], Create: true}
 	if link > 3 {
 		c.Routing, c.Subscription = command.Multicast, command.Subscription{Durable: true, Name: fmt.Sprint(link)}
 	}
 	if link == 2 {
 		c.Filter = colours(l, 1)
 	}
+	if link == 7 {
+		c.Filter = parsed(l, "colour > 1")
+	}
 	l.do(1, c)
 }
 
 func (l *deepLoad) burst() {
-	to, kind := []string{"q", "t.a"}[l.r.IntN(2)], l.r.IntN(7)
+	to, kind := []string{"q", "t.a"}[l.r.IntN(2)], l.r.IntN(8)
 	var sends []command.Command
 	for range 1 + l.r.IntN(200) {
 		m := coloured("m", l.r.IntN(8))
@@ -84,6 +88,13 @@ func (l *deepLoad) burst() {
 			m = withTTL(m, uint8(l.r.IntN(3)), uint32(1+l.r.IntN(50_000)))
 		case 2:
 			m = grouped(fmt.Sprint(l.r.IntN(3)), false, m)
+		case 4:
+			m = withDelay(grouped(fmt.Sprint(l.r.IntN(3)), false, m), annotationDeliveryDelay, 1000*l.r.Int64N(40))
+		case 5:
+			m = withDelay(coloured("m", l.r.IntN(256)), annotationDeliveryTime, l.wall+l.r.Int64N(40_000))
+			m = withTTL(m, uint8(3+l.r.IntN(2)), uint32(l.r.IntN(2)*l.r.IntN(80_000)))
+		case 6:
+			m = coloured("m", l.r.IntN(256))
 		case 3:
 			if l.r.IntN(80) == 0 {
 				m = withDelay(m, annotationDeliveryDelay, 5000)
@@ -101,15 +112,23 @@ func (l *deepLoad) step() {
 		l.burst()
 	case n < 50:
 		l.allow(link, uint32(1+l.r.IntN(150)))
-	case n < 78:
-		how := []command.Disposition{{Outcome: command.Accepted}, rejection, rejection, failedAttempt}[l.r.IntN(4)]
+	case n < 72:
+		how := []command.Disposition{{Outcome: command.Accepted}, rejection, failedAttempt, failedAttempt}[l.r.IntN(4)]
 		l.do(1, &command.Settle{Conn: l.id, Link: link, Disposition: how, Refs: l.held[link]})
 		delete(l.held, link)
-	case n < 86:
+	case n < 82:
 		l.wall += int64(l.r.IntN(15_000))
 		l.system(&command.Tick{})
 	case n < 89:
-		l.policy(name, text(command.ExpiryAddress, "DLQ.q"), number(command.MaxTTL, uint64(1+l.r.IntN(100_000))))
+		values := [][]command.PolicyValue{
+			{text(command.ExpiryAddress, "DLQ.q"), number(command.MaxTTL, uint64(1+l.r.IntN(100_000)))},
+			{text(command.LastValueKey, "colour")},
+			{number(command.MaxMessages, 500), number(command.WhenFull, command.FullRing)},
+		}[l.r.IntN(3)]
+		values = append(values, number(command.RedeliveryDelay, 10_000*l.r.Uint64N(3)),
+			number(command.RedeliveryJitter, 90))
+		slices.SortFunc(values, func(a, b command.PolicyValue) int { return int(a.Setting) - int(b.Setting) })
+		l.policy(name, values...)
 	case n < 92:
 		l.do(1, l.move("DLQ.q", "q", l.r.IntN(2) == 0, nil))
 	case n < 94:
@@ -137,7 +156,7 @@ func (l *deepLoad) step() {
 func TestPagingChangesNothingInDeepBacklogs(t *testing.T) {
 	t.Parallel()
 	for seed := *chaosFrom; seed < *chaosFrom+max(*chaosSeeds/10, 1); seed++ {
-		b := newBrokerAt(t, command.Level2+uint32(min(seed%4, 1)))
+		b := newBrokerAt(t, []uint32{command.Level2, command.Level, command.Level4, command.Level}[seed%4])
 		b.recording, b.m.entry.maxSteps, b.m.entry.minSteps = nil, 150+seed%7*100, 100
 		b.restartPagingTwin()
 		l := &deepLoad{b.connect(1, "c"), rand.New(rand.NewPCG(uint64(seed), 5)), map[uint32][]command.DeliveryRef{}}
@@ -148,48 +167,16 @@ func TestPagingChangesNothingInDeepBacklogs(t *testing.T) {
 			l.open(link + 1)
 		}
 		most := 0
-		for range 150 {
+		for i := range 150 {
+			if i == 100 {
+				b.finalize()
+			}
 			l.step()
-			most = max(most, b.paging.m.store.pager.pages.Len())
+			most = max(most, b.paging.m.pagedChunks())
 		}
 		b.same(fmt.Sprint("the paging machine of seed ", seed), b.m.dump(), b.paging.m.dump())
 		if err := b.paging.m.verify(); err != nil || most < 10 {
 			t.Errorf("seed %d: %v; at most %d chunks were paged out", seed, err, most)
-		}
-	}
-}
-
-func TestDeepBacklogIsNotResident(t *testing.T) {
-	t.Parallel()
-	const many = 3000
-	for name, fill := range map[string]func(p *peer){
-		"queue": func(p *peer) { p.stock("q", many) },
-		"queue with a TTL": func(p *peer) {
-			p.stock("q", many)
-			p.policy("q", number(command.MaxTTL, hour))
-		},
-		"durable subscriptions": func(p *peer) {
-			p.subscribed(1, "t", "one", func(*command.Subscription) {})
-			p.subscribed(2, "t", "two", func(*command.Subscription) {})
-			p.send("t", bodies(1, many)...)
-		},
-		"dead letters": func(p *peer) {
-			p.stock("q", many)
-			p.policy("q", text(command.ExpiryAddress, "dead"), number(command.MaxTTL, 1))
-		},
-	} {
-		b := newBroker(t)
-		b.recording = nil
-		b.restartPagingTwin()
-		fill(b.connect(1, "c"))
-		b.tick(0)
-		b.tick(10)
-		for _, when := range []string{"before", "after"} {
-			all, resident := b.m.store.messages.Len(), b.paging.m.store.messages.Len()
-			if all != many || resident > chunkSize {
-				t.Errorf("%s, %s a restart: %d of %d messages are resident", name, when, resident, all)
-			}
-			b.restartPagingTwin()
 		}
 	}
 }
@@ -207,8 +194,8 @@ func TestBudgetCountsOnlySummariesOfDeepBacklog(t *testing.T) {
 	b.finalize()
 	before := b.m.CapacityInfo().Used
 	b.stock("q", 100*chunkSize)
-	if each := (b.m.CapacityInfo().Used - before) / 100; each != pageCost || p.trySend("q", "m") != "" {
-		t.Errorf("a further chunk costs %d bytes, want %d; %+v", each, pageCost, b.m.CapacityInfo())
+	if each := (b.m.CapacityInfo().Used - before) / 100; each != summaryCost || p.trySend("q", "m") != "" {
+		t.Errorf("a further chunk costs %d bytes, want %d; %+v", each, summaryCost, b.m.CapacityInfo())
 	}
 }
 

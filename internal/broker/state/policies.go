@@ -384,18 +384,18 @@ func (pt *policyTable) lastValueOf(a *address, head *msgcodec.Head) (hash valueH
 		return hash, false
 	}
 	if value := head.Property(name); value != nil {
-		return pt.hashValue(name, value)
+		return hashValue(name, value, pt.cluster.uniformAdmission())
 	}
 	return hash, false
 }
 
-// hashValue hashes an encoded value of the named property. From feature level 3 on, null counts as no value,
-// and equal values have the same hash however the client encoded them.
-func (pt *policyTable) hashValue(name string, value msgcodec.Encoded) (sum valueHash, ok bool) {
+// hashValue hashes an encoded value of the named property. If canonical is true, as from feature level 3 on, null
+// counts as no value, and equal values have the same hash however the client encoded them.
+func hashValue(name string, value msgcodec.Encoded, canonical bool) (sum valueHash, ok bool) {
 	b := binary.BigEndian.AppendUint16(make([]byte, 0, 128), uint16(len(name)))
 	b = append(b, name...)
 	switch {
-	case !pt.cluster.uniformAdmission():
+	case !canonical:
 		b = append(b, value...)
 	case value.IsNull():
 		return sum, false

@@ -202,7 +202,7 @@ func TestRedeliveryDelay(t *testing.T) {
 		p.do(1, &command.Settle{Conn: p.id, Link: 1, Disposition: command.Disposition{Outcome: command.Modified, Failed: true}, Refs: refs})
 		b.wantDepth("q", 2, 0)
 		b.tick(ms - 1)
-		if n := b.m.addresses.byName["q"].queue.delayed; n != 1 {
+		if n := b.m.addresses.byName["q"].queue.delayed.Len(); n != 1 {
 			t.Fatalf("%d: %d are away", i, n)
 		}
 		b.tick(1)

@@ -3,6 +3,7 @@ package state
 import (
 	"bytes"
 
+	"github.com/oncemq/oncemq/internal/broker/state/compact"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	"github.com/oncemq/oncemq/internal/broker/state/slab"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
@@ -29,9 +30,12 @@ type messageStore struct {
 	addresses *addressTable
 	links     *linkTable
 
+	chunks      slab.Slab[chunk]
+	chunkAt     map[chunkKey]uint32
+	topicChunks slab.Slab[topicChunk]
+	frames      slab.Slab[frame]
+
 	messages slab.Slab[message]
-	chunks   slab.Slab[chunk]
-	chunkAt  map[chunkKey]uint32
 	cells    slab.Slab[cell]   // message heads
 	overlays map[uint32][]byte // by message
 
@@ -41,17 +45,20 @@ type messageStore struct {
 	excluded    map[uint32]exclusions  // by delivery; the links that settled it as undeliverable-here
 
 	timers    slab.Slab[messageTimer]
+	alarms    slab.Slab[alarm]
 	expiries  [2]expiryHeap       // timers in wall-clock time [0], and timers that measure a duration [1]
 	lifetimes map[uint32]lifetime // by message; only if its timer is not enough to recompute its expiry
 	backoffs  map[uint32]uint32   // by delivery; the timer that ends its redelivery delay; only for topics
 
-	newest      map[valueKey]uint32  // the newest message for each last value
-	valueHashes map[uint32]valueHash // the inverse of newest
+	newest      map[valueKey]uint32   // the newest message for each last value, if it is resident
+	valueHashes map[uint32]valueHash  // the inverse of newest
+	pagedValues compact.Map[struct{}] // the others; see valueEntry
 
 	moved    map[uint32]bodyLocation // by message; the body's location for dead letters and wildcard copies
 	bodyRefs bodyRefs
 
-	cache chunkCache
+	cache frameList
+	usage storeUsage
 	pager pager
 
 	keyHead     []byte           // scratch for keyFields
@@ -83,6 +90,7 @@ type message struct {
 	timer    uint32 // index in messageStore.timers, or 0 if it neither expires nor is delayed
 	chunk    uint32 // slab index
 	weight   uint32 // its memory cost (see messageStore.weigh); 0 during the entry that creates it
+	holders  uint32 // number of links that hold it
 }
 
 const (
@@ -95,112 +103,20 @@ const (
 	flagOutdated = 1 << 28 // a newer message has the same last value, so drop this one if it is returned
 )
 
-// chunk indexes chunkSize consecutive sequence numbers of an address. It is the unit of paging, and is freed
-// when it has no messages.
-type chunk struct {
-	used    uint32            // number of its messages
-	message [chunkSize]uint32 // slab indexes; 0 for an unused number
-
-	pins         uint32 // number of deliveries and last values that refer to its messages, and so keep it resident
-	older, newer uint32 // its neighbours in chunkCache
-	weight       uint64 // chunkCost and the weights of its messages
-}
-
-const (
-	chunkBits = 6
-	chunkSize = 1 << chunkBits
-)
-
-// chunkKey identifies a chunk by its address's slot and by its sequence numbers shifted right by chunkBits.
-type chunkKey struct {
-	address uint32
-	number  uint64
-}
-
-// find returns the slab index of a's message seq, or 0 if there is none. It pages the message in if necessary.
-func (st *messageStore) find(a *address, seq uint64) uint32 {
-	c := st.chunk(a, seq>>chunkBits)
-	if c == 0 {
-		if !st.pagedOut(a, seq) {
-			return 0
-		}
-		c = st.pager.pageIn(st, st.pager.of(a, seq>>chunkBits))
-	}
-	return st.chunks.At(c).message[seq&(chunkSize-1)]
-}
-
-// resident is like find, but returns 0 for a message that is paged out. A message with a delivery is never
-// paged out.
-func (st *messageStore) resident(a *address, seq uint64) uint32 {
-	if c := st.chunk(a, seq>>chunkBits); c != 0 {
-		return st.chunks.At(c).message[seq&(chunkSize-1)]
-	}
-	return 0
-}
-
-// pagedOut reports whether a's message seq exists, but only on disk.
-func (st *messageStore) pagedOut(a *address, seq uint64) bool {
-	summary := st.pager.of(a, seq>>chunkBits)
-	return summary != nil && summary.present>>(seq&(chunkSize-1))&1 != 0
-}
-
-// hasChunk reports whether a chunk of a has messages, resident or not.
-func (st *messageStore) hasChunk(a *address, chunkNo uint64) bool {
-	return st.chunk(a, chunkNo) != 0 || st.pager.of(a, chunkNo) != nil
-}
-
-// chunk returns the slab index of a chunk of a, or 0 if it is empty or paged out.
-func (st *messageStore) chunk(a *address, chunkNo uint64) uint32 {
-	if a.tail.index != 0 && a.tail.number == chunkNo {
-		return a.tail.index
-	}
-	if a.head.index != 0 && a.head.number == chunkNo {
-		return a.head.index
-	}
-	c := st.chunkAt[chunkKey{a.slot, chunkNo}]
-	if c != 0 {
-		a.head = cachedChunk{chunkNo, c}
-		st.cache.touch(&st.chunks, c)
-	}
-	return c
-}
-
-func (st *messageStore) newChunk(a *address, chunkNo uint64) uint32 {
-	c := st.chunks.Alloc()
-	st.chunks.At(c).weight = chunkCost
-	st.chunkAt[chunkKey{a.slot, chunkNo}] = c
-	st.cache.add(&st.chunks, c)
-	return c
-}
-
 // putMessage adds a new or loaded message to its address and to that address's totals, and returns its slab
 // index.
 func (st *messageStore) putMessage(a *address, seq uint64, size uint32) uint32 {
 	chunkNo := seq >> chunkBits
 	c := st.chunk(a, chunkNo)
 	if c == 0 {
-		if summary := st.pager.of(a, chunkNo); summary != nil {
-			c = st.pager.pageIn(st, summary)
-		} else {
-			c = st.newChunk(a, chunkNo)
-			a.usedChunks.Add(chunkNo)
-		}
+		c = st.newChunk(a, chunkNo)
+		a.usedChunks.Add(chunkNo)
 		a.tail = cachedChunk{chunkNo, c}
 	}
 	a.depth++
 	a.bytes += uint64(size & sizeMask)
-	return st.placeMessage(a, c, seq, size)
-}
-
-// placeMessage allocates a message's record in the chunk c, and returns its slab index. Unlike putMessage it
-// leaves the address's totals alone, so it also serves to page a message in.
-func (st *messageStore) placeMessage(a *address, c uint32, seq uint64, size uint32) uint32 {
-	i := st.messages.Alloc()
-	*st.messages.At(i) = message{seq: seq, address: a.slot, size: size, chunk: c}
-	ch := st.chunks.At(c)
-	ch.used++
-	ch.message[seq&(chunkSize-1)] = i
-	return i
+	st.chunks.At(c).present.set(seq, true)
+	return st.placeMessage(c, seq, size)
 }
 
 // restore sets a message's timer and head from its stored record.
@@ -270,9 +186,8 @@ func (st *messageStore) forgetMessage(a *address, i uint32) {
 	}
 	st.entry.steps++
 	chunkNo, c := msg.seq>>chunkBits, msg.chunk
-	st.cache.setWeight(&st.chunks, msg, 0)
+	st.setWeight(msg, 0)
 	ch := st.chunks.At(c)
-	ch.message[msg.seq&(chunkSize-1)] = 0
 	st.removeFromIndexes(a, i)
 	st.forgetHead(msg)
 	st.forgetTimer(msg)
@@ -285,22 +200,11 @@ func (st *messageStore) forgetMessage(a *address, i uint32) {
 	if a.depth == 0 {
 		st.addresses.considerDeletion(a)
 	}
-	if ch.used--; ch.used == 0 {
+	ch.present.set(msg.seq, false)
+	st.releaseMessage(ch, i)
+	if ch.present == 0 {
 		st.freeChunk(a, chunkNo, c)
 		a.usedChunks.Remove(chunkNo)
-	}
-	st.messages.Release(i)
-}
-
-func (st *messageStore) freeChunk(a *address, chunkNo uint64, c uint32) {
-	delete(st.chunkAt, chunkKey{a.slot, chunkNo})
-	st.cache.remove(&st.chunks, c)
-	st.chunks.Release(c)
-	if a.head.index == c {
-		a.head = cachedChunk{}
-	}
-	if a.tail.index == c {
-		a.tail = cachedChunk{}
 	}
 }
 
@@ -319,6 +223,20 @@ func (st *messageStore) forgetOverlay(table map[uint32][]byte, i uint32) {
 	}
 }
 
+// setSubOverlay replaces a delivery's own overlay. nil removes it.
+func (st *messageStore) setSubOverlay(di uint32, overlay []byte) {
+	change := overlayWeight(overlay) - overlayWeight(st.subOverlays[di]) // may wrap around, and then subtracts
+	st.usage.subOverlays += change
+	if st.deliveries.At(di).link != 0 {
+		st.usage.held += change
+	}
+	if overlay == nil {
+		st.forgetOverlay(st.subOverlays, di)
+	} else {
+		st.keepOverlay(st.subOverlays, di, overlay)
+	}
+}
+
 // annotate merges a consumer's annotations into a message's overlay. In a topic, only the delivery's own
 // subscription sees them.
 func (st *messageStore) annotate(s *subscription, di uint32, annotations []byte) {
@@ -327,7 +245,7 @@ func (st *messageStore) annotate(s *subscription, di uint32, annotations []byte)
 	switch msg := st.messages.At(mi); {
 	case overlay == nil:
 	case s.ofTopic():
-		st.keepOverlay(st.subOverlays, di, overlay)
+		st.setSubOverlay(di, overlay)
 		st.markDelivery(di)
 	default:
 		msg.size |= flagOverlay
@@ -361,8 +279,7 @@ const (
 	arrivalSeconds             = arrivalStored - 1
 )
 
-// arrivalRun is how many consecutive sequence numbers share one arrival time in the summary of a paged-out
-// chunk.
+// arrivalRun is how many consecutive sequence numbers share one arrival time while they are paged out.
 const arrivalRun = 8
 
 // created returns the message's index in dirty.created + 1 if the current entry created it, and otherwise 0.

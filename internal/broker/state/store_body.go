@@ -76,7 +76,7 @@ func (st *messageStore) setBodyRef(i uint32, from bodyLocation) {
 // only one of a topic's subscriptions has dead-lettered it.
 func (st *messageStore) existsAt(at bodyLocation) bool {
 	a := st.addresses.byInc[at.inc]
-	return a != nil && (st.resident(a, at.seq) != 0 || st.pagedOut(a, at.seq))
+	return a != nil && st.exists(a, at.seq)
 }
 
 // dropBodyRef undoes setBodyRef.

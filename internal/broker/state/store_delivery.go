@@ -1,8 +1,11 @@
 package state
 
 import (
+	"bytes"
+
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/varint"
 )
 
 // mi and di are the slab indexes of a message and of a delivery, and 0 means none. A purge hides a subscription's
@@ -102,6 +105,17 @@ func (st *messageStore) unchain(l *link, di uint32) {
 	l.held--
 }
 
+// abandon takes all deliveries from a link of a deleted address, and leaves them to the deletion's job.
+func (st *messageStore) abandon(l *link) {
+	for di := l.first; di != 0; di = st.deliveries.At(di).next {
+		st.unpin(di)
+		st.deliveries.At(di).link = 0
+	}
+	l.first = 0
+	l.last = 0
+	l.held = 0
+}
+
 // held returns the delivery that ref names if l holds it with that attempt number, and otherwise 0. This is
 // what makes a late settlement harmless. A message that the current log entry created is never found, because
 // no client can have seen it yet. l may be nil.
@@ -134,21 +148,14 @@ func (st *messageStore) dropDelivery(s *subscription, di uint32) {
 	d := st.deliveries.At(di)
 	msg := st.messages.At(d.message)
 	s.deliveries--
-	st.cache.unpin(&st.chunks, msg.chunk)
+	st.noteDelivery(s, st.chunks.At(msg.chunk), msg.seq, false)
 	if d.flags&deliverySkipped != 0 {
 		s.address.skipMarkers--
 	}
-	if d.flags&deliveryDelayed != 0 && d.gen == s.purgeGen && !s.unreachable() {
-		s.delayed--
+	if d.flags&deliveryDelayed != 0 {
+		s.delayed.Remove(msg.seq)
 	}
-	if s.ofTopic() {
-		st.forgetBackoff(di)
-		delete(st.deliveryAt, deliveryKey{s.slot, d.message})
-	} else {
-		msg.delivery = 0
-	}
-	delete(st.excluded, di)
-	st.forgetOverlay(st.subOverlays, di)
+	st.detachDelivery(di)
 	if d.flags&deliveryStored != 0 {
 		st.writer.deleteDeliveryKey(s, msg.seq)
 	}
@@ -183,14 +190,10 @@ func (st *messageStore) isWaiting(s *subscription, seq uint64, mi uint32) bool {
 // returnedDelivery returns the delivery of a message that was returned in purge generation gen and has not been
 // dispatched since, and otherwise 0.
 func (st *messageStore) returnedDelivery(s *subscription, seq uint64, gen uint32) uint32 {
-	mi := st.resident(s.address, seq)
-	if mi == 0 {
+	if !st.hasDelivery(s, seq) || s.delayed.Has(seq) {
 		return 0
 	}
-	di := st.deliveryOf(s, mi)
-	if di == 0 {
-		return 0
-	}
+	di := st.deliveryOf(s, st.find(s.address, seq))
 	d := st.deliveries.At(di)
 	if d.link != 0 || d.gen != gen || d.flags&deliveryDelayed != 0 ||
 		d.flags&deliverySkipped != 0 && st.cluster.since(command.Level4) {
@@ -229,11 +232,14 @@ func (st *messageStore) subscriptionOf(d *delivery) *subscription {
 	return st.addresses.bySlot[st.messages.At(d.message).address].queue
 }
 
-// deliveryOf returns the subscription's delivery of a message, or 0.
+// deliveryOf returns the subscription's delivery of a message, or 0. It pages the delivery in if necessary.
 func (st *messageStore) deliveryOf(s *subscription, mi uint32) uint32 {
 	switch {
 	case s.ofTopic():
-		return st.deliveryAt[deliveryKey{s.slot, mi}]
+		if di := st.deliveryAt[deliveryKey{s.slot, mi}]; di != 0 || st.usage.paged == 0 || mi == 0 {
+			return di
+		}
+		return st.pageInDelivery(s, mi)
 	case s.address.topic:
 		return 0 // in a topic, message.delivery is a reference count
 	}
@@ -242,15 +248,89 @@ func (st *messageStore) deliveryOf(s *subscription, mi uint32) uint32 {
 
 // newDelivery creates the subscription's delivery of a message, which must not have one yet.
 func (st *messageStore) newDelivery(s *subscription, mi uint32) uint32 {
+	msg := st.messages.At(mi)
+	s.deliveries++
+	st.noteDelivery(s, st.chunks.At(msg.chunk), msg.seq, true)
+	return st.attachDelivery(s, mi)
+}
+
+// attachDelivery allocates the record of a delivery that is new or comes from disk.
+func (st *messageStore) attachDelivery(s *subscription, mi uint32) uint32 {
 	di := st.deliveries.Alloc()
 	d := st.deliveries.At(di)
 	d.message, d.subscription = mi, s.slot
-	s.deliveries++
-	st.cache.pin(&st.chunks, st.messages.At(mi).chunk)
 	if s.ofTopic() {
 		st.deliveryAt[deliveryKey{s.slot, mi}] = di
+		st.touch(st.messages.At(mi).chunk)
 	} else {
 		st.messages.At(mi).delivery = di
+	}
+	return di
+}
+
+// detachDelivery removes everything in memory that refers to a delivery. The caller releases its slab index.
+func (st *messageStore) detachDelivery(di uint32) {
+	delete(st.excluded, di)
+	d := st.deliveries.At(di)
+	if d.subscription == 0 {
+		st.messages.At(d.message).delivery = 0
+		return
+	}
+	st.forgetBackoff(di)
+	st.setSubOverlay(di, nil)
+	delete(st.deliveryAt, deliveryKey{d.subscription, d.message})
+}
+
+// deliveryRecord is a decoded result of encodeDelivery.
+type deliveryRecord struct {
+	delivery        // without slab indexes
+	linkID   uint64 // 0 if no link holds it
+	backoff  int64  // the end of its own back-off, or 0
+	excluded exclusions
+	overlay  []byte // aliases the stored value
+}
+
+// readDeliveryRecord decodes a delivery of s.
+func readDeliveryRecord(s *subscription, v *varint.Reader) deliveryRecord {
+	r := deliveryRecord{linkID: v.Uint(), delivery: delivery{
+		order: v.Uint(), announced: v.Uint(), attempt: uint32(v.Uint()), count: uint32(v.Uint()),
+		failures: uint32(v.Uint()), gen: uint32(v.Uint()),
+	}}
+	flags := v.Byte()
+	r.flags = flags&storedFlags | deliveryStored
+	if flags&storedBackoff != 0 {
+		r.backoff = v.Int()
+	}
+	r.excluded.n = uint32(min(v.Uint(), maxExcluded))
+	for i := range r.excluded.n {
+		r.excluded.link[i] = v.Uint()
+	}
+	r.overlay = v.Rest()
+	// A deleted address has no links, although its deliveries still name them.
+	if s.unreachable() {
+		r.linkID = 0
+	}
+	// A purge drops the exclusions of returned messages in memory only, so they are dropped again here.
+	if r.linkID == 0 && r.gen != s.purgeGen && r.flags&deliveryDelayed == 0 {
+		r.excluded = exclusions{}
+	}
+	return r
+}
+
+// restoreDelivery puts a stored delivery in memory, without a link.
+func (st *messageStore) restoreDelivery(s *subscription, mi uint32, r *deliveryRecord) uint32 {
+	di := st.attachDelivery(s, mi)
+	d := st.deliveries.At(di)
+	*d = r.delivery
+	d.message, d.subscription = mi, s.slot
+	if r.backoff != 0 {
+		st.backoffs[di] = st.addTimer(messageTimer{at: r.backoff, message: mi, delivery: di})
+	}
+	if r.excluded.n > 0 {
+		st.excluded[di] = r.excluded
+	}
+	if len(r.overlay) > 0 {
+		st.setSubOverlay(di, bytes.Clone(r.overlay))
 	}
 	return di
 }

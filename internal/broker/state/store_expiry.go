@@ -21,9 +21,9 @@ type messageTimer struct {
 	// delivery is non-zero if this is not the message's own timer, but one that ends the redelivery delay of
 	// that delivery in a topic (messageStore.backoffs).
 	delivery uint32
-	// page is set instead of message if this timer stands for the earliest expiry in a chunk of messages that
-	// is paged out of memory. It is an index in pager.pages.
-	page uint32
+	// alarm is set instead of message if this timer stands for those of records that are paged out of memory. It is
+	// an index in messageStore.alarms.
+	alarm uint32
 }
 
 // expiryOf returns when a message that arrives now expires, or 0 for never. A TTL counts from the arrival, so
@@ -146,12 +146,12 @@ func (h expiryHeap) less(st *messageStore, i, j int) bool {
 	return a.subscription(st) < b.subscription(st)
 }
 
-// position returns the address slot and the sequence number of a timer's message. A page's timer uses the first
+// position returns the address slot and the sequence number of a timer's message. An alarm's timer uses the first
 // number of its chunk, so that it fires no later than the timers that it represents.
 func (t *messageTimer) position(st *messageStore) (slot uint32, seq uint64) {
-	if t.page != 0 {
-		summary := st.pager.pages.At(t.page)
-		return summary.address, summary.number << chunkBits
+	if t.alarm != 0 {
+		ch := st.chunks.At(st.alarms.At(t.alarm).chunk)
+		return ch.address, ch.seq(0)
 	}
 	msg := st.messages.At(t.message)
 	return msg.address, msg.seq

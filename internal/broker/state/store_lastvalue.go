@@ -2,6 +2,8 @@ package state
 
 import (
 	"encoding/binary"
+	"errors"
+	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
@@ -30,15 +32,17 @@ func (st *messageStore) isHeld(mi uint32) bool {
 // forgetValue removes a message from the index. It does nothing unless the message is the newest with its last
 // value.
 func (st *messageStore) forgetValue(mi uint32) {
-	hash, ok := st.valueHashes[mi]
-	if !ok {
+	msg := st.messages.At(mi)
+	ch := st.chunks.At(msg.chunk)
+	if !ch.newest.has(msg.seq) {
 		return
 	}
-	a := st.addresses.bySlot[st.messages.At(mi).address]
-	delete(st.valueHashes, mi)
-	st.cache.unpin(&st.chunks, st.messages.At(mi).chunk)
-	delete(st.newest, valueKey{a.slot, hash})
-	st.dirty.values = append(st.dirty.values, valueRef{a, hash})
+	ch.newest.set(msg.seq, false)
+	st.usage.track(ch, false)
+	if msg.holders > 0 {
+		st.usage.held -= valueCost
+	}
+	st.dirty.values = append(st.dirty.values, valueRef{st.addresses.bySlot[msg.address], st.detachValue(mi)})
 }
 
 func (st *messageStore) flushValues() {
@@ -55,10 +59,107 @@ func (st *messageStore) flushValues() {
 	d.values = resetList(d.values)
 }
 
-// setNewest records that a message is the newest one with its last value. The index refers to the message by
-// slab index, so this also keeps the message from being paged out of memory.
+// setNewest records that a message is the newest one with its last value.
 func (st *messageStore) setNewest(a *address, mi uint32, hash valueHash) {
-	st.newest[valueKey{a.slot, hash}], st.valueHashes[mi] = mi, hash
-	st.cache.pin(&st.chunks, st.messages.At(mi).chunk)
+	msg := st.messages.At(mi)
+	st.indexValue(msg.chunk, msg.seq, hash)
 	st.dirty.values = append(st.dirty.values, valueRef{a, hash})
+}
+
+// indexValue adds a message of the chunk c to the index. The message may be paged out.
+func (st *messageStore) indexValue(c uint32, seq uint64, hash valueHash) {
+	ch := st.chunks.At(c)
+	ch.newest.set(seq, true)
+	st.usage.track(ch, true)
+	mi := st.residentIn(ch, seq)
+	if mi == 0 {
+		st.notePagedValue(c, seq, hash)
+		return
+	}
+	st.attachValue(mi, hash)
+	if st.messages.At(mi).holders > 0 {
+		st.usage.held += valueCost
+	}
+}
+
+func (st *messageStore) attachValue(mi uint32, hash valueHash) {
+	st.newest[valueKey{st.messages.At(mi).address, hash}] = mi
+	st.valueHashes[mi] = hash
+}
+
+func (st *messageStore) detachValue(mi uint32) valueHash {
+	hash := st.valueHashes[mi]
+	delete(st.valueHashes, mi)
+	delete(st.newest, valueKey{st.messages.At(mi).address, hash})
+	return hash
+}
+
+// locationBits is how many bits of a valueEntry locate the message.
+const locationBits = 32 + chunkBits
+
+// valueEntry returns the key in messageStore.pagedValues for a message of the chunk c: a fingerprint of its address and
+// last value, then c and the message's place. The stored index could answer too, but its keys are random, so every send
+// would then read from disk.
+func valueEntry(key valueKey, c uint32, seq uint64) uint64 {
+	fingerprint := uint64(binary.BigEndian.Uint32(key.hash[:]) + key.address)
+	return fingerprint<<locationBits | uint64(c)<<chunkBits | uint64(placeOf(seq))
+}
+
+func (st *messageStore) notePagedValue(c uint32, seq uint64, hash valueHash) {
+	st.pagedValues.Ensure(valueEntry(valueKey{st.chunks.At(c).address, hash}, c, seq))
+	st.usage.paged += valueCost
+	st.usage.pagedValues++
+}
+
+// findNewest returns the newest message of a with a last value, or 0. It pages in the messages with the same
+// fingerprint until it has found it.
+func (st *messageStore) findNewest(a *address, hash valueHash) uint32 {
+	key := valueKey{a.slot, hash}
+	from := valueEntry(key, 0, 0)
+	for {
+		if mi := st.newest[key]; mi != 0 {
+			return mi
+		}
+		entry, found := st.pagedValues.Ceiling(from)
+		if found == nil || entry>>locationBits != from>>locationBits {
+			return 0
+		}
+		c := uint32(entry >> chunkBits)
+		st.pageIn(c, st.chunks.At(c).seq(placeOf(entry)))
+	}
+}
+
+// pageInValue restores the last value of a message that has been paged in. The policy or the feature level may have
+// changed since the message was indexed, so it tries each property against the fingerprint, with both kinds of hash.
+func (st *messageStore) pageInValue(a *address, mi uint32) {
+	msg := st.messages.At(mi)
+	entryOf := func(hash valueHash) uint64 { return valueEntry(valueKey{a.slot, hash}, msg.chunk, msg.seq) }
+	st.pager.head = st.head(st.pager.head[:0], mi)
+	properties := msgcodec.SectionValue(msgcodec.SplitHead(st.pager.head).ApplicationProperties).Entries()
+	fitting := make([]valueHash, 0, 2)
+	for name, value := properties.NextPair(); name != nil; name, value = properties.NextPair() {
+		for _, canonical := range [...]bool{true, false} {
+			hash, ok := hashValue(string(name.Name()), value, canonical)
+			if ok && st.pagedValues.Find(entryOf(hash)) != nil && !slices.Contains(fitting, hash) {
+				fitting = append(fitting, hash)
+			}
+		}
+	}
+	if len(fitting) > 1 {
+		fitting = slices.DeleteFunc(fitting, func(hash valueHash) bool { return !st.storedAsNewest(a, msg.seq, hash) })
+	}
+	if len(fitting) != 1 {
+		panic(faultOf(a, msg.seq, errors.New("its last value has changed")))
+	}
+	st.pagedValues.Delete(entryOf(fitting[0]))
+	st.usage.paged -= valueCost
+	st.usage.pagedValues--
+	st.attachValue(mi, fitting[0])
+}
+
+// storedAsNewest reports whether the stored index names a message for a last value.
+func (st *messageStore) storedAsNewest(a *address, seq uint64, hash valueHash) bool {
+	st.pager.key = append(keys.AppendID(st.pager.key[:0], st.writer.group, keys.Newest, a.inc), hash[:]...)
+	v, ok := st.pager.get(a, seq)
+	return ok && v.BigEndian64() == seq
 }

@@ -3,18 +3,18 @@ package state
 import (
 	"errors"
 	"fmt"
-	"math/bits"
+	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
-	"github.com/oncemq/oncemq/internal/broker/state/slab"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
-// This file pages waiting messages out of memory and back in. Their records are on disk anyway, so paging out
-// writes nothing. A chunk is a block of 64 consecutive sequence numbers of one address. It is the unit of paging,
-// and is resident while it is in memory. A pinned chunk has a message that something refers to by slab index, and
-// stays resident. A weight is a memory cost in bytes.
+// This file pages the records that no link holds out of memory and back in. They are on disk anyway, so paging out
+// writes nothing. A record is resident while it is in memory, and its weight is its memory cost in bytes. A queue's
+// message comes and goes together with its delivery and its last value. Each delivery of a topic comes back on its own,
+// so that a subscription never reads those of the others. c, mi and di are the slab indexes of a chunk
+// (store_chunk.go), a message and a delivery.
 
 // ErrPageIn is wrapped by errors about paged-out messages that cannot be read back unchanged. The stored state
 // is then corrupt, and the machine is unusable.
@@ -35,36 +35,16 @@ type Paging struct {
 	CacheBytes uint64
 }
 
-// pager keeps a summary of each chunk that is paged out.
+// pager reads the records that are paged out.
 //
-// Chunks are paged out only between entries, when Source has all changes, and a chunk is paged in before
-// anything in it changes. Source is therefore up to date for every paged-out chunk, even while it lacks later
+// Records are paged out only between entries, when Source has all changes, and a record is paged in before
+// it changes. Source is therefore up to date for every paged-out record, even while it lacks later
 // changes to other keys.
 type pager struct {
 	Paging
-	pages  slab.Slab[page]
-	pageAt map[chunkKey]uint32
-	weight uint64 // total weight of all paged-out chunks
-	timers int    // number of message timers that stand for a page
-	failed error  // error of a page-in outside Apply, which the next Apply or Trim returns
+	failed error // error of a page-in outside Apply, which the next Apply or Trim returns
 
-	key, value []byte // scratch
-}
-
-// page is the summary of a chunk that is paged out. It has no pointers, so the garbage collector need not scan
-// it.
-type page struct {
-	number  uint64
-	address uint32 // index in addressTable.bySlot
-	pending uint32 // in a topic, the number of subscriptions that still have each of its messages
-	// These have one bit for each sequence number in the chunk: whether the message exists, has an overlay of
-	// annotations, and refers to another message's body.
-	present, overlays, moved uint64
-	bytes, weight            uint64
-	timers                   [2]uint32 // timer for its earliest expiry in each heap of messageStore.expiries, or 0
-	// arrived divides the chunk into ranges of arrivalRun numbers, and holds the second at which the first
-	// message of each range arrived.
-	arrived [chunkSize / arrivalRun]uint32
+	key, value, head []byte // scratch
 }
 
 // pageFault is the panic value of a failed page-in. A panic is used because any lookup of a message may page
@@ -85,7 +65,7 @@ func catchPageFault(err *error) {
 // Trim pages messages out until the cache is within its size. Call it only when Source has the changes of all
 // applied entries. An error wraps ErrPageIn, and comes from an earlier call of Slice or Browse.
 func (m *Machine) Trim() error {
-	m.store.pager.trim(m.store)
+	m.store.trim()
 	return m.store.pager.failed
 }
 
@@ -93,7 +73,7 @@ func (m *Machine) Trim() error {
 // the next entry.
 func (m *Machine) NeedsTrim() bool {
 	pg := &m.store.pager
-	return pg.Source != nil && m.store.cache.weight/2 > pg.limit(m.store)
+	return pg.Source != nil && m.store.cacheWeight()/2 > pg.limit(m.store)
 }
 
 func (pg *pager) limit(st *messageStore) uint64 {
@@ -103,190 +83,256 @@ func (pg *pager) limit(st *messageStore) uint64 {
 	return st.cacheSize()
 }
 
-// maxPassedOver is how many chunks that cannot be paged out one call of trim examines before it stops. It moves
-// them to the end of the LRU list, so the next call starts with others.
-const maxPassedOver = 16
-
-// trim pages out the least recently used chunks. It invalidates the slab indexes of all messages that are not
-// pinned.
-func (pg *pager) trim(st *messageStore) {
-	if pg.Source == nil || pg.failed != nil {
+// trim pages out the records of the least recently used chunks. It invalidates the slab indexes of all messages and
+// deliveries that no link holds.
+func (st *messageStore) trim() {
+	if st.pager.Source == nil || st.pager.failed != nil {
 		return
 	}
-	for limit, passed := pg.limit(st), 0; st.cache.weight > limit && passed < min(maxPassedOver, st.cache.count); {
-		c := st.cache.oldest
-		if summary, ok := summarize(st, st.chunks.At(c)); ok {
-			pg.pageOut(st, c, &summary)
-		} else {
-			st.cache.touch(&st.chunks, c)
-			passed++
-		}
+	for limit := st.pager.limit(st); st.cache.count > 0 && st.cacheWeight() > limit; {
+		c := st.frames.At(st.cache.oldest).chunk
+		st.cache.remove(&st.frames, st.cache.oldest)
+		st.pageOut(c)
 	}
 }
 
-// summarize returns the page for an unpinned chunk. It fails if the messages of a topic are pending for
-// different numbers of subscriptions, as they are around a cursor, because a page has only one such count. It
-// also fails if a message is delayed, because a page's timer can only expire messages.
-func summarize(st *messageStore, ch *chunk) (summary page, ok bool) {
-	summary = page{weight: ch.weight}
-	for place, mi := range &ch.message {
-		if mi == 0 {
-			continue
-		}
-		msg := st.messages.At(mi)
-		if msg.size&flagDelayed != 0 || summary.present != 0 && msg.delivery != summary.pending {
-			return summary, false
-		}
-		summary.number = msg.seq >> chunkBits
-		summary.address = msg.address
-		summary.pending = msg.delivery
-		if summary.present>>(place/arrivalRun*arrivalRun) == 0 {
-			summary.arrived[place/arrivalRun] = msg.arrival.second()
-		}
-		summary.present |= 1 << place
-		summary.bytes += uint64(msg.size & sizeMask)
-		if msg.size&flagOverlay != 0 {
-			summary.overlays |= 1 << place
-		}
-		if msg.size&flagMoved != 0 {
-			summary.moved |= 1 << place
-		}
-	}
-	return summary, true
-}
-
-// pageOut replaces a chunk with its summary. The messages still count in the totals of their address and of
-// their senders' quotas, and their references to bodies stay valid.
-func (pg *pager) pageOut(st *messageStore, c uint32, summary *page) {
-	var earliest [2]int64
-	for _, mi := range &st.chunks.At(c).message {
-		if mi == 0 {
-			continue
-		}
-		msg := st.messages.At(mi)
-		if msg.timer != 0 {
-			if t := st.timers.At(msg.timer); t.heapIndex != 0 {
-				if first := &earliest[heapFor(t.at)]; *first == 0 || earlier(t.at, *first) {
-					*first = t.at
-				}
-			}
-		}
-		st.forgetTimer(msg)
-		st.forgetHead(msg)
-		if msg.size&(flagOverlay|flagMoved) != 0 {
-			st.forgetOverlay(st.overlays, mi)
-			delete(st.moved, mi)
-		}
-		st.access.accounts.detach(mi)
-		st.messages.Release(mi)
-	}
-	st.freeChunk(st.addresses.bySlot[summary.address], summary.number, c)
-	i := pg.pages.Alloc()
-	*pg.pages.At(i) = *summary
-	if pg.pageAt == nil {
-		pg.pageAt = make(map[chunkKey]uint32)
-	}
-	pg.pageAt[chunkKey{summary.address, summary.number}] = i
-	pg.weight += summary.weight
-	for which, at := range earliest {
-		if at != 0 && !mutant.On(mutant.PagedNeverExpires) {
-			pg.pages.At(i).timers[which] = st.addTimer(messageTimer{at: at, page: i})
-			pg.timers++
-		}
-	}
-}
-
-// of returns the summary of a chunk of a, or nil if the chunk is resident or empty.
-func (pg *pager) of(a *address, chunkNo uint64) *page {
-	if i := pg.pageAt[chunkKey{a.slot, chunkNo}]; i != 0 {
-		return pg.pages.At(i)
-	}
-	return nil
-}
-
-// forget removes a summary and its timers.
-func (pg *pager) forget(st *messageStore, summary *page) {
-	for _, t := range summary.timers {
-		if t != 0 {
-			st.removeTimer(t)
-			pg.timers--
-		}
-	}
-	pg.weight -= summary.weight
-	key := chunkKey{summary.address, summary.number}
-	pg.pages.Release(pg.pageAt[key])
-	delete(pg.pageAt, key)
-	if len(pg.pageAt) == 0 {
-		pg.pageAt = nil // free the map, which never shrinks
-	}
-}
-
-// pageIn makes a chunk resident again and returns its index. It panics with a pageFault if that fails.
-func (pg *pager) pageIn(st *messageStore, stored *page) uint32 {
-	summary, a := *stored, st.addresses.bySlot[stored.address]
-	pg.forget(st, stored)
-	c := st.newChunk(a, summary.number)
+// pageOut pages out the records of a chunk that no link holds.
+func (st *messageStore) pageOut(c uint32) {
 	ch := st.chunks.At(c)
-	var bytes uint64
-	for rest := summary.present; rest != 0; rest &= rest - 1 {
-		place := bits.TrailingZeros64(rest)
-		seq := summary.number<<chunkBits | uint64(place)
-		v := pg.read(st, keys.Message, a, seq)
-		r := readMessageRecord(&v)
-		mi := st.placeMessage(a, c, seq, r.size)
-		st.messages.At(mi).arrival = r.arrival.or(summary.arrived[place/arrivalRun])
-		st.messages.At(mi).delivery = summary.pending
-		st.restore(mi, &r, v.Rest())
-		if r.payer != "" {
-			st.access.accounts.attach(mi, r.payer)
-		}
-		if summary.overlays>>place&1 != 0 {
-			overlay := pg.read(st, keys.Overlay, a, seq)
-			st.restoreOverlay(mi, overlay.Rest())
-		}
-		if v.Err() == nil && summary.moved>>place&1 != 0 {
-			v = pg.read(st, keys.Moved, a, seq)
-			st.messages.At(mi).size |= flagMoved
-			st.moved[mi] = readBodyLocation(&v)
-		}
-		if v.Err() != nil {
-			panic(pageFault{fmt.Errorf("%w: message %d of %q is malformed", ErrPageIn, seq, a.name)})
-		}
-		st.weigh(mi)
-		bytes += uint64(r.size & sizeMask)
+	if st.staleOnDiskLevel2(ch) {
+		return
 	}
-	if bytes != summary.bytes || ch.weight != summary.weight {
-		panic(pageFault{fmt.Errorf("%w: the messages of %q from number %d on have changed", ErrPageIn, a.name,
-			summary.number<<chunkBits)})
+	if ch.topic != 0 {
+		tc := st.topicChunks.At(ch.topic)
+		tc.shares = slices.DeleteFunc(tc.shares, func(sh share) bool { return sh.delivered == 0 })
+		for i := range tc.shares {
+			st.pageOutShare(c, &tc.shares[i])
+		}
 	}
-	return c
+	for seq := range ch.each(ch.present &^ ch.paged) {
+		if mi := st.residentIn(ch, seq); st.messages.At(mi).holders == 0 {
+			st.pageOutMessage(ch, mi)
+		}
+	}
+}
+
+// pageOutShare pages out the deliveries of one subscription of a topic that no link holds.
+func (st *messageStore) pageOutShare(c uint32, sh *share) {
+	ch := st.chunks.At(c)
+	for seq := range ch.each(sh.delivered &^ sh.paged) {
+		di := st.deliveryAt[deliveryKey{sh.subscription, st.residentIn(ch, seq)}]
+		if st.deliveries.At(di).link != 0 {
+			continue
+		}
+		var backoff int64
+		if t := st.backoffs[di]; t != 0 {
+			backoff = st.timers.At(t).at
+		}
+		st.notePagedDelivery(c, sh, seq, st.subOverlays[di], backoff)
+		st.detachDelivery(di)
+		st.deliveries.Release(di)
+	}
+}
+
+// notePagedDelivery records that a topic's delivery is only on disk. backoff is the end of its back-off, or 0.
+func (st *messageStore) notePagedDelivery(c uint32, sh *share, seq uint64, overlay []byte, backoff int64) {
+	sh.paged.set(seq, true)
+	st.usage.paged += topicDeliveryWeight(overlay, backoff != 0)
+	if backoff != 0 {
+		st.usage.pagedBackoffs++
+		st.wakeAt(c, sh.subscription, seq, backoff)
+	}
+}
+
+// pageOutMessage leaves only a message's summary in its chunk. The message still counts in the totals of its address
+// and of its sender's quota, and its reference to a body stays valid.
+func (st *messageStore) pageOutMessage(ch *chunk, mi uint32) {
+	msg := st.messages.At(mi)
+	place := placeOf(msg.seq)
+	if ch.topic != 0 {
+		st.topicChunks.At(ch.topic).pending.Set(place, msg.delivery)
+	} else if di := msg.delivery; di != 0 {
+		st.usage.paged += deliveryCost
+		st.detachDelivery(di)
+		st.deliveries.Release(di)
+	}
+	if ch.newest.has(msg.seq) {
+		st.notePagedValue(msg.chunk, msg.seq, st.detachValue(mi))
+	}
+	if older := ch.paged & (1<<place - 1); older>>(place/arrivalRun*arrivalRun) == 0 {
+		ch.arrived[place/arrivalRun] = msg.arrival.second()
+	}
+	ch.paged.set(msg.seq, true)
+	ch.overlays.set(msg.seq, msg.size&flagOverlay != 0)
+	ch.moved.set(msg.seq, msg.size&flagMoved != 0)
+	ch.delayed.set(msg.seq, msg.size&flagDelayed != 0)
+	ch.pagedBytes += uint64(msg.size & sizeMask)
+	ch.pagedWeight += uint64(msg.weight)
+	st.usage.messages -= uint64(msg.weight)
+	st.usage.paged += uint64(msg.weight)
+	if msg.timer != 0 && st.timers.At(msg.timer).heapIndex != 0 && !mutant.On(mutant.PagedNeverExpires) {
+		st.wakeAt(msg.chunk, 0, msg.seq, st.timers.At(msg.timer).at)
+	}
+	st.forgetTimer(msg)
+	st.forgetHead(msg)
+	if msg.size&(flagOverlay|flagMoved) != 0 {
+		st.forgetOverlay(st.overlays, mi)
+		delete(st.moved, mi)
+	}
+	st.access.accounts.detach(mi)
+	st.releaseMessage(ch, mi)
+}
+
+// pageInAround pages a message in. If its chunk has no deliveries or last values, the other messages come too, because
+// they will most likely be read in order.
+func (st *messageStore) pageInAround(c uint32, seq uint64) {
+	ch := st.chunks.At(c)
+	if ch.tracked > 0 {
+		st.pageIn(c, seq)
+		return
+	}
+	for seq := range ch.each(ch.paged) {
+		st.pageIn(c, seq)
+	}
+}
+
+// pageIn makes a message resident again. It panics with a pageFault if that fails.
+func (st *messageStore) pageIn(c uint32, seq uint64) {
+	ch := st.chunks.At(c)
+	a := st.addresses.bySlot[ch.address]
+	mi := st.readMessage(a, c, seq)
+	msg := st.messages.At(mi)
+	msg.weight = st.weightOf(mi)
+	ch.paged.set(seq, false)
+	ch.pagedBytes -= uint64(msg.size & sizeMask)
+	ch.pagedWeight -= uint64(msg.weight)
+	st.usage.messages += uint64(msg.weight)
+	st.usage.paged -= uint64(msg.weight)
+	if ch.paged == 0 {
+		if ch.pagedBytes != 0 || ch.pagedWeight != 0 {
+			panic(faultOf(a, seq, errors.New("it or one of its neighbours has changed")))
+		}
+		st.dropAlarm(&ch.alarms[0])
+		st.dropAlarm(&ch.alarms[1])
+	}
+	if a.topic {
+		msg.delivery = st.topicChunks.At(ch.topic).pending.Get(placeOf(seq))
+	} else if ch.delivered.has(seq) {
+		st.readDelivery(a.queue, mi)
+		st.usage.paged -= deliveryCost
+	}
+	if ch.newest.has(seq) {
+		st.pageInValue(a, mi)
+	}
+}
+
+// pageInDelivery pages in the delivery that a topic's subscription has of a resident message. It returns 0 if there is
+// none on disk.
+func (st *messageStore) pageInDelivery(s *subscription, mi uint32) uint32 {
+	msg := st.messages.At(mi)
+	sh := st.shareOf(st.chunks.At(msg.chunk), s.slot)
+	if sh == nil || !sh.paged.has(msg.seq) {
+		return 0
+	}
+	di := st.readDelivery(s, mi)
+	backoff := st.backoffs[di] != 0
+	st.usage.paged -= topicDeliveryWeight(st.subOverlays[di], backoff)
+	if backoff {
+		st.usage.pagedBackoffs--
+	}
+	sh.paged.set(msg.seq, false)
+	if sh.paged == 0 {
+		st.dropAlarm(&sh.alarm)
+	}
+	return di
+}
+
+// readMessage rebuilds a message from its stored record, overlay and body reference.
+func (st *messageStore) readMessage(a *address, c uint32, seq uint64) uint32 {
+	ch := st.chunks.At(c)
+	r, head := st.storedMessage(a, seq)
+	mi := st.placeMessage(c, seq, r.size)
+	st.messages.At(mi).arrival = r.arrival.or(ch.arrived[placeOf(seq)/arrivalRun])
+	st.restore(mi, &r, head)
+	if r.payer != "" {
+		st.access.accounts.attach(mi, r.payer)
+	}
+	if ch.overlays.has(seq) {
+		v := st.read(keys.Overlay, a, seq)
+		st.restoreOverlay(mi, v.Rest())
+	}
+	if ch.moved.has(seq) {
+		v := st.read(keys.Moved, a, seq)
+		st.messages.At(mi).size |= flagMoved
+		st.moved[mi] = readBodyLocation(&v)
+		mustDecode(a, seq, &v)
+	}
+	return mi
+}
+
+// readDelivery rebuilds a delivery from its stored record.
+func (st *messageStore) readDelivery(s *subscription, mi uint32) uint32 {
+	r := st.storedDelivery(s, st.messages.At(mi).seq)
+	return st.restoreDelivery(s, mi, &r)
+}
+
+// storedMessage reads the record of a paged-out message. head is valid until the next read.
+func (st *messageStore) storedMessage(a *address, seq uint64) (r messageRecord, head []byte) {
+	v := st.read(keys.Message, a, seq)
+	r = readMessageRecord(&v)
+	mustDecode(a, seq, &v)
+	return r, v.Rest()
+}
+
+// storedDelivery reads the record of a paged-out delivery. Its overlay is valid until the next read.
+func (st *messageStore) storedDelivery(s *subscription, seq uint64) deliveryRecord {
+	st.pager.key = appendDeliveryKey(st.pager.key[:0], st.writer.group, s, seq)
+	v := st.pager.mustGet(s.address, seq)
+	r := readDeliveryRecord(s, &v)
+	mustDecode(s.address, seq, &v)
+	return r
+}
+
+// groupOf returns the group code of a message that exists, without paging it in.
+func (st *messageStore) groupOf(a *address, seq uint64) uint32 {
+	if mi := st.resident(a, seq); mi != 0 {
+		return st.groupCode(mi)
+	}
+	r, _ := st.storedMessage(a, seq)
+	return r.group
 }
 
 // read returns the value of a message's key, which is valid until the next read.
-func (pg *pager) read(st *messageStore, kind byte, a *address, seq uint64) varint.Reader {
-	pg.key = keys.AppendNumbered(pg.key[:0], st.writer.group, kind, a.inc, seq)
-	value, ok, err := pg.Source.Get(pg.key, pg.value[:0])
-	switch {
-	case err != nil:
-		panic(pageFault{fmt.Errorf("%w: message %d of %q: %w", ErrPageIn, seq, a.name, err)})
-	case !ok:
-		panic(pageFault{fmt.Errorf("%w: key %x of message %d of %q is missing", ErrPageIn, pg.key, seq, a.name)})
-	}
-	pg.value = value
-	return newReader(value)
+func (st *messageStore) read(kind byte, a *address, seq uint64) varint.Reader {
+	st.pager.key = keys.AppendNumbered(st.pager.key[:0], st.writer.group, kind, a.inc, seq)
+	return st.pager.mustGet(a, seq)
 }
 
-// wake handles a page's timer by paging the chunk in, so that the timers of its messages take over. It leaves
-// the chunk on disk if its messages are only waiting to be deleted. Expiring them would do nothing and use none
-// of the entry's work budget, so one entry could otherwise read any number of pages.
-func (pg *pager) wake(st *messageStore, t *messageTimer) {
-	summary := pg.pages.At(t.page)
-	a, last := st.addresses.bySlot[summary.address], summary.number<<chunkBits|(chunkSize-1)
-	wanted := !a.topic
-	for _, s := range a.subs {
-		wanted = wanted || !s.deleting && s.priority(last).cursor <= last
+// get reads pg.key on behalf of a's message seq. ok is false if there is no such key.
+func (pg *pager) get(a *address, seq uint64) (v varint.Reader, ok bool) {
+	value, ok, err := pg.Source.Get(pg.key, pg.value[:0])
+	if err != nil {
+		panic(faultOf(a, seq, err))
 	}
-	if wanted && !a.deleting {
-		pg.pageIn(st, summary)
+	pg.value = value
+	return newReader(value), ok
+}
+
+// mustGet is get for a key that must exist.
+func (pg *pager) mustGet(a *address, seq uint64) varint.Reader {
+	v, ok := pg.get(a, seq)
+	if !ok {
+		panic(faultOf(a, seq, fmt.Errorf("key %x is missing", pg.key)))
 	}
+	return v
+}
+
+func mustDecode(a *address, seq uint64, v *varint.Reader) {
+	if v.Err() != nil {
+		panic(faultOf(a, seq, errors.New("a record is malformed")))
+	}
+}
+
+func faultOf(a *address, seq uint64, err error) pageFault {
+	return pageFault{fmt.Errorf("%w: message %d of %q: %w", ErrPageIn, seq, a.name, err)}
 }

@@ -29,7 +29,7 @@ type totals struct {
 const (
 	messageCost  = 56
 	chunkCost    = 336
-	pageCost     = 224 // of a chunk that is paged out
+	pageCost     = 224 // of a chunk that is paged out, below feature level 5
 	cellCost     = 40
 	deliveryCost = 96
 	movedCost    = 72
@@ -44,6 +44,13 @@ const (
 	lifetimeCost = 48
 	payerCost    = 32 // of a message that counts against a quota
 	backoffCost  = 16 // in addition to its timer
+
+	// What is left of paged-out records from feature level 5 on. A chunk's summary is charged for alarms and for its
+	// place in the sets of a queue from the start, so that a backlog costs no more when its messages fail.
+	summaryCost    = 512
+	shareCost      = 64
+	alarmCost      = 128 // of a share
+	pagedValueCost = 16
 
 	subscriptionCost  = 1024
 	topicDeliveryCost = 48 // in addition to deliveryCost

@@ -38,24 +38,25 @@ type Ages struct {
 
 // raiseAges raises the values in x to those of a subscription, if they are higher.
 func (m *Machine) raiseAges(x *Ages, s *subscription, now int64) {
-	// look uses the first message from seq on in the same chunk of sequence numbers. If the chunk is paged out of
+	// look uses the first message from seq on in the same chunk of sequence numbers. If that is paged out of
 	// memory, it uses the chunk's summary, so that monitoring reads nothing from disk.
 	look := func(seq uint64) {
-		if summary := m.store.pager.of(s.address, seq>>chunkBits); summary != nil {
-			if rest := summary.present &^ (1<<(seq&(chunkSize-1)) - 1); rest != 0 {
-				x.Waiting = max(x.Waiting, m.cluster.age(summary.arrived[bits.TrailingZeros64(rest)/arrivalRun], now))
-			}
-		} else if c := m.store.chunk(s.address, seq>>chunkBits); c != 0 {
-			k := m.store.chunks.At(c)
-			for i := seq & (chunkSize - 1); i < chunkSize; i++ {
-				if k.message[i] != 0 {
-					x.Waiting = max(x.Waiting, m.cluster.age(m.store.messages.At(k.message[i]).arrival.second(), now))
-					return
-				}
-			}
+		c := m.store.chunk(s.address, seq>>chunkBits)
+		if c == 0 {
+			return
 		}
+		ch := m.store.chunks.At(c)
+		place := bits.TrailingZeros64(uint64(ch.present) &^ (1<<placeOf(seq) - 1))
+		if place == chunkSize {
+			return
+		}
+		second := ch.arrived[place/arrivalRun]
+		if mi := m.store.residentIn(ch, ch.seq(place)); mi != 0 {
+			second = m.store.messages.At(mi).arrival.second()
+		}
+		x.Waiting = max(x.Waiting, m.cluster.age(second, now))
 	}
-	if seq, ok := s.returned.Top(); ok && s.numReturned > 0 {
+	if seq, ok := s.returned.First(); ok {
 		look(seq)
 	}
 	for at := range s.priorities {
@@ -143,7 +144,7 @@ func (m *Machine) Subscriptions(now int64) (all []SubscriptionInfo) {
 		}
 		x := SubscriptionInfo{
 			Subscription: s.options, ID: s.id, Topic: s.address.name, Principal: s.key.principal, ContainerID: s.key.container,
-			Depth: s.waiting() + s.inFlight + s.delayed, InFlight: s.inFlight, Links: s.attached(), Paused: s.paused(),
+			Depth: s.waiting() + s.inFlight + s.delayed.Len(), InFlight: s.inFlight, Links: s.attached(), Paused: s.paused(),
 			Selector: s.filter.info(),
 		}
 		m.raiseAges(&x.Ages, s, now)

@@ -38,6 +38,8 @@ type link struct {
 
 func newBroker(level uint32) *broker {
 	b := &broker{Node: statetest.New(level)}
+	b.CacheBytes = 1 // every message that no consumer holds is paged out after each entry
+	b.Reload()
 	b.Apply(&command.UserPut{Rule: command.UserNew, Name: "app"})
 	effects := b.Apply(&command.ConnOpen{Local: 1, Principal: "app", ContainerID: "app"})
 	b.conn = effects[0].Detail.(*command.ConnOpened).Conn

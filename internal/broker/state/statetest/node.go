@@ -22,6 +22,8 @@ type Node struct {
 	Epoch   command.Epoch
 	// Now is the wall-clock time of the next entry, in milliseconds. It must not go back.
 	Now int64
+	// CacheBytes is the value of [state.Paging.CacheBytes] from the next Reload on.
+	CacheBytes uint64
 	// Browsers holds the unanswered browse requests, and BrowseRequests counts all that were ever queued.
 	Browsers       []Browser
 	BrowseRequests int
@@ -32,7 +34,8 @@ type Node struct {
 
 // New starts a cluster at a feature level.
 func New(level uint32) *Node {
-	n := &Node{Machine: state.New(0), Now: Start, keys: keys{}}
+	n := &Node{Now: Start, keys: keys{}}
+	n.Reload()
 	n.apply(0, command.Record{Body: encode(
 		&command.ClusterInit{Cluster: [16]byte{1}, Timeline: 1, Voters: []command.NodeID{1}, Level: level},
 		&command.NodeUp{Node: 1, Nonce: [16]byte{1}, Announcement: command.Announcement{Level: command.Level}},
@@ -88,6 +91,9 @@ func (n *Node) apply(uptime int64, records ...command.Record) []command.Effect {
 		entry = command.AppendRecord(entry, r)
 	}
 	effects, err := n.Machine.Apply(n.index, entry, n.keys, nil)
+	if err == nil {
+		err = n.Machine.Trim()
+	}
 	if err != nil {
 		panic(err)
 	}
@@ -97,13 +103,13 @@ func (n *Node) apply(uptime int64, records ...command.Record) []command.Effect {
 // Reload replaces the machine with one that is loaded from the stored keys, as a restart does.
 func (n *Node) Reload() {
 	from, to := state.BodyRange(0)
-	m, err := state.Load(0, func(yield func(key, value []byte) bool) {
+	m, err := state.LoadPaged(0, func(yield func(key, value []byte) bool) {
 		for _, key := range slices.Sorted(maps.Keys(n.keys)) {
 			if (key < string(from) || key >= string(to)) && !yield([]byte(key), n.keys[key]) {
 				return
 			}
 		}
-	})
+	}, state.Paging{Source: n.keys, CacheBytes: n.CacheBytes})
 	if err != nil {
 		panic(err)
 	}
@@ -112,10 +118,7 @@ func (n *Node) Reload() {
 
 // Message appends a stored message to dst. It returns command.ErrNoMessage if the message is gone.
 func (n *Node) Message(dst []byte, inc command.Incarnation, position uint64) ([]byte, error) {
-	dst, ok, err := state.ReadMessage(dst, 0, inc, position, func(key, dst []byte) ([]byte, bool, error) {
-		value, ok := n.keys[string(key)]
-		return append(dst, value...), ok, nil
-	})
+	dst, ok, err := state.ReadMessage(dst, 0, inc, position, n.keys.Get)
 	if err == nil && !ok {
 		err = command.ErrNoMessage
 	}
@@ -188,7 +191,7 @@ func (n *Node) Bodies() (count int) {
 	return count
 }
 
-// keys implements state.Changes.
+// keys implements state.Changes and state.Source.
 type keys map[string][]byte
 
 func (k keys) Put(key, value []byte)    { k[string(key)] = bytes.Clone(value) }
@@ -197,4 +200,9 @@ func (k keys) Delete(key []byte)        { delete(k, string(key)) }
 
 func (k keys) DeleteRange(from, to []byte) {
 	maps.DeleteFunc(k, func(key string, _ []byte) bool { return key >= string(from) && key < string(to) })
+}
+
+func (k keys) Get(key, dst []byte) ([]byte, bool, error) {
+	value, ok := k[string(key)]
+	return append(dst, value...), ok, nil
 }

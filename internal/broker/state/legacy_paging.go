@@ -1,0 +1,58 @@
+package state
+
+import "github.com/oncemq/oncemq/internal/broker/command"
+
+// Nodes page in the same way at every feature level. But levels 3 and 4 count memory as their releases used it, which
+// paged out only plain chunks: blocks of 64 sequence numbers without any delivery or last value.
+
+// plainChunks sums up the plain chunks.
+type plainChunks struct{ count, weight uint64 }
+
+func (p *plainChunks) add(ch *chunk) {
+	p.count++
+	p.weight += ch.weight
+}
+
+func (p *plainChunks) remove(ch *chunk) {
+	p.count--
+	p.weight -= ch.weight
+}
+
+// track counts a delivery or last value that a chunk has gained or lost.
+func (u *storeUsage) track(ch *chunk, gained bool) {
+	if ch.tracked == 0 {
+		u.plain.remove(ch)
+	}
+	if gained {
+		ch.tracked++
+	} else {
+		ch.tracked--
+	}
+	if ch.tracked == 0 {
+		u.plain.add(ch)
+	}
+}
+
+// pagingSavesLevel4 returns by how many bytes paging lowers the memory in use below feature level 5.
+func (st *messageStore) pagingSavesLevel4() uint64 {
+	plain := st.usage.plain
+	if plain.weight <= minCache || !st.cluster.since(command.Level3) {
+		return 0
+	}
+	return plain.weight - min(plain.weight, st.cacheSize()+pageCost*plain.count)
+}
+
+// staleOnDiskLevel2 reports whether a chunk's deliveries may differ from their records, and so cannot be paged out.
+// Below feature level 3, the entry that deletes an address does not update them.
+func (st *messageStore) staleOnDiskLevel2(ch *chunk) bool {
+	return !st.cluster.coversAllStates() && ch.tracked > 0 && st.addresses.bySlot[ch.address].deleting
+}
+
+// readSteps returns the cost of visiting a message of a topic that may have to be read from disk, where lower feature
+// levels charge nothing. It limits how much one entry pages in.
+func (cl *clusterState) readSteps() int {
+	if cl.since(command.Level5) {
+		return 1
+	}
+	return 0
+}
