@@ -84,6 +84,7 @@ func (w *simulation) finish() {
 	}
 	w.cluster.settleMembers()
 	w.rest()
+	w.playOutage()
 	w.injector.endLastingFaults()
 	w.probe()
 	for _, j := range w.workload.jobs {

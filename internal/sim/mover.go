@@ -22,12 +22,19 @@ type mover struct {
 	open   bool // a commit or rollback has no answer yet
 	// prepares makes it prepare its transactions, and leave the commits to the manager.
 	prepares bool
+	// script, if set, replaces the random choice of operations. It must end each transaction that it begins.
+	script func(*mover)
 }
 
 func (w *workload) newMover(name, from string, to []string, transactions int) *mover {
 	x := &mover{from: from, to: to, left: transactions}
 	x.goClient = w.newGoClient(name, w.chance(30), func() {
-		x.r = x.s.NewReceiver(from, "", []int{1, 3, 20}[w.rng.IntN(3)])
+		switch {
+		case x.script == nil:
+			x.r = x.s.NewReceiver(from, "", []int{1, 3, 20}[w.rng.IntN(3)])
+		case from != "":
+			x.r = x.s.NewReceiver(from, "", 20)
+		}
 		for _, q := range to {
 			x.snds = append(x.snds, x.s.NewSender(q, ""))
 		}
@@ -43,6 +50,11 @@ func (x *mover) next() {
 	switch {
 	case x.ended() || x.open:
 		return
+	case x.script != nil:
+		x.script(x)
+		if x.open {
+			return
+		}
 	case x.tx == nil && (x.left == 0 || x.w.windingDown):
 		return
 	case x.tx == nil:
@@ -77,17 +89,28 @@ func (x *mover) begin() {
 // work adds a settlement, a send, or both to the transaction.
 func (x *mover) work() {
 	if x.w.chance(70) {
-		if d, arrived := x.k.take(x.r); d != nil {
-			if m := x.w.checker.delivered(x.a.name, x.from, d.Payload); m != nil {
-				x.w.checker.checkFencing(x.a, m, x.from, d.Attempt(), arrived)
-				x.settle(d, m)
-			}
-		}
+		x.receive()
 	}
-	if !x.w.chance(60) {
-		return
+	if x.w.chance(60) {
+		x.send(x.w.rng.IntN(len(x.snds)))
 	}
-	i := x.w.rng.IntN(len(x.snds))
+}
+
+// receive adds the next delivery to the transaction, and reports whether there was one.
+func (x *mover) receive() bool {
+	d, arrived := x.k.take(x.r)
+	if d == nil {
+		return false
+	}
+	if m := x.w.checker.delivered(x.a.name, x.from, d.Payload); m != nil {
+		x.w.checker.checkFencing(x.a, m, x.from, d.Attempt(), arrived)
+		x.settle(d, m)
+	}
+	return true
+}
+
+// send adds a new message for the queue x.to[i] to the transaction.
+func (x *mover) send(i int) {
 	m := x.w.checker.newMessage(x.to[i])
 	m.tx = x.t
 	if _, err := x.tx.Send(x.snds[i], m.payload()); err != nil {
