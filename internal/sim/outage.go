@@ -25,14 +25,18 @@ type outage struct {
 	over    bool
 }
 
+// hasOutage leaves out changes of members and recovery drills, after which no node may be safe to restart.
+func (w *simulation) hasOutage() bool { return w.cfg.Liveness && !w.knobs.members && !w.knobs.ordeal }
+
 // playOutage builds a backlog, fails it, cuts the memory budget, and waits until workers have drained it.
 func (w *simulation) playOutage() {
-	// A change of members or a recovery drill may have left no node that can safely restart.
-	if !w.cfg.Liveness || w.knobs.members || w.knobs.ordeal || w.fatal != "" || len(w.violations) > 0 {
+	if !w.hasOutage() || w.fatal != "" || len(w.violations) > 0 {
 		return
 	}
 	at := slices.IndexFunc(w.cluster.nodes, func(n *node) bool {
-		return n.up && n != w.cluster.lossy && !slices.Contains(w.cluster.faulty, n)
+		cut := false // any node may lead, and must hear of the budget
+		n.eachLink(func(l *link, _ bool) { cut = cut || l.lasting })
+		return n.up && !cut && n != w.cluster.lossy && !slices.Contains(w.cluster.faulty, n)
 	})
 	if at < 0 {
 		return

@@ -188,7 +188,7 @@ func (w *simulation) turnTraitKnobs(k *knobs) {
 // rightTime corrects the cluster's wall-clock time after the faults have ended, in runs that delay messages.
 // Wrong clocks may have moved it hours ahead, and it would not advance until the true time caught up.
 func (w *simulation) rightTime() {
-	if !w.knobs.traits && !w.knobs.features {
+	if !w.knobs.traits && !w.knobs.features && !w.hasOutage() {
 		return
 	}
 	for _, n := range w.cluster.nodes {
