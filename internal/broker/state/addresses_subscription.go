@@ -157,6 +157,7 @@ func (ad *addressTable) dropGroups(s *subscription) {
 		ad.totals.groupsKnown -= n
 		ad.writer.deleteUnder(keys.Group, s.id)
 	}
+	ad.totals.indexBytes -= passedCost * uint64(len(s.groups.passed))
 	s.groups = nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
@@ -69,8 +70,11 @@ func (bl *backlog) search(l *link, from, to uint64, steps *int, budget int) (seq
 	index := bl.store.openIndex(a, l.filter.key)
 	for seq = a.nextStored(from, to); seq < to && *steps < budget; {
 		if index != nil && !index.covers(seq) {
-			*steps += bl.store.extendIndex(a, index)
-			continue
+			if bl.totals.memoryStatus() == command.CapacityOK {
+				*steps += bl.store.extendIndex(a, index)
+				continue
+			}
+			index = nil // the messages were accepted without room for an index, so read each one instead
 		}
 		next, cost := a.nextCandidate(l.filter.key, seq, to)
 		*steps += cost
@@ -99,7 +103,10 @@ func (bl *backlog) examine(l *link, mi uint32) bool {
 		return true
 	}
 	id, seq := bl.store.groupCode(mi)>>1, bl.store.messages.At(mi).seq
-	passed := s.groups.passed[id]
+	passed, known := s.groups.passed[id]
+	if !known {
+		bl.totals.indexBytes += passedCost
+	}
 	passed.Add(seqnum.Span{From: seq, To: seq + 1}, maxPassed)
 	s.groups.passed[id] = passed
 	bl.markGroup(s, s.groups.byID[id])
@@ -164,10 +171,15 @@ func (bl *backlog) offerGroups(s *subscription, freed ...*group) {
 	}
 	var passed seqnum.Spans
 	for _, g := range freed {
-		for _, span := range s.groups.passed[g.id] {
-			passed.Add(span, maxPassed)
-			bl.markGroup(s, g)
+		spans, known := s.groups.passed[g.id]
+		if !known {
+			continue
 		}
+		for _, span := range spans {
+			passed.Add(span, maxPassed)
+		}
+		bl.markGroup(s, g)
+		bl.totals.indexBytes -= passedCost
 		delete(s.groups.passed, g.id)
 	}
 	if len(passed) == 0 {

@@ -276,6 +276,7 @@ func (m *Machine) dumpQueues(p func(string, ...any)) {
 			}
 		}
 	}
+	p("index bytes %d", m.totals.indexBytes)
 	for _, id := range sortedKeys(m.links.byID) {
 		l := m.links.byID[id]
 		conn, session := "none", "none"

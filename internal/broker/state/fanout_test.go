@@ -61,7 +61,7 @@ func BenchmarkSelect(b *testing.B) {
 	message := append(section(sectionApplication, append([]byte{0xc1, byte(len(pairs) + 1), 4}, pairs...)...), section(0x75, 0xa0, 1, 'x')...)
 	sends := bytes.Repeat(command.Append(nil,
 		&command.Send{Conn: m.conn, Link: 9, Address: "selected", Message: message, Create: true}), 1000)
-	f, err := selector.Parse("price > 10 AND region = 'EU'")
+	f, err := selector.Parse("price > 10 AND region <> 'US'")
 	if err != nil {
 		b.Fatal(err)
 	}

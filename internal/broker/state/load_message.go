@@ -175,6 +175,7 @@ func (m *loader) groupRecord(k, v *varint.Reader) error {
 	g.closed = v.Byte()&1 != 0
 	if v.Len() > 0 {
 		s.groups.passed[g.id] = readSpans(v)
+		m.totals.indexBytes += passedCost
 	}
 	s.groups.byID[g.id] = g
 	s.groups.byAge.Update(g, false)

@@ -125,7 +125,8 @@ func TestPopularKeyIsSpreadOverEntries(t *testing.T) {
 	}
 	b.tick(1)
 	b.effects = b.all
-	if n, parked := len(b.refs()), b.m.addresses.byName["t"].parked.Len(); n != parked*messages || parked != subscriptions {
+	parked := b.m.addresses.byName["t"].parked.Len()
+	if n := len(b.refs()); n != parked*messages || parked != subscriptions {
 		t.Errorf("%d deliveries, and %d subscriptions are parked again", n, parked)
 	}
 }
@@ -161,6 +162,17 @@ func TestIndexesAreFewAndEndWithTheirUse(t *testing.T) {
 	b.wantNoKeys(keys.Indexes)
 	if b.m.totals.indexBytes != before {
 		t.Errorf("%d bytes are still counted", b.m.totals.indexBytes-before)
+	}
+}
+
+func TestIndexIsNotBuiltBeyondTheMemoryBudget(t *testing.T) {
+	p := costPeer(t, command.Level)
+	p.sendKeys("q", 0, 900)
+	budget := p.m.meter.memoryUsed() + 4000
+	p.system(&command.NodeRoom{Node: 1, Memory: budget})
+	p.listen(1, "q", "k = 899")
+	if used := p.m.meter.memoryUsed(); len(p.refs()) != 1 || used > budget {
+		t.Fatalf("%d deliveries; %d of %d bytes are used", len(p.refs()), used, budget)
 	}
 }
 

@@ -16,7 +16,7 @@ type totals struct {
 	// and remembered message-ids.
 	recordBytes uint64
 	partBytes   uint64   // size of the large commands whose last part has not arrived
-	indexBytes  uint64   // memory cost of the indexes of messages for selectors
+	indexBytes  uint64   // memory cost of the indexes of messages for selectors, and of groups.passed
 	groupsKnown int      // number of stored message groups in all subscriptions
 	capacity    capacity // as of the end of the last entry
 	// meter computes the memory in use, which depends on nearly all components. totals is below those
@@ -41,6 +41,7 @@ const (
 	linkCost     = 768
 	expiryCost   = 32
 	groupCost    = 256
+	passedCost   = 320 // of a group in groups.passed
 	lifetimeCost = 48
 	payerCost    = 32 // of a message that counts against a quota
 	backoffCost  = 16 // in addition to its timer

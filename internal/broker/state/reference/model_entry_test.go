@@ -121,11 +121,10 @@ func (m *model) load(address string) (messages, bytes int) {
 	return messages, bytes
 }
 
-// reserved is like load, but adds the prepared and unselected sends, which also count against an address's
-// limit.
+// reserved is like load, but adds the prepared sends, which also count against an address's limit.
 func (m *model) reserved(address string) (messages, bytes int) {
 	messages, bytes = m.load(address)
-	sends := slices.Clip(m.unselected)
+	var sends []send
 	for _, tx := range m.prepared {
 		if tx != nil {
 			sends = append(sends, tx.sends...)
@@ -305,9 +304,6 @@ func (m *model) store(s send) (subscribed bool) {
 	for _, to := range m.destinations(s.to) {
 		subscribed = true
 		queues := slices.DeleteFunc(m.queuesOf(to), func(q *queue) bool { return q.color != 0 && q.color != s.color })
-		if len(queues) == 0 && s.delay == 0 {
-			m.unselected = append(m.unselected, send{message: s.message, to: to})
-		}
 		for _, q := range queues {
 			e := &entry{message: s.message, stored: stored}
 			e.via = s.beenIn

@@ -130,8 +130,6 @@ type model struct {
 	forgotten map[string][]duplicate
 	// lapsed records, by address and ID, when each ID that has outlived its retention was stored.
 	lapsed map[[2]string]int
-	// unselected are the sends of the current log entry that no selector of a topic matches.
-	unselected []send
 
 	expired, displaced, dead int
 
@@ -172,7 +170,7 @@ func (m *model) clone() *model {
 	for i := range c.delivered {
 		c.delivered[i] = slices.Clip(c.delivered[i])
 	}
-	c.events, c.unselected = slices.Clip(c.events), slices.Clip(c.unselected)
+	c.events = slices.Clip(c.events)
 	return &c
 }
 

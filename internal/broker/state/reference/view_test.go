@@ -139,7 +139,6 @@ const undecided = "too many orders to try"
 // settle takes steps until the model is at rest, in an order that makes it look like want. If it finds none, it
 // returns false and the result of always taking the first step.
 func (m *model) settle(want view) (*model, bool) {
-	m.unselected = nil
 	first := m.clone()
 	for taken, steps := 0, first.steps(); len(steps) > 0 && !steps[0].optional; taken, steps = taken+1, first.steps() {
 		first.take(steps[0])
