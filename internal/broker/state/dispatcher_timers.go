@@ -66,10 +66,18 @@ func (dp *dispatcher) makeAvailable(s *subscription, mi uint32) bool {
 	return true
 }
 
+// In an address with more than deepBacklog messages, a timer in another chunk than the one before probably needs a
+// random read from disk. It costs seekSteps more, so that a backlog with scattered times does not hold up other queues.
+const (
+	deepBacklog = 10_000
+	seekSteps   = 8
+)
+
 // runExpiries handles the message timers that are due, until entry.steps reaches limit. If a link holds the
 // message, its timer is only removed from the heap. That must cost no steps: all nodes must count the same
 // steps, and a restarted node has such timers in the heap again.
 func (dp *dispatcher) runExpiries(limit int) {
+	var last chunkKey
 	for dp.entry.steps < limit {
 		// Heap 0 has the timers in wall-clock time, and heap 1 those that measure a duration.
 		h := &dp.store.expiries[0]
@@ -81,6 +89,8 @@ func (dp *dispatcher) runExpiries(limit int) {
 		}
 		t := dp.store.timers.At((*h)[0])
 		h.remove(dp.store, (*h)[0])
+		slot, seq := t.position(dp.store)
+		before, deep := dp.entry.steps, dp.addresses.bySlot[slot].depth > deepBacklog
 		switch {
 		// The timer stands for messages that are paged out of memory.
 		case t.alarm != 0:
@@ -94,6 +104,10 @@ func (dp *dispatcher) runExpiries(limit int) {
 			dp.endDelay(t.message)
 		default:
 			dp.admission.expire(t.message)
+		}
+		if at := (chunkKey{slot, seq >> chunkBits}); deep && at != last && dp.entry.steps > before {
+			last = at
+			dp.entry.steps += seekSteps * dp.cluster.readSteps()
 		}
 	}
 }

@@ -43,8 +43,8 @@
 //
 // Messages, deliveries and timers can number in the millions, so they live in slabs without pointers and are
 // addressed by index. The variables mi and di are the slab indexes of a message and a delivery, and 0 means none.
-// Waiting messages are paged out between entries (store_pager.go), so a message's index is valid for only one entry
-// unless the message has a delivery or a last value.
+// Waiting messages are paged out between entries (store_pager.go), so an index is valid for only one entry unless a
+// link holds that message or delivery.
 //
 // # Packages below this one
 //
@@ -52,6 +52,8 @@
 // values without pointers, and timers is a heap of objects that wait for a time. Package match indexes equality
 // selectors and the messages that they look for. Package statetest runs a machine for the tests of other packages,
 // and reference tests it against a model that is written from the manual.
+//
+// Package compact has the containers for what stays in memory of messages that are paged out.
 //
 // # Components
 //

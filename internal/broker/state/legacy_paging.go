@@ -48,7 +48,7 @@ func (st *messageStore) staleOnDiskLevel2(ch *chunk) bool {
 	return !st.cluster.coversAllStates() && ch.tracked > 0 && st.addresses.bySlot[ch.address].deleting
 }
 
-// readSteps returns the cost of visiting a message of a topic that may have to be read from disk, where lower feature
+// readSteps returns the cost of visiting a message that may have to be read from disk, where lower feature
 // levels charge nothing. It limits how much one entry pages in.
 func (cl *clusterState) readSteps() int {
 	if cl.since(command.Level5) {

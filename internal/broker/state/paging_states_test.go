@@ -223,6 +223,38 @@ func TestMessagesThatFallDueInRandomOrderAreReadFewTimes(t *testing.T) {
 	}
 }
 
+func TestTickHandlesFewerTimersIfTheyAreScattered(t *testing.T) {
+	t.Parallel()
+	const many = deepBacklog + 1
+	dueInOneTick := func(message func(int) []byte) uint64 {
+		p := pagedPeer(t)
+		p.sendEach("q", many, message)
+		p.wall += 2 * hour
+		p.system(&command.Tick{})
+		q, _ := p.m.Queue("q")
+		return many - q.Delayed
+	}
+	inOrder := dueInOneTick(func(int) []byte { return scattered(0) })
+	if n := dueInOneTick(scattered); n == 0 || n > inOrder/4 {
+		t.Errorf("a tick handled %d scattered timers, and %d in order", n, inOrder)
+	}
+}
+
+func TestPurgeOfTopicReadsLittleInEachEntry(t *testing.T) {
+	t.Parallel()
+	const many = 3000
+	p := pagedPeer(t)
+	p.selecting(2, "k >= 0")
+	p.selecting(3, "k >= 0")
+	p.sendEach("t", many, withKey)
+	p.tick(0)
+	source := p.paging.countReads()
+	p.do(1, &command.QueuePurge{Name: "t"})
+	if source.reads == 0 || source.reads > many {
+		t.Errorf("the first entry of the purge read %d keys", source.reads)
+	}
+}
+
 func TestSubscriptionReadsOnlyItsOwnDeliveries(t *testing.T) {
 	t.Parallel()
 	const many = 200
