@@ -301,6 +301,7 @@ func TestLastValuesWithEqualFingerprintsStayApart(t *testing.T) {
 			p.send("q", m)
 		}
 	}
+	b.policy("q", text(command.LastValueKey, "other")) // the twin must delete the same stored keys
 	if q, _ := b.m.Queue("q"); q.Depth != 3 {
 		t.Errorf("%d messages are left of 3 keys", q.Depth)
 	}

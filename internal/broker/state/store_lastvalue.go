@@ -129,18 +129,36 @@ func (st *messageStore) findNewest(a *address, hash valueHash) uint32 {
 	}
 }
 
-// pageInValue restores the last value of a message that has been paged in. The policy or the feature level may have
-// changed since the message was indexed, so it tries each property against the fingerprint, with both kinds of hash.
+// pageInValue restores the last value of a message that has been paged in.
 func (st *messageStore) pageInValue(a *address, mi uint32) {
 	msg := st.messages.At(mi)
-	entryOf := func(hash valueHash) uint64 { return valueEntry(valueKey{a.slot, hash}, msg.chunk, msg.seq) }
+	hash := st.recoverValue(a, mi)
+	st.pagedValues.Delete(valueEntry(valueKey{a.slot, hash}, msg.chunk, msg.seq))
+	st.usage.paged -= valueCost
+	st.usage.pagedValues--
+	st.attachValue(mi, hash)
+}
+
+// recoverValue computes the whole hash of which st.pagedValues has a message's fingerprint.
+func (st *messageStore) recoverValue(a *address, mi uint32) valueHash {
+	msg := st.messages.At(mi)
+	fits := func(hash valueHash) bool {
+		return st.pagedValues.Find(valueEntry(valueKey{a.slot, hash}, msg.chunk, msg.seq)) != nil
+	}
 	st.pager.head = st.head(st.pager.head[:0], mi)
-	properties := msgcodec.SectionValue(msgcodec.SplitHead(st.pager.head).ApplicationProperties).Entries()
+	head := msgcodec.SplitHead(st.pager.head)
+	if st.cluster.coversAllStates() && a.sweep == nil && !a.deleting {
+		if hash, ok := st.policies.lastValueOf(a, &head); ok && fits(hash) {
+			return hash
+		}
+	}
+	// The message may be indexed by an earlier policy or feature level, so try each property with both kinds of hash.
+	properties := msgcodec.SectionValue(head.ApplicationProperties).Entries()
 	fitting := make([]valueHash, 0, 2)
 	for name, value := properties.NextPair(); name != nil; name, value = properties.NextPair() {
 		for _, canonical := range [...]bool{true, false} {
 			hash, ok := hashValue(string(name.Name()), value, canonical)
-			if ok && st.pagedValues.Find(entryOf(hash)) != nil && !slices.Contains(fitting, hash) {
+			if ok && fits(hash) && !slices.Contains(fitting, hash) {
 				fitting = append(fitting, hash)
 			}
 		}
@@ -151,10 +169,7 @@ func (st *messageStore) pageInValue(a *address, mi uint32) {
 	if len(fitting) != 1 {
 		panic(faultOf(a, msg.seq, errors.New("its last value has changed")))
 	}
-	st.pagedValues.Delete(entryOf(fitting[0]))
-	st.usage.paged -= valueCost
-	st.usage.pagedValues--
-	st.attachValue(mi, fitting[0])
+	return fitting[0]
 }
 
 // storedAsNewest reports whether the stored index names a message for a last value.
