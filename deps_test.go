@@ -156,6 +156,7 @@ func TestPureCores(t *testing.T) {
 		"protocol/stomp":       banned,
 		"bridge":               {"context", "sync", "net", "os", "log", "log/slog", "crypto/rand", "io/fs", "syscall"},
 		// These share counters and a login service between connections, but do no I/O.
+		"budget":                   noIO,
 		"gateway":                  noIO,
 		"protocol/amqp/frontend":   noIO,
 		"protocol/openmq/frontend": noIO,

@@ -69,6 +69,9 @@ func (a *api) serve(w http.ResponseWriter, r *http.Request, op *operation) {
 		return
 	}
 	r.Body = http.MaxBytesReader(w, r.Body, maxBody)
+	if op.need == public {
+		r.Body = http.MaxBytesReader(w, r.Body, smallBody)
+	}
 	if op.need.permission&^command.PermView != 0 {
 		recorder := &statusRecorder{w, http.StatusOK}
 		w = recorder
@@ -87,6 +90,12 @@ func (a *api) serve(w http.ResponseWriter, r *http.Request, op *operation) {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), a.RequestTimeout)
 	defer cancel()
+	release, err := a.reserveBody(ctx, r, op.need)
+	if err != nil {
+		writeError(w, http.StatusServiceUnavailable, err)
+		return
+	}
+	defer release()
 	op.handle(a, w, r.WithContext(ctx))
 }
 

@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"context"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -48,6 +49,8 @@ type Message struct {
 	// is the message itself.
 	Overlay []byte `json:"overlay,omitempty"`
 	Encoded []byte `json:"encoded"`
+
+	size uint32 // of Encoded, known before it is read
 }
 
 // Send is a message to store. Encoded has all of its AMQP sections, as on the wire.
@@ -143,7 +146,7 @@ func (q sliceQuery) read(m *state.Machine, queue string) (Slice, bool) {
 	for _, x := range list {
 		s.Messages = append(s.Messages, Message{
 			Position: x.Position, Count: x.Count, Held: x.Held, Delayed: x.Delayed, Overlay: slices.Clone(x.Overlay),
-			Arrived: timeOf(x.Arrived),
+			Arrived: timeOf(x.Arrived), size: x.Size,
 		})
 	}
 	return s, ok
@@ -170,27 +173,48 @@ func (a *api) browse(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Set("Content-Type", linesType)
-	out := json.NewEncoder(&deadlineWriter{w: w, control: http.NewResponseController(w)})
+	out := &deadlineWriter{w: w, control: http.NewResponseController(w)}
 	for i := range slice.Messages {
 		x := &slice.Messages[i]
 		var err error
-		if r.FormValue("bodies") != "false" {
-			x.Encoded, err = a.Node.Message(nil, command.Incarnation(slice.Incarnation), x.Position)
+		if r.FormValue("bodies") == "false" {
+			err = x.writeLine(out)
+		} else {
+			err = a.withMessage(r.Context(), slice.Incarnation, x, func() error { return x.writeLine(out) })
 		}
-		if errors.Is(err, command.ErrNoMessage) {
-			continue
-		}
-		if err == nil {
-			err = out.Encode(x)
-		}
-		if err != nil {
+		if err != nil && !errors.Is(err, command.ErrNoMessage) {
 			panic(http.ErrAbortHandler) // the client notices that the last line is missing
 		}
-		x.Encoded = nil
 	}
-	if err := out.Encode(WithPlainKeys(&slice)); err != nil {
+	if err := json.NewEncoder(out).Encode(WithPlainKeys(&slice)); err != nil {
 		panic(http.ErrAbortHandler)
 	}
+}
+
+// writeLine writes the message as a line of JSON. It encodes a large one in pieces, because package json would need
+// several times its size.
+func (m *Message) writeLine(w io.Writer) error {
+	const piece = 48 << 10 // a multiple of 3, so that base64 adds no padding
+	if len(m.Encoded) <= piece {
+		return json.NewEncoder(w).Encode(m)
+	}
+	head := *m
+	head.Encoded = []byte{}
+	line, err := json.Marshal(&head)
+	if err != nil {
+		return err
+	}
+	const end = `"}` // Encoded is the last field
+	line = line[:len(line)-len(end)]
+	for part := range slices.Chunk(m.Encoded, piece) {
+		line = base64.StdEncoding.AppendEncode(line, part)
+		if _, err := w.Write(line); err != nil {
+			return err
+		}
+		line = line[:0]
+	}
+	_, err = io.WriteString(w, end+"\n")
+	return err
 }
 
 // Browse selects a slice of a queue's messages.

@@ -92,10 +92,12 @@ func listPreviews(a *api, w http.ResponseWriter, r *http.Request) {
 				return
 			}
 			page.Next = strconv.FormatUint(m.Position, 10)
-			if m.Encoded, err = a.Node.Message(nil, command.Incarnation(s.Incarnation), m.Position); err == nil {
+			err = a.withMessage(r.Context(), s.Incarnation, &m, func() error {
 				read += len(m.Encoded)
 				page.Messages = append(page.Messages, a.Codec.Describe(r.PathValue("name"), &m).Message)
-			} else if !errors.Is(err, command.ErrNoMessage) {
+				return nil
+			})
+			if err != nil && !errors.Is(err, command.ErrNoMessage) {
 				writeError(w, http.StatusServiceUnavailable, err)
 				return
 			}
@@ -135,18 +137,18 @@ func showMessage(a *api, w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	m := &found.Messages[0]
-	m.Encoded, err = a.Node.Message(nil, command.Incarnation(found.Incarnation), position)
-	switch {
-	case errors.Is(err, command.ErrNoMessage):
-		writeError(w, http.StatusNotFound, gone)
-	case err != nil:
-		writeError(w, http.StatusServiceUnavailable, err)
-	default:
+	err = a.withMessage(r.Context(), found.Incarnation, m, func() error {
 		d := a.Codec.Describe(name, m)
 		d.Incarnation, d.BodyBytes = strconv.FormatUint(found.Incarnation, 10), uint64(len(d.Body))
 		d.BodyOffset = min(offset, d.BodyBytes)
 		d.Body = d.Body[d.BodyOffset:min(d.BodyOffset+length, d.BodyBytes)]
 		writeJSON(w, http.StatusOK, d)
+		return nil
+	})
+	if errors.Is(err, command.ErrNoMessage) {
+		writeError(w, http.StatusNotFound, gone)
+	} else if err != nil {
+		writeError(w, http.StatusServiceUnavailable, err)
 	}
 }
 

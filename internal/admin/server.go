@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/budget"
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/security/auth"
 	"github.com/oncemq/oncemq/internal/security/certs"
@@ -78,6 +79,8 @@ type Config struct {
 	// MaxConnections limits the connections of each listener. Unauthenticated connections are closed first. 0
 	// means 256.
 	MaxConnections int
+	// Budget limits the memory for large requests and for messages that are read. It may be nil.
+	Budget *budget.Budget
 }
 
 // Server is the admin listener of one node.

@@ -14,6 +14,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/broker/state/statetest"
+	"github.com/oncemq/oncemq/internal/budget"
 	"github.com/oncemq/oncemq/internal/cluster/replica"
 	"github.com/oncemq/oncemq/internal/server"
 )
@@ -27,6 +28,7 @@ func scrape(t *testing.T, s *metrics.State) string {
 		Server: server.Stats{
 			Closed: map[string]uint64{"ended": 1}, Logins: map[server.Login]uint64{{}: 1},
 			Protocols: map[string]uint64{"amqp": 1}, Faults: map[string]uint64{"amqp": 1},
+			Memory: budget.Default().Usage(),
 		},
 		LoginSources: map[string]error{"ldap": nil},
 		Ready:        map[string]error{"disk": nil},

@@ -55,7 +55,12 @@ func (o *outflow) review() {
 
 // stalled reports whether the socket is stuck or this replica lags, so that consumers should get no messages.
 func (o *outflow) stalled() bool {
-	return !o.stuckSince.IsZero() && o.c.now.Sub(o.stuckSince) > stuckTime || o.c.log.Lag() > stuckTime
+	return o.stuckFor(stuckTime) || o.c.log.Lag() > stuckTime
+}
+
+// stuckFor reports whether a write has waited for the socket for longer than d.
+func (o *outflow) stuckFor(d time.Duration) bool {
+	return !o.stuckSince.IsZero() && o.c.now.Sub(o.stuckSince) > d
 }
 
 // takes returns how many deliveries the client accepts now.

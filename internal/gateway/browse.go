@@ -127,7 +127,7 @@ func (b *browser) onSlice(s *command.BrowseSlice) {
 		return
 	}
 	for i := range s.Messages {
-		k.outbox.queue.push(dispatched{Envelope: browsedEnvelope(&s.Messages[i], s.Incarnation)})
+		k.outbox.queue.push(dispatched{size: s.Messages[i].Size, Envelope: browsedEnvelope(&s.Messages[i], s.Incarnation)})
 	}
 	b.query.After = s.Next
 	if !s.More && b.drain != 0 {

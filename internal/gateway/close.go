@@ -98,6 +98,5 @@ func (c *Conn) finish(why Ending) {
 	for _, p := range c.in.producers {
 		p.returnRation()
 	}
-	c.node.txBytes.Add(-c.txs.held)
-	c.txs.held = 0
+	c.memory.close()
 }

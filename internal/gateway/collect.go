@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -23,7 +24,7 @@ type txWork struct {
 	acquired   []*Delivery // delivered within the transaction
 	arena      []byte      // holds copies of small messages
 	bytes      int         // of its messages
-	held       int64       // its part of Node.txBytes
+	held       int64       // its part of txTable.held
 	// closedAddresses names the addresses of producers that ended while the transaction had sends.
 	closedAddresses map[command.Incarnation]string
 	// unanswered are sends whose answer depends on the decision.
@@ -54,8 +55,8 @@ func (t *Tx) keep(m *Message) []byte {
 	return t.arena[at:len(t.arena):len(t.arena)]
 }
 
-// reserve accounts for one more operation with a message of size bytes. If that exceeds a limit of the transaction,
-// the connection or the node [8.14], it rolls the transaction back at once, which frees its memory, and returns false.
+// reserve accounts for one more operation with a message of size bytes. If that exceeds a limit of the transaction
+// or the connection, it rolls the transaction back at once, which frees its memory, and returns false.
 func (t *Tx) reserve(size int) bool {
 	c, all := t.c, &t.c.txs
 	if t.count() >= c.TxOperationLimit() || t.bytes+size > command.MaxTxBytes ||
@@ -63,19 +64,30 @@ func (t *Tx) reserve(size int) bool {
 		t.kill(command.ReasonTooLarge, c.txTooLarge())
 		return false
 	}
-	if more := int64(size + operationCost); c.phase != phaseOver {
-		if c.node.txBytes.Add(more) > c.node.cfg.TxBytes {
-			c.node.txBytes.Add(-more)
-			t.kill(command.ReasonLimit, refuse(command.CondLimit,
-				"the open transactions on this node have used up their memory"))
-			return false
+	// A connection cannot wait for its own transactions, because their commits would be behind this operation.
+	more, limit := int64(size+operationCost), c.node.cfg.Budget.Limits().Input
+	if all.held+more > limit {
+		reason := command.ReasonLimit
+		if t.held+more > limit {
+			reason = command.ReasonTooLarge
 		}
-		all.held += more
-		t.held += more
+		t.kill(reason, refuse(command.CondLimit, fmt.Sprintf(
+			"the open transactions of one connection may have %d bytes on this node, an eighth of its setting memory", limit)))
+		return false
 	}
+	all.held += more
+	t.held += more
 	t.bytes += size
 	all.bytes += size
 	return true
+}
+
+// dropMessages frees the messages of a transaction whose commit has copied them.
+func (t *Tx) dropMessages() {
+	for i := range t.sends {
+		t.sends[i].Message = nil
+	}
+	t.arena = nil
 }
 
 // release frees the transaction's memory and deliveries. Deliveries that the client has not settled stay with it.
@@ -83,10 +95,7 @@ func (t *Tx) release() {
 	c := t.c
 	t.unpin()
 	c.txs.bytes, c.txs.lastBytes = c.txs.bytes-t.bytes, t.bytes
-	if c.phase != phaseOver {
-		c.node.txBytes.Add(-t.held)
-		c.txs.held -= t.held
-	}
+	c.txs.held -= t.held
 	t.bytes, t.held = 0, 0
 	for _, d := range t.deliveries {
 		d.tx = nil
@@ -115,7 +124,7 @@ func (t *Tx) Send(p *Producer, m Message) {
 		return
 	case !t.reserve(len(m.Payload)):
 		s.reject(refuse(command.CondLimit,
-			"the transaction is too large, or this node's open transactions together are: "+t.cause.Reason))
+			"the transaction is too large, or this connection's open transactions together are: "+t.cause.Reason))
 		return
 	}
 	send := command.TxSend{Target: p.inc, Message: t.keep(&m)}

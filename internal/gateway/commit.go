@@ -115,6 +115,7 @@ func (t *Tx) proposeCommit() {
 		c.records.add(commit)
 	}
 	*commit = command.Commit{}
+	t.dropMessages()
 	if mutant.On(mutant.EarlyAnswer) {
 		t.port.Finished(d.Receipt, Result{})
 	}

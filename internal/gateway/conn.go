@@ -43,6 +43,7 @@ type Conn struct {
 	txs      txTable
 	xa       XA
 	timers   timers
+	memory   connMemory
 	stats    tally
 
 	lastBarrier uint64

@@ -10,6 +10,9 @@ import (
 // maxPending is how many bytes the codec may have to write before deliveries wait in the gateway instead.
 const maxPending = 128 << 10
 
+// maxCarried is the size in bytes of the largest message that a consumer takes from the entry that brought it.
+const maxCarried = 2 << 20
+
 // outflow holds a connection's consumers, and moves their messages to the codec.
 type outflow struct {
 	c         *Conn
@@ -20,6 +23,8 @@ type outflow struct {
 	ready []*Consumer // they have queued messages
 	turn  int         // the index in ready that is served next
 	busy  []*Consumer // they have deliveries in the codec
+	// postponed have a message for which the last offer had no memory.
+	postponed []*Consumer
 
 	buffers    readBuffers // for messages that are read from the store
 	barriers   map[uint64]drainBarrier
@@ -67,7 +72,12 @@ func (k *Consumer) onDispatched(e *command.Effect) {
 	if e.Number != 0 {
 		expires = k.c.now.UnixMilli() + int64(e.Number) // relative, so that the leader's clock does not matter
 	}
-	k.outbox.queue.push(dispatched{size: e.Size, payload: e.Payload, Envelope: Envelope{
+	// The payload keeps its whole log entry in memory, outside the budget. A message that may wait is read again.
+	payload := e.Payload
+	if len(payload) > maxCarried || k.c.memory.wanting || k.c.out.stuckFor(soonTick) {
+		payload = nil
+	}
+	k.outbox.queue.push(dispatched{size: e.Size, payload: payload, Envelope: Envelope{
 		Ref: e.Ref, Incarnation: e.Incarnation, Count: e.Count, First: e.FirstAcquirer, Overlay: e.Overlay,
 		Expires: expires, Order: e.Request,
 	}})
@@ -96,6 +106,10 @@ func (k *Consumer) wake() {
 // offer moves messages to the codec under the lease. Without a lease, it takes back those that have not started [3.8].
 func (o *outflow) offer() {
 	c := o.c
+	for _, k := range o.postponed {
+		k.markReady()
+	}
+	o.postponed = nil
 	if len(o.ready) == 0 && len(o.busy) == 0 {
 		return
 	}
@@ -130,6 +144,13 @@ func (o *outflow) pump() {
 // deliverNext passes the oldest queued message to the port. It returns false if the port cannot take it now.
 func (k *Consumer) deliverNext() bool {
 	out := &k.c.out
+	if !k.c.memory.mayDeliver(int(k.outbox.queue.front().size)) {
+		out.postponed = append(out.postponed, k)
+		if k.c.memory.wanting {
+			k.outbox.dropPayloads()
+		}
+		return false
+	}
 	d := &Delivery{k: k, m: *k.outbox.queue.front()}
 	payload := d.m.payload
 	if payload == nil && !d.m.Resumed {

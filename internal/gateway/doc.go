@@ -21,6 +21,7 @@
 //     confirmed it (C16).
 //   - The state dispatches against replicated credit, never against the client's own [3.4]. Drains stay here [4.6].
 //   - A transaction is collected here, within limits of size and time, and is proposed as one command [2.1].
+//   - Input and deliveries wait until the node's budget has memory for them (C19).
 //   - A transaction that fails counts at most one failure for a message, even if its client goes on working in it.
 //
 // # Concurrency

@@ -21,7 +21,7 @@ type Socket interface {
 	Consumed(n int)
 	// Check is called in every turn before anything is written, for the host's own checks of the peer.
 	Check(now time.Time)
-	// Again asks for another turn soon.
+	// Again asks for another turn soon. Other connections call it too, on their goroutines.
 	Again()
 }
 
@@ -39,14 +39,17 @@ type Driver struct {
 }
 
 // NewDriver returns a driver for a connection.
-func NewDriver(e *Endpoint, s Socket) *Driver { return &Driver{Endpoint: e, socket: s} }
+func NewDriver(e *Endpoint, s Socket) *Driver {
+	e.c.memory.again = s.Again
+	return &Driver{Endpoint: e, socket: s}
+}
 
 // Read takes bytes from the socket, and keeps them until it calls Socket.Consumed. Do not call it while Holding.
 func (d *Driver) Read(b []byte, now time.Time) {
 	d.input = b
 	d.used = 0
 	d.holding = true
-	if !d.Busy() {
+	if !d.Busy() && d.at(now).memory.mayRead() {
 		d.feed(now)
 	}
 }
@@ -73,20 +76,27 @@ func (d *Driver) release(n int) {
 	d.socket.Consumed(n)
 }
 
-func (d *Driver) canFeed() bool { return d.holding && !d.Held() && !d.Busy() }
+func (d *Driver) canFeed(now time.Time) bool {
+	memory := &d.at(now).memory
+	if !d.holding || d.Held() || d.Busy() {
+		memory.stopReading()
+		return false
+	}
+	return memory.mayRead()
+}
 
 // Turn proposes the gathered commands and writes the output. If that has freed capacity, it continues with
 // input that was held.
 func (d *Driver) Turn(now time.Time) {
 	for range maxRounds {
-		if d.canFeed() {
+		if d.canFeed(now) {
 			d.feed(now)
 		}
 		d.socket.Check(now)
 		d.Flush(now)
 		d.write(now)
 		d.Flush(now)
-		if !d.canFeed() {
+		if !d.canFeed(now) {
 			return
 		}
 	}

@@ -54,6 +54,7 @@ func (n *Node) Accept(adapter Adapter, opts Options, now time.Time) *Endpoint {
 	c.records.c = c
 	c.access.c = c
 	c.xa.c = c
+	c.memory.init(c)
 	c.in = inflow{c: c, producers: make(map[uint32]*Producer)}
 	c.out = outflow{
 		c: c, consumers: make(map[uint32]*Consumer), suspended: make(map[string]*Consumer),
@@ -75,6 +76,8 @@ func (e *Endpoint) at(now time.Time) *Conn {
 func (e *Endpoint) Input(b []byte, now time.Time) (consumed int) {
 	c := e.at(now)
 	consumed = c.codec.Input(b, now)
+	c.memory.read.bytes += max(0, len(b)-c.memory.unconsumed)
+	c.memory.unconsumed = len(b) - consumed
 	if c.timers.heartbeats {
 		c.noteArriving(consumed < len(b))
 	}
@@ -119,13 +122,22 @@ func (e *Endpoint) Flush(now time.Time) {
 	c.out.review()
 	c.in.reviewPaced()
 	c.records.propose()
+	c.memory.countInput()
 	c.count()
 }
 
 // TakeOutput returns bytes that must be written at once, because the lease was checked for now. spare may become the
 // next buffer. An empty result means that there is nothing to write.
 func (e *Endpoint) TakeOutput(spare []byte, now time.Time) []byte {
-	c := e.at(now)
+	memory := &e.at(now).memory
+	memory.beginOutput()
+	b := e.takeOutput(spare, now)
+	memory.endOutput(len(b))
+	return b
+}
+
+func (e *Endpoint) takeOutput(spare []byte, now time.Time) []byte {
+	c := &e.c
 	if len(c.access.denials) > 0 {
 		return nil
 	}

@@ -77,6 +77,10 @@ func (l *Listing) Len() int { return len(l.messages) }
 // Truncated reports whether the queue had more matching messages than the limit.
 func (l *Listing) Truncated() bool { return l.truncated }
 
+// Reserve asks for the memory to read message i, which must be in range. Only Codec.TakeOutput may call it. After
+// false, its next call must ask again.
+func (l *Listing) Reserve(i int) bool { return l.c.memory.mayDeliver(int(l.messages[i].Size)) }
+
 // Read appends the stored form of message i to dst. It returns false if the message is gone, or if i is out of range.
 // If this node cannot read its store, the connection ends.
 func (l *Listing) Read(i int, dst []byte) (e Envelope, message []byte, ok bool) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/budget"
 )
 
 // Config holds the settings that all connections of a node share. A zero field selects its default.
@@ -24,27 +25,26 @@ type Config struct {
 	// TxIdle and TxTotal are the transaction time-outs (defaults 60 s and 15 min), counted from the first operation.
 	// That default of TxIdle is for AMQP. Other protocols have none for local transactions, and 5 min for XA branches.
 	TxIdle, TxTotal time.Duration
-	// TxBytes limits the memory of all undecided transactions on the node (default 256 MiB). The transaction that would
-	// exceed it is rolled back [8.14].
-	TxBytes int64
+	// Budget limits the memory of all connections (default budget.Default()).
+	Budget *budget.Budget
 	// Authorize, if set, replaces the permissions that the state grants. It is meant for tests.
 	Authorize func(principal string, right command.Permission, address string) bool
 }
 
 // Node is what the connections of a node share, whatever their protocol. It is safe for concurrent use.
 type Node struct {
-	cfg       Config
-	txIdleSet bool          // Config.TxIdle is the operator's choice
-	xaIdle    time.Duration // replaces Config.TxIdle for XA branches
-	log       Log
-	lastEpoch atomic.Uint64
-	liveEpoch atomic.Uint64 // equals lastEpoch until that ends, then 0
-	txCounter atomic.Uint64 // counts transactions without a number
-	txBytes   atomic.Int64
-	stats     [statsFields]atomic.Int64
-	buffers   bufferPool
-	schedules sendSchedules
-	branches  branchTable
+	cfg        Config
+	txIdleSet  bool          // Config.TxIdle is the operator's choice
+	xaIdle     time.Duration // replaces Config.TxIdle for XA branches
+	maxMessage int           // see Conn.MaxMessageSize
+	log        Log
+	lastEpoch  atomic.Uint64
+	liveEpoch  atomic.Uint64 // equals lastEpoch until that ends, then 0
+	txCounter  atomic.Uint64 // counts transactions without a number
+	stats      [statsFields]atomic.Int64
+	buffers    bufferPool
+	schedules  sendSchedules
+	branches   branchTable
 }
 
 // NewNode returns a node that proposes to log. It starts nothing.
@@ -55,11 +55,12 @@ func NewNode(cfg Config, log Log) *Node {
 	xaIdle := cmp.Or(cfg.TxIdle, 5*time.Minute)
 	cfg.TxIdle = cmp.Or(cfg.TxIdle, 60*time.Second)
 	cfg.TxTotal = cmp.Or(cfg.TxTotal, 15*time.Minute)
-	cfg.TxBytes = cmp.Or(cfg.TxBytes, 256<<20)
+	cfg.Budget = cmp.Or(cfg.Budget, budget.Default())
 	if cfg.Denied == nil {
 		cfg.Denied = func(string, command.Permission, string) {}
 	}
 	n := &Node{cfg: cfg, txIdleSet: txIdleSet, xaIdle: xaIdle, log: log, buffers: make(bufferPool, maxPooled)}
+	n.maxMessage = int(min(MaxMessageSize, cfg.Budget.Limits().Message))
 	n.branches.init(n)
 	return n
 }
@@ -85,11 +86,11 @@ func (n *Node) EndOrphan(e *command.Effect) {
 // Log returns the log that the node's connections propose to.
 func (n *Node) Log() Log { return n.log }
 
-// TxBytes returns the memory that undecided transactions hold, which Config.TxBytes limits.
-func (n *Node) TxBytes() int64 { return n.txBytes.Load() }
+// Budget returns the memory budget of the node's connections.
+func (n *Node) Budget() *budget.Budget { return n.cfg.Budget }
 
 const (
-	maxPooled      = 64 // about as many as connections work at one time
+	maxPooled      = 16 // about as many as connections work at one time
 	pooledSize     = 4 << 10
 	maxPooledBytes = 2 * command.MaxPartBytes
 )

@@ -47,6 +47,14 @@ func (o *outbox) skip() {
 	o.queue.pop()
 }
 
+// dropPayloads makes the queued messages be read from the store.
+func (o *outbox) dropPayloads() {
+	queued := o.queue.all()
+	for i := range queued {
+		queued[i].payload = nil
+	}
+}
+
 func (o *outbox) clear() {
 	o.queue = fifo{}
 	o.sending = nil

@@ -31,11 +31,26 @@ type Codec interface {
 	// is not reading the socket, so the client's silence does not count.
 	Tick(now time.Time, paused bool) (next time.Time)
 
+	// Memory reports what the codec holds, for the node's budget. It is called several times in each turn.
+	Memory() CodecMemory
+	// Shed drops the buffers that CodecMemory.Spare counts, unless they are in use.
+	Shed()
+
 	// Opened and Refused answer Conn.Open. After Refused the connection is over.
 	Opened()
 	Refused(r *Refusal)
 	// Closed reports that the broker has ended the connection. If moved is set, another node is meant to take it.
 	Closed(r *Refusal, moved bool)
+}
+
+// CodecMemory is the memory of a Codec that grows with messages, in bytes.
+type CodecMemory struct {
+	// Input is what it has consumed and not passed to the gateway, such as an incomplete message.
+	Input int
+	// Output is what it has read from a Listing and not put into its output.
+	Output int
+	// Spare is the capacity of the buffers that it keeps for reuse.
+	Spare int
 }
 
 // SessionPort is a protocol's side of a Session.

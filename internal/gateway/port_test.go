@@ -22,6 +22,8 @@ type careless struct {
 func (a *careless) Propose(body []byte) bool     { a.records = append(a.records, body); return true }
 func (*careless) Barrier(func(bool))             {}
 func (*careless) Backlog() int                   { return 0 }
+func (*careless) Memory() CodecMemory            { return CodecMemory{} }
+func (*careless) Shed()                          {}
 func (*careless) Room() command.Capacity         { return 0 }
 func (*careless) Holds(command.Incarnation) bool { return false }
 func (*careless) Level() uint32                  { return command.Level5 }

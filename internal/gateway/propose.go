@@ -32,6 +32,9 @@ func (r *proposer) add(cmd command.Command) {
 	if r.closed {
 		return
 	}
+	if len(r.batch) > command.MaxPartBytes {
+		r.propose() // appending to a large command could copy it
+	}
 	start := len(r.batch)
 	if r.batch == nil {
 		r.batch = r.c.node.buffers.get()
@@ -40,7 +43,10 @@ func (r *proposer) add(cmd command.Command) {
 	if start == 0 || len(r.batch) <= command.MaxPartBytes {
 		return
 	}
-	rest := append(r.c.node.buffers.get(), r.batch[start:]...)
+	rest := r.batch[start:]
+	if cap(r.batch) <= maxPooledBytes || len(rest) <= command.MaxPartBytes { // otherwise the pool gets neither half
+		rest = append(r.c.node.buffers.get(), rest...)
+	}
 	r.batch = r.batch[:start]
 	r.propose()
 	r.batch = rest

@@ -8,7 +8,7 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// MaxMessageSize is the size in bytes of the largest message (limits.md).
+// MaxMessageSize is the size in bytes of the largest message (limits.md). Conn.MaxMessageSize can be lower.
 const MaxMessageSize = 64 << 20
 
 // Message is a message that a client sends.
@@ -45,8 +45,8 @@ func (p *Producer) Admit(size int) *Refusal {
 	p.admitted, p.oversize = true, nil
 	if limit := p.c.access.limits().MessageBytes; limit != 0 && size > int(limit) && !p.reserved() {
 		p.oversize = refuse(command.CondTooLarge, fmt.Sprintf("a message of %d bytes; this user's limit is %d", size, limit))
-	} else if size > MaxMessageSize {
-		p.oversize = refuse(command.CondTooLarge, fmt.Sprintf("a message of %d bytes; the limit is %d", size, MaxMessageSize))
+	} else if size > p.c.node.maxMessage {
+		p.oversize = p.c.TooLarge()
 	}
 	return p.oversize
 }

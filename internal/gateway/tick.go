@@ -65,7 +65,7 @@ func (c *Conn) hasLease() bool { return c.log.LeaseUntil().After(c.now) }
 
 func (c *Conn) tick() (next time.Time) {
 	now := c.now
-	next = earliest(now.Add(idleTick), c.codec.Tick(now, c.in.busy()))
+	next = earliest(now.Add(idleTick), c.codec.Tick(now, c.in.busy() || c.memory.paused))
 	if c.phase == phaseOpening {
 		if !c.timers.openBy.After(now) {
 			c.refuseOpen(nil)
@@ -76,6 +76,7 @@ func (c *Conn) tick() (next time.Time) {
 		return next
 	}
 	c.checkHealth()
+	next = earliest(next, c.memory.tick())
 	if c.phase != phaseOpen {
 		return now
 	}
@@ -116,7 +117,7 @@ func (c *Conn) checkHealth() {
 // heartbeat sends a heartbeat if one is due and the node is healthy. It returns when the next one is due.
 func (c *Conn) heartbeat() (next time.Time) {
 	t := &c.timers
-	if !t.heartbeats || c.requests.due == 0 && !t.arriving {
+	if !t.heartbeats || c.requests.due == 0 && !t.arriving && !c.memory.paused {
 		return next
 	}
 	if c.now.Sub(t.lastHeartbeat) >= heartbeatTime {

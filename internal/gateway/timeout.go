@@ -67,12 +67,13 @@ func openTooLong(limit time.Duration) *Refusal {
 }
 
 // waitsForBroker reports whether a pause in the transaction may not be the client's doing: one of its messages is still
-// arriving, or a producer of its session is denied credit. Only the total time-out applies then.
+// arriving, its connection waits for memory, or a producer of its session is denied credit. Only the total time-out
+// applies then.
 func (t *Tx) waitsForBroker() bool {
 	for _, p := range t.c.in.producers {
 		if (p.s == t.s || t.XA()) && p.credit.waiting && p.port.Credit() == 0 {
 			return true
 		}
 	}
-	return t.hasPartialSend()
+	return t.c.memory.paused || t.hasPartialSend()
 }

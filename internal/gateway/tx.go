@@ -18,7 +18,7 @@ type txTable struct {
 	deciding int   // how many have their decision in the log
 	chained  bool  // see Hello.ChainsTxs
 	bytes    int   // of their messages
-	held     int64 // their part of Node.txBytes
+	held     int64 // the bytes that they take of the node's budget
 	// lastBytes is the size of the messages of the transaction that ended last.
 	lastBytes int
 	// failed are those that were rolled back early, and in which the client may still work. An XA branch can be here

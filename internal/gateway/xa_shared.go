@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/budget"
 )
 
 // A transaction manager may join one branch from several connections, and decide it on any of them. Each connection
@@ -40,6 +41,9 @@ type branchTable struct {
 	// orphans are branches that a connection has left, so there may be no connection that checks their
 	// time-outs.
 	orphans map[*sharedBranch]bool
+	// left is the sum of sharedBranch.held, and memory charges it to the node's budget.
+	left   int64
+	memory *budget.Hold
 	// sweepAt is when to look at them next, in Unix nanoseconds, or 0 if there are none.
 	sweepAt atomic.Int64
 }
@@ -60,7 +64,7 @@ type sharedBranch struct {
 	timeout time.Duration // the client's, or 0
 	// began is the time of the first operation, or zero. used is that of the latest operation or XA request.
 	began, used time.Time
-	// held is the part of Node.txBytes that belongs to connections which have ended.
+	// held is the memory, in bytes, of the work of connections which have ended.
 	held int64
 }
 
@@ -96,6 +100,7 @@ type branchView struct {
 
 func (bt *branchTable) init(n *Node) {
 	bt.node = n
+	bt.memory = n.cfg.Budget.Hold(budget.Input, nil)
 	bt.byKey = make(map[branchKey]*sharedBranch)
 	bt.orphans = make(map[*sharedBranch]bool)
 	bt.byOrigin = make(map[branchOrigin][]*sharedBranch)
@@ -308,8 +313,13 @@ func (bt *branchTable) remove(s *sharedBranch) {
 	delete(bt.byKey, s.key)
 	bt.forgetOrigin(s)
 	delete(bt.orphans, s)
-	bt.node.txBytes.Add(-s.held)
-	s.held = 0
+	bt.charge(s, -s.held)
+}
+
+func (bt *branchTable) charge(s *sharedBranch, bytes int64) {
+	s.held += bytes
+	bt.left += bytes
+	bt.memory.Set(bt.left)
 }
 
 func (bt *branchTable) review(b *Branch) branchView {
@@ -359,10 +369,9 @@ func (bt *branchTable) leave(b *Branch, keep bool) {
 	defer bt.mu.Unlock()
 	s := b.shared
 	own := b.share
-	n := bt.node
 	bt.observe(b)
 	// A client that comes and goes must not fill the memory of those that stay.
-	keep = keep && own.active == 0 && len(own.settles) == 0 && n.txBytes.Load() <= n.cfg.TxBytes/2
+	keep = keep && own.active == 0 && len(own.settles) == 0 && bt.left+b.tx.held <= bt.node.cfg.Budget.Limits().Input/2
 	own.stale, own.active = nil, 0
 	if !keep {
 		bt.abort(s, Cause{Reason: command.ReasonSessionEnded, Refusal: connectionLost})
@@ -373,9 +382,7 @@ func (bt *branchTable) leave(b *Branch, keep bool) {
 	case b.done != nil, s.phase == branchAborted && !attended:
 		bt.remove(s)
 	case s.phase == branchOpen:
-		held := b.tx.held + operationCost
-		s.held += held
-		n.txBytes.Add(held)
+		bt.charge(s, b.tx.held+operationCost)
 		fallthrough
 	case !attended:
 		bt.orphans[s] = true

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"runtime"
@@ -8,7 +9,9 @@ import (
 	"runtime/metrics"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/budget"
 	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/gateway"
 )
 
 // unknownMemory is assumed if the machine's memory size is unknown.
@@ -28,8 +31,8 @@ type Memory struct {
 	// Cache is the size of the store's block cache. MemTable is the size of one memtable, of which there may be
 	// a few.
 	Cache, MemTable int64
-	// Transactions is for the open transactions of this node's clients.
-	Transactions int64
+	// Clients is for this node's connections, and their messages and transactions.
+	Clients budget.Limits
 }
 
 // PlanMemory divides the --memory limit. The default limit is half of the machine's memory, or half of the
@@ -47,10 +50,15 @@ func PlanMemory(s config.Sizes) Memory {
 		}
 		total = max(machine/100*int64(percent), minMemory)
 	}
+	clients := budget.Plan(total)
+	if s.Memory == 0 && cmp.Or(s.MemoryPercent, defaultMemoryPercent) == defaultMemoryPercent {
+		// The default must refuse nothing on a small machine, and leaves half of it for a peak.
+		clients.Message, clients.Connections = gateway.MaxMessageSize, maxClients
+	}
 	return Memory{
 		Total: total, Heap: total / 10 * 9, State: total / 2,
 		Cache: min(max(total/128, 8<<20), 16<<20), MemTable: min(max(total/64, 4<<20), 16<<20),
-		Transactions: total / 8,
+		Clients: clients,
 	}
 }
 

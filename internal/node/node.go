@@ -17,6 +17,7 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/budget"
 	"github.com/oncemq/oncemq/internal/cluster/replica"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/gateway"
@@ -64,6 +65,7 @@ type Options struct {
 type Node struct {
 	opts    Options
 	server  *server.Server
+	budget  *budget.Budget // of the server and the admin API
 	replica *replica.Replica
 	users   *users
 	admin   *admin.Server
@@ -184,6 +186,7 @@ func (n *Node) listen(clients int) error {
 			"anyone on the network path can read and change messages", "event", "config.insecure",
 			"listen", cfg.Listen, "listen-ws", cfg.ListenWS, "flag", "--"+config.InsecureFlag)
 	}
+	n.budget = budget.New(PlanMemory(cfg.Sizes).Clients)
 	var err error
 	n.server, err = server.New(server.Config{
 		Listen:    cfg.Listen,
@@ -191,7 +194,7 @@ func (n *Node) listen(clients int) error {
 		ListenWS: cfg.ListenWS, ListenWSS: cfg.ListenWSS, Origins: cfg.WSOrigins,
 		ListenOpenMQ: cfg.ListenOpenMQ, ListenCore: cfg.ListenCore, Advertise: cfg.AMQP, AdvertiseTLS: cfg.AMQPS,
 		Certificates: n.opts.process.tls, TrustsNetwork: n.opts.process.trustsNetwork,
-		MaxConnections: clients,
+		MaxConnections: min(clients, n.budget.Limits().Connections),
 		Dev:            cfg.Dev, Users: n.users, Logins: n.users.logins, Insecure: cfg.Insecure,
 		Guests: !n.opts.StrictLogin, InsecureDev: cfg.InsecureDev,
 		Protocols: n.protocols(), HostTimeout: cfg.IdleTimeout,
@@ -204,7 +207,7 @@ func (n *Node) listen(clients int) error {
 			Deleted: func(user, address string) {
 				n.opts.Logger.Info("a client deleted an address", "event", "audit.deleted", "user", user, "address", address)
 			},
-			TxBytes: PlanMemory(cfg.Sizes).Transactions,
+			Budget:  n.budget,
 			TxIdle:  cfg.TxIdleTimeout,
 			TxTotal: cfg.TxTimeout,
 		},

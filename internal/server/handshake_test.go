@@ -60,6 +60,8 @@ func (l *toyCodec) Opened() {
 }
 
 func (l *toyCodec) Closed(*gateway.Refusal, bool)  {}
+func (*toyCodec) Memory() gateway.CodecMemory      { return gateway.CodecMemory{} }
+func (*toyCodec) Shed()                            {}
 func (l *toyCodec) Held() bool                     { return false }
 func (l *toyCodec) Tick(time.Time, bool) time.Time { return time.Time{} }
 

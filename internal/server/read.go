@@ -1,11 +1,44 @@
 package server
 
+import (
+	"sync"
+)
+
 // A connection's read buffer starts at readStart bytes. It grows to readBusy if reads fill it, and further only
-// for a request that does not fit.
+// for a request that does not fit. One read takes at most readBusy, because the budget is asked only afterwards.
 const (
 	readStart = 4 << 10
 	readBusy  = 64 << 10
 )
+
+// largeBuffers keeps read buffers of readBusy bytes, twice that and so on, up to the largest AMQP frame.
+var largeBuffers [5]sync.Pool
+
+// poolFor returns the pool for buffers of size bytes, or nil.
+func poolFor(size int) *sync.Pool {
+	for i := range largeBuffers {
+		if size == readBusy<<i {
+			return &largeBuffers[i]
+		}
+	}
+	return nil
+}
+
+// resize returns a buffer of size bytes that starts with old[:n]. old must not be used afterwards.
+func resize(old []byte, n, size int) []byte {
+	var buf *[]byte
+	if pool := poolFor(size); pool != nil {
+		buf, _ = pool.Get().(*[]byte)
+	}
+	if buf == nil {
+		buf = new(make([]byte, size))
+	}
+	copy(*buf, old[:n])
+	if pool := poolFor(len(old)); pool != nil {
+		pool.Put(&old)
+	}
+	return *buf
+}
 
 // read is the reader goroutine. It passes bytes from the socket to the driver one chunk at a time, and waits
 // until the driver reports how much it has consumed. rest holds the bytes that followed the login.
@@ -23,8 +56,9 @@ func (c *conn) read(rest []byte) {
 			full := n == len(buf)
 			n = copy(buf, buf[consumed:n])
 			if full && (len(buf) < readBusy || n > 0 && consumed == 0 && len(buf) < c.maxRequest) {
-				buf = append(make([]byte, 0, 2*len(buf)), buf[:n]...)
-				buf = buf[:cap(buf)]
+				buf = resize(buf, n, 2*len(buf))
+			} else if len(buf) > readBusy && n < readBusy {
+				buf = resize(buf, n, readBusy)
 			} else if n == len(buf) {
 				// This cannot happen with a valid request, because a protocol refuses an oversized one by its
 				// first bytes.
@@ -32,7 +66,7 @@ func (c *conn) read(rest []byte) {
 				return
 			}
 		}
-		k, err := c.nc.Read(buf[n:])
+		k, err := c.nc.Read(buf[n:min(len(buf), n+readBusy)])
 		n += k
 		fresh = k > 0
 		if err != nil {

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/budget"
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/protocol"
 	"github.com/oncemq/oncemq/internal/security/certs"
@@ -445,6 +446,8 @@ type Stats struct {
 	// Protocols counts the connections that are logged in now, and Faults those that were closed for bad input,
 	// by protocol name.
 	Protocols, Faults map[string]uint64
+	// Memory describes the clients' budget.
+	Memory []budget.Usage
 	gateway.Stats
 }
 
@@ -460,6 +463,7 @@ func (s *Server) Stats() Stats {
 	st.Protocols, st.Faults = maps.Clone(s.byProtocol), maps.Clone(s.faults)
 	if s.node != nil {
 		st.Stats = s.node.Stats()
+		st.Memory = s.node.Budget().Usage()
 	}
 	return st
 }

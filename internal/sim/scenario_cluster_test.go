@@ -5,6 +5,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/budget"
 	"github.com/oncemq/oncemq/internal/gateway"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/frontend"
@@ -42,8 +43,7 @@ decide. The transaction commits.`},
 A consumer keeps its connection alive and settles nothing. With a settle-timeout on its queue its message goes to the next one, not
 before its time, and also where the leader is lost meanwhile.`},
 		{name: "8.14-transactions-in-memory", play: transactionsInMemory, about: `
-A home collects what its clients' open transactions send. All of them together have one budget: the one that would go beyond it is
-rolled back, and the other commits.`},
+The open transactions of a node's clients share one budget. Beyond it they take turns, and all commit.`},
 	}
 }
 
@@ -246,12 +246,13 @@ func hungConsumer(s *stage) {
 }
 
 func transactionsInMemory(s *stage) {
-	s.gateway.gateway = gateway.NewNode(gateway.Config{Dev: true, TxBytes: 150_000}, s.gateway.step)
+	memory := budget.New(budget.Plan(8 * 150_000))
+	s.gateway.gateway = gateway.NewNode(gateway.Config{Dev: true, Budget: memory}, s.gateway.step)
 	s.gateway.amqp = frontend.New(frontend.Config{ContainerID: "node"})
 	s.gateway.gateway.EpochBegun(s.gateway.epoch)
 	s.logf("n%d has 150 KB for open transactions", s.gateway.id)
 	var deals []*scriptedTx
-	for _, name := range []string{"first", "second"} {
+	for _, name := range []string{"first", "second", "third"} {
 		d := s.goClient(name, s.gateway).begin()
 		m := s.checker.newMessage("a")
 		m.tx, d.t.sends = d.t, []*message{m}
@@ -261,8 +262,10 @@ func transactionsInMemory(s *stage) {
 		s.wait(100 * ms)
 		deals = append(deals, d)
 	}
-	deals[1].commit()
-	deals[1].rolledBack()
-	deals[0].commit()
-	deals[0].committed()
+	for _, d := range deals {
+		d.commit()
+	}
+	for _, d := range deals {
+		d.committed()
+	}
 }

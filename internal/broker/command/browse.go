@@ -41,6 +41,8 @@ type Browsed struct {
 	// Position is the message's number in the queue. It is unique within the queue's incarnation, and ascends
 	// within a priority.
 	Position uint64
+	// Size is that of the stored message, in bytes.
+	Size uint32
 	// Overlay is an encoded AMQP map of the annotations that were added after the message was stored, or nil.
 	Overlay []byte
 	// Count is the message's delivery-count. Held is true if it is in flight to a consumer.

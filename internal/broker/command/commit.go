@@ -1,5 +1,9 @@
 package command
 
+import (
+	"slices"
+)
+
 // TxSend is one message sent in a transaction. Its fields are those of Send.
 type TxSend struct {
 	Target  Incarnation
@@ -107,6 +111,7 @@ func (c *Commit) append(dst []byte) []byte {
 	dst = appendUint(dst, uint64(c.Counted))
 	dst = c.Known.append(dst)
 	dst = appendUint(dst, uint64(len(c.Sends)))
+	dst = slices.Grow(dst, c.estimateSize())
 	for i := range c.Sends {
 		s := &c.Sends[i]
 		dst = appendUint(dst, uint64(s.Target))
@@ -114,6 +119,17 @@ func (c *Commit) append(dst []byte) []byte {
 		dst = appendBytes(dst, s.Message)
 	}
 	return appendTxSettles(dst, c.Settles)
+}
+
+// estimateSize returns about the encoded size of the operations in bytes, so that a large commit is not copied while it
+// grows.
+func (c *Commit) estimateSize() int {
+	const perOperation = 24
+	size := perOperation * (len(c.Sends) + len(c.Settles))
+	for i := range c.Sends {
+		size += len(c.Sends[i].Address) + len(c.Sends[i].Message)
+	}
+	return size
 }
 
 func (c *Commit) decode(r *reader) {
@@ -195,7 +211,7 @@ const (
 	// tx-timeout. Commit sooner, or raise the setting.
 	ReasonTimeout = "timeout"
 	// ReasonTooLarge means that the transaction exceeded TxOperationLimit or 64 MiB, or the connection's open
-	// transactions together exceeded 128 MiB. Split the work.
+	// transactions together exceeded 128 MiB. A node also allows only an eighth of its memory. Split the work.
 	ReasonTooLarge = "too large"
 	// ReasonDeliveryLost means that the client no longer held a delivery that the transaction settled. Do not repeat
 	// the work: the message is delivered again unless it was consumed elsewhere.

@@ -75,3 +75,12 @@ func (ad *addressTable) usage(a *address) (messages, bytes uint64) {
 
 // preparedBytes returns the size of the messages that prepared transactions will send to a.
 func (ad *addressTable) preparedBytes(a *address) uint64 { return ad.branches.reservedAt(a).bytes }
+
+// listed yields the addresses that have not been deleted, in an order that may differ between nodes.
+func (ad *addressTable) listed(yield func(*address) bool) {
+	for _, a := range ad.bySlot {
+		if a != nil && !a.deleting && !yield(a) {
+			return
+		}
+	}
+}

@@ -137,7 +137,8 @@ func (am *admission) sendMayOverdraw(from *conn, a *address) bool {
 	if from == nil || !am.flows(a, am.allowance()) {
 		return false
 	}
-	for _, l := range from.links {
+	for _, number := range sortedKeys(from.links) {
+		l := from.links[number]
 		if l.first == 0 || l.sub.address == a {
 			continue
 		}

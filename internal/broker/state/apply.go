@@ -268,12 +268,13 @@ func (m *Machine) runJobs(budget int) int {
 // part. A part that is out of order is discarded together with the earlier ones. That does not happen with a
 // correct node, which sends one large command at a time and its parts in order.
 func (m *Machine) applyPart(c *command.Part) error {
-	body, complete := m.members.joinPart(c)
+	body, complete := m.members.joinPart(c, m.store.pager.Source)
 	if !complete {
 		return nil
 	}
-	m.inner.Reset(body)
-	for c := m.inner.Next(); c != nil; c = m.inner.Next() {
+	var inner command.Decoder // not reused, because its commands would keep the body in memory
+	inner.Reset(body)
+	for c := inner.Next(); c != nil; c = inner.Next() {
 		if _, nested := c.(*command.Part); !nested {
 			m.execute(c)
 			if m.entry.fatal != nil {
@@ -281,7 +282,7 @@ func (m *Machine) applyPart(c *command.Part) error {
 			}
 		}
 	}
-	return m.inner.Err()
+	return inner.Err()
 }
 
 // changeTick gives selector scans and timers more steps, because a tick exists for background work.

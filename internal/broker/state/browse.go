@@ -206,6 +206,7 @@ func (a *address) resumeIndex(position uint64) int {
 func (m *Machine) browsed(s *subscription, seq uint64, mi uint32) command.Browsed {
 	b := command.Browsed{
 		Position: seq, Overlay: m.store.overlayOf(s, mi), Expires: m.cluster.wall.toWall(m.store.expiresAt(mi)),
+		Size: m.store.messages.At(mi).size & sizeMask,
 	}
 	if di := m.store.deliveryOf(s, mi); di != 0 {
 		d := m.store.deliveries.At(di)

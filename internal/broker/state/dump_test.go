@@ -493,7 +493,7 @@ func (m *Machine) verifyByteTotals() error {
 		kept += refusalCost * uint64(len(st.refused))
 	}
 	for _, n := range m.members.nodes {
-		parts += uint64(len(n.parts.data))
+		parts += n.parts.size()
 	}
 	if kept != m.totals.recordBytes || parts != m.totals.partBytes {
 		return fmt.Errorf("%d bytes are kept, %d counted; %d of parts, %d counted", kept, m.totals.recordBytes, parts,

@@ -200,12 +200,15 @@ func (m *loader) part(k, v *varint.Reader) error {
 	}
 	p := &n.parts
 	p.command = k.BigEndian64()
-	if k.BigEndian64() != uint64(len(p.data)) {
+	if k.BigEndian64() != p.size() {
 		return fmt.Errorf("%w: a piece of a large command is missing", ErrState)
 	}
-	p.stored = append(p.stored, uint64(len(p.data)))
+	p.stored = append(p.stored, p.size())
 	p.data = append(p.data, v.Rest()...)
-	p.flushed = uint64(len(p.data))
+	p.flushed = p.size()
+	if m.store.pager.Source != nil {
+		p.trim()
+	}
 	m.totals.partBytes += uint64(v.Len())
 	return nil
 }

@@ -50,7 +50,6 @@ type Machine struct {
 	survey   survey          // see Shortage
 	plan     plan            // passed from a command's check step to its change step
 	decoder  command.Decoder // for the commands of a record
-	inner    command.Decoder // for commands that arrived in parts
 }
 
 // Next returns when the machine needs its next entry, even if no command arrives.

@@ -97,12 +97,12 @@ func (mb *membership) flushNodes() {
 	for _, n := range d.parts {
 		p := &n.parts
 		p.dirty = false
-		if uint64(len(p.data)) > p.flushed {
+		if p.size() > p.flushed {
 			p.announce(mb.writer.out)
 			mb.writer.keyBuf = keys.AppendPart(mb.writer.keyBuf[:0], mb.writer.group, uint64(n.id), p.command, p.flushed)
-			mb.writer.insert(mb.writer.keyBuf, p.data[p.flushed:])
+			mb.writer.insert(mb.writer.keyBuf, p.data[p.flushed-p.pagedOut:])
 			p.stored = append(p.stored, p.flushed)
-			p.flushed = uint64(len(p.data))
+			p.flushed = p.size()
 		}
 	}
 	d.nodes, d.parts = resetList(d.nodes), resetList(d.parts)

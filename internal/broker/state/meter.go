@@ -1,5 +1,9 @@
 package state
 
+import (
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
+
 // memoryMeter estimates the memory that the state uses, from the number of objects of each kind and the fixed
 // costs in totals.go. It changes nothing.
 type memoryMeter struct {
@@ -37,5 +41,8 @@ func (mm *memoryMeter) memoryUsed() uint64 {
 	n += uint64(len(mm.access.users))*userCost + uint64(len(mm.policies.list))*policyCost +
 		uint64(len(mm.store.valueHashes))*valueCost
 	n = mm.store.withPaging(n + mm.store.usage.paged)
-	return n + mm.duplicates.duplicateBytes() + mm.totals.partBytes
+	if !mm.cluster.since(command.Level5) {
+		n += mm.totals.partBytes
+	}
+	return n + mm.duplicates.duplicateBytes()
 }

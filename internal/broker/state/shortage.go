@@ -61,7 +61,7 @@ func (m *Machine) Shortage() *Shortage {
 	s.result = &Shortage{exceptions: map[string]command.Capacity{}}
 	onDisk := m.totals.capacity.disk == room
 	var most uint64
-	for _, a := range m.addresses.bySlot {
+	for a := range m.addresses.listed {
 		if weight := m.weightOf(a, onDisk); weight > most {
 			most, s.result.Heaviest = weight, a.name
 		}
@@ -74,11 +74,8 @@ func (m *Machine) Shortage() *Shortage {
 	return s.result
 }
 
-// weightOf estimates the bytes that an address takes on disk or in memory. a may be nil.
+// weightOf estimates the bytes that an address takes on disk or in memory.
 func (m *Machine) weightOf(a *address, onDisk bool) uint64 {
-	if a == nil || a.deleting {
-		return 0
-	}
 	messages, bytes := m.addresses.usage(a)
 	if onDisk {
 		return bytes + messages*messageCost
@@ -97,7 +94,7 @@ func (m *Machine) findGrowing(result *Shortage, heavy uint64, onDisk bool) {
 	if first {
 		s.lowest = map[command.Incarnation]command.Volume{}
 	}
-	for name, a := range m.addresses.byName {
+	for a := range m.addresses.listed {
 		messages, bytes := m.addresses.usage(a)
 		base, known := s.lowest[a.inc]
 		if first && messages > 0 && m.weightOf(a, onDisk) <= heavy {
@@ -108,13 +105,13 @@ func (m *Machine) findGrowing(result *Shortage, heavy uint64, onDisk bool) {
 			s.lowest[a.inc] = base
 		}
 		if messages >= base.Messages+allowance.Messages || bytes >= base.Bytes+allowance.Bytes {
-			result.exceptions[name] = command.CapacityLow
+			result.exceptions[a.name] = command.CapacityLow
 		}
 	}
-	for name, a := range m.addresses.byName {
+	for a := range m.addresses.listed {
 		for _, to := range m.addresses.wildcardTargets(a) {
 			if result.exceptions[to.name] == command.CapacityLow {
-				result.exceptions[name] = command.CapacityLow
+				result.exceptions[a.name] = command.CapacityLow
 			}
 		}
 	}
@@ -126,14 +123,14 @@ func (m *Machine) findFlowing(result *Shortage) {
 	allowance := m.admission.sendAllowance()
 	half := command.Volume{Messages: (allowance.Messages + 1) / 2, Bytes: (allowance.Bytes + 1) / 2}
 	result.usual = command.CapacityFull
-	for name, a := range m.addresses.byName {
+	for a := range m.addresses.listed {
 		switch {
 		case !m.admission.flows(a, allowance):
 		case m.admission.holdsLess(a, half):
-			result.exceptions[name] = command.CapacityOK
+			result.exceptions[a.name] = command.CapacityOK
 			result.exceptions[""] = command.CapacityOK
 		default:
-			result.exceptions[name] = command.CapacityLow
+			result.exceptions[a.name] = command.CapacityLow
 		}
 	}
 }

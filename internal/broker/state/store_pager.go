@@ -65,6 +65,9 @@ func catchPageFault(err *error) {
 // Trim pages messages out until the cache is within its size. Call it only when Source has the changes of all
 // applied entries. An error wraps ErrPageIn, and comes from an earlier call of Slice or Browse.
 func (m *Machine) Trim() error {
+	if m.store.pager.Source != nil {
+		m.members.trimParts()
+	}
 	m.store.trim()
 	return m.store.pager.failed
 }

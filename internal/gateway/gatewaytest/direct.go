@@ -24,6 +24,8 @@ type direct struct {
 
 func (*direct) Opened()                        {}
 func (*direct) Closed(*gateway.Refusal, bool)  {}
+func (*direct) Memory() gateway.CodecMemory    { return gateway.CodecMemory{} }
+func (*direct) Shed()                          {}
 func (*direct) Held() bool                     { return false }
 func (*direct) Pending() int                   { return 0 }
 func (*direct) Deferrable() bool               { return false }

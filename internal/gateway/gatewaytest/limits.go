@@ -132,17 +132,15 @@ func longTransactionExpires(n *node) {
 }
 
 func transactionMemoryIsLimited(n *node) {
-	first, second := n.dial(), n.dial()
-	n.ok(first.Begin())
-	n.ok(first.Send("q", text(txBytes*2/3)))
-	n.ok(second.Begin())
-	_ = second.Send("q", text(txBytes*2/3))
-	n.fails(second.Commit(), ErrRolledBack)
-	n.ok(first.Commit())
+	c := n.dial()
+	n.ok(c.Begin())
+	n.ok(c.Send("q", text(txBytes*2/3)))
+	_ = c.Send("q", text(txBytes*2/3))
+	n.fails(c.Commit(), ErrRolledBack)
+	n.ok(c.Begin())
+	n.ok(c.Send("q", text(txBytes*2/3)))
+	n.ok(c.Commit())
 	n.depth("q", 1)
-	n.ok(second.Begin())
-	n.ok(second.Send("q", text(txBytes*2/3)))
-	n.ok(second.Commit())
 }
 
 func messageSizeIsLimited(n *node) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/statetest"
+	"github.com/oncemq/oncemq/internal/budget"
 	"github.com/oncemq/oncemq/internal/gateway"
 )
 
@@ -30,10 +31,14 @@ type node struct {
 	// protocol and host are those of the next connection.
 	protocol command.Protocol
 	host     string
+	// readBytes, if not 0, limits each read from a socket.
+	readBytes int
+	again     bool // a connection has asked for another turn
 }
 
 func newNode(t *testing.T, driver Driver) *node {
-	return newNodeWith(t, driver, command.Level, gateway.Config{TxIdle: txIdle, TxTotal: txTotal, TxBytes: txBytes})
+	memory := budget.New(budget.Limits{Input: txBytes, Output: txBytes, Buffers: txBytes, Message: gateway.MaxMessageSize})
+	return newNodeWith(t, driver, command.Level, gateway.Config{TxIdle: txIdle, TxTotal: txTotal, Budget: memory})
 }
 
 func newNodeWith(t *testing.T, driver Driver, level uint32, cfg gateway.Config) *node {
@@ -50,20 +55,29 @@ func (n *node) close() {
 	for _, w := range n.wires {
 		w.cut()
 	}
-	if stats, held := n.gateway.Stats(), n.gateway.TxBytes(); held != 0 ||
+	if stats, held := n.gateway.Stats(), n.heldBytes(); held != 0 ||
 		stats.Sessions+stats.Senders+stats.Receivers+stats.Transactions != 0 {
 		n.t.Errorf("after all connections have ended, the node holds %d bytes and %+v", held, stats)
 	}
+}
+
+// heldBytes returns how much of the node's budget is used.
+func (n *node) heldBytes() (sum int64) {
+	for _, share := range n.gateway.Budget().Usage() {
+		sum += share.Bytes
+	}
+	return sum
 }
 
 // settle runs the connections and the log until nothing moves.
 func (n *node) settle() {
 	for range 10_000 {
 		moved := false
+		n.again = false
 		for _, w := range n.wires {
 			moved = w.step() || moved
 		}
-		if !n.log.step(n.deliver) && !moved {
+		if !n.log.step(n.deliver) && !moved && !n.again {
 			return
 		}
 	}

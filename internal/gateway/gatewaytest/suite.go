@@ -46,6 +46,13 @@ var cases = map[string]func(*node){
 	"shortage/growing worker pauses":                growingWorkerPauses,
 	"shortage/exhausted disk":                       exhaustedDiskStopsWorkers,
 	"shortage/worker at its quota":                  workerOverdrawsItsQuota,
+	"memory/senders take turns":                     sendersTakeTurns,
+	"memory/stalled sender":                         stalledSenderGivesWay,
+	"memory/stalled transaction":                    stalledTransactionGivesWay,
+	"memory/consumers take turns":                   consumersTakeTurns,
+	"memory/stalled consumer":                       stalledConsumerGivesWay,
+	"memory/held sender":                            heldSenderKeepsNoMemory,
+	"memory/message that never fits":                oversizeMessageIsRefused,
 	"limits/backlog":                                backlogWithholdsCredit,
 }
 

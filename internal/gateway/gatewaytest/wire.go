@@ -1,6 +1,7 @@
 package gatewaytest
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -25,6 +26,8 @@ type Wire struct {
 	delayed, deaf bool
 	// stuck makes the socket take no further write after the next one.
 	stuck bool
+	// stallAfter, if positive, is the number of bytes after which delayed is set.
+	stallAfter int
 }
 
 // Exchange sends bytes to the broker, runs it until it is at rest, and returns what it has written. ok is false once
@@ -63,8 +66,13 @@ func (w *Wire) step() bool {
 	w.active = len(mail.Effects)+len(mail.Barriers)+len(mail.Slices) > 0
 	w.conn.Collect(&mail, now)
 	if len(w.up) > 0 && !w.delayed && !w.conn.Holding() {
-		w.held = append(w.held, w.up...)
-		w.up = nil
+		size := min(len(w.up), cmp.Or(w.n.readBytes, len(w.up)))
+		w.held = append(w.held, w.up[:size]...)
+		w.up = w.up[size:]
+		if w.stallAfter > 0 {
+			w.stallAfter -= size
+			w.delayed = w.stallAfter <= 0
+		}
 		w.active = true
 		w.conn.Read(w.held, now)
 	}
@@ -83,8 +91,14 @@ type socket Wire
 
 func (s *socket) Now() time.Time  { return s.n.now }
 func (s *socket) Check(time.Time) {}
-func (s *socket) Again()          { s.active = true }
-func (s *socket) Consumed(n int)  { s.held = append([]byte(nil), s.held[n:]...) }
+func (s *socket) Again()          { s.n.again = true }
+
+func (s *socket) Consumed(n int) {
+	s.active = true
+	if n > 0 {
+		s.held = append([]byte(nil), s.held[n:]...)
+	}
+}
 
 func (s *socket) Write(b []byte) (done bool) {
 	if s.tap != nil {

@@ -110,7 +110,7 @@ func (d *direct) outcome(name string, want command.TxOutcome) {
 func (n *node) isEmpty() {
 	n.t.Helper()
 	n.wait(txTotal + txIdle + 2*time.Second)
-	if bytes, open := n.gateway.TxBytes(), n.gateway.Stats().Transactions; bytes != 0 || open != 0 {
+	if bytes, open := n.heldBytes(), n.gateway.Stats().Transactions; bytes != 0 || open != 0 {
 		n.t.Fatalf("the node still has %d transactions and %d bytes", open, bytes)
 	}
 }

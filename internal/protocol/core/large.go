@@ -2,8 +2,8 @@ package core
 
 import (
 	"bytes"
-	"slices"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/jms"
 )
 
@@ -20,6 +20,7 @@ const (
 // that have arrived. The zero value is ready for use.
 type Large struct {
 	message *Message // nil between messages
+	body    message.Assembly
 	// tooLarge is set once the body has exceeded the limit. Its remaining chunks are dropped.
 	tooLarge bool
 }
@@ -42,28 +43,23 @@ func (l *Large) Header() *Header {
 }
 
 // Len returns the number of body bytes that are held.
-func (l *Large) Len() int {
-	if l.message == nil {
-		return 0
-	}
-	return len(l.message.Body)
-}
+func (l *Large) Len() int { return l.body.Len() }
 
 // Add takes the next chunk, and returns nothing before the last one. Then it returns the message, which the caller
 // owns. It returns an *Exception instead if the body has more than limit bytes, or if no message has begun.
 func (l *Large) Add(c *SendChunk, limit int) (*Message, error) {
 	m := l.message
 	if m != nil && !l.tooLarge {
-		if l.tooLarge = len(m.Body)+len(c.Chunk) > limit; l.tooLarge {
-			m.Body = nil
+		if l.tooLarge = l.body.Len()+len(c.Chunk) > limit; l.tooLarge {
+			l.body = message.Assembly{}
 		} else {
-			m.Body = append(growDoubling(m.Body, len(c.Chunk), limit), c.Chunk...)
+			l.body.Add(c.Chunk)
 		}
 	}
 	if c.More {
 		return nil, nil
 	}
-	tooLarge := l.tooLarge
+	tooLarge, body := l.tooLarge, l.body.Join(nil)
 	*l = Large{}
 	switch {
 	case m == nil:
@@ -71,16 +67,9 @@ func (l *Large) Add(c *SendChunk, limit int) (*Message, error) {
 	case tooLarge:
 		return nil, refuseTooLarge(limit)
 	}
+	m.Body = body
 	m.Properties.add([]byte(propertyLargeSize), jms.Long(int64(len(m.Body))))
 	return m, nil
-}
-
-// growDoubling ensures capacity for n more bytes. On its own, append would copy a large body about five times.
-func growDoubling(b []byte, n, limit int) []byte {
-	if n <= cap(b)-len(b) {
-		return b
-	}
-	return slices.Grow(b, min(max(n, len(b)), limit-len(b)))
 }
 
 func refuseTooLarge(limit int) error {

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/oncemq/oncemq/internal/message"
 )
 
 // The limits of a frame.
@@ -29,8 +31,9 @@ type Reader struct {
 	// Frame is the frame that Next has completed. After an error it has the headers that could be read.
 	Frame Frame
 
-	inBody bool
-	length int // of the body, or -1 if a NUL ends it
+	partial message.Assembly // the body so far
+	inBody  bool
+	length  int // of the body, or -1 if a NUL ends it
 }
 
 // Next consumes bytes up to the end of the next frame, and skips heart-beats. The caller passes the rest in again, with
@@ -51,6 +54,9 @@ func (r *Reader) Next(b []byte) (consumed int, complete bool, err error) {
 	r.inBody = !complete
 	return consumed + size, complete, err
 }
+
+// Partial returns how many bytes of an incomplete body the reader holds. Frame then has the command and the headers.
+func (r *Reader) Partial() int { return r.partial.Len() }
 
 // readHead reads the command and the headers. It returns 0 if they are not complete.
 func (r *Reader) readHead(b []byte) (size int, err error) {
@@ -153,7 +159,7 @@ func unescape(text string, v Version) (plain string, ok bool) {
 // readBody continues the body, and consumes the NUL after it. It copies only a body that arrives in pieces.
 func (r *Reader) readBody(b []byte) (consumed int, complete bool, err error) {
 	f := &r.Frame
-	end := r.length - len(f.Body)
+	end := r.length - r.partial.Len()
 	if r.length < 0 {
 		end = bytes.IndexByte(b, 0)
 	}
@@ -161,18 +167,18 @@ func (r *Reader) readBody(b []byte) (consumed int, complete bool, err error) {
 		end = len(b)
 	}
 	switch {
-	case len(f.Body)+end > r.MaxBody:
+	case r.partial.Len()+end > r.MaxBody:
 		return 0, false, r.bodyTooLarge()
 	case !complete:
-		f.Body = append(f.Body, b...)
+		r.partial.Add(b)
 		return len(b), false, nil
 	case b[end] != 0:
 		return 0, false, fmt.Errorf("no NUL follows the %d bytes of content-length, which counts bytes, not characters",
 			r.length)
-	case f.Body == nil:
+	case r.partial.Len() == 0:
 		f.Body = b[:end:end]
 	default:
-		f.Body = append(f.Body, b[:end]...)
+		f.Body = r.partial.Join(b[:end])
 	}
 	return end + 1, true, nil
 }

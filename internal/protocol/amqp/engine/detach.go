@@ -100,6 +100,6 @@ func (s *Session) removeIfUnused(l *Link) {
 
 // dropPartial discards the incomplete incoming delivery, if there is one.
 func (l *Link) dropPartial() {
-	l.session.conn.partialBytes -= uint64(len(l.buf))
-	l.partial, l.buf = nil, nil
+	l.session.conn.partialBytes -= uint64(l.buf.Len())
+	l.partial, l.buf = nil, message.Assembly{}
 }

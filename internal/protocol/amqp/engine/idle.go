@@ -41,9 +41,10 @@ func (c *Conn) ResetIdleTimer(now time.Time) { c.lastIn = now }
 // IdleSince returns the time from which the peer's silence is counted.
 func (c *Conn) IdleSince() time.Time { return c.lastIn }
 
-// Heartbeat queues an empty frame if the connection is open and has no other output.
+// Heartbeat queues an empty frame if the connection is open and has no other output. Lazy output does not count,
+// because it may be held back for as long as a commit takes.
 func (c *Conn) Heartbeat() {
-	if c.openOut && !c.closeOut && len(c.out) == 0 && c.pending.s == nil {
+	if c.openOut && !c.closeOut && len(c.out) == c.lazyBytes && (c.pending.s == nil || c.pending.lazy) {
 		c.out = amqp.AppendFrame(c.out, 0, nil, nil)
 	}
 }

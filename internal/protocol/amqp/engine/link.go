@@ -49,7 +49,7 @@ type Link struct {
 	drainCredit uint32
 	maxReceive  uint64
 	partial     *Delivery
-	buf         []byte // the payload of partial so far
+	buf         message.Assembly // the payload of partial so far
 	tags        map[tagKey]struct{}
 	lastState   amqp.DeliveryState
 

@@ -1,6 +1,9 @@
 package engine
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // TakeOutput returns the bytes to write now, if there are any. It first encodes queued transfers, up to
 // Config.OutputLimit. The deliveries whose first frame is in the result count as Written. The engine keeps
@@ -54,6 +57,19 @@ func (c *Conn) WritableBacklog() int {
 	return n
 }
 
+// PartialBytes returns the size of the incoming deliveries that are not complete.
+func (c *Conn) PartialBytes() int { return int(c.partialBytes) }
+
+// OutputCapacity returns the capacity of the output buffer, in bytes.
+func (c *Conn) OutputCapacity() int { return cap(c.out) }
+
+// ShedOutput drops the output buffer if it is empty.
+func (c *Conn) ShedOutput() {
+	if len(c.out) == 0 {
+		c.out = nil
+	}
+}
+
 // Taken returns the total number of bytes that TakeOutput has returned. Delivery.End is a position in the same
 // stream.
 func (c *Conn) Taken() uint64 { return c.taken }
@@ -67,13 +83,26 @@ func (c *Conn) pump() {
 	for len(c.sendable) > 0 && len(c.out) < c.cfg.OutputLimit {
 		c.turn %= len(c.sendable)
 		s := c.sendable[c.turn]
-		if s.sendNext() {
+		if c.awaitsLarge(s) || s.sendNext() {
 			c.turn++
 			continue
 		}
 		s.inSendable = false
 		c.sendable = append(c.sendable[:c.turn], c.sendable[c.turn+1:]...)
 	}
+}
+
+// awaitsLarge reports whether s would start a delivery of several frames while another session is sending one.
+// Interleaving them would finish none sooner, and the peer would need memory for all of them.
+func (c *Conn) awaitsLarge(s *Session) bool {
+	d := s.queue.front()
+	if d == nil || d.stage != stageWaiting || d.out.left <= max(int(c.maxOut), c.cfg.OutputLimit) {
+		return false
+	}
+	return slices.ContainsFunc(c.sendable, func(other *Session) bool {
+		first := other.queue.front()
+		return first != nil && first.stage != stageWaiting
+	})
 }
 
 // wake adds the session to the connection's sendable sessions if it has deliveries and window.

@@ -67,7 +67,7 @@ func (l *Link) peerTransfer(p *amqp.Transfer, payload []byte) {
 		l.aborted(d)
 		return
 	}
-	if uint64(len(l.buf))+uint64(len(payload)) > l.maxReceive {
+	if uint64(l.buf.Len())+uint64(len(payload)) > l.maxReceive {
 		l.fail(amqp.ErrCondMessageSizeExceeded, "a message larger than max-message-size")
 		return
 	}
@@ -78,13 +78,11 @@ func (l *Link) peerTransfer(p *amqp.Transfer, payload []byte) {
 	}
 	d.Payload = payload
 	if l.partial != nil {
-		l.appendPartial(payload)
-		d.Payload, d.Owned = l.buf, true
+		earlier := l.buf
 		l.dropPartial()
+		d.Payload, d.Owned = earlier.Join(payload), true
 	}
-	if !l.detachOut { // appendPartial may have failed the link
-		l.complete(d)
-	}
+	l.complete(d)
 }
 
 // crossedDeliveries is how many deliveries a server tolerates after one has crossed the withdrawal of a link's credit.
@@ -151,7 +149,7 @@ func (l *Link) appendPartial(payload []byte) {
 		l.fail(amqp.ErrCondResourceLimitExceeded, "too many bytes in unfinished deliveries")
 		return
 	}
-	l.buf = append(l.buf, payload...)
+	l.buf.Add(payload)
 	c.partialBytes += uint64(len(payload))
 }
 

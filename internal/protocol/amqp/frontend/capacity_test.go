@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/budget"
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
@@ -66,18 +67,18 @@ func TestFullClusterRefusesSends(t *testing.T) {
 	r.wantDepth("q", "1/1")
 }
 
-// All open transactions of a node share a memory budget. The one that would exceed it is rolled back. A
+// All open transactions of a node share a memory budget. One that exceeds it by itself is rolled back. A
 // transaction frees its share however it ends [8.14].
 func TestTransactionsShareABudget(t *testing.T) {
-	r := newRig(t, settings{Dev: true, TxBytes: 10_000})
+	r := newRig(t, settings{Dev: true, Budget: budget.New(budget.Plan(8 * 30_000))})
 	held := func(want int64) {
 		t.Helper()
-		if got := r.node.TxBytes(); got != want {
+		if got := r.node.Budget().Usage()[budget.Input].Bytes; got != want {
 			t.Fatalf("%d bytes are held, want %d", got, want)
 		}
 	}
-	large := strings.Repeat("x", 4000)
-	one := int64(len(text(large)) + operationCost)
+	large := strings.Repeat("x", 20_000)
+	one := int64(budget.Grain)
 	open := func(container string) (*pair, *control, *engine.Link, []byte) {
 		p := r.open(container)
 		s := p.begin()
@@ -91,7 +92,8 @@ func TestTransactionsShareABudget(t *testing.T) {
 	held(2 * one)
 	d := k1.p.sendIn(id1, l1, large)
 	wantRejected(t, k1.discharge(id1, false), amqp.ErrCondTransactionRollback)
-	if x, ok := d.State.(*amqp.TransactionalState); !ok || !strings.Contains(x.Outcome.(*amqp.Rejected).Error.Description, command.ReasonLimit) {
+	x, ok := d.State.(*amqp.TransactionalState)
+	if !ok || !strings.Contains(x.Outcome.(*amqp.Rejected).Error.Description, command.ReasonTooLarge) {
 		t.Errorf("the operation beyond the budget: %+v", d.State)
 	}
 	held(one)

@@ -2,6 +2,7 @@ package frontend
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -160,7 +161,9 @@ func (c *suiteClient) transfer(address string, payload []byte, state amqp.Delive
 		return err
 	}
 	d, err := l.Send(engine.Transfer{Tag: []byte(c.unique()), Payload: [][]byte{payload}, State: state})
-	if err != nil {
+	if errors.Is(err, engine.ErrTooLarge) {
+		return gatewaytest.ErrLimit
+	} else if err != nil {
 		return err
 	}
 	if err := c.await(l, func() bool { return d.Settled }); err != nil {

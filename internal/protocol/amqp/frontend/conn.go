@@ -58,7 +58,7 @@ func (*Protocol) MaxRequest() (handshake, open int) { return maxTokenFrame, amqp
 // Codec is the gateway.Adapter for a connection that has passed SASL. Its input begins with the AMQP protocol header.
 func (p *Protocol) Codec(gw *gateway.Conn) gateway.Codec {
 	return &conn{cfg: &p.cfg, gw: gw, names: make(map[linkKey]*engine.Link), eng: engine.New(engine.Config{
-		Server: true, IdleTimeout: p.cfg.IdleTimeout, MaxMessageSize: gateway.MaxMessageSize,
+		Server: true, IdleTimeout: p.cfg.IdleTimeout, MaxMessageSize: uint64(gw.MaxMessageSize()),
 		MaxUnsettled: gateway.MaxUnsettled, ExtraUnsettled: command.MaxTxOperations,
 	})}
 }
@@ -100,6 +100,12 @@ func (c *conn) Pending() int     { return c.eng.WritableBacklog() }
 func (c *conn) Deferrable() bool { return c.eng.OnlyLazyOutput() }
 func (c *conn) Flush()           { c.eng.Flush() }
 func (c *conn) Heartbeat()       { c.eng.Heartbeat() }
+
+func (c *conn) Memory() gateway.CodecMemory {
+	return gateway.CodecMemory{Input: c.eng.PartialBytes(), Spare: c.eng.OutputCapacity()}
+}
+
+func (c *conn) Shed() { c.eng.ShedOutput() }
 
 func (c *conn) events() {
 	for ev, ok := c.eng.Next(); ok; ev, ok = c.eng.Next() {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/statetest"
+	"github.com/oncemq/oncemq/internal/budget"
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
@@ -123,7 +124,7 @@ type settings struct {
 	Servers                      func(secure bool) []Server
 	Dev                          bool
 	IdleTimeout, TxIdle, TxTotal time.Duration
-	TxBytes                      int64
+	Budget                       *budget.Budget
 	Authorize                    func(principal string, right command.Permission, address string) bool
 }
 
@@ -151,7 +152,7 @@ func newRig(t testing.TB, cfg ...settings) *rig {
 		c = cfg[0]
 	}
 	r.node = gateway.NewNode(gateway.Config{
-		Dev: c.Dev, TxIdle: c.TxIdle, TxTotal: c.TxTotal, TxBytes: c.TxBytes, Authorize: c.Authorize,
+		Dev: c.Dev, TxIdle: c.TxIdle, TxTotal: c.TxTotal, Budget: c.Budget, Authorize: c.Authorize,
 	}, r.log)
 	r.adapter = New(Config{
 		ContainerID: c.ContainerID, Version: c.Version, Servers: c.Servers, IdleTimeout: c.IdleTimeout,

@@ -74,7 +74,7 @@ func (p *sender) Opened(detail *command.SenderOpened) {
 	in := p.eng.Remote()
 	reply := amqp.Attach{
 		SenderSettleMode: in.SenderSettleMode, ReceiverSettleMode: in.ReceiverSettleMode,
-		Source: in.Source, Target: grantedTarget(in.Target), MaxMessageSize: gateway.MaxMessageSize,
+		Source: in.Source, Target: grantedTarget(in.Target), MaxMessageSize: uint64(p.c.gw.MaxMessageSize()),
 	}
 	if t := reply.Target; in.Target.Dynamic {
 		t.Address = message.Some(detail.Address)

@@ -30,6 +30,7 @@ func TestGatewayConformance(t *testing.T) {
 		"Artemis 2.19": {core.VersionClientID, false, map[string]string{prepared: local, found: unknown}},
 		"HornetQ":      {core.VersionHornetQ, false, map[string]string{prepared: local, found: unknown}},
 	} {
+		c.unsupported["memory/held sender"] = "the suite's client ignores credit, and sends no chunks"
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			gatewaytest.Run(t, gatewaytest.Driver{

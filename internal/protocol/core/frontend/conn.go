@@ -65,7 +65,7 @@ func (c *conn) Input(b []byte, now time.Time) (consumed int) {
 	consumed, err := c.readGreeting(b)
 	var last *session
 	for err == nil && c.greeted && !c.Held() && !c.gw.Done() {
-		f, n, bad := core.ParseFrame(b[consumed:], maxFrame)
+		f, n, bad := core.ParseFrame(b[consumed:], min(maxFrame, c.maxBody()+maxScratch))
 		err = bad
 		if n == 0 {
 			break
@@ -163,6 +163,20 @@ func (c *conn) Pending() int     { return len(c.out) }
 func (c *conn) Deferrable() bool { return false }
 func (c *conn) Flush()           {}
 func (c *conn) Heartbeat()       { c.ping() }
+
+// maxBody is the constant of that name for this node's largest message.
+func (c *conn) maxBody() int { return maxBody / gateway.MaxMessageSize * c.gw.MaxMessageSize() }
+
+func (c *conn) Memory() gateway.CodecMemory {
+	return gateway.CodecMemory{Input: c.backlog + c.assembling, Spare: cap(c.out) + cap(c.stored)}
+}
+
+func (c *conn) Shed() {
+	c.stored = nil
+	if len(c.out) == 0 {
+		c.out = nil
+	}
+}
 
 func (c *conn) Tick(now time.Time, paused bool) time.Time {
 	if c.gw.Done() {

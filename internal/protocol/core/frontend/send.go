@@ -47,6 +47,8 @@ type sender struct {
 	to             destination
 	large          core.Large
 	assembling     int // its part of conn.assembling
+	// largeCredited is set if large began with credit. It then does not wait again, which would tie up its memory.
+	largeCredited bool
 }
 
 // open proposes the producer.
@@ -61,18 +63,21 @@ func (p *sender) open() (r *gateway.Refusal) {
 func (p *sender) numbered() bool { return p.s.mode.autoSends && p.s.gw.Resumable() }
 func (p *sender) starved() bool  { return !p.starvedSince.IsZero() }
 
-// ready reports whether a packet can be handled now. If it completes a message that lacks credit or a known
+// ready reports whether a packet can be handled now. If it begins or ends a message that lacks credit or a known
 // destination, ready pauses the session until it is worth asking again.
 func (p *sender) ready(packet core.Packet) bool {
 	var address string
+	var credited bool
 	switch x := packet.(type) {
 	case *core.Send:
 		address = x.Message.Address
+	case *core.SendLarge:
+		address = x.Header.Address
 	case *core.SendChunk:
 		if x.More || !p.large.Active() {
 			return true
 		}
-		address = p.large.Header().Address
+		address, credited = p.large.Header().Address, p.largeCredited
 	default:
 		return p.repliesSent(packet)
 	}
@@ -85,6 +90,9 @@ func (p *sender) ready(packet core.Packet) bool {
 	}
 	if p.gw != nil {
 		p.gw.Aim(p.to.stored)
+	}
+	if credited {
+		p.credit = max(p.credit, 1)
 	}
 	if p.credit > 0 || p.refusal != nil || p.timedOut {
 		p.starvedSince = time.Time{}
@@ -140,6 +148,7 @@ func (p *sender) grant(request *core.CreditRequest) {
 func (p *sender) beginLarge(h *core.Header) {
 	p.dropLarge() // a client abandons a message if its stream fails
 	p.large.Begin(h)
+	p.largeCredited = p.credit > 0
 }
 
 func (p *sender) dropLarge() {
@@ -157,7 +166,7 @@ func (p *sender) addChunk(chunk *core.SendChunk) {
 		return
 	}
 	header := *p.large.Header()
-	m, err := p.large.Add(chunk, maxBody-(c.assembling-p.assembling))
+	m, err := p.large.Add(chunk, c.maxBody()-(c.assembling-p.assembling))
 	c.assembling += p.large.Len() - p.assembling
 	p.assembling = p.large.Len()
 	switch {
@@ -240,7 +249,7 @@ func (p *sender) prepare(out *gateway.Message, m *core.Message, problem *core.Ex
 	if gateway.IsManagement(p.to.stored) {
 		out.ReplyTo = c.catalog.known[replyAddress(m)].stored // the core API names a temporary queue like any other
 	}
-	stored, err := c.converter.ToStored(c.stored[:0], m, to, gateway.MaxMessageSize)
+	stored, err := c.converter.ToStored(c.stored[:0], m, to, c.gw.MaxMessageSize())
 	if err != nil {
 		return refusalOf(asException(err))
 	}

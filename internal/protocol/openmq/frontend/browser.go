@@ -173,6 +173,9 @@ func (t *browserTable) pump() {
 	for len(t.fetches) > 0 && len(out.buf) < 2*smallPacket && !t.c.gw.Done() {
 		f := t.fetches[0]
 		if len(f.places) > 0 {
+			if !f.listing.Reserve(f.places[0]) {
+				return
+			}
 			if packet := t.read(f); packet != nil {
 				f.r.ok()
 				out.buf, f.ahead = append(out.buf, f.ahead...), packet
@@ -190,6 +193,14 @@ func (t *browserTable) pump() {
 	}
 }
 
+// readAhead returns the size in bytes of the packet that waits for its successor.
+func (t *browserTable) readAhead() int {
+	if len(t.fetches) == 0 {
+		return 0
+	}
+	return len(t.fetches[0].ahead)
+}
+
 // read returns the packet for a fetch's next place, or nil if the message is gone.
 func (t *browserTable) read(f *fetch) []byte {
 	e, stored, ok := f.listing.Read(f.places[0], t.buffer[:0])
@@ -197,7 +208,9 @@ func (t *browserTable) read(f *fetch) []byte {
 	if !ok {
 		return nil
 	}
-	t.buffer = stored
+	if len(stored) <= smallPacket {
+		t.buffer = stored
+	}
 	m, err := t.c.converter.load(stored, &e, f.from)
 	if err != nil {
 		return nil

@@ -50,6 +50,7 @@ type conn struct {
 
 func newConn(cfg *Config, gw *gateway.Conn) *conn {
 	c := &conn{cfg: cfg, gw: gw, heard: gw.Now()}
+	c.in.maxMessage = gw.MaxMessageSize()
 	c.sessions = sessionTable{c: c, byID: make(map[int64]*session)}
 	c.producers = producerTable{c: c, byID: make(map[int64]*producer)}
 	c.consumers = consumerTable{c: c, byID: make(map[int64]*consumer)}
@@ -144,6 +145,19 @@ func (c *conn) TakeOutput(spare []byte, _ time.Time) []byte {
 
 func (c *conn) Held() bool   { return c.opening != nil || c.out.full() }
 func (c *conn) Pending() int { return len(c.out.buf) }
+
+func (c *conn) Memory() gateway.CodecMemory {
+	return gateway.CodecMemory{
+		Input: c.in.large.Len(), Output: c.browsers.readAhead(), Spare: cap(c.out.buf) + cap(c.converter.stored),
+	}
+}
+
+func (c *conn) Shed() {
+	c.converter.stored = nil
+	if len(c.out.buf) == 0 {
+		c.out.buf = nil
+	}
+}
 
 // Deferrable is never true. Deliveries are encoded at once, so they must leave under the lease that admitted them.
 func (c *conn) Deferrable() bool { return false }

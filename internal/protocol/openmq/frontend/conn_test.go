@@ -88,7 +88,7 @@ func TestOversizeMessageIsSkippedAndFailsItsTransaction(t *testing.T) {
 	tx := p.sendIn("1")
 	m := textPacket("q", "", p.producer("q", queue), tx)
 	head, piece := p.ask(m), make([]byte, 1<<20)
-	pieces := maxMessagePacket / len(piece)
+	pieces := (gateway.MaxMessageSize + messageOverhead) / len(piece)
 	p.exchange(withSize(head, len(head)+pieces*len(piece)))
 	for range pieces {
 		p.exchange(piece)

@@ -3,7 +3,6 @@ package frontend
 import (
 	"bytes"
 	"errors"
-	"fmt"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
@@ -17,15 +16,11 @@ type converter struct {
 	stored  []byte
 }
 
-func tooLarge() *gateway.Refusal {
-	return refusal(command.CondTooLarge, fmt.Sprintf("a message may have %d bytes", gateway.MaxMessageSize))
-}
-
 // fromPacket reads a message packet, and returns the destination that it names.
-func (v *converter) fromPacket(p *openmq.Packet) (to jms.Destination, no *gateway.Refusal) {
-	switch err := p.ReadMessage(&v.message, gateway.MaxMessageSize); {
+func (v *converter) fromPacket(p *openmq.Packet, gw *gateway.Conn) (to jms.Destination, no *gateway.Refusal) {
+	switch err := p.ReadMessage(&v.message, gw.MaxMessageSize()); {
 	case errors.Is(err, openmq.ErrTooLarge):
-		no = tooLarge()
+		no = gw.TooLarge()
 	case err != nil:
 		no = refusal(command.CondInvalid, "the message cannot be read: "+err.Error())
 	default:

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/openmq"
 )
 
@@ -14,27 +14,29 @@ const (
 	smallPacket = 64 << 10
 	// maxRequestPacket limits packets that are not messages. It allows an acknowledgement of 400,000 messages.
 	maxRequestPacket = 16 << 20
-	// maxMessagePacket allows for the header and the items of the largest message.
-	maxMessagePacket = gateway.MaxMessageSize + 1<<20
+	// messageOverhead allows for the header and the items of the largest message.
+	messageOverhead = 1 << 20
 )
 
 // input cuts the client's bytes into packets.
 type input struct {
+	maxMessage int // see gateway.Conn.MaxMessageSize
+
 	packet openmq.Packet
 	// oversize is set if packet is a message that is too large, of which only the header and the items were read.
 	oversize bool
 	// size is that of packet, or of the large packet that is arriving.
 	size int
 
-	large   []byte // the kept bytes of a large packet; it grows only as they arrive
-	missing int    // how many of its bytes have not arrived
+	large   message.Assembly // the kept bytes of a large packet; it grows only as they arrive
+	missing int              // how many of its bytes have not arrived
 }
 
 // next consumes bytes up to the end of the next packet. If complete is set, the packet is valid until the next call,
 // and as long as b is.
 func (in *input) next(b []byte) (consumed int, complete bool, err error) {
 	if in.missing == 0 {
-		in.size, err = openmq.PacketSize(b, maxMessagePacket)
+		in.size, err = openmq.PacketSize(b, in.maxMessage+messageOverhead)
 		in.oversize = errors.Is(err, openmq.ErrTooLarge)
 		switch {
 		case err != nil && !in.oversize:
@@ -47,9 +49,8 @@ func (in *input) next(b []byte) (consumed int, complete bool, err error) {
 		if err := in.packet.ParseHeader(b[:openmq.HeaderSize]); err != nil {
 			return 0, false, err
 		}
-		if !in.packet.Type.IsMessage() && in.size > maxRequestPacket {
-			return 0, false, fmt.Errorf("a %v packet has %d bytes; the limit is %d", in.packet.Type, in.size,
-				maxRequestPacket)
+		if limit := min(maxRequestPacket, in.maxMessage); !in.packet.Type.IsMessage() && in.size > limit {
+			return 0, false, fmt.Errorf("a %v packet has %d bytes; the limit is %d", in.packet.Type, in.size, limit)
 		}
 		in.missing = in.size
 	}
@@ -61,17 +62,13 @@ func (in *input) collect(b []byte) (consumed int, complete bool, err error) {
 	consumed = min(len(b), in.missing)
 	keep := b[:consumed]
 	if in.oversize {
-		keep = keep[:min(consumed, smallPacket-len(in.large))]
+		keep = keep[:min(consumed, smallPacket-in.large.Len())]
 	}
-	if need := len(in.large) + len(keep); need > cap(in.large) {
-		in.large = append(make([]byte, 0, min(2*need, in.size)), in.large...)
-	}
-	in.large = append(in.large, keep...)
 	if in.missing -= consumed; in.missing > 0 {
+		in.large.Add(keep)
 		return consumed, false, nil
 	}
-	whole := in.large
-	in.large = nil
+	whole := in.large.Join(keep)
 	if in.oversize {
 		return consumed, true, in.packet.ParseHeader(whole)
 	}

@@ -88,9 +88,9 @@ func (p *producer) reopen() (no *gateway.Refusal) {
 func (p *producer) prepare(m *gateway.Message, packet *openmq.Packet) *gateway.Refusal {
 	c := p.s.c
 	if c.in.oversize {
-		return tooLarge()
+		return c.gw.TooLarge()
 	}
-	named, no := c.converter.fromPacket(packet)
+	named, no := c.converter.fromPacket(packet, c.gw)
 	if no != nil {
 		return no
 	}

@@ -38,7 +38,7 @@ type conn struct {
 }
 
 func newConn(cfg *Config, gw *gateway.Conn) *conn {
-	c := &conn{cfg: cfg, gw: gw, in: stomp.Reader{MaxBody: gateway.MaxMessageSize}, temporaries: map[string]string{}}
+	c := &conn{cfg: cfg, gw: gw, in: stomp.Reader{MaxBody: gw.MaxMessageSize()}, temporaries: map[string]string{}}
 	c.sender.c = c
 	c.subs.c = c
 	c.txs.c = c
@@ -56,9 +56,12 @@ func (c *conn) Input(b []byte, now time.Time) (consumed int) {
 		}
 		consumed += n
 		if !complete {
+			c.sender.onPartial(&c.in.Frame)
 			break
 		}
 		c.handle(&c.in.Frame)
+		c.in.Frame.Body = nil
+		c.sender.large = largeNone
 	}
 	if c.ending() {
 		return len(b)
@@ -213,6 +216,19 @@ func (c *conn) Held() bool {
 }
 
 func (c *conn) Pending() int { return len(c.out.buf) }
+
+func (c *conn) Memory() gateway.CodecMemory {
+	return gateway.CodecMemory{
+		Input: c.in.Partial() + len(c.sender.waiting.Payload), Spare: cap(c.out.buf) + cap(c.sender.stored),
+	}
+}
+
+func (c *conn) Shed() {
+	c.sender.stored = nil
+	if len(c.out.buf) == 0 {
+		c.out.buf = nil
+	}
+}
 
 // Deferrable is never true. Deliveries are encoded at once, so they must leave under the lease that admitted them.
 func (*conn) Deferrable() bool { return false }

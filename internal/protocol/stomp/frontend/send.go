@@ -25,9 +25,43 @@ type sender struct {
 	// waiting is the message that lacks credit, if its Receipt is set. waitingIn is its transaction, or nil.
 	waiting   gateway.Message
 	waitingIn *transaction
+	large     largeStage
 
 	message jms.Message
 	stored  []byte
+}
+
+// largeStage is how far a large SEND has come. It waits for credit before its body is read, and not again afterwards.
+// Otherwise the senders to a full queue would tie up the node's memory.
+type largeStage uint8
+
+const (
+	largeNone largeStage = iota
+	largeWaiting
+	largeCredited
+)
+
+// onPartial looks at a frame that is not complete. It leaves any refusal to onSend.
+func (s *sender) onPartial(f *stomp.Frame) {
+	if s.c.in.Partial() < smallMessage/2 || s.large != largeNone || f.Command != "SEND" || s.c.session == nil {
+		return
+	}
+	to, no := s.c.resolve(f.Get("destination"), f.Get("destination-type"))
+	if no == nil && s.aim(strings.Clone(to.address)) == nil {
+		s.large = largeWaiting
+		s.resume()
+	}
+}
+
+// aim prepares the producer for a message to an address.
+func (s *sender) aim(address string) (no *gateway.Refusal) {
+	if s.gw == nil {
+		s.gw, no = s.c.session.AddProducer(gateway.ProducerOptions{Name: "stomp"}, s)
+	}
+	if no == nil {
+		s.gw.Aim(address)
+	}
+	return no
 }
 
 func (s *sender) onSend(r *request, f *stomp.Frame) (no *gateway.Refusal) {
@@ -55,11 +89,13 @@ func (s *sender) onSend(r *request, f *stomp.Frame) (no *gateway.Refusal) {
 	if no == nil {
 		no = s.encode(&m, f, to)
 	}
-	if no == nil && s.gw == nil {
-		s.gw, no = c.session.AddProducer(gateway.ProducerOptions{Name: "stomp"}, s)
+	if no == nil {
+		no = s.aim(address)
 	}
 	if no == nil {
-		s.gw.Aim(address)
+		if s.large == largeCredited {
+			s.credit = max(s.credit, 1)
+		}
 		s.waiting, s.waitingIn = m, tx
 		s.resume()
 	}
@@ -89,6 +125,7 @@ func (s *sender) encode(m *gateway.Message, f *stomp.Frame, to destination) *gat
 	}
 	m.Payload = view.Append(s.stored[:0])
 	view.Reset()
+	f.Body = nil // the gateway is about to make another copy
 	if len(m.Payload) <= smallMessage {
 		s.stored = m.Payload
 	} else {
@@ -97,10 +134,15 @@ func (s *sender) encode(m *gateway.Message, f *stomp.Frame, to destination) *gat
 	return nil
 }
 
-func (s *sender) starved() bool { return s.waiting.Receipt != nil && s.credit == 0 }
+func (s *sender) starved() bool {
+	return s.credit == 0 && (s.waiting.Receipt != nil || s.large == largeWaiting)
+}
 
 // resume sends the waiting message if there is credit for it.
 func (s *sender) resume() {
+	if s.large == largeWaiting && s.credit > 0 {
+		s.large = largeCredited
+	}
 	m, tx := s.waiting, s.waitingIn
 	if m.Receipt == nil || s.credit == 0 || s.c.ending() {
 		return

@@ -1,0 +1,130 @@
+package gatewaytest
+
+import (
+	"strings"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/budget"
+	"github.com/oncemq/oncemq/internal/gateway"
+)
+
+// A large message is well above a share of the budget. Both are in bytes.
+const (
+	share = 256 << 10
+	large = 3 * share
+)
+
+// limitMemory replaces the gateway, which must have no connections yet, and reads sockets in pieces as a server does.
+func (n *node) limitMemory() {
+	memory := budget.New(budget.Limits{Input: share, Output: share, Message: 2 * large})
+	n.gateway = gateway.NewNode(gateway.Config{Dev: true, Budget: memory}, n.log)
+	n.gateway.EpochBegun(n.log.Epoch)
+	n.readBytes = budget.Grain
+}
+
+// waitFor checks how many clients wait for a share, and that it exceeds its limit by about one large message at most.
+func (n *node) waitFor(use budget.Use, want int) {
+	n.t.Helper()
+	const mostOnWire = 2 * large // core sends text as UTF-16
+	if got := n.gateway.Budget().Usage()[use]; got.Waiting != want || got.Bytes > 2*share+mostOnWire {
+		n.t.Fatalf("%+v, want %d waiting", got, want)
+	}
+}
+
+// stalledSender leaves a client in the middle of a large message.
+func (n *node) stalledSender() client {
+	c := n.dial()
+	c.wire.stallAfter = 2 * share
+	n.fails(c.Send("q", text(large)), ErrNoAnswer)
+	return c
+}
+
+func sendersTakeTurns(n *node) {
+	n.limitMemory()
+	slow := n.stalledSender()
+	for range 5 {
+		n.fails(n.dial().Send("q", text(large)), ErrNoAnswer)
+	}
+	n.ok(n.dial().Send("small", "1"))
+	for range 3 { // it is slow, but moves
+		n.wait(8 * time.Second)
+		slow.wire.delayed, slow.wire.stallAfter = false, 64<<10
+	}
+	n.waitFor(budget.Input, 5)
+	slow.wire.stallAfter = 0
+	n.depth("q", 6)
+}
+
+func stalledSenderGivesWay(n *node) {
+	n.limitMemory()
+	stalled := n.stalledSender()
+	n.wait(15 * time.Second)
+	n.ok(stalled.Err()) // nobody has waited for it
+	n.fails(n.dial().Send("q", text(large)), ErrNoAnswer)
+	n.wait(12 * time.Second)
+	n.depth("q", 1)
+	if reason := stalled.wire.EndReason(); !strings.Contains(reason, "others waited") {
+		n.t.Errorf("the connection ended with %q", reason)
+	}
+}
+
+func stalledTransactionGivesWay(n *node) {
+	n.limitMemory()
+	first, second := n.dial(), n.dial()
+	for _, c := range []client{first, second} {
+		n.ok(c.Begin())
+		for range 20 {
+			n.ok(c.Send("batch", text(share/25)))
+		}
+	}
+	n.fails(n.dial().Send("q", text(large)), ErrNoAnswer)
+	n.wait(12 * time.Second)
+	n.depth("q", 1)
+	n.ok(first.Commit())
+	n.fails(second.Commit(), ErrRolledBack)
+}
+
+// stalledConsumer leaves a client that has stopped reading a large message, and one that waits for memory.
+func (n *node) stalledConsumer() (stalled, waiting client) {
+	n.limitMemory()
+	stalled, waiting = n.consumer("a", 1), n.consumer("b", 1)
+	stalled.wire.stuck = true
+	n.fill("a", text(large))
+	n.fill("b", text(large))
+	n.waitFor(budget.Output, 1)
+	waiting.expect("")
+	return stalled, waiting
+}
+
+func consumersTakeTurns(n *node) {
+	stalled, waiting := n.stalledConsumer()
+	n.fill("small", "1")
+	n.consumer("small", 1).expect("1")
+	stalled.wire.stuck = false
+	stalled.wire.conn.Wrote()
+	waiting.expect(text(large))
+}
+
+func stalledConsumerGivesWay(n *node) {
+	stalled, waiting := n.stalledConsumer()
+	stalled.wire.StayAlive(20 * time.Second) // it reads, however slowly
+	n.wait(50 * time.Second)
+	n.waitFor(budget.Output, 1)
+	n.wait(15 * time.Second)
+	waiting.expect(text(large))
+	n.depth("a", 1)
+}
+
+func heldSenderKeepsNoMemory(n *node) {
+	n.limitMemory()
+	n.runShort(command.CapacityLow, smallBudget)
+	n.fails(n.dial().Send("in", text(large)), ErrNoAnswer)
+	n.ok(n.dial().Send("out", text(large)))
+}
+
+func oversizeMessageIsRefused(n *node) {
+	n.limitMemory()
+	n.fails(n.dial().Send("q", text(2*large-1)), ErrLimit)
+	n.depth("q", 0)
+}
