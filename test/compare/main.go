@@ -116,6 +116,11 @@ func main() {
 	}
 	chosen := checkFlags()
 	scratch = must(os.MkdirTemp("/var/tmp", "oncemq-compare-")) // /tmp may be a tmpfs
+	if *outageSize > 0 {
+		measureOutages()
+		check(os.RemoveAll(scratch))
+		return
+	}
 	r := results{About: map[string]string{}, Curves: map[string][]run{}, Runs: map[string]map[string][]run{}}
 	if *only != "" {
 		r.measureMatching(chosen)

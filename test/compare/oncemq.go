@@ -24,9 +24,10 @@ type cluster struct {
 
 func startOurs(nodes int) *cluster { return startBinary("bin/oncemq", nodes) }
 
-func startBinary(binary string, nodes int) *cluster {
+func startBinary(binary string, nodes int, flags ...string) *cluster {
 	dir := must(os.MkdirTemp(scratch, "oncemq"))
-	c := &cluster{must(localcluster.Start(localcluster.Config{Binary: must(filepath.Abs(binary)), Dir: dir, Nodes: nodes})), dir}
+	cfg := localcluster.Config{Binary: must(filepath.Abs(binary)), Dir: dir, Nodes: nodes, Flags: flags}
+	c := &cluster{must(localcluster.Start(cfg)), dir}
 	check(within(time.Minute, c.WaitReady))
 	return c
 }
