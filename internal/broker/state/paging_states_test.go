@@ -289,10 +289,9 @@ func collidingValues(first, second string) (x, y int64) {
 
 func TestLastValuesWithEqualFingerprintsStayApart(t *testing.T) {
 	t.Parallel()
-	b := newBroker(t)
-	b.policy("q", text(command.LastValueKey, "k"))
-	p := b.connect(1, "c")
-	p.receiver(1, "q", 0)
+	p := pagedPeer(t)
+	p.paging.m.store.pager.CacheBytes = 1
+	p.policy("q", text(command.LastValueKey, "k"))
 	x, y := collidingValues("k", "k")
 	key, other := collidingValues("k", "other")
 	both := msgcodec.AppendApplicationProperties(nil, msgcodec.Map{{Key: "other", Value: other}, {Key: "k", Value: key}})
@@ -301,8 +300,8 @@ func TestLastValuesWithEqualFingerprintsStayApart(t *testing.T) {
 			p.send("q", m)
 		}
 	}
-	b.policy("q", text(command.LastValueKey, "other")) // the twin must delete the same stored keys
-	if q, _ := b.m.Queue("q"); q.Depth != 3 {
+	p.policy("q", text(command.LastValueKey, "other")) // the twin must delete the same stored keys
+	if q, _ := p.m.Queue("q"); q.Depth != 3 {
 		t.Errorf("%d messages are left of 3 keys", q.Depth)
 	}
 }
