@@ -45,9 +45,9 @@ func alarms(r replica.CapacityStatus, lag time.Duration, scrub replica.ScrubStat
 	}
 	switch r.Cluster.Disk {
 	case command.CapacityFull:
-		add("a majority of the nodes are out of disk space" + refused)
+		add("a majority of the nodes are out of disk space%s", refused)
 	case command.CapacityLow:
-		add("a majority of the nodes are low on disk space" + effect)
+		add("a majority of the nodes are low on disk space%s", effect)
 	case command.CapacityOK:
 	}
 	used := func(what string) {
