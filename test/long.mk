@@ -77,3 +77,4 @@ long-bench-distance: bench-round-trips ## Long checks: bench-round-trips, and th
 
 long-bench-own: ## Long checks: the other benchmarks, into the same page
 	$(MAKE) compare COMPARE="-out $(CACHE)/benchmarks -parts storage,overload,curves,backlog,cliffs"
+	$(LONG_TEST) ./bench -run '^$$' -bench PeakMemory -benchtime 1x

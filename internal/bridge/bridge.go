@@ -41,6 +41,8 @@ type Config struct {
 	Mechanisms func() []engine.SASLMechanism
 	// Runs numbers the runs of all bridges on this node.
 	Runs *Runs
+	// Memory returns how many bytes of messages the bridge should have in flight at most. It may be nil.
+	Memory func() int64
 	// Seed should be random.
 	Seed uint64
 }

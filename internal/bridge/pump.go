@@ -108,7 +108,11 @@ func (p *pump) step(now time.Time) (finished bool, err error) {
 	if !p.r.numbered() {
 		window = foreignWindow
 	}
-	p.r.receiver.SetWindow(min(window, max(2, windowBytes/b.size)))
+	bytes := int64(windowBytes)
+	if b.cfg.Memory != nil {
+		bytes = min(bytes, b.cfg.Memory())
+	}
+	p.r.receiver.SetWindow(min(window, max(2, int(bytes)/b.size)))
 	return p.watch(now), nil
 }
 

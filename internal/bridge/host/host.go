@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/bridge"
@@ -35,12 +36,15 @@ type Host struct {
 	DialLocal func() (net.Conn, error)
 	// SecretsDir returns the current directory of the secrets that bridges name, or "".
 	SecretsDir func() string
-	Logger     *slog.Logger
+	// Memory is divided among the bridges for their messages in flight, in bytes.
+	Memory int64
+	Logger *slog.Logger
 
 	runs    *bridge.Runs
 	workers map[string]*worker
 	halted  map[string]uint64 // the generation whose halt was logged, by name
 	running sync.WaitGroup
+	share   atomic.Int64 // of Memory, for each bridge
 }
 
 // Run runs the bridges whenever this node leads, until ctx ends. It returns once they have stopped.
@@ -84,6 +88,7 @@ func (h *Host) poll(ctx context.Context) {
 			h.runs = &bridge.Runs{Term: term}
 		}
 	}
+	h.share.Store(h.Memory / int64(max(1, len(wanted))))
 	for name, w := range h.workers {
 		if info := wanted[name]; info != nil && info.Revision == w.cfg.Revision && w.cfg.Runs == h.runs {
 			h.report(limited, w.status(), info)
@@ -96,7 +101,7 @@ func (h *Host) poll(ctx context.Context) {
 	}
 	for name, info := range wanted {
 		if h.workers[name] == nil {
-			w, run := newWorker(ctx, bridge.Config{BridgeInfo: *info, Runs: h.runs}, h)
+			w, run := newWorker(ctx, bridge.Config{BridgeInfo: *info, Runs: h.runs, Memory: h.share.Load}, h)
 			h.workers[name] = w
 			h.running.Go(run)
 		}
