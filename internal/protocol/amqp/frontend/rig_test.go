@@ -109,13 +109,12 @@ func (l *localLog) Room() command.Capacity         { return l.capacity }
 
 // The gateway's values that the tests expect.
 const (
-	senderCredit  = 1000
-	crowdedBytes  = 2 << 20
-	shareBytes    = 64 << 10
-	maxAllowed    = 1000
-	operationCost = 256
-	idleTick      = 5 * time.Second
-	soonTick      = 20 * time.Millisecond
+	senderCredit = 1000
+	crowdedBytes = 2 << 20
+	shareBytes   = 64 << 10
+	maxAllowed   = 1000
+	idleTick     = 5 * time.Second
+	soonTick     = 20 * time.Millisecond
 )
 
 // settings are the fields of Config and gateway.Config that tests change.
