@@ -20,6 +20,9 @@ const unknownMemory = 4 << 30
 // minMemory is the lower bound for a limit that is derived from the machine's memory.
 const minMemory = 64 << 20
 
+// minMemoryForCopies is the smallest limit that can spare a part of its heap for the copies of a large message.
+const minMemoryForCopies = 256 << 20
+
 // Memory divides a node's memory limit among its uses. All values are bytes.
 type Memory struct {
 	// Total is the node's limit. Heap is the limit given to Go's garbage collector; the difference is for
@@ -51,12 +54,17 @@ func PlanMemory(s config.Sizes) Memory {
 		total = max(machine/100*int64(percent), minMemory)
 	}
 	clients := budget.Plan(total)
+	heap := total / 10 * 9
+	if total >= minMemoryForCopies {
+		// Converting a large message allocates its copies faster than the collector can react.
+		heap = min(heap, total-min(clients.Message, gateway.MaxMessageSize)*3/2)
+	}
 	if s.Memory == 0 && cmp.Or(s.MemoryPercent, defaultMemoryPercent) == defaultMemoryPercent {
 		// The default must refuse nothing on a small machine, and leaves half of it for a peak.
 		clients.Message, clients.Connections = gateway.MaxMessageSize, maxClients
 	}
 	return Memory{
-		Total: total, Heap: total / 10 * 9, State: total / 2,
+		Total: total, Heap: heap, State: total / 2,
 		Cache: min(max(total/128, 8<<20), 16<<20), MemTable: min(max(total/64, 4<<20), 16<<20),
 		Clients: clients,
 	}
