@@ -90,8 +90,10 @@ func fillMemory(t *testing.T, enough func(sc *Scenario, stored *atomic.Int64)) {
 		cancel()
 		programs.Wait()
 		used := sc.status(sc.Nodes[0]).Capacity.MemoryUsed - before
-		if bytes := int64(used) / stored.Load(); bytes < 180 || bytes > 300 {
-			t.Errorf("%d messages, %d bytes of state counted each", stored.Load(), bytes)
+		// Messages count in full until they fill the cache, and 8 bytes each in any case.
+		const cache = littleMemory / 8
+		if n := uint64(stored.Load()); used < min(180*n, cache)+8*n || used > min(300*n, cache*5/4)+8*n {
+			t.Errorf("%d messages count as %d bytes of state", n, used)
 		}
 		var output strings.Builder
 		for _, n := range sc.Nodes {
@@ -114,7 +116,7 @@ func fillMemory(t *testing.T, enough func(sc *Scenario, stored *atomic.Int64)) {
 	})
 }
 
-// store sends transactions of small messages until ctx ends. They have a delay, so that they are not paged out.
+// store sends transactions of small, delayed messages until ctx ends.
 func store(ctx context.Context, s *oncemq.Session, each int, stored *atomic.Int64) error {
 	sender, err := s.NewSender(ctx, "small", nil)
 	for err == nil {

@@ -210,7 +210,7 @@ const (
 	// ReasonTimeout means that the transaction was idle for longer than tx-idle-timeout, or open for longer than
 	// tx-timeout. Commit sooner, or raise the setting.
 	ReasonTimeout = "timeout"
-	// ReasonTooLarge means that the transaction exceeded TxOperationLimit or 64 MiB, or the connection's open
+	// ReasonTooLarge means that the transaction exceeded 100,000 operations or 64 MiB, or the connection's open
 	// transactions together exceeded 128 MiB. A node also allows only an eighth of its memory. Split the work.
 	ReasonTooLarge = "too large"
 	// ReasonDeliveryLost means that the client no longer held a delivery that the transaction settled. Do not repeat
