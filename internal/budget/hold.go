@@ -17,6 +17,7 @@ type share struct {
 
 	mu        sync.Mutex
 	used      int64
+	reserved  int64     // the sum of Hold.reserved
 	queue     list.List // the holders that wait, as *Hold, oldest first
 	overdrawn *Hold
 }
@@ -28,6 +29,7 @@ type Hold struct {
 
 	// The owner changes these under share.mu, and reads them without it.
 	bytes     int64
+	reserved  int64         // the part of bytes that it took from the reserve for light holders
 	place     *list.Element // in share.queue, or nil
 	overdrawn bool
 	before    int64 // bytes when it began to overdraw
@@ -56,7 +58,7 @@ func (h *Hold) Try(bytes int64) bool {
 	}
 	h.share.mu.Lock()
 	defer h.share.mu.Unlock()
-	fits := h.fits(bytes)
+	fits := h.admit(bytes)
 	if fits {
 		h.resize(bytes)
 	}
@@ -75,7 +77,7 @@ func (h *Hold) Await(bytes int64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
-	case h.overdrawn, h.fits(bytes):
+	case h.overdrawn, h.admit(bytes):
 	case s.overdrawn == nil && h.first():
 		s.overdrawn = h
 		h.overdrawn, h.before = true, h.bytes
@@ -125,18 +127,30 @@ func (h *Hold) first() bool { return h.share.queue.Front() == h.place }
 
 func (s *share) light() int64 { return min(maxLight, s.limit/8) }
 
-// fits does not count another's overdraft, so that one large message stops nobody. Light holders have a further eighth
-// of the share, so that a line of large messages does not stop them either.
-func (h *Hold) fits(bytes int64) bool {
+// admit reports whether the hold may have bytes, and the caller must then resize it. It does not count another's
+// overdraft, so that one large message stops nobody. Light holders have a further eighth of the share as a reserve.
+// That is counted apart, because heavy holders can exceed the share and would use it up.
+func (h *Hold) admit(bytes int64) bool {
 	s := h.share
 	used := s.used - h.bytes + bytes
 	if other := s.overdrawn; other != nil && other != h {
 		used -= max(0, other.bytes-other.before)
 	}
-	if bytes <= s.light() {
-		return used <= s.limit+s.limit/8
+	switch {
+	case bytes > s.light():
+		return used <= s.limit && h.first()
+	case used <= s.limit:
+		return true
+	case s.reserved-h.reserved+bytes > s.limit/8:
+		return false
 	}
-	return used <= s.limit && h.first()
+	h.setReserved(bytes)
+	return true
+}
+
+func (h *Hold) setReserved(bytes int64) {
+	h.share.reserved += bytes - h.reserved
+	h.reserved = bytes
 }
 
 func (h *Hold) resize(bytes int64) {
@@ -144,6 +158,7 @@ func (h *Hold) resize(bytes int64) {
 	h.share.used += bytes - h.bytes
 	h.bytes = bytes
 	if shrinks {
+		h.setReserved(min(h.reserved, bytes))
 		h.yield()
 		h.share.wakeFirst()
 	}
@@ -151,7 +166,7 @@ func (h *Hold) resize(bytes int64) {
 
 func (h *Hold) yield() {
 	s := h.share
-	if h.overdrawn && (h.bytes <= max(h.before, s.light()) || s.used <= s.limit+s.limit/4) {
+	if h.overdrawn && (h.bytes <= max(h.before, s.light()) || s.used-s.reserved <= s.limit+s.limit/8) {
 		h.overdrawn, s.overdrawn = false, nil
 		s.wakeFirst()
 	}

@@ -67,3 +67,23 @@ func TestOnlyLightHoldersPassThoseThatWait(t *testing.T) {
 		t.Error("the overdraft did not go to the first in line")
 	}
 }
+
+func TestHeavyHoldersCannotTakeTheRoomOfLightOnes(t *testing.T) {
+	for size := int64(maxLight + Grain); size <= limit; size += Grain {
+		for _, growth := range []int64{1, 2} { // a protocol's encoding can double a message
+			b := New(Limits{Output: limit})
+			hold := func() *Hold { return b.Hold(Output, func() {}) }
+			for heavy := hold(); heavy.Await(size); heavy = hold() {
+				heavy.Set(growth * size)
+				heavy.Yield()
+			}
+			for range 20 {
+				light := hold()
+				if !light.Await(maxLight) {
+					t.Fatalf("a light holder waits behind holders of %d times %d bytes", growth, size)
+				}
+				light.Close()
+			}
+		}
+	}
+}
