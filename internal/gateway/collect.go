@@ -75,6 +75,7 @@ func (t *Tx) reserve(size int) bool {
 			"the open transactions of one connection may have %d bytes on this node, an eighth of its setting memory", limit)))
 		return false
 	}
+	c.memory.read.bytes += operationCost // one short request can acknowledge many messages
 	all.held += more
 	t.held += more
 	t.bytes += size

@@ -1,6 +1,7 @@
 package gatewaytest
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -83,6 +84,28 @@ func stalledTransactionGivesWay(n *node) {
 	n.depth("q", 1)
 	n.ok(first.Commit())
 	n.fails(second.Commit(), ErrRolledBack)
+}
+
+// Small operations are progress, however few bytes they take on the wire.
+func busyTransactionKeepsItsTurn(n *node) {
+	n.limitMemory()
+	n.fill("in", slices.Repeat([]string{"1"}, 300)...)
+	idle, busy := n.dial(), n.consumer("in", 1000)
+	for _, c := range []client{idle, busy} {
+		n.ok(c.Begin())
+		for range 16 {
+			n.ok(c.Send("batch", text(share/25)))
+		}
+	}
+	n.fails(n.dial().Send("q", text(large)), ErrNoAnswer)
+	n.wait(7 * time.Second)
+	for _, m := range busy.Received() {
+		n.ok(busy.Settle(m, command.Accepted))
+	}
+	n.wait(7 * time.Second)
+	n.waitFor(budget.Input, 1)
+	n.ok(busy.Commit())
+	n.depth("in", 0)
 }
 
 // stalledConsumer leaves a client that has stopped reading a large message, and one that waits for memory.
