@@ -163,13 +163,27 @@ func (t *Tx) endLate() {
 // that still works keeps them, or a job that runs until its queue is empty would never end.
 func (all *txTable) expireLate() (next time.Time) {
 	for _, t := range all.failed {
-		if due := t.used.Add(all.c.node.cfg.TxTotal); !due.After(all.c.now) {
+		if due := t.used.Add(t.lateTimeout()); !due.After(all.c.now) {
 			t.returnLate()
 		} else if len(t.late.deliveries) > 0 {
 			next = earliest(next, due)
 		}
 	}
 	return next
+}
+
+// lateTimeout is how long a client may pause and keep its late deliveries. One that has lost its memory may hang, and
+// must not keep them for longer than its open transaction would have.
+func (t *Tx) lateTimeout() time.Duration {
+	cfg := &t.c.node.cfg
+	switch {
+	case t.cause.Reason != command.ReasonLimit, t.waitsForBroker():
+	case t.XA():
+		return min(t.c.node.xaIdle, cfg.TxTotal)
+	case t.c.txs.idles():
+		return min(cfg.TxIdle, cfg.TxTotal)
+	}
+	return cfg.TxTotal
 }
 
 // excused reports whether a failure outside a transaction only repeats that of an early rollback. Some clients report

@@ -33,14 +33,11 @@ func (t *Tx) KeepAlive() {
 // expire rolls back the transactions that have been idle or open for too long, and returns when to check again.
 func (all *txTable) expire() (next time.Time) {
 	cfg, now := &all.c.node.cfg, all.c.now
-	// The brokers of the other protocols never time out a local transaction, so their programs pause for as long as
-	// they like.
-	idles := all.c.node.txIdleSet || all.c.opts.Protocol == command.ProtocolAMQP
 	for _, t := range all.inOrder() {
 		if t.phase == txDead || t.phase == txDeciding || t.empty() || t.XA() {
 			continue
 		}
-		if !idles || t.waitsForBroker() {
+		if !all.idles() || t.waitsForBroker() {
 			t.used = now
 		}
 		due := earliest(t.used.Add(cfg.TxIdle), t.began.Add(cfg.TxTotal))
@@ -55,6 +52,12 @@ func (all *txTable) expire() (next time.Time) {
 		t.kill(command.ReasonTimeout, why)
 	}
 	return earliest(next, all.expireLate())
+}
+
+// idles reports whether local transactions have an idle time-out. The brokers of the other protocols have none, so
+// their programs pause for as long as they like.
+func (all *txTable) idles() bool {
+	return all.c.node.txIdleSet || all.c.opts.Protocol == command.ProtocolAMQP
 }
 
 func idleTooLong(limit time.Duration) *Refusal {

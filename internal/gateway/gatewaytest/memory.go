@@ -19,7 +19,7 @@ const (
 // limitMemory replaces the gateway, which must have no connections yet, and reads sockets in pieces as a server does.
 func (n *node) limitMemory() {
 	memory := budget.New(budget.Limits{Input: share, Output: share, Message: 2 * large})
-	n.gateway = gateway.NewNode(gateway.Config{Dev: true, Budget: memory}, n.log)
+	n.gateway = gateway.NewNode(gateway.Config{Dev: true, Budget: memory, TxIdle: time.Minute}, n.log)
 	n.gateway.EpochBegun(n.log.Epoch)
 	n.readBytes = budget.Grain
 }
@@ -84,6 +84,31 @@ func stalledTransactionGivesWay(n *node) {
 	n.depth("q", 1)
 	n.ok(first.Commit())
 	n.fails(second.Commit(), ErrRolledBack)
+}
+
+func stalledWorkerKeepsMessagesUntilItIsIdle(n *node) {
+	n.limitMemory()
+	n.fill("in", "1")
+	first, stalled := n.dial(), n.consumer("in", 1)
+	for _, c := range []client{first, stalled} {
+		n.ok(c.Begin())
+		for range 20 {
+			n.ok(c.Send("batch", text(share/25)))
+		}
+	}
+	n.ok(stalled.Settle(stalled.expect("1")[0], command.Accepted))
+	n.fails(n.dial().Send("q", text(large)), ErrNoAnswer)
+	n.wait(12 * time.Second)
+	n.depth("q", 1)
+	other := n.consumer("in", 1)
+	again := func() int { return len(stalled.Received()) + len(other.Received()) }
+	if again() != 0 {
+		n.t.Fatal("the message returned although its transaction may still be at work")
+	}
+	n.wait(time.Minute)
+	if again() != 1 {
+		n.t.Error("the message did not return after the idle time-out")
+	}
 }
 
 // Small operations are progress, however few bytes they take on the wire.

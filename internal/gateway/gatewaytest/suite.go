@@ -49,6 +49,7 @@ var cases = map[string]func(*node){
 	"memory/senders take turns":                     sendersTakeTurns,
 	"memory/stalled sender":                         stalledSenderGivesWay,
 	"memory/stalled transaction":                    stalledTransactionGivesWay,
+	"memory/stalled worker":                         stalledWorkerKeepsMessagesUntilItIsIdle,
 	"memory/busy transaction":                       busyTransactionKeepsItsTurn,
 	"memory/consumers take turns":                   consumersTakeTurns,
 	"memory/stalled consumer":                       stalledConsumerGivesWay,
