@@ -216,3 +216,5 @@ func (brokerLog) RoomAt(string) command.Capacity { return command.CapacityOK }
 func (brokerLog) Writable(int) bool              { return true }
 func (brokerLog) Room() command.Capacity         { return command.CapacityOK }
 func (brokerLog) Holds(command.Incarnation) bool { return false }
+
+func (brokerLog) HoldsTooMuch(command.ConnID, uint32) bool { return false }

@@ -123,6 +123,17 @@ func (h *Hold) Yield() (blocks bool) {
 	return h.overdrawn && h.share.queue.Len() > 0
 }
 
+// Pass ends an overdraft in any case. The bytes still count, so the holder must wait for another turn to grow.
+func (h *Hold) Pass() {
+	s := h.share
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if h.overdrawn {
+		h.overdrawn, s.overdrawn = false, nil
+		s.wakeFirst()
+	}
+}
+
 func (h *Hold) first() bool { return h.share.queue.Front() == h.place }
 
 func (s *share) light() int64 { return min(maxLight, s.limit/8) }

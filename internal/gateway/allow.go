@@ -68,7 +68,7 @@ func (k *Consumer) takes() int { return int(min(k.port.Credit(), k.port.Window()
 
 // unsettledLeft returns how many more unsettled deliveries the consumer may have.
 func (k *Consumer) unsettledLeft() int {
-	if k.late >= maxLate {
+	if k.late >= maxLate || k.c.log.HoldsTooMuch(k.c.id, k.link) {
 		return 0
 	}
 	limit := MaxUnsettled + min(k.unsettledInTx, command.MaxTxOperations)
@@ -179,7 +179,7 @@ func (o *outflow) audit() (next time.Time) {
 		default:
 			next = earliest(next, a.surplusSince.Add(surplusTime))
 		}
-		if a.messages == 0 || k.drain.on {
+		if a.messages == 0 || a.bytes <= 0 || k.drain.on {
 			k.markDirty()
 		}
 		k.markReady()

@@ -35,6 +35,8 @@ type Log interface {
 	// RoomAt is the same for one address, or for a sender that has named none yet if the name is empty. With CapacityLow
 	// its senders wait, and with CapacityFull their sends would be refused. It matters only if Room is not CapacityOK.
 	RoomAt(address string) command.Capacity
+	// HoldsTooMuch reports whether a consumer must settle some messages first, because held ones have filled the memory.
+	HoldsTooMuch(conn command.ConnID, link uint32) bool
 	// Writable reports whether this node's disk can take bytes more, and still has the space that freeing space needs.
 	Writable(bytes int) bool
 	// Holds reports whether an address is full and its policy withholds credit. With 0, it asks about any address.

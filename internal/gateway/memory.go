@@ -223,7 +223,11 @@ func (m *connMemory) takeInputBack() {
 			m.countInput()
 		}
 	}
-	if m.input.Yield() {
+	switch {
+	case !m.input.Yield():
+	case c.codec.Memory().Queued > 0: // the client is held back, and a close would lose its sends
+		m.input.Pass()
+	default:
 		c.Force(why)
 	}
 }

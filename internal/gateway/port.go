@@ -47,6 +47,8 @@ type Codec interface {
 type CodecMemory struct {
 	// Input is what it has consumed and not passed to the gateway, such as an incomplete message.
 	Input int
+	// Queued is the part of Input that is complete, and waits for the broker.
+	Queued int
 	// Output is what it has read from a Listing and not put into its output.
 	Output int
 	// Spare is the capacity of the buffers that it keeps for reuse.

@@ -16,6 +16,17 @@ type Shortage struct {
 
 	usual      command.Capacity
 	exceptions map[string]command.Capacity
+	overfull   map[linkNumber]bool
+}
+
+type linkNumber struct {
+	conn   command.ConnID
+	number uint32
+}
+
+// HoldsTooMuch reports whether a link should get no more messages, because held ones have filled the memory.
+func (s *Shortage) HoldsTooMuch(conn command.ConnID, link uint32) bool {
+	return s != nil && s.overfull[linkNumber{conn, link}]
 }
 
 // RoomAt returns CapacityLow if the senders of an address should wait, and CapacityFull if their sends would be refused
@@ -68,6 +79,7 @@ func (m *Machine) Shortage() *Shortage {
 	}
 	if room == command.CapacityFull {
 		m.findFlowing(s.result)
+		s.result.overfull = m.findOverfull()
 	} else {
 		m.findGrowing(s.result, most/2, onDisk)
 	}
@@ -133,4 +145,27 @@ func (m *Machine) findFlowing(result *Shortage) {
 			result.exceptions[a.name] = command.CapacityLow
 		}
 	}
+}
+
+// minHeld is the bytes of state that a link may always hold. It covers a client that acknowledges in batches.
+const minHeld = 4 << 20
+
+// findOverfull lists the links above minHeld, if held messages take half of a full memory. They cannot be paged out.
+func (m *Machine) findOverfull() map[linkNumber]bool {
+	if m.totals.memoryStatus() != command.CapacityFull || m.store.usage.held < m.totals.capacity.budget/2 {
+		return nil
+	}
+	overfull := map[linkNumber]bool{}
+	for a := range m.addresses.listed {
+		for _, l := range a.allLinks {
+			if l.conn == nil || l.last == 0 {
+				continue
+			}
+			newest := m.store.messages.At(m.store.deliveries.At(l.last).message) // it stands for the others
+			if uint64(l.held)*(uint64(newest.weight)+deliveryCost) > minHeld {
+				overfull[linkNumber{l.conn.id, l.number}] = true
+			}
+		}
+	}
+	return overfull
 }

@@ -206,6 +206,11 @@ func (s *steps) RoomAt(address string) command.Capacity {
 	return s.capacity.short.Load().RoomAt(address)
 }
 
+// HoldsTooMuch reports whether a link should get no more messages: see [state.Shortage.HoldsTooMuch].
+func (s *steps) HoldsTooMuch(conn command.ConnID, link uint32) bool {
+	return s.capacity.short.Load().HoldsTooMuch(conn, link)
+}
+
 // Writable reports whether this node's disk can take bytes more, and still has the space that freeing space needs.
 func (s *steps) Writable(bytes int) bool {
 	return !s.capacity.full.Load() && (s.spare == nil || int64(bytes) <= s.spare())

@@ -63,6 +63,9 @@ func (b *Broker) Stall(stalled bool) {
 // SetCapacity sets the cluster's free capacity as the connections see it.
 func (b *Broker) SetCapacity(capacity command.Capacity) { b.n.log.capacity = capacity }
 
+// LimitMemory gives input and output 256 KiB each. Call it before the first connection.
+func (b *Broker) LimitMemory() { b.n.limitMemory() }
+
 // Records returns how many records have been proposed so far. Each can cost a log entry.
 func (b *Broker) Records() int { return b.n.log.proposed }
 

@@ -131,6 +131,11 @@ func (n *Node) Holds(inc command.Incarnation) bool {
 	return slices.Contains(throttled, inc) || inc == 0 && len(throttled) > 0
 }
 
+// HoldsTooMuch reports whether a link should get no more messages.
+func (n *Node) HoldsTooMuch(conn command.ConnID, link uint32) bool {
+	return n.Machine.Shortage().HoldsTooMuch(conn, link)
+}
+
 // RoomAt rates the room of an address.
 func (n *Node) RoomAt(address string) command.Capacity { return n.Machine.Shortage().RoomAt(address) }
 

@@ -168,7 +168,7 @@ func (c *conn) Heartbeat()       { c.ping() }
 func (c *conn) maxBody() int { return maxBody / gateway.MaxMessageSize * c.gw.MaxMessageSize() }
 
 func (c *conn) Memory() gateway.CodecMemory {
-	return gateway.CodecMemory{Input: c.backlog + c.assembling, Spare: cap(c.out) + cap(c.stored)}
+	return gateway.CodecMemory{Input: c.backlog + c.assembling, Queued: c.backlog, Spare: cap(c.out) + cap(c.stored)}
 }
 
 func (c *conn) Shed() {

@@ -123,6 +123,25 @@ func TestFullQueueHoldsTheSenderAndItsCreditButNotItsConsumer(t *testing.T) {
 	r.ok(err)
 }
 
+func TestHeldSenderGivesWayAndLosesNothingWhenOthersNeedMemory(t *testing.T) {
+	r := newRig(t)
+	r.LimitMemory()
+	r.holdAt(1)
+	held, other := r.session(core.Newest, autoAck), r.session(core.Newest, autoAck)
+	const n = 40
+	for range n {
+		held.post(&core.Send{Message: textMessage("q", strings.Repeat("x", 10_000))})
+	}
+	held.drain()
+	r.ok(other.send("elsewhere", strings.Repeat("x", 200_000), false))
+	r.Depth("elsewhere", 0)
+	r.Wait(12 * time.Second)
+	r.Depth("elsewhere", 1)
+	r.holdAt(2 * n)
+	r.Wait(2 * time.Second)
+	r.Depth("q", n)
+}
+
 func TestHeldCallIsRefusedBeforeTheClientGivesUp(t *testing.T) {
 	r := newRig(t)
 	r.holdAt(1)
