@@ -203,7 +203,7 @@ func TestDeadLetterSaysWhy(t *testing.T) {
 			return errors.Join(c.tx.Send(c.ctx, c.out, m), c.tx.Send(c.ctx, c.out, m))
 		}},
 		"too-large": {limit, "too large", func(c call) (err error) {
-			for i := 0; i <= 10_000 && err == nil; i++ {
+			for i := 0; i <= 100_000 && err == nil; i++ {
 				err = c.tx.Send(c.ctx, c.out, c.d.Message)
 			}
 			return err
