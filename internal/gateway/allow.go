@@ -72,6 +72,9 @@ func (k *Consumer) unsettledLeft() int {
 		return 0
 	}
 	limit := MaxUnsettled + min(k.unsettledInTx, command.MaxTxOperations)
+	if k.settlesAtCommit && k.c.log.Level() >= command.Level5 {
+		limit = MaxUnsettled + command.MaxTxOperations
+	}
 	return limit - k.port.Unsettled() - len(k.outbox.sending) - k.outbox.queue.len()
 }
 

@@ -26,6 +26,8 @@ type Consumer struct {
 	late int
 	// unsettledInTx counts its deliveries that have that flag.
 	unsettledInTx int
+	// settlesAtCommit is the option of that name.
+	settlesAtCommit bool
 
 	open        bool
 	redelivered bool // see Redelivered
@@ -63,6 +65,8 @@ type ConsumerOptions struct {
 	Replace bool
 	// Presettled means that a message is consumed once it is written, without an answer from the client (C13).
 	Presettled bool
+	// SettlesAtCommit lets the client hold a whole transaction's deliveries beyond MaxUnsettled.
+	SettlesAtCommit bool
 	// Confirm means that the client waits to hear that each outcome is applied, and settles afterwards. In a resumable
 	// session, the state then keeps the outcome until the client has settled [3.3].
 	Confirm bool
@@ -103,6 +107,7 @@ func (s *Session) AddConsumer(o ConsumerOptions, port ConsumerPort) (*Consumer, 
 	if o.Filter != nil && o.Subscription.Named() && c.log.Level() >= command.Level3 {
 		open.FilterText = o.FilterText
 	}
+	k.settlesAtCommit = o.SettlesAtCommit
 	open.KeepMessages = o.Subscription.Durable && !o.Replace && c.log.Level() >= command.Level5
 	if from.existing() {
 		k.visitor, open.Routing = true, command.AnyRouting // it reads a queue, which may be a topic's

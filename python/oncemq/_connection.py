@@ -161,6 +161,7 @@ class Connection:
             return self
         link = self._session.receiver(f"{source.subscription or ''}|{uuid.uuid4()}")
         link.source.address = source.address
+        link.properties = {symbol("oncemq:settles-at-commit"): True}
         if source.selector:
             selector = Described(symbol("apache.org:selector-filter:string"), source.selector)
             link.source.filter.put_dict({symbol("selector"): selector})

@@ -9,6 +9,8 @@ const (
 	PropTxTimeout     message.Symbol = "oncemq:tx-timeout"
 	// PropSettleTimeout, in Attach.Properties, is the queue's settle-timeout in ms, or 0 if it has none.
 	PropSettleTimeout message.Symbol = "oncemq:settle-timeout"
+	// PropSettlesAtCommit, in a receiver's Attach.Properties, says that it gives outcomes only when it commits.
+	PropSettlesAtCommit message.Symbol = "oncemq:settles-at-commit"
 	// AnnotationKeepAlive makes a declare restart the idle time-out of a transaction that is already open.
 	AnnotationKeepAlive message.Symbol = "x-opt-oncemq-keep-alive"
 	// AnnotationOnRollback, on a discharge, is a FailureAction.

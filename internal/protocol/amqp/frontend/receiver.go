@@ -53,6 +53,8 @@ func attachReceiver(base link, a *amqp.Attach) *amqp.Error {
 	if k.browses = o.Source.Browse; !k.browses {
 		k.presettled = a.SenderSettleMode == amqp.SenderSettleSettled
 		o.Presettled, o.Confirm = k.presettled, a.ReceiverSettleMode == amqp.ReceiverSettleSecond
+		atCommit, _ := a.Properties.Lookup(string(amqp.PropSettlesAtCommit))
+		o.SettlesAtCommit, _ = atCommit.(bool)
 		o.Resume = a.Unsettled != nil
 		if o.Unsettled, err = base.s.unsettledOf(a); err != nil {
 			return err
