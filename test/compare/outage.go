@@ -142,7 +142,7 @@ func (c *cluster) liveHeap() (most float64) {
 
 func adminText(admin, path string) string {
 	response := must(http.Get("http://" + admin + path))
-	defer response.Body.Close()
+	defer func() { _ = response.Body.Close() }()
 	return string(must(io.ReadAll(response.Body)))
 }
 
