@@ -99,6 +99,9 @@ func selectorOf(color string) string {
 	if color == "" {
 		return ""
 	}
+	if color == "red" {
+		return "color LIKE 'r%'" // no index serves it, so that scans are tested too
+	}
 	return "color = '" + color + "'"
 }
 
