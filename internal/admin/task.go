@@ -66,7 +66,7 @@ type Plan struct {
 
 // PlannedChange is one change of a Plan.
 type PlannedChange struct {
-	// Action is add, update or remove. Kind is queue, topic, policy, role, user or bridge.
+	// Action is add, update or remove. Kind is queue, topic, policy, role, user, route or bridge.
 	Action string `json:"action"`
 	Kind   string `json:"kind"`
 	Name   string `json:"name"`

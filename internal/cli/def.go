@@ -29,7 +29,7 @@ func defCommand() *cobra.Command {
 		c.Flags().Bool("prune", false, "remove what is not in the file, except for the last administrator and "+
 			"addresses that the broker or the file's policies create")
 	}
-	return noun("def", "Manage queues, topics, policies, roles, users and bridges from a file\n"+
+	return noun("def", "Manage queues, topics, policies, roles, users, routes and bridges from a file\n"+
 		"The file is YAML or JSON and contains no secrets. Use - for standard input.", diff, apply,
 		onCluster("export", "Print the cluster's current definitions", func(c *call) error {
 			f, err := definitions.Export(c.Context(), c.api)

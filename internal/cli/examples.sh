@@ -102,6 +102,11 @@ oncemq topic resume prices
 oncemq topic why prices
 oncemq topic purge prices
 	oncemq queue create outbox; oncemq queue create archive
+oncemq route add audit --from outbox --to archive --copy --selector "total > 1000"
+oncemq route set audit --selector "total > 500"
+oncemq route ls
+oncemq route info audit
+oncemq route rm audit
 oncemq bridge add keep --from outbox --to archive --selector "region = 'EU'"
 oncemq bridge add to-eu --from outbox --to amqps://localhost:15671/orders --user link --secret eu-link
 oncemq bridge set to-eu --to amqps://localhost:15671,localhost:25671/orders

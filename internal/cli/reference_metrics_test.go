@@ -39,7 +39,7 @@ func scrape(t *testing.T, s *metrics.State) string {
 	return w.Body.String()
 }
 
-// stateWithQuota has a user for the series of quotas, and a bridge.
+// stateWithQuota has a user for the series of quotas, a route and a bridge.
 func stateWithQuota() *state.Machine {
 	n := statetest.New(command.Level)
 	n.Apply(&command.UserPut{Rule: command.UserNew, Name: "shop"}, &command.AccessPut{
@@ -48,6 +48,7 @@ func stateWithQuota() *state.Machine {
 	n.Apply(&command.QueueCreate{Name: "out"}, &command.QueueCreate{Name: "in"}, &command.BridgePut{
 		Bridge: command.Bridge{Name: "b", From: command.BridgeEnd{Address: "out"}, To: command.BridgeEnd{Address: "in"}},
 	})
+	n.Apply(&command.RoutePut{Route: command.Route{Name: "r", From: "out", To: "in"}})
 	return n.Machine
 }
 

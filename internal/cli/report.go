@@ -22,7 +22,7 @@ import (
 // reportPaths are the API paths that a report includes. They need only the view permission, which reveals
 // neither secrets nor messages.
 var reportPaths = strings.Fields("status node node/config node/events node/goroutines ../../metrics cluster " +
-	"queues subscriptions consumers connections transactions bridges policies roles users")
+	"queues subscriptions consumers connections transactions routes bridges policies roles users")
 
 func reportCommand() *cobra.Command {
 	return onCluster("report [FILE|-]", `Write a zip file of diagnostics for a support request

@@ -1,5 +1,5 @@
-// Package definitions describes a cluster's queues, topics, policies, roles, users and bridges in one file, and
-// computes the admin API requests that make a cluster match that file. The file contains no secrets:
+// Package definitions describes a cluster's queues, topics, policies, roles, users, routes and bridges in one file,
+// and computes the admin API requests that make a cluster match that file. The file contains no secrets:
 // passwords and tokens are neither read nor changed.
 package definitions
 
@@ -23,6 +23,7 @@ type File struct {
 	Policies map[string]admin.Settings   `json:"policies,omitempty"`
 	Roles    map[string]admin.Access     `json:"roles,omitempty"`
 	Users    map[string]admin.Access     `json:"users,omitempty"`
+	Routes   map[string]admin.RouteSpec  `json:"routes,omitempty"`
 	Bridges  map[string]admin.BridgeSpec `json:"bridges,omitempty"`
 
 	// Export fills these in.
@@ -32,7 +33,7 @@ type File struct {
 
 // Empty reports whether the file defines nothing.
 func (f *File) Empty() bool {
-	return len(f.Queues)+len(f.Topics)+len(f.Policies)+len(f.Roles)+len(f.Users)+len(f.Bridges) == 0
+	return len(f.Queues)+len(f.Topics)+len(f.Policies)+len(f.Roles)+len(f.Users)+len(f.Routes)+len(f.Bridges) == 0
 }
 
 // Export reads a cluster's definitions. It omits the addresses that the broker creates by itself: temporary
@@ -78,7 +79,7 @@ func Export(ctx context.Context, api admin.Client) (*File, error) {
 			return t.Expires.IsZero() || t.Expires.After(time.Now())
 		})
 	}
-	return f, cmp.Or(err, err2, err3, f.exportBridges(ctx, api))
+	return f, cmp.Or(err, err2, err3, f.exportRoutes(ctx, api), f.exportBridges(ctx, api))
 }
 
 func (f *File) exportBridges(ctx context.Context, api admin.Client) error {

@@ -22,7 +22,7 @@ const (
 // Change is one difference between a cluster and a file.
 type Change struct {
 	Action string `json:"action"`
-	// Kind is queue, topic, policy, role, user or bridge.
+	// Kind is queue, topic, policy, role, user, route or bridge.
 	Kind string `json:"kind"`
 	Name string `json:"name"`
 	Was  any    `json:"was,omitempty"`
@@ -56,7 +56,11 @@ func Diff(have, want *File, prune bool) (changes []Change, kept []Kept, err erro
 				name, q.Kind, kind)
 		}
 	}
-	changes = append(changes, slices.Concat(roles, users, bridges)...)
+	routes, err := diffRoutes(have, want, prune)
+	if err != nil {
+		return nil, nil, err
+	}
+	changes = append(changes, slices.Concat(roles, users, routes, bridges)...)
 	if !prune {
 		return changes, nil, nil
 	}
@@ -120,7 +124,9 @@ func compare[T any](kind string, have, want map[string]T) (put, removed []Change
 // Apply makes the change. A new user or bridge has no password. It is not an error if the change has been made in
 // the meantime, for example by a second run with the same file.
 func (c *Change) Apply(ctx context.Context, api admin.Client) error {
-	list, ok := map[string]string{"policy": "policies", "role": "roles", "user": "users", "bridge": "bridges"}[c.Kind]
+	list, ok := map[string]string{
+		"policy": "policies", "role": "roles", "user": "users", "route": "routes", "bridge": "bridges",
+	}[c.Kind]
 	path := admin.Path(list, c.Name)
 	if !ok {
 		path = admin.Path("queues", c.Name) + "?kind=" + c.Kind

@@ -34,6 +34,7 @@ func Parse(text []byte) (*File, error) {
 	each(&p, p.file.Policies, p.checkPolicy)
 	each(&p, p.file.Roles, p.checkRole)
 	each(&p, p.file.Users, p.checkUser)
+	p.checkRoutes()
 	each(&p, p.file.Bridges, p.checkBridge)
 	return p.file, errors.Join(p.faults...)
 }

@@ -25,7 +25,7 @@ type Kept struct {
 // creators finds the addresses that would come back by themselves if a prune removed them.
 type creators struct {
 	targets    map[string]string // the reason, by the name of the queue
-	bridged    map[string]string // the bridge, by the name of an address that it uses
+	usedBy     map[string]string // the route or bridge, by the name of an address that it uses
 	autoCreate pattern.Index[autoCreate]
 }
 
@@ -36,7 +36,7 @@ type autoCreate struct {
 
 func newCreators(want *File) *creators {
 	c := &creators{
-		targets: map[string]string{ProbeQueue: `"oncemq check probe" creates it`}, bridged: map[string]string{},
+		targets: map[string]string{ProbeQueue: `"oncemq check probe" creates it`}, usedBy: map[string]string{},
 	}
 	for _, p := range slices.Sorted(maps.Keys(want.Policies)) {
 		for _, setting := range []string{"dead-letter-address", "expiry-address"} {
@@ -49,7 +49,12 @@ func newCreators(want *File) *creators {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(want.Bridges)) {
-		c.bridged[want.Bridges[name].From], c.bridged[want.Bridges[name].To] = name, name
+		c.usedBy[want.Bridges[name].From] = "bridge " + name
+		c.usedBy[want.Bridges[name].To] = "bridge " + name
+	}
+	for _, name := range slices.Sorted(maps.Keys(want.Routes)) {
+		c.usedBy[want.Routes[name].From] = "route " + name
+		c.usedBy[want.Routes[name].To] = "route " + name
 	}
 	return c
 }
@@ -57,8 +62,8 @@ func newCreators(want *File) *creators {
 // reason returns why an address is kept, or "" if it is not. Automatic creation counts only if the file asks
 // for it: it is the default, so otherwise nothing could be pruned.
 func (c *creators) reason(q *admin.Queue) string {
-	if name := c.bridged[q.Name]; name != "" {
-		return "bridge " + name + " uses it"
+	if name := c.usedBy[q.Name]; name != "" {
+		return name + " uses it"
 	}
 	if reason := c.targets[q.Name]; reason != "" && q.Kind == admin.KindQueue {
 		return reason

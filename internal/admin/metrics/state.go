@@ -23,6 +23,7 @@ type State struct {
 	chosen   []*state.Watched
 	quotas   []quota
 	bridges  []state.BridgeInfo
+	routes   []state.RouteInfo
 }
 
 // Look copies the figures out of a state machine.
@@ -30,7 +31,7 @@ func Look(m *state.Machine) *State {
 	now := time.Now().UnixMilli()
 	return &State{
 		counters: m.Counters(), traffic: m.Traffic(), branches: m.Branches(), all: m.WatchAll(now),
-		quotas: quotasOf(m, now), bridges: m.Bridges(now),
+		quotas: quotasOf(m, now), bridges: m.Bridges(now), routes: m.Routes(),
 	}
 }
 
@@ -86,6 +87,9 @@ func (x *State) collect(s series) {
 	s.put("tx_oldest_prepared_age_seconds", "Age of the oldest prepared transaction.", oldest)
 	for i := range x.quotas {
 		x.quotas[i].collect(s)
+	}
+	for i := range x.routes {
+		collectRoute(s, &x.routes[i])
 	}
 	for i := range x.bridges {
 		collectBridge(s, &x.bridges[i])

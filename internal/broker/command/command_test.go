@@ -115,6 +115,10 @@ func samples() []Command {
 			Conn: conn, Request: 8, Link: 2, Name: "b@1", Generation: 9, Run: 3, Numbered: true, Last: 7, Final: true,
 		},
 		&Send{Conn: conn, Link: 2, Request: 8, Target: 4, Message: []byte{1}, Step: BridgeStep{After: 6, Number: 9}},
+		&RoutePut{Request: 8, Filter: []byte{1}, OnlyNew: true, By: "anna", Route: Route{
+			Name: "r", From: "a", To: "b", Selector: "k = 1", Copy: true, Owner: "anna",
+		}},
+		&RouteDelete{Request: 8, Name: "r", By: "anna"},
 		&ConnClose{1, 2, true},
 	}
 }

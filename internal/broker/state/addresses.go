@@ -23,6 +23,7 @@ type addressTable struct {
 	totals   *totals
 	policies *policyTable
 	access   *accessControl
+	routes   *routeTable
 	branches *branchTable
 
 	bySlot      []*address                       // slot 0 is unused, and free slots are nil

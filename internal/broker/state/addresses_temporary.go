@@ -194,12 +194,12 @@ func (t *temporary) lifetimeEnded(a *address) bool {
 }
 
 // shouldDelete reports whether a must be deleted: a temporary address whose lifetime has ended, or a wildcard
-// address without subscriptions. An auto-delete address stays while it has subscriptions or prepared sends, or
+// address without subscriptions. An auto-delete address stays while it has subscriptions, routes or prepared sends, or
 // if its policy no longer asks for auto-delete.
 func (ad *addressTable) shouldDelete(a *address) bool {
 	t := a.temporary
 	switch {
-	case a.deleting:
+	case a.deleting, ad.routes.ends[a.name] != nil:
 		return false
 	case a.wildcard:
 		return len(a.subs) == 0

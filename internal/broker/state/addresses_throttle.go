@@ -48,7 +48,14 @@ func (m *Machine) ThrottleGeneration() uint64 { return m.addresses.throttleGen }
 // Throttled returns the addresses whose senders currently get no credit, in ascending order.
 func (m *Machine) Throttled() (all []command.Incarnation) {
 	for _, a := range m.addresses.throttled {
-		all = append(all, a.inc)
+		if !m.routes.routed(a.name) {
+			all = append(all, a.inc)
+		}
+	}
+	for _, name := range sortedKeys(m.routes.sources) {
+		if a := m.addresses.byName[name]; m.addresses.holdsSenders(a) {
+			all = append(all, a.inc)
+		}
 	}
 	slices.Sort(all)
 	return all

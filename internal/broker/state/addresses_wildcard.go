@@ -2,7 +2,6 @@ package state
 
 import (
 	"cmp"
-	"iter"
 	"slices"
 	"strings"
 
@@ -111,31 +110,6 @@ func (ad *addressTable) wildcardTargets(a *address) []*address {
 		a.wildcardCache, a.wildcardGen = ad.wildcardsOf(a.name), w.generation
 	}
 	return a.wildcardCache
-}
-
-// destinations yields a, and then the wildcard addresses that also receive its messages.
-func (ad *addressTable) destinations(a *address) iter.Seq[*address] {
-	return func(yield func(*address) bool) {
-		if !yield(a) {
-			return
-		}
-		for _, to := range ad.wildcardTargets(a) {
-			if !yield(to) {
-				return
-			}
-		}
-	}
-}
-
-// wanted reports whether a or one of its wildcard targets would keep a message from the client from. A topic
-// keeps a message only if some subscription takes it.
-func (ad *addressTable) wanted(a *address, from *clientKey) bool {
-	for to := range ad.destinations(a) {
-		if to.wants(from) {
-			return true
-		}
-	}
-	return false
 }
 
 // wildcardsOf returns the wildcard addresses that match the topic with that name. A topic of broker events

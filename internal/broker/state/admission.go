@@ -18,15 +18,17 @@ import (
 // admission checks limits and quotas, and adds messages to addresses. That includes dead letters, and expired
 // or evicted messages that are forwarded. It has no data of its own.
 type admission struct {
-	entry     *entry
-	cluster   *clusterState
-	totals    *totals
-	policies  *policyTable
-	access    *accessControl
-	clients   *clientTable
-	addresses *addressTable
-	store     *messageStore
-	backlog   *backlog
+	entry      *entry
+	cluster    *clusterState
+	totals     *totals
+	policies   *policyTable
+	access     *accessControl
+	clients    *clientTable
+	routes     *routeTable
+	addresses  *addressTable
+	store      *messageStore
+	backlog    *backlog
+	duplicates *duplicateTable
 }
 
 // incoming is a message on its way into an address.
@@ -42,7 +44,7 @@ type incoming struct {
 	// that further copies of the message share that body.
 	body bodyLocation
 	// overlay holds the annotations that the broker adds to a message from another address, such as why it was
-	// dead-lettered. A message that a client sent has one only if its transaction passed it on.
+	// dead-lettered. A message that a client sent has one only if its transaction or a route passed it on.
 	overlay []byte
 	// expires and due are the expiry and delivery times that the message itself asks for, or 0. See
 	// wallClock.after for their encoding.
@@ -69,26 +71,34 @@ func (in *incoming) read(payload []byte, now *wallClock) {
 	}
 }
 
-// storeSend admits a sent message to a and to a's wildcard targets. It reports whether any of them keeps the
+// storeSend admits a message that is sent to a to all its receivers. It reports whether any of them keeps the
 // message, which a topic does only if a subscription wants it. overlay may be nil. user has sent it, and is empty
 // for an event.
 func (am *admission) storeSend(
 	a *address, payload, overlay []byte, user string, from *clientKey, payer *account,
 ) (stays bool) {
-	targets := am.addresses.wildcardTargets(a)
-	if a.topic && a.liveSubs == 0 {
+	routed := am.routes.routed(a.name)
+	if !routed && a.topic && a.liveSubs == 0 && len(am.addresses.wildcardTargets(a)) == 0 {
 		am.entry.steps++
-		if len(targets) == 0 {
-			return false
-		}
+		return false
 	}
 	in := incoming{overlay: overlay, from: from, payer: payer}
 	in.read(am.stamped(a, payload, user), &am.cluster.wall)
-	if !a.topic || a.liveSubs > 0 {
-		stays = am.admit(a, &in)
+	if routed {
+		return am.admitRouted(a, sent{payload, user}, &in)
 	}
-	for _, to := range targets {
-		if to.liveSubs > 0 && am.admit(to, &in) {
+	return am.admitSent(a, &in)
+}
+
+// admitSent admits a message to a and to a's wildcard targets, and reports whether any of them keeps it.
+func (am *admission) admitSent(a *address, in *incoming) (stays bool) {
+	if a.topic && a.liveSubs == 0 {
+		am.entry.steps++
+	} else {
+		stays = am.admit(a, in)
+	}
+	for _, to := range am.addresses.wildcardTargets(a) {
+		if to.liveSubs > 0 && am.admit(to, in) {
 			stays = true
 		}
 	}

@@ -98,11 +98,11 @@ func (am *admission) checkForward(a *address, in *incoming) *command.Refusal {
 	return am.checkDemand(&d, false)
 }
 
-// checkSendLimits returns why a sent message does not fit into a or one of the wildcard addresses that get a
-// copy, or nil if it fits. a is nil if the send will create the address with that name; below feature level 3
+// checkSendLimits returns why a sent message does not fit into one of the addresses that receive
+// it, or nil if it fits. a is nil if the send will create the address with that name; below feature level 3
 // such a send passes every limit. credited is as for checkDemand.
 func (am *admission) checkSendLimits(
-	a *address, name string, routing command.Routing, message []byte, credited bool,
+	a *address, name string, routing command.Routing, s sent, credited bool,
 ) *command.Refusal {
 	if len(am.policies.list) == 0 || a == nil && !am.cluster.uniformAdmission() {
 		return nil
@@ -110,12 +110,17 @@ func (am *admission) checkSendLimits(
 	if a == nil {
 		a = plannedAddress(name, routing)
 	}
+	if am.routes.routed(a.name) { // several paths may lead to one address
+		var ds demands
+		am.addDemands(&ds, a, s)
+		return am.checkDemands(&ds, credited)
+	}
 	for to := range am.addresses.destinations(a) {
 		if !am.policies.limited(to) {
 			continue
 		}
 		d, in := demand{address: to}, incoming{}
-		in.read(message, &am.cluster.wall)
+		in.read(s.message, &am.cluster.wall)
 		am.addDemand(&d, &in)
 		if refused := am.checkDemand(&d, credited); refused != nil {
 			return refused
@@ -172,13 +177,7 @@ func (am *admission) checkCommitLimits(c *command.Commit, p *plan) *command.Refu
 		if a == nil {
 			a = ds.plan(s)
 		}
-		for to := range am.addresses.destinations(a) {
-			if am.policies.limited(to) {
-				var in incoming
-				in.read(s.Message, &am.cluster.wall)
-				am.addDemand(ds.at(to), &in)
-			}
-		}
+		am.addDemands(&ds, a, p.sent(c, i))
 	}
 	for i := 0; i < len(c.Settles) && len(ds.all) > 0; i++ {
 		s := &c.Settles[i]
@@ -188,8 +187,23 @@ func (am *admission) checkCommitLimits(c *command.Commit, p *plan) *command.Refu
 			d.bytes -= int64(am.store.messages.At(am.store.deliveries.At(am.store.held(l, s.Ref)).message).size & sizeMask)
 		}
 	}
+	return am.checkDemands(&ds, true)
+}
+
+// addDemands adds a message that is sent to a to the demands of the limited addresses that receive it.
+func (am *admission) addDemands(ds *demands, a *address, s sent) {
+	for to := range am.addresses.receivers(a, s) {
+		if am.policies.limited(to) {
+			var in incoming
+			in.read(s.message, &am.cluster.wall)
+			am.addDemand(ds.at(to), &in)
+		}
+	}
+}
+
+func (am *admission) checkDemands(ds *demands, credited bool) *command.Refusal {
 	for _, d := range ds.all {
-		if refused := am.checkDemand(d, true); refused != nil {
+		if refused := am.checkDemand(d, credited); refused != nil {
 			return refused
 		}
 	}

@@ -66,20 +66,20 @@ type spending struct {
 
 // send adds the size of a message once for each address that would keep it. In a last-value queue, it subtracts
 // the message that the new one would replace.
-func (s *spending) send(am *admission, a *address, message []byte) {
+func (s *spending) send(am *admission, a *address, m sent) {
 	if s.account.payer() == nil {
 		return
 	}
-	for to := range am.addresses.destinations(a) {
+	for to := range am.addresses.receivers(a, m) {
 		if to.topic && to.liveSubs == 0 {
 			continue
 		}
-		s.bytes += int64(len(message))
+		s.bytes += int64(len(m.message))
 		if am.policies.rulesOf(to).lastValue == "" {
 			continue
 		}
 		var in incoming
-		in.read(message, &am.cluster.wall)
+		in.read(m.message, &am.cluster.wall)
 		if hash, keyed := am.policies.lastValueOf(to, &in.head); keyed && in.due == 0 {
 			if old := am.backlog.newestWith(to, hash); old != 0 && !am.store.isHeld(old) {
 				s.free(am, old)
@@ -103,7 +103,7 @@ func (s *spending) free(am *admission, mi uint32) {
 // sendOverQuota checks one send. a is nil if the send will create the address with that name. from is nil for an
 // operator's send.
 func (am *admission) sendOverQuota(
-	x *account, from *conn, a *address, name string, routing command.Routing, message []byte,
+	x *account, from *conn, a *address, name string, routing command.Routing, m sent,
 ) *command.Refusal {
 	if !x.limited() {
 		return nil
@@ -115,7 +115,7 @@ func (am *admission) sendOverQuota(
 		a = plannedAddress(name, routing)
 	}
 	s := spending{account: x}
-	s.send(am, a, message)
+	s.send(am, a, m)
 	refused := x.bytesOverQuota(s.bytes)
 	if refused != nil && x.canOverdraw(s.bytes) && am.sendMayOverdraw(from, a) {
 		return nil
@@ -141,7 +141,7 @@ func (am *admission) commitOverQuota(c *command.Commit, p *plan) *command.Refusa
 			}
 			a = ds.plan(send)
 		}
-		s.send(am, a, send.Message)
+		s.send(am, a, p.sent(c, i))
 	}
 	if refused := am.addresses.queuesOverQuota(x, queues); refused != nil {
 		return refused

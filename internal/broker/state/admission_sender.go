@@ -5,19 +5,21 @@ import msgcodec "github.com/oncemq/oncemq/internal/message"
 // This file applies the policy setting stamp-sender. In an address that has it, a message's user-id is the user that
 // sent it, or absent if the broker cannot tell. The setting exists only from feature level 5 on.
 
-// stamped returns a message that user sends to a, as it must be stored. A topic shares the message with its wildcard
-// addresses, so the policy of any of them is enough.
+// stamped returns a message that user sends to a, as it must be stored. All its destinations share the
+// message, so the policy of a or of any of them is enough.
 func (am *admission) stamped(a *address, payload []byte, user string) []byte {
 	if len(am.policies.list) == 0 {
 		return payload
 	}
+	stamps := am.policies.rulesOf(a).stampSender
 	for to := range am.addresses.destinations(a) {
-		if am.policies.rulesOf(to).stampSender {
-			head := msgcodec.SplitHead(payload)
-			return append(head.WithSender(user), payload[head.Size:]...)
-		}
+		stamps = stamps || am.policies.rulesOf(to).stampSender
 	}
-	return payload
+	if !stamps {
+		return payload
+	}
+	head := msgcodec.SplitHead(payload)
+	return append(head.WithSender(user), payload[head.Size:]...)
 }
 
 // admitFrom admits a message from another address. If only the destination stamps senders, the message loses its

@@ -35,7 +35,7 @@ func (am *admission) sendAllowance() command.Volume {
 	return am.allowance()
 }
 
-// holdsLess reports whether a and each of its wildcard targets hold less than limit.
+// holdsLess reports whether all destinations of a hold less than limit.
 func (am *admission) holdsLess(a *address, limit command.Volume) bool {
 	for to := range am.addresses.destinations(a) {
 		if messages, bytes := am.addresses.usage(to); messages >= limit.Messages || bytes >= limit.Bytes {

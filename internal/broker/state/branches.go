@@ -23,6 +23,7 @@ type branchTable struct {
 	cluster *clusterState
 	totals  *totals
 	access  *accessControl
+	routes  *routeTable
 
 	byUser   map[string]*userBranches // by principal
 	byTx     map[command.TxID]*branch
@@ -65,6 +66,7 @@ type branch struct {
 	sends   []command.TxSend // like senders and settles, nil once the branch is decided
 	senders senderRuns
 	settles []preparedSettle
+	copies  int // how many messages the current routes add to sends
 }
 
 // preparedSettle is a settlement that waits for its branch's decision. Until then, the delivery belongs to a
@@ -102,7 +104,7 @@ func (b *branch) bytes() uint64 {
 }
 
 // steps estimates the work of deciding the branch: one step for each operation and for each KiB.
-func (b *branch) steps() int { return len(b.sends) + len(b.settles) + int(b.bytes()>>10) }
+func (b *branch) steps() int { return len(b.sends) + b.copies + len(b.settles) + int(b.bytes()>>10) }
 
 func (b *branch) reason() string {
 	switch {
@@ -149,8 +151,7 @@ func (bt *branchTable) addBranch(b *branch) {
 		bt.byTx[b.tx] = b
 	}
 	bt.totals.recordBytes += b.bytes()
-	bt.reserved.add(b.sends)
-	bt.access.accounts.of(b.owner.principal).reserve(b.sends)
+	bt.reserve(b)
 	bt.reindex(b)
 }
 

@@ -16,6 +16,7 @@ type catalog struct {
 	entry     *entry
 	access    *accessControl
 	clients   *clientTable
+	routes    *routeTable
 	addresses *addressTable
 	jobs      *jobs
 }
@@ -95,7 +96,7 @@ func (cg *catalog) checkAddressDelete(c *command.AddressDelete, p *plan) *comman
 		return refusal(command.CondLocked, "the %s %q is in use: close its consumers first", a.routing(), a.name)
 	}
 	p.address = a
-	return nil
+	return cg.routes.checkUnused(a.name)
 }
 
 func (cg *catalog) deleteAddress(a *address) {

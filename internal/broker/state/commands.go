@@ -61,6 +61,10 @@ func (m *Machine) addHandlers() {
 		on(unlessRefused(m.operator.checkExternalUserPut), m.operator.changeExternalUserPut),
 		answered(m.entry, m.sessions.checkConnClose, m.sessions.changeConnClose),
 
+		// Routes.
+		answered(m.entry, m.operator.checkRoutePut, m.operator.changeRoutePut),
+		answered(m.entry, m.operator.checkRouteDelete, m.operator.changeRouteDelete),
+
 		// Bridges.
 		answered(m.entry, m.operator.checkBridgePut, m.operator.changeBridgePut),
 		answered(m.entry, m.operator.checkBridgeChange, m.operator.changeBridge),

@@ -69,6 +69,7 @@
 //	policies      policies, and the resulting rules of each address
 //	access        users, roles, permissions and quota accounts
 //	clients       open connections and their clients
+//	routes        routes, and the addresses in which a sent message arrives
 //	branches      prepared transactions
 //	bridges       bridges, and their claims on addresses
 //	addresses     addresses and subscriptions

@@ -118,6 +118,9 @@ func (m *Machine) dump() string {
 		p("sweep %x since %d ends %x left %d", w.address.inc, w.since, w.ends, w.left)
 	}
 	p("reserved %v", m.branches.reserved)
+	for _, r := range m.routes.list {
+		p("route %x suspended %v", r.encode(nil), r.Suspended)
+	}
 	for _, name := range sortedKeys(m.bridges.byName) {
 		p("bridge %x", m.bridges.byName[name].encode(nil))
 	}

@@ -121,10 +121,11 @@ func (id checkedID) exemptRestored() checkedID {
 	return id
 }
 
-// checkIDs calls checkID for each send of a transaction of connection from. If two sends have the same ID,
+// checkIDs calls checkID for each send of a transaction. If two sends have the same ID,
 // the second is a duplicate, unless the first goes to a topic that would not keep it. The result is valid until
 // the next call.
-func (dt *duplicateTable) checkIDs(c *command.Commit, from *conn) []checkedID {
+func (dt *duplicateTable) checkIDs(c *command.Commit, p *plan) []checkedID {
+	from := p.conn
 	accepted := dt.newItineraries(c.Sends, len(c.Settles))
 	for i := 0; accepted != nil && i < len(c.Settles); i++ {
 		s := &c.Settles[i]
@@ -140,7 +141,7 @@ func (dt *duplicateTable) checkIDs(c *command.Commit, from *conn) []checkedID {
 		}
 		a := dt.addresses.targetOf(s)
 		id := dt.checkID(a, s.Address, s.Message, accepted)
-		if id.present && !id.known && len(c.Sends) > 1 && (a == nil || dt.addresses.wanted(a, &from.identity)) {
+		if id.present && !id.known && len(c.Sends) > 1 && (a == nil || dt.addresses.wanted(a, p.sent(c, i), &from.identity)) {
 			if stored == nil {
 				stored = make(map[idHash]bool)
 			}

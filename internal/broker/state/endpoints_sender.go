@@ -55,7 +55,7 @@ func (ep *endpoints) changeSenderOpen(c *command.SenderOpen, p *plan) {
 	if a != nil {
 		detail.Incarnation = a.inc
 		detail.Address = a.name
-		detail.Window = ep.policies.rulesOf(a).holdWindow()
+		detail.Window = ep.addresses.holdWindow(a)
 		detail.AutoDelete = a.temporary != nil && !a.owned()
 	} else {
 		detail.AnyHold = ep.policies.anyHold()

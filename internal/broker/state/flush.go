@@ -38,6 +38,7 @@ func (m *Machine) flush() {
 	m.store.flushMessages()
 	m.store.flushValues()
 	m.bridges.flushBridges()
+	m.routes.flushRoutes()
 	m.flushClock()
 }
 

@@ -57,6 +57,9 @@ func LoadPaged(group uint16, records iter.Seq2[[]byte, []byte], paging Paging) (
 	if len(ld.awaiting) > 0 {
 		return nil, missing("the temporary queue of a sender link")
 	}
+	if exceedsFanOut(ld.routes.definitions("")) {
+		return nil, fmt.Errorf("%w: the routes have a cycle, or too many paths", ErrState)
+	}
 	ld.complete()
 	ld.cluster.loaded = ld.cluster.second()
 	return ld.Machine, ld.Trim()
@@ -153,6 +156,8 @@ func (m *loader) addressRecord(kind byte, k, v *varint.Reader) error {
 		return m.delivery(k, v)
 	case keys.Newest:
 		return m.value(k, v)
+	case keys.Route:
+		return m.route(v)
 	case keys.Bridge:
 		return m.bridge(k, v)
 	case keys.BridgeClaim:

@@ -12,6 +12,7 @@ import (
 // complete rebuilds the state that is not stored. It runs after all records have been loaded.
 func (m *loader) complete() {
 	m.sessions.unlistRetired()
+	m.branches.reroute(func() {}) // they were loaded before the routes
 	for _, w := range m.duplicates.windows[1:] {
 		m.duplicates.reindex(w)
 	}

@@ -24,6 +24,7 @@ type Machine struct {
 	policies  *policyTable
 	access    *accessControl
 	clients   *clientTable
+	routes    *routeTable
 	branches  *branchTable
 	bridges   *bridgeTable
 	addresses *addressTable

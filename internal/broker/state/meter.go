@@ -12,6 +12,7 @@ type memoryMeter struct {
 	policies   *policyTable
 	access     *accessControl
 	clients    *clientTable
+	routes     *routeTable
 	bridges    *bridgeTable
 	addresses  *addressTable
 	links      *linkTable
@@ -25,7 +26,7 @@ type memoryMeter struct {
 // be the same on every node. It must therefore not change with a restart, or depend on which messages a node
 // has paged out to disk.
 func (mm *memoryMeter) memoryUsed() uint64 {
-	n := mm.totals.recordBytes + mm.totals.indexBytes
+	n := mm.totals.recordBytes + mm.totals.indexBytes + mm.routes.bytes
 	n += uint64(mm.store.messages.Len())*messageCost + uint64(mm.store.chunks.Len())*chunkCost +
 		uint64(mm.store.deliveries.Len())*deliveryCost + uint64(mm.store.cells.Len())*cellCost
 	n += uint64(mm.store.residentTimers())*expiryCost + uint64(mm.totals.groupsKnown)*groupCost

@@ -58,8 +58,9 @@ func (m *Machine) addTables() {
 		conns: make(map[command.ConnID]*conn), byKey: make(map[clientKey]*client), connsOf: make(map[string]uint32),
 		claims: make(map[clientKey][]*conn),
 	}
+	m.routes = &routeTable{writer: m.writer, access: m.access}
 	m.branches = &branchTable{
-		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, access: m.access,
+		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, access: m.access, routes: m.routes,
 		reserved: reservations{}, byUser: make(map[string]*userBranches), byTx: make(map[command.TxID]*branch),
 	}
 	m.bridges = &bridgeTable{
@@ -68,7 +69,7 @@ func (m *Machine) addTables() {
 	}
 	m.addresses = &addressTable{
 		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies,
-		access: m.access, branches: m.branches,
+		routes: m.routes, access: m.access, branches: m.branches,
 		bySlot: make([]*address, 1), subscriptions: make([]*subscription, 1), byName: make(map[string]*address),
 		byInc: make(map[command.Incarnation]*address), subscriptionByID: make(map[uint64]*subscription),
 		named: make(map[subscriptionKey]*subscription), absent: absentOwners{byKey: make(map[processKey]*absentOwner)},
@@ -105,7 +106,8 @@ func (m *Machine) addMessaging() {
 	}
 	m.admission = &admission{
 		entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies, access: m.access,
-		clients: m.clients, addresses: m.addresses, store: m.store, backlog: m.backlog,
+		clients: m.clients, addresses: m.addresses, store: m.store, backlog: m.backlog, routes: m.routes,
+		duplicates: m.duplicates,
 	}
 	m.dispatcher = &dispatcher{
 		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies,
@@ -113,7 +115,7 @@ func (m *Machine) addMessaging() {
 		duplicates: m.duplicates, bridges: m.bridges, results: make(map[uint64]*results),
 	}
 	m.senders = &senderTable{
-		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies,
+		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals,
 		access: m.access, clients: m.clients, addresses: m.addresses, duplicates: m.duplicates,
 		admission: m.admission, bridges: m.bridges,
 		// A resend window is lost while no link is attached to it. lostOf lists those of each user, up to maxLost.
@@ -134,7 +136,9 @@ func (m *Machine) addControl() {
 		links: m.links, store: m.store, backlog: m.backlog, dispatcher: m.dispatcher, senders: m.senders,
 		jobs: m.jobs, bridges: m.bridges,
 	}
-	m.catalog = &catalog{entry: m.entry, access: m.access, clients: m.clients, addresses: m.addresses, jobs: m.jobs}
+	m.catalog = &catalog{
+		entry: m.entry, access: m.access, clients: m.clients, routes: m.routes, addresses: m.addresses, jobs: m.jobs,
+	}
 	m.sessions = &sessionTable{
 		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, access: m.access, clients: m.clients,
 		branches: m.branches, addresses: m.addresses, dispatcher: m.dispatcher, senders: m.senders, jobs: m.jobs,
@@ -158,11 +162,11 @@ func (m *Machine) addControl() {
 		entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies, access: m.access,
 		clients: m.clients, addresses: m.addresses, links: m.links, store: m.store, backlog: m.backlog,
 		duplicates: m.duplicates, admission: m.admission, jobs: m.jobs, sessions: m.sessions, members: m.members,
-		bridges: m.bridges, endpoints: m.endpoints,
+		bridges: m.bridges, endpoints: m.endpoints, routes: m.routes,
 	}
 	m.meter = &memoryMeter{
 		cluster: m.cluster, totals: m.totals, policies: m.policies, access: m.access, clients: m.clients,
 		addresses: m.addresses, links: m.links, store: m.store, duplicates: m.duplicates, senders: m.senders,
-		sessions: m.sessions, bridges: m.bridges,
+		sessions: m.sessions, bridges: m.bridges, routes: m.routes,
 	}
 }

@@ -21,6 +21,7 @@ type operator struct {
 	policies   *policyTable
 	access     *accessControl
 	clients    *clientTable
+	routes     *routeTable
 	bridges    *bridgeTable
 	addresses  *addressTable
 	links      *linkTable
@@ -81,13 +82,14 @@ func (op *operator) checkPublish(c *command.Publish, p *plan) (refused *command.
 	if refused = op.totals.checkCapacity(); refused != nil {
 		return refused
 	}
+	s := sent{c.Message, c.User}
 	// when-full=hold normally stops a sender by withholding credit. An operator's send uses no credit, so a
 	// full address must refuse it instead. Below feature level 3 it passes that limit.
-	if refused = op.admission.checkSendLimits(p.address, c.Address, routing, c.Message,
+	if refused = op.admission.checkSendLimits(p.address, c.Address, routing, s,
 		!op.cluster.uniformAdmission()); refused != nil {
 		return refused
 	}
-	return op.admission.sendOverQuota(op.access.accounts.find(c.User), nil, p.address, c.Address, routing, c.Message)
+	return op.admission.sendOverQuota(op.access.accounts.find(c.User), nil, p.address, c.Address, routing, s)
 }
 
 func (op *operator) changePublish(c *command.Publish, p *plan) command.Effect {

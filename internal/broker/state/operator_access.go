@@ -30,6 +30,7 @@ func (op *operator) changeAccessPut(c *command.AccessPut, _ *plan) {
 			op.entry.emit(x.conn, command.EffectPermit).Detail = change.after
 		}
 	}
+	op.reviewRoutes(c.Subject)
 	op.entry.reply(nil, command.EffectUser, c.Request, &e)
 }
 
@@ -84,6 +85,7 @@ func (op *operator) changeUserDelete(c *command.UserDelete, _ *plan) {
 	u := op.access.users[c.Name]
 	op.access.deleteUser(u)
 	op.closeConnsOf(u.name, refusal(command.CondUnauthorized, "user %q was deleted", u.name))
+	op.reviewRoutes(command.Subject{Name: c.Name})
 	op.entry.emitReply(nil, command.EffectUser).Request = c.Request
 }
 

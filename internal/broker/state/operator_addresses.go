@@ -3,6 +3,9 @@ package state
 import "github.com/oncemq/oncemq/internal/broker/command"
 
 func (op *operator) checkQueueDelete(c *command.QueueDelete, p *plan) checkResult {
+	if refused := op.routes.checkUnused(c.Name); refused != nil {
+		return p.refuse(refused)
+	}
 	return op.addresses.checkQueue(c.Name, p)
 }
 

@@ -64,6 +64,9 @@ func (op *operator) checkBridgePut(c *command.BridgePut, p *plan) *command.Refus
 			return refusal(command.CondPrecondition, "%q is a queue, not a topic", e.Address)
 		}
 	}
+	if refused := op.checkBridgeCycle(want); refused != nil {
+		return refused
+	}
 	if want.From.Local() && op.addresses.byName[want.From.Address].topic {
 		return op.addresses.checkSubscriptionCreate(subscriptionFor(want, op.claimNameOf(want.Name), c.Filter), p)
 	}

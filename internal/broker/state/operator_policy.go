@@ -55,7 +55,7 @@ func (op *operator) notifyPolicies() {
 		if !now.Holds || a == nil || a.deleting {
 			continue
 		}
-		if w := op.policies.rulesOf(a).holdWindow(); w != (command.HoldWindow{}) {
+		if w := op.addresses.holdWindow(a); w != (command.HoldWindow{}) {
 			now.Windows[a.inc] = w
 		}
 	}

@@ -437,17 +437,6 @@ func (pt *policyTable) anyHold() bool {
 	return false
 }
 
-// describeTarget adds the destination to the reply for a send that named its own address, if that address has
-// when-full=hold. The sender's node needs it to throttle a link that is attached to no address.
-func (pt *policyTable) describeTarget(e *command.Effect, c *command.Send, a *address) {
-	if len(pt.list) == 0 || c.Target != 0 || a == nil {
-		return
-	}
-	if w := pt.rulesOf(a).holdWindow(); w != (command.HoldWindow{}) {
-		e.Detail = &command.SenderOpened{Incarnation: a.inc, Window: w}
-	}
-}
-
 // settleTimeout returns how many ms a link has to settle its oldest delivery. It returns 0 if there is no such
 // limit, or if the link is detached, has ended or has nothing to settle.
 func (pt *policyTable) settleTimeout(l *link) int64 {

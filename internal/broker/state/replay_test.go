@@ -72,7 +72,9 @@ func record(t testing.TB) *recording {
 		rec.add(itemBegin, 0, nil)
 		runRecorded(t, data, rec)
 	}
-	for _, scenario := range []func(*testBroker){bridgeSourceScenario, bridgeLifeScenario, siteAndLoginScenario} {
+	for _, scenario := range []func(*testBroker){
+		bridgeSourceScenario, bridgeLifeScenario, siteAndLoginScenario, routeScenario,
+	} {
 		rec.add(itemBegin, 0, nil)
 		scenario(newRecordedBroker(t, rec))
 	}

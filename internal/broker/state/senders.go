@@ -23,7 +23,6 @@ type senderTable struct {
 	entry      *entry
 	cluster    *clusterState
 	totals     *totals
-	policies   *policyTable
 	access     *accessControl
 	clients    *clientTable
 	bridges    *bridgeTable

@@ -51,11 +51,12 @@ func (sn *senderTable) checkSend(c *command.Send, p *plan) checkResult {
 			}
 			return proceed // changeSend counts the duplicate
 		}
+		s := sent{c.Message, p.conn.identity.principal}
 		if p.refusal = sn.admission.checkSendRoom(p.address); p.refusal == nil || looksLikeReply(c, p) {
-			p.refusal = sn.admission.checkSendLimits(p.address, c.Address, c.Routing, c.Message, true)
+			p.refusal = sn.admission.checkSendLimits(p.address, c.Address, c.Routing, s, true)
 		}
 		if p.refusal == nil && p.conn.account.limited() && !isBrokersReply(c, p) {
-			p.refusal = sn.admission.sendOverQuota(p.conn.account, p.conn, p.address, c.Address, c.Routing, c.Message)
+			p.refusal = sn.admission.sendOverQuota(p.conn.account, p.conn, p.address, c.Address, c.Routing, s)
 		}
 	}
 	if p.refusal != nil && c.Number == 0 {
@@ -131,5 +132,5 @@ func (sn *senderTable) changeSend(c *command.Send, p *plan) {
 	e.Request = c.Request
 	e.Number = c.Number
 	e.Refusal = refused
-	sn.policies.describeTarget(e, c, p.address)
+	sn.addresses.describeTarget(e, c, p.address)
 }

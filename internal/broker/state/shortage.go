@@ -121,7 +121,7 @@ func (m *Machine) findGrowing(result *Shortage, heavy uint64, onDisk bool) {
 		}
 	}
 	for a := range m.addresses.listed {
-		for _, to := range m.addresses.wildcardTargets(a) {
+		for to := range m.addresses.destinations(a) {
 			if result.exceptions[to.name] == command.CapacityLow {
 				result.exceptions[a.name] = command.CapacityLow
 			}

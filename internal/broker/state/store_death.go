@@ -55,7 +55,11 @@ func (st *messageStore) withDeath(s *subscription, mi uint32, reason, descriptio
 	}
 	var m msgcodec.MapBuilder
 	m.List(annotationDeath, append(deaths, st.death(s, &d, reason, description, hops)...), n+1)
-	if msgcodec.Encoded(before).Lookup(annotationOriginalAddress) == nil {
+	origin := annotationOriginalAddress
+	if st.cluster.since(command.Level5) {
+		origin = annotationOriginalQueue // a route sets only the address
+	}
+	if msgcodec.Encoded(before).Lookup(origin) == nil {
 		m.Text(annotationOriginalAddress, truncate(s.address.name, maxDeathName))
 		m.Text(annotationOriginalQueue, truncate(s.fullName(), maxDeathName))
 		m.Long(annotationOriginalID, int64(st.messages.At(mi).seq))

@@ -79,7 +79,7 @@ func (tr *transactions) checkOperations(c *command.Commit, p *plan) string {
 	if c.Operations >= 0 && c.Operations != int64(c.Counted) && !mutant.On(mutant.OperationCount) {
 		return command.ReasonIncomplete
 	}
-	if len(c.Sends)+len(c.Settles) > command.TxOperationLimit(tr.cluster.level.number) {
+	if len(c.Sends)+len(c.Settles)+tr.addresses.routedCopies(c, p) > command.TxOperationLimit(tr.cluster.level.number) {
 		return command.ReasonTooLarge
 	}
 	total := 0
@@ -99,7 +99,7 @@ func (tr *transactions) checkOperations(c *command.Commit, p *plan) string {
 			return p.rollBack(command.ReasonRefused, i, refused)
 		}
 	}
-	p.ids = tr.duplicates.checkIDs(c, p.conn)
+	p.ids = tr.duplicates.checkIDs(c, p)
 	stores := false
 	for i := range p.ids {
 		if !p.ids[i].known {

@@ -28,14 +28,14 @@ const holdingLinkBit = 1 << 63
 // checkPrepare runs the checks of a commit, and then those of the xid. It sets p.reason if the transaction must
 // be rolled back, and p.branch if the user already has a branch with that xid.
 func (tr *transactions) checkPrepare(c *command.Prepare, p *plan) checkResult {
+	if tr.cluster.since(command.Level5) {
+		p.senders = senderRunsOf(c)
+	}
 	if v := tr.checkCommit(&c.Commit, p); v != proceed || p.status != txUndecided || p.reason != "" {
 		return v
 	}
 	if p.reason = tr.checkJoined(c, p); p.reason != "" {
 		return proceed
-	}
-	if tr.cluster.since(command.Level5) {
-		p.senders = senderRunsOf(c)
 	}
 	user := tr.branches.byUser[p.conn.client.key.principal]
 	if user != nil {
@@ -135,8 +135,8 @@ func (tr *transactions) prepare(c *command.Commit, xid string, p *plan) {
 	}
 	tr.branches.addBranch(b)
 	tr.branches.markBranch(b)
-	for i := range b.sends {
-		if a := tr.addresses.byName[b.sends[i].Address]; a != nil {
+	for _, s := range tr.branches.arrivalsOf(b) {
+		if a := tr.addresses.byName[s.Address]; a != nil {
 			tr.addresses.throttleIfFull(a)
 		}
 	}
@@ -242,8 +242,7 @@ func (tr *transactions) decideBranch(b *branch, action command.BranchAction, heu
 
 // releaseSends frees the capacity that a branch reserved. That may allow an auto-delete address to be deleted.
 func (tr *transactions) releaseSends(b *branch) {
-	tr.branches.reserved.remove(b.sends)
-	tr.access.accounts.of(b.owner.principal).release(b.sends)
+	tr.branches.release(b)
 	for i := range b.sends {
 		if a := tr.addresses.byName[b.sends[i].Address]; a != nil && tr.cluster.uniformAdmission() && a.autoDeletes() {
 			tr.addresses.considerDeletion(a)

@@ -38,6 +38,11 @@ func (runs senderRuns) userOf(send int, owner string) string {
 	return runs[next-1].user
 }
 
+// sent returns the send of a transaction with an index.
+func (p *plan) sent(c *command.Commit, send int) sent {
+	return sent{c.Sends[send].Message, p.senders.userOf(send, p.conn.identity.principal)}
+}
+
 // with notes the user of a send that follows all earlier ones.
 func (runs senderRuns) with(send int, user, owner string) senderRuns {
 	if runs.userOf(send, owner) == user {

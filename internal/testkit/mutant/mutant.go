@@ -137,6 +137,8 @@ var (
 	SecondDecision = define("second-decision-counts", "C15", bySim)
 	// MovedStays leaves a message that an operator moves in its source queue too.
 	MovedStays = define("moved-stays", "C13", bySim)
+	// RouteLeavesMoved keeps a message in its source although a route has moved it.
+	RouteLeavesMoved = define("route-leaves-moved-message", "C13", bySim)
 	// PagedBeforeStored pages messages out before the store has their changes.
 	PagedBeforeStored = define("paged-before-stored", "[6.1]", bySim)
 	// PagedNeverExpires drops the expiry timer of a message that is paged out.

@@ -59,6 +59,7 @@ const (
 	Newest          = 0x34 // incarnation(8) hash(16)
 	Bridge          = 0x40 // bridge(8)
 	BridgeClaim     = 0x41 // claim(8)
+	Route           = 0x42 // name
 	Body            = 0x80 // incarnation(8) message(8)
 	BodyEnd         = 0x81 // not a kind: the end of the range of bodies
 )

@@ -1,0 +1,94 @@
+package definitions
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
+
+func (f *File) exportRoutes(ctx context.Context, api admin.Client) error {
+	routes, _, err := admin.List[admin.Route](ctx, api, admin.Path("routes"), "routes", nil)
+	f.Routes = map[string]admin.RouteSpec{}
+	for _, r := range routes {
+		f.Routes[r.Name] = r.RouteSpec
+		// A file normally omits dead-letter queues, but another cluster would refuse the route without its target.
+		if strings.HasPrefix(r.To, command.DeadLetterPrefix) && !slices.Contains(f.Queues, r.To) {
+			f.Queues = append(f.Queues, r.To)
+		}
+	}
+	return unless(http.StatusNotFound, err) // an older node has no routes
+}
+
+func (p *parser) checkRoutes() {
+	var earlier []command.Route
+	each(p, p.file.Routes, func(name string) {
+		put, err := p.file.Routes[name].Parse(name)
+		if err == nil && len(earlier) >= command.MaxRoutes {
+			err = fmt.Errorf("a cluster can have %d routes", command.MaxRoutes)
+		}
+		if err == nil {
+			err = checkCycle(earlier, put.Route)
+			earlier = append(earlier, put.Route)
+		}
+		p.fault(err, "route", "routes", name)
+	})
+}
+
+func checkCycle(others []command.Route, r command.Route) error {
+	if cycle := command.RouteCycle(others, r); cycle != nil {
+		return fmt.Errorf("messages would go round in a cycle: %s", strings.Join(cycle, " -> "))
+	}
+	return nil
+}
+
+// diffRoutes returns the changes of routes, in an order that never has a cycle. Removals come as late as possible, so
+// that no message slips through between a route and its successor.
+func diffRoutes(have, want *File, prune bool) (changes []Change, err error) {
+	if err := checkRouteEnds(have, want); err != nil {
+		return nil, err
+	}
+	pending, removals := compare("route", have.Routes, want.Routes)
+	if prune {
+		pending = append(pending, removals...)
+	}
+	var current []command.Route
+	for _, name := range slices.Sorted(maps.Keys(have.Routes)) {
+		current = append(current, have.Routes[name].Named(name))
+	}
+	wanted := func(c Change) command.Route { return want.Routes[c.Name].Named(c.Name) }
+	for len(pending) > 0 {
+		at := slices.IndexFunc(pending, func(c Change) bool {
+			return c.Action == Remove || checkCycle(current, wanted(c)) == nil
+		})
+		if at < 0 {
+			return nil, fmt.Errorf("route %s: %w; remove one of the cluster's routes first",
+				pending[0].Name, checkCycle(current, wanted(pending[0])))
+		}
+		next := pending[at]
+		pending = slices.Delete(pending, at, at+1)
+		changes = append(changes, next)
+		current = slices.DeleteFunc(current, func(r command.Route) bool { return r.Name == next.Name })
+		if next.Action != Remove {
+			current = append(current, wanted(next))
+		}
+	}
+	return changes, nil
+}
+
+func checkRouteEnds(have, want *File) error {
+	for _, name := range slices.Sorted(maps.Keys(want.Routes)) {
+		for _, end := range []string{want.Routes[name].From, want.Routes[name].To} {
+			_, exists := have.found[end]
+			if !exists && !slices.Contains(want.Queues, end) && !slices.Contains(want.Topics, end) {
+				return fmt.Errorf("route %s: there is no %q: list it under queues or topics", name, end)
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,67 @@
+package diagnose
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/oncemq/oncemq/internal/admin"
+)
+
+// routeReasons describes the routes from and to an address, and the addresses after it that stop or drop its messages.
+func routeReasons(ctx context.Context, from admin.Source, name string) (reasons []string, err error) {
+	routes, _, err := admin.List[admin.Route](ctx, from, admin.Path("routes"), "routes", nil)
+	if err != nil && admin.StatusOf(err) != http.StatusNotFound { // an older node has no routes
+		return nil, err
+	}
+	for _, r := range routes {
+		if r.From == name || r.To == name {
+			reasons = append(reasons, describeRoute(&r))
+		}
+	}
+	for _, target := range routedFrom(routes, name) {
+		q, err := get[admin.Queue](ctx, from, admin.Path("queues", target))
+		passesOn := slices.ContainsFunc(routes, func(r admin.Route) bool { return r.From == target })
+		switch {
+		case admin.StatusOf(err) == http.StatusForbidden:
+		case err != nil:
+			return nil, err
+		case q.Full:
+			reasons = append(reasons, fmt.Sprintf("its routes lead to %q, which is full, so sends are refused or held back",
+				target))
+		case q.Kind == admin.KindTopic && q.Subscriptions == 0 && !passesOn:
+			reasons = append(reasons, fmt.Sprintf("its routes lead to %q, which has no direct subscriptions", target))
+		}
+	}
+	return reasons, nil
+}
+
+func describeRoute(r *admin.Route) string {
+	if r.State == admin.RouteSuspended {
+		return fmt.Sprintf("route %s is suspended: its owner %s needs consume and manage on %q, and send on %q",
+			r.Name, r.Owner, r.From, r.To)
+	}
+	verb := "moves"
+	if r.Copy {
+		verb = "copies"
+	}
+	text := fmt.Sprintf("route %s %s new messages from %q to %q", r.Name, verb, r.From, r.To)
+	if r.Selector != "" {
+		text += fmt.Sprintf(" if they match %q", r.Selector)
+	}
+	return text
+}
+
+// routedFrom returns the addresses to which active routes lead from source, directly or not.
+func routedFrom(routes []admin.Route, source string) []string {
+	found := []string{source}
+	for i := 0; i < len(found); i++ {
+		for _, r := range routes {
+			if r.From == found[i] && r.State == admin.RouteActive && !slices.Contains(found, r.To) {
+				found = append(found, r.To)
+			}
+		}
+	}
+	return found[1:]
+}

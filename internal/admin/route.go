@@ -1,0 +1,166 @@
+package admin
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/message/selector"
+	"github.com/oncemq/oncemq/internal/security/auth"
+)
+
+// RouteSpec is the definition of a route, and the body of PUT /api/v1/routes/NAME.
+type RouteSpec struct {
+	// From and To each name a queue or topic that exists.
+	From string `json:"from"`
+	To   string `json:"to"`
+	// Copy leaves the message in From too. Otherwise the route moves it.
+	Copy bool `json:"copy,omitempty"`
+	// Selector is a JMS selector. Without one, the route takes every message.
+	Selector string `json:"selector,omitempty"`
+	// Owner is the user whose permissions the route depends on, or empty for a route of the cluster. A caller that may
+	// not manage the cluster always becomes the owner.
+	Owner string `json:"owner,omitempty"`
+}
+
+// Route is an item of GET /api/v1/routes.
+type Route struct {
+	Name string `json:"name"`
+	RouteSpec
+	// State is RouteActive or RouteSuspended.
+	State string `json:"state"`
+	// Messages counts the messages that the route has taken since the responding node started.
+	Messages uint64 `json:"messages"`
+}
+
+// The states of a Route. It is suspended, and takes no messages, while its owner lacks a permission.
+const (
+	RouteActive    = "active"
+	RouteSuspended = "suspended"
+)
+
+// Named returns the route with this definition and that name. It checks nothing.
+func (s RouteSpec) Named(name string) command.Route {
+	return command.Route{Name: name, From: s.From, To: s.To, Copy: s.Copy, Selector: s.Selector, Owner: s.Owner}
+}
+
+// Parse checks everything that needs no cluster, and returns the command that stores the route.
+func (s RouteSpec) Parse(name string) (*command.RoutePut, error) {
+	put := &command.RoutePut{Route: s.Named(name)}
+	switch {
+	case !bridgeName.MatchString(name):
+		return nil, errors.New("a route's name has 1 to 100 letters, digits, dots, hyphens and underscores")
+	case s.From == "" || s.To == "":
+		return nil, errors.New("a route needs both from and to")
+	}
+	if err := cmp.Or(CheckNoPrefix(s.From), CheckNoPrefix(s.To)); err != nil {
+		return nil, err
+	}
+	if strings.Contains(s.From, "://") || strings.Contains(s.To, "://") {
+		return nil, errors.New("a route stays within this cluster: use a bridge to reach a URL")
+	}
+	if refused := state.CheckRoute(&put.Route); refused != nil {
+		return nil, errors.New(refused.Description)
+	}
+	if owner, err := auth.Name(s.Owner); s.Owner != "" && (err != nil || owner != s.Owner) {
+		return nil, fmt.Errorf("owner %.300q: want the name of a local user, as oncemq user ls shows it", s.Owner)
+	}
+	if s.Selector != "" {
+		parsed, err := selector.Parse(s.Selector)
+		if err != nil {
+			return nil, fmt.Errorf("selector: %w", err)
+		}
+		put.Filter = parsed.AppendTo(nil)
+	}
+	return put, nil
+}
+
+func routeOperations() []operation {
+	managesAny := need{command.PermManage, toEach}
+	return []operation{
+		op("listRoutes", "GET /api/v1/routes", "List routes",
+			viewEach, (*api).listRoutes, nil, listOf{"routes", Route{}}, ""),
+		op("getRoute", "GET /api/v1/routes/{route}", "Read a route",
+			viewEach, (*api).readRoute, nil, Route{}, ""),
+		op("putRoute", "PUT /api/v1/routes/{route}", "Create or replace a route; with If-None-Match: *, only create it",
+			managesAny, (*api).putRoute, RouteSpec{}, Done{}, ""),
+		op("deleteRoute", "DELETE /api/v1/routes/{route}", "Remove a route",
+			managesAny, (*api).deleteRoute, nil, Done{}, ""),
+	}
+}
+
+func showRoute(r *state.RouteInfo) Route {
+	shown := Route{
+		Name: r.Name, State: RouteActive, Messages: r.Messages,
+		RouteSpec: RouteSpec{From: r.From, To: r.To, Copy: r.Copy, Selector: r.Selector, Owner: r.Owner},
+	}
+	if r.Suspended {
+		shown.State = RouteSuspended
+	}
+	return shown
+}
+
+func (a *api) listRoutes(w http.ResponseWriter, r *http.Request) {
+	listVisible(a, w, r, "routes", "name",
+		func(m *state.Machine, _ int64) []state.RouteInfo { return m.Routes() },
+		func(x *state.RouteInfo) (Route, string) { return showRoute(x), x.From })
+}
+
+func (a *api) readRoute(w http.ResponseWriter, r *http.Request) {
+	name := r.PathValue("route")
+	notFound := fmt.Errorf("there is no route %.300q; see oncemq route ls", name)
+	found, ok := find(a, w, r, notFound, func(m *state.Machine) (Route, bool) {
+		for _, x := range m.Routes() {
+			if x.Name == name && callerOf(r).canView(x.From) {
+				return showRoute(&x), true
+			}
+		}
+		return Route{}, false
+	})
+	if ok {
+		writeTagged(w, r, found)
+	}
+}
+
+// unlessManager returns the caller's name, or "" if it may manage the cluster.
+func (c caller) unlessManager() string {
+	if c.permit.Allows(command.PermManage, toCluster) {
+		return ""
+	}
+	return c.name
+}
+
+func (a *api) putRoute(w http.ResponseWriter, r *http.Request) {
+	var want RouteSpec
+	err := bodyOf(r, &want)
+	put, invalid := want.Parse(r.PathValue("route"))
+	if err = cmp.Or(err, invalid); err != nil {
+		writeError(w, http.StatusBadRequest, err)
+		return
+	}
+	put.OnlyNew = conditional(r)
+	put.By = callerOf(r).unlessManager()
+	if put.By != "" {
+		if !a.require(w, r, command.RouteSourcePerms, want.From) || !a.require(w, r, command.PermSend, want.To) {
+			return
+		}
+		put.Route.Owner = put.By
+	}
+	e, err := a.Node.Request(r.Context(), put)
+	if e.Refusal != nil && e.Refusal.Condition == command.CondPrecondition && put.OnlyNew {
+		writeError(w, http.StatusPreconditionFailed, errors.New(e.Refusal.Description))
+	} else if succeeded(w, e, err, adviseCheck) {
+		writeJSON(w, putStatus(e.Existed), Done{Name: put.Route.Name, Existed: e.Existed})
+	}
+}
+
+func (a *api) deleteRoute(w http.ResponseWriter, r *http.Request) {
+	c := &command.RouteDelete{Name: r.PathValue("route"), By: callerOf(r).unlessManager()}
+	if _, ok := a.change(w, r, c); ok {
+		writeJSON(w, http.StatusOK, Done{Name: c.Name, Existed: true})
+	}
+}

@@ -1,0 +1,133 @@
+package state
+
+import (
+	"iter"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
+
+// This file finds the addresses that a send reaches through routes and wildcards. Limits and quotas go by the
+// receivers of one message. Credit is given before the message is known, so it goes by all possible destinations.
+
+// destinations yields the addresses that can receive a message that is sent to a.
+func (ad *addressTable) destinations(a *address) iter.Seq[*address] {
+	return func(yield func(*address) bool) {
+		if !ad.routes.routed(a.name) {
+			ad.withWildcards(a, yield)
+			return
+		}
+		for _, name := range ad.routes.sources[a.name].reach {
+			if !ad.withWildcards(ad.byName[name], yield) {
+				return
+			}
+		}
+	}
+}
+
+// receivers yields the addresses that receive one message that is sent to a, once for each copy.
+func (ad *addressTable) receivers(a *address, s sent) iter.Seq[*address] {
+	return func(yield func(*address) bool) {
+		if !ad.routes.routed(a.name) {
+			ad.withWildcards(a, yield)
+			return
+		}
+		for _, at := range ad.routes.follow(a.name, s).arrivals {
+			if !ad.withWildcards(ad.byName[at.address], yield) {
+				return
+			}
+		}
+	}
+}
+
+// withWildcards yields a, and then its wildcard targets. It returns false if yield did.
+func (ad *addressTable) withWildcards(a *address, yield func(*address) bool) bool {
+	if !yield(a) {
+		return false
+	}
+	for _, to := range ad.wildcardTargets(a) {
+		if !yield(to) {
+			return false
+		}
+	}
+	return true
+}
+
+// wanted reports whether any address would keep a message that the client from sends to a. A topic keeps a message
+// only if some subscription takes it.
+func (ad *addressTable) wanted(a *address, s sent, from *clientKey) bool {
+	for to := range ad.receivers(a, s) {
+		if to.wants(from) {
+			return true
+		}
+	}
+	return false
+}
+
+// routedCopies counts the messages that routes add to those of a transaction.
+func (ad *addressTable) routedCopies(c *command.Commit, p *plan) (copies int) {
+	if len(ad.routes.sources) == 0 {
+		return 0
+	}
+	for i := range c.Sends {
+		if a := ad.targetOf(&c.Sends[i]); a != nil && ad.routes.routed(a.name) {
+			copies += len(ad.routes.follow(a.name, p.sent(c, i)).arrivals) - 1
+		}
+	}
+	return copies
+}
+
+// holdsSenders reports whether the senders of a get no credit, because one of its destinations is throttled.
+func (ad *addressTable) holdsSenders(a *address) bool {
+	for to := range ad.destinations(a) {
+		if to.throttled {
+			return true
+		}
+	}
+	return false
+}
+
+// holdWindow returns the smallest window among the destinations of a.
+func (ad *addressTable) holdWindow(a *address) (window command.HoldWindow) {
+	for to := range ad.destinations(a) {
+		if to.wildcard { // it refuses instead of holding
+			continue
+		}
+		own := ad.policies.rulesOf(to).holdWindow()
+		window.Messages = lowerLimit(window.Messages, own.Messages)
+		window.Bytes = lowerLimit(window.Bytes, own.Bytes)
+	}
+	return window
+}
+
+// lowerLimit returns the stricter of two limits, where 0 means none.
+func lowerLimit(a, b uint32) uint32 {
+	if a == 0 || b == 0 {
+		return max(a, b)
+	}
+	return min(a, b)
+}
+
+// describeTarget adds the destination to the reply for a send that named its own address, if that address can hold its
+// senders. The sender's node needs it to throttle a link that is attached to no address.
+func (ad *addressTable) describeTarget(e *command.Effect, c *command.Send, a *address) {
+	if len(ad.policies.list) == 0 || c.Target != 0 || a == nil {
+		return
+	}
+	if w := ad.holdWindow(a); w != (command.HoldWindow{}) {
+		e.Detail = &command.SenderOpened{Incarnation: a.inc, Window: w}
+	}
+}
+
+// changeRoutes runs change, which may edit the routes, and puts the result into effect.
+func (ad *addressTable) changeRoutes(change func()) {
+	formerEnds := sortedKeys(ad.routes.ends)
+	ad.branches.reroute(change)
+	ad.throttleGen++
+	for _, name := range append(formerEnds, sortedKeys(ad.routes.ends)...) {
+		a := ad.byName[name]
+		ad.throttleIfFull(a)
+		if a.autoDeletes() {
+			ad.considerDeletion(a)
+		}
+	}
+}

@@ -1,0 +1,54 @@
+package state
+
+import "github.com/oncemq/oncemq/internal/broker/command"
+
+// The commit of a prepared transaction cannot be refused, so the transaction reserves capacity and quota for its
+// messages. They take the routes that exist at the commit, and the reservations move whenever the routes change.
+
+// arrivalsOf returns a send for each message that b would store if it committed now. The caller must not change it.
+func (bt *branchTable) arrivalsOf(b *branch) []command.TxSend {
+	if len(bt.routes.sources) == 0 {
+		return b.sends
+	}
+	all := make([]command.TxSend, 0, len(b.sends))
+	for i, s := range b.sends {
+		user := b.senders.userOf(i, b.owner.principal)
+		for _, at := range bt.routes.follow(s.Address, sent{s.Message, user}).arrivals {
+			all = append(all, command.TxSend{Address: at.address, Message: s.Message})
+		}
+	}
+	return all
+}
+
+func (bt *branchTable) reserve(b *branch) {
+	arrivals := bt.arrivalsOf(b)
+	b.copies = len(arrivals) - len(b.sends)
+	bt.reserved.add(arrivals)
+	bt.access.accounts.of(b.owner.principal).reserve(arrivals)
+}
+
+func (bt *branchTable) release(b *branch) {
+	arrivals := bt.arrivalsOf(b)
+	b.copies = 0
+	bt.reserved.remove(arrivals)
+	bt.access.accounts.of(b.owner.principal).release(arrivals)
+}
+
+// reroute runs change, which may edit the routes, and moves the reservations accordingly.
+func (bt *branchTable) reroute(change func()) {
+	var waiting []*branch
+	for _, principal := range sortedKeys(bt.byUser) {
+		byXID := bt.byUser[principal].waiting
+		for _, xid := range sortedKeys(byXID) {
+			waiting = append(waiting, byXID[xid])
+		}
+	}
+	for _, b := range waiting {
+		bt.release(b)
+	}
+	change()
+	bt.routes.index()
+	for _, b := range waiting {
+		bt.reserve(b)
+	}
+}

@@ -1,0 +1,167 @@
+package state
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/varint"
+)
+
+// routeTable holds the routes, and computes where a sent message arrives (docs/messaging/routes.md). It knows
+// addresses only by name. Routes exist from feature level 5 on.
+//
+// Invariants: both ends of every route exist, and the routes form no cycle.
+type routeTable struct {
+	writer *writer
+	access *accessControl
+
+	list []*route // sorted by name
+
+	// index derives these from list.
+	sources map[string]*routeSource // the addresses that have an active route
+	ends    map[string]*route       // for each source or target, one of its routes
+	bytes   uint64                  // memory cost
+
+	dirty []*route
+}
+
+const (
+	// maxFanOut limits the routes on all paths from one address, and so the work of a send.
+	maxFanOut = 100
+	// A route costs routeCost bytes of memory, and selectorByteCost for each byte of its selector's text.
+	routeCost        = 2048
+	selectorByteCost = 16
+)
+
+type route struct {
+	persistence
+	RouteInfo
+	filter  *filter // nil if it takes every message
+	overlay []byte  // the annotations that it adds; shared by its messages
+}
+
+// RouteInfo describes a route.
+type RouteInfo struct {
+	command.Route
+	// Suspended is true while its owner lacks a permission. The route then takes no messages.
+	Suspended bool
+	// Messages counts the messages that it has taken since this node loaded the state.
+	Messages uint64
+}
+
+// Routes describes all routes, sorted by name.
+func (m *Machine) Routes() []RouteInfo {
+	all := make([]RouteInfo, len(m.routes.list))
+	for i, r := range m.routes.list {
+		all[i] = r.RouteInfo
+	}
+	return all
+}
+
+func (rt *routeTable) position(name string) (at int, found bool) {
+	return slices.BinarySearchFunc(rt.list, name, func(r *route, name string) int { return strings.Compare(r.Name, name) })
+}
+
+// find returns the route with that name, or nil.
+func (rt *routeTable) find(name string) *route {
+	if at, found := rt.position(name); found {
+		return rt.list[at]
+	}
+	return nil
+}
+
+// define adds a route, or changes the one with that name. The caller must call index afterwards.
+func (rt *routeTable) define(want command.Route, f *filter) *route {
+	at, found := rt.position(want.Name)
+	if !found {
+		rt.list = slices.Insert(rt.list, at, &route{})
+	}
+	var overlay msgcodec.MapBuilder
+	overlay.Text(annotationOriginalAddress, want.From)
+	r := rt.list[at]
+	r.Route = want
+	r.filter = f
+	r.overlay = slices.Clip(overlay.Bytes())
+	return r
+}
+
+// remove deletes a route that exists. The caller must call index afterwards.
+func (rt *routeTable) remove(name string) {
+	at, _ := rt.position(name)
+	rt.list[at].gone = true
+	rt.markRoute(rt.list[at])
+	rt.list = slices.Delete(rt.list, at, at+1)
+}
+
+// permitted reports whether a route's owner has the permissions that it needs.
+func (rt *routeTable) permitted(r *command.Route) bool {
+	if r.Owner == "" {
+		return true
+	}
+	permit := rt.access.permit(r.Owner, nil)
+	return permit.Allows(command.RouteSourcePerms, r.From) && permit.Allows(command.PermSend, r.To)
+}
+
+// affectedBy reports whether the change that was just made to a user or role suspends or resumes a route.
+func (rt *routeTable) affectedBy(s command.Subject) bool {
+	return slices.ContainsFunc(rt.list, func(r *route) bool {
+		return (s.Role || s.Name == r.Owner) && r.Suspended == rt.permitted(&r.Route)
+	})
+}
+
+// checkUnused refuses the deletion of an address that a route uses.
+func (rt *routeTable) checkUnused(name string) *command.Refusal {
+	if r := rt.ends[name]; r != nil {
+		return refusal(command.CondLocked, "route %s uses %q: remove the route first", r.Name, name)
+	}
+	return nil
+}
+
+// checkChange refuses to let the user by replace or remove r, unless it owns r or manages one of its ends. by is empty
+// for a manager of the cluster.
+func (rt *routeTable) checkChange(r *route, by string) *command.Refusal {
+	permit := rt.access.permit(by, nil)
+	switch {
+	case by == "" || by == r.Owner:
+		return nil
+	case r.Owner == "":
+		return refusal(command.CondUnauthorized, "route %s belongs to the cluster: user %s lacks the manage permission on %q",
+			r.Name, by, command.ClusterAddress)
+	case !permit.Allows(command.PermManage, r.From) && !permit.Allows(command.PermManage, r.To):
+		return refusal(command.CondUnauthorized, "user %s lacks the manage permission on both ends of route %s", by, r.Name)
+	}
+	return nil
+}
+
+func (rt *routeTable) markRoute(r *route) { markDirty(&rt.dirty, r, &r.persistence) }
+
+func (rt *routeTable) flushRoutes() {
+	for _, r := range rt.dirty {
+		rt.writer.write(&r.persistence, append(rt.writer.key(keys.Route), r.Name...), r.encode)
+	}
+	rt.dirty = resetList(rt.dirty)
+}
+
+func (r *route) encode(dst []byte) []byte {
+	dst = command.AppendRoute(dst, &r.Route)
+	if r.filter == nil {
+		return dst
+	}
+	return append(dst, r.filter.encoded...)
+}
+
+func (m *loader) route(v *varint.Reader) error {
+	stored := command.ReadRoute(v)
+	f, err := newFilter(v.Rest())
+	if err != nil {
+		return stateError(err)
+	}
+	if m.addresses.byName[stored.From] == nil || m.addresses.byName[stored.To] == nil {
+		return missing("the source or target")
+	}
+	m.routes.define(stored, f).stored = true
+	return nil
+}

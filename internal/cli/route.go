@@ -1,0 +1,82 @@
+package cli
+
+import (
+	"fmt"
+	"net/http"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/config"
+)
+
+const routeColumns = "name state from to copy selector messages | owner"
+
+func routeCommand() *cobra.Command {
+	add := onCluster("add NAME", `Create a route
+It moves messages, unless you give --copy. Both addresses must exist. Messages that are already
+stored stay where they are. The command needs feature level 5.`, func(c *call) error {
+		return putRoute(c, c.api.OnlyNew(), admin.RouteSpec{}, "created")
+	})
+	set := onCluster("set NAME", `Change a route
+Whatever you do not give stays as it is. Each message takes either the old route or the new one.`, setRoute)
+	for _, c := range []*cobra.Command{add, set} {
+		c.Flags().String("from", "", "the source: the `ADDRESS` to which clients send")
+		c.Flags().String("to", "", "the target `ADDRESS`")
+		c.Flags().Bool("copy", false, "leave each message in the source too")
+		c.Flags().StringP("selector", "s", "", "take only messages that match this JMS `SELECTOR`")
+		c.Flags().String("owner", "", "suspend the route while this `USER` lacks the permissions for it")
+	}
+	return noun("route", `Copy or move what is sent to an address
+A route acts in the same step as the send, so it is part of the sender's transaction.`,
+		add, set, lister("routes", "List the routes", routeColumns),
+		inspector("NAME", "route", "routes", "name", routeColumns),
+		destructive(onCluster("rm NAME", "Remove a route; its addresses and their messages stay", removeRoute)))
+}
+
+func setRoute(c *call) error {
+	var r admin.Route
+	if err := c.get(admin.Path("routes", c.args[0]), &r); err != nil {
+		return err
+	}
+	return putRoute(c, c.api, r.RouteSpec, "changed")
+}
+
+// putRoute stores want, with the changes that the flags make.
+func putRoute(c *call, api admin.Client, want admin.RouteSpec, done string) error {
+	texts := map[string]*string{"from": &want.From, "to": &want.To, "selector": &want.Selector, "owner": &want.Owner}
+	for flag, field := range texts {
+		if c.Flags().Changed(flag) {
+			*field = c.text(flag)
+		}
+	}
+	if c.Flags().Changed("copy") {
+		want.Copy = c.is("copy")
+	}
+	name := c.args[0]
+	if _, err := want.Parse(name); err != nil {
+		return fmt.Errorf("%w: %w", config.ErrUsage, err)
+	}
+	var answer admin.Done
+	if err := api.Call(c.Context(), http.MethodPut, admin.Path("routes", name), want, &answer); err != nil {
+		return err
+	}
+	var stored admin.Route
+	if want.Owner != "" && c.get(admin.Path("routes", name), &stored) == nil && stored.State == admin.RouteSuspended {
+		c.PrintErrf("warning: route %s is suspended, because %s is no user or lacks a permission\n", name, stored.Owner)
+	}
+	return c.printResult(answer, "route %s was %s", name, done)
+}
+
+func removeRoute(c *call) error {
+	name := c.args[0]
+	if c.is("dry-run") { // a real removal must also work for a manager of the target, who may not see the route
+		if err := c.get(admin.Path("routes", name), &admin.Route{}); err != nil {
+			return err
+		}
+	}
+	if err := c.confirm("Remove route %s?", name); err != nil {
+		return err
+	}
+	return c.change(http.MethodDelete, admin.Path("routes", name), "route "+name, "removed")
+}
