@@ -275,7 +275,7 @@ test-prometheus: $(BIN)/promtool ## Tests of one subject: run the dashboard's qu
 	cd test && PATH="$(abspath $(BIN)):$$PATH" ONCEMQ_LONG=1 $(GO) test -v -count=1 ./monitoring
 
 generate-reference: ## Documentation: regenerate docs/openapi.json and the tables in docs/reference
-	$(GO) test -count=1 ./internal/cli ./internal/admin -run 'TestReference|TestOpenAPI' -rewrite
+	$(GO) test -count=1 ./internal/cli ./internal/admin ./internal/message/forward -run 'TestReference|TestOpenAPI' -rewrite
 
 test-guides: setup-tools $(BIN)/promtool ## Tests of one subject: run the guides and the examples of --help; check permissions and metrics
 	cd test && ONCEMQ_SETUP=1 $(GO) test -v -count=1 -timeout 30m ./guides

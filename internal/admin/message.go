@@ -42,6 +42,11 @@ type Message struct {
 	Held  bool   `json:"held,omitempty"`
 	// Delayed reports that the message is waiting for its delivery time or a redelivery delay.
 	Delayed bool `json:"delayed,omitempty"`
+	// Due is the delivery time of a delayed message. Backoff reports that it waits for a redelivery delay instead.
+	Due     time.Time `json:"due,omitzero"`
+	Backoff bool      `json:"backoff,omitempty"`
+	// Expires is when the message expires in this queue, if it does.
+	Expires time.Time `json:"expires,omitzero"`
 	// Arrived is when the message entered the queue, to the second. It is absent for a message that was stored
 	// below feature level 4.
 	Arrived time.Time `json:"arrived,omitzero"`
@@ -146,7 +151,9 @@ func (q sliceQuery) read(m *state.Machine, queue string) (Slice, bool) {
 	for _, x := range list {
 		s.Messages = append(s.Messages, Message{
 			Position: x.Position, Count: x.Count, Held: x.Held, Delayed: x.Delayed, Overlay: slices.Clone(x.Overlay),
-			Arrived: timeOf(x.Arrived), size: x.Size,
+			Arrived: timeOf(x.Arrived), size: x.Size, Backoff: x.Delayed && x.Due == 0,
+			// A sender can name a year that JSON cannot hold.
+			Due: timeOf(min(x.Due, command.MaxWall-1)), Expires: timeOf(min(x.Expires, command.MaxWall-1)),
 		})
 	}
 	return s, ok

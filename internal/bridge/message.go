@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"crypto/subtle"
-	"encoding/binary"
 	"encoding/hex"
 	"fmt"
 	"strings"
@@ -13,13 +12,16 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/client"
 	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/message/forward"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/core"
 )
 
 const (
-	// annotationRoute lists the places that a message has left over bridges, separated by commas. maxHops limits them.
-	annotationRoute = "x-opt-oncemq-route"
-	maxHops         = 32
+	// maxHops limits the places in a message's path.
+	maxHops = 32
+	// maxInflated limits a compressed message in bytes. No target takes a larger one.
+	maxInflated = 64 << 20
 	// propertyDuplicateID is the application property by which Artemis recognises a duplicate.
 	propertyDuplicateID = "_AMQ_DUPL_ID"
 	// The delivery-tag from an OncemQ source begins with the message's identity, and ends with its number.
@@ -36,43 +38,49 @@ func placeOf(broker []byte, address string) string {
 // crossing is a message on its way across.
 type crossing struct {
 	sections message.Sections
-	arrived  time.Time
-	route    []byte
-	id       []byte // by which the target recognises a repeat, or nil
+	size     int // in bytes
+	// ttlEnds is when the message's TTL ends, and expires when an OncemQ source would expire it for any reason. Both are
+	// in ms since 1970 on this node's clock, or 0.
+	ttlEnds, expires int64
+	id               []byte // by which the target recognises a repeat, or nil
 	// dead is why the message must not be sent. echo is set for a topic's message that comes from the target.
 	dead *amqp.Error
 	echo bool
 }
+
+func (x *crossing) expired(now time.Time) bool { return x.expires != 0 && x.expires <= now.UnixMilli() }
 
 // translator prepares the messages of one run for its target.
 type translator struct {
 	r *run
 	// seen and seenBefore have the recent IDs that the run has derived from messages.
 	seen, seenBefore map[[16]byte]bool
-	annotations      []byte // the section for a message that has none and has crossed no bridge
+	place            string // of the source, for the path
 }
 
 func newTranslator(r *run) *translator {
-	t := &translator{r: r, seen: map[[16]byte]bool{}}
-	t.annotations = t.appendAnnotations(nil, &crossing{})
+	t := &translator{r: r, seen: map[[16]byte]bool{}, place: r.peers[Source].place}
+	if r.b.cfg.From.Topic {
+		t.place = forward.TopicMark + t.place
+	}
 	return t
 }
 
 // read decides whether a delivery may cross.
 func (t *translator) read(d *client.Delivery) *crossing {
 	source, target := &t.r.peers[Source], &t.r.peers[Target]
-	x := &crossing{arrived: d.Arrived}
-	var err error
-	if x.sections, err = message.ParseSections(d.Payload, message.Limits{}); err != nil {
+	x := &crossing{size: len(d.Payload)}
+	if err := x.parse(d, source); err != nil {
 		x.dead = &amqp.Error{Condition: amqp.ErrCondDecodeError, Description: err.Error()}
 		return x
 	}
-	x.route, _ = sectionValue(x.sections.MessageAnnotations).Lookup(annotationRoute).Text()
-	returns := bytes.Contains(x.route, []byte(target.place))
+	x.readExpiry(d.Arrived.UnixMilli(), source)
+	path := forward.EntriesOf(x.sections.MessageAnnotations).Get(forward.PathAnnotation).Name()
+	returns := bytes.Contains(path, []byte(target.place))
 	x.echo = returns && t.r.b.cfg.From.Topic
 	switch {
 	case x.echo && target.oncemq: // it uses up its number
-	case returns || bytes.Contains(x.route, []byte(source.place)) || bytes.Count(x.route, []byte(",")) >= maxHops-1:
+	case returns || bytes.Contains(path, []byte(source.place)) || bytes.Count(path, []byte(",")) >= maxHops-1:
 		x.dead = &amqp.Error{Condition: amqp.ErrCondNotAllowed, Description: "the message is in a loop of bridges"}
 	case !source.oncemq:
 		x.id = t.identify(&x.sections)
@@ -81,6 +89,39 @@ func (t *translator) read(d *client.Delivery) *crossing {
 		x.id = fmt.Appendf(nil, "%s/%x/%x", t.r.b.cfg.ClaimName, t.r.b.cfg.Generation, d.Tag()[:identityBytes])
 	}
 	return x
+}
+
+// parse finds the sections of a delivery, which may be a core message from Artemis.
+func (x *crossing) parse(d *client.Delivery, source *peer) (err error) {
+	if x.sections, err = message.ParseSections(d.Payload, message.Limits{}); err != nil || source.oncemq {
+		return err
+	}
+	if d.Format() == 0 {
+		return core.CheckConverted(&x.sections)
+	}
+	stored, err := core.FromTunnel(d.Format(), x.sections.Data(nil), maxInflated)
+	if err != nil {
+		return err
+	}
+	x.size += len(stored)
+	x.sections, err = message.ParseSections(stored, message.Limits{})
+	return err
+}
+
+// readExpiry sets ttlEnds and expires for a message that arrived at the given time.
+func (x *crossing) readExpiry(arrived int64, source *peer) {
+	sections, _ := x.sections.NumericHead()
+	head := message.Head{Header: sections[0], Properties: sections[3]}
+	if ttl := head.TTL(); ttl != 0 {
+		x.ttlEnds = arrived + int64(ttl)
+	}
+	if source.oncemq {
+		if left := sectionValue(x.sections.DeliveryAnnotations).Lookup(string(amqp.AnnotationExpiresIn)); left != nil {
+			x.expires = arrived + min(left.Integer(), command.MaxWall)
+		}
+	} else if at := head.ExpiryTime(); at != 0 { // other brokers deliver the TTL that the message was sent with
+		x.ttlEnds = min(x.ttlEnds, at)
+	}
 }
 
 // identify returns a duplicate ID for a message from another kind of broker: a hash of the bare message, if that has a
@@ -111,61 +152,39 @@ func (t *translator) identify(s *message.Sections) []byte {
 	return id[:]
 }
 
-// write encodes a message for the target. It has a new header and one more place in its route. The bare message is
-// copied, unless Artemis needs a duplicate ID in it.
+// write encodes a message for the target, which must get it at once. Besides the changes of the forwarding table, it
+// adds what the target needs to store the message safely and once.
 func (t *translator) write(x *crossing, now time.Time) []byte {
 	if x.echo {
 		return nil
 	}
-	s, ours := &x.sections, t.r.peers[Target].oncemq
-	out := message.AppendHeader(make([]byte, 0, len(s.Rest)+128), new(t.header(x, now)))
-	if x.id != nil && ours {
-		out = message.AppendDeliveryAnnotations(out,
+	s := x.sections
+	passage := forward.Passage{Step: forward.Bridge, Now: now.UnixMilli(), Expires: x.ttlEnds, Place: t.place}
+	passage.Apply(&s)
+	s.DeliveryAnnotations = nil
+	switch {
+	case !t.r.peers[Target].oncemq:
+		adaptForOtherBroker(&s, x.id)
+	case x.id != nil:
+		s.DeliveryAnnotations = message.AppendDeliveryAnnotations(nil,
 			message.Map{{Key: message.Symbol(command.BridgeIDAnnotation), Value: x.id}})
 	}
-	if s.MessageAnnotations == nil {
-		out = append(out, t.annotations...)
-	} else {
-		out = t.appendAnnotations(out, x)
-	}
-	out = append(out, s.Properties...)
-	if x.id != nil && !ours {
-		out = appendWith(out, message.SectionApplicationProperties, s.ApplicationProperties, propertyDuplicateID, x.id)
-	} else {
-		out = append(out, s.ApplicationProperties...)
-	}
-	if s.BodyKind == message.BodyNone && !ours { // AMQP requires a body, and RabbitMQ insists
-		out = message.AppendAMQPValue(out, nil)
-	}
-	return append(append(out, s.Body...), s.Footer...)
+	return s.Join()
 }
 
-// header returns the message's header without its history, and with the TTL that is left at now.
-func (t *translator) header(x *crossing, now time.Time) message.Header {
-	h, err := message.DecodeHeader(x.sections.Header)
-	if err != nil {
-		h = message.NewHeader()
+// adaptForOtherBroker makes a message durable, and gives it a body and, unless that is nil, a duplicate ID.
+func adaptForOtherBroker(s *message.Sections, id []byte) {
+	h, _ := message.DecodeHeader(s.Header) // ParseSections has checked it
+	h.Durable = true                       // the source has promised not to lose it
+	s.Header = message.AppendHeader(nil, &h)
+	if id != nil {
+		properties := forward.EntriesOf(s.ApplicationProperties)
+		properties.Put(propertyDuplicateID, string(id))
+		s.ApplicationProperties = properties.Section(message.SectionApplicationProperties)
 	}
-	h.FirstAcquirer, h.DeliveryCount = false, 0
-	h.Durable = h.Durable || !t.r.peers[Target].oncemq // the source has promised not to lose it
-	if h.TTL.V != 0 {
-		left := int64(h.TTL.V) - now.Sub(x.arrived).Milliseconds()
-		// Other brokers deliver the TTL that the message was sent with.
-		if expires := (&message.Head{Properties: x.sections.Properties}).ExpiryTime(); !t.r.peers[Source].oncemq &&
-			expires != 0 {
-			left = min(left, expires-now.UnixMilli())
-		}
-		h.TTL.V = uint32(max(1, left)) // 0 would mean that it never expires
+	if s.BodyKind == message.BodyNone { // AMQP requires a body, and RabbitMQ insists
+		s.Body = message.AppendAMQPValue(nil, nil)
 	}
-	return h
-}
-
-func (t *translator) appendAnnotations(dst []byte, x *crossing) []byte {
-	route := []byte(t.r.peers[Source].place)
-	if len(x.route) > 0 {
-		route = fmt.Appendf(nil, "%s,%s", x.route, route)
-	}
-	return appendWith(dst, message.SectionMessageAnnotations, x.sections.MessageAnnotations, annotationRoute, route)
 }
 
 // sectionValue returns the value of a valid section, whatever the form of its descriptor, or nil for none.
@@ -175,24 +194,4 @@ func sectionValue(section []byte) message.Encoded {
 	}
 	n, _ := message.SkipValue(section[1:], message.Limits{}) // ParseSections has checked it
 	return section[1+n:]
-}
-
-// appendWith appends a map section with the entries of old, which may be nil, in which name has the value text.
-func appendWith(dst []byte, code byte, old []byte, name string, text []byte) []byte {
-	dst = append(dst, message.CodeDescribed, message.CodeUlong8, code, message.CodeMap32, 0, 0, 0, 0, 0, 0, 0, 0)
-	start, count := len(dst)-8, uint32(2)
-	entries := sectionValue(old).UncheckedEntries()
-	for key, value := entries.NextPair(); key != nil; key, value = entries.NextPair() {
-		if string(key.Name()) != name {
-			dst, count = append(append(dst, key...), value...), count+2
-		}
-	}
-	var key any = name
-	if code == message.SectionMessageAnnotations {
-		key = message.Symbol(name)
-	}
-	dst = message.AppendValue(message.AppendValue(dst, key), string(text))
-	binary.BigEndian.PutUint32(dst[start:], uint32(len(dst)-start-4))
-	binary.BigEndian.PutUint32(dst[start+4:], count)
-	return dst
 }

@@ -37,7 +37,6 @@ const (
 )
 
 var (
-	errNoCredit  = errors.New("target: it takes no messages now, so it is probably full")
 	errWithdrawn = errors.New("withdrawn")
 	errTooLarge  = errors.New("the messages have become much larger: starting over with fewer in flight")
 	accepted     = &amqp.Accepted{}
@@ -49,7 +48,7 @@ type item struct {
 	delivery *client.Delivery
 	number   uint64
 	send     *client.Send       // its latest attempt, or nil
-	rejected *client.Settlement // set while the source makes it a dead letter
+	settling *client.Settlement // set while the source takes it back or makes it a dead letter
 }
 
 // pump moves messages in order, with many in flight. It acknowledges each at the source once the target has stored it.
@@ -61,6 +60,9 @@ type pump struct {
 	// sent counts the messages at the front of queue that have been passed to the target, so sent <= len(queue).
 	sent  int
 	bytes int
+	// settling counts the messages in queue whose settling is set. None of them has been sent.
+	settling int
+	intake   intake
 	// stored is the number of the last message that the target has, and numbered that of the last from the source.
 	// Each send names the number before its own, which for the first in queue is stored.
 	stored, numbered uint64
@@ -90,10 +92,10 @@ func (p *pump) step(now time.Time) (finished bool, err error) {
 	if err := cmp.Or(at(Source, p.r.receiver.Err()), at(Target, p.r.sender.Err()), p.receive(now)); err != nil {
 		return false, err
 	}
-	for len(p.queue) > 0 && p.settleFirst(now) {
+	if err := p.dropSettled(); err != nil {
+		return false, err
 	}
-	if len(p.queue) > 0 && p.queue[0].rejected != nil && p.queue[0].rejected.Err() != nil {
-		return false, at(Source, p.queue[0].rejected.Err())
+	for len(p.queue) > 0 && p.settleFirst(now) {
 	}
 	if !b.stopBy.IsZero() {
 		p.due = time.Time{}
@@ -104,6 +106,20 @@ func (p *pump) step(now time.Time) (finished bool, err error) {
 		return false, nil
 	}
 	p.send(now)
+	due := p.regulate(now)
+	if p.intake == returning || p.intake == waiting {
+		p.due = due
+		return false, nil
+	}
+	p.r.receiver.SetWindow(p.window())
+	finished = p.watch(now)
+	p.due = earliest(p.due, due)
+	return finished, nil
+}
+
+// window returns how many messages the pump may hold.
+func (p *pump) window() int {
+	b := p.r.b
 	window := maxWindow
 	if !p.r.numbered() {
 		window = foreignWindow
@@ -112,8 +128,7 @@ func (p *pump) step(now time.Time) (finished bool, err error) {
 	if b.cfg.Memory != nil {
 		bytes = min(bytes, b.cfg.Memory())
 	}
-	p.r.receiver.SetWindow(min(window, max(2, int(bytes)/b.size)))
-	return p.watch(now), nil
+	return min(window, p.limit, max(2, int(bytes)/b.size))
 }
 
 // receive takes the source's deliveries.
@@ -130,20 +145,30 @@ func (p *pump) receive(now time.Time) error {
 			}
 			p.numbered = binary.BigEndian.Uint64(d.Tag()[numberedTag-8:])
 		}
-		p.queue = append(p.queue, &item{crossing: p.messages.read(d), delivery: d, number: p.numbered})
-		b.size = max(1, len(d.Payload), b.size-b.size/8)
-		if p.bytes += len(d.Payload); p.bytes > maxBytes {
+		x := &item{crossing: p.messages.read(d), delivery: d, number: p.numbered}
+		p.queue = append(p.queue, x)
+		b.size = max(1, x.size, b.size-b.size/8)
+		p.bytes += x.size
+		if p.bytes > maxBytes {
 			return errTooLarge
 		}
 	}
 	return nil
 }
 
-// send passes messages to the target. It stops at one that must become a dead letter: once a later number has crossed,
-// the source takes every earlier message that it still holds for one that has crossed too.
+// send passes messages to the target while that gives credit, so that their TTL is current. It stops at one that must
+// stay at the source: once a later number has crossed, the source takes every earlier message that it still holds for
+// one that has crossed too.
 func (p *pump) send(now time.Time) {
-	for !p.rewinding && !now.Before(p.retryAt) && p.sent < min(len(p.queue), p.limit) && p.queue[p.sent].dead == nil {
+	for !p.rewinding && p.intake != returning && !now.Before(p.retryAt) && p.sent < min(len(p.queue), p.limit) {
 		x, after := p.queue[p.sent], p.stored
+		if x.dead != nil || x.settling != nil || !p.r.sender.HasCredit() {
+			return
+		}
+		if x.expired(now) {
+			p.release(func(x *item) bool { return x.expired(now) }) // the source's expiry-address applies
+			return
+		}
 		if p.sent > 0 {
 			after = p.queue[p.sent-1].number
 		}
@@ -163,10 +188,8 @@ func (p *pump) send(now time.Time) {
 func (p *pump) settleFirst(now time.Time) bool {
 	b, x := p.r.b, p.queue[0]
 	switch {
-	case x.rejected != nil:
-		if !x.rejected.Done() || x.rejected.Err() != nil {
-			return false
-		}
+	case x.settling != nil:
+		return false
 	case x.dead != nil && x.echo:
 		x.delivery.SettleUnconfirmed(accepted)
 	case x.dead != nil:
@@ -175,7 +198,7 @@ func (p *pump) settleFirst(now time.Time) bool {
 			Condition: x.dead.Condition, Description: "bridge " + b.cfg.Name + ": " + x.dead.Description,
 		}}
 		if p.r.peers[Source].oncemq {
-			x.rejected = x.delivery.Settle(outcome)
+			p.settle(x, outcome)
 			return false
 		}
 		x.delivery.SettleUnconfirmed(outcome)
@@ -190,11 +213,14 @@ func (p *pump) settleFirst(now time.Time) bool {
 		p.limit = min(p.limit+1, maxWindow)
 		p.refusals = 0
 		b.failures = 0
+		if p.intake == probing {
+			p.intake = taking
+		}
 		b.note(command.BridgeRunning, nil)
 	}
 	p.queue[0] = nil
 	p.queue = p.queue[1:]
-	p.bytes -= len(x.delivery.Payload)
+	p.bytes -= x.size
 	p.changed = now
 	return true
 }
@@ -216,13 +242,14 @@ func (p *pump) rewind(now time.Time) bool {
 		p.r.b.note(command.BridgeBlocked, at(Target, err))
 		p.retryAt = now.Add(p.r.b.backoff(p.refusals))
 		p.refusals++
+		p.giveBack()
 	}
 	p.queue = slices.DeleteFunc(p.queue, func(x *item) bool {
 		stored := x.send != nil && x.send.Err() == nil
 		x.send = nil
 		if stored {
 			x.delivery.SettleUnconfirmed(accepted)
-			p.bytes -= len(x.delivery.Payload)
+			p.bytes -= x.size
 		}
 		return stored
 	})
@@ -246,7 +273,7 @@ func isFinal(err error) bool {
 	return false
 }
 
-// watch notices a target that does not answer, reports whether the bridge has emptied its source, and sets due.
+// watch reports whether the bridge has emptied its source, and sets due.
 func (p *pump) watch(now time.Time) (empty bool) {
 	p.due = time.Time{}
 	elapsed := func(due time.Time) bool {
@@ -259,9 +286,6 @@ func (p *pump) watch(now time.Time) (empty bool) {
 	case !elapsed(p.retryAt):
 	case len(p.queue) > 0:
 		p.drain = nil
-		if p.sent > 0 && elapsed(p.changed.Add(blockedAfter)) && !p.queue[0].send.Transmitted() {
-			p.r.b.note(command.BridgeBlocked, errNoCredit)
-		}
 	case !p.r.b.cfg.UntilEmpty:
 	case !elapsed(p.changed.Add(emptyAfter)):
 		p.drain = nil

@@ -15,6 +15,7 @@ import (
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
+	"github.com/oncemq/oncemq/internal/protocol/core"
 )
 
 // phase is the stage of a run.
@@ -259,6 +260,8 @@ func (r *run) link(side Side, final bool) (address string, o client.LinkOptions)
 			Name: cfg.ClaimName, Generation: cfg.Generation, Run: r.number, Last: r.last, Numbered: r.numbered(), Final: final,
 		}
 		o.Properties = claim.Properties()
+	case strings.Contains(p.product, "artemis"):
+		o.Offered = []message.Symbol{core.CapTunnelling}
 	case p.product != "rabbitmq":
 	case strings.HasPrefix(end.Address, "queues/"), strings.HasPrefix(end.Address, "exchanges/"):
 		return "/" + end.Address, client.LinkOptions{}

@@ -28,8 +28,8 @@ func exportCommands() []*cobra.Command {
 messages stay in the queue. Each line is a complete message: its sections, its values with their
 AMQP types, and its body in base64.
 
-The export includes delayed messages and those held by consumers. A message that was sent with a
-relative delay, rather than a delivery time, waits for the full delay again when imported.`,
+The export includes delayed messages and those held by consumers. A TTL or a delay is written as
+the time at which it ends, so it keeps running while the message is in the file.`,
 		Args: queueAndFile,
 		RunE: func(c *cobra.Command, args []string) error { return exportQueue(c, f, args) },
 	}
@@ -127,6 +127,10 @@ func importQueue(c *cobra.Command, f msgFlags, args []string) error {
 		done, err := export.Import(c.Context(), client, args[0], r, opts, func(r export.Result) {
 			fmt.Fprintf(c.ErrOrStderr(), "committed: %d messages, up to line %d\n", r.Messages, r.Position)
 		})
+		if done.Expired > 0 {
+			c.PrintErrf("warning: %d of these messages had expired; the queue drops them, or passes them to its "+
+				"expiry-address\n", done.Expired)
+		}
 		if err != nil && !errors.Is(err, export.ErrUnknown) {
 			err = fmt.Errorf("%w; resume with --after %d", err, done.Position)
 		}

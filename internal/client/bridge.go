@@ -42,6 +42,8 @@ type LinkOptions struct {
 	Properties message.Map
 	// Capabilities are those of the source or target, such as amqp.CapQueue.
 	Capabilities []message.Symbol
+	// Offered are the capabilities that a receiver's link offers.
+	Offered []message.Symbol
 }
 
 // NewPlainSender creates a sender on a plain session, and starts to attach it.
@@ -69,6 +71,25 @@ func (r *Receiver) SetWindow(n int) {
 	r.window, r.prefetch = min(n, maxHeld), min(n, maxHeld)
 	r.topUp()
 }
+
+// CloseWindow takes the receiver's credit back until the next SetWindow, and releases the deliveries that are still on
+// their way. Call it until it reports that no more can arrive.
+func (r *Receiver) CloseWindow() (closed bool) {
+	if r.window > 0 && r.drain.granted == 0 {
+		r.window, r.prefetch = 0, 0
+		r.mustShed = true
+		r.withdrawCredit()
+	}
+	return r.window == 0 && !r.shedding
+}
+
+// HasCredit reports whether the next send would be transmitted at once.
+func (snd *Sender) HasCredit() bool {
+	return snd.nextToSend == nil && snd.link != nil && snd.link.Credit() > 0
+}
+
+// Format returns the delivery's message-format, which is 0 for an AMQP message.
+func (d *Delivery) Format() uint32 { return d.format }
 
 // Tag returns the delivery-tag, which the caller must not modify.
 func (d *Delivery) Tag() []byte { return d.tag }

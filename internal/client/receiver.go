@@ -137,6 +137,7 @@ func (r *Receiver) attach() {
 	a.SenderSettleMode = amqp.SenderSettleUnsettled
 	a.ReceiverSettleMode = amqp.ReceiverSettleSecond
 	a.Properties = r.options.Properties
+	a.OfferedCapabilities = r.options.Offered
 	if r.session.foreign() {
 		a.ReceiverSettleMode = amqp.ReceiverSettleFirst
 	}
@@ -330,7 +331,7 @@ func (r *Receiver) onTransfer(ed *engine.Delivery) {
 	}
 	d := &Delivery{
 		receiver: r, transfer: ed, tag: ed.Tag(), Payload: ed.Payload, Arrived: r.session.client.lastInput,
-		held: true,
+		held: true, format: ed.Format,
 	}
 	if !ed.Owned {
 		d.Payload = append(make([]byte, 0, len(ed.Payload)), ed.Payload...)

@@ -33,6 +33,7 @@ type Delivery struct {
 	receiver   *Receiver
 	transfer   *engine.Delivery // on the current connection; nil until the delivery has been resumed
 	tag        []byte
+	format     uint32
 	state      deliveryState
 	held       bool // it is in the receiver's list of held deliveries
 	seq        uint64

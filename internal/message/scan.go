@@ -132,6 +132,9 @@ func elements(v []byte, small byte) (c Cursor, count uint32) {
 // if b does not start with a complete map.
 func ScanMap(b []byte) (c Cursor, count uint32) { return elements(b[:valueSize(b, 1)], CodeMap8) }
 
+// ScanList is like ScanMap, but returns the items of a list.
+func ScanList(b []byte) (c Cursor, count uint32) { return elements(b[:valueSize(b, 1)], CodeList8) }
+
 // ScanMapSection is ScanMap for a section, whatever its descriptor.
 func ScanMapSection(section []byte) (c Cursor, count uint32) { return scanSection(section, CodeMap8) }
 

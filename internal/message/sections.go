@@ -72,6 +72,13 @@ func (s *Sections) WithHead(head [5][]byte) []byte {
 	return slices.Concat(append(head[:], s.Body, s.Footer)...)
 }
 
+// Join returns the message in a new slice, after the caller has replaced some of its sections.
+func (s *Sections) Join() []byte {
+	return s.WithHead([...][]byte{
+		s.Header, s.DeliveryAnnotations, s.MessageAnnotations, s.Properties, s.ApplicationProperties,
+	})
+}
+
 // sectionParser records where the parts of a message begin.
 type sectionParser struct {
 	r Reader

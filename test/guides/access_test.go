@@ -28,6 +28,7 @@ import (
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/message/forward"
 	"github.com/oncemq/oncemq/internal/security/auth"
 	"github.com/oncemq/oncemq/internal/security/certs"
 	"github.com/oncemq/oncemq/internal/security/certs/certstest"
@@ -200,7 +201,7 @@ func TestIndirectAccessNeedsPermissions(t *testing.T) {
 	n.user("other", "client")
 	_, s := n.session(t, "other")
 	check(must(s.Sender(ctx, "DLQ.theirs")).Send(ctx, oncemq.NewText("m")))
-	forged := map[string]any{command.DeathAnnotation: []any{map[any]any{oncemq.Symbol("queue"): "kept"}}}
+	forged := map[string]any{forward.DeathAnnotation: []any{map[any]any{oncemq.Symbol("queue"): "kept"}}}
 	check(must(must(s.NewReceiver(ctx, "DLQ.theirs", &oncemq.ReceiverOptions{Prefetch: 1})).Receive(ctx)).Modify(ctx,
 		oncemq.Modification{Annotations: forged}))
 	t.Setenv("TEMP", must(s.NewReceiver(ctx, "", &oncemq.ReceiverOptions{Temporary: true})).Address())

@@ -9,8 +9,8 @@ import (
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
-	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
 // Parse decodes a stored message. It returns an empty one if the Go client cannot represent it.
@@ -72,7 +72,7 @@ func idText(id any) string {
 // Deaths returns the deaths that the broker has recorded for a message, the oldest first.
 func Deaths(m *admin.Message) (all []admin.Death) {
 	v, _, _ := message.DecodeValue(m.Overlay, message.Limits{})
-	for _, item := range field[message.List](v, command.DeathAnnotation) {
+	for _, item := range field[message.List](v, forward.DeathAnnotation) {
 		subscription := ""
 		if id := field[uint64](item, "subscription"); id != 0 {
 			subscription = strconv.FormatUint(id, 16)

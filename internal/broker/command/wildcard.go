@@ -9,12 +9,13 @@ import (
 // DeadLetterPrefix begins the names of dead-letter queues.
 const DeadLetterPrefix = "DLQ."
 
-// DeathAnnotation is the message annotation that lists when and why a message has left queues.
-const DeathAnnotation = "x-opt-oncemq-death"
-
 // RestoreAnnotation is the delivery annotation with which an import asks for a message to be stored even if its
 // duplicate ID is remembered. It takes effect from level 3 on.
 const RestoreAnnotation = "x-opt-oncemq-restore"
+
+// NoReturnAnnotation is a delivery annotation. A message that has it is a duplicate at every address that remembers its
+// ID, even at one that it has been in.
+const NoReturnAnnotation = "x-opt-oncemq-no-return"
 
 // MaxName is the longest name of an address, in bytes.
 const MaxName = 255

@@ -4,6 +4,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
 // This file moves dead, expired and evicted messages to other queues. Each such move is called a death, and is
@@ -86,16 +87,15 @@ func (am *admission) canForward(from *address, name string, in *incoming) bool {
 }
 
 // departure prepares a message of s for admission to another queue, and adds a death to its overlay. The body
-// stays where it is stored, unless the message came with this log entry and has not been written yet. The
-// message loses its own expiry time, but keeps a delivery time that its sender set and that is still ahead.
+// stays where it is stored, unless the message came with this log entry and has not been written yet.
 func (am *admission) departure(s *subscription, mi uint32, reason, description string) incoming {
 	msg := am.store.messages.At(mi)
 	in := incoming{
 		rawHead: am.store.head(nil, mi), size: msg.size & sizeMask, priority: seqnum.Priority(msg.seq),
-		group:   am.store.groupCode(mi),
-		overlay: am.store.withDeath(s, mi, reason, description), payer: am.access.accounts.payerOf(mi),
+		group: am.store.groupCode(mi), payer: am.access.accounts.payerOf(mi),
 	}
 	in.head = msgcodec.SplitHead(in.rawHead)
+	in.overlay = am.store.withDeath(s, mi, &in.head, reason, description)
 	if msg.created() != 0 {
 		in.payload = am.store.dirty.created[msg.created()-1].payload
 	}
@@ -104,11 +104,23 @@ func (am *admission) departure(s *subscription, mi uint32, reason, description s
 	} else if in.payload == nil {
 		in.body = bodyLocation{s.address.inc, msg.seq, s.address.topic}
 	}
-	if due := am.store.lifetimeOf(mi).due; reason != reasonExpired && am.store.scheduled(s, mi) &&
-		!am.cluster.wall.reached(due) {
-		in.due = due
+	life := am.store.lifetimeOf(mi)
+	in.expires = life.own
+	if am.store.scheduled(s, mi) && !am.cluster.wall.reached(life.due) {
+		in.due = life.due
 	}
+	in.pass(forward.StepOf(reason))
 	return in
+}
+
+// pass ends the message's own expiry and delay, if the forwarding table says that the step does.
+func (in *incoming) pass(step forward.Step) {
+	if step.Rule(forward.Expiry) == forward.Cleared {
+		in.expires = 0
+	}
+	if step.Rule(forward.Delay) == forward.Cleared {
+		in.due = 0
+	}
 }
 
 // evict removes messages from a subscription until it is within its limit, and returns the steps used. It stops

@@ -1,5 +1,7 @@
 package state
 
+import "github.com/oncemq/oncemq/internal/message/forward"
+
 // admitRouted admits a message that was sent to a wherever the routes lead it. All copies share one body. It reports
 // whether any address keeps the message.
 func (am *admission) admitRouted(a *address, s sent, in *incoming) (stays bool) {
@@ -8,15 +10,16 @@ func (am *admission) admitRouted(a *address, s sent, in *incoming) (stays bool) 
 	for _, r := range way.taken {
 		r.Messages++
 	}
-	inherited := in.overlay
 	for _, at := range way.arrivals {
-		in.overlay = inherited
+		next := *in
 		if at.via != nil {
-			in.overlay = am.routedOverlay(a, at, in)
+			next.overlay = am.routedOverlay(a, at, in)
+			next.pass(forward.Route)
 		}
-		if am.admitSent(am.addresses.byName[at.address], in) {
+		if am.admitSent(am.addresses.byName[at.address], &next) {
 			stays = true
 		}
+		in.body = next.body
 	}
 	return stays
 }
@@ -27,7 +30,7 @@ func (am *admission) admitRouted(a *address, s sent, in *incoming) (stays bool) 
 // consumer can send it there again. A copy has not, because it would then be stored next to its original.
 func (am *admission) routedOverlay(a *address, at routeArrival, in *incoming) []byte {
 	visits := parseItinerary(in.overlay)
-	if key, ok := idKey(&in.head); ok && !at.copied {
+	if key, ok := idKey(&in.head); ok && !at.copied && forward.Route.Rule(forward.Via) == forward.Extended {
 		visits = visits.followedBy(itinerary{am.duplicates.visitOf(key, a.name, a.topic)})
 	}
 	return visits.addTo(at.via.overlay)

@@ -1,17 +1,14 @@
 package state
 
-import msgcodec "github.com/oncemq/oncemq/internal/message"
+import (
+	msgcodec "github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/message/forward"
+)
 
 // This file delays the messages whose senders ask for a later delivery. mi and di are the slab indexes of a message
 // and of a delivery, which is a message's state in one subscription.
 //
 // coversAllStates is true from feature level 3 on (legacy.go).
-
-// Annotations that delay a message: until a time in ms since 1970, or for a number of ms.
-const (
-	annotationDeliveryTime  = "x-opt-delivery-time"
-	annotationDeliveryDelay = "x-opt-delivery-delay"
-)
 
 // dueAt returns when a message that arrives now may be delivered, or 0 if it may be delivered at once. The
 // result is a message time. A message time is a wall-clock time if it is positive, and a negated steady time if
@@ -24,9 +21,9 @@ func dueAt(head *msgcodec.Head, t *wallClock) int64 {
 	entries := msgcodec.SectionValue(head.MessageAnnotations).Entries()
 	for key, value := entries.NextPair(); key != nil; key, value = entries.NextPair() {
 		switch ms := value.Integer(); string(key.Name()) {
-		case annotationDeliveryTime:
+		case forward.DeliveryTime:
 			due = max(0, ms)
-		case annotationDeliveryDelay:
+		case forward.DeliveryDelay:
 			if ms > 0 && ms < 1<<50 {
 				due = t.after(ms)
 			}

@@ -8,6 +8,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state/match"
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/message/forward"
 	"github.com/oncemq/oncemq/internal/message/selector"
 )
 
@@ -116,8 +117,8 @@ type browseScan struct {
 	list  []command.Browsed
 	limit int
 	steps int
-	// delayed is true for the admin API. It includes the messages that are not due yet, and adds arrival times
-	// and imported deaths to the results.
+	// delayed is true for the admin API. It includes the messages that are not due yet, and adds arrival times,
+	// itineraries and imported deaths to the results.
 	delayed bool
 }
 
@@ -171,6 +172,7 @@ func (m *Machine) collect(scan *browseScan, seq uint64, mi uint32) {
 	}
 	if scan.delayed {
 		x.Overlay = m.withImportedDeaths(x.Overlay, mi)
+		x.Overlay = m.duplicates.withItinerary(x.Overlay, scan.s, mi)
 		x.Arrived = m.cluster.arrived(m.store.messages.At(mi).arrival)
 	}
 	scan.list = append(scan.list, x)
@@ -183,12 +185,12 @@ func (m *Machine) collect(scan *browseScan, seq uint64, mi uint32) {
 func (m *Machine) withImportedDeaths(overlay []byte, mi uint32) []byte {
 	m.entry.headBuf = m.store.head(m.entry.headBuf[:0], mi)
 	head := msgcodec.SplitHead(m.entry.headBuf)
-	deaths := msgcodec.SectionValue(head.MessageAnnotations).Lookup(annotationDeath)
-	if deaths == nil || msgcodec.Encoded(overlay).Lookup(annotationDeath) != nil {
+	deaths := msgcodec.SectionValue(head.MessageAnnotations).Lookup(forward.DeathAnnotation)
+	if deaths == nil || msgcodec.Encoded(overlay).Lookup(forward.DeathAnnotation) != nil {
 		return overlay
 	}
 	var added msgcodec.MapBuilder
-	added.Encoded(annotationDeath, deaths)
+	added.Encoded(forward.DeathAnnotation, deaths)
 	return msgcodec.MergeOverlay(overlay, added.Bytes())
 }
 
@@ -213,6 +215,9 @@ func (m *Machine) browsed(s *subscription, seq uint64, mi uint32) command.Browse
 		b.Count = d.count
 		b.Held = d.link != 0
 		b.Delayed = d.flags&deliveryDelayed != 0
+	}
+	if m.store.scheduled(s, mi) {
+		b.Due = m.cluster.wall.toWall(m.store.lifetimeOf(mi).due)
 	}
 	return b
 }

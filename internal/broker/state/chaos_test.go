@@ -11,6 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
 // chaos turns bytes from a fuzzer or a seeded generator into well-formed but arbitrary commands. It takes IDs
@@ -193,7 +194,7 @@ func (c *chaos) message() []byte {
 		m = grouped(fmt.Sprint("g", c.n(3)), c.chance(15), m)
 	}
 	if c.chance(20) {
-		m = withDelay(m, annotationDeliveryDelay, int64(1+c.n(3)*1500))
+		m = withDelay(m, forward.DeliveryDelay, int64(1+c.n(3)*1500))
 	}
 	switch {
 	case c.chance(25):

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
 // A delayed message is not delivered until it is due, and then waits at its original position. Its TTL keeps
@@ -15,7 +16,7 @@ func TestDelay(t *testing.T) {
 	put := func(body string, delay int64, ttl uint32) {
 		m := section(0x77, text8(body)...)
 		if delay > 0 {
-			m = withDelay(m, annotationDeliveryDelay, delay)
+			m = withDelay(m, forward.DeliveryDelay, delay)
 		}
 		if ttl > 0 {
 			m = withTTL(m, 4, ttl)
@@ -28,9 +29,9 @@ func TestDelay(t *testing.T) {
 	put("2", 500, 0)
 	put("3", 1000, 900) // expires before it is due
 	put("4", 0, 0)
-	p.send("q", string(withDelay(section(0x77, text8("5")...), annotationDeliveryTime, b.m.cluster.wall.now+1000)))
+	p.send("q", string(withDelay(section(0x77, text8("5")...), forward.DeliveryTime, b.m.cluster.wall.now+1000)))
 	// This one is already due.
-	p.send("q", string(withDelay(section(0x77, text8("6")...), annotationDeliveryTime, b.m.cluster.wall.now)))
+	p.send("q", string(withDelay(section(0x77, text8("6")...), forward.DeliveryTime, b.m.cluster.wall.now)))
 	if q, _ := b.m.Queue("q"); q.Depth != 7 || q.Delayed != 4 {
 		t.Fatalf("%+v", q)
 	}
@@ -94,7 +95,7 @@ func TestDelayOfATopic(t *testing.T) {
 	open(1, nil)
 	open(2, parsed(t, "colour = 1"))
 	open(3, parsed(t, "colour = 2"))
-	p.send("t", string(withDelay(coloured("late", 1), annotationDeliveryDelay, 1000)), string(coloured("at once", 1)))
+	p.send("t", string(withDelay(coloured("late", 1), forward.DeliveryDelay, 1000)), string(coloured("at once", 1)))
 	open(4, nil)
 	links := func(want ...uint32) {
 		t.Helper()
@@ -120,8 +121,8 @@ func TestDelayAndSelectors(t *testing.T) {
 	b := newBroker(t)
 	p := b.connect(1, "p")
 	p.attach(&command.LinkOpen{Link: 1, Address: "q", Create: true, Filter: parsed(t, "colour = 1")}, 5)
-	p.send("q", string(withDelay(coloured("late", 1), annotationDeliveryDelay, 1000)),
-		string(withDelay(coloured("not for it", 2), annotationDeliveryDelay, 1000)))
+	p.send("q", string(withDelay(coloured("late", 1), forward.DeliveryDelay, 1000)),
+		string(withDelay(coloured("not for it", 2), forward.DeliveryDelay, 1000)))
 	if got := b.delivered(); len(got) != 0 {
 		t.Fatalf("delivered %q", got)
 	}

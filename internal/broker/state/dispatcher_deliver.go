@@ -247,7 +247,7 @@ func (dp *dispatcher) announce(l *link, di uint32) {
 	if msg.size&flagOverlay != 0 || len(dp.store.subOverlays) > 0 {
 		e.Overlay = dp.store.overlayOf(l.sub, d.message)
 	}
-	e.Overlay = dp.duplicates.withItinerary(e.Overlay, l, d.message)
+	e.Overlay = dp.duplicates.withItinerary(e.Overlay, l.sub, d.message)
 	// A message that came with this entry travels in the effect. The node reads any other message from its disk.
 	if msg.created() != 0 {
 		e.Payload = dp.store.dirty.created[msg.created()-1].payload

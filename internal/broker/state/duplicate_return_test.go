@@ -6,6 +6,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
 // passingOn receives one message on a link. It returns a transaction that accepts it, and sends the ID "x" to each
@@ -180,8 +181,8 @@ func TestHistoryOfADeadLetterCountsOnlyIfItWasImported(t *testing.T) {
 		p.receiver(1, "q", 0)
 		p.receiver(2, "parked", 0)
 		p.sendOnce("q", "x")
-		history := msgcodec.MapWithout(nil, annotationOriginalQueue)
-		history.Text(annotationOriginalQueue, "q")
+		history := msgcodec.MapWithout(nil, forward.OriginalQueue)
+		history.Text(forward.OriginalQueue, "q")
 		p.send("parked", mark+withAnnotations(history.Bytes()))
 		p.passOn(2, "q")
 		p.wantDuplicates(duplicates)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
 // From feature level 5, a message is no duplicate at an address that it has been in. That address remembers the ID
@@ -111,8 +112,8 @@ func (dt *duplicateTable) itineraryOf(s *subscription, mi uint32) (idHash, itine
 	annotations := msgcodec.SectionValue(head.MessageAnnotations)
 	left := queuesLeft(overlay)
 	if isRestored(&head) {
-		// An export has merged the overlay into the annotations. Those of any other message may name the queues of
-		// another broker.
+		// An export from below feature level 5 has deaths, but no itinerary. The deaths of any other message may name
+		// the queues of another broker.
 		left = append(queuesLeft(annotations), left...)
 	}
 	var sinceSent itinerary
@@ -132,7 +133,7 @@ func (dt *duplicateTable) itineraryOf(s *subscription, mi uint32) (idHash, itine
 
 // queuesLeft returns the full names of the queues and subscriptions that a dead letter's overlay names.
 func queuesLeft(overlay msgcodec.Encoded) (names []string) {
-	if first := overlay.Lookup(annotationOriginalQueue).Name(); len(first) > 0 {
+	if first := overlay.Lookup(forward.OriginalQueue).Name(); len(first) > 0 {
 		names = append(names, string(first))
 	}
 	for _, death := range parseDeaths(overlay) {
@@ -141,12 +142,12 @@ func queuesLeft(overlay msgcodec.Encoded) (names []string) {
 	return names
 }
 
-// withItinerary returns the overlay with which l delivers the message mi, given the stored one.
-func (dt *duplicateTable) withItinerary(overlay []byte, l *link, mi uint32) []byte {
+// withItinerary returns the overlay with which the message mi is delivered or exported from s, given the stored one.
+func (dt *duplicateTable) withItinerary(overlay []byte, s *subscription, mi uint32) []byte {
 	if len(dt.newest) == 0 || !dt.cluster.since(command.Level5) {
 		return overlay
 	}
-	_, it := dt.itineraryOf(l.sub, mi)
+	_, it := dt.itineraryOf(s, mi)
 	return it.addTo(overlay)
 }
 
@@ -191,7 +192,7 @@ func (dt *duplicateTable) checkReturn(
 		return id
 	}
 	key, ok := idKey(head)
-	if !ok {
+	if !ok || msgcodec.SectionValue(head.DeliveryAnnotations).Lookup(command.NoReturnAnnotation) != nil {
 		return id
 	}
 	own := parseItinerary(msgcodec.SectionValue(head.MessageAnnotations))

@@ -7,6 +7,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
 // note returns a message with a text, and the last-value key "colour" set to 1.
@@ -17,7 +18,7 @@ func plainNote(text string) string { return string(section(0x77, text8(text)...)
 
 // delayed adds a delay to a message that has no header.
 func delayed(ms int64, message string) string {
-	return string(withDelay([]byte(message), annotationDeliveryDelay, ms))
+	return string(withDelay([]byte(message), forward.DeliveryDelay, ms))
 }
 
 // contents lists a queue's messages by their texts, with "~" after those that are delayed or in back-off and "!" after

@@ -8,6 +8,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
 // sendEach sends n messages, a thousand in each entry.
@@ -37,7 +38,7 @@ func withKey(i int) []byte { return []byte(withProperty("k", int64(i))) }
 
 // scattered returns a message that is due at a random time in the second hour from now.
 func scattered(i int) []byte {
-	return withDelay(withKey(i), annotationDeliveryDelay, hour+rand.New(rand.NewPCG(uint64(i), 1)).Int64N(hour))
+	return withDelay(withKey(i), forward.DeliveryDelay, hour+rand.New(rand.NewPCG(uint64(i), 1)).Int64N(hour))
 }
 
 func (p *peer) selecting(link uint32, selector string) {
@@ -61,7 +62,7 @@ var backlogs = map[string]func(p *peer, n int){
 	"delayed": func(p *peer, n int) { p.sendEach("q", n, scattered) },
 	"due, with priorities, groups and a TTL": func(p *peer, n int) {
 		p.sendEach("q", n, func(i int) []byte {
-			m := withDelay(grouped(fmt.Sprint(i%100), false, withKey(i)), annotationDeliveryDelay, 5)
+			m := withDelay(grouped(fmt.Sprint(i%100), false, withKey(i)), forward.DeliveryDelay, 5)
 			return withTTL(m, uint8(i%3), hour)
 		})
 	},

@@ -11,6 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
+	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
 // pagingTwin follows a testBroker's machine, which keeps all messages in memory, with a cache of about one
@@ -89,15 +90,15 @@ func (l *deepLoad) burst() {
 		case 2:
 			m = grouped(fmt.Sprint(l.r.IntN(3)), false, m)
 		case 4:
-			m = withDelay(grouped(fmt.Sprint(l.r.IntN(3)), false, m), annotationDeliveryDelay, 1000*l.r.Int64N(40))
+			m = withDelay(grouped(fmt.Sprint(l.r.IntN(3)), false, m), forward.DeliveryDelay, 1000*l.r.Int64N(40))
 		case 5:
-			m = withDelay(coloured("m", l.r.IntN(256)), annotationDeliveryTime, l.wall+l.r.Int64N(40_000))
+			m = withDelay(coloured("m", l.r.IntN(256)), forward.DeliveryTime, l.wall+l.r.Int64N(40_000))
 			m = withTTL(m, uint8(3+l.r.IntN(2)), uint32(l.r.IntN(2)*l.r.IntN(80_000)))
 		case 6:
 			m = coloured("m", l.r.IntN(256))
 		case 3:
 			if l.r.IntN(80) == 0 {
-				m = withDelay(m, annotationDeliveryDelay, 5000)
+				m = withDelay(m, forward.DeliveryDelay, 5000)
 			}
 		}
 		sends = append(sends, &command.Send{Conn: l.id, Link: 99, Request: l.next(), Address: to, Message: m})

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
 func number(s command.Setting, n uint64) command.PolicyValue {
@@ -244,7 +245,7 @@ func TestExpiredGoToTheirQueue(t *testing.T) {
 	}
 	b.wantDepth("q", 0, 0)
 	p.receiver(1, "old", 9)
-	if e := b.kind(command.EffectDeliver)[0]; !strings.Contains(string(e.Overlay), annotationActualExpiry) ||
+	if e := b.kind(command.EffectDeliver)[0]; !strings.Contains(string(e.Overlay), forward.ActualExpiry) ||
 		!strings.Contains(string(e.Overlay), reasonExpired) {
 		t.Errorf("%q", e.Overlay)
 	}

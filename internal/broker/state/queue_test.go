@@ -7,6 +7,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
+	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
 func TestSendDeliverAccept(t *testing.T) {
@@ -131,7 +132,7 @@ func TestRejectedAndFailedMessagesAreDeadLettered(t *testing.T) {
 	for i, want := range []string{"max-failures", "no such order"} {
 		e := b.kind(command.EffectDeliver)[i]
 		keys := symbolKeys(e.Overlay)
-		if len(keys) != 4 || !keys[annotationDeath] || !keys[annotationOriginalQueue] {
+		if len(keys) != 4 || !keys[forward.DeathAnnotation] || !keys[forward.OriginalQueue] {
 			t.Fatalf("overlay %q", e.Overlay)
 		} else if overlay := string(e.Overlay); !strings.Contains(overlay, want) || !strings.Contains(overlay, "q") {
 			t.Fatalf("overlay %q doesn't say %q", overlay, want)
@@ -439,7 +440,7 @@ func TestDelayedMessageInADeletedQueueIsCounted(t *testing.T) {
 		for range 9 {
 			cs = append(cs, &command.Send{
 				Conn: p.id, Link: 99, Request: p.next(), Address: "q",
-				Message: withDelay([]byte("m"), annotationDeliveryDelay, 1000),
+				Message: withDelay([]byte("m"), forward.DeliveryDelay, 1000),
 			})
 		}
 		b.do(1, append(cs, &command.QueueDelete{Request: 1, Name: "q"})...)

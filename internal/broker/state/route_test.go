@@ -9,6 +9,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
 func moving(from, to string) command.Route {
@@ -198,8 +199,8 @@ func TestRoutedMessageNamesItsSourceUntilItDies(t *testing.T) {
 		link := uint32(i + 1)
 		p.receiver(link, step[0], 1)
 		e := p.one(command.EffectDeliver)
-		address := msgcodec.Encoded(e.Overlay).Lookup(annotationOriginalAddress).Name()
-		queue := msgcodec.Encoded(e.Overlay).Lookup(annotationOriginalQueue).Name()
+		address := msgcodec.Encoded(e.Overlay).Lookup(forward.OriginalAddress).Name()
+		queue := msgcodec.Encoded(e.Overlay).Lookup(forward.OriginalQueue).Name()
 		if string(address) != step[1] || string(queue) != step[2] || p.body(e) != note("m") {
 			t.Fatalf("in %s: %q with %q", step[0], p.body(e), e.Overlay)
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/message/forward"
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
@@ -80,7 +81,7 @@ func (rt *routeTable) define(want command.Route, f *filter) *route {
 		rt.list = slices.Insert(rt.list, at, &route{})
 	}
 	var overlay msgcodec.MapBuilder
-	overlay.Text(annotationOriginalAddress, want.From)
+	overlay.Text(forward.OriginalAddress, want.From)
 	r := rt.list[at]
 	r.Route = want
 	r.filter = f

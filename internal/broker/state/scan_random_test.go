@@ -8,6 +8,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
 // Feature level 4 evaluates every selector on every message. A cluster that leaves that level at any point must go on
@@ -65,7 +66,7 @@ func (x *selectorRun) message() string {
 		m = grouped(anyOf(r, "g", "h"), r.IntN(3) == 0, m)
 	}
 	if r.IntN(8) == 0 {
-		m = withDelay(m, annotationDeliveryDelay, 10)
+		m = withDelay(m, forward.DeliveryDelay, 10)
 	}
 	return string(anyOf(r, m, m, withPriority(m, 1), withTTL(m, 9, 30)))
 }

@@ -3,10 +3,12 @@ package state
 import (
 	"bytes"
 
+	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/compact"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	"github.com/oncemq/oncemq/internal/broker/state/slab"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/message/forward"
 	"github.com/oncemq/oncemq/internal/message/selector"
 )
 
@@ -241,7 +243,13 @@ func (st *messageStore) setSubOverlay(di uint32, overlay []byte) {
 // subscription sees them.
 func (st *messageStore) annotate(s *subscription, di uint32, annotations []byte) {
 	mi := st.deliveries.At(di).message
-	overlay := bytes.Clone(msgcodec.MergeOverlay(st.overlayOf(s, mi), annotations))
+	overlay, complete := forward.Merge(st.overlayOf(s, mi), annotations)
+	if !st.cluster.since(command.Level5) {
+		overlay = msgcodec.MergeOverlay(st.overlayOf(s, mi), annotations)
+	} else if !complete {
+		return // a dead letter would lose its history, and get its old expiry back
+	}
+	overlay = bytes.Clone(overlay)
 	switch msg := st.messages.At(mi); {
 	case overlay == nil:
 	case s.ofTopic():

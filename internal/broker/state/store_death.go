@@ -5,6 +5,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
 // A death is a message's move out of a queue, as a dead letter, on expiry or by an operator. Deaths are recorded in
@@ -16,33 +17,21 @@ import (
 //
 // uniformAdmission is true from feature level 3 on (legacy.go).
 
-// The annotations that record a message's deaths. The x-opt-ORIG names are those of Artemis, and describe the
-// first queue that the message left.
-const (
-	annotationDeath           = command.DeathAnnotation
-	annotationOriginalAddress = "x-opt-ORIG-ADDRESS"
-	annotationOriginalQueue   = "x-opt-ORIG-QUEUE"
-	annotationOriginalID      = "x-opt-ORIG-MESSAGE-ID"
-	annotationActualExpiry    = "x-opt-ACTUAL-EXPIRY"
-)
-
 // Reasons why a message left its queue.
 const (
 	reasonLimit         = "max-failures"
 	reasonRejected      = "rejected"
 	reasonUndeliverable = "undeliverable-here"
-	reasonExpired       = "expired"
-	reasonMoved         = "moved"
+	reasonExpired       = forward.ReasonExpired
+	reasonMoved         = forward.ReasonMoved
 	reasonFull          = "queue-full"
 	reasonChanged       = "address-changed"
 )
 
-// maxDeaths is how many deaths a message records. Older ones are dropped.
-const maxDeaths = 4
-
 // withDeath returns the overlay for a message that leaves s: its current overlay, with a new death appended to
-// the list.
-func (st *messageStore) withDeath(s *subscription, mi uint32, reason, description string) []byte {
+// the list, and with the other annotations that the forwarding table asks for. head is the message's.
+func (st *messageStore) withDeath(s *subscription, mi uint32, head *msgcodec.Head, reason, description string) []byte {
+	step := forward.StepOf(reason)
 	before := st.overlayOf(s, mi)
 	var d delivery
 	if di := st.deliveryOf(s, mi); di != 0 {
@@ -54,20 +43,35 @@ func (st *messageStore) withDeath(s *subscription, mi uint32, reason, descriptio
 		hops = min(lastHops(before), maxHops) + 1
 	}
 	var m msgcodec.MapBuilder
-	m.List(annotationDeath, append(deaths, st.death(s, &d, reason, description, hops)...), n+1)
-	origin := annotationOriginalAddress
-	if st.cluster.since(command.Level5) {
-		origin = annotationOriginalQueue // a route sets only the address
+	if step.Rule(forward.Deaths) == forward.Extended {
+		m.List(forward.DeathAnnotation, append(deaths, st.death(s, &d, reason, description, hops)...), n+1)
 	}
-	if msgcodec.Encoded(before).Lookup(origin) == nil {
-		m.Text(annotationOriginalAddress, truncate(s.address.name, maxDeathName))
-		m.Text(annotationOriginalQueue, truncate(s.fullName(), maxDeathName))
-		m.Long(annotationOriginalID, int64(st.messages.At(mi).seq))
+	isFirst := msgcodec.Encoded(before).Lookup(forward.OriginalAddress) == nil
+	if st.cluster.since(command.Level5) { // a route sets the address too
+		isFirst = isFirst || n == 0
 	}
-	if reason == reasonExpired {
-		m.Long(annotationActualExpiry, st.cluster.wall.now)
+	sets := func(f forward.Field) bool {
+		return step.Rule(f) == forward.Set || step.Rule(f) == forward.SetOnce && isFirst
 	}
-	return msgcodec.MergeOverlay(before, m.Bytes())
+	if sets(forward.OriginAddress) {
+		m.Text(forward.OriginalAddress, truncate(s.address.name, maxDeathName))
+	}
+	if sets(forward.OriginQueue) {
+		m.Text(forward.OriginalQueue, truncate(s.fullName(), maxDeathName))
+		m.Long(forward.OriginalID, int64(st.messages.At(mi).seq))
+	}
+	if sets(forward.ExpiredAt) {
+		m.Long(forward.ActualExpiry, st.cluster.wall.now)
+	}
+	if !st.cluster.since(command.Level5) {
+		return msgcodec.MergeOverlay(before, m.Bytes())
+	}
+	path := string(msgcodec.SectionValue(head.MessageAnnotations).Lookup(forward.PathAnnotation).Name())
+	if next := step.NextPath(path, ""); next != path {
+		m.Text(forward.PathAnnotation, truncate(next, maxDeathName))
+	}
+	overlay, _ := forward.Merge(before, m.Bytes()) // the new death matters most
+	return overlay
 }
 
 // maxDeathName limits the length of the address and queue names in an overlay, in bytes.
@@ -97,25 +101,25 @@ func (st *messageStore) death(s *subscription, d *delivery, reason, description 
 	return m.Bytes()
 }
 
-// maxDescription limits a receiver's error description, in bytes, so that maxDeaths of them fit into an overlay
+// maxDescription limits a receiver's error description, in bytes, so that forward.MaxDeaths of them fit into an overlay
 // with the other annotations.
 const maxDescription = 256
 
 // keptDeaths returns the encoded deaths of an overlay and their number, without the oldest ones if that is
 // needed to make space for one more.
 func (st *messageStore) keptDeaths(overlay msgcodec.Encoded) (list []byte, n int) {
-	items, n := overlay.Lookup(annotationDeath).List32()
-	for ; n >= maxDeaths; n-- {
+	items, n := overlay.Lookup(forward.DeathAnnotation).List32()
+	for ; n >= forward.MaxDeaths; n-- {
 		// The list is shorter than it claims, because a consumer has overwritten the annotation. It may claim
 		// billions of entries, so end the loop.
 		if items.NextEncoded() == nil {
-			n = maxDeaths
+			n = forward.MaxDeaths
 		}
 	}
 	return append([]byte(nil), items.Rest()...), n
 }
 
-// maxHops limits the automatic moves in a row. It ends a loop that is too long to be seen in the last maxDeaths
+// maxHops limits the automatic moves in a row. It ends a loop that is too long to be seen in the last forward.MaxDeaths
 // deaths.
 const maxHops = 32
 
@@ -128,8 +132,8 @@ type pastDeath struct {
 // parseDeaths returns the deaths that an overlay records, oldest first. Consumers can overwrite the annotation,
 // so it may be malformed.
 func parseDeaths(overlay msgcodec.Encoded) (all []pastDeath) {
-	items, _ := overlay.Lookup(annotationDeath).List32()
-	for death := items.NextEncoded(); death != nil && len(all) < maxDeaths; death = items.NextEncoded() {
+	items, _ := overlay.Lookup(forward.DeathAnnotation).List32()
+	for death := items.NextEncoded(); death != nil && len(all) < forward.MaxDeaths; death = items.NextEncoded() {
 		all = append(all, pastDeath{string(death.Lookup("queue").Name()), death.Lookup("hops").Uint()})
 	}
 	return all
@@ -161,8 +165,8 @@ func loops(overlay []byte, name string) bool {
 // formerPosition reports whether a message has left the named queue before. seq is the sequence number that it
 // had there if that was its first queue, and 0 otherwise.
 func formerPosition(overlay msgcodec.Encoded, name string) (seq uint64, left bool) {
-	seq, ok := overlay.Lookup(annotationOriginalID).Bits64()
-	if ok && string(overlay.Lookup(annotationOriginalQueue).Name()) == name {
+	seq, ok := overlay.Lookup(forward.OriginalID).Bits64()
+	if ok && string(overlay.Lookup(forward.OriginalQueue).Name()) == name {
 		return seq, true
 	}
 	return 0, slices.ContainsFunc(parseDeaths(overlay), func(d pastDeath) bool { return d.queue == name })

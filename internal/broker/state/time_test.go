@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
 // The wall clock can be set back. An entry from a leader that does not know of that yet cannot restore the old
@@ -58,8 +59,8 @@ func TestSetTimeAndMessages(t *testing.T) {
 	p := b.connect(1, "p")
 	b.do(1, &command.QueueCreate{Name: "q"})
 	body := section(0x77, text8("x")...)
-	p.send("q", string(withDelay(body, annotationDeliveryDelay, 1000)), string(withTTL(body, 4, 2000)),
-		string(withDelay(body, annotationDeliveryTime, right+5*hour+3000)))
+	p.send("q", string(withDelay(body, forward.DeliveryDelay, 1000)), string(withTTL(body, 4, 2000)),
+		string(withDelay(body, forward.DeliveryTime, right+5*hour+3000)))
 	b.do(2, &command.SetTime{Request: 3, Wall: right, By: "root"})
 	b.wall = right
 	want := func(depth, delayed uint64) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
 // A no-local subscription skips its own container's messages, even if earlier messages are still waiting in it.
@@ -114,7 +115,7 @@ func TestAnnotationsOfASubscription(t *testing.T) {
 	}
 	p.receiver(3, "DLQ.t", 2)
 	for i, e := range b.kind(command.EffectDeliver) {
-		from := msgcodec.Encoded(e.Overlay).Lookup(annotationOriginalQueue)
+		from := msgcodec.Encoded(e.Overlay).Lookup(forward.OriginalQueue)
 		if of := msgcodec.Encoded(e.Overlay).Lookup("k"); (of != nil) != (string(from) == string(appendText(nil, "t::one"))) {
 			t.Errorf("dead letter %d: %q", i, e.Overlay)
 		}

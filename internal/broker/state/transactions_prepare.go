@@ -7,6 +7,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/message/forward"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
@@ -281,9 +282,9 @@ func (tr *transactions) storeStranded(topic *address, message []byte, user strin
 	to := tr.addresses.queueNamed(topic.defaultDeadLetters())
 	in := incoming{payer: payer}
 	in.read(tr.admission.stamped(to, message, user), &tr.cluster.wall)
-	in.expires = 0
+	in.pass(forward.DeadLetter)
 	var overlay msgcodec.MapBuilder
-	overlay.List(annotationDeath, tr.store.death(topic.queue, &delivery{}, reasonChanged, "", 0), 1)
+	overlay.List(forward.DeathAnnotation, tr.store.death(topic.queue, &delivery{}, reasonChanged, "", 0), 1)
 	in.overlay = overlay.Bytes()
 	tr.totals.counters.DeadLettered++
 	tr.admission.admit(to, &in)

@@ -10,6 +10,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/pattern"
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
+	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
 // wildcardExpression translates a pattern into a regular expression, as an independent definition of wildcards.
@@ -136,7 +137,7 @@ func TestWildcardSubscriptionsSupportAllFeatures(t *testing.T) {
 	p.subscribed(4, "*.b", "shared", func(s *command.Subscription) { s.Shared = true })
 	p.send("a.b", string(coloured("1", 1)))
 	q.send("a.b", string(coloured("2", 2)), string(withPriority(coloured("3", 1), 9)),
-		string(withDelay([]byte("4"), annotationDeliveryDelay, 1000)), string(withTTL([]byte("5"), 4, 500)))
+		string(withDelay([]byte("4"), forward.DeliveryDelay, 1000)), string(withTTL([]byte("5"), 4, 500)))
 	counts := func(link uint32, want int) {
 		t.Helper()
 		p.allow(link, 9)

@@ -37,7 +37,9 @@ func (i *importer) store(ctx context.Context, messages []numbered) error {
 		refusal := limitRefusal(err)
 		switch {
 		case err == nil:
-			i.done = Result{Messages: i.done.Messages + uint64(len(part)), Position: last}
+			i.done.Messages += uint64(len(part))
+			i.done.Expired += countExpired(part, time.Now())
+			i.done.Position = last
 			messages = messages[len(part):]
 		case refusal != "" && len(part) > 1:
 			size = len(part) / 2
@@ -178,4 +180,14 @@ func (d *destination) decide(ctx context.Context, tx *oncemq.Tx) error {
 		}
 	}
 	return fmt.Errorf("%w: %w", ErrUnknown, err)
+}
+
+// countExpired counts the messages whose expiry time has passed. The broker ignores that time if there is a TTL.
+func countExpired(messages []numbered, now time.Time) (count uint64) {
+	for _, x := range messages {
+		if m := x.message; m.TTL == 0 && m.ExpiresAt.UnixMilli() > 0 && !m.ExpiresAt.After(now) {
+			count++
+		}
+	}
+	return count
 }

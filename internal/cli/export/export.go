@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
 // Result reports the progress of an export or import.
@@ -18,6 +20,8 @@ type Result struct {
 	// Position identifies the last message: its queue position in an export, or its line number, from 1, in an
 	// import.
 	Position uint64
+	// Expired counts the imported messages whose expiry time had passed, by this machine's clock.
+	Expired uint64
 }
 
 // retryTimeout is how long an export keeps retrying a node that does not answer.
@@ -79,19 +83,39 @@ func Export(ctx context.Context, node admin.Client, b admin.Browse, w io.Writer)
 	}
 }
 
-// Line returns a message as one line of JSON, without the newline.
+// Line returns a message as one line of JSON, without the newline. Its TTL and its delay become dates, so that an
+// import does not start them again.
 func Line(queue string, m *admin.Message) ([]byte, error) {
-	return placeOf(queue, m).encode(m.Encoded, m.Overlay)
+	passage := forward.Passage{
+		Step: forward.Export, Now: time.Now().UnixMilli(), Delayed: m.Delayed && !m.Backoff,
+		Expires: max(0, m.Expires.UnixMilli()), Due: max(0, m.Due.UnixMilli()), // the zero time is before 1970
+	}
+	return placeOf(queue, m).encode(viewOf(m, &passage))
 }
 
-// LineWithArrival is [Line] with the time at which the message entered the queue, if that is known. An export leaves
-// it out, because earlier releases refuse to import a key that they do not know.
+// viewOf returns a message with its overlay applied, and then the passage unless that is nil. A malformed message is
+// returned as it is.
+func viewOf(m *admin.Message, passage *forward.Passage) []byte {
+	s, err := msgcodec.ParseSections(m.Encoded, limits)
+	if err != nil {
+		return m.Encoded
+	}
+	unmarkImported(&s)
+	forward.View(&s, m.Overlay)
+	if passage != nil {
+		passage.Apply(&s)
+	}
+	return s.Join()
+}
+
+// LineWithArrival is like [Line], but shows the TTL and the delay as they were sent, and the time at which the message
+// entered the queue. An export leaves that out, because earlier releases refuse to import a key that they do not know.
 func LineWithArrival(queue string, m *admin.Message) ([]byte, error) {
 	l := placeOf(queue, m)
 	if !m.Arrived.IsZero() {
 		l.Arrived = m.Arrived.Format(time.RFC3339)
 	}
-	return l.encode(m.Encoded, m.Overlay)
+	return l.encode(viewOf(m, nil))
 }
 
 func placeOf(queue string, m *admin.Message) line {

@@ -49,7 +49,7 @@ func Import(ctx context.Context, client *oncemq.Client, queue string, r io.Reade
 		return done, err
 	}
 	in := input.NewLines(input.Interruptible(ctx, r), input.MaxImportLine)
-	i := importer{dest: &dest, in: in, done: done, restores: !opts.SkipDuplicates}
+	i := importer{dest: &dest, in: in, done: done, skipDuplicates: opts.SkipDuplicates}
 	for range opts.After {
 		switch _, err := i.next(); {
 		case errors.Is(err, io.EOF):
@@ -74,8 +74,8 @@ type importer struct {
 	in   *input.Lines
 	at   uint64 // the last line that was read
 	done Result
-	// restores marks messages to bypass duplicate detection.
-	restores bool
+
+	skipDuplicates bool
 }
 
 // next returns the next line, or io.EOF after the last.
@@ -110,9 +110,9 @@ func (i *importer) read(ctx context.Context) (messages []numbered, more bool, er
 		}
 		var m *oncemq.Message
 		if err == nil && len(text) > batchBytes { // decoding may take seconds
-			m, err = input.Await(ctx, func() (*oncemq.Message, error) { return lineMessage(text, i.restores) })
+			m, err = input.Await(ctx, func() (*oncemq.Message, error) { return lineMessage(text, i.skipDuplicates) })
 		} else if err == nil {
-			m, err = lineMessage(text, i.restores)
+			m, err = lineMessage(text, i.skipDuplicates)
 		}
 		if err != nil {
 			return nil, false, fmt.Errorf("line %d: %w; %s", i.at, err, i.committed())
@@ -134,8 +134,8 @@ func (i *importer) committed() string {
 const lineForm = `each line is one message as "oncemq msg export" writes it, such as {"value":{"is":"text"}} or ` +
 	`{"data":["BASE64"]}`
 
-// lineMessage returns the message of a line. restores marks it to bypass duplicate detection.
-func lineMessage(text []byte, restores bool) (*oncemq.Message, error) {
+// lineMessage returns the message of a line.
+func lineMessage(text []byte, skipDuplicates bool) (*oncemq.Message, error) {
 	if !bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) {
 		return nil, errors.New("not a JSON object; " + lineForm)
 	}
@@ -144,8 +144,8 @@ func lineMessage(text []byte, restores bool) (*oncemq.Message, error) {
 		return nil, fmt.Errorf("%w; %s", err, lineForm)
 	}
 	b, err := l.message()
-	if err == nil && restores {
-		b, err = markRestored(b)
+	if err == nil {
+		b, err = markImported(b, skipDuplicates)
 	}
 	if err != nil {
 		return nil, err

@@ -6,10 +6,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
-	"slices"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/input"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
@@ -106,14 +104,7 @@ func sections(message []byte) (all []section, err error) {
 
 // encode returns the JSON line for a message whose place in the queue is in l. It adds the wire format if the
 // JSON sections cannot represent the message exactly.
-func (l line) encode(message, overlay []byte) ([]byte, error) {
-	message = unmarkRestored(message)
-	if len(overlay) > 0 {
-		var err error
-		if message, err = annotated(message, overlay); err != nil {
-			return nil, err
-		}
-	}
+func (l line) encode(message []byte) ([]byte, error) {
 	exact := l
 	all, err := sections(message)
 	if err == nil {
@@ -146,39 +137,6 @@ func (l *line) roundTrips(message []byte, all []section) (text []byte, same bool
 	}
 	back, err := sections(again)
 	return text, err == nil && reflect.DeepEqual(all, back)
-}
-
-// annotated merges the broker's later annotations over those of the message. A message that the broker has
-// moved loses its original expiry, as it does for consumers. Otherwise it would expire as soon as it is
-// imported.
-func annotated(message, overlay []byte) ([]byte, error) {
-	s, err := msgcodec.ParseSections(message, limits)
-	if err != nil {
-		return nil, err
-	}
-	v, _, err := msgcodec.DecodeValue(overlay, limits)
-	over, ok := v.(msgcodec.Map)
-	if err != nil || !ok {
-		return nil, fmt.Errorf("%w: annotations of the broker", errValue)
-	}
-	stored, err := msgcodec.DecodeMessageAnnotations(s.MessageAnnotations, limits)
-	if err != nil {
-		return nil, err
-	}
-	deaths, moved := over.Lookup(command.DeathAnnotation)
-	if sent, _ := stored.Lookup(command.DeathAnnotation); moved && !reflect.DeepEqual(deaths, sent) {
-		s.Header, s.Properties = msgcodec.WithoutTTL(s.Header), msgcodec.WithoutExpiryTime(s.Properties)
-	}
-	for _, p := range over {
-		at := slices.IndexFunc(stored, func(q msgcodec.Pair) bool { return reflect.DeepEqual(q.Key, p.Key) })
-		if at < 0 {
-			stored = append(stored, p)
-		} else {
-			stored[at] = p
-		}
-	}
-	return slices.Concat(s.Header, s.DeliveryAnnotations, msgcodec.AppendMessageAnnotations(nil, stored), s.Properties,
-		s.ApplicationProperties, s.Body, s.Footer), nil
 }
 
 func (l *line) setSections(all []section) error {

@@ -10,8 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/admin"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
 // described is an encoded section.
@@ -89,7 +90,7 @@ func slicesOf(code uint64, values ...any) (b []byte) {
 // A message that is exported and imported keeps the same sections, values and types.
 func TestLineRoundTripIsLossless(t *testing.T) {
 	for what, message := range messages {
-		text, err := line{Queue: "q", Position: 9}.encode(message, nil)
+		text, err := line{Queue: "q", Position: 9}.encode(message)
 		if err != nil {
 			t.Fatalf("%s: %v", what, err)
 		}
@@ -120,12 +121,12 @@ func TestLineRoundTripIsLossless(t *testing.T) {
 // wire format.
 func TestLineOfOtherEncodings(t *testing.T) {
 	large := []byte{0x00, 0x80, 0, 0, 0, 0, 0, 0, 0, msgcodec.SectionData, 0xb0, 0, 0, 0, 1, 'x'} // ulong, vbin32
-	text, err := line{}.encode(large, nil)
+	text, err := line{}.encode(large)
 	if want := `{"data":["eA=="]}`; err != nil || string(text) != want {
 		t.Errorf("%s, %v; want %s", text, err, want)
 	}
 	strange := described(0x99, "no section of ours")
-	text, err = line{}.encode(strange, nil)
+	text, err = line{}.encode(strange)
 	if want := fmt.Sprintf(`{"encoded":%q}`, base64.StdEncoding.EncodeToString(strange)); err != nil ||
 		string(text) != want {
 		t.Errorf("%s, %v; want %s", text, err, want)
@@ -141,7 +142,7 @@ func TestLineIncludesBrokerAnnotations(t *testing.T) {
 	over := msgcodec.AppendValue(nil, msgcodec.Map{
 		{Key: msgcodec.Symbol("a"), Value: "new"}, {Key: msgcodec.Symbol("c"), Value: uint32(1)},
 	})
-	text, err := line{}.encode(message, over)
+	text, err := Line("", &admin.Message{Encoded: message, Overlay: over})
 	want := `{"header":{"durable":true},"message-annotations":[[{"symbol":"a"},"new"],[{"symbol":"b"},` +
 		`"kept"],[{"symbol":"c"},{"uint":1}]],"data":["eA=="]}`
 	if err != nil || string(text) != want {
@@ -171,7 +172,7 @@ func TestInvalidLinesAreRejected(t *testing.T) {
 	}
 	rng := rand.New(rand.NewPCG(1, 2))
 	for _, message := range messages {
-		text, err := line{}.encode(message, nil)
+		text, err := line{}.encode(message)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -186,7 +187,7 @@ func TestInvalidLinesAreRejected(t *testing.T) {
 }
 
 func TestMovedMessageIsExportedWithoutItsOldExpiry(t *testing.T) {
-	deaths := msgcodec.Map{{Key: msgcodec.Symbol(command.DeathAnnotation), Value: msgcodec.List{"a death"}}}
+	deaths := msgcodec.Map{{Key: msgcodec.Symbol(forward.DeathAnnotation), Value: msgcodec.List{"a death"}}}
 	header := msgcodec.AppendHeader(nil, &msgcodec.Header{Durable: true, TTL: msgcodec.Some[uint32](5)})
 	sent := msgcodec.Properties{Subject: "kept", AbsoluteExpiryTime: msgcodec.Some[msgcodec.Timestamp](7)}
 	properties := msgcodec.AppendProperties(nil, &sent)
@@ -198,7 +199,9 @@ func TestMovedMessageIsExportedWithoutItsOldExpiry(t *testing.T) {
 		"moved":                {nil, false},
 		"sent with its deaths": {msgcodec.AppendMessageAnnotations(nil, deaths), true},
 	} {
-		text, err := line{}.encode(slices.Concat(header, c.annotations, rest), msgcodec.AppendValue(nil, deaths))
+		text, err := Line("", &admin.Message{
+			Encoded: slices.Concat(header, c.annotations, rest), Overlay: msgcodec.AppendValue(nil, deaths),
+		})
 		has := func(part string) bool { return bytes.Contains(text, []byte(part)) }
 		if err != nil || !has("kept") || !has("body") || has(`"ttl"`) != c.expires || has("expiry") != c.expires {
 			t.Errorf("%s: %s, %v", name, text, err)

@@ -2,47 +2,35 @@ package export
 
 import (
 	"bytes"
-	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
-// markRestored adds the delivery annotation that makes the broker store a message even if it remembers the message's
-// duplicate ID. A message without such an ID is returned as it is.
-func markRestored(message []byte) ([]byte, error) {
+// markImported adds the delivery annotation that tells the broker whether to skip a message whose duplicate ID it
+// remembers. A message without such an ID is returned as it is.
+func markImported(message []byte, skipDuplicates bool) ([]byte, error) {
 	s, err := msgcodec.ParseSections(message, limits)
 	if err != nil || !bytes.Contains(s.ApplicationProperties, []byte("_DUPL_ID")) {
 		return message, err
 	}
-	notes, err := msgcodec.DecodeDeliveryAnnotations(s.DeliveryAnnotations, limits)
-	if err != nil {
-		return nil, err
+	mark := msgcodec.Symbol(command.RestoreAnnotation)
+	if skipDuplicates || forward.Export.Rule(forward.DuplicateID) == forward.Checked {
+		mark = command.NoReturnAnnotation
 	}
-	notes = append(slices.DeleteFunc(notes, isRestoreMark), msgcodec.Pair{Key: restoreMark, Value: true})
-	return slices.Concat(s.Header, msgcodec.AppendDeliveryAnnotations(nil, notes), s.Rest), nil
+	unmarkImported(&s)
+	notes := forward.EntriesOf(s.DeliveryAnnotations)
+	notes.Put(mark, true)
+	s.DeliveryAnnotations = notes.Section(msgcodec.SectionDeliveryAnnotations)
+	return s.Join(), nil
 }
 
-// unmarkRestored undoes markRestored, so that an imported message is exported as it was before.
-func unmarkRestored(message []byte) []byte {
-	s, err := msgcodec.ParseSections(message, limits)
-	if err != nil || !bytes.Contains(s.DeliveryAnnotations, []byte(restoreMark)) {
-		return message
+// unmarkImported undoes markImported.
+func unmarkImported(s *msgcodec.Sections) {
+	if notes := forward.EntriesOf(s.DeliveryAnnotations); len(notes) > 0 {
+		notes.Remove(command.RestoreAnnotation)
+		notes.Remove(command.NoReturnAnnotation)
+		s.DeliveryAnnotations = notes.Section(msgcodec.SectionDeliveryAnnotations)
 	}
-	notes, err := msgcodec.DecodeDeliveryAnnotations(s.DeliveryAnnotations, limits)
-	if err != nil {
-		return message
-	}
-	var section []byte
-	if notes = slices.DeleteFunc(notes, isRestoreMark); len(notes) > 0 {
-		section = msgcodec.AppendDeliveryAnnotations(nil, notes)
-	}
-	return slices.Concat(s.Header, section, s.Rest)
-}
-
-const restoreMark = msgcodec.Symbol(command.RestoreAnnotation)
-
-func isRestoreMark(p msgcodec.Pair) bool {
-	key, _ := p.Key.(msgcodec.Symbol)
-	return key == restoreMark
 }

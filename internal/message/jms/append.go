@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
 // serializedNull is the Java stream of a null object, which is how Qpid JMS sends an object message without a body.
@@ -62,7 +63,7 @@ func (m *Message) appendAnnotations(dst, surrogates []byte) []byte {
 		add(annotationReplyTo, Byte(int8(m.ReplyTo.Kind-Queue)))
 	}
 	if m.DeliveryTime > 0 {
-		add(annotationDeliveryTime, Long(m.DeliveryTime))
+		add(forward.DeliveryTime, Long(m.DeliveryTime))
 	}
 	if surrogates != nil {
 		add(annotationSurrogates, Bytes(surrogates))

@@ -48,10 +48,9 @@ const propertyVia = "_ONCEMQ_VIA"
 
 // The message annotations that fields of Message are stored in.
 const (
-	annotationType         = "x-opt-jms-msg-type"
-	annotationTo           = "x-opt-jms-dest"
-	annotationReplyTo      = "x-opt-jms-reply-to"
-	annotationDeliveryTime = "x-opt-delivery-time"
+	annotationType    = "x-opt-jms-msg-type"
+	annotationTo      = "x-opt-jms-dest"
+	annotationReplyTo = "x-opt-jms-reply-to"
 )
 
 // The content types of bytes messages and object messages.

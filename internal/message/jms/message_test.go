@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
 func everyKind() Fields {
@@ -203,7 +204,7 @@ func TestTooManyItemsBecomeBytes(t *testing.T) {
 
 func TestDeadLetterHasOverlayAndNoExpiration(t *testing.T) {
 	var overlay message.MapBuilder
-	overlay.List(annotationDeath, nil, 0)
+	overlay.List(forward.DeathAnnotation, nil, 0)
 	overlay.Text("x-opt-mine", "new")
 	var m Message
 	if err := m.Read(fullMessage().Append(nil), overlay.Bytes(), 5); err != nil {

@@ -8,10 +8,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/message/forward"
 )
-
-// annotationDeath marks a message that has left its first queue. It is command.DeathAnnotation.
-const annotationDeath = "x-opt-oncemq-death"
 
 const maxPriority = 9
 
@@ -128,7 +126,8 @@ func (r *reader) annotations(entries values, isOverlay bool) {
 	m := r.m
 	for len(entries) > 0 {
 		name := entries.next().Name()
-		v, ok := m.readValue(entries.next())
+		encoded := entries.next()
+		v, ok := m.readValue(encoded)
 		switch string(name) {
 		case annotationType:
 			if v.IsInteger() && v.Bits >= 0 && v.Bits <= int64(BodyText) {
@@ -138,14 +137,14 @@ func (r *reader) annotations(entries values, isOverlay bool) {
 			m.To.Kind = destinationKind(v)
 		case annotationReplyTo:
 			m.ReplyTo.Kind = destinationKind(v)
-		case annotationDeliveryTime:
+		case forward.DeliveryTime:
 			if v.IsInteger() {
 				m.DeliveryTime = max(0, v.Bits)
 			}
 		case annotationSurrogates:
 			r.surrogates = v.Data
-		case annotationDeath:
-			if isOverlay {
+		case forward.DeathAnnotation:
+			if isOverlay && !forward.KeepsExpiry(encoded) {
 				m.Expiration = 0
 			}
 		default:

@@ -9,6 +9,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/broker/state/statetest"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
 // view reads the broker as the admin API and browsers do. Every message that it lists is read from the stored keys.
@@ -91,7 +92,7 @@ func past(overlay []byte) (left []string, reason string) {
 	if err != nil {
 		panic(err)
 	}
-	found, _ := value.(msgcodec.Map).Lookup(command.DeathAnnotation)
+	found, _ := value.(msgcodec.Map).Lookup(forward.DeathAnnotation)
 	deaths, _ := found.(msgcodec.List)
 	for _, death := range deaths {
 		queue, _ := death.(msgcodec.Map).Lookup("queue")

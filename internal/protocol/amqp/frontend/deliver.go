@@ -3,11 +3,13 @@ package frontend
 import (
 	"encoding/binary"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/message/forward"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -72,6 +74,10 @@ func appendPieces(
 	pieces [][]byte, scratch []byte, e *gateway.Envelope, payload []byte, now time.Time, withExpiry bool,
 ) [][]byte {
 	header, rest := splitHeader(payload)
+	var merged []byte
+	if len(e.Overlay) > 0 {
+		header, merged, rest = applyOverlay(header, rest, e.Overlay)
+	}
 	h := message.NewHeader()
 	if stored, err := message.DecodeHeader(header); err == nil {
 		h = stored
@@ -80,12 +86,6 @@ func appendPieces(
 	if h.TTL.V != 0 && e.Expires != 0 {
 		// AMQP 3.2.1 requires the remaining TTL. It must stay above 0, which clients read as "never expires".
 		h.TTL.V = uint32(min(max(1, e.Expires-now.UnixMilli()), int64(h.TTL.V)))
-	}
-	var merged []byte
-	if len(e.Overlay) > 0 {
-		if annotations, tail, ok := applyOverlay(&h, rest, e.Overlay); ok {
-			merged, rest = annotations, tail
-		}
 	}
 	head := message.AppendHeader(scratch, &h)
 	if withExpiry && e.Expires != 0 {
@@ -129,56 +129,15 @@ func splitHeader(payload []byte) (header, rest []byte) {
 	return s.Header, s.Rest
 }
 
-// applyOverlay merges the encoded annotations into the message's own. They come from the outcome modified, or
-// record why a dead letter died. It returns the rewritten sections and the unchanged tail. A message that has
-// left its first queue loses its original expiry, because clients such as Qpid JMS would discard it.
-func applyOverlay(h *message.Header, rest, encoded []byte) (merged, tail []byte, ok bool) {
+// applyOverlay returns the sections of a message as its overlay changes them: the header, the message annotations with
+// the properties, and the unchanged tail.
+func applyOverlay(storedHeader, rest, overlay []byte) (header, merged, tail []byte) {
 	s, err := message.ParseSections(rest, message.Limits{})
 	if err != nil {
-		return nil, nil, false
+		return storedHeader, nil, rest
 	}
-	v, _, err := message.DecodeValue(encoded, message.Limits{})
-	extra, isMap := v.(message.Map)
-	if err != nil || !isMap {
-		return nil, nil, false
-	}
-	stored, err := message.DecodeMessageAnnotations(s.MessageAnnotations, message.Limits{})
-	if err != nil {
-		return nil, nil, false
-	}
-	all := append(message.Map(nil), stored...)
-	for _, p := range extra {
-		replaced := false
-		for i := range all {
-			if sameKey(all[i].Key, p.Key) {
-				all[i].Value, replaced = p.Value, true
-				break
-			}
-		}
-		if !replaced {
-			all = append(all, p)
-		}
-	}
-	merged, tail = message.AppendMessageAnnotations(nil, all), rest[len(s.MessageAnnotations):]
-	if _, moved := extra.Lookup(command.DeathAnnotation); moved {
-		h.TTL = message.Opt[uint32]{}
-		merged, tail = append(merged, message.WithoutExpiryTime(s.Properties)...), tail[len(s.Properties):]
-	}
-	return merged, tail, true
-}
-
-// sameKey compares annotation keys. It avoids ==, which would panic on a key whose type is not comparable.
-func sameKey(a, b any) bool {
-	switch x := a.(type) {
-	case message.Symbol:
-		y, ok := b.(message.Symbol)
-		return ok && x == y
-	case string:
-		y, ok := b.(string)
-		return ok && x == y
-	case uint64:
-		y, ok := b.(uint64)
-		return ok && x == y
-	}
-	return false
+	s.Header = storedHeader
+	tail = rest[len(s.MessageAnnotations)+len(s.Properties):]
+	forward.View(&s, overlay)
+	return s.Header, slices.Concat(s.MessageAnnotations, s.Properties), tail
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
 	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/message/forward"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -142,7 +143,7 @@ func (x *intruder) createTemporary() (*engine.Link, error) {
 }
 
 func (x *intruder) settle() error {
-	forged := message.Map{{Key: message.Symbol(command.DeathAnnotation), Value: gatewaytest.Forged}}
+	forged := message.Map{{Key: message.Symbol(forward.DeathAnnotation), Value: gatewaytest.Forged}}
 	for _, l := range x.receivers {
 		for _, d := range x.inbox[l] {
 			d.Dispose(x.state(gatewaytest.Pick[amqp.DeliveryState](x.u, &amqp.Accepted{}, &amqp.Accepted{}, &amqp.Rejected{},

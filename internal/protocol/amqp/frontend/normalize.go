@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/message/forward"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -12,12 +13,8 @@ import (
 // other encoding as absent. A message in another valid encoding is therefore rewritten here, before it enters
 // the log.
 
-// The annotations that delay a message, and the longest delay in ms that the state accepts.
-const (
-	annotationDeliveryTime  = "x-opt-delivery-time"
-	annotationDeliveryDelay = "x-opt-delivery-delay"
-	maxDeliveryDelay        = 1<<50 - 1
-)
+// maxDeliveryDelay is the longest delay in ms that the state accepts.
+const maxDeliveryDelay = 1<<50 - 1
 
 var delayPrefix = []byte("x-opt-delivery-")
 
@@ -52,11 +49,11 @@ func normalizeDelay(section []byte) ([]byte, *amqp.Error) {
 	changed := false
 	for i := range annotations {
 		key, _ := stringOf(annotations[i].Key)
-		if key != annotationDeliveryTime && key != annotationDeliveryDelay || annotations[i].Value == nil {
+		if key != forward.DeliveryTime && key != forward.DeliveryDelay || annotations[i].Value == nil {
 			continue
 		}
 		ms, ok := integerOf(annotations[i].Value)
-		if !ok || key == annotationDeliveryDelay && ms > maxDeliveryDelay {
+		if !ok || key == forward.DeliveryDelay && ms > maxDeliveryDelay {
 			return nil, refuse(amqp.ErrCondInvalidField, "the annotation "+key+" must be a number of milliseconds")
 		}
 		switch annotations[i].Value.(type) {

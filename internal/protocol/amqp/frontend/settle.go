@@ -7,6 +7,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/message/forward"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -167,7 +168,7 @@ func dispositionOf(state amqp.DeliveryState) (d command.Disposition, err *amqp.E
 		// Only the broker may set the death annotation, because "oncemq dlq retry" sends a message to the
 		// address in it, with an operator's permissions.
 		isDeath := func(p message.Pair) bool {
-			return p.Key == message.Symbol(command.DeathAnnotation) || p.Key == command.DeathAnnotation
+			return p.Key == message.Symbol(forward.DeathAnnotation) || p.Key == forward.DeathAnnotation
 		}
 		if own := slices.DeleteFunc(slices.Clone(x.MessageAnnotations), isDeath); len(own) > 0 {
 			d.Annotations = message.AppendValue(nil, own)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/message/forward"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -38,11 +39,11 @@ func TestDelayIsReadFromAnyNumberAndRefusedOtherwise(t *testing.T) {
 	at := r.now.Add(time.Hour).UnixMilli()
 	var delayed uint64
 	for key, values := range map[message.Symbol][]any{
-		annotationDeliveryDelay: {
+		forward.DeliveryDelay: {
 			int8(100), uint8(200), int16(5000), uint16(5000), int32(5000), uint32(5000), int64(5000), uint64(5000),
 			float32(5000), 5000.5, "5000",
 		},
-		annotationDeliveryTime: {at, uint64(at), message.Timestamp(at), float64(at), "9000000000000"},
+		forward.DeliveryTime: {at, uint64(at), message.Timestamp(at), float64(at), "9000000000000"},
 	} {
 		for _, v := range values {
 			wantState[*amqp.Accepted](t, p.sendRaw(l, annotated(key, v), text("x")), true)
@@ -71,7 +72,7 @@ func TestSectionsWithSymbolicDescriptorsAreHonoured(t *testing.T) {
 	for range 2 {
 		d := p.sendRaw(l,
 			symbolic("amqp:header:list", message.AppendHeader(nil, &header)),
-			symbolic("amqp:message-annotations:map", annotated(annotationDeliveryDelay, int64(5000))),
+			symbolic("amqp:message-annotations:map", annotated(forward.DeliveryDelay, int64(5000))),
 			symbolic("amqp:application-properties:map",
 				message.AppendApplicationProperties(nil, message.Map{{Key: "_AMQ_DUPL_ID", Value: "same"}})),
 			text("x"))

@@ -1,0 +1,139 @@
+// Package forward defines what happens to a message when the broker passes it on. One table gives the [Rule] of each
+// [Step] for each [Field], and docs/messaging/forwarding.md is generated from it.
+//
+// A step within a cluster never rewrites the stored message. The state asks the table what to record in the message's
+// overlay, and [View] gives the result to its readers. A step that leaves the cluster rewrites that view with
+// [Passage.Apply].
+//
+// The replicated state depends on this package, so it is as deterministic as package message. A change to a rule of
+// the first four steps needs a new feature level.
+package forward
+
+import "github.com/oncemq/oncemq/internal/message"
+
+// Step is a way of passing a message on.
+type Step uint8
+
+// The steps. Move is an operator's move, copy or retry. Export includes the import.
+const (
+	Route Step = iota
+	Move
+	DeadLetter
+	Expire
+	Bridge
+	Export
+	Steps // their number
+)
+
+// Field is a part of a message that the steps treat as one.
+type Field uint8
+
+// The fields. The table describes them.
+const (
+	Body Field = iota
+	Properties
+	ApplicationProperties
+	Priority
+	Annotations
+	Attempts
+	Expiry
+	Delay
+	Deaths
+	OriginAddress
+	OriginQueue
+	ExpiredAt
+	Path
+	Via
+	DuplicateID
+	Fields // their number
+)
+
+// Rule is what a step does to a field. Its value is the manual's word for that.
+type Rule string
+
+// The rules.
+const (
+	Kept    Rule = "kept"
+	Cleared Rule = "cleared"
+	// Set replaces the value. SetOnce does so only for the first death since the message was sent, bridged or imported.
+	Set     Rule = "set"
+	SetOnce Rule = "set once"
+	// Extended adds the address that the message leaves to a list.
+	Extended Rule = "extended"
+	// Remaining and Absolute keep the moment at which a duration ends: as the time that is left, or as a date.
+	Remaining Rule = "time left"
+	Absolute  Rule = "as a date"
+	// TopicsOnly removes the queues from a list of addresses.
+	TopicsOnly Rule = "topics only"
+	// Checked keeps a duplicate ID, and lets the destination skip the message because of it.
+	Checked Rule = "checked"
+)
+
+// The message annotations that the steps read or write. Those in capitals have the same names in Artemis.
+const (
+	DeliveryTime    = "x-opt-delivery-time"  // ms since 1970
+	DeliveryDelay   = "x-opt-delivery-delay" // ms
+	DeathAnnotation = "x-opt-oncemq-death"
+	OriginalAddress = "x-opt-ORIG-ADDRESS"
+	OriginalQueue   = "x-opt-ORIG-QUEUE"
+	OriginalID      = "x-opt-ORIG-MESSAGE-ID"
+	ActualExpiry    = "x-opt-ACTUAL-EXPIRY"
+	PathAnnotation  = "x-opt-oncemq-route"
+)
+
+type rules [Steps]Rule
+
+// table has the rules in the order Route, Move, DeadLetter, Expire, Bridge, Export. Read only.
+var table = [Fields]struct {
+	rules       rules
+	title       string
+	annotations []string
+}{
+	Body:                  {rules{Kept, Kept, Kept, Kept, Kept, Kept}, "Body and footer", nil},
+	Properties:            {rules{Kept, Kept, Kept, Kept, Kept, Kept}, "IDs, group and other standard properties", nil},
+	ApplicationProperties: {rules{Kept, Kept, Kept, Kept, Kept, Kept}, "Application properties", nil},
+	Priority:              {rules{Kept, Kept, Kept, Kept, Kept, Kept}, "Priority and durability", nil},
+	Annotations:           {rules{Kept, Kept, Kept, Kept, Kept, Kept}, "Annotations of senders and consumers", nil},
+
+	Attempts: {rules{Cleared, Cleared, Cleared, Cleared, Cleared, Cleared}, "Delivery count, failures, back-off", nil},
+	Expiry:   {rules{Kept, Cleared, Cleared, Cleared, Remaining, Absolute}, "TTL and expiry time", nil},
+	Delay:    {rules{Kept, Kept, Kept, Cleared, Cleared, Absolute}, "Delay", []string{DeliveryDelay, DeliveryTime}},
+
+	Deaths:        {rules{Kept, Extended, Extended, Extended, Kept, Kept}, "History", []string{DeathAnnotation}},
+	OriginAddress: {rules{Set, SetOnce, SetOnce, SetOnce, Kept, Kept}, "Origin", []string{OriginalAddress}},
+	OriginQueue: {
+		rules{Kept, SetOnce, SetOnce, SetOnce, Kept, Kept}, "First queue", []string{OriginalQueue, OriginalID},
+	},
+	ExpiredAt: {rules{Kept, Kept, Kept, Set, Kept, Kept}, "When it expired", []string{ActualExpiry}},
+	Path:      {rules{Kept, TopicsOnly, Kept, Kept, Extended, TopicsOnly}, "Bridges crossed", []string{PathAnnotation}},
+	Via: {
+		rules{Extended, Extended, Extended, Extended, Extended, Extended},
+		"Addresses it may return to",
+		[]string{message.ViaAnnotation},
+	},
+	DuplicateID: {rules{Kept, Kept, Kept, Kept, Checked, Kept}, "Duplicate ID", nil},
+}
+
+// Rule returns what the step does to a field.
+func (s Step) Rule(f Field) Rule { return table[f].rules[s] }
+
+// String returns the step's name in the manual.
+func (s Step) String() string {
+	return [Steps]string{"route", "move", "dead letter", "expiry", "bridge", "export"}[s]
+}
+
+// String returns the field's name in the manual.
+func (f Field) String() string { return table[f].title }
+
+// fieldOf returns the field to which a message annotation belongs.
+func fieldOf(key message.Encoded) Field {
+	name := key.Name()
+	for f := range Fields {
+		for _, annotation := range table[f].annotations {
+			if annotation == string(name) {
+				return f
+			}
+		}
+	}
+	return Annotations
+}
