@@ -36,6 +36,14 @@ func (f *linkedFS) Link(from, to string) error {
 	return err
 }
 
+// Create implements fsys.FS.
+func (f *linkedFS) Create(name string, category fsys.DiskWriteCategory) (fsys.File, error) {
+	if kv.IsValueFile(path.Base(name)) {
+		f.linked.Store(true)
+	}
+	return f.of(name).Create(name, category)
+}
+
 // Open implements fsys.FS.
 func (f *linkedFS) Open(name string, options ...fsys.OpenOption) (fsys.File, error) {
 	return f.of(name).Open(name, options...)

@@ -63,7 +63,7 @@ type fileUse struct {
 }
 
 // Clean does one step of freeing disk space. It removes value files that the state no longer refers to, and
-// moves the remaining values of sparse ones into Pebble, at a limited rate. It also starts the compaction of
+// moves the remaining values out of sparse ones, at a limited rate. It also starts the compaction of
 // tables that hold many deleted keys. If lowSpace is true, it acts sooner and tolerates less waste.
 //
 // Call it about once a second, from one goroutine, and not during Close. Its errors are ErrDisk and ErrCorrupt.
@@ -218,6 +218,7 @@ func (c *cleaner) scanReferences() error {
 	c.credit = 0
 	c.rescan = c.rescan && c.mover.unflushed
 	c.liveBytes.Store(live)
+	c.mover.releaseCopies(c.state)
 	return nil
 }
 

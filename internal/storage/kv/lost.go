@@ -21,6 +21,12 @@ type LostValues struct {
 	list []keyedReference // sorted by entry index
 }
 
+// keyedReference is a reference with its key.
+type keyedReference struct {
+	key []byte
+	reference
+}
+
 // Empty reports whether no value is lost.
 func (l LostValues) Empty() bool { return len(l.list) == 0 }
 
@@ -86,7 +92,7 @@ const restoreBytes = 64 << 20
 
 func (l LostValues) restore(s *State, entry func(uint64) ([]byte, error)) (err error) {
 	var data []byte
-	byKey, size := map[string][]movedBytes{}, 0
+	byKey, size := map[string][]movedExtent{}, 0
 	for i := range l.list {
 		r := &l.list[i]
 		if i == 0 || r.index != l.list[i-1].index {
@@ -99,17 +105,17 @@ func (l LostValues) restore(s *State, entry func(uint64) ([]byte, error)) (err e
 			return fmt.Errorf("%w: entry %d does not contain the value that the state in %s expects at offset %d",
 				storage.ErrCorrupt, r.index, s.path, r.entryOffset)
 		}
-		piece := movedBytes{r.reference, bytes.Clone(data[r.entryOffset:end])}
+		piece := movedExtent{r.reference, extent{literal: bytes.Clone(data[r.entryOffset:end])}}
 		byKey[string(r.key)] = append(byKey[string(r.key)], piece)
 		if size += int(r.length); size < restoreBytes && i+1 < len(l.list) {
 			continue
 		}
 		for _, key := range slices.Sorted(maps.Keys(byKey)) {
-			if err := s.inline([]byte(key), byKey[key]); err != nil {
+			if err := s.replaceExtents([]byte(key), byKey[key]); err != nil {
 				return err
 			}
 		}
-		byKey, size = map[string][]movedBytes{}, 0
+		byKey, size = map[string][]movedExtent{}, 0
 	}
 	return nil
 }

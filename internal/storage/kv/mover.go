@@ -25,8 +25,8 @@ const (
 	stepReferences  = 200_000
 )
 
-// mover empties sparse value files by storing their remaining values in Pebble, as ordinary values. A pass
-// chooses some files, and walks once over the keys that may refer to them. The next reference scan then finds
+// mover empties sparse value files. It stores their remaining values in Pebble, or large ones in files of their own.
+// A pass chooses some files, and walks once over the keys that may refer to them. The next reference scan then finds
 // those files unused.
 type mover struct {
 	space Space // if nil, the mover asks the file system
@@ -36,12 +36,14 @@ type mover struct {
 	sparse     map[uint64]bool // the files of the current pass; nil between passes
 	next, last []byte          // the keys that the pass has yet to visit
 	unflushed  bool            // a pass has ended, and its changes have not been flushed
+	copies     []uint64        // the value files that it has written, until a scan has seen their references
 }
 
-// keyedReference is a reference with its key.
-type keyedReference struct {
-	key []byte
-	reference
+// movingValue is a value with pieces in sparse files.
+type movingValue struct {
+	key    []byte
+	pieces []reference
+	size   int // bytes in all value files, sparse or not
 }
 
 // run does one step of the current pass, or starts a pass among the files ids. It reports whether a pass has
@@ -58,35 +60,54 @@ func (m *mover) run(c *cleaner, ids []uint64, lowSpace bool) (done bool, err err
 		}
 	}
 	if m.left > m.available(s)/2 { // senders have taken the space meanwhile
-		m.sparse, m.unflushed = nil, true
+		m.endPass()
 		return true, nil
 	}
 	found, next, err := m.collect(s)
 	if err != nil {
 		return false, err
 	}
-	var moved []movedBytes
 	for i := range found {
-		r := &found[i]
-		// The file is still there, because only the goroutine of this step removes files.
-		value, err := s.values.read(nil, &r.reference)
-		if err != nil {
-			return false, err
+		if err := m.move(s, &found[i]); err != nil {
+			return m.sparse == nil, err
 		}
-		moved, m.left = append(moved, movedBytes{r.reference, value}), m.left-int64(len(value))
-		if i+1 < len(found) && bytes.Equal(r.key, found[i+1].key) {
-			continue
-		}
-		if err := s.inline(r.key, moved); err != nil {
-			return false, err
-		}
-		moved = moved[:0]
 	}
 	m.next = next
 	if next == nil {
-		m.sparse, m.unflushed = nil, true
+		m.endPass()
 	}
 	return next == nil, nil
+}
+
+func (m *mover) endPass() { m.sparse, m.unflushed = nil, true }
+
+// move takes one value out of the sparse files. They are still there, because only this goroutine removes files.
+func (m *mover) move(s *State, v *movingValue) (err error) {
+	var moved []movedExtent
+	if v.size > maxInlinedBytes {
+		moved, err = m.copyOut(s, v.pieces)
+	} else {
+		moved, err = s.values.literals(v.pieces)
+	}
+	if err != nil {
+		return err
+	}
+	for _, piece := range v.pieces {
+		m.left -= int64(piece.length)
+	}
+	return s.replaceExtents(v.key, moved)
+}
+
+// literals reads pieces into literal extents.
+func (v *valueFiles) literals(pieces []reference) (moved []movedExtent, err error) {
+	for _, from := range pieces {
+		data, err := v.read(nil, &from)
+		if err != nil {
+			return nil, err
+		}
+		moved = append(moved, movedExtent{from, extent{literal: data}})
+	}
+	return moved, nil
 }
 
 // begin chooses the files of a pass, the emptiest first.
@@ -143,42 +164,54 @@ func sparseFiles(c *cleaner, ids []uint64, lowSpace bool) (sparse []uint64, crow
 	return sparse, wasted > c.liveBytes.Load()+slackFiles*largest
 }
 
-// collect finds the references that this step moves. next is the key at which the pass continues, or nil at its end.
-func (m *mover) collect(s *State) (found []keyedReference, next []byte, err error) {
+// collect finds the values that this step moves. next is the key at which the pass continues, or nil at its end.
+func (m *mover) collect(s *State) (found []movingValue, next []byte, err error) {
 	size := 0
 	visited := 0
 	limit := stepBytes
 	if m.urgent {
 		limit = urgentStepBytes
 	}
+	var value movingValue
+	finish := func() {
+		if len(value.pieces) > 0 {
+			found = append(found, movingValue{bytes.Clone(value.key), value.pieces, value.size})
+		}
+	}
 	err = s.eachReference(scan{from: m.next}, func(key []byte, r *reference) bool {
-		if bytes.Compare(key, m.last) > 0 {
-			return false
+		if !bytes.Equal(key, value.key) {
+			if bytes.Compare(key, m.last) > 0 {
+				return false
+			}
+			if size >= limit || visited >= stepReferences {
+				next = bytes.Clone(key)
+				return false
+			}
+			finish()
+			value = movingValue{key: append(value.key[:0], key...)}
 		}
-		// A step ends between two keys, so that the next one can begin with a key.
-		sameKey := len(found) > 0 && bytes.Equal(key, found[len(found)-1].key)
-		if visited++; (size >= limit || visited > stepReferences) && !sameKey {
-			next = bytes.Clone(key)
-			return false
-		}
+		visited++
+		value.size += int(r.length)
 		if m.sparse[r.file] {
-			found, size = append(found, keyedReference{bytes.Clone(key), *r}), size+int(r.length)
+			value.pieces = append(value.pieces, *r)
+			size += int(r.length)
 		}
 		return true
 	})
+	finish()
 	return found, next, err
 }
 
-// movedBytes is a reference together with the bytes that it refers to.
-type movedBytes struct {
-	reference
-	value []byte
+// movedExtent is a reference, and another extent with the same bytes.
+type movedExtent struct {
+	from reference
+	to   extent
 }
 
-// inline replaces some of a key's references with their bytes, unless the key has been changed or deleted
+// replaceExtents replaces some of a key's references, unless the key has been changed or deleted
 // meanwhile. Its other references stay, because moving them could make their files sparse in turn. Readers see
 // no difference, so the change can be written with whichever applied index is current.
-func (s *State) inline(key []byte, moved []movedBytes) (err error) {
+func (s *State) replaceExtents(key []byte, moved []movedExtent) (err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	stored, exists, known := s.buffered(key)
@@ -194,12 +227,12 @@ func (s *State) inline(key []byte, moved []movedBytes) (err error) {
 			return s.readError(err)
 		}
 	} else if mutant.On(mutant.MoveUnchecked) {
-		extents = []extent{{reference: moved[0].reference}}
+		extents = []extent{{reference: moved[0].from}}
 	}
 	changed := false
 	for _, piece := range moved {
-		if i := slices.IndexFunc(extents, func(e extent) bool { return e.reference == piece.reference }); i >= 0 {
-			extents[i], changed = extent{literal: piece.value}, true
+		if i := slices.IndexFunc(extents, func(e extent) bool { return e.reference == piece.from }); i >= 0 {
+			extents[i], changed = piece.to, true
 		}
 	}
 	if changed {

@@ -25,7 +25,7 @@ func parseValueFileName(name string) (id uint64, ok bool) {
 }
 
 // IsValueFile reports whether a file of a state's directory is a value file: a hard link to a log segment, or a copy
-// of one, that holds values to which the state refers.
+// of all or part of one, that holds values to which the state refers.
 func IsValueFile(name string) bool {
 	_, ok := parseValueFileName(name)
 	return ok

@@ -96,6 +96,41 @@ func TestOldValuesPinNoValueFile(t *testing.T) {
 	afterPowerLoss(t, disk, 100).Holds(3, 30, 60)
 }
 
+func TestLargeValueMovesToAFileOfItsOwn(t *testing.T) {
+	b, disk := newBulk(t)
+	var entry []byte
+	for n := range uint64(3000) {
+		entry = append(entry, dirtest.BulkValue(n)...)
+	}
+	key, value := dirtest.BulkKey(0), bytes.Clone(entry[1000:1_200_000])
+	b.Commit(entry, func(batch *kv.Batch) {
+		batch.Joined(value, []kv.Piece{
+			{Length: 500_000, Index: 1, Term: 1, Offset: 1000},
+			{At: 500_000, Length: len(value) - 500_000, Index: 1, Term: 1, Offset: 501_000},
+		})
+		batch.Insert(key, value)
+	})
+	b.Commit(make([]byte, 30_000), func(*kv.Batch) {}) // the log moves on to another segment
+	b.Cut()
+	before := b.ValueFiles()
+	for step := range 4 {
+		b.Must(b.S.Clean(true))
+		for _, dir := range []*dirtest.Bulk{b, afterPowerLoss(t, disk, 0)} {
+			if got, _, err := dir.S.Get(key, nil); err != nil || !bytes.Equal(got, value) {
+				t.Fatalf("after step %d, the value has %d bytes: %v", step, len(got), err)
+			}
+		}
+	}
+	if files := b.ValueFiles(); len(files) != 1 || files[0] == before[0] {
+		t.Errorf("value files %v, want one in place of %v", files, before)
+	}
+	b.Delete(0, 1)
+	b.Clean(12)
+	if files := b.ValueFiles(); len(files) != 0 {
+		t.Errorf("value files %v after the deletion, want none", files)
+	}
+}
+
 func TestManySparseValueFilesAreEmptiedAtOnce(t *testing.T) {
 	b, _ := newBulk(t)
 	b.Insert(0, 240)
