@@ -59,6 +59,15 @@ func (c *Conn) force(reason string, moved bool) {
 	c.codec.Closed(refuse(command.CondForced, reason), moved)
 }
 
+// stop implements Endpoint.Stop.
+func (c *Conn) stop(reason string) {
+	if c.stopping != "" || c.txs.deciding == 0 {
+		c.leave(reason)
+		return
+	}
+	c.stopping = reason
+}
+
 // leave completes a graceful end.
 func (c *Conn) leave(reason string) { c.force(reason, c.moving && c.phase == phaseOpen) }
 

@@ -17,6 +17,8 @@ type Consumer struct {
 	// no messages: see Session.FindSubscription.
 	visitor, finder bool
 	durable         bool // it reads a durable subscription
+	topic           bool // it reads a subscription of any kind
+	disposable      bool // its queue may be deleted or purged when it has no consumer
 	temporary       Temporary
 	disposal        command.Disposal // as it was proposed
 	browser         *browser         // nil unless it browses
@@ -173,6 +175,8 @@ func (k *Consumer) onOpened(e *command.Effect) {
 		return
 	}
 	k.durable, k.address = detail.Subscription.Durable, detail.Address
+	k.topic = detail.Routing == command.Multicast
+	k.disposable = !detail.Disposal.IsZero()
 	k.checkDisposal(detail)
 	for i := range detail.Resumed {
 		if r := &detail.Resumed[i]; r.State == command.StillHeld {

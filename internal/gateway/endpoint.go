@@ -213,14 +213,7 @@ func (e *Endpoint) TakeProbe() bool {
 }
 
 // Stop ends the connection once the decisions in flight are answered. A second call ends it at once.
-func (e *Endpoint) Stop(reason string, now time.Time) {
-	c := e.at(now)
-	if c.stopping != "" || c.txs.deciding == 0 {
-		c.leave(reason)
-		return
-	}
-	c.stopping = reason
-}
+func (e *Endpoint) Stop(reason string, now time.Time) { e.at(now).stop(reason) }
 
 // Move is Stop for a connection that another node should take. The protocol may redirect the client.
 func (e *Endpoint) Move(reason string, now time.Time) {

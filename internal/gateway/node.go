@@ -20,6 +20,9 @@ type Config struct {
 	Deleted func(principal, address string)
 	// Decided is told how long each transaction lasted, and how long its decision took. It may be nil, and must be quick.
 	Decided func(total, decision time.Duration)
+	// Slow reports whether this node is so much slower than the others that clients should move. It may be nil, and must
+	// be quick.
+	Slow func() bool
 	// OpenTimeout limits the wait for a connection to be opened in the log (default 5 s).
 	OpenTimeout time.Duration
 	// TxIdle and TxTotal are the transaction time-outs (defaults 60 s and 15 min), counted from the first operation.
@@ -45,6 +48,7 @@ type Node struct {
 	buffers    bufferPool
 	schedules  sendSchedules
 	branches   branchTable
+	moves      moveCounts
 }
 
 // NewNode returns a node that proposes to log. It starts nothing.

@@ -98,7 +98,7 @@ func (c *Conn) tick() (next time.Time) {
 	return next
 }
 
-// checkHealth closes the connection if this node is cut off or lags too far, so that the client moves (C12).
+// checkHealth closes the connection if this node is cut off, lags too far or is slow, so that the client moves (C12).
 func (c *Conn) checkHealth() {
 	t := &c.timers
 	if c.hasLease() {
@@ -111,6 +111,9 @@ func (c *Conn) checkHealth() {
 		c.Force("this node can't reach a majority of the cluster: connect to another node")
 	case c.log.Lag() > lagLimit:
 		c.Force("this node is lagging: connect to another node")
+	case c.shouldMove():
+		c.moving = true
+		c.stop("this node is much slower than the others: connect to another node")
 	}
 }
 

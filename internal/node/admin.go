@@ -57,6 +57,7 @@ func (a *adminNode) Status() admin.Status {
 		safety = "off"
 	}
 	all := append([]string{}, alarms(capacity, st.Lag, scrub)...)
+	all = append(all, slowAlarms(st)...)
 	all = append(all, a.service.node.users.logins.Alarms()...)
 	if o := a.overreach.Load(); o != nil {
 		all = append(all, overreachAlarm(o))

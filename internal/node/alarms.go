@@ -7,6 +7,7 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/cluster/health"
 	"github.com/oncemq/oncemq/internal/cluster/replica"
 )
 
@@ -67,6 +68,18 @@ func alarms(r replica.CapacityStatus, lag time.Duration, scrub replica.ScrubStat
 	if scrub.Corruption != "" {
 		add("this node's data is corrupt: %s; in a cluster it repairs itself once the other nodes can do without "+
 			"it; a single node needs a backup (oncemq fsck shows what is lost)", scrub.Corruption)
+	}
+	return list
+}
+
+// slowAlarms names the nodes that are much slower than the others.
+func slowAlarms(st replica.Status) (list []string) {
+	for _, slow := range st.Slow {
+		why := "it often waits for a CPU: check its CPU limit, and what else runs on its machine"
+		if slow.Cause == health.SlowDisk {
+			why = "its syncs take long: check its disk"
+		}
+		list = append(list, fmt.Sprintf("node %d is much slower than the others, because %s", slow.Node, why))
 	}
 	return list
 }

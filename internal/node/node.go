@@ -136,6 +136,7 @@ func (n *Node) openReplica() (err error) {
 		Limits:    limits(cfg),
 		Synced:    n.opts.process.metrics.Synced,
 		Mailbox:   n.server,
+		CPUTime:   cpuTime,
 		CutOff:    n.server.SetCutOff,
 		Activity:  n.activity,
 		Fatal:     n.opts.Fatal,
@@ -200,6 +201,7 @@ func (n *Node) listen(clients int) error {
 		Protocols: n.protocols(), HostTimeout: cfg.IdleTimeout,
 		Gateway: gateway.Config{
 			Decided: n.opts.process.metrics.Decided,
+			Slow:    func() bool { return n.replica.Slow() },
 			Denied: func(user string, right command.Permission, address string) {
 				n.opts.Logger.Warn("permission denied", "event", "audit.denied", "user", user,
 					"permission", right.String(), "right", right.String(), "address", address)

@@ -110,7 +110,7 @@ func (n *node) start() {
 		return
 	}
 	n.w.logf("n%d starts, life %d", n.id, n.incarnation)
-	n.gateway = gateway.NewNode(gateway.Config{Dev: true, TxIdle: n.w.knobs.txIdle}, n.step)
+	n.gateway = gateway.NewNode(gateway.Config{Dev: true, TxIdle: n.w.knobs.txIdle, Slow: n.step.Slow}, n.step)
 	n.amqp = frontend.New(frontend.Config{ContainerID: "node", Version: "sim", IdleTimeout: n.w.knobs.idle})
 	n.eachLink(func(l *link, outgoing bool) {
 		if outgoing {

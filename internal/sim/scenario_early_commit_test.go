@@ -111,19 +111,20 @@ func earlierTermOnTwoDisks(s *stage) {
 	s.until("n3 applies the entry", func() bool { return s.third.step.Status().Applied > index })
 }
 
-// The disks take 1 ms, so a second round trip, or a wait for the previous entry's commit, exceeds the limit.
-func TestSendTakesOneRoundTripAtAnyNode(t *testing.T) {
+// The disks take 1 ms, so one more hop, or a wait for the previous entry's commit, exceeds the limit.
+func TestSendTakesTheFewestHopsAtAnyNode(t *testing.T) {
 	const roundTrip = 40 * ms
-	for _, at := range []int{0, 1} {
+	for _, c := range []struct{ voters, at, hops int }{{3, 0, 2}, {3, 1, 2}, {5, 0, 2}, {5, 1, 3}} {
 		script, failures := perform(&scenario{
+			nodes: c.voters,
 			knobs: func(k *knobs) { k.nodeDelay = [2]time.Duration{roundTrip / 2, roundTrip / 2} },
 			play: func(s *stage) {
-				p := s.goClient("producer", s.cluster.nodes[at])
+				p := s.goClient("producer", s.cluster.nodes[c.at])
 				p.stores("a")
 				late := 0
 				for range 30 {
 					x := p.send("a")
-					s.after(roundTrip+7*ms, func() {
+					s.after(time.Duration(c.hops)*roundTrip/2+7*ms, func() {
 						if !x.x.Done() {
 							late++
 						}
@@ -131,7 +132,7 @@ func TestSendTakesOneRoundTripAtAnyNode(t *testing.T) {
 					s.wait(3 * ms)
 				}
 				s.wait(2 * roundTrip)
-				s.must(late == 0, "%d of 30 sends at n%d took more than one round trip", late, at+1)
+				s.must(late == 0, "%d of 30 sends at n%d of %d took more than %d hops", late, c.at+1, c.voters, c.hops)
 			},
 		})
 		if len(failures) > 0 {

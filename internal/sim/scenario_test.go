@@ -2,6 +2,7 @@ package sim
 
 import (
 	"bytes"
+	"cmp"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -25,6 +26,7 @@ type scenario struct {
 	about string // the rule, and what would go wrong without it
 	// breaks lists mutants. The scenario must fail with each of them.
 	breaks []mutant.Mutant
+	nodes  int // the number of voters, 3 by default
 	knobs  func(k *knobs)
 	play   func(s *stage)
 }
@@ -33,7 +35,7 @@ type scenario struct {
 func scenarios() []scenario {
 	return slices.Concat(identityScenarios(), transactionScenarios(), deliveryScenarios(), addressScenarios(),
 		logScenarios(), snapshotScenarios(), clusterScenarios(),
-		earlyCommitScenarios())
+		earlyCommitScenarios(), witnessScenarios())
 }
 
 // stage is a scenario's simulation. It has three nodes: n1 is the leader, n2 is the gateway node that clients
@@ -65,7 +67,7 @@ func quiet() knobs {
 
 func newStage(c *scenario) *stage {
 	s := &stage{}
-	s.simulation = newSimulation(Config{Seed: 1, Nodes: 3, MaxSteps: 600_000, Trace: s})
+	s.simulation = newSimulation(Config{Seed: 1, Nodes: cmp.Or(c.nodes, 3), MaxSteps: 600_000, Trace: s})
 	s.simulation.knobs = quiet()
 	if c.knobs != nil {
 		c.knobs(&s.simulation.knobs)

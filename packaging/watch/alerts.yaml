@@ -23,6 +23,11 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "Two nodes cannot reach each other."}
+      - alert: OncemqNodeSlow
+        expr: oncemq_node_slow == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} is much slower than the other nodes. Check its disk and its CPU limit."}
       - alert: OncemqStandbyBehind
         expr: oncemq_standby_lag_seconds >= 30
         for: 1m

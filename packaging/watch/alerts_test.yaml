@@ -8,6 +8,7 @@ tests:
       - {series: 'oncemq_raft_has_leader', values: 1x59 0x30}
       - {series: 'oncemq_raft_peer_up', values: 1x59 0x30}
       - {series: 'oncemq_raft_leader_changes_total', values: 1x59 2+1x30}
+      - {series: 'oncemq_node_slow', values: 0x59 1x30}
       - {series: 'oncemq_standby_lag_seconds', values: 1x59 30+60x30}
       - {series: 'oncemq_senders_blocked', values: 0x59 1x30}
       - {series: 'oncemq_alarms', values: 0x59 1x30}
@@ -33,6 +34,7 @@ tests:
           - {labels: '{alertname="OncemqNodeDown"}', value: 1}
           - {labels: '{alertname="OncemqNoLeader"}', value: 1}
           - {labels: '{alertname="OncemqPeerDown"}', value: 1}
+          - {labels: '{alertname="OncemqNodeSlow"}', value: 1}
           - {labels: '{alertname="OncemqStandbyBehind"}', value: 1}
           - {labels: '{alertname="OncemqLeaderFlaps"}', value: 1}
           - {labels: '{alertname="OncemqSendersBlocked"}', value: 1}

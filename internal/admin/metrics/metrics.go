@@ -161,6 +161,8 @@ func (n *Node) collect(s series) {
 	s.put("raft_has_leader", "1 if this node knows a leader.", zeroOrOne(r.Leader != 0))
 	s.put("raft_leader_changes_total", "Leader changes seen by this node.", float64(n.Events["raft.leader"]))
 	s.put("raft_apply_lag_seconds", "Time since the oldest unapplied entry was committed.", r.Lag.Seconds())
+	slow := len(r.Slow) > 0 && r.Slow[0].Node == r.Node
+	s.put("node_slow", "1 if this node is much slower than the others.", zeroOrOne(slow))
 	for _, p := range r.Peers {
 		peer := strconv.FormatUint(uint64(p.Node), 10)
 		s.put("raft_peer_up", "1 if the peer is connected.", zeroOrOne(p.Connected), "peer", peer)

@@ -102,6 +102,16 @@ const (
 	// NoteStandby tells all nodes the lag of the standby Node: Index in bytes, and Number in milliseconds. Clock is 1
 	// if the lag is unknown. Only a cluster at feature level 4 has standbys, so no older version gets one.
 	NoteStandby
+	// NoteHealth tells all nodes how long the sender's syncs (Index) and pauses (Number) take, in microseconds. Node is
+	// why it is slow, or 0. This kind and the following ones need feature level 5.
+	NoteHealth
+	// NoteLeaderSynced tells a follower that the leader of term Number has synced the entries up to Index. Those after
+	// entry Node are of that term, and do not change the voters.
+	NoteLeaderSynced
+	// NoteFollowerSynced tells another follower that the sender has synced the log of term Number's leader up to Index.
+	NoteFollowerSynced
+	// NoteWantSynced asks for NoteFollowerSynced.
+	NoteWantSynced
 	noteEnd
 )
 

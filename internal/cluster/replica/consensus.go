@@ -40,6 +40,7 @@ type consensus struct {
 	sender   sender
 	barriers barriers
 	notices  notices
+	witness  witnesses
 	epoch    ownEpoch
 	liveness liveness
 	failover failover
@@ -83,16 +84,23 @@ func (c *consensus) step(now time.Duration, wall int64, events []event) (wake ti
 	ticks := now >= c.nextTick
 	c.timers()
 	c.propose()
-	for c.node.HasReady() {
-		c.ready()
-		c.propose() // a new leader needs the records again, and a commit makes room for another entry in flight
-	}
+	c.takeReady()
 	if c.leader != nil {
 		c.leader.early.sendNotices(c.leader, &c.notices)
+	} else if c.witness.commit(&c.raftView) {
+		c.takeReady()
 	}
 	c.out.sends = c.notices.due(c.out.sends, now, ticks || c.leader.transferring())
 	c.out.sends = c.standbys.due(c.out.sends, now)
 	return c.wake()
+}
+
+// takeReady routes Raft's output until it has none left.
+func (c *consensus) takeReady() {
+	for c.node.HasReady() {
+		c.ready()
+		c.propose() // a new leader needs the records again, and a commit makes room for another entry in flight
+	}
 }
 
 // propose sends this node's records to the leader. On the leader, it also packs the queued records into entries.
@@ -124,16 +132,7 @@ func (c *consensus) handle(e *event) {
 	case evMessage:
 		c.onMessage(e.message)
 	case evStored:
-		c.reconfigure(e.changes)
-		if c.out.fatal != nil {
-			return
-		}
-		for _, m := range e.messages {
-			if m.GetType() == pb.MsgAppResp && c.leader != nil && m.GetTerm() == c.term {
-				c.leader.packer.onSynced(m.GetIndex(), c.now) // a leader acknowledges its own entries to itself
-			}
-			_ = c.node.Step(m)
-		}
+		c.onStored(e)
 	case evRecords:
 		c.notices.markEager(e.from, c.now)
 		c.leader.onRecords(e)
@@ -165,6 +164,22 @@ func (c *consensus) handle(e *event) {
 		c.notifyLeader(e.note)
 	case evDigest:
 		c.digests.add(e.note)
+	}
+}
+
+// onStored passes the responses of the append or apply step to Raft.
+func (c *consensus) onStored(e *event) {
+	c.reconfigure(e.changes)
+	if c.out.fatal != nil {
+		return
+	}
+	c.witness.report(&c.raftView, e.acked)
+	for _, m := range e.messages {
+		if m.GetType() == pb.MsgAppResp && c.leader != nil && m.GetTerm() == c.term {
+			c.leader.packer.onSynced(m.GetIndex(), c.now) // a leader acknowledges its own entries to itself
+		}
+		c.health.stored(c.now, m)
+		_ = c.node.Step(m)
 	}
 }
 
@@ -208,7 +223,10 @@ func (c *consensus) timers() {
 	if c.leader != nil {
 		c.leader.timers()
 		c.capacity.lead(c.leader)
+	} else if c.barriers.wanted {
+		c.witness.ask(v)
 	}
+	c.health.timer(v, c.leader)
 	c.capacity.report(v)
 	c.digests.send(v, c.notifyLeader)
 	c.lag.sample(c.now, c.progress.index)
@@ -236,6 +254,7 @@ func (c *consensus) wake() time.Duration {
 	}
 	earlier(c.failover.campaignAt)
 	earlier(c.barriers.wake())
+	earlier(c.health.meter.Due())
 	if c.lead != 0 {
 		earlier(c.digests.wake())
 	}
@@ -311,6 +330,10 @@ func (c *consensus) onNote(e *event) {
 		c.out.syncedByAll = c.syncedByAll
 	case peer.NoteCapacity:
 		c.capacity.onNote(c.now, e.from, n)
+	case peer.NoteWantSynced, peer.NoteFollowerSynced, peer.NoteLeaderSynced:
+		c.witness.onNote(c.now, e.from, &n)
+	case peer.NoteHealth:
+		c.health.onNote(c.now, e.from, &n)
 	case peer.NoteCommit:
 		c.learner.learn(&c.raftView, &n)
 	}

@@ -6,6 +6,7 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/cluster/peer"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
@@ -13,6 +14,7 @@ import (
 // acknowledgement to tell that same follower about a commit. Once the leader has synced an entry, it sends an early
 // notice: an empty append whose commit index is that entry's. Raft applies an entry only after its own node has
 // synced it, so the follower applies it exactly when both disks have it. That saves its clients one round trip.
+// With five voters the follower also needs a witness (see witness.go).
 //
 // docs/internals/replication.md has the argument for safety.
 
@@ -25,8 +27,7 @@ type earlyCommit struct {
 	announced uint64
 }
 
-// allowed reports whether this leader and any one other voter are enough to commit the entries above the
-// commit index.
+// allowed reports whether followers may commit the entries above the commit index before this leader does.
 func (e *earlyCommit) allowed(l *leader) bool {
 	// Binaries without level 4 do not expect a barrier whose index is never committed (see barriers.answered).
 	if !l.safety || l.progress.level < command.Level4 || !l.isVoter(l.self) {
@@ -35,7 +36,7 @@ func (e *earlyCommit) allowed(l *leader) bool {
 	// The log before this term may hold a change that is not applied yet.
 	ownTerm := l.termStart != 0 && l.progress.index >= l.termStart || mutant.On(mutant.EarlyCommitOfOldTerm)
 	stable := !l.config.Joint() && l.progress.index >= e.lastChange || mutant.On(mutant.EarlyCommitInChange)
-	return ownTerm && stable && (len(l.config.Voters) == 3 || mutant.On(mutant.EarlyCommitOfFive))
+	return ownTerm && stable && (len(l.config.Voters) == 3 || needsWitness(l.raftView))
 }
 
 // sendNotices tells the voters that have clients how far this leader's own log is synced. It must run when Raft
@@ -57,16 +58,27 @@ func (e *earlyCommit) sendNotices(l *leader, n *notices) {
 			return
 		}
 		f.early, e.announced = index, max(e.announced, index)
-		notice := newMessage()
-		*notice.Type = pb.MsgApp
-		*notice.From = l.self
-		*notice.To = id
-		*notice.Term = l.term
-		*notice.Index = sent
-		*notice.LogTerm = l.term
-		*notice.Commit = index
-		l.out.sends = append(l.out.sends, notice)
+		if needsWitness(l.raftView) && !mutant.On(mutant.EarlyCommitOfFive) {
+			note := peer.Note{Kind: peer.NoteLeaderSynced, Index: index, Number: l.term, Node: max(l.termStart, e.lastChange)}
+			l.out.notes = append(l.out.notes, outNote{id, note})
+			return
+		}
+		f.told = index
+		l.out.sends = append(l.out.sends, earlyNotice(l.raftView, id, sent, index))
 	})
+}
+
+// earlyNotice returns an empty append from the leader, for a log that ends with the entry last of the current term.
+func earlyNotice(v *raftView, to, last, commit uint64) *pb.Message {
+	notice := newMessage()
+	*notice.Type = pb.MsgApp
+	*notice.From = v.lead
+	*notice.To = to
+	*notice.Term = v.term
+	*notice.Index = last
+	*notice.LogTerm = v.term
+	*notice.Commit = commit
+	return notice
 }
 
 // barrierFloor returns the lowest index with which this leader may answer a read barrier.

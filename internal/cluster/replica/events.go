@@ -18,6 +18,7 @@ type event struct {
 	data     []byte // evRecords: the encoded records
 	message  *pb.Message
 	messages []*pb.Message // evStored
+	acked    ack           // evStored: the last acknowledgement that went to a leader
 	note     peer.Note
 	progress progress
 	done     func(bool)       // evBarrier

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"math"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/cluster/health"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
 )
 
@@ -94,9 +96,17 @@ func (l *leader) transferTo(to uint64) {
 }
 
 // transfer transfers leadership to the reachable voter with the longest log among those for which fits returns
-// true. It does nothing if there is none.
+// true. It takes a slow node only if no other fits, and does nothing if none does.
 func (l *leader) transfer(fits func(id uint64) bool) {
-	best, match := uint64(0), uint64(0)
+	healthy := func(id uint64) bool { return fits(id) && l.health.Of(l.now, id) == health.Healthy }
+	if to := cmp.Or(l.successor(healthy), l.successor(fits)); to != 0 {
+		l.transferUntil = l.now + transferTimeout
+		l.node.TransferLeader(to)
+	}
+}
+
+func (l *leader) successor(fits func(id uint64) bool) (best uint64) {
+	var match uint64
 	l.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
 		votes := l.config.Role(command.NodeID(id)) == state.RoleVoter
 		reachable := l.connected[id] && !l.liveness.silent(id, l.now)
@@ -104,10 +114,7 @@ func (l *leader) transfer(fits func(id uint64) bool) {
 			best, match = id, pr.Match
 		}
 	})
-	if best != 0 {
-		l.transferUntil = l.now + transferTimeout
-		l.node.TransferLeader(best)
-	}
+	return best
 }
 
 // proposeSystem queues a command of the leader itself. Unlike the commands of clients, it has no sequence

@@ -30,6 +30,7 @@ type follower struct {
 	id         uint64
 	commit     uint64      // the commit index of the last append that was sent or held
 	early      uint64      // the commit index of the last early notice (see early_commit.go)
+	told       uint64      // the same, of the last one that needs no witness
 	held       *pb.Message // the notice that is held back, or nil
 	eagerUntil time.Duration
 }
@@ -42,7 +43,8 @@ type ack struct{ to, term, index uint64 }
 func (n *notices) reset(now time.Duration) {
 	n.allUntil, n.acked = now+eagerFor, ack{}
 	for i := range n.followers {
-		n.followers[i].commit, n.followers[i].early = 0, 0
+		f := &n.followers[i]
+		*f = follower{id: f.id, held: f.held, eagerUntil: f.eagerUntil}
 	}
 }
 
@@ -102,7 +104,7 @@ func (n *notices) hold(m *pb.Message) bool {
 // sets all on every Raft tick, because Raft may be waiting for the answer to a notice before it sends more entries.
 func (n *notices) due(sends []*pb.Message, now time.Duration, all bool) []*pb.Message {
 	for i := range n.followers {
-		if f := &n.followers[i]; f.held != nil && (all || n.eager(f, now) && f.held.GetCommit() > f.early) {
+		if f := &n.followers[i]; f.held != nil && (all || n.eager(f, now) && f.held.GetCommit() > f.told) {
 			sends, f.held = append(sends, f.held), nil
 		}
 	}

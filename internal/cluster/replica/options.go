@@ -87,6 +87,8 @@ type Options struct {
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 	// WallClock returns the time in milliseconds since 1970. The default uses time.Now.
 	WallClock func() int64
+	// CPUTime returns the CPU time that the process has used, to tell a busy node from a slow one. It may be nil.
+	CPUTime func() time.Duration
 
 	// Synced is called after each append to the log, with its duration including the fsync, its number of
 	// entries and their size. It must be quick, and may be nil.

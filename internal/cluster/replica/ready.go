@@ -53,6 +53,10 @@ func (c *consensus) ready() {
 // nothing waits for it.
 func (c *consensus) queueAppend(m *pb.Message) {
 	m.Responses = slices.DeleteFunc(m.Responses, c.notices.isRepeat)
+	c.health.queued(&c.raftView, m.Entries)
+	if mutant.On(mutant.WitnessBeforeSync) {
+		c.witness.report(&c.raftView, lastAck(m.Responses))
+	}
 	before := c.vote
 	if m.Term != nil {
 		c.vote = ballot{m.GetTerm(), m.GetVote()}

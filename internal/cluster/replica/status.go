@@ -56,6 +56,8 @@ type Status struct {
 	// Configuration is the one that Raft uses on this node, or the joint one before it until that change is on
 	// disk. Its slices must not be modified.
 	Configuration state.Configuration
+	// Slow lists the nodes that are much slower than the others, beginning with this one.
+	Slow []SlowNode
 	// Peers describes the other nodes in the configuration, ordered by ID.
 	Peers []PeerStatus
 }
@@ -92,6 +94,8 @@ func (s *steps) publish() {
 		Epoch: epoch, SafetyOff: s.opts.SafetyOff, Alone: c.soleVoter(),
 		Standby: c.standsBy(c.self), Standbys: c.standbys.lags(c.now), Configuration: s.lastingConfiguration(),
 	}
+	status.Slow = c.health.slowNodes(&c.raftView)
+	s.slow.Store(c.health.Acute())
 	s.onlyStandbysLag.Store(c.leader.onlyStandbysLag())
 	status.MayStop, status.Stop = mayStop(&c.raftView, c.leader)
 	for _, other := range c.others {

@@ -87,6 +87,7 @@ type steps struct {
 	lease       atomic.Int64               // when the lease ends, in monotonic nanoseconds, or 0
 	lagNanos    atomic.Int64
 	capacity    sharedCapacity
+	slow        atomic.Bool // see Slow
 	lowSpace    atomic.Bool // disk space is low
 
 	onlyStandbysLag atomic.Bool // see leader.onlyStandbysLag
@@ -140,6 +141,7 @@ func (s *steps) build(identity peer.Identity, rng *rand.Rand, stream uint64) err
 		return err
 	}
 	s.consensus = c
+	c.health.meter.CPUTime = s.opts.CPUTime
 	c.capacity.own.memory = uint64(s.opts.Limits.StateBytes)
 	s.appender = appender{log: s.log, fault: s.opts.testFault, onSync: s.opts.Synced}
 	s.applier = &applier{
@@ -279,7 +281,7 @@ func (s *steps) append() (did bool, err error) {
 		}
 	}
 	if len(own) > 0 {
-		s.events.add(event{kind: evStored, messages: own})
+		s.events.add(event{kind: evStored, messages: own, acked: lastAck(responses)})
 		s.events.run()
 	}
 	return !full, nil

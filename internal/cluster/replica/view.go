@@ -33,6 +33,7 @@ type raftView struct {
 	syncedByAll uint64   // the highest index known to be on every node's disk
 	progress    progress // the apply step's latest report
 	lag         lagMeter
+	health      healthWatch
 
 	config    state.Configuration // the configuration that Raft is using
 	others    []uint64            // the other nodes in the configuration, ascending

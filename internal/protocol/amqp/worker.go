@@ -71,3 +71,7 @@ func Environmental(condition message.Symbol) bool {
 		return false
 	}
 }
+
+// PropReconnects is a property of a client's Open. With true, the client fails over by itself, and a slow node may send
+// it away.
+const PropReconnects message.Symbol = "oncemq:reconnects"

@@ -181,6 +181,12 @@ var (
 	EarlyCommitInChange = define("early-commit-during-a-change", "[8.8]", bySim)
 	// EarlyCommitOfOldTerm lets a follower commit an earlier leader's entry because two disks have it.
 	EarlyCommitOfOldTerm = define("early-commit-of-an-old-term", "raft", byScenario)
+	// WitnessBeforeSync tells other followers about entries that are not on disk yet.
+	WitnessBeforeSync = define("witness-before-its-sync", "C14", byScenario)
+	// WitnessOfOldTerm counts what another follower has synced of an earlier leader's log.
+	WitnessOfOldTerm = define("witness-of-an-old-term", "raft", byScenario)
+	// WitnessWithoutLeader assumes that the leader has synced whatever it has sent.
+	WitnessWithoutLeader = define("witness-without-the-leader", "C14", byScenario)
 	// BarrierBeforeEarlyCommit answers a read barrier without the entries that only a follower knows as committed.
 	BarrierBeforeEarlyCommit = define("barrier-misses-an-early-commit", "C16", byScenario)
 	// NoHeadroom lets compactions, moved values and the log use the space that flushes need.

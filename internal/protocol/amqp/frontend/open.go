@@ -49,6 +49,8 @@ func (c *conn) onOpen(o *amqp.Open) {
 		hello.Heartbeats = true
 		c.resumable = true
 	}
+	declared, _ := o.Properties.Lookup(string(amqp.PropReconnects))
+	hello.Reconnects = c.resumable || declared == true
 	c.gw.Open(hello)
 }
 

@@ -155,6 +155,7 @@ public class OncemqConnectionFactory extends JmsConnectionFactory {
         LayerProvider provider;
         OwnAddresses addresses;
         try {
+            FailoverDefaults.announce(info, uri());
             Provider transport = transportFor(info, FailoverDefaults.apply(uri()));
             addresses = new OwnAddresses(transport, uri());
             provider = new LayerProvider(transport, info, localRecover);

@@ -1,0 +1,64 @@
+package health
+
+import (
+	"testing"
+	"time"
+)
+
+const ms = time.Millisecond
+
+func TestNodeIsSlowOnlyIfAMajorityIsMuchFaster(t *testing.T) {
+	fast := Report{Sync: ms, FastestSync: ms}
+	slowDisk := Report{Sync: 80 * ms, FastestSync: 80 * ms}
+	paused := Report{Sync: 300 * ms, FastestSync: 300 * ms, Pause: 150 * ms}
+	busy := paused
+	busy.Busy = true
+	for _, c := range []struct {
+		name   string
+		own    Report
+		peers  []Report
+		rounds int
+		want   Cause
+	}{
+		{"slow disk", slowDisk, []Report{fast, fast}, slowRounds, SlowDisk},
+		{"throttled", paused, []Report{fast, fast}, slowRounds, SlowCPU},
+		{"a short spell", slowDisk, []Report{fast, fast}, slowRounds - 1, Healthy},
+		{"busy with its own work", busy, []Report{fast, fast}, 100, Healthy},
+		{"some slow syncs", Report{Sync: 80 * ms, FastestSync: ms}, []Report{fast, fast}, 100, Healthy},
+		{"a peer is as slow", slowDisk, []Report{fast, slowDisk}, 100, Healthy},
+		{"a peer is down", slowDisk, []Report{fast}, 100, Healthy},
+		{"the peers write nothing", slowDisk, []Report{{}, {}}, 100, Healthy},
+	} {
+		var j Judge
+		for round := range c.rounds {
+			now := time.Duration(round) * time.Second
+			for id, r := range c.peers {
+				j.Heard(now, uint64(id), r, Healthy)
+			}
+			j.Decide(now, c.own, []uint64{0, 1}, 2)
+		}
+		if j.Own() != c.want {
+			t.Errorf("%s: the cause is %v, want %v", c.name, j.Own(), c.want)
+		}
+	}
+}
+
+// Linux lets the process run for the first 10 ms of every 100.
+func TestMeterSeesACPULimitInEveryRound(t *testing.T) {
+	var m Meter
+	rounds := 0
+	for now := time.Duration(0); now < time.Minute; now += ms {
+		if now%(100*ms) >= 10*ms {
+			continue
+		}
+		if r, ended := m.Probe(now); ended {
+			rounds++
+			if r.Pause <= pauseMargin {
+				t.Errorf("at %v, the mean pause is %v", now, r.Pause)
+			}
+		}
+	}
+	if rounds < 50 {
+		t.Errorf("%d rounds in a minute", rounds)
+	}
+}
