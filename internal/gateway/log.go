@@ -12,8 +12,9 @@ const MaxBacklog = 8 << 20
 // Log is the replicated log as a connection uses it. Package replica implements it. All methods are safe for concurrent
 // use and never block.
 type Log interface {
-	// Propose queues the encoded commands of one record, and owns body afterwards. A node's records are applied in the
-	// order proposed. It returns false if the node has no epoch. A body above command.MaxPartBytes travels in parts.
+	// Propose queues the encoded commands of one record, and owns body afterwards. A connection's records are
+	// applied in the order proposed. It returns false if the node has no epoch.
+	// A body above command.MaxPartBytes travels in parts.
 	Propose(body []byte) bool
 	// Backlog is the number of bytes that were proposed here and are not applied yet.
 	Backlog() int

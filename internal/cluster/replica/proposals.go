@@ -2,9 +2,12 @@ package replica
 
 import (
 	"crypto/rand"
+	"slices"
 	"sync"
+	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/cluster/fairqueue"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
@@ -14,12 +17,6 @@ import (
 // safely.
 //
 // A body above command.MaxPartBytes is split into parts, each of which is a record of its own.
-
-// partsAhead is how many parts of a large body may be proposed but not yet applied. The limit lets other
-// records go between the parts (see [5.2] in docs/internals/rules.md). A part fills about one entry, so the
-// value is a little above Limits.EntriesInFlight: with fewer parts the disks would idle while parts are
-// applied, and more would only delay other records.
-const partsAhead = 6
 
 // proposalQueue holds the records that this node has proposed in its current epoch and has not applied yet. It
 // numbers them without gaps, and keeps each until it is applied, so that it can be resent if Raft drops it
@@ -39,29 +36,31 @@ type proposalQueue struct {
 	next    uint64
 	// unsent is the number of the next record to send to the leader.
 	unsent uint64
-	// bytes is the total size of the bodies in pending and waiting.
+	// bytes is the total size of the bodies in pending and in the scheduler.
 	bytes int
 
-	// waiting holds large bodies, and later bodies of the same connections, which must not overtake them.
-	// waiting[0] is being split into parts, and offset is how many of its bytes have been moved to pending.
-	waiting  []waitingBody
-	offset   int
-	commands uint64 // counts the bodies that were split; each part carries its body's count as an ID
-	partsOut int    // the number of parts in pending
+	scheduler scheduler
+	timed     timedRecord
 }
 
+// pendingRecord is a record, or a body that waits to become one or several.
 type pendingRecord struct {
 	number uint64
 	body   []byte
-	cost   int // how much proposalQueue.bytes falls when the record is applied
-	part   bool
+	cost   int         // how much proposalQueue.bytes falls when the record is applied
 	done   func(error) // may be nil
+
+	flow    *flow // may be nil
+	hadTurn bool
 }
 
-type waitingBody struct {
-	conn command.ConnID
-	body []byte
-	done func(error)
+func (r *pendingRecord) large() bool { return len(r.body) > command.MaxPartBytes }
+
+// timedRecord is the record whose time in the log is being measured.
+type timedRecord struct {
+	number uint64 // 0 if there is none
+	since  time.Duration
+	load   fairqueue.Load
 }
 
 // newProposalQueue returns an empty queue that takes its nonces from random.
@@ -83,28 +82,12 @@ func (q *proposalQueue) propose(body []byte, done func(error)) bool {
 		return false
 	}
 	q.bytes += len(body)
-	if len(body) > command.MaxPartBytes || q.mustWait(body) {
-		q.waiting = append(q.waiting, waitingBody{command.BodyConn(body), body, done})
-		q.feed()
-		return true
+	record := pendingRecord{body: body, cost: len(body), done: done}
+	if q.scheduler.add(&record) {
+		q.push(record)
 	}
-	q.push(pendingRecord{body: body, cost: len(body), done: done})
+	q.feed()
 	return true
-}
-
-// mustWait reports whether an earlier body of the same connection is still in q.waiting. A body of no
-// connection (ID 0) never waits.
-func (q *proposalQueue) mustWait(body []byte) bool {
-	if len(q.waiting) == 0 {
-		return false
-	}
-	conn := command.BodyConn(body)
-	for i := range q.waiting {
-		if conn != 0 && q.waiting[i].conn == conn {
-			return true
-		}
-	}
-	return false
 }
 
 // push gives p the next number and adds it to q.pending.
@@ -114,40 +97,28 @@ func (q *proposalQueue) push(p pendingRecord) {
 	q.pending = append(q.pending, p)
 }
 
-// feed moves bodies from waiting to pending, until partsAhead parts are in flight.
+// feed takes the records that the scheduler releases.
 func (q *proposalQueue) feed() {
-	for len(q.waiting) > 0 {
-		w := &q.waiting[0]
-		if len(w.body) <= command.MaxPartBytes {
-			q.push(pendingRecord{body: w.body, cost: len(w.body), done: w.done})
-			q.popWaiting()
-			continue
-		}
-		if q.partsOut >= partsAhead {
-			return
-		}
-		if q.offset == 0 {
-			q.commands++
-		}
-		// Leave 64 bytes for the Part command's own fields, so that the record stays below MaxPartBytes.
-		data := w.body[q.offset:min(q.offset+command.MaxPartBytes-64, len(w.body))]
-		part := command.Part{Command: q.commands, Offset: uint64(q.offset), Data: data}
-		q.offset += len(data)
-		part.Last = q.offset == len(w.body)
-		p := pendingRecord{body: command.Append(make([]byte, 0, len(data)+64), &part), cost: len(data), part: true}
-		q.partsOut++
-		if part.Last {
-			p.done = w.done
-			q.popWaiting()
-		}
-		q.push(p)
+	for r, ok := q.scheduler.next(); ok; r, ok = q.scheduler.next() {
+		q.push(r)
 	}
 }
 
-func (q *proposalQueue) popWaiting() {
-	q.waiting[0] = waitingBody{}
-	q.waiting = q.waiting[1:]
-	q.offset = 0
+// measure times one record after another, for the scheduler's window. Each Raft step calls it.
+func (q *proposalQueue) measure(now time.Duration) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.timed.number != 0 {
+		if len(q.pending) > 0 && q.pending[0].number <= q.timed.number {
+			return
+		}
+		q.scheduler.window.Observe(now-q.timed.since, q.timed.load)
+		q.timed = timedRecord{}
+		q.feed()
+	}
+	if len(q.pending) > 0 && q.unsent < q.next {
+		q.timed = timedRecord{q.next - 1, now, q.scheduler.busy}
+	}
 }
 
 // applied removes the records up to and including number, and calls their callbacks.
@@ -161,9 +132,7 @@ func (q *proposalQueue) applied(epoch command.Epoch, number uint64) {
 	for n < len(q.pending) && q.pending[n].number <= number {
 		p := &q.pending[n]
 		q.bytes -= p.cost
-		if p.part {
-			q.partsOut--
-		}
+		q.scheduler.applied(p)
 		n++
 	}
 	gone := q.pending[:n]
@@ -237,24 +206,15 @@ func (q *proposalQueue) begin(epoch command.Epoch) {
 // although the cluster may have applied some of them.
 func (q *proposalQueue) end() {
 	q.mu.Lock()
-	var dones []func(error)
-	for i := range q.pending {
-		dones = append(dones, q.pending[i].done)
-	}
-	for i := range q.waiting {
-		dones = append(dones, q.waiting[i].done)
-	}
+	failed := slices.Concat(q.pending, q.scheduler.reset())
 	q.epoch = 0
 	q.pending = nil
-	q.waiting = nil
-	q.offset = 0
 	q.bytes = 0
-	q.partsOut = 0
-	q.commands = 0
+	q.timed = timedRecord{}
 	q.random(q.nonce[:])
 	q.mu.Unlock()
-	for _, done := range dones {
-		if done != nil {
+	for i := range failed {
+		if done := failed[i].done; done != nil {
 			done(ErrEpochEnded)
 		}
 	}

@@ -60,6 +60,7 @@ func (s *sender) sendRecords(v *raftView, l *leader) {
 	if v.lead == 0 || l == nil && !v.connected[v.lead] || l.transferring() {
 		return
 	}
+	s.proposals.measure(v.now)
 	if oldest := s.proposals.oldest(); oldest == 0 || oldest != s.oldest {
 		s.oldest, s.since = oldest, v.now
 	} else if v.now-s.since > stuckAfter {

@@ -14,9 +14,8 @@ import (
 // one connection. It returns false, and queues nothing, if the node is stopping or has no epoch, the cluster's
 // permission to serve clients.
 //
-// A node's records are applied in the order in which they were proposed, with one exception: a body above
-// command.MaxPartBytes is split into parts, and records of other connections can overtake it. Propose may run
-// Raft on the caller's goroutine, but does not block otherwise.
+// A connection's records are applied in the order in which they were proposed, but those of other connections can
+// overtake them (see scheduler.go). Propose may run Raft on the caller's goroutine, but does not block otherwise.
 func (s *steps) Propose(body []byte) bool {
 	if !s.proposals.propose(body, nil) {
 		return false

@@ -15,6 +15,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/cluster/fairqueue"
 )
 
 // records lists an entry's records as node:number.
@@ -186,14 +187,14 @@ func TestProposalQueueKeepsRecordsUntilApplied(t *testing.T) {
 func TestProposalQueueLimitsPartsInFlight(t *testing.T) {
 	q := newProposalQueue(cryptoRandom)
 	q.begin(1)
-	large := []byte(strings.Repeat("x", 3*partsAhead*command.MaxPartBytes))
+	large := []byte(strings.Repeat("x", 3*fairqueue.MaxWindow))
 	done := false
 	q.propose(slices.Clone(large), func(error) { done = true })
 	var joined []byte
 	for number := uint64(1); !done; number++ {
 		rs := q.take(nil, 1, 1<<30)
-		if q.backlog() > len(large) || q.partsOut > partsAhead {
-			t.Fatalf("backlog %d, %d parts in flight", q.backlog(), q.partsOut)
+		if q.backlog() > len(large) || len(q.pending) > fairqueue.MaxWindow/partBytes+1 {
+			t.Fatalf("backlog %d, %d parts in flight", q.backlog(), len(q.pending))
 		}
 		for _, r := range rs {
 			if len(r.Body) > command.MaxPartBytes {

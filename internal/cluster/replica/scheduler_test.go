@@ -1,0 +1,103 @@
+package replica
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/cluster/fairqueue"
+)
+
+func sendOf(conn command.ConnID, size int) []byte {
+	return command.Append(nil, &command.Send{Conn: conn, Message: make([]byte, size)})
+}
+
+// floodedQueue returns a queue whose window is filled by connection 1, which has as much again waiting.
+func floodedQueue() *proposalQueue {
+	q := newProposalQueue(cryptoRandom)
+	q.begin(1)
+	for q.backlog() < 2*fairqueue.MaxWindow {
+		q.propose(sendOf(1, 60_000), nil)
+	}
+	return q
+}
+
+// applyOne applies the oldest record, and returns its body.
+func applyOne(q *proposalQueue) []byte {
+	first := q.pending[0]
+	q.applied(1, first.number)
+	return first.body
+}
+
+func TestQuietConnectionOvertakesAFlood(t *testing.T) {
+	q := floodedQueue()
+	q.propose(sendOf(3, 5<<20), nil)
+	q.propose(sendOf(2, 1000), nil)
+	ahead := 0
+	for body := applyOne(q); command.BodyConn(body) != 2; body = applyOne(q) {
+		ahead += len(body)
+	}
+	if ahead > fairqueue.MaxWindow+60_000 {
+		t.Errorf("%d bytes went first, want at most one window", ahead)
+	}
+}
+
+func TestBusyConnectionsGetEqualShares(t *testing.T) {
+	q := floodedQueue()
+	inLog := len(q.pending)
+	for range 100 {
+		q.propose(sendOf(2, 20_000), nil)
+	}
+	for range inLog {
+		applyOne(q)
+	}
+	shares := map[command.ConnID]int{}
+	for range 80 {
+		body := applyOne(q)
+		shares[command.BodyConn(body)] += len(body)
+	}
+	if difference := shares[1] - shares[2]; max(difference, -difference) > 100_000 {
+		t.Errorf("bytes by connection: %v", shares)
+	}
+}
+
+func TestNewConnectionDoesNotOvertakeEarlierSends(t *testing.T) {
+	q := floodedQueue()
+	open := command.Append(nil, &command.ConnOpen{Local: 7})
+	q.propose(open, nil)
+	var last []byte
+	for q.backlog() > 0 {
+		last = applyOne(q)
+	}
+	if !bytes.Equal(last, open) {
+		t.Error("a send was applied after the open")
+	}
+}
+
+func TestSchedulerKeepsEachConnectionsOrderAndAnswersEveryBody(t *testing.T) {
+	for seed := range uint64(10) {
+		rng := rand.New(rand.NewPCG(seed, 0))
+		q := floodedQueue()
+		var proposed, answered [4][]int
+		for i := range 200 {
+			conn := rng.IntN(len(proposed))
+			size := []int{10, 10, 9000, 100_000, 600_000}[rng.IntN(5)]
+			proposed[conn] = append(proposed[conn], i)
+			q.propose(sendOf(command.ConnID(conn+1), size), func(error) { answered[conn] = append(answered[conn], i) })
+			for range min(rng.IntN(3), len(q.pending)) {
+				applyOne(q)
+			}
+		}
+		if seed%2 == 0 {
+			q.end()
+		}
+		for q.backlog() > 0 {
+			applyOne(q)
+		}
+		if !slices.EqualFunc(proposed[:], answered[:], slices.Equal) || len(q.scheduler.flows) > 0 {
+			t.Errorf("seed %d: answered %v, want %v; %d flows are left", seed, answered, proposed, len(q.scheduler.flows))
+		}
+	}
+}
