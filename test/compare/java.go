@@ -28,7 +28,7 @@ func javaClient(name string) string {
 // jms runs a kind of workload in a JVM, with the JMS client whose class path is library.
 func (t *trial) jms(library, kind string) bench.Result {
 	queue, millis, number := t.Queue, t.Duration.Milliseconds(), t.drained()
-	format := "amqp://%s"
+	format := secured.qpidURL("amqp://%s")
 	switch _, isRabbit := t.broker.(rabbits); {
 	case isRabbit:
 		queue = "/queues/" + queue

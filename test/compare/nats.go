@@ -26,12 +26,21 @@ func startNATS() *natsCluster {
 	for port := 6300; port < 6303; port++ {
 		dir := fmt.Sprint(scratch, "/nats", port)
 		write(dir+"/conf", fmt.Sprintf(`server_name: "%d", port: %[1]d, jetstream {store_dir: %q, sync_interval: always}
-			cluster {name: c, listen: "127.0.0.1:%d", routes: ["nats://127.0.0.1:6310", "nats://127.0.0.1:6311", "nats://127.0.0.1:6312"]}`, port, dir, port+10))
+			cluster {name: c, listen: "127.0.0.1:%d", routes: ["nats://127.0.0.1:6310", "nats://127.0.0.1:6311", "nats://127.0.0.1:6312"]%s}%[4]s`,
+			port, dir, port+10, secured.natsBlock()))
 		c.nodes = append(c.nodes, spawn(dir, *peers+"/nats-server", "-c", "conf"))
 		awaitPort(port)
 	}
-	c.js = must(jetstream.New(must(nats.Connect("127.0.0.1:6300"))))
+	c.js = connectNATS("127.0.0.1:6300")
 	return c
+}
+
+func connectNATS(address string) jetstream.JetStream {
+	var options []nats.Option
+	if secured != nil {
+		options = append(options, nats.Secure(secured.client()))
+	}
+	return must(jetstream.New(must(nats.Connect(address, options...))))
 }
 
 func (c *natsCluster) create(queue string) (urls []string) {
@@ -72,7 +81,7 @@ type natsClient struct {
 }
 
 func (*natsCluster) dial(urls []string, queue string) client {
-	c := &natsClient{JetStream: must(jetstream.New(must(nats.Connect(urls[0])))), queue: queue}
+	c := &natsClient{JetStream: connectNATS(urls[0]), queue: queue}
 	until(func() (err error) { c.consumer, err = c.Consumer(ctx, queue, "c"); return err })
 	return c
 }

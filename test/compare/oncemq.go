@@ -27,6 +27,9 @@ func startOurs(nodes int) *cluster { return startBinary("bin/oncemq", nodes) }
 func startBinary(binary string, nodes int, flags ...string) *cluster {
 	dir := must(os.MkdirTemp(scratch, "oncemq"))
 	cfg := localcluster.Config{Binary: must(filepath.Abs(binary)), Dir: dir, Nodes: nodes, Flags: flags}
+	if secured != nil {
+		cfg.Network = secured.oncemqFlags
+	}
 	c := &cluster{must(localcluster.Start(cfg)), dir}
 	check(within(time.Minute, c.WaitReady))
 	return c
@@ -86,7 +89,7 @@ type ourClient struct {
 }
 
 func (*cluster) dial(urls []string, queue string) client {
-	c := must(oncemq.Dial(ctx, strings.Join(urls, ","), nil))
+	c := must(oncemq.Dial(ctx, secured.urls(strings.Join(urls, ",")), &oncemq.Config{TLS: secured.client()}))
 	s := must(c.OpenSession(ctx, nil))
 	return &ourClient{Client: c, queue: queue, session: s, sender: must(s.NewSender(ctx, queue, nil))}
 }

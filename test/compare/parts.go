@@ -18,6 +18,7 @@ var allParts = []part{
 	{"failover", (*results).compareFailovers, true},
 	{"clients", (*results).compareClients, true},
 	{"steady", (*results).compareSteady, true},
+	{"tls", (*results).compareDeployed, true},
 	{"distance", (*results).compareAtADistance, true},
 	{"distance-jms", (*results).compareJMSAtADistance, true},
 	{"storage", (*results).measureStorage, false},

@@ -23,7 +23,8 @@ func rabbitDir(i int) string { return fmt.Sprint(scratch, "/rabbit", i) }
 func rabbitLine(i int, program string, args ...string) []string {
 	dir := rabbitDir(i)
 	return append([]string{
-		"env", "HOME=" + scratch, "LANG=C.UTF-8", fmt.Sprintf("RABBITMQ_NODENAME=r%d@localhost", i), fmt.Sprint("RABBITMQ_NODE_PORT=", 6200+i), fmt.Sprint("RABBITMQ_DIST_PORT=", 6210+i),
+		"env", "HOME=" + scratch, "LANG=C.UTF-8", fmt.Sprintf("RABBITMQ_NODENAME=r%d@localhost", i), fmt.Sprint("RABBITMQ_DIST_PORT=", 6210+i),
+		"RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS=" + secured.erlangFlags(), "RABBITMQ_CTL_ERL_ARGS=" + secured.erlangFlags(),
 		"RABBITMQ_MNESIA_BASE=" + dir, "RABBITMQ_LOG_BASE=" + dir, "RABBITMQ_PID_FILE=" + dir + "/pid", "RABBITMQ_CONFIG_FILE=" + dir + "/rabbitmq.conf",
 		"RABBITMQ_ENABLED_PLUGINS_FILE=" + dir + "/plugins", "PATH=" + *peers + "/rabbit/bin:" + os.Getenv("PATH"),
 		*peers + "/rabbit/lib/rabbitmq/sbin/" + program,
@@ -33,7 +34,7 @@ func rabbitLine(i int, program string, args ...string) []string {
 func startRabbit() rabbits {
 	r := make(rabbits, 3)
 	for i := range r {
-		settings := "cluster_formation.peer_discovery_backend = classic_config\n"
+		settings := secured.rabbitListener(6200+i) + "cluster_formation.peer_discovery_backend = classic_config\n"
 		for peer := range i + 1 {
 			settings += fmt.Sprintf("cluster_formation.classic_config.nodes.%d = r%d@localhost\n", peer+1, peer)
 		}
@@ -85,7 +86,7 @@ type rabbitClient struct {
 }
 
 func (rabbits) dial(urls []string, queue string) client {
-	conn := must(amqp.Dial(urls[0]))
+	conn := must(amqp.DialTLS(secured.urls(urls[0]), secured.client()))
 	return &rabbitClient{Channel: must(conn.Channel()), conn: conn, queue: queue}
 }
 

@@ -153,6 +153,8 @@ func (t *trial) do(w workload, name string) bench.Result {
 	case "S2", "S3":
 		defer t.keepDrained()()
 		w.id = "W" + w.id[1:]
+	case "Q2":
+		return t.floodBesideQuiet()
 	case "W6":
 		sender := t.dial()
 		return must(t.Across(t.ctx, func(ctx context.Context, b []byte) error { _, err := sender.send(ctx, b); return err }, t.dial().receive))

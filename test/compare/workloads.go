@@ -122,7 +122,7 @@ var steady = []workload{
 	},
 }
 
-func allWorkloads() []workload { return slices.Concat(workloads, steady, kills, distant) }
+func allWorkloads() []workload { return slices.Concat(deployed, workloads, steady, kills, distant) }
 
 // workloadByID returns the workload with the given ID.
 func workloadByID(id string) workload {

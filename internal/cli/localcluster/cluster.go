@@ -28,6 +28,8 @@ type Config struct {
 	// Dial, if set, returns the address that the node from dials to reach the node to, whose peer address is
 	// addr. Use it to put a proxy between them.
 	Dial func(from, to int, addr string) string
+	// Network, if set, returns the flags that replace --node, --listen and --peers.
+	Network func(n *Node, all []*Node) []string
 	// Wrap, if set, returns a prefix for a node's command line, such as setpriv with its flags. That command
 	// must exec the node, because signals go to its process.
 	Wrap func(node int) []string
@@ -65,8 +67,12 @@ func (cfg *Config) commandLine(n *Node, all []*Node) []string {
 	if cfg.Wrap != nil {
 		line = append(line, cfg.Wrap(n.ID)...)
 	}
-	line = append(line, cfg.Binary, "serve", "--dev", "--node", strconv.Itoa(n.ID), "--data", n.Dir,
-		"--listen", n.AMQP, "--admin", n.Admin, "--peers", cfg.peers(n.ID, all))
+	line = append(line, cfg.Binary, "serve", "--dev", "--data", n.Dir, "--admin", n.Admin)
+	if cfg.Network != nil {
+		line = append(line, cfg.Network(n, all)...)
+	} else {
+		line = append(line, "--node", strconv.Itoa(n.ID), "--listen", n.AMQP, "--peers", cfg.peers(n.ID, all))
+	}
 	if cfg.SafetyOff {
 		line = append(line, "--safety", "off")
 	}

@@ -18,6 +18,7 @@ public final class Compare {
     static { new Random().nextBytes(BODY); }
     private static final int WINDOW = 64, PREFETCH = 1000, OPEN_MQ_PREFETCH = 100, FILL_BATCH = 100, DRAINERS = 4;
     private static final long WARM_UP_NANOS = 500_000_000;
+    private static final long QUIET_PAUSE_MILLIS = 10;
 
     private interface Op { void run() throws Exception; }
     private interface Opener { Op open(Session s) throws Exception; }
@@ -27,6 +28,7 @@ public final class Compare {
     private final int sessions;
     private final long nanos, number;
     private final List<Connection> connections = new ArrayList<>();
+    private volatile boolean measuring;
 
     private Compare(String[] words) {
         urls = words[1].split("\\|");
@@ -57,6 +59,7 @@ public final class Compare {
             case "W3" -> measure(true, Long.MAX_VALUE, s -> sends(s, queue, 10));
             case "W4", "W5" -> consume(work.equals("W5"));
             case "S2" -> drained(() -> run("W2"));
+            case "Q2" -> drained(this::floodBesideQuiet);
             case "S3" -> drained(() -> run("W3"));
             case "S5" -> circulate();
             case "W8tx" -> gap();
@@ -141,6 +144,25 @@ public final class Compare {
         return work.call();
     }
 
+    /** Returns the rate of pipelined sends, with the latencies of a quiet client of another queue. */
+    private String floodBesideQuiet() throws Exception {
+        Op send = sends(session(false), queue + ".to", 1);
+        FutureTask<String> flood = new FutureTask<>(() -> run("W2"));
+        new Thread(flood).start();
+        List<Long> took = new ArrayList<>();
+        while (!flood.isDone()) {
+            boolean counts = measuring;
+            long began = System.nanoTime();
+            send.run();
+            if (counts) took.add((System.nanoTime() - began) / 1000);
+            TimeUnit.MILLISECONDS.sleep(QUIET_PAUSE_MILLIS);
+        }
+        String rate = flood.get().split(",")[0];
+        Collections.sort(took);
+        return String.format(Locale.ROOT, "%s,\"p50_us\":%d,\"p99_us\":%d}",
+            rate, took.get(took.size() / 2), took.get(took.size() * 99 / 100));
+    }
+
     private void fill(long count) throws Exception {
         if (queue.startsWith("/queues/")) { // RabbitMQ has no transactions in AMQP 1.0
             Session s = session(false);
@@ -185,8 +207,10 @@ public final class Compare {
         }
         TimeUnit.NANOSECONDS.sleep(begin - System.nanoTime());
         System.out.println("{\"at\":\"begin\"}");
+        measuring = true;
         List<long[]> parts = new ArrayList<>();
         for (FutureTask<long[]> t : tasks) parts.add(t.get(5, TimeUnit.MINUTES));
+        measuring = false;
         double seconds = (System.nanoTime() - begin) / 1e9;
         System.out.println("{\"at\":\"end\"}");
         long[] all = parts.stream().flatMapToLong(Arrays::stream).sorted().toArray();
