@@ -5,19 +5,31 @@
             tx.send("receipts", f"paid: {order.body}")
         client.consume("orders", handle)
 
+oncemq.aio has the same calls for asyncio, oncemq.sql an inbox and an outbox, and oncemq.testing real nodes for tests.
 Failovers and the errors that consume recovers from go to the logger "oncemq".
 """
 
-from ._client import Client, connect
-from ._errors import Error, OutcomeExpired, OutcomeUnknown, Refused, Reject, RetryLater, RolledBack, Unavailable
-from ._message import Message
+from ._client import Client, Transaction, connect
+from ._errors import (
+    Error,
+    NoReply,
+    OutcomeExpired,
+    OutcomeUnknown,
+    Refused,
+    Reject,
+    RetryLater,
+    RolledBack,
+    Unavailable,
+)
+from ._message import DeadLetter, Message
 from ._session import Outcome
-from ._transaction import Transaction
 
 __all__ = [
     "Client",
+    "DeadLetter",
     "Error",
     "Message",
+    "NoReply",
     "Outcome",
     "OutcomeExpired",
     "OutcomeUnknown",

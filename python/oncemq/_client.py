@@ -1,24 +1,28 @@
-"""The client."""
+"""The blocking interface. The rules are in ClientCore and TransactionCore."""
 
+import contextvars
 import os
-import re
 import ssl
-from collections.abc import Callable, Sequence
-from dataclasses import replace
-from typing import Self, TypeVar
+import threading
+from collections.abc import Callable, Iterator, Sequence
+from functools import partial
+from types import TracebackType
+from typing import Self
 
+from ._browser import Browser
 from ._connection import Source
-from ._handler import Handler, check_handler
+from ._core import ClientCore, Crew
+from ._deadline import POLL
+from ._handler import check_handler
 from ._message import Message
-from ._pool import Call, Lease, Pool
+from ._request import request
 from ._session import Outcome
 from ._settings import Settings, read_settings
 from ._sigterm import StopOnSigterm
-from ._transaction import Transaction
-from ._work import Work
-from ._worker import Worker
+from ._transaction import TransactionCore
+from ._waiting import Blocking, block
 
-_T = TypeVar("_T")
+Handler = Callable[["Transaction", Message], object]
 
 
 def connect(
@@ -45,11 +49,7 @@ def connect(
 
     Raises ValueError for a bad argument, Refused for a bad login or certificate, and Unavailable.
     """
-    if not timeout > 0:
-        raise ValueError(f"the timeout is {timeout} s: it must be positive")
-    urls = urls if isinstance(urls, str) else ",".join(urls)
-    settings = read_settings(urls, user, password, ca_file, tls, token, plain)
-    return Client(replace(settings, allow_cleartext=allow_cleartext), timeout)
+    return Client(read_settings(urls, user, password, ca_file, tls, token, plain, allow_cleartext), timeout)
 
 
 class Client:
@@ -57,11 +57,9 @@ class Client:
 
     def __init__(self, settings: Settings, timeout: float) -> None:
         """Use connect instead."""
-        self._timeout = timeout
-        self._stopping = False
-        self._pool = Pool(settings, self)
+        self._core = ClientCore(settings, timeout, Blocking())
         try:
-            self._run(lambda call: call.session.run(lambda connection: None, call.deadline(timeout)))
+            block(self._core.connect)
         except BaseException:
             self.close()
             raise
@@ -80,13 +78,35 @@ class Client:
         with self.transaction() as tx:
             tx.send(address, message, duplicate_id=duplicate_id)
 
-    def transaction(self) -> Transaction:
+    def request(self, address: str, message: Message | str | bytes, *, timeout: float | None = None) -> Message:
+        """Store a request once, and return its reply. Wait for timeout seconds in all, by default the client's.
+
+        The request gets its own id, correlation_id and reply_to. Unless it has a ttl, it expires with the timeout.
+        Raises NoReply if it was stored; Refused, Unavailable or RolledBack if it was not; and OutcomeUnknown.
+        """
+        return block(request, self._core, address, message, timeout)
+
+    def browse(self, address: str, *, selector: str | None = None) -> Iterator[Message]:
+        """Yield the waiting messages of a queue in order, each once, and consume none.
+
+        It has a connection to itself until it ends or is garbage. Raises Refused and Unavailable.
+        """
+        browser = Browser(self._core, address, selector)
+        while page := block(browser.next_page):
+            yield from page
+
+    def transaction(self) -> "Transaction":
         """Begin a transaction. It has a connection to itself until it is committed or rolled back."""
-        work = Work(self._timeout)
-        return Transaction(Lease(self._pool, finished=work.decided), work)
+        return Transaction(self._core.begin())
 
     def consume(
-        self, address: str, handler: Handler, *, selector: str | None = None, subscription: str | None = None
+        self,
+        address: str,
+        handler: Handler,
+        *,
+        selector: str | None = None,
+        subscription: str | None = None,
+        concurrency: int = 1,
     ) -> None:
         """Call handler(tx, message) for one message after the other, each in a transaction, until stop or SIGTERM.
 
@@ -94,22 +114,23 @@ class Client:
         the message goes back with a failure counted; see RetryLater and Reject for the other choices. For a topic,
         subscription names a durable subscription that all its consumers share.
 
+        concurrency is the number of handlers that run at once, one on this thread and the others on new ones. If one
+        of these workers ends, the others finish their messages and end too.
+
         It outlasts failovers and outages. It raises Refused for a bad login, address, selector or permission, and
         TypeError for a handler that cannot run, such as an async function or a generator. An exception from a signal
         handler ends it, unless that is an Exception and arrives while the handler runs.
         """
         source = Source(address, selector, subscription)
         check_handler(handler)
+        crew = Crew(self._core, source, lambda tx, message: partial(handler, Transaction(tx), message), concurrency)
         sigterm = StopOnSigterm(self.stop)
-        lease = Lease(self._pool, reuse=False)
         try:
             sigterm.install()
-            Worker(lease, source, handler, self._timeout, lambda: self._stopping).run()
-            lease.end()
+            _run_in_threads(crew, concurrency)
             sigterm.remove()
         except BaseException:  # unlike finally, this also covers an interruption of the clean-up
             sigterm.remove()
-            lease.end()
             raise
 
     def resolve(self, id: str, timeout: float | None = None) -> Outcome:
@@ -118,26 +139,121 @@ class Client:
         An undecided transaction is rolled back first, so the answer is final. Raises OutcomeUnknown if no majority
         answers within timeout seconds (by default, the client's), OutcomeExpired, and Refused.
         """
-        if not re.fullmatch(r"[0-9a-fA-F]{32}/[1-9][0-9]*", id):
-            raise ValueError(f"{id!r} is not a transaction ID: want 32 hex digits, a slash and a number")
-        seconds = self._timeout if timeout is None else timeout
-        return self._run(lambda call: call.session.resolve(id, call.deadline(seconds)))
+        return block(self._core.resolve, id, timeout)
 
     def stop(self) -> None:
         """Make every call of consume return after its current message, and every later one at once.
 
         A signal handler or any thread may call it.
         """
-        self._stopping = True
+        self._core.stopping = True
 
     def close(self) -> None:
         """Stop, and close the connections. One that is in use closes when its call or transaction ends."""
         self.stop()
-        self._pool.close()
+        while closing := self._core.pool.close():
+            closing[0].join(POLL)
 
-    def _run(self, job: Callable[[Call], _T]) -> _T:
-        lease = Lease(self._pool)
+
+def _run_in_threads(crew: Crew, count: int) -> None:
+    errors: list[BaseException] = []
+    threads: list[threading.Thread] = []
+
+    def work() -> None:
         try:
-            return lease.run(job)
-        finally:
-            lease.end()
+            block(crew.work)
+        except BaseException as error:
+            errors.append(error)
+
+    try:
+        for _ in range(count - 1):
+            context = contextvars.copy_context()
+            threads.append(threading.Thread(target=context.run, args=[work], name="oncemq-worker", daemon=True))
+            threads[-1].start()
+        block(crew.work)
+    finally:
+        crew.halted = True
+        for thread in threads:
+            while thread.is_alive():
+                thread.join(POLL)
+    if errors:
+        raise errors[0]
+
+
+class Transaction:
+    """Sends and receives that take effect together, or not at all. Calls from several threads take turns.
+
+    As a context manager, it commits unless the block raises. The client keeps the work until the commit, so the
+    broker's transaction time-outs do not limit how long the block or a handler may take. An open transaction that
+    becomes garbage is rolled back. A forked process cannot use or end its parent's transaction.
+    """
+
+    def __init__(self, core: TransactionCore) -> None:
+        """Use Client.transaction instead."""
+        self._core = core
+
+    @property
+    def id(self) -> str | None:
+        """The ID for Client.resolve. While it is None, no commit has been sent."""
+        return self._core.work.id
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, kind: object, error: BaseException | None, traceback: TracebackType | None) -> None:
+        block(self._core.leave, error)
+
+    def send(self, address: str, message: Message | str | bytes, *, duplicate_id: str | None = None) -> None:
+        """Add a message for a queue or topic. If the broker refuses it, the commit raises RolledBack.
+
+        A call that raises adds nothing, and leaves the transaction open.
+        """
+        self._core.send(address, message, duplicate_id)
+
+    def reply(self, request: Message, message: Message | str | bytes) -> None:
+        """Send a message to the request's reply_to, with the correlation ID that its sender expects.
+
+        The reply is dropped if the request has no reply_to, or if that address is gone.
+        """
+        self._core.reply(request, message)
+
+    def receive(self, address: str, *, timeout: float | None = None, selector: str | None = None) -> Message | None:
+        """Return a queue's next message, which the commit consumes, or None if none arrives within timeout seconds.
+
+        With a timeout of 0, it returns a message that is already there. A call that raises takes no message.
+        Raises Refused, Unavailable, and RolledBack if messages that were received before are lost in a failover.
+        """
+        ticket = object()
+        try:
+            return next(iter(block(self._core.receive, ticket, address, 1, timeout, selector)), None)
+        except BaseException:
+            block(self._core.undo_receive, ticket)
+            raise
+
+    def receive_batch(
+        self, address: str, max_messages: int, *, timeout: float | None = None, selector: str | None = None
+    ) -> list[Message]:
+        """Wait for one message as receive does, and return it with those that are there too, up to max_messages."""
+        ticket = object()
+        try:
+            return block(self._core.receive, ticket, address, max_messages, timeout, selector)
+        except BaseException:
+            block(self._core.undo_receive, ticket)
+            raise
+
+    def commit(self, timeout: float | None = None) -> None:
+        """Return once a majority of the nodes have the transaction on disk, or raise RolledBack.
+
+        If the commit was sent and no majority answers within timeout seconds (by default, the client's), it raises
+        OutcomeUnknown. After that, or an interruption such as KeyboardInterrupt, call it again to get the outcome. It
+        never commits twice.
+        """
+        block(self._core.commit, timeout)
+
+    def rollback(self) -> None:
+        """Discard the sends, and return the received messages, with a failure counted for each.
+
+        After an unknown outcome it asks the broker, and raises OutcomeUnknown again if that fails. It raises Error if
+        the transaction is committed.
+        """
+        block(self._core.rollback)

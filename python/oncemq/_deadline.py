@@ -20,6 +20,10 @@ class Deadline:
         """Return whether to stop waiting."""
         return time.monotonic() >= self._end or self.cancelled()
 
+    def left(self) -> float:
+        """Return the seconds until its time is up, or infinity."""
+        return max(0, self._end - time.monotonic())
+
     def sleep(self, seconds: float) -> None:
         """Pause for some seconds, or until the deadline."""
         end = time.monotonic() + seconds

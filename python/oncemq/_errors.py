@@ -5,12 +5,12 @@ from typing import NamedTuple, TypeVar
 UNAUTHORIZED = "amqp:unauthorized-access"
 FULL = "amqp:resource-limit-exceeded"
 FORCED = "amqp:connection:forced"
+GONE = {"amqp:not-found", "amqp:resource-deleted"}
 ENVIRONMENTAL = {
     UNAUTHORIZED,
     FULL,
     FORCED,
-    "amqp:not-found",
-    "amqp:resource-deleted",
+    *GONE,
     "amqp:resource-locked",
     "amqp:link:detach-forced",
     "amqp:internal-error",
@@ -53,6 +53,10 @@ class OutcomeExpired(OutcomeUnknown):
     """The broker has no record of the transaction any more, so asking again does not help."""
 
 
+class NoReply(Error):
+    """The request was stored and may have been handled, but its time ran out or its connection was lost."""
+
+
 class RetryLater(Error):
     """Raised by a handler if the error is not the message's fault. No failure is counted, and consume backs off."""
 
@@ -84,6 +88,8 @@ class Failure(NamedTuple):
         """Return the failure that error stands for, or None if no message is to blame."""
         if is_blameless(error):
             return None
+        while isinstance(error, ExceptionGroup) and len(error.exceptions) == 1:
+            error = error.exceptions[0]
         final = isinstance(error, Reject)
         try:
             text = str(error) if final else repr(error)
@@ -99,11 +105,13 @@ def is_blameless(error: BaseException) -> bool:
     """
     if not isinstance(error, Exception):
         return True
+    if isinstance(error, ExceptionGroup):  # as from an asyncio.TaskGroup
+        return all(map(is_blameless, error.exceptions))
     seen = set()
     while not isinstance(error, Error) and error.__cause__ is not None and id(error) not in seen:
         seen.add(id(error))
         error = error.__cause__
-    if isinstance(error, RetryLater | Unavailable | OutcomeUnknown):
+    if isinstance(error, RetryLater | Unavailable | OutcomeUnknown | NoReply):
         return True
     return isinstance(error, Error) and not isinstance(error, Reject) and error.condition in ENVIRONMENTAL
 

@@ -4,21 +4,21 @@ import contextlib
 import inspect
 from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine, Generator
 
-from ._message import Message
-from ._transaction import Transaction
+NOT_ASYNC = object()
+"""Stands for the result of a handler that should have returned an awaitable."""
 
-Handler = Callable[[Transaction, Message], object]
-
-_ADVICE = "consume needs a function that does its work before it returns, without async or yield"
-_LAZY_FUNCTIONS = (inspect.iscoroutinefunction, inspect.isgeneratorfunction, inspect.isasyncgenfunction)
+_GENERATORS = (inspect.isgeneratorfunction, inspect.isasyncgenfunction)
 
 
-def check_handler(handler: Handler) -> None:
-    """Raise TypeError if it is certain that handler(tx, message) would not run the handler's body."""
+def check_handler(handler: Callable[..., object], awaited: bool = False, arguments: str = "(tx, message)") -> None:
+    """Raise TypeError if it is certain that a call with two arguments would not run the handler's body."""
     if not callable(handler):
-        raise TypeError(f"the handler must be a function of (tx, message), not {type(handler).__name__}")
-    if any(is_lazy(each) for is_lazy in _LAZY_FUNCTIONS for each in (handler, type(handler).__call__)):
-        raise TypeError(f"the handler is an async function or a generator: {_ADVICE}")
+        raise TypeError(f"the handler must be a function of {arguments}, not {type(handler).__name__}")
+    for function in (handler, type(handler).__call__):
+        if any(is_generator(function) for is_generator in _GENERATORS):
+            raise TypeError(f"the handler is a generator: {_advice(awaited)}")
+        if inspect.iscoroutinefunction(function) and not awaited:
+            raise TypeError(f"the handler is an async function: {_advice(awaited)}")
     try:
         outer = inspect.signature(handler, follow_wrapped=False)
     except ValueError:
@@ -32,14 +32,24 @@ def check_handler(handler: Handler) -> None:
     except (TypeError, ValueError) as error:
         # ValueError is for a built-in without a signature, but also for a partial or method that nothing can call.
         if isinstance(error, TypeError) or isinstance(error.__cause__, TypeError) or inspect.ismethod(handler):
-            raise TypeError(f"the handler must take the arguments (tx, message): {error}") from None
+            raise TypeError(f"the handler must take the arguments {arguments}: {error}") from None
 
 
-def check_result(result: object) -> None:
+def check_result(result: object, awaited: bool = False) -> None:
     """Raise TypeError if a handler returned its work undone. Behind a lambda or decorator, only this shows it."""
+    if result is None:
+        return
+    if result is NOT_ASYNC:
+        raise TypeError(f"the handler returned nothing to await: {_advice(awaited)}")
     if isinstance(result, contextlib.ContextDecorator | contextlib.AsyncContextDecorator):
         result = getattr(result, "gen", None)  # the generator of a @contextmanager
     if isinstance(result, Coroutine):
         result.close()  # or Python would warn that it was never awaited
     if isinstance(result, Awaitable | Generator | AsyncGenerator):
-        raise TypeError(f"the handler returned an object of type {type(result).__name__}: {_ADVICE}")
+        raise TypeError(f"the handler returned an object of type {type(result).__name__}: {_advice(awaited)}")
+
+
+def _advice(awaited: bool) -> str:
+    if awaited:
+        return "it must be an async function that awaits all its work, without yield"
+    return "it must do its work before it returns, without async or yield; oncemq.aio takes async handlers"

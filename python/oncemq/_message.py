@@ -1,17 +1,25 @@
-"""Messages, and their conversion to and from AMQP."""
+"""Messages."""
 
-from dataclasses import KW_ONLY, dataclass, field
+import os
+from dataclasses import KW_ONLY, dataclass, field, fields
+from datetime import datetime
 from typing import Any
 from uuid import UUID
 
-import proton
+_DEFAULT_ID = "ID:py-"  # JMS shows an ID unchanged only if it starts with "ID:"
 
-_DUPLICATE_ID = "_AMQ_DUPL_ID"
-_SAME_IN_PROTON = ("id", "correlation_id", "reply_to", "subject", "content_type", "group_id", "priority", "ttl")
-_VIA = proton.symbol("x-opt-oncemq-via")
-_MAX_SIZE = 64 << 20
-_BODY_PARTS = (0x75, 0x76, "amqp:data:binary", "amqp:amqp-sequence:list")
-_MAX_TTL = (2**32 - 1) / 1000
+
+@dataclass(frozen=True)
+class DeadLetter:
+    """Why a message left its queue."""
+
+    reason: str
+    """Such as "max-failures", "rejected" or "expired"."""
+    description: str
+    """The consumer's last error, or empty."""
+    queue: str
+    failures: int
+    time: datetime
 
 
 @dataclass
@@ -19,7 +27,8 @@ class Message:
     """A message. A str body is a JMS TextMessage, and a bytes body a BytesMessage.
 
     Any other body is an AMQP value, such as the dict of a MapMessage. Properties are str, int, float, bool, bytes,
-    UUID or None.
+    datetime, Decimal, UUID or None. A received message equals the one that was sent: a default ID, the timestamp, the
+    address and dead_letter are not compared.
     """
 
     body: Any = None
@@ -31,6 +40,7 @@ class Message:
     A received message that is sent back to an address that it has been in is stored each time.
     """
     id: str | bytes | int | UUID | None = None
+    """If None, each send has a new random one. An inbox recognizes a message by it, unless it has a duplicate_id."""
     correlation_id: str | bytes | int | UUID | None = None
     reply_to: str | None = None
     subject: str | None = None
@@ -42,6 +52,12 @@ class Message:
     """Seconds until the message expires."""
     delay: float | None = None
     """Seconds until the message is delivered. It is None in a received message."""
+    timestamp: datetime | None = field(default=None, compare=False)
+    """When the message was created, by its sender's clock. If None, the time of the send."""
+    address: str | None = field(default=None, init=False, compare=False)
+    """The topic or queue that the sender put into the message, or else the receiver's, unless that is a wildcard."""
+    dead_letter: DeadLetter | None = field(default=None, init=False, compare=False)
+    """Set if the broker took the message out of another queue, and no operator has moved it since."""
     delivery_count: int = field(default=0, init=False)
     """The number of earlier deliveries that failed."""
     redelivered: bool = field(default=False, init=False)
@@ -50,102 +66,24 @@ class Message:
     """The sender's JMSXUserID. It is only a claim, unless the address has the policy setting stamp-sender."""
     _via: str | None = field(default=None, repr=False, compare=False)
     """The broker's list of the addresses that it has been in. As a field, it survives dataclasses.replace."""
+    _source: str = field(default="", repr=False, compare=False)
+    """The address that it was received from."""
+
+    def __eq__(self, other: object) -> bool:
+        return self._content() == other._content() if isinstance(other, Message) else NotImplemented
+
+    def _content(self) -> dict[str, Any]:
+        content = {each.name: getattr(self, each.name) for each in fields(self) if each.compare}
+        if isinstance(self.id, str) and self.id.startswith(_DEFAULT_ID):
+            content["id"] = None
+        return content
 
 
-def encode(address: str, message: Message | str | bytes, duplicate_id: str | None) -> bytes:
-    """Return the message's AMQP sections. Raises TypeError or ValueError for a field that cannot be sent."""
-    if not isinstance(message, Message):
-        message = Message(message)
-    _check(address, message)
-    properties = dict(message.properties)
-    if (duplicate_id := message.duplicate_id if duplicate_id is None else duplicate_id) is not None:
-        properties[_DUPLICATE_ID] = duplicate_id
-    binary = isinstance(message.body, bytes | bytearray | memoryview)
-    out: Any = proton.Message(bytes(message.body) if binary else message.body)
-    out.address, out.durable, out.inferred, out.properties = address, True, binary, properties or None
-    annotations: dict[str, str | int] = {}
-    if message._via:
-        annotations[_VIA] = message._via
-    if message.delay:
-        annotations[proton.symbol("x-opt-delivery-delay")] = round(message.delay * 1000)
-    out.annotations = annotations or None
-    try:
-        for name in _SAME_IN_PROTON:
-            if (value := getattr(message, name)) is not None:
-                setattr(out, name, value)
-        sections = bytes(out.encode())
-    except (KeyError, OverflowError, proton.ProtonException) as error:
-        raise TypeError(f"the message has a value that AMQP cannot carry: {error}") from error
-    if len(sections) > _MAX_SIZE:
-        raise ValueError(f"the message has {len(sections):,} bytes, and the limit is 64 MiB")
-    return sections
+def as_message(message: Message | str | bytes) -> Message:
+    """Return the message, or one with that body."""
+    return message if isinstance(message, Message) else Message(message)
 
 
-def _check(address: str, message: Message) -> None:
-    if not isinstance(address, str) or not address or "\0" in address or address.startswith("$oncemq."):
-        raise ValueError(f"the address {address!r} is not the name of a queue or topic")
-    if not all(isinstance(each, int | float | None) for each in (message.ttl, message.delay)):
-        raise TypeError("ttl and delay must be numbers of seconds")
-    if not 0 <= message.priority <= 9:
-        raise ValueError(f"the priority is {message.priority}: want 0 to 9")
-    if message.ttl is not None and not 0.001 <= message.ttl <= _MAX_TTL:
-        raise ValueError(f"the ttl is {message.ttl} s: want 1 ms to 49 days, or None")
-    if message.delay is not None and message.delay < 0:
-        raise ValueError(f"the delay is {message.delay} s: it must not be negative")
-    if not all(isinstance(each, str | bytes | int | UUID | None) for each in (message.id, message.correlation_id)):
-        raise TypeError("id and correlation_id must be text, bytes, an int or a UUID")
-    for name, value in message.properties.items():
-        if not isinstance(value, str | int | float | bytes | UUID | None):
-            raise TypeError(f"the property {name!r} is a {type(value).__name__}: want text, a number, bytes or a UUID")
-
-
-def decode(sections: bytes) -> Message:
-    """Return the message that the AMQP sections hold."""
-    source = proton.Message()
-    source.decode(sections)
-    in_parts = source.inferred and source.body is not None
-    message = Message(_join_body(sections) if in_parts else _own(source.body))
-    message.properties = _own(source.properties or {})
-    for name in _SAME_IN_PROTON:
-        setattr(message, name, _own(getattr(source, name)))
-    if isinstance(message.properties.get(_DUPLICATE_ID), str):
-        message.duplicate_id = message.properties.pop(_DUPLICATE_ID)
-    if source.annotations and isinstance(via := source.annotations.get(_VIA), str):
-        message._via = via
-    # Proton reports a missing content type as the text "None".
-    message.content_type = None if source.content_type in ("None", "") else str(source.content_type)
-    message.user_id = bytes(source.user_id or b"").decode(errors="replace") or None
-    message.ttl = source.ttl or None
-    message.delivery_count = source.delivery_count
-    message.redelivered = source.delivery_count > 0 or not source.first_acquirer
-    return message
-
-
-def _join_body(sections: bytes) -> bytes | list[Any]:
-    """Return a body of data or sequence sections. If there are several, Proton's Message keeps only the last."""
-    parts: list[Any] = []
-    rest: Any = memoryview(sections)
-    while rest:
-        data = proton.Data()
-        rest = rest[data.decode(rest) :]
-        data.rewind()
-        data.next()
-        section: Any = data.get_object()
-        if section.descriptor in _BODY_PARTS:
-            parts.append(_own(section.value))
-    return b"".join(parts) if isinstance(parts[0], bytes) else [item for part in parts for item in part]
-
-
-def _own(value: Any) -> Any:
-    """Copy binary values, which Proton returns as views of memory that it frees with its message."""
-    if isinstance(value, memoryview):
-        return bytes(value)
-    if isinstance(value, dict):
-        return {_own(key): _own(item) for key, item in value.items()}
-    if isinstance(value, list):
-        return [_own(item) for item in value]
-    if isinstance(value, proton.Described):
-        return proton.Described(_own(value.descriptor), _own(value.value))
-    if isinstance(value, proton.Array):
-        return proton.Array(value.descriptor, value.type, *map(_own, value.elements))
-    return value
+def new_id() -> str:
+    """Return a random message ID."""
+    return _DEFAULT_ID + os.urandom(16).hex()

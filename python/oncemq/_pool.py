@@ -22,6 +22,7 @@ from ._deadline import POLL, Deadline
 from ._errors import FORCED, Error, without_frames
 from ._session import Session
 from ._settings import Settings
+from ._waiting import Mailbox, Waiter
 
 log = logging.getLogger("oncemq")
 
@@ -37,7 +38,9 @@ class Skipped(Error):
 class Call:
     """One job on its way to a session's thread and back. The job gets it as its argument."""
 
-    def __init__(self, session: Session, job: Callable[["Call"], Any], obsolete: Callable[[], bool]) -> None:
+    def __init__(
+        self, session: Session, job: Callable[["Call"], Any], obsolete: Callable[[], bool], events: Mailbox
+    ) -> None:
         self.session = session
         self.job = job
         self.obsolete = obsolete
@@ -45,7 +48,7 @@ class Call:
         self.interrupted_at = math.inf
         self.result: Any = None
         self.error: BaseException | None = None
-        self.events: queue.SimpleQueue[tuple[int, str] | None] = queue.SimpleQueue()
+        self.events = events
         """Log lines, and None at the end. The caller logs them, because it may hold the lock of a log handler."""
 
     def interrupted(self) -> bool:
@@ -60,7 +63,8 @@ class Call:
 class Pool:
     """The sessions of one client. They close with close, or when the client is garbage."""
 
-    def __init__(self, settings: Settings, client: object) -> None:
+    def __init__(self, settings: Settings, client: object, waiter: Waiter) -> None:
+        self.waiter = waiter
         self.settings = settings
         self.runners: list[_Runner] = []
         self.claims: dict[_Runner, _Claim | None] = {}
@@ -72,15 +76,20 @@ class Pool:
         """Return whether free sessions must close."""
         return self._closed or self._client() is None
 
-    def close(self) -> None:
-        """Close the free sessions and wait for that. The others close when their leases end."""
+    def check_open(self) -> None:
+        """Raise Error if the pool is closed."""
+        if self.closed():
+            raise Error("the client is closed", FORCED)
+
+    def close(self) -> list[threading.Thread]:
+        """Make the free sessions close, and return the threads that still do so. The others close with their leases."""
         self._closed = True
-        runners = [runner for runner in self.runners.copy() if runner.alive()]
-        for runner in runners:
-            runner.inbox.put(None)
-        for runner in runners:
-            while runner.alive() and not runner.leased() and runner.thread is not threading.current_thread():
-                runner.thread.join(POLL)
+        threads = []
+        for runner in self.runners.copy():
+            if runner.alive() and not runner.leased() and runner.thread is not threading.current_thread():
+                runner.inbox.put(None)
+                threads.append(runner.thread)
+        return threads
 
 
 class Lease:
@@ -91,36 +100,62 @@ class Lease:
 
     def __init__(self, pool: Pool, finished: Callable[[], bool] = bool, reuse: bool = True) -> None:
         """Raises Error if the pool is closed."""
-        if pool.closed():
-            raise Error("the client is closed", FORCED)
-        for runner in pool.runners.copy():
-            if runner not in pool.claims and runner.alive() and self._take(pool, runner, finished, reuse):
-                return
-        self._take(pool, _Runner(pool), finished, reuse)
-        self._runner.thread.start()
+        pool.check_open()
+        self.waiter = pool.waiter
+        self.taken = False
+        """Whether it has a session. For asyncio, only its first job takes one."""
+        self._pool = pool
+        self._finished = finished
+        self._reuse = reuse
+        self._process = os.getpid()
+        if pool.waiter.threads:  # they could race for the first job
+            self._take()
 
-    def _take(self, pool: Pool, runner: "_Runner", finished: Callable[[], bool], reuse: bool) -> bool:
+    def _take(self) -> None:
+        for runner in self._pool.runners.copy():
+            if runner not in self._pool.claims and runner.alive() and self._try(runner):
+                break
+        else:
+            self._try(_Runner(self._pool))
+            self._runner.thread.start()
+        self.taken = True
+
+    def _try(self, runner: "_Runner") -> bool:
         self._runner = runner
-        self._claim = _Claim(weakref.ref(self, runner.inbox.put), finished, reuse)
-        return pool.claims.setdefault(runner, self._claim) is self._claim
+        self._claim = _Claim(weakref.ref(self, runner.inbox.put), self._finished, self._reuse)
+        return self._pool.claims.setdefault(runner, self._claim) is self._claim
 
     def inherited(self) -> bool:
         """Return whether this process is a fork of the one that took the lease."""
-        return self._runner.process != os.getpid()
+        return self._process != os.getpid()
 
-    def run(self, job: Callable[[Call], _T], obsolete: Callable[[], bool] = bool) -> _T:
+    def check_process(self) -> None:
+        """Raise Skipped if the lease is inherited."""
+        if self.inherited():
+            raise Skipped("the transaction or worker belongs to the parent process: start another after a fork")
+
+    async def run(self, job: Callable[[Call], _T], obsolete: Callable[[], bool] = bool) -> _T:
         """Run job on the session's thread, after all earlier jobs, and return its result or raise its exception.
 
         Raises Skipped if the lease has ended, or obsolete returns true, before the job starts. If the caller is
         interrupted, the job may still run, and can see that in its argument.
         """
+        self.check_process()
+        if obsolete():
+            raise too_late()
+        if not self.taken:
+            self._take()
         claim = self._claim
-        call = Call(self._runner.session, job, lambda: claim.over() or obsolete())
+        call = Call(self._runner.session, job, lambda: claim.over() or obsolete(), self.waiter.mailbox())
         try:
-            if self._runner.alive() and not call.obsolete():
-                self._runner.inbox.put(call)
-            while event := self._next_event(call):
-                log.log(*event)
+            self._check(call)
+            self._runner.inbox.put(call)
+            # The wait has a limit, because a signal that the system hands to another thread does not wake this one.
+            while (event := await call.events.get(POLL)) is not None:
+                if event:
+                    log.log(*event)
+                self.check_process()
+                self._check(call)
         except BaseException:
             call.interrupted_at = time.monotonic()
             raise
@@ -128,22 +163,17 @@ class Lease:
             raise call.error
         return cast(_T, call.result)
 
-    def _next_event(self, call: Call) -> tuple[int, str] | None:
-        # The wait has a limit, because a signal that the system hands to another thread does not wake this one.
-        while True:
-            if self.inherited():
-                raise Skipped("the transaction or worker belongs to the parent process: start another after a fork")
-            if call.obsolete() and not call.started:
-                raise _ended()
-            if not self._runner.alive() and call.events.empty():
-                raise Skipped("the connection's thread has ended", FORCED)
-            with contextlib.suppress(queue.Empty):
-                return call.events.get(timeout=POLL)
+    def _check(self, call: Call) -> None:
+        if call.obsolete() and not call.started:
+            raise too_late()
+        if not self._runner.alive() and call.events.empty():
+            raise Skipped("the connection's thread has ended", FORCED)
 
-    def end(self) -> None:
+    async def end(self) -> None:
         """Wait for earlier jobs, and give the session back. It may be called again."""
-        with contextlib.suppress(Skipped):
-            self.run(self._claim.end)
+        if self.taken:
+            with contextlib.suppress(Skipped):
+                await self.run(self._claim.end)
 
 
 class _Claim:
@@ -151,12 +181,16 @@ class _Claim:
 
     def __init__(self, lease: weakref.ref[Lease], finished: Callable[[], bool], reuse: bool) -> None:
         self.reuse = reuse
-        self._lease = lease
+        self._lease: Callable[[], Lease | None] = lease
         self._finished = finished
         self._ended = False
 
     def end(self, call: Call) -> None:
         self._ended = True
+
+    def release(self) -> None:
+        """Drop the weak reference, whose callback would wake the thread for nothing."""
+        self._lease = lambda: None
 
     def over(self) -> bool:
         return self._ended or self._finished() or self._lease() is None
@@ -195,9 +229,11 @@ class _Runner:
             pool.runners.remove(self)
 
     def _step(self) -> None:
-        with contextlib.suppress(queue.Empty):
+        try:
             item = self.inbox.get(timeout=min(self.session.keep_alive(), _IDLE_CHECK))
-            self._call = item if isinstance(item, Call) else None
+        except queue.Empty:
+            item = None
+        self._call = item if isinstance(item, Call) else None
         if self._call:
             self._run(self._call)
         # The session is free before the caller goes on, so that its next transaction needs no second connection.
@@ -212,7 +248,7 @@ class _Runner:
         call.started = True
         try:
             if call.obsolete():
-                raise _ended()
+                raise too_late()
             call.result = call.job(call)
         except Error as error:
             call.error = without_frames(error)
@@ -226,6 +262,7 @@ class _Runner:
             self.session.close()
         elif self.session.connection:
             self.session.connection.unsubscribe()
+        claim.release()
         del self._pool.claims[self]
 
     def _log(self, level: int, text: str) -> None:
@@ -233,5 +270,6 @@ class _Runner:
             self._call.events.put((level, text))
 
 
-def _ended() -> Skipped:
+def too_late() -> Skipped:
+    """Return the error for an operation after the end of its transaction."""
     return Skipped("the transaction has ended: start another")

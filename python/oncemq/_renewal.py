@@ -9,7 +9,7 @@ import threading
 import time
 import uuid
 
-from ._connection import Connection
+from ._channel import Channel
 from ._deadline import Deadline
 from ._errors import ConnectionLost, Refused
 from ._settings import Node, Settings
@@ -21,7 +21,7 @@ _SHORTEST, _LONGEST = 1.0, 3600.0  # seconds between two calls of the source
 _TIMEOUT = 10.0  # seconds for showing a token
 
 
-def keep_renewed(connection: Connection, settings: Settings) -> None:
+def keep_renewed(connection: Channel, settings: Settings) -> None:
     """Renew the login of an open connection until it is closed, if it has used a token."""
     if settings.tokens:
         settings.tokens.accepted = True
@@ -43,7 +43,7 @@ def _renew(node: Node, shown: str, closed: threading.Event, settings: Settings, 
 
 def _show(node: Node, settings: Settings) -> str:
     """Log in and leave. Return the token that was used."""
-    connection = Connection(node, settings, log.log)
+    connection = Channel(node, settings)
     try:
         connection.log_in(uuid.uuid4(), 1, Deadline(_TIMEOUT))
     finally:

@@ -32,6 +32,8 @@ class Session:
     def __init__(self, settings: Settings, log: Callable[[int, str], None]) -> None:
         self.log = log
         self.connection: Connection | None = None
+        self.node: Node | None = None
+        """The node of the connection, for other threads, which must not hold the connection itself."""
         self._settings = settings
         self._identity, self._attempts = uuid.uuid4(), 0
         self._token, self._number, self._token_used = "", 0, 0.0
@@ -68,6 +70,7 @@ class Session:
         except (ConnectionLost, Refused):
             self.close(wait=0)
             raise
+        self.node = connection.node
         keep_renewed(connection, self._settings)
         self.log(logging.INFO, f"connected to {connection.node}")
         return connection
@@ -95,12 +98,14 @@ class Session:
         if self.connection:
             self.connection.close(wait)
         self.connection = None
+        self.node = None
 
     def abandon(self) -> None:
         """Close the connection without writing another byte, after an exception that left it in an unknown state."""
         if self.connection:
             self.connection.abandon()
         self.connection = None
+        self.node = None
         self.retire_token()
 
     def keep_alive(self) -> float:

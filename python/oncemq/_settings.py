@@ -1,9 +1,10 @@
 """The address list, the credentials and the TLS settings of a client."""
 
+import inspect
 import os
 import re
 import ssl
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 from urllib.parse import unquote
@@ -40,21 +41,22 @@ class Settings:
 
 
 def read_settings(
-    urls: str,
+    urls: str | Sequence[str],
     user: str | None,
     password: str | None,
     ca_file: str | os.PathLike[str] | None,
     tls: ssl.SSLContext | None,
     token: Callable[[], str] | None = None,
     plain: bool = False,
+    allow_cleartext: bool = False,
 ) -> Settings:
     """Check the arguments of connect. The errors quote no part of urls but the scheme, as it may hold a password."""
-    scheme, login, nodes = _parse(urls)
+    scheme, login, nodes = _parse(urls if isinstance(urls, str) else ",".join(urls))
     if login and user is None:
         name, colon, secret = login.partition(":")
         user, password = unquote(name), unquote(secret) if colon else password
-    if token is not None and not callable(token):
-        raise ValueError("token must be a function that returns the current access token")
+    if token is not None and (not callable(token) or inspect.iscoroutinefunction(token)):
+        raise ValueError("token must be a plain function that returns the current access token")
     if token and (user or password):
         raise ValueError("give either a token source, or a user and a password")
     if bool(user) != bool(password):
@@ -69,7 +71,8 @@ def read_settings(
         except OSError as error:
             raise ValueError(f"cannot read CA certificates from {ca_file}: {error}") from error
         tls.minimum_version = ssl.TLSVersion.TLSv1_3
-    return Settings(nodes, tls, user, password, AccessTokens(token) if token else None, plain or bool(token))
+    tokens = AccessTokens(token) if token else None
+    return Settings(nodes, tls, user, password, tokens, plain or bool(token), allow_cleartext)
 
 
 def _parse(urls: str) -> tuple[str, str, list[Node]]:

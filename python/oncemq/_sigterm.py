@@ -7,23 +7,39 @@ from collections.abc import Callable
 
 
 class StopOnSigterm:
-    """A signal handler that calls stop. Forked processes do not inherit it, so that SIGTERM still ends them."""
+    """Makes SIGTERM call stop. Forked processes do not inherit that, so that SIGTERM still ends them."""
 
     def __init__(self, stop: Callable[[], None]) -> None:
-        self._stop = stop
-
-    def __call__(self, number: int, frame: object) -> None:
-        self._stop()
+        self.stop = stop
 
     def install(self) -> None:
         """Handle SIGTERM, unless this is not the main thread or the application handles that signal itself."""
-        if threading.current_thread() is threading.main_thread() and signal.getsignal(signal.SIGTERM) == signal.SIG_DFL:
-            signal.signal(signal.SIGTERM, self)
+        if _in_main_thread() and signal.getsignal(signal.SIGTERM) in (signal.SIG_DFL, _handle):
+            _installed.add(self)
+            signal.signal(signal.SIGTERM, _handle)
 
     def remove(self) -> None:
-        """Restore the default action, if this handler is the current one."""
-        if signal.getsignal(signal.SIGTERM) is self:
-            signal.signal(signal.SIGTERM, signal.SIG_DFL)
+        """Undo install. The last to do so restores the default action."""
+        _installed.discard(self)
+        if not _installed and _in_main_thread():
+            _restore()
+
+
+_installed: set[StopOnSigterm] = set()  # with asyncio, the main thread can run the workers of several clients
+
+
+def _handle(number: int, frame: object) -> None:
+    for each in _installed.copy():
+        each.stop()
+
+
+def _in_main_thread() -> bool:
+    return threading.current_thread() is threading.main_thread()
+
+
+def _restore() -> None:
+    if signal.getsignal(signal.SIGTERM) is _handle:
+        signal.signal(signal.SIGTERM, signal.SIG_DFL)
 
 
 _forking = threading.local()
@@ -32,7 +48,7 @@ _forking = threading.local()
 def _block() -> None:
     """Hold SIGTERM back during a fork. Python discards a handled signal that reaches a child as it starts."""
     _forking.mask = None
-    if isinstance(signal.getsignal(signal.SIGTERM), StopOnSigterm):
+    if signal.getsignal(signal.SIGTERM) is _handle:
         _forking.mask = signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
 
 
@@ -42,9 +58,8 @@ def _unblock() -> None:
 
 
 def _reset_in_child() -> None:
-    handler = signal.getsignal(signal.SIGTERM)
-    if isinstance(handler, StopOnSigterm):
-        handler.remove()
+    _installed.clear()
+    _restore()
     _unblock()
 
 

@@ -1,131 +1,124 @@
-"""Transactions, as the application's threads see them."""
+"""The application's side of a transaction, for both interfaces. oncemq.Transaction documents the calls."""
 
 import contextlib
 import copy
-from types import TracebackType
-from typing import Self
+from collections.abc import Callable
+from dataclasses import replace
 
-from ._connection import Source
+from ._connection import Send, Source
 from ._deadline import Deadline
 from ._errors import Error, Failure, RolledBack
-from ._message import Message
-from ._pool import Lease, Skipped
+from ._message import Message, as_message
+from ._pool import Call, Lease, Skipped, too_late
+from ._sections import encode
 from ._session import Outcome
 from ._work import Work, rolled_back
 
+_MAX_OPERATIONS = 100_000  # the broker's limit
 
-class Transaction:
-    """Sends and receives that take effect together, or not at all. Calls from several threads take turns.
 
-    As a context manager, it commits unless the block raises. The client keeps the work until the commit, so the
-    broker's transaction time-outs do not limit how long the block or a handler may take. An open transaction that
-    becomes garbage is rolled back. A forked process cannot use or end its parent's transaction.
-    """
+class TransactionCore:
+    """Queues the jobs of a Work. A signal's exception or a cancellation may interrupt any of its methods."""
 
     def __init__(self, lease: Lease, work: Work) -> None:
-        """Use Client.transaction instead."""
-        self._lease = lease
-        self._work = work
+        self.lease = lease
+        self.work = work
         self._reported = False  # whether commit or rollback has given the application a result
 
-    @property
-    def id(self) -> str | None:
-        """The ID for Client.resolve. While it is None, no commit has been sent."""
-        return self._work.id
+    def send(self, address: str, message: Message | str | bytes, duplicate_id: str | None) -> None:
+        """Encode and add a message."""
+        self.add(Send(address, encode(address, as_message(message), duplicate_id)))
 
-    def __enter__(self) -> Self:
-        return self
+    def reply(self, request: Message, message: Message | str | bytes) -> None:
+        """Encode and add the reply to a request, if that wants one."""
+        if request.reply_to:
+            correlation_id = request.id if request.correlation_id is None else request.correlation_id
+            sections = encode(request.reply_to, replace(as_message(message), correlation_id=correlation_id))
+            self.add(Send(request.reply_to, sections, reply=True))
 
-    def __exit__(self, kind: object, error: BaseException | None, traceback: TracebackType | None) -> None:
-        try:
-            if error is not None:
-                self._abort(Failure.of(error))
-            elif not self._reported:
-                self.commit()
-        except BaseException:
-            self._abort(None)
-            raise
-
-    def send(self, address: str, message: Message | str | bytes, *, duplicate_id: str | None = None) -> None:
-        """Add a message for a queue or topic. If the broker refuses it, the commit raises RolledBack.
-
-        A call that raises adds nothing, and leaves the transaction open.
-        """
-        work = self._work
+    def add(self, send: Send) -> None:
+        """Add an encoded message, or raise and add nothing."""
+        self.lease.check_process()
         ticket = object()
         try:
-            if error := self._lease.run(lambda call: work.send(ticket, address, message, duplicate_id), work.ended):
-                raise error
+            if not self.work.add(ticket, send):
+                raise too_late()
         except BaseException:
-            self._undo(ticket)
+            self.work.withdraw(ticket)
             raise
 
-    def receive(self, address: str, *, timeout: float | None = None, selector: str | None = None) -> Message | None:
-        """Return a queue's next message, which the commit consumes, or None if none arrives within timeout seconds.
-
-        With a timeout of 0, it returns a message that is already there. A call that raises takes no message.
-        Raises Refused, Unavailable, and RolledBack if messages that were received before are lost in a failover.
-        """
-        work = self._work
-        ticket = object()
+    async def receive(
+        self, ticket: object, address: str, limit: int, timeout: float | None, selector: str | None
+    ) -> list[Message]:
+        """Return up to limit messages. Unless they reach the application, the caller must call undo_receive."""
+        if not isinstance(limit, int) or not 1 <= limit <= _MAX_OPERATIONS:
+            raise ValueError(f"max_messages is {limit!r}: want 1 to {_MAX_OPERATIONS:,}")
+        work = self.work
         source = Source(address, selector)
         deadline = Deadline(timeout)
-        try:
-            return self._lease.run(lambda call: work.receive(call, ticket, source, deadline), work.ended)
-        except BaseException:
-            self._undo(ticket)
-            raise
+        return await self.lease.run(lambda call: work.receive(call, ticket, source, limit, deadline), work.ended)
 
-    def _undo(self, ticket: object) -> None:
+    async def undo_receive(self, ticket: object) -> None:
+        """Return the messages of a receive, however far it got."""
+        work = self.work
         with contextlib.suppress(Skipped):
-            self._lease.run(lambda call: self._work.undo(call, ticket), self._work.ended)
+            await self.lease.run(lambda call: work.undo_receive(call, ticket), work.ended)
 
-    def commit(self, timeout: float | None = None) -> None:
-        """Return once a majority of the nodes have the transaction on disk, or raise RolledBack.
-
-        If the commit was sent and no majority answers within timeout seconds (by default, the client's), it raises
-        OutcomeUnknown. After that, or an interruption such as KeyboardInterrupt, call it again to get the outcome. It
-        never commits twice.
-        """
+    async def leave(self, error: BaseException | None) -> None:
+        """End a with block."""
         try:
-            self._commit(timeout)
-        except BaseException as error:
-            self._abort(None, rolled_back(f"its commit was interrupted by {type(error).__name__}"))
+            if error is not None:
+                await self.abort(Failure.of(error))
+            elif not self._reported:
+                await self.commit(None)
+        except BaseException:
+            await self.abort(None)
             raise
-        result = self._work.result
+
+    async def commit(self, timeout: float | None) -> None:
+        """Commit, or ask for the outcome again, and raise unless it is committed."""
+        work = self.work
+        try:
+            await self._commit(timeout)
+        except BaseException as error:
+            await self.abort(None, rolled_back(f"its commit was interrupted by {type(error).__name__}"))
+            raise
+        result = work.result
         self._reported = True
         if isinstance(result, Error):
             raise copy.copy(result)  # the original must not get a traceback, which would keep the lease alive
         if result is not Outcome.COMMITTED:
             raise RolledBack("the transaction was rolled back by the application")
 
-    def _commit(self, timeout: float | None, request: Source | None = None) -> None:
-        work = self._work
-        work.ending = True
+    async def _commit(self, timeout: float | None) -> None:
+        work = self.work
+        await self.finish(lambda call: work.commit(call, timeout))
+
+    async def finish(self, job: Callable[[Call], None]) -> None:
+        """Run a job that commits, unless the result is final."""
+        self.work.ending = True
         try:
-            self._lease.run(lambda call: work.commit(call, timeout, request), work.decided)
+            await self.lease.run(job, self.work.decided)
         except Skipped:
-            if not work.ended():
+            if not self.work.ended():
                 raise
 
-    def rollback(self) -> None:
-        """Discard the sends, and return the received messages, with a failure counted for each.
-
-        After an unknown outcome it asks the broker, and raises OutcomeUnknown again if that fails. It raises Error if
-        the transaction is committed.
-        """
+    async def rollback(self) -> None:
+        """Roll back with a failure, and raise unless that is the outcome."""
         try:
-            self._abort(Failure("rolled back by the application"))
+            await self.abort(Failure("rolled back by the application"))
         except BaseException:
-            self._abort(None)
+            await self.abort(None)
             raise
         with contextlib.suppress(RolledBack):
-            self.commit()  # only reports the result
-            raise Error(f"transaction {self.id} is committed, and cannot be rolled back")
+            await self.commit(None)  # only reports the result
+            raise Error(f"transaction {self.work.id} is committed, and cannot be rolled back")
 
-    def _abort(self, failure: Failure | None, result: Outcome | RolledBack = Outcome.ROLLED_BACK) -> None:
+    async def abort(self, failure: Failure | None, result: Outcome | RolledBack = Outcome.ROLLED_BACK) -> None:
         """Wait for a commit that is in flight, and roll back if the transaction is still open."""
-        work = self._work
+        work = self.work
         work.ending = True
+        if not self.lease.taken and not self.lease.inherited():  # no session's thread has seen the work
+            work.result = work.result or result
         with contextlib.suppress(Skipped):
-            self._lease.run(lambda call: work.abort(call, result, failure), work.decided)
+            await self.lease.run(lambda call: work.abort(call, result, failure), work.decided)

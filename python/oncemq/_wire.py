@@ -1,6 +1,5 @@
 """A socket that carries AMQP frames and adds heartbeats."""
 
-import contextlib
 import ipaddress
 import math
 import os
@@ -17,7 +16,7 @@ SILENCE = 3.0
 """Seconds after which a node that sends nothing is left."""
 
 _EMPTY_FRAME = b"\0\0\0\x08\x02\0\0\0"
-_CHUNK = 1 << 18
+_CHUNK = 1 << 16  # more than a TLS record, so that a read leaves no decrypted bytes behind
 _NOT_READY = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
 _TLS_MISTAKES = ("VERIFY_FAILED", "HANDSHAKE_FAILURE", "UNKNOWN_CA", "BAD_CERTIFICATE")
 
@@ -50,46 +49,57 @@ class Wire:
         """The seconds without a frame after which exchange sends an empty one."""
         self._last_frame = time.monotonic()
         self._output = bytearray()  # always ends with a whole frame
-        self._input = bytearray()
+        self._events = selectors.EVENT_READ
         self._failure = ""
 
     def until_heartbeat(self) -> float:
         """Return the seconds until exchange must be called, to keep the connection."""
         return max(0, self._last_frame + self.heartbeat_interval - time.monotonic())
 
-    def exchange(self, frames: bytes, wait: float) -> bytes:
-        """Queue whole frames, and return what has arrived, after at most wait seconds. Raises ConnectionLost."""
-        if frames or not self.until_heartbeat():
-            self._output += frames or _EMPTY_FRAME
-            self._last_frame = time.monotonic()
-        if self._failure:
-            self._output.clear()
-        self._transfer()
-        if wait and not self._input and not self._failure:
-            self._selector.modify(self._socket, selectors.EVENT_READ | selectors.EVENT_WRITE * bool(self._output))
+    def queue(self, frames: bytes) -> None:
+        """Keep whole frames for the next exchange."""
+        self._output += frames
+
+    def exchange(self, wait: float) -> bytes:
+        """Write the queued frames, and return what has arrived, after at most wait seconds. Raises ConnectionLost."""
+        if not self._output and not self.until_heartbeat():
+            self._output += _EMPTY_FRAME
+        if self._output:
+            self._write()
+        if wait and not self._failure:
+            events = selectors.EVENT_READ | selectors.EVENT_WRITE * bool(self._output)
+            if events != self._events:
+                self._selector.modify(self._socket, events)
+                self._events = events
             self._selector.select(wait)
-            self._transfer()
-        if self._failure and not self._input:
+            received = self._read()
+        else:
+            received = b"".join(iter(self._read, b""))
+        if self._failure and not received:
             raise ConnectionLost(self._failure)
-        received = bytes(self._input)
-        self._input.clear()
         return received
 
-    def _transfer(self) -> None:
-        """Write and read as much as is possible without blocking."""
+    def _write(self) -> None:
+        self._last_frame = time.monotonic()
         try:
-            with contextlib.suppress(*_NOT_READY):
-                while self._output:
-                    del self._output[: self._socket.send(self._output[:_CHUNK])]
+            while self._output and not self._failure:
+                del self._output[: self._socket.send(self._output[:_CHUNK])]
+        except _NOT_READY:
+            return
         except OSError as error:
-            self._failure = self._failure or str(error)  # the node's last words may still be readable
+            self._failure = str(error)  # the node's last words may still be readable
+        self._output.clear()
+
+    def _read(self) -> bytes:
         try:
-            with contextlib.suppress(*_NOT_READY):
-                while received := self._socket.recv(_CHUNK):
-                    self._input += received
-                self._failure = self._failure or "the node closed the connection"
+            if received := self._socket.recv(_CHUNK):
+                return received
+            self._failure = self._failure or "the node closed the connection"
+        except _NOT_READY:
+            pass
         except OSError as error:
             self._failure = self._failure or str(error)
+        return b""
 
     def close(self) -> None:
         """Close the socket, and discard what has not been written."""

@@ -4,7 +4,7 @@ import logging
 import time
 from collections.abc import Callable
 
-from ._connection import Connection, Received, Send, Source
+from ._connection import Arrival, Connection, Received, Send, Source
 from ._deadline import Deadline
 from ._errors import (
     FORCED,
@@ -17,8 +17,9 @@ from ._errors import (
     Unavailable,
     without_frames,
 )
-from ._message import Message, decode, encode
+from ._message import Message
 from ._pool import Call
+from ._sections import decode
 from ._session import Outcome, Session
 
 _GRACE = 3.0  # seconds that a commit may still wait once its worker is stopping
@@ -26,10 +27,11 @@ _DELIVERIES_LOST = "the connection was lost, and the received messages went back
 
 
 class Work:
-    """The operations and the result of one transaction. Other threads may read id and result, and set ending.
+    """The operations and the result of one transaction.
 
-    The caller names each operation with a ticket, which is any unique object. With it, an interrupted caller can undo
-    the operation without knowing how far it got.
+    Other threads may read id and result, set ending, and call add and withdraw. The caller names each operation with a
+    ticket, which is any unique object. With it, an interrupted caller can undo the operation without knowing how far it
+    got.
     """
 
     def __init__(self, timeout: float, stopping: Callable[[], bool] = bool) -> None:
@@ -37,13 +39,16 @@ class Work:
         self.result: Outcome | Error | None = None
         """None while the transaction is open, and OutcomeUnknown from before its commit is sent until the answer."""
         self.ending = False
-        """Whether a commit or rollback is waiting for its turn, so that a receive must stop waiting."""
+        """Whether a commit or rollback has been asked for, so that a receive stops waiting and a send is refused."""
         self.subject: Received | None = None
         """The message that a worker's handler was called for."""
+        self.reply_address = ""
+        """If set, the transaction commits only on the connection that has this queue for replies."""
         self._timeout = timeout
         self._stopping = stopping
         self._sends: dict[object, Send] = {}
-        self._received: dict[object, Received] = {}
+        self._taken = False  # whether a commit has begun to take the sends
+        self._received: dict[Received, object] = {}  # with their tickets
 
     def ended(self) -> bool:
         """Return whether it is too late for more operations."""
@@ -54,63 +59,57 @@ class Work:
         result = self.result
         return result is not None and not isinstance(result, OutcomeUnknown)
 
-    def send(
-        self, ticket: object, address: str, message: Message | str | bytes, duplicate_id: str | None
-    ) -> Exception | None:
-        """Add a message, or return why it cannot be encoded. Raising that would cost the connection."""
-        try:
-            self._sends[ticket] = (address, encode(address, message, duplicate_id))
-        except Exception as error:
-            return without_frames(error)
-        return None
+    def add(self, ticket: object, send: Send) -> bool:
+        """Add a message, unless it is too late. It saves a switch to the session's thread, and takes no lock."""
+        if self.ending:
+            return False
+        self._sends[ticket] = send
+        # If a commit has begun meanwhile, both threads pop the ticket, and the one that gets it decides.
+        return not (self.ending and self.withdraw(ticket))
+
+    def withdraw(self, ticket: object) -> Send | None:
+        """Remove and return a message that was added, unless a commit has taken it."""
+        return self._sends.pop(ticket, None)
 
     def receive_subject(self, call: Call, source: Source) -> Message | None:
         """Return the message for a worker's handler, or None if the worker is stopping."""
-        ticket = object()
-        message = self.receive(call, ticket, source, Deadline(None, self._stopping))
-        self.subject = self._received.get(ticket)
-        return message
+        messages = self.receive(call, object(), source, 1, Deadline(None, self._stopping))
+        self.subject = next(iter(self._received), None)
+        return messages[0] if messages else None
 
-    def receive(self, call: Call, ticket: object, source: Source, deadline: Deadline) -> Message | None:
-        """Add and return the next message, or None at the deadline. Raises Refused, Unavailable and RolledBack."""
+    def receive(self, call: Call, ticket: object, source: Source, limit: int, deadline: Deadline) -> list[Message]:
+        """Add and return up to limit messages, or none at the deadline. Raises Refused, Unavailable and RolledBack."""
         session = call.session
         patience = Deadline(None, lambda: deadline.passed() or call.interrupted() or self.ending)
         while True:
             connection = session.subscribe(source, call.deadline(self._timeout, self._stopping), not self._received)
-            if not connection.holds(self._received.values()):
+            if not connection.holds(self._received):
                 self._end(session, rolled_back(_DELIVERIES_LOST))
                 raise rolled_back(_DELIVERIES_LOST)
             try:
-                arrival = connection.receive(source, patience, call.deadline(None, deadline.cancelled))
+                arrivals = connection.receive(source, limit, patience, call.deadline(None, deadline.cancelled))
             except ConnectionLost as error:
                 if deadline.cancelled():  # the worker is stopping, and waits for no answer
                     session.close()
-                    return None
+                    return []
                 session.drop(error)
                 if call.interrupted():
-                    return None
+                    return []
                 continue
-            if not arrival:
-                return None
-            received, sections = arrival
-            try:
-                message = decode(sections)
-            except MemoryError:
-                raise
-            except Exception as error:
-                why = f"the Python client cannot decode it: {error}"
-                session.log(logging.ERROR, f"a message of {source.address!r} becomes a dead letter: {why}")
-                connection.give_back(received, Failure(why, final=True))
-            else:
-                self._received[ticket] = received
-                return message
+            messages = []
+            for arrival in arrivals:
+                if message := _decode(session, connection, source, arrival):
+                    self._received[arrival[0]] = ticket
+                    messages.append(message)
+            if messages or not arrivals:
+                return messages
 
-    def undo(self, call: Call, ticket: object) -> None:
-        """Take back a send or receive, if it happened."""
-        self._sends.pop(ticket, None)
-        received = self._received.pop(ticket, None)
-        if received and call.session.connection:
-            call.session.connection.give_back(received, None)
+    def undo_receive(self, call: Call, ticket: object) -> None:
+        """Take back a receive, if it happened."""
+        for received in [each for each, owner in self._received.items() if owner is ticket]:
+            del self._received[received]
+            if call.session.connection:
+                call.session.connection.give_back(received, None)
 
     def commit(self, call: Call, timeout: float | None, request: Source | None = None) -> None:
         """Commit, or ask for the outcome of an earlier commit, and set the result.
@@ -129,15 +128,22 @@ class Work:
 
     def _commit(self, call: Call, deadline: Deadline, request: Source | None) -> Outcome | Error:
         session = call.session
+        self.ending = True
+        if self._taken:  # an exception ended an earlier attempt, which had the sends
+            return rolled_back("its commit was interrupted")
+        self._taken = True
+        sends = [send for ticket in self._sends.copy() if (send := self.withdraw(ticket))]
 
         def stage(connection: Connection) -> tuple[Connection, str, bytes]:
-            if not connection.holds(self._received.values()):
+            if not connection.holds(self._received):
                 raise rolled_back(_DELIVERIES_LOST)
+            if self.reply_address and self.reply_address != connection.reply_address:
+                raise rolled_back("the connection was lost")
             connection.check()
             id = session.next_id(connection, deadline)
-            return connection, id, connection.stage(id, self._sends.values(), self._received.values(), deadline)
+            return connection, id, connection.stage(id, sends, self._received, deadline)
 
-        if not self._sends and not self._received:
+        if not sends and not self._received:
             return Outcome.COMMITTED
         while not call.interrupted():
             try:
@@ -181,17 +187,32 @@ class Work:
             self._end(call.session, result, failure)
 
     def _end(self, session: Session, result: Outcome | Error, failure: Failure | None = None) -> None:
+        self.ending = True
         if isinstance(result, OutcomeUnknown):
             session.retire_token()
             session.close()  # the application may never come back to this transaction
         if session.connection:
-            for received in self._received.values():
+            for received in self._received:
                 # A Reject does not say which of several messages is bad.
                 meant = received is self.subject or len(self._received) == 1
                 session.connection.give_back(received, failure and Failure(failure.text, failure.final and meant))
         self.result = without_frames(result) if isinstance(result, Error) else result
         self._sends.clear()
         self._received.clear()
+
+
+def _decode(session: Session, connection: Connection, source: Source, arrival: Arrival) -> Message | None:
+    """Return a received message, or make it a dead letter if Python cannot hold it."""
+    received, sections = arrival
+    try:
+        return decode(sections, source.address)
+    except MemoryError:
+        raise
+    except Exception as error:
+        why = f"the Python client cannot decode it: {error}"
+    session.log(logging.ERROR, f"a message of {source.address!r} becomes a dead letter: {why}")
+    connection.give_back(received, Failure(why, final=True))
+    return None
 
 
 def rolled_back(why: object, condition: str = "") -> RolledBack:

@@ -1,8 +1,8 @@
-"""The loop of Client.consume."""
+"""The loop of consume, for both interfaces."""
 
 import time
 from collections.abc import Callable
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from ._connection import Source
 from ._deadline import Deadline, back_off
@@ -19,11 +19,15 @@ from ._errors import (
     Unavailable,
     is_blameless,
 )
-from ._handler import Handler, check_result
+from ._handler import check_result
 from ._message import Message
 from ._pool import Call, Lease, log
-from ._transaction import Transaction
+from ._session import Outcome
+from ._transaction import TransactionCore
 from ._work import Work
+
+Bind = Callable[[TransactionCore, Message], Callable[[], Any]]
+"""Returns the application's handler with its arguments bound. For asyncio, that is a coroutine function."""
 
 _LONGEST_PAUSE = 5.0
 _REMEMBERED_RETRIES = 1000
@@ -43,26 +47,27 @@ class Worker:
     """
 
     def __init__(
-        self, lease: Lease, source: Source, handler: Handler, timeout: float, stopping: Callable[[], bool]
+        self, lease: Lease, source: Source, bind: Bind, timeout: float, stopping: Callable[[], bool]
     ) -> None:
         self._lease = lease
         self._source = source
-        self._handler = handler
+        self._bind = bind
         self._timeout = timeout
         self._stopping = stopping
         self._until_stopped = Deadline(None, stopping)
         self._passing = {FULL}  # the refusals to wait out
         self._retries: dict[bytes, _Retry] = {}
         self._setbacks = 0  # refusals, and different messages to retry, in a row
+        self._ahead: tuple[Work, Message | None] | None = None  # what the last commit's job has received
 
-    def run(self) -> None:
+    async def run(self) -> None:
         """Work until stopping returns true. Raises Refused if trying again cannot help.
 
         The caller must end the lease, which returns a message that an exception has left with the worker.
         """
         while not self._stopping():
             try:
-                self._next()
+                await self._next()
             except Unavailable:
                 continue
             except Refused as error:
@@ -70,47 +75,50 @@ class Worker:
                     raise
                 self._report(error)
                 self._setbacks += 1
-                self._pause()
+                await self._pause()
 
-    def _next(self) -> None:
-        work = Work(self._timeout, self._stopping)
-        tx = Transaction(self._lease, work)
-        message = self._lease.run(lambda call: self._receive(call, work))
+    async def _next(self) -> None:
+        work, message = await self._lease.run(self._receive) if self._ahead is None else self._ahead
+        self._ahead = None
+        tx = TransactionCore(self._lease, work)
         if not message or not work.subject or self._stopping():
             return
         key = work.subject.key
         wait = self._retries.get(key, _Retry()).due - time.monotonic()
         if wait > 0:
-            self._until_stopped.sleep(min(wait, work.subject.settle_timeout / 4))
-            tx._abort(None)  # the broker checks whether it has expired meanwhile
+            await self._sleep(min(wait, work.subject.settle_timeout / 4))
+            await tx.abort(None)  # the broker checks whether it has expired meanwhile
             return
         try:
-            error = self._handle(tx, message)
+            error = await self._handle(tx, message)
         except BaseException:
-            tx._abort(None)
+            await tx.abort(None)
             raise
-        error = self._await_outcome(work) or error
+        error = await self._await_outcome(work) or error
         attempts = self._retries.pop(key, _Retry()).attempts
         if error is not None:
             self._report(error)
         if error is not None and is_blameless(error):
-            self._retry_later(key, attempts + 1)
+            await self._retry_later(key, attempts + 1)
         else:
             self._setbacks = 0
 
-    def _receive(self, call: Call, work: Work) -> Message | None:
+    def _receive(self, call: Call) -> tuple[Work, Message | None]:
         call.session.subscribe(self._source, call.deadline(None, self._stopping), request=True)
         self._passing = ENVIRONMENTAL - {UNAUTHORIZED}  # a missing queue is no longer a typo, and may come back
-        return work.receive_subject(call, self._source)
+        work = Work(self._timeout, self._stopping)
+        return work, work.receive_subject(call, self._source)
 
-    def _handle(self, tx: Transaction, message: Message) -> Exception | None:
+    async def _handle(self, tx: TransactionCore, message: Message) -> Exception | None:
         """Run the handler and end its transaction. Return the handler's error if the message is not to blame."""
+        awaited = not self._lease.waiter.threads
+        handler = self._bind(tx, message)
         try:
-            result = self._handler(tx, message)
+            result = await handler() if awaited else handler()
         except Exception as error:
             if self._lease.inherited():
                 raise
-            tx._abort(Failure.of(error))
+            await tx.abort(Failure.of(error))
             if is_blameless(error):
                 return error
             if isinstance(error, Reject):
@@ -118,34 +126,45 @@ class Worker:
             else:
                 log.exception("the handler of %r failed", self._source.address)
             return None
-        check_result(result)
-        if not tx._work.decided():
-            # Only this commit asks for the next message, so that none waits behind a handler that commits by itself.
-            tx._commit(None, request=None if self._stopping() else self._source)
+        check_result(result, awaited)
+        work = tx.work
+        if not work.decided():
+            await tx.finish(lambda call: self._commit(call, work))
         return None
 
-    def _await_outcome(self, work: Work) -> Error | None:
+    def _commit(self, call: Call, work: Work) -> None:
+        """Commit, and receive the next message in the same job, which saves two switches between threads."""
+        # Only this commit asks for the next message, so that none waits behind a handler that commits by itself.
+        work.commit(call, None, request=None if self._stopping() else self._source)
+        if work.result is Outcome.COMMITTED and not self._stopping() and not call.interrupted():
+            self._ahead = self._receive(call)
+
+    async def _await_outcome(self, work: Work) -> Error | None:
         """Ask until the outcome is known or has expired, or the worker stops. Return the commit's error."""
         while isinstance(result := work.result, OutcomeUnknown):
             if isinstance(result, OutcomeExpired) or self._stopping():
                 break
             self._report(result)
-            self._until_stopped.sleep(1)
-            self._lease.run(lambda call: work.commit(call, None))
+            await self._sleep(1)
+            await self._lease.run(lambda call: work.commit(call, None))
         return result if isinstance(result, Error) else None
 
-    def _retry_later(self, key: bytes, attempts: int) -> None:
+    async def _retry_later(self, key: bytes, attempts: int) -> None:
         self._retries[key] = _Retry(attempts, time.monotonic() + back_off(attempts, _LONGEST_PAUSE))
         if len(self._retries) > _REMEMBERED_RETRIES:
             del self._retries[next(iter(self._retries))]
         if attempts == 1:
             self._setbacks += 1
             if self._setbacks > 1:  # every message fails: do not run through the whole queue
-                self._pause()
+                await self._pause()
 
-    def _pause(self) -> None:
-        self._lease.run(lambda call: call.session.cancel_request(self._source, call.deadline(None, self._stopping)))
-        self._until_stopped.sleep(back_off(self._setbacks, _LONGEST_PAUSE))
+    async def _pause(self) -> None:
+        source = self._source
+        await self._lease.run(lambda call: call.session.cancel_request(source, call.deadline(None, self._stopping)))
+        await self._sleep(back_off(self._setbacks, _LONGEST_PAUSE))
+
+    async def _sleep(self, seconds: float) -> None:
+        await self._lease.waiter.sleep(seconds, self._until_stopped)
 
     def _report(self, error: Exception) -> None:
         log.warning("consuming %r: %s", self._source.address, error)

@@ -1,6 +1,7 @@
 """Addresses, TLS and logins. $CERTIFICATES names the CA file, the node's certificate and key, and those of "shop"."""
 
 import os
+import re
 import ssl
 import unittest
 from unittest import mock
@@ -9,6 +10,7 @@ import nodes
 import oncemq
 import proton
 from oncemq._settings import read_settings
+from oncemq.testing import _free_address
 
 CA, NODE_CERT, NODE_KEY, SHOP_CERT, SHOP_KEY = os.environ["CERTIFICATES"].split(os.pathsep)
 PASSWORD = "pass word, ü@/"
@@ -37,8 +39,9 @@ class LoginTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         tls = ["--listen-tls", "127.0.0.1:0", "--tls-cert", NODE_CERT, "--tls-key", NODE_KEY, "--tls-client-ca", CA]
-        cls.node = nodes.Cluster(cls.addClassCleanup, 1, "--sasl-plain", *tls)
-        cls.url = next(word for word in cls.node.ready.replace(",", " ").split() if word.startswith("amqps://"))
+        cls.node = nodes.cluster(cls.addClassCleanup, 1, "--sasl-plain", *tls, dev=False)
+        log = cls.node.nodes[0].log
+        cls.url = cls.node._wait("the port is printed", lambda: re.search(r"amqps://[0-9.:]+", log.read_text()))[0]
         cls.node.run("user", "add", "shop", "--password-file", "-", stdin=PASSWORD)
         cls.node.run("grant", "set", "shop", "orders=send,consume,create")
 
@@ -66,9 +69,9 @@ class LoginTest(unittest.TestCase):
             (oncemq.Refused, "certificate verify failed", None, {"ca_file": None}),
             (oncemq.Refused, "not valid for 'localhost'", self.url.replace("127.0.0.1", "localhost"), {}),
             (oncemq.Refused, "needs amqps://", [plain, plain], {"ca_file": None}),
-            (oncemq.Refused, "admin port", self.node.admins[0], {"ca_file": None}),
+            (oncemq.Refused, "admin port", self.node.nodes[0].admin, {"ca_file": None}),
             (oncemq.Refused, "check the scheme", self.node.urls.replace("amqp", "amqps"), {}),
-            (oncemq.Unavailable, "refused", nodes.free_addresses(1)[0], {"ca_file": None, "timeout": 0.01}),
+            (oncemq.Unavailable, "refused", _free_address(), {"ca_file": None, "timeout": 0.01}),
             (ValueError, "nowhere.pem", None, {"ca_file": "nowhere.pem"}),
             (ValueError, "need amqps://", plain, {}),
             (ValueError, "both a user and a password", None, {"password": None}),
@@ -96,5 +99,5 @@ class LoginTest(unittest.TestCase):
 
     @unittest.skipIf(proton.SASL.extended(), "this Proton has SCRAM")
     def test_node_without_plain_is_explained(self):
-        node = nodes.Cluster(self.addCleanup, 1, "--sasl-plain=false")
+        node = nodes.cluster(self.addCleanup, 1, "--sasl-plain=false", dev=False)
         self.assertRaisesRegex(oncemq.Refused, "sasl-plain", self.connect, node.urls, ca_file=None)

@@ -1,6 +1,7 @@
 """Frozen nodes and lost majorities. test/workers has the kills and the cut commits."""
 
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
 import nodes
@@ -22,22 +23,27 @@ def before_next_commit(action):
 
 class FailoverTest(unittest.TestCase):
     def setUp(self):
-        self.cluster = nodes.Cluster(self.addCleanup, 3, "--dev")
+        self.cluster = nodes.cluster(self.addCleanup, 3)
         self.client = self.enterContext(oncemq.connect(self.cluster.urls, timeout=60))
         self.logs = self.enterContext(self.assertLogs("oncemq"))
 
     def freeze_own(self, connection, deadline):
-        self.cluster.freeze(self.cluster.addresses.index(str(connection.node)))
+        self.cluster.node_of(self.client).pause()
 
     def freeze_others(self, connection, deadline):
-        self.cluster.freeze(*{0, 1, 2} - {self.cluster.addresses.index(str(connection.node))})
+        for node in set(self.cluster.nodes) - {self.cluster.node_of(self.client)}:
+            node.pause()
         deadline.__init__(2)  # the time limit starts only now, however slow the machine is
+
+    def thaw(self):
+        for node in self.cluster.nodes:
+            node.resume()
 
     def test_send_leaves_a_frozen_node_and_is_stored_once(self):
         with before_next_commit(self.freeze_own):
             self.client.send("orders", "x")
         self.assertIn("silent for 3 s", "".join(self.logs.output))
-        self.cluster.thaw()  # the node now reads the first commit
+        self.thaw()  # the node now reads the first commit
         with self.client.transaction() as tx:
             self.assertEqual(tx.receive("orders").body, "x")
             self.assertIsNone(tx.receive("orders", timeout=0.5))
@@ -47,7 +53,7 @@ class FailoverTest(unittest.TestCase):
         with self.assertRaises(oncemq.RolledBack), self.client.transaction() as tx:
             tx.send("orders", oncemq.Message("never", priority=9))
             tx.receive("orders")
-            self.cluster.processes[self.cluster.addresses.index(str(tx._lease._runner.session.connection.node))].kill()
+            self.cluster.node_of(self.client).kill()
         with self.client.transaction() as tx:
             again = tx.receive("orders")
         self.assertEqual((again.body, again.redelivered), ("x", True))
@@ -60,7 +66,7 @@ class FailoverTest(unittest.TestCase):
             self.assertRaises(oncemq.OutcomeUnknown, tx.commit)
         with self.assertRaises(oncemq.OutcomeUnknown) as caught:
             tx.commit(timeout=0.1)
-        self.cluster.thaw()
+        self.thaw()
 
         program = "print(oncemq.connect(sys.argv[1]).resolve(sys.argv[2]).name)"
         outcome = nodes.python(self.addCleanup, program, self.cluster.urls, caught.exception.id).stdout.readline()
@@ -68,3 +74,21 @@ class FailoverTest(unittest.TestCase):
             stored = reading.receive("orders").body == "in doubt"
         self.assertEqual(outcome, "COMMITTED\n" if stored else "ROLLED_BACK\n")
         tx.commit() if stored else self.assertRaises(oncemq.RolledBack, tx.commit)
+
+    def test_browser_and_request_outlast_their_nodes(self):
+        with self.client.transaction() as tx:
+            for number in range(250):
+                tx.send("orders", str(number))
+        browser = self.client.browse("orders")
+        bodies = [next(browser).body]
+        first = self.cluster.node_of(self.client)
+        first.kill()
+        self.assertEqual(bodies + [message.body for message in browser], [str(number) for number in range(250)])
+        first.start()
+        self.cluster.wait_ready()
+
+        service = oncemq.connect(first.address, timeout=60)
+        with ThreadPoolExecutor() as pool, service:
+            pool.submit(service.consume, "quotes", lambda tx, request: tx.reply(request, "12.50"))
+            with before_next_commit(lambda *arguments: self.cluster.node_of(self.client).kill()):
+                self.assertEqual(self.client.request("quotes", "pears").body, "12.50")

@@ -31,7 +31,7 @@ PROTON = (os.path.dirname(proton.__file__), sys.modules["cproton"].__file__)
 
 def setUpModule():
     global cluster
-    cluster = nodes.Cluster(unittest.addModuleCleanup, 1, "--dev")
+    cluster = nodes.cluster(unittest.addModuleCleanup, 1)
     logging.getLogger("oncemq").addHandler(logging.NullHandler())
 
 
@@ -70,13 +70,17 @@ class Trap:
         if place in self._visited:
             return self._step
         line = linecache.getline(frame.f_code.co_filename, frame.f_lineno)
-        if isinstance(self.error, Exception) and "self._handler(" in line:
+        if isinstance(self.error, Exception) and "handler()" in line:
             return self._step  # it would be the handler's own error, which consume logs
         # Python discards an exception in a finalizer or a callback from C.
         if any(each.f_code.co_name.startswith(("__del__", "pn_pyref")) for each in stack(frame)):
             return None
         self._visited.add(place)
         self.place = place
+        self.spring()
+        sys.settrace(None)
+
+    def spring(self):
         raise self.error
 
 
@@ -186,7 +190,7 @@ class ApplicationThreadTest(Sweep):
             interrupted = self.interrupt(self.client.send, self.queue, "x")
             self.expect(["x"], [] if interrupted else ["x"])
 
-        self.sweep(scenario)
+        self.sweep(scenario, depth=None if LONG else 2)
 
     def test_send_adds_nothing(self):
         def scenario():
@@ -195,7 +199,7 @@ class ApplicationThreadTest(Sweep):
                 interrupted = self.interrupt(tx.send, self.queue, "second")
             self.expect(["first"] if interrupted else ["first", "second"])
 
-        self.sweep(scenario)
+        self.sweep(scenario, depth=None if LONG else 1)
 
     def test_receive_takes_nothing(self):
         def scenario():
@@ -206,6 +210,31 @@ class ApplicationThreadTest(Sweep):
 
         cluster.run("policy", "set", self.queue, "max-failures=1")
         self.sweep(scenario)
+
+    @unittest.skipUnless(LONG, "it shares all but a few lines with receive")
+    def test_batch_takes_nothing(self):
+        def scenario():
+            with self.client.transaction() as tx:
+                self.copy(tx, None)
+            with self.client.transaction() as tx:
+                interrupted = self.interrupt(tx.receive_batch, self.queue, 5)
+            self.expect(["copy", "copy"] if interrupted else [])
+
+        cluster.run("policy", "set", self.queue, "max-failures=1")
+        self.sweep(scenario)
+
+    def test_send_that_meets_a_commit_at_any_line_is_stored_or_refused(self):
+        def scenario():
+            tx = self.client.transaction()
+            self.trap.spring = tx.commit
+            expected = []
+            with contextlib.suppress(oncemq.Error):
+                self.trap.call(tx.send, self.queue, "x")
+                expected = ["x"]
+            tx.commit()
+            self.expect(expected)
+
+        self.sweep(scenario, [KeyboardInterrupt], depth=1)
 
     def test_rollback(self):
         def scenario():
@@ -280,7 +309,7 @@ class ApplicationThreadTest(Sweep):
             self.client = oncemq.connect(cluster.urls)
             tx = self.begin()
             self.client.transaction().commit()  # leaves a free session
-            threads = [runner.thread for runner in self.client._pool.runners]
+            threads = [runner.thread for runner in self.client._core.pool.runners]
             self.interrupt(self.client.__exit__)
             self.client.close()
             tx.commit()
@@ -306,7 +335,7 @@ class ConnectionThreadTest(Sweep):
         def scenario():
             self.wire = None
             tx = self.begin()
-            self.wire = tx._lease._runner.session.connection._wire
+            self.wire = tx._core.lease._runner.session.connection._wire
             trapped = mock.patch.object(Work, "commit", lambda *arguments: self.trap.call(commit, *arguments))
             with trapped, contextlib.suppress(type(self.trap.error)):
                 tx.commit()

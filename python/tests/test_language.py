@@ -20,7 +20,7 @@ WAIT = 60
 
 def setUpModule():
     global cluster
-    cluster = nodes.Cluster(unittest.addModuleCleanup, 1, "--dev")
+    cluster = nodes.cluster(unittest.addModuleCleanup, 1)
 
 
 def decorated(function):

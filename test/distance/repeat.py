@@ -3,9 +3,9 @@
 import sys
 
 import oncemq
-from oncemq import _connection
+from oncemq import _channel
 
-_connection.SILENCE = 3600  # a test may hold the node's answers back
+_channel.SILENCE = 3600  # a test may hold the node's answers back
 url, operation, queue = sys.argv[1:]
 client = oncemq.connect(url)
 

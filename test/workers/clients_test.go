@@ -97,10 +97,17 @@ var (
 	}
 	pythonClient = &client{
 		name: "python", newRecognizer: newAMQP, ours: true,
-		command:      func(t *testing.T) *exec.Cmd { return python(t, "driver.py") },
+		command:      func(t *testing.T) *exec.Cmd { return cluster.Python(t, "driver.py") },
 		lazyHandlers: []string{"generator", "asyncgenerator", "coroutine", "wrapped"},
 		lacks:        reasons{cancellation: noCancellation},
 		reports:      map[string]string{"failure": "Traceback"},
+	}
+	asyncioClient = &client{
+		name: "asyncio", newRecognizer: newAMQP, ours: true, brief: true,
+		command:      func(t *testing.T) *exec.Cmd { return cluster.Python(t, "driver_aio.py") },
+		lazyHandlers: []string{"generator", "asyncgenerator", "unawaited", "plain", "wrapped"},
+		lacks:        pythonClient.lacks,
+		reports:      pythonClient.reports,
 	}
 	stompjsClient = &client{
 		name: "stompjs", newRecognizer: newSTOMP, webSocket: true, ours: true,
@@ -122,6 +129,7 @@ var (
 var allClients = []*client{
 	goClient,
 	pythonClient,
+	asyncioClient,
 	stompjsClient,
 	{name: "jms", command: layer("false"), newRecognizer: newAMQP, ours: true, lacks: jmsLacks},
 	{name: "listener", command: layer("true"), newRecognizer: newAMQP, ours: true, brief: true, lacks: jmsLacks},
@@ -137,14 +145,6 @@ var allClients = []*client{
 func goDriver(*testing.T) *exec.Cmd {
 	cmd := exec.Command(os.Args[0])
 	cmd.Env = append(os.Environ(), goDriverVariable+"=1", "GORACE=halt_on_error=1")
-	return cmd
-}
-
-func python(t *testing.T, args ...string) *exec.Cmd {
-	const interpreter = "../../.cache/proton/bin/python"
-	cluster.NeedSetup(t, interpreter)
-	cmd := exec.Command(interpreter, append([]string{"-B"}, args...)...)
-	cmd.Env = append(os.Environ(), "PYTHONPATH=../../python")
 	return cmd
 }
 

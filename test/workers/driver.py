@@ -11,10 +11,9 @@ import sys
 import threading
 import time
 from collections.abc import AsyncIterator, Iterator
-from concurrent.futures import ThreadPoolExecutor
 
 import oncemq
-from oncemq import _connection, _wire
+from oncemq import _channel, _wire
 
 PID = os.getpid()
 EXIT_STATUS = 3
@@ -51,12 +50,14 @@ def outcome_of(tx: oncemq.Transaction) -> str:
 class Worker:
     """One consume command."""
 
+    connect = staticmethod(oncemq.connect)
+
     def __init__(self, settings: dict[str, str]) -> None:
         self.settings = settings
         self.steps: dict[str, queue.SimpleQueue[list[str]]] = {}
         self.transactions: dict[str, oncemq.Transaction] = {}
-        _connection.SILENCE = int(settings.get("silence", 0)) / 1000 or _wire.SILENCE  # connect has no such option
-        self.client = oncemq.connect(
+        _channel.SILENCE = int(settings.get("silence", 0)) / 1000 or _wire.SILENCE  # connect has no such option
+        self.client = self.connect(
             "amqp://" + settings["nodes"], user=settings.get("user"), password=settings.get("password")
         )
         self.stop_client = self.client.stop
@@ -68,10 +69,7 @@ class Worker:
             say("stopping")
 
     def run(self) -> None:
-        """Consume in the main thread, and in one more thread for each further worker."""
-        count = int(self.settings["workers"])
-        with self.client, ThreadPoolExecutor(count) as pool:
-            others = [pool.submit(self.consume) for _ in range(count - 1)]
+        with self.client:
             try:
                 self.consume()
             except KeyboardInterrupt:
@@ -79,15 +77,14 @@ class Worker:
             except SystemExit as error:
                 if error.code == EXIT_STATUS or os.getpid() != PID:
                     raise
-            for other in others:
-                other.result()
             for attempt, tx in self.transactions.items():
                 say("outcome", attempt, outcome_of(tx))
 
-    def consume(self) -> None:
+    def consume(self) -> object:
         get = self.settings.get
         handler = getattr(self, get("handler", "handle"))
-        self.client.consume(get("from"), handler, selector=get("selector"), subscription=get("subscription"))
+        options = {"selector": get("selector"), "subscription": get("subscription"), "concurrency": int(get("workers"))}
+        return self.client.consume(get("from"), handler, **options)
 
     def generator(self, tx: oncemq.Transaction, message: oncemq.Message) -> Iterator[None]:
         yield self.handle(tx, message)
@@ -101,11 +98,15 @@ class Worker:
     def wrapped(self, tx: oncemq.Transaction, message: oncemq.Message) -> Iterator[None]:
         return self.generator(tx, message)
 
-    def handle(self, tx: oncemq.Transaction, message: oncemq.Message) -> None:
+    def announce(self, tx: oncemq.Transaction, message: oncemq.Message, steps: object) -> str:
         attempt = str(next(numbers))
-        self.steps[attempt] = queue.SimpleQueue()
+        self.steps[attempt] = steps
         self.transactions[attempt] = tx
         say("handling", attempt, message.body.split()[0], message.delivery_count, str(message.redelivered).lower())
+        return attempt
+
+    def handle(self, tx: oncemq.Transaction, message: oncemq.Message) -> None:
+        attempt = self.announce(tx, message, queue.SimpleQueue())
         while True:
             match self.next_step(attempt):
                 case ["send" | "post", address, body]:
@@ -118,24 +119,13 @@ class Worker:
                     say("outcome", attempt, outcome_of(tx))
                 case ["rollback"]:
                     tx.rollback()
-                case ["ping"]:
-                    say("pong", attempt)
-                case ["block", millis]:
-                    time.sleep(int(millis) / 1000)
-                case ["run-child"]:
-                    if os.fork() == 0:
-                        sys.exit()  # unwinds through the child's copy of consume
-                    os.wait()
-                case ["leave-child"]:
-                    multiprocessing.get_context("fork").Process(target=linger).start()
                 case ["return"]:
                     return
-                case ["exit"]:
-                    sys.exit(EXIT_STATUS)
-                case ["end-thread"]:
-                    sys.exit()
-                case [step, *text]:
-                    raise ERRORS[step](*text)
+                case step:
+                    do_without_client(attempt, step)
+
+    def give_step(self, attempt: str, step: list[str]) -> None:
+        self.steps[attempt].put(step)
 
     def next_step(self, attempt: str) -> list[str]:
         while True:
@@ -152,14 +142,34 @@ class Worker:
             say("late refused")
 
 
-def read_commands(workers: queue.SimpleQueue[Worker | None]) -> None:
+def do_without_client(attempt: str, words: list[str]) -> None:
+    match words:
+        case ["ping"]:
+            say("pong", attempt)
+        case ["block", millis]:
+            time.sleep(int(millis) / 1000)
+        case ["run-child"]:
+            if os.fork() == 0:
+                sys.exit()  # unwinds through the child's copy of consume
+            os.wait()
+        case ["leave-child"]:
+            multiprocessing.get_context("fork").Process(target=linger).start()
+        case ["exit"]:
+            sys.exit(EXIT_STATUS)
+        case ["end-thread"]:
+            sys.exit()
+        case [step, *text]:
+            raise ERRORS[step](*text)
+
+
+def read_commands(kind: type[Worker], workers: queue.SimpleQueue[Worker | None]) -> None:
     # A forked child closes sys.stdin, and would wait for ever for the lock that this thread holds.
     with open(os.dup(0), "rb", buffering=0) as lines:
         for line in lines:
             match line.decode().split():
                 case ["consume", *settings]:
                     try:
-                        worker = Worker(dict(setting.split("=", 1) for setting in settings))
+                        worker = kind(dict(setting.split("=", 1) for setting in settings))
                         workers.put(worker)
                     except oncemq.Error as error:
                         say("stopped", repr(error))
@@ -170,14 +180,14 @@ def read_commands(workers: queue.SimpleQueue[Worker | None]) -> None:
                 case ["late", *words]:
                     worker.send_late(*words)
                 case [attempt, *step]:
-                    worker.steps[attempt].put(step)
+                    worker.give_step(attempt, step)
     workers.put(None)
 
 
-def main() -> None:
+def main(kind: type[Worker]) -> None:
     logging.getLogger("oncemq").addHandler(Reporter())
     workers: queue.SimpleQueue[Worker | None] = queue.SimpleQueue()
-    threading.Thread(target=read_commands, args=[workers], daemon=True).start()
+    threading.Thread(target=read_commands, args=[kind, workers], daemon=True).start()
     while worker := workers.get():
         try:
             worker.run()
@@ -186,4 +196,5 @@ def main() -> None:
             say("stopped", repr(error))
 
 
-main()
+if __name__ == "__main__":
+    main(Worker)

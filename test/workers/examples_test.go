@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/oncemq/oncemq/test/cluster"
 	"github.com/oncemq/oncemq/test/stomp"
 )
 
@@ -16,7 +17,7 @@ func TestExamplesPrintTrueOutcomes(t *testing.T) {
 	t.Parallel()
 	for c, command := range map[*client]func(*testing.T, []string) *exec.Cmd{
 		pythonClient: func(t *testing.T, nodes []string) *exec.Cmd {
-			return python(t, "../../examples/python/worker.py", "amqp://"+strings.Join(nodes, ","))
+			return cluster.Python(t, "../../examples/python/worker.py", "amqp://"+strings.Join(nodes, ","))
 		},
 		stompjsClient: func(t *testing.T, nodes []string) *exec.Cmd {
 			return stomp.Node(t, "../../examples/javascript/worker.js", "ws://"+nodes[0], "ws://"+nodes[1], "ws://"+nodes[2])

@@ -1,0 +1,242 @@
+"""The conversion of messages to and from AMQP sections (AMQP 1.0, section 3.2). Any thread may call it."""
+
+import math
+import re
+import time
+from datetime import datetime
+from decimal import Decimal
+from typing import Any
+from uuid import UUID
+
+from proton import symbol
+
+from ._message import DeadLetter, Message, new_id
+from ._values import NULL, Reader, Writer, binary, fields, string
+
+_DUPLICATE_ID = "_AMQ_DUPL_ID"
+_VIA = symbol("x-opt-oncemq-via")
+_DELAY = symbol("x-opt-delivery-delay")
+_DECIMALS = symbol("x-opt-oncemq-decimals")
+_MAX_SIZE = 64 << 20
+MAX_TTL = (2**32 - 1) / 1000
+_PROPERTY_TYPES = (str, int, float, bytes, UUID, datetime, Decimal, type(None))
+_PREFIX = re.compile(r"^(?:(?:queue|topic)://|/(?:queue|topic)/|jms\.(?:queue|topic)\.)")
+
+_HEADER = 0x70
+_ANNOTATIONS = 0x72
+_PROPERTIES = 0x73
+_APPLICATION_PROPERTIES = 0x74
+_DATA = 0x75
+_SEQUENCE = 0x76
+_VALUE = 0x77
+_BY_NAME = {
+    "amqp:properties:list": _PROPERTIES,
+    "amqp:data:binary": _DATA,
+    "amqp:amqp-sequence:list": _SEQUENCE,
+    "amqp:amqp-value:*": _VALUE,
+}
+_SECTION = b"\0\x53%c%b"
+_USUAL_HEADER = _SECTION % (_HEADER, b"\xc0\x02\x01\x41")  # durable
+_ABSENT = [None] * 11
+
+
+def encode(address: str, message: Message, duplicate_id: str | None = None) -> bytes:
+    """Return the message's sections. Raises TypeError or ValueError for a field that cannot be sent."""
+    check_target(address)
+    writer = Writer()
+    properties = _properties(address, message, writer)
+    application = _application_properties(message, duplicate_id, writer)
+    body = _body(message.body, writer)
+    sections = b"".join((_header(message), _annotations(message, writer), properties, application, body))
+    if len(sections) > _MAX_SIZE:
+        raise ValueError(f"the message is too large: it has {len(sections):,} bytes, and the limit is 64 MiB")
+    return sections
+
+
+def check_target(address: object) -> None:
+    """Raise ValueError unless an application may send to the address."""
+    if not isinstance(address, str) or not address or "\0" in address or address.startswith("$oncemq."):
+        raise ValueError(f"the address {address!r} is not the name of a queue or topic")
+
+
+def _header(message: Message) -> bytes:
+    if message.priority == 4 and message.ttl is None:
+        return _USUAL_HEADER
+    if not 0 <= message.priority <= 9:
+        raise ValueError(f"the priority is {message.priority}: want 0 to 9")
+    ttl = NULL
+    if message.ttl is not None:
+        if not 0.001 <= _seconds(message.ttl) <= MAX_TTL:
+            raise ValueError(f"the ttl is {message.ttl} s: want 1 ms to 49 days, or None")
+        ttl = b"\x70" + round(message.ttl * 1000).to_bytes(4)
+    priority = NULL if message.priority == 4 else b"\x50%c" % message.priority
+    return _SECTION % (_HEADER, fields(b"\x41", priority, ttl))
+
+
+def _seconds(value: object) -> float:
+    if not isinstance(value, int | float):
+        raise TypeError("ttl and delay must be numbers of seconds")
+    return value
+
+
+def _annotations(message: Message, writer: Writer) -> bytes:
+    annotations: dict[symbol, str | int] = {}
+    if message._via:
+        annotations[_VIA] = message._via
+    if message.delay is not None and not 0 <= _seconds(message.delay) < math.inf:
+        raise ValueError(f"the delay is {message.delay} s: it must be finite, and must not be negative")
+    if message.delay:
+        annotations[_DELAY] = round(message.delay * 1000)
+    if writer.decimals:
+        annotations[_DECIMALS] = True
+    return _SECTION % (_ANNOTATIONS, writer.value(annotations)) if annotations else b""
+
+
+def _properties(address: str, message: Message, writer: Writer) -> bytes:
+    for text in (message.subject, message.reply_to, message.content_type, message.group_id):
+        if text is not None and not isinstance(text, str):
+            raise TypeError(f"subject, reply_to, content_type and group_id must be text, not {type(text).__name__}")
+    if message.timestamp is None:
+        created = b"\x83" + (time.time_ns() // 1_000_000).to_bytes(8)
+    elif isinstance(message.timestamp, datetime):
+        created = writer.value(message.timestamp)
+    else:
+        raise TypeError("the timestamp must be a datetime")
+    values = [
+        string(new_id()) if message.id is None else _id(message.id, writer),
+        NULL,  # user-id
+        string(address),
+        string(message.subject),
+        string(message.reply_to),
+        NULL if message.correlation_id is None else _id(message.correlation_id, writer),
+        writer.value(symbol(str.__str__(message.content_type))) if message.content_type else NULL,
+        NULL,  # content-encoding
+        NULL,  # absolute-expiry-time
+        created,
+    ]
+    if message.group_id is not None:
+        values += [string(message.group_id), b"\x43"]  # with the group-sequence 0
+    return _SECTION % (_PROPERTIES, fields(*values))
+
+
+def _id(value: object, writer: Writer) -> bytes:
+    if isinstance(value, str):
+        return string(value)
+    if isinstance(value, int) and 0 <= value < 2**64:
+        return b"\x80" + value.to_bytes(8)
+    if isinstance(value, bytes | UUID):
+        return writer.value(value)
+    raise TypeError("id and correlation_id must be text, bytes, an unsigned int of 64 bits or a UUID")
+
+
+def _application_properties(message: Message, duplicate_id: str | None, writer: Writer) -> bytes:
+    properties = dict(message.properties)
+    if (duplicate_id := message.duplicate_id if duplicate_id is None else duplicate_id) is not None:
+        properties[_DUPLICATE_ID] = duplicate_id
+    for name, value in properties.items():
+        if not isinstance(name, str) or isinstance(name, symbol):
+            raise TypeError(f"the name of the property {name!r} is not text")
+        if not isinstance(value, _PROPERTY_TYPES):
+            raise TypeError(
+                f"the property {name!r} is a {type(value).__name__}: want text, a number, bytes, a datetime or a UUID"
+            )
+    return _SECTION % (_APPLICATION_PROPERTIES, writer.value(properties)) if properties else b""
+
+
+def _body(body: object, writer: Writer) -> bytes:
+    if isinstance(body, (bytes, bytearray, memoryview)):
+        return _SECTION % (_DATA, binary(bytes(body)))
+    return b"" if body is None else _SECTION % (_VALUE, writer.value(body))
+
+
+def command(body: bytes, annotations: dict[symbol, str] | None = None) -> bytes:
+    """Return the sections of a message for the broker itself, with an encoded value as its body."""
+    before = _SECTION % (_ANNOTATIONS, Writer().value(annotations)) if annotations else b""
+    return before + _SECTION % (_VALUE, body)
+
+
+def question(reply_to: str, properties: dict[str, Any]) -> bytes:
+    """Return the sections of a request to $oncemq.outcome."""
+    envelope = _SECTION % (_PROPERTIES, fields(NULL, NULL, NULL, NULL, string(reply_to)))
+    return envelope + _SECTION % (_APPLICATION_PROPERTIES, Writer().value(properties))
+
+
+def decode(sections: bytes, source: str = "") -> Message:
+    """Return the message that the sections hold. source is the address that it was received from."""
+    message = Message(_source=source)
+    message.redelivered = True  # unless its header says otherwise
+    reader = Reader(sections)
+    parts: list[Any] = []
+    while (descriptor := reader.section()) is not None:
+        kind = _BY_NAME.get(descriptor, descriptor)
+        value = reader.value()
+        if kind == _HEADER:
+            _read_header(message, value + _ABSENT)
+        elif kind == _PROPERTIES:
+            _read_properties(message, value + _ABSENT)
+        elif kind in (_DATA, _SEQUENCE):
+            parts.append(value)
+        elif kind == _VALUE:
+            message.body = value
+        elif kind == _APPLICATION_PROPERTIES and value:
+            message.properties = value
+        elif kind == _ANNOTATIONS and value:
+            _read_annotations(message, value)
+            reader.decimals = value.get(_DECIMALS) is True
+    if parts:
+        message.body = b"".join(parts) if isinstance(parts[0], bytes) else [item for part in parts for item in part]
+    if isinstance(message.properties.get(_DUPLICATE_ID), str):
+        message.duplicate_id = message.properties.pop(_DUPLICATE_ID)
+    if message.address is None and {"*", "#"}.isdisjoint(name_of(source).split(".")):
+        message.address = name_of(source) or None
+    return message
+
+
+def _read_header(message: Message, header: list[Any]) -> None:
+    _, priority, ttl, first_acquirer, delivery_count = header[:5]
+    if priority is not None:
+        message.priority = min(int(priority), 9)  # as a queue treats it
+    message.ttl = ttl / 1000 if ttl else None
+    message.delivery_count = int(delivery_count or 0)
+    message.redelivered = message.delivery_count > 0 or not first_acquirer
+
+
+def _read_properties(message: Message, values: list[Any]) -> None:
+    id, user_id, to, subject, reply_to, correlation_id, content_type, _, _, created, group_id = values[:11]
+    message.id = int(id) if isinstance(id, int) else id
+    message.user_id = user_id.decode(errors="replace") if user_id else None
+    message.address = name_of(to) if to else None
+    message.subject = subject
+    message.reply_to = reply_to
+    message.correlation_id = int(correlation_id) if isinstance(correlation_id, int) else correlation_id
+    message.content_type = str(content_type) if content_type else None
+    message.timestamp = created if isinstance(created, datetime) else None
+    message.group_id = group_id
+
+
+def _read_annotations(message: Message, annotations: dict[str, Any]) -> None:
+    if isinstance(via := annotations.get(_VIA), str):
+        message._via = via
+    match annotations.get("x-opt-oncemq-death"):
+        case [*_, {"reason": str(reason), "queue": str(queue), "time": datetime() as at} as last] if reason != "moved":
+            text = str(last.get("description", "")).removeprefix("oncemq:rejected: ")
+            message.dead_letter = DeadLetter(str(reason), text, queue, int(last.get("failures", 0)), at)
+
+
+def target_of(sections: bytes) -> str:
+    """Return the address in the sections, without decoding the body. Raises ValueError if there is none."""
+    reader = Reader(sections)
+    try:
+        while (descriptor := reader.section()) is not None:
+            value = reader.value()
+            if _BY_NAME.get(descriptor, descriptor) == _PROPERTIES:
+                check_target(value[2])
+                return str(value[2])
+    except Exception as error:
+        raise ValueError(f"cannot read the message's address: {error}") from error
+    raise ValueError("the message has no address")
+
+
+def name_of(address: str) -> str:
+    """Return an address without its subscription, and without a prefix that states its kind."""
+    return _PREFIX.sub("", address.partition("::")[0])

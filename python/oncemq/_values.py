@@ -1,0 +1,286 @@
+"""AMQP values as bytes (AMQP 1.0, part 1), with Proton's classes for the types that Python lacks.
+
+Proton's own codec holds at most 65,535 values, takes most of a message's CPU time, and must not be interrupted. This
+one may run on any thread.
+
+Neither Go nor JMS can read AMQP's decimals, so a Decimal is a string. It has the 32-bit form although it is short,
+which means nothing to other clients, and lets a Reader restore it.
+"""
+
+import contextlib
+import struct
+from collections.abc import Callable, Collection
+from datetime import UTC, datetime, timedelta
+from decimal import Decimal, InvalidOperation
+from typing import Any
+from uuid import UUID
+
+import proton
+from proton import Array, Data, Described
+
+NULL = b"\x40"
+
+_EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
+_MILLISECOND = timedelta(milliseconds=1)
+_MAX_DEPTH = 30  # the broker's limit, less the levels of a message section
+_MAX_EMPTY_ELEMENTS = 1 << 20  # in arrays, whose elements may take no bytes
+_SHORT = 255
+
+_BINARY = 0xB0
+_STRING = 0xB1
+_SYMBOL = 0xB3
+_LIST = 0xD0
+_MAP = 0xD1
+_ARRAY = 0xF0
+_WIDE = 0x10  # the bit of those codes that gives sizes 32 bits instead of 8
+
+
+def _time(millis: int) -> datetime | proton.timestamp:
+    try:
+        return _EPOCH + millis * _MILLISECOND
+    except OverflowError:
+        return proton.timestamp(millis)
+
+
+# Proton's number for the type, its class, and the struct format of each of its codes, with the widest first.
+_FIXED: list[tuple[int, type, dict[int, str]]] = [
+    (Data.BOOL, bool, {0x56: "?"}),
+    (Data.UBYTE, proton.ubyte, {0x50: "B"}),
+    (Data.USHORT, proton.ushort, {0x60: "H"}),
+    (Data.UINT, proton.uint, {0x70: "I", 0x52: "B"}),
+    (Data.ULONG, proton.ulong, {0x80: "Q", 0x53: "B"}),
+    (Data.BYTE, proton.byte, {0x51: "b"}),
+    (Data.SHORT, proton.short, {0x61: "h"}),
+    (Data.INT, proton.int32, {0x71: "i", 0x54: "b"}),
+    (Data.LONG, int, {0x81: "q", 0x55: "b"}),
+    (Data.FLOAT, proton.float32, {0x72: "f"}),
+    (Data.DOUBLE, float, {0x82: "d"}),
+    (Data.DECIMAL32, proton.decimal32, {0x74: "I"}),
+    (Data.DECIMAL64, proton.decimal64, {0x84: "Q"}),
+    (Data.DECIMAL128, proton.decimal128, {0x94: "16s"}),
+    (Data.CHAR, proton.char, {0x73: "I"}),
+    (Data.TIMESTAMP, proton.timestamp, {0x83: "q"}),
+    (Data.UUID, UUID, {0x98: "16s"}),
+]
+_CONVERSIONS: dict[type, Callable[[Any], Any]] = {
+    proton.char: lambda number: proton.char(chr(number)),
+    proton.timestamp: _time,
+    UUID: lambda raw: UUID(bytes=raw),
+}
+_LAYOUTS = {
+    code: (struct.Struct(">" + layout), _CONVERSIONS.get(kind, kind))
+    for _, kind, codes in _FIXED
+    for code, layout in codes.items()
+}
+_CONSTANTS = {0x40: None, 0x41: True, 0x42: False, 0x43: proton.uint(0), 0x44: proton.ulong(0)}
+_EMPTY_LIST = 0x45
+
+_CODE_OF_CLASS: dict[type, int] = {kind: next(iter(codes)) for _, kind, codes in _FIXED} | {
+    type(None): 0x40,
+    Described: 0,
+    datetime: 0x83,
+    bytes: _BINARY,
+    bytearray: _BINARY,
+    memoryview: _BINARY,
+    str: _STRING,
+    Decimal: _STRING,
+    proton.symbol: _SYMBOL,
+    list: _LIST,
+    tuple: _LIST,
+    dict: _MAP,
+    Array: _ARRAY,
+}
+_CODE_OF_TYPE: dict[int, int] = {number: next(iter(codes)) for number, _, codes in _FIXED} | {
+    Data.NULL: 0x40,
+    Data.BINARY: _BINARY,
+    Data.STRING: _STRING,
+    Data.SYMBOL: _SYMBOL,
+    Data.LIST: _LIST,
+    Data.MAP: _MAP,
+    Data.ARRAY: _ARRAY,
+}
+_TYPE_OF_CODE: dict[int, int] = (
+    {code: number for number, code in _CODE_OF_TYPE.items()}
+    | {code & ~_WIDE: number for number, code in _CODE_OF_TYPE.items() if code >= _BINARY}
+    | {code: number for number, _, codes in _FIXED for code in codes}
+    | {0x41: Data.BOOL, 0x42: Data.BOOL, 0x43: Data.UINT, 0x44: Data.ULONG, _EMPTY_LIST: Data.LIST}
+)
+
+
+def binary(raw: bytes, code: int = _BINARY) -> bytes:
+    """Return bytes as a binary, or as another type of variable width."""
+    if len(raw) <= _SHORT:
+        return b"%c%c%b" % (code & ~_WIDE, len(raw), raw)
+    return struct.pack(">BI", code, len(raw)) + raw
+
+
+def string(text: str | None) -> bytes:
+    """Return text as a string. Raises TypeError for other values."""
+    return NULL if text is None else binary(str.encode(text), _STRING)
+
+
+def fields(*encoded: bytes) -> bytes:
+    """Return a list of values that are already encoded."""
+    return b"\xd0" + _counted(encoded)
+
+
+def _counted(items: Collection[bytes], prefix: bytes = b"") -> bytes:
+    content = prefix + b"".join(items)
+    return struct.pack(">II", len(content) + 4, len(items)) + content
+
+
+class Writer:
+    """Encodes the values of one message."""
+
+    decimals = False
+    """Whether there was a Decimal."""
+
+    def value(self, value: Any, depth: int = 0) -> bytes:
+        """Raises TypeError or ValueError for a value that AMQP cannot carry."""
+        kind = type(value)
+        if kind is str:
+            return binary(value.encode(), _STRING)
+        if kind is int and -128 <= value < 128:
+            return struct.pack("Bb", 0x55, value)
+        if kind is bool:
+            return b"\x41" if value else b"\x42"
+        code = _CODE_OF_CLASS.get(kind) or _code_of_base(kind)
+        if _BINARY <= code <= _SYMBOL and not isinstance(value, Decimal):
+            return binary(self._raw(code, value), code)
+        return b"%c%b" % (code, self._content(code, value, depth + 1))
+
+    def _content(self, code: int, value: Any, depth: int) -> bytes:
+        if code in _LAYOUTS:
+            return _fixed(code, value)
+        if code in _CONSTANTS:
+            return b""
+        if _BINARY <= code <= _SYMBOL:
+            raw = self._raw(code, value)
+            return len(raw).to_bytes(4) + raw
+        if depth > _MAX_DEPTH:
+            raise ValueError(f"the message has a value that is nested more than {_MAX_DEPTH} levels deep")
+        if code == _LIST:
+            return _counted([self.value(item, depth) for item in value])
+        if code == _MAP:
+            return _counted([self.value(item, depth) for pair in value.items() for item in pair])
+        if code == _ARRAY:
+            element = _CODE_OF_TYPE[value.type]
+            descriptor = b"" if value.descriptor is proton.UNDESCRIBED else b"\0" + self.value(value.descriptor, depth)
+            items = [self._content(element, item, depth + 1) for item in value.elements]
+            return _counted(items, descriptor + element.to_bytes())
+        return self.value(value.descriptor, depth) + self.value(value.value, depth)
+
+    def _raw(self, code: int, value: Any) -> bytes:
+        if isinstance(value, Decimal):
+            if not value.is_finite() or len(str(value)) > _SHORT:
+                raise ValueError(f"a Decimal must be finite, and have at most {_SHORT} characters")
+            self.decimals = True
+            value = str(value)
+        return bytes(value) if code == _BINARY else str.encode(value, "ascii" if code == _SYMBOL else "utf-8")
+
+
+def _code_of_base(kind: type) -> int:
+    for base in kind.__mro__:
+        if base in _CODE_OF_CLASS:
+            return _CODE_OF_CLASS[base]
+    raise TypeError(f"the message has a value of type {kind.__name__}, which AMQP cannot carry")
+
+
+def _fixed(code: int, value: Any) -> bytes:
+    if isinstance(value, datetime):
+        value = unix_millis(value)
+    elif isinstance(value, UUID):
+        value = value.bytes
+    elif isinstance(value, str):
+        value = ord(value)
+    layout = _LAYOUTS[code][0]
+    try:
+        return layout.pack(value)
+    except (struct.error, OverflowError):
+        raise TypeError(f"the message has a number that AMQP cannot carry in {8 * layout.size} bits") from None
+
+
+def unix_millis(time: datetime) -> int:
+    """Return the ms since 1970, rounded down. Raises ValueError for a naive time."""
+    if time.utcoffset() is None:
+        raise ValueError(f"the datetime {time} has no time zone: give it one, such as datetime.UTC")
+    return (time - _EPOCH) // _MILLISECOND
+
+
+class Reader:
+    """Decodes one value after the other. Invalid input raises an Exception of any kind."""
+
+    def __init__(self, data: bytes) -> None:
+        self.decimals = False
+        """Whether the data is from a Writer that met a Decimal."""
+        self._data = data
+        self._at = 0
+        self._elements_left = len(data) + _MAX_EMPTY_ELEMENTS
+
+    def section(self) -> Any:
+        """Read up to the value of a described value, and return its descriptor, or None at the end of the data."""
+        data = self._data
+        at = self._at
+        if at == len(data):
+            return None
+        if data[at]:
+            raise ValueError("it is not an AMQP message")
+        if data[at + 1] == 0x53:
+            self._at = at + 3
+            return data[at + 2]
+        self._at = at + 1
+        return self.value()
+
+    def value(self) -> Any:
+        """Return the next value."""
+        code = self._data[self._at]
+        self._at += 1
+        if code in _CONSTANTS:
+            return _CONSTANTS[code]
+        content = self._content(code)
+        if code == _STRING and self.decimals and len(content) <= _SHORT and content.isascii():
+            with contextlib.suppress(InvalidOperation):
+                return Decimal(content)
+        return content
+
+    def _content(self, code: int) -> Any:
+        wide = code | _WIDE
+        if wide >= _BINARY:
+            size = self._size(code)
+            if wide >= _LIST:
+                return self._compound(wide, self._size(code))
+            raw = self._data[self._at : self._at + size]
+            self._at += size
+            return raw if wide == _BINARY else raw.decode() if wide == _STRING else proton.symbol(raw.decode())
+        if code in _LAYOUTS:
+            layout, convert = _LAYOUTS[code]
+            (raw,) = layout.unpack_from(self._data, self._at)
+            self._at += layout.size
+            return convert(raw)
+        if code == 0:
+            return Described(self.value(), self.value())
+        return [] if code == _EMPTY_LIST else _CONSTANTS[code]
+
+    def _size(self, code: int) -> int:
+        at = self._at
+        if code & _WIDE:
+            self._at = at + 4
+            return int.from_bytes(self._data[at : at + 4])
+        self._at = at + 1
+        return self._data[at]
+
+    def _compound(self, code: int, count: int) -> Any:
+        if code == _LIST:
+            return [self.value() for _ in range(count)]
+        if code == _MAP:
+            return {self.value(): self.value() for _ in range(count // 2)}
+        self._elements_left -= count
+        if self._elements_left < 0:
+            raise ValueError("its arrays have too many elements")
+        descriptor: Any = proton.UNDESCRIBED
+        if self._data[self._at] == 0:
+            self._at += 1
+            descriptor = self.value()
+        element = self._data[self._at]
+        self._at += 1
+        return Array(descriptor, _TYPE_OF_CODE[element], *[self._content(element) for _ in range(count)])

@@ -1,0 +1,183 @@
+"""What only asyncio programs do. test/workers has the scenarios that all workers share."""
+
+import asyncio
+import contextlib
+import inspect
+import itertools
+import signal
+import threading
+import unittest
+from unittest import mock
+
+import nodes
+import oncemq.aio
+from oncemq._connection import Connection
+from oncemq._work import Work
+
+WAIT = 60
+
+
+def setUpModule():
+    global cluster
+    cluster = nodes.cluster(unittest.addModuleCleanup, 1)
+
+
+async def cancel_at(call, owner, method, after, times=1):
+    """Cancel the call while the connection's thread stands before or after the method."""
+    loop = asyncio.get_running_loop()
+    reached = asyncio.Event()
+    cancelled = threading.Event()
+    original = getattr(owner, method)
+
+    def pausing(*arguments):
+        result = original(*arguments) if after else None
+        loop.call_soon_threadsafe(reached.set)
+        cancelled.wait(WAIT)
+        return result if after else original(*arguments)
+
+    with mock.patch.object(owner, method, pausing):
+        task = asyncio.create_task(call)
+        await reached.wait()
+    for _ in range(times):
+        task.cancel()
+        await asyncio.sleep(0)
+    cancelled.set()
+    await asyncio.wait([task])
+    assert task.cancelled()
+
+
+class AsyncioTest(unittest.IsolatedAsyncioTestCase):
+    async def asyncSetUp(self):
+        asyncio.get_running_loop().set_debug(False)
+        self.client = await self.enterAsyncContext(oncemq.aio.connect(cluster.urls, max_in_flight=4))
+        self.queue = self._testMethodName
+        cluster.run("policy", "set", self.queue, "max-failures=1")
+
+    async def take_all(self, queue=None):
+        async with self.client.transaction() as tx:
+            return [message.body for message in await tx.receive_batch(queue or self.queue, 1000, timeout=WAIT)]
+
+    def test_calls_are_those_of_the_blocking_interface(self):
+        def calls(kind):
+            return {
+                name: [(each.name, each.kind, each.default) for each in inspect.signature(method).parameters.values()]
+                for name, method in inspect.getmembers(kind, inspect.isfunction)
+                if not name.startswith("_")
+            }
+
+        self.assertEqual(calls(oncemq.aio.Client), calls(oncemq.Client))
+        self.assertEqual(calls(oncemq.aio.Transaction), calls(oncemq.Transaction))
+
+    async def test_cancelled_commit_has_a_true_outcome_and_keeps_its_id(self):
+        self.enterContext(mock.patch("oncemq._pool._GRACE", WAIT))
+        places = [(Work, "commit"), (Connection, "stage"), (Connection, "commit")]
+        outcomes = set()
+        for place, after, times in itertools.product(places, [False, True], [1, 3]):
+            await self.client.send(self.queue, "original")
+            tx = self.client.transaction()
+            await tx.receive(self.queue)
+            await tx.send(self.queue, "copy")
+            await cancel_at(tx.commit(), *place, after, times)
+            id = tx.id
+            committed = False
+            with contextlib.suppress(oncemq.RolledBack):
+                await tx.commit()
+                committed = True
+            self.assertEqual(bool(id) and await self.client.resolve(id) is oncemq.Outcome.COMMITTED, committed)
+            self.assertEqual(await self.take_all(), ["copy" if committed else "original"])
+            outcomes.add(committed)
+        self.assertEqual(outcomes, {False, True})
+
+    async def test_commit_that_is_cancelled_without_an_answer_is_resolved_by_its_id(self):
+        await self.client.send(self.queue, "first")
+        tx = self.client.transaction()
+        await tx.send(self.queue, "in doubt")
+        commit = Connection.commit
+        self.addCleanup(cluster.nodes[0].resume)
+        with mock.patch.object(Connection, "commit", lambda *all: (cluster.nodes[0].pause(), commit(*all))):
+            await cancel_at(tx.commit(), Connection, "commit", after=False)
+        with self.assertRaises(oncemq.OutcomeUnknown) as caught:
+            await tx.commit(timeout=0.1)
+        self.assertEqual(caught.exception.id, tx.id)
+        cluster.nodes[0].resume()
+        committed = await self.client.resolve(tx.id) is oncemq.Outcome.COMMITTED
+        self.assertEqual(await self.take_all(), ["first", "in doubt"] if committed else ["first"])
+
+    async def test_cancelled_receive_takes_nothing(self):
+        for after, times in itertools.product([False, True], [1, 3]):
+            await self.client.send(self.queue, "x")
+            async with self.client.transaction() as tx:
+                await cancel_at(tx.receive(self.queue), Work, "receive", after, times)
+            self.assertEqual(cluster.depth(self.queue), 1)
+            self.assertEqual(await self.take_all(), ["x"])
+
+    async def test_cancelled_consume_cancels_its_handlers_and_counts_no_failure(self):
+        async def handle(tx, message):
+            await tx.send(self.queue, "never")
+            await together.wait()
+            await asyncio.Future()
+
+        together = asyncio.Barrier(3)
+        for body in "ab":
+            await self.client.send(self.queue, body)
+        worker = asyncio.create_task(self.client.consume(self.queue, handle, concurrency=2))
+        await together.wait()
+        worker.cancel()
+        with self.assertRaises(asyncio.CancelledError):
+            await worker
+        self.assertEqual(await self.take_all(), ["a", "b"])
+
+    async def test_cancellation_of_something_else_is_the_handlers_failure(self):
+        async def handle(tx, message):
+            self.client.stop()
+            other = asyncio.Future()
+            other.cancel()
+            await other
+
+        await self.client.send(self.queue, "x")
+        with self.assertLogs("oncemq", "ERROR"):
+            await self.client.consume(self.queue, handle)
+        self.assertEqual(await self.take_all("DLQ." + self.queue), ["x"])
+
+    async def test_retry_later_from_a_task_group_counts_no_failure(self):
+        async def later():
+            raise oncemq.RetryLater
+
+        await self.client.send(self.queue, "x")
+        with self.assertRaises(ExceptionGroup):
+            async with self.client.transaction() as tx, asyncio.TaskGroup() as group:
+                await tx.receive(self.queue)
+                group.create_task(later())
+        self.assertEqual(await self.take_all(), ["x"])
+
+    async def test_many_tasks_share_a_few_connections(self):
+        await asyncio.gather(*(self.client.send(self.queue, oncemq.Message(n)) for n in range(300)))
+        self.assertLessEqual(len(self.client._core.pool.runners), 4)
+        self.assertEqual(sorted([message.body async for message in self.client.browse(self.queue)]), list(range(300)))
+
+    async def test_commit_that_gets_no_turn_is_rolled_back(self):
+        late = self.client.transaction()
+        await late.send(self.queue, "late")
+        async with contextlib.AsyncExitStack() as stack:
+            for _ in range(4):
+                await stack.enter_async_context(self.client._commits.take(WAIT))
+            with self.assertRaisesRegex(oncemq.RolledBack, "max_in_flight"):
+                await late.commit(timeout=0.01)
+        with self.assertRaises(oncemq.RolledBack):
+            await late.commit()
+
+    async def test_requests_run_at_once_on_one_loop(self):
+        service = asyncio.create_task(self.client.consume(self.queue, lambda tx, m: tx.reply(m, m.body * 2)))
+        replies = await asyncio.gather(*(self.client.request(self.queue, str(n)) for n in range(20)))
+        self.assertEqual([reply.body for reply in replies], [str(n) * 2 for n in range(20)])
+        self.client.stop()
+        await service
+
+    async def test_sigterm_stops_the_workers_of_every_client(self):
+        async def handle(tx, message):
+            signal.raise_signal(signal.SIGTERM)
+
+        await self.client.send(self.queue, "x")
+        async with oncemq.aio.connect(cluster.urls) as other, asyncio.timeout(WAIT):
+            await asyncio.gather(self.client.consume(self.queue, handle), other.consume(self.queue, handle))
+        self.assertEqual((cluster.depth(self.queue), signal.getsignal(signal.SIGTERM)), (0, signal.SIG_DFL))

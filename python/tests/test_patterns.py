@@ -1,0 +1,156 @@
+"""Batches, browsing, requests, concurrency, and what a message says about itself."""
+
+import os
+import threading
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+from datetime import UTC, datetime, timedelta
+
+import nodes
+import oncemq
+
+WAIT = 60
+
+
+def setUpModule():
+    global cluster
+    cluster = nodes.cluster(unittest.addModuleCleanup, 1, "--memory", "256MiB")
+
+
+def bodies(messages):
+    return [message.body for message in messages]
+
+
+class PatternsTest(unittest.TestCase):
+    def setUp(self):
+        self.pool = self.enterContext(ThreadPoolExecutor())
+        self.client = self.enterContext(oncemq.connect(cluster.urls))
+        self.queue = self._testMethodName
+
+    def fill(self, count):
+        with self.client.transaction() as tx:
+            for number in range(count):
+                tx.send(self.queue, oncemq.Message(number, properties={"n": number}))
+
+    def take(self, queue=None):
+        with self.client.transaction() as tx:
+            return tx.receive(queue or self.queue, timeout=WAIT)
+
+    def test_batch_takes_what_is_there_up_to_its_limit(self):
+        self.fill(2500)
+        with self.client.transaction() as tx:
+            self.assertRaises(ValueError, tx.receive_batch, self.queue, 0)
+            self.assertEqual(bodies(tx.receive_batch(self.queue, 3, timeout=0)), [0, 1, 2])
+            self.assertEqual(bodies(tx.receive_batch(self.queue, 2)), [3, 4])
+        self.assertFalse(self.take().redelivered)
+        with self.client.transaction() as tx:
+            self.assertEqual(bodies(tx.receive_batch(self.queue, 5000)), list(range(6, 2500)))
+            self.assertEqual(tx.receive_batch(self.queue, 5, timeout=0), [])
+        self.assertEqual(cluster.depth(self.queue), 0)
+
+    def test_batch_and_browser_take_large_messages(self):
+        large = os.urandom(3 << 20)
+        for _ in range(6):
+            self.client.send(self.queue, large)
+        self.assertTrue(bodies(self.client.browse(self.queue)) == [large] * 6)
+        with self.client.transaction() as tx:
+            self.assertTrue(bodies(tx.receive_batch(self.queue, 10)) == [large] * 6)
+
+    def test_browser_consumes_nothing(self):
+        self.fill(250)
+        self.assertEqual(next(self.client.browse(self.queue)).body, 0)
+        self.assertEqual(bodies(self.client.browse(self.queue)), list(range(250)))
+        self.assertEqual(bodies(self.client.browse(self.queue, selector="n > 247")), [248, 249])
+        self.assertRaises(oncemq.Refused, list, self.client.browse(self.queue, selector="n =="))
+        first = self.take()
+        self.assertEqual((first.body, first.redelivered), (0, False))
+
+    def test_each_request_gets_its_own_reply(self):
+        def double(tx, request):
+            tx.send(request.reply_to, oncemq.Message("stray", correlation_id="another"))
+            tx.reply(request, request.body * 2)
+
+        self.pool.submit(self.client.consume, self.queue, double, concurrency=2)
+        replies = self.pool.map(lambda n: self.client.request(self.queue, str(n)), range(20))
+        self.assertEqual(bodies(replies), [str(n) * 2 for n in range(20)])
+
+    def test_request_expires_with_its_timeout(self):
+        reply = self.pool.submit(self.client.request, self.queue, "x", timeout=3600)
+        with self.client.transaction() as tx:
+            request = tx.receive(self.queue)
+            tx.reply(request, oncemq.Message(request.ttl))
+        self.assertAlmostEqual(reply.result().body, 3600, delta=WAIT)
+
+    def test_request_whose_caller_has_gone_is_still_consumed(self):
+        with oncemq.connect(cluster.urls) as caller, self.assertRaisesRegex(oncemq.NoReply, "was stored"):
+            caller.request(self.queue, oncemq.Message("x", ttl=3600), timeout=3)
+        self.client.send(self.queue, "wants no reply")
+        with self.client.transaction() as tx:
+            for request in tx.receive_batch(self.queue, 2):
+                tx.reply(request, "late")
+        self.assertEqual(cluster.depth(self.queue), 0)
+
+    def test_refused_request_is_rolled_back(self):
+        cluster.run("policy", "set", self.queue, "auto-create=false")
+        self.assertRaisesRegex(oncemq.RolledBack, "no queue", self.client.request, self.queue, "x")
+
+    def test_end_of_one_worker_lets_the_others_commit(self):
+        def handle(tx, message):
+            if message.redelivered:
+                raise oncemq.RetryLater
+            together.wait(WAIT)
+            if threading.current_thread() is not threading.main_thread():
+                raise SystemExit(5)
+
+        together = threading.Barrier(2)
+        self.fill(2)
+        self.assertRaisesRegex(SystemExit, "5", self.client.consume, self.queue, handle, concurrency=2)
+        self.assertEqual(cluster.depth(self.queue), 1)
+        self.assertEqual(self.take().delivery_count, 0)
+
+    def test_workers_that_would_each_get_every_message_are_refused(self):
+        cluster.run("topic", "create", self.queue)
+        for address in (self.queue, "topic://" + self.queue, self.queue + ".*"):
+            with self.subTest(address), self.assertRaisesRegex(oncemq.Refused, "subscription="):
+                self.client.consume(address, print, concurrency=2)
+        self.assertRaises(ValueError, self.client.consume, self.queue, print, concurrency=0)
+
+    def test_workers_share_a_subscription_by_its_address(self):
+        cluster.run("topic", "create", self.queue)
+        cluster.run("sub", "create", self.queue, "audit")
+        self.client.send("topic://" + self.queue, "x")
+        seen = []
+        self.client.consume(self.queue + "::audit", lambda tx, m: (seen.append(m), self.client.stop()), concurrency=2)
+        self.assertEqual([message.address for message in seen], [self.queue])
+
+    def test_each_send_has_its_own_id_and_time(self):
+        sent = oncemq.Message("x")
+        for _ in range(2):
+            self.client.send(self.queue, sent)
+        first, second = self.client.browse(self.queue)
+        self.assertEqual(len({first.id, second.id, sent.id}), 3)
+        self.assertAlmostEqual(first.timestamp, datetime.now(UTC), delta=timedelta(hours=1))
+        self.assertNotEqual(oncemq.Message("x", id="a"), oncemq.Message("x", id="b"))
+
+    def test_dead_letter_says_why_until_it_is_retried(self):
+        self.fill(1)
+        with self.assertRaises(oncemq.Reject), self.client.transaction() as tx:
+            self.assertIsNone(tx.receive(self.queue).dead_letter)
+            raise oncemq.Reject("no such account")
+        self.client.send(self.queue + ".after", "the rejection")
+        why = next(self.client.browse("DLQ." + self.queue)).dead_letter
+        self.assertEqual((why.reason, why.description, why.queue), ("rejected", "no such account", self.queue))
+        cluster.run("dlq", "retry", "DLQ." + self.queue)
+        self.assertIsNone(self.take().dead_letter)
+
+    def test_body_may_have_many_values_and_many_levels(self):
+        nested = 1
+        for _ in range(30):
+            nested = [nested]
+        for body in (list(range(100_000)), nested):
+            self.client.send(self.queue, oncemq.Message(body))
+            self.assertTrue(self.take().body == body)
+
+    def test_body_above_the_nodes_limit_says_so(self):
+        with self.assertRaisesRegex(oncemq.RolledBack, "too large.*limit is 33,554,432"):
+            self.client.send(self.queue, bytes(33 << 20))

@@ -1,0 +1,25 @@
+"""The mistakes that oncemq.testing reports. The other tests use the rest of it."""
+
+import unittest
+from unittest import mock
+
+import oncemq
+from oncemq.testing import Cluster
+
+
+class ClusterTest(unittest.TestCase):
+    def test_mistakes_are_named(self):
+        self.assertRaisesRegex(ValueError, "1, 3 or 5", Cluster, 2)
+        self.assertRaisesRegex(FileNotFoundError, "PATH", Cluster, binary="no-such-program")
+        self.assertRaisesRegex(RuntimeError, "no-such-flag", Cluster, 1, flags=["--no-such-flag"])
+
+    def test_node_ignores_the_users_settings_and_keeps_its_data_until_the_end(self):
+        with mock.patch.dict("os.environ", ONCEMQ_MEMORY="nonsense"), Cluster(1) as cluster:
+            with oncemq.connect(cluster.urls) as client:
+                client.send("orders", "x")
+            node = cluster.leader()
+            node.kill()
+            node.start()
+            self.assertEqual((cluster.depth("orders"), cluster.depth("missing")), (1, 0))
+            self.assertRaisesRegex(RuntimeError, "missing", cluster.run, "queue", "show", "missing")
+        self.assertFalse(node.log.parent.exists())
