@@ -323,6 +323,7 @@ include test/compat/compat.mk
 include test/console/console.mk
 include test/clients/clients.mk
 include test/stomp/stomp.mk
+include test/python/python.mk
 include test/logins/logins.mk
 include test/kubernetes/kubernetes.mk
 include packaging/site/site.mk

@@ -3,7 +3,7 @@
 LONG_PARTS := long-sim-1 long-sim-2 long-sim-3 long-sim-4 long-model long-mutants long-storage long-failover \
 	long-clients long-workers long-database long-examples long-faults long-disk-faults long-soak long-differential-artemis \
 	long-differential-openmq long-bridges long-fuzz long-platforms long-bench-peers \
-	long-bench-distance long-bench-own long-operators
+	long-bench-distance long-bench-own long-operators long-python
 
 LONG_TEST := cd test && ONCEMQ_SETUP=1 ONCEMQ_LONG=1 $(GO) test -count=1 -p 1 -parallel 1 -timeout 0
 # These patterns each split one package's tests into two parts.

@@ -1,0 +1,13 @@
+"""An inbox and an outbox, which make a database change happen once for each message, and the other way round.
+
+They use the same tables as Go's oncesql, on PostgreSQL, MariaDB or SQLite. Each argument db is a DB-API connection, a
+SQLAlchemy Session or Connection, or a Django connection. It comes first, so that an AsyncSession can run any method:
+
+    await session.run_sync(outbox.add, "payments", message)
+"""
+
+from ._database import NoTransaction
+from ._inbox import Inbox
+from ._outbox import Outbox
+
+__all__ = ["Inbox", "NoTransaction", "Outbox"]

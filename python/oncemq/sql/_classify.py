@@ -1,0 +1,66 @@
+"""Which database errors are not the fault of the message being handled. Go's oncesql.Classify has the same rules."""
+
+from .._errors import Error
+from ._database import Dialect, packages_of
+
+# SQLSTATEs, and classes of them.
+_POSTGRES = (
+    *("08", "28", "3D", "3F"),  # connection, login, missing database or schema
+    *("25006", "25P03", "25P04"),  # read-only; timeouts of the transaction
+    "26000",  # a pooler has lost the prepared statement
+    *("40000", "40001", "40003", "40P01"),  # serialization failure, deadlock
+    *("42501", "42P01", "42703"),  # permission, missing table or column
+    *("53", "55", "57", "58", "72"),  # resources, locks, shutdown, I/O, snapshot too old
+    *("XX001", "XX002"),  # corruption
+)
+# Error numbers, because not every driver gives the SQLSTATE.
+_MARIADB = {
+    *(1020, 1205, 1206, 1213, 1412, 1615),  # conflicts
+    *(1036, 1290, 1792, 1836),  # read-only
+    *(3, 1021, 1024, 1026, 1030, 1114, 1180, 1598, 1712, 1932),  # disk and storage engine
+    *(1037, 1038, 1040, 1041, 1135, 1203, 1226, 1461, 1637),  # resources
+    *(1044, 1045, 1142, 1143, 1227, 1370),  # permission
+    *(1046, 1049, 1054, 1146),  # missing database, column or table
+    *(1047, 1053, 1317, 1927, 1969),  # shutdown, killed statement, timeout
+    *(0, 1152, *range(1154, 1162), 2002, 2003, 2006, 2013, 2026, 2055),  # connection
+}
+# Primary result codes for locks, permissions, memory, interruptions and files.
+_SQLITE = {3, 5, 6, 7, 8, 9, 10, 11, 13, 14, 15, 23, 26}
+_SQLITE_TEXTS = ("no such table", "no such column", "has no column named")
+
+
+def is_transient(error: BaseException) -> bool:
+    """Return whether a conflict or the database's state has caused the error, unless it is one of this package's."""
+    for cause in _causes(error):
+        if isinstance(cause, Error):
+            return False
+        if getattr(cause, "connection_invalidated", False):  # SQLAlchemy
+            return True
+        if (number := mariadb_number(cause)) is not None:
+            return number in _MARIADB
+        if code := getattr(cause, "sqlite_errorcode", 0):
+            return code & 0xFF in _SQLITE or code == 1 and any(text in str(cause) for text in _SQLITE_TEXTS)
+        if state := getattr(cause, "sqlstate", None) or getattr(cause, "pgcode", None):
+            return str(state).startswith(_POSTGRES)
+        if _is_from(cause, Dialect.POSTGRES):  # without a SQLSTATE, the server has not answered
+            return any(base.__name__ in ("OperationalError", "InterfaceError") for base in type(cause).__mro__)
+    return False
+
+
+def mariadb_number(error: BaseException) -> int | None:
+    """Return the number of a MariaDB driver's own error."""
+    if not _is_from(error, Dialect.MARIADB):
+        return None
+    number = getattr(error, "errno", None) or next(iter(error.args), None)
+    return number if isinstance(number, int) else None
+
+
+def _is_from(error: BaseException, dialect: Dialect) -> bool:
+    return not set(packages_of(error)).isdisjoint(dialect.value)
+
+
+def _causes(error: BaseException) -> list[BaseException]:
+    chain = [error]
+    while (cause := chain[-1].__cause__) is not None and cause not in chain:
+        chain.append(cause)
+    return chain

@@ -1,0 +1,97 @@
+"""The locks that keep an outbox's groups in commit order, and make relays take turns. Go's oncesql takes the same."""
+
+from .._errors import RetryLater
+from ._classify import mariadb_number
+from ._database import Database, Dialect
+from ._table import IN_MARIADB_SCHEMA, Table
+
+# These keys are locked like groups. No order key is negative.
+RELAY = -1
+_ALL_GROUPS = -2  # taken shared with each group's lock, or exclusively to lock all groups
+_ESCALATION = -3  # held by the one transaction that may wait for _ALL_GROUPS
+
+_ESCALATE_AT = 500  # group locks; all transactions share PostgreSQL's small lock table
+_NEEDS_PRIVILEGE = 1227
+
+# It counts its calls in a setting that lasts as long as the locks do, and that is -1 once all groups are locked.
+_LOCK_GROUP = """SELECT
+    CASE WHEN n >= 0 THEN CAST(pg_advisory_xact_lock(?) AS text) END AS own,
+    CASE WHEN n >= 0 THEN CAST(pg_advisory_xact_lock_shared(?) AS text) END AS shared,
+    set_config('oncesql.{index}', CAST(CASE WHEN n >= 0 THEN n + 1 ELSE n END AS text), true) AS calls
+FROM (SELECT CAST(COALESCE(NULLIF(current_setting('oncesql.{index}', true), ''), '0') AS int) AS n OFFSET 0) AS c"""
+
+# Two transactions that both wait for all groups deadlock, so the second waits only once it has half of the lock table.
+_MUST_ESCALATE = """SELECT 1 FROM pg_locks WHERE pid = pg_backend_pid() AND locktype = 'advisory' HAVING CASE
+    WHEN count(*) < ? THEN false
+    WHEN count(*) * 2 >= CAST(current_setting('max_locks_per_transaction') AS bigint)
+        * CAST(current_setting('max_connections') AS int) THEN true
+    ELSE pg_try_advisory_xact_lock(?) END"""
+
+# Each query returns a row if another process may write through a server that does not see this one's locks.
+_HAZARDS = {
+    Dialect.POSTGRES: {
+        "SELECT 1 WHERE pg_is_in_recovery()": "the server is a standby",
+        "SELECT 1 FROM pg_extension WHERE extname IN ('bdr', 'pgactive', 'spock')": "the database is multi-primary",
+        "SELECT 1 FROM pg_subscription_rel WHERE srrelid = to_regclass('{table}')": "the table is a logical replica",
+    },
+    Dialect.MARIADB: {
+        "SHOW GLOBAL VARIABLES WHERE Variable_name = 'wsrep_on' AND Value = 'ON'": "the server is a Galera node",
+        "SELECT 1 FROM DUAL WHERE @@read_only NOT IN ('0', 'OFF')": "the server is read-only",
+        "SHOW GLOBAL STATUS WHERE Variable_name = 'Slaves_running' AND Value <> '0'": "the server is a replica",
+        "SHOW ALL SLAVES STATUS": "the server is a stopped replica",
+    },
+    Dialect.SQLITE: {},
+}
+_WITHOUT_TRANSACTIONS = (
+    f"SELECT 1 FROM information_schema.tables WHERE {IN_MARIADB_SCHEMA} AND table_name = '{{base}}' "
+    "AND engine IN (SELECT engine FROM information_schema.engines WHERE transactions <> 'YES')"
+)
+
+
+def order_key(text: str) -> int:
+    """Return the upper 63 bits of the text's FNV-1a hash."""
+    digest = 0xCBF29CE484222325
+    for byte in text.encode():
+        digest = (digest ^ byte) * 0x100000001B3 % 2**64
+    return digest >> 1
+
+
+def lock(database: Database, table: Table, key: int) -> None:
+    """Lock a key until the transaction ends. SQLite needs no lock, because it has one writer at a time."""
+    if database.dialect is Dialect.POSTGRES:
+        table.run(database, "SELECT pg_advisory_xact_lock(?)", key ^ order_key(table.name))
+    elif database.dialect is Dialect.MARIADB:
+        slot = key if key < 0 else key % 2**16
+        table.run(database, "INSERT INTO {table}_locks VALUES (?) ON DUPLICATE KEY UPDATE slot = slot", slot)
+
+
+def lock_group(database: Database, table: Table, key: int) -> None:
+    """Keep other transactions from adding to a group until this one ends."""
+    if database.dialect is not Dialect.POSTGRES:
+        lock(database, table, key)
+        return
+    salt = order_key(table.name)
+    calls = int(table.run(database, _LOCK_GROUP, key ^ salt, _ALL_GROUPS ^ salt).rows[0][2])
+    if calls % _ESCALATE_AT == 0 and table.run(database, _MUST_ESCALATE, _ESCALATE_AT, _ESCALATION ^ salt).rows:
+        lock(database, table, _ALL_GROUPS)
+        table.run(database, "SELECT set_config('oncesql.{index}', '-1', true)")
+
+
+def check_locks(database: Database, table: Table, single_writer: bool) -> None:
+    """Raise RetryLater unless every process sees the locks on the table."""
+    if database.dialect is Dialect.MARIADB and table.run(database, _WITHOUT_TRANSACTIONS).rows:
+        raise RetryLater(f"the table {table.name} has no transactions: run ALTER TABLE {table.name} ENGINE=InnoDB")
+    if single_writer:
+        return
+    for query, problem in _HAZARDS[database.dialect].items():
+        try:
+            found = table.run(database, query).rows
+        except Exception as error:
+            if mariadb_number(error.__cause__ or error) == _NEEDS_PRIVILEGE:
+                continue
+            raise
+        if found:
+            raise RetryLater(
+                f"the outbox cannot keep a group in order, because {problem}: connect to the primary, "
+                "or set single_writer if all processes always write through the same server"
+            )

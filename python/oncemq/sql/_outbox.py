@@ -1,0 +1,109 @@
+"""The outbox."""
+
+import secrets
+from collections.abc import Callable
+from dataclasses import replace
+from typing import Any
+
+from .._client import Client
+from .._message import Message, as_message
+from .._sections import check_target, encode, name_of
+from .._sigterm import StopOnSigterm
+from ._connections import Connections
+from ._database import Database, Dialect, adapt
+from ._locks import check_locks, lock_group, order_key
+from ._relay import Relay
+from ._table import Table
+
+_SMALL = 4 << 10  # bytes of a message that is assumed to fit into a MariaDB packet
+_STATEMENT = 1 << 10  # bytes of such a packet for the rest of the statement
+
+
+class Outbox:
+    """Stores messages in the SQL transaction of the change that they describe, until a relay sends them.
+
+    Threads may share it.
+    """
+
+    def __init__(self, *, table: str = "oncemq_outbox", notify: bool = True, single_writer: bool = False) -> None:
+        """notify wakes Go's relays with PostgreSQL's NOTIFY, whose lock limits very high commit rates.
+
+        single_writer promises that all processes always write through the same server. Without it, add refuses a
+        message with a group_id where locks are local, as on Galera.
+        """
+        self._table = Table(table)
+        self._notify = notify
+        self._single_writer = single_writer
+        self._locks_checked = False
+
+    def create_table(self, db: Any) -> None:
+        """Create the table if it is missing, and commit. If it exists, this needs no lock and no permission."""
+        database = adapt(db)
+        columns = "(seq {serial}, order_key BIGINT NOT NULL, message {bytes} NOT NULL)"
+        self._table.create(database, "{base}", "CREATE TABLE IF NOT EXISTS {table} " + columns + " {engine}")
+        if database.dialect is Dialect.MARIADB:
+            # It gets all its rows now: transactions that wait for a row whose insert is rolled back would deadlock.
+            self._table.create(
+                database,
+                "{base}_locks",
+                "CREATE TABLE IF NOT EXISTS {table}_locks (slot INT PRIMARY KEY) {engine} "
+                "SELECT CAST(seq AS SIGNED) - 1 AS slot FROM seq_0_to_65536",
+            )
+
+    def add(self, db: Any, address: str, message: Message | str | bytes, *, duplicate_id: str | None = None) -> None:
+        """Arrange for the message to be sent if the open transaction of db commits.
+
+        Without a duplicate ID it gets a random one. So does a received message that goes back to its address, whose
+        inbox would skip it. Messages with the same address and group_id arrive in commit order; for that, add locks the
+        pair until the transaction ends.
+
+        Raises NoTransaction in autocommit mode. After TypeError or ValueError, the transaction is still usable.
+        """
+        check_target(address)
+        message = as_message(message)
+        goes_back = name_of(message._source) in (name_of(address), "DLQ." + name_of(address))
+        if duplicate_id or goes_back or not message.duplicate_id:
+            # With the old ID's list of earlier addresses, the broker would also store a relay's repeats.
+            message = replace(message, duplicate_id=duplicate_id or secrets.token_hex(16), _via=None)
+        sections = encode(address, message)
+        database = adapt(db)
+        database.require_transaction()
+        _check_size(database, len(sections))
+        order = order_key(f"{address}\0{message.group_id or message.duplicate_id}")
+        if message.group_id:
+            if not self._locks_checked:
+                check_locks(database, self._table, self._single_writer)
+                self._locks_checked = True
+            lock_group(database, self._table, order)  # before the insert assigns seq
+        insert = "INSERT INTO {table} (order_key, message) VALUES (?, ?)"
+        if database.dialect is Dialect.POSTGRES and self._notify:
+            insert += " RETURNING pg_notify('{index}', '')"
+        self._table.run(database, insert, order, sections)
+
+    def relay(self, client: Client, connect: Callable[[], Any], *, poll: float = 0.1) -> None:
+        """Send the table's messages, and look for new ones every poll seconds, until client.stop or SIGTERM.
+
+        connect returns a new connection or session. Errors are logged and retried. A message that the broker refuses
+        stays in the table, and holds up only its group. Several relays may run, in Python or Go, and take turns.
+        """
+        if not isinstance(client, Client):
+            raise TypeError("a relay needs a client from oncemq.connect; with asyncio, run it in a thread or process")
+        if not poll > 0:
+            raise ValueError(f"poll is {poll} s: it must be positive")
+        relay = Relay(self._table, client._core, Connections(connect))
+        sigterm = StopOnSigterm(client.stop)
+        try:
+            sigterm.install()
+            relay.run(poll)
+        finally:
+            sigterm.remove()
+
+
+def _check_size(database: Database, size: int) -> None:
+    """Refuse a message that MariaDB would answer by closing the connection. Escaping can double its size."""
+    if database.dialect is Dialect.MARIADB and size > _SMALL:
+        packet = database.execute("SELECT @@max_allowed_packet").rows[0][0]
+        if (needed := 2 * size + _STATEMENT) > packet:
+            raise ValueError(
+                f"the message is too large: its {size:,} bytes need a max_allowed_packet of {needed:,}, not {packet:,}"
+            )

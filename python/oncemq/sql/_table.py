@@ -1,0 +1,83 @@
+"""The tables that this package shares with Go's oncesql. Their types, keys and locks must stay the same in both."""
+
+import re
+
+from .._errors import Error
+from ._database import Database, Dialect, Result
+
+# Keys compare byte by byte. MariaDB's text types would treat "a", "A" and "a " as equal.
+_WORDS = {
+    Dialect.POSTGRES: {
+        "key": 'TEXT COLLATE "C"',
+        "bytes": "BYTEA",
+        "serial": "BIGINT GENERATED ALWAYS AS IDENTITY PRIMARY KEY",
+        "engine": "",
+        "ignore": "",
+        "if_new": "ON CONFLICT DO NOTHING",
+    },
+    Dialect.MARIADB: {
+        "key": "VARBINARY(255)",
+        "bytes": "LONGBLOB",
+        "serial": "BIGINT AUTO_INCREMENT PRIMARY KEY",
+        "engine": "ENGINE=InnoDB",
+        "ignore": "IGNORE",
+        "if_new": "",
+    },
+    Dialect.SQLITE: {
+        "key": "TEXT",
+        "bytes": "BLOB",
+        "serial": "INTEGER PRIMARY KEY AUTOINCREMENT",
+        "engine": "",
+        "ignore": "",
+        "if_new": "ON CONFLICT DO NOTHING",
+    },
+}
+IN_MARIADB_SCHEMA = "table_schema = COALESCE(NULLIF('{schema}', ''), DATABASE())"
+
+
+class Table:
+    """A table's name, which fills the fields of statement templates."""
+
+    def __init__(self, name: str) -> None:
+        """Raises ValueError for a name that would need quotes, or that leaves no space for a suffix."""
+        if not re.fullmatch(r"([a-z_][a-z0-9_]*\.)?[a-z_][a-z0-9_]{0,49}", name):
+            raise ValueError(
+                f"the table is {name!r}: want up to 50 lower-case letters, digits and _, "
+                "optionally after a schema and a dot"
+            )
+        self.name = name
+        schema, dot, base = name.rpartition(".")
+        index = name.replace(".", "_")
+        self._names = {"table": name, "index": index, "schema": schema, "prefix": schema + dot, "base": base}
+
+    def run(self, database: Database, template: str, *arguments: object) -> Result:
+        """Run a template."""
+        return database.execute(template.format(**self._names, **_WORDS[database.dialect]), *arguments)
+
+    def create(self, database: Database, name: str, definition: str) -> None:
+        """Create and commit the table or index with that name, if it is missing. Both arguments are templates.
+
+        It asks the catalogue first, because IF NOT EXISTS still needs a permission, and waits for a table lock.
+        """
+        with database.transaction():
+            if database.dialect is Dialect.MARIADB:
+                version = database.execute("SELECT version()").rows[0][0]
+                if "MariaDB" not in version:
+                    raise Error(f"the database is MySQL {version}: want PostgreSQL, MariaDB or SQLite")
+            if database.dialect is Dialect.POSTGRES and not self._exists(database, name):
+                # PostgreSQL refuses the second of two concurrent CREATEs.
+                self.run(database, "SELECT pg_advisory_xact_lock(hashtext('oncesql {table}'))")
+            if not self._exists(database, name):
+                self.run(database, definition)
+
+    def _exists(self, database: Database, name: str) -> bool:
+        if database.dialect is Dialect.POSTGRES:
+            query = f"SELECT 1 FROM pg_class WHERE oid = to_regclass('{{prefix}}{name}')"
+        elif database.dialect is Dialect.SQLITE:
+            query = f"SELECT 1 FROM {{prefix}}sqlite_master WHERE name = '{name}'"
+        elif name.startswith("{index}"):
+            query = f"SELECT 1 FROM information_schema.statistics WHERE {IN_MARIADB_SCHEMA} "
+            query += f"AND table_name = '{{base}}' AND index_name = '{name}'"
+        else:
+            query = f"SELECT 1 FROM information_schema.tables WHERE {IN_MARIADB_SCHEMA} AND table_name = '{name}'"
+        return bool(self.run(database, query).rows)

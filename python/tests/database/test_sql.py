@@ -1,0 +1,243 @@
+"""The inbox and the outbox."""
+
+import asyncio
+import contextlib
+import threading
+from datetime import UTC, datetime, timedelta
+from unittest import mock
+
+import pytest
+import sqlalchemy.orm
+from oncemq import Message, Reject, RetryLater
+from oncemq.sql import Inbox, NoTransaction, Outbox
+from oncemq.sql._relay import Relay
+from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
+
+WAIT = 60
+ONE = Message(1, id="one")
+
+
+def on(kinds="postgres mariadb sqlite", apis="dbapi"):
+    ways = [f"{kind}-{api}" for kind in kinds.split() for api in apis.split()]
+    return pytest.mark.parametrize("site", ways, indirect=True)
+
+
+def take(client, queue, count):
+    with client.transaction() as tx:
+        return [tx.receive(queue, timeout=WAIT) for _ in range(count)]
+
+
+def bodies(messages):
+    return [message.body for message in messages]
+
+
+def test_redelivered_message_changes_the_database_once(site, client):
+    def handle(tx, message):
+        handler(tx, message)
+        client.stop() if message.redelivered else tx.rollback()
+
+    handler = site.inbox.handler(site.connect, site.insert)
+    client.send(site.queue, "7")
+    client.consume(site.queue, handle)
+    assert site.done() == [7]
+
+
+def test_failed_work_leaves_nothing_and_only_its_own_fault_counts(site):
+    def failing(statement):
+        return lambda db, message: (site.insert(db, message), site.run(db, statement))
+
+    with pytest.raises(RetryLater, match="missing"):
+        site.inbox.handle(site.db, ONE, failing("SELECT * FROM missing"))
+    with pytest.raises(Exception, match="(?i)null") as caught:
+        site.inbox.handle(site.db, ONE, failing("INSERT INTO oncemq_inbox VALUES ('a', 'b', NULL)"))
+    assert not isinstance(caught.value, RetryLater)
+    assert [site.inbox.handle(site.db, ONE, site.insert) for _ in range(2)] == [True, False]
+    assert site.done() == [1]
+
+
+def test_work_that_loses_its_transaction_does_not_pass_for_done(site):
+    with pytest.raises(NoTransaction):
+        site.inbox.handle(site.db, ONE, lambda db, message: (site.insert(db, message), site.run(db, "ROLLBACK")))
+    assert site.inbox.handle(site.db, ONE, site.insert)
+    assert site.done() == [1]
+
+
+@on("postgres", "dbapi psycopg2 autocommit session django")
+def test_swallowed_error_is_no_commit(site):
+    def work(db, message):
+        with contextlib.suppress(Exception):
+            site.run(db, "SELECT 1 / 0")
+
+    with pytest.raises(Exception, match="aborted"):
+        site.inbox.handle(site.db, ONE, work)
+
+
+@on(apis="dbapi session")
+def test_work_that_was_committed_in_part_is_neither_repeated_nor_dropped(site):
+    with pytest.raises(ZeroDivisionError):
+        site.inbox.handle(site.db, ONE, lambda db, message: (site.insert(db, message), db.commit(), 1 / 0))
+    with pytest.raises(Reject, match="in part"):
+        site.inbox.handle(site.db, ONE, site.insert)
+
+
+@on("postgres mariadb", "dbapi autocommit session django")
+def test_lost_connection_counts_no_failure_and_is_replaced(site):
+    def work(db, message):
+        if kills:
+            site.run(db, kills.pop())
+        site.insert(db, message)
+
+    kills = ["SELECT pg_terminate_backend(pg_backend_pid())" if site.kind == "postgres" else "KILL CONNECTION_ID()"]
+    opened = [site.connect, site.connect, mock.Mock(side_effect=OSError("refused"))]
+    handler = site.inbox.handler(lambda: opened.pop()(), work)
+    for _ in range(2):
+        with pytest.raises(RetryLater):
+            handler(None, ONE)
+    handler(None, ONE)
+    assert site.done() == [1]
+
+
+@on()
+def test_workers_that_race_for_a_message_do_it_once(site, pool):
+    def race(worker):
+        for number in range(5):
+            together.wait(WAIT)
+            handler(None, Message(number, id=number))
+
+    together = threading.Barrier(4)
+    handler = site.inbox.handler(site.connect, site.insert)
+    list(pool.map(race, range(4)))
+    assert site.done() == list(range(5))
+
+
+@on(apis="dbapi session")
+def test_similar_ids_differ_until_they_are_cleaned(site):
+    ids = ["a", "A", "a ", "a\0", "ü%s?:p0", "x" * 300, "x" * 300 + "y", b"a", 0]
+    with site.transaction() as db:
+        assert [site.inbox.record(db, Message(id=id)) for id in ids * 2] == [True] * 9 + [False] * 9
+        assert Inbox("other").record(db, Message(id="a"))
+    assert site.inbox.clean(site.db, datetime.now(UTC) - timedelta(days=1)) == 0
+    assert site.inbox.clean(site.db, datetime.now(UTC) + timedelta(days=1)) == 9
+
+
+@on("postgres", "session")
+def test_async_session_commits_its_objects_through_run_sync(site):
+    class Done(sqlalchemy.orm.declarative_base()):
+        __tablename__ = "done"
+        n = sqlalchemy.Column(sqlalchemy.Integer, primary_key=True)
+
+    async def main():
+        async with AsyncSession(create_async_engine(site.engine.url, poolclass=sqlalchemy.NullPool)) as session:
+            with pytest.raises(TypeError, match="run_sync"):
+                site.outbox.add(session, site.queue, "x")
+            for _ in range(2):
+                await session.run_sync(site.inbox.handle, ONE, lambda db, message: db.add(Done(n=message.body)))
+
+    asyncio.run(main())
+    assert site.done() == [1]
+
+
+@on("sqlite")
+def test_mistakes_are_named(site):
+    async def lazy(db, message):
+        pass
+
+    for kind, text, call in [
+        (Reject, "neither", lambda: site.inbox.handle(site.db, Message(1), site.insert)),
+        (RetryLater, "no such table", lambda: Inbox("c", table="missing").handle(site.db, ONE, site.insert)),
+        (TypeError, "async", lambda: site.inbox.handler(site.connect, lazy)),
+        (TypeError, "async", lambda: site.inbox.handle(site.db, ONE, lazy)),
+        (TypeError, "a function that returns", lambda: site.inbox.handler(site.db, site.insert)),
+        (TypeError, "Engine", lambda: site.outbox.add(site.engine, "q", "x")),
+        (ValueError, "lower-case", lambda: Outbox(table="a b")),
+    ]:
+        with pytest.raises(kind, match=text):
+            call()
+    assert site.ask("SELECT id FROM oncemq_inbox") == []
+
+
+@on("postgres", "django")
+def test_inbox_refuses_an_atomic_block_whose_commit_would_come_later(site):
+    with site.transaction() as db, pytest.raises(RetryLater, match="atomic block"):
+        site.inbox.handle(db, ONE, site.insert)
+
+
+@on(apis="autocommit")
+def test_inbox_commits_a_transaction_that_the_driver_does_not_know(site):
+    site.run(site.db, "BEGIN")
+    site.inbox.handle(site.db, ONE, site.insert)
+    assert site.done() == [1]
+
+
+@on(apis="autocommit django")
+def test_outside_a_transaction_nothing_is_stored(site):
+    site.inbox.handle(site.db, Message(2, id="two"), site.insert)  # must leave the mode as it was
+    with pytest.raises(NoTransaction):
+        site.outbox.add(site.db, site.queue, "x")
+    with pytest.raises(NoTransaction):
+        site.inbox.record(site.db, ONE)
+
+
+def test_committed_messages_arrive_in_order_and_once_although_the_relay_repeats_them(site, client, cluster, pool):
+    def delete_at_the_second_attempt(*arguments):
+        attempts.pop()(*arguments)
+        client.stop()
+
+    with pytest.raises(KeyError), site.transaction() as db:
+        site.outbox.add(db, site.queue, "never")
+        raise KeyError
+    sent = [bytes(range(256)) * n for n in (1, 2, 30)]
+    with site.transaction() as db:
+        for body in sent:
+            site.outbox.add(db, site.queue, Message(body, group_id="g"))
+    if site.api == "session":
+        cluster.run("policy", "set", site.queue, "on-duplicate=reject")
+    attempts = [Relay._delete, mock.Mock(side_effect=OSError("lost"))]
+    with mock.patch.object(Relay, "_delete", delete_at_the_second_attempt):
+        pool.submit(site.outbox.relay, client, site.connect).result(WAIT)
+    assert bodies(client.browse(site.queue)) == sent
+    assert site.ask("SELECT seq FROM oncemq_outbox") == []
+
+
+@on("postgres")
+def test_refused_messages_wait_and_hold_up_no_others(site, client, cluster, pool):
+    missing = site.queue + ".missing"
+    cluster.run("policy", "set", missing, "auto-create=false")
+    site.ask("INSERT INTO oncemq_outbox (order_key, message) VALUES (1, 'garbage')")
+    with site.transaction() as db:
+        for number in range(300):  # more than a batch
+            site.outbox.add(db, missing, Message(number, group_id="g"))
+        site.outbox.add(db, site.queue, "other")
+    pool.submit(site.outbox.relay, client, site.connect)
+    assert bodies(take(client, site.queue, 1)) == ["other"]
+    cluster.run("queue", "create", missing)
+    assert bodies(take(client, missing, 300)) == list(range(300))
+
+
+@on("sqlite")
+def test_message_that_goes_back_through_the_outbox_is_handled_again(site, client, pool):
+    client.send(site.queue, "1", duplicate_id="d")
+    pool.submit(site.outbox.relay, client, site.connect)
+    site.inbox.handle(site.db, *take(client, site.queue, 1), lambda db, m: site.outbox.add(db, site.queue, m))
+    assert site.inbox.handle(site.db, *take(client, site.queue, 1), site.insert)
+
+
+@on("postgres")
+def test_many_groups_take_a_bounded_number_of_locks(site):
+    with site.transaction() as db:
+        for number in range(600):
+            site.outbox.add(db, site.queue, Message(group_id=str(number)))
+        own = f"locktype = 'advisory' AND pid = {db.info.backend_pid}"
+        assert site.ask(f"SELECT count(*) FROM pg_locks WHERE {own}") == [503]
+
+
+@on("mariadb")
+def test_mariadb_refuses_a_large_message_and_a_table_without_transactions(site):
+    site.ask("CREATE TABLE weak (n INT) ENGINE=MyISAM")
+    with site.transaction() as db:
+        with pytest.raises(ValueError, match="max_allowed_packet"):
+            site.outbox.add(db, site.queue, bytes(8 << 20))
+        with pytest.raises(RetryLater, match="InnoDB"):
+            Outbox(table="weak").add(db, site.queue, Message(group_id="g"))
+        site.outbox.add(db, site.queue, bytes((8 << 20) - 1024))
+    assert len(site.ask("SELECT seq FROM oncemq_outbox")) == 1
