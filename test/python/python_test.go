@@ -1,29 +1,21 @@
 package python
 
 import (
-	"os"
+	"context"
 	"os/exec"
 	"path/filepath"
 	"reflect"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/security/certs/certstest"
 	"github.com/oncemq/oncemq/test/cluster"
 	"github.com/oncemq/oncemq/test/jms"
-	"github.com/oncemq/oncemq/test/manual"
 )
-
-// python returns a command that runs Python with the package and its tests on the path.
-func python(t *testing.T, args ...string) *exec.Cmd {
-	const program = "../../.cache/proton/bin/python"
-	cluster.NeedSetup(t, program)
-	cmd := exec.CommandContext(t.Context(), program, append([]string{"-B"}, args...)...)
-	cmd.Env = append(os.Environ(), "PYTHONPATH=../../python:../../python/tests")
-	return cmd
-}
 
 func run(t *testing.T, cmd *exec.Cmd) {
 	t.Helper()
@@ -55,23 +47,10 @@ func TestPackage(t *testing.T) {
 		module := strings.TrimSuffix(filepath.Base(file), ".py")
 		t.Run(module, func(t *testing.T) {
 			t.Parallel()
-			cmd := python(t, "-m", "unittest", "-v", module)
-			cmd.Env = append(cmd.Env, "ONCEMQ="+cluster.Binary(t), "CERTIFICATES="+certificates)
+			cmd := cluster.Python(t, "-m", "unittest", "-v", module)
+			cmd.Env = append(cmd.Env, "CERTIFICATES="+certificates)
 			run(t, cmd)
 		})
-	}
-}
-
-func TestManualHasTheWorkerAndAnExampleThatRuns(t *testing.T) {
-	t.Parallel()
-	worker := string(must(os.ReadFile("../../examples/python/worker.py")))
-	rest, found := strings.CutPrefix(must(manual.Read("../..", "docs/clients/python.md")).Code("python"), worker)
-	if !found {
-		t.Fatal("python.md does not open with examples/python/worker.py")
-	}
-	cmd := python(t, "-c", strings.ReplaceAll(rest, "amqp://127.0.0.1", cluster.Start(t, 1).URLs()))
-	if out, err := cmd.CombinedOutput(); string(out) != "two pears committed\n" {
-		t.Errorf("the example printed %q: %v", out, err)
 	}
 }
 
@@ -88,9 +67,9 @@ func TestMessagesCrossToGoAndJMS(t *testing.T) {
 		m.Properties = map[string]any{"text": "ü", "small": int32(7), "large": int64(1 << 40), "x": 1.5, "yes": true}
 		c.Check(sender.Send(ctx, m))
 	}
-	run(t, python(t, "relay.py", c.URLs(), "from-go", "to-jms"))
+	run(t, cluster.Python(t, "relay.py", c.URLs(), "from-go", "to-jms"))
 	run(t, exec.CommandContext(ctx, "java", "-cp", jms.Classpath(t), "Relay.java", c.URLs(), "to-jms", "from-jms"))
-	run(t, python(t, "relay.py", c.URLs(), "from-jms", "to-go"))
+	run(t, cluster.Python(t, "relay.py", c.URLs(), "from-jms", "to-go"))
 	receiver := must(session.NewReceiver(ctx, "to-go", nil))
 	for _, want := range sent {
 		got := must(receiver.ReceiveNoWait(ctx)).Message
@@ -98,5 +77,36 @@ func TestMessagesCrossToGoAndJMS(t *testing.T) {
 			[]any{want.Value, want.Data, want.CorrelationID, want.Properties}) {
 			t.Errorf("got %+v, want %+v", got, want)
 		}
+	}
+}
+
+func TestRequestsCarryPythonsTypesToGoAndJMS(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, 1)
+	client := c.Dial(c.URLs(), nil)
+	var others sync.WaitGroup
+	defer others.Wait()
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	defer cancel()
+	echo := func(_ context.Context, _ *oncemq.Tx, d *oncemq.Delivery) (*oncemq.Message, error) {
+		return &oncemq.Message{Value: d.Message.Value, Properties: d.Message.Properties}, nil
+	}
+	others.Go(func() { _ = oncemq.Reply(ctx, client, "go", 1, echo) }) // values.py fails without its reply
+	java := exec.CommandContext(ctx, "java", "-cp", jms.Classpath(t), "Echo.java", c.URLs())
+	java.Stderr = t.Output()
+	others.Go(func() { _ = java.Run() })
+	replies := make(chan any, 1)
+	requester := must(client.NewRequester(ctx, "python"))
+	others.Go(func() {
+		if reply, err := requester.Request(ctx, oncemq.NewText("values?")); err != nil {
+			replies <- err
+		} else {
+			replies <- reply.Value
+		}
+	})
+	run(t, cluster.Python(t, "values.py", c.URLs()))
+	want := map[string]any{"time": time.UnixMilli(1_000_000_500), "price": "12.50", "uuid": oncemq.UUID{15: 1}}
+	if got := <-replies; !reflect.DeepEqual(got, want) {
+		t.Errorf("got %#v, want %#v", got, want)
 	}
 }

@@ -1,0 +1,36 @@
+"""Runs the code of docs/clients/python-databases.md in the current directory: around_databases_page.py URLS CODE"""
+
+import sys
+import types
+from concurrent.futures import ThreadPoolExecutor
+
+import django.conf
+import oncemq
+from django.db import connection, models
+
+urls, code = sys.argv[1:]
+django.conf.settings.configure(DATABASES={"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": "shop.db"}})
+django.setup()
+
+
+def model(name, table):
+    connection.cursor().execute(f"CREATE TABLE {table} (item TEXT)")
+    meta = type("Meta", (), {"app_label": "shop", "db_table": table})
+    return type(name, (models.Model,), {"item": models.TextField(primary_key=True), "Meta": meta, "__module__": "shop"})
+
+
+def ship(worker):
+    with ThreadPoolExecutor() as pool, oncemq.connect(urls) as client, client.transaction() as tx:
+        pool.submit(page["run_relay"], client)
+        pool.submit(page[worker], client)
+        print("shipped", tx.receive("shipping", timeout=60).body)
+
+
+shop = types.SimpleNamespace(Order=model("Order", "orders"), Sale=model("Sale", "sales"))
+sys.modules["shop.models"] = shop
+page = {}
+exec(code, page)
+ship("run_worker")
+page["place_order"]("figs")
+ship("run_django_worker")
+print("sold", *shop.Sale.objects.values_list("item", flat=True))
