@@ -2,6 +2,7 @@ package admin
 
 import (
 	"bytes"
+	"cmp"
 	"flag"
 	"fmt"
 	"maps"
@@ -55,7 +56,7 @@ var (
 // then tries random operations through the admin API and AMQP. Each message names the address that it was sent
 // to, and the grants are checked against that address by regular expressions, not by the code under test.
 func TestUsersStayWithinTheirGrants(t *testing.T) {
-	for _, level := range []uint32{command.Level2, command.Level3} {
+	for _, level := range []uint32{command.Level2, command.Level3, command.Level5} {
 		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
 			t.Parallel()
 			done := map[string]int{}
@@ -66,6 +67,9 @@ func TestUsersStayWithinTheirGrants(t *testing.T) {
 				}
 			}
 			t.Log(done)
+			if level >= command.Level5 && *isolationSeeds >= 200 && min(done["set route"], done["delete route"]) == 0 {
+				t.Error("no user ever succeeded in setting and deleting a route")
+			}
 			for _, what := range []string{
 				"set policy", "delete policy", "purge", "delete", "browse", "move", "purge subscription", "attach",
 				"read a message", "removed a message",
@@ -233,7 +237,7 @@ func (x *isolation) run() (fault string) {
 			fault = fmt.Sprintf("%s is in %q, want %q (refused: %v)", p.body, places, p.locations, p.refused)
 		}
 	})
-	return fault
+	return cmp.Or(fault, x.revoke())
 }
 
 func (x *isolation) count(what string, happened bool) {
@@ -276,7 +280,7 @@ func (x *isolation) address() string {
 func (x *isolation) act() {
 	name := x.address()
 	policy := pick(x.r, pick(x.r, x.grants...).Pattern, pick(x.r, x.grants...).Pattern, pick(x.r, grantPatterns...), name)
-	switch x.r.IntN(14) {
+	switch x.r.IntN(18) {
 	case 0, 1, 2, 3, 4:
 		settings := maps.Clone(pick(x.r, policySettings...))
 		for key, value := range settings {
@@ -309,9 +313,40 @@ func (x *isolation) act() {
 			x.try("purge subscription", http.MethodPost, path+"/purge", nil)
 			x.try("delete subscription", http.MethodDelete, path, nil)
 		}
+	case 11, 12, 13, 14:
+		x.changeRoute(name)
 	default:
 		x.receive(name)
 	}
+}
+
+func (x *isolation) changeRoute(source string) {
+	if level, _ := x.Machine.Level(); level < command.Level5 {
+		return
+	}
+	path := Path("routes", pick(x.r, "first", "second", "third"))
+	if x.r.IntN(5) == 0 {
+		x.try("delete route", http.MethodDelete, path, nil)
+		return
+	}
+	x.try("set route", http.MethodPut, path, RouteSpec{
+		From: pick(x.r, source, pick(x.r, ownedQueues...), pick(x.r, ownedTopics...)),
+		To:   pick(x.r, x.address(), pick(x.r, sinks...)),
+		Copy: x.r.IntN(2) == 0, Owner: pick(x.r, "", "owner"),
+	})
+}
+
+// revoke takes all grants away. No route of the user's may take a message after that.
+func (x *isolation) revoke() (fault string) {
+	x.Apply(&command.AccessPut{Subject: command.Subject{Name: "team"}, Revision: command.AnyRevision})
+	before := x.Machine.Routes()
+	for _, r := range before {
+		x.Apply(&command.Publish{Address: r.From, Message: msgcodec.AppendAMQPValue(nil, "late")})
+	}
+	if after := x.Machine.Routes(); !slices.Equal(before, after) {
+		return fmt.Sprintf("a route has outlived its author's grants: %+v", after)
+	}
+	return ""
 }
 
 func (x *isolation) try(what, method, path string, body any) {

@@ -34,6 +34,7 @@ func (w *workload) startFeatures(maxClients int) {
 		{2, w.startLastValue},
 		{2, w.startBackOff},
 		{2, w.startPaused},
+		{3, w.startRoutes},
 		{4, w.startWildcards},
 		{2, w.startRequests},
 		{2, w.startGrants},

@@ -33,6 +33,7 @@ type message struct {
 	drained int               // how often the final drain received it
 	dead    bool              // it was drained from the dead-letter queue
 	newest  lastDelivery
+	copied  *message // the copy that a route makes of it, or nil
 
 	call, stored int64 // the moments at which it was created, and at which its sender learned that it is stored
 
@@ -116,6 +117,7 @@ func (w *checker) identified(who, queue string, payload []byte) *message {
 		w.fail("K2", "%s got %q from %s, which nobody sent", who, v, queue)
 		return nil
 	}
+	m = m.asIn(queue)
 	w.inTime(who, m)
 	switch {
 	case !reaches(m.queue, queue) && "DLQ."+m.queue != queue:

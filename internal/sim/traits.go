@@ -35,6 +35,9 @@ func (w *checker) assignTraits(m *message) {
 	if m.queue == lastValue {
 		m.color = colors[w.rng.IntN(len(colors))]
 	}
+	if m.queue == routedSource {
+		w.predictRoutes(m)
+	}
 	if m.queue == grouped {
 		m.group = colors[w.rng.IntN(len(colors))]
 	}

@@ -39,6 +39,7 @@ func fillLists(t *testing.T, c *cluster.Cluster) {
 		"queue create q", "queue create from", "msg send q held --duplicate-id d --id m",
 		"msg send q later --delay 1h", "msg send from moved", "msg move from q",
 		"queue create out", "queue create in", "bridge add q --from out --to " + c.URLs() + "/in",
+		"route add q --from from --to t --copy",
 	} {
 		run(t, c, line)
 	}
@@ -88,7 +89,8 @@ func TestAnswersMatchTheOpenAPIDocument(t *testing.T) {
 		if item.Get == nil || item.Get.Responses.Status(200).Value.Content.Get("application/json") == nil {
 			continue
 		}
-		resp, body := fetch(t, c, strings.NewReplacer("{name}", "q", "/trace", "/trace?message-id=m").Replace(path))
+		values := strings.NewReplacer("{name}", "q", "{route}", "q", "/trace", "/trace?message-id=m")
+		resp, body := fetch(t, c, values.Replace(path))
 		answer := item.Get.Responses.Status(resp.StatusCode)
 		// Nothing has this ID, and only a standby can be promoted.
 		if strings.Contains(path, "{id}") || strings.HasSuffix(path, "/promotion") {

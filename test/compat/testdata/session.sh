@@ -129,6 +129,9 @@ newer=1 json bridge add copy --from prices --to orders --selector never
 for verb in pause info why resume rm; do newer=1 json bridge $verb copy; done
 newer=1 json bridge ls
 newer=1 json bridge ends
+newer=1 json route add copy --from prices --to orders --copy --selector never
+newer=1 json route ls
+for verb in set info rm; do newer=1 json route $verb copy; done
 for verb in info pause purge resume; do json sub $verb prices till; done
 for noun in consumer session link conn; do json $noun ls; done
 newer=1 json link ls --local

@@ -138,6 +138,11 @@ func (b *broker) apply(o *op) string {
 		return b.operate(o)
 	case opPolicy:
 		return b.setPolicy(o)
+	case opRoute:
+		r := command.Route{Name: fmt.Sprint(o.n), From: o.route.from, To: o.route.to, Copy: o.route.copies}
+		return b.result(&command.RoutePut{Route: r, Filter: colorFilter(o.route.color)})
+	case opRemoveRoute:
+		return b.result(&command.RouteDelete{Name: fmt.Sprint(o.n)})
 	case opWait:
 		b.Now++
 	case opReload:
@@ -158,14 +163,20 @@ func (b *broker) attach(o *op) string {
 		open.Routing = command.Multicast
 		open.Subscription = command.Subscription{Durable: true, Shared: true, Name: subscriptionName(o.name)}
 	}
-	if o.color != 0 {
-		s, err := selector.Parse(fmt.Sprint("color = ", o.color))
-		if err != nil {
-			panic(err)
-		}
-		open.Filter = s.AppendTo(nil)
-	}
+	open.Filter = colorFilter(o.color)
 	return b.result(open, &command.Allow{Conn: b.conn, Link: b.links, Messages: uint32(o.n), Bytes: 1 << 30})
+}
+
+// colorFilter returns the encoded selector for a color, or nil for 0.
+func colorFilter(color int) []byte {
+	if color == 0 {
+		return nil
+	}
+	s, err := selector.Parse(fmt.Sprint("color = ", color))
+	if err != nil {
+		panic(err)
+	}
+	return s.AppendTo(nil)
 }
 
 // subscriptionName turns the model's name into one that is unique for the client.

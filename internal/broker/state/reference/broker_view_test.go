@@ -131,6 +131,9 @@ func (b *broker) leftovers() int {
 	for tx := range txSlots {
 		b.decide(&op{kind: opCommitPrepared, tx: tx})
 	}
+	for _, r := range b.Machine.Routes() {
+		b.do(&command.RouteDelete{Name: r.Name})
+	}
 	for _, q := range b.Machine.Queues() {
 		b.do(&command.QueueDelete{Name: q.Name})
 	}

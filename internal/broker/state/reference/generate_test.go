@@ -87,6 +87,9 @@ func generate(seed uint64, length int) (history []*op) {
 		history = []*op{{kind: opPolicy, name: "q.a", settings: settings{"redelivery-delay": 20}}}
 	}
 	history = append(history, g.op(opPolicy), g.op(opPolicy), g.op(opAttach), g.op(opCreate))
+	if seed%3 == 0 && !slices.Contains(g.settings, "redelivery-jitter") {
+		history = append(history, g.useRoutes()...)
+	}
 	for len(history) < length {
 		o := g.op(pick(g, g.kinds...))
 		if last := history[len(history)-1]; last.first == nil && g.IntN(3) == 0 && sharesEntry(last, o) {
@@ -95,6 +98,18 @@ func generate(seed uint64, length int) (history []*op) {
 		history = append(history, o)
 	}
 	return history
+}
+
+// useRoutes adds routes to the kinds of operation, and returns operations that create some.
+func (g *generator) useRoutes() (start []*op) {
+	g.kinds = append(g.kinds, opRoute, opRoute, opRoute, opRoute, opRemoveRoute)
+	for _, name := range []string{"q.a", "q.b", "other"} {
+		start = append(start, &op{kind: opSend, name: name, message: g.message()})
+	}
+	for range routeSlots {
+		start = append(start, g.op(opRoute))
+	}
+	return start
 }
 
 // chain returns policies by which queues pass their expired and evicted messages to each other.
@@ -147,6 +162,14 @@ func (g *generator) op(kind opKind) *op {
 		for _, name := range some(g, pick(g, 0, 40, 80, 80, 80), slices.Clone(g.settings)...) {
 			o.settings[name] = pick(g, choices[name]...)
 		}
+	case opRoute:
+		o.n = g.IntN(routeSlots)
+		o.route = route{
+			from: pick(g, g.targets...), to: pick(g, pick(g, g.targets...), pick(g, "q.a", "q.b", "other")),
+			color: pick(g, 0, 0, 1, 2), copies: g.IntN(3) > 0,
+		}
+	case opRemoveRoute:
+		o.n = g.IntN(routeSlots)
 	case opWait:
 		o.n = pick(g, 1, 1, 2, 3, 5, 12)
 	default:

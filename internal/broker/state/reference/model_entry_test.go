@@ -131,8 +131,10 @@ func (m *model) reserved(address string) (messages, bytes int) {
 		}
 	}
 	for _, s := range sends {
-		if s.to == address {
-			messages, bytes = messages+1, bytes+s.size
+		for _, at := range m.arrivals(s.to, s.color) {
+			if at.address == address {
+				messages, bytes = messages+1, bytes+s.size
+			}
 		}
 	}
 	return messages, bytes
@@ -176,8 +178,9 @@ func (m *model) check(sends []send, consume func(*model)) (fresh []send, why str
 			return nil, "no auto-create"
 		}
 		id := [2]string{s.to, s.duplicate}
-		again := s.duplicate != "" && seen[id] && len(m.destinations(s.to)) > 0 && m.number(s.to, "duplicate-ids") > 0
-		switch seen[id] = true; {
+		again := s.duplicate != "" && seen[id] && len(m.receivers(s)) > 0 && m.number(s.to, "duplicate-ids") > 0
+		seen[id] = seen[id] || len(m.receivers(s)) > 0
+		switch {
 		case !again && !m.isDuplicate(s):
 			fresh = append(fresh, s)
 		case m.text(s.to, "on-duplicate") == "reject":
@@ -196,7 +199,7 @@ func (m *model) check(sends []send, consume func(*model)) (fresh []send, why str
 		}
 	}
 	for _, s := range fresh {
-		for _, to := range m.destinations(s.to) {
+		for _, to := range m.receivers(s) {
 			if m.tooLarge(to, s.message) {
 				return nil, "too large"
 			}
@@ -300,6 +303,27 @@ func (m *model) store(s send) (subscribed bool) {
 	if !isTopic(s.to) {
 		m.ensure(s.to, true)
 	}
+	for _, at := range m.arrivals(s.to, s.color) {
+		arriving := s
+		arriving.to = at.address
+		if at.moved {
+			m.note("route: moved")
+			source := s.to
+			if isTopic(source) {
+				source += "::"
+			}
+			arriving.beenIn = append(slices.Clip(s.beenIn), source)
+		} else if at.address != s.to {
+			m.note("route: copied")
+		}
+		if m.storeUnrouted(arriving) {
+			subscribed = true
+		}
+	}
+	return subscribed
+}
+
+func (m *model) storeUnrouted(s send) (subscribed bool) {
 	stored := m.next()
 	for _, to := range m.destinations(s.to) {
 		subscribed = true

@@ -44,6 +44,10 @@ func (m *model) apply(o *op) string {
 		return m.operate(o)
 	case opPolicy:
 		return m.setPolicy(o)
+	case opRoute:
+		return m.setRoute(o)
+	case opRemoveRoute:
+		return m.removeRoute(o)
 	case opWait:
 		m.now++
 		m.forgetDuplicates()
@@ -254,6 +258,10 @@ func (m *model) operate(o *op) string {
 		if q == nil || q.subscription() && (len(q.where((*entry).held)) > 0 ||
 			slices.ContainsFunc(m.consumers[:], func(c consumer) bool { return c.queue == q.name })) {
 			return skipped
+		}
+		if m.usedByRoute(q.name) {
+			m.note("route: its end is not deleted")
+			return refused
 		}
 		m.drop(q)
 	}

@@ -214,7 +214,7 @@ func (m *model) deleteSteps(q *queue) []step {
 		slices.ContainsFunc(m.consumers[:], func(c consumer) bool { return c.queue == q.name }) {
 		return nil
 	}
-	if messages, _ := m.reserved(q.address); messages > 0 {
+	if messages, _ := m.reserved(q.address); messages > 0 || m.usedByRoute(q.address) {
 		return nil
 	}
 	for _, tx := range m.open {

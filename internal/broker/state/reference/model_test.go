@@ -121,6 +121,7 @@ type model struct {
 	now       int
 	counter   int // source of places and delivery numbers
 	policies  map[string]settings
+	routes    map[int]route // by slot
 	addresses map[string]*address
 	queues    []*queue // by name
 	consumers [consumerSlots]consumer
@@ -146,12 +147,13 @@ const (
 func newModel() *model {
 	return &model{
 		now: 1, policies: map[string]settings{}, forgotten: map[string][]duplicate{}, lapsed: map[[2]string]int{},
-		addresses: map[string]*address{topicX: {}, topicY: {}},
+		addresses: map[string]*address{topicX: {}, topicY: {}}, routes: map[int]route{},
 	}
 }
 
 func (m *model) clone() *model {
 	c := *m
+	c.routes = maps.Clone(m.routes)
 	c.policies, c.forgotten, c.addresses = maps.Clone(m.policies), maps.Clone(m.forgotten), maps.Clone(m.addresses)
 	for name, a := range m.addresses {
 		c.addresses[name] = &address{a.paused, a.autoDelete, slices.Clone(a.duplicates)}

@@ -39,6 +39,8 @@ const (
 	opCreate           opKind = "create"
 	opClearIDs         opKind = "clear duplicate IDs"
 	opPolicy           opKind = "policy"
+	opRoute            opKind = "route"
+	opRemoveRoute      opKind = "remove route"
 	opWait             opKind = "wait"
 	opFinalize         opKind = "cluster finalize"
 	opReload           opKind = "restart"
@@ -54,6 +56,7 @@ type op struct {
 	relayed  bool
 	message  *message
 	settings settings
+	route    route // for the slot n
 	// first, if it is set, is applied just before this one in the same log entry.
 	first *op
 	aimed bool
@@ -83,6 +86,8 @@ func (o *op) String() string {
 		return fmt.Sprintf("tx%d: %s", o.tx, o.kind)
 	case opMove, opCopy, opRemove:
 		return fmt.Sprintf("%s from %s, messages %b (lowest bit first)", o.kind, o.name, o.n) + optional(", to", o.to)
+	case opRoute, opRemoveRoute:
+		return fmt.Sprintf("%s %d %+v", o.kind, o.n, o.route)
 	case opWait:
 		return fmt.Sprintf("wait %d ms", o.n)
 	default:

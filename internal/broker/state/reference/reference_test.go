@@ -75,6 +75,7 @@ func requiredEvents() []string {
 		"diverted: to the end of its dead-letter queue",
 		"refused: full", "refused: too large", "refused: duplicate", "refused: no auto-create",
 		"refused: a queue or delivery is gone",
+		"route: moved", "route: copied", "route: a cycle is refused", "route: its end is not deleted",
 	}
 	for kind := range weights {
 		all = append(all, "op "+string(kind))

@@ -117,9 +117,7 @@ func (m *model) addUnsettled(v *view, q *queue, slot int) {
 func (m *model) holdFault(address string, holding bool) string {
 	messages, bytes := m.reserved(address)
 	reached := func(fifths int) bool {
-		mostMessages, mostBytes := m.number(address, "max-messages"), m.number(address, "max-bytes")
-		return m.whenFull(address) == "hold" && address != wildcard &&
-			(mostMessages != 0 && 5*messages >= fifths*mostMessages || mostBytes != 0 && 5*bytes >= fifths*mostBytes)
+		return slices.ContainsFunc(m.possibleArrivals(address), func(to string) bool { return m.holdsAt(to, fifths) })
 	}
 	if holding && !reached(4) || !holding && reached(5) {
 		return fmt.Sprintf("%s has %d messages and %d bytes; senders are held: %v", address, messages, bytes, holding)
@@ -128,6 +126,14 @@ func (m *model) holdFault(address string, holding bool) string {
 		m.note("senders are held")
 	}
 	return ""
+}
+
+// holdsAt reports whether an address has when-full=hold, and is filled to that many fifths of a limit.
+func (m *model) holdsAt(address string, fifths int) bool {
+	messages, bytes := m.reserved(address)
+	mostMessages, mostBytes := m.number(address, "max-messages"), m.number(address, "max-bytes")
+	return m.whenFull(address) == "hold" && address != wildcard &&
+		(mostMessages != 0 && 5*messages >= fifths*mostMessages || mostBytes != 0 && 5*bytes >= fifths*mostBytes)
 }
 
 // maxSearch limits the model states that one search visits.

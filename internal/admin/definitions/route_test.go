@@ -1,0 +1,64 @@
+package definitions
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/admin"
+)
+
+func TestRoutesChangeWithoutACycleOrAGap(t *testing.T) {
+	have := &File{
+		Queues: []string{"a", "b"},
+		Routes: map[string]admin.RouteSpec{"old": {From: "a", To: "b"}},
+		found:  map[string]admin.Queue{"a": {Name: "a", Kind: "queue"}, "b": {Name: "b", Kind: "queue"}},
+	}
+	for _, c := range []struct {
+		file  string
+		prune bool
+		want  string
+	}{
+		{"routes: {old: {from: a, to: b}}", true, ""},
+		{"routes: {new: {from: a, to: b}}", true, "add new, remove old"},
+		{"routes: {new: {from: b, to: a}}", true, "remove old, add new"},
+		{"queues: [c]\nroutes: {old: {from: a, to: c}}", true, "add c, update old, remove b"},
+		{"queues: [c]\nroutes: {new: {from: b, to: a}, old: {from: a, to: c}}", false, "add c, update old, add new"},
+		{"routes: {new: {from: a, to: c}}", false, `route new: there is no "c": list it under queues or topics`},
+		{
+			"routes: {new: {from: b, to: a}}", false,
+			"route new: messages would go round in a cycle: b -> a -> b; remove one of the cluster's routes first",
+		},
+	} {
+		want, err := Parse([]byte(c.file))
+		if err != nil {
+			t.Fatal(err)
+		}
+		changes, _, err := Diff(have, want, c.prune)
+		var steps []string
+		for _, change := range changes {
+			steps = append(steps, change.Action+" "+change.Name)
+		}
+		if err != nil {
+			steps = append(steps, err.Error())
+		}
+		if got := strings.Join(steps, ", "); got != c.want {
+			t.Errorf("%s: got %q, want %q", c.file, got, c.want)
+		}
+	}
+}
+
+func TestFaultsOfRoutes(t *testing.T) {
+	for routes, want := range map[string]string{
+		"r: {from: a}":                             "both from and to",
+		"r s: {from: a, to: b}":                    "a route's name",
+		"r: {from: a, to: 'amqp://b/c'}":           "use a bridge",
+		"r: {from: a, to: 't::s'}":                 "a subscription",
+		"r: {from: a, to: b, selector: 'x >'}":     "selector: ",
+		"r: {from: a, to: b}, s: {from: b, to: a}": "b -> a -> b",
+	} {
+		if _, err := Parse([]byte("routes: {" + routes + "}")); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: %v; want %s", routes, err, want)
+		}
+	}
+}

@@ -1,0 +1,46 @@
+package admin
+
+import (
+	"net/http"
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
+
+func TestRouteChangesStayWithinTheAuthorsRights(t *testing.T) {
+	b := newBroker(t, command.Level,
+		command.Grant{Pattern: "own.#", Perms: command.AllPerms},
+		command.Grant{Pattern: "readable", Perms: command.ClientPerms})
+	for _, name := range []string{"own.a", "own.b", "readable", "foreign"} {
+		b.must(&command.QueueCreate{Name: name})
+	}
+	for _, r := range []command.Route{
+		{Name: "audit", From: "own.a", To: "foreign", Copy: true},
+		{Name: "inbound", From: "foreign", To: "own.b", Owner: "other"},
+		{Name: "unrelated", From: "foreign", To: "readable", Owner: "other"},
+	} {
+		b.must(&command.RoutePut{Route: r})
+	}
+	for _, c := range []struct {
+		method, name string
+		body         any
+		want         int
+	}{
+		{http.MethodPut, "new", RouteSpec{From: "readable", To: "own.b"}, http.StatusForbidden},
+		{http.MethodPut, "new", RouteSpec{From: "own.a", To: "foreign"}, http.StatusForbidden},
+		{http.MethodPut, "new", RouteSpec{From: "own.a", To: "readable", Owner: "other"}, http.StatusCreated},
+		{http.MethodPut, "audit", RouteSpec{From: "own.a", To: "own.b"}, http.StatusForbidden},
+		{http.MethodDelete, "audit", nil, http.StatusForbidden},
+		{http.MethodGet, "audit", nil, http.StatusOK},
+		{http.MethodGet, "unrelated", nil, http.StatusNotFound},
+		{http.MethodDelete, "unrelated", nil, http.StatusForbidden},
+		{http.MethodDelete, "inbound", nil, http.StatusOK},
+	} {
+		if status, answer := b.request(c.method, Path("routes", c.name), c.body); status != c.want {
+			t.Errorf("%+v: %d %s", c, status, answer)
+		}
+	}
+	if added := b.Machine.Routes()[1]; added.Owner != "team" {
+		t.Errorf("its author does not own %+v", added)
+	}
+}
