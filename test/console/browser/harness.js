@@ -228,6 +228,7 @@ export const views = [
   ["send", "send?to=orders.eu", "oncemq msg send orders.eu"],
   ["dead-letters", "dead-letters", "DLQ.payments"],
   ["causes", "dead-letters/DLQ.payments", "unknown currency"],
+  ["routes", "routes", "No routes"],
   ["bridges", "bridges", "No bridges"],
   ["transactions", "transactions", "batch-import"],
   ["prepared", "transactions/prepared?id=sale-20417", "It waits for its owner"],

@@ -33,6 +33,7 @@ const queues = ["twin.q", "twin.to", "DLQ.twin.q"];
 
 async function clear() {
   await client("leave");
+  await Promise.all(["routes/twin", "bridges/twin?force=true"].map((path) => call("DELETE", path)));
   await Promise.all([...[...queues, "twin.t"].map((q) => `queues/${q}`), "users/twin", "policies/twin.q"]
     .map((path) => call("DELETE", path)));
   await call("DELETE", "roles/twin");
@@ -152,6 +153,24 @@ function topicTwins() {
 }
 
 /** @returns {Twin[]} */
+function forwardingTwins() {
+  const spec = { from: "twin.q", to: "twin.to", selector: "region = 'EU'" };
+  const add = { arrange: withQueues(), values: { name: "twin", ...spec }, result: /EU/, short: true };
+  const route = {
+    view: "routes", observe: async () => (await api("routes")).routes,
+    arrange: () => add.arrange().then(() => call("PUT", "routes/twin", { ...spec, copy: true })),
+  };
+  return [
+    { ...route, ...add, name: "add a route", button: ["Add a route"] },
+    { ...route, name: "edit a route", button: ["Edit"], values: { kind: "move", selector: "" }, short: true },
+    { ...route, name: "remove a route", button: ["Remove"] },
+    { ...add, name: "add a bridge", view: "bridges", button: ["Add a bridge"],
+      values: { ...add.values, to: "amqps://localhost:1/in", user: "link", secret: "eu" },
+      observe: async () => (await api("bridges?fields=name,from,to,selector,user,secret")).bridges },
+  ];
+}
+
+/** @returns {Twin[]} */
 function accessTwins() {
   const arrange = async () => {
     await clear();
@@ -208,7 +227,6 @@ function clusterTwins() {
   const bridge = {
     view: "bridges", observe: async () => (await api("bridges/twin")).state.slice(0, 4),
     arrange: async () => {
-      await call("DELETE", "bridges/twin?force=true");
       await withQueues()();
       await call("PUT", "bridges/twin", { from: "twin.q", to: "twin.to" });
     },
@@ -278,7 +296,8 @@ async function bothWays(page, twin) {
 export function twinTests(page) {
   it("does the same with a button and with its command", async (t) => {
     await page.context().grantPermissions(["clipboard-read", "clipboard-write"]);
-    const twins = [messageTwins, addressTwins, topicTwins, accessTwins, clusterTwins].flatMap((list) => list());
+    const twins = [messageTwins, addressTwins, topicTwins, forwardingTwins, accessTwins, clusterTwins]
+      .flatMap((list) => list());
     for (const twin of twins.filter(({ short }) => short || long)) await t.test(twin.name, () => bothWays(page, twin));
     await clear();
   });

@@ -66,12 +66,50 @@ const columns = [
   { title: "", cell: buttons },
 ];
 
+/** @type {import("../ui/form.js").Field[]} */
+const fields = [
+  { name: "name", label: "Name", required: true, placeholder: "to-eu" },
+  { name: "from", label: "From", required: true, half: true, placeholder: "outbox" },
+  { name: "to", label: "To", required: true, half: true, placeholder: "amqps://eu1,eu2/orders" },
+  { name: "selector", label: "Selector", hint: "Other messages stay at the source." },
+  { name: "user", label: "User", half: true, hint: "On the other broker." },
+  { name: "secret", label: "Secret", half: true, hint: "The password's file in each node's bridge-secrets." },
+  {
+    name: "ca", label: "CA certificates", rows: 2,
+    hint: "In PEM format; by default the system's. The command reads them from remote-ca.pem.",
+  },
+  { name: "cleartext", label: "Allow sending the password without TLS", type: "checkbox" },
+  { name: "untilEmpty", label: "End the bridge once its source is empty", type: "checkbox" },
+];
+
+function askAdd() {
+  /** @param {import("../ui/form.js").Values} v */
+  const texts = (v) => ({ from: v.from, to: v.to, selector: v.selector, user: v.user, secret: v.secret });
+  ask({
+    title: "Add a bridge", label: "Add", fields,
+    about: "One end is a queue or topic of this cluster. The other may be a URL.",
+    command: (v) => command("bridge add", [v.name || "NAME"], {
+      ...texts(v), "remote-ca": v.ca && "remote-ca.pem",
+      "allow-cleartext": Boolean(v.cleartext), "until-empty": Boolean(v.untilEmpty),
+    }),
+    run: async (v) => {
+      if (v.user && !v.secret) throw new Error("a user needs a secret");
+      const body = { ...texts(v), ca: v.ca, allow_cleartext: Boolean(v.cleartext), until_empty: Boolean(v.untilEmpty) };
+      await change("PUT", ["bridges", v.name], { body, headers: { "If-None-Match": "*" } });
+      return `The bridge ${v.name} was added.`;
+    },
+  });
+}
+
 export function bridgesPage() {
   return [
-    heading("Bridges", { about: "A bridge moves messages to or from another cluster or broker." }),
+    heading("Bridges", {
+      about: "A bridge moves messages to or from another cluster or broker.",
+      actions: button("Add a bridge", askAdd, { kind: "primary", lacks: lacks("manage") }),
+    }),
     list({
       label: "bridges", path: ["bridges"], key: "bridges", columns, words: "bridge ls",
-      none: ["No bridges", "Create one with “oncemq bridge add”, or in a definitions file."],
+      none: ["No bridges", "Add one here, or in a definitions file."],
     }),
   ];
 }

@@ -13,6 +13,7 @@ import { overviewPage } from "./overview.js";
 import { policiesPage } from "./policies.js";
 import { queuePage } from "./queue.js";
 import { queuesPage } from "./queues.js";
+import { routesPage } from "./routes.js";
 import { sendPage } from "./send.js";
 import { transactionsPage } from "./transactions.js";
 import { usersPage } from "./users.js";
@@ -39,6 +40,7 @@ export const sections = [
   { path: "send", title: "Send", icon: "send", page: sendPage },
   { path: "dead-letters", title: "Dead letters", icon: "dead", page: deadLettersPage },
   { path: "transactions", title: "Transactions", icon: "transactions", page: transactionsPage, cluster: true },
+  { path: "routes", title: "Routes", icon: "routes", page: routesPage },
   { path: "bridges", title: "Bridges", icon: "bridges", page: bridgesPage, cluster: true },
   { path: "connections", title: "Connections", icon: "connections", page: connectionsPage, cluster: true },
   { path: "policies", title: "Policies", icon: "policies", page: policiesPage, group: "Administration" },
