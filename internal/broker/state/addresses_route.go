@@ -63,19 +63,6 @@ func (ad *addressTable) wanted(a *address, s sent, from *clientKey) bool {
 	return false
 }
 
-// routedCopies counts the messages that routes add to those of a transaction.
-func (ad *addressTable) routedCopies(c *command.Commit, p *plan) (copies int) {
-	if len(ad.routes.sources) == 0 {
-		return 0
-	}
-	for i := range c.Sends {
-		if a := ad.targetOf(&c.Sends[i]); a != nil && ad.routes.routed(a.name) {
-			copies += len(ad.routes.follow(a.name, p.sent(c, i)).arrivals) - 1
-		}
-	}
-	return copies
-}
-
 // holdsSenders reports whether the senders of a get no credit, because one of its destinations is throttled.
 func (ad *addressTable) holdsSenders(a *address) bool {
 	for to := range ad.destinations(a) {

@@ -104,16 +104,14 @@ func (am *admission) checkForward(a *address, in *incoming) *command.Refusal {
 func (am *admission) checkSendLimits(
 	a *address, name string, routing command.Routing, s sent, credited bool,
 ) *command.Refusal {
+	if a != nil && am.routes.routed(a.name) {
+		return am.checkRoutedSend(a, s, credited)
+	}
 	if len(am.policies.list) == 0 || a == nil && !am.cluster.uniformAdmission() {
 		return nil
 	}
 	if a == nil {
 		a = plannedAddress(name, routing)
-	}
-	if am.routes.routed(a.name) { // several paths may lead to one address
-		var ds demands
-		am.addDemands(&ds, a, s)
-		return am.checkDemands(&ds, credited)
 	}
 	for to := range am.addresses.destinations(a) {
 		if !am.policies.limited(to) {

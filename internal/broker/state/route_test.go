@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -249,6 +250,20 @@ func TestFanOutCountsEveryPath(t *testing.T) {
 	}
 	p.do(1, &command.RoutePut{Route: moving("a", "d")})
 	p.wantRefusal("more than 100 routes")
+}
+
+func TestRoutesDoNotMultiplyHugeProperties(t *testing.T) {
+	p := withRoutes(t)
+	p.noTwin = true
+	for i := range maxFanOut {
+		p.route(command.Route{Name: fmt.Sprint(i), From: "a", To: "b"})
+	}
+	huge := withProperty("k", strings.Repeat("x", 1<<20))
+	for _, sendTo := range waysToSend {
+		sendTo(p, huge)
+	}
+	p.send("a", note("m"))
+	p.wantDepth("b", maxFanOut, 0)
 }
 
 func TestStoredCycleOfRoutesIsCorruption(t *testing.T) {

@@ -79,14 +79,14 @@ func (tr *transactions) checkOperations(c *command.Commit, p *plan) string {
 	if c.Operations >= 0 && c.Operations != int64(c.Counted) && !mutant.On(mutant.OperationCount) {
 		return command.ReasonIncomplete
 	}
-	if len(c.Sends)+len(c.Settles)+tr.addresses.routedCopies(c, p) > command.TxOperationLimit(tr.cluster.level.number) {
+	if len(c.Sends)+len(c.Settles) > command.TxOperationLimit(tr.cluster.level.number) {
 		return command.ReasonTooLarge
 	}
 	total := 0
 	for i := range c.Sends {
 		total += len(c.Sends[i].Message)
 	}
-	if total > command.MaxTxBytes {
+	if total > command.MaxTxBytes || tr.admission.tooLargeWhenRouted(c, p) {
 		return command.ReasonTooLarge
 	}
 	if !tr.allHeld(p.conn, c.Settles) {
