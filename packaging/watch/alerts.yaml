@@ -78,6 +78,11 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "A bridge moves no messages. See oncemq bridge why."}
+      - alert: OncemqRouteSuspended
+        expr: max without (instance) (oncemq_route_suspended) == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "A route takes no messages, because its owner lacks a permission. See oncemq route ls."}
       - alert: OncemqLoginSourceDown
         expr: oncemq_login_source_up == 0
         for: 1m

@@ -24,6 +24,7 @@ tests:
       - {series: 'oncemq_cert_expiry_timestamp_seconds', values: 1213200x90}
       - {series: 'oncemq_login_source_up{source="ldap"}', values: 1x59 0x30}
       - {series: 'oncemq_bridge_state{bridge="b", state="halted"}', values: 0x59 1x30}
+      - {series: 'oncemq_route_suspended{route="r"}', values: 0x59 1x30}
       - {series: 'oncemq_insecure', values: 0x59 1x30}
     promql_expr_test:
       - {expr: ALERTS, eval_time: 55m, exp_samples: []}
@@ -45,6 +46,7 @@ tests:
           - {labels: '{alertname="OncemqDeadLetters"}', value: 1}
           - {labels: '{alertname="OncemqTransactionInDoubt"}', value: 1}
           - {labels: '{alertname="OncemqBridgeStopped"}', value: 1}
+          - {labels: '{alertname="OncemqRouteSuspended"}', value: 1}
           - {labels: '{alertname="OncemqLoginSourceDown"}', value: 1}
           - {labels: '{alertname="OncemqCertificateEnds"}', value: 1}
           - {labels: '{alertname="OncemqInsecure"}', value: 1}

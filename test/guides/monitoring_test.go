@@ -60,6 +60,7 @@ func TestMetrics(t *testing.T) {
 		t.Errorf("detailed: %s", more)
 	}
 	sh(t, "oncemq queue create from; oncemq queue create to; oncemq bridge add b --from from --to to")
+	sh(t, "oncemq route add r --from from --to to --copy")
 	all = n.text("/metrics")
 	dashboard, rules := must(os.ReadFile(root+"/packaging/watch/dashboard.json")), "groups:\n- name: d\n  rules:\n"
 	for i, m := range regexp.MustCompile(`"expr": (".*?[^\\]")`).FindAllSubmatch(dashboard, -1) {
