@@ -47,6 +47,10 @@ func (w *workload) startOptionalClients(maxClients int, any func() string) {
 		maxClients -= 2
 		w.startManager(any)
 	}
+	if w.manager != nil && maxClients >= 3 && w.chance(50) { // runs with features have no prepared transactions
+		maxClients -= 3
+		w.startRoutes()
+	}
 	if w.knobs.features {
 		w.startFeatures(maxClients)
 	}

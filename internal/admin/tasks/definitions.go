@@ -92,7 +92,8 @@ func compare(
 		return nil, plan, admin.BadRequest(err)
 	}
 	if file.Empty() {
-		return nil, plan, admin.BadRequest(errors.New("the text defines no queue, topic, policy, role, user, route or bridge"))
+		err = errors.New("the text defines no queue, topic, policy, role, user, route or bridge")
+		return nil, plan, admin.BadRequest(err)
 	}
 	have, err := definitions.Export(ctx, api)
 	if err != nil {
