@@ -130,6 +130,7 @@ func (id *identity) erlangFlags() string {
 	if id == nil {
 		return ""
 	}
-	return fmt.Sprintf("-proto_dist inet_tls -ssl_dist_opt server_certfile %s server_keyfile %s client_cacertfile %s",
+	return fmt.Sprintf("-proto_dist inet_tls -ssl_dist_opt server_certfile %s -ssl_dist_opt server_keyfile %s "+
+		"-ssl_dist_opt client_cacertfile %s",
 		id.cert, id.key, id.ca)
 }
