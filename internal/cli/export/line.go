@@ -10,6 +10,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/input"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/message/jms"
 )
 
 // line is the JSON form of a message. Absent sections are omitted.
@@ -136,7 +137,18 @@ func (l *line) roundTrips(message []byte, all []section) (text []byte, same bool
 		return text, err == nil
 	}
 	back, err := sections(again)
-	return text, err == nil && reflect.DeepEqual(all, back)
+	return text, err == nil && reflect.DeepEqual(all, back) && sameInJMS(message, again)
+}
+
+// sameInJMS reports whether JMS consumers get the same content from two encodings of one message. They get the encoding
+// itself of a value that JMS has no type for, and half of a surrogate pair is recorded by its offset.
+func sameInJMS(a, b []byte) bool {
+	var x, y jms.Message
+	if x.Read(a, nil, 0) != nil {
+		return true // no consumer can get it
+	}
+	return y.Read(b, nil, 0) == nil && bytes.Equal(x.Body, y.Body) && reflect.DeepEqual(x.Items, y.Items) &&
+		reflect.DeepEqual(x.Properties, y.Properties)
 }
 
 func (l *line) setSections(all []section) error {

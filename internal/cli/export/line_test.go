@@ -13,6 +13,7 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/forward"
+	"github.com/oncemq/oncemq/internal/message/jms"
 )
 
 // described is an encoded section.
@@ -205,6 +206,25 @@ func TestMovedMessageIsExportedWithoutItsOldExpiry(t *testing.T) {
 		has := func(part string) bool { return bytes.Contains(text, []byte(part)) }
 		if err != nil || !has("kept") || !has("body") || has(`"ttl"`) != c.expires || has("expiry") != c.expires {
 			t.Errorf("%s: %s, %v", name, text, err)
+		}
+	}
+}
+
+func TestLineKeepsAnEncodingThatJMSConsumersSee(t *testing.T) {
+	for name, sent := range map[string][]byte{
+		"a wide integer as the body": {0, 0x53, 0x77, 0x71, 0, 0, 0, 1},
+		"half of a surrogate pair":   (&jms.Message{Type: jms.BodyText, Body: []byte("a\xed\xa0\xbd")}).Append(nil),
+	} {
+		text, err := line{}.encode(sent)
+		if err != nil {
+			t.Fatal(err)
+		}
+		m, err := lineMessage(text, false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := m.MarshalBinary(); err != nil || !bytes.Equal(got, sent) {
+			t.Errorf("%s has changed: %s, %v", name, text, err)
 		}
 	}
 }
