@@ -31,6 +31,7 @@ type bridgeWorld struct {
 	sites          [2]*simulation // the first runs the bridge
 	source, target *simulation
 	topic          bool
+	sendsTTLs      bool
 	producer       *goClient
 	sender         *client.Sender
 	sent           []*parcel
@@ -42,6 +43,7 @@ type parcel struct {
 	priority        uint8
 	selected, large bool
 	stored, unknown bool
+	expires         bool // within a second
 }
 
 const bridgeMaxBytes = 48 << 10
@@ -65,6 +67,9 @@ func newBridgeWorld(seed uint64, trace io.Writer) *bridgeWorld {
 	routing := map[bool]command.Routing{false: command.Anycast, true: command.Multicast}[w.topic]
 	w.order(w.source, &command.QueueCreate{Name: "out", Routing: routing})
 	w.order(w.target, &command.QueueCreate{Name: "in"})
+	w.order(w.source, &command.PolicyPut{Pattern: "out", Values: []command.PolicyValue{
+		{Setting: command.ExpiryAddress, Text: "out.expired"},
+	}})
 	w.limitTarget(0)
 	w.await("the addresses are created", w.answered)
 	w.addBridge()
@@ -130,7 +135,8 @@ func (w *bridgeWorld) limitTarget(messages uint64) {
 	w.order(w.target, &command.PolicyPut{Pattern: "in", Values: []command.PolicyValue{
 		{Setting: command.MaxMessages, Number: messages},
 		{Setting: command.MaxBytes, Number: bridgeMaxBytes},
-		{Setting: command.WhenFull, Number: uint64(command.FullRefuse)},
+		{Setting: command.WhenFull, Number: []uint64{command.FullRefuse, command.FullHold}[w.rng.IntN(2)]},
+		{Setting: command.ExpiryAddress, Text: "in.expired"},
 	}})
 }
 
@@ -167,7 +173,12 @@ func (w *bridgeWorld) send() {
 	if p.large {
 		body += strings.Repeat("x", bridgeMaxBytes)
 	}
-	m := msgcodec.AppendHeader(nil, &msgcodec.Header{Priority: p.priority})
+	header := msgcodec.Header{Priority: p.priority}
+	p.expires = w.sendsTTLs && p.selected && !p.large && w.chance(20)
+	if p.expires {
+		header.TTL = msgcodec.Some(1 + w.rng.Uint32N(300))
+	}
+	m := msgcodec.AppendHeader(nil, &header)
 	m = msgcodec.AppendApplicationProperties(m, msgcodec.Map{{Key: "color", Value: color}})
 	x := w.sender.Send(msgcodec.AppendData(m, []byte(body)))
 	w.unanswered++
@@ -181,6 +192,7 @@ func (w *bridgeWorld) send() {
 // work sends messages while faults strike both clusters, and an operator fills the target and pauses the bridge.
 func (w *bridgeWorld) work() {
 	start := w.now
+	w.sendsTTLs = true
 	at := func(f func()) { w.after(w.between(0, w.knobs.length), f) }
 	for range 40 {
 		at(func() {
@@ -208,8 +220,10 @@ func (w *bridgeWorld) work() {
 		site.heal()
 	}
 	w.await("all requests are answered", w.answered)
+	w.sendsTTLs = false
 	w.limitTarget(0)
 	w.change(command.BridgeResume)
+	w.source.cluster.runUntil(w.now+time.Second, nil) // the TTLs end
 }
 
 // contents returns the numbers of the messages in a queue, in order of delivery, without consuming them.
@@ -256,8 +270,12 @@ func (w *bridgeWorld) settle() {
 // order.
 func (w *bridgeWorld) check(from int) {
 	places, last := make([][]string, len(w.sent)), map[uint8]int{}
-	for _, queue := range []string{"in", "out", "DLQ.out"} {
-		for _, n := range w.contents(map[bool]*simulation{true: w.target, false: w.source}[queue == "in"], queue) {
+	for _, queue := range []string{"in", "out", "DLQ.out", "in.expired", "out.expired"} {
+		site := w.source
+		if strings.HasPrefix(queue, "in") {
+			site = w.target
+		}
+		for _, n := range w.contents(site, queue) {
 			places[n] = append(places[n], queue)
 			if queue == "in" && n >= from {
 				if p := w.sent[n].priority; n < last[p] {
@@ -274,6 +292,9 @@ func (w *bridgeWorld) check(from int) {
 		case p.unknown && places[n] == nil, !p.stored && !p.unknown, !p.selected && w.topic:
 		case !p.selected:
 			want = []string{"out"}
+		case p.expires && len(places[n]) == 1 && strings.HasSuffix(places[n][0], ".expired"):
+			want = places[n]
+			w.count(want[0])
 		case p.large:
 			want = []string{"DLQ.out"}
 			w.count("dead letter")
@@ -365,6 +386,7 @@ func TestBridgeMovesEachMessageOnceAndInOrder(t *testing.T) {
 	}
 	for _, what := range []string{
 		"crossed", "dead letter", "crash", "bridge blocked", "bridge outlives its leadership", "halted by a forced recovery",
+		"out.expired",
 	} {
 		t.Logf("%s: %d", what, seen[what])
 		if seen[what] == 0 && *bridgeSeeds >= 12 {

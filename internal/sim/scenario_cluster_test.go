@@ -208,6 +208,7 @@ func (s *stage) forceRecovery(n *node) {
 	last := len(n.durable.entries)
 	s.cluster.committed, s.cluster.entries = s.cluster.committed[:last], s.cluster.entries[:last]
 	clear(s.cluster.digests)
+	clear(s.cluster.leaders) // the new timeline may repeat a term that the survivor has missed
 	s.cluster.initialVoters = []command.NodeID{command.NodeID(n.id)}
 	s.cluster.configs = []configured{{0, state.Configuration{Voters: s.cluster.initialVoters}}}
 	s.cluster.timeline++
