@@ -2,7 +2,7 @@
 # The top-level Makefile includes this file.
 LONG_PARTS := long-sim-1 long-sim-2 long-sim-3 long-sim-4 long-model long-mutants long-storage long-failover \
 	long-clients long-workers long-database long-examples long-faults long-disk-faults long-soak long-differential-artemis \
-	long-differential-openmq long-bridges long-fuzz long-platforms long-bench-peers \
+	long-differential-openmq long-bridges long-forwarding long-fuzz long-platforms long-bench-peers \
 	long-bench-distance long-bench-own long-operators long-python
 
 LONG_TEST := cd test && ONCEMQ_SETUP=1 ONCEMQ_LONG=1 $(GO) test -count=1 -p 1 -parallel 1 -timeout 0
@@ -64,6 +64,9 @@ $(CACHE)/brokers/ready: test/bridge/install.sh | build-jms
 long-bridges: setup-tests $(CACHE)/brokers/ready ## Long checks: bridges in the simulator, under kills, with other brokers, and their speed
 	$(GO) test ./internal/sim -run TestBridgeMoves -count=1 -timeout 0 -bridge.seeds 3000 -bridge.seed $(SEED)
 	$(LONG_TEST) -v -bench . -benchtime 1x ./bridge
+
+long-forwarding: ## Long checks: 10,000 random messages through random chains of routes, moves, bridges and exports
+	$(LONG_TEST) ./forwarding -forward.chains 10000 -forward.seed $(SEED)
 
 long-fuzz: fuzz ## Long checks: fuzz
 

@@ -9,7 +9,7 @@ import (
 	"github.com/oncemq/oncemq/internal/message/jms"
 )
 
-// CapTunnelling, if an AMQP receiver offers it, makes Artemis send core messages in their own encoding. Its conversion
+// CapTunnelling makes Artemis send core messages in their own encoding, if an AMQP receiver offers it. Its conversion
 // to AMQP cuts a compressed bytes message short, and loses most bodies of the core API.
 const CapTunnelling message.Symbol = "AMQ_CORE_MESSAGE_TUNNELING"
 
