@@ -554,7 +554,7 @@ func TestParseURLs(t *testing.T) {
 	} {
 		var cfg Config
 		addrs, how, err := parseURLs(in, &cfg)
-		got := fmt.Sprint(strings.Join(addrs, " "), " ", how.secure, " ", how.web)
+		got := fmt.Sprint(strings.Join(addrs, " "), " ", how.Secure, " ", how.Web)
 		if err != nil {
 			got = "error"
 			if strings.Contains(err.Error(), "hunter2") {

@@ -37,11 +37,11 @@ func Dial(ctx context.Context, urls string, cfg *Config) (*Client, error) {
 	if err := c.complete(); err != nil {
 		return nil, err
 	}
-	dialTLS, err := c.tlsSource(how.secure)
+	dialTLS, err := c.tlsSource(how.Secure)
 	if err != nil {
 		return nil, err
 	}
-	mechanisms, err := c.mechanisms(how.secure, onThisMachine(addrs))
+	mechanisms, err := c.mechanisms(how.Secure, onThisMachine(addrs))
 	if err != nil {
 		return nil, err
 	}
@@ -51,7 +51,7 @@ func Dial(ctx context.Context, urls string, cfg *Config) (*Client, error) {
 	if c.Failover.Shuffle {
 		mathrand.Shuffle(len(addrs), func(i, j int) { addrs[i], addrs[j] = addrs[j], addrs[i] })
 	}
-	cl := newClient(c, addrs, how.web, dialTLS, mechanisms)
+	cl := newClient(c, addrs, how.Web, dialTLS, mechanisms)
 	if err := cl.d.wait(ctx, cl.d.up); err != nil {
 		cl.d.mu.Lock()
 		if last := cl.d.machine.Err(); last != nil {

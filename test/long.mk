@@ -62,7 +62,7 @@ $(CACHE)/brokers/ready: test/bridge/install.sh | build-jms
 	sh test/bridge/install.sh $(@D)
 
 long-bridges: setup-tests $(CACHE)/brokers/ready ## Long checks: bridges in the simulator, under kills, with other brokers, and their speed
-	$(GO) test ./internal/sim -run TestBridgeMoves -count=1 -timeout 0 -bridge.seeds 3000 -bridge.seed $(SEED)
+	$(GO) test ./internal/sim -run 'TestBridgeMoves|TestEveryBridge' -count=1 -timeout 0 -bridge.stride 1 -bridge.seeds 3000 -bridge.seed $(SEED)
 	$(LONG_TEST) -v -bench . -benchtime 1x ./bridge
 
 long-forwarding: ## Long checks: 10,000 random messages through random chains of routes, moves, bridges and exports

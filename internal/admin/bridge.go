@@ -23,6 +23,8 @@ type Bridge struct {
 	// State is connecting, running, blocked, pausing, paused, done, halted or removing. Why explains it.
 	State string `json:"state"`
 	Why   string `json:"why"`
+	// RemoteEnd is the name under which the other broker has a record or a subscription of the bridge, if it has one.
+	RemoteEnd string `json:"remote_end,omitempty"`
 	// Node is the node that runs the bridge, or that ran it last.
 	Node uint64 `json:"node"`
 	// Error is the latest error, which may be over.
@@ -65,7 +67,7 @@ func bridgeOperations() []operation {
 			viewer, (*api).readBridge, nil, Bridge{}, ""),
 		op("putBridge", "PUT /api/v1/bridges/{name}",
 			"Create a bridge or change how it connects; with If-None-Match: *, only create it",
-			manager, (*api).putBridge, NewBridge{}, Done{}, ""),
+			manager, (*api).putBridge, NewBridge{}, Done{}, "removing"),
 		op("deleteBridge", "DELETE /api/v1/bridges/{name}", "Remove a bridge once its ends agree on the messages in flight",
 			manager, changeBridge(command.BridgeRemove), nil, Done{}, "force"),
 		op("pauseBridge", "PUT /api/v1/bridges/{name}/pause", "Pause a bridge",
@@ -79,7 +81,7 @@ func bridgeOperations() []operation {
 			"List the sources and targets that other clusters' bridges have here",
 			viewer, (*api).listBridgeEnds, nil, listOf{"bridge-ends", BridgeEnd{}}, ""),
 		op("releaseBridgeEnd", "DELETE /api/v1/bridge-ends/{name}",
-			"Forget another cluster's bridge, and return the messages that it holds",
+			"Forget another cluster's bridge: return the messages that it holds, and delete its subscription",
 			manager, changeBridge(command.BridgeRelease), nil, Done{}, ""),
 	}
 }
@@ -88,15 +90,16 @@ func bridgeOperations() []operation {
 var explainBridge = map[command.BridgeState]string{
 	command.BridgeConnecting: "It is not connected to both ends, and keeps trying. Messages wait at the source.",
 	command.BridgeRunning:    "It moves messages as they arrive.",
-	command.BridgeBlocked: "An end is missing or refuses the bridge's user, or the target is full. Messages wait at " +
-		"the source, and it goes on by itself.",
+	command.BridgeBlocked: "An end is missing or refuses the bridge's user, the target is full, or the source " +
+		"withholds its messages. They wait at the source, and it goes on by itself.",
 	command.BridgePausing: "It will be paused once it has reached both ends, to learn which messages have crossed.",
 	command.BridgeRemoving: "It will be removed once it has reached both ends, to learn which messages have crossed. " +
 		`"oncemq bridge rm %s --force" does not wait, but may leave copies of them at the source.`,
 	command.BridgePaused: `It is paused. "oncemq bridge resume %s" starts it again.`,
 	command.BridgeDone:   `Its source was empty. Remove it, or start it again with "oncemq bridge resume %s".`,
-	command.BridgeHalted: "Its ends no longer agree on which messages have crossed. Check what the restored side has " +
-		`lost, then run "oncemq bridge reset %s".`,
+	command.BridgeHalted: "Its ends no longer agree on which messages have crossed, and those in flight stay " +
+		`reserved. The last error says why. If an end was restored, check what it has lost, then run ` +
+		`"oncemq bridge reset %s".`,
 }
 
 func bridgesOf(m *state.Machine) (all []Bridge) {
@@ -105,6 +108,12 @@ func bridgesOf(m *state.Machine) (all []Bridge) {
 			Name: x.Name, BridgeSpec: ShowBridge(&x.Bridge), Password: x.Password != "", State: x.State.String(),
 			Why: strings.ReplaceAll(explainBridge[x.State], "%s", x.Name), Node: uint64(x.Node), Error: x.Error,
 			ErrorAt: timeOf(x.ErrorAt), Moved: x.Moved,
+		}
+		if x.RemoteEnd {
+			b.RemoteEnd = x.ClaimName
+		}
+		if x.RemoteEnd && x.State == command.BridgeHalted {
+			b.Why += fmt.Sprintf(" Removing it instead may leave its end %s on the other broker.", x.ClaimName)
 		}
 		if x.From.Local() {
 			b.Waiting, b.Oldest = &x.Waiting, &x.Oldest
@@ -166,12 +175,38 @@ func (a *api) putBridge(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	put.Bridge.Password, put.OnlyNew = command.Secret(want.Password), conditional(r)
+	conflict, ok := read(a, w, r, func(m *state.Machine) error {
+		return checkBridgeEdit(m, put, r.URL.Query().Get("removing") == "true")
+	})
+	if !ok {
+		return
+	}
+	if conflict != nil {
+		writeError(w, http.StatusConflict, conflict)
+		return
+	}
 	e, err := a.Node.Request(r.Context(), put)
 	if e.Refusal != nil && e.Refusal.Condition == command.CondPrecondition && put.OnlyNew {
 		writeError(w, http.StatusPreconditionFailed, errors.New(e.Refusal.Description))
 	} else if succeeded(w, e, err, adviseCheck) {
 		writeJSON(w, putStatus(e.Existed), Done{Name: put.Bridge.Name, Existed: e.Existed})
 	}
+}
+
+// checkBridgeEdit returns why put must not change the existing bridge of its name, or nil.
+func checkBridgeEdit(m *state.Machine, put *command.BridgePut, evenIfRemoving bool) error {
+	for _, b := range m.Bridges(0) {
+		switch {
+		case b.Name != put.Bridge.Name || put.OnlyNew:
+		case b.State == command.BridgeRemoving && !evenIfRemoving:
+			return fmt.Errorf("bridge %q exists, and is removing", b.Name)
+		case b.FixedUser && b.User != put.Bridge.User:
+			return fmt.Errorf("bridge %q would lose its place with another user, because it has not connected since "+
+				"both clusters reached feature level 5: finalize both, then pause and resume it; or remove it and add "+
+				"it again", b.Name)
+		}
+	}
+	return nil
 }
 
 func changeBridge(action command.BridgeAction) func(*api, http.ResponseWriter, *http.Request) {

@@ -5,14 +5,12 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"net"
-	"net/url"
 	"regexp"
-	"strconv"
 	"strings"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/message/selector"
+	"github.com/oncemq/oncemq/internal/transport/addrlist"
 )
 
 // BridgeSpec is the configuration of a bridge, without its password.
@@ -45,6 +43,16 @@ var (
 	bridgeName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,99}$`)
 	anyScheme  = regexp.MustCompile(`^([A-Za-z][A-Za-z0-9+]*)://`)
 	oneSlash   = regexp.MustCompile(`^(?i)amqps?:/[^/]`)
+	brokerURL  = regexp.MustCompile(`(?i)amqps?://`)
+
+	errBridgeURL = fmt.Errorf("want amqp[s]://HOST[:PORT]/ADDRESS, with up to %d hosts separated by commas, and no options",
+		maxBridgeHosts)
+
+	// Only these characters are escaped, because RabbitMQ's addresses have escapes of their own.
+	escapeAddress = strings.NewReplacer(",", "%2C", ";", "%3B", "?", "%3F", "://", "%3A//", "%2C", "%252C", "%3B", "%253B",
+		"%3F", "%253F")
+	unescapeAddress = strings.NewReplacer("%2C", ",", "%3B", ";", "%3F", "?", "%3A//", "://", "%252C", "%2C",
+		"%253B", "%3B", "%253F", "%3F")
 )
 
 // Parse checks everything that needs no cluster, and returns the command that stores the bridge.
@@ -90,30 +98,30 @@ func (s BridgeSpec) Parse(name string) (*command.BridgePut, error) {
 	return put, nil
 }
 
+// Keeping returns s with the CA and the secret of was, if s has none and they still apply. Dropping the CA would make
+// the bridge trust every public one.
+func (s BridgeSpec) Keeping(was BridgeSpec) BridgeSpec {
+	if strings.HasPrefix(s.From, "amqps://") || strings.HasPrefix(s.To, "amqps://") {
+		s.CA = cmp.Or(s.CA, was.CA)
+	}
+	if s.User == was.User {
+		s.Secret = cmp.Or(s.Secret, was.Secret)
+	}
+	return s
+}
+
 // parseEnd reads from or to. Its errors quote no part of a URL, which may contain a password.
 func parseEnd(field, text string, e *command.BridgeEnd) error {
 	if oneSlash.MatchString(text) {
 		return fmt.Errorf("%s: a URL must begin with amqp:// or amqps://, with two slashes", field)
 	}
 	if m := anyScheme.FindStringSubmatch(text); m != nil && m[1] != "queue" && m[1] != "topic" {
-		port, known := map[string]string{"amqp": "5672", "amqps": "5671"}[strings.ToLower(m[1])]
-		hosts, address, _ := strings.Cut(text[len(m[0]):], "/")
-		switch {
-		case !known:
-			return fmt.Errorf("%s: a URL must begin with amqp:// or amqps://", field)
-		case strings.Contains(hosts, "@"):
-			return fmt.Errorf("%s: the URL must not contain credentials: give the user and the password separately", field)
+		var err error
+		if text, err = parseRemote(text, e); err != nil {
+			return fmt.Errorf("%s: %w", field, err)
 		}
-		for host := range strings.SplitSeq(hosts, ",") {
-			u, err := url.Parse("//" + host)
-			if err != nil || u.Host != host || u.Hostname() == "" || !validPort(cmp.Or(u.Port(), port)) ||
-				strings.Contains(u.Hostname(), ":") && host[0] != '[' || len(e.Hosts) == maxBridgeHosts || address == "" {
-				return fmt.Errorf("%s: want %s://HOST[:PORT]/ADDRESS, with up to %d hosts separated by commas",
-					field, m[1], maxBridgeHosts)
-			}
-			e.Hosts = append(e.Hosts, net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), port)))
-		}
-		e.TLS, text = port == "5671", address
+	} else if brokerURL.MatchString(text) {
+		return fmt.Errorf("%s: %w", field, errBridgeURL)
 	}
 	// Another broker may really have a queue named jms.queue.NAME.
 	name, routing := command.CutPrefix(text)
@@ -130,9 +138,38 @@ func parseEnd(field, text string, e *command.BridgeEnd) error {
 	return nil
 }
 
-func validPort(text string) bool {
-	n, err := strconv.ParseUint(text, 10, 16)
-	return err == nil && n > 0
+// parseRemote reads a client's address list in which at least one URL ends in an address. It sets the hosts of e, and
+// returns that address.
+func parseRemote(text string, e *command.BridgeEnd) (address string, err error) {
+	urls := addrlist.Split(strings.TrimSpace(text))
+	for i, one := range urls {
+		scheme, rest, _ := strings.Cut(one, "://")
+		hosts, path, _ := strings.Cut(rest, "/")
+		switch {
+		case !strings.EqualFold(scheme, "amqp") && !strings.EqualFold(scheme, "amqps"):
+			return "", errors.New("a URL must begin with amqp:// or amqps://")
+		case strings.HasSuffix(hosts, ":"): // the scheme of a further URL
+			return "", errBridgeURL
+		case strings.Contains(hosts, "@"):
+			return "", errors.New("the URL must not contain credentials: give the user and the password separately")
+		case strings.ContainsAny(path, ",;?") || brokerURL.MatchString(path):
+			return "", fmt.Errorf("%w; write a comma, semicolon or question mark in ADDRESS as %%2C, %%3B or %%3F",
+				errBridgeURL)
+		case path != "" && address != "" && path != address:
+			return "", errors.New("the URLs name different addresses, but a bridge has one at each end")
+		}
+		urls[i] = scheme + "://" + hosts
+		address = cmp.Or(address, path)
+	}
+	list, err := addrlist.Parse(strings.Join(urls, ","))
+	if err != nil {
+		return "", fmt.Errorf("%w: %w", errBridgeURL, err)
+	}
+	if address == "" || len(list.Addrs) > maxBridgeHosts {
+		return "", errBridgeURL
+	}
+	e.Hosts, e.TLS = list.Addrs, list.Secure
+	return unescapeAddress.Replace(address), nil
 }
 
 // ShowBridge returns a bridge's configuration in its normal form.
@@ -154,5 +191,5 @@ func showEnd(e *command.BridgeEnd) string {
 	if e.Topic {
 		prefix = "topic://"
 	}
-	return scheme + strings.Join(e.Hosts, ",") + "/" + prefix + e.Address
+	return scheme + strings.Join(e.Hosts, ",") + "/" + prefix + escapeAddress.Replace(e.Address)
 }

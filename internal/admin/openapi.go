@@ -17,6 +17,7 @@ var parameterDocs = map[string]string{
 	"bodies":   "false returns only positions and overlays, without the messages",
 	"standbys": "false leaves the standbys out",
 	"exclude":  "comma-separated names of checks to skip",
+	"removing": "true also changes a bridge that is being removed, so that it can reach its ends",
 	"force":    "true does not wait for the other broker, and may leave messages at both ends",
 	"queue":    "a regular expression for queue names",
 	"user":     "the transaction's owner",

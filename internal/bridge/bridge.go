@@ -47,6 +47,12 @@ type Config struct {
 	Seed uint64
 }
 
+// Outdated reports whether the bridge has changed since c was made, so that it must start over. Its key changes without
+// a revision when the cluster reaches feature level 5.
+func (c *Config) Outdated(now *state.BridgeInfo) bool {
+	return now.Revision != c.Revision || now.Key.IsZero() != c.Key.IsZero()
+}
+
 // End returns the configuration of one side.
 func (c *Config) End(s Side) *command.BridgeEnd { return [...]*command.BridgeEnd{&c.From, &c.To}[s] }
 
@@ -79,7 +85,7 @@ type Bridge struct {
 // New returns a bridge whose state in cfg is active.
 func New(cfg Config) *Bridge {
 	b := &Bridge{cfg: cfg, rng: rand.New(rand.NewPCG(cfg.Seed, 0)), goal: command.BridgeRunning, size: 1 << 20}
-	b.status.State = cfg.State
+	b.status = Status{State: cfg.State, Peer: cfg.Peer}
 	switch cfg.State {
 	case command.BridgePausing:
 		b.goal = command.BridgePaused
@@ -120,18 +126,17 @@ func (b *Bridge) Step(now time.Time) {
 func (b *Bridge) endRun(err error, now time.Time) {
 	r := b.run
 	b.run, b.retryAt = nil, now
-	var refusal *amqp.Error
-	errors.As(err, &refusal)
+	removing := b.goal == command.BridgeRemoved
 	switch {
 	case !b.stopBy.IsZero():
 		return
 	case err == nil && r.moves: // the source is empty, and one more run makes sure that it has all acknowledgements
 		b.goal = command.BridgeDone
 		return
-	case err == nil, b.goal == command.BridgeRemoved && (!b.cfg.InDoubt || r.neverBegan(refusal)):
+	case err == nil, removing && (!b.cfg.InDoubt && !b.cfg.RemoteEnd && b.status.Peer == b.cfg.Peer || r.neverBegan(err)):
 		b.status.State, b.done = b.goal, true
 		return
-	case refusal != nil && refusal.Condition == amqp.ErrCondBridgeDiverged:
+	case !removing && (refusedWith(err, amqp.ErrCondBridgeDiverged) || errors.Is(err, errOtherCluster)):
 		b.status.State, b.done = command.BridgeHalted, true
 	case r.refused:
 		b.note(command.BridgeBlocked, nil)

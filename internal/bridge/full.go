@@ -65,8 +65,7 @@ func (p *pump) regulate(now time.Time) (due time.Time) {
 		p.changed = now
 	}
 	if p.intake == probing && len(p.queue) == 0 && elapsed(p.changed.Add(blockedAfter)) {
-		p.intake = taking // the messages that were waiting have gone
-		p.r.b.note(command.BridgeRunning, nil)
+		p.intake = taking // the messages that were waiting have gone, and watch finds out why
 	}
 	return due
 }

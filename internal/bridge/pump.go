@@ -27,10 +27,6 @@ const (
 )
 
 const (
-	// blockedAfter is how long the target may leave a message unanswered before the bridge counts as blocked.
-	blockedAfter = 2 * time.Second
-	// emptyAfter is how long a source must have had no message before it counts as empty.
-	emptyAfter = 5 * time.Second
 	// returnTime is how long another kind of source gets to put an earlier run's messages back in their places.
 	// Artemis does that after it has let the next connection in, and gives no sign of it.
 	returnTime = 2 * time.Second
@@ -68,14 +64,15 @@ type pump struct {
 	stored, numbered uint64
 	// limit is how many messages may await the target's answer. After a refusal it starts again at 1, so that a
 	// series of refused messages does not send the whole window again each time.
-	limit     int
-	refusals  int  // in a row
-	rewinding bool // the first message was refused, and later ones still await their answers
-	retryAt   time.Time
-	creditAt  time.Time  // when the source gets its first credit
-	changed   time.Time  // when the first message left the queue, or the queue was no longer empty
-	drain     *client.Op // asks whether the source is empty
-	due       time.Time  // when step has work without any input
+	limit          int
+	refusals       int  // in a row
+	rewinding      bool // the first message was refused, and later ones still await their answers
+	retryAt        time.Time
+	creditAt       time.Time // when the source gets its first credit
+	changed        time.Time // when the first message left the queue, or the queue was no longer empty
+	probe          probe
+	browserRefused bool      // the source does not let probes browse
+	due            time.Time // when step has work without any input
 }
 
 func newPump(r *run, now time.Time) *pump {
@@ -269,30 +266,6 @@ func isFinal(err error) bool {
 	switch refusal.Condition {
 	case amqp.ErrCondMessageSizeExceeded, amqp.ErrCondDecodeError, amqp.ErrCondInvalidField, command.CondPrecondition:
 		return true
-	}
-	return false
-}
-
-// watch reports whether the bridge has emptied its source, and sets due.
-func (p *pump) watch(now time.Time) (empty bool) {
-	p.due = time.Time{}
-	elapsed := func(due time.Time) bool {
-		if now.Before(due) {
-			p.due = due
-		}
-		return !now.Before(due)
-	}
-	switch {
-	case !elapsed(p.retryAt):
-	case len(p.queue) > 0:
-		p.drain = nil
-	case !p.r.b.cfg.UntilEmpty:
-	case !elapsed(p.changed.Add(emptyAfter)):
-		p.drain = nil
-	case p.drain == nil:
-		p.drain = p.r.receiver.Drain()
-	default:
-		return errors.Is(p.drain.Err(), client.ErrNoMessage)
 	}
 	return false
 }

@@ -40,6 +40,8 @@ var (
 	errTooOld  = errors.New("its version has no bridges: upgrade it, then run oncemq cluster finalize there")
 
 	errStillConnected = errors.New("it still has the bridge's previous connection: waiting until that times out")
+	errOtherCluster   = errors.New("its hosts no longer belong to the cluster that the bridge has used: correct them with " +
+		"oncemq bridge set, or start over with oncemq bridge reset, and run oncemq bridge release in the old cluster")
 )
 
 // run is one attempt to connect both ends of a bridge.
@@ -57,6 +59,7 @@ type run struct {
 	receiver *client.Receiver
 	last     uint64 // the target's answer to the claim
 	refused  bool   // the latest claim has failed
+	standIn  bool   // the receiver reads a temporary queue, because the source has refused it
 	pump     *pump
 }
 
@@ -165,6 +168,9 @@ func (r *run) advance(now time.Time) (err error) {
 		if !r.receiver.Closing.Done() {
 			break
 		}
+		if err := r.receiver.Closing.Err(); err != nil && r.b.cfg.From.Topic {
+			return at(Source, err)
+		}
 		r.phase = forgetting
 		if r.peers[Target].oncemq {
 			r.number = r.b.cfg.Runs.next()
@@ -172,9 +178,13 @@ func (r *run) advance(now time.Time) (err error) {
 			r.attachTarget(true)
 		}
 	case forgetting:
-		if r.sender.Attaching.Done() {
-			r.close(now)
+		if !r.sender.Attaching.Done() {
+			break
 		}
+		if err := r.sender.Attaching.Err(); err != nil && r.peers[Target].oncemq {
+			return at(Target, err)
+		}
+		r.close(now)
 	case closing:
 	}
 	return err
@@ -187,20 +197,29 @@ func (r *run) claim(now time.Time) (err error) {
 		for side, c := range r.clients {
 			product, oncemq := c.Peer()
 			r.peers[side] = peer{product: strings.ToLower(product), oncemq: oncemq}
+			if !oncemq && r.b.status.Peer.Cluster != [16]byte{} {
+				return at(Side(side), errOtherCluster)
+			}
 		}
 		r.phase = claimingTarget
 		r.attachTarget(false)
 	case r.phase == claimingTarget && r.sender.Attaching.Done():
-		if r.last, err = r.granted(Target, r.sender.Attaching.Err(), r.sender.Granted()); err == nil {
-			r.phase = claimingSource
-			r.attachSource()
-		} else if r.b.goal != command.BridgeRunning && !r.numbered() {
-			r.phase, err = claimingSource, nil // only the source has anything left to do
+		r.last, err = r.granted(Target, r.sender.Attaching.Err(), r.sender.Granted())
+		// A run that only cleans up can do without a target that cannot tell what has crossed.
+		if err == nil || !r.moves && !r.numbered() ||
+			r.b.goal == command.BridgeRemoved && refusedWith(err, amqp.ErrCondBridgeDiverged) {
+			r.phase, err = claimingSource, nil
 			r.attachSource()
 		}
 	case r.phase == claimingSource && r.receiver.Attaching.Done():
 		_, err = r.granted(Source, r.receiver.Attaching.Err(), r.receiver.Granted())
 		switch {
+		case r.needsStandIn(err):
+			r.standIn, err = true, nil
+			r.attachSource()
+		case !r.moves && !r.peers[Source].oncemq && refusedWith(err, amqp.ErrCondNotFound):
+			err = nil // its messages and subscriptions are gone with it
+			r.close(now)
 		case err != nil:
 		case r.moves:
 			r.phase, r.pump = moving, newPump(r, now)
@@ -220,7 +239,12 @@ func (r *run) granted(side Side, refused error, properties message.Map) (last ui
 	p, end := &r.peers[side], r.b.cfg.End(side)
 	grant, ok := amqp.ParseBridgeGrant(properties)
 	r.refused = refused != nil || p.oncemq && !ok
+	known := &r.b.status.Peer
+	learned := command.BridgePeer{Kind: command.PeerForeign}
 	switch {
+	case refusedWith(refused, command.CondOtherCluster),
+		ok && !end.Local() && known.Cluster != [16]byte{} && known.Cluster != grant.Cluster: // it is below level 5
+		return 0, at(side, errOtherCluster)
 	case refused != nil && !end.Topic && strings.HasSuffix(refused.Error(), "is a topic, not a queue"):
 		return 0, at(side, fmt.Errorf("%w: remove the bridge, and add it with topic://%s", refused, end.Address))
 	case refused != nil:
@@ -231,17 +255,37 @@ func (r *run) granted(side Side, refused error, properties message.Map) (last ui
 		return 0, at(side, errTooOld)
 	default:
 		p.place = placeOf(grant.Cluster[:], end.Address)
+		learned = command.BridgePeer{Kind: command.PeerOncemQ, Cluster: grant.Cluster}
+	}
+	if grant.Keyed {
+		learned.Key = r.b.cfg.Key
+	}
+	if !end.Local() {
+		*known = learned
 	}
 	return grant.Last, nil
 }
 
 // neverBegan reports whether the source has refused a bridge that has moved nothing, as it does after a typing error.
 // No message can then be at both ends.
-func (r *run) neverBegan(refusal *amqp.Error) bool {
-	return refusal != nil && r.phase == claimingSource && r.numbered() && r.last == 0 &&
-		slices.Contains([]message.Symbol{
-			amqp.ErrCondNotFound, amqp.ErrCondUnauthorizedAccess, amqp.ErrCondNotAllowed, command.CondPrecondition,
-		}, refusal.Condition)
+func (r *run) neverBegan(err error) bool {
+	return r.phase == claimingSource && r.numbered() && r.last == 0 &&
+		r.b.status.Peer.Kind == command.PeerUnknown && refusedWith(err,
+		amqp.ErrCondNotFound, amqp.ErrCondUnauthorizedAccess, amqp.ErrCondNotAllowed, command.CondPrecondition)
+}
+
+// needsStandIn reports whether a run that only cleans up should claim the source over another link, because its address
+// is gone or forbidden. Below feature level 5, that would leave the subscription of a forbidden topic.
+func (r *run) needsStandIn(err error) bool {
+	return !r.moves && !r.standIn && r.peers[Source].oncemq &&
+		(refusedWith(err, amqp.ErrCondNotFound, amqp.ErrCondNotAllowed) ||
+			refusedWith(err, amqp.ErrCondUnauthorizedAccess) && !r.b.status.Peer.Key.IsZero())
+}
+
+// refusedWith reports whether err is a broker's refusal with one of the conditions.
+func refusedWith(err error, conditions ...message.Symbol) bool {
+	var refusal *amqp.Error
+	return errors.As(err, &refusal) && slices.Contains(conditions, refusal.Condition)
 }
 
 // numbered reports whether the source numbers the messages, so that they cross exactly once.
@@ -259,6 +303,9 @@ func (r *run) link(side Side, final bool) (address string, o client.LinkOptions)
 		claim := amqp.BridgeClaim{
 			Name: cfg.ClaimName, Generation: cfg.Generation, Run: r.number, Last: r.last, Numbered: r.numbered(), Final: final,
 		}
+		if !end.Local() {
+			claim.Key, claim.Cluster = message.UUID(cfg.Key), r.b.status.Peer.Cluster
+		}
 		o.Properties = claim.Properties()
 	case strings.Contains(p.product, "artemis"):
 		o.Offered = []message.Symbol{core.CapTunnelling}
@@ -275,6 +322,9 @@ func (r *run) link(side Side, final bool) (address string, o client.LinkOptions)
 
 func (r *run) attachTarget(final bool) {
 	address, options := r.link(Target, final)
+	if !r.moves && r.peers[Target].oncemq {
+		address, options.Capabilities = "", nil // the claim needs no address, and that may be gone or forbidden by now
+	}
 	r.sender = r.sessions[Target].NewPlainSender(address, fmt.Sprintf("%s:%d", r.b.cfg.Name, r.number), options)
 }
 
@@ -284,6 +334,9 @@ func (r *run) attachSource() {
 	from.Address, from.LinkOptions = r.link(Source, r.b.goal == command.BridgeRemoved)
 	if cfg.From.Topic {
 		from.Subscription = &client.Subscription{Name: cfg.Name, Durable: true}
+	}
+	if r.standIn {
+		from = client.Source{Temporary: true, LinkOptions: from.LinkOptions}
 	}
 	r.receiver = r.sessions[Source].Receive(from)
 }

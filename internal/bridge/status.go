@@ -23,6 +23,8 @@ type Status struct {
 	// Run is the number of its latest run, and Error its latest error or "".
 	Run   uint64
 	Error string
+	// Peer is what it knows of the other broker.
+	Peer command.BridgePeer
 }
 
 // reportEvery limits how often a bridge reports another error, because one that cannot connect has one for each host.
@@ -31,12 +33,15 @@ const reportEvery = 2 * time.Second
 // Report returns the command that brings the replicated description of a bridge up to date, or nil if it is. node is
 // the one that runs the bridge.
 func (s Status) Report(have *state.BridgeInfo, node command.NodeID, now time.Time) *command.BridgeReport {
+	if have.Key.IsZero() { // the cluster is below feature level 5, and stores no peer
+		s.Peer = have.Peer
+	}
 	newError := s.Error != "" && s.Error != have.Error
-	if s.Run == 0 || s.State == have.State && node == have.Node &&
+	if s.Run == 0 || s.State == have.State && node == have.Node && s.Peer == have.Peer &&
 		(!newError || now.Sub(time.UnixMilli(have.ErrorAt)).Abs() < reportEvery) {
 		return nil
 	}
-	report := &command.BridgeReport{Name: have.Name, Revision: have.Revision, Run: s.Run, State: s.State}
+	report := &command.BridgeReport{Name: have.Name, Revision: have.Revision, Run: s.Run, State: s.State, Peer: s.Peer}
 	if newError || s.State == command.BridgeConnecting || s.State == command.BridgeBlocked {
 		report.Error = s.Error
 	}

@@ -19,7 +19,7 @@ const bridgeColumns = "name state from to waiting oldest_s moved | error error_a
 func bridgeCommand() *cobra.Command {
 	remove := destructive(onCluster("rm NAME", `Remove a bridge
 It first asks both ends which messages in flight have crossed. A topic's subscription is deleted
-with the messages that wait in it.`, removeBridge))
+with the messages that wait in it. If an end was restored, messages in flight may stay at both ends.`, removeBridge))
 	remove.Flags().Bool("force", false, "do not wait for the other broker; messages in flight may stay at both ends")
 	ends := lister("bridge-ends", "List the sources and targets that other clusters' bridges have here",
 		"name user side connected moved held")
@@ -45,8 +45,9 @@ the messages that crossed since its backup, and the bridge cannot send them agai
 		})), remove, ends,
 		destructive(onCluster("release END", `Forget a bridge of a cluster that is gone for good
 END is a name from "oncemq bridge ends". The messages that it holds return to their queue, although
-some may have crossed. If the bridge comes back, it halts.`, func(c *call) error {
-			if err := c.confirm("Forget what bridge %s has moved?", c.args[0]); err != nil {
+some may have crossed. Its subscription is deleted, with the messages that wait in it.
+If the bridge comes back, it halts.`, func(c *call) error {
+			if err := c.confirm("Forget what bridge %s has moved, and delete its subscription?", c.args[0]); err != nil {
 				return err
 			}
 			return c.change(http.MethodDelete, admin.Path("bridge-ends", c.args[0]), "bridge "+c.args[0], "released")
@@ -62,7 +63,7 @@ cluster. The command needs feature level 4.`, func(c *call) error {
 		if c.text("from") == "" || c.text("to") == "" || c.text("user") != "" && noPassword {
 			return fmt.Errorf("%w: want --from and --to, and --secret or --password-file with --user", config.ErrUsage)
 		}
-		return c.putBridge(c.api.OnlyNew(), admin.BridgeSpec{Selector: c.text("selector")}, "created")
+		return c.putBridge(c.api.OnlyNew(), "", admin.BridgeSpec{Selector: c.text("selector")}, "created")
 	})
 	c.Flags().StringP("selector", "s", "", "move only messages that match this JMS `SELECTOR`")
 	return withBridgeFlags(c)
@@ -70,12 +71,17 @@ cluster. The command needs feature level 4.`, func(c *call) error {
 
 func setBridgeCommand() *cobra.Command {
 	return withBridgeFlags(onCluster("set NAME", `Change a bridge's hosts or login
-Whatever you do not give stays as it is. The addresses and the selector cannot change.`, func(c *call) error {
+Whatever you do not give stays as it is. The addresses and the selector cannot change.
+The bridge keeps its place, and its subscription passes to a new user.`, func(c *call) error {
 		var b admin.Bridge
 		if err := c.get(admin.Path("bridges", c.args[0]), &b); err != nil {
 			return err
 		}
-		return c.putBridge(c.api, b.BridgeSpec, "changed")
+		query := ""
+		if b.State == "removing" {
+			query = "?removing=true"
+		}
+		return c.putBridge(c.api, query, b.BridgeSpec, "changed")
 	}))
 }
 
@@ -93,7 +99,7 @@ func withBridgeFlags(c *cobra.Command) *cobra.Command {
 }
 
 // putBridge stores spec, with the changes that the flags make.
-func (c *call) putBridge(api admin.Client, spec admin.BridgeSpec, done string) (err error) {
+func (c *call) putBridge(api admin.Client, query string, spec admin.BridgeSpec, done string) (err error) {
 	want := admin.NewBridge{BridgeSpec: spec}
 	for flag, field := range map[string]*string{"from": &want.From, "to": &want.To, "user": &want.User} {
 		if c.Flags().Changed(flag) {
@@ -126,7 +132,7 @@ func (c *call) putBridge(api admin.Client, spec admin.BridgeSpec, done string) (
 		return fmt.Errorf("%w: %w", config.ErrUsage, err)
 	}
 	var answer admin.Done
-	if err := api.Call(c.Context(), http.MethodPut, admin.Path("bridges", c.args[0]), want, &answer); err != nil {
+	if err := api.Call(c.Context(), http.MethodPut, admin.Path("bridges", c.args[0])+query, want, &answer); err != nil {
 		return err
 	}
 	if want.Password != "" {
@@ -165,7 +171,12 @@ func removeBridge(c *call) error {
 	if err := c.confirm("Remove bridge %s from %s to %s?", b.Name, b.From, b.To); err != nil {
 		return err
 	}
-	return c.changeBridge(http.MethodDelete, "?force="+c.text("force"), "removing", "removed")
+	err := c.changeBridge(http.MethodDelete, "?force="+c.text("force"), "removing", "removed")
+	if err == nil && b.RemoteEnd != "" && (c.is("force") || b.State == "halted") {
+		c.PrintErrf("warning: the other broker may keep messages or a subscription for the client %s; "+
+			"in an OncemQ cluster, \"oncemq bridge release %[1]s\" frees them\n", b.RemoteEnd)
+	}
+	return err
 }
 
 // settleTime is how long a command waits for a bridge to reach both of its ends.

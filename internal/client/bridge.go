@@ -57,6 +57,9 @@ func (snd *Sender) Granted() message.Map { return snd.granted }
 // Granted returns the properties of the broker's Attach, once Attaching has ended.
 func (r *Receiver) Granted() message.Map { return r.granted }
 
+// Drained returns the properties of the Flow with which the broker ended the latest drain.
+func (r *Receiver) Drained() message.Map { return r.drained }
+
 // SendStep is Send for the target of a bridge. The broker stores the message only if it has the one numbered after,
 // and none that is later.
 func (snd *Sender) SendStep(payload []byte, number, after uint64) *Send {

@@ -47,6 +47,7 @@ type Receiver struct {
 	window        int // limits the credit and the held deliveries outside transactions together
 	options       LinkOptions
 	granted       message.Map
+	drained       message.Map
 	link          *engine.Link
 	err           error
 	closing       bool
@@ -302,6 +303,7 @@ func (r *Receiver) onEvent(ev *engine.Event) {
 			}
 		}
 	case engine.Drained:
+		r.drained = ev.Properties
 		r.onDrained()
 	default: // other events do not concern a receiver
 	}

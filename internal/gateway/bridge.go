@@ -14,6 +14,8 @@ type Claimed struct {
 	// Last is the number of the last message that has crossed, and Cluster the ID of this cluster.
 	Last    uint64
 	Cluster [16]byte
+	// Keyed is set if the cluster has stored the bridge's key.
+	Keyed bool
 }
 
 // ClaimTarget makes an open producer the target of a bridge, so that its messages can have a Step. done is called
@@ -23,9 +25,40 @@ func (p *Producer) ClaimTarget(claim command.BridgeClaim, done func(Claimed)) {
 	p.c.claim(&claim, &p.over, done)
 }
 
-// ClaimSource makes an open consumer, which has had no credit, the source of a bridge. Its deliveries then have an
+// bridgeSource is what the gateway knows of a consumer that is the source of a bridge.
+type bridgeSource struct {
+	// granted is not nil if the command that opens the link has the claim. It is complete once the link is open.
+	granted *Claimed
+	status  command.SourceStatus
+}
+
+// claimAtOpen makes k the source of a bridge. From feature level 5 on, it adds the claim to open.
+func (k *Consumer) claimAtOpen(claim command.BridgeClaim, open *command.LinkOpen) {
+	k.bridge = &bridgeSource{}
+	open.Create = open.Create && !claim.Final
+	if k.c.log.Level() >= command.Level5 {
+		claim.Link = k.link
+		open.Bridge = &claim
+		k.bridge.granted = &Claimed{Keyed: !claim.Key.IsZero()}
+	}
+}
+
+// SourceStatus tells why the latest drain of a bridge's source found no more messages. It is SourceEmpty for any other
+// consumer.
+func (k *Consumer) SourceStatus() command.SourceStatus {
+	if k.bridge == nil {
+		return command.SourceEmpty
+	}
+	return k.bridge.status
+}
+
+// ClaimSource completes ConsumerOptions.Bridge for an open consumer that has had no credit. Its deliveries then have an
 // Envelope.Order. done is called once, unless the consumer ends first.
 func (k *Consumer) ClaimSource(claim command.BridgeClaim, done func(Claimed)) {
+	if k.bridge != nil && k.bridge.granted != nil {
+		done(*k.bridge.granted)
+		return
+	}
 	claim.Link = k.link
 	k.c.claim(&claim, &k.detached, done)
 }
@@ -36,10 +69,13 @@ func (c *Conn) claim(claim *command.BridgeClaim, ended *bool, done func(Claimed)
 			"a bridge needs feature level 4 at both ends: upgrade every node, then run oncemq cluster finalize")})
 		return
 	}
+	if c.log.Level() < command.Level5 {
+		claim.Key, claim.Cluster = command.BridgeKey{}, [16]byte{}
+	}
 	claim.Conn = c.id
 	claim.Request = c.expectFunc(command.EffectQueue, func(e *command.Effect) {
 		if cluster, _ := e.Detail.([16]byte); !*ended {
-			done(Claimed{e.Refusal, e.Number, cluster})
+			done(Claimed{e.Refusal, e.Number, cluster, e.Refusal == nil && !claim.Key.IsZero()})
 		}
 	})
 	c.records.add(claim)

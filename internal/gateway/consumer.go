@@ -22,6 +22,7 @@ type Consumer struct {
 	temporary       Temporary
 	disposal        command.Disposal // as it was proposed
 	browser         *browser         // nil unless it browses
+	bridge          *bridgeSource    // nil unless it is the source of a bridge
 	acquires        *Tx              // the transaction that its deliveries belong to, or nil
 
 	// late counts its deliveries that wait in transactions which were rolled back early.
@@ -72,6 +73,8 @@ type ConsumerOptions struct {
 	// Confirm means that the client waits to hear that each outcome is applied, and settles afterwards. In a resumable
 	// session, the state then keeps the outcome until the client has settled [3.3].
 	Confirm bool
+	// Bridge, if not nil, claims the consumer as the source of a bridge: see Consumer.ClaimSource. It excludes Disposal.
+	Bridge *command.BridgeClaim
 	// Resume continues an earlier consumer of the same name in a resumable session. Unsettled lists the deliveries that
 	// the client still has; ConsumerPort.Opened gets their states.
 	Resume    bool
@@ -118,6 +121,9 @@ func (s *Session) AddConsumer(o ConsumerOptions, port ConsumerPort) (*Consumer, 
 	if from.Routing != command.Multicast || o.Subscription.Durable { // any other subscription ends with its consumers
 		k.disposal = c.allowedDisposal(from.Address, o.Disposal)
 		open.Disposal = k.disposal
+	}
+	if o.Bridge != nil {
+		k.claimAtOpen(*o.Bridge, &open)
 	}
 	k.propose(&open)
 	return k, nil
@@ -178,6 +184,9 @@ func (k *Consumer) onOpened(e *command.Effect) {
 	k.topic = detail.Routing == command.Multicast
 	k.disposable = !detail.Disposal.IsZero()
 	k.checkDisposal(detail)
+	if k.bridge != nil && k.bridge.granted != nil {
+		k.bridge.granted.Last, k.bridge.granted.Cluster = detail.BridgeLast, detail.Cluster
+	}
 	for i := range detail.Resumed {
 		if r := &detail.Resumed[i]; r.State == command.StillHeld {
 			k.outbox.queue.push(dispatched{Envelope: Envelope{Ref: r.Ref, Incarnation: r.Incarnation, Resumed: true}})

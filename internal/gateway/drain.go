@@ -80,6 +80,8 @@ func (k *Consumer) stepDrain() {
 		k.endDrain()
 	case k.drain.owed, a.confirmed < a.proposed, records.confirmed < records.unanswered:
 		k.fence() // a barrier could end before the Allow is applied, or the messages that this client gave back
+	case k.bridge != nil:
+		k.fence() // its answer has the source's status
 	default:
 		k.barrier()
 	}
@@ -102,6 +104,9 @@ func onFence(r request, e *command.Effect) {
 	if k.browser != nil {
 		k.browser.onCaughtUp(true, r.drain)
 		return
+	}
+	if k.bridge != nil {
+		k.bridge.status = command.SourceStatus(e.Number)
 	}
 	k.drain.asked = false
 	k.drain.owed = k.drain.on && e.Pending

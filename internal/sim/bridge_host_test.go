@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/bridge"
@@ -13,11 +14,15 @@ import (
 // frozen node's bridge goes on, so that two nodes often work for the bridge at once.
 type bridgeHost struct {
 	home, away *workload // the cluster of the node, and the other one
+	third      *workload // the cluster that a list with wrongHost reaches
 	n          *node
 	runs       *bridge.Runs
 	current    *hostedBridge
 	highest    *uint64 // the highest run that has moved messages on any node
 }
+
+// wrongHost marks a list of hosts as that of a third cluster.
+const wrongHost = "n9:5672"
 
 // hostedBridge connects a bridge's clients to the simulated network.
 type hostedBridge struct {
@@ -57,7 +62,7 @@ func (h *bridgeHost) poll() {
 		h.runs = &bridge.Runs{Term: term}
 	}
 	switch b := h.current; {
-	case b != nil && info != nil && info.Revision == b.cfg.Revision && b.cfg.Runs == h.runs:
+	case b != nil && info != nil && !b.cfg.Outdated(info) && b.cfg.Runs == h.runs:
 		if report := b.Status().Report(info, command.NodeID(n.id), began.Add(w.now)); report != nil {
 			_ = n.step.Request(report, func(command.Effect, error) {}) // the next poll repeats it
 			n.kick()
@@ -142,7 +147,10 @@ func serialOf(c *client.Client) uint32 {
 }
 
 func (b *hostedBridge) connect(side bridge.Side, c *client.Client) {
-	a := &agent{w: b.h.away, name: "bridge-" + side.String()}
+	a := &agent{w: b.h.away, name: "bridge-" + side.String(), user: b.cfg.User}
+	if slices.Contains(b.cfg.End(side).Hosts, wrongHost) {
+		a.w = b.h.third
+	}
 	if b.cfg.End(side).Local() {
 		a.w, a.user = b.h.home, command.BridgePrincipal
 	}

@@ -54,6 +54,7 @@ func newBridgeWorld(seed uint64, trace io.Writer) *bridgeWorld {
 	home.knobs.real = false
 	away := &simulation{kernel: home.kernel}
 	away.addParts()
+	away.cluster.number = 1
 	w := &bridgeWorld{kernel: home.kernel, sites: [2]*simulation{home, away}, topic: seed/3%2 == 1}
 	w.source, w.target = w.sites[[]int{0, 1, 0}[seed%3]], w.sites[[]int{1, 0, 0}[seed%3]]
 	for _, site := range w.sites {

@@ -137,7 +137,7 @@ func (n *node) open() (err error) {
 		n.w.cutTail(n, left)
 	}
 	n.step, err = replica.NewStepper(replica.StepOptions{
-		Node: command.NodeID(n.id), Voters: n.w.initialVoters, Cluster: [16]byte{1}, Timeline: n.w.timeline,
+		Node: command.NodeID(n.id), Voters: n.w.initialVoters, Cluster: [16]byte{1, n.w.number}, Timeline: n.w.timeline,
 		Log: &watchedLog{log, n}, State: state, Mailbox: n,
 		Send: n.send, Rand: rand.New(rand.NewPCG(n.w.rng.Uint64(), uint64(n.id))),
 		Stream: uint64(n.w.now/time.Microsecond) + 1, Began: n.began(), Limits: n.limits, Logger: slog.New(errorLog{n}),

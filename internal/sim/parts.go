@@ -78,6 +78,8 @@ type cluster struct {
 	faulty        []*node      // in liveness mode, the nodes that run with lasting faults
 	leaders       map[uint64]int
 	digests       map[uint64]uint64
+
+	number byte // tells apart the IDs of the clusters that share a kernel
 }
 
 // workload creates and holds the clients.

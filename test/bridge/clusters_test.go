@@ -151,7 +151,10 @@ func loopsComeToRest(t *testing.T, here, there *site) {
 func untilEmptyEnds(t *testing.T, here, there *site) {
 	here.cli("queue create moved")
 	there.fill("old", 0, 500, 8)
+	there.cli("queue pause old")
 	here.cli("bridge add migration --until-empty --to moved --from " + there.url("old"))
+	here.await("migration", "blocked", "paused")
+	there.cli("queue resume old")
 	here.await("migration", "done", "")
 	there.fill("old", 500, 501, 8)
 	here.takeInOrder("moved", 0, 500)
@@ -246,6 +249,9 @@ func TestBridgeLogsInAndHidesItsPassword(t *testing.T) {
 	here.await("b", "connecting", "refused the user")
 	here.cli("bridge set b --password-file", file(t, canary))
 	here.await("b", "blocked", "lacks the send permission")
+	if diff := here.cli("def diff", definitions); !strings.Contains(diff, "nothing to change") {
+		t.Errorf("a file without the CA would drop it: %s", diff)
+	}
 	there.cli("grant set link in=send")
 	there.connect()
 	there.takeInOrder("in", 0, 3)

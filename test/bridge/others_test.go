@@ -119,6 +119,24 @@ func TestNoMessageOvertakesThoseThatArtemisHoldsForAFrozenNode(t *testing.T) {
 	here.takeInOrder("in", 0, messages)
 }
 
+func TestPausedQueueOfArtemisIsNotEmpty(t *testing.T) {
+	other, here := startArtemis(t, "out"), startSite(t, 1, "in", "orders")
+	here.cli("bridge add orders --from orders --to amqp://"+other.addr+"/activemq.management", other.login()...)
+	manage := func(operation string) {
+		here.send("orders", &oncemq.Message{
+			Value: "[]", Properties: map[string]any{"_AMQ_ResourceName": "queue.out", "_AMQ_OperationName": operation},
+		})
+		here.awaitDepth("orders", 0)
+	}
+	must(other.fill("out", 0, 5))
+	manage("pause")
+	here.cli("bridge add b --until-empty --to in --from amqp://"+other.addr+"/out", other.login()...)
+	here.await("b", "blocked", "paused")
+	manage("resume")
+	here.await("b", "done", "")
+	here.takeInOrder("in", 0, 5)
+}
+
 func TestBridgeReadsAndWritesArtemisTopicsWithASelector(t *testing.T) {
 	other, here := startArtemis(t, "unused"), startSite(t, 1, "out", "in")
 	news := "amqp://" + other.addr + "/topic://news"

@@ -41,7 +41,11 @@ func Diff(have, want *File, prune bool) (changes []Change, kept []Kept, err erro
 	policies, oldPolicies := compare("policy", have.Policies, want.Policies)
 	roles, oldRoles := compare("role", have.Roles, want.Roles)
 	users, oldUsers := compare("user", have.Users, want.Users)
-	bridges, oldBridges := compare("bridge", have.Bridges, want.Bridges)
+	wantedBridges := map[string]admin.BridgeSpec{}
+	for name, spec := range want.Bridges {
+		wantedBridges[name] = spec.Keeping(have.Bridges[name])
+	}
+	bridges, oldBridges := compare("bridge", have.Bridges, wantedBridges)
 	changes, wanted := append([]Change{}, policies...), map[string]bool{}
 	for i, name := range slices.Concat(want.Queues, want.Topics) {
 		kind := admin.KindQueue

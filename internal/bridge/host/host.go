@@ -42,7 +42,7 @@ type Host struct {
 
 	runs    *bridge.Runs
 	workers map[string]*worker
-	halted  map[string]uint64 // the generation whose halt was logged, by name
+	halted  map[string]uint64 // the revision whose halt was logged, by name
 	running sync.WaitGroup
 	share   atomic.Int64 // of Memory, for each bridge
 }
@@ -78,9 +78,9 @@ func (h *Host) poll(ctx context.Context) {
 		for _, info := range <-found {
 			if info.State.Active() {
 				wanted[info.Name] = &info
-			} else if info.State == command.BridgeHalted && h.halted[info.Name] != info.Generation {
-				h.halted[info.Name] = info.Generation
-				h.Logger.Error("a bridge has halted, because one of its ends was restored", "event", "bridge.halted",
+			} else if info.State == command.BridgeHalted && h.halted[info.Name] != info.Revision {
+				h.halted[info.Name] = info.Revision
+				h.Logger.Error("a bridge has halted, because its ends disagree on what has crossed", "event", "bridge.halted",
 					"bridge", info.Name, "error", info.Error)
 			}
 		}
@@ -90,7 +90,7 @@ func (h *Host) poll(ctx context.Context) {
 	}
 	h.share.Store(h.Memory / int64(max(1, len(wanted))))
 	for name, w := range h.workers {
-		if info := wanted[name]; info != nil && info.Revision == w.cfg.Revision && w.cfg.Runs == h.runs {
+		if info := wanted[name]; info != nil && !w.cfg.Outdated(info) && w.cfg.Runs == h.runs {
 			h.report(limited, w.status(), info)
 		} else {
 			w.stop()

@@ -10,6 +10,9 @@ const BridgePrincipal = "internal\u00a0bridge"
 // CondDiverged refuses a bridge whose two ends no longer agree on what has crossed.
 const CondDiverged = "oncemq:bridge:diverged"
 
+// CondOtherCluster refuses a bridge whose hosts no longer belong to the cluster that has its end.
+const CondOtherCluster = "oncemq:bridge:other-cluster"
+
 // BridgeIDAnnotation is the delivery annotation that holds the duplicate ID of a message from another kind of broker.
 const BridgeIDAnnotation = "x-opt-oncemq-duplicate-id"
 
@@ -118,12 +121,12 @@ type BridgeState uint8
 const (
 	BridgeConnecting BridgeState = iota
 	BridgeRunning
-	BridgeBlocked // the target takes no messages now
+	BridgeBlocked // an end refuses the bridge, or takes or gives no messages now
 	BridgePausing // its ends have yet to agree on the messages that were in flight
 	BridgeRemoving
 	BridgePaused
 	BridgeDone    // its source was empty, and UntilEmpty is set
-	BridgeHalted  // an end was restored, and an operator must reset the bridge
+	BridgeHalted  // its ends disagree on what has crossed, as after a restore
 	BridgeRemoved // only in a report, which then deletes the bridge
 )
 
@@ -186,7 +189,8 @@ const (
 	// BridgeRemove deletes a bridge once its ends agree on the messages in flight. BridgeDelete does not wait for that.
 	BridgeRemove
 	BridgeDelete
-	// BridgeRelease forgets another cluster's bridge, and returns the messages that it holds here.
+	// BridgeRelease forgets another cluster's bridge, and returns the messages that it holds here. From level 5 on
+	// it also deletes its subscription.
 	BridgeRelease
 )
 
@@ -224,6 +228,15 @@ type BridgeReport struct {
 	Revision, Run uint64
 	State         BridgeState
 	Error         string // the latest error, or empty if there is no new one
+	// Peer is zero unless a run has reached the other broker. It needs level 5.
+	Peer BridgePeer
+}
+
+func (c *BridgeReport) level() uint32 {
+	if c.Peer.Kind != PeerUnknown {
+		return Level5
+	}
+	return Level4
 }
 
 // KindBridgeReport is the kind of BridgeReport.
@@ -238,11 +251,14 @@ func (c *BridgeReport) Header() Header {
 
 func (c *BridgeReport) append(dst []byte) []byte {
 	dst = appendUint(appendUint(appendString(appendUint(dst, c.Request), c.Name), c.Revision), c.Run)
-	return appendString(append(dst, byte(c.State)), c.Error)
+	return c.Peer.Append(appendString(append(dst, byte(c.State)), c.Error))
 }
 
 func (c *BridgeReport) decode(r *reader) {
-	*c = BridgeReport{r.Uint(), r.Text(), r.Uint(), r.Uint(), BridgeState(r.Byte()), r.Text()}
+	*c = BridgeReport{r.Uint(), r.Text(), r.Uint(), r.Uint(), BridgeState(r.Byte()), r.Text(), BridgePeer{}}
+	if r.more() {
+		c.Peer = ReadBridgePeer(&r.Reader)
+	}
 }
 
 // BridgeClaim makes a link the source or the target of a bridge, and fences all earlier runs of that bridge. At the
@@ -262,6 +278,20 @@ type BridgeClaim struct {
 	Last     uint64
 	// Final makes this end forget the bridge.
 	Final bool
+
+	// The following fields need feature level 5.
+
+	// Key, if not zero, finds the bridge's claim even if another user has made it, and gives it to this one.
+	Key BridgeKey
+	// Cluster, if not zero, is the cluster in which this generation has claimed the end before.
+	Cluster [16]byte
+}
+
+func (c *BridgeClaim) level() uint32 {
+	if !c.Key.IsZero() || c.Cluster != [16]byte{} {
+		return Level5
+	}
+	return Level4
 }
 
 // KindBridgeClaim is the kind of BridgeClaim.
@@ -280,11 +310,23 @@ func (c *BridgeClaim) Header() Header {
 func (c *BridgeClaim) append(dst []byte) []byte {
 	dst = appendString(appendUint(appendUint(appendUint(dst, uint64(c.Conn)), c.Request), uint64(c.Link)), c.Name)
 	dst = appendBool(appendUint(appendUint(dst, c.Generation), c.Run), c.Numbered)
-	return appendBool(appendUint(dst, c.Last), c.Final)
+	dst = appendBool(appendUint(dst, c.Last), c.Final)
+	if c.level() == Level4 {
+		return dst
+	}
+	return append(append(dst, c.Key[:]...), c.Cluster[:]...)
 }
 
 func (c *BridgeClaim) decode(r *reader) {
-	*c = BridgeClaim{ConnID(r.Uint()), r.Uint(), r.uint32(), r.Text(), r.Uint(), r.Uint(), r.bool(), r.Uint(), r.bool()}
+	*c = BridgeClaim{
+		Conn: ConnID(r.Uint()), Request: r.Uint(), Link: r.uint32(), Name: r.Text(), Generation: r.Uint(), Run: r.Uint(),
+		Numbered: r.bool(), Last: r.Uint(), Final: r.bool(),
+	}
+	if r.more() {
+		r.Fill(c.Key[:])
+		r.Fill(c.Cluster[:])
+		r.needed(c.level() == Level5)
+	}
 }
 
 // BridgeStep places a Send in the sequence of the bridge whose target its connection has claimed. The send is refused

@@ -191,6 +191,9 @@ type LinkOpened struct {
 	SettleTimeout uint64
 	// Disposal is that of the queue or durable subscription.
 	Disposal Disposal
+	// BridgeLast and Cluster answer LinkOpen.Bridge, as Number and Detail answer a BridgeClaim.
+	BridgeLast uint64
+	Cluster    [16]byte
 }
 
 // SendOutcome is the outcome of one of the sends in SenderOpen.Held.

@@ -96,10 +96,14 @@ type LinkOpen struct {
 	KeepMessages bool
 	// Disposal applies to the queue or durable subscription if this command creates it.
 	Disposal Disposal
+	// Bridge, if not nil, claims the link for a bridge, so that a refused claim creates no subscription. Its Link is that
+	// of this command, and its Conn and Request are unused. It excludes Disposal, and needs feature level 5.
+	Bridge *BridgeClaim
 }
 
 func (c *LinkOpen) extended() bool {
-	return c.SubscriptionID != 0 || c.FilterText != "" || c.NoTakeOver || c.KeepMessages || !c.Disposal.IsZero()
+	return c.SubscriptionID != 0 || c.FilterText != "" || c.NoTakeOver || c.KeepMessages || !c.Disposal.IsZero() ||
+		c.Bridge != nil
 }
 
 // KindLinkOpen is the kind of LinkOpen.
@@ -119,7 +123,7 @@ func (c *LinkOpen) Header() Header {
 func (c *LinkOpen) NameSubject(answer *Effect) { answer.Link = c.Link }
 
 func (c *LinkOpen) level() uint32 {
-	if c.KeepMessages {
+	if c.KeepMessages || c.Bridge != nil {
 		return Level5
 	}
 	return max(level3If(c.extended()), c.Disposal.level())
@@ -148,7 +152,10 @@ func (c *LinkOpen) append(dst []byte) []byte {
 	if c.extended() {
 		dst = appendUint(dst, c.SubscriptionID)
 		dst = appendString(dst, c.FilterText)
-		dst = appendFlags(dst, c.NoTakeOver, c.KeepMessages)
+		dst = appendFlags(dst, c.NoTakeOver, c.KeepMessages, c.Bridge != nil)
+	}
+	if c.Bridge != nil {
+		return c.Bridge.append(dst)
 	}
 	return c.Disposal.append(dst)
 }
@@ -177,15 +184,21 @@ func (c *LinkOpen) decode(r *reader) {
 	c.SubscriptionID, c.FilterText = 0, ""
 	c.NoTakeOver, c.KeepMessages = false, false
 	c.Disposal = Disposal{}
+	c.Bridge = nil
 	if r.more() {
 		c.SubscriptionID = r.Uint()
 		c.FilterText = r.Text()
 		flags := r.Byte()
-		if flags > 3 {
+		if flags > 7 {
 			r.Failf("unknown consumer flags")
 		}
 		c.NoTakeOver, c.KeepMessages = flags&1 != 0, flags&2 != 0
-		c.Disposal = r.disposal()
+		if flags&4 != 0 {
+			c.Bridge = new(BridgeClaim)
+			c.Bridge.decode(r)
+		} else {
+			c.Disposal = r.disposal()
+		}
 		r.needed(c.extended())
 	}
 }

@@ -157,6 +157,16 @@ func (ad *addressTable) addSubscription(s *subscription) {
 	}
 }
 
+// passSubscription gives a named subscription to a user who has none of its name.
+func (ad *addressTable) passSubscription(s *subscription, principal string) {
+	delete(ad.named, s.key)
+	ad.access.accounts.of(s.key.principal).queues--
+	s.key.principal = principal
+	ad.access.accounts.of(principal).queues++
+	ad.named[s.key] = s
+	ad.markSubscription(s)
+}
+
 // endSubscription frees a subscription's name at once. The subscription itself is deleted with its last link.
 func (ad *addressTable) endSubscription(s *subscription) {
 	if ad.named[s.key] == s {

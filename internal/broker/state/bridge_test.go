@@ -149,3 +149,65 @@ func TestSecretReplacesAPasswordFromLevel4(t *testing.T) {
 		t.Errorf("password %q, secret %q", string(got.Password), got.SecretName)
 	}
 }
+
+// subscribeAsBridge opens the topic prices for a run of another cluster's bridge.
+func (b *testBroker) subscribeAsBridge(user string, key byte, run, last uint64) *peer {
+	p := b.connectAs(1, &command.ConnOpen{Principal: user, ContainerID: "b@1"})
+	b.do(1, &command.LinkOpen{
+		Conn: p.id, Link: 1, Address: "prices", Subscription: command.Subscription{Durable: true, Name: "b"},
+		Bridge: &command.BridgeClaim{
+			Link: 1, Name: "b@1", Generation: 1, Run: run, Numbered: true, Last: last, Key: command.BridgeKey{key},
+		},
+	})
+	return p
+}
+
+func TestOnlyItsKeyPassesABridgesEndToAnotherUser(t *testing.T) {
+	b := newBroker(t)
+	wantOwner := func(user string, depth uint64) {
+		t.Helper()
+		subs, claims := b.m.Subscriptions(0), b.m.BridgeClaims()
+		if len(subs) != 1 || subs[0].Principal != user || subs[0].Depth != depth || len(claims) != 1 ||
+			claims[0].Principal != user {
+			t.Fatalf("subscriptions %+v, claims %+v", subs, claims)
+		}
+	}
+	b.do(1, &command.QueueCreate{Name: "prices", Routing: command.Multicast})
+	b.subscribeAsBridge("old", 7, 1, 0).allow(1, 10)
+	b.connect(2, "publisher").send("prices", note("a"), note("b"), note("c"))
+	for i, key := range []byte{0, 8} {
+		b.subscribeAsBridge("other", key, uint64(2+i), 2)
+		b.wantRefusal("lost its record")
+		wantOwner("old", 3)
+	}
+	b.subscribeAsBridge("new", 7, 5, 2)
+	wantOwner("new", 1)
+	b.subscribeAsBridge("old", 7, 4, 2)
+	b.wantRefusal("a later run")
+	wantOwner("new", 1)
+	b.do(1, &command.BridgeChange{Name: "b@1", Action: command.BridgeRelease})
+	b.wantNoKeys(keys.BridgeClaim, keys.Subscription)
+}
+
+func TestBridgeKeepsTheKeyThatItsPeerHasStored(t *testing.T) {
+	b := newBroker(t)
+	b.queues("out")
+	b.do(1, &command.BridgePut{Bridge: command.Bridge{
+		Name: "b", From: command.BridgeEnd{Address: "out"}, To: command.BridgeEnd{Hosts: []string{"eu:1"}, Address: "in"},
+		User: "link", SecretName: "link",
+	}})
+	first := b.m.Bridges(0)[0]
+	for _, key := range []command.BridgeKey{{}, first.Key} {
+		b.do(1, &command.BridgeReport{
+			Name: "b", Revision: first.Revision, Run: 1, State: command.BridgeRunning,
+			Peer: command.BridgePeer{Kind: command.PeerOncemQ, Cluster: [16]byte{2}, Key: key},
+		})
+		if got := b.m.Bridges(0)[0]; got.FixedUser != key.IsZero() || !got.RemoteEnd {
+			t.Errorf("%+v", got)
+		}
+	}
+	b.do(1, &command.UserPut{Rule: command.UserNew, Name: "first", Seed: [32]byte{9}})
+	if first.Key.IsZero() || b.m.Bridges(0)[0].Key != first.Key {
+		t.Error("the first user has changed the key")
+	}
+}

@@ -2,6 +2,7 @@ package state
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"slices"
 	"strings"
 
@@ -47,6 +48,7 @@ type bridge struct {
 	node      command.NodeID // the last that has reported on it
 	lastError string
 	errorAt   int64 // wall-clock time in ms
+	peer      command.BridgePeer
 }
 
 // claimKey identifies one end of a bridge.
@@ -77,6 +79,13 @@ type bridgeClaim struct {
 	// last is the number of the last message that the target has stored, or that the source has seen accepted. moved
 	// counts those messages.
 	last, moved uint64
+	secret      command.BridgeKey // lets another user take the claim over, unless it is zero
+}
+
+// subscription returns the key of the subscription that the claim's bridge has if it reads a topic.
+func (key claimKey) subscription() subscriptionKey {
+	name, _, _ := strings.Cut(key.name, "@")
+	return subscriptionKey{principal: key.principal, container: key.name, name: name, durable: true}
 }
 
 // The memory costs in bytes of state, and the limits on the bridges of a cluster and on the claims of a user.
@@ -109,6 +118,32 @@ func (bt *bridgeTable) claimOf(b *bridge, source bool) *bridgeClaim {
 	return bt.claims[claimKey{command.BridgePrincipal, b.claimName, source}]
 }
 
+// findClaim returns the claim with a key, or else another user's claim on that end that has the secret, or nil.
+func (bt *bridgeTable) findClaim(key claimKey, secret command.BridgeKey) *bridgeClaim {
+	if k := bt.claims[key]; k != nil || secret.IsZero() {
+		return k
+	}
+	for _, other := range sortedClaims(bt.claims) {
+		if k := bt.claims[other]; other.name == key.name && other.source == key.source && k.secret == secret {
+			return k
+		}
+	}
+	return nil
+}
+
+// hasRemoteClaim reports whether another cluster has a claim of b. Until a run has reported on the peer, which none
+// does below feature level 5, it judges by the local end. A run claims a local target before it tries the source.
+func (bt *bridgeTable) hasRemoteClaim(b *bridge) bool {
+	k := bt.claimOf(b, b.From.Local())
+	switch {
+	case b.peer.Kind != command.PeerUnknown:
+		return b.peer.Kind == command.PeerOncemQ
+	case k == nil || !k.numbered || b.From.Local() && b.To.Local():
+		return false
+	}
+	return k.key.source || k.moved > 0 || b.state != command.BridgeBlocked
+}
+
 // claiming returns the local bridge that claims ends under a name, or nil.
 func (bt *bridgeTable) claiming(claimName string) *bridge {
 	name, _, _ := strings.Cut(claimName, "@")
@@ -133,6 +168,12 @@ func (bt *bridgeTable) dropClaim(k *bridgeClaim) {
 	delete(bt.claims, k.key)
 	k.gone = true
 	bt.markClaim(k)
+}
+
+func (bt *bridgeTable) rekeyClaim(k *bridgeClaim, key claimKey) {
+	delete(bt.claims, k.key)
+	k.key = key
+	bt.addClaim(k)
 }
 
 // setHolder gives an end to a link or connection, or to nobody if holder is 0.
@@ -169,15 +210,23 @@ func (bt *bridgeTable) flushBridges() {
 
 func (b *bridge) encode(dst []byte) []byte {
 	dst = putUint(putUint(putUint(putString(dst, b.claimName), b.generation), b.revision), uint64(b.timeline))
-	dst = putUint(append(putBools(dst, b.inDoubt), byte(b.state)), uint64(b.node))
-	return command.AppendBridge(putInt(putString(dst, b.lastError), b.errorAt), &b.Bridge)
+	dst = putUint(append(putBools(dst, b.inDoubt, b.peer.Kind != command.PeerUnknown), byte(b.state)), uint64(b.node))
+	dst = putInt(putString(dst, b.lastError), b.errorAt)
+	return command.AppendBridge(b.peer.Append(dst), &b.Bridge)
 }
 
 func (m *loader) bridge(k, v *varint.Reader) (err error) {
 	b := &bridge{
 		persistence: persistence{stored: true}, id: k.BigEndian64(), claimName: v.Text(), generation: v.Uint(),
-		revision: v.Uint(), timeline: uint16(v.Uint()), inDoubt: v.Byte()&1 != 0, state: command.BridgeState(v.Byte()),
-		node: command.NodeID(v.Uint()), lastError: v.Text(), errorAt: v.Int(),
+		revision: v.Uint(), timeline: uint16(v.Uint()),
+	}
+	flags := v.Byte()
+	b.inDoubt = flags&1 != 0
+	b.state = command.BridgeState(v.Byte())
+	b.node = command.NodeID(v.Uint())
+	b.lastError, b.errorAt = v.Text(), v.Int()
+	if flags&2 != 0 {
+		b.peer = command.ReadBridgePeer(v)
 	}
 	if b.Bridge, err = command.DecodeBridge(v.Rest()); err != nil {
 		return stateError(err)
@@ -191,6 +240,9 @@ func (k *bridgeClaim) encode(dst []byte) []byte {
 	for _, n := range [...]uint64{k.generation, k.run, uint64(k.timeline), k.last, k.moved, k.holder} {
 		dst = putUint(dst, n)
 	}
+	if !k.secret.IsZero() {
+		dst = append(dst, k.secret[:]...)
+	}
 	return dst
 }
 
@@ -203,6 +255,9 @@ func (m *loader) bridgeClaim(k, v *varint.Reader) {
 	}
 	m.bridges.addClaim(x)
 	m.bridges.setHolder(x, v.Uint())
+	if v.Len() > 0 {
+		v.Fill(x.secret[:])
+	}
 	if l := m.links.byID[x.holder]; l != nil && x.key.source {
 		l.bridge = x
 	}
@@ -216,8 +271,14 @@ type BridgeInfo struct {
 	Generation, Revision uint64
 	// InDoubt is set if the bridge must reach both ends before it can be paused or removed.
 	InDoubt bool
-	State   command.BridgeState
-	Node    command.NodeID
+	// RemoteEnd is set if the other broker has a claim or a subscription of the bridge. FixedUser is set if only the
+	// current user would find them.
+	RemoteEnd, FixedUser bool
+	// Key is for the claim of the remote end. It and Peer are zero below feature level 5.
+	Key   command.BridgeKey
+	Peer  command.BridgePeer
+	State command.BridgeState
+	Node  command.NodeID
 	// Error is the latest error, and ErrorAt its wall-clock time in ms.
 	Error   string
 	ErrorAt int64
@@ -234,7 +295,11 @@ func (m *Machine) Bridges(now int64) (all []BridgeInfo) {
 		x := BridgeInfo{
 			Bridge: b.Bridge, ClaimName: b.claimName, Generation: b.generation, Revision: b.revision, InDoubt: b.inDoubt,
 			State: m.bridges.stateOf(b), Node: b.node, Error: b.lastError, ErrorAt: b.errorAt,
+			Key: m.keyOfBridge(b), Peer: b.peer,
 		}
+		claimed := m.bridges.hasRemoteClaim(b)
+		x.RemoteEnd = claimed || b.peer.Kind == command.PeerForeign && b.From.Topic && !b.From.Local()
+		x.FixedUser = claimed && b.peer.Key.IsZero()
 		if b.timeline != m.cluster.timeline {
 			x.Error, x.ErrorAt = restoredHere, 0
 		}
@@ -253,6 +318,16 @@ func (m *Machine) Bridges(now int64) (all []BridgeInfo) {
 		all = append(all, x)
 	}
 	return all
+}
+
+// keyOfBridge derives b's key from the cluster's secret seed. The first user changes that seed, so a key that the other
+// cluster has stored comes first.
+func (m *Machine) keyOfBridge(b *bridge) command.BridgeKey {
+	if !b.peer.Key.IsZero() || !m.cluster.since(command.Level5) {
+		return b.peer.Key
+	}
+	sum := sha256.Sum256(putUint(slices.Concat([]byte("bridge key"), m.access.userSeed[:], m.cluster.id[:]), b.id))
+	return command.BridgeKey(sum[:])
 }
 
 // ClaimInfo describes an end that another cluster's bridge has here.

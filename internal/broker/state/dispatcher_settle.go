@@ -60,7 +60,24 @@ func (dp *dispatcher) changeSettle(c *command.Settle, p *plan) {
 		e.Request = c.Request
 		e.Refs = lost
 		e.Pending = pending
+		if len(c.Refs) == 0 && l != nil && l.bridge != nil {
+			e.Number = uint64(dp.sourceStatus(l))
+		}
 	}
+}
+
+// sourceStatus tells why a bridge's link, which has credit, gets no more messages. If it has a selector, the messages
+// that wait or that others hold prove nothing.
+func (dp *dispatcher) sourceStatus(l *link) command.SourceStatus {
+	switch s := l.sub; {
+	case s.waiting() > 0 && s.paused():
+		return command.SourcePaused
+	case s.waiting() > 0 && dp.policies.exclusive(s) && s.activeLink() != l:
+		return command.SourceExclusive
+	case s.delayed.Len() > 0, l.filter == nil && s.waiting()+s.inFlight > uint64(l.held):
+		return command.SourceLater
+	}
+	return command.SourceEmpty
 }
 
 // dispatchNow dispatches for l's subscription at once, instead of at the end of the log entry, so that the

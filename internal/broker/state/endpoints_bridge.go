@@ -26,35 +26,86 @@ func (ep *endpoints) claimedLink(k *bridgeClaim) *link {
 	return ep.links.byID[k.holder]
 }
 
+func refuseBridgeLink() *command.Refusal {
+	return refusal(command.CondIllegalState, "a bridge needs a new link, without credit, on a plain session")
+}
+
 func (ep *endpoints) checkBridgeClaim(c *command.BridgeClaim, p *plan) checkResult {
 	key := keyOfClaim(c, p)
-	k := ep.bridges.claims[key]
-	own := ep.bridges.claiming(c.Name)
 	l := p.conn.links[c.Link]
 	switch sending := ep.bridges.targets[p.conn.id]; {
 	case key.source && (l == nil || l.ended || l.presettled || l.session != nil || l.bridge != nil || l.dispatched != 0),
-		!key.source && sending != nil && sending != k:
-		p.refusal = refusal(command.CondIllegalState, "a bridge needs a new link, without credit, on a plain session")
-	case c.Name == "" || len(c.Name) > maxClaimName:
-		p.refusal = refusal(command.CondInvalid, "a bridge's name must have 1 to %d bytes", maxClaimName)
-	case key.principal == command.BridgePrincipal &&
-		(own == nil || own.generation != c.Generation || !ep.bridges.stateOf(own).Active()):
-		p.refusal = refusal(command.CondStolen, "the bridge has been stopped or changed")
-	case k != nil && cmp.Or(cmp.Compare(c.Generation, k.generation), cmp.Compare(c.Run, k.run)) <= 0 &&
-		!mutant.On(mutant.BridgeUnfenced):
-		p.refusal = refusal(command.CondStolen, "a later run of bridge %q has claimed this end", c.Name)
-	case k == nil && (ep.entry.position > maxIDPosition || ep.countClaims(key.principal) >= maxClaims):
-		p.refusal = refusal(command.CondLimit, "a user's bridges can have %d ends here: see oncemq bridge ends", maxClaims)
-	case c.Final:
-	case k == nil || k.generation != c.Generation:
-		p.refusal = ep.checkAgreement(c, nil)
-	default:
-		p.refusal = ep.checkAgreement(c, k)
+		!key.source && sending != nil && sending != ep.bridges.claims[key]:
+		return p.refuse(refuseBridgeLink())
 	}
-	if p.refusal != nil {
-		return refuse
+	if refused := ep.checkClaimant(c, key); refused != nil {
+		return p.refuse(refused)
 	}
 	return proceed
+}
+
+// checkBridgeLink checks the claim of a LinkOpen. If the bridge has read its topic as another user, it sets
+// p.subscription to that user's subscription.
+func (ep *endpoints) checkBridgeLink(c *command.LinkOpen, p *plan) *command.Refusal {
+	if c.Presettled || p.session != nil || c.Bridge.Link != c.Link {
+		return refuseBridgeLink()
+	}
+	key := keyOfClaim(c.Bridge, p)
+	if refused := ep.checkClaimant(c.Bridge, key); refused != nil {
+		return refused
+	}
+	s := ep.inheritedSubscription(ep.bridges.findClaim(key, c.Bridge.Key), key)
+	if s == nil || keyOf(p.conn, &c.Subscription) != key.subscription() {
+		return nil
+	}
+	if s.address != p.address || s.options != c.Subscription || !s.filter.same(p.filter) {
+		return refusal(command.CondPrecondition, "the bridge's subscription has another topic or selector")
+	}
+	p.subscription = s
+	return nil
+}
+
+// inheritedSubscription returns the subscription that passes to the user of key together with k, or nil. k may be nil.
+func (ep *endpoints) inheritedSubscription(k *bridgeClaim, key claimKey) *subscription {
+	if k == nil || k.key == key || !key.source {
+		return nil
+	}
+	return ep.addresses.named[k.key.subscription()]
+}
+
+// checkClaimant returns why a run may not have the end that key names, or nil.
+func (ep *endpoints) checkClaimant(c *command.BridgeClaim, key claimKey) *command.Refusal {
+	k := ep.bridges.findClaim(key, c.Key)
+	own := ep.bridges.claiming(c.Name)
+	if ep.inheritedSubscription(k, key) != nil {
+		if s := ep.addresses.named[key.subscription()]; s != nil {
+			return refusal(command.CondPrecondition, "the bridge's new user has a subscription %q of its own: "+
+				"delete that one (oncemq sub rm)", s.fullName())
+		}
+		if refused := ep.addresses.queuesOverQuota(ep.access.accounts.find(key.principal), 1); refused != nil {
+			return refused
+		}
+	}
+	switch {
+	case c.Name == "" || len(c.Name) > maxClaimName:
+		return refusal(command.CondInvalid, "a bridge's name must have 1 to %d bytes", maxClaimName)
+	case c.Cluster != [16]byte{} && c.Cluster != ep.cluster.id:
+		return refusal(command.CondOtherCluster, "the bridge has its end in another cluster")
+	case key.principal == command.BridgePrincipal &&
+		(own == nil || own.generation != c.Generation || !ep.bridges.stateOf(own).Active()):
+		return refusal(command.CondStolen, "the bridge has been stopped or changed")
+	case k != nil && cmp.Or(cmp.Compare(c.Generation, k.generation), cmp.Compare(c.Run, k.run)) <= 0 &&
+		!mutant.On(mutant.BridgeUnfenced):
+		return refusal(command.CondStolen, "a later run of bridge %q has claimed this end", c.Name)
+	case ep.bridges.claims[key] == nil &&
+		(ep.entry.position > maxIDPosition || ep.countClaims(key.principal) >= maxClaims):
+		return refusal(command.CondLimit, "a user's bridges can have %d ends here: see oncemq bridge ends", maxClaims)
+	case c.Final:
+		return nil
+	case k == nil || k.generation != c.Generation:
+		return ep.checkAgreement(c, nil)
+	}
+	return ep.checkAgreement(c, k)
 }
 
 func (ep *endpoints) countClaims(principal string) (n int) {
@@ -73,6 +124,9 @@ func (ep *endpoints) checkAgreement(c *command.BridgeClaim, k *bridgeClaim) *com
 	case k != nil && k.timeline != ep.cluster.timeline:
 		return refusal(command.CondDiverged,
 			"its cluster was restored or recovered by force, so messages may be missing or may cross again")
+	case k == nil && c.Cluster != [16]byte{}:
+		return refusal(command.CondDiverged, "its cluster has released the bridge, or was restored to a time before it, "+
+			"so messages may be missing or may cross again")
 	case c.Link == 0 || !c.Numbered:
 	case k == nil && c.Last != 0, l != nil && c.Last > l.dispatched:
 		return refusal(command.CondDiverged,
@@ -85,12 +139,32 @@ func (ep *endpoints) checkAgreement(c *command.BridgeClaim, k *bridgeClaim) *com
 }
 
 func (ep *endpoints) changeBridgeClaim(c *command.BridgeClaim, p *plan) {
+	last := ep.grantClaim(c, p)
+	e := ep.entry.emit(p.conn, command.EffectQueue)
+	e.Request = c.Request
+	e.Number = last
+	e.Detail = ep.cluster.id
+}
+
+// passClaim gives k and its subscription to the user of key.
+func (ep *endpoints) passClaim(k *bridgeClaim, key claimKey) {
+	if s := ep.inheritedSubscription(k, key); s != nil {
+		ep.addresses.passSubscription(s, key.principal)
+	}
+	ep.bridges.rekeyClaim(k, key)
+}
+
+// grantClaim gives an end to a run, and returns the number of the last message that it knows to have crossed.
+func (ep *endpoints) grantClaim(c *command.BridgeClaim, p *plan) (last uint64) {
 	key := keyOfClaim(c, p)
-	k := ep.bridges.claims[key]
+	k := ep.bridges.findClaim(key, c.Key)
 	if k == nil {
 		k = &bridgeClaim{id: command.IndexPosition(ep.entry.index, ep.entry.position), key: key}
 		ep.bridges.addClaim(k)
+	} else if k.key != key {
+		ep.passClaim(k, key)
 	}
+	k.secret = c.Key
 	// Only a claim that is Final gets here from another timeline, and its numbers prove nothing.
 	continues := k.generation == c.Generation && k.timeline == ep.cluster.timeline
 	crossed, next := uint64(0), c.Last
@@ -110,6 +184,7 @@ func (ep *endpoints) changeBridgeClaim(c *command.BridgeClaim, p *plan) {
 	switch l := p.conn.links[c.Link]; {
 	case c.Final:
 		ep.bridges.dropClaim(k)
+		ep.unsubscribeClaim(k)
 	case key.source:
 		l.bridge, l.dispatched = k, next
 		ep.links.markCredit(l)
@@ -122,10 +197,14 @@ func (ep *endpoints) changeBridgeClaim(c *command.BridgeClaim, p *plan) {
 		b.inDoubt = c.Numbered
 		ep.bridges.markBridge(b)
 	}
-	e := ep.entry.emit(p.conn, command.EffectQueue)
-	e.Request = c.Request
-	e.Number = k.last
-	e.Detail = ep.cluster.id
+	return k.last
+}
+
+// unsubscribeClaim deletes the subscription of a bridge that this end has forgotten.
+func (ep *endpoints) unsubscribeClaim(k *bridgeClaim) {
+	if s := ep.addresses.named[k.key.subscription()]; s != nil && k.key.source && ep.cluster.since(command.Level5) {
+		ep.addresses.endSubscription(s)
+	}
 }
 
 // releaseClaim takes an end away from its holder. A source's deliveries are consumed up to the number crossed, and

@@ -54,6 +54,9 @@ func (ep *endpoints) checkLinkOpen(c *command.LinkOpen, p *plan) checkResult {
 	case p.address == nil && c.Routing == command.Multicast || p.address != nil && p.address.topic:
 		refused = ep.addresses.checkSubscribe(c, p)
 	}
+	if refused == nil && c.Bridge != nil {
+		refused = ep.checkBridgeLink(c, p)
+	}
 	if refused == nil && p.conn.account.quotas.Queues != 0 {
 		refused = ep.addresses.consumerOverQuota(c, p)
 	}
@@ -85,6 +88,10 @@ func (ep *endpoints) changeLinkOpen(c *command.LinkOpen, p *plan) {
 		}
 	}
 	ep.links.markLink(l)
+	var last uint64
+	if c.Bridge != nil {
+		last = ep.grantClaim(c.Bridge, p)
+	}
 	e := ep.entry.emit(p.conn, command.EffectLinkOpened)
 	e.Link, e.Request = c.Link, c.Request
 	detail := &command.LinkOpened{
@@ -92,6 +99,9 @@ func (ep *endpoints) changeLinkOpen(c *command.LinkOpen, p *plan) {
 		Routing: a.routing(),
 	}
 	detail.SettleTimeout = ep.policies.rulesOf(a).settleTimeout
+	if c.Bridge != nil {
+		detail.BridgeLast, detail.Cluster = last, ep.cluster.id
+	}
 	if a.topic {
 		detail.Subscription, detail.Filter = l.sub.options, l.sub.filter.bytes()
 	}

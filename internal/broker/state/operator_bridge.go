@@ -44,7 +44,7 @@ func (op *operator) checkBridgePut(c *command.BridgePut, p *plan) *command.Refus
 			return x.Local() == y.Local() && x.Address == y.Address && (x.Local() || x.Topic == y.Topic)
 		}
 		switch {
-		case c.OnlyNew || b.state == command.BridgeRemoving:
+		case c.OnlyNew || b.state == command.BridgeRemoving && !op.cluster.since(command.Level5):
 			return refusal(command.CondPrecondition, "bridge %q exists, and is %s", b.Name, op.bridges.stateOf(b))
 		case !same(&b.From, &want.From) || !same(&b.To, &want.To) || b.Selector != want.Selector:
 			return refusal(command.CondPrecondition,
@@ -96,6 +96,9 @@ func (op *operator) changeBridgePut(c *command.BridgePut, p *plan) command.Effec
 		want.Password = cmp.Or(want.Password, b.Password)
 	}
 	b.Bridge = want
+	if b.state == command.BridgeHalted && op.cluster.since(command.Level5) {
+		b.state = command.BridgeConnecting // the right hosts may be back; if not, the ends halt it again
+	}
 	op.revise(b, b.state)
 	return command.Effect{Existed: existed}
 }
@@ -106,6 +109,7 @@ func (op *operator) startGeneration(b *bridge) {
 	b.generation = uint64(op.cluster.wall.steady())*1000 + op.entry.index
 	b.timeline = op.cluster.timeline
 	b.inDoubt = false
+	b.peer.Cluster = [16]byte{}
 	b.lastError = ""
 	b.errorAt = 0
 }
@@ -163,11 +167,14 @@ func (op *operator) changeBridge(c *command.BridgeChange, _ *plan) command.Effec
 			op.revise(b, command.BridgeConnecting)
 		}
 	case command.BridgeReset:
+		// A remote source holds the old generation's deliveries until a run reaches it.
+		holds := !b.From.Local() && op.bridges.hasRemoteClaim(b) && op.cluster.since(command.Level5)
 		op.forgetClaims(b)
 		op.startGeneration(b)
+		b.inDoubt = holds
 		op.revise(b, command.BridgeConnecting)
 	case command.BridgeRemove, command.BridgeDelete:
-		if c.Action == command.BridgeDelete || op.bridges.stateOf(b) == command.BridgeHalted {
+		if c.Action == command.BridgeDelete || !op.mayReachEnds(b) {
 			op.deleteBridge(b)
 		} else {
 			op.revise(b, command.BridgeRemoving)
@@ -175,9 +182,16 @@ func (op *operator) changeBridge(c *command.BridgeChange, _ *plan) command.Effec
 	case command.BridgeRelease:
 		for _, k := range op.foreignClaims(c.Name) {
 			op.endpoints.forgetClaim(k)
+			op.endpoints.unsubscribeClaim(k)
 		}
 	}
 	return command.Effect{}
+}
+
+// mayReachEnds reports whether a run may clean up after b. A restored cluster may be a copy, and must leave the ends of
+// the original's bridge alone.
+func (op *operator) mayReachEnds(b *bridge) bool {
+	return b.timeline == op.cluster.timeline && (b.state != command.BridgeHalted || op.cluster.since(command.Level5))
 }
 
 func (op *operator) forgetClaims(b *bridge) {
@@ -209,6 +223,7 @@ func (op *operator) changeBridgeReport(c *command.BridgeReport, _ *plan) command
 	}
 	b.state, b.node = c.State, op.entry.record.Node
 	b.inDoubt = b.inDoubt && c.State != command.BridgePaused && c.State != command.BridgeDone
+	b.peer = cmp.Or(c.Peer, b.peer)
 	if c.Error != "" {
 		b.lastError, b.errorAt = truncate(c.Error, maxBridgeError), op.cluster.wall.now
 	}

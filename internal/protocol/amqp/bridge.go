@@ -7,7 +7,7 @@ const (
 	// CapOncemqBridge, in Begin, asks for a session window that is wide enough for a long line.
 	CapOncemqBridge message.Symbol = "oncemq:bridge-1"
 	// PropBridge, in Attach.Properties, holds a BridgeClaim. In the reply it holds a BridgeGrant. In Open.Properties
-	// it replaces PropNonce, as binary.
+	// it replaces PropNonce, as binary. In the Flow that ends a drain it holds a command.SourceStatus, as a ubyte.
 	PropBridge message.Symbol = "oncemq:bridge"
 	// ErrCondBridgeDiverged refuses a bridge whose ends no longer agree on what has crossed.
 	ErrCondBridgeDiverged message.Symbol = "oncemq:bridge:diverged"
@@ -24,18 +24,21 @@ type BridgeClaim struct {
 	Name                  string
 	Generation, Run, Last uint64
 	Numbered, Final       bool
+	Key, Cluster          message.UUID
 }
 
 // Properties returns the claim as the properties of an Attach.
 func (c *BridgeClaim) Properties() message.Map {
-	return message.Map{{Key: PropBridge, Value: message.List{c.Name, c.Generation, c.Run, c.Last, c.Numbered, c.Final}}}
+	list := message.List{c.Name, c.Generation, c.Run, c.Last, c.Numbered, c.Final, c.Key, c.Cluster}
+	return message.Map{{Key: PropBridge, Value: list}}
 }
 
 // ParseBridgeClaim reads the value of PropBridge, and returns false if it is malformed.
 func ParseBridgeClaim(v any) (c BridgeClaim, ok bool) {
 	list, _ := v.(message.List)
 	ok = item(list, 0, &c.Name) && item(list, 1, &c.Generation) && item(list, 2, &c.Run) && item(list, 3, &c.Last) &&
-		item(list, 4, &c.Numbered) && item(list, 5, &c.Final)
+		item(list, 4, &c.Numbered) && item(list, 5, &c.Final) &&
+		(len(list) == 6 || item(list, 6, &c.Key) && item(list, 7, &c.Cluster))
 	return c, ok
 }
 
@@ -43,18 +46,19 @@ func ParseBridgeClaim(v any) (c BridgeClaim, ok bool) {
 type BridgeGrant struct {
 	Last    uint64
 	Cluster message.UUID
+	Keyed   bool // the cluster has stored the claim's key
 }
 
 // Properties returns the grant as the properties of an Attach.
 func (g BridgeGrant) Properties() message.Map {
-	return message.Map{{Key: PropBridge, Value: message.List{g.Last, g.Cluster}}}
+	return message.Map{{Key: PropBridge, Value: message.List{g.Last, g.Cluster, g.Keyed}}}
 }
 
 // ParseBridgeGrant finds the grant in the properties of an Attach, and returns false if there is none.
 func ParseBridgeGrant(properties message.Map) (g BridgeGrant, ok bool) {
 	v, _ := properties.Lookup(string(PropBridge))
 	list, _ := v.(message.List)
-	ok = item(list, 0, &g.Last) && item(list, 1, &g.Cluster)
+	ok = item(list, 0, &g.Last) && item(list, 1, &g.Cluster) && (len(list) == 2 || item(list, 2, &g.Keyed))
 	return g, ok
 }
 

@@ -38,12 +38,13 @@ func (l *Link) SetCredit(n uint32, drain bool) error {
 func (l *Link) Draining() bool { return l.role == amqp.RoleSender && l.drain }
 
 // Drained completes the drain that the receiver requested from this sender. Once the queued deliveries are
-// sent, a Flow returns the remaining credit. It does nothing if no drain is pending.
-func (l *Link) Drained() {
+// sent, a Flow with the given properties returns the remaining credit. It does nothing if no drain is pending.
+func (l *Link) Drained(properties ...message.Pair) {
 	if l.role != amqp.RoleSender || !l.drain || l.detachStarted() || !l.attachOut {
 		return
 	}
 	l.drainDone = true
+	l.drainProperties = properties
 	l.finishDrain()
 }
 
@@ -67,6 +68,9 @@ func (l *Link) sendFlow(drain bool) {
 	}
 	f.LinkCredit = message.Some(l.credit)
 	f.Drain = drain
+	if drain {
+		f.Properties = l.drainProperties
+	}
 	l.session.conn.append(l.session.channel, f)
 }
 

@@ -35,12 +35,13 @@ type Link struct {
 
 	// These fields are for senders. waiting counts the deliveries that have not started. parked holds those of
 	// them whose credit the receiver has withdrawn.
-	initialCount uint32
-	maxSend      uint64
-	waiting      int
-	parked       []*Delivery
-	sending      *Delivery // the delivery that has started but is not fully sent
-	drainDone    bool      // Drained was called, but queued deliveries must go first
+	initialCount    uint32
+	maxSend         uint64
+	waiting         int
+	parked          []*Delivery
+	sending         *Delivery   // the delivery that has started but is not fully sent
+	drainDone       bool        // Drained was called, but queued deliveries must go first
+	drainProperties message.Map // as given to Drained
 
 	// These fields are for receivers. tolerated is how many more deliveries we accept from the peer. It can
 	// exceed credit, because the peer may have used credit before it learned that we withdrew it.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -15,8 +16,8 @@ type claimEnd func(command.BridgeClaim, func(gateway.Claimed))
 // acceptOrClaim answers the client's Attach. If that claims an end of a bridge, the answer waits for the claim to be
 // applied. granted is called if it succeeds, and abort if it fails.
 func (l *link) acceptOrClaim(reply amqp.Attach, claim claimEnd, granted, abort func()) {
-	v, bridges := l.eng.Remote().Properties.Lookup(string(amqp.PropBridge))
-	if !bridges {
+	c, err := claimOf(l.eng.Remote())
+	if c == nil && err == nil {
 		l.accept(reply)
 		return
 	}
@@ -26,18 +27,40 @@ func (l *link) acceptOrClaim(reply amqp.Attach, claim claimEnd, granted, abort f
 			abort()
 			return
 		}
-		reply.Properties = append(reply.Properties, amqp.BridgeGrant{Last: a.Last, Cluster: a.Cluster}.Properties()...)
+		grant := amqp.BridgeGrant{Last: a.Last, Cluster: a.Cluster, Keyed: a.Keyed}
+		reply.Properties = append(reply.Properties, grant.Properties()...)
 		l.accept(reply)
 		granted()
 	}
-	c, ok := amqp.ParseBridgeClaim(v)
-	if !ok {
-		answer(gateway.Claimed{Refusal: refusalOf(refuse(amqp.ErrCondInvalidField, "oncemq:bridge is malformed"))})
+	if err != nil {
+		answer(gateway.Claimed{Refusal: refusalOf(err)})
 		return
 	}
-	claim(command.BridgeClaim{
+	claim(*c, answer)
+}
+
+// claimOf returns the claim of an Attach, or nil if it has none.
+func claimOf(a *amqp.Attach) (*command.BridgeClaim, *amqp.Error) {
+	v, bridges := a.Properties.Lookup(string(amqp.PropBridge))
+	if !bridges {
+		return nil, nil
+	}
+	c, ok := amqp.ParseBridgeClaim(v)
+	if !ok {
+		return nil, refuse(amqp.ErrCondInvalidField, "oncemq:bridge is malformed")
+	}
+	return &command.BridgeClaim{
 		Name: c.Name, Generation: c.Generation, Run: c.Run, Numbered: c.Numbered, Last: c.Last, Final: c.Final,
-	}, answer)
+		Key: command.BridgeKey(c.Key), Cluster: c.Cluster,
+	}, nil
+}
+
+// drainProperties tells a bridge why its source has no more messages for it.
+func (k *receiver) drainProperties() message.Map {
+	if status := k.gw.SourceStatus(); status != command.SourceEmpty {
+		return message.Map{{Key: amqp.PropBridge, Value: uint8(status)}}
+	}
+	return nil
 }
 
 // onBridged handles a message to the target of a bridge. Its delivery-tag is its number, followed by that of the

@@ -41,6 +41,9 @@ func attachReceiver(base link, a *amqp.Attach) *amqp.Error {
 	if k.filters, err = c.filterOf(a.Source.Filter); err != nil {
 		return err
 	}
+	if o.Bridge, err = claimOf(a); err != nil {
+		return err
+	}
 	o.Name = a.Name
 	o.Filter = k.filters.parsed
 	o.FilterText = k.filters.text
@@ -173,7 +176,7 @@ func resumedStates(detail *command.LinkOpened) []amqp.Unsettled {
 }
 
 func (k *receiver) Window() uint32 { return min(k.usableCredit(), k.eng.Session().Window()) }
-func (k *receiver) Drained()       { k.eng.Drained() }
+func (k *receiver) Drained()       { k.eng.Drained(k.drainProperties()...) }
 func (k *receiver) Unsubscribed()  { _ = k.eng.Detach(true, nil) }
 
 func (k *receiver) onEvent(ev *engine.Event) {

@@ -1,0 +1,143 @@
+package bridge
+
+import (
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/client"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+)
+
+// This file finds out why a connected bridge moves nothing.
+
+const (
+	// blockedAfter is how long nothing must have moved before the bridge looks for a reason.
+	blockedAfter = 2 * time.Second
+	// silentAfter is how long an end may owe an answer before the bridge counts as blocked.
+	silentAfter = 10 * time.Second
+	// emptyAfter is how long a source must have had no message before it counts as empty.
+	emptyAfter = 5 * time.Second
+	// probeEvery is the time between two probes of an idle source. Each costs an OncemQ source a few log entries.
+	probeEvery = 3 * time.Second
+)
+
+var (
+	errSilent   = errors.New("it has not answered for 10 s")
+	errWithheld = errors.New("source: it has messages but delivers none, so it is probably paused")
+)
+
+// sourceErrors has the statuses that block a bridge. Read only.
+var sourceErrors = map[command.SourceStatus]error{
+	command.SourcePaused:    errors.New("source: it is paused: run oncemq queue resume or oncemq sub resume there"),
+	command.SourceExclusive: errors.New("source: it is exclusive, and another consumer gets its messages"),
+}
+
+// probe asks an idle source whether it has messages that it does not deliver.
+type probe struct {
+	began time.Time
+	drain *client.Op // nil between probes
+	// Artemis gives no status, so a browser looks for a message first. seen is set if it has found one.
+	browser *client.Receiver
+	seen    bool
+}
+
+// watch sets the state and due, and reports whether a bridge with UntilEmpty has emptied its source.
+func (p *pump) watch(now time.Time) (empty bool) {
+	p.due = time.Time{}
+	switch {
+	case !p.reached(now, p.retryAt), !p.reached(now, p.changed.Add(blockedAfter)):
+	case len(p.queue) == 0:
+		return p.watchSource(now)
+	case !p.r.sender.HasCredit() && p.sent < len(p.queue): // regulate reports that
+	case !p.reached(now, p.changed.Add(silentAfter)):
+	case p.sent > 0:
+		p.r.b.note(command.BridgeBlocked, at(Target, errSilent))
+	default:
+		p.r.b.note(command.BridgeBlocked, at(Source, errSilent))
+	}
+	return false
+}
+
+// reached reports whether a time has come, and otherwise asks for a step then.
+func (p *pump) reached(now, due time.Time) bool {
+	if now.Before(due) {
+		p.due = earliest(p.due, due)
+	}
+	return !now.Before(due)
+}
+
+// watchSource is watch for a bridge that has had no message for a while.
+func (p *pump) watchSource(now time.Time) (empty bool) {
+	b, x := p.r.b, &p.probe
+	if !p.r.peers[Source].oncemq && !p.browses() && !b.cfg.UntilEmpty {
+		b.note(command.BridgeRunning, nil)
+		return false
+	}
+	if x.drain != nil && x.drain.Done() {
+		if x.browser != nil {
+			p.endBrowsing()
+		} else {
+			empty = p.judge()
+			x.drain = nil
+		}
+	}
+	switch {
+	case x.drain == nil && p.reached(now, x.began.Add(probeEvery)):
+		p.startProbe(now)
+		p.due = now.Add(silentAfter)
+	case x.drain != nil && p.reached(now, x.began.Add(silentAfter)):
+		b.note(command.BridgeBlocked, at(Source, errSilent))
+	}
+	return empty
+}
+
+// browses reports whether the source is a queue of Artemis. Other brokers may take a browser for a consumer.
+func (p *pump) browses() bool {
+	return strings.Contains(p.r.peers[Source].product, "artemis") && !p.r.b.cfg.From.Topic && !p.browserRefused
+}
+
+func (p *pump) startProbe(now time.Time) {
+	p.probe = probe{began: now}
+	receiver := p.r.receiver
+	if p.browses() {
+		from := client.Source{Selector: p.r.b.cfg.Selector, Browse: true}
+		from.Address, from.LinkOptions = p.r.link(Source, false)
+		receiver = p.r.sessions[Source].Receive(from)
+		receiver.SetWindow(1)
+		p.probe.browser = receiver
+	}
+	p.probe.drain = receiver.Drain()
+}
+
+// endBrowsing goes on to ask for the message that the browser may have seen.
+func (p *pump) endBrowsing() {
+	x := &p.probe
+	x.seen = x.drain.Err() == nil
+	p.browserRefused = x.browser.Err() != nil
+	x.browser.Close()
+	x.browser = nil
+	x.drain = p.r.receiver.Drain()
+}
+
+// judge acts on the answer to a probe, unless a message has come since it began.
+func (p *pump) judge() (empty bool) {
+	b, x := p.r.b, &p.probe
+	if x.began.Before(p.changed) || !errors.Is(x.drain.Err(), client.ErrNoMessage) {
+		return false
+	}
+	value, _ := p.r.receiver.Drained().Lookup(string(amqp.PropBridge))
+	number, _ := value.(uint8)
+	status := command.SourceStatus(number)
+	switch {
+	case x.seen:
+		b.note(command.BridgeBlocked, errWithheld)
+	case sourceErrors[status] != nil:
+		b.note(command.BridgeBlocked, sourceErrors[status])
+	default:
+		b.note(command.BridgeRunning, nil)
+		return b.cfg.UntilEmpty && status == command.SourceEmpty && x.began.Sub(p.changed) >= emptyAfter
+	}
+	return false
+}
