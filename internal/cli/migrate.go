@@ -19,10 +19,11 @@ func migrateCommand() *cobra.Command {
 	artemis := local("artemis FILE...", "Translate the configuration of ActiveMQ Artemis or HornetQ into definitions\n"+
 		"Give broker.xml, and any of artemis-users.properties, artemis-roles.properties and login.config.\n"+
 		"For HornetQ, give hornetq-configuration.xml, hornetq-jms.xml and hornetq-users.xml.\n"+
+		"For WildFly or JBoss, give standalone*.xml and application-roles.properties.\n"+
 		"The definitions go to standard output, for \"oncemq def apply\". Everything that they\n"+
 		"do not express exactly is listed on standard error.",
 		func(c *call) error { return translateFiles(c, migrate.Artemis, properties) })
-	artemis.Aliases = []string{"hornetq"}
+	artemis.Aliases = []string{"hornetq", "wildfly"}
 	openMQ := local("openmq FILE...", "Translate the configuration of Open MQ into definitions\n"+
 		"Give config.properties, the user file passwd, accesscontrol.properties, and the output\n"+
 		"of \"imqcmd query dst\" for each destination, in any order.\n"+
@@ -100,5 +101,8 @@ func printMigrationNotes(c *call, result *migrate.Result) {
 	f := result.Definitions
 	c.PrintErrf("Translated: queues %d, topics %d, policies %d, roles %d, users %d\n",
 		len(f.Queues), len(f.Topics), len(f.Policies), len(f.Roles), len(f.Users))
+	if len(f.Routes) > 0 {
+		c.PrintErrf("Routes: %d\n", len(f.Routes))
+	}
 	c.PrintErrf("Checked: %d addresses and sample names against the old rules\n", result.Checked)
 }

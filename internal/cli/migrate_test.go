@@ -22,6 +22,7 @@ func TestMigratedDefinitionsApplyToANode(t *testing.T) {
 			[]string{"hornetq-configuration.xml", "hornetq-jms.xml", "hornetq-users.xml"},
 			"guest quotes send", "guest news send",
 		},
+		"wildfly": {[]string{"application-roles.properties", "standalone.xml"}, "web orders send", "clerk orders send"},
 		"openmq": {
 			[]string{"config.properties", "passwd", "accesscontrol.properties", "destinations.txt"},
 			"payroll salaries consume", "web salaries consume",

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
@@ -62,6 +63,10 @@ func (s *Session) AddProducer(o ProducerOptions, port ProducerPort) (*Producer, 
 		return nil, r
 	}
 	c := s.c
+	_, queue, qualified := strings.Cut(o.Address, "::")
+	if qualified { // as in Route
+		o.Address, o.Routing = queue, command.Anycast
+	}
 	p := &Producer{
 		c: c, s: s, port: port, name: o.Name, link: c.nextLink(), address: o.Address, numbered: o.Numbered,
 		temporary: o.Temporary.wanted(), neverRepeats: o.NeverRepeats, routing: o.Routing,
@@ -73,7 +78,7 @@ func (s *Session) AddProducer(o ProducerOptions, port ProducerPort) (*Producer, 
 	if p.temporary {
 		p.address = o.Temporary.prefix() // until the state has named it
 	} else if !p.anonymous() && !p.reserved() {
-		open.Address, open.Create = o.Address, c.access.mayCreate(o.Address)
+		open.Address, open.Create = o.Address, !qualified && c.access.mayCreate(o.Address)
 	}
 	if o.Numbered {
 		open.Session, open.Held = s.id, slices.Sorted(slices.Values(o.Unanswered))

@@ -9,7 +9,7 @@ import (
 
 // A consumer can use a qualified name, address::queue. For a topic, the second half is the name of a
 // subscription. For a queue, it repeats the queue's name. This lets a client read a subscription that it did
-// not create. A qualified name never creates a subscription.
+// not create. A qualified name never creates a subscription. It can also name another queue: see queueUnder.
 //
 // A subscription belongs to a user and to a container ID, which is AMQP's name for a client ID. A global
 // subscription has no container ID. An unshared subscription normally has one consumer at a time.
@@ -53,6 +53,26 @@ func (ad *addressTable) findByName(a *address, want *command.Subscription, c *co
 	}
 	return nil, refusal(command.CondNotAllowed, "topic %q has %d subscriptions that match %+.300q: "+
 		"specify in the source whether it is durable, shared or global", a.name, len(found), want.Name)
+}
+
+// queueUnder returns the other queue that a::name stands for, or nil. Artemis has queues with their own names under an
+// address, which become plain queues here. Under a topic, the name must not be that of a subscription, and a route must
+// lead to the queue. The gateway has checked the permission on a, and c also needs it on the queue.
+func (ad *addressTable) queueUnder(a *address, want *command.Subscription, c *conn, right command.Permission) *address {
+	q := ad.byName[want.Name]
+	if q == nil || q == a || q.topic || command.IsTemporary(q.name) || c == nil || !ad.cluster.since(command.Level5) {
+		return nil
+	}
+	if _, refused := ad.findByName(a, want, c); refused == nil || refused.Condition != command.CondNotFound {
+		return nil
+	}
+	if a.topic && !slices.ContainsFunc(ad.routes.list, func(r *route) bool { return r.From == a.name && r.To == q.name }) {
+		return nil
+	}
+	if c.client.key.principal != command.Anonymous && !ad.access.permitOf(c).Allows(right, q.name) {
+		return nil
+	}
+	return q
 }
 
 // findByID returns the subscription of topic a with that ID, if it has a name and belongs to c's user.
@@ -121,6 +141,10 @@ func (ad *addressTable) checkQualified(c *command.LinkOpen, p *plan) *command.Re
 			return nil // the queue will be created
 		}
 		return refusal(command.CondNotFound, "there is no topic %+.300q", c.Address)
+	}
+	if q := ad.queueUnder(p.address, &c.Subscription, p.conn, command.PermConsume); q != nil {
+		p.address = q
+		return nil
 	}
 	s, refused := ad.findExisting(p.address, &c.Subscription, c.SubscriptionID, p.conn)
 	switch {

@@ -49,6 +49,11 @@ func NewBrowser(q command.Browse) (*Browser, error) {
 func (m *Machine) Slice(b *Browser) (s command.BrowseSlice, steps int) {
 	s = command.BrowseSlice{Link: b.Link, Sequence: b.Sequence, Next: b.After}
 	a := m.addresses.byName[b.Queue]
+	if a != nil && b.Reads.Existing {
+		if q := m.addresses.queueUnder(a, &b.Reads, m.clients.conns[b.Conn], command.PermBrowse); q != nil {
+			a = q
+		}
+	}
 	if a == nil || a.topic && !b.Reads.Existing || b.Incarnation != 0 && a.inc != b.Incarnation {
 		return s, 1
 	}

@@ -57,7 +57,7 @@ func LoadPaged(group uint16, records iter.Seq2[[]byte, []byte], paging Paging) (
 	if len(ld.awaiting) > 0 {
 		return nil, missing("the temporary queue of a sender link")
 	}
-	if exceedsFanOut(ld.routes.definitions("")) {
+	if ExceedsFanOut(ld.routes.definitions("")) {
 		return nil, fmt.Errorf("%w: the routes have a cycle, or too many paths", ErrState)
 	}
 	ld.complete()

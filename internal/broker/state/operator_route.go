@@ -22,7 +22,7 @@ func (op *operator) checkRoutePut(c *command.RoutePut, p *plan) *command.Refusal
 	if refused := checkRouteCycle(slices.Concat(others, op.localBridges()), *want); refused != nil {
 		return refused
 	}
-	if exceedsFanOut(append(others, *want)) {
+	if ExceedsFanOut(append(others, *want)) {
 		return refusal(command.CondLimit,
 			"one message could pass more than %d routes, which is the limit: use a topic with subscriptions", maxFanOut)
 	}

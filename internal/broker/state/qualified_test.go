@@ -171,3 +171,35 @@ func TestQualifiedBrowsing(t *testing.T) {
 		t.Errorf("of another one: %+v", s)
 	}
 }
+
+func TestQualifiedNameReachesAQueueThatARouteFeeds(t *testing.T) {
+	b := newBroker(t)
+	b.queues("fed", "forbidden", "unrelated", "job")
+	b.do(1, &command.QueueCreate{Name: "t", Routing: command.Multicast})
+	for _, to := range []string{"fed", "forbidden"} {
+		b.do(1, &command.RoutePut{Route: command.Route{Name: to, From: "t", To: to, Copy: true}})
+	}
+	b.do(1, &command.UserPut{Rule: command.UserNew, Name: "alice"})
+	put := &command.AccessPut{Subject: command.Subject{Name: "alice"}, Revision: command.AnyRevision}
+	for _, name := range []string{"fed", "job", "t", "unrelated"} {
+		put.Access.Grants = append(put.Access.Grants, command.Grant{Pattern: name, Perms: command.PermConsume})
+	}
+	b.do(1, put)
+	p := b.connect(1, "reader")
+	for i, c := range [][3]string{
+		{"t", "fed", "fed"}, {"job", "unrelated", "unrelated"}, {"t", "unrelated"}, {"t", "forbidden"}, {"job", "forbidden"},
+	} {
+		name := command.Subscription{Name: c[1], Existing: true}
+		b.do(1, &command.LinkOpen{Conn: p.id, Link: uint32(i + 1), Address: c[0], Subscription: name})
+		got := ""
+		if opened, ok := b.one(command.EffectLinkOpened).Detail.(*command.LinkOpened); ok {
+			got = opened.Address
+		}
+		if got != c[2] {
+			t.Errorf("%s::%s reads %q, want %q", c[0], c[1], got, c[2])
+		}
+		if s, _ := b.m.Slice(&Browser{Browse: command.Browse{Conn: p.id, Queue: c[0], Reads: name}}); s.Refusal == nil {
+			t.Errorf("%s::%s is browsed without the permission", c[0], c[1])
+		}
+	}
+}

@@ -81,9 +81,9 @@ func (rt *routeTable) definitions(except string) (all []command.Route) {
 	return all
 }
 
-// exceedsFanOut reports whether the paths from some address have more than maxFanOut routes, as those of a cycle do. A
+// ExceedsFanOut reports whether the paths from some address have more than maxFanOut routes, as those of a cycle do. A
 // route counts once for each way to reach it.
-func exceedsFanOut(all []command.Route) bool {
+func ExceedsFanOut(all []command.Route) bool {
 	targets := map[string][]string{}
 	for _, r := range all {
 		targets[r.From] = append(targets[r.From], r.To)

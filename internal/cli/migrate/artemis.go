@@ -11,17 +11,18 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/pattern"
 )
 
-// Artemis translates the files of one broker: broker.xml with its users and roles in properties files, or HornetQ's
-// XML files. An error has one fault on each line, with its file and line.
+// Artemis translates the files of one broker: broker.xml with its users and roles in properties files, HornetQ's XML
+// files, or WildFly's standalone.xml. An error has one fault on each line, with its file and line.
 func Artemis(ctx context.Context, source Source, files []string) (*Result, error) {
 	r := newReport(source.Property)
 	users := newUsers(r, "")
 	config := &element{}
 	var directory *ldapLogin
+	var properties []string
 	for _, name := range files {
 		var err error
 		if strings.EqualFold(filepath.Ext(name), ".properties") {
-			err = users.readProperties(ctx, source, name)
+			properties = append(properties, name)
 		} else if strings.EqualFold(filepath.Ext(name), ".config") {
 			directory, err = readLoginConfig(ctx, source, r, name)
 		} else {
@@ -31,14 +32,21 @@ func Artemis(ctx context.Context, source Source, files []string) (*Result, error
 			return nil, err
 		}
 	}
+	for _, name := range properties {
+		if err := users.readProperties(ctx, source, name, config.name == appServer); err != nil {
+			return nil, err
+		}
+	}
 	names := readNames(r, config)
+	routes := readRoutes(r, config, names)
 	settings := readAddressSettings(r, config, names)
 	old := artemis{names, settings, readSecurity(r, config, names, settings)}
 	users.readXML(config)
 	result, err := translateBroker(r, old, names.declared, users)
 	directory.finish(result)
 	if err == nil {
-		readBridges(r, config, result.Definitions)
+		result.Definitions.Routes = routes
+		readBridges(r, config, names, result.Definitions)
 	}
 	old.reportUnusedLimits()
 	reportAcceptors(r, config)
@@ -91,7 +99,13 @@ type artemisNames struct {
 	declared *addresses
 	// unfiltered has the declared multicast queues that get every message, by the old name of their address.
 	unfiltered map[string][]string
-	// prefixed is set for HornetQ and Artemis 1, where every JMS destination has a prefix.
+	// bound has the queues that are not named after their address, in the order of the files.
+	bound []*boundQueue
+	// onlyQueue has the queue that takes all messages of an address with another name, by that name.
+	onlyQueue map[string]string
+	// wildFly is set for the messaging subsystem of an application server.
+	wildFly bool
+	// prefixed is set for HornetQ, WildFly and Artemis 1, where every JMS destination has a prefix.
 	prefixed bool
 	// managementAddress takes the requests that manage the broker, and notificationAddress publishes its events.
 	managementAddress, notificationAddress string
@@ -109,7 +123,8 @@ func readNames(r *report, config *element) *artemisNames {
 	n.notificationAddress = r.text(config.peek("management-notification-address"))
 	n.operationPrefix = cmp.Or(r.text(config.peek("management-rbac-prefix")), "mops") + "."
 	hasJMS := config.peek("queue") != nil || config.peek("topic") != nil
-	n.prefixed = n.syntax.hornetQ || hasJMS && config.peek("addresses") == nil &&
+	n.wildFly = slices.ContainsFunc(config.children, func(e *element) bool { return e.space == wildFlySpace })
+	n.prefixed = n.syntax.hornetQ || n.wildFly || hasJMS && config.peek("addresses") == nil &&
 		slices.ContainsFunc(slices.Concat(config.all(settingsPath...), config.all(securityPath...)),
 			func(e *element) bool { return strings.HasPrefix(e.label(), "jms.") })
 	n.readAddresses(r, config)

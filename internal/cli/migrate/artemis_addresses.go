@@ -20,8 +20,15 @@ func (n *artemisNames) readAddresses(r *report, config *element) {
 	for _, e := range config.all("addresses", "address") {
 		a.readAddress(e)
 	}
+	var bound []*element
 	for _, e := range config.all("queues", "queue") {
-		a.readCoreQueue(e)
+		if name := r.required(e, "address"); r.required(e, "name") == name && !strings.HasPrefix(name, "jms.topic.") {
+			old, _ := a.declare(e, name, admin.KindQueue)
+			e.take("routing-type")
+			a.readQueue(old, e)
+		} else {
+			bound = append(bound, e)
+		}
 	}
 	for _, kind := range []string{admin.KindQueue, admin.KindTopic} {
 		for _, e := range config.all(kind) {
@@ -33,6 +40,9 @@ func (n *artemisNames) readAddresses(r *report, config *element) {
 				a.readQueue(old, e)
 			}
 		}
+	}
+	for _, e := range bound {
+		a.readCoreQueue(e)
 	}
 }
 
@@ -71,26 +81,33 @@ func (a addressReader) readAddress(e *element) {
 	}
 	for _, queue := range queues {
 		a.readQueue(old, queue)
-		if queueName, _ := command.CutPrefix(a.r.required(queue, "name")); name != "" && queueName != name {
-			a.r.note(Unsupported, queue, "a queue has the name of its address; its consumers must use %q", name)
-		}
+		a.bind(old, name, queue, true)
 	}
 	for _, subscription := range subscriptions {
-		a.readSubscription(old, subscription, name)
+		if name != "" && kind != admin.KindTopic {
+			old.queues = append(old.queues, &element{})
+			subscription.takeTree()
+			a.r.note(Unsupported, subscription, "a queue cannot have subscriptions; publish to a topic with another name")
+		} else {
+			a.bind(old, name, subscription, false)
+		}
 	}
 }
 
-// readCoreQueue reads a queue that names its address, as HornetQ has them. Each queue of an address gets every
-// message, so one with another name than its address is a subscription.
+// readCoreQueue reads a queue that names another address, as HornetQ has them. By default it gets every message.
 func (a addressReader) readCoreQueue(e *element) {
 	oldName := a.r.required(e, "address")
-	if a.r.required(e, "name") == oldName && !strings.HasPrefix(oldName, "jms.topic.") {
-		old, _ := a.declare(e, oldName, admin.KindQueue)
-		a.readQueue(old, e)
-	} else {
-		old, name := a.declare(e, oldName, admin.KindTopic)
-		a.readSubscription(old, e, name)
+	anycast := strings.EqualFold(a.r.text(e.take("routing-type")), "ANYCAST")
+	kind := admin.KindTopic
+	if name, routing := command.CutPrefix(oldName); anycast ||
+		routing != command.Multicast && a.names.declared.kind(name) == admin.KindQueue {
+		kind = admin.KindQueue
 	}
+	old, name := a.declare(e, oldName, kind)
+	if anycast {
+		a.readQueue(old, e)
+	}
+	a.bind(old, name, e, anycast)
 }
 
 func (a addressReader) readQueue(old *oldAddress, e *element) {
@@ -103,27 +120,18 @@ func (a addressReader) readQueue(old *oldAddress, e *element) {
 	}
 }
 
-// readSubscription reads a multicast queue. Policies cannot name one, so it counts as a queue without settings.
-func (a addressReader) readSubscription(old *oldAddress, e *element, topic string) {
-	old.queues = append(old.queues, &element{})
-	name := a.r.required(e, "name")
+// bind leaves a queue to readRoutes, unless it is its address's own. address is the new name of old, or empty.
+func (a addressReader) bind(old *oldAddress, address string, e *element, anycast bool) {
+	oldName := a.r.required(e, "name")
+	if !anycast {
+		old.queues = append(old.queues, &element{}) // its settings are not those of the address
+	}
 	if e.peek("filter") == nil {
-		a.names.unfiltered[old.name] = append(a.names.unfiltered[old.name], name)
+		a.names.unfiltered[old.name] = append(a.names.unfiltered[old.name], oldName)
 	}
-	if topic == "" {
-		return
+	if name, _ := command.CutPrefix(oldName); address != "" && (name != address || !anycast) {
+		a.names.bound = append(a.names.bound, &boundQueue{e: e, name: name, address: address, old: old, anycast: anycast})
 	}
-	if old.kind != admin.KindTopic {
-		a.r.note(Unsupported, e, "a queue cannot have subscriptions; publish to a topic with another name")
-		return
-	}
-	filter := ""
-	if f := e.take("filter"); f != nil {
-		f.takeTree()
-		filter = " --selector FILTER"
-	}
-	a.r.note(Manual, e, "a subscription belongs to a user; run: oncemq sub create %s %s --user USER%s",
-		shellWord(topic), shellWord(name), filter)
 }
 
 // shellWord quotes text if a shell would change it.

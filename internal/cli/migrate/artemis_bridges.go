@@ -11,24 +11,28 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/admin/definitions"
 	"github.com/oncemq/oncemq/internal/broker/command"
-	corewire "github.com/oncemq/oncemq/internal/protocol/core"
 )
 
 // notInBridgeName matches the characters that the name of a bridge cannot have.
 var notInBridgeName = regexp.MustCompile(`^[^A-Za-z0-9]+|[^A-Za-z0-9._-]+`)
 
+// plainName returns text without the characters that the name of a bridge or route cannot have.
+func plainName(text string) string {
+	return strings.TrimPrefix(notInBridgeName.ReplaceAllString(text, "-"), "-")
+}
+
 // readBridges translates the core bridges that read a declared queue.
-func readBridges(r *report, config *element, file *definitions.File) {
+func readBridges(r *report, config *element, names *artemisNames, file *definitions.File) {
 	for _, e := range config.all("bridges", "bridge") {
-		name := strings.TrimPrefix(notInBridgeName.ReplaceAllString(r.text(e.take("name")), "-"), "-")
-		spec, why := readBridge(r, config, e)
+		name := plainName(r.text(e.take("name")))
+		spec, why := readBridge(r, config, names, e)
 		put, err := spec.Parse(name)
 		switch _, repeated := file.Bridges[name]; {
 		case why != "":
 		case err != nil:
 			why = err.Error()
 		case !slices.Contains(file.Queues, spec.From):
-			why = "it does not read an anycast queue of the same name as its address; add it with oncemq bridge add"
+			why = "it does not read a declared queue; add it with oncemq bridge add"
 		case repeated:
 			why = "another bridge has the same name"
 		}
@@ -60,15 +64,23 @@ func readBridges(r *report, config *element, file *definitions.File) {
 }
 
 // readBridge returns a bridge's configuration, or why it has no equivalent.
-func readBridge(r *report, config, e *element) (spec admin.BridgeSpec, why string) {
+func readBridge(r *report, config *element, names *artemisNames, e *element) (spec admin.BridgeSpec, why string) {
 	spec.From, _ = command.CutPrefix(r.text(e.take("queue-name")))
 	spec.User = r.text(e.take("user"))
 	var err error
-	if spec.Selector, err = corewire.Selector(corewire.Newest, r.text(e.take("filter").take("string"))); err != nil {
+	if spec.Selector, err = names.selector(r, e); err != nil {
 		return spec, "its filter has no equivalent: " + err.Error()
 	}
-	address := cmp.Or(r.text(e.take("forwarding-address")), r.text(e.peek("queue-name")))
-	if strings.EqualFold(r.text(e.take("routing-type")), "MULTICAST") {
+	address := r.text(e.peek("queue-name"))
+	if old := names.declared.byName[spec.From]; old != nil {
+		address = old[0].name // messages keep the address of their queue
+	}
+	own, _ := command.CutPrefix(address)
+	routing := strings.ToUpper(cmp.Or(r.text(e.take("routing-type")), "PASS"))
+	address = cmp.Or(r.text(e.take("forwarding-address")), address)
+	_, prefix := command.CutPrefix(address)
+	if routing == "MULTICAST" ||
+		routing == "PASS" && names.declared.kind(own) == admin.KindTopic && prefix != command.Anycast {
 		address = "topic://" + address
 	}
 	scheme := "amqp://"

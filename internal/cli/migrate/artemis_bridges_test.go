@@ -37,7 +37,7 @@ func TestCoreBridgesAreTranslatedWithoutTheirPasswords(t *testing.T) {
 	notes := notesOf(r)
 	for _, text := range []string{
 		"secret: to-eu", "retry-interval", "Java classes", "needs static connectors",
-		"does not read an anycast queue", "AMQSize is not supported", "trust stores are not read",
+		"does not read a declared queue", "AMQSize is not supported", "trust stores are not read",
 	} {
 		if !strings.Contains(notes, text) {
 			t.Errorf("the notes lack %q:\n%s", text, notes)

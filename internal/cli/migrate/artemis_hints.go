@@ -12,15 +12,17 @@ var artemisHints = []hint{
 	newHint(Manual, "(journal|bindings|paging|large-messages)-directory",
 		"a node has one directory; set \"data\" in its settings"),
 	newHint(Manual, "connectors", "set \"advertise\" in each node's settings"),
-	newHint(Manual, "ha-policy|cluster-connections|backup|shared-store|failover-on-shutdown|allow-failback",
+	newHint(Manual, "ha-policy|cluster-connections?|backup|shared-store(-.*)?|failover-on-shutdown|allow-failback|"+
+		"live-only|replication-(master|slave|primary|secondary|colocated)",
 		"start three nodes with \"peers\"; each has a replica of every queue"),
 	newHint(Manual, "transaction-timeout", "set \"tx-timeout\" in the node's settings"),
 	newHint(Manual, "global-max-size.*|global-max-messages",
 		"set \"memory\" in the node's settings, and max-bytes in policies"),
 	newHint(Manual, "max-disk-usage|min-disk-free", "set \"disk-reserve\" in the node's settings"),
-	newHint(Manual, "metrics|metrics-plugin|enable-metrics", "every node serves Prometheus metrics"),
+	newHint(Manual, "metrics|metrics-plugin|statistics(-enabled)?|enable-metrics", "every node serves Prometheus metrics"),
 	newHint(Manual, "journal-retention-directory", "set \"retain-log\" in the node's settings"),
-	newHint(Manual, "connection-factory", "configure the connection factory in the client"),
+	newHint(Manual, "(pooled-|legacy-)?connection-factory|jms-connection-factories|external-jms-(queue|topic)",
+		"configure the connection factory in the client"),
 	newHint(Manual, "default-consumer-window-size", "set consumerWindowSize in the clients' URL"),
 	newHint(Manual, "connection-ttl-override", "set \"idle-timeout\" in the node's settings"),
 	newHint(Manual, "graceful-shutdown-.*", "drain a node before you stop it: oncemq cluster drain"),
@@ -44,16 +46,15 @@ var artemisHints = []hint{
 		"(consumers|delay)-before-dispatch)|enable-ingress-timestamp|reject-empty-validated-user|"+
 		"connection-routers|(wild-card-)?routing-enabled|enabled|user|ring-size|exclusive|last-value(-key)?|durable",
 		"OncemQ has nothing like it here"),
-	newHint(Unsupported, "entry", "there is no JNDI; bind the name in the client"),
+	newHint(Unsupported, "entry|(legacy-)?entries", "there is no JNDI; bind the name in the client"),
 	newHint(Unsupported, "filter|selector", "a queue takes every message; give its consumers a selector"),
-	newHint(Unsupported, "divert|diverts",
-		"nothing is rerouted; use a topic with selectors, or a consumer that forwards"),
+	newHint(Unsupported, "jms-bridge", "keep it in the application server, or see oncemq bridge add"),
 	newHint(Unsupported, "federations?|broker-connections",
 		"add a bridge for each queue that must be forwarded: see oncemq bridge add"),
-	newHint(Unsupported, "broadcast-groups|discovery-groups",
+	newHint(Unsupported, "(jgroups-|socket-)?(broadcast|discovery)-groups?",
 		"clients learn the nodes from the first one that they reach"),
-	newHint(Unsupported, "security-setting-plugin|role-mapping", "users and roles are kept in the cluster"),
-	newHint(Unsupported, "broker-plugins|remoting-.*interceptors|connector-services",
+	newHint(Unsupported, "security-setting-plugin|role-mapping|security-(elytron-)?domain", "users and roles are kept in the cluster"),
+	newHint(Unsupported, "broker-plugins|.*interceptors|connector-services?",
 		"Java classes cannot be plugged in"),
 	newHint(Unsupported, "slow-consumer-.*", "the policy setting settle-timeout takes messages from a stuck consumer"),
 	newHint(Unsupported, "(default-)?max-consumers",
@@ -68,12 +69,14 @@ var artemisHints = []hint{
 		"it tunes the old broker's internals"),
 	newHint(Unneeded, "(system-property|internal-naming)-prefix|amqp-use-core-subscription-naming|"+
 		"resolve-protocols|resolveProtocols|log-delegate-factory-class-name|suppress-session-notifications|"+
-		"view-permission-method-match-pattern|file-deployment-enabled|perf-blast-pages|run-sync-speed-test",
+		"view-permission-method-match-pattern|file-deployment-enabled|perf-blast-pages|run-sync-speed-test|"+
+		"debug|global-client|message-expiry|(security-)?override-in-vm-security",
 		"it tunes the old broker's internals"),
 	newHint(Unneeded, "lock-coordinators|node-manager-lock-directory|mirror-.*|check-for-live-server|"+
 		"replication-clustername|max-saved-replicated-journals-size|backup-(group-name|servers)|failback-delay",
 		"it tunes the old broker's replication"),
-	newHint(Unneeded, "cluster-user|cluster-password|redistribution-delay|grouping-handler|network-check-.*|clustered",
+	newHint(Unneeded, "cluster-(user|password|credential-reference)|redistribution-delay|grouping-handler|"+
+		"network-(check-.*|isolation)|clustered",
 		"every node serves every queue"),
 	newHint(Unneeded, "jmx-.*|management-.*|message-counter-.*|mask-password|password-codec|config-delete-.*",
 		"OncemQ is managed through its command line and admin API"),
@@ -129,6 +132,8 @@ func reportAcceptors(r *report, config *element) {
 		switch {
 		case strings.HasPrefix(url, "vm:"):
 			r.note(Unsupported, e, "OncemQ does not run inside a JVM")
+		case strings.HasPrefix(url, "http:"):
+			r.note(Unsupported, e, "there is no HTTP upgrade; give its clients a plain TCP connector")
 		case len(served) == 0 && len(missing) > 0:
 		default:
 			amqpOnly := slices.Equal(served, []string{"AMQP"})

@@ -34,7 +34,7 @@ func readSyntax(r *report, config *element) syntax {
 	if s != (syntax{delimiter: ".", one: pattern.One, many: pattern.Many}) {
 		r.note(Changed, e, "the matches were translated, but clients must subscribe with *, # and dots")
 	}
-	s.hornetQ = slices.ContainsFunc(config.children, func(e *element) bool { return e.space == "urn:hornetq" })
+	s.hornetQ = slices.ContainsFunc(config.children, func(e *element) bool { return e.space == hornetQSpace })
 	return s
 }
 

@@ -102,6 +102,8 @@ func (pr *policyReader) target(e *element, fallback, shown string) string {
 	name, routing := command.CutPrefix(pr.r.text(e))
 	switch {
 	case name == "":
+	case pr.names.onlyQueue[name] != "": // these messages pass no routes
+		return pr.names.onlyQueue[name]
 	case pr.names.declared.kind(name) == admin.KindTopic || routing == command.Multicast:
 		pr.r.note(Unsupported, e, "%q is a topic, and only a queue can take these messages; they go to %s", name, shown)
 		return fallback

@@ -93,7 +93,7 @@ func (s *securitySettings) readPermissions(x *rule) {
 		}
 	}
 	holders["createNonDurableQueue"] = append(holders["createNonDurableQueue"], holders["createTempQueue"]...)
-	if s.names.syntax.hornetQ {
+	if s.names.syntax.hornetQ || s.names.wildFly {
 		holders["browse"] = holders["consume"]
 	}
 	s.holders[x], s.granted[x] = holders, map[string]command.Permission{}

@@ -157,25 +157,34 @@ func topicWith(name, queues string) string {
 func TestConsumeOnATopicShowsNoMessageThatARoleCouldNotRead(t *testing.T) {
 	t.Parallel()
 	const (
-		filtered, open    = `<queue name="some"><filter string="x=1"/></queue>`, `<queue name="all"/>`
-		withheld, granted = `{'topics':['t']}`, `{'topics':['t'],'roles':{'r':{'grants':{'t':['consume']}}}}`
-		advice            = "oncemq grant set USER 't=consume'"
+		filtered, open = `<queue name="some"><filter string="x=1"/></queue>`, `<queue name="all"/>`
+		someRoute      = `'some':{'from':'t','to':'some','copy':true,'selector':'x=1'}}}`
+		one            = `{'queues':['some'],'topics':['t'],'roles':{'r':{'grants':{%s}}},'routes':{` + someRoute
+		both           = `{'queues':['all','some'],'topics':['t'],'roles':{'r':{'grants':{%s}}},` +
+			`'routes':{'all':{'from':'t','to':'all','copy':true},` + someRoute
+		onQueue, onTopic = `'some':['consume']`, `'some':['consume'],'t':['consume']`
+		advice           = "oncemq grant set USER 't=consume'"
 	)
+	withheld, granted := fmt.Sprintf(one, onQueue), fmt.Sprintf(one, onTopic)
 	consume := secured("t", "consume", "r")
 	creating := func(kind string) string { return topicWith("t", filtered) + secured("t", "consume", "r", kind, "r") }
 	checkExamples(t, map[string]example{
 		"only a filtered queue": {topicWith("t", filtered) + consume, withheld, advice},
-		"no queue":              {topicWith("t", "") + consume, withheld, advice},
-		"an unfiltered queue":   {topicWith("t", filtered+open) + consume, granted, "can now create subscriptions"},
+		"no queue":              {topicWith("t", "") + consume, `{'topics':['t']}`, advice},
+		"an unfiltered queue": {
+			topicWith("t", filtered+open) + consume, fmt.Sprintf(both, `'all':['consume'],`+onTopic),
+			"can now create subscriptions",
+		},
 		"an unfiltered queue of others": {
-			topicWith("t", filtered+open) + consume + secured("t::all", "send", "s"), withheld, advice,
+			topicWith("t", filtered+open) + consume + secured("t::all", "send", "s"), fmt.Sprintf(both, onQueue), advice,
 		},
 		"durable queues":     {creating("createDurableQueue"), granted, `it lacked createNonDurableQueue on "t"`},
 		"non-durable queues": {creating("createNonDurableQueue"), granted, `it lacked createDurableQueue on "t"`},
 		"their older name":   {creating("createTempQueue"), granted, `it lacked createDurableQueue on "t"`},
 		"a wildcard over the topic": {
 			topicWith("t", filtered) + queues("q") + secured("#", "consume", "r"),
-			`{'queues':['q'],'topics':['t'],'roles':{'r':{'grants':{'q':['consume']}}}}`,
+			`{'queues':['q','some'],'topics':['t'],'roles':{'r':{'grants':{'q':['consume'],'some':['consume']}}},` +
+				`'routes':{` + someRoute,
 			`not on all messages of "t", so it gets no grant on "#"`,
 		},
 	})

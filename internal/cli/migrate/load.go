@@ -19,7 +19,8 @@ const (
 	// maxIncludes limits how many files one configuration file can bring in, directly or not.
 	maxIncludes = 1000
 
-	wantedFiles = "give Artemis's broker.xml, or HornetQ's hornetq-configuration.xml and hornetq-jms.xml"
+	wantedFiles = "give Artemis's broker.xml, HornetQ's hornetq-configuration.xml and hornetq-jms.xml, " +
+		"or WildFly's standalone-full.xml"
 )
 
 // sections has the elements that may be the root of a file of their own, as an included one is. Read only.
@@ -29,7 +30,8 @@ var sections = []string{"core", "addresses", "address-settings", "security-setti
 var otherProducts = map[string]string{
 	"beans":  "ActiveMQ Classic's or Spring's configuration",
 	"broker": "Artemis's bootstrap.xml, or ActiveMQ Classic's configuration",
-	"server": "an application server's configuration, whose messaging subsystem is not supported",
+	"server": "an application server's configuration without a messaging server",
+	"domain": "a managed domain: save the messaging <subsystem> of one profile as a file, and give that",
 }
 
 // loadConfiguration adds the top-level settings of an XML file to config.
@@ -41,6 +43,9 @@ func loadConfiguration(ctx context.Context, source Source, r *report, config *el
 	root, err := parseXML(file, raw)
 	if err != nil {
 		return err
+	}
+	if adoptAppServer(r, config, root) {
+		return nil
 	}
 	if err := checkRoot(root); err != nil {
 		return err

@@ -29,8 +29,6 @@ func reportUntaken(r *report, e *element, explain func(e *element) (Kind, string
 		switch {
 		case child.taken:
 			reportUntaken(r, child, explain)
-		case child.name == "diverts" && len(child.children) > 0:
-			reportUntaken(r, child, explain) // name each one
 		case e.peek(child.name).taken:
 			r.note(Changed, child, "it is repeated, and the last one applies")
 		default:

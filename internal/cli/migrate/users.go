@@ -59,14 +59,15 @@ func (u *users) get(from *element, name string) *user {
 }
 
 // readProperties reads artemis-users.properties or artemis-roles.properties. Both have lines of the same form, so only
-// the file's name can tell them apart.
-func (u *users) readProperties(ctx context.Context, source Source, file string) error {
+// the file's name can tell them apart. An application server lists the roles of each user, and Artemis the reverse.
+func (u *users) readProperties(ctx context.Context, source Source, file string, appServer bool) error {
 	base := strings.ToLower(filepath.Base(file))
 	isRoles := strings.Contains(base, "role") || strings.Contains(base, "group")
 	if isRoles == strings.Contains(base, "user") {
 		return fmt.Errorf("%s: only the properties files of users and of roles are supported, and the name must "+
 			"say which it is, as in artemis-users.properties and artemis-roles.properties", file)
 	}
+	byUser := appServer || strings.HasPrefix(base, "application-")
 	text, err := readText(ctx, source, file)
 	if err != nil {
 		return err
@@ -77,7 +78,13 @@ func (u *users) readProperties(ctx context.Context, source Source, file string) 
 			u.get(from, p.key)
 			continue
 		}
-		for _, name := range slices.DeleteFunc(input.List(p.value), func(name string) bool { return name == "" }) {
+		list := slices.DeleteFunc(input.List(p.value), func(name string) bool { return name == "" })
+		if byUser {
+			member := u.get(from, p.key)
+			member.roles = append(member.roles, list...)
+			continue
+		}
+		for _, name := range list {
 			member := u.get(&element{name: fmt.Sprintf("user %.300q", name), file: file, line: p.line}, name)
 			member.roles = append(member.roles, p.key)
 		}

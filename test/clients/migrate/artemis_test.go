@@ -55,6 +55,7 @@ type answer struct {
 type comparison struct {
 	t       *testing.T
 	g       *brokerXML
+	text    string
 	result  *migrate.Result
 	cluster *state.Machine
 	answers map[string]*answer
@@ -73,7 +74,7 @@ func TestNoMigratedArtemisConfigurationGrantsMoreOrKeepsLess(t *testing.T) {
 		if err != nil {
 			t.Fatalf("seed %d: %v\n%s", seed, err, text)
 		}
-		c := comparison{t: t, g: g, result: result, cluster: apply(t, result.Definitions)}
+		c := comparison{t: t, g: g, text: text, result: result, cluster: apply(t, result.Definitions)}
 		names := slices.Concat(allNames(g.dice, g.delimiter, "a", "b", "ab", "z"), result.Definitions.Queues,
 			result.Definitions.Topics, []string{"DLQ", "DLQ.a", "DLQ.z", "DLQ.a.b", "DLQ.z.a.b", "jms.z", "dead", "az"})
 		names = slices.Compact(slices.Sorted(slices.Values(names)))
@@ -117,10 +118,22 @@ func (c *comparison) ask(artemis *clients.Program, text string, names []string) 
 	}
 }
 
+// feeder returns the address of which name was a queue, or the empty string.
+func (c *comparison) feeder(name string) string {
+	for _, suffix := range []string{"-1", "-sub"} {
+		if address, ok := strings.CutSuffix(name, suffix); ok && slices.Contains(c.result.Definitions.Queues, name) {
+			return address
+		}
+	}
+	return ""
+}
+
 func (c *comparison) declaredAs(name string) (old []string) {
 	for _, address := range c.g.declared {
 		if bare, _ := command.CutPrefix(address); bare == name {
 			old = append(old, address)
+		} else if bare == c.feeder(name) && strings.Contains(c.text, `"`+address+name[len(bare):]+`"`) {
+			return []string{address}
 		}
 	}
 	return old
@@ -141,8 +154,8 @@ func (c *comparison) oldNames(name string, named func(*answer) bool) []string {
 	return old
 }
 
-// had reports whether a role could do in Artemis all that a permission allows in OncemQ.
-func (c *comparison) had(role string, right command.Permission, address string) bool {
+// had reports whether a role could do in Artemis all that a permission allows on a name in OncemQ.
+func (c *comparison) had(role string, right command.Permission, address, name string) bool {
 	a, manages := c.answers[address], c.answers["activemq.management"].Holders.has(role, "MANAGE")
 	onAllOperations := func(check string) bool {
 		return !slices.ContainsFunc(operations, func(name string) bool { return !c.answers[name].Holders.has(role, check) })
@@ -161,7 +174,7 @@ func (c *comparison) had(role string, right command.Permission, address string) 
 	}
 	check := strings.ToUpper(right.String())
 	if slices.Contains(c.g.topics, address) { // a subscriber creates a queue of its own, which gets every message
-		return a.Holders.has(role, check) && (right != command.PermConsume ||
+		return a.Holders.has(role, check) && (right != command.PermConsume || c.feeder(name) != "" ||
 			a.Holders.has(role, "CREATE_DURABLE_QUEUE") || slices.Contains(c.g.open, address))
 	}
 	for _, queue := range a.Queues {
@@ -177,7 +190,7 @@ func (c *comparison) comparePermissions(name string, exact *tally) {
 	for _, role := range roles {
 		permit := c.cluster.Permit(role)
 		for right := command.PermSend; right&command.AllPerms != 0; right <<= 1 {
-			had := !slices.ContainsFunc(old, func(address string) bool { return !c.had(role, right, address) })
+			had := !slices.ContainsFunc(old, func(address string) bool { return !c.had(role, right, address, name) })
 			has := permit.Allows(right, name)
 			if has && !had {
 				c.t.Errorf("%s gains %s on %s, which was %q", role, right, name, old)
@@ -321,7 +334,8 @@ func (c *comparison) compareTargets(name string, old *answer) {
 	targets := map[command.Setting]string{command.DeadLetterAddress: old.DeadLetters, command.ExpiryAddress: old.Expiry}
 	for _, v := range c.cluster.PolicyOf(name) {
 		target, isTarget := targets[v.Setting]
-		if target, _ = command.CutPrefix(target); isTarget && !slices.Contains([]string{"", "DLQ.expired", target}, v.Text) {
+		target, _ = command.CutPrefix(target)
+		if isTarget && !slices.Contains([]string{"", "DLQ.expired", target, target + "-1", target + "-sub"}, v.Text) {
 			c.t.Errorf("%s has %s=%s instead of %q", name, v.Setting.Info().Name, v.Text, target)
 		}
 	}

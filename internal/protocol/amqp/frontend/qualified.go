@@ -17,15 +17,15 @@ func cutQualified(name string) (address, queue string, refused *amqp.Error) {
 	return address, queue, nil
 }
 
-// resolveTarget returns the address that a sender's name refers to. queue::queue is that queue. Sending to a
-// single subscription of a topic is not supported.
+// resolveTarget returns the address that a sender's name refers to. queue::queue is that queue. The gateway
+// interprets any other qualified name.
 func resolveTarget(name string, routing command.Routing) (string, command.Routing, *amqp.Error) {
 	address, queue, refused := cutQualified(name)
 	switch {
 	case refused != nil, queue == "":
 		return address, routing, refused
 	case queue != address || routing == command.Multicast:
-		return "", 0, notImplemented("sending to one subscription instead of its topic")
+		return name, routing, nil
 	}
 	return address, command.Anycast, nil
 }

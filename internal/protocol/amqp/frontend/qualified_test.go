@@ -79,7 +79,7 @@ func TestQualifiedRefusals(t *testing.T) {
 		{receiverAttach("r", "t::"), amqp.ErrCondInvalidField},
 		{browse, amqp.ErrCondNotFound},
 		{browseNone, amqp.ErrCondNotFound},
-		{senderAttach("s", "t::sub"), amqp.ErrCondNotImplemented},
+		{senderAttach("s", "t::sub"), amqp.ErrCondNotFound},
 		{senderAttach("s", "t::t"), amqp.ErrCondNotAllowed},
 	} {
 		if got := p.refusal(tc.a); got != tc.want {
@@ -94,5 +94,5 @@ func TestQualifiedRefusals(t *testing.T) {
 		Payload: [][]byte{message.AppendProperties(nil, &message.Properties{To: "t::sub"}), text("x")},
 	})
 	r.pump()
-	wantRejected(t, d, amqp.ErrCondNotImplemented)
+	wantRejected(t, d, amqp.ErrCondNotFound)
 }

@@ -53,6 +53,8 @@ func checkQueue(p *core.CreateQueue, d *destination) *core.Exception {
 	switch {
 	case d.problem != nil:
 		return d.problem
+	case d.queue != "":
+		return unsupported("creating a queue under the name %q", d.spelled)
 	case gateway.IsManagement(d.Name):
 		return exceptionOf(gateway.NoManagement())
 	case len(p.Unsupported) > 0:

@@ -10,7 +10,7 @@ import (
 func TestLostSendIsLoggedWithItsReason(t *testing.T) {
 	for address, reason := range map[string]string{
 		"$orders":             "are reserved",
-		"orders::audit":       "one queue of an address",
+		"orders::audit":       "there is no queue",
 		"activemq.management": "admin API",
 		"orders.*":            "orders.*",
 	} {

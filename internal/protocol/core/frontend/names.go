@@ -12,6 +12,8 @@ import (
 type destination struct {
 	core.Destination
 	spelled, stored string
+	// queue is the second half of address::queue, if that differs from the first.
+	queue string
 	// required is the kind of address that the spelling asks for.
 	required command.Routing
 	// problem is why the address cannot be used, or nil.
@@ -40,7 +42,7 @@ func parseDestination(spelled string) destination {
 	case isNotifications(d.Name):
 		d.problem = unsupported("the notification address %q: use OncemQ's admin API", d.Name)
 	case qualified && queue != address:
-		d.problem = unsupported("sending to one queue of an address (%q)", spelled)
+		d.queue = queue
 	}
 	return d
 }

@@ -168,7 +168,16 @@ func (cat *catalog) queryAddress(s *session, spelled string, done func(core.Pack
 				a.Queues = append(a.Queues, queueName(name))
 			}
 		}
-		done(a, nil)
+		if d.queue == "" || !a.Exists || slices.Contains(a.Queues, asked) {
+			done(a, nil)
+			return
+		}
+		cat.resolve(asked, func(q destination, info *command.AddressInfo, _ *gateway.Refusal) {
+			if q.fits(info) && q.Routing == core.Anycast {
+				a.Queues = append(a.Queues, asked)
+			}
+			done(a, nil)
+		})
 	})
 }
 
@@ -201,7 +210,10 @@ func (cat *catalog) findQueue(s *session, spelled string, done func(*queue, *cor
 		}
 		q := cat.describeQueue(&d, address)
 		at := slices.IndexFunc(subscriptions, func(info command.SubscriptionInfo) bool { return info.Exists })
-		if at >= 0 && (!q.info.Exists || bare != spelled) {
+		if bare == spelled && s.subscribesAs(names[0]) {
+			q.info.Exists = false // the client would delete the queue, because it has another address
+		}
+		if at >= 0 && (!q.info.Exists || bare != spelled || subscriptions[at].Topic == s.queried.stored) {
 			q, refusal = cat.describeSubscription(s, &names[at], &subscriptions[at]), nil
 		}
 		q.info.Name, q.info.MaxConsumers = spelled, core.NoLimit
@@ -224,6 +236,12 @@ func (cat *catalog) findQueue(s *session, spelled string, done func(*queue, *cor
 		refusal = r
 		arrive()
 	})
+}
+
+// subscribesAs reports whether the session is about to use a JMS subscription of its client ID with that name.
+func (s *session) subscribesAs(name command.SubscriptionName) bool {
+	return name.ClientID != "" && name.ClientID == s.c.clientID && s.queried.Routing == core.Multicast &&
+		s.queried.queue == ""
 }
 
 // wantsOwn reports whether the session is about to create the JMS subscription own, and found is an unrelated one of

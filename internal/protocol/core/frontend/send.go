@@ -89,7 +89,7 @@ func (p *sender) ready(packet core.Packet) bool {
 		return false
 	}
 	if p.gw != nil {
-		p.gw.Aim(p.to.stored)
+		p.gw.Aim(cmp.Or(p.to.queue, p.to.stored))
 	}
 	if credited {
 		p.credit = max(p.credit, 1)
@@ -242,7 +242,12 @@ func (p *sender) prepare(out *gateway.Message, m *core.Message, problem *core.Ex
 	if said := m.Routing(); said != core.RoutingUnsaid && !to.Temporary {
 		to.Routing, routing = said, brokerRouting(said)
 	}
-	if out.To, r = c.gw.Route(p.to.stored, routing); r != nil {
+	address := p.to.stored
+	if p.to.queue != "" {
+		address += "::" + p.to.queue
+		to.Name, to.Routing = p.to.queue, core.Anycast
+	}
+	if out.To, r = c.gw.Route(address, routing); r != nil {
 		return r
 	}
 	out.To.DropIfGone = p.to.forReplies() // otherwise a service rolls back, and gets the request again

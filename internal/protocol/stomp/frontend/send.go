@@ -75,11 +75,13 @@ func (s *sender) onSend(r *request, f *stomp.Frame) (no *gateway.Refusal) {
 		return no
 	case to.address == gateway.AddressOutcome:
 		return c.txs.onQuestion(r, f)
-	case to.queue != "" && (to.queue != to.address || to.routing == command.Multicast):
-		return refusal(command.CondNotImplemented, "sending to one subscription is not supported: send to its topic")
 	}
 	m := gateway.Message{Receipt: r, Disposal: c.sendArguments(f, to)}
 	address := strings.Clone(to.address)
+	if to.queue != "" && (to.queue != to.address || to.routing == command.Multicast) {
+		address += "::" + to.queue
+		to.address = to.queue
+	}
 	if m.To, no = c.gw.Route(address, to.routing); no != nil {
 		r.counted = f.Get("transaction") != "" && blameless(no)
 		return no
@@ -90,7 +92,7 @@ func (s *sender) onSend(r *request, f *stomp.Frame) (no *gateway.Refusal) {
 		no = s.encode(&m, f, to)
 	}
 	if no == nil {
-		no = s.aim(address)
+		no = s.aim(m.To.Name())
 	}
 	if no == nil {
 		if s.large == largeCredited {

@@ -1,0 +1,202 @@
+package migrate
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
+	corewire "github.com/oncemq/oncemq/internal/protocol/core"
+)
+
+// maxRouteStem leaves room for a number in a route's name, in bytes.
+const maxRouteStem = 90
+
+// boundQueue is a queue that is not simply its address. It becomes a plain queue that a route feeds.
+type boundQueue struct {
+	e *element
+	// name and address are those in OncemQ, and old is the address in the old broker.
+	name, address string
+	old           *oldAddress
+	anycast       bool
+	selector      string
+}
+
+// router writes the routes for diverts and for bound queues.
+type router struct {
+	addressReader
+	specs  map[string]admin.RouteSpec
+	routes []command.Route
+	// hubs has the topic that distributes the messages of an anycast address, by the address.
+	hubs map[string]string
+}
+
+// readRoutes returns the routes, and declares the addresses that they need.
+func readRoutes(r *report, config *element, names *artemisNames) map[string]admin.RouteSpec {
+	rt := router{addressReader: addressReader{r, names}, specs: map[string]admin.RouteSpec{}, hubs: map[string]string{}}
+	names.onlyQueue = map[string]string{}
+	diverts := rt.readDiverts(config)
+	var addresses []string
+	queues := map[string][]*boundQueue{}
+	for _, q := range names.bound {
+		if !rt.declareQueue(q) {
+			continue
+		}
+		if queues[q.address] == nil {
+			addresses = append(addresses, q.address)
+		}
+		queues[q.address] = append(queues[q.address], q)
+	}
+	for _, address := range addresses {
+		diverted := slices.ContainsFunc(diverts, func(d divert) bool { return d.From == address })
+		rt.feed(address, queues[address], diverted)
+	}
+	for _, d := range diverts {
+		d.From = cmp.Or(rt.hubs[d.From], d.From)
+		rt.add(d.e, d.name, d.RouteSpec)
+	}
+	return rt.specs
+}
+
+// selector takes the filter of e, and returns it as a JMS selector.
+func (n *artemisNames) selector(r *report, e *element) (string, error) {
+	filter := e.take("filter")
+	version := corewire.Newest
+	if n.syntax.hornetQ {
+		version = corewire.VersionHornetQ
+	}
+	return corewire.Selector(version, r.text(cmp.Or(filter.take("string"), filter)))
+}
+
+// declareQueue gives a bound queue the settings and permissions of its address, or reports why it cannot be a queue.
+func (rt *router) declareQueue(q *boundQueue) bool {
+	var err error
+	if q.selector, err = rt.names.selector(rt.r, q.e); err != nil {
+		rt.r.note(Unsupported, q.e, "its filter has no equivalent: %v", err)
+		return false
+	}
+	switch {
+	case rt.names.declared.kind(q.name) == "" && checkAddress(q.name) == nil:
+		old := &oldAddress{name: q.old.name, kind: admin.KindQueue}
+		rt.names.declared.byName[q.name] = []*oldAddress{old}
+		rt.readQueue(old, q.e)
+		return true
+	case q.old.kind == admin.KindTopic:
+		filter := ""
+		if q.selector != "" {
+			filter = " --selector " + shellWord(q.selector)
+		}
+		rt.r.note(Manual, q.e, "no queue can have its name; for a subscription, run: oncemq sub create %s %s --user USER%s",
+			shellWord(q.address), shellWord(rt.r.required(q.e, "name")), filter)
+	default:
+		rt.r.note(Unsupported, q.e, "its name is invalid, or is that of another address; its consumers must use %q",
+			q.address)
+	}
+	return false
+}
+
+// hasOwnQueue reports whether the old broker had a queue with the name of an anycast address.
+func (rt *router) hasOwnQueue(address string) bool {
+	for _, old := range rt.names.declared.byName[address] {
+		for _, e := range old.queues {
+			if name, _ := command.CutPrefix(rt.r.text(e.peek("name"))); name == address && old.kind == admin.KindQueue {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// feed writes the routes from an address to its bound queues.
+func (rt *router) feed(address string, queues []*boundQueue, diverted bool) {
+	keeps := rt.hasOwnQueue(address)
+	queues = rt.withoutTurns(address, queues, keeps)
+	single := len(queues) == 1 && queues[0].selector == "" && !keeps
+	if single {
+		rt.names.onlyQueue[address] = queues[0].name
+	}
+	from := address
+	moves := !keeps && rt.names.declared.kind(address) == admin.KindQueue
+	if moves && (diverted || !single) {
+		from, moves = rt.addHub(queues[0]), false
+	}
+	for _, q := range queues {
+		if rt.add(q.e, q.name, admin.RouteSpec{From: from, To: q.name, Selector: q.selector, Copy: !moves}) &&
+			q.old.kind == admin.KindTopic {
+			rt.r.note(Changed, q.e, "it became a queue that a route feeds; a durable subscriber of the topic gets its own "+
+				"subscription instead, so remove the queue and its route if only such a client read it")
+		}
+	}
+}
+
+// withoutTurns leaves out the anycast queues that took turns with one that accepts every message.
+func (rt *router) withoutTurns(address string, queues []*boundQueue, hasOwn bool) (fed []*boundQueue) {
+	taker := ""
+	if hasOwn {
+		taker = address
+	} else if at := slices.IndexFunc(queues, func(q *boundQueue) bool { return q.anycast && q.selector == "" }); at >= 0 {
+		taker = queues[at].name
+	}
+	for _, q := range queues {
+		switch {
+		case !q.anycast || q.name == taker:
+		case taker != "":
+			rt.r.note(Changed, q.e, "queues do not take turns: %q gets all that is sent to the address, and this one "+
+				"what is sent to %q", taker, address+"::"+q.name)
+			continue
+		case len(queues) > 1:
+			rt.r.note(Changed, q.e, "queues do not take turns: a message that several filters match reaches each queue")
+		}
+		fed = append(fed, q)
+	}
+	return fed
+}
+
+// addHub moves all messages of q's address to a new topic, and returns its name. The address must stay a queue for its
+// senders, but a queue would keep the messages that routes only copy. The name is one word, which few wildcards match.
+func (rt *router) addHub(q *boundQueue) string {
+	hub := unusedName("routes-of-"+strings.ReplaceAll(q.address, ".", "-"), rt.names.declared.byName)
+	rt.names.declared.byName[hub] = []*oldAddress{{name: q.old.name, kind: admin.KindTopic, queues: []*element{{}}}}
+	rt.hubs[q.address] = hub
+	if rt.add(q.e, hub, admin.RouteSpec{From: q.address, To: hub}) {
+		rt.r.note(Changed, q.e, "the messages of its address pass through the new topic %q, which has the routes", hub)
+	}
+	return hub
+}
+
+// unusedName returns a name for a route that is like text, and is not a key of used.
+func unusedName[T any](text string, used map[string]T) string {
+	stem := cmp.Or(plainName(text), "route")
+	stem = stem[:min(len(stem), maxRouteStem)]
+	name := stem
+	for n := 2; ; n++ {
+		if _, exists := used[name]; !exists {
+			return name
+		}
+		name = stem + "-" + strconv.Itoa(n)
+	}
+}
+
+// add writes a route for e, or reports why a node would refuse it.
+func (rt *router) add(e *element, name string, spec admin.RouteSpec) bool {
+	name = unusedName(name, rt.specs)
+	route := spec.Named(name)
+	_, err := spec.Parse(name)
+	switch cycle := command.RouteCycle(rt.routes, route); {
+	case cycle != nil:
+		err = fmt.Errorf("it would close the cycle %s", strings.Join(cycle, " -> "))
+	case len(rt.routes) >= command.MaxRoutes || state.ExceedsFanOut(append(rt.routes, route)):
+		err = fmt.Errorf("a cluster can have %d routes, and 100 on the paths from one address", command.MaxRoutes)
+	}
+	if err != nil {
+		rt.r.note(Unsupported, e, "no route leads from %q to %q: %v", spec.From, spec.To, err)
+		return false
+	}
+	rt.specs[name] = spec
+	rt.routes = append(rt.routes, route)
+	return true
+}

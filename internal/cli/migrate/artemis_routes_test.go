@@ -1,0 +1,56 @@
+package migrate
+
+import (
+	"strings"
+	"testing"
+)
+
+func diverting(from, to, more string) string {
+	return `<diverts><divert name="` + from + `"><address>` + from + `</address><forwarding-address>` + to +
+		`</forwarding-address>` + more + `</divert></diverts>`
+}
+
+func TestRoutingIsTranslatedOrReported(t *testing.T) {
+	t.Parallel()
+	const job = `<addresses><address name="job"><anycast><queue name="jobs"/></anycast></address></addresses>`
+	for name, c := range map[string]struct{ xml, want, note string }{
+		"a cycle": {
+			core(queues("a", "b") + diverting("a", "b", "") + diverting("b", "a", "")),
+			`'routes':{'a':{'from':'a','to':'b','copy':true}}`, "cycle b -> a -> b",
+		},
+		"a transformer": {
+			core(queues("a", "b") + diverting("a", "b", "<transformer-class-name>T</transformer-class-name>")),
+			`{'queues':['a','b']}`, "Java classes",
+		},
+		"undeclared ends":       {core(diverting("jms.topic.a", "b", "")), `'queues':['b'],'topics':['a']`, "not declared"},
+		"a queue is no address": {core(job + diverting("jobs", "b", "")), `'queues':['job','jobs']`, "does not see queues"},
+		"a name that is in use": {core(job + queues("jobs")), `{'queues':['job','jobs']}`, `must use "job"`},
+		"dead letters pass no routes": {
+			core(job + diverting("job", "b", "") + settings("#", "<dead-letter-address>job</dead-letter-address>")),
+			`'dead-letter-address':'jobs'`, "only sent messages",
+		},
+		"a bridge in WildFly": {
+			`<server><profile><subsystem xmlns="urn:jboss:domain:messaging-activemq:4.0"><server name="default">` +
+				`<queue name="q" address="a"/><remote-connector name="c" socket-binding="s"/>` +
+				`<bridge name="b" queue-name="q" static-connectors="c"/></server></subsystem></profile>` +
+				`<socket-binding-group><outbound-socket-binding name="s"><remote-destination host="${region}" port="1"/>` +
+				`</outbound-socket-binding></socket-binding-group></server>`,
+			`'b':{'from':'q','to':'amqp://eu:1/topic://a'}`, "AMQP",
+		},
+		"HornetQ in JBoss": {
+			`<server><profile><subsystem xmlns="urn:jboss:domain:messaging:1.4"><hornetq-server>` +
+				diverting("jms.topic.t", "jms.queue.q", `<filter string="HQPriority > 4"/><exclusive>true</exclusive>`) +
+				senders("#", "r s") + `<jms-destinations><jms-queue name="q"/><jms-topic name="t"/></jms-destinations>` +
+				`</hornetq-server><hornetq-server name="backup"/></subsystem></profile></server>`,
+			`'routes':{'jms.topic.t':{'from':'t','to':'q','selector':'JMSPriority \u003e 4'}}`, "only one server",
+		},
+	} {
+		r, err := translate(c.xml)
+		if err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		if got := valid(t, r); !strings.Contains(got, c.want) || !strings.Contains(notesOf(r), c.note) {
+			t.Errorf("%s: %s\n%s", name, got, notesOf(r))
+		}
+	}
+}
