@@ -40,8 +40,8 @@ var (
 	errTooOld  = errors.New("its version has no bridges: upgrade it, then run oncemq cluster finalize there")
 
 	errStillConnected = errors.New("it still has the bridge's previous connection: waiting until that times out")
-	errOtherCluster   = errors.New("its hosts no longer belong to the cluster that the bridge has used: correct them with " +
-		"oncemq bridge set, or start over with oncemq bridge reset, and run oncemq bridge release in the old cluster")
+	errOtherCluster   = errors.New("it is not the cluster that the bridge has used, or was restored: correct the hosts " +
+		"with oncemq bridge set, or start over with oncemq bridge reset, and run oncemq bridge release in the old cluster")
 )
 
 // run is one attempt to connect both ends of a bridge.
@@ -243,7 +243,8 @@ func (r *run) granted(side Side, refused error, properties message.Map) (last ui
 	learned := command.BridgePeer{Kind: command.PeerForeign}
 	switch {
 	case refusedWith(refused, command.CondOtherCluster),
-		ok && !end.Local() && known.Cluster != [16]byte{} && known.Cluster != grant.Cluster: // it is below level 5
+		// A cluster that stores no key has not checked its ID either.
+		ok && !grant.Keyed && !end.Local() && known.Cluster != [16]byte{} && known.Cluster != grant.Cluster:
 		return 0, at(side, errOtherCluster)
 	case refused != nil && !end.Topic && strings.HasSuffix(refused.Error(), "is a topic, not a queue"):
 		return 0, at(side, fmt.Errorf("%w: remove the bridge, and add it with topic://%s", refused, end.Address))

@@ -97,6 +97,7 @@ var bridgeCommands = map[string]func(w *operatedBridge){
 	"add": func(w *operatedBridge) {
 		w.leaveNothing()
 		w.do(w.home, &command.BridgePut{Bridge: w.config, OnlyNew: true})
+		w.claimName = w.info().ClaimName
 	},
 }
 
@@ -224,6 +225,7 @@ func (w *operatedBridge) restore(site *simulation) {
 	site.cluster.runUntil(w.now+time.Second, func() bool { return len(n.durable.entries) == len(site.cluster.committed) })
 	n.crash(false)
 	(&stage{simulation: site}).forceRecovery(n)
+	site.cluster.number += 10 // a restored cluster has a new ID
 	n.start()
 	w.await("the node is back", func() bool { return n.epoch != 0 })
 }

@@ -2,6 +2,7 @@ package state
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
@@ -89,7 +90,9 @@ func (ep *endpoints) checkClaimant(c *command.BridgeClaim, key claimKey) *comman
 	switch {
 	case c.Name == "" || len(c.Name) > maxClaimName:
 		return refusal(command.CondInvalid, "a bridge's name must have 1 to %d bytes", maxClaimName)
-	case c.Cluster != [16]byte{} && c.Cluster != ep.cluster.id:
+	// A restore changes the cluster's ID, but keeps its claims.
+	case !slices.Contains([][16]byte{{}, ep.cluster.id, ep.cluster.lineage()}, c.Cluster) &&
+		(k == nil || k.generation != c.Generation):
 		return refusal(command.CondOtherCluster, "the bridge has its end in another cluster")
 	case key.principal == command.BridgePrincipal &&
 		(own == nil || own.generation != c.Generation || !ep.bridges.stateOf(own).Active()):
