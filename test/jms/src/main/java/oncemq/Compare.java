@@ -28,7 +28,7 @@ public final class Compare {
     private final int sessions;
     private final long nanos, number;
     private final List<Connection> connections = new ArrayList<>();
-    private volatile boolean measuring;
+    private volatile boolean warmedUp;
 
     private Compare(String[] words) {
         urls = words[1].split("\\|");
@@ -151,10 +151,9 @@ public final class Compare {
         new Thread(flood).start();
         List<Long> took = new ArrayList<>();
         while (!flood.isDone()) {
-            boolean counts = measuring;
             long began = System.nanoTime();
             send.run();
-            if (counts) took.add((System.nanoTime() - began) / 1000);
+            if (warmedUp) took.add((System.nanoTime() - began) / 1000);
             TimeUnit.MILLISECONDS.sleep(QUIET_PAUSE_MILLIS);
         }
         String rate = flood.get().split(",")[0];
@@ -207,10 +206,9 @@ public final class Compare {
         }
         TimeUnit.NANOSECONDS.sleep(begin - System.nanoTime());
         System.out.println("{\"at\":\"begin\"}");
-        measuring = true;
+        warmedUp = true;
         List<long[]> parts = new ArrayList<>();
         for (FutureTask<long[]> t : tasks) parts.add(t.get(5, TimeUnit.MINUTES));
-        measuring = false;
         double seconds = (System.nanoTime() - begin) / 1e9;
         System.out.println("{\"at\":\"end\"}");
         long[] all = parts.stream().flatMapToLong(Arrays::stream).sorted().toArray();
