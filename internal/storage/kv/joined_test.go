@@ -38,6 +38,47 @@ func TestJoinedValuesSurviveTheCutOfTheirFirstPieces(t *testing.T) {
 	afterPowerLoss(t, disk, 0).Holds(dirtest.Numbers(0, 96)...)
 }
 
+// holdsOutsidePebble checks that value number 0 is intact, also after a power loss, and that the tables are small.
+func holdsOutsidePebble(t *testing.T, b *dirtest.Bulk, disk *testdisk.CrashDisk, want []byte) {
+	t.Helper()
+	b.Cut()
+	b.Clean(3)
+	if tables := b.S.DB().Metrics().Total().TablesSize; tables > 10_000 {
+		t.Errorf("the tables have %d bytes", tables)
+	}
+	for _, dir := range []*dirtest.Bulk{b, afterPowerLoss(t, disk, 0)} {
+		if got, _, err := dir.S.Get(dirtest.BulkKey(0), nil); err != nil || !bytes.Equal(got, want) {
+			t.Errorf("the value has %d bytes, want %d: %v", len(got), len(want), err)
+		}
+	}
+}
+
+func TestLargePartStaysInItsFileAfterTheLogIsCut(t *testing.T) {
+	b, disk := newBulk(t)
+	part := bytes.Repeat(dirtest.BulkValue(0), 400)
+	b.Commit(part, func(batch *kv.Batch) { batch.Insert(dirtest.BulkKey(1), part) })
+	b.Commit(make([]byte, 30_000), func(*kv.Batch) {}) // the log moves on to another segment
+	b.Cut()
+	b.Commit([]byte("join"), func(batch *kv.Batch) {
+		batch.Joined(part, []kv.Piece{{Length: len(part), Index: 1, Term: 1}})
+		batch.Delete(dirtest.BulkKey(1))
+		batch.Insert(dirtest.BulkKey(0), part)
+	})
+	holdsOutsidePebble(t, b, disk, part)
+}
+
+func TestLargeValueThatIsInNoEntryGetsAFile(t *testing.T) {
+	b, disk := newBulk(t)
+	value := bytes.Repeat(dirtest.BulkValue(0), 9000)
+	b.Commit([]byte("commit"), func(batch *kv.Batch) { batch.Insert(dirtest.BulkKey(0), value) })
+	holdsOutsidePebble(t, b, disk, value)
+	b.Delete(0, 1)
+	b.Clean(12)
+	if files := b.ValueFiles(); len(files) != 0 {
+		t.Errorf("value files %v after the deletion, want none", files)
+	}
+}
+
 func TestJoinedValueKeepsTheFilesOfItsEarlierPieces(t *testing.T) {
 	b, _ := newBulk(t)
 	b.Insert(0, 8)

@@ -54,6 +54,9 @@ type linker struct {
 	// value files get no new references, because in a copied directory they are no longer the files that the
 	// log appends to.
 	linked map[uint64]uint64
+	// parts has the places of recent large entries. The log may be truncated above the first parts
+	// of a large command before the last one arrives.
+	parts recentParts
 	// before and applied are the applied indexes before and after the current batch. located caches the batch's
 	// latest lookup of an entry.
 	before, applied uint64
@@ -71,8 +74,8 @@ type linker struct {
 
 // locatedEntry is the value file of a log entry, 0 if it has none, and the offset of the entry's data in it.
 type locatedEntry struct {
-	index, file uint64
-	offset      int64
+	index, segment, file uint64
+	offset               int64
 }
 
 // open finds the value files that exist.
@@ -127,7 +130,8 @@ func (l *linker) store(to *buffer, group uint16, key, value []byte, from *source
 		return value
 	}
 	defer func() { clear(l.extents) }()
-	if !l.split(value, from, offset) {
+	referred := l.split(value, from, offset)
+	if written := l.writeLargeLiterals(); !referred && !written {
 		return value
 	}
 	m := l.values.marker.Load()
@@ -161,7 +165,7 @@ func (l *linker) split(value []byte, from *source, offset int) bool {
 		}
 		l.extents, done = append(l.extents, extent{reference: r}), end
 	}
-	if done > 0 && done < len(value) {
+	if done < len(value) {
 		l.extents = append(l.extents, extent{literal: value[done:]})
 	}
 	return done > 0
@@ -179,6 +183,9 @@ func (l *linker) refer(data []byte, p *Piece, entryOffset int, from *source) (r 
 	}
 	if e.file == 0 {
 		return r, false
+	}
+	if len(data) >= minPartBytes {
+		l.parts.add(*e)
 	}
 	if fresh || from.pieces != nil {
 		if p.Index > l.before || !mutant.On(mutant.OldPieceUncounted) {
@@ -198,6 +205,9 @@ func (l *linker) refer(data []byte, p *Piece, entryOffset int, from *source) (r 
 func (l *linker) locate(index, term uint64) locatedEntry {
 	path, segment, offset, ok := l.log.Locate(index, term)
 	if !ok {
+		if part := l.parts.find(index); part.file != 0 && l.linked[part.segment] == part.file {
+			return part
+		}
 		return locatedEntry{index: index}
 	}
 	file, known := l.linked[segment]
@@ -206,7 +216,7 @@ func (l *linker) locate(index, term uint64) locatedEntry {
 		file = l.link(path)
 		l.linked[segment] = file
 	}
-	return locatedEntry{index, file, offset}
+	return locatedEntry{index, segment, file, offset}
 }
 
 // link hard-links a log segment as a new value file. It returns 0 if the disk is full, or if the file system

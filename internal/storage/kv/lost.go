@@ -56,7 +56,8 @@ func (x *StateInspection) checkValues(view *State) error {
 		}
 		return true
 	})
-	if err == nil && total <= maxLostValues {
+	inNoEntry := slices.ContainsFunc(lost, func(r keyedReference) bool { return r.index == 0 })
+	if err == nil && total <= maxLostValues && !inNoEntry {
 		slices.SortStableFunc(lost, func(a, b keyedReference) int { return cmp.Compare(a.index, b.index) })
 		x.Lost.list = lost
 	}

@@ -27,7 +27,6 @@ func (m *mover) copyOut(s *State, pieces []reference) ([]movedExtent, error) {
 	case err == nil, errors.Is(err, storage.ErrCorrupt):
 		return moved, err
 	case fsys.IsFull(err), fsys.IsOutOfFiles(err):
-		_ = s.fs.Remove(s.values.path(id)) // if it stays, a scan finds it unused
 		m.endPass()
 		return nil, fmt.Errorf("%w: %w", storage.ErrFull, err)
 	default:
@@ -51,28 +50,13 @@ func (m *mover) releaseCopies(s *State) {
 
 // copyInto durably creates the value file id with the bytes of pieces, and returns their new places.
 func (v *valueFiles) copyInto(id uint64, pieces []reference) (moved []movedExtent, err error) {
-	file, err := v.fs.Create(v.path(id), fsys.WriteCategoryUnspecified)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, file.Close()) }()
-	var data []byte
 	var offset uint32
 	for _, from := range pieces {
-		if data, err = v.read(data[:0], &from); err != nil {
-			return nil, err
-		}
-		if _, err := file.Write(data); err != nil {
-			return nil, err
-		}
 		to := from
 		to.file = id
 		to.offset = offset
 		offset += from.length
 		moved = append(moved, movedExtent{from, extent{reference: to}})
 	}
-	if err := file.Sync(); err != nil {
-		return nil, err
-	}
-	return moved, fsys.SyncDir(v.fs, v.dir)
+	return moved, v.create(id, len(pieces), func(i int) ([]byte, error) { return v.read(nil, &pieces[i]) })
 }

@@ -40,7 +40,7 @@ type reference struct {
 	offset, length uint32
 	crc            uint32 // checksum of the referenced bytes
 	// index is the log entry that contains the value, at entryOffset. With these a repair can take the value from
-	// another node's log.
+	// another node's log. index is 0 if no such entry is known.
 	index       uint64
 	entryOffset uint32
 }

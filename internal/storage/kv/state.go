@@ -237,6 +237,8 @@ func (s *State) Apply(b *Batch, applied uint64) error {
 		s.linker.note(op, key)
 		if op.source > 0 {
 			value = s.linker.store(s.buffer, s.group, key, value, &b.sources[op.source-1], op.offset)
+		} else if len(b.sources) > 0 && len(value) > maxLiteralBytes {
+			value = s.linker.store(s.buffer, s.group, key, value, &source{}, 0)
 		}
 		switch op.kind {
 		case opDelete:

@@ -73,6 +73,34 @@ func (v *valueFiles) list() (ids []uint64, err error) {
 	return ids, err
 }
 
+// create durably writes a new value file that consists of count pieces. After an error it removes the file.
+func (v *valueFiles) create(id uint64, count int, piece func(i int) ([]byte, error)) (err error) {
+	file, err := v.fs.Create(v.path(id), fsys.WriteCategoryUnspecified)
+	if err != nil {
+		return err
+	}
+	defer func() {
+		if err = errors.Join(err, file.Close()); err != nil {
+			_ = v.fs.Remove(v.path(id)) // if it stays, the next start finds it unused
+		}
+	}()
+	var offset int64
+	for i := range count {
+		data, err := piece(i)
+		if err != nil {
+			return err
+		}
+		if _, err := file.WriteAt(data, offset); err != nil { // Write would be allowed to change data
+			return err
+		}
+		offset += int64(len(data))
+	}
+	if err := file.Sync(); err != nil {
+		return err
+	}
+	return fsys.SyncDir(v.fs, v.dir)
+}
+
 // readMode selects whether a value may come from bytes that were read ahead.
 type readMode bool
 
