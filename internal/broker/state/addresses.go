@@ -78,6 +78,7 @@ type address struct {
 	deleting bool
 	isDLQ    bool // the name starts with DeadLetterPrefix
 	topic    bool
+	routed   bool // it is in routeTable.sources; this spares the sends to other addresses a lookup
 	// wildcard is true for a topic whose name is a pattern. It receives copies from the topics that match.
 	wildcard      bool
 	wildcardCache []*address // the wildcard addresses that match this topic

@@ -12,7 +12,7 @@ import (
 // destinations yields the addresses that can receive a message that is sent to a.
 func (ad *addressTable) destinations(a *address) iter.Seq[*address] {
 	return func(yield func(*address) bool) {
-		if !ad.routes.routed(a.name) {
+		if !a.routed {
 			ad.withWildcards(a, yield)
 			return
 		}
@@ -27,7 +27,7 @@ func (ad *addressTable) destinations(a *address) iter.Seq[*address] {
 // receivers yields the addresses that receive one message that is sent to a, once for each copy.
 func (ad *addressTable) receivers(a *address, s sent) iter.Seq[*address] {
 	return func(yield func(*address) bool) {
-		if !ad.routes.routed(a.name) {
+		if !a.routed {
 			ad.withWildcards(a, yield)
 			return
 		}
@@ -112,6 +112,7 @@ func (ad *addressTable) changeRoutes(change func()) {
 	ad.throttleGen++
 	for _, name := range append(formerEnds, sortedKeys(ad.routes.ends)...) {
 		a := ad.byName[name]
+		a.routed = ad.routes.sources[name] != nil
 		ad.throttleIfFull(a)
 		if a.autoDeletes() {
 			ad.considerDeletion(a)

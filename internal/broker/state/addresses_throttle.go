@@ -48,7 +48,7 @@ func (m *Machine) ThrottleGeneration() uint64 { return m.addresses.throttleGen }
 // Throttled returns the addresses whose senders currently get no credit, in ascending order.
 func (m *Machine) Throttled() (all []command.Incarnation) {
 	for _, a := range m.addresses.throttled {
-		if !m.routes.routed(a.name) {
+		if !a.routed {
 			all = append(all, a.inc)
 		}
 	}

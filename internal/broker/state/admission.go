@@ -77,14 +77,13 @@ func (in *incoming) read(payload []byte, now *wallClock) {
 func (am *admission) storeSend(
 	a *address, payload, overlay []byte, user string, from *clientKey, payer *account,
 ) (stays bool) {
-	routed := am.routes.routed(a.name)
-	if !routed && a.topic && a.liveSubs == 0 && len(am.addresses.wildcardTargets(a)) == 0 {
+	if !a.routed && a.topic && a.liveSubs == 0 && len(am.addresses.wildcardTargets(a)) == 0 {
 		am.entry.steps++
 		return false
 	}
 	in := incoming{overlay: overlay, from: from, payer: payer}
 	in.read(am.stamped(a, payload, user), &am.cluster.wall)
-	if routed {
+	if a.routed {
 		return am.admitRouted(a, sent{payload, user}, &in)
 	}
 	return am.admitSent(a, &in)

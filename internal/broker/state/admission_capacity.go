@@ -104,7 +104,7 @@ func (am *admission) checkForward(a *address, in *incoming) *command.Refusal {
 func (am *admission) checkSendLimits(
 	a *address, name string, routing command.Routing, s sent, credited bool,
 ) *command.Refusal {
-	if a != nil && am.routes.routed(a.name) {
+	if a != nil && a.routed {
 		return am.checkRoutedSend(a, s, credited)
 	}
 	if len(am.policies.list) == 0 || a == nil && !am.cluster.uniformAdmission() {

@@ -44,7 +44,7 @@ func (am *admission) tooLargeWhenRouted(c *command.Commit, p *plan) bool {
 	headBytes := 0
 	for i := range c.Sends {
 		a := am.addresses.targetOf(&c.Sends[i])
-		if a == nil || !am.routes.routed(a.name) {
+		if a == nil || !a.routed {
 			continue
 		}
 		way := am.routes.follow(a.name, p.sent(c, i))

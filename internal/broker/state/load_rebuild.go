@@ -33,6 +33,7 @@ func (m *loader) complete() {
 		if a == nil {
 			continue
 		}
+		a.routed = !a.deleting && m.routes.sources[a.name] != nil
 		// This also fills the address's cache of rules, which jobs.changeRules relies on.
 		m.addresses.throttleIfFull(a)
 		m.rebuildSubscription(a.queue)

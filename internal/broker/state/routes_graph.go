@@ -68,9 +68,6 @@ func (rt *routeTable) fillReach(name string) []string {
 	return s.reach
 }
 
-// routed reports whether an address has an active route.
-func (rt *routeTable) routed(name string) bool { return len(rt.sources) > 0 && rt.sources[name] != nil }
-
 // definitions returns all routes but the one with the name except.
 func (rt *routeTable) definitions(except string) (all []command.Route) {
 	for _, r := range rt.list {
