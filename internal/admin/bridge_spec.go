@@ -45,8 +45,8 @@ var (
 	oneSlash   = regexp.MustCompile(`^(?i)amqps?:/[^/]`)
 	brokerURL  = regexp.MustCompile(`(?i)amqps?://`)
 
-	errBridgeURL = fmt.Errorf("want amqp[s]://HOST[:PORT]/ADDRESS, with up to %d hosts separated by commas, and no options",
-		maxBridgeHosts)
+	errBridgeURL = fmt.Errorf("want amqp[s]://HOST[:PORT]/ADDRESS, with up to %d hosts separated by commas, "+
+		"and no options", maxBridgeHosts)
 
 	// Only these characters are escaped, because RabbitMQ's addresses have escapes of their own.
 	escapeAddress = strings.NewReplacer(",", "%2C", ";", "%3B", "?", "%3F", "://", "%3A//", "%2C", "%252C", "%3B", "%253B",

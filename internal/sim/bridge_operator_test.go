@@ -102,7 +102,9 @@ var bridgeCommands = map[string]func(w *operatedBridge){
 }
 
 // bridgeHistories has the commands before and after the trouble begins. Together they lead to every state.
-var bridgeHistories = [][2]string{{}, {"pause", ""}, {"set-until-empty", ""}, {"", "pause"}, {"", "rm"}, {"pause", "rm"}}
+var bridgeHistories = [][2]string{
+	{}, {"pause", ""}, {"set-until-empty", ""}, {"", "pause"}, {"", "rm"}, {"pause", "rm"},
+}
 
 func newOperatedBridge(seed uint64, direction string, topic bool) *operatedBridge {
 	home := newSimulation(Config{Seed: seed, Nodes: 1, MaxSteps: 100_000})

@@ -94,5 +94,5 @@ func TestQualifiedRefusals(t *testing.T) {
 		Payload: [][]byte{message.AppendProperties(nil, &message.Properties{To: "t::sub"}), text("x")},
 	})
 	r.pump()
-	wantRejected(t, d, amqp.ErrCondNotFound)
+	_ = wantRejected(t, d, amqp.ErrCondNotFound) // it has checked the condition
 }
