@@ -3,13 +3,13 @@ package main
 import (
 	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"os"
 	"regexp"
 	"strings"
 
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
+	"github.com/oncemq/oncemq/internal/security/certs"
 )
 
 // identity is one certificate for all nodes of all brokers, in the forms that they read. Its methods return the
@@ -45,9 +45,9 @@ func (id *identity) client() *tls.Config {
 	if id == nil {
 		return nil
 	}
-	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM([]byte(read(id.ca)))
-	return &tls.Config{RootCAs: roots, ServerName: "127.0.0.1", MinVersion: tls.VersionTLS13}
+	config := must(certs.Client(id.ca, "", ""))
+	config.ServerName = "127.0.0.1"
+	return config
 }
 
 // urls changes the scheme of AMQP URLs.
