@@ -35,7 +35,7 @@ class Browser:
     def _fetch(self, call: Call) -> dict[bytes, bytes]:
         source = self._source
         limit = call.deadline(self._timeout)
-        return call.session.run(lambda each: each.subscribe(source, limit, False).browse(source, _PAGE, limit), limit)
+        return call.session.run(lambda each: each.subscribe(source, limit, 0).browse(source, _PAGE, limit), limit)
 
     def _decode(self, sections: bytes) -> Message | None:
         try:

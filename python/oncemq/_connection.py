@@ -152,8 +152,8 @@ class Connection(Channel):
         while self._closing and self._closing[0].state & Endpoint.REMOTE_CLOSED:
             self._closing.pop(0).free()
 
-    def subscribe(self, source: Source, deadline: Deadline, request: bool) -> Self:
-        """Attach a receiver, unless there is one. With request, it asks for its first message too. Raises Refused."""
+    def subscribe(self, source: Source, deadline: Deadline, request: int) -> Self:
+        """Attach a receiver, unless there is one. A new one asks for request messages at once. Raises Refused."""
         if source in self._receivers:
             return self
         link = self._session.receiver(f"{source.subscription or ''}|{uuid.uuid4()}")
@@ -170,7 +170,7 @@ class Connection(Channel):
             link.source.capabilities.put_symbol("queue")
         if source.browse:
             link.source.distribution_mode = Terminus.DIST_MODE_COPY
-        link.flow(int(request))
+        link.flow(request)
         try:
             self._attach(deadline, link)
         except Refused as error:
@@ -198,13 +198,12 @@ class Connection(Channel):
         No more are requested, so that none waits in the client. The deadline is for taking a request back.
         """
         link = self._receivers[source]
-        try:
-            taken = [self._take(link, patience)]
-        except Overdue:
-            taken = self._drain(link, limit, deadline)
-        else:
-            if limit > 1:
-                taken += self._drain(link, limit - 1, deadline)
+        taken = self._drain(link, limit, deadline) if limit > 1 else []
+        if not taken:
+            with contextlib.suppress(Overdue):
+                taken.append(self._take(link, patience))
+            if len(taken) < limit:
+                taken += self._drain(link, limit - len(taken), deadline)
         arrivals = []
         for delivery, sections in taken:
             received = Received(engine.message_key(delivery), self._settle_timeouts[source], time.monotonic())

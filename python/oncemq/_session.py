@@ -75,7 +75,7 @@ class Session:
         self.log(logging.INFO, f"connected to {connection.node}")
         return connection
 
-    def subscribe(self, source: Source, deadline: Deadline, request: bool) -> Connection:
+    def subscribe(self, source: Source, deadline: Deadline, request: int) -> Connection:
         """Return a connection after Connection.subscribe on it. Raises Refused and Unavailable."""
         return self.run(lambda connection: connection.subscribe(source, deadline, request), deadline)
 

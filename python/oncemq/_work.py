@@ -82,7 +82,8 @@ class Work:
         session = call.session
         patience = Deadline(None, lambda: deadline.passed() or call.interrupted() or self.ending)
         while True:
-            connection = session.subscribe(source, call.deadline(self._timeout, self._stopping), not self._received)
+            request = 0 if self._received else limit
+            connection = session.subscribe(source, call.deadline(self._timeout, self._stopping), request)
             if not connection.holds(self._received):
                 self._end(session, rolled_back(_DELIVERIES_LOST))
                 raise rolled_back(_DELIVERIES_LOST)

@@ -104,7 +104,7 @@ class Worker:
             self._setbacks = 0
 
     def _receive(self, call: Call) -> tuple[Work, Message | None]:
-        call.session.subscribe(self._source, call.deadline(None, self._stopping), request=True)
+        call.session.subscribe(self._source, call.deadline(None, self._stopping), request=1)
         self._passing = ENVIRONMENTAL - {UNAUTHORIZED}  # a missing queue is no longer a typo, and may come back
         work = Work(self._timeout, self._stopping)
         return work, work.receive_subject(call, self._source)

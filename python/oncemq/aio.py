@@ -158,14 +158,11 @@ async def _call(handler: Handler, tx: TransactionCore, message: Message) -> obje
 
 async def _run_in_tasks(crew: Crew, count: int) -> None:
     errors: list[BaseException] = []
-    process = os.getpid()
 
     async def work() -> None:
         try:
             await crew.work()
         except (Exception, SystemExit) as error:  # consume raises it, once the other workers have finished
-            if os.getpid() != process:
-                raise
             errors.append(error)
 
     async with asyncio.TaskGroup() as group:

@@ -5,9 +5,12 @@ import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
+from unittest import mock
 
 import nodes
 import oncemq
+from oncemq._connection import Connection
+from oncemq._deadline import Deadline
 
 WAIT = 60
 
@@ -82,8 +85,10 @@ class PatternsTest(unittest.TestCase):
         self.assertAlmostEqual(reply.result().body, 3600, delta=WAIT)
 
     def test_request_whose_caller_has_gone_is_still_consumed(self):
+        wait = Connection.next_reply
+        self.enterContext(mock.patch.object(Connection, "next_reply", lambda own, deadline: wait(own, Deadline(0))))
         with oncemq.connect(cluster.urls) as caller, self.assertRaisesRegex(oncemq.NoReply, "was stored"):
-            caller.request(self.queue, oncemq.Message("x", ttl=3600), timeout=3)
+            caller.request(self.queue, oncemq.Message("x", ttl=3600))
         self.client.send(self.queue, "wants no reply")
         with self.client.transaction() as tx:
             for request in tx.receive_batch(self.queue, 2):
@@ -122,6 +127,17 @@ class PatternsTest(unittest.TestCase):
         seen = []
         self.client.consume(self.queue + "::audit", lambda tx, m: (seen.append(m), self.client.stop()), concurrency=2)
         self.assertEqual([message.address for message in seen], [self.queue])
+
+    def test_wildcard_subscriber_learns_the_topic(self):
+        with self.client.transaction() as tx:
+            self.assertIsNone(tx.receive("topic://prices.*", timeout=0))
+            self.client.send("topic://prices.eu", "x")
+            self.assertEqual(tx.receive("topic://prices.*", timeout=WAIT).address, "prices.eu")
+
+    def test_batch_waits_for_its_first_message(self):
+        self.client.send(self.queue, oncemq.Message("late", delay=0.3))
+        with self.client.transaction() as tx:
+            self.assertEqual(bodies(tx.receive_batch(self.queue, 5)), ["late"])
 
     def test_each_send_has_its_own_id_and_time(self):
         sent = oncemq.Message("x")

@@ -24,11 +24,11 @@ PERSISTENT = pika.BasicProperties(delivery_mode=2)
 
 # Each has its method, the messages of one run, whether they must be there first, and what the two clients do.
 WORKLOADS = [
-    ("send", 1500, False, "`client.send`", "publish with a confirm"),
-    ("send_batches", 15_000, False, "100 sends in a transaction", "the same"),
-    ("work", 1200, True, "`consume`, with a send", "publish with a confirm, then ack"),
+    ("send", 1200, False, "`client.send`", "publish with a confirm"),
+    ("send_batches", 10_000, False, "100 sends in a transaction", "the same"),
+    ("work", 1000, True, "`consume`, with a send", "publish with a confirm, then ack"),
     ("receive_batches", 10_000, True, "`receive_batch` of 100", "100 messages, then one ack"),
-    ("receive", 2000, True, "`consume`, without a send", "ack each, without waiting"),
+    ("receive", 1500, True, "`consume`, without a send", "ack each, without waiting"),
 ]
 
 
