@@ -27,7 +27,9 @@ func (t *Tx) conflict(what string) {
 // causeOf explains a decision: by the state's refusal if there is one, and otherwise by this node's.
 func (t *Tx) causeOf(e *command.Effect) Cause {
 	cause := t.cause
-	if e.Reason != "" {
+	// If this node has rolled a named transaction back early, that rollback itself has used the number.
+	ownUse := e.Reason == command.ReasonReused && cause.Reason != ""
+	if e.Reason != "" && !ownUse {
 		cause.Reason = e.Reason
 	}
 	if no, ok := e.Detail.(*command.CommitRefusal); ok {

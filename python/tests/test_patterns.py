@@ -170,3 +170,8 @@ class PatternsTest(unittest.TestCase):
     def test_body_above_the_nodes_limit_says_so(self):
         with self.assertRaisesRegex(oncemq.RolledBack, "too large.*limit is 33,554,432"):
             self.client.send(self.queue, bytes(33 << 20))
+
+    def test_transaction_above_the_nodes_limit_says_so(self):
+        with self.assertRaisesRegex(oncemq.RolledBack, "rolled back: too large"), self.client.transaction() as tx:
+            for _ in range(5):
+                tx.send(self.queue, bytes(8 << 20))
