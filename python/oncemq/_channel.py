@@ -9,7 +9,7 @@ from collections.abc import Callable
 from typing import Any
 
 import proton
-from proton import Condition, Endpoint, Link, symbol
+from proton import Condition, Endpoint, Link
 
 from . import _engine as engine
 from ._deadline import POLL, Deadline
@@ -41,7 +41,7 @@ class Channel:
         """Log in, and end any connection with the same identity and a lower attempt. Raises Refused."""
         amqp, sasl = self._amqp, self._transport.sasl()
         amqp.container, amqp.hostname = f"oncemq-python-{identity}", self.node.host
-        amqp.desired_capabilities = [symbol("oncemq:client-1")]
+        amqp.desired_capabilities = symbols("oncemq:client-1")
         hello: Any = {"product": "oncemq-python", "oncemq:nonce": identity, "oncemq:attempt": proton.uint(attempt)}
         amqp.properties = hello
         if self._user:
@@ -160,6 +160,12 @@ class Channel:
         self.closed.set()
         self._wire.close()
         self._transport.unbind()
+
+
+def symbols(*names: str) -> proton.Array:
+    """Return an array of symbols. Proton 0.37 does not convert a list."""
+    undescribed: Any = proton.UNDESCRIBED
+    return proton.Array(undescribed, proton.Data.SYMBOL, *map(proton.symbol, names))
 
 
 def ended(*links: Link) -> Condition | None:

@@ -9,11 +9,10 @@ from collections.abc import Callable, Collection
 from dataclasses import dataclass
 from typing import Any, NamedTuple, Self
 
-import proton
 from proton import Condition, Described, Endpoint, Link, Receiver, Sender, Terminus, symbol
 
 from . import _engine as engine
-from ._channel import Channel, ended, refused
+from ._channel import Channel, ended, refused, symbols
 from ._deadline import POLL, Deadline
 from ._engine import Delivery
 from ._errors import FULL, GONE, Failure, Overdue, Refused, RolledBack
@@ -164,10 +163,9 @@ class Connection(Channel):
             link.source.filter.put_dict({symbol("selector"): selector})
         if source.subscription:
             link.source.durability, link.source.expiry_policy = Terminus.DELIVERIES, Terminus.EXPIRE_NEVER
-            capabilities: Any = proton.SymbolList(["topic", "shared", "global"])
-            link.source.capabilities.put_object(capabilities.to_array())
+            link.source.capabilities.put_object(symbols("topic", "shared", "global"))
         elif source.shared:
-            link.source.capabilities.put_symbol("queue")
+            link.source.capabilities.put_object(symbols("queue"))
         if source.browse:
             link.source.distribution_mode = Terminus.DIST_MODE_COPY
         link.flow(request)

@@ -59,7 +59,7 @@ def first_ended(links: Iterable[Link]) -> Link | None:
 def transfer(link: Sender, sections: bytes) -> Delivery:
     """Queue a message."""
     pointer = link._impl
-    delivery: Delivery = c.pn_delivery(pointer, b"%x" % next(_tags))
+    delivery: Delivery = c.pn_delivery(pointer, str(next(_tags)))
     if not delivery or c.pn_link_send(pointer, sections) != len(sections):
         raise MemoryError
     c.pn_link_advance(pointer)

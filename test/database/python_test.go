@@ -127,7 +127,7 @@ func putPayment(ctx context.Context, api string, n int) {
 func TestPythonExampleBooksEachPaymentOnce(t *testing.T) {
 	t.Parallel()
 	cluster.NeedSetup(t, pythonLibraries)
-	const directory, perKill = "../../examples/python/payments/", 50
+	const directory = "../../examples/python/payments/"
 	server, db := ownPostgres(t)
 	c := cluster.Start(t, 3)
 	_, rest, _ := strings.Cut(db.DSN, "://")
@@ -153,7 +153,7 @@ func TestPythonExampleBooksEachPaymentOnce(t *testing.T) {
 		func() { kill(api) },
 		e.killDatabase,
 	}
-	rounds := longForm(3, 40)
+	rounds, perKill := longForm(3, 16), longForm(30, 125)
 	for round := range rounds {
 		first := e.sent + 1
 		e.sent += perKill

@@ -22,7 +22,7 @@ END
 check() {
 	echo "installed from $1:"
 	"$1/bin/pip" install --no-compile -c "$root/python/tests/requirements.txt" pytest
-	"$1/bin/pytest" -q --strict-markers -p no:cacheprovider test_installed.py "${@:2}"
+	"$1/bin/pytest" -q -x --strict-markers -p no:cacheprovider test_installed.py "${@:2}"
 }
 
 python3 -m venv git

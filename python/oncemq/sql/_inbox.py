@@ -38,15 +38,12 @@ class Inbox:
 
     def create_table(self, db: Any) -> None:
         """Create the table if it is missing, and commit. If it exists, this needs no lock and no permission."""
-        database = adapt(db)
-        self._table.create(
-            database,
-            "{base}",
-            "CREATE TABLE IF NOT EXISTS {table} (consumer {key} NOT NULL, id {key} NOT NULL, "
-            "handled_at BIGINT NOT NULL, PRIMARY KEY (consumer, id)) {engine}",
-        )
-        index = "CREATE INDEX IF NOT EXISTS {index}_age ON {table} (consumer, handled_at)"
-        self._table.create(database, "{index}_age", index)
+        columns = "(consumer {key} NOT NULL, id {key} NOT NULL, handled_at BIGINT NOT NULL, PRIMARY KEY (consumer, id))"
+        definitions = {
+            "{base}": "CREATE TABLE IF NOT EXISTS {table} " + columns + " {engine}",
+            "{index}_age": "CREATE INDEX IF NOT EXISTS {index}_age ON {table} (consumer, handled_at)",
+        }
+        self._table.create(adapt(db), definitions)
 
     def handler(
         self, connect: Callable[[], _DB], work: Callable[[_DB, Message], object]

@@ -40,15 +40,14 @@ class Outbox:
         """Create the table if it is missing, and commit. If it exists, this needs no lock and no permission."""
         database = adapt(db)
         columns = "(seq {serial}, order_key BIGINT NOT NULL, message {bytes} NOT NULL)"
-        self._table.create(database, "{base}", "CREATE TABLE IF NOT EXISTS {table} " + columns + " {engine}")
+        definitions = {"{base}": "CREATE TABLE IF NOT EXISTS {table} " + columns + " {engine}"}
         if database.dialect is Dialect.MARIADB:
             # It gets all its rows now: transactions that wait for a row whose insert is rolled back would deadlock.
-            self._table.create(
-                database,
-                "{base}_locks",
+            definitions["{base}_locks"] = (
                 "CREATE TABLE IF NOT EXISTS {table}_locks (slot INT PRIMARY KEY) {engine} "
-                "SELECT CAST(seq AS SIGNED) - 1 AS slot FROM seq_0_to_65536",
+                "SELECT CAST(seq AS SIGNED) - 1 AS slot FROM seq_0_to_65536"
             )
+        self._table.create(database, definitions)
 
     def add(self, db: Any, address: str, message: Message | str | bytes, *, duplicate_id: str | None = None) -> None:
         """Arrange for the message to be sent if the open transaction of db commits.

@@ -54,8 +54,8 @@ class Table:
         """Run a template."""
         return database.execute(template.format(**self._names, **_WORDS[database.dialect]), *arguments)
 
-    def create(self, database: Database, name: str, definition: str) -> None:
-        """Create and commit the table or index with that name, if it is missing. Both arguments are templates.
+    def create(self, database: Database, definitions: dict[str, str]) -> None:
+        """Create and commit the tables and indexes that are missing. Their names and definitions are templates.
 
         It asks the catalogue first, because IF NOT EXISTS still needs a permission, and waits for a table lock.
         """
@@ -64,11 +64,12 @@ class Table:
                 version = database.execute("SELECT version()").rows[0][0]
                 if "MariaDB" not in version:
                     raise Error(f"the database is MySQL {version}: want PostgreSQL, MariaDB or SQLite")
-            if database.dialect is Dialect.POSTGRES and not self._exists(database, name):
-                # PostgreSQL refuses the second of two concurrent CREATEs.
-                self.run(database, "SELECT pg_advisory_xact_lock(hashtext('oncesql {table}'))")
-            if not self._exists(database, name):
-                self.run(database, definition)
+            for name, definition in definitions.items():
+                if database.dialect is Dialect.POSTGRES and not self._exists(database, name):
+                    # PostgreSQL refuses the second of two concurrent CREATEs.
+                    self.run(database, "SELECT pg_advisory_xact_lock(hashtext('oncesql {table}'))")
+                if not self._exists(database, name):
+                    self.run(database, definition)
 
     def _exists(self, database: Database, name: str) -> bool:
         if database.dialect is Dialect.POSTGRES:

@@ -120,6 +120,17 @@ def test_similar_ids_differ_until_they_are_cleaned(site):
     assert site.inbox.clean(site.db, datetime.now(UTC) + timedelta(days=1)) == 9
 
 
+@on("postgres mariadb")
+def test_workers_may_create_a_table_of_a_schema_at_the_same_time(site, pool):
+    def create(worker):
+        with site.engine.begin() as connection:
+            inbox.create_table(connection)
+
+    inbox = Inbox("c", table=("public" if site.kind == "postgres" else site.engine.url.database) + ".other")
+    list(pool.map(create, range(4)))
+    assert inbox.handle(site.db, ONE, site.insert)
+
+
 @on("postgres", "session")
 def test_async_session_commits_its_objects_through_run_sync(site):
     class Done(sqlalchemy.orm.declarative_base()):
