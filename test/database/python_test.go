@@ -63,7 +63,11 @@ func TestPythonSharesItsTablesWithGo(t *testing.T) {
 	onEach(t, func(t *testing.T, b *broker, db database) {
 		python := startSharedTables(t, b, db)
 		messages := []*oncemq.Message{
-			{ID: "ü"}, {ID: uint64(7)}, {ID: oncemq.UUID{1}}, {ID: []byte{0xff}}, {ID: strings.Repeat("ü", 128)},
+			{ID: "ü"},
+			{ID: uint64(7)},
+			{ID: oncemq.UUID{1}},
+			{ID: []byte{0xff}},
+			{ID: strings.Repeat("ü", 128)},
 			{ID: "ü", DuplicateID: "sha256:d"},
 		}
 		for _, m := range messages {
