@@ -7,6 +7,7 @@ import argparse
 import datetime
 import os
 import re
+import signal
 import statistics
 import subprocess
 import tempfile
@@ -210,6 +211,8 @@ def main() -> None:
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as scratch, Cluster(3) as cluster:
         start_rabbit(options.rabbit, Path(scratch))
         figures = f"\n{compare(cluster, options.pairs)}\n\n{about}\n\n"
+        for file in Path(scratch).glob("rabbit*/pid"):
+            os.kill(int(file.read_text()), signal.SIGKILL)  # or it would write while its directory is deleted
     if options.page:
         between = r"(?s)(?<=<!-- figures -->\n).*(?=<!-- end of figures -->)"
         options.page.write_text(re.sub(between, lambda _: figures, options.page.read_text()))
