@@ -11,9 +11,9 @@ const (
 	MaxWindow = 1500 << 10
 )
 
-// delayFactor is the delay that a window aims at, as a multiple of the delay of an unloaded log. Work passes the
-// network, the disks and the state machine, and all three should have some.
-const delayFactor = 3
+// delayFactor is the delay that a window aims at, as a multiple of the delay of an unloaded log. A lower one shortens
+// the waits of quiet flows, but costs busy ones throughput, because fewer records share each sync.
+const delayFactor = 8
 
 // forgetAfter is roughly the number of observations after which the unloaded delay must be measured again. It sinks
 // meanwhile, because a flood would otherwise hide that the path has become faster.

@@ -16,7 +16,7 @@ func TestWindowKeepsTheLogBusyAndItsDelayShort(t *testing.T) {
 			sending = time.Duration(w.Size()) * perByte
 			w.Observe(max(latency, sending), Load{Records: w.Size() / MinWindow, Bytes: w.Size(), Waiting: true})
 		}
-		if sending < latency || sending > 5*latency {
+		if sending < latency || sending > 3*delayFactor*latency/2 {
 			t.Errorf("with a latency of %v, the window holds the work of %v", latency, sending)
 		}
 	}
