@@ -15,21 +15,23 @@ import (
 )
 
 func migrateCommand() *cobra.Command {
-	var properties []string
+	var properties, subscriptions []string
 	artemis := local("artemis FILE...", "Translate the configuration of ActiveMQ Artemis or HornetQ into definitions\n"+
 		"Give broker.xml, and any of artemis-users.properties, artemis-roles.properties and login.config.\n"+
 		"For HornetQ, give hornetq-configuration.xml, hornetq-jms.xml and hornetq-users.xml.\n"+
 		"For WildFly or JBoss, give standalone*.xml and application-roles.properties.\n"+
 		"The definitions go to standard output, for \"oncemq def apply\". Everything that they\n"+
 		"do not express exactly is listed on standard error.",
-		func(c *call) error { return translateFiles(c, migrate.Artemis, properties) })
+		func(c *call) error { return translateFiles(c, migrate.Artemis, properties, subscriptions) })
 	artemis.Aliases = []string{"hornetq", "wildfly"}
+	artemis.Flags().StringArrayVar(&subscriptions, "subscription", nil,
+		"`NAME` of a multicast queue that a JMS durable subscriber reads, and that needs no queue; can be repeated")
 	openMQ := local("openmq FILE...", "Translate the configuration of Open MQ into definitions\n"+
 		"Give config.properties, the user file passwd, accesscontrol.properties, and the output\n"+
 		"of \"imqcmd query dst\" for each destination, in any order.\n"+
 		"The definitions go to standard output, for \"oncemq def apply\". Everything that they\n"+
 		"do not express exactly is listed on standard error.",
-		func(c *call) error { return translateFiles(c, migrate.OpenMQ, properties) })
+		func(c *call) error { return translateFiles(c, migrate.OpenMQ, properties, nil) })
 	for _, command := range []*cobra.Command{artemis, openMQ} {
 		command.Flags().StringArrayVarP(&properties, "property", "D", nil,
 			"`NAME=VALUE` of a ${NAME} in the files (default: the environment variable NAME); can be repeated")
@@ -40,7 +42,7 @@ func migrateCommand() *cobra.Command {
 // translator translates the files of one kind of broker.
 type translator func(ctx context.Context, source migrate.Source, files []string) (*migrate.Result, error)
 
-func translateFiles(c *call, translate translator, properties []string) error {
+func translateFiles(c *call, translate translator, properties, subscriptions []string) error {
 	given := map[string]string{}
 	for _, text := range properties {
 		name, value, ok := input.Assignment(text)
@@ -50,6 +52,7 @@ func translateFiles(c *call, translate translator, properties []string) error {
 		given[name] = value
 	}
 	source := migrate.Source{
+		Subscriptions: subscriptions,
 		Read: func(_ context.Context, name string) (raw []byte, err error) {
 			err = fromFile(c.Command, name, func(r io.Reader) (err error) {
 				raw, err = input.Bytes(r, input.MaxDefinitions)

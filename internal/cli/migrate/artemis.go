@@ -38,7 +38,10 @@ func Artemis(ctx context.Context, source Source, files []string) (*Result, error
 		}
 	}
 	names := readNames(r, config)
-	routes := readRoutes(r, config, names)
+	routes, err := readRoutes(r, config, names, source.Subscriptions)
+	if err != nil {
+		return nil, err
+	}
 	settings := readAddressSettings(r, config, names)
 	old := artemis{names, settings, readSecurity(r, config, names, settings)}
 	users.readXML(config)

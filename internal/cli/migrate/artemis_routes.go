@@ -33,11 +33,20 @@ type router struct {
 	routes []command.Route
 	// hubs has the topic that distributes the messages of an anycast address, by the address.
 	hubs map[string]string
+	// subscriptions has the names in Source.Subscriptions, and whether each has been found.
+	subscriptions map[string]bool
 }
 
-// readRoutes returns the routes, and declares the addresses that they need.
-func readRoutes(r *report, config *element, names *artemisNames) map[string]admin.RouteSpec {
+// readRoutes returns the routes, and declares the addresses that they need. It leaves out the multicast queues that
+// subscriptions names, and fails if one of them is missing.
+func readRoutes(
+	r *report, config *element, names *artemisNames, subscriptions []string,
+) (map[string]admin.RouteSpec, error) {
 	rt := router{addressReader: addressReader{r, names}, specs: map[string]admin.RouteSpec{}, hubs: map[string]string{}}
+	rt.subscriptions = map[string]bool{}
+	for _, name := range subscriptions {
+		rt.subscriptions[name] = false
+	}
 	names.onlyQueue = map[string]string{}
 	diverts := rt.readDiverts(config)
 	var addresses []string
@@ -59,7 +68,12 @@ func readRoutes(r *report, config *element, names *artemisNames) map[string]admi
 		d.From = cmp.Or(rt.hubs[d.From], d.From)
 		rt.add(d.e, d.name, d.RouteSpec)
 	}
-	return rt.specs
+	for _, name := range subscriptions {
+		if !rt.subscriptions[name] {
+			return nil, fmt.Errorf("--subscription: the files have no multicast queue %q to translate", name)
+		}
+	}
+	return rt.specs, nil
 }
 
 // selector takes the filter of e, and returns it as a JMS selector.
@@ -79,24 +93,44 @@ func (rt *router) declareQueue(q *boundQueue) bool {
 		rt.r.note(Unsupported, q.e, "its filter has no equivalent: %v", err)
 		return false
 	}
+	name := rt.r.required(q.e, "name")
+	_, listed := rt.subscriptions[name]
 	switch {
+	case listed && q.old.kind == admin.KindTopic:
+		rt.subscriptions[name] = true
+		rt.r.note(Manual, q.e, "its subscriber creates it; to keep messages until then, run: %s",
+			subscribeCommand(q, subscriberArguments(name)))
 	case rt.names.declared.kind(q.name) == "" && checkAddress(q.name) == nil:
 		old := &oldAddress{name: q.old.name, kind: admin.KindQueue}
 		rt.names.declared.byName[q.name] = []*oldAddress{old}
 		rt.readQueue(old, q.e)
 		return true
 	case q.old.kind == admin.KindTopic:
-		filter := ""
-		if q.selector != "" {
-			filter = " --selector " + shellWord(q.selector)
-		}
-		rt.r.note(Manual, q.e, "no queue can have its name; for a subscription, run: oncemq sub create %s %s --user USER%s",
-			shellWord(q.address), shellWord(rt.r.required(q.e, "name")), filter)
+		rt.r.note(Manual, q.e, "no queue can have its name; for a subscription, run: %s",
+			subscribeCommand(q, shellWord(name)))
 	default:
 		rt.r.note(Unsupported, q.e, "its name is invalid, or is that of another address; its consumers must use %q",
 			q.address)
 	}
 	return false
+}
+
+// subscribeCommand returns the command that creates a subscription in place of q. arguments name the subscription.
+func subscribeCommand(q *boundQueue, arguments string) string {
+	text := fmt.Sprintf("oncemq sub create %s %s --user USER", shellWord(q.address), arguments)
+	if q.selector != "" {
+		text += " --selector " + shellWord(q.selector)
+	}
+	return text
+}
+
+// subscriberArguments names the JMS subscription that Artemis keeps in a queue.
+func subscriberArguments(queue string) string {
+	clientID, name := corewire.SplitSubscription(queue)
+	if clientID == "" {
+		return shellWord(name)
+	}
+	return shellWord(name) + " --client-id " + shellWord(clientID)
 }
 
 // hasOwnQueue reports whether the old broker had a queue with the name of an anycast address.
@@ -114,6 +148,11 @@ func (rt *router) hasOwnQueue(address string) bool {
 // feed writes the routes from an address to its bound queues.
 func (rt *router) feed(address string, queues []*boundQueue, diverted bool) {
 	keeps := rt.hasOwnQueue(address)
+	for _, q := range queues {
+		if q.anycast && (diverted || q.selector != "") {
+			rt.r.note(Changed, q.e, "a send to %q skips the diverts and filters of its address", address+"::"+q.name)
+		}
+	}
 	queues = rt.withoutTurns(address, queues, keeps)
 	single := len(queues) == 1 && queues[0].selector == "" && !keeps
 	if single {
@@ -127,8 +166,9 @@ func (rt *router) feed(address string, queues []*boundQueue, diverted bool) {
 	for _, q := range queues {
 		if rt.add(q.e, q.name, admin.RouteSpec{From: from, To: q.name, Selector: q.selector, Copy: !moves}) &&
 			q.old.kind == admin.KindTopic {
-			rt.r.note(Changed, q.e, "it became a queue that a route feeds; a durable subscriber of the topic gets its own "+
-				"subscription instead, so remove the queue and its route if only such a client read it")
+			rt.r.note(Changed, q.e, "it became a queue that a route feeds; if a JMS durable subscriber read it, translate "+
+				"again with --subscription %s, or it fills up and stops the topic's senders",
+				shellWord(rt.r.required(q.e, "name")))
 		}
 	}
 }

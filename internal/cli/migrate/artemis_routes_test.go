@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"context"
 	"strings"
 	"testing"
 )
@@ -29,6 +30,7 @@ func TestRoutingIsTranslatedOrReported(t *testing.T) {
 			core(job + diverting("job", "b", "") + settings("#", "<dead-letter-address>job</dead-letter-address>")),
 			`'dead-letter-address':'jobs'`, "only sent messages",
 		},
+		"a direct send": {core(job + diverting("job", "b", "")), `'to':'jobs'`, `"job::jobs" skips the diverts`},
 		"a bridge in WildFly": {
 			`<server><profile><subsystem xmlns="urn:jboss:domain:messaging-activemq:4.0"><server name="default">` +
 				`<queue name="q" address="a"/><remote-connector name="c" socket-binding="s"/>` +
@@ -52,5 +54,25 @@ func TestRoutingIsTranslatedOrReported(t *testing.T) {
 		if got := valid(t, r); !strings.Contains(got, c.want) || !strings.Contains(notesOf(r), c.note) {
 			t.Errorf("%s: %s\n%s", name, got, notesOf(r))
 		}
+	}
+}
+
+func TestQueueOfADurableSubscriberGetsNoRoute(t *testing.T) {
+	t.Parallel()
+	xml := core(`<addresses><address name="t"><multicast><queue name="shop\.eu.till"/></multicast></address></addresses>`)
+	source := Source{
+		Read:          func(context.Context, string) ([]byte, error) { return []byte(xml), nil },
+		Subscriptions: []string{`shop\.eu.till`},
+	}
+	r, err := Artemis(t.Context(), source, []string{"broker.xml"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := valid(t, r); got != `{'topics':['t']}` || !strings.Contains(notesOf(r), "t till --client-id shop.eu") {
+		t.Errorf("%s\n%s", got, notesOf(r))
+	}
+	source.Subscriptions = []string{"misspelt"}
+	if _, err := Artemis(t.Context(), source, []string{"broker.xml"}); err == nil {
+		t.Error("a name that is not in the files was accepted")
 	}
 }

@@ -64,6 +64,8 @@ type Source struct {
 	Read func(ctx context.Context, name string) ([]byte, error)
 	// Property returns the value of a property, and whether it has one.
 	Property func(name string) (string, bool)
+	// Subscriptions names the multicast queues of Artemis that JMS durable subscribers read. The files do not tell.
+	Subscriptions []string
 }
 
 // maxFaults limits the lines of an error.

@@ -121,3 +121,28 @@ func (d Destination) forClient() Destination {
 	}
 	return d
 }
+
+// SplitSubscription returns the client ID, if any, and the subscription's name in the name of a queue. JMS clients join
+// them with a dot, and escape dots and backslashes in both. A name of another form is taken as it is.
+func SplitSubscription(queue string) (clientID, name string) {
+	var part []byte
+	var parts []string
+	for i := 0; i < len(queue); i++ {
+		switch c := queue[i]; {
+		case c == '.':
+			parts, part = append(parts, string(part)), part[:0]
+		case c == '\\' && i+1 < len(queue):
+			i++
+			part = append(part, queue[i])
+		default:
+			part = append(part, c)
+		}
+	}
+	switch {
+	case len(parts) == 0:
+		return "", string(part)
+	case len(parts) == 1 && parts[0] != "" && len(part) > 0:
+		return parts[0], string(part)
+	}
+	return "", queue
+}

@@ -115,32 +115,12 @@ func coreRouting(r command.Routing) core.Routing {
 // sharedPrefix begins the queue name of a shared JMS subscription that is not durable.
 const sharedPrefix = "nonDurable."
 
-// parseSubscription returns the subscription that a queue name stands for. JMS clients join the client ID and the
-// subscription's name with a dot, and escape dots and backslashes in both. Splitting them again makes it the same
-// subscription for every protocol. A name of another form is taken as it is.
+// parseSubscription returns the subscription that a queue name stands for. Splitting the name makes it the same
+// subscription for every protocol.
 func parseSubscription(queue string, durable bool) command.SubscriptionName {
 	rest, shared := strings.CutPrefix(queue, sharedPrefix)
-	name := command.SubscriptionName{Name: rest, Durable: durable && !shared}
-	var part []byte
-	var parts []string
-	for i := 0; i < len(rest); i++ {
-		switch c := rest[i]; {
-		case c == '.':
-			parts, part = append(parts, string(part)), part[:0]
-		case c == '\\' && i+1 < len(rest):
-			i++
-			part = append(part, rest[i])
-		default:
-			part = append(part, c)
-		}
-	}
-	switch {
-	case len(parts) == 0:
-		name.Name = string(part)
-	case len(parts) == 1 && parts[0] != "" && len(part) > 0:
-		name.ClientID, name.Name = parts[0], string(part)
-	}
-	return name
+	clientID, name := core.SplitSubscription(rest)
+	return command.SubscriptionName{ClientID: clientID, Name: name, Durable: durable && !shared}
 }
 
 var escaper = strings.NewReplacer(`\`, `\\`, `.`, `\.`)
