@@ -27,8 +27,9 @@ func TestRouteChangesStayWithinTheAuthorsRights(t *testing.T) {
 		want         int
 	}{
 		{http.MethodPut, "new", RouteSpec{From: "readable", To: "own.b"}, http.StatusForbidden},
-		{http.MethodPut, "new", RouteSpec{From: "own.a", To: "foreign"}, http.StatusForbidden},
-		{http.MethodPut, "new", RouteSpec{From: "own.a", To: "readable", Owner: "other"}, http.StatusCreated},
+		{http.MethodPut, "new", RouteSpec{From: "own.a", To: "foreign", Copy: true}, http.StatusForbidden},
+		{http.MethodPut, "new", RouteSpec{From: "own.a", To: "own.b"}, http.StatusForbidden}, // it would skip audit
+		{http.MethodPut, "new", RouteSpec{From: "own.a", To: "readable", Copy: true, Owner: "other"}, http.StatusCreated},
 		{http.MethodPut, "audit", RouteSpec{From: "own.a", To: "own.b"}, http.StatusForbidden},
 		{http.MethodDelete, "audit", nil, http.StatusForbidden},
 		{http.MethodGet, "audit", nil, http.StatusOK},

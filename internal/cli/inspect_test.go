@@ -193,3 +193,11 @@ func TestUserRemovalWarnsUnlessAnotherAdministratorHasASecret(t *testing.T) {
 		t.Errorf("another administrator has a token: %s", got)
 	}
 }
+
+func TestUserRemovalWarnsOfItsRoutes(t *testing.T) {
+	t.Parallel()
+	o := operator{t, startNode(t, filepath.Join(t.TempDir(), "n1")).admin}
+	o.all("user add shop --no-password --role admin", "topic create a", "queue create b",
+		"route add own --from a --to b --owner shop", "route add other --from a --to b")
+	wantText(t, "the warning", o.run(exitOK, "user rm --dry-run shop"), "owns routes", ": own. ")
+}

@@ -12,7 +12,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// maxNamed is how many subscriptions, transactions or users a warning names.
+// maxNamed is how many subscriptions, transactions, routes or users a warning names.
 const maxNamed = 5
 
 // UserRemoval implements [admin.Diagnoses].
@@ -29,6 +29,7 @@ func (Service) UserRemoval(ctx context.Context, from admin.Source, user string) 
 	roles, err1 := listIfKnown[admin.Role](ctx, from, "roles")
 	subscriptions, err2 := listIfKnown[admin.Subscription](ctx, from, "subscriptions", "user="+user)
 	transactions, err3 := listIfKnown[admin.Transaction](ctx, from, "transactions", "user="+user)
+	routes, err4 := listIfKnown[admin.Route](ctx, from, "routes")
 	// The first release ignores conditions.
 	r := admin.UserRemoval{
 		Subscriptions: slices.DeleteFunc(subscriptions,
@@ -37,8 +38,22 @@ func (Service) UserRemoval(ctx context.Context, from admin.Source, user string) 
 	}
 	var others []string
 	r.LastAdministrator, others = lastAdministrator(&users[at], users, roles)
-	r.Warnings = removalWarnings(user, &r, others)
-	return r, cmp.Or(err1, err2, err3)
+	r.Warnings = append(removalWarnings(user, &r, others), routeWarnings(user, routes)...)
+	return r, cmp.Or(err1, err2, err3, err4)
+}
+
+func routeWarnings(user string, routes []admin.Route) []string {
+	var owned []string
+	for _, r := range routes {
+		if r.Owner == user {
+			owned = append(owned, r.Name)
+		}
+	}
+	if len(owned) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("User %s owns routes, whose targets get no messages without it: %s. "+
+		`To keep one working, run: oncemq route set NAME --owner ""`, user, firstFew(owned))}
 }
 
 // listIfKnown is list, but returns no items if the node is too old to have that list.

@@ -14,6 +14,9 @@ func (op *operator) checkRoutePut(c *command.RoutePut, p *plan) *command.Refusal
 	if refused := cmp.Or(op.checkRouteOwner(c), op.checkRouteName(c), op.checkRouteEnds(want)); refused != nil {
 		return refused
 	}
+	if refused := op.checkRouteSparesCluster(c); refused != nil {
+		return refused
+	}
 	var err error
 	if p.filter, err = newFilter(c.Filter); err != nil {
 		return refusal(command.CondInvalid, "this version cannot read the route's selector")
@@ -37,6 +40,20 @@ func (op *operator) checkRouteOwner(c *command.RoutePut) *command.Refusal {
 	case c.By != "" && (c.By != owner || !op.routes.permitted(&c.Route)):
 		return refusal(command.CondUnauthorized, "user %s must own the route, and needs %s on its source and send on "+
 			"its target", c.By, command.RouteSourcePerms)
+	}
+	return nil
+}
+
+// checkRouteSparesCluster keeps a user from disabling a route that it may not remove: a moved message is not copied.
+func (op *operator) checkRouteSparesCluster(c *command.RoutePut) *command.Refusal {
+	if c.By == "" || c.Route.Copy {
+		return nil
+	}
+	for _, r := range op.routes.list {
+		if r.From == c.Route.From && r.Copy && r.Owner == "" {
+			return refusal(command.CondUnauthorized, "moved messages would skip route %s, which belongs to the cluster: "+
+				"user %s lacks the manage permission on %q", r.Name, c.By, command.ClusterAddress)
+		}
 	}
 	return nil
 }
