@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"errors"
 	"strings"
 	"unicode/utf8"
@@ -56,18 +57,21 @@ type Destination struct {
 	// DropIfGone makes a send succeed without a trace if the address is temporary and no longer exists. It has no effect
 	// below feature level 4.
 	DropIfGone bool
-	// qualified is set if it was named as address::queue, which never creates it.
-	qualified bool
+	// qualified is the whole name if it was given as address::queue, which never creates it.
+	qualified string
 }
 
 // Name returns the address.
 func (d Destination) Name() string { return d.name }
 
+// proposed returns the name by which commands refer to it.
+func (d Destination) proposed() string { return cmp.Or(d.qualified, d.name) }
+
 // Route checks an address and the user's permission to send to it. For a management address, the permission depends on
 // the message, so the send checks it. A name of the form address::queue stands for that queue.
 func (c *Conn) Route(address string, routing command.Routing) (Destination, *Refusal) {
-	if _, queue, qualified := strings.Cut(address, "::"); qualified {
-		return c.routeQualified(queue, routing)
+	if first, queue, qualified := strings.Cut(address, "::"); qualified {
+		return c.routeQualified(first, queue, routing)
 	}
 	if IsManagement(address) {
 		return Destination{name: address, Routing: routing}, nil
@@ -83,14 +87,20 @@ func (c *Conn) Route(address string, routing command.Routing) (Destination, *Ref
 	return Destination{name: address, Routing: routing}, nil
 }
 
-func (c *Conn) routeQualified(queue string, routing command.Routing) (Destination, *Refusal) {
-	if routing == command.Multicast {
+// routeQualified is Route for address::queue. The state decides whether the two belong together.
+func (c *Conn) routeQualified(address, queue string, routing command.Routing) (Destination, *Refusal) {
+	if routing == command.Multicast || c.log.Level() < command.Level5 {
 		return Destination{}, notImplemented("sending to one subscription instead of its topic")
 	}
-	if r := checkAddress(queue); r != nil {
-		return Destination{}, r
+	for _, name := range []string{address, queue} {
+		if r := checkAddress(name); r != nil {
+			return Destination{}, r
+		}
+		if r := c.access.check(command.PermSend, name); r != nil {
+			return Destination{}, r
+		}
 	}
-	return Destination{name: queue, Routing: command.Anycast, qualified: true}, c.access.check(command.PermSend, queue)
+	return Destination{name: queue, Routing: command.Anycast, qualified: address + "::" + queue}, nil
 }
 
 // target is a destination together with whether a send creates it. For a temporary address, create means DropIfGone.
@@ -103,7 +113,7 @@ func (c *Conn) targetOf(to Destination) target {
 	if command.IsTemporary(to.name) {
 		return target{to, to.DropIfGone && c.log.Level() >= command.Level4}
 	}
-	return target{to, !to.qualified && c.access.mayCreate(to.name)}
+	return target{to, to.qualified == "" && c.access.mayCreate(to.name)}
 }
 
 // Source is what a consumer reads.

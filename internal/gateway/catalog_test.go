@@ -233,3 +233,16 @@ func TestOtherProtocolsAreRefusedBeforeLevel3(t *testing.T) {
 		t.Errorf("%d records, refused with %v", len(a.records), a.refused)
 	}
 }
+
+func TestQualifiedSendNeedsThePermissionOnBothNames(t *testing.T) {
+	c := openCataloger().conn
+	for name, want := range map[string]string{
+		"own.a::out.q": "ok", "own.a::secret": command.CondUnauthorized, "secret::out.q": command.CondUnauthorized,
+	} {
+		_, send := c.Route(name, command.AnyRouting)
+		_, reply := c.RouteReply(name)
+		if outcomeOf(false, send) != want || outcomeOf(false, reply) != want {
+			t.Errorf("%s: a send gets %v, and a reply %v; want %s", name, send, reply, want)
+		}
+	}
+}

@@ -136,7 +136,7 @@ func (t *Tx) Send(p *Producer, m Message) {
 	}
 	to := t.c.targetOf(m.To)
 	t.c.createDisposable(to, m.Disposal)
-	send.Address = to.name
+	send.Address = to.proposed()
 	send.Routing = to.Routing
 	send.Create = to.create
 	t.sends = append(t.sends, send)

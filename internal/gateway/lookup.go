@@ -59,7 +59,7 @@ func (in *inflow) lookUp(t *Tx, to target) *lookup {
 	in.lookups[to] = x
 	link := c.nextLink()
 	c.records.add(&command.SenderOpen{
-		Conn: c.id, Link: link, Name: "lookup", Address: to.name, Routing: to.Routing,
+		Conn: c.id, Link: link, Name: "lookup", Address: to.proposed(), Routing: to.Routing,
 		Request: c.expect(request{effect: command.EffectSenderOpened, answer: onLookup, receipt: x}),
 	})
 	c.records.add(&command.SenderEnd{Conn: c.id, Link: link, Closed: true})

@@ -3,6 +3,7 @@ package gateway
 import (
 	"crypto/rand"
 	"fmt"
+	"strings"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
@@ -130,6 +131,9 @@ func (c *Conn) proposeBranch(b command.Branch, done func(Answer)) {
 // RouteReply checks the address to which the client wants a reply from the broker. That needs the permission to send,
 // except for a temporary address that this connection reads.
 func (c *Conn) RouteReply(address string) (Destination, *Refusal) {
+	if strings.Contains(address, "::") {
+		return c.Route(address, command.AnyRouting)
+	}
 	r := checkAddress(address)
 	if r == nil && !c.readsTemporary(address) {
 		r = c.access.check(command.PermSend, address)
@@ -156,7 +160,7 @@ func (c *Conn) Reply(to Destination, message []byte, done func(*Refusal)) {
 		return
 	}
 	c.records.add(&command.Send{
-		Conn: c.id, Address: to.name, Create: c.targetOf(to).create, Message: message,
+		Conn: c.id, Address: to.proposed(), Create: c.targetOf(to).create, Message: message,
 		Request: c.expectFunc(command.EffectSent, func(e *command.Effect) { done(e.Refusal) }),
 	})
 }

@@ -63,6 +63,7 @@ func (s *Session) AddProducer(o ProducerOptions, port ProducerPort) (*Producer, 
 		return nil, r
 	}
 	c := s.c
+	proposed := o.Address
 	_, queue, qualified := strings.Cut(o.Address, "::")
 	if qualified { // as in Route
 		o.Address, o.Routing = queue, command.Anycast
@@ -78,7 +79,7 @@ func (s *Session) AddProducer(o ProducerOptions, port ProducerPort) (*Producer, 
 	if p.temporary {
 		p.address = o.Temporary.prefix() // until the state has named it
 	} else if !p.anonymous() && !p.reserved() {
-		open.Address, open.Create = o.Address, !qualified && c.access.mayCreate(o.Address)
+		open.Address, open.Create = proposed, !qualified && c.access.mayCreate(o.Address)
 	}
 	if o.Numbered {
 		open.Session, open.Held = s.id, slices.Sorted(slices.Values(o.Unanswered))

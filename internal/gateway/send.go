@@ -109,7 +109,7 @@ func (p *Producer) Send(m Message) {
 	if p.anonymous() {
 		to := c.targetOf(m.To)
 		c.createDisposable(to, m.Disposal)
-		s.Address = to.name
+		s.Address = to.proposed()
 		s.Routing = to.Routing
 		s.Create = to.create
 	}

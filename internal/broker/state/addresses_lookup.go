@@ -72,7 +72,7 @@ func (ad *addressTable) checkAutoCreate(name string, routing command.Routing, cr
 // missingAddress returns the detail for a refused SenderOpen, which tells the client whether the address could
 // be created. It is nil unless the address does not exist and the client did not ask to create it.
 func (ad *addressTable) missingAddress(c *command.SenderOpen) any {
-	if c.Create || c.Address == "" || ad.byName[c.Address] != nil || command.IsWildcard(c.Address) {
+	if c.Create || c.Address == "" || ad.sentTo(c.Address) != nil || command.IsWildcard(c.Address) {
 		return nil
 	}
 	return &command.AddressMissing{Uncreatable: ad.checkAutoCreate(c.Address, c.Routing, true)}
@@ -101,7 +101,7 @@ func (ad *addressTable) resolveTarget(
 	if refused := ad.refuseWildcard(name); refused != nil {
 		return nil, refused
 	}
-	if a := ad.byName[name]; a != nil {
+	if a := ad.sentTo(name); a != nil {
 		return a, ad.checkRouting(a, routing)
 	}
 	return nil, ad.checkAutoCreate(name, routing, create)
@@ -114,7 +114,7 @@ func (ad *addressTable) findOrCreate(
 	if inc != 0 {
 		return ad.byInc[inc]
 	}
-	if a := ad.byName[name]; a != nil {
+	if a := ad.sentTo(name); a != nil {
 		return a
 	}
 	a := ad.autoCreate(ad.autoIncarnation(), name, routing, neverUsed, sender)

@@ -55,18 +55,40 @@ func (ad *addressTable) findByName(a *address, want *command.Subscription, c *co
 		"specify in the source whether it is durable, shared or global", a.name, len(found), want.Name)
 }
 
-// queueUnder returns the other queue that a::name stands for, or nil. Artemis has queues with their own names under an
-// address, which become plain queues here. Under a topic, the name must not be that of a subscription, and a route must
-// lead to the queue. The gateway has checked the permission on a, and c also needs it on the queue.
+// otherQueue returns the queue, other than a, that a::name can stand for, or nil. Artemis has queues with their own
+// names under an address, which become plain queues here. Under a topic, a route must lead to the queue.
+func (ad *addressTable) otherQueue(a *address, name string) *address {
+	q := ad.byName[name]
+	if a == nil || q == nil || q == a || q.topic || !ad.cluster.since(command.Level5) {
+		return nil
+	}
+	if command.IsTemporary(a.name) || command.IsTemporary(name) {
+		return nil
+	}
+	if a.topic && !slices.ContainsFunc(ad.routes.list, func(r *route) bool { return r.From == a.name && r.To == name }) {
+		return nil
+	}
+	return q
+}
+
+// sentTo returns the address that a sender's name stands for, or nil. For a qualified name, the gateway has checked
+// the permission on both halves.
+func (ad *addressTable) sentTo(name string) *address {
+	if a := ad.byName[name]; a != nil {
+		return a
+	}
+	first, second, _ := strings.Cut(name, separator)
+	return ad.otherQueue(ad.byName[first], second)
+}
+
+// queueUnder is otherQueue for a consumer or browser, for which a subscription of that name comes first. The gateway
+// has checked the permission on a, and c also needs it on the queue.
 func (ad *addressTable) queueUnder(a *address, want *command.Subscription, c *conn, right command.Permission) *address {
-	q := ad.byName[want.Name]
-	if q == nil || q == a || q.topic || command.IsTemporary(q.name) || c == nil || !ad.cluster.since(command.Level5) {
+	q := ad.otherQueue(a, want.Name)
+	if q == nil || c == nil {
 		return nil
 	}
 	if _, refused := ad.findByName(a, want, c); refused == nil || refused.Condition != command.CondNotFound {
-		return nil
-	}
-	if a.topic && !slices.ContainsFunc(ad.routes.list, func(r *route) bool { return r.From == a.name && r.To == q.name }) {
 		return nil
 	}
 	if c.client.key.principal != command.Anonymous && !ad.access.permitOf(c).Allows(right, q.name) {

@@ -66,7 +66,7 @@ func (ad *addressTable) targetOf(s *command.TxSend) *address {
 	if s.Target != 0 {
 		return ad.byInc[s.Target]
 	}
-	return ad.byName[s.Address]
+	return ad.sentTo(s.Address)
 }
 
 // usage returns the messages and bytes that count against a's limits, including the sends of prepared

@@ -19,7 +19,11 @@ func (ep *endpoints) checkSenderOpen(c *command.SenderOpen, p *plan) checkResult
 	if refused := ep.addresses.refuseWildcard(c.Address); refused != nil {
 		return p.refuse(refused)
 	}
-	if refused := ep.checkAttach(p, c.Link, c.Session, c.Name, c.Address, c.Create && c.Address != "" &&
+	target := c.Address
+	if a := ep.addresses.sentTo(target); a != nil {
+		target = a.name
+	}
+	if refused := ep.checkAttach(p, c.Link, c.Session, c.Name, target, c.Create && c.Address != "" &&
 		!dynamic, c.Routing); refused != nil {
 		return p.refuse(refused)
 	}

@@ -69,6 +69,9 @@ func (m *Machine) HasSubscribers(topic string) bool {
 // checkPublish checks a message that is sent through the admin API, or an event that a node publishes.
 func (op *operator) checkPublish(c *command.Publish, p *plan) (refused *command.Refusal) {
 	routing := command.AnyRouting
+	if a := op.addresses.sentTo(c.Address); a != nil && a.name != c.Address { // no permission on a has been checked
+		return refusal(command.CondNotFound, "there is no queue %+.300q", c.Address)
+	}
 	if isEvents(c.Address) {
 		routing = command.Multicast
 	}

@@ -203,3 +203,24 @@ func TestQualifiedNameReachesAQueueThatARouteFeeds(t *testing.T) {
 		}
 	}
 }
+
+func TestQualifiedSendReachesNoUnrelatedQueue(t *testing.T) { qualifiedSendScenario(newBroker(t)) }
+
+func qualifiedSendScenario(b *testBroker) {
+	b.queues("a", "b", "c", "d")
+	b.do(1, &command.QueueCreate{Name: "t", Routing: command.Multicast})
+	b.do(1, &command.RoutePut{Route: command.Route{Name: "r", From: "t", To: "a", Copy: true}})
+	p := b.connect(1, "sender")
+	message := []byte(note("m"))
+	for i, name := range []string{"t::a", "d::b", "t::c", "missing::c", "d::t"} {
+		b.do(1, &command.Send{Conn: p.id, Request: p.next(), Address: name, Message: message})
+		p.commit(command.Commit{Sends: []command.TxSend{{Address: name, Message: message}}})
+		b.do(1, &command.SenderOpen{Conn: p.id, Request: p.next(), Link: uint32(i + 1), Address: name})
+		if opened, ok := b.one(command.EffectSenderOpened).Detail.(*command.SenderOpened); ok {
+			b.do(1, &command.Send{Conn: p.id, Request: p.next(), Target: opened.Incarnation, Message: message})
+		}
+		b.do(1, &command.Publish{Request: 1, Address: name, Message: message})
+		b.wantRefusal("there is no queue")
+	}
+	b.wantDepths("3300")
+}

@@ -63,6 +63,7 @@ func TestQualifiedRefusals(t *testing.T) {
 	r := newRig(t)
 	p := r.open("app")
 	p.receiver(p.begin(), "t", 0, durableAs("sub"))
+	p.receiver(p.begin(), "sub", 0) // an unrelated queue with the name of the subscription
 	browse := receiverAttach("b", "none::x")
 	copying(browse)
 	browseNone := receiverAttach("b", "t::none")
@@ -86,7 +87,7 @@ func TestQualifiedRefusals(t *testing.T) {
 			t.Errorf("%+v %+v: refused with %q, want %s", tc.a.Source, tc.a.Target, got, tc.want)
 		}
 	}
-	if n := len(r.log.Machine.Queues()); n != 1 {
+	if n := len(r.log.Machine.Queues()); n != 2 {
 		t.Fatalf("%d addresses", n)
 	}
 	relay := p.sender(p.begin(), "")
