@@ -119,6 +119,13 @@ func samples() []Command {
 			Name: "r", From: "a", To: "b", Selector: "k = 1", Copy: true, Owner: "anna",
 		}},
 		&RouteDelete{Request: 8, Name: "r", By: "anna"},
+		&BridgeReport{Request: 8, Name: "b", Revision: 5, Run: 3, State: BridgeRunning, Peer: BridgePeer{
+			Kind: PeerOncemQ, Cluster: [16]byte{1, 15: 2}, Key: BridgeKey{3, 15: 4},
+		}},
+		&BridgeClaim{Conn: conn, Request: 8, Name: "b@1", Run: 3, Key: BridgeKey{3, 15: 4}, Cluster: [16]byte{1, 15: 2}},
+		&LinkOpen{Conn: conn, Request: 8, Link: 2, Address: "out", Bridge: &BridgeClaim{
+			Link: 2, Name: "b@1", Generation: 9, Run: 3, Numbered: true, Last: 7, Key: BridgeKey{3, 15: 4},
+		}},
 		&ConnClose{1, 2, true},
 	}
 }
@@ -197,8 +204,17 @@ func TestRoundTrip(t *testing.T) {
 
 // same compares two commands. It treats empty and nil slices as equal.
 func same(a, b Command) bool {
-	return a != nil && b != nil && fmt.Sprintf("%+v", a) == fmt.Sprintf("%+v", b) &&
-		bytes.Equal(Append(nil, a), Append(nil, b))
+	return a != nil && b != nil && fieldsOf(a) == fieldsOf(b) && bytes.Equal(Append(nil, a), Append(nil, b))
+}
+
+// fieldsOf prints a command, with the fields of a nested one in place of its address.
+func fieldsOf(c Command) string {
+	if open, ok := c.(*LinkOpen); ok && open.Bridge != nil {
+		outer := *open
+		outer.Bridge = nil
+		return fieldsOf(&outer) + fieldsOf(open.Bridge)
+	}
+	return fmt.Sprintf("%+v", c)
 }
 
 // The encodings are stored and replicated: these bytes never change under version 1.

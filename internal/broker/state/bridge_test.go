@@ -162,14 +162,15 @@ func (b *testBroker) subscribeAsBridge(user string, key byte, run, last uint64) 
 	return p
 }
 
-func TestOnlyItsKeyPassesABridgesEndToAnotherUser(t *testing.T) {
-	b := newBroker(t)
+func TestOnlyItsKeyPassesABridgesEndToAnotherUser(t *testing.T) { bridgeTakeoverScenario(newBroker(t)) }
+
+func bridgeTakeoverScenario(b *testBroker) {
 	wantOwner := func(user string, depth uint64) {
-		t.Helper()
+		b.Helper()
 		subs, claims := b.m.Subscriptions(0), b.m.BridgeClaims()
 		if len(subs) != 1 || subs[0].Principal != user || subs[0].Depth != depth || len(claims) != 1 ||
 			claims[0].Principal != user {
-			t.Fatalf("subscriptions %+v, claims %+v", subs, claims)
+			b.Fatalf("subscriptions %+v, claims %+v", subs, claims)
 		}
 	}
 	b.do(1, &command.QueueCreate{Name: "prices", Routing: command.Multicast})
@@ -189,8 +190,9 @@ func TestOnlyItsKeyPassesABridgesEndToAnotherUser(t *testing.T) {
 	b.wantNoKeys(keys.BridgeClaim, keys.Subscription)
 }
 
-func TestBridgeKeepsTheKeyThatItsPeerHasStored(t *testing.T) {
-	b := newBroker(t)
+func TestBridgeKeepsTheKeyThatItsPeerHasStored(t *testing.T) { bridgePeerScenario(newBroker(t)) }
+
+func bridgePeerScenario(b *testBroker) {
 	b.queues("out")
 	b.do(1, &command.BridgePut{Bridge: command.Bridge{
 		Name: "b", From: command.BridgeEnd{Address: "out"}, To: command.BridgeEnd{Hosts: []string{"eu:1"}, Address: "in"},
@@ -203,11 +205,11 @@ func TestBridgeKeepsTheKeyThatItsPeerHasStored(t *testing.T) {
 			Peer: command.BridgePeer{Kind: command.PeerOncemQ, Cluster: [16]byte{2}, Key: key},
 		})
 		if got := b.m.Bridges(0)[0]; got.FixedUser != key.IsZero() || !got.RemoteEnd {
-			t.Errorf("%+v", got)
+			b.Errorf("%+v", got)
 		}
 	}
 	b.do(1, &command.UserPut{Rule: command.UserNew, Name: "first", Seed: [32]byte{9}})
 	if first.Key.IsZero() || b.m.Bridges(0)[0].Key != first.Key {
-		t.Error("the first user has changed the key")
+		b.Error("the first user has changed the key")
 	}
 }
