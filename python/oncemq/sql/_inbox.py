@@ -2,6 +2,7 @@
 
 import contextlib
 import hashlib
+import logging
 import secrets
 import time
 from collections.abc import Callable
@@ -12,6 +13,7 @@ from uuid import UUID
 from .._errors import Reject, RetryLater
 from .._handler import check_handler, check_result
 from .._message import Message
+from .._pool import log
 from .._values import unix_millis
 from ._classify import is_transient
 from ._connections import Connections
@@ -77,6 +79,7 @@ class Inbox:
                     database = adapt(db)
                     stack.enter_context(database.transaction())
                     if not self._insert(database, id, marker):
+                        self._report_skip(message)
                         return False
                 except Reject:
                     raise
@@ -104,7 +107,18 @@ class Inbox:
         """
         database = adapt(db)
         database.require_transaction()
-        return self._insert(database, _key(_id_of(message)), _now())
+        new = self._insert(database, _key(_id_of(message)), _now())
+        if not new:
+            self._report_skip(message)
+        return new
+
+    def _report_skip(self, message: Message) -> None:
+        level = logging.INFO
+        why = "it was handled before"
+        if not message.redelivered:
+            level = logging.WARNING
+            why = "its ID was sent twice, or another queue or subscription uses the same inbox name"
+        log.log(level, "the inbox %r skips the message %r: %s", self._consumer, _id_of(message), why)
 
     def _insert(self, database: Database, id: str, handled_at: int) -> bool:
         insert = "INSERT {ignore} INTO {table} (consumer, id, handled_at) VALUES (?, ?, ?) {if_new}"

@@ -42,6 +42,19 @@ def test_redelivered_message_changes_the_database_once(site, client):
     assert site.done() == [7]
 
 
+@on("sqlite")
+def test_skipping_a_first_delivery_is_a_warning(site, caplog):
+    again = Message(1, id="one")
+    again.redelivered = True
+    site.inbox.handle(site.db, ONE, site.insert)
+    site.inbox.handle(site.db, again, site.insert)
+    assert caplog.messages == []
+    site.inbox.handle(site.db, ONE, site.insert)
+    with site.transaction() as db:
+        site.inbox.record(db, ONE)
+    assert caplog.text.count("same inbox name") == 2
+
+
 def test_failed_work_leaves_nothing_and_only_its_own_fault_counts(site):
     def failing(statement):
         return lambda db, message: (site.insert(db, message), site.run(db, statement))
