@@ -15,6 +15,7 @@ class Browser:
     def __init__(self, client: ClientCore, address: str, selector: str | None) -> None:
         self._source = Source(address, selector, browse=True)
         self._timeout = client.timeout
+        self._datetimes = client.pool.settings.datetimes
         self._lease = Lease(client.pool)
         self._seen: set[bytes] = set()  # after a failover, the broker starts again from the head
 
@@ -39,7 +40,7 @@ class Browser:
 
     def _decode(self, sections: bytes) -> Message | None:
         try:
-            return decode(sections, self._source.address)
+            return decode(sections, self._source.address, self._datetimes)
         except (LookupError, TypeError, ValueError) as error:
             log.error("browsing skips a message of %r that Python cannot decode: %s", self._source.address, error)
             return None

@@ -36,6 +36,7 @@ def connect(
     tls: ssl.SSLContext | None = None,
     allow_cleartext: bool = False,
     timeout: float = 30,
+    datetimes: bool = False,
 ) -> "Client":
     """Connect to the first node of urls that answers, such as "amqps://mq1,mq2,mq3:5671".
 
@@ -46,10 +47,11 @@ def connect(
     For amqps://, ca_file replaces the system's CA certificates; tls replaces all TLS settings, for example to log in
     with a client certificate. timeout is how many seconds this call, and each later commit, tries to reach a majority.
     allow_cleartext sends the password without TLS to a node that has this client in its setting cleartext-networks.
+    datetimes turns the timestamps in other clients' bodies and properties into datetimes, instead of ms since 1970.
 
     Raises ValueError for a bad argument, Refused for a bad login or certificate, and Unavailable.
     """
-    return Client(read_settings(urls, user, password, ca_file, tls, token, plain, allow_cleartext), timeout)
+    return Client(read_settings(urls, user, password, ca_file, tls, token, plain, allow_cleartext, datetimes), timeout)
 
 
 class Client:

@@ -66,7 +66,7 @@ class Source:
                 raise ValueError(f"the {name} {value!r} contains a NUL character")
 
 
-@dataclass(frozen=True, eq=False)
+@dataclass(eq=False, slots=True)
 class Received:
     """Stands for one delivery outside its connection."""
 
@@ -202,9 +202,11 @@ class Connection(Channel):
                 taken.append(self._take(link, patience))
             if len(taken) < limit:
                 taken += self._drain(link, limit - len(taken), deadline)
+        settle_timeout = self._settle_timeouts[source]
+        now = time.monotonic()
         arrivals = []
         for delivery, sections in taken:
-            received = Received(engine.message_key(delivery), self._settle_timeouts[source], time.monotonic())
+            received = Received(engine.message_key(delivery), settle_timeout, now)
             self._held[received] = delivery
             arrivals.append((received, sections))
         return arrivals

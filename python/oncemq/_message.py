@@ -6,6 +6,8 @@ from datetime import datetime
 from typing import Any
 from uuid import UUID
 
+from ._values import time_of, unix_millis
+
 _DEFAULT_ID = "ID:py-"  # JMS shows an ID unchanged only if it starts with "ID:"
 
 
@@ -40,7 +42,10 @@ class Message:
     A received message that is sent back to an address that it has been in is stored each time.
     """
     id: str | bytes | int | UUID | None = None
-    """If None, each send has a new random one. An inbox recognizes a message by it, unless it has a duplicate_id."""
+    """If None, each send has a new random one. An inbox recognizes a message by it, unless it has a duplicate_id.
+
+    A received message with such a default ID gets a new one too, except for a request or a dead letter that goes back.
+    """
     correlation_id: str | bytes | int | UUID | None = None
     reply_to: str | None = None
     subject: str | None = None
@@ -52,12 +57,8 @@ class Message:
     """Seconds until the message expires."""
     delay: float | None = None
     """Seconds until the message is delivered. It is None in a received message."""
-    timestamp: datetime | None = field(default=None, compare=False)
-    """When the message was created, by its sender's clock. If None, the time of the send."""
     address: str | None = field(default=None, init=False, compare=False)
     """The topic or queue that the sender put into the message, or else the receiver's, unless that is a wildcard."""
-    dead_letter: DeadLetter | None = field(default=None, init=False, compare=False)
-    """Set if the broker took the message out of another queue, and no operator has moved it since."""
     delivery_count: int = field(default=0, init=False)
     """The number of earlier deliveries that failed."""
     redelivered: bool = field(default=False, init=False)
@@ -68,13 +69,34 @@ class Message:
     """The broker's list of the addresses that it has been in. As a field, it survives dataclasses.replace."""
     _source: str = field(default="", repr=False, compare=False)
     """The address that it was received from."""
+    # Times are kept as ms since 1970, because programs pass the result of dataclasses.asdict to json.dumps.
+    _created: int | None = field(default=None, repr=False, compare=False)
+    _death: tuple[str, str, str, int, int] | None = field(default=None, repr=False, compare=False)
+
+    @property
+    def timestamp(self) -> datetime | None:
+        """When the message was created, by its sender's clock. Unless you assign one, it is the time of the send."""
+        return None if self._created is None else time_of(self._created)
+
+    @timestamp.setter
+    def timestamp(self, time: datetime | None) -> None:
+        if not isinstance(time, datetime | None):
+            raise TypeError("the timestamp must be a datetime")
+        self._created = None if time is None else unix_millis(time)
+
+    @property
+    def dead_letter(self) -> DeadLetter | None:
+        """Set if the broker took the message out of another queue, and no operator has moved it since."""
+        if self._death and (time := time_of(self._death[-1])):
+            return DeadLetter(*self._death[:-1], time)
+        return None
 
     def __eq__(self, other: object) -> bool:
         return self._content() == other._content() if isinstance(other, Message) else NotImplemented
 
     def _content(self) -> dict[str, Any]:
         content = {each.name: getattr(self, each.name) for each in fields(self) if each.compare}
-        if isinstance(self.id, str) and self.id.startswith(_DEFAULT_ID):
+        if is_default_id(self.id):
             content["id"] = None
         return content
 
@@ -87,3 +109,8 @@ def as_message(message: Message | str | bytes) -> Message:
 def new_id() -> str:
     """Return a random message ID."""
     return _DEFAULT_ID + os.urandom(16).hex()
+
+
+def is_default_id(id: object) -> bool:
+    """Return whether the ID is from new_id."""
+    return isinstance(id, str) and id.startswith(_DEFAULT_ID)

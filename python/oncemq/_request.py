@@ -16,13 +16,14 @@ async def request(client: ClientCore, address: str, message: Message | str | byt
     """Do what Client.request describes."""
     deadline = Deadline(client.timeout if timeout is None else check_timeout(timeout))
     id = new_id()
+    datetimes = client.pool.settings.datetimes
     lease = Lease(client.pool)
     try:
         reply_to = await _store(lease, address, replace(as_message(message), id=id, correlation_id=id), deadline)
         while True:
             sections = await lease.run(lambda call: _next_reply(call, address, reply_to, deadline))
             # Any other message answers an earlier request, whose caller has stopped waiting.
-            if id.encode() in sections and (reply := decode(sections)).correlation_id == id:
+            if id.encode() in sections and (reply := decode(sections, reply_to, datetimes)).correlation_id == id:
                 return reply
             log.info("dropping a reply that does not have the correlation ID of the request to %r", address)
     finally:

@@ -1,5 +1,6 @@
 """The conversion of messages to and from AMQP sections (AMQP 1.0, section 3.2). Any thread may call it."""
 
+import functools
 import math
 import re
 import time
@@ -10,13 +11,14 @@ from uuid import UUID
 
 from proton import symbol
 
-from ._message import DeadLetter, Message, new_id
+from ._message import Message, is_default_id, new_id
 from ._values import NULL, Reader, Writer, binary, fields, string
 
 _DUPLICATE_ID = "_AMQ_DUPL_ID"
 _VIA = symbol("x-opt-oncemq-via")
 _DELAY = symbol("x-opt-delivery-delay")
 _DECIMALS = symbol("x-opt-oncemq-decimals")
+_DATETIMES = symbol("x-opt-oncemq-datetimes")
 _MAX_SIZE = 64 << 20
 MAX_TTL = (2**32 - 1) / 1000
 _PROPERTY_TYPES = (str, int, float, bytes, UUID, datetime, Decimal, type(None))
@@ -30,7 +32,10 @@ _DATA = 0x75
 _SEQUENCE = 0x76
 _VALUE = 0x77
 _BY_NAME = {
+    "amqp:header:list": _HEADER,
+    "amqp:message-annotations:map": _ANNOTATIONS,
     "amqp:properties:list": _PROPERTIES,
+    "amqp:application-properties:map": _APPLICATION_PROPERTIES,
     "amqp:data:binary": _DATA,
     "amqp:amqp-sequence:list": _SEQUENCE,
     "amqp:amqp-value:*": _VALUE,
@@ -89,6 +94,8 @@ def _annotations(message: Message, writer: Writer) -> bytes:
         annotations[_DELAY] = round(message.delay * 1000)
     if writer.decimals:
         annotations[_DECIMALS] = True
+    if writer.datetimes:
+        annotations[_DATETIMES] = True
     return _SECTION % (_ANNOTATIONS, writer.value(annotations)) if annotations else b""
 
 
@@ -96,14 +103,9 @@ def _properties(address: str, message: Message, writer: Writer) -> bytes:
     for text in (message.subject, message.reply_to, message.content_type, message.group_id):
         if text is not None and not isinstance(text, str):
             raise TypeError(f"subject, reply_to, content_type and group_id must be text, not {type(text).__name__}")
-    if message.timestamp is None:
-        created = b"\x83" + (time.time_ns() // 1_000_000).to_bytes(8)
-    elif isinstance(message.timestamp, datetime):
-        created = writer.value(message.timestamp)
-    else:
-        raise TypeError("the timestamp must be a datetime")
+    created = time.time_ns() // 1_000_000 if message._created is None else message._created
     values = [
-        string(new_id()) if message.id is None else _id(message.id, writer),
+        string(new_id()) if _needs_id(address, message) else _id(message.id, writer),
         NULL,  # user-id
         string(address),
         string(message.subject),
@@ -112,11 +114,21 @@ def _properties(address: str, message: Message, writer: Writer) -> bytes:
         writer.value(symbol(str.__str__(message.content_type))) if message.content_type else NULL,
         NULL,  # content-encoding
         NULL,  # absolute-expiry-time
-        created,
+        b"\x83" + created.to_bytes(8, signed=True),
     ]
     if message.group_id is not None:
         values += [string(message.group_id), b"\x43"]  # with the group-sequence 0
     return _SECTION % (_PROPERTIES, fields(*values))
+
+
+def _needs_id(address: str, message: Message) -> bool:
+    """If the copies or parts of a received message shared its default ID, an inbox would handle only the first."""
+    if not message._source or not is_default_id(message.id):
+        return message.id is None
+    if message.reply_to:  # its sender may recognize the reply by the ID
+        return False
+    death = message.dead_letter
+    return not death or name_of(death.queue) != name_of(address)  # its queue's inbox may have handled it
 
 
 def _id(value: object, writer: Writer) -> bytes:
@@ -131,8 +143,6 @@ def _id(value: object, writer: Writer) -> bytes:
 
 def _application_properties(message: Message, duplicate_id: str | None, writer: Writer) -> bytes:
     properties = dict(message.properties)
-    if (duplicate_id := message.duplicate_id if duplicate_id is None else duplicate_id) is not None:
-        properties[_DUPLICATE_ID] = duplicate_id
     for name, value in properties.items():
         if not isinstance(name, str) or isinstance(name, symbol):
             raise TypeError(f"the name of the property {name!r} is not text")
@@ -140,6 +150,8 @@ def _application_properties(message: Message, duplicate_id: str | None, writer: 
             raise TypeError(
                 f"the property {name!r} is a {type(value).__name__}: want text, a number, bytes, a datetime or a UUID"
             )
+    if (duplicate_id := message.duplicate_id if duplicate_id is None else duplicate_id) is not None:
+        properties[_DUPLICATE_ID] = duplicate_id
     return _SECTION % (_APPLICATION_PROPERTIES, writer.value(properties)) if properties else b""
 
 
@@ -161,14 +173,18 @@ def question(reply_to: str, properties: dict[str, Any]) -> bytes:
     return envelope + _SECTION % (_APPLICATION_PROPERTIES, Writer().value(properties))
 
 
-def decode(sections: bytes, source: str = "") -> Message:
-    """Return the message that the sections hold. source is the address that it was received from."""
+def decode(sections: bytes, source: str = "", datetimes: bool = False) -> Message:
+    """Return the message that the sections hold. source is the address that it was received from.
+
+    Timestamps in the body and the properties become datetimes if datetimes is set, or if they were sent as such.
+    """
     message = Message(_source=source)
     message.redelivered = True  # unless its header says otherwise
     reader = Reader(sections)
     parts: list[Any] = []
     while (descriptor := reader.section()) is not None:
         kind = _BY_NAME.get(descriptor, descriptor)
+        reader.datetimes = datetimes and kind not in (_ANNOTATIONS, _PROPERTIES)
         value = reader.value()
         if kind == _HEADER:
             _read_header(message, value + _ABSENT)
@@ -183,6 +199,7 @@ def decode(sections: bytes, source: str = "") -> Message:
         elif kind == _ANNOTATIONS and value:
             _read_annotations(message, value)
             reader.decimals = value.get(_DECIMALS) is True
+            datetimes |= value.get(_DATETIMES) is True
     if parts:
         message.body = b"".join(parts) if isinstance(parts[0], bytes) else [item for part in parts for item in part]
     if isinstance(message.properties.get(_DUPLICATE_ID), str):
@@ -210,7 +227,7 @@ def _read_properties(message: Message, values: list[Any]) -> None:
     message.reply_to = reply_to
     message.correlation_id = int(correlation_id) if isinstance(correlation_id, int) else correlation_id
     message.content_type = str(content_type) if content_type else None
-    message.timestamp = created if isinstance(created, datetime) else None
+    message._created = int(created) if isinstance(created, int) else None
     message.group_id = group_id
 
 
@@ -218,9 +235,9 @@ def _read_annotations(message: Message, annotations: dict[str, Any]) -> None:
     if isinstance(via := annotations.get(_VIA), str):
         message._via = via
     match annotations.get("x-opt-oncemq-death"):
-        case [*_, {"reason": str(reason), "queue": str(queue), "time": datetime() as at} as last] if reason != "moved":
+        case [*_, {"reason": str(reason), "queue": str(queue), "time": int(at)} as last] if reason != "moved":
             text = str(last.get("description", "")).removeprefix("oncemq:rejected: ")
-            message.dead_letter = DeadLetter(str(reason), text, queue, int(last.get("failures", 0)), at)
+            message._death = (str(reason), text, queue, int(last.get("failures", 0)), int(at))
 
 
 def target_of(sections: bytes) -> str:
@@ -237,6 +254,7 @@ def target_of(sections: bytes) -> str:
     raise ValueError("the message has no address")
 
 
+@functools.lru_cache
 def name_of(address: str) -> str:
     """Return an address without its subscription, and without a prefix that states its kind."""
     return _PREFIX.sub("", address.partition("::")[0])

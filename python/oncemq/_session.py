@@ -10,8 +10,17 @@ from collections.abc import Callable
 from typing import TypeVar
 
 from ._connection import Connection, Source
-from ._deadline import Deadline, back_off
-from ._errors import ConnectionLost, Misconfigured, OutcomeExpired, OutcomeUnknown, Refused, Unavailable, without_frames
+from ._deadline import POLL, Deadline, back_off
+from ._errors import (
+    ConnectionLost,
+    Misconfigured,
+    OutcomeExpired,
+    OutcomeUnknown,
+    Overdue,
+    Refused,
+    Unavailable,
+    without_frames,
+)
 from ._renewal import keep_renewed
 from ._settings import Node, Settings
 
@@ -34,7 +43,7 @@ class Session:
         self.connection: Connection | None = None
         self.node: Node | None = None
         """The node of the connection, for other threads, which must not hold the connection itself."""
-        self._settings = settings
+        self.settings = settings
         self._identity, self._attempts = uuid.uuid4(), 0
         self._token, self._number, self._token_used = "", 0, 0.0
 
@@ -43,13 +52,13 @@ class Session:
 
         Raises Unavailable at the deadline.
         """
-        nodes, problems = self._settings.nodes, dict[Node, Exception]()
+        nodes, problems = self.settings.nodes, dict[Node, Exception]()
         for failures in itertools.count(1):
             try:
                 return work(self.connection or self._connect(deadline))
             except ConnectionLost as error:
                 problems[nodes[(self._attempts - 1) % len(nodes)]] = without_frames(error)
-                self.drop(error)
+                self._give_up(error, deadline)
             if sum(isinstance(each, Misconfigured) for each in problems.values()) == len(set(nodes)):
                 raise Refused(f"check the scheme, the ports and the certificates: {_list(problems)}")
             if failures == 2 * len(nodes):
@@ -61,9 +70,9 @@ class Session:
         raise Unavailable(f"no node with a majority answered in time: {_list(problems)}")
 
     def _connect(self, deadline: Deadline) -> Connection:
-        nodes = self._settings.nodes
+        nodes = self.settings.nodes
         self._attempts += 1
-        connection = Connection(nodes[(self._attempts - 1) % len(nodes)], self._settings, self.log)
+        connection = Connection(nodes[(self._attempts - 1) % len(nodes)], self.settings, self.log)
         self.connection = connection
         try:
             connection.open(self._identity, self._attempts, deadline)
@@ -71,7 +80,7 @@ class Session:
             self.close(wait=0)
             raise
         self.node = connection.node
-        keep_renewed(connection, self._settings)
+        keep_renewed(connection, self.settings)
         self.log(logging.INFO, f"connected to {connection.node}")
         return connection
 
@@ -85,7 +94,13 @@ class Session:
             if self.connection:
                 self.connection.cancel_request(source, deadline)
         except ConnectionLost as error:
-            self.drop(error)
+            self._give_up(error, deadline)
+
+    def _give_up(self, cause: ConnectionLost, deadline: Deadline) -> None:
+        if isinstance(cause, Overdue) and deadline.cancelled():  # the caller stopped waiting, and the node may be well
+            self.close(wait=POLL)
+        else:
+            self.drop(cause)
 
     def drop(self, cause: BaseException) -> None:
         """Give up the connection, if there is one. The next call of run starts with the next node."""

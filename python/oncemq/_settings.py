@@ -38,6 +38,7 @@ class Settings:
     plain: bool = False
     """Whether the node needs the password itself, so that SCRAM is of no use."""
     allow_cleartext: bool = False
+    datetimes: bool = False
 
 
 def read_settings(
@@ -49,6 +50,7 @@ def read_settings(
     token: Callable[[], str] | None = None,
     plain: bool = False,
     allow_cleartext: bool = False,
+    datetimes: bool = False,
 ) -> Settings:
     """Check the arguments of connect. The errors quote no part of urls but the scheme, as it may hold a password."""
     scheme, login, nodes = _parse(urls if isinstance(urls, str) else ",".join(urls))
@@ -72,7 +74,7 @@ def read_settings(
             raise ValueError(f"cannot read CA certificates from {ca_file}: {error}") from error
         tls.minimum_version = ssl.TLSVersion.TLSv1_3
     tokens = AccessTokens(token) if token else None
-    return Settings(nodes, tls, user, password, tokens, plain or bool(token), allow_cleartext)
+    return Settings(nodes, tls, user, password, tokens, plain or bool(token), allow_cleartext, datetimes)
 
 
 def _parse(urls: str) -> tuple[str, str, list[Node]]:

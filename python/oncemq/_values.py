@@ -22,24 +22,27 @@ NULL = b"\x40"
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _MILLISECOND = timedelta(milliseconds=1)
-_MAX_DEPTH = 30  # the broker's limit, less the levels of a message section
+_MAX_DEPTH = 32  # the broker's limit
 _MAX_EMPTY_ELEMENTS = 1 << 20  # in arrays, whose elements may take no bytes
 _SHORT = 255
 
+_TIMESTAMP = 0x83
 _BINARY = 0xB0
 _STRING = 0xB1
 _SYMBOL = 0xB3
 _LIST = 0xD0
 _MAP = 0xD1
 _ARRAY = 0xF0
+_SIZED = {_BINARY, _STRING, _SYMBOL, _LIST, _MAP, _ARRAY}
 _WIDE = 0x10  # the bit of those codes that gives sizes 32 bits instead of 8
 
 
-def _time(millis: int) -> datetime | proton.timestamp:
+def time_of(millis: int) -> datetime | None:
+    """Return the time for ms since 1970, or None if it is outside the years 1 to 9999."""
     try:
         return _EPOCH + millis * _MILLISECOND
     except OverflowError:
-        return proton.timestamp(millis)
+        return None
 
 
 # Proton's number for the type, its class, and the struct format of each of its codes, with the widest first.
@@ -59,12 +62,11 @@ _FIXED: list[tuple[int, type, dict[int, str]]] = [
     (Data.DECIMAL64, proton.decimal64, {0x84: "Q"}),
     (Data.DECIMAL128, proton.decimal128, {0x94: "16s"}),
     (Data.CHAR, proton.char, {0x73: "I"}),
-    (Data.TIMESTAMP, proton.timestamp, {0x83: "q"}),
+    (Data.TIMESTAMP, proton.timestamp, {_TIMESTAMP: "q"}),
     (Data.UUID, UUID, {0x98: "16s"}),
 ]
 _CONVERSIONS: dict[type, Callable[[Any], Any]] = {
     proton.char: lambda number: proton.char(chr(number)),
-    proton.timestamp: _time,
     UUID: lambda raw: UUID(bytes=raw),
 }
 _LAYOUTS = {
@@ -78,7 +80,7 @@ _EMPTY_LIST = 0x45
 _CODE_OF_CLASS: dict[type, int] = {kind: next(iter(codes)) for _, kind, codes in _FIXED} | {
     type(None): 0x40,
     Described: 0,
-    datetime: 0x83,
+    datetime: _TIMESTAMP,
     bytes: _BINARY,
     bytearray: _BINARY,
     memoryview: _BINARY,
@@ -134,6 +136,8 @@ class Writer:
 
     decimals = False
     """Whether there was a Decimal."""
+    datetimes = False
+    """Whether there was a datetime."""
 
     def value(self, value: Any, depth: int = 0) -> bytes:
         """Raises TypeError or ValueError for a value that AMQP cannot carry."""
@@ -151,6 +155,7 @@ class Writer:
 
     def _content(self, code: int, value: Any, depth: int) -> bytes:
         if code in _LAYOUTS:
+            self.datetimes |= isinstance(value, datetime)
             return _fixed(code, value)
         if code in _CONSTANTS:
             return b""
@@ -213,6 +218,8 @@ class Reader:
     def __init__(self, data: bytes) -> None:
         self.decimals = False
         """Whether the data is from a Writer that met a Decimal."""
+        self.datetimes = False
+        """Whether a timestamp becomes a datetime, rather than Proton's integer."""
         self._data = data
         self._at = 0
         self._elements_left = len(data) + _MAX_EMPTY_ELEMENTS
@@ -244,36 +251,53 @@ class Reader:
         return content
 
     def _content(self, code: int) -> Any:
-        wide = code | _WIDE
-        if wide >= _BINARY:
-            size = self._size(code)
-            if wide >= _LIST:
-                return self._compound(wide, self._size(code))
-            raw = self._data[self._at : self._at + size]
-            self._at += size
-            return raw if wide == _BINARY else raw.decode() if wide == _STRING else proton.symbol(raw.decode())
+        data = self._data
+        at = self._at
         if code in _LAYOUTS:
             layout, convert = _LAYOUTS[code]
-            (raw,) = layout.unpack_from(self._data, self._at)
-            self._at += layout.size
-            return convert(raw)
+            (number,) = layout.unpack_from(data, at)
+            self._at = at + layout.size
+            if code == _TIMESTAMP and self.datetimes:
+                return time_of(number) or convert(number)
+            return convert(number)
+        wide = code | _WIDE
+        if wide not in _SIZED:
+            return self._without_size(code)
+        start = at + 4 if code == wide else at + 1
+        end = start + (int.from_bytes(data[at:start]) if code == wide else data[at])
+        if end > len(data):
+            raise ValueError("a value is cut off")
+        if wide >= _LIST:
+            self._at = start + (start - at)  # the count is as wide as the size
+            return self._compound(wide, int.from_bytes(data[start : self._at]), end)
+        self._at = end
+        if wide == _BINARY:
+            return data[start:end]
+        text = data[start:end].decode()
+        return text if wide == _STRING else proton.symbol(text)
+
+    def _without_size(self, code: int) -> Any:
         if code == 0:
             return Described(self.value(), self.value())
+        if code not in _TYPE_OF_CODE:
+            raise ValueError(f"{code:#x} is not an AMQP type")
         return [] if code == _EMPTY_LIST else _CONSTANTS[code]
 
-    def _size(self, code: int) -> int:
-        at = self._at
-        if code & _WIDE:
-            self._at = at + 4
-            return int.from_bytes(self._data[at : at + 4])
-        self._at = at + 1
-        return self._data[at]
-
-    def _compound(self, code: int, count: int) -> Any:
+    def _compound(self, code: int, count: int, end: int) -> Any:
+        items: Any
         if code == _LIST:
-            return [self.value() for _ in range(count)]
-        if code == _MAP:
-            return {self.value(): self.value() for _ in range(count // 2)}
+            items = [self.value() for _ in range(count)]
+        elif code == _ARRAY:
+            items = self._array(count)
+        elif count % 2:
+            raise ValueError("a map has a key without a value")
+        else:
+            items = {self.value(): self.value() for _ in range(count // 2)}
+        if self._at != end:
+            raise ValueError("a list, map or array does not have its stated size")
+        return items
+
+    def _array(self, count: int) -> Array:
         self._elements_left -= count
         if self._elements_left < 0:
             raise ValueError("its arrays have too many elements")

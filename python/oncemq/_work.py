@@ -206,7 +206,7 @@ def _decode(session: Session, connection: Connection, source: Source, arrival: A
     """Return a received message, or make it a dead letter if Python cannot hold it."""
     received, sections = arrival
     try:
-        return decode(sections, source.address)
+        return decode(sections, source.address, session.settings.datetimes)
     except MemoryError:
         raise
     except Exception as error:

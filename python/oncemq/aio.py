@@ -48,6 +48,7 @@ def connect(
     tls: ssl.SSLContext | None = None,
     allow_cleartext: bool = False,
     timeout: float = 30,
+    datetimes: bool = False,
     max_in_flight: int = 32,
 ) -> "Client":
     """Return a client that connects when it is awaited, or entered with async with. See oncemq.connect.
@@ -55,7 +56,7 @@ def connect(
     token is a plain function, and is called on other threads. max_in_flight limits the commits of transactions that
     only send, and apart from them the requests. Further ones wait for their turn, within their timeout.
     """
-    settings = read_settings(urls, user, password, ca_file, tls, token, plain, allow_cleartext)
+    settings = read_settings(urls, user, password, ca_file, tls, token, plain, allow_cleartext, datetimes)
     return Client(settings, timeout, max_in_flight)
 
 

@@ -1,5 +1,7 @@
 """Batches, browsing, requests, concurrency, and what a message says about itself."""
 
+import dataclasses
+import json
 import os
 import threading
 import unittest
@@ -9,6 +11,7 @@ from unittest import mock
 
 import nodes
 import oncemq
+import proton
 from oncemq._connection import Connection
 from oncemq._deadline import Deadline
 
@@ -38,6 +41,56 @@ class PatternsTest(unittest.TestCase):
     def take(self, queue=None):
         with self.client.transaction() as tx:
             return tx.receive(queue or self.queue, timeout=WAIT)
+
+    def dead_letter(self):
+        self.client.send(self.queue, "x")
+        with self.assertRaises(oncemq.Reject), self.client.transaction() as tx:
+            tx.receive(self.queue)
+            raise oncemq.Reject
+        return self.take("DLQ." + self.queue)
+
+    def test_timestamp_is_an_integer_unless_either_side_uses_datetimes(self):
+        number = proton.timestamp(5000)
+        time = datetime.fromtimestamp(5, UTC)
+        converting = self.enterContext(oncemq.connect(cluster.urls, datetimes=True))
+        for sent, client, want in [(number, self.client, 5000), (time, self.client, time), (number, converting, time)]:
+            client.send(self.queue, oncemq.Message([sent], properties={"at": sent}))
+            with client.transaction() as tx:
+                for message in [*client.browse(self.queue), tx.receive(self.queue)]:
+                    self.assertEqual((message.body, message.properties), ([want], {"at": want}))
+                    self.assertIsInstance(message.timestamp, datetime)
+
+    def test_received_text_message_converts_to_json(self):
+        self.assertIn('"body": "x"', json.dumps(dataclasses.asdict(self.dead_letter())))
+
+    def test_copies_of_a_received_message_do_not_share_its_default_id(self):
+        for fields, different in [({}, 3), ({"id": "own"}, 1), ({"reply_to": "caller"}, 1)]:
+            self.client.send(self.queue, oncemq.Message("whole", **fields))
+            whole = self.take()
+            self.client.send(self.queue, whole)
+            self.client.send(self.queue, dataclasses.replace(whole, body="part"))
+            self.assertEqual(len({whole.id, self.take().id, self.take().id}), different)
+
+    def test_body_may_be_nested_as_deeply_as_the_broker_allows(self):
+        body = json.loads("[" * 32 + "1" + "]" * 32)
+        self.client.send(self.queue, oncemq.Message(body))
+        self.assertEqual(self.take().body, body)
+
+    def test_dead_letter_goes_back_with_its_id(self):
+        dead = self.dead_letter()
+        self.client.send(self.queue, dead)
+        self.assertEqual(self.take().id, dead.id)
+
+    def test_worker_that_stops_while_it_attaches_logs_no_warning(self):
+        def stop_first(*arguments):
+            cluster.nodes[0].pause()
+            self.client.stop()
+            return subscribe(*arguments)
+
+        subscribe = Connection.subscribe
+        self.addCleanup(cluster.nodes[0].resume)
+        with mock.patch.object(Connection, "subscribe", stop_first), self.assertNoLogs("oncemq", "WARNING"):
+            self.client.consume(self.queue, lambda tx, message: None)
 
     def test_batch_takes_what_is_there_up_to_its_limit(self):
         self.fill(2500)

@@ -30,7 +30,7 @@ SAMPLES = {
     Data.DECIMAL64: [proton.decimal64(7)],
     Data.DECIMAL128: [proton.decimal128(bytes(range(16)))],
     Data.CHAR: [proton.char("€")],
-    Data.TIMESTAMP: [proton.timestamp(2**62)],
+    Data.TIMESTAMP: [proton.timestamp(n) for n in (-1, 2**62)],
     Data.UUID: [uuid.UUID(int=5)],
     Data.BINARY: [b"", bytes(255), bytes(256)],
     Data.STRING: ["", "12.5", "ü" * 128],
@@ -75,7 +75,8 @@ class ValuesTest(unittest.TestCase):
     def test_proton_reads_every_field(self):
         fields = {"id": 7, "correlation_id": uuid.uuid4(), "reply_to": "r", "subject": "s", "content_type": "a/b"}
         fields |= {"group_id": "g", "priority": 0, "ttl": 1.5, "properties": {"n": 1}}
-        sent = oncemq.Message("x", timestamp=datetime.fromtimestamp(1000, UTC), **fields)
+        sent = oncemq.Message("x", **fields)
+        sent.timestamp = datetime.fromtimestamp(1000, UTC)
         read = proton.Message()
         read.decode(encode("q", sent))
         self.assertEqual({name: getattr(read, name) for name in fields}, fields)
@@ -111,3 +112,21 @@ class ValuesTest(unittest.TestCase):
 
     def test_array_of_billions_of_nulls_is_refused(self):
         self.assertRaisesRegex(ValueError, "too many", Reader(b"\xf0\0\0\0\x05\xff\xff\xff\xff\x40").value)
+
+    def test_malformed_value_is_refused(self):
+        for encoded, text in [
+            ("a1 05 61", "cut off"),
+            ("b0", "cut off"),
+            ("a2 01 61", "not an AMQP type"),
+            ("c1 02 01 40", "without a value"),
+            ("c0 02 02 40 40", "stated size"),
+            ("c0 03 01 40 40", "stated size"),
+        ]:
+            self.assertRaisesRegex(ValueError, text, Reader(bytes.fromhex(encoded)).value)
+
+    def test_section_may_have_a_name_instead_of_a_number(self):
+        section = Described(proton.symbol("amqp:application-properties:map"), {"a": 1})
+        self.assertEqual(decode(Writer().value(section)).properties, {"a": 1})
+
+    def test_duplicate_id_may_be_a_bytearray(self):
+        self.assertEqual(round_trip("x", duplicate_id=bytearray(b"d")).properties, {"_AMQ_DUPL_ID": b"d"})

@@ -8,7 +8,7 @@ from uuid import UUID
 import oncemq
 
 values = {"time": datetime.fromtimestamp(1_000_000.5, UTC), "price": Decimal("12.50"), "uuid": UUID(int=1)}
-with oncemq.connect(sys.argv[1], timeout=120) as client:
+with oncemq.connect(sys.argv[1], timeout=120, datetimes=True) as client:
     request = oncemq.Message(values, properties=values)
     reply = client.request("go", request)
     assert reply.body == reply.properties == values | {"price": "12.50"}, reply
