@@ -26,7 +26,8 @@ func startNATS() *natsCluster {
 	for port := 6300; port < 6303; port++ {
 		dir := fmt.Sprint(scratch, "/nats", port)
 		write(dir+"/conf", fmt.Sprintf(`server_name: "%d", port: %[1]d, jetstream {store_dir: %q, sync_interval: always}
-			cluster {name: c, listen: "127.0.0.1:%d", routes: ["nats://127.0.0.1:6310", "nats://127.0.0.1:6311", "nats://127.0.0.1:6312"]%s}%[4]s`,
+			cluster {name: c, listen: "127.0.0.1:%d",
+			routes: ["nats://127.0.0.1:6310", "nats://127.0.0.1:6311", "nats://127.0.0.1:6312"]%s}%[4]s`,
 			port, dir, port+10, secured.natsBlock()))
 		c.nodes = append(c.nodes, spawn(dir, *peers+"/nats-server", "-c", "conf"))
 		awaitPort(port)

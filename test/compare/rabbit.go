@@ -23,7 +23,8 @@ func rabbitDir(i int) string { return fmt.Sprint(scratch, "/rabbit", i) }
 func rabbitLine(i int, program string, args ...string) []string {
 	dir := rabbitDir(i)
 	return append([]string{
-		"env", "HOME=" + scratch, "LANG=C.UTF-8", fmt.Sprintf("RABBITMQ_NODENAME=r%d@localhost", i), fmt.Sprint("RABBITMQ_DIST_PORT=", 6210+i),
+		"env", "HOME=" + scratch, "LANG=C.UTF-8", fmt.Sprintf("RABBITMQ_NODENAME=r%d@localhost", i),
+		fmt.Sprint("RABBITMQ_DIST_PORT=", 6210+i),
 		"RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS=" + secured.erlangFlags(), "RABBITMQ_CTL_ERL_ARGS=" + secured.erlangFlags(),
 		"RABBITMQ_MNESIA_BASE=" + dir, "RABBITMQ_LOG_BASE=" + dir, "RABBITMQ_PID_FILE=" + dir + "/pid", "RABBITMQ_CONFIG_FILE=" + dir + "/rabbitmq.conf",
 		"RABBITMQ_ENABLED_PLUGINS_FILE=" + dir + "/plugins", "PATH=" + *peers + "/rabbit/bin:" + os.Getenv("PATH"),
