@@ -51,9 +51,10 @@ func (x *mover) next() {
 	case x.ended() || x.open:
 		return
 	case x.script != nil:
+		before := x.number
 		x.script(x)
-		if x.open {
-			return
+		if x.number != before {
+			return // the outcome plans the next step, even if it is known at once
 		}
 	case x.tx == nil && (x.left == 0 || x.w.windingDown):
 		return
