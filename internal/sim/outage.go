@@ -101,7 +101,11 @@ func (o *outage) fill(x *mover) {
 
 // work handles the messages that have arrived. During the outage, it fails as many as the backlog has.
 func (o *outage) work(x *mover) {
-	if x.r.Held() == 0 || !o.over && o.failed >= o.size {
+	if x.r.Held() == 0 {
+		x.r.Take() // like a waiting application, which makes the client drop lost deliveries and ask for more
+		return
+	}
+	if !o.over && o.failed >= o.size {
 		return
 	}
 	x.begin()
