@@ -211,7 +211,7 @@ func TestCommandLine(t *testing.T) {
 	}
 	all := []*Node{cfg.node(1, []string{"a1", "p1", "h1"}), cfg.node(2, []string{"a2", "p2", "h2"})}
 	got := strings.Join(cfg.commandLine(all[1], all), " ")
-	want := "wrap 2 oncemq serve --dev --node 2 --data disk2 --listen a2 --admin h2 " +
+	want := "wrap 2 oncemq serve --dev --data disk2 --admin h2 --node 2 --listen a2 " +
 		"--peers 1=p121,2=p2 --safety off --more"
 	if got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
@@ -219,7 +219,7 @@ func TestCommandLine(t *testing.T) {
 	bare := Config{Binary: "oncemq", Dir: "d"}
 	n := bare.node(1, []string{"a", "p", "h"})
 	if got, want := strings.Join(bare.commandLine(n, []*Node{n}), " "),
-		"oncemq serve --dev --node 1 --data d/node1 --listen a --admin h --peers 1=p"; got != want {
+		"oncemq serve --dev --data d/node1 --admin h --node 1 --listen a --peers 1=p"; got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
 }
