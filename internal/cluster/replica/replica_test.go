@@ -548,7 +548,10 @@ func nodeDownNote(epoch command.Epoch) peer.Note {
 // next record [5.2].
 func TestPartsOverBrokenStreams(t *testing.T) {
 	// Use disks in memory, because a busy disk can silence a node for long enough to end its epoch.
-	c := newCluster(t, 3, func(o *Options) { o.FS = testdisk.NewMemFS() })
+	c := newCluster(t, 3, func(o *Options) {
+		o.FS = testdisk.NewMemFS()
+		o.Limits.SegmentBytes = 512 << 10 // each sync of such a disk copies the whole file
+	})
 	m := c.follower()
 	done := make(chan error, 2)
 	large := body(strings.Repeat("large", 600_000))
