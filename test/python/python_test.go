@@ -92,7 +92,7 @@ func TestRequestsCarryPythonsTypesToGoAndJMS(t *testing.T) {
 		return &oncemq.Message{Value: d.Message.Value, Properties: d.Message.Properties}, nil
 	}
 	others.Go(func() { _ = oncemq.Reply(ctx, client, "go", 1, echo) }) // values.py fails without its reply
-	java := exec.CommandContext(ctx, "java", "-cp", jms.Classpath(t), "Echo.java", c.URLs())
+	java := exec.CommandContext(ctx, "java", "-cp", jms.Classpath(t), "EchoTypes.java", c.URLs())
 	java.Stderr = t.Output()
 	others.Go(func() { _ = java.Run() })
 	replies := make(chan any, 1)

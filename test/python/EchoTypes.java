@@ -8,8 +8,8 @@ import java.util.UUID;
 import org.apache.qpid.jms.JmsConnectionFactory;
 
 /** Answers one request of the queue jms with a text that shows its values. The argument is the URL. */
-public final class Echo {
-    private Echo() {
+public final class EchoTypes {
+    private EchoTypes() {
     }
 
     /** Fails if a property has another type than expected, or differs from the body's entry. */
