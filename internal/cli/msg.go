@@ -187,7 +187,7 @@ func receive(c *call) error {
 	b.Incarnation = first.Incarnation
 	none := fmt.Errorf("no message is waiting in %s", b.Queue)
 	err = c.scan(b, func(m *admin.Message) (bool, error) {
-		line, err := export.Line(b.Queue, m)
+		line, err := export.LineAsSent(b.Queue, m)
 		if err != nil || m.Held || m.Delayed {
 			return false, err
 		}

@@ -108,7 +108,12 @@ func viewOf(m *admin.Message, passage *forward.Passage) []byte {
 	return s.Join()
 }
 
-// LineWithArrival is like [Line], but shows the TTL and the delay as they were sent, and the time at which the message
+// LineAsSent is like [Line], but shows the TTL and the delay as they were sent.
+func LineAsSent(queue string, m *admin.Message) ([]byte, error) {
+	return placeOf(queue, m).encode(viewOf(m, nil))
+}
+
+// LineWithArrival is like [LineAsSent], but adds the time at which the message
 // entered the queue. An export leaves that out, because earlier releases refuse to import a key that they do not know.
 func LineWithArrival(queue string, m *admin.Message) ([]byte, error) {
 	l := placeOf(queue, m)
