@@ -67,11 +67,11 @@ func (m *model) apply(step forward.Step, from place, reason string, took time.Du
 			m.failures = 0
 		case cell{forward.Expiry, forward.Cleared}:
 			m.expires = span{}
-		case cell{forward.Expiry, forward.Remaining}:
+		case cell{forward.Expiry, forward.Remaining}, cell{forward.Expiry, forward.Absolute}:
 			m.expires = m.expires.widened(took)
 		case cell{forward.Delay, forward.Cleared}:
 			m.due = span{}
-		case cell{forward.Expiry, forward.Absolute}, cell{forward.Delay, forward.Absolute}:
+		case cell{forward.Delay, forward.Absolute}:
 		case cell{forward.Deaths, forward.Extended}:
 			m.deaths = append(m.deaths, death{reason, from.queue})
 			m.recent++

@@ -156,7 +156,9 @@ func (c *chain) export() {
 	c.want.apply(forward.Export, c.at, "", 0)
 	isNew := !slices.Contains(c.want.via, way.entry)
 	options := export.ImportOptions{SkipDuplicates: isNew && c.rng.IntN(2) == 0}
+	start := time.Now()
 	must(export.Import(c.ctx, way.entry.client, way.entry.queue, &file, options, nil))
+	c.want.expires = c.want.expires.widened(time.Since(start)) // as over a bridge, time on the line is not counted
 	c.arrive(way.end)
 	c.follow(way)
 	c.closeWay(way)

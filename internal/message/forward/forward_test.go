@@ -67,11 +67,12 @@ func TestPassageKeepsTheMomentsOfExpiryAndDelivery(t *testing.T) {
 		"the TTL of a policy":  {Passage{Step: Export, Expires: 1400}, timed(0, 0, "", 0), timed(0, 0, "", 0)},
 		"an older node":        {Passage{Step: Export, Delayed: true}, relative, relative},
 		"an export": {
-			Passage{Step: Export, Expires: 1800, Delayed: true, Due: 1200}, relative, timed(0, 1800, DeliveryTime, 1200),
+			Passage{Step: Export, Expires: 1800, Delayed: true, Due: 1200}, relative, timed(300, 0, DeliveryTime, 1200),
 		},
 	} {
 		c.passage.Now = 1000
 		c.passage.Apply(&c.sent)
+		ResumeTTL(&c.sent, 1500)
 		if got, want := c.sent.Join(), c.want.Join(); !bytes.Equal(got, want) {
 			t.Errorf("%s:\n got %q\nwant %q", name, got, want)
 		}
