@@ -158,7 +158,8 @@ func (c *chain) export() {
 	options := export.ImportOptions{SkipDuplicates: isNew && c.rng.IntN(2) == 0}
 	start := time.Now()
 	must(export.Import(c.ctx, way.entry.client, way.entry.queue, &file, options, nil))
-	c.want.expires = c.want.expires.widened(time.Since(start)) // as over a bridge, time on the line is not counted
+	// As over a bridge, time on the line is not counted. Both clocks are read in whole ms.
+	c.want.expires = c.want.expires.widened(time.Since(start) + time.Millisecond)
 	c.arrive(way.end)
 	c.follow(way)
 	c.closeWay(way)
