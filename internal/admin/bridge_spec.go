@@ -88,14 +88,24 @@ func (s BridgeSpec) Parse(name string) (*command.BridgePut, error) {
 	case s.CA != "" && (len(s.CA) > maxBridgeCA || !x509.NewCertPool().AppendCertsFromPEM([]byte(s.CA))):
 		return nil, errors.New("the CA must be up to 64 KiB of certificates in PEM format")
 	}
-	if s.Selector != "" {
-		parsed, err := selector.Parse(s.Selector)
-		if err != nil {
-			return nil, fmt.Errorf("selector: %w", err)
-		}
-		put.Filter = parsed.AppendTo(nil)
+	filter, err := encodeSelector(s.Selector)
+	if err != nil {
+		return nil, err
 	}
+	put.Filter = filter
 	return put, nil
+}
+
+// encodeSelector returns a selector in the form that commands carry, or nil for an empty text.
+func encodeSelector(text string) ([]byte, error) {
+	if text == "" {
+		return nil, nil
+	}
+	parsed, err := selector.Parse(text)
+	if err != nil {
+		return nil, fmt.Errorf("selector: %w", err)
+	}
+	return parsed.AppendTo(nil), nil
 }
 
 // Keeping returns s with the CA and the secret of was, if s has none and they still apply. Dropping the CA would make

@@ -9,7 +9,6 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
-	"github.com/oncemq/oncemq/internal/message/selector"
 	"github.com/oncemq/oncemq/internal/security/auth"
 )
 
@@ -69,13 +68,11 @@ func (s RouteSpec) Parse(name string) (*command.RoutePut, error) {
 	if owner, err := auth.Name(s.Owner); s.Owner != "" && (err != nil || owner != s.Owner) {
 		return nil, fmt.Errorf("owner %.300q: want the name of a local user, as oncemq user ls shows it", s.Owner)
 	}
-	if s.Selector != "" {
-		parsed, err := selector.Parse(s.Selector)
-		if err != nil {
-			return nil, fmt.Errorf("selector: %w", err)
-		}
-		put.Filter = parsed.AppendTo(nil)
+	filter, err := encodeSelector(s.Selector)
+	if err != nil {
+		return nil, err
 	}
+	put.Filter = filter
 	return put, nil
 }
 
