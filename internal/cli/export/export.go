@@ -83,8 +83,8 @@ func Export(ctx context.Context, node admin.Client, b admin.Browse, w io.Writer)
 	}
 }
 
-// Line returns a message as one line of JSON, without the newline. Its TTL and its delay become dates, so that an
-// import does not start them again.
+// Line returns a message as one line of JSON, without the newline. It records when the TTL and delay end, so that
+// an import does not start them again.
 func Line(queue string, m *admin.Message) ([]byte, error) {
 	passage := forward.Passage{
 		Step: forward.Export, Now: time.Now().UnixMilli(), Delayed: m.Delayed && !m.Backoff,

@@ -30,7 +30,7 @@ func markImported(message []byte, skipDuplicates bool) ([]byte, error) {
 	return s.Join(), nil
 }
 
-// unmarkImported undoes markImported.
+// unmarkImported removes markImported's annotation.
 func unmarkImported(s *msgcodec.Sections) {
 	if notes := forward.EntriesOf(s.DeliveryAnnotations); len(notes) > 0 {
 		notes.Remove(command.RestoreAnnotation)

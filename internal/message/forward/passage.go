@@ -7,7 +7,7 @@ import (
 	"github.com/oncemq/oncemq/internal/message"
 )
 
-// Passage is a step after which a message is sent anew. Its times are in ms since 1970.
+// Passage is a step after which a message is sent again. Its times are in ms since 1970.
 type Passage struct {
 	Step Step
 	Now  int64
