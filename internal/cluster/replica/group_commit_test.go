@@ -104,3 +104,17 @@ func TestPackerHoldsRecordsButNotTheLeadersCommands(t *testing.T) {
 		t.Errorf("%d records still count as unapplied", p.packed-p.finished)
 	}
 }
+
+func TestSmallRecordDoesNotWaitForAFlood(t *testing.T) {
+	const limit = 256 << 10
+	for size, want := range map[int]bool{1 << 10: true, 64 << 10: false} {
+		p := packerOf(1)
+		p.streams[1].records = []queuedRecord{{encoded: make([]byte, size)}}
+		p.appended(1, len(p.next(limit, command.EntryHeader{})), time.Second)
+		p.group.proposed(time.Second)
+		p.streams[1].records = make([]queuedRecord, 1)
+		if got := p.hold(time.Second, p.waiting(limit), limit); got != want {
+			t.Errorf("behind an uncommitted record of %d bytes: held is %t", size, got)
+		}
+	}
+}

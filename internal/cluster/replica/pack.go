@@ -208,9 +208,19 @@ func (p *packer) onSynced(index uint64, now time.Duration) {
 	}
 }
 
+// flooded reports whether the unapplied records are, on average, too large to be those of quiet connections. A small
+// record that waited for more of them would share their slow entry, and save little beside their cost.
+func (p *packer) flooded() bool {
+	records := p.packed - p.finished
+	return records > 0 && p.bytes+p.unindexedBytes > records*quietBytes
+}
+
 // hold reports whether the next entry should wait for more records. size is its size in bytes so far, and limit is
 // that of a full entry.
 func (p *packer) hold(now time.Duration, size, limit int) bool {
+	if p.flooded() {
+		return false
+	}
 	uncommitted, _ := p.inFlight()
 	work := pendingWork{
 		unapplied:   p.packed - p.finished,
