@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/cli/bench"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/testkit/faultproxy"
 	"github.com/oncemq/oncemq/test/cluster"
@@ -26,14 +27,19 @@ type committer struct {
 	sender  *oncemq.Sender
 }
 
-func newCommitter(b *testing.B, at *cluster.Node) committer {
+func connectTo(b *testing.B, at *cluster.Node) *oncemq.Client {
 	client, err := oncemq.Dial(b.Context(), "amqp://"+at.AMQP, nil)
 	if err != nil {
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { _ = client.Close(context.Background()) })
+	return client
+}
+
+func newCommitter(b *testing.B, at *cluster.Node) committer {
 	c := committer{b: b}
-	if c.session, err = client.OpenSession(b.Context(), nil); err != nil {
+	var err error
+	if c.session, err = connectTo(b, at).OpenSession(b.Context(), nil); err != nil {
 		b.Fatal(err)
 	}
 	if c.sender, err = c.session.NewSender(b.Context(), "quiet", nil); err != nil {
@@ -60,6 +66,58 @@ func (c committer) median(length time.Duration) float64 {
 	}
 	slices.Sort(all)
 	return all[len(all)/2]
+}
+
+// busyClient prepares a client of the queue "busy", and returns the operation that it repeats.
+type busyClient func(ctx context.Context, url string, client *oncemq.Client) (bench.Op, error)
+
+func drainBacklog(ctx context.Context, url string, client *oncemq.Client) (bench.Op, error) {
+	backlog := bench.Config{URLs: url, Queue: "busy", Size: 1024, Connections: 4, Outstanding: 1024}
+	if err := bench.Fill(ctx, backlog, 250_000); err != nil {
+		return nil, err
+	}
+	receive, _, err := bench.Consume(ctx, client, "busy", &oncemq.ReceiverOptions{Prefetch: 1000})
+	return func(ctx context.Context) error {
+		_, err := receive(ctx)
+		return err
+	}, err
+}
+
+func sendHugeMessages(ctx context.Context, _ string, client *oncemq.Client) (bench.Op, error) {
+	session, err := client.OpenSession(ctx, nil)
+	if err != nil {
+		return nil, err
+	}
+	body := bench.Body(60 << 20)
+	sender, err := session.NewSender(ctx, "busy", nil)
+	return func(ctx context.Context) error { return sender.Send(ctx, oncemq.NewMessage(body)) }, err
+}
+
+// BenchmarkBusyNeighbour reports the latency beside a busy client of the same node.
+func BenchmarkBusyNeighbour(b *testing.B) {
+	for name, prepare := range map[string]busyClient{"deliveries": drainBacklog, "60MiB": sendHugeMessages} {
+		b.Run(name, func(b *testing.B) {
+			leader := cluster.StartWith(b, localcluster.Config{Dir: b.TempDir(), Nodes: 3}).Leader()
+			quiet := newCommitter(b, leader)
+			alone := quiet.median(time.Second)
+			ctx := b.Context()
+			work, err := prepare(ctx, "amqp://"+leader.AMQP, connectTo(b, leader))
+			if err != nil {
+				b.Fatal(err)
+			}
+			var busy sync.WaitGroup
+			busy.Go(func() {
+				for err == nil {
+					err = work(ctx)
+				}
+				if ctx.Err() == nil {
+					b.Error(err)
+				}
+			})
+			b.Cleanup(busy.Wait)
+			b.ReportMetric(quiet.median(2*time.Second)/alone, "beside/alone")
+		})
+	}
 }
 
 // slowSyncs adds 80 ms to each sync of a process, until ctx ends.
