@@ -36,12 +36,14 @@ var deployed = []workload{
 func (r *results) compareDeployed() {
 	secured = newIdentity()
 	defer func() { secured = nil }()
+	defer func(usual time.Duration) { *duration = usual }(*duration)
+	*duration = *steadyFor
+	r.About["tls"] = about()
 	o, brokers := r.start("tls", deployed, commonClient)
 	defer stopAll(o, brokers)
-	defer func(usual time.Duration) { *duration = usual }(*duration)
-	*duration = *steadyFor / 3
-	r.round(-1, deployed, brokers)
 	*duration = *steadyFor / 2
+	r.round(-1, deployed, brokers)
+	*duration = *steadyFor
 	for round := range *rounds {
 		r.round(round, deployed, brokers)
 	}

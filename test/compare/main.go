@@ -26,7 +26,7 @@ var (
 	out       = flag.String("out", "docs/reference/benchmarks", "directory for plots and results; the page is DIR.md")
 	parts     = flag.String("parts", partNames(), "parts to measure, with commas, or none to only rewrite the page")
 	idleWait  = flag.Duration("idle-wait", 5*time.Second, "longest wait for an idle machine before a run")
-	steadyFor = flag.Duration("steady", time.Minute, "duration of each steady run; those over TLS take half as long")
+	steadyFor = flag.Duration("steady", 30*time.Second, "duration of each run over TLS")
 	deepest   = flag.Int("deepest", 10_000_000, "messages in the deep queue of the parts storage and cliffs")
 	rounds    = flag.Int("rounds", 5, "runs of each workload on each broker")
 	warm      = flag.Int("warm", 3,

@@ -59,12 +59,12 @@ func (p page) Rounds() int { return len(p.Runs[workloads[0].id][ours]) }
 // shown has the figures that the page shows for each kind of workload.
 var shown = map[string]string{
 	"W1": "p50 p99", "W2": "rate", "W3": "rate", "W4": "rate", "W5": "rate", "W6": "p50 p99",
-	"W8": "gap", "W8tx": "gap", "Q2": "rate p50 p99", "S2": "rate", "S3": "rate", "S5": "rate",
+	"W8": "gap", "W8tx": "gap", "Q2": "rate p50 p99", "S3": "rate", "S5": "rate",
 }
 
 // Workloads returns the sections of the workloads that run without a delay between the nodes.
 func (p page) Workloads() string {
-	return p.sections(slices.Concat(deployed, workloads, steady, kills))
+	return p.sections(slices.Concat(deployed, workloads, kills))
 }
 
 // sections returns a section for each workload, with a row for each broker.

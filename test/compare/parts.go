@@ -17,7 +17,6 @@ var allParts = []part{
 	{"peers", (*results).compare, true},
 	{"failover", (*results).compareFailovers, true},
 	{"clients", (*results).compareClients, true},
-	{"steady", (*results).compareSteady, true},
 	{"tls", (*results).compareDeployed, true},
 	{"distance", (*results).compareAtADistance, true},
 	{"distance-jms", (*results).compareJMSAtADistance, true},

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"sync"
 	"syscall"
-	"time"
 
 	"github.com/oncemq/oncemq/internal/cli/bench"
 )
@@ -47,17 +46,6 @@ func (r *results) compareClients() {
 		r.round(round, workloads, brokers)
 	}
 	r.profileWorkloads(o, workloads, oursCore, oursOpenMQ, oursSTOMP)
-}
-
-// compareSteady measures the steady workloads. The JVMs first get a short run that is not counted.
-func (r *results) compareSteady() {
-	o, brokers := r.start("steady", steady, commonClient)
-	defer stopAll(o, brokers)
-	defer func(usual time.Duration) { *duration = usual }(*duration)
-	*duration = *steadyFor / 3
-	r.round(-1, steady, brokers)
-	*duration = *steadyFor
-	r.round(0, steady, brokers)
 }
 
 // start starts the brokers for the rows that a part has, and returns them by row name. It discards the part's

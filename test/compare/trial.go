@@ -150,7 +150,7 @@ func (t *trial) do(w workload, name string) bench.Result {
 			return must(bench.Transfer(t.ctx, t.Config))
 		}
 		return t.circulate()
-	case "S2", "S3":
+	case "S3":
 		defer t.keepDrained()()
 		w.id = "W" + w.id[1:]
 	case "Q2":

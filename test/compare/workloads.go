@@ -103,26 +103,7 @@ var kills = []workload{
 	},
 }
 
-// steady lists the workloads that run once, for a minute, so that each broker also has to clean up.
-var steady = []workload{
-	{
-		"S2", "pipelined sends, steady", "Sixteen senders keep 64 messages in flight each, and four consumers receive.",
-		16,
-		[]string{kafkaSynced, rabbit, ours, stream},
-	},
-	{
-		"S3", "transactions, steady", "Sixteen sessions commit transactions of 10 sends, and four consumers receive.",
-		16,
-		[]string{pair, oursJMS},
-	},
-	{
-		"S5", "transfer, steady", "Sixteen sessions each move a message from the head of a queue to its tail.",
-		16,
-		[]string{ours, pair, oursJMS},
-	},
-}
-
-func allWorkloads() []workload { return slices.Concat(deployed, workloads, steady, kills, distant) }
+func allWorkloads() []workload { return slices.Concat(deployed, workloads, kills, distant) }
 
 // workloadByID returns the workload with the given ID.
 func workloadByID(id string) workload {

@@ -58,7 +58,6 @@ public final class Compare {
             case "W2" -> measure(false, Long.MAX_VALUE, this::pipelined);
             case "W3" -> measure(true, Long.MAX_VALUE, s -> sends(s, queue, 10));
             case "W4", "W5" -> consume(work.equals("W5"));
-            case "S2" -> drained(() -> run("W2"));
             case "Q2" -> drained(this::floodBesideQuiet);
             case "S3" -> drained(() -> run("W3"));
             case "S5" -> circulate();
