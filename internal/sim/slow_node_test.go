@@ -65,6 +65,18 @@ func TestClientsAndLeadershipLeaveASlowNode(t *testing.T) {
 	}
 }
 
+func TestFollowerWhoseSyncsOutlastARoundIsNamed(t *testing.T) {
+	play(t, func(s *stage) {
+		p := s.goClient("producer", s.cluster.nodes[0])
+		p.keepsSending(second)
+		s.third.slow = 1300 * ms
+		p.keepsSending(20 * second)
+		slow := s.cluster.nodes[0].step.Status().Slow
+		s.third.slow = 0
+		s.must(len(slow) == 1 && int(slow[0].Node) == s.third.id, "the leader reports %v", slow)
+	})
+}
+
 func TestEquallySlowNodesKeepTheirLeader(t *testing.T) {
 	play(t, func(s *stage) {
 		p := s.goClient("producer", s.leader)

@@ -4,6 +4,7 @@
 package health
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -19,7 +20,7 @@ const (
 	recoverAfter = 30 * time.Second
 	// reportLife is how long a peer's report counts.
 	reportLife = 3 * time.Second
-	// excuseFor is how long a node ignores its pauses after they have come to it from another node.
+	// excuseFor is how long a node keeps its work after pauses have come to it from another node.
 	excuseFor = time.Hour
 )
 
@@ -52,7 +53,9 @@ type Judge struct {
 	verdict      Cause
 	streak       int           // consecutive rounds with too long a delay
 	lastDelay    time.Duration // when the latest of them ended
+	lastCause    Cause
 	excusedUntil time.Duration
+	replaceable  bool // moving its work would help
 }
 
 type peerReport struct {
@@ -66,14 +69,15 @@ func (j *Judge) Heard(now time.Duration, id uint64, r Report, verdict Cause) {
 	if j.peers == nil {
 		j.peers = map[uint64]peerReport{}
 	}
+	r.Sync = cmp.Or(r.Sync, j.peers[id].Sync) // a rare write can fall into different rounds of two nodes
 	j.peers[id] = peerReport{r, verdict, now}
 }
 
 // Own returns the verdict on this node.
 func (j *Judge) Own() Cause { return j.verdict }
 
-// Acute reports whether this node is slow, and was so in its latest rounds too. Only then is it worth moving work.
-func (j *Judge) Acute() bool { return j.verdict != Healthy && j.streak >= slowRounds }
+// Acute reports whether this node should give up its work: it was slow in its latest rounds, and others can do better.
+func (j *Judge) Acute() bool { return j.verdict != Healthy && j.streak >= slowRounds && j.replaceable }
 
 // Of returns a peer's verdict on itself, or Healthy if it has not reported lately.
 func (j *Judge) Of(now time.Duration, id uint64) Cause {
@@ -89,7 +93,7 @@ func (j *Judge) recent(now time.Duration, id uint64) (peerReport, bool) {
 }
 
 // Decide updates the verdict at the end of a round. others are the other voters, and majority is how many of them can
-// commit without this node. A node is slow only if that many are faster, because nothing else could relieve it.
+// commit without this node. A node is slow if that many are faster, or all that are up.
 func (j *Judge) Decide(now time.Duration, own Report, others []uint64, majority int) {
 	var syncs, pauses []time.Duration
 	relieved := false // a peer that was short of CPU time has stopped pausing
@@ -104,27 +108,32 @@ func (j *Judge) Decide(now time.Duration, own Report, others []uint64, majority 
 		}
 		relieved = relieved || p.verdict == SlowCPU && p.Pause < pauseMargin
 	}
-	paused := !own.Busy && exceeds(own.Pause-pauseMargin, pauses, majority)
-	if paused && relieved && j.verdict == Healthy {
-		// The pauses have followed the work, as they do if all nodes have the same CPU limit.
-		j.excusedUntil = now + excuseFor
-	}
+	faster := max(1, min(majority, len(pauses)))
 	switch {
-	case paused && now >= j.excusedUntil:
+	case !own.Busy && exceeds(own.Pause-pauseMargin, pauses, faster):
 		j.delayed(now, SlowCPU)
-	case exceeds(own.FastestSync-wakeUpsPerSync*own.Pause-syncMargin, syncs, majority):
+		if relieved && j.streak == slowRounds {
+			// The pauses have followed the work, as they do if all nodes have the same CPU limit.
+			j.excusedUntil = now + excuseFor
+		}
+	case exceeds(own.FastestSync-wakeUpsPerSync*own.Pause-syncMargin, syncs, faster):
 		j.delayed(now, SlowDisk)
+	case own.Sync == 0 && j.lastCause == SlowDisk && j.streak > 0:
+		// Only a finished sync can show that the disk has recovered.
 	default:
 		j.streak = 0
 		if now-j.lastDelay >= recoverAfter {
 			j.verdict = Healthy
 		}
 	}
+	excused := j.lastCause == SlowCPU && now < j.excusedUntil
+	j.replaceable = len(pauses) >= majority && !excused
 }
 
 func (j *Judge) delayed(now time.Duration, cause Cause) {
 	j.streak++
 	j.lastDelay = now
+	j.lastCause = cause
 	if j.streak == slowRounds {
 		j.verdict = cause
 	}

@@ -20,13 +20,20 @@ type healthWatch struct {
 	timedAt    time.Duration
 }
 
-// queued notes a write of entries. Those of a node that catches up are much larger than its peers', and do not count.
+// smallWrite is the size in bytes up to which a write's duration hardly depends on its size.
+const smallWrite = 256 << 10
+
+// queued notes a write of entries. A large one does not count while the node catches up, since its peers have none.
 func (h *healthWatch) queued(v *raftView, entries []*pb.Entry) {
 	if len(entries) == 0 || h.timedIndex != 0 && entries[0].GetIndex() > h.timedIndex {
 		return
 	}
 	h.timedIndex = 0
-	if last := entries[len(entries)-1].GetIndex(); last >= v.lag.known {
+	bytes := 0
+	for _, e := range entries {
+		bytes += len(e.Data)
+	}
+	if last := entries[len(entries)-1].GetIndex(); last >= v.lag.known || bytes <= smallWrite {
 		h.timedIndex, h.timedAt = last, v.now
 	}
 }
