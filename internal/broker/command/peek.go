@@ -3,6 +3,7 @@ package command
 import (
 	"encoding/binary"
 	"errors"
+	"slices"
 )
 
 // ErrNoMessage means that a message is no longer stored.
@@ -21,4 +22,19 @@ func BodyConn(body []byte) ConnID {
 		return 0
 	}
 	return ConnID(v)
+}
+
+// BodyHas reports whether a body that Append has built contains a command of one of the kinds.
+func BodyHas(body []byte, kinds ...Kind) bool {
+	for len(body) > 0 {
+		if slices.Contains(kinds, Kind(body[0])) {
+			return true
+		}
+		size, n := binary.Uvarint(body[1:])
+		if n <= 0 || size > uint64(len(body)-1-n) {
+			return false
+		}
+		body = body[1+n+int(size):]
+	}
+	return false
 }

@@ -13,48 +13,77 @@ const (
 
 // delayFactor is the delay that a window aims at, as a multiple of the delay of an unloaded log. A lower one shortens
 // the waits of quiet flows, but costs busy ones throughput, because fewer records share each sync.
-const delayFactor = 8
+const delayFactor = 4
 
-// forgetAfter is roughly the number of observations after which the unloaded delay must be measured again. It sinks
-// meanwhile, because a flood would otherwise hide that the path has become faster.
-const forgetAfter = 1024
+// shareFor is the number of observations for which a window stays narrow after Share.
+const shareFor = 256
+
+// A flood would hide that the path has become faster. So the window closes for the last probeLength of every
+// probeEvery observations that are made under load.
+const (
+	probeEvery  = 1024
+	probeLength = 8
+)
 
 // Window limits the bytes that busy flows have in the log, by the delay that they cause. The zero value is wide open.
 type Window struct {
 	size     int           // 0 means MaxWindow
 	unloaded time.Duration // a moving average
+	loaded   int           // counts observations for probeEvery
+	shared   int           // counts down from shareFor
 }
 
-// Load describes the work of busy flows at the moment when a record entered the log.
+// Load describes the work in the log at the moment when a record entered it.
 type Load struct {
-	// Records and Bytes were in the log.
-	Records, Bytes int
+	// Bytes belong to busy flows.
+	Bytes int
 	// Waiting is set if the window held more back.
 	Waiting bool
+	// Alone is set if the record was a quiet flow's, and no other one was in the log until it left.
+	Alone bool
 }
 
+// Share notes that a client outside the window has waited for the log. Without such a client the window is wide open,
+// because a narrow one would cost throughput and help nobody.
+func (w *Window) Share() { w.shared = shareFor }
+
 // Size returns the number of bytes from which busy flows must wait.
-func (w *Window) Size() int { return cmp.Or(w.size, MaxWindow) }
+func (w *Window) Size() int {
+	if w.shared == 0 {
+		return MaxWindow
+	}
+	if w.probing() {
+		return MinWindow
+	}
+	return cmp.Or(w.size, MaxWindow)
+}
+
+func (w *Window) probing() bool { return w.loaded%probeEvery >= probeEvery-probeLength }
 
 // Observe takes the time that one record needed to pass through the log. Call it about once in each such time.
 //
 // If the path becomes slower, the window first shrinks until the log is unloaded. That shows the new delay, and the
 // window grows again.
 func (w *Window) Observe(delay time.Duration, load Load) {
+	size := cmp.Or(w.size, MaxWindow)
+	w.shared = max(0, w.shared-1)
+	limiting := load.Bytes > 0 && w.shared > 0
 	switch {
 	case w.unloaded == 0:
 		w.unloaded = delay
-	case load.Records <= 1 || load.Bytes <= 2*MinWindow || delay < w.unloaded:
+	case load.Alone, delay < w.unloaded, limiting && size <= 2*MinWindow:
 		w.unloaded += (min(delay, 3*w.unloaded) - w.unloaded) / 8
-	default:
-		w.unloaded -= w.unloaded / forgetAfter
 	}
-	size := w.Size()
-	switch late := delay > delayFactor*w.unloaded; {
-	case late && load.Records > 0:
+	if !limiting {
+		return
+	}
+	switch {
+	case w.probing():
+	case delay > delayFactor*w.unloaded:
 		size -= size / 8
-	case !late && load.Waiting:
+	case load.Waiting:
 		size += size / 8
 	}
 	w.size = min(max(size, MinWindow), MaxWindow)
+	w.loaded++
 }

@@ -13,11 +13,37 @@ func TestWindowKeepsTheLogBusyAndItsDelayShort(t *testing.T) {
 	for _, latency := range []time.Duration{time.Millisecond, 10 * time.Millisecond, time.Millisecond} {
 		var sending time.Duration
 		for range 5000 {
+			w.Share()
 			sending = time.Duration(w.Size()) * perByte
-			w.Observe(max(latency, sending), Load{Records: w.Size() / MinWindow, Bytes: w.Size(), Waiting: true})
+			w.Observe(max(latency, sending), Load{Bytes: w.Size(), Waiting: true})
 		}
 		if sending < latency || sending > 3*delayFactor*latency/2 {
 			t.Errorf("with a latency of %v, the window holds the work of %v", latency, sending)
 		}
+	}
+}
+
+func TestManyQuietFlowsDoNotPassForAnUnloadedLog(t *testing.T) {
+	var w Window
+	w.Observe(time.Millisecond, Load{Alone: true})
+	for range 100 {
+		w.Observe(8*time.Millisecond, Load{})
+	}
+	w.Share()
+	w.Observe(25*time.Millisecond, Load{Bytes: MaxWindow, Waiting: true})
+	if w.Size() == MaxWindow {
+		t.Error("the window stays wide open at 25 times the unloaded delay")
+	}
+}
+
+func TestWindowOpensOnceAFloodIsAlone(t *testing.T) {
+	var w Window
+	w.Observe(time.Millisecond, Load{Alone: true})
+	w.Share()
+	for range shareFor {
+		w.Observe(time.Millisecond+time.Duration(w.Size())*20, Load{Bytes: w.Size(), Waiting: true})
+	}
+	if w.Size() != MaxWindow {
+		t.Errorf("the window has %d bytes", w.Size())
 	}
 }

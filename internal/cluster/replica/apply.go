@@ -298,9 +298,11 @@ func (a *applier) reportNodes() {
 // effect's Local field is the ID of its connection, or 0 if it is for the node itself. The node's effects are
 // handled here, and the others go to the mailbox, in one call per connection.
 func (a *applier) deliver(effects []command.Effect) {
+	shared := false
 	for i := range effects {
 		e := &effects[i]
 		if e.Node != a.node {
+			shared = shared || e.Kind == command.EffectSent || e.Kind == command.EffectDecided
 			continue
 		}
 		if e.Local != 0 {
@@ -310,6 +312,9 @@ func (a *applier) deliver(effects []command.Effect) {
 			continue
 		}
 		a.handleNodeEffect(e)
+	}
+	if shared {
+		a.proposals.share()
 	}
 	a.flushEffects()
 	if a.epoch != 0 {

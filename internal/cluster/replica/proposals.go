@@ -112,12 +112,16 @@ func (q *proposalQueue) measure(now time.Duration) {
 		if len(q.pending) > 0 && q.pending[0].number <= q.timed.number {
 			return
 		}
+		if q.next > q.timed.number+1 {
+			q.timed.load.Alone = false
+		}
 		q.scheduler.window.Observe(now-q.timed.since, q.timed.load)
 		q.timed = timedRecord{}
 		q.feed()
 	}
 	if len(q.pending) > 0 && q.unsent < q.next {
 		q.timed = timedRecord{q.next - 1, now, q.scheduler.busy}
+		q.timed.load.Alone = len(q.pending) == 1 && q.scheduler.busy.Bytes == 0
 	}
 }
 
@@ -146,6 +150,13 @@ func (q *proposalQueue) applied(epoch command.Epoch, number uint64) {
 		}
 		gone[i] = pendingRecord{}
 	}
+}
+
+// share notes that the log has answered another node's client, which waits behind this node's records too.
+func (q *proposalQueue) share() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.scheduler.window.Share()
 }
 
 // rewind restarts sending at the oldest unapplied record.
@@ -239,4 +250,10 @@ func (q *proposalQueue) backlog() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.bytes
+}
+
+func (q *proposalQueue) largeBacklog() int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.scheduler.largeBytes
 }

@@ -23,17 +23,19 @@ type scheduler struct {
 
 	// The state joins one large body of a node at a time [5.2]. large holds the flows whose next body is large. Only
 	// the first has turns, and offset is how much of its body has become parts.
-	large    []*flow
-	offset   int
-	commands uint64 // counts the bodies that were split; each part carries its body's count as an ID
+	large      []*flow
+	offset     int
+	largeBytes int    // what is left of all large bodies
+	commands   uint64 // counts the bodies that were split; each part carries its body's count as an ID
 }
 
 // flow is the unapplied work of one connection.
 type flow struct {
 	conn         command.ConnID
 	waiting      []pendingRecord
-	waitingBytes int // without large bodies
-	inLog        int // bytes
+	waitingBytes int  // without large bodies
+	inLog        int  // bytes
+	busy         bool // it has needed a turn
 }
 
 // add takes a body. It returns true if that may enter the log at once. Otherwise next will return it, or its parts.
@@ -53,10 +55,17 @@ func (s *scheduler) add(r *pendingRecord) bool {
 		f.inLog += r.cost
 		return true
 	}
+	f.busy = true
 	f.waiting = append(f.waiting, *r)
-	if !r.large() {
+	if r.large() {
+		s.largeBytes += r.cost
+	} else {
 		f.waitingBytes += r.cost
 		s.turns.Expect(f.waitingBytes)
+	}
+	if s.largeBytes > 0 && command.BodyHas(r.body, command.KindConnEnd) {
+		// The client's next connection must follow its large bodies too. Even a short last part takes a full turn.
+		s.turns.Expect(f.waitingBytes + 2*s.largeBytes + partBytes)
 	}
 	if len(f.waiting) == 1 {
 		s.awaitTurn(f)
@@ -104,7 +113,6 @@ func (s *scheduler) next() (r pendingRecord, ok bool) {
 	}
 	f.inLog += r.cost
 	r.hadTurn = true
-	s.busy.Records++
 	s.busy.Bytes += r.cost
 	return r, true
 }
@@ -127,6 +135,7 @@ func (s *scheduler) nextPart(f *flow) pendingRecord {
 	data := whole.body[s.offset:min(s.offset+partBytes, len(whole.body))]
 	part := command.Part{Command: s.commands, Offset: uint64(s.offset), Data: data}
 	s.offset += len(data)
+	s.largeBytes -= len(data)
 	part.Last = s.offset == len(whole.body)
 	r := pendingRecord{body: command.Append(make([]byte, 0, len(data)+64), &part), cost: len(data), flow: f}
 	if part.Last {
@@ -146,15 +155,23 @@ func (s *scheduler) nextPart(f *flow) pendingRecord {
 // applied notes that a record has left the log.
 func (s *scheduler) applied(r *pendingRecord) {
 	if r.hadTurn {
-		s.busy.Records--
 		s.busy.Bytes -= r.cost
 	}
 	if f := r.flow; f != nil {
+		if !f.busy && awaited(r.body) {
+			s.window.Share()
+		}
 		f.inLog -= r.cost
 		if f.inLog == 0 && len(f.waiting) == 0 {
 			delete(s.flows, f.conn)
 		}
 	}
+}
+
+// awaited reports whether a body has a command that a client waits for. A flood's consumers add only credit and
+// acknowledgements.
+func awaited(body []byte) bool {
+	return command.BodyHas(body, command.KindSend, command.KindCommit, command.KindPrepare)
 }
 
 // reset forgets everything, and returns the bodies that were waiting.

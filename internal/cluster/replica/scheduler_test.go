@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/cluster/fairqueue"
@@ -76,6 +77,20 @@ func TestNewConnectionDoesNotOvertakeEarlierSends(t *testing.T) {
 	}
 }
 
+func TestNewConnectionDoesNotOvertakeTheLargeSendOfAClosedOne(t *testing.T) {
+	q := floodedQueue()
+	q.propose(sendOf(2, 9<<20), nil)
+	q.propose(command.Append(sendOf(2, 10), &command.ConnEnd{Conn: 2}), nil)
+	q.propose(command.Append(nil, &command.ConnOpen{Local: 7}), nil)
+	var last []byte
+	for q.backlog() > 0 {
+		last = applyOne(q)
+	}
+	if !command.BodyHas(last, command.KindConnOpen) {
+		t.Error("a send was applied after the open")
+	}
+}
+
 func TestSchedulerKeepsEachConnectionsOrderAndAnswersEveryBody(t *testing.T) {
 	for seed := range uint64(10) {
 		rng := rand.New(rand.NewPCG(seed, 0))
@@ -98,6 +113,42 @@ func TestSchedulerKeepsEachConnectionsOrderAndAnswersEveryBody(t *testing.T) {
 		}
 		if !slices.EqualFunc(proposed[:], answered[:], slices.Equal) || len(q.scheduler.flows) > 0 {
 			t.Errorf("seed %d: answered %v, want %v; %d flows are left", seed, answered, proposed, len(q.scheduler.flows))
+		}
+	}
+}
+
+func TestLargeBacklogIsWhatHasNotEnteredTheLog(t *testing.T) {
+	q := newProposalQueue(cryptoRandom)
+	q.begin(1)
+	q.propose(sendOf(1, 5<<20), nil)
+	for q.backlog() > 0 {
+		applyOne(q)
+		if want := q.backlog() - q.scheduler.busy.Bytes; q.largeBacklog() != want {
+			t.Fatalf("%d bytes, want %d", q.largeBacklog(), want)
+		}
+	}
+}
+
+func TestWindowNarrowsOnlyForAClientThatWaits(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		body   []byte
+		narrow bool
+	}{
+		{"a quiet sender", sendOf(2, 1000), true},
+		{"a consumer", command.Append(nil, &command.Allow{Conn: 2}), false},
+		{"the flood itself", sendOf(1, 1000), false},
+	} {
+		q := floodedQueue()
+		q.propose(c.body, nil)
+		for q.backlog() > 0 {
+			applyOne(q)
+		}
+		window := &q.scheduler.window
+		window.Observe(time.Millisecond, fairqueue.Load{Alone: true})
+		window.Observe(time.Second, fairqueue.Load{Bytes: fairqueue.MaxWindow})
+		if narrow := window.Size() < fairqueue.MaxWindow; narrow != c.narrow {
+			t.Errorf("beside %s, the window has %d bytes", c.name, window.Size())
 		}
 	}
 }

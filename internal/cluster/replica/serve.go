@@ -38,6 +38,9 @@ func (s *steps) propose(body []byte, done func(error)) bool {
 // credit (see [8.6] in docs/internals/rules.md).
 func (s *steps) Backlog() int { return s.proposals.backlog() }
 
+// LargeBacklog returns the part of Backlog that belongs to large bodies, and has not entered the log.
+func (s *steps) LargeBacklog() int { return s.proposals.largeBacklog() }
+
 // Barrier performs a read barrier (Raft's ReadIndex). It calls done with true once this replica has applied
 // every entry that was committed before the call, and has given the effects to the Mailbox. It calls done with
 // false if no majority answers within 5 s.
