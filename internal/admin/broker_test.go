@@ -210,6 +210,7 @@ func (l brokerLog) Browse(q command.Browse, done func(*command.BrowseSlice)) err
 }
 
 func (l brokerLog) LeaseUntil() time.Time        { return l.now().Add(time.Second) }
+func (brokerLog) LargeBacklog() int              { return 0 }
 func (brokerLog) Backlog() int                   { return 0 }
 func (brokerLog) Lag() time.Duration             { return 0 }
 func (brokerLog) RoomAt(string) command.Capacity { return command.CapacityOK }

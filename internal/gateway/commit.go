@@ -158,6 +158,7 @@ func onDecided(r request, e *command.Effect) {
 	if committed && len(t.sends) > 0 && c.log.Holds(0) {
 		c.in.takeBack() // the commit may have filled an address
 	}
+	c.mobility.usesTxs = true
 	t.closeOut(committed)
 	t.port.Finished(r.receipt, result)
 	if c.stopping != "" && c.txs.deciding == 0 {

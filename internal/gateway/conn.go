@@ -30,7 +30,7 @@ type Conn struct {
 	clientID   string
 	claimedID  string // see Catalog.ClaimClientID
 	resumed    bool
-	reconnects bool                // see Hello
+	mobility   mobility
 	unexpected func()              // of the Hello that is being opened
 	listings   map[uint32]*Listing // those that wait for a slice
 	sessions   []*Session
@@ -67,8 +67,8 @@ type Hello struct {
 	Attempt uint32
 	// Heartbeats asks for Codec.Heartbeat twice a second while the client waits for an answer and the node is healthy.
 	Heartbeats bool
-	// Reconnects means that the client fails over by itself, and learns its outcomes. A slow node sends it away.
-	Reconnects bool
+	// Failover decides whether a slow node sends the client away.
+	Failover Failover
 	// ChainsTxs means that a session of the client does no work in its next transaction until the previous one is
 	// decided. The answers about both can then share one write.
 	ChainsTxs bool
@@ -85,7 +85,7 @@ func (c *Conn) Open(h Hello) {
 	}
 	c.phase = phaseOpening
 	c.clientID = h.ClientID
-	c.reconnects = h.Reconnects
+	c.mobility.failover = h.Failover
 	c.unexpected = h.Unexpected
 	c.access.adoptCredential()
 	open := &command.ConnOpen{

@@ -65,6 +65,9 @@ func (p *Producer) topUp(limit uint32) {
 	have := p.port.Credit()
 	backlog, window := p.c.log.Backlog(), producerBytes
 	crowded := backlog > crowdedBytes
+	if backlog > MaxBacklog && p.credit.size <= shareBytes {
+		backlog -= p.c.log.LargeBacklog()
+	}
 	if p.c.shortOfRoom() && !p.reserved() {
 		crowded = true
 		limit = min(limit, p.creditWhileShort())

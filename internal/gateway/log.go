@@ -18,6 +18,8 @@ type Log interface {
 	Propose(body []byte) bool
 	// Backlog is the number of bytes that were proposed here and are not applied yet.
 	Backlog() int
+	// LargeBacklog is the part of Backlog that small commands overtake, because it belongs to large ones.
+	LargeBacklog() int
 	// Barrier calls done once, on another stack: with true when this replica has applied everything that was committed
 	// before the call, or with false if there was no quorum within 5 s.
 	Barrier(done func(ok bool))

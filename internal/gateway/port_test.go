@@ -21,6 +21,7 @@ type careless struct {
 
 func (a *careless) Propose(body []byte) bool     { a.records = append(a.records, body); return true }
 func (*careless) Barrier(func(bool))             {}
+func (*careless) LargeBacklog() int              { return 0 }
 func (*careless) Backlog() int                   { return 0 }
 func (*careless) Memory() CodecMemory            { return CodecMemory{} }
 func (*careless) Shed()                          {}

@@ -113,6 +113,7 @@ func (p *Producer) Send(m Message) {
 		s.Routing = to.Routing
 		s.Create = to.create
 	}
+	c.mobility.workedOutsideTx(!m.NoAnswer)
 	c.in.unapplied += size
 	p.credit.unapplied += size
 	p.pacing.unapplied++

@@ -87,6 +87,9 @@ func (k *Consumer) proposeOutcome(deliveries []*Delivery, outcome command.Dispos
 	}
 	if len(s.Refs) > 0 {
 		c.records.add(s)
+		if outcome.Outcome == command.Accepted && !command.IsTemporary(k.address) {
+			c.mobility.workedOutsideTx(!settled)
+		}
 		if outcome.Outcome != command.Accepted && settled {
 			c.records.markUnanswered()
 		}

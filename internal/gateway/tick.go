@@ -111,9 +111,8 @@ func (c *Conn) checkHealth() {
 		c.Force("this node can't reach a majority of the cluster: connect to another node")
 	case c.log.Lag() > lagLimit:
 		c.Force("this node is lagging: connect to another node")
-	case c.shouldMove():
-		c.moving = true
-		c.stop("this node is much slower than the others: connect to another node")
+	default:
+		c.moveIfSlow()
 	}
 }
 

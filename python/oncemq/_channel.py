@@ -43,6 +43,7 @@ class Channel:
         amqp.container, amqp.hostname = f"oncemq-python-{identity}", self.node.host
         amqp.desired_capabilities = symbols("oncemq:client-1")
         hello: Any = {"product": "oncemq-python", "oncemq:nonce": identity, "oncemq:attempt": proton.uint(attempt)}
+        hello["oncemq:reconnects"] = len(self._settings.nodes) > 1
         amqp.properties = hello
         if self._user:
             amqp.user, amqp.password = self._user, self.password

@@ -63,6 +63,7 @@ func (l *memoryLog) LeaseUntil() time.Time {
 }
 
 func (l *memoryLog) Barrier(done func(ok bool)) { l.barriers = append(l.barriers, done) }
+func (l *memoryLog) LargeBacklog() int          { return 0 }
 func (l *memoryLog) Backlog() int               { return l.backlog }
 func (l *memoryLog) Lag() time.Duration         { return 0 }
 func (l *memoryLog) Room() command.Capacity     { return max(l.capacity, l.Machine.Capacity()) }

@@ -73,5 +73,5 @@ func Environmental(condition message.Symbol) bool {
 }
 
 // PropReconnects is a property of a client's Open. With true, the client fails over by itself, and a slow node may send
-// it away.
+// it away. With false, even a client with CapOncemqClient stays.
 const PropReconnects message.Symbol = "oncemq:reconnects"

@@ -50,7 +50,11 @@ func (c *conn) onOpen(o *amqp.Open) {
 		c.resumable = true
 	}
 	declared, _ := o.Properties.Lookup(string(amqp.PropReconnects))
-	hello.Reconnects = c.resumable || declared == true
+	if c.resumable && declared != false {
+		hello.Failover = gateway.ResumesAllWork
+	} else if declared == true {
+		hello.Failover = gateway.ResolvesTransactions
+	}
 	c.gw.Open(hello)
 }
 

@@ -33,6 +33,8 @@ type localLog struct {
 	lease    time.Duration
 	lag      time.Duration
 	backlog  int // added to the real backlog
+	large    int
+	slow     bool
 	capacity command.Capacity
 	bodies   int
 }
@@ -103,6 +105,7 @@ func (l *localLog) reads() {
 
 func (l *localLog) Barrier(done func(bool))        { l.barriers = append(l.barriers, done) }
 func (l *localLog) LeaseUntil() time.Time          { return l.now().Add(l.lease) }
+func (l *localLog) LargeBacklog() int              { return l.large }
 func (l *localLog) Lag() time.Duration             { return l.lag }
 func (l *localLog) RoomAt(string) command.Capacity { return l.capacity }
 func (l *localLog) Room() command.Capacity         { return l.capacity }
@@ -152,6 +155,7 @@ func newRig(t testing.TB, cfg ...settings) *rig {
 	}
 	r.node = gateway.NewNode(gateway.Config{
 		Dev: c.Dev, TxIdle: c.TxIdle, TxTotal: c.TxTotal, Budget: c.Budget, Authorize: c.Authorize,
+		Slow: func() bool { return r.log.slow },
 	}, r.log)
 	r.adapter = New(Config{
 		ContainerID: c.ContainerID, Version: c.Version, Servers: c.Servers, IdleTimeout: c.IdleTimeout,

@@ -201,6 +201,16 @@ func TestBacklogWithholdsCredit(t *testing.T) {
 	}
 }
 
+func TestAnotherClientsHugeMessageWithholdsNoCredit(t *testing.T) {
+	r := newRig(t)
+	p := r.open("a")
+	r.log.backlog = 60 << 20
+	r.log.large = 59 << 20
+	if p.sender(p.begin(), "q").Credit() == 0 {
+		t.Error("a new sender must wait for the huge message")
+	}
+}
+
 // When the backlog is long, only the sender that fills it waits. It continues as soon as its sends are applied,
 // without a tick, and with credit based on its message size [8.6].
 func TestFloodWaitsAtItsSource(t *testing.T) {

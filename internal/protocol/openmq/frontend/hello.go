@@ -61,7 +61,7 @@ func randomID(cfg *Config) int64 {
 
 // identity names the client in the cluster, so that its new connection ends its previous one.
 func (h *hello) identity() gateway.Hello {
-	id := gateway.Hello{ClientID: fmt.Sprintf("openmq-%016x", h.instance), Attempt: h.attempt, Reconnects: true}
+	id := gateway.Hello{ClientID: fmt.Sprintf("openmq-%016x", h.instance), Attempt: h.attempt}
 	binary.BigEndian.PutUint64(id.Nonce[:], uint64(h.instance))
 	return id
 }
