@@ -47,6 +47,8 @@ type Status struct {
 	Scrub  Scrub    `json:"scrub"`
 	// Warnings has a sentence for each choice of an operator that exposes passwords. They fail no check.
 	Warnings []string `json:"warnings,omitempty"`
+	// PeerAlarms has a sentence for each other node that is slow. They fail no check of this node.
+	PeerAlarms []string `json:"peer_alarms,omitempty"`
 }
 
 // Scrub reports on the background scan that reads the log and the state to detect corruption.

@@ -142,6 +142,8 @@ func (o *Overview) assess(notReady error) (health, summary string) {
 		return HealthWarning, behind
 	case len(o.Status.Alarms) > 0:
 		return HealthWarning, "This node has an alarm: " + strings.TrimSuffix(o.Status.Alarms[0], ".") + "."
+	case len(o.Status.PeerAlarms) > 0:
+		return HealthWarning, "Another node has an alarm: " + o.Status.PeerAlarms[0] + "."
 	case o.Status.Safety == "off":
 		return HealthWarning, "Safety is off: the cluster confirms messages before they are replicated, and can lose them."
 	case o.Totals.InDoubt == 1:

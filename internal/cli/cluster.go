@@ -118,10 +118,15 @@ func clusterStatus(c *call) error {
 	// route.
 	resources, _, _ := admin.List[admin.Resources](c.Context(), c.api, admin.Path("cluster", admin.ResourcesList),
 		admin.ResourcesList, nil)
+	var status admin.Status
+	if err := c.get(admin.Path("status"), &status); err != nil {
+		return err
+	}
 	answer := struct {
 		admin.Cluster
 		Resources []admin.Resources `json:"resources,omitempty"`
-	}{cl, resources}
+		Alarms    []string          `json:"alarms,omitempty"`
+	}{cl, resources, slices.Concat(status.Alarms, status.PeerAlarms)}
 	return show(c.Command, answer, func(out io.Writer) error {
 		if c.text("output") == "name" {
 			return c.writeMembers(out, &cl, nil, "name")
@@ -139,6 +144,9 @@ func clusterStatus(c *call) error {
 		}
 		if err := c.writeMembers(out, &cl, resources, columns); err != nil {
 			return err
+		}
+		for _, alarm := range answer.Alarms {
+			_, _ = fmt.Fprintf(out, "node %d reports: %s\n", status.Node, alarm)
 		}
 		for _, t := range cl.Tokens {
 			replace := ""

@@ -49,3 +49,15 @@ func TestInitSuggestsTheSettingsFileThatItUsed(t *testing.T) {
 	out, _ := execute(t, exitOK, "cluster", "init", "-c", file)
 	wantText(t, "init", out, "Next: oncemq serve -c "+file+",")
 }
+
+func TestStatusNamesASlowPeerWithoutFailingThisNodesCheck(t *testing.T) {
+	t.Parallel()
+	const alarm = "node 2 is much slower than the others"
+	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_ = json.NewEncoder(w).Encode(object{"peer_alarms": []string{alarm}}) // the command reports a broken answer
+	}))
+	defer api.Close()
+	o := operator{t, api.Listener.Addr().String()}
+	wantText(t, "status", o.run(exitOK, "status"), alarm)
+	wantText(t, "check", o.run(exitOK, "check node"), "no alarm")
+}

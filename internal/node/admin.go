@@ -57,7 +57,8 @@ func (a *adminNode) Status() admin.Status {
 		safety = "off"
 	}
 	all := append([]string{}, alarms(capacity, st.Lag, scrub)...)
-	all = append(all, slowAlarms(st)...)
+	slow, slowPeers := slowAlarms(st)
+	all = append(all, slow...)
 	all = append(all, a.service.node.users.logins.Alarms()...)
 	if o := a.overreach.Load(); o != nil {
 		all = append(all, overreachAlarm(o))
@@ -68,7 +69,8 @@ func (a *adminNode) Status() admin.Status {
 		Node: uint64(st.Node), Leader: uint64(st.Leader), Role: st.Role, Term: st.Term, AppliedIndex: st.Applied,
 		PID: a.pid, Version: a.version, Safety: safety, Recovering: st.Recovering, Certificates: a.certificates(),
 		LagMillis: st.Lag.Milliseconds(), Capacity: showCapacity(capacity), Alarms: all, Warnings: security.warnings,
-		Scrub: admin.Scrub{Passes: scrub.Passes, Bytes: scrub.Bytes, Corruption: scrub.Corruption},
+		Scrub:      admin.Scrub{Passes: scrub.Passes, Bytes: scrub.Bytes, Corruption: scrub.Corruption},
+		PeerAlarms: slowPeers,
 	}
 }
 

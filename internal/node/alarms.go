@@ -73,15 +73,20 @@ func alarms(r replica.CapacityStatus, lag time.Duration, scrub replica.ScrubStat
 }
 
 // slowAlarms names the nodes that are much slower than the others.
-func slowAlarms(st replica.Status) (list []string) {
+func slowAlarms(st replica.Status) (own, peers []string) {
 	for _, slow := range st.Slow {
 		why := "it often waits for a CPU: check its CPU limit, and what else runs on its machine"
 		if slow.Cause == health.SlowDisk {
 			why = "its syncs take long: check its disk"
 		}
-		list = append(list, fmt.Sprintf("node %d is much slower than the others, because %s", slow.Node, why))
+		alarm := fmt.Sprintf("node %d is much slower than the others, because %s", slow.Node, why)
+		if slow.Node == st.Node {
+			own = append(own, alarm)
+		} else {
+			peers = append(peers, alarm)
+		}
 	}
-	return list
+	return own, peers
 }
 
 // overreachAlarm tells operators about a policy that an older release accepted and this one would refuse.
