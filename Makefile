@@ -258,7 +258,7 @@ COMPARE ?=
 $(PEERS)/versions: test/compare/install.sh | build-jms
 	sh test/compare/install.sh $(PEERS)
 
-compare: build build-jms setup-clients setup-tools $(PEERS:=/versions) ## Benchmarks: rewrite docs/reference/benchmarks.md, in about an hour; needs root; see COMPARE=-help
+compare: build build-jms setup-clients setup-tools $(PEERS:=/versions) ## Benchmarks: rewrite docs/reference/benchmarks.md, in about two hours; needs root; see COMPARE=-help
 	@command -v iptables >/dev/null || { apt-get update -qq && apt-get install -y -qq --no-install-recommends iptables; }
 	cd test && $(GO) build -o ../$(BIN)/compare ./compare
 	unshare --net --pid --mount-proc --kill-child sh -c 'ip link set lo up && exec $(BIN)/compare -peers "$(PEERS)" $(COMPARE)'

@@ -32,6 +32,17 @@ var deployed = []workload{
 	},
 }
 
+// deployedTargets returns the goal of being ahead of each other broker in those workloads.
+func deployedTargets() (all []target) {
+	for _, they := range []string{kafkaSynced, rabbit, stream, pair} {
+		all = append(all, target{"Q2/tls", "p99", counterpart(they), they, 1})
+		for _, w := range deployed {
+			all = append(all, target{w.id, "rate", counterpart(they), they, 1})
+		}
+	}
+	return all
+}
+
 // compareDeployed measures those workloads. The JVMs first get a run that is not counted.
 func (r *results) compareDeployed() {
 	secured = newIdentity()

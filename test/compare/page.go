@@ -18,7 +18,7 @@ var pageTemplate string
 // leaves them out for any other. After a new measurement, check the explanations and update the commit.
 var explained = map[string]string{
 	"peers": "bae1e54e", "distance-jms": "bae1e54e", "storage": "bae1e54e", "curves": "bae1e54e", "backlog": "bae1e54e",
-	"cliffs": "bae1e54e",
+	"cliffs": "bae1e54e", "tls": "5b886021",
 }
 
 // page provides the methods that page.md.tmpl calls.
@@ -77,12 +77,24 @@ func (p page) sections(works []workload) (text string) {
 		text += fmt.Sprintf("\n### %s\n\n%s\n", capitalized(w.name), w.about)
 		text += heading(slices.Concat([]string{"broker"}, names, []string{"OncemQ's ratio"})...)
 		for _, name := range w.on {
-			if runs := p.Runs[w.id][name]; len(runs) > 0 {
+			if runs := p.Runs[w.id][name]; len(runs) > 0 && !p.superseded(w, name) {
 				text += row(append(cells(name, runs, names), p.ratioCell(w, name))...)
 			}
 		}
 	}
 	return text
+}
+
+// longForms maps a short workload to the one that measures the same for longer, and over TLS.
+var longForms = map[string]string{"W2": "Q2/tls", "W3": "S3/tls", "W5/16": "S5/tls"}
+
+// superseded reports whether the page has a long form of a row. OncemQ's row stays while another is compared with it.
+func (p page) superseded(w workload, name string) bool {
+	long := p.Runs[longForms[w.id]]
+	needed := slices.ContainsFunc(w.on, func(other string) bool {
+		return counterpart(other) == name && len(long[other]) == 0
+	})
+	return len(long[name]) > 0 && !needed
 }
 
 func capitalized(s string) string { return strings.ToUpper(s[:1]) + s[1:] }
