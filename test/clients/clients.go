@@ -14,10 +14,11 @@ import (
 
 // The newest client of each family, and the AMQP client.
 const (
-	NewestOpenMQ  = "imq-6.5.0"
-	NewestHornetQ = "hornetq-2.4.9"
-	NewestArtemis = "artemis-2.57.0"
-	Qpid          = "qpid-2.10.0"
+	NewestOpenMQ   = "imq-6.5.0"
+	NewestHornetQ  = "hornetq-2.4.9"
+	NewestArtemis  = "artemis-2.57.0"
+	NewestActiveMQ = "activemq-6.4.0"
+	Qpid           = "qpid-2.10.0"
 )
 
 // All clients of each family. The newest comes last.
@@ -27,6 +28,7 @@ var (
 	Artemis = []string{
 		"artemis-2.19.1", "artemis-2.40.0", "artemis-2.44.0", "artemis-2.55.0", "artemis-2.57.0-javax", NewestArtemis,
 	}
+	ActiveMQ = []string{"activemq-5.15.16", "activemq-6.1.8", NewestActiveMQ}
 )
 
 // WithoutGreeting returns the clients that speak the protocol of HornetQ 2.3 if ONCEMQ_LONG is set, and otherwise none.

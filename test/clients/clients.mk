@@ -1,4 +1,4 @@
-# The stock clients of Open MQ, HornetQ and Artemis. The top-level Makefile includes this file.
+# The stock clients of Open MQ, HornetQ, Artemis and ActiveMQ Classic. The top-level Makefile includes this file.
 
 setup-clients: | build-jms ## Set-up: download the JMS clients that test/clients/clients.txt lists
 	test/clients/fetch.sh $(CACHE)/clients

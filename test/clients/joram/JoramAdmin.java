@@ -22,6 +22,7 @@ public class JoramAdmin implements Admin {
         return switch (Clients.family()) {
             case "imq" -> new String[] {"imqDefaultUsername=" + user, "imqDefaultPassword=" + password};
             case "artemis" -> new String[] {"user=" + user, "password=" + password};
+            case "activemq" -> new String[] {"jms.userName=" + user, "jms.password=" + password};
             case "qpid" -> new String[] {"jms.username=" + user, "jms.password=" + password};
             default -> throw new IllegalArgumentException(Clients.name() + " has no setting for a default user");
         };

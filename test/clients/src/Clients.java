@@ -19,11 +19,13 @@ import java.util.stream.Collectors;
  *
  * <p>Addresses are "host:port", separated by commas. Settings are "name=value", and a later one replaces an earlier
  * one. They are factory properties for Open MQ and URL parameters for Artemis and Qpid. For HornetQ they are bean
- * properties of the factory or, if it has no such property, parameters of the connectors.
+ * properties of the factory or, if it has no such property, parameters of the connectors. For ActiveMQ they are URL
+ * parameters, and the prefix "failover." marks one of the failover transport.
  */
 public final class Clients {
     private static final String HORNETQ = "org.hornetq.jms.client.HornetQ";
     private static final String ARTEMIS = "org.apache.activemq.artemis.jms.client.ActiveMQ";
+    private static final String ACTIVEMQ = "org.apache.activemq.";
 
     private Clients() {
     }
@@ -33,14 +35,14 @@ public final class Clients {
         return System.getProperty("client");
     }
 
-    /** Returns "imq", "hornetq", "artemis" or "qpid". */
+    /** Returns "imq", "hornetq", "artemis", "activemq" or "qpid". */
     public static String family() {
-        return name().split("-")[0].replace("imqra", "imq");
+        return name().split("-")[0].replace("imqra", "imq").replace("classic", "activemq");
     }
 
-    /** Reports whether the client implements more than JMS 1.1. */
+    /** Reports whether the client implements all of JMS 2.0. */
     public static boolean hasJms2() {
-        return !List.of("imq-4.5.2", "hornetq-2.3.25").contains(name());
+        return !List.of("imq-4.5.2", "hornetq-2.3.25").contains(name()) && !family().equals("activemq");
     }
 
     /** Reports whether this is Artemis's client with HornetQ's protocol manager. */
@@ -67,6 +69,8 @@ public final class Clients {
                 "connectionTTL=5000", "clientFailureCheckPeriod=1000"));
         } else if (family().equals("qpid")) {
             all.add("failover.maxReconnectAttempts=-1");
+        } else if (family().equals("activemq")) {
+            all.addAll(List.of("failover.randomize=false", "failover.maxReconnectDelay=500"));
         }
         all.addAll(List.of(more));
         return all.toArray(new String[0]);
@@ -101,6 +105,7 @@ public final class Clients {
                 case "imq" -> openMq(kind, addresses, values);
                 case "hornetq" -> hornetQ(kind.isEmpty() ? "JMS" : kind, addresses, values);
                 case "artemis" -> create(ARTEMIS + kind + "ConnectionFactory", urls("tcp://", addresses) + suffix);
+                case "activemq" -> activeMq(kind, addresses, suffix);
                 case "qpid" -> create("org.apache.qpid.jms.JmsConnectionFactory",
                     (addresses.contains(",") || query.contains("failover.")
                         ? "failover:(amqp://" + addresses.replace(",", ",amqp://") + ")" : "amqp://" + addresses)
@@ -119,7 +124,7 @@ public final class Clients {
 
     private static Object destination(String kind, String name) {
         String prefix = Map.of("imq", "com.sun.messaging.", "hornetq", HORNETQ, "artemis", ARTEMIS,
-            "qpid", "org.apache.qpid.jms.Jms").get(family());
+            "qpid", "org.apache.qpid.jms.Jms", "activemq", ACTIVEMQ + "command.ActiveMQ").get(family());
         try {
             if (playsHornetQ()) {
                 return Class.forName(prefix + kind).getConstructor(String.class, String.class)
@@ -133,6 +138,20 @@ public final class Clients {
 
     private static Object create(String className, String argument) throws ReflectiveOperationException {
         return Class.forName(className).getConstructor(String.class).newInstance(argument);
+    }
+
+    /** An address may start with a scheme, such as "ssl://". */
+    private static Object activeMq(String kind, String addresses, String query) throws ReflectiveOperationException {
+        String url = Arrays.stream(addresses.split(",")).map(a -> a.contains("://") ? a : "tcp://" + a)
+            .collect(Collectors.joining(","));
+        if (addresses.contains(",") || query.contains("failover.")) {
+            url = "failover:(" + url + ")";
+        }
+        String type = kind.equals("XA") ? "ActiveMQXAConnectionFactory" : "ActiveMQConnectionFactory";
+        Object factory = create(ACTIVEMQ + type, url + query.replace("failover.", ""));
+        factory.getClass().getMethod("setTrustedPackages", List.class)
+            .invoke(factory, List.of("java.lang", "java.util"));
+        return factory;
     }
 
     private static Object openMq(String kind, String addresses, Map<String, String> settings)
