@@ -173,11 +173,34 @@ func (w *contentWriter) content(m *Message) {
 
 func (w *contentWriter) entries(section byte, fields Fields) {
 	at := w.open(section)
-	for i := range fields {
-		w.text(fields[i].Name)
-		w.value(fields[i].Value)
+	count := 0
+	for ; len(fields) > 0; count++ {
+		fields = w.element(fields, true)
 	}
-	w.close(at, 2*len(fields), message.CodeMap8)
+	w.close(at, 2*count, message.CodeMap8)
+}
+
+// element writes the first field with all that is nested in it, and returns the remaining fields.
+func (w *contentWriter) element(fields Fields, named bool) Fields {
+	if named {
+		w.text(fields[0].Name)
+	}
+	v, rest := fields[0].Value, fields[1:]
+	if v.Kind != KindMap && v.Kind != KindList {
+		w.value(v)
+		return rest
+	}
+	at := len(w.buf)
+	w.buf = append(w.buf, make([]byte, largeHeader)...)
+	for range v.Bits {
+		rest = w.element(rest, v.Kind == KindMap)
+	}
+	if v.Kind == KindMap {
+		w.close(at, 2*int(v.Bits), message.CodeMap8)
+	} else {
+		w.close(at, int(v.Bits), message.CodeList8)
+	}
+	return rest
 }
 
 // largeHeader is the size of the constructor, size and count of a list or map in its large encoding.

@@ -19,6 +19,15 @@ const maxPriority = 9
 //
 // Read fails only if stored is malformed. Properties beyond MaxFields are left out.
 func (m *Message) Read(stored, overlay []byte, expires int64) error {
+	return m.read(stored, overlay, expires, 0)
+}
+
+// ReadNested is like Read, but a map whose values include maps and lists remains a map message.
+func (m *Message) ReadNested(stored, overlay []byte, expires int64) error {
+	return m.read(stored, overlay, expires, MaxNesting)
+}
+
+func (m *Message) read(stored, overlay []byte, expires int64, nesting int) error {
 	m.Reset()
 	s, err := message.ParseSections(stored, message.Limits{})
 	if err != nil {
@@ -29,7 +38,7 @@ func (m *Message) Read(stored, overlay []byte, expires int64) error {
 	if h.TTL.V != 0 {
 		m.Expiration = expires
 	}
-	r := reader{m: m}
+	r := reader{m: m, nesting: nesting}
 	r.properties(s.Properties)
 	r.annotations(valuesOf(message.ScanMapSection(s.MessageAnnotations)), false)
 	if len(overlay) > 0 {
@@ -59,6 +68,8 @@ type reader struct {
 	declared    message.Opt[BodyType]
 	contentType []byte
 	surrogates  []byte
+	// nesting is how deep maps and lists may nest in a map message.
+	nesting int
 }
 
 // values is a series of encoded AMQP values.

@@ -24,7 +24,7 @@ func (r *reader) body(s *message.Sections) {
 	case message.BodySequence:
 		m.Type = BodyStream
 		for sections := values(s.Body); len(sections) > 0 && ok; {
-			ok = m.readItems(valuesOf(message.ScanListSection(sections.next())), false)
+			ok = m.readItems(valuesOf(message.ScanListSection(sections.next())), false, 0)
 		}
 	case message.BodyValue:
 		ok = r.valueBody(s.Body)
@@ -101,10 +101,10 @@ func (r *reader) valueBody(section []byte) bool {
 		m.Type = r.typeOfData(m.Body)
 	case message.CodeMap8, message.CodeMap32:
 		m.Type = BodyMap
-		return m.readItems(valuesOf(message.ScanMap(v)), true)
+		return m.readItems(valuesOf(message.ScanMap(v)), true, r.nesting)
 	case message.CodeList0, message.CodeList8, message.CodeList32:
 		m.Type = BodyStream
-		return m.readItems(valuesOf(message.ScanListSection(section)), false)
+		return m.readItems(valuesOf(message.ScanListSection(section)), false, 0)
 	default:
 		return false
 	}
@@ -112,7 +112,7 @@ func (r *reader) valueBody(section []byte) bool {
 }
 
 // readItems adds the elements of a list or map to m.Items, and reports false if JMS cannot express them.
-func (m *Message) readItems(elements values, named bool) bool {
+func (m *Message) readItems(elements values, named bool, nesting int) bool {
 	for len(elements) > 0 {
 		var name []byte
 		if named {
@@ -120,11 +120,30 @@ func (m *Message) readItems(elements values, named bool) bool {
 				return false
 			}
 		}
-		v, ok := m.readValue(elements.next())
-		if !ok || len(m.Items) == MaxFields {
+		if len(m.Items) == MaxFields {
 			return false
 		}
-		m.Items.Add(name, v)
+		encoded := elements.next()
+		if v, ok := m.readValue(encoded); ok {
+			m.Items.Add(name, v)
+		} else if nesting == 0 || !m.readNestedItem(name, encoded, nesting-1) {
+			return false
+		}
 	}
 	return true
+}
+
+// readNestedItem adds a map or list and its elements to m.Items. It reports false for any other value.
+func (m *Message) readNestedItem(name []byte, v message.Encoded, nesting int) bool {
+	switch v[0] {
+	case message.CodeMap8, message.CodeMap32:
+		entries, count := message.ScanMap(v)
+		m.Items.Add(name, Value{Kind: KindMap, Bits: int64(count / 2)})
+		return m.readItems(entries.Rest(), true, nesting)
+	case message.CodeList0, message.CodeList8, message.CodeList32:
+		items, count := message.ScanList(v)
+		m.Items.Add(name, Value{Kind: KindList, Bits: int64(count)})
+		return m.readItems(items.Rest(), false, nesting)
+	}
+	return false
 }

@@ -21,6 +21,10 @@ const (
 	KindDouble
 	KindString
 	KindBytes
+	// KindMap and KindList extend JMS, and occur only in the Items of a map message. Bits counts their elements, which
+	// follow them in Items. Message.Read never returns them.
+	KindMap
+	KindList
 )
 
 // Width returns the number of bytes that Java writes for a primitive type, and 0 for the other kinds.
@@ -116,6 +120,9 @@ func (v Value) IsInteger() bool {
 // MaxFields limits the number of a message's properties, and of the items in its body. A Field takes far more memory
 // than its shortest encoding, so every parser must apply this limit.
 const MaxFields = 1 << 20
+
+// MaxNesting limits the depth of maps and lists within a map message. Every parser must apply it.
+const MaxNesting = 16
 
 // Field is a value with its name. The items of a stream message have no name.
 type Field struct {

@@ -1,8 +1,6 @@
 package openmq
 
 import (
-	"encoding/binary"
-	"math"
 	"unicode/utf8"
 
 	"github.com/oncemq/oncemq/internal/message/jms"
@@ -55,38 +53,8 @@ func hasPrefix(b []byte, prefix string) bool {
 	return len(b) >= len(prefix) && string(b[:len(prefix)]) == prefix
 }
 
-// maxUTF is the most bytes that a string with a length of two bytes can have.
-const maxUTF = math.MaxUint16
-
-// appendUTF appends text as Java's writeUTF does. If text is too long for that, it returns dst and false.
-func appendUTF(dst, text []byte) ([]byte, bool) {
-	if len(text) > maxUTF/3 && jms.ModifiedUTF8Len(text) > maxUTF {
-		return dst, false
-	}
-	at := len(dst)
-	dst = jms.AppendModifiedUTF8(append(dst, 0, 0), text)
-	binary.BigEndian.PutUint16(dst[at:], uint16(len(dst)-at-2))
-	return dst, true
-}
-
-// appendTruncatedUTF is like appendUTF, but drops the end of a text that is too long.
 func appendTruncatedUTF(dst []byte, text string) []byte {
-	dst, ok := appendUTF(dst, []byte(text))
-	if !ok {
-		dst, _ = appendUTF(dst, truncate([]byte(text), maxUTF/3))
-	}
-	return dst
-}
-
-// truncate returns at most size bytes of text, without splitting a character.
-func truncate(text []byte, size int) []byte {
-	if len(text) <= size {
-		return text
-	}
-	for size > 0 && !utf8.RuneStart(text[size]) {
-		size--
-	}
-	return text[:size]
+	return jms.AppendTruncatedUTF(dst, []byte(text))
 }
 
 // decodeUTF returns a string in modified UTF-8 as valid UTF-8.

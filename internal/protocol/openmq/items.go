@@ -82,7 +82,7 @@ func (it *Items) append(dst []byte) []byte {
 	}
 	for i, field := range it.strings() {
 		if *field != nil {
-			text := truncate(*field, maxItem)
+			text := jms.Truncate(*field, maxItem)
 			dst = binary.BigEndian.AppendUint16(append(dst, 0, byte(itemFirstString+i)), uint16(len(text)))
 			dst = append(dst, text...)
 		}

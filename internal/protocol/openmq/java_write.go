@@ -61,7 +61,7 @@ func (w *javaWriter) value(v jms.Value) {
 
 func (w *javaWriter) text(text []byte) {
 	w.handles++
-	if buf, ok := appendUTF(append(w.buf, tagString), text); ok {
+	if buf, ok := jms.AppendUTF(append(w.buf, tagString), text); ok {
 		w.buf = buf
 		return
 	}

@@ -96,7 +96,7 @@ func appendMessageProperties(dst []byte, m *jms.Message) []byte {
 	dst = appendPropertiesHeader(dst, 0)
 	add := func(name []byte, v jms.Value) {
 		var ok bool
-		if dst, ok = appendUTF(dst, name); ok {
+		if dst, ok = jms.AppendUTF(dst, name); ok {
 			dst = appendPropertyValue(dst, v)
 			count++
 		}
@@ -133,7 +133,7 @@ func appendPropertyValue(dst []byte, v jms.Value) []byte {
 	if code := propertyTypes[v.Kind]; code != 0 {
 		return v.AppendPrimitive(append(dst, 0, code))
 	}
-	if short, ok := appendUTF(append(dst, 0, propertyString), v.Data); ok {
+	if short, ok := jms.AppendUTF(append(dst, 0, propertyString), v.Data); ok {
 		return short
 	}
 	// A longer string needs a Java stream.
