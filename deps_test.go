@@ -153,6 +153,7 @@ func TestPureCores(t *testing.T) {
 		"protocol/amqp/engine": banned,
 		"protocol/core":        banned,
 		"protocol/openmq":      banned,
+		"protocol/openwire":    banned,
 		"protocol/stomp":       banned,
 		"bridge":               {"context", "sync", "net", "os", "log", "log/slog", "crypto/rand", "io/fs", "syscall"},
 		// These share counters and a login service between connections, but do no I/O.

@@ -1,0 +1,54 @@
+package openwire
+
+import (
+	"math"
+	"strconv"
+
+	"github.com/oncemq/oncemq/internal/message/forward"
+	"github.com/oncemq/oncemq/internal/message/jms"
+)
+
+const (
+	propertyDelay = "AMQ_SCHEDULED_DELAY"
+	// maxDelay is the longest delay in milliseconds that the state accepts.
+	maxDelay = 1<<50 - 1
+)
+
+// unsupportedSchedules are the properties that ask for repeated deliveries, or manage the scheduler. Read only.
+var unsupportedSchedules = [...]string{
+	"AMQ_SCHEDULED_PERIOD", "AMQ_SCHEDULED_REPEAT", "AMQ_SCHEDULED_CRON", "AMQ_SCHEDULER_ACTION",
+}
+
+// storeSchedule turns the delay property into an annotation, so that a consumer that sends the message on does not
+// delay it again. As in Classic, the TTL starts when the delay ends.
+func storeSchedule(out *jms.Message) error {
+	for _, name := range unsupportedSchedules {
+		if v, _ := out.Properties.Get(name); v.Bits != 0 || len(v.Data) > 0 {
+			return Refuse(ClassJMS, "the property %s is not supported: only %s can schedule a message", name,
+				propertyDelay)
+		}
+	}
+	v, _ := out.Properties.Take(propertyDelay)
+	delay, ok := wholeNumber(v)
+	if !ok || delay < 0 || delay > maxDelay {
+		return Refuse(ClassMessageFormat, "the property %s must be a whole number of milliseconds from 0 to %d",
+			propertyDelay, int64(maxDelay))
+	}
+	if delay == 0 {
+		return nil
+	}
+	out.Annotations.Add(out.Keep(forward.DeliveryDelay), jms.Long(delay))
+	if out.Expiration > 0 {
+		out.Expiration += min(delay, math.MaxInt64-out.Expiration)
+	}
+	return nil
+}
+
+// wholeNumber reads an integer, or a string of digits. Null is 0.
+func wholeNumber(v jms.Value) (n int64, ok bool) {
+	if v.Kind == jms.KindString {
+		n, err := strconv.ParseInt(string(v.Data), 10, 64)
+		return n, err == nil
+	}
+	return v.Bits, v.IsInteger() || v.Kind == jms.KindNull
+}
