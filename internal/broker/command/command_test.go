@@ -119,6 +119,8 @@ func samples() []Command {
 			Name: "r", From: "a", To: "b", Selector: "k = 1", Copy: true, Owner: "anna",
 		}},
 		&RouteDelete{Request: 8, Name: "r", By: "anna"},
+		&Fence{Request: 8, Session: SessionID{1, 15: 2}, Step: FenceClose},
+		&Commit{Conn: conn, Request: 8, Operations: -1, Note: "12 7"},
 		&BridgeReport{Request: 8, Name: "b", Revision: 5, Run: 3, State: BridgeRunning, Peer: BridgePeer{
 			Kind: PeerOncemQ, Cluster: [16]byte{1, 15: 2}, Key: BridgeKey{3, 15: 4},
 		}},

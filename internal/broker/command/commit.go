@@ -76,6 +76,8 @@ type Commit struct {
 	// Named is true if the client named the transaction through $oncemq.tx. An outcome that is already recorded
 	// for that number then makes the commit fail, instead of being repeated; see amqp-extensions.md.
 	Named bool
+	// Note is kept with the outcome if the transaction commits: see Ledger. It needs feature level 5 unless it is empty.
+	Note string
 	// Operations is the number of operations that the client declares, or -1 if it declares none.
 	Operations int64
 	// Counted is the number of operations that the gateway node counted: the sends and the distinct settled
@@ -102,11 +104,20 @@ func (c *Commit) Header() Header {
 // NameSubject implements SubjectNamer.
 func (c *Commit) NameSubject(answer *Effect) { answer.Tx = c.Tx }
 
+// The flags of an encoded Commit.
+const (
+	commitNamed = 1 << iota
+	commitNoted
+)
+
 func (c *Commit) append(dst []byte) []byte {
 	dst = appendUint(dst, uint64(c.Conn))
 	dst = appendUint(dst, c.Request)
 	dst = appendTx(dst, c.Tx)
-	dst = appendBool(dst, c.Named)
+	dst = appendFlags(dst, c.Named, c.Note != "")
+	if c.Note != "" {
+		dst = appendString(dst, c.Note)
+	}
 	dst = appendInt(dst, c.Operations)
 	dst = appendUint(dst, uint64(c.Counted))
 	dst = c.Known.append(dst)
@@ -136,7 +147,15 @@ func (c *Commit) decode(r *reader) {
 	c.Conn = ConnID(r.Uint())
 	c.Request = r.Uint()
 	c.Tx = r.tx()
-	c.Named = r.bool()
+	flags := r.Byte()
+	if flags&^(commitNamed|commitNoted) != 0 {
+		r.Failf("unknown commit flags")
+	}
+	c.Named, c.Note = flags&commitNamed != 0, ""
+	if flags&commitNoted != 0 {
+		c.Note = r.Text()
+		r.needed(c.Note != "")
+	}
 	c.Operations = r.Int()
 	c.Counted = r.uint32()
 	c.Known.decode(r)
@@ -261,7 +280,13 @@ const (
 	txOtherConn
 )
 
-func (c *Commit) level() uint32   { return levelOfSettles(c.Settles) }
+func (c *Commit) level() uint32 {
+	if c.Note != "" {
+		return Level5
+	}
+	return levelOfSettles(c.Settles)
+}
+
 func (c *Rollback) level() uint32 { return levelOfSettles(c.Settles) }
 
 func levelOfSettles(settles []TxSettle) uint32 {

@@ -58,7 +58,7 @@ func (c *ConnOpen) Header() Header {
 func (c *ConnOpen) NameSubject(answer *Effect) { answer.Local = c.Local }
 
 func (c *ConnOpen) level() uint32 {
-	if len(c.Roles) > 0 {
+	if len(c.Roles) > 0 || c.Protocol == ProtocolOpenWire {
 		return Level5
 	}
 	if c.Protocol >= ProtocolSTOMP {

@@ -12,7 +12,7 @@ const (
 	// NodeDown. The gateway node closes the socket with the error in Refusal, and sends no ConnEnd.
 	EffectConnEnded
 	// EffectProbe reports that another client wants the container ID of this sole connection. The gateway node
-	// probes the socket, and closes the connection if it is dead [1.5].
+	// probes the socket, and closes the connection if it is dead [1.5]. A Fence causes it too.
 	EffectProbe
 	// EffectPermit reports that the connection's user has more permissions, or different limits. Detail is
 	// *Permit.
@@ -142,6 +142,8 @@ type ConnOpened struct {
 	Permit *Permit // nil for Anonymous
 	// Known means that the state already knew the client; see Expect.
 	Known bool
+	// Earlier lists the sessions of an OpenWire client's earlier connections, oldest first.
+	Earlier []Ledger
 }
 
 // SessionOpened is the detail of EffectSessionOpened.
@@ -189,6 +191,8 @@ type LinkOpened struct {
 	Filter       []byte
 	// SettleTimeout is the address's settle-timeout in ms, or 0 if it has none.
 	SettleTimeout uint64
+	// Exclusive means that a policy lets only one of its consumers at a time get messages.
+	Exclusive bool
 	// Disposal is that of the queue or durable subscription.
 	Disposal Disposal
 	// BridgeLast and Cluster answer LinkOpen.Bridge, as Number and Detail answer a BridgeClaim.

@@ -63,7 +63,7 @@ func (c *Prepare) Header() Header {
 }
 
 func (c *Prepare) level() uint32 {
-	if c.hasJoinedRoles() {
+	if c.hasJoinedRoles() || c.Note != "" {
 		return Level5
 	}
 	if len(c.Joined) > 0 {

@@ -7,8 +7,9 @@ type Protocol uint8
 const (
 	ProtocolAMQP Protocol = iota
 	ProtocolOpenMQ
-	ProtocolCore  // of HornetQ and Artemis
-	ProtocolSTOMP // needs feature level 4
+	ProtocolCore     // of HornetQ and Artemis
+	ProtocolSTOMP    // needs feature level 4
+	ProtocolOpenWire // of ActiveMQ Classic; needs feature level 5
 )
 
 // String returns the protocol's name in settings, metrics and lists of connections.
@@ -22,6 +23,8 @@ func (p Protocol) String() string {
 		return "core"
 	case ProtocolSTOMP:
 		return "stomp"
+	case ProtocolOpenWire:
+		return "openwire"
 	}
 	return "unknown"
 }

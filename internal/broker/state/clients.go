@@ -76,6 +76,8 @@ type conn struct {
 	temporary []*address
 	// pinned lists the subscriptions that the connection keeps alive without consumers, sorted by ID.
 	pinned []*subscription
+	// signsOfLife is for Machine.Ledger. It is not stored, so no command may depend on it.
+	signsOfLife uint32
 }
 
 var noNonce [16]byte

@@ -10,6 +10,7 @@ func (m *Machine) addHandlers() {
 		on(m.sessions.checkSessionOpen, m.sessions.changeSessionOpen),
 		on(m.sessions.checkSessionEnd, m.sessions.changeSessionEnd),
 		on(m.sessions.checkTokenOpen, m.sessions.changeTokenOpen),
+		answered(m.entry, neverRefused, m.sessions.changeFence),
 
 		// Transactions.
 		on(m.transactions.checkCommit, m.transactions.changeOnePhase),

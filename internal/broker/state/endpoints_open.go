@@ -99,6 +99,7 @@ func (ep *endpoints) changeLinkOpen(c *command.LinkOpen, p *plan) {
 		Routing: a.routing(),
 	}
 	detail.SettleTimeout = ep.policies.rulesOf(a).settleTimeout
+	detail.Exclusive = ep.policies.exclusive(l.sub)
 	if c.Bridge != nil {
 		detail.BridgeLast, detail.Cluster = last, ep.cluster.id
 	}

@@ -90,7 +90,7 @@ type session struct {
 	unknown      []uint64          // sorted numbers up to knownThrough whose outcomes the client still needs
 	last         uint64            // highest decided transaction number
 	outcomes     []outcomeRecord   // sorted by transaction number
-	reasons      map[uint64]string // rollback reasons that have no code, by transaction number
+	reasons      map[uint64]string // rollback reasons that have no code, and commits' notes, by transaction number
 }
 
 // checkSessionOpen checks a request to open or resume a session, and sets p.session if it resumes one. It finds

@@ -96,7 +96,7 @@ func (ss *sessionTable) changeConnOpen(c *command.ConnOpen, _ *plan) {
 	ss.clients.markConn(n)
 	ss.addresses.returnTemporaries(n)
 	e := ss.entry.emit(n, command.EffectConnOpened)
-	e.Detail = &command.ConnOpened{Conn: n.id, Permit: ss.access.permitOf(n), Known: known}
+	e.Detail = &command.ConnOpened{Conn: n.id, Permit: ss.access.permitOf(n), Known: known, Earlier: ss.earlierLedgers(n)}
 }
 
 // supersede cleans up after a client that opens a new connection. It closes the earlier connection of the same

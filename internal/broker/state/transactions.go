@@ -1,6 +1,8 @@
 package state
 
 import (
+	"cmp"
+
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
@@ -160,7 +162,7 @@ func (tr *transactions) changeCommit(c *command.Commit, xid string, p *plan) {
 		}
 		tr.totals.countOutcome(outcome)
 		if s != nil {
-			tr.sessions.decide(s, c.Tx.Number(), outcome, reason)
+			tr.sessions.decide(s, c.Tx.Number(), outcome, cmp.Or(reason, c.Note))
 		}
 		if p.conn.account.quotas.SendRate != 0 && len(c.Sends) > 0 {
 			tr.access.meterSends(p.conn.account, p.conn, len(c.Sends))
