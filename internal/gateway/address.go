@@ -57,6 +57,8 @@ type Destination struct {
 	// DropIfGone makes a send succeed without a trace if the address is temporary and no longer exists. It has no effect
 	// below feature level 4.
 	DropIfGone bool
+	// MustExist keeps a send from creating the address.
+	MustExist bool
 	// qualified is the whole name if it was given as address::queue, which never creates it.
 	qualified string
 }
@@ -113,7 +115,7 @@ func (c *Conn) targetOf(to Destination) target {
 	if command.IsTemporary(to.name) {
 		return target{to, to.DropIfGone && c.log.Level() >= command.Level4}
 	}
-	return target{to, to.qualified == "" && c.access.mayCreate(to.name)}
+	return target{to, to.qualified == "" && !to.MustExist && c.access.mayCreate(to.name)}
 }
 
 // Source is what a consumer reads.

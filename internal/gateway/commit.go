@@ -15,6 +15,8 @@ type Decision struct {
 	ByCause bool
 	// Receipt comes back with the answer.
 	Receipt any
+	// Note is for the commit of a transaction that has neither a number nor a name.
+	Note Note
 
 	// These are for an XA branch.
 	mode   command.PrepareMode
@@ -109,6 +111,7 @@ func (t *Tx) proposeCommit() {
 		Conn: c.id, Tx: t.recordID(), Named: t.named, Operations: t.operations, Counted: uint32(t.count()),
 		Known: t.known, Sends: t.sends, Settles: t.settles, Request: t.expectDecision(),
 	}
+	c.ledger.enter(commit, d.Note)
 	if d.XID != "" {
 		c.records.add(&command.Prepare{Commit: *commit, XID: d.XID, Mode: d.mode, Joined: d.joined})
 	} else {

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"slices"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -43,6 +44,7 @@ type Conn struct {
 	out      outflow
 	txs      txTable
 	xa       XA
+	ledger   Ledger
 	timers   timers
 	memory   connMemory
 	stats    tally
@@ -121,6 +123,7 @@ func (c *Conn) onOpened(e *command.Effect) {
 		return
 	}
 	c.id, c.resumed = detail.Conn, detail.Known
+	c.ledger.earlier = slices.Clone(detail.Earlier)
 	c.access.setPermit(detail.Permit)
 	c.phase = phaseOpen
 	c.wakeBy(c.now) // the protocol's timers start now

@@ -33,6 +33,8 @@ type Options struct {
 	Fault func(reason string)
 	// Refused does the same for Conn.LogRefusal.
 	Refused func(reason string)
+	// Unanswered does the same for Ledger.LogUnanswered.
+	Unanswered func(transactions []string)
 }
 
 // Adapter creates a protocol's codec for a new connection.
@@ -54,6 +56,7 @@ func (n *Node) Accept(adapter Adapter, opts Options, now time.Time) *Endpoint {
 	c.records.c = c
 	c.access.c = c
 	c.xa.c = c
+	c.ledger.c = c
 	c.memory.init(c)
 	c.in = inflow{c: c, producers: make(map[uint32]*Producer)}
 	c.out = outflow{

@@ -47,7 +47,8 @@ type ProducerOptions struct {
 	Routing   command.Routing
 	Temporary Temporary
 	// Numbered means that each message has a rising number, so that a repeat is stored once (C9). It needs a resumable
-	// session. Unanswered lists the numbers whose result the client lacks; ProducerPort.Opened gets their results.
+	// session or an open Ledger. Unanswered lists the numbers whose result the client lacks; ProducerPort.Opened gets
+	// their results.
 	Numbered   bool
 	Unanswered []uint64
 	// Resends means that after a failover the client sends unanswered messages again with the same message-id (C9).
@@ -82,7 +83,7 @@ func (s *Session) AddProducer(o ProducerOptions, port ProducerPort) (*Producer, 
 		open.Address, open.Create = proposed, !qualified && c.access.mayCreate(o.Address)
 	}
 	if o.Numbered {
-		open.Session, open.Held = s.id, slices.Sorted(slices.Values(o.Unanswered))
+		open.Session, open.Held = s.numbering(), slices.Sorted(slices.Values(o.Unanswered))
 	}
 	c.in.producers[p.link] = p
 	open.Request = c.expectFunc(command.EffectSenderOpened, p.onOpened)
@@ -94,7 +95,7 @@ func (s *Session) checkProducer(o *ProducerOptions) *Refusal {
 	r := s.checkNewLink()
 	switch {
 	case r != nil:
-	case o.Numbered && !s.Resumable():
+	case o.Numbered && s.numbering().IsZero():
 		r = refuse(command.CondNotAllowed, "numbered sends need a resumable session")
 	case o.Temporary.wanted():
 		r = s.c.CheckTemporary(o.Temporary)

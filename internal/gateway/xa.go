@@ -106,8 +106,11 @@ func (x *XA) Prepare(xid XID, done func(*XAError)) {
 
 // CommitOnePhase commits a branch that has no association left and is not prepared. If the branch had any work, a
 // repeat gets the same answer on any node. A repeat after a failure gets XAUnknown.
-func (x *XA) CommitOnePhase(xid XID, done func(*XAError)) {
-	x.decide(xid, Decision{mode: command.PrepareOnePhase}, command.BranchAsk, command.TxCommitted, done)
+func (x *XA) CommitOnePhase(xid XID, done func(*XAError)) { x.CommitNoted(xid, Note{}, done) }
+
+// CommitNoted is CommitOnePhase with a note for the connection's Ledger.
+func (x *XA) CommitNoted(xid XID, note Note, done func(*XAError)) {
+	x.decide(xid, Decision{mode: command.PrepareOnePhase, Note: note}, command.BranchAsk, command.TxCommitted, done)
 }
 
 // PrepareOnePhase is CommitOnePhase for a client that sends a one-phase commit as a prepare and a commit. The first has

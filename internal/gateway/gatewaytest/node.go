@@ -145,9 +145,10 @@ func (n *node) newWireWith(principal string, own *command.Credential) *Wire {
 		Barrier: func(id uint64, ok bool) {
 			w.mail.Barriers = append(w.mail.Barriers, gateway.BarrierResult{ID: id, OK: ok})
 		},
-		Fault:   w.note,
-		Refused: w.note,
-		Browsed: func(s *command.BrowseSlice) { w.mail.Slices = append(w.mail.Slices, s) },
+		Fault:      w.note,
+		Refused:    w.note,
+		Unanswered: func(transactions []string) { w.note(fmt.Sprint("unanswered: ", transactions)) },
+		Browsed:    func(s *command.BrowseSlice) { w.mail.Slices = append(w.mail.Slices, s) },
 	}, n.now), (*socket)(w))
 	return w
 }
