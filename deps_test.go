@@ -157,12 +157,13 @@ func TestPureCores(t *testing.T) {
 		"protocol/stomp":       banned,
 		"bridge":               {"context", "sync", "net", "os", "log", "log/slog", "crypto/rand", "io/fs", "syscall"},
 		// These share counters and a login service between connections, but do no I/O.
-		"budget":                   noIO,
-		"gateway":                  noIO,
-		"protocol/amqp/frontend":   noIO,
-		"protocol/openmq/frontend": noIO,
-		"protocol/core/frontend":   noIO,
-		"protocol/stomp/frontend":  noIO,
+		"budget":                     noIO,
+		"gateway":                    noIO,
+		"protocol/amqp/frontend":     noIO,
+		"protocol/openmq/frontend":   noIO,
+		"protocol/core/frontend":     noIO,
+		"protocol/stomp/frontend":    noIO,
+		"protocol/openwire/frontend": noIO,
 	}
 	seen := 0
 	for _, p := range packages(t) {
@@ -186,7 +187,7 @@ func TestCoresReadNoClock(t *testing.T) {
 	for _, dir := range []string{
 		"internal/protocol/amqp", "internal/protocol/amqp/engine", "internal/client", "internal/protocol/amqp/frontend",
 		"internal/gateway", "internal/protocol/openmq/frontend", "internal/protocol/core/frontend",
-		"internal/protocol/stomp/frontend", "internal/bridge",
+		"internal/protocol/stomp/frontend", "internal/protocol/openwire/frontend", "internal/bridge",
 	} {
 		for path, file := range sources(t, dir) {
 			ast.Inspect(file, func(n ast.Node) bool {

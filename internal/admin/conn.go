@@ -19,7 +19,7 @@ type Connection struct {
 	// Client is the connection's container ID, or the client ID that it has set.
 	Client    string `json:"client"`
 	Consumers int    `json:"consumers"`
-	// Protocol is amqp, openmq, core or stomp.
+	// Protocol is amqp, openmq, core, stomp or openwire.
 	Protocol string `json:"protocol"`
 	Socket
 }

@@ -23,7 +23,7 @@ type Protocols struct {
 }
 
 // protocolNames are the allowed values of the setting "protocols".
-var protocolNames = []string{"amqp", "openmq", "core", "stomp"}
+var protocolNames = []string{"amqp", "openmq", "core", "stomp", "openwire"}
 
 // Serves reports whether the protocol of that name is switched on.
 func (p *Protocols) Serves(name string) bool { return !slices.Contains(p.Unserved, name) }
@@ -31,7 +31,8 @@ func (p *Protocols) Serves(name string) bool { return !slices.Contains(p.Unserve
 func (f *ProtocolFlags) protocolSettings() []Setting {
 	return []Setting{
 		{"protocols", strings.Join(protocolNames, ","), 0, &f.Protocols, "comma-separated `PROTOCOLS` to serve on " +
-			"--listen and --listen-tls: amqp, openmq (Open MQ's clients), core (HornetQ's and Artemis's clients), stomp"},
+			"--listen and --listen-tls: amqp, openmq (Open MQ's clients), core (HornetQ's and Artemis's clients), stomp, " +
+			"openwire (ActiveMQ Classic's clients)"},
 		{"listen-openmq", "", 0, &f.ListenOpenMQ, "further `ADDR` for Open MQ clients, such as 127.0.0.1:7676; " +
 			"other machines get only its port mapper, which leads them to --listen-tls (default: none)"},
 		{"listen-core", "", 0, &f.ListenCore, "further loopback `ADDR` for HornetQ and Artemis clients without TLS, " +
@@ -84,7 +85,8 @@ func (p *Protocols) choose(list string) (faults []error) {
 	for _, name := range chosen {
 		if !slices.Contains(protocolNames, name) {
 			faults = append(faults, Fault("protocols", list, input.Show(name)+" is not a protocol"+
-				input.DidYouMean(name, protocolNames), "amqp, stomp, openmq, and core for HornetQ and Artemis, with commas"))
+				input.DidYouMean(name, protocolNames),
+				"amqp, stomp, openmq, openwire, and core for HornetQ and Artemis, with commas"))
 		}
 	}
 	for _, name := range protocolNames {

@@ -8,7 +8,8 @@ import (
 
 func TestProtocolsAreChosenByName(t *testing.T) {
 	for list, unserved := range map[string][]string{
-		"": nil, "amqp,openmq,core,stomp": nil, " AMQP , Core": {"openmq", "stomp"}, "openmq": {"amqp", "core", "stomp"},
+		"": nil, "amqp,openmq,core,stomp,openwire": nil, " AMQP , Core": {"openmq", "stomp", "openwire"},
+		"openmq": {"amqp", "core", "stomp", "openwire"},
 	} {
 		f := defaults()
 		f.Protocols = list

@@ -91,7 +91,7 @@ func (f *ServeFlags) listenerSettings() []Setting {
 			"sasl-plain", "", Switch | Reloads,
 			optionalSwitch{&f.Plain, &f.plainGiven},
 			"allow passwords in clear, over TLS or from this machine: SASL PLAIN, Open MQ's basic login, " +
-				"and the login of STOMP, HornetQ and Artemis clients (default: over TLS only, and only with " +
+				"and the login of STOMP, ActiveMQ, HornetQ and Artemis clients (default: over TLS only, and only with " +
 				"external users or in a cluster newer than v0.3)",
 		},
 	}
@@ -175,7 +175,7 @@ func (f *ServeFlags) operationSettings() []Setting {
 			"1s to 24h; raise it for clients that block while they work (default: 40s)"},
 		{"tx-idle-timeout", "", 0, &f.TxIdleTimeout, "`TIME` without an operation after which a transaction is rolled " +
 			"back, 100ms or more; an empty transaction never times out (default: 60s; for the clients of " +
-			"Artemis, HornetQ, Open MQ and STOMP, 5m in XA and otherwise never)"},
+			"ActiveMQ, Artemis, HornetQ, Open MQ and STOMP, 5m in XA and otherwise never)"},
 		{
 			"tx-timeout", "", 0, &f.TxTimeout,
 			"`TIME` from its first operation after which a transaction is rolled back, 100ms or more (default: 15m)",

@@ -10,6 +10,7 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/frontend"
 	core "github.com/oncemq/oncemq/internal/protocol/core/frontend"
 	openmq "github.com/oncemq/oncemq/internal/protocol/openmq/frontend"
+	openwire "github.com/oncemq/oncemq/internal/protocol/openwire/frontend"
 	stomp "github.com/oncemq/oncemq/internal/protocol/stomp/frontend"
 	"github.com/oncemq/oncemq/internal/server"
 )
@@ -32,5 +33,6 @@ func (n *Node) allProtocols() []protocol.Protocol {
 		openmq.New(openmq.Config{Cluster: topology{n}, Login: cfg.OpenMQLogin, IdleTimeout: cfg.IdleTimeout}),
 		core.New(core.Config{Cluster: topology{n}, Now: time.Now, Random: rand.Uint64}),
 		stomp.New(stomp.Config{Version: n.opts.Version}),
+		openwire.New(openwire.Config{Cluster: topology{n}, Fence: n.fence, Version: n.opts.Version}),
 	}
 }

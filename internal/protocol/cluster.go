@@ -2,6 +2,7 @@ package protocol
 
 import (
 	"net"
+	"slices"
 	"strconv"
 
 	"github.com/oncemq/oncemq/internal/transport/sniff"
@@ -22,6 +23,9 @@ func ParseAddress(hostPort string) (a Address, ok bool) {
 	port, err := strconv.ParseUint(text, 10, 16)
 	return Address{host, uint16(port)}, err == nil
 }
+
+// HostPort is the reverse of ParseAddress.
+func (a Address) HostPort() string { return net.JoinHostPort(a.Host, strconv.Itoa(int(a.Port))) }
 
 // Socket describes a client's connection to this node.
 type Socket struct {
@@ -64,6 +68,25 @@ type Member struct {
 
 // Topology implements Cluster for a cluster that never changes.
 func (t Topology) Topology(Socket) Topology { return t }
+
+// FailoverOrder returns the members in the order in which a client should try them. Healthy nodes come first,
+// beginning after this one so that clients spread out. This node will be the dead one, so only standbys follow it.
+func (t Topology) FailoverOrder() []Member {
+	members := t.Members
+	next := slices.IndexFunc(members, func(m Member) bool { return m.Self }) + 1
+	members = slices.Concat(members[next:], members[:next])
+	rank := func(m Member) int {
+		switch {
+		case m.Standby:
+			return 2
+		case m.Up && !m.Self:
+			return 0
+		}
+		return 1
+	}
+	slices.SortStableFunc(members, func(a, b Member) int { return rank(a) - rank(b) })
+	return members
+}
 
 // Directory is a Protocol whose clients first ask, on a separate connection, which port to use. The answer is
 // not secret, so the server gives it without TLS and without a login, even on TLS ports.

@@ -144,7 +144,7 @@ func (c *conn) serve(ctx context.Context) (why error) {
 			Local: c.local, Principal: c.principal, Host: c.host, Secure: c.tls != nil, Web: c.web, Protocol: c.protocol,
 			Credential: c.credential,
 		},
-		Barrier: c.mail.barrier, Browsed: c.mail.browsed, Fault: c.fault, Refused: c.refused,
+		Barrier: c.mail.barrier, Browsed: c.mail.browsed, Fault: c.fault, Refused: c.refused, Unanswered: c.unanswered,
 	}, time.Now()), (*driverSocket)(c))
 	_ = c.nc.SetDeadline(time.Time{})
 	_ = c.nc.SetReadDeadline(time.Now().Add(c.s.cfg.OpenTimeout))

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/protocol"
@@ -111,6 +112,13 @@ func (c *conn) fault(reason string) {
 func (c *conn) refused(reason string) {
 	c.s.log.Warn("a request was refused, and the client cannot show why", "event", "connection.refusal",
 		"protocol", c.protocol.String(), "user", c.principal, "peer", c.socket.RemoteAddr().String(), "error", reason)
+}
+
+// unanswered logs the committed transactions that a reconnecting client may have reported as rolled back.
+func (c *conn) unanswered(transactions []string) {
+	c.s.log.Warn("a client has reconnected without its token, and may have taken a commit for a rollback",
+		"event", "transaction.unanswered", "user", c.principal, "peer", c.socket.RemoteAddr().String(),
+		"transactions", cmp.Or(strings.Join(transactions, ","), "unknown"))
 }
 
 // lingerAndDiscard gives a refused peer time to read the reason. It discards the peer's input, because closing

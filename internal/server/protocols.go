@@ -15,6 +15,7 @@ import (
 var adapted = map[sniff.Protocol]command.Protocol{
 	sniff.AMQP: command.ProtocolAMQP, sniff.Core: command.ProtocolCore, sniff.STOMP: command.ProtocolSTOMP,
 	sniff.OpenMQ: command.ProtocolOpenMQ, sniff.OpenMQPortMapper: command.ProtocolOpenMQ,
+	sniff.OpenWire: command.ProtocolOpenWire,
 }
 
 // ProtocolName returns the name of p in settings, metrics and lists of connections.

@@ -66,7 +66,9 @@ func (s surface) missingFrom(newer surface) []string {
 }
 
 // extended maps a default that lists everything available to today's longer list, which keeps all that it had.
-var extended = strings.NewReplacer("amqp,openmq,core", "amqp,openmq,core,stomp")
+var extended = strings.NewReplacer("amqp,openmq,core,stomp", allProtocols, "amqp,openmq,core", allProtocols)
+
+const allProtocols = "amqp,openmq,core,stomp,openwire"
 
 // requireKept fails the test for each statement that was true of the release and no longer is.
 func requireKept(t *testing.T, release version, before, now surface) {

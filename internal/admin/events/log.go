@@ -62,6 +62,8 @@ func alwaysWritten(code string) bool {
 	switch code {
 	case "connection.ended": // the only trace of why a client was cut off
 		return true
+	case "transaction.unanswered": // the only trace of a possible duplicate, and one failover can cause many
+		return true
 	case "audit.refused", "audit.denied": // they need no permission, so anyone could fill the disk with them
 		return false
 	}

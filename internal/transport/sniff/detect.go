@@ -20,13 +20,14 @@ const (
 	OpenMQ           // the packets of Open Message Queue
 	OpenMQPortMapper // Open MQ's query for the port of a service
 	Core             // the core protocol of HornetQ and Artemis
+	OpenWire         // the protocol of ActiveMQ Classic
 )
 
 // String returns the protocol's usual name.
 func (p Protocol) String() string {
 	return [...]string{
 		"an unknown protocol", "AMQP 1.0", "AMQP 0-9-1", "MQTT", "STOMP", "HTTP", "TLS",
-		"Open MQ", "Open MQ port mapper", "Artemis core",
+		"Open MQ", "Open MQ port mapper", "Artemis core", "OpenWire",
 	}[p]
 }
 
@@ -71,7 +72,22 @@ func Detect(first []byte) (p Protocol, certain bool) {
 			certain = certain && !bytes.HasPrefix([]byte(prefix), first)
 		}
 	}
-	return Unknown, certain
+	p, decided := detectOpenWire(first)
+	return p, certain && decided
+}
+
+// detectOpenWire looks for a frame of less than 64 KiB that begins like OpenWire's greeting.
+func detectOpenWire(first []byte) (p Protocol, certain bool) {
+	const greeting = "\x00\x00??\x01ActiveMQ"
+	for i, b := range first[:min(len(first), len(greeting))] {
+		if greeting[i] != '?' && greeting[i] != b {
+			return Unknown, true
+		}
+	}
+	if len(first) < len(greeting) {
+		return Unknown, false
+	}
+	return OpenWire, true
 }
 
 // mqttConnect is the first byte of a CONNECT packet.

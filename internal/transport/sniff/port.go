@@ -81,7 +81,7 @@ func (port *Port) explain(p Protocol) string {
 		return fmt.Sprintf("this OncemQ port serves STOMP only over WebSocket; connect with %s://", scheme)
 	case p == TLS || p == port.speaks():
 		return fmt.Sprintf("this OncemQ port serves %s %s TLS; connect with %s://", a.serves, with, scheme)
-	case p == OpenMQ, p == OpenMQPortMapper, p == Core:
+	case p == OpenMQ, p == OpenMQPortMapper, p == Core, p == OpenWire:
 		return port.explainJMS(p)
 	case p == AMQP && port.Role == Admin:
 		return "this OncemQ port serves the admin API, not AMQP 1.0; connect to the port of listen or listen-tls"
@@ -91,14 +91,14 @@ func (port *Port) explain(p Protocol) string {
 	return fmt.Sprintf("this OncemQ port serves %s (%s://), not %s", a.serves, scheme, p)
 }
 
-// explainJMS returns the reason why a client of Open MQ, HornetQ or Artemis is not served. Only the node's log
-// shows it.
+// explainJMS returns the reason why a client of Open MQ, HornetQ, Artemis or ActiveMQ is not served. Only the node's
+// log shows it.
 func (port *Port) explainJMS(p Protocol) string {
 	if port.Role != Clients {
 		return fmt.Sprintf("%s clients must connect to the port of listen or listen-tls", p)
 	}
 	return fmt.Sprintf("this OncemQ port serves %s clients only with TLS: "+
-		"use mq://HOST:PORT/ssljms for Open MQ, or sslEnabled=true for Artemis", p)
+		"use mq://HOST:PORT/ssljms for Open MQ, ssl:// for ActiveMQ, or sslEnabled=true for Artemis", p)
 }
 
 // hint returns a short explanation in the form of a SASL mechanism name, which has at most 20 characters.

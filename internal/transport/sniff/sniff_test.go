@@ -30,6 +30,7 @@ func TestReadRecognizesProtocolsByteByByte(t *testing.T) {
 		"\x10\xff\xff\xff\xff\xff":             Unknown,
 		"\x10\x00\x00\x00":                     Unknown,
 		"CONNECT\naccept-version:1.2\n":        STOMP,
+		"\x00\x00\x01\x52\x01ActiveMQ":         OpenWire,
 		"STOMP\r\n":                            STOMP,
 		"CONNECT example.org:443 HTTP/1.1":     HTTP,
 		"GET / HTTP/1.1\r\n":                   HTTP,

@@ -13,7 +13,9 @@ import { figure } from "../ui/table.js";
 
 /** @import { Column } from "../ui/table.js" */
 
-const protocols = new Map([["amqp", "AMQP 1.0"], ["openmq", "Open MQ"], ["core", "Core"], ["stomp", "STOMP"]]);
+const protocols = new Map([
+  ["amqp", "AMQP 1.0"], ["openmq", "Open MQ"], ["core", "Core"], ["stomp", "STOMP"], ["openwire", "OpenWire"],
+]);
 
 /** @param {API.Connection} c */
 function askClose(c) {

@@ -3,7 +3,6 @@ package frontend
 import (
 	"encoding/binary"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/oncemq/oncemq/internal/gateway"
@@ -99,26 +98,13 @@ func (c *conn) announceBrokers() {
 	c.out.write()
 }
 
-// brokerList orders the nodes for the next reconnect, in which each dead address costs the client 3 s. Healthy nodes
-// come first, beginning after this one so that clients spread out. This node will be the dead one, so only standbys
-// follow it. The list is empty if it must not replace the client's.
+// brokerList orders the nodes for the next reconnect, in which each dead address costs the client 3 s. The list is
+// empty if it must not replace the client's.
 func brokerList(topology protocol.Topology, secure bool) string {
 	if !topology.Complete {
 		return ""
 	}
-	members := topology.Members
-	next := slices.IndexFunc(members, func(m protocol.Member) bool { return m.Self }) + 1
-	members = slices.Concat(members[next:], members[:next])
-	rank := func(m protocol.Member) int {
-		switch {
-		case m.Standby:
-			return 2
-		case m.Up && !m.Self:
-			return 0
-		}
-		return 1
-	}
-	slices.SortStableFunc(members, func(a, b protocol.Member) int { return rank(a) - rank(b) })
+	members := topology.FailoverOrder()
 	format := "mqtcp://%s:%d/jms"
 	if secure {
 		format = "mqssl://%s:%d/ssljms"

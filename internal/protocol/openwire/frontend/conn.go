@@ -1,0 +1,221 @@
+package frontend
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/protocol/openwire"
+)
+
+// pollTime is the longest time between two ticks.
+const pollTime = time.Second
+
+// conn is one connection after its login. It implements gateway.Codec.
+type conn struct {
+	*line
+	gw *gateway.Conn
+	identity
+
+	in        input
+	converter openwire.Converter
+	stored    []byte // scratch space for a message that is sent
+	outgoing  outgoing
+
+	failover    failover
+	replay      replay
+	sessions    sessionTable
+	producers   producerTable
+	consumers   consumerTable
+	txs         txTable
+	temporaries temporaries
+
+	heard, spoke time.Time
+}
+
+func newConn(l *line, gw *gateway.Conn) *conn {
+	c := &conn{line: l, gw: gw, heard: gw.Now(), spoke: gw.Now()}
+	c.in = input{maxMessage: gw.MaxMessageSize(), onHuge: c.producers.awaitCredit}
+	c.outgoing.base = int64(l.random() >> 2)
+	c.failover.c = c
+	c.sessions = sessionTable{c: c, byID: make(map[int64]*session)}
+	c.producers = producerTable{c: c}
+	c.consumers = consumerTable{c: c, byID: make(map[linkID]*consumer)}
+	c.txs = txTable{c: c, byID: make(map[openwire.TransactionID]*transaction)}
+	c.temporaries = temporaries{c: c, own: make(map[string]bool), announced: make(map[string]bool)}
+	return c
+}
+
+func (c *conn) Input(b []byte, now time.Time) (consumed int) {
+	c.heard = now
+	c.producers.resume()
+	for !c.Held() && !c.gw.Done() {
+		p, n, err := c.in.next(&c.codec, b[consumed:])
+		consumed += n
+		if err == nil && p == nil {
+			break
+		}
+		if err == nil {
+			err = c.handle(p)
+		}
+		if err != nil {
+			c.fault(err.Error())
+		}
+	}
+	if c.gw.Done() {
+		return len(b)
+	}
+	return consumed
+}
+
+// handle acts on one command, whose byte slices are valid only during the call.
+func (c *conn) handle(p openwire.Command) error {
+	if (c.greeting == nil) != (p.Type() == openwire.TypeWireFormatInfo) {
+		return errNoGreeting
+	}
+	c.replay.observe(p, c.gw.Now())
+	switch p := p.(type) {
+	case *openwire.WireFormatInfo:
+		return c.greet(p)
+	case *openwire.ConnectionInfo:
+		return c.onConnectionInfo(p)
+	case *openwire.KeepAliveInfo:
+		c.failover.onKeepAlive(p)
+	case *openwire.ShutdownInfo:
+		c.onShutdown()
+	case *openwire.BrokerInfo:
+		return errNetwork
+	case *openwire.ConnectionControl, *openwire.Response: // a replay begins and ends with these
+	default:
+		return c.onRequest(c.accept(p), p)
+	}
+	return nil
+}
+
+func (c *conn) onRequest(r *request, p openwire.Command) error {
+	if !c.active {
+		r.finish(refusal(command.CondIllegalState, "the connection is not open"))
+		return nil
+	}
+	switch p := p.(type) {
+	case *openwire.Message:
+		c.producers.onMessage(r, p)
+	case *openwire.MessageAck:
+		c.consumers.onAck(r, p)
+	case *openwire.TransactionInfo:
+		c.txs.handle(r, p)
+	case *openwire.MessagePull:
+		c.consumers.onPull(r, p)
+	case *openwire.ConsumerControl:
+		c.consumers.onControl(r, p)
+	case *openwire.ConsumerInfo:
+		c.consumers.onAdd(r, p)
+	case *openwire.ProducerInfo:
+		c.producers.onAdd(r, p)
+	case *openwire.SessionInfo:
+		r.finish(c.sessions.add(p.ID.Value))
+	case *openwire.RemoveInfo:
+		c.onRemove(r, p)
+	case *openwire.DestinationInfo:
+		c.onDestinationInfo(r, p)
+	case *openwire.RemoveSubscriptionInfo:
+		name := command.SubscriptionName{ClientID: c.clientID, Name: p.Subscription, Durable: true}
+		c.gw.Catalog().DeleteSubscription(name, r.finish)
+	default:
+		return fmt.Errorf("only a broker may send a command of %v", p.Type())
+	}
+	return nil
+}
+
+// onRemove closes something. What is unknown has been refused, or has ended in a failover.
+func (c *conn) onRemove(r *request, p *openwire.RemoveInfo) {
+	switch id := p.Object.(type) {
+	case openwire.ConnectionID:
+		c.onGoodbye(r, p.LastDelivered)
+		return
+	case openwire.SessionID:
+		c.sessions.remove(id.Value, p.LastDelivered)
+	case openwire.ConsumerID:
+		c.consumers.remove(id, p.LastDelivered)
+	case openwire.ProducerID:
+		c.producers.remove(id)
+	}
+	r.ok()
+}
+
+// fault closes the connection of a client that has broken the protocol.
+func (c *conn) fault(reason string) {
+	if c.greeting != nil {
+		c.write(&openwire.ConnectionError{Exception: &openwire.Exception{Class: openwire.ClassJMS, Text: reason}})
+	}
+	c.gw.LogFault(reason)
+	c.gw.Close(command.EndReset, reason)
+}
+
+// Closed gives no reason to a client that fails over, because frameworks drop a connection on any exception.
+func (c *conn) Closed(no *gateway.Refusal, _ bool) {
+	if c.failover.enabled {
+		c.failover.announce()
+	} else if c.greeting != nil {
+		c.write(&openwire.ConnectionError{Exception: exceptionOf(no)})
+	}
+}
+
+func (c *conn) TakeOutput(spare []byte, now time.Time) []byte {
+	c.producers.resume()
+	if len(c.buf) > 0 {
+		c.spoke = now
+	}
+	return c.take(spare)
+}
+
+func (c *conn) Held() bool { return c.busy() || c.replyBytes >= maxReplyBytes }
+
+// busy reports whether the input waits for this node.
+func (c *conn) busy() bool {
+	return c.opening != nil || c.unanswered >= maxUnanswered || c.producers.holdsInput()
+}
+
+func (c *conn) Memory() gateway.CodecMemory {
+	queued := c.producers.queuedBytes
+	return gateway.CodecMemory{Input: c.in.large.Len() + queued, Queued: queued, Spare: cap(c.buf) + cap(c.stored)}
+}
+
+func (c *conn) Shed() {
+	c.stored = nil
+	c.converter = openwire.Converter{JavaClient: c.converter.JavaClient}
+	if len(c.buf) == 0 {
+		c.buf = nil
+	}
+}
+
+// Deferrable is never true. Deliveries are encoded at once, so they must leave under the lease that admitted them.
+func (c *conn) Deferrable() bool { return false }
+func (c *conn) Pending() int     { return len(c.buf) }
+func (c *conn) Flush()           {}
+func (c *conn) Heartbeat()       { c.failover.probe() }
+
+func (c *conn) Tick(now time.Time, paused bool) time.Time {
+	if c.gw.Done() {
+		return time.Time{}
+	}
+	c.heard = c.gw.LastAlive(c.heard)
+	if paused || c.busy() {
+		c.heard = now
+	}
+	c.producers.resume()
+	c.failover.tick(now)
+	c.consumers.tick(now)
+	c.txs.tick(now)
+	if c.inactivity == 0 {
+		return now.Add(pollTime)
+	}
+	beat := c.inactivity / 3
+	if now.Sub(c.heard) >= c.inactivity+beat {
+		c.gw.Close(command.EndSilent, fmt.Sprintf("the client was silent for %v (its maxInactivityDuration)", c.inactivity))
+	} else if now.Sub(c.spoke) >= beat && len(c.buf) == 0 {
+		c.write(&openwire.KeepAliveInfo{})
+	}
+	return now.Add(min(pollTime, beat))
+}

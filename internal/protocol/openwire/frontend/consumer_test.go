@@ -1,0 +1,182 @@
+package frontend
+
+import (
+	"testing"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/message/jms"
+	"github.com/oncemq/oncemq/internal/protocol/openwire"
+)
+
+func TestPrefetchCountsOnlyWhatTheApplicationHasNotSeen(t *testing.T) {
+	c := newRig(t).dial()
+	c.fill("q", "a", "b", "c", "d", "e")
+	c.must(c.consumer(queue("q"), 2))
+	got := c.expect("a b")
+	c.post(c.ack(openwire.AckDelivered, got[0]))
+	c.expect("c")
+	c.must(c.ack(openwire.AckConsumed, got...))
+	c.expect("d")
+	c.Depth("q", 3)
+}
+
+func TestRollbackLeavesMessagesWithTheConsumer(t *testing.T) {
+	c := newRig(t).dial()
+	c.fill("q", "a", "b")
+	c.must(c.consumer(queue("q"), 2))
+	got := c.expect("a b")
+	for _, steps := range [][]openwire.TransactionOp{nil, {openwire.TxEnd}, {openwire.TxEnd, openwire.TxPrepare}} {
+		begin := c.begin()
+		if steps != nil {
+			begin = c.start("g")
+		}
+		c.post(begin, c.ack(openwire.AckConsumed, got...))
+		for _, step := range steps {
+			c.must(c.op(step))
+		}
+		c.must(c.op(openwire.TxRollback))
+		c.expect("")
+	}
+	c.post(c.ack(openwire.AckPoison, got[0]))
+	c.post(c.begin(), c.ack(openwire.AckConsumed, got[1]))
+	c.must(c.commit())
+	c.Depth("q", 0)
+	c.Depth(command.DeadLetterPrefix+"q", 1)
+}
+
+func TestClosingCountsEachSeenMessageOnce(t *testing.T) {
+	c := newRig(t).dial()
+	c.fill("q", "a", "b", "c")
+	c.must(c.consumer(queue("q"), 3))
+	got := c.expect("a b c")
+	c.post(c.begin(), c.ack(openwire.AckConsumed, got[0]), c.op(openwire.TxRollback))
+	c.post(&openwire.RemoveInfo{Object: c.consumerID(), LastDelivered: got[1].ID.BrokerSequence})
+	c.must(c.consumer(queue("q"), 3))
+	c.expect("a* b* c")
+}
+
+func TestRangeDoesNotConsumeWhatTheClientHasSkipped(t *testing.T) {
+	c := newRig(t).dial()
+	c.fill("q", "a", "b", "c")
+	c.must(c.consumer(queue("q"), 3))
+	got := c.expect("a b c")
+	outside := c.ack(openwire.AckConsumed, got[0], got[2])
+	c.post(c.begin(), c.ack(openwire.AckConsumed, got[0], got[2]))
+	c.call(c.commit(), openwire.ClassTransactionRolledBack)
+	c.must(outside)
+	c.Depth("q", 1)
+}
+
+func TestPullGetsOneMessageOrAnEnd(t *testing.T) {
+	c := newRig(t).dial()
+	c.fill("q", "a", "b")
+	c.must(c.consumer(queue("q"), 0))
+	c.expect("")
+	for _, want := range []string{"a", "b", "end"} {
+		c.post(&openwire.MessagePull{Consumer: c.consumerID(), Timeout: -1})
+		c.expect(want)
+	}
+	c.post(&openwire.MessagePull{Consumer: c.consumerID(), Timeout: 500})
+	c.Wait(400 * time.Millisecond)
+	c.expect("")
+	c.Wait(100 * time.Millisecond)
+	c.expect("end")
+	c.post(&openwire.MessagePull{Consumer: c.consumerID()})
+	c.fill("q", "c", "d")
+	c.expect("c")
+	c.post(&openwire.ConsumerControl{Consumer: c.consumerID(), Prefetch: 10})
+	c.expect("d")
+}
+
+func TestBrowserEndsOnlyAtTheEndOfTheQueue(t *testing.T) {
+	c := newRig(t).dial()
+	c.fill("q", "a", "b", "c")
+	browser := c.consumer(queue("q"), 2)
+	browser.Browser = true
+	c.must(browser)
+	c.post(c.ack(openwire.AckConsumed, c.expect("a b")...))
+	c.expect("c end")
+	c.Depth("q", 3)
+}
+
+func TestVirtualTopicKeepsACopyForEachConsumerQueue(t *testing.T) {
+	r := newRig(t)
+	picky, other := r.dial(), r.dial()
+	selective := picky.consumer(queue("Consumer.A.VirtualTopic.T"), 5)
+	selective.Selector = "wanted = 1"
+	picky.must(selective)
+	other.must(other.consumer(queue("Consumer.B.VirtualTopic.T"), 5))
+	other.must(other.message(topic("VirtualTopic.T"), "m"))
+	other.expect("m")
+	picky.expect("")
+	late := r.dial()
+	late.call(late.message(selective.Destination, "direct"), openwire.ClassInvalidDestination)
+	late.must(late.consumer(selective.Destination, 5))
+	late.expect("m")
+}
+
+func TestRealQueueComesBeforeAVirtualOne(t *testing.T) {
+	const name = "Consumer.A.VirtualTopic.T"
+	c := newRig(t).dial()
+	c.Operate(&command.QueueCreate{Name: name})
+	c.fill(name, "m")
+	c.must(c.consumer(queue(name), 1))
+	c.expect("m")
+}
+
+func TestDurableWildcardSubscriptionOutlivesItsConsumer(t *testing.T) {
+	c := newRig(t).dial()
+	durable := c.consumer(topic("a.>"), 5)
+	durable.Subscription = "s"
+	remove := &openwire.RemoveInfo{Object: c.consumerID()}
+	c.must(durable)
+	c.post(remove, c.message(topic("a.b.c"), "m"), durable)
+	equal(t, c.expect("m")[0].Destination, topic("a.b.c"))
+	c.post(remove)
+	c.must(&openwire.RemoveSubscriptionInfo{Subscription: "s"})
+	c.call(&openwire.RemoveSubscriptionInfo{Subscription: "s"}, openwire.ClassInvalidDestination)
+}
+
+func TestUnsupportedConsumersAreRefusedByName(t *testing.T) {
+	c := newRig(t).dial()
+	for want, p := range map[string]openwire.ConsumerInfo{
+		"composite":                   {Destination: queue("a,b")},
+		"wildcard":                    {Destination: queue("a.*")},
+		"advisory":                    {Destination: topic("ActiveMQ.Advisory.Connection")},
+		"retroactive":                 {Destination: topic("t"), Retroactive: true},
+		"consumer.priority":           {Destination: queue("q"), Priority: 1},
+		"consumer.exclusive":          {Destination: queue("q"), Exclusive: true},
+		openwire.ClassInvalidSelector: {Destination: queue("q"), Selector: "XPATH '/a'"},
+	} {
+		p.ID = c.consumerID()
+		c.call(&p, want)
+	}
+	c.policy("q", command.PolicyValue{Setting: command.Exclusive, Number: 1})
+	c.must(&openwire.ConsumerInfo{ID: c.consumerID(), Destination: queue("q"), Exclusive: true})
+}
+
+func TestReplyQueueIsAnnouncedBeforeItsRequest(t *testing.T) {
+	r := newRig(t)
+	requester, responder := r.dial(), r.dial()
+	replies := openwire.Destination{Kind: jms.TemporaryQueue, Name: "ID:host.example-1:1"}
+	requester.must(&openwire.DestinationInfo{Destination: replies})
+	requester.must(requester.consumer(replies, 1))
+	request := requester.message(queue("q"), "request")
+	request.ReplyTo = replies
+	requester.must(request)
+
+	watcher := responder.consumer(topic("ActiveMQ.Advisory.TempQueue,ActiveMQ.Advisory.TempTopic"), 1000)
+	watcher.ID.Session = connectionSession
+	responder.post(watcher, responder.consumer(queue("q"), 1))
+	got := responder.expect(" request")
+	equal(t, got[0].Advisory.Destination, replies)
+	reply := responder.message(got[1].ReplyTo, "reply")
+	responder.must(&openwire.ProducerInfo{ID: reply.Producer, Destination: replies})
+	responder.must(reply)
+	requester.expect("reply")
+
+	requester.must(&openwire.RemoveInfo{Object: requester.info.ID})
+	responder.must(&openwire.ProducerInfo{ID: reply.Producer, Destination: replies})
+	equal(t, responder.expect("")[0].Advisory.Remove, true)
+}

@@ -1,0 +1,178 @@
+package frontend
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/message/jms"
+	"github.com/oncemq/oncemq/internal/protocol/openwire"
+)
+
+const (
+	advisoryPrefix = "ActiveMQ.Advisory."
+	// maxParts limits the destinations of a composite send.
+	maxParts = 1<<partBits - 1
+)
+
+// schemes are the prefixes with which a part of a composite destination states its own kind.
+var schemes = map[string]jms.DestinationKind{
+	"queue": jms.Queue, "topic": jms.Topic, "temp-queue": jms.TemporaryQueue, "temp-topic": jms.TemporaryTopic,
+}
+
+func routingOf(d openwire.Destination) command.Routing {
+	if d.Kind.IsTopic() {
+		return command.Multicast
+	}
+	return command.Anycast
+}
+
+// temporaryPrefix begins the broker's name for a client's temporary destination. With it, the name counts as generated
+// and needs no permission of its own: see command.ClaimedName.
+func temporaryPrefix(d openwire.Destination) string {
+	return "temporary_destination://" + routingOf(d).String() + "/"
+}
+
+// storedName returns a destination under the broker's name for it.
+func storedName(d openwire.Destination) openwire.Destination {
+	if d.Kind.IsTemporary() && !command.IsTemporary(d.Name) {
+		d.Name = command.TemporaryAddress(routingOf(d), temporaryPrefix(d)+d.Name)
+	}
+	return d
+}
+
+// clientName reverses storedName.
+func clientName(d openwire.Destination) openwire.Destination {
+	name, _ := command.TemporaryName(d.Name)
+	if own, ok := strings.CutPrefix(name, temporaryPrefix(d)); ok && strings.HasPrefix(own, "ID:") {
+		d.Name = own
+	}
+	return d
+}
+
+// appendParts appends the destinations that a name lists, without repeats.
+func appendParts(parts []openwire.Destination, d openwire.Destination) ([]openwire.Destination, *gateway.Refusal) {
+	if !strings.Contains(d.Name, ",") {
+		return append(parts, d), nil
+	}
+	for name := range strings.SplitSeq(d.Name, ",") {
+		part := openwire.Destination{Kind: d.Kind, Name: strings.TrimSpace(name)}
+		if scheme, rest, ok := strings.Cut(part.Name, "://"); ok && schemes[scheme] != jms.UnknownKind {
+			part = openwire.Destination{Kind: schemes[scheme], Name: rest}
+		}
+		if part.Name != "" && !slices.Contains(parts, part) {
+			parts = append(parts, part)
+		}
+		if len(parts) > maxParts {
+			break
+		}
+	}
+	if len(parts) == 0 || len(parts) > maxParts {
+		return nil, refusal(condDestination, "a composite destination must have 1 to %d parts", maxParts)
+	}
+	return parts, nil
+}
+
+func hasWord(name, word string) bool {
+	return strings.Contains(name, word) && slices.Contains(strings.Split(name, "."), word)
+}
+
+// addressOf returns the broker's name for one destination. If subscribing is set, it may be a pattern of topics.
+func addressOf(d openwire.Destination, subscribing bool) (string, *gateway.Refusal) {
+	switch {
+	case d.Kind == jms.UnknownKind || d.Name == "":
+		return "", refusal(condDestination, "the destination is missing")
+	case d.Kind == jms.Topic && strings.HasPrefix(d.Name, advisoryPrefix):
+		return "", unsupported("the advisory topic %.300q: use its events or its admin API", d.Name)
+	case strings.Contains(d.Name, ","):
+		return "", unsupported("the composite destination %.300q, except for sending", d.Name)
+	case d.Kind.IsTemporary():
+		return storedName(d).Name, nil
+	case hasWord(d.Name, command.AnyWords):
+		return "", refusal(condDestination, "%.300q has the word #, which is reserved for patterns", d.Name)
+	case !hasWord(d.Name, "*") && !hasWord(d.Name, ">"):
+		return d.Name, nil
+	case !subscribing || d.Kind != jms.Topic:
+		return "", unsupported("the wildcard %.300q, except for subscribing to topics", d.Name)
+	}
+	words := strings.Split(d.Name, ".")
+	if at := slices.Index(words, ">"); at >= 0 {
+		words = append(words[:at], command.AnyWords)
+	}
+	return strings.Join(words, "."), nil
+}
+
+// virtualTopicOf returns the topic VirtualTopic.X for the queue Consumer.NAME.VirtualTopic.X, and otherwise "".
+func virtualTopicOf(d openwire.Destination) string {
+	rest, ok := strings.CutPrefix(d.Name, "Consumer.")
+	_, topic, _ := strings.Cut(rest, ".")
+	if !ok || d.Kind != jms.Queue || !strings.HasPrefix(topic, "VirtualTopic.") {
+		return ""
+	}
+	return topic
+}
+
+// route checks a destination and the permission to send to it.
+func (c *conn) route(d openwire.Destination) (to gateway.Destination, no *gateway.Refusal) {
+	address, no := addressOf(d, false)
+	if no != nil {
+		return to, no
+	}
+	to, no = c.gw.Route(address, routingOf(d))
+	to.MustExist = virtualTopicOf(d) != "" // a new queue would hide the subscription of that name from its consumers
+	return to, no
+}
+
+// onDestinationInfo creates or deletes a queue or topic.
+func (c *conn) onDestinationInfo(r *request, p *openwire.DestinationInfo) {
+	d := p.Destination
+	switch address, no := addressOf(d, false); {
+	case no != nil:
+		r.finish(no)
+	case p.Remove:
+		delete(c.temporaries.own, address)
+		c.deleteAddress(r, d, address)
+	case d.Kind.IsTemporary():
+		c.temporaries.create(r, address)
+	case virtualTopicOf(d) != "":
+		c.findVirtual(d, func(_ gateway.Source, no *gateway.Refusal) { r.finish(no) })
+	default:
+		c.gw.Catalog().CreateAddress(address, routingOf(d), func(_ bool, no *gateway.Refusal) { r.finish(no) })
+	}
+}
+
+// deleteAddress succeeds for a missing address, as ActiveMQ does.
+func (c *conn) deleteAddress(r *request, d openwire.Destination, address string) {
+	missing := func(no *gateway.Refusal) bool { return no != nil && no.Condition == command.CondNotFound }
+	finish := func(no *gateway.Refusal) {
+		if missing(no) {
+			no = nil
+		}
+		r.finish(no)
+	}
+	c.gw.Catalog().DeleteAddress(address, routingOf(d), func(no *gateway.Refusal) {
+		if missing(no) && virtualTopicOf(d) != "" {
+			c.gw.Catalog().DeleteSubscription(command.SubscriptionName{Name: d.Name, Durable: true}, finish)
+			return
+		}
+		finish(no)
+	})
+}
+
+// findVirtual returns what the consumer queue of a virtual topic stands for: the queue if it exists, and otherwise the
+// user's shared durable subscription of that name, which it creates.
+func (c *conn) findVirtual(d openwire.Destination, done func(gateway.Source, *gateway.Refusal)) {
+	c.gw.Catalog().QueryAddress(d.Name, func(info command.AddressInfo, no *gateway.Refusal) {
+		if no != nil || info.Exists && !info.Temporary {
+			done(gateway.Source{Address: d.Name, Routing: command.Anycast}, no)
+			return
+		}
+		o := gateway.SubscriptionOptions{
+			SubscriptionName: command.SubscriptionName{Name: d.Name, Durable: true}, Topic: virtualTopicOf(d), Shared: true,
+		}
+		c.gw.Catalog().CreateSubscription(o, func(_ bool, no *gateway.Refusal) {
+			done(gateway.Source{Address: o.Topic, Queue: o.Name}, no)
+		})
+	})
+}

@@ -1,0 +1,275 @@
+package frontend
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/message/jms"
+	"github.com/oncemq/oncemq/internal/protocol"
+	"github.com/oncemq/oncemq/internal/protocol/openwire"
+)
+
+// commitUnheard commits one message to q, and loses the answer.
+func (c *peer) commitUnheard() (commandID int32) {
+	c.t.Helper()
+	c.post(c.begin(), c.message(queue("q"), "m"))
+	c.wire.Deafen()
+	return c.call(c.commit(), noAnswer).Head().CommandID
+}
+
+func TestLostAnswerIsRepeatedBeforeTheGreeting(t *testing.T) {
+	c := newRig(t).dial()
+	commit, token := c.commitUnheard(), c.token()
+	for range 2 { // the repeat can be lost too
+		c.reconnect(token)
+		equal(t, answerIn(c.early, commit), success)
+		equal(t, len(c.wire.Logged()), 0)
+	}
+	c.Depth("q", 1)
+}
+
+func TestEverySessionGetsItsLostAnswer(t *testing.T) {
+	c := newRig(t).dial()
+	c.post(&openwire.SessionInfo{ID: openwire.SessionID{Connection: c.info.ID, Value: 2}})
+	c.commitUnheard()
+	first, second := c.commitUnheard(), c.commitUnheard()
+	c.reconnect(c.token())
+	equal(t, answerIn(c.early, first), success)
+	equal(t, answerIn(c.early, second), success)
+	equal(t, len(c.early), 2)
+}
+
+func TestOnePhaseXACommitGetsItsLostAnswer(t *testing.T) {
+	c := newRig(t).dial()
+	c.post(c.start("g"), c.message(queue("q"), "m"), c.op(openwire.TxEnd))
+	commit := c.must(c.commit())
+	c.reconnect(c.token())
+	equal(t, answerIn(c.early, commit.Head().CommandID), success)
+}
+
+func TestCommitWithoutAnEarlyAnswerNeverTakesEffect(t *testing.T) {
+	c := newRig(t).dial()
+	c.policy("q", command.PolicyValue{Setting: command.MaxMessages, Number: 1})
+	c.post(c.begin(), c.message(queue("q"), "a"), c.message(queue("q"), "b"))
+	c.call(c.commit(), openwire.ClassTransactionRolledBack)
+	c.post(c.begin(), c.message(queue("q"), "late"))
+	old := *c
+	c.greet(c.token())
+	equal(t, len(c.early), 0)
+	old.call(old.commit(), noAnswer)
+	c.Depth("q", 0)
+}
+
+func TestNodeWithoutAMajorityDoesNotGreetAToken(t *testing.T) {
+	c := newRig(t).dial()
+	c.noQuorum = true
+	c.next = c.protocol.Handshake(t.Context(), fakeLogin{})
+	step := c.step(&openwire.WireFormatInfo{Version: openwire.MaxVersion, Host: c.token()})
+	equal(t, step.Status, protocol.Failed)
+	equal(t, len(step.Output), 0)
+}
+
+func TestTokenIsVoidOnceTheClientHasTheNextOne(t *testing.T) {
+	c := newRig(t).dial()
+	c.commitUnheard()
+	used := c.token()
+	c.reconnect(used)
+	c.echo()
+	reader := c.newPeer()
+	reader.greet(used)
+	equal(t, len(reader.early), 0)
+	c.post(c.begin(), c.message(queue("q"), "m"))
+	c.must(c.commit())
+	c.must(&openwire.RemoveInfo{Object: c.info.ID})
+	c.post(&openwire.ShutdownInfo{})
+	equal(t, c.State().Sessions(), 0)
+}
+
+func TestTokenOfAConnectionInUseRevealsNothing(t *testing.T) {
+	c := newRig(t).dial()
+	c.commitUnheard()
+	c.alive = true
+	c.greet(c.token())
+	equal(t, len(c.early), 0)
+}
+
+func TestCommitWaitsUntilTheClientHasItsNewToken(t *testing.T) {
+	c := newRig(t).dial()
+	c.reconnect(c.token())
+	c.post(c.begin(), c.message(queue("q"), "m"))
+	commit := c.call(c.commit(), noAnswer)
+	c.Depth("q", 0)
+	c.echo()
+	c.answered(commit, success)
+	c.Depth("q", 1)
+}
+
+func TestClientThatNeverEchoesLosesOnlyOneTransaction(t *testing.T) {
+	c := newRig(t).dial()
+	c.reconnect(c.token())
+	c.post(c.begin(), c.message(queue("q"), "m"))
+	commit := c.call(c.commit(), noAnswer)
+	c.Wait(echoWait + pollTime)
+	c.answered(commit, openwire.ClassTransactionRolledBack)
+	c.post(c.begin(), c.message(queue("q"), "m"))
+	c.must(c.commit())
+	c.Depth("q", 1)
+}
+
+func TestReconnectWithoutTheTokenNamesTheLastCommit(t *testing.T) {
+	c := newRig(t).dial()
+	c.commitUnheard()
+	c.commitUnheard()
+	c.reconnect("host")
+	equal(t, fmt.Sprint(c.wire.Logged()), "[unanswered: [TX:ID:client-1:2]]")
+}
+
+func TestTokenFromAnotherTimelineIsReported(t *testing.T) {
+	token := newRig(t).dial().token()
+	c := newRig(t).newPeer()
+	c.reconnect(token)
+	equal(t, fmt.Sprint(c.wire.Logged()), "[unanswered: []]")
+}
+
+func TestOtherNodesAreAnnouncedFirst(t *testing.T) {
+	urls := strings.Split(newRig(t).dial().brokers, ",")
+	for i, url := range urls {
+		address, _, _ := strings.Cut(url, "?")
+		equal(t, address, []string{"ssl://[::1]:2", "ssl://one:1"}[i%2])
+	}
+	slices.Sort(urls)
+	equal(t, len(slices.Compact(urls)), 2*listRounds)
+}
+
+func TestReplayWithoutItsAcknowledgementIsRolledBack(t *testing.T) {
+	for _, sends := range []bool{true, false} {
+		c := newRig(t).dial()
+		c.fill("in", "a")
+		consumer := c.must(c.consumer(queue("in"), 1))
+		work := []openwire.Command{c.begin()}
+		if sends {
+			work = append(work, c.message(queue("out"), "b"))
+		}
+		c.post(work...)
+		c.post(c.ack(openwire.AckConsumed, c.expect("a")...))
+		c.reconnect(c.token())
+		c.post(consumer)
+		c.post(work...)
+		c.echo()
+		c.call(c.commit(), openwire.ClassTransactionRolledBack)
+		c.Depth("in", 1)
+		c.Depth("out", 0)
+	}
+}
+
+func TestTransactionsThatLackNothingCommitAfterAFailover(t *testing.T) {
+	c := newRig(t).dial()
+	begin, send := c.begin(), c.message(queue("q"), "a")
+	c.post(begin, send)
+	c.last++ // another session's command is lost
+	c.reconnect(c.token())
+	c.post(begin, send)
+	c.echo()
+	c.must(c.commit())
+
+	c.reconnect(c.token())
+	c.must(c.consumer(queue("q"), 1))
+	c.post(c.begin(), c.ack(openwire.AckConsumed, c.expect("a")...))
+	c.echo()
+	c.must(c.commit())
+	c.Depth("q", 0)
+}
+
+func TestMessageOfAnEarlierConnectionCannotBeCommitted(t *testing.T) {
+	c := newRig(t).dial()
+	c.fill("in", "a")
+	consumer := c.must(c.consumer(queue("in"), 1))
+	old := c.expect("a")[0]
+	c.reconnect(c.token())
+	c.post(consumer)
+	c.echo()
+	again := c.expect("a*")[0]
+	equal(t, again.ID.Text, old.ID.Text)
+	equal(t, again.ID.Producer == old.ID.Producer, false)
+	c.post(c.begin(), c.message(queue("out"), "b"), c.ack(openwire.AckConsumed, old))
+	c.call(c.commit(), openwire.ClassTransactionRolledBack)
+	c.post(c.ack(openwire.AckPoison, old))
+	c.post(c.begin(), c.ack(openwire.AckConsumed, old))
+	equal(t, c.open, false)
+	c.Depth("in", 1)
+	c.Depth("out", 0)
+}
+
+func TestResendIsStoredOnce(t *testing.T) {
+	for _, start := range []int32{10, math.MaxInt32 - 1, -2} { // command IDs wrap around
+		c := newRig(t).dial()
+		c.last = start
+		first := c.must(c.message(queue("a,b"), "1"))
+		c.last++
+		second := c.must(c.message(queue("a"), "2"))
+		c.reconnect("host")
+		c.must(first)
+		c.must(second)
+		c.must(c.message(queue("a"), "3"))
+		c.Depth("a", 3)
+		c.Depth("b", 1)
+	}
+}
+
+func TestResendThatWasOvertakenIsNotConfirmed(t *testing.T) {
+	c := newRig(t).dial()
+	lost := c.message(queue("q"), "1")
+	c.last++
+	lost.CommandID = c.last
+	c.reconnect("host")
+	c.must(c.message(queue("q"), "2"))
+	c.call(lost, "was not stored")
+}
+
+func TestReplayedBranchGetsItsFirstAnswers(t *testing.T) {
+	c := newRig(t).dial()
+	work := []openwire.Command{c.start("g"), c.message(queue("q"), "m"), c.op(openwire.TxEnd)}
+	c.post(work...)
+	prepare, commit := c.must(c.op(openwire.TxPrepare)), c.op(openwire.TxCommitTwoPhase)
+	for range 2 {
+		c.reconnect(c.token())
+		c.post(work...)
+		c.must(prepare)
+		c.must(commit)
+		c.Depth("q", 1)
+	}
+}
+
+func TestReplayOfAResumedBranchIsRolledBack(t *testing.T) {
+	for _, decision := range []openwire.TransactionOp{openwire.TxPrepare, openwire.TxCommitOnePhase} {
+		c := newRig(t).dial()
+		c.post(c.start("g"), c.message(queue("q"), "first half"), c.op(openwire.TxEnd))
+		c.wire.Cut()
+		c.reconnect(c.token())
+		c.post(c.start("g"), c.message(queue("q"), "second half"), c.op(openwire.TxEnd))
+		c.echo()
+		c.call(c.op(decision), "xaErrorCode:100")
+		c.post(c.start("next"), c.message(queue("q"), "whole"), c.op(openwire.TxEnd))
+		c.must(c.commit())
+		c.Depth("q", 1)
+	}
+}
+
+func TestFailoversDoNotMakeDeadLettersOfPrefetchedMessages(t *testing.T) {
+	c := newRig(t).dial()
+	m := c.message(queue("q"), "a")
+	m.Properties = openwire.AppendMap(nil, jms.Fields{{Name: []byte("own"), Value: jms.Long(1)}})
+	c.must(m)
+	consumer := c.must(c.consumer(queue("q"), 1))
+	for range clientRedeliveries + 1 {
+		c.reconnect(c.token())
+		c.post(consumer)
+	}
+	fields, err := openwire.ParseMap(c.expect("a*******")[0].Properties)
+	equal(t, err, nil)
+	equal(t, string(fields[0].Name)+" "+string(fields[1].Name), "redeliveryDelay own")
+}

@@ -1,0 +1,70 @@
+package frontend
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/protocol"
+	"github.com/oncemq/oncemq/internal/protocol/openwire"
+)
+
+const (
+	// The client's silence that ends a connection is its own choice, within these limits.
+	minInactivity = 100 * time.Millisecond
+	maxInactivity = 24 * time.Hour
+)
+
+var (
+	errNoGreeting = errors.New("the first frame must be the only WireFormatInfo")
+	errNetwork    = errors.New("networks of brokers are not supported: use a bridge")
+)
+
+// line is what the handshake passes on to the connection.
+type line struct {
+	output
+	cfg    *Config
+	socket protocol.Socket
+	// greeting is the client's, or nil before it has come.
+	greeting *openwire.WireFormatInfo
+	// inactivity is the agreed limit on silence, or 0 for none.
+	inactivity time.Duration
+	// hadToken is set if the greeting had a token. answered is the ledger whose answers were repeated for it, or zero.
+	hadToken bool
+	answered command.SessionID
+}
+
+func newLine(cfg *Config, socket protocol.Socket) *line {
+	return &line{cfg: cfg, socket: socket, output: output{codec: openwire.Codec{Version: openwire.MaxVersion}}}
+}
+
+// greet answers the client's greeting.
+func (l *line) greet(p *openwire.WireFormatInfo) error {
+	if p.Version < openwire.MinVersion {
+		return fmt.Errorf("OpenWire version %d is not supported: use a client with version %d or later",
+			p.Version, openwire.MinVersion)
+	}
+	l.greeting = p
+	l.codec.Version = min(p.Version, openwire.MaxVersion)
+	if p.MaxInactivity > 0 {
+		asked := time.Duration(min(p.MaxInactivity, maxInactivity.Milliseconds())) * time.Millisecond
+		l.inactivity = max(asked, minInactivity)
+	}
+	// There is no limit on frames, because a client would replay a transaction with a larger one for ever.
+	l.write(&openwire.WireFormatInfo{
+		Version: openwire.MaxVersion, MaxInactivity: l.inactivity.Milliseconds(), InitialDelay: p.InitialDelay,
+		MaxFrameSize: math.MaxInt64, TCPNoDelay: true, ProviderName: "OncemQ", ProviderVersion: l.cfg.Version,
+	})
+	// With a common ID, transaction managers would join the XA branches of connections to different nodes.
+	l.write(&openwire.BrokerInfo{BrokerID: fmt.Sprintf("ID:oncemq-%016x", l.random()), Name: "oncemq"})
+	return nil
+}
+
+func (l *line) random() uint64 {
+	var b [8]byte
+	l.cfg.Random(b[:])
+	return binary.BigEndian.Uint64(b[:])
+}

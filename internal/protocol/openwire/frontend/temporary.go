@@ -1,0 +1,129 @@
+package frontend
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/message/jms"
+	"github.com/oncemq/oncemq/internal/protocol/openwire"
+)
+
+const (
+	// Above keptAnnouncements, each new announcement makes the connection check two old ones.
+	keptAnnouncements = 256
+	// maxAnnouncements limits those that it remembers. Further ones are never withdrawn.
+	maxAnnouncements = 20_000
+)
+
+// temporaries handles temporary queues and topics. A client refuses to send to one that no advisory has announced. It
+// is told only of those that it has met, so that it learns nothing about other clients.
+type temporaries struct {
+	c   *conn
+	own map[string]bool // by address
+	// watcher is the client's consumer of the advisories, or zero.
+	watcher openwire.ConsumerID
+	// announced has the addresses that the client takes to exist. unchecked lists them, oldest first.
+	announced map[string]bool
+	unchecked []openwire.Destination
+}
+
+// isTemporaryAdvisory reports whether a consumer asks for the advisories that every connection watches.
+func isTemporaryAdvisory(d openwire.Destination) bool {
+	const queues, topics = advisoryPrefix + "TempQueue", advisoryPrefix + "TempTopic"
+	name := strings.ReplaceAll(d.Name, "topic://", "")
+	return d.Kind == jms.Topic && (name == queues+","+topics || name == topics+","+queues)
+}
+
+func (t *temporaries) create(r *request, address string) {
+	t.c.gw.Catalog().CreateTemporary(address, func(_ bool, no *gateway.Refusal) {
+		if no == nil {
+			t.own[address] = true
+		}
+		r.finish(no)
+	})
+}
+
+func (t *temporaries) deleteOwn() {
+	for _, address := range slices.Sorted(maps.Keys(t.own)) {
+		// If this fails, the address ends with the connection.
+		t.c.gw.Catalog().DeleteAddress(address, command.TemporaryRouting(address), func(*gateway.Refusal) {})
+	}
+	clear(t.own)
+}
+
+// watch starts the advisories. In a replay, other consumers may have got messages before.
+func (t *temporaries) watch(id openwire.ConsumerID) {
+	t.watcher = id
+	for _, d := range t.unchecked {
+		t.advise(d, false)
+	}
+}
+
+func (t *temporaries) watched() bool { return t.watcher != openwire.ConsumerID{} }
+
+// announce lets the client send to a temporary destination, which has the broker's name.
+func (t *temporaries) announce(d openwire.Destination) {
+	if t.own[d.Name] || t.announced[d.Name] || !t.watched() && !t.c.replay.possible {
+		return
+	}
+	t.advise(d, false)
+	if len(t.announced) < maxAnnouncements && len(d.Name) <= command.MaxName {
+		t.announced[d.Name] = true
+		t.unchecked = append(t.unchecked, d)
+	}
+	for range min(2, len(t.unchecked)-keptAnnouncements) {
+		t.checkOldest()
+	}
+}
+
+func (t *temporaries) checkOldest() {
+	d := t.unchecked[0]
+	t.unchecked = t.unchecked[1:]
+	t.query(d, func(exists bool) {
+		if exists {
+			t.unchecked = append(t.unchecked, d)
+		}
+	})
+}
+
+// refresh tells the client whether a temporary destination exists, and then calls done.
+func (t *temporaries) refresh(d openwire.Destination, done func()) {
+	if t.own[d.Name] || !t.watched() {
+		done()
+		return
+	}
+	t.query(d, func(exists bool) {
+		if exists {
+			t.announce(d)
+		}
+		done()
+	})
+}
+
+// query withdraws a destination if it is gone.
+func (t *temporaries) query(d openwire.Destination, done func(exists bool)) {
+	t.c.gw.Catalog().QueryAddress(d.Name, func(info command.AddressInfo, _ *gateway.Refusal) {
+		if !info.Exists {
+			delete(t.announced, d.Name)
+			t.advise(d, true)
+		}
+		done(info.Exists)
+	})
+}
+
+func (t *temporaries) advise(d openwire.Destination, gone bool) {
+	if !t.watched() {
+		return
+	}
+	topic := openwire.Destination{Kind: jms.Topic, Name: advisoryPrefix + "TempQueue"}
+	if d.Kind.IsTopic() {
+		topic.Name = advisoryPrefix + "TempTopic"
+	}
+	t.c.write(&openwire.MessageDispatch{Consumer: t.watcher, Destination: topic, Message: &openwire.Message{
+		ID: t.c.outgoing.nextID(), Destination: topic,
+		Advisory: &openwire.DestinationInfo{Destination: clientName(d), Remove: gone},
+	}})
+}
