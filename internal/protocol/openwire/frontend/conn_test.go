@@ -129,3 +129,12 @@ func TestHugeMessageWaitsInTheSocketForCredit(t *testing.T) {
 	c.Wait(time.Second)
 	c.Depth("q", 1)
 }
+
+func TestBranchThatHasTimedOutCannotBeResumed(t *testing.T) {
+	c := newRig(t).dial()
+	c.post(c.start("g"), c.message(queue("q"), "first half"), c.op(openwire.TxEnd))
+	c.Wait(7 * time.Minute)
+	c.post(c.start("g"), c.message(queue("q"), "second half"), c.op(openwire.TxEnd))
+	c.call(c.commit(), "xaErrorCode:100")
+	c.Depth("q", 0)
+}

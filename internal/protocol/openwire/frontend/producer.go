@@ -139,7 +139,8 @@ func (t *producerTable) onMessage(r *request, p *openwire.Message) {
 			return
 		}
 	case no != nil && c.reconnected && !p.ResponseRequired:
-		t.finish(x) // with trackMessages, a client also repeats the sends of sessions that it has closed
+		c.gw.LogRefusal("an asynchronous send of a closed session was dropped; with trackMessages, it may be a repeat")
+		t.finish(x)
 		return
 	case no != nil:
 		r.finish(no)

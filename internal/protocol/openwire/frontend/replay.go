@@ -15,7 +15,8 @@ const (
 )
 
 // replay tells which transactions a reconnected client may have begun on an earlier connection. It replays those
-// without their acknowledgements, and marks neither them nor the end of the replay. The zero value is a first connection.
+// without their acknowledgements, and marks neither them nor the end of the replay. The zero value is for a first
+// connection.
 type replay struct {
 	// possible is set until a command proves that the replay is over.
 	possible bool
@@ -63,7 +64,7 @@ func followsReplay(p openwire.Command) bool {
 	return false
 }
 
-// onEcho handles the echo that follows the list of nodes. A client that uses such lists takes one only after its replay.
+// onEcho handles the echo that follows the list of nodes. A client that uses the list takes it after its replay.
 func (r *replay) onEcho(now time.Time, usesList bool) {
 	r.possible = r.possible && !usesList
 	r.likelyUntil = now.Add(replayAfterEcho)

@@ -15,7 +15,7 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/openwire"
 )
 
-// rig is a broker in memory. Its clients write single commands, so that tests can do what a real one does only in a race.
+// rig is a broker in memory. Its clients write single commands, to do what a real one does only in a race.
 type rig struct {
 	*gatewaytest.Broker
 	t        *testing.T
@@ -232,6 +232,7 @@ func (c *peer) must(p openwire.Command) openwire.Command {
 func queue(name string) openwire.Destination {
 	return openwire.Destination{Kind: jms.Queue, Name: name}
 }
+
 func topic(name string) openwire.Destination {
 	return openwire.Destination{Kind: jms.Topic, Name: name}
 }

@@ -226,7 +226,7 @@ func (t *txTable) recover(r *request) {
 	})
 }
 
-// tick forgets the branches that another connection or a time-out has ended, and returns the messages that are left.
+// tick lets go of the branches that another connection or a time-out has ended, and of their messages.
 func (t *txTable) tick(now time.Time) {
 	var over []*transaction
 	for _, x := range t.byID {
@@ -241,6 +241,12 @@ func (t *txTable) tick(now time.Time) {
 			_ = h.consumer.gw.Settle([]*gateway.Delivery{h.delivery}, released, true) // only annotations can be refused
 		}
 		x.forgetAcked()
+		if cause, early := x.gw.RolledBack(); early && cause.Reason != command.ReasonClient {
+			// Without this record, a resume would start the branch again, and commit only its later work.
+			x.fail(cmp.Or(cause.Refusal, notOpen))
+			x.gw, x.branch = nil, branch{}
+			continue
+		}
 		delete(t.byID, x.id)
 	}
 }
