@@ -151,6 +151,9 @@ oncemq def lint definitions.yaml
 	echo '<addresses><address name="invoices"><anycast/></address></addresses>' > broker.xml
 oncemq migrate artemis broker.xml > migrated.yaml
 	says 'queue invoices' oncemq def diff migrated.yaml
+	echo '<broker><destinations><queue physicalName="parcels"/></destinations></broker>' > activemq.xml
+oncemq migrate activemq activemq.xml --queue '>' --topic 'prices.>' > migrated.yaml
+	says 'queue ActiveMQ.DLQ' oncemq def diff migrated.yaml
 	echo imq.autocreate.topic=true > config.properties
 oncemq migrate openmq config.properties > migrated.yaml
 	says 'queue mq.sys.dmq' oncemq def diff migrated.yaml

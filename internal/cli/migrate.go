@@ -15,34 +15,46 @@ import (
 )
 
 func migrateCommand() *cobra.Command {
-	var properties, subscriptions []string
+	var properties []string
+	var source migrate.Source
 	artemis := local("artemis FILE...", "Translate the configuration of ActiveMQ Artemis or HornetQ into definitions\n"+
 		"Give broker.xml, and any of artemis-users.properties, artemis-roles.properties and login.config.\n"+
 		"For HornetQ, give hornetq-configuration.xml, hornetq-jms.xml and hornetq-users.xml.\n"+
 		"For WildFly or JBoss, give standalone*.xml and application-roles.properties.\n"+
 		"The definitions go to standard output, for \"oncemq def apply\". Everything that they\n"+
 		"do not express exactly is listed on standard error.",
-		func(c *call) error { return translateFiles(c, migrate.Artemis, properties, subscriptions) })
+		func(c *call) error { return translateFiles(c, migrate.Artemis, properties, source) })
 	artemis.Aliases = []string{"hornetq", "wildfly"}
-	artemis.Flags().StringArrayVar(&subscriptions, "subscription", nil,
+	artemis.Flags().StringArrayVar(&source.Subscriptions, "subscription", nil,
 		"`NAME` of a multicast queue that a JMS durable subscriber reads, and that needs no queue; can be repeated")
 	openMQ := local("openmq FILE...", "Translate the configuration of Open MQ into definitions\n"+
 		"Give config.properties, the user file passwd, accesscontrol.properties, and the output\n"+
 		"of \"imqcmd query dst\" for each destination, in any order.\n"+
 		"The definitions go to standard output, for \"oncemq def apply\". Everything that they\n"+
 		"do not express exactly is listed on standard error.",
-		func(c *call) error { return translateFiles(c, migrate.OpenMQ, properties, nil) })
-	for _, command := range []*cobra.Command{artemis, openMQ} {
+		func(c *call) error { return translateFiles(c, migrate.OpenMQ, properties, source) })
+	classic := local("activemq FILE...", "Translate the configuration of ActiveMQ Classic into definitions\n"+
+		"Give activemq.xml, and any of users.properties, groups.properties, login.config and\n"+
+		"credentials.properties.\n"+
+		"The definitions go to standard output, for \"oncemq def apply\". Everything that they\n"+
+		"do not express exactly is listed on standard error.",
+		func(c *call) error { return translateFiles(c, migrate.ActiveMQ, properties, source) })
+	classic.Flags().StringArrayVar(&source.Queues, "queue", nil,
+		"`NAME` of a queue that the files do not declare, or a wildcard whose names are all queues; can be repeated")
+	classic.Flags().StringArrayVar(&source.Topics, "topic", nil,
+		"`NAME` of a topic that the files do not declare, or a wildcard whose names are all topics; can be repeated")
+	for _, command := range []*cobra.Command{classic, artemis, openMQ} {
 		command.Flags().StringArrayVarP(&properties, "property", "D", nil,
 			"`NAME=VALUE` of a ${NAME} in the files (default: the environment variable NAME); can be repeated")
 	}
-	return noun("migrate", "Translate another broker's configuration", artemis, openMQ)
+	return noun("migrate", "Translate another broker's configuration", classic, artemis, openMQ)
 }
 
 // translator translates the files of one kind of broker.
 type translator func(ctx context.Context, source migrate.Source, files []string) (*migrate.Result, error)
 
-func translateFiles(c *call, translate translator, properties, subscriptions []string) error {
+// translateFiles completes a source that has the values of the flags.
+func translateFiles(c *call, translate translator, properties []string, source migrate.Source) error {
 	given := map[string]string{}
 	for _, text := range properties {
 		name, value, ok := input.Assignment(text)
@@ -51,21 +63,18 @@ func translateFiles(c *call, translate translator, properties, subscriptions []s
 		}
 		given[name] = value
 	}
-	source := migrate.Source{
-		Subscriptions: subscriptions,
-		Read: func(_ context.Context, name string) (raw []byte, err error) {
-			err = fromFile(c.Command, name, func(r io.Reader) (err error) {
-				raw, err = input.Bytes(r, input.MaxDefinitions)
-				return err
-			})
-			return raw, err
-		},
-		Property: func(name string) (string, bool) {
-			if value, ok := given[name]; ok {
-				return value, true
-			}
-			return os.LookupEnv(name)
-		},
+	source.Read = func(_ context.Context, name string) (raw []byte, err error) {
+		err = fromFile(c.Command, name, func(r io.Reader) (err error) {
+			raw, err = input.Bytes(r, input.MaxDefinitions)
+			return err
+		})
+		return raw, err
+	}
+	source.Property = func(name string) (string, bool) {
+		if value, ok := given[name]; ok {
+			return value, true
+		}
+		return os.LookupEnv(name)
 	}
 	ctx := c.Context()
 	result, err := input.Await(ctx, func() (*migrate.Result, error) { return translate(ctx, source, c.args) })

@@ -14,6 +14,9 @@ func TestMigratedDefinitionsApplyToANode(t *testing.T) {
 		files           []string
 		allowed, denied string
 	}{
+		"activemq": {
+			[]string{"activemq.xml", "users.properties", "groups.properties"}, "web orders send", "web orders.audit consume",
+		},
 		"artemis": {
 			[]string{"etc/broker.xml", "etc/artemis-users.properties", "etc/artemis-roles.properties"},
 			"web orders.new send", "zoë orders.eu consume",

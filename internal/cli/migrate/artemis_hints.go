@@ -120,7 +120,7 @@ func reportAcceptors(r *report, config *element) {
 		var served, missing []string
 		if m := acceptorProtocols.FindStringSubmatch(url); m != nil {
 			for protocol := range strings.SplitSeq(strings.ToUpper(m[1]), ",") {
-				if slices.Contains([]string{"CORE", "HORNETQ", "AMQP", "STOMP"}, protocol) {
+				if slices.Contains([]string{"CORE", "HORNETQ", "AMQP", "STOMP", "OPENWIRE"}, protocol) {
 					served = append(served, protocol)
 				} else {
 					missing = append(missing, protocol)

@@ -4,17 +4,12 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/broker/state"
 	corewire "github.com/oncemq/oncemq/internal/protocol/core"
 )
-
-// maxRouteStem leaves room for a number in a route's name, in bytes.
-const maxRouteStem = 90
 
 // boundQueue is a queue that is not simply its address. It becomes a plain queue that a route feeds.
 type boundQueue struct {
@@ -29,8 +24,7 @@ type boundQueue struct {
 // router writes the routes for diverts and for bound queues.
 type router struct {
 	addressReader
-	specs  map[string]admin.RouteSpec
-	routes []command.Route
+	*routeList
 	// hubs has the topic that distributes the messages of an anycast address, by the address.
 	hubs map[string]string
 	// subscriptions has the names in Source.Subscriptions, and whether each has been found.
@@ -42,7 +36,7 @@ type router struct {
 func readRoutes(
 	r *report, config *element, names *artemisNames, subscriptions []string,
 ) (map[string]admin.RouteSpec, error) {
-	rt := router{addressReader: addressReader{r, names}, specs: map[string]admin.RouteSpec{}, hubs: map[string]string{}}
+	rt := router{addressReader: addressReader{r, names}, routeList: newRouteList(r), hubs: map[string]string{}}
 	rt.subscriptions = map[string]bool{}
 	for _, name := range subscriptions {
 		rt.subscriptions[name] = false
@@ -206,37 +200,4 @@ func (rt *router) addHub(q *boundQueue) string {
 		rt.r.note(Changed, q.e, "the messages of its address pass through the new topic %q, which has the routes", hub)
 	}
 	return hub
-}
-
-// unusedName returns a name for a route that is like text, and is not a key of used.
-func unusedName[T any](text string, used map[string]T) string {
-	stem := cmp.Or(plainName(text), "route")
-	stem = stem[:min(len(stem), maxRouteStem)]
-	name := stem
-	for n := 2; ; n++ {
-		if _, exists := used[name]; !exists {
-			return name
-		}
-		name = stem + "-" + strconv.Itoa(n)
-	}
-}
-
-// add writes a route for e, or reports why a node would refuse it.
-func (rt *router) add(e *element, name string, spec admin.RouteSpec) bool {
-	name = unusedName(name, rt.specs)
-	route := spec.Named(name)
-	_, err := spec.Parse(name)
-	switch cycle := command.RouteCycle(rt.routes, route); {
-	case cycle != nil:
-		err = fmt.Errorf("it would close the cycle %s", strings.Join(cycle, " -> "))
-	case len(rt.routes) >= command.MaxRoutes || state.ExceedsFanOut(append(rt.routes, route)):
-		err = fmt.Errorf("a cluster can have %d routes, and 100 on the paths from one address", command.MaxRoutes)
-	}
-	if err != nil {
-		rt.r.note(Unsupported, e, "no route leads from %q to %q: %v", spec.From, spec.To, err)
-		return false
-	}
-	rt.specs[name] = spec
-	rt.routes = append(rt.routes, route)
-	return true
 }

@@ -83,7 +83,7 @@ func (s *securitySettings) readPermissions(x *rule) {
 	holders := map[string][]string{}
 	for _, e := range x.e.all("permission") {
 		kind := s.r.required(e, "type")
-		roles := slices.DeleteFunc(input.List(s.r.text(e.take("roles"))), func(role string) bool { return role == "" })
+		roles := nameList(s.r.text(e.take("roles")))
 		holders[kind] = append(holders[kind], roles...)
 		if slices.Contains(temporaryPermissions, kind) && !s.names.isForManagement(x) {
 			s.r.note(Changed, e, "every user who may send or consume can use temporary queues; subscribing needs consume")

@@ -72,7 +72,7 @@ func (e *element) takeTree() {
 
 // label returns the value that tells the element from its siblings, or the empty string.
 func (e *element) label() string {
-	for _, name := range []string{"match", "name", "type", "from"} {
+	for _, name := range []string{"match", "name", "type", "from", "queue", "topic", "physicalName", "username"} {
 		if a := e.peek(name); a != nil && a.isAttribute {
 			return a.text
 		}

@@ -28,8 +28,8 @@ var sections = []string{"core", "addresses", "address-settings", "security-setti
 
 // otherProducts names the files that people mistake for a broker's configuration, by their root. Read only.
 var otherProducts = map[string]string{
-	"beans":  "ActiveMQ Classic's or Spring's configuration",
-	"broker": "Artemis's bootstrap.xml, or ActiveMQ Classic's configuration",
+	"beans":  "Spring's configuration, or ActiveMQ Classic's (see oncemq migrate activemq)",
+	"broker": "Artemis's bootstrap.xml, or ActiveMQ Classic's configuration (see oncemq migrate activemq)",
 	"server": "an application server's configuration without a messaging server",
 	"domain": "a managed domain: save the messaging <subsystem> of one profile as a file, and give that",
 }
@@ -40,7 +40,7 @@ func loadConfiguration(ctx context.Context, source Source, r *report, config *el
 	if err != nil {
 		return err
 	}
-	root, err := parseXML(file, raw)
+	root, err := parseXML(file, raw, wantedFiles)
 	if err != nil {
 		return err
 	}
@@ -137,7 +137,7 @@ func (l *loader) include(ctx context.Context, e *element) ([]*element, error) {
 		return nil,
 			e.errorf("more than %d files or %s are included", maxIncludes, input.FormatSize(input.MaxDefinitions))
 	}
-	root, err := parseXML(name, raw)
+	root, err := parseXML(name, raw, wantedFiles)
 	if err != nil {
 		return nil, err
 	}

@@ -1,4 +1,5 @@
-// Package migrate translates the configuration files of ActiveMQ Artemis, HornetQ and Open MQ into definitions.
+// Package migrate translates the configuration files of ActiveMQ Classic, Artemis, HornetQ and Open MQ into
+// definitions.
 //
 // The brokers combine their rules in different ways, so no rule is translated on its own. Each old broker is an
 // [oldBroker], which answers what applied to one address. [translateBroker] asks it about every declared address
@@ -66,6 +67,9 @@ type Source struct {
 	Property func(name string) (string, bool)
 	// Subscriptions names the multicast queues of Artemis that JMS durable subscribers read. The files do not tell.
 	Subscriptions []string
+	// Queues and Topics name destinations of ActiveMQ Classic that its files lack. A name declares one. A wildcard says
+	// that all its names are of that kind, unless a more specific one says otherwise.
+	Queues, Topics []string
 }
 
 // maxFaults limits the lines of an error.

@@ -124,7 +124,7 @@ func (o *openMQ) readConfiguration(file string) {
 	const prefix = "imq.autocreate."
 	o.created, o.autoCreate = map[string][]policy{}, map[string]bool{}
 	for _, kind := range kinds {
-		d := destination{
+		d := openMQDestination{
 			messages: o.config.take(prefix + "destination.maxNumMsgs"),
 			bytes:    o.config.take(prefix + "destination.maxTotalMsgBytes"),
 			whenFull: o.config.take(prefix + "destination.limitBehavior"),
@@ -140,7 +140,7 @@ func (o *openMQ) readConfiguration(file string) {
 		p.setFlag(command.AutoCreate, enabled, o.autoCreate[kind])
 		o.created[kind] = []policy{p}
 		if o.queried == nil { // any name may then be one that an administrator created, with no limits
-			o.created[kind] = append(o.created[kind], destination{}.policy(o.r, policy{}))
+			o.created[kind] = append(o.created[kind], openMQDestination{}.policy(o.r, policy{}))
 		}
 		if !o.autoCreate[kind] {
 			o.r.note(Changed, enabled, "one setting, auto-create, covers queues and topics; it became false")

@@ -64,7 +64,7 @@ func (o *openMQ) readDestination(e *element) error {
 		return e.errorf("%s: %.60q is neither Queue nor Topic", e.describe(), kind)
 	}
 	old, _ := o.declared.declare(e, name, kind)
-	o.queried[old] = destination{
+	o.queried[old] = openMQDestination{
 		messages: e.peek("Max Number of Messages"), bytes: e.peek("Max Total Message Bytes"),
 		whenFull: e.peek("Limit Behavior"), useDMQ: e.peek("Use Dead Message Queue"),
 		consumers: e.peek("Max Number of Active Consumers"),
@@ -85,11 +85,11 @@ func (o *openMQ) readDestination(e *element) error {
 	return nil
 }
 
-// destination has the settings of a destination of Open MQ. A nil one has its default.
-type destination struct{ messages, bytes, whenFull, useDMQ, consumers *element }
+// openMQDestination has the settings of a destination of Open MQ. A nil one has its default.
+type openMQDestination struct{ messages, bytes, whenFull, useDMQ, consumers *element }
 
 // policy adds the settings to p, which has the default limits. Open MQ redelivers a message for ever.
-func (d destination) policy(r *report, p policy) policy {
+func (d openMQDestination) policy(r *report, p policy) policy {
 	p[command.MaxFailures] = value{}
 	if d.messages != nil {
 		p.setNumber(r, command.MaxMessages, d.messages, r.openMQLimit(d.messages))

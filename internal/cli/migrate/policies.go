@@ -38,10 +38,7 @@ func writePolicies(r *report, probes []*probe) map[string]admin.Settings {
 		if p.temporary() || len(list) > maxPolicies {
 			continue
 		}
-		wanted := p.policies[0]
-		for _, other := range p.policies[1:] {
-			wanted = safer(wanted, other)
-		}
+		wanted := safest(p.policies)
 		reportGivenUp(r, p, wanted, reported)
 		if own := difference(wanted, list.effective(p.name)); len(own) > 0 && canName(p.pattern) {
 			list = append(list, patternPolicy{p.pattern, own})

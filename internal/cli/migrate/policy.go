@@ -80,6 +80,15 @@ func (p policy) forDeadLetters() policy {
 	return policy{command.ExpiryAddress: p[command.ExpiryAddress]}
 }
 
+// safest returns a policy that keeps every message that one of the policies keeps. There must be one.
+func safest(policies []policy) policy {
+	p := policies[0]
+	for _, other := range policies[1:] {
+		p = safer(p, other)
+	}
+	return p
+}
+
 // safer returns a policy that keeps every message that a or b keeps.
 func safer(a, b policy) policy {
 	p := maps.Clone(a)

@@ -78,7 +78,7 @@ func (u *users) readProperties(ctx context.Context, source Source, file string, 
 			u.get(from, p.key)
 			continue
 		}
-		list := slices.DeleteFunc(input.List(p.value), func(name string) bool { return name == "" })
+		list := nameList(p.value)
 		if byUser {
 			member := u.get(from, p.key)
 			member.roles = append(member.roles, list...)
@@ -90,6 +90,11 @@ func (u *users) readProperties(ctx context.Context, source Source, file string, 
 		}
 	}
 	return nil
+}
+
+// nameList splits a list at its commas, and leaves out empty names.
+func nameList(text string) []string {
+	return slices.DeleteFunc(input.List(text), func(name string) bool { return name == "" })
 }
 
 // readXML reads the users of hornetq-users.xml, and the limits in broker.xml.

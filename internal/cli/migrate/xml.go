@@ -45,14 +45,14 @@ func decodeText(raw []byte) ([]byte, error) {
 	return input.Read(bytes.NewReader(raw), int64(len(raw)))
 }
 
-// parseXML returns the root element of a file.
-func parseXML(file string, raw []byte) (*element, error) {
+// parseXML returns the root element of a file. advice ends the error for one that is not XML.
+func parseXML(file string, raw []byte, advice string) (*element, error) {
 	text, err := decodeText(raw)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
 	if !bytes.HasPrefix(bytes.TrimSpace(text), []byte("<")) {
-		return nil, fmt.Errorf("%s: it is not XML; %s", file, wantedFiles)
+		return nil, fmt.Errorf("%s: it is not XML; %s", file, advice)
 	}
 	decoder := xml.NewDecoder(bytes.NewReader(text))
 	decoder.CharsetReader = func(_ string, r io.Reader) (io.Reader, error) { return r, nil } // it is UTF-8 by now

@@ -108,6 +108,16 @@ func (d dice) divert(name string, addresses []string) string {
 		name, from, to, options)
 }
 
+// startMigrated starts a node with the definitions.
+func startMigrated(t *testing.T, result *migrate.Result) *cluster.Cluster {
+	c, file := cluster.Start(t, 1), filepath.Join(t.TempDir(), "definitions.json")
+	written, err := json.Marshal(result.Definitions)
+	c.Check(err)
+	c.Check(os.WriteFile(file, written, 0o600))
+	cluster.CLI(t, c.Leader().Admin, "", "def", "apply", file)
+	return c
+}
+
 // playRouting migrates a batch to a new node, and returns the outcomes of all steps on Artemis and on that node.
 func playRouting(t *testing.T, java *clients.Program, batch []routing) (notes []migrate.Note, was, now []string) {
 	var all routing
@@ -122,12 +132,8 @@ func playRouting(t *testing.T, java *clients.Program, batch []routing) (notes []
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, file := cluster.Start(t, 1), filepath.Join(t.TempDir(), "definitions.json")
+	c := startMigrated(t, result)
 	defer c.StopAll(syscall.SIGTERM)
-	written, err := json.Marshal(result.Definitions)
-	c.Check(err)
-	c.Check(os.WriteFile(file, written, 0o600))
-	cluster.CLI(t, c.Leader().Admin, "", "def", "apply", file)
 	java.Send(text + "\t" + strings.TrimPrefix(c.URLs(), "amqp://") + "\t" + strings.Join(all.steps, "\t"))
 	was = strings.Split(java.Expect("result"), "|")
 	return result.Notes, was, strings.Split(java.Expect("result"), "|")

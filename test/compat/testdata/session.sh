@@ -157,6 +157,8 @@ oncemq def export >definitions.yaml
 json def lint definitions.yaml
 echo '<addresses><address name="invoices"><anycast/></address></addresses>' >broker.xml
 newer=1 json migrate artemis broker.xml
+echo '<broker><destinations><queue physicalName="parcels"/></destinations></broker>' >activemq.xml
+newer=1 json migrate activemq activemq.xml
 echo imq.autocreate.topic=false >config.properties
 newer=1 json migrate openmq config.properties
 json backup create friday.backup
