@@ -24,8 +24,9 @@ const (
 	firstHour  = "docs/start/first-hour.md"
 	threeNodes = "docs/start/three-nodes.md"
 	recovery   = "docs/operations/recovery.md"
-	// fromArtemis needs a real Artemis, so test/bridge runs it.
-	fromArtemis = "docs/operations/move-from-artemis.md"
+	// These need the real brokers, so test/bridge runs them.
+	fromActiveMQ = "docs/operations/move-from-activemq.md"
+	fromArtemis  = "docs/operations/move-from-artemis.md"
 )
 
 // underLoad are the pages that continue the three-node tutorial while clients work, in their order.
@@ -48,7 +49,8 @@ func guide(paths ...string) string {
 func TestSingleNodeGuidesRun(t *testing.T) {
 	enter(t)
 	paths := []string{firstHour}
-	elsewhere := append([]string{"README.md", firstHour, threeNodes, recovery, standbySite, fromArtemis}, underLoad...)
+	elsewhere := append([]string{"README.md", firstHour, threeNodes, recovery, standbySite}, underLoad...)
+	elsewhere = append(elsewhere, fromActiveMQ, fromArtemis)
 	for _, page := range must(manual.Guides(root)) {
 		if page.Code("sh") != "" && !slices.Contains(elsewhere, page.Path) {
 			paths = append(paths, page.Path)
