@@ -96,6 +96,9 @@ func (x *crossing) parse(d *client.Delivery, source *peer) (err error) {
 	if x.sections, err = message.ParseSections(d.Payload, message.Limits{}); err != nil || source.oncemq {
 		return err
 	}
+	if source.product == productClassic {
+		return repairFromClassic(&x.sections, d.Arrived.UnixMilli())
+	}
 	if d.Format() == 0 {
 		return core.CheckConverted(&x.sections)
 	}

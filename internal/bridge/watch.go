@@ -38,7 +38,7 @@ var sourceErrors = map[command.SourceStatus]error{
 type probe struct {
 	began time.Time
 	drain *client.Op // nil between probes
-	// Artemis gives no status, so a browser looks for a message first. seen is set if it has found one.
+	// ActiveMQ gives no status, so a browser looks for a message first. seen is set if it has found one.
 	browser *client.Receiver
 	seen    bool
 }
@@ -93,9 +93,12 @@ func (p *pump) watchSource(now time.Time) (empty bool) {
 	return empty
 }
 
-// browses reports whether the source is a queue of Artemis. Other brokers may take a browser for a consumer.
+// browses reports whether the source is a queue of Artemis or ActiveMQ Classic. Other brokers may take a browser for
+// a consumer.
 func (p *pump) browses() bool {
-	return strings.Contains(p.r.peers[Source].product, "artemis") && !p.r.b.cfg.From.Topic && !p.browserRefused
+	product := p.r.peers[Source].product
+	isActiveMQ := strings.Contains(product, "artemis") || product == productClassic
+	return isActiveMQ && !p.r.b.cfg.From.Topic && !p.browserRefused
 }
 
 func (p *pump) startProbe(now time.Time) {

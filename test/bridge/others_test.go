@@ -3,8 +3,6 @@ package bridge
 import (
 	"fmt"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"reflect"
 	"slices"
 	"strconv"
@@ -20,7 +18,6 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/faultproxy"
 	"github.com/oncemq/oncemq/test/clients"
 	"github.com/oncemq/oncemq/test/cluster"
-	"github.com/oncemq/oncemq/test/manual"
 )
 
 // slowLine keeps a bridge busy for long enough to be killed at work.
@@ -157,19 +154,8 @@ func TestGuideMovesFromArtemisWithoutStopping(t *testing.T) {
 	old, here := startArtemis(t, "orders,invoices"), startSite(t, 3)
 	line := cluster.NewProxy(t, old.addr)
 	line.SetBoth(slowLine)
-	blocks := must(manual.Read("../..", "docs/operations/move-from-artemis.md")).In("sh")
+	steps := here.readGuide("move-from-artemis.md", old.dir+"/a", "artemis.example.org:61616", line.Addr)
 	check(os.WriteFile(old.dir+"/a/artemis.password", []byte(old.password), 0o600))
-	nextStep := func() {
-		t.Helper()
-		script := strings.ReplaceAll(blocks[0].Code, "artemis.example.org:61616", line.Addr)
-		cmd := exec.Command("bash", "-euo", "pipefail", "-c", script)
-		cmd.Dir, blocks = old.dir+"/a", blocks[1:]
-		cmd.Env = append(os.Environ(), "ONCEMQ_ADMIN="+here.Leader().Admin, "XDG_CONFIG_HOME="+t.TempDir(),
-			"PATH="+filepath.Dir(cluster.Binary(t))+":"+os.Getenv("PATH"))
-		if text, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("%s: %v\n%s", script, err, text)
-		}
-	}
 	// The backlog comes from Artemis's own JMS client, so Artemis converts it.
 	old.run(old.dir+"/a/bin/artemis", "producer", "--url", "tcp://"+old.addr, "--user", old.user, "--password",
 		old.password, "--destination", "queue://orders", "--message-count", strconv.Itoa(backlog), "--commit-interval", "500")
@@ -184,8 +170,8 @@ func TestGuideMovesFromArtemisWithoutStopping(t *testing.T) {
 			})
 		}
 	}()
-	nextStep() // the definitions
-	nextStep() // the bridge
+	steps.next() // the definitions
+	steps.next() // the bridge
 	const kills = 8
 	for i := range kills {
 		here.awaitBridge("orders", "moves", func(b admin.Bridge) bool { return b.Moved > uint64(i+1)*1200 })
@@ -198,10 +184,10 @@ func TestGuideMovesFromArtemisWithoutStopping(t *testing.T) {
 		}
 	}
 	<-sent
-	nextStep() // until it is empty
+	steps.next() // until it is empty
 	repeats := here.bridge("orders").Moved - backlog - live
 	old.kill()
-	nextStep() // the removal
+	steps.next() // the removal
 	for i, m := range here.take("orders", backlog+live) {
 		n, err := strconv.Atoi(fmt.Sprint(m.Properties["count"]))
 		if err != nil {
@@ -211,7 +197,7 @@ func TestGuideMovesFromArtemisWithoutStopping(t *testing.T) {
 			t.Fatalf("message %d came in place of %d", n, i)
 		}
 	}
-	if len(blocks) > 0 || here.bridge("orders").Name != "" {
+	if len(steps.scripts) > 0 || here.bridge("orders").Name != "" {
 		t.Error("the guide has further steps, or has left its bridge")
 	}
 	t.Logf("%d messages once and in order, through 6 kills of OncemQ's leader and 2 of Artemis; %d repeats dropped",
