@@ -7,10 +7,17 @@ import (
 	"strings"
 
 	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
 // productClassic is how ActiveMQ Classic names itself, in lower case.
 const productClassic = "activemq"
+
+// The annotation that gives a message's JMS type, and its value for one without a body.
+const (
+	annotationJMSType = "x-opt-jms-msg-type"
+	jmsTypePlain      = int8(0)
+)
 
 var errObjectCut = errors.New("its Java object is incomplete, as ActiveMQ makes a compressed ObjectMessage for AMQP: " +
 	"move it from the dead-letter queue with a JMS program")
@@ -39,31 +46,14 @@ func repairFromClassic(s *message.Sections, arrived int64) error {
 	}
 	p.To, p.ReplyTo = withoutKind(p.To), withoutKind(p.ReplyTo)
 	s.Properties = message.AppendProperties(nil, &p)
-	repairStream(s)
-	return nil
-}
-
-// repairStream turns the arrays in which Classic sends a StreamMessage's bytes into the binary values that JMS reads.
-func repairStream(s *message.Sections) {
-	body := sectionValue(s.Body)
-	if s.BodyKind != message.BodyValue || body[0] != message.CodeList8 && body[0] != message.CodeList32 {
-		return
-	}
-	value, _, _ := message.DecodeValue(body, message.Limits{}) // one that is too large to decode stays as it is
-	items, _ := value.(message.List)
-	changed := false
-	for i, item := range items {
-		if array, ok := item.(message.Array); ok && array.Type == message.TypeByte && array.Descriptor == nil {
-			data := make([]byte, len(array.Items))
-			for j, b := range array.Items {
-				data[j] = byte(b.(int8))
-			}
-			items[i], changed = data, true
+	if s.BodyKind == message.BodyNone && p.ContentType == "" { // JMS clients would take it for an empty BytesMessage
+		annotations := forward.EntriesOf(s.MessageAnnotations)
+		if annotations.Get(annotationJMSType) == nil {
+			annotations.Put(message.Symbol(annotationJMSType), jmsTypePlain)
+			s.MessageAnnotations = annotations.Section(message.SectionMessageAnnotations)
 		}
 	}
-	if changed {
-		s.Body = message.AppendAMQPValue(nil, items)
-	}
+	return nil
 }
 
 // withoutKind removes a prefix that JMS clients would show as part of the name. An annotation has the kind too.

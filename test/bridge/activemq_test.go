@@ -3,6 +3,7 @@ package bridge
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -69,7 +70,7 @@ func TestBridgesWithActiveMQ(t *testing.T) {
 	old := clients.StartClassic(t, "")
 	remote := "amqp://" + old.AMQP + "/"
 
-	t.Run("a message arrives as it was sent, or stays in the dead-letter queue", func(t *testing.T) {
+	t.Run("a message arrives as it was sent, or stays in Classic", func(t *testing.T) {
 		here, java := startSite(t, 1, "kinds"), clients.Start(t, clients.ClassicJars, "ClassicCargo")
 		browse := func(addr, queue string) []string {
 			return strings.Split(java.Ask("browse "+addr+" "+queue, "done"), "\t")
@@ -79,7 +80,11 @@ func TestBridgesWithActiveMQ(t *testing.T) {
 		here.cli("bridge add b --until-empty --to kinds --from " + remote + "kinds")
 		here.awaitBridge("b", "ends", func(b admin.Bridge) bool { return b.State == "done" || b.State == "blocked" })
 		dead := browse(old.OpenWire, "ActiveMQ.DLQ")
-		got := append(browse(here.Nodes[0].AMQP, "kinds"), dead...)
+		left := browse(old.OpenWire, "kinds")
+		if state := here.bridge("b").State; state != "blocked" || len(left) != 1 {
+			t.Errorf("the bridge is %s, and has left %q", state, left)
+		}
+		got := slices.Concat(browse(here.Nodes[0].AMQP, "kinds"), dead, left)
 		if len(got) != len(want) || len(dead) != 2 {
 			t.Fatalf("%d of %d messages, of which %d are dead:\n%s", len(got), len(want), len(dead), strings.Join(got, "\n"))
 		}

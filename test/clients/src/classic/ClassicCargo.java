@@ -70,9 +70,7 @@ public final class ClassicCargo {
                 sendKinds(session, out);
                 ((ActiveMQConnection) connection).setUseCompression(true);
                 sendKinds(session, out);
-                Message invalid = session.createMessage();
-                invalid.setStringProperty("v0", "🚚");
-                out.send(invalid);
+                sendInconvertible(session, out);
             }
             session.commit();
             return "";
@@ -101,7 +99,7 @@ public final class ClassicCargo {
         }
         bytes.writeBytes(BYTES);
         map.setBytes("v" + VALUES.size(), BYTES);
-        stream.writeBytes(BYTES);
+        stream.writeChar('c');
         plain.setJMSReplyTo(session.createQueue("replies"));
         plain.setJMSCorrelationID("order-7");
         plain.setJMSType("order");
@@ -115,6 +113,18 @@ public final class ClassicCargo {
                 session.createObjectMessage(new ArrayList<>(List.of("a", 1))), session.createObjectMessage(-1))) {
             out.send(m);
         }
+    }
+
+    /** Over AMQP, Classic delivers the first message with invalid text, and the second not at all. */
+    private static void sendInconvertible(Session session, MessageProducer out) throws JMSException {
+        Message invalid = session.createMessage();
+        invalid.setStringProperty("v0", "🚚");
+        out.send(invalid);
+        StreamMessage stuck = session.createStreamMessage();
+        for (int i = 0; i <= VALUES.size(); i++) {
+            stuck.writeBytes(BYTES);
+        }
+        out.send(stuck);
     }
 
     private static String browse(Session session, String queue) throws JMSException {
