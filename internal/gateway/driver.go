@@ -66,7 +66,7 @@ func (d *Driver) Discard() {
 
 func (d *Driver) feed(now time.Time) {
 	d.used += d.Input(d.input[d.used:], now)
-	if !d.Held() {
+	if !d.Held() && !d.c.memory.expanding() {
 		d.release(d.used)
 	}
 }

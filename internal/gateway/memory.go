@@ -27,6 +27,8 @@ type connMemory struct {
 
 	unconsumed int  // bytes of an incomplete request that the host keeps
 	paused     bool // input waits for memory
+	// The bytes of a refused Conn.MayExpand are asked until the budget has them, and then granted until it is repeated.
+	asked, granted int
 
 	// sending is the size of the deliveries in the codec, and prepared is CodecMemory.Output.
 	sending, prepared int
@@ -67,6 +69,7 @@ func (m *connMemory) wake() {
 }
 
 func (m *connMemory) close() {
+	m.asked, m.granted = 0, 0
 	m.input.Close()
 	m.output.Close()
 	m.buffers.Close()
@@ -84,13 +87,31 @@ func (c *Conn) TooLarge() *Refusal {
 	return refuse(command.CondTooLarge, text)
 }
 
+// MayExpand reserves size bytes, which must be more than 0, for a message that is larger than its input. Call it within
+// Codec.Input, directly before converting the message. If it returns false, Input must return. Its bytes then stay
+// valid, and it is called again, perhaps without new ones, to repeat this call.
+func (c *Conn) MayExpand(size int) bool {
+	m := &c.memory
+	if m.granted == 0 {
+		m.asked = size
+		if !m.mayRead() {
+			return false
+		}
+	}
+	m.granted = 0
+	return true
+}
+
+// expanding reports whether the codec has to repeat a call of MayExpand.
+func (m *connMemory) expanding() bool { return m.asked+m.granted > 0 }
+
 // countInput charges and returns the bytes of the client's messages that are not applied yet.
 func (m *connMemory) countInput() int64 {
 	c := m.c
 	if c.phase == phaseOver {
 		return 0
 	}
-	bytes := int64(m.unconsumed+c.codec.Memory().Input+c.in.unapplied) + c.txs.held
+	bytes := int64(m.unconsumed+m.granted+c.codec.Memory().Input+c.in.unapplied) + c.txs.held
 	m.input.Set(bytes)
 	return bytes
 }
@@ -102,7 +123,7 @@ func (m *connMemory) awaitsLog() bool {
 
 // mayRead reports whether the codec may have more input. If not, call it again in each turn, or call stopReading.
 func (m *connMemory) mayRead() bool {
-	c, bytes := m.c, m.countInput()
+	c, bytes := m.c, m.countInput()+int64(m.asked)
 	// The log also has the messages of connections that have closed, which no hold covers.
 	if bytes > shareBytes && int64(c.log.Backlog()) > max(2*MaxBacklog, c.node.cfg.Budget.Limits().Input) {
 		m.paused = true
@@ -113,6 +134,10 @@ func (m *connMemory) mayRead() bool {
 	m.paused = m.input.Overdrawn() && m.awaitsLog() || !m.input.Await(bytes)
 	if m.paused || m.input.Overdrawn() {
 		c.wakeBy(c.now.Add(shortTick))
+	}
+	if !m.paused {
+		m.granted += m.asked
+		m.asked = 0
 	}
 	return !m.paused
 }

@@ -18,4 +18,5 @@
 //
 // A property of any other type becomes the bytes of its AMQP encoding. A body that contains such a value, or is a
 // single value other than text or binary, becomes a bytes message that holds the encoded body sections.
+// [Message.ReadNested] makes an exception for maps and lists within a map.
 package jms

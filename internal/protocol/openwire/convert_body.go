@@ -33,6 +33,21 @@ func storeBody(out *jms.Message, m *Message, limit int) error {
 	return nil
 }
 
+// InflatedSize returns the bytes of the message's content without compression, up to limit. It does not keep them.
+func (p *Message) InflatedSize(limit int) int {
+	size := int64(len(p.Content))
+	switch {
+	case !p.Compressed || size < lengthSize:
+	case p.Kind == BodyBytes:
+		size = int64(binary.BigEndian.Uint32(p.Content))
+	default:
+		if r, err := zlib.NewReader(bytes.NewReader(p.Content)); err == nil {
+			size, _ = io.CopyN(io.Discard, r, int64(limit)) // the conversion reports a corrupt stream
+		}
+	}
+	return int(min(size, int64(limit)))
+}
+
 func plainContent(m *Message, limit int) ([]byte, error) {
 	switch {
 	case !m.Compressed || len(m.Content) == 0:
@@ -91,7 +106,7 @@ func parseBody(c *coder, out *jms.Message, kind BodyKind) {
 	}
 }
 
-// deliverBody sets the kind and the content of m. It builds the content in buf if it cannot alias in's, and returns buf.
+// deliverBody sets the kind and content of m. It builds the content in buf if it cannot alias in's, and returns buf.
 func (c *Converter) deliverBody(m *Message, in *jms.Message, buf []byte) []byte {
 	switch {
 	case in.Type == jms.BodyText:

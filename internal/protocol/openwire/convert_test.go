@@ -96,6 +96,9 @@ func TestBodyArrivesAsItWasSent(t *testing.T) {
 			if got := deliver(store(t, sent)); !reflect.DeepEqual(got, want) {
 				t.Errorf("body %d, compressed %t: kind %d, %.80q", i, sent.Compressed, got.Kind, got.Content)
 			}
+			if got := sent.InflatedSize(80_000); got != min(len(want.Content), 80_000) {
+				t.Errorf("body %d, compressed %t: its size is given as %d", i, sent.Compressed, got)
+			}
 		}
 	}
 }
@@ -123,7 +126,8 @@ func TestHeadersAreStoredWhereOtherProtocolsFindThem(t *testing.T) {
 }
 
 func TestNestedMapCrossesToAndFromAMQP(t *testing.T) {
-	value := message.Map{{Key: "a", Value: message.List{true, message.Map{{Key: "b", Value: "c"}}}}, {Key: "d", Value: nil}}
+	items := message.List{true, message.Map{{Key: "b", Value: "c"}}}
+	value := message.Map{{Key: "a", Value: items}, {Key: "d", Value: nil}}
 	section := message.AppendAMQPValue(nil, value)
 	want := encodeMap(field("a", jms.Value{Kind: jms.KindList, Bits: 2}), field("", jms.Bool(true)),
 		field("", jms.Value{Kind: jms.KindMap, Bits: 1}), field("b", text("c")), field("d", jms.Value{}))

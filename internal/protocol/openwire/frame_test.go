@@ -100,6 +100,7 @@ func TestDecoderNamesWhatItRefuses(t *testing.T) {
 	c := Codec{Version: MaxVersion}
 	advisory := c.Append(nil, &Message{Advisory: &DestinationInfo{}})[FrameHeaderSize:]
 	options := AppendMap(nil, make(jms.Fields, maxOptions+1))
+	emptyID := slices.Concat([]byte(header+"\x00\x01\x6f"), make([]byte, 10))
 	for want, f := range map[string]Frame{
 		"unsupported OpenWire command: type 92": {92, nil},
 		"type 23 is in the wrong place":         {TypeMessage, bytes.Replace(advisory, []byte{1, 8}, []byte{1, 23}, 1)},
@@ -111,7 +112,7 @@ func TestDecoderNamesWhatItRefuses(t *testing.T) {
 		"not valid UTF-8":                       {TypeSessionInfo, []byte(header + "\x01\x79\x01\x00\x01\xff")},
 		"does not start with ActiveMQ":          {TypeWireFormatInfo, []byte("HornetMQ")},
 		"more than 256 values":                  {TypeWireFormatInfo, appendSized([]byte(Magic+number+"\x01"), options)},
-		"empty ID":                              {TypeTransactionInfo, slices.Concat([]byte(header+"\x00\x01\x6f"), make([]byte, 10))},
+		"empty ID":                              {TypeTransactionInfo, emptyID},
 	} {
 		if _, err := c.Decode(f); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)

@@ -51,7 +51,7 @@ func (c *conn) Input(b []byte, now time.Time) (consumed int) {
 	c.heard = now
 	c.producers.resume()
 	for !c.Held() && !c.gw.Done() {
-		p, n, err := c.in.next(&c.codec, b[consumed:])
+		p, n, err := c.nextCommand(b[consumed:])
 		consumed += n
 		if err == nil && p == nil {
 			break
@@ -179,7 +179,7 @@ func (c *conn) busy() bool {
 
 func (c *conn) Memory() gateway.CodecMemory {
 	queued := c.producers.queuedBytes
-	return gateway.CodecMemory{Input: c.in.large.Len() + queued, Queued: queued, Spare: cap(c.buf) + cap(c.stored)}
+	return gateway.CodecMemory{Input: c.in.held() + queued, Queued: queued, Spare: cap(c.buf) + cap(c.stored)}
 }
 
 func (c *conn) Shed() {

@@ -2,6 +2,7 @@ package frontend
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/openwire"
@@ -26,6 +27,44 @@ type input struct {
 	missing  int64            // how many of its bytes have not arrived
 	// onHuge gets the head of a message that is too large to wait in a sender, before the rest is read.
 	onHuge func(head *openwire.Message)
+	// parked is a message that waits for memory, or nil. It needs parkedSize bytes.
+	parked     *openwire.Message
+	parkedSize int
+}
+
+// nextCommand is input.next, except that it withholds a message until the node has memory for what it expands to.
+func (c *conn) nextCommand(b []byte) (p openwire.Command, consumed int, err error) {
+	in := &c.in
+	if in.parked == nil {
+		p, consumed, err = in.next(&c.codec, b)
+		m, ok := p.(*openwire.Message)
+		if !ok || err != nil {
+			return p, consumed, err
+		}
+		in.parked, in.parkedSize = m, in.expandedSize(m)
+	}
+	if in.parkedSize > smallFrame && !c.gw.MayExpand(in.parkedSize) {
+		return nil, consumed, nil
+	}
+	p, in.parked = in.parked, nil
+	return p, consumed, nil
+}
+
+// expandedSize returns the bytes of a compressed or composite message once it is converted, and 0 for any other.
+func (in *input) expandedSize(m *openwire.Message) int {
+	copies := min(1+strings.Count(m.Destination.Name, ","), maxParts)
+	if copies == 1 && !m.Compressed {
+		return 0
+	}
+	return min(len(m.Properties)+m.InflatedSize(in.maxMessage), in.maxMessage/copies) * copies
+}
+
+// held returns the bytes that it has consumed and not passed on.
+func (in *input) held() int {
+	if in.parked != nil {
+		return len(in.parked.Properties) + len(in.parked.Content)
+	}
+	return in.large.Len()
 }
 
 // next consumes bytes up to the end of the next frame. It returns a nil command if the frame is not complete. The
@@ -49,7 +88,7 @@ func (in *input) next(codec *openwire.Codec, b []byte) (p openwire.Command, cons
 		return nil, 0, fmt.Errorf("%w: it has %d bytes, and the limit is %d", openwire.ErrTooLarge, size, maxRequestFrame)
 	case len(b) < headSize:
 		return nil, 0, nil
-	case size > maxQueuedBytes && !in.oversize:
+	case size > int64(in.maxQueued()) && !in.oversize:
 		if head, err := codec.DecodeHead(frameOf(b)); err == nil {
 			in.onHuge(head)
 		}
@@ -57,6 +96,9 @@ func (in *input) next(codec *openwire.Codec, b []byte) (p openwire.Command, cons
 	in.missing = size
 	return in.collect(codec, b)
 }
+
+// maxQueued is maxQueuedBytes, or less on a node with little memory.
+func (in *input) maxQueued() int { return min(maxQueuedBytes, in.maxMessage/8) }
 
 // collect continues a large frame. It skips one that is too large, because a client would resend it after a close.
 func (in *input) collect(codec *openwire.Codec, b []byte) (p openwire.Command, consumed int, err error) {

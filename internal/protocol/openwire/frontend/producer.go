@@ -49,7 +49,7 @@ type send struct {
 }
 
 func (t *producerTable) holdsInput() bool {
-	return t.opening != nil || t.starved != nil || t.queuedBytes > maxQueuedBytes
+	return t.opening != nil || t.starved != nil || t.queuedBytes > t.c.in.maxQueued()
 }
 
 // awaitCredit leaves a message in the socket while its sender has no credit. Otherwise the senders to a full queue
