@@ -11,8 +11,13 @@ import (
 type Driver struct {
 	// Adapter creates the broker's side of a connection whose user has logged in.
 	Adapter gateway.Adapter
+	// Protocol is what connections tell the state. It can be left out unless the state treats it specially.
+	Protocol command.Protocol
 	// Dial opens a connection for a new client with a unique name.
 	Dial func(w *Wire, name string) (Client, error)
+	// RedeliversInClient means that a rollback leaves messages with the client, which delivers them again by itself once
+	// it has learned of that.
+	RedeliversInClient bool
 	// Unsupported names the cases that the protocol cannot express, with the reason. They are skipped.
 	Unsupported map[string]string
 }

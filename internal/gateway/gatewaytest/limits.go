@@ -67,8 +67,14 @@ func idleTransactionExpires(n *node) {
 
 	c = n.transfer()
 	n.wait(txIdle + time.Second)
-	c.expect("1*")
-	n.fails(c.Commit(), ErrRolledBack)
+	if n.driver.RedeliversInClient {
+		c.expect("")
+		n.fails(c.Commit(), ErrRolledBack)
+		c.expect("1*")
+	} else {
+		c.expect("1*")
+		n.fails(c.Commit(), ErrRolledBack)
+	}
 	n.transferred(false)
 }
 
@@ -97,7 +103,9 @@ func (n *node) timedOutJob() client {
 	n.wait(txIdle + time.Second)
 	n.ok(c.Settle(first[1], command.Accepted))
 	n.ok(c.Settle(first[2], command.Accepted))
-	if count := c.acceptAll(); count != 1 {
+	if n.driver.RedeliversInClient {
+		c.expect("")
+	} else if count := c.acceptAll(); count != 1 {
 		n.t.Fatalf("%d messages came again in the same transaction, want only the first", count)
 	}
 	return c

@@ -42,7 +42,7 @@ func newNode(t *testing.T, driver Driver) *node {
 }
 
 func newNodeWith(t *testing.T, driver Driver, level uint32, cfg gateway.Config) *node {
-	n := &node{t: t, driver: driver, log: &memoryLog{Node: statetest.New(level)}}
+	n := &node{t: t, driver: driver, protocol: driver.Protocol, log: &memoryLog{Node: statetest.New(level)}}
 	cfg.Dev = true
 	n.now = time.UnixMilli(n.log.Now)
 	n.gateway = gateway.NewNode(cfg, n.log)

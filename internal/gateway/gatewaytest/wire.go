@@ -46,6 +46,14 @@ func (w *Wire) Exchange(out []byte) (in []byte, ok bool) {
 // protocol ends the connection at every error.
 func (w *Wire) Redial() *Wire { return w.n.newWire(w.principal) }
 
+// Fence ends the connection that has a token, and returns its ledger. A node does that before it greets the bearer.
+func (w *Wire) Fence(token command.LedgerToken) command.Ledger {
+	if w.n.log.Machine.Ledger(token).Connected {
+		w.n.operate(&command.Fence{Session: token.Session, Step: command.FenceClose})
+	}
+	return w.n.log.Machine.Ledger(token)
+}
+
 // Now returns the suite's time.
 func (w *Wire) Now() time.Time { return w.n.now }
 

@@ -25,12 +25,11 @@ type Session struct {
 	sent     int64
 }
 
-// NewSession opens a session and its producer, without waiting for the broker.
+// NewSession opens a session, without waiting for the broker.
 func (c *Client) NewSession() *Session {
 	id := openwire.SessionID{Connection: c.Login.ID, Value: c.nextObject()}
 	s := &Session{client: c, producer: openwire.ProducerID{Connection: id.Connection, Session: id.Value, Value: 1}}
 	c.Post(&openwire.SessionInfo{ID: id})
-	c.Post(&openwire.ProducerInfo{ID: s.producer})
 	return s
 }
 
@@ -45,8 +44,12 @@ func (s *Session) Consumer(from openwire.Destination, prefetch int) *openwire.Co
 	return &openwire.ConsumerInfo{ID: id, Destination: from, Prefetch: int32(prefetch)}
 }
 
-// Stamp makes m the producer's next message, and returns it. It keeps m.ID.Text.
+// Stamp makes m the producer's next message, and returns it. It keeps m.ID.Text. The first call opens the
+// producer.
 func (s *Session) Stamp(m *openwire.Message) *openwire.Message {
+	if s.sent == 0 {
+		s.client.Post(&openwire.ProducerInfo{ID: s.producer})
+	}
 	s.sent++
 	m.ID = openwire.MessageID{Text: m.ID.Text, Producer: s.producer, Sequence: s.sent}
 	m.Producer = s.producer
