@@ -97,9 +97,12 @@ func (n *node) accept(s *socket) bool {
 // attach gives the connection to the gateway. Until then, c.fe is nil.
 func (c *conn) attach() {
 	c.mail = gateway.Mail{} // the end of an earlier epoch does not affect this connection
+	peer := gateway.Peer{Local: c.local, Principal: cmp.Or(c.s.user, gateway.Anonymous)}
+	if _, ok := c.handshake.(*openwireHost); ok { // the state keeps ledgers only for this protocol
+		peer.Protocol = command.ProtocolOpenWire
+	}
 	c.driver = gateway.NewDriver(c.n.gateway.Accept(c.handshake.Codec, gateway.Options{
-		Peer:    gateway.Peer{Local: c.local, Principal: cmp.Or(c.s.user, gateway.Anonymous)},
-		Barrier: c.barrier, Browsed: c.browsed,
+		Peer: peer, Barrier: c.barrier, Browsed: c.browsed,
 	}, c.n.clock()), c)
 }
 

@@ -12,7 +12,7 @@
 // A simulated node is a replica.Stepper and a gateway.Node, driven in the same order as package server drives
 // them. A crash discards everything except the disk. A Go client is the real state machine of package client.
 // Other AMQP clients are built on engine.Conn: one behaves like Qpid JMS, some poll or hold messages, one
-// numbers its own sends, and one corrupts its bytes. Two more imitate the clients of Artemis and Open MQ.
+// numbers its own sends, and one corrupts its bytes. Others speak the protocols of other brokers.
 //
 // A simulation has five parts (parts.go): the kernel with the clock and the event queue, the checker, the
 // cluster, the workload of clients, and the fault injector.

@@ -8,6 +8,7 @@ var vendorClients = []func(w *workload, name, in, out string, transactions int) 
 	newOpenMQClient,
 	newArtemisClient,
 	newSTOMPClient,
+	newOpenWireClient,
 }
 
 // startVendors starts one or two of each, on the queues that the AMQP clients use. It starts at most maxClients

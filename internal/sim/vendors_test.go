@@ -22,6 +22,8 @@ func TestVendorClients(t *testing.T) {
 	for _, what := range []string{
 		"Open MQ: commit", "Open MQ: a request waits out a reconnect", "core: commit", "core: a late answer",
 		"core: a packet waits out a failover", "STOMP: commit", "STOMP: an outcome is asked for after a failover",
+		"OpenWire: commit", "OpenWire: an early answer", "OpenWire: a rollback that the token makes true",
+		"OpenWire: an acknowledgement is dropped before its commit", "OpenWire: a send is repeated",
 	} {
 		if seen[what] == 0 {
 			t.Errorf("no world had: %s", what)
