@@ -41,6 +41,8 @@ func BenchmarkPeakMemory(b *testing.B) {
 		{"transactions", 24, 100 << 10, inSession(sendBatch), inSession(receive(batchSize))},
 		{"crowd", 900, 300 << 10, inSession(sendOne), inSession(receive(1))},
 		{"stomp", 9, largest, sendOverSTOMP, receiveOverSTOMP},
+		{"openwire", 9, largest, overOpenWire(sendOverOpenWire), overOpenWire(receiveOverOpenWire)},
+		{"openwire-compressed", 42, 10 << 20, overOpenWire(sendCompressed), overOpenWire(receiveOverOpenWire)},
 	} {
 		b.Run(load.name, func(b *testing.B) {
 			flags := []string{fmt.Sprintf("--memory=%dMiB", *memoryMiB)}

@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	shortForm     = 108 // chains; three for each pair of protocols
+	shortForm     = 147 // chains; three for each pair of protocols
 	workers       = 32
 	maxActions    = 9
 	queuesPerSite = 4

@@ -49,6 +49,7 @@ var protocols = []protocol{
 	{name: "Artemis", client: coreClient{core.Newest}, hides: hiddenFromCore},
 	{name: "HornetQ", client: coreClient{core.VersionHornetQ}, hides: hiddenFromCore},
 	{name: "Open MQ", client: openmqClient{}, hides: recorded},
+	{name: "OpenWire", client: openwireClient{}, hides: hiddenFromOpenWire},
 }
 
 // dial returns a socket that fails when ctx times out.
