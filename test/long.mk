@@ -3,7 +3,7 @@
 LONG_PARTS := long-sim-1 long-sim-2 long-sim-3 long-sim-4 long-model long-mutants long-storage long-failover \
 	long-clients long-workers long-database long-examples long-faults long-disk-faults long-soak long-differential-artemis \
 	long-differential-openmq long-bridges long-forwarding long-fuzz long-platforms long-bench-peers \
-	long-bench-distance long-bench-own long-operators long-python long-activemq
+	long-bench-distance long-bench-own long-operators long-python long-activemq long-activemq-cuts
 
 LONG_TEST := cd test && ONCEMQ_SETUP=1 ONCEMQ_LONG=1 $(GO) test -count=1 -p 1 -parallel 1 -timeout 0
 # These patterns each split one package's tests into two parts.
@@ -33,7 +33,7 @@ long-failover: setup-tests test-standby ## Long checks: commit outcomes, failove
 	$(LONG_TEST) ./delivery ./failover ./deployment ./cluster
 
 long-clients: setup-tests test-external ## Long checks: every release of the stock clients, the suites, XA, the admin API and the console
-	$(LONG_TEST) -skip $(CLASSIC_TESTS) ./clients/... ./interop ./xa ./admin ./console
+	$(LONG_TEST) -skip $(CLASSIC_TESTS) $$($(GO) list ./clients/... | grep -v /activemq) ./interop ./xa ./admin ./console
 
 long-activemq: setup-clients ## Long checks: ActiveMQ Classic's own test classes, and Spring Boot with its client under kills
 	$(LONG_TEST) -v -parallel 8 -run $(CLASSIC_TESTS) ./clients/classic
@@ -41,6 +41,9 @@ long-activemq: setup-clients ## Long checks: ActiveMQ Classic's own test classes
 bench-activemq: setup-clients ## Benchmarks: commit rates of one and of three nodes, beside ActiveMQ Classic with a synced KahaDB
 	$(LONG_TEST) ./clients/classic -v -run '^$$' -bench . -benchtime 1x -speed.nodes 1
 	$(LONG_TEST) ./clients/classic -v -run '^$$' -bench . -benchtime 1x -speed.nodes 3
+
+long-activemq-cuts: setup-clients ## Long checks: ActiveMQ's clients under cuts and kills, beside the real Classic broker
+	$(LONG_TEST) -v ./clients/activemq
 
 test-workers: setup-tests ## Tests of one subject: run every worker scenario with every client, in its long form
 	$(LONG_TEST) -v ./workers
