@@ -113,7 +113,7 @@ func TestClientsWithoutSCRAMLogInFromATrustedNetwork(t *testing.T) {
 	cluster.CLI(t, addrs[1], "", "check", "ready", "--wait", "1m")
 	cluster.CLI(t, addrs[1], password, "user", "add", "mesh", "--role", "client", "--password-file", "-",
 		"--admin-token-file", filepath.Join(data, admin.TokenFile))
-	names := []string{"imqra-6.5.0", clients.NewestHornetQ, clients.NewestArtemis, clients.Qpid}
+	names := []string{"imqra-6.5.0", clients.NewestHornetQ, clients.NewestArtemis, clients.NewestActiveMQ, clients.Qpid}
 	eachClient(t, b, names, func(_ *testing.T, s scope, client string) {
 		s.run(client, "AccessFeatures.failToLogIn", "address="+addrs[0], "user="+s.prefix)
 		s.run(client, "AccessFeatures.work", "address="+addrs[0], "user=mesh")
@@ -152,7 +152,9 @@ func TestIdleConnectionsAreListedAndStayOpen(t *testing.T) {
 		timeouts, flags = 4, nil // 160 s, above every default time-out of the broker and the clients
 	}
 	b := startBroker(t, 1, flags...)
-	protocols := map[string]string{"imq": "openmq", "hornetq": "core", "artemis": "core", "qpid": "amqp"}
+	protocols := map[string]string{
+		"imq": "openmq", "hornetq": "core", "artemis": "core", "activemq": "openwire", "qpid": "amqp",
+	}
 	var cases []*javaCase
 	listed := map[string]admin.Connection{}
 	for _, client := range subjects() {

@@ -15,7 +15,7 @@ func TestDirectoryAccountsLogInWithEveryClient(t *testing.T) {
 		flags = append(flags, "--"+setting)
 	}
 	// From 6.3 on, only the jars of Open MQ's resource adapter can send a password.
-	names := []string{"imqra-6.5.0", clients.NewestHornetQ, clients.NewestArtemis, clients.Qpid}
+	names := []string{"imqra-6.5.0", clients.NewestHornetQ, clients.NewestArtemis, clients.NewestActiveMQ, clients.Qpid}
 	if long() {
 		names = append(names, "imq-4.5.2", "imq-5.1.4")
 	}

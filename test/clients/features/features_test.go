@@ -6,30 +6,45 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/test/clients"
+	"github.com/oncemq/oncemq/test/cluster"
 )
 
-// jms11 is the client that lacks shared subscriptions.
-const jms11 = "imq-4.5.2"
+// newest has the newest client of each family.
+var newest = []string{
+	clients.NewestOpenMQ, clients.NewestHornetQ, clients.NewestArtemis, clients.NewestActiveMQ, clients.Qpid,
+}
+
+func sharesSubscriptions(client string) bool {
+	return client != "imq-4.5.2" && !slices.Contains(clients.ActiveMQ, client)
+}
 
 func TestJMSFeatures(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t, 1)
 	eachClient(t, b, append(subjects(), clients.WithoutGreeting()...), func(t *testing.T, _ scope, client string) {
 		for _, group := range []string{"Message", "Queue", "Acknowledge", "Topic", "Temporary"} {
-			names := strings.Fields(startCase(t, client, group+"Features").passed())
-			if len(names) == 0 {
-				t.Errorf("%sFeatures has no cases", group)
-			}
-			for _, name := range names {
-				t.Run(name, func(t *testing.T) { newScope(t, b).run(client, group+"Features."+name) })
-			}
+			runGroup(t, b, client, group+"Features")
 		}
 	})
 }
 
+// runGroup runs each case of a Java class in a scope of its own.
+func runGroup(t *testing.T, b *cluster.Cluster, client, class string) {
+	for _, name := range casesOf(t, client, class) {
+		t.Run(name, func(t *testing.T) { newScope(t, b).run(client, class+"."+name) })
+	}
+}
+
+func casesOf(t *testing.T, client, class string) []string {
+	names := strings.Fields(startCase(t, client, class).passed())
+	if len(names) == 0 {
+		t.Errorf("%s has no cases", class)
+	}
+	return names
+}
+
 func TestBatchJobsFit(t *testing.T) {
 	t.Parallel()
-	newest := []string{clients.NewestOpenMQ, clients.NewestHornetQ, clients.NewestArtemis, clients.Qpid}
 	eachClient(t, startBroker(t, 1), newest, func(_ *testing.T, s scope, client string) {
 		if !long() {
 			s.run(client, "BatchFeatures.takeAllInOneTransaction", "count=11000")
@@ -44,7 +59,6 @@ func TestBatchJobsFit(t *testing.T) {
 func eachPair(t *testing.T, test func(s scope, first, second string)) {
 	t.Parallel()
 	b := startBroker(t, 1)
-	newest := []string{clients.NewestOpenMQ, clients.NewestHornetQ, clients.NewestArtemis, clients.Qpid}
 	eachClient(t, b, allClients(), func(t *testing.T, _ scope, first string) {
 		for _, second := range allClients() {
 			if second != first && (slices.Contains(newest, first) || slices.Contains(newest, second)) {
@@ -76,7 +90,7 @@ func TestDurableSubscriptionsCrossProtocols(t *testing.T) {
 	eachPair(t, func(s scope, before, after string) {
 		s.run(before, "CrossingFeatures.subscribe")
 		s.run(after, "CrossingFeatures.takeSubscriptionOver")
-		if before != jms11 && after != jms11 {
+		if sharesSubscriptions(before) && sharesSubscriptions(after) {
 			s.run(before, "CrossingFeatures.subscribeShared")
 			s.run(after, "CrossingFeatures.takeSharedSubscriptionsOver")
 		}

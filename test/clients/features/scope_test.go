@@ -17,7 +17,9 @@ import (
 const password = "pass word, = %&"
 
 // vendors are the clients of the protocols other than AMQP.
-func vendors() []string { return clients.Pick(clients.OpenMQ, clients.HornetQ, clients.Artemis) }
+func vendors() []string {
+	return clients.Pick(clients.OpenMQ, clients.HornetQ, clients.Artemis, clients.ActiveMQ)
+}
 
 // allClients adds Qpid JMS.
 func allClients() []string { return append(vendors(), clients.Qpid) }

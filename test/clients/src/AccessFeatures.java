@@ -6,19 +6,15 @@ import jakarta.jms.Message;
 import jakarta.jms.MessageConsumer;
 import jakarta.jms.MessageProducer;
 import jakarta.jms.Session;
-import java.io.InputStream;
 import java.io.OutputStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.KeyStore;
-import java.security.cert.CertificateFactory;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.stream.IntStream;
 import javax.net.ssl.SSLContext;
-import javax.net.ssl.SSLEngine;
-import javax.net.ssl.TrustManagerFactory;
 
 /** Logins, permissions, limits and TLS. The test sets up the user and the policies that each case needs. */
 public final class AccessFeatures {
@@ -151,22 +147,12 @@ public final class AccessFeatures {
 
     /** The address is a TLS port, and the parameter "ca" names the PEM file of its CA. */
     public static void useTls(FeatureCase c) throws Exception {
-        KeyStore trusted = KeyStore.getInstance("JKS");
-        trusted.load(null, null);
+        KeyStore trusted = Trust.store(Path.of(c.parameter("ca")));
         Path store = Path.of(c.parameter("ca") + "." + Clients.name() + ".jks");
-        try (InputStream in = Files.newInputStream(Path.of(c.parameter("ca")));
-                OutputStream out = Files.newOutputStream(store)) {
-            trusted.setCertificateEntry("ca", CertificateFactory.getInstance("X.509").generateCertificate(in));
+        try (OutputStream out = Files.newOutputStream(store)) {
             trusted.store(out, "secret".toCharArray());
         }
-        TrustManagerFactory trust = TrustManagerFactory.getInstance("PKIX");
-        trust.init(trusted);
-        SSLContext context = SSLContext.getInstance("TLS");
-        context.init(null, trust.getTrustManagers(), null);
-        // The broker limits the time of a handshake, so load the JVM's TLS code first.
-        SSLEngine engine = context.createSSLEngine();
-        engine.setUseClientMode(true);
-        engine.beginHandshake();
+        SSLContext context = Trust.context(trusted);
         for (ConnectionFactory factory : tlsFactories(c.parameter("address"), context, store)) {
             Connection connection = c.open(factory);
             connection.start();
@@ -184,6 +170,9 @@ public final class AccessFeatures {
                 SSLContext.setDefault(context); // the client has no setting for a trust store
                 return List.of(Clients.factory("mqssl://" + address + "/ssljms"),
                     Clients.factory("mq://" + address + "/ssljms"));
+            case "activemq":
+                SSLContext.setDefault(context);
+                return List.of(Clients.factory("ssl://" + address));
             case "hornetq":
                 return List.of(Clients.factory(address, "ssl-enabled=true", "trust-store-path=" + store,
                     "trust-store-password=secret"));

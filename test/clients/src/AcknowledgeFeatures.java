@@ -40,6 +40,7 @@ public final class AcknowledgeFeatures {
     }
 
     public static void vendorModeWithoutAcknowledgementConsumesAtOnce(FeatureCase c) throws Exception {
+        FeatureCase.skipUnless(!FeatureCase.is("activemq"), "the client has no such mode");
         c.fill(c.queue(), 2);
         Connection connection = c.connect(null);
         Session session = FeatureCase.is("imq") // the method is older than JMS 2.0 there
@@ -57,7 +58,8 @@ public final class AcknowledgeFeatures {
         FeatureCase.skipUnless(!FeatureCase.is("imq"), "the client has no such mode");
         c.fill(c.queue(), 3);
         Connection connection = c.connect(null);
-        MessageConsumer consumer = connection.createSession(false, 101).createConsumer(c.queue());
+        int mode = FeatureCase.is("activemq") ? 4 : 101;
+        MessageConsumer consumer = connection.createSession(false, mode).createConsumer(c.queue());
         FeatureCase.expect(consumer, "0", "1").acknowledge();
         connection.close();
         MessageConsumer next = c.session().createConsumer(c.queue());
@@ -126,7 +128,8 @@ public final class AcknowledgeFeatures {
         c.fill(c.queue(), 2);
         Session session = c.connect(null).createSession(true, Session.SESSION_TRANSACTED);
         MessageConsumer consumer = session.createConsumer(c.queue());
-        for (int attempt = 0; attempt < 10; attempt++) { // the default of max-failures
+        int attempts = FeatureCase.is("activemq") ? 7 : 10; // the defaults of that client, and of max-failures
+        for (int attempt = 0; attempt < attempts; attempt++) {
             FeatureCase.expect(consumer, attempt == 0 ? "0" : "0*");
             session.rollback();
         }

@@ -28,7 +28,8 @@ public final class CrossingFeatures {
 
     /** Sends large messages, which every client but Qpid JMS compresses. */
     public static void sendCompressed(FeatureCase c) throws JMSException {
-        Session session = c.session("artemis:compressLargeMessage=true", "hornetq:compressLargeMessage=true");
+        Session session = c.session("artemis:compressLargeMessage=true", "hornetq:compressLargeMessage=true",
+            "activemq:jms.useCompression=true");
         Specimens.send(c, session, c.queue(), COMPRESSED,
             FeatureCase.is("imq") ? new String[] {"JMS_SUN_COMPRESS"} : new String[0]);
     }

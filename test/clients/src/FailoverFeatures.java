@@ -27,8 +27,8 @@ public final class FailoverFeatures {
         MessageConsumer topicReplies = owner.createConsumer(topic);
         MessageConsumer durable = owner.createDurableSubscriber(c.topic(), "s");
         String later = "text = 'afterwards'"; // it may or may not get what is published during the failover
-        MessageConsumer shared = Clients.name().equals("imq-4.5.2")
-            ? owner.createConsumer(c.topic(), later) : owner.createSharedConsumer(c.topic(), "shared", later);
+        MessageConsumer shared = Clients.hasJms2()
+            ? owner.createSharedConsumer(c.topic(), "shared", later) : owner.createConsumer(c.topic(), later);
         MessageProducer producer = owner.createProducer(c.queue());
 
         Connection other = c.open(Clients.factory(c.parameter("survivor")));

@@ -70,7 +70,9 @@ public final class FeatureCase implements AutoCloseable {
     /** Returns a factory. A setting applies only to the client family before its colon, as in "imq:name=value". */
     ConnectionFactory factory(String... settings) {
         String mine = Clients.family() + ":";
-        List<String> all = new ArrayList<>(List.of(settings));
+        List<String> all = new ArrayList<>(List.of("activemq:jms.redeliveryPolicy.initialRedeliveryDelay=0",
+            "activemq:jms.redeliveryPolicy.redeliveryDelay=0"));
+        all.addAll(List.of(settings));
         all.add("qpid:amqp.saslMechanisms=PLAIN"); // SCRAM would take most of the client's time
         return Clients.factory(parameter("address"), all.stream().filter(s -> s.startsWith(mine))
             .map(s -> s.substring(mine.length())).toArray(String[]::new));
@@ -143,7 +145,7 @@ public final class FeatureCase implements AutoCloseable {
     }
 
     static void needJms2() {
-        skipUnless(Clients.hasJms2(), "the client implements JMS 1.1");
+        skipUnless(Clients.hasJms2(), "the client does not implement JMS 2.0");
     }
 
     static void send(Session session, Destination to, String... texts) throws JMSException {

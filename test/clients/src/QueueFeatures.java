@@ -18,10 +18,10 @@ import java.util.stream.IntStream;
 /** Consumers and browsers of queues, selectors and flow control. */
 public final class QueueFeatures {
     private static final String[] NO_PREFETCH = {"imq:imqConsumerFlowLimit=1", "hornetq:consumerWindowSize=0",
-        "artemis:consumerWindowSize=0", "qpid:jms.prefetchPolicy.all=0"};
+        "artemis:consumerWindowSize=0", "qpid:jms.prefetchPolicy.all=0", "activemq:jms.prefetchPolicy.all=0"};
     private static final String[] SMALL_WINDOWS = {"imq:imqConsumerFlowLimit=10", "hornetq:consumerWindowSize=4000",
         "hornetq:producerWindowSize=4000", "artemis:consumerWindowSize=4000", "artemis:producerWindowSize=4000",
-        "qpid:jms.prefetchPolicy.all=10"};
+        "qpid:jms.prefetchPolicy.all=10", "activemq:jms.prefetchPolicy.all=10"};
 
     private QueueFeatures() {
     }
