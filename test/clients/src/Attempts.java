@@ -25,6 +25,7 @@ final class Attempts {
         } catch (TransactionRolledBackException e) {
             return Outcome.ROLLED_BACK;
         } catch (JMSException e) {
+            e.printStackTrace();
             return Outcome.UNKNOWN;
         }
     }
