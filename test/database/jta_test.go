@@ -15,7 +15,8 @@ import (
 // The application is killed inside a two-phase commit, together with its node. Narayana then recovers on another node.
 func TestJTARecoversOnAnotherNode(t *testing.T) {
 	t.Parallel()
-	names := longForm([]string{clients.NewestOpenMQ}, clients.Pick(clients.OpenMQ, clients.HornetQ, clients.Artemis))
+	names := longForm([]string{clients.NewestOpenMQ},
+		clients.Pick(clients.OpenMQ, clients.HornetQ, clients.Artemis, clients.ActiveMQ))
 	for _, client := range names {
 		t.Run(client, func(t *testing.T) {
 			t.Parallel()

@@ -195,7 +195,7 @@ func TestEveryClientFollowsTheSiteThereAndBack(t *testing.T) {
 	for _, size := range []int{1, 3} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			s := newSites(t, size, size)
-			s.loseMainSite("go", "python", "stompjs", "layer",
+			s.loseMainSite("go", "python", "stompjs", "layer", clients.NewestActiveMQ,
 				clients.Qpid, clients.NewestArtemis, clients.NewestHornetQ, clients.NewestOpenMQ, clients.OpenMQ[0])
 			// Clients with one backup address need no new connection for the remaining steps.
 			s.startWorker(clients.HornetQ[0])

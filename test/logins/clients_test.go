@@ -29,7 +29,7 @@ const openMQ = "imqra-6.5.0"
 var (
 	realClients = []string{
 		jmsLayer, pythonPackage, "proton", "rhea", "stompjs", clients.Qpid, clients.NewestArtemis, clients.NewestHornetQ,
-		openMQ,
+		clients.NewestActiveMQ, openMQ,
 	}
 	// clearPasswords makes all of them send their password itself.
 	clearPasswords = []string{"sasl-plain=true", "sasl-scram=false", "openmq-login=basic"}

@@ -66,6 +66,7 @@ for nodes in ${NODES:-1 3}; do
 	follower=$(($(sed -n 's/.*leader \([0-9]\).*/\1/p' "$dir/out1") % nodes + 1))
 	port=${at#*:}7$follower
 	all="goamqp proton proton-examples rhea watermill joram joram-imq-6.5.0 joram-hornetq-2.4.9 joram-artemis-2.57.0"
+	all="$all joram-activemq-6.4.0"
 	[ "$nodes" = 1 ] || all="$all joram-layer"
 	for suite in ${SUITES:-$all}; do
 		echo "== $suite, nodes: $nodes"

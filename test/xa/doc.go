@@ -1,3 +1,3 @@
-// Package xa tests XA through the stock clients of Open MQ, HornetQ and Artemis. The tests play the transaction
-// manager. Those with a real one and a database are in package database.
+// Package xa tests XA through the stock clients of Open MQ, HornetQ, Artemis and ActiveMQ. The tests play the
+// transaction manager. Those with a real one and a database are in package database.
 package xa

@@ -68,6 +68,8 @@ type xaCase struct {
 
 func (r *xaCase) openMQ() bool { return strings.HasPrefix(r.client, "imq") }
 
+func (r *xaCase) activeMQ() bool { return strings.HasPrefix(r.client, "activemq") }
+
 // hidesRollbacks reports whether the client turns every failed commit into XAER_RMFAIL.
 func (r *xaCase) hidesRollbacks() bool { return r.client == "imq-4.5.2" }
 

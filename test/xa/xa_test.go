@@ -30,7 +30,7 @@ func TestXAThroughStockClients(t *testing.T) {
 		"same manager":               sameManagerAfterAFailover,
 	}
 	maps.Copy(cases, lostPackets())
-	for _, client := range append(clients.Pick(clients.OpenMQ, clients.HornetQ, clients.Artemis),
+	for _, client := range append(clients.Pick(clients.OpenMQ, clients.HornetQ, clients.Artemis, clients.ActiveMQ),
 		clients.WithoutGreeting()...) {
 		t.Run(client, func(t *testing.T) {
 			t.Parallel()
@@ -100,6 +100,9 @@ func workOutlivesItsSession(r *xaCase) {
 }
 
 func failedBranch(r *xaCase) {
+	if r.activeMQ() {
+		r.Skip("this client does not send TMFAIL")
+	}
 	s := r.node(0)
 	s.fill("a")
 	s.do("start @1", "receive @in = a", "send @out x", "end @1 fail", "prepare @1 = xa 100", "recover @ = []")
@@ -138,7 +141,7 @@ func heuristicOutcomes(r *xaCase) {
 }
 
 func timeOut(r *xaCase) {
-	if r.openMQ() {
+	if r.openMQ() || r.activeMQ() {
 		r.Skip("this client does not send its time-out")
 	}
 	s := r.node(0)
@@ -151,6 +154,9 @@ func timeOut(r *xaCase) {
 }
 
 func workOutsideABranch(r *xaCase) {
+	if r.activeMQ() {
+		r.Skip("this client refuses it")
+	}
 	s := r.node(0)
 	s.do("send @in a", "start @1", "receive @in = a", "end @1", "commit @1 one-phase")
 	r.wantDepths(0, 0)

@@ -5,6 +5,7 @@ import jakarta.jms.MessageConsumer;
 import jakarta.jms.MessageProducer;
 import jakarta.jms.Session;
 import jakarta.jms.TextMessage;
+import java.lang.reflect.Field;
 import java.util.Arrays;
 
 /**
@@ -75,8 +76,18 @@ public final class Forward {
         return switch (Clients.family()) {
             case "imq" -> get(connection, "BrokerAddressList").contains(":" + port);
             case "artemis", "hornetq" -> get(factory, "ServerLocator", "Topology", "Members").contains("port=" + port);
+            case "activemq" -> announced(connection).contains(":" + port);
             default -> true;
         };
+    }
+
+    /** Returns the addresses that ActiveMQ's client has learned. It has no getter for them. */
+    private static String announced(Connection connection) throws ReflectiveOperationException {
+        Class<?> failover = Class.forName("org.apache.activemq.transport.failover.FailoverTransport");
+        Object outer = connection.getClass().getMethod("getTransport").invoke(connection);
+        Field addresses = failover.getDeclaredField("updated");
+        addresses.setAccessible(true);
+        return addresses.get(outer.getClass().getMethod("narrow", Class.class).invoke(outer, failover)).toString();
     }
 
     /** Follows a chain of getters, and returns the last value as text. */
