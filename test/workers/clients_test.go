@@ -24,6 +24,8 @@ type client struct {
 	brief bool
 	// guessesRollbacks means that a rollback counts as an unknown outcome in the scenarios that break connections.
 	guessesRollbacks bool
+	// redelivers means that the client repeats a failed message by itself, and rejects it at its own limit.
+	redelivers bool
 	// lazyHandlers are the driver's kinds of handler whose call does not run their code.
 	lazyHandlers []string
 	// reports has patterns for errors that this client promises to report, by scenario.
@@ -140,6 +142,10 @@ var allClients = []*client{
 		lacks: jmsLacks.and(reasons{leavesFrozenNodes: "HornetQ's client leaves its node only if a TCP connect fails."}),
 	},
 	{name: "openmq", command: stock(clients.NewestOpenMQ), newRecognizer: newOpenMQ, brief: true, lacks: jmsLacks},
+	{
+		name: "activemq", command: stock(clients.NewestActiveMQ), newRecognizer: newOpenWire, brief: true,
+		redelivers: true, lacks: jmsLacks,
+	},
 }
 
 func goDriver(*testing.T) *exec.Cmd {

@@ -9,6 +9,7 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/core"
 	"github.com/oncemq/oncemq/internal/protocol/openmq"
+	"github.com/oncemq/oncemq/test/clients"
 )
 
 // recognizer finds the commits in the bytes of one connection. It gets all bytes of both directions, in pieces of any
@@ -24,6 +25,21 @@ func newAMQP() recognizer   { return &amqpRecognizer{workerChannels: map[uint16]
 func newSTOMP() recognizer  { return new(stompOverWebSocket) }
 func newCore() recognizer   { return &packetRecognizer{next: nextCorePacket} }
 func newOpenMQ() recognizer { return &packetRecognizer{next: nextOpenMQPacket} }
+
+func newOpenWire() recognizer {
+	var commit clients.OpenWireFrame
+	return &packetRecognizer{next: func(b []byte) (size int, matches bool) {
+		f := clients.NextOpenWireFrame(b)
+		if f == nil {
+			return 0, false
+		}
+		if f.IsCommit() {
+			commit = bytes.Clone(f)
+			return len(f), true
+		}
+		return len(f), commit != nil && f.Answers(commit)
+	}}
+}
 
 type amqpRecognizer struct {
 	fromWorker, fromNode frameReader
@@ -138,9 +154,9 @@ func (s *stompOverWebSocket) Reply(b []byte) bool {
 	return bytes.Contains(s.down, []byte("oncemq-outcome:"))
 }
 
-// packetRecognizer serves the protocols in which a commit and its reply each have a packet type.
+// packetRecognizer serves the protocols in which a commit and its reply are one packet each.
 type packetRecognizer struct {
-	// next returns the size of the first packet, or 0 if it is incomplete, and whether it has one of those types.
+	// next returns the size of the first packet, or 0 if it is incomplete, and whether it is one of those two.
 	next     func(b []byte) (size int, matches bool)
 	up, down []byte
 }

@@ -27,10 +27,11 @@ type run struct {
 	in, out string
 	worker  *worker // the latest
 
-	ledger     ledger
-	sent       int
-	consumers  int // if not 0, each fault waits until the input has that many
-	transcript strings.Builder
+	ledger       ledger
+	sent         int
+	failureLimit int // of the input
+	consumers    int // if not 0, each fault waits until the input has that many
+	transcript   strings.Builder
 
 	// A scenario sets these to say what the final check must find.
 	staying  int  // orders that no worker takes
@@ -87,7 +88,10 @@ func (r *run) call(method, path string, body any) {
 func (r *run) policy(address string, s settings) { r.call(http.MethodPut, "policies/"+address, s) }
 
 // maxFailures sets the input's redelivery limit; 0 means none.
-func (r *run) maxFailures(n int) { r.policy(r.in, settings{"max-failures": n}) }
+func (r *run) maxFailures(n int) {
+	r.failureLimit = n
+	r.policy(r.in, settings{"max-failures": n})
+}
 
 // order sends n orders.
 func (r *run) order(n int) { r.orderLike(n, oncemq.Message{}, 0) }
@@ -186,6 +190,9 @@ func firstWord(d *oncemq.Delivery) string {
 // description must contain text.
 func (r *run) awaitDeadLetter(reason, text string) {
 	r.Helper()
+	if r.client.redelivers {
+		reason = "rejected"
+	}
 	r.dead++
 	r.awaitDepth("DLQ."+r.in, r.dead)
 	deaths, _ := r.browse("DLQ." + r.in)[r.dead-1].Message.Annotations["x-opt-oncemq-death"].([]any)

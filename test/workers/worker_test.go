@@ -45,6 +45,9 @@ func (r *run) start(settings ...string) *worker {
 	if r.site.traps == nil { // a busy machine must not cause a failover that the scenario does not expect
 		all = append(all, fmt.Sprint("silence=", waitTimeout.Milliseconds()))
 	}
+	if r.client.redelivers {
+		all = append(all, fmt.Sprint("max-failures=", r.failureLimit))
+	}
 	w.say("consume", strings.Join(append(all, settings...), " "))
 	r.worker = w
 	r.Cleanup(func() {

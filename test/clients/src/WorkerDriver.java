@@ -115,6 +115,11 @@ public final class WorkerDriver {
             case "imq" -> silence == null
                 ? "imqPingInterval=2 imqPingAckTimeout=3000 imqAbortOnPingAckTimeout=true imqPortMapperSoTimeout=3000"
                 : "imqPingInterval=30";
+            case "activemq" -> "failover.nested.wireFormat.maxInactivityDuration="
+                + (silence == null ? "3000" : silence)
+                + " jms.prefetchPolicy.all=" + settings.getOrDefault("prefetch", "1000")
+                + " jms.redeliveryPolicy.initialRedeliveryDelay=0 jms.redeliveryPolicy.redeliveryDelay=0"
+                + " jms.redeliveryPolicy.maximumRedeliveries=" + (Integer.parseInt(settings.get("max-failures")) - 1);
             default -> "connectionTTL=" + (silence == null ? "5000" : silence);
         };
     }
@@ -218,11 +223,8 @@ public final class WorkerDriver {
         private boolean perform(String[] step, Message message) throws Exception {
             switch (step[0]) {
                 case "send" -> producer(step[1]).send(session.createTextMessage(step[2]));
-                case "post" -> producer(step[1]).send(session.createTextMessage(step[2]), this);
-                case "resend" -> {
-                    producer(step[1]).setDeliveryDelay(Long.parseLong(step[2]));
-                    producer(step[1]).send(message);
-                }
+                case "post" -> post(producer(step[1]), session.createTextMessage(step[2]));
+                case "resend" -> sendLater(producer(step[1]), message, Long.parseLong(step[2]));
                 case "resend-alone" -> {
                     try (Connection other = connect()) {
                         other.createSession(false, Session.AUTO_ACKNOWLEDGE).createProducer(Clients.queue(step[1]))
@@ -250,6 +252,24 @@ public final class WorkerDriver {
                 default -> throw new IllegalArgumentException("unknown step " + step[0]);
             }
             return true;
+        }
+
+        private void post(MessageProducer producer, Message message) throws JMSException {
+            if (Clients.family().equals("activemq")) {
+                producer.send(message); // it never waits in a transaction
+            } else {
+                producer.send(message, this);
+            }
+        }
+
+        private void sendLater(MessageProducer producer, Message message, long millis) throws Exception {
+            if (Clients.family().equals("activemq")) {
+                message.getClass().getMethod("setReadOnlyProperties", boolean.class).invoke(message, false);
+                message.setLongProperty("AMQ_SCHEDULED_DELAY", millis);
+            } else {
+                producer.setDeliveryDelay(millis);
+            }
+            producer.send(message);
         }
 
         private MessageProducer producer(String address) throws JMSException {
