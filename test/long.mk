@@ -3,7 +3,8 @@
 LONG_PARTS := long-sim-1 long-sim-2 long-sim-3 long-sim-4 long-model long-mutants long-storage long-failover \
 	long-clients long-workers long-database long-examples long-faults long-disk-faults long-soak long-differential-artemis \
 	long-differential-openmq long-bridges long-forwarding long-fuzz long-platforms long-bench-peers \
-	long-bench-distance long-bench-own long-operators long-python long-activemq long-activemq-cuts
+	long-bench-distance long-bench-own long-operators long-python long-activemq long-activemq-cuts \
+	long-differential-activemq
 
 LONG_TEST := cd test && ONCEMQ_SETUP=1 ONCEMQ_LONG=1 $(GO) test -count=1 -p 1 -parallel 1 -timeout 0
 # These patterns each split one package's tests into two parts.
@@ -66,7 +67,7 @@ long-disk-faults: setup-tools ## Long checks: the fault scenarios for disks, cor
 long-soak: setup-tools test-soak test-power-loss ## Long checks: test-soak and test-power-loss
 
 # 5,000 programs take about 50 minutes for each broker.
-long-differential-%: ## Long checks: test-differential against artemis or openmq
+long-differential-%: ## Long checks: test-differential against artemis, openmq or activemq
 	$(MAKE) test-differential BROKER=$* SEED=$(SEED)
 
 $(CACHE)/brokers/ready: test/bridge/install.sh | build-jms

@@ -8,7 +8,7 @@ setup-tests: setup-clients
 PROGRAMS ?= 5000
 BROKER   ?=
 
-test-differential: setup-clients ## Tests of one subject: compare OncemQ with the real Artemis and Open MQ on PROGRAMS generated programs
+test-differential: setup-clients ## Tests of one subject: compare OncemQ with the real Artemis, Open MQ and ActiveMQ Classic on PROGRAMS generated programs
 	cd test && ONCEMQ_SETUP=1 $(GO) test ./clients/differential -count=1 -timeout 0 -v \
 		-run '/$(BROKER)' -programs $(PROGRAMS) -seed $(SEED) -for $(FOR)
 

@@ -1,5 +1,5 @@
-// Package differential runs generated programs against the real Artemis and Open MQ and against OncemQ, and compares
-// all that the programs can see. The generator is in test/clients/src/differential.
+// Package differential runs generated programs against the real Artemis, Open MQ and ActiveMQ Classic and against
+// OncemQ, and compares all that the programs can see. The generator is in test/clients/src/differential.
 package differential
 
 import (

@@ -16,7 +16,9 @@ type vendor struct {
 	known []*known
 }
 
-var vendors = []vendor{{"artemis", artemisDifferences}, {"openmq", openMQDifferences}}
+var vendors = []vendor{
+	{"artemis", artemisDifferences}, {"openmq", openMQDifferences}, {"activemq", activeMQDifferences},
+}
 
 // known is a listed difference. Keep its match narrow, or it hides others.
 type known struct {

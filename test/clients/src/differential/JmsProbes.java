@@ -35,8 +35,9 @@ final class JmsProbes {
 
     /** Has two listeners share a new queue or subscription, and records what they get together. */
     void compete(Connection connection) throws Exception {
-        String name = newName();
-        boolean topic = dice.percent(50);
+        // ActiveMQ's client refuses a listener if its connection has no prefetch.
+        String name = newName() + (run.vendor() instanceof Classic ? "?consumer.prefetchSize=10" : "");
+        boolean topic = dice.percent(50) && run.vendor().subscriptionKinds().contains("shared");
         BlockingQueue<Object> got = new LinkedBlockingQueue<>();
         try (Session first = connection.createSession(); Session second = connection.createSession();
             Session sending = connection.createSession()) {

@@ -232,7 +232,7 @@ final class JmsProgram extends Program {
         Place place = dice.pick(places);
         Source wanted = new Source();
         wanted.place = place;
-        wanted.kind = place.isTopic() ? dice.of("plain", "durable", "durable", "shared", "shared-durable") : "queue";
+        wanted.kind = place.isTopic() ? dice.pick(run.vendor().subscriptionKinds()) : "queue";
         wanted.name = wanted.kind.matches("plain|queue") ? null : dice.of("sub", "sub", "sub.b");
         wanted.clientId = w.link.clientId();
         wanted.selector = dice.percent(3) ? Selectors.invalid(dice) : Selectors.forConsumer(dice);
@@ -267,7 +267,7 @@ final class JmsProgram extends Program {
             + foreign(wanted.place, w)
             + (old == null || old.name == null ? "" : " exists=" + old.kind + usage(old) + changes(old, wanted))
             + " selector=" + wanted.selector;
-        MessageConsumer consumer = log.open(call, () -> createConsumer(w.session, wanted));
+        MessageConsumer consumer = log.open(call, () -> wanted.createConsumer(w.session, run.scope()));
         if (consumer == null) {
             return;
         } else if (old != null && old.consumer != null) {
@@ -307,23 +307,17 @@ final class JmsProgram extends Program {
             + (Objects.equals(old.selector, wanted.selector) ? "" : " new-selector");
     }
 
-    private MessageConsumer createConsumer(Session session, Source s) throws JMSException {
-        Destination d = s.place.destination();
-        String name = run.scope() + s.name;
-        return switch (s.kind) {
-            case "durable" -> session.createDurableConsumer((Topic) d, name, s.selector, s.noLocal);
-            case "shared" -> session.createSharedConsumer((Topic) d, name, s.selector);
-            case "shared-durable" -> session.createSharedDurableConsumer((Topic) d, name, s.selector);
-            default -> session.createConsumer(d, s.selector, s.noLocal);
-        };
-    }
-
     private void closeConsumer(Source s) throws JMSException {
-        if (s != null) {
+        if (s != null && !closesLate(s)) {
             drainUnacknowledged(s.worker);
             log.attempt("close consumer of " + s + " " + s.worker, s.consumer::close);
             detach(s);
         }
+    }
+
+    /** ActiveMQ's client keeps a closed consumer, which goes on prefetching, until its transaction ends. */
+    private boolean closesLate(Source s) {
+        return run.vendor() instanceof Classic && s.worker.mode.equals("transacted") && s.worker.holds.contains(s);
     }
 
     private void detach(Source s) {

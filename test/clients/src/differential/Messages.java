@@ -48,7 +48,7 @@ final class Messages {
         dice = run.dice();
         log = run.log();
         basePriority = dice.of(4, 4, 4, 0, 7);
-        takesNull = run.vendor() instanceof Artemis;
+        takesNull = !(run.vendor() instanceof OpenMq);
         markerSession = session;
         markerProducer = session.createProducer(null);
     }

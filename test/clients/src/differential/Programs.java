@@ -37,7 +37,8 @@ public final class Programs {
         System.setErr(System.out);
         LogManager.getLogManager().reset();
         Map<String, Vendor> vendors = Map.of(
-            "artemis", new Artemis(Path.of(args[0], "artemis")), "openmq", new OpenMq(Path.of(args[0], "openmq")));
+            "artemis", new Artemis(Path.of(args[0], "artemis")), "openmq", new OpenMq(Path.of(args[0], "openmq")),
+            "activemq", new Classic(Path.of(args[0], "activemq")));
         BufferedReader in = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
         for (String line = in.readLine(); line != null; line = in.readLine()) {
             String[] words = line.split(" ");

@@ -1,4 +1,8 @@
+import jakarta.jms.Destination;
+import jakarta.jms.JMSException;
 import jakarta.jms.MessageConsumer;
+import jakarta.jms.Session;
+import jakarta.jms.Topic;
 import java.util.Set;
 import java.util.TreeSet;
 
@@ -18,6 +22,17 @@ final class Source {
     boolean scrambled;
     /** What has happened that can change a delivery count. */
     final Set<String> history = new TreeSet<>();
+
+    /** Creates a consumer. The name of a subscription begins with the scope. */
+    MessageConsumer createConsumer(Session session, String scope) throws JMSException {
+        Destination d = place.destination();
+        return switch (kind) {
+            case "durable" -> session.createDurableConsumer((Topic) d, scope + name, selector, noLocal);
+            case "shared" -> session.createSharedConsumer((Topic) d, scope + name, selector);
+            case "shared-durable" -> session.createSharedDurableConsumer((Topic) d, scope + name, selector);
+            default -> session.createConsumer(d, selector, noLocal);
+        };
+    }
 
     @Override
     public String toString() {

@@ -21,8 +21,8 @@ abstract class Vendor {
     abstract void start(int port) throws Exception;
 
     /**
-     * Returns a factory that is also one of XA connections. Its sends and acknowledgements wait for the broker, so that
-     * they are in order with the calls of other connections.
+     * Returns a factory whose sends and acknowledgements wait for the broker, so that they are in order with the calls
+     * of other connections. It also makes XA connections, unless {@link #xaFactory} is overridden.
      */
     abstract ConnectionFactory newFactory(String address, String settings) throws JMSException;
 
@@ -31,6 +31,11 @@ abstract class Vendor {
 
     /** Returns the names and numbers of the acknowledgement modes that the client adds to JMS. */
     abstract List<Map.Entry<String, Integer>> extraModes();
+
+    /** Returns the kinds of subscription that the client has. A kind that is listed twice is chosen more often. */
+    List<String> subscriptionKinds() {
+        return List.of("plain", "durable", "durable", "shared", "shared-durable");
+    }
 
     /** Returns the address of the real broker, which the first call starts. */
     final String broker() throws Exception {
@@ -52,7 +57,7 @@ abstract class Vendor {
         return factories.get(key);
     }
 
-    final XAConnectionFactory xaFactory(String address, String settings) throws JMSException {
+    XAConnectionFactory xaFactory(String address, String settings) throws JMSException {
         return (XAConnectionFactory) factory(address, settings);
     }
 

@@ -191,6 +191,9 @@ final class XaProgram extends Program {
         if (call.equals("start") && b.phase.matches(UNDECIDED) && run.vendor() instanceof OpenMq) {
             return; // Open MQ answers "in use", and its client then repeats the request for ever
         }
+        if (call.matches("start|join|resume|suspend") && isTied(w)) {
+            return;
+        }
         String circumstances = "xa " + call + " state=" + state(b, w) + (b.worked ? " worked" : " empty")
             + (b.joined ? " joined" : "") + (w.branch == null ? " free" : w.branch == b ? " own" : " busy")
             + (legal(b, w).contains(call) ? " legal " : " illegal ") + w.name + " " + b.name;
@@ -215,6 +218,15 @@ final class XaProgram extends Program {
         if (displaced != null || confused || illegal && (accepted[0] || call.equals("start"))) {
             log.giveUp();
         }
+    }
+
+    /**
+     * Reports whether a session of ActiveMQ's client has received in a branch that is not decided. That client forgets
+     * those messages at the next start, and puts a close off until the decision.
+     */
+    private boolean isTied(Worker w) {
+        return run.vendor() instanceof Classic
+            && branches.stream().anyMatch(b -> b.receivers.contains(w) && b.phase.matches(UNDECIDED));
     }
 
     private static int invoke(XAResource resource, Xid xid, String call) throws XAException {
@@ -302,6 +314,9 @@ final class XaProgram extends Program {
 
     private void receive() throws JMSException {
         Worker w = working();
+        if (w.branch == null && run.vendor() instanceof Classic) {
+            return; // its client throws after it has taken the message
+        }
         if (w.consumer == null) {
             w.consumer = log.open("consume " + describe(w), () -> w.session.createConsumer(w.queue));
         }
@@ -312,7 +327,7 @@ final class XaProgram extends Program {
             // A rollback on another session returns messages while some are prefetched.
             messages.receive(describe(w) + " after=" + history, w.consumer, w.queue, dice.of(1, 2, 9),
                 history.isEmpty());
-            if (dice.percent(30)) {
+            if (dice.percent(30) && !isTied(w)) {
                 log.attempt("close consumer " + describe(w), w.consumer::close);
                 w.consumer = null;
             }
@@ -343,6 +358,9 @@ final class XaProgram extends Program {
         boolean suspends = branches.stream().anyMatch(b -> b.suspended.contains(w));
         if ((w.branch != null || suspends) && !dice.percent(illegalPercent)) {
             return;
+        }
+        if (run.vendor() instanceof Classic && branches.stream().anyMatch(b -> b.phase.matches(UNDECIDED))) {
+            return; // its client would keep the session's consumer until the decision
         }
         log.attempt("close " + describe(w), w.session::close);
         history.add("close");
