@@ -48,7 +48,7 @@ func (c *conn) onConnectionInfo(p *openwire.ConnectionInfo) error {
 func (c *conn) open(p *openwire.ConnectionInfo) {
 	c.converter.JavaClient = c.greeting.ProviderName == "ActiveMQ"
 	c.failover.enabled = p.FaultTolerant || p.FailoverReconnect
-	hello := gateway.Hello{ClientID: string(p.ID), Reconnects: c.failover.enabled}
+	hello := gateway.Hello{ClientID: string(p.ID)}
 	if c.failover.enabled {
 		hello.Nonce = [16]byte{1} // the ID is unique already
 	}
