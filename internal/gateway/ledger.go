@@ -9,7 +9,7 @@ import (
 )
 
 // Ledger records what a connection has done, for a client that reconnects by itself but cannot resume a session or ask
-// for an outcome. It needs a Hello.Nonce and feature level 5.
+// for an outcome. It needs command.LedgerClientNonce as the Hello.Nonce, and feature level 5.
 //
 // It has two sessions in the state. One keeps the notes of this connection's latest commits under a token. The other
 // passes from connection to connection, and keeps the numbers of the client's sends.
@@ -17,6 +17,7 @@ type Ledger struct {
 	c            *Conn
 	notes, sends command.SessionID
 	earlier      []command.Ledger
+	inherited    []string // the names of the numbered producers of earlier connections
 	commits      uint64
 }
 
@@ -29,25 +30,29 @@ type Note struct {
 	Keep int
 }
 
-// sendsNonce opens the session that numbers the sends. No token leads to it, because it is not the hash of a secret.
-var sendsNonce = [16]byte{1}
-
 // Ledger returns the connection's ledger.
 func (c *Conn) Ledger() *Ledger { return &c.ledger }
 
-// Open opens the ledger of an open connection with a random secret. done is called once, unless the connection ends
+// Open opens the ledger of an open connection under a new token. done is called once, unless the connection ends
 // first. Afterwards, every session of the connection can have Numbered producers.
-func (l *Ledger) Open(secret [16]byte, done func(command.LedgerToken, *Refusal)) {
-	token := command.LedgerToken{Secret: secret}
+func (l *Ledger) Open(token command.LedgerToken, done func(*Refusal)) {
 	var first *Refusal
-	l.openSession(sendsNonce, func(id command.SessionID, r *Refusal) {
+	l.openSession(command.LedgerClientNonce, func(id command.SessionID, r *Refusal) {
 		l.sends, first = id, r
-		l.earlier = slices.DeleteFunc(l.earlier, func(x command.Ledger) bool { return x.Session == id })
+		if at := l.indexOf(id); at >= 0 {
+			l.inherited = l.earlier[at].Senders
+			l.earlier = slices.Delete(l.earlier, at, at+1)
+		}
 	})
 	l.openSession(token.Nonce(), func(id command.SessionID, r *Refusal) {
-		l.notes, token.Session = id, id
-		done(token, cmp.Or(first, r))
+		l.notes = id
+		done(cmp.Or(first, r))
 	})
+}
+
+// indexOf returns the index of a session in l.earlier, or -1.
+func (l *Ledger) indexOf(id command.SessionID) int {
+	return slices.IndexFunc(l.earlier, func(x command.Ledger) bool { return x.Session == id })
 }
 
 func (l *Ledger) openSession(nonce [16]byte, done func(command.SessionID, *Refusal)) {
@@ -62,13 +67,12 @@ func (l *Ledger) openSession(nonce [16]byte, done func(command.SessionID, *Refus
 }
 
 // Unread returns the notes of the client's earlier connections that came after the one whose ledger it has read. read
-// is zero if it has read none.
-func (l *Ledger) Unread(read command.SessionID) (notes []string) {
-	after := slices.IndexFunc(l.earlier, func(x command.Ledger) bool { return x.Session == read })
-	for _, x := range l.earlier[after+1:] {
+// is zero if it has read none. known is false if the state has no ledger of any earlier connection.
+func (l *Ledger) Unread(read command.SessionID) (notes []string, known bool) {
+	for _, x := range l.earlier[l.indexOf(read)+1:] {
 		notes = append(notes, x.Notes...)
 	}
-	return notes
+	return notes, len(l.earlier) > 0
 }
 
 // LogUnanswered tells the operator that the client may have taken these committed transactions for rolled back. An
@@ -87,6 +91,19 @@ func (l *Ledger) DropEarlier() {
 		l.drop(x.Session)
 	}
 	l.earlier = nil
+}
+
+// KeepProducers deletes the numbers of the earlier connections' producers, except for those with the given names.
+func (l *Ledger) KeepProducers(names map[string]bool) {
+	for _, name := range l.inherited {
+		if names[name] {
+			continue
+		}
+		link := l.c.nextLink() // only an open link can be closed
+		l.c.records.add(&command.SenderOpen{Conn: l.c.id, Link: link, Name: name, Numbered: true, Session: l.sends})
+		l.c.records.add(&command.SenderEnd{Conn: l.c.id, Link: link, Closed: true})
+	}
+	l.inherited = nil
 }
 
 // Alive reports that the client has answered Codec.Heartbeat, so that its token cannot end the connection.

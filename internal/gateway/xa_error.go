@@ -15,7 +15,7 @@ const (
 	XAHeuristicCommit   XACode = 7   // XA_HEURCOM: an operator committed the branch
 	XARolledBack        XACode = 100 // XA_RBROLLBACK
 	XATimedOut          XACode = 106 // XA_RBTIMEOUT: rolled back by a time-out
-	XAFailed            XACode = -3  // XAER_RMERR: the branch was not started
+	XAFailed            XACode = -3  // XAER_RMERR: the branch was not started, or not prepared
 	XAUnknown           XACode = -4  // XAER_NOTA: no such branch
 	XAInvalid           XACode = -5  // XAER_INVAL
 	XAOutOfOrder        XACode = -6  // XAER_PROTO: the request does not fit the branch's state

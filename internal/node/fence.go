@@ -9,11 +9,10 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state"
 )
 
-const (
-	// probeWait is how long a connection has to show that its client still uses it.
-	probeWait = time.Second
-	fencePoll = 10 * time.Millisecond
-)
+const fencePoll = 10 * time.Millisecond
+
+// probeWait is how long a connection has to show that its client still uses it. Only tests change it.
+var probeWait = time.Second
 
 // fence returns a token's ledger once its connection has ended, and ends a connection that is silent. If the client
 // still answers there, the result is Connected. The token then comes from a spare socket, or from somebody else.
@@ -34,7 +33,7 @@ func (n *Node) tryFence(ctx context.Context, token command.LedgerToken) (command
 	if err != nil || !before.Connected { // so a wrong token never causes a write
 		return before, err
 	}
-	if _, err := n.replica.Request(ctx, &command.Fence{Session: token.Session, Step: command.FenceProbe}); err != nil {
+	if _, err := n.replica.Request(ctx, &command.Fence{Session: before.Session, Step: command.FenceProbe}); err != nil {
 		return before, err
 	}
 	for end := time.Now().Add(probeWait); time.Now().Before(end) && awaitPoll(ctx); {
@@ -43,7 +42,7 @@ func (n *Node) tryFence(ctx context.Context, token command.LedgerToken) (command
 			return ledger, err
 		}
 	}
-	if _, err := n.replica.Request(ctx, &command.Fence{Session: token.Session, Step: command.FenceClose}); err != nil {
+	if _, err := n.replica.Request(ctx, &command.Fence{Session: before.Session, Step: command.FenceClose}); err != nil {
 		return before, err
 	}
 	return admin.Ask(ctx, n.replica.Read, read)

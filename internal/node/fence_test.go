@@ -86,11 +86,14 @@ func TestTokenEndsOnlyAConnectionThatItsClientHasLeft(t *testing.T) {
 	r.greetOpenWire(t, guessed).expect(openwire.TypeWireFormatInfo)
 	commit(2) // there was no probe either
 
+	usualWait := probeWait
+	probeWait = time.Minute // a busy machine must not make the answer late
 	spare := r.greetOpenWire(t, token)
 	probe := owner.expect(openwire.TypeKeepAliveInfo)
 	probe.Head().ResponseRequired = false
 	owner.send(probe)
 	spare.expect(openwire.TypeWireFormatInfo)
+	probeWait = usualWait
 	commit(3)
 
 	if got := r.greetOpenWire(t, token).expect(openwire.TypeResponse).(*openwire.Response); got.CorrelationID != 3 {

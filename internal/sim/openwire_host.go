@@ -120,7 +120,7 @@ func (h *openwireHost) watch(before command.Ledger, until time.Duration) {
 
 func (h *openwireHost) request(step command.FenceStep, next func()) {
 	answered := func(_ command.Effect, err error) { h.proceed(err == nil, next) }
-	if err := h.n.step.Request(&command.Fence{Session: h.token.Session, Step: step}, answered); err != nil {
+	if err := h.n.step.Request(&command.Fence{Session: h.read().Session, Step: step}, answered); err != nil {
 		h.proceed(false, next)
 	}
 }

@@ -6,15 +6,16 @@ import "crypto/sha256"
 // clients that never ask for an outcome, and must be given a lost answer before they log in again.
 
 // LedgerToken names a ledger. Its holder may read the notes, once the ledger's connection has ended.
-type LedgerToken struct {
-	Session SessionID
-	// Secret is random. The log and the state have only its hash.
-	Secret [16]byte
-}
+// It is random, and the log and the state have only its hash.
+type LedgerToken [16]byte
+
+// LedgerClientNonce is the ConnOpen.Nonce of every client that has ledgers. As a SessionOpen.Nonce, it names the
+// client's one other session, which numbers its sends.
+var LedgerClientNonce = [16]byte{1}
 
 // Nonce returns the SessionOpen.Nonce of the token's ledger.
 func (t LedgerToken) Nonce() [16]byte {
-	sum := sha256.Sum256(t.Secret[:])
+	sum := sha256.Sum256(t[:])
 	return [16]byte(sum[:])
 }
 
@@ -23,6 +24,8 @@ type Ledger struct {
 	Session SessionID
 	// Notes are those of its committed transactions, oldest first.
 	Notes []string
+	// Senders has the names of the session's numbered links, sorted.
+	Senders []string
 	// Connected means that its connection is open, so more notes can follow.
 	Connected bool
 	// SignsOfLife counts that connection's FenceAlive commands since this node loaded its state.

@@ -144,6 +144,7 @@ func (m *Machine) addControl() {
 		branches: m.branches, addresses: m.addresses, dispatcher: m.dispatcher, senders: m.senders, jobs: m.jobs,
 		endpoints:  m.endpoints,
 		maxPerUser: maxUserSessions, retain: timers.Heap[*session]{Which: 1}, byID: make(map[command.SessionID]*session),
+		ledgers:     make(map[[16]byte]*session),
 		countByUser: make(map[string]int),
 	}
 	m.transactions = &transactions{

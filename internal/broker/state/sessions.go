@@ -36,6 +36,7 @@ type sessionTable struct {
 	endpoints  *endpoints
 
 	byID        map[command.SessionID]*session
+	ledgers     map[[16]byte]*session // by openNonce, for Machine.Ledger only
 	countByUser map[string]int        // the number of sessions, by principal
 	maxPerUser  int                   // limit on the sessions and tokens of one user
 	grace       timers.Heap[*session] // sessions, ordered by graceUntil
@@ -147,6 +148,7 @@ func (ss *sessionTable) addSession(s *session) {
 	s.streams = make(map[string]*stream)
 	s.results = make(map[string]*results)
 	ss.byID[s.id] = s
+	ss.listLedger(s)
 	ss.countByUser[s.principal]++
 	if s.client != nil {
 		if s.client.sessions == nil {
@@ -313,7 +315,7 @@ func (ss *sessionTable) forgetSession(s *session) {
 	ss.retain.Update(s, s.gone)
 	ss.markSession(s)
 	ss.markProgress(s)
-	delete(ss.byID, s.id)
+	ss.unlist(s)
 	if ss.countByUser[s.principal]--; ss.countByUser[s.principal] == 0 {
 		delete(ss.countByUser, s.principal)
 	}

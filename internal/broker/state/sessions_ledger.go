@@ -10,17 +10,33 @@ import (
 // A ledger is a session that belongs to one connection, and whose outcomes have the notes of their commits. A session
 // commits only while it is on a connection, so the notes of a ledger without one are final.
 
-// Ledger describes the ledger that a token names. It returns the zero value if there is none, or the secret is wrong.
+// Ledger describes the ledger that a token names. It returns the zero value if there is none.
 func (m *Machine) Ledger(token command.LedgerToken) command.Ledger {
-	s := m.sessions.byID[token.Session]
-	if s == nil || s.openNonce != token.Nonce() {
+	s := m.sessions.ledgers[token.Nonce()]
+	if s == nil {
 		return command.Ledger{}
 	}
 	return s.ledger()
 }
 
+// listLedger lets a token find a session that is a ledger. A later session with the same nonce does not replace it,
+// because any AMQP client that has seen the token can open one.
+func (ss *sessionTable) listLedger(s *session) {
+	if s.processNonce == command.LedgerClientNonce && ss.ledgers[s.openNonce] == nil {
+		ss.ledgers[s.openNonce] = s
+	}
+}
+
+// unlist hides a session from the lookups by ID and by token.
+func (ss *sessionTable) unlist(s *session) {
+	delete(ss.byID, s.id)
+	if ss.ledgers[s.openNonce] == s {
+		delete(ss.ledgers, s.openNonce)
+	}
+}
+
 func (s *session) ledger() command.Ledger {
-	l := command.Ledger{Session: s.id, Connected: s.conn != nil}
+	l := command.Ledger{Session: s.id, Senders: sortedKeys(s.streams), Connected: s.conn != nil}
 	if l.Connected {
 		l.SignsOfLife = s.conn.signsOfLife
 	}

@@ -11,30 +11,32 @@ func TestLedgerKeepsTheNotesOfItsLastCommits(t *testing.T) { ledgerScenario(newB
 
 func ledgerScenario(b *testBroker) {
 	p := b.connectAs(1, &command.ConnOpen{
-		Principal: "alice", ContainerID: "c", Nonce: [16]byte{1}, Protocol: command.ProtocolOpenWire,
+		Principal: "alice", ContainerID: "c", Nonce: command.LedgerClientNonce, Protocol: command.ProtocolOpenWire,
 	})
-	token := command.LedgerToken{Secret: [16]byte{7}}
-	token.Session = p.session(command.SessionOpen{Nonce: token.Nonce()})
+	token := command.LedgerToken{7}
+	session := p.session(command.SessionOpen{Nonce: token.Nonce()})
+	impostor := b.connectAs(1, &command.ConnOpen{Principal: "alice", ContainerID: "d", Nonce: command.LedgerClientNonce})
+	impostor.session(command.SessionOpen{Nonce: token.Nonce()})
 	want := func(token command.LedgerToken, text string) {
 		b.Helper()
 		l := b.m.Ledger(token)
 		b.same("the ledger", text, fmt.Sprint(l.Notes, l.Connected))
 	}
-	p.commit(command.Commit{Tx: command.NewTxID(token.Session, 1), Note: "old"})
-	p.commit(command.Commit{Tx: command.NewTxID(token.Session, 2), Note: "kept"})
+	p.commit(command.Commit{Tx: command.NewTxID(session, 1), Note: "old"})
+	p.commit(command.Commit{Tx: command.NewTxID(session, 2), Note: "kept"})
 	p.commit(command.Commit{
-		Tx: command.NewTxID(token.Session, 3), Note: "rolled back", Known: command.Known{Through: 1},
+		Tx: command.NewTxID(session, 3), Note: "rolled back", Known: command.Known{Through: 1},
 		Sends: []command.TxSend{{Address: "missing", Message: []byte(note("m"))}},
 	})
-	want(command.LedgerToken{Session: token.Session}, "[] false")
+	want(command.LedgerToken{8}, "[] false")
 
-	b.do(2, &command.Fence{Request: 1, Session: token.Session, Step: command.FenceProbe})
+	b.do(2, &command.Fence{Request: 1, Session: session, Step: command.FenceProbe})
 	b.one(command.EffectProbe)
-	b.do(1, &command.Fence{Conn: b.connect(1, "other").id, Session: token.Session, Step: command.FenceClose})
+	b.do(1, &command.Fence{Conn: b.connect(1, "other").id, Session: session, Step: command.FenceClose})
 	want(token, "[kept] true")
 
-	b.do(2, &command.Fence{Request: 2, Session: token.Session, Step: command.FenceClose})
+	b.do(2, &command.Fence{Request: 2, Session: session, Step: command.FenceClose})
 	b.one(command.EffectConnEnded)
-	b.do(1, &command.Commit{Conn: p.id, Tx: command.NewTxID(token.Session, 4), Note: "late"})
+	b.do(1, &command.Commit{Conn: p.id, Tx: command.NewTxID(session, 4), Note: "late"})
 	want(token, "[kept] false")
 }

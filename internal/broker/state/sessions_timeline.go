@@ -31,7 +31,7 @@ func (ss *sessionTable) unlistRetired() {
 			continue
 		}
 		s.retired = true
-		delete(ss.byID, s.id)
+		ss.unlist(s)
 		if cl := s.client; cl != nil {
 			delete(cl.sessions, clientNonce{s.processNonce, s.openNonce})
 			ss.clients.releaseClient(cl)

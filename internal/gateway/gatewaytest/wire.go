@@ -48,8 +48,8 @@ func (w *Wire) Redial() *Wire { return w.n.newWire(w.principal) }
 
 // Fence ends the connection that has a token, and returns its ledger. A node does that before it greets the bearer.
 func (w *Wire) Fence(token command.LedgerToken) command.Ledger {
-	if w.n.log.Machine.Ledger(token).Connected {
-		w.n.operate(&command.Fence{Session: token.Session, Step: command.FenceClose})
+	if ledger := w.n.log.Machine.Ledger(token); ledger.Connected {
+		w.n.operate(&command.Fence{Session: ledger.Session, Step: command.FenceClose})
 	}
 	return w.n.log.Machine.Ledger(token)
 }

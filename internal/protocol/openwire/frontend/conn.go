@@ -74,7 +74,7 @@ func (c *conn) handle(p openwire.Command) error {
 	if (c.greeting == nil) != (p.Type() == openwire.TypeWireFormatInfo) {
 		return errNoGreeting
 	}
-	c.replay.observe(p, c.gw.Now())
+	c.replay.observe(p)
 	switch p := p.(type) {
 	case *openwire.WireFormatInfo:
 		return c.greet(p)

@@ -65,7 +65,7 @@ func (t *consumerTable) onAdd(r *request, p *openwire.ConsumerInfo) {
 	}
 	k := &consumer{
 		c: c, session: s, id: openwire.ConsumerID{Connection: c.id, Session: s.id, Value: p.ID.Value},
-		from: p.Destination, adding: r, restored: c.replay.likely(c.gw.Now()),
+		from: p.Destination, adding: r, restored: c.replay.possible,
 		browser: p.Browser, exclusive: p.Exclusive && !p.Browser && p.Destination.Kind == jms.Queue,
 		prefetch: int(p.Prefetch),
 	}

@@ -18,6 +18,8 @@ const (
 	echoWait = 5 * time.Second
 )
 
+var notConfirmed = refusal(command.CondForced, "the client did not confirm its failover in time")
+
 // failover keeps the answers to commits within reach of a client whose URL begins with "failover:".
 //
 // A token covers only the commits of its own connection, so none may be proposed before the client has the token. On
@@ -27,19 +29,24 @@ type failover struct {
 	enabled bool
 	token   command.LedgerToken
 	brokers string // the list that was last announced
+	// takesList means that the client is known to use that list. It takes a new one only after its replay, and reads
+	// nothing meanwhile.
+	takesList bool
 	// unconfirmed is set until the echo. waiting are the commits that have come meanwhile, the first at waitingSince.
 	unconfirmed  bool
 	waiting      []func(no *gateway.Refusal)
 	waitingSince time.Time
-	probed       bool
+	// refused counts the commits that have failed for lack of the echo.
+	refused int
+	probed  bool
 }
 
 // open opens the connection's ledger and announces its token.
 func (f *failover) open(reconnect bool, refused func(*gateway.Refusal)) {
 	c := f.c
-	var secret [16]byte
-	c.cfg.Random(secret[:])
-	c.gw.Ledger().Open(secret, func(token command.LedgerToken, no *gateway.Refusal) {
+	var token command.LedgerToken
+	c.cfg.Random(token[:])
+	c.gw.Ledger().Open(token, func(no *gateway.Refusal) {
 		if no != nil {
 			refused(no)
 			return
@@ -48,6 +55,7 @@ func (f *failover) open(reconnect bool, refused func(*gateway.Refusal)) {
 		f.announce()
 		if reconnect {
 			f.unconfirmed = true
+			f.takesList = c.hadToken && f.brokers != ""
 			f.askForEcho(echoToken)
 			f.reportUnanswered()
 		}
@@ -56,7 +64,7 @@ func (f *failover) open(reconnect bool, refused func(*gateway.Refusal)) {
 
 // announce sends the list of nodes if it has changed.
 func (f *failover) announce() {
-	if f.token.Session.IsZero() {
+	if f.token == (command.LedgerToken{}) {
 		return
 	}
 	if list := f.c.brokerList(f.token); list != "" && list != f.brokers {
@@ -69,14 +77,15 @@ func (f *failover) announce() {
 func (f *failover) reportUnanswered() {
 	c := f.c
 	var names []string
-	for _, text := range c.gw.Ledger().Unread(c.answered) {
+	notes, known := c.gw.Ledger().Unread(c.answered)
+	for _, text := range notes {
 		_, name, _ := parseNote(text)
 		if !strings.HasPrefix(name, command.XAPrefix) {
 			name = fmt.Sprintf("TX:%s:%s", c.id, name) // as in the client's exception
 		}
 		names = append(names, name)
 	}
-	if len(names) > 0 || c.hadToken && !c.gw.Resumed() {
+	if len(names) > 0 || !known {
 		c.gw.Ledger().LogUnanswered(names)
 	}
 }
@@ -100,37 +109,49 @@ func (f *failover) onKeepAlive(p *openwire.KeepAliveInfo) {
 		f.probed = false
 		c.gw.Ledger().Alive()
 	case p.CommandID == echoToken:
-		c.gw.Ledger().DropEarlier()
-		c.replay.onEcho(c.gw.Now(), c.hadToken && f.brokers != "")
-		f.release(nil)
+		f.confirm()
 	}
+}
+
+// confirm acts on the proof that the client has read its token.
+func (f *failover) confirm() {
+	f.unconfirmed = false
+	f.c.gw.Ledger().DropEarlier()
+	f.release(nil)
 }
 
 // whenConfirmed calls commit once the client has its token, or with a refusal if it does not confirm that.
 func (f *failover) whenConfirmed(commit func(no *gateway.Refusal)) {
-	if !f.unconfirmed {
+	switch {
+	case !f.unconfirmed:
 		commit(nil)
-		return
+	case f.refused >= f.c.maxAwaited():
+		f.confirm() // the client has read one of those refusals, and the token came before them
+		commit(nil)
+	case f.refused > 0:
+		f.refused++
+		commit(notConfirmed)
+	default:
+		if len(f.waiting) == 0 {
+			f.waitingSince = f.c.gw.Now()
+		}
+		f.waiting = append(f.waiting, commit)
 	}
-	if len(f.waiting) == 0 {
-		f.waitingSince = f.c.gw.Now()
-	}
-	f.waiting = append(f.waiting, commit)
 }
 
 func (f *failover) release(no *gateway.Refusal) {
 	waiting := f.waiting
-	f.unconfirmed, f.waiting = false, nil
+	f.waiting = nil
 	for _, commit := range waiting {
 		commit(no)
 	}
 }
 
-// tick gives up on the echo, which a client without an inactivity monitor never sends. Such a client reads the token
-// before it reads that its commit has failed, so its next commit can proceed.
+// tick stops waiting for the echo, which a client without an inactivity monitor never sends.
 func (f *failover) tick(now time.Time) {
 	f.announce()
 	if len(f.waiting) > 0 && now.Sub(f.waitingSince) >= echoWait {
-		f.release(refusal(command.CondForced, "the client did not confirm its failover in time"))
+		f.refused = len(f.waiting)
+		f.release(notConfirmed)
 	}
 }

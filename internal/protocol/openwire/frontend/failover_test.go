@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/message/jms"
@@ -120,6 +121,16 @@ func TestClientThatNeverEchoesLosesOnlyOneTransaction(t *testing.T) {
 	c.Depth("q", 1)
 }
 
+func TestClientThatHearsNothingCommitsInNoSession(t *testing.T) {
+	c := newRig(t).dial()
+	c.reconnect(c.token())
+	c.post(&openwire.SessionInfo{ID: openwire.SessionID{Connection: c.info.ID, Value: 2}})
+	c.commitUnheard()
+	c.Wait(echoWait + pollTime)
+	c.commitUnheard()
+	c.Depth("q", 0)
+}
+
 func TestReconnectWithoutTheTokenNamesTheLastCommit(t *testing.T) {
 	c := newRig(t).dial()
 	c.commitUnheard()
@@ -128,11 +139,18 @@ func TestReconnectWithoutTheTokenNamesTheLastCommit(t *testing.T) {
 	equal(t, fmt.Sprint(c.wire.Logged()), "[unanswered: [TX:ID:client-1:2]]")
 }
 
-func TestTokenFromAnotherTimelineIsReported(t *testing.T) {
-	token := newRig(t).dial().token()
-	c := newRig(t).newPeer()
-	c.reconnect(token)
-	equal(t, fmt.Sprint(c.wire.Logged()), "[unanswered: []]")
+func TestClientFromAnotherTimelineIsReported(t *testing.T) {
+	for _, host := range []string{newRig(t).dial().token(), "host"} {
+		c := newRig(t).newPeer()
+		c.reconnect(host)
+		equal(t, fmt.Sprint(c.wire.Logged()), "[unanswered: []]")
+	}
+}
+
+func TestTokenHasOnlyRandomBytes(t *testing.T) {
+	r := newRig(t)
+	r.protocol.cfg.Random = func(b []byte) { copy(b, strings.Repeat("\xab", len(b))) }
+	equal(t, r.dial().token(), "oncemq-"+strings.Repeat("ab", 16)+"-2")
 }
 
 func TestOtherNodesAreAnnouncedFirst(t *testing.T) {
@@ -225,9 +243,25 @@ func TestResendThatWasOvertakenIsNotConfirmed(t *testing.T) {
 	lost := c.message(queue("q"), "1")
 	c.last++
 	lost.CommandID = c.last
-	c.reconnect("host")
-	c.must(c.message(queue("q"), "2"))
-	c.call(lost, "was not stored")
+	later := c.message(queue("q"), "2")
+	for range 2 { // the refusal can be lost too
+		c.reconnect("host")
+		c.must(later)
+		c.call(lost, "unknown whether the message was stored")
+	}
+}
+
+func TestNumbersOfASessionThatWasClosedInAFailoverAreDeleted(t *testing.T) {
+	c := newRig(t).dial()
+	second := &openwire.SessionInfo{ID: openwire.SessionID{Connection: c.info.ID, Value: 2}}
+	kept, deleted := c.message(queue("kept"), "m"), c.message(queue("deleted"), "m")
+	deleted.Producer.Session = 2
+	c.post(second, kept, deleted)
+	c.reconnect(c.token())
+	c.echo()
+	c.post(second, kept, deleted)
+	c.Depth("kept", 1)
+	c.Depth("deleted", 2)
 }
 
 func TestReplayedBranchGetsItsFirstAnswers(t *testing.T) {
@@ -245,18 +279,51 @@ func TestReplayedBranchGetsItsFirstAnswers(t *testing.T) {
 }
 
 func TestReplayOfAResumedBranchIsRolledBack(t *testing.T) {
-	for _, decision := range []openwire.TransactionOp{openwire.TxPrepare, openwire.TxCommitOnePhase} {
+	codes := map[openwire.TransactionOp]string{openwire.TxPrepare: "-3", openwire.TxCommitOnePhase: "100"}
+	for decision, code := range codes {
 		c := newRig(t).dial()
 		c.post(c.start("g"), c.message(queue("q"), "first half"), c.op(openwire.TxEnd))
 		c.wire.Cut()
 		c.reconnect(c.token())
 		c.post(c.start("g"), c.message(queue("q"), "second half"), c.op(openwire.TxEnd))
 		c.echo()
-		c.call(c.op(decision), "xaErrorCode:100")
+		c.call(c.op(decision), "xaErrorCode:"+code)
 		c.post(c.start("next"), c.message(queue("q"), "whole"), c.op(openwire.TxEnd))
 		c.must(c.commit())
 		c.Depth("q", 1)
 	}
+}
+
+// prepareSend sends a message to q in a branch, and checks the answer to its prepare.
+func (c *peer) prepareSend(global, want string) {
+	c.t.Helper()
+	c.post(c.start(global), c.message(queue("q"), "m"), c.op(openwire.TxEnd))
+	c.call(c.op(openwire.TxPrepare), want)
+}
+
+func TestLateReplayWithoutATokenIsNotPrepared(t *testing.T) {
+	c := newRig(t).dial()
+	c.reconnect("host")
+	c.echo()
+	c.Wait(2 * time.Minute)
+	c.prepareSend("resumed", "xaErrorCode:-3")
+}
+
+func TestIdleClientWithoutATokenLosesNoBranch(t *testing.T) {
+	c := newRig(t).dial()
+	c.reconnect("host")
+	c.wire.Exchange(c.codec.Append(nil, &openwire.KeepAliveInfo{}))
+	c.prepareSend("new", success)
+}
+
+func TestBusyClientWithoutATokenGetsPastItsReplay(t *testing.T) {
+	c := newRig(t).dial()
+	c.reconnect("host")
+	for _, global := range []string{"first", "second"} {
+		c.prepareSend(global, "xaErrorCode:-3")
+		c.must(c.op(openwire.TxRollback))
+	}
+	c.prepareSend("third", success)
 }
 
 func TestFailoversDoNotMakeDeadLettersOfPrefetchedMessages(t *testing.T) {

@@ -50,10 +50,10 @@ func (c *conn) open(p *openwire.ConnectionInfo) {
 	c.failover.enabled = p.FaultTolerant || p.FailoverReconnect
 	hello := gateway.Hello{ClientID: string(p.ID)}
 	if c.failover.enabled {
-		hello.Nonce = [16]byte{1} // the ID is unique already
+		hello.Nonce = command.LedgerClientNonce
 	}
 	if p.FailoverReconnect {
-		c.replay.start(c.gw.Now())
+		c.replay.start(c)
 	}
 	c.gw.Open(hello)
 }

@@ -43,8 +43,8 @@ func (r *rig) fence(_ context.Context, token command.LedgerToken) (command.Ledge
 	if r.noQuorum {
 		return command.Ledger{}, context.DeadlineExceeded
 	}
-	if r.State().Ledger(token).Connected && !r.alive {
-		r.Operate(&command.Fence{Session: token.Session, Step: command.FenceClose})
+	if ledger := r.State().Ledger(token); ledger.Connected && !r.alive {
+		r.Operate(&command.Fence{Session: ledger.Session, Step: command.FenceClose})
 	}
 	return r.State().Ledger(token), nil
 }

@@ -33,8 +33,8 @@ type sender struct {
 	unfinished pending
 	resuming   bool // it is in producerTable.credited, or continuing
 
-	// inherited is the highest number of earlier connections. first and last are the lowest and highest above it.
-	inherited, first, last uint64
+	// first is the number of this connection's first send, and last the highest of any connection.
+	first, last uint64
 }
 
 // messageCopy is a send's message for one destination, or the refusal that takes its place.
@@ -72,11 +72,23 @@ func (s *sender) open() (no *gateway.Refusal) {
 	if s.gw != nil {
 		return nil
 	}
-	o := gateway.ProducerOptions{Name: fmt.Sprint("session-", s.session.id), Numbered: s.c.failover.enabled}
+	o := gateway.ProducerOptions{Name: s.name(), Numbered: s.c.failover.enabled}
 	if s.gw, no = s.session.gw.AddProducer(o, s); no == nil {
 		s.c.producers.opening = s
 	}
 	return no
+}
+
+func (s *sender) name() string { return fmt.Sprint("session-", s.session.id) }
+
+// forgetClosedSenders deletes the numbers of the sessions that a replay has not restored. The client does not repeat
+// the close of a session.
+func (c *conn) forgetClosedSenders() {
+	restored := make(map[string]bool)
+	for _, s := range c.sessions.byID {
+		restored[s.sender.name()] = true
+	}
+	c.gw.Ledger().KeepProducers(restored)
 }
 
 func (s *sender) hasCredit(m *messageCopy) bool {
@@ -128,8 +140,8 @@ func (s *sender) pass(m messageCopy) {
 	if x.tx == nil && s.c.failover.enabled {
 		m.Number = s.numberOf(x.CommandID, m.part)
 		if !s.admit(m.Number) {
-			s.drop(x, refusal(command.CondForced, "the message was not stored, because the client repeated a later "+
-				"one first: send it again, and turn trackMessages off"))
+			s.drop(x, refusal(command.CondForced, "it is unknown whether the message was stored, because the client "+
+				"repeated a later one first: turn trackMessages off"))
 			return
 		}
 	}
@@ -164,11 +176,9 @@ func (s *sender) numberOf(commandID int32, part int) uint64 {
 	return id<<partBits + uint64(part) + 1
 }
 
-// admit returns false for a new number that comes too late, which the state would take for a repeat.
+// admit returns false for a resend that a later one has overtaken. The state would confirm it without having it, if
+// that happened before it first arrived.
 func (s *sender) admit(number uint64) bool {
-	if number <= s.inherited {
-		return true
-	}
 	s.first = cmp.Or(s.first, number)
 	s.last = max(s.last, number)
 	return number >= s.first
@@ -192,7 +202,7 @@ func (s *sender) finishCopy(x *send, no *gateway.Refusal) {
 }
 
 func (s *sender) Opened(detail *command.SenderOpened) {
-	s.inherited, s.last = detail.LastNumber, detail.LastNumber
+	s.last = detail.LastNumber
 	s.c.producers.opening = nil
 	s.wake()
 }

@@ -32,8 +32,8 @@ func (l *line) brokerList(token command.LedgerToken) string {
 	var urls []string
 	for round := range listRounds {
 		for _, m := range members {
-			urls = append(urls, fmt.Sprintf("%s://%s?wireFormat.maxInactivityDuration=%d&wireFormat.host=%s%x%x-%d",
-				scheme, m.HostPort(), l.inactivity.Milliseconds(), tokenPrefix, token.Session[:], token.Secret, round))
+			urls = append(urls, fmt.Sprintf("%s://%s?wireFormat.maxInactivityDuration=%d&wireFormat.host=%s%x-%d",
+				scheme, m.HostPort(), l.inactivity.Milliseconds(), tokenPrefix, token[:], round))
 		}
 	}
 	return strings.Join(urls, ",")
@@ -44,12 +44,10 @@ func parseToken(host string) (token command.LedgerToken, ok bool) {
 	text, ok := strings.CutPrefix(host, tokenPrefix)
 	text, _, _ = strings.Cut(text, "-")
 	b, err := hex.DecodeString(text)
-	if !ok || err != nil || len(b) != len(token.Session)+len(token.Secret) {
+	if !ok || err != nil || len(b) != len(token) {
 		return token, false
 	}
-	n := copy(token.Session[:], b)
-	copy(token.Secret[:], b[n:])
-	return token, true
+	return command.LedgerToken(b), true
 }
 
 // noteOf returns the ledger's note for a commit: its command ID, and its transaction's number or xid. Notes are stored,

@@ -112,8 +112,11 @@ func (t *txTable) note(p *openwire.TransactionInfo) gateway.Note {
 	if !t.c.failover.enabled {
 		return gateway.Note{}
 	}
-	return gateway.Note{Text: noteOf(p), Keep: max(1, t.c.sessions.peak)}
+	return gateway.Note{Text: noteOf(p), Keep: t.c.maxAwaited()}
 }
+
+// maxAwaited returns how many commits and rollbacks the client can wait for at once.
+func (c *conn) maxAwaited() int { return max(1, c.sessions.peak) }
 
 // fail makes the transaction rollback-only, unless no is nil.
 func (x *transaction) fail(no *gateway.Refusal) {

@@ -72,7 +72,7 @@ func (t *txTable) start(p *openwire.TransactionInfo) *gateway.Refusal {
 	if no != nil {
 		return no
 	}
-	if t.c.replay.likely(t.c.gw.Now()) {
+	if t.c.replay.possible {
 		x.fail(interrupted)
 	}
 	if x.failure != nil {
@@ -128,6 +128,12 @@ func (x *transaction) repeatAnswer(done func(*gateway.XAError), wanted ...comman
 
 func (x *transaction) prepare(r *request) {
 	done := func(err *gateway.XAError) {
+		if err != nil && err.Code == gateway.XARolledBack && x.failure == interrupted {
+			// This code makes the transaction manager roll the branch back. Until then the client would replay it at
+			// every failover, and the rollback can be the only sign that a replay is over.
+			r.finishXA(&gateway.XAError{Code: gateway.XAFailed, Text: err.Text})
+			return
+		}
 		if err != nil {
 			x.conclude(false)
 			r.finishXA(err)
