@@ -31,6 +31,7 @@ type Window struct {
 	unloaded time.Duration // a moving average
 	loaded   int           // counts observations for probeEvery
 	shared   int           // counts down from shareFor
+	sharer   uint64        // the only flow that shared counts for, or 0
 }
 
 // Load describes the work in the log at the moment when a record entered it.
@@ -44,8 +45,22 @@ type Load struct {
 }
 
 // Share notes that a client outside the window has waited for the log. Without such a client the window is wide open,
-// because a narrow one would cost throughput and help nobody.
-func (w *Window) Share() { w.shared = shareFor }
+// because a narrow one would cost throughput and help nobody. flow identifies the client, or is 0.
+func (w *Window) Share(flow uint64) {
+	if w.shared > 0 && w.sharer != flow {
+		flow = 0
+	}
+	w.sharer = flow
+	w.shared = shareFor
+}
+
+// Busy notes that a flow needs a turn. After a pause, a flood's first record looks like a quiet client's. So the window
+// opens again if it was narrow only for this flow.
+func (w *Window) Busy(flow uint64) {
+	if flow != 0 && flow == w.sharer {
+		w.shared = 0
+	}
+}
 
 // Size returns the number of bytes from which busy flows must wait.
 func (w *Window) Size() int {

@@ -13,7 +13,7 @@ func TestWindowKeepsTheLogBusyAndItsDelayShort(t *testing.T) {
 	for _, latency := range []time.Duration{time.Millisecond, 10 * time.Millisecond, time.Millisecond} {
 		var sending time.Duration
 		for range 5000 {
-			w.Share()
+			w.Share(0)
 			sending = time.Duration(w.Size()) * perByte
 			w.Observe(max(latency, sending), Load{Bytes: w.Size(), Waiting: true})
 		}
@@ -29,7 +29,7 @@ func TestManyQuietFlowsDoNotPassForAnUnloadedLog(t *testing.T) {
 	for range 100 {
 		w.Observe(8*time.Millisecond, Load{})
 	}
-	w.Share()
+	w.Share(0)
 	w.Observe(25*time.Millisecond, Load{Bytes: MaxWindow, Waiting: true})
 	if w.Size() == MaxWindow {
 		t.Error("the window stays wide open at 25 times the unloaded delay")
@@ -39,7 +39,7 @@ func TestManyQuietFlowsDoNotPassForAnUnloadedLog(t *testing.T) {
 func TestWindowOpensOnceAFloodIsAlone(t *testing.T) {
 	var w Window
 	w.Observe(time.Millisecond, Load{Alone: true})
-	w.Share()
+	w.Share(0)
 	for range shareFor {
 		w.Observe(time.Millisecond+time.Duration(w.Size())*20, Load{Bytes: w.Size(), Waiting: true})
 	}

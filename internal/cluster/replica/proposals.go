@@ -156,7 +156,7 @@ func (q *proposalQueue) applied(epoch command.Epoch, number uint64) {
 func (q *proposalQueue) share() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.scheduler.window.Share()
+	q.scheduler.window.Share(0)
 }
 
 // rewind restarts sending at the oldest unapplied record.

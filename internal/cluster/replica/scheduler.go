@@ -56,6 +56,7 @@ func (s *scheduler) add(r *pendingRecord) bool {
 		return true
 	}
 	f.busy = true
+	s.window.Busy(uint64(conn))
 	f.waiting = append(f.waiting, *r)
 	if r.large() {
 		s.largeBytes += r.cost
@@ -159,7 +160,7 @@ func (s *scheduler) applied(r *pendingRecord) {
 	}
 	if f := r.flow; f != nil {
 		if !f.busy && awaited(r.body) {
-			s.window.Share()
+			s.window.Share(uint64(f.conn))
 		}
 		f.inLog -= r.cost
 		if f.inLog == 0 && len(f.waiting) == 0 {

@@ -152,3 +152,21 @@ func TestWindowNarrowsOnlyForAClientThatWaits(t *testing.T) {
 		}
 	}
 }
+
+func TestFloodThatStartsQuietlyDoesNotNarrowItsOwnWindow(t *testing.T) {
+	for _, quiet := range [][]command.ConnID{{1}, {1, 1}, {2}, {1, 2}, {2, 1}} {
+		q := newProposalQueue(cryptoRandom)
+		q.begin(1)
+		for _, conn := range quiet {
+			q.propose(sendOf(conn, 1000), nil)
+			applyOne(q)
+		}
+		q.propose(sendOf(1, 60_000), nil)
+		window := &q.scheduler.window
+		window.Observe(time.Millisecond, fairqueue.Load{Alone: true})
+		window.Observe(time.Second, fairqueue.Load{Bytes: fairqueue.MaxWindow})
+		if narrow := window.Size() < fairqueue.MaxWindow; narrow != slices.Contains(quiet, 2) {
+			t.Errorf("after small sends of %v, the window has %d bytes", quiet, window.Size())
+		}
+	}
+}
