@@ -172,6 +172,12 @@ func (all *txTable) expireLate() (next time.Time) {
 	return next
 }
 
+// Forgotten reports whether the transaction was rolled back early, and its client has paused in it for too long to keep
+// its deliveries. The gateway returns only the settled ones.
+func (t *Tx) Forgotten() bool {
+	return t.phase == txDead && !t.used.Add(t.lateTimeout()).After(t.c.now)
+}
+
 // lateTimeout is how long a client may pause and keep its late deliveries. One that has lost its memory may hang, and
 // must not keep them for longer than its open transaction would have.
 func (t *Tx) lateTimeout() time.Duration {

@@ -121,6 +121,10 @@ func workAfterATimeoutFailsOnce(n *node) {
 func forgottenWorkAfterATimeoutReturns(n *node) {
 	c := n.timedOutJob()
 	n.wait(txTotal + time.Second)
+	if n.driver.RedeliversInClient { // it has lost its consumer
+		n.consumer("in", 100).expect("1* 2* 3*")
+		return
+	}
 	if count := c.acceptAll(); count != 3 {
 		n.t.Fatalf("%d messages came back, want 3", count)
 	}

@@ -21,7 +21,6 @@ func TestGatewayConformance(t *testing.T) {
 	const (
 		prepared = "transactions/prepared outlives its connection"
 		local    = "a local transaction cannot be prepared"
-		keeps    = "a consumer keeps its messages until it closes, because the client redelivers them by itself"
 		stays    = "only a client with a failover URL reconnects"
 	)
 	for name, c := range map[string]struct {
@@ -35,8 +34,6 @@ func TestGatewayConformance(t *testing.T) {
 			"fencing/old connection changes nothing": stays,
 		}},
 	} {
-		c.unsupported["limits/forgotten work after a time-out"] = keeps
-		c.unsupported["memory/stalled worker"] = keeps
 		if c.mode.failover {
 			c.unsupported["limits/full cluster"] = "the state judges numbered sends, and the case fills only the gateway"
 		}

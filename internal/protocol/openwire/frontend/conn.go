@@ -208,6 +208,7 @@ func (c *conn) Tick(now time.Time, paused bool) time.Time {
 	c.failover.tick(now)
 	c.consumers.tick(now)
 	c.txs.tick(now)
+	c.txs.endStuck()
 	if c.inactivity == 0 {
 		return now.Add(pollTime)
 	}

@@ -180,3 +180,34 @@ func TestReplyQueueIsAnnouncedBeforeItsRequest(t *testing.T) {
 	responder.must(&openwire.ProducerInfo{ID: reply.Producer, Destination: replies})
 	equal(t, responder.expect("")[0].Advisory.Remove, true)
 }
+
+func TestStuckWorkerLosesItsMessagesAndCannotCommitThem(t *testing.T) {
+	for _, failover := range []bool{false, true} {
+		r := newRig(t)
+		c, other := r.newPeer(), r.dial()
+		c.info.FaultTolerant = failover
+		c.greet("host")
+		c.logIn()
+		r.fill("in", "a", "b")
+		c.must(c.consumer(queue("in"), 5))
+		got := c.expect("a b")
+		begin := c.begin()
+		output := c.message(queue("out"), "x")
+		c.post(begin, output)
+		other.must(other.consumer(queue("in"), 5))
+		r.Wait(time.Minute)
+		other.expect("a* b*")
+
+		if failover {
+			c.reconnect(c.token())
+			c.post(c.consumer(queue("in"), 5), begin, output)
+			c.echo()
+		} else {
+			equal(t, taken[*openwire.ConsumerControl](c)[0].Close, true)
+		}
+		c.post(c.ack(openwire.AckConsumed, got[0]))
+		c.call(c.commit(), openwire.ClassTransactionRolledBack)
+		r.Depth("in", 2)
+		r.Depth("out", 0)
+	}
+}
