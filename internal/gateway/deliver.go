@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -214,6 +215,8 @@ func (k *Consumer) skipUnreadable(err error) bool {
 
 // skipTooLarge returns the oldest queued message for other consumers. A browser just passes over it.
 func (k *Consumer) skipTooLarge() {
+	k.c.LogRefusal(fmt.Sprintf("a consumer of %q has passed over a message that exceeds its own or its protocol's "+
+		"limits: receive it with another client", k.address))
 	if k.inState() {
 		k.settleOne(k.outbox.queue.front().Ref, command.Disposition{Outcome: command.Modified, UndeliverableHere: true})
 	}

@@ -9,9 +9,22 @@ import (
 // maxUTF is the most bytes that a string with a length of two bytes can have.
 const maxUTF = math.MaxUint16
 
+// FitsUTF reports whether text is short enough for Java's writeUTF.
+func FitsUTF(text []byte) bool { return len(text) <= maxUTF/3 || ModifiedUTF8Len(text) <= maxUTF }
+
+// NamesFitUTF reports whether FitsUTF holds for every name.
+func (f Fields) NamesFitUTF() bool {
+	for i := range f {
+		if !FitsUTF(f[i].Name) {
+			return false
+		}
+	}
+	return true
+}
+
 // AppendUTF appends text as Java's writeUTF does. If text is too long for that, it returns dst and false.
 func AppendUTF(dst, text []byte) ([]byte, bool) {
-	if len(text) > maxUTF/3 && ModifiedUTF8Len(text) > maxUTF {
+	if !FitsUTF(text) {
 		return dst, false
 	}
 	at := len(dst)

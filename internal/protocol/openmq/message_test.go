@@ -102,7 +102,7 @@ func TestWriterAssignsHandlesAsJavaDoes(t *testing.T) {
 func TestMessageOfAnotherProtocol(t *testing.T) {
 	long := bytes.Repeat([]byte("\x00"), 40000) // twice as long in modified UTF-8
 	m := jms.Message{
-		Type: jms.BodyStream, Timestamp: 5, MessageID: []byte("ID:other"), JMSType: bytes.Repeat([]byte("é"), 20000),
+		Type: jms.BodyStream, Timestamp: 5, MessageID: []byte("ID:other"), JMSType: bytes.Repeat([]byte("é"), 16383),
 		To:      jms.Destination{Name: []byte("t😀"), Kind: jms.Topic},
 		ReplyTo: jms.Destination{Name: []byte("r"), Kind: jms.TemporaryTopic},
 		Items:   jms.Fields{{Value: jms.String(long)}},
@@ -111,7 +111,6 @@ func TestMessageOfAnotherProtocol(t *testing.T) {
 	m.Properties.Add([]byte("bytes"), jms.Bytes([]byte{0xab}))
 	m.Properties.Add([]byte("null"), jms.Value{})
 	m.Properties.Add([]byte("long"), jms.String(long))
-	m.Properties.Add(long, jms.Int(1))
 	m.Properties.Add([]byte(propertyDeliveryCount), jms.Int(2))
 	p := deliver(t, &m)
 	got := readMessage(t, p)
@@ -122,6 +121,22 @@ func TestMessageOfAnotherProtocol(t *testing.T) {
 	}
 	if want := "char=9:0é bytes=9:0ab long=9:0" + string(long); describe(got.Properties) != want {
 		t.Errorf("%.200q", describe(got.Properties))
+	}
+}
+
+func TestOverlongHeaderOrNameIsRefused(t *testing.T) {
+	long := bytes.Repeat([]byte("\x00"), maxItem+1)
+	for i, m := range []jms.Message{
+		{MessageID: long},
+		{CorrelationID: long},
+		{JMSType: long},
+		{To: jms.Destination{Name: long}},
+		{ReplyTo: jms.Destination{Name: long}},
+		{Properties: jms.Fields{{Name: long, Value: jms.Int(1)}}},
+	} {
+		if b, err := AppendMessage(nil, &m, &Envelope{}); !errors.Is(err, ErrTooLarge) || len(b) > 0 {
+			t.Errorf("message %d: got %d bytes and %v", i, len(b), err)
+		}
 	}
 }
 

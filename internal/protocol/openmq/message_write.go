@@ -29,18 +29,23 @@ var destinationClasses = [...][]byte{
 	jms.TemporaryTopic: []byte("com.sun.messaging.jmq.jmsclient.TemporaryTopicImpl"),
 }
 
-// AppendMessage appends the packet of a message. It fails, and returns dst, only if the name of the destination is
-// longer than 32,767 bytes. Other headers are truncated to that size. A destination of unknown kind is a queue.
+// AppendMessage appends the packet of a message. It fails, and returns dst, only if a header is longer than 32,767
+// bytes, or a property's name longer than 65,535. A destination of unknown kind is a queue.
 //
 // JMS properties cannot be chars or byte arrays, so these become strings, the arrays in hexadecimal. A property is
-// left out if its name is longer than 65,535 bytes, or if it is null, for which the client would drop the message.
+// left out if it is null, for which the client would drop the message.
 func AppendMessage(dst []byte, m *jms.Message, e *Envelope) ([]byte, error) {
-	if len(m.To.Name) > maxItem {
-		return dst, fmt.Errorf("%w: its destination has a name of %d bytes", ErrTooLarge, len(m.To.Name))
+	if !m.Properties.NamesFitUTF() {
+		return dst, fmt.Errorf("%w: the name of a property exceeds 65,535 bytes", ErrTooLarge)
 	}
 	p := Packet{
 		Type: packetType(m), Flags: e.Flags, Priority: m.Priority, Expiration: m.Expiration, ID: e.ID,
 		Request: e.Request, Items: messageItems(m, e),
+	}
+	for _, header := range p.Items.strings() {
+		if len(*header) > maxItem {
+			return dst, fmt.Errorf("%w: a header has %d bytes", ErrTooLarge, len(*header))
+		}
 	}
 	if m.Durable {
 		p.Flags |= FlagPersistent
@@ -95,11 +100,9 @@ func appendMessageProperties(dst []byte, m *jms.Message) []byte {
 	start, count := len(dst), 0
 	dst = appendPropertiesHeader(dst, 0)
 	add := func(name []byte, v jms.Value) {
-		var ok bool
-		if dst, ok = jms.AppendUTF(dst, name); ok {
-			dst = appendPropertyValue(dst, v)
-			count++
-		}
+		dst, _ = jms.AppendUTF(dst, name) // AppendMessage has checked its length
+		dst = appendPropertyValue(dst, v)
+		count++
 	}
 	for i := range m.Properties {
 		if f := &m.Properties[i]; f.Value.Kind != jms.KindNull {

@@ -32,7 +32,9 @@ type deliveryBuffers struct {
 //
 // Of m.ID, it sets only Text. m.Destination is d.From, or the message's topic if that is a wildcard. m.ReplyTo has the
 // broker's name.
-func (c *Converter) FromStored(m *Message, d *Delivery) {
+//
+// It returns false, and leaves m unchanged, if a header, a property's name or a map's key exceeds 65,535 bytes.
+func (c *Converter) FromStored(m *Message, d *Delivery) bool {
 	buffers := &c.delivering
 	if len(d.Stored) > maxRetained {
 		buffers = new(deliveryBuffers)
@@ -42,14 +44,17 @@ func (c *Converter) FromStored(m *Message, d *Delivery) {
 		in.Reset()
 		in.Type, in.Body = jms.BodyBytes, d.Stored
 	}
+	// Clients look for this property only in the header.
+	if group, _ := in.Properties.Get("JMSXGroupID"); in.GroupID == nil && group.Kind == jms.KindString {
+		in.GroupID = group.Data
+	}
+	if !fits(in) {
+		return false
+	}
 	*m = Message{
 		ID: MessageID{Text: string(in.MessageID)}, CorrelationID: in.CorrelationID, JMSType: in.JMSType,
 		Persistent: in.Durable, Priority: int8(in.Priority), Timestamp: in.Timestamp, Expiration: in.Expiration,
 		GroupID: in.GroupID, GroupSequence: in.GroupSequence.V, UserID: in.UserID,
-	}
-	// Clients look for this property only in the header.
-	if group, _ := in.Properties.Get("JMSXGroupID"); m.GroupID == nil && group.Kind == jms.KindString {
-		m.GroupID = group.Data
 	}
 	deliverDestinations(m, in, d.From)
 	buffers.content = c.deliverBody(m, in, buffers.content[:0])
@@ -57,6 +62,17 @@ func (c *Converter) FromStored(m *Message, d *Delivery) {
 		buffers.properties = appendMap(buffers.properties[:0], in.Properties, c.JavaClient)
 		m.Properties = buffers.properties
 	}
+	return true
+}
+
+// fits reports whether the strings whose length has two bytes on the wire are short enough.
+func fits(in *jms.Message) bool {
+	for _, header := range [...][]byte{in.MessageID, in.CorrelationID, in.JMSType, in.GroupID, in.UserID} {
+		if !jms.FitsUTF(header) {
+			return false
+		}
+	}
+	return in.Properties.NamesFitUTF() && in.Items.NamesFitUTF()
 }
 
 func deliverDestinations(m *Message, in *jms.Message, from Destination) {

@@ -216,6 +216,29 @@ func TestConsumerSeesWhereAMessageCameFrom(t *testing.T) {
 	}
 }
 
+func TestStringIsDeliveredWholeOrNotAtAll(t *testing.T) {
+	for s, fits := range map[string]bool{
+		strings.Repeat("a", 65_535): true, strings.Repeat("a", 65_536): false, strings.Repeat("\x00", 40_000): false,
+	} {
+		b, named := []byte(s), field(s, jms.Int(1))
+		for name, in := range map[string]jms.Message{
+			"ID": {MessageID: append([]byte("ID:"), b[3:]...)}, "correlation": {CorrelationID: b},
+			"type": {JMSType: b}, "group": {GroupID: b}, "user": {UserID: b},
+			"group as a property": {Properties: jms.Fields{field("JMSXGroupID", text(s))}},
+			"property":            {Properties: jms.Fields{named}},
+			"key":                 {Type: jms.BodyMap, Items: jms.Fields{named}},
+			"nested key":          {Type: jms.BodyMap, Items: jms.Fields{field("m", jms.Value{Kind: jms.KindMap, Bits: 1}), named}},
+		} {
+			var m Message
+			ok := new(Converter).FromStored(&m, &Delivery{Stored: in.Append(nil), From: orders})
+			whole := bytes.Contains((&Codec{Version: MaxVersion}).Append(nil, &m), b[3:])
+			if ok != fits || whole != fits {
+				t.Errorf("%s of %d bytes: converted is %v, and whole is %v", name, len(b), ok, whole)
+			}
+		}
+	}
+}
+
 // Whatever is accepted is stored well-formed, and keeps its type.
 func FuzzToStored(f *testing.F) {
 	for _, m := range bodies() {

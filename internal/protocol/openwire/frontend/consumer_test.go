@@ -211,3 +211,17 @@ func TestStuckWorkerLosesItsMessagesAndCannotCommitThem(t *testing.T) {
 		r.Depth("out", 0)
 	}
 }
+
+func TestMessageWithAnOverlongHeaderStaysInItsQueue(t *testing.T) {
+	c := newRig(t).dial()
+	long := c.message(queue("q"), "long")
+	long.Properties = openwire.AppendMap(nil, jms.Fields{
+		{Name: []byte("JMSXGroupID"), Value: jms.String(make([]byte, 40_000))},
+	})
+	c.must(long)
+	c.fill("q", "short")
+	c.must(c.consumer(queue("q"), 1))
+	c.must(c.ack(openwire.AckConsumed, c.expect("short")...))
+	c.Depth("q", 1)
+	equal(t, len(c.wire.Logged()), 1)
+}

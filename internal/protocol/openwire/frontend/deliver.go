@@ -37,7 +37,10 @@ func (k *consumer) Deliver(d *gateway.Delivery, stored []byte) (gateway.Transfer
 	}
 	c, e := k.c, d.Envelope()
 	m := &c.outgoing.message
-	c.converter.FromStored(m, &openwire.Delivery{Stored: stored, Overlay: e.Overlay, Expires: e.Expires, From: k.from})
+	source := openwire.Delivery{Stored: stored, Overlay: e.Overlay, Expires: e.Expires, From: k.from}
+	if !c.converter.FromStored(m, &source) {
+		return nil, gateway.ErrTooLarge // a consumer with another protocol can take it
+	}
 	if m.ReplyTo.Kind.IsTemporary() {
 		c.temporaries.announce(m.ReplyTo)
 		m.ReplyTo = clientName(m.ReplyTo)
