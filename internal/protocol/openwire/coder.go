@@ -17,6 +17,7 @@ type coder struct {
 	// b is the unread input, or the output so far.
 	b       []byte
 	version Version
+	jakarta bool
 	failure string
 	// names are the latest connection IDs and destinations, which nearly every command repeats.
 	names    [4]string

@@ -1,8 +1,11 @@
 package openwire
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+)
 
-// The classes of exceptions. Clients that use Jakarta Messaging translate the package name.
+// The classes of exceptions. See also Codec.Jakarta.
 const (
 	ClassJMS                   = "javax.jms.JMSException"
 	ClassIllegalState          = "javax.jms.IllegalStateException"
@@ -34,6 +37,10 @@ func (c *coder) exception(v **Exception) {
 	if c.reading {
 		*v = new(Exception)
 	}
-	c.string(&(*v).Class)
+	class := &(*v).Class
+	if name, ok := strings.CutPrefix(*class, "javax.jms."); ok && c.jakarta {
+		class = new("jakarta.jms." + name)
+	}
+	c.string(class)
 	c.string(&(*v).Text)
 }

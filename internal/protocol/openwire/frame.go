@@ -64,6 +64,8 @@ func ParseFrame(b []byte, limit int) (f Frame, n int, err error) {
 type Codec struct {
 	// Version selects the layouts, and may change between calls. WireFormatInfo and the responses do not depend on it.
 	Version Version
+	// Jakarta makes Append name the exceptions of javax.jms as those of jakarta.jms.
+	Jakarta bool
 
 	coder coder
 }
@@ -88,6 +90,7 @@ func (c *Codec) Decode(f Frame) (Command, error) {
 func (c *Codec) Append(dst []byte, command Command) []byte {
 	start := len(dst)
 	c.coder.begin(false, append(dst, 0, 0, 0, 0, byte(command.Type())), c.Version)
+	c.coder.jakarta = c.Jakarta
 	c.coder.command(command)
 	dst, c.coder.b = c.coder.b, nil
 	binary.BigEndian.PutUint32(dst[start:], uint32(len(dst)-start-lengthSize))

@@ -1,6 +1,11 @@
 package openwire
 
-import "github.com/oncemq/oncemq/internal/message/jms"
+import (
+	"strconv"
+	"strings"
+
+	"github.com/oncemq/oncemq/internal/message/jms"
+)
 
 // Magic follows the length and type of the first frame in each direction.
 const Magic = "ActiveMQ"
@@ -27,6 +32,14 @@ type WireFormatInfo struct {
 
 // Type returns TypeWireFormatInfo.
 func (*WireFormatInfo) Type() Type { return TypeWireFormatInfo }
+
+// UsesJakarta reports whether the sender is ActiveMQ's Java client 6 or later. That has no package javax.jms, and
+// translates such names only in version 12 of the protocol.
+func (p *WireFormatInfo) UsesJakarta() bool {
+	first, _, _ := strings.Cut(p.ProviderVersion, ".")
+	major, err := strconv.Atoi(first)
+	return p.ProviderName == "ActiveMQ" && err == nil && major >= 6
+}
 
 func (p *WireFormatInfo) fields(c *coder) {
 	var options []byte

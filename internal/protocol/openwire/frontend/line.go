@@ -49,6 +49,7 @@ func (l *line) greet(p *openwire.WireFormatInfo) error {
 	}
 	l.greeting = p
 	l.codec.Version = min(p.Version, openwire.MaxVersion)
+	l.codec.Jakarta = p.UsesJakarta()
 	if p.MaxInactivity > 0 {
 		asked := time.Duration(min(p.MaxInactivity, maxInactivity.Milliseconds())) * time.Millisecond
 		l.inactivity = max(asked, minInactivity)
