@@ -34,6 +34,15 @@ func (b *Branch) Name() string { return b.name }
 // Over reports whether the branch has been decided, or forgotten after a time-out.
 func (b *Branch) Over() bool { return b.shared == nil }
 
+// Open reports whether the branch still has its work: no connection has prepared or decided it, and no time-out or limit
+// has rolled it back. Unlike Over, it sees at once what another connection has done.
+func (b *Branch) Open() bool {
+	if b.shared != nil {
+		b.review()
+	}
+	return b.shared != nil && b.tx.phase != txDead
+}
+
 // End ends an association. After a failure the branch can only roll back, which its decision will report.
 func (b *Branch) End(failed bool) {
 	if failed {
@@ -185,6 +194,7 @@ func (b *Branch) review() (next time.Time) {
 		t.kill(view.cause.Reason, view.cause.Refusal)
 	case branchOver:
 		if view.covered {
+			t.returnOrphans()
 			t.release() // the other connection's decision has consumed or returned the deliveries
 		}
 		t.kill(command.ReasonClient, nil)
@@ -192,6 +202,16 @@ func (b *Branch) review() (next time.Time) {
 	case branchOpen, branchDeciding:
 	}
 	return view.next
+}
+
+// returnOrphans returns the unsettled deliveries of closed consumers, unless the decision has taken them. A consumer
+// can close after another connection's rollback, and leave them to a transaction that is already over.
+func (t *Tx) returnOrphans() {
+	for _, d := range t.deliveries {
+		if d.k.over && !t.settles[d.place].Settled {
+			d.returnAs(released)
+		}
+	}
 }
 
 // leave takes the connection out of its branches when it ends. With keep, sends that are complete stay in them.

@@ -20,6 +20,9 @@ var (
 var notHeld = refusal(command.CondIllegalState,
 	"a message had gone back to its queue before it was acknowledged, for example in a failover")
 
+var ofEarlierBranch = refusal(command.CondIllegalState,
+	"it has acknowledged a message of an earlier XA branch, which is no longer open")
+
 // onAck handles an acknowledgement. Outside a transaction, one for a message that is not held succeeds: it can be the
 // repeat of one that was applied, and after an exception the client would withhold that message from the application.
 func (t *consumerTable) onAck(r *request, p *openwire.MessageAck) {
@@ -45,6 +48,9 @@ func (t *consumerTable) onAck(r *request, p *openwire.MessageAck) {
 		no = unsupported("acknowledgements of kind %d", p.Kind)
 	case t.c.outgoing.issued(p.Last.BrokerSequence):
 		k.held.markSeen(p.Last.BrokerSequence)
+		if p.Kind == openwire.AckRedelivered && k.collect(p) {
+			reclaim(t.named, nil)
+		}
 	}
 	clear(t.named)
 	clear(t.deliveries)
@@ -110,6 +116,7 @@ func (k *consumer) settle(p *openwire.MessageAck, outcome command.Disposition) (
 				"of its messages are delivered again after the consumer is closed")
 		}
 	}
+	reclaim(t.named, nil)
 	for _, h := range t.named {
 		if h.tx != nil {
 			continue
@@ -135,6 +142,10 @@ func (k *consumer) acknowledgeIn(tx *transaction, p *openwire.MessageAck) {
 		k.noteStale(cmp.Or(p.First.BrokerSequence, p.Last.BrokerSequence))
 		return
 	}
+	if reclaim(t.named, tx) {
+		// The application may have processed those messages again, or the client may only have kept them in its range.
+		tx.fail(ofEarlierBranch)
+	}
 	for _, h := range t.named {
 		k.held.unbuffer(h)
 		// Until an XA branch is decided, the client includes its messages in the ranges of later ones.
@@ -147,6 +158,18 @@ func (k *consumer) acknowledgeIn(tx *transaction, p *openwire.MessageAck) {
 	if len(t.deliveries) > 0 {
 		tx.fail(tx.gw.Settle(k.gw, t.deliveries, accepted, false))
 	}
+}
+
+// reclaim takes messages out of the XA branches that are no longer open, except out of own, and reports whether it has
+// found any. Another connection may have decided those branches. The state knows if a message is still the consumer's.
+func reclaim(messages []*held, own *transaction) (found bool) {
+	for _, h := range messages {
+		if x := h.tx; x != nil && x != own && x.branch.gw != nil && !x.branch.gw.Open() {
+			x.keepAcked()
+			found = true
+		}
+	}
+	return found
 }
 
 // noteStale deals with a client that keeps delivering a message which is no longer its own. Every transaction with it

@@ -192,6 +192,7 @@ func (k *consumer) close(lastDelivered int64) {
 	if k.gw == nil {
 		return
 	}
+	reclaim(k.held.all, nil)
 	var seen []*gateway.Delivery
 	for _, h := range k.held.all {
 		reached := !h.buffered || h.number <= lastDelivered || lastDelivered == openwire.LastDeliveredUnknown

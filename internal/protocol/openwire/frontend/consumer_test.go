@@ -1,6 +1,7 @@
 package frontend
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -195,8 +196,11 @@ func TestStuckWorkerLosesItsMessagesAndCannotCommitThem(t *testing.T) {
 		output := c.message(queue("out"), "x")
 		c.post(begin, output)
 		other.must(other.consumer(queue("in"), 5))
-		r.Wait(time.Minute)
-		other.expect("a* b*")
+		for _, want := range []string{"", "a* b*"} { // the time-out, and as long again
+			r.Skip(15 * time.Minute)
+			r.Wait(2 * pollTime)
+			other.expect(want)
+		}
 
 		if failover {
 			c.reconnect(c.token())
@@ -224,4 +228,83 @@ func TestMessageWithAnOverlongHeaderStaysInItsQueue(t *testing.T) {
 	c.must(c.ack(openwire.AckConsumed, c.expect("short")...))
 	c.Depth("q", 1)
 	equal(t, len(c.wire.Logged()), 1)
+}
+
+// endedBranch returns a client that has consumed "a" from q in an XA branch, and another connection to decide that.
+func endedBranch(t *testing.T) (c, manager *peer, got []*openwire.Message) {
+	t.Helper()
+	c = newRig(t).dial()
+	c.fill("q", "a")
+	c.must(c.consumer(queue("q"), 1))
+	got = c.expect("a")
+	c.post(c.start("first"), c.ack(openwire.AckConsumed, got...))
+	c.must(c.op(openwire.TxEnd))
+	manager = c.dial()
+	manager.tx = c.tx
+	return c, manager, got
+}
+
+func TestRollbackOverAnotherConnectionFreesAClosedConsumersMessages(t *testing.T) {
+	for _, closes := range []string{"before", "during", "after"} {
+		t.Run(closes, func(t *testing.T) {
+			c, manager, _ := endedBranch(t)
+			remove := &openwire.RemoveInfo{Object: c.consumerID()}
+			if closes == "before" {
+				c.post(remove)
+			}
+			c.Stall(closes == "during")
+			manager.post(manager.op(openwire.TxRollback))
+			if closes != "before" {
+				c.post(remove)
+			}
+			c.Stall(false)
+			if closes == "during" {
+				c.Wait(2 * pollTime)
+			}
+			manager.must(manager.consumer(queue("q"), 1))
+			manager.expect("a*")
+		})
+	}
+}
+
+func TestRetryAfterARollbackElsewhereNeverCommitsWithoutItsInput(t *testing.T) {
+	const refused = "xaErrorCode:100"
+	for name, x := range map[string]struct {
+		prepared, announced bool
+		answers             []string
+		left                uint64
+	}{
+		"announced redelivery": {announced: true, answers: []string{success}},
+		"silent redelivery":    {answers: []string{refused, success}},
+		"prepared":             {prepared: true, answers: []string{refused, refused}, left: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c, manager, got := endedBranch(t)
+			if x.prepared {
+				c.must(c.op(openwire.TxPrepare))
+			}
+			manager.must(manager.op(openwire.TxRollback))
+			c.Wait(2 * pollTime)
+			if x.announced {
+				c.post(c.ack(openwire.AckRedelivered, got...))
+			}
+			for i, answer := range x.answers {
+				c.post(c.start(fmt.Sprint("retry", i)), c.ack(openwire.AckConsumed, got...), c.op(openwire.TxEnd))
+				c.call(c.commit(), answer)
+			}
+			c.Depth("q", x.left)
+		})
+	}
+}
+
+func TestExceptionIsInTheClientsOwnPackage(t *testing.T) {
+	for release, want := range map[string]string{"": "javax", "5.19.0": "javax", "6.1.8": "jakarta", "10.0": "jakarta"} {
+		c := newRig(t).newPeer()
+		c.codec.Version = openwire.Version10
+		c.next = c.protocol.Handshake(t.Context(), fakeLogin{})
+		c.step(&openwire.WireFormatInfo{Version: c.codec.Version, ProviderName: "ActiveMQ", ProviderVersion: release})
+		c.wire = c.Connect(c.info.User)
+		c.logIn()
+		c.call(&openwire.RemoveSubscriptionInfo{Subscription: "s"}, want+".jms.InvalidDestinationException")
+	}
 }

@@ -11,8 +11,9 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/openwire"
 )
 
-// preparedMemory is how long a connection waits for the decision on a prepared branch, which may come over another.
-const preparedMemory = time.Minute
+// branchMemory is how long a connection keeps the messages of a branch that is prepared, or that another connection has
+// decided. After a rollback, its client delivers them again.
+const branchMemory = time.Minute
 
 // branch is the part of a transaction that serves XA.
 type branch struct {
@@ -21,6 +22,8 @@ type branch struct {
 	associations int
 	// preparedAt is zero unless this connection has prepared it.
 	preparedAt time.Time
+	// overAt is when tick first found it prepared or decided.
+	overAt time.Time
 }
 
 func xidOf(id openwire.TransactionID) gateway.XID {
@@ -237,7 +240,14 @@ func (t *txTable) tick(now time.Time) {
 	var over []*transaction
 	for _, x := range t.byID {
 		b := &x.branch
-		if b.gw != nil && b.gw.Over() && b.associations == 0 && now.Sub(b.preparedAt) >= preparedMemory {
+		if b.gw == nil || !b.gw.Over() || b.associations > 0 {
+			continue
+		}
+		if b.overAt.IsZero() {
+			b.overAt = now
+		}
+		cause, early := x.gw.RolledBack()
+		if len(x.acked) == 0 || early && cause.Reason != command.ReasonClient || now.Sub(b.overAt) >= branchMemory {
 			over = append(over, x)
 		}
 	}
