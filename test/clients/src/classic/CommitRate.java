@@ -28,7 +28,8 @@ import org.apache.activemq.ActiveMQConnectionFactory;
 public final class CommitRate {
     private static final int BATCH = 10;
     private static final int STOCK = 200;
-    private static final int DRAIN_BATCH = 500;
+    // Less than the 200 messages that Classic pages in at a time.
+    private static final int DRAIN_BATCH = 100;
     private static final long PATIENCE_MILLIS = 60_000;
 
     private final Connection connection;
