@@ -24,6 +24,8 @@ type client struct {
 	brief bool
 	// guessesRollbacks means that a rollback counts as an unknown outcome in the scenarios that break connections.
 	guessesRollbacks bool
+	// guessesAfterOutage means the same, but only if the cluster loses its majority.
+	guessesAfterOutage bool
 	// redelivers means that the client repeats a failed message by itself, and rejects it at its own limit.
 	redelivers bool
 	// lazyHandlers are the driver's kinds of handler whose call does not run their code.
@@ -144,7 +146,7 @@ var allClients = []*client{
 	{name: "openmq", command: stock(clients.NewestOpenMQ), newRecognizer: newOpenMQ, brief: true, lacks: jmsLacks},
 	{
 		name: "activemq", command: stock(clients.NewestActiveMQ), newRecognizer: newOpenWire, brief: true,
-		redelivers: true, lacks: jmsLacks,
+		redelivers: true, guessesAfterOutage: true, lacks: jmsLacks,
 	},
 }
 

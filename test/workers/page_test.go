@@ -70,7 +70,7 @@ func TestEveryEmptyCellHasAReason(t *testing.T) {
 		if c.has(lazyHandlers) == (len(c.lazyHandlers) == 0) {
 			t.Errorf("%s must either list its lazy handlers or say why it has none", c.name)
 		}
-		if c.ours && c.guessesRollbacks {
+		if c.ours && (c.guessesRollbacks || c.guessesAfterOutage) {
 			t.Errorf("%s is our client, and must not guess", c.name)
 		}
 	}

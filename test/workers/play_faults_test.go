@@ -160,6 +160,7 @@ func leavesFrozenNode(r *run) {
 }
 
 func outlastsLostMajority(r *run) {
+	r.lostMajority = true
 	w := r.start()
 	var survivor *cluster.Node
 	r.inject(fault{act: func(own *cluster.Node) {

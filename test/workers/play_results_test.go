@@ -26,7 +26,7 @@ func failsUntilDead(r *run) {
 	}
 	w.awaitError("no-such-fruit")
 	w.awaitOwnReport()
-	r.awaitDeadLetter("max-failures", "")
+	r.awaitDeadLetter(r.rollbackReason(), "")
 }
 
 func keepsLastError(r *run) {
@@ -36,7 +36,7 @@ func keepsLastError(r *run) {
 	for i, step := range []string{"fail", "panic"} {
 		w.next(i+1).fail(step, "first-error")
 		w.next(i+1).fail(step, "last-error")
-		r.awaitDeadLetter("max-failures", "last-error")
+		r.awaitDeadLetter(r.rollbackReason(), "last-error")
 	}
 }
 
@@ -69,7 +69,7 @@ func endsItsTransaction(r *run) {
 	a = w.next(2)
 	a.fail("rollback")
 	a.do("return")
-	r.awaitDeadLetter("max-failures", "rolled")
+	r.awaitDeadLetter(r.rollbackReason(), "rolled")
 
 	w.next(3).send().do("commit").do("fail", "after-the-commit")
 	w.awaitError("after-the-commit")

@@ -31,6 +31,7 @@ type run struct {
 	sent         int
 	failureLimit int // of the input
 	consumers    int // if not 0, each fault waits until the input has that many
+	lostMajority bool
 	transcript   strings.Builder
 
 	// A scenario sets these to say what the final check must find.
@@ -186,13 +187,23 @@ func firstWord(d *oncemq.Delivery) string {
 	return word
 }
 
+// doubtsRollbacks reports whether the client's page says that a rollback can be false in this scenario.
+func (r *run) doubtsRollbacks() bool {
+	return r.client.guessesRollbacks && r.site.traps != nil || r.client.guessesAfterOutage && r.lostMajority
+}
+
+// rollbackReason returns the reason of a dead letter that has been rolled back too often.
+func (r *run) rollbackReason() string {
+	if r.client.redelivers {
+		return "rejected"
+	}
+	return "max-failures"
+}
+
 // awaitDeadLetter waits for one more dead letter, and checks its reason. If the client can describe an error, the
 // description must contain text.
 func (r *run) awaitDeadLetter(reason, text string) {
 	r.Helper()
-	if r.client.redelivers {
-		reason = "rejected"
-	}
 	r.dead++
 	r.awaitDepth("DLQ."+r.in, r.dead)
 	deaths, _ := r.browse("DLQ." + r.in)[r.dead-1].Message.Annotations["x-opt-oncemq-death"].([]any)

@@ -93,7 +93,7 @@ func (w *worker) read(line string) {
 		w.waiting = append(w.waiting, a)
 	case "outcome":
 		id, outcome, _ := strings.Cut(rest, " ")
-		if outcome == rolledBack && w.r.client.guessesRollbacks && w.r.site.traps != nil {
+		if outcome == rolledBack && w.r.doubtsRollbacks() {
 			outcome = unknown
 		}
 		w.attempts[id].outcomes = append(w.attempts[id].outcomes, outcome)

@@ -11,12 +11,13 @@ import (
 const (
 	plainSend = "PLAIN_SEND"
 	send      = "SEND"
+	resumed   = "XA_RESUMED"
 	transfer  = "TRANSFER"
 	onePhase  = "XA_ONE_PHASE"
 	twoPhase  = "XA_TWO_PHASE"
 )
 
-var kinds = []string{plainSend, send, transfer, onePhase, twoPhase}
+var kinds = []string{plainSend, send, resumed, transfer, onePhase, twoPhase}
 
 // inOrder is the option with which the client learns true outcomes.
 const inOrder = "randomize=false"
@@ -67,13 +68,15 @@ func cutsOf(kind string) []cut {
 		return append(cuts, replay)
 	case transfer:
 		return append(cuts, lostAck, cut{name: "replay before the commit", traps: lostAck.traps, holdsCommit: true})
+	case resumed:
+		return append(cuts, requestCuts("prepare", frame.IsPrepare)...)
 	case twoPhase:
 		cuts = append(cuts, requestCuts("prepare", frame.IsPrepare)...)
 	}
 	return append(cuts, lostAck, cutAt("lost reply to end", frame.IsEnd, replyLost))
 }
 
-// fullRounds gives 112 cut commits of local transactions, and as many of XA branches.
+// fullRounds gives 112 cut commits of local transactions, and 168 of XA branches.
 const fullRounds = 7
 
 // cutEverywhere takes one connection through all cuts of a kind of work.
@@ -131,11 +134,13 @@ func TestAnyURLCommitsWhollyAndReportsFalseRollbacks(t *testing.T) {
 	}
 	s := startNodes(t, 3)
 	eachClient(t, func(t *testing.T, client string) {
-		a := s.start(t, client)
 		for _, options := range scaled(all[:1], all) {
-			for _, kind := range scaled([]string{send, transfer}, kinds) {
-				a.wantOnlyFalseRollbacks(options, kind)
-			}
+			t.Run(options, func(t *testing.T) {
+				a := s.start(t, client)
+				for _, kind := range scaled([]string{send, resumed, transfer}, kinds) {
+					a.wantOnlyFalseRollbacks(options, kind)
+				}
+			})
 		}
 	})
 }

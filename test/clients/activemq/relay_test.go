@@ -2,9 +2,11 @@ package activemq
 
 import (
 	"bufio"
+	"bytes"
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/oncemq/oncemq/test/clients"
@@ -36,6 +38,9 @@ type trap struct {
 
 // relay stands before all nodes of a broker, and springs its traps one after the other.
 type relay struct {
+	// needsToken turns away the clients that greet without a token.
+	needsToken atomic.Bool
+
 	mu      sync.Mutex // also guards all links
 	waiting []trap
 	held    []*link // those with a late frame
@@ -105,7 +110,10 @@ func frames(from net.Conn) *bufio.Scanner {
 // fromClient ignores errors of writes, as fromBroker does: the next read from that side fails too.
 func (r *relay) fromClient(l *link) {
 	for in := frames(l.client); in.Scan(); {
-		f := in.Bytes()
+		f := frame(in.Bytes())
+		if r.needsToken.Load() && f.IsGreeting() && !bytes.Contains(f, []byte("oncemq-")) {
+			break
+		}
 		t, ok := r.catch(l, f)
 		switch {
 		case !ok || t.fate == replyLost:

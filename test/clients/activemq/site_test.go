@@ -125,6 +125,8 @@ func (a application) open(options string, kinds ...string) {
 		url += "&jms.redeliveryPolicy.initialRedeliveryDelay=10&jms.redeliveryPolicy.redeliveryDelay=10"
 	}
 	a.Ask(fmt.Sprintf("open %s run%d %s", url, a.site.runs, strings.Join(kinds, ",")), "done")
+	// On a busy machine the nodes can lose their majority for a moment, and a client may then skip its tokens.
+	a.site.needsToken.Store(options == inOrder && !long)
 }
 
 // work has each session do a number of jobs, which meet the cut.
@@ -156,6 +158,7 @@ type faults struct {
 // audit closes the connection, and reads the queues.
 func (a application) audit() (f faults) {
 	a.t.Helper()
+	a.site.needsToken.Store(false)
 	must(a.t, json.Unmarshal([]byte(a.Ask("audit", "faults")), &f))
 	return f
 }

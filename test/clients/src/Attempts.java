@@ -5,6 +5,7 @@ import jakarta.jms.MessageProducer;
 import jakarta.jms.Session;
 import jakarta.jms.TransactionRolledBackException;
 import java.util.ArrayList;
+import java.util.ConcurrentModificationException;
 import java.util.List;
 
 /** What a client reports about a call that a failover may have interrupted, and how tests learn the truth. */
@@ -26,7 +27,10 @@ final class Attempts {
             return Outcome.ROLLED_BACK;
         } catch (JMSException e) {
             e.printStackTrace();
-            return Outcome.UNKNOWN;
+            // In a failover, this client changes a map while commit reads it. It then rolls back, with any broker.
+            boolean ownRace = Clients.name().equals("activemq-6.4.0")
+                && e.getCause() instanceof ConcurrentModificationException;
+            return ownRace ? Outcome.ROLLED_BACK : Outcome.UNKNOWN;
         }
     }
 

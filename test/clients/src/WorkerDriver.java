@@ -38,6 +38,7 @@ public final class WorkerDriver {
     private final CountDownLatch stopping = new CountDownLatch(1);
     private final Thread runner = new Thread(this::run);
     private volatile Thread committing;
+    private volatile boolean interrupted;
 
     private WorkerDriver(String[] words) {
         for (String word : words) {
@@ -59,6 +60,7 @@ public final class WorkerDriver {
                 }
                 case "stop" -> current.stop();
                 case "interrupt" -> {
+                    current.interrupted = true;
                     current.committing.interrupt();
                     current.stop();
                 }
@@ -119,6 +121,7 @@ public final class WorkerDriver {
                 + (silence == null ? "3000" : silence)
                 + " jms.prefetchPolicy.all=" + settings.getOrDefault("prefetch", "1000")
                 + " jms.redeliveryPolicy.initialRedeliveryDelay=0 jms.redeliveryPolicy.redeliveryDelay=0"
+                + " jms.redeliveryPolicy.preDispatchCheck=false"
                 + " jms.redeliveryPolicy.maximumRedeliveries=" + (Integer.parseInt(settings.get("max-failures")) - 1);
             default -> "connectionTTL=" + (silence == null ? "5000" : silence);
         };
@@ -151,7 +154,8 @@ public final class WorkerDriver {
                 thread.join();
             }
         } catch (Exception e) {
-            error = e.toString();
+            // An interrupt makes ActiveMQ's client drop its connection, so that close can fail.
+            error = interrupted && Clients.family().equals("activemq") ? "" : e.toString();
         }
         stopped(error);
     }

@@ -67,6 +67,13 @@ func TestSilentClientGetsHeartbeatsAndIsThenClosed(t *testing.T) {
 	equal(t, strings.Contains(c.wire.EndReason(), "maxInactivityDuration"), true)
 }
 
+func TestClientStartsItsHeartbeatsWithinItsLimitOnSilence(t *testing.T) {
+	c := newRig(t).newPeer()
+	c.next = c.protocol.Handshake(t.Context(), fakeLogin{})
+	c.step(&openwire.WireFormatInfo{Version: openwire.MaxVersion, MaxInactivity: 3000, InitialDelay: 10_000})
+	equal(t, c.inbox[0].(*openwire.WireFormatInfo).InitialDelay, 1000)
+}
+
 func TestHeldBackSendDoesNotStopAcknowledgements(t *testing.T) {
 	c := newRig(t).dial()
 	c.policy("q", command.PolicyValue{Setting: command.MaxMessages, Number: 1},

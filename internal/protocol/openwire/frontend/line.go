@@ -54,9 +54,11 @@ func (l *line) greet(p *openwire.WireFormatInfo) error {
 		asked := time.Duration(min(p.MaxInactivity, maxInactivity.Milliseconds())) * time.Millisecond
 		l.inactivity = max(asked, minInactivity)
 	}
+	// By default the client sends no heartbeat in its first 10 s, however short its limit on silence is.
+	firstBeat := min(p.InitialDelay, l.inactivity.Milliseconds()/3)
 	// There is no limit on frames, because a client would replay a transaction with a larger one for ever.
 	l.write(&openwire.WireFormatInfo{
-		Version: openwire.MaxVersion, MaxInactivity: l.inactivity.Milliseconds(), InitialDelay: p.InitialDelay,
+		Version: openwire.MaxVersion, MaxInactivity: l.inactivity.Milliseconds(), InitialDelay: firstBeat,
 		MaxFrameSize: math.MaxInt64, TCPNoDelay: true, ProviderName: "OncemQ", ProviderVersion: l.cfg.Version,
 	})
 	// With a common ID, transaction managers would join the XA branches of connections to different nodes.

@@ -16,8 +16,11 @@ import org.apache.activemq.command.XATransactionId;
 
 /** A session that does numbered jobs. It believes what the client says, and repeats a job until that is committed. */
 final class JobSession implements Callable<Void> {
-    /** A job sends messages. The last three kinds also consume one, in the same transaction. */
-    enum Kind { PLAIN_SEND, SEND, TRANSFER, XA_ONE_PHASE, XA_TWO_PHASE }
+    /**
+     * A job sends messages. The last three kinds also consume one, in the same transaction. XA_RESUMED has two phases,
+     * and suspends and resumes its branch before each send.
+     */
+    enum Kind { PLAIN_SEND, SEND, XA_RESUMED, TRANSFER, XA_ONE_PHASE, XA_TWO_PHASE }
 
     /** After this time without input, in ms, the session looks whether any is left. */
     private static final long QUIET = 100;
@@ -38,7 +41,7 @@ final class JobSession implements Callable<Void> {
         plain = FeatureCase.auto(connection);
         session = connection.createSession(kind != Kind.PLAIN_SEND, Session.AUTO_ACKNOWLEDGE);
         output = session.createProducer(session.createQueue(ledger.out));
-        boolean onlySends = kind == Kind.PLAIN_SEND || kind == Kind.SEND;
+        boolean onlySends = kind == Kind.PLAIN_SEND || kind == Kind.SEND || kind == Kind.XA_RESUMED;
         input = onlySends ? null : session.createConsumer(session.createQueue(ledger.in));
     }
 
@@ -68,7 +71,7 @@ final class JobSession implements Callable<Void> {
     }
 
     private void attempt() throws JMSException, XAException {
-        Xid branch = kind == Kind.XA_ONE_PHASE || kind == Kind.XA_TWO_PHASE ? startBranch() : null;
+        Xid branch = kind.name().startsWith("XA") ? startBranch() : null;
         Integer job = input == null ? open.first() : receive();
         if (job == null) {
             if (branch != null) {
@@ -77,11 +80,11 @@ final class JobSession implements Callable<Void> {
             }
             return;
         }
-        sendOutput();
+        sendOutput(branch);
         Attempts.Outcome told = switch (kind) {
             case PLAIN_SEND -> Attempts.Outcome.COMMITTED;
             case SEND, TRANSFER -> Attempts.commit(session);
-            case XA_ONE_PHASE, XA_TWO_PHASE -> commit(branch);
+            case XA_RESUMED, XA_ONE_PHASE, XA_TWO_PHASE -> commit(branch);
         };
         ledger.record(job, told);
         if (told == Attempts.Outcome.COMMITTED) {
@@ -89,9 +92,13 @@ final class JobSession implements Callable<Void> {
         }
     }
 
-    private void sendOutput() throws JMSException {
+    private void sendOutput(Xid branch) throws JMSException, XAException {
         try {
             for (int number : ledger.nextOutput()) {
+                if (kind == Kind.XA_RESUMED) {
+                    resource().end(branch, XAResource.TMSUSPEND);
+                    resource().start(branch, XAResource.TMRESUME);
+                }
                 output.send(Attempts.numbered(session, number));
             }
         } catch (jakarta.jms.IllegalStateException e) {
@@ -133,7 +140,7 @@ final class JobSession implements Callable<Void> {
     private Attempts.Outcome commit(Xid branch) {
         try {
             resource().end(branch, XAResource.TMSUCCESS);
-            if (kind == Kind.XA_TWO_PHASE && resource().prepare(branch) == XAResource.XA_RDONLY) {
+            if (kind != Kind.XA_ONE_PHASE && resource().prepare(branch) == XAResource.XA_RDONLY) {
                 return Attempts.Outcome.COMMITTED;
             }
         } catch (XAException e) {
