@@ -191,7 +191,7 @@ func (c *Conn) onEffect(e *command.Effect) {
 	case command.EffectSendRate:
 		c.in.onSendRate(e)
 	case command.EffectProbe:
-		c.timers.probe = true // a flag, because no request has reserved a place for it [4.8]
+		c.onProbe(e)
 	case command.EffectLinkEnded:
 		c.onLinkEnded(e)
 	case command.EffectAddressDeleted:

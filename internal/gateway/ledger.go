@@ -8,6 +8,9 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
+// maxEarlier limits the ledgers of a client that keeps reconnecting.
+const maxEarlier = 16
+
 // Ledger records what a connection has done, for a client that reconnects by itself but cannot resume a session or ask
 // for an outcome. It needs command.LedgerClientNonce as the Hello.Nonce, and feature level 5.
 //
@@ -16,9 +19,10 @@ import (
 type Ledger struct {
 	c            *Conn
 	notes, sends command.SessionID
-	earlier      []command.Ledger
+	earlier      []command.EarlierSession
 	inherited    []string // the names of the numbered producers of earlier connections
 	commits      uint64
+	onFence      func(number uint64)
 }
 
 // Note asks for a commit to be entered in the connection's Ledger, if that is open.
@@ -33,43 +37,52 @@ type Note struct {
 // Ledger returns the connection's ledger.
 func (c *Conn) Ledger() *Ledger { return &c.ledger }
 
-// Open opens the ledger of an open connection under a new token. done is called once, unless the connection ends
-// first. Afterwards, every session of the connection can have Numbered producers.
-func (l *Ledger) Open(token command.LedgerToken, done func(*Refusal)) {
+// Open opens the ledger of an open connection under a new token. done gets the number of the client's latest fence,
+// unless the connection ends first. Afterwards, every session of the connection can have Numbered producers, and
+// onFence gets the number of each further fence, which Fenced must answer.
+func (l *Ledger) Open(token command.LedgerToken, onFence func(number uint64), done func(fences uint64, r *Refusal)) {
+	l.onFence = onFence
 	var first *Refusal
-	l.openSession(command.LedgerClientNonce, func(id command.SessionID, r *Refusal) {
-		l.sends, first = id, r
-		if at := l.indexOf(id); at >= 0 {
+	var fences uint64
+	l.openSession(command.LedgerClientNonce, func(s *command.SessionOpened, r *Refusal) {
+		l.sends, fences = s.Session, s.LastNumber
+		first = r
+		at := slices.IndexFunc(l.earlier, func(x command.EarlierSession) bool { return x.Session == l.sends })
+		if at >= 0 {
 			l.inherited = l.earlier[at].Senders
 			l.earlier = slices.Delete(l.earlier, at, at+1)
 		}
+		l.keepEarlier(maxEarlier)
 	})
-	l.openSession(token.Nonce(), func(id command.SessionID, r *Refusal) {
-		l.notes = id
-		done(cmp.Or(first, r))
+	l.openSession(token.Nonce(), func(s *command.SessionOpened, r *Refusal) {
+		l.notes = s.Session
+		done(fences, cmp.Or(first, r))
 	})
 }
 
-// indexOf returns the index of a session in l.earlier, or -1.
-func (l *Ledger) indexOf(id command.SessionID) int {
-	return slices.IndexFunc(l.earlier, func(x command.Ledger) bool { return x.Session == id })
+// onProbe handles a fence, or another client's claim to this one's ID.
+func (c *Conn) onProbe(e *command.Effect) {
+	if number := e.Tx.Number(); number != 0 && c.ledger.onFence != nil {
+		c.ledger.onFence(number)
+		return
+	}
+	c.timers.probe = true // a flag, because no request has reserved a place for it [4.8]
 }
 
-func (l *Ledger) openSession(nonce [16]byte, done func(command.SessionID, *Refusal)) {
+func (l *Ledger) openSession(nonce [16]byte, done func(*command.SessionOpened, *Refusal)) {
 	request := l.c.expectFunc(command.EffectSessionOpened, func(e *command.Effect) {
 		if detail, ok := e.Detail.(*command.SessionOpened); ok {
-			done(detail.Session, nil)
+			done(detail, nil)
 			return
 		}
-		done(command.SessionID{}, refusalOr(e, command.CondInternal, "the session can't be opened"))
+		done(&command.SessionOpened{}, refusalOr(e, command.CondInternal, "the session can't be opened"))
 	})
 	l.c.records.add(&command.SessionOpen{Conn: l.c.id, Nonce: nonce, Rollback: true, Request: request})
 }
 
-// Unread returns the notes of the client's earlier connections that came after the one whose ledger it has read. read
-// is zero if it has read none. known is false if the state has no ledger of any earlier connection.
-func (l *Ledger) Unread(read command.SessionID) (notes []string, known bool) {
-	for _, x := range l.earlier[l.indexOf(read)+1:] {
+// Earlier returns the notes of the client's earlier connections. known is false if the state has no ledger of any.
+func (l *Ledger) Earlier() (notes []string, known bool) {
+	for _, x := range l.earlier {
 		notes = append(notes, x.Notes...)
 	}
 	return notes, len(l.earlier) > 0
@@ -84,13 +97,16 @@ func (l *Ledger) LogUnanswered(transactions []string) {
 }
 
 // DropEarlier deletes the ledgers of the client's earlier connections, which voids their tokens.
-func (l *Ledger) DropEarlier() {
-	for _, x := range l.earlier {
+func (l *Ledger) DropEarlier() { l.keepEarlier(0) }
+
+func (l *Ledger) keepEarlier(newest int) {
+	dropped := max(0, len(l.earlier)-newest)
+	for _, x := range l.earlier[:dropped] {
 		// Only a session's connection can end it.
 		l.c.records.add(&command.SessionOpen{Conn: l.c.id, Session: x.Session})
 		l.drop(x.Session)
 	}
-	l.earlier = nil
+	l.earlier = slices.Delete(l.earlier, 0, dropped)
 }
 
 // KeepProducers deletes the numbers of the earlier connections' producers, except for those with the given names.
@@ -106,11 +122,10 @@ func (l *Ledger) KeepProducers(names map[string]bool) {
 	l.inherited = nil
 }
 
-// Alive reports that the client has answered Codec.Heartbeat, so that its token cannot end the connection.
-func (l *Ledger) Alive() {
-	if !l.notes.IsZero() {
-		l.c.records.add(&command.Fence{Conn: l.c.id, Session: l.notes, Step: command.FenceAlive})
-	}
+// Fenced reports that no commit which the client sent before a fence can apply any more. Without that, the fence ends
+// the connection.
+func (l *Ledger) Fenced(number uint64) {
+	l.c.records.add(&command.Fence{Conn: l.c.id, Session: l.sends, Step: command.FenceDone, Number: number})
 }
 
 // Close deletes all records of a client that will not come back.

@@ -11,11 +11,11 @@ import (
 
 const fencePoll = 10 * time.Millisecond
 
-// probeWait is how long a connection has to show that its client still uses it. Only tests change it.
-var probeWait = time.Second
+// fenceWait is how long a connection has to finish its commits. Only tests change it.
+var fenceWait = time.Second
 
-// fence returns a token's ledger once its connection has ended, and ends a connection that is silent. If the client
-// still answers there, the result is Connected. The token then comes from a spare socket, or from somebody else.
+// fence returns a token's ledger, once no commit that its client has sent so far can apply any more. It ends the
+// client's connection only if that does not confirm this in time, because the token may come from a spare socket.
 //
 // It fails only when ctx ends, because a client that is turned away soon tries an address without its token.
 func (n *Node) fence(ctx context.Context, token command.LedgerToken) (command.Ledger, error) {
@@ -29,21 +29,25 @@ func (n *Node) fence(ctx context.Context, token command.LedgerToken) (command.Le
 
 func (n *Node) tryFence(ctx context.Context, token command.LedgerToken) (command.Ledger, error) {
 	read := func(m *state.Machine) command.Ledger { return m.Ledger(token) }
-	before, err := admin.Ask(ctx, n.replica.Read, read)
-	if err != nil || !before.Connected { // so a wrong token never causes a write
-		return before, err
+	ledger, err := admin.Ask(ctx, n.replica.Read, read)
+	session := ledger.Session
+	if err != nil || session.IsZero() { // so a wrong token never causes a write
+		return ledger, err
 	}
-	if _, err := n.replica.Request(ctx, &command.Fence{Session: before.Session, Step: command.FenceProbe}); err != nil {
-		return before, err
+	if _, err := n.replica.Request(ctx, &command.Fence{Session: session, Step: command.FenceAsk}); err != nil {
+		return ledger, err
 	}
-	for end := time.Now().Add(probeWait); time.Now().Before(end) && awaitPoll(ctx); {
-		ledger, err := admin.Ask(ctx, n.replica.ReadStale, read)
-		if err != nil || !ledger.Connected || ledger.SignsOfLife > before.SignsOfLife {
+	for end := time.Now().Add(fenceWait); ; {
+		ledger, err = admin.Ask(ctx, n.replica.ReadStale, read) // this node has applied the request
+		if err != nil || !ledger.Pending {
 			return ledger, err
 		}
+		if time.Now().After(end) || !awaitPoll(ctx) {
+			break
+		}
 	}
-	if _, err := n.replica.Request(ctx, &command.Fence{Session: before.Session, Step: command.FenceClose}); err != nil {
-		return before, err
+	if _, err := n.replica.Request(ctx, &command.Fence{Session: session, Step: command.FenceClose}); err != nil {
+		return ledger, err
 	}
 	return admin.Ask(ctx, n.replica.Read, read)
 }

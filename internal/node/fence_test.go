@@ -58,7 +58,10 @@ func (s *wireSocket) expect(want openwire.Type) openwire.Command {
 	return p
 }
 
-func TestTokenEndsOnlyAConnectionThatItsClientHasLeft(t *testing.T) {
+func TestTokenCostsALiveConnectionOneCommit(t *testing.T) {
+	usualWait := fenceWait
+	fenceWait = time.Minute // a busy machine must not make the answer late
+	t.Cleanup(func() { fenceWait = usualWait })
 	const anyPort = "127.0.0.1:0"
 	r := open(t, config.Serve{Node: 1, Data: t.TempDir(), PeerListen: anyPort, Peers: map[uint64]string{1: anyPort}})
 	r.waitReady(t)
@@ -68,7 +71,7 @@ func TestTokenEndsOnlyAConnectionThatItsClientHasLeft(t *testing.T) {
 	owner.expect(openwire.TypeBrokerInfo)
 	list := owner.expect(openwire.TypeConnectionControl).(*openwire.ConnectionControl).ConnectedBrokers
 	token := list[strings.LastIndexByte(list, '=')+1:]
-	commit := func(id int32) {
+	commit := func(id int32, answer openwire.Type) {
 		tx := openwire.TransactionID{Connection: "ID:c", Value: int64(id)}
 		owner.send(&openwire.TransactionInfo{Transaction: tx})
 		owner.send(&openwire.Message{
@@ -78,28 +81,17 @@ func TestTokenEndsOnlyAConnectionThatItsClientHasLeft(t *testing.T) {
 		owner.send(&openwire.TransactionInfo{
 			Header: openwire.Header{CommandID: id, ResponseRequired: true}, Transaction: tx, Op: openwire.TxCommitOnePhase,
 		})
-		owner.expect(openwire.TypeResponse)
+		owner.expect(answer)
 	}
-	commit(1)
+	commit(1, openwire.TypeResponse)
 
 	guessed := token[:len(token)-18] + strings.Repeat("0", 16)
 	r.greetOpenWire(t, guessed).expect(openwire.TypeWireFormatInfo)
-	commit(2) // there was no probe either
+	commit(2, openwire.TypeResponse)
 
-	usualWait := probeWait
-	probeWait = time.Minute // a busy machine must not make the answer late
-	spare := r.greetOpenWire(t, token)
-	probe := owner.expect(openwire.TypeKeepAliveInfo)
-	probe.Head().ResponseRequired = false
-	owner.send(probe)
-	spare.expect(openwire.TypeWireFormatInfo)
-	probeWait = usualWait
-	commit(3)
-
-	if got := r.greetOpenWire(t, token).expect(openwire.TypeResponse).(*openwire.Response); got.CorrelationID != 3 {
-		t.Errorf("the early answer is for command %d, want 3", got.CorrelationID)
+	if got := r.greetOpenWire(t, token).expect(openwire.TypeResponse).(*openwire.Response); got.CorrelationID != 2 {
+		t.Errorf("the early answer is for command %d, want 2", got.CorrelationID)
 	}
-	if _, err := io.Copy(io.Discard, owner); err != nil {
-		t.Errorf("the silent connection was not closed: %v", err)
-	}
+	commit(3, openwire.TypeExceptionResponse)
+	commit(4, openwire.TypeResponse)
 }

@@ -11,10 +11,10 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/openwire/frontend"
 )
 
-// A real node waits this long for a probed connection, and polls meanwhile.
+// A real node waits this long for a fenced connection, and polls meanwhile.
 const (
-	fenceProbeWait = time.Second
-	fencePoll      = 50 * time.Millisecond
+	fenceWait = time.Second
+	fencePoll = 50 * time.Millisecond
 )
 
 var errFencing = errors.New("the fence has not finished")
@@ -94,24 +94,23 @@ func (h *openwireHost) proceed(ok bool, next func()) {
 func (h *openwireHost) read() command.Ledger { return h.n.step.Machine().Ledger(h.token) }
 
 func (h *openwireHost) begin() {
-	h.n.step.Barrier(func(ok bool) { h.proceed(ok, h.probe) })
+	h.n.step.Barrier(func(ok bool) { h.proceed(ok, h.ask) })
 }
 
-func (h *openwireHost) probe() {
-	before := h.read()
-	if !before.Connected {
+func (h *openwireHost) ask() {
+	if h.read().Session.IsZero() {
 		h.finish()
 		return
 	}
-	h.request(command.FenceProbe, func() { h.watch(before, h.n.w.now+fenceProbeWait) })
+	h.request(command.FenceAsk, func() { h.watch(h.n.w.now + fenceWait) })
 }
 
-func (h *openwireHost) watch(before command.Ledger, until time.Duration) {
-	switch ledger := h.read(); {
-	case !ledger.Connected || ledger.SignsOfLife > before.SignsOfLife:
+func (h *openwireHost) watch(until time.Duration) {
+	switch {
+	case !h.read().Pending:
 		h.finish()
 	case h.n.w.now < until:
-		h.after(fencePoll, func() { h.watch(before, until) })
+		h.after(fencePoll, func() { h.watch(until) })
 	default:
 		h.n.w.count("OpenWire: a token ends a silent connection")
 		h.request(command.FenceClose, h.finish)

@@ -12,7 +12,7 @@ const (
 	// NodeDown. The gateway node closes the socket with the error in Refusal, and sends no ConnEnd.
 	EffectConnEnded
 	// EffectProbe reports that another client wants the container ID of this sole connection. The gateway node
-	// probes the socket, and closes the connection if it is dead [1.5]. A Fence causes it too.
+	// probes the socket, and closes the connection if it is dead [1.5]. If Tx is set, it is a FenceAsk instead.
 	EffectProbe
 	// EffectPermit reports that the connection's user has more permissions, or different limits. Detail is
 	// *Permit.
@@ -143,7 +143,7 @@ type ConnOpened struct {
 	// Known means that the state already knew the client; see Expect.
 	Known bool
 	// Earlier lists the sessions of an OpenWire client's earlier connections, oldest first.
-	Earlier []Ledger
+	Earlier []EarlierSession
 }
 
 // SessionOpened is the detail of EffectSessionOpened.

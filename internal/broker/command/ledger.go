@@ -5,12 +5,12 @@ import "crypto/sha256"
 // A ledger is a session that belongs to one connection, and keeps the Commit.Note of its latest commits. It serves
 // clients that never ask for an outcome, and must be given a lost answer before they log in again.
 
-// LedgerToken names a ledger. Its holder may read the notes, once the ledger's connection has ended.
-// It is random, and the log and the state have only its hash.
+// LedgerToken names a ledger. Its holder may fence the ledger's client, and read that client's notes. It is random,
+// and the log and the state have only its hash.
 type LedgerToken [16]byte
 
 // LedgerClientNonce is the ConnOpen.Nonce of every client that has ledgers. As a SessionOpen.Nonce, it names the
-// client's one other session, which numbers its sends.
+// client's one other session, which numbers its sends and counts its fences.
 var LedgerClientNonce = [16]byte{1}
 
 // Nonce returns the SessionOpen.Nonce of the token's ledger.
@@ -19,39 +19,48 @@ func (t LedgerToken) Nonce() [16]byte {
 	return [16]byte(sum[:])
 }
 
-// Ledger describes a ledger.
+// Ledger describes what a token leads to.
 type Ledger struct {
+	// Session is the one that passes from connection to connection.
+	Session SessionID
+	// Notes are those of all the client's ledgers, oldest first.
+	Notes []string
+	// Fences counts the client's FenceAsk commands.
+	Fences uint64
+	// Pending means that a commit which the client sent before the latest of them may still apply.
+	Pending bool
+}
+
+// EarlierSession describes a session of a client's earlier connections.
+type EarlierSession struct {
 	Session SessionID
 	// Notes are those of its committed transactions, oldest first.
 	Notes []string
-	// Senders has the names of the session's numbered links, sorted.
+	// Senders has the names of its numbered links, sorted.
 	Senders []string
-	// Connected means that its connection is open, so more notes can follow.
-	Connected bool
-	// SignsOfLife counts that connection's FenceAlive commands since this node loaded its state.
-	SignsOfLife uint32
 }
 
 // FenceStep is what a Fence does. The values are replicated.
 type FenceStep uint8
 
 const (
-	// FenceProbe sends the connection an EffectProbe.
-	FenceProbe FenceStep = 1 + iota
-	// FenceAlive reports that its client has answered the probe.
-	FenceAlive
+	// FenceAsk takes the session's next transaction ID, and sends it to the session's connection in an EffectProbe.
+	FenceAsk FenceStep = 1 + iota
+	// FenceDone reports that the connection will commit nothing that its client sent before that.
+	FenceDone
 	// FenceClose ends the connection.
 	FenceClose
 )
 
-// Fence is one step in finding out whether a client has left the connection that has a session. It does nothing if the
-// session has no connection. EffectQueue answers it.
+// Fence is one step in stopping the commits that a client has left on its way. EffectQueue answers it.
 type Fence struct {
-	// Conn is the session's connection for FenceAlive, and 0 for the other steps.
+	// Conn is the session's connection for FenceDone, and 0 for the other steps.
 	Conn    ConnID
 	Request uint64
 	Session SessionID
 	Step    FenceStep
+	// Number is that of the FenceAsk which a FenceDone answers.
+	Number uint64
 }
 
 // KindFence is the kind of Fence.
@@ -71,7 +80,8 @@ func (c *Fence) append(dst []byte) []byte {
 	dst = appendUint(dst, uint64(c.Conn))
 	dst = appendUint(dst, c.Request)
 	dst = append(dst, c.Session[:]...)
-	return append(dst, byte(c.Step))
+	dst = append(dst, byte(c.Step))
+	return appendUint(dst, c.Number)
 }
 
 func (c *Fence) decode(r *reader) {
@@ -79,7 +89,8 @@ func (c *Fence) decode(r *reader) {
 	c.Request = r.Uint()
 	r.Fill(c.Session[:])
 	c.Step = FenceStep(r.Byte())
-	if c.Step < FenceProbe || c.Step > FenceClose {
+	c.Number = r.Uint()
+	if c.Step < FenceAsk || c.Step > FenceClose {
 		r.Failf("unknown fence step")
 	}
 }

@@ -76,8 +76,8 @@ type conn struct {
 	temporary []*address
 	// pinned lists the subscriptions that the connection keeps alive without consumers, sorted by ID.
 	pinned []*subscription
-	// signsOfLife is for Machine.Ledger. It is not stored, so no command may depend on it.
-	signsOfLife uint32
+	// fenced is the number of its latest FenceDone. It is not stored, so no command may depend on it.
+	fenced uint64
 }
 
 var noNonce [16]byte

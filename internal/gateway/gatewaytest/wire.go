@@ -46,9 +46,9 @@ func (w *Wire) Exchange(out []byte) (in []byte, ok bool) {
 // protocol ends the connection at every error.
 func (w *Wire) Redial() *Wire { return w.n.newWire(w.principal) }
 
-// Fence ends the connection that has a token, and returns its ledger. A node does that before it greets the bearer.
+// Fence ends the connection that has a token, and returns its ledger. A node does that if the connection is stuck.
 func (w *Wire) Fence(token command.LedgerToken) command.Ledger {
-	if ledger := w.n.log.Machine.Ledger(token); ledger.Connected {
+	if ledger := w.n.log.Machine.Ledger(token); !ledger.Session.IsZero() {
 		w.n.operate(&command.Fence{Session: ledger.Session, Step: command.FenceClose})
 	}
 	return w.n.log.Machine.Ledger(token)

@@ -81,7 +81,9 @@ func (c *conn) handle(p openwire.Command) error {
 	case *openwire.ConnectionInfo:
 		return c.onConnectionInfo(p)
 	case *openwire.KeepAliveInfo:
-		c.failover.onKeepAlive(p)
+		if p.ResponseRequired {
+			c.Heartbeat()
+		}
 	case *openwire.ShutdownInfo:
 		c.onShutdown()
 	case *openwire.BrokerInfo:
@@ -194,7 +196,10 @@ func (c *conn) Shed() {
 func (c *conn) Deferrable() bool { return false }
 func (c *conn) Pending() int     { return len(c.buf) }
 func (c *conn) Flush()           {}
-func (c *conn) Heartbeat()       { c.failover.probe() }
+
+// Heartbeat must not ask for a response. The Java client writes that without its lock, and so loses or repeats the
+// frames that other threads are writing.
+func (c *conn) Heartbeat() { c.write(&openwire.KeepAliveInfo{}) }
 
 func (c *conn) Tick(now time.Time, paused bool) time.Time {
 	if c.gw.Done() {
@@ -216,7 +221,7 @@ func (c *conn) Tick(now time.Time, paused bool) time.Time {
 	if now.Sub(c.heard) >= c.inactivity+beat {
 		c.gw.Close(command.EndSilent, fmt.Sprintf("the client was silent for %v (its maxInactivityDuration)", c.inactivity))
 	} else if now.Sub(c.spoke) >= beat && len(c.buf) == 0 {
-		c.write(&openwire.KeepAliveInfo{})
+		c.Heartbeat()
 	}
 	return now.Add(min(pollTime, beat))
 }

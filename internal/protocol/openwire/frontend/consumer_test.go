@@ -205,7 +205,7 @@ func TestStuckWorkerLosesItsMessagesAndCannotCommitThem(t *testing.T) {
 		if failover {
 			c.reconnect(c.token())
 			c.post(c.consumer(queue("in"), 5), begin, output)
-			c.echo()
+			c.heartbeat()
 		} else {
 			equal(t, taken[*openwire.ConsumerControl](c)[0].Close, true)
 		}

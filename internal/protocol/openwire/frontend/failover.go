@@ -2,6 +2,7 @@ package frontend
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -10,35 +11,24 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/openwire"
 )
 
-const (
-	// A client echoes a KeepAliveInfo with its command ID. These IDs tell the two uses apart.
-	echoToken = -1
-	echoProbe = -2
-	// echoWait is how long a commit waits for the client to confirm its token.
-	echoWait = 5 * time.Second
-)
+// minTokenLife is the least time for which an idle client's old tokens stay valid.
+const minTokenLife = time.Minute
 
-var notConfirmed = refusal(command.CondForced, "the client did not confirm its failover in time")
+var overtaken = refusal(command.CondForced, "the client has opened another socket, and may have left this one")
 
 // failover keeps the answers to commits within reach of a client whose URL begins with "failover:".
-//
-// A token covers only the commits of its own connection, so none may be proposed before the client has the token. On
-// its first connection it has waited for the answer to its login. On a later one, it has to echo a KeepAliveInfo.
 type failover struct {
 	c       *conn
 	enabled bool
 	token   command.LedgerToken
 	brokers string // the list that was last announced
-	// takesList means that the client is known to use that list. It takes a new one only after its replay, and reads
-	// nothing meanwhile.
-	takesList bool
-	// unconfirmed is set until the echo. waiting are the commits that have come meanwhile, the first at waitingSince.
-	unconfirmed  bool
-	waiting      []func(no *gateway.Refusal)
-	waitingSince time.Time
-	// refused counts the commits that have failed for lack of the echo.
-	refused int
-	probed  bool
+	// sinceLogin is nil once the client's old tokens are void, which happens at oldTokensUntil at the latest.
+	sinceLogin     *calls
+	oldTokensUntil time.Time
+	// sinceFence is nil unless the client may have left, and told its application that its commits are rolled back.
+	sinceFence *calls
+	// committing counts the commits that have been admitted and not answered.
+	committing pending
 }
 
 // open opens the connection's ledger and announces its token.
@@ -46,18 +36,21 @@ func (f *failover) open(reconnect bool, refused func(*gateway.Refusal)) {
 	c := f.c
 	var token command.LedgerToken
 	c.cfg.Random(token[:])
-	c.gw.Ledger().Open(token, func(no *gateway.Refusal) {
+	c.gw.Ledger().Open(token, f.onFence, func(fences uint64, no *gateway.Refusal) {
 		if no != nil {
 			refused(no)
 			return
 		}
 		f.token = token
 		f.announce()
-		if reconnect {
-			f.unconfirmed = true
-			f.takesList = c.hadToken && f.brokers != ""
-			f.askForEcho(echoToken)
-			f.reportUnanswered()
+		if !reconnect {
+			return
+		}
+		// A client that reads nothing leaves after two periods of inactivity.
+		f.sinceLogin, f.oldTokensUntil = new(calls), c.gw.Now().Add(max(minTokenLife, 3*c.inactivity))
+		f.reportUnanswered()
+		if !c.answered.Session.IsZero() && fences != c.answered.Fences {
+			f.onFence(fences) // a later greeting has overtaken this login
 		}
 	})
 }
@@ -77,8 +70,11 @@ func (f *failover) announce() {
 func (f *failover) reportUnanswered() {
 	c := f.c
 	var names []string
-	notes, known := c.gw.Ledger().Unread(c.answered)
+	notes, known := c.gw.Ledger().Earlier()
 	for _, text := range notes {
+		if slices.Contains(c.answered.Notes, text) {
+			continue
+		}
 		_, name, _ := parseNote(text)
 		if !strings.HasPrefix(name, command.XAPrefix) {
 			name = fmt.Sprintf("TX:%s:%s", c.id, name) // as in the client's exception
@@ -90,68 +86,32 @@ func (f *failover) reportUnanswered() {
 	}
 }
 
-func (f *failover) askForEcho(id int32) {
-	f.c.write(&openwire.KeepAliveInfo{Header: openwire.Header{CommandID: id, ResponseRequired: true}})
+// onFence handles a greeting with the client's token on another socket.
+func (f *failover) onFence(number uint64) {
+	f.sinceFence = new(calls)
+	f.committing.whenDone(func() { f.c.gw.Ledger().Fenced(number) })
 }
 
-// probe asks whether the client still uses this connection.
-func (f *failover) probe() {
-	f.probed = true
-	f.askForEcho(echoProbe)
-}
-
-func (f *failover) onKeepAlive(p *openwire.KeepAliveInfo) {
-	c := f.c
-	switch {
-	case p.ResponseRequired:
-		c.write(&openwire.KeepAliveInfo{})
-	case p.CommandID == echoProbe && f.probed:
-		f.probed = false
-		c.gw.Ledger().Alive()
-	case p.CommandID == echoToken:
-		f.confirm()
+// admit takes note of a commit, and refuses it if the client may have reported it as rolled back.
+func (f *failover) admit(x *transaction) *gateway.Refusal {
+	if f.sinceLogin != nil && f.sinceLogin.add(x) {
+		f.voidOldTokens() // the new one came before that answer
 	}
+	if f.sinceFence != nil && !f.sinceFence.add(x) {
+		return overtaken
+	}
+	f.sinceFence = nil
+	return nil
 }
 
-// confirm acts on the proof that the client has read its token.
-func (f *failover) confirm() {
-	f.unconfirmed = false
+func (f *failover) voidOldTokens() {
+	f.sinceLogin = nil
 	f.c.gw.Ledger().DropEarlier()
-	f.release(nil)
 }
 
-// whenConfirmed calls commit once the client has its token, or with a refusal if it does not confirm that.
-func (f *failover) whenConfirmed(commit func(no *gateway.Refusal)) {
-	switch {
-	case !f.unconfirmed:
-		commit(nil)
-	case f.refused >= f.c.maxAwaited():
-		f.confirm() // the client has read one of those refusals, and the token came before them
-		commit(nil)
-	case f.refused > 0:
-		f.refused++
-		commit(notConfirmed)
-	default:
-		if len(f.waiting) == 0 {
-			f.waitingSince = f.c.gw.Now()
-		}
-		f.waiting = append(f.waiting, commit)
-	}
-}
-
-func (f *failover) release(no *gateway.Refusal) {
-	waiting := f.waiting
-	f.waiting = nil
-	for _, commit := range waiting {
-		commit(no)
-	}
-}
-
-// tick stops waiting for the echo, which a client without an inactivity monitor never sends.
 func (f *failover) tick(now time.Time) {
 	f.announce()
-	if len(f.waiting) > 0 && now.Sub(f.waitingSince) >= echoWait {
-		f.refused = len(f.waiting)
-		f.release(notConfirmed)
+	if f.sinceLogin != nil && !now.Before(f.oldTokensUntil) {
+		f.voidOldTokens()
 	}
 }

@@ -61,7 +61,7 @@ func TestCommitWithoutAnEarlyAnswerNeverTakesEffect(t *testing.T) {
 	old := *c
 	c.greet(c.token())
 	equal(t, len(c.early), 0)
-	old.call(old.commit(), noAnswer)
+	old.call(old.commit(), openwire.ClassTransactionRolledBack)
 	c.Depth("q", 0)
 }
 
@@ -74,60 +74,80 @@ func TestNodeWithoutAMajorityDoesNotGreetAToken(t *testing.T) {
 	equal(t, len(step.Output), 0)
 }
 
+// commitIn sends a message to q in a session, and checks the answer to its commit.
+func (c *peer) commitIn(session int64, want string) {
+	c.t.Helper()
+	begin, m := c.begin(), c.message(queue("q"), "m")
+	m.Producer.Session = session
+	c.post(&openwire.SessionInfo{ID: openwire.SessionID{Connection: c.info.ID, Value: session}}, begin, m)
+	c.call(c.commit(), want)
+}
+
 func TestTokenIsVoidOnceTheClientHasTheNextOne(t *testing.T) {
-	c := newRig(t).dial()
-	c.commitUnheard()
-	used := c.token()
-	c.reconnect(used)
-	c.echo()
-	reader := c.newPeer()
-	reader.greet(used)
-	equal(t, len(reader.early), 0)
-	c.post(c.begin(), c.message(queue("q"), "m"))
-	c.must(c.commit())
-	c.must(&openwire.RemoveInfo{Object: c.info.ID})
-	c.post(&openwire.ShutdownInfo{})
-	equal(t, c.State().Sessions(), 0)
+	for _, idle := range []bool{true, false} {
+		c := newRig(t).dial()
+		c.commitUnheard()
+		used := c.token()
+		c.reconnect(used)
+		if idle {
+			c.Wait(minTokenLife + pollTime)
+		} else {
+			c.commitIn(1, success)
+			c.commitIn(1, success)
+		}
+		reader := c.newPeer()
+		reader.greet(used)
+		equal(t, len(reader.early), 0)
+		c.commitIn(1, success)
+		c.must(&openwire.RemoveInfo{Object: c.info.ID})
+		c.post(&openwire.ShutdownInfo{})
+		equal(t, c.State().Sessions(), 0)
+	}
 }
 
-func TestTokenOfAConnectionInUseRevealsNothing(t *testing.T) {
+func TestOldTokenCoversTheNextConnection(t *testing.T) {
 	c := newRig(t).dial()
-	c.commitUnheard()
-	c.alive = true
-	c.greet(c.token())
-	equal(t, len(c.early), 0)
+	old := c.token()
+	c.reconnect(old)
+	commit := c.commitUnheard()
+	c.reconnect(old)
+	equal(t, answerIn(c.early, commit), success)
 }
 
-func TestCommitWaitsUntilTheClientHasItsNewToken(t *testing.T) {
+func TestClientThatKeepsReconnectingLeavesFewLedgers(t *testing.T) {
 	c := newRig(t).dial()
-	c.reconnect(c.token())
-	c.post(c.begin(), c.message(queue("q"), "m"))
-	commit := c.call(c.commit(), noAnswer)
+	for range 40 {
+		c.reconnect("host")
+	}
+	equal(t, c.State().Sessions(), 18)
+}
+
+func TestFencedConnectionCommitsOnceItsClientHasReadAnAnswer(t *testing.T) {
+	c := newRig(t).dial()
+	c.newPeer().greet(c.token())
+	c.commitIn(1, openwire.ClassTransactionRolledBack)
+	c.commitIn(2, openwire.ClassTransactionRolledBack)
+	c.commitIn(1, success)
+	c.commitIn(3, success)
+	c.Depth("q", 2)
+}
+
+func TestFenceStopsAOnePhaseXACommit(t *testing.T) {
+	c := newRig(t).dial()
+	c.post(c.start("g"), c.message(queue("q"), "m"), c.op(openwire.TxEnd))
+	c.newPeer().greet(c.token())
+	c.call(c.commit(), "xaErrorCode:100")
 	c.Depth("q", 0)
-	c.echo()
-	c.answered(commit, success)
-	c.Depth("q", 1)
 }
 
-func TestClientThatNeverEchoesLosesOnlyOneTransaction(t *testing.T) {
+func TestCommitBehindALateLoginIsFenced(t *testing.T) {
 	c := newRig(t).dial()
-	c.reconnect(c.token())
-	c.post(c.begin(), c.message(queue("q"), "m"))
-	commit := c.call(c.commit(), noAnswer)
-	c.Wait(echoWait + pollTime)
-	c.answered(commit, openwire.ClassTransactionRolledBack)
-	c.post(c.begin(), c.message(queue("q"), "m"))
-	c.must(c.commit())
-	c.Depth("q", 1)
-}
-
-func TestClientThatHearsNothingCommitsInNoSession(t *testing.T) {
-	c := newRig(t).dial()
-	c.reconnect(c.token())
-	c.post(&openwire.SessionInfo{ID: openwire.SessionID{Connection: c.info.ID, Value: 2}})
-	c.commitUnheard()
-	c.Wait(echoWait + pollTime)
-	c.commitUnheard()
+	c.info.FailoverReconnect = true
+	c.greet(c.token())
+	abandoned := *c
+	c.greet(c.token())
+	abandoned.logIn()
+	abandoned.commitIn(1, openwire.ClassTransactionRolledBack)
 	c.Depth("q", 0)
 }
 
@@ -177,7 +197,7 @@ func TestReplayWithoutItsAcknowledgementIsRolledBack(t *testing.T) {
 		c.reconnect(c.token())
 		c.post(consumer)
 		c.post(work...)
-		c.echo()
+		c.heartbeat()
 		c.call(c.commit(), openwire.ClassTransactionRolledBack)
 		c.Depth("in", 1)
 		c.Depth("out", 0)
@@ -191,13 +211,13 @@ func TestTransactionsThatLackNothingCommitAfterAFailover(t *testing.T) {
 	c.last++ // another session's command is lost
 	c.reconnect(c.token())
 	c.post(begin, send)
-	c.echo()
+	c.heartbeat()
 	c.must(c.commit())
 
 	c.reconnect(c.token())
 	c.must(c.consumer(queue("q"), 1))
 	c.post(c.begin(), c.ack(openwire.AckConsumed, c.expect("a")...))
-	c.echo()
+	c.heartbeat()
 	c.must(c.commit())
 	c.Depth("q", 0)
 }
@@ -209,7 +229,7 @@ func TestMessageOfAnEarlierConnectionCannotBeCommitted(t *testing.T) {
 	old := c.expect("a")[0]
 	c.reconnect(c.token())
 	c.post(consumer)
-	c.echo()
+	c.heartbeat()
 	again := c.expect("a*")[0]
 	equal(t, again.ID.Text, old.ID.Text)
 	equal(t, again.ID.Producer == old.ID.Producer, false)
@@ -258,7 +278,7 @@ func TestNumbersOfASessionThatWasClosedInAFailoverAreDeleted(t *testing.T) {
 	deleted.Producer.Session = 2
 	c.post(second, kept, deleted)
 	c.reconnect(c.token())
-	c.echo()
+	c.heartbeat()
 	c.post(second, kept, deleted)
 	c.Depth("kept", 1)
 	c.Depth("deleted", 2)
@@ -286,7 +306,7 @@ func TestReplayOfAResumedBranchIsRolledBack(t *testing.T) {
 		c.wire.Cut()
 		c.reconnect(c.token())
 		c.post(c.start("g"), c.message(queue("q"), "second half"), c.op(openwire.TxEnd))
-		c.echo()
+		c.heartbeat()
 		c.call(c.op(decision), "xaErrorCode:"+code)
 		c.post(c.start("next"), c.message(queue("q"), "whole"), c.op(openwire.TxEnd))
 		c.must(c.commit())
@@ -301,22 +321,21 @@ func (c *peer) prepareSend(global, want string) {
 	c.call(c.op(openwire.TxPrepare), want)
 }
 
-func TestLateReplayWithoutATokenIsNotPrepared(t *testing.T) {
+func TestLateReplayIsNotPrepared(t *testing.T) {
 	c := newRig(t).dial()
 	c.reconnect("host")
-	c.echo()
 	c.Wait(2 * time.Minute)
 	c.prepareSend("resumed", "xaErrorCode:-3")
 }
 
-func TestIdleClientWithoutATokenLosesNoBranch(t *testing.T) {
+func TestIdleClientLosesNoBranchAfterAFailover(t *testing.T) {
 	c := newRig(t).dial()
 	c.reconnect("host")
-	c.wire.Exchange(c.codec.Append(nil, &openwire.KeepAliveInfo{}))
+	c.heartbeat()
 	c.prepareSend("new", success)
 }
 
-func TestBusyClientWithoutATokenGetsPastItsReplay(t *testing.T) {
+func TestBusyClientGetsPastItsReplay(t *testing.T) {
 	c := newRig(t).dial()
 	c.reconnect("host")
 	for _, global := range []string{"first", "second"} {

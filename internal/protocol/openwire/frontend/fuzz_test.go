@@ -27,7 +27,7 @@ func FuzzCommandsInAnyOrder(f *testing.F) {
 		}
 		x.Stall(false)
 		x.SetCapacity(command.CapacityOK)
-		x.echo()
+		x.heartbeat()
 		x.Wait(3 * time.Second)
 		x.post()
 		for _, p := range x.asked {
@@ -59,7 +59,7 @@ func (x *scripted) run(kind, n int) {
 		x.reconnect(choose(n, x.token(), "host"))
 		x.asked = nil
 	case kind < 16:
-		x.echo()
+		x.heartbeat()
 		x.SetCapacity(choose(n, command.CapacityOK, command.CapacityOK, command.CapacityLow))
 		x.Wait(pollTime)
 	default:

@@ -32,9 +32,8 @@ type line struct {
 	greeting *openwire.WireFormatInfo
 	// inactivity is the agreed limit on silence, or 0 for none.
 	inactivity time.Duration
-	// hadToken is set if the greeting had a token. answered is the ledger whose answers were repeated for it, or zero.
-	hadToken bool
-	answered command.SessionID
+	// answered is the ledger whose answers were repeated before the greeting. It is zero without a valid token.
+	answered command.Ledger
 }
 
 func newLine(cfg *Config, socket protocol.Socket) *line {

@@ -82,20 +82,19 @@ func (h *handshake) handle(ctx context.Context, p openwire.Command) protocol.Ste
 	return protocol.Step{Status: protocol.Continue, Wait: maxLoginWait}
 }
 
-// repeatAnswers confirms the last commits of the connection that had a token. The client ignores answers that it does
-// not await. It returns false if they cannot be known now.
+// repeatAnswers confirms the last commits of the client that has a token. It ignores answers that it does not
+// await. The result is false if they cannot be known now.
 func (h *handshake) repeatAnswers(ctx context.Context, host string) bool {
 	token, ok := parseToken(host)
 	if !ok || h.cfg.Fence == nil {
 		return true
 	}
-	h.hadToken = true
 	h.login.Started()
 	ledger, err := h.cfg.Fence(ctx, token)
-	if err != nil || ledger.Connected {
-		return err == nil
+	if err != nil {
+		return false
 	}
-	h.answered = ledger.Session
+	h.answered = ledger
 	for _, text := range ledger.Notes {
 		if commandID, _, ok := parseNote(text); ok {
 			h.write(&openwire.Response{CorrelationID: commandID})

@@ -14,8 +14,8 @@ import (
 type Config struct {
 	// Cluster lists the nodes that clients can fail over to. Without it, clients get no token.
 	Cluster protocol.Cluster
-	// Fence returns a token's ledger as of now, after it has ended the ledger's connection. It leaves a connection open
-	// whose client still answers. The result is zero for an unknown token. Without Fence, tokens are ignored.
+	// Fence returns a token's ledger, once no commit that its client has sent so far can apply any more. The result is
+	// zero for an unknown token. Without Fence, tokens are ignored.
 	Fence func(ctx context.Context, token command.LedgerToken) (command.Ledger, error)
 	// Version is the node's release, which the greeting reports.
 	Version string

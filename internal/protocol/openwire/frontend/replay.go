@@ -15,7 +15,8 @@ type replay struct {
 	// seen has the command IDs of this connection, as long as they may be needed.
 	seen map[int32]bool
 	// suspects counts the open transactions that began while possible was set, and rollbacks those requested meanwhile.
-	suspects, rollbacks int
+	suspects  int
+	rollbacks calls
 }
 
 func (r *replay) start(c *conn) {
@@ -26,9 +27,6 @@ func (r *replay) start(c *conn) {
 func (r *replay) observe(p openwire.Command) {
 	if r.seen == nil {
 		return
-	}
-	if step, ok := p.(*openwire.TransactionInfo); ok && step.Op == openwire.TxRollback {
-		r.rollbacks++
 	}
 	if r.possible && r.endedBefore(p) {
 		r.possible = false
@@ -52,11 +50,13 @@ func (r *replay) endedBefore(p openwire.Command) bool {
 		_, producer := p.Object.(openwire.ProducerID)
 		return !producer
 	case *openwire.KeepAliveInfo:
-		// A client sends a heartbeat of its own only after it has had nothing to write for a whole period.
-		return p.CommandID == 0 || p.CommandID == echoToken && r.c.failover.takesList
+		// A client sends a heartbeat only after it has had nothing to write for a whole period.
+		return true
 	case *openwire.TransactionInfo:
-		// A replay has only the rollbacks that are unanswered, and a session awaits one at most.
-		return p.Op == openwire.TxCommitOnePhase || p.Op == openwire.TxRecover || r.rollbacks > r.c.maxAwaited()
+		if p.Op == openwire.TxRollback {
+			return r.rollbacks.add(r.c.txs.lookUp(p.Transaction)) // a replay has only those that are unanswered
+		}
+		return p.Op == openwire.TxCommitOnePhase || p.Op == openwire.TxRecover
 	}
 	return false
 }

@@ -22,8 +22,7 @@ type rig struct {
 	protocol *Protocol
 	next     protocol.Handshake // of the connection that is being accepted
 	clients  int
-	// alive makes a fence find that the old connection is still in use, and noQuorum makes it fail.
-	alive, noQuorum bool
+	noQuorum bool // makes a fence fail
 }
 
 func newRig(t *testing.T) *rig { return newRigAt(t, command.Level) }
@@ -43,8 +42,10 @@ func (r *rig) fence(_ context.Context, token command.LedgerToken) (command.Ledge
 	if r.noQuorum {
 		return command.Ledger{}, context.DeadlineExceeded
 	}
-	if ledger := r.State().Ledger(token); ledger.Connected && !r.alive {
-		r.Operate(&command.Fence{Session: ledger.Session, Step: command.FenceClose})
+	session := r.State().Ledger(token).Session
+	r.Operate(&command.Fence{Session: session, Step: command.FenceAsk})
+	if r.State().Ledger(token).Pending {
+		r.Operate(&command.Fence{Session: session, Step: command.FenceClose})
 	}
 	return r.State().Ledger(token), nil
 }
@@ -136,12 +137,8 @@ func (c *peer) reconnect(host string) {
 	c.logIn()
 }
 
-func (c *peer) echo() {
-	for _, p := range taken[*openwire.KeepAliveInfo](c) {
-		p.ResponseRequired = false
-		c.post(p)
-	}
-}
+// heartbeat shows that a replay is over.
+func (c *peer) heartbeat() { c.post(&openwire.KeepAliveInfo{Header: openwire.Header{CommandID: -1}}) }
 
 func (c *peer) read(b []byte) {
 	for len(b) > 0 {
@@ -152,6 +149,9 @@ func (c *peer) read(b []byte) {
 		p, err := c.codec.Decode(frame)
 		if err != nil {
 			c.t.Fatal(err)
+		}
+		if p.Head().ResponseRequired {
+			c.t.Fatalf("%T asks for a response, which the Java client cannot write safely", p)
 		}
 		if control, ok := p.(*openwire.ConnectionControl); ok {
 			c.brokers = control.ConnectedBrokers

@@ -32,6 +32,8 @@ type transaction struct {
 	session *session
 	// failure, if not nil, says why it cannot commit. Further work is dropped.
 	failure *gateway.Refusal
+	// committing is set once the gateway has a local transaction's commit.
+	committing bool
 	// suspect means that its beginning, the command begunBy, may have been a replay.
 	suspect bool
 	begunBy int32
@@ -90,6 +92,7 @@ func (t *txTable) find(id openwire.TransactionID, s *session) *transaction {
 	x := t.lookUp(id)
 	switch {
 	case x.failure != nil || s == nil:
+		x.session = cmp.Or(x.session, s)
 		return x
 	case id.XA && x.branch.associations == 0:
 		x.fail(refusal(command.CondIllegalState, "it had work after its end"))
@@ -114,9 +117,6 @@ func (t *txTable) note(p *openwire.TransactionInfo) gateway.Note {
 	}
 	return gateway.Note{Text: noteOf(p), Keep: t.c.maxAwaited()}
 }
-
-// maxAwaited returns how many commits and rollbacks the client can wait for at once.
-func (c *conn) maxAwaited() int { return max(1, c.sessions.peak) }
 
 // fail makes the transaction rollback-only, unless no is nil.
 func (x *transaction) fail(no *gateway.Refusal) {
@@ -144,25 +144,27 @@ func (x *transaction) checkComplete(endedBy int32) {
 	}
 }
 
-// whenReady calls commit once nothing keeps it from being proposed.
+// whenReady calls commit once nothing keeps it from being proposed. The caller must report its result to
+// failover.committing.
 func (x *transaction) whenReady(commit func()) {
 	x.queued.whenDone(func() {
-		x.c.failover.whenConfirmed(func(no *gateway.Refusal) {
-			x.fail(no)
-			commit()
-		})
+		x.fail(x.c.failover.admit(x))
+		x.c.failover.committing.add()
+		commit()
 	})
 }
 
 func (x *transaction) commit(r *request, note gateway.Note) {
 	x.whenReady(func() {
 		if x.gw != nil {
+			x.committing = true
 			if x.gw.Finish(gateway.Decision{Receipt: r, Note: note, ByCause: true}) == nil {
 				return
 			}
 			x.fail(notOpen) // its session has ended
 			x.keepAcked()
 		}
+		x.c.failover.committing.done()
 		if x.failure != nil {
 			r.finish(rolledBack(gateway.Cause{Refusal: x.failure}))
 			return
@@ -191,6 +193,9 @@ func (x *transaction) dropQueued() {
 // true.
 func (x *transaction) Finished(receipt any, result gateway.Result) {
 	r := receipt.(*request)
+	if x.committing {
+		x.c.failover.committing.done()
+	}
 	if result.Cause.Reason == command.ReasonDeliveryLost && len(x.acked) > 0 {
 		x.acked[0].consumer.noteStale(x.acked[0].number)
 	}

@@ -157,6 +157,7 @@ func (x *transaction) prepare(r *request) {
 
 func (x *transaction) commitOnePhase(r *request, note gateway.Note) {
 	done := func(err *gateway.XAError) {
+		x.c.failover.committing.done()
 		if x.branch.preparedAt.IsZero() {
 			x.conclude(err == nil)
 		}

@@ -3,6 +3,7 @@ import jakarta.jms.JMSException;
 import jakarta.jms.Message;
 import jakarta.jms.MessageConsumer;
 import jakarta.jms.MessageProducer;
+import jakarta.jms.Queue;
 import jakarta.jms.Session;
 import java.net.URI;
 import java.util.List;
@@ -47,6 +48,15 @@ public final class ActiveMqDifferences {
         refusedAs("advisor", () -> session.createConsumer(Clients.topic("ActiveMQ.Advisory.Connection")));
         FeatureCase.send(session, c.queue(), "m");
         FeatureCase.expect(session.createConsumer(c.queue()), "m");
+    }
+
+    public static void anonymousProducerReachesAnUnannouncedQueueWithoutAdvisories(FeatureCase c) throws JMSException {
+        Session owner = c.session();
+        Queue queue = owner.createTemporaryQueue();
+        Message message = owner.createTextMessage("m");
+        refusedAs("deleted", () -> c.session().createProducer(null).send(queue, message));
+        c.session("activemq:jms.watchTopicAdvisories=false").createProducer(null).send(queue, message);
+        FeatureCase.expect(owner.createConsumer(queue), "m");
     }
 
     public static void blobMessagesAreRefused(FeatureCase c) throws Exception {
