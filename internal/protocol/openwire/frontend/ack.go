@@ -165,7 +165,7 @@ func (k *consumer) acknowledgeIn(tx *transaction, p *openwire.MessageAck) {
 func reclaim(messages []*held, own *transaction) (found bool) {
 	for _, h := range messages {
 		if x := h.tx; x != nil && x != own && x.branch.gw != nil && !x.branch.gw.Open() {
-			x.keepAcked()
+			x.expectAckedAgain()
 			found = true
 		}
 	}

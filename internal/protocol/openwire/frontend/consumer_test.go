@@ -272,11 +272,11 @@ func TestRetryAfterARollbackElsewhereNeverCommitsWithoutItsInput(t *testing.T) {
 	for name, x := range map[string]struct {
 		prepared, announced bool
 		answers             []string
-		left                uint64
 	}{
-		"announced redelivery": {announced: true, answers: []string{success}},
-		"silent redelivery":    {answers: []string{refused, success}},
-		"prepared":             {prepared: true, answers: []string{refused, refused}, left: 1},
+		"announced redelivery":   {announced: true, answers: []string{success}},
+		"silent redelivery":      {answers: []string{refused, success}},
+		"prepared":               {prepared: true, answers: []string{refused, success}},
+		"prepared and announced": {prepared: true, announced: true, answers: []string{success}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, manager, got := endedBranch(t)
@@ -292,9 +292,18 @@ func TestRetryAfterARollbackElsewhereNeverCommitsWithoutItsInput(t *testing.T) {
 				c.post(c.start(fmt.Sprint("retry", i)), c.ack(openwire.AckConsumed, got...), c.op(openwire.TxEnd))
 				c.call(c.commit(), answer)
 			}
-			c.Depth("q", x.left)
+			c.expect("")
+			c.Depth("q", 0)
 		})
 	}
+}
+
+func TestRollbackThatTheClientNeverHearsOfDeliversAgain(t *testing.T) {
+	c, manager, _ := endedBranch(t)
+	c.must(c.op(openwire.TxPrepare))
+	manager.must(manager.op(openwire.TxRollback))
+	c.Wait(branchMemory + 3*pollTime)
+	c.expect("a*")
 }
 
 func TestExceptionIsInTheClientsOwnPackage(t *testing.T) {

@@ -39,8 +39,8 @@ type heldList struct {
 	count, buffered int
 	// seenThrough is the highest number that markSeen has got.
 	seenThrough int64
-	// returning are those that the rollback of a prepared transaction has put back into their queue, although the
-	// client delivers them again by itself. expected is the extra credit for getting them back.
+	// returning are those of prepared branches. A rollback puts them back into their queue, although the client
+	// delivers them again by itself. expected is the extra credit for getting them back.
 	returning map[messageKey]*held
 	expected  int
 }
@@ -97,6 +97,8 @@ func (l *heldList) unbuffer(h *held) {
 func (l *heldList) remove(h *held) {
 	if h.delivery == nil {
 		maps.DeleteFunc(l.returning, func(_ messageKey, other *held) bool { return other == h })
+	} else if len(l.returning) > 0 {
+		delete(l.returning, keyOf(h.delivery))
 	}
 	l.unbuffer(h)
 	h.gone, h.delivery = true, nil
@@ -107,14 +109,20 @@ func (l *heldList) remove(h *held) {
 	}
 }
 
-// expectAgain notes that a message is about to return to its queue.
-func (l *heldList) expectAgain(h *held) {
+// notePrepared notes that a rollback over any connection would now return a message to its queue.
+func (l *heldList) notePrepared(h *held) {
 	if l.returning == nil {
 		l.returning = make(map[messageKey]*held)
 	}
 	l.returning[keyOf(h.delivery)] = h
-	h.delivery = nil
-	l.expected++
+}
+
+// expectAgain gives credit for a message of a prepared branch, unless it is back already.
+func (l *heldList) expectAgain(h *held) {
+	if l.returning[keyOf(h.delivery)] == h {
+		h.delivery = nil
+		l.expected++
+	}
 }
 
 // regain reports whether the client still has the message of a new delivery, which must then not be written.

@@ -143,6 +143,9 @@ func (x *transaction) prepare(r *request) {
 			return
 		}
 		x.branch.preparedAt = x.c.gw.Now()
+		for _, h := range x.acked {
+			h.consumer.held.notePrepared(h)
+		}
 		if len(x.acked) == 0 {
 			x.conclude(false)
 		}
