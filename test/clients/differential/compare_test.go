@@ -40,6 +40,7 @@ func (s step) result(name string) string {
 type difference struct {
 	at                       int // the index of the step
 	call, name, theirs, ours string
+	real                     step // all that the real broker has answered
 }
 
 func (d difference) String() string {
@@ -79,12 +80,12 @@ func stepAt(steps []step, at int) step {
 
 func differences(at int, theirs, ours step) (found []difference) {
 	differ := func(name string) difference {
-		return difference{at, theirs.call, name, theirs.result(name), ours.result(name)}
+		return difference{at, theirs.call, name, theirs.result(name), ours.result(name), theirs}
 	}
 	switch {
 	case theirs.call != ours.call || theirs.call == "crash":
 		return []difference{{
-			at, theirs.call, "the call", theirs.call + theirs.results["cause"], ours.call + ours.results["cause"],
+			at, theirs.call, "the call", theirs.call + theirs.results["cause"], ours.call + ours.results["cause"], theirs,
 		}}
 	case theirs.result("result") != ours.result("result"):
 		return []difference{differ("result")} // the other results follow from it

@@ -45,9 +45,10 @@ type campaign struct {
 	vendor  vendor
 	address string
 
-	mu                                       sync.Mutex
-	done, steps, cutShort, varying, unlisted int
-	uses                                     map[*known]int
+	mu                                                  sync.Mutex
+	done, identical, steps, cutShort, varying, unlisted int
+	// uses counts the programs in which each listed difference has occurred.
+	uses map[*known]int
 }
 
 func (c *campaign) run() {
@@ -75,12 +76,12 @@ func (c *campaign) run() {
 	workers.Wait()
 	for _, k := range c.vendor.known {
 		if testing.Verbose() {
-			c.t.Logf("%6d times: %s (%s)", c.uses[k], k.topic, k.call)
+			c.t.Logf("%6d programs: %s (%s)", c.uses[k], k.topic, k.call)
 		}
 	}
-	c.t.Logf("%s: %d programs from seed %d, %d steps compared, %d with an unlisted difference; "+
+	c.t.Logf("%s: %d programs from seed %d, %d steps compared, %d identical, %d with an unlisted difference; "+
 		"%d cut short by a listed one; the real broker varied in %d",
-		c.vendor.name, c.done, slices.Min(seeds), c.steps, c.unlisted, c.cutShort, c.varying)
+		c.vendor.name, c.done, slices.Min(seeds), c.steps, c.identical, c.unlisted, c.cutShort, c.varying)
 }
 
 // check compares the program of one seed. The real brokers have races of their own, so they may repeat a program: it
@@ -116,8 +117,13 @@ func (c *campaign) count(v verdict, repeated bool) {
 	defer c.mu.Unlock()
 	c.done++
 	c.steps += v.steps
-	for _, k := range v.listed {
-		c.uses[k]++
+	for _, k := range c.vendor.known {
+		if slices.Contains(v.listed, k) {
+			c.uses[k]++
+		}
+	}
+	if v.listed == nil && v.unlisted == nil {
+		c.identical++
 	}
 	switch {
 	case v.unlisted != nil:

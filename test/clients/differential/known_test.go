@@ -28,6 +28,8 @@ type known struct {
 	call, name, theirs, ours string
 	// holds, if set, is a further condition on the two values.
 	holds func(theirs, ours string) bool
+	// beside, if set, names a result that the real broker must have in the same step.
+	beside string
 	// diverges means that the brokers are in different states afterwards.
 	diverges bool
 }
@@ -45,7 +47,7 @@ func match(pattern, text string) bool {
 
 func (k *known) matches(d difference) bool {
 	return match(k.name, d.name) && match(k.theirs, d.theirs) && match(k.ours, d.ours) && match(k.call+".*", d.call) &&
-		(k.holds == nil || k.holds(d.theirs, d.ours))
+		(k.holds == nil || k.holds(d.theirs, d.ours)) && (k.beside == "" || d.real.result(k.beside) != absent)
 }
 
 // anyList is the pattern for a list of message numbers.

@@ -7,10 +7,16 @@ import java.util.List;
 import java.util.Map;
 import org.apache.activemq.ActiveMQConnectionFactory;
 import org.apache.activemq.ActiveMQXAConnectionFactory;
+import org.apache.activemq.broker.BrokerPlugin;
+import org.apache.activemq.broker.BrokerPluginSupport;
 import org.apache.activemq.broker.BrokerService;
+import org.apache.activemq.broker.ConnectionContext;
+import org.apache.activemq.broker.region.Subscription;
 import org.apache.activemq.broker.region.policy.PolicyEntry;
 import org.apache.activemq.broker.region.policy.PolicyMap;
+import org.apache.activemq.command.ConsumerInfo;
 import org.apache.activemq.command.RemoveInfo;
+import org.apache.activemq.command.TransactionInfo;
 import org.apache.activemq.store.kahadb.KahaDBPersistenceAdapter;
 import org.apache.activemq.transport.Transport;
 import org.apache.activemq.transport.TransportFilter;
@@ -24,19 +30,31 @@ final class Classic extends Vendor {
 
     private final Path data;
 
-    /** Waits for the broker when a consumer or session closes. The client has no setting for that. */
-    private static final class AwaitedClose extends TransportFilter {
-        AwaitedClose(Transport next) {
+    /** Waits for the broker at a close, and at the start of an XA branch. The client has no setting for that. */
+    private static final class Awaiting extends TransportFilter {
+        Awaiting(Transport next) {
             super(next);
         }
 
         @Override
         public void oneway(Object command) throws IOException {
-            if (command instanceof RemoveInfo) {
+            if (command instanceof RemoveInfo
+                || command instanceof TransactionInfo step && step.getTransactionId().isXATransaction()) {
                 next.request(command);
             } else {
                 next.oneway(command);
             }
+        }
+    }
+
+    /** Widens a small prefetch in the real broker, which would stop dispatching after a rollback. */
+    private static final class WidePrefetch extends BrokerPluginSupport {
+        @Override
+        public Subscription addConsumer(ConnectionContext context, ConsumerInfo info) throws Exception {
+            if (info.getPrefetchSize() > 0) {
+                info.setPrefetchSize(Math.max(info.getPrefetchSize(), 1000));
+            }
+            return super.addConsumer(context, info);
         }
     }
 
@@ -60,6 +78,7 @@ final class Classic extends Vendor {
         broker.setDataDirectoryFile(data.toFile());
         broker.setPersistenceAdapter(store);
         broker.setDestinationPolicy(policies);
+        broker.setPlugins(new BrokerPlugin[] {new WidePrefetch()});
         broker.setUseJmx(false);
         broker.setAdvisorySupport(false);
         broker.addConnector("tcp://127.0.0.1:" + port);
@@ -77,7 +96,7 @@ final class Classic extends Vendor {
 
             @Override
             protected Transport createTransport() throws JMSException {
-                return new AwaitedClose(super.createTransport());
+                return new Awaiting(super.createTransport());
             }
         };
     }
@@ -90,7 +109,7 @@ final class Classic extends Vendor {
 
             @Override
             protected Transport createTransport() throws JMSException {
-                return new AwaitedClose(super.createTransport());
+                return new Awaiting(super.createTransport());
             }
         };
     }

@@ -81,8 +81,12 @@ final class JmsProbes {
             m.setJMSType("");
             m.setStringProperty("empty", "");
             m.setShortProperty("small", (short) 3);
-            session.createProducer(queue).send(m);
-            String selector = dice.of("JMSType = ''", "-small < 0", "empty LIKE 'a%' OR small = 3",
+            MessageProducer producer = session.createProducer(queue);
+            producer.setDisableMessageTimestamp(true);
+            producer.send(m);
+            // Classic cannot negate a short, and its browser then never ends.
+            String arithmetic = run.vendor() instanceof Classic ? "JMSTimestamp = 0" : "-small < 0";
+            String selector = dice.of("JMSType = ''", arithmetic, "empty LIKE 'a%' OR small = 3",
                 "absent NOT BETWEEN 1 AND 2", "absent NOT IN ('a')", "absent NOT LIKE 'a'", "NOT (absent = 1)",
                 "NOT (absent + 1 > 2)", "absent <> 1", "small = '3'", "small / 2 = 1", "empty <> 1");
             log.query("select " + selector,

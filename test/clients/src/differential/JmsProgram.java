@@ -70,6 +70,8 @@ final class JmsProgram extends Program {
                 probes.selectOddly(worker().link.connection());
             }
         });
+        ClassicProbes classic = new ClassicProbes(run, messages);
+        offer(run.vendor() instanceof Classic ? 2 : 0, () -> classic.route(worker().link.connection()));
     }
 
     private void addPlace(Place place) {
@@ -160,9 +162,14 @@ final class JmsProgram extends Program {
             return;
         }
         drainUnacknowledged(w);
+        List<Source> open = consumed().stream().filter(s -> s.worker == w).toList();
+        if (open.size() > 1 && run.vendor() instanceof Classic) {
+            // Its client reports one last message for a whole session, so timing would decide what counts as seen.
+            open.forEach(s -> log.attempt("close consumer of " + s + " " + w, s.consumer::close));
+        }
         log.attempt("close " + w, w.session::close);
         workers.remove(w);
-        consumed().stream().filter(s -> s.worker == w).forEach(this::detach);
+        open.forEach(this::detach);
         giveBack(w, "close-" + w.mode);
     }
 
@@ -237,7 +244,7 @@ final class JmsProgram extends Program {
         wanted.clientId = w.link.clientId();
         wanted.selector = dice.percent(3) ? Selectors.invalid(dice) : Selectors.forConsumer(dice);
         wanted.noLocal = wanted.kind.matches("plain|durable") && dice.percent(20);
-        Source old = sources.stream().filter(s -> sameName(s, wanted)).findFirst().orElse(null);
+        Source old = sources.stream().filter(s -> s.sameName(wanted)).findFirst().orElse(null);
         if (old != null && old.name != null && dice.percent(70)) {
             wanted.place = old.place;
             wanted.kind = old.kind;
@@ -253,19 +260,11 @@ final class JmsProgram extends Program {
         }
     }
 
-    private static boolean sameName(Source a, Source b) {
-        if (a.name == null) {
-            return a.kind.equals("queue") && a.place == b.place;
-        }
-        return a.name.equals(b.name) && Objects.equals(a.clientId, b.clientId)
-            && a.kind.equals("shared") == b.kind.equals("shared");
-    }
-
     private void attach(Worker w, Source wanted, Source old) throws JMSException {
         String call = "consume " + wanted.kind + " " + wanted.name + " on " + wanted.place.name() + " " + w
             + " id=" + wanted.clientId + (wanted.noLocal ? " no-local" : "")
             + foreign(wanted.place, w)
-            + (old == null || old.name == null ? "" : " exists=" + old.kind + usage(old) + changes(old, wanted))
+            + (old == null || old.name == null ? "" : " exists=" + old.kind + usage(old) + old.changes(wanted))
             + " selector=" + wanted.selector;
         MessageConsumer consumer = log.open(call, () -> wanted.createConsumer(w.session, run.scope()));
         if (consumer == null) {
@@ -279,7 +278,7 @@ final class JmsProgram extends Program {
         if (old == null) {
             sources.add(s);
         }
-        if (s.place.isTopic() && (old == null || !changes(old, wanted).isEmpty() || !old.kind.equals(wanted.kind))
+        if (s.place.isTopic() && (old == null || !old.changes(wanted).isEmpty() || !old.kind.equals(wanted.kind))
             && workers.stream().anyMatch(x -> x.sentTo.contains(wanted.place))) {
             s.history.add("created-before-commit");
         }
@@ -302,11 +301,6 @@ final class JmsProgram extends Program {
         return workers.stream().anyMatch(w -> w.holds.contains(s)) ? " held" : " idle";
     }
 
-    private static String changes(Source old, Source wanted) {
-        return (old.place == wanted.place ? "" : " new-topic") + (old.noLocal == wanted.noLocal ? "" : " new-no-local")
-            + (Objects.equals(old.selector, wanted.selector) ? "" : " new-selector");
-    }
-
     private void closeConsumer(Source s) throws JMSException {
         if (s != null && !closesLate(s)) {
             drainUnacknowledged(s.worker);
@@ -323,6 +317,11 @@ final class JmsProgram extends Program {
     private void detach(Source s) {
         s.history.add("detach");
         s.scrambled |= s.history.contains("recover-client") && run.vendor() instanceof OpenMq;
+        if (run.vendor() instanceof Classic) {
+            // Classic puts returned messages before older ones that the selector has skipped.
+            s.scrambled |= !s.place.isTopic() && s.selector != null;
+            s.shuffled |= s.noLocal; // the brokers may keep different messages, so compare all of them
+        }
         s.consumer = null;
         s.worker = null;
         if (s.kind.matches("plain|shared")) {
@@ -336,7 +335,7 @@ final class JmsProgram extends Program {
         wanted.kind = "durable";
         wanted.name = dice.of("sub", "sub", "sub.b");
         wanted.clientId = w.link.clientId();
-        Source s = sources.stream().filter(x -> sameName(x, wanted)).findFirst().orElse(null);
+        Source s = sources.stream().filter(x -> x.sameName(wanted)).findFirst().orElse(null);
         if (log.attempt("unsubscribe " + wanted.name + " id=" + wanted.clientId + " " + w
             + (s == null ? " missing" : " exists=" + s.kind + usage(s)),
             () -> w.session.unsubscribe(run.scope() + wanted.name))) {
@@ -354,9 +353,13 @@ final class JmsProgram extends Program {
 
     private void receive(Source s, int most) throws JMSException {
         Worker w = s.worker;
+        String reader = s + " " + w + (s.noLocal && run.vendor() instanceof Classic ? " no-local" : "");
         boolean ordered = !s.shuffled && !s.scrambled;
-        List<Message> got = messages.receive(s + " " + w, s.consumer, s.place.destination(), most, ordered);
+        List<Message> got = messages.receive(reader, s.consumer, s.place.destination(), most, ordered);
         s.shuffled = false;
+        if (run.vendor() instanceof Classic) {
+            s.history.add("in-" + w.mode);
+        }
         if (!got.isEmpty()) {
             w.last = got.get(got.size() - 1);
             w.holds.add(s);
@@ -412,7 +415,7 @@ final class JmsProgram extends Program {
                     seen.add(messages.see((Message) all.nextElement()));
                 }
             }
-            if (run.vendor() instanceof OpenMq && s.scrambled) {
+            if (s.scrambled) {
                 seen.sort((a, b) -> a.n() - b.n());
             }
             return Map.of("result", "ok", "messages", seen.stream().map(Messages.Seen::n).toList());

@@ -36,11 +36,17 @@ final class Messages {
     final int basePriority;
     /** Whether the client accepts null as a property, a map entry or an object. */
     private final boolean takesNull;
+    /** Whether the real broker keeps persistent and non-persistent messages in one order, which JMS does not ask. */
+    private final boolean mixesModes;
+    /** The delivery mode of markers, and of all messages unless the modes are mixed. */
+    private final int baseMode;
     private final Dice dice;
     private final Transcript log;
     private final Session markerSession;
     private final MessageProducer markerProducer;
     private final Map<Integer, Sent> sent = new HashMap<>();
+    /** How often the program has received each message, or null if delivery counts may exceed that. */
+    private final Map<Integer, Integer> receipts;
     private int count;
 
     /** The session sends the markers, and must not be transacted. */
@@ -49,8 +55,15 @@ final class Messages {
         log = run.log();
         basePriority = dice.of(4, 4, 4, 0, 7);
         takesNull = !(run.vendor() instanceof OpenMq);
+        mixesModes = !(run.vendor() instanceof Classic);
+        baseMode = mixesModes ? DeliveryMode.PERSISTENT : anyMode();
+        receipts = run.vendor() instanceof Classic ? new HashMap<>() : null;
         markerSession = session;
         markerProducer = session.createProducer(null);
+    }
+
+    private int anyMode() {
+        return dice.of(DeliveryMode.PERSISTENT, DeliveryMode.PERSISTENT, DeliveryMode.NON_PERSISTENT);
     }
 
     /** Sends a new message. The producer is anonymous unless {@code to} is null. */
@@ -78,7 +91,7 @@ final class Messages {
             throws JMSException {
         int n = ++count;
         m.setIntProperty("n", n);
-        int mode = dice.of(DeliveryMode.PERSISTENT, DeliveryMode.PERSISTENT, DeliveryMode.NON_PERSISTENT);
+        int mode = mixesModes ? anyMode() : baseMode;
         long life = dice.percent(15) ? HOUR : 0;
         log.attempt(call + " n=" + n + " priority=" + priority + " " + traits, () -> {
             if (to == null) {
@@ -180,7 +193,7 @@ final class Messages {
         m.setIntProperty("n", marker);
         m.setBooleanProperty("marker", true);
         if (!log.attempt("send marker n=" + marker,
-            () -> markerProducer.send(from, m, DeliveryMode.PERSISTENT, basePriority, 0))) {
+            () -> markerProducer.send(from, m, baseMode, basePriority, 0))) {
             return List.of();
         }
         remember(marker, m, "marker");
@@ -196,6 +209,9 @@ final class Messages {
                 }
                 n = next.getIntProperty("n");
                 seen.add(see(next));
+                if (receipts != null) {
+                    receipts.merge(n, 1, Integer::sum);
+                }
             }
         } catch (JMSException e) {
             results.putAll(Transcript.failure(e));
@@ -241,6 +257,9 @@ final class Messages {
         for (String name : names(m.getPropertyNames())) {
             boolean varies = name.equals("__AMQ_CID") || name.equals("JMSXAppID");
             fields.put("property " + name, varies ? "set" : log.value(m.getObjectProperty(name)));
+        }
+        if (receipts != null && m.getIntProperty("JMSXDeliveryCount") > receipts.getOrDefault(n, 0) + 1) {
+            fields.put("counted too often", true);
         }
         return new Seen(n, m, fields);
     }

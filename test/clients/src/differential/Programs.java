@@ -69,7 +69,7 @@ public final class Programs {
             done.get(4 * Messages.WAIT, TimeUnit.MILLISECONDS);
         } catch (TimeoutException e) {
             log.record("crash", Map.of("cause", "it hangs at " + Arrays.toString(thread.get().getStackTrace())));
-        } catch (Exception e) {
+        } catch (Exception | LinkageError e) {
             Throwable cause = e.getCause() == null ? e : e.getCause();
             log.record("crash", Map.of("cause", cause + " at " + Arrays.toString(cause.getStackTrace())));
         }

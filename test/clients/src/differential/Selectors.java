@@ -43,9 +43,9 @@ final class Selectors {
             case 6 -> dice.of("color", "size", "absent") + " IS" + not + " NULL";
             case 7 -> present("urgent", dice.of(" = TRUE", " = FALSE", " <> TRUE"));
             default -> core ? dice.of("AMQPriority > 4", "AMQDurable = 'DURABLE'", "AMQExpiration = 0")
-                : dice.of("JMSPriority > 4", "JMSDeliveryMode = 'PERSISTENT'", "JMSTimestamp > 1000",
-                    present("JMSType", " = 'order'"), present("JMSCorrelationID", " = 'request'"),
-                    present("JMSXGroupID", " LIKE 'g%'"));
+                : dice.of("JMSPriority > 4", "JMSDeliveryMode = 'PERSISTENT'",
+                    present("JMSTimestamp", " > 1000"), present("JMSType", " = 'order'"),
+                    present("JMSCorrelationID", " = 'request'"), present("JMSXGroupID", " LIKE 'g%'"));
         };
     }
 

@@ -3,6 +3,7 @@ import jakarta.jms.JMSException;
 import jakarta.jms.MessageConsumer;
 import jakarta.jms.Session;
 import jakarta.jms.Topic;
+import java.util.Objects;
 import java.util.Set;
 import java.util.TreeSet;
 
@@ -32,6 +33,21 @@ final class Source {
             case "shared-durable" -> session.createSharedDurableConsumer((Topic) d, scope + name, selector);
             default -> session.createConsumer(d, selector, noLocal);
         };
+    }
+
+    /** Reports whether both stand for one queue, or for one named subscription. */
+    boolean sameName(Source other) {
+        if (name == null) {
+            return kind.equals("queue") && place == other.place;
+        }
+        return name.equals(other.name) && Objects.equals(clientId, other.clientId)
+            && kind.equals("shared") == other.kind.equals("shared");
+    }
+
+    /** Names the settings in which another subscription differs. */
+    String changes(Source wanted) {
+        return (place == wanted.place ? "" : " new-topic") + (noLocal == wanted.noLocal ? "" : " new-no-local")
+            + (Objects.equals(selector, wanted.selector) ? "" : " new-selector");
     }
 
     @Override

@@ -100,7 +100,7 @@ final class Transcript {
         return Map.of("result", result, "#text", e.getMessage() + (e.getCause() == null ? "" : ": " + e.getCause()));
     }
 
-    /** Describes a value with its type, and a long one by its length and hash. */
+    /** Describes a value with its type, and a long one by its length, hash and start. */
     String value(Object value) {
         if (value == null) {
             return "null";
@@ -108,8 +108,10 @@ final class Transcript {
             return "bytes:" + bytes.length + "/" + Arrays.hashCode(bytes);
         }
         String text = anonymous(value.toString());
-        return value.getClass().getSimpleName() + ":"
-            + (text.length() > LONGEST_VALUE ? text.length() + "/" + text.hashCode() : text);
+        if (text.length() > LONGEST_VALUE) {
+            text = text.length() + "/" + text.hashCode() + "/" + text.substring(0, 4);
+        }
+        return value.getClass().getSimpleName() + ":" + text;
     }
 
     private String anonymous(String text) {

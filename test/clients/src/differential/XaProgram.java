@@ -36,7 +36,9 @@ final class XaProgram extends Program {
         String phase = "new";
         boolean worked;
         boolean joined;
+        boolean commitTried;
         final Set<Worker> receivers = new HashSet<>();
+        final Set<Worker> members = new HashSet<>();
         final List<Worker> suspended = new ArrayList<>();
 
         @Override
@@ -75,6 +77,8 @@ final class XaProgram extends Program {
     private Messages messages;
     private Session plain;
     private int illegalPercent;
+    /** Whether ActiveMQ's client has applied the decision on one branch to the messages of a session's next. */
+    private boolean crossed;
 
     XaProgram(Run run) {
         super(run);
@@ -196,9 +200,14 @@ final class XaProgram extends Program {
         }
         String circumstances = "xa " + call + " state=" + state(b, w) + (b.worked ? " worked" : " empty")
             + (b.joined ? " joined" : "") + (w.branch == null ? " free" : w.branch == b ? " own" : " busy")
-            + (legal(b, w).contains(call) ? " legal " : " illegal ") + w.name + " " + b.name;
+            + (legal(b, w).contains(call) ? " legal " : " illegal ") + w.name + " " + b.name
+            + (b.members.stream().anyMatch(x -> x.connection == w.connection) ? "" : " foreign")
+            + (crossed ? " crossed" : "") + (b.commitTried ? " after-commit" : "");
+        b.commitTried |= call.startsWith("commit");
         Branch displaced = w.branch != b && call.matches("start|join|resume|rollback") ? w.branch : null;
         boolean illegal = !legal(b, w).contains(call);
+        crossed |= call.matches("commit.*|rollback")
+            && b.members.stream().anyMatch(x -> x.lastBranch != b && isTied(x));
         boolean[] accepted = {false};
         log.query(circumstances, () -> {
             int vote = invoke(w.resource, b, call);
@@ -256,6 +265,7 @@ final class XaProgram extends Program {
                 b.suspended.remove(w);
                 w.branch = b;
                 w.lastBranch = b;
+                b.members.add(w);
             }
             case "end", "fail" -> {
                 b.phase = call.equals("fail") && b.phase.equals("ended") ? "failed" : b.phase;
