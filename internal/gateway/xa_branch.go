@@ -34,8 +34,8 @@ func (b *Branch) Name() string { return b.name }
 // Over reports whether the branch has been decided, or forgotten after a time-out.
 func (b *Branch) Over() bool { return b.shared == nil }
 
-// Open reports whether the branch still has its work: no connection has prepared or decided it, and no time-out or limit
-// has rolled it back. Unlike Over, it sees at once what another connection has done.
+// Open reports whether the branch still has its work: no connection has prepared or decided it, and no time-out or
+// limit has rolled it back. Unlike Over, it sees at once what another connection has done.
 func (b *Branch) Open() bool {
 	if b.shared != nil {
 		b.review()

@@ -217,6 +217,7 @@ func TestConsumerSeesWhereAMessageCameFrom(t *testing.T) {
 }
 
 func TestStringIsDeliveredWholeOrNotAtAll(t *testing.T) {
+	outer := field("m", jms.Value{Kind: jms.KindMap, Bits: 1})
 	for s, fits := range map[string]bool{
 		strings.Repeat("a", 65_535): true, strings.Repeat("a", 65_536): false, strings.Repeat("\x00", 40_000): false,
 	} {
@@ -227,7 +228,7 @@ func TestStringIsDeliveredWholeOrNotAtAll(t *testing.T) {
 			"group as a property": {Properties: jms.Fields{field("JMSXGroupID", text(s))}},
 			"property":            {Properties: jms.Fields{named}},
 			"key":                 {Type: jms.BodyMap, Items: jms.Fields{named}},
-			"nested key":          {Type: jms.BodyMap, Items: jms.Fields{field("m", jms.Value{Kind: jms.KindMap, Bits: 1}), named}},
+			"nested key":          {Type: jms.BodyMap, Items: jms.Fields{outer, named}},
 		} {
 			var m Message
 			ok := new(Converter).FromStored(&m, &Delivery{Stored: in.Append(nil), From: orders})
