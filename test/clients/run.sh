@@ -33,6 +33,8 @@ compile() {
 }
 
 classpath="$here/target/$client:$here/target/$api:$cache/$client/*:$cache/jta/*${CLASSPATH:+:$CLASSPATH}"
+# This client has the API of JMS 1.1, and the shared programs also name types of 2.0.
+[ "$client" != activemq-5.15.16 ] || classpath="$classpath:$cache/$api/*"
 mkdir -p "$here/target"
 {
   flock 9

@@ -162,7 +162,12 @@ func (a application) wantOnlyFalseRollbacks(options, kind string) {
 	if found != allowed {
 		a.t.Errorf("%s, %s: %+v", options, kind, found)
 	}
-	if warned := a.site.warnings() - before; warned < found.FalseRollbacks {
+	// One cut drops a login. If the client had no token there and shows one next, no node can know of its rollback.
+	unnoticed := 1
+	if options == withoutToken {
+		unnoticed = 0
+	}
+	if warned := a.site.warnings() - before; warned+unnoticed < found.FalseRollbacks {
 		a.t.Errorf("%s, %s: %d false rollbacks, but %d events", options, kind, found.FalseRollbacks, warned)
 	}
 	if options == withoutToken && kind == send && found.Doubled == 0 {

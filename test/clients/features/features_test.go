@@ -51,7 +51,11 @@ func TestBatchJobsFit(t *testing.T) {
 			return
 		}
 		s.run(client, "BatchFeatures.takeAllInOneTransaction", "count=50000")
-		s.run(client, "BatchFeatures.getNothingTwicePastTheLimit", "count=20000")
+		past := "count=20000"
+		if client == clients.NewestActiveMQ {
+			past = "count=9000" // it acknowledges only at the commit, and may hold 110,000 messages until then
+		}
+		s.run(client, "BatchFeatures.getNothingTwicePastTheLimit", past)
 	})
 }
 

@@ -58,7 +58,7 @@ public final class Features {
             answer(id, "ok", Objects.toString(result, ""));
         } catch (InvocationTargetException e) {
             report(id, e.getCause());
-        } catch (ReflectiveOperationException | JMSException | RuntimeException e) {
+        } catch (ReflectiveOperationException | JMSException | RuntimeException | LinkageError e) {
             report(id, e);
         } finally {
             RUNNING.remove(id);
