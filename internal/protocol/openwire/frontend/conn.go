@@ -30,6 +30,7 @@ type conn struct {
 	consumers   consumerTable
 	txs         txTable
 	temporaries temporaries
+	goodbye     *goodbye // nil unless a close waits
 
 	heard, spoke time.Time
 }
@@ -210,6 +211,7 @@ func (c *conn) Tick(now time.Time, paused bool) time.Time {
 		c.heard = now
 	}
 	c.producers.resume()
+	c.failLateGoodbye(now)
 	c.failover.tick(now)
 	c.consumers.tick(now)
 	c.txs.tick(now)

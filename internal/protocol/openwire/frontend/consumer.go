@@ -76,7 +76,7 @@ func (t *consumerTable) onAdd(r *request, p *openwire.ConsumerInfo) {
 		k.attach(o, no)
 		return
 	}
-	c.findVirtual(k.from, func(source gateway.Source, no *gateway.Refusal) {
+	c.findVirtual(k.from, !k.browser, func(source gateway.Source, no *gateway.Refusal) {
 		o.Source = source
 		k.attach(o, no)
 	})

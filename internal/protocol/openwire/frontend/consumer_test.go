@@ -117,6 +117,28 @@ func TestVirtualTopicKeepsACopyForEachConsumerQueue(t *testing.T) {
 	late.expect("m")
 }
 
+func TestBrowserDoesNotSubscribeToAVirtualTopic(t *testing.T) {
+	r := newRig(t)
+	c, browser := r.dial(), r.dial()
+	browse := browser.consumer(queue("Consumer.A.VirtualTopic.T"), 5)
+	browse.Browser = true
+	browser.call(browse, openwire.ClassInvalidDestination)
+	c.must(c.message(topic("VirtualTopic.T"), "m"))
+	c.must(c.consumer(browse.Destination, 5))
+	c.expect("")
+	browser.must(browse)
+}
+
+func TestNewQueueDoesNotHideAVirtualOnesBacklog(t *testing.T) {
+	const name = "Consumer.A.VirtualTopic.T"
+	r := newRig(t)
+	c, late := r.dial(), r.dial()
+	c.must(c.consumer(queue(name), 0))
+	c.must(c.message(topic("VirtualTopic.T"), "m"))
+	c.Operate(&command.QueueCreate{Name: name})
+	late.call(late.consumer(queue(name), 1), "hides 1 messages")
+}
+
 func TestRealQueueComesBeforeAVirtualOne(t *testing.T) {
 	const name = "Consumer.A.VirtualTopic.T"
 	c := newRig(t).dial()

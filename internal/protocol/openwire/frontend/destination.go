@@ -136,7 +136,7 @@ func (c *conn) onDestinationInfo(r *request, p *openwire.DestinationInfo) {
 	case d.Kind.IsTemporary():
 		c.temporaries.create(r, address)
 	case virtualTopicOf(d) != "":
-		c.findVirtual(d, func(_ gateway.Source, no *gateway.Refusal) { r.finish(no) })
+		c.findVirtual(d, true, func(_ gateway.Source, no *gateway.Refusal) { r.finish(no) })
 	default:
 		c.gw.Catalog().CreateAddress(address, routingOf(d), func(_ bool, no *gateway.Refusal) { r.finish(no) })
 	}
@@ -161,18 +161,30 @@ func (c *conn) deleteAddress(r *request, d openwire.Destination, address string)
 }
 
 // findVirtual returns what the consumer queue of a virtual topic stands for: the queue if it exists, and otherwise the
-// user's shared durable subscription of that name, which it creates.
-func (c *conn) findVirtual(d openwire.Destination, done func(gateway.Source, *gateway.Refusal)) {
-	c.gw.Catalog().QueryAddress(d.Name, func(info command.AddressInfo, no *gateway.Refusal) {
-		if no != nil || info.Exists && !info.Temporary {
+// user's shared durable subscription of that name. It creates that if create is set.
+func (c *conn) findVirtual(d openwire.Destination, create bool, done func(gateway.Source, *gateway.Refusal)) {
+	catalog := c.gw.Catalog()
+	o := gateway.SubscriptionOptions{
+		SubscriptionName: command.SubscriptionName{Name: d.Name, Durable: true}, Topic: virtualTopicOf(d), Shared: true,
+	}
+	var subscription command.SubscriptionInfo
+	catalog.QuerySubscription(o.SubscriptionName, func(info command.SubscriptionInfo, _ *gateway.Refusal) {
+		subscription = info // answers come in order
+	})
+	catalog.QueryAddress(d.Name, func(queue command.AddressInfo, no *gateway.Refusal) {
+		switch hasQueue := queue.Exists && !queue.Temporary; {
+		case hasQueue && subscription.Messages > 0:
+			done(gateway.Source{}, refusal(command.CondIllegalState, "the queue %q hides %d messages in subscription %d, "+
+				"which has its name: delete the queue, or move the messages and delete the subscription",
+				d.Name, subscription.Messages, subscription.ID))
+		case hasQueue || no != nil:
 			done(gateway.Source{Address: d.Name, Routing: command.Anycast}, no)
-			return
+		case !create && !subscription.Exists:
+			done(gateway.Source{}, refusal(command.CondNotFound, "%q does not exist before its first consumer", d.Name))
+		default:
+			catalog.CreateSubscription(o, func(_ bool, no *gateway.Refusal) {
+				done(gateway.Source{Address: o.Topic, Queue: o.Name}, no)
+			})
 		}
-		o := gateway.SubscriptionOptions{
-			SubscriptionName: command.SubscriptionName{Name: d.Name, Durable: true}, Topic: virtualTopicOf(d), Shared: true,
-		}
-		c.gw.Catalog().CreateSubscription(o, func(_ bool, no *gateway.Refusal) {
-			done(gateway.Source{Address: o.Topic, Queue: o.Name}, no)
-		})
 	})
 }

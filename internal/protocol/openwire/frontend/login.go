@@ -120,7 +120,8 @@ func (h *handshake) logIn(ctx context.Context, p *openwire.ConnectionInfo) proto
 	case err == nil:
 		return protocol.Step{Status: protocol.LoggedIn}
 	case errors.Is(err, auth.ErrLater):
-		e = openwire.Refuse(openwire.ClassJMS, "this node cannot check the login now: try again, or try another node")
+		e = openwire.Refuse(openwire.ClassJMS,
+			"this node cannot check the login now, or too many have failed: try again later, or try another node")
 	case p.User == "" && p.Password == "":
 		e.Text = "log in with a user name and a password, or with a certificate that names a user"
 	case errors.Is(err, protocol.ErrMethod):

@@ -93,22 +93,3 @@ func (c *conn) claimClientID() {
 		}
 	})
 }
-
-// onGoodbye answers once the client's work is applied and its client ID is free, so that the application can go on at
-// any node as soon as close returns.
-func (c *conn) onGoodbye(r *request, lastDelivered int64) {
-	c.active = false
-	c.sessions.removeAll(lastDelivered)
-	c.producers.queued.whenDone(func() {
-		c.temporaries.deleteOwn()
-		c.gw.Catalog().ClaimClientID("", false, r.finish)
-	})
-}
-
-func (c *conn) onShutdown() {
-	if n := c.producers.queued.count; n > 0 {
-		c.gw.LogRefusal(fmt.Sprintf("%d messages were dropped, because the client left while they were held back", n))
-	}
-	c.gw.Ledger().Close()
-	c.gw.Close(command.EndClosed, gateway.ByPeer)
-}

@@ -24,6 +24,8 @@ type producerTable struct {
 	// queued counts the messages that wait in senders, and queuedBytes their size.
 	queued      pending
 	queuedBytes int
+	// waiting are the senders that have such messages, also those of closed sessions.
+	waiting []*sender
 	// credited are the senders that can continue, outside the gateway's call.
 	credited []*sender
 	// opening is the sender whose first message waits for the log. Later commands must not overtake that.
@@ -43,9 +45,9 @@ type send struct {
 	producer openwire.ProducerID
 	// window is what the message takes of its producer's window, or 0.
 	window int32
-	// left counts the unfinished copies. refusal is that of the first which has failed.
-	left    int
-	refusal *gateway.Refusal
+	// left counts the unfinished copies, and accepted the successful ones. refusal is that of the first failure.
+	left, accepted int
+	refusal        *gateway.Refusal
 }
 
 func (t *producerTable) holdsInput() bool {
@@ -211,6 +213,10 @@ func (t *producerTable) finish(x *send) {
 	}
 	if x.tx != nil && !x.ResponseRequired {
 		x.refusal = nil
+	}
+	if no := x.refusal; no != nil && x.tx == nil && x.accepted > 0 {
+		x.refusal = refusal(no.Condition, "%s; %d other parts of the composite destination have got the message",
+			no.Description, x.accepted)
 	}
 	x.finish(x.refusal)
 }

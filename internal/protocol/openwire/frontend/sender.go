@@ -60,6 +60,9 @@ func (s *sender) submit(m messageCopy) {
 	if !m.Owned {
 		m.Payload, m.Owned = slices.Clone(m.Payload), true
 	}
+	if len(s.queue) == 0 {
+		all.waiting = append(all.waiting, s)
+	}
 	s.queue = append(s.queue, m)
 	all.queued.add()
 	all.queuedBytes += len(m.Payload) + queuedCost
@@ -128,6 +131,9 @@ func (s *sender) dequeue() {
 	m := s.queue[0]
 	s.queue[0] = messageCopy{}
 	s.queue = s.queue[1:]
+	if all := &s.c.producers; len(s.queue) == 0 {
+		all.waiting = slices.DeleteFunc(all.waiting, func(other *sender) bool { return other == s })
+	}
 	s.c.producers.queuedBytes -= len(m.Payload) + queuedCost
 	if m.of.tx != nil {
 		m.of.tx.queued.done()
@@ -194,6 +200,9 @@ func (s *sender) drop(x *send, no *gateway.Refusal) {
 
 func (s *sender) finishCopy(x *send, no *gateway.Refusal) {
 	x.refusal = cmp.Or(x.refusal, no)
+	if no == nil {
+		x.accepted++
+	}
 	x.left--
 	if x.left == 0 {
 		s.c.producers.finish(x)
@@ -210,6 +219,10 @@ func (s *sender) Opened(detail *command.SenderOpened) {
 func (s *sender) Refused(no *gateway.Refusal) {
 	s.gw, s.c.producers.opening = nil, nil
 	s.endStarving()
+	s.dropQueue(no)
+}
+
+func (s *sender) dropQueue(no *gateway.Refusal) {
 	for len(s.queue) > 0 {
 		s.drop(s.queue[0].of, no)
 		s.dequeue()
