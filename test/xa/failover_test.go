@@ -34,6 +34,21 @@ func failoverDuringTheBranch(r *xaCase) {
 	r.wantDepths(0, 1)
 }
 
+// If a branch fails at its end and gets no rollback, ActiveMQ's client never acknowledges on that consumer again.
+func abandonedBranch(r *xaCase) {
+	if !r.activeMQ() {
+		r.Skip("this client goes on acknowledging")
+	}
+	s, proxy := proxied(r)
+	s.do("start @1", "receive @in = a")
+	proxy.Cut()
+	s.ask("recover @") // it returns once the client has noticed the cut
+	s.do("end @1 = xa -7")
+	s.do("start @2", "receive @in = a*", "send @out x", "end @2", "prepare @2 = xa 100")
+	s.do("start @3", "end @3", "prepare @3 = xa 100")
+	r.wantDepths(1, 0)
+}
+
 // lostPackets returns a case for each request and each reply of a decision, which cuts the connection there.
 func lostPackets() map[string]func(*xaCase) {
 	cases := map[string]func(*xaCase){}

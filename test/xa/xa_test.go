@@ -27,6 +27,7 @@ func TestXAThroughStockClients(t *testing.T) {
 		"time-out":                   timeOut,
 		"work outside a branch":      workOutsideABranch,
 		"failover during the branch": failoverDuringTheBranch,
+		"abandoned branch":           abandonedBranch,
 		"same manager":               sameManagerAfterAFailover,
 	}
 	maps.Copy(cases, lostPackets())

@@ -32,7 +32,7 @@ import org.postgresql.xa.PGXADataSource;
 public final class XaBank {
     private final TransactionManager manager = com.arjuna.ats.jta.TransactionManager.transactionManager();
     private final XASession session;
-    private final MessageConsumer payments;
+    private MessageConsumer payments;
     private final MessageProducer receipts;
     private final XAResource broker;
     private final XAResource database;
@@ -109,6 +109,10 @@ public final class XaBank {
             System.out.println("failed: " + e);
             if (manager.getStatus() != Status.STATUS_NO_TRANSACTION) {
                 manager.rollback();
+            }
+            if (Clients.family().equals("activemq")) { // its consumer may have stopped acknowledging
+                payments.close();
+                payments = session.createConsumer(Clients.queue("payments"));
             }
         }
     }

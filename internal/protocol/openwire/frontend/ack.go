@@ -56,6 +56,7 @@ func (t *consumerTable) onAck(r *request, p *openwire.MessageAck) {
 	clear(t.deliveries)
 	t.named, t.deliveries = t.named[:0], t.deliveries[:0]
 	if k != nil {
+		k.acknowledges = k.acknowledges || consumes && t.c.outgoing.issued(p.Last.BrokerSequence)
 		k.flow()
 	}
 	if no == nil && r.ResponseRequired {

@@ -40,6 +40,8 @@ type consumer struct {
 	// adding is the request that has opened it. restored means that it may be a replay, whose answer nobody awaits.
 	adding   *request
 	restored bool
+	// acknowledges is set once it has acknowledged a message of this connection.
+	acknowledges bool
 
 	browser, exclusive bool
 	open, closed       bool

@@ -44,6 +44,9 @@ func (t *txTable) handleXA(r *request, p *openwire.TransactionInfo) {
 	if p.Op != openwire.TxBegin {
 		x.checkComplete(p.CommandID)
 	}
+	if p.Op == openwire.TxPrepare || p.Op == openwire.TxCommitOnePhase && x.session != nil {
+		x.fail(t.checkAcknowledged(x))
+	}
 	switch p.Op {
 	case openwire.TxBegin:
 		r.finish(t.start(p))
