@@ -72,7 +72,7 @@ func bridgeOperations() []operation {
 			manager, changeBridge(command.BridgeRemove), nil, Done{}, "force"),
 		op("pauseBridge", "PUT /api/v1/bridges/{name}/pause", "Pause a bridge",
 			manager, changeBridge(command.BridgePause), nil, Done{}, ""),
-		op("resumeBridge", "DELETE /api/v1/bridges/{name}/pause", "Resume a bridge that is paused or done",
+		op("resumeBridge", "DELETE /api/v1/bridges/{name}/pause", "Resume a bridge that is paused or has ended",
 			manager, changeBridge(command.BridgeResume), nil, Done{}, ""),
 		op("resetBridge", "POST /api/v1/bridges/{name}/reset",
 			"Let a halted bridge go on; messages may be missing or cross again",
@@ -91,12 +91,15 @@ var explainBridge = map[command.BridgeState]string{
 	command.BridgeConnecting: "It is not connected to both ends, and keeps trying. Messages wait at the source.",
 	command.BridgeRunning:    "It moves messages as they arrive.",
 	command.BridgeBlocked: "An end is missing or refuses the bridge's user, the target is full, or the source " +
-		"withholds its messages. They wait at the source, and it goes on by itself.",
+		"withholds its messages. They wait at the source. It goes on by itself, unless the last error asks for more.",
 	command.BridgePausing: "It will be paused once it has reached both ends, to learn which messages have crossed.",
 	command.BridgeRemoving: "It will be removed once it has reached both ends, to learn which messages have crossed. " +
 		`"oncemq bridge rm %s --force" does not wait, but may leave copies of them at the source.`,
 	command.BridgePaused: `It is paused. "oncemq bridge resume %s" starts it again.`,
 	command.BridgeDone:   `Its source was empty. Remove it, or start it again with "oncemq bridge resume %s".`,
+	command.BridgeUnconfirmed: "Its source delivers no more, but may not be empty: ActiveMQ hides scheduled messages, " +
+		"and any that it cannot convert to AMQP. Check in its console that the queue or subscription and the scheduler " +
+		`are empty. Then remove the bridge, or start it again with "oncemq bridge resume %s".`,
 	command.BridgeHalted: "Its ends no longer agree on which messages have crossed, and those in flight stay " +
 		`reserved. The last error says why. If an end was restored, check what it has lost, then run ` +
 		`"oncemq bridge reset %s".`,

@@ -2,12 +2,15 @@ package bridge
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
+	"fmt"
 	"math"
 	"strings"
 
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/forward"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // productClassic is how ActiveMQ Classic names itself, in lower case.
@@ -19,18 +22,56 @@ const (
 	jmsTypePlain      = int8(0)
 )
 
-var errObjectCut = errors.New("its Java object is incomplete, as ActiveMQ makes a compressed ObjectMessage for AMQP: " +
-	"move it from the dead-letter queue with a JMS program")
+// maxLeft limits the messages that a run leaves in Classic. The next one stops it.
+const maxLeft = 1000
+
+var (
+	errObjectCut = errors.New("ActiveMQ has cut the object of a compressed ObjectMessage short")
+	errNoBody    = errors.New("it has no body, so it may be a BlobMessage without its URL; if the source has no " +
+		"blobs, give the bridge --allow-no-body")
+	errHidden = errors.New("source: it has messages but delivers none: it is paused, another consumer has them, or " +
+		"ActiveMQ cannot convert them to AMQP")
+	errUnconfirmed = errors.New("source: ActiveMQ cannot confirm that it is empty: check the queue or subscription " +
+		"and the scheduler in its console")
+)
+
+func (p *peer) isClassic() bool { return p.product == productClassic }
+
+// leftBehind describes the messages that cannot cross, and that a run keeps unsettled in Classic. Classic would drop a
+// rejected one if it is not persistent or has been a dead letter before, and would deliver a released one again at once.
+type leftBehind struct {
+	count int
+	first *amqp.Error
+}
+
+// add leaves a message in its queue, and reports false at the limit.
+func (l *leftBehind) add(x *item) bool {
+	if l.count == maxLeft {
+		return false
+	}
+	l.count++
+	l.first = cmp.Or(l.first, x.dead)
+	x.delivery.Abandon()
+	return true
+}
+
+func (l *leftBehind) err() error {
+	return fmt.Errorf("source: %d of its messages cannot cross, and stay there: pause the bridge, move them with a JMS "+
+		"program, and resume it. The first: %s", l.count, l.first.Description)
+}
 
 // repairFromClassic undoes what ActiveMQ Classic does to a message when it converts it to AMQP, or returns why it
 // cannot. arrived is in ms since 1970.
-func repairFromClassic(s *message.Sections, arrived int64) error {
+func repairFromClassic(s *message.Sections, arrived int64, allowNoBody bool) error {
 	if sectionValue(s.MessageAnnotations).Lookup("x-opt-jms-dest") == nil {
 		return nil // it was stored as AMQP
 	}
 	p, err := message.DecodeProperties(s.Properties, message.Limits{})
 	if err != nil {
 		return err
+	}
+	if s.BodyKind == message.BodyNone && !allowNoBody {
+		return errNoBody
 	}
 	// Classic stops inflating an object at its first byte 0xFF.
 	if p.ContentType == "application/x-java-serialized-object" {

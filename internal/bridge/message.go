@@ -70,7 +70,7 @@ func newTranslator(r *run) *translator {
 func (t *translator) read(d *client.Delivery) *crossing {
 	source, target := &t.r.peers[Source], &t.r.peers[Target]
 	x := &crossing{size: len(d.Payload)}
-	if err := x.parse(d, source); err != nil {
+	if err := x.parse(d, source, t.r.b.cfg.AllowNoBody); err != nil {
 		x.dead = &amqp.Error{Condition: amqp.ErrCondDecodeError, Description: err.Error()}
 		return x
 	}
@@ -92,12 +92,12 @@ func (t *translator) read(d *client.Delivery) *crossing {
 }
 
 // parse finds the sections of a delivery, which may be a core message from Artemis.
-func (x *crossing) parse(d *client.Delivery, source *peer) (err error) {
+func (x *crossing) parse(d *client.Delivery, source *peer, allowNoBody bool) (err error) {
 	if x.sections, err = message.ParseSections(d.Payload, message.Limits{}); err != nil || source.oncemq {
 		return err
 	}
-	if source.product == productClassic {
-		return repairFromClassic(&x.sections, d.Arrived.UnixMilli())
+	if source.isClassic() {
+		return repairFromClassic(&x.sections, d.Arrived.UnixMilli(), allowNoBody)
 	}
 	if d.Format() == 0 {
 		return core.CheckConverted(&x.sections)

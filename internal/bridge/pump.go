@@ -59,6 +59,7 @@ type pump struct {
 	// settling counts the messages in queue whose settling is set. None of them has been sent.
 	settling int
 	intake   intake
+	left     leftBehind
 	// stored is the number of the last message that the target has, and numbered that of the last from the source.
 	// Each send names the number before its own, which for the first in queue is stored.
 	stored, numbered uint64
@@ -189,6 +190,11 @@ func (p *pump) settleFirst(now time.Time) bool {
 		return false
 	case x.dead != nil && x.echo:
 		x.delivery.SettleUnconfirmed(accepted)
+	case x.dead != nil && p.r.peers[Source].isClassic():
+		if !p.left.add(x) {
+			return false
+		}
+		b.note(b.status.State, p.left.err())
 	case x.dead != nil:
 		b.note(b.status.State, fmt.Errorf("a message became a dead letter at the source: %w", x.dead))
 		outcome := &amqp.Rejected{Error: &amqp.Error{

@@ -310,7 +310,7 @@ func (r *run) link(side Side, final bool) (address string, o client.LinkOptions)
 		o.Properties = claim.Properties()
 	case strings.Contains(p.product, "artemis"):
 		o.Offered = []message.Symbol{core.CapTunnelling}
-	case p.product == productClassic && end.Topic: // it ignores the capability, and would use a queue
+	case p.isClassic() && end.Topic: // it ignores the capability, and would use a queue
 		return "topic://" + end.Address, o
 	case p.product != "rabbitmq":
 	case strings.HasPrefix(end.Address, "queues/"), strings.HasPrefix(end.Address, "exchanges/"):

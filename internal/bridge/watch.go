@@ -48,6 +48,8 @@ func (p *pump) watch(now time.Time) (empty bool) {
 	p.due = time.Time{}
 	switch {
 	case !p.reached(now, p.retryAt), !p.reached(now, p.changed.Add(blockedAfter)):
+	case p.left.count > 0 && (len(p.queue) == 0 || p.queue[0].dead != nil):
+		p.r.b.note(command.BridgeBlocked, p.left.err())
 	case len(p.queue) == 0:
 		return p.watchSource(now)
 	case !p.r.sender.HasCredit() && p.sent < len(p.queue): // regulate reports that
@@ -87,7 +89,13 @@ func (p *pump) watchSource(now time.Time) (empty bool) {
 	case x.drain == nil && p.reached(now, x.began.Add(probeEvery)):
 		p.startProbe(now)
 		p.due = now.Add(silentAfter)
-	case x.drain != nil && p.reached(now, x.began.Add(silentAfter)):
+	case x.drain == nil || !p.reached(now, x.began.Add(silentAfter)):
+	case x.browser != nil && p.r.peers[Source].isClassic():
+		// Classic never answers once it has spent the browser's credit on messages that it could not convert.
+		p.endBrowsing()
+		x.began = now
+		p.due = now.Add(silentAfter)
+	default:
 		b.note(command.BridgeBlocked, at(Source, errSilent))
 	}
 	return empty
@@ -96,8 +104,8 @@ func (p *pump) watchSource(now time.Time) (empty bool) {
 // browses reports whether the source is a queue of Artemis or ActiveMQ Classic. Other brokers may take a browser for
 // a consumer.
 func (p *pump) browses() bool {
-	product := p.r.peers[Source].product
-	isActiveMQ := strings.Contains(product, "artemis") || product == productClassic
+	source := &p.r.peers[Source]
+	isActiveMQ := strings.Contains(source.product, "artemis") || source.isClassic()
 	return isActiveMQ && !p.r.b.cfg.From.Topic && !p.browserRefused
 }
 
@@ -117,7 +125,7 @@ func (p *pump) startProbe(now time.Time) {
 // endBrowsing goes on to ask for the message that the browser may have seen.
 func (p *pump) endBrowsing() {
 	x := &p.probe
-	x.seen = x.drain.Err() == nil
+	x.seen = !x.drain.Done() || x.drain.Err() == nil
 	p.browserRefused = x.browser.Err() != nil
 	x.browser.Close()
 	x.browser = nil
@@ -134,6 +142,8 @@ func (p *pump) judge() (empty bool) {
 	number, _ := value.(uint8)
 	status := command.SourceStatus(number)
 	switch {
+	case x.seen && p.r.peers[Source].isClassic():
+		b.note(command.BridgeBlocked, errHidden)
 	case x.seen:
 		b.note(command.BridgeBlocked, errWithheld)
 	case sourceErrors[status] != nil:

@@ -104,3 +104,12 @@ func (d *Delivery) SettleUnconfirmed(state amqp.DeliveryState) {
 		d.markDone()
 	}
 }
+
+// Abandon forgets d without settling it, so the broker reserves the message until the link ends. d no longer counts
+// towards the window, and its payload is dropped.
+func (d *Delivery) Abandon() {
+	if d.checkSettleable() == nil && d.transfer != nil {
+		d.Payload, d.transfer.Payload = nil, nil
+		d.markDone()
+	}
+}

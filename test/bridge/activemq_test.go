@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/test/clients"
 	"github.com/oncemq/oncemq/test/cluster"
 )
@@ -65,34 +64,70 @@ func TestGuideMovesFromActiveMQWithoutStopping(t *testing.T) {
 		sent, repeats)
 }
 
+// browseOpenWire returns ClassicCargo's description of each message in a queue.
+func browseOpenWire(java *clients.Program, addr, queue string) []string {
+	return strings.Split(java.Ask("browse "+addr+" "+queue, "done"), "\t")
+}
+
+func requireMessages(t *testing.T, got, want []string) {
+	t.Helper()
+	if !slices.Equal(got, want) {
+		t.Fatalf("got:\n%s\nwant:\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+	}
+}
+
 func TestBridgesWithActiveMQ(t *testing.T) {
 	needLong(t)
 	old := clients.StartClassic(t, "")
 	remote := "amqp://" + old.AMQP + "/"
 
-	t.Run("a message arrives as it was sent, or stays in Classic", func(t *testing.T) {
+	t.Run("a message arrives as it was sent, and a hidden one is not taken for none", func(t *testing.T) {
 		here, java := startSite(t, 1, "kinds"), clients.Start(t, clients.ClassicJars, "ClassicCargo")
-		browse := func(addr, queue string) []string {
-			return strings.Split(java.Ask("browse "+addr+" "+queue, "done"), "\t")
-		}
 		java.Ask("kinds "+old.OpenWire+" kinds", "done")
-		want := browse(old.OpenWire, "kinds")
-		here.cli("bridge add b --until-empty --to kinds --from " + remote + "kinds")
-		here.awaitBridge("b", "ends", func(b admin.Bridge) bool { return b.State == "done" || b.State == "blocked" })
-		dead := browse(old.OpenWire, "ActiveMQ.DLQ")
-		left := browse(old.OpenWire, "kinds")
-		if state := here.bridge("b").State; state != "blocked" || len(left) != 1 {
-			t.Errorf("the bridge is %s, and has left %q", state, left)
+		java.Ask("hidden "+old.OpenWire+" kinds", "done")
+		want := browseOpenWire(java, old.OpenWire, "kinds")
+		here.cli("bridge add b --until-empty --allow-no-body --to kinds --from " + remote + "kinds")
+		here.await("b", "unconfirmed", "check the queue")
+		requireMessages(t, browseOpenWire(java, here.Nodes[0].AMQP, "kinds"), want[:len(want)-1])
+		requireMessages(t, browseOpenWire(java, old.OpenWire, "kinds"), want[len(want)-1:])
+	})
+
+	t.Run("many hidden messages block the bridge after it has moved the others", func(t *testing.T) {
+		here, java := startSite(t, 1, "hidden"), clients.Start(t, clients.ClassicJars, "ClassicCargo")
+		for range 20 { // more than the bridge's first credit
+			java.Ask("hidden "+old.OpenWire+" hidden", "done")
 		}
-		got := slices.Concat(browse(here.Nodes[0].AMQP, "kinds"), dead, left)
-		if len(got) != len(want) || len(dead) != 2 {
-			t.Fatalf("%d of %d messages, of which %d are dead:\n%s", len(got), len(want), len(dead), strings.Join(got, "\n"))
-		}
-		for i := range want {
-			if got[i] != want[i] {
-				t.Errorf("\n got %s\nwant %s", got[i], want[i])
-			}
-		}
+		java.Ask("fill "+old.OpenWire+" hidden 0 5", "done")
+		here.cli("bridge add b --until-empty --to hidden --from " + remote + "hidden")
+		here.awaitDepth("hidden", 5)
+		here.await("b", "blocked", "cannot convert")
+	})
+
+	for _, queue := range []string{"damaged", "ActiveMQ.DLQ"} {
+		t.Run("blobs and damaged messages stay in "+queue, func(t *testing.T) {
+			here, java := startSite(t, 1, "in"), clients.Start(t, clients.ClassicJars, "ClassicCargo")
+			java.Ask("damaged "+old.OpenWire+" "+queue, "done")
+			want := browseOpenWire(java, old.OpenWire, queue)
+			java.Ask("fill "+old.OpenWire+" "+queue+" 0 3000", "done")
+			here.cli("bridge add b --until-empty --to in --from " + remote + queue)
+			here.await("b", "blocked", "6 of its messages cannot cross")
+			here.takeInOrder("in", 0, 3000)
+			here.cli("bridge rm b")
+			got := browseOpenWire(java, old.OpenWire, queue)
+			slices.Sort(got) // Classic keeps no order between persistent and other messages
+			slices.Sort(want)
+			requireMessages(t, got, want)
+		})
+	}
+
+	t.Run("messages without a body wait until they are allowed", func(t *testing.T) {
+		here, java := startSite(t, 1, "plain"), clients.Start(t, clients.ClassicJars, "ClassicCargo")
+		java.Ask("plain "+old.OpenWire+" plain 1500", "done")
+		here.cli("bridge add b --to plain --from " + remote + "plain")
+		here.await("b", "blocked", "1000 of its messages")
+		here.await("b", "blocked", "--allow-no-body")
+		here.cli("bridge set b --allow-no-body")
+		here.awaitDepth("plain", 1500)
 	})
 
 	t.Run("a queue that withholds its messages is not empty", func(t *testing.T) {
@@ -100,12 +135,9 @@ func TestBridgesWithActiveMQ(t *testing.T) {
 		java.Ask("hold "+old.OpenWire+" held", "done")
 		java.Ask("fill "+old.OpenWire+" held 0 5", "done")
 		here.cli("bridge add b --until-empty --to held --from " + remote + "held")
-		here.awaitBridge("b", "stops", func(b admin.Bridge) bool { return b.State == "done" || b.State == "blocked" })
-		if b := here.bridge("b"); !strings.Contains(b.Error, "delivers none") {
-			t.Fatalf("the bridge is %s: %s", b.State, b.Error)
-		}
+		here.await("b", "blocked", "delivers none")
 		java.Kill()
-		here.await("b", "done", "")
+		here.await("b", "unconfirmed", "")
 		here.takeInOrder("held", 0, 5)
 	})
 

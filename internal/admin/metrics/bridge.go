@@ -6,7 +6,10 @@ import (
 )
 
 func collectBridge(s series, b *state.BridgeInfo) {
-	for one := range command.BridgeRemoved {
+	for one := range command.BridgeUnconfirmed + 1 {
+		if one == command.BridgeRemoved {
+			continue
+		}
 		is := 0.0
 		if one == b.State {
 			is = 1

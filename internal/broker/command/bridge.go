@@ -53,6 +53,9 @@ type Bridge struct {
 	SecretName string
 	// AllowCleartext permits sending the password without TLS. UntilEmpty ends the bridge when its source is empty.
 	AllowCleartext, UntilEmpty bool
+	// AllowNoBody lets a message without a body cross from ActiveMQ Classic, although it may be a BlobMessage that has
+	// lost its URL. It needs level 5.
+	AllowNoBody bool
 }
 
 // AppendBridge appends the stored form of b, which must be the end of its value.
@@ -60,6 +63,9 @@ func AppendBridge(dst []byte, b *Bridge) []byte { return b.appendTail(b.append(d
 
 // appendTail appends the optional fields, which end a command or a stored value.
 func (b *Bridge) appendTail(dst []byte) []byte {
+	if b.AllowNoBody {
+		return appendBool(appendString(dst, b.SecretName), true)
+	}
 	if b.SecretName == "" {
 		return dst
 	}
@@ -69,7 +75,11 @@ func (b *Bridge) appendTail(dst []byte) []byte {
 func (b *Bridge) decodeTail(r *reader) {
 	if r.more() {
 		b.SecretName = r.Text()
-		r.needed(b.SecretName != "")
+		r.needed(b.SecretName != "" || r.more())
+	}
+	if r.more() {
+		b.AllowNoBody = r.bool()
+		r.needed(b.AllowNoBody)
 	}
 }
 
@@ -128,16 +138,23 @@ const (
 	BridgeDone    // its source was empty, and UntilEmpty is set
 	BridgeHalted  // its ends disagree on what has crossed, as after a restore
 	BridgeRemoved // only in a report, which then deletes the bridge
+	// BridgeUnconfirmed replaces BridgeDone for a source that can hide a message. It needs level 5.
+	BridgeUnconfirmed
 )
 
 // Active reports whether a node works for a bridge in this state.
 func (s BridgeState) Active() bool { return s <= BridgeRemoving }
 
+// Settled reports whether a bridge has stopped in this state with no message in flight.
+func (s BridgeState) Settled() bool {
+	return s == BridgePaused || s == BridgeDone || s == BridgeUnconfirmed
+}
+
 // String returns the name that operators see.
 func (s BridgeState) String() string {
 	return [...]string{
-		"connecting", "running", "blocked", "pausing", "removing", "paused", "done", "halted", "removed",
-	}[min(s, BridgeRemoved)]
+		"connecting", "running", "blocked", "pausing", "removing", "paused", "done", "halted", "removed", "unconfirmed",
+	}[min(s, BridgeUnconfirmed)]
 }
 
 // BridgePut creates a bridge, or changes how it connects. Without a password or a secret, a bridge keeps the stored
@@ -171,7 +188,7 @@ func (c *BridgePut) decode(r *reader) {
 }
 
 func (c *BridgePut) level() uint32 {
-	if c.Bridge.SecretName != "" {
+	if c.Bridge.SecretName != "" || c.Bridge.AllowNoBody {
 		return Level5
 	}
 	return Level4
@@ -233,7 +250,7 @@ type BridgeReport struct {
 }
 
 func (c *BridgeReport) level() uint32 {
-	if c.Peer.Kind != PeerUnknown {
+	if c.Peer.Kind != PeerUnknown || c.State == BridgeUnconfirmed {
 		return Level5
 	}
 	return Level4

@@ -19,14 +19,18 @@ import java.util.Enumeration;
 import java.util.List;
 import org.apache.activemq.ActiveMQConnection;
 import org.apache.activemq.ActiveMQConnectionFactory;
+import org.apache.activemq.ActiveMQSession;
+import org.apache.activemq.command.ActiveMQBlobMessage;
 import org.apache.activemq.command.ActiveMQDestination;
 
 /**
  * Sends and browses messages over OpenWire, for the tests of bridges. Each line of input is a verb, a broker's address
  * and a destination, and is answered with "done".
  *
- * <p>"fill" sends the numbers from a fourth word up to a fifth. "kinds" sends a message of each kind. "hold" leaves an
- * exclusive consumer open. "browse" adds a description of each message to the answer, with tabs between them.
+ * <p>"fill" sends the numbers from a fourth word up to a fifth, and "plain" a number of messages without a body.
+ * "kinds" sends a message of each kind that AMQP can carry, "damaged" those that Classic damages, and "hidden" one that
+ * it does not deliver. "hold" leaves an exclusive consumer open. "browse" adds a description of each message to the
+ * answer, with tabs between them.
  */
 public final class ClassicCargo {
     private static final List<Object> VALUES = List.of(true, (byte) -1, (short) 2, 3, 4L, 5.5f, 6.5, "Köln");
@@ -64,13 +68,21 @@ public final class ClassicCargo {
             }
             MessageProducer out = session.createProducer(
                 ActiveMQDestination.createDestination(words[2], ActiveMQDestination.QUEUE_TYPE));
-            if (words[0].equals("fill")) {
-                fill(session, out, Long.parseLong(words[3]), Long.parseLong(words[4]));
-            } else {
-                sendKinds(session, out);
-                ((ActiveMQConnection) connection).setUseCompression(true);
-                sendKinds(session, out);
-                sendInconvertible(session, out);
+            switch (words[0]) {
+                case "fill" -> fill(session, out, Long.parseLong(words[3]), Long.parseLong(words[4]));
+                case "damaged" -> sendDamaged((ActiveMQSession) session, out);
+                case "hidden" -> sendHidden(session, out);
+                case "plain" -> {
+                    for (int n = Integer.parseInt(words[3]); n > 0; n--) {
+                        out.send(session.createMessage());
+                    }
+                }
+                default -> {
+                    sendKinds(session, out);
+                    out.send(session.createObjectMessage(-1));
+                    ((ActiveMQConnection) connection).setUseCompression(true);
+                    sendKinds(session, out);
+                }
             }
             session.commit();
             return "";
@@ -86,7 +98,6 @@ public final class ClassicCargo {
         }
     }
 
-    /** The last message is one that Classic cannot convert to AMQP if it is compressed. */
     private static void sendKinds(Session session, MessageProducer out) throws JMSException {
         BytesMessage bytes = session.createBytesMessage();
         MapMessage map = session.createMapMessage();
@@ -110,16 +121,26 @@ public final class ClassicCargo {
             out.send(session.createTextMessage("Köln 🚚"), DeliveryMode.PERSISTENT, 4, Duration.ofDays(days).toMillis());
         }
         for (Message m : List.of(plain, bytes, map, stream, session.createTextMessage(),
-                session.createObjectMessage(new ArrayList<>(List.of("a", 1))), session.createObjectMessage(-1))) {
+                session.createObjectMessage(new ArrayList<>(List.of("a", 1))))) {
             out.send(m);
         }
     }
 
-    /** Over AMQP, Classic delivers the first message with invalid text, and the second not at all. */
-    private static void sendInconvertible(Session session, MessageProducer out) throws JMSException {
-        Message invalid = session.createMessage();
-        invalid.setStringProperty("v0", "🚚");
-        out.send(invalid);
+    private static void sendDamaged(ActiveMQSession session, MessageProducer out) throws JMSException {
+        session.getConnection().setUseCompression(true);
+        for (int mode : new int[] {DeliveryMode.PERSISTENT, DeliveryMode.NON_PERSISTENT}) {
+            out.setDeliveryMode(mode);
+            ActiveMQBlobMessage blob = new ActiveMQBlobMessage();
+            blob.setRemoteBlobUrl("file:/blobs/1");
+            out.send(blob);
+            out.send(session.createObjectMessage(-1));
+            Message invalid = session.createTextMessage("emoji");
+            invalid.setStringProperty("v0", "🚚");
+            out.send(invalid);
+        }
+    }
+
+    private static void sendHidden(Session session, MessageProducer out) throws JMSException {
         StreamMessage stuck = session.createStreamMessage();
         for (int i = 0; i <= VALUES.size(); i++) {
             stuck.writeBytes(BYTES);
@@ -161,6 +182,9 @@ public final class ClassicCargo {
             byte[] body = new byte[(int) bytes.getBodyLength()];
             bytes.readBytes(body);
             return body;
+        }
+        if (m instanceof ActiveMQBlobMessage blob) {
+            return blob.getRemoteBlobUrl();
         }
         if (m instanceof ObjectMessage object) {
             return object.getObject();
