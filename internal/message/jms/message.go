@@ -82,6 +82,8 @@ type Message struct {
 	Properties Fields
 	// Annotations are the message annotations that have a JMS value and no field above. Their names must be ASCII.
 	Annotations Fields
+	// Failure is the consumer's description in the latest death of a dead letter, or nil. Only Read sets it.
+	Failure []byte
 	// Body is the content of a text, bytes or object message. A message of BodyNone can have bytes too.
 	Body []byte
 	// Items is the content of a map or stream message.

@@ -155,6 +155,7 @@ func (r *reader) annotations(entries values, isOverlay bool) {
 		case annotationSurrogates:
 			r.surrogates = v.Data
 		case forward.DeathAnnotation:
+			m.Failure = latestFailure(encoded)
 			if isOverlay && !forward.KeepsExpiry(encoded) {
 				m.Expiration = 0
 			}
@@ -167,6 +168,14 @@ func (r *reader) annotations(entries values, isOverlay bool) {
 			}
 		}
 	}
+}
+
+// latestFailure returns the description in the last of a list of deaths, or nil.
+func latestFailure(deaths message.Encoded) (text []byte) {
+	for items := valuesOf(message.ScanList(deaths)); len(items) > 0; {
+		text = items.next().Lookup("description").Name()
+	}
+	return text
 }
 
 func destinationKind(v Value) DestinationKind {

@@ -11,6 +11,9 @@ import (
 // propertyReplyTo holds a reply address that clients cannot take as a destination.
 const propertyReplyTo = "_ONCEMQ_REPLY_TO"
 
+// propertyFailure says why a consumer has made a message a dead letter.
+const propertyFailure = "dlqDeliveryFailureCause"
+
 // Delivery is a stored message on its way to a consumer.
 type Delivery struct {
 	// Stored is the message's AMQP sections. Overlay is an encoded map of annotations that the broker has added.
@@ -57,6 +60,10 @@ func (c *Converter) FromStored(m *Message, d *Delivery) bool {
 		GroupID: in.GroupID, GroupSequence: in.GroupSequence.V, UserID: in.UserID,
 	}
 	deliverDestinations(m, in, d.From)
+	if len(in.Failure) > 0 {
+		in.Properties.Take(propertyFailure)
+		in.Properties.Add(in.Keep(propertyFailure), jms.String(in.Failure))
+	}
 	buffers.content = c.deliverBody(m, in, buffers.content[:0])
 	if len(in.Properties) > 0 {
 		buffers.properties = appendMap(buffers.properties[:0], in.Properties, c.JavaClient)

@@ -2,6 +2,7 @@ package frontend
 
 import (
 	"cmp"
+	"regexp"
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -66,10 +67,13 @@ func (t *consumerTable) onAck(r *request, p *openwire.MessageAck) {
 	r.finish(no)
 }
 
+// policySettings matches a part of the client's reason that would leave no room for the application's exception.
+var policySettings = regexp.MustCompile(`RedeliveryPolicy \{[^}]*\}`)
+
 func poisoned(cause *openwire.Exception) command.Disposition {
 	d := command.Disposition{Outcome: command.Rejected, Reason: "the client has given up on it"}
 	if cause != nil && cause.Text != "" {
-		d.Reason = cause.Text
+		d.Reason = cause.Class + ": " + policySettings.ReplaceAllString(cause.Text, "RedeliveryPolicy")
 	}
 	return d
 }

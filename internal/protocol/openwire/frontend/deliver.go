@@ -17,6 +17,7 @@ type outgoing struct {
 	producer openwire.ProducerID
 	// base is random, so that an acknowledgement that was meant for an earlier connection matches nothing.
 	base, count int64
+	groups      groupSet
 
 	message  openwire.Message
 	dispatch openwire.MessageDispatch
@@ -47,6 +48,9 @@ func (k *consumer) Deliver(d *gateway.Delivery, stored []byte) (gateway.Transfer
 	}
 	m.ID = c.deliveryID(m.ID.Text)
 	m.Producer = m.ID.Producer
+	if m.GroupID != nil && !k.browser && !k.from.Kind.IsTopic() {
+		m.FirstOfGroup = c.outgoing.groups.begins(linkOf(k.id), m)
+	}
 	m.RedeliveryCounter = int32(min(e.Count, math.MaxInt32-1))
 	if e.Count > clientRedeliveries && !k.browser {
 		exemptFromPrecheck(m)
