@@ -121,7 +121,10 @@ func TestNoMigratedActiveMQConfigurationGrantsMoreOrKeepsLess(t *testing.T) {
 	t.Parallel()
 	java := clients.Start(t, clients.ClassicJars, "ClassicSettings")
 	var permissions, policies [2]tally // of undeclared and of declared addresses
-	for _, seed := range seeds() {
+	// Grants have no exceptions, so one excepted name costs a role a whole wildcard. The shares that are required below
+	// therefore vary too much among fewer configurations.
+	all := seedsOr(100)
+	for _, seed := range all {
 		d := newDice(seed)
 		text, hints := d.classicXML(), []string{"a.>"}[:d.IntN(2)]
 		result := migrateClassic(t, text, hints...)
@@ -161,10 +164,10 @@ func TestNoMigratedActiveMQConfigurationGrantsMoreOrKeepsLess(t *testing.T) {
 			t.Fatalf("seed %d, queues %q:\n%s\n%s", seed, hints, text, written)
 		}
 	}
-	t.Logf("%d configurations: no permission gained, no message lost", len(seeds()))
+	t.Logf("%d configurations: no permission gained, no message lost", len(all))
 	permissions[1].require(t, "permissions on declared addresses", 95)
 	policies[1].require(t, "settings of declared addresses", 70)
-	permissions[0].require(t, "permissions on other names", 55)
+	permissions[0].require(t, "permissions on other names", 70)
 	policies[0].require(t, "settings of other names", 50)
 }
 

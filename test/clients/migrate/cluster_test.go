@@ -24,16 +24,19 @@ import (
 const realBrokers = "differential-1"
 
 var (
-	configurations = flag.Int("configurations", 0, "how many to generate (default 20, or 2000 with ONCEMQ_LONG)")
+	configurations = flag.Int("configurations", 0, "how many to generate (default 20 to 100, or 2000 with ONCEMQ_LONG)")
 	firstSeed      = flag.Uint64("seed", 1, "the seed of the first configuration")
 )
 
-func seeds() (all []uint64) {
+func seeds() []uint64 { return seedsOr(20) }
+
+// seedsOr takes the number of configurations for a short run.
+func seedsOr(short int) (all []uint64) {
 	count := *configurations
 	if count == 0 && os.Getenv("ONCEMQ_LONG") != "" {
 		count = 2000
 	} else if count == 0 {
-		count = 20
+		count = short
 	}
 	for i := range count {
 		all = append(all, *firstSeed+uint64(i))
