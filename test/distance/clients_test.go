@@ -47,6 +47,8 @@ var rows = map[string]client{
 	"Qpid JMS, prefetch 0":  java(clients.Qpid, "", "?jms.prefetchPolicy.all=0"),
 	"Artemis":               java(clients.NewestArtemis, "", ""),
 	"Artemis, window 0":     java(clients.NewestArtemis, "", "?consumerWindowSize=0"),
+	"ActiveMQ":              java(clients.NewestActiveMQ, "", ""),
+	"ActiveMQ, prefetch 0":  java(clients.NewestActiveMQ, "", "?jms.prefetchPolicy.all=0"),
 	"HornetQ":               java(clients.NewestHornetQ, "", ""),
 	"Open MQ":               java(clients.NewestOpenMQ, "mqtcp://", "/jms"),
 	"Open MQ, not waiting":  java(clients.NewestOpenMQ, "mqtcp://", "/jms", "-Dimq.noBlockUntilTxnCompletes=true"),
