@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/oncemq/oncemq/oncetest"
 	"github.com/oncemq/oncemq/test/clients"
+	"github.com/oncemq/oncemq/test/cluster"
 )
 
 var (
@@ -33,7 +33,10 @@ func readList(t *testing.T, name string) []string {
 
 func startSuite(t *testing.T, broker string, classes []string) *clients.Program {
 	cmd := clients.Command(t, "classicsuite-6.1.8", append([]string{
-		"-Dorg.apache.activemq.SERIALIZABLE_PACKAGES=java.lang,java.util,org.apache.activemq", "Suite", broker,
+		"-Dorg.apache.activemq.SERIALIZABLE_PACKAGES=java.lang,java.util,org.apache.activemq",
+		// Without these, the client looks up the host's name, and binds a port on all its addresses.
+		"-Dactivemq.idgenerator.hostname=localhost", "-Dactivemq.idgenerator.localport=1",
+		"Suite", broker,
 	}, classes...)...)
 	cmd.Dir = t.TempDir() // some tests write files
 	return clients.StartCommand(t, cmd)
@@ -51,21 +54,19 @@ func collect(t *testing.T, suite *clients.Program) (all []result) {
 	return all
 }
 
-func serveOneTest(t *testing.T, suite *clients.Program) string {
-	node, err := oncetest.Start(1)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() {
-		if err := node.Close(); err != nil {
-			t.Error(err)
-		}
-	}()
-	return suite.Ask(strings.TrimPrefix(node.URLs(), "amqp://"), "suite")
+func serveOneTest(t *testing.T, suite *clients.Program) (line string) {
+	t.Run("node", func(t *testing.T) {
+		node := cluster.Start(t, 1).Nodes[0]
+		cluster.CLI(t, node.Admin, "", "policy", "set", "#", "dead-letter-address=ActiveMQ.DLQ") // as the manual advises
+		line = suite.Ask(node.AMQP, "suite")
+		t.Logf("%.300s", line)
+	})
+	return line
 }
 
 func TestActiveMQsOwnTestsPassAsOnClassic(t *testing.T) {
 	needLong(t)
+	cluster.Binary(t) // its build must not count towards the time of a test
 	listed := regexp.MustCompile("^(?:" + strings.Join(readList(t, "differences.txt"), "|") + ")")
 	wanted := regexp.MustCompile(*suiteClasses)
 	classes := slices.DeleteFunc(readList(t, "classes.txt"), func(name string) bool { return !wanted.MatchString(name) })
@@ -104,6 +105,7 @@ func TestActiveMQsOwnTestsPassAsOnClassic(t *testing.T) {
 				onClassic.Add(1)
 				if failure != "" && listed.MatchString(was.name+": "+failure) {
 					differences.Add(1)
+					t.Logf("%s differs, as listed", was.name)
 				} else if failure != "" {
 					t.Errorf("%s: %.300s", was.name, failure)
 				}
