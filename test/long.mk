@@ -36,7 +36,7 @@ long-failover: setup-tests test-standby ## Long checks: commit outcomes, failove
 long-clients: setup-tests test-external ## Long checks: every release of the stock clients, the suites, XA, the admin API and the console
 	$(LONG_TEST) -skip $(CLASSIC_TESTS) $$($(GO) list ./clients/... | grep -v /activemq) ./interop ./xa ./admin ./console
 
-long-activemq: setup-clients ## Long checks: ActiveMQ Classic's own test classes, and Spring Boot with its client under kills
+long-activemq: setup-long-clients ## Long checks: ActiveMQ Classic's own test classes, and Spring Boot with its client under kills
 	$(LONG_TEST) -v -parallel 8 -run $(CLASSIC_TESTS) ./clients/classic
 
 bench-activemq: setup-clients ## Benchmarks: commit rates of one and of three nodes, beside ActiveMQ Classic with a synced KahaDB

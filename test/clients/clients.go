@@ -65,7 +65,7 @@ func Command(tb testing.TB, client string, args ...string) *exec.Cmd {
 		if os.Getenv("ONCEMQ_SETUP") != "" {
 			tb.Fatalf("%s is missing after make setup: %v", client, err)
 		}
-		tb.Skipf("run make setup-clients first: %v", err)
+		tb.Skipf("run make setup-clients or setup-long-clients first: %v", err)
 	}
 	cmd := exec.Command(filepath.Join(root, "test", "clients", "run.sh"), append([]string{client}, args...)...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}

@@ -3,6 +3,9 @@
 setup-clients: | build-jms ## Set-up: download the JMS clients that test/clients/clients.txt lists
 	test/clients/fetch.sh $(CACHE)/clients
 
+setup-long-clients: | build-jms ## Set-up: also download the jars that only long checks need
+	test/clients/fetch.sh $(CACHE)/clients long
+
 setup-tests: setup-clients
 
 PROGRAMS ?= 5000

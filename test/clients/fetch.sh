@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Downloads the jars that clients.txt lists from Maven Central: fetch.sh DIR.
+# Downloads the jars that clients.txt lists from Maven Central: fetch.sh DIR [long].
+# Without "long", it stops at the comment that begins with LONG.
 # Each line gets the directory DIR/NAME. A line that has not changed since its download is skipped.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
@@ -31,6 +32,8 @@ dependencies() {
   done
 }
 
+last='/^# LONG/'
+[ "${2:-}" != long ] || last='$'
 declare -A missing=()
 modules=
 while read -r name _ artifacts; do
@@ -40,7 +43,7 @@ while read -r name _ artifacts; do
   read -ra list <<<"$artifacts"
   mkdir "$work/$name"
   pom "$name" "<dependencies>$(dependencies "${list[@]}")</dependencies>" >"$work/$name/pom.xml"
-done < <(grep -E '^[a-z]' "$here/clients.txt")
+done < <(sed "${last}q" "$here/clients.txt" | grep -E '^[a-z]')
 [ -n "$modules" ] || exit 0
 
 pom all "<modules>$modules</modules>" >"$work/pom.xml"

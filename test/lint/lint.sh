@@ -85,13 +85,17 @@ lint_go() {
   done
 }
 
+checkstyle() {
+  check java -XX:TieredStopAtLevel=1 -cp "$cache/java/checkstyle/*" com.puppycrawl.tools.checkstyle.Main \
+    -c "$rules/checkstyle.xml" "$@"
+}
+
 # lint_java compiles against the built jars, so that warnings about older files are not reported.
 # Its arguments are the class path and the files.
 lint_java() {
   local classes classpath=$1
   shift
-  check java -XX:TieredStopAtLevel=1 -cp "$cache/java/checkstyle/*" com.puppycrawl.tools.checkstyle.Main \
-    -c "$rules/checkstyle.xml" "$@"
+  checkstyle "$@"
   classes=$(mktemp -d)
   check javac -J-XX:TieredStopAtLevel=1 -Xlint:all,-path -Werror -proc:none -cp "$classpath" -d "$classes" "$@"
   rm -rf "$classes"
@@ -105,8 +109,12 @@ lint_clients() {
   for dir in "${!groups[@]}"; do
     client=$(grep -oE "^$dir-[0-9.]+ " test/clients/clients.txt | tail -n 1) || client=qpid-2.10.0
     client=${client% }
-    classpath="$(test/clients/run.sh "$client" --classpath):$cache/clients/joram/*"
     read -ra files <<<"${groups[$dir]}"
+    if [ ! -d "$cache/clients/$client" ] && grep -q "^$client " <(sed '1,/^# LONG/d' test/clients/clients.txt); then
+      checkstyle "${files[@]}" # compiling them needs "make setup-long-clients"
+      continue
+    fi
+    classpath="$(test/clients/run.sh "$client" --classpath):$cache/clients/joram/*"
     if [[ $dir =~ ^(hornetq|hqbridge)$ ]]; then files=(test/clients/target/"$client"/src/*.java); fi # rewritten for javax.jms
     lint_java "$classpath" "${files[@]}"
   done
