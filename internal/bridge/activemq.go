@@ -38,7 +38,7 @@ var (
 func (p *peer) isClassic() bool { return p.product == productClassic }
 
 // leftBehind describes the messages that cannot cross, and that a run keeps unsettled in Classic. Classic would drop a
-// rejected one if it is not persistent or has been a dead letter before, and would deliver a released one again at once.
+// rejected one if it is not persistent or has been a dead letter before, and would redeliver a released one at once.
 type leftBehind struct {
 	count int
 	first *amqp.Error
