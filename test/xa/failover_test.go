@@ -47,6 +47,10 @@ func abandonedBranch(r *xaCase) {
 	s.do("start @2", "receive @in = a*", "send @out x", "end @2", "prepare @2 = xa 100")
 	s.do("start @3", "end @3", "prepare @3 = xa 100")
 	r.wantDepths(1, 0)
+	// The acknowledgement of a second consumer does not excuse the first.
+	healthy := r.connect(r.cluster.Nodes[0].AMQP)
+	healthy.do("start @4", "send @second b", "end @4", "commit @4 one-phase")
+	s.do("start @5", "receive @second = b", "send @out y", "end @5", "prepare @5 = xa 100")
 }
 
 // lostPackets returns a case for each request and each reply of a decision, which cuts the connection there.

@@ -16,7 +16,7 @@ var muteConsumer = refusal(command.CondIllegalState,
 
 // checkAcknowledged refuses a branch that may have received from a mute consumer.
 func (t *txTable) checkAcknowledged(x *transaction) *gateway.Refusal {
-	if !t.c.reconnected || x.failure != nil || len(x.acked) > 0 || !x.hasSilentConsumer() {
+	if !t.c.reconnected || x.failure != nil || !x.hasSilentConsumer() {
 		return nil
 	}
 	for _, other := range t.byID {
