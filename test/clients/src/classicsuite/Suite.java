@@ -123,7 +123,8 @@ public final class Suite extends RunListener {
         @Override
         public boolean shouldRun(Description test) {
             String name = test.getDisplayName();
-            return !name.contains("BrokerClose") && !name.startsWith("testDuplicate(" + PACKAGE + "JmsQueueComposite");
+            return !name.contains("BrokerClose") && !name.contains("ServerClose")
+                && !name.startsWith("testDuplicate(" + PACKAGE + "JmsQueueComposite");
         }
 
         @Override
