@@ -54,5 +54,11 @@ func (c openwireClient) receive(ctx context.Context, from place) (*oncemq.Messag
 	in.ID = openwire.MessageID{Text: in.ID.Text} // the rest names the delivery
 	m := fromJMS(must(new(openwire.Converter).ToStored(nil, in, in.Destination, in.ReplyTo, maxPacket)))
 	annotate(m, forward.OriginalAddress, in.OriginalDestination.Name)
+	if in.OriginalDestination.Name != "" {
+		delete(m.Properties, "dlqDeliveryFailureCause") // it shows a part of the history, and is not stored
+	}
+	if len(m.Properties) == 0 {
+		m.Properties = nil
+	}
 	return m, uint32(in.RedeliveryCounter)
 }
