@@ -11,6 +11,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/pattern"
 )
 
 const wantedClassicFiles = "give ActiveMQ Classic's activemq.xml"
@@ -127,6 +128,7 @@ type classic struct {
 	fallback *policyEntry
 	// expiredFrom has the places where Classic kept the messages that now go to expiredQueue.
 	expiredFrom []place
+	witnesses   pattern.Index[witness]
 }
 
 func (c *classic) patterns() []string {

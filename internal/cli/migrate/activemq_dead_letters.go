@@ -132,12 +132,13 @@ func (c *classic) formerPlaces(name string) (all []place) {
 	return all
 }
 
-// findExpiredOrigins sets expiredFrom.
+// findExpiredOrigins sets witnesses and expiredFrom.
 func (c *classic) findExpiredOrigins() error {
 	all, err := witnesses(c.patterns())
 	names := slices.Sorted(maps.Keys(c.declared.byName))
 	for _, w := range all {
 		names = append(names, w.name)
+		c.witnesses.Put(w.pattern, w)
 	}
 	for _, name := range names {
 		if safest(c.policies(name))[command.ExpiryAddress].text != expiredQueue {
@@ -152,10 +153,19 @@ func (c *classic) findExpiredOrigins() error {
 	return err
 }
 
+// writtenPolicy returns the policy that the definitions give a name. An undeclared one gets that of its witness, which
+// can be more cautious than its own.
+func (c *classic) writtenPolicy(name string) policy {
+	if matching := c.witnesses.Matching(name); len(matching) > 0 && c.declared.byName[name] == nil {
+		name = slices.MaxFunc(matching, func(a, b witness) int { return pattern.Compare(a.pattern, b.pattern) }).name
+	}
+	return safest(c.policies(name))
+}
+
 // displacedInto returns where Classic kept the messages that now go to one of OncemQ's own dead-letter queues.
 func (c *classic) displacedInto(name string) (all []place) {
 	if origin, ok := strings.CutPrefix(name, command.DeadLetterPrefix); ok && !isDeadLetterQueue(origin) {
-		if target := safest(c.policies(origin))[command.DeadLetterAddress].text; target == "" || target == origin {
+		if target := c.writtenPolicy(origin)[command.DeadLetterAddress].text; target == "" || target == origin {
 			all = c.formerPlaces(origin)
 		}
 	}

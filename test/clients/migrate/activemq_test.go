@@ -123,7 +123,7 @@ func TestNoMigratedActiveMQConfigurationGrantsMoreOrKeepsLess(t *testing.T) {
 	var permissions, policies [2]tally // of undeclared and of declared addresses
 	// Grants have no exceptions, so one excepted name costs a role a whole wildcard. The shares that are required below
 	// therefore vary too much among fewer configurations.
-	all := seedsOr(100)
+	all := append(seedsOr(100), 249) // that one gives a name the dead-letter queue of a wider pattern
 	for _, seed := range all {
 		d := newDice(seed)
 		text, hints := d.classicXML(), []string{"a.>"}[:d.IntN(2)]
