@@ -15,7 +15,7 @@ import (
 
 var (
 	speedPairs = flag.Int("speed.pairs", 5, "pairs of measurements for each workload")
-	speedTime  = flag.Duration("speed.time", 3*time.Second, "the length of a measurement; each warm-up takes four")
+	speedTime  = flag.Duration("speed.time", 1500*time.Millisecond, "the length of a measurement; a warm-up takes four")
 	speedNodes = flag.Int("speed.nodes", 1, "the nodes of OncemQ; Classic has no replica")
 )
 
