@@ -72,7 +72,7 @@ func bridgeOperations() []operation {
 			manager, changeBridge(command.BridgeRemove), nil, Done{}, "force"),
 		op("pauseBridge", "PUT /api/v1/bridges/{name}/pause", "Pause a bridge",
 			manager, changeBridge(command.BridgePause), nil, Done{}, ""),
-		op("resumeBridge", "DELETE /api/v1/bridges/{name}/pause", "Resume a bridge that is paused or has ended",
+		op("resumeBridge", "DELETE /api/v1/bridges/{name}/pause", "Resume a bridge that is paused or done",
 			manager, changeBridge(command.BridgeResume), nil, Done{}, ""),
 		op("resetBridge", "POST /api/v1/bridges/{name}/reset",
 			"Let a halted bridge go on; messages may be missing or cross again",
@@ -97,9 +97,6 @@ var explainBridge = map[command.BridgeState]string{
 		`"oncemq bridge rm %s --force" does not wait, but may leave copies of them at the source.`,
 	command.BridgePaused: `It is paused. "oncemq bridge resume %s" starts it again.`,
 	command.BridgeDone:   `Its source was empty. Remove it, or start it again with "oncemq bridge resume %s".`,
-	command.BridgeUnconfirmed: "Its source delivers no more, but may not be empty: ActiveMQ hides scheduled messages, " +
-		"and any that it cannot convert to AMQP. Check in its console that the queue or subscription and the scheduler " +
-		`are empty. Then remove the bridge, or start it again with "oncemq bridge resume %s".`,
 	command.BridgeHalted: "Its ends no longer agree on which messages have crossed, and those in flight stay " +
 		`reserved. The last error says why. If an end was restored, check what it has lost, then run ` +
 		`"oncemq bridge reset %s".`,

@@ -31,8 +31,8 @@ type BridgeSpec struct {
 	AllowCleartext bool `json:"allow_cleartext,omitempty"`
 	// UntilEmpty ends the bridge once its source has had no message for 5 s.
 	UntilEmpty bool `json:"until_empty,omitempty"`
-	// AllowNoBody lets messages without a body cross from ActiveMQ Classic. A BlobMessage then loses its URL.
-	AllowNoBody bool `json:"allow_no_body,omitempty"`
+	// RequireBody leaves messages without a body in ActiveMQ Classic. Otherwise a BlobMessage crosses without its URL.
+	RequireBody bool `json:"require_body,omitempty"`
 }
 
 // The limits of a bridge's configuration.
@@ -61,7 +61,7 @@ var (
 func (s BridgeSpec) Parse(name string) (*command.BridgePut, error) {
 	put := &command.BridgePut{Bridge: command.Bridge{
 		Name: name, Selector: s.Selector, User: s.User, CA: s.CA, AllowCleartext: s.AllowCleartext, UntilEmpty: s.UntilEmpty,
-		SecretName: s.Secret, AllowNoBody: s.AllowNoBody,
+		SecretName: s.Secret, RequireBody: s.RequireBody,
 	}}
 	b := &put.Bridge
 	if err := cmp.Or(parseEnd("from", s.From, &b.From), parseEnd("to", s.To, &b.To)); err != nil {
@@ -188,7 +188,7 @@ func parseRemote(text string, e *command.BridgeEnd) (address string, err error) 
 func ShowBridge(b *command.Bridge) BridgeSpec {
 	return BridgeSpec{
 		From: showEnd(&b.From), To: showEnd(&b.To), Selector: b.Selector, User: b.User, CA: b.CA, Secret: b.SecretName,
-		AllowCleartext: b.AllowCleartext, UntilEmpty: b.UntilEmpty, AllowNoBody: b.AllowNoBody,
+		AllowCleartext: b.AllowCleartext, UntilEmpty: b.UntilEmpty, RequireBody: b.RequireBody,
 	}
 }
 

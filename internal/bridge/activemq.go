@@ -28,7 +28,9 @@ const maxLeft = 1000
 var (
 	errObjectCut = errors.New("ActiveMQ has cut the object of a compressed ObjectMessage short")
 	errNoBody    = errors.New("it has no body, so it may be a BlobMessage without its URL; if the source has no " +
-		"blobs, give the bridge --allow-no-body")
+		"blobs, set --require-body=false")
+	errMaybeBlob = errors.New("source: a message without a body was let through; if it is a BlobMessage, ActiveMQ " +
+		"has left out its URL: --require-body keeps such messages there")
 	errHidden = errors.New("source: it has messages but delivers none: it is paused, another consumer has them, or " +
 		"ActiveMQ cannot convert them to AMQP")
 	errUnconfirmed = errors.New("source: ActiveMQ cannot confirm that it is empty: check the queue or subscription " +
@@ -62,7 +64,7 @@ func (l *leftBehind) err() error {
 
 // repairFromClassic undoes what ActiveMQ Classic does to a message when it converts it to AMQP, or returns why it
 // cannot. arrived is in ms since 1970.
-func repairFromClassic(s *message.Sections, arrived int64, allowNoBody bool) error {
+func repairFromClassic(s *message.Sections, arrived int64, requireBody bool) error {
 	if sectionValue(s.MessageAnnotations).Lookup("x-opt-jms-dest") == nil {
 		return nil // it was stored as AMQP
 	}
@@ -70,7 +72,7 @@ func repairFromClassic(s *message.Sections, arrived int64, allowNoBody bool) err
 	if err != nil {
 		return err
 	}
-	if s.BodyKind == message.BodyNone && !allowNoBody {
+	if s.BodyKind == message.BodyNone && requireBody {
 		return errNoBody
 	}
 	// Classic stops inflating an object at its first byte 0xFF.

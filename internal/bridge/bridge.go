@@ -131,7 +131,10 @@ func (b *Bridge) endRun(err error, now time.Time) {
 	case !b.stopBy.IsZero():
 		return
 	case err == nil && r.moves: // the source is empty, and one more run makes sure that it has all acknowledgements
-		b.aimAtEnd(&r.peers[Source])
+		b.goal = command.BridgeDone
+		if r.peers[Source].isClassic() {
+			b.note(b.status.State, errUnconfirmed)
+		}
 		return
 	case err == nil, removing && (!b.cfg.InDoubt && !b.cfg.RemoteEnd && b.status.Peer == b.cfg.Peer || r.neverBegan(err)):
 		b.status.State, b.done = b.goal, true
@@ -146,19 +149,6 @@ func (b *Bridge) endRun(err error, now time.Time) {
 	b.note(b.status.State, err)
 	b.retryAt = now.Add(b.backoff(b.failures))
 	b.failures++
-}
-
-// aimAtEnd sets the goal of a bridge whose source has nothing more to deliver.
-func (b *Bridge) aimAtEnd(source *peer) {
-	b.goal = command.BridgeDone
-	if !source.isClassic() {
-		return
-	}
-	b.note(b.status.State, errUnconfirmed)
-	b.goal = command.BridgeUnconfirmed
-	if b.cfg.Key.IsZero() { // the cluster is below feature level 5, and cannot store that state
-		b.goal = command.BridgePaused
-	}
 }
 
 // backoff returns a random wait that doubles with the number of failures.

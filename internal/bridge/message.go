@@ -70,9 +70,12 @@ func newTranslator(r *run) *translator {
 func (t *translator) read(d *client.Delivery) *crossing {
 	source, target := &t.r.peers[Source], &t.r.peers[Target]
 	x := &crossing{size: len(d.Payload)}
-	if err := x.parse(d, source, t.r.b.cfg.AllowNoBody); err != nil {
+	if err := x.parse(d, source, t.r.b.cfg.RequireBody); err != nil {
 		x.dead = &amqp.Error{Condition: amqp.ErrCondDecodeError, Description: err.Error()}
 		return x
+	}
+	if source.isClassic() && x.sections.BodyKind == message.BodyNone {
+		t.r.b.note(t.r.b.status.State, errMaybeBlob)
 	}
 	x.readExpiry(d.Arrived.UnixMilli(), source)
 	path := forward.EntriesOf(x.sections.MessageAnnotations).Get(forward.PathAnnotation).Name()
@@ -92,12 +95,12 @@ func (t *translator) read(d *client.Delivery) *crossing {
 }
 
 // parse finds the sections of a delivery, which may be a core message from Artemis.
-func (x *crossing) parse(d *client.Delivery, source *peer, allowNoBody bool) (err error) {
+func (x *crossing) parse(d *client.Delivery, source *peer, requireBody bool) (err error) {
 	if x.sections, err = message.ParseSections(d.Payload, message.Limits{}); err != nil || source.oncemq {
 		return err
 	}
 	if source.isClassic() {
-		return repairFromClassic(&x.sections, d.Arrived.UnixMilli(), allowNoBody)
+		return repairFromClassic(&x.sections, d.Arrived.UnixMilli(), requireBody)
 	}
 	if d.Format() == 0 {
 		return core.CheckConverted(&x.sections)

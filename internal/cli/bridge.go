@@ -14,7 +14,7 @@ import (
 )
 
 const bridgeColumns = "name state from to waiting oldest_s moved | error error_at node selector user password " +
-	"secret allow_cleartext until_empty allow_no_body"
+	"secret allow_cleartext until_empty require_body"
 
 func bridgeCommand() *cobra.Command {
 	remove := destructive(onCluster("rm NAME", `Remove a bridge
@@ -32,7 +32,7 @@ Between OncemQ clusters, a bridge moves each message exactly once and in order.`
 		onCluster("pause NAME", "Stop a bridge; messages wait at its source", func(c *call) error {
 			return c.changeBridge(http.MethodPut, "/pause", "pausing", "paused")
 		}),
-		onCluster("resume NAME", "Start a bridge that is paused or has ended", func(c *call) error {
+		onCluster("resume NAME", "Start a bridge that is paused or done", func(c *call) error {
 			return c.changeBridge(http.MethodDelete, "/pause", "", "resumed")
 		}),
 		destructive(onCluster("reset NAME", `Let a bridge go on after a restore or forced recovery has halted it
@@ -95,7 +95,7 @@ func withBridgeFlags(c *cobra.Command) *cobra.Command {
 	c.Flags().String("remote-ca", "", "`FILE` with the CA certificates of the other broker (default: the system's)")
 	c.Flags().Bool("allow-cleartext", false, "send the password without TLS if the other broker has no SCRAM")
 	c.Flags().Bool("until-empty", false, "end the bridge once its source has had no message for 5 s")
-	c.Flags().Bool("allow-no-body", false, "move messages without a body from ActiveMQ; a BlobMessage loses its URL")
+	c.Flags().Bool("require-body", false, "leave messages without a body in ActiveMQ, as they may be blobs")
 	return c
 }
 
@@ -111,7 +111,7 @@ func (c *call) putBridge(api admin.Client, query string, spec admin.BridgeSpec, 
 		want.Secret = c.text("secret")
 	}
 	switches := map[string]*bool{
-		"allow-cleartext": &want.AllowCleartext, "until-empty": &want.UntilEmpty, "allow-no-body": &want.AllowNoBody,
+		"allow-cleartext": &want.AllowCleartext, "until-empty": &want.UntilEmpty, "require-body": &want.RequireBody,
 	}
 	for flag, field := range switches {
 		if c.Flags().Changed(flag) {

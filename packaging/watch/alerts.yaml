@@ -74,7 +74,7 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "A prepared transaction is waiting for its owner. See oncemq tx ls."}
       - alert: OncemqBridgeStopped
-        expr: max without (instance, state) (oncemq_bridge_state{state!~"running|paused|done|unconfirmed"}) == 1
+        expr: max without (instance, state) (oncemq_bridge_state{state!~"running|paused|done"}) == 1
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "A bridge moves no messages. See oncemq bridge why."}

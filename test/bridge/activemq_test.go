@@ -81,13 +81,13 @@ func TestBridgesWithActiveMQ(t *testing.T) {
 	old := clients.StartClassic(t, "")
 	remote := "amqp://" + old.AMQP + "/"
 
-	t.Run("a message arrives as it was sent, and a hidden one is not taken for none", func(t *testing.T) {
+	t.Run("a message arrives as it was sent, and the end warns of hidden ones", func(t *testing.T) {
 		here, java := startSite(t, 1, "kinds"), clients.Start(t, clients.ClassicJars, "ClassicCargo")
 		java.Ask("kinds "+old.OpenWire+" kinds", "done")
 		java.Ask("hidden "+old.OpenWire+" kinds", "done")
 		want := browseOpenWire(java, old.OpenWire, "kinds")
-		here.cli("bridge add b --until-empty --allow-no-body --to kinds --from " + remote + "kinds")
-		here.await("b", "unconfirmed", "check the queue")
+		here.cli("bridge add b --until-empty --to kinds --from " + remote + "kinds")
+		here.await("b", "done", "check the queue")
 		requireMessages(t, browseOpenWire(java, here.Nodes[0].AMQP, "kinds"), want[:len(want)-1])
 		requireMessages(t, browseOpenWire(java, old.OpenWire, "kinds"), want[len(want)-1:])
 	})
@@ -109,7 +109,7 @@ func TestBridgesWithActiveMQ(t *testing.T) {
 			java.Ask("damaged "+old.OpenWire+" "+queue, "done")
 			want := browseOpenWire(java, old.OpenWire, queue)
 			java.Ask("fill "+old.OpenWire+" "+queue+" 0 3000", "done")
-			here.cli("bridge add b --until-empty --to in --from " + remote + queue)
+			here.cli("bridge add b --until-empty --require-body --to in --from " + remote + queue)
 			here.await("b", "blocked", "6 of its messages cannot cross")
 			here.takeInOrder("in", 0, 3000)
 			here.cli("bridge rm b")
@@ -123,11 +123,12 @@ func TestBridgesWithActiveMQ(t *testing.T) {
 	t.Run("messages without a body wait until they are allowed", func(t *testing.T) {
 		here, java := startSite(t, 1, "plain"), clients.Start(t, clients.ClassicJars, "ClassicCargo")
 		java.Ask("plain "+old.OpenWire+" plain 1500", "done")
-		here.cli("bridge add b --to plain --from " + remote + "plain")
+		here.cli("bridge add b --require-body --to plain --from " + remote + "plain")
 		here.await("b", "blocked", "1000 of its messages")
-		here.await("b", "blocked", "--allow-no-body")
-		here.cli("bridge set b --allow-no-body")
+		here.await("b", "blocked", "--require-body")
+		here.cli("bridge set b --require-body=false")
 		here.awaitDepth("plain", 1500)
+		here.await("b", "running", "was let through")
 	})
 
 	t.Run("a queue that withholds its messages is not empty", func(t *testing.T) {
@@ -137,7 +138,7 @@ func TestBridgesWithActiveMQ(t *testing.T) {
 		here.cli("bridge add b --until-empty --to held --from " + remote + "held")
 		here.await("b", "blocked", "delivers none")
 		java.Kill()
-		here.await("b", "unconfirmed", "")
+		here.await("b", "done", "")
 		here.takeInOrder("held", 0, 5)
 	})
 

@@ -6,10 +6,7 @@ import (
 )
 
 func collectBridge(s series, b *state.BridgeInfo) {
-	for one := range command.BridgeUnconfirmed + 1 {
-		if one == command.BridgeRemoved {
-			continue
-		}
+	for one := range command.BridgeRemoved {
 		is := 0.0
 		if one == b.State {
 			is = 1

@@ -53,9 +53,9 @@ type Bridge struct {
 	SecretName string
 	// AllowCleartext permits sending the password without TLS. UntilEmpty ends the bridge when its source is empty.
 	AllowCleartext, UntilEmpty bool
-	// AllowNoBody lets a message without a body cross from ActiveMQ Classic, although it may be a BlobMessage that has
-	// lost its URL. It needs level 5.
-	AllowNoBody bool
+	// RequireBody leaves a message without a body in ActiveMQ Classic, because it may be a BlobMessage that would lose
+	// its URL. It needs level 5.
+	RequireBody bool
 }
 
 // AppendBridge appends the stored form of b, which must be the end of its value.
@@ -63,7 +63,7 @@ func AppendBridge(dst []byte, b *Bridge) []byte { return b.appendTail(b.append(d
 
 // appendTail appends the optional fields, which end a command or a stored value.
 func (b *Bridge) appendTail(dst []byte) []byte {
-	if b.AllowNoBody {
+	if b.RequireBody {
 		return appendBool(appendString(dst, b.SecretName), true)
 	}
 	if b.SecretName == "" {
@@ -78,8 +78,8 @@ func (b *Bridge) decodeTail(r *reader) {
 		r.needed(b.SecretName != "" || r.more())
 	}
 	if r.more() {
-		b.AllowNoBody = r.bool()
-		r.needed(b.AllowNoBody)
+		b.RequireBody = r.bool()
+		r.needed(b.RequireBody)
 	}
 }
 
@@ -138,23 +138,16 @@ const (
 	BridgeDone    // its source was empty, and UntilEmpty is set
 	BridgeHalted  // its ends disagree on what has crossed, as after a restore
 	BridgeRemoved // only in a report, which then deletes the bridge
-	// BridgeUnconfirmed replaces BridgeDone for a source that can hide a message. It needs level 5.
-	BridgeUnconfirmed
 )
 
 // Active reports whether a node works for a bridge in this state.
 func (s BridgeState) Active() bool { return s <= BridgeRemoving }
 
-// Settled reports whether a bridge has stopped in this state with no message in flight.
-func (s BridgeState) Settled() bool {
-	return s == BridgePaused || s == BridgeDone || s == BridgeUnconfirmed
-}
-
 // String returns the name that operators see.
 func (s BridgeState) String() string {
 	return [...]string{
-		"connecting", "running", "blocked", "pausing", "removing", "paused", "done", "halted", "removed", "unconfirmed",
-	}[min(s, BridgeUnconfirmed)]
+		"connecting", "running", "blocked", "pausing", "removing", "paused", "done", "halted", "removed",
+	}[min(s, BridgeRemoved)]
 }
 
 // BridgePut creates a bridge, or changes how it connects. Without a password or a secret, a bridge keeps the stored
@@ -188,7 +181,7 @@ func (c *BridgePut) decode(r *reader) {
 }
 
 func (c *BridgePut) level() uint32 {
-	if c.Bridge.SecretName != "" || c.Bridge.AllowNoBody {
+	if c.Bridge.SecretName != "" || c.Bridge.RequireBody {
 		return Level5
 	}
 	return Level4
@@ -250,7 +243,7 @@ type BridgeReport struct {
 }
 
 func (c *BridgeReport) level() uint32 {
-	if c.Peer.Kind != PeerUnknown || c.State == BridgeUnconfirmed {
+	if c.Peer.Kind != PeerUnknown {
 		return Level5
 	}
 	return Level4

@@ -196,7 +196,7 @@ func bridgePeerScenario(b *testBroker) {
 	b.queues("out")
 	b.do(1, &command.BridgePut{Bridge: command.Bridge{
 		Name: "b", From: command.BridgeEnd{Address: "out"}, To: command.BridgeEnd{Hosts: []string{"eu:1"}, Address: "in"},
-		User: "link", SecretName: "link", AllowNoBody: true,
+		User: "link", SecretName: "link", RequireBody: true,
 	}})
 	first := b.m.Bridges(0)[0]
 	for _, key := range []command.BridgeKey{{}, first.Key} {
@@ -212,8 +212,7 @@ func bridgePeerScenario(b *testBroker) {
 	if first.Key.IsZero() || b.m.Bridges(0)[0].Key != first.Key {
 		b.Error("the first user has changed the key")
 	}
-	b.do(1, &command.BridgeReport{Name: "b", Revision: first.Revision, Run: 1, State: command.BridgeUnconfirmed})
-	if got := b.m.Bridges(0)[0]; got.State != command.BridgeUnconfirmed || !got.AllowNoBody {
+	if got := b.m.Bridges(0)[0]; !got.RequireBody {
 		b.Errorf("%+v", got)
 	}
 }

@@ -209,7 +209,7 @@ func (op *operator) deleteBridge(b *bridge) {
 
 func (op *operator) changeBridgeReport(c *command.BridgeReport, _ *plan) command.Effect {
 	b := op.bridges.byName[c.Name]
-	if b == nil || b.revision != c.Revision || !op.bridges.stateOf(b).Active() || c.State > command.BridgeUnconfirmed {
+	if b == nil || b.revision != c.Revision || !op.bridges.stateOf(b).Active() || c.State > command.BridgeRemoved {
 		return command.Effect{}
 	}
 	for _, source := range []bool{false, true} {
@@ -222,7 +222,7 @@ func (op *operator) changeBridgeReport(c *command.BridgeReport, _ *plan) command
 		return command.Effect{}
 	}
 	b.state, b.node = c.State, op.entry.record.Node
-	b.inDoubt = b.inDoubt && !c.State.Settled()
+	b.inDoubt = b.inDoubt && c.State != command.BridgePaused && c.State != command.BridgeDone
 	b.peer = cmp.Or(c.Peer, b.peer)
 	if c.Error != "" {
 		b.lastError, b.errorAt = truncate(c.Error, maxBridgeError), op.cluster.wall.now

@@ -11,7 +11,7 @@ import { badge, button, heading, muted, name } from "../ui/parts.js";
 import { figure } from "../ui/table.js";
 
 /** @type {Record<string, import("../ui/parts.js").Tone>} */
-const tones = { running: "ok", connecting: "warning", blocked: "warning", halted: "warning", unconfirmed: "warning" };
+const tones = { running: "ok", connecting: "warning", blocked: "warning", halted: "warning" };
 
 /** @type {Record<string, {verb: string, method: "PUT" | "POST" | "DELETE", path: string[], loss?: string}>} */
 const actions = {
@@ -46,9 +46,7 @@ function action(label, b) {
 /** @param {API.Bridge} b */
 function buttons(b) {
   if (b.state === "removing") return undefined;
-  const next = {
-    halted: "Reset", paused: "Resume", pausing: "Resume", done: "Resume", unconfirmed: "Resume",
-  }[b.state] ?? "Pause";
+  const next = { halted: "Reset", paused: "Resume", pausing: "Resume", done: "Resume" }[b.state] ?? "Pause";
   return [action(next, b), action("Remove", b)];
 }
 
