@@ -96,7 +96,7 @@ var explainBridge = map[command.BridgeState]string{
 	command.BridgeRemoving: "It will be removed once it has reached both ends, to learn which messages have crossed. " +
 		`"oncemq bridge rm %s --force" does not wait, but may leave copies of them at the source.`,
 	command.BridgePaused: `It is paused. "oncemq bridge resume %s" starts it again.`,
-	command.BridgeDone:   `Its source was empty. Remove it, or start it again with "oncemq bridge resume %s".`,
+	command.BridgeDone:   `Its source delivered no more. Remove it, or start it again with "oncemq bridge resume %s".`,
 	command.BridgeHalted: "Its ends no longer agree on which messages have crossed, and those in flight stay " +
 		`reserved. The last error says why. If an end was restored, check what it has lost, then run ` +
 		`"oncemq bridge reset %s".`,
