@@ -1,11 +1,6 @@
 package state
 
-import (
-	"maps"
-	"slices"
-
-	"github.com/oncemq/oncemq/internal/broker/command"
-)
+import "github.com/oncemq/oncemq/internal/broker/command"
 
 // A ledger is a session that belongs to one connection, and whose outcomes have the notes of their commits. A session
 // commits only while it is on a connection, so the notes of a ledger without one are final.
@@ -54,7 +49,7 @@ func (ss *sessionTable) earlierLedgers(c *conn) []command.EarlierSession {
 }
 
 func (cl *client) ledgerSessions() (list []command.EarlierSession) {
-	for _, s := range slices.SortedFunc(maps.Values(cl.sessions), compareSessions) {
+	for _, s := range sortedSessions(cl.sessions) {
 		if s.processNonce == command.LedgerClientNonce {
 			list = append(list, command.EarlierSession{Session: s.id, Notes: s.notes(), Senders: sortedKeys(s.streams)})
 		}

@@ -2,8 +2,6 @@ package state
 
 import (
 	"slices"
-
-	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
 // A timeline is a period in which the log is known to be complete. A new timeline begins when the log may lack
@@ -13,7 +11,7 @@ import (
 // in docs/internals/rules.md). Queues, messages and users are kept.
 
 // sortedSessions returns the sessions in order of ID.
-func sortedSessions(in map[command.SessionID]*session) []*session {
+func sortedSessions[K comparable](in map[K]*session) []*session {
 	all := make([]*session, 0, len(in))
 	for _, s := range in {
 		all = append(all, s)
