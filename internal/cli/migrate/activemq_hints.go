@@ -69,13 +69,16 @@ var classicHints = append([]hint{
 // alwaysOn has the switches that OncemQ cannot turn off. Read only.
 var alwaysOn = []string{"persistent", "processNonPersistent", "prioritizedMessages"}
 
+func hasHint(hints []hint, e *element) bool {
+	return slices.ContainsFunc(hints, func(h hint) bool { return h.names.MatchString(e.name) })
+}
+
 func explainClassic(e *element) (Kind, string) {
 	harmless := "false"
 	if slices.Contains(alwaysOn, e.name) {
 		harmless = "true"
 	}
-	isKnown := slices.ContainsFunc(classicHints, func(h hint) bool { return h.names.MatchString(e.name) })
-	if isKnown && strings.EqualFold(e.text, harmless) {
+	if hasHint(classicHints, e) && strings.EqualFold(e.text, harmless) {
 		return Unneeded, "its value asks for nothing that OncemQ lacks"
 	}
 	return findHint(classicHints, e)

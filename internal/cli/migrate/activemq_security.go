@@ -132,7 +132,7 @@ func findOpaqueCheck(r *report, broker *element, plugins []*element) *element {
 			return list
 		}
 		for _, e := range list.children {
-			if !e.taken && !slices.ContainsFunc(pluginHints, func(h hint) bool { return h.names.MatchString(e.name) }) {
+			if !e.taken && !hasHint(pluginHints, e) {
 				return e
 			}
 		}
