@@ -26,6 +26,8 @@ type durableLog struct {
 	entries []stored // from index 1
 	term    uint64   // the highest term that was stored
 	batch   uint64   // the first index of the last append
+	// keptTerm is the term that the disk must have. It is below term after a lying disk has lost that.
+	keptTerm uint64
 }
 
 // has reports whether e was reported as durable at index.
@@ -57,6 +59,7 @@ func (l *watchedLog) Append(a wal.Append) error {
 		return err
 	}
 	durable.term = max(durable.term, a.State.Term)
+	durable.keptTerm = max(durable.keptTerm, a.State.Term)
 	if len(a.Entries) > 0 {
 		durable.batch = a.Entries[0].Index
 		l.n.w.store(l.n, a.Entries)
@@ -148,8 +151,11 @@ func (w *cluster) checkDisk(n *node, mayLose bool) {
 		n.durable.drop(at - 1)
 		n.lostData = mayLose
 	}
-	if image.state.Term < n.durable.term && !mayLose {
-		w.fail("K9", "n%d stored term %d, and its disk has %d", n.id, n.durable.term, image.state.Term)
+	if image.state.Term < n.durable.keptTerm {
+		if !mayLose {
+			w.fail("K9", "n%d stored term %d, and its disk has %d", n.id, n.durable.keptTerm, image.state.Term)
+		}
+		n.durable.keptTerm = image.state.Term
 	}
 	w.count("disk checked")
 	w.checkHolders(n)

@@ -113,7 +113,7 @@ func (n *node) takeOver(maker *node, c replica.Confirmation, id [16]byte) {
 		}
 		o := c.Offer
 		n.disk.Restore(maker.checkpoint.values, o.Term, wal.HardState{Term: c.Term, Vote: c.Leader, Commit: o.Index})
-		n.durable = durableLog{entries: slices.Clone(n.w.committed[:o.Index]), term: c.Term}
+		n.durable = durableLog{entries: slices.Clone(n.w.committed[:o.Index]), term: c.Term, keptTerm: c.Term}
 		n.recovering = false
 		n.lostData = false
 		n.flipped = false
