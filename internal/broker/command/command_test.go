@@ -120,6 +120,7 @@ func samples() []Command {
 		}},
 		&RouteDelete{Request: 8, Name: "r", By: "anna"},
 		&Fence{Request: 8, Session: SessionID{1, 15: 2}, Step: FenceClose},
+		&SendSkip{Conn: conn, Link: 3, Through: 1 << 40},
 		&Commit{Conn: conn, Request: 8, Operations: -1, Note: "12 7"},
 		&BridgeReport{Request: 8, Name: "b", Revision: 5, Run: 3, State: BridgeRunning, Peer: BridgePeer{
 			Kind: PeerOncemQ, Cluster: [16]byte{1, 15: 2}, Key: BridgeKey{3, 15: 4},

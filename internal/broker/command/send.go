@@ -101,3 +101,33 @@ func (c *SendForget) decode(r *reader) {
 	c.Conn, c.Link = ConnID(r.Uint()), r.uint32()
 	c.Numbers = r.uints(c.Numbers)
 }
+
+// SendSkip refuses all numbers of a numbered link that are above its last one, up to Through. A send that arrives
+// later with one of them is then not taken for the repeat of a stored message. There is no answer.
+type SendSkip struct {
+	Conn    ConnID
+	Link    uint32
+	Through uint64
+}
+
+// KindSendSkip is the kind of SendSkip.
+const KindSendSkip Kind = 67
+
+func init() { register[SendSkip]() }
+
+// Header implements Command.
+func (c *SendSkip) Header() Header {
+	return Header{Kind: KindSendSkip, Level: Level5, From: FromConn, Conn: c.Conn}
+}
+
+func (c *SendSkip) append(dst []byte) []byte {
+	dst = appendUint(dst, uint64(c.Conn))
+	dst = appendUint(dst, uint64(c.Link))
+	return appendUint(dst, c.Through)
+}
+
+func (c *SendSkip) decode(r *reader) {
+	c.Conn = ConnID(r.Uint())
+	c.Link = r.uint32()
+	c.Through = r.Uint()
+}

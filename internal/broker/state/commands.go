@@ -32,6 +32,7 @@ func (m *Machine) addHandlers() {
 		on(checkSenderEnd, m.endpoints.changeSenderEnd),
 		on(m.senders.checkSend, m.senders.changeSend),
 		on(checkSendForget, m.senders.changeSendForget),
+		on(checkSendSkip, m.senders.changeSendSkip),
 
 		// A client's requests about names.
 		answered(m.entry, m.clients.checkClaim, m.catalog.changeClaim),

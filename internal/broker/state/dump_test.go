@@ -202,6 +202,9 @@ func (m *Machine) dumpSessions(p func(string, ...any)) {
 			p("  stream %q %x last %d", name, st.id, st.last)
 			for _, r := range st.refused {
 				p("    refused %d %+v", r.number, *r.refusal)
+				if r.before > 0 {
+					p("      and %d before it", r.before)
+				}
 			}
 		}
 		for _, name := range sortedKeys(s.results) {

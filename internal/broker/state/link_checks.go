@@ -40,6 +40,12 @@ func checkSendForget(c *command.SendForget, p *plan) checkResult {
 	return ignoredIf(p.sender == nil || p.sender.stream == nil)
 }
 
+// checkSendSkip ignores the command unless it has numbers to skip.
+func checkSendSkip(c *command.SendSkip, p *plan) checkResult {
+	p.sender = p.conn.senders[c.Link]
+	return ignoredIf(p.sender == nil || p.sender.stream == nil || c.Through <= p.sender.stream.last)
+}
+
 // checkSenderEnd looks up the records of a sender link. The state has none for most sender links.
 func checkSenderEnd(c *command.SenderEnd, p *plan) checkResult {
 	p.sender = p.conn.senders[c.Link]

@@ -36,6 +36,22 @@ func (p *peer) wantSend(number uint64, target command.Incarnation, body, conditi
 	}
 }
 
+func TestOnlySkippedNumbersAreRefused(t *testing.T) {
+	b := newBroker(t)
+	p, id := goClient(b, 1, 1)
+	inc := p.numbered(id).Incarnation
+	p.wantSend(5, inc, "five", "")
+	p.do(1, &command.SendSkip{Conn: p.id, Link: 2, Through: 8})
+	p.wantSend(9, inc, "nine", "")
+	p.do(1, &command.SendSkip{Conn: p.id, Link: 2, Through: 9})
+	for n, want := range map[uint64]string{5: "", 6: command.CondForced, 8: command.CondForced, 9: ""} {
+		p.wantSend(n, inc, "again", want)
+	}
+	b.wantDepth("q", 2, 2)
+	p.do(1, &command.SenderEnd{Conn: p.id, Link: 2})
+	b.wantNoKeys(keys.Refusal)
+}
+
 // Of the sends 5, 6 and 7, number 6 is refused, and all replies are lost. Each resend gets its original result,
 // and so does the unsettled map.
 func TestResendGetsItsOriginalResult(t *testing.T) {

@@ -63,6 +63,7 @@ type stream struct {
 
 type refusedSend struct {
 	number  uint64
+	before  uint64 // how many numbers directly below it share the refusal
 	refusal *command.Refusal
 	stored  bool
 }
@@ -94,7 +95,7 @@ func (s *stream) find(number uint64) (int, bool) {
 // Stored nor Refusal set.
 func (s *stream) outcome(n uint64) command.SendOutcome {
 	o := command.SendOutcome{Number: n}
-	if at, found := s.find(n); found {
+	if at, _ := s.find(n); at < len(s.refused) && s.refused[at].number-n <= s.refused[at].before {
 		o.Refusal = s.refused[at].refusal
 	} else {
 		o.Stored = n <= s.last
@@ -136,17 +137,17 @@ func (sn *senderTable) dropStream(st *stream) {
 
 // refuseSend records the refusal of a numbered send. It is kept until the client reports that it has the answer
 // (command.SendForget).
-func (sn *senderTable) refuseSend(st *stream, number uint64, refused *command.Refusal) {
+func (sn *senderTable) refuseSend(st *stream, r refusedSend) {
 	if len(st.refused) >= maxRefused {
 		sn.forgetRefusal(st, 0)
 	}
-	at, found := st.find(number)
+	at, found := st.find(r.number)
 	if found {
 		return
 	}
-	st.refused = slices.Insert(st.refused, at, refusedSend{number: number, refusal: refused})
+	st.refused = slices.Insert(st.refused, at, r)
 	sn.totals.recordBytes += refusalCost
-	sn.dirty.refusals = append(sn.dirty.refusals, refusalRef{st, number})
+	sn.dirty.refusals = append(sn.dirty.refusals, refusalRef{st, r.number})
 }
 
 func (sn *senderTable) forgetRefusal(st *stream, at int) {
@@ -165,6 +166,16 @@ func (sn *senderTable) changeSendForget(c *command.SendForget, p *plan) {
 			sn.entry.steps++
 		}
 	}
+}
+
+func (sn *senderTable) changeSendSkip(c *command.SendSkip, p *plan) {
+	st := p.sender.stream
+	sn.refuseSend(st, refusedSend{
+		number: c.Through, before: c.Through - st.last - 1,
+		refusal: refusal(command.CondForced, "the message was not stored, because a later one overtook it in a failover"),
+	})
+	st.last = c.Through
+	sn.markStream(st)
 }
 
 // sender loads a record that belongs to a sender link.
@@ -191,6 +202,9 @@ func (m *loader) stream(kind byte, k, v *varint.Reader) error {
 		}
 		r := refusedSend{
 			number: k.BigEndian64(), refusal: &command.Refusal{Condition: v.Text(), Description: v.Text()}, stored: true,
+		}
+		if v.Len() > 0 {
+			r.before = v.Uint()
 		}
 		st.refused = append(st.refused, r)
 		m.totals.recordBytes += refusalCost
@@ -235,6 +249,9 @@ func (sn *senderTable) flushStreams() {
 		f := &r.stream.refused[at]
 		f.stored = true
 		sn.writer.valueBuf = putString(putString(sn.writer.valueBuf[:0], f.refusal.Condition), f.refusal.Description)
+		if f.before > 0 {
+			sn.writer.valueBuf = putUint(sn.writer.valueBuf, f.before)
+		}
 		sn.writer.keyBuf = keys.AppendNumbered(sn.writer.keyBuf[:0], sn.writer.group, keys.Refusal, r.stream.id, r.number)
 		sn.writer.put(sn.writer.keyBuf, sn.writer.valueBuf)
 	}

@@ -122,7 +122,7 @@ func (sn *senderTable) changeSend(c *command.Send, p *plan) {
 	if c.Number != 0 && !p.repeat {
 		st := p.sender.stream
 		if refused != nil {
-			sn.refuseSend(st, c.Number, refused)
+			sn.refuseSend(st, refusedSend{number: c.Number, refusal: refused})
 		}
 		st.last = c.Number
 		sn.markStream(st)
