@@ -26,7 +26,7 @@ type inflow struct {
 	producers map[uint32]*Producer
 	unapplied int           // bytes of sends in the log
 	starved   []*Producer   // credit is withheld from them
-	relieved  bool          // a send of a starved producer has just been applied
+	relieved  bool          // a starved producer may be able to continue
 	paced     []*Producer   // the next Flush sets their credit
 	schedule  *sendSchedule // nil unless the user has a send rate
 	lookups   map[target]*lookup
@@ -40,7 +40,7 @@ type credit struct {
 	starved   bool   // it is in inflow.starved
 	waiting   bool   // it has had no credit since it was starved
 	wide      bool   // it is the target of a bridge, and gets more
-	aim       string // the address by which a shortage judges an anonymous producer
+	aim       string // the address that an anonymous producer's next message is expected to go to
 }
 
 func (in *inflow) busy() bool { return in.unapplied > 2*MaxBacklog }
@@ -97,8 +97,7 @@ func (p *Producer) grant(n uint32) {
 // lacksCapacity reports whether the cluster [8.5] or the producer's address is too full. Questions need no
 // capacity.
 func (p *Producer) lacksCapacity() bool {
-	log, holder := p.c.log, p.pacing.holder
-	return !p.reserved() && (p.heldBack() || holder != 0 && log.Holds(holder))
+	return !p.reserved() && (p.heldBack() || p.heldByPolicy())
 }
 
 // stop takes the credit back until feed finds capacity.

@@ -97,10 +97,6 @@ func (e *Endpoint) Effects(effects []command.Effect, now time.Time) {
 		}
 		c.onEffect(&effects[i])
 	}
-	if c.in.relieved && c.phase == phaseOpen { // by the next tick the log would have run dry
-		c.in.relieved = false
-		c.in.feed()
-	}
 }
 
 // BarrierDone takes the result that Options.Barrier received.
@@ -123,6 +119,10 @@ func (e *Endpoint) BrowseDone(s *command.BrowseSlice, now time.Time) {
 func (e *Endpoint) Flush(now time.Time) {
 	c := e.at(now)
 	c.out.review()
+	if c.in.relieved && c.phase == phaseOpen { // by the next tick the log would have run dry
+		c.in.relieved = false
+		c.in.feed()
+	}
 	c.in.reviewPaced()
 	c.records.propose()
 	c.memory.countInput()

@@ -1,6 +1,10 @@
 package gateway
 
-import "github.com/oncemq/oncemq/internal/broker/command"
+import (
+	"maps"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
 
 // With when-full=hold, a producer is stopped by denying it credit. Credit that is in use cannot be taken back, so such
 // a producer is paced: its credit and its unapplied sends together stay within a small window.
@@ -11,6 +15,8 @@ type pacing struct {
 	// it sent to. window is zero if the producer is not paced.
 	holder command.Incarnation
 	window command.HoldWindow
+	// holders has all such addresses by name. It is nil unless the adapter names each message's address with Aim.
+	holders map[string]command.Incarnation
 	// unapplied counts its sends in the log. lastSize is the size in bytes of its latest message, 0 before the first.
 	unapplied, lastSize int
 	queued              bool // it is in inflow.paced
@@ -21,26 +27,48 @@ var anonymousWindow = command.HoldWindow{Messages: 4}
 
 func (x *pacing) active() bool { return x.window != command.HoldWindow{} }
 
+// heldByPolicy reports whether a full address holds the producer's next message.
+func (p *Producer) heldByPolicy() bool {
+	holder := p.pacing.holder
+	if p.pacing.holders != nil {
+		holder = p.pacing.holders[p.credit.aim]
+	}
+	return holder != 0 && p.c.log.Holds(holder)
+}
+
+// noteHolder remembers an address that can hold the producer.
+func (p *Producer) noteHolder(address string, inc command.Incarnation) {
+	holders := p.pacing.holders
+	if holders == nil || holders[address] == inc {
+		return
+	}
+	if len(holders) >= maxLookups {
+		maps.DeleteFunc(holders, func(_ string, old command.Incarnation) bool { return !p.c.log.Holds(old) })
+	}
+	holders[address] = inc
+}
+
 // onApplied counts a send as applied, which frees a place in a paced producer's window.
-func (p *Producer) onApplied(e *command.Effect) {
+func (p *Producer) onApplied(address string, e *command.Effect) {
 	p.pacing.unapplied--
 	if held, ok := e.Detail.(*command.SenderOpened); ok {
-		p.adaptWindow(held.Incarnation, held.Window)
+		p.adaptWindow(address, held.Incarnation, held.Window)
 	} else if !p.pacing.active() {
 		return
 	} else if p.anonymous() {
-		p.adaptWindow(0, command.HoldWindow{})
+		p.adaptWindow(address, 0, command.HoldWindow{})
 	}
 	p.Replenish()
 }
 
 // adaptWindow adapts an anonymous producer's window to the address of its latest message. Each message to an
 // address that does not hold producers widens the window by one.
-func (p *Producer) adaptWindow(inc command.Incarnation, window command.HoldWindow) {
+func (p *Producer) adaptWindow(address string, inc command.Incarnation, window command.HoldWindow) {
 	switch x := &p.pacing; {
-	case x.holder != 0 && p.c.log.Holds(x.holder): // it stays held, whatever else was on its way
+	case x.holders == nil && p.heldByPolicy(): // it stays held, whatever else was on its way
 	case window != command.HoldWindow{}:
 		x.holder, x.window = inc, window
+		p.noteHolder(address, inc)
 	case x.active():
 		x.holder, x.window = 0, command.HoldWindow{Messages: uint32(p.windowSize() + 1)}
 		if x.window.Messages >= producerCredit {

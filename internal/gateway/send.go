@@ -119,7 +119,7 @@ func (p *Producer) Send(m Message) {
 	p.pacing.unapplied++
 	s.Request = c.expect(request{
 		effect: command.EffectSent, answer: onSent, producer: p, receipt: m.Receipt, size: size, noAnswer: m.NoAnswer,
-		management: IsManagement(s.Address),
+		address: m.To.name, management: IsManagement(s.Address),
 	})
 	c.records.add(s)
 	s.Message = nil
@@ -174,7 +174,7 @@ func onSent(r request, e *command.Effect) {
 	p, in := r.producer, &r.producer.c.in
 	in.unapplied -= r.size
 	p.credit.unapplied -= r.size
-	p.onApplied(e)
+	p.onApplied(r.address, e)
 	in.relieved = in.relieved || p.credit.starved
 	if e.Refusal == nil {
 		if !r.noAnswer {
@@ -190,6 +190,12 @@ func onSent(r request, e *command.Effect) {
 		p.c.LogRefusal("a send failed after its producer was closed: " + no.Description)
 	}
 	p.Decline(r.receipt, no)
+}
+
+// Skip refuses the numbers up to through that have not arrived on this or an earlier connection. It is for a client
+// that may repeat its messages out of order, and needs feature level 5.
+func (p *Producer) Skip(through uint64) {
+	p.c.records.add(&command.SendSkip{Conn: p.c.id, Link: p.link, Through: through})
 }
 
 // Forget reports that the client has learned of the refusals of these numbered messages, so the state can drop them.

@@ -41,9 +41,19 @@ func (c *Conn) diskExhausted(size int) bool {
 // Aim names the address of an anonymous producer's next message, and takes its credit back if that must wait. It is for
 // an adapter that enforces the credit itself. Otherwise the gateway goes by the producer's earlier messages.
 func (p *Producer) Aim(address string) {
-	if address != p.credit.aim {
-		p.credit.aim = address
-		p.stopIfHeldBack()
+	if p.pacing.holders == nil {
+		p.pacing.holders = make(map[string]command.Incarnation)
+	}
+	if address == p.credit.aim {
+		return
+	}
+	p.credit.aim = address
+	switch {
+	case !p.open || p.over:
+	case p.lacksCapacity():
+		p.stop()
+	case p.credit.starved:
+		p.c.in.relieved = true
 	}
 }
 

@@ -190,3 +190,35 @@ func backlogWithholdsCredit(n *node) {
 	n.wait(time.Second)
 	n.ok(c.Send("q", "2"))
 }
+
+func fullQueueHoldsOnlyItsSends(n *node) {
+	c := n.dial()
+	n.sendBesideFullQueues(func(queue string) error { return c.Send(queue, "m") })
+}
+
+func fullQueueHoldsOnlyItsCommits(n *node) {
+	c := n.dial()
+	n.sendBesideFullQueues(func(queue string) error {
+		n.ok(c.Begin())
+		if err := c.Send(queue, "m"); err != nil {
+			return err
+		}
+		return c.Commit()
+	})
+}
+
+// sendBesideFullQueues fills two queues that hold their senders. A pooled session that has done so may next serve the
+// worker that empties them, so it must still be able to send elsewhere.
+func (n *node) sendBesideFullQueues(send func(queue string) error) {
+	n.operate(&command.PolicyPut{Pattern: "full.#", Values: []command.PolicyValue{
+		{Setting: command.MaxMessages, Number: 2}, {Setting: command.WhenFull, Number: command.FullHold},
+	}})
+	for _, queue := range []string{"full.a", "full.a", "other", "full.b", "full.b", "other"} {
+		n.ok(send(queue))
+		n.wait(300 * time.Millisecond)
+	}
+	n.fails(send("full.a"), ErrNoAnswer)
+	n.wait(time.Second)
+	n.depth("full.a", 2)
+	n.depth("other", 2)
+}

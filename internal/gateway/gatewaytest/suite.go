@@ -38,6 +38,8 @@ var cases = map[string]func(*node){
 	"limits/transaction memory":                     transactionMemoryIsLimited,
 	"limits/message size":                           messageSizeIsLimited,
 	"limits/links":                                  linksAreLimited,
+	"limits/full queue holds only its sends":        fullQueueHoldsOnlyItsSends,
+	"limits/full queue holds only its commits":      fullQueueHoldsOnlyItsCommits,
 	"limits/full cluster":                           fullClusterRefusesSends,
 	"shortage/heaviest address waits first":         heaviestAddressWaitsFirst,
 	"shortage/worker drains":                        workerDrainsAFullCluster,

@@ -61,7 +61,9 @@ func (t *producerTable) awaitCredit(head *openwire.Message) {
 	if s == nil || s.sender.open() != nil {
 		return
 	}
-	s.sender.gw.Aim(storedName(head.Destination).Name)
+	if len(s.sender.queue) == 0 { // otherwise the credit is for an earlier message
+		s.sender.gw.Aim(storedName(head.Destination).Name)
+	}
 	if s.sender.credit == 0 {
 		t.starved = &s.sender
 	}
