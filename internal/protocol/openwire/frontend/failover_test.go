@@ -258,17 +258,21 @@ func TestResendIsStoredOnce(t *testing.T) {
 	}
 }
 
-func TestResendThatWasOvertakenIsNotConfirmed(t *testing.T) {
+func TestResendsOutOfOrderGetTheirTrueResults(t *testing.T) {
 	c := newRig(t).dial()
-	lost := c.message(queue("q"), "1")
+	stored := c.must(c.message(queue("q"), "1"))
+	lost := c.message(queue("q"), "2")
 	c.last++
 	lost.CommandID = c.last
-	later := c.message(queue("q"), "2")
-	for range 2 { // the refusal can be lost too
-		c.reconnect("host")
+	c.reconnect("host")
+	later := c.must(c.message(queue("q"), "3"))
+	for range 2 { // the answers can be lost too
+		c.must(stored)
+		c.call(lost, "was not stored")
 		c.must(later)
-		c.call(lost, "unknown whether the message was stored")
+		c.reconnect("host")
 	}
+	c.Depth("q", 2)
 }
 
 func TestNumbersOfASessionThatWasClosedInAFailoverAreDeleted(t *testing.T) {

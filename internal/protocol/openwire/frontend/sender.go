@@ -33,8 +33,10 @@ type sender struct {
 	unfinished pending
 	resuming   bool // it is in producerTable.credited, or continuing
 
-	// first is the number of this connection's first send, and last the highest of any connection.
-	first, last uint64
+	// last is the highest number of any connection's sends.
+	last uint64
+	// gap is set if the client may have sent messages after last that have not reached the state.
+	gap bool
 }
 
 // messageCopy is a send's message for one destination, or the refusal that takes its place.
@@ -145,11 +147,7 @@ func (s *sender) pass(m messageCopy) {
 	x := m.of
 	if x.tx == nil && s.c.failover.enabled {
 		m.Number = s.numberOf(x.CommandID, m.part)
-		if !s.admit(m.Number) {
-			s.drop(x, refusal(command.CondForced, "it is unknown whether the message was stored, because the client "+
-				"repeated a later one first: turn trackMessages off"))
-			return
-		}
+		s.advance(m.Number)
 	}
 	s.credit -= min(s.credit, 1)
 	if !m.NoAnswer {
@@ -182,18 +180,25 @@ func (s *sender) numberOf(commandID int32, part int) uint64 {
 	return id<<partBits + uint64(part) + 1
 }
 
-// admit returns false for a resend that a later one has overtaken. The state would confirm it without having it, if
-// that happened before it first arrived.
-func (s *sender) admit(number uint64) bool {
-	s.first = cmp.Or(s.first, number)
-	s.last = max(s.last, number)
-	return number >= s.first
+// advance takes note of a send's number. The client can still repeat a message that is missing below it, and the state
+// would confirm that without having it.
+func (s *sender) advance(number uint64) {
+	if number <= s.last {
+		return
+	}
+	if s.gap {
+		s.gw.Skip(number - 1)
+	}
+	s.last = number
+	s.gap = false
 }
 
 // drop fails a copy that has not reached the gateway.
 func (s *sender) drop(x *send, no *gateway.Refusal) {
 	if x.tx != nil {
 		x.tx.fail(no)
+	} else {
+		s.gap = true
 	}
 	s.finishCopy(x, no)
 }

@@ -55,7 +55,7 @@ func (t *sessionTable) add(id int64) *gateway.Refusal {
 func (t *sessionTable) create(id int64) *session {
 	s := &session{id: id, producers: make(map[int64]bool)}
 	s.gw = t.c.gw.NewSession(s)
-	s.sender = sender{c: t.c, session: s}
+	s.sender = sender{c: t.c, session: s, gap: t.c.replay.possible}
 	t.byID[id] = s
 	t.peak = min(max(t.peak, len(t.byID)), maxSessions)
 	return s
