@@ -40,8 +40,10 @@ type Load struct {
 	Bytes int
 	// Waiting is set if the window held more back.
 	Waiting bool
-	// Alone is set if the record was a quiet flow's, and no other one was in the log until it left.
+	// Alone is set if the record was a quiet flow's, and no other one of its node was in the log until it left.
 	Alone bool
+	// Rival is the most bytes that any other node got through the log until the record left.
+	Rival int
 }
 
 // Share notes that a client outside the window has waited for the log. Without such a client the window is wide open,
@@ -79,14 +81,18 @@ func (w *Window) probing() bool { return w.loaded%probeEvery >= probeEvery-probe
 //
 // If the path becomes slower, the window first shrinks until the log is unloaded. That shows the new delay, and the
 // window grows again.
+//
+// A node that has much less in the log than another leaves the delay to that one. Otherwise each would take the others'
+// floods for a slower path, and all windows would keep growing.
 func (w *Window) Observe(delay time.Duration, load Load) {
 	size := cmp.Or(w.size, MaxWindow)
 	w.shared = max(0, w.shared-1)
 	limiting := load.Bytes > 0 && w.shared > 0
+	outweighed := load.Rival > 2*max(size, load.Bytes)
 	switch {
 	case w.unloaded == 0:
 		w.unloaded = delay
-	case load.Alone, delay < w.unloaded, limiting && size <= 2*MinWindow:
+	case load.Alone && load.Rival < MinWindow, delay < w.unloaded, limiting && size <= 2*MinWindow && !outweighed:
 		w.unloaded += (min(delay, 3*w.unloaded) - w.unloaded) / 8
 	}
 	if !limiting {
@@ -94,7 +100,7 @@ func (w *Window) Observe(delay time.Duration, load Load) {
 	}
 	switch {
 	case w.probing():
-	case delay > delayFactor*w.unloaded:
+	case delay > delayFactor*w.unloaded && !outweighed:
 		size -= size / 8
 	case load.Waiting:
 		size += size / 8

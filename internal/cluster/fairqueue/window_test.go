@@ -47,3 +47,44 @@ func TestWindowOpensOnceAFloodIsAlone(t *testing.T) {
 		t.Errorf("the window has %d bytes", w.Size())
 	}
 }
+
+func TestFloodsAtSeveralNodesShareAShortDelay(t *testing.T) {
+	const perByte = 20 * time.Nanosecond
+	var nodes [3]Window
+	for i := range nodes {
+		nodes[i].Observe(time.Duration(8+i)*time.Millisecond/10, Load{}) // estimates are never quite equal
+	}
+	for _, latency := range []time.Duration{time.Millisecond, 10 * time.Millisecond} {
+		const rounds = 5000
+		var passed [3]int
+		for range rounds {
+			sizes := [3]int{nodes[0].Size(), nodes[1].Size(), nodes[2].Size()}
+			delay := max(latency, time.Duration(sizes[0]+sizes[1]+sizes[2])*perByte)
+			for i, size := range sizes {
+				passed[i] += size
+				nodes[i].Share(0)
+				nodes[i].Observe(delay, Load{Bytes: size, Waiting: true, Rival: max(sizes[(i+1)%3], sizes[(i+2)%3])})
+			}
+		}
+		all := passed[0] + passed[1] + passed[2]
+		if sending := time.Duration(all/rounds) * perByte; sending < latency || sending > 3*delayFactor*latency {
+			t.Errorf("with a latency of %v, the windows hold the work of %v", latency, sending)
+		}
+		if min(passed[0], passed[1], passed[2]) < all/6 {
+			t.Errorf("with a latency of %v, the nodes have passed %v bytes", latency, passed)
+		}
+	}
+}
+
+func TestAnotherNodesFloodDoesNotPassForAnUnloadedLog(t *testing.T) {
+	var w Window
+	w.Observe(time.Millisecond, Load{Alone: true})
+	for range 100 {
+		w.Observe(8*time.Millisecond, Load{Alone: true, Rival: MaxWindow})
+	}
+	w.Share(0)
+	w.Observe(25*time.Millisecond, Load{Bytes: MaxWindow, Waiting: true})
+	if w.Size() == MaxWindow {
+		t.Error("the window stays wide open at 25 times the unloaded delay")
+	}
+}

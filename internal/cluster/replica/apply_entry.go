@@ -42,6 +42,7 @@ func (a *applier) applyEntry(e *pb.Entry, effects []command.Effect) ([]command.E
 		// feature level 3 cannot read.
 		a.batch.From(index, e.GetTerm(), e.Data)
 	}
+	a.proposals.countRivals(a.node, e.Data)
 	effects, err := stored.Apply(a.machine, index, e.GetTerm(), e.Data, a.batch, effects)
 	if p := (*stored.ApplyPanic)(nil); errors.As(err, &p) {
 		a.logger.Error("applying an entry panicked", "event", "node.failed", "entry", index, "term", p.Term, "panic", p.Value,

@@ -41,6 +41,8 @@ type proposalQueue struct {
 
 	scheduler scheduler
 	timed     timedRecord
+	// rivals has the bytes of each other node that have been applied since the timed record entered the log.
+	rivals map[command.NodeID]int
 }
 
 // pendingRecord is a record, or a body that waits to become one or several.
@@ -65,7 +67,7 @@ type timedRecord struct {
 
 // newProposalQueue returns an empty queue that takes its nonces from random.
 func newProposalQueue(random func([]byte)) *proposalQueue {
-	q := &proposalQueue{random: random}
+	q := &proposalQueue{random: random, rivals: map[command.NodeID]int{}}
 	random(q.nonce[:])
 	return q
 }
@@ -122,6 +124,25 @@ func (q *proposalQueue) measure(now time.Duration) {
 	if len(q.pending) > 0 && q.unsent < q.next {
 		q.timed = timedRecord{q.next - 1, now, q.scheduler.busy}
 		q.timed.load.Alone = len(q.pending) == 1 && q.scheduler.busy.Bytes == 0
+		clear(q.rivals)
+	}
+}
+
+// countRivals notes the records in an entry that are not those of the node self.
+func (q *proposalQueue) countRivals(self command.NodeID, entry []byte) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.timed.number == 0 {
+		return
+	}
+	_, rest, err := command.DecodeEntry(entry) // applying the entry reports any error
+	for err == nil && len(rest) > 0 {
+		var r command.Record
+		r, rest, err = command.DecodeRecord(rest)
+		if r.Node != self {
+			q.rivals[r.Node] += len(r.Body)
+			q.timed.load.Rival = max(q.timed.load.Rival, q.rivals[r.Node])
+		}
 	}
 }
 

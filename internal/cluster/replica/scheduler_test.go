@@ -170,3 +170,21 @@ func TestFloodThatStartsQuietlyDoesNotNarrowItsOwnWindow(t *testing.T) {
 		}
 	}
 }
+
+func TestTimedRecordNotesTheBusiestOtherNode(t *testing.T) {
+	entry := command.AppendEntry(nil, command.EntryHeader{})
+	for _, node := range []command.NodeID{1, 1, 1, 2, 3, 2} {
+		entry = command.AppendRecord(entry, command.Record{Node: node, Body: make([]byte, 100)})
+	}
+	q := newProposalQueue(cryptoRandom)
+	q.begin(1)
+	for range 2 {
+		q.propose(sendOf(1, 1000), nil)
+		q.measure(time.Second)
+		q.countRivals(1, entry)
+		if got := q.timed.load.Rival; got != 200 {
+			t.Fatalf("the busiest other node has %d bytes, want 200", got)
+		}
+		applyOne(q)
+	}
+}
