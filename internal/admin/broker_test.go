@@ -216,6 +216,7 @@ func (brokerLog) Lag() time.Duration             { return 0 }
 func (brokerLog) RoomAt(string) command.Capacity { return command.CapacityOK }
 func (brokerLog) Writable(int) bool              { return true }
 func (brokerLog) Room() command.Capacity         { return command.CapacityOK }
+func (brokerLog) HoldsAt(string) bool            { return false }
 func (brokerLog) Holds(command.Incarnation) bool { return false }
 
 func (brokerLog) HoldsTooMuch(command.ConnID, uint32) bool { return false }

@@ -128,6 +128,9 @@ func (t *Tx) Send(p *Producer, m Message) {
 			"the transaction is too large, or this connection's open transactions together are: "+t.cause.Reason))
 		return
 	}
+	if p.pacing.active() {
+		t.paced = append(t.paced, p)
+	}
 	send := command.TxSend{Target: p.inc, Message: t.keep(&m)}
 	if !p.anonymous() {
 		t.sends = append(t.sends, send)

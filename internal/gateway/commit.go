@@ -91,6 +91,7 @@ func (t *Tx) decide() {
 	t.phase, t.used = txDeciding, c.now
 	c.txs.deciding++
 	t.s.deciding++
+	t.paced.onProposed()
 	if d.Rollback || doomed {
 		t.proposeRollback()
 		return
@@ -143,6 +144,7 @@ func onDecided(r request, e *command.Effect) {
 	t, c := r.tx, r.tx.c
 	c.txs.deciding--
 	t.s.deciding--
+	t.paced.onApplied()
 	if tell := c.node.cfg.Decided; tell != nil {
 		tell(c.now.Sub(t.began), c.now.Sub(t.used))
 	}

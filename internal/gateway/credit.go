@@ -41,6 +41,7 @@ type credit struct {
 	waiting   bool   // it has had no credit since it was starved
 	wide      bool   // it is the target of a bridge, and gets more
 	aim       string // the address that an anonymous producer's next message is expected to go to
+	aimed     bool   // that address is certain, because the adapter calls Aim
 }
 
 func (in *inflow) busy() bool { return in.unapplied > 2*MaxBacklog }

@@ -1,7 +1,7 @@
 package gateway
 
 import (
-	"maps"
+	"cmp"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
@@ -15,8 +15,6 @@ type pacing struct {
 	// it sent to. window is zero if the producer is not paced.
 	holder command.Incarnation
 	window command.HoldWindow
-	// holders has all such addresses by name. It is nil unless the adapter names each message's address with Aim.
-	holders map[string]command.Incarnation
 	// unapplied counts its sends in the log. lastSize is the size in bytes of its latest message, 0 before the first.
 	unapplied, lastSize int
 	queued              bool // it is in inflow.paced
@@ -29,52 +27,61 @@ func (x *pacing) active() bool { return x.window != command.HoldWindow{} }
 
 // heldByPolicy reports whether a full address holds the producer's next message.
 func (p *Producer) heldByPolicy() bool {
-	holder := p.pacing.holder
-	if p.pacing.holders != nil {
-		holder = p.pacing.holders[p.credit.aim]
+	if p.credit.aimed {
+		return p.c.log.HoldsAt(p.credit.aim)
 	}
-	return holder != 0 && p.c.log.Holds(holder)
+	return p.pacing.holder != 0 && p.c.log.Holds(p.pacing.holder)
 }
 
-// noteHolder remembers an address that can hold the producer.
-func (p *Producer) noteHolder(address string, inc command.Incarnation) {
-	holders := p.pacing.holders
-	if holders == nil || holders[address] == inc {
-		return
+// pacedSends has the producer of each paced send of a transaction. Those sends take their places in the windows while
+// the decision is in the log, or a client that does not wait for its commits could fill an address without limit.
+type pacedSends []*Producer
+
+func (s pacedSends) onProposed() {
+	for _, p := range s {
+		p.pacing.unapplied++
 	}
-	if len(holders) >= maxLookups {
-		maps.DeleteFunc(holders, func(_ string, old command.Incarnation) bool { return !p.c.log.Holds(old) })
+}
+
+func (s pacedSends) onApplied() {
+	for _, p := range s {
+		p.pacing.unapplied--
+		p.Replenish()
 	}
-	holders[address] = inc
 }
 
 // onApplied counts a send as applied, which frees a place in a paced producer's window.
-func (p *Producer) onApplied(address string, e *command.Effect) {
+func (p *Producer) onApplied(e *command.Effect) {
 	p.pacing.unapplied--
 	if held, ok := e.Detail.(*command.SenderOpened); ok {
-		p.adaptWindow(address, held.Incarnation, held.Window)
+		p.adaptWindow(held.Incarnation, held.Window)
 	} else if !p.pacing.active() {
 		return
 	} else if p.anonymous() {
-		p.adaptWindow(address, 0, command.HoldWindow{})
+		p.adaptWindow(0, command.HoldWindow{})
 	}
 	p.Replenish()
 }
 
-// adaptWindow adapts an anonymous producer's window to the address of its latest message. Each message to an
-// address that does not hold producers widens the window by one.
-func (p *Producer) adaptWindow(address string, inc command.Incarnation, window command.HoldWindow) {
+// adaptWindow adapts an anonymous producer's window to the address of its latest message. It narrows at once, but
+// widens only by one for each message, because the next may go to a smaller address again.
+func (p *Producer) adaptWindow(inc command.Incarnation, window command.HoldWindow) {
 	switch x := &p.pacing; {
-	case x.holders == nil && p.heldByPolicy(): // it stays held, whatever else was on its way
+	case !p.credit.aimed && p.heldByPolicy(): // it stays held, whatever else was on its way
 	case window != command.HoldWindow{}:
-		x.holder, x.window = inc, window
-		p.noteHolder(address, inc)
+		x.holder, x.window = inc, atMost(window, uint32(p.windowSize()+1))
 	case x.active():
 		x.holder, x.window = 0, command.HoldWindow{Messages: uint32(p.windowSize() + 1)}
 		if x.window.Messages >= producerCredit {
 			x.window = command.HoldWindow{}
 		}
 	}
+}
+
+// atMost narrows a window to a number of messages.
+func atMost(w command.HoldWindow, messages uint32) command.HoldWindow {
+	w.Messages = min(cmp.Or(w.Messages, messages), messages)
+	return w
 }
 
 // windowSize is a paced producer's window in messages.
@@ -137,8 +144,8 @@ func (in *inflow) onPolicies(e *command.Effect) {
 			continue
 		}
 		p.pacing.window = policies.Windows[p.pacing.holder]
-		if p.anonymous() && !p.pacing.active() && policies.Holds {
-			p.pacing.window = anonymousWindow
+		if p.anonymous() && policies.Holds {
+			p.pacing.window = atMost(p.pacing.window, anonymousWindow.Messages)
 		}
 		p.Replenish()
 	}

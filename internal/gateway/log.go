@@ -44,6 +44,8 @@ type Log interface {
 	Writable(bytes int) bool
 	// Holds reports whether an address is full and its policy withholds credit. With 0, it asks about any address.
 	Holds(inc command.Incarnation) bool
+	// HoldsAt is like Holds, for the name of an address.
+	HoldsAt(address string) bool
 	// Level is the feature level that this replica has applied. Nothing may be proposed that needs a higher one.
 	Level() uint32
 	// Message appends a stored message to dst. It returns command.ErrNoMessage if the message is gone.

@@ -47,7 +47,7 @@ func (x *lookup) accept(s pendingSend) {
 	if x.autoDelete {
 		s.t.pin(x.to.name)
 	}
-	s.p.adaptWindow(x.to.name, x.inc, x.window)
+	s.p.adaptWindow(x.inc, x.window)
 	s.accept()
 }
 

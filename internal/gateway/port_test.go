@@ -26,6 +26,7 @@ func (*careless) Backlog() int                   { return 0 }
 func (*careless) Memory() CodecMemory            { return CodecMemory{} }
 func (*careless) Shed()                          {}
 func (*careless) Room() command.Capacity         { return 0 }
+func (*careless) HoldsAt(string) bool            { return false }
 func (*careless) Holds(command.Incarnation) bool { return false }
 func (*careless) Level() uint32                  { return command.Level5 }
 func (*careless) Opened()                        {}

@@ -15,7 +15,6 @@ type request struct {
 	receipt    any
 	deliveries []*Delivery
 	refusal    *Refusal // of a numbered send that this node refuses
-	address    string   // of a send on an anonymous producer
 	size       int      // of a send in bytes, or the number of Allow commands before a fence
 	drain      uint32   // the drain that a fence belongs to
 	noAnswer   bool

@@ -119,7 +119,7 @@ func (p *Producer) Send(m Message) {
 	p.pacing.unapplied++
 	s.Request = c.expect(request{
 		effect: command.EffectSent, answer: onSent, producer: p, receipt: m.Receipt, size: size, noAnswer: m.NoAnswer,
-		address: m.To.name, management: IsManagement(s.Address),
+		management: IsManagement(s.Address),
 	})
 	c.records.add(s)
 	s.Message = nil
@@ -174,7 +174,7 @@ func onSent(r request, e *command.Effect) {
 	p, in := r.producer, &r.producer.c.in
 	in.unapplied -= r.size
 	p.credit.unapplied -= r.size
-	p.onApplied(r.address, e)
+	p.onApplied(e)
 	in.relieved = in.relieved || p.credit.starved
 	if e.Refusal == nil {
 		if !r.noAnswer {

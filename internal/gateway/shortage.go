@@ -41,9 +41,7 @@ func (c *Conn) diskExhausted(size int) bool {
 // Aim names the address of an anonymous producer's next message, and takes its credit back if that must wait. It is for
 // an adapter that enforces the credit itself. Otherwise the gateway goes by the producer's earlier messages.
 func (p *Producer) Aim(address string) {
-	if p.pacing.holders == nil {
-		p.pacing.holders = make(map[string]command.Incarnation)
-	}
+	p.credit.aimed = true
 	if address == p.credit.aim {
 		return
 	}

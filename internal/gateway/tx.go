@@ -69,7 +69,8 @@ type Tx struct {
 	known      command.Known
 
 	txWork
-	late lateWork
+	late  lateWork
+	paced pacedSends
 	// cause explains why the transaction cannot commit. Its Reason is empty as long as it can.
 	cause Cause
 	// began is the time of the first operation, or of its beginning until there is one. used is that of the latest.

@@ -61,6 +61,17 @@ func (m *Machine) Throttled() (all []command.Incarnation) {
 	return all
 }
 
+// ThrottledNames returns the set of the names of the addresses in Throttled.
+func (m *Machine) ThrottledNames() map[string]bool {
+	names := make(map[string]bool)
+	for _, inc := range m.Throttled() {
+		if a := m.addresses.byInc[inc]; a != nil {
+			names[a.name] = true
+		}
+	}
+	return names
+}
+
 // targetOf returns the address of a transaction's send, or nil if it does not exist.
 func (ad *addressTable) targetOf(s *command.TxSend) *address {
 	if s.Target != 0 {

@@ -185,6 +185,7 @@ type sharedCapacity struct {
 type blockedAddresses struct {
 	generation uint64
 	all        []command.Incarnation // ascending
+	names      map[string]bool
 }
 
 // Holds reports whether the senders of an address get no credit, because the address is full and its policy
@@ -196,6 +197,12 @@ func (s *steps) Holds(inc command.Incarnation) bool {
 	}
 	_, found := slices.BinarySearch(h.all, inc)
 	return found
+}
+
+// HoldsAt is like Holds, for the name of an address.
+func (s *steps) HoldsAt(address string) bool {
+	h := s.capacity.blocked.Load()
+	return h != nil && h.names[address]
 }
 
 // Room returns the cluster's capacity level, as this replica has applied it.
@@ -247,7 +254,7 @@ func (s *steps) publishSenders() {
 	s.capacity.level.Store(level)
 	if old, generation := s.capacity.blocked.Load(), s.machine.ThrottleGeneration(); generation > 0 &&
 		(old == nil || old.generation != generation) {
-		s.capacity.blocked.Store(&blockedAddresses{generation, s.machine.Throttled()})
+		s.capacity.blocked.Store(&blockedAddresses{generation, s.machine.Throttled(), s.machine.ThrottledNames()})
 	}
 }
 

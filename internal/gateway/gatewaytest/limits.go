@@ -218,6 +218,7 @@ func (n *node) sendBesideFullQueues(send func(queue string) error) {
 		n.wait(300 * time.Millisecond)
 	}
 	n.fails(send("full.a"), ErrNoAnswer)
+	n.fails(n.dial().Send("full.a", "m"), ErrNoAnswer)
 	n.wait(time.Second)
 	n.depth("full.a", 2)
 	n.depth("other", 2)

@@ -131,6 +131,9 @@ func (n *Node) Holds(inc command.Incarnation) bool {
 	return slices.Contains(throttled, inc) || inc == 0 && len(throttled) > 0
 }
 
+// HoldsAt is like Holds, for the name of an address.
+func (n *Node) HoldsAt(address string) bool { return n.Machine.ThrottledNames()[address] }
+
 // HoldsTooMuch reports whether a link should get no more messages.
 func (n *Node) HoldsTooMuch(conn command.ConnID, link uint32) bool {
 	return n.Machine.Shortage().HoldsTooMuch(conn, link)
