@@ -119,6 +119,9 @@ func (c *conn) route(d openwire.Destination) (to gateway.Destination, no *gatewa
 	if no != nil {
 		return to, no
 	}
+	if first, queue, _ := strings.Cut(address, "::"); first == queue && d.Kind == jms.Queue {
+		address = queue
+	}
 	to, no = c.gw.Route(address, routingOf(d))
 	to.MustExist = virtualTopicOf(d) != "" // a new queue would hide the subscription of that name from its consumers
 	return to, no

@@ -17,6 +17,10 @@ const (
 	queuedCost = 512
 )
 
+// closedTooEarly answers a send that the client repeats after it has closed the session, which deletes its numbers.
+var closedTooEarly = refusal(command.CondIllegalState, "it is unknown whether the message was stored, because its "+
+	"session was closed before a failover: wait for the callbacks of a session before you close it")
+
 // producerTable takes a connection's messages. The producers of a session share its sender.
 type producerTable struct {
 	c     *conn
@@ -145,6 +149,9 @@ func (t *producerTable) onMessage(r *request, p *openwire.Message) {
 	case no != nil && c.reconnected && !p.ResponseRequired:
 		c.gw.LogRefusal("an asynchronous send of a closed session was dropped; with trackMessages, it may be a repeat")
 		t.finish(x)
+		return
+	case no != nil && c.reconnected:
+		r.finish(closedTooEarly)
 		return
 	case no != nil:
 		r.finish(no)
