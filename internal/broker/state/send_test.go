@@ -36,17 +36,19 @@ func (p *peer) wantSend(number uint64, target command.Incarnation, body, conditi
 	}
 }
 
-func TestOnlySkippedNumbersAreRefused(t *testing.T) {
-	b := newBroker(t)
+func TestOnlySkippedNumbersAreRefused(t *testing.T) { skippedSendsScenario(newBroker(t)) }
+
+func skippedSendsScenario(b *testBroker) {
 	p, id := goClient(b, 1, 1)
 	inc := p.numbered(id).Incarnation
 	p.wantSend(5, inc, "five", "")
 	p.do(1, &command.SendSkip{Conn: p.id, Link: 2, Through: 8})
 	p.wantSend(9, inc, "nine", "")
 	p.do(1, &command.SendSkip{Conn: p.id, Link: 2, Through: 9})
-	for n, want := range map[uint64]string{5: "", 6: command.CondForced, 8: command.CondForced, 9: ""} {
-		p.wantSend(n, inc, "again", want)
-	}
+	p.wantSend(5, inc, "again", "")
+	p.wantSend(6, inc, "late", command.CondForced)
+	p.wantSend(8, inc, "late", command.CondForced)
+	p.wantSend(9, inc, "again", "")
 	b.wantDepth("q", 2, 2)
 	p.do(1, &command.SenderEnd{Conn: p.id, Link: 2})
 	b.wantNoKeys(keys.Refusal)

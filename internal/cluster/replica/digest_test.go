@@ -147,6 +147,7 @@ func TestDivergedChangesNeverReachTheDisk(t *testing.T) {
 		}
 	}
 	a := &applier{node: 2, machine: divergedMachine{}, state: unwritableState{t: t}, batch: new(kv.Batch)}
+	a.proposals = newProposalQueue(cryptoRandom)
 	a.gathered = []*pb.Entry{{Index: proto.Uint64(5), Data: []byte("x")}}
 	if err := a.applyGroup(); !errors.Is(err, ErrDiffers) {
 		t.Errorf("the entry: %v", err)
