@@ -17,7 +17,7 @@ var activeMQDifferences = []*known{
 	},
 	{
 		topic: "`JMSRedelivered` after a consumer has closed",
-		call:  "message .*after=.*(detach.*(in-individual|recover-)|rollback)",
+		call:  "message .*(after=.*(detach.*(in-individual|recover-)|rollback)|durable .*close-transacted, detach)",
 		name:  "JMSRedelivered|" + deliveryCount, theirs: "false|" + absent, ours: `true|Integer:\d`,
 	},
 	{
