@@ -80,6 +80,7 @@ public final class CutWork {
         connection = (ActiveMQConnection) factory.createConnection();
         connection.setExceptionListener(e -> System.err.println("the connection reports " + e));
         connection.start();
+        connection.addTransportListener(new MissedFailure(connection));
         sessions.clear();
         for (String kind : kinds) {
             sessions.add(new JobSession(connection, JobSession.Kind.valueOf(kind), prefix + "." + sessions.size()));
