@@ -21,7 +21,8 @@ func (a *applier) applyEntry(e *pb.Entry, effects []command.Effect) ([]command.E
 	}
 	if t := e.GetType(); t != pb.EntryNormal {
 		// Ignoring an unknown entry would make the replicas diverge (see [7.1] in docs/internals/rules.md).
-		return effects, fmt.Errorf("entry %d: %w: it is of type %d, which this version doesn't know: run the version that the other nodes run", index, command.ErrNewer, t)
+		return effects, fmt.Errorf("entry %d: %w: it is of type %d, which this version doesn't know: "+
+			"run the version that the other nodes run", index, command.ErrNewer, t)
 	}
 	if len(e.Data) == 0 {
 		return effects, nil
