@@ -1,5 +1,5 @@
-// Package testkit holds the check that the tests of all packages share. The packages below it inject faults and find
-// leaks.
+// Package testkit holds what the tests of all packages share: a check for errors, the choice between the fast and the
+// long form, and how long to wait. The packages below it inject faults and find leaks.
 package testkit
 
 import "testing"

@@ -1,0 +1,31 @@
+package testkit
+
+import (
+	"os"
+	"testing"
+	"time"
+)
+
+// Patience is how long a test waits for something that must happen. It only turns a hang into a failure with a
+// message, so it is far above what a busy machine needs. No test asserts that something happens within it.
+const Patience = 2 * time.Minute
+
+// Long reports whether tests run in their long form, with all repeats, sizes, client releases and servers.
+// The parts of "make long" select it by setting ONCEMQ_LONG.
+func Long() bool { return os.Getenv("ONCEMQ_LONG") != "" }
+
+// LongOnly skips a test unless it runs in the long form.
+func LongOnly(tb testing.TB) {
+	tb.Helper()
+	if !Long() {
+		tb.Skip("runs only in the long form: set ONCEMQ_LONG=1")
+	}
+}
+
+// ByForm returns fast in the fast form of the tests, and long in the long form.
+func ByForm[T any](fast, long T) T {
+	if Long() {
+		return long
+	}
+	return fast
+}
