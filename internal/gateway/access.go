@@ -59,7 +59,7 @@ func gives(permit *command.Permit, right command.Permission, address string) boo
 func (a *access) adoptCredential() {
 	switch own := a.c.opts.Credential; {
 	case own == nil:
-	case a.c.log.Level() >= command.Level5:
+	case a.c.has(command.ConnectionRoles):
 		a.roles = own.Roles
 	default:
 		a.ceiling = own.Permit

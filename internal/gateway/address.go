@@ -91,7 +91,7 @@ func (c *Conn) Route(address string, routing command.Routing) (Destination, *Ref
 
 // routeQualified is Route for address::queue. The state decides whether the two belong together.
 func (c *Conn) routeQualified(address, queue string, routing command.Routing) (Destination, *Refusal) {
-	if routing == command.Multicast || c.log.Level() < command.Level5 {
+	if routing == command.Multicast || !c.has(command.QualifiedQueues) {
 		return Destination{}, notImplemented("sending to one subscription instead of its topic")
 	}
 	for _, name := range []string{address, queue} {
@@ -113,7 +113,7 @@ type target struct {
 
 func (c *Conn) targetOf(to Destination) target {
 	if command.IsTemporary(to.name) {
-		return target{to, to.DropIfGone && c.log.Level() >= command.Level4}
+		return target{to, to.DropIfGone && c.has(command.GoneTemporaryDrops)}
 	}
 	return target{to, to.qualified == "" && !to.MustExist && c.access.mayCreate(to.name)}
 }
@@ -190,7 +190,7 @@ func (c *Conn) ParseSelector(text string) ([]byte, *Refusal) {
 	} else if err != nil {
 		return nil, refuse(command.CondInvalid, err.Error())
 	}
-	if c.log.Level() < command.Level3 {
+	if !c.has(command.TypedSelectors) {
 		return s.AppendUntyped(nil), nil
 	}
 	return s.AppendTo(nil), nil

@@ -72,7 +72,7 @@ func (k *Consumer) unsettledLeft() int {
 		return 0
 	}
 	limit := MaxUnsettled + min(k.unsettledInTx, command.MaxTxOperations)
-	if k.settlesAtCommit && k.c.log.Level() >= command.Level5 {
+	if k.settlesAtCommit && k.c.has(command.HoldsWholeTransaction) {
 		limit = MaxUnsettled + command.MaxTxOperations
 	}
 	return limit - k.port.Unsettled() - len(k.outbox.sending) - k.outbox.queue.len()

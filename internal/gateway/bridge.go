@@ -36,7 +36,7 @@ type bridgeSource struct {
 func (k *Consumer) claimAtOpen(claim command.BridgeClaim, open *command.LinkOpen) {
 	k.bridge = &bridgeSource{}
 	open.Create = open.Create && !claim.Final
-	if k.c.log.Level() >= command.Level5 {
+	if k.c.has(command.ClaimAtOpen) {
 		claim.Link = k.link
 		open.Bridge = &claim
 		k.bridge.granted = &Claimed{Keyed: !claim.Key.IsZero()}
@@ -64,12 +64,12 @@ func (k *Consumer) ClaimSource(claim command.BridgeClaim, done func(Claimed)) {
 }
 
 func (c *Conn) claim(claim *command.BridgeClaim, ended *bool, done func(Claimed)) {
-	if c.log.Level() < command.Level4 {
+	if !c.has(command.BridgeClaims) {
 		done(Claimed{Refusal: refuse(command.CondPrecondition,
 			"a bridge needs feature level 4 at both ends: upgrade every node, then run oncemq cluster finalize")})
 		return
 	}
-	if c.log.Level() < command.Level5 {
+	if !c.has(command.BridgeKeys) {
 		claim.Key, claim.Cluster = command.BridgeKey{}, [16]byte{}
 	}
 	claim.Conn = c.id

@@ -17,17 +17,6 @@ type Catalog struct{ c *Conn }
 // Catalog returns the connection's catalog.
 func (c *Conn) Catalog() Catalog { return Catalog{c} }
 
-// RequireLevel3 refuses a feature, named by what, while the cluster is below feature level 3.
-func (c *Conn) RequireLevel3(what string) *Refusal { return c.requireLevel(command.Level3, what) }
-
-func (c *Conn) requireLevel(level uint32, what string) *Refusal {
-	if c.log.Level() >= level {
-		return nil
-	}
-	return refuse(command.CondPrecondition,
-		fmt.Sprintf("%s needs feature level %d: upgrade every node, then run oncemq cluster finalize", what, level))
-}
-
 // Sync calls done once all earlier commands of the connection are applied, unless the connection ends first.
 func (c *Conn) Sync(done func()) {
 	if c.phase == phaseOpen {
@@ -43,7 +32,7 @@ func (cat Catalog) usable() *Refusal {
 	if r := cat.c.checkOpen(); r != nil {
 		return r
 	}
-	return cat.c.RequireLevel3("this request")
+	return cat.c.Require(command.CatalogRequests, "this request")
 }
 
 // ask proposes a command unless check, which may be nil, refuses it.

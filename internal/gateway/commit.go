@@ -102,7 +102,7 @@ func (t *Tx) decide() {
 
 func (t *Tx) proposeCommit() {
 	c, d := t.c, &t.decision
-	if d.ByCause && c.log.Level() >= command.Level3 {
+	if d.ByCause && c.has(command.FailuresByCause) {
 		for i := range t.settles {
 			t.settles[i].ByCause = true
 		}

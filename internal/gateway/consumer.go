@@ -109,11 +109,11 @@ func (s *Session) AddConsumer(o ConsumerOptions, port ConsumerPort) (*Consumer, 
 		Create:  !o.Temporary.wanted() && (command.IsWildcard(from.Address) || c.access.mayCreate(from.Address)),
 		Dynamic: s.temporaryKind(o.Temporary), Lifetime: o.Temporary.Lifetime,
 	}
-	if o.Filter != nil && o.Subscription.Named() && c.log.Level() >= command.Level3 {
+	if o.Filter != nil && o.Subscription.Named() && c.has(command.StoredSelectorText) {
 		open.FilterText = o.FilterText
 	}
 	k.settlesAtCommit = o.SettlesAtCommit
-	open.KeepMessages = o.Subscription.Durable && !o.Replace && c.log.Level() >= command.Level5
+	open.KeepMessages = o.Subscription.Durable && !o.Replace && c.has(command.ReplacementKeepsMessages)
 	if from.existing() {
 		k.visitor, open.Routing = true, command.AnyRouting // it reads a queue, which may be a topic's
 		open.Create = open.Create && from.Queue == from.Address && from.Routing != command.Multicast
@@ -134,7 +134,7 @@ func (s *Session) checkConsumer(o *ConsumerOptions) (r *Refusal) {
 		return r
 	}
 	if o.NoTakeOver || o.Source.SubscriptionID != 0 {
-		if r = s.c.RequireLevel3("this consumer"); r != nil {
+		if r = s.c.Require(command.ConsumerByID, "this consumer"); r != nil {
 			return r
 		}
 	}

@@ -15,7 +15,7 @@ func (c *Conn) allowedDisposal(address string, d command.Disposal) command.Dispo
 	if d.IsZero() || command.IsTemporary(address) {
 		return command.Disposal{}
 	}
-	switch r := c.requireLevel(command.Level5, "it"); {
+	switch r := c.Require(command.Disposals, "it"); {
 	case r != nil:
 		c.logNoDisposal(address, r.Description)
 	case !c.access.has(command.PermConsume, address) && !c.access.has(command.PermDelete, address):

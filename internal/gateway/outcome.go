@@ -55,7 +55,7 @@ func (c *Conn) AskOutcome(id command.TxID, decide bool, done func(Answer)) {
 // AskOutcomeOf is AskOutcome with decide, for a transaction of the session that this client has opened with a
 // SessionOptions.Nonce, on any of its connections. If the state has no such session, the outcome is TxExpired.
 func (c *Conn) AskOutcomeOf(sessionNonce [16]byte, number uint64, done func(Answer)) {
-	if r := c.RequireLevel3("this request"); r != nil {
+	if r := c.Require(command.OutcomeByNonce, "this request"); r != nil {
 		done(Answer{Refusal: r})
 		return
 	}
@@ -101,7 +101,7 @@ func CheckXID(xid string) *Refusal {
 // AskBranch commits, rolls back or forgets a prepared transaction, or lists them all (C15). The list needs no xid.
 // Before feature level 3, command.BranchRelease is an ordinary rollback.
 func (c *Conn) AskBranch(action command.BranchAction, xid string, done func(Answer)) {
-	if action == command.BranchRelease && c.log.Level() < command.Level3 {
+	if action == command.BranchRelease && !c.has(command.ReleasedBranches) {
 		action = command.BranchRollback
 	}
 	if action == command.BranchList {

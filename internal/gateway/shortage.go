@@ -77,7 +77,7 @@ func (p *Producer) heldBack() bool {
 		return true // that message may fill the address, and the next would be refused
 	case room == command.CapacityOK:
 		return false
-	case full && (c.log.Level() < command.Level5 || w.untransacted && len(c.txs.byID) == 0):
+	case full && (!c.has(command.WorkersPassLimits) || w.untransacted && len(c.txs.byID) == 0):
 		return true // the state would refuse it
 	default:
 		return c.now.Before(w.pausedUntil) || !p.s.consuming()
@@ -139,7 +139,7 @@ func (p *Producer) sendWhileShort(m *Message, t *Tx) bool {
 		t.exempt.by = p.s
 	}
 	p.stopIfHeldBack()
-	mayPass := room != command.CapacityFull || c.log.Level() >= command.Level5 && p.s.consuming()
+	mayPass := room != command.CapacityFull || c.has(command.WorkersPassLimits) && p.s.consuming()
 	return mayPass && !c.diskExhausted(t.bytes+size)
 }
 

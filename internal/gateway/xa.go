@@ -35,7 +35,7 @@ func (x *XA) admit(xid XID, code XACode) *XAError {
 	}
 	r := x.c.checkOpen()
 	if r == nil {
-		r = x.c.RequireLevel3("XA")
+		r = x.c.Require(command.XABranches, "XA")
 	}
 	if r == nil {
 		r = x.c.access.check(command.PermSend, AddressPrepared)

@@ -119,7 +119,7 @@ func (b *Branch) finish(d Decision, others joinedWork, done func(*XAError)) {
 	t := b.tx
 	t.sends = append(t.sends, others.sends...)
 	t.settles = append(t.settles, others.settles...)
-	if len(others.senders) > 0 && t.c.log.Level() >= command.Level4 {
+	if len(others.senders) > 0 && t.c.has(command.JoinsAcrossUsers) {
 		d.joined = others.senders
 	}
 	if others.cause.Reason != "" {

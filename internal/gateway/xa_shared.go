@@ -144,7 +144,7 @@ func (bt *branchTable) join(b *Branch, resume bool) *XAError {
 	switch {
 	case s == nil || s.phase == branchOver:
 		return unknownBranch(b.name)
-	case b.isGuestOf(s) && b.x.c.log.Level() < command.Level4:
+	case b.isGuestOf(s) && !b.x.c.has(command.JoinsAcrossUsers):
 		return xaError(XAFailed, b.name, "belongs to another user, and joining it needs feature level 4: "+
 			"upgrade every node, then run oncemq cluster finalize")
 	case s.phase == branchDeciding:

@@ -65,7 +65,7 @@ func (c *conn) open(h hello, r *request) {
 	c.opening = r
 	c.recovering = h.attempt > 1
 	// Open would refuse too, but through a codec that the gateway does not have until Handshake.Codec has returned.
-	if no := c.gw.RequireLevel3("Open MQ's protocol"); no != nil {
+	if no := c.gw.Require(command.OpenMQClients, "Open MQ's protocol"); no != nil {
 		c.gw.Close(command.EndClosed, no.Description)
 		c.Refused(no)
 		return
