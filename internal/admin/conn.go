@@ -80,7 +80,7 @@ func (a *api) closeConnection(w http.ResponseWriter, r *http.Request) {
 	id := command.ConnID(pathID(r))
 	byGateway, ok := read(a, w, r, func(m *state.Machine) bool {
 		level, _ := m.Level()
-		return level >= command.Level4
+		return command.CloseByGateway.In(level)
 	})
 	if !ok {
 		return

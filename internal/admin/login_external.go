@@ -195,7 +195,7 @@ func (a *api) testAdmission(ctx context.Context, id logins.Identity, note auth.T
 	switch {
 	case err != nil:
 		return err
-	case f.level < command.Level4:
+	case !command.ExternalUsers.In(f.level):
 		return errors.New(`external users need feature level 4: upgrade all nodes, then run "oncemq cluster finalize"`)
 	case f.local:
 		return fmt.Errorf("%w: a local user has the name %q", auth.ErrDenied, id.Name)

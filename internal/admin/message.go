@@ -100,7 +100,7 @@ func (a *api) send(w http.ResponseWriter, r *http.Request) {
 	}
 	head, _ := sections.NumericHead()
 	publish := &command.Publish{Address: name, Message: sections.WithHead(head), User: callerOf(r).withQuotas()}
-	if level >= command.Level5 {
+	if command.PublishNamesUser.In(level) {
 		publish.User = callerOf(r).name // a policy may stamp it on the message
 	}
 	if e, err := a.Node.Request(r.Context(), publish); succeeded(w, e, err, adviseCheck) {

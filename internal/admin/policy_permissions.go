@@ -78,7 +78,7 @@ func (c *policyChange) check(author *command.Permit) *missingPermission {
 	if c.changes(command.StampSender) {
 		return &missingPermission{command.PermManage, toCluster, "stamp-sender decides which senders' names can be trusted"}
 	}
-	if c.level >= command.Level3 || !actsOnMessages(c.new) {
+	if command.PolicyWithinGrant.In(c.level) || !actsOnMessages(c.new) {
 		return nil
 	}
 	for _, source := range reachAtLevel2(c.pattern) {
@@ -91,7 +91,7 @@ func (c *policyChange) check(author *command.Permit) *missingPermission {
 	return nil
 }
 
-// reachAtLevel2 returns patterns that cover what a policy can reach below command.Level3 beyond its own
+// reachAtLevel2 returns patterns that cover what a policy can reach below feature level 3 beyond its own
 // pattern. The subscriptions need not exist yet, since an older node would not refuse them later.
 func reachAtLevel2(policy string) (more []string) {
 	words := strings.Split(policy, ".")

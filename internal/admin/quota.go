@@ -47,7 +47,7 @@ func (a *api) creator(w http.ResponseWriter, r *http.Request) (user string, ok b
 		return "", true
 	}
 	return read(a, w, r, func(m *state.Machine) string {
-		if level, _ := m.Level(); level < command.Level3 {
+		if level, _ := m.Level(); !command.RecordedCreators.In(level) {
 			return ""
 		}
 		return c.name

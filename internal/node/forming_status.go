@@ -129,7 +129,7 @@ func (d *joinHandler) grant(ctx context.Context, request *statusRequest) (string
 	if err != nil {
 		return "", err
 	}
-	if request.Site == command.MainSite && d.replica.Level() < command.Level4 {
+	if request.Site == command.MainSite && !command.Sites.In(d.replica.Level()) {
 		request.Site = "" // such a cluster has no other site
 	}
 	token, eff, err := d.members.Token(ctx, tokenLifetime, uint64(replace), request.Site)

@@ -50,7 +50,7 @@ func (x *moveOperator) step() {
 	case pick == 0 && len(n.step.Machine().Connections()) > 0:
 		all := n.step.Machine().Connections()
 		level, _ := n.step.Machine().Level()
-		x.do(&command.ConnClose{Target: all[w.rng.IntN(len(all))].Conn, ByGateway: level >= command.Level4},
+		x.do(&command.ConnClose{Target: all[w.rng.IntN(len(all))].Conn, ByGateway: command.CloseByGateway.In(level)},
 			next("operator closes a connection"))
 	case pick < 4:
 		x.sent++

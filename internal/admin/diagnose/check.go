@@ -113,7 +113,7 @@ func checkCluster(ctx context.Context, from admin.Source, _ admin.Check) (admin.
 // confirmUp asks either the standbys or the other members, and clears Up for each that does not say that it has caught
 // up. The note names those. The log calls a member up while it fetches a snapshot, and for some seconds after it hangs.
 func confirmUp(ctx context.Context, from admin.Source, cluster *admin.Cluster, standbys bool) (note string, err error) {
-	if cluster.Level < command.Level4 || cluster.Forming != "" {
+	if !command.MembersReportResources.In(cluster.Level) || cluster.Forming != "" {
 		return "", nil // some members may be unable to answer
 	}
 	path := admin.Path("cluster", admin.ResourcesList)

@@ -42,7 +42,7 @@ const (
 
 // TxOperationLimit returns how many sends and settlements a transaction may have at a feature level.
 func TxOperationLimit(level uint32) int {
-	if level < Level5 {
+	if !LargeTransactions.In(level) {
 		return 10_000
 	}
 	return MaxTxOperations

@@ -13,8 +13,20 @@ func (f Feature) Level() uint32 { return uint32(f) }
 // In reports whether a cluster at a feature level has f.
 func (f Feature) In(level uint32) bool { return level >= f.Level() }
 
+// NewIn reports whether f arrives with a feature level, so that the upgrade to that level must migrate the state.
+func (f Feature) NewIn(level uint32) bool { return level == f.Level() }
+
 // The features, by level. Each comment says what holds from that level on.
 const (
+	// Grants limits users to the permissions that they are granted; before, every user has the client role.
+	Grants Feature = Level2
+	// EventTopics creates an event topic on demand.
+	EventTopics Feature = Level2
+	// UniqueIncarnations keeps an entry from giving a new address the incarnation of one that it has deleted.
+	UniqueIncarnations Feature = Level2
+	// TrafficCounterCost counts an address's traffic counters against the memory budget.
+	TrafficCounterCost Feature = Level2
+
 	// OpenMQClients admits clients of Open MQ's protocol.
 	OpenMQClients Feature = Level3
 	// CatalogRequests lets a client claim its ID, and create, query and delete addresses and subscriptions without a link.
@@ -23,6 +35,8 @@ const (
 	ConsumerByID Feature = Level3
 	// OutcomeByNonce lets a client ask for an outcome by the nonce of its session.
 	OutcomeByNonce Feature = Level3
+	// ReplyQueues allows the temporary queues of DynamicReplies.
+	ReplyQueues Feature = Level3
 	// XABranches allows XA transactions.
 	XABranches Feature = Level3
 	// ReleasedBranches allows BranchRelease, a rollback that counts no failure.
@@ -33,16 +47,125 @@ const (
 	TypedSelectors Feature = Level3
 	// StoredSelectorText makes a named subscription keep the text of its selector.
 	StoredSelectorText Feature = Level3
+	// RecordedCreators records which user creates an address or a subscription, for quotas.
+	RecordedCreators Feature = Level3
+	// PolicyWithinGrant applies a policy only to the addresses that a grant with the same pattern covers.
+	PolicyWithinGrant Feature = Level3
+	// DeadLetterGrants lets a grant reach a dead-letter queue only by DLQ. or through its origin, when permits are
+	// compared.
+	DeadLetterGrants Feature = Level3
+	// PoliciesSweep applies a changed policy to the messages that are already stored.
+	PoliciesSweep Feature = Level3
+	// StoredLifetimes keeps the inputs of a message's timer, so that a changed policy can compute it again.
+	StoredLifetimes Feature = Level3
+	// AttachableTargets demands dead-letter and expiry addresses to which clients can attach.
+	AttachableTargets Feature = Level3
+	// ForwardsAreAdmitted applies an address's policies to the messages that come from other addresses; before, they are
+	// simply appended.
+	ForwardsAreAdmitted Feature = Level3
+	// FirstSendIsLimited applies an address's limits to the send that creates it.
+	FirstSendIsLimited Feature = Level3
+	// OperatorSendIsLimited refuses an operator's send to a full address with when-full=hold.
+	OperatorSendIsLimited Feature = Level3
+	// EmptyTopicIsUnlimited exempts a topic without subscriptions from its limits.
+	EmptyTopicIsUnlimited Feature = Level3
+	// RefusesIfCannotEvict makes a full address refuse a message if it should evict one but cannot.
+	RefusesIfCannotEvict Feature = Level3
+	// EvictsDelayedNotHeld makes eviction count and remove delayed messages, and leave held and purged ones out of the
+	// size.
+	EvictsDelayedNotHeld Feature = Level3
+	// PreparedSendsReserve reserves capacity for the sends of a prepared transaction.
+	PreparedSendsReserve Feature = Level3
+	// StrandedSendsDie dead-letters a prepared send whose queue has become a topic.
+	StrandedSendsDie Feature = Level3
+	// DelayedAreMovable lets an operator move or delete a delayed message.
+	DelayedAreMovable Feature = Level3
+	// DelayHonoursSelectors keeps a delayed message only for the subscriptions that select it.
+	DelayHonoursSelectors Feature = Level3
+	// ExpiryHonoursSelectors counts and forwards an expired message only where it is selected and not purged.
+	ExpiryHonoursSelectors Feature = Level3
+	// BackOffPerSubscription gives each subscription its own back-off for a message; before, all wait for the longest.
+	BackOffPerSubscription Feature = Level3
+	// DeletionUpdatesDeliveries makes the entry that deletes an address rewrite the records of its deliveries.
+	DeletionUpdatesDeliveries Feature = Level3
+	// ExclusiveFreesGroups frees the message groups of an exclusive subscription's inactive links.
+	ExclusiveFreesGroups Feature = Level3
+	// CanonicalLastValues treats equal last values as one however they are encoded, and null as none.
+	CanonicalLastValues Feature = Level3
+	// ReplacementNeedsDifference makes a message that replaces a last value need capacity only for the difference in size.
+	ReplacementNeedsDifference Feature = Level3
+	// PurgeForgetsLastValues ignores the last value of a purged message.
+	PurgeForgetsLastValues Feature = Level3
+	// FirstArrivalDecides keeps a message that is moved back to its queue from replacing a newer last value.
+	FirstArrivalDecides Feature = Level3
+	// LateValueDoesNotReplace keeps a message from replacing a last value after a back-off, or once it has expired.
+	LateValueDoesNotReplace Feature = Level3
+	// CanonicalDuplicateIDs treats an integer as one duplicate ID in every encoded width.
+	CanonicalDuplicateIDs Feature = Level3
+	// ImportsAreNoDuplicates stores an imported message even if its duplicate ID is known.
+	ImportsAreNoDuplicates Feature = Level3
+	// DeathCountsHops records how many automatic moves in a row a message has made.
+	DeathCountsHops Feature = Level3
+	// DeathNamesSubscription records the ID of the subscription in which a message has died.
+	DeathNamesSubscription Feature = Level3
+	// DeathHasLastError describes a death at the redelivery limit with the consumer's last report.
+	DeathHasLastError Feature = Level3
+	// RewordedRefusals uses the second wording of the refusals that numbered sends store.
+	RewordedRefusals Feature = Level3
+	// ProportionalJobs gives background jobs about as many steps as the entry's own work took, instead of the most.
+	ProportionalJobs Feature = Level3
+	// PagingSavesMemory stops counting a long backlog's plain messages against the memory budget.
+	PagingSavesMemory Feature = Level3
+	// SharedBodyCost counts a reference that several bodies share once against the memory budget.
+	SharedBodyCost Feature = Level3
+	// HigherDuplicateCost counts 144 bytes for a duplicate ID instead of 128.
+	HigherDuplicateCost Feature = Level3
+	// BodiesInLog lets the store point into the log's files instead of copying large values.
+	BodiesInLog Feature = Level3
+	// FiveVoters lets a cluster grow to five voters instead of three.
+	FiveVoters Feature = Level3
+	// ShrinksToOneVoter lets a cluster demote voters that stay, until one is left.
+	ShrinksToOneVoter Feature = Level3
+	// DigestAwaitsMajority blames a node for its digest only when the missing reports cannot outvote the others.
+	DigestAwaitsMajority Feature = Level3
 
 	// BridgeClaims lets a bridge claim a source or a target in this cluster.
 	BridgeClaims Feature = Level4
+	// Sites gives each member a site.
+	Sites Feature = Level4
+	// ExternalUsers admits the users of LDAP and OpenID Connect.
+	ExternalUsers Feature = Level4
+	// PlainByDefault lets clients send passwords over TLS by default, unless the cluster had users before.
+	PlainByDefault Feature = Level4
+	// LostDeleteCloses closes a user's connections when it loses the delete permission.
+	LostDeleteCloses Feature = Level4
+	// CloseByGateway lets a connection's own node carry out an operator's close.
+	CloseByGateway Feature = Level4
 	// GoneTemporaryDrops lets a sender ask that messages to a deleted temporary address be dropped without an error.
 	GoneTemporaryDrops Feature = Level4
+	// ConsumerSelectors lets a consumer of an existing subscription add a selector of its own.
+	ConsumerSelectors Feature = Level4
+	// SharingByID lets consumers that name an unshared subscription by ID read it together.
+	SharingByID Feature = Level4
+	// LastConsumerFreesName ends a shared subscription that is not durable as soon as its last consumer closes.
+	LastConsumerFreesName Feature = Level4
 	// JoinsAcrossUsers lets connections of different users work in one XA branch.
 	JoinsAcrossUsers Feature = Level4
+	// ForgetKeepsHeuristic keeps the record of a heuristic XA outcome for its owner when an operator forgets it.
+	ForgetKeepsHeuristic Feature = Level4
+	// SkippedAreNotReturned keeps a skip marker from counting as a returned message.
+	SkippedAreNotReturned Feature = Level4
+	// StoredArrivalTimes stores the time at which a message arrived.
+	StoredArrivalTimes Feature = Level4
+	// EarlyCommits lets a follower among three voters commit an entry before the leader does.
+	EarlyCommits Feature = Level4
+	// MembersReportResources means that every member can say whether it has caught up.
+	MembersReportResources Feature = Level4
 
 	// ConnectionRoles makes the state keep each connection within the roles of its credential.
 	ConnectionRoles Feature = Level5
+	// LargeTransactions allows MaxTxOperations in a transaction instead of 10,000.
+	LargeTransactions Feature = Level5
 	// HoldsWholeTransaction lets a consumer that settles at commit hold the deliveries of a whole transaction.
 	HoldsWholeTransaction Feature = Level5
 	// WorkersPassLimits lets sends pass a full cluster or quota if they help a backlog to shrink.
@@ -53,8 +176,55 @@ const (
 	ReplacementKeepsMessages Feature = Level5
 	// Disposals lets a client have an address or a subscription deleted once it is unused.
 	Disposals Feature = Level5
+	// UnreadTopicsAreDeleted auto-deletes a topic that a send has created and that has no subscription.
+	UnreadTopicsAreDeleted Feature = Level5
+	// PublishNamesUser names the user in every operator's send, because a policy may stamp it on the message.
+	PublishNamesUser Feature = Level5
+	// PrepareKeepsSenders attributes each send of a prepared branch to the user that sent it.
+	PrepareKeepsSenders Feature = Level5
+	// Itineraries makes a message no duplicate at an address that it has been in.
+	Itineraries Feature = Level5
+	// HistoryOutranksAnnotations drops only the annotations of consumers when a message's annotations grow too large.
+	HistoryOutranksAnnotations Feature = Level5
+	// DeathFollowsRoutes treats a routed message's first death as its first, and records its path.
+	DeathFollowsRoutes Feature = Level5
+	// IndexedSelectors indexes equality selectors, and lets a scan return only to the messages that it had to pass.
+	IndexedSelectors Feature = Level5
+	// ScansSkipGaps skips a series of chunks without messages in one step.
+	ScansSkipGaps Feature = Level5
+	// LongScanIsATurn counts a long scan as a link's turn, so that it does not hold up the other links.
+	LongScanIsATurn Feature = Level5
+	// TurnsByAddress shares out dispatch among addresses instead of subscriptions.
+	TurnsByAddress Feature = Level5
+	// NoStaleReturns stops tracking the stale entries of the old heap of returned messages.
+	NoStaleReturns Feature = Level5
+	// AllWaitingArePaged stops counting the waiting messages of a long backlog against the memory budget, whatever their
+	// state.
+	AllWaitingArePaged Feature = Level5
+	// ReadsCostSteps charges a step for a message that may have to be read from disk.
+	ReadsCostSteps Feature = Level5
+	// HigherAddressCost counts 256 bytes more for an address than level 1 does.
+	HigherAddressCost Feature = Level5
+	// PartsAreFree leaves the parts of unfinished large commands out of the memory in use.
+	PartsAreFree Feature = Level5
 	// ClaimAtOpen claims a bridge's source in the command that opens its consumer.
 	ClaimAtOpen Feature = Level5
 	// BridgeKeys gives a bridge a key, and lets it name the cluster that it expects.
 	BridgeKeys Feature = Level5
+	// FormerClusterID remembers the first cluster ID that has been replaced.
+	FormerClusterID Feature = Level5
+	// ForgottenClaimUnsubscribes deletes the subscription of a bridge that its source has forgotten.
+	ForgottenClaimUnsubscribes Feature = Level5
+	// PutDuringRemoval allows a change to a bridge that is being removed.
+	PutDuringRemoval Feature = Level5
+	// PutRestartsHaltedBridge makes a halted bridge connect again when it is changed.
+	PutRestartsHaltedBridge Feature = Level5
+	// ResetLeavesDoubt marks a reset bridge as in doubt while its remote source may hold deliveries.
+	ResetLeavesDoubt Feature = Level5
+	// HaltedBridgeCleansUp lets the removal of a halted bridge clean up at its ends.
+	HaltedBridgeCleansUp Feature = Level5
+	// HealthReports makes members report their speed, so that a slow leader hands over.
+	HealthReports Feature = Level5
+	// Witnesses lets a follower among five voters commit early, with the report of another follower.
+	Witnesses Feature = Level5
 )

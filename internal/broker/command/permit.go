@@ -103,7 +103,7 @@ func (p *Permit) Allows(perms Permission, address string) bool {
 
 // Includes reports whether the permit gives all that a grant gives, by the rules of a feature level.
 func (p *Permit) Includes(level uint32, g Grant) bool {
-	if level < Level3 {
+	if !DeadLetterGrants.In(level) {
 		return p.allows(g.Perms, g.Pattern, grantCoversAtLevel2)
 	}
 	return p.Allows(g.Perms, g.Pattern)

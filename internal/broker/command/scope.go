@@ -13,13 +13,13 @@ const deadEventsPrefix = DeadLetterPrefix + EventsPrefix
 // be the name of a wildcard subscription. A dead-letter queue follows only patterns that begin with DLQ., because a
 // limit meant for all queues would otherwise discard dead letters too.
 //
-// From Level3 on, a policy applies only to addresses that a grant with the same pattern covers. Below it, the * of a
-// policy also matches the word # of a wildcard subscription, and a leading wildcard also matches $events.
+// With PolicyWithinGrant, a policy applies only to addresses that a grant with the same pattern covers. Before, the *
+// of a policy also matches the word # of a wildcard subscription, and a leading wildcard also matches $events.
 func PolicyApplies(level uint32, policy, address string) bool {
 	switch {
 	case isDeadLetterQueue(address) && !isDeadLetterQueue(policy):
 		return false
-	case level < Level3:
+	case !PolicyWithinGrant.In(level):
 		return pattern.Match(policy, address)
 	}
 	return covers(policy, address)

@@ -78,7 +78,7 @@ func (ac *accessControl) subjectInfo(s command.Subject) (info AccessInfo, ok boo
 		info.Grants = builtin.Grants
 		return info, true
 	}
-	if ok = !s.Role && ac.users[s.Name] != nil; ok && ac.cluster.level.number < levelAccess {
+	if ok = !s.Role && ac.users[s.Name] != nil; ok && !ac.cluster.has(command.Grants) {
 		info.Roles = []string{command.RoleClient}
 	}
 	return info, ok

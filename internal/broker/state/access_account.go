@@ -142,7 +142,7 @@ func (as *accounts) forgetQueues(a *address) {
 // recordsCreator reports whether new addresses and subscriptions are recorded as created by x. They are
 // recorded even if x has no quota, so that a quota that is set later starts from the right count.
 func (ac *accessControl) recordsCreator(x *account) bool {
-	return ac.cluster.since(command.Level3) && ac.users[x.name] != nil
+	return ac.cluster.has(command.RecordedCreators) && ac.users[x.name] != nil
 }
 
 // noteCreator counts a new address against the user that created it.

@@ -26,7 +26,7 @@ func (m *Machine) OffersPlain() (offers, final bool) {
 	if m.access.requireUser {
 		return m.access.offersPlain, true
 	}
-	return m.cluster.since(command.Level4), false
+	return m.cluster.has(command.PlainByDefault), false
 }
 
 func (ac *accessControl) isExternal(name string) bool {

@@ -103,7 +103,7 @@ func (ac *accessControl) changeUserPut(c *command.UserPut, _ *plan) {
 	if !ac.requireUser {
 		ac.requireUser = true
 		ac.userSeed = c.Seed
-		ac.offersPlain = ac.cluster.since(command.Level4)
+		ac.offersPlain = ac.cluster.has(command.PlainByDefault)
 		ac.dirty.seed = true
 	}
 	u := ac.users[c.Name]

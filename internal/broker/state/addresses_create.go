@@ -19,7 +19,7 @@ func (ad *addressTable) autoIncarnation() command.Incarnation {
 	for place := command.MaxPosition - ad.entry.autoIDs; place >= 0; place-- {
 		inc := command.Incarnation(command.IndexPosition(ad.entry.index, place))
 		if ad.byInc[inc] == nil {
-			if ad.cluster.level.number >= levelAccess {
+			if ad.cluster.has(command.UniqueIncarnations) {
 				ad.entry.autoIDs = command.MaxPosition - place + 1
 			}
 			return inc

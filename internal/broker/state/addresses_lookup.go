@@ -5,8 +5,6 @@ import "github.com/oncemq/oncemq/internal/broker/command"
 // This file finds the address that a send, a link or a dead letter refers to. An incarnation is the ID of an
 // address from its creation to its deletion. A send over an attached link names its address by incarnation, and a
 // send with incarnation 0 by name.
-//
-// uniformAdmission is true from feature level 3 on (legacy.go).
 
 // usableTarget reports whether a policy's dead-letter or expiry address names a queue that exists or can be
 // created. From feature level 3 on, clients must also be able to attach to that name.
@@ -14,7 +12,7 @@ func (ad *addressTable) usableTarget(name string) bool {
 	if to := ad.byName[name]; name == "" || to != nil && to.topic {
 		return false
 	}
-	return !ad.cluster.uniformAdmission() || command.IsAttachable(name)
+	return !ad.cluster.has(command.AttachableTargets) || command.IsAttachable(name)
 }
 
 // deadLetters returns the name of a's dead-letter queue: the one that its policy names if that is usable, and
@@ -58,7 +56,7 @@ func (ad *addressTable) checkAutoCreate(name string, routing command.Routing, cr
 	case command.IsTemporary(name):
 		return ad.cluster.storedRefusal(command.CondNotFound, textNoTemporary, name)
 	// An event topic is always created on demand.
-	case isEvents(name) && routing == command.Multicast && ad.cluster.level.number >= levelAccess:
+	case isEvents(name) && routing == command.Multicast && ad.cluster.has(command.EventTopics):
 	case !create:
 		return refusal(command.CondNotFound, "there is no queue %+.300q", name)
 	case !validName(name):
@@ -81,7 +79,8 @@ func (ad *addressTable) missingAddress(c *command.SenderOpen) any {
 // dropsSend reports whether a message is dropped without an error, because it is sent by name to a temporary
 // address that is gone. allowed is the send's Create flag, with which the sender opts in to this.
 func (ad *addressTable) dropsSend(inc command.Incarnation, name string, allowed bool) bool {
-	return allowed && inc == 0 && command.IsTemporary(name) && ad.byName[name] == nil && ad.cluster.since(command.Level4)
+	return allowed && inc == 0 && command.IsTemporary(name) && ad.byName[name] == nil &&
+		ad.cluster.has(command.GoneTemporaryDrops)
 }
 
 // resolveTarget returns the address of a send, or the reason why it is refused. If both results are nil, the
@@ -118,7 +117,7 @@ func (ad *addressTable) findOrCreate(
 		return a
 	}
 	a := ad.autoCreate(ad.autoIncarnation(), name, routing, neverUsed, sender)
-	if a.topic && ad.cluster.since(command.Level5) {
+	if a.topic && ad.cluster.has(command.UnreadTopicsAreDeleted) {
 		ad.considerDeletion(a) // without subscriptions it stores no message, so nothing else would auto-delete it
 	}
 	return a

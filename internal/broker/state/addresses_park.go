@@ -3,6 +3,7 @@ package state
 import (
 	"cmp"
 
+	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/match"
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 )
@@ -39,7 +40,7 @@ func compareSubscriptions(a, b *subscription) int { return cmp.Compare(a.id, b.i
 // park parks s if it can. A no-local subscription stays awake, and so does one whose links have selectors of their
 // own, because both react to every message.
 func (ad *addressTable) park(s *subscription) {
-	if s.filter == nil || s.options.NoLocal || s.hasSelectors() || !ad.cluster.indexesSelectors() {
+	if s.filter == nil || s.options.NoLocal || s.hasSelectors() || !ad.cluster.has(command.IndexedSelectors) {
 		return
 	}
 	a := s.address

@@ -59,7 +59,7 @@ func (ad *addressTable) findByName(a *address, want *command.Subscription, c *co
 // names under an address, which become plain queues here. Under a topic, a route must lead to the queue.
 func (ad *addressTable) otherQueue(a *address, name string) *address {
 	q := ad.byName[name]
-	if a == nil || q == nil || q == a || q.topic || !ad.cluster.since(command.Level5) {
+	if a == nil || q == nil || q == a || q.topic || !ad.cluster.has(command.QualifiedQueues) {
 		return nil
 	}
 	if command.IsTemporary(a.name) || command.IsTemporary(name) {
@@ -174,7 +174,8 @@ func (ad *addressTable) checkQualified(c *command.LinkOpen, p *plan) *command.Re
 		return refused
 	case s.isQueue():
 		return nil
-	case len(c.Filter) > 0 && (c.SubscriptionID == 0 || !s.filter.same(p.filter)) && !ad.cluster.since(command.Level4):
+	case len(c.Filter) > 0 && (c.SubscriptionID == 0 || !s.filter.same(p.filter)) &&
+		!ad.cluster.has(command.ConsumerSelectors):
 		return refusal(command.CondNotImplemented, "reading %q with a selector other than the subscription's own needs "+
 			"feature level 4: upgrade every node, then run oncemq cluster finalize", s.fullName())
 	// An unshared subscription allows no other link, unless both links share it or the new link replaces the old
@@ -194,12 +195,12 @@ func (ad *addressTable) checkQualified(c *command.LinkOpen, p *plan) *command.Re
 // consumers on purpose.
 func (ad *addressTable) shares(c *command.LinkOpen) bool {
 	return c.Subscription.Existing && c.Subscription.Name == "" && c.SubscriptionID != 0 &&
-		ad.cluster.since(command.Level4)
+		ad.cluster.has(command.SharingByID)
 }
 
 // ownFilter returns the selector that a new link applies in addition to that of its subscription s, or nil.
 func (ad *addressTable) ownFilter(c *command.LinkOpen, s *subscription, wanted *filter) *filter {
-	if !c.Subscription.Existing || !ad.cluster.since(command.Level4) || s.filter.same(wanted) {
+	if !c.Subscription.Existing || !ad.cluster.has(command.ConsumerSelectors) || s.filter.same(wanted) {
 		return nil
 	}
 	return wanted

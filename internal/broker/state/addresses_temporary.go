@@ -56,7 +56,7 @@ func (ad *addressTable) checkDynamic(
 	kind command.Dynamic, until command.Lifetime, address string, c *conn,
 ) *command.Refusal {
 	switch {
-	case kind > command.DynamicReplies, kind == command.DynamicReplies && !ad.cluster.since(command.Level3):
+	case kind > command.DynamicReplies, kind == command.DynamicReplies && !ad.cluster.has(command.ReplyQueues):
 		return refusal(command.CondNotImplemented, "a dynamic node that is neither queue nor topic isn't supported")
 	case until > command.UntilUnlinkedAndEmpty:
 		return refusal(command.CondNotImplemented, "this lifetime of a dynamic node isn't supported")

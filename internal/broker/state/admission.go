@@ -1,6 +1,7 @@
 package state
 
 import (
+	"github.com/oncemq/oncemq/internal/broker/command"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
@@ -12,8 +13,6 @@ import (
 //
 // A message's head is everything before its body. mi is the slab index of a message, and 0 means none. A
 // wildcard target of a topic is an address that collects the messages of all topics that match a pattern.
-//
-// uniformAdmission and coversAllStates are true from feature level 3 on (legacy.go).
 
 // admission checks limits and quotas, and adds messages to addresses. That includes dead letters, and expired
 // or evicted messages that are forwarded. It has no data of its own.
@@ -113,7 +112,7 @@ func (am *admission) admit(a *address, in *incoming) (stays bool) {
 		am.addresses.requestDispatch(a.queue)
 	}
 	// Below feature level 3, no rules apply to a message from another address.
-	if in.overlay != nil && !am.cluster.uniformAdmission() {
+	if in.overlay != nil && !am.cluster.has(command.ForwardsAreAdmitted) {
 		return true
 	}
 	am.store.startLifetime(a, mi, in)
@@ -166,5 +165,5 @@ func (am *admission) appendMessage(a *address, in *incoming) uint32 {
 func (am *admission) movable(s *subscription, mi uint32) bool {
 	msg := am.store.messages.At(mi)
 	return msg.created() == 0 && !am.store.isHeld(mi) && !am.store.purged(s, msg.seq, mi) &&
-		(msg.size&flagDelayed == 0 || am.cluster.coversAllStates())
+		(msg.size&flagDelayed == 0 || am.cluster.has(command.DelayedAreMovable))
 }

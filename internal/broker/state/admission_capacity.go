@@ -5,8 +5,6 @@ import "github.com/oncemq/oncemq/internal/broker/command"
 // This file checks sends against the limits that policies put on an address's messages and bytes. In a last-value
 // queue, a message replaces the waiting message with the same key, so it may need no further capacity. A prepared
 // transaction reserves capacity for its sends, because its commit cannot be refused.
-//
-// uniformAdmission is true from feature level 3 on (legacy.go).
 
 // demand is the net change that one command would make to an address with a limit.
 type demand struct {
@@ -35,7 +33,7 @@ func (am *admission) addDemand(d *demand, in *incoming) {
 	if !keyed {
 		return
 	}
-	if !am.cluster.uniformAdmission() {
+	if !am.cluster.has(command.ReplacementNeedsDifference) {
 		am.subtractReplacedLevel2(d, hash)
 		return
 	}
@@ -107,7 +105,7 @@ func (am *admission) checkSendLimits(
 	if a != nil && a.routed {
 		return am.checkRoutedSend(a, s, credited)
 	}
-	if len(am.policies.list) == 0 || a == nil && !am.cluster.uniformAdmission() {
+	if len(am.policies.list) == 0 || a == nil && !am.cluster.has(command.FirstSendIsLimited) {
 		return nil
 	}
 	if a == nil {
@@ -169,7 +167,7 @@ func (am *admission) checkCommitLimits(c *command.Commit, p *plan) *command.Refu
 	for i := range c.Sends {
 		s := &c.Sends[i]
 		a := am.addresses.targetOf(s)
-		if p.ids[i].known || a == nil && !am.cluster.uniformAdmission() {
+		if p.ids[i].known || a == nil && !am.cluster.has(command.FirstSendIsLimited) {
 			continue
 		}
 		if a == nil {

@@ -11,8 +11,6 @@ import (
 // recorded in the message's overlay: the annotations that are merged over its own when it is delivered. mi and di
 // are the slab indexes of a message and of a delivery, which is a message's state in one subscription. A step is
 // the unit in which the work of a log entry is limited, roughly the cost of touching one message.
-//
-// uniformAdmission and coversAllStates are true from feature level 3 on (legacy.go).
 
 // All temporary queues share one default dead-letter queue, and so do all temporary topics. Otherwise each
 // temporary address could leave a dead-letter queue of its own.
@@ -54,7 +52,7 @@ func (am *admission) expireFor(s *subscription, mi uint32) {
 	am.totals.counters.ExpiredMessages++
 	name := am.policies.rulesOf(s.address).expiryAddress
 	ownQueue := name == s.address.name && !s.address.topic
-	if name != "" && !ownQueue && (am.cluster.uniformAdmission() || am.addresses.usableTarget(name)) {
+	if name != "" && !ownQueue && (am.cluster.has(command.ForwardsAreAdmitted) || am.addresses.usableTarget(name)) {
 		am.forward(s, mi, name, reasonExpired, "")
 	}
 }
@@ -63,7 +61,7 @@ func (am *admission) expireFor(s *subscription, mi uint32) {
 // queue if the named one cannot take it. The caller removes the message from s.
 func (am *admission) forward(s *subscription, mi uint32, name, reason, description string) {
 	in := am.departure(s, mi, reason, description)
-	if am.cluster.uniformAdmission() && !am.canForward(s.address, name, &in) {
+	if am.cluster.has(command.ForwardsAreAdmitted) && !am.canForward(s.address, name, &in) {
 		name = s.address.defaultDeadLetters()
 	}
 	if name == s.address.name {
@@ -179,7 +177,7 @@ func (am *admission) expire(mi uint32) {
 // expireIn removes an expired message, which no link holds, from s. From feature level 3 on, the message is
 // neither counted nor forwarded if it was purged from s or the subscription's selector rejects it.
 func (am *admission) expireIn(s *subscription, mi uint32) {
-	if !am.cluster.coversAllStates() || am.backlog.has(s, mi) {
+	if !am.cluster.has(command.ExpiryHonoursSelectors) || am.backlog.has(s, mi) {
 		am.expireFor(s, mi)
 	}
 	am.backlog.removeWaiting(s, mi)

@@ -47,7 +47,7 @@ func (am *admission) holdsLess(a *address, limit command.Volume) bool {
 
 // flows reports whether a has a consumer that keeps it below limit. a may be nil.
 func (am *admission) flows(a *address, limit command.Volume) bool {
-	if a == nil || !am.cluster.since(command.Level5) {
+	if a == nil || !am.cluster.has(command.WorkersPassLimits) {
 		return false
 	}
 	for to := range am.addresses.destinations(a) {
@@ -82,7 +82,7 @@ func (am *admission) checkSendRoom(a *address) *command.Refusal {
 // to others as much as it consumes.
 func (am *admission) checkCommitRoom(c *command.Commit, p *plan) *command.Refusal {
 	refused := am.totals.checkCapacity()
-	if refused == nil || !am.cluster.since(command.Level5) {
+	if refused == nil || !am.cluster.has(command.WorkersPassLimits) {
 		return refused
 	}
 	consumed, _ := am.consumedBy(c, p)

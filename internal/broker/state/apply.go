@@ -131,7 +131,7 @@ const (
 // share returns how many steps of background work the entry does: wanted, clamped between minShare and limit.
 // Below feature level 3 it is always limit.
 func (m *Machine) share(limit, wanted int) int {
-	if !m.cluster.since(command.Level3) {
+	if !m.cluster.has(command.ProportionalJobs) {
 		return limit
 	}
 	return min(limit, max(wanted, minShare))

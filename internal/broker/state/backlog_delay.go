@@ -1,14 +1,13 @@
 package state
 
 import (
+	"github.com/oncemq/oncemq/internal/broker/command"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
 // This file delays the messages whose senders ask for a later delivery. mi and di are the slab indexes of a message
 // and of a delivery, which is a message's state in one subscription.
-//
-// coversAllStates is true from feature level 3 on (legacy.go).
 
 // dueAt returns when a message that arrives now may be delivered, or 0 if it may be delivered at once. The
 // result is a message time. A message time is a wall-clock time if it is positive, and a negated steady time if
@@ -49,7 +48,7 @@ func (bl *backlog) delay(a *address, mi uint32, at int64) {
 		switch {
 		// The subscription is gone or parked, or has already skipped the message.
 		case s.deleting || seq < s.priority(seq).cursor || bl.store.deliveryOf(s, mi) != 0:
-		case !bl.cluster.coversAllStates() || bl.store.selects(s, mi):
+		case !bl.cluster.has(command.DelayHonoursSelectors) || bl.store.selects(s, mi):
 			bl.delayFor(s, mi)
 		default:
 			// The selector rejects the message. If no other subscription has it, skip frees it.

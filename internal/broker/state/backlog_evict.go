@@ -3,6 +3,7 @@ package state
 import (
 	"slices"
 
+	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 )
 
@@ -14,8 +15,6 @@ import (
 // the subscription keeps for its priority. An idle message has a delivery record but no link: a consumer has
 // given it back, or it is delayed or in back-off. mi is the slab index of a message, and 0 means none. A step
 // is the unit in which the work of a log entry is limited, roughly the cost of touching one message.
-//
-// coversAllStates is true from feature level 3 on (legacy.go).
 
 // overLimit reports whether s must evict a message. Messages that links hold are never evicted, and from
 // feature level 3 on they are not counted. The limit on bytes never evicts the last message.
@@ -26,7 +25,7 @@ func (bl *backlog) overLimit(s *subscription) bool {
 	}
 	n, bytes := s.waiting()+s.delayed.Len(), s.bytes()-s.heldBytes
 	switch {
-	case !bl.cluster.coversAllStates():
+	case !bl.cluster.has(command.EvictsDelayedNotHeld):
 		n, bytes = s.sizeLevel2()
 	case a.sweep != nil: // a job is applying changed policies, and may remove enough messages
 		return false
@@ -41,7 +40,7 @@ func (bl *backlog) overLimit(s *subscription) bool {
 // victim returns the message to evict, which is the oldest one of the lowest priority. It returns 0 if there is
 // none, or if the budget of steps runs out first.
 func (bl *backlog) victim(s *subscription, budget int) (mi uint32, steps int) {
-	if !bl.cluster.coversAllStates() {
+	if !bl.cluster.has(command.EvictsDelayedNotHeld) {
 		return bl.victimLevel2(s, budget)
 	}
 	seq, ok := s.idleVictim()

@@ -3,6 +3,7 @@ package state
 import (
 	"bytes"
 
+	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/match"
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 	"github.com/oncemq/oncemq/internal/message/selector"
@@ -126,7 +127,7 @@ func (bl *backlog) skipTakenIn(s *subscription, at, limit int) (skipped int, don
 			skipped += bl.cluster.readSteps() * passedPerStep
 		}
 		next := pr.cursor + 1
-		if bl.cluster.indexesSelectors() {
+		if bl.cluster.has(command.ScansSkipGaps) {
 			next = a.nextStored(next, a.nextSeq[at])
 		}
 		pr.taken -= next - pr.cursor

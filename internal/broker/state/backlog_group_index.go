@@ -1,6 +1,7 @@
 package state
 
 import (
+	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 	"github.com/oncemq/oncemq/internal/broker/state/timers"
 )
@@ -194,7 +195,7 @@ func (bl *backlog) indexNext(s *subscription, at int) {
 	seq := *scan
 	if chunkNo := seq >> chunkBits; !bl.store.hasChunk(a, chunkNo) {
 		*scan = min((chunkNo+1)<<chunkBits, a.nextSeq[at])
-		if bl.cluster.indexesSelectors() {
+		if bl.cluster.has(command.ScansSkipGaps) {
 			*scan = a.nextStored(*scan, a.nextSeq[at])
 		}
 		return

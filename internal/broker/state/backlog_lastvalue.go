@@ -12,8 +12,6 @@ import (
 // usual. An older message that a link holds is left alone, but is dropped if the link returns it.
 //
 // "Last value" here means one value of that property. mi is the slab index of a message, and 0 means none.
-//
-// uniformAdmission and coversAllStates are true from feature level 3 on (legacy.go).
 
 // valueHash identifies a last value: the first 16 bytes of the SHA-256 of the property's name and encoded
 // value.
@@ -33,7 +31,8 @@ type valueRef struct {
 // newestWith returns the newest message of a with that last value, or 0 if there is none or it was purged.
 func (bl *backlog) newestWith(a *address, hash valueHash) uint32 {
 	mi := bl.store.findNewest(a, hash)
-	if mi != 0 && bl.cluster.coversAllStates() && bl.store.purged(a.queue, bl.store.messages.At(mi).seq, mi) {
+	if mi != 0 && bl.cluster.has(command.PurgeForgetsLastValues) &&
+		bl.store.purged(a.queue, bl.store.messages.At(mi).seq, mi) {
 		return 0
 	}
 	return mi
@@ -75,7 +74,7 @@ func (bl *backlog) reviewValue(a *address, mi uint32) {
 // message that was in a before and has been moved back counts by its first arrival, so that a retried dead
 // letter does not replace a newer value. Below feature level 3, mi always wins.
 func (bl *backlog) contestValue(a *address, mi uint32, hash valueHash, later bool) {
-	if old := bl.newestWith(a, hash); old != 0 && old != mi && bl.cluster.uniformAdmission() {
+	if old := bl.newestWith(a, hash); old != 0 && old != mi && bl.cluster.has(command.FirstArrivalDecides) {
 		seq, cameBack := formerPosition(bl.store.overlays[mi], a.name)
 		oldSeq, oldCameBack := formerPosition(bl.store.overlays[old], a.name)
 		if cameBack != oldCameBack {

@@ -1,9 +1,9 @@
 package state
 
+import "github.com/oncemq/oncemq/internal/broker/command"
+
 // After a failed delivery attempt, a policy can make the message wait before it is delivered again. That wait is
 // the back-off. di is the slab index of a delivery, which is a message's state in one subscription.
-//
-// coversAllStates is true from feature level 3 on (legacy.go).
 
 // redelivery holds the back-off settings, which delay a message after a failed attempt. Times are in ms.
 type redelivery struct {
@@ -53,7 +53,7 @@ func (bl *backlog) startBackoff(s *subscription, di uint32, ms int64) {
 	d.gen = s.purgeGen
 	s.delayed.Add(bl.store.messages.At(d.message).seq)
 	at := bl.cluster.wall.after(ms)
-	if !bl.cluster.coversAllStates() {
+	if !bl.cluster.has(command.BackOffPerSubscription) {
 		bl.backOffLevel2(s, d.message, at)
 		return
 	}

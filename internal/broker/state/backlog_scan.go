@@ -29,7 +29,7 @@ const (
 // nextMatch returns the first waiting message that l's selector matches and that l may receive. ok is false if there
 // is none or the budget of steps ran out; the next call continues where this one stopped.
 func (bl *backlog) nextMatch(s *subscription, l *link, budget int) (seq uint64, ok bool, steps int) {
-	if !bl.cluster.indexesSelectors() {
+	if !bl.cluster.has(command.IndexedSelectors) {
 		return bl.nextMatchLevel4(s, l, budget)
 	}
 	f := l.filter
@@ -135,7 +135,7 @@ func (bl *backlog) offer(s *subscription, seq uint64, mi uint32) {
 		}
 		bl.entry.headBuf = bl.entry.headBuf[:0]
 		switch {
-		case !bl.cluster.indexesSelectors():
+		case !bl.cluster.has(command.IndexedSelectors):
 			bl.offerLevel4(l, seq, mi)
 		case bl.examine(l, mi):
 			l.filter.again.Add(seqnum.Span{From: seq, To: seq + 1}, maxAgain)
@@ -165,7 +165,7 @@ func (bl *backlog) wakeLinks(s *subscription, mi uint32) {
 // they had to leave to those groups' owners, and requests dispatch.
 func (bl *backlog) offerGroups(s *subscription, freed ...*group) {
 	bl.addresses.requestDispatch(s)
-	if !bl.cluster.indexesSelectors() {
+	if !bl.cluster.has(command.IndexedSelectors) {
 		bl.rescanLevel4(s)
 		return
 	}

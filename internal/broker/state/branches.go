@@ -12,8 +12,6 @@ import (
 // for a while, so that a repeated request gets the same answer. Steady time is wall-clock time without the jumps
 // caused by an operator who sets the clock. A step is the unit in which the work of a log entry is limited, roughly
 // the cost of touching one message.
-//
-// uniformAdmission is true from feature level 3 on (legacy.go).
 
 // branchTable holds prepared transactions and remembers how they were decided. The transactions component
 // prepares and decides them.
@@ -325,7 +323,7 @@ func (m *Machine) branchInfo(b *branch) BranchInfo {
 // reservedAt returns the capacity that prepared transactions have reserved in a. Below feature level 3 they
 // reserve none.
 func (bt *branchTable) reservedAt(a *address) reservation {
-	if len(bt.reserved) == 0 || !bt.cluster.uniformAdmission() {
+	if len(bt.reserved) == 0 || !bt.cluster.has(command.PreparedSendsReserve) {
 		return reservation{}
 	}
 	return bt.reserved[a.name]

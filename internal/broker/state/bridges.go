@@ -323,7 +323,7 @@ func (m *Machine) Bridges(now int64) (all []BridgeInfo) {
 // keyOfBridge derives b's key from the cluster's secret seed. The first user changes that seed, so a key that the other
 // cluster has stored comes first.
 func (m *Machine) keyOfBridge(b *bridge) command.BridgeKey {
-	if !b.peer.Key.IsZero() || !m.cluster.since(command.Level5) {
+	if !b.peer.Key.IsZero() || !m.cluster.has(command.BridgeKeys) {
 		return b.peer.Key
 	}
 	sum := sha256.Sum256(putUint(slices.Concat([]byte("bridge key"), m.access.userSeed[:], m.cluster.id[:]), b.id))

@@ -215,7 +215,7 @@ func (ct *clientTable) linkOf(c *conn, s *command.TxSettle) *link {
 		return c.links[s.Link]
 	}
 	other := ct.conns[s.Conn]
-	if other != nil && (other.client.key.principal == c.client.key.principal || ct.cluster.since(command.Level4)) {
+	if other != nil && (other.client.key.principal == c.client.key.principal || ct.cluster.has(command.JoinsAcrossUsers)) {
 		return other.links[s.Link]
 	}
 	return nil

@@ -39,13 +39,13 @@ type clusterState struct {
 // groups must be freed. Below feature level 3 the result is always false, and their messages wait until their
 // owner becomes active or ends.
 func (cl *clusterState) standbyHasGroups(s *subscription, active *link) bool {
-	return s.groups != nil && cl.since(command.Level3) &&
+	return s.groups != nil && cl.has(command.ExclusiveFreesGroups) &&
 		slices.ContainsFunc(s.links, func(l *link) bool { return l != active && l.groupsOwned > 0 })
 }
 
 // setIdentity takes the cluster's ID and timeline from c.
 func (cl *clusterState) setIdentity(c *command.ClusterInit) {
-	if cl.bootstrapped && c.Cluster != cl.id && cl.since(command.Level5) {
+	if cl.bootstrapped && c.Cluster != cl.id && cl.has(command.FormerClusterID) {
 		cl.formerID = cl.lineage()
 	}
 	cl.id = c.Cluster
@@ -72,7 +72,7 @@ func (cl *clusterState) age(second uint32, now int64) uint64 {
 // time is written to disk with the message.
 func (cl *clusterState) arrivalNow() arrivalTime {
 	b := arrivalTime(cl.second()) & arrivalSeconds
-	if cl.since(command.Level4) {
+	if cl.has(command.StoredArrivalTimes) {
 		b |= arrivalStored
 	}
 	return b
@@ -110,9 +110,9 @@ func (m *Machine) Level() (level uint32, version string) {
 	return m.cluster.level.number, m.cluster.level.version
 }
 
-// since reports whether the cluster has reached a feature level. Code that changes what an entry does must
+// has reports whether the cluster has reached the feature level of f. Code that changes what an entry does must
 // check it, and keep the old behaviour for lower levels.
-func (cl *clusterState) since(level uint32) bool { return cl.level.number >= level }
+func (cl *clusterState) has(f command.Feature) bool { return f.In(cl.level.number) }
 
 // checkLevel returns a fatal error for a command from a higher feature level than the cluster's. An older
 // binary would stop at the unknown command, so this one must stop too, or the replicas would diverge.

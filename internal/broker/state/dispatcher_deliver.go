@@ -139,7 +139,7 @@ func (dp *dispatcher) dispatchToLinks(s *subscription, budget int) (used int) {
 			if l.parked() { // it has left s.ready
 				continue
 			}
-			if steps > 0 && l.filter != nil && l.hasUnscanned() && dp.cluster.indexesSelectors() {
+			if steps > 0 && l.filter != nil && l.hasUnscanned() && dp.cluster.has(command.LongScanIsATurn) {
 				// A long scan counts as a turn, so that it does not hold up the other links.
 				s.lastLink = l.id
 				dp.addresses.markPosition(s)

@@ -1,11 +1,11 @@
 package state
 
+import "github.com/oncemq/oncemq/internal/broker/command"
+
 // This file handles the timers of messages: the end of a delay that the sender asked for, the end of a back-off
 // after a failed attempt, and expiry. mi and di are the slab indexes of a message and of a delivery, which is a
 // message's state in one subscription. A step is the unit in which the work of a log entry is limited, roughly the
 // cost of touching one message.
-//
-// coversAllStates is true from feature level 3 on (legacy.go).
 
 // endDelay makes a delayed message available in all its subscriptions, because it is now due.
 func (dp *dispatcher) endDelay(mi uint32) {
@@ -58,7 +58,7 @@ func (dp *dispatcher) makeAvailable(s *subscription, mi uint32) bool {
 	// In a last-value queue, the message now replaces the older one with its key. From feature level 3 on, that
 	// applies only before its first delivery, because it keeps its key during a back-off, and only if it has
 	// not expired.
-	if s.isQueue() && (!dp.cluster.coversAllStates() || d.attempt == 0 && !dp.store.expired(mi)) {
+	if s.isQueue() && (!dp.cluster.has(command.LateValueDoesNotReplace) || d.attempt == 0 && !dp.store.expired(mi)) {
 		if hash, ok := dp.store.storedValue(s.address, mi); ok {
 			dp.backlog.takeValue(s.address, mi, hash)
 		}

@@ -3,6 +3,8 @@ package state
 import (
 	"cmp"
 	"slices"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
 // This file divides a log entry's steps among the subscriptions that have work. Addresses get equal shares, and the
@@ -17,7 +19,7 @@ func (dp *dispatcher) dispatchAll(budget int) {
 	dp.backlog.dispatchPublished()
 	// Eviction and expiry may add dead-letter queues to the new list meanwhile.
 	left := dp.addresses.swapToDispatch(nil)
-	if dp.cluster.indexesSelectors() {
+	if dp.cluster.has(command.TurnsByAddress) {
 		left, dp.resumeAt = dp.serveAddresses(left, &budget)
 		if budget > 0 && len(left) > 0 {
 			left, _ = dp.serveAddresses(left, &budget) // share out what the others did not need

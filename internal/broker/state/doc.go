@@ -20,7 +20,8 @@
 //     in the check step becomes a refusal, and a panic in the change step stops the node.
 //   - An entry does about 10,000 steps of work at most. Anything larger becomes a job.
 //   - A message is in exactly one place: waiting in a queue, held by one link, or consumed (C13).
-//   - A change to what an entry does needs a new feature level, and lower levels keep their behaviour.
+//   - A change to what an entry does needs a new feature level, and lower levels keep their behaviour. Each such
+//     change has a name, which is a [command.Feature].
 //
 // Codes such as C13 and [4.4] refer to docs/internals/rules.md.
 //

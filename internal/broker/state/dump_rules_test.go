@@ -1,12 +1,16 @@
 package state
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
 
 // verifyQueueRules checks that the policies' rules hold in every address that has no pending job.
 func (m *Machine) verifyQueueRules() error {
 	for _, inc := range sortedKeys(m.addresses.byInc) {
 		a := m.addresses.byInc[inc]
-		if a.deleting || a.sweep != nil || !m.cluster.coversAllStates() {
+		if a.deleting || a.sweep != nil || !m.cluster.has(command.PoliciesSweep) {
 			continue
 		}
 		subs := a.subs

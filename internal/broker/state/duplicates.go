@@ -246,7 +246,7 @@ func (dt *duplicateTable) overBudget() bool {
 // duplicateBytes returns the memory cost of all duplicate IDs.
 func (dt *duplicateTable) duplicateBytes() uint64 {
 	each := uint64(duplicateCost)
-	if !dt.cluster.since(command.Level3) {
+	if !dt.cluster.has(command.HigherDuplicateCost) {
 		each = oldDuplicateCost
 	}
 	return uint64(dt.ids.Len())*each + uint64(len(dt.windows)-1-len(dt.free))*duplicateWindowCost

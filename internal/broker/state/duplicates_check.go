@@ -18,8 +18,6 @@ import (
 // A client library's resend after a failover is detected before this check, by its send number or message-id.
 // It therefore gets its original result even if the policy refuses duplicates. Capacity is checked after this
 // check, because a duplicate needs none.
-//
-// uniformAdmission is true from feature level 3 on (legacy.go).
 
 // checkedID is the result of checking a message's duplicate ID.
 type checkedID struct {
@@ -97,13 +95,13 @@ func (dt *duplicateTable) checkValue(
 	id.refused = r.onDuplicate == command.DuplicateReject
 	id.hash = hashDuplicateID(name, isText, text)
 	id.known = dt.remembers(id.hash, &r) && !mutant.On(mutant.DuplicateStored)
-	if !isText && !id.known && dt.cluster.since(command.Level3) {
+	if !isText && !id.known && dt.cluster.has(command.CanonicalDuplicateIDs) {
 		// From feature level 3 on, an integer is the same ID in every encoded width, so its canonical form is
 		// hashed. The lookup above is still needed for IDs that were stored below that level.
 		id.hash = hashDuplicateID(name, false, value.AppendCanonical(nil))
 		id.known = dt.remembers(id.hash, &r) && !mutant.On(mutant.DuplicateStored)
 	}
-	id.restored = dt.cluster.uniformAdmission() && isRestored(head)
+	id.restored = dt.cluster.has(command.ImportsAreNoDuplicates) && isRestored(head)
 	return id.exemptRestored()
 }
 

@@ -144,7 +144,7 @@ func queuesLeft(overlay msgcodec.Encoded) (names []string) {
 
 // withItinerary returns the overlay with which the message mi is delivered or exported from s, given the stored one.
 func (dt *duplicateTable) withItinerary(overlay []byte, s *subscription, mi uint32) []byte {
-	if len(dt.newest) == 0 || !dt.cluster.since(command.Level5) {
+	if len(dt.newest) == 0 || !dt.cluster.has(command.Itineraries) {
 		return overlay
 	}
 	_, it := dt.itineraryOf(s, mi)
@@ -156,7 +156,7 @@ type itineraries map[idHash]itinerary
 
 // newItineraries returns an empty table, or nil if none of these sends can inherit an itinerary.
 func (dt *duplicateTable) newItineraries(sends []command.TxSend, settlements int) itineraries {
-	if settlements == 0 || !dt.cluster.since(command.Level5) {
+	if settlements == 0 || !dt.cluster.has(command.Itineraries) {
 		return nil
 	}
 	for i := range sends {
@@ -188,7 +188,7 @@ func (dt *duplicateTable) noteSettlement(
 func (dt *duplicateTable) checkReturn(
 	id checkedID, a *address, name string, head *msgcodec.Head, accepted itineraries,
 ) checkedID {
-	if !id.known && len(accepted) == 0 || !dt.cluster.since(command.Level5) {
+	if !id.known && len(accepted) == 0 || !dt.cluster.has(command.Itineraries) {
 		return id
 	}
 	key, ok := idKey(head)

@@ -143,7 +143,7 @@ func (ep *endpoints) changeLinkEnd(c *command.LinkEnd, p *plan) {
 	if l.gone { // the link had already ended, and has just returned its last delivery
 		return
 	}
-	if ep.cluster.since(command.Level4) && l.endsSharedSubscription(c.Closed) {
+	if ep.cluster.has(command.LastConsumerFreesName) && l.endsSharedSubscription(c.Closed) {
 		ep.addresses.endSubscription(l.sub)
 	}
 	// A link that is only detached may resume. A pre-settled link cannot, so it ends, which consumes its remaining

@@ -205,7 +205,8 @@ func (ep *endpoints) grantClaim(c *command.BridgeClaim, p *plan) (last uint64) {
 
 // unsubscribeClaim deletes the subscription of a bridge that this end has forgotten.
 func (ep *endpoints) unsubscribeClaim(k *bridgeClaim) {
-	if s := ep.addresses.named[k.key.subscription()]; s != nil && k.key.source && ep.cluster.since(command.Level5) {
+	s := ep.addresses.named[k.key.subscription()]
+	if s != nil && k.key.source && ep.cluster.has(command.ForgottenClaimUnsubscribes) {
 		ep.addresses.endSubscription(s)
 	}
 }

@@ -40,7 +40,7 @@ func (ep *endpoints) checkLinkOpen(c *command.LinkOpen, p *plan) checkResult {
 	if p.filter, err = newFilter(c.Filter); err != nil {
 		return p.refuse(refusal(command.CondInvalid, "the selector can't be read: %v", err))
 	}
-	if p.filter.typed() && !ep.cluster.since(command.Level3) {
+	if p.filter.typed() && !ep.cluster.has(command.TypedSelectors) {
 		return p.refuse(refusal(command.CondInvalid, "the selector's form needs feature level 3"))
 	}
 	var refused *command.Refusal

@@ -1,14 +1,16 @@
 package state
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
 
 // A purge or deletion hides its messages at once. A job then drops them, a limited number in each log entry. A step
 // is the unit in which the work of a log entry is limited, roughly the cost of touching one message. Each limit
 // parameter is the value of entry.steps at which to stop. mi and di are the slab indexes of a message and of a
 // delivery, which is a message's state in one subscription. A chunk is a block of 64 consecutive sequence numbers
 // of one address.
-//
-// coversAllStates is true from feature level 3 on (legacy.go).
 
 // jobs starts and continues the work that may take several entries: deleting and purging addresses, returning
 // the deliveries of ended links, and sweeps, which apply a changed policy to the stored messages.
@@ -56,7 +58,7 @@ func (jb *jobs) runUntil(limit int) {
 			break
 		}
 		jb.addresses.endCleanup(s)
-		if jb.cluster.coversAllStates() && jb.policies.evicts(s.address) {
+		if jb.cluster.has(command.EvictsDelayedNotHeld) && jb.policies.evicts(s.address) {
 			jb.addresses.requestDispatch(s) // eviction by size waits while the byte count includes purged messages
 		}
 	}

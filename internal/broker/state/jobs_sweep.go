@@ -3,6 +3,7 @@ package state
 import (
 	"slices"
 
+	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 	"github.com/oncemq/oncemq/internal/varint"
@@ -12,8 +13,6 @@ import (
 // applies them to the messages that are already stored, a limited number in each log entry. A step is the unit in
 // which the work of a log entry is limited, roughly the cost of touching one message. mi and di are the slab
 // indexes of a message and of a delivery, which is a message's state in one subscription.
-//
-// coversAllStates is true from feature level 3 on (legacy.go).
 
 // sweep is a job that visits every message of an address and applies the current rules to it. It recomputes
 // expiry and back-off, applies the last-value key, and drops delayed messages that were purged. A visit is
@@ -56,7 +55,7 @@ func (jb *jobs) changeRules() {
 // startSweep starts a's sweep, or starts it over. It does nothing for an empty or deleted address, or below
 // feature level 3.
 func (jb *jobs) startSweep(a *address) {
-	if a.deleting || a.depth == 0 || !jb.cluster.coversAllStates() {
+	if a.deleting || a.depth == 0 || !jb.cluster.has(command.PoliciesSweep) {
 		return
 	}
 	if a.sweep == nil {

@@ -8,30 +8,14 @@ import (
 // This file holds the behaviour of feature levels 1 and 2 where it differs from today's. A feature level is a
 // version of the replicated behaviour. A cluster runs at its old level during a rolling upgrade, so this code
 // must compute exactly what those releases did, including their mistakes. TestReplay verifies that against
-// their recorded logs. Differences that take only one condition stay in the main code, which tests one of the
-// predicates below or clusterState.since.
+// their recorded logs. Differences that take only one condition stay in the main code, behind clusterState.has.
 
-// levelAccess is the feature level that introduced grants, events and operator commands. Below it, every user
-// may send to and consume from all addresses.
-const levelAccess = 2
-
-// uniformAdmission reports whether an address's policies apply to every message that enters it, wherever the
-// message comes from. Below feature level 3, messages from other addresses are simply appended, and some sends
-// bypass the limits.
-func (cl *clusterState) uniformAdmission() bool { return cl.since(command.Level3) }
-
-// coversAllStates reports whether operations and limits also act on delayed messages, and whether policy
-// changes act on messages that are already stored. Below feature level 3, most operations see only waiting
-// messages, and a policy affects only later messages.
-func (cl *clusterState) coversAllStates() bool { return cl.since(command.Level3) }
-
-// queueCost returns the memory cost of an address. It grew at levelAccess, which added traffic counters, and at
-// feature level 5.
+// queueCost returns the memory cost of an address.
 func (cl *clusterState) queueCost() uint64 {
-	if cl.since(command.Level5) {
+	if cl.has(command.HigherAddressCost) {
 		return queueCost + 256
 	}
-	if cl.level.number >= levelAccess {
+	if cl.has(command.TrafficCounterCost) {
 		return queueCost + 64
 	}
 	return queueCost

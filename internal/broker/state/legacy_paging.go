@@ -36,7 +36,7 @@ func (u *storeUsage) track(ch *chunk, gained bool) {
 // pagingSavesLevel4 returns by how many bytes paging lowers the memory in use below feature level 5.
 func (st *messageStore) pagingSavesLevel4() uint64 {
 	plain := st.usage.plain
-	if plain.weight <= minCache || !st.cluster.since(command.Level3) {
+	if plain.weight <= minCache || !st.cluster.has(command.PagingSavesMemory) {
 		return 0
 	}
 	return plain.weight - min(plain.weight, st.cacheSize()+pageCost*plain.count)
@@ -45,13 +45,13 @@ func (st *messageStore) pagingSavesLevel4() uint64 {
 // staleOnDiskLevel2 reports whether a chunk's deliveries may differ from their records, and so cannot be paged out.
 // Below feature level 3, the entry that deletes an address does not update them.
 func (st *messageStore) staleOnDiskLevel2(ch *chunk) bool {
-	return !st.cluster.coversAllStates() && ch.tracked > 0 && st.addresses.bySlot[ch.address].deleting
+	return !st.cluster.has(command.DeletionUpdatesDeliveries) && ch.tracked > 0 && st.addresses.bySlot[ch.address].deleting
 }
 
 // readSteps returns the cost of visiting a message that may have to be read from disk, where lower feature
 // levels charge nothing. It limits how much one entry pages in.
 func (cl *clusterState) readSteps() int {
-	if cl.since(command.Level5) {
+	if cl.has(command.ReadsCostSteps) {
 		return 1
 	}
 	return 0

@@ -13,7 +13,7 @@ import (
 // valid.
 func (bl *backlog) firstReturned(s *subscription) (seq uint64, ok bool) {
 	seq, ok = s.returned.First()
-	if bl.cluster.since(command.Level5) {
+	if bl.cluster.has(command.NoStaleReturns) {
 		s.staleReturns = nil
 	}
 	for len(s.staleReturns) > 0 && (!ok || seqnum.Compare(s.staleReturns[0], seq) < 0) {
@@ -29,7 +29,7 @@ func (bl *backlog) firstReturned(s *subscription) (seq uint64, ok bool) {
 
 // noteStaleLevel4 is called after seq has left s.returned. It leaves a stale entry unless seq was at the heap's top.
 func (bl *backlog) noteStaleLevel4(s *subscription, seq uint64) {
-	if bl.cluster.since(command.Level5) {
+	if bl.cluster.has(command.NoStaleReturns) {
 		return
 	}
 	before := func(other uint64, ok bool) bool { return ok && seqnum.Compare(other, seq) < 0 }

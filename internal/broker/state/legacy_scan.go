@@ -1,16 +1,9 @@
 package state
 
-import (
-	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
-)
+import "github.com/oncemq/oncemq/internal/broker/state/seqnum"
 
 // This file holds the selector scans of feature levels 1 to 4. A link examines every sequence number, keeps the
 // returned messages that match in filter.matched, and starts over whenever a message group becomes free.
-
-// indexesSelectors reports whether equality selectors are indexed, scans skip unused numbers at once, and dispatch
-// takes turns by address instead of by subscription.
-func (cl *clusterState) indexesSelectors() bool { return cl.since(command.Level5) }
 
 // restartScans runs on the upgrade to feature level 5, which must learn which messages the links have passed.
 func (lt *linkTable) restartScans() {

@@ -12,18 +12,21 @@ import (
 
 // upgradeTo converts the stored state to the feature level that Finalize has just set.
 func (op *operator) upgradeTo(level uint32) {
-	switch level {
-	case levelAccess:
+	if command.Grants.NewIn(level) {
 		op.access.grantClientRole()
-	case command.Level3:
-		op.applyPolicies() // this level matches policies to addresses differently
+	}
+	if command.PolicyWithinGrant.NewIn(level) {
+		op.applyPolicies()
+	}
+	if command.PoliciesSweep.NewIn(level) {
 		op.jobs.sweepAll()
-	case command.Level5:
+	}
+	if command.IndexedSelectors.NewIn(level) {
 		op.links.restartScans()
 	}
 }
 
-// grantClientRole runs on the upgrade to levelAccess. It gives every existing user the client role, so that
+// grantClientRole runs on the upgrade to feature level 2. It gives every existing user the client role, so that
 // none loses a permission.
 func (ac *accessControl) grantClientRole() {
 	for _, name := range sortedKeys(ac.users) {
@@ -69,7 +72,7 @@ type Overreach struct{ Policy, Address, User string }
 
 // Overreach returns one such case, if there is any. It does not change the state.
 func (m *Machine) Overreach() (Overreach, bool) {
-	if m.cluster.since(command.Level3) || len(m.policies.list) == 0 || len(m.access.granted) == 0 {
+	if m.cluster.has(command.PolicyWithinGrant) || len(m.policies.list) == 0 || len(m.access.granted) == 0 {
 		return Overreach{}, false
 	}
 	var names []string
@@ -81,7 +84,7 @@ func (m *Machine) Overreach() (Overreach, bool) {
 	slices.Sort(names)
 	for _, p := range m.policies.list {
 		for _, name := range names {
-			if !m.policies.applies(p, name) || command.PolicyApplies(command.Level3, p.pattern, name) {
+			if !m.policies.applies(p, name) || command.PolicyApplies(command.PolicyWithinGrant.Level(), p.pattern, name) {
 				continue
 			}
 			for _, user := range sortedKeys(m.access.granted) {

@@ -52,7 +52,7 @@ var (
 
 // storedRefusal returns a refusal in the wording of the current feature level.
 func (cl *clusterState) storedRefusal(condition string, text storedWording, args ...any) *command.Refusal {
-	if cl.since(command.Level3) {
+	if cl.has(command.RewordedRefusals) {
 		return refusal(condition, text.fromLevel3, args...)
 	}
 	return refusal(condition, text.belowLevel3, args...)

@@ -404,7 +404,7 @@ func (m *loader) link(kind byte, k, v *varint.Reader) error {
 		m.links.unsettled.Update(l, false)
 		switch {
 		case l.filter == nil || !m.links.isLive(id):
-		case v.Len() == 0 && m.cluster.indexesSelectors():
+		case v.Len() == 0 && m.cluster.has(command.IndexedSelectors):
 			if !l.moveToParked() {
 				return missing("the equality selector")
 			}

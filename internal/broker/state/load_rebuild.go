@@ -3,6 +3,8 @@ package state
 import (
 	"cmp"
 	"slices"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
 // Indexes, reference counts and lists of pending work are not stored. This file rebuilds them after loading, so
@@ -61,7 +63,7 @@ func (m *loader) complete() {
 // rebuildSubscription rebuilds a subscription's indexes, and queues its dispatch and any unfinished job.
 func (m *loader) rebuildSubscription(s *subscription) {
 	m.rebuildGroupIndex(s)
-	if !m.cluster.indexesSelectors() {
+	if !m.cluster.has(command.IndexedSelectors) {
 		m.rebuildMatches(s)
 	}
 	m.addresses.requestDispatch(s)

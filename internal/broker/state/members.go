@@ -60,7 +60,7 @@ const (
 
 // MaxVoters returns the largest number of voters that a cluster grows to at a feature level.
 func MaxVoters(level uint32) int {
-	if level >= command.Level3 {
+	if command.FiveVoters.In(level) {
 		return 5
 	}
 	return 3

@@ -81,7 +81,7 @@ func (mb *membership) compareDigests(index uint64) {
 	decided := most >= 2 && most > second
 	// Among five nodes, the first two that agree can still be outvoted by those that have not reported. From
 	// feature level 3 on, wait until that is impossible.
-	open := !decided || mb.cluster.since(command.Level3) && most <= second+waiting
+	open := !decided || mb.cluster.has(command.DigestAwaitsMajority) && most <= second+waiting
 	if open && waiting > 0 || len(groups) == 0 {
 		return
 	}

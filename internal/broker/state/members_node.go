@@ -161,10 +161,10 @@ func (mb *membership) updateCapacity() {
 
 // majorityHas reports whether a majority of voters are up and have that disk status or a better one. It is true
 // for an empty list.
-func (mb *membership) majorityHas(level command.Capacity, voters []command.NodeID) bool {
+func (mb *membership) majorityHas(status command.Capacity, voters []command.NodeID) bool {
 	fit := 0
 	for _, id := range voters {
-		if n := mb.nodes[id]; n != nil && n.epoch != 0 && n.disk <= level {
+		if n := mb.nodes[id]; n != nil && n.epoch != 0 && n.disk <= status {
 			fit++
 		}
 	}

@@ -42,7 +42,7 @@ func (mm *memoryMeter) memoryUsed() uint64 {
 	n += uint64(len(mm.access.users))*userCost + uint64(len(mm.policies.list))*policyCost +
 		uint64(len(mm.store.valueHashes))*valueCost
 	n = mm.store.withPaging(n + mm.store.usage.paged)
-	if !mm.cluster.since(command.Level5) {
+	if !mm.cluster.has(command.PartsAreFree) {
 		n += mm.totals.partBytes
 	}
 	return n + mm.duplicates.duplicateBytes()

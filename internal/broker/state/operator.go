@@ -9,8 +9,6 @@ import (
 
 // A command's check step only reads, and leaves its findings in the plan p for the change step, which cannot fail.
 // A feature level is a version of the replicated behaviour.
-//
-// uniformAdmission is true from feature level 3 on (legacy.go).
 
 // operator executes the administrative commands that affect several components, such as a policy change that
 // affects stored messages, or a change of permissions that ends connections.
@@ -89,7 +87,7 @@ func (op *operator) checkPublish(c *command.Publish, p *plan) (refused *command.
 	// when-full=hold normally stops a sender by withholding credit. An operator's send uses no credit, so a
 	// full address must refuse it instead. Below feature level 3 it passes that limit.
 	if refused = op.admission.checkSendLimits(p.address, c.Address, routing, s,
-		!op.cluster.uniformAdmission()); refused != nil {
+		!op.cluster.has(command.OperatorSendIsLimited)); refused != nil {
 		return refused
 	}
 	return op.admission.sendOverQuota(op.access.accounts.find(c.User), nil, p.address, c.Address, routing, s)

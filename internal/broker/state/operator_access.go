@@ -71,7 +71,7 @@ func (op *operator) connsAffectedBy(s command.Subject) (affected []affectedConn)
 // losesPermission reports whether after lacks a permission of before that a connection can use.
 func (op *operator) losesPermission(before, after *command.Permit) bool {
 	used := command.ClientPerms
-	if op.cluster.since(command.Level4) {
+	if op.cluster.has(command.LostDeleteCloses) {
 		used |= command.PermDelete // Artemis's core protocol can delete a queue
 	}
 	return slices.ContainsFunc(before.Grants, func(g command.Grant) bool {

@@ -44,7 +44,7 @@ func (op *operator) checkBridgePut(c *command.BridgePut, p *plan) *command.Refus
 			return x.Local() == y.Local() && x.Address == y.Address && (x.Local() || x.Topic == y.Topic)
 		}
 		switch {
-		case c.OnlyNew || b.state == command.BridgeRemoving && !op.cluster.since(command.Level5):
+		case c.OnlyNew || b.state == command.BridgeRemoving && !op.cluster.has(command.PutDuringRemoval):
 			return refusal(command.CondPrecondition, "bridge %q exists, and is %s", b.Name, op.bridges.stateOf(b))
 		case !same(&b.From, &want.From) || !same(&b.To, &want.To) || b.Selector != want.Selector:
 			return refusal(command.CondPrecondition,
@@ -96,7 +96,7 @@ func (op *operator) changeBridgePut(c *command.BridgePut, p *plan) command.Effec
 		want.Password = cmp.Or(want.Password, b.Password)
 	}
 	b.Bridge = want
-	if b.state == command.BridgeHalted && op.cluster.since(command.Level5) {
+	if b.state == command.BridgeHalted && op.cluster.has(command.PutRestartsHaltedBridge) {
 		b.state = command.BridgeConnecting // the right hosts may be back; if not, the ends halt it again
 	}
 	op.revise(b, b.state)
@@ -168,7 +168,7 @@ func (op *operator) changeBridge(c *command.BridgeChange, _ *plan) command.Effec
 		}
 	case command.BridgeReset:
 		// A remote source holds the old generation's deliveries until a run reaches it.
-		holds := !b.From.Local() && op.bridges.hasRemoteClaim(b) && op.cluster.since(command.Level5)
+		holds := !b.From.Local() && op.bridges.hasRemoteClaim(b) && op.cluster.has(command.ResetLeavesDoubt)
 		op.forgetClaims(b)
 		op.startGeneration(b)
 		b.inDoubt = holds
@@ -191,7 +191,8 @@ func (op *operator) changeBridge(c *command.BridgeChange, _ *plan) command.Effec
 // mayReachEnds reports whether a run may clean up after b. A restored cluster may be a copy, and must leave the ends of
 // the original's bridge alone.
 func (op *operator) mayReachEnds(b *bridge) bool {
-	return b.timeline == op.cluster.timeline && (b.state != command.BridgeHalted || op.cluster.since(command.Level5))
+	return b.timeline == op.cluster.timeline &&
+		(b.state != command.BridgeHalted || op.cluster.has(command.HaltedBridgeCleansUp))
 }
 
 func (op *operator) forgetClaims(b *bridge) {

@@ -8,8 +8,6 @@ import (
 // This file executes the Move command, with which an operator moves, copies (Keep) or removes (empty To) messages
 // of a queue. The destination is a queue, or a single subscription of a topic. mi is the slab index of a message,
 // and 0 means none.
-//
-// uniformAdmission is true from feature level 3 on (legacy.go).
 
 // checkMove sets p.address to the source queue, and p.subscription to the destination if that is a
 // subscription. Only copies are checked against the cluster's capacity and the user's quota, because only they
@@ -66,7 +64,7 @@ func (op *operator) changeMove(c *command.Move, p *plan) {
 			if c.Keep {
 				in.payer = op.access.accounts.find(c.User).payer()
 			}
-			if e.Pending = op.cluster.uniformAdmission() && op.admission.checkForward(to, &in) != nil; e.Pending {
+			if e.Pending = op.cluster.has(command.ForwardsAreAdmitted) && op.admission.checkForward(to, &in) != nil; e.Pending {
 				break // later messages must not overtake it
 			}
 			at := op.backlog.ensurePriority(to, in.priority)

@@ -19,8 +19,6 @@ import (
 // A policy gives settings to all addresses that match a pattern. An address's rules are the result of all policies
 // that match it. The setting when-full decides what a full address does: refuse messages, hold its senders back by
 // withholding credit, or evict old messages, which it drops (ring) or dead-letters.
-//
-// uniformAdmission (legacy.go) is true from feature level 3 on.
 
 // policyTable holds the policies and resolves them to the rules of an address.
 type policyTable struct {
@@ -330,7 +328,8 @@ func (pt *policyTable) invalidateRules() { pt.generation++ }
 // subscriptions keeps no messages, so from feature level 3 on it has no limit.
 func (pt *policyTable) limited(a *address) bool {
 	r := pt.rulesOf(a)
-	return (r.maxMessages != 0 || r.maxBytes != 0) && (!a.topic || a.liveSubs > 0 || !pt.cluster.uniformAdmission())
+	return (r.maxMessages != 0 || r.maxBytes != 0) &&
+		(!a.topic || a.liveSubs > 0 || !pt.cluster.has(command.EmptyTopicIsUnlimited))
 }
 
 // refuses reports whether a refuses messages when it is full. credited is true if they come from a sender that
@@ -343,7 +342,7 @@ func (pt *policyTable) refuses(a *address, credited bool) bool {
 	case command.FullHold:
 		return a.wildcard || !credited
 	}
-	return pt.cluster.uniformAdmission() && !pt.evicts(a)
+	return pt.cluster.has(command.RefusesIfCannotEvict) && !pt.evicts(a)
 }
 
 // evicts reports whether a evicts old messages when it is full. With when-full=dead-letter, it does not if it
@@ -365,7 +364,7 @@ func (pt *policyTable) exclusive(s *subscription) bool {
 func (pt *policyTable) checkTargets(values []command.PolicyValue) *command.Refusal {
 	for _, v := range values {
 		target := v.Setting == command.DeadLetterAddress || v.Setting == command.ExpiryAddress
-		if target && v.Text != "" && pt.cluster.uniformAdmission() && !command.IsAttachable(v.Text) {
+		if target && v.Text != "" && pt.cluster.has(command.AttachableTargets) && !command.IsAttachable(v.Text) {
 			return refusal(command.CondNotAllowed, "%s: clients could not attach to a queue named %+.300q; use a name "+
 				"without wildcards and without a prefix such as queue://", v.Setting.Info().Name, v.Text)
 		}
@@ -384,7 +383,7 @@ func (pt *policyTable) lastValueOf(a *address, head *msgcodec.Head) (hash valueH
 		return hash, false
 	}
 	if value := head.Property(name); value != nil {
-		return hashValue(name, value, pt.cluster.uniformAdmission())
+		return hashValue(name, value, pt.cluster.has(command.CanonicalLastValues))
 	}
 	return hash, false
 }

@@ -244,7 +244,7 @@ func (st *messageStore) setSubOverlay(di uint32, overlay []byte) {
 func (st *messageStore) annotate(s *subscription, di uint32, annotations []byte) {
 	mi := st.deliveries.At(di).message
 	overlay, complete := forward.Merge(st.overlayOf(s, mi), annotations)
-	if !st.cluster.since(command.Level5) {
+	if !st.cluster.has(command.HistoryOutranksAnnotations) {
 		overlay = msgcodec.MergeOverlay(st.overlayOf(s, mi), annotations)
 	} else if !complete {
 		return // a dead letter would lose its history, and get its old expiry back

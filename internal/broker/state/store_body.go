@@ -60,7 +60,7 @@ func (h *bodyRefs) remove(body bodyLocation) {
 
 // cost returns the memory cost of the references. Below feature level 3, each body is counted separately.
 func (h *bodyRefs) cost(cl *clusterState) uint64 {
-	if cl.since(command.Level3) {
+	if cl.has(command.SharedBodyCost) {
 		return uint64(len(h.referenced)+len(h.others)) * bodyRefCost
 	}
 	return uint64(h.bodies) * bodyRefCost

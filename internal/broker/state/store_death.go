@@ -14,8 +14,6 @@ import (
 // counts them as hops.
 //
 // mi and di are the slab indexes of a message and of a delivery, which is a message's state in one subscription.
-//
-// uniformAdmission is true from feature level 3 on (legacy.go).
 
 // Reasons why a message left its queue.
 const (
@@ -39,7 +37,7 @@ func (st *messageStore) withDeath(s *subscription, mi uint32, head *msgcodec.Hea
 	}
 	deaths, n := st.keptDeaths(before)
 	var hops uint32
-	if (reason == reasonExpired || reason == reasonFull) && st.cluster.uniformAdmission() {
+	if (reason == reasonExpired || reason == reasonFull) && st.cluster.has(command.DeathCountsHops) {
 		hops = min(lastHops(before), maxHops) + 1
 	}
 	var m msgcodec.MapBuilder
@@ -47,7 +45,7 @@ func (st *messageStore) withDeath(s *subscription, mi uint32, head *msgcodec.Hea
 		m.List(forward.DeathAnnotation, append(deaths, st.death(s, &d, reason, description, hops)...), n+1)
 	}
 	isFirst := msgcodec.Encoded(before).Lookup(forward.OriginalAddress) == nil
-	if st.cluster.since(command.Level5) { // a route sets the address too
+	if st.cluster.has(command.DeathFollowsRoutes) { // a route sets the address too
 		isFirst = isFirst || n == 0
 	}
 	sets := func(f forward.Field) bool {
@@ -63,7 +61,7 @@ func (st *messageStore) withDeath(s *subscription, mi uint32, head *msgcodec.Hea
 	if sets(forward.ExpiredAt) {
 		m.Long(forward.ActualExpiry, st.cluster.wall.now)
 	}
-	if !st.cluster.since(command.Level5) {
+	if !st.cluster.has(command.DeathFollowsRoutes) {
 		return msgcodec.MergeOverlay(before, m.Bytes())
 	}
 	path := string(msgcodec.SectionValue(head.MessageAnnotations).Lookup(forward.PathAnnotation).Name())
@@ -95,7 +93,8 @@ func (st *messageStore) death(s *subscription, d *delivery, reason, description 
 	if hops != 0 {
 		m.Uint("hops", hops)
 	}
-	if s.ofTopic() && st.cluster.since(command.Level3) { // subscription names are not unique, and may be empty
+	// Subscription names are not unique, and may be empty.
+	if s.ofTopic() && st.cluster.has(command.DeathNamesSubscription) {
 		m.Ulong("subscription", s.id)
 	}
 	return m.Bytes()
@@ -205,7 +204,7 @@ func returnModeFor(reason string, cause *command.CommitRefusal) returnMode {
 // lastError returns the error description for a message that has reached its redelivery limit: the cause in
 // mode, or else the consumer's last report. It returns "" if neither is known.
 func (st *messageStore) lastError(s *subscription, mi uint32, mode returnMode) string {
-	if mode.why != "" || !st.cluster.since(command.Level3) {
+	if mode.why != "" || !st.cluster.has(command.DeathHasLastError) {
 		return mode.why
 	}
 	return string(msgcodec.Encoded(st.overlayOf(s, mi)).Lookup(annotationLastError).Name())

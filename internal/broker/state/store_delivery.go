@@ -196,7 +196,7 @@ func (st *messageStore) returnedDelivery(s *subscription, seq uint64, gen uint32
 	di := st.deliveryOf(s, st.find(s.address, seq))
 	d := st.deliveries.At(di)
 	if d.link != 0 || d.gen != gen || d.flags&deliveryDelayed != 0 ||
-		d.flags&deliverySkipped != 0 && st.cluster.since(command.Level4) {
+		d.flags&deliverySkipped != 0 && st.cluster.has(command.SkippedAreNotReturned) {
 		return 0
 	}
 	return di

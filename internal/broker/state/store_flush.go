@@ -3,6 +3,7 @@ package state
 import (
 	"encoding/binary"
 
+	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
@@ -11,8 +12,6 @@ import (
 // record with its head (the sections before the body), its body or a reference to another message's body, and its
 // overlay of annotations. A delivery is the state of one message in one subscription. mi and di are the slab
 // indexes of a message and a delivery.
-//
-// coversAllStates is true from feature level 3 on (legacy.go).
 
 type messageRef struct {
 	address *address
@@ -113,7 +112,7 @@ func (st *messageStore) flushMessages() {
 		// deliveries count against the memory budget and a restarted node must count the same. From feature level 3
 		// on, a back-off timer counts too, so even an existing record is updated.
 		if s.address.deleting {
-			if v.flags&deliveryStored != 0 && !st.cluster.coversAllStates() {
+			if v.flags&deliveryStored != 0 && !st.cluster.has(command.DeletionUpdatesDeliveries) {
 				continue
 			}
 			v.link = 0

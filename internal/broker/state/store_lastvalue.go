@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
@@ -147,7 +148,7 @@ func (st *messageStore) recoverValue(a *address, mi uint32) valueHash {
 	}
 	st.pager.head = st.head(st.pager.head[:0], mi)
 	head := msgcodec.SplitHead(st.pager.head)
-	if st.cluster.coversAllStates() && a.sweep == nil && !a.deleting {
+	if st.cluster.has(command.PoliciesSweep) && a.sweep == nil && !a.deleting {
 		if hash, ok := st.policies.lastValueOf(a, &head); ok && fits(hash) {
 			return hash
 		}

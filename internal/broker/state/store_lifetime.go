@@ -3,6 +3,7 @@ package state
 import (
 	"encoding/binary"
 
+	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
@@ -10,8 +11,6 @@ import (
 // message's stored record, which holds the result. A message time is a wall-clock time if it is positive, and a
 // negated steady time if it is negative (see wallClock.after). Steady time ignores an operator's changes to the
 // clock. mi is the slab index of a message, and 0 means none.
-//
-// uniformAdmission is true from feature level 3 on (legacy.go).
 
 // lifetime holds the inputs from which a message's timer is computed, so that a policy change can compute it
 // again. It is kept from feature level 3 on, and only if it cannot be derived from the timer. All three fields
@@ -87,7 +86,7 @@ func (st *messageStore) schedule(mi uint32, l lifetime, expires int64) {
 		due = expires
 	}
 	st.setTimer(mi, expires, due)
-	if (l.since != 0 || l.due != due) && st.cluster.uniformAdmission() {
+	if (l.since != 0 || l.due != due) && st.cluster.has(command.StoredLifetimes) {
 		st.lifetimes[mi] = l
 	}
 }

@@ -130,7 +130,7 @@ func (st *messageStore) residentTimers() int { return st.timers.Len() - st.alarm
 // paging. The records that no link holds then cost no more than the cache, but the summaries are added. The result does
 // not depend on which records are resident, so it is equal on all nodes.
 func (st *messageStore) withPaging(used uint64) uint64 {
-	if !st.cluster.since(command.Level5) {
+	if !st.cluster.has(command.AllWaitingArePaged) {
 		return used - st.pagingSavesLevel4()
 	}
 	u := &st.usage

@@ -19,8 +19,6 @@ import (
 // That record is called a branch, as in XA, and its xid is the name that its owner gave it. A decision is
 // heuristic if an operator made it in place of the owner. A command's check step only reads, and leaves its
 // findings in the plan p for the change step, which cannot fail.
-//
-// uniformAdmission is true from feature level 3 on (legacy.go).
 
 // holdingLinkBit turns a subscription's ID into the ID of its holding link. Other link IDs are derived from log
 // indexes, which never reach this bit.
@@ -29,7 +27,7 @@ const holdingLinkBit = 1 << 63
 // checkPrepare runs the checks of a commit, and then those of the xid. It sets p.reason if the transaction must
 // be rolled back, and p.branch if the user already has a branch with that xid.
 func (tr *transactions) checkPrepare(c *command.Prepare, p *plan) checkResult {
-	if tr.cluster.since(command.Level5) {
+	if tr.cluster.has(command.PrepareKeepsSenders) {
 		p.senders = senderRunsOf(c)
 	}
 	if v := tr.checkCommit(&c.Commit, p); v != proceed || p.status != txUndecided || p.reason != "" {
@@ -173,7 +171,7 @@ func (tr *transactions) changeBranch(c *command.Branch, p *plan) {
 		}
 	case b == nil, c.Action == command.BranchAsk:
 	case c.Action == command.BranchForget && p.conn == nil && b.heuristic && strings.HasPrefix(b.xid, command.XAPrefix) &&
-		tr.cluster.since(command.Level4):
+		tr.cluster.has(command.ForgetKeepsHeuristic):
 		// Take the branch off the operator's lists, but keep its record, because its owner may still come to
 		// ask. The doubled retention makes it one of the last to be evicted.
 		tr.branches.startRetention(b)
@@ -245,7 +243,8 @@ func (tr *transactions) decideBranch(b *branch, action command.BranchAction, heu
 func (tr *transactions) releaseSends(b *branch) {
 	tr.branches.release(b)
 	for i := range b.sends {
-		if a := tr.addresses.byName[b.sends[i].Address]; a != nil && tr.cluster.uniformAdmission() && a.autoDeletes() {
+		a := tr.addresses.byName[b.sends[i].Address]
+		if a != nil && tr.cluster.has(command.PreparedSendsReserve) && a.autoDeletes() {
 			tr.addresses.considerDeletion(a)
 		}
 	}
@@ -261,7 +260,7 @@ func (tr *transactions) storePrepared(s *command.TxSend, user string, from *clie
 		return
 	}
 	if a := tr.addresses.byName[s.Address]; a != nil && a.topic && s.Routing == command.Anycast &&
-		tr.cluster.uniformAdmission() {
+		tr.cluster.has(command.StrandedSendsDie) {
 		tr.storeStranded(a, s.Message, user, sender.payer())
 		return
 	}

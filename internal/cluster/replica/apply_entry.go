@@ -38,7 +38,7 @@ func (a *applier) applyEntry(e *pb.Entry, effects []command.Effect) ([]command.E
 		a.out.digests = append(a.out.digests, digest{index, a.machine.Digest()})
 		return effects, nil
 	}
-	if a.level >= command.Level3 {
+	if command.BodiesInLog.In(a.level) {
 		// This lets the store point into the log's files instead of copying large values, which binaries below
 		// feature level 3 cannot read.
 		a.batch.From(index, e.GetTerm(), e.Data)

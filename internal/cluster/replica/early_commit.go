@@ -30,7 +30,7 @@ type earlyCommit struct {
 // allowed reports whether followers may commit the entries above the commit index before this leader does.
 func (e *earlyCommit) allowed(l *leader) bool {
 	// Binaries without level 4 do not expect a barrier whose index is never committed (see barriers.answered).
-	if !l.safety || l.progress.level < command.Level4 || !l.isVoter(l.self) {
+	if !l.safety || !command.EarlyCommits.In(l.progress.level) || !l.isVoter(l.self) {
 		return false
 	}
 	// The log before this term may hold a change that is not applied yet.

@@ -56,7 +56,7 @@ func (h *healthWatch) onNote(now time.Duration, from uint64, n *peer.Note) {
 
 // timer ends a round if that is due. A slow leader then hands over. l is nil on a follower.
 func (h *healthWatch) timer(v *raftView, l *leader) {
-	if v.progress.level < command.Level5 || len(v.others) == 0 || !v.safety || v.standsBy(v.self) {
+	if !command.HealthReports.In(v.progress.level) || len(v.others) == 0 || !v.safety || v.standsBy(v.self) {
 		h.meter.Stop()
 		h.Judge = health.Judge{}
 		return

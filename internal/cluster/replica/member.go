@@ -198,7 +198,7 @@ func (s *memberView) voters() []command.NodeID {
 		number = 3
 	}
 	if len(want) > number {
-		if s.level < command.Level3 && number < 3 {
+		if !command.ShrinksToOneVoter.In(s.level) && number < 3 {
 			return s.config.Voters
 		}
 		want = s.fittest(want, number)

@@ -36,7 +36,7 @@ type witness struct {
 }
 
 func needsWitness(v *raftView) bool {
-	return len(v.config.Voters) == 5 && v.progress.level >= command.Level5
+	return len(v.config.Voters) == 5 && command.Witnesses.In(v.progress.level)
 }
 
 func (w *witnesses) peer(id uint64) *witness {
