@@ -193,6 +193,12 @@ func (ad *addressTable) registerAddress(a *address) {
 	}
 }
 
+// startDeletion marks a as deleted, together with all its subscriptions.
+func (a *address) startDeletion() {
+	a.deleting = true
+	a.liveSubs = 0
+}
+
 // unlist makes the name of a deleted address available again.
 func (ad *addressTable) unlist(a *address) {
 	if a.wildcard {
@@ -256,4 +262,21 @@ func (ad *addressTable) flushAddresses() {
 	}
 	d.addresses, d.addressPositions = resetList(d.addresses), resetList(d.addressPositions)
 	d.subscriptions, d.positions = resetList(d.subscriptions), resetList(d.positions)
+}
+
+// The next three methods count a message in the traffic of a, and in that of all addresses.
+
+func (ad *addressTable) countStored(a *address) {
+	ad.totals.traffic.Stored++
+	a.traffic.Stored++
+}
+
+func (ad *addressTable) countDelivered(a *address, first bool) {
+	ad.totals.traffic.deliver(first)
+	a.traffic.deliver(first)
+}
+
+func (ad *addressTable) countConsumed(a *address) {
+	ad.totals.traffic.Consumed++
+	a.traffic.Consumed++
 }

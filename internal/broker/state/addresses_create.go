@@ -159,3 +159,9 @@ func (ad *addressTable) consumerOverQuota(c *command.LinkOpen, p *plan) *command
 	}
 	return ad.queuesOverQuota(x, n)
 }
+
+// plannedAddress returns a placeholder for an address that a command will create, so that its limits can be
+// checked.
+func plannedAddress(name string, routing command.Routing) *address {
+	return &address{name: name, topic: routing == command.Multicast, isDLQ: isDeadLetterName(name), queue: &subscription{}}
+}

@@ -229,6 +229,18 @@ func checkCreatorLink(p *plan, name string, sender bool) *command.Refusal {
 	return nil
 }
 
+// forgetTemporary takes a deleted temporary address from its owner, and drops its lifetime.
+func (ad *addressTable) forgetTemporary(a *address) {
+	ad.disown(a)
+	a.temporary = nil
+}
+
+// reviewCandidate reports whether one of ad.candidates must be deleted. considerDeletion may then list it again.
+func (ad *addressTable) reviewCandidate(a *address) bool {
+	a.candidate = false
+	return ad.shouldDelete(a)
+}
+
 // clearCandidates empties the list that considerDeletion fills, and removes deleted subscriptions from
 // ad.toDispatch.
 func (ad *addressTable) clearCandidates() {

@@ -152,8 +152,7 @@ func (am *admission) appendMessage(a *address, in *incoming) uint32 {
 	if in.payer != nil {
 		am.access.accounts.charge(in.payer, a, mi, in.size)
 	}
-	a.nextSeq[at]++
-	am.addresses.markAddressPosition(a)
+	am.backlog.useSeq(a, at)
 	am.store.markCreated(mi, in.payload)
 	am.entry.steps++
 	return mi

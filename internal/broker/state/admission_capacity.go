@@ -16,12 +16,6 @@ type demand struct {
 	values map[valueHash]uint32
 }
 
-// plannedAddress returns a placeholder for an address that a command will create, so that its limits can be
-// checked.
-func plannedAddress(name string, routing command.Routing) *address {
-	return &address{name: name, topic: routing == command.Multicast, isDLQ: isDeadLetterName(name), queue: &subscription{}}
-}
-
 // addDemand adds one message to d. A message that replaces an older one with the same last-value key adds only
 // the difference in size. A delayed message replaces nothing until it is due, and a message that a link holds
 // is never replaced.

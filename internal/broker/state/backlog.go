@@ -161,7 +161,7 @@ func (bl *backlog) detachWaiting(s *subscription, mi uint32) {
 func (bl *backlog) skipIfAhead(s *subscription, mi uint32) {
 	if seq := bl.store.messages.At(mi).seq; !s.deleting && seq >= s.priority(seq).cursor &&
 		bl.store.deliveryOf(s, mi) == 0 {
-		bl.addSkipMarker(s, mi)
+		bl.store.addSkipMarker(s, mi)
 	}
 }
 

@@ -89,7 +89,7 @@ func (bl *backlog) openTo(s *subscription, l *link, mi uint32) (count uint32, ou
 // pushReturned adds a message to s.returned, and to the index of its group.
 func (bl *backlog) pushReturned(s *subscription, seq uint64) {
 	s.returned.Add(seq)
-	s.pruneStaleLevel4()
+	bl.pruneStaleLevel4(s)
 	bl.indexReturned(s, seq)
 }
 

@@ -54,6 +54,12 @@ func (bl *backlog) ensurePriority(a *address, priority uint8) int {
 	return at
 }
 
+// useSeq records that a message has taken the next sequence number of the priority with index at.
+func (bl *backlog) useSeq(a *address, at int) {
+	a.nextSeq[at]++
+	bl.addresses.markAddressPosition(a)
+}
+
 // addPriority inserts a new priority at the index at of a subscription's cursors, its group scan and the
 // selector scans of its links. All of them start at the sequence number first.
 func (bl *backlog) addPriority(s *subscription, at int, first uint64) {

@@ -110,8 +110,7 @@ func (dp *dispatcher) consume(l *link, di uint32) {
 	dp.unassign(l, di)
 	dp.store.dropDelivery(l.sub, di)
 	dp.backlog.unref(l.sub, mi)
-	dp.totals.traffic.Consumed++
-	l.sub.address.traffic.Consumed++
+	dp.addresses.countConsumed(l.sub.address)
 	dp.links.dropIfDrained(l)
 }
 

@@ -74,8 +74,7 @@ func (dp *dispatcher) canDispatch(s *subscription) bool {
 // restricted message that does not exclude l takes its place. passed counts the restricted messages that were
 // skipped.
 func (s *subscription) withRestricted(l *link, seq uint64, ok bool) (next uint64, found bool, passed int) {
-	for i := range s.restricted {
-		p := &s.restricted[i]
+	for _, p := range s.restricted {
 		if ok && seqnum.Order(p.seq) > seqnum.Order(seq) {
 			break
 		}
@@ -219,9 +218,7 @@ func (dp *dispatcher) dispatchTo(s *subscription, l *link, seq uint64) {
 	if code != 0 {
 		dp.backlog.joinGroup(s, l, di, code)
 	}
-	l.credit--
-	l.byteCredit -= min(l.byteCredit, uint64(dp.store.messages.At(mi).size&sizeMask))
-	dp.links.markCredit(l)
+	dp.links.spendCredit(l, uint64(dp.store.messages.At(mi).size&sizeMask))
 	dp.announce(l, di)
 }
 
@@ -239,8 +236,7 @@ func (dp *dispatcher) announce(l *link, di uint32) {
 		e.Request = d.order
 	}
 	e.FirstAcquirer = d.flags&deliverySeen == 0
-	dp.totals.traffic.deliver(e.FirstAcquirer)
-	l.sub.address.traffic.deliver(e.FirstAcquirer)
+	dp.addresses.countDelivered(l.sub.address, e.FirstAcquirer)
 	e.Incarnation = l.sub.address.inc
 	e.Size = msg.size & sizeMask
 	e.Number = dp.store.remainingTTL(d.message)

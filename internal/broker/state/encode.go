@@ -137,8 +137,7 @@ func (s *subscription) encodePosition(dst []byte) []byte {
 		dst = putUint(dst, s.lastLink)
 	}
 	dst = putUint(dst, uint64(s.purgeGen))
-	for i := range s.priorities {
-		pr := &s.priorities[i]
+	for _, pr := range s.priorities {
 		for _, n := range [...]uint64{pr.cursor, pr.purgeFrom, pr.purgeTo} {
 			dst = putUint(dst, n&seqnum.CounterMask)
 		}

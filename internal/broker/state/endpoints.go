@@ -188,13 +188,7 @@ func (ep *endpoints) stopLink(l *link) {
 // leaveSubscription removes a link from its subscription's live links, and frees the messages and groups that
 // were tied to it.
 func (ep *endpoints) leaveSubscription(l *link) {
-	if l.filter != nil {
-		ep.links.wake(l)
-		removeLink(&l.sub.filtered, l)
-		l.filter.again = nil
-		l.filter.scan, l.filter.matched = nil, nil
-	}
-	if removeLink(&l.sub.links, l) && !l.sub.address.deleting && len(l.sub.restricted) > 0 {
+	if ep.links.leaveSubscription(l) && !l.sub.address.deleting && len(l.sub.restricted) > 0 {
 		ep.backlog.forgetExclusions(l.sub)
 	}
 	ep.backlog.releaseGroups(l) // after forgetExclusions, which may have returned messages to their groups
@@ -272,7 +266,6 @@ func (ep *endpoints) endLink(l *link, rule endRule) {
 		return
 	}
 	l.returnRule = rule
-	l.sub.returning++
 	ep.links.startReturn(l)
 }
 
@@ -298,15 +291,6 @@ func (ep *endpoints) changeWithdraw(c *command.Withdraw, p *plan) {
 	e := ep.entry.emit(p.conn, command.EffectWithdrawn)
 	e.Link, e.Request = c.Link, c.Request
 }
-
-// A consumer that hangs while its connection stays up would hold its messages for ever. If a policy sets a
-// settle-timeout, a link must settle its oldest delivery within that time. The time counts from when the
-// delivery became the oldest, so time spent behind other messages in the client's prefetch buffer does not
-// count. The next three methods order links by that deadline.
-
-func (l *link) HeapKey(int) int64       { return l.settleBy }
-func (l *link) Before(other *link) bool { return l.id < other.id }
-func (l *link) HeapIndex(int) *int      { return &l.timer }
 
 // endHung ends the links that have exceeded their settle-timeout, until entry.steps reaches limit. Their
 // deliveries are counted as for a lost connection (C13).

@@ -166,8 +166,8 @@ func (ep *endpoints) resumeLink(a *address, c *command.LinkOpen, p *plan) *link 
 	}
 	if s := p.subscription; s != nil {
 		// the new link needs this subscription, so ending the old link must not delete it
-		s.refs++
-		defer func() { s.refs-- }()
+		s.retain()
+		defer s.release()
 	}
 	ep.replaceLink(old)
 	return nil

@@ -48,7 +48,6 @@ func (jb *jobs) runUntil(limit int) {
 			break
 		}
 		jb.links.endFirstReturn()
-		l.sub.returning--
 		jb.addresses.requestDispatch(l.sub)
 		jb.links.dropLink(l)
 	}

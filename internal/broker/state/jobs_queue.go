@@ -38,14 +38,13 @@ func (jb *jobs) removeAddress(a *address, notify func(c *conn, link uint32) bool
 	if a.owned() { // a temporary address's name will not be used again
 		jb.duplicates.clearDuplicates(a.name)
 	}
-	a.deleting = true
+	a.startDeletion()
 	jb.access.accounts.forgetQueues(a)
 	jb.addresses.setPaused(a, false)
 	jb.endSweep(a)
 	jb.store.dropIndexes(a)
 	jb.addresses.unlist(a)
 	jb.senders.dropTemporary(a, notify)
-	a.liveSubs = 0
 	jb.addresses.cancelCleanups(a)
 	jb.addresses.dropGroups(s)
 	jb.addresses.dropDisposal(s)
@@ -55,15 +54,11 @@ func (jb *jobs) removeAddress(a *address, notify func(c *conn, link uint32) bool
 		jb.addresses.pauseSubscription(sub, false)
 		jb.addresses.unname(sub)
 		jb.addresses.unpin(sub)
-		sub.links = nil
-		sub.ready = nil
-		sub.returning = 0
+		sub.forgetLinks()
 		sub.inFlight = 0
 		sub.forgetWaiting()
 	}
-	all := a.allLinks
-	a.allLinks = nil // removing the links one by one would take quadratic time
-	for _, l := range all {
+	for _, l := range a.takeLinks() {
 		if l.conn != nil && !l.ended && notify(l.conn, l.number) {
 			jb.entry.emitDeleted(l.conn, l.number, a)
 		}
@@ -76,10 +71,8 @@ func (jb *jobs) removeAddress(a *address, notify func(c *conn, link uint32) bool
 		jb.links.dropLink(l)
 		jb.entry.steps++
 	}
-	s.links = nil
-	s.ready = nil
+	s.forgetLinks()
 	s.filtered = nil
-	s.returning = 0
 	s.inFlight = 0
 	s.forgetWaiting()
 	for i, next := range a.nextSeq {
@@ -184,8 +177,7 @@ func (jb *jobs) deleteUnused() {
 		return
 	}
 	for _, a := range jb.addresses.candidates {
-		a.candidate = false
-		if jb.addresses.shouldDelete(a) {
+		if jb.addresses.reviewCandidate(a) {
 			jb.removeAddress(a, func(*conn, uint32) bool { return true })
 		}
 	}

@@ -39,7 +39,7 @@ func (bl *backlog) noteStaleLevel4(s *subscription, seq uint64) {
 }
 
 // pruneStaleLevel4 is called after a message has joined s.returned, and drops the stale entries when the heap did.
-func (s *subscription) pruneStaleLevel4() {
+func (*backlog) pruneStaleLevel4(s *subscription) {
 	if uint64(len(s.staleReturns)) > s.returned.Len()+64 {
 		s.staleReturns = nil
 	}

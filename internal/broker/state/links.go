@@ -103,7 +103,7 @@ func (l *link) ready() bool {
 func (lt *linkTable) addLink(l *link) {
 	l.slot = takeSlot(&lt.bySlot, &lt.freeLink, l)
 	lt.byID[l.id] = l
-	l.sub.refs++
+	l.sub.retain()
 	lt.addresses.reviewDisposal(l.sub)
 	insertLink(&l.sub.address.allLinks, l)
 	if !l.ended && l.returnRule == 0 {
@@ -123,6 +123,37 @@ func (lt *linkTable) joinSubscription(l *link) {
 		l.filter.resetScan(l.sub.address)
 	}
 }
+
+// leaveSubscription removes a link from its subscription's live links, and reports whether it was one of them.
+func (lt *linkTable) leaveSubscription(l *link) bool {
+	if l.filter != nil {
+		lt.wake(l)
+		removeLink(&l.sub.filtered, l)
+		l.filter.again = nil
+		l.filter.scan, l.filter.matched = nil, nil
+	}
+	return removeLink(&l.sub.links, l)
+}
+
+// takeLinks empties the list of a deleted address's links, and returns them. Removing them one by one would take
+// quadratic time.
+func (a *address) takeLinks() []*link {
+	all := a.allLinks
+	a.allLinks = nil
+	return all
+}
+
+// forgetLinks leaves a subscription of a deleted address without links to dispatch to, or to wait for.
+func (s *subscription) forgetLinks() {
+	s.links = nil
+	s.ready = nil
+	s.returning = 0
+}
+
+// retain counts a link of s, or one that is about to be opened. That keeps s from being deleted until release.
+func (s *subscription) retain() { s.refs++ }
+
+func (s *subscription) release() { s.refs-- }
 
 func insertLink(in *[]*link, l *link) {
 	at, found := slices.BinarySearchFunc(*in, l.id, func(x *link, id uint64) int { return cmp.Compare(x.id, id) })
@@ -161,7 +192,7 @@ func (lt *linkTable) dropLink(l *link) {
 	lt.addresses.considerDeletion(l.sub.address)
 	lt.markLink(l)
 	lt.markCredit(l)
-	l.sub.refs--
+	l.sub.release()
 	lt.addresses.reviewDisposal(l.sub)
 	lt.addresses.deleteIfUnused(l.sub)
 }
@@ -196,6 +227,13 @@ func (lt *linkTable) setCredit(l *link, messages uint32, bytes uint64) {
 	}
 }
 
+// spendCredit takes one message of that many bytes off a link's credit. The caller updates the list of ready links.
+func (lt *linkTable) spendCredit(l *link, bytes uint64) {
+	l.credit--
+	l.byteCredit -= min(l.byteCredit, bytes)
+	lt.markCredit(l)
+}
+
 // Upper limits on a link's credit. They are higher than any gateway node grants.
 const (
 	maxCredit     = 1 << 20
@@ -203,10 +241,16 @@ const (
 )
 
 // startReturn queues a job that returns the deliveries of an ended link.
-func (lt *linkTable) startReturn(l *link) { insertLink(&lt.returning, l) }
+func (lt *linkTable) startReturn(l *link) {
+	l.sub.returning++
+	insertLink(&lt.returning, l)
+}
 
 // endFirstReturn removes the first return job from the queue.
-func (lt *linkTable) endFirstReturn() { lt.returning = slices.Delete(lt.returning, 0, 1) }
+func (lt *linkTable) endFirstReturn() {
+	lt.returning[0].sub.returning--
+	lt.returning = slices.Delete(lt.returning, 0, 1)
+}
 
 // cancelReturn removes l's return job, if it has one.
 func (lt *linkTable) cancelReturn(l *link) { removeLink(&lt.returning, l) }
@@ -244,6 +288,15 @@ func (lt *linkTable) holdingLink(s *subscription) *link {
 	}
 	return l
 }
+
+// A consumer that hangs while its connection stays up would hold its messages for ever. If a policy sets a
+// settle-timeout, a link must settle its oldest delivery within that time. The time counts from when the
+// delivery became the oldest, so time spent behind other messages in the client's prefetch buffer does not
+// count. The next three methods order links by that deadline.
+
+func (l *link) HeapKey(int) int64       { return l.settleBy }
+func (l *link) Before(other *link) bool { return l.id < other.id }
+func (l *link) HeapIndex(int) *int      { return &l.timer }
 
 // resetSettleTimer restarts a link's settle-timeout, or stops it if none applies.
 func (lt *linkTable) resetSettleTimer(l *link) {

@@ -27,8 +27,7 @@ func (m *loader) complete() {
 			insertLink(&l.sub.ready, l)
 		}
 		if l.returnRule != 0 {
-			l.sub.returning++
-			insertLink(&m.links.returning, l)
+			m.links.startReturn(l)
 		}
 	}
 	for _, a := range m.addresses.bySlot {
@@ -49,13 +48,7 @@ func (m *loader) complete() {
 			m.rebuildSubscription(s)
 		}
 	}
-	left := m.addresses.toDispatch[:0]
-	for _, s := range m.addresses.toDispatch {
-		if s.needsDispatch = m.dispatcher.canDispatch(s); s.needsDispatch {
-			left = append(left, s)
-		}
-	}
-	m.addresses.toDispatch = left
+	m.addresses.toDispatch = slices.DeleteFunc(m.addresses.toDispatch, m.dispatcher.finished)
 	m.clearDirty()
 	m.members.updateCapacity()
 }

@@ -271,8 +271,7 @@ func (sn *senderTable) dropTemporary(a *address, notify func(c *conn, link uint3
 	if t == nil {
 		return
 	}
-	sn.addresses.disown(a)
-	a.temporary = nil
+	sn.addresses.forgetTemporary(a)
 	for _, x := range t.senders {
 		if notify(x.conn, x.number) {
 			sn.entry.emitDeleted(x.conn, x.number, a)

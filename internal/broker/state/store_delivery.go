@@ -143,6 +143,14 @@ func (st *messageStore) held(l *link, ref command.DeliveryRef) uint32 {
 	return di
 }
 
+// addSkipMarker tells the cursor of s to pass over a message.
+func (st *messageStore) addSkipMarker(s *subscription, mi uint32) {
+	di := st.newDelivery(s, mi)
+	st.deliveries.At(di).flags |= deliverySkipped
+	st.markDelivery(di)
+	s.address.skipMarkers++
+}
+
 // dropDelivery deletes a delivery that no link holds.
 func (st *messageStore) dropDelivery(s *subscription, di uint32) {
 	d := st.deliveries.At(di)

@@ -30,8 +30,7 @@ type createdMessage struct {
 // markCreated queues a new message to be written, and counts it as traffic. Until flush, its arrival field
 // holds its place in that queue.
 func (st *messageStore) markCreated(index uint32, payload []byte) {
-	st.totals.traffic.Stored++
-	st.addresses.bySlot[st.messages.At(index).address].traffic.Stored++
+	st.addresses.countStored(st.addresses.bySlot[st.messages.At(index).address])
 	st.dirty.created = append(st.dirty.created, createdMessage{index: index, payload: payload})
 	st.messages.At(index).arrival = arrivalNew | arrivalTime(len(st.dirty.created))
 }
