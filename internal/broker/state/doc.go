@@ -98,8 +98,10 @@
 //     meter, through an interface.
 //   - A component may read the fields of those that it uses. It assigns only its own, and those of writer, entry
 //     and totals. Only Load fills the fields of all components.
+//   - Addresses, subscriptions and links pass through many components. The table assigners lists which of their
+//     fields each component may assign.
 //
-// The rules cover the components' fields, not the objects in them. A component that is passed an address, a link or
-// a message may change it. It then calls the owner's mark method, such as markLink, which adds the object to a dirty
-// list. At the end of the entry, flush.go writes everything in those lists.
+// A component that is passed any other object, such as a message, may change it. After a change to a stored field, it
+// calls the owner's mark method, such as markLink, which adds the object to a dirty list. At the end of the entry,
+// flush.go writes everything in those lists.
 package state
