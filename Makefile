@@ -203,12 +203,12 @@ ARM     := $(if $(filter arm64 aarch64,$(shell uname -m)),,-exec qemu-aarch64-st
 AMD     := $(if $(filter x86_64 amd64,$(shell uname -m)),,-exec "qemu-x86_64-static -cpu max")
 
 record-replay-logs: ## Release: record the two replay logs of release VERSION
-	@test -n "$(VERSION)" || { echo "make record-replay-logs VERSION=v0.5.0"; exit 2; }
+	@test -n "$(VERSION)" || { echo "make record-replay-logs VERSION=v0.6.0"; exit 2; }
 	@test ! -e internal/broker/state/testdata/logs/$(VERSION).log.gz || { echo "$(VERSION) is recorded already"; exit 2; }
 	$(GO) test ./internal/broker/state -skip TestReleasedLogs -count=1 -record testdata/logs/$(VERSION).log.gz -scenarios testdata/logs/$(VERSION)-scenarios.log.gz
 
 record-fixtures: ## Release: write the data fixtures of release VERSION with the binary of its COMMIT
-	@test -n "$(VERSION)" -a -n "$(COMMIT)" || { echo "make record-fixtures VERSION=v0.5.0 COMMIT=abc1234"; exit 2; }
+	@test -n "$(VERSION)" -a -n "$(COMMIT)" || { echo "make record-fixtures VERSION=v0.6.0 COMMIT=abc1234"; exit 2; }
 	cd test && $(GO) test ./fixtures -run TestGenerate -count=1 -version $(VERSION) -commit $(COMMIT)
 
 test-replay: setup-qemu test-nextlevel ## Tests of one subject: check that recorded logs give the same digests on amd64, amd64 v3 and arm64

@@ -20,11 +20,13 @@ var releasedLogs = map[string]struct {
 	"v0.2.0.log.gz": {2, "77aa0b547ea05bc3e272feb8732e0ad71b0e093a939386d6b453e519fbf8019c"},
 	"v0.3.0.log.gz": {3, "dfb86fe7782a74b8422011614107296b235bdf4eda88d11baf66b7279918932d"},
 	"v0.4.0.log.gz": {4, "e890ada97ee0d0841f989a8d69d7dab559fdb825fff8f9d3eae86915fe127c69"},
+	"v0.5.0.log.gz": {5, "ef198020af7da6b63a1f144c3c7ae867f7bd4ffce233f1dfaf2d753e036fdc22"},
 
 	"v0.1.0-scenarios.log.gz": {1, "c69dfdfcafec6e0f0b2fd0bd1ba56ec8edcb3292b719660c88a75acc0858cdbb"},
 	"v0.2.0-scenarios.log.gz": {2, "802dca2b65214f7c53203793e2cf836eca65edfd656b18c73a121bc01e02927b"},
 	"v0.3.0-scenarios.log.gz": {3, "138e431e8ae44102d30b6e7c4427b5694129977575d1b0b352bb46a7ea695e99"},
 	"v0.4.0-scenarios.log.gz": {4, "3c54c8813b6a4dc75f6dad4ca0a4407a81316054f2c954b299700d167ed0a174"},
+	"v0.5.0-scenarios.log.gz": {5, "af2747df7252b55bda67dc25c800d516be21cb5632e318c0b904a56d0ad78ff0"},
 }
 
 func TestReleasedLogsAreUnchanged(t *testing.T) {
