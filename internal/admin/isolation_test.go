@@ -56,7 +56,7 @@ var (
 // then tries random operations through the admin API and AMQP. Each message names the address that it was sent
 // to, and the grants are checked against that address by regular expressions, not by the code under test.
 func TestUsersStayWithinTheirGrants(t *testing.T) {
-	for _, level := range []uint32{command.Level2, command.Level3, command.Level5} {
+	for _, level := range []uint32{command.Level2, command.Level3, command.Level} {
 		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
 			t.Parallel()
 			done := map[string]int{}

@@ -28,7 +28,7 @@ func (*careless) Shed()                          {}
 func (*careless) Room() command.Capacity         { return 0 }
 func (*careless) HoldsAt(string) bool            { return false }
 func (*careless) Holds(command.Incarnation) bool { return false }
-func (*careless) Level() uint32                  { return command.Level5 }
+func (*careless) Level() uint32                  { return command.Level }
 func (*careless) Opened()                        {}
 
 // carelessProducer records the last answer to a send.

@@ -13,14 +13,15 @@ const (
 	Level2 = 2 // v0.2.0: grants, limits, tokens, events, pause, and an operator's sends, moves and closes
 	Level3 = 3 // v0.3.0: other protocols, XA, quotas, five voters, and bodies that stay in the log
 	Level4 = 4 // v0.4.0: STOMP, bridges, standby sites, external users, and commits in one round trip
-	Level5 = 5 // not released yet: every change of what an entry does belongs here
+	Level5 = 5 // v0.5.0: OpenWire, routes, indexed selectors, large transactions, and workers in a full cluster
+	Level6 = 6 // not released yet: every change of what an entry does belongs here
 
 	// ReleasedLevel is the highest level that is frozen: its behaviour and its stored bytes never change again.
 	ReleasedLevel = Level4
 	// Level is the highest level that this binary knows. New clusters start at it.
 	Level = newestLevel + nextLevels
 
-	newestLevel = Level5
+	newestLevel = Level6
 )
 
 // MaxVersion is the longest version string in a command, in bytes.
@@ -49,10 +50,13 @@ func LevelOf(c Command) uint32 {
 
 // level returns the feature level that introduced the setting.
 func (s Setting) level() uint32 {
-	if s <= SettleTimeout {
+	switch {
+	case s <= SettleTimeout:
 		return Level1
+	case s <= StampSender:
+		return Level5
 	}
-	return Level5
+	return Level6
 }
 
 func level3If(usesNewField bool) uint32 {
