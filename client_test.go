@@ -246,7 +246,7 @@ func TestSendAfterUnknownCommit(t *testing.T) {
 				t.Fatalf("send: %v", err)
 			}
 			n.kill()
-			<-time.After(time.Second)
+			time.Sleep(time.Second)
 			synctest.Wait()
 		}
 		if o, _ := tx.inner.Outcome(); o != client.TxCommitted {
@@ -606,11 +606,12 @@ func overSockets(t *testing.T, l net.Listener, url string, accept func(net.Conn)
 		}
 	})
 	// Unlike a real node, the fake sends no heartbeats while a message arrives.
-	c, err := Dial(t.Context(), url, &Config{Failover: Failover{Silence: time.Minute}})
+	patient := Failover{Silence: testkit.Patience, ConnectTimeout: testkit.Patience}
+	c, err := Dial(t.Context(), url, &Config{Failover: patient})
 	testkit.Must(t, err)
 	_, out, _ := openLinks(t, c, nil)
 	big := NewMessage(make([]byte, 3<<20))
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute) // the race detector is slow on large messages
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	for range 3 {
 		testkit.Must(t, out.Send(ctx, big))

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -66,9 +67,9 @@ func TestHandlerThatIgnoresItsTimeoutLosesItsMessage(t *testing.T) {
 			defer cancel()
 			out, _ := tx.Session().Sender(ctx, "out")
 			err := tx.Send(ctx, out, d.Message)
-			<-time.After(64 * time.Second)
+			time.Sleep(64 * time.Second)
 			early := n.depth("in")
-			<-time.After(2 * time.Second)
+			time.Sleep(2 * time.Second)
 			if early != 0 || n.depth("in") != 1 || !errors.Is(ctx.Err(), context.DeadlineExceeded) {
 				t.Errorf("the queue has %d, then %d messages; the context: %v", early, n.depth("in"), ctx.Err())
 			}
@@ -127,11 +128,12 @@ func TestRepeatedConnectionLossesAreLoggedRarely(t *testing.T) {
 	bubble(t, Config{Logger: slog.New(slog.NewTextHandler(&log, nil))}, func(_ *testing.T, n *node, _ *Client) {
 		for range 90 {
 			n.kill()
-			<-time.After(time.Second)
+			time.Sleep(time.Second)
 		}
-		<-time.After(15 * time.Second)
+		time.Sleep(15 * time.Second)
 		n.kill()
-		<-time.After(time.Second)
+		time.Sleep(time.Second)
+		synctest.Wait()
 	})
 	if n := strings.Count(log.String(), "connection lost"); n != 3 {
 		t.Errorf("%d warnings, want one at the start, one after a minute and one for the next outage", n)

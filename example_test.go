@@ -28,7 +28,9 @@ func check(err error) {
 // shop starts a node, queues the given orders and connects to it.
 func shop(orders ...string) (cluster *oncetest.Cluster, c *oncemq.Client, s *oncemq.Session, end func()) {
 	cluster = must(oncetest.Start(1))
-	c = must(oncemq.Dial(ctx, cluster.URLs(), &oncemq.Config{ClientID: "shop"}))
+	c = must(oncemq.Dial(ctx, cluster.URLs(), &oncemq.Config{
+		ClientID: "shop", Failover: oncemq.Failover{Silence: time.Minute, ConnectTimeout: time.Minute},
+	}))
 	s = must(c.OpenSession(ctx, nil))
 	for _, order := range orders {
 		check(must(s.Sender(ctx, "orders")).Send(ctx, oncemq.NewText(order)))
@@ -76,7 +78,7 @@ func ExampleEvent() {
 	defer end()
 	lamp, log := make(chan string, 100), slog.New(slog.DiscardHandler)
 	c := must(oncemq.Dial(ctx, cluster.URLs(), &oncemq.Config{
-		ClientID: "till", Failover: oncemq.Failover{Shuffle: true, MaxBackoff: time.Second},
+		ClientID: "till", Failover: oncemq.Failover{Shuffle: true, MaxBackoff: time.Second, ConnectTimeout: time.Minute},
 		OnEvent: func(e oncemq.Event) {
 			switch e.(type) {
 			case oncemq.Connected, oncemq.Unblocked:

@@ -115,7 +115,7 @@ func TestRequesterErrors(t *testing.T) {
 		result := make(chan error, 1)
 		go func() { _, err := q.Request(context.Background(), NewText("2")); result <- err }()
 		for n.depth("requests") == 0 {
-			<-time.After(time.Second)
+			time.Sleep(time.Second)
 		}
 		if err := c.Close(t.Context()); err != nil {
 			t.Error(err)

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 )
 
 func TestURLsFromNetURLAreReadBack(t *testing.T) {
@@ -31,8 +30,11 @@ func TestURLsFromNetURLAreReadBack(t *testing.T) {
 }
 
 func TestAmbiguousURLIsRefusedWithoutItsPassword(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
 	dial := func(_ context.Context, _, addr string) (net.Conn, error) {
 		t.Errorf("dialled %s", addr)
+		cancel()
 		return nil, errors.ErrUnsupported
 	}
 	for _, list := range []string{
@@ -42,9 +44,7 @@ func TestAmbiguousURLIsRefusedWithoutItsPassword(t *testing.T) {
 		"amqp://u:horse@a:65536", "amqp://u:horse@a#x", "amqp://u:horse@::1", "amqp:/u:horse@a", "http://u:horse@a",
 		"amqp://u:horse@a,,b", "amqp://:horse@a", "amqp://u:horse%0A@a", "amqp://u:ho rse@a",
 	} {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		_, err := Dial(ctx, list, &Config{DialContext: dial})
-		cancel()
 		if err == nil || strings.Contains(err.Error(), "rse") || strings.Contains(err.Error(), "4711") {
 			t.Errorf("%s: %v", list, err)
 		}

@@ -3,14 +3,14 @@ package oncesql_test
 import (
 	"context"
 	"testing"
-	"time"
 
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/oncesql"
 )
 
 func TestReceivedMessageIsSentBackThroughAnOutbox(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	outbox := &oncesql.Outbox{DB: db, Table: "put_off"}
 	check(outbox.CreateTable(ctx))

@@ -90,7 +90,11 @@ func do(t *testing.T, n *fakeNode, method, path string, set func(*http.Request))
 		set(r)
 	}
 	w := httptest.NewRecorder()
-	Handler(Config{Token: "t", Node: n, RequestTimeout: 50 * time.Millisecond}).ServeHTTP(w, r)
+	timeout := testkit.Patience
+	if n.hang {
+		timeout = time.Millisecond
+	}
+	Handler(Config{Token: "t", Node: n, RequestTimeout: timeout}).ServeHTTP(w, r)
 	body := map[string]any{}
 	if err := json.Unmarshal(w.Body.Bytes(), &body); err != nil && method != http.MethodHead {
 		t.Fatalf("%s %s: %d: body %q isn't a JSON object: %v", method, path, w.Code, w.Body, err)

@@ -16,6 +16,7 @@ import (
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/node"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // testNode holds the addresses of a single node that runs in this process.
@@ -60,7 +61,7 @@ func startNode(t *testing.T, data string) testNode {
 // execute runs a command line and expects the given exit status.
 func execute(t *testing.T, status int, args ...string) (out, errs string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	var o, e bytes.Buffer
 	if code := run(ctx, args, &o, &e); code != status {

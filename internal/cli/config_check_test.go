@@ -6,7 +6,8 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 func TestConfigCheckReportsWhatServeRefuses(t *testing.T) {
@@ -45,7 +46,7 @@ func TestConfigCheckReportsWhatServeRefuses(t *testing.T) {
 			if files, err := os.ReadDir(data); err != nil || len(files) > 0 {
 				t.Errorf("the check has left %v, %v", files, err)
 			}
-			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 			defer cancel()
 			var out, errs bytes.Buffer
 			if run(ctx, append([]string{"serve"}, flags...), &out, &errs) == exitOK {

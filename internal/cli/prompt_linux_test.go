@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/oncemq/oncemq/internal/security/auth"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // pty opens a pseudo-terminal. Writing to keyboard simulates typing, and reading it returns the screen's
@@ -93,7 +94,7 @@ func TestPasswordPromptHidesInputAndComparesIt(t *testing.T) {
 func TestPromptEndsWithItsContext(t *testing.T) {
 	keyboard, name := pty(t)
 	ctx, cancel := context.WithCancel(t.Context())
-	timer := time.AfterFunc(10*time.Second, func() { keyboard.Close() })
+	timer := time.AfterFunc(testkit.Patience, func() { keyboard.Close() })
 	defer timer.Stop()
 	go func() {
 		b := make([]byte, 100)

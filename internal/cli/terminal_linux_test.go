@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // onTerminal runs a command on a pseudo-terminal. Once the screen shows prompt, it types keys; with no prompt it types
@@ -25,7 +26,7 @@ func (o operator) onTerminal(line, prompt, keys string) (status int, screen stri
 	if err != nil {
 		o.Fatal(err)
 	}
-	if err := keyboard.SetReadDeadline(time.Now().Add(time.Minute)); err != nil {
+	if err := keyboard.SetReadDeadline(time.Now().Add(testkit.Patience)); err != nil {
 		o.Fatal(err)
 	}
 	done := make(chan int, 1)

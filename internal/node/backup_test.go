@@ -19,6 +19,7 @@ import (
 	"github.com/oncemq/oncemq/internal/cluster/backup"
 	"github.com/oncemq/oncemq/internal/cluster/replica"
 	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 const alicePassword = "correct horse battery staple"
@@ -115,7 +116,7 @@ func wantTexts(t *testing.T, s *oncemq.Session, queue string, redelivered int, w
 	}
 	var got []string
 	for len(got) < len(want) {
-		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 		d, err := in.Receive(ctx)
 		cancel()
 		if err != nil {
@@ -239,7 +240,7 @@ func TestStaleOrForeignRestoreCannotRejoin(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 		defer cancel()
 		if err := n.Run(ctx); !errors.Is(err, replica.ErrEmptyDirectory) {
 			t.Errorf("node %d of %s: %v", cfg.Node, cfg.Data, err)

@@ -10,6 +10,7 @@ import (
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/message/jms"
 	"github.com/oncemq/oncemq/internal/protocol/openwire"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // wireSocket is an OpenWire connection that reads only when it is told to.
@@ -26,7 +27,7 @@ func (r *running) greetOpenWire(t *testing.T, host string) *wireSocket {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = nc.Close() })
-	_ = nc.SetDeadline(time.Now().Add(time.Minute))
+	_ = nc.SetDeadline(time.Now().Add(testkit.Patience))
 	s := &wireSocket{Conn: nc, t: t, codec: openwire.Codec{Version: openwire.MaxVersion}}
 	s.send(&openwire.WireFormatInfo{Version: openwire.MaxVersion, Host: host})
 	return s
@@ -60,7 +61,7 @@ func (s *wireSocket) expect(want openwire.Type) openwire.Command {
 
 func TestTokenCostsALiveConnectionOneCommit(t *testing.T) {
 	usualWait := fenceWait
-	fenceWait = time.Minute // a busy machine must not make the answer late
+	fenceWait = testkit.Patience // a busy machine must not make the answer late
 	t.Cleanup(func() { fenceWait = usualWait })
 	const anyPort = "127.0.0.1:0"
 	r := open(t, config.Serve{Node: 1, Data: t.TempDir(), PeerListen: anyPort, Peers: map[uint64]string{1: anyPort}})

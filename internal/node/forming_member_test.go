@@ -134,7 +134,7 @@ func TestDataWithoutCertificatesIsRefusedBesideOtherMembers(t *testing.T) {
 
 // serveUntilFailure starts the node. The channel gets its first fatal error, or the result of Serve.
 func (x *listedNode) serveUntilFailure(t *testing.T) <-chan error {
-	ctx, cancel := context.WithTimeout(t.Context(), readyTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	failed, ended := make(chan error, 4), make(chan struct{})
 	x.log = new(logBuffer)
 	go func() {

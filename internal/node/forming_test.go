@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -13,13 +14,13 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/cluster/forming"
 	"github.com/oncemq/oncemq/internal/cluster/stored"
 	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 const (
@@ -115,11 +116,9 @@ func (x *listedNode) call(t *testing.T, method, path string) string {
 
 func (x *listedNode) await(t *testing.T, path string, ok func(string) bool) {
 	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !ok(x.call(t, "GET", path)); <-time.After(50 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			x.stop()
-			t.Fatalf("%s: no expected answer to %s:\n%s", x.Name, path, x.log.text.String())
-		}
+	if !testkit.Eventually(func() bool { return ok(x.call(t, "GET", path)) }) {
+		x.stop()
+		t.Fatalf("%s: no expected answer to %s:\n%s", x.Name, path, x.log.text.String())
 	}
 }
 
@@ -163,7 +162,7 @@ func TestClusterFormsReplacesALostVolumeAndGrows(t *testing.T) {
 		t.Errorf("ready without three voters: %s", got)
 	}
 	client, err := oncemq.Dial(t.Context(), "amqp://admin:"+strings.ReplaceAll(firstPassword, " ", "%20")+"@"+
-		n[0].Listen, nil)
+		n[0].Listen, &oncemq.Config{Failover: patient})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -230,9 +229,7 @@ func TestClusterFormsAgainIfItsCreatorIsLostBeforeOthersVote(t *testing.T) {
 	if got := n[0].call(t, "GET", "/api/v1/checks/cluster"); !strings.Contains(got, "opens when all members vote") {
 		t.Errorf("the check of a cluster that is not open: %s", got)
 	}
-	early, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
-	defer cancel()
-	if _, err := oncemq.Dial(early, "amqp://"+n[0].Listen, nil); !strings.Contains(fmt.Sprint(err), "connection refused") {
+	if _, err := net.Dial("tcp", n[0].Listen); !strings.Contains(fmt.Sprint(err), "connection refused") {
 		t.Errorf("a client before the cluster is open: %v", err)
 	}
 	first := n[1].cluster(t)

@@ -5,7 +5,8 @@ import (
 	"net"
 	"syscall"
 	"testing"
-	"time"
+
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 func (r *running) refuses() bool {
@@ -32,12 +33,5 @@ func TestIdleNodeRefusesConnectionsOnceItHasNoMajority(t *testing.T) {
 			t.Error("a node whose replica has ended accepts connections")
 		}
 	}
-	deadline, tick := time.After(20*time.Second), time.Tick(10*time.Millisecond)
-	for !nodes[0].refuses() {
-		select {
-		case <-tick:
-		case <-deadline:
-			t.Fatal("the last node still accepts connections")
-		}
-	}
+	testkit.Await(t, "the last node to refuse connections", nodes[0].refuses)
 }

@@ -17,10 +17,14 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/leaktest"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
+
+// patient keeps a client from leaving a node that is merely slow.
+var patient = oncemq.Failover{Silence: testkit.Patience, ConnectTimeout: testkit.Patience}
 
 // running is a node that runs in this process.
 type running struct {
@@ -98,8 +102,8 @@ func (r *running) waitReady(t *testing.T) {
 	case err := <-r.ended:
 		r.ended <- err
 		t.Fatalf("ended before it was ready: %v", err)
-	case <-time.After(20 * time.Second):
-		t.Fatal("not ready within 20 s")
+	case <-time.After(testkit.Patience):
+		t.Fatal("the node is not ready")
 	}
 }
 
@@ -191,15 +195,16 @@ func TestGracefulStopOfTheLeader(t *testing.T) {
 	for _, n := range nodes {
 		n.waitReady(t)
 	}
-	lead := int(nodes[0].status(t).Leader) - 1
-	if lead < 0 {
-		t.Fatal("no leader")
-	}
+	var lead int
+	testkit.Await(t, "a leader", func() bool {
+		lead = int(nodes[0].status(t).Leader) - 1
+		return lead >= 0
+	})
 	urls := ""
 	for i := range nodes {
 		urls += fmt.Sprintf(",amqp://%s", nodes[(lead+i)%3].server.Addr())
 	}
-	client, err := oncemq.Dial(t.Context(), urls[1:], nil)
+	client, err := oncemq.Dial(t.Context(), urls[1:], &oncemq.Config{Failover: patient})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -213,21 +218,17 @@ func TestGracefulStopOfTheLeader(t *testing.T) {
 		t.Fatal(err)
 	}
 	const total, stopAt = 200, 50
-	var longest time.Duration
 	for i := range total {
 		if i == stopAt {
 			nodes[lead].stop()
 		}
-		begun := time.Now()
 		err := session.InTx(t.Context(), func(tx *oncemq.Tx) error {
 			return tx.Send(t.Context(), sender, oncemq.NewText(fmt.Sprint(i)))
 		})
 		if err != nil {
 			t.Fatalf("transaction %d: %v", i, err)
 		}
-		longest = max(longest, time.Since(begun))
 	}
-	t.Logf("longest commit %v", longest)
 	nodes[lead].stopAndCheck(t)
 	other := nodes[(lead+1)%3]
 	var q admin.Queue

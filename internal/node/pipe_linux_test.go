@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 func TestServeStopsWhileItsCertificateBlocks(t *testing.T) {
@@ -36,7 +37,7 @@ func TestServeStopsWhileItsCertificateBlocks(t *testing.T) {
 		if err != nil {
 			t.Error(err)
 		}
-	case <-time.After(time.Minute):
+	case <-time.After(testkit.Patience):
 		t.Fatal("the node still waits for its certificate")
 	}
 }
@@ -56,7 +57,7 @@ func TestBlockedReloadDoesNotHoldUpShutdown(t *testing.T) {
 	stop()
 	select {
 	case <-ended:
-	case <-time.After(time.Minute):
+	case <-time.After(testkit.Patience):
 		t.Fatal("the shutdown waits for the reload")
 	}
 }

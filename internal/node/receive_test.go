@@ -13,6 +13,7 @@ import (
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // breakableDialer connects the clients of these tests, and can break their sockets.
@@ -48,7 +49,7 @@ func (w *breakableDialer) await(t *testing.T, fits func(oncemq.Event) bool) once
 			if fits(e) {
 				return e
 			}
-		case <-time.After(20 * time.Second):
+		case <-time.After(testkit.Patience):
 			t.Fatal("the expected event did not occur")
 		}
 	}
@@ -63,7 +64,7 @@ func singleNode(t *testing.T) (dial func(id string) (*oncemq.Client, *oncemq.Ses
 		t.Helper()
 		w := &breakableDialer{events: make(chan oncemq.Event, 1000)}
 		c, err := oncemq.Dial(t.Context(), "amqp://"+n.server.Addr().String(), &oncemq.Config{
-			ClientID: id, DialContext: w.dial, OnEvent: func(e oncemq.Event) { w.events <- e },
+			ClientID: id, DialContext: w.dial, Failover: patient, OnEvent: func(e oncemq.Event) { w.events <- e },
 		})
 		if err != nil {
 			t.Fatal(err)

@@ -87,27 +87,28 @@ func TestRequestAndReply(t *testing.T) {
 	}
 }
 
-// A request expires shortly after its context ends. A request whose requester has gone is still handled, and
+// A request expires at the deadline of its context. A request whose requester has gone is still handled, and
 // only once.
 func TestRequestWithoutReply(t *testing.T) {
 	dial := singleNode(t)
 	c, s, _ := dial("asker")
 	service, _, _ := dial("service")
 	q := must[*oncemq.Requester](t)(c.NewRequester(t.Context(), "nobody"))
-	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 	defer cancel()
-	if _, err := q.Request(ctx, oncemq.NewText("1")); !errors.Is(err, oncemq.ErrOutcomeUnknown) || !errors.Is(err, context.DeadlineExceeded) {
-		t.Fatalf("without a responder: %v", err)
+	failed := make(chan error, 1)
+	go func() {
+		_, err := q.Request(ctx, oncemq.NewText("1"))
+		failed <- err
+	}()
+	look := must[*oncemq.Receiver](t)(s.NewReceiver(t.Context(), "nobody", &oncemq.ReceiverOptions{Browse: true}))
+	ttl := must[*oncemq.Delivery](t)(look.Receive(t.Context())).Message.TTL
+	if deadline, _ := ctx.Deadline(); ttl > time.Hour || ttl < time.Until(deadline)-time.Second {
+		t.Errorf("the request expires after %v, and its context after %v", ttl, time.Until(deadline))
 	}
-	for end := time.Now().Add(20 * time.Second); ; {
-		look := must[*oncemq.Receiver](t)(s.NewReceiver(t.Context(), "nobody", &oncemq.ReceiverOptions{Browse: true}))
-		got := receiveAll(t, look, false)
-		if got == "" {
-			break
-		}
-		if err := look.Close(t.Context()); err != nil || time.Now().After(end) {
-			t.Fatalf("%q did not expire (%v)", got, err)
-		}
+	cancel()
+	if err := <-failed; !errors.Is(err, oncemq.ErrOutcomeUnknown) || !errors.Is(err, context.Canceled) {
+		t.Fatalf("without a responder: %v", err)
 	}
 	orphan, lonely, last := oncemq.NewText("orphan"), oncemq.NewText("lonely"), oncemq.NewText("last")
 	orphan.ReplyTo = "temp-queue:0000000000000001-0000000000000000"

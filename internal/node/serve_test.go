@@ -15,6 +15,7 @@ import (
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // logBuffer collects a node's log.
@@ -72,8 +73,8 @@ func TestServeReopensAfterFetchingASnapshot(t *testing.T) {
 		t.Helper()
 		select {
 		case <-ready.full:
-		case <-time.After(30 * time.Second):
-			t.Fatal("not ready within 30 s")
+		case <-time.After(testkit.Patience):
+			t.Fatal("the node is not ready")
 		}
 	}
 	var log logBuffer
@@ -86,11 +87,9 @@ func TestServeReopensAfterFetchingASnapshot(t *testing.T) {
 	stop()
 	had := []uint64{highest(t, dir, 1), highest(t, dir, 2)}
 	send(t, "amqp://"+addrs[3]+",amqp://"+addrs[4], 300)
-	for deadline := time.Now().Add(30 * time.Second); lowest(t, dir, 1) <= had[0] || lowest(t, dir, 2) <= had[1]; <-time.After(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("the logs are not cut")
-		}
-	}
+	testkit.Await(t, "the logs to be cut", func() bool {
+		return lowest(t, dir, 1) > had[0] && lowest(t, dir, 2) > had[1]
+	})
 	for range 2 { // the second start needs no snapshot
 		three, stop = serve(3, &log)
 		wait(three)
@@ -137,9 +136,9 @@ func highest(t *testing.T, dir string, node int) uint64 {
 // send sends n messages of 4 KiB.
 func send(t *testing.T, urls string, n int) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
-	client, err := oncemq.Dial(ctx, urls, nil)
+	client, err := oncemq.Dial(ctx, urls, &oncemq.Config{Failover: patient})
 	if err != nil {
 		t.Fatal(err)
 	}

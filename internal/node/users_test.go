@@ -17,6 +17,7 @@ import (
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/security/certs/certstest"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // request calls the admin API and returns the status and the body.
@@ -50,7 +51,7 @@ func (r *running) want(t *testing.T, code int, method, path, body string) {
 // sendAndReceive connects, sends one message and receives it.
 func sendAndReceive(t *testing.T, urls string, cfg oncemq.Config) (*oncemq.Client, error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	c, err := oncemq.Dial(ctx, urls, &cfg)
 	if err != nil {
@@ -81,7 +82,7 @@ func sendAndReceive(t *testing.T, urls string, cfg oncemq.Config) (*oncemq.Clien
 }
 
 func login(user, password string) oncemq.Config {
-	return oncemq.Config{Credentials: oncemq.Credentials{User: user, Password: password}}
+	return oncemq.Config{Credentials: oncemq.Credentials{User: user, Password: password}, Failover: patient}
 }
 
 // This test follows users from creation to deletion, through every way of logging in.
@@ -124,7 +125,7 @@ func TestEveryLoginMethodFollowsTheUsersLifecycle(t *testing.T) {
 	withTLS.CAFile = ca.File
 	plain := withTLS
 	plain.Credentials.Plain = true
-	certificate := oncemq.Config{CAFile: ca.File}
+	certificate := oncemq.Config{CAFile: ca.File, Failover: patient}
 	certificate.CertFile, certificate.KeyFile = ca.Issue("client", "app.example.org")
 	var alice *oncemq.Client
 	for _, tc := range []struct {
@@ -236,7 +237,7 @@ func TestExposedListenerNeedsAUser(t *testing.T) {
 		if !errors.Is(err, ErrNoUser) || !strings.Contains(err.Error(), "oncemq user add") || r.lines.text != "" {
 			t.Errorf("%v; ready line %q", err, r.lines.text)
 		}
-	case <-time.After(20 * time.Second):
+	case <-time.After(testkit.Patience):
 		t.Fatal("the node started without a user")
 	}
 	local := cfg

@@ -12,6 +12,7 @@ import (
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // refuses reports whether the listener refuses a new connection, or closes it at once.
@@ -22,7 +23,7 @@ func (n *node) refuses() bool {
 		return errors.Is(err, syscall.ECONNREFUSED)
 	}
 	defer nc.Close()
-	_ = nc.SetReadDeadline(time.Now().Add(testTimeout))
+	_ = nc.SetReadDeadline(time.Now().Add(testkit.Patience))
 	_, _ = nc.Write(amqp.AppendProtoHeader(nil, amqp.ProtoSASL)) // an admitted client would get an answer
 	_, err = nc.Read(make([]byte, 1))
 	return err != nil && !isTimeout(err)
@@ -38,7 +39,7 @@ func TestDrain(t *testing.T) {
 		all = append(all, n.connect(fmt.Sprint("c", i)))
 	}
 	n.dial() // this one stays in the SASL handshake
-	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	n.waiting(1)
 	began := time.Now()
@@ -69,24 +70,25 @@ func TestShed(t *testing.T) {
 	for i := range 5 {
 		n.connect(fmt.Sprint("c", i))
 	}
+	began := time.Now()
 	if err := n.s.Shed(t.Context(), 2, time.Millisecond); err != nil {
 		t.Fatal(err)
 	}
-	told := 0
+	kept := 0
 	n.s.mu.Lock()
 	for c := range n.s.all {
-		if c.toldToEnd {
-			told++
+		if !c.toldToEnd {
+			kept++
 		}
 	}
 	n.s.mu.Unlock()
-	if told != 2 {
-		t.Errorf("%d were told to end, want 2", told)
+	if kept != 3 {
+		t.Errorf("%d were not told to end, want 3", kept)
 	}
-	if !n.refuses() {
-		t.Error("a connection that was shed may come back at once")
+	testkit.Await(t, "the node to admit a client", func() bool { return !n.refuses() })
+	if took := time.Since(began); took < refuseAfterShed {
+		t.Errorf("a connection that was shed may come back after %v", took)
 	}
-	n.awaitServing()
 	n.connect("another")
 	if err := n.s.Shed(t.Context(), 0, time.Second); err != nil {
 		t.Error(err)
@@ -118,7 +120,7 @@ func TestDrainRedirectsClientsThatFollowRedirects(t *testing.T) {
 	}
 	jms, other := product("QpidJMS"), product("go-amqp")
 	drained := make(chan error, 1)
-	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	go func() { drained <- n.s.Drain(ctx, 0) }()
 	ev := jms.await(engine.Closed)
@@ -148,7 +150,7 @@ func TestDrainRedirectsClientsThatFollowRedirects(t *testing.T) {
 // awaitServing waits until the node accepts connections again.
 func (n *node) awaitServing() {
 	n.t.Helper()
-	ctx, cancel := context.WithTimeout(n.t.Context(), testTimeout)
+	ctx, cancel := context.WithTimeout(n.t.Context(), testkit.Patience)
 	defer cancel()
 	if err := n.s.waitUntil(ctx, n.s.canServe); err != nil {
 		n.t.Fatalf("the node does not take connections again: %v", err)

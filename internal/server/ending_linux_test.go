@@ -53,17 +53,19 @@ func (n *loggedNode) say(to net.Addr, text string) net.Conn {
 
 func TestEndsBeforeTheOpenAreLogged(t *testing.T) {
 	t.Parallel()
-	n := startLogged(t, func(c *Config) {
-		c.TLSTimeout, c.LoginTimeout = 2*time.Second, 2*time.Second
-		c.OpenTimeout = time.Millisecond
-	})
+	n := startLogged(t, func(c *Config) { c.TLSTimeout, c.LoginTimeout = time.Millisecond, time.Millisecond })
+	for reason, to := range map[string]net.Addr{
+		"the login in time":                n.s.Addr(),
+		"the TLS handshake in time":        n.s.AddrTLS(),
+		"the upgrade to WebSocket in time": n.s.AddrWS(),
+	} {
+		n.logs(n.say(to, ""), "connection.rejected", reason)
+	}
+	n = startLogged(t, func(c *Config) { c.OpenTimeout = time.Millisecond })
 	for reason, nc := range map[string]net.Conn{
-		"the login in time":                n.say(n.s.Addr(), ""),
-		"the TLS handshake in time":        n.say(n.s.AddrTLS(), ""),
-		"the upgrade to WebSocket in time": n.say(n.s.AddrWS(), ""),
-		"the TLS handshake failed":         n.say(n.s.AddrTLS(), strings.Repeat("?", 100)),
-		"the upgrade to WebSocket failed":  n.say(n.s.AddrWS(), "GET / HTTP/1.1\r\nHost: x\r\n\r\n"),
-		"the login failed":                 n.say(n.s.Addr(), "CONNECT\nno colon\n\n\x00"),
+		"the TLS handshake failed":        n.say(n.s.AddrTLS(), strings.Repeat("?", 100)),
+		"the upgrade to WebSocket failed": n.say(n.s.AddrWS(), "GET / HTTP/1.1\r\nHost: x\r\n\r\n"),
+		"the login failed":                n.say(n.s.Addr(), "CONNECT\nno colon\n\n\x00"),
 	} {
 		n.logs(nc, "connection.rejected", reason)
 	}
@@ -92,7 +94,7 @@ func TestEndsAtTheLimitOfPendingConnectionsAreLogged(t *testing.T) {
 
 func TestEndsOfOpenConnectionsAreLogged(t *testing.T) {
 	t.Parallel()
-	n := startLogged(t, func(c *Config) { c.HostTimeout = time.Hour })
+	n := startLogged(t, func(c *Config) { c.HostTimeout = never })
 	const event = "connection.ended"
 	refused := n.stomp("tcp")
 	refused.send("COMMIT", "", "receipt:1")
@@ -128,7 +130,8 @@ func TestEndsOfOpenConnectionsAreLogged(t *testing.T) {
 func TestIdleTimeoutIsLogged(t *testing.T) {
 	t.Parallel()
 	n := startLogged(t, func(c *Config) { c.Protocols[0] = frontend.New(frontend.Config{IdleTimeout: time.Second}) })
-	n.logs(n.connect("silent").nc, "connection.ended", "silent for 1s (idle-timeout)")
+	hello := amqp.AppendFrame(amqp.AppendProtoHeader(nil, amqp.ProtoAMQP), 0, amqp.NewOpen("silent"), nil)
+	n.logs(n.say(n.s.Addr(), string(hello)), "connection.ended", "silent for 1s (idle-timeout)")
 }
 
 func TestPeersThatLeaveAreNotLogged(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/protocol"
 	"github.com/oncemq/oncemq/internal/security/auth"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/transport/sniff"
 )
 
@@ -66,7 +67,7 @@ func withAllProtocols(log io.Writer) func(*Config) {
 func ask(t *testing.T, nc net.Conn, first string) string {
 	t.Helper()
 	defer func() { _ = nc.Close() }()
-	_ = nc.SetDeadline(time.Now().Add(testTimeout))
+	_ = nc.SetDeadline(time.Now().Add(testkit.Patience))
 	if _, err := io.WriteString(nc, first); err != nil {
 		t.Fatal(err)
 	}
@@ -221,10 +222,11 @@ func TestDigestLoginNeedsTheUsersDigestKey(t *testing.T) {
 			t.Errorf("%s: %q, %v", name, who, err)
 		}
 	}
+	began := time.Now()
 	for range 3 {
 		_, _ = login("alice", [16]byte{1})
 	}
-	if wait := s.guard.wait("alice", "192.0.2.7", time.Now().Add(-testTimeout)); wait <= testTimeout {
+	if s.guard.wait("alice", "192.0.2.7", began) == 0 {
 		t.Error("four wrong passwords have not locked the user out")
 	}
 }

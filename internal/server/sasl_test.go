@@ -22,6 +22,7 @@ import (
 	"github.com/oncemq/oncemq/internal/security/auth"
 	"github.com/oncemq/oncemq/internal/security/certs"
 	"github.com/oncemq/oncemq/internal/security/certs/certstest"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/transport/sniff"
 )
 
@@ -202,6 +203,25 @@ func TestUsersAreRefused(t *testing.T) {
 	}
 }
 
+// lockOut expects three wrong guesses to be free, the fourth to begin a lock-out, and two more to get no outcome.
+func (n *node) lockOut(user string, guess func() amqp.SASLCode) {
+	n.t.Helper()
+	const host = "127.0.0.1"
+	began := time.Now()
+	for i := 1; i <= 4; i++ {
+		got := guess()
+		if locked := n.s.guard.wait(user, host, began) > 0; got != amqp.SASLCodeAuth || locked != (i == 4) {
+			n.t.Fatalf("guess %d: code %d, locked out: %v", i, got, locked)
+		}
+	}
+	n.s.guard.failed(user, host, time.Now().Add(testkit.Patience)) // the lock-out lasts, however slow the test is
+	for range 2 {
+		if got := guess(); got != noOutcome {
+			n.t.Errorf("a guess while locked out: code %d", got)
+		}
+	}
+}
+
 // After repeated failures, a user's passwords are no longer checked, and even the right one gets "try later".
 // Other users are not affected.
 func TestLockedOut(t *testing.T) {
@@ -209,22 +229,7 @@ func TestLockedOut(t *testing.T) {
 	if err := login(t, n.dial(), engine.Plain("alice", "secret")); err != nil {
 		t.Fatal(err)
 	}
-	waiting := 0
-	for range 10 {
-		switch got := code(t, login(t, n.dial(), engine.Plain("alice", "guess"))); got {
-		case noOutcome:
-			waiting++
-		case amqp.SASLCodeAuth:
-			if waiting > 0 {
-				t.Error("checked while locked out")
-			}
-		default:
-			t.Fatalf("code %d", got)
-		}
-	}
-	if waiting != 6 {
-		t.Errorf("%d of 10 guesses had to wait, want 6: three are free, the fourth begins it", waiting)
-	}
+	n.lockOut("alice", func() amqp.SASLCode { return code(t, login(t, n.dial(), engine.Plain("alice", "guess"))) })
 	if got := code(t, login(t, n.dial(), scramOf(t, auth.ScramSHA256, "alice", "secret"))); got != noOutcome {
 		t.Errorf("the right password while locked out: code %d", got)
 	}
@@ -247,19 +252,13 @@ func TestLockOutAppliesToExchangesInFlight(t *testing.T) {
 		readUntil(t, nc, func(names []string) bool { return len(names) > 0 && names[len(names)-1] == "sasl-challenge" })
 		guesses = append(guesses, nc)
 	}
-	var codes []amqp.SASLCode
-	for _, nc := range guesses {
-		if _, err := nc.Write(amqp.AppendFrame(nil, 0, &amqp.SASLResponse{Response: []byte("c=biws,r=x,p=AAAA")}, nil)); err != nil {
-			t.Fatal(err)
-		}
-		codes = append(codes, outcome(t, nc))
-	}
-	want := []amqp.SASLCode{1, 1, 1, 1, noOutcome, noOutcome}
-	for i := range want {
-		if codes[i] != want[i] {
-			t.Fatalf("codes %v, want %v", codes, want)
-		}
-	}
+	n.lockOut("alice", func() amqp.SASLCode {
+		nc := guesses[0]
+		guesses = guesses[1:]
+		_, err := nc.Write(amqp.AppendFrame(nil, 0, &amqp.SASLResponse{Response: []byte("c=biws,r=x,p=AAAA")}, nil))
+		testkit.Must(t, err)
+		return outcome(t, nc)
+	})
 }
 
 // outcome reads frames until the SASL outcome, and returns its code, or noOutcome.
@@ -468,9 +467,8 @@ func TestRefusalsAreLogged(t *testing.T) {
 		before := len(log.String())
 		b.down.Store(tc.down)
 		_ = login(t, n.dial(), tc.m)
-		for end := time.Now().Add(testTimeout); len(log.String()) == before && time.Now().Before(end); {
-			<-time.After(time.Millisecond) // the refusal is logged after the outcome is sent
-		}
+		// The refusal is logged after the outcome is sent.
+		testkit.Await(t, "a line in the log", func() bool { return len(log.String()) > before })
 		got := log.String()[before:]
 		for _, want := range tc.want {
 			if !strings.Contains(got, want) {
@@ -576,15 +574,7 @@ func TestNewCertificate(t *testing.T) {
 	before := n.dialTLS(ca, "", "")
 	first := shown()
 	ca.Issue("server", "127.0.0.1")
-	for end := time.Now().Add(testTimeout); shown() == first; {
-		if time.Now().After(end) {
-			t.Fatal("the former certificate is still shown")
-		}
-		select {
-		case <-time.After(50 * time.Millisecond):
-		case <-t.Context().Done():
-		}
-	}
+	testkit.Await(t, "the new certificate", func() bool { return shown() != first })
 	if err := login(t, before, scramOf(t, auth.ScramSHA256, "alice", "secret")); err != nil {
 		t.Errorf("a connection from before: %v", err)
 	}
@@ -616,7 +606,7 @@ func (n *node) dialTLS(ca *certstest.CA, cert, key string) *tls.Conn {
 		n.t.Fatal(err)
 	}
 	n.t.Cleanup(func() { _ = nc.Close() })
-	_ = nc.SetDeadline(time.Now().Add(testTimeout))
+	_ = nc.SetDeadline(time.Now().Add(testkit.Patience))
 	return nc
 }
 
@@ -709,7 +699,7 @@ func TestSilentTLSPeers(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_ = nc.SetDeadline(time.Now().Add(testTimeout))
+		_ = nc.SetDeadline(time.Now().Add(testkit.Patience))
 		_, _ = nc.Write(hello)
 		got := readUntil(t, nc, func([]string) bool { return false })
 		if s := strings.Join(got, " "); s != "end" {

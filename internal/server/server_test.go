@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -23,11 +24,12 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/frontend"
 	"github.com/oncemq/oncemq/internal/security/certs"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/leaktest"
 )
 
-// testTimeout is how long a test waits for something that must happen.
-const testTimeout = 10 * time.Second
+// never is a time-out that no test reaches.
+const never = time.Hour
 
 // node is a single node with a real replica and its listener.
 type node struct {
@@ -46,6 +48,8 @@ func start(t testing.TB, change ...func(*Config)) *node {
 func startWith(t testing.TB, before func(*Server), change ...func(*Config)) *node {
 	t.Helper()
 	cfg := Config{Listen: "127.0.0.1:0", Dev: true, Protocols: []protocol.Protocol{frontend.New(frontend.Config{})}}
+	// A time-out ends a connection only in the tests that shorten it.
+	cfg.TLSTimeout, cfg.LoginTimeout, cfg.OpenTimeout, cfg.StopTimeout = never, never, never, never
 	for _, f := range change {
 		f(&cfg)
 	}
@@ -98,19 +102,11 @@ func startWith(t testing.TB, before func(*Server), change ...func(*Config)) *nod
 // ready waits until the node accepts connections.
 func (n *node) ready() {
 	n.t.Helper()
-	for end := time.Now().Add(testTimeout); time.Now().Before(end); {
+	testkit.Await(n.t, "the node to be ready", func() bool {
 		n.s.mu.Lock()
-		ok := n.s.epoch != 0 && n.s.node != nil
-		n.s.mu.Unlock()
-		if ok {
-			return
-		}
-		select {
-		case <-time.After(time.Millisecond):
-		case <-n.t.Context().Done():
-		}
-	}
-	n.t.Fatal("the node isn't ready")
+		defer n.s.mu.Unlock()
+		return n.s.epoch != 0 && n.s.node != nil
+	})
 }
 
 // client is a blocking AMQP client on a socket.
@@ -129,7 +125,7 @@ func (n *node) dial() net.Conn {
 		n.t.Fatal(err)
 	}
 	n.t.Cleanup(func() { _ = nc.Close() })
-	_ = nc.SetDeadline(time.Now().Add(testTimeout))
+	_ = nc.SetDeadline(time.Now().Add(testkit.Patience))
 	return nc
 }
 
@@ -415,7 +411,7 @@ func TestDeadlines(t *testing.T) {
 	}
 	// With two connections pending, a third is refused, unless the oldest is past its grace period and is
 	// evicted.
-	slow := start(t, func(c *Config) { c.MaxPending, c.LoginTimeout = 2, time.Hour })
+	slow := start(t, func(c *Config) { c.MaxPending = 2 })
 	first := slow.dial()
 	slow.dial()
 	slow.waiting(2)
@@ -435,18 +431,11 @@ func TestDeadlines(t *testing.T) {
 
 func (n *node) waiting(want int) {
 	n.t.Helper()
-	for end := time.Now().Add(testTimeout); ; {
+	testkit.Await(n.t, fmt.Sprint(want, " unopened connections"), func() bool {
 		n.s.mu.Lock()
-		got := n.s.waiting.Len()
-		n.s.mu.Unlock()
-		if got == want {
-			return
-		}
-		if time.Now().After(end) {
-			n.t.Fatalf("%d wait to be opened, want %d", got, want)
-		}
-		<-time.After(time.Millisecond)
-	}
+		defer n.s.mu.Unlock()
+		return n.s.waiting.Len() == want
+	})
 }
 
 // A graceful stop sends amqp:connection:forced to the client, and Run returns with all its goroutines gone.
@@ -530,10 +519,12 @@ func TestStopWithoutAReader(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.await(engine.Opened)
-	began := time.Now()
-	n.stop()
-	if took := time.Since(began); took > 5*time.Second {
-		t.Fatalf("it took %v", took)
+	stopped := make(chan struct{})
+	go func() { n.stop(); close(stopped) }()
+	select {
+	case <-stopped:
+	case <-time.After(testkit.Patience):
+		t.Error("the node waits for the peer")
 	}
 	_ = ours.Close()
 }
@@ -588,11 +579,7 @@ func TestPanicClosesOnlyItsConnection(t *testing.T) {
 	}
 	good.send(l, text("fine"))
 	// The socket is closed while the panic unwinds, before it is counted.
-	for end := time.Now().Add(testTimeout); n.s.Stats().Panics != 1; <-time.After(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("%+v", n.s.Stats())
-		}
-	}
+	testkit.Await(t, "the panic to be counted", func() bool { return n.s.Stats().Panics == 1 })
 }
 
 // If proposing the connection's end panics too, the connection is still ended in the state, and its messages
@@ -640,7 +627,7 @@ func TestEchoFlood(t *testing.T) {
 	answers := 0
 	for buf := []byte(nil); answers < flows; {
 		b := make([]byte, 64<<10)
-		if err := c.nc.SetDeadline(time.Now().Add(testTimeout)); err != nil { // only a stall is a failure
+		if err := c.nc.SetDeadline(time.Now().Add(testkit.Patience)); err != nil { // only a stall is a failure
 			t.Fatal(err)
 		}
 		k, err := c.nc.Read(b)

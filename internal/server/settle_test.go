@@ -30,14 +30,16 @@ func TestCoreClientThatHasJustConnectedGetsAnAnswer(t *testing.T) {
 		gateway.Anonymous: func(s *Server) {
 			s.mu.Lock()
 			defer s.mu.Unlock()
-			c := s.waiting.Front().Value.(*conn)
-			c.acceptedAt, s.stopped = time.Now().Add(time.Hour), true // the connection stays new, however slow the test is
-			s.tellToEnd(c, "test", false)
+			s.stopped = true
+			s.tellToEnd(s.waiting.Front().Value.(*conn), "test", false)
 		},
 	} {
 		n := start(t, func(c *Config) { c.Protocols = append(c.Protocols, coreToy{}) })
 		nc := n.dial()
 		n.waiting(1)
+		n.s.mu.Lock()
+		n.s.waiting.Front().Value.(*conn).acceptedAt = time.Now().Add(never) // it stays new, however slow the test is
+		n.s.mu.Unlock()
 		end(n.s)
 		if _, err := io.WriteString(nc, "ARTEMIS\n\nid"); err != nil {
 			t.Fatal(err)

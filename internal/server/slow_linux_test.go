@@ -22,6 +22,7 @@ import (
 	stomp "github.com/oncemq/oncemq/internal/protocol/stomp/frontend"
 	"github.com/oncemq/oncemq/internal/security/certs"
 	"github.com/oncemq/oncemq/internal/security/certs/certstest"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // backlog messages of backlogSize bytes are more than the buffers of a consumer with ack:auto take.
@@ -62,7 +63,7 @@ func startLogged(t *testing.T, change ...func(*Config)) *loggedNode {
 // until waits for a condition of the node.
 func (n *loggedNode) until(what string, ok func() bool) {
 	n.t.Helper()
-	ctx, cancel := context.WithTimeout(n.t.Context(), 3*testTimeout)
+	ctx, cancel := context.WithTimeout(n.t.Context(), testkit.Patience)
 	defer cancel()
 	if n.s.waitUntil(ctx, ok) != nil {
 		n.t.Fatalf("waiting for %s; the log has:\n%s", what, n.log)
@@ -98,7 +99,7 @@ func (n *loggedNode) stomp(transport string, headers ...string) *stompClient {
 	socket, err := net.Dial("tcp", n.s.addr(secure, web).String())
 	must(n.t, err)
 	n.t.Cleanup(func() { _ = socket.Close() })
-	must(n.t, socket.SetDeadline(time.Now().Add(6*testTimeout)))
+	must(n.t, socket.SetDeadline(time.Now().Add(testkit.Patience)))
 	c.Conn = socket
 	if secure {
 		cfg, err := certs.Client(n.ca.File, "", "")
@@ -158,6 +159,13 @@ func (c *stompClient) expect(part string) {
 	}
 }
 
+func (c *stompClient) sendBacklog(queue string) {
+	c.t.Helper()
+	for i := range backlog {
+		c.send("SEND", strings.Repeat("x", backlogSize), "destination:"+queue, fmt.Sprint("number:", i))
+	}
+}
+
 // expectBacklog reads the backlog's messages from the given number on.
 func (c *stompClient) expectBacklog(from int) {
 	c.t.Helper()
@@ -169,9 +177,7 @@ func (c *stompClient) expectBacklog(from int) {
 // stall subscribes a client to a new backlog, and returns when its socket is full.
 func (n *loggedNode) stall(c *stompClient, queue string) *stompClient {
 	n.t.Helper()
-	for i := range backlog {
-		c.send("SEND", strings.Repeat("x", backlogSize), "destination:"+queue, fmt.Sprint("number:", i))
-	}
+	c.sendBacklog(queue)
 	c.send("SUBSCRIBE", "", "id:1", "destination:"+queue)
 	n.full(c)
 	return c
@@ -197,8 +203,10 @@ func TestConsumerThatDoesNotReadKeepsItsConnection(t *testing.T) {
 	for _, transport := range transports {
 		slow = append(slow, n.stall(n.stomp(transport), transport))
 	}
+	n.stomp("tcp").sendBacklog("frozen")
 	// Its heart-beats are missed only after several times the host's time-out.
-	frozen := n.stall(n.stomp("tcp", "heart-beat:2000,0"), "frozen")
+	frozen := n.stomp("tcp", "heart-beat:2000,0")
+	frozen.send("SUBSCRIBE", "", "id:1", "destination:frozen")
 	n.logs(frozen, "connection.ended", "heart-beats have stopped")
 	for _, c := range slow {
 		c.expectBacklog(0)

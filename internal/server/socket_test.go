@@ -7,8 +7,8 @@ import (
 	"io"
 	"net"
 	"testing"
-	"time"
 
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/transport/nowait"
 )
 
@@ -36,11 +36,7 @@ func TestUnacknowledged(t *testing.T) {
 	if _, err := b.Write(make([]byte, 8)); err != nil {
 		t.Fatal(err)
 	}
-	for end := time.Now().Add(testTimeout); unacknowledged(b) > 0; <-time.After(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("a living TCP doesn't acknowledge")
-		}
-	}
+	testkit.Await(t, "the peer's acknowledgement", func() bool { return unacknowledged(b) == 0 })
 	// Fill the peer's receive window, so that further bytes stay unacknowledged.
 	d := nowait.NewWriter(b)
 	chunk := make([]byte, 1<<20)

@@ -17,6 +17,7 @@ import (
 	"github.com/oncemq/oncemq/internal/security/auth"
 	"github.com/oncemq/oncemq/internal/security/certs"
 	"github.com/oncemq/oncemq/internal/security/certs/certstest"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/transport/websocket"
 )
 
@@ -49,7 +50,7 @@ func (n *node) dialWSS(ca *certstest.CA, cert, key string) (*websocket.Conn, *tl
 func (n *node) overWS(nc net.Conn) *websocket.Conn {
 	n.t.Helper()
 	n.t.Cleanup(func() { _ = nc.Close() })
-	_ = nc.SetDeadline(time.Now().Add(6 * testTimeout)) // for the whole test, which may move megabytes
+	_ = nc.SetDeadline(time.Now().Add(testkit.Patience))
 	ws, err := websocket.Connect(n.t.Context(), nc, nc.RemoteAddr().String(), "/")
 	if err != nil {
 		n.t.Fatal(err)
@@ -149,16 +150,10 @@ func TestWebSocketWithTLS(t *testing.T) {
 		t.Errorf("EXTERNAL: %v", err)
 	}
 	ca.Issue("server", "127.0.0.1")
-	for end := time.Now().Add(testTimeout); ; {
+	testkit.Await(t, "the new certificate", func() bool {
 		_, secure := n.dialWSS(ca, "", "")
-		if secure.ConnectionState().PeerCertificates[0].SerialNumber.String() != before {
-			break
-		}
-		if time.Now().After(end) {
-			t.Fatal("the former certificate is still shown")
-		}
-		<-time.After(50 * time.Millisecond)
-	}
+		return secure.ConnectionState().PeerCertificates[0].SerialNumber.String() != before
+	})
 }
 
 // The WebSocket handshake and the login each have their own timeout, and a peer counts as pending until it has
@@ -170,7 +165,7 @@ func TestSilentWebSocketPeers(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_ = nc.SetDeadline(time.Now().Add(testTimeout))
+		_ = nc.SetDeadline(time.Now().Add(testkit.Patience))
 		_, _ = io.WriteString(nc, hello)
 		if _, err := io.Copy(io.Discard, nc); isTimeout(err) {
 			t.Errorf("%q: %v", hello, err)
@@ -204,7 +199,7 @@ func TestWebSocketOrigin(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_ = nc.SetDeadline(time.Now().Add(testTimeout))
+		_ = nc.SetDeadline(time.Now().Add(testkit.Patience))
 		_, _ = io.WriteString(nc, "GET / HTTP/1.1\r\nHost: mq1\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n"+
 			"Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Protocol: amqp\r\nOrigin: "+origin+"\r\n\r\n")
 		got := make([]byte, len(want))

@@ -5,7 +5,8 @@ import (
 	"flag"
 	"runtime"
 	"testing"
-	"time"
+
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 func TestRealDisksLeaveNoGoroutine(t *testing.T) {
@@ -16,10 +17,8 @@ func TestRealDisksLeaveNoGoroutine(t *testing.T) {
 			t.Fatalf("seed %d has no real disk", seed)
 		}
 	}
-	for end := time.Now().Add(10 * time.Second); runtime.NumGoroutine() > before; runtime.Gosched() {
-		if time.Now().After(end) {
-			t.Fatalf("%d goroutines before four worlds, %d after", before, runtime.NumGoroutine())
-		}
+	if !testkit.Eventually(func() bool { return runtime.NumGoroutine() <= before }) {
+		t.Fatalf("%d goroutines before four worlds, %d after", before, runtime.NumGoroutine())
 	}
 }
 

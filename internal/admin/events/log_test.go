@@ -32,7 +32,7 @@ func TestRepeatsAreBoundedButChangesAreNot(t *testing.T) {
 				l.Logger().Info("text", "event", code)
 			}
 		}
-		<-time.After(window)
+		time.Sleep(window)
 		l.Logger().With("event", "audit.refused").Info("text")
 		for text, want := range map[string]int{"audit.refused": burst + 1, "audit.request": 2 * kept, "raft.role": 0, "omitted=1900": 1} {
 			if got := strings.Count(out.String(), text); got != want {

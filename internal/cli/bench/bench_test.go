@@ -16,7 +16,7 @@ import (
 func TestMeasureCountsWhatFallsIntoTheWindow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		res, err := Config{Duration: time.Second}.Measure(t.Context(), "x", 4, func(int) (Op, error) {
-			return func(context.Context) error { <-time.After(10 * time.Millisecond); return nil }, nil
+			return func(context.Context) error { time.Sleep(10 * time.Millisecond); return nil }, nil
 		})
 		if err != nil || res.P50 != 10_000 || res.P99 != 10_000 || res.PerS < 395 || res.PerS > 405 || res.Errors != 0 {
 			t.Fatalf("%+v, %v; want about 400 a second of 10 ms each", res, err)
@@ -29,7 +29,7 @@ func TestMeasureCountsErrors(t *testing.T) {
 		res, err := Config{Duration: time.Second}.Measure(t.Context(), "x", 1, func(int) (Op, error) {
 			n := 0
 			return func(context.Context) error {
-				<-time.After(10 * time.Millisecond)
+				time.Sleep(10 * time.Millisecond)
 				if n++; n%2 == 0 {
 					return errors.New("no")
 				}
@@ -53,7 +53,7 @@ func (w countingWriter) Write(_ context.Context, body []byte) error {
 		return errors.New("short body")
 	}
 	w.writes.Add(1)
-	<-time.After(time.Millisecond)
+	time.Sleep(time.Millisecond)
 	return nil
 }
 

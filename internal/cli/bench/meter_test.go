@@ -28,7 +28,7 @@ func TestNoCoordinatedOmission(t *testing.T) {
 		r, _ := Config{Duration: 10 * time.Second, Rate: 100}.Measure(t.Context(), "x", 1, func(int) (Op, error) {
 			return func(context.Context) error {
 				if n++; n == 300 {
-					<-time.After(time.Second)
+					time.Sleep(time.Second)
 				}
 				return nil
 			}, nil
@@ -45,7 +45,7 @@ func TestEndToEndIgnoresOtherRunsMessages(t *testing.T) {
 		queue <- make([]byte, 100) // a message from another run
 		r, err := Config{Duration: time.Second, Rate: 100}.Across(t.Context(),
 			func(_ context.Context, b []byte) error { queue <- b; return nil },
-			func(context.Context) ([]byte, error) { b := <-queue; <-time.After(3 * time.Millisecond); return b, nil })
+			func(context.Context) ([]byte, error) { b := <-queue; time.Sleep(3 * time.Millisecond); return b, nil })
 		if err != nil || r.PerS != 100 || r.P50 != 3000 || r.Max != 3000 {
 			t.Errorf("%+v, %v", r, err)
 		}

@@ -14,9 +14,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // TestMain makes the test binary act as a fake node when it is run with "serve". The fake has an admin port
@@ -74,7 +74,7 @@ func start(t *testing.T, nodes int) (*Cluster, context.Context) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = c.Close() })
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	t.Cleanup(cancel)
 	if err := c.WaitReady(ctx); err != nil {
 		t.Fatal(err)

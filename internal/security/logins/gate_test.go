@@ -24,7 +24,7 @@ func TestHangingSourceHoldsFewLoginsForALimitedTime(t *testing.T) {
 				})
 			}()
 		}
-		<-time.After(busyWait) // in virtual time
+		time.Sleep(busyWait) // in virtual time
 		synctest.Wait()
 		if calls.Load() != maxCalls || len(results) != cap(results)-maxAdmitted {
 			t.Errorf("%d calls, and %d logins were turned away", calls.Load(), len(results))

@@ -6,9 +6,10 @@ import (
 	"io"
 	"net"
 	"os"
-	"runtime"
 	"testing"
 	"time"
+
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // connectThroughProxy returns a new proxy and both ends of a connection through it.
@@ -33,7 +34,7 @@ func connectThroughProxy(t *testing.T) (p *Proxy, near, far net.Conn) {
 	}
 	t.Cleanup(func() { _ = far.Close() })
 	for _, c := range []net.Conn{near, far} {
-		_ = c.SetDeadline(time.Now().Add(20 * time.Second))
+		_ = c.SetDeadline(time.Now().Add(testkit.Patience))
 	}
 	put(t, near, []byte{0}) // the far end sees the connection before the proxy has registered it
 	get(t, far, 1)
@@ -43,10 +44,8 @@ func connectThroughProxy(t *testing.T) (p *Proxy, near, far net.Conn) {
 
 func waitQueued(t *testing.T, p *Proxy, want int) {
 	t.Helper()
-	for end := time.Now().Add(20 * time.Second); p.Queued(ToServer) != want; runtime.Gosched() {
-		if time.Now().After(end) {
-			t.Fatalf("%d bytes are queued, want %d", p.Queued(ToServer), want)
-		}
+	if !testkit.Eventually(func() bool { return p.Queued(ToServer) == want }) {
+		t.Fatalf("%d bytes are queued, want %d", p.Queued(ToServer), want)
 	}
 }
 
@@ -80,7 +79,7 @@ func TestStalledBytesArriveAfterTheirSenderHasClosed(t *testing.T) {
 		t.Fatalf("%d bytes came through a stall", n)
 	}
 	_ = near.(*net.TCPConn).CloseWrite()
-	_ = far.SetReadDeadline(time.Now().Add(20 * time.Second))
+	_ = far.SetReadDeadline(time.Now().Add(testkit.Patience))
 	p.Set(ToServer, Conditions{})
 	if got := get(t, far, 4); string(got) != "late" {
 		t.Fatalf("after the stall: %q", got)
@@ -96,7 +95,7 @@ func TestStallCloseHoldsBackTheEndOfTheStream(t *testing.T) {
 	if _, err := far.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Fatalf("during the stall: %v, want a timeout", err)
 	}
-	_ = far.SetReadDeadline(time.Now().Add(20 * time.Second))
+	_ = far.SetReadDeadline(time.Now().Add(testkit.Patience))
 	p.SetBoth(Conditions{})
 	if _, err := far.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
 		t.Fatalf("after the stall: %v, want EOF", err)
@@ -119,7 +118,7 @@ func TestDelayPostponesBytes(t *testing.T) {
 func TestRateLimitsThroughputUntilLifted(t *testing.T) {
 	t.Parallel()
 	p, near, far := connectThroughProxy(t)
-	const rate, size = 100_000, 20_000
+	const rate, size = 10_000, 2000
 	p.Set(ToServer, Conditions{Rate: rate})
 	begun := time.Now()
 	put(t, near, make([]byte, size))
@@ -128,11 +127,14 @@ func TestRateLimitsThroughputUntilLifted(t *testing.T) {
 		t.Errorf("%d bytes came after %v, want %v at least", size, took, want)
 	}
 	p.Set(ToServer, Conditions{})
-	put(t, near, make([]byte, 100*size))
-	get(t, far, 100*size)
-	if took := time.Since(begun); took > 10*time.Second {
-		t.Errorf("%d bytes without a limit came after %v", 100*size, took)
-	}
+	const large = 2 * rate * int(testkit.Patience/time.Second) // at the old rate, the sockets' deadline would end it
+	sent := make(chan error, 1)
+	go func() {
+		_, err := near.Write(make([]byte, large))
+		sent <- err
+	}()
+	get(t, far, large)
+	testkit.Must(t, <-sent)
 }
 
 func TestFlipChangesOneLongChunk(t *testing.T) {
@@ -171,7 +173,7 @@ func TestRefuseClosesOldAndNewConnections(t *testing.T) {
 	}
 	again, err := net.Dial("tcp", p.Addr)
 	if err == nil {
-		_ = again.SetDeadline(time.Now().Add(20 * time.Second))
+		_ = again.SetDeadline(time.Now().Add(testkit.Patience))
 		if _, err := again.Read(make([]byte, 1)); err == nil {
 			t.Error("a new connection was accepted")
 		}

@@ -9,10 +9,9 @@ import (
 	"strings"
 	"testing"
 	"time"
-)
 
-// exitTimeout is how long goroutines may take to exit after a test.
-const exitTimeout = 5 * time.Second
+	"github.com/oncemq/oncemq/internal/testkit"
+)
 
 // Main is a TestMain that fails if goroutines are still running after all tests.
 func Main(m *testing.M) {
@@ -20,7 +19,7 @@ func Main(m *testing.M) {
 	if m.Run() != 0 {
 		os.Exit(1)
 	}
-	if left := leaked(before, exitTimeout); left != "" {
+	if left := leaked(before, testkit.Patience); left != "" {
 		fmt.Fprintf(os.Stderr, "goroutines are left:\n%s", left)
 		os.Exit(1)
 	}
@@ -31,7 +30,7 @@ func Main(m *testing.M) {
 func Check(t testing.TB) func() {
 	before := goroutines()
 	return func() {
-		if left := leaked(before, exitTimeout); left != "" {
+		if left := leaked(before, testkit.Patience); left != "" {
 			t.Errorf("goroutines are left:\n%s", left)
 		}
 	}

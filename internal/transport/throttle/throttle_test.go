@@ -12,7 +12,7 @@ func TestBytesPassAtTheRateInPiecesOfAnySize(t *testing.T) {
 	for _, piece := range []int{1 << 10, 4 << 20} {
 		synctest.Test(t, func(t *testing.T) {
 			l := New(1 << 20)
-			<-time.After(time.Hour) // idle time earns no more than Burst
+			time.Sleep(time.Hour) // idle time earns no more than Burst
 			began := time.Now()
 			for range 8 << 20 / piece {
 				if err := l.Wait(t.Context(), piece); err != nil {

@@ -15,12 +15,11 @@ import (
 
 	coder "github.com/coder/websocket"
 
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/leaktest"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
-
-const testTimeout = 10 * time.Second
 
 // sockets returns the two ends of one TCP connection.
 func sockets(t testing.TB) (client, server net.Conn) {
@@ -39,7 +38,7 @@ func sockets(t testing.TB) (client, server net.Conn) {
 		t.Fatal(err)
 	}
 	for _, c := range []net.Conn{client, server} {
-		_ = c.SetDeadline(time.Now().Add(testTimeout))
+		_ = c.SetDeadline(time.Now().Add(testkit.Patience))
 		t.Cleanup(func() { _ = c.Close() })
 	}
 	return client, server

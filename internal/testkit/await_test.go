@@ -1,0 +1,19 @@
+package testkit
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestEventuallyWaitsNoLongerThanPatience(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for after, want := range map[time.Duration]bool{0: true, Patience - time.Second: true, 2 * Patience: false} {
+			began := time.Now()
+			got := Eventually(func() bool { return time.Since(began) >= after })
+			if took := time.Since(began); got != want || took > min(after, Patience)+maxPollPause {
+				t.Errorf("a condition that holds after %v: got %v after %v", after, got, took)
+			}
+		}
+	})
+}
