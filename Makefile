@@ -65,9 +65,9 @@ $(PROTON)/ready:
 	$(PROTON)/bin/pip install -q --disable-pip-version-check "python-qpid-proton==$(PROTON_VERSION)"
 	touch $@
 
-$(RHEA)/ready: test/rhea/package.json
+$(RHEA)/ready: test/harness/rhea/package.json
 	@command -v node >/dev/null && command -v npm >/dev/null || { apt-get update -qq && apt-get install -y -qq nodejs npm; }
-	mkdir -p $(RHEA) && cp test/rhea/package.json $(RHEA)/
+	mkdir -p $(RHEA) && cp test/harness/rhea/package.json $(RHEA)/
 	npm install --prefix $(RHEA) --silent --no-audit --no-fund
 	touch $@
 
@@ -77,17 +77,17 @@ setup-tools: ## Set-up: install the programs that the fault tests and the guides
 setup-databases: ## Set-up: install PostgreSQL, MariaDB and Galera
 	@ls /usr/lib/postgresql/*/bin/initdb /usr/sbin/mariadbd /usr/lib/galera/libgalera_smm.so >/dev/null 2>&1 || { apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends postgresql mariadb-server-core galera-4; }
 
-build-jms: test/jms/target/ready ## Build and run: build the JMS layer and the Java programs of test/jms
+build-jms: test/harness/jms/target/ready ## Build and run: build the JMS layer and the Java programs of test/harness/jms
 
-test/jms/target/ready: test/jms/pom.xml $(wildcard test/jms/src/main/java/oncemq/*.java jms/pom.xml jms/*/pom.xml jms/src/main/java/io/github/oncemq/jms/*.java)
+test/harness/jms/target/ready: test/harness/jms/pom.xml $(wildcard test/harness/jms/src/main/java/oncemq/*.java jms/pom.xml jms/*/pom.xml jms/src/main/java/io/github/oncemq/jms/*.java)
 	@command -v mvn >/dev/null && command -v javac >/dev/null || { apt-get update -qq && apt-get install -y -qq openjdk-17-jdk-headless maven; }
 	cd jms && mvn -q -B package dependency:copy-dependencies
-	cd test/jms && mvn -q -B package
+	cd test/harness/jms && mvn -q -B package
 	touch $@
 
 build-spring: examples/spring/target/ready ## Build and run: build the Spring Boot example; installs the JMS layer in the local Maven repository
 
-examples/spring/target/ready: test/jms/target/ready examples/spring/pom.xml $(shell find examples/spring/src -type f)
+examples/spring/target/ready: test/harness/jms/target/ready examples/spring/pom.xml $(shell find examples/spring/src -type f)
 	rm -rf examples/spring/target
 	cd jms && mvn -q -B -pl jakarta -am install
 	cd examples/spring && mvn -q -B compile dependency:copy-dependencies -DoutputDirectory=target/lib -DincludeScope=runtime
@@ -152,17 +152,17 @@ test-model: ## Faults and random tests: run 20,000 histories against the referen
 	$(GO) test ./internal/admin ./internal/protocol/*/frontend -count=1 -timeout 0 -run StayWithinTheirGrants -isolation.seed=$(SEED) -isolation.seeds=10000
 
 test-faults: ## Faults and random tests: run every fault scenario on real processes, disks and sockets; most need root
-	cd test && ONCEMQ_LONG=1 ONCEMQ_SOAK_MINUTES=1 $(GO) test -v -count=1 -parallel 1 -timeout 90m ./faults
+	cd test && ONCEMQ_LONG=1 ONCEMQ_SOAK_MINUTES=1 $(GO) test -v -count=1 -parallel 1 -timeout 90m ./guarantees/faults
 
 test-soak: ## Faults and random tests: inject random combinations of those faults for MINUTES
-	cd test && ONCEMQ_LONG=1 ONCEMQ_SOAK_MINUTES=$(MINUTES) ONCEMQ_SEED=$(SEED) $(GO) test -v -count=1 -timeout 0 -run TestRandomFaultCombinationsLoseNothing ./faults
+	cd test && ONCEMQ_LONG=1 ONCEMQ_SOAK_MINUTES=$(MINUTES) ONCEMQ_SEED=$(SEED) $(GO) test -v -count=1 -timeout 0 -run TestRandomFaultCombinationsLoseNothing ./guarantees/faults
 
 test-standby: ## Faults and random tests: switch over under load with crashes, promote, and simulate two sites
-	cd test && ONCEMQ_LONG=1 $(GO) test -v -count=1 -run TestSwitchoverUnderLoad ./deployment
-	cd test && $(GO) test -count=1 -timeout 0 -run 'TestSeeds$$' ./sim -standby -seeds 1000
+	cd test && ONCEMQ_LONG=1 $(GO) test -v -count=1 -run TestSwitchoverUnderLoad ./operations/deployment
+	cd test && $(GO) test -count=1 -timeout 0 -run 'TestSeeds$$' ./guarantees/sim -standby -seeds 1000
 
 test-power-loss: ## Faults and random tests: cut the power of all nodes LOSSES times, under load; needs root
-	cd test && ONCEMQ_LOSSES=$(LOSSES) $(GO) test -v -count=1 -timeout 0 -run TestPowerLossOfAllNodesLosesNothing ./faults
+	cd test && ONCEMQ_LOSSES=$(LOSSES) $(GO) test -v -count=1 -timeout 0 -run TestPowerLossOfAllNodesLosesNothing ./guarantees/faults
 
 test-invariants: ## Everyday checks: test the packages that read frames, overwriting each buffer when it is released
 	$(GO) test -tags invariants -count=1 -timeout 20m . \
@@ -179,14 +179,14 @@ fmt: $(LINT) ## Everyday checks: format the Go code
 	$(LINT) fmt ./...
 
 sim: ## Faults and random tests: simulate SEEDS clusters under faults; FOR=5m stops early; SEEDS=1 prints the transcript
-	cd test && $(GO) test ./sim -run 'TestSeeds$$' -count=1 -timeout 0 -v -seeds $(SEEDS) -seed $(SEED) -jobs $(JOBS) -without '$(SKIP)' -for $(FOR)
+	cd test && $(GO) test ./guarantees/sim -run 'TestSeeds$$' -count=1 -timeout 0 -v -seeds $(SEEDS) -seed $(SEED) -jobs $(JOBS) -without '$(SKIP)' -for $(FOR)
 
 # One mutant of each kind of rule: durability, commit, redelivery, fencing, duplicates and liveness.
 SOME_MUTANTS := log-not-synced,half-a-commit,rollback-keeps-deliveries,any-epoch,duplicate-id-not-compared,one-way-node-keeps-its-epoch
 
 test-mutants-short: ## Faults and random tests: check the mutants of the scripted scenarios, and one of each kind by seeds
 	$(GO) test -tags mutants ./internal/sim -run 'TestScenariosFind' -count=1
-	cd test && $(GO) test -tags mutants ./sim -run 'TestMutants$$' -count=1 -v -budget 500 -mutant $(SOME_MUTANTS)
+	cd test && $(GO) test -tags mutants ./guarantees/sim -run 'TestMutants$$' -count=1 -v -budget 500 -mutant $(SOME_MUTANTS)
 
 test-mutants: ## Faults and random tests: check that the tests find each deliberate bug within BUDGET seeds
 	$(GO) test -tags mutants ./internal/sim/... -run 'TestScenariosFind|TestFormingFindsMutants|TestStandbyFindsMutants|TestBridgeSimulationFinds' -count=1
@@ -194,7 +194,7 @@ test-mutants: ## Faults and random tests: check that the tests find each deliber
 	$(GO) test -tags mutants ./internal/storage/repair -run 'TestRepairTestsFindMutants' -count=1
 	$(GO) test -tags mutants ./internal/storage/kv -run 'TestValueFileTestsFindMutants' -count=1
 	$(GO) test -tags mutants ./internal/storage/datadir -run 'TestCrashImagesFind' -count=1 -timeout 0 -v
-	cd test && $(GO) test -tags mutants ./sim -run 'TestMutants$$' -count=1 -timeout 0 -v -budget $(BUDGET) -mutant '$(MUTANT)'
+	cd test && $(GO) test -tags mutants ./guarantees/sim -run 'TestMutants$$' -count=1 -timeout 0 -v -budget $(BUDGET) -mutant '$(MUTANT)'
 
 VERSION ?=
 LOGS    := $(CURDIR)/$(CACHE)/replay
@@ -209,7 +209,7 @@ record-replay-logs: ## Release: record the two replay logs of release VERSION
 
 record-fixtures: ## Release: write the data fixtures of release VERSION with the binary of its COMMIT
 	@test -n "$(VERSION)" -a -n "$(COMMIT)" || { echo "make record-fixtures VERSION=v0.6.0 COMMIT=abc1234"; exit 2; }
-	cd test && $(GO) test ./fixtures -run TestGenerate -count=1 -version $(VERSION) -commit $(COMMIT)
+	cd test && $(GO) test ./release/fixtures -run TestGenerate -count=1 -version $(VERSION) -commit $(COMMIT)
 
 test-replay: setup-qemu test-nextlevel ## Tests of one subject: check that recorded logs give the same digests on amd64, amd64 v3 and arm64
 	mkdir -p $(LOGS)
@@ -235,36 +235,36 @@ check: lint test-unit test-invariants ## Everyday checks: before a pull request:
 	$(MAKE) fuzz SECONDS=10
 
 test-amqp: setup ## Tests of one subject: run the tests of each row of docs/internals/testing/conformance.md
-	cd test && $(GO) run ./conformance
+	cd test && $(GO) run ./clients/conformance
 
 test-guarantees: setup ## Tests of one subject: run the tests of each promise in docs/internals/testing/guarantees.md
-	cd test && $(GO) run ./conformance -guarantees
+	cd test && $(GO) run ./clients/conformance -guarantees
 
 fuzz: ## Faults and random tests: run each fuzz target for SECONDS
-	@GO=$(GO) sh test/fuzz.sh $(SECONDS)
+	@GO=$(GO) sh test/harness/fuzz.sh $(SECONDS)
 
 bench: build ## Benchmarks: benchmark three nodes on this machine
 	bin/oncemq bench all
 
 bench-standby: ## Benchmarks: compare commit latency with a standby 100 ms away and without one
-	cd test && $(GO) test -v -count=1 -run TestBenchmarkStandbyLatency ./deployment -bench-standby
+	cd test && $(GO) test -v -count=1 -run TestBenchmarkStandbyLatency ./operations/deployment -bench-standby
 
 bench-round-trips: build-jms setup-clients $(PROTON)/ready ## Benchmarks: count each client's round trips, and check docs/operations/round-trips.md
-	cd test && ONCEMQ_SETUP=1 $(GO) test -v -count=1 -run TestRoundTripsAreAsDocumented ./distance -round-trip 200ms
+	cd test && ONCEMQ_SETUP=1 $(GO) test -v -count=1 -run TestRoundTripsAreAsDocumented ./bench/distance -round-trip 200ms
 
 PEERS   ?= $(CURDIR)/$(CACHE)/peers
 COMPARE ?=
 
-$(PEERS)/versions: test/compare/install.sh | build-jms
-	sh test/compare/install.sh $(PEERS)
+$(PEERS)/versions: test/bench/compare/install.sh | build-jms
+	sh test/bench/compare/install.sh $(PEERS)
 
 compare: build build-jms setup-clients setup-tools $(PEERS:=/versions) ## Benchmarks: rewrite docs/reference/benchmarks.md, in about two hours; needs root; see COMPARE=-help
 	@command -v iptables >/dev/null || { apt-get update -qq && apt-get install -y -qq --no-install-recommends iptables; }
-	cd test && $(GO) build -o ../$(BIN)/compare ./compare
+	cd test && $(GO) build -o ../$(BIN)/compare ./bench/compare
 	unshare --net --pid --mount-proc --kill-child sh -c 'ip link set lo up && exec $(BIN)/compare -peers "$(PEERS)" $(COMPARE)'
 
 test-external: build ## Tests of one subject: run the third-party suites in SHARED/suites, if that folder exists
-	@sh test/suites/run.sh $(SHARED)/suites
+	@sh test/clients/suites/run.sh $(SHARED)/suites
 
 $(BIN)/promtool: # unpacked, because installing Debian's package would start a server
 	mkdir -p $(BIN) && cd $(CACHE) && { apt-get download -qq prometheus || { apt-get update -qq && apt-get download -qq prometheus; }; }
@@ -272,13 +272,13 @@ $(BIN)/promtool: # unpacked, because installing Debian's package would start a s
 
 test-prometheus: $(BIN)/promtool ## Tests of one subject: run the dashboard's queries and the alerts in Prometheus while nodes go down
 	dpkg-deb --fsys-tarfile $(CACHE)/prometheus_*.deb | tar -x -C $(BIN) --strip-components 3 ./usr/bin/prometheus
-	cd test && PATH="$(abspath $(BIN)):$$PATH" ONCEMQ_LONG=1 $(GO) test -v -count=1 ./monitoring
+	cd test && PATH="$(abspath $(BIN)):$$PATH" ONCEMQ_LONG=1 $(GO) test -v -count=1 ./operations/monitoring
 
 generate-reference: ## Documentation: regenerate docs/openapi.json and the tables in docs/reference
 	$(GO) test -count=1 ./internal/cli ./internal/admin ./internal/message/forward -run 'TestReference|TestOpenAPI' -rewrite
 
 test-guides: setup-tools $(BIN)/promtool ## Tests of one subject: run the guides and the examples of --help; check permissions and metrics
-	cd test && ONCEMQ_SETUP=1 $(GO) test -v -count=1 -timeout 30m ./guides
+	cd test && ONCEMQ_SETUP=1 $(GO) test -v -count=1 -timeout 30m ./operations/guides
 
 WITH := GOBIN="$(CURDIR)/$(BIN)" PATH="$(CURDIR)/$(BIN):$(CURDIR)/$(CACHE)/containers/bin:$$PATH"
 
@@ -304,7 +304,7 @@ dist-host: $(DIST_TOOLS) ## Release: the same for Linux on this machine's archit
 
 test-packaging: dist-host setup-tools ## Release: check dist/, the systemd unit and, if their tools can be had, the chart and compose file
 	$(WITH) bash packaging/check.sh
-	cd test && $(WITH) ONCEMQ_DIST="$(CURDIR)/dist" $(GO) test -count=1 -run TestPackaging ./compat
+	cd test && $(WITH) ONCEMQ_DIST="$(CURDIR)/dist" $(GO) test -count=1 -run TestPackaging ./release/compat
 
 test-systemd: dist-host ## Release: run the Debian package under a real systemd in a container; needs root
 	bash packaging/boot.sh
@@ -316,16 +316,16 @@ check-vulnerabilities: setup-tools ## Release: run govulncheck, if its database 
 	else echo "govulncheck: skipped, $(VULNDB) can't be reached"; fi
 
 clean: ## Build and run: delete all build output and downloaded tools
-	rm -rf bin dist $(CACHE) test/jms/target jms/target jms/*/target examples/*/target test/clients/target
+	rm -rf bin dist $(CACHE) test/harness/jms/target jms/target jms/*/target examples/*/target test/harness/clients/target
 
-include test/lint/lint.mk
-include test/compat/compat.mk
-include test/console/console.mk
-include test/clients/clients.mk
-include test/stomp/stomp.mk
-include test/python/python.mk
-include test/logins/logins.mk
-include test/kubernetes/kubernetes.mk
+include test/release/lint/lint.mk
+include test/release/compat/compat.mk
+include test/operations/console/console.mk
+include test/harness/clients/clients.mk
+include test/clients/stomp/stomp.mk
+include test/clients/python/python.mk
+include test/operations/logins/logins.mk
+include test/operations/kubernetes/kubernetes.mk
 include packaging/site/site.mk
 include test/long.mk
 include test/aliases.mk

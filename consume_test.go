@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// These tests run in virtual time. The package test/goclient has those that need a real broker.
+// These tests run in virtual time. The package test/clients/goclient has those that need a real broker.
 
 func TestConsumeLogsToTheDefaultLogger(t *testing.T) {
 	var log strings.Builder

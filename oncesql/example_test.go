@@ -17,7 +17,7 @@ import (
 	"github.com/oncemq/oncemq/oncetest"
 )
 
-// The examples share these. The tests, which need more drivers, are in test/database.
+// The examples share these. The tests, which need more drivers, are in test/guarantees/database.
 var (
 	ctx     = context.Background()
 	db      *sql.DB

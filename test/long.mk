@@ -31,38 +31,38 @@ long-storage: test-crash-images test-small-disk ## Long checks: crash images, sm
 	$(GO) test -race -count=1 -timeout 0 -run $(SEEDED) $(SEEDED_WHERE)
 
 long-failover: setup-tests test-standby ## Long checks: commit outcomes, failovers, membership changes and upgrades
-	$(LONG_TEST) ./delivery ./failover ./deployment ./cluster
+	$(LONG_TEST) ./guarantees/delivery ./clients/qpid ./operations/deployment ./harness/cluster
 
 long-clients: setup-tests test-external ## Long checks: every release of the stock clients, the suites, XA, the admin API and the console
-	$(LONG_TEST) -skip $(CLASSIC_TESTS) $$($(GO) list ./clients/... | grep -v /activemq) ./interop ./xa ./admin ./console
+	$(LONG_TEST) -skip $(CLASSIC_TESTS) $$($(GO) list ./clients/... | grep -v /activemq) ./clients/interop ./guarantees/xa ./operations/admin ./operations/console
 
 long-activemq: setup-long-clients ## Long checks: ActiveMQ Classic's own test classes, and Spring Boot with its client under kills
-	$(LONG_TEST) -v -parallel 8 -run $(CLASSIC_TESTS) ./clients/classic
+	$(LONG_TEST) -v -parallel 8 -run $(CLASSIC_TESTS) ./clients/activemq
 
 bench-activemq: setup-clients ## Benchmarks: commit rates of one and of three nodes, beside ActiveMQ Classic with a synced KahaDB
-	$(LONG_TEST) ./clients/classic -v -run '^$$' -bench . -benchtime 1x -speed.nodes 1
-	$(LONG_TEST) ./clients/classic -v -run '^$$' -bench . -benchtime 1x -speed.nodes 3
+	$(LONG_TEST) ./clients/activemq -v -run '^$$' -bench . -benchtime 1x -speed.nodes 1
+	$(LONG_TEST) ./clients/activemq -v -run '^$$' -bench . -benchtime 1x -speed.nodes 3
 
 long-activemq-cuts: setup-clients ## Long checks: ActiveMQ's clients under cuts and kills, beside the real Classic broker
 	$(LONG_TEST) -v ./clients/activemq
 
 test-workers: setup-tests ## Tests of one subject: run every worker scenario with every client, in its long form
-	$(LONG_TEST) -v ./workers
+	$(LONG_TEST) -v ./guarantees/workers
 
 long-workers: test-workers ## Long checks: test-workers, and the Python package's own tests
-	$(LONG_TEST) -v ./python
+	$(LONG_TEST) -v ./clients/python
 
 long-database: setup-tests ## Long checks: oncesql, JTA and the demo's ledger, under kills
-	$(LONG_TEST) -skip $(EXAMPLE_TESTS) ./database
+	$(LONG_TEST) -skip $(EXAMPLE_TESTS) ./guarantees/database
 
 long-examples: setup-tests ## Long checks: the examples that use a database, under kills
-	$(LONG_TEST) -run $(EXAMPLE_TESTS) ./database
+	$(LONG_TEST) -run $(EXAMPLE_TESTS) ./guarantees/database
 
 long-faults: setup-tools ## Long checks: the fault scenarios for processes, networks and overload
-	$(LONG_TEST) -skip $(DISK_FAULTS) ./faults
+	$(LONG_TEST) -skip $(DISK_FAULTS) ./guarantees/faults
 
 long-disk-faults: setup-tools ## Long checks: the fault scenarios for disks, corruption and backups
-	$(LONG_TEST) -run $(DISK_FAULTS) ./faults
+	$(LONG_TEST) -run $(DISK_FAULTS) ./guarantees/faults
 
 long-soak: setup-tools test-soak test-power-loss ## Long checks: test-soak and test-power-loss
 
@@ -70,15 +70,15 @@ long-soak: setup-tools test-soak test-power-loss ## Long checks: test-soak and t
 long-differential-%: ## Long checks: test-differential against artemis, openmq or activemq
 	$(MAKE) test-differential BROKER=$* SEED=$(SEED)
 
-$(CACHE)/brokers/ready: test/bridge/install.sh | build-jms
-	sh test/bridge/install.sh $(@D)
+$(CACHE)/brokers/ready: test/operations/bridge/install.sh | build-jms
+	sh test/operations/bridge/install.sh $(@D)
 
 long-bridges: setup-tests $(CACHE)/brokers/ready ## Long checks: bridges in the simulator, under kills, with other brokers, and their speed
 	$(GO) test ./internal/sim -run 'TestBridgeMoves|TestEveryBridge' -count=1 -timeout 0 -bridge.stride 1 -bridge.seeds 3000 -bridge.seed $(SEED)
-	$(LONG_TEST) -v -bench . -benchtime 1x ./bridge
+	$(LONG_TEST) -v -bench . -benchtime 1x ./operations/bridge
 
 long-forwarding: ## Long checks: 10,000 random messages through random chains of routes, moves, bridges and exports
-	$(LONG_TEST) ./forwarding -forward.chains 10000 -forward.seed $(SEED)
+	$(LONG_TEST) ./guarantees/forwarding -forward.chains 10000 -forward.seed $(SEED)
 
 long-fuzz: fuzz ## Long checks: fuzz
 
@@ -92,4 +92,4 @@ long-bench-distance: bench-round-trips ## Long checks: bench-round-trips, and th
 
 long-bench-own: ## Long checks: the other benchmarks, into the same page
 	$(MAKE) compare COMPARE="-out $(CACHE)/benchmarks -parts storage,overload,curves,backlog,cliffs"
-	$(LONG_TEST) ./bench -run '^$$' -bench PeakMemory -benchtime 1x
+	$(LONG_TEST) ./bench/commands -run '^$$' -bench PeakMemory -benchtime 1x

@@ -17,7 +17,7 @@ import org.apache.qpid.jms.message.JmsMessageSupport;
  *
  * <pre>
  * export DATABASE_URL=jdbc:postgresql://...
- * java -cp 'test/jms/target/lib/*' examples/database/Payments.java amqp://127.0.0.1:5672
+ * java -cp 'test/harness/jms/target/lib/*' examples/database/Payments.java amqp://127.0.0.1:5672
  * </pre>
  */
 public final class Payments {

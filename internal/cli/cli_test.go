@@ -89,7 +89,7 @@ func TestVersion(t *testing.T) {
 	}
 }
 
-// The examples come from examples.sh, which test/guides runs.
+// The examples come from examples.sh, which test/operations/guides runs.
 func TestEveryCommandHasAnExample(t *testing.T) {
 	for todo := []*cobra.Command{rootCommand(io.Discard)}; len(todo) > 0; todo = append(todo[1:], todo[0].Commands()...) {
 		c := todo[0]

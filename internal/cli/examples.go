@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra/doc"
 )
 
-// examples is a script that test/guides runs, so every example in the help is known to work.
+// examples is a script that test/operations/guides runs, so every example in the help is known to work.
 //
 //go:embed examples.sh
 var examples string

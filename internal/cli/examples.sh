@@ -1,5 +1,5 @@
 # The examples of --help and of the manual pages: each line that isn't indented is shown by its command.
-# test/guides runs all of it, in this order; the indented lines prepare and check. "says" and "actor" are that test's.
+# test/operations/guides runs all of it, in this order; the indented lines prepare and check. "says" and "actor" are that test's.
 oncemq version
 oncemq man man1
 oncemq completion bash > oncemq.bash

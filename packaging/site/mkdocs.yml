@@ -8,7 +8,7 @@ validation:
   absolute_links: warn
   unrecognized_links: warn
   anchors: warn
-  omitted_files: ignore # test/manual checks that an index lists each page
+  omitted_files: ignore # test/harness/manual checks that an index lists each page
 
 theme:
   name: material

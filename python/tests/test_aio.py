@@ -1,4 +1,4 @@
-"""What only asyncio programs do. test/workers has the scenarios that all workers share."""
+"""What only asyncio programs do. test/guarantees/workers has the scenarios that all workers share."""
 
 import asyncio
 import contextlib

@@ -1,4 +1,4 @@
-"""Messages and transactions, on one node. test/workers has the scenarios that all workers share."""
+"""Messages and transactions, on one node. test/guarantees/workers has the scenarios that all workers share."""
 
 import dataclasses
 import os

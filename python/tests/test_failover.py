@@ -1,4 +1,4 @@
-"""Frozen nodes and lost majorities. test/workers has the kills and the cut commits."""
+"""Frozen nodes and lost majorities. test/guarantees/workers has the kills and the cut commits."""
 
 import unittest
 from concurrent.futures import ThreadPoolExecutor

@@ -15,7 +15,7 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit"
 )
 
-// store stands in for the API server. test/kubernetes runs the same code against a real one.
+// store stands in for the API server. test/operations/kubernetes runs the same code against a real one.
 type store struct {
 	objects map[string][]byte
 	// failAt is the number of the request that fails, counted from 1.

@@ -1,4 +1,4 @@
-"""Each way to reach each database. test/database starts the servers, and sets $POSTGRES and $MARIADB to their URLs."""
+"""Each way to reach each database. test/guarantees/database starts the servers, and sets $POSTGRES and $MARIADB to their URLs."""
 
 import contextlib
 import itertools

@@ -4,7 +4,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/oncemq/oncemq/test/clients"
+	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/test/harness/clients"
 )
 
 // The kinds of work, as the Java class JobSession names them.
@@ -115,7 +116,7 @@ func wantTrueOutcomes(t *testing.T, s *site, rounds int) {
 
 func TestOutcomesAreTrueWhereverTheConnectionIsCut(t *testing.T) {
 	t.Parallel()
-	t.Run("TLS", func(t *testing.T) { wantTrueOutcomes(t, startNodesWithTLS(t, 3), scaled(1, fullRounds)) })
+	t.Run("TLS", func(t *testing.T) { wantTrueOutcomes(t, startNodesWithTLS(t, 3), testkit.ByForm(1, fullRounds)) })
 	if long {
 		t.Run("single node", func(t *testing.T) { wantTrueOutcomes(t, startNodes(t, 1), 1) })
 		t.Run("TCP", func(t *testing.T) { wantTrueOutcomes(t, startNodes(t, 3), fullRounds) })
@@ -134,10 +135,10 @@ func TestAnyURLCommitsWhollyAndReportsFalseRollbacks(t *testing.T) {
 	}
 	s := startNodes(t, 3)
 	eachClient(t, func(t *testing.T, client string) {
-		for _, options := range scaled(all[:1], all) {
+		for _, options := range testkit.ByForm(all[:1], all) {
 			t.Run(options, func(t *testing.T) {
 				a := s.start(t, client)
-				for _, kind := range scaled([]string{send, resumed, transfer}, kinds) {
+				for _, kind := range testkit.ByForm([]string{send, resumed, transfer}, kinds) {
 					a.wantOnlyFalseRollbacks(options, kind)
 				}
 			})

@@ -6,7 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/test/cluster"
+	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
 // Six sessions share the connection. Each kill is aimed at one commit, and hits the other sessions wherever they are.
@@ -15,7 +16,7 @@ func TestOutcomesAreTrueUnderKills(t *testing.T) {
 	eachClient(t, func(t *testing.T, client string) {
 		a := startNodes(t, 3).start(t, client)
 		a.open(inOrder, plainSend, send, send, transfer, transfer, twoPhase)
-		kills := scaled(3, 50)
+		kills := testkit.ByForm(3, 50)
 		for i := range kills {
 			a.killDuringCommit(i)
 		}
@@ -54,7 +55,7 @@ func (a application) killDuringCommit(round int) {
 	case victim := <-killed:
 		victim.Wait()
 		victim.StartAndWait()
-	case <-time.After(cluster.WaitTimeout):
+	case <-time.After(testkit.Patience):
 		a.t.Fatalf("kill %d: the connection ended before the commit's reply", round)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/oncemq/oncemq/test/clients"
+	"github.com/oncemq/oncemq/test/harness/clients"
 )
 
 type frame = clients.OpenWireFrame

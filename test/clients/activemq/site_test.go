@@ -1,5 +1,3 @@
-// Package activemq cuts the connections of ActiveMQ Classic's client and kills its nodes. It then compares what the
-// application was told with what the queues hold. The application is CutWork in test/clients/src/activemq.
 package activemq
 
 import (
@@ -8,25 +6,17 @@ import (
 	"encoding/json"
 	"fmt"
 	"net"
-	"os"
 	"strings"
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/security/certs/certstest"
-	"github.com/oncemq/oncemq/test/clients"
-	"github.com/oncemq/oncemq/test/cluster"
+	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/test/harness/clients"
+	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
-var long = os.Getenv("ONCEMQ_LONG") != ""
-
-// scaled returns the value for the fast or the long form.
-func scaled[T any](fast, full T) T {
-	if long {
-		return full
-	}
-	return fast
-}
+var long = testkit.Long()
 
 func must(t *testing.T, err error) {
 	t.Helper()

@@ -1,5 +1,5 @@
 // Package differential runs generated programs against the real Artemis, Open MQ and ActiveMQ Classic and against
-// OncemQ, and compares all that the programs can see. The generator is in test/clients/src/differential.
+// OncemQ, and compares all that the programs can see. The generator is in test/harness/clients/src/differential.
 package differential
 
 import (
@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
-	"github.com/oncemq/oncemq/test/cluster"
+	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
 var (

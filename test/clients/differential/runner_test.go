@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/test/clients"
+	"github.com/oncemq/oncemq/test/harness/clients"
 )
 
 // programTimeout limits one program. It allows for compiling the generator and starting a broker on a busy machine.

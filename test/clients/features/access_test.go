@@ -13,8 +13,9 @@ import (
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/security/certs/certstest"
-	"github.com/oncemq/oncemq/test/clients"
-	"github.com/oncemq/oncemq/test/cluster"
+	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/test/harness/clients"
+	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
 // withEachClient runs a test for all clients on one node.
@@ -148,7 +149,7 @@ func awaitIdleTimeout(t *testing.T, address string) {
 func TestIdleConnectionsAreListedAndStayOpen(t *testing.T) {
 	t.Parallel()
 	timeouts, flags := 2, []string{"--idle-timeout", "4s", "--tx-idle-timeout", "2s"}
-	if long() {
+	if testkit.Long() {
 		timeouts, flags = 4, nil // 160 s, above every default time-out of the broker and the clients
 	}
 	b := startBroker(t, 1, flags...)

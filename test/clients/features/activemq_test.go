@@ -3,7 +3,8 @@ package features
 import (
 	"testing"
 
-	"github.com/oncemq/oncemq/test/clients"
+	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/test/harness/clients"
 )
 
 func TestActiveMQFeatures(t *testing.T) {
@@ -16,7 +17,7 @@ func TestActiveMQFeatures(t *testing.T) {
 }
 
 func TestClassicPassesTheCasesOfItsFeatures(t *testing.T) {
-	if !long() {
+	if !testkit.Long() {
 		t.Skip("set ONCEMQ_LONG=1")
 	}
 	address := "address=" + clients.StartClassic(t, "").OpenWire

@@ -5,8 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oncemq/oncemq/test/clients"
-	"github.com/oncemq/oncemq/test/cluster"
+	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/test/harness/clients"
+	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
 // newest has the newest client of each family.
@@ -46,7 +47,7 @@ func casesOf(t *testing.T, client, class string) []string {
 func TestBatchJobsFit(t *testing.T) {
 	t.Parallel()
 	eachClient(t, startBroker(t, 1), newest, func(_ *testing.T, s scope, client string) {
-		if !long() {
+		if !testkit.Long() {
 			s.run(client, "BatchFeatures.takeAllInOneTransaction", "count=11000")
 			return
 		}

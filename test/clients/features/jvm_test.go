@@ -1,5 +1,5 @@
 // Package features runs one JMS feature suite with every stock client against the real binary. The cases are the Java
-// classes named *Features in test/clients/src.
+// classes named *Features in test/harness/clients/src.
 package features
 
 import (
@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/test/clients"
+	"github.com/oncemq/oncemq/test/harness/clients"
 )
 
 // stepTimeout limits one step of a case. It allows for compiling the suite on a busy machine.

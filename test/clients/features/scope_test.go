@@ -3,15 +3,15 @@ package features
 import (
 	"encoding/json"
 	"fmt"
-	"os"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
-	"github.com/oncemq/oncemq/test/clients"
-	"github.com/oncemq/oncemq/test/cluster"
+	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/test/harness/clients"
+	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
 const password = "pass word, = %&"
@@ -27,13 +27,11 @@ func allClients() []string { return append(vendors(), clients.Qpid) }
 // subjects are the clients that run each case on their own. The long form includes Qpid JMS, to show that all protocols
 // behave alike.
 func subjects() []string {
-	if long() {
+	if testkit.Long() {
 		return allClients()
 	}
 	return vendors()
 }
-
-func long() bool { return os.Getenv("ONCEMQ_LONG") != "" }
 
 // startBroker starts a cluster with the user "app", who has the role client.
 func startBroker(t *testing.T, nodes int, flags ...string) *cluster.Cluster {

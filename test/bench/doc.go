@@ -1,2 +1,0 @@
-// Package bench checks that the commands of "oncemq bench" run and report their results. It does not check speed.
-package bench

@@ -1,0 +1,92 @@
+package activemq
+
+import (
+	"flag"
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/test/harness/clients"
+	"github.com/oncemq/oncemq/test/harness/cluster"
+	"github.com/oncemq/oncemq/test/harness/manual"
+)
+
+var springRounds = flag.Int("spring.rounds", 5, "how often to kill six nodes and then the second program")
+
+// failoverURL returns the URL that the manual recommends.
+func failoverURL(addrs ...string) string {
+	return "failover:(tcp://" + strings.Join(addrs, ",tcp://") + ")?randomize=false"
+}
+
+// startShop starts Shop.java with the manual's properties.
+func startShop(t *testing.T, c *cluster.Cluster, more ...string) *clients.Program {
+	page, err := manual.Read("../../..", "docs/clients/activemq.md")
+	c.Check(err)
+	args := append([]string{"Shop"}, more...)
+	for _, property := range strings.Fields(page.In("properties")[0].Code) {
+		if name, _, isURL := strings.Cut(property, "failover:"); isURL {
+			property = name + failoverURL(c.Nodes[0].AMQP, c.Nodes[1].AMQP, c.Nodes[2].AMQP)
+		}
+		args = append(args, "--"+property)
+	}
+	shop := clients.Start(t, "boot-4.2.0", args...)
+	if factory := shop.Expect("factory"); factory != "JmsPoolConnectionFactory" {
+		t.Fatalf("Spring uses a %s, not the pool", factory)
+	}
+	return shop
+}
+
+func TestSpringBootWithItsPoolHandlesEachOrderOnceUnderKills(t *testing.T) {
+	testkit.LongOnly(t)
+	c, ctx := cluster.Start(t, 3), t.Context()
+	receipts := func() int {
+		q, _, _ := c.Leader().Queue(ctx, "receipts") // a failure counts as no progress
+		return int(q.Depth)
+	}
+	awaitProgress := func() {
+		before := receipts()
+		c.Await("receipts arrive", func() bool { return receipts() > before+100 })
+	}
+	sender := startShop(t, c, "--shop.sends=true")
+	for range *springRounds {
+		second := startShop(t, c)
+		for i := range 2 * len(c.Nodes) {
+			awaitProgress()
+			n := c.Nodes[i%len(c.Nodes)]
+			n.Kill()
+			awaitProgress()
+			n.StartAndWait()
+		}
+		second.Kill()
+	}
+	var sent, rollbacks int
+	_, err := fmt.Sscan(sender.Ask("stop", "sent"), &sent, &rollbacks)
+	c.Check(err)
+	c.Leader().AwaitDepth("orders", 0)
+	if got := receipts(); got != sent {
+		t.Fatalf("%d orders have %d receipts", sent, got)
+	}
+	session, err := c.Dial(c.URLs(), nil).OpenSession(ctx, nil)
+	c.Check(err)
+	receiver, err := session.NewReceiver(ctx, "receipts", &oncemq.ReceiverOptions{Prefetch: 1000})
+	c.Check(err)
+	seen := map[any]int{}
+	for n := range sent {
+		d, err := receiver.Receive(ctx)
+		c.Check(err)
+		seen[d.Message.Value]++
+		if n%500 == 0 {
+			c.Check(receiver.AcceptThrough(ctx, d))
+		}
+	}
+	for n := range sent {
+		if count := seen[strconv.Itoa(n)]; count != 1 {
+			t.Fatalf("order %d has %d receipts", n, count)
+		}
+	}
+	t.Logf("%d orders with one receipt each; %d kills of nodes, %d of a program; the sender saw %d rollbacks",
+		sent, 6**springRounds, *springRounds, rollbacks)
+}

@@ -1,0 +1,81 @@
+package stock
+
+import (
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/test/harness/clients"
+	"github.com/oncemq/oncemq/test/harness/cluster"
+)
+
+// coreCallTimeout is after how long the clients of HornetQ and Artemis give a call up.
+const coreCallTimeout = 30 * time.Second
+
+// A program that follows HornetQ's advice for failover knows one address, and its node is killed again and again.
+func TestCoreRecipeLosesAndDuplicatesNothingUnderKills(t *testing.T) {
+	t.Parallel()
+	long := testkit.Long()
+	for _, client := range clients.Pick(clients.HornetQ, clients.Artemis) {
+		t.Run(client, func(t *testing.T) {
+			t.Parallel()
+			kills := 2
+			if long && (client == clients.NewestHornetQ || client == clients.NewestArtemis) {
+				kills = 55
+			} else if long {
+				kills = 10
+			}
+			failovers := followRecipe(t, client, kills)
+			median := failovers[len(failovers)/2]
+			t.Logf("%d kills; failover: median %v, longest %v", kills, median, failovers[len(failovers)-1])
+			if long && median >= time.Second {
+				t.Error("the median failover must take less than 1 s")
+			}
+		})
+	}
+}
+
+// followRecipe returns the sorted times from each kill until both sessions have committed a new transaction.
+func followRecipe(t *testing.T, client string, kills int) (failovers []time.Duration) {
+	c := cluster.Start(t, 3)
+	p := clients.Start(t, client, "Recipe", c.Nodes[0].AMQP)
+	for range kills {
+		p.Ask("run 1", "ran")
+		victim := nodeOfCoreClient(t, c)
+		p.Ask("run "+strconv.Itoa(1+rand.IntN(10)), "ran")
+		start := time.Now()
+		victim.Kill()
+		p.Ask("run 1", "ran")
+		failovers = append(failovers, time.Since(start).Round(time.Millisecond))
+		p.Send("pause")
+		victim.Start()
+		victim.WaitReady()
+	}
+	t.Log(p.Ask("audit", "outcomes"))
+	longest, err := time.ParseDuration(p.Expect("longest"))
+	t.Logf("the longest transaction took %v", longest)
+	if err != nil || longest >= coreCallTimeout {
+		t.Errorf("a call hung until its time-out (%v)", err)
+	}
+	if got := p.Expect("audit"); got != "lost=0 duplicated=0 misordered=0 false=0" {
+		t.Error(got)
+	}
+	p.Wait()
+	slices.Sort(failovers)
+	return failovers
+}
+
+// nodeOfCoreClient returns the node of the cluster's only connection.
+func nodeOfCoreClient(t *testing.T, c *cluster.Cluster) *cluster.Node {
+	t.Helper()
+	api := admin.Client{Addr: c.Leader().Admin}
+	all, _, err := admin.List[admin.Connection](t.Context(), api, admin.Path("connections"), "connections", nil)
+	if err != nil || len(all) != 1 {
+		t.Fatalf("the cluster should have one connection: %+v, %v", all, err)
+	}
+	return c.Nodes[all[0].Node-1]
+}

@@ -1,0 +1,259 @@
+package database
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"os/user"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	_ "github.com/go-sql-driver/mysql"
+	_ "github.com/jackc/pgx/v5/stdlib"
+	_ "modernc.org/sqlite"
+
+	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/cli/localcluster"
+	"github.com/oncemq/oncemq/oncetest"
+	"github.com/oncemq/oncemq/test/harness/cluster"
+)
+
+// stops has a function for each shared server.
+var stops = make(chan func() error, 8)
+
+// atEnd calls stop after the last test.
+func atEnd(stop func() error) { stops <- stop }
+
+func TestMain(m *testing.M) {
+	if orders := os.Getenv(victimVariable); orders != "" {
+		victim(orders)
+		return
+	}
+	m.Run()
+	close(stops)
+	for stop := range stops {
+		check(stop())
+	}
+}
+
+func must[T any](v T, err error) T {
+	check(err)
+	return v
+}
+
+func check(err error) {
+	if err != nil {
+		panic(err)
+	}
+}
+
+// until waits for a condition.
+func until(what string, holds func() bool) {
+	if !eventually(holds) {
+		panic("timed out waiting until " + what)
+	}
+}
+
+// eventually reports whether a condition comes true within two minutes.
+func eventually(holds func() bool) bool {
+	for end, tick := time.Now().Add(2*time.Minute), time.Tick(5*time.Millisecond); !holds(); <-tick {
+		if time.Now().After(end) {
+			return false
+		}
+	}
+	return true
+}
+
+// startPostgres starts a server that does not sync. The tests kill only processes, which loses no written data.
+func startPostgres(settings ...string) *localcluster.Postgres {
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
+	defer cancel()
+	settings = append(settings, "max_prepared_transactions=20", "fsync=off", "autovacuum=off", "jit=off")
+	return must(localcluster.StartPostgres(ctx, settings...))
+}
+
+// postgres is the server for all tests that do not kill or reconfigure it.
+var postgres = sync.OnceValue(func() *localcluster.Postgres {
+	p := startPostgres()
+	atEnd(p.Close)
+	return p
+})
+
+// ownPostgres starts a server that the test may kill, and returns it with a database.
+func ownPostgres(t *testing.T, settings ...string) (*localcluster.Postgres, database) {
+	cluster.NeedSetup(t, "/usr/lib/postgresql")
+	p := startPostgres(settings...)
+	t.Cleanup(func() { check(p.Close()) })
+	return p, openDatabase(t, source{"pgx", p.URL})
+}
+
+const mariadbd = "/usr/sbin/mariadbd"
+
+// startMariaDB starts a server without users, and returns its DSN up to the name of a database. Clients can reach it
+// only through a socket in its own directory.
+func startMariaDB(flags ...string) (dsn string, stop func() error) {
+	dir := must(os.MkdirTemp("", "oncemq-mariadb-"))
+	check(os.Mkdir(dir+"/mysql", 0o700)) // the system database
+	p := &localcluster.Process{Log: dir + "/log", Args: append([]string{
+		mariadbd, "--no-defaults", "--datadir=" + dir, "--socket=" + dir + "/socket", "--skip-networking",
+		"--skip-grant-tables", "--user=" + must(user.Current()).Username,
+		"--innodb-flush-log-at-trx-commit=2", "--debug-no-sync", "--innodb-log-file-size=32M",
+	}, flags...)}
+	check(p.Start())
+	dsn = "root@unix(" + dir + "/socket)/"
+	db := must(sql.Open("mysql", dsn))
+	defer func() { check(db.Close()) }()
+	until("MariaDB serves; see "+p.Log, func() bool {
+		select {
+		case <-p.Ended():
+			panic(fmt.Sprint("MariaDB has exited: ", p.Wait()))
+		default:
+			return db.Ping() == nil
+		}
+	})
+	return dsn, func() error { return errors.Join(p.Stop(syscall.SIGKILL), os.RemoveAll(dir)) }
+}
+
+// mariadb is the server for all tests that do not reconfigure it.
+var mariadb = sync.OnceValue(func() string {
+	dsn, stop := startMariaDB()
+	atEnd(stop)
+	return dsn
+})
+
+// source tells how to connect to a database.
+type source struct{ Driver, DSN string }
+
+type database struct {
+	*sql.DB
+	source
+}
+
+var made atomic.Int64
+
+// newName returns a name that no other test has.
+func newName() string { return fmt.Sprint("d", made.Add(1)) }
+
+// newDatabase creates a database with the table "done". The table has no unique key, so duplicate work shows.
+func newDatabase(t testing.TB, driver string) database {
+	name := newName()
+	s := source{driver, filepath.Join(t.TempDir(), name) +
+		"?_pragma=busy_timeout(60000)&_pragma=journal_mode(wal)&_pragma=synchronous(off)" +
+		"&_pragma=foreign_keys(1)&_txlock=immediate"}
+	server := ""
+	switch driver {
+	case "pgx":
+		cluster.NeedSetup(t, "/usr/lib/postgresql")
+		server, s.DSN = postgres().URL, strings.Replace(postgres().URL, "/postgres?", "/"+name+"?", 1)
+	case "mysql":
+		cluster.NeedSetup(t, mariadbd)
+		server, s.DSN = mariadb(), mariadb()+name
+	}
+	if server != "" {
+		db := must(sql.Open(driver, server))
+		must(db.Exec("CREATE DATABASE " + name))
+		check(db.Close())
+	}
+	return openDatabase(t, s)
+}
+
+// openDatabase connects to an empty database and creates the table done.
+func openDatabase(t testing.TB, s source) database {
+	db := must(sql.Open(s.Driver, s.DSN))
+	db.SetMaxIdleConns(10)
+	t.Cleanup(func() { db.Close() })
+	must(db.Exec("CREATE TABLE done (n INT)"))
+	return database{db, s}
+}
+
+// reopen returns another pool for the same database.
+func (db database) reopen(t testing.TB, dsn string) database {
+	other := must(sql.Open(db.source.Driver, dsn))
+	t.Cleanup(func() { check(other.Close()) })
+	return database{other, source{db.source.Driver, dsn}}
+}
+
+func (db database) count(from string) (n int) {
+	check(db.QueryRow("SELECT count(*) FROM " + from).Scan(&n))
+	return n
+}
+
+// broker is a node with one client.
+type broker struct {
+	*oncetest.Cluster
+	ctx     context.Context
+	client  *oncemq.Client
+	session *oncemq.Session
+}
+
+func newBroker(t testing.TB) *broker {
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
+	b := &broker{Cluster: oncetest.New(t, 1), ctx: ctx}
+	b.client = must(oncemq.Dial(ctx, b.URLs(), nil))
+	t.Cleanup(func() { b.client.Close(ctx); cancel() })
+	b.session = must(b.client.OpenSession(ctx, nil))
+	return b
+}
+
+func (b *broker) send(queue string, m *oncemq.Message) {
+	check(must(b.session.Sender(b.ctx, queue)).Send(b.ctx, m))
+}
+
+func (b *broker) receiver(queue string) *oncemq.Receiver {
+	return must(b.session.NewReceiver(b.ctx, queue, nil))
+}
+
+// addClient creates a user with the role client and the password "secret".
+func addClient(ctx context.Context, adminAddr, name string) {
+	path := "/api/v1/users/" + name
+	check(admin.Call(ctx, adminAddr, http.MethodPut, path, map[string]any{"password": "secret"}, nil))
+	check(admin.Call(ctx, adminAddr, http.MethodPut, path+"/access", map[string]any{"roles": []string{"client"}}, nil))
+}
+
+func (b *broker) setPolicy(pattern string, settings map[string]any) {
+	check(admin.Call(b.ctx, b.Nodes[0].Admin, http.MethodPut, "/api/v1/policies/"+pattern, settings, nil))
+}
+
+func (b *broker) depth(queue string) int { return must(b.Depth(b.ctx, queue)) }
+
+// onEach runs a test on each kind of database, in parallel.
+func onEach(t *testing.T, test func(t *testing.T, b *broker, db database)) {
+	on(t, test, "sqlite", "pgx", "mysql")
+}
+
+// onServers is onEach without SQLite.
+func onServers(t *testing.T, test func(t *testing.T, b *broker, db database)) {
+	on(t, test, "pgx", "mysql")
+}
+
+func on(t *testing.T, test func(t *testing.T, b *broker, db database), drivers ...string) {
+	for _, driver := range drivers {
+		t.Run(driver, func(t *testing.T) {
+			t.Parallel()
+			test(t, newBroker(t), newDatabase(t, driver))
+		})
+	}
+}
+
+func want[T comparable](t testing.TB, what string, got, want T) {
+	t.Helper()
+	if got != want {
+		t.Fatalf("%s: %v, want %v", what, got, want)
+	}
+}
+
+func wantError(t testing.TB, got, want error) {
+	t.Helper()
+	if !errors.Is(got, want) {
+		t.Fatalf("error %v, want %v", got, want)
+	}
+}

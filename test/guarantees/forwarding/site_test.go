@@ -1,0 +1,114 @@
+package forwarding
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"testing"
+
+	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/test/harness/cluster"
+)
+
+// must and check end a chain at an error. runChain reports it.
+func must[T any](v T, err error) T {
+	check(err)
+	return v
+}
+
+func check(err error) {
+	if err != nil {
+		panic(err)
+	}
+}
+
+// site is a cluster of one node.
+type site struct {
+	name, addr string
+	api        admin.Client
+	client     *oncemq.Client
+}
+
+func startSite(t *testing.T, name string) *site {
+	c := cluster.Start(t, 1)
+	node := c.Leader()
+	return &site{name: name, addr: node.AMQP, api: admin.Client{Addr: node.Admin}, client: c.Dial(c.URLs(), nil)}
+}
+
+// web keeps its connections, unlike an admin.Client, because a chain makes dozens of requests.
+var web = http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: workers}}
+
+// request returns the status and the body of the admin API's answer. body may be nil.
+func (s *site) request(ctx context.Context, method, path string, body any) (int, []byte) {
+	var text []byte
+	if body != nil {
+		text = must(json.Marshal(body))
+	}
+	r := must(http.NewRequestWithContext(ctx, method, "http://"+s.api.Addr+path, bytes.NewReader(text)))
+	r.Header.Set("Content-Type", "application/json")
+	answer := must(web.Do(r))
+	text = must(io.ReadAll(answer.Body))
+	check(answer.Body.Close())
+	return answer.StatusCode, text
+}
+
+// call makes a request that must succeed.
+func (s *site) call(ctx context.Context, method string, body any, path ...string) []byte {
+	status, text := s.request(ctx, method, admin.Path(path...), body)
+	if status >= http.StatusMultipleChoices {
+		panic(fmt.Sprintf("%s %s: %s", method, path, text))
+	}
+	return text
+}
+
+// place is a queue of a site.
+type place struct {
+	*site
+	queue string
+}
+
+func (p place) String() string { return p.queue + "@" + p.name }
+
+// seenFrom returns the place as an end of a bridge that runs on s.
+func (p place) seenFrom(s *site) string {
+	if p.site == s {
+		return p.queue
+	}
+	return "amqp://" + p.addr + "/" + p.queue
+}
+
+func (p place) browse(ctx context.Context) (messages []admin.Message, incarnation uint64) {
+	for text := range bytes.Lines(p.call(ctx, "GET", nil, "queues", p.queue, "messages")) {
+		var line struct {
+			admin.Message
+			admin.Slice
+		}
+		check(json.Unmarshal(text, &line))
+		incarnation = line.Incarnation // only the last line has it
+		if incarnation == 0 {
+			messages = append(messages, line.Message)
+		}
+	}
+	return messages, incarnation
+}
+
+func (p place) purge(ctx context.Context) { p.call(ctx, "POST", nil, "queues", p.queue, "purge") }
+
+// setPolicy gives the queue a policy until the result is called.
+func (p place) setPolicy(ctx context.Context, settings admin.Settings) (remove func()) {
+	p.call(ctx, "PUT", settings, "policies", p.queue)
+	return func() { p.call(ctx, "DELETE", nil, "policies", p.queue) }
+}
+
+// consume passes the next message to settle, with the Go client.
+func (p place) consume(ctx context.Context, settle func(*oncemq.Delivery) error) *oncemq.Delivery {
+	session := must(p.client.OpenSession(ctx, nil))
+	d := must(must(session.NewReceiver(ctx, p.queue, &oncemq.ReceiverOptions{Prefetch: 1})).Receive(ctx))
+	check(settle(d))
+	check(session.Close(ctx))
+	return d
+}

@@ -1,0 +1,180 @@
+package workers
+
+import (
+	"maps"
+	"os"
+	"os/exec"
+	"testing"
+
+	"github.com/oncemq/oncemq/test/harness/clients"
+	"github.com/oncemq/oncemq/test/harness/cluster"
+	"github.com/oncemq/oncemq/test/harness/stomp"
+)
+
+// client is a column of the table.
+type client struct {
+	name string
+	// command returns the driver, not yet started.
+	command       func(*testing.T) *exec.Cmd
+	newRecognizer func() recognizer
+	webSocket     bool
+	// ours marks this project's clients. They must learn every outcome, and keep the order across a failover.
+	ours bool
+	// brief limits the client to the basic scenarios unless ONCEMQ_LONG is set.
+	brief bool
+	// guessesRollbacks means that a rollback counts as an unknown outcome in the scenarios that break connections.
+	guessesRollbacks bool
+	// guessesAfterOutage means the same, but only if the cluster loses its majority.
+	guessesAfterOutage bool
+	// redelivers means that the client repeats a failed message by itself, and rejects it at its own limit.
+	redelivers bool
+	// lazyHandlers are the driver's kinds of handler whose call does not run their code.
+	lazyHandlers []string
+	// reports has patterns for errors that this client promises to report, by scenario.
+	reports map[string]string
+	// lacks is the only way to leave a cell empty.
+	lacks reasons
+}
+
+// feature is something that a scenario needs, and that a language, API or protocol may not have.
+type feature int
+
+const (
+	_ feature = iota
+	verdicts
+	errorTexts
+	ownCommit
+	cancellation
+	threadExit
+	lazyHandlers
+	txObjects
+	keepAlive
+	noBuffer
+	reattachment
+	namesPerTopic
+	boundedStop
+
+	// Only a stock client may lack the features from here on.
+	leavesFrozenNodes
+
+	firstDuty = leavesFrozenNodes
+)
+
+// reasons says why a client lacks each feature.
+type reasons map[feature]string
+
+func (r reasons) and(more reasons) reasons {
+	all := maps.Clone(r)
+	maps.Copy(all, more)
+	return all
+}
+
+func (c *client) has(f feature) bool { return c.lacks[f] == "" }
+
+const (
+	noCancellation = "Only a Go handler has a context that its worker can end."
+	noLazyHandlers = "In Go and Java, calling a handler always runs its code."
+)
+
+var jmsLacks = reasons{
+	verdicts:      "A JMS transaction can only be committed or rolled back, and a rollback counts as a failure.",
+	errorTexts:    "A JMS rollback carries no text.",
+	cancellation:  noCancellation,
+	lazyHandlers:  noLazyHandlers,
+	txObjects:     "JMS has no transaction object: a late send belongs to the session's next transaction.",
+	keepAlive:     "A JMS transaction begins with its receive, so the broker's time-outs are meant to apply.",
+	noBuffer:      "A JMS consumer keeps the prefetch that its program has configured.",
+	reattachment:  "In JMS, the program replaces a consumer that the broker has closed.",
+	namesPerTopic: "JMS demands that the new subscription replaces the old one.",
+	boundedStop:   "JMS has no worker to stop: `commit()` and `close()` wait for the program's own time-outs.",
+}
+
+var (
+	goClient = &client{
+		name: "go", command: goDriver, newRecognizer: newAMQP, ours: true,
+		lacks: reasons{lazyHandlers: noLazyHandlers},
+		reports: map[string]string{
+			"held-target":    "waits to send to ..go_held_target_out",
+			"deleted-target": "deleted",
+			"lost-majority":  "no connection to a node with a majority",
+		},
+	}
+	pythonClient = &client{
+		name: "python", newRecognizer: newAMQP, ours: true,
+		command:      func(t *testing.T) *exec.Cmd { return cluster.Python(t, "driver.py") },
+		lazyHandlers: []string{"generator", "asyncgenerator", "coroutine", "wrapped"},
+		lacks:        reasons{cancellation: noCancellation},
+		reports:      map[string]string{"failure": "Traceback"},
+	}
+	asyncioClient = &client{
+		name: "asyncio", newRecognizer: newAMQP, ours: true, brief: true,
+		command:      func(t *testing.T) *exec.Cmd { return cluster.Python(t, "driver_aio.py") },
+		lazyHandlers: []string{"generator", "asyncgenerator", "unawaited", "plain", "wrapped"},
+		lacks:        pythonClient.lacks,
+		reports:      pythonClient.reports,
+	}
+	stompjsClient = &client{
+		name: "stompjs", newRecognizer: newSTOMP, webSocket: true, ours: true,
+		command:      func(t *testing.T) *exec.Cmd { return stomp.Node(t, "driver.js") },
+		lazyHandlers: []string{"generator", "asyncgenerator", "wrapped"},
+		lacks: reasons{
+			errorTexts:   "STOMP's NACK carries no text.",
+			ownCommit:    "The JavaScript handler has no commit or rollback to call; `onOutcome` gets the result.",
+			cancellation: noCancellation,
+			threadExit:   "A JavaScript handler has no thread of its own.",
+		},
+	}
+	qpidClient = &client{
+		name: "qpid", command: stock(clients.Qpid), newRecognizer: newAMQP, brief: true, guessesRollbacks: true,
+		lacks: jmsLacks,
+	}
+)
+
+var allClients = []*client{
+	goClient,
+	pythonClient,
+	asyncioClient,
+	stompjsClient,
+	{name: "jms", command: layer("false"), newRecognizer: newAMQP, ours: true, lacks: jmsLacks},
+	{name: "listener", command: layer("true"), newRecognizer: newAMQP, ours: true, brief: true, lacks: jmsLacks},
+	qpidClient,
+	{name: "artemis", command: stock(clients.NewestArtemis), newRecognizer: newCore, brief: true, lacks: jmsLacks},
+	{
+		name: "hornetq", command: stock(clients.NewestHornetQ), newRecognizer: newCore, brief: true,
+		lacks: jmsLacks.and(reasons{leavesFrozenNodes: "HornetQ's client leaves its node only if a TCP connect fails."}),
+	},
+	{name: "openmq", command: stock(clients.NewestOpenMQ), newRecognizer: newOpenMQ, brief: true, lacks: jmsLacks},
+	{
+		name: "activemq", command: stock(clients.NewestActiveMQ), newRecognizer: newOpenWire, brief: true,
+		redelivers: true, guessesAfterOutage: true, lacks: jmsLacks,
+	},
+}
+
+func goDriver(*testing.T) *exec.Cmd {
+	cmd := exec.Command(os.Args[0])
+	cmd.Env = append(os.Environ(), goDriverVariable+"=1", "GORACE=halt_on_error=1")
+	return cmd
+}
+
+// layer returns the driver of OncemQ's JMS factory.
+func layer(listener string) func(*testing.T) *exec.Cmd {
+	return func(t *testing.T) *exec.Cmd {
+		const classes = "../../../jms/jakarta/target/classes"
+		cluster.NeedSetup(t, classes)
+		cmd := java(t, clients.Qpid, "-Dlayer=true", "-Dlistener="+listener)
+		cmd.Env = append(os.Environ(), "CLASSPATH="+classes)
+		return cmd
+	}
+}
+
+// java returns the JMS driver. It compiles the driver first, so that no scenario waits for the compiler.
+func java(t *testing.T, client string, options ...string) *exec.Cmd {
+	if out, err := clients.Command(t, client, "--classpath").CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	return clients.Command(t, client, append(options, "WorkerDriver")...)
+}
+
+func stock(name string) func(*testing.T) *exec.Cmd {
+	return func(t *testing.T) *exec.Cmd { return java(t, name) }
+}

@@ -1,0 +1,40 @@
+# The stock clients of Open MQ, HornetQ, Artemis and ActiveMQ Classic. The top-level Makefile includes this file.
+
+setup-clients: | build-jms ## Set-up: download the JMS clients that test/harness/clients/clients.txt lists
+	test/harness/clients/fetch.sh $(CACHE)/clients
+
+setup-long-clients: | build-jms ## Set-up: also download the jars that only long checks need
+	test/harness/clients/fetch.sh $(CACHE)/clients long
+
+setup-tests: setup-clients
+
+PROGRAMS ?= 5000
+BROKER   ?=
+
+test-differential: setup-clients ## Tests of one subject: compare OncemQ with the real Artemis, Open MQ and ActiveMQ Classic on PROGRAMS generated programs
+	cd test && ONCEMQ_SETUP=1 $(GO) test ./clients/differential -count=1 -timeout 0 -v \
+		-run '/$(BROKER)' -programs $(PROGRAMS) -seed $(SEED) -for $(FOR)
+
+build-spring-artemis: examples/spring-artemis/target/ready ## Build and run: build the Spring Boot example that uses Artemis's client
+
+examples/spring-artemis/target/ready: examples/spring-artemis/pom.xml $(shell find examples/spring-artemis/src -type f) | build-jms
+	rm -rf examples/spring-artemis/target
+	cd examples/spring-artemis && mvn -q -B compile dependency:copy-dependencies -DoutputDirectory=target/lib -DincludeScope=runtime
+	touch $@
+
+setup-tests lint: build-spring-artemis
+
+APPSERVERS := org.wildfly:wildfly-dist:39.0.1.Final:zip fish.payara.distributions:payara:6.2025.9:zip
+
+$(CACHE)/appservers/ready: | build-jms
+	@command -v unzip >/dev/null || { apt-get update -qq && apt-get install -y -qq unzip; }
+	for artifact in $(APPSERVERS); do mvn -q -B org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy \
+		-Dartifact=$$artifact -DoutputDirectory=$(CURDIR)/$(@D) || exit; done
+	touch $@
+
+# The servers listen on fixed ports, some on all addresses, so they get a network of their own.
+SERVERS ?= WildFly|Payara
+test-appservers: build setup-clients setup-databases setup-tools $(CACHE)/appservers/ready ## Tests of one subject: run a message-driven bean with XA on WildFly and Payara, under kills; needs root
+	cd test && $(GO) test -c -o ../$(BIN)/appservers ./guarantees/database
+	cd test/guarantees/database && ONCEMQ_APPSERVERS=$(CURDIR)/$(CACHE)/appservers unshare --net --pid --mount-proc --kill-child \
+		sh -c 'ip link set lo up && ../../../$(BIN)/appservers -test.v -test.run "$(SERVERS)"'

@@ -1,0 +1,335 @@
+import jakarta.jms.CompletionListener;
+import jakarta.jms.Connection;
+import jakarta.jms.ConnectionFactory;
+import jakarta.jms.JMSException;
+import jakarta.jms.Message;
+import jakarta.jms.MessageConsumer;
+import jakarta.jms.MessageProducer;
+import jakarta.jms.Session;
+import jakarta.jms.TextMessage;
+import jakarta.jms.TransactionRolledBackException;
+import java.io.BufferedReader;
+import java.io.IOException;
+import java.io.InputStreamReader;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.atomic.AtomicInteger;
+
+/**
+ * Drives a JMS client for test/guarantees/workers; docs/internals/testing/workers.md describes the protocol. An instance is one
+ * consume command. The system property "layer" selects OncemQ's factory, and "listener" a MessageListener in place of
+ * a loop that receives.
+ */
+public final class WorkerDriver {
+    private static final AtomicInteger ATTEMPTS = new AtomicInteger();
+    private static final Map<String, BlockingQueue<String[]>> STEPS = new ConcurrentHashMap<>();
+    private static final Thread HOOK = new Thread(WorkerDriver::shutDown);
+    private static final boolean LAYER = Boolean.getBoolean("layer");
+    private static volatile WorkerDriver current;
+
+    private final Map<String, String> settings = new HashMap<>();
+    private final CountDownLatch stopping = new CountDownLatch(1);
+    private final Thread runner = new Thread(this::run);
+    private volatile Thread committing;
+    private volatile boolean interrupted;
+
+    private WorkerDriver(String[] words) {
+        for (String word : words) {
+            String[] parts = word.split("=", 2);
+            settings.put(parts[0], parts[1]);
+        }
+    }
+
+    public static void main(String[] args) throws IOException {
+        Runtime.getRuntime().addShutdownHook(HOOK);
+        BufferedReader in = new BufferedReader(new InputStreamReader(System.in));
+        for (String line = in.readLine(); line != null; line = in.readLine()) {
+            String[] words = line.split(" ");
+            String[] rest = Arrays.copyOfRange(words, 1, words.length);
+            switch (words[0]) {
+                case "consume" -> {
+                    current = new WorkerDriver(rest);
+                    current.runner.start();
+                }
+                case "stop" -> current.stop();
+                case "interrupt" -> {
+                    current.interrupted = true;
+                    current.committing.interrupt();
+                    current.stop();
+                }
+                default -> STEPS.get(words[0]).add(rest);
+            }
+        }
+        System.exit(0);
+    }
+
+    private static void say(String line) {
+        System.out.println(line.replace('\n', ' '));
+    }
+
+    private static void shutDown() {
+        current.stop();
+        try {
+            current.runner.join();
+        } catch (InterruptedException e) {
+            throw new IllegalStateException(e);
+        }
+    }
+
+    private synchronized void stop() {
+        if (stopping.getCount() > 0) {
+            stopping.countDown();
+            say("stopping");
+        }
+    }
+
+    private synchronized void stopped(String error) {
+        stopping.countDown();
+        say("stopped " + error);
+    }
+
+    private ConnectionFactory factory() throws ReflectiveOperationException {
+        String nodes = settings.get("nodes");
+        String silence = settings.get("silence");
+        String idleTimeout = "failover.nested.amqp.idleTimeout=";
+        if (LAYER) {
+            String uri = "failover:(amqp://" + nodes.replace(",", ",amqp://") + ")?jms.prefetchPolicy.all="
+                + settings.getOrDefault("prefetch", "1000") + (silence == null ? "" : "&" + idleTimeout + silence);
+            return (ConnectionFactory) Class.forName("io.github.oncemq.jms.OncemqConnectionFactory")
+                .getConstructor(String.class).newInstance(uri);
+        }
+        return Clients.factory(nodes, Clients.failover(stockSettings(silence).split(" ")));
+    }
+
+    /** Returns what a stock client needs to survive faults or, if a silence is given, to wait for a slow node. */
+    private String stockSettings(String silence) {
+        return switch (Clients.family()) {
+            case "qpid" -> silence == null ? "jms.prefetchPolicy.all=0 failover.nested.amqp.idleTimeout=3000"
+                : "jms.closeLinksThatFailOnReconnect=true jms.prefetchPolicy.all="
+                    + settings.getOrDefault("prefetch", "1000");
+            case "imq" -> silence == null
+                ? "imqPingInterval=2 imqPingAckTimeout=3000 imqAbortOnPingAckTimeout=true imqPortMapperSoTimeout=3000"
+                : "imqPingInterval=30";
+            case "activemq" -> "failover.nested.wireFormat.maxInactivityDuration="
+                + (silence == null ? "3000" : silence)
+                + " jms.prefetchPolicy.all=" + settings.getOrDefault("prefetch", "1000")
+                + " jms.redeliveryPolicy.initialRedeliveryDelay=0 jms.redeliveryPolicy.redeliveryDelay=0"
+                + " jms.redeliveryPolicy.preDispatchCheck=false"
+                + " jms.redeliveryPolicy.maximumRedeliveries=" + (Integer.parseInt(settings.get("max-failures")) - 1);
+            default -> "connectionTTL=" + (silence == null ? "5000" : silence);
+        };
+    }
+
+    private Connection connect() throws JMSException, ReflectiveOperationException {
+        String user = settings.get("user");
+        return user == null ? factory().createConnection() : factory().createConnection(user, settings.get("password"));
+    }
+
+    private void run() {
+        String error = "";
+        try (Connection connection = connect()) {
+            if (settings.containsKey("subscription")) {
+                connection.setClientID(settings.get("subscription"));
+            }
+            List<Thread> threads = new ArrayList<>();
+            for (int i = 0; i < Integer.parseInt(settings.get("workers")); i++) {
+                Handler handler = new Handler(connection.createSession(true, Session.SESSION_TRANSACTED));
+                if (Boolean.getBoolean("listener")) {
+                    handler.consumer.setMessageListener(handler::handle);
+                } else {
+                    threads.add(new Thread(handler::receive));
+                }
+            }
+            connection.start();
+            threads.forEach(Thread::start);
+            stopping.await();
+            for (Thread thread : threads) {
+                thread.join();
+            }
+        } catch (Exception e) {
+            // An interrupt makes ActiveMQ's client drop its connection, so that close can fail.
+            error = interrupted && Clients.family().equals("activemq") ? "" : e.toString();
+        }
+        stopped(error);
+    }
+
+    /** One transacted session with its consumer. */
+    private final class Handler implements CompletionListener {
+        private final Session session;
+        private MessageConsumer consumer;
+        private final Map<String, MessageProducer> producers = new HashMap<>();
+        private String attempt;
+        private boolean ended;
+
+        Handler(Session session) throws JMSException {
+            this.session = session;
+            subscribe();
+        }
+
+        private void subscribe() throws JMSException {
+            String from = settings.get("from");
+            String subscription = settings.get("subscription");
+            consumer = subscription == null ? session.createConsumer(Clients.queue(from), settings.get("selector"))
+                : session.createDurableSubscriber(Clients.topic(from), subscription);
+        }
+
+        void receive() {
+            boolean mustReplace = false;
+            while (stopping.getCount() > 0) {
+                try {
+                    if (mustReplace) {
+                        consumer.close();
+                        subscribe();
+                        mustReplace = false;
+                    }
+                    Message message = consumer.receive(100);
+                    if (message != null) {
+                        handle(message);
+                    }
+                } catch (JMSException e) {
+                    say("error " + e);
+                    rollback();
+                    mustReplace = Clients.family().equals("imq"); // its failed receive can leave a message in flight
+                }
+            }
+        }
+
+        void handle(Message message) {
+            attempt = String.valueOf(ATTEMPTS.incrementAndGet());
+            ended = false;
+            BlockingQueue<String[]> steps = new LinkedBlockingQueue<>();
+            STEPS.put(attempt, steps);
+            try {
+                say("handling " + attempt + " " + ((TextMessage) message).getText().split(" ")[0] + " "
+                    + (message.getIntProperty("JMSXDeliveryCount") - 1) + " " + message.getJMSRedelivered());
+                boolean more = true;
+                while (more) {
+                    more = perform(steps.take(), message);
+                }
+                if (!ended) {
+                    commit();
+                }
+            } catch (Exception e) {
+                say("error " + e);
+                producers.clear(); // the broker may have closed one
+                abort();
+            }
+        }
+
+        /** Returns whether the handler goes on. */
+        private boolean perform(String[] step, Message message) throws Exception {
+            switch (step[0]) {
+                case "send" -> producer(step[1]).send(session.createTextMessage(step[2]));
+                case "post" -> post(producer(step[1]), session.createTextMessage(step[2]));
+                case "resend" -> sendLater(producer(step[1]), message, Long.parseLong(step[2]));
+                case "resend-alone" -> {
+                    try (Connection other = connect()) {
+                        other.createSession(false, Session.AUTO_ACKNOWLEDGE).createProducer(Clients.queue(step[1]))
+                            .send(message);
+                    }
+                }
+                case "commit" -> commit();
+                case "rollback" -> abort();
+                case "ping" -> say("pong " + attempt);
+                case "block" -> Thread.sleep(Long.parseLong(step[1]));
+                case "run-child" -> new ProcessBuilder("true").start().waitFor();
+                case "leave-child" -> new ProcessBuilder("sleep", "600").start();
+                case "fail", "panic" -> throw new IllegalStateException(step[1]);
+                case "exit" -> {
+                    Runtime.getRuntime().removeShutdownHook(HOOK); // it would wait for this handler
+                    System.exit(3);
+                }
+                case "end-thread" -> {
+                    Thread.currentThread().interrupt();
+                    return false;
+                }
+                case "return" -> {
+                    return false;
+                }
+                default -> throw new IllegalArgumentException("unknown step " + step[0]);
+            }
+            return true;
+        }
+
+        private void post(MessageProducer producer, Message message) throws JMSException {
+            if (Clients.family().equals("activemq")) {
+                producer.send(message); // it never waits in a transaction
+            } else {
+                producer.send(message, this);
+            }
+        }
+
+        private void sendLater(MessageProducer producer, Message message, long millis) throws Exception {
+            if (Clients.family().equals("activemq")) {
+                message.getClass().getMethod("setReadOnlyProperties", boolean.class).invoke(message, false);
+                message.setLongProperty("AMQ_SCHEDULED_DELAY", millis);
+            } else {
+                producer.setDeliveryDelay(millis);
+            }
+            producer.send(message);
+        }
+
+        private MessageProducer producer(String address) throws JMSException {
+            if (!producers.containsKey(address)) {
+                producers.put(address, session.createProducer(Clients.queue(address)));
+            }
+            return producers.get(address);
+        }
+
+        private void commit() {
+            ended = true;
+            committing = Thread.currentThread();
+            String outcome = tryCommit();
+            if (outcome.equals("unknown") && LAYER) {
+                outcome = tryCommit(); // only asks
+            } else if (outcome.equals("unknown")) {
+                rollback();
+            }
+            say("outcome " + attempt + " " + outcome);
+        }
+
+        private String tryCommit() {
+            try {
+                session.commit();
+                return "committed";
+            } catch (JMSException | RuntimeException e) {
+                say("error " + e);
+                return e instanceof TransactionRolledBackException ? "rolled back" : "unknown";
+            } finally {
+                Thread.interrupted();
+            }
+        }
+
+        private void abort() {
+            if (!ended) {
+                ended = true;
+                rollback();
+                say("outcome " + attempt + " rolled back");
+            }
+        }
+
+        private void rollback() {
+            try {
+                session.rollback();
+            } catch (JMSException e) {
+                say("error " + e);
+            }
+        }
+
+        @Override
+        public void onCompletion(Message message) {
+        }
+
+        @Override
+        public void onException(Message message, Exception e) {
+            say("error " + e);
+        }
+    }
+}

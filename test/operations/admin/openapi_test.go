@@ -1,0 +1,161 @@
+package admin
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/getkin/kin-openapi/openapi3"
+
+	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/test/harness/cluster"
+)
+
+func fetch(t *testing.T, c *cluster.Cluster, path string) (*http.Response, []byte) {
+	t.Helper()
+	r, err := http.NewRequestWithContext(limited(t), http.MethodGet, "http://"+c.Nodes[0].Admin+path, nil)
+	c.Check(err)
+	resp, err := http.DefaultClient.Do(r)
+	c.Check(err)
+	body, err := io.ReadAll(resp.Body)
+	c.Check(err)
+	c.Check(resp.Body.Close())
+	return resp, body
+}
+
+// fillLists gives every list of the admin API an item, and the queue q a held, a delayed and a moved message.
+func fillLists(t *testing.T, c *cluster.Cluster) {
+	ctx := limited(t)
+	for _, line := range []string{
+		"user add q --role client --password-file -", "limit set q queues=9 stored-bytes=5GiB send-rate=1000",
+		"token add q t --expires 1h", "role set q q=send", "policy set q max-messages=100", "topic create t",
+		"queue create q", "queue create from", "msg send q held --duplicate-id d --id m",
+		"msg send q later --delay 1h", "msg send from moved", "msg move from q",
+		"queue create out", "queue create in", "bridge add q --from out --to " + c.URLs() + "/in",
+		"route add q --from from --to t --copy",
+	} {
+		run(t, c, line)
+	}
+	c.Await("the bridge to claim its target", func() bool {
+		_, body := fetch(t, c, "/api/v1/bridge-ends")
+		return bytes.Contains(body, []byte(`"target"`))
+	})
+	_, s := openSession(t, c, 0, "q", "client")
+	_, err := s.NewReceiver(ctx, "t", nil)
+	c.Check(err)
+	r, err := s.NewReceiver(ctx, "q", &oncemq.ReceiverOptions{Prefetch: 1})
+	c.Check(err)
+	_, err = r.Receive(ctx)
+	c.Check(err)
+	q := newSender(t, s, "q")
+	for _, prepare := range []bool{true, false} {
+		tx, err := s.Begin(ctx)
+		c.Check(err)
+		c.Check(tx.Send(ctx, q, oncemq.NewText("undecided")))
+		if prepare {
+			c.Check(tx.Prepare(ctx, "x"))
+		}
+	}
+	c.Check(q.Send(ctx, oncemq.NewText("last")))
+}
+
+func TestAnswersMatchTheOpenAPIDocument(t *testing.T) {
+	t.Parallel()
+	c, ctx := cluster.Start(t, 1), limited(t)
+	fillLists(t, c)
+	_, text := fetch(t, c, "/api/v1/openapi.json")
+	spec, err := openapi3.NewLoader().LoadFromData(text)
+	c.Check(err)
+	c.Check(spec.Validate(ctx))
+	var document any
+	c.Check(json.Unmarshal(text, &document))
+	checkSchemaRules(t, "", document)
+
+	matches := func(what string, schema *openapi3.SchemaRef, body []byte) (v any) {
+		c.Check(json.Unmarshal(body, &v))
+		if err := schema.Value.VisitJSON(v); err != nil {
+			t.Errorf("%s: %v", what, err)
+		}
+		return v
+	}
+	for path, item := range spec.Paths.Map() {
+		if item.Get == nil || item.Get.Responses.Status(200).Value.Content.Get("application/json") == nil {
+			continue
+		}
+		values := strings.NewReplacer("{name}", "q", "{route}", "q", "/trace", "/trace?message-id=m")
+		resp, body := fetch(t, c, values.Replace(path))
+		answer := item.Get.Responses.Status(resp.StatusCode)
+		// Nothing has this ID, and only a standby can be promoted.
+		if strings.Contains(path, "{id}") || strings.HasSuffix(path, "/promotion") {
+			answer = item.Get.Responses.Default()
+		} else if answer == nil {
+			t.Fatalf("%s: %s %s", path, resp.Status, body)
+		}
+		v := matches(path, answer.Value.Content.Get(resp.Header.Get("Content-Type")).Schema, body)
+		if v.(map[string]any)["total"] == 0.0 {
+			t.Errorf("%s is empty, so its items were not checked", path)
+		}
+	}
+	for _, bodies := range []string{"true", "false"} {
+		_, body := fetch(t, c, "/api/v1/queues/q/messages?bodies="+bodies)
+		for _, key := range []string{`"held"`, `"delayed"`, `"overlay"`} {
+			wantText(t, string(body), key)
+		}
+		lines := bytes.Split(bytes.TrimSpace(body), []byte("\n"))
+		for _, line := range lines[:len(lines)-1] {
+			matches("a browsed message", spec.Components.Schemas["Message"], line)
+		}
+		matches("the end of a slice", spec.Components.Schemas["Slice"], lines[len(lines)-1])
+	}
+}
+
+// checkSchemaRules checks what generators need, and validators do not insist on.
+func checkSchemaRules(t *testing.T, path string, node any) {
+	switch node := node.(type) {
+	case []any:
+		for i, item := range node {
+			checkSchemaRules(t, fmt.Sprint(path, "/", i), item)
+		}
+	case map[string]any:
+		switch {
+		case node["type"] == "integer" && node["format"] == nil:
+			t.Errorf("%s: an integer without a format", path)
+		case node["nullable"] != nil && node["type"] == nil:
+			t.Errorf("%s: nullable without a type", path)
+		case node["responses"] != nil && (node["operationId"] == nil || node["operationId"] == ""):
+			t.Errorf("%s: no operationId", path)
+		}
+		for key, value := range node {
+			checkSchemaRules(t, path+"/"+key, value)
+		}
+	}
+}
+
+// The program in testdata/apiclient has its own module, so that the generator's dependencies stay out of this one.
+func TestGeneratedClientWorksWithANode(t *testing.T) {
+	testkit.LongOnly(t)
+	t.Parallel()
+	c := cluster.Start(t, 1)
+	dir := t.TempDir()
+	c.Check(os.CopyFS(dir, os.DirFS("testdata/apiclient")))
+	_, document := fetch(t, c, "/api/v1/openapi.json")
+	c.Check(os.WriteFile(filepath.Join(dir, "openapi.json"), document, 0o600))
+	for _, args := range [][]string{
+		{"tool", "oapi-codegen", "-config", "codegen.yaml", "openapi.json"},
+		{"run", "-trimpath", ".", "http://" + c.Nodes[0].Admin},
+	} {
+		cmd := exec.CommandContext(t.Context(), "go", args...)
+		cmd.Dir, cmd.Env = dir, append(os.Environ(), "GOWORK=off")
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Fatalf("go %s: %v\n%s", strings.Join(args, " "), err, out)
+		}
+	}
+}

@@ -1,0 +1,190 @@
+//go:build linux
+
+package guides
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/test/harness/manual"
+)
+
+const (
+	firstHour  = "docs/start/first-hour.md"
+	threeNodes = "docs/start/three-nodes.md"
+	recovery   = "docs/operations/recovery.md"
+	// These need the real brokers, so test/operations/bridge runs them.
+	fromActiveMQ = "docs/operations/move-from-activemq.md"
+	fromArtemis  = "docs/operations/move-from-artemis.md"
+)
+
+// underLoad are the pages that continue the three-node tutorial while clients work, in their order.
+var underLoad = []string{"docs/operations/upgrade.md", "docs/operations/cluster.md", "docs/operations/backup.md"}
+
+// guide returns the commands of the given pages as one script.
+func guide(paths ...string) string {
+	script := "set -v\n"
+	for _, path := range paths {
+		commands := must(manual.Read(root, path)).Code("sh")
+		if commands == "" {
+			panic(path + " has no commands")
+		}
+		script += commands
+	}
+	return script
+}
+
+// TestSingleNodeGuidesRun runs the first tutorial and, in its shell, every guide that no other test runs.
+func TestSingleNodeGuidesRun(t *testing.T) {
+	enter(t)
+	paths := []string{firstHour}
+	elsewhere := append([]string{"README.md", firstHour, threeNodes, recovery, standbySite}, underLoad...)
+	elsewhere = append(elsewhere, fromActiveMQ, fromArtemis)
+	for _, page := range must(manual.Guides(root)) {
+		if page.Code("sh") != "" && !slices.Contains(elsewhere, page.Path) {
+			paths = append(paths, page.Path)
+		}
+	}
+	t.Log(sh(t, guide(paths...)))
+}
+
+func TestClusterGuidesRunUnderLoad(t *testing.T) {
+	enter(t)
+	t.Log(sh(t, guide(threeNodes)+"mkfifo loaded; $TEST_BINARY load > loaded & load=$!; read < loaded\n"+
+		guide(underLoad...)+"kill $load; wait $load\n"+guide(recovery)))
+}
+
+func TestExamplesOfHelp(t *testing.T) {
+	enter(t)
+	t.Log(sh(t, "set -v\n"+string(must(os.ReadFile(root+"/internal/cli/examples.sh")))))
+}
+
+// As in compose.yaml and the Helm chart, the nodes' settings differ only in their names and addresses. A second
+// start changes nothing.
+func TestContainersFindEachOther(t *testing.T) {
+	enter(t)
+	sh(t, `for round in 1 2; do
+		for n in 3 2 1; do
+			printf "name: mq$n\ndata: mq$n\nlisten: 127.0.0.$n:5672\nadmin: 127.0.0.$n:8161\npeer-listen: 127.0.0.$n:5673\n" \
+				> $n.yaml
+			ONCEMQ_FOUNDER=mq1 ONCEMQ_JOIN_TOKEN_FILE=$n.token oncemq serve -c $n.yaml &
+		done
+		oncemq check ready -c 1.yaml --wait 1m
+		for n in 2 3; do
+			test -e $n.token || oncemq cluster token -c 1.yaml > $n.token
+			oncemq check ready -c $n.yaml --wait 1m
+		done
+		says 'OK.*3 of 3' oncemq check cluster -c 3.yaml --wait 1m
+		kill $(jobs -p); wait
+	done`)
+}
+
+// actor is the client that examples.sh needs.
+func actor() {
+	c := must(oncemq.Dial(ctx, "amqp://127.0.0.1",
+		&oncemq.Config{ClientID: "till-1", Credentials: oncemq.Credentials{User: "shop", Password: "s3cret"}}))
+	s := must(c.OpenSession(ctx, nil))
+	check(must(must(s.NewReceiver(ctx, "orders", &oncemq.ReceiverOptions{Prefetch: 1})).Receive(ctx)).Reject(ctx,
+		"sold out"))
+	check(must(s.NewReceiver(ctx, "topic://prices",
+		&oncemq.ReceiverOptions{Subscription: &oncemq.Subscription{Name: "till", Durable: true}})).Close(ctx))
+	for _, xid := range []oncemq.XID{"sale-1", "sale-2"} {
+		tx := must(s.Begin(ctx))
+		check(tx.Send(ctx, must(s.Sender(ctx, "orders")), oncemq.NewText("plums")))
+		check(tx.Prepare(ctx, xid))
+	}
+	fmt.Println()
+	<-time.After(time.Hour)
+}
+
+// load runs the clients of three-nodes.md until SIGTERM. Each order must become one receipt, and any error
+// other than a rollback ends the process.
+func load() {
+	session := func(user, urls string) *oncemq.Session {
+		who := oncemq.Credentials{User: user, Password: strings.TrimSpace(string(must(os.ReadFile(user + ".password"))))}
+		return must(must(oncemq.Dial(ctx, urls, &oncemq.Config{CAFile: "ca.pem", Credentials: who})).OpenSession(ctx, nil))
+	}
+	until, stop := signal.NotifyContext(ctx, syscall.SIGTERM)
+	defer stop()
+	var rolledBack atomic.Int64
+	sent := make(chan int64, 50)
+	go func() {
+		defer close(sent)
+		orders := must(session("shop", "amqps://127.0.0.1,127.0.0.2").Sender(ctx, "orders"))
+		for i := int64(1); until.Err() == nil; i++ {
+			check(orders.Send(ctx, &oncemq.Message{Value: i}))
+			sent <- i
+		}
+	}()
+	go func() {
+		s := session("billing", "amqps://127.0.0.2,127.0.0.3")
+		for in, out := must(s.NewReceiver(ctx, "orders", nil)), must(s.Sender(ctx, "receipts")); ; {
+			d := must(in.Receive(ctx))
+			if err := s.InTx(ctx, func(tx *oncemq.Tx) error {
+				return errors.Join(tx.Accept(d),
+					tx.Send(ctx, out, d.Message))
+			}); errors.Is(err, oncemq.ErrRolledBack) {
+				rolledBack.Add(1)
+			} else {
+				check(err)
+			}
+		}
+	}()
+	receipts, got := must(session("shop", "amqps://127.0.0.3,127.0.0.1").NewReceiver(ctx, "receipts", nil)), map[any]bool{}
+	for i := range sent {
+		d := must(receipts.Receive(ctx))
+		check(d.Accept(ctx))
+		if got[d.Message.Value] {
+			panic(fmt.Sprint("a second receipt of ", d.Message.Value))
+		}
+		got[d.Message.Value] = true
+		if i == 1 {
+			fmt.Println()
+		}
+	}
+	if d, err := receipts.ReceiveNoWait(ctx); !errors.Is(err, oncemq.ErrNoMessage) {
+		panic(fmt.Sprint(d, err))
+	}
+	fmt.Fprintf(os.Stderr, "load: %d orders, one receipt each; %d transactions rolled back, no other error\n", len(got),
+		rolledBack.Load())
+}
+
+// BenchmarkTLS compares the guide's cluster, which has TLS for clients and peers, SCRAM and grants, with one
+// that has none of them. It reports the median of 5 interleaved pairs.
+func BenchmarkTLS(b *testing.B) {
+	enter(b)
+	out := sh(b, guide(threeNodes)+`set +v
+	oncemq grant set shop 'bench.#=send,consume,create'
+	for n in 1 2 3; do
+		oncemq serve --dev --node $n --data plain$n --listen 127.0.1.$n:5672 --admin 127.0.1.$n:8161 \
+			--peers 1=127.0.1.1:5673,2=127.0.1.2:5673,3=127.0.1.3:5673 &
+	done
+	plain="--admin 127.0.1.1:8161"
+	oncemq check cluster $plain --wait 1m; oncemq cluster transfer 1 $plain; oncemq cluster transfer 1
+	for work in transfer send; do for pair in 1 2 3 4 5; do
+		oncemq bench $work --json --duration 3s --urls amqps://127.0.0.1 --ca ca.pem \
+			--user shop --password-file shop.password; oncemq queue rm bench
+		oncemq bench $work --json --duration 3s --urls amqp://127.0.1.1; oncemq queue rm bench $plain
+	done; done`)
+	rates := regexp.MustCompile(`"per_s":([\d.]+)`).FindAllStringSubmatch(out, -1)
+	for i, work := range []string{"transfer", "send"} {
+		var ratios []float64
+		for pair := range slices.Chunk(rates[10*i:10*i+10], 2) {
+			ratios = append(ratios, must(strconv.ParseFloat(pair[0][1], 64))/must(strconv.ParseFloat(pair[1][1], 64)))
+		}
+		slices.Sort(ratios)
+		b.Logf("%s: %.2f", work, ratios)
+		b.ReportMetric(ratios[2], work+"-tls/plain")
+	}
+}

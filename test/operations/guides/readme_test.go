@@ -1,0 +1,164 @@
+//go:build linux
+
+package guides
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/oncemq/oncemq/test/harness/manual"
+)
+
+// readmeProgram runs the README's worker until it has made four receipts, and prints them.
+const readmeProgram = `package main
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/oncemq/oncemq"
+)
+
+func example(ctx context.Context) error {
+%s}
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+func main() {
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
+	defer cancel()
+	go func() { panic(example(context.Background())) }()
+	session := must(must(oncemq.Dial(ctx, "amqp://127.0.0.1", nil)).OpenSession(ctx, nil))
+	receipts := must(session.NewReceiver(ctx, "receipts", nil))
+	for range 4 {
+		fmt.Println(must(receipts.Receive(ctx)).Message.Value)
+	}
+}
+`
+
+// installed returns the path of something that "make setup" installs.
+func installed(t *testing.T, path string) string {
+	t.Helper()
+	path = filepath.Join(root, path)
+	if _, err := os.Stat(path); err != nil && os.Getenv("ONCEMQ_SETUP") == "" {
+		t.Skipf("run make setup first: %v", err)
+	}
+	return path
+}
+
+func fileText(name string) string { return string(must(os.ReadFile(name))) }
+
+// TestReadmeRuns runs the quick start, then the clients' examples against the node that it has started. The demo is
+// shortened, and the make commands are only compared with those that CI runs. Helm is left to test/operations/kubernetes.
+func TestReadmeRuns(t *testing.T) {
+	lib := installed(t, "test/harness/jms/target/lib")
+	python := installed(t, ".cache/proton/bin/python")
+	packages := root + "/python:" + installed(t, ".cache/stomp/python")
+	enter(t)
+	readme := must(manual.Read(root, "README.md"))
+	for _, b := range readme.Blocks {
+		if !slices.Contains([]string{"sh", "text", "go", "java", "python", "console"}, b.Language) {
+			t.Errorf("README.md:%d: no test runs a block of %q", b.Line, b.Language)
+		}
+	}
+	main := "public static void main(String[] args) throws Exception {\n" + readme.Code("java") + "}\n"
+	check(os.WriteFile("Readme.java", []byte(manual.JavaClass("Readme", main)), 0o600))
+	check(os.WriteFile("worker.go", fmt.Appendf(nil, readmeProgram, readme.Code("go")), 0o600))
+	check(os.WriteFile("readme.py", []byte(readme.Code("python")), 0o600))
+	dir := must(os.Getwd())
+	build := exec.CommandContext(t.Context(), "go", "build", "-C", root, "-o", dir+"/worker", dir+"/worker.go")
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("%v:\n%s", err, out)
+	}
+
+	quickStart := strings.Replace(readme.Code("sh"), "make demo", "oncemq demo --duration 1s --rate 50 > demo", 1)
+	sh(t, `make() { echo "make $*" >> made; }`+"\n"+quickStart+
+		"java -XX:TieredStopAtLevel=1 -cp '"+lib+"/*' Readme.java > java.out\n"+
+		"PYTHONPATH='"+packages+"' '"+python+"' readme.py\n"+
+		"./worker | sort > receipts\n")
+
+	if got := fileText("java.out"); got != "" {
+		t.Errorf("the JMS example printed %q", got)
+	}
+	if got, want := fileText("receipts"), "paid: a fig\npaid: a lime\npaid: a plum\npaid: two pears\n"; got != want {
+		t.Errorf("receipts %q, want %q", got, want)
+	}
+	if got, want := wording(fileText("demo")), wording(readme.Code("text")); want == "" || !strings.HasSuffix(got, want) {
+		t.Errorf("the demo ends with\n%s\nbut the README shows\n%s", got, want)
+	}
+	for command := range strings.Lines(fileText("made")) {
+		if !strings.Contains(fileText(root+"/.ci/run"), "\n"+command) {
+			t.Errorf("the README has %q, which .ci/run does not run", command)
+		}
+	}
+}
+
+// wording removes the figures from the demo's output.
+func wording(output string) string {
+	return regexp.MustCompile(`\d+ times: min \d+, median \d+, max \d+ ms|none|\d+`).ReplaceAllString(output, "N")
+}
+
+func TestPythonExamplesRun(t *testing.T) {
+	python := installed(t, ".cache/proton/bin/python")
+	enter(t)
+	check(os.WriteFile("examples.py", []byte(must(manual.Read(root, "docs/clients/amqp.md")).Code("python")), 0o600))
+	sh(t, "oncemq serve --dev &\noncemq check ready --wait 1m\n'"+python+"' examples.py > printed\n")
+	if got, want := fileText("printed"), "hello\nrolled-back\n"; got != want {
+		t.Errorf("the examples printed %q, want %q", got, want)
+	}
+}
+
+// TestCommandsInTheGuidesExist covers the commands that no test runs: those in prose and in console blocks.
+func TestCommandsInTheGuidesExist(t *testing.T) {
+	enter(t)
+	sh(t, "oncemq man man1")
+	invocation := regexp.MustCompile(`(?:^|[ \n])oncemq( [^|;>}\n]*)`)
+	found := 0
+	for _, page := range must(manual.Guides(root)) {
+		texts := []string{strings.ReplaceAll(page.Code("console"), "\\\n", " ")}
+		for _, span := range page.Spans() {
+			texts = append(texts, strings.ReplaceAll(span, "\n", " "))
+		}
+		for _, m := range invocation.FindAllStringSubmatch(strings.Join(texts, "\n"), -1) {
+			found++
+			if err := inManPages(strings.Fields(m[1])); err != nil {
+				t.Errorf("%s: oncemq%s: %v", page.Path, m[1], err)
+			}
+		}
+	}
+	if found == 0 {
+		t.Error("the guides name no command")
+	}
+}
+
+// inManPages reports a subcommand or flag among args that the pages in ./man1 do not have.
+func inManPages(args []string) error {
+	page := "man1/oncemq"
+	for len(args) > 0 && !strings.HasPrefix(args[0], "-") && len(must(filepath.Glob(page+"-*.1"))) > 0 {
+		page, args = page+"-"+args[0], args[1:]
+	}
+	text, err := os.ReadFile(page + ".1")
+	if err != nil {
+		return fmt.Errorf("no such command: %w", err)
+	}
+	flags := regexp.MustCompile(`--[a-z-]+`)
+	known := flags.FindAllString(strings.ReplaceAll(string(text), `\-`, "-"), -1)
+	for _, flag := range flags.FindAllString(strings.Join(args, " "), -1) {
+		if flag != "--help" && !slices.Contains(known, flag) {
+			return fmt.Errorf("no flag %s", flag)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,155 @@
+#!/usr/bin/env bash
+# Runs every linter on the given directories and their subdirectories, or on the whole checkout.
+# "make setup-lint build-jms build-spring build-spring-artemis setup-clients" installs the tools.
+#
+#   test/release/lint/lint.sh [DIR...]
+#
+# All Go code must pass .golangci.yml. The other rules apply only to Go lines, and to Java, JavaScript,
+# shell and Python files, that the baseline commit does not have. A moved file is not new.
+set -euo pipefail
+
+baseline=22f7a1b
+# Go lines are compared with a later commit, which passed these rules. Many files have been both moved and
+# rewritten since the baseline, so git would not match them, and would take all their lines for new.
+go_baseline=5258348
+root=$(git rev-parse --show-toplevel)
+rules=$root/test/release/lint
+cache=$root/.cache
+status=0
+# Cached findings hold absolute paths, so a cache shared with another checkout would name files that are gone.
+export GOLANGCI_LINT_CACHE=$cache/golangci
+
+dirs=()
+for dir in "${@:-$root}"; do
+  dir=${dir%/...}
+  [ -d "$dir" ] || { echo "lint: $dir is not a directory" >&2; exit 2; }
+  dirs+=("$(realpath --relative-to="$root" "$dir")")
+done
+cd "$root"
+if ! git cat-file -e "$baseline^{commit}" 2>/dev/null; then
+  echo "lint: this clone does not contain commit $baseline; run \"git fetch --unshallow\"" >&2
+  exit 2
+fi
+
+# check runs a linter and records a failure, so that one run reports the findings of all linters.
+check() { "$@" || status=1; }
+
+# files_since prints the files in dirs that are untracked or whose git status letter is in $1.
+# Renames are detected over the whole tree, because a file may have moved in from elsewhere.
+files_since() {
+  comm -12 \
+    <({ git diff -M -l0 --name-only --diff-filter="$1" "$baseline"; git ls-files -o --exclude-standard; } | sort) \
+    <(git ls-files -co --exclude-standard -- "${dirs[@]}" | sort)
+}
+
+# module_of prints the directory of the Go module that contains the directory $1.
+module_of() {
+  local dir=$1
+  until [ -f "$dir/go.mod" ]; do dir=$(dirname "$dir"); done
+  echo "$dir"
+}
+
+# golangci runs golangci-lint in the module directory $1.
+golangci() {
+  check env -C "$1" "$cache/bin/golangci-lint" run --allow-parallel-runners --show-stats=false "${@:2}"
+}
+
+lint_new_go() { golangci "$1" --config "$rules/golangci-new.yml" --new-from-rev "$go_baseline" "${@:2}"; }
+
+lint_go() {
+  local dir module file tag
+  local -A patterns=() tagged=()
+  for dir in "${dirs[@]}"; do
+    [ "$(git ls-files -co --exclude-standard -- "$dir/*.go" | grep -vc /testdata/)" != 0 ] || continue
+    module=$(module_of "$dir")
+    patterns[$module]+=" ./$(realpath --relative-to="$module" "$dir")/..."
+    if [ "$dir" = . ]; then patterns[onceotel]=./... patterns[test]=./... patterns[packaging/mkimage]=./...; fi
+  done
+  for module in "${!patterns[@]}"; do
+    read -ra packages <<<"${patterns[$module]}"
+    golangci "$module" --config "$root/.golangci.yml" "${packages[@]}"
+    lint_new_go "$module" "${packages[@]}"
+  done
+
+  # The runs above skip files that need one of the project's build tags.
+  while read -r file; do
+    tag=$(sed -nE 's,^//go:build (.* )?(mutants|invariants|nextlevel)\b.*,\2,p' "$file")
+    [ -n "$tag" ] || continue
+    dir=$(dirname "$file")
+    module=$(module_of "$dir")
+    tagged[$module $tag]+=" ./$(realpath --relative-to="$module" "$dir")"
+  done < <(files_since AMR | grep '\.go$')
+  for key in "${!tagged[@]}"; do
+    read -ra packages <<<"${tagged[$key]}"
+    lint_new_go "${key% *}" --build-tags "${key#* }" "${packages[@]}"
+  done
+}
+
+checkstyle() {
+  check java -XX:TieredStopAtLevel=1 -cp "$cache/java/checkstyle/*" com.puppycrawl.tools.checkstyle.Main \
+    -c "$rules/checkstyle.xml" "$@"
+}
+
+# lint_java compiles against the built jars, so that warnings about older files are not reported.
+# Its arguments are the class path and the files.
+lint_java() {
+  local classes classpath=$1
+  shift
+  checkstyle "$@"
+  classes=$(mktemp -d)
+  check javac -J-XX:TieredStopAtLevel=1 -Xlint:all,-path -Werror -proc:none -cp "$classpath" -d "$classes" "$@"
+  rm -rf "$classes"
+}
+
+# lint_clients checks the programs of test/clients. Those in a family's directory need that family's newest client.
+lint_clients() {
+  local file dir client classpath files
+  local -A groups=()
+  for file; do groups[$(basename "$(dirname "$file")")]+=" $file"; done
+  for dir in "${!groups[@]}"; do
+    client=$(grep -oE "^$dir-[0-9.]+ " test/harness/clients/clients.txt | tail -n 1) || client=qpid-2.10.0
+    client=${client% }
+    read -ra files <<<"${groups[$dir]}"
+    if [ ! -d "$cache/clients/$client" ] && grep -q "^$client " <(sed '1,/^# LONG/d' test/harness/clients/clients.txt); then
+      checkstyle "${files[@]}" # compiling them needs "make setup-long-clients"
+      continue
+    fi
+    classpath="$(test/harness/clients/run.sh "$client" --classpath):$cache/clients/joram/*"
+    if [[ $dir =~ ^(hornetq|hqbridge)$ ]]; then files=(test/harness/clients/target/"$client"/src/*.java); fi # rewritten for javax.jms
+    lint_java "$classpath" "${files[@]}"
+  done
+}
+
+java=() clients=() spring=() artemis=() beans=() shell=() python=() typed=() javascript=() workflows=()
+while read -r file; do
+  case $file in
+    examples/spring/*.java) spring+=("$file") ;;
+    examples/spring-artemis/*.java) artemis+=("$file") ;;
+    examples/appserver/*.java) beans+=("$file") ;;
+    test/clients/*.java) clients+=("$file") ;;
+    *.java) java+=("$file") ;;
+    .github/workflows/*) workflows+=("$file") ;;
+    *.js) javascript+=("$file") ;;
+    *.sh | *.bash) shell+=("$file") ;;
+    test/*.py | */test/*.py | */tests/*.py | */test_*.py | *_test.py) python+=("$file") ;;
+    *.py) python+=("$file") typed+=("$file") ;;
+    *) if grep -qIzP '\A#!.*\b(ba|da)?sh\b' "$file"; then shell+=("$file"); fi ;;
+  esac
+done < <(files_since A)
+
+lint_go
+((${#java[@]} == 0)) ||
+  lint_java 'jms/jakarta/target/classes:test/harness/jms/target/classes:test/harness/jms/target/lib/*' "${java[@]}"
+lint_clients "${clients[@]}"
+((${#spring[@]} == 0)) || lint_java 'examples/spring/target/lib/*' "${spring[@]}"
+((${#artemis[@]} == 0)) || lint_java 'examples/spring-artemis/target/lib/*' "${artemis[@]}"
+((${#beans[@]} == 0)) || lint_java "$cache/clients/jakartaee/*" "${beans[@]}"
+((${#shell[@]} == 0)) || check "$cache/bin/shellcheck" "${shell[@]}"
+((${#workflows[@]} == 0)) || check "$cache/bin/actionlint" -shellcheck "$cache/bin/shellcheck" "${workflows[@]}"
+((${#javascript[@]} == 0)) || check "$rules/javascript.sh"
+((${#python[@]} == 0)) || check "$cache/python/bin/ruff" check -q -n --config "$rules/ruff.toml" "${python[@]}"
+((${#typed[@]} == 0)) || check env PYTHONPATH="$cache/python" MYPYPATH=python \
+  "$cache/proton/bin/python" -m mypy --strict --cache-dir "$cache/mypy" "${typed[@]}"
+
+if ((status == 0)); then echo "lint: no findings"; fi
+exit $status

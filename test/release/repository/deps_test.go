@@ -1,0 +1,381 @@
+package repository
+
+import (
+	"encoding/json"
+	"errors"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"io"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/testkit"
+)
+
+const module = "github.com/oncemq/oncemq"
+
+// listed is what `go list -json` says of a package, as far as these tests need it.
+type listed struct {
+	ImportPath  string
+	Dir         string
+	Imports     []string
+	Deps        []string
+	GoFiles     []string
+	TestGoFiles []string
+	Module      *struct{ Path string }
+	Standard    bool
+}
+
+// packages lists the module's packages.
+func packages(t *testing.T) []listed {
+	t.Helper()
+	out, err := exec.Command("go", "list", "-json=ImportPath,Dir,Imports,Deps,GoFiles,TestGoFiles", "./...").Output()
+	if err != nil {
+		t.Fatalf("go list: %v", err)
+	}
+	var all []listed
+	for dec := json.NewDecoder(strings.NewReader(string(out))); ; {
+		var p listed
+		if err := dec.Decode(&p); errors.Is(err, io.EOF) {
+			break
+		} else if err != nil {
+			t.Fatal(err)
+		}
+		all = append(all, p)
+	}
+	if len(all) < 10 {
+		t.Fatalf("go list found %d packages", len(all))
+	}
+	return all
+}
+
+// lattice reads the table "who may import whom" of ARCHITECTURE.md: the one place
+// where it stands. "everything" allows all; "nothing" none.
+func lattice(t *testing.T) map[string][]string {
+	t.Helper()
+	text, err := os.ReadFile("ARCHITECTURE.md")
+	testkit.Must(t, err)
+	_, table, ok := strings.Cut(string(text), "| package | may import (internal) |")
+	if !ok {
+		t.Fatal("ARCHITECTURE.md has no table \"| package | may import (internal) |\"")
+	}
+	rules := make(map[string][]string)
+	for line := range strings.Lines(table) {
+		line = strings.TrimSpace(line)
+		if line == "" || strings.HasPrefix(line, "|---") {
+			if line == "" && len(rules) > 0 {
+				break
+			}
+			continue
+		}
+		cells := strings.Split(strings.Trim(line, "|"), "|")
+		if len(cells) != 2 {
+			t.Fatalf("ARCHITECTURE.md: row %q", line)
+		}
+		for name := range strings.SplitSeq(cells[0], ",") {
+			rules[strings.TrimSpace(name)] = splitList(cells[1])
+		}
+	}
+	return rules
+}
+
+func splitList(s string) []string {
+	var list []string
+	for item := range strings.SplitSeq(s, ",") {
+		list = append(list, strings.TrimSpace(item))
+	}
+	return list
+}
+
+// shortName is a package's name in the table: server for internal/server, oncemq for the
+// root, the path for the rest.
+func shortName(path string) string {
+	if path == module {
+		return "oncemq"
+	}
+	path = strings.TrimPrefix(path, module+"/")
+	if strings.HasPrefix(path, "examples/") {
+		return "examples"
+	}
+	return strings.TrimPrefix(path, "internal/")
+}
+
+func TestImportsFollowTheLattice(t *testing.T) {
+	rules := lattice(t)
+	for _, p := range packages(t) {
+		name := shortName(p.ImportPath)
+		allowed, ok := rules[name]
+		if !ok {
+			t.Errorf("%s stands in no row of ARCHITECTURE.md's import table", name)
+			continue
+		}
+		if slices.Contains(allowed, "everything") {
+			continue
+		}
+		for _, imp := range p.Imports {
+			if !strings.HasPrefix(imp, module) {
+				continue
+			}
+			if to := shortName(imp); !slices.Contains(allowed, to) {
+				t.Errorf("%s imports %s; ARCHITECTURE.md allows it %v", name, to, allowed)
+			}
+		}
+	}
+}
+
+// TestPureCores: the cores and the vocabulary do no I/O, read no clock, and use no
+// chance (ARCHITECTURE.md). time is allowed in amqp and engine as a type; that they
+// call no clock is checked in TestCoresReadNoClock.
+func TestPureCores(t *testing.T) {
+	banned := []string{"context", "sync", "net", "os", "log", "log/slog", "math/rand", "math/rand/v2", "sync/atomic", "crypto/rand", "io/fs", "syscall"}
+	noIO := []string{"net", "os", "log", "log/slog", "math/rand", "math/rand/v2", "io", "io/fs", "syscall"}
+	pure := map[string][]string{
+		"broker/state":         append([]string{"time", "unicode"}, banned...),
+		"broker/state/compact": append([]string{"time", "unicode"}, banned...),
+		"broker/state/keys":    append([]string{"time", "unicode"}, banned...),
+		"broker/state/match":   append([]string{"time", "unicode"}, banned...),
+		"broker/state/seqnum":  append([]string{"time", "unicode"}, banned...),
+		"broker/state/slab":    append([]string{"time", "unicode"}, banned...),
+		"broker/state/timers":  append([]string{"time", "unicode"}, banned...),
+		"broker/command":       append([]string{"time", "unicode"}, banned...),
+		"message":              append([]string{"time", "unicode"}, banned...),
+		"message/selector":     append([]string{"time", "unicode"}, banned...),
+		"cluster/forming":      append([]string{"time", "unicode"}, banned...),
+		"varint":               append([]string{"time", "unicode"}, banned...),
+		"protocol/amqp":        banned,
+		"protocol/amqp/engine": banned,
+		"protocol/core":        banned,
+		"protocol/openmq":      banned,
+		"protocol/openwire":    banned,
+		"protocol/stomp":       banned,
+		"bridge":               {"context", "sync", "net", "os", "log", "log/slog", "crypto/rand", "io/fs", "syscall"},
+		// These share counters and a login service between connections, but do no I/O.
+		"budget":                     noIO,
+		"gateway":                    noIO,
+		"protocol/amqp/frontend":     noIO,
+		"protocol/openmq/frontend":   noIO,
+		"protocol/core/frontend":     noIO,
+		"protocol/stomp/frontend":    noIO,
+		"protocol/openwire/frontend": noIO,
+	}
+	seen := 0
+	for _, p := range packages(t) {
+		list, ok := pure[shortName(p.ImportPath)]
+		if !ok {
+			continue
+		}
+		seen++
+		for _, imp := range p.Imports {
+			if slices.Contains(list, imp) {
+				t.Errorf("%s imports %s", p.ImportPath, imp)
+			}
+		}
+	}
+	if seen != len(pure) {
+		t.Errorf("found %d of the %d pure packages", seen, len(pure))
+	}
+}
+
+func TestCoresReadNoClock(t *testing.T) {
+	for _, dir := range []string{
+		"internal/protocol/amqp", "internal/protocol/amqp/engine", "internal/client", "internal/protocol/amqp/frontend",
+		"internal/gateway", "internal/protocol/openmq/frontend", "internal/protocol/core/frontend",
+		"internal/protocol/stomp/frontend", "internal/protocol/openwire/frontend", "internal/bridge",
+	} {
+		for path, file := range sources(t, dir) {
+			ast.Inspect(file, func(n ast.Node) bool {
+				sel, ok := n.(*ast.SelectorExpr)
+				if !ok {
+					return true
+				}
+				if x, ok := sel.X.(*ast.Ident); ok && x.Name == "time" {
+					switch sel.Sel.Name {
+					case "Now", "Since", "Until", "Sleep", "After", "AfterFunc", "NewTimer", "NewTicker", "Tick":
+						t.Errorf("%s calls time.%s: cores take the time as a value", path, sel.Sel.Name)
+					}
+				}
+				return true
+			})
+			for _, imp := range file.Imports {
+				if imp.Path.Value == `"net"` {
+					t.Errorf("%s imports net", path)
+				}
+			}
+		}
+	}
+}
+
+func TestOneImporterEach(t *testing.T) {
+	// Pebble's file system interface is also that of the log, so the packages that provide file systems import it.
+	const pebbleFiles = "github.com/cockroachdb/pebble/v2/vfs"
+	fileSystems := []string{"storage/fsys", "testkit/testdisk"}
+	only := map[string]string{
+		"github.com/xdg-go":             "security/auth",
+		"github.com/coder":              "transport/websocket",
+		"go.etcd.io/raft":               "cluster/replica",
+		"github.com/cockroachdb/pebble": "storage/kv",
+	}
+	for _, p := range packages(t) {
+		for _, imp := range p.Imports {
+			if imp == pebbleFiles && slices.Contains(fileSystems, shortName(p.ImportPath)) {
+				continue
+			}
+			for prefix, owner := range only {
+				if strings.HasPrefix(imp, prefix) && shortName(p.ImportPath) != owner {
+					t.Errorf("%s imports %s; only %s may", p.ImportPath, imp, owner)
+				}
+			}
+		}
+	}
+}
+
+// TestOneMakerOfTLS: every tls.Config of the product comes from package certs, whose test asserts TLS 1.3.
+func TestOneMakerOfTLS(t *testing.T) {
+	found := 0
+	eachGoFile(t, ".", func(path string, text []byte) {
+		if strings.HasSuffix(path, "_test.go") || !strings.Contains(string(text), "crypto/tls") {
+			return
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), path, text, 0)
+		testkit.Must(t, err)
+		ast.Inspect(file, func(n ast.Node) bool {
+			lit, ok := n.(*ast.CompositeLit)
+			if !ok {
+				return true
+			}
+			if sel, ok := lit.Type.(*ast.SelectorExpr); ok && sel.Sel.Name == "Config" {
+				if x, ok := sel.X.(*ast.Ident); ok && x.Name == "tls" {
+					found++
+					if path != "internal/security/certs/certs.go" {
+						t.Errorf("%s makes a tls.Config; package certs makes them all", path)
+					}
+				}
+			}
+			return true
+		})
+	})
+	if found != 1 {
+		t.Errorf("%d places make a tls.Config; want one, in package certs", found)
+	}
+}
+
+// TestClientStaysLight bounds what applications link when they import the client. The binary has no such limit.
+func TestClientStaysLight(t *testing.T) {
+	allowed := []string{module, "github.com/coder/websocket", "github.com/xdg-go/", "golang.org/x/text/"}
+	for _, p := range packages(t) {
+		if !slices.Contains([]string{"oncemq", "client", "message", "protocol/amqp", "protocol/amqp/engine"},
+			shortName(p.ImportPath)) {
+			continue
+		}
+		for _, dep := range p.Deps {
+			host, _, _ := strings.Cut(dep, "/")
+			light := slices.ContainsFunc(allowed, func(prefix string) bool { return strings.HasPrefix(dep, prefix) })
+			if strings.Contains(host, ".") && !light {
+				t.Errorf("%s depends on %s, which every application would then link", p.ImportPath, dep)
+			}
+		}
+		outside := make(map[string]bool)
+		for _, imp := range p.Imports {
+			if strings.Contains(imp, ".") && !strings.HasPrefix(imp, module) {
+				outside[imp] = true
+			}
+		}
+		if len(outside) > 2 {
+			t.Errorf("%s imports %d outside modules; 2 are allowed", p.ImportPath, len(outside))
+		}
+	}
+}
+
+// TestMethodsPerType keeps the limit on files from being met by spreading one type over many of them.
+func TestMethodsPerType(t *testing.T) {
+	const limit = 150
+	methods := make(map[string]int)
+	eachGoFile(t, ".", func(path string, text []byte) {
+		if strings.HasSuffix(path, "_test.go") {
+			return
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), path, text, 0)
+		testkit.Must(t, err)
+		for _, d := range file.Decls {
+			if f, ok := d.(*ast.FuncDecl); ok && f.Recv != nil {
+				name, _, _ := strings.Cut(strings.TrimPrefix(types.ExprString(f.Recv.List[0].Type), "*"), "[")
+				methods[filepath.Dir(path)+"."+name]++
+			}
+		}
+	})
+	if methods["internal/broker/state.Machine"] == 0 {
+		t.Error("no methods of state.Machine were found")
+	}
+	for name, n := range methods {
+		if n > limit {
+			t.Errorf("%s has %d methods; the limit is %d: split it into parts that own their data", name, n, limit)
+		}
+	}
+}
+
+func TestNoVagueNames(t *testing.T) {
+	vague := []string{"util", "utils", "common", "helpers", "helper", "misc", "types", "base", "pkg"}
+	for _, p := range packages(t) {
+		if slices.Contains(vague, filepath.Base(p.ImportPath)) {
+			t.Errorf("package name %s says nothing", p.ImportPath)
+		}
+	}
+}
+
+func TestTestsDoNotSleep(t *testing.T) {
+	needle := "time." + "Sleep("
+	eachGoFile(t, ".", func(path string, text []byte) {
+		if strings.HasSuffix(path, "_test.go") && strings.Contains(string(text), needle) {
+			t.Errorf("%s sleeps: wait for a condition, or use synctest", path)
+		}
+	})
+}
+
+// eachGoFile calls fn with every Go file of the tree, testdata apart.
+func eachGoFile(t *testing.T, root string, fn func(path string, text []byte)) {
+	t.Helper()
+	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		if d.IsDir() && (d.Name() == "testdata" || d.Name() == "target" || d.Name() == "node_modules" || (strings.HasPrefix(d.Name(), ".") && path != root)) {
+			return filepath.SkipDir
+		}
+		if !strings.HasSuffix(path, ".go") {
+			return nil
+		}
+		text, err := os.ReadFile(path)
+		if err == nil {
+			fn(path, text)
+		}
+		return err
+	})
+	testkit.Must(t, err)
+}
+
+// sources parses the Go files of one directory, tests apart.
+func sources(t *testing.T, dir string) map[string]*ast.File {
+	t.Helper()
+	files := make(map[string]*ast.File)
+	set := token.NewFileSet()
+	names, err := filepath.Glob(filepath.Join(dir, "*.go"))
+	if err != nil || len(names) == 0 {
+		t.Fatalf("no Go files in %s", dir)
+	}
+	for _, name := range names {
+		if strings.HasSuffix(name, "_test.go") {
+			continue
+		}
+		file, err := parser.ParseFile(set, name, nil, parser.ParseComments)
+		testkit.Must(t, err)
+		files[name] = file
+	}
+	return files
+}
