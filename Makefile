@@ -25,21 +25,25 @@ RHEA    := $(CACHE)/rhea
 # An optional folder with other projects' test suites and samples. The checks that use it are skipped without it.
 SHARED  ?= ../shared
 export THIRD_PARTY_TESTS := $(abspath $(SHARED))
+APT     := $(CURDIR)/test/harness/apt/apt.sh
 
 # Without paths in the build, every clone and every exported release shares one build cache. Tests skip
 # go vet, because "make lint" runs all of its checks.
 export GOFLAGS := $(filter-out -trimpath -vet=off,$(shell $(GO) env GOFLAGS)) -trimpath -vet=off
+# Releases have no cgo, so tests and benchmarks run what users run. Only the race detector needs it.
+export CGO_ENABLED := 0
+export GO
 # The JVMs of set-up and tests live for seconds, too short for the optimizing compiler to pay off.
 QUICK_JVM := -XX:TieredStopAtLevel=1 -XX:+UseSerialGC
 export MAVEN_OPTS ?= $(QUICK_JVM)
-test-processes test-external: export JDK_JAVA_OPTIONS ?= $(QUICK_JVM)
+test-external: export JDK_JAVA_OPTIONS ?= $(QUICK_JVM)
 
 all: build
 
 # A target appears in "make help" if its line ends with "## Group: description".
-GROUPS := Build and run,Everyday checks,Tests of one subject,Faults and random tests,Long checks,Benchmarks,Documentation,Release,Set-up
+GROUPS := Start here,Build and run,Parts of the check,Tests of one subject,Faults and random tests,Long checks,Benchmarks,Documentation,Release,Set-up
 
-help: ## Build and run: list these targets
+help: ## Start here: list these targets
 	@awk -F '## ' -v groups='$(GROUPS)' '/^[a-z%-]+:.*## / { \
 			at = index($$2, ": "); group = substr($$2, 1, at - 1); sub(/:.*/, "", $$1); \
 			text[group] = text[group] sprintf("  %-24s %s\n", $$1, substr($$2, at + 2)) } \
@@ -47,40 +51,42 @@ help: ## Build and run: list these targets
 		$(MAKEFILE_LIST)
 	@echo 'Random tests start from a new seed, unless you pass SEED.'
 
-# Releases have no cgo either, so benchmarks measure what users run.
-build: ## Build and run: build bin/oncemq
-	CGO_ENABLED=0 $(GO) build -o bin/oncemq ./cmd/oncemq
+build: ## Start here: build bin/oncemq
+	$(GO) build -o bin/oncemq ./cmd/oncemq
 
-demo: ## Build and run: run 60 s of transactions under kill -9, and check the results
+demo: ## Start here: run 60 s of transactions under kill -9, and check the results
 	$(GO) run ./cmd/oncemq demo --duration 60s
 
-setup: setup-tests ## Set-up: install everything that the tests and the linters need
+setup: setup-tests setup-databases ## Set-up: install everything that the tests and the linters need
 
-setup-tests: build-jms build-spring $(PROTON)/ready $(RHEA)/ready setup-tools setup-databases $(BIN)/promtool ## Set-up: install only what the tests need: Java, Python and Node.js clients, databases and tools
+setup-tests: build-jms build-spring $(PROTON)/ready $(RHEA)/ready setup-tools setup-postgres $(BIN)/promtool ## Set-up: install only what the tests need: Java, Python and Node.js clients, databases and tools
 	cd test && $(GO) mod download
 
 $(PROTON)/ready:
-	@command -v python3 >/dev/null && python3 -c 'import venv, ensurepip' 2>/dev/null || { apt-get update -qq && apt-get install -y -qq python3 python3-venv python3-pip; }
+	@command -v python3 >/dev/null && python3 -c 'import venv, ensurepip' 2>/dev/null || $(APT) install python3 python3-venv python3-pip
 	python3 -m venv $(PROTON)
 	$(PROTON)/bin/pip install -q --disable-pip-version-check "python-qpid-proton==$(PROTON_VERSION)"
 	touch $@
 
 $(RHEA)/ready: test/harness/rhea/package.json
-	@command -v node >/dev/null && command -v npm >/dev/null || { apt-get update -qq && apt-get install -y -qq nodejs npm; }
+	@command -v node >/dev/null && command -v npm >/dev/null || $(APT) install nodejs npm
 	mkdir -p $(RHEA) && cp test/harness/rhea/package.json $(RHEA)/
 	npm install --prefix $(RHEA) --silent --no-audit --no-fund
 	touch $@
 
 setup-tools: ## Set-up: install the programs that the fault tests and the guides use
-	@for p in strace mkfs.ext4 ip ss openssl curl; do command -v $$p; done | wc -l | grep -q 6 || { apt-get update -qq && apt-get install -y -qq strace e2fsprogs iproute2 openssl curl; }
+	@for p in strace mkfs.ext4 ip ss openssl curl; do command -v $$p; done | wc -l | grep -q 6 || $(APT) install strace e2fsprogs iproute2 openssl curl
 
-setup-databases: ## Set-up: install PostgreSQL, MariaDB and Galera
-	@ls /usr/lib/postgresql/*/bin/initdb /usr/sbin/mariadbd /usr/lib/galera/libgalera_smm.so >/dev/null 2>&1 || { apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends postgresql mariadb-server-core galera-4; }
+setup-postgres:
+	@ls /usr/lib/postgresql/*/bin/initdb >/dev/null 2>&1 || $(APT) install postgresql
+
+setup-databases: setup-postgres ## Set-up: install PostgreSQL, and MariaDB and Galera for the long form
+	@ls /usr/sbin/mariadbd /usr/lib/galera/libgalera_smm.so >/dev/null 2>&1 || $(APT) install mariadb-server-core galera-4
 
 build-jms: test/harness/jms/target/ready ## Build and run: build the JMS layer and the Java programs of test/harness/jms
 
 test/harness/jms/target/ready: test/harness/jms/pom.xml $(wildcard test/harness/jms/src/main/java/oncemq/*.java jms/pom.xml jms/*/pom.xml jms/src/main/java/io/github/oncemq/jms/*.java)
-	@command -v mvn >/dev/null && command -v javac >/dev/null || { apt-get update -qq && apt-get install -y -qq openjdk-17-jdk-headless maven; }
+	@command -v mvn >/dev/null && command -v javac >/dev/null || $(APT) install openjdk-17-jdk-headless maven
 	cd jms && mvn -q -B package dependency:copy-dependencies
 	cd test/harness/jms && mvn -q -B package
 	touch $@
@@ -92,60 +98,6 @@ examples/spring/target/ready: test/harness/jms/target/ready examples/spring/pom.
 	cd jms && mvn -q -B -pl jakarta -am install
 	cd examples/spring && mvn -q -B compile dependency:copy-dependencies -DoutputDirectory=target/lib -DincludeScope=runtime
 	touch $@
-
-# These packages start no goroutines, so the race detector would only slow their own tests down. It sees them where
-# goroutines drive them: in the tests of server, replica, node and the client.
-STEPS := /internal/(broker|client|cluster/backup|gateway|message|protocol|sim)(/.*)?$$
-# The same goes for these seeded tests, which drive a replica or a store from one goroutine. "make long" runs them
-# with the race detector too.
-SEEDED_TESTS := TestSmallDiskAlwaysAcceptsSendsAgain TestMembersUnderCrashes TestCrashImages TestCrashWhileInstalling \
-	TestCrashWhileInstallingAConfirmedCheckpoint TestCrashWhileRepairing TestInspectFindsFlips
-SEEDED       := '^($(subst $() ,|,$(SEEDED_TESTS)))$$'
-SEEDED_WHERE := ./internal/cluster/replica ./internal/storage/datadir ./internal/storage/repair
-
-# The step tests read no clock, so they run at the lowest priority, on the CPU time that the others leave. The tests
-# with the race detector have nodes with short election time-outs, so they don't share the disk with the processes.
-test: ## Everyday checks: set up and run the tests in their fast form, except test-compat and test-install
-	$(MAKE) -j2 -k test-steps $(if $(filter 0,$(shell id -u)),test-after-setup,test-without-root)
-
-test-after-setup:
-	$(MAKE) -j1 setup-tests
-	$(MAKE) -j1 -k test-processes test-race
-
-# Without root, the set-up cannot install system packages. The tests that need one, or root itself, skip themselves
-# unless ONCEMQ_SETUP is set, and gotestsum lists them with their reasons.
-test-without-root: $(BIN)/gotestsum
-	@echo 'Setting up what needs no root; the output is in $(CACHE)/setup.log.'
-	@$(MAKE) -j1 -k setup-tests >$(CACHE)/setup.log 2>&1 || \
-		sed -nE 's/.*\*\*\* \[.*: (.*)\] Error.*/skipped: set-up of \1/p' $(CACHE)/setup.log
-	$(MAKE) -j1 -k test-race test-processes TEST_PROCESSES='ONCEMQ_SETUP= $(abspath $<) --'
-
-$(BIN)/gotestsum:
-	GOBIN=$(abspath $(BIN)) $(GO) install gotest.tools/gotestsum@v1.13.0
-
-# These packages inject faults or wait for time-outs, for minutes in all. Whole clusters still run in oncetest's tests.
-SLOW := /internal/(sim(/.*)?|cluster/replica|node|server|storage/datadir)$$
-
-quick: ## Everyday checks: test the product in about a minute; needs only Go
-	$(GO) test -short -p 4 $$($(GO) list ./... | grep -vE '$(SLOW)')
-
-test-unit: test-steps test-race ## Everyday checks: test the product's module, with the race detector where there are goroutines
-
-test-steps:
-	nice -n 19 $(GO) test -count=1 -timeout 30m $$($(GO) list ./... | grep -E '$(STEPS)')
-	nice -n 19 $(GO) test -count=1 -timeout 30m -run $(SEEDED) $(SEEDED_WHERE)
-
-# The two slowest packages mostly wait, so they start first and the others run beside them.
-test-race:
-	GORACE=atexit_sleep_ms=0 $(GO) test -race -count=1 -p 4 -timeout 30m -skip $(SEEDED) \
-		./internal/cluster/replica ./internal/node $$($(GO) list ./... | grep -vE '$(STEPS)')
-	$(GO) test -count=1 -run TestBudget ./internal/node # the race detector allocates
-
-TEST_PROCESSES := ONCEMQ_SETUP=1 $(GO) test
-
-test-processes: ## Everyday checks: run the tests under test/, against the real binary
-	cd test && $(TEST_PROCESSES) -count=1 -p 2 -parallel 3 -timeout 30m \
-		$$($(GO) list ./... | grep -vE '/test/(compat|install)$$')
 
 test-model: ## Faults and random tests: run 20,000 histories against the reference model, and 10,000 of user isolation
 	$(GO) test ./internal/broker/state/reference -count=1 -timeout 0 -model.seed=$(SEED) -model.seeds=20000
@@ -164,21 +116,17 @@ test-standby: ## Faults and random tests: switch over under load with crashes, p
 test-power-loss: ## Faults and random tests: cut the power of all nodes LOSSES times, under load; needs root
 	cd test && ONCEMQ_LOSSES=$(LOSSES) $(GO) test -v -count=1 -timeout 0 -run TestPowerLossOfAllNodesLosesNothing ./guarantees/faults
 
-test-invariants: ## Everyday checks: test the packages that read frames, overwriting each buffer when it is released
-	$(GO) test -tags invariants -count=1 -timeout 20m . \
-		$(addprefix ./internal/,protocol/amqp protocol/amqp/engine gateway protocol/amqp/frontend client server cli/export sim node)
-
 test-cross: ## Release: build the binary, and vet the public Go packages and their tests, for macOS and Windows
-	for target in darwin/arm64 windows/amd64; do export GOOS=$${target%/*} GOARCH=$${target#*/} CGO_ENABLED=0; \
+	for target in darwin/arm64 windows/amd64; do export GOOS=$${target%/*} GOARCH=$${target#*/}; \
 		$(GO) build -o /dev/null ./cmd/oncemq && $(GO) vet . ./oncesql ./oncetest && $(GO) -C onceotel vet ./... || exit; done
 
 $(LINT):
 	GOBIN=$(CURDIR)/$(BIN) $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(LINT_VERSION)
 
-fmt: $(LINT) ## Everyday checks: format the Go code
+fmt: $(LINT) ## Start here: format the Go code
 	$(LINT) fmt ./...
 
-sim: ## Faults and random tests: simulate SEEDS clusters under faults; FOR=5m stops early; SEEDS=1 prints the transcript
+sim: ## Start here: simulate SEEDS clusters under faults; FOR=5m stops early; SEEDS=1 prints the transcript
 	cd test && $(GO) test ./guarantees/sim -run 'TestSeeds$$' -count=1 -timeout 0 -v -seeds $(SEEDS) -seed $(SEED) -jobs $(JOBS) -without '$(SKIP)' -for $(FOR)
 
 # One mutant of each kind of rule: durability, commit, redelivery, fencing, duplicates and liveness.
@@ -222,7 +170,7 @@ test-nextlevel: ## Tests of one subject: test a build that knows one more featur
 	$(GO) test -tags nextlevel ./internal/broker/state -run 'Level|Finalize|Next|Unknown|Replay' -count=1
 
 setup-qemu: ## Set-up: install QEMU, which runs other architectures' tests
-	@command -v qemu-aarch64-static >/dev/null && command -v qemu-x86_64-static >/dev/null || { apt-get update -qq && apt-get install -y -qq qemu-user-static; }
+	@command -v qemu-aarch64-static >/dev/null && command -v qemu-x86_64-static >/dev/null || $(APT) install qemu-user-static
 
 test-crash-images: ## Faults and random tests: reopen a data directory after IMAGES simulated power losses
 	$(GO) test ./internal/storage/datadir -run 'TestCrashImages$$' -count=1 -timeout 0 -v -images $(IMAGES) -seed $(SEED)
@@ -230,9 +178,6 @@ test-crash-images: ## Faults and random tests: reopen a data directory after IMA
 test-small-disk: ## Faults and random tests: fill and free a small simulated disk: 500 seeds, then 10 at the smallest real size
 	$(GO) test ./internal/cluster/replica -run TestSmallDiskAlwaysAcceptsSendsAgain -count=1 -timeout 0 -disk.seed $(SEED) -disk.seeds 500
 	$(GO) test ./internal/cluster/replica -run TestSmallDiskAlwaysAcceptsSendsAgain -count=1 -timeout 0 -disk.seed $(SEED) -disk.seeds 10 -disk.mib 240
-
-check: lint test-unit test-invariants ## Everyday checks: before a pull request: lint, test-unit, test-invariants and 10 s of each fuzz target
-	$(MAKE) fuzz SECONDS=10
 
 test-amqp: setup ## Tests of one subject: run the tests of each row of docs/internals/testing/conformance.md
 	cd test && $(GO) run ./clients/conformance
@@ -259,7 +204,7 @@ $(PEERS)/versions: test/bench/compare/install.sh | build-jms
 	sh test/bench/compare/install.sh $(PEERS)
 
 compare: build build-jms setup-clients setup-tools $(PEERS:=/versions) ## Benchmarks: rewrite docs/reference/benchmarks.md, in about two hours; needs root; see COMPARE=-help
-	@command -v iptables >/dev/null || { apt-get update -qq && apt-get install -y -qq --no-install-recommends iptables; }
+	@command -v iptables >/dev/null || $(APT) install iptables
 	cd test && $(GO) build -o ../$(BIN)/compare ./bench/compare
 	unshare --net --pid --mount-proc --kill-child sh -c 'ip link set lo up && exec $(BIN)/compare -peers "$(PEERS)" $(COMPARE)'
 
@@ -267,14 +212,14 @@ test-external: build ## Tests of one subject: run the third-party suites in SHAR
 	@sh test/clients/suites/run.sh $(SHARED)/suites
 
 $(BIN)/promtool: # unpacked, because installing Debian's package would start a server
-	mkdir -p $(BIN) && cd $(CACHE) && { apt-get download -qq prometheus || { apt-get update -qq && apt-get download -qq prometheus; }; }
+	mkdir -p $(BIN) && cd $(CACHE) && $(APT) download prometheus
 	dpkg-deb --fsys-tarfile $(CACHE)/prometheus_*.deb | tar -x -C $(BIN) --strip-components 3 ./usr/bin/promtool
 
 test-prometheus: $(BIN)/promtool ## Tests of one subject: run the dashboard's queries and the alerts in Prometheus while nodes go down
 	dpkg-deb --fsys-tarfile $(CACHE)/prometheus_*.deb | tar -x -C $(BIN) --strip-components 3 ./usr/bin/prometheus
 	cd test && PATH="$(abspath $(BIN)):$$PATH" ONCEMQ_LONG=1 $(GO) test -v -count=1 ./operations/monitoring
 
-generate-reference: ## Documentation: regenerate docs/openapi.json and the tables in docs/reference
+generate-reference: ## Start here: regenerate docs/openapi.json and the tables in docs/reference
 	$(GO) test -count=1 ./internal/cli ./internal/admin ./internal/message/forward -run 'TestReference|TestOpenAPI' -rewrite
 
 test-guides: setup-tools $(BIN)/promtool ## Tests of one subject: run the guides and the examples of --help; check permissions and metrics
@@ -318,6 +263,7 @@ check-vulnerabilities: setup-tools ## Release: run govulncheck, if its database 
 clean: ## Build and run: delete all build output and downloaded tools
 	rm -rf bin dist $(CACHE) test/harness/jms/target jms/target jms/*/target examples/*/target test/harness/clients/target
 
+include test/check.mk
 include test/release/lint/lint.mk
 include test/release/compat/compat.mk
 include test/operations/console/console.mk

@@ -2,7 +2,7 @@
 # Installs the package from dist/ in a fresh Debian with its own systemd and no network, and follows README.md there.
 # Run it as root, through `make test-systemd`.
 set -euo pipefail
-command -v mmdebstrap systemd-nspawn | wc -l | grep -q 2 || { apt-get update -qq && apt-get install -y -qq --no-install-recommends mmdebstrap systemd-container; }
+command -v mmdebstrap systemd-nspawn | wc -l | grep -q 2 || test/harness/apt/apt.sh install mmdebstrap systemd-container
 root=$(mktemp -d)
 trap 'rm -rf --one-file-system "$root"' EXIT
 chmod 755 "$root"

@@ -4,8 +4,8 @@ set -eu
 artemis=2.44.0 openmq=6.5.0 kafka=4.1.0 rabbit=4.2.5 nats=2.15.3
 command -v micromamba >/dev/null || { echo "RabbitMQ comes from conda-forge: install micromamba first" >&2; exit 1; }
 mkdir -p "$1/artemis" "$1/openmq" "$1/kafka"
+dpkg -s libaio1 >/dev/null 2>&1 || test/harness/apt/apt.sh install libaio1
 cd "$1"
-dpkg -s libaio1 >/dev/null 2>&1 || { apt-get update -qq && apt-get install -y -qq --no-install-recommends libaio1; }
 fetch() { mvn -q -B dependency:copy -Dartifact="$1" -DoutputDirectory=.; }
 
 fetch "org.apache.activemq:apache-artemis:$artemis:tar.gz:bin"

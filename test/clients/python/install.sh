@@ -35,7 +35,7 @@ CC=false wheel/bin/pip install --no-index --find-links wheels oncemq
 check wheel
 
 # This Proton is older and has other bindings, so it runs the package's own tests too.
-apt-get -o DPkg::Lock::Timeout=600 install -y -qq python3-qpid-proton python3-venv >/dev/null
+"$root/test/harness/apt/apt.sh" install python3-qpid-proton python3-venv >/dev/null
 /usr/bin/python3 -m venv --system-site-packages debian
 CC=false debian/bin/pip install --no-deps "$url"
 check debian "$root"/python/tests/test_{aio,client,failover,patterns}.py

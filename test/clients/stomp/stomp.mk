@@ -12,7 +12,7 @@ $(STOMP)/ready: examples/javascript/package.json | $(RHEA)/ready $(PROTON)/ready
 setup-tests test-stomp: setup-php
 
 setup-php: ## Set-up: install PHP and its STOMP extension
-	@php --ri stomp >/dev/null 2>&1 || { apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends php-cli php-stomp; }
+	@php --ri stomp >/dev/null 2>&1 || $(APT) install php-cli php-stomp
 
 $(STOMP)/artemis/ready: | build-jms
 	mkdir -p $(@D) && cd $(@D) && mvn -q -B org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy \

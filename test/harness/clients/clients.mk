@@ -27,7 +27,7 @@ setup-tests lint: build-spring-artemis
 APPSERVERS := org.wildfly:wildfly-dist:39.0.1.Final:zip fish.payara.distributions:payara:6.2025.9:zip
 
 $(CACHE)/appservers/ready: | build-jms
-	@command -v unzip >/dev/null || { apt-get update -qq && apt-get install -y -qq unzip; }
+	@command -v unzip >/dev/null || $(APT) install unzip
 	for artifact in $(APPSERVERS); do mvn -q -B org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy \
 		-Dartifact=$$artifact -DoutputDirectory=$(CURDIR)/$(@D) || exit; done
 	touch $@

@@ -10,8 +10,7 @@ $(CONSOLE_TOOLS)/ready: test/operations/console/package.json | $(RHEA)/ready
 	touch $@
 
 setup-browser: ## Set-up: install Chromium and the typeface of the screenshots
-	@command -v "$${CHROMIUM:-chromium}" >/dev/null || { apt-get update -qq && \
-		DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends chromium fonts-inter; }
+	@command -v "$${CHROMIUM:-chromium}" >/dev/null || $(APT) install chromium fonts-inter
 
 generate-screenshots: $(CONSOLE_TOOLS)/ready setup-browser ## Documentation: renew docs/images, and save every console page in .cache/screenshots
 	cd test && ONCEMQ_SCREENSHOTS=$(abspath $(CACHE)/screenshots) $(GO) test -count=1 -run Screenshots ./operations/console

@@ -18,8 +18,7 @@ install_tools() {
     echo "Debian has no Kubernetes. Install micromamba, which fetches it from conda-forge." >&2
     exit 2
   fi
-  apt-get update -qq
-  apt-get install -y -qq --no-install-recommends --no-upgrade git iproute2 iptables libseccomp2 openssl
+  test/harness/apt/apt.sh install --no-upgrade git iproute2 iptables libseccomp2 openssl
   # These are only unpacked: installing them would start a service, and could displace Docker's containerd.
   rm -rf "$work/debian" "$work/conda"
   mkdir -p "$work/debian"

@@ -5,8 +5,7 @@ KEYCLOAK         := $(CACHE)/keycloak-$(KEYCLOAK_VERSION)
 setup-tests: setup-directory
 
 setup-directory: ## Set-up: install OpenLDAP
-	@ls /usr/sbin/slapd /usr/bin/ldapadd >/dev/null 2>&1 || { apt-get update -qq && \
-		DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends slapd ldap-utils; }
+	@ls /usr/sbin/slapd /usr/bin/ldapadd >/dev/null 2>&1 || $(APT) install slapd ldap-utils
 
 $(KEYCLOAK)/ready: | build-jms
 	mvn -q -B org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy -DoutputDirectory=$(CURDIR)/$(CACHE) \
@@ -20,8 +19,7 @@ test-keycloak: $(KEYCLOAK)/ready $(CONSOLE_TOOLS)/ready setup-browser ## Tests o
 SAMBA_PACKAGES := samba samba-ad-provision samba-dsdb-modules samba-vfs-modules iproute2 openssl
 
 setup-samba: setup-directory ## Set-up: install Samba, to run it as a domain controller
-	@dpkg -s $(SAMBA_PACKAGES) >/dev/null 2>&1 || { apt-get update -qq && \
-		DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $(SAMBA_PACKAGES); }
+	@dpkg -s $(SAMBA_PACKAGES) >/dev/null 2>&1 || $(APT) install $(SAMBA_PACKAGES)
 
 # The namespaces have no network, so "build" downloads the binary's modules first.
 test-samba: setup-samba build ## Tests of one subject: log in through a real Active Directory domain controller; needs root

@@ -6,7 +6,7 @@ SHELLCHECK_VERSION := 0.9.0-1
 RUFF_VERSION       := 0.17.5
 MYPY_VERSION       := 2.4.1
 
-lint: setup-lint build-jms build-spring setup-clients ## Everyday checks: run all linters, on the whole checkout or on DIRS
+lint: setup-lint build-jms build-spring setup-clients ## Start here: run all linters, on the whole checkout or on DIRS
 	test/release/lint/lint.sh $(DIRS)
 
 setup-lint: $(LINT) $(BIN)/shellcheck $(BIN)/actionlint $(JAVA_TOOLS)/ready $(PYTHON_TOOLS)/ready
@@ -19,7 +19,7 @@ $(BIN)/actionlint:
 # The pinned version is Debian 12's. Other distributions don't have it, and get their own.
 $(BIN)/shellcheck:
 	mkdir -p $(BIN) && cd $(CACHE) && { apt-get download -qq shellcheck=$(SHELLCHECK_VERSION) || \
-		{ apt-get update -qq && apt-get download -qq shellcheck; }; }
+		$(APT) download shellcheck; }
 	dpkg-deb --fsys-tarfile $(CACHE)/shellcheck_*.deb | tar -x -C $(BIN) --strip-components 3 ./usr/bin/shellcheck
 
 $(JAVA_TOOLS)/ready: test/release/lint/pom.xml | build-jms

@@ -1,0 +1,83 @@
+# The fast form of the tests, and the rest of .ci/run. The top-level Makefile includes this file.
+
+# This program shows the progress, and ends with a summary. Give its "test" each flag as -NAME=VALUE.
+REPORT := $(CURDIR)/$(BIN)/report
+TEST   := $(REPORT) test -count=1 -timeout=30m
+# The tag "mangle" overwrites each buffer of frames when it is released, which exposes a forgotten copy.
+RACE   := CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(TEST) -race -tags=mangle
+AS_ROOT := $(filter 0,$(shell id -u))
+
+$(REPORT): $(wildcard test/harness/report/*.go)
+	@$(GO) -C test build -o $@ ./harness/report
+
+# These packages start no goroutines, so the race detector would only slow their own tests down. It sees them where
+# goroutines drive them: in the tests of server, replica, node and the client.
+STEPS := /internal/(broker|client|cluster/backup|gateway|message|protocol|sim)(/.*)?$$
+# The same goes for these seeded tests, which drive a replica or a store from one goroutine. "make long" runs them
+# with the race detector too.
+SEEDED_TESTS := TestSmallDiskAlwaysAcceptsSendsAgain TestMembersUnderCrashes TestCrashImages TestCrashWhileInstalling \
+	TestCrashWhileInstallingAConfirmedCheckpoint TestCrashWhileRepairing TestInspectFindsFlips
+SEEDED       := '^($(subst $() ,|,$(SEEDED_TESTS)))$$'
+SEEDED_WHERE := ./internal/cluster/replica ./internal/storage/datadir ./internal/storage/repair
+# These packages inject faults or wait for time-outs. Whole clusters still run in oncetest's tests.
+SLOW := /internal/(sim(/.*)?|cluster/replica|node|server|storage/datadir)$$
+
+# These two are shell commands that print the packages with tests that match a pattern, and those that don't.
+WITH_TESTS    = $(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./...
+packages      = $$($(WITH_TESTS) | grep -E '$(1)')
+packages-but  = $$($(WITH_TESTS) | grep -vE '$(1)')
+
+quick: ## Start here: test the product in about a minute; needs only Go
+	$(GO) test -short -p 4 $(call packages-but,$(SLOW))
+	$(GO) -C test test ./release/repository
+
+define TEST_PLAN
+"make test" runs every test in its fast form. On two cores that takes about TESTMIN minutes, and about
+FIRSTMIN more the first time. "make quick" takes about one, and installs nothing.
+
+It first installs what is missing of these:
+$(if $(AS_ROOT),  with apt-get   a JDK and Maven; Python; Node.js; PHP; Chromium; PostgreSQL; OpenLDAP; strace and other small tools,  no system packages, because you are not root; the summary lists the tests that this skips)
+  in $(CACHE)      the other brokers' Java clients, Python and npm packages, and promtool
+  in your home   Go modules, and Maven artifacts including OncemQ's own JMS layer
+
+endef
+
+test: $(REPORT) ## Start here: install the tests' tools, and run all tests in their fast form
+	$(info $(TEST_PLAN))
+	@$(REPORT) run $(MAKE) --no-print-directory -s -j2 -k test-after-setup test-unit
+
+# Without root, the set-up cannot install system packages. The tests that need one, or root itself, then skip
+# themselves. With root, ONCEMQ_SETUP makes a missing tool a failure.
+test-after-setup: $(REPORT)
+ifdef AS_ROOT
+	@$(REPORT) make setup-tests
+else
+	@echo 'Setting up what needs no root; the output is in $(CACHE)/setup.log.'
+	@MAKEFLAGS= $(MAKE) -k setup-tests >$(CACHE)/setup.log 2>&1 || \
+		sed -nE 's/.*\*\*\* \[.*: (.*)\] Error.*/skipped: set-up of \1/p' $(CACHE)/setup.log
+endif
+	@$(MAKE) test-processes
+
+test-processes: export JDK_JAVA_OPTIONS ?= $(QUICK_JVM)
+test-processes: $(REPORT) ## Parts of the check: run the tests under test/, against the real binary
+	cd test && ONCEMQ_SETUP=$(if $(AS_ROOT),1) $(TEST) -p=3 -parallel=3 $(call packages-but,/release/(compat|install)$$)
+
+test-unit: $(REPORT) ## Parts of the check: test the product's module, with the race detector where there are goroutines
+	@$(REPORT) run $(MAKE) -k test-race test-steps test-without-race
+
+test-steps: $(REPORT)
+	$(TEST) -p=1 -tags=mangle $(call packages,$(STEPS))
+
+test-race: $(REPORT)
+	$(RACE) -p=2 -skip=$(SEEDED) $(call packages-but,$(STEPS))
+
+test-without-race: $(REPORT)
+	$(TEST) -p=1 -run=$(SEEDED) $(SEEDED_WHERE)
+	$(TEST) -run=TestBudget ./internal/node # the race detector allocates
+
+test-invariants: $(REPORT) ## Parts of the check: test the packages that read frames, overwriting each buffer when it is released
+	$(TEST) -tags=mangle . \
+		$(addprefix ./internal/,protocol/amqp protocol/amqp/engine gateway protocol/amqp/frontend client server cli/export sim node)
+
+check: lint test-unit ## Parts of the check: before a pull request: lint, test-unit and 10 s of each fuzz target
+	$(MAKE) fuzz SECONDS=10

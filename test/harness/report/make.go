@@ -1,0 +1,50 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+)
+
+// shownLines is how much of the end of a failed target's output is printed.
+const shownLines = 200
+
+// runMake runs make with args, of which the first is a target, and keeps the output in a file named after it.
+func runMake(c *check, args []string) error {
+	command := "make " + strings.Join(args, " ")
+	name := args[0] + ".log"
+	log, err := os.Create(c.path(name))
+	if err != nil {
+		return err
+	}
+	c.progress(os.Stdout, "...  %s", command)
+	cmd := exec.Command("make", args...)
+	cmd.Dir = c.Root
+	cmd.Stdout = log
+	cmd.Stderr = log
+	// The calling make's job server is not passed on, so its flags must not be either.
+	cmd.Env = append(os.Environ(), "MAKEFLAGS=")
+	began := time.Now()
+	failure := cmd.Run()
+	if err := log.Close(); err != nil {
+		return err
+	}
+
+	r := result{Place: command, Outcome: passed, Seconds: time.Since(began).Seconds()}
+	if failure == nil {
+		c.progress(os.Stdout, "ok   %s (%.0f s)", command, r.Seconds)
+		return c.record(r)
+	}
+	r.Outcome = failed
+	r.Command = command
+	output, err := os.ReadFile(log.Name())
+	lines := slices.Collect(strings.Lines(string(output)))
+	fmt.Print(strings.Join(lines[max(0, len(lines)-shownLines):], ""))
+	c.progress(os.Stdout, "FAIL %s; its output is in %s", command, filepath.Join(outputDir, name))
+	return errors.Join(failure, err, c.record(r))
+}

@@ -1,0 +1,108 @@
+package main
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/testkit"
+)
+
+// asCommand makes the test binary act as the command.
+const asCommand = "REPORT_TEST_AS_COMMAND"
+
+func TestMain(m *testing.M) {
+	if os.Getenv(asCommand) != "" {
+		main()
+		return
+	}
+	os.Exit(m.Run())
+}
+
+// checkout is a small project with one failure of each kind.
+var checkout = map[string]string{
+	"Makefile": "all:\n\t-$(REPORT) make good\n\t-$(REPORT) make bad\n" +
+		"\tcd test && $(REPORT) test -count=1 ./mixed ./exits ./broken\n" +
+		"good:\n\t@echo all is well\nbad:\n\t@echo no such tool; exit 1\n",
+	"test/go.mod": "module " + module + "/test\n\ngo 1.26\n",
+	"test/mixed/a_test.go": `package a
+import "testing"
+func TestPasses(t *testing.T) { t.Log("chatter") }
+func TestSkips(t *testing.T) { t.Skip("needs root") }
+func TestFails(t *testing.T) { t.Run("a case", func(t *testing.T) { t.Error("wrong sum") }) }`,
+	"test/exits/a_test.go": `package a
+import ("fmt"; "os"; "testing")
+func TestExits(t *testing.T) { fmt.Println("last words"); os.Exit(3) }`,
+	"test/broken/a_test.go": "package a\nvar _ = misspelt",
+}
+
+// shell runs a script in dir, where $REPORT is the command.
+func shell(t *testing.T, dir, script string) (output string, ok bool) {
+	t.Helper()
+	self, err := os.Executable()
+	testkit.Must(t, err)
+	cmd := exec.Command("sh", "-c", script)
+	cmd.Dir = dir
+	cmd.Env = append(os.Environ(), asCommand+"=1", "REPORT="+self, checkVariable+"=", "MAKEFLAGS=", "ONCEMQ_SETUP=",
+		"ONCEMQ_LONG=")
+	out, err := cmd.CombinedOutput()
+	return string(out), err == nil
+}
+
+func TestEachFailureIsShownWithACommandThatRepeatsIt(t *testing.T) {
+	dir := t.TempDir()
+	for name, text := range checkout {
+		testkit.Must(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o755))
+		testkit.Must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
+	}
+	output, ok := shell(t, dir, "$REPORT run make -s")
+	if ok || !strings.HasSuffix(output, "\n1 passed, 4 failed, 1 skipped\n") {
+		t.Fatalf("success is %v after\n%s", ok, output)
+	}
+	for _, hidden := range []string{"chatter", "all is well"} {
+		if strings.Contains(output, hidden) {
+			t.Errorf("%q comes from something that passed, and is in\n%s", hidden, output)
+		}
+	}
+	if !strings.Contains(output, "1    needs root\n") {
+		t.Errorf("the skip's reason is not in\n%s", output)
+	}
+	for command, cause := range map[string]string{
+		"make bad": "no such tool",
+		"cd test && go test -count=1 ./mixed -run '^TestFails$'": "wrong sum",
+		"cd test && go test -count=1 ./exits":                    "last words",
+		"cd test && go test -count=1 ./broken":                   "misspelt",
+	} {
+		if !strings.Contains(output, "\n  "+command+"\n") || !strings.Contains(output, cause) {
+			t.Errorf("%q or %q is not in\n%s", command, cause, output)
+		}
+		if again, ok := shell(t, dir, command); ok || !strings.Contains(again, cause) {
+			t.Errorf("%s does not fail with %q:\n%s", command, cause, again)
+		}
+	}
+
+	if output, ok := shell(t, dir, "$REPORT make good"); !ok || !strings.Contains(output, " 0 failed") {
+		t.Errorf("the next check has inherited a failure:\n%s", output)
+	}
+	if output, ok := shell(t, dir, "$REPORT run false"); ok || !strings.Contains(output, " 1 failed") {
+		t.Errorf("a failure outside the tests is not reported:\n%s", output)
+	}
+}
+
+func TestParallelSubtestsCountTowardsTheirTest(t *testing.T) {
+	var out strings.Builder
+	summarize(&out, []result{
+		{Place: "a", Test: "TestSerial/one", Seconds: 4},
+		{Place: "a", Test: "TestSerial", Seconds: 5},
+		{Place: "a", Test: "TestParallel/group/one", Seconds: 3},
+		{Place: "a", Test: "TestParallel/group/two", Seconds: 3},
+		{Place: "a", Test: "TestParallel/group"},
+		{Place: "a", Test: "TestParallel"},
+	}, time.Second, false)
+	if want := "    6.0 s  a TestParallel\n    5.0 s  a TestSerial\n\n"; !strings.Contains(out.String(), want) {
+		t.Errorf("got\n%s\nwant\n%s", &out, want)
+	}
+}

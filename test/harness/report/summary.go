@@ -1,0 +1,88 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"time"
+)
+
+// slowestShown is how many of the slowest tests the summary lists.
+const slowestShown = 20
+
+// summarize prints the slowest tests, why tests were skipped, a command for each failure, and the counts.
+// broken says that the check has failed, which it can do without a result that says so.
+func summarize(w io.Writer, results []result, took time.Duration, broken bool) {
+	printSlowest(w, results)
+	printSkips(w, results)
+
+	var commands []string
+	count := map[string]int{}
+	for _, r := range results {
+		if r.Command != "" && !slices.Contains(commands, r.Command) {
+			commands = append(commands, r.Command)
+		}
+		if r.isWholeTest() {
+			count[r.Outcome]++
+		}
+	}
+	failures := len(commands)
+	if failures > 0 {
+		fmt.Fprintf(w, "\nTo repeat a failure, run its command:\n  %s\n", strings.Join(commands, "\n  "))
+	} else if broken {
+		fmt.Fprintln(w, "\nThe check failed outside any test. The reason is in its output above.")
+		failures = 1
+	}
+	fmt.Fprintf(w, "\nThat took %s. The time of each test is in %s/%s.\n", clock(took), outputDir, resultsFile)
+	fmt.Fprintf(w, "%d passed, %d failed, %d skipped\n", count[passed], failures, count[skipped])
+}
+
+// isWholeTest reports whether r belongs to a test function, and not to a subtest, a package or a make target.
+func (r result) isWholeTest() bool { return r.Test != "" && !strings.Contains(r.Test, "/") }
+
+func printSlowest(w io.Writer, results []result) {
+	// Go leaves parallel subtests out of their parent's time. A subtest ends before its parent.
+	inSubtests := map[string]float64{}
+	var tests []result
+	for _, r := range results {
+		if r.Test == "" {
+			continue
+		}
+		name := r.Place + " " + r.Test
+		r.Seconds = max(r.Seconds, inSubtests[name])
+		delete(inSubtests, name)
+		if r.isWholeTest() {
+			tests = append(tests, r)
+		} else {
+			inSubtests[r.Place+" "+path.Dir(r.Test)] += r.Seconds
+		}
+	}
+	if len(tests) == 0 {
+		return
+	}
+	slices.SortStableFunc(tests, func(a, b result) int { return cmp.Compare(b.Seconds, a.Seconds) })
+	fmt.Fprintln(w, "\nThe slowest tests, each with the sum of its subtests:")
+	for _, r := range tests[:min(len(tests), slowestShown)] {
+		fmt.Fprintf(w, "%7.1f s  %s %s\n", r.Seconds, r.Place, r.Test)
+	}
+}
+
+func printSkips(w io.Writer, results []result) {
+	skips := map[string]int{}
+	for _, r := range results {
+		if r.Reason != "" {
+			skips[r.Reason]++
+		}
+	}
+	if len(skips) == 0 {
+		return
+	}
+	fmt.Fprintln(w, "\nSkipped tests and subtests, by reason:")
+	for _, reason := range slices.Sorted(maps.Keys(skips)) {
+		fmt.Fprintf(w, "%7d    %s\n", skips[reason], reason)
+	}
+}
