@@ -17,7 +17,7 @@ const (
 	Level6 = 6 // not released yet: every change of what an entry does belongs here
 
 	// ReleasedLevel is the highest level that is frozen: its behaviour and its stored bytes never change again.
-	ReleasedLevel = Level4
+	ReleasedLevel = Level5
 	// Level is the highest level that this binary knows. New clusters start at it.
 	Level = newestLevel + nextLevels
 

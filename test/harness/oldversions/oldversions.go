@@ -23,6 +23,7 @@ var Commits = []string{
 	"22f7a1b",  // v0.2.0
 	"5258348",  // v0.3.0
 	"69d8b9a3", // v0.4.0
+	"78410a60", // v0.5.0
 }
 
 // Root returns the top directory of the checkout that contains the working directory.

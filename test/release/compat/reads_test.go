@@ -42,8 +42,8 @@ var moreArguments = map[string]string{
 // notReads are the commands that have --admin, but need more than the admin API or do not ask a node.
 var notReads = regexp.MustCompile(`^(bench|context|serve|config (check|show|diff)|msg (import|recv)|check probe)`)
 
-// unreleased are the commands for features that no released node has.
-var unreleased = regexp.MustCompile(`^(bridge|route|check standby|cluster promote)`)
+// laterFeatures are the commands for features that the first releases lack.
+var laterFeatures = regexp.MustCompile(`^(bridge|route|check standby|cluster promote)`)
 
 // TestTodaysReadCommandsWorkWithReleasedNodes finds the read commands by trying all commands on today's node: they
 // are those that send no request that changes something. During an upgrade, each must work with a released node too.
@@ -81,7 +81,7 @@ func allCommands(t *testing.T) (all [][]string) {
 	reference := string(readFile(t, filepath.Join(today.tree(t), "docs", "reference", "commands.md")))
 	for _, heading := range commandHeading.FindAllStringSubmatch(reference, -1) {
 		name, usage := heading[1], heading[2]
-		if notReads.MatchString(name) || unreleased.MatchString(name) ||
+		if notReads.MatchString(name) || laterFeatures.MatchString(name) ||
 			regexp.MustCompile("# `"+name+" [a-z]").MatchString(reference) {
 			continue // the latter only groups other commands
 		}
