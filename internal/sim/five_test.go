@@ -5,22 +5,7 @@ import "testing"
 // Five voters keep every guarantee while two fail at once, and while the cluster grows and shrinks.
 func TestFiveVoters(t *testing.T) {
 	seeds := []uint64{0, 4, 7, 8, 20, 21, 22, 23, 52, 53, 54, 55, 84, 85, 86, 87}
-	seen := map[string]int{}
-	for _, seed := range seeds {
-		r := Run(Config{Seed: seed, Five: true, Liveness: seed%4 == 0})
-		if len(r.Violations) > 0 {
-			t.Errorf("seed %d: %s", seed, r.Violations[0])
-		}
-		for what, n := range r.Coverage {
-			seen[what] += n
-		}
-	}
-	for _, what := range []string{
-		"two nodes die at once", "two nodes split off", "lasting: link",
-		"from 3 voters to 5", "from 5 voters to 3", "voter becomes a learner",
-	} {
-		if seen[what] == 0 {
-			t.Errorf("no world had: %s", what)
-		}
-	}
+	run := func(seed uint64) *Result { return Run(Config{Seed: seed, Five: true, Liveness: seed%4 == 0}) }
+	runSeeds(t, seeds, run, "two nodes die at once", "two nodes split off", "lasting: link",
+		"from 3 voters to 5", "from 5 voters to 3", "voter becomes a learner")
 }

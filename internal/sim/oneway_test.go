@@ -5,13 +5,13 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 var allPatterns = flag.Bool("all-patterns", false, "whether to try every pattern of one-way links among five nodes")
@@ -126,11 +126,10 @@ func expectServed(w *simulation) {
 }
 
 func TestClientsWorkAgainWhateverLinksFailOneWay(t *testing.T) {
-	defer debug.SetGCPercent(debug.SetGCPercent(1000)) // the runs are small and many
 	five := linkPatterns(5)
 	if !*allPatterns {
 		rand.New(rand.NewPCG(1, 1)).Shuffle(len(five), func(i, j int) { five[i], five[j] = five[j], five[i] })
-		five = five[:40]
+		five = five[:testkit.ByForm(8, 40)]
 	}
 	patterns, failed := append(linkPatterns(3), five...), 0
 	for i, p := range patterns {

@@ -12,25 +12,22 @@ import (
 func TestRealDisksLeaveNoGoroutine(t *testing.T) {
 	Run(Config{Seed: 7})
 	before := runtime.NumGoroutine()
-	for seed := uint64(17); seed < 57; seed += 10 {
+	for seed := uint64(17); seed < testkit.ByForm[uint64](27, 57); seed += 10 {
 		if r := Run(Config{Seed: seed}); r.Coverage["real disk"] == 0 {
 			t.Fatalf("seed %d has no real disk", seed)
 		}
 	}
 	if !testkit.Eventually(func() bool { return runtime.NumGoroutine() <= before }) {
-		t.Fatalf("%d goroutines before four worlds, %d after", before, runtime.NumGoroutine())
+		t.Fatalf("%d goroutines before the runs, %d after", before, runtime.NumGoroutine())
 	}
 }
 
-var same = flag.Int("same", 10, "how many seeds TestSameSeedSameBytes runs twice")
+var same = flag.Int("same", testkit.ByForm(1, 10), "how many seeds TestSameSeedSameBytes runs twice")
 
 // A seed gives the same transcript and the same network traffic each time.
 func TestSameSeedSameBytes(t *testing.T) {
-	seeds := []uint64{17, 27} // with real disks
-	for seed := range uint64(*same) {
-		seeds = append(seeds, seed)
-	}
-	for _, seed := range seeds {
+	withRealDisks := testkit.ByForm([]uint64{17}, []uint64{17, 27})
+	for _, seed := range append(withRealDisks, firstSeeds(*same)...) {
 		var a, b bytes.Buffer
 		x := Run(Config{Seed: seed, Trace: &a})
 		y := Run(Config{Seed: seed, Trace: &b})

@@ -12,23 +12,9 @@ func standbyConfig(seed uint64) Config {
 
 // Every guarantee holds through switchovers under faults, and a promoted site answers no outcome falsely.
 func TestStandbySiteKeepsTheGuarantees(t *testing.T) {
-	seen := map[string]int{}
-	for seed := range uint64(8) {
-		r := Run(standbyConfig(seed))
-		if len(r.Violations) > 0 {
-			t.Errorf("seed %d: %s", seed, r.Violations[0])
-		}
-		for what, n := range r.Coverage {
-			seen[what] += n
-		}
-	}
-	for _, what := range []string{
-		"switchover to dr", "switchover to main", "promotion loses entries", "outcome asked after a promotion",
-	} {
-		if seen[what] == 0 {
-			t.Errorf("no run had: %s", what)
-		}
-	}
+	run := func(seed uint64) *Result { return Run(standbyConfig(seed)) }
+	runSeeds(t, firstSeeds(8), run,
+		"switchover to dr", "switchover to main", "promotion loses entries", "outcome asked after a promotion")
 }
 
 func TestStandbyFindsMutants(t *testing.T) {

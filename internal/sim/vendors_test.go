@@ -5,28 +5,17 @@ import "testing"
 // Clients of other brokers' protocols get every guarantee, and their runs repeat byte for byte too.
 func TestVendorClients(t *testing.T) {
 	t.Parallel()
-	seen := map[string]int{}
-	for seed := range uint64(7) {
+	run := func(seed uint64) *Result {
 		cfg := Config{Seed: seed, Vendors: true, Liveness: seed%4 == 0}
 		r := Run(cfg)
-		if len(r.Violations) > 0 {
-			t.Errorf("seed %d: %s", seed, r.Violations[0])
-		}
 		if seed == 1 && Run(cfg).Sum != r.Sum {
 			t.Errorf("seed %d gives two different worlds", seed)
 		}
-		for what, n := range r.Coverage {
-			seen[what] += n
-		}
+		return r
 	}
-	for _, what := range []string{
+	runSeeds(t, firstSeeds(7), run,
 		"Open MQ: commit", "Open MQ: a request waits out a reconnect", "core: commit", "core: a late answer",
 		"core: a packet waits out a failover", "STOMP: commit", "STOMP: an outcome is asked for after a failover",
 		"OpenWire: commit", "OpenWire: an early answer", "OpenWire: a rollback that the token makes true",
-		"OpenWire: an acknowledgement is dropped before its commit", "OpenWire: a send is repeated",
-	} {
-		if seen[what] == 0 {
-			t.Errorf("no world had: %s", what)
-		}
-	}
+		"OpenWire: an acknowledgement is dropped before its commit", "OpenWire: a send is repeated")
 }

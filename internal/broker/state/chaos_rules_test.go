@@ -7,9 +7,10 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
-var ruleSeeds = flag.Int("rules", 16, "how many seeds TestChaosOfQueueRules runs")
+var ruleSeeds = flag.Int("rules", testkit.ByForm(4, 16), "how many seeds TestChaosOfQueueRules runs")
 
 // ruleQueues are the queues of TestChaosOfQueueRules. Link i+1 reads the i-th; the links after them read the topic.
 var ruleQueues = []string{"a", "b", "DLQ.a"}

@@ -12,6 +12,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/forward"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // chaos turns bytes from a fuzzer or a seeded generator into well-formed but arbitrary commands. It takes IDs
@@ -713,7 +714,7 @@ func runRecorded(t testing.TB, data []byte, rec *recording) {
 }
 
 var (
-	chaosSeeds = flag.Int("chaos", 40, "how many seeds TestChaos runs")
+	chaosSeeds = flag.Int("chaos", testkit.ByForm(10, 40), "how many seeds TestChaos runs")
 	chaosFrom  = flag.Int("chaosfrom", 0, "the first of them")
 )
 

@@ -2,16 +2,19 @@ package state
 
 import (
 	"go/ast"
-	"go/build"
 	"go/importer"
 	"go/parser"
 	"go/token"
 	"go/types"
+	"io"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // forbidden lists the packages that deterministic code must not import. unicode/utf8 is allowed, because it has
@@ -26,12 +29,12 @@ var forbidden = map[string]bool{
 // clocks, randomness or concurrency. Only message and selector may use floats, and they must round every result
 // with float64(). [4.3]
 func TestDeterministicSyntax(t *testing.T) {
-	findStandardLibrary(t)
-	for _, dir := range []string{
-		".", "keys", "seqnum", "slab", "timers", "../command", "../../message",
-		"../../message/selector",
-	} {
-		fset := token.NewFileSet()
+	dirs := []string{
+		".", "./keys", "./seqnum", "./slab", "./timers", "../command", "../../message", "../../message/selector",
+	}
+	fset := token.NewFileSet()
+	imports := compiledImports(t, fset, dirs)
+	for _, dir := range dirs {
 		names, err := filepath.Glob(filepath.Join(dir, "*.go"))
 		if err != nil || len(names) == 0 {
 			t.Fatal(err)
@@ -53,7 +56,7 @@ func TestDeterministicSyntax(t *testing.T) {
 			}
 		}
 		info := &types.Info{Types: make(map[ast.Expr]types.TypeAndValue)}
-		conf := types.Config{Importer: importer.ForCompiler(fset, "source", nil), Error: func(error) {}}
+		conf := types.Config{Importer: imports, Error: func(error) {}}
 		conf.Check(dir, fset, files, info) //nolint:errcheck // what other modules' types are doesn't matter here
 		for _, f := range files {
 			inspect(t, fset, f, info, strings.HasPrefix(dir, "../../message"))
@@ -61,14 +64,18 @@ func TestDeterministicSyntax(t *testing.T) {
 	}
 }
 
-// findStandardLibrary tells the source importer where the standard library is, which a binary built with
-// -trimpath does not know.
-func findStandardLibrary(t *testing.T) {
-	root, err := exec.CommandContext(t.Context(), "go", "env", "GOROOT").Output()
-	if err != nil {
-		t.Fatal(err)
+// compiledImports returns an importer for what the packages in dirs import. It reads the build cache, which is far
+// cheaper than checking the sources again.
+func compiledImports(t *testing.T, fset *token.FileSet, dirs []string) types.Importer {
+	args := append([]string{"list", "-deps", "-export", "-f", "{{.ImportPath}} {{.Export}}"}, dirs...)
+	out, err := exec.CommandContext(t.Context(), "go", args...).Output()
+	testkit.Must(t, err)
+	files := map[string]string{}
+	for line := range strings.Lines(string(out)) {
+		path, file, _ := strings.Cut(strings.TrimSpace(line), " ")
+		files[path] = file
 	}
-	build.Default.GOROOT = strings.TrimSpace(string(root))
+	return importer.ForCompiler(fset, "gc", func(path string) (io.ReadCloser, error) { return os.Open(files[path]) })
 }
 
 func inspect(t *testing.T, fset *token.FileSet, f *ast.File, info *types.Info, floats bool) {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // Repeating a TokenPut is harmless. Before the token is used it is the same token. Afterwards it admits no
@@ -106,7 +107,7 @@ type tokenModel struct {
 
 // A token admits at most one node, whichever commands are repeated in whatever order.
 func TestTokenModel(t *testing.T) {
-	for seed := range uint64(30) {
+	for seed := range testkit.ByForm[uint64](5, 30) {
 		r := rand.New(rand.NewPCG(seed, 8))
 		b := newBroker(t)
 		b.noTwin = seed%5 != 0

@@ -9,6 +9,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // model is the simplest queue that follows the guarantees: a list that is searched from the front every time.
@@ -353,7 +354,8 @@ func (g *rig) compare() {
 	}
 }
 
-var modelSeeds = flag.Int("model", 72, "seeds of TestAgainstModel")
+// Eighteen seeds have each combination of selectors, priorities and groups.
+var modelSeeds = flag.Int("model", testkit.ByForm(18, 72), "seeds of TestAgainstModel")
 
 // The queue delivers the same messages as the naive model, in the same order, and each message is in exactly
 // one place (C11, C13).

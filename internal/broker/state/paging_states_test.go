@@ -4,11 +4,13 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"runtime"
+	"slices"
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/forward"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // sendEach sends n messages, a thousand in each entry.
@@ -168,7 +170,11 @@ func TestBacklogCostsNoMoreWhenItFails(t *testing.T) {
 // The difference between two depths leaves out what a machine takes anyway.
 func TestCountedMemoryCoversPagedBacklogs(t *testing.T) {
 	const many = 32_000
+	fast := []string{"due, with priorities, groups and a TTL", "subscription in back-off"}
 	for name, fill := range backlogs {
+		if !testkit.Long() && !slices.Contains(fast, name) {
+			continue
+		}
 		measure := func(n int) (counted, taken int64) {
 			p := pagedPeer(t)
 			p.paging = nil

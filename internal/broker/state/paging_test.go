@@ -156,7 +156,7 @@ func (l *deepLoad) step() {
 
 func TestPagingChangesNothingInDeepBacklogs(t *testing.T) {
 	t.Parallel()
-	for seed := *chaosFrom; seed < *chaosFrom+max(*chaosSeeds/10, 1); seed++ {
+	for seed := *chaosFrom; seed < *chaosFrom+max(*chaosSeeds/10, 2); seed++ {
 		b := newBrokerAt(t, []uint32{command.Level2, command.Level, command.Level4, command.Level}[seed%4])
 		b.recording, b.m.entry.maxSteps, b.m.entry.minSteps = nil, 150+seed%7*100, 100
 		b.restartPagingTwin()

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"runtime/debug"
 	"strings"
 	"sync"
 	"testing"
@@ -27,6 +28,7 @@ var scenarios struct {
 }
 
 func TestMain(m *testing.M) {
+	debug.SetGCPercent(400) // the twins and their dumps are much garbage beside a small heap
 	code := m.Run()
 	if code == 0 && *recordScenarios != "" {
 		data := append(putUint([]byte(recordingHeader), command.Level), scenarios.data...)

@@ -9,15 +9,16 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/forward"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // Feature level 4 evaluates every selector on every message. A cluster that leaves that level at any point must go on
 // to deliver the same messages to the same links.
 func TestIndexedSelectorsDeliverWhatScansDeliver(t *testing.T) {
 	const operations = 250
-	for seed := range 40 {
+	for seed := range testkit.ByForm(9, 40) {
 		scanned, indexed := newSelectorRun(t, seed), newSelectorRun(t, seed)
-		indexed.noTwin = seed >= 2
+		indexed.noTwin = seed >= testkit.ByForm(1, 2)
 		for n := range operations {
 			if n == seed%3*operations/3 {
 				indexed.finalize()
