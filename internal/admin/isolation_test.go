@@ -21,7 +21,7 @@ import (
 
 var (
 	isolationSeed  = flag.Uint64("isolation.seed", 1, "first seed of TestUsersStayWithinTheirGrants")
-	isolationSeeds = flag.Uint64("isolation.seeds", 200, "number of its seeds for each feature level")
+	isolationSeeds = flag.Uint64("isolation.seeds", testkit.ByForm[uint64](20, 200), "its seeds for each feature level")
 )
 
 // These addresses belong to the owner, a user with all permissions.

@@ -139,7 +139,7 @@ func TestJoinWithoutAValidTokenIsRefused(t *testing.T) {
 	if _, err := joinIn(t, filepath.Join(t.TempDir(), "a"), guessed); !errors.Is(err, peer.ErrRefused) {
 		t.Errorf("a guessed token: %v", err)
 	}
-	const rounds = 20
+	rounds := testkit.ByForm[uint64](10, 20)
 	for range rounds {
 		key, err := certs.Directory(t.TempDir()).Key()
 		if err != nil {
@@ -267,6 +267,9 @@ func TestInitAfterACrash(t *testing.T) {
 		"not shown": nil, "no ca.crt": {"pki/ca.crt"}, "no pki": {"pki"}, "no data": {"pki", "STAMP", "log", "state", "VOTERS"},
 	} {
 		t.Run(missing, func(t *testing.T) {
+			if len(names) == 1 {
+				testkit.LongOnly(t) // the fast form has the first and the last step, because hashing passwords is slow
+			}
 			data := filepath.Join(t.TempDir(), "n1")
 			var lost Bootstrapped
 			err := Init(t.Context(), InitOptions{

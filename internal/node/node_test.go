@@ -217,7 +217,7 @@ func TestGracefulStopOfTheLeader(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const total, stopAt = 200, 50
+	total, stopAt := testkit.ByForm[uint64](100, 200), uint64(50)
 	for i := range total {
 		if i == stopAt {
 			nodes[lead].stop()

@@ -205,7 +205,7 @@ func TestUserIsKnownEverywhere(t *testing.T) {
 	for _, n := range nodes {
 		n.waitReady(t)
 	}
-	for i := range 6 {
+	for i := range testkit.ByForm(3, 6) {
 		name := fmt.Sprintf("u%d", i)
 		nodes[i%3].want(t, 201, "PUT", "/api/v1/users/"+name, `{"password":"p"}`)
 		nodes[i%3].want(t, 200, "PUT", "/api/v1/users/"+name+"/access", `{"roles":["client"]}`)

@@ -11,16 +11,17 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 const (
-	isolationMoves = 80 // of one seed
-	defaultSeeds   = 100
+	isolationMoves = 80  // of one seed
+	coveringSeeds  = 100 // enough for every move to succeed
 )
 
 var (
 	isolationSeed  = flag.Uint64("isolation.seed", 1, "first seed of the isolation test")
-	isolationSeeds = flag.Uint64("isolation.seeds", defaultSeeds, "number of its seeds")
+	isolationSeeds = flag.Uint64("isolation.seeds", testkit.ByForm[uint64](30, coveringSeeds), "number of its seeds")
 )
 
 // Intruder is a client of one protocol that tries whatever the protocol offers, whether or not its user may.
@@ -46,7 +47,7 @@ func RunIsolation(t *testing.T, driver Driver, newIntruder func(*User) Intruder)
 	}
 	t.Log(done)
 	for what, count := range done {
-		if count == 0 && *isolationSeeds >= defaultSeeds {
+		if count == 0 && *isolationSeeds >= coveringSeeds {
 			t.Errorf("no user ever succeeded in: %s", what)
 		}
 	}

@@ -123,7 +123,7 @@ func FuzzPair(f *testing.F) {
 
 // TestPairRandom runs the body of FuzzPair on fixed pseudo-random inputs.
 func TestPairRandom(t *testing.T) {
-	for seed := range uint32(3000) {
+	for seed := range testkit.ByForm[uint32](1000, 3000) {
 		x := seed*2654435761 + 1
 		ops := make([]byte, 400)
 		for i := range ops {
