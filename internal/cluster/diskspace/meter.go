@@ -132,6 +132,9 @@ func (m *Meter) NewSegmentLimit() int64 {
 	return allowance
 }
 
+// LogSpace measures the disk, and returns how many bytes are free above the log's floor. It can be negative.
+func (m *Meter) LogSpace() int64 { return m.Available() - m.config.Plan.logFloor() }
+
 // Lend lets the log's next segment take a quarter of the free space, even below the log's floor. Call it when the log
 // is waiting and the state has just been flushed: the floor is there for flushes, and a purge has to be written first.
 func (m *Meter) Lend() { m.lent.Store(true) }

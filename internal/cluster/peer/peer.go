@@ -92,7 +92,8 @@ const (
 	// NoteDigest tells the leader that the sender's digest after entry Index is Number [7.2].
 	NoteDigest
 	// NoteCapacity tells all nodes the sender's capacity. Number is the free-space level of its disk, and Index
-	// is its memory budget in bytes [8.5].
+	// is its memory budget in bytes [8.5]. Node is the first index that its log lacks if that is stuck for lack of
+	// space, and otherwise 0.
 	NoteCapacity
 	// NoteTransfer asks the leader to transfer leadership to Node, or to any voter if Node is 0.
 	NoteTransfer

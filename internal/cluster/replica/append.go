@@ -169,7 +169,7 @@ func (a *appender) write(batch wal.Append) error {
 func (a *appender) queueWhileFull(jobs []appendJob) ([]appendJob, error) {
 	for _, job := range jobs {
 		if job.message != nil {
-			a.blocked = append(a.blocked, job)
+			a.block(job)
 			continue
 		}
 		if err := a.log.Cut(job.truncate); err != nil {
@@ -177,4 +177,35 @@ func (a *appender) queueWhileFull(jobs []appendJob) ([]appendJob, error) {
 		}
 	}
 	return a.blocked, nil
+}
+
+// block adds a job to those that wait for disk space. Every heartbeat and every election causes a job without entries,
+// so such a job absorbs the previous one of its kind. It writes what one append of both would write. The jobs of the
+// failed append stay as they are.
+func (a *appender) block(job appendJob) {
+	last := len(a.blocked) - 1
+	if last < a.retryJobs || !job.onlyAnswers() || !a.blocked[last].onlyAnswers() {
+		a.blocked = append(a.blocked, job)
+		return
+	}
+	older, newer := a.blocked[last].message, job.message
+	if newer.Term == nil {
+		newer.Term = older.Term
+		newer.Vote = older.Vote
+		newer.Commit = older.Commit
+	}
+	// A response replaces the earlier ones of its type to the same node. To a peer, that looks like a lost message.
+	// This node's responses to itself each cover the earlier ones.
+	replaced := func(old *pb.Message) bool {
+		return slices.ContainsFunc(newer.Responses, func(m *pb.Message) bool {
+			return m.GetType() == old.GetType() && m.GetTo() == old.GetTo()
+		})
+	}
+	newer.Responses = append(slices.DeleteFunc(older.Responses, replaced), newer.Responses...)
+	a.blocked[last] = job
+}
+
+// onlyAnswers reports whether a job has nothing but responses and hard state.
+func (j *appendJob) onlyAnswers() bool {
+	return j.message != nil && len(j.message.Entries) == 0 && j.message.Snapshot == nil && j.syncCommit == 0
 }

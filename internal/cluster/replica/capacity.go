@@ -39,6 +39,8 @@ type capacityReport struct {
 	disk   command.Capacity
 	memory uint64
 	at     time.Duration
+	// stuckAt is the first index that the node's disk lacks, or 0 unless its log is stuck (see full_node.go).
+	stuckAt uint64
 }
 
 // capacityTracker holds the latest capacity report of each node and, on the leader, the last one proposed for
@@ -51,6 +53,9 @@ type capacityTracker struct {
 	reportAt   time.Duration
 	transferAt time.Duration
 	proposed   map[uint64]capacityReport
+
+	logWaits      bool // a write to this node's log is waiting for space
+	logWaitsSince time.Duration
 }
 
 // onDiskSpace records this node's free-space level. If the level has changed, the next report is due at once.
@@ -60,8 +65,8 @@ func (t *capacityTracker) onDiskSpace(disk command.Capacity) {
 	}
 }
 
-// onNote records another node's capacity report. The note carries the free-space level in Number, and
-// the memory budget in Index.
+// onNote records another node's capacity report. The note carries the free-space level in Number, the memory
+// budget in Index, and stuckAt in Node.
 func (t *capacityTracker) onNote(now time.Duration, from uint64, n peer.Note) {
 	if n.Number > uint64(command.CapacityFull) {
 		return // a level that only a newer version knows
@@ -69,7 +74,7 @@ func (t *capacityTracker) onNote(now time.Duration, from uint64, n peer.Note) {
 	if t.others == nil {
 		t.others = map[uint64]capacityReport{}
 	}
-	t.others[from] = capacityReport{command.Capacity(n.Number), n.Index, now}
+	t.others[from] = capacityReport{disk: command.Capacity(n.Number), memory: n.Index, at: now, stuckAt: n.Node}
 }
 
 // report sends this node's capacity to the others.
@@ -79,7 +84,7 @@ func (t *capacityTracker) report(v *raftView) {
 		for _, other := range v.others {
 			v.out.notes = append(v.out.notes, outNote{
 				other,
-				peer.Note{Kind: peer.NoteCapacity, Number: uint64(t.own.disk), Index: t.own.memory},
+				peer.Note{Kind: peer.NoteCapacity, Number: uint64(t.own.disk), Index: t.own.memory, Node: t.own.stuckAt},
 			})
 		}
 	}
@@ -130,7 +135,8 @@ func (t *capacityTracker) summarize(v *raftView) peerSpace {
 			}
 		}
 	}
-	if heard == 0 || heard < len(others) {
+	// Just after the start, the first reports are still to come. Space that the log takes meanwhile does not come back.
+	if len(others) == 0 || heard < len(others) && v.now >= capacityStale {
 		return peersUnknown
 	}
 	return peersHaveSpace
@@ -145,7 +151,7 @@ func (t *capacityTracker) propose(l *leader, node uint64, report capacityReport)
 	if t.proposed == nil {
 		t.proposed = map[uint64]capacityReport{}
 	}
-	t.proposed[node] = capacityReport{report.disk, report.memory, l.now}
+	t.proposed[node] = capacityReport{disk: report.disk, memory: report.memory, at: l.now}
 	l.proposeSystem(&command.NodeRoom{Node: command.NodeID(node), Disk: report.disk, Memory: report.memory})
 }
 
@@ -304,7 +310,7 @@ func (r *Replica) openMeter(plan diskspace.Plan) *diskspace.Meter {
 // other unneeded files, because opening the state writes to disk.
 func (r *Replica) openLogAndState(plan diskspace.Plan, logOptions wal.LogOptions) error {
 	o, level := &r.opts, r.meter.Status().Level
-	logOptions.NewSegmentLimit = r.meter.NewSegmentLimit
+	logOptions.NewSegmentLimit, logOptions.MayOutgrow = r.meter.NewSegmentLimit, r.mayOutgrow
 	log, err := r.dir.OpenLog(logOptions)
 	if err != nil {
 		return err

@@ -47,7 +47,6 @@ type consensus struct {
 	guard    logGuard
 	learner  commitLearner
 	digests  digestReports
-	capacity capacityTracker
 	jointEnd jointEnd
 
 	nextTick   time.Duration // when Raft's next tick is due

@@ -48,7 +48,7 @@
 //   - A standby site: standby.go and promotion.go.
 //   - Lagging nodes: snapshot.go and fetch.go.
 //   - Corruption: recover.go, confirm.go, lost_entries.go, digest.go and scrub.go.
-//   - Full disks: capacity.go.
+//   - Full disks: capacity.go and full_node.go.
 //
 // A Replica also runs four packages that do not depend on Raft: snapshot transfers checkpoints, recovery
 // restores a corrupt data directory, scrub looks for corruption, and diskspace watches the disk.

@@ -19,7 +19,12 @@ type lagSample struct {
 	at    time.Duration
 }
 
-const lagSampleEvery = 100 * time.Millisecond
+const (
+	lagSampleEvery = 100 * time.Millisecond
+	// maxLagSamples bounds the memory of a node that applies nothing for days. The last sample then stands for all
+	// later entries, which overstates their lag.
+	maxLagSamples = 10_000
+)
 
 // committed records the commit index in a message from the leader.
 func (l *lagMeter) committed(index uint64, kind pb.MessageType, _ time.Duration) {
@@ -48,7 +53,10 @@ func (l *lagMeter) sample(now time.Duration, applied uint64) {
 	if l.known <= applied {
 		return
 	}
-	if k := len(l.samples); k == 0 || l.samples[k-1].index < l.known && now-l.samples[k-1].at >= lagSampleEvery {
+	switch k := len(l.samples); {
+	case k == maxLagSamples:
+		l.samples[k-1].index = l.known
+	case k == 0 || l.samples[k-1].index < l.known && now-l.samples[k-1].at >= lagSampleEvery:
 		l.samples = append(l.samples, lagSample{l.known, now})
 	}
 }

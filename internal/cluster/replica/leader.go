@@ -80,6 +80,7 @@ func (l *leader) timers() {
 		l.announceSynced()
 		l.standbys.measure(l)
 		l.repeatOffers()
+		l.offerToStuckNodes()
 		l.checkClock()
 		l.nextLevelTimer()
 	}
@@ -96,10 +97,11 @@ func (l *leader) transferTo(to uint64) {
 }
 
 // transfer transfers leadership to the reachable voter with the longest log among those for which fits returns
-// true. It takes a slow node only if no other fits, and does nothing if none does.
+// true. It takes a slow node only if all others are full, and a full one last. It does nothing if none fits.
 func (l *leader) transfer(fits func(id uint64) bool) {
-	healthy := func(id uint64) bool { return fits(id) && l.health.Of(l.now, id) == health.Healthy }
-	if to := cmp.Or(l.successor(healthy), l.successor(fits)); to != 0 {
+	hasSpace := func(id uint64) bool { return fits(id) && l.capacity.of(l.now, id).disk != command.CapacityFull }
+	healthy := func(id uint64) bool { return hasSpace(id) && l.health.Of(l.now, id) == health.Healthy }
+	if to := cmp.Or(l.successor(healthy), l.successor(hasSpace), l.successor(fits)); to != 0 {
 		l.transferUntil = l.now + transferTimeout
 		l.node.TransferLeader(to)
 	}
@@ -110,7 +112,8 @@ func (l *leader) successor(fits func(id uint64) bool) (best uint64) {
 	l.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
 		votes := l.config.Role(command.NodeID(id)) == state.RoleVoter
 		reachable := l.connected[id] && !l.liveness.silent(id, l.now)
-		if id != l.self && reachable && pr.Match >= match && votes && fits(id) {
+		writes := l.capacity.of(l.now, id).stuckAt == 0 // a candidate must store its vote
+		if id != l.self && reachable && writes && pr.Match >= match && votes && fits(id) {
 			best, match = id, pr.Match
 		}
 	})
@@ -189,7 +192,8 @@ func (l *leader) onlyStandbysLag() bool {
 	only := l != nil && len(l.standbys) > 0
 	if only {
 		l.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-			only = only && (id == l.self || l.standsBy(id) || l.connected[id] && pr.State == tracker.StateReplicate)
+			follows := l.connected[id] && pr.State == tracker.StateReplicate && l.capacity.of(l.now, id).stuckAt == 0
+			only = only && (id == l.self || l.standsBy(id) || follows)
 		})
 	}
 	return only

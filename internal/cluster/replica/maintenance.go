@@ -56,6 +56,7 @@ func (s *steps) maintain(now time.Duration) error {
 	if s.opts.SafetyOff {
 		return nil
 	}
+	s.checkpointFits.Store(s.checkpointHelpsFullNode())
 	if err := s.maintainOffers(now); err != nil {
 		return err
 	}
@@ -96,7 +97,11 @@ func (s *steps) maintainOffers(now time.Duration) error {
 		if s.lowSpace.Load() {
 			slack = s.smallState
 		}
-		s.offers.dropOutsized(now, limits.OfferFor/2, state.SizeBytes(), slack)
+		unusedFor := limits.OfferFor / 2
+		if s.checkpointFits.Load() {
+			unusedFor = 0 // a full node is waiting, and a new checkpoint of a small state is cheap
+		}
+		s.offers.dropOutsized(now, unusedFor, state.SizeBytes(), slack)
 	}
 	return nil
 }
@@ -181,7 +186,7 @@ func (s *steps) neededFrom(lowSpace bool) uint64 {
 	if lowSpace {
 		retain = min(retain, lowSpaceSegments*limits.SegmentBytes)
 	}
-	if s.checkpointHelpsFullNode() {
+	if s.checkpointFits.Load() {
 		retain = min(retain, limits.SegmentBytes)
 	}
 	if size > retain {

@@ -61,6 +61,9 @@ func (g *logGuard) onSnapshot(m *pb.Message) (step bool) {
 		return true // Raft knows how to answer a deposed leader
 	case !ok || m.GetTerm() > status.GetTerm() || status.RaftState != raft.StateFollower:
 		return false // a heartbeat will update the term, and the offer will be repeated
+	case g.capacity.own.stuckAt != 0 && o.Index >= g.capacity.own.stuckAt:
+		g.fetch(o) // Raft would also count the entries that wait in memory
+		return false
 	case o.Index <= status.GetCommit():
 		return true
 	}
@@ -75,10 +78,15 @@ func (g *logGuard) onSnapshot(m *pb.Message) (step bool) {
 		m.Snapshot = older
 		return true
 	}
+	g.fetch(o)
+	return false
+}
+
+// fetch has the node fetch an offered checkpoint.
+func (g *logGuard) fetch(o Offer) {
 	g.out.fetch = &o
 	// count this as lag; heartbeats do not reveal it, because their commit index stops at this node's log
 	g.lag.known = max(g.lag.known, o.Index)
-	return false
 }
 
 // offers manages the checkpoint that this node offers to others. There is at most one at a time, in made. The
@@ -94,7 +102,7 @@ type offers struct {
 
 	made      atomic.Pointer[Offer]
 	wanted    atomic.Bool
-	need      atomic.Uint64 // the index that a recovering node's checkpoint must reach, or 0 if none is requested
+	need      atomic.Uint64 // the index that the next checkpoint must reach, or 0 if none is requested
 	touched   atomic.Bool   // a node has requested or fetched the checkpoint since the last step
 	idleSince time.Duration // when the checkpoint was last requested or fetched, or the slowest node last advanced
 	// syncedByAll is the index that every node had on disk at the last step.
@@ -132,8 +140,8 @@ func (s *offers) offered() *Offer {
 	return nil
 }
 
-// atLeast returns a checkpoint that includes entry index, for a recovering node. If there is none it returns
-// nil, and one is created as soon as that entry is applied.
+// atLeast returns a checkpoint that includes entry index, for a recovering or a full node. If there is none it
+// returns nil, and one is created as soon as that entry is applied.
 func (s *offers) atLeast(index uint64) *Offer {
 	s.touched.Store(true)
 	if o := s.made.Load(); o != nil && o.Index >= index && o.Index+1 >= s.log.FirstIndex() {

@@ -91,6 +91,7 @@ type steps struct {
 	lowSpace    atomic.Bool // disk space is low
 
 	onlyStandbysLag atomic.Bool // see leader.onlyStandbysLag
+	checkpointFits  atomic.Bool // checkpointHelpsFullNode, as of the last maintenance step
 }
 
 // newSteps creates the queues. Call load and then build to complete the result.
@@ -136,7 +137,9 @@ func (s *steps) build(identity peer.Identity, rng *rand.Rand, stream uint64) err
 	}
 	c.epoch.announcement = command.Announcement{Level: command.Level, Name: s.opts.Name, Addresses: s.opts.Addresses}
 	s.offers.log = s.log
-	s.disk = &raftStorage{log: s.log, start: s.start, conf: s.configuration(identity), offered: s.offers.offered}
+	s.disk = &raftStorage{
+		log: s.log, start: s.start, conf: s.configuration(identity), offered: s.offers.offered, offeredPast: s.offeredPast,
+	}
 	if err := c.init(s.disk, rng, stream); err != nil {
 		return err
 	}
@@ -187,7 +190,9 @@ func (s *steps) raft(clock func() time.Duration, wall int64) (wake time.Duration
 	s.takenEvents = s.events.take(s.takenEvents)
 	// Read the clock after taking the events. Otherwise a pause of the process between the two would date new
 	// events before the pause.
-	wake = s.consensus.step(clock(), wall, s.takenEvents)
+	now := clock()
+	s.consensus.capacity.onLogWaits(now, s.capacity.full.Load(), s.log.LastIndex)
+	wake = s.consensus.step(now, wall, s.takenEvents)
 	s.route(&s.consensus.out)
 	s.capacity.peers.Store(uint32(s.consensus.capacity.peerSpace))
 	s.publish()

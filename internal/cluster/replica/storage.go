@@ -59,7 +59,9 @@ type raftStorage struct {
 	// offered returns the checkpoint, a copy of the state, for a peer that needs truncated entries. It returns
 	// nil if none is ready yet.
 	offered func() *Offer
-	failed  error // the read error that has made Raft panic
+	// offeredPast is the same for a peer whose log is stuck at an index (see full_node.go).
+	offeredPast func(stuckAt uint64) *Offer
+	failed      error // the read error that has made Raft panic
 }
 
 // InitialState implements raft.Storage.
@@ -117,12 +119,17 @@ func (s *raftStorage) Snapshot() (*pb.Snapshot, error) {
 	if o == nil {
 		return nil, raft.ErrSnapshotTemporarilyUnavailable // Raft asks again after the next heartbeat
 	}
+	return s.snapshotOf(o), nil
+}
+
+// snapshotOf returns the snapshot that offers o in a MsgSnap.
+func (s *raftStorage) snapshotOf(o *Offer) *pb.Snapshot {
 	return &pb.Snapshot{
 		Data: appendOffer(nil, o, s.log.FirstIndex()),
 		Metadata: &pb.SnapshotMetadata{
 			Index: &o.Index, Term: &o.Term, ConfState: confState(&s.conf),
 		},
-	}, nil
+	}
 }
 
 // raftError translates a log error for Raft. Raft handles only truncated and unavailable entries, and panics on

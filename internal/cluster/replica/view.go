@@ -34,6 +34,7 @@ type raftView struct {
 	progress    progress // the apply step's latest report
 	lag         lagMeter
 	health      healthWatch
+	capacity    capacityTracker
 
 	config    state.Configuration // the configuration that Raft is using
 	others    []uint64            // the other nodes in the configuration, ascending

@@ -178,3 +178,19 @@ func TestIdleLogRemovesItsSpareSegments(t *testing.T) {
 		}
 	}
 }
+
+func TestAppendOutgrowsASegmentOnlyWithPermission(t *testing.T) {
+	var spare int64
+	d, l, err := dirtest.OpenDirLog(testdisk.NewCrashDisk(),
+		wal.LogOptions{SegmentBytes: 64 << 10, MayOutgrow: func(extra int64) bool { return extra <= spare }})
+	testkit.Must(t, err)
+	large := wal.Append{
+		State: wal.HardState{Term: 1}, Entries: []wal.Entry{{Index: 1, Term: 1, Data: make([]byte, 100<<10)}},
+	}
+	if err := l.Append(large); !errors.Is(err, storage.ErrFull) || l.LastIndex() != 0 {
+		t.Errorf("without spare space: %v, last index %d", err, l.LastIndex())
+	}
+	spare = 64 << 10
+	testkit.Must(t, l.Append(large))
+	testkit.Must(t, errors.Join(l.Close(), d.Close()))
+}

@@ -57,6 +57,9 @@ type LogOptions struct {
 	// than SegmentBytes, the segment is made smaller. An append that does not fit then fails as on a full disk.
 	// If NewSegmentLimit is nil, the disk is the only limit.
 	NewSegmentLimit func() int64
+	// MayOutgrow reports whether an append that is larger than a whole segment may take extra bytes more. If not, the
+	// append fails with ErrFull. If MayOutgrow is nil, the disk is the only limit.
+	MayOutgrow func(extra int64) bool
 	// NoSync skips the syncs of appended data. It is for tests, and for the demo's --safety off.
 	NoSync bool
 }
@@ -231,7 +234,9 @@ func (l *Log) write(a Append, state HardState) (*segment, error) {
 			return seg, err
 		}
 		l.encode(seg, a, state, true)
-		seg.size = max(seg.size, int64(len(l.buf)))
+		if err := l.enlarge(seg, int64(len(l.buf))); err != nil {
+			return seg, err
+		}
 	}
 	offset := seg.end
 	if _, err := seg.file.WriteAt(l.buf, offset); err != nil {

@@ -45,3 +45,12 @@ func (l *Log) allocate(seg *segment, least int64) error {
 		seg.size = roundUp(seg.size / 2)
 	}
 }
+
+// enlarge raises an unused segment's capacity to size, if it is smaller and MayOutgrow allows that.
+func (l *Log) enlarge(seg *segment, size int64) error {
+	if size > seg.size && l.opts.MayOutgrow != nil && !l.opts.MayOutgrow(size-seg.size) {
+		return fsys.ErrNoSpace
+	}
+	seg.size = max(seg.size, size)
+	return nil
+}

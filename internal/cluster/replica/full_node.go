@@ -1,0 +1,73 @@
+package replica
+
+import (
+	"time"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+)
+
+// A node whose disk is full before the others' cannot write the sends that precede a purge in the log. It needs a
+// checkpoint, but Raft cannot find that out: all its answers to appends wait behind the write that has no space, and
+// the entries in its memory make it look up to date.
+//
+// So the node says in its capacity report where its log is stuck. The leader offers it a checkpoint without asking
+// Raft, and the node compares the offer with its disk. Neither acknowledges anything, so safety is not affected.
+
+// logStuckAfter is how long a write waits for disk space before the log counts as stuck. A shorter wait is not worth a
+// checkpoint, whose installation closes the node's clients.
+const logStuckAfter = 5 * time.Second
+
+// onLogWaits records whether a write to the log is waiting for space. last returns the last index on disk. If the log
+// has become stuck or free, the next report is due at once.
+func (t *capacityTracker) onLogWaits(now time.Duration, waits bool, last func() uint64) {
+	if !waits || !t.logWaits {
+		t.logWaitsSince = now
+	}
+	t.logWaits = waits
+	var stuckAt uint64
+	if now-t.logWaitsSince >= logStuckAfter {
+		stuckAt = last() + 1
+	}
+	if stuckAt != t.own.stuckAt {
+		t.own.stuckAt, t.reportAt = stuckAt, 0
+	}
+}
+
+// of returns another node's report, or the zero value if there is no recent one.
+func (t *capacityTracker) of(now time.Duration, node uint64) capacityReport {
+	if report := t.others[node]; now-report.at < capacityStale {
+		return report
+	}
+	return capacityReport{}
+}
+
+// offerToStuckNodes offers a checkpoint to each node whose log is stuck, if one can help it.
+func (l *leader) offerToStuckNodes() {
+	for _, id := range l.others {
+		stuckAt := l.capacity.of(l.now, id).stuckAt
+		if stuckAt == 0 || stuckAt > l.progress.index {
+			continue
+		}
+		if o := l.storage.offeredPast(stuckAt); o != nil {
+			l.out.sends = append(l.out.sends, &pb.Message{
+				Type: pb.MsgSnap.Enum(), From: new(l.self), To: new(id), Term: new(l.term), Snapshot: l.storage.snapshotOf(o),
+			})
+		}
+	}
+}
+
+// offeredPast returns a checkpoint for a node that has no space for the entry stuckAt, or nil if none is ready yet.
+// It also returns nil while the log has that entry and the state is large. Such a checkpoint would hardly fit, and
+// would keep the files of consumed messages on this disk.
+func (s *steps) offeredPast(stuckAt uint64) *Offer {
+	if stuckAt >= s.log.FirstIndex() && !s.checkpointFits.Load() {
+		return nil
+	}
+	return s.offers.atLeast(stuckAt)
+}
+
+// mayOutgrow reports whether an append may take extra bytes beyond a segment. While the others have space, it may not
+// go below the log's floor, because this node will need that space for a checkpoint.
+func (r *Replica) mayOutgrow(extra int64) bool {
+	return peerSpace(r.capacity.peers.Load()) != peersHaveSpace || extra <= r.meter.LogSpace()
+}
