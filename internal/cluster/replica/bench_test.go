@@ -9,6 +9,10 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/cli/localcluster"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // BenchmarkRaw measures synced writes of 1 KB commands to the leader of three in-process nodes. Each writer
@@ -16,7 +20,12 @@ import (
 func BenchmarkRaw(b *testing.B) {
 	for _, writers := range []int{1, 16, 256} {
 		b.Run(fmt.Sprint(writers), func(b *testing.B) {
-			c := newCluster(b, 3, nil)
+			addresses, err := localcluster.FreeAddrs(3)
+			testkit.Must(b, err)
+			peers := map[command.NodeID]string{1: addresses[0], 2: addresses[1], 3: addresses[2]}
+			c := newCluster(b, 3, func(o *Options) { // with real sockets, syncs and limits
+				o.Peers, o.Listener, o.Dial, o.FS, o.Limits = peers, nil, nil, nil, Limits{}
+			})
 			w := c.leader().RawWriter()
 			text := strings.Repeat("x", 1000)
 			var left atomic.Int64

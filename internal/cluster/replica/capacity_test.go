@@ -11,6 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/cluster/diskspace"
 	"github.com/oncemq/oncemq/internal/storage/fsys"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
@@ -39,7 +40,9 @@ func newFullDisks(pathPart string) *fullDisks {
 // A full disk stops no node. A full leader transfers leadership, one full node does not hold up the cluster,
 // and two make writes wait. Once there is space again, everything continues and nothing is lost.
 // Covers rows 49 and 50 of faults.md.
-func TestFullDisksStall(t *testing.T) {
+func TestFullDisksStall(t *testing.T) { testdisk.InSimulatedTime(t, testFullDisksStall) }
+
+func testFullDisksStall(t *testing.T) {
 	disks := newFullDisks("")
 	c := newCluster(t, 3, func(o *Options) {
 		realMachine(o)
@@ -92,7 +95,9 @@ func TestFullDisksStall(t *testing.T) {
 }
 
 // A node that is killed with a full disk catches up when it restarts with free space.
-func TestKilledWithAFullDisk(t *testing.T) {
+func TestKilledWithAFullDisk(t *testing.T) { testdisk.InSimulatedTime(t, testKilledWithAFullDisk) }
+
+func testKilledWithAFullDisk(t *testing.T) {
 	disks := newFullDisks("/log/") // only the log, because a waiting write of Pebble ends only with the process
 	c := newCluster(t, 3, func(o *Options) { realMachine(o); o.FS = disks.files[o.Node] })
 	m := c.follower()
@@ -110,7 +115,9 @@ func TestKilledWithAFullDisk(t *testing.T) {
 
 // The reserve is released when the disk is nearly full, and recreated when there is space. On a single node,
 // that disk decides the cluster's level.
-func TestReserveIsGivenBack(t *testing.T) {
+func TestReserveIsGivenBack(t *testing.T) { testdisk.InSimulatedTime(t, testReserveIsGivenBack) }
+
+func testReserveIsGivenBack(t *testing.T) {
 	disk := &testdisk.SmallDisk{FS: testdisk.NewMemFS()}
 	disk.Free.Store(500 << 20)
 	c := newCluster(t, 1, func(o *Options) { realMachine(o); o.FS, o.Limits.ReserveBytes = disk, 40<<20 })
@@ -127,19 +134,18 @@ func TestReserveIsGivenBack(t *testing.T) {
 	want(command.CapacityLow, 40<<20)
 	disk.Free.Store(50 << 20)
 	want(command.CapacityFull, 0)
-	disk.Free.Store(78 << 20) // 38 MiB if the reserve were recreated
-	select {
-	case <-time.After(1500 * time.Millisecond):
-	case err := <-m.ran:
-		t.Fatal(err)
-	}
+	disk.Free.Store(78 << 20)         // 38 MiB if the reserve were recreated
+	testdisk.Advance(2 * time.Second) // the disk is measured once a second
+	testkit.Must(t, m.Live())
 	want(command.CapacityFull, 0)
 	disk.Free.Store(500 << 20)
 	want(command.CapacityOK, 40<<20)
 }
 
 // Each node's memory budget reaches the state on all nodes, and the smallest one applies.
-func TestMemoryBudget(t *testing.T) {
+func TestMemoryBudget(t *testing.T) { testdisk.InSimulatedTime(t, testMemoryBudget) }
+
+func testMemoryBudget(t *testing.T) {
 	c := newCluster(t, 3, func(o *Options) { realMachine(o); o.Limits.StateBytes = int64(o.Node) << 30 })
 	c.wait("the smallest budget", func() bool {
 		for _, m := range c.nodes {
@@ -170,34 +176,75 @@ func TestTooSmallDiskIsRefusedUnlessTheDirectoryHasRunOnIt(t *testing.T) {
 	}
 }
 
-// A node whose disk is smaller than the others' cannot write the sends that precede a purge in the log.
+// A node whose disk is smaller than the others' cannot write the sends that precede a purge in the log. It catches up
+// while the cluster is idle.
 func TestFullNodeSkipsPurgedMessages(t *testing.T) {
+	for name, lag := range map[string]fullNodeLag{
+		"beyond the bytes in flight":       {bytes: maxInflightBytes + 1<<20, long: true},
+		"within the leader's last segment": {bytes: 1},
+		"with a new leader":                {bytes: 3 << 20, election: true},
+		"after a checkpoint did not fit":   {bytes: 3 << 20, retain: 1 << 20, beforePurge: 2 * logStuckAfter},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if lag.long {
+				testkit.LongOnly(t)
+			}
+			testdisk.InSimulatedTime(t, lag.catchUp)
+		})
+	}
+}
+
+// fullNodeLag describes what happens between the moment when a node's disk is full and the purge.
+type fullNodeLag struct {
+	bytes       int // of further messages
+	election    bool
+	retain      int64 // Limits.RetainBytes
+	beforePurge time.Duration
+	long        bool // the case runs only in the long form
+}
+
+func (lag fullNodeLag) catchUp(t *testing.T) {
 	disk := testdisk.NewCrashDisk()
 	disk.SetCapacity(12 << 20)
 	boxes := map[command.NodeID]*chanMailbox{}
 	c := newCluster(t, 3, func(o *Options) {
 		realMachine(o)
-		o.Limits.SegmentBytes, o.Limits.MaintainEvery, o.Limits.ReserveBytes = 1<<20, 20*time.Millisecond, 1<<20
+		o.Limits.SegmentBytes, o.Limits.ReserveBytes = 1<<20, 1<<20
+		o.Limits.RetainBytes = lag.retain
 		boxes[o.Node] = &chanMailbox{make(chan command.Effect, 1000), make(chan command.Epoch, 10)}
 		o.Mailbox = boxes[o.Node]
 		if o.Node == 3 {
 			o.FS, o.testAnyDisk = disk, true
-		} else {
-			o.FS = testdisk.NewCrashDisk()
 		}
 	})
 	n := &smallNode{Replica: c.nodes[1].Replica, t: t, box: boxes[1], disk: disk}
 	n.connect()
 	n.request(&command.QueueCreate{Name: smallQueues[0]})
-	for range 20 {
-		n.send(func() (queue, size int) { return 0, 100_000 }, 1<<20)
-	}
+	traffic := func() (queue, size int) { return 0, 100_000 }
 	full := c.nodes[3]
-	c.wait("the small disk is full", func() bool { return full.CapacityStatus().Waiting })
+	c.wait("the small disk is full", func() bool {
+		n.send(traffic, 1)
+		return full.CapacityStatus().Waiting
+	})
+	n.send(traffic, lag.bytes)
+	if lag.election {
+		c.wait("a node with space leads", func() bool { return c.leader() != full })
+		old := c.leader()
+		testkit.Must(t, old.Transfer(t.Context(), 3-old.id))
+	}
+	testdisk.Advance(lag.beforePurge)
 	n.request(&command.QueuePurge{Name: smallQueues[0]})
-	c.wait("it has fetched a checkpoint", func() bool { return errors.Is(full.Live(), ErrInstalled) })
-	c.kill(3)
-	full = c.start(3)
+	purged, purgedAt := n.Status().Applied, time.Now()
+	c.wait("it has applied the purge", func() bool {
+		if errors.Is(full.Live(), ErrInstalled) {
+			c.kill(3)
+			full = c.start(3)
+		}
+		return full.Status().Applied >= purged
+	})
+	if took := time.Since(purgedAt); took >= full.opts.Limits.OfferFor/2 {
+		t.Errorf("it took %v, so it has waited for a checkpoint to expire", took)
+	}
 	c.awaitSameDigest()
 	c.wait("it has space again", func() bool { return full.CapacityStatus().Disk == command.CapacityOK })
 }

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -14,10 +13,12 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/cli/localcluster"
+	"github.com/oncemq/oncemq/internal/storage/fsys"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
-// cluster runs replicas in this process, connected over loopback.
+// cluster runs replicas in this process, connected by a network in memory. Its tests run in simulated time, which
+// passes only while all goroutines wait. So no timeout ends because the machine is slow.
 type cluster struct {
 	t     testing.TB
 	peers map[command.NodeID]string
@@ -70,32 +71,30 @@ func (b *recordingMailbox) counts() (got, begun, ended int) {
 	return len(b.got), len(b.epochs), len(b.ends)
 }
 
-// freeAddrs returns n addresses that stay free while their node is down. Their ports are outside the ephemeral
-// range, so no outgoing connection can take them.
-func freeAddrs(t testing.TB, n int) []string {
-	t.Helper()
-	addrs, err := localcluster.FreeAddrs(n)
-	if err != nil {
-		t.Fatal(err)
+// emptyCluster returns a cluster without nodes.
+func emptyCluster(t testing.TB, opts func(*Options)) *cluster {
+	return &cluster{
+		t: t, peers: map[command.NodeID]string{}, dirs: map[command.NodeID]string{},
+		nodes: map[command.NodeID]*member{}, wire: newWire(new(memNetwork)), opts: opts,
 	}
-	return addrs
+}
+
+// place gives a node an address and a directory.
+func (c *cluster) place(id command.NodeID) {
+	c.peers[id], c.dirs[id] = fmt.Sprintf("node-%d:1", id), c.t.TempDir()
+	c.t.Cleanup(func() { // runs before the directory is removed
+		if m := c.nodes[id]; m != nil {
+			_ = m.Close() // a test may have broken its disk
+		}
+	})
 }
 
 // newCluster bootstraps a cluster of size nodes, and waits until all are ready.
 func newCluster(t testing.TB, size int, opts func(*Options)) *cluster {
-	c := &cluster{
-		t: t, peers: map[command.NodeID]string{}, dirs: map[command.NodeID]string{},
-		nodes: map[command.NodeID]*member{}, wire: newWire(), opts: opts,
+	c := emptyCluster(t, opts)
+	for id := range command.NodeID(size) {
+		c.place(id + 1)
 	}
-	for i, addr := range freeAddrs(t, size) {
-		id := command.NodeID(i + 1)
-		c.peers[id], c.dirs[id] = addr, t.TempDir()
-	}
-	t.Cleanup(func() {
-		for _, m := range c.nodes {
-			m.Close()
-		}
-	})
 	for id := range c.peers {
 		c.start(id)
 	}
@@ -111,12 +110,13 @@ func (c *cluster) options(id command.NodeID, b *recordingMailbox) Options {
 		out = os.Stderr
 	}
 	own := c.peers[id]
+	listener, err := c.wire.network.listen(own)
+	testkit.Must(c.t, err)
 	o := Options{
+		Listener: listener, FS: unsyncedFS{fsys.Default}, Limits: Limits{SegmentBytes: 256 << 10},
 		Node: id, Peers: c.peers, Dir: c.dirs[id], Mailbox: b, testMachine: newCountingMachine,
 		Logger: slog.New(slog.NewTextHandler(out, nil)).With("node", uint64(id)),
-		Dial: func(ctx context.Context, address string) (net.Conn, error) {
-			return c.wire.dial(ctx, own, address)
-		},
+		Dial:   func(_ context.Context, address string) (net.Conn, error) { return c.wire.dial(own, address) },
 	}
 	if c.opts != nil {
 		c.opts(&o)
@@ -160,7 +160,9 @@ func (c *cluster) kill(id command.NodeID) {
 
 func (c *cluster) wait(what string, ok func() bool) {
 	c.t.Helper()
-	deadline := time.Now().Add(30 * time.Second)
+	deadline := time.Now().Add(testkit.Patience)
+	poll := time.NewTicker(time.Millisecond)
+	defer poll.Stop()
 	for !ok() {
 		if time.Now().After(deadline) {
 			for _, m := range c.nodes {
@@ -168,24 +170,7 @@ func (c *cluster) wait(what string, ok func() bool) {
 			}
 			c.t.Fatalf("never: %s", what)
 		}
-		c.restartDiverged()
-		<-time.After(time.Millisecond)
-	}
-}
-
-// restartDiverged restarts every node that has stopped with ErrDiverged. With safety off, an unplanned election
-// on a busy machine is enough to cause that.
-func (c *cluster) restartDiverged() {
-	for id, m := range c.nodes {
-		select {
-		case err := <-m.ran:
-			m.ran <- err
-			if errors.Is(err, ErrDiverged) {
-				m.Close()
-				c.start(id)
-			}
-		default:
-		}
+		<-poll.C
 	}
 }
 
@@ -225,9 +210,9 @@ func (c *cluster) follower() *member {
 	return nil
 }
 
-// shortCtx returns a context that ends after 10 s, so that a test fails with a message instead of hanging.
+// shortCtx returns a context that ends in time, so that a test fails with a message instead of hanging.
 func (c *cluster) shortCtx() context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), testkit.Patience)
 	c.t.Cleanup(cancel)
 	return ctx
 }
@@ -264,6 +249,8 @@ func (c *cluster) awaitSameBodies() uint64 {
 
 // wire is the network between the members. Each direction can be cut separately.
 type wire struct {
+	network *memNetwork
+
 	mu    sync.Mutex
 	cut   map[string]bool // from+">"+to
 	conns map[*wiredConn]struct{}
@@ -275,15 +262,16 @@ type wiredConn struct {
 	way  string
 }
 
-func newWire() *wire { return &wire{cut: map[string]bool{}, conns: map[*wiredConn]struct{}{}} }
+func newWire(network *memNetwork) *wire {
+	return &wire{network: network, cut: map[string]bool{}, conns: map[*wiredConn]struct{}{}}
+}
 
-func (w *wire) dial(ctx context.Context, from, to string) (net.Conn, error) {
+func (w *wire) dial(from, to string) (net.Conn, error) {
 	way := from + ">" + to
 	if w.isCut(way) {
 		return nil, fmt.Errorf("dialling: %w", timeoutError{})
 	}
-	var d net.Dialer
-	conn, err := d.DialContext(ctx, "tcp", to)
+	conn, err := w.network.dial(to)
 	if err != nil {
 		return nil, err
 	}

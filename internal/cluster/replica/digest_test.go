@@ -16,6 +16,7 @@ import (
 	"github.com/oncemq/oncemq/internal/cluster/stored"
 	"github.com/oncemq/oncemq/internal/storage"
 	"github.com/oncemq/oncemq/internal/storage/kv"
+	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
 // disagreeingMachine is the real state machine, except that an entry containing "no two agree" makes it report
@@ -42,6 +43,10 @@ func (m *disagreeingMachine) Apply(index uint64, entry []byte, out state.Changes
 // If no two digests agree, every node marks its directory as corrupt. After a restart it neither votes nor
 // serves, until the operator has chosen one node to continue with [7.2].
 func TestAllNodesStopIfNoTwoDigestsAgree(t *testing.T) {
+	testdisk.InSimulatedTime(t, testAllNodesStopIfNoTwoDigestsAgree)
+}
+
+func testAllNodesStopIfNoTwoDigestsAgree(t *testing.T) {
 	c := newCluster(t, 3, func(o *Options) { o.testMachine = newDisagreeingMachine })
 	leader := c.leader() // the leader learns first that an entry is committed
 	if _, err := leader.Request(t.Context(), &command.QueueCreate{Name: "before"}); err != nil {
@@ -101,7 +106,8 @@ func TestAllNodesStopIfNoTwoDigestsAgree(t *testing.T) {
 		t.Fatal(err)
 	}
 	alone := newCluster(t, 0, func(o *Options) { o.testMachine = nil })
-	alone.peers[chosen], alone.dirs[chosen] = "alone", c.dirs[chosen]
+	alone.place(chosen)
+	alone.dirs[chosen] = c.dirs[chosen]
 	m := alone.start(chosen)
 	alone.wait("the chosen one is ready", func() bool { return m.Ready() == nil })
 	if err := m.Read(t.Context(), func(s *state.Machine) {

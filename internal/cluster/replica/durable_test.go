@@ -6,10 +6,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/storage/fsys"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
@@ -69,7 +71,10 @@ func (g *gates) options(o *Options) {
 
 // A command is answered only after a majority has it on disk, whichever two disks are blocked (C14).
 func TestNothingIsAnsweredBeforeAMajoritySynced(t *testing.T) {
-	t.Parallel() // the test mostly waits
+	testdisk.InSimulatedTime(t, testNothingIsAnsweredBeforeAMajoritySynced)
+}
+
+func testNothingIsAnsweredBeforeAMajoritySynced(t *testing.T) {
 	g := &gates{shut: map[command.NodeID]chan struct{}{}}
 	c := newCluster(t, 3, g.options)
 	t.Cleanup(g.openAll) // runs before the nodes are closed
@@ -110,20 +115,17 @@ func TestNothingIsAnsweredBeforeAMajoritySynced(t *testing.T) {
 
 // A vote counts only once it is on disk, so a candidate is not elected while its only other voter cannot write
 // (C14).
-func TestVoteWaitsForTheDisk(t *testing.T) {
-	t.Parallel() // the test mostly waits
+func TestVoteWaitsForTheDisk(t *testing.T) { testdisk.InSimulatedTime(t, testVoteWaitsForTheDisk) }
+
+func testVoteWaitsForTheDisk(t *testing.T) {
 	g := &gates{shut: map[command.NodeID]chan struct{}{}}
 	c := newCluster(t, 3, g.options)
 	t.Cleanup(g.openAll) // runs before the nodes are closed
 	held := c.follower()
 	g.close(held.id)
 	c.kill(c.leader().id)
-	for end := time.After(time.Second); end != nil; {
-		select {
-		case <-end:
-			end = nil
-		case <-time.After(5 * time.Millisecond):
-		}
+	for range 200 {
+		time.Sleep(5 * time.Millisecond)
 		for _, m := range c.nodes {
 			if s := m.Status(); s.Role == roleLeader {
 				t.Fatalf("node %d leads term %d; the vote of node %d isn't on disk", m.id, s.Term, held.id)
@@ -135,8 +137,9 @@ func TestVoteWaitsForTheDisk(t *testing.T) {
 }
 
 // All nodes lose power at once under load. Every answered command survives, and none is applied twice (C14).
-func TestPowerLoss(t *testing.T) {
-	t.Parallel() // the test mostly waits
+func TestPowerLoss(t *testing.T) { testdisk.InSimulatedTime(t, testPowerLoss) }
+
+func testPowerLoss(t *testing.T) {
 	disks := map[command.NodeID]fsys.FS{}
 	for id := command.NodeID(1); id <= 3; id++ {
 		disks[id] = testdisk.NewMemFS()
@@ -149,7 +152,7 @@ func TestPowerLoss(t *testing.T) {
 	})
 	t.Cleanup(g.openAll)
 	total := uint64(0)
-	for round := range 6 {
+	for round := range testkit.ByForm(2, 6) {
 		var answered, begun atomic.Uint64
 		stop := make(chan struct{})
 		var wg sync.WaitGroup
@@ -179,7 +182,7 @@ func TestPowerLoss(t *testing.T) {
 			g.close(id)
 		}
 		c.wait("all disks standing still", g.stopped)
-		<-time.After(20 * time.Millisecond) // the third node may still be writing
+		synctest.Wait() // the third node may still be writing
 		least := total + answered.Load()
 		images := map[command.NodeID]fsys.FS{}
 		for id, disk := range disks {

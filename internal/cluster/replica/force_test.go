@@ -52,7 +52,9 @@ func lostCluster(t *testing.T) (files fsys.FS, dir string, survivor command.Node
 
 // After two of three nodes are lost, the third continues alone on a new timeline with all of its data. It knows
 // no session of the old timeline, and has no other members [8.7].
-func TestForceNewCluster(t *testing.T) {
+func TestForceNewCluster(t *testing.T) { testdisk.InSimulatedTime(t, testForceNewCluster) }
+
+func testForceNewCluster(t *testing.T) {
 	files, dir, id, session := lostCluster(t)
 	before, err := offline.Preview(files, dir)
 	if err != nil || before.Last < 23 || before.Commit > before.Last || before.Node != id ||
@@ -76,7 +78,8 @@ func TestForceNewCluster(t *testing.T) {
 		realMachine(o)
 		o.Mailbox, o.FS = box, files
 	})
-	c.peers[id], c.dirs[id] = "alone", dir
+	c.place(id)
+	c.dirs[id] = dir
 	m := c.start(id)
 	c.wait("the survivor is ready", func() bool { return m.Ready() == nil })
 	err = m.Read(t.Context(), func(s *state.Machine) {
@@ -107,6 +110,10 @@ func TestForceNewCluster(t *testing.T) {
 // A survivor with a corrupt log keeps the entries before the corruption, and reports what it loses. One with a
 // corrupt state rebuilds it, if the log still starts at the first entry.
 func TestForceNewClusterFromCorruptDirectory(t *testing.T) {
+	testdisk.InSimulatedTime(t, testForceNewClusterFromCorruptDirectory)
+}
+
+func testForceNewClusterFromCorruptDirectory(t *testing.T) {
 	files, dir, _, _ := lostCluster(t)
 	whole, err := offline.Preview(files, dir)
 	if err != nil {

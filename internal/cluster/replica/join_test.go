@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"testing"
 	"time"
@@ -12,6 +11,8 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/storage/datadir"
+	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
 // dynamicCluster is a cluster whose members can be added and removed.
@@ -24,7 +25,7 @@ type dynamicCluster struct {
 // newDynamicCluster bootstraps a cluster of size nodes with the real state machine.
 func newDynamicCluster(t *testing.T, size int, opts func(*Options)) *dynamicCluster {
 	g := &dynamicCluster{initial: map[command.NodeID]string{}}
-	g.cluster = &cluster{t: t, peers: map[command.NodeID]string{}, dirs: map[command.NodeID]string{}, nodes: map[command.NodeID]*member{}, wire: newWire()}
+	g.cluster = emptyCluster(t, nil)
 	g.opts = func(o *Options) {
 		realMachine(o)
 		o.Name = fmt.Sprintf("n%d", o.Node)
@@ -35,10 +36,6 @@ func newDynamicCluster(t *testing.T, size int, opts func(*Options)) *dynamicClus
 			o.Peers = g.initial
 		} else {
 			o.Peers = nil
-		}
-		var err error
-		if o.Listener, err = net.Listen("tcp", g.peers[o.Node]); err != nil {
-			t.Fatal(err)
 		}
 		if opts != nil {
 			opts(o)
@@ -53,16 +50,6 @@ func newDynamicCluster(t *testing.T, size int, opts func(*Options)) *dynamicClus
 	}
 	g.ready()
 	return g
-}
-
-// place allocates an address and a directory for a node.
-func (g *dynamicCluster) place(id command.NodeID) {
-	g.peers[id], g.dirs[id] = freeAddrs(g.t, 1)[0], g.t.TempDir()
-	g.t.Cleanup(func() { // runs before the directory is removed
-		if m := g.nodes[id]; m != nil {
-			m.Close()
-		}
-	})
 }
 
 // request proposes a command through any ready member, and repeats it if the answer is lost.
@@ -154,7 +141,7 @@ func (g *dynamicCluster) awaitExit(id command.NodeID, want error) {
 		if !errors.Is(err, want) {
 			g.t.Errorf("node %d ended with %v, want %v", id, err, want)
 		}
-	case <-time.After(20 * time.Second):
+	case <-time.After(testkit.Patience):
 		g.t.Fatalf("node %d doesn't end", id)
 	}
 	delete(g.nodes, id)
@@ -189,6 +176,10 @@ func (g *dynamicCluster) requireQueues(names ...string) {
 // A single node grows to three. The second node stays a learner, and with the third all become voters. Any one
 // of them may then fail [8.8].
 func TestSingleNodeGrowsToThree(t *testing.T) {
+	testdisk.InSimulatedTime(t, testSingleNodeGrowsToThree)
+}
+
+func testSingleNodeGrowsToThree(t *testing.T) {
 	g := newDynamicCluster(t, 1, nil)
 	g.createQueue("one")
 	if ok, why := g.nodes[1].Status().MayStop, g.nodes[1].Status().Stop; !ok || why == "" {
@@ -233,7 +224,9 @@ func TestSingleNodeGrowsToThree(t *testing.T) {
 }
 
 // A dead node is replaced. If it comes back it is told so and stops, on every start.
-func TestReplaceDead(t *testing.T) {
+func TestReplaceDead(t *testing.T) { testdisk.InSimulatedTime(t, testReplaceDead) }
+
+func testReplaceDead(t *testing.T) {
 	g := newDynamicCluster(t, 3, nil)
 	g.kill(3)
 	g.join(3)
@@ -253,7 +246,9 @@ func TestReplaceDead(t *testing.T) {
 
 // The leader itself is replaced. It transfers leadership during the change, and then stops as a removed node
 // [8.8].
-func TestReplaceLeader(t *testing.T) {
+func TestReplaceLeader(t *testing.T) { testdisk.InSimulatedTime(t, testReplaceLeader) }
+
+func testReplaceLeader(t *testing.T) {
 	g := newDynamicCluster(t, 3, nil)
 	old := g.leader().id
 	g.join(old)
@@ -272,6 +267,10 @@ func TestReplaceLeader(t *testing.T) {
 
 // Two of three nodes leave together, including the leader, and the third continues alone [8.8].
 func TestThreeNodesShrinkToOne(t *testing.T) {
+	testdisk.InSimulatedTime(t, testThreeNodesShrinkToOne)
+}
+
+func testThreeNodesShrinkToOne(t *testing.T) {
 	g := newDynamicCluster(t, 3, nil)
 	l := g.leader().id
 	stays := l%3 + 1
@@ -296,7 +295,9 @@ func TestThreeNodesShrinkToOne(t *testing.T) {
 }
 
 // A node that joins after the log was truncated gets a checkpoint, which includes the configuration [6.4].
-func TestJoinBySnapshot(t *testing.T) {
+func TestJoinBySnapshot(t *testing.T) { testdisk.InSimulatedTime(t, testJoinBySnapshot) }
+
+func testJoinBySnapshot(t *testing.T) {
 	g := newDynamicCluster(t, 3, smallLogs)
 	for i := range 100 {
 		g.createQueue(fmt.Sprintf("%03d%0240d", i, i))
@@ -329,54 +330,61 @@ func TestJoinBySnapshot(t *testing.T) {
 func TestPartitionInChange(t *testing.T) {
 	for _, at := range []state.Role{state.RoleLearner, state.RoleVoter} {
 		t.Run(at.String(), func(t *testing.T) {
-			g := newDynamicCluster(t, 3, nil)
-			l := g.leader()
-			out := l.id%3 + 1
-			g.createQueue("before")
-			m := g.join(out)
-			g.wait("the change", func() bool {
-				for _, p := range l.Status().Peers {
-					if p.Node == m.id && p.Role >= at {
-						return true
-					}
-				}
-				return false
-			})
-			g.isolate(l.id, true)
-			g.wait("another leader", func() bool {
-				for id, n := range g.nodes {
-					if st := n.Status(); id != l.id && st.Role == roleLeader {
-						return true
-					}
-				}
-				return false
-			})
-			cut := g.nodes[l.id]
-			delete(g.nodes, l.id)
-			g.wait("a write", func() bool {
-				for _, n := range g.nodes {
-					if n.Ready() == nil {
-						ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-						defer cancel()
-						e, err := n.Request(ctx, &command.QueueCreate{Name: "meanwhile"})
-						return err == nil && e.Refusal == nil
-					}
-				}
-				return false
-			})
-			g.nodes[l.id] = cut
-			g.isolate(l.id, false)
-			g.awaitExit(out, ErrRemoved)
-			want := ids(l.id, 6-l.id-out, m.id)
-			slices.Sort(want)
-			g.awaitConfig(state.Configuration{Voters: want})
-			g.requireQueues("before", "meanwhile")
+			testdisk.InSimulatedTime(t, func(t *testing.T) { partitionInChange(t, at) })
 		})
 	}
 }
 
+// partitionInChange cuts the leader off once the new node has the role at.
+func partitionInChange(t *testing.T, at state.Role) {
+	g := newDynamicCluster(t, 3, nil)
+	l := g.leader()
+	out := l.id%3 + 1
+	g.createQueue("before")
+	m := g.join(out)
+	g.wait("the change", func() bool {
+		for _, p := range l.Status().Peers {
+			if p.Node == m.id && p.Role >= at {
+				return true
+			}
+		}
+		return false
+	})
+	g.isolate(l.id, true)
+	g.wait("another leader", func() bool {
+		for id, n := range g.nodes {
+			if st := n.Status(); id != l.id && st.Role == roleLeader {
+				return true
+			}
+		}
+		return false
+	})
+	cut := g.nodes[l.id]
+	delete(g.nodes, l.id)
+	g.wait("a write", func() bool {
+		for _, n := range g.nodes {
+			if n.Ready() == nil {
+				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+				defer cancel()
+				e, err := n.Request(ctx, &command.QueueCreate{Name: "meanwhile"})
+				return err == nil && e.Refusal == nil
+			}
+		}
+		return false
+	})
+	g.nodes[l.id] = cut
+	g.isolate(l.id, false)
+	g.awaitExit(out, ErrRemoved)
+	want := ids(l.id, 6-l.id-out, m.id)
+	slices.Sort(want)
+	g.awaitConfig(state.Configuration{Voters: want})
+	g.requireQueues("before", "meanwhile")
+}
+
 // Any node can ask for a transfer to a given voter. A transfer to a learner fails.
-func TestTransfer(t *testing.T) {
+func TestTransfer(t *testing.T) { testdisk.InSimulatedTime(t, testTransfer) }
+
+func testTransfer(t *testing.T) {
 	g := newDynamicCluster(t, 3, nil)
 	learner := g.join(0)
 	g.awaitConfig(state.Configuration{Voters: ids(1, 2, 3), Learners: ids(4)})
@@ -400,7 +408,9 @@ func TestTransfer(t *testing.T) {
 }
 
 // At startup, the known members merge the saved list with the state, and the newer information wins.
-func TestKnownMembers(t *testing.T) {
+func TestKnownMembers(t *testing.T) { testdisk.InSimulatedTime(t, testKnownMembers) }
+
+func testKnownMembers(t *testing.T) {
 	g := newDynamicCluster(t, 3, nil)
 	g.kill(3)
 	g.join(3)

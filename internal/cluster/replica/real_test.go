@@ -11,6 +11,8 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
 func realMachine(o *Options) { o.testMachine = nil }
@@ -55,7 +57,7 @@ func (b *chanMailbox) want(t *testing.T, kind command.EffectKind) command.Effect
 			t.Fatalf("effect %+v, want kind %d", e, kind)
 		}
 		return e
-	case <-time.After(5 * time.Second):
+	case <-time.After(testkit.Patience):
 		t.Fatalf("no effect of kind %d", kind)
 	}
 	panic("unreachable")
@@ -63,7 +65,9 @@ func (b *chanMailbox) want(t *testing.T, kind command.EffectKind) command.Effect
 
 // With the real state machine, a message that is sent through one node can be read from another node's store.
 // All nodes have the same digest, before and after they all restart.
-func TestRealMachine(t *testing.T) {
+func TestRealMachine(t *testing.T) { testdisk.InSimulatedTime(t, testRealMachine) }
+
+func testRealMachine(t *testing.T) {
 	boxes := map[command.NodeID]*chanMailbox{}
 	c := newCluster(t, 3, func(o *Options) {
 		realMachine(o)
@@ -137,7 +141,10 @@ func TestRealMachine(t *testing.T) {
 // A node that has clients but no lease for 5 s closes them. It takes part again once it can reach the others
 // [3.8].
 func TestNodeWithoutLeaseClosesItsClients(t *testing.T) {
-	t.Parallel()
+	testdisk.InSimulatedTime(t, testNodeWithoutLeaseClosesItsClients)
+}
+
+func testNodeWithoutLeaseClosesItsClients(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	f := c.follower()
 	f.WantLease(true)
@@ -164,6 +171,10 @@ func TestNodeWithoutLeaseClosesItsClients(t *testing.T) {
 
 // A failed write stops the node. Fatal is called, the command is not answered, and Run returns the error (C14).
 func TestFailedWriteEndsTheNode(t *testing.T) {
+	testdisk.InSimulatedTime(t, testFailedWriteEndsTheNode)
+}
+
+func testFailedWriteEndsTheNode(t *testing.T) {
 	fatal := make(chan error, 1)
 	var broken atomic.Bool
 	c := newCluster(t, 1, func(o *Options) {

@@ -14,6 +14,7 @@ import (
 	"github.com/oncemq/oncemq/internal/cluster/recovery"
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 	"github.com/oncemq/oncemq/internal/storage/wal"
+	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
 // recoverAll starts the nodes, and reopens each whenever it asks for that, as package node does, until all are
@@ -50,8 +51,7 @@ func (c *cluster) loseState(id command.NodeID) { c.remove(c.files(id, "state")[0
 
 // loseBatch corrupts one append in the log of a stopped node, and returns lost with the affected entries added.
 // It starts the given number of segments before the last one, and moves further back until it hits entries that
-// no other node has lost. The search is needed because the nodes split their logs differently, depending on the
-// machine's load.
+// no other node has lost. The search is needed because the nodes split their logs differently.
 func (c *cluster) loseBatch(lost []wal.Range, id command.NodeID, before int) []wal.Range {
 	c.t.Helper()
 	begun := slices.DeleteFunc(c.files(id, "log/*.seg"), func(path string) bool {
@@ -95,6 +95,10 @@ func (c *cluster) missing(id command.NodeID) wal.Range {
 // leader can be elected. No acknowledged command is lost (C14).
 // Covers rows 48 and 59 of faults.md.
 func TestRecoverWithoutLeader(t *testing.T) {
+	testdisk.InSimulatedTime(t, testRecoverWithoutLeader)
+}
+
+func testRecoverWithoutLeader(t *testing.T) {
 	flushAt := int64(64 << 10)
 	c := newCluster(t, 3, func(o *Options) {
 		manySegments(o)
@@ -174,6 +178,10 @@ func TestRecoverWithoutLeader(t *testing.T) {
 
 // When corruption keeps coming back, recoveries are delayed, and the status tells the operator what to do.
 func TestRepeatedRecoveriesAreDelayed(t *testing.T) {
+	testdisk.InSimulatedTime(t, testRepeatedRecoveriesAreDelayed)
+}
+
+func testRepeatedRecoveriesAreDelayed(t *testing.T) {
 	c := newCluster(t, 3, func(o *Options) {
 		manySegments(o)
 		o.Limits.RecoverPause = time.Hour

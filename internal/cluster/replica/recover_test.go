@@ -12,6 +12,8 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
 // recoverNode starts a node, and reopens it whenever it asks for that, as package node does, until it is ready.
@@ -21,7 +23,7 @@ func (c *cluster) recoverNode(id command.NodeID) (m *member, recovered int) {
 	if m = c.nodes[id]; m == nil {
 		m = c.start(id)
 	}
-	deadline := time.After(30 * time.Second)
+	deadline := time.After(testkit.Patience)
 	for m.Ready() != nil {
 		select {
 		case err := <-m.ran:
@@ -182,6 +184,10 @@ func (c *cluster) fill(name string) {
 // acknowledged since.
 // Covers rows 46 and 61 of faults.md.
 func TestNodeRecoversLostEntriesFromTheLeader(t *testing.T) {
+	testdisk.InSimulatedTime(t, testNodeRecoversLostEntriesFromTheLeader)
+}
+
+func testNodeRecoversLostEntriesFromTheLeader(t *testing.T) {
 	c := newCluster(t, 3, manySegments)
 	c.fill("before")
 	id := c.follower().id
@@ -209,7 +215,9 @@ func TestNodeRecoversLostEntriesFromTheLeader(t *testing.T) {
 // A running node that hits corruption, here an unreadable message, stops and reopens to recover from the
 // others.
 // Covers row 48 of faults.md.
-func TestRecoverRunning(t *testing.T) {
+func TestRecoverRunning(t *testing.T) { testdisk.InSimulatedTime(t, testRecoverRunning) }
+
+func testRecoverRunning(t *testing.T) {
 	c := newCluster(t, 3, func(o *Options) {
 		manySegments(o)
 		o.Limits.OfferFor = time.Second
@@ -224,7 +232,7 @@ func TestRecoverRunning(t *testing.T) {
 		if !errors.Is(err, ErrCorruptDir) {
 			t.Fatalf("the node ended with %v", err)
 		}
-	case <-time.After(30 * time.Second):
+	case <-time.After(testkit.Patience):
 		t.Fatal("the node goes on")
 	}
 	delete(c.nodes, m.id)
@@ -243,11 +251,12 @@ func TestRecoverRunning(t *testing.T) {
 // It keeps running, because the majority needs it, and transfers leadership to the third node. It recovers only
 // after the first node is back.
 func TestRecoverFromCorruptLeader(t *testing.T) {
+	testdisk.InSimulatedTime(t, testRecoverFromCorruptLeader)
+}
+
+func testRecoverFromCorruptLeader(t *testing.T) {
 	c := newCluster(t, 3, func(o *Options) {
 		manySegments(o)
-		// With short ticks, a busy machine would elect the intact node, and the corrupt leader would never be
-		// asked.
-		o.Limits.Tick = 200 * time.Millisecond
 		// A sixth table would start a compaction, which would rewrite the corrupt table from the block cache.
 		o.Limits.LogFlushBytes = 1 << 30
 	})
@@ -278,7 +287,7 @@ func TestRecoverFromCorruptLeader(t *testing.T) {
 		case err := <-leader.ran:
 			c.reopen(leader.id, err)
 			met = true
-		case <-time.After(30 * time.Second):
+		case <-time.After(testkit.Patience):
 			t.Fatal("the former leader doesn't recover")
 		}
 	}
@@ -308,6 +317,10 @@ func (unreadable) Get([]byte, []byte) ([]byte, bool, error) {
 // (C14).
 // Covers rows 46, 56, 57 and 58 of faults.md.
 func TestNodeRecoversFromAnyCorruption(t *testing.T) {
+	testdisk.InSimulatedTime(t, testNodeRecoversFromAnyCorruption)
+}
+
+func testNodeRecoversFromAnyCorruption(t *testing.T) {
 	c := newCluster(t, 3, manySegments)
 	c.fill("first")
 	for i, d := range corruptions {

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -20,6 +19,10 @@ import (
 
 // A single node is a cluster of one, and uses the same code path.
 func TestSingleNodeKeepsWritesAcrossAKill(t *testing.T) {
+	testdisk.InSimulatedTime(t, testSingleNodeKeepsWritesAcrossAKill)
+}
+
+func testSingleNodeKeepsWritesAcrossAKill(t *testing.T) {
 	c := newCluster(t, 1, nil)
 	m := c.nodes[1]
 	for i := range 20 {
@@ -41,6 +44,10 @@ func TestSingleNodeKeepsWritesAcrossAKill(t *testing.T) {
 
 // A write through any node is applied exactly once on all nodes, and its effect goes only to that node.
 func TestWritesThroughAnyNodeApplyOnce(t *testing.T) {
+	testdisk.InSimulatedTime(t, testWritesThroughAnyNodeApplyOnce)
+}
+
+func testWritesThroughAnyNodeApplyOnce(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	var wg sync.WaitGroup
 	for _, m := range c.nodes {
@@ -66,6 +73,10 @@ func TestWritesThroughAnyNodeApplyOnce(t *testing.T) {
 // If one entry is lost and a later one is not, the state reports the gap, and the node resends its records in
 // order [1.1].
 func TestLostEntryIsSentAgain(t *testing.T) {
+	testdisk.InSimulatedTime(t, testLostEntryIsSentAgain)
+}
+
+func testLostEntryIsSentAgain(t *testing.T) {
 	var mu sync.Mutex
 	lose := map[string]bool{}
 	c := newCluster(t, 3, func(o *Options) {
@@ -110,7 +121,9 @@ func TestLostEntryIsSentAgain(t *testing.T) {
 
 // The leader is killed under load. Everything that the survivors proposed is applied exactly once, and commits
 // resume within 400 ms. The killed node then restarts and catches up.
-func TestLeaderKilled(t *testing.T) {
+func TestLeaderKilled(t *testing.T) { testdisk.InSimulatedTime(t, testLeaderKilled) }
+
+func testLeaderKilled(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	total := 0
 	var gaps []time.Duration
@@ -123,7 +136,7 @@ func TestLeaderKilled(t *testing.T) {
 			}
 		}
 		var wg sync.WaitGroup
-		began, killed := make(chan struct{}, 2), make(chan struct{})
+		began := make(chan struct{}, 2)
 		for _, m := range survivors {
 			wg.Go(func() {
 				for i := range 60 {
@@ -138,7 +151,6 @@ func TestLeaderKilled(t *testing.T) {
 		<-began
 		at := time.Now()
 		c.kill(l.id)
-		close(killed)
 		c.write(survivors[0], "first after the kill")
 		gaps = append(gaps, time.Since(at))
 		wg.Wait()
@@ -159,6 +171,10 @@ func TestLeaderKilled(t *testing.T) {
 
 // A killed node's epoch ends at once, because two nodes have had their dials refused [1.2, 3.8].
 func TestKilledNodeLosesItsEpochAtOnce(t *testing.T) {
+	testdisk.InSimulatedTime(t, testKilledNodeLosesItsEpochAtOnce)
+}
+
+func testKilledNodeLosesItsEpochAtOnce(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	f := c.follower()
 	at := time.Now()
@@ -172,8 +188,9 @@ func TestKilledNodeLosesItsEpochAtOnce(t *testing.T) {
 
 // A node that is cut off keeps its epoch until its lease has expired. When it reconnects, it finds that the
 // epoch has ended, closes its clients, and gets a new one [1.2, 3.8].
-func TestCutOffNode(t *testing.T) {
-	t.Parallel()
+func TestCutOffNode(t *testing.T) { testdisk.InSimulatedTime(t, testCutOffNode) }
+
+func testCutOffNode(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	f := c.follower()
 	f.WantLease(true)
@@ -212,8 +229,9 @@ func (c *cluster) leaderExcept(but command.NodeID) (l *member) {
 
 // A leader that is cut off answers no barrier and applies nothing, while the others continue. What it proposes
 // meanwhile is applied at most once [3.8].
-func TestCutOffLeader(t *testing.T) {
-	t.Parallel()
+func TestCutOffLeader(t *testing.T) { testdisk.InSimulatedTime(t, testCutOffLeader) }
+
+func testCutOffLeader(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	old := c.leader()
 	c.isolate(old.id, true)
@@ -238,7 +256,9 @@ func TestCutOffLeader(t *testing.T) {
 }
 
 // A barrier is answered only after everything that was committed before it is applied on this node.
-func TestBarrier(t *testing.T) {
+func TestBarrier(t *testing.T) { testdisk.InSimulatedTime(t, testBarrier) }
+
+func testBarrier(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	f, l := c.follower(), c.leader()
 	for i := range 50 {
@@ -254,7 +274,9 @@ func TestBarrier(t *testing.T) {
 
 // A large body travels in parts and arrives complete. Records of other connections overtake it, but those of
 // its own connection do not [5.2].
-func TestParts(t *testing.T) {
+func TestParts(t *testing.T) { testdisk.InSimulatedTime(t, testParts) }
+
+func testParts(t *testing.T) {
 	var disks sync.RWMutex // log writes block while this is locked
 	c := newCluster(t, 3, func(o *Options) {
 		o.testFault = func() error {
@@ -290,7 +312,9 @@ func TestParts(t *testing.T) {
 }
 
 // An orderly stop answers the pending commands, ends the epoch, transfers leadership and flushes the state.
-func TestStop(t *testing.T) {
+func TestStop(t *testing.T) { testdisk.InSimulatedTime(t, testStop) }
+
+func testStop(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	l := c.leader()
 	for i := range 10 {
@@ -324,6 +348,10 @@ func TestStop(t *testing.T) {
 // The log is truncated only up to what is flushed and what every node has, so a node that was down still gets
 // all entries [6.2].
 func TestLogIsKeptForAStoppedNode(t *testing.T) {
+	testdisk.InSimulatedTime(t, testLogIsKeptForAStoppedNode)
+}
+
+func testLogIsKeptForAStoppedNode(t *testing.T) {
 	c := newCluster(t, 3, func(o *Options) {
 		o.Limits = Limits{SegmentBytes: 64 << 10, LogFlushBytes: 128 << 10, MaintainEvery: 20 * time.Millisecond}
 	})
@@ -362,7 +390,9 @@ func TestLogIsKeptForAStoppedNode(t *testing.T) {
 }
 
 // The leader proposes a Tick when the state machine has work due, and at no other time [4.5].
-func TestTicks(t *testing.T) {
+func TestTicks(t *testing.T) { testdisk.InSimulatedTime(t, testTicks) }
+
+func testTicks(t *testing.T) {
 	c := newCluster(t, 1, nil)
 	m := c.nodes[1]
 	m.mach.mu.Lock()
@@ -379,7 +409,9 @@ func TestTicks(t *testing.T) {
 }
 
 // A node that has lost its directory does not vote under its old identity [8.2].
-func TestEmptyDirectory(t *testing.T) {
+func TestEmptyDirectory(t *testing.T) { testdisk.InSimulatedTime(t, testEmptyDirectory) }
+
+func testEmptyDirectory(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	f := c.follower()
 	c.write(f, "something to forget")
@@ -394,6 +426,10 @@ func TestEmptyDirectory(t *testing.T) {
 // After an older copy of its directory was put back, a node lacks entries that it acknowledged. It learns that
 // from the leader, and stops (C14).
 func TestOldCopyOfTheDirectoryStopsTheNode(t *testing.T) {
+	testdisk.InSimulatedTime(t, testOldCopyOfTheDirectoryStopsTheNode)
+}
+
+func testOldCopyOfTheDirectoryStopsTheNode(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	f, l := c.follower(), c.leader()
 	c.kill(f.id)
@@ -421,18 +457,14 @@ func TestOldCopyOfTheDirectoryStopsTheNode(t *testing.T) {
 
 // No cluster is bootstrapped until every node on the peer list has answered [8.2].
 func TestBootstrapWaitsForAllNodes(t *testing.T) {
-	t.Parallel()
-	c := &cluster{t: t, peers: map[command.NodeID]string{}, dirs: map[command.NodeID]string{}, nodes: map[command.NodeID]*member{}, wire: newWire()}
-	full := newCluster(t, 3, nil) // only to get three free addresses
-	for _, id := range []command.NodeID{1, 2, 3} {
-		c.peers[id], c.dirs[id] = full.peers[id], t.TempDir()
-		full.kill(id)
+	testdisk.InSimulatedTime(t, testBootstrapWaitsForAllNodes)
+}
+
+func testBootstrapWaitsForAllNodes(t *testing.T) {
+	c := emptyCluster(t, nil)
+	for id := range command.NodeID(3) {
+		c.place(id + 1)
 	}
-	t.Cleanup(func() {
-		for _, m := range c.nodes {
-			m.Close()
-		}
-	})
 	c.start(1)
 	c.start(2)
 	// Two connections mean that the nodes have asked each other.
@@ -454,6 +486,10 @@ func TestBootstrapWaitsForAllNodes(t *testing.T) {
 // A peer list that differs from the one at bootstrap is refused. Without a list, a node knows from its
 // directory that it is one of three, and does not act as a majority by itself.
 func TestDifferentPeerListIsRefused(t *testing.T) {
+	testdisk.InSimulatedTime(t, testDifferentPeerListIsRefused)
+}
+
+func testDifferentPeerListIsRefused(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	c.kill(1)
 	opts := c.options(1, &recordingMailbox{})
@@ -478,13 +514,15 @@ func TestDifferentPeerListIsRefused(t *testing.T) {
 }
 
 // A node with a directory from another cluster is refused by its peers, and does not disturb them.
-func TestOtherCluster(t *testing.T) {
+func TestOtherCluster(t *testing.T) { testdisk.InSimulatedTime(t, testOtherCluster) }
+
+func testOtherCluster(t *testing.T) {
 	a, b := newCluster(t, 3, nil), newCluster(t, 3, nil)
 	f := a.follower()
 	a.kill(f.id)
 	b.kill(f.id)
 	foreign := *b
-	foreign.peers, foreign.nodes, foreign.wire = a.peers, map[command.NodeID]*member{}, newWire()
+	foreign.peers, foreign.nodes, foreign.wire = a.peers, map[command.NodeID]*member{}, newWire(a.wire.network)
 	m := foreign.start(f.id)
 	t.Cleanup(func() { m.Close() })
 	a.write(a.leader(), "goes on")
@@ -505,8 +543,9 @@ func TestOtherCluster(t *testing.T) {
 
 // A leader whose clock is wrong gives up leadership, and the log's wall-clock time does not follow that clock
 // [4.5].
-func TestWrongClock(t *testing.T) {
-	t.Parallel()
+func TestWrongClock(t *testing.T) { testdisk.InSimulatedTime(t, testWrongClock) }
+
+func testWrongClock(t *testing.T) {
 	var wrong [4]atomic.Int64
 	c := newCluster(t, 3, func(o *Options) {
 		o.Limits.MaintainEvery = 50 * time.Millisecond
@@ -522,8 +561,9 @@ func TestWrongClock(t *testing.T) {
 }
 
 // After three ends of its epoch within 10 s, a node pauses before it asks for another [1.2].
-func TestFlappingNodePauses(t *testing.T) {
-	t.Parallel()
+func TestFlappingNodePauses(t *testing.T) { testdisk.InSimulatedTime(t, testFlappingNodePauses) }
+
+func testFlappingNodePauses(t *testing.T) {
 	c := newCluster(t, 1, nil)
 	m := c.nodes[1]
 	for i := range 3 {
@@ -532,9 +572,7 @@ func TestFlappingNodePauses(t *testing.T) {
 		m.events.put(event{kind: evNote, from: 1, note: nodeDownNote(epoch)})
 		c.wait("its end", func() bool { _, _, ended := m.box.counts(); return ended == i+1 })
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 600*time.Millisecond)
-	defer cancel()
-	<-ctx.Done()
+	testdisk.Advance(600 * time.Millisecond)
 	if _, begun, _ := m.box.counts(); begun != 3 {
 		t.Errorf("%d epochs, want 3 and a pause", begun)
 	}
@@ -547,11 +585,11 @@ func nodeDownNote(epoch command.Epoch) peer.Note {
 // A large command arrives once and complete although its stream to the leader keeps breaking, and so does the
 // next record [5.2].
 func TestPartsOverBrokenStreams(t *testing.T) {
-	// Use disks in memory, because a busy disk can silence a node for long enough to end its epoch.
-	c := newCluster(t, 3, func(o *Options) {
-		o.FS = testdisk.NewMemFS()
-		o.Limits.SegmentBytes = 512 << 10 // each sync of such a disk copies the whole file
-	})
+	testdisk.InSimulatedTime(t, testPartsOverBrokenStreams)
+}
+
+func testPartsOverBrokenStreams(t *testing.T) {
+	c := newCluster(t, 3, nil)
 	m := c.follower()
 	done := make(chan error, 2)
 	large := body(strings.Repeat("large", 600_000))
@@ -565,14 +603,14 @@ func TestPartsOverBrokenStreams(t *testing.T) {
 			if err != nil {
 				t.Errorf("answer %d: %v", answers, err)
 			}
-		case <-time.After(15 * time.Millisecond):
+		case <-time.After(time.Duration(3+breaks) * memLatency): // each stream gets a little further
 			if breaks++; breaks < 20 {
 				c.wire.breakAll()
 			}
 		}
 	}
 	if breaks == 0 {
-		t.Skip("done before a stream could be broken")
+		t.Fatal("done before a stream could be broken")
 	}
 	if n := c.awaitSameBodies(); n != 2 {
 		t.Errorf("%d bodies, want 2", n)

@@ -4,44 +4,41 @@ import (
 	"errors"
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
 func unsafe(o *Options) { o.SafetyOff = true }
 
 // With safety off, a killed leader loses the last commands that it answered, and can then restart.
-func TestSafetyOffLoses(t *testing.T) {
-	t.Parallel()
+func TestSafetyOffLoses(t *testing.T) { testdisk.InSimulatedTime(t, testSafetyOffLoses) }
+
+func testSafetyOffLoses(t *testing.T) {
 	c := newCluster(t, 3, unsafe)
-	answered := uint64(0)
-	// Try several times, because the entries are sometimes replicated just before the kill.
-	for range 5 {
-		l := c.leader()
-		begin := answered
-		for at := time.Now(); time.Since(at) < lazyEvery/2 || answered < begin+10; answered++ {
-			c.write(l, fmt.Sprint(answered))
-		}
-		c.kill(l.id)
-		c.start(l.id)
-		c.ready()
-		if got := c.follower(); got.Propose(body("x")) {
-			t.Error("a follower has clients")
-		}
-		c.write(c.leader(), "next")
-		answered++
-		if n := c.awaitSameBodies(); n < answered {
-			return
-		}
+	l := c.leader()
+	const answered = 10
+	for i := range answered { // no time passes, so the next replication is not due
+		c.write(l, fmt.Sprint(i))
 	}
-	t.Errorf("%d bodies answered and applied: nothing was lost", answered)
+	c.kill(l.id)
+	c.leader()
+	c.start(l.id)
+	c.ready()
+	if c.follower().Propose(body("x")) {
+		t.Error("a follower has clients")
+	}
+	c.write(c.leader(), "next")
+	if n := c.awaitSameBodies(); n > answered {
+		t.Errorf("%d bodies applied: nothing was lost", n)
+	}
 }
 
 // A leader that was cut off, and answered commands that the others never got, stops itself. It restarts with
 // their state.
-func TestSafetyOffDiverges(t *testing.T) {
-	t.Parallel()
+func TestSafetyOffDiverges(t *testing.T) { testdisk.InSimulatedTime(t, testSafetyOffDiverges) }
+
+func testSafetyOffDiverges(t *testing.T) {
 	c := newCluster(t, 3, unsafe)
 	old := c.leader()
 	c.isolate(old.id, true)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/cluster/fairqueue"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 func sendOf(conn command.ConnID, size int) []byte {
@@ -92,7 +93,7 @@ func TestNewConnectionDoesNotOvertakeTheLargeSendOfAClosedOne(t *testing.T) {
 }
 
 func TestSchedulerKeepsEachConnectionsOrderAndAnswersEveryBody(t *testing.T) {
-	for seed := range uint64(10) {
+	for seed := range testkit.ByForm[uint64](3, 10) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		q := floodedQueue()
 		var proposed, answered [4][]int

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
 // scrubbing makes a node scrub its data continuously.
@@ -43,7 +45,9 @@ func (c *cluster) flipLog(id command.NodeID, at int64) {
 
 // The scrub finds corruption that no reader has hit, and the node repairs it from the others (C14).
 // Covers row 56 of faults.md.
-func TestScrub(t *testing.T) {
+func TestScrub(t *testing.T) { testdisk.InSimulatedTime(t, testScrub) }
+
+func testScrub(t *testing.T) {
 	c := newCluster(t, 3, scrubbing)
 	c.fill("before")
 	for i, at := range []int64{20, 4096 + 60} { // in the header, and in the first append
@@ -58,7 +62,7 @@ func TestScrub(t *testing.T) {
 			if !errors.Is(err, ErrCorruptDir) {
 				t.Fatalf("the node ended with %v", err)
 			}
-		case <-time.After(30 * time.Second):
+		case <-time.After(testkit.Patience):
 			t.Fatalf("the scrub has not found the flipped bit at %d", at)
 		}
 		delete(c.nodes, m.id)
@@ -73,6 +77,10 @@ func TestScrub(t *testing.T) {
 
 // A single node has no peer to recover from, so it reports the corruption and keeps running.
 func TestSingleNodeReportsCorruptionAndContinues(t *testing.T) {
+	testdisk.InSimulatedTime(t, testSingleNodeReportsCorruptionAndContinues)
+}
+
+func testSingleNodeReportsCorruptionAndContinues(t *testing.T) {
 	c := newCluster(t, 1, scrubbing)
 	c.fill("before")
 	m := c.leader()

@@ -16,6 +16,7 @@ import (
 	"github.com/oncemq/oncemq/internal/cluster/stored"
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 	"github.com/oncemq/oncemq/internal/storage/wal"
+	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
 // panickingMachine is the real state machine with a bug: it panics after applying an entry that contains
@@ -52,7 +53,9 @@ func (m *panickingMachine) Apply(index uint64, entry []byte, out state.Changes,
 
 // An entry that makes every node panic is skipped on all of them. They restart with the same state, record the
 // skip, and compare their digests [4.4].
-func TestSkipEntry(t *testing.T) {
+func TestSkipEntry(t *testing.T) { testdisk.InSimulatedTime(t, testSkipEntry) }
+
+func testSkipEntry(t *testing.T) {
 	var failed []error
 	failures := make(chan error, 3)
 	c := newCluster(t, 3, func(o *Options) {
@@ -151,6 +154,10 @@ func TestSkipEntry(t *testing.T) {
 
 // A forced recovery skips the entries that are listed in its directory, as a normal start does [4.4, 8.7].
 func TestForcedRecoverySkipsListedEntries(t *testing.T) {
+	testdisk.InSimulatedTime(t, testForcedRecoverySkipsListedEntries)
+}
+
+func testForcedRecoverySkipsListedEntries(t *testing.T) {
 	c := newCluster(t, 3, func(o *Options) { o.testMachine = newPanickingMachine })
 	n := c.leader() // the leader learns first that an entry is committed
 	for _, name := range []string{"before", "death"} {
@@ -175,7 +182,8 @@ func TestForcedRecoverySkipsListedEntries(t *testing.T) {
 		t.Fatal(err)
 	}
 	alone := newCluster(t, 0, realMachine)
-	alone.peers[n.id], alone.dirs[n.id] = "alone", c.dirs[n.id]
+	alone.place(n.id)
+	alone.dirs[n.id] = c.dirs[n.id]
 	m := alone.start(n.id)
 	alone.wait("it is ready", func() bool { return m.Ready() == nil })
 	err = m.Read(t.Context(), func(s *state.Machine) {

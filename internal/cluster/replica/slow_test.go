@@ -7,16 +7,18 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 	"go.etcd.io/raft/v3"
 )
 
 // Nodes must elect a leader even if a sync takes longer than the initial pause between two campaigns.
-func TestElectionOnSlowDisks(t *testing.T) {
-	t.Parallel() // the test mostly waits
+func TestElectionOnSlowDisks(t *testing.T) { testdisk.InSimulatedTime(t, testElectionOnSlowDisks) }
+
+func testElectionOnSlowDisks(t *testing.T) {
 	const slow = 150 * time.Millisecond
 	c := newCluster(t, 3, func(o *Options) {
 		o.testFault = func() error {
-			<-time.After(slow)
+			testdisk.Advance(slow)
 			return nil
 		}
 	})
@@ -27,8 +29,9 @@ func TestElectionOnSlowDisks(t *testing.T) {
 
 // A leader whose disk hangs transfers leadership to a node with a working disk, and catches up when its own
 // works again.
-func TestHungDiskOfTheLeader(t *testing.T) {
-	t.Parallel()           // the test mostly waits
+func TestHungDiskOfTheLeader(t *testing.T) { testdisk.InSimulatedTime(t, testHungDiskOfTheLeader) }
+
+func testHungDiskOfTheLeader(t *testing.T) {
 	var hung atomic.Uint64 // the ID of the node whose disk hangs
 	resume := make(chan struct{})
 	c := newCluster(t, 3, func(o *Options) {

@@ -11,13 +11,14 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
 var (
 	diskSeed  = flag.Uint64("disk.seed", 1, "the first seed of TestSmallDiskAlwaysAcceptsSendsAgain")
-	diskSeeds = flag.Uint64("disk.seeds", 3, "how many seeds it runs")
+	diskSeeds = flag.Uint64("disk.seeds", testkit.ByForm[uint64](1, 3), "how many seeds it runs")
 	diskMiB   = flag.Int64("disk.mib", 32, "the size of its disk")
 )
 

@@ -24,6 +24,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 	"github.com/oncemq/oncemq/internal/storage/kv"
 	"github.com/oncemq/oncemq/internal/storage/wal"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
@@ -72,7 +73,7 @@ func (c *cluster) awaitInstall(m *member) *member {
 		if !errors.Is(err, ErrInstalled) {
 			c.t.Fatalf("node %d ended with %v", m.id, err)
 		}
-	case <-time.After(30 * time.Second):
+	case <-time.After(testkit.Patience):
 		c.t.Fatalf("node %d didn't fetch a checkpoint: %+v", m.id, m.Status())
 	}
 	return c.start(m.id)
@@ -81,7 +82,9 @@ func (c *cluster) awaitInstall(m *member) *member {
 // A node was stopped while the others wrote more than their logs keep. It gets a checkpoint, discards its old
 // log, and reaches the same state (C13).
 // Covers row 8 of faults.md.
-func TestSnapshot(t *testing.T) {
+func TestSnapshot(t *testing.T) { testdisk.InSimulatedTime(t, testSnapshot) }
+
+func testSnapshot(t *testing.T) {
 	c := newCluster(t, 3, smallLogs)
 	for i := range 20 {
 		c.write(c.leader(), fmt.Sprint("before ", i))
@@ -103,6 +106,10 @@ func TestSnapshot(t *testing.T) {
 
 // A running node that was cut off for too long closes its clients before it installs a checkpoint.
 func TestRunningNodeClosesClientsBeforeInstalling(t *testing.T) {
+	testdisk.InSimulatedTime(t, testRunningNodeClosesClientsBeforeInstalling)
+}
+
+func testRunningNodeClosesClientsBeforeInstalling(t *testing.T) {
 	c := newCluster(t, 3, smallLogs)
 	m := c.follower()
 	c.isolate(m.id, true)
@@ -163,6 +170,10 @@ func (k *cutConn) Read(b []byte) (int, error) {
 // checkpoint.
 // Covers row 76 of faults.md.
 func TestInterruptedCheckpointFetchResumes(t *testing.T) {
+	testdisk.InSimulatedTime(t, testInterruptedCheckpointFetchResumes)
+}
+
+func testInterruptedCheckpointFetchResumes(t *testing.T) {
 	var k cutter
 	c := newCluster(t, 3, func(o *Options) { smallLogs(o); k.dial(o) })
 	m := c.follower()
@@ -206,6 +217,10 @@ func (b *lockedBuffer) String() string {
 // A node fetches a checkpoint only if it needs it. It ignores offers from another term, and those that its own
 // log or the leader's already covers.
 func TestUnneededCheckpointIsNotFetched(t *testing.T) {
+	testdisk.InSimulatedTime(t, testUnneededCheckpointIsNotFetched)
+}
+
+func testUnneededCheckpointIsNotFetched(t *testing.T) {
 	var logged lockedBuffer
 	c := newCluster(t, 3, func(o *Options) { smallLogs(o); o.Logger = slog.New(slog.NewTextHandler(&logged, nil)) })
 	for i := range 10 {
@@ -243,9 +258,7 @@ func TestUnneededCheckpointIsNotFetched(t *testing.T) {
 				func() bool { return strings.Contains(logged.String(), "fetching a checkpoint failed") })
 			break
 		}
-		for range 3 { // give the fetch goroutine time to react
-			<-time.After(m.opts.Limits.Tick)
-		}
+		testdisk.Advance(3 * m.opts.Limits.Tick) // the fetch goroutine looks for an offer once per tick
 		if strings.Contains(logged.String(), "checkpoint") || m.Live() != nil {
 			t.Errorf("%s: %v\n%s", offer.what, m.Live(), logged.String())
 		}
@@ -335,7 +348,9 @@ func TestOfferOfAnEntryInTheLogOnlyCommitsIt(t *testing.T) {
 
 // A node whose disk is too full for a checkpoint keeps running, frees the partial download, and tries again.
 // Covers row 51 of faults.md.
-func TestSnapshotFullDisk(t *testing.T) {
+func TestSnapshotFullDisk(t *testing.T) { testdisk.InSimulatedTime(t, testSnapshotFullDisk) }
+
+func testSnapshotFullDisk(t *testing.T) {
 	var logged lockedBuffer
 	var full atomic.Bool
 	disks := map[command.NodeID]fsys.FS{}

@@ -17,6 +17,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 	"github.com/oncemq/oncemq/internal/storage/kv"
 	"github.com/oncemq/oncemq/internal/storage/wal"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
@@ -312,7 +313,7 @@ func runScenario(t *testing.T, seed uint64) []string {
 // The same seed gives the same trace, byte for byte, and another seed gives a different one.
 func TestStepperIsDeterministic(t *testing.T) {
 	var former []string
-	for seed := range uint64(3) {
+	for seed := range testkit.ByForm[uint64](2, 3) {
 		first, second := runScenario(t, seed), runScenario(t, seed)
 		for i := range min(len(first), len(second)) {
 			if first[i] != second[i] {
