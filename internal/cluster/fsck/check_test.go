@@ -18,6 +18,7 @@ import (
 	"github.com/oncemq/oncemq/internal/cluster/replica"
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 	"github.com/oncemq/oncemq/internal/storage/kv"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 type nopMailbox struct{}
@@ -51,13 +52,7 @@ func directoryOf(t *testing.T, mailbox replica.Mailbox, do func(r *replica.Repli
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- r.Run(context.Background()) }()
-	deadline := time.Now().Add(20 * time.Second)
-	for r.Ready() != nil {
-		if time.Now().After(deadline) {
-			t.Fatal(r.Ready())
-		}
-		<-time.After(time.Millisecond)
-	}
+	testkit.Await(t, "the node to be ready", func() bool { return r.Ready() == nil })
 	do(r)
 	if err := errors.Join(r.Stop(t.Context()), <-ended); err != nil {
 		t.Fatal(err)
@@ -181,7 +176,7 @@ func TestBodies(t *testing.T) {
 					t.Fatalf("%+v", e)
 				}
 				return e
-			case <-time.After(20 * time.Second):
+			case <-time.After(testkit.Patience):
 				t.Fatal("no answer")
 			}
 			panic("not reached")

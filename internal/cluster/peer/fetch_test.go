@@ -193,11 +193,7 @@ func TestFetchIsBounded(t *testing.T) {
 	if err := open[0].Get(s.id, 3, 0, func([]byte) error { return failed }); !errors.Is(err, failed) {
 		t.Errorf("%v", err)
 	}
-	for deadline := time.Now().Add(10 * time.Second); s.open.Load() > 0; {
-		if time.Now().After(deadline) {
-			t.Fatalf("%d files are open", s.open.Load())
-		}
-	}
+	waitFor(t, func() bool { return s.open.Load() == 0 })
 	for _, f := range open {
 		f.Close()
 	}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // event is one call of the Handler.
@@ -46,7 +47,7 @@ func (r *recorder) Removed(p uint64) { r.events <- event{"removed", p, ""} }
 // want waits for an event and skips others.
 func (r *recorder) want(t *testing.T, want event) {
 	t.Helper()
-	timeout := time.After(5 * time.Second)
+	timeout := time.After(testkit.Patience)
 	for {
 		select {
 		case got := <-r.events:
@@ -79,6 +80,7 @@ func start(t *testing.T, identity Identity, ls map[uint64]net.Listener, change f
 	}
 	r := &recorder{events: make(chan event, 1000)}
 	config := Config{Identity: identity, Addresses: addrs, Listener: ls[identity.Node], Handler: r}
+	config.DialTimeout = testkit.Patience
 	if change != nil {
 		change(&config)
 	}
@@ -155,7 +157,7 @@ func TestGoneAndLost(t *testing.T) {
 		if got.what != "up" {
 			t.Fatalf("after a cut connection: %v", got)
 		}
-	case <-time.After(5 * time.Second):
+	case <-time.After(testkit.Patience):
 		t.Fatal("no new streams")
 	}
 	a.stop()
@@ -245,7 +247,7 @@ func TestInvalidBytesCloseOnlyTheirConnection(t *testing.T) {
 		}
 		conn.Write([]byte(junk))
 		conn.(*net.TCPConn).CloseWrite()
-		conn.SetReadDeadline(time.Now().Add(5 * time.Second))
+		testkit.Must(t, conn.SetReadDeadline(time.Now().Add(testkit.Patience)))
 		if n, err := conn.Read(make([]byte, 1)); err == nil || isTimeout(err) {
 			t.Errorf("answer to %q: %d bytes, %v", junk, n, err)
 		}
@@ -307,10 +309,5 @@ func (w *lockedWriter) Write(b []byte) (int, error) {
 
 func waitFor(t *testing.T, ok func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(5 * time.Second); !ok(); {
-		if time.Now().After(deadline) {
-			t.Fatal("the condition didn't come")
-		}
-		<-time.After(time.Millisecond)
-	}
+	testkit.Await(t, "a condition", ok)
 }

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/security/certs"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // testCA issues certificates for the nodes of one cluster.
@@ -258,7 +259,7 @@ func TestHostileJoinFrames(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		conn.SetDeadline(time.Now().Add(10 * time.Second))
+		testkit.Must(t, conn.SetDeadline(time.Now().Add(testkit.Patience)))
 		conn.Write(b)
 		kind, _, _, err := readFrame(bufio.NewReader(conn), nil, maxAdmitted)
 		if err == nil {

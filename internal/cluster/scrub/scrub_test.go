@@ -53,7 +53,7 @@ func TestSuspectedCorruptionIsConfirmedWithoutPacing(t *testing.T) {
 				defer stop()
 				found := make(chan error)
 				go s.Run(ctx, func(_ context.Context, err error) { stop(); found <- err }, d)
-				<-time.After(c.after) // in simulated time
+				time.Sleep(c.after)
 
 				d.corrupt <- c.block
 				s.Suspect(errors.New("a checkpoint could not be read"))

@@ -33,6 +33,7 @@ func flip(t *testing.T, fs fsys.FS, path string, offset int64) {
 // A corrupt byte is found before anything is installed, whether it changed in transit or was already wrong when
 // the source computed the checksums.
 func TestFetchDetectsCorruptFiles(t *testing.T) {
+	places := testkit.ByForm[int64](2, 8) // in each file
 	for name, sumAgain := range map[string]bool{"on the way": false, "at the source": true} {
 		t.Run(name, func(t *testing.T) {
 			src := newSource(t)
@@ -44,8 +45,8 @@ func TestFetchDetectsCorruptFiles(t *testing.T) {
 					continue // other files have no inner checksums that could reveal it
 				}
 				path := c.FS().PathJoin(c.Path(), file.Name)
-				for k := int64(0); k < 8 && file.Bytes > 0; k++ {
-					offset := file.Bytes * k / 8
+				for k := int64(0); k < places && file.Bytes > 0; k++ {
+					offset := file.Bytes * k / places
 					flip(t, c.FS(), path, offset)
 					if sumAgain {
 						c.Manifest.Files[i].Sum, _ = datadir.SumFile(c.FS(), path, file.Bytes)
@@ -68,7 +69,7 @@ func TestFetchDetectsCorruptFiles(t *testing.T) {
 					c.Manifest.Files[i] = file
 				}
 			}
-			if found < 8 {
+			if found < int(places) {
 				t.Errorf("%d corruptions tried", found)
 			}
 		})

@@ -64,7 +64,7 @@ func TestJoinCreatesTheNewNodesDirectory(t *testing.T) {
 // repeated.
 func TestJoinCanBeRepeatedAfterACrash(t *testing.T) {
 	complete, not := 0, 0
-	for seed := range uint64(400) {
+	for seed := range testkit.ByForm[uint64](120, 400) {
 		before, step := testdisk.NewCrashDisk(), 0
 		before.Unplug(func() bool { step++; return step > int(seed%40) })
 		_ = join(before, "/d", testJoined)

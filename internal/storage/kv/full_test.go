@@ -105,7 +105,7 @@ func TestFlushWaitsForDiskSpace(t *testing.T) {
 	select {
 	case err := <-closed:
 		testkit.Must(t, err)
-	case <-time.After(30 * time.Second):
+	case <-time.After(testkit.Patience):
 		t.Fatal("the state doesn't close on a full disk")
 	}
 	full.Store(false)

@@ -11,7 +11,7 @@ import (
 
 type discardingFS struct{ fsys.FS }
 
-func (discardingFS) Remove(string) error { <-time.After(10 * time.Millisecond); return nil }
+func (discardingFS) Remove(string) error { time.Sleep(10 * time.Millisecond); return nil }
 
 func TestTableDeletionsArePaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

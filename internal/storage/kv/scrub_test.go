@@ -45,7 +45,9 @@ func TestScrubState(t *testing.T) {
 		path := mem.PathJoin(s.Path(), name)
 		info, err := mem.Stat(path)
 		testkit.Must(t, err)
-		for _, at := range []int64{3, info.Size() / 2, info.Size() - 3} {
+		// Pebble spends a long time searching a block for the flipped bit.
+		middle, footer := info.Size()/2, info.Size()-3
+		for _, at := range testkit.ByForm([]int64{middle, footer}, []int64{3, middle, footer}) {
 			found("a table", path, at)
 		}
 	}

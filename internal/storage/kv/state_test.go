@@ -5,10 +5,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"runtime"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -225,9 +223,7 @@ func TestDeletedRangesFreeTheDisk(t *testing.T) {
 		testkit.Must(t, s.Apply(b, uint64(n+i)))
 	}
 	testkit.Must(t, s.Flush())
-	for begin := time.Now(); size() > n*1000/4; runtime.Gosched() {
-		if time.Since(begin) > 20*time.Second {
-			t.Fatalf("%d bytes on disk after the deletion:\n%s", size(), s.Report())
-		}
+	if !testkit.Eventually(func() bool { return size() <= n*1000/4 }) {
+		t.Fatalf("%d bytes on disk after the deletion:\n%s", size(), s.Report())
 	}
 }
