@@ -115,7 +115,7 @@ func subjectOf(r *http.Request) (s command.Subject, notFound error) {
 
 func (a *api) readAccess(w http.ResponseWriter, r *http.Request) {
 	s, notFound := subjectOf(r)
-	if x, ok := find(a, w, r, notFound, func(m *state.Machine) (state.AccessInfo, bool) { return m.Access(s) }); ok {
+	if x, ok := find(a, w, r, notFound, func(m *state.View) (state.AccessInfo, bool) { return m.Access(s) }); ok {
 		writeTagged(w, r, ShowAccess(&x.Access))
 	}
 }
@@ -128,7 +128,7 @@ func (a *api) editAccess(w http.ResponseWriter, r *http.Request,
 ) (existed, ok bool) {
 	s, _ := subjectOf(r)
 	for {
-		old, ok := read(a, w, r, asOptional(func(m *state.Machine) (state.AccessInfo, bool) { return m.Access(s) }))
+		old, ok := read(a, w, r, asOptional(func(m *state.View) (state.AccessInfo, bool) { return m.Access(s) }))
 		if !ok || !checkPreconditions(w, r, ShowAccess(&old.value.Access), old.exists) {
 			return false, false
 		}
@@ -176,7 +176,7 @@ func (a *api) deleteRole(w http.ResponseWriter, r *http.Request) {
 }
 
 // rolesOf returns the grants of each of the named roles.
-func rolesOf(m *state.Machine, names []string) (all []state.AccessInfo) {
+func rolesOf(m *state.View, names []string) (all []state.AccessInfo) {
 	for _, name := range names {
 		x, _ := m.Access(command.Subject{Role: true, Name: name})
 		all = append(all, x)
@@ -185,7 +185,7 @@ func rolesOf(m *state.Machine, names []string) (all []state.AccessInfo) {
 }
 
 func (a *api) listRoles(w http.ResponseWriter, r *http.Request) {
-	listVisible(a, w, r, "roles", "", func(m *state.Machine,
+	listVisible(a, w, r, "roles", "", func(m *state.View,
 		_ int64,
 	) []state.AccessInfo {
 		return rolesOf(m, m.Roles())
@@ -196,7 +196,7 @@ func (a *api) listRoles(w http.ResponseWriter, r *http.Request) {
 
 func (a *api) listGrants(w http.ResponseWriter, r *http.Request) {
 	s, notFound := subjectOf(r)
-	subjects, ok := find(a, w, r, notFound, func(m *state.Machine) ([]state.AccessInfo, bool) {
+	subjects, ok := find(a, w, r, notFound, func(m *state.View) ([]state.AccessInfo, bool) {
 		own, ok := m.Access(s)
 		return append(rolesOf(m, own.Roles), own), ok
 	})

@@ -155,7 +155,7 @@ func (a *api) listActivity(w http.ResponseWriter, r *http.Request) {
 func (a *api) askMembers(
 	ctx context.Context, key string, wanted func(*state.MemberInfo) bool,
 ) (answers []activity, missing []Unreachable, err error) {
-	members, err := Ask(ctx, a.Node.ReadStale, (*state.Machine).Members)
+	members, err := Ask(ctx, a.Node.ReadStale, (*state.View).Members)
 	if err != nil {
 		return nil, nil, fmt.Errorf("%w; retry, here or on another node", err)
 	}

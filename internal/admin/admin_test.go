@@ -52,11 +52,11 @@ func (n *fakeNode) Request(ctx context.Context, cmd command.Command) (command.Ef
 	return n.effect, n.err
 }
 
-func (n *fakeNode) Read(ctx context.Context, fn func(*state.Machine)) error {
+func (n *fakeNode) Read(ctx context.Context, fn func(*state.View)) error {
 	return cmp.Or(n.err, n.ReadStale(ctx, fn))
 }
 
-func (n *fakeNode) ReadStale(_ context.Context, fn func(*state.Machine)) error {
+func (n *fakeNode) ReadStale(_ context.Context, fn func(*state.View)) error {
 	var body []byte
 	for _, c := range n.entries {
 		body = command.Append(body, c)
@@ -67,7 +67,7 @@ func (n *fakeNode) ReadStale(_ context.Context, fn func(*state.Machine)) error {
 	m := state.New(0)
 	_, err := m.Apply(1, command.AppendRecord(e, command.Record{Node: 1, Epoch: 1, Number: 1, Body: body}),
 		discardWriter{}, nil)
-	fn(m)
+	fn(&m.View)
 	return err
 }
 

@@ -101,17 +101,19 @@ func (a *api) serve(w http.ResponseWriter, r *http.Request, op *operation) {
 
 // Ask runs fn on the state through by, which is Node.Read or Node.Look, and returns its result. fn may still be
 // running after ctx has ended, so it must not write to the caller's variables.
-func Ask[T any](ctx context.Context, by func(context.Context, func(*state.Machine)) error, fn func(*state.Machine) T) (v T, err error) {
+func Ask[T any](
+	ctx context.Context, by func(context.Context, func(*state.View)) error, fn func(*state.View) T,
+) (v T, err error) {
 	found := make(chan T, 1)
-	if err := by(ctx, func(m *state.Machine) { found <- fn(m) }); err != nil {
+	if err := by(ctx, func(m *state.View) { found <- fn(m) }); err != nil {
 		return v, err
 	}
 	return <-found, nil
 }
 
 // read is Ask through [ReadState]. On failure it writes the response.
-func read[T any](a *api, w http.ResponseWriter, r *http.Request, fn func(*state.Machine) T) (T, bool) {
-	by := func(ctx context.Context, fn func(*state.Machine)) error { return ReadState(ctx, a.Node, fn) }
+func read[T any](a *api, w http.ResponseWriter, r *http.Request, fn func(*state.View) T) (T, bool) {
+	by := func(ctx context.Context, fn func(*state.View)) error { return ReadState(ctx, a.Node, fn) }
 	v, err := Ask(r.Context(), by, fn)
 	if err != nil {
 		writeError(w, http.StatusServiceUnavailable, fmt.Errorf("%w; retry, here or on another node", err))
@@ -124,8 +126,8 @@ type optional[T any] struct {
 	exists bool
 }
 
-func asOptional[T any](fn func(*state.Machine) (T, bool)) func(*state.Machine) optional[T] {
-	return func(m *state.Machine) (p optional[T]) {
+func asOptional[T any](fn func(*state.View) (T, bool)) func(*state.View) optional[T] {
+	return func(m *state.View) (p optional[T]) {
 		p.value, p.exists = fn(m)
 		return p
 	}
@@ -133,7 +135,7 @@ func asOptional[T any](fn func(*state.Machine) (T, bool)) func(*state.Machine) o
 
 // find is read for an object that may not exist. If it does not, find responds with 404 and notFound.
 func find[T any](a *api, w http.ResponseWriter, r *http.Request, notFound error,
-	fn func(*state.Machine) (T, bool),
+	fn func(*state.View) (T, bool),
 ) (T, bool) {
 	p, ok := read(a, w, r, asOptional(fn))
 	if ok && !p.exists {

@@ -102,7 +102,7 @@ var explainBridge = map[command.BridgeState]string{
 		`"oncemq bridge reset %s".`,
 }
 
-func bridgesOf(m *state.Machine) (all []Bridge) {
+func bridgesOf(m *state.View) (all []Bridge) {
 	for _, x := range m.Bridges(time.Now().UnixMilli()) {
 		b := Bridge{
 			Name: x.Name, BridgeSpec: ShowBridge(&x.Bridge), Password: x.Password != "", State: x.State.String(),
@@ -132,7 +132,7 @@ func (a *api) listBridges(w http.ResponseWriter, r *http.Request) {
 func (a *api) readBridge(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("name")
 	notFound := fmt.Errorf("there is no bridge %.300q; see oncemq bridge ls", name)
-	if b, ok := find(a, w, r, notFound, func(m *state.Machine) (Bridge, bool) {
+	if b, ok := find(a, w, r, notFound, func(m *state.View) (Bridge, bool) {
 		all := bridgesOf(m)
 		if at := slices.IndexFunc(all, func(b Bridge) bool { return b.Name == name }); at >= 0 {
 			return all[at], true
@@ -175,7 +175,7 @@ func (a *api) putBridge(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	put.Bridge.Password, put.OnlyNew = command.Secret(want.Password), conditional(r)
-	conflict, ok := read(a, w, r, func(m *state.Machine) error {
+	conflict, ok := read(a, w, r, func(m *state.View) error {
 		return checkBridgeEdit(m, put, r.URL.Query().Get("removing") == "true")
 	})
 	if !ok {
@@ -194,7 +194,7 @@ func (a *api) putBridge(w http.ResponseWriter, r *http.Request) {
 }
 
 // checkBridgeEdit returns why put must not change the existing bridge of its name, or nil.
-func checkBridgeEdit(m *state.Machine, put *command.BridgePut, evenIfRemoving bool) error {
+func checkBridgeEdit(m *state.View, put *command.BridgePut, evenIfRemoving bool) error {
 	for _, b := range m.Bridges(0) {
 		switch {
 		case b.Name != put.Bridge.Name || put.OnlyNew:
@@ -222,7 +222,7 @@ func changeBridge(action command.BridgeAction) func(*api, http.ResponseWriter, *
 }
 
 func (a *api) listBridgeEnds(w http.ResponseWriter, r *http.Request) {
-	claims, ok := read(a, w, r, (*state.Machine).BridgeClaims)
+	claims, ok := read(a, w, r, (*state.View).BridgeClaims)
 	if !ok {
 		return
 	}

@@ -173,12 +173,12 @@ func (n brokerNode) Request(_ context.Context, c command.Command) (command.Effec
 	panic("the command got no answer")
 }
 
-func (n brokerNode) ReadStale(ctx context.Context, fn func(*state.Machine)) error {
+func (n brokerNode) ReadStale(ctx context.Context, fn func(*state.View)) error {
 	return n.Read(ctx, fn)
 }
 
-func (n brokerNode) Read(_ context.Context, fn func(*state.Machine)) error {
-	fn(n.broker.Machine)
+func (n brokerNode) Read(_ context.Context, fn func(*state.View)) error {
+	fn(&n.broker.Machine.View)
 	return nil
 }
 

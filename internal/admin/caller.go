@@ -57,7 +57,7 @@ func IsNodeToken(token auth.Password) bool { return strings.HasPrefix(string(tok
 
 // identify returns the user that a token belongs to. Without a token, it returns the user that one of a client
 // certificate's names refers to.
-func identify(m *state.Machine, token string, names []string) caller {
+func identify(m *state.View, token string, names []string) caller {
 	if token == "" {
 		u, _ := auth.CertificateUser("", names, func(name string) (auth.User, error) {
 			_, ok := m.User(name)

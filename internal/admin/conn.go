@@ -54,7 +54,7 @@ type Consumer struct {
 }
 
 func (a *api) listConnections(w http.ResponseWriter, r *http.Request) {
-	found, ok := read(a, w, r, (*state.Machine).Connections)
+	found, ok := read(a, w, r, (*state.View).Connections)
 	if !ok {
 		return
 	}
@@ -78,7 +78,7 @@ func (a *api) listConnections(w http.ResponseWriter, r *http.Request) {
 // has got meanwhile. If that takes half of the request's time, it ends the connection without that node.
 func (a *api) closeConnection(w http.ResponseWriter, r *http.Request) {
 	id := command.ConnID(pathID(r))
-	byGateway, ok := read(a, w, r, func(m *state.Machine) bool {
+	byGateway, ok := read(a, w, r, func(m *state.View) bool {
 		level, _ := m.Level()
 		return command.CloseByGateway.In(level)
 	})
@@ -103,7 +103,7 @@ func (a *api) awaitClosed(ctx context.Context, id command.ConnID) bool {
 	ctx, cancel := context.WithTimeout(ctx, a.RequestTimeout/2)
 	defer cancel()
 	for {
-		open, err := Ask(ctx, a.Node.ReadStale, func(m *state.Machine) bool { return m.HasConnection(id) })
+		open, err := Ask(ctx, a.Node.ReadStale, func(m *state.View) bool { return m.HasConnection(id) })
 		if err != nil || !open {
 			return err == nil
 		}
@@ -116,7 +116,7 @@ func (a *api) awaitClosed(ctx context.Context, id command.ConnID) bool {
 }
 
 func (a *api) listConsumers(w http.ResponseWriter, r *http.Request) {
-	listVisible(a, w, r, "consumers", "address", (*state.Machine).Links, func(l *state.LinkInfo) (Consumer, string) {
+	listVisible(a, w, r, "consumers", "address", (*state.View).Links, func(l *state.LinkInfo) (Consumer, string) {
 		text := selectorText(l.Selector)
 		if shared := selectorText(l.SubscriptionSelector); text == "" {
 			text = shared

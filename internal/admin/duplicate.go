@@ -29,7 +29,7 @@ type DuplicateIDs struct {
 func (a *api) showDuplicates(w http.ResponseWriter, r *http.Request) {
 	name, id := r.PathValue("name"), r.FormValue("id")
 	notFound := fmt.Errorf("there is no address %.300q, and no duplicate ids are stored under that name", name)
-	if d, ok := find(a, w, r, notFound, func(m *state.Machine) (DuplicateIDs, bool) {
+	if d, ok := find(a, w, r, notFound, func(m *state.View) (DuplicateIDs, bool) {
 		info, ok := m.Duplicates(name)
 		x := DuplicateIDs{Address: name, IDs: info.IDs, MaxIDs: info.Most, RetentionMS: info.Retention, OnDuplicate: "skip"}
 		if info.Refuses {

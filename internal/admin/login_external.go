@@ -101,7 +101,7 @@ func isRefusal(err error) bool {
 }
 
 // identifyExternal returns the caller for an external user that still has a role.
-func identifyExternal(m *state.Machine, id logins.Identity) caller {
+func identifyExternal(m *state.View, id logins.Identity) caller {
 	permit := id.Permit(m)
 	if permit == nil {
 		return caller{}
@@ -158,7 +158,7 @@ func (a *api) testLogin(w http.ResponseWriter, r *http.Request) {
 func (a *api) testLocalLogin(r *http.Request, password string, note auth.Trace) (logins.Identity, error) {
 	s, notFound := subjectOf(r)
 	id := logins.Identity{Source: "local", Name: s.Name}
-	access, err := Ask(r.Context(), a.Node.Read, asOptional(func(m *state.Machine) (state.AccessInfo, bool) {
+	access, err := Ask(r.Context(), a.Node.Read, asOptional(func(m *state.View) (state.AccessInfo, bool) {
 		_, ok := m.User(s.Name)
 		access, _ := m.Access(s)
 		return access, ok
@@ -187,7 +187,7 @@ func (a *api) testAdmission(ctx context.Context, id logins.Identity, note auth.T
 		level uint32
 		local bool
 	}
-	f, err := Ask(ctx, a.Node.Read, func(m *state.Machine) facts {
+	f, err := Ask(ctx, a.Node.Read, func(m *state.View) facts {
 		level, _ := m.Level()
 		_, local := m.User(id.Name)
 		return facts{m.Roles(), level, local}

@@ -91,7 +91,7 @@ func (a *api) send(w http.ResponseWriter, r *http.Request) {
 	if !a.awaitSendRate(w, r) {
 		return
 	}
-	level, ok := read(a, w, r, func(m *state.Machine) uint32 {
+	level, ok := read(a, w, r, func(m *state.View) uint32 {
 		level, _ := m.Level()
 		return level
 	})
@@ -144,13 +144,13 @@ func sliceQueryOf(w http.ResponseWriter, r *http.Request) (q sliceQuery, ok bool
 }
 
 // read returns the slice without the message bodies, which are not in memory [4.7].
-func (q sliceQuery) read(m *state.Machine, queue string) (Slice, bool) {
+func (q sliceQuery) read(m *state.View, queue string) (Slice, bool) {
 	list, of, next, more, ok := m.Browse(nil, queue, command.Incarnation(q.incarnation), q.after, command.MaxMoved,
 		q.filter)
 	s := Slice{Incarnation: uint64(of), Next: next, More: more}
 	for _, x := range list {
 		s.Messages = append(s.Messages, Message{
-			Position: x.Position, Count: x.Count, Held: x.Held, Delayed: x.Delayed, Overlay: slices.Clone(x.Overlay),
+			Position: x.Position, Count: x.Count, Held: x.Held, Delayed: x.Delayed, Overlay: x.Overlay,
 			Arrived: timeOf(x.Arrived), size: x.Size, Backoff: x.Delayed && x.Due == 0,
 			// A sender can name a year that JSON cannot hold.
 			Due: timeOf(min(x.Due, command.MaxWall-1)), Expires: timeOf(min(x.Expires, command.MaxWall-1)),
@@ -163,7 +163,7 @@ func (q sliceQuery) read(m *state.Machine, queue string) (Slice, bool) {
 func (a *api) readSlice(w http.ResponseWriter, r *http.Request, q sliceQuery) (Slice, bool) {
 	name := r.PathValue("name")
 	return find(a, w, r, noAddress(KindQueue, name, "it may have been deleted"),
-		func(m *state.Machine) (Slice, bool) { return q.read(m, name) })
+		func(m *state.View) (Slice, bool) { return q.read(m, name) })
 }
 
 // browse writes one line of JSON for each message of a slice, and then one for the Slice.

@@ -80,7 +80,7 @@ func (a *api) moveMessages(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, http.StatusOK, done)
 }
 
-// moveTargets is the result of state.Machine.MoveTargets.
+// moveTargets is the result of state.View.MoveTargets.
 type moveTargets struct {
 	ids   []uint64
 	total int
@@ -96,7 +96,7 @@ func (a *api) moveTarget(w http.ResponseWriter, r *http.Request, topic, name, id
 		return moveTargets{}, false
 	}
 	notFound := fmt.Errorf("topic %.300q has no subscription %.300q; see oncemq sub ls", topic, name+id)
-	found, ok := find(a, w, r, notFound, func(m *state.Machine) (x moveTargets, ok bool) {
+	found, ok := find(a, w, r, notFound, func(m *state.View) (x moveTargets, ok bool) {
 		x.ids, x.total = m.MoveTargets(topic, name, number)
 		return x, len(x.ids) > 0
 	})

@@ -56,7 +56,7 @@ type Totals struct {
 // InDoubtAfter is the age at which a prepared transaction deserves an operator's attention.
 const InDoubtAfter = time.Minute
 
-func totalsOf(m *state.Machine) (t Totals) {
+func totalsOf(m *state.View) (t Totals) {
 	now := time.Now().UnixMilli()
 	all := m.WatchAll(now)
 	for i := range all {

@@ -73,7 +73,7 @@ func previewPolicy(a *api, w http.ResponseWriter, r *http.Request) {
 		policies []state.PolicyInfo
 		queues   []state.Watched
 	}
-	now, ok := read(a, w, r, func(m *state.Machine) snapshot {
+	now, ok := read(a, w, r, func(m *state.View) snapshot {
 		return snapshot{m.Policies(), m.WatchAll(time.Now().UnixMilli())}
 	})
 	if !ok {

@@ -57,17 +57,33 @@ func showQueue(q *state.Watched) Queue {
 		kind = KindTopic
 	}
 	return Queue{
-		q.Name, kind, q.Depth, q.InFlight, q.Delayed, q.Bytes, q.Links, q.Subscriptions, Ages(q.Ages),
-		q.Stored, q.Delivered, q.Redelivered, q.Consumed, q.Paused, q.Full || q.Refusing, q.Temporary, q.HeldBack, q.Heaviest,
+		Name:          q.Name,
+		Kind:          kind,
+		Depth:         q.Depth,
+		InFlight:      q.InFlight,
+		Delayed:       q.Delayed,
+		Bytes:         q.Bytes,
+		Consumers:     q.Links,
+		Subscriptions: q.Subscriptions,
+		Ages:          Ages(q.Ages),
+		Stored:        q.Stored,
+		Delivered:     q.Delivered,
+		Redelivered:   q.Redelivered,
+		Consumed:      q.Consumed,
+		Paused:        q.Paused,
+		Full:          q.Full || q.Refusing,
+		Temporary:     q.Temporary,
+		HeldBack:      q.HeldBack,
+		Heaviest:      q.Heaviest,
 	}
 }
 
 // listVisible responds with a page of the items that of reads from the state, limited to those that the caller
 // may view. show converts an item, and returns the address whose permission applies to it.
 func listVisible[S, T any](a *api, w http.ResponseWriter, r *http.Request, key, tiebreak string,
-	of func(*state.Machine, int64) []S, show func(*S) (T, string),
+	of func(*state.View, int64) []S, show func(*S) (T, string),
 ) {
-	found, ok := read(a, w, r, func(m *state.Machine) []S { return of(m, time.Now().UnixMilli()) })
+	found, ok := read(a, w, r, func(m *state.View) []S { return of(m, time.Now().UnixMilli()) })
 	if !ok {
 		return
 	}
@@ -81,7 +97,7 @@ func listVisible[S, T any](a *api, w http.ResponseWriter, r *http.Request, key, 
 }
 
 func (a *api) listQueues(w http.ResponseWriter, r *http.Request) {
-	listVisible(a, w, r, "queues", "name", (*state.Machine).WatchAll,
+	listVisible(a, w, r, "queues", "name", (*state.View).WatchAll,
 		func(q *state.Watched) (Queue, string) { return showQueue(q), q.Name })
 }
 
@@ -168,7 +184,7 @@ func pathID(r *http.Request) uint64 {
 }
 
 func (a *api) listSubscriptions(w http.ResponseWriter, r *http.Request) {
-	listVisible(a, w, r, "subscriptions", "topic", (*state.Machine).Subscriptions,
+	listVisible(a, w, r, "subscriptions", "topic", (*state.View).Subscriptions,
 		func(s *state.SubscriptionInfo) (Subscription, string) {
 			return Subscription{
 				showID(s.ID), s.Topic, s.Name, s.Principal, s.ContainerID, s.Durable, s.Shared, s.Depth, s.InFlight, s.Links,

@@ -103,14 +103,14 @@ func showRoute(r *state.RouteInfo) Route {
 
 func (a *api) listRoutes(w http.ResponseWriter, r *http.Request) {
 	listVisible(a, w, r, "routes", "name",
-		func(m *state.Machine, _ int64) []state.RouteInfo { return m.Routes() },
+		func(m *state.View, _ int64) []state.RouteInfo { return m.Routes() },
 		func(x *state.RouteInfo) (Route, string) { return showRoute(x), x.From })
 }
 
 func (a *api) readRoute(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("route")
 	notFound := fmt.Errorf("there is no route %.300q; see oncemq route ls", name)
-	found, ok := find(a, w, r, notFound, func(m *state.Machine) (Route, bool) {
+	found, ok := find(a, w, r, notFound, func(m *state.View) (Route, bool) {
 		for _, x := range m.Routes() {
 			if x.Name == name && callerOf(r).canView(x.From) {
 				return showRoute(&x), true

@@ -58,7 +58,7 @@ func showSamples(a *api, w http.ResponseWriter, r *http.Request) {
 }
 
 func listQueueRates(a *api, w http.ResponseWriter, r *http.Request) {
-	listVisible(a, w, r, "queues", "name", (*state.Machine).WatchAll, func(q *state.Watched) (QueueRate, string) {
+	listVisible(a, w, r, "queues", "name", (*state.View).WatchAll, func(q *state.Watched) (QueueRate, string) {
 		stored, consumed := a.Monitor.Rates(q.Name)
 		return QueueRate{showQueue(q), stored, consumed}, q.Name
 	})

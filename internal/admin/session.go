@@ -95,7 +95,7 @@ func (a *api) passwordCredentials(r *http.Request, login Login) (credentials, er
 	if err != nil {
 		return credentials{}, errWrongLogin
 	}
-	lookUp := func(m *state.Machine) auth.User {
+	lookUp := func(m *state.View) auth.User {
 		if u, ok := m.User(name); ok && !u.Keys.None() {
 			return auth.User{Name: name, Keys: u.Keys, Exists: true}
 		}

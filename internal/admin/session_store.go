@@ -37,7 +37,7 @@ type credentials struct {
 	failure  error
 }
 
-func (c credentials) identify(m *state.Machine) caller {
+func (c credentials) identify(m *state.View) caller {
 	if c.external.Source != "" {
 		return identifyExternal(m, c.external)
 	}

@@ -64,7 +64,7 @@ type cutOff struct {
 	alone *bool
 }
 
-func (n cutOff) Read(ctx context.Context, fn func(*state.Machine)) error {
+func (n cutOff) Read(ctx context.Context, fn func(*state.View)) error {
 	if *n.alone {
 		return errors.New("no quorum")
 	}

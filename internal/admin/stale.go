@@ -25,12 +25,12 @@ func acceptStale(ctx context.Context) context.Context {
 // Replica is a node's copy of the state.
 type Replica interface {
 	// Read runs fn with the state after a read barrier, Look without one. fn must be quick and only read.
-	Read(ctx context.Context, fn func(*state.Machine)) error
-	ReadStale(ctx context.Context, fn func(*state.Machine)) error
+	Read(ctx context.Context, fn func(*state.View)) error
+	ReadStale(ctx context.Context, fn func(*state.View)) error
 }
 
 // ReadState runs fn after a read barrier, or without one if ctx is that of a request that accepts a stale answer.
-func ReadState(ctx context.Context, from Replica, fn func(*state.Machine)) error {
+func ReadState(ctx context.Context, from Replica, fn func(*state.View)) error {
 	if ctx.Value(staleKey{}) != nil {
 		return from.ReadStale(ctx, fn)
 	}

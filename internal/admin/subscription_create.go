@@ -72,7 +72,7 @@ func (a *api) subscriber(w http.ResponseWriter, r *http.Request, named string) (
 		return who.name, true
 	}
 	// The node's own token belongs to no user, so the owner can be omitted only if it is unambiguous.
-	users, ok := read(a, w, r, (*state.Machine).Users)
+	users, ok := read(a, w, r, (*state.View).Users)
 	switch {
 	case !ok:
 		return "", false

@@ -56,7 +56,7 @@ type passwordBody struct {
 }
 
 func (a *api) listUsers(w http.ResponseWriter, r *http.Request) {
-	if all, ok := read(a, w, r, func(m *state.Machine) (all []User) {
+	if all, ok := read(a, w, r, func(m *state.View) (all []User) {
 		for _, info := range m.Users() {
 			x, _ := m.Access(command.Subject{Name: info.Name})
 			u := User{Name: info.Name, Password: !info.Keys.None(), Changed: timeOf(info.Changed), Access: ShowAccess(&x.Access)}

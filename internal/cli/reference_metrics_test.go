@@ -40,7 +40,7 @@ func scrape(t *testing.T, s *metrics.State) string {
 }
 
 // stateWithQuota has a user for the series of quotas, a route and a bridge.
-func stateWithQuota() *state.Machine {
+func stateWithQuota() *state.View {
 	n := statetest.New(command.Level)
 	n.Apply(&command.UserPut{Rule: command.UserNew, Name: "shop"}, &command.AccessPut{
 		Subject: command.Subject{Name: "shop"}, Access: command.Access{Limits: command.Limits{Connections: 1}},
@@ -49,7 +49,7 @@ func stateWithQuota() *state.Machine {
 		Bridge: command.Bridge{Name: "b", From: command.BridgeEnd{Address: "out"}, To: command.BridgeEnd{Address: "in"}},
 	})
 	n.Apply(&command.RoutePut{Route: command.Route{Name: "r", From: "out", To: "in"}})
-	return n.Machine
+	return &n.Machine.View
 }
 
 // metricsTables describes what a leader serves, split into the node's own metrics and those of the replicated state.

@@ -117,7 +117,7 @@ func (d *joinHandler) grant(ctx context.Context, request *statusRequest) (string
 	}
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	current, err := admin.Ask(ctx, d.replica.Read, (*state.Machine).Members)
+	current, err := admin.Ask(ctx, d.replica.Read, (*state.View).Members)
 	if err != nil {
 		return "", forming.ErrNoMajority
 	}

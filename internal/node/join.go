@@ -86,7 +86,7 @@ func memberAdd(st tls.ConnectionState, request peer.JoinRequest) (*command.Membe
 // request is a retry. It uses a read barrier, so that a lagging node never refuses a valid token (C16).
 func (d *joinHandler) known(ctx context.Context, add *command.MemberAdd) (bool, error) {
 	found := make(chan bool, 1)
-	err := d.replica.Read(ctx, func(m *state.Machine) {
+	err := d.replica.Read(ctx, func(m *state.View) {
 		ok := false
 		for _, t := range m.Tokens() {
 			ok = ok || t.Hash == add.Token
@@ -109,7 +109,7 @@ func (d *joinHandler) welcome(ctx context.Context, node uint64, st tls.Connectio
 		return a, fmt.Errorf("%w: %w", peer.ErrLater, err)
 	}
 	found := make(chan []peer.JoinMember, 1)
-	err = d.replica.Read(ctx, func(m *state.Machine) {
+	err = d.replica.Read(ctx, func(m *state.View) {
 		var all []peer.JoinMember
 		for _, x := range m.Members() {
 			all = append(all, peer.JoinMember{Node: uint64(x.ID), Peer: x.Addresses.Peer})

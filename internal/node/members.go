@@ -24,7 +24,7 @@ func (m *members) Cluster(ctx context.Context) (admin.Cluster, error) {
 	}
 	c := admin.Cluster{ID: hex.EncodeToString(identity.Cluster[:]), Timeline: identity.Timeline, Node: identity.Node}
 	found := make(chan admin.Cluster, 1)
-	err = admin.ReadState(ctx, r, func(m *state.Machine) {
+	err = admin.ReadState(ctx, r, func(m *state.View) {
 		counts := countsOf(m)
 		config, _ := m.Configuration()
 		for i, x := range m.Members() {
@@ -52,7 +52,7 @@ func (m *members) Cluster(ctx context.Context) (admin.Cluster, error) {
 }
 
 // addVersions fills in the feature levels, the skipped entries and the last "cluster set-time".
-func addVersions(m *state.Machine, c *admin.Cluster) {
+func addVersions(m *state.View, c *admin.Cluster) {
 	c.Level, c.LevelBy = m.Level()
 	c.Supported = command.Level
 	for _, x := range m.Members() {
@@ -110,7 +110,7 @@ func (m *members) Token(ctx context.Context, lifetime time.Duration, replace uin
 // addresses returns the members' peer addresses, this node's first.
 func (m *members) addresses(ctx context.Context) ([]string, error) {
 	found := make(chan []string, 1)
-	err := m.node.replica.Read(ctx, func(x *state.Machine) {
+	err := m.node.replica.Read(ctx, func(x *state.View) {
 		var all []string
 		for _, info := range x.Members() {
 			if a := info.Addresses.Peer; a != "" && !info.Leaving {

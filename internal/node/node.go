@@ -241,7 +241,7 @@ func (n *Node) certificates() (all []admin.Certificate) {
 
 // jobs counts the state machine's unfinished background jobs, which are operations too large for one entry.
 func (n *Node) jobs(ctx context.Context) (int, error) {
-	return admin.Ask(ctx, n.replica.Read, (*state.Machine).Jobs)
+	return admin.Ask(ctx, n.replica.Read, (*state.View).Jobs)
 }
 
 // Run serves until ctx ends, then shuts down gracefully and returns nil. If a part of the node fails, Run shuts

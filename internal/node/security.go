@@ -83,7 +83,7 @@ func (n *Node) watchSecurity(ctx context.Context) {
 func (n *Node) checkBridgePasswords(ctx context.Context, last securityFindings) (found securityFindings) {
 	limited, cancel := context.WithTimeout(ctx, securityEvery)
 	defer cancel()
-	bridges, err := admin.Ask(limited, n.replica.ReadStale, func(m *state.Machine) []state.BridgeInfo {
+	bridges, err := admin.Ask(limited, n.replica.ReadStale, func(m *state.View) []state.BridgeInfo {
 		return m.Bridges(time.Now().UnixMilli())
 	})
 	if err != nil {

@@ -137,7 +137,7 @@ func (n *Node) connections(ctx context.Context) ([]nodeCount, error) {
 }
 
 // countsOf counts the clients of each member, in the order of m.Members.
-func countsOf(m *state.Machine) []nodeCount {
+func countsOf(m *state.View) []nodeCount {
 	var all []nodeCount
 	at := map[command.NodeID]int{}
 	for _, x := range m.Members() {

@@ -32,7 +32,7 @@ type users struct {
 func (u *users) FindUser(ctx context.Context, name string) (auth.User, error) {
 	// The function may still run after ctx has ended, so it returns its result through a channel.
 	found := make(chan auth.User, 1)
-	err := u.replica.Read(ctx, func(m *state.Machine) {
+	err := u.replica.Read(ctx, func(m *state.View) {
 		info, ok := m.User(name)
 		if !ok || info.Keys.None() {
 			x := auth.Unknown(m.UserSeed(), name)
@@ -56,7 +56,7 @@ func (u *users) AnyUser(ctx context.Context) (bool, error) {
 
 // all lists the users, after a read barrier.
 func (u *users) all(ctx context.Context) ([]state.UserInfo, error) {
-	return admin.Ask(ctx, u.replica.Read, (*state.Machine).Users)
+	return admin.Ask(ctx, u.replica.Read, (*state.View).Users)
 }
 
 // PutUser implements admin.Users. It derives keys from the password, so that the password itself never enters

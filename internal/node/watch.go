@@ -70,7 +70,7 @@ func (n *Node) watch(ctx context.Context) {
 
 // watchPolicies raises or clears the alarm about a stored policy that exceeds a user's grants.
 func (n *Node) watchPolicies(ctx context.Context) {
-	found, err := admin.Ask(ctx, n.replica.ReadStale, func(m *state.Machine) *state.Overreach {
+	found, err := admin.Ask(ctx, n.replica.ReadStale, func(m *state.View) *state.Overreach {
 		if o, ok := m.Overreach(); ok {
 			return &o
 		}
@@ -85,7 +85,7 @@ func (n *Node) watchPolicies(ctx context.Context) {
 // cluster is low on disk or memory.
 func (n *Node) publish(ctx context.Context, e *events.Event) {
 	topic := command.EventsPrefix + e.Code
-	if heard, _ := admin.Ask(ctx, n.replica.ReadStale, func(m *state.Machine) bool {
+	if heard, _ := admin.Ask(ctx, n.replica.ReadStale, func(m *state.View) bool {
 		return m.HasSubscribers(topic) &&
 			m.Capacity() == command.CapacityOK
 	}); !heard {
@@ -114,7 +114,7 @@ func (n *Node) poll(ctx context.Context, last *observation) *observation {
 	if !n.leads() {
 		return nil
 	}
-	now, _ := admin.Ask(ctx, n.replica.ReadStale, func(m *state.Machine) *observation {
+	now, _ := admin.Ask(ctx, n.replica.ReadStale, func(m *state.View) *observation {
 		return &observation{time.Now(), m.Counters().DeadLettered, m.Branches()}
 	})
 	if now == nil || last == nil {

@@ -138,7 +138,7 @@ func code(t testing.TB, err error) amqp.SASLCode {
 // principals returns the users of the open connections, according to the replicated state.
 func (n *node) principals() (names []string) {
 	n.t.Helper()
-	if err := n.rep.Read(n.t.Context(), func(m *state.Machine) {
+	if err := n.rep.Read(n.t.Context(), func(m *state.View) {
 		for _, c := range m.Connections() {
 			names = append(names, c.Principal)
 		}

@@ -38,7 +38,7 @@ type Sample struct {
 }
 
 // Take copies a sample out of a machine.
-func Take(m *state.Machine) Sample {
+func Take(m *state.View) Sample {
 	now := time.Now()
 	return Sample{now, m.WatchAll(now.UnixMilli()), m.Traffic(), m.Counters()}
 }

@@ -12,7 +12,7 @@ type quota struct {
 }
 
 // quotasOf lists the limits that are set. now is the wall-clock time in ms.
-func quotasOf(m *state.Machine, now int64) (all []quota) {
+func quotasOf(m *state.View, now int64) (all []quota) {
 	for _, user := range m.Users() {
 		access, _ := m.Access(command.Subject{Name: user.Name})
 		l := access.Limits

@@ -27,7 +27,7 @@ type State struct {
 }
 
 // Look copies the figures out of a state machine.
-func Look(m *state.Machine) *State {
+func Look(m *state.View) *State {
 	now := time.Now().UnixMilli()
 	return &State{
 		counters: m.Counters(), traffic: m.Traffic(), branches: m.Branches(), all: m.WatchAll(now),

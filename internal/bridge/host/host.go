@@ -21,7 +21,7 @@ const pollEvery = 200 * time.Millisecond
 // Replica is the node's copy of the replicated state.
 type Replica interface {
 	// ReadStale runs fn on the state. If it returns an error, fn may still run.
-	ReadStale(ctx context.Context, fn func(*state.Machine)) error
+	ReadStale(ctx context.Context, fn func(*state.View)) error
 	// Request proposes a command, and waits for its effect.
 	Request(ctx context.Context, cmd command.Command) (command.Effect, error)
 }
@@ -72,7 +72,7 @@ func (h *Host) poll(ctx context.Context) {
 	wanted := map[string]*state.BridgeInfo{}
 	if term := h.Term(); term != 0 {
 		found := make(chan []state.BridgeInfo, 1)
-		if h.Replica.ReadStale(limited, func(m *state.Machine) { found <- m.Bridges(time.Now().UnixMilli()) }) != nil {
+		if h.Replica.ReadStale(limited, func(m *state.View) { found <- m.Bridges(time.Now().UnixMilli()) }) != nil {
 			return
 		}
 		for _, info := range <-found {

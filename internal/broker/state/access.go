@@ -20,8 +20,8 @@ type accessControl struct {
 	users          map[string]*user
 	roles, granted map[string]*access // access records: roles by role name, and granted by user name
 	requireUser    bool               // true once any user has been created; see mayOpen
-	userSeed       [32]byte           // random secret from the first UserPut; see Machine.UserSeed
-	offersPlain    bool               // the first user was created at level 4 or later; see Machine.OffersPlain
+	userSeed       [32]byte           // random secret from the first UserPut; see View.UserSeed
+	offersPlain    bool               // the first user was created at level 4 or later; see View.OffersPlain
 	externals      int                // how many of users are external
 	accounts       accounts
 
@@ -45,8 +45,7 @@ type access struct {
 	AccessInfo
 }
 
-// AccessInfo describes the grants, roles, tokens and limits of a user or role. Its slices are shared, and must
-// not be modified.
+// AccessInfo describes the grants, roles, tokens and limits of a user or role.
 type AccessInfo struct {
 	command.Access
 	Subject command.Subject
@@ -63,12 +62,16 @@ func (ac *accessControl) accessOf(role bool) map[string]*access {
 }
 
 // Access returns what a user or role has been granted. ok is false if it does not exist.
-func (m *Machine) Access(s command.Subject) (info AccessInfo, ok bool) {
-	return m.access.subjectInfo(s)
+func (m *View) Access(s command.Subject) (info AccessInfo, ok bool) {
+	info, ok = m.access.subjectInfo(s)
+	info.Roles = slices.Clone(info.Roles)
+	info.Grants = slices.Clone(info.Grants)
+	info.Tokens = slices.Clone(info.Tokens)
+	return info, ok
 }
 
-// subjectInfo implements Machine.Access. Below the feature level that introduced grants, every user has the
-// client role.
+// subjectInfo is View.Access with slices that belong to the state. Below the feature level that introduced grants,
+// every user has the client role.
 func (ac *accessControl) subjectInfo(s command.Subject) (info AccessInfo, ok bool) {
 	if a := ac.accessOf(s.Role)[s.Name]; a != nil {
 		return a.AccessInfo, true
@@ -85,19 +88,23 @@ func (ac *accessControl) subjectInfo(s command.Subject) (info AccessInfo, ok boo
 }
 
 // Roles returns the names of all roles, the built-in ones first.
-func (m *Machine) Roles() []string {
+func (m *View) Roles() []string {
 	return append(sortedKeys(command.BuiltinRoles), sortedKeys(m.access.roles)...)
 }
 
 // Permit returns a user's effective permissions, including those of its roles, or nil if the user does not
 // exist.
-func (m *Machine) Permit(user string) *command.Permit {
-	return m.access.permit(user, nil)
+func (m *View) Permit(user string) *command.Permit {
+	return m.CredentialPermit(user, nil)
 }
 
 // CredentialPermit is like Permit for a credential whose roles replace the user's. Without roles it is Permit.
-func (m *Machine) CredentialPermit(user string, roles []string) *command.Permit {
-	return m.access.permit(user, roles)
+func (m *View) CredentialPermit(user string, roles []string) *command.Permit {
+	p := m.access.permit(user, roles)
+	if p == bridgePermit {
+		return &command.Permit{Grants: slices.Clone(p.Grants), Limits: p.Limits}
+	}
+	return p
 }
 
 // permitOf returns a connection's effective permissions.
@@ -105,7 +112,7 @@ func (ac *accessControl) permitOf(c *conn) *command.Permit {
 	return ac.permit(c.client.key.principal, c.roles)
 }
 
-// permit implements Machine.CredentialPermit.
+// permit implements View.CredentialPermit.
 func (ac *accessControl) permit(user string, roles []string) *command.Permit {
 	if user == command.BridgePrincipal {
 		return bridgePermit

@@ -195,7 +195,7 @@ type Usage struct {
 }
 
 // Usage returns a user's usage. now is the current wall-clock time in ms.
-func (m *Machine) Usage(user string, now int64) Usage {
+func (m *View) Usage(user string, now int64) Usage {
 	u := Usage{Connections: int(m.clients.connsOf[user])}
 	if x := m.access.accounts.byName[user]; x != nil {
 		u.Queues = m.addresses.queuesOf(x)

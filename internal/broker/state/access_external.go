@@ -13,7 +13,7 @@ import (
 const externalMark = 3
 
 // ExternalUser returns the external user with that name. Its Changed is the time as of which its roles are known.
-func (m *Machine) ExternalUser(name string) (UserInfo, bool) {
+func (m *View) ExternalUser(name string) (UserInfo, bool) {
 	if !m.access.isExternal(name) {
 		return UserInfo{}, false
 	}
@@ -22,7 +22,7 @@ func (m *Machine) ExternalUser(name string) (UserInfo, bool) {
 
 // OffersPlain reports whether clients may send passwords over TLS unless a node's settings say otherwise. They may,
 // except in a cluster that had users before feature level 4. final is true if the answer can no longer change.
-func (m *Machine) OffersPlain() (offers, final bool) {
+func (m *View) OffersPlain() (offers, final bool) {
 	if m.access.requireUser {
 		return m.access.offersPlain, true
 	}

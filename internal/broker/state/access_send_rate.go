@@ -58,7 +58,7 @@ func (ac *accessControl) meterSends(x *account, c *conn, n int) {
 }
 
 // SendsAhead returns by how many ns a user is ahead of its send rate. now is the current wall-clock time in ms.
-func (m *Machine) SendsAhead(user string, now int64) int64 {
+func (m *View) SendsAhead(user string, now int64) int64 {
 	uptime := m.cluster.uptime + max(0, now-m.cluster.wall.now) // the log's clocks advance only with entries
 	return max(0, m.access.accounts.find(user).clock.due-uptime*nanosPerMilli)
 }

@@ -43,10 +43,10 @@ func (ad *addressTable) unthrottle() {
 }
 
 // ThrottleGeneration returns a number that rises whenever the result of Throttled changes.
-func (m *Machine) ThrottleGeneration() uint64 { return m.addresses.throttleGen }
+func (m *View) ThrottleGeneration() uint64 { return m.addresses.throttleGen }
 
 // Throttled returns the addresses whose senders currently get no credit, in ascending order.
-func (m *Machine) Throttled() (all []command.Incarnation) {
+func (m *View) Throttled() (all []command.Incarnation) {
 	for _, a := range m.addresses.throttled {
 		if !a.routed {
 			all = append(all, a.inc)
@@ -62,7 +62,7 @@ func (m *Machine) Throttled() (all []command.Incarnation) {
 }
 
 // ThrottledNames returns the set of the names of the addresses in Throttled.
-func (m *Machine) ThrottledNames() map[string]bool {
+func (m *View) ThrottledNames() map[string]bool {
 	names := make(map[string]bool)
 	for _, inc := range m.Throttled() {
 		if a := m.addresses.byInc[inc]; a != nil {

@@ -294,7 +294,7 @@ type BranchInfo struct {
 
 // Branches lists the prepared transactions and the heuristic outcomes that their owners have not been told yet
 // (C7). The list is sorted by principal and xid.
-func (m *Machine) Branches() (all []BranchInfo) {
+func (m *View) Branches() (all []BranchInfo) {
 	for _, principal := range sortedKeys(m.branches.byUser) {
 		user := m.branches.byUser[principal]
 		for _, xid := range sortedKeys(user.waiting) {
@@ -304,7 +304,7 @@ func (m *Machine) Branches() (all []BranchInfo) {
 	return all
 }
 
-func (m *Machine) branchInfo(b *branch) BranchInfo {
+func (m *View) branchInfo(b *branch) BranchInfo {
 	info := BranchInfo{
 		Principal: b.owner.principal, ContainerID: b.owner.container, XID: b.xid, Tx: b.tx, Outcome: b.outcome,
 		Prepared: b.prepared, Decided: b.decided, Sends: map[string]int{}, Holds: map[string]int{},

@@ -289,7 +289,7 @@ type BridgeInfo struct {
 }
 
 // Bridges describes the bridges, sorted by name. now is the current wall-clock time in ms.
-func (m *Machine) Bridges(now int64) (all []BridgeInfo) {
+func (m *View) Bridges(now int64) (all []BridgeInfo) {
 	for _, name := range sortedKeys(m.bridges.byName) {
 		b := m.bridges.byName[name]
 		x := BridgeInfo{
@@ -297,6 +297,8 @@ func (m *Machine) Bridges(now int64) (all []BridgeInfo) {
 			State: m.bridges.stateOf(b), Node: b.node, Error: b.lastError, ErrorAt: b.errorAt,
 			Key: m.keyOfBridge(b), Peer: b.peer,
 		}
+		x.From.Hosts = slices.Clone(b.From.Hosts)
+		x.To.Hosts = slices.Clone(b.To.Hosts)
 		claimed := m.bridges.hasRemoteClaim(b)
 		x.RemoteEnd = claimed || b.peer.Kind == command.PeerForeign && b.From.Topic && !b.From.Local()
 		x.FixedUser = claimed && b.peer.Key.IsZero()
@@ -322,7 +324,7 @@ func (m *Machine) Bridges(now int64) (all []BridgeInfo) {
 
 // keyOfBridge derives b's key from the cluster's secret seed. The first user changes that seed, so a key that the other
 // cluster has stored comes first.
-func (m *Machine) keyOfBridge(b *bridge) command.BridgeKey {
+func (m *View) keyOfBridge(b *bridge) command.BridgeKey {
 	if !b.peer.Key.IsZero() || !m.cluster.has(command.BridgeKeys) {
 		return b.peer.Key
 	}
@@ -339,7 +341,7 @@ type ClaimInfo struct {
 }
 
 // BridgeClaims describes the ends of other clusters' bridges, in no particular order.
-func (m *Machine) BridgeClaims() (all []ClaimInfo) {
+func (m *View) BridgeClaims() (all []ClaimInfo) {
 	for _, key := range sortedClaims(m.bridges.claims) {
 		k := m.bridges.claims[key]
 		x := ClaimInfo{Name: key.name, Principal: key.principal, Source: key.source, Moved: k.moved}

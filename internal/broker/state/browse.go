@@ -26,7 +26,7 @@ const (
 	matchSteps = 3
 )
 
-// Browser is a queue browser's request with its selector decoded, ready for Machine.Slice.
+// Browser is a queue browser's request with its selector decoded, ready for View.Slice.
 type Browser struct {
 	command.Browse
 	match *selector.Selector // nil matches all messages
@@ -46,7 +46,7 @@ func NewBrowser(q command.Browse) (*Browser, error) {
 // Slice returns the next messages for a queue browser. The browser has a position in each priority, so it also
 // sees messages that arrive with a higher priority than those it has passed. The result has Incarnation 0 if
 // the queue or subscription is gone or the request is refused. steps is the cost of the call, and at least 1.
-func (m *Machine) Slice(b *Browser) (s command.BrowseSlice, steps int) {
+func (m *View) Slice(b *Browser) (s command.BrowseSlice, steps int) {
 	s = command.BrowseSlice{Link: b.Link, Sequence: b.Sequence, Next: b.After}
 	a := m.addresses.byName[b.Queue]
 	if a != nil && b.Reads.Existing {
@@ -75,9 +75,6 @@ func (m *Machine) Slice(b *Browser) (s command.BrowseSlice, steps int) {
 		seq := m.scanRange(&scan, max(*place+1, seqnum.FirstOf(a.nextSeq[at])), a.nextSeq[at])
 		*place, s.More = seq-1, seq < a.nextSeq[at]
 	}
-	for i := range scan.list {
-		scan.list[i].Overlay = bytes.Clone(scan.list[i].Overlay)
-	}
 	s.Messages = scan.list
 	return s, scan.steps + 1
 }
@@ -85,11 +82,11 @@ func (m *Machine) Slice(b *Browser) (s command.BrowseSlice, steps int) {
 // Browse appends a queue's messages to dst in delivery order, including held and delayed ones. It lists the
 // messages that follow the position given as after, or all if that is 0. It stops at limit messages, or after a
 // fixed amount of work, because no entry can be applied while it runs. If match is not nil, only matching
-// messages are listed. The overlays in the result must not be modified or kept.
+// messages are listed.
 //
 // next is the value of after for the next call, and more is true if there may be further messages. ok is false
 // if the queue does not exist, or if inc is not 0 and is not its incarnation.
-func (m *Machine) Browse(
+func (m *View) Browse(
 	dst []command.Browsed, name string, inc command.Incarnation, after uint64, limit int, match *selector.Selector,
 ) (list []command.Browsed, incarnation command.Incarnation, next uint64, more, ok bool) {
 	a := m.addresses.byName[name]
@@ -130,7 +127,7 @@ type browseScan struct {
 // scanRange examines the sequence numbers in [seq, to), which have the same priority, and returns the first one
 // that it has not examined. If messages cannot be read from disk, it makes no progress, and the next call of
 // Trim reports the error.
-func (m *Machine) scanRange(scan *browseScan, seq, to uint64) (next uint64) {
+func (m *View) scanRange(scan *browseScan, seq, to uint64) (next uint64) {
 	next = seq
 	if m.store.pager.failed != nil {
 		return next
@@ -160,7 +157,7 @@ func (m *Machine) scanRange(scan *browseScan, seq, to uint64) (next uint64) {
 }
 
 // collect adds a message to the scan's results if it matches and has not expired.
-func (m *Machine) collect(scan *browseScan, seq uint64, mi uint32) {
+func (m *View) collect(scan *browseScan, seq uint64, mi uint32) {
 	x := m.browsed(scan.s, seq, mi)
 	if x.Delayed && !scan.delayed {
 		return
@@ -180,6 +177,7 @@ func (m *Machine) collect(scan *browseScan, seq uint64, mi uint32) {
 		x.Overlay = m.duplicates.withItinerary(x.Overlay, scan.s, mi)
 		x.Arrived = m.cluster.arrived(m.store.messages.At(mi).arrival)
 	}
+	x.Overlay = bytes.Clone(x.Overlay)
 	scan.list = append(scan.list, x)
 	scan.limit--
 }
@@ -187,7 +185,7 @@ func (m *Machine) collect(scan *browseScan, seq uint64, mi uint32) {
 // withImportedDeaths returns the overlay with the deaths from the message's own annotations added, unless the
 // overlay already has deaths. A death records which queue a message left and why. An imported dead letter
 // carries its deaths in its own annotations, and operators need them to send it back to that queue.
-func (m *Machine) withImportedDeaths(overlay []byte, mi uint32) []byte {
+func (m *View) withImportedDeaths(overlay []byte, mi uint32) []byte {
 	m.entry.headBuf = m.store.head(m.entry.headBuf[:0], mi)
 	head := msgcodec.SplitHead(m.entry.headBuf)
 	deaths := msgcodec.SectionValue(head.MessageAnnotations).Lookup(forward.DeathAnnotation)
@@ -210,7 +208,7 @@ func (a *address) resumeIndex(position uint64) int {
 }
 
 // browsed describes one message of s.
-func (m *Machine) browsed(s *subscription, seq uint64, mi uint32) command.Browsed {
+func (m *View) browsed(s *subscription, seq uint64, mi uint32) command.Browsed {
 	b := command.Browsed{
 		Position: seq, Overlay: m.store.overlayOf(s, mi), Expires: m.cluster.wall.toWall(m.store.expiresAt(mi)),
 		Size: m.store.messages.At(mi).size & sizeMask,

@@ -106,7 +106,7 @@ type level struct {
 }
 
 // Level returns the feature level, and the version of the binary that raised it.
-func (m *Machine) Level() (level uint32, version string) {
+func (m *View) Level() (level uint32, version string) {
 	return m.cluster.level.number, m.cluster.level.version
 }
 
@@ -164,7 +164,7 @@ func (m *loader) loadLevel(v *varint.Reader) error {
 type Skipped struct{ Index, Sum uint64 }
 
 // Skips returns the skipped entries in order of index.
-func (m *Machine) Skips() []Skipped { return append([]Skipped(nil), m.cluster.skips...) }
+func (m *View) Skips() []Skipped { return append([]Skipped(nil), m.cluster.skips...) }
 
 // Skip is used in place of Apply for an entry that makes Apply panic. It advances the clocks and stores a
 // record of the skip, so the state digests reveal a node that did not skip the entry. It runs none of the

@@ -80,14 +80,14 @@ func (t *wallClock) reached(at int64) bool { return t.toWall(at) <= t.now }
 
 // SteadyTime returns the time in ms in which retention, TTLs and delays are measured: wall-clock time without
 // the jumps of SetTime.
-func (m *Machine) SteadyTime() int64 { return m.cluster.wall.steady() }
+func (m *View) SteadyTime() int64 { return m.cluster.wall.steady() }
 
 // TimeSet describes the last SetTime command.
-func (m *Machine) TimeSet() TimeSet { return m.cluster.wall.last }
+func (m *View) TimeSet() TimeSet { return m.cluster.wall.last }
 
 // Clocks returns the header from which the next leader must continue: the lowest times that it may put in an
 // entry, and the number of SetTime commands so far.
-func (m *Machine) Clocks() command.EntryHeader {
+func (m *View) Clocks() command.EntryHeader {
 	return command.EntryHeader{Wall: m.cluster.wall.now, Uptime: m.cluster.uptime, Sets: m.cluster.wall.sets}
 }
 

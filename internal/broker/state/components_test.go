@@ -24,7 +24,7 @@ var basics = []string{"writer", "entry", "cluster", "totals"}
 // shared are the components whose fields any other may assign.
 var shared = []string{"writer", "entry", "totals"}
 
-// uses lists, for each component, the others that it uses besides the basics. The names are Machine's fields.
+// uses lists, for each component, the others that it uses besides the basics. The names are View's fields.
 var uses = map[string]string{
 	"writer":       "",
 	"entry":        "",
@@ -58,13 +58,13 @@ var uses = map[string]string{
 // componentNames maps the name of each component's type to the name of the component.
 func componentNames(t *testing.T) map[string]string {
 	names := make(map[string]string)
-	for f := range reflect.TypeFor[Machine]().Fields() {
+	for f := range reflect.TypeFor[View]().Fields() {
 		if f.Type.Kind() == reflect.Pointer {
 			names[f.Type.Elem().Name()] = f.Name
 		}
 	}
 	if len(names) != len(uses) {
-		t.Fatalf("Machine has %d components, and the table of uses has %d", len(names), len(uses))
+		t.Fatalf("View has %d components, and the table of uses has %d", len(names), len(uses))
 	}
 	return names
 }
@@ -73,7 +73,7 @@ func TestComponentsUseOnlyListedLowerOnes(t *testing.T) {
 	t.Parallel()
 	names := componentNames(t)
 	var lower []string
-	for component := range reflect.TypeFor[Machine]().Fields() {
+	for component := range reflect.TypeFor[View]().Fields() {
 		if component.Type.Kind() != reflect.Pointer {
 			continue
 		}
@@ -84,7 +84,7 @@ func TestComponentsUseOnlyListedLowerOnes(t *testing.T) {
 				continue
 			}
 			if to := names[f.Type.Elem().Name()]; f.Name != to || !slices.Contains(lower, to) {
-				t.Errorf("%s.%s must be named %s, which must come before it in Machine", component.Name, f.Name, to)
+				t.Errorf("%s.%s must be named %s, which must come before it in View", component.Name, f.Name, to)
 			}
 			if !slices.Contains(basics, f.Name) {
 				got = append(got, f.Name)
@@ -106,7 +106,7 @@ func wantOnlyData(t *testing.T, path string, typ reflect.Type, names map[string]
 	}
 	seen[typ] = true
 	switch kind := typ.Kind(); {
-	case typ.Name() == "Machine" || names[typ.Name()] != "" || kind == reflect.Interface || kind == reflect.Func:
+	case isWhole(typ.Name()) || names[typ.Name()] != "" || kind == reflect.Interface || kind == reflect.Func:
 		t.Errorf("%s holds a %s, which bypasses the table of uses", path, typ)
 	case kind == reflect.Struct:
 		for f := range typ.Fields() {
@@ -176,12 +176,15 @@ type componentCheck struct {
 	bodies int
 }
 
+// isWhole reports whether the type with that name holds all components.
+func isWhole(typ string) bool { return typ == "Machine" || typ == "View" }
+
 func typeName(f *ast.Field) string { return strings.TrimPrefix(types.ExprString(f.Type), "*") }
 
 func (c *componentCheck) function(file string, fn *ast.FuncDecl) {
 	roots := fn.Type.Params.List
 	for _, f := range roots {
-		if typeName(f) == "Machine" {
+		if isWhole(typeName(f)) {
 			c.Errorf("%s: %s takes the whole Machine; pass it a component", file, fn.Name)
 		}
 	}
@@ -194,7 +197,7 @@ func (c *componentCheck) function(file string, fn *ast.FuncDecl) {
 		}
 	}
 	for _, f := range roots {
-		if typ := typeName(f); len(f.Names) > 0 && (typ == "Machine" || c.names[typ] != "") {
+		if typ := typeName(f); len(f.Names) > 0 && (isWhole(typ) || c.names[typ] != "") {
 			c.body(fn.Body, f.Names[0].Name, c.names[typ])
 		}
 	}

@@ -2,8 +2,9 @@
 // and their outcomes. Every node applies the same Raft log to its own [Machine]. Each entry yields changes, which
 // are keys and values for the disk, and effects, which are notifications for connections and nodes.
 //
-// Package replica calls it on the apply goroutine, where the admin API's reads run too. It knows nothing of wire
-// protocols, Raft, Pebble or the network. docs/format/state.md specifies every key and value.
+// Package replica calls it on the apply goroutine, where the reads of the admin API and other services run too. They
+// get only the machine's [View]. The package knows nothing of wire protocols, Raft, Pebble or the network.
+// docs/format/state.md specifies every key and value.
 //
 // # Where to start
 //
@@ -14,7 +15,7 @@
 // # Invariants
 //
 //   - Equal entries at equal indexes give equal changes and effects on every node. Nothing reads a clock, uses
-//     randomness or depends on map order. Nodes compare their [Machine.Digest] to verify this.
+//     randomness or depends on map order. Nodes compare their [View.Digest] to verify this.
 //   - [Load] rebuilds from the stored keys a machine that behaves exactly like the one that wrote them.
 //   - A command runs in two steps. The check step only reads, and may refuse. The change step cannot fail. A panic
 //     in the check step becomes a refusal, and a panic in the change step stops the node.

@@ -225,7 +225,7 @@ type DuplicatesInfo struct {
 
 // Duplicates describes the duplicate IDs of an address. ok is false if the address does not exist and no IDs
 // are remembered under its name.
-func (m *Machine) Duplicates(address string) (info DuplicatesInfo, ok bool) {
+func (m *View) Duplicates(address string) (info DuplicatesInfo, ok bool) {
 	w := m.duplicates.byName[address]
 	if w == nil && m.addresses.byName[address] == nil {
 		return info, false
@@ -243,7 +243,7 @@ func (m *Machine) Duplicates(address string) (info DuplicatesInfo, ok bool) {
 }
 
 // IsDuplicate reports whether the address would currently treat a message with that string ID as a duplicate.
-func (m *Machine) IsDuplicate(address, id string) bool {
+func (m *View) IsDuplicate(address, id string) bool {
 	r := m.policies.rulesFor(address)
 	return r.duplicates > 0 && m.duplicates.remembers(hashDuplicateID(address, true, []byte(id)), &r)
 }

@@ -70,8 +70,8 @@ func (ad *addressTable) upgradeFilter(s *subscription, wanted *filter) {
 // write Policy, and so affect Address, but has no permission to manage Address.
 type Overreach struct{ Policy, Address, User string }
 
-// Overreach returns one such case, if there is any. It does not change the state.
-func (m *Machine) Overreach() (Overreach, bool) {
+// Overreach returns one such case, if there is any.
+func (m *View) Overreach() (Overreach, bool) {
 	if m.cluster.has(command.PolicyWithinGrant) || len(m.policies.list) == 0 || len(m.access.granted) == 0 {
 		return Overreach{}, false
 	}

@@ -11,11 +11,23 @@ import (
 // period between two restores or forced recoveries. Uptime is the cluster's second clock, which pauses while the
 // cluster is down.
 
-// Machine is the replicated state of one Raft group. It is not safe for concurrent use.
-//
-// Its data is in its components, which the package documentation describes. A component may use only those that
-// are listed before it here.
+// Machine is the replicated state of one Raft group. It is not safe for concurrent use. The methods that only read
+// belong to its View, and those that change the state to Machine itself.
 type Machine struct {
+	View
+
+	handlers []handler       // by command.Kind
+	next     nextState       // empty except in upgrade tests
+	plan     plan            // passed from a command's check step to its change step
+	decoder  command.Decoder // for the commands of a record
+}
+
+// View gives read-only access to a Machine, and may be used only between its entries. No method changes the state, and
+// the caller owns the results. Slice and Browse may read messages from disk into the machine's cache.
+//
+// The data is in components, which the package documentation describes. A component may use only those that are listed
+// before it here.
+type View struct {
 	writer  *writer
 	entry   *entry
 	cluster *clusterState
@@ -46,15 +58,11 @@ type Machine struct {
 	operator     *operator
 	meter        *memoryMeter
 
-	handlers []handler       // by command.Kind
-	next     nextState       // empty except in upgrade tests
-	survey   survey          // see Shortage
-	plan     plan            // passed from a command's check step to its change step
-	decoder  command.Decoder // for the commands of a record
+	survey survey // see Machine.Shortage
 }
 
 // Next returns when the machine needs its next entry, even if no command arrives.
-func (m *Machine) Next() Due {
+func (m *View) Next() Due {
 	return Due{
 		Uptime: min(m.sessions.grace.Next(), m.links.unsettled.Next(), m.addresses.absent.due.Next(),
 			m.addresses.disposals.Next()),
@@ -66,32 +74,32 @@ func (m *Machine) Next() Due {
 
 // DispatchPending reports whether later log entries may deliver more messages even if no message and no credit
 // arrives, because dispatch or the return of deliveries is unfinished.
-func (m *Machine) DispatchPending() bool {
+func (m *View) DispatchPending() bool {
 	return len(m.addresses.toDispatch) > 0 || len(m.links.returning) > 0
 }
 
 // Jobs counts the work that continues in later entries: returns from ended links, purges, deletions, and sweeps
 // that apply changed policies.
-func (m *Machine) Jobs() int {
+func (m *View) Jobs() int {
 	return len(m.links.returning) + len(m.addresses.cleanups) + len(m.jobs.sweeps)
 }
 
 // Digest returns the running hash of all changes up to the last applied entry. It is equal on all nodes at the
 // same index.
-func (m *Machine) Digest() uint64 { return m.writer.digest }
+func (m *View) Digest() uint64 { return m.writer.digest }
 
 // Cluster returns the cluster's ID and timeline. ok is false before ClusterInit.
-func (m *Machine) Cluster() (id [16]byte, timeline uint16, ok bool) {
+func (m *View) Cluster() (id [16]byte, timeline uint16, ok bool) {
 	return m.cluster.id, m.cluster.timeline, m.cluster.bootstrapped
 }
 
 // Times returns the two clocks as of the last entry, in ms: wall-clock time since 1970, and cluster uptime. The
 // next leader must not put lower times in its entries.
-func (m *Machine) Times() (wall, uptime int64) { return m.cluster.wall.now, m.cluster.uptime }
+func (m *View) Times() (wall, uptime int64) { return m.cluster.wall.now, m.cluster.uptime }
 
 // Epoch returns a node's current epoch, and the number that the next record of commands from that node must
 // have. Both are 0 if the node has no epoch.
-func (m *Machine) Epoch(id command.NodeID) (epoch command.Epoch, next uint64) {
+func (m *View) Epoch(id command.NodeID) (epoch command.Epoch, next uint64) {
 	n := m.members.nodes[id]
 	if n == nil || n.epoch == 0 {
 		return 0, 0
@@ -100,12 +108,12 @@ func (m *Machine) Epoch(id command.NodeID) (epoch command.Epoch, next uint64) {
 }
 
 // Nodes returns the nodes that currently have an epoch, in ascending order.
-func (m *Machine) Nodes() []command.NodeID {
+func (m *View) Nodes() []command.NodeID {
 	return m.members.liveNodes()
 }
 
 // Queue describes the queue or topic with that name.
-func (m *Machine) Queue(name string) (QueueInfo, bool) {
+func (m *View) Queue(name string) (QueueInfo, bool) {
 	a := m.addresses.byName[name]
 	if a == nil {
 		return QueueInfo{}, false
@@ -114,7 +122,7 @@ func (m *Machine) Queue(name string) (QueueInfo, bool) {
 }
 
 // Queues describes all queues and topics, sorted by name.
-func (m *Machine) Queues() []QueueInfo {
+func (m *View) Queues() []QueueInfo {
 	all := make([]QueueInfo, 0, len(m.addresses.byName))
 	for _, name := range sortedKeys(m.addresses.byName) {
 		all = append(all, m.addresses.byName[name].info())
@@ -123,7 +131,7 @@ func (m *Machine) Queues() []QueueInfo {
 }
 
 // Connections describes the open connections, sorted by ID.
-func (m *Machine) Connections() []ConnInfo {
+func (m *View) Connections() []ConnInfo {
 	all := make([]ConnInfo, 0, len(m.clients.conns))
 	for _, id := range sortedKeys(m.clients.conns) {
 		all = append(all, m.clients.conns[id].info())
@@ -132,13 +140,13 @@ func (m *Machine) Connections() []ConnInfo {
 }
 
 // HasConnection reports whether a connection is open.
-func (m *Machine) HasConnection(id command.ConnID) bool { return m.clients.conns[id] != nil }
+func (m *View) HasConnection(id command.ConnID) bool { return m.clients.conns[id] != nil }
 
 // Sessions counts the sessions and transaction tokens, including ended ones that are still retained.
-func (m *Machine) Sessions() int { return len(m.sessions.byID) }
+func (m *View) Sessions() int { return len(m.sessions.byID) }
 
 // Counters returns the cluster-wide counters.
-func (m *Machine) Counters() Counters { return m.totals.counters }
+func (m *View) Counters() Counters { return m.totals.counters }
 
 // ordered lists the key types that sortedKeys accepts.
 type ordered interface {

@@ -110,11 +110,11 @@ type MemberInfo struct {
 }
 
 // Members returns all members, sorted by ID.
-func (m *Machine) Members() []MemberInfo {
+func (m *View) Members() []MemberInfo {
 	return m.members.memberInfos()
 }
 
-// memberInfos implements Machine.Members.
+// memberInfos implements View.Members.
 func (mb *membership) memberInfos() []MemberInfo {
 	all := make([]MemberInfo, 0, len(mb.byID))
 	for _, id := range sortedKeys(mb.byID) {
@@ -124,7 +124,7 @@ func (mb *membership) memberInfos() []MemberInfo {
 }
 
 // Member returns the member with that ID.
-func (m *Machine) Member(id command.NodeID) (MemberInfo, bool) {
+func (m *View) Member(id command.NodeID) (MemberInfo, bool) {
 	x := m.members.byID[id]
 	if x == nil {
 		return MemberInfo{}, false
@@ -145,13 +145,13 @@ func (mb *membership) memberInfo(x *member) MemberInfo {
 
 // MembersRevision returns a number that changes whenever a member or the Raft configuration does. It is never
 // 0, and cannot be compared between nodes.
-func (m *Machine) MembersRevision() uint64 { return m.members.revision }
+func (m *View) MembersRevision() uint64 { return m.members.revision }
 
 // LastNode returns the highest node ID ever assigned. IDs are never reused.
-func (m *Machine) LastNode() command.NodeID { return m.members.lastNode }
+func (m *View) LastNode() command.NodeID { return m.members.lastNode }
 
 // Removed reports whether id belongs to a former member, which can never return.
-func (m *Machine) Removed(id command.NodeID) bool {
+func (m *View) Removed(id command.NodeID) bool {
 	return m.cluster.bootstrapped && id <= m.members.lastNode && m.members.byID[id] == nil
 }
 

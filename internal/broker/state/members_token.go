@@ -35,11 +35,11 @@ type TokenInfo struct {
 }
 
 // Tokens returns the join tokens that can still be used, sorted by hash.
-func (m *Machine) Tokens() []TokenInfo {
+func (m *View) Tokens() []TokenInfo {
 	return m.members.usableTokens()
 }
 
-// usableTokens implements Machine.Tokens.
+// usableTokens implements View.Tokens.
 func (mb *membership) usableTokens() []TokenInfo {
 	all := make([]TokenInfo, 0, len(mb.tokens))
 	for _, hash := range sortedKeys(mb.tokens) {

@@ -58,7 +58,7 @@ func isEvents(name string) bool {
 
 // HasSubscribers reports whether a message sent to that topic would reach a subscription. The topic need not
 // exist, since a wildcard may match it.
-func (m *Machine) HasSubscribers(topic string) bool {
+func (m *View) HasSubscribers(topic string) bool {
 	subscribed := func(a *address) bool { return a != nil && a.liveSubs > 0 }
 	return subscribed(m.addresses.byName[topic]) ||
 		len(m.addresses.wildcards.all) > 0 && slices.ContainsFunc(m.addresses.wildcardsOf(topic), subscribed)

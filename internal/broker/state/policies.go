@@ -234,16 +234,16 @@ func (pt *policyTable) checkPolicyDelete(c *command.PolicyDelete, p *plan) check
 // PolicyInfo describes a policy for the admin API.
 type PolicyInfo struct {
 	Pattern string
-	Values  []command.PolicyValue // sorted by setting; shared, and must not be modified
+	Values  []command.PolicyValue // sorted by setting
 	// Changed is the wall-clock time of the last PolicyPut, in ms.
 	Changed int64
 }
 
 // Policies returns all policies, least specific first.
-func (m *Machine) Policies() []PolicyInfo {
+func (m *View) Policies() []PolicyInfo {
 	all := make([]PolicyInfo, 0, len(m.policies.list))
 	for _, p := range m.policies.list {
-		all = append(all, PolicyInfo{p.pattern, p.values, p.changed})
+		all = append(all, PolicyInfo{p.pattern, slices.Clone(p.values), p.changed})
 	}
 	return all
 }
@@ -256,7 +256,7 @@ type Origin struct {
 
 // PolicyOf returns the settings that policies give to the address with that name, sorted by setting. The
 // address need not exist. Settings that are not listed have their defaults.
-func (m *Machine) PolicyOf(name string) []Origin {
+func (m *View) PolicyOf(name string) []Origin {
 	var all []Origin
 	for _, p := range m.policies.list {
 		if !m.policies.applies(p, name) {

@@ -54,7 +54,7 @@ type RouteInfo struct {
 }
 
 // Routes describes all routes, sorted by name.
-func (m *Machine) Routes() []RouteInfo {
+func (m *View) Routes() []RouteInfo {
 	all := make([]RouteInfo, len(m.routes.list))
 	for i, r := range m.routes.list {
 		all[i] = r.RouteInfo

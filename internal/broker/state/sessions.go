@@ -36,7 +36,7 @@ type sessionTable struct {
 	endpoints  *endpoints
 
 	byID        map[command.SessionID]*session
-	ledgers     map[[16]byte]*session // by openNonce, for Machine.Ledger only
+	ledgers     map[[16]byte]*session // by openNonce, for View.Ledger only
 	countByUser map[string]int        // the number of sessions, by principal
 	maxPerUser  int                   // limit on the sessions and tokens of one user
 	grace       timers.Heap[*session] // sessions, ordered by graceUntil

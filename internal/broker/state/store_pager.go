@@ -74,7 +74,7 @@ func (m *Machine) Trim() error {
 
 // NeedsTrim reports whether the cache has grown to more than twice its size. Trim should then be called before
 // the next entry.
-func (m *Machine) NeedsTrim() bool {
+func (m *View) NeedsTrim() bool {
 	pg := &m.store.pager
 	return pg.Source != nil && m.store.cacheWeight()/2 > pg.limit(m.store)
 }

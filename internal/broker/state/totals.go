@@ -82,7 +82,7 @@ type capacity struct {
 const lowShare = 80
 
 // Capacity returns the status of the cluster's disk space or memory, whichever is worse.
-func (m *Machine) Capacity() command.Capacity {
+func (m *View) Capacity() command.Capacity {
 	return max(m.totals.capacity.disk, m.totals.memoryStatus())
 }
 
@@ -118,7 +118,7 @@ type CapacityInfo struct {
 
 // NodeCapacity returns a node's last report of its disk space and memory. ok is false if the node has never
 // been up.
-func (m *Machine) NodeCapacity(id command.NodeID) (r command.NodeRoom, ok bool) {
+func (m *View) NodeCapacity(id command.NodeID) (r command.NodeRoom, ok bool) {
 	n := m.members.nodes[id]
 	if n == nil {
 		return r, false
@@ -127,7 +127,7 @@ func (m *Machine) NodeCapacity(id command.NodeID) (r command.NodeRoom, ok bool) 
 }
 
 // CapacityInfo returns the cluster's capacity in detail.
-func (m *Machine) CapacityInfo() CapacityInfo {
+func (m *View) CapacityInfo() CapacityInfo {
 	return CapacityInfo{
 		Overall: m.Capacity(), Disk: m.totals.capacity.disk, Memory: m.totals.memoryStatus(), Used: m.meter.memoryUsed(),
 		Budget: m.totals.capacity.budget,

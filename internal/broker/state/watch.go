@@ -2,6 +2,7 @@ package state
 
 import (
 	"math/bits"
+	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
@@ -24,7 +25,7 @@ func (t *Traffic) deliver(first bool) {
 }
 
 // Traffic returns the total for all addresses, including deleted ones.
-func (m *Machine) Traffic() Traffic { return m.totals.traffic }
+func (m *View) Traffic() Traffic { return m.totals.traffic }
 
 // Ages are in seconds, and 0 if there is no such message. A node does not know for how long a delivery was
 // unsettled before its last restart, so Unsettled counts from that restart at the earliest. The same applies to
@@ -37,7 +38,7 @@ type Ages struct {
 }
 
 // raiseAges raises the values in x to those of a subscription, if they are higher.
-func (m *Machine) raiseAges(x *Ages, s *subscription, now int64) {
+func (m *View) raiseAges(x *Ages, s *subscription, now int64) {
 	// look uses the first message from seq on in the same chunk of sequence numbers. If that is paged out of
 	// memory, it uses the chunk's summary, so that monitoring reads nothing from disk.
 	look := func(seq uint64) {
@@ -84,7 +85,7 @@ type Watched struct {
 	HeldBack, Heaviest bool
 }
 
-func (m *Machine) watch(a *address, now int64) Watched {
+func (m *View) watch(a *address, now int64) Watched {
 	w := Watched{QueueInfo: a.info(), Traffic: a.traffic, Paused: a.pause != nil, Full: a.throttled, Temporary: a.owned()}
 	w.Refusing = m.admission.refusing(a)
 	if short := m.survey.result; short != nil {
@@ -103,7 +104,7 @@ func (m *Machine) watch(a *address, now int64) Watched {
 }
 
 // Watch describes the address with that name. now is the current wall-clock time in ms.
-func (m *Machine) Watch(name string, now int64) (w Watched, ok bool) {
+func (m *View) Watch(name string, now int64) (w Watched, ok bool) {
 	if a := m.addresses.byName[name]; a != nil {
 		return m.watch(a, now), true
 	}
@@ -112,7 +113,7 @@ func (m *Machine) Watch(name string, now int64) (w Watched, ok bool) {
 
 // WatchAll is like Watch for all addresses. It leaves sorting to the caller, because no entry can be applied
 // while it runs.
-func (m *Machine) WatchAll(now int64) []Watched {
+func (m *View) WatchAll(now int64) []Watched {
 	all := make([]Watched, 0, len(m.addresses.byName))
 	for _, a := range m.addresses.bySlot {
 		if a != nil && !a.deleting {
@@ -137,7 +138,7 @@ type SubscriptionInfo struct {
 }
 
 // Subscriptions describes the subscriptions of all topics, in no particular order. now is as for Watch.
-func (m *Machine) Subscriptions(now int64) (all []SubscriptionInfo) {
+func (m *View) Subscriptions(now int64) (all []SubscriptionInfo) {
 	for _, s := range m.addresses.subscriptions {
 		if s == nil || s.unreachable() {
 			continue
@@ -155,8 +156,7 @@ func (m *Machine) Subscriptions(now int64) (all []SubscriptionInfo) {
 
 // SelectorInfo describes a selector. The zero value means that there is none.
 type SelectorInfo struct {
-	// Form is the parsed selector, and must not be modified. Text is the selector as the client wrote it, if
-	// that was kept.
+	// Form is the parsed selector. Text is the selector as the client wrote it, if that was kept.
 	Form []byte
 	Text string
 }
@@ -165,7 +165,7 @@ func (f *filter) info() SelectorInfo {
 	if f == nil {
 		return SelectorInfo{}
 	}
-	return SelectorInfo{Form: f.encoded, Text: f.text}
+	return SelectorInfo{Form: slices.Clone(f.encoded), Text: f.text}
 }
 
 // LinkInfo describes a consumer for the admin API.
@@ -182,7 +182,7 @@ type LinkInfo struct {
 }
 
 // Links describes the consumers that have not ended, in no particular order. now is as for Watch.
-func (m *Machine) Links(now int64) (all []LinkInfo) {
+func (m *View) Links(now int64) (all []LinkInfo) {
 	for _, l := range m.links.bySlot {
 		if l == nil || l.ended || l.returnRule != 0 {
 			continue
@@ -223,7 +223,7 @@ const (
 )
 
 // WhyNoRecord explains the outcome command.TxExpired of a transaction.
-func (m *Machine) WhyNoRecord(tx command.TxID) NoRecord {
+func (m *View) WhyNoRecord(tx command.TxID) NoRecord {
 	switch s := m.sessions.byID[tx.Session()]; {
 	case tx.Session().Timeline() != m.cluster.timeline:
 		return OtherTimeline

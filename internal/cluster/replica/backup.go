@@ -27,7 +27,7 @@ func (r *Replica) Backup(ctx context.Context, stale bool) (c *datadir.Checkpoint
 		return nil, ErrSafetyOff
 	}
 	if !stale {
-		if err := r.Read(ctx, func(*state.Machine) {}); err != nil {
+		if err := r.Read(ctx, func(*state.View) {}); err != nil {
 			return nil, err
 		}
 	}

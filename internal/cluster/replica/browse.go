@@ -9,7 +9,7 @@ import (
 
 const (
 	// browseSteps limits the work that the apply goroutine does for browsers between two rounds of applying
-	// entries, so that new entries do not wait long. The unit is the cost that state.Machine.Slice reports,
+	// entries, so that new entries do not wait long. The unit is the cost that state.View.Slice reports,
 	// which grows with the messages that it examines.
 	browseSteps = 4096
 	// recheckSteps limits the part of that work that goes to browsers which wait at the end of a queue. There

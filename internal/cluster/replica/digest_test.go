@@ -110,7 +110,7 @@ func testAllNodesStopIfNoTwoDigestsAgree(t *testing.T) {
 	alone.dirs[chosen] = c.dirs[chosen]
 	m := alone.start(chosen)
 	alone.wait("the chosen one is ready", func() bool { return m.Ready() == nil })
-	if err := m.Read(t.Context(), func(s *state.Machine) {
+	if err := m.Read(t.Context(), func(s *state.View) {
 		if len(s.Queues()) != 2 {
 			t.Errorf("%d queues", len(s.Queues()))
 		}

@@ -82,7 +82,7 @@ func testForceNewCluster(t *testing.T) {
 	c.dirs[id] = dir
 	m := c.start(id)
 	c.wait("the survivor is ready", func() bool { return m.Ready() == nil })
-	err = m.Read(t.Context(), func(s *state.Machine) {
+	err = m.Read(t.Context(), func(s *state.View) {
 		id, timeline, _ := s.Cluster()
 		if id != cluster || timeline != before.Timeline+1 || len(s.Queues()) != 20 || s.Sessions() != 0 ||
 			len(s.Members()) != 1 {

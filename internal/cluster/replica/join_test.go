@@ -124,7 +124,7 @@ func (g *dynamicCluster) awaitConfig(want state.Configuration) {
 	g.wait(fmt.Sprintf("the configuration %+v", want), func() bool {
 		for _, m := range g.nodes {
 			var got state.Configuration
-			err := m.Read(g.shortCtx(), func(s *state.Machine) { got, _ = s.Configuration() })
+			err := m.Read(g.shortCtx(), func(s *state.View) { got, _ = s.Configuration() })
 			if err != nil || string(state.AppendConfiguration(nil, &got)) != string(state.AppendConfiguration(nil, &want)) {
 				return false
 			}
@@ -160,7 +160,7 @@ func (g *dynamicCluster) requireQueues(names ...string) {
 	g.t.Helper()
 	g.awaitSameDigest()
 	for _, m := range g.nodes {
-		err := m.Read(g.shortCtx(), func(s *state.Machine) {
+		err := m.Read(g.shortCtx(), func(s *state.View) {
 			for _, name := range names {
 				if _, ok := s.Queue(name); !ok {
 					g.t.Errorf("node %d doesn't have %q", m.id, name)
@@ -206,7 +206,7 @@ func testSingleNodeGrowsToThree(t *testing.T) {
 	g.requireQueues("without 1", "without 2", "without 3")
 	var names []string
 	for _, m := range g.nodes {
-		if err := m.Read(t.Context(), func(s *state.Machine) {
+		if err := m.Read(t.Context(), func(s *state.View) {
 			for _, x := range s.Members() {
 				names = append(names, x.Name+" "+x.Addresses.AMQP)
 				if x.Addresses.Peer != g.peers[x.ID] || !x.Up {

@@ -23,7 +23,7 @@ func (c *cluster) awaitSameDigest() {
 	c.wait("equal digests", func() bool {
 		var sums, indexes []uint64
 		for _, m := range c.nodes {
-			err := m.Read(c.shortCtx(), func(s *state.Machine) {
+			err := m.Read(c.shortCtx(), func(s *state.View) {
 				sums = append(sums, s.Digest())
 				indexes = append(indexes, m.Status().Applied)
 			})
@@ -99,7 +99,7 @@ func testRealMachine(t *testing.T) {
 	large := []byte("\x00Su" + strings.Repeat("m", 700<<10))
 	propose(&command.Send{Conn: conn, Link: 1, Request: 2, Target: target, Message: large})
 	b.want(t, command.EffectSent)
-	err := c.leader().Read(t.Context(), func(m *state.Machine) {
+	err := c.leader().Read(t.Context(), func(m *state.View) {
 		if q, ok := m.Queue("q"); !ok || q.Depth != 1 {
 			t.Errorf("queue %+v, %v", q, ok)
 		}
@@ -128,7 +128,7 @@ func testRealMachine(t *testing.T) {
 	}
 	c.ready()
 	c.awaitSameDigest()
-	err = c.nodes[1].Read(t.Context(), func(m *state.Machine) {
+	err = c.nodes[1].Read(t.Context(), func(m *state.View) {
 		if q, ok := m.Queue("q"); !ok || q.Depth != 1 || m.Sessions() != 0 {
 			t.Errorf("queue after a restart: %+v, %v", q, ok)
 		}

@@ -162,7 +162,7 @@ func testRecoverWithoutLeader(t *testing.T) {
 		c.write(c.nodes[1], d.name+" is over")
 		c.awaitSameDigest()
 		for id, m := range c.nodes {
-			err := m.Read(t.Context(), func(s *state.Machine) {
+			err := m.Read(t.Context(), func(s *state.View) {
 				for _, name := range ledger {
 					if _, ok := s.Queue(name); !ok {
 						t.Errorf("%s: node %d has lost %q", d.name, id, name)

@@ -85,7 +85,7 @@ func (r *Replica) Request(ctx context.Context, cmd command.Command) (command.Eff
 	if need := command.LevelOf(cmd); need > command.Level1 {
 		// a cluster below that feature level would stop at the command, so check first
 		level := make(chan uint32, 1)
-		if err := r.Read(ctx, func(m *state.Machine) { at, _ := m.Level(); level <- at }); err != nil {
+		if err := r.Read(ctx, func(m *state.View) { at, _ := m.Level(); level <- at }); err != nil {
 			return command.Effect{}, err
 		}
 		if <-level < need {
@@ -117,16 +117,16 @@ func (r *Replica) Request(ctx context.Context, cmd command.Command) (command.Eff
 }
 
 // Read runs fn on the apply goroutine after a read barrier, so that fn sees everything that was committed
-// before the call. fn must be quick, must not modify the state machine, and must keep no reference into it.
+// before the call. fn must be quick, and must not keep the view.
 //
 // Read returns ErrNoQuorum if the barrier fails, and ErrNoEpoch if the node is recovering. If it returns
 // ErrClosed or the error of ctx, fn may still run.
-func (r *Replica) Read(ctx context.Context, fn func(*state.Machine)) error {
+func (r *Replica) Read(ctx context.Context, fn func(*state.View)) error {
 	return r.read(ctx, r.Barrier, fn)
 }
 
 // ReadStale is Read without the barrier. It needs no majority, and sees only what this replica has applied.
-func (r *Replica) ReadStale(ctx context.Context, fn func(*state.Machine)) error {
+func (r *Replica) ReadStale(ctx context.Context, fn func(*state.View)) error {
 	return r.read(ctx, func(done func(bool)) {
 		r.applies.put(applyJob{
 			kind:    jobStaleRead,
@@ -135,14 +135,15 @@ func (r *Replica) ReadStale(ctx context.Context, fn func(*state.Machine)) error 
 	}, fn)
 }
 
-func (r *Replica) read(ctx context.Context, schedule func(done func(ok bool)), fn func(*state.Machine)) error {
+func (r *Replica) read(ctx context.Context, schedule func(done func(ok bool)), fn func(*state.View)) error {
 	if r.corruption != nil {
 		return ErrNoEpoch
 	}
 	answer := make(chan bool, 1)
 	schedule(func(ok bool) {
 		if ok {
-			fn(r.machine)
+			view := r.machine.View // a copy, so that fn cannot overwrite the original
+			fn(&view)
 		}
 		answer <- ok
 	})

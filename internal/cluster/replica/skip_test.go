@@ -186,7 +186,7 @@ func testForcedRecoverySkipsListedEntries(t *testing.T) {
 	alone.dirs[n.id] = c.dirs[n.id]
 	m := alone.start(n.id)
 	alone.wait("it is ready", func() bool { return m.Ready() == nil })
-	err = m.Read(t.Context(), func(s *state.Machine) {
+	err = m.Read(t.Context(), func(s *state.View) {
 		_, before := s.Queue("before")
 		_, death := s.Queue("death")
 		if skips := s.Skips(); !before || death || len(skips) != 1 || skips[0].Index != index {

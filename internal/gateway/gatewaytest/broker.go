@@ -69,8 +69,8 @@ func (b *Broker) LimitMemory() { b.n.limitMemory() }
 // Records returns how many records have been proposed so far. Each can cost a log entry.
 func (b *Broker) Records() int { return b.n.log.proposed }
 
-// State returns the state machine, for reading.
-func (b *Broker) State() *state.Machine { return b.n.log.Machine }
+// State returns the replicated state.
+func (b *Broker) State() *state.View { return &b.n.log.Machine.View }
 
 // Depth checks how many messages a queue has.
 func (b *Broker) Depth(queue string, want uint64) {

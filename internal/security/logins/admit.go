@@ -34,7 +34,7 @@ func (id *Identity) checkRoles() error {
 }
 
 // Permit returns the permissions that an admitted login has in m, or nil if it has ended.
-func (id *Identity) Permit(m *state.Machine) *command.Permit {
+func (id *Identity) Permit(m *state.View) *command.Permit {
 	record := id.recordIn(m)
 	switch {
 	case !record.exists:
@@ -54,7 +54,7 @@ type record struct {
 	asOfMillis int64
 }
 
-func (id *Identity) recordIn(m *state.Machine) record {
+func (id *Identity) recordIn(m *state.View) record {
 	u, ok := m.ExternalUser(id.Name)
 	if !ok {
 		return record{}
@@ -63,7 +63,7 @@ func (id *Identity) recordIn(m *state.Machine) record {
 	return record{exists: true, roles: access.Roles, asOfMillis: u.Changed}
 }
 
-func (id *Identity) storedIn(m *state.Machine) bool {
+func (id *Identity) storedIn(m *state.View) bool {
 	old := id.recordIn(m)
 	return slices.Equal(old.roles, id.Roles) || old.exists && old.asOfMillis > id.asOf.UnixMilli()
 }

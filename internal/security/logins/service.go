@@ -47,8 +47,8 @@ func (s *Settings) External() bool { return s.Directory != nil || s.Providers !=
 
 // Replica is the node's replicated state; see package replica.
 type Replica interface {
-	Read(ctx context.Context, fn func(*state.Machine)) error
-	ReadStale(ctx context.Context, fn func(*state.Machine)) error
+	Read(ctx context.Context, fn func(*state.View)) error
+	ReadStale(ctx context.Context, fn func(*state.View)) error
 	Request(ctx context.Context, c command.Command) (command.Effect, error)
 }
 
@@ -63,7 +63,7 @@ type Service struct {
 	accounts *accounts
 	signOns  gate
 	storing  auth.Turns
-	plain    atomic.Pointer[bool] // the final result of state.Machine.OffersPlain
+	plain    atomic.Pointer[bool] // the final result of state.View.OffersPlain
 
 	mu          sync.Mutex       // guards the fields below, and the identities in holds
 	failures    map[string]error // the result of the latest round, by source
@@ -100,7 +100,7 @@ func (s *Service) PermitsPlain(ctx context.Context, secure, loopback bool) bool 
 	if offers := s.plain.Load(); offers != nil {
 		return *offers
 	}
-	offers, _ := read(ctx, s.Replica.ReadStale, func(m *state.Machine) bool { // it fails only while the node stops
+	offers, _ := read(ctx, s.Replica.ReadStale, func(m *state.View) bool { // it fails only while the node stops
 		offers, final := m.OffersPlain()
 		if final {
 			s.plain.Store(&offers)
@@ -188,7 +188,7 @@ func (s *Service) identify(ctx context.Context, a Attempt, note auth.Trace) (Ide
 	if set.Directory == nil || err != nil || a.Secret.IsToken() {
 		return Identity{}, ErrLocal
 	}
-	isLocal := func(m *state.Machine) bool { _, ok := m.User(name); return ok }
+	isLocal := func(m *state.View) bool { _, ok := m.User(name); return ok }
 	// The first look needs no majority, so that local users can log in to the console without one.
 	local, err := read(ctx, s.Replica.ReadStale, isLocal)
 	if !local {
@@ -233,10 +233,10 @@ func (s *Settings) identityOf(token *openid.Token, note auth.Trace) (Identity, e
 
 // read returns the result of fn, which by runs on the state. Errors wrap auth.ErrLater.
 func read[T any](
-	ctx context.Context, by func(context.Context, func(*state.Machine)) error, fn func(*state.Machine) T,
+	ctx context.Context, by func(context.Context, func(*state.View)) error, fn func(*state.View) T,
 ) (result T, err error) {
 	found := make(chan T, 1) // fn may still run after ctx has ended
-	if err := by(ctx, func(m *state.Machine) { found <- fn(m) }); err != nil {
+	if err := by(ctx, func(m *state.View) { found <- fn(m) }); err != nil {
 		return result, fmt.Errorf("%w: %w", auth.ErrLater, err)
 	}
 	return <-found, nil
