@@ -1,18 +1,22 @@
 package core
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"github.com/oncemq/oncemq/internal/protocol/wire"
+)
 
 // coder reads or writes fields, so that one method describes a packet's layout for both directions. Writing never
 // changes a field. After a failure, reads leave their fields zero.
 type coder struct {
+	wire.Reader
 	reading bool
-	// b is the unread input, or the output so far.
-	b []byte
+	// out is the output so far.
+	out []byte
 	// frameStart is the offset of the frame in the output.
 	frameStart int
 	version    Version
 	typ        Type
-	failure    string
 	// lastName and its encoding let a run of sends to one address share one string.
 	lastName        string
 	lastNameEncoded []byte
@@ -21,78 +25,56 @@ type coder struct {
 // maxListItems limits a decoded list, whose items take more memory than their encoding.
 const maxListItems = 1 << 20
 
+// newReader returns a coder that reads b.
+func newReader(b []byte) coder { return coder{Reader: wire.Reader{Rest: b}, reading: true} }
+
 func (c *coder) begin(reading bool, b []byte, v Version, t Type) {
 	c.reading = reading
-	c.b = b
 	c.version = v
 	c.typ = t
-	c.failure = ""
-}
-
-func (c *coder) fail(why string) {
-	if c.failure == "" {
-		c.failure = why
+	c.Failure = ""
+	if reading {
+		c.Rest = b
+	} else {
+		c.out = b
 	}
-	c.b = nil
 }
-
-// take consumes n bytes. It fails and returns nil if they are missing.
-func (c *coder) take(n int) []byte {
-	if n < 0 || n > len(c.b) {
-		c.fail("a field runs past the end")
-		return nil
-	}
-	b := c.b[:n:n]
-	c.b = c.b[n:]
-	return b
-}
-
-// number consumes a big-endian number of n bytes.
-func (c *coder) number(n int) (v uint64) {
-	for _, b := range c.take(n) {
-		v = v<<8 | uint64(b)
-	}
-	return v
-}
-
-// sized consumes a length of four bytes, and that many bytes.
-func (c *coder) sized() []byte { return c.take(int(int32(c.number(4)))) }
 
 // more reports whether an optional field at the packet's end is to be read or written.
-func (c *coder) more() bool { return !c.reading || len(c.b) > 0 }
+func (c *coder) more() bool { return !c.reading || len(c.Rest) > 0 }
 
 func (c *coder) byte(v *int8) {
 	if c.reading {
-		*v = int8(c.number(1))
+		*v = int8(c.Number(1))
 	} else {
-		c.b = append(c.b, byte(*v))
+		c.out = append(c.out, byte(*v))
 	}
 }
 
 func (c *coder) bool(v *bool) {
 	switch {
 	case c.reading:
-		*v = c.number(1) != 0
+		*v = c.Number(1) != 0
 	case *v:
-		c.b = append(c.b, 0xff)
+		c.out = append(c.out, 0xff)
 	default:
-		c.b = append(c.b, 0)
+		c.out = append(c.out, 0)
 	}
 }
 
 func (c *coder) int(v *int32) {
 	if c.reading {
-		*v = int32(c.number(4))
+		*v = int32(c.Number(4))
 	} else {
-		c.b = binary.BigEndian.AppendUint32(c.b, uint32(*v))
+		c.out = binary.BigEndian.AppendUint32(c.out, uint32(*v))
 	}
 }
 
 func (c *coder) long(v *int64) {
 	if c.reading {
-		*v = int64(c.number(8))
+		*v = int64(c.Number(8))
 	} else {
-		c.b = binary.BigEndian.AppendUint64(c.b, uint64(*v))
+		c.out = binary.BigEndian.AppendUint64(c.out, uint64(*v))
 	}
 }
 
@@ -124,9 +106,9 @@ func (c *coder) correlation(v *int64, first Version) {
 
 func (c *coder) bytes(v *[]byte) {
 	if c.reading {
-		*v = c.sized()
+		*v = c.Sized(4)
 	} else {
-		c.b = appendSized(c.b, *v)
+		c.out = appendSized(c.out, *v)
 	}
 }
 
@@ -146,8 +128,8 @@ func list[T any](c *coder, items *[]T, minSize int, item func(*T)) {
 	count := int32(len(*items))
 	c.int(&count)
 	if c.reading && count != 0 {
-		if count < 0 || int(count) > min(len(c.b)/minSize, maxListItems) {
-			c.fail("a list has a wrong count")
+		if count < 0 || int(count) > min(len(c.Rest)/minSize, maxListItems) {
+			c.Fail("a list has a wrong count")
 			return
 		}
 		*items = make([]T, count)

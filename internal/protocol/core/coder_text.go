@@ -21,7 +21,7 @@ const (
 
 func (c *coder) name(v *string) {
 	if !c.reading {
-		c.b = appendName(c.b, []byte(*v))
+		c.out = appendName(c.out, []byte(*v))
 		return
 	}
 	encoded := c.encodedName()
@@ -38,9 +38,9 @@ func (c *coder) name(v *string) {
 
 // encodedName consumes a name and returns its UTF-16.
 func (c *coder) encodedName() []byte {
-	encoded := c.sized()
+	encoded := c.Sized(4)
 	if len(encoded)%2 != 0 {
-		c.fail("a string has an odd number of bytes")
+		c.Fail("a string has an odd number of bytes")
 		return nil
 	}
 	return encoded
@@ -64,7 +64,7 @@ func (c *coder) text(v *string) {
 	if c.reading {
 		*v = string(c.readText(nil))
 	} else {
-		c.b = appendText(c.b, []byte(*v))
+		c.out = appendText(c.out, []byte(*v))
 	}
 }
 
@@ -77,13 +77,13 @@ func (c *coder) nullableText(v *string) {
 
 // readText consumes a text and appends it to dst.
 func (c *coder) readText(dst []byte) []byte {
-	switch units := int(int32(c.number(4))); {
+	switch units := int(int32(c.Number(4))); {
 	case units < shortTextUnits:
-		return jms.AppendFromUTF16BE(dst, c.take(2*units))
+		return jms.AppendFromUTF16BE(dst, c.Take(2*units))
 	case units < longTextUnits:
-		decoded, ok := jms.AppendFromModifiedUTF8(dst, c.take(int(c.number(2))))
+		decoded, ok := jms.AppendFromModifiedUTF8(dst, c.Take(int(c.Number(2))))
 		if !ok {
-			c.fail("a string is not valid UTF-8")
+			c.Fail("a string is not valid UTF-8")
 			return dst
 		}
 		return decoded

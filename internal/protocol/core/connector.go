@@ -80,14 +80,14 @@ func (p *Parameter) code(c *coder) {
 	c.byte(&kind)
 	switch kind {
 	case parameterBool:
-		p.Value = strconv.FormatBool(c.number(1) != 0)
+		p.Value = strconv.FormatBool(c.Number(1) != 0)
 	case parameterInt:
-		p.Value = strconv.Itoa(int(int32(c.number(4))))
+		p.Value = strconv.Itoa(int(int32(c.Number(4))))
 	case parameterLong:
-		p.Value = strconv.FormatInt(int64(c.number(8)), 10)
+		p.Value = strconv.FormatInt(int64(c.Number(8)), 10)
 	case parameterText:
 		c.text(&p.Value)
 	default:
-		c.fail("a connector's parameter has an unknown type")
+		c.Fail("a connector's parameter has an unknown type")
 	}
 }

@@ -8,9 +8,9 @@ const annotationKind = "x-opt-oncemq-core-type"
 
 // storeBody sets the type and the content of out.
 func storeBody(out *jms.Message, kind BodyKind, body []byte) {
-	c := coder{reading: true, b: body}
+	c := newReader(body)
 	parseBody(&c, out, kind)
-	if c.failure == "" && len(c.b) == 0 {
+	if !c.Failed() && len(c.Rest) == 0 {
 		return
 	}
 	out.Type = jms.BodyBytes
@@ -25,7 +25,7 @@ func parseBody(c *coder, out *jms.Message, kind BodyKind) {
 	case BodyPlain:
 		out.Type = jms.BodyNone
 	case BodyBytes:
-		out.Type, out.Body = jms.BodyBytes, c.take(len(c.b))
+		out.Type, out.Body = jms.BodyBytes, c.Take(len(c.Rest))
 	case BodyText:
 		out.Type = jms.BodyText
 		if c.more() && c.present(false) {
@@ -34,7 +34,7 @@ func parseBody(c *coder, out *jms.Message, kind BodyKind) {
 	case BodyObject:
 		out.Type = jms.BodyObject
 		if c.more() {
-			out.Body = c.sized()
+			out.Body = c.Sized(4)
 		}
 	case BodyMap:
 		out.Type = jms.BodyMap
@@ -47,14 +47,14 @@ func parseBody(c *coder, out *jms.Message, kind BodyKind) {
 		out.Type = jms.BodyStream
 		parseStream(c, out)
 	default:
-		c.fail("the body is of an unknown kind")
+		c.Fail("the body is of an unknown kind")
 	}
 }
 
 func parseStream(c *coder, out *jms.Message) {
 	for c.more() && len(out.Items) < jms.MaxFields {
 		var v jms.Value
-		if valueType := c.number(1); valueType != valueString {
+		if valueType := c.Number(1); valueType != valueString {
 			v = readValue(c, valueType)
 		} else if c.present(false) {
 			v = jms.String(out.Commit(c.readText(out.Scratch())))

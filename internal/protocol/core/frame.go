@@ -81,9 +81,9 @@ func (c *Codec) Decode(f Frame) (Packet, error) {
 	}
 	c.coder.begin(true, f.Fields, c.Version, f.Type)
 	p.fields(&c.coder)
-	c.coder.b = nil
-	if c.coder.failure != "" {
-		return nil, fmt.Errorf("%w: %v: %s", ErrMalformed, f.Type, c.coder.failure)
+	c.coder.Rest = nil
+	if c.coder.Failed() {
+		return nil, fmt.Errorf("%w: %v: %s", ErrMalformed, f.Type, c.coder.Failure)
 	}
 	return p, nil
 }
@@ -129,7 +129,7 @@ func (c *Codec) Append(dst []byte, channel int64, p Packet) []byte {
 	c.coder.begin(false, dst, c.Version, t)
 	c.coder.frameStart = start
 	p.fields(&c.coder)
-	dst, c.coder.b = c.coder.b, nil
+	dst, c.coder.out = c.coder.out, nil
 	binary.BigEndian.PutUint32(dst[start:], uint32(len(dst)-start-lengthSize))
 	return dst
 }

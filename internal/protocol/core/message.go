@@ -42,9 +42,9 @@ func (h *Header) code(c *coder) {
 	if c.present(h.HasUserID) {
 		if c.reading {
 			h.HasUserID = true
-			copy(h.UserID[:], c.take(len(h.UserID)))
+			copy(h.UserID[:], c.Take(len(h.UserID)))
 		} else {
-			c.b = append(c.b, h.UserID[:]...)
+			c.out = append(c.out, h.UserID[:]...)
 		}
 	}
 	c.byte((*int8)(&h.Kind))
@@ -80,20 +80,20 @@ func (m *Message) code(c *coder) {
 	bodyEnd := int32(base + len(m.Body))
 	c.int(&bodyEnd)
 	if c.reading {
-		m.Body = c.take(int(bodyEnd) - base)
+		m.Body = c.Take(int(bodyEnd) - base)
 	} else {
-		c.b = append(c.b, m.Body...)
+		c.out = append(c.out, m.Body...)
 	}
 	if !c.version.HornetQ() {
 		m.Header.code(c)
 		return
 	}
 	var headerEnd int32
-	at := len(c.b)
+	at := len(c.out)
 	c.int(&headerEnd)
 	m.Header.code(c)
 	if !c.reading {
-		binary.BigEndian.PutUint32(c.b[at:], uint32(len(c.b)-c.frameStart))
+		binary.BigEndian.PutUint32(c.out[at:], uint32(len(c.out)-c.frameStart))
 	}
 }
 
@@ -113,10 +113,10 @@ func TextBody(s string) []byte { return appendName([]byte{1}, []byte(s)) }
 
 // Text returns the content of a text message, and false if it is null or the message is of another kind.
 func (m *Message) Text() (string, bool) {
-	c := coder{reading: true, b: m.Body}
+	c := newReader(m.Body)
 	if m.Kind != BodyText || !c.present(false) {
 		return "", false
 	}
 	text := string(jms.AppendFromUTF16LE(nil, c.encodedName()))
-	return text, c.failure == ""
+	return text, !c.Failed()
 }

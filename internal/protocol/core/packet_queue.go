@@ -146,7 +146,7 @@ func (p *QueueInfo) fields(c *coder) {
 		c.byte((*int8)(&p.Routing))
 		c.int(&p.MaxConsumers)
 		if !c.reading && p.Exists && p.Routing == Multicast {
-			c.b = appendUnmanaged(c.b)
+			c.out = appendUnmanaged(c.out)
 		}
 	}
 }

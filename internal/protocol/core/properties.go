@@ -45,7 +45,7 @@ func (p Properties) Get(name string) (any, bool) {
 // All iterates over the properties in wire order.
 func (p Properties) All() iter.Seq2[string, any] {
 	return func(yield func(string, any) bool) {
-		for c := p.reader(); len(c.b) > 0; {
+		for c := p.reader(); len(c.Rest) > 0; {
 			name, v := readEntry(&c)
 			if !yield(string(jms.AppendFromUTF16LE(nil, name)), goValue(v)) {
 				return
@@ -58,7 +58,7 @@ func (p Properties) All() iter.Seq2[string, any] {
 func (p Properties) find(name string) (jms.Value, bool) {
 	var buf [64]byte
 	want := jms.AppendUTF16LE(buf[:0], []byte(name))
-	for c := p.reader(); len(c.b) > 0; {
+	for c := p.reader(); len(c.Rest) > 0; {
 		if key, v := readEntry(&c); string(key) == string(want) {
 			return v, true
 		}
@@ -68,7 +68,7 @@ func (p Properties) find(name string) (jms.Value, bool) {
 
 // decode appends the properties to fields. Their text is kept in m's scratch memory.
 func (p Properties) decode(fields *jms.Fields, m *jms.Message) {
-	for c := p.reader(); len(c.b) > 0; {
+	for c := p.reader(); len(c.Rest) > 0; {
 		name, v := readEntry(&c)
 		if v.Kind == jms.KindString {
 			v.Data = m.FromUTF16LE(v.Data)
@@ -77,12 +77,12 @@ func (p Properties) decode(fields *jms.Fields, m *jms.Message) {
 	}
 }
 
-func (p Properties) reader() coder { return coder{reading: true, b: p.entries} }
+func (p Properties) reader() coder { return newReader(p.entries) }
 
 // readEntry consumes one property. Its name, and the Data of a string, are still UTF-16.
 func readEntry(c *coder) (name []byte, v jms.Value) {
 	name = c.encodedName()
-	return name, readValue(c, c.number(1))
+	return name, readValue(c, c.Number(1))
 }
 
 // code checks every entry when it reads, so the other methods can rely on them.
@@ -92,17 +92,17 @@ func (p *Properties) code(c *coder) {
 	}
 	c.int(&p.count)
 	if !c.reading {
-		c.b = append(c.b, p.entries...)
+		c.out = append(c.out, p.entries...)
 		return
 	}
 	if p.count < 0 || p.count > jms.MaxFields {
-		c.fail("properties have a wrong count")
+		c.Fail("properties have a wrong count")
 	}
-	entries := c.b
-	for i := int32(0); i < p.count && c.failure == ""; i++ {
+	entries := c.Rest
+	for i := int32(0); i < p.count && !c.Failed(); i++ {
 		readEntry(c)
 	}
-	if size := len(entries) - len(c.b); c.failure == "" && size > 0 {
+	if size := len(entries) - len(c.Rest); !c.Failed() && size > 0 {
 		p.entries = entries[:size:size]
 	} else {
 		*p = Properties{}

@@ -47,7 +47,7 @@ func readQueueSettings(c *coder) (unsupported []string) {
 		if s.width == nameWidth {
 			v = int64(len(c.encodedName()))
 		} else {
-			v = signExtend(c.number(s.width), s.width)
+			v = signExtend(c.Number(s.width), s.width)
 		}
 		if !s.harmless(v) {
 			unsupported = append(unsupported, s.name)
@@ -64,7 +64,7 @@ func skipQueueDefaults(c *coder) {
 		case s.width == nameWidth:
 			c.encodedName()
 		default:
-			c.take(s.width)
+			c.Take(s.width)
 		}
 	}
 }

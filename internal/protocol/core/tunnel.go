@@ -31,19 +31,20 @@ func FromTunnel(format uint32, data [][]byte, limit int) ([]byte, error) {
 		return nil, fmt.Errorf("cannot read a message in the message-format %#x", format)
 	}
 	var m Message
-	c := coder{reading: true, b: data[0], version: Newest}
+	c := newReader(data[0])
+	c.version = Newest
 	if format == FormatTunnelled {
-		c.b = c.sized()
+		c.Rest = c.Sized(4)
 		m.code(&c)
 	} else {
 		m.Header.code(&c)
 		m.Body = bytes.Join(data[1:], nil)
 	}
 	if m.Kind == bodyEmbedded {
-		c.fail("it wraps a message of another protocol")
+		c.Fail("it wraps a message of another protocol")
 	}
-	if c.failure != "" {
-		return nil, errors.New("cannot read a core message: " + c.failure)
+	if c.Failed() {
+		return nil, errors.New("cannot read a core message: " + c.Failure)
 	}
 	converter := Converter{Version: Newest}
 	return converter.ToStored(nil, &m, ParseAddress(Newest, m.Address), limit)

@@ -23,8 +23,8 @@ func TestTunnelledMessageIsInflatedOrRefused(t *testing.T) {
 	sent.code(&whole)
 	sent.Header.code(&header)
 	for format, data := range map[uint32][][]byte{
-		FormatTunnelled:      {appendSized(nil, whole.b)},
-		FormatTunnelledLarge: {header.b, sent.Body[:5], sent.Body[5:]},
+		FormatTunnelled:      {appendSized(nil, whole.out)},
+		FormatTunnelledLarge: {header.out, sent.Body[:5], sent.Body[5:]},
 	} {
 		var got jms.Message
 		stored, err := FromTunnel(format, data, len(body))

@@ -36,12 +36,12 @@ func readValue(c *coder, valueType uint64) jms.Value {
 	case valueType == valueString:
 		return jms.String(c.encodedName())
 	case valueType == valueBytes:
-		return jms.Bytes(c.sized())
+		return jms.Bytes(c.Sized(4))
 	case valueType >= uint64(len(primitiveKinds)) || primitiveKinds[valueType] == jms.KindNull:
-		c.fail("a value has an unknown type")
+		c.Fail("a value has an unknown type")
 	default:
 		kind := primitiveKinds[valueType]
-		if b := c.take(kind.Width()); b != nil {
+		if b := c.Take(kind.Width()); b != nil {
 			return jms.Primitive(kind, b)
 		}
 	}

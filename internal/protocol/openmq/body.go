@@ -1,6 +1,10 @@
 package openmq
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"github.com/oncemq/oncemq/internal/protocol/wire"
+)
 
 // Ack names one delivery in the body of ACKNOWLEDGE or REDELIVER.
 type Ack struct {
@@ -66,14 +70,14 @@ func ParseXid(body []byte) (Xid, error) {
 	if len(body) != XidSize {
 		return Xid{}, malformed("an xid has %d bytes instead of %d", len(body), XidSize)
 	}
-	in := input{rest: body}
-	format := in.number(4)
-	global := in.number(2)
-	branch := in.number(2)
+	in := wire.Reader{Rest: body}
+	format := in.Number(4)
+	global := in.Number(2)
+	branch := in.Number(2)
 	if global > maxXidPart || branch > maxXidPart {
 		return Xid{}, malformed("the parts of an xid have %d and %d bytes; the limit is %d", global, branch, maxXidPart)
 	}
-	return Xid{int32(format), in.take(maxXidPart)[:global:global], in.take(maxXidPart)[:branch:branch]}, nil
+	return Xid{int32(format), in.Take(maxXidPart)[:global:global], in.Take(maxXidPart)[:branch:branch]}, nil
 }
 
 // Append appends the xid. A part that is too long is truncated.
@@ -87,10 +91,10 @@ func (x Xid) Append(dst []byte) []byte {
 
 // ParseCredentials reads the body of AUTHENTICATE. The meaning of proof depends on the type of authentication.
 func ParseCredentials(body []byte) (user, proof string, err error) {
-	in := input{rest: body}
-	user, userOK := decodeUTF(in.sized(2))
-	proof, proofOK := decodeUTF(in.sized(2))
-	if in.short || !userOK || !proofOK || len(in.rest) > 0 {
+	in := wire.Reader{Rest: body}
+	user, userOK := decodeUTF(in.Sized(2))
+	proof, proofOK := decodeUTF(in.Sized(2))
+	if in.Failed() || !userOK || !proofOK || len(in.Rest) > 0 {
 		return "", "", malformed("the credentials are not two strings")
 	}
 	return user, proof, nil

@@ -4,46 +4,12 @@ import (
 	"unicode/utf8"
 
 	"github.com/oncemq/oncemq/internal/message/jms"
+	"github.com/oncemq/oncemq/internal/protocol/wire"
 )
 
-// input reads big-endian values. Once bytes are missing it is short, and every read returns a zero value.
-type input struct {
-	rest  []byte
-	short bool
-}
-
-func (in *input) take(n uint64) []byte {
-	if n > uint64(len(in.rest)) {
-		in.rest, in.short = nil, true
-		return nil
-	}
-	b := in.rest[:n:n]
-	in.rest = in.rest[n:]
-	return b
-}
-
-// number reads an unsigned number of size bytes.
-func (in *input) number(size uint64) (n uint64) {
-	for _, c := range in.take(size) {
-		n = n<<8 | uint64(c)
-	}
-	return n
-}
-
-// sized reads a length of size bytes, and then that many bytes.
-func (in *input) sized(size uint64) []byte { return in.take(in.number(size)) }
-
-// skip reads prefix if the input starts with it, and reports whether it did.
-func (in *input) skip(prefix string) bool {
-	if !hasPrefix(in.rest, prefix) {
-		return false
-	}
-	in.rest = in.rest[len(prefix):]
-	return true
-}
-
-func (in *input) primitive(k jms.Kind) jms.Value {
-	if b := in.take(uint64(k.Width())); !in.short {
+// readPrimitive reads a value of a fixed width. It returns the zero value if bytes are missing.
+func readPrimitive(in *wire.Reader, k jms.Kind) jms.Value {
+	if b := in.Take(k.Width()); !in.Failed() {
 		return jms.Primitive(k, b)
 	}
 	return jms.Value{}

@@ -6,6 +6,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/oncemq/oncemq/internal/message/jms"
+	"github.com/oncemq/oncemq/internal/protocol/wire"
 )
 
 // Items are the optional headers of a packet. Nil and 0 mean absent. Clients write the strings in modified UTF-8, but
@@ -45,14 +46,14 @@ func (it *Items) longs() [3]*int64 {
 
 func (it *Items) parse(b []byte) error {
 	var texts [7][]byte
-	for in := (input{rest: b}); len(in.rest) > 0; {
-		kind := in.number(2)
-		if kind == itemEnd && !in.short {
+	for in := (wire.Reader{Rest: b}); len(in.Rest) > 0; {
+		kind := in.Number(2)
+		if kind == itemEnd && !in.Failed() {
 			break
 		}
-		value := in.sized(2)
+		value := in.Sized(2)
 		switch {
-		case in.short:
+		case in.Failed():
 			return malformed("item %d ends after the items", kind)
 		case kind < itemFirstLong:
 			texts[kind-itemFirstString] = value

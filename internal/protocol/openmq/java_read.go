@@ -4,12 +4,13 @@ import (
 	"fmt"
 
 	"github.com/oncemq/oncemq/internal/message/jms"
+	"github.com/oncemq/oncemq/internal/protocol/wire"
 )
 
 // javaReader parses a Java stream as data. It accepts null, strings, byte arrays and boxed primitives, and one map of
 // them at the top. Nothing in these can nest, so it does not recurse.
 type javaReader struct {
-	in input
+	in wire.Reader
 	// m provides the memory for strings that need converting.
 	m *jms.Message
 	// handles has everything that a reference can name. Each value adds three at most, and MaxFields limits the values.
@@ -27,31 +28,31 @@ type handle struct {
 }
 
 func (r *javaReader) fail(problem string) {
-	if r.err == nil && r.in.short {
+	if r.err == nil && r.in.Failed() {
 		r.err = malformed("a Java stream is incomplete")
 	} else if r.err == nil {
 		r.err = malformed("a Java stream %s", problem)
 	}
-	r.in.rest = nil
+	r.in.Rest = nil
 }
 
 func (r *javaReader) exceed(what string) {
 	if r.err == nil {
 		r.err = fmt.Errorf("%w: %s", ErrTooLarge, what)
 	}
-	r.in.rest = nil
+	r.in.Rest = nil
 }
 
 // begin starts a stream. The budget and an error carry over from the previous one.
 func (r *javaReader) begin(stream []byte) {
-	r.in, r.handles = input{rest: stream}, r.handles[:0]
-	if !r.in.skip(javaMagic) {
+	r.in, r.handles = wire.Reader{Rest: stream}, r.handles[:0]
+	if !r.in.Skip(javaMagic) {
 		r.fail("does not start with the magic number")
 	}
 }
 
 func (r *javaReader) end() error {
-	if r.in.short || len(r.in.rest) > 0 {
+	if r.in.Failed() || len(r.in.Rest) > 0 {
 		r.fail("has bytes after its end")
 	}
 	return r.err
@@ -66,7 +67,7 @@ func (r *javaReader) readValue(stream []byte) (jms.Value, error) {
 
 // readValues reads a stream of any number of values into items.
 func (r *javaReader) readValues(stream []byte, items *jms.Fields) error {
-	for r.begin(stream); len(r.in.rest) > 0; {
+	for r.begin(stream); len(r.in.Rest) > 0; {
 		r.add(items, nil, r.value())
 	}
 	return r.end()
@@ -75,23 +76,23 @@ func (r *javaReader) readValues(stream []byte, items *jms.Fields) error {
 // readMap reads a stream of one HashMap or Hashtable into items.
 func (r *javaReader) readMap(stream []byte, items *jms.Fields) error {
 	r.begin(stream)
-	if r.in.number(1) != tagObject || r.class() < classHashMap {
+	if r.in.Number(1) != tagObject || r.class() < classHashMap {
 		r.fail("is not a map")
 	}
 	r.handles = append(r.handles, handle{})
-	r.in.take(8) // the load factor and the threshold
-	if !r.in.skip(mapSizes) {
+	r.in.Take(8) // the load factor and the threshold
+	if !r.in.Skip(mapSizes) {
 		r.fail("lacks the size of its map")
 	}
-	r.in.take(4) // the number of buckets
-	for n := r.in.number(4); n > 0 && r.err == nil; n-- {
+	r.in.Take(4) // the number of buckets
+	for n := r.in.Number(4); n > 0 && r.err == nil; n-- {
 		key := r.value()
 		if key.Kind != jms.KindString {
 			r.fail("has a map key that is not a string")
 		}
 		r.add(items, key.Data, r.value())
 	}
-	if r.in.number(1) != tagEnd {
+	if r.in.Number(1) != tagEnd {
 		r.fail("has more map entries than it declares")
 	}
 	return r.end()
@@ -106,7 +107,7 @@ func (r *javaReader) add(items *jms.Fields, name []byte, v jms.Value) {
 }
 
 func (r *javaReader) value() (v jms.Value) {
-	switch tag := r.in.number(1); tag {
+	switch tag := r.in.Number(1); tag {
 	case tagNull:
 	case tagReference:
 		h := r.reference()
@@ -127,16 +128,16 @@ func (r *javaReader) value() (v jms.Value) {
 func (r *javaReader) newValue(tag uint64) jms.Value {
 	switch tag {
 	case tagString:
-		return r.text(r.in.sized(2))
+		return r.text(r.in.Sized(2))
 	case tagLongString:
-		return r.text(r.in.sized(8))
+		return r.text(r.in.Sized(8))
 	case tagArray:
 		if r.class() == classBytes {
-			return jms.Bytes(r.in.sized(4))
+			return jms.Bytes(r.in.Sized(4))
 		}
 	case tagObject:
 		if kind := jms.Kind(r.class()); kind.Width() > 0 {
-			return r.in.primitive(kind)
+			return readPrimitive(&r.in, kind)
 		}
 	}
 	r.fail("has a value that is not a string, a byte array or a boxed primitive")
@@ -152,7 +153,7 @@ func (r *javaReader) text(encoded []byte) jms.Value {
 }
 
 func (r *javaReader) reference() handle {
-	if i := r.in.number(4) - firstHandle; i < uint64(len(r.handles)) {
+	if i := r.in.Number(4) - firstHandle; i < uint64(len(r.handles)) {
 		return r.handles[i]
 	}
 	r.fail("refers to something that it does not contain")
@@ -175,7 +176,7 @@ func (r *javaReader) class() class {
 
 // descriptor reads one descriptor without its parent, which follows if the descriptor is new.
 func (r *javaReader) descriptor() (c class, isNew bool) {
-	switch r.in.number(1) {
+	switch r.in.Number(1) {
 	case tagNull:
 		return noClass, false
 	case tagReference:
@@ -184,7 +185,7 @@ func (r *javaReader) descriptor() (c class, isNew bool) {
 		}
 	case tagClass:
 		for c = range class(len(classes)) {
-			if known := classes[c].descriptor; known != "" && r.in.skip(known) {
+			if known := classes[c].descriptor; known != "" && r.in.Skip(known) {
 				r.handles = append(r.handles, handle{class: c})
 				return c, true
 			}

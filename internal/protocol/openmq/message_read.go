@@ -6,6 +6,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/jms"
+	"github.com/oncemq/oncemq/internal/protocol/wire"
 )
 
 // The names that clients give to temporary destinations start with one of these.
@@ -95,7 +96,7 @@ func destination(name, class []byte, isTopic bool) jms.Destination {
 }
 
 func (p *Packet) readProperties(m *jms.Message, java *javaReader) (err error) {
-	for in := (input{rest: p.Properties.entries}); len(in.rest) > 0; {
+	for in := (wire.Reader{Rest: p.Properties.entries}); len(in.Rest) > 0; {
 		encoded, v, _ := nextProperty(&in)
 		name, ok := m.FromModifiedUTF8(encoded)
 		if ok && v.Kind == jms.KindString {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/message/jms"
+	"github.com/oncemq/oncemq/internal/protocol/wire"
 )
 
 // Envelope is the part of a message packet that belongs to one send or one delivery. Zero numbers are absent.
@@ -89,9 +90,9 @@ func messageItems(m *jms.Message, e *Envelope) Items {
 		it.ReplyTo, it.ReplyToClass = standardUTF8(m.ReplyTo.Name), destinationClasses[m.ReplyTo.Kind]
 	}
 	if m.MessageID != nil && !e.ID.spells(m.MessageID) {
-		id := input{rest: m.MessageID}
-		id.skip("ID:") // the client puts it back
-		it.MessageID = standardUTF8(id.rest)
+		id := wire.Reader{Rest: m.MessageID}
+		id.Skip("ID:") // the client puts it back
+		it.MessageID = standardUTF8(id.Rest)
 	}
 	return it
 }

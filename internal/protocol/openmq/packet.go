@@ -3,6 +3,8 @@ package openmq
 import (
 	"encoding/binary"
 	"fmt"
+
+	"github.com/oncemq/oncemq/internal/protocol/wire"
 )
 
 // Magic is the first four bytes of every packet.
@@ -79,12 +81,12 @@ func (p *Packet) Parse(b []byte) error {
 	if err := p.ParseHeader(b); err != nil {
 		return err
 	}
-	in := input{rest: b[binary.BigEndian.Uint32(b[atPropertiesOffset:]):]}
-	properties := in.take(uint64(binary.BigEndian.Uint32(b[atPropertiesSize:])))
-	if in.short {
+	in := wire.Reader{Rest: b[binary.BigEndian.Uint32(b[atPropertiesOffset:]):]}
+	properties := in.Take(int(binary.BigEndian.Uint32(b[atPropertiesSize:])))
+	if in.Failed() {
 		return malformed("the properties of %v end after the packet", p.Type)
 	}
-	p.Body = in.rest
+	p.Body = in.Rest
 	return p.Properties.parse(properties)
 }
 

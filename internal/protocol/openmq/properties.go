@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/oncemq/oncemq/internal/message/jms"
+	"github.com/oncemq/oncemq/internal/protocol/wire"
 )
 
 // Properties are the parameters of a request or reply, or the application's properties in a message. They stay in their
@@ -41,18 +42,18 @@ func (p *Properties) parse(b []byte) error {
 	if len(b) == 0 {
 		return nil
 	}
-	in := input{rest: b}
-	version, count := in.number(4), in.number(4)
+	in := wire.Reader{Rest: b}
+	version, count := in.Number(4), in.Number(4)
 	if version != propertiesVersion || count > jms.MaxFields {
 		return malformed("properties of version %d with %d entries", version, count)
 	}
-	entries := in.rest
+	entries := in.Rest
 	for i := range count {
 		if _, _, ok := nextProperty(&in); !ok {
 			return malformed("property %d of %d is incomplete or has an unknown type", i+1, count)
 		}
 	}
-	if in.short || len(in.rest) > 0 {
+	if in.Failed() || len(in.Rest) > 0 {
 		return malformed("the properties do not have the size that the packet declares")
 	}
 	p.entries, p.count = entries, int(count)
@@ -61,23 +62,23 @@ func (p *Properties) parse(b []byte) error {
 
 // nextProperty reads one entry. Names and strings are still in modified UTF-8, and KindBytes means a Java
 // stream.
-func nextProperty(in *input) (name []byte, v jms.Value, ok bool) {
-	name = in.sized(2)
-	switch code := in.number(2); {
+func nextProperty(in *wire.Reader) (name []byte, v jms.Value, ok bool) {
+	name = in.Sized(2)
+	switch code := in.Number(2); {
 	case code == propertyString:
-		v = jms.String(in.sized(2))
+		v = jms.String(in.Sized(2))
 	case code == propertyObject:
-		v = jms.Bytes(in.sized(4))
+		v = jms.Bytes(in.Sized(4))
 	case code > 0 && code < propertyString:
-		v = in.primitive(propertyKinds[code])
+		v = readPrimitive(in, propertyKinds[code])
 	default:
 		return nil, v, false
 	}
-	return name, v, !in.short
+	return name, v, !in.Failed()
 }
 
 func (p *Properties) find(name string) (jms.Value, bool) {
-	for in := (input{rest: p.entries}); len(in.rest) > 0; {
+	for in := (wire.Reader{Rest: p.entries}); len(in.Rest) > 0; {
 		if key, v, _ := nextProperty(&in); string(key) == name {
 			return v, true
 		}

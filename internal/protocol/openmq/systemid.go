@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/oncemq/oncemq/internal/message/jms"
+	"github.com/oncemq/oncemq/internal/protocol/wire"
 )
 
 // SystemID names a message in acknowledgements: a time (8 bytes), an address (16), a port (4) and a sequence number
@@ -94,23 +95,23 @@ func appendAddress(dst, address []byte) []byte {
 }
 
 // appendGroups appends each group of width bytes as a number.
-func appendGroups(dst, b []byte, width uint64, base int, separator byte) []byte {
-	for in := (input{rest: b}); len(in.rest) > 0; {
-		dst = append(strconv.AppendUint(dst, in.number(width), base), separator)
+func appendGroups(dst, b []byte, width, base int, separator byte) []byte {
+	for in := (wire.Reader{Rest: b}); len(in.Rest) > 0; {
+		dst = append(strconv.AppendUint(dst, in.Number(width), base), separator)
 	}
 	return dst[:len(dst)-1]
 }
 
 // ParseMessageID is the inverse of AppendMessageID. It reports false for any text that no id gives.
 func ParseMessageID(messageID []byte) (SystemID, bool) {
-	in := input{rest: messageID}
-	if !in.skip("ID:") {
+	in := wire.Reader{Rest: messageID}
+	if !in.Skip("ID:") {
 		return SystemID{}, false
 	}
 	// The fields are read leniently, because the id is compared with the text at the end.
 	sequence := scanNumber(&in, 10)
 	var address [16]byte
-	if bytes.IndexByte(in.rest, '.') < 0 {
+	if bytes.IndexByte(in.Rest, '.') < 0 {
 		for i := 0; i < len(address); i += 2 {
 			binary.BigEndian.PutUint16(address[i:], uint16(scanNumber(&in, 16)))
 		}
@@ -119,12 +120,12 @@ func ParseMessageID(messageID []byte) (SystemID, bool) {
 		for i := range 4 {
 			address[12+i] = byte(scanNumber(&in, 10))
 		}
-		if bytes.IndexByte(in.rest, ')') >= 0 {
+		if bytes.IndexByte(in.Rest, ')') >= 0 {
 			copy(address[:], addressWithMAC)
 			for i := range 6 {
 				address[4+i] = byte(scanNumber(&in, 16))
 			}
-			in.skip("-")
+			in.Skip("-")
 		}
 	}
 	port := scanNumber(&in, 10)
@@ -135,13 +136,13 @@ func ParseMessageID(messageID []byte) (SystemID, bool) {
 }
 
 // scanNumber reads a signed number in base 10 or 16, and the byte after it.
-func scanNumber(in *input, base int64) (n int64) {
+func scanNumber(in *wire.Reader, base int64) (n int64) {
 	sign := int64(1)
-	if in.skip("-") {
+	if in.Skip("-") {
 		sign = -1
 	}
 	for {
-		switch c := int64(in.number(1)); {
+		switch c := int64(in.Number(1)); {
 		case c >= '0' && c <= '9':
 			n = n*base + c - '0'
 		case c >= 'a' && c <= 'f':

@@ -3,6 +3,8 @@ package openwire
 import (
 	"encoding/binary"
 	"math"
+
+	"github.com/oncemq/oncemq/internal/protocol/wire"
 )
 
 // MaxListItems is the most items that a list in a command can have.
@@ -13,60 +15,38 @@ const noNetworks = "networks of brokers are not supported"
 // coder reads or writes fields, so that one method describes a command's layout for both directions. Writing never
 // changes a field, and never fails. After a failure, reads leave their fields zero.
 type coder struct {
+	wire.Reader
 	reading bool
-	// b is the unread input, or the output so far.
-	b       []byte
+	// out is the output so far.
+	out     []byte
 	version Version
 	jakarta bool
-	failure string
 	// names are the latest connection IDs and destinations, which nearly every command repeats.
 	names    [4]string
 	nextName int
 }
 
+// newReader returns a coder that reads b.
+func newReader(b []byte) coder { return coder{Reader: wire.Reader{Rest: b}, reading: true} }
+
 func (c *coder) begin(reading bool, b []byte, v Version) {
 	c.reading = reading
-	c.b = b
 	c.version = v
-	c.failure = ""
+	c.Failure = ""
+	if reading {
+		c.Rest = b
+	} else {
+		c.out = b
+	}
 }
 
 // end checks that all input has been read, and drops the reference to it.
 func (c *coder) end() {
-	if len(c.b) > 0 {
-		c.fail("bytes follow the last field")
+	if len(c.Rest) > 0 {
+		c.Fail("bytes follow the last field")
 	}
-	c.b = nil
+	c.Rest = nil
 }
-
-func (c *coder) fail(why string) {
-	if c.failure == "" {
-		c.failure = why
-	}
-	c.b = nil
-}
-
-// take consumes n bytes. It fails and returns nil if they are missing.
-func (c *coder) take(n int) []byte {
-	if n < 0 || n > len(c.b) {
-		c.fail("a field runs past the end")
-		return nil
-	}
-	b := c.b[:n:n]
-	c.b = c.b[n:]
-	return b
-}
-
-// number consumes a big-endian number of n bytes.
-func (c *coder) number(n int) (v uint64) {
-	for _, b := range c.take(n) {
-		v = v<<8 | uint64(b)
-	}
-	return v
-}
-
-// sized consumes a length of width bytes, and that many bytes.
-func (c *coder) sized(width int) []byte { return c.take(int(c.number(width))) }
 
 func appendSized(dst, b []byte) []byte {
 	return append(binary.BigEndian.AppendUint32(dst, uint32(len(b))), b...)
@@ -74,36 +54,36 @@ func appendSized(dst, b []byte) []byte {
 
 func octet[T ~int8 | ~uint8](c *coder, v *T) {
 	if c.reading {
-		*v = T(c.number(1))
+		*v = T(c.Number(1))
 	} else {
-		c.b = append(c.b, byte(*v))
+		c.out = append(c.out, byte(*v))
 	}
 }
 
 func (c *coder) bool(v *bool) {
 	switch {
 	case c.reading:
-		*v = c.number(1) != 0
+		*v = c.Number(1) != 0
 	case *v:
-		c.b = append(c.b, 1)
+		c.out = append(c.out, 1)
 	default:
-		c.b = append(c.b, 0)
+		c.out = append(c.out, 0)
 	}
 }
 
 func (c *coder) int(v *int32) {
 	if c.reading {
-		*v = int32(c.number(4))
+		*v = int32(c.Number(4))
 	} else {
-		c.b = binary.BigEndian.AppendUint32(c.b, uint32(*v))
+		c.out = binary.BigEndian.AppendUint32(c.out, uint32(*v))
 	}
 }
 
 func (c *coder) long(v *int64) {
 	if c.reading {
-		*v = int64(c.number(8))
+		*v = int64(c.Number(8))
 	} else {
-		c.b = binary.BigEndian.AppendUint64(c.b, uint64(*v))
+		c.out = binary.BigEndian.AppendUint64(c.out, uint64(*v))
 	}
 }
 
@@ -116,16 +96,16 @@ func (c *coder) present(has bool) bool {
 // unused skips n bytes, or writes as many zeros.
 func (c *coder) unused(n int) {
 	if c.reading {
-		c.take(n)
+		c.Take(n)
 	} else {
-		c.b = append(c.b, make([]byte, n)...)
+		c.out = append(c.out, make([]byte, n)...)
 	}
 }
 
 // unusedBytes skips a nullable string or array whose length has width bytes, or writes null.
 func (c *coder) unusedBytes(width int) {
 	if c.present(false) {
-		c.sized(width)
+		c.Sized(width)
 	}
 }
 
@@ -133,9 +113,9 @@ func (c *coder) bytes(v *[]byte) {
 	switch {
 	case !c.present(*v != nil):
 	case c.reading:
-		*v = c.sized(4)
+		*v = c.Sized(4)
 	default:
-		c.b = appendSized(c.b, *v)
+		c.out = appendSized(c.out, *v)
 	}
 }
 
@@ -144,9 +124,9 @@ func (c *coder) binaryString(v *string) {
 	switch {
 	case !c.present(true):
 	case c.reading:
-		*v = string(c.sized(4))
+		*v = string(c.Sized(4))
 	default:
-		c.b = appendSized(c.b, []byte(*v))
+		c.out = appendSized(c.out, []byte(*v))
 	}
 }
 
@@ -167,7 +147,7 @@ func (c *coder) objectBetween(t, first, last Type) Type {
 	}
 	octet(c, &t)
 	if c.reading && (t < first || t > last) {
-		c.fail("an object of " + t.String() + " is in the wrong place")
+		c.Fail("an object of " + t.String() + " is in the wrong place")
 		return typeNull
 	}
 	return t
@@ -184,20 +164,20 @@ func list[T any](c *coder, items *[]T, item func(*T, *coder)) {
 func listItems[T any](c *coder, items *[]T, item func(*T, *coder)) {
 	if !c.reading {
 		count := min(len(*items), MaxListItems)
-		c.b = binary.BigEndian.AppendUint16(c.b, uint16(count))
+		c.out = binary.BigEndian.AppendUint16(c.out, uint16(count))
 		for i := range count {
 			item(&(*items)[i], c)
 		}
 		return
 	}
-	count := int(c.number(2))
-	if count > min(len(c.b), MaxListItems) {
-		c.fail("a list has a wrong count")
+	count := int(c.Number(2))
+	if count > min(len(c.Rest), MaxListItems) {
+		c.Fail("a list has a wrong count")
 	}
-	for i := 0; i < count && c.failure == ""; i++ {
+	for i := 0; i < count && !c.Failed(); i++ {
 		// A null would take far more memory than its one byte.
-		if len(c.b) > 0 && c.b[0] == 0 {
-			c.fail("a list contains null")
+		if len(c.Rest) > 0 && c.Rest[0] == 0 {
+			c.Fail("a list contains null")
 		}
 		*items = append(*items, *new(T))
 		item(&(*items)[i], c)

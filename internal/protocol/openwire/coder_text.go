@@ -17,7 +17,7 @@ func (c *coder) text(v *[]byte) {
 	case c.reading:
 		*v = c.readText(2)
 	default:
-		c.b = jms.AppendTruncatedUTF(c.b, *v)
+		c.out = jms.AppendTruncatedUTF(c.out, *v)
 	}
 }
 
@@ -28,7 +28,7 @@ func (c *coder) string(v *string) {
 	case c.reading:
 		*v = string(c.readText(2))
 	default:
-		c.b = jms.AppendTruncatedUTF(c.b, []byte(*v))
+		c.out = jms.AppendTruncatedUTF(c.out, []byte(*v))
 	}
 }
 
@@ -55,13 +55,13 @@ func (c *coder) name(v *string) {
 
 // readText consumes a length of width bytes and a string in Java's modified UTF-8. The result may alias the input.
 func (c *coder) readText(width int) []byte {
-	encoded := c.sized(width)
+	encoded := c.Sized(width)
 	if utf8.Valid(encoded) {
 		return encoded
 	}
 	text, ok := jms.AppendFromModifiedUTF8(make([]byte, 0, len(encoded)), encoded)
 	if !ok {
-		c.fail("a string is not valid UTF-8")
+		c.Fail("a string is not valid UTF-8")
 		return nil
 	}
 	return text

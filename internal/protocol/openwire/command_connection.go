@@ -17,7 +17,7 @@ func (*BrokerInfo) Type() Type { return TypeBrokerInfo }
 func (p *BrokerInfo) fields(c *coder) {
 	c.brokerID(&p.BrokerID)
 	c.string(&p.URL)
-	list(c, new([]struct{}), func(*struct{}, *coder) { c.fail(noNetworks) }) // the peers
+	list(c, new([]struct{}), func(*struct{}, *coder) { c.Fail(noNetworks) }) // the peers
 	c.string(&p.Name)
 	c.unused(2) // whether it is a backup or a primary
 	c.bool(&p.FaultTolerant)

@@ -80,7 +80,7 @@ func (p *ConsumerInfo) fields(c *coder) {
 	octet(c, &p.Priority)
 	c.brokerPath()
 	if c.present(false) { // the filter of a network bridge
-		c.fail(noNetworks)
+		c.Fail(noNetworks)
 	}
 	c.bool(&p.Network)
 	c.bool(&p.OptimizedAcknowledge)

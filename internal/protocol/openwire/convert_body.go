@@ -24,11 +24,11 @@ func storeBody(out *jms.Message, m *Message, limit int) error {
 	} else if err != nil {
 		return Refuse(ClassMessageFormat, "the message's compressed body is corrupt: %v", err)
 	}
-	c := coder{reading: true, b: content}
+	c := newReader(content)
 	parseBody(&c, out, m.Kind)
 	c.end()
-	if c.failure != "" {
-		return Refuse(ClassMessageFormat, "the message's body cannot be stored: %s", c.failure)
+	if c.Failed() {
+		return Refuse(ClassMessageFormat, "the message's body cannot be stored: %s", c.Failure)
 	}
 	return nil
 }
@@ -85,8 +85,8 @@ func parseBody(c *coder, out *jms.Message, kind BodyKind) {
 	switch kind {
 	case BodyText:
 		out.Type = jms.BodyText
-		c.b = bytes.TrimPrefix(c.b, []byte(nullText))
-		if len(c.b) > 0 {
+		c.Rest = bytes.TrimPrefix(c.Rest, []byte(nullText))
+		if len(c.Rest) > 0 {
 			out.Body = c.readText(4)
 		}
 	case BodyMap:
@@ -94,15 +94,15 @@ func parseBody(c *coder, out *jms.Message, kind BodyKind) {
 		out.Items = c.readMap(out.Items, valueLimits{fields: jms.MaxFields, nesting: jms.MaxNesting})
 	case BodyStream:
 		out.Type = jms.BodyStream
-		for len(c.b) > 0 {
+		for len(c.Rest) > 0 {
 			out.Items = c.readField(out.Items, false, valueLimits{fields: jms.MaxFields})
 		}
 	case BodyObject:
-		out.Type, out.Body = jms.BodyObject, c.take(len(c.b))
+		out.Type, out.Body = jms.BodyObject, c.Take(len(c.Rest))
 	case BodyBytes:
-		out.Type, out.Body = jms.BodyBytes, c.take(len(c.b))
+		out.Type, out.Body = jms.BodyBytes, c.Take(len(c.Rest))
 	default:
-		out.Type, out.Body = jms.BodyNone, c.take(len(c.b))
+		out.Type, out.Body = jms.BodyNone, c.Take(len(c.Rest))
 	}
 }
 

@@ -70,11 +70,11 @@ func storedDestination(out *jms.Message, d Destination) jms.Destination {
 }
 
 func storeProperties(out *jms.Message, encoded []byte) error {
-	c := coder{reading: true, b: encoded}
+	c := newReader(encoded)
 	out.Properties = c.readMap(out.Properties, valueLimits{fields: jms.MaxFields})
 	c.end()
-	if c.failure != "" {
-		return Refuse(ClassMessageFormat, "the message's properties cannot be stored: %s", c.failure)
+	if c.Failed() {
+		return Refuse(ClassMessageFormat, "the message's properties cannot be stored: %s", c.Failure)
 	}
 	return nil
 }

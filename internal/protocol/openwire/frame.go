@@ -79,8 +79,8 @@ func (c *Codec) Decode(f Frame) (Command, error) {
 	c.coder.begin(true, f.Fields, c.Version)
 	c.coder.command(command)
 	c.coder.end()
-	if c.coder.failure != "" {
-		return nil, fmt.Errorf("%w: %v: %s", ErrMalformed, f.Type, c.coder.failure)
+	if c.coder.Failed() {
+		return nil, fmt.Errorf("%w: %v: %s", ErrMalformed, f.Type, c.coder.Failure)
 	}
 	return command, nil
 }
@@ -92,7 +92,7 @@ func (c *Codec) Append(dst []byte, command Command) []byte {
 	c.coder.begin(false, append(dst, 0, 0, 0, 0, byte(command.Type())), c.Version)
 	c.coder.jakarta = c.Jakarta
 	c.coder.command(command)
-	dst, c.coder.b = c.coder.b, nil
+	dst, c.coder.out = c.coder.out, nil
 	binary.BigEndian.PutUint32(dst[start:], uint32(len(dst)-start-lengthSize))
 	return dst
 }

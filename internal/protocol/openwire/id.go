@@ -18,7 +18,7 @@ func (ProducerID) isObjectID()   {}
 
 func (c *coder) objectID(v *ObjectID) {
 	if c.reading {
-		*v = emptyObjectID(c.b)
+		*v = emptyObjectID(c.Rest)
 	}
 	var coded ObjectID
 	switch id := (*v).(type) {
@@ -41,7 +41,7 @@ func (c *coder) objectID(v *ObjectID) {
 		return
 	}
 	if coded == *v {
-		c.fail("it names no connection, session, consumer or producer")
+		c.Fail("it names no connection, session, consumer or producer")
 	}
 	*v = coded
 }
@@ -196,7 +196,7 @@ func (id *TransactionID) code(c *coder) {
 		c.long(&id.Value)
 		id.Connection.code(c)
 		if id.IsZero() { // otherwise a transacted send would take effect at once
-			c.fail("a transaction has an empty ID")
+			c.Fail("a transaction has an empty ID")
 		}
 	case typeXATransactionID:
 		if c.reading {

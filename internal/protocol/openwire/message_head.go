@@ -12,9 +12,9 @@ func (c *Codec) DecodeHead(f Frame) (*Message, error) {
 	m.Producer.code(&c.coder)
 	m.Destination.code(&c.coder)
 	m.Transaction.code(&c.coder)
-	c.coder.b = nil
-	if c.coder.failure != "" {
-		return nil, fmt.Errorf("%w: %v: %s", ErrMalformed, f.Type, c.coder.failure)
+	c.coder.Rest = nil
+	if c.coder.Failed() {
+		return nil, fmt.Errorf("%w: %v: %s", ErrMalformed, f.Type, c.coder.Failure)
 	}
 	return m, nil
 }

@@ -50,21 +50,21 @@ type valueLimits struct{ fields, nesting int }
 
 // ParseMap decodes properties, which cannot nest. The fields may alias b. The error wraps ErrMalformed.
 func ParseMap(b []byte) (jms.Fields, error) {
-	c := coder{reading: true, b: b}
+	c := newReader(b)
 	fields := c.readMap(nil, valueLimits{fields: jms.MaxFields})
 	c.end()
-	if c.failure != "" {
-		return nil, fmt.Errorf("%w: %s", ErrMalformed, c.failure)
+	if c.Failed() {
+		return nil, fmt.Errorf("%w: %s", ErrMalformed, c.Failure)
 	}
 	return fields, nil
 }
 
 // readMap consumes a map, and appends its entries to dst. Empty input and a negative count are the null map.
 func (c *coder) readMap(dst jms.Fields, limits valueLimits) jms.Fields {
-	if len(c.b) == 0 {
+	if len(c.Rest) == 0 {
 		return dst
 	}
-	for left := int32(c.number(4)); left > 0 && c.failure == ""; left-- {
+	for left := int32(c.Number(4)); left > 0 && !c.Failed(); left-- {
 		dst = c.readField(dst, true, limits)
 	}
 	return dst
@@ -73,7 +73,7 @@ func (c *coder) readMap(dst jms.Fields, limits valueLimits) jms.Fields {
 // readField consumes a value, and appends it to dst with all that is nested in it.
 func (c *coder) readField(dst jms.Fields, named bool, limits valueLimits) jms.Fields {
 	if len(dst) == limits.fields {
-		c.fail(fmt.Sprintf("there are more than %d values", limits.fields))
+		c.Fail(fmt.Sprintf("there are more than %d values", limits.fields))
 		return dst
 	}
 	var name []byte
@@ -86,11 +86,11 @@ func (c *coder) readField(dst jms.Fields, named bool, limits valueLimits) jms.Fi
 		return dst
 	}
 	if limits.nesting == 0 {
-		c.fail(fmt.Sprintf("nested maps and lists are supported only in the body of a MapMessage, to a depth of %d",
+		c.Fail(fmt.Sprintf("nested maps and lists are supported only in the body of a MapMessage, to a depth of %d",
 			jms.MaxNesting))
 	}
 	limits.nesting--
-	for left := v.Bits; left > 0 && c.failure == ""; left-- {
+	for left := v.Bits; left > 0 && !c.Failed(); left-- {
 		dst = c.readField(dst, v.Kind == jms.KindMap, limits)
 	}
 	return dst
@@ -98,19 +98,19 @@ func (c *coder) readField(dst jms.Fields, named bool, limits valueLimits) jms.Fi
 
 // readValue consumes a value, but only the count of a map or list.
 func (c *coder) readValue() jms.Value {
-	switch t := c.number(1); {
+	switch t := c.Number(1); {
 	case t == valueString:
 		return jms.String(c.readText(2))
 	case t == valueLongString:
 		return jms.String(c.readText(4))
 	case t == valueBytes:
-		return jms.Bytes(c.sized(4))
+		return jms.Bytes(c.Sized(4))
 	case t == valueMap || t == valueList:
-		return jms.Value{Kind: valueKinds[t], Bits: int64(c.number(4))}
+		return jms.Value{Kind: valueKinds[t], Bits: int64(c.Number(4))}
 	case t > valueLongString:
-		c.fail("a value has an unknown type")
+		c.Fail("a value has an unknown type")
 	default:
-		if b := c.take(valueKinds[t].Width()); b != nil {
+		if b := c.Take(valueKinds[t].Width()); b != nil {
 			return jms.Primitive(valueKinds[t], b)
 		}
 	}

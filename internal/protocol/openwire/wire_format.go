@@ -44,16 +44,16 @@ func (p *WireFormatInfo) UsesJakarta() bool {
 func (p *WireFormatInfo) fields(c *coder) {
 	var options []byte
 	if !c.reading {
-		c.b = append(c.b, Magic...)
+		c.out = append(c.out, Magic...)
 		options = p.encodeOptions()
-	} else if string(c.take(len(Magic))) != Magic {
-		c.fail("the greeting does not start with " + Magic)
+	} else if string(c.Take(len(Magic))) != Magic {
+		c.Fail("the greeting does not start with " + Magic)
 	}
 	c.int((*int32)(&p.Version))
 	c.bytes(&options)
 	if c.reading {
 		c.end()
-		c.b = options
+		c.Rest = options
 		p.decodeOptions(c)
 	}
 }

@@ -155,6 +155,7 @@ func TestPureCores(t *testing.T) {
 		"protocol/openmq":      banned,
 		"protocol/openwire":    banned,
 		"protocol/stomp":       banned,
+		"protocol/wire":        banned,
 		"bridge":               {"context", "sync", "net", "os", "log", "log/slog", "crypto/rand", "io/fs", "syscall"},
 		// These share counters and a login service between connections, but do no I/O.
 		"budget":                     noIO,
