@@ -5,6 +5,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/wire"
 )
 
 // Conn is one end of an AMQP connection. It and its sessions, links and deliveries are not safe for concurrent
@@ -38,8 +39,8 @@ type Conn struct {
 	// peer's Begin to the peer's End. It stays in byLocal until both ends have sent End.
 	byLocal, byPeer []*Session
 
-	out          []byte // encoded frames that TakeOutput has not returned yet
-	lazyBytes    int    // length of the prefix of out that has only lazy dispositions
+	out          wire.Output // encoded frames that TakeOutput has not returned yet
+	lazyBytes    int         // length of the prefix of out that has only lazy dispositions
 	taken        uint64
 	pendingBytes int        // payload bytes that are queued but not yet encoded
 	sendable     []*Session // sessions that may be able to send a transfer, served round-robin
@@ -64,6 +65,7 @@ type frameScratch struct {
 // New returns one end of a new connection. A client's protocol header is queued at once.
 func New(cfg Config) *Conn {
 	c := &Conn{cfg: cfg.withDefaults(), maxOut: amqp.MinMaxFrameSize, peerChannelMax: amqp.DefaultChannelMax}
+	c.out.KeepLarge = true
 	c.setLimit(c.cfg.MaxOpenSize)
 	if !c.cfg.Server {
 		c.queueHeader()
@@ -123,7 +125,7 @@ func (c *Conn) InputPaused() bool {
 	if !c.cfg.Server || c.err != nil {
 		return false
 	}
-	return c.openIn != nil && !c.openOut || len(c.out) >= c.cfg.MaxBacklog
+	return c.openIn != nil && !c.openOut || c.out.Len() >= c.cfg.MaxBacklog
 }
 
 // Next returns the oldest pending event, or false if there is none.

@@ -84,14 +84,14 @@ func (c *Conn) flushDisposition() {
 	if p.last != p.first {
 		f.Last = message.Some(p.last)
 	}
-	start := len(c.out)
-	c.out = amqp.AppendDisposition(c.out, p.s.channel, f)
-	if len(c.out)-start > int(c.maxOut) {
+	start := c.out.Len()
+	c.out.Bytes = amqp.AppendDisposition(c.out.Bytes, p.s.channel, f)
+	if c.out.Len()-start > int(c.maxOut) {
 		f.State = truncateState(p.state)
-		c.out = amqp.AppendDisposition(c.out[:start], p.s.channel, f)
+		c.out.Bytes = amqp.AppendDisposition(c.out.Bytes[:start], p.s.channel, f)
 	}
 	if p.lazy && start == c.lazyBytes {
-		c.lazyBytes = len(c.out)
+		c.lazyBytes = c.out.Len()
 	}
 	*p = pendingDisposition{}
 }

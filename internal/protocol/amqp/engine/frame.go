@@ -12,7 +12,7 @@ import (
 func (c *Conn) queueHeader() {
 	if !c.headerOut {
 		c.headerOut = true
-		c.out = amqp.AppendProtoHeader(c.out, amqp.ProtoAMQP)
+		c.out.Bytes = amqp.AppendProtoHeader(c.out.Bytes, amqp.ProtoAMQP)
 	}
 }
 
@@ -87,16 +87,16 @@ func isHot(frame []byte) bool {
 // append encodes a frame into the output, after any pending disposition.
 func (c *Conn) append(channel uint16, p amqp.Performative) {
 	c.flushDisposition()
-	c.out = amqp.AppendFrame(c.out, channel, p, nil)
+	c.out.Bytes = amqp.AppendFrame(c.out.Bytes, channel, p, nil)
 }
 
 // appendIfFits is like append, but adds nothing and returns false if the frame exceeds the peer's limit.
 func (c *Conn) appendIfFits(channel uint16, p amqp.Performative) bool {
 	c.flushDisposition()
-	start := len(c.out)
-	c.out = amqp.AppendFrame(c.out, channel, p, nil)
-	if c.openIn != nil && len(c.out)-start > int(c.maxOut) {
-		c.out = c.out[:start]
+	start := c.out.Len()
+	c.out.Bytes = amqp.AppendFrame(c.out.Bytes, channel, p, nil)
+	if c.openIn != nil && c.out.Len()-start > int(c.maxOut) {
+		c.out.Bytes = c.out.Bytes[:start]
 		return false
 	}
 	return true

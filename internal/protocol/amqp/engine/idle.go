@@ -44,7 +44,7 @@ func (c *Conn) IdleSince() time.Time { return c.lastIn }
 // Heartbeat queues an empty frame if the connection is open and has no other output. Lazy output does not count,
 // because it may be held back for as long as a commit takes.
 func (c *Conn) Heartbeat() {
-	if c.openOut && !c.closeOut && len(c.out) == c.lazyBytes && (c.pending.s == nil || c.pending.lazy) {
-		c.out = amqp.AppendFrame(c.out, 0, nil, nil)
+	if c.openOut && !c.closeOut && c.out.Len() == c.lazyBytes && (c.pending.s == nil || c.pending.lazy) {
+		c.out.Bytes = amqp.AppendFrame(c.out.Bytes, 0, nil, nil)
 	}
 }

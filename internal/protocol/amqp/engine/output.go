@@ -9,18 +9,18 @@ import (
 // Config.OutputLimit. The deliveries whose first frame is in the result count as Written. The engine keeps
 // spare as its next buffer. The caller owns the result, and may pass it as spare once it is written.
 func (c *Conn) TakeOutput(spare []byte, now time.Time) []byte {
-	if len(c.out) == 0 && cap(spare) > cap(c.out) {
+	if c.out.Len() == 0 && cap(spare) > c.out.Cap() {
 		// Use the larger buffer, or a burst of transfers would grow a second one.
-		c.out, spare = spare[:0], c.out
+		c.out.Bytes, spare = spare[:0], c.out.Bytes
 	}
 	c.reopenWindows()
 	c.Flush()
-	b := c.out
+	b := c.out.Take(spare)
 	if len(b) == 0 {
 		return nil
 	}
 	c.taken += uint64(len(b))
-	c.out, c.lazyBytes = spare[:0], 0
+	c.lazyBytes = 0
 	c.lastOut = now
 	return b
 }
@@ -34,23 +34,23 @@ func (c *Conn) Flush() {
 
 // HasOutput reports whether TakeOutput may return any bytes.
 func (c *Conn) HasOutput() bool {
-	return len(c.out) > 0 || c.pending.s != nil || len(c.sendable) > 0 || len(c.reopening) > 0
+	return c.out.Len() > 0 || c.pending.s != nil || len(c.sendable) > 0 || len(c.reopening) > 0
 }
 
 // OnlyLazyOutput reports whether all pending output comes from DisposeLazily, so that it can wait for the next
 // write.
 func (c *Conn) OnlyLazyOutput() bool {
-	return c.lazyBytes == len(c.out) && (c.pending.s == nil || c.pending.lazy) && len(c.sendable) == 0 &&
+	return c.lazyBytes == c.out.Len() && (c.pending.s == nil || c.pending.lazy) && len(c.sendable) == 0 &&
 		len(c.reopening) == 0
 }
 
 // Backlog returns the number of bytes waiting to be sent: encoded frames, and the payloads of queued
 // deliveries.
-func (c *Conn) Backlog() int { return len(c.out) + c.pendingBytes }
+func (c *Conn) Backlog() int { return c.out.Len() + c.pendingBytes }
 
 // WritableBacklog returns the part of Backlog that is not known to be blocked by the peer's windows or credit.
 func (c *Conn) WritableBacklog() int {
-	n := len(c.out)
+	n := c.out.Len()
 	for _, s := range c.sendable {
 		n += s.pendingBytes
 	}
@@ -61,26 +61,22 @@ func (c *Conn) WritableBacklog() int {
 func (c *Conn) PartialBytes() int { return int(c.partialBytes) }
 
 // OutputCapacity returns the capacity of the output buffer, in bytes.
-func (c *Conn) OutputCapacity() int { return cap(c.out) }
+func (c *Conn) OutputCapacity() int { return c.out.Cap() }
 
 // ShedOutput drops the output buffer if it is empty.
-func (c *Conn) ShedOutput() {
-	if len(c.out) == 0 {
-		c.out = nil
-	}
-}
+func (c *Conn) ShedOutput() { c.out.Shed() }
 
 // Taken returns the total number of bytes that TakeOutput has returned. Delivery.End is a position in the same
 // stream.
 func (c *Conn) Taken() uint64 { return c.taken }
 
 // position returns the position in the output stream at which the next frame will start.
-func (c *Conn) position() uint64 { return c.taken + uint64(len(c.out)) }
+func (c *Conn) position() uint64 { return c.taken + uint64(c.out.Len()) }
 
 // pump encodes queued deliveries, one from each session in turn, until the output buffer is full or all
 // sessions are blocked.
 func (c *Conn) pump() {
-	for len(c.sendable) > 0 && len(c.out) < c.cfg.OutputLimit {
+	for len(c.sendable) > 0 && c.out.Len() < c.cfg.OutputLimit {
 		c.turn %= len(c.sendable)
 		s := c.sendable[c.turn]
 		if c.awaitsLarge(s) || s.sendNext() {

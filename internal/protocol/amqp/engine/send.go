@@ -151,7 +151,7 @@ func (s *Session) sendNext() bool {
 			l.finishDrain()
 			return true
 		}
-		if len(c.out) >= c.cfg.OutputLimit {
+		if c.out.Len() >= c.cfg.OutputLimit {
 			return true
 		}
 	}
@@ -191,7 +191,7 @@ func (s *Session) sendFrame(d *Delivery) {
 	s.peerWindow--
 	s.nextOutgoingID++
 	s.addPending(-o.left)
-	c.out = o.appendTo(c.out, s.channel, t, c.maxOut)
+	c.out.Bytes = o.appendTo(c.out.Bytes, s.channel, t, c.maxOut)
 	s.addPending(o.left)
 	d.end = c.position()
 	if o.left > 0 {

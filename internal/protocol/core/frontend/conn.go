@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// maxUnread is how many bytes of replies a client may leave unread before its requests wait.
+	// maxUnread is how many bytes of replies and deliveries a client may leave unread before its requests wait.
 	maxUnread = 256 << 10
 	// pollTime is how often the topology is checked for changes.
 	pollTime = time.Second
@@ -134,20 +134,12 @@ func (c *conn) notice(what string, e *core.Exception) {
 }
 
 func (c *conn) Held() bool {
-	return c.opener.first != nil || c.backlog > maxBacklog || len(c.out) > maxUnread
+	return c.opener.first != nil || c.backlog > maxBacklog || c.out.Len() > maxUnread
 }
 
 func (c *conn) TakeOutput(spare []byte, _ time.Time) []byte {
 	c.run()
-	if len(c.out) == 0 {
-		return spare[:0]
-	}
-	out := c.out
-	c.out = spare[:0]
-	if cap(spare) > 4*maxScratch {
-		c.out = nil
-	}
-	return out
+	return c.out.Take(spare)
 }
 
 // run continues the runnable sessions.
@@ -159,7 +151,7 @@ func (c *conn) run() {
 	}
 }
 
-func (c *conn) Pending() int     { return len(c.out) }
+func (c *conn) Pending() int     { return c.out.Len() }
 func (c *conn) Deferrable() bool { return false }
 func (c *conn) Flush()           {}
 func (c *conn) Heartbeat()       { c.ping() }
@@ -168,14 +160,12 @@ func (c *conn) Heartbeat()       { c.ping() }
 func (c *conn) maxBody() int { return maxBody / gateway.MaxMessageSize * c.gw.MaxMessageSize() }
 
 func (c *conn) Memory() gateway.CodecMemory {
-	return gateway.CodecMemory{Input: c.backlog + c.assembling, Queued: c.backlog, Spare: cap(c.out) + cap(c.stored)}
+	return gateway.CodecMemory{Input: c.backlog + c.assembling, Queued: c.backlog, Spare: c.out.Cap() + cap(c.stored)}
 }
 
 func (c *conn) Shed() {
 	c.stored = nil
-	if len(c.out) == 0 {
-		c.out = nil
-	}
+	c.out.Shed()
 }
 
 func (c *conn) Tick(now time.Time, paused bool) time.Time {
@@ -186,7 +176,7 @@ func (c *conn) Tick(now time.Time, paused bool) time.Time {
 		// The client's pings are not being read, so they get no echo. Ping it, or it would take the node for
 		// dead.
 		c.heard = now
-		if now.Sub(c.pinged) >= pollTime && len(c.out) == 0 {
+		if now.Sub(c.pinged) >= pollTime && c.out.Len() == 0 {
 			c.pinged = now
 			c.ping()
 		}

@@ -176,10 +176,10 @@ func (k *consumer) Deliver(d *gateway.Delivery, stored []byte) (gateway.Transfer
 	if !k.browses {
 		p.DeliveryCount++
 	}
-	before := len(c.out)
+	before := c.out.Len()
 	c.write(k.s.channel, p)
 	p.Message = core.Message{}
-	size := int64(len(c.out) - before)
+	size := int64(c.out.Len() - before)
 	k.balance -= size
 	if !k.delivered {
 		k.frameSize, k.delivered = size, true

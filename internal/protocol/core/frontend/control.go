@@ -7,6 +7,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/protocol"
 	"github.com/oncemq/oncemq/internal/protocol/core"
+	"github.com/oncemq/oncemq/internal/protocol/wire"
 )
 
 // defaultTTL is how long a client may be silent until its first ping names a time.
@@ -17,7 +18,7 @@ const defaultTTL = time.Minute
 type control struct {
 	cfg   *Config
 	codec core.Codec
-	out   []byte
+	out   wire.Output
 
 	greeted bool
 	// claimed is the newest version that the client speaks, or 0 until it has said so.
@@ -34,7 +35,9 @@ func newControl(cfg *Config, socket protocol.Socket) *control {
 }
 
 // write queues a packet.
-func (c *control) write(channel int64, p core.Packet) { c.out = c.codec.Append(c.out, channel, p) }
+func (c *control) write(channel int64, p core.Packet) {
+	c.out.Bytes = c.codec.Append(c.out.Bytes, channel, p)
+}
 
 // readGreeting consumes the bytes with which a client begins, once they are all there. Clients of version 123
 // have none.

@@ -43,7 +43,7 @@ func (h *handshake) Dismiss() []byte {
 	if h.restoring {
 		h.control.abortRestore()
 	}
-	return h.control.out
+	return h.control.out.Take(nil)
 }
 
 func (h *handshake) Step(ctx context.Context, input []byte) protocol.Step {
@@ -51,7 +51,7 @@ func (h *handshake) Step(ctx context.Context, input []byte) protocol.Step {
 	if s.Fault != nil {
 		s.Status = protocol.Failed
 	}
-	s.Output, h.control.out = h.control.out, nil
+	s.Output = h.control.out.Take(nil)
 	return s
 }
 

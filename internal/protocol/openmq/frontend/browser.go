@@ -7,6 +7,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/protocol/openmq"
+	"github.com/oncemq/oncemq/internal/protocol/wire"
 )
 
 // The client never closes a browser, so these limits end the ones that were used longest ago.
@@ -96,7 +97,7 @@ func (t *browserTable) onBrowse(r *request, p *openmq.Packet) {
 	if !ok {
 		return
 	}
-	r.weigh(maxUnanswered / 4)
+	r.weigh(wire.MaxUnanswered / 4)
 	t.c.gw.Catalog().ListMessages(from, filter, maxBrowsed, func(listing *gateway.Listing, no *gateway.Refusal) {
 		switch {
 		case no == nil:
@@ -165,12 +166,12 @@ func (t *browserTable) onDeliver(r *request, p *openmq.Packet) {
 	t.fetches = append(t.fetches, f)
 }
 
-const fetchWeight = maxUnanswered / 16
+const fetchWeight = wire.MaxUnanswered / 16
 
 // pump encodes fetched messages while there is little output, so a batch of large ones is never in memory at once.
 func (t *browserTable) pump() {
 	out := &t.c.out
-	for len(t.fetches) > 0 && len(out.buf) < 2*smallPacket && !t.c.gw.Done() {
+	for len(t.fetches) > 0 && out.Len() < 2*smallPacket && !t.c.gw.Done() {
 		f := t.fetches[0]
 		if len(f.places) > 0 {
 			if !f.listing.Reserve(f.places[0]) {
@@ -178,7 +179,7 @@ func (t *browserTable) pump() {
 			}
 			if packet := t.read(f); packet != nil {
 				f.r.ok()
-				out.buf, f.ahead = append(out.buf, f.ahead...), packet
+				out.Bytes, f.ahead = append(out.Bytes, f.ahead...), packet
 			}
 			continue
 		}
@@ -186,7 +187,7 @@ func (t *browserTable) pump() {
 			f.r.fail(openmq.StatusNotFound, "the messages are no longer in the queue")
 		} else {
 			openmq.SetFlags(f.ahead, openmq.FlagLast)
-			out.buf = append(out.buf, f.ahead...)
+			out.Bytes = append(out.Bytes, f.ahead...)
 		}
 		out.unanswered -= fetchWeight
 		t.fetches, t.buffer = slices.Delete(t.fetches, 0, 1), nil

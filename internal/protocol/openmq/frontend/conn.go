@@ -140,23 +140,21 @@ func (c *conn) Input(b []byte, now time.Time) (consumed int) {
 func (c *conn) TakeOutput(spare []byte, _ time.Time) []byte {
 	c.producers.announce()
 	c.browsers.pump()
-	return c.out.take(spare)
+	return c.out.Take(spare)
 }
 
-func (c *conn) Held() bool   { return c.opening != nil || c.out.full() }
-func (c *conn) Pending() int { return len(c.out.buf) }
+func (c *conn) Held() bool   { return c.opening != nil || c.out.saturated() }
+func (c *conn) Pending() int { return c.out.Len() }
 
 func (c *conn) Memory() gateway.CodecMemory {
 	return gateway.CodecMemory{
-		Input: c.in.large.Len(), Output: c.browsers.readAhead(), Spare: cap(c.out.buf) + cap(c.converter.stored),
+		Input: c.in.large.Len(), Output: c.browsers.readAhead(), Spare: c.out.Cap() + cap(c.converter.stored),
 	}
 }
 
 func (c *conn) Shed() {
 	c.converter.stored = nil
-	if len(c.out.buf) == 0 {
-		c.out.buf = nil
-	}
+	c.out.Shed()
 }
 
 // Deferrable is never true. Deliveries are encoded at once, so they must leave under the lease that admitted them.
@@ -178,7 +176,7 @@ func (c *conn) Tick(now time.Time, paused bool) (next time.Time) {
 		return next
 	}
 	c.heard = c.gw.LastAlive(c.heard)
-	if paused || c.Held() && c.out.replyBytes < maxReplyBytes { // the client waits for this node
+	if paused || c.Held() && !c.out.Full() { // the client waits for this node
 		c.heard = now
 	}
 	c.sessions.tick(now)

@@ -12,6 +12,7 @@ import (
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
 	"github.com/oncemq/oncemq/internal/protocol/openmq"
+	"github.com/oncemq/oncemq/internal/protocol/wire"
 )
 
 // withSize makes an encoded packet declare a size.
@@ -105,11 +106,11 @@ func TestClientThatOutrunsTheBrokerIsNotRead(t *testing.T) {
 		"reads no replies": func(p *peer) []byte {
 			p.wire.Stick()
 			p.must(newPacket(openmq.Ping))
-			return bytes.Repeat(p.ask(newPacket(openmq.Ping)), 2*maxReplyBytes/openmq.HeaderSize)
+			return bytes.Repeat(p.ask(newPacket(openmq.Ping)), 2*wire.MaxReplyBytes/openmq.HeaderSize)
 		},
 		"deletes producers before they are open": func(p *peer) (out []byte) {
 			p.broker.Stall(true)
-			for i := range int64(2 * maxUnanswered) {
+			for i := range int64(2 * wire.MaxUnanswered) {
 				out = p.link(openmq.AddProducer, "q", queue).Append(out)
 				out = newPacket(openmq.DeleteProducer, "ProducerID", p.session+1+i).Append(out)
 			}
@@ -117,7 +118,7 @@ func TestClientThatOutrunsTheBrokerIsNotRead(t *testing.T) {
 		},
 		"the log is stalled": func(p *peer) []byte {
 			p.broker.Stall(true)
-			return bytes.Repeat(newPacket(openmq.SetClientID).Append(nil), 2*maxUnanswered)
+			return bytes.Repeat(newPacket(openmq.SetClientID).Append(nil), 2*wire.MaxUnanswered)
 		},
 	} {
 		p := connect(t, newBroker(t))

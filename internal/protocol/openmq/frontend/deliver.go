@@ -34,7 +34,7 @@ func (k *consumer) Deliver(d *gateway.Delivery, stored []byte) (gateway.Transfer
 	if k.credit == 1 { // without this flag, the client never gives more credit
 		envelope.Flags |= openmq.FlagFlow
 	}
-	if c.out.buf, err = c.converter.appendTo(c.out.buf, &envelope); err != nil {
+	if c.out.Bytes, err = c.converter.appendTo(c.out.Bytes, &envelope); err != nil {
 		return nil, gateway.ErrTooLarge
 	}
 	if k.credit != unlimited {

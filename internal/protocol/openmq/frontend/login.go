@@ -72,7 +72,7 @@ func (h *handshake) Step(ctx context.Context, input []byte) (s protocol.Step) {
 	if err != nil {
 		return protocol.Step{Status: protocol.Failed, Fault: err}
 	}
-	s.Consumed, s.Output = size, h.out.take(nil)
+	s.Consumed, s.Output = size, h.out.Take(nil)
 	return s
 }
 

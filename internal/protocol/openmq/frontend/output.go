@@ -4,24 +4,13 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/protocol/openmq"
+	"github.com/oncemq/oncemq/internal/protocol/wire"
 )
-
-// The connection takes no input while either limit is reached, so a client that sends without reading waits.
-const (
-	// maxUnanswered limits the total weight of the requests that are being worked on.
-	maxUnanswered = 4096
-	// maxReplyBytes limits the replies that the socket has not taken.
-	maxReplyBytes = 1 << 20
-)
-
-// keptBuffer is the size in bytes of the largest buffer that a connection keeps for reuse.
-const keptBuffer = 1 << 20
 
 // output collects the packets for the client.
 type output struct {
-	buf        []byte
-	replyBytes int // the part of buf that is not messages
-	unanswered int
+	wire.Output
+	unanswered int // the total weight of the requests that are being worked on
 	scratch    openmq.Packet
 }
 
@@ -32,29 +21,12 @@ func (o *output) packet(t openmq.Type, number int64) *openmq.Packet {
 }
 
 func (o *output) write() {
-	before := len(o.buf)
-	o.buf = o.scratch.Append(o.buf)
-	o.replyBytes += len(o.buf) - before
+	o.AddReply(o.scratch.Append(o.Bytes))
 	o.scratch.Body = nil
 }
 
-// take returns the collected bytes, and continues in spare.
-func (o *output) take(spare []byte) []byte {
-	if len(o.buf) == 0 {
-		if cap(o.buf) == 0 && cap(spare) <= keptBuffer {
-			o.buf = spare[:0]
-		}
-		return nil
-	}
-	if cap(spare) > keptBuffer {
-		spare = nil
-	}
-	b := o.buf
-	o.buf, o.replyBytes = spare[:0], 0
-	return b
-}
-
-func (o *output) full() bool { return o.unanswered >= maxUnanswered || o.replyBytes >= maxReplyBytes }
+// saturated reports whether the connection must take no further requests for now.
+func (o *output) saturated() bool { return o.unanswered >= wire.MaxUnanswered || o.Full() }
 
 // request is a packet that is being worked on. Every request must be answered, even if the client wants no reply and
 // nothing is written. Only the first answer counts.

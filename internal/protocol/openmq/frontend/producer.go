@@ -178,7 +178,7 @@ func (t *producerTable) tick() {
 			switch {
 			case p.credit == 0:
 				t.c.txs.keepAlive(s.id)
-			case p.repeatFlow && !p.used && len(t.c.out.buf) < smallPacket:
+			case p.repeatFlow && !p.used && t.c.out.Len() < smallPacket:
 				p.SetCredit(p.credit)
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/protocol/openwire"
+	"github.com/oncemq/oncemq/internal/protocol/wire"
 )
 
 // pollTime is the longest time between two ticks.
@@ -167,35 +168,33 @@ func (c *conn) Closed(no *gateway.Refusal, _ bool) {
 
 func (c *conn) TakeOutput(spare []byte, now time.Time) []byte {
 	c.producers.resume()
-	if len(c.buf) > 0 {
+	if c.out.Len() > 0 {
 		c.spoke = now
 	}
-	return c.take(spare)
+	return c.out.Take(spare)
 }
 
-func (c *conn) Held() bool { return c.busy() || c.replyBytes >= maxReplyBytes }
+func (c *conn) Held() bool { return c.busy() || c.out.Full() }
 
 // busy reports whether the input waits for this node.
 func (c *conn) busy() bool {
-	return c.opening != nil || c.unanswered >= maxUnanswered || c.producers.holdsInput()
+	return c.opening != nil || c.unanswered >= wire.MaxUnanswered || c.producers.holdsInput()
 }
 
 func (c *conn) Memory() gateway.CodecMemory {
 	queued := c.producers.queuedBytes
-	return gateway.CodecMemory{Input: c.in.held() + queued, Queued: queued, Spare: cap(c.buf) + cap(c.stored)}
+	return gateway.CodecMemory{Input: c.in.held() + queued, Queued: queued, Spare: c.out.Cap() + cap(c.stored)}
 }
 
 func (c *conn) Shed() {
 	c.stored = nil
 	c.converter = openwire.Converter{JavaClient: c.converter.JavaClient}
-	if len(c.buf) == 0 {
-		c.buf = nil
-	}
+	c.out.Shed()
 }
 
 // Deferrable is never true. Deliveries are encoded at once, so they must leave under the lease that admitted them.
 func (c *conn) Deferrable() bool { return false }
-func (c *conn) Pending() int     { return len(c.buf) }
+func (c *conn) Pending() int     { return c.out.Len() }
 func (c *conn) Flush()           {}
 
 // Heartbeat must not ask for a response. The Java client writes that without its lock, and so loses or repeats the
@@ -222,7 +221,7 @@ func (c *conn) Tick(now time.Time, paused bool) time.Time {
 	beat := c.inactivity / 3
 	if now.Sub(c.heard) >= c.inactivity+beat {
 		c.gw.Close(command.EndSilent, fmt.Sprintf("the client was silent for %v (its maxInactivityDuration)", c.inactivity))
-	} else if now.Sub(c.spoke) >= beat && len(c.buf) == 0 {
+	} else if now.Sub(c.spoke) >= beat && c.out.Len() == 0 {
 		c.Heartbeat()
 	}
 	return now.Add(min(pollTime, beat))

@@ -58,7 +58,7 @@ func (k *consumer) Deliver(d *gateway.Delivery, stored []byte) (gateway.Transfer
 	c.outgoing.dispatch = openwire.MessageDispatch{
 		Consumer: k.id, Destination: m.Destination, Message: m, RedeliveryCounter: m.RedeliveryCounter,
 	}
-	c.buf = c.codec.Append(c.buf, &c.outgoing.dispatch)
+	c.out.Bytes = c.codec.Append(c.out.Bytes, &c.outgoing.dispatch)
 	k.held.add(&held{consumer: k, delivery: d, number: m.ID.BrokerSequence})
 	k.pull.wanted = false
 	*m = openwire.Message{}

@@ -49,7 +49,7 @@ func (h *handshake) Step(ctx context.Context, input []byte) protocol.Step {
 	if step.Status != protocol.LoggedIn {
 		step.Consumed = size
 	}
-	step.Output = h.take(nil)
+	step.Output = h.out.Take(nil)
 	return step
 }
 

@@ -3,45 +3,17 @@ package frontend
 import (
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/protocol/openwire"
-)
-
-const (
-	// The connection takes no input while it works on maxUnanswered requests, or the socket has not taken
-	// maxReplyBytes of replies.
-	maxUnanswered = 4096
-	maxReplyBytes = 1 << 20
-	// keptBuffer is the size in bytes of the largest buffer that a connection keeps for reuse.
-	keptBuffer = 1 << 20
+	"github.com/oncemq/oncemq/internal/protocol/wire"
 )
 
 // output collects the frames for the client.
 type output struct {
 	codec      openwire.Codec
-	buf        []byte
-	replyBytes int // the part of buf that is not deliveries
+	out        wire.Output
 	unanswered int
 }
 
-func (o *output) write(p openwire.Command) {
-	before := len(o.buf)
-	o.buf = o.codec.Append(o.buf, p)
-	o.replyBytes += len(o.buf) - before
-}
-
-// take returns the collected bytes, and continues in spare.
-func (o *output) take(spare []byte) []byte {
-	if cap(spare) > keptBuffer {
-		spare = nil
-	}
-	b := o.buf
-	if len(b) > 0 || cap(b) == 0 {
-		o.buf, o.replyBytes = spare[:0], 0
-	}
-	if len(b) == 0 {
-		return nil
-	}
-	return b
-}
+func (o *output) write(p openwire.Command) { o.out.AddReply(o.codec.Append(o.out.Bytes, p)) }
 
 // request is a command that is being worked on. Every request must be answered, and only the first answer counts.
 type request struct {

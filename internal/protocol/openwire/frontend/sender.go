@@ -250,7 +250,7 @@ func (s *sender) endStarving() {
 
 func (s *sender) Ended(no *gateway.Refusal)   { s.c.gw.Force(no.Description) } // its sends get no answers any more
 func (s *sender) Credit() uint32              { return s.credit }
-func (*sender) Unsettled() int                { return 0 } // maxUnanswered limits them
+func (*sender) Unsettled() int                { return 0 } // wire.MaxUnanswered limits them
 func (*sender) Partial() (command.TxID, bool) { return command.TxID{}, false }
 
 func (s *sender) Accepted(receipt any, _ *gateway.Tx) { s.finishCopy(receipt.(*send), nil) }

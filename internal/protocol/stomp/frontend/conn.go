@@ -197,7 +197,7 @@ func (c *conn) ending() bool { return c.out.ending || c.gw.Done() }
 // TakeOutput also closes the connection after its last frame. The gateway calls it only once a denial is confirmed.
 func (c *conn) TakeOutput(spare []byte, now time.Time) []byte {
 	c.closeIfEnded()
-	b := c.out.take(spare)
+	b := c.out.Take(spare)
 	if len(b) > 0 {
 		c.beats.wrote = now
 	}
@@ -212,22 +212,20 @@ func (c *conn) closeIfEnded() {
 }
 
 func (c *conn) Held() bool {
-	return !c.ending() && (c.opening || c.subs.opening() || c.sender.starved() || c.out.full())
+	return !c.ending() && (c.opening || c.subs.opening() || c.sender.starved() || c.out.saturated())
 }
 
-func (c *conn) Pending() int { return len(c.out.buf) }
+func (c *conn) Pending() int { return c.out.Len() }
 
 func (c *conn) Memory() gateway.CodecMemory {
 	return gateway.CodecMemory{
-		Input: c.in.Partial() + len(c.sender.waiting.Payload), Spare: cap(c.out.buf) + cap(c.sender.stored),
+		Input: c.in.Partial() + len(c.sender.waiting.Payload), Spare: c.out.Cap() + cap(c.sender.stored),
 	}
 }
 
 func (c *conn) Shed() {
 	c.sender.stored = nil
-	if len(c.out.buf) == 0 {
-		c.out.buf = nil
-	}
+	c.out.Shed()
 }
 
 // Deferrable is never true. Deliveries are encoded at once, so they must leave under the lease that admitted them.
@@ -235,8 +233,8 @@ func (*conn) Deferrable() bool { return false }
 func (*conn) Flush()           {}
 
 func (c *conn) Heartbeat() {
-	if c.session != nil && len(c.out.buf) == 0 && c.out.cause == 0 {
-		c.out.buf = append(c.out.buf, '\n')
+	if c.session != nil && c.out.Len() == 0 && c.out.cause == 0 {
+		c.out.Bytes = append(c.out.Bytes, '\n')
 	}
 }
 
@@ -249,7 +247,7 @@ func (c *conn) Tick(now time.Time, paused bool) (next time.Time) {
 		return next
 	}
 	c.beats.heard = c.gw.LastAlive(c.beats.heard)
-	if paused || c.Held() && !c.out.unread() { // the client waits for this node
+	if paused || c.Held() && !c.out.Full() { // the client waits for this node
 		c.beats.heard = now
 	}
 	if c.beats.silent(now) {

@@ -113,7 +113,7 @@ func (k *subscription) Deliver(d *gateway.Delivery, stored []byte) (gateway.Tran
 	f.Add("JMSXDeliveryCount", strconv.FormatUint(uint64(e.Count)+1, 10))
 	f.Add("reply-to", spell(m.ReplyTo))
 	f.AddMessage(m, stored)
-	out.buf = f.Append(out.buf, out.version)
+	out.Bytes = f.Append(out.Bytes, out.version)
 	f.Body = nil
 	if len(stored) > smallMessage {
 		f.Headers = nil

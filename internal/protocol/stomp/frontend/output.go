@@ -7,29 +7,20 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/protocol/stomp"
+	"github.com/oncemq/oncemq/internal/protocol/wire"
 )
-
-// The connection takes no input while either limit is reached, so a client that sends without reading waits.
-const (
-	maxUnanswered = 4096
-	// maxReceiptBytes limits the receipts that are not due yet, together with those that the socket has not taken.
-	maxReceiptBytes = 1 << 20
-)
-
-// keptBuffer is the size in bytes of the largest buffer that a connection keeps for reuse.
-const keptBuffer = 1 << 20
 
 // condVersion is the condition for a client that accepts none of the versions.
 const condVersion = "unsupported-version"
 
 // output answers requests in order, and collects the frames for the client.
 type output struct {
+	wire.Output
 	version stomp.Version
-	buf     []byte
 	waiting []*request // oldest first
-	// owedBytes is the size of the waiting requests' receipts, and answerBytes that of the answers in buf.
-	owedBytes, answerBytes int
-	// ending is set once the request is known whose answer will be the last frame. cause is set once that is in buf.
+	// owedBytes is the size of the waiting requests' receipts.
+	owedBytes int
+	// ending is set once the request is known whose answer will be the last frame. cause is set once that is written.
 	ending bool
 	cause  command.EndCause
 	reason string // goes with cause, for the log
@@ -108,9 +99,8 @@ func errorFrame(no *gateway.Refusal) *stomp.Frame {
 
 // write adds a frame other than MESSAGE, unless the last frame has been written.
 func (o *output) write(f *stomp.Frame) {
-	if before := len(o.buf); o.cause == 0 {
-		o.buf = f.Append(o.buf, o.version)
-		o.answerBytes += len(o.buf) - before
+	if o.cause == 0 {
+		o.AddReply(f.Append(o.Bytes, o.version))
 	}
 }
 
@@ -125,22 +115,8 @@ func (o *output) end(f *stomp.Frame, cause command.EndCause, reason string) {
 	}
 }
 
-// take returns the collected bytes, and continues in spare.
-func (o *output) take(spare []byte) (b []byte) {
-	if cap(spare) > keptBuffer {
-		spare = nil
-	}
-	if len(o.buf) > 0 || cap(o.buf) == 0 {
-		b = o.buf
-		o.buf = spare[:0]
-		o.answerBytes = 0
-	}
-	return b
+// saturated reports whether the connection must take no further requests for now. Receipts count against the limit on
+// replies even before they are due.
+func (o *output) saturated() bool {
+	return len(o.waiting) >= wire.MaxUnanswered || o.owedBytes+o.ReplyBytes() >= wire.MaxReplyBytes
 }
-
-func (o *output) full() bool {
-	return len(o.waiting) >= maxUnanswered || o.owedBytes+o.answerBytes >= maxReceiptBytes
-}
-
-// unread reports whether the output is full of answers that the client has not read.
-func (o *output) unread() bool { return o.answerBytes >= maxReceiptBytes }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
+	"github.com/oncemq/oncemq/internal/protocol/wire"
 )
 
 func TestSilenceCountsFromTheLastSignOfLife(t *testing.T) {
@@ -25,7 +26,7 @@ func TestUnreadReceiptsDoNotExcuseSilence(t *testing.T) {
 	u.wire.Stick()
 	const size = 1000
 	request := []byte("SEND\ndestination:q\nreceipt:" + strings.Repeat("r", size) + "\n\n\x00")
-	for range maxReceiptBytes/size + 10 {
+	for range wire.MaxReplyBytes/size + 10 {
 		u.wire.Exchange(request)
 	}
 	if u.wire.Unread() == 0 {
