@@ -27,7 +27,7 @@ func (n *Node) allProtocols() []protocol.Protocol {
 	cfg := n.opts.Config
 	return []protocol.Protocol{
 		frontend.New(frontend.Config{
-			ContainerID: fmt.Sprintf("oncemq-%d", cfg.Node), Version: n.opts.Version, Servers: n.servers,
+			ContainerID: fmt.Sprintf("oncemq-%d", cfg.Node), Version: n.opts.Version, Cluster: topology{n},
 			IdleTimeout: cfg.IdleTimeout,
 		}),
 		openmq.New(openmq.Config{Cluster: topology{n}, Login: cfg.OpenMQLogin, IdleTimeout: cfg.IdleTimeout}),

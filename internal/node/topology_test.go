@@ -44,3 +44,10 @@ func TestPromotedSiteIsAnotherClusterToClients(t *testing.T) {
 		t.Errorf("both are %s", after.ClusterID)
 	}
 }
+
+func TestLoopbackAddressCountsInAClusterOnOneMachine(t *testing.T) {
+	member := state.MemberInfo{Addresses: command.Addresses{Peer: "127.0.0.1:7000", AMQP: "127.0.0.1:5682"}}
+	if a, ok := clientAddress(&member, false); !ok || a.HostPort() != "127.0.0.1:5682" {
+		t.Errorf("got %v, %t", a, ok)
+	}
+}

@@ -120,13 +120,12 @@ func TestOpenOverWebSocket(t *testing.T) {
 
 // withServers configures two other nodes as failover servers.
 func withServers(c *Config) {
-	servers := func(secure bool) []frontend.Server {
-		if secure {
-			return nil
-		}
-		return []frontend.Server{{Host: "10.0.0.2", Port: 5672}, {Host: "10.0.0.3", Port: 5673}}
-	}
-	c.Protocols = []protocol.Protocol{frontend.New(frontend.Config{Servers: servers})}
+	cluster := protocol.Topology{Members: []protocol.Member{
+		{ID: 1, Self: true},
+		{ID: 2, Address: protocol.Address{Host: "10.0.0.2", Port: 5672}},
+		{ID: 3, Address: protocol.Address{Host: "10.0.0.3", Port: 5673}},
+	}}
+	c.Protocols = []protocol.Protocol{frontend.New(frontend.Config{Cluster: cluster})}
 }
 
 // WebSocket with TLS has the same logins, channel binding and certificate reloading as the TLS listener.

@@ -10,28 +10,19 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/protocol"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 	"github.com/oncemq/oncemq/internal/transport/sniff"
 )
-
-// Server is the address of another node's client listener, for the failover-server-list (conformance.md row
-// 10).
-type Server struct {
-	Host string
-	Port uint16
-	// Standby is set if the node serves clients only after a switchover, so that none is redirected to it.
-	Standby bool
-}
 
 // Config holds a node's AMQP settings. A zero field selects its default.
 type Config struct {
 	// ContainerID names this node in its Open (default oncemq). Version is sent in the Open's properties.
 	ContainerID string
 	Version     string
-	// Servers returns the addresses at which a client can reach the other nodes, with or without TLS. It may be
-	// nil, and must not block.
-	Servers func(secure bool) []Server
+	// Cluster tells where clients can reach the other nodes. It may be nil.
+	Cluster protocol.Cluster
 	// IdleTimeout is how long a client may be silent (default 40 s). Half of it is announced [1.5].
 	IdleTimeout time.Duration
 }
@@ -181,7 +172,7 @@ func (c *conn) onClosed(err *engine.Error) {
 func (c *conn) Closed(r *gateway.Refusal, moved bool) {
 	err := amqpError(r)
 	if moved && c.quirks.followsRedirect {
-		servers := slices.DeleteFunc(slices.Clone(c.others()), func(s Server) bool { return s.Standby })
+		servers := slices.DeleteFunc(c.others(), func(m protocol.Member) bool { return m.Standby })
 		if len(servers) > 0 {
 			to := servers[c.gw.Peer().Local%uint64(len(servers))]
 			err.Condition = amqp.ErrCondConnectionRedirect

@@ -5,6 +5,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/protocol"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -93,12 +94,22 @@ func (c *conn) servers() (list message.List) {
 	return list
 }
 
-// others returns the addresses at which this client can reach the other nodes, if they are known.
-func (c *conn) others() []Server {
-	if c.cfg.Servers == nil || c.gw.Peer().Web {
+// others returns the other nodes that this client can reach, standbys last. The caller owns the result.
+func (c *conn) others() []protocol.Member {
+	peer := c.gw.Peer()
+	if c.cfg.Cluster == nil || peer.Web {
 		return nil
 	}
-	return c.cfg.Servers(c.gw.Peer().Secure)
+	var active, standbys []protocol.Member
+	for _, m := range c.cfg.Cluster.Topology(protocol.Socket{Secure: peer.Secure}).Members {
+		switch {
+		case m.Standby:
+			standbys = append(standbys, m)
+		case !m.Self:
+			active = append(active, m)
+		}
+	}
+	return append(active, standbys...)
 }
 
 // Refused answers in the form that Qpid JMS understands: an Open with connection-establishment-failed, and then

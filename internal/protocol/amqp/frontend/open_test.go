@@ -8,21 +8,21 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/protocol"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 	"github.com/oncemq/oncemq/internal/testkit"
 )
 
-// Open offers only the supported capabilities, and lists the other nodes.
+// Open offers only the supported capabilities, and lists the other nodes, standbys last.
 //
 // Rows 9, 10.
 func TestOpenOffers(t *testing.T) {
-	r := newRig(t, settings{Dev: true, Servers: func(secure bool) []Server {
-		if secure {
-			t.Error("the client came without TLS")
-		}
-		return []Server{{Host: "10.0.0.2", Port: 5672}, {Host: "10.0.0.3", Port: 5673}}
-	}})
+	r := newRig(t, settings{Dev: true, Cluster: protocol.Topology{Members: []protocol.Member{
+		{ID: 1, Address: protocol.Address{Host: "10.0.0.3", Port: 5673}, Standby: true},
+		{ID: 2, Self: true},
+		{ID: 3, Address: protocol.Address{Host: "10.0.0.2", Port: 5672}},
+	}}})
 	p := r.open("a", func(o *amqp.Open) {
 		o.DesiredCapabilities = []message.Symbol{
 			amqp.CapSoleConnection, amqp.CapDelayedDelivery, amqp.CapAnonymousRelay, amqp.CapSharedSubs,

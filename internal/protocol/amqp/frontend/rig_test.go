@@ -13,6 +13,7 @@ import (
 	"github.com/oncemq/oncemq/internal/budget"
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/protocol"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 	"github.com/oncemq/oncemq/internal/testkit"
@@ -123,7 +124,7 @@ const (
 // settings are the fields of Config and gateway.Config that tests change.
 type settings struct {
 	ContainerID, Version         string
-	Servers                      func(secure bool) []Server
+	Cluster                      protocol.Cluster
 	Dev                          bool
 	IdleTimeout, TxIdle, TxTotal time.Duration
 	Budget                       *budget.Budget
@@ -158,7 +159,7 @@ func newRig(t testing.TB, cfg ...settings) *rig {
 		Slow: func() bool { return r.log.slow },
 	}, r.log)
 	r.adapter = New(Config{
-		ContainerID: c.ContainerID, Version: c.Version, Servers: c.Servers, IdleTimeout: c.IdleTimeout,
+		ContainerID: c.ContainerID, Version: c.Version, Cluster: c.Cluster, IdleTimeout: c.IdleTimeout,
 	}).Codec
 	r.node.EpochBegun(r.log.Epoch)
 	return r

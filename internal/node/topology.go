@@ -7,37 +7,13 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/cluster/replica"
 	"github.com/oncemq/oncemq/internal/protocol"
-	"github.com/oncemq/oncemq/internal/protocol/amqp/frontend"
 )
 
-// servers returns the other members' client addresses, with or without TLS. A client gets this list when it
-// connects.
-func (n *Node) servers(secure bool) []frontend.Server {
-	return serversOf(n.replica.Members(), command.NodeID(n.opts.Config.Node), secure)
-}
-
-// serversOf omits members that are leaving. It also omits loopback addresses of members on other machines,
-// because a client that dialed one would not reach that member. Standbys come last.
-func serversOf(members []state.MemberInfo, self command.NodeID, secure bool) (all []frontend.Server) {
-	var standbys []frontend.Server
-	for i := range members {
-		x := &members[i]
-		switch a, ok := clientAddress(x, secure); {
-		case !ok || x.ID == self || x.Leaving:
-		case x.StandsBy():
-			standbys = append(standbys, frontend.Server{Host: a.Host, Port: a.Port, Standby: true})
-		default:
-			all = append(all, frontend.Server{Host: a.Host, Port: a.Port})
-		}
-	}
-	return append(all, standbys...)
-}
-
-// clientAddress returns where another node's clients can reach member x, with TLS or without.
+// clientAddress returns where another node's clients can reach member x, with TLS or without. A loopback
+// address counts only if x is on the same machine as its peers.
 func clientAddress(x *state.MemberInfo, secure bool) (a protocol.Address, ok bool) {
 	address := x.Addresses.AMQP
 	if secure {
@@ -58,6 +34,7 @@ func (t topology) Topology(s protocol.Socket) protocol.Topology {
 	return all
 }
 
+// topologyOf omits members that are leaving, and those that the client could not reach.
 func topologyOf(members []state.MemberInfo, status replica.Status, s protocol.Socket) protocol.Topology {
 	t := protocol.Topology{
 		ClusterID: hex.EncodeToString(status.Cluster[:]), Complete: true,
