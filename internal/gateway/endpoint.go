@@ -53,6 +53,7 @@ type Endpoint struct {
 func (n *Node) Accept(adapter Adapter, opts Options, now time.Time) *Endpoint {
 	e := &Endpoint{c: Conn{node: n, log: n.log, epoch: n.liveEpoch.Load(), opts: opts, now: now}}
 	c := &e.c
+	c.timers.heard = now
 	c.records.c = c
 	c.access.c = c
 	c.xa.c = c
@@ -78,6 +79,7 @@ func (e *Endpoint) at(now time.Time) *Conn {
 // when Held is no longer true.
 func (e *Endpoint) Input(b []byte, now time.Time) (consumed int) {
 	c := e.at(now)
+	c.timers.heard = now // even without new bytes, because the driver also calls this when a wait is over
 	consumed = c.codec.Input(b, now)
 	c.memory.read.bytes += max(0, len(b)-c.memory.unconsumed)
 	c.memory.unconsumed = len(b) - consumed
@@ -190,10 +192,6 @@ func (e *Endpoint) Ending() Ending { return e.c.ending }
 // Presettled reports whether the output has included a message that was consumed by being written. Such a message is
 // lost if the host discards output.
 func (e *Endpoint) Presettled() bool { return e.c.out.presettled }
-
-// NoteAlive reports a sign of life at the given time that is not input: the client has read from a full socket, or has
-// sent bytes that the host is not reading yet.
-func (e *Endpoint) NoteAlive(at time.Time) { e.c.timers.alive = e.c.LastAlive(at) }
 
 // Held reports whether the protocol takes no input for now.
 func (e *Endpoint) Held() bool { return e.c.codec.Held() && !e.c.Done() }

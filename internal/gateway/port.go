@@ -17,6 +17,8 @@ type Codec interface {
 	Input(b []byte, now time.Time) (consumed int)
 	// Held reports whether the codec takes no input for now, as while it waits for Opened.
 	Held() bool
+	// OutputFull reports whether the client has left so much output unread that this alone makes the codec Held.
+	OutputFull() bool
 	// TakeOutput returns the bytes to write now, and may use spare as its next buffer.
 	TakeOutput(spare []byte, now time.Time) []byte
 	// Pending is the number of bytes that could be written now. Deliveries wait in the gateway while it is high.
@@ -27,9 +29,9 @@ type Codec interface {
 	Flush()
 	// Heartbeat queues something that shows the client that the node is alive.
 	Heartbeat()
-	// Tick runs the protocol's timers and returns when to call it again, or the zero time. If paused is set, the host
-	// is not reading the socket, so the client's silence does not count.
-	Tick(now time.Time, paused bool) (next time.Time)
+	// Tick runs the protocol's timers and returns when to call it again, or the zero time. It ends the connection
+	// if Conn.SilentSince is longer ago than the protocol allows.
+	Tick(now time.Time) (next time.Time)
 
 	// Memory reports what the codec holds, for the node's budget. It is called several times in each turn.
 	Memory() CodecMemory

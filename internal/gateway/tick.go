@@ -29,6 +29,7 @@ type timers struct {
 	openBy  time.Time
 	noLease time.Time // when the node lost its lease
 	probe   bool
+	heard   time.Time // when the client last sent input, or waited for this node
 	alive   time.Time // see Endpoint.NoteAlive
 
 	lastRefusal time.Time // see LogRefusal
@@ -44,15 +45,6 @@ func (c *Conn) WakeBy(t time.Time) { c.wakeBy(t) }
 
 func (c *Conn) wakeBy(t time.Time) { c.timers.wake = earliest(c.timers.wake, t) }
 
-// LastAlive returns the time from which an adapter must count its client's silence. That is heard, the time of the last
-// input, unless the host has seen a later sign of life.
-func (c *Conn) LastAlive(heard time.Time) time.Time {
-	if c.timers.alive.After(heard) {
-		return c.timers.alive
-	}
-	return heard
-}
-
 // earliest returns the earlier of two times, ignoring a zero time.
 func earliest(a, b time.Time) time.Time {
 	if a.IsZero() || !b.IsZero() && b.Before(a) {
@@ -65,7 +57,8 @@ func (c *Conn) hasLease() bool { return c.log.LeaseUntil().After(c.now) }
 
 func (c *Conn) tick() (next time.Time) {
 	now := c.now
-	next = earliest(now.Add(idleTick), c.codec.Tick(now, c.in.busy() || c.memory.paused))
+	c.excuseSilence()
+	next = earliest(now.Add(idleTick), c.codec.Tick(now))
 	if c.phase == phaseOpening {
 		if !c.timers.openBy.After(now) {
 			c.refuseOpen(nil)

@@ -59,11 +59,12 @@ func (l *toyCodec) Opened() {
 	l.out = fmt.Appendln(l.out, l.c.Peer().Principal, "from", l.c.Peer().Host)
 }
 
-func (l *toyCodec) Closed(*gateway.Refusal, bool)  {}
-func (*toyCodec) Memory() gateway.CodecMemory      { return gateway.CodecMemory{} }
-func (*toyCodec) Shed()                            {}
-func (l *toyCodec) Held() bool                     { return false }
-func (l *toyCodec) Tick(time.Time, bool) time.Time { return time.Time{} }
+func (l *toyCodec) Closed(*gateway.Refusal, bool) {}
+func (*toyCodec) Memory() gateway.CodecMemory     { return gateway.CodecMemory{} }
+func (*toyCodec) Shed()                           {}
+func (l *toyCodec) Held() bool                    { return false }
+func (l *toyCodec) OutputFull() bool              { return false }
+func (l *toyCodec) Tick(time.Time) time.Time      { return time.Time{} }
 
 // greet logs in with the toy protocol and returns the answer, which is empty if the server closes the
 // connection.

@@ -22,14 +22,15 @@ type direct struct {
 	out      []byte
 }
 
-func (*direct) Opened()                        {}
-func (*direct) Closed(*gateway.Refusal, bool)  {}
-func (*direct) Memory() gateway.CodecMemory    { return gateway.CodecMemory{} }
-func (*direct) Shed()                          {}
-func (*direct) Held() bool                     { return false }
-func (*direct) Pending() int                   { return 0 }
-func (*direct) Deferrable() bool               { return false }
-func (*direct) Tick(time.Time, bool) time.Time { return time.Time{} }
+func (*direct) Opened()                       {}
+func (*direct) Closed(*gateway.Refusal, bool) {}
+func (*direct) Memory() gateway.CodecMemory   { return gateway.CodecMemory{} }
+func (*direct) Shed()                         {}
+func (*direct) Held() bool                    { return false }
+func (*direct) Pending() int                  { return 0 }
+func (*direct) Deferrable() bool              { return false }
+func (*direct) OutputFull() bool              { return false }
+func (*direct) Tick(time.Time) time.Time      { return time.Time{} }
 
 // TakeOutput returns a placeholder for the latest deliveries, because the gateway counts them as unwritten
 // until there is output.

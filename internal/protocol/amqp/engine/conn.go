@@ -125,8 +125,11 @@ func (c *Conn) InputPaused() bool {
 	if !c.cfg.Server || c.err != nil {
 		return false
 	}
-	return c.openIn != nil && !c.openOut || c.out.Len() >= c.cfg.MaxBacklog
+	return c.openIn != nil && !c.openOut || c.OutputFull()
 }
+
+// OutputFull reports whether Config.MaxBacklog bytes of output are waiting.
+func (c *Conn) OutputFull() bool { return c.out.Len() >= c.cfg.MaxBacklog }
 
 // Next returns the oldest pending event, or false if there is none.
 func (c *Conn) Next() (Event, bool) {

@@ -34,12 +34,9 @@ func (c *Conn) Tick(now time.Time) (next time.Time) {
 	return next
 }
 
-// ResetIdleTimer restarts the idle time-out. Call it while not reading the socket, because the peer is not to
-// blame for that silence.
-func (c *Conn) ResetIdleTimer(now time.Time) { c.lastIn = now }
-
-// IdleSince returns the time from which the peer's silence is counted.
-func (c *Conn) IdleSince() time.Time { return c.lastIn }
+// ResetIdleTimer sets the time from which the peer's silence counts. Call it while not reading the socket, because the
+// peer is not to blame for that silence.
+func (c *Conn) ResetIdleTimer(since time.Time) { c.lastIn = since }
 
 // Heartbeat queues an empty frame if the connection is open and has no other output. Lazy output does not count,
 // because it may be held back for as long as a commit takes.

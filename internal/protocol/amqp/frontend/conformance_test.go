@@ -32,6 +32,9 @@ func suiteDriver() gatewaytest.Driver {
 // suiteClient is the suite's AMQP client. Like OncemQ's own client, it has a resumable session and numbered
 // transactions.
 type suiteClient struct {
+	// awaitsOpen makes it send nothing between its Open and the answer, like Qpid JMS.
+	awaitsOpen bool
+
 	// These outlive a connection.
 	name      string
 	attempt   uint32
@@ -63,6 +66,9 @@ func (c *suiteClient) Reconnect(w *gatewaytest.Wire) (gatewaytest.Client, error)
 	resumableClient(1, next.attempt)(open)
 	resumable(1, c.sessionID)(begin)
 	err := next.eng.Open(*open)
+	if err == nil && c.awaitsOpen {
+		err = next.await(nil, func() bool { return next.eng.Remote() != nil })
+	}
 	if err == nil {
 		next.session, err = next.eng.Begin(*begin)
 	}

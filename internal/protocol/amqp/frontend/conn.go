@@ -74,11 +74,8 @@ func (c *conn) Input(b []byte, now time.Time) int {
 	return consumed
 }
 
-func (c *conn) Tick(now time.Time, paused bool) time.Time {
-	c.eng.ResetIdleTimer(c.gw.LastAlive(c.eng.IdleSince()))
-	if paused {
-		c.eng.ResetIdleTimer(now)
-	}
+func (c *conn) Tick(now time.Time) time.Time {
+	c.eng.ResetIdleTimer(c.gw.SilentSince())
 	next := c.eng.Tick(now)
 	c.events()
 	return next
@@ -87,6 +84,7 @@ func (c *conn) Tick(now time.Time, paused bool) time.Time {
 func (c *conn) TakeOutput(spare []byte, now time.Time) []byte { return c.eng.TakeOutput(spare, now) }
 
 func (c *conn) Held() bool       { return c.eng.InputPaused() }
+func (c *conn) OutputFull() bool { return c.eng.OutputFull() }
 func (c *conn) Pending() int     { return c.eng.WritableBacklog() }
 func (c *conn) Deferrable() bool { return c.eng.OnlyLazyOutput() }
 func (c *conn) Flush()           { c.eng.Flush() }

@@ -217,18 +217,6 @@ func TestIdleTimeout(t *testing.T) {
 	}
 }
 
-func TestSilenceCountsFromTheLastSignOfLife(t *testing.T) {
-	r := newRig(t)
-	p := r.open("a")
-	p.fe.NoteAlive(r.now.Add(30 * time.Second))
-	for _, seconds := range []time.Duration{69, 70} {
-		p.fe.Tick(r.now.Add(seconds * time.Second))
-		if p.fe.Done() != (seconds == 70) {
-			t.Errorf("after %d s, ended is %v", seconds, p.fe.Done())
-		}
-	}
-}
-
 // A resumable client gets a heartbeat every 500 ms while a reply is due, but only while the node has its lease
 // and is not lagging.
 func TestSilencePings(t *testing.T) {

@@ -226,9 +226,11 @@ func (p *pair) move() (moved bool) {
 		return false
 	}
 	p.up = append(p.up, p.cl.TakeOutput(nil, p.r.now)...)
-	n := p.fe.Input(p.up, p.r.now)
-	p.up = append([]byte(nil), p.up[n:]...)
-	moved = n > 0
+	if len(p.up) > 0 { // any call of Input ends the client's silence
+		n := p.fe.Input(p.up, p.r.now)
+		p.up = append([]byte(nil), p.up[n:]...)
+		moved = n > 0
+	}
 	p.fe.Flush(p.r.now)
 	if !p.stuck {
 		out := p.fe.TakeOutput(nil, p.r.now)
@@ -241,7 +243,7 @@ func (p *pair) move() (moved bool) {
 	if p.deaf {
 		return moved
 	}
-	n, _ = p.cl.Input(p.down, p.r.now)
+	n, _ := p.cl.Input(p.down, p.r.now)
 	for ev, ok := p.cl.Next(); ok; ev, ok = p.cl.Next() {
 		if ev.Delivery != nil {
 			ev.Delivery.Payload = bytes.Clone(ev.Delivery.Payload)

@@ -36,7 +36,7 @@ func TestGatewayConformance(t *testing.T) {
 			gatewaytest.Run(t, gatewaytest.Driver{
 				Adapter: newProtocol(threeNodes()).Codec, Unsupported: c.unsupported,
 				Dial: func(w *gatewaytest.Wire, name string) (gatewaytest.Client, error) {
-					return dialSuite(w, name, c.version, c.xa)
+					return openSuite(newClient(w, c.version), name, c.xa)
 				},
 			})
 		})
@@ -54,8 +54,8 @@ type suiteClient struct {
 	answered bool
 }
 
-func dialSuite(w *gatewaytest.Wire, name string, v core.Version, xa bool) (_ gatewaytest.Client, err error) {
-	c := &suiteClient{client: newClient(w, v), xid: core.Xid{Global: []byte(name)}}
+func openSuite(conn *client, name string, xa bool) (_ gatewaytest.Client, err error) {
+	c := &suiteClient{client: conn, xid: core.Xid{Global: []byte(name)}}
 	if c.auto, err = c.open(autoAck); err == nil {
 		c.work, err = c.open(core.CreateSession{XA: xa})
 	}

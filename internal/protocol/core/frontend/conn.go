@@ -45,7 +45,7 @@ type conn struct {
 	// client's previous connection matches nothing. firstID is that start.
 	firstID, lastID int64
 
-	heard, pinged time.Time
+	pinged time.Time
 	// These are scratch space for one message.
 	stored  []byte
 	receive core.Receive
@@ -54,14 +54,13 @@ type conn struct {
 func newConn(gw *gateway.Conn, ctl *control, user *credentials) *conn {
 	id := int64(ctl.cfg.Random() >> 2)
 	c := &conn{
-		control: ctl, gw: gw, user: user, sessions: make(map[int64]*session), firstID: id, lastID: id, heard: gw.Now(),
+		control: ctl, gw: gw, user: user, sessions: make(map[int64]*session), firstID: id, lastID: id,
 	}
 	c.opener.c, c.catalog.c = c, c
 	return c
 }
 
-func (c *conn) Input(b []byte, now time.Time) (consumed int) {
-	c.heard = now
+func (c *conn) Input(b []byte, _ time.Time) (consumed int) {
 	consumed, err := c.readGreeting(b)
 	var last *session
 	for err == nil && c.greeted && !c.Held() && !c.gw.Done() {
@@ -134,8 +133,10 @@ func (c *conn) notice(what string, e *core.Exception) {
 }
 
 func (c *conn) Held() bool {
-	return c.opener.first != nil || c.backlog > maxBacklog || c.out.Len() > maxUnread
+	return c.opener.first != nil || c.backlog > maxBacklog || c.OutputFull()
 }
+
+func (c *conn) OutputFull() bool { return c.out.Len() > maxUnread }
 
 func (c *conn) TakeOutput(spare []byte, _ time.Time) []byte {
 	c.run()
@@ -168,20 +169,19 @@ func (c *conn) Shed() {
 	c.out.Shed()
 }
 
-func (c *conn) Tick(now time.Time, paused bool) time.Time {
+func (c *conn) Tick(now time.Time) time.Time {
 	if c.gw.Done() {
 		return time.Time{}
 	}
-	if paused || c.backlog > maxBacklog {
+	if c.gw.Paused() || c.backlog > maxBacklog {
 		// The client's pings are not being read, so they get no echo. Ping it, or it would take the node for
 		// dead.
-		c.heard = now
 		if now.Sub(c.pinged) >= pollTime && c.out.Len() == 0 {
 			c.pinged = now
 			c.ping()
 		}
 	}
-	if c.ttl != 0 && now.Sub(c.gw.LastAlive(c.heard)) >= c.ttl {
+	if c.ttl != 0 && now.Sub(c.gw.SilentSince()) >= c.ttl {
 		c.gw.Close(command.EndSilent, fmt.Sprintf("the client was silent for %v (its connection TTL)", c.ttl))
 		return time.Time{}
 	}

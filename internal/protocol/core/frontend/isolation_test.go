@@ -15,7 +15,7 @@ func TestUsersStayWithinTheirGrants(t *testing.T) {
 	gatewaytest.RunIsolation(t, gatewaytest.Driver{
 		Adapter: newProtocol(threeNodes()).Codec,
 		Dial: func(w *gatewaytest.Wire, name string) (gatewaytest.Client, error) {
-			return dialSuite(w, name, core.Newest, false)
+			return openSuite(newClient(w, core.Newest), name, false)
 		},
 	}, func(u *gatewaytest.User) gatewaytest.Intruder {
 		return &intruder{u: u, version: gatewaytest.Pick(u, core.Newest, core.Newest, core.VersionHornetQ)}

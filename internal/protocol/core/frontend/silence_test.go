@@ -1,25 +1,22 @@
 package frontend
 
 import (
-	"strings"
 	"testing"
-	"time"
 
+	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
 	"github.com/oncemq/oncemq/internal/protocol/core"
 )
 
-func TestSilenceCountsFromTheLastSignOfLife(t *testing.T) {
-	r := newRig(t)
-	c := r.session(core.Newest, autoAck).c
-	_, err := ask[*core.Ping](c.channel(core.ChannelPing), &core.Ping{TTL: 3000})
-	r.ok(err)
-	wire := c.wire
-	wire.StayAlive(time.Minute)
-	if reason := wire.EndReason(); reason != "" {
-		t.Fatalf("a living client was cut off: %s", reason)
-	}
-	wire.Wait(time.Minute)
-	if reason := wire.EndReason(); !strings.Contains(reason, "connection TTL") {
-		t.Errorf("the reason for ending a silent client is %q", reason)
-	}
+func TestSilence(t *testing.T) {
+	t.Parallel()
+	ping := &core.Ping{TTL: gatewaytest.SilenceLimit.Milliseconds()}
+	codec := core.Codec{Version: core.Newest}
+	gatewaytest.RunSilence(t, gatewaytest.Driver{
+		Adapter: newProtocol(threeNodes()).Codec,
+		Dial: func(w *gatewaytest.Wire, name string) (gatewaytest.Client, error) {
+			c := newClient(w, core.Newest)
+			c.channel(core.ChannelPing).post(ping)
+			return openSuite(c, name, false)
+		},
+	}, codec.Append(nil, core.ChannelPing, ping))
 }

@@ -44,12 +44,11 @@ type conn struct {
 	txs       txTable
 	xa        xaTable
 
-	heard  time.Time // when the client last sent something
-	pinged bool      // since then
+	pinged bool // since the last input
 }
 
 func newConn(cfg *Config, gw *gateway.Conn) *conn {
-	c := &conn{cfg: cfg, gw: gw, heard: gw.Now()}
+	c := &conn{cfg: cfg, gw: gw}
 	c.in.maxMessage = gw.MaxMessageSize()
 	c.sessions = sessionTable{c: c, byID: make(map[int64]*session)}
 	c.producers = producerTable{c: c, byID: make(map[int64]*producer)}
@@ -116,8 +115,8 @@ func (c *conn) nextID() int64 {
 	return c.idBase() | c.lastID
 }
 
-func (c *conn) Input(b []byte, now time.Time) (consumed int) {
-	c.heard, c.pinged = now, false
+func (c *conn) Input(b []byte, _ time.Time) (consumed int) {
+	c.pinged = false
 	for !c.Held() && !c.leaving && !c.gw.Done() {
 		n, complete, err := c.in.next(b[consumed:])
 		if err != nil {
@@ -143,8 +142,9 @@ func (c *conn) TakeOutput(spare []byte, _ time.Time) []byte {
 	return c.out.Take(spare)
 }
 
-func (c *conn) Held() bool   { return c.opening != nil || c.out.saturated() }
-func (c *conn) Pending() int { return c.out.Len() }
+func (c *conn) Held() bool       { return c.opening != nil || c.out.saturated() }
+func (c *conn) OutputFull() bool { return c.out.Full() }
+func (c *conn) Pending() int     { return c.out.Len() }
 
 func (c *conn) Memory() gateway.CodecMemory {
 	return gateway.CodecMemory{
@@ -168,30 +168,27 @@ func (c *conn) ping(flags openmq.Flags) {
 }
 
 // Tick pings a silent client, because the client's own pings are rare and can be turned off.
-func (c *conn) Tick(now time.Time, paused bool) (next time.Time) {
+func (c *conn) Tick(now time.Time) (next time.Time) {
 	if !c.leftAt.IsZero() && now.Sub(c.leftAt) >= goodbyeWait {
 		c.gw.Close(command.EndClosed, gateway.ByPeer)
 	}
 	if c.leaving || c.gw.Done() {
 		return next
 	}
-	c.heard = c.gw.LastAlive(c.heard)
-	if paused || c.Held() && !c.out.Full() { // the client waits for this node
-		c.heard = now
-	}
 	c.sessions.tick(now)
 	c.producers.tick()
 	c.browsers.tick(now)
 	c.announceBrokers()
-	switch silence := now.Sub(c.heard); {
+	since := c.gw.SilentSince()
+	switch silence := now.Sub(since); {
 	case silence >= c.cfg.IdleTimeout:
 		c.gw.Close(command.EndSilent, fmt.Sprintf("the client was silent for %v (idle-timeout)", c.cfg.IdleTimeout))
 		return next
 	case silence < c.cfg.IdleTimeout/2:
-		return c.heard.Add(c.cfg.IdleTimeout / 2)
+		return since.Add(c.cfg.IdleTimeout / 2)
 	case !c.pinged:
 		c.pinged = true
 		c.ping(openmq.FlagReplyWanted)
 	}
-	return c.heard.Add(c.cfg.IdleTimeout)
+	return since.Add(c.cfg.IdleTimeout)
 }

@@ -1,21 +1,16 @@
 package frontend
 
 import (
-	"strings"
 	"testing"
-	"time"
 
 	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
+	"github.com/oncemq/oncemq/internal/protocol/openmq"
 )
 
-func TestSilenceCountsFromTheLastSignOfLife(t *testing.T) {
-	wire := connect(t, gatewaytest.NewBroker(t, New(Config{}).Codec)).wire
-	wire.StayAlive(time.Minute)
-	if reason := wire.EndReason(); reason != "" {
-		t.Fatalf("a living client was cut off: %s", reason)
-	}
-	wire.Wait(time.Minute)
-	if reason := wire.EndReason(); !strings.Contains(reason, "idle-timeout") {
-		t.Errorf("the reason for ending a silent client is %q", reason)
-	}
+func TestSilence(t *testing.T) {
+	t.Parallel()
+	gatewaytest.RunSilence(t, gatewaytest.Driver{
+		Adapter: New(Config{IdleTimeout: gatewaytest.SilenceLimit}).Codec,
+		Dial:    func(w *gatewaytest.Wire, _ string) (gatewaytest.Client, error) { return (&driver{}).Reconnect(w) },
+	}, new(client).ask(newPacket(openmq.Ping)))
 }

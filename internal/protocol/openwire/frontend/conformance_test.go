@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
@@ -49,6 +50,7 @@ func TestGatewayConformance(t *testing.T) {
 type clientMode struct {
 	version      openwire.Version
 	failover, xa bool
+	inactivity   time.Duration // 0 allows any silence
 }
 
 func (m clientMode) driver() gatewaytest.Driver {
@@ -62,6 +64,7 @@ func (m clientMode) driver() gatewaytest.Driver {
 func (m clientMode) dial(w *gatewaytest.Wire, name string) (gatewaytest.Client, error) {
 	client := wiretest.NewClient(name)
 	client.Greeting.Version = m.version
+	client.Greeting.MaxInactivity = m.inactivity.Milliseconds()
 	client.Login.FaultTolerant = m.failover
 	conn, err := wiretest.Dial(client, &suiteSocket{wire: w}, "")
 	c := &suiteClient{Conn: conn, session: conn.NewSession(), xa: m.xa}

@@ -33,11 +33,11 @@ type conn struct {
 	temporaries temporaries
 	goodbye     *goodbye // nil unless a close waits
 
-	heard, spoke time.Time
+	spoke time.Time
 }
 
 func newConn(l *line, gw *gateway.Conn) *conn {
-	c := &conn{line: l, gw: gw, heard: gw.Now(), spoke: gw.Now()}
+	c := &conn{line: l, gw: gw, spoke: gw.Now()}
 	c.in = input{maxMessage: gw.MaxMessageSize(), onHuge: c.producers.awaitCredit}
 	c.outgoing.base = int64(l.random() >> 2)
 	c.failover.c = c
@@ -49,8 +49,7 @@ func newConn(l *line, gw *gateway.Conn) *conn {
 	return c
 }
 
-func (c *conn) Input(b []byte, now time.Time) (consumed int) {
-	c.heard = now
+func (c *conn) Input(b []byte, _ time.Time) (consumed int) {
 	c.producers.resume()
 	for !c.Held() && !c.gw.Done() {
 		p, n, err := c.nextCommand(b[consumed:])
@@ -174,12 +173,11 @@ func (c *conn) TakeOutput(spare []byte, now time.Time) []byte {
 	return c.out.Take(spare)
 }
 
-func (c *conn) Held() bool { return c.busy() || c.out.Full() }
-
-// busy reports whether the input waits for this node.
-func (c *conn) busy() bool {
-	return c.opening != nil || c.unanswered >= wire.MaxUnanswered || c.producers.holdsInput()
+func (c *conn) Held() bool {
+	return c.opening != nil || c.unanswered >= wire.MaxUnanswered || c.producers.holdsInput() || c.out.Full()
 }
+
+func (c *conn) OutputFull() bool { return c.out.Full() }
 
 func (c *conn) Memory() gateway.CodecMemory {
 	queued := c.producers.queuedBytes
@@ -201,13 +199,9 @@ func (c *conn) Flush()           {}
 // frames that other threads are writing.
 func (c *conn) Heartbeat() { c.write(&openwire.KeepAliveInfo{}) }
 
-func (c *conn) Tick(now time.Time, paused bool) time.Time {
+func (c *conn) Tick(now time.Time) time.Time {
 	if c.gw.Done() {
 		return time.Time{}
-	}
-	c.heard = c.gw.LastAlive(c.heard)
-	if paused || c.busy() {
-		c.heard = now
 	}
 	c.producers.resume()
 	c.failLateGoodbye(now)
@@ -219,7 +213,7 @@ func (c *conn) Tick(now time.Time, paused bool) time.Time {
 		return now.Add(pollTime)
 	}
 	beat := c.inactivity / 3
-	if now.Sub(c.heard) >= c.inactivity+beat {
+	if now.Sub(c.gw.SilentSince()) >= c.inactivity+beat {
 		c.gw.Close(command.EndSilent, fmt.Sprintf("the client was silent for %v (its maxInactivityDuration)", c.inactivity))
 	} else if now.Sub(c.spoke) >= beat && c.out.Len() == 0 {
 		c.Heartbeat()

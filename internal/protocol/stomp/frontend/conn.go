@@ -45,8 +45,7 @@ func newConn(cfg *Config, gw *gateway.Conn) *conn {
 	return c
 }
 
-func (c *conn) Input(b []byte, now time.Time) (consumed int) {
-	c.beats.heard = now
+func (c *conn) Input(b []byte, _ time.Time) (consumed int) {
 	c.sender.resume()
 	for !c.Held() && !c.ending() {
 		n, complete, err := c.in.Next(b[consumed:])
@@ -215,7 +214,8 @@ func (c *conn) Held() bool {
 	return !c.ending() && (c.opening || c.subs.opening() || c.sender.starved() || c.out.saturated())
 }
 
-func (c *conn) Pending() int { return c.out.Len() }
+func (c *conn) OutputFull() bool { return c.out.Full() }
+func (c *conn) Pending() int     { return c.out.Len() }
 
 func (c *conn) Memory() gateway.CodecMemory {
 	return gateway.CodecMemory{
@@ -238,7 +238,7 @@ func (c *conn) Heartbeat() {
 	}
 }
 
-func (c *conn) Tick(now time.Time, paused bool) (next time.Time) {
+func (c *conn) Tick(now time.Time) (next time.Time) {
 	// TakeOutput is not called while the socket is full, and the client must not keep its messages for that long.
 	if c.gw.Stuck() {
 		c.closeIfEnded()
@@ -246,11 +246,8 @@ func (c *conn) Tick(now time.Time, paused bool) (next time.Time) {
 	if c.session == nil || c.ending() {
 		return next
 	}
-	c.beats.heard = c.gw.LastAlive(c.beats.heard)
-	if paused || c.Held() && !c.out.Full() { // the client waits for this node
-		c.beats.heard = now
-	}
-	if c.beats.silent(now) {
+	deadline := c.beats.deadline(c.gw.SilentSince())
+	if !deadline.IsZero() && !now.Before(deadline) {
 		no := refusal(command.CondForced, "the client's heart-beats have stopped")
 		c.out.end(errorFrame(no), command.EndSilent, no.Description)
 		c.gw.Close(command.EndSilent, no.Description)
@@ -262,7 +259,7 @@ func (c *conn) Tick(now time.Time, paused bool) (next time.Time) {
 		c.Heartbeat()
 	}
 	c.txs.checkToken(now)
-	return c.beats.next()
+	return c.beats.next(deadline)
 }
 
 // nameOf returns a header that names something of the client's, in memory of its own.

@@ -18,10 +18,10 @@ const (
 	probeInterval = 5 * time.Second
 )
 
-// heartbeats holds the agreed intervals, in which zero means none, and the times of the latest input and output.
+// heartbeats holds the agreed intervals, in which zero means none, and the time of the latest output.
 type heartbeats struct {
-	in, out      time.Duration
-	heard, wrote time.Time
+	in, out time.Duration
+	wrote   time.Time
 }
 
 // negotiate agrees to the intervals of a CONNECT frame, or to longer ones.
@@ -47,21 +47,25 @@ func (h *heartbeats) header() string {
 	return fmt.Sprintf("%d,%d", h.out.Milliseconds(), h.in.Milliseconds())
 }
 
-// silent reports whether the client has missed two heart-beats.
-func (h *heartbeats) silent(now time.Time) bool { return h.in > 0 && !now.Before(h.deadline()) }
-
-func (h *heartbeats) deadline() time.Time { return h.heard.Add(2*h.in + minBeat) }
+// deadline returns when a client that is silent since that time has missed two heart-beats, or the zero time if it
+// sends none.
+func (h *heartbeats) deadline(since time.Time) time.Time {
+	if h.in == 0 {
+		return time.Time{}
+	}
+	return since.Add(2*h.in + minBeat)
+}
 
 // due reports whether to send a heart-beat. It is early, because some clients allow little delay.
 func (h *heartbeats) due(now time.Time) bool { return h.out > 0 && now.Sub(h.wrote) >= h.out/2 }
 
-// next returns when silent or due can become true, or the zero time.
-func (h *heartbeats) next() (at time.Time) {
+// next returns the earlier of the deadline and the time at which due becomes true, or the zero time without either.
+func (h *heartbeats) next(deadline time.Time) (at time.Time) {
 	if h.out > 0 {
 		at = h.wrote.Add(h.out / 2)
 	}
-	if h.in > 0 && (at.IsZero() || h.deadline().Before(at)) {
-		at = h.deadline()
+	if h.in > 0 && (at.IsZero() || deadline.Before(at)) {
+		at = deadline
 	}
 	return at
 }
