@@ -115,7 +115,7 @@ func subjectOf(r *http.Request) (s command.Subject, notFound error) {
 
 func (a *api) readAccess(w http.ResponseWriter, r *http.Request) {
 	s, notFound := subjectOf(r)
-	if x, ok := find(a, w, r, notFound, func(m *state.View) (state.AccessInfo, bool) { return m.Access(s) }); ok {
+	if x, ok := find(a, w, r, notFound, func(v *state.View) (state.AccessInfo, bool) { return v.Access(s) }); ok {
 		writeTagged(w, r, ShowAccess(&x.Access))
 	}
 }
@@ -128,7 +128,7 @@ func (a *api) editAccess(w http.ResponseWriter, r *http.Request,
 ) (existed, ok bool) {
 	s, _ := subjectOf(r)
 	for {
-		old, ok := read(a, w, r, asOptional(func(m *state.View) (state.AccessInfo, bool) { return m.Access(s) }))
+		old, ok := read(a, w, r, asOptional(func(v *state.View) (state.AccessInfo, bool) { return v.Access(s) }))
 		if !ok || !checkPreconditions(w, r, ShowAccess(&old.value.Access), old.exists) {
 			return false, false
 		}
@@ -176,19 +176,19 @@ func (a *api) deleteRole(w http.ResponseWriter, r *http.Request) {
 }
 
 // rolesOf returns the grants of each of the named roles.
-func rolesOf(m *state.View, names []string) (all []state.AccessInfo) {
+func rolesOf(v *state.View, names []string) (all []state.AccessInfo) {
 	for _, name := range names {
-		x, _ := m.Access(command.Subject{Role: true, Name: name})
+		x, _ := v.Access(command.Subject{Role: true, Name: name})
 		all = append(all, x)
 	}
 	return all
 }
 
 func (a *api) listRoles(w http.ResponseWriter, r *http.Request) {
-	listVisible(a, w, r, "roles", "", func(m *state.View,
+	listVisible(a, w, r, "roles", "", func(v *state.View,
 		_ int64,
 	) []state.AccessInfo {
-		return rolesOf(m, m.Roles())
+		return rolesOf(v, v.Roles())
 	}, func(x *state.AccessInfo) (Role, string) {
 		return Role{x.Subject.Name, x.Revision == 0, ShowAccess(&x.Access)}, toCluster
 	})
@@ -196,9 +196,9 @@ func (a *api) listRoles(w http.ResponseWriter, r *http.Request) {
 
 func (a *api) listGrants(w http.ResponseWriter, r *http.Request) {
 	s, notFound := subjectOf(r)
-	subjects, ok := find(a, w, r, notFound, func(m *state.View) ([]state.AccessInfo, bool) {
-		own, ok := m.Access(s)
-		return append(rolesOf(m, own.Roles), own), ok
+	subjects, ok := find(a, w, r, notFound, func(v *state.View) ([]state.AccessInfo, bool) {
+		own, ok := v.Access(s)
+		return append(rolesOf(v, own.Roles), own), ok
 	})
 	if !ok {
 		return

@@ -105,7 +105,7 @@ func Ask[T any](
 	ctx context.Context, by func(context.Context, func(*state.View)) error, fn func(*state.View) T,
 ) (v T, err error) {
 	found := make(chan T, 1)
-	if err := by(ctx, func(m *state.View) { found <- fn(m) }); err != nil {
+	if err := by(ctx, func(v *state.View) { found <- fn(v) }); err != nil {
 		return v, err
 	}
 	return <-found, nil
@@ -127,8 +127,8 @@ type optional[T any] struct {
 }
 
 func asOptional[T any](fn func(*state.View) (T, bool)) func(*state.View) optional[T] {
-	return func(m *state.View) (p optional[T]) {
-		p.value, p.exists = fn(m)
+	return func(v *state.View) (p optional[T]) {
+		p.value, p.exists = fn(v)
 		return p
 	}
 }

@@ -102,8 +102,8 @@ var explainBridge = map[command.BridgeState]string{
 		`"oncemq bridge reset %s".`,
 }
 
-func bridgesOf(m *state.View) (all []Bridge) {
-	for _, x := range m.Bridges(time.Now().UnixMilli()) {
+func bridgesOf(v *state.View) (all []Bridge) {
+	for _, x := range v.Bridges(time.Now().UnixMilli()) {
 		b := Bridge{
 			Name: x.Name, BridgeSpec: ShowBridge(&x.Bridge), Password: x.Password != "", State: x.State.String(),
 			Why: strings.ReplaceAll(explainBridge[x.State], "%s", x.Name), Node: uint64(x.Node), Error: x.Error,
@@ -132,8 +132,8 @@ func (a *api) listBridges(w http.ResponseWriter, r *http.Request) {
 func (a *api) readBridge(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("name")
 	notFound := fmt.Errorf("there is no bridge %.300q; see oncemq bridge ls", name)
-	if b, ok := find(a, w, r, notFound, func(m *state.View) (Bridge, bool) {
-		all := bridgesOf(m)
+	if b, ok := find(a, w, r, notFound, func(v *state.View) (Bridge, bool) {
+		all := bridgesOf(v)
 		if at := slices.IndexFunc(all, func(b Bridge) bool { return b.Name == name }); at >= 0 {
 			return all[at], true
 		}
@@ -175,8 +175,8 @@ func (a *api) putBridge(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	put.Bridge.Password, put.OnlyNew = command.Secret(want.Password), conditional(r)
-	conflict, ok := read(a, w, r, func(m *state.View) error {
-		return checkBridgeEdit(m, put, r.URL.Query().Get("removing") == "true")
+	conflict, ok := read(a, w, r, func(v *state.View) error {
+		return checkBridgeEdit(v, put, r.URL.Query().Get("removing") == "true")
 	})
 	if !ok {
 		return
@@ -194,8 +194,8 @@ func (a *api) putBridge(w http.ResponseWriter, r *http.Request) {
 }
 
 // checkBridgeEdit returns why put must not change the existing bridge of its name, or nil.
-func checkBridgeEdit(m *state.View, put *command.BridgePut, evenIfRemoving bool) error {
-	for _, b := range m.Bridges(0) {
+func checkBridgeEdit(v *state.View, put *command.BridgePut, evenIfRemoving bool) error {
+	for _, b := range v.Bridges(0) {
 		switch {
 		case b.Name != put.Bridge.Name || put.OnlyNew:
 		case b.State == command.BridgeRemoving && !evenIfRemoving:

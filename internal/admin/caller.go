@@ -57,24 +57,24 @@ func IsNodeToken(token auth.Password) bool { return strings.HasPrefix(string(tok
 
 // identify returns the user that a token belongs to. Without a token, it returns the user that one of a client
 // certificate's names refers to.
-func identify(m *state.View, token string, names []string) caller {
+func identify(v *state.View, token string, names []string) caller {
 	if token == "" {
 		u, _ := auth.CertificateUser("", names, func(name string) (auth.User, error) {
-			_, ok := m.User(name)
+			_, ok := v.User(name)
 			return auth.User{Name: name, Exists: ok}, nil
 		})
-		return caller{name: u.Name, permit: m.Permit(u.Name)}
+		return caller{name: u.Name, permit: v.Permit(u.Name)}
 	}
 	encoded, _, _ := strings.Cut(strings.TrimPrefix(token, tokenPrefix), ".")
 	name, _ := base64.RawURLEncoding.DecodeString(encoded) // an invalid name fails the hash check below
-	access, _ := m.Access(command.Subject{Name: string(name)})
+	access, _ := v.Access(command.Subject{Name: string(name)})
 	sum := sha256.Sum256([]byte(token))
 	if !slices.ContainsFunc(access.Tokens, func(t command.APIToken) bool {
 		return subtle.ConstantTimeCompare(t.Hash[:], sum[:]) == 1 && (t.Expires == 0 || t.Expires > time.Now().UnixMilli())
 	}) {
 		return caller{}
 	}
-	return caller{name: string(name), permit: m.Permit(string(name))}
+	return caller{name: string(name), permit: v.Permit(string(name))}
 }
 
 // authenticate finds the caller by its token, password, login session or client certificate.

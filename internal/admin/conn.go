@@ -78,8 +78,8 @@ func (a *api) listConnections(w http.ResponseWriter, r *http.Request) {
 // has got meanwhile. If that takes half of the request's time, it ends the connection without that node.
 func (a *api) closeConnection(w http.ResponseWriter, r *http.Request) {
 	id := command.ConnID(pathID(r))
-	byGateway, ok := read(a, w, r, func(m *state.View) bool {
-		level, _ := m.Level()
+	byGateway, ok := read(a, w, r, func(v *state.View) bool {
+		level, _ := v.Level()
 		return command.CloseByGateway.In(level)
 	})
 	if !ok {
@@ -103,7 +103,7 @@ func (a *api) awaitClosed(ctx context.Context, id command.ConnID) bool {
 	ctx, cancel := context.WithTimeout(ctx, a.RequestTimeout/2)
 	defer cancel()
 	for {
-		open, err := Ask(ctx, a.Node.ReadStale, func(m *state.View) bool { return m.HasConnection(id) })
+		open, err := Ask(ctx, a.Node.ReadStale, func(v *state.View) bool { return v.HasConnection(id) })
 		if err != nil || !open {
 			return err == nil
 		}

@@ -29,8 +29,8 @@ type DuplicateIDs struct {
 func (a *api) showDuplicates(w http.ResponseWriter, r *http.Request) {
 	name, id := r.PathValue("name"), r.FormValue("id")
 	notFound := fmt.Errorf("there is no address %.300q, and no duplicate ids are stored under that name", name)
-	if d, ok := find(a, w, r, notFound, func(m *state.View) (DuplicateIDs, bool) {
-		info, ok := m.Duplicates(name)
+	if d, ok := find(a, w, r, notFound, func(v *state.View) (DuplicateIDs, bool) {
+		info, ok := v.Duplicates(name)
 		x := DuplicateIDs{Address: name, IDs: info.IDs, MaxIDs: info.Most, RetentionMS: info.Retention, OnDuplicate: "skip"}
 		if info.Refuses {
 			x.OnDuplicate = "reject"
@@ -39,7 +39,7 @@ func (a *api) showDuplicates(w http.ResponseWriter, r *http.Request) {
 			x.Oldest, x.Newest = new(timeOf(info.Oldest)), new(timeOf(info.Newest))
 		}
 		if id != "" {
-			x.Known = new(m.IsDuplicate(name, id))
+			x.Known = new(v.IsDuplicate(name, id))
 		}
 		return x, ok
 	}); ok {

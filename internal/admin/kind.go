@@ -40,8 +40,8 @@ func (a *api) findAddress(w http.ResponseWriter, r *http.Request) (q Queue, ok b
 	}
 	noun := map[bool]string{false: KindQueue, true: KindTopic}[kind == KindTopic]
 	notFound := noAddress(noun, name, "see oncemq "+noun+" ls")
-	found, ok := find(a, w, r, notFound, func(m *state.View) (state.Watched, bool) {
-		return m.Watch(name, time.Now().UnixMilli())
+	found, ok := find(a, w, r, notFound, func(v *state.View) (state.Watched, bool) {
+		return v.Watch(name, time.Now().UnixMilli())
 	})
 	if q = showQueue(&found); ok && kind != "" && q.Kind != kind {
 		writeError(w, http.StatusConflict, WrongKind(name, q.Kind, kind))

@@ -101,8 +101,8 @@ func isRefusal(err error) bool {
 }
 
 // identifyExternal returns the caller for an external user that still has a role.
-func identifyExternal(m *state.View, id logins.Identity) caller {
-	permit := id.Permit(m)
+func identifyExternal(v *state.View, id logins.Identity) caller {
+	permit := id.Permit(v)
 	if permit == nil {
 		return caller{}
 	}
@@ -158,9 +158,9 @@ func (a *api) testLogin(w http.ResponseWriter, r *http.Request) {
 func (a *api) testLocalLogin(r *http.Request, password string, note auth.Trace) (logins.Identity, error) {
 	s, notFound := subjectOf(r)
 	id := logins.Identity{Source: "local", Name: s.Name}
-	access, err := Ask(r.Context(), a.Node.Read, asOptional(func(m *state.View) (state.AccessInfo, bool) {
-		_, ok := m.User(s.Name)
-		access, _ := m.Access(s)
+	access, err := Ask(r.Context(), a.Node.Read, asOptional(func(v *state.View) (state.AccessInfo, bool) {
+		_, ok := v.User(s.Name)
+		access, _ := v.Access(s)
 		return access, ok
 	}))
 	if err != nil {
@@ -187,10 +187,10 @@ func (a *api) testAdmission(ctx context.Context, id logins.Identity, note auth.T
 		level uint32
 		local bool
 	}
-	f, err := Ask(ctx, a.Node.Read, func(m *state.View) facts {
-		level, _ := m.Level()
-		_, local := m.User(id.Name)
-		return facts{m.Roles(), level, local}
+	f, err := Ask(ctx, a.Node.Read, func(v *state.View) facts {
+		level, _ := v.Level()
+		_, local := v.User(id.Name)
+		return facts{v.Roles(), level, local}
 	})
 	switch {
 	case err != nil:

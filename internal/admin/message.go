@@ -91,8 +91,8 @@ func (a *api) send(w http.ResponseWriter, r *http.Request) {
 	if !a.awaitSendRate(w, r) {
 		return
 	}
-	level, ok := read(a, w, r, func(m *state.View) uint32 {
-		level, _ := m.Level()
+	level, ok := read(a, w, r, func(v *state.View) uint32 {
+		level, _ := v.Level()
 		return level
 	})
 	if !ok {
@@ -144,8 +144,8 @@ func sliceQueryOf(w http.ResponseWriter, r *http.Request) (q sliceQuery, ok bool
 }
 
 // read returns the slice without the message bodies, which are not in memory [4.7].
-func (q sliceQuery) read(m *state.View, queue string) (Slice, bool) {
-	list, of, next, more, ok := m.Browse(nil, queue, command.Incarnation(q.incarnation), q.after, command.MaxMoved,
+func (q sliceQuery) read(v *state.View, queue string) (Slice, bool) {
+	list, of, next, more, ok := v.Browse(nil, queue, command.Incarnation(q.incarnation), q.after, command.MaxMoved,
 		q.filter)
 	s := Slice{Incarnation: uint64(of), Next: next, More: more}
 	for _, x := range list {
@@ -163,7 +163,7 @@ func (q sliceQuery) read(m *state.View, queue string) (Slice, bool) {
 func (a *api) readSlice(w http.ResponseWriter, r *http.Request, q sliceQuery) (Slice, bool) {
 	name := r.PathValue("name")
 	return find(a, w, r, noAddress(KindQueue, name, "it may have been deleted"),
-		func(m *state.View) (Slice, bool) { return q.read(m, name) })
+		func(v *state.View) (Slice, bool) { return q.read(v, name) })
 }
 
 // browse writes one line of JSON for each message of a slice, and then one for the Slice.

@@ -96,8 +96,8 @@ func (a *api) moveTarget(w http.ResponseWriter, r *http.Request, topic, name, id
 		return moveTargets{}, false
 	}
 	notFound := fmt.Errorf("topic %.300q has no subscription %.300q; see oncemq sub ls", topic, name+id)
-	found, ok := find(a, w, r, notFound, func(m *state.View) (x moveTargets, ok bool) {
-		x.ids, x.total = m.MoveTargets(topic, name, number)
+	found, ok := find(a, w, r, notFound, func(v *state.View) (x moveTargets, ok bool) {
+		x.ids, x.total = v.MoveTargets(topic, name, number)
 		return x, len(x.ids) > 0
 	})
 	if len(found.ids) > 1 {

@@ -56,9 +56,9 @@ type Totals struct {
 // InDoubtAfter is the age at which a prepared transaction deserves an operator's attention.
 const InDoubtAfter = time.Minute
 
-func totalsOf(m *state.View) (t Totals) {
+func totalsOf(v *state.View) (t Totals) {
 	now := time.Now().UnixMilli()
-	all := m.WatchAll(now)
+	all := v.WatchAll(now)
 	for i := range all {
 		q := &all[i]
 		t.Messages = t.Messages + q.Depth
@@ -72,7 +72,7 @@ func totalsOf(m *state.View) (t Totals) {
 		}
 	}
 	t.Queues = len(all) - t.Topics
-	for _, b := range m.Branches() {
+	for _, b := range v.Branches() {
 		if b.Decided == 0 {
 			t.Prepared++
 			if now-b.Prepared >= InDoubtAfter.Milliseconds() {

@@ -161,13 +161,13 @@ func showPolicy(p *state.PolicyInfo) (shown Policy, pattern string) {
 }
 
 func (a *api) listPolicies(w http.ResponseWriter, r *http.Request) {
-	listVisible(a, w, r, "policies", "", func(m *state.View, _ int64) []state.PolicyInfo { return m.Policies() },
+	listVisible(a, w, r, "policies", "", func(v *state.View, _ int64) []state.PolicyInfo { return v.Policies() },
 		showPolicy)
 }
 
 func policyNamed(pattern string) func(*state.View) (Policy, bool) {
-	return func(m *state.View) (p Policy, ok bool) {
-		for _, x := range m.Policies() {
+	return func(v *state.View) (p Policy, ok bool) {
+		for _, x := range v.Policies() {
 			if x.Pattern == pattern {
 				p, _ = showPolicy(&x)
 				return p, true
@@ -196,7 +196,7 @@ func ParsePolicy(pattern string, s Settings) ([]command.PolicyValue, error) {
 
 func (a *api) policyOf(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("name")
-	listVisible(a, w, r, "settings", "", func(m *state.View, _ int64) []state.Origin { return m.PolicyOf(name) },
+	listVisible(a, w, r, "settings", "", func(v *state.View, _ int64) []state.Origin { return v.PolicyOf(name) },
 		func(x *state.Origin) (Origin, string) {
 			return Origin{x.Setting.Info().Name, ShowSetting(&x.PolicyValue), x.Pattern}, name
 		})

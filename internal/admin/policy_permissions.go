@@ -21,7 +21,7 @@ func (a *api) mayChangePolicy(w http.ResponseWriter, r *http.Request, name strin
 	if who.permit.Allows(command.PermManage, toCluster) { // such a user can grant itself anything
 		return true
 	}
-	change, ok := read(a, w, r, func(m *state.View) *policyChange { return newPolicyChange(m, name, values) })
+	change, ok := read(a, w, r, func(v *state.View) *policyChange { return newPolicyChange(v, name, values) })
 	if !ok {
 		return false
 	}
@@ -56,10 +56,10 @@ type missingPermission struct {
 	address, why string
 }
 
-func newPolicyChange(m *state.View, name string, values []command.PolicyValue) *policyChange {
+func newPolicyChange(v *state.View, name string, values []command.PolicyValue) *policyChange {
 	c := &policyChange{pattern: name, new: values, policies: []state.PolicyInfo{{Pattern: name, Values: values}}}
-	c.level, _ = m.Level()
-	for _, p := range m.Policies() {
+	c.level, _ = v.Level()
+	for _, p := range v.Policies() {
 		if p.Pattern == name {
 			c.old = p.Values
 		} else {

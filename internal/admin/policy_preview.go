@@ -73,8 +73,8 @@ func previewPolicy(a *api, w http.ResponseWriter, r *http.Request) {
 		policies []state.PolicyInfo
 		queues   []state.Watched
 	}
-	now, ok := read(a, w, r, func(m *state.View) snapshot {
-		return snapshot{m.Policies(), m.WatchAll(time.Now().UnixMilli())}
+	now, ok := read(a, w, r, func(v *state.View) snapshot {
+		return snapshot{v.Policies(), v.WatchAll(time.Now().UnixMilli())}
 	})
 	if !ok {
 		return

@@ -92,7 +92,7 @@ func parseXID(shown string) (xid string, ok bool) {
 }
 
 func (a *api) listTransactions(w http.ResponseWriter, r *http.Request) {
-	listVisible(a, w, r, "transactions", "", func(m *state.View, _ int64) []state.BranchInfo { return m.Branches() },
+	listVisible(a, w, r, "transactions", "", func(v *state.View, _ int64) []state.BranchInfo { return v.Branches() },
 		func(b *state.BranchInfo) (Transaction, string) {
 			x := Transaction{
 				XID: ShowXID(b.XID), User: b.Principal, Client: b.ContainerID, State: b.Outcome.String(),
@@ -124,7 +124,7 @@ func (a *api) showOutcome(w http.ResponseWriter, r *http.Request) {
 		o.Why = WhyOpen
 	}
 	if e.Outcome == command.TxExpired {
-		why, ok := read(a, w, r, func(m *state.View) state.NoRecord { return m.WhyNoRecord(id) })
+		why, ok := read(a, w, r, func(v *state.View) state.NoRecord { return v.WhyNoRecord(id) })
 		if !ok {
 			return
 		}

@@ -132,7 +132,7 @@ func showMessage(a *api, w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("name")
 	gone := fmt.Errorf("queue %.300q has no message at position %d: it was consumed, moved or has expired", name, position)
 	found, ok := find(a, w, r, gone,
-		func(m *state.View) (Slice, bool) { return messageAt(m, name, q.incarnation, position) })
+		func(v *state.View) (Slice, bool) { return messageAt(v, name, q.incarnation, position) })
 	if !ok {
 		return
 	}
@@ -153,8 +153,8 @@ func showMessage(a *api, w http.ResponseWriter, r *http.Request) {
 }
 
 // messageAt returns a slice whose only message is at the position.
-func messageAt(m *state.View, queue string, incarnation, position uint64) (Slice, bool) {
-	s, _ := sliceQuery{incarnation: incarnation, after: Before(position)}.read(m, queue)
+func messageAt(v *state.View, queue string, incarnation, position uint64) (Slice, bool) {
+	s, _ := sliceQuery{incarnation: incarnation, after: Before(position)}.read(v, queue)
 	s.Messages = slices.DeleteFunc(s.Messages, func(x Message) bool { return x.Position != position })
 	return s, len(s.Messages) == 1
 }

@@ -83,7 +83,7 @@ func showQueue(q *state.Watched) Queue {
 func listVisible[S, T any](a *api, w http.ResponseWriter, r *http.Request, key, tiebreak string,
 	of func(*state.View, int64) []S, show func(*S) (T, string),
 ) {
-	found, ok := read(a, w, r, func(m *state.View) []S { return of(m, time.Now().UnixMilli()) })
+	found, ok := read(a, w, r, func(v *state.View) []S { return of(v, time.Now().UnixMilli()) })
 	if !ok {
 		return
 	}

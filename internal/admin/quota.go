@@ -46,8 +46,8 @@ func (a *api) creator(w http.ResponseWriter, r *http.Request) (user string, ok b
 	if c.permit == command.BuiltinRoles[command.RoleAdmin] { // a user's permit is always its own copy
 		return "", true
 	}
-	return read(a, w, r, func(m *state.View) string {
-		if level, _ := m.Level(); !command.RecordedCreators.In(level) {
+	return read(a, w, r, func(v *state.View) string {
+		if level, _ := v.Level(); !command.RecordedCreators.In(level) {
 			return ""
 		}
 		return c.name
@@ -63,8 +63,8 @@ func (a *api) awaitSendRate(w http.ResponseWriter, r *http.Request) bool {
 	}
 	giveUp := time.Now().Add(a.RequestTimeout / 2)
 	for {
-		ahead, ok := read(a, w, r, func(m *state.View) time.Duration {
-			return time.Duration(m.SendsAhead(c.name, time.Now().UnixMilli()))
+		ahead, ok := read(a, w, r, func(v *state.View) time.Duration {
+			return time.Duration(v.SendsAhead(c.name, time.Now().UnixMilli()))
 		})
 		if !ok || ahead == 0 {
 			return ok

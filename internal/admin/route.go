@@ -103,15 +103,15 @@ func showRoute(r *state.RouteInfo) Route {
 
 func (a *api) listRoutes(w http.ResponseWriter, r *http.Request) {
 	listVisible(a, w, r, "routes", "name",
-		func(m *state.View, _ int64) []state.RouteInfo { return m.Routes() },
+		func(v *state.View, _ int64) []state.RouteInfo { return v.Routes() },
 		func(x *state.RouteInfo) (Route, string) { return showRoute(x), x.From })
 }
 
 func (a *api) readRoute(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("route")
 	notFound := fmt.Errorf("there is no route %.300q; see oncemq route ls", name)
-	found, ok := find(a, w, r, notFound, func(m *state.View) (Route, bool) {
-		for _, x := range m.Routes() {
+	found, ok := find(a, w, r, notFound, func(v *state.View) (Route, bool) {
+		for _, x := range v.Routes() {
 			if x.Name == name && callerOf(r).canView(x.From) {
 				return showRoute(&x), true
 			}

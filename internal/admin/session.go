@@ -95,11 +95,11 @@ func (a *api) passwordCredentials(r *http.Request, login Login) (credentials, er
 	if err != nil {
 		return credentials{}, errWrongLogin
 	}
-	lookUp := func(m *state.View) auth.User {
-		if u, ok := m.User(name); ok && !u.Keys.None() {
+	lookUp := func(v *state.View) auth.User {
+		if u, ok := v.User(name); ok && !u.Keys.None() {
 			return auth.User{Name: name, Keys: u.Keys, Exists: true}
 		}
-		return auth.Unknown(m.UserSeed(), name)
+		return auth.Unknown(v.UserSeed(), name)
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), a.RequestTimeout/4)
 	defer cancel()

@@ -37,17 +37,17 @@ type credentials struct {
 	failure  error
 }
 
-func (c credentials) identify(m *state.View) caller {
+func (c credentials) identify(v *state.View) caller {
 	if c.external.Source != "" {
-		return identifyExternal(m, c.external)
+		return identifyExternal(v, c.external)
 	}
 	if c.user == "" {
-		return identify(m, c.token, c.names)
+		return identify(v, c.token, c.names)
 	}
-	if u, ok := m.User(c.user); !ok || u.Keys.Stored256 != c.key {
+	if u, ok := v.User(c.user); !ok || u.Keys.Stored256 != c.key {
 		return caller{}
 	}
-	return caller{name: c.user, permit: m.Permit(c.user)}
+	return caller{name: c.user, permit: v.Permit(c.user)}
 }
 
 // loginSession keeps credentials and not permissions, so that every change to the user applies to its next request.

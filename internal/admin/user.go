@@ -56,12 +56,12 @@ type passwordBody struct {
 }
 
 func (a *api) listUsers(w http.ResponseWriter, r *http.Request) {
-	if all, ok := read(a, w, r, func(m *state.View) (all []User) {
-		for _, info := range m.Users() {
-			x, _ := m.Access(command.Subject{Name: info.Name})
+	if all, ok := read(a, w, r, func(v *state.View) (all []User) {
+		for _, info := range v.Users() {
+			x, _ := v.Access(command.Subject{Name: info.Name})
 			u := User{Name: info.Name, Password: !info.Keys.None(), Changed: timeOf(info.Changed), Access: ShowAccess(&x.Access)}
 			u.Digest, u.Source = info.Keys.HasDigest(), sourceOf(info)
-			u.Usage = showUsage(m.Usage(info.Name, time.Now().UnixMilli()), x.Limits.Quotas)
+			u.Usage = showUsage(v.Usage(info.Name, time.Now().UnixMilli()), x.Limits.Quotas)
 			for _, t := range x.Tokens {
 				u.Tokens = append(u.Tokens, Token{Name: t.Name, Expires: timeOf(t.Expires)})
 			}

@@ -28,7 +28,7 @@ func (n *Node) fence(ctx context.Context, token command.LedgerToken) (command.Le
 }
 
 func (n *Node) tryFence(ctx context.Context, token command.LedgerToken) (command.Ledger, error) {
-	read := func(m *state.View) command.Ledger { return m.Ledger(token) }
+	read := func(v *state.View) command.Ledger { return v.Ledger(token) }
 	ledger, err := admin.Ask(ctx, n.replica.Read, read)
 	session := ledger.Session
 	if err != nil || session.IsZero() { // so a wrong token never causes a write

@@ -86,12 +86,12 @@ func memberAdd(st tls.ConnectionState, request peer.JoinRequest) (*command.Membe
 // request is a retry. It uses a read barrier, so that a lagging node never refuses a valid token (C16).
 func (d *joinHandler) known(ctx context.Context, add *command.MemberAdd) (bool, error) {
 	found := make(chan bool, 1)
-	err := d.replica.Read(ctx, func(m *state.View) {
+	err := d.replica.Read(ctx, func(v *state.View) {
 		ok := false
-		for _, t := range m.Tokens() {
+		for _, t := range v.Tokens() {
 			ok = ok || t.Hash == add.Token
 		}
-		for _, x := range m.Members() {
+		for _, x := range v.Members() {
 			ok = ok || x.Key == add.Key
 		}
 		found <- ok
@@ -109,9 +109,9 @@ func (d *joinHandler) welcome(ctx context.Context, node uint64, st tls.Connectio
 		return a, fmt.Errorf("%w: %w", peer.ErrLater, err)
 	}
 	found := make(chan []peer.JoinMember, 1)
-	err = d.replica.Read(ctx, func(m *state.View) {
+	err = d.replica.Read(ctx, func(v *state.View) {
 		var all []peer.JoinMember
-		for _, x := range m.Members() {
+		for _, x := range v.Members() {
 			all = append(all, peer.JoinMember{Node: uint64(x.ID), Peer: x.Addresses.Peer})
 		}
 		found <- all

@@ -24,16 +24,16 @@ func (m *members) Cluster(ctx context.Context) (admin.Cluster, error) {
 	}
 	c := admin.Cluster{ID: hex.EncodeToString(identity.Cluster[:]), Timeline: identity.Timeline, Node: identity.Node}
 	found := make(chan admin.Cluster, 1)
-	err = admin.ReadState(ctx, r, func(m *state.View) {
-		counts := countsOf(m)
-		config, _ := m.Configuration()
-		for i, x := range m.Members() {
+	err = admin.ReadState(ctx, r, func(v *state.View) {
+		counts := countsOf(v)
+		config, _ := v.Configuration()
+		for i, x := range v.Members() {
 			x.Role = settledRole(&config, x.ID)
 			c.Members = append(c.Members, member(&x, counts[i].connections))
 		}
-		addVersions(m, &c)
-		c.Site = m.ActiveSite()
-		for _, t := range m.Tokens() {
+		addVersions(v, &c)
+		c.Site = v.ActiveSite()
+		for _, t := range v.Tokens() {
 			c.Tokens = append(c.Tokens, admin.OpenToken{Expires: time.UnixMilli(t.Expires).UTC(), Replace: uint64(t.Replace)})
 		}
 		found <- c
@@ -52,18 +52,18 @@ func (m *members) Cluster(ctx context.Context) (admin.Cluster, error) {
 }
 
 // addVersions fills in the feature levels, the skipped entries and the last "cluster set-time".
-func addVersions(m *state.View, c *admin.Cluster) {
-	c.Level, c.LevelBy = m.Level()
+func addVersions(v *state.View, c *admin.Cluster) {
+	c.Level, c.LevelBy = v.Level()
 	c.Supported = command.Level
-	for _, x := range m.Members() {
+	for _, x := range v.Members() {
 		if !x.Leaving && (x.Up || !x.StandsBy()) {
 			c.Supported = min(c.Supported, x.Level)
 		}
 	}
-	for _, s := range m.Skips() {
+	for _, s := range v.Skips() {
 		c.Skipped = append(c.Skipped, s.Index)
 	}
-	if t := m.TimeSet(); t.Index != 0 {
+	if t := v.TimeSet(); t.Index != 0 {
 		c.TimeSet = &admin.TimeSet{
 			Entry: t.Index, From: time.UnixMilli(t.From).UTC(), To: time.UnixMilli(t.To).UTC(), Node: uint64(t.Node), By: t.By,
 		}

@@ -83,8 +83,8 @@ func (n *Node) watchSecurity(ctx context.Context) {
 func (n *Node) checkBridgePasswords(ctx context.Context, last securityFindings) (found securityFindings) {
 	limited, cancel := context.WithTimeout(ctx, securityEvery)
 	defer cancel()
-	bridges, err := admin.Ask(limited, n.replica.ReadStale, func(m *state.View) []state.BridgeInfo {
-		return m.Bridges(time.Now().UnixMilli())
+	bridges, err := admin.Ask(limited, n.replica.ReadStale, func(v *state.View) []state.BridgeInfo {
+		return v.Bridges(time.Now().UnixMilli())
 	})
 	if err != nil {
 		return last

@@ -137,14 +137,14 @@ func (n *Node) connections(ctx context.Context) ([]nodeCount, error) {
 }
 
 // countsOf counts the clients of each member, in the order of m.Members.
-func countsOf(m *state.View) []nodeCount {
+func countsOf(v *state.View) []nodeCount {
 	var all []nodeCount
 	at := map[command.NodeID]int{}
-	for _, x := range m.Members() {
+	for _, x := range v.Members() {
 		at[x.ID] = len(all)
 		all = append(all, nodeCount{node: x.ID, up: x.Up && !x.StandsBy()})
 	}
-	for _, c := range m.Connections() {
+	for _, c := range v.Connections() {
 		if i, ok := at[c.Node]; ok {
 			all[i].connections++
 		}

@@ -32,10 +32,10 @@ type users struct {
 func (u *users) FindUser(ctx context.Context, name string) (auth.User, error) {
 	// The function may still run after ctx has ended, so it returns its result through a channel.
 	found := make(chan auth.User, 1)
-	err := u.replica.Read(ctx, func(m *state.View) {
-		info, ok := m.User(name)
+	err := u.replica.Read(ctx, func(v *state.View) {
+		info, ok := v.User(name)
 		if !ok || info.Keys.None() {
-			x := auth.Unknown(m.UserSeed(), name)
+			x := auth.Unknown(v.UserSeed(), name)
 			x.Exists = ok
 			found <- x
 			return

@@ -70,8 +70,8 @@ func (n *Node) watch(ctx context.Context) {
 
 // watchPolicies raises or clears the alarm about a stored policy that exceeds a user's grants.
 func (n *Node) watchPolicies(ctx context.Context) {
-	found, err := admin.Ask(ctx, n.replica.ReadStale, func(m *state.View) *state.Overreach {
-		if o, ok := m.Overreach(); ok {
+	found, err := admin.Ask(ctx, n.replica.ReadStale, func(v *state.View) *state.Overreach {
+		if o, ok := v.Overreach(); ok {
 			return &o
 		}
 		return nil
@@ -85,9 +85,9 @@ func (n *Node) watchPolicies(ctx context.Context) {
 // cluster is low on disk or memory.
 func (n *Node) publish(ctx context.Context, e *events.Event) {
 	topic := command.EventsPrefix + e.Code
-	if heard, _ := admin.Ask(ctx, n.replica.ReadStale, func(m *state.View) bool {
-		return m.HasSubscribers(topic) &&
-			m.Capacity() == command.CapacityOK
+	if heard, _ := admin.Ask(ctx, n.replica.ReadStale, func(v *state.View) bool {
+		return v.HasSubscribers(topic) &&
+			v.Capacity() == command.CapacityOK
 	}); !heard {
 		return
 	}
@@ -114,8 +114,8 @@ func (n *Node) poll(ctx context.Context, last *observation) *observation {
 	if !n.leads() {
 		return nil
 	}
-	now, _ := admin.Ask(ctx, n.replica.ReadStale, func(m *state.View) *observation {
-		return &observation{time.Now(), m.Counters().DeadLettered, m.Branches()}
+	now, _ := admin.Ask(ctx, n.replica.ReadStale, func(v *state.View) *observation {
+		return &observation{time.Now(), v.Counters().DeadLettered, v.Branches()}
 	})
 	if now == nil || last == nil {
 		return now

@@ -138,8 +138,8 @@ func code(t testing.TB, err error) amqp.SASLCode {
 // principals returns the users of the open connections, according to the replicated state.
 func (n *node) principals() (names []string) {
 	n.t.Helper()
-	if err := n.rep.Read(n.t.Context(), func(m *state.View) {
-		for _, c := range m.Connections() {
+	if err := n.rep.Read(n.t.Context(), func(v *state.View) {
+		for _, c := range v.Connections() {
 			names = append(names, c.Principal)
 		}
 	}); err != nil {

@@ -38,9 +38,9 @@ type Sample struct {
 }
 
 // Take copies a sample out of a machine.
-func Take(m *state.View) Sample {
+func Take(v *state.View) Sample {
 	now := time.Now()
-	return Sample{now, m.WatchAll(now.UnixMilli()), m.Traffic(), m.Counters()}
+	return Sample{now, v.WatchAll(now.UnixMilli()), v.Traffic(), v.Counters()}
 }
 
 // address is the history of one queue or topic.

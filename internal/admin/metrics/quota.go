@@ -12,14 +12,14 @@ type quota struct {
 }
 
 // quotasOf lists the limits that are set. now is the wall-clock time in ms.
-func quotasOf(m *state.View, now int64) (all []quota) {
-	for _, user := range m.Users() {
-		access, _ := m.Access(command.Subject{Name: user.Name})
+func quotasOf(v *state.View, now int64) (all []quota) {
+	for _, user := range v.Users() {
+		access, _ := v.Access(command.Subject{Name: user.Name})
 		l := access.Limits
 		if l == (command.Limits{}) {
 			continue
 		}
-		u := m.Usage(user.Name, now)
+		u := v.Usage(user.Name, now)
 		for _, q := range []quota{
 			{user.Name, "connections", uint64(l.Connections), uint64(u.Connections)},
 			{user.Name, "queues", uint64(l.Queues), uint64(u.Queues)},

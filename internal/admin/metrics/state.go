@@ -27,11 +27,11 @@ type State struct {
 }
 
 // Look copies the figures out of a state machine.
-func Look(m *state.View) *State {
+func Look(v *state.View) *State {
 	now := time.Now().UnixMilli()
 	return &State{
-		counters: m.Counters(), traffic: m.Traffic(), branches: m.Branches(), all: m.WatchAll(now),
-		quotas: quotasOf(m, now), bridges: m.Bridges(now), routes: m.Routes(),
+		counters: v.Counters(), traffic: v.Traffic(), branches: v.Branches(), all: v.WatchAll(now),
+		quotas: quotasOf(v, now), bridges: v.Bridges(now), routes: v.Routes(),
 	}
 }
 

@@ -72,7 +72,7 @@ func (h *Host) poll(ctx context.Context) {
 	wanted := map[string]*state.BridgeInfo{}
 	if term := h.Term(); term != 0 {
 		found := make(chan []state.BridgeInfo, 1)
-		if h.Replica.ReadStale(limited, func(m *state.View) { found <- m.Bridges(time.Now().UnixMilli()) }) != nil {
+		if h.Replica.ReadStale(limited, func(v *state.View) { found <- v.Bridges(time.Now().UnixMilli()) }) != nil {
 			return
 		}
 		for _, info := range <-found {

@@ -62,8 +62,8 @@ func (ac *accessControl) accessOf(role bool) map[string]*access {
 }
 
 // Access returns what a user or role has been granted. ok is false if it does not exist.
-func (m *View) Access(s command.Subject) (info AccessInfo, ok bool) {
-	info, ok = m.access.subjectInfo(s)
+func (v *View) Access(s command.Subject) (info AccessInfo, ok bool) {
+	info, ok = v.access.subjectInfo(s)
 	info.Roles = slices.Clone(info.Roles)
 	info.Grants = slices.Clone(info.Grants)
 	info.Tokens = slices.Clone(info.Tokens)
@@ -88,19 +88,19 @@ func (ac *accessControl) subjectInfo(s command.Subject) (info AccessInfo, ok boo
 }
 
 // Roles returns the names of all roles, the built-in ones first.
-func (m *View) Roles() []string {
-	return append(sortedKeys(command.BuiltinRoles), sortedKeys(m.access.roles)...)
+func (v *View) Roles() []string {
+	return append(sortedKeys(command.BuiltinRoles), sortedKeys(v.access.roles)...)
 }
 
 // Permit returns a user's effective permissions, including those of its roles, or nil if the user does not
 // exist.
-func (m *View) Permit(user string) *command.Permit {
-	return m.CredentialPermit(user, nil)
+func (v *View) Permit(user string) *command.Permit {
+	return v.CredentialPermit(user, nil)
 }
 
 // CredentialPermit is like Permit for a credential whose roles replace the user's. Without roles it is Permit.
-func (m *View) CredentialPermit(user string, roles []string) *command.Permit {
-	p := m.access.permit(user, roles)
+func (v *View) CredentialPermit(user string, roles []string) *command.Permit {
+	p := v.access.permit(user, roles)
 	if p == bridgePermit {
 		return &command.Permit{Grants: slices.Clone(p.Grants), Limits: p.Limits}
 	}

@@ -195,11 +195,11 @@ type Usage struct {
 }
 
 // Usage returns a user's usage. now is the current wall-clock time in ms.
-func (m *View) Usage(user string, now int64) Usage {
-	u := Usage{Connections: int(m.clients.connsOf[user])}
-	if x := m.access.accounts.byName[user]; x != nil {
-		u.Queues = m.addresses.queuesOf(x)
-		u.SendRate = x.recent.lastSecond(m.cluster.second() + uint32(m.cluster.age(m.cluster.second(), now)))
+func (v *View) Usage(user string, now int64) Usage {
+	u := Usage{Connections: int(v.clients.connsOf[user])}
+	if x := v.access.accounts.byName[user]; x != nil {
+		u.Queues = v.addresses.queuesOf(x)
+		u.SendRate = x.recent.lastSecond(v.cluster.second() + uint32(v.cluster.age(v.cluster.second(), now)))
 		u.StoredBytes = x.bytes
 		if x.payer() != nil {
 			u.StoredBytes += x.preparedBytes

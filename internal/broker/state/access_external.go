@@ -13,20 +13,20 @@ import (
 const externalMark = 3
 
 // ExternalUser returns the external user with that name. Its Changed is the time as of which its roles are known.
-func (m *View) ExternalUser(name string) (UserInfo, bool) {
-	if !m.access.isExternal(name) {
+func (v *View) ExternalUser(name string) (UserInfo, bool) {
+	if !v.access.isExternal(name) {
 		return UserInfo{}, false
 	}
-	return m.access.users[name].info(), true
+	return v.access.users[name].info(), true
 }
 
 // OffersPlain reports whether clients may send passwords over TLS unless a node's settings say otherwise. They may,
 // except in a cluster that had users before feature level 4. final is true if the answer can no longer change.
-func (m *View) OffersPlain() (offers, final bool) {
-	if m.access.requireUser {
-		return m.access.offersPlain, true
+func (v *View) OffersPlain() (offers, final bool) {
+	if v.access.requireUser {
+		return v.access.offersPlain, true
 	}
-	return m.cluster.has(command.PlainByDefault), false
+	return v.cluster.has(command.PlainByDefault), false
 }
 
 func (ac *accessControl) isExternal(name string) bool {

@@ -58,9 +58,9 @@ func (ac *accessControl) meterSends(x *account, c *conn, n int) {
 }
 
 // SendsAhead returns by how many ns a user is ahead of its send rate. now is the current wall-clock time in ms.
-func (m *View) SendsAhead(user string, now int64) int64 {
-	uptime := m.cluster.uptime + max(0, now-m.cluster.wall.now) // the log's clocks advance only with entries
-	return max(0, m.access.accounts.find(user).clock.due-uptime*nanosPerMilli)
+func (v *View) SendsAhead(user string, now int64) int64 {
+	uptime := v.cluster.uptime + max(0, now-v.cluster.wall.now) // the log's clocks advance only with entries
+	return max(0, v.access.accounts.find(user).clock.due-uptime*nanosPerMilli)
 }
 
 // resetSendClock clears a user's send clock and deletes its record, because the rate has changed.

@@ -40,8 +40,8 @@ type UserInfo struct {
 func (u *user) info() UserInfo { return UserInfo{u.name, u.keys, u.changed, u.external} }
 
 // User returns the local user with that name.
-func (m *View) User(name string) (UserInfo, bool) {
-	u := m.access.users[name]
+func (v *View) User(name string) (UserInfo, bool) {
+	u := v.access.users[name]
 	if u == nil || u.external {
 		return UserInfo{}, false
 	}
@@ -49,10 +49,10 @@ func (m *View) User(name string) (UserInfo, bool) {
 }
 
 // Users returns all local and external users, sorted by name.
-func (m *View) Users() []UserInfo {
-	all := make([]UserInfo, 0, len(m.access.users))
-	for _, name := range sortedKeys(m.access.users) {
-		all = append(all, m.access.users[name].info())
+func (v *View) Users() []UserInfo {
+	all := make([]UserInfo, 0, len(v.access.users))
+	for _, name := range sortedKeys(v.access.users) {
+		all = append(all, v.access.users[name].info())
 	}
 	return all
 }
@@ -60,7 +60,7 @@ func (m *View) Users() []UserInfo {
 // UserSeed returns the secret from which fake SCRAM salts are derived, so that a login attempt does not reveal
 // whether a user exists. It is random and equal on all nodes, and must not be disclosed. It is zero until the
 // first user is created.
-func (m *View) UserSeed() [32]byte { return m.access.userSeed }
+func (v *View) UserSeed() [32]byte { return v.access.userSeed }
 
 // validUser reports whether name is a valid user name. The node that proposed the command has already
 // normalized the name, so this rejects only names that are empty, too long, reserved, not UTF-8 or contain

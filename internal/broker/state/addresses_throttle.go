@@ -43,17 +43,17 @@ func (ad *addressTable) unthrottle() {
 }
 
 // ThrottleGeneration returns a number that rises whenever the result of Throttled changes.
-func (m *View) ThrottleGeneration() uint64 { return m.addresses.throttleGen }
+func (v *View) ThrottleGeneration() uint64 { return v.addresses.throttleGen }
 
 // Throttled returns the addresses whose senders currently get no credit, in ascending order.
-func (m *View) Throttled() (all []command.Incarnation) {
-	for _, a := range m.addresses.throttled {
+func (v *View) Throttled() (all []command.Incarnation) {
+	for _, a := range v.addresses.throttled {
 		if !a.routed {
 			all = append(all, a.inc)
 		}
 	}
-	for _, name := range sortedKeys(m.routes.sources) {
-		if a := m.addresses.byName[name]; m.addresses.holdsSenders(a) {
+	for _, name := range sortedKeys(v.routes.sources) {
+		if a := v.addresses.byName[name]; v.addresses.holdsSenders(a) {
 			all = append(all, a.inc)
 		}
 	}
@@ -62,10 +62,10 @@ func (m *View) Throttled() (all []command.Incarnation) {
 }
 
 // ThrottledNames returns the set of the names of the addresses in Throttled.
-func (m *View) ThrottledNames() map[string]bool {
+func (v *View) ThrottledNames() map[string]bool {
 	names := make(map[string]bool)
-	for _, inc := range m.Throttled() {
-		if a := m.addresses.byInc[inc]; a != nil {
+	for _, inc := range v.Throttled() {
+		if a := v.addresses.byInc[inc]; a != nil {
 			names[a.name] = true
 		}
 	}

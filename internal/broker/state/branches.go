@@ -294,17 +294,17 @@ type BranchInfo struct {
 
 // Branches lists the prepared transactions and the heuristic outcomes that their owners have not been told yet
 // (C7). The list is sorted by principal and xid.
-func (m *View) Branches() (all []BranchInfo) {
-	for _, principal := range sortedKeys(m.branches.byUser) {
-		user := m.branches.byUser[principal]
+func (v *View) Branches() (all []BranchInfo) {
+	for _, principal := range sortedKeys(v.branches.byUser) {
+		user := v.branches.byUser[principal]
 		for _, xid := range sortedKeys(user.waiting) {
-			all = append(all, m.branchInfo(user.waiting[xid]))
+			all = append(all, v.branchInfo(user.waiting[xid]))
 		}
 	}
 	return all
 }
 
-func (m *View) branchInfo(b *branch) BranchInfo {
+func (v *View) branchInfo(b *branch) BranchInfo {
 	info := BranchInfo{
 		Principal: b.owner.principal, ContainerID: b.owner.container, XID: b.xid, Tx: b.tx, Outcome: b.outcome,
 		Prepared: b.prepared, Decided: b.decided, Sends: map[string]int{}, Holds: map[string]int{},
@@ -313,7 +313,7 @@ func (m *View) branchInfo(b *branch) BranchInfo {
 		info.Sends[b.sends[i].Address]++
 	}
 	for i := range b.settles {
-		if l := m.links.byID[b.settles[i].link]; l != nil {
+		if l := v.links.byID[b.settles[i].link]; l != nil {
 			info.Holds[l.sub.address.name]++
 		}
 	}

@@ -289,32 +289,32 @@ type BridgeInfo struct {
 }
 
 // Bridges describes the bridges, sorted by name. now is the current wall-clock time in ms.
-func (m *View) Bridges(now int64) (all []BridgeInfo) {
-	for _, name := range sortedKeys(m.bridges.byName) {
-		b := m.bridges.byName[name]
+func (v *View) Bridges(now int64) (all []BridgeInfo) {
+	for _, name := range sortedKeys(v.bridges.byName) {
+		b := v.bridges.byName[name]
 		x := BridgeInfo{
 			Bridge: b.Bridge, ClaimName: b.claimName, Generation: b.generation, Revision: b.revision, InDoubt: b.inDoubt,
-			State: m.bridges.stateOf(b), Node: b.node, Error: b.lastError, ErrorAt: b.errorAt,
-			Key: m.keyOfBridge(b), Peer: b.peer,
+			State: v.bridges.stateOf(b), Node: b.node, Error: b.lastError, ErrorAt: b.errorAt,
+			Key: v.keyOfBridge(b), Peer: b.peer,
 		}
 		x.From.Hosts = slices.Clone(b.From.Hosts)
 		x.To.Hosts = slices.Clone(b.To.Hosts)
-		claimed := m.bridges.hasRemoteClaim(b)
+		claimed := v.bridges.hasRemoteClaim(b)
 		x.RemoteEnd = claimed || b.peer.Kind == command.PeerForeign && b.From.Topic && !b.From.Local()
 		x.FixedUser = claimed && b.peer.Key.IsZero()
-		if b.timeline != m.cluster.timeline {
+		if b.timeline != v.cluster.timeline {
 			x.Error, x.ErrorAt = restoredHere, 0
 		}
-		if k := cmp.Or(m.bridges.claimOf(b, false), m.bridges.claimOf(b, true)); k != nil {
+		if k := cmp.Or(v.bridges.claimOf(b, false), v.bridges.claimOf(b, true)); k != nil {
 			x.Moved = k.moved
 		}
-		if s := m.operator.sourceOf(b); s != nil {
+		if s := v.operator.sourceOf(b); s != nil {
 			var ages Ages
-			m.raiseAges(&ages, s, now)
+			v.raiseAges(&ages, s, now)
 			x.Waiting, x.Oldest = s.waiting()+s.inFlight+s.delayed.Len(), ages.Waiting
-			if l := m.endpoints.claimedLink(m.bridges.claimOf(b, true)); l != nil && l.first != 0 {
-				arrival := m.store.messages.At(m.store.deliveries.At(l.first).message).arrival
-				x.Oldest = max(x.Oldest, m.cluster.age(arrival.second(), now))
+			if l := v.endpoints.claimedLink(v.bridges.claimOf(b, true)); l != nil && l.first != 0 {
+				arrival := v.store.messages.At(v.store.deliveries.At(l.first).message).arrival
+				x.Oldest = max(x.Oldest, v.cluster.age(arrival.second(), now))
 			}
 		}
 		all = append(all, x)
@@ -324,11 +324,11 @@ func (m *View) Bridges(now int64) (all []BridgeInfo) {
 
 // keyOfBridge derives b's key from the cluster's secret seed. The first user changes that seed, so a key that the other
 // cluster has stored comes first.
-func (m *View) keyOfBridge(b *bridge) command.BridgeKey {
-	if !b.peer.Key.IsZero() || !m.cluster.has(command.BridgeKeys) {
+func (v *View) keyOfBridge(b *bridge) command.BridgeKey {
+	if !b.peer.Key.IsZero() || !v.cluster.has(command.BridgeKeys) {
 		return b.peer.Key
 	}
-	sum := sha256.Sum256(putUint(slices.Concat([]byte("bridge key"), m.access.userSeed[:], m.cluster.id[:]), b.id))
+	sum := sha256.Sum256(putUint(slices.Concat([]byte("bridge key"), v.access.userSeed[:], v.cluster.id[:]), b.id))
 	return command.BridgeKey(sum[:])
 }
 
@@ -341,14 +341,14 @@ type ClaimInfo struct {
 }
 
 // BridgeClaims describes the ends of other clusters' bridges, in no particular order.
-func (m *View) BridgeClaims() (all []ClaimInfo) {
-	for _, key := range sortedClaims(m.bridges.claims) {
-		k := m.bridges.claims[key]
+func (v *View) BridgeClaims() (all []ClaimInfo) {
+	for _, key := range sortedClaims(v.bridges.claims) {
+		k := v.bridges.claims[key]
 		x := ClaimInfo{Name: key.name, Principal: key.principal, Source: key.source, Moved: k.moved}
-		if l := m.endpoints.claimedLink(k); l != nil {
+		if l := v.endpoints.claimedLink(k); l != nil {
 			x.Connected, x.Held = l.conn != nil, uint64(l.held)
 		} else if !key.source {
-			x.Connected = m.clients.conns[command.ConnID(k.holder)] != nil
+			x.Connected = v.clients.conns[command.ConnID(k.holder)] != nil
 		}
 		if key.principal != command.BridgePrincipal {
 			all = append(all, x)

@@ -46,24 +46,24 @@ func NewBrowser(q command.Browse) (*Browser, error) {
 // Slice returns the next messages for a queue browser. The browser has a position in each priority, so it also
 // sees messages that arrive with a higher priority than those it has passed. The result has Incarnation 0 if
 // the queue or subscription is gone or the request is refused. steps is the cost of the call, and at least 1.
-func (m *View) Slice(b *Browser) (s command.BrowseSlice, steps int) {
+func (v *View) Slice(b *Browser) (s command.BrowseSlice, steps int) {
 	s = command.BrowseSlice{Link: b.Link, Sequence: b.Sequence, Next: b.After}
-	a := m.addresses.byName[b.Queue]
+	a := v.addresses.byName[b.Queue]
 	if a != nil && b.Reads.Existing {
-		if q := m.addresses.queueUnder(a, &b.Reads, m.clients.conns[b.Conn], command.PermBrowse); q != nil {
+		if q := v.addresses.queueUnder(a, &b.Reads, v.clients.conns[b.Conn], command.PermBrowse); q != nil {
 			a = q
 		}
 	}
 	if a == nil || a.topic && !b.Reads.Existing || b.Incarnation != 0 && a.inc != b.Incarnation {
 		return s, 1
 	}
-	if s.Refusal = checkOwner(a, m.clients.conns[b.Conn]); s.Refusal != nil {
+	if s.Refusal = checkOwner(a, v.clients.conns[b.Conn]); s.Refusal != nil {
 		return s, 1
 	}
 	scan := browseScan{a: a, s: a.queue, limit: min(b.Limit, command.MaxBrowsed), match: b.match}
 	if b.Reads.Existing {
-		if scan.s, s.Refusal = m.addresses.findExisting(a, &b.Reads, b.SubscriptionID,
-			m.clients.conns[b.Conn]); s.Refusal != nil ||
+		if scan.s, s.Refusal = v.addresses.findExisting(a, &b.Reads, b.SubscriptionID,
+			v.clients.conns[b.Conn]); s.Refusal != nil ||
 			b.SubscriptionID != 0 && scan.s.id != b.SubscriptionID {
 			return s, 1
 		}
@@ -72,7 +72,7 @@ func (m *View) Slice(b *Browser) (s command.BrowseSlice, steps int) {
 	s.Incarnation = a.inc
 	for at := 0; at < len(a.nextSeq) && !s.More; at++ {
 		place := &s.Next[a.nextSeq[at]>>seqnum.CounterBits]
-		seq := m.scanRange(&scan, max(*place+1, seqnum.FirstOf(a.nextSeq[at])), a.nextSeq[at])
+		seq := v.scanRange(&scan, max(*place+1, seqnum.FirstOf(a.nextSeq[at])), a.nextSeq[at])
 		*place, s.More = seq-1, seq < a.nextSeq[at]
 	}
 	s.Messages = scan.list
@@ -86,10 +86,10 @@ func (m *View) Slice(b *Browser) (s command.BrowseSlice, steps int) {
 //
 // next is the value of after for the next call, and more is true if there may be further messages. ok is false
 // if the queue does not exist, or if inc is not 0 and is not its incarnation.
-func (m *View) Browse(
+func (v *View) Browse(
 	dst []command.Browsed, name string, inc command.Incarnation, after uint64, limit int, match *selector.Selector,
 ) (list []command.Browsed, incarnation command.Incarnation, next uint64, more, ok bool) {
-	a := m.addresses.byName[name]
+	a := v.addresses.byName[name]
 	if a == nil || inc != 0 && a.inc != inc {
 		return dst, 0, after, false, false
 	}
@@ -100,7 +100,7 @@ func (m *View) Browse(
 		if after != 0 && after>>seqnum.CounterBits == from>>seqnum.CounterBits {
 			from = after + 1
 		}
-		seq := m.scanRange(&scan, from, a.nextSeq[at])
+		seq := v.scanRange(&scan, from, a.nextSeq[at])
 		if seq > from {
 			next = seq - 1
 		}
@@ -127,12 +127,12 @@ type browseScan struct {
 // scanRange examines the sequence numbers in [seq, to), which have the same priority, and returns the first one
 // that it has not examined. If messages cannot be read from disk, it makes no progress, and the next call of
 // Trim reports the error.
-func (m *View) scanRange(scan *browseScan, seq, to uint64) (next uint64) {
+func (v *View) scanRange(scan *browseScan, seq, to uint64) (next uint64) {
 	next = seq
-	if m.store.pager.failed != nil {
+	if v.store.pager.failed != nil {
 		return next
 	}
-	defer catchPageFault(&m.store.pager.failed)
+	defer catchPageFault(&v.store.pager.failed)
 	var key match.Key
 	if scan.match != nil && scan.a.indexed() {
 		key = match.KeyOf(scan.match)
@@ -143,12 +143,12 @@ func (m *View) scanRange(scan *browseScan, seq, to uint64) (next uint64) {
 			scan.steps += steps
 			continue
 		}
-		if mi := m.store.find(scan.a, seq); mi != 0 {
+		if mi := v.store.find(scan.a, seq); mi != 0 {
 			if scan.s.filter != nil {
 				scan.steps += matchSteps
 			}
-			if m.backlog.has(scan.s, mi) {
-				m.collect(scan, seq, mi)
+			if v.backlog.has(scan.s, mi) {
+				v.collect(scan, seq, mi)
 			}
 		}
 		seq++
@@ -157,25 +157,25 @@ func (m *View) scanRange(scan *browseScan, seq, to uint64) (next uint64) {
 }
 
 // collect adds a message to the scan's results if it matches and has not expired.
-func (m *View) collect(scan *browseScan, seq uint64, mi uint32) {
-	x := m.browsed(scan.s, seq, mi)
+func (v *View) collect(scan *browseScan, seq uint64, mi uint32) {
+	x := v.browsed(scan.s, seq, mi)
 	if x.Delayed && !scan.delayed {
 		return
 	}
-	if !x.Held && m.store.expired(mi) {
+	if !x.Held && v.store.expired(mi) {
 		return // its timer will remove it
 	}
 	if scan.match != nil {
-		fits := m.store.matches(scan.match, mi, x.Count)
-		scan.steps += matchSteps + len(m.entry.headBuf)/headPerStep
+		fits := v.store.matches(scan.match, mi, x.Count)
+		scan.steps += matchSteps + len(v.entry.headBuf)/headPerStep
 		if !fits {
 			return
 		}
 	}
 	if scan.delayed {
-		x.Overlay = m.withImportedDeaths(x.Overlay, mi)
-		x.Overlay = m.duplicates.withItinerary(x.Overlay, scan.s, mi)
-		x.Arrived = m.cluster.arrived(m.store.messages.At(mi).arrival)
+		x.Overlay = v.withImportedDeaths(x.Overlay, mi)
+		x.Overlay = v.duplicates.withItinerary(x.Overlay, scan.s, mi)
+		x.Arrived = v.cluster.arrived(v.store.messages.At(mi).arrival)
 	}
 	x.Overlay = bytes.Clone(x.Overlay)
 	scan.list = append(scan.list, x)
@@ -185,9 +185,9 @@ func (m *View) collect(scan *browseScan, seq uint64, mi uint32) {
 // withImportedDeaths returns the overlay with the deaths from the message's own annotations added, unless the
 // overlay already has deaths. A death records which queue a message left and why. An imported dead letter
 // carries its deaths in its own annotations, and operators need them to send it back to that queue.
-func (m *View) withImportedDeaths(overlay []byte, mi uint32) []byte {
-	m.entry.headBuf = m.store.head(m.entry.headBuf[:0], mi)
-	head := msgcodec.SplitHead(m.entry.headBuf)
+func (v *View) withImportedDeaths(overlay []byte, mi uint32) []byte {
+	v.entry.headBuf = v.store.head(v.entry.headBuf[:0], mi)
+	head := msgcodec.SplitHead(v.entry.headBuf)
 	deaths := msgcodec.SectionValue(head.MessageAnnotations).Lookup(forward.DeathAnnotation)
 	if deaths == nil || msgcodec.Encoded(overlay).Lookup(forward.DeathAnnotation) != nil {
 		return overlay
@@ -208,19 +208,19 @@ func (a *address) resumeIndex(position uint64) int {
 }
 
 // browsed describes one message of s.
-func (m *View) browsed(s *subscription, seq uint64, mi uint32) command.Browsed {
+func (v *View) browsed(s *subscription, seq uint64, mi uint32) command.Browsed {
 	b := command.Browsed{
-		Position: seq, Overlay: m.store.overlayOf(s, mi), Expires: m.cluster.wall.toWall(m.store.expiresAt(mi)),
-		Size: m.store.messages.At(mi).size & sizeMask,
+		Position: seq, Overlay: v.store.overlayOf(s, mi), Expires: v.cluster.wall.toWall(v.store.expiresAt(mi)),
+		Size: v.store.messages.At(mi).size & sizeMask,
 	}
-	if di := m.store.deliveryOf(s, mi); di != 0 {
-		d := m.store.deliveries.At(di)
+	if di := v.store.deliveryOf(s, mi); di != 0 {
+		d := v.store.deliveries.At(di)
 		b.Count = d.count
 		b.Held = d.link != 0
 		b.Delayed = d.flags&deliveryDelayed != 0
 	}
-	if m.store.scheduled(s, mi) {
-		b.Due = m.cluster.wall.toWall(m.store.lifetimeOf(mi).due)
+	if v.store.scheduled(s, mi) {
+		b.Due = v.cluster.wall.toWall(v.store.lifetimeOf(mi).due)
 	}
 	return b
 }

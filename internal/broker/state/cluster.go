@@ -106,8 +106,8 @@ type level struct {
 }
 
 // Level returns the feature level, and the version of the binary that raised it.
-func (m *View) Level() (level uint32, version string) {
-	return m.cluster.level.number, m.cluster.level.version
+func (v *View) Level() (level uint32, version string) {
+	return v.cluster.level.number, v.cluster.level.version
 }
 
 // has reports whether the cluster has reached the feature level of f. Code that changes what an entry does must
@@ -164,7 +164,7 @@ func (m *loader) loadLevel(v *varint.Reader) error {
 type Skipped struct{ Index, Sum uint64 }
 
 // Skips returns the skipped entries in order of index.
-func (m *View) Skips() []Skipped { return append([]Skipped(nil), m.cluster.skips...) }
+func (v *View) Skips() []Skipped { return append([]Skipped(nil), v.cluster.skips...) }
 
 // Skip is used in place of Apply for an entry that makes Apply panic. It advances the clocks and stores a
 // record of the skip, so the state digests reveal a node that did not skip the entry. It runs none of the

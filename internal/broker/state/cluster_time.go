@@ -80,15 +80,15 @@ func (t *wallClock) reached(at int64) bool { return t.toWall(at) <= t.now }
 
 // SteadyTime returns the time in ms in which retention, TTLs and delays are measured: wall-clock time without
 // the jumps of SetTime.
-func (m *View) SteadyTime() int64 { return m.cluster.wall.steady() }
+func (v *View) SteadyTime() int64 { return v.cluster.wall.steady() }
 
 // TimeSet describes the last SetTime command.
-func (m *View) TimeSet() TimeSet { return m.cluster.wall.last }
+func (v *View) TimeSet() TimeSet { return v.cluster.wall.last }
 
 // Clocks returns the header from which the next leader must continue: the lowest times that it may put in an
 // entry, and the number of SetTime commands so far.
-func (m *View) Clocks() command.EntryHeader {
-	return command.EntryHeader{Wall: m.cluster.wall.now, Uptime: m.cluster.uptime, Sets: m.cluster.wall.sets}
+func (v *View) Clocks() command.EntryHeader {
+	return command.EntryHeader{Wall: v.cluster.wall.now, Uptime: v.cluster.uptime, Sets: v.cluster.wall.sets}
 }
 
 func (cl *clusterState) checkSetTime(c *command.SetTime, p *plan) checkResult {

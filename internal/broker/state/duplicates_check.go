@@ -225,25 +225,25 @@ type DuplicatesInfo struct {
 
 // Duplicates describes the duplicate IDs of an address. ok is false if the address does not exist and no IDs
 // are remembered under its name.
-func (m *View) Duplicates(address string) (info DuplicatesInfo, ok bool) {
-	w := m.duplicates.byName[address]
-	if w == nil && m.addresses.byName[address] == nil {
+func (v *View) Duplicates(address string) (info DuplicatesInfo, ok bool) {
+	w := v.duplicates.byName[address]
+	if w == nil && v.addresses.byName[address] == nil {
 		return info, false
 	}
-	r := m.policies.rulesFor(address)
+	r := v.policies.rulesFor(address)
 	info = DuplicatesInfo{
 		Most: r.duplicates, Retention: int64(r.duplicateRetention), Refuses: r.onDuplicate == command.DuplicateReject,
 	}
 	if w != nil {
 		info.IDs = w.count()
-		info.Oldest = m.cluster.wall.fromSteady(w.oldestAt)
-		info.Newest = m.cluster.wall.fromSteady(w.newestAt)
+		info.Oldest = v.cluster.wall.fromSteady(w.oldestAt)
+		info.Newest = v.cluster.wall.fromSteady(w.newestAt)
 	}
 	return info, true
 }
 
 // IsDuplicate reports whether the address would currently treat a message with that string ID as a duplicate.
-func (m *View) IsDuplicate(address, id string) bool {
-	r := m.policies.rulesFor(address)
-	return r.duplicates > 0 && m.duplicates.remembers(hashDuplicateID(address, true, []byte(id)), &r)
+func (v *View) IsDuplicate(address, id string) bool {
+	r := v.policies.rulesFor(address)
+	return r.duplicates > 0 && v.duplicates.remembers(hashDuplicateID(address, true, []byte(id)), &r)
 }

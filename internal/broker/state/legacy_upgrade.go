@@ -71,24 +71,24 @@ func (ad *addressTable) upgradeFilter(s *subscription, wanted *filter) {
 type Overreach struct{ Policy, Address, User string }
 
 // Overreach returns one such case, if there is any.
-func (m *View) Overreach() (Overreach, bool) {
-	if m.cluster.has(command.PolicyWithinGrant) || len(m.policies.list) == 0 || len(m.access.granted) == 0 {
+func (v *View) Overreach() (Overreach, bool) {
+	if v.cluster.has(command.PolicyWithinGrant) || len(v.policies.list) == 0 || len(v.access.granted) == 0 {
 		return Overreach{}, false
 	}
 	var names []string
-	for _, a := range m.addresses.bySlot {
+	for _, a := range v.addresses.bySlot {
 		if a != nil && !a.deleting && strings.ContainsAny(a.name, "#$") {
 			names = append(names, a.name)
 		}
 	}
 	slices.Sort(names)
-	for _, p := range m.policies.list {
+	for _, p := range v.policies.list {
 		for _, name := range names {
-			if !m.policies.applies(p, name) || command.PolicyApplies(command.PolicyWithinGrant.Level(), p.pattern, name) {
+			if !v.policies.applies(p, name) || command.PolicyApplies(command.PolicyWithinGrant.Level(), p.pattern, name) {
 				continue
 			}
-			for _, user := range sortedKeys(m.access.granted) {
-				permit := m.Permit(user)
+			for _, user := range sortedKeys(v.access.granted) {
+				permit := v.Permit(user)
 				if permit.Allows(command.PermManage, p.pattern) && !permit.Allows(command.PermManage, name) &&
 					!permit.Allows(command.PermManage, command.ClusterAddress) {
 					return Overreach{p.pattern, name, user}, true

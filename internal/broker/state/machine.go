@@ -62,45 +62,45 @@ type View struct {
 }
 
 // Next returns when the machine needs its next entry, even if no command arrives.
-func (m *View) Next() Due {
+func (v *View) Next() Due {
 	return Due{
-		Uptime: min(m.sessions.grace.Next(), m.links.unsettled.Next(), m.addresses.absent.due.Next(),
-			m.addresses.disposals.Next()),
-		Wall: min(m.cluster.wall.fromSteady(min(m.sessions.retain.Next(), m.senders.lost.Next(), m.branches.retained.Next(),
-			m.duplicates.due.Next())), m.store.nextExpiry()),
-		Job: len(m.sessions.retired) > 0 || m.Jobs() > 0 || len(m.addresses.toDispatch) > 0 || m.duplicates.overBudget(),
+		Uptime: min(v.sessions.grace.Next(), v.links.unsettled.Next(), v.addresses.absent.due.Next(),
+			v.addresses.disposals.Next()),
+		Wall: min(v.cluster.wall.fromSteady(min(v.sessions.retain.Next(), v.senders.lost.Next(), v.branches.retained.Next(),
+			v.duplicates.due.Next())), v.store.nextExpiry()),
+		Job: len(v.sessions.retired) > 0 || v.Jobs() > 0 || len(v.addresses.toDispatch) > 0 || v.duplicates.overBudget(),
 	}
 }
 
 // DispatchPending reports whether later log entries may deliver more messages even if no message and no credit
 // arrives, because dispatch or the return of deliveries is unfinished.
-func (m *View) DispatchPending() bool {
-	return len(m.addresses.toDispatch) > 0 || len(m.links.returning) > 0
+func (v *View) DispatchPending() bool {
+	return len(v.addresses.toDispatch) > 0 || len(v.links.returning) > 0
 }
 
 // Jobs counts the work that continues in later entries: returns from ended links, purges, deletions, and sweeps
 // that apply changed policies.
-func (m *View) Jobs() int {
-	return len(m.links.returning) + len(m.addresses.cleanups) + len(m.jobs.sweeps)
+func (v *View) Jobs() int {
+	return len(v.links.returning) + len(v.addresses.cleanups) + len(v.jobs.sweeps)
 }
 
 // Digest returns the running hash of all changes up to the last applied entry. It is equal on all nodes at the
 // same index.
-func (m *View) Digest() uint64 { return m.writer.digest }
+func (v *View) Digest() uint64 { return v.writer.digest }
 
 // Cluster returns the cluster's ID and timeline. ok is false before ClusterInit.
-func (m *View) Cluster() (id [16]byte, timeline uint16, ok bool) {
-	return m.cluster.id, m.cluster.timeline, m.cluster.bootstrapped
+func (v *View) Cluster() (id [16]byte, timeline uint16, ok bool) {
+	return v.cluster.id, v.cluster.timeline, v.cluster.bootstrapped
 }
 
 // Times returns the two clocks as of the last entry, in ms: wall-clock time since 1970, and cluster uptime. The
 // next leader must not put lower times in its entries.
-func (m *View) Times() (wall, uptime int64) { return m.cluster.wall.now, m.cluster.uptime }
+func (v *View) Times() (wall, uptime int64) { return v.cluster.wall.now, v.cluster.uptime }
 
 // Epoch returns a node's current epoch, and the number that the next record of commands from that node must
 // have. Both are 0 if the node has no epoch.
-func (m *View) Epoch(id command.NodeID) (epoch command.Epoch, next uint64) {
-	n := m.members.nodes[id]
+func (v *View) Epoch(id command.NodeID) (epoch command.Epoch, next uint64) {
+	n := v.members.nodes[id]
 	if n == nil || n.epoch == 0 {
 		return 0, 0
 	}
@@ -108,13 +108,13 @@ func (m *View) Epoch(id command.NodeID) (epoch command.Epoch, next uint64) {
 }
 
 // Nodes returns the nodes that currently have an epoch, in ascending order.
-func (m *View) Nodes() []command.NodeID {
-	return m.members.liveNodes()
+func (v *View) Nodes() []command.NodeID {
+	return v.members.liveNodes()
 }
 
 // Queue describes the queue or topic with that name.
-func (m *View) Queue(name string) (QueueInfo, bool) {
-	a := m.addresses.byName[name]
+func (v *View) Queue(name string) (QueueInfo, bool) {
+	a := v.addresses.byName[name]
 	if a == nil {
 		return QueueInfo{}, false
 	}
@@ -122,31 +122,31 @@ func (m *View) Queue(name string) (QueueInfo, bool) {
 }
 
 // Queues describes all queues and topics, sorted by name.
-func (m *View) Queues() []QueueInfo {
-	all := make([]QueueInfo, 0, len(m.addresses.byName))
-	for _, name := range sortedKeys(m.addresses.byName) {
-		all = append(all, m.addresses.byName[name].info())
+func (v *View) Queues() []QueueInfo {
+	all := make([]QueueInfo, 0, len(v.addresses.byName))
+	for _, name := range sortedKeys(v.addresses.byName) {
+		all = append(all, v.addresses.byName[name].info())
 	}
 	return all
 }
 
 // Connections describes the open connections, sorted by ID.
-func (m *View) Connections() []ConnInfo {
-	all := make([]ConnInfo, 0, len(m.clients.conns))
-	for _, id := range sortedKeys(m.clients.conns) {
-		all = append(all, m.clients.conns[id].info())
+func (v *View) Connections() []ConnInfo {
+	all := make([]ConnInfo, 0, len(v.clients.conns))
+	for _, id := range sortedKeys(v.clients.conns) {
+		all = append(all, v.clients.conns[id].info())
 	}
 	return all
 }
 
 // HasConnection reports whether a connection is open.
-func (m *View) HasConnection(id command.ConnID) bool { return m.clients.conns[id] != nil }
+func (v *View) HasConnection(id command.ConnID) bool { return v.clients.conns[id] != nil }
 
 // Sessions counts the sessions and transaction tokens, including ended ones that are still retained.
-func (m *View) Sessions() int { return len(m.sessions.byID) }
+func (v *View) Sessions() int { return len(v.sessions.byID) }
 
 // Counters returns the cluster-wide counters.
-func (m *View) Counters() Counters { return m.totals.counters }
+func (v *View) Counters() Counters { return v.totals.counters }
 
 // ordered lists the key types that sortedKeys accepts.
 type ordered interface {

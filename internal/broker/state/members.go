@@ -110,8 +110,8 @@ type MemberInfo struct {
 }
 
 // Members returns all members, sorted by ID.
-func (m *View) Members() []MemberInfo {
-	return m.members.memberInfos()
+func (v *View) Members() []MemberInfo {
+	return v.members.memberInfos()
 }
 
 // memberInfos implements View.Members.
@@ -124,12 +124,12 @@ func (mb *membership) memberInfos() []MemberInfo {
 }
 
 // Member returns the member with that ID.
-func (m *View) Member(id command.NodeID) (MemberInfo, bool) {
-	x := m.members.byID[id]
+func (v *View) Member(id command.NodeID) (MemberInfo, bool) {
+	x := v.members.byID[id]
 	if x == nil {
 		return MemberInfo{}, false
 	}
-	return m.members.memberInfo(x), true
+	return v.members.memberInfo(x), true
 }
 
 func (mb *membership) memberInfo(x *member) MemberInfo {
@@ -145,14 +145,14 @@ func (mb *membership) memberInfo(x *member) MemberInfo {
 
 // MembersRevision returns a number that changes whenever a member or the Raft configuration does. It is never
 // 0, and cannot be compared between nodes.
-func (m *View) MembersRevision() uint64 { return m.members.revision }
+func (v *View) MembersRevision() uint64 { return v.members.revision }
 
 // LastNode returns the highest node ID ever assigned. IDs are never reused.
-func (m *View) LastNode() command.NodeID { return m.members.lastNode }
+func (v *View) LastNode() command.NodeID { return v.members.lastNode }
 
 // Removed reports whether id belongs to a former member, which can never return.
-func (m *View) Removed(id command.NodeID) bool {
-	return m.cluster.bootstrapped && id <= m.members.lastNode && m.members.byID[id] == nil
+func (v *View) Removed(id command.NodeID) bool {
+	return v.cluster.bootstrapped && id <= v.members.lastNode && v.members.byID[id] == nil
 }
 
 // resetMembers makes keep, which includes the voters of a new timeline, the only members. Those that were already

@@ -110,12 +110,12 @@ func ConfigurationKey(group uint16) []byte { return keys.Append(nil, group, keys
 
 // Configuration returns the Raft configuration as of the last entry. ok is false before the ClusterInit command
 // has been applied. Until then, the caller must use the voters that the cluster was bootstrapped with.
-func (m *View) Configuration() (c Configuration, ok bool) {
-	c = m.members.configuration
+func (v *View) Configuration() (c Configuration, ok bool) {
+	c = v.members.configuration
 	for _, list := range c.lists() {
 		*list = slices.Clone(*list)
 	}
-	return c, m.cluster.bootstrapped
+	return c, v.cluster.bootstrapped
 }
 
 // Configure is used in place of Apply for an entry that changes the Raft configuration to c. It takes ownership

@@ -42,8 +42,8 @@ func (n *node) reportAt(index uint64) *report {
 }
 
 // Reported returns the log indexes of a node's recent digests, in no particular order. Unused elements are 0.
-func (m *View) Reported(id command.NodeID) (indexes [keptReports]uint64) {
-	if n := m.members.nodes[id]; n != nil {
+func (v *View) Reported(id command.NodeID) (indexes [keptReports]uint64) {
+	if n := v.members.nodes[id]; n != nil {
 		for i, r := range n.reports {
 			indexes[i] = r.index
 		}

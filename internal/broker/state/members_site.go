@@ -43,7 +43,7 @@ func readSite(v *varint.Reader) string {
 }
 
 // ActiveSite returns the name of the site whose members vote, or will once a switchover is complete.
-func (m *View) ActiveSite() string { return siteName(m.members.activeSite) }
+func (v *View) ActiveSite() string { return siteName(v.members.activeSite) }
 
 // StandsBy reports whether the member is a standby without a vote. In a switchover, the members of the site that is
 // given up keep their votes and their clients until the other site has taken over.

@@ -35,8 +35,8 @@ type TokenInfo struct {
 }
 
 // Tokens returns the join tokens that can still be used, sorted by hash.
-func (m *View) Tokens() []TokenInfo {
-	return m.members.usableTokens()
+func (v *View) Tokens() []TokenInfo {
+	return v.members.usableTokens()
 }
 
 // usableTokens implements View.Tokens.

@@ -58,10 +58,10 @@ func isEvents(name string) bool {
 
 // HasSubscribers reports whether a message sent to that topic would reach a subscription. The topic need not
 // exist, since a wildcard may match it.
-func (m *View) HasSubscribers(topic string) bool {
+func (v *View) HasSubscribers(topic string) bool {
 	subscribed := func(a *address) bool { return a != nil && a.liveSubs > 0 }
-	return subscribed(m.addresses.byName[topic]) ||
-		len(m.addresses.wildcards.all) > 0 && slices.ContainsFunc(m.addresses.wildcardsOf(topic), subscribed)
+	return subscribed(v.addresses.byName[topic]) ||
+		len(v.addresses.wildcards.all) > 0 && slices.ContainsFunc(v.addresses.wildcardsOf(topic), subscribed)
 }
 
 // checkPublish checks a message that is sent through the admin API, or an event that a node publishes.

@@ -103,8 +103,8 @@ func (op *operator) countDisplaced() {
 
 // MoveTargets returns the IDs of the subscriptions of a topic to which messages can be moved: the one with the
 // given ID or, if id is 0, those with the given name. total counts all of the topic's subscriptions.
-func (m *View) MoveTargets(topic, name string, id uint64) (ids []uint64, total int) {
-	a := m.addresses.byName[topic]
+func (v *View) MoveTargets(topic, name string, id uint64) (ids []uint64, total int) {
+	a := v.addresses.byName[topic]
 	if a == nil {
 		return nil, 0
 	}

@@ -240,9 +240,9 @@ type PolicyInfo struct {
 }
 
 // Policies returns all policies, least specific first.
-func (m *View) Policies() []PolicyInfo {
-	all := make([]PolicyInfo, 0, len(m.policies.list))
-	for _, p := range m.policies.list {
+func (v *View) Policies() []PolicyInfo {
+	all := make([]PolicyInfo, 0, len(v.policies.list))
+	for _, p := range v.policies.list {
 		all = append(all, PolicyInfo{p.pattern, slices.Clone(p.values), p.changed})
 	}
 	return all
@@ -256,20 +256,20 @@ type Origin struct {
 
 // PolicyOf returns the settings that policies give to the address with that name, sorted by setting. The
 // address need not exist. Settings that are not listed have their defaults.
-func (m *View) PolicyOf(name string) []Origin {
+func (v *View) PolicyOf(name string) []Origin {
 	var all []Origin
-	for _, p := range m.policies.list {
-		if !m.policies.applies(p, name) {
+	for _, p := range v.policies.list {
+		if !v.policies.applies(p, name) {
 			continue
 		}
-		for _, v := range p.values {
-			at, found := slices.BinarySearchFunc(all, v.Setting, func(o Origin, s command.Setting) int {
+		for _, value := range p.values {
+			at, found := slices.BinarySearchFunc(all, value.Setting, func(o Origin, s command.Setting) int {
 				return int(o.Setting) - int(s)
 			})
 			if !found {
 				all = slices.Insert(all, at, Origin{})
 			}
-			all[at] = Origin{v, p.pattern}
+			all[at] = Origin{value, p.pattern}
 		}
 	}
 	return all

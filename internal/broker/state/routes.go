@@ -54,9 +54,9 @@ type RouteInfo struct {
 }
 
 // Routes describes all routes, sorted by name.
-func (m *View) Routes() []RouteInfo {
-	all := make([]RouteInfo, len(m.routes.list))
-	for i, r := range m.routes.list {
+func (v *View) Routes() []RouteInfo {
+	all := make([]RouteInfo, len(v.routes.list))
+	for i, r := range v.routes.list {
 		all[i] = r.RouteInfo
 	}
 	return all

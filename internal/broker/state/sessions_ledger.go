@@ -6,8 +6,8 @@ import "github.com/oncemq/oncemq/internal/broker/command"
 // commits only while it is on a connection, so the notes of a ledger without one are final.
 
 // Ledger describes the client whose ledger a token names. It returns the zero value if there is none.
-func (m *View) Ledger(token command.LedgerToken) command.Ledger {
-	s := m.sessions.ledgers[token.Nonce()]
+func (v *View) Ledger(token command.LedgerToken) command.Ledger {
+	s := v.sessions.ledgers[token.Nonce()]
 	if s == nil {
 		return command.Ledger{}
 	}

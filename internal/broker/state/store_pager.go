@@ -74,9 +74,9 @@ func (m *Machine) Trim() error {
 
 // NeedsTrim reports whether the cache has grown to more than twice its size. Trim should then be called before
 // the next entry.
-func (m *View) NeedsTrim() bool {
-	pg := &m.store.pager
-	return pg.Source != nil && m.store.cacheWeight()/2 > pg.limit(m.store)
+func (v *View) NeedsTrim() bool {
+	pg := &v.store.pager
+	return pg.Source != nil && v.store.cacheWeight()/2 > pg.limit(v.store)
 }
 
 func (pg *pager) limit(st *messageStore) uint64 {

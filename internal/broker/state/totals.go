@@ -82,8 +82,8 @@ type capacity struct {
 const lowShare = 80
 
 // Capacity returns the status of the cluster's disk space or memory, whichever is worse.
-func (m *View) Capacity() command.Capacity {
-	return max(m.totals.capacity.disk, m.totals.memoryStatus())
+func (v *View) Capacity() command.Capacity {
+	return max(v.totals.capacity.disk, v.totals.memoryStatus())
 }
 
 // memoryStatus compares the memory in use with the budget.
@@ -118,8 +118,8 @@ type CapacityInfo struct {
 
 // NodeCapacity returns a node's last report of its disk space and memory. ok is false if the node has never
 // been up.
-func (m *View) NodeCapacity(id command.NodeID) (r command.NodeRoom, ok bool) {
-	n := m.members.nodes[id]
+func (v *View) NodeCapacity(id command.NodeID) (r command.NodeRoom, ok bool) {
+	n := v.members.nodes[id]
 	if n == nil {
 		return r, false
 	}
@@ -127,10 +127,10 @@ func (m *View) NodeCapacity(id command.NodeID) (r command.NodeRoom, ok bool) {
 }
 
 // CapacityInfo returns the cluster's capacity in detail.
-func (m *View) CapacityInfo() CapacityInfo {
+func (v *View) CapacityInfo() CapacityInfo {
 	return CapacityInfo{
-		Overall: m.Capacity(), Disk: m.totals.capacity.disk, Memory: m.totals.memoryStatus(), Used: m.meter.memoryUsed(),
-		Budget: m.totals.capacity.budget,
+		Overall: v.Capacity(), Disk: v.totals.capacity.disk, Memory: v.totals.memoryStatus(), Used: v.meter.memoryUsed(),
+		Budget: v.totals.capacity.budget,
 	}
 }
 

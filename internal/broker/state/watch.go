@@ -25,7 +25,7 @@ func (t *Traffic) deliver(first bool) {
 }
 
 // Traffic returns the total for all addresses, including deleted ones.
-func (m *View) Traffic() Traffic { return m.totals.traffic }
+func (v *View) Traffic() Traffic { return v.totals.traffic }
 
 // Ages are in seconds, and 0 if there is no such message. A node does not know for how long a delivery was
 // unsettled before its last restart, so Unsettled counts from that restart at the earliest. The same applies to
@@ -38,24 +38,24 @@ type Ages struct {
 }
 
 // raiseAges raises the values in x to those of a subscription, if they are higher.
-func (m *View) raiseAges(x *Ages, s *subscription, now int64) {
+func (v *View) raiseAges(x *Ages, s *subscription, now int64) {
 	// look uses the first message from seq on in the same chunk of sequence numbers. If that is paged out of
 	// memory, it uses the chunk's summary, so that monitoring reads nothing from disk.
 	look := func(seq uint64) {
-		c := m.store.chunk(s.address, seq>>chunkBits)
+		c := v.store.chunk(s.address, seq>>chunkBits)
 		if c == 0 {
 			return
 		}
-		ch := m.store.chunks.At(c)
+		ch := v.store.chunks.At(c)
 		place := bits.TrailingZeros64(uint64(ch.present) &^ (1<<placeOf(seq) - 1))
 		if place == chunkSize {
 			return
 		}
 		second := ch.arrived[place/arrivalRun]
-		if mi := m.store.residentIn(ch, ch.seq(place)); mi != 0 {
-			second = m.store.messages.At(mi).arrival.second()
+		if mi := v.store.residentIn(ch, ch.seq(place)); mi != 0 {
+			second = v.store.messages.At(mi).arrival.second()
 		}
-		x.Waiting = max(x.Waiting, m.cluster.age(second, now))
+		x.Waiting = max(x.Waiting, v.cluster.age(second, now))
 	}
 	if seq, ok := s.returned.First(); ok {
 		look(seq)
@@ -66,7 +66,7 @@ func (m *View) raiseAges(x *Ages, s *subscription, now int64) {
 		}
 	}
 	for _, l := range s.links {
-		x.Unsettled = max(x.Unsettled, m.cluster.unsettledFor(l, now))
+		x.Unsettled = max(x.Unsettled, v.cluster.unsettledFor(l, now))
 	}
 }
 
@@ -85,39 +85,39 @@ type Watched struct {
 	HeldBack, Heaviest bool
 }
 
-func (m *View) watch(a *address, now int64) Watched {
+func (v *View) watch(a *address, now int64) Watched {
 	w := Watched{QueueInfo: a.info(), Traffic: a.traffic, Paused: a.pause != nil, Full: a.throttled, Temporary: a.owned()}
-	w.Refusing = m.admission.refusing(a)
-	if short := m.survey.result; short != nil {
+	w.Refusing = v.admission.refusing(a)
+	if short := v.survey.result; short != nil {
 		w.HeldBack = short.RoomAt(a.name) != command.CapacityOK
 		w.Heaviest = short.Heaviest == a.name
 	}
 	if !a.topic {
-		m.raiseAges(&w.Ages, a.queue, now)
+		v.raiseAges(&w.Ages, a.queue, now)
 	}
 	for _, s := range a.subs {
 		if !s.deleting {
-			m.raiseAges(&w.Ages, s, now)
+			v.raiseAges(&w.Ages, s, now)
 		}
 	}
 	return w
 }
 
 // Watch describes the address with that name. now is the current wall-clock time in ms.
-func (m *View) Watch(name string, now int64) (w Watched, ok bool) {
-	if a := m.addresses.byName[name]; a != nil {
-		return m.watch(a, now), true
+func (v *View) Watch(name string, now int64) (w Watched, ok bool) {
+	if a := v.addresses.byName[name]; a != nil {
+		return v.watch(a, now), true
 	}
 	return w, false
 }
 
 // WatchAll is like Watch for all addresses. It leaves sorting to the caller, because no entry can be applied
 // while it runs.
-func (m *View) WatchAll(now int64) []Watched {
-	all := make([]Watched, 0, len(m.addresses.byName))
-	for _, a := range m.addresses.bySlot {
+func (v *View) WatchAll(now int64) []Watched {
+	all := make([]Watched, 0, len(v.addresses.byName))
+	for _, a := range v.addresses.bySlot {
 		if a != nil && !a.deleting {
-			all = append(all, m.watch(a, now))
+			all = append(all, v.watch(a, now))
 		}
 	}
 	return all
@@ -138,8 +138,8 @@ type SubscriptionInfo struct {
 }
 
 // Subscriptions describes the subscriptions of all topics, in no particular order. now is as for Watch.
-func (m *View) Subscriptions(now int64) (all []SubscriptionInfo) {
-	for _, s := range m.addresses.subscriptions {
+func (v *View) Subscriptions(now int64) (all []SubscriptionInfo) {
+	for _, s := range v.addresses.subscriptions {
 		if s == nil || s.unreachable() {
 			continue
 		}
@@ -148,7 +148,7 @@ func (m *View) Subscriptions(now int64) (all []SubscriptionInfo) {
 			Depth: s.waiting() + s.inFlight + s.delayed.Len(), InFlight: s.inFlight, Links: s.attached(), Paused: s.paused(),
 			Selector: s.filter.info(),
 		}
-		m.raiseAges(&x.Ages, s, now)
+		v.raiseAges(&x.Ages, s, now)
 		all = append(all, x)
 	}
 	return all
@@ -182,14 +182,14 @@ type LinkInfo struct {
 }
 
 // Links describes the consumers that have not ended, in no particular order. now is as for Watch.
-func (m *View) Links(now int64) (all []LinkInfo) {
-	for _, l := range m.links.bySlot {
+func (v *View) Links(now int64) (all []LinkInfo) {
+	for _, l := range v.links.bySlot {
 		if l == nil || l.ended || l.returnRule != 0 {
 			continue
 		}
 		x := LinkInfo{
 			Name: l.name, Address: l.sub.address.name, Selector: l.filter.info(), SubscriptionSelector: l.sub.filter.info(),
-			Credit: l.credit, Held: l.held, Unsettled: m.cluster.unsettledFor(l, now),
+			Credit: l.credit, Held: l.held, Unsettled: v.cluster.unsettledFor(l, now),
 		}
 		if l.conn != nil {
 			x.Conn = l.conn.info()
@@ -223,9 +223,9 @@ const (
 )
 
 // WhyNoRecord explains the outcome command.TxExpired of a transaction.
-func (m *View) WhyNoRecord(tx command.TxID) NoRecord {
-	switch s := m.sessions.byID[tx.Session()]; {
-	case tx.Session().Timeline() != m.cluster.timeline:
+func (v *View) WhyNoRecord(tx command.TxID) NoRecord {
+	switch s := v.sessions.byID[tx.Session()]; {
+	case tx.Session().Timeline() != v.cluster.timeline:
 		return OtherTimeline
 	case s == nil:
 		return NoSession

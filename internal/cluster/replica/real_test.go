@@ -99,8 +99,8 @@ func testRealMachine(t *testing.T) {
 	large := []byte("\x00Su" + strings.Repeat("m", 700<<10))
 	propose(&command.Send{Conn: conn, Link: 1, Request: 2, Target: target, Message: large})
 	b.want(t, command.EffectSent)
-	err := c.leader().Read(t.Context(), func(m *state.View) {
-		if q, ok := m.Queue("q"); !ok || q.Depth != 1 {
+	err := c.leader().Read(t.Context(), func(v *state.View) {
+		if q, ok := v.Queue("q"); !ok || q.Depth != 1 {
 			t.Errorf("queue %+v, %v", q, ok)
 		}
 	})
@@ -128,8 +128,8 @@ func testRealMachine(t *testing.T) {
 	}
 	c.ready()
 	c.awaitSameDigest()
-	err = c.nodes[1].Read(t.Context(), func(m *state.View) {
-		if q, ok := m.Queue("q"); !ok || q.Depth != 1 || m.Sessions() != 0 {
+	err = c.nodes[1].Read(t.Context(), func(v *state.View) {
+		if q, ok := v.Queue("q"); !ok || q.Depth != 1 || v.Sessions() != 0 {
 			t.Errorf("queue after a restart: %+v, %v", q, ok)
 		}
 	})

@@ -85,7 +85,7 @@ func (r *Replica) Request(ctx context.Context, cmd command.Command) (command.Eff
 	if need := command.LevelOf(cmd); need > command.Level1 {
 		// a cluster below that feature level would stop at the command, so check first
 		level := make(chan uint32, 1)
-		if err := r.Read(ctx, func(m *state.View) { at, _ := m.Level(); level <- at }); err != nil {
+		if err := r.Read(ctx, func(v *state.View) { at, _ := v.Level(); level <- at }); err != nil {
 			return command.Effect{}, err
 		}
 		if <-level < need {

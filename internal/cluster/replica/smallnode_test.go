@@ -200,7 +200,7 @@ func (n *smallNode) queue(queue int) (info state.QueueInfo) {
 	n.t.Helper()
 	ctx, cancel := context.WithTimeout(n.t.Context(), reclaimTime)
 	defer cancel()
-	if err := n.ReadStale(ctx, func(m *state.View) { info, _ = m.Queue(smallQueues[queue]) }); err != nil {
+	if err := n.ReadStale(ctx, func(v *state.View) { info, _ = v.Queue(smallQueues[queue]) }); err != nil {
 		n.t.Fatalf("%s: reading the state: %v: %s", stuck, err, n.describe())
 	}
 	return info

@@ -34,17 +34,17 @@ func (id *Identity) checkRoles() error {
 }
 
 // Permit returns the permissions that an admitted login has in m, or nil if it has ended.
-func (id *Identity) Permit(m *state.View) *command.Permit {
-	record := id.recordIn(m)
+func (id *Identity) Permit(v *state.View) *command.Permit {
+	record := id.recordIn(v)
 	switch {
 	case !record.exists:
 		return nil
 	case id.Source == "oidc":
-		return m.CredentialPermit(id.Name, id.Roles)
+		return v.CredentialPermit(id.Name, id.Roles)
 	case len(record.roles) == 0:
 		return nil
 	}
-	return m.Permit(id.Name)
+	return v.Permit(id.Name)
 }
 
 // record is what the state knows of an external user.
@@ -54,17 +54,17 @@ type record struct {
 	asOfMillis int64
 }
 
-func (id *Identity) recordIn(m *state.View) record {
-	u, ok := m.ExternalUser(id.Name)
+func (id *Identity) recordIn(v *state.View) record {
+	u, ok := v.ExternalUser(id.Name)
 	if !ok {
 		return record{}
 	}
-	access, _ := m.Access(command.Subject{Name: id.Name})
+	access, _ := v.Access(command.Subject{Name: id.Name})
 	return record{exists: true, roles: access.Roles, asOfMillis: u.Changed}
 }
 
-func (id *Identity) storedIn(m *state.View) bool {
-	old := id.recordIn(m)
+func (id *Identity) storedIn(v *state.View) bool {
+	old := id.recordIn(v)
 	return slices.Equal(old.roles, id.Roles) || old.exists && old.asOfMillis > id.asOf.UnixMilli()
 }
 

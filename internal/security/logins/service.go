@@ -100,8 +100,8 @@ func (s *Service) PermitsPlain(ctx context.Context, secure, loopback bool) bool 
 	if offers := s.plain.Load(); offers != nil {
 		return *offers
 	}
-	offers, _ := read(ctx, s.Replica.ReadStale, func(m *state.View) bool { // it fails only while the node stops
-		offers, final := m.OffersPlain()
+	offers, _ := read(ctx, s.Replica.ReadStale, func(v *state.View) bool { // it fails only while the node stops
+		offers, final := v.OffersPlain()
 		if final {
 			s.plain.Store(&offers)
 		}
@@ -188,7 +188,7 @@ func (s *Service) identify(ctx context.Context, a Attempt, note auth.Trace) (Ide
 	if set.Directory == nil || err != nil || a.Secret.IsToken() {
 		return Identity{}, ErrLocal
 	}
-	isLocal := func(m *state.View) bool { _, ok := m.User(name); return ok }
+	isLocal := func(v *state.View) bool { _, ok := v.User(name); return ok }
 	// The first look needs no majority, so that local users can log in to the console without one.
 	local, err := read(ctx, s.Replica.ReadStale, isLocal)
 	if !local {
@@ -236,7 +236,7 @@ func read[T any](
 	ctx context.Context, by func(context.Context, func(*state.View)) error, fn func(*state.View) T,
 ) (result T, err error) {
 	found := make(chan T, 1) // fn may still run after ctx has ended
-	if err := by(ctx, func(m *state.View) { found <- fn(m) }); err != nil {
+	if err := by(ctx, func(v *state.View) { found <- fn(v) }); err != nil {
 		return result, fmt.Errorf("%w: %w", auth.ErrLater, err)
 	}
 	return <-found, nil
