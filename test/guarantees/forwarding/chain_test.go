@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	shortForm     = 147 // chains; three for each pair of protocols
+	pairs         = 49 // of protocols; consecutive seeds take them in turn
 	workers       = 32
 	maxActions    = 9
 	queuesPerSite = 4
@@ -29,7 +29,7 @@ const (
 )
 
 var (
-	chains    = flag.Uint64("forward.chains", shortForm, "how many chains to run")
+	chains    = flag.Uint64("forward.chains", testkit.ByForm[uint64](pairs, 3*pairs), "how many chains to run")
 	firstSeed = flag.Uint64("forward.seed", 0, "the seed of the first chain")
 )
 
@@ -51,7 +51,7 @@ func TestMessageKeepsItsMeaningThroughAnyChainOfSteps(t *testing.T) {
 	t.Log(counts.events)
 	for _, event := range strings.Fields(
 		"route move copy retry rejected max-failures eviction expiry failure bridge loop export return send-back") {
-		if counts.of(event) == 0 && *chains >= shortForm {
+		if counts.of(event) == 0 && *chains >= pairs {
 			t.Errorf("no chain had the event %q", event)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
@@ -35,8 +36,9 @@ type site struct {
 
 func startSite(t *testing.T, name string) *site {
 	c := cluster.Start(t, 1)
-	node := c.Leader()
-	return &site{name: name, addr: node.AMQP, api: admin.Client{Addr: node.Admin}, client: c.Dial(c.URLs(), nil)}
+	node := c.Nodes[0]
+	client := c.Dial(c.URLs(), &oncemq.Config{Failover: oncemq.Failover{Silence: testkit.Patience}})
+	return &site{name: name, addr: node.AMQP, api: admin.Client{Addr: node.Admin}, client: client}
 }
 
 // web keeps its connections, unlike an admin.Client, because a chain makes dozens of requests.
