@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
@@ -40,11 +41,12 @@ func TestManyBackupsUnderLoadAreConsistent(t *testing.T) {
 
 func backupUnderLedger(t *testing.T, backups int) {
 	t.Helper()
-	sc := New(t, Options{Rate: 1000})
+	sc := New(t, Options{Rate: testkit.ByForm(200, 1000)})
 	rng := rand.New(rand.NewPCG(80, uint64(backups)))
 	files := map[int]string{} // by the backup's number
 	sc.Run(func() {
 		b := sc.openBank()
+		b.awaitMoves()
 		for number := 0; len(files) < backups; number++ {
 			b.mark(number)
 			if file := sc.backup(rng, number); file != "" {
@@ -164,15 +166,20 @@ func (b *bank) mark(number int) {
 	}
 }
 
-// close stops the movers.
+// awaitMoves waits for 20 more transactions.
+func (b *bank) awaitMoves() {
+	b.sc.tb.Helper()
+	goal := b.moved.Load() + 20
+	b.sc.Until(3*failover, "transactions of the bank", func() bool { return b.moved.Load() >= goal })
+}
+
+// close checks that the movers still work, and stops them.
 func (b *bank) close() {
 	b.sc.tb.Helper()
+	b.awaitMoves()
 	b.cancel()
 	b.movers.Wait()
 	b.sc.tb.Logf("%d transactions of the bank", b.moved.Load())
-	if b.moved.Load() < 20 {
-		b.sc.tb.Error("the bank moved hardly anything, so nothing was tested")
-	}
 }
 
 // token is a piece of the bank's money.
@@ -255,7 +262,7 @@ func (sc *Scenario) checkBackup(file string, number, voters int) {
 	}
 	c := cluster.StartWith(sc.tb, localcluster.Config{Dir: dir, Nodes: voters})
 	defer func() { _ = c.Close() }()
-	ctx, cancel := context.WithTimeout(sc.tb.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(sc.tb.Context(), testkit.Patience)
 	defer cancel()
 	client, err := oncemq.Dial(ctx, c.URLs(), nil)
 	if err != nil {
@@ -287,14 +294,16 @@ type restored struct {
 // messages returns the messages of a queue in order, without settling them.
 func (r *restored) messages(queue string) (list []*oncemq.Message) {
 	r.sc.tb.Helper()
-	q, ok, err := r.node.Queue(r.ctx, queue)
-	if err == nil && !ok {
+	var q admin.Queue
+	cluster.Eventually(r.sc.tb, "the node describes "+queue, func() bool {
+		var err error
+		q, _, err = r.node.Queue(r.ctx, queue)
+		return err == nil
+	})
+	if q.Depth == 0 {
 		return nil
 	}
-	var receiver *oncemq.Receiver
-	if err == nil {
-		receiver, err = r.session.NewReceiver(r.ctx, queue, &oncemq.ReceiverOptions{Prefetch: 1000})
-	}
+	receiver, err := r.session.NewReceiver(r.ctx, queue, &oncemq.ReceiverOptions{Prefetch: 1000})
 	for n := uint64(0); err == nil && n < q.Depth; n++ {
 		var d *oncemq.Delivery
 		if d, err = receiver.Receive(r.ctx); err == nil {

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
@@ -125,7 +124,7 @@ func TestFullDisksHoldSendersButNotConsumers(t *testing.T) {
 // store sends messages of the given size to a queue, and returns the session and sender that it used.
 func (sc *Scenario) store(queue string, messages, size int) (*oncemq.Session, *oncemq.Sender) {
 	sc.tb.Helper()
-	ctx, cancel := context.WithTimeout(sc.ctx, time.Minute)
+	ctx, cancel := context.WithTimeout(sc.ctx, testkit.Patience)
 	defer cancel()
 	s := sc.session(sc.urls(0))
 	sender, err := s.NewSender(ctx, queue, nil)

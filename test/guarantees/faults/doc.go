@@ -7,7 +7,8 @@
 //   - No accepted message is lost, duplicated or reordered, no rolled-back or unsent message appears, and
 //     transactions are atomic (K1 to K5). No outcome stays unknown, because no fault outlasts the workload's
 //     call timeout.
-//   - Commits resume within the test's limit, and all nodes become ready after the last fault (K10).
+//   - Commits resume, and all nodes become ready after the last fault (K10). Only the long form limits how long
+//     that takes.
 //   - No node exits unexpectedly or with the wrong status, and no log shows a panic, data race or deadlock
 //     (K14).
 //

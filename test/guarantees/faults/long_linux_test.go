@@ -436,7 +436,7 @@ func (sc *Scenario) Corrupt(n *cluster.Node, change func(dir string) error) {
 		sc.tb.Fatal(err)
 	}
 	sc.Note("the directory of node %d is corrupt", n.ID)
-	sc.Commits(100, failover)
+	sc.Commits(progress, failover)
 	sc.StartCorrupt(n)
 }
 

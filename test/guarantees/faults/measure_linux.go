@@ -56,10 +56,7 @@ func (sc *Scenario) Descriptors(n *cluster.Node) int {
 // CatchesUp waits until n has applied all that the node with has applied now (K8).
 func (sc *Scenario) CatchesUp(n, with *cluster.Node, limit time.Duration) {
 	sc.tb.Helper()
-	goal, err := with.Status(sc.ctx)
-	if err != nil {
-		sc.tb.Fatal(err)
-	}
+	goal := sc.awaitStatus(with)
 	took := sc.Until(limit, fmt.Sprintf("node %d to apply entry %d", n.ID, goal.AppliedIndex), func() bool {
 		st, err := n.Status(sc.ctx)
 		return err == nil && st.AppliedIndex >= goal.AppliedIndex
@@ -70,14 +67,8 @@ func (sc *Scenario) CatchesUp(n, with *cluster.Node, limit time.Duration) {
 // Lag returns how many entries n has applied fewer than other.
 func (sc *Scenario) Lag(n, other *cluster.Node) int64 {
 	sc.tb.Helper()
-	ahead, err := other.Status(sc.ctx)
-	if err != nil {
-		sc.tb.Fatal(err)
-	}
-	st, err := n.Status(sc.ctx)
-	if err != nil {
-		sc.tb.Fatal(err)
-	}
+	ahead := sc.awaitStatus(other)
+	st := sc.awaitStatus(n)
 	lag := int64(ahead.AppliedIndex) - int64(st.AppliedIndex)
 	sc.Note("node %d is %d entries behind", n.ID, lag)
 	return lag

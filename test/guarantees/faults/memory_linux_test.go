@@ -58,7 +58,7 @@ func TestFullMemoryHoldsSendersBack(t *testing.T) {
 func TestMemoryAccountingMatchesUse(t *testing.T) {
 	t.Parallel()
 	fillMemory(t, func(sc *Scenario, stored *atomic.Int64) {
-		sc.Until(time.Minute, "some messages", func() bool { return stored.Load() >= 30_000 })
+		sc.Until(5*time.Minute, "some messages", func() bool { return stored.Load() >= 30_000 })
 	})
 }
 
@@ -72,7 +72,7 @@ func fillMemory(t *testing.T, enough func(sc *Scenario, stored *atomic.Int64)) {
 		Flags: []string{fmt.Sprintf("--memory=%dMiB", littleMemory>>20)},
 	})
 	sc.Run(func() {
-		pids, before := map[int]int{}, sc.status(sc.Nodes[0]).Capacity.MemoryUsed
+		pids, before := map[int]int{}, sc.awaitStatus(sc.Nodes[0]).Capacity.MemoryUsed
 		for _, n := range sc.Nodes {
 			pids[n.ID] = n.PID()
 		}
@@ -90,7 +90,8 @@ func fillMemory(t *testing.T, enough func(sc *Scenario, stored *atomic.Int64)) {
 		enough(sc, &stored)
 		cancel()
 		programs.Wait()
-		used := sc.status(sc.Nodes[0]).Capacity.MemoryUsed - before
+		sc.CatchesUp(sc.Nodes[0], sc.Nodes[1], failover)
+		used := sc.awaitStatus(sc.Nodes[0]).Capacity.MemoryUsed - before
 		// Messages count in full until they fill the cache, and 8 bytes each in any case.
 		const cache = littleMemory / 8
 		if n := uint64(stored.Load()); used < min(180*n, cache)+8*n || used > min(300*n, cache*5/4)+8*n {
@@ -113,7 +114,7 @@ func fillMemory(t *testing.T, enough func(sc *Scenario, stored *atomic.Int64)) {
 				t.Errorf("node %d has restarted", n.ID)
 			}
 		}
-		sc.Commits(50, failover)
+		sc.Commits(progress/2, failover)
 	})
 }
 

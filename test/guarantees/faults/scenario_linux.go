@@ -13,16 +13,27 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/cli/demo"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
 // nodes is the default size of a cluster.
 const nodes, maxNodes = 3, 5
 
-// failover limits the time to the next commit after a leader is lost. The goal is 2.5 s, but the machine may be busy.
-const failover = 10 * time.Second
+// failover limits the time to the next commit after a leader is lost. The goal is 2.5 s.
+var failover = timeLimit(10 * time.Second)
+
+// timeLimit returns d in the long form, which needs an idle machine. The fast form only waits for what must happen.
+func timeLimit(d time.Duration) time.Duration { return testkit.ByForm(max(d, testkit.Patience), d) }
+
+// progress is the number of commits that shows that the cluster works.
+var progress = testkit.ByForm(20, 100)
+
+// rounds is how often a short scenario injects its fault.
+var rounds = testkit.ByForm(1, 2)
 
 // Options configure the cluster and the workload of a Scenario.
 type Options struct {
@@ -36,9 +47,9 @@ type Options struct {
 	Wrap func(node int) []string
 	// Flags are added to the nodes' command lines.
 	Flags []string
-	// Rate limits the orders per second. The default is 300.
+	// Rate limits the orders per second. The default is 300, or 100 in the fast form.
 	Rate int
-	// CallTimeout limits each call of the workload's clients. The default is 30 s.
+	// CallTimeout limits each call of the workload's clients. The default is 30 s in the long form.
 	CallTimeout time.Duration
 }
 
@@ -64,7 +75,10 @@ type Scenario struct {
 func New(tb testing.TB, o Options) *Scenario {
 	tb.Helper()
 	if o.Rate == 0 {
-		o.Rate = 300
+		o.Rate = testkit.ByForm(100, 300)
+	}
+	if o.CallTimeout == 0 {
+		o.CallTimeout = timeLimit(30 * time.Second)
 	}
 	if o.Nodes == 0 {
 		o.Nodes = nodes
@@ -134,7 +148,7 @@ func (sc *Scenario) Run(inject func()) demo.Result {
 	sc.events.begun = time.Now() // matches the workload's clock
 	res, err := load.Run(sc.tb.Context(), func(ctx context.Context, c *demo.Checker) error {
 		sc.ctx, sc.checker = ctx, c
-		sc.Commits(100, 30*time.Second) // the workload must be running before the first fault
+		sc.Commits(progress, 3*failover) // the workload must be running before the first fault
 		longest := sc.watchCommitGaps()
 		defer func() { sc.longest = longest() }()
 		inject()
@@ -142,7 +156,7 @@ func (sc *Scenario) Run(inject func()) demo.Result {
 		for _, n := range sc.Nodes {
 			n.WaitReady()
 		}
-		sc.Commits(100, 30*time.Second)
+		sc.Commits(progress, 3*failover)
 		return nil
 	})
 	if err != nil {
@@ -166,9 +180,10 @@ func (sc *Scenario) For(d time.Duration) {
 	}
 }
 
-// Until polls cond every 10 ms and returns how long it took to hold. It fails the test after limit.
+// Until polls cond every 10 ms and returns how long it took to hold. It fails the test after [timeLimit] of limit.
 func (sc *Scenario) Until(limit time.Duration, what string, cond func() bool) time.Duration {
 	sc.tb.Helper()
+	limit = timeLimit(limit)
 	begun := time.Now()
 	for !cond() {
 		if time.Since(begun) > limit {
@@ -212,11 +227,18 @@ func (sc *Scenario) NoCommits(grace, d time.Duration) {
 // Term returns the leader's Raft term.
 func (sc *Scenario) Term() uint64 {
 	sc.tb.Helper()
-	st, err := sc.Leader().Status(sc.ctx)
-	if err != nil {
-		sc.tb.Fatal(err)
-	}
-	return st.Term
+	return sc.awaitStatus(sc.Leader()).Term
+}
+
+// awaitStatus asks a node for its status until it answers.
+func (sc *Scenario) awaitStatus(n *cluster.Node) (st admin.Status) {
+	sc.tb.Helper()
+	sc.Until(failover, fmt.Sprint("the status of node ", n.ID), func() bool {
+		var err error
+		st, err = n.Status(sc.ctx)
+		return err == nil
+	})
+	return st
 }
 
 // LeaderAmong waits until one of the nodes is the leader, and returns how long that took.

@@ -14,7 +14,7 @@ func TestCommitsResumeAfterLeaderKill(t *testing.T) {
 	t.Parallel()
 	sc := New(t, Options{})
 	sc.Run(func() {
-		for range 2 {
+		for range rounds {
 			n := sc.Leader()
 			sc.Kill(n)
 			sc.Commits(1, failover)
@@ -32,7 +32,7 @@ func TestKillOfAllNodesLosesNothing(t *testing.T) {
 	sc.Run(func() {
 		sc.NewFreezer().Kill()
 		sc.Start(sc.Nodes...)
-		sc.Commits(100, failover)
+		sc.Commits(progress, failover)
 	})
 }
 
@@ -43,14 +43,14 @@ func TestPausedLeaderIsReplaced(t *testing.T) {
 	t.Parallel()
 	sc := New(t, Options{})
 	sc.Run(func() {
-		for range 2 {
+		for range rounds {
 			n := sc.Leader()
 			sc.Pause(n)
 			sc.LeaderAmong(sc.Others(n), failover)
-			sc.Commits(100, failover)
+			sc.Commits(progress, failover)
 			sc.Resume(n)
 			n.WaitReady()
-			sc.Commits(100, failover)
+			sc.Commits(progress, failover)
 		}
 	})
 }
@@ -65,12 +65,12 @@ func TestIsolatedLeaderStepsDown(t *testing.T) {
 		n := sc.Leader()
 		rejoin := sc.Isolate(n)
 		sc.LeaderAmong(sc.Others(n), failover)
-		sc.Commits(100, failover)
+		sc.Commits(progress, failover)
 		sc.Until(failover, "the isolated leader to step down", func() bool {
 			st, err := n.Status(sc.ctx)
 			return err == nil && st.Role != "leader"
 		})
-		sc.For(5 * time.Second)
+		sc.For(testkit.ByForm(time.Second, 5*time.Second))
 		rejoin()
 	})
 }
@@ -84,21 +84,23 @@ func TestPauseAndPowerLossLoseNothing(t *testing.T) {
 	Need(t, "mkfs.ext4", "mount")
 	sc := New(t, Options{Disks: NewLoopDisk})
 	sc.Run(func() {
-		for range 2 {
-			leader, late, other := sc.Leader(), sc.Follower(0), sc.Follower(1)
+		for range rounds {
+			leader := sc.Leader()
+			followers := sc.Others(leader)
+			late, other := followers[0], followers[1]
 			sc.Pause(late)
-			sc.Commits(300, failover)
+			sc.Commits(3*progress, failover)
 			sc.PowerLoss(other)
 			sc.Pause(leader)
 			sc.Resume(late)
 			other.Start()
 			sc.LeaderAmong(sc.Others(leader), 2*failover)
-			sc.Commits(100, failover)
+			sc.Commits(progress, failover)
 			sc.Resume(leader)
 			for _, n := range sc.Nodes {
 				n.WaitReady()
 			}
-			sc.Commits(100, failover)
+			sc.Commits(progress, failover)
 		}
 	})
 }
@@ -119,7 +121,7 @@ func TestPauseAndPowerLossLoseNothingWithFiveNodes(t *testing.T) {
 		for _, n := range late {
 			sc.Pause(n)
 		}
-		sc.Commits(300, 2*failover)
+		sc.Commits(3*progress, 2*failover)
 		sc.PowerLoss(unplugged)
 		for _, n := range informed {
 			sc.Pause(n)
@@ -129,7 +131,7 @@ func TestPauseAndPowerLossLoseNothingWithFiveNodes(t *testing.T) {
 		}
 		unplugged.Start()
 		sc.LeaderAmong(others[:3], 2*failover)
-		sc.Commits(100, 2*failover)
+		sc.Commits(progress, 2*failover)
 		for _, n := range informed {
 			sc.Resume(n)
 		}
@@ -143,15 +145,15 @@ func TestLateClientTrafficChangesNothing(t *testing.T) {
 	t.Parallel()
 	sc := New(t, Options{Proxies: true})
 	sc.Run(func() {
-		for _, n := range sc.Nodes {
+		for _, n := range testkit.ByForm(sc.Nodes[:1], sc.Nodes) {
 			front := n.Proxy
 			front.Set(faultproxy.ToServer, faultproxy.Conditions{Stall: true})
 			sc.Note("client traffic to node %d is stalled", n.ID)
 			sc.For(4 * time.Second) // clients fail over after 2 s of silence
-			sc.Commits(100, failover)
+			sc.Commits(progress, failover)
 			front.Set(faultproxy.ToServer, faultproxy.Conditions{})
 			sc.Note("the stalled traffic arrives")
-			sc.Commits(100, failover)
+			sc.Commits(progress, failover)
 		}
 	})
 }
@@ -167,7 +169,7 @@ func TestPowerLossOfAllNodesLosesNothing(t *testing.T) {
 		for range setting(t, "ONCEMQ_LOSSES", 2) {
 			sc.PowerLoss(sc.Nodes...)
 			sc.Start(sc.Nodes...)
-			sc.Commits(100, failover)
+			sc.Commits(progress, failover)
 		}
 	})
 }
@@ -191,7 +193,7 @@ func syncFails(t *testing.T, victim func(sc *Scenario) *cluster.Node) {
 		end := sc.Trace(n, "fsync,fdatasync", "error=EIO:when=1")
 		sc.ExitsWith(n, 1, failover)
 		end()
-		sc.Commits(100, failover)
+		sc.Commits(progress, failover)
 		sc.Start(n)
 	})
 }
