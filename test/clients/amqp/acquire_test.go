@@ -9,6 +9,8 @@ import (
 
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
+
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 func deadline() time.Time { return time.Now().Add(waitTimeout) }
@@ -203,6 +205,7 @@ func closeAndExpectReturn(t *testing.T, p *peer, q string) {
 //
 // Row 101.
 func TestTransactionHoldsAHundredThousandOperations(t *testing.T) {
+	testkit.LongOnly(t)
 	for _, n := range []int{100_000, 100_001} {
 		q := queueName(t)
 		p := open(t)

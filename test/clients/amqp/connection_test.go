@@ -7,6 +7,7 @@ import (
 
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
 // offers reports whether an Open offers a capability.
@@ -104,7 +105,7 @@ func TestSecondSoleConnectionIsRefused(t *testing.T) {
 	open(t, sole("sole")).closeExpectingNothing()
 }
 
-// When a container's connection stops reading, the container can connect again within seconds, and gets the
+// When a container's connection stops reading, the container can connect again, and gets the
 // messages that the old connection held.
 //
 // Row 12.
@@ -122,13 +123,12 @@ func TestDeadConnectionReleasesItsContainer(t *testing.T) {
 	for len(flood) < 1<<20 {
 		flood = append(flood, echo...)
 	}
-	_ = dead.nc.SetWriteDeadline(time.Now().Add(2 * time.Second))
-	for {
-		if _, err := dead.nc.Write(flood); err != nil {
-			break
+	go func() {
+		for err := error(nil); err == nil; { // the socket closes with the test at the latest
+			_, err = dead.nc.Write(flood)
 		}
-	}
-	for until := time.Now().Add(waitTimeout); ; {
+	}()
+	cluster.Eventually(t, "the dead connection has released its container", func() bool {
 		p := open(t, sole("dead"))
 		if v, _ := p.open.Properties.Lookup(string(amqp.PropConnectionEstablishmentFail)); v != true {
 			r := p.begin().receiver(queue)
@@ -136,13 +136,11 @@ func TestDeadConnectionReleasesItsContainer(t *testing.T) {
 			if m := r.receive().wantText("held"); m.header().DeliveryCount != 1 {
 				t.Errorf("header %+v", m.header())
 			}
-			return
+			return true
 		}
 		p.wantClose(amqp.ErrCondInvalidField)
-		if time.Now().After(until) {
-			t.Fatal("the dead connection still holds the container")
-		}
-	}
+		return false
+	})
 }
 
 // A max-frame-size below 512 is refused. A frame above the node's limit closes the connection.

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
@@ -17,7 +16,7 @@ import (
 )
 
 // waitTimeout limits every wait for something that must happen.
-const waitTimeout = 20 * time.Second
+const waitTimeout = testkit.Patience
 
 // These are the AMQP and admin addresses of the node that all tests share.
 var address, adminAddress string

@@ -449,22 +449,22 @@ func TestDelayedMessageIsNotDeliveredEarly(t *testing.T) {
 	}
 	s := p.begin()
 	l := s.sender(q)
-	due := time.Now().Add(3 * time.Second).Truncate(time.Millisecond)
 	annotated := func(key string, value any, s string) []byte {
 		return append(msgcodec.AppendMessageAnnotations(nil, msgcodec.Map{{Key: msgcodec.Symbol(key), Value: value}}),
 			text(s)...)
 	}
-	l.want(l.send(annotated("x-opt-delivery-time", due.UnixMilli(), "time")), &amqp.Accepted{})
-	l.want(l.send(annotated("x-opt-delivery-delay", int32(3000), "delay")), &amqp.Accepted{})
+	l.want(l.send(annotated("x-opt-delivery-time", time.Now().Add(time.Hour).UnixMilli(), "later")), &amqp.Accepted{})
+	l.want(l.send(annotated("x-opt-delivery-delay", int32(3_600_000), "later")), &amqp.Accepted{})
 	l.want(l.send(annotated("x-opt-delivery-time", time.Now().Add(-time.Hour).UnixMilli(), "past")), &amqp.Accepted{})
 	all := s.receiver(q)
 	all.wantTexts("past")
 	selective := s.receiver(q, selecting(amqp.FilterKeyJMS, amqp.FilterSelectorCode, "JMSPriority = 4"))
 	selective.wantTexts()
-	if !time.Now().Before(due) {
-		t.Skip("the machine is too slow to tell")
-	}
 	all.flow(2)
+	due := time.Now().Add(300 * time.Millisecond).Truncate(time.Millisecond)
+	sender := open(t).begin().sender(q)
+	sender.want(sender.send(annotated("x-opt-delivery-time", due.UnixMilli(), "time")), &amqp.Accepted{})
+	sender.want(sender.send(annotated("x-opt-delivery-delay", int32(300), "delay")), &amqp.Accepted{})
 	var came []string
 	for range 2 {
 		m := all.receive()

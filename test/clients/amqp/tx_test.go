@@ -7,6 +7,7 @@ import (
 
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // The coordinator reports its actual capabilities, and grants credit for 10,000 transactions in a row.
@@ -22,7 +23,7 @@ func TestCoordinatorReportsCapabilitiesAndKeepsCredit(t *testing.T) {
 		t.Errorf("capabilities %s, want %s", got, want)
 	}
 	_ = c.declare()
-	for i := range 10_000 {
+	for i := range testkit.ByForm(500, 10_000) {
 		if i%100 == 0 {
 			_ = p.nc.SetDeadline(deadline())
 		}

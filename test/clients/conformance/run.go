@@ -15,6 +15,7 @@ import (
 )
 
 // runTests runs the tests of the rows, package by package. Each result is "pass", "fail" or "skip".
+// A test that the fast form skips runs in the long form.
 func runTests(rows []row) (map[test]string, error) {
 	names := map[string][]string{}
 	for _, r := range rows {
@@ -27,13 +28,21 @@ func runTests(rows []row) (map[test]string, error) {
 		if err := runPackage(dir, names[dir], results); err != nil {
 			return nil, err
 		}
+		skipped := slices.DeleteFunc(names[dir], func(name string) bool { return results[test{dir, name}] != "skip" })
+		if len(skipped) == 0 {
+			continue
+		}
+		if err := runPackage(dir, skipped, results, "ONCEMQ_LONG=1"); err != nil {
+			return nil, err
+		}
 	}
 	return results, nil
 }
 
-func runPackage(dir string, names []string, results map[test]string) error {
+func runPackage(dir string, names []string, results map[test]string, env ...string) error {
 	cmd := exec.Command("go", "test", "-json", "-count=1", "-timeout=20m", "-run", "^("+strings.Join(names, "|")+")$")
 	cmd.Dir, cmd.Stderr = filepath.Join("..", dir), os.Stderr
+	cmd.Env = append(os.Environ(), env...)
 	out, err := cmd.Output()
 	if _, failed := errors.AsType[*exec.ExitError](err); err != nil && !failed {
 		return err
