@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
@@ -34,19 +35,17 @@ func awaitEmpty(broker *cluster.Cluster, gateway *cluster.Node) {
 	}
 }
 
-// withEachRole runs a test with the leader as the gateway, and then with a follower. The test must kill the gateway
-// and leave the queues empty.
+// withEachRole runs a test with the leader as the gateway, and in the long form also with a follower. The test must
+// kill the gateway and leave the queues empty.
 func withEachRole(t *testing.T, test func(t *testing.T, broker *cluster.Cluster, gateway *cluster.Node)) {
 	t.Helper()
 	broker := startCluster(t)
-	run := func(name string, gateway *cluster.Node) bool {
-		passed := t.Run(name, func(t *testing.T) { test(t, broker, gateway) })
-		if passed {
-			gateway.StartAndWait()
-		}
-		return passed
+	leader := broker.Leader()
+	passed := t.Run("the gateway is the leader", func(t *testing.T) { test(t, broker, leader) })
+	if !passed || !testkit.Long() {
+		return
 	}
-	if run("the gateway is the leader", broker.Leader()) {
-		run("the gateway is a follower", broker.Follower(0))
-	}
+	leader.StartAndWait()
+	follower := broker.Follower(0)
+	t.Run("the gateway is a follower", func(t *testing.T) { test(t, broker, follower) })
 }

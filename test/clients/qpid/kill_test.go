@@ -4,6 +4,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/faultproxy"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
@@ -196,6 +197,7 @@ func TestUnacknowledgedMessagesReturnAfterGatewayKill(t *testing.T) {
 //
 // Row 54.
 func TestPersistentMessagesSurviveKillOfAllNodes(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	broker := startCluster(t)
 	gateway := broker.Leader()

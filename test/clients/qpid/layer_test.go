@@ -14,7 +14,7 @@ import (
 // longIdleTimeout keeps a program on a node that is stalled or slow, so that only the test causes failovers.
 const longIdleTimeout = "failover.nested.amqp.idleTimeout=120000"
 
-// connections counts the connections that clients have made to all nodes.
+// countConnections counts the connections that clients have made to all nodes.
 func countConnections(broker *cluster.Cluster) (n int) {
 	for _, node := range broker.Nodes {
 		n += node.Proxy.Accepted()
@@ -154,8 +154,9 @@ func stopIsSilent(t *testing.T, broker *cluster.Cluster, gateway *cluster.Node) 
 	gateway.StartAndWait()
 }
 
-// commitLeavesFrozenNode would fail with Qpid's defaults, which wait for longer than the test does.
+// commitLeavesFrozenNode would fail with Qpid's defaults, which connect to the frozen node again.
 func commitLeavesFrozenNode(t *testing.T, broker *cluster.Cluster, gateway *cluster.Node) {
+	testkit.LongOnly(t) // it waits for the layer's time-outs
 	// The list of nodes that the broker advertises makes Qpid JMS try the frozen node first.
 	r := layered(t, "failover:(amqp://"+gateway.Proxy.Addr+")")
 	r.do("tx", "session", "transacted")

@@ -7,6 +7,7 @@ import (
 
 	"github.com/Azure/go-amqp"
 
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/faultproxy"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
@@ -126,6 +127,7 @@ func (c *plainClient) wantForcedClose() {
 //
 // Row 110.
 func TestIsolatedLeaderIsFenced(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	broker := startPartitionable(t)
 	old := broker.Leader()

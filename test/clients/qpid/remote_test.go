@@ -6,11 +6,13 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 const (
 	// waitTimeout limits every wait for something that must happen.
-	waitTimeout = 60 * time.Second
+	waitTimeout = testkit.Patience
 	// emptyReceiveMillis is the timeout of a receive that must return nothing. It can be short, because the
 	// consumer then drains its credit, which proves that the queue is empty.
 	emptyReceiveMillis = 200

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/faultproxy"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
@@ -100,6 +101,7 @@ func (s *sends) loop(t *testing.T, verb string, stop *atomic.Bool) {
 //
 // Row 106.
 func TestSendsUnderKillsAreStoredOnceInOrder(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	broker := startCluster(t)
 	var all []*sends

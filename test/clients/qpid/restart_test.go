@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
@@ -40,7 +41,7 @@ func TestLeaderTransferDisturbsNoClient(t *testing.T) {
 	l := startLoad(t, broker, broker.Nodes[0], broker.Nodes[1])
 	l.awaitProgress(broker, 10)
 	leader := broker.Leader()
-	for range 2 * len(broker.Nodes) {
+	for range testkit.ByForm(1, 2) * len(broker.Nodes) {
 		leader = broker.Nodes[leader.ID%len(broker.Nodes)]
 		moveLeader(t, broker, leader)
 		l.awaitProgress(broker, 5)

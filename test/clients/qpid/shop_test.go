@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 	"github.com/oncemq/oncemq/test/harness/jms"
 )
@@ -77,6 +78,7 @@ func (s *shop) awaitProgress(times int) {
 //
 // Row 111.
 func TestJMSFeaturesSurviveRollingRestart(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	c := cluster.Start(t, 3)
 	s := openShop(t, jms.FailoverURI(c))

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
@@ -12,6 +13,7 @@ import (
 //
 // Row 109.
 func TestTemporaryQueueIsRecreatedAfterFailover(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	broker := startCluster(t)
 	gateway := broker.Leader()

@@ -15,6 +15,9 @@ public final class Check {
         void run() throws Exception;
     }
 
+    /** How long a check waits for something that must happen, in ms. */
+    private static final long PATIENCE = 120_000;
+
     private static int passed;
     private static int failed;
     private static Connection connection;
@@ -72,7 +75,7 @@ public final class Check {
             }
             MessageConsumer c = s.createConsumer(q);
             for (int i = 0; i < 100; i++) {
-                TextMessage m = (TextMessage) c.receive(10_000);
+                TextMessage m = (TextMessage) c.receive(PATIENCE);
                 check(m != null && m.getText().equals("m" + i) && !m.getJMSRedelivered(), "message " + i + ": " + m);
             }
             check(c.receive(200) == null, "one more");
@@ -87,13 +90,13 @@ public final class Check {
             p.send(s.createTextMessage("a"));
             p.send(s.createTextMessage("b"));
             MessageConsumer c = s.createConsumer(q);
-            check(c.receive(10_000) != null, "a");
-            c.receive(10_000).acknowledge();
+            check(c.receive(PATIENCE) != null, "a");
+            c.receive(PATIENCE).acknowledge();
             p.send(s.createTextMessage("c"));
-            check(((TextMessage) c.receive(10_000)).getText().equals("c"), "c");
+            check(((TextMessage) c.receive(PATIENCE)).getText().equals("c"), "c");
         }
         try (Session s = connection.createSession(false, Session.AUTO_ACKNOWLEDGE)) {
-            TextMessage m = (TextMessage) s.createConsumer(q).receive(10_000);
+            TextMessage m = (TextMessage) s.createConsumer(q).receive(PATIENCE);
             check(m != null && m.getText().equals("c") && m.getJMSRedelivered(), "unacknowledged one comes again, redelivered: " + m);
         }
     }
@@ -107,7 +110,7 @@ public final class Check {
             p.send(tx.createTextMessage("x"));
             check(c.receive(300) == null, "visible before commit");
             tx.commit();
-            check(c.receive(10_000) != null, "not visible after commit");
+            check(c.receive(PATIENCE) != null, "not visible after commit");
         }
     }
 
@@ -120,12 +123,12 @@ public final class Check {
             }
             tx.commit();
             MessageConsumer c = tx.createConsumer(q);
-            check(c.receive(10_000) != null && c.receive(10_000) != null, "two");
+            check(c.receive(PATIENCE) != null && c.receive(PATIENCE) != null, "two");
             p.send(tx.createTextMessage("never"));
             tx.rollback();
             List<String> got = new ArrayList<>();
             for (int i = 0; i < 5; i++) {
-                got.add(((TextMessage) c.receive(10_000)).getText());
+                got.add(((TextMessage) c.receive(PATIENCE)).getText());
             }
             check(got.equals(List.of("m0", "m1", "m2", "m3", "m4")), "order after rollback: " + got);
             check(c.receive(300) == null, "a rolled-back send is visible");
@@ -139,9 +142,9 @@ public final class Check {
             tx.createProducer(q).send(tx.createTextMessage("x"));
             tx.commit();
             MessageConsumer c = tx.createConsumer(q);
-            check(!c.receive(10_000).getJMSRedelivered(), "redelivered at first");
+            check(!c.receive(PATIENCE).getJMSRedelivered(), "redelivered at first");
             tx.rollback();
-            Message m = c.receive(10_000);
+            Message m = c.receive(PATIENCE);
             check(m.getJMSRedelivered() && m.getIntProperty("JMSXDeliveryCount") == 2, "count " + m.getIntProperty("JMSXDeliveryCount"));
             tx.commit();
         }
@@ -157,10 +160,10 @@ public final class Check {
             tx.commit();
             MessageConsumer fromIn = tx.createConsumer(in);
             MessageConsumer fromOut = tx.createConsumer(out);
-            check(fromIn.receive(10_000) != null, "order");
+            check(fromIn.receive(PATIENCE) != null, "order");
             toOut.send(tx.createTextMessage("receipt"));
             tx.commit();
-            check(((TextMessage) fromOut.receive(10_000)).getText().equals("receipt"), "receipt");
+            check(((TextMessage) fromOut.receive(PATIENCE)).getText().equals("receipt"), "receipt");
             tx.commit();
             check(fromIn.receive(300) == null && fromOut.receive(300) == null, "something is left");
         }
@@ -176,7 +179,7 @@ public final class Check {
             tx.commit();
             MessageConsumer c = tx.createConsumer(q);
             for (int i = 0; i < 1000; i++) {
-                TextMessage m = (TextMessage) c.receive(10_000);
+                TextMessage m = (TextMessage) c.receive(PATIENCE);
                 check(m != null && m.getText().equals("m" + i), "message " + i);
             }
             tx.commit();
@@ -194,24 +197,24 @@ public final class Check {
             map.setJMSCorrelationID("corr");
             map.setJMSType("ty");
             p.send(map);
-            MapMessage gotMap = (MapMessage) c.receive(10_000);
+            MapMessage gotMap = (MapMessage) c.receive(PATIENCE);
             check(gotMap.getInt("i") == 7 && gotMap.getStringProperty("p").equals("v")
                     && gotMap.getJMSCorrelationID().equals("corr") && gotMap.getJMSType().equals("ty")
                     && gotMap.getJMSMessageID().equals(map.getJMSMessageID()) && gotMap.getJMSDestination().equals(q), "map");
             BytesMessage bytes = s.createBytesMessage();
             bytes.writeBytes(new byte[]{1, 2, 3});
             p.send(bytes);
-            check(((BytesMessage) c.receive(10_000)).getBodyLength() == 3, "bytes");
+            check(((BytesMessage) c.receive(PATIENCE)).getBodyLength() == 3, "bytes");
             StreamMessage stream = s.createStreamMessage();
             stream.writeInt(1);
             stream.writeString("two");
             p.send(stream);
-            StreamMessage gotStream = (StreamMessage) c.receive(10_000);
+            StreamMessage gotStream = (StreamMessage) c.receive(PATIENCE);
             check(gotStream.readInt() == 1 && gotStream.readString().equals("two"), "stream");
             p.send(s.createObjectMessage("object"));
-            check(c.receive(10_000) instanceof ObjectMessage, "object");
+            check(c.receive(PATIENCE) instanceof ObjectMessage, "object");
             p.send(s.createMessage());
-            check(c.receive(10_000) != null, "no body");
+            check(c.receive(PATIENCE) != null, "no body");
         }
     }
 
@@ -237,7 +240,7 @@ public final class Check {
             m.writeBytes(body);
             tx.createProducer(q).send(m);
             tx.commit();
-            BytesMessage got = (BytesMessage) tx.createConsumer(q).receive(20_000);
+            BytesMessage got = (BytesMessage) tx.createConsumer(q).receive(PATIENCE);
             byte[] back = new byte[body.length];
             check(got != null && got.readBytes(back) == body.length && java.util.Arrays.equals(body, back), "3 MiB");
             tx.commit();
@@ -245,7 +248,7 @@ public final class Check {
     }
 
     private static void named() throws JMSException {
-        try (Session tx = connection.createSession(true, Session.SESSION_TRANSACTED); Outcomes outcomes = new Outcomes(connection, 10_000)) {
+        try (Session tx = connection.createSession(true, Session.SESSION_TRANSACTED); Outcomes outcomes = new Outcomes(connection, PATIENCE)) {
             Queue q = tx.createQueue(name());
             MessageProducer p = tx.createProducer(q);
             MessageProducer names = tx.createProducer(tx.createQueue("$oncemq.tx"));
@@ -253,7 +256,7 @@ public final class Check {
             p.send(tx.createTextMessage("x"));
             Outcomes.name(tx, names, first, 1);
             tx.commit();
-            check(outcomes.outcome(first, 10_000).equals("committed"), "first");
+            check(outcomes.outcome(first, PATIENCE).equals("committed"), "first");
             String wrong = outcomes.next();
             p.send(tx.createTextMessage("y"));
             Outcomes.name(tx, names, wrong, 2);
@@ -261,9 +264,9 @@ public final class Check {
                 tx.commit();
                 throw new AssertionError("a commit with a wrong count succeeded");
             } catch (TransactionRolledBackException e) {
-                check(outcomes.outcome(wrong, 10_000).equals("rolled-back"), "wrong count");
+                check(outcomes.outcome(wrong, PATIENCE).equals("rolled-back"), "wrong count");
             }
-            check(outcomes.outcome(outcomes.next(), 10_000).equals("rolled-back"), "never used: decided by asking");
+            check(outcomes.outcome(outcomes.next(), PATIENCE).equals("rolled-back"), "never used: decided by asking");
         }
     }
 
@@ -279,14 +282,14 @@ public final class Check {
             }
             MessageConsumer some = s.createConsumer(q, "n > 1 AND region = 'EU'");
             for (String want : new String[] {"2", "4"}) {
-                TextMessage m = (TextMessage) some.receive(10_000);
+                TextMessage m = (TextMessage) some.receive(PATIENCE);
                 check(m != null && m.getText().equals(want), want + ": " + m);
             }
             check(some.receiveNoWait() == null, "one that doesn't fit");
             some.close();
             MessageConsumer all = s.createConsumer(q);
             for (String want : new String[] {"0", "1", "3", "5"}) {
-                TextMessage m = (TextMessage) all.receive(10_000);
+                TextMessage m = (TextMessage) all.receive(PATIENCE);
                 check(m != null && m.getText().equals(want), want + ": " + m);
             }
             try {

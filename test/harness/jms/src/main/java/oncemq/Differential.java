@@ -7,7 +7,8 @@ import org.apache.qpid.jms.JmsConnectionFactory;
 
 /**
  * Runs every program of {@link Programs} through plain Qpid JMS and through the layer, with each set of URI options,
- * and compares what they observe. The argument is a node's URI. The exit status is 1 if there is a difference.
+ * and compares what they observe. The first argument is a node's URI. With "--defaults-only" after it, no options are
+ * tried. The exit status is 1 if there is a difference.
  */
 public final class Differential {
     /** The URIs, with %s for the node. Options that do not affect each other share one. */
@@ -28,7 +29,8 @@ public final class Differential {
     public static void main(String[] args) {
         int runs = 0;
         int failures = 0;
-        for (String form : URIS) {
+        List<String> forms = List.of(args).contains("--defaults-only") ? URIS.subList(0, 1) : URIS;
+        for (String form : forms) {
             String uri = String.format(form, args[0]);
             JmsConnectionFactory plain = new JmsConnectionFactory(uri);
             JmsConnectionFactory layer = new OncemqConnectionFactory(uri);
@@ -45,7 +47,7 @@ public final class Differential {
             }
         }
         System.out.printf("%d programs with %d URIs: %d the same, %d failed%n",
-                Programs.ALL.size(), URIS.size(), runs - failures, failures);
+                Programs.ALL.size(), forms.size(), runs - failures, failures);
         System.exit(failures == 0 ? 0 : 1);
     }
 }

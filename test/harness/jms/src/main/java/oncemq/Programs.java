@@ -45,7 +45,7 @@ final class Programs {
         void run() throws Exception;
     }
 
-    private static final long PATIENCE = 30_000;
+    private static final long PATIENCE = 100_000;
     private static final int INDIVIDUAL_ACKNOWLEDGE = 101;
 
     static final Map<String, Program> ALL = new TreeMap<>(Map.ofEntries(

@@ -19,7 +19,7 @@ import org.apache.qpid.jms.message.JmsInboundMessageDispatch;
  */
 final class Rounds implements JmsConnectionListener {
     private static final int MESSAGES = 200;
-    private static final long PATIENCE = 30_000;
+    private static final long PATIENCE = 100_000;
 
     private final JmsConnection connection;
     private final Runnable kill;

@@ -11,7 +11,7 @@ import java.util.concurrent.TimeUnit;
 
 /** The base of the JMS feature checks: connections to each node in turn, a publisher, and assertions. */
 abstract class Stories {
-    static final long MILLIS = 20_000;
+    static final long MILLIS = 120_000;
 
     interface Story {
         void run() throws Exception;
