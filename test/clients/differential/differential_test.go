@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
@@ -27,6 +28,7 @@ var (
 )
 
 func TestProgramsSeeWhatTheirOwnBrokerShows(t *testing.T) {
+	testkit.LongOnly(t)
 	r := startRunner(t)
 	node := cluster.StartWith(t, localcluster.Config{Dir: scratchDir(t), Nodes: 1}).Nodes[0]
 	for _, v := range vendors {
