@@ -1,4 +1,7 @@
-"""Each way to reach each database. test/guarantees/database starts the servers, and sets $POSTGRES and $MARIADB to their URLs."""
+"""Each way to reach each database.
+
+test/guarantees/database starts the servers, and sets $POSTGRES and, in the long form, $MARIADB to their URLs.
+"""
 
 import contextlib
 import itertools
@@ -15,12 +18,14 @@ import psycopg2
 import pymysql
 import pytest
 import sqlalchemy.orm
+from oncemq import _channel
 from oncemq.testing import Cluster
 
+_channel.SILENCE = 120  # a silent node is only slow, and a failover would end a test's transaction
 directory = tempfile.TemporaryDirectory()
 SQLITE = directory.name + "/db"
 POSTGRES = sqlalchemy.make_url(os.environ["POSTGRES"]).set(drivername="postgresql+psycopg")
-MARIADB = sqlalchemy.make_url(os.environ["MARIADB"])
+MARIADB = sqlalchemy.make_url(os.environ.get("MARIADB", "mysql+pymysql:///absent"))
 ENGINES = {
     "postgres": sqlalchemy.create_engine(POSTGRES),
     "mariadb": sqlalchemy.create_engine(MARIADB),
@@ -123,6 +128,8 @@ def cluster():
 
 @pytest.fixture(params=WAYS)
 def site(request, cluster):
+    if request.param.startswith("mariadb") and "MARIADB" not in os.environ:
+        pytest.skip("only the long form starts MariaDB")
     site = Site(request.param)
     yield site
     site.db.close()

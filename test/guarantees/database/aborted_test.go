@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/oncesql"
 )
 
@@ -114,6 +115,7 @@ func TestAddAndRecordRefuseAnEndedTransaction(t *testing.T) {
 
 // MariaDB commits before DDL, and so commits the inbox row before the rest of the work.
 func TestInboxAfterAnImplicitCommit(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	w := newWorker(newBroker(t), newDatabase(t, "mysql"), "inbox")
 	withDDL := statements("INSERT INTO done VALUES (1)", "DROP TABLE IF EXISTS scratch", "INSERT INTO done VALUES (2)")
@@ -161,6 +163,7 @@ func TestOpenRowsNeverLoop(t *testing.T) {
 }
 
 func TestOpenRowsDoNotHideADeadlock(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	w := newWorker(newBroker(t), newDatabase(t, "mysql"), "inbox")
 	openAccounts(w.db)

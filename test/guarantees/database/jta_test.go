@@ -57,10 +57,11 @@ func TestJTARecoversOnAnotherNode(t *testing.T) {
 
 // Each round kills the three nodes and the application in turn, each during a batch of payments.
 func TestExampleSpringArtemis(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	const target = "../../../examples/spring-artemis/target"
 	cluster.NeedSetup(t, target+"/ready")
-	for _, profile := range testkit.ByForm([]string{"jta"}, []string{"local", "jta"}) {
+	for _, profile := range []string{"local", "jta"} {
 		t.Run(profile, func(t *testing.T) {
 			t.Parallel()
 			db, c := newDatabase(t, "pgx"), cluster.Start(t, 3)
@@ -69,22 +70,20 @@ func TestExampleSpringArtemis(t *testing.T) {
 				"-cp", target + "/classes:" + target + "/lib/*", "example.bank.Bank",
 			}, "BROKER_NODES="+strings.ReplaceAll(c.URLs(), "amqp://", "tcp://"), "SPRING_DATASOURCE_URL="+jdbcURL(db),
 				"SPRING_PROFILES_ACTIVE="+profile, "NARAYANA_LOG_DIR="+t.TempDir())
-			rounds, batch := testkit.ByForm(1, 5), testkit.ByForm(30, 100)
+			const rounds, batch = 5, 100
 			for range rounds {
 				for _, n := range c.Nodes {
 					e.pay(batch)
 					e.awaitBooked(e.sent - batch*9/10)
 					restart(n)
 				}
-				if testkit.ByForm(false, true) {
-					e.pay(batch)
-					e.awaitBooked(e.sent - batch*9/10)
-					e.killWorker()
-				}
+				e.pay(batch)
+				e.awaitBooked(e.sent - batch*9/10)
+				e.killWorker()
 			}
 			e.auditXA()
 			t.Logf("%d payments, each booked once with one receipt; kills: %d of nodes, %d of the application",
-				e.sent, 3*rounds, testkit.ByForm(0, rounds))
+				e.sent, 3*rounds, rounds)
 		})
 	}
 }

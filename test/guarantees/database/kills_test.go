@@ -14,22 +14,29 @@ import (
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
-func underKills() time.Duration { return testkit.ByForm(12*time.Second, 10*time.Minute) }
+// underKills is how long the long form injects random faults.
+const underKills = 10 * time.Minute
 
 func TestDemoWithADatabase(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t, "pgx")
-	for where, duration := range map[string]time.Duration{"local": underKills(), db.DSN: time.Second} {
-		cmd := exec.Command(cluster.Binary(t), "demo", "--json", "--rate=200", "--kill-every=1s-2s", "--database", where, "--duration", duration.String())
+	pace := testkit.ByForm([]string{"--rate=50", "--kill-every=300ms-500ms"}, []string{"--rate=200", "--kill-every=1s-2s"})
+	durations := map[string]time.Duration{"local": testkit.ByForm(5*time.Second, underKills), db.DSN: time.Second}
+	for where, duration := range durations {
+		args := append([]string{"demo", "--json", "--database", where, "--duration", duration.String()}, pace...)
+		cmd := exec.Command(cluster.Binary(t), args...)
 		cmd.Stderr = t.Output()
 		out, err := cmd.Output()
-		var r demo.Result
 		t.Logf("%s", out)
-		if err != nil || json.Unmarshal(out, &r) != nil || r.Sent == 0 {
-			t.Fatal(err)
-		}
+		want(t, "the demo's exit", err, nil)
+		var r demo.Result
+		check(json.Unmarshal(out, &r))
 		want(t, "rows", r.Database.Rows, 2*r.Sent)
-		want(t, "all were killed", min(r.Kills+r.Pauses, r.Database.Kills, r.Database.BookkeeperKills) > 0, where == "local")
+		if testkit.Long() { // the demo runs by the clock, so on a busy machine it does less
+			want(t, "orders were sent", r.Sent > 0, true)
+			kills := min(r.Kills+r.Pauses, r.Database.Kills, r.Database.BookkeeperKills)
+			want(t, "all were killed", kills > 0, where == "local")
+		}
 	}
 	want(t, "schemas left", db.count("pg_namespace WHERE nspname LIKE 'oncemq%'"), 0)
 }
@@ -43,6 +50,7 @@ func TestGoExampleBooksEachPaymentOnce(t *testing.T) {
 }
 
 func TestJavaExampleBooksEachPaymentOnce(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	const lib = "../../harness/jms/target/lib"
 	cluster.NeedSetup(t, lib)
@@ -53,20 +61,26 @@ func TestJavaExampleBooksEachPaymentOnce(t *testing.T) {
 		"java", "-Xmx128m", "-XX:TieredStopAtLevel=1", "-cp", classes+":"+lib+"/*", "Payments")
 }
 
-// payments runs an example while nodes are killed. The example and PostgreSQL are also killed in turn, each
-// during a batch (S9).
+// payments runs an example, and kills a node, the example and PostgreSQL in turn, each during a batch (S9). The long
+// form goes on killing the last two, while random nodes are killed and paused.
 func payments(t *testing.T, server *localcluster.Postgres, db database, dsn string, args ...string) {
 	c := cluster.Start(t, 3)
 	e := startExample(t, c, server, db, append(args, c.URLs()), "DATABASE_URL="+dsn)
-	disrupted, stop := context.WithTimeout(t.Context(), underKills())
+	batch := testkit.ByForm(100, 400)
+	startBatch := func() {
+		e.pay(batch)
+		e.awaitBooked(e.sent - batch*3/4)
+	}
+	startBatch()
+	restart(c.Nodes[0])
+	disrupted, stop := context.WithTimeout(t.Context(), testkit.ByForm(0, underKills))
 	defer stop()
 	var nodes cluster.Disruptions
 	var disrupting sync.WaitGroup
 	disrupting.Go(func() { c.Disrupt(disrupted, 1, &nodes) })
 	kills := 0
 	for ; disrupted.Err() == nil || kills < 2; kills++ {
-		e.pay(400)
-		e.awaitBooked(e.sent - 300)
+		startBatch()
 		if kills%2 == 0 {
 			e.killWorker()
 		} else {
@@ -76,7 +90,7 @@ func payments(t *testing.T, server *localcluster.Postgres, db database, dsn stri
 	disrupting.Wait()
 	e.audit()
 	t.Logf("%d payments, each booked once; kills: %d of nodes, %d of the example, %d of PostgreSQL",
-		e.sent, nodes.Kills.Load(), (kills+1)/2, kills/2)
+		e.sent, 1+nodes.Kills.Load(), (kills+1)/2, kills/2)
 	e.outlastReadOnlyDatabase()
 	e.passPoison()
 }

@@ -32,7 +32,7 @@ func TestCreateTableWaitsForNoWorker(t *testing.T) {
 				must(inbox.Record(ctx, tx, "1"))
 				check(outbox.Add(ctx, tx, &oncemq.Message{To: "out", GroupID: "g"}))
 				must(tx.Exec("INSERT INTO " + last.Table + " VALUES ('n', '1')"))
-				ctx, cancel := context.WithTimeout(ctx, time.Minute)
+				ctx, cancel := context.WithTimeout(ctx, testkit.Patience)
 				defer cancel()
 				return create(ctx)
 			}))
@@ -112,6 +112,7 @@ func TestOutboxOneOfTwoHugeTransactionsCommits(t *testing.T) {
 
 // The message is all zeros, which a driver that interpolates arguments would escape to twice the size.
 func TestOutboxChecksMariaDBsPacketSize(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	b, db := newBroker(t), newDatabase(t, "mysql")
 	o := relayed(t, b, db.reopen(t, db.DSN+"?interpolateParams=true"), 10*time.Millisecond, 1)

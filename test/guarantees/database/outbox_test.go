@@ -82,7 +82,7 @@ func TestOutboxSkipsNoLateRow(t *testing.T) {
 	for driver, poll := range map[string]time.Duration{"pgx": time.Hour, "mysql": 20 * time.Millisecond} {
 		t.Run(driver, func(t *testing.T) {
 			t.Parallel()
-			b, db := newBroker(t), newDatabase(t, driver)
+			db, b := newDatabase(t, driver), newBroker(t)
 			o, out := relayed(t, b, db, poll, 1), b.receiver("out")
 			late := must(db.Begin())
 			check(o.Add(b.ctx, late, &oncemq.Message{To: "out", Subject: "late"}))

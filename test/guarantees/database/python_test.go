@@ -34,8 +34,10 @@ func TestPythonInboxAndOutbox(t *testing.T) {
 	t.Parallel()
 	cluster.NeedSetup(t, pythonLibraries)
 	cmd := cluster.Python(t, "-m", "pytest", "../../../python/tests/database")
-	cmd.Env = append(cmd.Env,
-		"POSTGRES="+newDatabase(t, "pgx").forPython(), "MARIADB="+newDatabase(t, "mysql").forPython())
+	cmd.Env = append(cmd.Env, "POSTGRES="+newDatabase(t, "pgx").forPython())
+	if testkit.Long() {
+		cmd.Env = append(cmd.Env, "MARIADB="+newDatabase(t, "mysql").forPython())
+	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
 	want(t, "pytest", cmd.Run(), nil)
@@ -130,6 +132,7 @@ func putPayment(ctx context.Context, api string, n int) {
 }
 
 func TestPythonExampleBooksEachPaymentOnce(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	cluster.NeedSetup(t, pythonLibraries)
 	const directory = "../../../examples/python/payments/"
@@ -158,7 +161,7 @@ func TestPythonExampleBooksEachPaymentOnce(t *testing.T) {
 		func() { kill(api) },
 		e.killDatabase,
 	}
-	rounds, perKill := testkit.ByForm(3, 16), testkit.ByForm(30, 125)
+	const rounds, perKill = 16, 125
 	for round := range rounds {
 		first := e.sent + 1
 		e.sent += perKill

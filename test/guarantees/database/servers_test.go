@@ -23,6 +23,7 @@ import (
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/oncetest"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
@@ -63,9 +64,9 @@ func until(what string, holds func() bool) {
 	}
 }
 
-// eventually reports whether a condition comes true within two minutes.
+// eventually reports whether a condition comes true within testkit.Patience.
 func eventually(holds func() bool) bool {
-	for end, tick := time.Now().Add(2*time.Minute), time.Tick(5*time.Millisecond); !holds(); <-tick {
+	for end, tick := time.Now().Add(testkit.Patience), time.Tick(15*time.Millisecond); !holds(); <-tick {
 		if time.Now().After(end) {
 			return false
 		}
@@ -75,7 +76,7 @@ func eventually(holds func() bool) bool {
 
 // startPostgres starts a server that does not sync. The tests kill only processes, which loses no written data.
 func startPostgres(settings ...string) *localcluster.Postgres {
-	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), testkit.Patience)
 	defer cancel()
 	settings = append(settings, "max_prepared_transactions=20", "fsync=off", "autovacuum=off", "jit=off")
 	return must(localcluster.StartPostgres(ctx, settings...))
@@ -143,7 +144,8 @@ var made atomic.Int64
 // newName returns a name that no other test has.
 func newName() string { return fmt.Sprint("d", made.Add(1)) }
 
-// newDatabase creates a database with the table "done". The table has no unique key, so duplicate work shows.
+// newDatabase creates a database with the table "done". The table has no unique key, so duplicate work shows. For
+// MariaDB, it skips the test in the fast form.
 func newDatabase(t testing.TB, driver string) database {
 	name := newName()
 	s := source{driver, filepath.Join(t.TempDir(), name) +
@@ -155,6 +157,7 @@ func newDatabase(t testing.TB, driver string) database {
 		cluster.NeedSetup(t, "/usr/lib/postgresql")
 		server, s.DSN = postgres().URL, strings.Replace(postgres().URL, "/postgres?", "/"+name+"?", 1)
 	case "mysql":
+		testkit.LongOnly(t)
 		cluster.NeedSetup(t, mariadbd)
 		server, s.DSN = mariadb(), mariadb()+name
 	}
@@ -187,6 +190,9 @@ func (db database) count(from string) (n int) {
 	return n
 }
 
+// patient keeps a client from failing over just because its only node is slow.
+var patient = oncemq.Failover{Silence: testkit.Patience}
+
 // broker is a node with one client.
 type broker struct {
 	*oncetest.Cluster
@@ -198,7 +204,7 @@ type broker struct {
 func newBroker(t testing.TB) *broker {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	b := &broker{Cluster: oncetest.New(t, 1), ctx: ctx}
-	b.client = must(oncemq.Dial(ctx, b.URLs(), nil))
+	b.client = must(oncemq.Dial(ctx, b.URLs(), &oncemq.Config{Failover: patient}))
 	t.Cleanup(func() { b.client.Close(ctx); cancel() })
 	b.session = must(b.client.OpenSession(ctx, nil))
 	return b
@@ -239,7 +245,8 @@ func on(t *testing.T, test func(t *testing.T, b *broker, db database), drivers .
 	for _, driver := range drivers {
 		t.Run(driver, func(t *testing.T) {
 			t.Parallel()
-			test(t, newBroker(t), newDatabase(t, driver))
+			db := newDatabase(t, driver)
+			test(t, newBroker(t), db)
 		})
 	}
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/oncesql"
 )
 
@@ -108,7 +109,7 @@ func (p *program) open(s source) *sql.DB {
 
 func start(ctx context.Context, o programConfig) *program {
 	p := &program{programConfig: o}
-	p.client = must(oncemq.Dial(ctx, o.URLs, &oncemq.Config{DialContext: p.dial}))
+	p.client = must(oncemq.Dial(ctx, o.URLs, &oncemq.Config{DialContext: p.dial, Failover: patient}))
 	// so that no delivery stays reserved for a killed run
 	p.session = must(p.client.OpenSession(ctx, &oncemq.SessionOptions{OnFailover: oncemq.Rollback}))
 	p.in = must(p.session.NewReceiver(ctx, "in", &oncemq.ReceiverOptions{Prefetch: 1}))
@@ -281,5 +282,9 @@ func TestLastResourceAtEveryStep(t *testing.T) {
 
 func TestXAAtEveryStep(t *testing.T) {
 	t.Parallel()
-	everyStep(t, newBroker(t), "xa", newDatabase(t, "pgx"), newDatabase(t, "mysql"))
+	dbs := []database{newDatabase(t, "pgx")}
+	if testkit.Long() {
+		dbs = append(dbs, newDatabase(t, "mysql"))
+	}
+	everyStep(t, newBroker(t), "xa", dbs...)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/oncesql"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
@@ -69,6 +70,7 @@ func wantXARefusal(t *testing.T, b *broker, db database) {
 const galeraProvider = "/usr/lib/galera/libgalera_smm.so"
 
 func TestGaleraIsRefusedWhereLocksMatter(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	cluster.NeedSetup(t, galeraProvider)
 	addrs := must(localcluster.FreeAddrs(2))
@@ -95,6 +97,7 @@ func TestGaleraIsRefusedWhereLocksMatter(t *testing.T) {
 }
 
 func TestMariaDBReplicasAreRefused(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	b, db := newBroker(t), ownMariaDB(t, "--server-id=2")
 	enableUsers(t, db)
@@ -199,6 +202,7 @@ func TestLastResourceWithTheWrongUserLosesNothing(t *testing.T) {
 
 // MariaDB's INSERT IGNORE must not turn a lock wait timeout into "the row exists".
 func TestRecoverDecidesNothingAfterALockTimeout(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	b, db := newBroker(t), newDatabase(t, "mysql")
 	r := &oncesql.LastResource{Client: b.client, DB: db.reopen(t, db.DSN+"?innodb_lock_wait_timeout=0").DB, Name: "n"}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/oncesql"
 )
 
@@ -25,7 +26,7 @@ func TestRecoveryIsSafeBesideRunningTransactions(t *testing.T) {
 		check(p.last.CreateTable(b.ctx))
 		done, committed := make(chan bool, 1), 0
 		go func() {
-			for range 100 {
+			for range testkit.ByForm(30, 100) {
 				b.send("in", &oncemq.Message{})
 				if err := p.handle(b.ctx, must(p.in.Receive(b.ctx))); err == nil {
 					committed++
