@@ -21,7 +21,10 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/leaktest"
 )
 
-func TestMain(m *testing.M) { leaktest.Main(m) }
+func TestMain(m *testing.M) {
+	keyIterations = 4096 // the fewest that are allowed, because the race detector makes hashing slow
+	leaktest.Main(m)
+}
 
 // patient keeps a client from leaving a node that is merely slow.
 var patient = oncemq.Failover{Silence: testkit.Patience, ConnectTimeout: testkit.Patience}

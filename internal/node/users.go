@@ -92,6 +92,9 @@ func (u *users) PutUser(
 	return u.request(ctx, what, c.Name, c)
 }
 
+// keyIterations is the number of PBKDF2 rounds for new keys. Only tests change it.
+var keyIterations = auth.Iterations
+
 // newKeys derives the stored keys of a password.
 func (u *users) newKeys(ctx context.Context, name string, s admin.Secret) (command.ScramKeys, error) {
 	var salt [16]byte
@@ -102,7 +105,7 @@ func (u *users) newKeys(ctx context.Context, name string, s admin.Secret) (comma
 		return command.ScramKeys{}, ctx.Err()
 	}
 	defer func() { <-u.deriving }()
-	keys, err := auth.NewKeys(*s.Password, salt, auth.Iterations)
+	keys, err := auth.NewKeys(*s.Password, salt, keyIterations)
 	if err == nil && s.Digest != nil && *s.Digest {
 		keys.Digest = auth.DigestKey(name, *s.Password)
 	}
