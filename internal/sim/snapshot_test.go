@@ -9,7 +9,9 @@ var snapshots = flag.Int("snapshots", 60, "how many seeds the checkpoint test ru
 
 // The logs are so short that a node needs a checkpoint after any brief absence. All guarantees must still hold.
 func TestGuaranteesHoldWhenNodesNeedCheckpoints(t *testing.T) {
-	run := func(seed uint64) *Result { return Run(Config{Seed: seed, Nodes: 3, Retain: 600, Liveness: seed%3 == 0}) }
+	run := func(seed uint64) *Result {
+		return Run(Config{Seed: seed, Nodes: 3, Retain: 600, Liveness: seed%3 == 0})
+	}
 	runSeeds(t, firstSeeds(*snapshots), run,
 		"checkpoint", "checkpoint installed", "crash before a checkpoint was installed", "checkpoint gone")
 }

@@ -7,8 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 	"go.etcd.io/raft/v3"
+
+	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
 // Nodes must elect a leader even if a sync takes longer than the initial pause between two campaigns.
