@@ -16,8 +16,11 @@ root=$(git rev-parse --show-toplevel)
 rules=$root/test/release/lint
 cache=$root/.cache
 status=0
-# Cached findings hold absolute paths, so a cache shared with another checkout would name files that are gone.
-export GOLANGCI_LINT_CACHE=$cache/golangci
+# golangci-lint needs minutes without its cache, and the cached findings hold absolute paths. So that a new checkout can
+# use that cache, the Go code of every checkout is linted in the same folder.
+shared=${XDG_CACHE_HOME:-$HOME/.cache}/oncemq/lint
+copy=$shared/src
+export GOLANGCI_LINT_CACHE=$shared/cache
 
 dirs=()
 for dir in "${@:-$root}"; do
@@ -49,16 +52,30 @@ module_of() {
   echo "$dir"
 }
 
-# golangci runs golangci-lint in the module directory $1.
-golangci() {
-  check env -C "$1" "$cache/bin/golangci-lint" run --allow-parallel-runners --show-stats=false "${@:2}"
+# copy_checkout replaces the copy by this checkout's files, and locks it until the script ends.
+copy_checkout() {
+  mkdir -p "$shared"
+  exec 9>"$shared/lock"
+  flock 9
+  rm -rf "$copy"
+  mkdir "$copy"
+  comm -23 <(git ls-files -co --exclude-standard | sort) <(git ls-files -d | sort) | tar -cT - | tar -xC "$copy"
+  echo "gitdir: $(git rev-parse --absolute-git-dir)" >"$copy/.git"
 }
 
-lint_new_go() { golangci "$1" --config "$rules/golangci-new.yml" --new-from-rev "$go_baseline" "${@:2}"; }
+# golangci runs golangci-lint in the copy of the module directory $1.
+golangci() {
+  check env -C "$copy/$1" "$cache/bin/golangci-lint" run --allow-parallel-runners --show-stats=false "${@:2}"
+}
+
+lint_new_go() {
+  golangci "$1" --config "$copy/test/release/lint/golangci-new.yml" --new-from-rev "$go_baseline" "${@:2}"
+}
 
 lint_go() {
   local dir module file tag
   local -A patterns=() tagged=()
+  copy_checkout
   for dir in "${dirs[@]}"; do
     [ "$(git ls-files -co --exclude-standard -- "$dir/*.go" | grep -vc /testdata/)" != 0 ] || continue
     module=$(module_of "$dir")
@@ -67,7 +84,7 @@ lint_go() {
   done
   for module in "${!patterns[@]}"; do
     read -ra packages <<<"${patterns[$module]}"
-    golangci "$module" --config "$root/.golangci.yml" "${packages[@]}"
+    golangci "$module" --config "$copy/.golangci.yml" "${packages[@]}"
     lint_new_go "$module" "${packages[@]}"
   done
 
