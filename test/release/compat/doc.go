@@ -5,5 +5,5 @@
 // same code, so there is no list of names to maintain. Names, types and defaults are compared;
 // help texts, error texts and result values are not.
 //
-// "make test-compat" installs the tools and runs the tests.
+// "make test-compat" installs the tools and runs the tests. Their fast form compares only with the last release.
 package compat

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 	"github.com/oncemq/oncemq/test/harness/oldversions"
 )
@@ -42,10 +43,16 @@ func (v version) binary(t *testing.T) string {
 	return cluster.Binary(t)
 }
 
+// releases returns the commits to compare with. The fast form takes only the last, which was itself compared with all
+// earlier ones.
+func releases() []string {
+	return testkit.ByForm(oldversions.Commits[len(oldversions.Commits)-1:], oldversions.Commits)
+}
+
 // eachRelease runs test once for each release, in parallel with other tests.
 func eachRelease(t *testing.T, test func(t *testing.T, release version)) {
 	t.Parallel()
-	for _, commit := range oldversions.Commits {
+	for _, commit := range releases() {
 		t.Run(commit, func(t *testing.T) {
 			t.Parallel()
 			test(t, version(commit))
@@ -85,7 +92,7 @@ func requireKept(t *testing.T, release version, before, now surface) {
 // requireOnlyAdditions reads a surface from the working tree and from every release, and compares them.
 func requireOnlyAdditions(t *testing.T, read func(*testing.T, version) surface) {
 	now := read(t, today)
-	for _, commit := range oldversions.Commits {
+	for _, commit := range releases() {
 		requireKept(t, version(commit), read(t, version(commit)), now)
 	}
 }

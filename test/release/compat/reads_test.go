@@ -62,7 +62,7 @@ func TestTodaysReadCommandsWorkWithReleasedNodes(t *testing.T) {
 	if len(reads) < 40 {
 		t.Fatalf("too few: %v", reads)
 	}
-	for _, commit := range oldversions.Commits {
+	for _, commit := range releases() {
 		old := populatedNode(t, version(commit), client)
 		for _, command := range reads {
 			if out, _, err := old.try(command); err != nil {

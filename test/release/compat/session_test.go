@@ -24,7 +24,7 @@ func TestRunningNodeIsKept(t *testing.T) {
 	t.Parallel()
 	client := buildClient(t, version(oldversions.Commits[0]))
 	now := runSession(t, today, client)
-	for _, commit := range oldversions.Commits {
+	for _, commit := range releases() {
 		release := version(commit)
 		before := runSession(t, release, client)
 		for name, read := range map[string]func(*testing.T, string) surface{
