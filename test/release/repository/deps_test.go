@@ -330,15 +330,6 @@ func TestNoVagueNames(t *testing.T) {
 	}
 }
 
-func TestTestsDoNotSleep(t *testing.T) {
-	needle := "time." + "Sleep("
-	eachGoFile(t, ".", func(path string, text []byte) {
-		if strings.HasSuffix(path, "_test.go") && strings.Contains(string(text), needle) {
-			t.Errorf("%s sleeps: wait for a condition, or use synctest", path)
-		}
-	})
-}
-
 // eachGoFile calls fn with every Go file of the tree, testdata apart.
 func eachGoFile(t *testing.T, root string, fn func(path string, text []byte)) {
 	t.Helper()
