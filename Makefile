@@ -15,6 +15,7 @@ IMAGES  ?= 100000
 SKIP    ?=
 FOR     ?= 0
 MUTANT  ?=
+MUTANT_SHARE ?= 1/1
 CACHE   := .cache
 BIN     := $(CACHE)/bin
 LINT    := $(BIN)/golangci-lint
@@ -44,7 +45,7 @@ all: build
 GROUPS := Start here,Build and run,Parts of the check,Tests of one subject,Faults and random tests,Long checks,Benchmarks,Documentation,Release,Set-up
 
 help: ## Start here: list these targets
-	@awk -F '## ' -v groups='$(GROUPS)' '/^[a-z%-]+:.*## / { \
+	@awk -F '## ' -v groups='$(GROUPS)' '/^[a-z%\/-]+:.*## / { \
 			at = index($$2, ": "); group = substr($$2, 1, at - 1); sub(/:.*/, "", $$1); \
 			text[group] = text[group] sprintf("  %-24s %s\n", $$1, substr($$2, at + 2)) } \
 		END { n = split(groups, order, ","); for (i = 1; i <= n; i++) printf "%s\n%s\n", order[i], text[order[i]] }' \
@@ -100,8 +101,8 @@ examples/spring/target/ready: test/harness/jms/target/ready examples/spring/pom.
 	touch $@
 
 test-model: ## Faults and random tests: run 20,000 histories against the reference model, and 10,000 of user isolation
-	$(GO) test ./internal/broker/state/reference -count=1 -timeout 0 -model.seed=$(SEED) -model.seeds=20000
-	$(GO) test ./internal/admin ./internal/protocol/*/frontend -count=1 -timeout 0 -run StayWithinTheirGrants -isolation.seed=$(SEED) -isolation.seeds=10000
+	$(LONG) $(GO) test ./internal/broker/state/reference -count=1 -timeout 0 -model.seed=$(SEED) -model.seeds=20000
+	$(LONG) $(GO) test ./internal/admin ./internal/protocol/*/frontend -count=1 -timeout 0 -run StayWithinTheirGrants -isolation.seed=$(SEED) -isolation.seeds=10000
 
 test-faults: ## Faults and random tests: run every fault scenario on real processes, disks and sockets; most need root
 	cd test && ONCEMQ_LONG=1 ONCEMQ_SOAK_MINUTES=1 $(GO) test -v -count=1 -parallel 1 -timeout 90m ./guarantees/faults
@@ -136,13 +137,19 @@ test-mutants-short: ## Faults and random tests: check the mutants of the scripte
 	$(GO) test -tags mutants ./internal/sim -run 'TestScenariosFind' -count=1
 	cd test && $(GO) test -tags mutants ./guarantees/sim -run 'TestMutants$$' -count=1 -v -budget 500 -mutant $(SOME_MUTANTS)
 
-test-mutants: ## Faults and random tests: check that the tests find each deliberate bug within BUDGET seeds
+test-mutants: test-mutants-scripted test-mutants-seeds ## Faults and random tests: check that the tests find each deliberate bug within BUDGET seeds
+
+test-mutants-scripted: export ONCEMQ_LONG := 1
+test-mutants-scripted:
 	$(GO) test -tags mutants ./internal/sim/... -run 'TestScenariosFind|TestFormingFindsMutants|TestStandbyFindsMutants|TestBridgeSimulationFinds' -count=1
 	$(GO) test -tags mutants ./internal/cluster/replica -run 'TestMembersFindMutants|TestSmallDiskTestFindsMissingHeadroom' -count=1
 	$(GO) test -tags mutants ./internal/storage/repair -run 'TestRepairTestsFindMutants' -count=1
 	$(GO) test -tags mutants ./internal/storage/kv -run 'TestValueFileTestsFindMutants' -count=1
 	$(GO) test -tags mutants ./internal/storage/datadir -run 'TestCrashImagesFind' -count=1 -timeout 0 -v
-	cd test && $(GO) test -tags mutants ./guarantees/sim -run 'TestMutants$$' -count=1 -timeout 0 -v -budget $(BUDGET) -mutant '$(MUTANT)'
+
+test-mutants-seeds:
+	cd test && $(GO) test -tags mutants ./guarantees/sim -run 'TestMutants$$' -count=1 -timeout 0 -v -budget $(BUDGET) \
+		-mutant '$(MUTANT)' -share $(MUTANT_SHARE)
 
 VERSION ?=
 LOGS    := $(CURDIR)/$(CACHE)/replay
@@ -153,7 +160,7 @@ AMD     := $(if $(filter x86_64 amd64,$(shell uname -m)),,-exec "qemu-x86_64-sta
 record-replay-logs: ## Release: record the two replay logs of release VERSION
 	@test -n "$(VERSION)" || { echo "make record-replay-logs VERSION=v0.6.0"; exit 2; }
 	@test ! -e internal/broker/state/testdata/logs/$(VERSION).log.gz || { echo "$(VERSION) is recorded already"; exit 2; }
-	$(GO) test ./internal/broker/state -skip TestReleasedLogs -count=1 -record testdata/logs/$(VERSION).log.gz -scenarios testdata/logs/$(VERSION)-scenarios.log.gz
+	ONCEMQ_LONG=1 $(GO) test ./internal/broker/state -skip TestReleasedLogs -count=1 -timeout 0 -record testdata/logs/$(VERSION).log.gz -scenarios testdata/logs/$(VERSION)-scenarios.log.gz
 
 record-fixtures: ## Release: write the data fixtures of release VERSION with the binary of its COMMIT
 	@test -n "$(VERSION)" -a -n "$(COMMIT)" || { echo "make record-fixtures VERSION=v0.6.0 COMMIT=abc1234"; exit 2; }

@@ -1,24 +1,27 @@
 # The fast form of the tests, and the rest of .ci/run. The top-level Makefile includes this file.
 
 # This program shows the progress, and ends with a summary. Give its "test" each flag as -NAME=VALUE.
-REPORT := $(CURDIR)/$(BIN)/report
-TEST   := $(REPORT) test -count=1 -timeout=30m
+REPORT := $(BIN)/report
+TEST   := $(CURDIR)/$(REPORT) test -count=1 -timeout=30m $(TEST_FLAGS)
 # The tag "mangle" overwrites each buffer of frames when it is released, which exposes a forgotten copy.
 RACE   := CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(TEST) -race -tags=mangle
 AS_ROOT := $(filter 0,$(shell id -u))
 
 $(REPORT): $(wildcard test/harness/report/*.go)
-	@$(GO) -C test build -o $@ ./harness/report
+	@$(GO) -C test build -o $(CURDIR)/$@ ./harness/report
 
 # These packages start no goroutines, so the race detector would only slow their own tests down. It sees them where
 # goroutines drive them: in the tests of server, replica, node and the client.
 STEPS := /internal/(broker|client|cluster/backup|gateway|message|protocol|sim)(/.*)?$$
-# The same goes for these seeded tests, which drive a replica or a store from one goroutine. "make long" runs them
-# with the race detector too.
-SEEDED_TESTS := TestSmallDiskAlwaysAcceptsSendsAgain TestMembersUnderCrashes TestCrashImages TestCrashWhileInstalling \
-	TestCrashWhileInstallingAConfirmedCheckpoint TestCrashWhileRepairing TestInspectFindsFlips
+# The fast form also runs these packages and tests without it, because they drive a store or a replica from one
+# goroutine, many times over. "make long" runs them with the race detector too.
+STORES       := /internal/storage/(datadir|repair|wal)$$
+SEEDED_TESTS := TestSmallDiskAlwaysAcceptsSendsAgain TestMembersUnderCrashes TestNodeRecoversFromAnyCorruption \
+	TestRecoverWithoutLeader TestBodiesAreWrittenOnce TestStepperIsDeterministic \
+	TestSchedulerKeepsEachConnectionsOrderAndAnswersEveryBody TestScrubState TestDeletedRangesFreeTheDisk \
+	TestRunsMatchTheModel
 SEEDED       := '^($(subst $() ,|,$(SEEDED_TESTS)))$$'
-SEEDED_WHERE := ./internal/cluster/replica ./internal/storage/datadir ./internal/storage/repair
+SEEDED_WHERE := ./internal/cluster/replica ./internal/storage/kv
 # These packages inject faults or wait for time-outs. Whole clusters still run in oncetest's tests.
 SLOW := /internal/(sim(/.*)?|cluster/replica|node|server|storage/datadir)$$
 
@@ -69,9 +72,10 @@ test-steps: $(REPORT)
 	$(TEST) -p=1 -tags=mangle $(call packages,$(STEPS))
 
 test-race: $(REPORT)
-	$(RACE) -p=2 -skip=$(SEEDED) $(call packages-but,$(STEPS))
+	$(RACE) -p=2 -skip=$(SEEDED) $(call packages-but,$(STEPS)|$(STORES))
 
 test-without-race: $(REPORT)
+	$(TEST) -p=1 $(call packages,$(STORES))
 	$(TEST) -p=1 -run=$(SEEDED) $(SEEDED_WHERE)
 	$(TEST) -run=TestBudget ./internal/node # the race detector allocates
 
@@ -81,3 +85,27 @@ test-invariants: $(REPORT) ## Parts of the check: test the packages that read fr
 
 check: lint test-unit ## Parts of the check: before a pull request: lint, test-unit and 10 s of each fuzz target
 	$(MAKE) fuzz SECONDS=10
+
+test-busy: ## Parts of the check: run "make test" beside four busy loops, to find tests that depend on the machine's speed
+	@for loop in 1 2 3 4; do sh -c 'while :; do :; done' & loops="$$loops $$!"; done; \
+		trap 'kill $$loops' EXIT; trap 'exit 1' INT TERM; $(MAKE) test
+
+# What .ci/run checks after "make test", in two lanes. The parts of the first share tools, so they take turns.
+test-beyond: beyond-release beyond-product
+beyond-release: $(REPORT)
+	@$(call each,lint test-compat-last test-package-short docs check-vulnerabilities)
+beyond-product: $(REPORT)
+	@$(call each,test-demo test-seeds-short test-mutants-short test-nextlevel)
+
+# "each" makes all targets of a list, also after one has failed.
+each = failed=0; for target in $(1); do $(REPORT) make $$target || failed=1; done; exit $$failed
+
+test-package-short: test-packaging test-deb
+
+test-seeds-short:
+	$(MAKE) sim SEEDS=1000 SEED=1
+
+# Exit code 2 says that the demo has found losses or duplicates.
+test-demo: build ## Parts of the check: run a short demo, and one with safety off, which must find losses or duplicates
+	bin/oncemq demo --duration 20s --seed 1 --json
+	bin/oncemq demo --duration 20s --seed 7 --safety off --json; test $$? = 2

@@ -1,95 +1,144 @@
-# The long forms of the checks, in parts that are each meant to take under an hour on two cores. Most need root.
-# The top-level Makefile includes this file.
-LONG_PARTS := long-sim-1 long-sim-2 long-sim-3 long-sim-4 long-model long-mutants long-storage long-failover \
-	long-clients long-workers long-database long-examples long-faults long-disk-faults long-soak long-differential-artemis \
-	long-differential-openmq long-bridges long-forwarding long-fuzz long-platforms long-bench-peers \
-	long-bench-distance long-bench-own long-operators long-python long-activemq long-activemq-cuts \
-	long-differential-activemq
+# The long forms of the checks, in parts of at most 20 minutes on two idle cores. Most need root.
+# The top-level Makefile includes this file, and the nightly CI job runs each part on a machine of its own.
 
-LONG_TEST := cd test && ONCEMQ_SETUP=1 ONCEMQ_LONG=1 $(GO) test -count=1 -p 1 -parallel 1 -timeout 0
-# These patterns each split one package's tests into two parts.
-EXAMPLE_TESTS := 'Example|StockClients'
-CLASSIC_TESTS := 'ActiveMQsOwnTests|SpringBootWithItsPool'
-DISK_FAULTS   := 'Disk|Sync|PowerLoss|Repair|Scrub|Corrupt|Backups'
+# numbered lists the parts NAME-1 to NAME-COUNT.
+numbered = $(addprefix $(1)-,$(shell seq $(2)))
 
-long: setup ## Long checks: run all the parts below, one after the other; takes many hours and needs root
-	$(MAKE) -j1 $(LONG_PARTS) SEED=$(SEED)
+# These packages under test/ need several parts, each of which takes every nth of their tests.
+SHARES_guarantees/database   := 4
+SHARES_guarantees/faults     := 8
+SHARES_operations/deployment := 3
+SHARES_operations/bridge     := 3
+SHARES_clients/activemq      := 3
 
-# A seed takes about 0.1 s of CPU time.
-long-sim-%: ## Long checks: simulate the 1st, 2nd, 3rd or 4th range of 50,000 seeds from SEED on
-	$(MAKE) sim SEEDS=50000 SEED=$$(($(SEED) + ($* - 1) * 50000))
+# Every package of tests has a part, or several, such as long/clients/qpid and long/guarantees/faults/1.
+# The two exceptions have their own set-up, in test-prometheus and test-kubernetes.
+TEST_PACKAGES := $(sort $(patsubst test/%/,%,$(dir $(wildcard test/*/*/*_test.go))))
+TEST_PACKAGES := $(filter-out operations/monitoring operations/kubernetes,$(TEST_PACKAGES))
+parts-of       = $(foreach p,$(1),$(if $(SHARES_$(p)),$(addprefix long/$(p)/,$(shell seq $(SHARES_$(p)))),long/$(p)))
 
-long-model: test-model ## Long checks: test-model, and every pattern of one-way link failures
+LONG_BENCH = $(addprefix long-bench-,peers failover clients tls distance distance-jms storage overload curves backlog \
+	cliffs round-trips memory)
+LONG_PARTS = long-steps long-race $(call parts-of,$(TEST_PACKAGES)) \
+	$(call numbered,long-sim,8) long-model long-links long-operators long-sim-bridges long-sim-standby \
+	long-mutants-scripted $(call numbered,long-mutants,3) \
+	test-crash-images test-small-disk long-seeded-race long-soak-faults test-power-loss long-forwarding \
+	$(addprefix long-differential-,artemis openmq activemq) $(call numbered,long-fuzz,4) \
+	test-external test-keycloak test-samba test-stomp long-python \
+	test-cross test-replay test-prometheus test-appservers $(LONG_BENCH)
+
+long: setup $(REPORT) ## Start here: run the long forms of all checks; takes many hours, and needs root
+	@$(REPORT) run sh -c '$(call each,$(LONG_PARTS))'
+
+long-parts: ## Long checks: list the parts of "make long", which are targets of at most 20 minutes each
+	@printf '%s\n' $(LONG_PARTS)
+
+# The parts of one run share its seed.
+export SEED
+
+LONG      := ONCEMQ_SETUP=1 ONCEMQ_LONG=1
+LONG_TEST := cd test && $(LONG) $(GO) test -count=1 -p 1 -parallel 1 -timeout 0
+
+setup-long: setup setup-long-clients $(CACHE)/brokers/ready
+
+$(CACHE)/brokers/ready: test/operations/bridge/install.sh | build-jms
+	sh test/operations/bridge/install.sh $(@D)
+
+# share prints a pattern for the $(2)th share of the tests of package $(1).
+share = $$($(GO) test -list '^Test' ./$(1) | grep '^Test' | awk 'NR % $(SHARES_$(1)) == $(2) - 1' | paste -sd '|')
+
+long/%: setup-long $(REPORT) ## Long checks: the long form of one package under test/, or of its nth share, as in long/clients/qpid
+	cd test && $(LONG) $(CURDIR)/$(REPORT) test -count=1 -parallel=1 -timeout=0 \
+		$(if $(SHARES_$(*D)),./$(*D) -run="^($(call share,$(*D),$(*F)))$$",./$*)
+
+long-steps: ## Long checks: the long form of the product's packages that start no goroutines
+	$(LONG) $(MAKE) test-steps test-without-race
+
+long-race: setup-postgres ## Long checks: the long form of its other packages, with the race detector
+	$(LONG) $(MAKE) test-race
+
+# These runs stop by the clock, and print how to go on.
+LONG_TIME := 17m
+
+long-sim-%: ## Long checks: simulate seeds for 17 minutes, from the nth range of 50,000 after SEED
+	$(MAKE) sim SEEDS=50000 SEED=$$(($(SEED) + ($* - 1) * 50000)) FOR=$(LONG_TIME)
+
+long-differential-%: ## Long checks: test-differential for 17 minutes, against artemis, openmq or activemq
+	$(MAKE) test-differential BROKER=$* FOR=$(LONG_TIME)
+
+long-model: test-model ## Long checks: test-model
+
+long-links: ## Long checks: simulate every pattern of one-way link failures
 	$(GO) test ./internal/sim -run TestClientsWorkAgainWhateverLinksFailOneWay -all-patterns -count=1 -timeout 0
 
 long-operators: ## Long checks: 20,000 seeds of a cluster under a random operator, from SEED on
 	$(GO) test ./internal/sim/operators -count=1 -timeout 0 -seeds 20000 -seed $(SEED)
 
-long-mutants: test-mutants ## Long checks: test-mutants
+long-sim-bridges: ## Long checks: 3,000 seeds of a bridge between simulated clusters
+	$(LONG) $(GO) test ./internal/sim -run 'TestBridgeMoves|TestEveryBridge' -count=1 -timeout 0 \
+		-bridge.stride 1 -bridge.seeds 3000 -bridge.seed $(SEED)
 
-long-storage: test-crash-images test-small-disk ## Long checks: crash images, small disks, and the seeded storage tests with the race detector
-	$(GO) test -race -count=1 -timeout 0 -run $(SEEDED) $(SEEDED_WHERE)
+long-sim-standby: ## Long checks: 1,000 seeds with a standby site
+	cd test && $(GO) test -count=1 -timeout 0 -run 'TestSeeds$$' ./guarantees/sim -standby -seeds 1000
 
-long-failover: setup-tests test-standby ## Long checks: commit outcomes, failovers, membership changes and upgrades
-	$(LONG_TEST) ./guarantees/delivery ./clients/qpid ./operations/deployment ./harness/cluster
+long-mutants-%: ## Long checks: check that seeds find the 1st, 2nd or 3rd third of the mutants
+	$(MAKE) test-mutants-seeds MUTANT_SHARE=$*/3
 
-long-clients: setup-tests test-external ## Long checks: every release of the stock clients, the suites, XA, the admin API and the console
-	$(LONG_TEST) -skip $(CLASSIC_TESTS) $$($(GO) list ./clients/... | grep -v /activemq) ./clients/interop ./guarantees/xa ./operations/admin ./operations/console
+long-mutants-scripted: test-mutants-scripted
 
-long-activemq: setup-long-clients ## Long checks: ActiveMQ Classic's own test classes, and Spring Boot with its client under kills
-	$(LONG_TEST) -v -parallel 8 -run $(CLASSIC_TESTS) ./clients/activemq
+long-seeded-race: $(REPORT) ## Long checks: the storage tests that "make test" runs without the race detector, with it
+	$(RACE) $(call packages,$(STORES))
+	$(RACE) -run=$(SEEDED) $(SEEDED_WHERE)
+
+long-soak-faults: setup-tools
+	$(MAKE) test-soak MINUTES=17
+
+long-forwarding: ## Long checks: 10,000 random messages through random chains of routes, moves, bridges and exports
+	$(LONG_TEST) ./guarantees/forwarding -forward.chains 10000 -forward.seed $(SEED)
+
+long-fuzz-%: ## Long checks: run the 1st, 2nd, 3rd or 4th quarter of the fuzz targets for a minute each
+	SHARE=$*/4 $(MAKE) fuzz SECONDS=60
+
+compare-part = $(MAKE) compare COMPARE="-out $(CACHE)/benchmarks -parts $(1)"
+
+long-bench-%: ## Long checks: one part of "make compare", into .cache/benchmarks.md
+	$(call compare-part,$*)
+
+long-bench-peers:
+	$(call compare-part,peers)
+
+long-bench-distance:
+	$(call compare-part,distance)
+
+long-bench-round-trips: bench-round-trips
+
+long-bench-memory:
+	$(LONG_TEST) ./bench/commands -run '^$$' -bench PeakMemory -benchtime 1x
+
+test-workers: setup-tests ## Tests of one subject: run every worker scenario with every client, in its long form
+	$(LONG_TEST) -v ./guarantees/workers
 
 bench-activemq: setup-clients ## Benchmarks: commit rates of one and of three nodes, beside ActiveMQ Classic with a synced KahaDB
 	$(LONG_TEST) ./clients/activemq -v -run '^$$' -bench . -benchtime 1x -speed.nodes 1
 	$(LONG_TEST) ./clients/activemq -v -run '^$$' -bench . -benchtime 1x -speed.nodes 3
 
-long-activemq-cuts: setup-clients ## Long checks: ActiveMQ's clients under cuts and kills, beside the real Classic broker
-	$(LONG_TEST) -v ./clients/activemq
+bench-bridges: setup-long ## Benchmarks: the rates of bridges
+	$(LONG_TEST) ./operations/bridge -v -run '^$$' -bench . -benchtime 1x
 
-test-workers: setup-tests ## Tests of one subject: run every worker scenario with every client, in its long form
-	$(LONG_TEST) -v ./guarantees/workers
-
-long-workers: test-workers ## Long checks: test-workers, and the Python package's own tests
-	$(LONG_TEST) -v ./clients/python
-
-long-database: setup-tests ## Long checks: oncesql, JTA and the demo's ledger, under kills
-	$(LONG_TEST) -skip $(EXAMPLE_TESTS) ./guarantees/database
-
-long-examples: setup-tests ## Long checks: the examples that use a database, under kills
-	$(LONG_TEST) -run $(EXAMPLE_TESTS) ./guarantees/database
-
-long-faults: setup-tools ## Long checks: the fault scenarios for processes, networks and overload
-	$(LONG_TEST) -skip $(DISK_FAULTS) ./guarantees/faults
-
-long-disk-faults: setup-tools ## Long checks: the fault scenarios for disks, corruption and backups
-	$(LONG_TEST) -run $(DISK_FAULTS) ./guarantees/faults
-
-long-soak: setup-tools test-soak test-power-loss ## Long checks: test-soak and test-power-loss
-
-# 5,000 programs take about 50 minutes for each broker.
-long-differential-%: ## Long checks: test-differential against artemis, openmq or activemq
-	$(MAKE) test-differential BROKER=$* SEED=$(SEED)
-
-$(CACHE)/brokers/ready: test/operations/bridge/install.sh | build-jms
-	sh test/operations/bridge/install.sh $(@D)
-
-long-bridges: setup-tests $(CACHE)/brokers/ready ## Long checks: bridges in the simulator, under kills, with other brokers, and their speed
-	$(GO) test ./internal/sim -run 'TestBridgeMoves|TestEveryBridge' -count=1 -timeout 0 -bridge.stride 1 -bridge.seeds 3000 -bridge.seed $(SEED)
-	$(LONG_TEST) -v -bench . -benchtime 1x ./operations/bridge
-
-long-forwarding: ## Long checks: 10,000 random messages through random chains of routes, moves, bridges and exports
-	$(LONG_TEST) ./guarantees/forwarding -forward.chains 10000 -forward.seed $(SEED)
-
-long-fuzz: fuzz ## Long checks: fuzz
-
-long-platforms: test-replay test-prometheus test-appservers ## Long checks: test-replay, test-prometheus and test-appservers
-
-long-bench-peers: ## Long checks: the benchmarks against other brokers, into .cache/benchmarks.md
-	$(MAKE) compare COMPARE="-out $(CACHE)/benchmarks -parts peers,failover,clients,steady"
-
-long-bench-distance: bench-round-trips ## Long checks: bench-round-trips, and the benchmarks with a delay between nodes, into the same page
-	$(MAKE) compare COMPARE="-out $(CACHE)/benchmarks -parts distance,distance-jms"
-
-long-bench-own: ## Long checks: the other benchmarks, into the same page
-	$(MAKE) compare COMPARE="-out $(CACHE)/benchmarks -parts storage,overload,curves,backlog,cliffs"
-	$(LONG_TEST) ./bench/commands -run '^$$' -bench PeakMemory -benchtime 1x
+# These run all the parts on one subject.
+long-activemq: $(call parts-of,clients/activemq)
+long-activemq-cuts: long-activemq
+long-bench-own: $(addprefix long-bench-,storage overload curves backlog cliffs memory)
+long-bridges: long-sim-bridges $(call parts-of,operations/bridge) bench-bridges
+long-clients: test-external test-keycloak test-samba test-stomp $(call parts-of,$(filter clients/%,$(TEST_PACKAGES)))
+long-database: $(call parts-of,guarantees/database)
+long-examples: long-database
+long-failover: long-sim-standby $(call parts-of,guarantees/delivery clients/qpid operations/deployment operations/upgrade)
+long-faults: $(call parts-of,guarantees/faults)
+long-disk-faults: long-faults
+long-fuzz: fuzz
+long-mutants: test-mutants
+long-platforms: test-cross test-replay test-prometheus test-appservers
+long-soak: setup-tools test-soak test-power-loss
+long-storage: test-crash-images test-small-disk long-seeded-race
+long-workers: $(call parts-of,guarantees/workers clients/python)

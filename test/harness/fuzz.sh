@@ -2,6 +2,7 @@
 # Runs every fuzz target of the module for $1 seconds, and lists the results at the end.
 # Exits with 1 if a target fails; Go saves the failing input in testdata/fuzz.
 # ONLY=text selects the packages whose path contains that text. PARALLEL=n sets the number of workers.
+# SHARE=k/n selects the kth of every n targets.
 set -u
 seconds=${1:-60}
 go=${GO:-go}
@@ -9,6 +10,8 @@ out=$(mktemp)
 trap 'rm -f "$out"' EXIT
 failed=0
 list=""
+share=${SHARE:-1/1}
+seen=0
 
 # "clean DIR TARGET" succeeds if the fuzzer finds no failing input. Go's fuzzer sometimes fails with only
 # "context deadline exceeded", if a worker is busy when the time runs out (golang.org/issue/48591).
@@ -25,6 +28,8 @@ for file in $(grep -rl --include='*_test.go' '^func Fuzz' . | grep -v '^./test/'
 	dir=$(dirname "$file")
 	case $dir in *${ONLY:-}*) ;; *) continue ;; esac
 	for target in $(sed -n 's/^func \(Fuzz[A-Za-z0-9_]*\)(.*/\1/p' "$file"); do
+		seen=$((seen + 1))
+		[ $((seen % ${share#*/} + 1)) = "${share%/*}" ] || continue
 		echo "== $dir $target for $seconds s"
 		if clean "$dir" "$target"; then
 			list="$list

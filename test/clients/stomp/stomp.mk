@@ -22,5 +22,3 @@ $(STOMP)/artemis/ready: | build-jms
 
 test-stomp: $(STOMP)/ready $(STOMP)/artemis/ready setup-clients ## Tests of one subject: run the STOMP clients and Spring's broker relay, and compare with the real Artemis
 	cd test && ONCEMQ_SETUP=1 ONCEMQ_LONG=1 ONCEMQ_ARTEMIS=$(abspath $(STOMP)/artemis) $(GO) test -v -count=1 ./clients/stomp
-
-long-clients: test-stomp

@@ -20,6 +20,7 @@ import (
 var (
 	budget = flag.Int("budget", 2000, "how many seeds a mutant may survive in TestMutants")
 	only   = flag.String("mutant", "", "the only mutants of TestMutants, with commas")
+	share  = flag.String("share", "1/1", "K/N makes TestMutants take the Kth of every N mutants")
 )
 
 // TestMutants checks that the simulator finds every mutant within a budget of seeds, and that the first seeds
@@ -27,14 +28,18 @@ var (
 func TestMutants(t *testing.T) {
 	defer mutant.Set("")
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // the runs are small and many
+	var nth, shares int
+	if _, err := fmt.Sscanf(*share, "%d/%d", &nth, &shares); err != nil || nth < 1 || nth > shares {
+		t.Fatalf("-share %s is not K/N with K from 1 to N", *share)
+	}
 	began := time.Now()
 	if at, what, found := hunt(*budget / 10); found {
 		t.Fatalf("seed %d fails without any mutant: %s", at, what)
 	}
 	fmt.Printf(row, "mutant", "rule", "seeds", "s", "caught by") // t.Log would print only at the end
 	worlds, count := *budget/10, 0
-	for _, m := range mutant.All() {
-		if *only != "" && !slices.Contains(strings.Split(*only, ","), string(m)) {
+	for i, m := range mutant.All() {
+		if i%shares != nth-1 || *only != "" && !slices.Contains(strings.Split(*only, ","), string(m)) {
 			continue
 		}
 		mutant.Set(m)

@@ -17,7 +17,7 @@ const shownLines = 200
 // runMake runs make with args, of which the first is a target, and keeps the output in a file named after it.
 func runMake(c *check, args []string) error {
 	command := "make " + strings.Join(args, " ")
-	name := args[0] + ".log"
+	name := strings.ReplaceAll(args[0], "/", "-") + ".log"
 	log, err := os.Create(c.path(name))
 	if err != nil {
 		return err

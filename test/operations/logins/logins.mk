@@ -30,5 +30,3 @@ test-logins: setup-tests ## Tests of one subject: every client through a long di
 
 bench-logins: setup-directory ## Benchmarks: time the failover of 5,000 clients with directory accounts
 	cd test && $(GO) test -run '^$$' -bench DirectoryFailover -benchtime 1x ./operations/logins
-
-long-clients: test-keycloak test-samba test-logins
