@@ -1,7 +1,6 @@
 package database
 
 import (
-	"fmt"
 	"os/exec"
 	"strings"
 	"testing"
@@ -28,17 +27,13 @@ func startTLSCluster(t *testing.T) (*cluster.Cluster, string) {
 		"?failover.nested.transport.trustStoreLocation=" + store + "&failover.nested.transport.trustStorePassword=changeit"
 }
 
-// Each round kills the three nodes, the application and PostgreSQL in turn, each during a batch of payments. The
-// fast form kills only PostgreSQL and the application's node, because Spring takes seconds to start.
+// Each round kills the three nodes, the application and PostgreSQL in turn, each during a batch of payments.
 func TestSpringExampleBooksEachPaymentOnce(t *testing.T) {
 	t.Parallel()
 	const target = "../../../examples/spring/target"
 	cluster.NeedSetup(t, target+"/ready")
 	server, db := ownPostgres(t)
 	c, uri := startTLSCluster(t)
-	if !testkit.Long() { // a failover from a node that is only slow would count as a payment's failure
-		uri += fmt.Sprint("&failover.nested.amqp.idleTimeout=", testkit.Patience.Milliseconds())
-	}
 	classes := target + "/classes:" + target + "/lib/*"
 	e := startExample(t, c, server, db,
 		[]string{"java", "-Xmx128m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", classes, "example.bank.Bank"},
@@ -47,7 +42,6 @@ func TestSpringExampleBooksEachPaymentOnce(t *testing.T) {
 	for _, n := range c.Nodes {
 		kills = append(kills, func() { restart(n) })
 	}
-	kills = testkit.ByForm(kills[1:3], kills)
 	rounds := testkit.ByForm(1, 20)
 	for range rounds {
 		for _, kill := range kills {
@@ -60,5 +54,7 @@ func TestSpringExampleBooksEachPaymentOnce(t *testing.T) {
 	e.outlastReadOnlyDatabase()
 	e.passPoison()
 	e.auditReceipts()
-	t.Logf("%d payments, each booked once with one receipt, through %d kills", e.sent, rounds*len(kills))
+	t.Logf("%d payments, each booked once with one receipt; "+
+		"kills: %d of nodes, %d of the application, %[3]d of PostgreSQL",
+		e.sent, 3*rounds, rounds)
 }

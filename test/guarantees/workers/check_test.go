@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // kinds returns the distinct kinds of the faults, which come before their colons.
@@ -52,6 +53,7 @@ func TestAuditFindsEachFault(t *testing.T) {
 
 // Plain Qpid JMS reports a rollback whenever it loses its connection during a commit.
 func TestFinalCheckFindsGuessedOutcomes(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	trusted := *qpidClient
 	trusted.guessesRollbacks = false

@@ -20,8 +20,8 @@ type client struct {
 	webSocket     bool
 	// ours marks this project's clients. They must learn every outcome, and keep the order across a failover.
 	ours bool
-	// brief limits the client to the basic scenarios unless ONCEMQ_LONG is set.
-	brief bool
+	// fastFrom is the lowest rank of the scenarios that the fast form runs with this client.
+	fastFrom rank
 	// guessesRollbacks means that a rollback counts as an unknown outcome in the scenarios that break connections.
 	guessesRollbacks bool
 	// guessesAfterOutage means the same, but only if the cluster loses its majority.
@@ -100,21 +100,21 @@ var (
 		},
 	}
 	pythonClient = &client{
-		name: "python", newRecognizer: newAMQP, ours: true,
+		name: "python", newRecognizer: newAMQP, ours: true, fastFrom: essential,
 		command:      func(t *testing.T) *exec.Cmd { return cluster.Python(t, "driver.py") },
 		lazyHandlers: []string{"generator", "asyncgenerator", "coroutine", "wrapped"},
 		lacks:        reasons{cancellation: noCancellation},
 		reports:      map[string]string{"failure": "Traceback"},
 	}
 	asyncioClient = &client{
-		name: "asyncio", newRecognizer: newAMQP, ours: true, brief: true,
+		name: "asyncio", newRecognizer: newAMQP, ours: true, fastFrom: universal,
 		command:      func(t *testing.T) *exec.Cmd { return cluster.Python(t, "driver_aio.py") },
 		lazyHandlers: []string{"generator", "asyncgenerator", "unawaited", "plain", "wrapped"},
 		lacks:        pythonClient.lacks,
 		reports:      pythonClient.reports,
 	}
 	stompjsClient = &client{
-		name: "stompjs", newRecognizer: newSTOMP, webSocket: true, ours: true,
+		name: "stompjs", newRecognizer: newSTOMP, webSocket: true, ours: true, fastFrom: essential,
 		command:      func(t *testing.T) *exec.Cmd { return stomp.Node(t, "driver.js") },
 		lazyHandlers: []string{"generator", "asyncgenerator", "wrapped"},
 		lacks: reasons{
@@ -125,8 +125,8 @@ var (
 		},
 	}
 	qpidClient = &client{
-		name: "qpid", command: stock(clients.Qpid), newRecognizer: newAMQP, brief: true, guessesRollbacks: true,
-		lacks: jmsLacks,
+		name: "qpid", command: stock(clients.Qpid), newRecognizer: newAMQP, fastFrom: universal,
+		guessesRollbacks: true, lacks: jmsLacks,
 	}
 )
 
@@ -135,17 +135,23 @@ var allClients = []*client{
 	pythonClient,
 	asyncioClient,
 	stompjsClient,
-	{name: "jms", command: layer("false"), newRecognizer: newAMQP, ours: true, lacks: jmsLacks},
-	{name: "listener", command: layer("true"), newRecognizer: newAMQP, ours: true, brief: true, lacks: jmsLacks},
+	{name: "jms", command: layer("false"), newRecognizer: newAMQP, ours: true, fastFrom: essential, lacks: jmsLacks},
+	{name: "listener", command: layer("true"), newRecognizer: newAMQP, ours: true, fastFrom: universal, lacks: jmsLacks},
 	qpidClient,
-	{name: "artemis", command: stock(clients.NewestArtemis), newRecognizer: newCore, brief: true, lacks: jmsLacks},
 	{
-		name: "hornetq", command: stock(clients.NewestHornetQ), newRecognizer: newCore, brief: true,
+		name: "artemis", command: stock(clients.NewestArtemis), newRecognizer: newCore, fastFrom: universal,
+		lacks: jmsLacks,
+	},
+	{
+		name: "hornetq", command: stock(clients.NewestHornetQ), newRecognizer: newCore, fastFrom: universal,
 		lacks: jmsLacks.and(reasons{leavesFrozenNodes: "HornetQ's client leaves its node only if a TCP connect fails."}),
 	},
-	{name: "openmq", command: stock(clients.NewestOpenMQ), newRecognizer: newOpenMQ, brief: true, lacks: jmsLacks},
 	{
-		name: "activemq", command: stock(clients.NewestActiveMQ), newRecognizer: newOpenWire, brief: true,
+		name: "openmq", command: stock(clients.NewestOpenMQ), newRecognizer: newOpenMQ, fastFrom: universal,
+		lacks: jmsLacks,
+	},
+	{
+		name: "activemq", command: stock(clients.NewestActiveMQ), newRecognizer: newOpenWire, fastFrom: universal,
 		redelivers: true, guessesAfterOutage: true, lacks: jmsLacks,
 	},
 }

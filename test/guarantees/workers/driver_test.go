@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
 // goDriverVariable, if it is in the environment, makes the test binary run as the driver of the Go client.
@@ -186,7 +187,7 @@ func (w *goWorker) perform(ctx context.Context, a *goAttempt, step string, args 
 	case "ping":
 		fmt.Println("pong", a.id)
 	case "block":
-		<-time.After(millis(args[0]))
+		cluster.Hold(millis(args[0]))
 	case "await-cancel":
 		<-ctx.Done()
 		return errors.New("gave up: " + ctx.Err().Error())

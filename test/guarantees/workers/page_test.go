@@ -42,7 +42,7 @@ func table() string {
 					notes = append(notes, reason)
 				}
 				fmt.Fprintf(&b, " (%d) |", slices.Index(notes, reason)+1)
-			case c.brief && !s.basic:
+			case !s.isFastFor(c):
 				b.WriteString(" long |")
 			default:
 				b.WriteString(" yes |")

@@ -35,8 +35,7 @@ func usesNameOnSecondTopic(r *run) {
 	r.cli("topic", "create", second)
 	w := r.start(subscription, "from="+second)
 	w.await("the worker attaches or is refused", func() bool {
-		q, _ := r.queue(second)
-		return w.stopped || q.Consumers > 0
+		return w.stopped || r.queue(second).Consumers > 0
 	})
 	if w.stopped {
 		w.wantRefusal("subscription")

@@ -3,6 +3,7 @@ package workers
 import (
 	"syscall"
 
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
@@ -66,12 +67,16 @@ func (r *run) restart(nodes ...*cluster.Node) {
 	}
 }
 
-// times returns a number of faults. The long form has fewer for stock clients, which take seconds for each failover.
-func (r *run) times(fast, full int) int {
-	if !r.client.ours {
-		full /= 4
+// times returns a number of faults. In the fast form, only the Go client meets more than one. The long form has fewer
+// for stock clients, which take seconds for each failover.
+func (r *run) times(fast, long int) int {
+	if r.client != goClient {
+		fast = 1
 	}
-	return scaled(fast, full)
+	if !r.client.ours {
+		long /= 4
+	}
+	return testkit.ByForm(fast, long)
 }
 
 func losesCommits(r *run) {
@@ -91,7 +96,7 @@ func runsThreadsUnderFaults(r *run) {
 	}
 	r.start("workers=8", "prefetch=5")
 	r.order(50)
-	r.cut(r.times(3, 50))
+	r.cut(r.times(1, 50))
 	r.order(50)
 	r.kill(r.times(1, 40))
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // pass returns when the broker's clock has advanced by that many milliseconds, so that its earlier timers have fired.
@@ -56,7 +57,7 @@ func outlastsIdleTimeout(r *run) {
 	r.order(2)
 	w := r.start()
 	a := w.next(1).send().sync()
-	r.pass(scaled(5000, 180_000))
+	r.pass(testkit.ByForm(16_000, 180_000))
 	a.succeed()
 	w.next(2).succeed()
 	w.wantNoErrors()
@@ -65,10 +66,10 @@ func outlastsIdleTimeout(r *run) {
 // worksSlowly has a backlog that is larger than the sockets' buffers. In the long form it lasts for longer than the
 // node's default time-outs.
 func worksSlowly(r *run) {
-	r.orderLike(scaled(100, 500), oncemq.Message{}, 64<<10)
+	r.orderLike(testkit.ByForm(100, 500), oncemq.Message{}, 64<<10)
 	w := r.start("prefetch=1000")
-	w.next(1).send().do("block", 7000).succeed()
-	for order := 2; order <= scaled(2, 70); order++ {
+	w.next(1).send().do("block", testkit.ByForm(16_000, 7000)).succeed()
+	for order := 2; order <= testkit.ByForm(2, 70); order++ {
 		w.next(order).do("block", 1000).succeed()
 	}
 	w.drain()

@@ -14,6 +14,8 @@ import (
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
 // run is one cell of the table: a scenario with one client. It belongs to the test's goroutine.
@@ -48,9 +50,12 @@ type settings map[string]any
 func newRun(t *testing.T, d *drivers, s *site, name string) *run {
 	name = strings.ReplaceAll(d.client.name+"_"+name, "-", "_") // Open MQ allows no hyphen
 	r := &run{T: t, client: d.client, drivers: d, site: s, in: name + "_in", out: name + "_out"}
+	failover := oncemq.Failover{IgnoreServerList: true, MaxBackoff: 200 * time.Millisecond}
+	if s.traps == nil { // a silent node is only slow
+		failover.Silence = testkit.Patience
+	}
 	own, err := oncemq.Dial(t.Context(), s.URLs(), &oncemq.Config{
-		Failover: oncemq.Failover{IgnoreServerList: true, MaxBackoff: 200 * time.Millisecond},
-		Logger:   slog.New(slog.DiscardHandler),
+		Failover: failover, Logger: slog.New(slog.DiscardHandler),
 	})
 	r.check(err)
 	t.Cleanup(func() {
@@ -116,23 +121,20 @@ func (r *run) orderLike(n int, m oncemq.Message, padding int) {
 	}
 }
 
-// queue returns an address's counters from the first node that answers.
-func (r *run) queue(name string) (q admin.Queue, ok bool) {
-	for _, n := range r.site.Nodes {
-		if n == r.site.frozen.Load() {
-			continue
-		}
-		if q, _, err := n.Queue(r.Context(), name); err == nil {
-			return q, true
-		}
-	}
-	return q, false
+// queue returns an address's counters. It asks the nodes in turn until one answers.
+func (r *run) queue(name string) (q admin.Queue) {
+	r.Helper()
+	cluster.Eventually(r, "a node describes "+name, func() bool {
+		return slices.ContainsFunc(r.site.Others(r.site.frozen.Load()), func(n *cluster.Node) bool {
+			var err error
+			q, _, err = n.Queue(r.Context(), name)
+			return err == nil
+		})
+	})
+	return q
 }
 
-func (r *run) hasDepth(name string, depth int) bool {
-	q, ok := r.queue(name)
-	return ok && int(q.Depth) == depth
-}
+func (r *run) hasDepth(name string, depth int) bool { return int(r.queue(name).Depth) == depth }
 
 func (r *run) awaitDepth(name string, depth int) {
 	r.Helper()
@@ -141,7 +143,7 @@ func (r *run) awaitDepth(name string, depth int) {
 
 func (r *run) wantDepth(name string, depth int) {
 	r.Helper()
-	if q, ok := r.queue(name); !ok || int(q.Depth) != depth {
+	if q := r.queue(name); int(q.Depth) != depth {
 		r.Errorf("%s has %d messages, want %d", name, q.Depth, depth)
 	}
 }
@@ -149,10 +151,7 @@ func (r *run) wantDepth(name string, depth int) {
 // awaitConsumers waits until the input has n consumers.
 func (r *run) awaitConsumers(n int) {
 	r.Helper()
-	r.worker.await("the workers have attached", func() bool {
-		q, _ := r.queue(r.in)
-		return q.Consumers == n
-	})
+	r.worker.await("the workers have attached", func() bool { return r.queue(r.in).Consumers == n })
 }
 
 // browse returns a queue's messages, and leaves them there.

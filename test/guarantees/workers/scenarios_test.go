@@ -1,5 +1,7 @@
 package workers
 
+import "github.com/oncemq/oncemq/internal/testkit"
+
 // withUsers gives a scenario a node to itself, on which every client can log in with a password.
 var withUsers = []string{"--sasl-plain"}
 
@@ -7,11 +9,11 @@ var withUsers = []string{"--sasl-plain"}
 var scenarios = []scenario{
 	// The handler's result
 	{
-		name: "success", play: succeeds, basic: true,
+		name: "success", play: succeeds, rank: essential,
 		promise: "A handler's sends and its message are committed together.",
 	},
 	{
-		name: "failure", play: failsUntilDead, basic: true,
+		name: "failure", play: failsUntilDead, rank: essential,
 		promise: "Each error or panic counts one failure, up to a dead letter.",
 	},
 	{
@@ -19,39 +21,39 @@ var scenarios = []scenario{
 		promise: "The dead letter has the handler's last error.",
 	},
 	{
-		name: "reject", play: rejects, needs: verdicts,
+		name: "reject", play: rejects, needs: verdicts, rank: essential,
 		promise: "A rejected message is a dead letter at once.",
 	},
 	{
-		name: "retry-later", play: retriesLater, needs: verdicts,
+		name: "retry-later", play: retriesLater, needs: verdicts, rank: essential,
 		promise: "An error that is not the message's fault counts no failure.",
 	},
 	{
-		name: "own-commit", play: endsItsTransaction, basic: true, needs: ownCommit,
+		name: "own-commit", play: endsItsTransaction, needs: ownCommit, rank: essential,
 		promise: "A handler may commit or roll back by itself.",
 	},
 	{
-		name: "send-back", play: sendsBack, basic: true,
+		name: "send-back", play: sendsBack, rank: essential,
 		promise: "A message with a duplicate ID is sent back with a delay, twice.",
 	},
 	{
-		name: "send-back-alone", play: sendsBackAlone, basic: true,
+		name: "send-back-alone", play: sendsBackAlone,
 		promise: "It is also stored if it is sent back outside the transaction.",
 	},
 	{
-		name: "async-sends", play: sendsWithoutWaiting, basic: true,
+		name: "async-sends", play: sendsWithoutWaiting, rank: essential,
 		promise: "Sends that nobody waited for share their transaction's outcome.",
 	},
 	{
-		name: "order", play: keepsOrder(""), basic: true,
+		name: "order", play: keepsOrder(""), rank: essential,
 		promise: "No message overtakes one that failed.",
 	},
 	{
-		name: "group-order", play: keepsOrder("customer"), basic: true,
+		name: "group-order", play: keepsOrder("customer"),
 		promise: "A rollback keeps the order of a group.",
 	},
 	{
-		name: "lazy-handler", play: refusesLazyHandlers, needs: lazyHandlers,
+		name: "lazy-handler", play: refusesLazyHandlers, needs: lazyHandlers, rank: essential,
 		promise: "A generator or unawaited coroutine is refused, and consumes nothing.",
 	},
 	{
@@ -61,11 +63,11 @@ var scenarios = []scenario{
 
 	// Addresses
 	{
-		name: "selector", play: selects, basic: true,
+		name: "selector", play: selects,
 		promise: "Messages that do not match keep waiting.",
 	},
 	{
-		name: "subscription", play: keepsSubscription, basic: true,
+		name: "subscription", play: keepsSubscription, rank: essential,
 		promise: "A durable subscription keeps messages between two workers.",
 	},
 	{
@@ -73,7 +75,7 @@ var scenarios = []scenario{
 		promise: "A subscription's name on a second topic deletes no backlog.",
 	},
 	{
-		name: "bad-source", play: stopsAtBadSource, basic: true,
+		name: "bad-source", play: stopsAtBadSource, rank: essential,
 		promise: "A missing queue or invalid selector ends the worker with an error.",
 	},
 	{
@@ -81,7 +83,7 @@ var scenarios = []scenario{
 		promise: "So does a wrong password, or no permission to consume.",
 	},
 	{
-		name: "missing-target", play: outlastsMissingTarget,
+		name: "missing-target", play: outlastsMissingTarget, rank: essential,
 		promise: "A send to a missing queue is reported, and retried in order.",
 	},
 	{
@@ -107,7 +109,7 @@ var scenarios = []scenario{
 
 	// Threads and processes
 	{
-		name: "threads", play: runsThreads, basic: true,
+		name: "threads", play: runsThreads, rank: essential,
 		promise: "Four handlers run at once, with separate transactions.",
 	},
 	{
@@ -119,7 +121,7 @@ var scenarios = []scenario{
 		promise: "A message that is retried for ever does not stop other workers.",
 	},
 	{
-		name: "sigterm", play: stopsAtSIGTERM,
+		name: "sigterm", play: stopsAtSIGTERM, rank: essential,
 		promise: "SIGTERM lets the running handler commit, and counts no failure.",
 	},
 	{
@@ -139,7 +141,7 @@ var scenarios = []scenario{
 		promise: "`runtime.Goexit`, `SystemExit` or a Java interrupt leaves a true outcome.",
 	},
 	{
-		name: "child", play: runsChild, basic: true,
+		name: "child", play: runsChild,
 		promise: "A child process that exits leaves the transaction alone.",
 	},
 	{
@@ -162,17 +164,17 @@ var scenarios = []scenario{
 	},
 	{
 		name: "long-handler", play: outlastsIdleTimeout, needs: keepAlive,
-		flags:   scaled([]string{"--tx-idle-timeout", "4s"}, nil),
+		flags:   testkit.ByForm([]string{"--tx-idle-timeout", "15s"}, nil),
 		promise: "A running handler outlasts `tx-idle-timeout`.",
 	},
 	{
-		name: "slow-backlog", play: worksSlowly, flags: scaled([]string{"--idle-timeout", "6s"}, []string{}),
+		name: "slow-backlog", play: worksSlowly, flags: testkit.ByForm([]string{"--idle-timeout", "15s"}, []string{}),
 		promise: "A handler that blocks its thread on a backlog keeps its connection.",
 	},
 
 	// Faults
 	{
-		name: "lost-commit", play: losesCommits, faults: true,
+		name: "lost-commit", play: losesCommits, faults: true, rank: universal,
 		promise: "Connections break before a commit arrives, or in place of its reply.",
 	},
 	{

@@ -11,8 +11,6 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit"
 )
 
-var long = testkit.Long()
-
 func TestMain(m *testing.M) {
 	if os.Getenv(goDriverVariable) != "" {
 		driveGo()
@@ -31,12 +29,22 @@ type scenario struct {
 	promise string
 	play    func(*run)
 	needs   feature
-	// basic scenarios run with every client in the fast form too.
-	basic bool
+	rank    rank
 	// faults gives each cell three nodes behind proxies, and flags a single node. The other cells share one node.
 	faults bool
 	flags  []string
 }
+
+// rank limits the fast form. It runs a cell if the scenario's rank is at least the client's.
+type rank int
+
+const (
+	ordinary rank = iota
+	essential
+	universal
+)
+
+func (s scenario) isFastFor(c *client) bool { return s.rank >= c.fastFrom }
 
 // Most cells only wait, so several run at once whatever -parallel says.
 const (
@@ -58,9 +66,9 @@ func runColumn(t *testing.T, c *client, shared *site) {
 	rows := slices.DeleteFunc(slices.Clone(scenarios), func(s scenario) bool { return !c.has(s.needs) })
 	slices.Reverse(rows) // the slowest are at the end of the table
 	limit := cellsAtOnce
-	if c.brief && !long {
-		rows = slices.DeleteFunc(rows, func(s scenario) bool { return !s.basic })
-		limit = 1 // one JVM
+	if c.fastFrom > ordinary && !testkit.Long() {
+		rows = slices.DeleteFunc(rows, func(s scenario) bool { return !s.isFastFor(c) })
+		limit = 1 // one process serves them all
 	}
 	concurrently(limit, rows, func(s scenario) {
 		t.Run(s.name, func(t *testing.T) {
@@ -91,12 +99,4 @@ func concurrently[T any](limit int, items []T, f func(T)) {
 		})
 	}
 	running.Wait()
-}
-
-// scaled returns the value for the fast or the long form.
-func scaled[T any](fast, full T) T {
-	if long {
-		return full
-	}
-	return fast
 }

@@ -9,10 +9,9 @@ import (
 	"strings"
 	"syscall"
 	"time"
-)
 
-// waitTimeout limits every wait. No scenario should come near it.
-const waitTimeout = 2 * time.Minute
+	"github.com/oncemq/oncemq/internal/testkit"
+)
 
 // worker is the test's side of one consume command. It reads the driver's lines only while the scenario waits.
 type worker struct {
@@ -43,7 +42,7 @@ func (r *run) start(settings ...string) *worker {
 	w := &worker{process: r.drivers.take(), r: r, attempts: map[string]*attempt{}}
 	all := []string{"nodes=" + strings.Join(r.site.addrs(r.client), ","), "from=" + r.in, "workers=1"}
 	if r.site.traps == nil { // a busy machine must not cause a failover that the scenario does not expect
-		all = append(all, fmt.Sprint("silence=", waitTimeout.Milliseconds()))
+		all = append(all, fmt.Sprint("silence=", testkit.Patience.Milliseconds()))
 	}
 	if r.client.redelivers {
 		all = append(all, fmt.Sprint("max-failures=", r.failureLimit))
@@ -64,7 +63,7 @@ func (r *run) start(settings ...string) *worker {
 // await reads the driver's lines until done returns true.
 func (w *worker) await(what string, done func() bool) {
 	w.r.Helper()
-	timeout, poll := time.After(waitTimeout), time.Tick(25*time.Millisecond)
+	timeout, poll := time.After(testkit.Patience), time.Tick(25*time.Millisecond)
 	for !done() {
 		if w.stopped || w.exited {
 			w.r.Fatalf("the worker ended (%q) while the test waited until %s", w.result, what)
@@ -75,8 +74,7 @@ func (w *worker) await(what string, done func() bool) {
 			w.read(line)
 		case <-poll:
 		case <-timeout:
-			q, _ := w.r.queue(w.r.in)
-			w.r.Fatalf("timed out waiting until %s; the input is %+v", what, q)
+			w.r.Fatalf("timed out waiting until %s; the input is %+v", what, w.r.queue(w.r.in))
 		}
 	}
 }
