@@ -8,13 +8,15 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/jms"
 )
 
 // layer returns the command that runs Layer.java.
 func layer(ctx context.Context, t *testing.T, urls string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-cp", jms.Classpath(t),
-		"oncemq.Layer", "failover:("+urls+")?failover.maxReconnectDelay=500&jms.prefetchPolicy.all=5")
+		"oncemq.Layer", "failover:("+urls+")?failover.maxReconnectDelay=500&jms.prefetchPolicy.all=5"+
+			fmt.Sprint("&failover.nested.amqp.idleTimeout=", testkit.Patience.Milliseconds()))
 	cmd.Stderr = t.Output()
 	return cmd
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/faultproxy"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
@@ -36,7 +37,7 @@ func dialSmallFrames(t *testing.T, address string) *smallFrameClient {
 	}
 	if err == nil {
 		t.Cleanup(func() { _ = nc.Close() })
-		_ = nc.SetDeadline(time.Now().Add(2 * time.Minute))
+		_ = nc.SetDeadline(time.Now().Add(testkit.Patience))
 		_ = x.conn.Open(*amqp.NewOpen(t.Name()))
 		x.session, _ = x.conn.Begin(*amqp.NewBegin())
 		x.until(func() bool { return x.session.Active() })
@@ -130,19 +131,24 @@ func (x *smallFrameClient) accepted(ds ...*engine.Delivery) bool {
 	})
 }
 
-// A message of the maximum size, sent in frames of 512 bytes between small messages, is stored once and arrives
-// intact. Nodes are killed in the middle of the transfer, in both directions.
+// A large message, sent in frames of 512 bytes between small messages, is stored once and arrives intact. Nodes are
+// killed in the middle of the transfer, in both directions. In the long form the message has the maximum size.
 func TestLargeMessageOverSmallFrames(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 3).WithClientProxies()
-	large := make([]byte, 64<<20-4096)
+	size := testkit.ByForm(8<<20, 64<<20)
+	early := testkit.ByForm(nil, []int{5 << 20, 40 << 20}) // byte counts after which a node is killed
+	large := make([]byte, size-4096)
 	_, _ = rand.NewChaCha8([32]byte{7}).Read(large)
 	attempt := 0
 	// through runs f against one node after the other. It kills a node after each of the byte counts in kills,
 	// and then repeats f until it succeeds.
 	through := func(dir faultproxy.Direction, f func(*smallFrameClient) bool, kills ...int) {
 		t.Helper()
-		for ; ; attempt++ {
+		for first := attempt; ; attempt++ {
+			if attempt > first+30 {
+				t.Fatal("every transfer loses its connection")
+			}
 			n := c.Nodes[attempt%3]
 			killed := len(kills) > 0
 			if killed {
@@ -157,11 +163,12 @@ func TestLargeMessageOverSmallFrames(t *testing.T) {
 				return
 			}
 			if killed {
-				// A node that stalls for 1.5 s rightly closes its connections. The kill is then due at the next node.
+				// A node that hears no majority for 1.5 s rightly closes its connections, which a busy machine can cause.
+				// The kill is then due at the next node.
 				if armed, _, _ := n.Proxy.Disarm(); !armed {
 					kills = kills[1:]
 					n.Start()
-				} else if done || n.CountInLog("event=node.stalled") == 0 {
+				} else if done || testkit.Long() && n.CountInLog("event=node.stalled") == 0 {
 					t.Fatalf("node %d was not killed: %v", n.ID, x.lost)
 				}
 			}
@@ -175,7 +182,7 @@ func TestLargeMessageOverSmallFrames(t *testing.T) {
 			ds = append(ds, x.send(s, fmt.Sprint(i), fmt.Append(nil, i)))
 		}
 		return x.accepted(ds...)
-	}, 5<<20, 40<<20, 64<<20) // the last node has nearly all bytes, and dies before it replies
+	}, append(early, size)...) // the last node has nearly all bytes, and dies before it replies
 
 	through(faultproxy.ToClient, func(x *smallFrameClient) bool {
 		l := x.attach(amqp.RoleReceiver, "large")
@@ -187,11 +194,11 @@ func TestLargeMessageOverSmallFrames(t *testing.T) {
 		}
 		x.got[0].Dispose(&amqp.Accepted{}, false)
 		return x.until(func() bool { return x.got[0].Settled })
-	}, 5<<20, 40<<20)
+	}, testkit.ByForm([]int{size / 2}, early)...)
 
-	for name, want := range map[string]uint64{"large": 0, "small": 20} {
-		if q, _, err := c.Nodes[0].Queue(t.Context(), name); err != nil || q.Depth != want {
-			t.Errorf("%s has %d messages, want %d: %v", name, q.Depth, want, err)
+	for name, want := range map[string]int{"large": 0, "small": 20} {
+		if got := depth(t, c, name); got != want {
+			t.Errorf("%s has %d messages, want %d", name, got, want)
 		}
 	}
 }

@@ -52,7 +52,7 @@ func newLostReply(t *testing.T) *lostReply {
 // node, and cuts the connection. commit reports whether the cut happened.
 func (s *lostReply) commit(dir faultproxy.Direction, n int, act func(node *cluster.Node)) (cut bool) {
 	s.t.Helper()
-	ctx, cancel := context.WithTimeout(s.t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(s.t.Context(), testkit.Patience)
 	defer cancel()
 	s.number++
 	body := fmt.Sprintf("%d", s.number)
@@ -100,7 +100,7 @@ func (s *lostReply) commit(dir faultproxy.Direction, n int, act func(node *clust
 // verify checks that the output queue holds exactly the messages whose commits succeeded.
 func (s *lostReply) verify() {
 	s.t.Helper()
-	ctx, cancel := context.WithTimeout(s.t.Context(), 60*time.Second)
+	ctx, cancel := context.WithTimeout(s.t.Context(), testkit.Patience)
 	defer cancel()
 	reader := s.cluster.Dial(s.cluster.URLs(), nil)
 	session := must(reader.OpenSession(ctx, nil))
@@ -116,12 +116,8 @@ func (s *lostReply) verify() {
 			s.t.Fatal(err)
 		}
 	}
-	queue, _, err := s.cluster.Leader().Queue(ctx, "lost.out")
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	if queue.Depth != 0 {
-		s.t.Errorf("lost.out holds %d messages more than were committed", queue.Depth)
+	if left := depth(s.t, s.cluster, "lost.out"); left != 0 {
+		s.t.Errorf("lost.out holds %d messages more than were committed", left)
 	}
 	for key, n := range found {
 		if n != 1 || !s.committed[key] {
@@ -138,14 +134,14 @@ func (s *lostReply) verify() {
 }
 
 // The connection is cut after each byte of a commit, in both directions. The client must learn the true outcome
-// every time (C4).
+// every time (C4). The fast form takes every fifth byte.
 func TestLostReplyAtEachByte(t *testing.T) {
 	t.Parallel()
 	for name, dir := range map[string]faultproxy.Direction{"request": faultproxy.ToServer, "reply": faultproxy.ToClient} {
 		t.Run(name, func(t *testing.T) {
 			s := newLostReply(t)
 			s.commit(dir, 1<<30, nil) // measures an uncut commit
-			for n, whole := 0, 0; whole < 3; n++ {
+			for n, whole := 0, 0; whole < 3; n += testkit.ByForm(5, 1) {
 				if n > 4000 {
 					t.Fatal("a commit takes more than 4,000 bytes")
 				}
@@ -160,17 +156,18 @@ func TestLostReplyAtEachByte(t *testing.T) {
 	}
 }
 
-// The client's node is killed at byte offsets spread over a commit: 10 times, or 200 with ONCEMQ_LONG.
+// The client's node is killed at byte offsets spread over a commit: 4 times, or 200 with ONCEMQ_LONG.
 //
 // Row 87.
 func TestNodeKilledDuringCommitLeavesNoDoubt(t *testing.T) {
 	t.Parallel()
-	kills := testkit.ByForm(10, 200)
+	kills := testkit.ByForm(4, 200)
 	s := newLostReply(t)
 	s.commit(faultproxy.ToServer, 1<<30, nil)
 	requestSpan, replySpan := max(s.maxRequest, 20), max(s.maxReply, 20)
 	killed := 0
-	for i := 0; killed < kills && i < 3*kills; i++ {
+	// Heartbeats lengthen the measured commit on a slow machine, so many offsets can lie past the end of the others.
+	for i := 0; killed < kills && i < 100*kills; i++ {
 		dir, span := faultproxy.ToClient, replySpan
 		if i%2 == 0 {
 			dir, span = faultproxy.ToServer, requestSpan

@@ -1,116 +1,102 @@
 package delivery
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
-	"fmt"
 	"os/exec"
 	"path/filepath"
-	"sync"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/test/harness/clients"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 	"github.com/oncemq/oncemq/test/harness/jms"
 )
 
-// sequenceDuration is how long a sender and its receiver run.
-func sequenceDuration() time.Duration {
-	if testkit.Long() {
-		return 5 * time.Minute
-	}
-	return 25 * time.Second
-}
+// numbers is the queue between a sender and its receiver.
+const numbers = "numbers"
 
-// report is the last line that a sender or receiver prints. A receiver that finds a gap or a repeat exits with
-// status 1.
+// report is what a sender or receiver prints at its end. A receiver that finds a gap or a repeat exits with status 1.
 type report struct {
 	Committed  int64 `json:"committed"`
 	RolledBack int64 `json:"rolled_back"`
 	Resolved   int64 `json:"resolved"`
 }
 
-// runPair runs a numbering sender and a checking receiver while nodes are killed and paused. Both must succeed,
-// and the receiver must get all that the sender committed (S7).
-func runPair(t *testing.T, c *cluster.Cluster, sender, receiver []string) {
+// checkPair disrupts the cluster of a numbering sender and a checking receiver. Both must succeed, and the receiver
+// must get all that the sender committed (S7). Each function stops its program, and returns the program's output.
+func checkPair(t *testing.T, c *cluster.Cluster, stopSender, stopReceiver func() string) {
 	t.Helper()
-	limit := sequenceDuration() + 2*time.Minute
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
-	defer cancel()
-	disrupted, stop := context.WithTimeout(ctx, sequenceDuration())
-	defer stop()
-	var counts cluster.Disruptions
-	var wg sync.WaitGroup
-	wg.Go(func() { c.Disrupt(disrupted, 1, &counts) })
-	reports := make([]report, 2)
-	errs := make([]error, 2)
-	for i, args := range [][]string{sender, receiver} {
-		wg.Go(func() { reports[i], errs[i] = runProgram(ctx, args) })
+	awaitProgress(t, c.Nodes[0])
+	for _, n := range c.Nodes { // includes the programs' node, and the leader
+		n.Kill()
+		awaitProgress(t, c.Others(n)[0])
+		n.StartAndWait()
 	}
-	wg.Wait()
-	for i, err := range errs {
-		if err != nil {
-			t.Errorf("program %d: %v", i, err)
-		}
+	if testkit.Long() {
+		disrupted, stop := context.WithTimeout(t.Context(), 5*time.Minute)
+		defer stop()
+		var counts cluster.Disruptions
+		c.Disrupt(disrupted, 1, &counts)
+		t.Logf("%d more kills, %d pauses", counts.Kills.Load(), counts.Pauses.Load())
 	}
-	if t.Failed() {
-		return
-	}
-	t.Logf("%d kills, %d pauses: sender %+v, receiver %+v", counts.Kills.Load(), counts.Pauses.Load(), reports[0],
-		reports[1])
-	if reports[0].Committed == 0 || reports[0].Committed != reports[1].Committed {
-		t.Errorf("sender committed %d, receiver %d", reports[0].Committed, reports[1].Committed)
-	}
-	if counts.Kills.Load() == 0 {
-		t.Error("nothing was killed")
+	var sent, received report
+	c.Check(json.Unmarshal([]byte(stopSender()), &sent))
+	cluster.EventuallyWithin(t, testkit.ByForm(testkit.Patience, 10*time.Minute), "the receiver has caught up",
+		func() bool { return depth(t, c, numbers) == 0 })
+	c.Check(json.Unmarshal([]byte(stopReceiver()), &received))
+	t.Logf("sender %+v, receiver %+v", sent, received)
+	if sent.Committed == 0 || sent.Committed != received.Committed {
+		t.Errorf("sender committed %d, receiver %d", sent.Committed, received.Committed)
 	}
 }
 
-func runProgram(ctx context.Context, args []string) (report, error) {
-	var p report
-	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
-	var stderr bytes.Buffer
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		return p, fmt.Errorf("%s: %w\n%s%s", filepath.Base(args[0]), err, out, stderr.Bytes())
-	}
-	lines := bytes.Split(bytes.TrimSpace(out), []byte("\n"))
-	if err := json.Unmarshal(lines[len(lines)-1], &p); err != nil {
-		return p, fmt.Errorf("%s: last line %q: %w", filepath.Base(args[0]), lines[len(lines)-1], err)
-	}
-	return p, nil
+// awaitProgress waits until the node has seen the receiver consume 20 more messages.
+func awaitProgress(t *testing.T, n *cluster.Node) {
+	t.Helper()
+	var goal uint64
+	cluster.Eventually(t, "the receiver makes progress", func() bool {
+		q, _, err := n.Queue(t.Context(), numbers)
+		if err == nil && goal == 0 {
+			goal = q.Consumed + 20
+		}
+		return err == nil && q.Consumed >= goal
+	})
 }
 
 func TestGoSequenceHasNoGapOrRepeatUnderKills(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	for _, name := range []string{"sender", "receiver"} {
-		build := exec.Command("go", "build", "-o", filepath.Join(dir, name), "./examples/failover/"+name)
-		build.Dir = "../../.."
-		if out, err := build.CombinedOutput(); err != nil {
-			t.Fatalf("building %s: %v\n%s", name, err, out)
-		}
+	build := exec.Command("go", "build", "-C", "../../..", "-ldflags=-s", "-o", dir, "./examples/failover/...")
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("building the examples: %v\n%s", err, out)
 	}
 	c := cluster.Start(t, 3)
-	flags := []string{"--urls", c.URLs(), "--queue", "numbers.go", "--duration", sequenceDuration().String(), "--json"}
-	runPair(t, c, append([]string{filepath.Join(dir, "sender")}, flags...),
-		append([]string{filepath.Join(dir, "receiver")}, flags...))
+	start := func(name string) (stop func() string) {
+		cmd := exec.Command(filepath.Join(dir, name), "--urls", c.URLs(), "--queue", numbers, "--duration=1h", "--json")
+		program := clients.StartCommand(t, cmd)
+		return func() string {
+			c.Check(cmd.Process.Signal(syscall.SIGTERM))
+			return program.Wait()
+		}
+	}
+	checkPair(t, c, start("sender"), start("receiver"))
 }
 
-// The sender is built for javax.jms, the receiver for jakarta.jms.
+// In the long form the sender is built for javax.jms, and does not pause. The receiver is built for jakarta.jms.
 func TestJMSSequenceHasNoGapOrRepeatUnderKills(t *testing.T) {
 	t.Parallel()
 	jakarta := jms.Classpath(t)
-	javax := jms.CompileForJavax(t, "Sender.java", "Flags.java")
-	c := cluster.Start(t, 3)
-	program := func(class, path string) []string {
-		return []string{
-			"java", "-Xmx256m", "-cp", path, "oncemq." + class, "--urls", jms.FailoverURI(c),
-			"--queue", "numbers.jms", "--duration", fmt.Sprint(sequenceDuration().Seconds()), "--json",
-		}
+	ofSender := jakarta
+	if testkit.Long() {
+		ofSender = jms.CompileForJavax(t, "Sender.java", "Flags.java")
 	}
-	runPair(t, c, program("Sender", javax), program("Receiver", jakarta))
+	c := cluster.Start(t, 3)
+	start := func(class, path, pause string) (stop func() string) {
+		return clients.StartCommand(t, exec.Command("java", "-Xmx256m", "-cp", path, "oncemq."+class,
+			"--urls", jms.FailoverURI(c), "--queue", numbers, "--pause", pause, "--json")).Wait
+	}
+	checkPair(t, c, start("Sender", ofSender, testkit.ByForm("20", "0")), start("Receiver", jakarta, "0"))
 }

@@ -2,12 +2,13 @@ package delivery
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
@@ -48,9 +49,9 @@ func receiveAll(ctx context.Context, r *oncemq.Receiver, s *oncemq.Session, coun
 // Row 108.
 func TestDurableSubscriptionsContinueAfterKills(t *testing.T) {
 	t.Parallel()
-	const messages = 600
+	messages := testkit.ByForm(300, 600)
 	c := cluster.Start(t, 3)
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*testkit.Patience)
 	defer cancel()
 	subscriber := dialAs(t, ctx, c.URLs(), "subscriber")
 	subscribe := func(name, selector string) *oncemq.Receiver {
@@ -118,9 +119,7 @@ func TestDurableSubscriptionsContinueAfterKills(t *testing.T) {
 		t.Fatal(err)
 	}
 	some = subscribe("some", "odd = TRUE")
-	short, end := context.WithTimeout(ctx, 500*time.Millisecond)
-	defer end()
-	if d, err := some.Receive(short); err == nil {
-		t.Fatalf("a deleted subscription still has %s", d.Message.Data)
+	if d, err := some.ReceiveNoWait(ctx); !errors.Is(err, oncemq.ErrNoMessage) {
+		t.Fatalf("a deleted subscription still has a message: %v, %v", d, err)
 	}
 }

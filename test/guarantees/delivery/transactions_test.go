@@ -14,6 +14,7 @@ import (
 	"github.com/Azure/go-amqp"
 
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/oncetest"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
@@ -25,6 +26,17 @@ func must[T any](v T, err error) T {
 	return v
 }
 
+// depth returns the number of a queue's messages, as soon as the first node answers.
+func depth(t *testing.T, c *cluster.Cluster, queue string) (messages int) {
+	t.Helper()
+	c.Await("the node describes "+queue, func() bool {
+		q, _, err := c.Nodes[0].Queue(t.Context(), queue)
+		messages = int(q.Depth)
+		return err == nil
+	})
+	return messages
+}
+
 // inProcess is an oncetest cluster with assertions, and a context that limits the test.
 type inProcess struct {
 	testing.TB
@@ -33,7 +45,7 @@ type inProcess struct {
 }
 
 func startInProcess(t testing.TB, nodes int) *inProcess {
-	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), 2*testkit.Patience)
 	t.Cleanup(cancel)
 	return &inProcess{t, oncetest.New(t, nodes), ctx}
 }
@@ -87,7 +99,8 @@ type mover struct {
 
 func newMover(ctx context.Context, t testing.TB, urls string, mode oncemq.OnFailover, messages int) *mover {
 	m := &mover{ctx: ctx, connected: make(chan time.Time, 1000)}
-	m.Client = must(oncemq.Dial(ctx, urls, &oncemq.Config{OnEvent: func(e oncemq.Event) {
+	patient := oncemq.Failover{Silence: testkit.Patience} // so that only the test causes a failover
+	m.Client = must(oncemq.Dial(ctx, urls, &oncemq.Config{Failover: patient, OnEvent: func(e oncemq.Event) {
 		if c, ok := e.(oncemq.Connected); ok && c.Failover {
 			m.connected <- time.Now()
 		}
@@ -230,9 +243,8 @@ func TestPreparedTransactionsSurviveKillOfAllNodes(t *testing.T) {
 		env.ok(errors.Join(successor.CommitPrepared(ctx, "commit"), successor.RollbackPrepared(ctx, "rollback")))
 	}
 	operator("[]", "ls", "--json")
-	in, _, _ := c.Nodes[0].Queue(ctx, "in")
-	out, _, _ := c.Nodes[0].Queue(ctx, "out")
-	if got := fmt.Sprint(in.Depth, out.Depth, must(successor.in.Receive(ctx)).DeliveryCount()); got != "1 4 1" {
+	in, out := depth(t, c, "in"), depth(t, c, "out")
+	if got := fmt.Sprint(in, out, must(successor.in.Receive(ctx)).DeliveryCount()); got != "1 4 1" {
 		t.Errorf("in, out, and the delivery count of the returned message: %s", got)
 	}
 }

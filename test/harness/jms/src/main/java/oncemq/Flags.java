@@ -2,12 +2,12 @@ package oncemq;
 
 import java.util.HashMap;
 import java.util.Map;
+import java.util.Scanner;
 
 /** The flags of {@link Sender} and {@link Receiver}. */
 final class Flags {
     final String urls;
     final String queue;
-    final double durationSeconds;
     final long pauseMillis;
     final boolean json;
 
@@ -25,15 +25,22 @@ final class Flags {
         }
         urls = given.getOrDefault("urls", "failover:(amqp://127.0.0.1:5672)");
         queue = given.getOrDefault("queue", "seed");
-        durationSeconds = Double.parseDouble(given.getOrDefault("duration", "60"));
         pauseMillis = Long.parseLong(given.getOrDefault("pause", "0"));
         json = wantJson;
     }
 
     private static void usage(String program, String word) {
         System.err.println(program + ": unknown argument " + word
-                + "; want --urls 'failover:(amqp://…,amqp://…)' --queue NAME --duration SECONDS --pause MILLIS --json");
+                + "; want --urls 'failover:(amqp://…,amqp://…)' --queue NAME --pause MILLIS --json");
         System.exit(2);
+    }
+
+    /** Returns a thread that lives until the standard input ends. */
+    static Thread readInput() {
+        Thread reader = new Thread(() -> new Scanner(System.in).forEachRemaining(word -> { }));
+        reader.setDaemon(true);
+        reader.start();
+        return reader;
     }
 
     /** The last line of output, in the format of the Go sender and receiver. */

@@ -5,7 +5,7 @@ import jakarta.jms.*;
 
 /**
  * Receives and commits numbered messages through the JMS layer, and exits with status 1 on a gap or a repeat (S7).
- * After its duration it continues until nothing has come for 10 s, so that it reads all that the sender committed.
+ * It stops when its standard input ends.
  */
 public final class Receiver {
     public static void main(String[] args) throws Exception {
@@ -16,9 +16,8 @@ public final class Receiver {
             connection.start();
             Session session = connection.createSession(true, Session.SESSION_TRANSACTED);
             MessageConsumer consumer = session.createConsumer(session.createQueue(flags.queue));
-            long end = System.nanoTime() + (long) (flags.durationSeconds * 1e9);
-            long last = System.nanoTime();
-            while (System.nanoTime() < end || System.nanoTime() - last < 10_000_000_000L) {
+            Thread input = Flags.readInput();
+            while (input.isAlive()) {
                 try {
                     Message m = consumer.receive(1000);
                     if (m == null) {
@@ -40,7 +39,6 @@ public final class Receiver {
                     session.rollback();
                     rolledBack++;
                 }
-                last = System.nanoTime();
                 if (flags.pauseMillis > 0) {
                     Thread.sleep(flags.pauseMillis);
                 }

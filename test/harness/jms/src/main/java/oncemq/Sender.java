@@ -3,7 +3,7 @@ package oncemq;
 import io.github.oncemq.jms.OncemqConnectionFactory;
 import jakarta.jms.*;
 
-/** Sends numbered messages through the JMS layer, and commits each (S7). */
+/** Sends numbered messages through the JMS layer, and commits each, until its input ends (S7). */
 public final class Sender {
     public static void main(String[] args) throws Exception {
         Flags flags = new Flags("sender", args);
@@ -13,8 +13,8 @@ public final class Sender {
             connection.start();
             Session session = connection.createSession(true, Session.SESSION_TRANSACTED);
             MessageProducer producer = session.createProducer(session.createQueue(flags.queue));
-            long end = System.nanoTime() + (long) (flags.durationSeconds * 1e9);
-            while (System.nanoTime() < end) {
+            Thread input = Flags.readInput();
+            while (input.isAlive()) {
                 long counter = commitCounter + 1;
                 try {
                     Message m = session.createTextMessage("message " + counter);
