@@ -10,7 +10,7 @@ import (
 
 // proxied returns a session that connects through a proxy, with the message "a" in @in.
 func proxied(r *xaCase) (session, *faultproxy.Proxy) {
-	proxy := cluster.NewProxy(r.T, r.cluster.Nodes[2].AMQP)
+	proxy := cluster.NewProxy(r.T, r.address(2))
 	s := r.connect(proxy.Addr)
 	s.fill("a")
 	return s, proxy
@@ -48,7 +48,7 @@ func abandonedBranch(r *xaCase) {
 	s.do("start @3", "end @3", "prepare @3 = xa 100")
 	r.wantDepths(1, 0)
 	// The acknowledgement of a second consumer does not excuse the first.
-	healthy := r.connect(r.cluster.Nodes[0].AMQP)
+	healthy := r.node(0)
 	healthy.do("start @4", "send @second b", "end @4", "commit @4 one-phase")
 	s.do("start @5", "receive @second = b", "send @out y", "end @5", "prepare @5 = xa 100")
 }
@@ -138,9 +138,7 @@ func sameManagerAfterAFailover(r *xaCase) {
 	s, first := r.node(0), r.cluster.Nodes[0]
 	s.do("same " + r.node(0).name + " = true")
 	first.Kill()
-	for s.ask("recover @") != "[]" { // until it has failed over
-		continue
-	}
+	cluster.Eventually(r, "the client has failed over", func() bool { return s.ask("recover @") == "[]" })
 	first.StartAndWait()
 	for i := range r.cluster.Nodes {
 		other := r.node(i)

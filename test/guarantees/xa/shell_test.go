@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/clients"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
@@ -96,7 +97,10 @@ func (r *xaCase) connect(address string) session {
 }
 
 // node opens a session on a new connection to the ith node.
-func (r *xaCase) node(i int) session { r.Helper(); return r.connect(r.cluster.Nodes[i].AMQP) }
+func (r *xaCase) node(i int) session { r.Helper(); return r.connect(r.address(i)) }
+
+// address returns the address of the ith node, or of the only one.
+func (r *xaCase) address(i int) string { return r.cluster.Nodes[i%len(r.cluster.Nodes)].AMQP }
 
 // beside opens another session on the same connection.
 func (s session) beside() session { s.Helper(); return s.newSession("beside", s.name) }
@@ -111,7 +115,7 @@ func (s session) ask(command string) string {
 	select {
 	case text := <-answer:
 		return text
-	case <-time.After(2 * time.Minute):
+	case <-time.After(testkit.Patience):
 		s.Fatalf("%s: no answer", command)
 		return ""
 	}
@@ -141,11 +145,14 @@ func (s session) fill(texts ...string) {
 	s.do("end @fill", "commit @fill one-phase")
 }
 
-func (r *xaCase) depth(queue string) int {
+func (r *xaCase) depth(queue string) (depth int) {
 	r.Helper()
-	q, _, err := r.cluster.Nodes[0].Queue(r.Context(), r.prefix+queue)
-	must(r.T, err)
-	return int(q.Depth)
+	cluster.Eventually(r, "the node describes "+queue, func() bool {
+		q, _, err := r.cluster.Nodes[0].Queue(r.Context(), r.prefix+queue)
+		depth = int(q.Depth)
+		return err == nil
+	})
+	return depth
 }
 
 func (r *xaCase) wantDepths(in, out int) {

@@ -7,15 +7,17 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/clients"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
 // The cases share one cluster, and a JVM for each client. A client's cases all run at once, because most of their
-// time is its pause before it reconnects.
+// time is its pause before it reconnects. In the fast form that cluster is a single node: on a busy machine three
+// nodes can lose their majority, which ends every open branch.
 func TestXAThroughStockClients(t *testing.T) {
 	t.Parallel()
-	c := cluster.Start(t, 3)
+	c := cluster.Start(t, testkit.ByForm(1, 3))
 	cases := map[string]func(*xaCase){
 		"recovery on another node":   recoveryOnAnotherNode,
 		"rollback redelivers":        rollbackRedelivers,
@@ -48,6 +50,7 @@ func TestXAThroughStockClients(t *testing.T) {
 }
 
 func recoveryOnAnotherNode(r *xaCase) {
+	r.cluster = cluster.Start(r.T, 3)
 	s := r.node(0)
 	s.fill("a", "b")
 	s.do("start @1", "receive @in = a", "send @out x", "end @1", "start @2", "receive @in = b", "send @out y", "end @2",
@@ -146,10 +149,12 @@ func timeOut(r *xaCase) {
 		r.Skip("this client does not send its time-out")
 	}
 	s := r.node(0)
-	s.do("timeout 1", "start @1", "send @out x", "end @1")
-	for strings.HasPrefix(s.ask("start @1 join"), "ok") { // until the time is over
-		s.do("end @1")
-	}
+	s.do("timeout 1", "start @1")
+	s.ask("send @out x") // the time can be over at any step from here on
+	cluster.Eventually(r, "the branch times out", func() bool {
+		s.ask("end @1")
+		return s.ask("start @1 join") != "ok"
+	})
 	s.do("prepare @1 = xa 106")
 	r.wantDepths(0, 0)
 }

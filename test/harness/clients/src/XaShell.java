@@ -71,7 +71,7 @@ public final class XaShell {
         try {
             switch (words[2]) {
                 case "connect" -> SESSIONS.put(words[1],
-                    new XaShell(Clients.xaFactory(words[3], Clients.failover()).createXAConnection()));
+                    new XaShell(Clients.xaFactory(words[3], settings()).createXAConnection()));
                 case "beside" -> SESSIONS.put(words[1], new XaShell(SESSIONS.get(words[3]).connection));
                 default -> {
                     return SESSIONS.get(words[1]).run(words[2], words[3], words[4] == null ? "" : words[4]);
@@ -138,5 +138,11 @@ public final class XaShell {
             .map(xid -> new String(xid.getGlobalTransactionId(), StandardCharsets.UTF_8))
             .filter(name -> name.startsWith(prefix)).map(name -> name.substring(prefix.length()))
             .sorted().collect(Collectors.joining(",", "[", "]"));
+    }
+
+    /** Returns the settings for failover. The test only cuts connections, so a silent node is merely slow. */
+    private static String[] settings() {
+        boolean core = Clients.family().equals("hornetq") || Clients.family().equals("artemis");
+        return core ? Clients.failover("connectionTTL=120000") : Clients.failover();
     }
 }
