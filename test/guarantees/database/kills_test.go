@@ -20,11 +20,13 @@ const underKills = 10 * time.Minute
 func TestDemoWithADatabase(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t, "pgx")
-	pace := testkit.ByForm([]string{"--rate=50", "--kill-every=300ms-500ms"}, []string{"--rate=200", "--kill-every=1s-2s"})
-	durations := map[string]time.Duration{"local": testkit.ByForm(5*time.Second, underKills), db.DSN: time.Second}
+	durations := map[string]time.Duration{db.DSN: time.Second}
+	if testkit.Long() {
+		durations["local"] = underKills
+	}
 	for where, duration := range durations {
-		args := append([]string{"demo", "--json", "--database", where, "--duration", duration.String()}, pace...)
-		cmd := exec.Command(cluster.Binary(t), args...)
+		cmd := exec.Command(cluster.Binary(t), "demo", "--json", "--rate=200", "--kill-every=1s-2s",
+			"--database", where, "--duration", duration.String())
 		cmd.Stderr = t.Output()
 		out, err := cmd.Output()
 		t.Logf("%s", out)

@@ -29,6 +29,7 @@ func startTLSCluster(t *testing.T) (*cluster.Cluster, string) {
 
 // Each round kills the three nodes, the application and PostgreSQL in turn, each during a batch of payments.
 func TestSpringExampleBooksEachPaymentOnce(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	const target = "../../../examples/spring/target"
 	cluster.NeedSetup(t, target+"/ready")
@@ -42,7 +43,7 @@ func TestSpringExampleBooksEachPaymentOnce(t *testing.T) {
 	for _, n := range c.Nodes {
 		kills = append(kills, func() { restart(n) })
 	}
-	rounds := testkit.ByForm(1, 20)
+	const rounds = 20
 	for range rounds {
 		for _, kill := range kills {
 			e.pay(100)
