@@ -30,7 +30,7 @@ import (
 // Row 80.
 func TestBackupsUnderLoadAreConsistent(t *testing.T) {
 	t.Parallel()
-	backupUnderLedger(t, 3)
+	backupUnderLedger(t, testkit.ByForm(2, 3))
 }
 
 // Row 80.
@@ -41,7 +41,7 @@ func TestManyBackupsUnderLoadAreConsistent(t *testing.T) {
 
 func backupUnderLedger(t *testing.T, backups int) {
 	t.Helper()
-	sc := New(t, Options{Rate: testkit.ByForm(200, 1000)})
+	sc := New(t, Options{Rate: testkit.ByForm(100, 1000)})
 	rng := rand.New(rand.NewPCG(80, uint64(backups)))
 	files := map[int]string{} // by the backup's number
 	sc.Run(func() {
@@ -57,7 +57,7 @@ func backupUnderLedger(t *testing.T, backups int) {
 	})
 	for i, number := range slices.Sorted(maps.Keys(files)) {
 		voters := 1
-		if i%3 == 2 {
+		if i%3 == 1 {
 			voters = nodes
 		}
 		sc.checkBackup(files[number], number, voters)

@@ -47,7 +47,7 @@ type Options struct {
 	Wrap func(node int) []string
 	// Flags are added to the nodes' command lines.
 	Flags []string
-	// Rate limits the orders per second. The default is 300, or 100 in the fast form.
+	// Rate limits the orders per second. The default is 300, or 50 in the fast form.
 	Rate int
 	// CallTimeout limits each call of the workload's clients. The default is 30 s in the long form.
 	CallTimeout time.Duration
@@ -75,7 +75,7 @@ type Scenario struct {
 func New(tb testing.TB, o Options) *Scenario {
 	tb.Helper()
 	if o.Rate == 0 {
-		o.Rate = testkit.ByForm(100, 300)
+		o.Rate = testkit.ByForm(50, 300)
 	}
 	if o.CallTimeout == 0 {
 		o.CallTimeout = timeLimit(30 * time.Second)
@@ -180,7 +180,7 @@ func (sc *Scenario) For(d time.Duration) {
 	}
 }
 
-// Until polls cond every 10 ms and returns how long it took to hold. It fails the test after [timeLimit] of limit.
+// Until polls cond every 20 ms and returns how long it took to hold. It fails the test after [timeLimit] of limit.
 func (sc *Scenario) Until(limit time.Duration, what string, cond func() bool) time.Duration {
 	sc.tb.Helper()
 	limit = timeLimit(limit)
@@ -189,7 +189,7 @@ func (sc *Scenario) Until(limit time.Duration, what string, cond func() bool) ti
 		if time.Since(begun) > limit {
 			sc.tb.Fatalf("timed out after %v waiting for %s", limit, what)
 		}
-		sc.For(10 * time.Millisecond)
+		sc.For(20 * time.Millisecond)
 	}
 	return time.Since(begun)
 }

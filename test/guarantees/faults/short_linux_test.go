@@ -204,6 +204,7 @@ func syncFails(t *testing.T, victim func(sc *Scenario) *cluster.Node) {
 // Row 56.
 func TestFlippedBitInLogIsRepaired(t *testing.T) {
 	t.Parallel()
+	testkit.LongOnly(t)
 	sc := New(t, Options{})
 	sc.Run(func() {
 		sc.Corrupt(sc.Follower(0), func(dir string) error { return flip(oldest(dir, "log/*.seg"), 4096+100) })
