@@ -33,7 +33,7 @@ var (
 	ActiveMQ = []string{"activemq-5.15.16", "activemq-6.1.8", NewestActiveMQ}
 )
 
-// WithoutGreeting returns the clients that speak the protocol of HornetQ 2.3 if ONCEMQ_LONG is set, and otherwise none.
+// WithoutGreeting returns the clients that speak the protocol of HornetQ 2.3 in the long form, and otherwise none.
 // The second is Artemis's client with HornetQ's protocol manager.
 func WithoutGreeting() []string {
 	if !testkit.Long() {
@@ -42,7 +42,7 @@ func WithoutGreeting() []string {
 	return []string{"hornetq-2.3.25", "artemis-2.57.0-hq"}
 }
 
-// Pick returns all clients of the given families if ONCEMQ_LONG is set, and otherwise the newest of each.
+// Pick returns all clients of the given families in the long form, and otherwise the newest of each.
 func Pick(families ...[]string) []string {
 	var names []string
 	for _, family := range families {
@@ -65,7 +65,7 @@ func Command(tb testing.TB, client string, args ...string) *exec.Cmd {
 	}
 	if _, err := os.Stat(filepath.Join(root, ".cache", "clients", client)); err != nil {
 		if os.Getenv("ONCEMQ_SETUP") != "" {
-			tb.Fatalf("%s is missing after make setup: %v", client, err)
+			tb.Fatalf("%s is missing after make setup-clients or setup-long-clients: %v", client, err)
 		}
 		tb.Skipf("run make setup-clients or setup-long-clients first: %v", err)
 	}

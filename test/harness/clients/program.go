@@ -12,10 +12,12 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
-// defaultTimeout allows for compiling and starting a program on a busy machine.
-const defaultTimeout = 2 * time.Minute
+// defaultTimeout allows for compiling a program, and then for its first step.
+const defaultTimeout = 2 * testkit.Patience
 
 // Program is a running process that a test talks to in lines. Lines and Kill are safe for concurrent use. The other
 // methods may fail the test, and so belong to the test's goroutine.

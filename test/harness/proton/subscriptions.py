@@ -12,7 +12,7 @@ from proton import Message
 from proton.reactor import Container, DurableSubscription
 from proton.utils import BlockingConnection
 
-LIMIT_S = 20
+LIMIT_S = 120
 
 
 def connect(broker, container_id):

@@ -15,7 +15,7 @@ from proton.handlers import MessagingHandler, TransactionHandler
 from proton.reactor import Container
 from proton.utils import BlockingConnection
 
-LIMIT_S = 20
+LIMIT_S = 120
 
 
 class Story(MessagingHandler, TransactionHandler):
@@ -153,7 +153,7 @@ class WorkStory(Story):
 
 
 def put(broker, queue, *bodies):
-    conn = BlockingConnection(broker, timeout=10)
+    conn = BlockingConnection(broker, timeout=LIMIT_S)
     sender = conn.create_sender(queue)
     for body in bodies:
         sender.send(Message(body=body))
@@ -161,18 +161,15 @@ def put(broker, queue, *bodies):
 
 
 def take(broker, queue):
-    """Everything in the queue, in order."""
-    conn = BlockingConnection(broker, timeout=10)
+    """Everything in the queue, in order. A last message marks the end."""
+    put(broker, queue, "end")
+    conn = BlockingConnection(broker, timeout=LIMIT_S)
     receiver = conn.create_receiver(queue, credit=100)
     bodies = []
-    try:
-        while True:
-            message = receiver.receive(timeout=0.7)
-            bodies.append(str(message.body))
-            receiver.accept()
-    except Exception as e:  # proton.Timeout once the queue is empty
-        if type(e).__name__ != "Timeout":
-            raise
+    while (body := str(receiver.receive().body)) != "end":
+        bodies.append(body)
+        receiver.accept()
+    receiver.accept()
     conn.close()
     return bodies
 
@@ -219,7 +216,7 @@ def consume_and_produce(broker, queue):
 
 def named_by_a_token(broker, queue):
     """Contract C4."""
-    conn = BlockingConnection(broker, timeout=10)
+    conn = BlockingConnection(broker, timeout=LIMIT_S)
     replies, questions = conn.create_receiver(None, dynamic=True), conn.create_sender("$oncemq.outcome")
 
     def ask(**question):

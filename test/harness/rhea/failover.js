@@ -12,7 +12,7 @@ const addresses = process.argv.slice(2).map((address) => {
     const [host, port] = address.split(':');
     return {host, port: Number(port)};
 });
-const patience = 60_000;
+const patience = 120_000;
 
 const container = rhea.create_container({id: 'rhea-failover'});
 for (const event of ['disconnected', 'connection_error', 'error']) {

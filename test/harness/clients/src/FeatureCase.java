@@ -24,7 +24,7 @@ import java.util.stream.IntStream;
 /** One run of a case of {@link Features}: its parameters, its connections and helpers for its steps. */
 public final class FeatureCase implements AutoCloseable {
     /** How long a case waits for something that must happen, in ms. */
-    static final long PATIENCE = 40_000;
+    static final long PATIENCE = 100_000;
 
     private final String id;
     private final Map<String, String> parameters = new HashMap<>();

@@ -47,7 +47,8 @@ public final class Recipe {
             e.printStackTrace();
             Runtime.getRuntime().halt(1);
         });
-        Connection connection = Clients.factory(args[0], Clients.failover()).createConnection();
+        // No call may hang until its time-out. With this one, such a call stops the test.
+        Connection connection = Clients.factory(args[0], Clients.failover("callTimeout=3600000")).createConnection();
         Orders orders = new Orders(connection);
         Shipping shipping = new Shipping(connection, orders);
         connection.start();
