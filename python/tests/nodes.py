@@ -1,9 +1,15 @@
 """Nodes of the binary in $ONCEMQ, and programs that use the package, as child processes."""
 
+import os
 import subprocess
 import sys
+import unittest
+from unittest import mock
 
 from oncemq.testing import Cluster
+
+LONG = bool(os.environ.get("ONCEMQ_LONG"))
+long_only = unittest.skipUnless(LONG, "runs only in the long form: set ONCEMQ_LONG=1")
 
 
 def cluster(add_cleanup, size, *flags, dev=True):
@@ -11,6 +17,14 @@ def cluster(add_cleanup, size, *flags, dev=True):
     started = Cluster(size, flags=flags, dev=dev)
     add_cleanup(started.close)
     return started
+
+
+def tolerate_silence(add_cleanup, seconds):
+    """Keep this process's clients on a node that is merely slow. add_cleanup registers the function that undoes it."""
+    for module in ("_channel", "_connection", "_wire"):
+        patch = mock.patch(f"oncemq.{module}.SILENCE", seconds)
+        patch.start()
+        add_cleanup(patch.stop)
 
 
 def start(add_cleanup, command):

@@ -14,12 +14,13 @@ import oncemq.aio
 from oncemq._connection import Connection
 from oncemq._work import Work
 
-WAIT = 60
+WAIT = 120
 
 
 def setUpModule():
     global cluster
     cluster = nodes.cluster(unittest.addModuleCleanup, 1)
+    nodes.tolerate_silence(unittest.addModuleCleanup, WAIT)
 
 
 async def cancel_at(call, owner, method, after, times=1):

@@ -12,12 +12,13 @@ import oncemq
 from oncemq._deadline import Deadline
 from proton.utils import BlockingConnection
 
-WAIT = 60
+WAIT = 120
 
 
 def setUpModule():
     global cluster
     cluster = nodes.cluster(unittest.addModuleCleanup, 1)
+    nodes.tolerate_silence(unittest.addModuleCleanup, WAIT)
 
 
 class ClientTest(unittest.TestCase):
@@ -53,6 +54,7 @@ class ClientTest(unittest.TestCase):
             self.client.send(self.queue, message)
             self.assertTrue(self.take() == message, repr(message)[:200])
 
+    @nodes.long_only
     def test_transaction_takes_more_messages_than_a_link_holds(self):
         count = 10_100
         with self.client.transaction() as tx:

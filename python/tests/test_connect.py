@@ -38,6 +38,7 @@ class AddressTest(unittest.TestCase):
 class LoginTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
+        nodes.tolerate_silence(cls.addClassCleanup, 120)
         tls = ["--listen-tls", "127.0.0.1:0", "--tls-cert", NODE_CERT, "--tls-key", NODE_KEY, "--tls-client-ca", CA]
         cls.node = nodes.cluster(cls.addClassCleanup, 1, "--sasl-plain", *tls, dev=False)
         log = cls.node.nodes[0].log

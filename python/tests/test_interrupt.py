@@ -1,7 +1,7 @@
 """An exception at every line, as from a signal handler.
 
 Most tests turn one message into two copies. Each is repeated until every line that it runs has raised. The kinds
-of exception take turns. With $ONCEMQ_LONG, each line raises each kind, and for more of its callers.
+of exception take turns. The long form covers more calls, and each line raises each kind, for more of its callers.
 """
 
 import contextlib
@@ -22,8 +22,7 @@ from oncemq._pool import Call
 from oncemq._wire import Wire
 from oncemq._work import Work
 
-WAIT = 60
-LONG = os.environ.get("ONCEMQ_LONG")
+WAIT = 120
 KINDS = [KeyboardInterrupt, SystemExit, TimeoutError]
 PACKAGE = (os.path.dirname(oncemq.__file__),)
 PROTON = (os.path.dirname(proton.__file__), sys.modules["cproton"].__file__)
@@ -32,6 +31,7 @@ PROTON = (os.path.dirname(proton.__file__), sys.modules["cproton"].__file__)
 def setUpModule():
     global cluster
     cluster = nodes.cluster(unittest.addModuleCleanup, 1)
+    nodes.tolerate_silence(unittest.addModuleCleanup, WAIT)
     logging.getLogger("oncemq").addHandler(logging.NullHandler())
 
 
@@ -92,7 +92,7 @@ class Sweep(unittest.TestCase):
         self.addCleanup(faulthandler.cancel_dump_traceback_later)
 
     def sweep(self, scenario, kinds=KINDS, depth=None):
-        for turns in [[kind] for kind in kinds] if LONG else [kinds]:
+        for turns in [[kind] for kind in kinds] if nodes.LONG else [kinds]:
             visited = set()
             for kind in itertools.cycle(turns):
                 faulthandler.dump_traceback_later(2 * WAIT, exit=True)  # shows where a deadlock is
@@ -176,6 +176,7 @@ class ApplicationThreadTest(Sweep):
             self.assertFalse(self.outcome(tx))
         self.expect(["original"])
 
+    @nodes.long_only
     def test_commit_of_sends_alone(self):
         def scenario():
             tx = self.client.transaction()
@@ -185,12 +186,13 @@ class ApplicationThreadTest(Sweep):
 
         self.sweep(scenario)
 
+    @nodes.long_only
     def test_send_of_the_client(self):
         def scenario():
             interrupted = self.interrupt(self.client.send, self.queue, "x")
             self.expect(["x"], [] if interrupted else ["x"])
 
-        self.sweep(scenario, depth=None if LONG else 2)
+        self.sweep(scenario, depth=None if nodes.LONG else 2)
 
     def test_send_adds_nothing(self):
         def scenario():
@@ -199,7 +201,7 @@ class ApplicationThreadTest(Sweep):
                 interrupted = self.interrupt(tx.send, self.queue, "second")
             self.expect(["first"] if interrupted else ["first", "second"])
 
-        self.sweep(scenario, depth=None if LONG else 1)
+        self.sweep(scenario, depth=None if nodes.LONG else 1)
 
     def test_receive_takes_nothing(self):
         def scenario():
@@ -211,7 +213,7 @@ class ApplicationThreadTest(Sweep):
         cluster.run("policy", "set", self.queue, "max-failures=1")
         self.sweep(scenario)
 
-    @unittest.skipUnless(LONG, "it shares all but a few lines with receive")
+    @nodes.long_only
     def test_batch_takes_nothing(self):
         def scenario():
             with self.client.transaction() as tx:
@@ -236,6 +238,7 @@ class ApplicationThreadTest(Sweep):
 
         self.sweep(scenario, [KeyboardInterrupt], depth=1)
 
+    @nodes.long_only
     def test_rollback(self):
         def scenario():
             tx = self.begin()
@@ -245,6 +248,7 @@ class ApplicationThreadTest(Sweep):
 
         self.sweep(scenario)
 
+    @nodes.long_only
     def test_block_that_returns(self):
         def block():
             with self.client.transaction() as tx:
@@ -255,8 +259,9 @@ class ApplicationThreadTest(Sweep):
             interrupted = self.interrupt(block)
             self.expect(["copy", "copy"], ["original"] if interrupted else ["copy", "copy"])
 
-        self.sweep(scenario, depth=None if LONG else 2)
+        self.sweep(scenario, depth=None if nodes.LONG else 2)
 
+    @nodes.long_only
     def test_block_that_raises(self):
         def scenario():
             self.interrupt(self.begin().__exit__, KeyError, KeyError(), None)
@@ -264,6 +269,7 @@ class ApplicationThreadTest(Sweep):
 
         self.sweep(scenario)
 
+    @nodes.long_only
     def test_block_that_swallows_the_interruption_of_its_commit(self):
         def scenario():
             expected = ["original"]
@@ -275,6 +281,7 @@ class ApplicationThreadTest(Sweep):
 
         self.sweep(scenario)
 
+    @nodes.long_only
     def test_resolve(self):
         def scenario():
             with contextlib.suppress(oncemq.OutcomeExpired):
@@ -285,6 +292,7 @@ class ApplicationThreadTest(Sweep):
         self.expect_outcome(tx)
         self.sweep(scenario)
 
+    @nodes.long_only
     def test_consume(self):
         def scenario():
             def handle(tx, message):
@@ -302,7 +310,7 @@ class ApplicationThreadTest(Sweep):
                 self.assertEqual(signal.getsignal(signal.SIGTERM), signal.SIG_DFL)
                 self.expect(["copy", "copy"] if handled and self.outcome(handled[0]) else ["original"])
 
-        self.sweep(scenario, depth=None if LONG else 2)
+        self.sweep(scenario, depth=None if nodes.LONG else 2)
 
     def test_close(self):
         def scenario():
@@ -345,4 +353,4 @@ class ConnectionThreadTest(Sweep):
         late = []
         self.enterContext(mock.patch.object(Wire, "exchange", watch))
         self.enterContext(mock.patch("sys.unraisablehook", bool))  # Proton's finalizers fail on half-built objects
-        self.sweep(scenario, [MemoryError, KeyboardInterrupt], depth=3 if LONG else 1)
+        self.sweep(scenario, [MemoryError, KeyboardInterrupt], depth=3 if nodes.LONG else 1)

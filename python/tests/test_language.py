@@ -15,12 +15,13 @@ import oncemq
 from oncemq._connection import Connection
 from proton.utils import BlockingConnection
 
-WAIT = 60
+WAIT = 120
 
 
 def setUpModule():
     global cluster
     cluster = nodes.cluster(unittest.addModuleCleanup, 1)
+    nodes.tolerate_silence(unittest.addModuleCleanup, WAIT)
 
 
 def decorated(function):

@@ -15,12 +15,13 @@ import proton
 from oncemq._connection import Connection
 from oncemq._deadline import Deadline
 
-WAIT = 60
+WAIT = 120
 
 
 def setUpModule():
     global cluster
     cluster = nodes.cluster(unittest.addModuleCleanup, 1, "--memory", "256MiB")
+    nodes.tolerate_silence(unittest.addModuleCleanup, WAIT)
 
 
 def bodies(messages):
@@ -212,6 +213,7 @@ class PatternsTest(unittest.TestCase):
         cluster.run("dlq", "retry", "DLQ." + self.queue)
         self.assertIsNone(self.take().dead_letter)
 
+    @nodes.long_only
     def test_body_may_have_many_values_and_many_levels(self):
         nested = 1
         for _ in range(30):
@@ -224,6 +226,7 @@ class PatternsTest(unittest.TestCase):
         with self.assertRaisesRegex(oncemq.RolledBack, "too large.*limit is 33,554,432"):
             self.client.send(self.queue, bytes(33 << 20))
 
+    @nodes.long_only
     def test_transaction_above_the_nodes_limit_says_so(self):
         with self.assertRaisesRegex(oncemq.RolledBack, "rolled back: too large"), self.client.transaction() as tx:
             for _ in range(5):

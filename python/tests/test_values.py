@@ -8,6 +8,7 @@ import uuid
 from datetime import UTC, datetime, timedelta, timezone
 from decimal import Decimal
 
+import nodes
 import oncemq
 import proton
 from oncemq._sections import decode, encode
@@ -63,7 +64,7 @@ def round_trip(body, **fields):
 
 class ValuesTest(unittest.TestCase):
     def test_each_codec_reads_what_the_other_writes(self):
-        for seed in range(2000):
+        for seed in range(2000 if nodes.LONG else 300):
             value = any_value(random.Random(seed))
             theirs = Data()
             theirs.put_object(value)

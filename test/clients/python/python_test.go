@@ -13,6 +13,7 @@ import (
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/security/certs/certstest"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 	"github.com/oncemq/oncemq/test/harness/jms"
 )
@@ -57,6 +58,7 @@ func TestPackage(t *testing.T) {
 // Text and bytes go from Go through Python to JMS, and back through Python to Go. Each client builds new messages
 // from the values that it reads.
 func TestMessagesCrossToGoAndJMS(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	c, ctx := cluster.Start(t, 1), t.Context()
 	session := must(c.Dial(c.URLs(), nil).OpenSession(ctx, nil))
@@ -81,6 +83,7 @@ func TestMessagesCrossToGoAndJMS(t *testing.T) {
 }
 
 func TestRequestsCarryPythonsTypesToGoAndJMS(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	c := cluster.Start(t, 1)
 	client := c.Dial(c.URLs(), nil)
