@@ -135,7 +135,7 @@ func throttle(ctx context.Context, b *testing.B, pid int) {
 		if err := syscall.Kill(pid, s); err != nil {
 			b.Error(err)
 		}
-		<-time.After(lasting)
+		cluster.Hold(lasting)
 	}
 	for ctx.Err() == nil {
 		signal(syscall.SIGSTOP, 290*time.Millisecond)

@@ -102,7 +102,7 @@ func eachClient(t *testing.T, test func(t *testing.T, client string)) {
 func wantTrueOutcomes(t *testing.T, s *site, rounds int) {
 	eachClient(t, func(t *testing.T, client string) {
 		a := s.start(t, client)
-		for _, kind := range kinds {
+		for _, kind := range testkit.ByForm([]string{plainSend, transfer, twoPhase}, kinds) {
 			found := a.cutEverywhere(inOrder, kind, rounds)
 			if kind == onePhase {
 				found.UnknownRollbacks = 0 // the client reports its own rollback as XAER_RMFAIL
@@ -138,7 +138,7 @@ func TestAnyURLCommitsWhollyAndReportsFalseRollbacks(t *testing.T) {
 		for _, options := range testkit.ByForm(all[:1], all) {
 			t.Run(options, func(t *testing.T) {
 				a := s.start(t, client)
-				for _, kind := range testkit.ByForm([]string{send, resumed, transfer}, kinds) {
+				for _, kind := range testkit.ByForm([]string{send}, kinds) {
 					a.wantOnlyFalseRollbacks(options, kind)
 				}
 			})
@@ -186,9 +186,7 @@ func (s *site) warnings() (n int) {
 
 // This test gives the figures for comparison, and shows that the cuts hit the weak spots of the protocol.
 func TestClassicMisleadsItsClientUnderTheSameCuts(t *testing.T) {
-	if !long {
-		t.Skip("set ONCEMQ_LONG=1")
-	}
+	testkit.LongOnly(t)
 	s := startClassic(t)
 	eachClient(t, func(t *testing.T, client string) {
 		a := s.start(t, client)

@@ -9,7 +9,6 @@ import (
 
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
-
 	"github.com/oncemq/oncemq/internal/testkit"
 )
 

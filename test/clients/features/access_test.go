@@ -19,9 +19,9 @@ import (
 )
 
 // withEachClient runs a test for all clients on one node.
-func withEachClient(t *testing.T, test func(t *testing.T, s scope, client string), flags ...string) {
+func withEachClient(t *testing.T, test func(t *testing.T, s scope, client string)) {
 	t.Parallel()
-	eachClient(t, startBroker(t, 1, flags...), subjects(), test)
+	eachClient(t, startBroker(t, 1), subjects(), test)
 }
 
 // addUser adds a user that only this scope uses, and returns the parameter that selects it.
@@ -111,24 +111,27 @@ func TestClientsWithoutSCRAMLogInFromATrustedNetwork(t *testing.T) {
 	}}
 	must(t, strict.Start())
 	t.Cleanup(func() { must(t, strict.Stop(syscall.SIGKILL)) })
-	cluster.CLI(t, addrs[1], "", "check", "ready", "--wait", "1m")
+	cluster.CLI(t, addrs[1], "", "check", "ready", "--wait", testkit.Patience.String())
 	cluster.CLI(t, addrs[1], password, "user", "add", "mesh", "--role", "client", "--password-file", "-",
 		"--admin-token-file", filepath.Join(data, admin.TokenFile))
 	names := []string{"imqra-6.5.0", clients.NewestHornetQ, clients.NewestArtemis, clients.NewestActiveMQ, clients.Qpid}
-	eachClient(t, b, names, func(_ *testing.T, s scope, client string) {
+	eachClient(t, b, oneOr(names), func(_ *testing.T, s scope, client string) {
 		s.run(client, "AccessFeatures.failToLogIn", "address="+addrs[0], "user="+s.prefix)
 		s.run(client, "AccessFeatures.work", "address="+addrs[0], "user=mesh")
 	})
 }
 
+// The fast forms of other packages use TLS with the clients of the other protocols.
 func TestClientsConnectWithTLS(t *testing.T) {
+	t.Parallel()
 	ca := certstest.New(t)
 	cert, key := ca.Issue("server", "127.0.0.1")
 	free, err := localcluster.FreeAddrs(1)
 	must(t, err)
-	withEachClient(t, func(_ *testing.T, s scope, client string) {
+	b := startBroker(t, 1, "--listen-tls", free[0], "--tls-cert", cert, "--tls-key", key)
+	eachClient(t, b, oneOr(subjects()), func(_ *testing.T, s scope, client string) {
 		s.run(client, "AccessFeatures.useTls", "address="+free[0], "ca="+ca.File)
-	}, "--listen-tls", free[0], "--tls-cert", cert, "--tls-key", key)
+	})
 }
 
 // awaitIdleTimeout returns when the node has closed a connection whose client has been silent since the call.
@@ -137,7 +140,7 @@ func awaitIdleTimeout(t *testing.T, address string) {
 	silent, err := net.Dial("tcp", address)
 	must(t, err)
 	defer func() { _ = silent.Close() }()
-	must(t, silent.SetDeadline(time.Now().Add(2*time.Minute)))
+	must(t, silent.SetDeadline(time.Now().Add(testkit.Patience)))
 	_, err = silent.Write(amqp.AppendFrame(amqp.AppendProtoHeader(nil, amqp.ProtoAMQP), 0, amqp.NewOpen("silent"), nil))
 	must(t, err)
 	answer, err := io.ReadAll(silent)
@@ -148,11 +151,7 @@ func awaitIdleTimeout(t *testing.T, address string) {
 
 func TestIdleConnectionsAreListedAndStayOpen(t *testing.T) {
 	t.Parallel()
-	timeouts, flags := 2, []string{"--idle-timeout", "4s", "--tx-idle-timeout", "2s"}
-	if testkit.Long() {
-		timeouts, flags = 4, nil // 160 s, above every default time-out of the broker and the clients
-	}
-	b := startBroker(t, 1, flags...)
+	b := startBroker(t, 1)
 	protocols := map[string]string{
 		"imq": "openmq", "hornetq": "core", "artemis": "core", "activemq": "openwire", "qpid": "amqp",
 	}
@@ -168,7 +167,8 @@ func TestIdleConnectionsAreListedAndStayOpen(t *testing.T) {
 			t.Errorf("%s is listed as %+v", client, c)
 		}
 	}
-	for range timeouts {
+	// The long form waits for 160 s, which is above every default time-out of the broker and the clients.
+	for range testkit.ByForm(0, 4) {
 		awaitIdleTimeout(t, b.Nodes[0].AMQP)
 	}
 	for id, before := range listed {

@@ -17,9 +17,7 @@ func TestActiveMQFeatures(t *testing.T) {
 }
 
 func TestClassicPassesTheCasesOfItsFeatures(t *testing.T) {
-	if !testkit.Long() {
-		t.Skip("set ONCEMQ_LONG=1")
-	}
+	testkit.LongOnly(t)
 	address := "address=" + clients.StartClassic(t, "").OpenWire
 	for _, name := range casesOf(t, clients.NewestActiveMQ, "ActiveMqFeatures") {
 		t.Run(name, func(t *testing.T) {

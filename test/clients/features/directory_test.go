@@ -4,7 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/clients"
 	"github.com/oncemq/oncemq/test/harness/slapd"
 )
@@ -16,10 +15,10 @@ func TestDirectoryAccountsLogInWithEveryClient(t *testing.T) {
 		flags = append(flags, "--"+setting)
 	}
 	// From 6.3 on, only the jars of Open MQ's resource adapter can send a password.
-	names := []string{"imqra-6.5.0", clients.NewestHornetQ, clients.NewestArtemis, clients.NewestActiveMQ, clients.Qpid}
-	if testkit.Long() {
-		names = append(names, "imq-4.5.2", "imq-5.1.4")
-	}
+	names := oneOr([]string{
+		"imqra-6.5.0", "imq-4.5.2", "imq-5.1.4", clients.NewestHornetQ, clients.NewestArtemis, clients.NewestActiveMQ,
+		clients.Qpid,
+	})
 	b := startBroker(t, 1, flags...)
 	eachClient(t, b, names, func(t *testing.T, s scope, client string) {
 		s.run(client, "AccessFeatures.failToLogIn", "user="+s.prefix)

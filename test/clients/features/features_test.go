@@ -46,7 +46,7 @@ func casesOf(t *testing.T, client, class string) []string {
 
 func TestBatchJobsFit(t *testing.T) {
 	t.Parallel()
-	eachClient(t, startBroker(t, 1), newest, func(_ *testing.T, s scope, client string) {
+	eachClient(t, startBroker(t, 1), oneOr(newest), func(_ *testing.T, s scope, client string) {
 		if !testkit.Long() {
 			s.run(client, "BatchFeatures.takeAllInOneTransaction", "count=11000")
 			return
@@ -60,15 +60,25 @@ func TestBatchJobsFit(t *testing.T) {
 	})
 }
 
-// eachPair runs a subtest for each ordered pair of different clients in which at least one is its family's newest.
+// partnersOf returns the other clients that a client is paired with. In the long form, at least one of a pair is its
+// family's newest. In the fast form the clients form a ring, so that each is once the first and once the second.
+func partnersOf(first string) []string {
+	all := allClients()
+	if !testkit.Long() {
+		return []string{all[(slices.Index(all, first)+1)%len(all)]}
+	}
+	return slices.DeleteFunc(all, func(second string) bool {
+		return second == first || !slices.Contains(newest, first) && !slices.Contains(newest, second)
+	})
+}
+
+// eachPair runs a subtest for each client with each of its partners.
 func eachPair(t *testing.T, test func(s scope, first, second string)) {
 	t.Parallel()
 	b := startBroker(t, 1)
 	eachClient(t, b, allClients(), func(t *testing.T, _ scope, first string) {
-		for _, second := range allClients() {
-			if second != first && (slices.Contains(newest, first) || slices.Contains(newest, second)) {
-				t.Run(second, func(t *testing.T) { test(newScope(t, b), first, second) })
-			}
+		for _, second := range partnersOf(first) {
+			t.Run(second, func(t *testing.T) { test(newScope(t, b), first, second) })
 		}
 	})
 }

@@ -12,11 +12,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/clients"
 )
 
 // stepTimeout limits one step of a case. It allows for compiling the suite on a busy machine.
-const stepTimeout = 3 * time.Minute
+const stepTimeout = 2 * testkit.Patience
 
 // jvm is the program Features with one client. All tests share it, and it exits when the test process does.
 type jvm struct {

@@ -33,6 +33,9 @@ func subjects() []string {
 	return vendors()
 }
 
+// oneOr returns names in the long form, and otherwise one client that stands for all.
+func oneOr(names []string) []string { return testkit.ByForm([]string{clients.NewestArtemis}, names) }
+
 // startBroker starts a cluster with the user "app", who has the role client.
 func startBroker(t *testing.T, nodes int, flags ...string) *cluster.Cluster {
 	t.Helper()

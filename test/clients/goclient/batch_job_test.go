@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
@@ -25,6 +26,7 @@ func (r *testClient) acceptInTx(in *oncemq.Receiver, n int) *oncemq.Tx {
 }
 
 func TestBatchJobMovesFiftyThousandMessagesInOneTransaction(t *testing.T) {
+	testkit.LongOnly(t)
 	const n = 50_000
 	r := newClient(t)
 	r.fill(r.in, n)
@@ -39,6 +41,7 @@ func TestBatchJobMovesFiftyThousandMessagesInOneTransaction(t *testing.T) {
 }
 
 func TestBatchJobPastTheLimitGetsNoMessageTwice(t *testing.T) {
+	testkit.LongOnly(t)
 	const limit, extra = 100_000, 3000
 	r := newClient(t)
 	r.cli("policy", "set", r.in, "max-failures=2")

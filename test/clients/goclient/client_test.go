@@ -14,11 +14,12 @@ import (
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
-// waitTimeout limits every wait; no test should come near it.
-const waitTimeout = 2 * time.Minute
+// waitTimeout limits a whole test; none should come near it.
+const waitTimeout = 3 * testkit.Patience
 
 // shared is the node of all tests that need no settings of their own. Each test uses queues under its own name.
 var shared *localcluster.Cluster
@@ -74,6 +75,7 @@ func newClientOn(t *testing.T, c *localcluster.Cluster) *testClient {
 
 func (r *testClient) dial(who oncemq.Credentials) *oncemq.Client {
 	cfg := &oncemq.Config{Credentials: who, Logger: slog.New(slog.DiscardHandler)}
+	cfg.Failover.Silence = waitTimeout // a slow node must not cause a failover
 	c := must(oncemq.Dial(r.ctx, r.cluster.URLs(0), cfg))
 	r.Cleanup(func() { _ = c.Close(context.Background()) })
 	return c

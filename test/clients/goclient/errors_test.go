@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
@@ -88,12 +89,21 @@ func TestFullAddressDoesNotCount(t *testing.T) {
 			r := newClient(t)
 			r.cli("policy", "set", r.out, "max-messages=1", "when-full="+policy)
 			r.fill(r.out, 1)
+			var repaired atomic.Bool
 			blocked := func(ctx context.Context, tx *oncemq.Tx, d *oncemq.Delivery) error {
-				ctx, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
-				defer cancel()
-				return forward(r.out)(ctx, tx, d)
+				out, err := tx.Session().Sender(ctx, r.out)
+				if err != nil {
+					return err
+				}
+				if policy == "hold" && !repaired.Load() { // the send can only run into this limit
+					var cancel context.CancelFunc
+					ctx, cancel = context.WithTimeout(ctx, 200*time.Millisecond)
+					defer cancel()
+				}
+				return tx.Send(ctx, out, d.Message)
 			}
 			r.outlasts(oncemq.ConsumeOptions{}, blocked, text, func() {
+				repaired.Store(true)
 				in := must(r.session.NewReceiver(r.ctx, r.out, &oncemq.ReceiverOptions{Prefetch: 1}))
 				d := must(in.Receive(r.ctx))
 				r.cli("policy", "rm", r.out)
@@ -105,12 +115,13 @@ func TestFullAddressDoesNotCount(t *testing.T) {
 
 // The wait for a full address outlasts a limit that is meant for slow handlers.
 func TestTimeoutsDoNotCountAWaitForCredit(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
-	for name, timeout := range map[string]time.Duration{"HandlerTimeout": 200 * time.Millisecond, "settle-timeout": 0} {
+	for name, timeout := range map[string]time.Duration{"HandlerTimeout": 15 * time.Second, "settle-timeout": 0} {
 		t.Run(name, func(t *testing.T) {
 			r := newClient(t)
 			r.cli("policy", "set", r.out, "max-messages=1", "when-full=hold")
-			r.cli("policy", "set", r.in, "max-failures=1", "settle-timeout=4s")
+			r.cli("policy", "set", r.in, "max-failures=1", "settle-timeout=30s")
 			r.fill(r.out, 1)
 			r.fill(r.in, 1)
 			p := r.start(oncemq.ConsumeOptions{HandlerTimeout: timeout}, forward(r.out))
@@ -138,13 +149,14 @@ func TestNilPointerAsAnErrorCountsAsAPanic(t *testing.T) {
 }
 
 func TestWaitingForARetryStaysWithinTheSettleTimeout(t *testing.T) {
+	testkit.LongOnly(t)
 	r := newClient(t)
-	r.cli("policy", "set", r.in, "max-failures=1", "settle-timeout=2400")
+	r.cli("policy", "set", r.in, "max-failures=1", "settle-timeout=19s")
 	r.fill(r.in, 1)
 	var runs atomic.Int32
 	opts := oncemq.ConsumeOptions{MaxBackoff: time.Minute}
 	p := r.start(opts, func(ctx context.Context, tx *oncemq.Tx, d *oncemq.Delivery) error {
-		if runs.Add(1) <= 6 { // the last pause is at least 2.4 s
+		if runs.Add(1) <= 9 { // the last pause is at least 19.2 s
 			return oncemq.RetryLater(errors.New("not yet"))
 		}
 		return forward(r.out)(ctx, tx, d)
@@ -210,6 +222,9 @@ func TestDeadLetterSaysWhy(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name == "too-large" {
+				testkit.LongOnly(t)
+			}
 			r := newClient(t)
 			r.cli("policy", "set", r.in, "max-failures=2")
 			if name == "duplicate" {

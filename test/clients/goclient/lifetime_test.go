@@ -10,6 +10,7 @@ import (
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
@@ -51,6 +52,7 @@ func TestHandlersContextEndsWithItsReceiver(t *testing.T) {
 			if e := p.await(cause); !errors.Is(e, oncemq.ErrDeliveryLost) {
 				t.Errorf("reported %v", e)
 			}
+			r.cli("policy", "rm", r.in) // the next message has no time limit
 			r.fill(r.in, 1)
 			r.take(r.out, 1)
 			p.stop()
@@ -110,16 +112,14 @@ func TestWorkerOutlastsASessionThatItsHandlerCloses(t *testing.T) {
 }
 
 func TestLongHandlers(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
-	flags := []string{"--tx-idle-timeout", "2s", "--tx-timeout", "6s"}
+	flags := []string{"--tx-idle-timeout", "15s", "--tx-timeout", "40s"}
 	node := cluster.StartWith(t, localcluster.Config{Dir: t.TempDir(), Nodes: 1, Flags: flags})
-	waitAfterSending := func(r *testClient, d time.Duration) oncemq.Handler {
+	waitAfterSending := func(r *testClient) oncemq.Handler {
 		return func(ctx context.Context, tx *oncemq.Tx, m *oncemq.Delivery) error {
 			check(forward(r.out)(ctx, tx, m))
-			select {
-			case <-time.After(d):
-			case <-ctx.Done():
-			}
+			<-ctx.Done()
 			return ctx.Err()
 		}
 	}
@@ -131,10 +131,10 @@ func TestLongHandlers(t *testing.T) {
 			r.in += own.String()
 			r.cli("policy", "set", r.in, "max-failures=1")
 			r.fill(r.in, 1)
-			r.start(oncemq.ConsumeOptions{HandlerTimeout: own}, waitAfterSending(r, waitTimeout))
+			r.start(oncemq.ConsumeOptions{HandlerTimeout: own}, waitAfterSending(r))
 			rigs = append(rigs, r)
 		}
-		rigs[0].wantDeadLetter("max-failures", "6s")
+		rigs[0].wantDeadLetter("max-failures", "40s")
 		rigs[1].wantDeadLetter("max-failures", "(tx-timeout)")
 	})
 }

@@ -6,15 +6,16 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
-	"time"
 
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
 func TestRequestExample(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	c := cluster.Start(t, 1)
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*testkit.Patience)
 	defer cancel()
 	program := filepath.Join(t.TempDir(), "request")
 	build := exec.CommandContext(ctx, "go", "build", "-o", program, "./examples/request")
@@ -26,7 +27,7 @@ func TestRequestExample(t *testing.T) {
 	if err := service.Start(); err != nil {
 		t.Fatal(err)
 	}
-	out, err := exec.CommandContext(ctx, program, "--urls", c.URLs(), "--timeout", "60s", "once",
+	out, err := exec.CommandContext(ctx, program, "--urls", c.URLs(), "--timeout", testkit.Patience.String(), "once",
 		"größer").CombinedOutput()
 	if want := "\"once\": 4\n\"größer\": 6\n"; err != nil || string(out) != want {
 		t.Errorf("%v: %s", err, out)

@@ -130,6 +130,7 @@ func TestRandomMessagesArriveUnchanged(t *testing.T) {
 }
 
 func TestMessagesAtTheLimitsArriveUnchanged(t *testing.T) {
+	testkit.LongOnly(t)
 	r := newClient(t)
 	in := must(r.session.NewReceiver(r.ctx, r.in, nil))
 	many := map[string]any{}

@@ -7,18 +7,21 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/Azure/go-amqp"
 
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 	"github.com/oncemq/oncemq/test/harness/jms"
 )
 
-// run runs a program, and fails the test with its output unless it succeeds within limit.
-func run(t *testing.T, limit time.Duration, name string, args ...string) {
+// programTimeout turns a hanging program into a failure. A program has many steps, each with its own limit.
+const programTimeout = 5 * testkit.Patience
+
+// run runs a program, and fails the test with its output unless it succeeds.
+func run(t *testing.T, name string, args ...string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	ctx, cancel := context.WithTimeout(t.Context(), programTimeout)
 	defer cancel()
 	out, err := exec.CommandContext(ctx, name, args...).CombinedOutput()
 	if err != nil {
@@ -27,40 +30,45 @@ func run(t *testing.T, limit time.Duration, name string, args ...string) {
 	t.Logf("%s", out)
 }
 
-func java(t *testing.T, limit time.Duration, class string, args ...string) {
+func java(t *testing.T, class string, args ...string) {
 	t.Helper()
-	run(t, limit, "java", append([]string{"-Xmx256m", "-cp", jms.Classpath(t), "oncemq." + class}, args...)...)
+	run(t, "java", append([]string{"-Xmx256m", "-cp", jms.Classpath(t), "oncemq." + class}, args...)...)
 }
 
+// In the fast form, TestQpidJMSWithUsers runs this program.
 func TestQpidJMS(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	c := cluster.Start(t, 3)
-	java(t, 3*time.Minute, "Check", "--urls", jms.FailoverURI(c))
+	java(t, "Check", "--urls", jms.FailoverURI(c))
 }
 
 // A JMS program uses every kind of subscription, on all three nodes.
 //
 // Rows 28, 34, 58, 73, 74, 75, 76, 77, 78 and 79.
 func TestTopicsOfQpidJMS(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	c := cluster.Start(t, 3)
-	java(t, 4*time.Minute, "Topics", "--urls", jms.FailoverURI(c))
+	java(t, "Topics", "--urls", jms.FailoverURI(c))
 }
 
 // A JMS program uses browsers, temporary queues and request-reply, on all three nodes.
 //
 // Rows 37, 38, 39, 55 and 72.
 func TestQueuesOfQpidJMS(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	c := cluster.Start(t, 3)
-	java(t, 4*time.Minute, "Queues", "--urls", jms.FailoverURI(c))
+	java(t, "Queues", "--urls", jms.FailoverURI(c))
 }
 
 // A JMS program checks what the specification requires when two features are combined.
 func TestCornersOfQpidJMS(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	c := cluster.Start(t, 3)
-	java(t, 4*time.Minute, "Corners", "--urls", jms.FailoverURI(c))
+	java(t, "Corners", "--urls", jms.FailoverURI(c))
 }
 
 // Row 116.
@@ -69,18 +77,19 @@ func TestProtonTransactions(t *testing.T) {
 	python := "../../../.cache/proton/bin/python"
 	cluster.NeedSetup(t, python)
 	c := cluster.Start(t, 3)
-	run(t, 2*time.Minute, python, "../../harness/proton/transactions.py", c.Nodes[1].AMQP)
+	run(t, python, "../../harness/proton/transactions.py", c.Nodes[1].AMQP)
 }
 
 // A durable subscription of python-proton continues on another node.
 //
 // Rows 73 and 74.
 func TestProtonSubscription(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	python := "../../../.cache/proton/bin/python"
 	cluster.NeedSetup(t, python)
 	c := cluster.Start(t, 3)
-	run(t, 2*time.Minute, python, "../../harness/proton/subscriptions.py", c.Nodes[1].AMQP, c.Nodes[2].AMQP)
+	run(t, python, "../../harness/proton/subscriptions.py", c.Nodes[1].AMQP, c.Nodes[2].AMQP)
 }
 
 // A second connection of the same container, on another node, takes a durable subscription over and gets its
@@ -91,7 +100,7 @@ func TestProtonSubscription(t *testing.T) {
 func TestGoAMQPSubscription(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 3)
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	subscribe := func(node int, container string) *amqp.Receiver {
 		t.Helper()
@@ -156,7 +165,7 @@ func TestGoAMQPSubscription(t *testing.T) {
 func TestGoAMQP(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 3)
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	for i, n := range c.Nodes {
 		opts := &amqp.ConnOptions{}

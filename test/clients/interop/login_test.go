@@ -13,12 +13,12 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/Azure/go-amqp"
 
 	"github.com/oncemq/oncemq/internal/security/certs"
 	"github.com/oncemq/oncemq/internal/security/certs/certstest"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
@@ -116,17 +116,18 @@ func TestQpidJMSWithUsers(t *testing.T) {
 	t.Parallel()
 	secured := startSecuredNode(t)
 	store := filepath.Join(t.TempDir(), "ca.p12")
-	run(t, time.Minute, "keytool", "-importcert", "-noprompt", "-alias", "ca", "-file", secured.ca.File, "-keystore",
+	run(t, "keytool", "-importcert", "-noprompt", "-alias", "ca", "-file", secured.ca.File, "-keystore",
 		store, "-storetype", "PKCS12", "-storepass", "changeit")
 	trust := "transport.trustStoreLocation=" + store + "&transport.trustStorePassword=changeit&transport.storeType=PKCS12"
-	for _, tc := range []struct{ name, uri string }{
+	ways := []struct{ name, uri string }{
+		{"WebSocket over TLS", "amqpwss://" + secured.wss + "?" + trust},
 		{"SCRAM-SHA-256 over TLS", fmt.Sprintf("amqps://%s?amqp.saslMechanisms=SCRAM-SHA-256&%s", secured.secure, trust)},
 		{"WebSocket", "amqpws://" + secured.ws},
-		{"WebSocket over TLS", "amqpwss://" + secured.wss + "?" + trust},
 		{"SCRAM-SHA-512", fmt.Sprintf("amqp://%s?amqp.saslMechanisms=SCRAM-SHA-512", secured.plain)},
-	} {
+	}
+	for _, tc := range testkit.ByForm(ways[:1], ways) {
 		t.Run(tc.name, func(t *testing.T) {
-			java(t, 3*time.Minute, "Check", "--urls",
+			java(t, "Check", "--urls",
 				"failover:("+tc.uri+")?jms.username=alice&jms.password=pass%20word%2C%20%3D%20%25%26")
 		})
 	}
@@ -137,7 +138,7 @@ func TestGoAMQPWithUsers(t *testing.T) {
 	t.Parallel()
 	secured := startSecuredNode(t)
 	secured.user("", "add", "app.example.org", "--role", "client", "--no-password")
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	noCertificate, err := certs.Client(secured.ca.File, "", "")
 	if err != nil {

@@ -4,8 +4,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/clients"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
@@ -15,10 +15,9 @@ func TestOpenMQClientsLogInWithAndWithoutTLS(t *testing.T) {
 	secured := startSecuredNode(t)
 	secured.user(password+"\n", "add", "digest", "--role", "client", "--password-file", "-", "--openmq-digest")
 	store := filepath.Join(t.TempDir(), "ca.p12")
-	run(t, time.Minute, "keytool", "-importcert", "-noprompt", "-alias", "ca", "-file", secured.ca.File,
+	run(t, "keytool", "-importcert", "-noprompt", "-alias", "ca", "-file", secured.ca.File,
 		"-keystore", store, "-storetype", "PKCS12", "-storepass", "changeit")
-	old, newest := clients.OpenMQ[:len(clients.OpenMQ)-1], []string{clients.NewestOpenMQ}
-	for _, client := range clients.Pick(old, newest) {
+	for _, client := range clients.Pick(clients.OpenMQ) {
 		withoutDigest := "ok"
 		if client == clients.NewestOpenMQ { // it cannot do basic
 			withoutDigest = "JMSSecurityException"
@@ -44,6 +43,7 @@ func TestOpenMQClientsLogInWithAndWithoutTLS(t *testing.T) {
 }
 
 func TestGlassFishResourceAdapter(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	out := clients.Run(t, "imqra-6.5.0", "ResourceAdapterCheck", cluster.Start(t, 1).Nodes[0].AMQP)
 	for _, want := range []string{"forwarded once: 20", "dead letter: poison", "shared by the cluster: 10"} {

@@ -7,7 +7,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
@@ -24,7 +23,7 @@ func TestRheaReconnectsToAnotherNode(t *testing.T) {
 	}
 	cluster.NeedSetup(t, modules)
 	c := cluster.Start(t, 3)
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), programTimeout)
 	defer cancel()
 	args := []string{"../../harness/rhea/failover.js"}
 	for _, n := range c.Nodes {

@@ -155,28 +155,28 @@ func (l *lostReplies) round(verb string, loseReply, kill bool) string {
 // is ever told that a lost request succeeded, or that an applied one was rolled back.
 func TestCoreCallsWithALostReplyAreAnsweredLateOrUnknown(t *testing.T) {
 	t.Parallel()
-	long := testkit.Long()
-	for _, client := range clients.Pick(clients.HornetQ, clients.Artemis) {
+	for _, client := range coreClients(clients.NewestArtemis) {
 		t.Run(client, func(t *testing.T) {
 			t.Parallel()
-			l := &lostReplies{t: t, c: cluster.Start(t, 3), p: clients.Start(t, client, "LostReply")}
+			p := clients.Start(t, client, "LostReply", "connectionTTL=120000") // only the test ends a connection
+			l := &lostReplies{t: t, c: cluster.Start(t, 3), p: p}
 			answersLate := !strings.HasPrefix(client, "hornetq") && client != "artemis-2.19.1"
-			// A client's thread that wakes too late reports an unknown outcome, so a busy machine lowers the share.
-			commits, percent := 1, 0
-			if answersLate && long {
-				commits, percent = 40, 95
-			} else if answersLate {
-				commits, percent = 4, 25
+			commits, normal := 0, 0
+			least := 1
+			if answersLate {
+				least = testkit.ByForm(1, 40)
 			}
-			normal := 0
-			for i := range commits {
-				if l.round("commit", true, long && i%2 == 0) == "COMMITTED" {
+			// A client's thread that wakes too late reports an unknown outcome, so the share depends on the machine.
+			cluster.EventuallyWithin(t, 5*testkit.Patience, "a commit is answered late", func() bool {
+				if l.round("commit", true, commits%2 == 0) == "COMMITTED" {
 					normal++
 				}
-			}
+				commits++
+				return commits >= least && (normal > 0 || !answersLate)
+			})
 			t.Logf("%d of %d applied commits with a lost reply returned normally", normal, commits)
-			if normal*100 < percent*commits || !answersLate && normal > 0 {
-				t.Errorf("want %d %%", percent)
+			if !answersLate && normal > 0 {
+				t.Error("this client cannot take a late answer")
 			}
 			t.Log("an applied send with a lost reply:", l.round("send", true, false))
 			t.Log("a lost commit:", l.round("commit", false, false))

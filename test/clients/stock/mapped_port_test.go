@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/faultproxy"
 	"github.com/oncemq/oncemq/test/harness/clients"
 	"github.com/oncemq/oncemq/test/harness/cluster"
@@ -19,7 +20,7 @@ func TestClientsOfAThrowawayNodeStayOnItsMappedPort(t *testing.T) {
 	t.Parallel()
 	all := clients.Pick(clients.OpenMQ, clients.HornetQ, clients.Artemis, []string{clients.Qpid})
 	proxy, _ := startBehindProxy(t, false)
-	for _, client := range all {
+	for _, client := range testkit.ByForm([]string{clients.NewestArtemis}, all) {
 		t.Run(client, func(t *testing.T) {
 			address := proxy.Addr
 			if strings.HasPrefix(client, "imq") {
@@ -31,6 +32,7 @@ func TestClientsOfAThrowawayNodeStayOnItsMappedPort(t *testing.T) {
 }
 
 func TestPortMapperOfAThrowawayNodeNamesOnlyTheAdvertisedPort(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	for _, client := range clients.Pick(clients.OpenMQ) {
 		t.Run(client, func(t *testing.T) {

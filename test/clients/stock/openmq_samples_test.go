@@ -25,11 +25,7 @@ const reconnectFloor = 6 * time.Second
 // awaitOutput waits for a condition on a program's output.
 func awaitOutput(t *testing.T, p *clients.Program, what string, holds func(lines []string) bool) {
 	t.Helper()
-	for end, tick := time.Now().Add(p.Timeout), time.Tick(5*time.Millisecond); !holds(p.Lines()); <-tick {
-		if time.Now().After(end) {
-			t.Fatalf("waited %v until %s", p.Timeout, what)
-		}
-	}
+	cluster.EventuallyWithin(t, p.Timeout, what, func() bool { return holds(p.Lines()) })
 }
 
 // sample follows the output of one of Open MQ's two failover samples.
@@ -88,11 +84,9 @@ func compileSamples(t *testing.T) (classes string) {
 // Open MQ's failover samples run unchanged, with one address as their only setting, while their node is killed. The
 // receiver checks by itself that it gets every number once and in order.
 func TestOpenMQSamplesSurviveTheirNode(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
-	leastKills, duration := 1, time.Duration(0)
-	if testkit.Long() {
-		leastKills, duration = 30, 20*time.Minute
-	}
+	const leastKills, duration = 30, 20 * time.Minute
 	classes, c := compileSamples(t), cluster.Start(t, 3)
 	receiver := startSample(t, classes, "FailoverQReceiver", c.Leader().AMQP)
 	sender := startSample(t, classes, "FailoverQSender", c.Leader().AMQP)

@@ -3,7 +3,7 @@
 declare(strict_types=1);
 
 $client = new Stomp($argv[1]);
-$client->setReadTimeout(30);
+$client->setReadTimeout(120);
 $bodies = ['one', 'two', '', "four\n", 'five'];
 foreach ($bodies as $body) {
     $client->send('/queue/php', $body);

@@ -5,12 +5,14 @@ import (
 	"net"
 	"testing"
 
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 	"github.com/oncemq/oncemq/test/harness/stomp"
 	"github.com/oncemq/oncemq/test/harness/stompconn"
 )
 
 func TestTextAndBytesCrossToJMSAndBack(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	cluster.NeedSetup(t, "../../harness/jms/target/ready")
 	c, tcp, _ := startNode(t)

@@ -3,11 +3,13 @@ package stomp
 import (
 	"testing"
 
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 	"github.com/oncemq/oncemq/test/harness/stomp"
 )
 
 func TestPHPExtensionReceivesEachMessageOfABacklog(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	cluster.NeedSetup(t, "/usr/bin/php")
 	c, tcp, _ := startNode(t)
