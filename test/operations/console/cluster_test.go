@@ -19,6 +19,7 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/security/auth"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
@@ -111,6 +112,7 @@ func (c *secured) session(node int, user, clientID string) *oncemq.Session {
 	c.tb.Helper()
 	client, err := oncemq.Dial(c.ctx, "amqp://"+c.nodes[node].AMQP, &oncemq.Config{
 		ClientID: clientID, Credentials: oncemq.Credentials{User: user, Password: password}, Logger: quiet,
+		Failover: oncemq.Failover{Silence: testkit.Patience}, // the pages show its connection
 	})
 	c.check(err)
 	c.tb.Cleanup(func() { _ = client.Close(c.tb.Context()) }) // the context has ended, so this does not wait

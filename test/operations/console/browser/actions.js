@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { api, confirm, fill, fixture, open, press, see, shell } from "./harness.js";
+import { api, confirm, eventually, fill, fixture, open, press, see, shell } from "./harness.js";
 
 /** @import { Page } from "playwright-core" */
 
@@ -126,7 +126,7 @@ function clientTests(page) {
     await open(page, "connections?show=AMQP+1.0");
     await press(page, "Close", "billing-1");
     await confirm(page, { warns: "rolls back", command: `conn close ${id}`, reports: "was closed" });
-    assert.equal((await api(`connections?where=id=${id}`)).total, 0);
+    await eventually(async () => assert.equal((await api(`connections?where=id=${id}`)).total, 0));
   });
 }
 

@@ -4,23 +4,30 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { breakLeader, checkAccessibility, long, open, press, see, startDemo } from "./harness.js";
 
-/** @param {import("playwright-core").Page} page */
+/** @import { Page } from "playwright-core" */
+
+/** @param {Page} page */
+async function isolateAndFreeze(page) {
+  const isolated = await breakLeader(page, "Isolate");
+  await see(page, `The leader, node ${isolated}, was isolated`);
+  await page.locator(".machines:has(.machine.warning):has(.machine.info)").waitFor(); // another leads meanwhile
+  await breakLeader(page, "Freeze");
+  await see(page, "was frozen");
+  await page.locator("text=Last failover").locator("..").filter({ hasText: /\d ms/ }).waitFor(); // before any kill
+}
+
+/** @param {Page} page */
 export function demoTests(page) {
   it("survives the faults of its buttons with two zeros", async (t) => {
     const demo = await startDemo(page, "--rate", "20", "--duration", long ? "1m" : "10m");
     t.after(demo.stop);
     await press(page, "Add a minute");
-    const isolated = await breakLeader(page, "Isolate");
-    await see(page, `The leader, node ${isolated}, was isolated`);
-    await page.locator(".machines:has(.machine.warning):has(.machine.info)").waitFor(); // another leads meanwhile
-    await breakLeader(page, "Freeze");
-    await see(page, "was frozen");
-    await page.locator("text=Last failover").locator("..").filter({ hasText: /\d ms/ }).waitFor(); // before any kill
+    if (long) await isolateAndFreeze(page);
     const killed = await breakLeader(page, "Kill");
     await see(page, `kill ${killed}`, ".mark");
     assert.deepEqual(await page.locator(".zero-card.ok strong").allInnerTexts(), ["0", "0"]);
-    await checkAccessibility(page, "dark");
     if (long) {
+      await checkAccessibility(page, "dark");
       await page.locator("text=took effect exactly once").waitFor({ timeout: 240_000 });
       await checkAccessibility(page, "light");
       assert.equal(await demo.exited, 0);

@@ -5,6 +5,7 @@ import { execFile, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { createRequire } from "node:module";
 import { createInterface } from "node:readline";
+import { setTimeout as pause } from "node:timers/promises";
 import { promisify } from "node:util";
 
 /** @import { Page } from "playwright-core" */
@@ -14,6 +15,8 @@ const require = createRequire(`${process.env.ONCEMQ_TOOLS}/`);
 const { chromium } = require("playwright-core");
 
 export const long = Boolean(process.env.ONCEMQ_LONG);
+/** How long to wait for what must happen, in milliseconds. It only turns a hang into a failure. */
+const patience = 120_000;
 const binary = String(process.env.ONCEMQ);
 
 /**
@@ -37,7 +40,7 @@ export const incidents = [];
 /** Opens a page with its own cookies and storage. */
 export async function newPage() {
   const page = await browser.newPage({ viewport: { width: 1360, height: 860 }, reducedMotion: "reduce" });
-  page.setDefaultTimeout(60_000);
+  page.setDefaultTimeout(patience);
   page.on("pageerror", (error) => incidents.push(String(error.stack)));
   page.on("dialog", (dialog) => incidents.push(`alert ${dialog.message()}`));
   page.on("console", (m) => m.type() === "error" && !m.text().startsWith("Failed to load") && incidents.push(m.text()));
@@ -80,6 +83,20 @@ export function open(page, view) {
 }
 
 /**
+ * Repeats a check until it throws no error. It throws the last one when its patience ends.
+ * @param {() => Promise<unknown>} check
+ */
+export async function eventually(check) {
+  for (const deadline = performance.now() + patience; ; await pause(50)) {
+    try {
+      return await check();
+    } catch (error) {
+      if (performance.now() > deadline) throw error;
+    }
+  }
+}
+
+/**
  * Waits until a text is on the page.
  * @param {Page} page
  * @param {string} text
@@ -89,10 +106,9 @@ export async function see(page, text, within = "body") {
   /** @param {string[]} args */
   const shown = ([selector, wanted]) => [...document.querySelectorAll(selector)]
     .some((e) => e instanceof HTMLElement && e.innerText.includes(wanted));
-  await page.locator(within).filter({ hasText: text }).first().waitFor({ state: "attached" }).catch(() => undefined);
-  if (!await page.evaluate(shown, [within, text])) {
+  await eventually(async () => assert.ok(await page.evaluate(shown, [within, text]))).catch(async () => {
     assert.fail(`"${text}" is not in ${within} of ${page.url()}:\n${await page.innerText("body")}`);
-  }
+  });
 }
 
 /**
@@ -132,6 +148,23 @@ export async function shell(line, flags = "", input = "") {
 }
 
 /**
+ * Collects the texts of the toasts that appear from now on. The page itself would not do: it may still show the toast
+ * of an earlier action, and it removes each after a few seconds.
+ * @param {Page} page
+ */
+function recordToasts(page) {
+  return page.evaluateHandle(() => {
+    /** @type {(string | null)[]} */
+    const texts = [];
+    const observer = new MutationObserver((changes) => {
+      for (const change of changes) texts.push(...[...change.addedNodes].map((toast) => toast.textContent));
+    });
+    for (const toasts of document.querySelectorAll(".toasts")) observer.observe(toasts, { childList: true });
+    return texts;
+  });
+}
+
+/**
  * Fills in the open dialog and confirms it.
  * @param {Page} page
  * @param {{values?: Record<string, string>, warns?: string, command: string, reports?: string}} expected
@@ -141,8 +174,13 @@ export async function confirm(page, { values = {}, warns, command, reports }) {
   await fill(page, values);
   if (warns) await see(page, warns, "dialog .notice");
   await see(page, command, "dialog .terminal");
+  const toasts = await recordToasts(page);
   await page.locator("dialog .buttons button").last().click();
-  if (reports) await see(page, reports, ".toasts");
+  if (!reports) return;
+  await eventually(async () => {
+    const reported = (await toasts.jsonValue()).join("\n");
+    assert.ok(reported.includes(reports), `want "${reports}" among the toasts: ${reported}`);
+  });
 }
 
 /**

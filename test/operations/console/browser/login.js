@@ -44,7 +44,8 @@ export function loginTests(page) {
     assert.deepEqual(await page.locator("tbody a").allInnerTexts(), ["orders.eu"]);
     assert.equal(await page.locator(".menu a", { hasText: "Users" }).count(), 0);
     await api("users/desk/tokens/console", { method: "DELETE" });
-    await page.click("text=Policies");
+    // The page may have noticed by itself, and then has no link to click.
+    await page.evaluate(() => location.assign("#/policies"));
     await see(page, "Your session has ended");
   });
 

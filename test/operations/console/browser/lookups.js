@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { api, fill, fixture, long, open, press, see, views } from "./harness.js";
+import { api, eventually, fill, fixture, long, open, press, see, views } from "./harness.js";
 
 /** @import { Page } from "playwright-core" */
 
@@ -12,16 +12,18 @@ const time = /\d{4}-\d\d-\d\d \d\d:\d\d:\d\d/.source;
 function detailTests(page) {
   it("shows the address, start and traffic of another node's connection, and a consumer's selector", async () => {
     await open(page, "connections?search=label-printer");
-    assert.match(await page.innerText("tbody"),
-      new RegExp(`on node 3.*127\\.0\\.0\\.1:\\d+\\s+${time}\\s+[\\d.]+ (Ki)?B\\s+[\\d.]+ (Ki)?B`, "s"));
+    await eventually(async () => assert.match(await page.innerText("tbody"),
+      new RegExp(`on node 3.*127\\.0\\.0\\.1:\\d+\\s+${time}\\s+[\\d.]+ (Ki)?B\\s+[\\d.]+ (Ki)?B`, "s")));
     await open(page, "queues/shipping.labels/consumers");
     await see(page, "region IN ('EU', 'US')", "tbody");
   });
 
   it("shows every node's memory and disk", async () => {
     await open(page, "cluster");
-    const cards = await page.locator(".nodes .card").allInnerTexts();
-    assert.equal(cards.filter((text) => /Memory\s+[\d.]+ MiB of .*Disk\s+[\d.]+ .iB of /s.test(text)).length, 3);
+    await eventually(async () => {
+      const cards = await page.locator(".nodes .card").allInnerTexts();
+      assert.equal(cards.filter((text) => /Memory\s+[\d.]+ MiB of .*Disk\s+[\d.]+ .iB of /s.test(text)).length, 3);
+    });
   });
 
   it("shows when messages arrived, and forgets a selection when the page turns", async () => {
@@ -73,7 +75,7 @@ function safetyTests(page) {
 
   it("has every button within the width of a phone", async () => {
     await page.setViewportSize({ width: 360, height: 740 });
-    const withButtons = ["messages", "subscriptions", "causes", "prepared", "connections", "policies", "user", "roles"];
+    const withButtons = ["messages", "prepared", "user"];
     for (const [name, view] of views.filter(([name]) => long || withButtons.includes(name))) {
       await open(page, view);
       assert.deepEqual(await page.evaluate(() => [

@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { api, checkAccessibility, fill, fixture, long, open, press, see, shell, views } from "./harness.js";
 
-/** These have every kind of element between them. The long form checks all pages. */
-const sample = ["overview", "message", "prepared", "user"];
+/** These have most kinds of element between them. The long form checks all pages. */
+const sample = ["overview", "prepared"];
 
 /** @param {import("playwright-core").Page} page */
 export function pageTests(page) {

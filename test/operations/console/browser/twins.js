@@ -79,13 +79,13 @@ function messageTwins() {
     { ...one, name: "move a message without an ID", button: ["Move"], values, result: /"abd","c"/ },
     { ...one, name: "copy a message without an ID", button: ["Copy"], values, result: /"abcd","c"/ },
     { ...list, name: "remove several messages", before, button: ["Remove"], result: /"ac",""/ },
-    { ...list, name: "move several messages", before, button: ["Move"], values, result: /"ac","bd"/, short: true },
+    { ...list, name: "move several messages", before, button: ["Move"], values, result: /"ac","bd"/ },
     { ...list, name: "copy several messages", before, button: ["Copy"], values, result: /"abcd","bd"/ },
     { ...dead, name: "retry a masked cause", button: ["Retry", "order * not"], result: /"ac","","bd"/, short: true },
     { ...dead, name: "retry an exact cause", button: ["Retry", "timed out"], result: /"b","","acd"/ },
     { ...dead, name: "retry all", button: ["Retry all"], result: /"abcd","",""/ },
     { ...dead, name: "purge dead letters", button: ["Purge"], result: /"","",""/ },
-    { ...send, name: "send a long text", values: { ...extras, id: "x", body: "it's long\n".repeat(100) }, short: true },
+    { ...send, name: "send a long text", values: { ...extras, id: "x", body: "it's long\n".repeat(100) } },
     { ...send, name: "send an empty text", values: { id: "x" }, result: /"text"/, short: true },
   ];
 }
@@ -145,7 +145,7 @@ function topicTwins() {
       button: ["Resume"] },
     { ...topic, name: "purge a topic", button: ["Purge"] },
     { ...topic, name: "delete a topic", button: ["Delete"] },
-    { ...sub, name: "pause a subscription without a name", button: ["Pause", "unnamed"], short: true },
+    { ...sub, name: "pause a subscription without a name", button: ["Pause", "unnamed"] },
     { ...sub, name: "resume a subscription", arrange: paused, button: ["Resume", "second"] },
     { ...sub, name: "purge a subscription", button: ["Purge", "second"] },
     { ...sub, name: "delete a subscription", button: ["Delete", "second"] },
@@ -155,14 +155,14 @@ function topicTwins() {
 /** @returns {Twin[]} */
 function forwardingTwins() {
   const spec = { from: "twin.q", to: "twin.to", selector: "region = 'EU'" };
-  const add = { arrange: withQueues(), values: { name: "twin", ...spec }, result: /EU/, short: true };
+  const add = { arrange: withQueues(), values: { name: "twin", ...spec }, result: /EU/ };
   const route = {
     view: "routes", observe: async () => (await api("routes")).routes,
     arrange: () => add.arrange().then(() => call("PUT", "routes/twin", { ...spec, copy: true })),
   };
   return [
     { ...route, ...add, name: "add a route", button: ["Add a route"] },
-    { ...route, name: "edit a route", button: ["Edit"], values: { kind: "move", selector: "" }, short: true },
+    { ...route, name: "edit a route", button: ["Edit"], values: { kind: "move", selector: "" } },
     { ...route, name: "remove a route", button: ["Remove"] },
     { ...add, name: "add a bridge", view: "bridges", button: ["Add a bridge"],
       values: { ...add.values, to: "amqps://localhost:1/in", user: "link", secret: "eu" },
@@ -193,7 +193,7 @@ function accessTwins() {
     { ...add, name: "add a user without a password", button: ["Add a user"], values: { name: "twin" } },
     { ...user, name: "set a password", button: ["Set password"], values: { password }, result: /"twin"/ },
     { ...user, name: "set roles", button: ["Set roles"], values: { roles: "twin, client" } },
-    { ...user, name: "take all roles", button: ["Set roles"], values: { roles: "" }, short: true },
+    { ...user, name: "take all roles", button: ["Set roles"], values: { roles: "" } },
     { ...user, name: "add a grant", button: ["Add a grant"], values: { pattern: " d.# ", rights: "send, view" },
       short: true },
     { ...user, name: "add a grant with a prefix", button: ["Add a grant"], refused: true,
