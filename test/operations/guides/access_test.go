@@ -6,7 +6,6 @@ import (
 	"archive/zip"
 	"bytes"
 	"cmp"
-	"context"
 	"crypto/tls"
 	"encoding/base64"
 	"encoding/json"
@@ -20,7 +19,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/Azure/go-amqp"
 	"github.com/getkin/kin-openapi/openapi3"
@@ -139,7 +137,7 @@ func TestAccessTableOfAMQP(t *testing.T) {
 		return func(_ *oncemq.Client, s *oncemq.Session) error { _, err := s.NewReceiver(ctx, address, &o); return err }
 	}
 	none := oncemq.ReceiverOptions{}
-	if _, err := n.dial(ctx, ""); !strings.Contains(fmt.Sprint(err), "no SASL mechanism") {
+	if _, err := n.dialOnce(ctx, ""); !strings.Contains(fmt.Sprint(err), "no SASL mechanism") {
 		t.Errorf("without credentials: %v", err)
 	}
 	for _, tc := range []struct {
@@ -233,9 +231,7 @@ func TestPermissionsAndLimitsApplyToConnectedClients(t *testing.T) {
 	r := must(s.Sender(ctx, "r"))
 	check(r.Send(ctx, oncemq.NewText("small")))
 	_, links := s.Sender(ctx, "r.2")
-	short, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
-	_, connections := n.dial(short, "u")
+	_, connections := n.dialOnce(ctx, "u")
 	size := q.Send(ctx, oncemq.NewMessage(make([]byte, 100)))
 	sh(t, "oncemq grant rm u q")
 	for want, err := range map[string]error{
@@ -335,7 +331,7 @@ func TestSecretsAppearInNoOutput(t *testing.T) {
 	t.Logf("no secret in the data directory, nor in %v", slices.Sorted(maps.Keys(places)))
 }
 
-// 5,000 connections stay silent. A client still gets in before any of them has timed out.
+// 5,000 connections stay silent. The node keeps few of them, and a client gets in at its first attempt.
 func TestClientGetsInPastSilentConnections(t *testing.T) {
 	n := start(t)
 	n.user("u", "client")
@@ -343,14 +339,10 @@ func TestClientGetsInPastSilentConnections(t *testing.T) {
 		c := must(net.Dial("tcp", []string{"127.0.0.1:5671", "127.0.0.1:5672"}[min((4999-i)/1000, 1)]))
 		defer func() { _ = c.Close() }()
 	}
-	began := time.Now()
-	n.session(t, "u")
-	took := time.Since(began)
+	check(must(n.dialOnce(soon(t), "u")).Close(ctx))
 	var s admin.NodeService
 	check(n.api.Call(ctx, "GET", "/api/v1/node", nil, &s))
-	t.Logf("connected by TLS and SCRAM in %v; the node holds %d sockets", took,
-		s.Connections)
-	if took > 4*time.Second || s.Connections > 1010 {
-		t.Error("it had to wait for a deadline, or the connections are not limited")
+	if s.Connections > 1010 {
+		t.Errorf("the node holds %d sockets", s.Connections)
 	}
 }

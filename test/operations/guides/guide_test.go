@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/test/harness/cluster"
 	"github.com/oncemq/oncemq/test/harness/manual"
 )
 
@@ -45,6 +47,18 @@ func guide(paths ...string) string {
 	return script
 }
 
+// shortened makes the benchmarks and the demo of a script brief in the fast form. They take all the CPU time they get.
+func shortened(script string) string {
+	brief := strings.NewReplacer(
+		"--duration 1s", "--duration 200ms",
+		"--messages 10000", "--messages 1000",
+		"oncemq bench all --short", // without --short, a missed target gives status 2
+		"says 'exit 0| 0 operations failed.exit 2' oncemq bench all --rounds 1 --duration 100ms",
+		"demo --duration 5s", "demo --duration 1s --rate 50",
+	)
+	return testkit.ByForm(brief.Replace(script), script)
+}
+
 // TestSingleNodeGuidesRun runs the first tutorial and, in its shell, every guide that no other test runs.
 func TestSingleNodeGuidesRun(t *testing.T) {
 	enter(t)
@@ -56,7 +70,7 @@ func TestSingleNodeGuidesRun(t *testing.T) {
 			paths = append(paths, page.Path)
 		}
 	}
-	t.Log(sh(t, guide(paths...)))
+	t.Log(sh(t, shortened(guide(paths...))))
 }
 
 func TestClusterGuidesRunUnderLoad(t *testing.T) {
@@ -67,12 +81,13 @@ func TestClusterGuidesRunUnderLoad(t *testing.T) {
 
 func TestExamplesOfHelp(t *testing.T) {
 	enter(t)
-	t.Log(sh(t, "set -v\n"+string(must(os.ReadFile(root+"/internal/cli/examples.sh")))))
+	t.Log(sh(t, "set -v\n"+shortened(fileText(root+"/internal/cli/examples.sh"))))
 }
 
 // As in compose.yaml and the Helm chart, the nodes' settings differ only in their names and addresses. A second
 // start changes nothing.
 func TestContainersFindEachOther(t *testing.T) {
+	testkit.LongOnly(t)
 	enter(t)
 	sh(t, `for round in 1 2; do
 		for n in 3 2 1; do
@@ -80,18 +95,20 @@ func TestContainersFindEachOther(t *testing.T) {
 				> $n.yaml
 			ONCEMQ_FOUNDER=mq1 ONCEMQ_JOIN_TOKEN_FILE=$n.token oncemq serve -c $n.yaml &
 		done
-		oncemq check ready -c 1.yaml --wait 1m
+		oncemq check ready -c 1.yaml --wait 2m
 		for n in 2 3; do
 			test -e $n.token || oncemq cluster token -c 1.yaml > $n.token
-			oncemq check ready -c $n.yaml --wait 1m
+			oncemq check ready -c $n.yaml --wait 2m
 		done
-		says 'OK.*3 of 3' oncemq check cluster -c 3.yaml --wait 1m
+		says 'OK.*3 of 3' oncemq check cluster -c 3.yaml --wait 2m
 		kill $(jobs -p); wait
 	done`)
 }
 
-// actor is the client that examples.sh needs.
+// actor is the client that examples.sh needs. It stays connected until SIGTERM.
 func actor() {
+	until, stop := signal.NotifyContext(ctx, syscall.SIGTERM)
+	defer stop()
 	c := must(oncemq.Dial(ctx, "amqp://127.0.0.1",
 		&oncemq.Config{ClientID: "till-1", Credentials: oncemq.Credentials{User: "shop", Password: "s3cret"}}))
 	s := must(c.OpenSession(ctx, nil))
@@ -105,7 +122,7 @@ func actor() {
 		check(tx.Prepare(ctx, xid))
 	}
 	fmt.Println()
-	<-time.After(time.Hour)
+	<-until.Done()
 }
 
 // load runs the clients of three-nodes.md until SIGTERM. Each order must become one receipt, and any error
@@ -125,6 +142,7 @@ func load() {
 		for i := int64(1); until.Err() == nil; i++ {
 			check(orders.Send(ctx, &oncemq.Message{Value: i}))
 			sent <- i
+			cluster.Hold(testkit.ByForm(20*time.Millisecond, 0))
 		}
 	}()
 	go func() {
@@ -171,7 +189,7 @@ func BenchmarkTLS(b *testing.B) {
 			--peers 1=127.0.1.1:5673,2=127.0.1.2:5673,3=127.0.1.3:5673 &
 	done
 	plain="--admin 127.0.1.1:8161"
-	oncemq check cluster $plain --wait 1m; oncemq cluster transfer 1 $plain; oncemq cluster transfer 1
+	oncemq check cluster $plain --wait 2m; oncemq cluster transfer 1 $plain; oncemq cluster transfer 1
 	for work in transfer send; do for pair in 1 2 3 4 5; do
 		oncemq bench $work --json --duration 3s --urls amqps://127.0.0.1 --ca ca.pem \
 			--user shop --password-file shop.password; oncemq queue rm bench

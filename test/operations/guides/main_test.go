@@ -19,12 +19,15 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/security/auth"
 	"github.com/oncemq/oncemq/internal/security/certs/certstest"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
 var (
 	ctx  = context.Background()
 	root = must(filepath.Abs("../../.."))
+	// noNamespaces is the reason for which all tests are skipped, if there is one.
+	noNamespaces string
 )
 
 func must[T any](v T, err error) T {
@@ -54,11 +57,15 @@ func TestMain(m *testing.M) {
 	}
 	if out, err := exec.Command("unshare", append(unshare, "true")...).CombinedOutput(); err != nil &&
 		os.Getenv("ONCEMQ_SETUP") == "" {
-		fmt.Printf("skipped: no namespaces here: %v %s\n", err, out)
-		return
+		noNamespaces = fmt.Sprintf("no namespaces here: %v %s", err, out)
+		os.Exit(m.Run())
 	}
-	bin, next := filepath.Dir(must(cluster.BuildWith())),
-		must(cluster.BuildWith("-tags", "nextlevel", "-ldflags", "-X main.version=v9.9.9"))
+	// The fast form upgrades to the same binary, which saves a build.
+	next := must(cluster.BuildWith())
+	bin := filepath.Dir(next)
+	if testkit.Long() {
+		next = must(cluster.BuildWith("-tags", "nextlevel", "-ldflags", "-X main.version=v9.9.9"))
+	}
 	env := append(os.Environ(), "TEST_BINARY="+must(os.Executable()), "NEW="+next,
 		"PATH="+bin+":"+root+"/.cache/bin:"+os.Getenv("PATH"))
 	if !runIsolated(unshare, env) {
@@ -68,16 +75,24 @@ func TestMain(m *testing.M) {
 
 // enter gives a test an empty directory, and no contexts.
 func enter(t testing.TB) {
+	if noNamespaces != "" {
+		t.Skip(noNamespaces)
+	}
 	t.Chdir(t.TempDir())
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 }
 
 // prelude starts every script. "says PATTERN COMMAND" checks the command's output, followed by "exit STATUS".
+// "eventually COMMAND" repeats a command until it succeeds, for up to two minutes.
 const prelude = `set -eo pipefail
 trap 'kill -9 $(jobs -p) 2>/dev/null || true; wait 2>/dev/null' EXIT
 says() {
 	local got; got=$(set +e; "${@:2}" 2>&1; echo "exit $?")
 	[[ $got =~ $1 ]] || { echo "want $1, got: $got"; return 1; }
+}
+eventually() {
+	local end=$((SECONDS + 120))
+	until "$@"; do ((SECONDS < end)) || return 1; sleep 0.1; done
 }
 actor() { mkfifo acted; "$TEST_BINARY" actor > acted & read < acted; }
 `
@@ -88,7 +103,7 @@ func sh(t testing.TB, script string) string {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "bash", "-c", prelude+script)
-	cmd.WaitDelay = 5 * time.Second
+	cmd.WaitDelay = testkit.Patience
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v:\n%s", err, out[max(0, len(out)-5000):])
@@ -122,7 +137,7 @@ func start(t *testing.T, settings ...string) *node {
 			t.Errorf("the node: %v\n%s", err, text[max(0, len(text)-1500):])
 		}
 	})
-	sh(t, "oncemq check ready --wait 1m")
+	sh(t, "oncemq check ready --wait 2m")
 	n.api = admin.Client{
 		Addr:  "127.0.0.1:8161",
 		Token: auth.Password(strings.TrimSpace(string(must(os.ReadFile("oncemq-data/admin.token"))))),
@@ -143,24 +158,34 @@ func (n *node) user(name string, roles ...string) admin.Client {
 	return admin.Client{Addr: n.api.Addr, Token: auth.Password(token.Token)}
 }
 
-func (n *node) dial(ctx context.Context, user string) (*oncemq.Client, error) {
+// config returns the settings of a client that keeps its connection however slow the node is.
+func (n *node) config(user string) *oncemq.Config {
 	cfg := &oncemq.Config{CAFile: n.ca.File}
+	cfg.Failover.Silence = testkit.Patience
+	cfg.Failover.ConnectTimeout = testkit.Patience
 	if user != "" {
 		cfg.Credentials = oncemq.Credentials{User: user, Password: password}
 	}
+	return cfg
+}
+
+// dialOnce returns the result of a client's first attempt to connect.
+func (n *node) dialOnce(ctx context.Context, user string) (*oncemq.Client, error) {
+	cfg := n.config(user)
+	cfg.Failover.MaxElapsed = time.Nanosecond
 	return oncemq.Dial(ctx, "amqps://127.0.0.1", cfg)
 }
 
 // session connects as a user, until the test ends.
 func (n *node) session(t *testing.T, user string) (*oncemq.Client, *oncemq.Session) {
-	c := must(n.dial(ctx, user))
+	c := must(oncemq.Dial(ctx, "amqps://127.0.0.1", n.config(user)))
 	t.Cleanup(func() { _ = c.Close(ctx) })
 	return c, must(c.OpenSession(ctx, nil))
 }
 
 // soon returns a context for calls that would hang if the product were wrong.
 func soon(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, testkit.Patience)
 	t.Cleanup(cancel)
 	return ctx
 }

@@ -23,6 +23,7 @@ import (
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 func (n *node) text(path string) string {
@@ -88,12 +89,15 @@ func TestOnlyTheLeaderReportsQueueMetrics(t *testing.T) {
 	sh(t, guide(threeNodes)+`scrape() {
 		curl -fsS --cacert ca.pem -H "Authorization: Bearer $(cat admin.token)" https://127.0.0.$1:8162/metrics
 	}
-		for n in 1 2 3; do scrape $n; done > all
-		says '^1.exit' grep -c '^oncemq_queues ' all; says '^6.exit' grep -c '^oncemq_raft_peer_up' all
-		says '^2.exit' grep -c '^oncemq_raft_follower_lag_entries' all
+		one_leader() { # an election between two scrapes would show none or two
+			for n in 1 2 3; do scrape $n; done > all
+			says '^1.exit' grep -c '^oncemq_queues ' all &&
+				says '^2.exit' grep -c '^oncemq_raft_follower_lag_entries' all
+		}
+		eventually one_leader; says '^6.exit' grep -c '^oncemq_raft_peer_up' all
 		kill -9 ${pid[2]} ${pid[3]}
 		says 'CRITICAL.*exit 2' oncemq check cluster
-		says 'oncemq_raft_has_leader 0' scrape 1
+		eventually says 'oncemq_raft_has_leader 0' scrape 1
 		says 'cannot verify your credentials now' oncemq events --admin-token-file shop.password`)
 }
 
@@ -141,7 +145,7 @@ func TestSystemdGetsReadyAndWatchdogNotifications(t *testing.T) {
 	t.Setenv("NOTIFY_SOCKET", "@notify")
 	t.Setenv("WATCHDOG_USEC", "400000")
 	start(t)
-	check(socket.SetDeadline(time.Now().Add(time.Minute)))
+	check(socket.SetDeadline(time.Now().Add(testkit.Patience)))
 	for _, want := range []string{"READY=1", "WATCHDOG=1", "WATCHDOG=1"} {
 		b := make([]byte, 99)
 		if k, _, err := socket.ReadFrom(b); string(b[:k]) != want {
@@ -174,6 +178,7 @@ func TestETags(t *testing.T) {
 
 // The test pages through 10,001 queues, and logs what listing and scraping them costs.
 func TestManyQueues(t *testing.T) {
+	testkit.LongOnly(t)
 	n := start(t)
 	var making sync.WaitGroup
 	for worker := range 16 {
@@ -257,5 +262,5 @@ func TestOneSubscriptionIsPausedAndPurged(t *testing.T) {
 // The demo works on a machine whose environment configures another node.
 func TestDemoIgnoresTheSettingsOfTheEnvironment(t *testing.T) {
 	enter(t)
-	sh(t, `ONCEMQ_LISTEN_TLS=127.0.0.1:5671 oncemq demo --duration 1s --no-kill`)
+	sh(t, `ONCEMQ_LISTEN_TLS=127.0.0.1:5671 oncemq demo --duration 1s --rate 50 --no-kill`)
 }

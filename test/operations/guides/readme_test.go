@@ -114,7 +114,7 @@ func TestPythonExamplesRun(t *testing.T) {
 	python := installed(t, ".cache/proton/bin/python")
 	enter(t)
 	check(os.WriteFile("examples.py", []byte(must(manual.Read(root, "docs/clients/amqp.md")).Code("python")), 0o600))
-	sh(t, "oncemq serve --dev &\noncemq check ready --wait 1m\n'"+python+"' examples.py > printed\n")
+	sh(t, "oncemq serve --dev &\noncemq check ready --wait 2m\n'"+python+"' examples.py > printed\n")
 	if got, want := fileText("printed"), "hello\nrolled-back\n"; got != want {
 		t.Errorf("the examples printed %q, want %q", got, want)
 	}

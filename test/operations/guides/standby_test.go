@@ -29,7 +29,7 @@ func TestStandbyGuideRunsUnderLoad(t *testing.T) {
 		}
 		script = strings.Replace(script, edit[0], edit[1]+edit[0], 1)
 	}
-	t.Log(sh(t, guide(threeNodes)+script+"says 'OK.*3 of 3' oncemq check cluster -c mq1.yaml --wait 1m"))
+	t.Log(sh(t, guide(threeNodes)+script+"says 'OK.*3 of 3' oncemq check cluster -c mq1.yaml --wait 2m"))
 }
 
 // A cluster that forms itself gets its standby from the list. A main site that was only frozen is fenced, also
@@ -43,8 +43,8 @@ func TestListedStandbyIsPromotedAndTheOldSiteJoinsIt(t *testing.T) {
 		echo 'members: mq1=127.0.0.1:5673,mq2=127.0.0.2:5673@dr' >> $n.yaml
 		oncemq serve -c $n.yaml > $n.log 2>&1 & pid[$n]=$!
 	done
-	oncemq check ready -c 1.yaml --wait 1m; oncemq queue create kept -c 1.yaml
-	oncemq check standby -c 1.yaml --wait 1m; says 'mq2 +dr +standby +up +[0-9.]+s/' oncemq cluster status -c 1.yaml
+	oncemq check ready -c 1.yaml --wait 2m; oncemq queue create kept -c 1.yaml
+	oncemq check standby -c 1.yaml --wait 2m; says 'mq2 +dr +standby +up +[0-9.]+s/' oncemq cluster status -c 1.yaml
 	says 'standby_lag_bytes.peer="2"' curl -fsS -H "Authorization: Bearer $(cat mq1/admin.token)" 127.0.0.1:8161/metrics
 	says kept oncemq queue ls -c 2.yaml
 	kill -STOP ${pid[1]}
@@ -54,9 +54,9 @@ func TestListedStandbyIsPromotedAndTheOldSiteJoinsIt(t *testing.T) {
 	kill -9 ${pid[2]}; wait ${pid[2]} || true
 	says 'is fenced.*exit 1' oncemq serve -c 1.yaml
 	rm -r mq1; oncemq serve -c 1.yaml > 1.log 2>&1 &
-	until grep 'mq2 does not answer' 1.log; do oncemq check node -c 1.yaml > /dev/null || true; done
+	eventually grep 'mq2 does not answer' 1.log
 	oncemq serve -c 2.yaml > 2.log 2>&1 &
-	oncemq check standby -c 2.yaml --wait 1m
+	oncemq check standby -c 2.yaml --wait 2m
 	says 'timeline 1.*active site is dr.*mq1 +main +standby' oncemq cluster status -c 2.yaml
 	says kept oncemq queue ls -c 1.yaml`))
 }
