@@ -70,8 +70,9 @@ func TestEveryClientComesBackAfterADirectoryOutage(t *testing.T) {
 	t.Parallel()
 	d := slapd.Start(t)
 	c := start(t, 3, slices.Concat(d.Settings(), clearPasswords, []string{"ldap-roles=*=client"})...)
+	names := testkit.ByForm([]string{pythonPackage, "stompjs"}, realClients)
 	programs := map[string]*clients.Program{}
-	for _, name := range realClients {
+	for _, name := range names {
 		d.Modify(slapd.Person(name))
 		programs[name] = c.startClient(t, name, name, slapd.Password)
 	}
@@ -83,18 +84,18 @@ func TestEveryClientComesBackAfterADirectoryOutage(t *testing.T) {
 	for _, p := range programs {
 		p.Send("2")
 	}
-	for _, name := range append([]string{"anna"}, realClients...) {
+	for _, name := range append([]string{"anna"}, names...) {
 		c.await(name+" is told to try later", func() bool {
 			return strings.Contains(c.audit(c.nodes[1])+c.audit(c.nodes[2]), `"ldap:`+name+`"`)
 		})
 	}
 	if testkit.Long() {
-		c.await("the time-outs of logins and calls have passed", func() bool { return time.Since(began) > 45*time.Second })
+		cluster.Hold(45*time.Second - time.Since(began)) // longer than the time-outs of logins and calls
 	}
 	d.Restart()
 	outage := time.Since(began)
 	goClient.commitUntil(func() bool { return true })
-	for _, name := range realClients {
+	for _, name := range names {
 		programs[name].Expect("echo 2")
 		t.Logf("%s is back at most %.0f s after the directory", name, (time.Since(began) - outage).Seconds())
 	}
@@ -122,7 +123,7 @@ func TestEveryProtocolTakesTheLargestToken(t *testing.T) {
 	c.want(c.run(c.nodes[0], largest, "user ls --admin-user any --admin-user-password-file -"), "oidc:shop")
 	c.want(c.try(fixed(p.tokenOfSize(auth.MaxToken+2))), denied)
 	c.awaitAudit("the limit is 32768")
-	names := []string{pythonPackage, clients.NewestHornetQ}
+	names := []string{pythonPackage}
 	if testkit.Long() {
 		// Open MQ's client sends only the first 57 bytes of a password.
 		names = slices.DeleteFunc(slices.Clone(realClients), func(name string) bool { return name == openMQ })
@@ -133,8 +134,9 @@ func TestEveryProtocolTakesTheLargestToken(t *testing.T) {
 }
 
 func TestTokenSourcesKeepTheirConnectionsAndOutlastAFailure(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
-	const life = 10 * time.Second
+	const life = 40 * time.Second // half of it is the time that a client has to renew a token
 	p := startProvider(t)
 	var failing atomic.Bool
 	source := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

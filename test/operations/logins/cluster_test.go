@@ -154,7 +154,7 @@ func (c *secured) addresses(of func(*member) string) string {
 
 func (c *secured) dial(cfg oncemq.Config) (*oncemq.Client, error) {
 	cfg.CAFile, cfg.Logger = c.ca.File, slog.New(slog.DiscardHandler)
-	cfg.Failover.Silence, cfg.Failover.ConnectTimeout = time.Minute, time.Minute
+	cfg.Failover.Silence, cfg.Failover.ConnectTimeout = testkit.Patience, testkit.Patience
 	return oncemq.Dial(c.ctx, "amqps://"+c.addresses(func(n *member) string { return n.tls }), &cfg)
 }
 
@@ -167,6 +167,13 @@ type app struct {
 
 func (c *secured) connect(cfg oncemq.Config) *app {
 	c.Helper()
+	a, err := c.open(cfg)
+	c.must(err)
+	return a
+}
+
+// open is connect for a login that may fail.
+func (c *secured) open(cfg oncemq.Config) (*app, error) {
 	a := &app{c: c}
 	cfg.OnEvent = func(e oncemq.Event) {
 		if _, lost := e.(oncemq.Disconnected); lost {
@@ -174,11 +181,12 @@ func (c *secured) connect(cfg oncemq.Config) *app {
 		}
 	}
 	client, err := c.dial(cfg)
-	c.must(err)
+	if err != nil {
+		return nil, err
+	}
 	c.Cleanup(func() { _ = client.Close(c.Context()) }) // the context has ended, so this does not wait
 	a.Session, err = client.OpenSession(c.ctx, &oncemq.SessionOptions{OnFailover: oncemq.Rollback})
-	c.must(err)
-	return a
+	return a, err
 }
 
 // commitUntil commits one transaction after the other, at least one, and returns their number. Each must succeed.

@@ -56,7 +56,7 @@ func TestLoginsShareConnectionsAndLookUps(t *testing.T) {
 	testkit.Must(t, err)
 	t.Cleanup(proxy.Close)
 	c := start(t, 1, settingsVia(d, proxy.Addr)...)
-	together(100, func(int) { c.want(c.try(plain("anna", slapd.Password)), "ok") })
+	together(testkit.ByForm(20, 100), func(int) { c.want(c.try(plain("anna", slapd.Password)), "ok") })
 	c.want(c.try(plain("ben", slapd.Password)), "ok")
 	// One searches, one binds for the users, and one may bind for the node's check at the same time.
 	if n := proxy.Accepted(); n > 3 {

@@ -160,14 +160,8 @@ func TestDirectoryChangesReachOpenConnectionsAndSessions(t *testing.T) {
 func TestDirectoryOutageFailsNoCommit(t *testing.T) {
 	t.Parallel()
 	d := slapd.Start(t)
-	c := start(t, 3, d.Settings()...)
-	cfg := plain("anna", slapd.Password)
-	cfg.ClientID = "app"
-	anna, session := c.connect(cfg), c.console("anna")
-	news := &oncemq.ReceiverOptions{Subscription: &oncemq.Subscription{Name: "all", Durable: true}}
-	c.want(c.run(c.nodes[0], "", "topic create news"), "news")
-	_, err := anna.NewReceiver(c.ctx, "news", news)
-	c.must(err)
+	c := start(t, 1, d.Settings()...) // among several nodes, an election could fail a commit
+	anna, session := c.connect(plain("anna", slapd.Password)), c.console("anna")
 	logged := func(text string) func() bool {
 		return func() bool { return strings.Contains(c.audit(c.nodes[0]), text) }
 	}
@@ -186,8 +180,19 @@ func TestDirectoryOutageFailsNoCommit(t *testing.T) {
 	if anna.losses.Load() > 0 {
 		t.Fail()
 	}
+}
 
-	// Another spelling of the name, on another node, is the same user with the same subscription.
+func TestAnotherSpellingOnAnotherNodeHasTheSameSubscription(t *testing.T) {
+	t.Parallel()
+	c := start(t, 3, slapd.Start(t).Settings()...)
+	cfg := plain("anna", slapd.Password)
+	cfg.ClientID = "app"
+	anna := c.connect(cfg)
+	news := &oncemq.ReceiverOptions{Subscription: &oncemq.Subscription{Name: "all", Durable: true}}
+	c.want(c.run(c.nodes[0], "", "topic create news"), "news")
+	_, err := anna.NewReceiver(c.ctx, "news", news)
+	c.must(err)
+
 	c.want(c.run(c.nodes[1], "", "msg send news kept"), "")
 	c.must(anna.Close(c.ctx))
 	c.must(c.nodes[0].Stop(syscall.SIGKILL))

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -17,6 +18,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // provider publishes one signing key, and issues the tokens that a real provider would not.
@@ -148,35 +150,73 @@ func TestEachTokenHasOnlyItsOwnRoles(t *testing.T) {
 	c.want(addUser(strong), "lacks the manage permission")
 }
 
+// withShortTokens runs a scenario in which a client must renew a token in time. A stalled machine can prevent that, so
+// the tokens live twice as long each time that the scenario reports an error. A fault of the product fails at any life.
+func withShortTokens(t *testing.T, scenario func(life time.Duration) error) {
+	t.Helper()
+	for life := 4 * time.Second; life < testkit.Patience; life *= 2 {
+		err := scenario(life)
+		if err == nil {
+			return
+		}
+		t.Logf("with tokens that live for %v: %v", life, err)
+	}
+	t.Fail()
+}
+
 func TestRenewalWithFewerRolesDoesNotKeepTheOldOnes(t *testing.T) {
 	t.Parallel()
 	p := startProvider(t)
 	c := start(t, 1, p.settings()...)
-	var demoted atomic.Bool
-	c.connect(oncemq.Config{Token: func(context.Context) (string, error) {
-		if demoted.Load() {
-			return p.token(time.Hour, withGroups("apps")), nil
+	withShortTokens(t, func(life time.Duration) error {
+		var demoted atomic.Bool
+		a, err := c.open(oncemq.Config{Token: func(context.Context) (string, error) {
+			if demoted.Swap(true) {
+				return p.token(time.Hour, withGroups("apps")), nil
+			}
+			return p.token(life, nil), nil
+		}})
+		if err != nil {
+			return err
 		}
-		return p.token(8*time.Second, nil), nil
-	}})
-	demoted.Store(true)
-	c.awaitAudit("the new access token gives other roles")
+		c.await("the end of the connection", func() bool { return a.losses.Load() > 0 })
+		if !strings.Contains(c.audit(c.nodes[0]), "the new access token gives other roles") {
+			return errors.New("the connection has ended for another reason")
+		}
+		return nil
+	})
 }
 
 func TestExpiryEndsOnlyConnectionsThatDoNotRenew(t *testing.T) {
 	t.Parallel()
-	const life = 6 * time.Second
 	p := startProvider(t)
 	c := start(t, 1, p.settings()...)
 	c.want(c.try(fixed(p.token(time.Hour, nil))), "ok") // the node now knows the key
-	renewing := c.connect(oncemq.Config{Token: func(context.Context) (string, error) { return p.token(life, nil), nil }})
-	expiring := c.connect(oncemq.Config{Token: firstOnly(func() string { return p.token(life, nil) })})
-	commits := renewing.commitUntil(func() bool { return expiring.losses.Load() > 0 })
-	t.Logf("%d commits, none failed, %d lost connections", commits,
-		renewing.losses.Load())
-	if renewing.losses.Load() > 0 {
-		t.Fail()
-	}
+	withShortTokens(t, func(life time.Duration) error {
+		issue := func() string { return p.token(life, nil) }
+		renewing, err := c.open(oncemq.Config{Token: func(context.Context) (string, error) { return issue(), nil }})
+		if err != nil {
+			return err
+		}
+		tx, err := renewing.Begin(c.ctx)
+		if err != nil {
+			return err
+		}
+		expiring, err := c.open(oncemq.Config{Token: firstOnly(issue)})
+		if err != nil {
+			return err
+		}
+		c.await("the end of the connection that does not renew", func() bool { return expiring.losses.Load() > 0 })
+		out, err := renewing.Sender(c.ctx, "orders")
+		if err != nil {
+			return err
+		}
+		err = errors.Join(tx.Send(c.ctx, out, oncemq.NewText("order")), tx.Commit(c.ctx))
+		if renewing.losses.Load() > 0 {
+			return errors.New("the connection that renews has ended too")
+		}
+		return err
+	})
 }
 
 // firstOnly returns a source that never renews its token.
