@@ -41,6 +41,7 @@ func virtualDestinations() string {
 }
 
 func TestMigratedRoutesDeliverWhatActiveMQDelivers(t *testing.T) {
+	needsOldBroker(t)
 	t.Parallel()
 	text := virtualDestinations()
 	result := migrateClassic(t, text)

@@ -118,12 +118,13 @@ func migrateClassic(t *testing.T, text string, queues ...string) *migrate.Result
 }
 
 func TestNoMigratedActiveMQConfigurationGrantsMoreOrKeepsLess(t *testing.T) {
+	needsOldBroker(t)
 	t.Parallel()
 	java := clients.Start(t, clients.ClassicJars, "ClassicSettings")
 	var permissions, policies [2]tally // of undeclared and of declared addresses
 	// Grants have no exceptions, so one excepted name costs a role a whole wildcard. The shares that are required below
-	// therefore vary too much among fewer configurations.
-	all := append(seedsOr(100), 249) // that one gives a name the dead-letter queue of a wider pattern
+	// therefore vary too much among fewer than 100 configurations.
+	all := append(seeds(), 249) // that one gives a name the dead-letter queue of a wider pattern
 	for _, seed := range all {
 		d := newDice(seed)
 		text, hints := d.classicXML(), []string{"a.>"}[:d.IntN(2)]

@@ -62,6 +62,7 @@ type comparison struct {
 }
 
 func TestNoMigratedArtemisConfigurationGrantsMoreOrKeepsLess(t *testing.T) {
+	needsOldBroker(t)
 	t.Parallel()
 	artemis := clients.Start(t, realBrokers, "ArtemisSettings")
 	var permissions, policies [2]tally // of undeclared and of declared addresses
@@ -362,6 +363,7 @@ func (n schemaNode) members() (names []string) {
 }
 
 func TestNoSettingOfArtemisIsCalledMisspelt(t *testing.T) {
+	needsOldBroker(t)
 	t.Parallel()
 	script := clients.Command(t, realBrokers).Path
 	jars, err := filepath.Glob(filepath.Join(script, "../../../.cache/clients", realBrokers, "artemis-server-*.jar"))

@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"flag"
@@ -24,21 +25,20 @@ import (
 const realBrokers = "differential-1"
 
 var (
-	configurations = flag.Int("configurations", 0, "how many to generate (default 20 to 100, or 2000 with ONCEMQ_LONG)")
+	configurations = flag.Int("configurations", 0, "how many to generate (default 2000, and only with ONCEMQ_LONG)")
 	firstSeed      = flag.Uint64("seed", 1, "the seed of the first configuration")
 )
 
-func seeds() []uint64 { return seedsOr(20) }
-
-// seedsOr takes the number of configurations for a short run.
-func seedsOr(short int) (all []uint64) {
-	count := *configurations
-	if count == 0 && testkit.Long() {
-		count = 2000
-	} else if count == 0 {
-		count = short
+// needsOldBroker skips a test in the fast form, unless -configurations asks for it.
+func needsOldBroker(t *testing.T) {
+	t.Helper()
+	if *configurations == 0 {
+		testkit.LongOnly(t)
 	}
-	for i := range count {
+}
+
+func seeds() (all []uint64) {
+	for i := range cmp.Or(*configurations, 2000) {
 		all = append(all, *firstSeed+uint64(i))
 	}
 	return all

@@ -93,6 +93,7 @@ func askOpenMQ(t *testing.T, openMQ *clients.Program, text string, names []strin
 }
 
 func TestNoMigratedOpenMQConfigurationGrantsMore(t *testing.T) {
+	needsOldBroker(t)
 	t.Parallel()
 	home := t.TempDir()
 	openMQ := clients.Start(t, realBrokers, "-Dimq.home="+home, "-Dimq.varhome="+home, "OpenMqAccess")

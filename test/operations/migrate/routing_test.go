@@ -152,6 +152,7 @@ func (g routing) listedDifference(notes []migrate.Note) string {
 }
 
 func TestMigratedRoutesDeliverWhatArtemisDelivers(t *testing.T) {
+	needsOldBroker(t)
 	t.Parallel()
 	java := clients.Start(t, realBrokers, "ArtemisRouting", t.TempDir())
 	all := []routing{jmsRouting}
