@@ -2,8 +2,8 @@ package catchup
 
 import (
 	"context"
+	"flag"
 	"net/http"
-	"os"
 	"strconv"
 	"testing"
 	"time"
@@ -20,26 +20,18 @@ const (
 	wantSendsKept    = 0.9
 )
 
-// The test measures how fast a lagging node catches up, from the log and from a snapshot, and how much that
-// slows sends. It fails below the targets, so it needs an idle machine. ONCEMQ_CATCHUP is the number of
-// megabytes that the node misses; the targets assume 1000.
-func TestCatchUp(t *testing.T) {
-	megabytes, err := strconv.Atoi(os.Getenv("ONCEMQ_CATCHUP"))
-	if err != nil {
-		t.Skip("a measurement; ONCEMQ_CATCHUP is the number of megabytes that a node is to miss, such as 1000")
-	}
-	for name, flags := range map[string][]string{"by log": nil, "by snapshot": {"--retain-log", "32MiB", "--flush-log", "64MiB"}} {
-		t.Run(name, func(t *testing.T) {
-			m := catchUp(t, flags, int64(megabytes)<<20)
-			t.Logf("%s: %s", name, m)
-			if name == "by log" && (m.rate < wantLogRate || m.rate < wantLogOverLoad*m.arrival) || name == "by snapshot" && m.rate < wantSnapshotRate {
-				t.Errorf("too slow: %s", m)
-			}
-			if m.kept < wantSendsKept {
-				t.Errorf("sends keep %.2f of their rate, want %.2f", m.kept, wantSendsKept)
-			}
-		})
-	}
+var missedMegabytes = flag.Int64("missed", 1000, "the megabytes that the node of BenchmarkCatchUp misses")
+
+// BenchmarkCatchUp measures how fast a lagging node catches up, from the log and from a snapshot, and how much that
+// slows sends. It fails below the targets, so it needs an idle machine.
+func BenchmarkCatchUp(b *testing.B) {
+	b.Run("log", func(b *testing.B) {
+		m := catchUp(b, nil)
+		m.report(b, max(wantLogRate, wantLogOverLoad*m.arrival))
+	})
+	b.Run("snapshot", func(b *testing.B) {
+		catchUp(b, []string{"--retain-log", "32MiB", "--flush-log", "64MiB"}).report(b, wantSnapshotRate)
+	})
 }
 
 // caughtUp is the result of one measurement.
@@ -57,13 +49,28 @@ func (m caughtUp) String() string {
 		"; sends keep " + f(m.kept, 2) + " of a quarter of " + f(m.highest, 0) + " a second"
 }
 
-func catchUp(t *testing.T, flags []string, missed int64) (m caughtUp) {
+// report fails the benchmark if the node has caught up at less than wantRate MB/s, or has slowed sends too much.
+func (m caughtUp) report(b *testing.B, wantRate float64) {
+	b.Log(m)
+	b.ReportMetric(m.rate, "MB/s")
+	b.ReportMetric(m.kept, "sends-kept")
+	b.ReportMetric(0, "ns/op")
+	if m.rate < wantRate {
+		b.Errorf("the target is %.1f MB/s", wantRate)
+	}
+	if m.kept < wantSendsKept {
+		b.Errorf("sends keep %.2f of their rate, want %.2f", m.kept, wantSendsKept)
+	}
+}
+
+func catchUp(t testing.TB, flags []string) (m caughtUp) {
 	const size = 1024
+	missed := *missedMegabytes << 20
 	c := cluster.StartWith(t, localcluster.Config{Dir: t.TempDir(), Nodes: 3, Flags: flags})
 	l := startLoad(t, c.URLs(), "orders", 4, size)
 	rateOver := func(d time.Duration) float64 {
 		began, before := time.Now(), l.acked.Load()
-		<-time.After(d)
+		cluster.Hold(d)
 		return float64(l.acked.Load()-before) / time.Since(began).Seconds()
 	}
 	rateOver(2 * time.Second) // warm up

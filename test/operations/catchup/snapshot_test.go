@@ -18,6 +18,7 @@ import (
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/faultproxy"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
@@ -83,10 +84,7 @@ func (l *load) run(ctx context.Context, tb testing.TB, urls, queue string, size,
 	for ctx.Err() == nil {
 		if rate := l.rate.Load(); rate > 0 {
 			if next = next.Add(time.Second * time.Duration(of) / time.Duration(rate)); time.Until(next) > time.Millisecond {
-				select {
-				case <-time.After(time.Until(next)):
-				case <-ctx.Done():
-				}
+				cluster.Hold(time.Until(next))
 			} else if time.Since(next) > time.Second {
 				next = time.Now().Add(-time.Second) // catch up on at most one second
 			}
@@ -104,13 +102,13 @@ func (l *load) run(ctx context.Context, tb testing.TB, urls, queue string, size,
 
 var statusClient = &http.Client{Timeout: 2 * time.Second}
 
+// purge empties a queue. An election may interrupt the call.
 func purge(t *testing.T, c *cluster.Cluster, queue string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
-	defer cancel()
-	if err := admin.Call(ctx, c.Leader().Admin, http.MethodPost, "/api/v1/queues/"+queue+"/purge", nil, nil); err != nil {
-		t.Fatal(err)
-	}
+	cluster.Eventually(t, queue+" is purged", func() bool {
+		path := admin.Path("queues", queue, "purge")
+		return admin.Call(t.Context(), c.Leader().Admin, http.MethodPost, path, nil, nil) == nil
+	})
 }
 
 // generationOf returns the name of the node's newest gen-* directory, or "" if it has never installed a
@@ -124,7 +122,7 @@ func generationOf(n *cluster.Node) (name string) {
 }
 
 // segmentsOf returns the lowest and the highest number of the node's log segments.
-func segmentsOf(t *testing.T, n *cluster.Node) (lowest, highest uint64) {
+func segmentsOf(t testing.TB, n *cluster.Node) (lowest, highest uint64) {
 	for _, pattern := range []string{"log", "gen-*/log"} {
 		names, _ := filepath.Glob(filepath.Join(n.Dir, pattern, "*.seg"))
 		for _, name := range names {
@@ -154,7 +152,7 @@ func dropCheckpoints(t *testing.T, c *cluster.Cluster) {
 }
 
 // outrunLog waits until the other nodes have deleted all log segments that they have now.
-func outrunLog(t *testing.T, c *cluster.Cluster, lagging *cluster.Node) {
+func outrunLog(t testing.TB, c *cluster.Cluster, lagging *cluster.Node) {
 	t.Helper()
 	var had [4]uint64
 	for _, n := range c.Nodes {
@@ -214,12 +212,14 @@ func TestSnapshotUnderLoad(t *testing.T) {
 
 	n := c.Follower(0)
 	before := generationOf(n)
-	fallBehind(n, func() { n.Signal(syscall.SIGSTOP) })
-	for range 4 { // up to 8 MiB in flight could otherwise let it catch up from the log
-		outrun(n)
+	if testkit.Long() { // the pause needs as much load as all the rest
+		fallBehind(n, func() { n.Signal(syscall.SIGSTOP) })
+		for range 4 { // up to 8 MiB in flight could otherwise let it catch up from the log
+			outrun(n)
+		}
+		n.Signal(syscall.SIGCONT)
+		installed(n, before)
 	}
-	n.Signal(syscall.SIGCONT)
-	installed(n, before)
 
 	// Cut within and after the first chunks, then at random offsets.
 	n = c.Follower(0)
@@ -238,14 +238,14 @@ func TestSnapshotUnderLoad(t *testing.T) {
 				p.Set(faultproxy.ToClient, faultproxy.Conditions{Flip: true})
 			}
 		}
-		<-time.After(time.Duration(20+rng.IntN(100)) * time.Millisecond)
+		cluster.Hold(time.Duration(20+rng.IntN(100)) * time.Millisecond)
 	}
 	for _, other := range c.Others(n) {
 		c.PeerProxy(n, other).Disarm()
 	}
 	installed(n, before)
 
-	for i := range 8 {
+	for i := range testkit.ByForm(2, 8) {
 		n = c.Follower(0)
 		before = generationOf(n)
 		fallBehind(n, n.Kill)
@@ -255,9 +255,9 @@ func TestSnapshotUnderLoad(t *testing.T) {
 			// Kill the node during the installation.
 			cluster.Eventually(t, "a checkpoint was fetched and verified",
 				func() bool { return n.CountInLog("a checkpoint was fetched and verified") > fetched })
-			<-time.After(time.Duration(rng.IntN(60)) * time.Millisecond)
+			cluster.Hold(time.Duration(rng.IntN(60)) * time.Millisecond)
 		} else {
-			<-time.After(time.Duration(rng.IntN(1500)) * time.Millisecond)
+			cluster.Hold(time.Duration(rng.IntN(1500)) * time.Millisecond)
 		}
 		n.Kill()
 		n.Start()
