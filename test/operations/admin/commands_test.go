@@ -4,12 +4,14 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
@@ -34,6 +36,15 @@ func try(t *testing.T, n *cluster.Node, line string) string {
 	return stdout + stderr
 }
 
+// awaitOutput repeats a command until its output has all the texts. A list leaves out a node that answers late.
+func awaitOutput(t *testing.T, n *cluster.Node, line string, texts ...string) {
+	t.Helper()
+	cluster.Eventually(t, fmt.Sprintf("%s prints %q", line, texts), func() bool {
+		out := try(t, n, line)
+		return !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(out, text) })
+	})
+}
+
 // wantText checks that an output or an error contains a text.
 func wantText(t *testing.T, got any, text string) {
 	t.Helper()
@@ -45,7 +56,7 @@ func wantText(t *testing.T, got any, text string) {
 // openSession connects to the node with the given index. An empty user means an anonymous client.
 func openSession(t *testing.T, c *cluster.Cluster, node int, user, clientID string) (*oncemq.Client, *oncemq.Session) {
 	t.Helper()
-	cfg := &oncemq.Config{ClientID: clientID}
+	cfg := &oncemq.Config{ClientID: clientID, Failover: oncemq.Failover{Silence: testkit.Patience}}
 	if user != "" {
 		cfg.Credentials = oncemq.Credentials{User: user, Password: password}
 	}

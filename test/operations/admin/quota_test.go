@@ -95,18 +95,14 @@ func TestThreeNodesServeQuotasAndListsAsOne(t *testing.T) {
 	wantText(t, run(t, c, "msg count q"), fmt.Sprint(3*each+3))
 
 	for node, list := range []string{"session ls", "link ls", "tx open"} {
-		out := try(t, c.Nodes[node], list+" -o json")
-		for _, want := range []string{`"client1"`, `"client2"`, `"client3"`, `"node":3`, `"unreachable":[]`} {
-			wantText(t, out, want)
-		}
+		awaitOutput(t, c.Nodes[node], list+" -o json",
+			`"client1"`, `"client2"`, `"client3"`, `"node":3`, `"unreachable":[]`)
 	}
 	if out := run(t, c, "link ls --local -o json"); strings.Contains(out, "client2") {
 		t.Errorf("--local lists another node's client: %s", out)
 	}
 	c.Nodes[2].Kill()
-	out := try(t, c.Nodes[0], "session ls")
-	wantText(t, out, "client2")
-	wantText(t, out, "warning: the list is incomplete: node 3")
+	awaitOutput(t, c.Nodes[0], "session ls", "client2", "warning: the list is incomplete: node 3")
 }
 
 func TestRetryReturnsADeadLetterToItsOwnSubscription(t *testing.T) {

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/Azure/go-amqp"
 
@@ -195,7 +194,7 @@ func (b *broker) take(queue string, done func(*amqp.Message) bool) {
 		check(r.AcceptMessage(ctx, m))
 		last = done(m)
 	}
-	closing, cancel := context.WithTimeout(ctx, time.Minute)
+	closing, cancel := context.WithTimeout(ctx, testkit.Patience)
 	defer cancel()
 	check(r.Close(closing))
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -106,13 +107,17 @@ func (s *site) awaitBridge(name, what string, cond func(admin.Bridge) bool) {
 	cluster.Eventually(s.tb, "bridge "+name+": "+what, func() bool { b = s.bridge(name); return cond(b) })
 }
 
-func (s *site) depth(queue string) int {
-	for _, n := range s.Nodes {
-		if q, _, err := n.Queue(s.ctx, queue); err == nil {
-			return int(q.Depth)
-		}
-	}
-	return -1
+// depth returns the depth of a queue, as soon as one of the nodes answers.
+func (s *site) depth(queue string) (depth int) {
+	s.tb.Helper()
+	cluster.Eventually(s.tb, "a node reports the depth of "+queue, func() bool {
+		return slices.ContainsFunc(s.Nodes, func(n *cluster.Node) bool {
+			q, _, err := n.Queue(s.ctx, queue)
+			depth = int(q.Depth)
+			return err == nil
+		})
+	})
+	return depth
 }
 
 func (s *site) awaitDepth(queue string, want int) {

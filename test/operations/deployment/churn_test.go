@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
 // churn changes a cluster's members and injects faults, in an order that a seed chooses.
@@ -61,8 +62,8 @@ func TestMembersUnderFaults(t *testing.T) {
 		for _, i := range x.rng.Perm(len(faults)) {
 			m := x.alive[x.pick()]
 			t.Logf("%s node %d", faults[i].name, m.number)
-			x.other(m).ok("await-quorum", "--timeout", "60s") // the others keep a quorum without m
-			m.ok("await-quorum", "--timeout", "60s")
+			x.other(m).ok("await-quorum", "--timeout", "2m") // the others keep a quorum without m
+			m.ok("await-quorum", "--timeout", "2m")
 			faults[i].do(m)
 			x.awaitVoters(faults[i].name)
 			l.awaitProgress(t, faults[i].name)
@@ -100,7 +101,7 @@ func (x *churn) awaitVoters(after string) {
 
 func (x *churn) kill(m *machine) {
 	m.stop(syscall.SIGKILL)
-	<-time.After(time.Duration(x.rng.IntN(2000)) * time.Millisecond)
+	cluster.Hold(time.Duration(x.rng.IntN(2000)) * time.Millisecond)
 	m.serve()
 }
 

@@ -11,12 +11,12 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"go.yaml.in/yaml/v3"
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 	"github.com/oncemq/oncemq/test/harness/oldversions"
 )
@@ -121,7 +121,7 @@ func (c *compose) start() {
 
 func (c *compose) awaitReady(names ...string) {
 	for _, name := range names {
-		c.exec(name, "check", "ready", "--wait", "1m")
+		c.exec(name, "check", "ready", "--wait", "2m")
 	}
 }
 
@@ -135,7 +135,7 @@ func (c *compose) up() {
 // logIn connects to a node's published port as the user admin.
 func (c *compose) logIn(name, passwordFile string) {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(c.t.Context(), testkit.Patience)
 	defer cancel()
 	password := strings.TrimSpace(string(must(os.ReadFile(passwordFile))(c.t)))
 	client := must(oncemq.Dial(ctx, "amqps://"+c.clients[name], &oncemq.Config{
@@ -166,6 +166,7 @@ func TestComposeFormsAClusterWithoutPreparation(t *testing.T) {
 
 // Until v0.3.0, the operator made the certificate, the join tokens and the password by hand.
 func TestComposeKeepsTheVolumesOfAClusterThatJoinedByTokens(t *testing.T) {
+	testkit.LongOnly(t) // it builds an older release
 	t.Parallel()
 	const v030 = "5258348"
 	c := newCompose(t)

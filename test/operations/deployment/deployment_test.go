@@ -19,6 +19,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
@@ -74,7 +75,7 @@ func newDeployment(t *testing.T) *deployment {
 func (dep *deployment) run(stdin string, args ...string) (string, error) {
 	dep.t.Helper()
 	line := append(append(slices.Clone(dep.wrap), cluster.Binary(dep.t)), args...)
-	ctx, cancel := context.WithTimeout(dep.t.Context(), 90*time.Second)
+	ctx, cancel := context.WithTimeout(dep.t.Context(), 2*testkit.Patience)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, line[0], line[1:]...)
 	var stdout, stderr bytes.Buffer
@@ -149,7 +150,7 @@ func (m *machine) waitExit() int {
 	go func() { _ = m.cmd.Wait(); close(done) }()
 	select {
 	case <-done:
-	case <-time.After(30 * time.Second):
+	case <-time.After(testkit.Patience):
 		m.deployment.t.Fatalf("node %d does not exit", m.number)
 	}
 	code := m.cmd.ProcessState.ExitCode()
@@ -187,13 +188,14 @@ func (m *machine) await(what string, ok func(*admin.Cluster) bool) {
 	m.deployment.t.Helper()
 	var out string
 	var err error
-	for end := time.Now().Add(time.Minute); time.Now().Before(end); <-time.After(100 * time.Millisecond) {
+	tick := time.Tick(200 * time.Millisecond) // each look starts a command
+	for end := time.Now().Add(testkit.Patience); time.Now().Before(end); <-tick {
 		var c admin.Cluster
 		if out, err = m.cluster("status", "-o", "json"); err == nil && json.Unmarshal([]byte(out), &c) == nil && ok(&c) {
 			return
 		}
 	}
-	m.deployment.t.Fatalf("node %d, %s: not within a minute: %s %v", m.number, what, out, err)
+	m.deployment.t.Fatalf("node %d, %s: timed out: %s %v", m.number, what, out, err)
 }
 
 // voters returns the condition that the members are exactly ids, and all are running voters.

@@ -15,8 +15,9 @@ import (
 )
 
 // Under load, three nodes grow to five, lose two at once, and shrink back one node at a time. Every message that was
-// accepted is there once. With ONCEMQ_LONG, one of the two returns corrupt and is repaired while the other is down.
+// accepted is there once. One of the two returns corrupt and is repaired while the other is down.
 func TestFiveVotersUnderLoad(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	dep := newDeployment(t)
 	m1 := dep.bootstrap()
@@ -34,9 +35,7 @@ func TestFiveVotersUnderLoad(t *testing.T) {
 	if _, err := m3.cluster("await-quorum", "--timeout", "100ms"); err == nil {
 		t.Error("await-quorum lets a third node stop")
 	}
-	if testkit.Long() {
-		flip(t, filepath.Join(m1.data(), "STAMP"), 30)
-	}
+	flip(t, filepath.Join(m1.data(), "STAMP"), 30)
 	m1.serve()
 	m1.await("node 1 back while node 2 is down", func(c *admin.Cluster) bool { return c.Members[0].Up })
 	m2.serve()

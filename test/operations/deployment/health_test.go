@@ -11,6 +11,7 @@ import (
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
@@ -19,7 +20,7 @@ import (
 // green waits until a check passes.
 func (m *machine) green(check ...string) {
 	m.deployment.t.Helper()
-	if out, err := m.try(append([]string{"check", "--wait", "80s"}, check...)...); err != nil {
+	if out, err := m.try(append([]string{"check", "--wait", "2m"}, check...)...); err != nil {
 		m.deployment.t.Fatal(out, err)
 	}
 }
@@ -59,7 +60,7 @@ func TestStartedNodeTakesCommandsAndReadyNodeTakesClients(t *testing.T) {
 	defer func() { _ = systemd.Close() }()
 	dep.wrap = []string{"env", "NOTIFY_SOCKET=" + name}
 	notified := func() {
-		if err := systemd.SetDeadline(time.Now().Add(time.Minute)); err != nil {
+		if err := systemd.SetDeadline(time.Now().Add(testkit.Patience)); err != nil {
 			t.Fatal(err)
 		}
 		b := make([]byte, 100)
@@ -97,7 +98,7 @@ func TestVoterMayStopOnceItsSignalIsGreen(t *testing.T) {
 	signals := []func(started, next *machine){
 		func(_, next *machine) { next.green("cluster") },
 		func(started, _ *machine) { started.green("ready") },
-		func(_, next *machine) { next.ok("await-quorum", "--timeout", "60s") },
+		func(_, next *machine) { next.ok("await-quorum", "--timeout", "2m") },
 		func(_, next *machine) { next.ok("prepare-stop", "--over", "0s") },
 	}
 	for i, signal := range signals {

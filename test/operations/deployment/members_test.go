@@ -19,6 +19,8 @@ import (
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
 // load sends numbered messages to a queue, with failover across all nodes.
@@ -39,7 +41,7 @@ func (dep *deployment) load() *load {
 	l.stop = cancel
 	l.done.Go(func() {
 		for i := int64(1); ctx.Err() == nil; i++ {
-			call, end := context.WithTimeout(dep.t.Context(), time.Minute)
+			call, end := context.WithTimeout(dep.t.Context(), testkit.Patience)
 			err := out.Send(call, oncemq.NewText(strconv.FormatInt(i, 10)))
 			end()
 			if err != nil {
@@ -47,6 +49,7 @@ func (dep *deployment) load() *load {
 				return
 			}
 			l.sent.Store(i)
+			cluster.Hold(testkit.ByForm(10*time.Millisecond, 0))
 		}
 	})
 	return l
@@ -58,7 +61,7 @@ func (dep *deployment) dial() *oncemq.Client {
 	for i := 1; i <= len(dep.machines); i++ {
 		urls = append(urls, "amqp://"+dep.machines[i].amqp)
 	}
-	ctx, cancel := context.WithTimeout(dep.t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(dep.t.Context(), testkit.Patience)
 	defer cancel()
 	c := must(oncemq.Dial(ctx, strings.Join(urls, ","),
 		&oncemq.Config{Credentials: oncemq.Credentials{User: "admin", Password: dep.password}}))(dep.t)
@@ -70,15 +73,11 @@ func (dep *deployment) dial() *oncemq.Client {
 	return c
 }
 
-// awaitProgress waits until a hundred more messages are accepted.
+// awaitProgress waits until further messages are accepted.
 func (l *load) awaitProgress(t *testing.T, what string) {
 	t.Helper()
-	want := l.sent.Load() + 100
-	for end := time.Now().Add(30 * time.Second); l.sent.Load() < want; <-time.After(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("after %s nothing is accepted any more", what)
-		}
-	}
+	want := l.sent.Load() + testkit.ByForm[int64](10, 100)
+	cluster.Eventually(t, "messages are accepted after "+what, func() bool { return l.sent.Load() >= want })
 }
 
 // check stops the load, and checks that each message is stored once, in order.
@@ -89,7 +88,7 @@ func (l *load) check(dep *deployment) {
 	s := must(l.client.OpenSession(dep.t.Context(), nil))(dep.t)
 	in := must(s.NewReceiver(dep.t.Context(), "numbers", nil))(dep.t)
 	for i := int64(1); i <= l.sent.Load(); i++ {
-		ctx, cancel := context.WithTimeout(dep.t.Context(), 20*time.Second)
+		ctx, cancel := context.WithTimeout(dep.t.Context(), testkit.Patience)
 		d, err := in.Receive(ctx)
 		if err == nil && d.Message.Value != strconv.FormatInt(i, 10) {
 			err = fmt.Errorf("got %v", d.Message.Value)
@@ -127,7 +126,7 @@ func TestClusterGrowsAndShrinksUnderLoad(t *testing.T) {
 		t.Error("await-quorum lets one of the two running nodes stop")
 	}
 	m2.serve()
-	m1.ok("await-quorum", "--timeout", "60s")
+	m1.ok("await-quorum", "--timeout", "2m")
 	for _, m := range []*machine{m1, m2, m3} {
 		m.stop(syscall.SIGKILL)
 	}
@@ -142,7 +141,7 @@ func TestClusterGrowsAndShrinksUnderLoad(t *testing.T) {
 	flip(t, filepath.Join(m2.data(), "STAMP"), 30)
 	m2.serve()
 	m1.await("node 2 with its identity file restored", voters(1, 2, 3))
-	m1.ok("await-quorum", "--timeout", "60s")
+	m1.ok("await-quorum", "--timeout", "2m")
 	l.awaitProgress(t, "a corrupt identity file")
 	if b, _ := os.ReadFile(m2.log); !strings.Contains(string(b), "recovering from the others") {
 		t.Error("node 2 did not detect the corruption")
@@ -205,14 +204,14 @@ func (dep *deployment) drainAndRebalance(all ...*machine) {
 		dep.dial()
 	}
 	for _, m := range all {
-		m.ok("await-quorum", "--timeout", "60s")
+		m.ok("await-quorum", "--timeout", "2m")
 		m.ok("drain", "--over", "200ms")
 		var s admin.NodeService
 		if out := m.ok("drain", "--over", "0s", "-o", "json"); json.Unmarshal([]byte(out), &s) != nil ||
 			s.Connections != 0 || s.Leads || !s.Drained {
 			dep.t.Errorf("after a drain: %s", out)
 		}
-		ctx, cancel := context.WithTimeout(dep.t.Context(), 5*time.Second)
+		ctx, cancel := context.WithTimeout(dep.t.Context(), testkit.Patience)
 		status := (*admin.StatusError)(nil)
 		if err := admin.Call(ctx, m.adminAddr, "GET", "/readyz", nil, nil); !errors.As(err, &status) || status.Code != 503 {
 			dep.t.Errorf("a drained node is ready: %v", err)

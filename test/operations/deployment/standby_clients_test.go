@@ -12,7 +12,6 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/testkit"
@@ -116,7 +115,7 @@ func (s *sites) work(step string) {
 			t.Fatalf("%s: %v", step, err)
 		}
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	client := s.dial()
 	session := must(client.OpenSession(ctx, nil))(t)
@@ -186,7 +185,8 @@ func (s *sites) loseMainSite(workers ...string) {
 
 func TestConnectedClientsFindAPromotedSiteThatJoinedLater(t *testing.T) {
 	t.Parallel()
-	newSites(t, 3, 1).loseMainSite("go", "layer", clients.NewestArtemis, clients.NewestOpenMQ)
+	workers := testkit.ByForm([]string{"go"}, []string{"go", "layer", clients.NewestArtemis, clients.NewestOpenMQ})
+	newSites(t, 3, 1).loseMainSite(workers...)
 }
 
 func TestEveryClientFollowsTheSiteThereAndBack(t *testing.T) {

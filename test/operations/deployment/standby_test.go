@@ -95,7 +95,7 @@ func TestSwitchoverUnderLoadLosesNothing(t *testing.T) {
 		m.stop(syscall.SIGKILL)
 	}
 	m4.serve()
-	dep.must("", "check", "node", "--wait", "1m", "--admin", m4.adminAddr, "--admin-token-file", m4.data()+"/admin.token")
+	m4.green("node")
 	if out := m4.ok("promote", "--yes"); !strings.Contains(out, "with the data of mq6") {
 		t.Error(out)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/security/certs/certstest"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // Each port of a node tells a client of another protocol what the port serves, and logs that once.
@@ -77,7 +78,7 @@ func TestWrongPortIsExplained(t *testing.T) {
 		}
 	}
 	// The Go client goes on to its next address.
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	login := oncemq.Config{Credentials: oncemq.Credentials{User: "admin", Password: dep.password}}
 	client := must(oncemq.Dial(ctx, "amqp://"+m.adminAddr+",amqp://"+amqps+",amqp://"+m.amqp, &login))(t)
@@ -94,7 +95,7 @@ func TestWrongPortIsExplained(t *testing.T) {
 func exchange(t *testing.T, conn net.Conn, hello string) string {
 	t.Helper()
 	defer func() { _ = conn.Close() }()
-	_ = conn.SetDeadline(time.Now().Add(time.Minute))
+	_ = conn.SetDeadline(time.Now().Add(testkit.Patience))
 	must(io.WriteString(conn, hello))(t)
 	return string(must(io.ReadAll(conn))(t))
 }
@@ -102,7 +103,7 @@ func exchange(t *testing.T, conn net.Conn, hello string) string {
 // amqpRefusal connects go-amqp to url, and returns the error that ends the connection.
 func amqpRefusal(t *testing.T, url string, sasl amqp.SASLType, secure *tls.Config) error {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	options := &amqp.ConnOptions{SASLType: sasl}
 	if strings.HasPrefix(url, "amqps:") {

@@ -157,7 +157,7 @@ func (p *prometheus) query(expr string) ([]sample, error) {
 
 // await waits until Prometheus has scraped the state that want describes.
 func (p *prometheus) await(state string, want picture) {
-	deadline, tick := time.After(2*time.Minute), time.Tick(time.Second)
+	deadline, tick := time.After(testkit.Patience), time.Tick(time.Second)
 	for {
 		err := errors.Join(p.comparePanels(want), p.compareAlerts(want.alerts), p.findsJob())
 		if err == nil {

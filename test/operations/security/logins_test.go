@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/stompconn"
 )
 
@@ -20,8 +21,8 @@ import (
 func dial(t *testing.T, url string, cfg oncemq.Config) (*oncemq.Client, error) {
 	cfg.Logger = slog.New(slog.DiscardHandler)
 	cfg.Failover.MaxElapsed = time.Nanosecond
-	cfg.Failover.Silence = time.Minute
-	cfg.Failover.ConnectTimeout = time.Minute
+	cfg.Failover.Silence = testkit.Patience
+	cfg.Failover.ConnectTimeout = testkit.Patience
 	client, err := oncemq.Dial(t.Context(), url, &cfg)
 	if err == nil {
 		t.Cleanup(func() { _ = client.Close(t.Context()) }) // the context has ended, so this does not wait
@@ -63,7 +64,7 @@ func TestRevokedCertificateLosesEveryKindOfConnection(t *testing.T) {
 	want(t, status(), "leader")
 	download := make(chan error, 1)
 	go func() {
-		other := http.Client{Transport: &http.Transport{TLSClientConfig: stolen}, Timeout: time.Minute}
+		other := http.Client{Transport: &http.Transport{TLSClientConfig: stolen}, Timeout: testkit.Patience}
 		answer, err := other.Get(api + "backup?rate=1")
 		if err == nil {
 			_, err = io.Copy(io.Discard, answer.Body)
@@ -142,9 +143,9 @@ func TestAuditFileHasEveryLoginAndReload(t *testing.T) {
 	for range logins {
 		check(must(n.logIn("app", n.password)).Close())
 	}
-	if got := strings.Count(n.read("audit"), "a client authenticated"); got != logins {
-		t.Errorf("the audit log has %d of %d logins", got, logins)
-	}
+	n.await("every login in the audit log", func() bool {
+		return strings.Count(n.read("audit"), "a client authenticated") == logins
+	})
 	want(t, n.read("audit"), "an admin API caller authenticated")
 	check(syscall.Kill(n.status().PID, syscall.SIGHUP))
 	n.awaitIn("audit", "config.reloaded")

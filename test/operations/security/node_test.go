@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
@@ -75,7 +76,7 @@ func start(t *testing.T, more settings) *node {
 
 func (n *node) serve() {
 	check(n.Start())
-	n.cli("check ready --wait 1m")
+	n.cli("check ready --wait 2m")
 }
 
 func (n *node) configure(changes settings) {
@@ -119,9 +120,17 @@ func (n *node) cli(line string, more ...string) string {
 
 func (n *node) read(name string) string { return string(must(os.ReadFile(filepath.Join(n.out, name)))) }
 
+// await polls slowly, because most conditions start a command.
 func (n *node) await(what string, cond func() bool) {
 	n.t.Helper()
-	cluster.Eventually(n.t, what, cond)
+	tick := time.Tick(100 * time.Millisecond)
+	cluster.Eventually(n.t, what, func() bool {
+		if cond() {
+			return true
+		}
+		<-tick
+		return false
+	})
 }
 
 // awaitOutput repeats a command until it prints text.

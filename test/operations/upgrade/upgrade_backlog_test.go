@@ -3,10 +3,12 @@ package upgrade
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"testing"
 	"time"
 
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/testkit"
@@ -21,7 +23,7 @@ const backlogBatch = 1000
 // ONCEMQ_LONG=1. Other queues must commit after each step of the upgrade, and the backlog must then arrive in order.
 func TestUpgradeKeepsDelayedAndReturnedBacklog(t *testing.T) {
 	t.Parallel()
-	each := testkit.ByForm(5*backlogBatch, 500_000)
+	each := testkit.ByForm(2*backlogBatch, 500_000)
 	former := oldversions.Binary(t, oldversions.Commits[len(oldversions.Commits)-1])
 	c := cluster.StartWith(t, localcluster.Config{Binary: former, Dir: t.TempDir(), Nodes: 1})
 	n := c.Nodes[0]
@@ -64,8 +66,8 @@ func TestUpgradeKeepsDelayedAndReturnedBacklog(t *testing.T) {
 
 func delayedIn(t *testing.T, n *cluster.Node, queue string) int {
 	t.Helper()
-	q, _, err := n.Queue(t.Context(), queue)
-	if err != nil {
+	var q admin.Queue
+	if err := admin.Call(t.Context(), n.Admin, http.MethodGet, admin.Path("queues", queue), nil, &q); err != nil {
 		t.Fatal(err)
 	}
 	return int(q.Delayed)

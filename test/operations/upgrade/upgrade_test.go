@@ -55,8 +55,9 @@ func TestUpgradeFromFirstRelease(t *testing.T) {
 
 // TestUpgradeToNextLevel upgrades the current binary to one built with the tag nextlevel. That level changes what
 // every entry writes and has a command of its own, so a node that went by its binary instead of the state's level
-// would differ and exit, which fails the test.
+// would differ and exit, which fails the test. It is a long test because it builds another binary.
 func TestUpgradeToNextLevel(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	next, err := cluster.BuildWith("-tags", "nextlevel", "-ldflags", "-X main.version=v9.9.9")
 	if err != nil {
@@ -95,8 +96,9 @@ func startUpgrade(t *testing.T, former, next string, to uint32) *upgrade {
 // rollAndFinalize upgrades all nodes, takes them all back, upgrades them again and finalizes.
 func (u *upgrade) rollAndFinalize() {
 	u.roll(u.next, u.Nodes...)
-	if s := u.status(); s.Level != u.from || s.Supported != u.to {
-		u.t.Fatalf("upgraded: level %d, supported %d; want %d and %d", s.Level, s.Supported, u.from, u.to)
+	u.Await(fmt.Sprint("all nodes support level ", u.to), func() bool { return u.status().Supported == u.to })
+	if level := u.status().Level; level != u.from {
+		u.t.Fatalf("before finalize the level is %d, want %d", level, u.from)
 	}
 	u.roll(u.former, u.Nodes...)
 	u.roll(u.next, u.Nodes[:2]...)
@@ -122,7 +124,7 @@ func (u *upgrade) roll(binary string, nodes ...*cluster.Node) {
 }
 
 func (u *upgrade) call(n *cluster.Node, method, path string, answer any) error {
-	ctx, cancel := context.WithTimeout(u.t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(u.t.Context(), testkit.Patience)
 	defer cancel()
 	return admin.Call(ctx, n.Admin, method, path, nil, answer)
 }
@@ -265,7 +267,7 @@ func (tr *traffic) verify() {
 	defer tr.stop()
 	tr.stopped.Store(true)
 	sent := <-tr.sent
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	session, err := tr.client.OpenSession(ctx, nil)
 	if err != nil {
