@@ -49,18 +49,7 @@ public final class OpenMqLogin {
             session.commit();
             return ((com.sun.messaging.jms.Connection) connection).isConnectedToHABroker() ? text : "not in HA mode";
         } finally {
-            close(connection);
-        }
-    }
-
-    /** The client can report that its TLS socket is closed already, if the node has closed its end first. */
-    private static void close(Connection connection) throws JMSException {
-        try {
             connection.close();
-        } catch (JMSException e) {
-            if (!e.toString().contains("[C4004]") || !e.toString().contains("Socket is closed")) {
-                throw e;
-            }
         }
     }
 }
