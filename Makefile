@@ -186,10 +186,10 @@ test-small-disk: ## Faults and random tests: fill and free a small simulated dis
 	$(GO) test ./internal/cluster/replica -run TestSmallDiskAlwaysAcceptsSendsAgain -count=1 -timeout 0 -disk.seed $(SEED) -disk.seeds 500
 	$(GO) test ./internal/cluster/replica -run TestSmallDiskAlwaysAcceptsSendsAgain -count=1 -timeout 0 -disk.seed $(SEED) -disk.seeds 10 -disk.mib 240
 
-test-amqp: setup ## Tests of one subject: run the tests of each row of docs/internals/testing/conformance.md
+test-amqp: setup-long ## Tests of one subject: run the tests of each row of docs/internals/testing/conformance.md
 	cd test && $(GO) run ./clients/conformance
 
-test-guarantees: setup ## Tests of one subject: run the tests of each promise in docs/internals/testing/guarantees.md
+test-guarantees: setup-long ## Tests of one subject: run the tests of each promise in docs/internals/testing/guarantees.md
 	cd test && $(GO) run ./clients/conformance -guarantees
 
 fuzz: ## Faults and random tests: run each fuzz target for SECONDS
@@ -201,7 +201,7 @@ bench: build ## Benchmarks: benchmark three nodes on this machine
 bench-standby: ## Benchmarks: compare commit latency with a standby 100 ms away and without one
 	cd test && $(GO) test -v -count=1 -run TestBenchmarkStandbyLatency ./operations/deployment -bench-standby
 
-bench-round-trips: build-jms setup-clients $(PROTON)/ready ## Benchmarks: count each client's round trips, and check docs/operations/round-trips.md
+bench-round-trips: build-jms setup-long-clients $(PROTON)/ready ## Benchmarks: count each client's round trips, and check docs/operations/round-trips.md
 	cd test && ONCEMQ_SETUP=1 $(GO) test -v -count=1 -run TestRoundTripsAreAsDocumented ./bench/distance -round-trip 200ms
 
 PEERS   ?= $(CURDIR)/$(CACHE)/peers
@@ -210,12 +210,12 @@ COMPARE ?=
 $(PEERS)/versions: test/bench/compare/install.sh | build-jms
 	sh test/bench/compare/install.sh $(PEERS)
 
-compare: build build-jms setup-clients setup-tools $(PEERS:=/versions) ## Benchmarks: rewrite docs/reference/benchmarks.md, in about two hours; needs root; see COMPARE=-help
+compare: build build-jms setup-long-clients setup-tools $(PEERS:=/versions) ## Benchmarks: rewrite docs/reference/benchmarks.md, in about two hours; needs root; see COMPARE=-help
 	@command -v iptables >/dev/null || $(APT) install iptables
 	cd test && $(GO) build -o ../$(BIN)/compare ./bench/compare
 	unshare --net --pid --mount-proc --kill-child sh -c 'ip link set lo up && exec $(BIN)/compare -peers "$(PEERS)" $(COMPARE)'
 
-test-external: build ## Tests of one subject: run the third-party suites in SHARED/suites, if that folder exists
+test-external: build setup-clients ## Tests of one subject: run the third-party suites in SHARED/suites, if that folder exists
 	@sh test/clients/suites/run.sh $(SHARED)/suites
 
 $(BIN)/promtool: # unpacked, because installing Debian's package would start a server

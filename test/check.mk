@@ -39,7 +39,7 @@ define TEST_PLAN
 FIRSTMIN more the first time. "make quick" takes about one, and installs nothing.
 
 It first installs what is missing of these:
-$(if $(AS_ROOT),  with apt-get   a JDK and Maven; Python; Node.js; PHP; Chromium; PostgreSQL; OpenLDAP; strace and other small tools,  no system packages, because you are not root; the summary lists the tests that this skips)
+$(if $(AS_ROOT),  with apt-get   a JDK and Maven; Python; Node.js; Chromium; PostgreSQL; OpenLDAP; strace and other small tools,  no system packages, because you are not root; the summary lists the tests that this skips)
   in $(CACHE)      the other brokers' Java clients, Python and npm packages, and promtool
   in your home   Go modules, and Maven artifacts including OncemQ's own JMS layer
 

@@ -115,10 +115,10 @@ long-bench-round-trips: bench-round-trips
 long-bench-memory:
 	$(LONG_TEST) ./bench/commands -run '^$$' -bench PeakMemory -benchtime 1x
 
-test-workers: setup-tests ## Tests of one subject: run every worker scenario with every client, in its long form
+test-workers: setup-long ## Tests of one subject: run every worker scenario with every client, in its long form
 	$(LONG_TEST) -v ./guarantees/workers
 
-bench-activemq: setup-clients ## Benchmarks: commit rates of one and of three nodes, beside ActiveMQ Classic with a synced KahaDB
+bench-activemq: setup-long-clients ## Benchmarks: commit rates of one and of three nodes, beside ActiveMQ Classic with a synced KahaDB
 	$(LONG_TEST) ./clients/activemq -v -run '^$$' -bench . -benchtime 1x -speed.nodes 1
 	$(LONG_TEST) ./clients/activemq -v -run '^$$' -bench . -benchtime 1x -speed.nodes 3
 

@@ -12,7 +12,7 @@ $(NEWEST_PYTHON)/ready: python/tests/requirements.txt
 	$(@D)/bin/python -m pip install -q --disable-pip-version-check --no-compile -r $< python-qpid-proton==$(PROTON_VERSION)
 	touch $@
 
-test-python: setup-tests ## Tests of one subject: run all tests of the Python package in their long form, with ONCEMQ_PYTHON if it is set
+test-python: setup-long ## Tests of one subject: run all tests of the Python package in their long form, with ONCEMQ_PYTHON if it is set
 	$(LONG_TEST) -v ./clients/python
 	$(LONG_TEST) -v ./guarantees/database -run Python
 	$(LONG_TEST) -v ./guarantees/workers -run 'Promises/(python|asyncio)'

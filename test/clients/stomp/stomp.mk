@@ -9,7 +9,7 @@ $(STOMP)/ready: examples/javascript/package.json | $(RHEA)/ready $(PROTON)/ready
 	$(PROTON)/bin/python -m pip install -q --disable-pip-version-check --upgrade --target $(STOMP)/python stomp.py==9.0.0
 	touch $@
 
-setup-tests test-stomp: setup-php
+setup-long test-stomp: setup-php
 
 setup-php: ## Set-up: install PHP and its STOMP extension
 	@php --ri stomp >/dev/null 2>&1 || $(APT) install php-cli php-stomp
@@ -20,5 +20,5 @@ $(STOMP)/artemis/ready: | build-jms
 		tar -xzf *.tar.gz --strip-components 1 && rm *.tar.gz
 	touch $@
 
-test-stomp: $(STOMP)/ready $(STOMP)/artemis/ready setup-clients ## Tests of one subject: run the STOMP clients and Spring's broker relay, and compare with the real Artemis
+test-stomp: $(STOMP)/ready $(STOMP)/artemis/ready setup-long-clients ## Tests of one subject: run the STOMP clients and Spring's broker relay, and compare with the real Artemis
 	cd test && ONCEMQ_SETUP=1 ONCEMQ_LONG=1 ONCEMQ_ARTEMIS=$(abspath $(STOMP)/artemis) $(GO) test -v -count=1 ./clients/stomp

@@ -6,13 +6,18 @@ setup-clients: | build-jms ## Set-up: download the JMS clients that test/harness
 setup-long-clients: | build-jms ## Set-up: also download the jars that only long checks need
 	test/harness/clients/fetch.sh $(CACHE)/clients long
 
-setup-tests: setup-clients
+setup-tests: build-client-programs
+
+# A test would compile these itself, but others would wait for it with their time limits running.
+build-client-programs: setup-clients
+	for client in $$(sed -nE '/^# LONG/q; s/^((imq|hornetq|artemis|activemq)-[0-9.]+) .*/\1/p' test/harness/clients/clients.txt); do \
+		test/harness/clients/run.sh $$client --classpath >/dev/null || exit; done
 
 PROGRAMS ?= 5000
 BROKER   ?=
 
-test-differential: setup-clients ## Tests of one subject: compare OncemQ with the real Artemis, Open MQ and ActiveMQ Classic on PROGRAMS generated programs
-	cd test && ONCEMQ_SETUP=1 $(GO) test ./clients/differential -count=1 -timeout 0 -v \
+test-differential: setup-long-clients ## Tests of one subject: compare OncemQ with the real Artemis, Open MQ and ActiveMQ Classic on PROGRAMS generated programs
+	cd test && $(LONG) $(GO) test ./clients/differential -count=1 -timeout 0 -v \
 		-run '/$(BROKER)' -programs $(PROGRAMS) -seed $(SEED) -for $(FOR)
 
 build-spring-artemis: examples/spring-artemis/target/ready ## Build and run: build the Spring Boot example that uses Artemis's client
@@ -34,7 +39,7 @@ $(CACHE)/appservers/ready: | build-jms
 
 # The servers listen on fixed ports, some on all addresses, so they get a network of their own.
 SERVERS ?= WildFly|Payara
-test-appservers: build setup-clients setup-databases setup-tools $(CACHE)/appservers/ready ## Tests of one subject: run a message-driven bean with XA on WildFly and Payara, under kills; needs root
+test-appservers: build setup-long-clients setup-databases setup-tools $(CACHE)/appservers/ready ## Tests of one subject: run a message-driven bean with XA on WildFly and Payara, under kills; needs root
 	cd test && $(GO) test -c -o ../$(BIN)/appservers ./guarantees/database
-	cd test/guarantees/database && ONCEMQ_APPSERVERS=$(CURDIR)/$(CACHE)/appservers unshare --net --pid --mount-proc --kill-child \
+	cd test/guarantees/database && ONCEMQ_LONG=1 ONCEMQ_APPSERVERS=$(CURDIR)/$(CACHE)/appservers unshare --net --pid --mount-proc --kill-child \
 		sh -c 'ip link set lo up && ../../../$(BIN)/appservers -test.v -test.run "$(SERVERS)"'

@@ -25,7 +25,7 @@ setup-samba: setup-directory ## Set-up: install Samba, to run it as a domain con
 test-samba: setup-samba build ## Tests of one subject: log in through a real Active Directory domain controller; needs root
 	cd test && $(GO) test -v -count=1 -exec $(CURDIR)/test/operations/logins/samba.sh -run Samba ./operations/logins
 
-test-logins: setup-tests ## Tests of one subject: every client through a long directory outage, and with the largest token
+test-logins: setup-long ## Tests of one subject: every client through a long directory outage, and with the largest token
 	cd test && ONCEMQ_LONG=1 ONCEMQ_SETUP=1 $(GO) test -v -count=1 -run TestEvery ./operations/logins
 
 bench-logins: setup-directory ## Benchmarks: time the failover of 5,000 clients with directory accounts

@@ -118,13 +118,13 @@ lint_java() {
   rm -rf "$classes"
 }
 
-# lint_clients checks the programs of test/clients. Those in a family's directory need that family's newest client.
+# lint_clients checks the programs of test/harness/clients. Those in a family's directory need that family's newest client.
 lint_clients() {
   local file dir client classpath files
   local -A groups=()
   for file; do groups[$(basename "$(dirname "$file")")]+=" $file"; done
   for dir in "${!groups[@]}"; do
-    client=$(grep -oE "^$dir-[0-9.]+ " test/harness/clients/clients.txt | tail -n 1) || client=qpid-2.10.0
+    client=$(grep -oE "^$dir-[0-9.]+ " test/harness/clients/clients.txt | sort -V | tail -n 1) || client=qpid-2.10.0
     client=${client% }
     read -ra files <<<"${groups[$dir]}"
     if [ ! -d "$cache/clients/$client" ] && grep -q "^$client " <(sed '1,/^# LONG/d' test/harness/clients/clients.txt); then
@@ -143,7 +143,7 @@ while read -r file; do
     examples/spring/*.java) spring+=("$file") ;;
     examples/spring-artemis/*.java) artemis+=("$file") ;;
     examples/appserver/*.java) beans+=("$file") ;;
-    test/clients/*.java) clients+=("$file") ;;
+    test/harness/clients/*.java) clients+=("$file") ;;
     *.java) java+=("$file") ;;
     .github/workflows/*) workflows+=("$file") ;;
     *.js) javascript+=("$file") ;;
