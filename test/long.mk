@@ -122,6 +122,9 @@ bench-activemq: setup-long-clients ## Benchmarks: commit rates of one and of thr
 	$(LONG_TEST) ./clients/activemq -v -run '^$$' -bench . -benchtime 1x -speed.nodes 1
 	$(LONG_TEST) ./clients/activemq -v -run '^$$' -bench . -benchtime 1x -speed.nodes 3
 
+bench-catchup: ## Benchmarks: how fast a node that has fallen behind catches up
+	$(LONG_TEST) ./operations/catchup -v -run '^$$' -bench CatchUp -benchtime 1x
+
 bench-bridges: setup-long ## Benchmarks: the rates of bridges
 	$(LONG_TEST) ./operations/bridge -v -run '^$$' -bench . -benchtime 1x
 

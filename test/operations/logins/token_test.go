@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"encoding/base64"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -150,41 +149,24 @@ func TestEachTokenHasOnlyItsOwnRoles(t *testing.T) {
 	c.want(addUser(strong), "lacks the manage permission")
 }
 
-// withShortTokens runs a scenario in which a client must renew a token in time. A stalled machine can prevent that, so
-// the tokens live twice as long each time that the scenario reports an error. A fault of the product fails at any life.
-func withShortTokens(t *testing.T, scenario func(life time.Duration) error) {
-	t.Helper()
-	for life := 4 * time.Second; life < testkit.Patience; life *= 2 {
-		err := scenario(life)
-		if err == nil {
-			return
-		}
-		t.Logf("with tokens that live for %v: %v", life, err)
-	}
-	t.Fail()
-}
+// shortLife is that of a token that expires during a test. A client renews it after half of that time, so it may stall
+// for the other half.
+const shortLife = 20 * time.Second
 
 func TestRenewalWithFewerRolesDoesNotKeepTheOldOnes(t *testing.T) {
 	t.Parallel()
 	p := startProvider(t)
 	c := start(t, 1, p.settings()...)
-	withShortTokens(t, func(life time.Duration) error {
-		var demoted atomic.Bool
-		a, err := c.open(oncemq.Config{Token: func(context.Context) (string, error) {
-			if demoted.Swap(true) {
-				return p.token(time.Hour, withGroups("apps")), nil
-			}
-			return p.token(life, nil), nil
-		}})
-		if err != nil {
-			return err
+	var demoted atomic.Bool
+	a := c.connect(oncemq.Config{Token: func(context.Context) (string, error) {
+		if demoted.Load() {
+			return p.token(time.Hour, withGroups("apps")), nil
 		}
-		c.await("the end of the connection", func() bool { return a.losses.Load() > 0 })
-		if !strings.Contains(c.audit(c.nodes[0]), "the new access token gives other roles") {
-			return errors.New("the connection has ended for another reason")
-		}
-		return nil
-	})
+		return p.token(shortLife, nil), nil
+	}})
+	demoted.Store(true)
+	c.await("the end of the connection", func() bool { return a.losses.Load() > 0 })
+	c.awaitAudit("the new access token gives other roles")
 }
 
 func TestExpiryEndsOnlyConnectionsThatDoNotRenew(t *testing.T) {
@@ -192,31 +174,20 @@ func TestExpiryEndsOnlyConnectionsThatDoNotRenew(t *testing.T) {
 	p := startProvider(t)
 	c := start(t, 1, p.settings()...)
 	c.want(c.try(fixed(p.token(time.Hour, nil))), "ok") // the node now knows the key
-	withShortTokens(t, func(life time.Duration) error {
-		issue := func() string { return p.token(life, nil) }
-		renewing, err := c.open(oncemq.Config{Token: func(context.Context) (string, error) { return issue(), nil }})
-		if err != nil {
-			return err
-		}
-		tx, err := renewing.Begin(c.ctx)
-		if err != nil {
-			return err
-		}
-		expiring, err := c.open(oncemq.Config{Token: firstOnly(issue)})
-		if err != nil {
-			return err
-		}
-		c.await("the end of the connection that does not renew", func() bool { return expiring.losses.Load() > 0 })
-		out, err := renewing.Sender(c.ctx, "orders")
-		if err != nil {
-			return err
-		}
-		err = errors.Join(tx.Send(c.ctx, out, oncemq.NewText("order")), tx.Commit(c.ctx))
-		if renewing.losses.Load() > 0 {
-			return errors.New("the connection that renews has ended too")
-		}
-		return err
-	})
+	issue := func() string { return p.token(shortLife, nil) }
+	renewing := c.connect(oncemq.Config{Token: func(context.Context) (string, error) { return issue(), nil }})
+	out, err := renewing.Sender(c.ctx, "orders")
+	testkit.Must(t, err)
+	tx, err := renewing.Begin(c.ctx)
+	testkit.Must(t, err)
+	testkit.Must(t, tx.Send(c.ctx, out, oncemq.NewText("order")))
+
+	expiring := c.connect(oncemq.Config{Token: firstOnly(issue)})
+	c.await("the end of the connection that does not renew", func() bool { return expiring.losses.Load() > 0 })
+	testkit.Must(t, tx.Commit(c.ctx))
+	if renewing.losses.Load() > 0 {
+		t.Error("the connection that renews has ended too")
+	}
 }
 
 // firstOnly returns a source that never renews its token.
