@@ -60,7 +60,7 @@ demo: ## Start here: run 60 s of transactions under kill -9, and check the resul
 
 setup: setup-tests setup-databases ## Set-up: install everything that the tests and the linters need
 
-setup-tests: build-jms build-spring $(PROTON)/ready $(RHEA)/ready setup-tools setup-postgres $(BIN)/promtool ## Set-up: install only what the tests need: Java, Python and Node.js clients, databases and tools
+setup-tests: build-jms $(PROTON)/ready $(RHEA)/ready setup-tools setup-postgres $(BIN)/promtool ## Set-up: install only what the tests need: Java, Python and Node.js clients, databases and tools
 	cd test && $(GO) mod download
 
 $(PROTON)/ready:

@@ -41,7 +41,7 @@ FIRSTMIN more the first time. "make quick" takes about one, and installs nothing
 It first installs what is missing of these:
 $(if $(AS_ROOT),  with apt-get   a JDK and Maven; Python; Node.js; Chromium; PostgreSQL; OpenLDAP; strace and other small tools,  no system packages, because you are not root; the summary lists the tests that this skips)
   in $(CACHE)      the other brokers' Java clients, Python and npm packages, and promtool
-  in your home   Go modules, and Maven artifacts including OncemQ's own JMS layer
+  in your home   Go modules and Maven artifacts
 
 endef
 

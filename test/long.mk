@@ -39,7 +39,7 @@ export SEED
 LONG      := ONCEMQ_SETUP=1 ONCEMQ_LONG=1
 LONG_TEST := cd test && $(LONG) $(GO) test -count=1 -p 1 -parallel 1 -timeout 0
 
-setup-long: setup setup-long-clients $(CACHE)/brokers/ready
+setup-long: setup build-spring setup-long-clients $(CACHE)/brokers/ready
 
 $(CACHE)/brokers/ready: test/operations/bridge/install.sh | build-jms
 	sh test/operations/bridge/install.sh $(@D)

@@ -17,6 +17,7 @@ import (
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/faultproxy"
 )
 
@@ -102,7 +103,7 @@ func (c *Cluster) Dial(urls string, cfg *oncemq.Config) *oncemq.Client {
 // Leader returns the leader. It waits up to 20 s for one.
 func (c *Cluster) Leader() *Node {
 	c.tb.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), testkit.Patience)
 	defer cancel()
 	n, err := c.Cluster.Leader(ctx)
 	c.Check(err)

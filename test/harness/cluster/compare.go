@@ -6,7 +6,6 @@ import (
 	"slices"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/oncemq/oncemq/internal/cluster/stored"
 	"github.com/oncemq/oncemq/internal/storage/datadir"
@@ -15,7 +14,7 @@ import (
 )
 
 // CompareStates kills all nodes, which must be idle, and checks that their disks hold the same state at the
-// same index (K8). It also fails the test if a node does not catch up within a minute.
+// same index (K8). It also fails the test if a node does not catch up.
 func (c *Cluster) CompareStates() {
 	c.tb.Helper()
 	settled := c.settle()
@@ -59,14 +58,11 @@ func (c *Cluster) compareDisks(settled uint64) {
 // settle waits until all nodes have the same applied index, and returns it.
 func (c *Cluster) settle() (at uint64) {
 	c.tb.Helper()
-	for end := time.Now().Add(time.Minute); time.Now().Before(end); <-time.After(5 * time.Millisecond) {
-		if at = c.Nodes[0].Applied(); at > 0 &&
-			!slices.ContainsFunc(c.Nodes, func(n *Node) bool { return n.Applied() != at }) {
-			return at
-		}
-	}
-	c.tb.Fatal("the nodes' applied indexes still differ after a minute")
-	return 0
+	Eventually(c.tb, "all nodes have the same applied index", func() bool {
+		at = c.Nodes[0].Applied()
+		return at > 0 && !slices.ContainsFunc(c.Nodes, func(n *Node) bool { return n.Applied() != at })
+	})
+	return at
 }
 
 // Applied returns the node's applied index, or 0 if the node does not answer.

@@ -7,16 +7,16 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit"
 )
 
-// Eventually polls cond every 5 ms, and fails the test if it does not hold within [testkit.Patience].
+// Eventually polls cond, and fails the test if it does not hold within [testkit.Patience].
 func Eventually(tb testing.TB, what string, cond func() bool) {
 	tb.Helper()
-	EventuallyWithin(tb, testkit.Patience, what, cond)
+	testkit.Await(tb, what, cond)
 }
 
 // EventuallyWithin is [Eventually] with a longer limit, for work that takes minutes.
 func EventuallyWithin(tb testing.TB, limit time.Duration, what string, cond func() bool) {
 	tb.Helper()
-	for deadline, tick := time.Now().Add(limit), time.Tick(5*time.Millisecond); !cond(); <-tick {
+	for deadline, tick := time.Now().Add(limit), time.Tick(50*time.Millisecond); !cond(); <-tick {
 		if time.Now().After(deadline) {
 			tb.Fatalf("timed out after %v waiting until %s", limit, what)
 		}
