@@ -10,28 +10,30 @@ AS_ROOT := $(filter 0,$(shell id -u))
 $(REPORT): $(wildcard test/harness/report/*.go)
 	@$(GO) -C test build -o $(CURDIR)/$@ ./harness/report
 
-# These packages start no goroutines, so the race detector would only slow their own tests down. It sees them where
-# goroutines drive them: in the tests of server, replica, node and the client.
-STEPS := /internal/(broker|client|cluster/backup|gateway|message|protocol|sim)(/.*)?$$
-# The fast form also runs these packages and tests without it, because they drive a store or a replica from one
-# goroutine, many times over. "make long" runs them with the race detector too.
-STORES       := /internal/storage/(datadir|repair|wal)$$
-SEEDED_TESTS := TestSmallDiskAlwaysAcceptsSendsAgain TestMembersUnderCrashes TestNodeRecoversFromAnyCorruption \
+# The race detector makes a package's tests several times slower, so it runs only where they or the package start a
+# goroutine. It sees the other packages where goroutines drive them: in the tests of server, replica, node and the client.
+PACKAGES   = $(patsubst %/,%,$(sort $(dir $(shell find . -name '*_test.go' -not -path './test/*' -not -path './.*' \
+	-not -path './packaging/*' -not -path '*/testdata/*'))))
+CONCURRENT = $(patsubst %/,%,$(sort $(dir $(shell grep -lE '^\s*go [a-z]|\.Go\b|AfterFunc' $(PACKAGES:=/*.go)))))
+# These packages and tests do much work on one goroutine. The fast form runs them without the race detector.
+HEAVY       := $(addprefix ./internal/,broker/state cli storage/datadir storage/wal)
+HEAVY_TESTS := TestSmallDiskAlwaysAcceptsSendsAgain TestMembersUnderCrashes TestNodeRecoversFromAnyCorruption \
 	TestRecoverWithoutLeader TestBodiesAreWrittenOnce TestStepperIsDeterministic \
 	TestSchedulerKeepsEachConnectionsOrderAndAnswersEveryBody TestScrubState TestDeletedRangesFreeTheDisk \
-	TestRunsMatchTheModel
-SEEDED       := '^($(subst $() ,|,$(SEEDED_TESTS)))$$'
-SEEDED_WHERE := ./internal/cluster/replica ./internal/storage/kv
-# These packages inject faults or wait for time-outs. Whole clusters still run in oncetest's tests.
-SLOW := /internal/(sim(/.*)?|cluster/replica|node|server|storage/datadir)$$
+	TestRunsMatchTheModel TestEveryEventHasACodeAndAPage
+HEAVY_NAMES := '^($(subst $() ,|,$(HEAVY_TESTS)))$$'
+HEAVY_WHERE := $(addprefix ./internal/,cluster/replica storage/kv admin/events)
+RACED        = $(filter-out $(HEAVY),$(CONCURRENT))
+# These read frames of AMQP on one goroutine.
+FRAMES       = $(filter $(addprefix ./internal/,client gateway% protocol/amqp% sim bridge),$(PACKAGES))
+# These inject faults or wait for time-outs. Whole clusters still run in oncetest's tests.
+SLOW        := $(addprefix ./internal/,sim% cluster/replica node server storage/datadir)
 
-# These two are shell commands that print the packages with tests that match a pattern, and those that don't.
-WITH_TESTS    = $(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./...
-packages      = $$($(WITH_TESTS) | grep -E '$(1)')
-packages-but  = $$($(WITH_TESTS) | grep -vE '$(1)')
+# Every package of tests under test/, as in clients/qpid.
+TEST_PACKAGES := $(sort $(patsubst test/%/,%,$(dir $(wildcard test/*/*/*_test.go))))
 
 quick: ## Start here: test the product in about a minute; needs only Go
-	$(GO) test -short -p 4 $(call packages-but,$(SLOW))
+	$(GO) test -short -p 4 $(filter-out $(SLOW),$(PACKAGES))
 	$(GO) -C test test ./release/repository
 
 define TEST_PLAN
@@ -63,25 +65,26 @@ endif
 
 test-processes: export JDK_JAVA_OPTIONS ?= $(QUICK_JVM)
 test-processes: $(REPORT) ## Parts of the check: run the tests under test/, against the real binary
-	cd test && ONCEMQ_SETUP=$(if $(AS_ROOT),1) $(TEST) -p=3 -parallel=3 $(call packages-but,/release/(compat|install)$$)
+	cd test && ONCEMQ_SETUP=$(if $(AS_ROOT),1) $(TEST) -p=3 -parallel=3 \
+		$(addprefix ./,$(filter-out release/compat release/install,$(TEST_PACKAGES)))
 
 test-unit: $(REPORT) ## Parts of the check: test the product's module, with the race detector where there are goroutines
-	@$(REPORT) run $(MAKE) -k test-race test-steps test-without-race
-
-test-steps: $(REPORT)
-	$(TEST) -p=1 -tags=mangle $(call packages,$(STEPS))
+	@$(REPORT) run $(MAKE) -k test-race test-steps test-frames test-without-race
 
 test-race: $(REPORT)
-	$(RACE) -p=2 -skip=$(SEEDED) $(call packages-but,$(STEPS)|$(STORES))
+	$(RACE) -p=2 -skip=$(HEAVY_NAMES) $(RACED)
 
+test-steps: $(REPORT)
+	$(TEST) -p=2 $(filter-out $(RACED) $(FRAMES),$(PACKAGES))
+
+test-frames: $(REPORT)
+	$(TEST) -p=1 -tags=mangle $(FRAMES)
+
+# TestBudget counts allocations, and the race detector allocates.
 test-without-race: $(REPORT)
-	$(TEST) -p=1 $(call packages,$(STORES))
-	$(TEST) -p=1 -run=$(SEEDED) $(SEEDED_WHERE)
-	$(TEST) -run=TestBudget ./internal/node # the race detector allocates
+	$(TEST) -p=1 -run=$(HEAVY_NAMES)'|^TestBudget' $(HEAVY_WHERE) ./internal/node
 
-test-invariants: $(REPORT) ## Parts of the check: test the packages that read frames, overwriting each buffer when it is released
-	$(TEST) -tags=mangle . \
-		$(addprefix ./internal/,protocol/amqp protocol/amqp/engine gateway protocol/amqp/frontend client server cli/export sim node)
+test-invariants: test-frames test-race ## Parts of the check: test the packages that read frames, overwriting each buffer when it is released
 
 check: lint test-unit ## Parts of the check: before a pull request: lint, test-unit and 10 s of each fuzz target
 	$(MAKE) fuzz SECONDS=10

@@ -13,16 +13,15 @@ SHARES_clients/activemq      := 3
 
 # Every package of tests has a part, or several, such as long/clients/qpid and long/guarantees/faults/1.
 # The two exceptions have their own set-up, in test-prometheus and test-kubernetes.
-TEST_PACKAGES := $(sort $(patsubst test/%/,%,$(dir $(wildcard test/*/*/*_test.go))))
-TEST_PACKAGES := $(filter-out operations/monitoring operations/kubernetes,$(TEST_PACKAGES))
+LONG_PACKAGES := $(filter-out operations/monitoring operations/kubernetes,$(TEST_PACKAGES))
 parts-of       = $(foreach p,$(1),$(if $(SHARES_$(p)),$(addprefix long/$(p)/,$(shell seq $(SHARES_$(p)))),long/$(p)))
 
 LONG_BENCH = $(addprefix long-bench-,peers failover clients tls distance distance-jms storage overload curves backlog \
 	cliffs round-trips memory)
-LONG_PARTS = long-steps long-race $(call parts-of,$(TEST_PACKAGES)) \
+LONG_PARTS = long-steps long-race $(call parts-of,$(LONG_PACKAGES)) \
 	$(call numbered,long-sim,8) long-model long-links long-operators long-sim-bridges long-sim-standby \
 	long-mutants-scripted $(call numbered,long-mutants,3) \
-	test-crash-images test-small-disk long-seeded-race long-soak-faults test-power-loss long-forwarding \
+	test-crash-images test-small-disk long-heavy-race long-soak-faults test-power-loss long-forwarding \
 	$(addprefix long-differential-,artemis openmq activemq) $(call numbered,long-fuzz,4) \
 	test-external test-keycloak test-samba test-stomp long-python \
 	test-cross test-replay test-prometheus test-appservers $(LONG_BENCH)
@@ -52,7 +51,7 @@ long/%: setup-long $(REPORT) ## Long checks: the long form of one package under 
 		$(if $(SHARES_$(*D)),./$(*D) -run="^($(call share,$(*D),$(*F)))$$",./$*)
 
 long-steps: ## Long checks: the long form of the product's packages that start no goroutines
-	$(LONG) $(MAKE) test-steps test-without-race
+	$(LONG) $(MAKE) test-steps test-frames test-without-race
 
 long-race: setup-postgres ## Long checks: the long form of its other packages, with the race detector
 	$(LONG) $(MAKE) test-race
@@ -86,9 +85,9 @@ long-mutants-%: ## Long checks: check that seeds find the 1st, 2nd or 3rd third 
 
 long-mutants-scripted: test-mutants-scripted
 
-long-seeded-race: $(REPORT) ## Long checks: the storage tests that "make test" runs without the race detector, with it
-	$(RACE) $(call packages,$(STORES))
-	$(RACE) -run=$(SEEDED) $(SEEDED_WHERE)
+long-heavy-race: $(REPORT) ## Long checks: the heavy tests that "make test" runs without the race detector, with it
+	$(RACE) $(filter-out ./internal/broker/state,$(HEAVY))
+	$(RACE) -run=$(HEAVY_NAMES) $(HEAVY_WHERE)
 
 long-soak-faults: setup-tools
 	$(MAKE) test-soak MINUTES=17
@@ -143,5 +142,5 @@ long-fuzz: fuzz
 long-mutants: test-mutants
 long-platforms: test-cross test-replay test-prometheus test-appservers
 long-soak: setup-tools test-soak test-power-loss
-long-storage: test-crash-images test-small-disk long-seeded-race
+long-storage: test-crash-images test-small-disk long-heavy-race
 long-workers: $(call parts-of,guarantees/workers clients/python)
