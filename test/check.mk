@@ -15,14 +15,17 @@ $(REPORT): $(wildcard test/harness/report/*.go)
 PACKAGES   = $(patsubst %/,%,$(sort $(dir $(shell find . -name '*_test.go' -not -path './test/*' -not -path './.*' \
 	-not -path './packaging/*' -not -path '*/testdata/*'))))
 CONCURRENT = $(patsubst %/,%,$(sort $(dir $(shell grep -lE '^\s*go [a-z]|\.Go\b|AfterFunc' $(PACKAGES:=/*.go)))))
-# These packages and tests do much work on one goroutine. The fast form runs them without the race detector.
+# These packages and tests do much work on one goroutine, or move many megabytes.
+# The fast form runs them without the race detector.
 HEAVY       := $(addprefix ./internal/,broker/state cli storage/datadir storage/wal)
 HEAVY_TESTS := TestSmallDiskAlwaysAcceptsSendsAgain TestMembersUnderCrashes TestNodeRecoversFromAnyCorruption \
 	TestRecoverWithoutLeader TestBodiesAreWrittenOnce TestStepperIsDeterministic \
 	TestSchedulerKeepsEachConnectionsOrderAndAnswersEveryBody TestScrubState TestDeletedRangesFreeTheDisk \
-	TestRunsMatchTheModel TestEveryEventHasACodeAndAPage
+	TestRunsMatchTheModel TestEveryEventHasACodeAndAPage TestExportAndImport \
+	TestSlowConsumerGetsWhatWasConsumedBeforeTheEnd TestPresettledMessageThatIsCutShortStaysInItsQueue \
+	TestConsumerThatDoesNotReadKeepsItsConnection TestDiscardedOutputIsLogged
 HEAVY_NAMES := '^($(subst $() ,|,$(HEAVY_TESTS)))$$'
-HEAVY_WHERE := $(addprefix ./internal/,cluster/replica storage/kv admin/events)
+HEAVY_WHERE := $(addprefix ./internal/,cluster/replica storage/kv admin/events node server)
 RACED        = $(filter-out $(HEAVY),$(CONCURRENT))
 # These read frames of AMQP on one goroutine.
 FRAMES       = $(filter $(addprefix ./internal/,client gateway% protocol/amqp% sim bridge),$(PACKAGES))
@@ -82,7 +85,7 @@ test-frames: $(REPORT)
 
 # TestBudget counts allocations, and the race detector allocates.
 test-without-race: $(REPORT)
-	$(TEST) -p=1 -run=$(HEAVY_NAMES)'|^TestBudget' $(HEAVY_WHERE) ./internal/node
+	$(TEST) -p=1 -run=$(HEAVY_NAMES)'|^TestBudget' $(HEAVY_WHERE)
 
 test-invariants: test-frames test-race ## Parts of the check: test the packages that read frames, overwriting each buffer when it is released
 

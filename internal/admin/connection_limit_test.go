@@ -29,7 +29,7 @@ func TestConnectionLimitDisplacesUnauthenticatedClients(t *testing.T) {
 		c, err := (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, host)}}).Dial("tcp", s.Addr().String())
 		testkit.Must(t, err)
 		t.Cleanup(func() { c.Close() })
-		c.SetDeadline(time.Now().Add(testkit.Patience))
+		testkit.Must(t, c.SetDeadline(time.Now().Add(testkit.Patience)))
 		return c
 	}
 	served := func(c net.Conn) bool {

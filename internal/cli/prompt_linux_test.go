@@ -94,7 +94,7 @@ func TestPasswordPromptHidesInputAndComparesIt(t *testing.T) {
 func TestPromptEndsWithItsContext(t *testing.T) {
 	keyboard, name := pty(t)
 	ctx, cancel := context.WithCancel(t.Context())
-	timer := time.AfterFunc(testkit.Patience, func() { keyboard.Close() })
+	timer := time.AfterFunc(testkit.Patience, func() { _ = keyboard.Close() })
 	defer timer.Stop()
 	go func() {
 		b := make([]byte, 100)

@@ -17,7 +17,6 @@ import (
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/testkit"
-	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/faultproxy"
 )
 
