@@ -26,6 +26,7 @@ RHEA    := $(CACHE)/rhea
 # An optional folder with other projects' test suites and samples. The checks that use it are skipped without it.
 SHARED  ?= ../shared
 export THIRD_PARTY_TESTS := $(abspath $(SHARED))
+$(shell sh test/harness/link-tools.sh)
 APT     := $(CURDIR)/test/harness/apt/apt.sh
 
 # Without paths in the build, every clone and every exported release shares one build cache. Tests skip
@@ -65,14 +66,14 @@ setup-tests: build-jms $(PROTON)/ready $(RHEA)/ready setup-tools setup-postgres 
 
 $(PROTON)/ready:
 	@command -v python3 >/dev/null && python3 -c 'import venv, ensurepip' 2>/dev/null || $(APT) install python3 python3-venv python3-pip
-	python3 -m venv $(PROTON)
-	$(PROTON)/bin/pip install -q --disable-pip-version-check "python-qpid-proton==$(PROTON_VERSION)"
+	python3 -m venv "$$(realpath $(PROTON))"
+	$(PROTON)/bin/python -m pip install -q --disable-pip-version-check "python-qpid-proton==$(PROTON_VERSION)"
 	touch $@
 
 $(RHEA)/ready: test/harness/rhea/package.json
 	@command -v node >/dev/null && command -v npm >/dev/null || $(APT) install nodejs npm
 	mkdir -p $(RHEA) && cp test/harness/rhea/package.json $(RHEA)/
-	npm install --prefix $(RHEA) --silent --no-audit --no-fund
+	npm install --prefix "$$(realpath $(RHEA))" --silent --no-audit --no-fund
 	touch $@
 
 setup-tools: ## Set-up: install the programs that the fault tests and the guides use
@@ -244,7 +245,7 @@ $(BIN)/mkimage: $(wildcard packaging/mkimage/*)
 	cd packaging/mkimage && $(WITH) GOARCH= $(GO) install .
 
 setup-helm: ## Set-up: install Helm and Docker Compose from conda-forge, if micromamba is there
-	@test -d $(CACHE)/containers || ! command -v micromamba >/dev/null || micromamba create -q -y -p $(CURDIR)/$(CACHE)/containers -c conda-forge kubernetes-helm docker-compose
+	@test -x $(CACHE)/containers/bin/helm || ! command -v micromamba >/dev/null || micromamba create -q -y -p "$$(realpath $(CACHE)/containers)" -c conda-forge kubernetes-helm docker-compose
 
 DIST_TOOLS := $(BIN)/nfpm $(BIN)/cyclonedx-gomod $(BIN)/mkimage setup-helm build-jms $(PROTON)/ready
 
@@ -267,7 +268,8 @@ check-vulnerabilities: setup-tools ## Release: run govulncheck, if its database 
 	@if curl -fs --max-time 10 -o /dev/null $(VULNDB)/index/db.json; then $(GO) run golang.org/x/vuln/cmd/govulncheck@v1.11.0 -db $(VULNDB) ./...; \
 	else echo "govulncheck: skipped, $(VULNDB) can't be reached"; fi
 
-clean: ## Build and run: delete all build output and downloaded tools
+clean: ## Build and run: delete all build output, and the tools that all your checkouts share
+	rm -rf "$${XDG_CACHE_HOME:-$$HOME/.cache}/oncemq"
 	rm -rf bin dist $(CACHE) test/harness/jms/target jms/target jms/*/target examples/*/target test/harness/clients/target
 
 include test/check.mk

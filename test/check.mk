@@ -1,7 +1,7 @@
 # The fast form of the tests, and the rest of .ci/run. The top-level Makefile includes this file.
 
 # This program shows the progress, and ends with a summary. Give its "test" each flag as -NAME=VALUE.
-REPORT := $(BIN)/report
+REPORT := $(CACHE)/report
 TEST   := $(CURDIR)/$(REPORT) test -count=1 -timeout=30m $(TEST_FLAGS)
 # The tag "mangle" overwrites each buffer of frames when it is released, which exposes a forgotten copy.
 RACE   := CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(TEST) -race -tags=mangle
@@ -45,8 +45,7 @@ FIRSTMIN more the first time. "make quick" takes about one, and installs nothing
 
 It first installs what is missing of these:
 $(if $(AS_ROOT),  with apt-get   a JDK and Maven; Python; Node.js; Chromium; PostgreSQL; OpenLDAP; strace and other small tools,  no system packages, because you are not root; the summary lists the tests that this skips)
-  in $(CACHE)      the other brokers' Java clients, Python and npm packages, and promtool
-  in your home   Go modules and Maven artifacts
+  in your home   Go modules and Maven artifacts; in .cache/oncemq, JMS clients, Python and npm packages, and promtool
 
 endef
 

@@ -9,10 +9,10 @@ docs: $(SITE_TOOLS)/ready ## Documentation: build the manual as a site with sear
 
 # The theme would fetch the scripts for diagrams and for search from a CDN, so the site gets its own copies.
 $(SITE_TOOLS)/ready: packaging/site/requirements.txt packaging/site/package.json
-	python3 -m venv $(SITE_TOOLS)
+	python3 -m venv "$$(realpath $(SITE_TOOLS))"
 	$(SITE_TOOLS)/bin/python -m pip install -q --disable-pip-version-check --no-compile -r $<
 	cp packaging/site/package.json $(SITE_TOOLS)/
-	npm install --prefix $(SITE_TOOLS) --silent --no-audit --no-fund --ignore-scripts
+	npm install --prefix "$$(realpath $(SITE_TOOLS))" --silent --no-audit --no-fund --ignore-scripts
 	mkdir -p $(SITE_TOOLS)/assets
 	cp $(SITE_TOOLS)/node_modules/@mermaid-js/tiny/dist/mermaid.tiny.js $(SITE_TOOLS)/assets/mermaid.js
 	cp $(SITE_TOOLS)/node_modules/iframe-worker/shim/index.js $(SITE_TOOLS)/assets/iframe-worker.js

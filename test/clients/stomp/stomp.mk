@@ -5,7 +5,7 @@ setup-tests setup-lint: $(STOMP)/ready
 
 $(STOMP)/ready: examples/javascript/package.json | $(RHEA)/ready $(PROTON)/ready
 	mkdir -p $(STOMP) && cp $< $(STOMP)/
-	npm install --prefix $(STOMP) --silent --no-audit --no-fund
+	npm install --prefix "$$(realpath $(STOMP))" --silent --no-audit --no-fund
 	$(PROTON)/bin/python -m pip install -q --disable-pip-version-check --upgrade --target $(STOMP)/python stomp.py==9.0.0
 	touch $@
 

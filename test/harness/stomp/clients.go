@@ -43,7 +43,7 @@ func Node(t *testing.T, file string, args ...string) *exec.Cmd {
 func Python(t *testing.T, file string, args ...string) *exec.Cmd {
 	t.Helper()
 	cluster.NeedSetup(t, tools+"/ready")
-	cmd := Command(tools+"/../proton/bin/python", append([]string{"-B", file}, args...)...)
+	cmd := Command("../../../.cache/proton/bin/python", append([]string{"-B", file}, args...)...)
 	cmd.Env = append(os.Environ(), "PYTHONPATH="+tools+"/python")
 	return cmd
 }

@@ -6,7 +6,7 @@ setup-lint: $(CONSOLE_TOOLS)/ready
 
 $(CONSOLE_TOOLS)/ready: test/operations/console/package.json | $(RHEA)/ready
 	mkdir -p $(CONSOLE_TOOLS) && cp $< $(CONSOLE_TOOLS)/
-	npm install --prefix $(CONSOLE_TOOLS) --silent --no-audit --no-fund
+	npm install --prefix "$$(realpath $(CONSOLE_TOOLS))" --silent --no-audit --no-fund
 	touch $@
 
 setup-browser: ## Set-up: install Chromium and the typeface of the screenshots

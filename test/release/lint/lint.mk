@@ -23,12 +23,10 @@ $(BIN)/shellcheck:
 	dpkg-deb --fsys-tarfile $(CACHE)/shellcheck_*.deb | tar -x -C $(BIN) --strip-components 3 ./usr/bin/shellcheck
 
 $(JAVA_TOOLS)/ready: test/release/lint/pom.xml | build-jms
-	rm -rf $(JAVA_TOOLS)
 	MAVEN_OPTS="-XX:TieredStopAtLevel=1 $$MAVEN_OPTS" mvn -q -B -f $< -Dtools=$(abspath $(JAVA_TOOLS)) validate
 	touch $@
 
-$(PYTHON_TOOLS)/ready: test/release/lint/lint.mk | $(PROTON)/ready
-	rm -rf $(PYTHON_TOOLS)
+$(PYTHON_TOOLS)/ready: | $(PROTON)/ready
 	$(PROTON)/bin/python -m pip install -q --disable-pip-version-check --no-compile --target $(PYTHON_TOOLS) \
 		ruff==$(RUFF_VERSION) mypy==$(MYPY_VERSION)
 	touch $@
