@@ -12,6 +12,7 @@ import (
 
 // Six sessions share the connection. Each kill is aimed at one commit, and hits the other sessions wherever they are.
 func TestOutcomesAreTrueUnderKills(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	eachClient(t, func(t *testing.T, client string) {
 		a := startNodes(t, 3).start(t, client)

@@ -65,6 +65,7 @@ func TestBatchJobPastTheLimitGetsNoMessageTwice(t *testing.T) {
 
 // The receiver holds more deliveries than one frame can list.
 func TestBatchJobIsRolledBackByAFailoverAndCanBeRepeated(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	const n = 50_000
 	c := cluster.Start(t, 1)

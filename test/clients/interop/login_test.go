@@ -113,6 +113,7 @@ func TestUserCommands(t *testing.T) {
 
 // Unmodified Qpid JMS logs in with SCRAM, with and without TLS and WebSocket.
 func TestQpidJMSWithUsers(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	secured := startSecuredNode(t)
 	store := filepath.Join(t.TempDir(), "ca.p12")
@@ -125,7 +126,7 @@ func TestQpidJMSWithUsers(t *testing.T) {
 		{"WebSocket", "amqpws://" + secured.ws},
 		{"SCRAM-SHA-512", fmt.Sprintf("amqp://%s?amqp.saslMechanisms=SCRAM-SHA-512", secured.plain)},
 	}
-	for _, tc := range testkit.ByForm(ways[:1], ways) {
+	for _, tc := range ways {
 		t.Run(tc.name, func(t *testing.T) {
 			java(t, "Check", "--urls",
 				"failover:("+tc.uri+")?jms.username=alice&jms.password=pass%20word%2C%20%3D%20%25%26")

@@ -16,6 +16,7 @@ import (
 //
 // Row 111.
 func TestTransactionsContinueThroughRollingRestart(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	broker := startCluster(t)
 	l := startLoad(t, broker, broker.Nodes[0], broker.Nodes[1])
@@ -36,6 +37,7 @@ func TestTransactionsContinueThroughRollingRestart(t *testing.T) {
 //
 // Row 113.
 func TestLeaderTransferDisturbsNoClient(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	broker := startCluster(t)
 	l := startLoad(t, broker, broker.Nodes[0], broker.Nodes[1])

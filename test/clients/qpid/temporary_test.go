@@ -46,6 +46,7 @@ func TestTemporaryQueueIsRecreatedAfterFailover(t *testing.T) {
 //
 // Row 109.
 func TestRequestReplyContinuesAfterFailover(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	withEachRole(t, func(t *testing.T, broker *cluster.Cluster, gateway *cluster.Node) {
 		requester, responder := connected(t, proxyURI(broker, gateway)),

@@ -15,6 +15,7 @@ import (
 
 // A program that follows HornetQ's advice for failover knows one address, and its node is killed again and again.
 func TestCoreRecipeLosesAndDuplicatesNothingUnderKills(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	long := testkit.Long()
 	for _, client := range coreClients(clients.NewestHornetQ) {

@@ -17,6 +17,7 @@ import (
 // A TCP proxy stands in for a container's mapped port. The node's own port is reachable too, so a client that is sent
 // there works, but no longer passes the proxy.
 func TestClientsOfAThrowawayNodeStayOnItsMappedPort(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	all := clients.Pick(clients.OpenMQ, clients.HornetQ, clients.Artemis, []string{clients.Qpid})
 	proxy, _ := startBehindProxy(t, false)
