@@ -105,7 +105,8 @@ func TestOnlyTheListedScenariosDifferFromArtemis(t *testing.T) {
 }
 
 func TestManualListsExactlyTheDifferences(t *testing.T) {
-	_, section, _ := strings.Cut(string(must(os.ReadFile("../../../docs/clients/stomp.md"))), "## Differences from Artemis")
+	_, section, _ := strings.Cut(string(must(os.ReadFile("../../../docs/clients/stomp.md"))),
+		"## Differences from Artemis")
 	var rows, topics []string
 	for _, row := range regexp.MustCompile(`(?m)^\| ([^|]+) \|`).FindAllStringSubmatch(section, -1)[1:] {
 		rows = append(rows, row[1])
@@ -178,7 +179,8 @@ func TestArtemisCommandLineIsToldOfTheAdminAPI(t *testing.T) {
 	}
 	t.Parallel()
 	_, tcp, _ := startNode(t)
-	out, err := stomp.Command("timeout", "120", home+"/bin/artemis", "queue", "stat", "--url", "tcp://"+tcp).CombinedOutput()
+	out, err := stomp.Command("timeout", "120", home+"/bin/artemis", "queue", "stat", "--url",
+		"tcp://"+tcp).CombinedOutput()
 	if !strings.Contains(string(out), "admin API") {
 		t.Errorf("%v: %s", err, out)
 	}

@@ -24,7 +24,8 @@ func TestTextAndBytesCrossToJMSAndBack(t *testing.T) {
 	conn.Put("SEND", []byte("grüße"), headers...)
 	conn.Put("SEND", []byte{0, 255}, append(headers, "receipt", "r")...)
 	must(conn.Next())
-	if out, err := stomp.Command("java", "-cp", "../../harness/jms/target/lib/*", "Echo.java", "amqp://"+tcp).CombinedOutput(); err != nil {
+	out, err := stomp.Command("java", "-cp", "../../harness/jms/target/lib/*", "Echo.java", "amqp://"+tcp).CombinedOutput()
+	if err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	for _, want := range []string{`text "grüße" c String 007 t 7`, ` "\x00\xff" c String 007 t 7`} {

@@ -244,7 +244,8 @@ type entry struct {
 func (e entry) order() [2]int { return [2]int{e.producer, e.number} }
 
 func readEntry(m *oncemq.Message) (e entry, err error) {
-	_, err = fmt.Sscanf(string(m.Data), "producer %d number %d amount %d worker %d receipt %d", &e.producer, &e.number, &e.amount, &e.worker, &e.receipt)
+	_, err = fmt.Sscanf(string(m.Data), "producer %d number %d amount %d worker %d receipt %d", &e.producer, &e.number,
+		&e.amount, &e.worker, &e.receipt)
 	return e, err
 }
 

@@ -9,9 +9,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2" //nolint:depguard // the test changes the state without the store
 
-	"github.com/oncemq/oncemq/test/harness/cluster"
-
 	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
 // One node's state differs from the others', as after a flipped bit in memory. The test changes a counter in
@@ -49,7 +48,8 @@ func changeCounter(t *testing.T, n *cluster.Node) {
 			t.Fatal(err)
 		}
 	}
-	db, err := pebble.Open(filepath.Join(n.Dir, "state"), &pebble.Options{FormatMajorVersion: pebble.FormatTableFormatV6, Logger: quiet{}})
+	db, err := pebble.Open(filepath.Join(n.Dir, "state"),
+		&pebble.Options{FormatMajorVersion: pebble.FormatTableFormatV6, Logger: quiet{}})
 	must(err)
 	clock := []byte{0, 0, 1} // group 0, kind 1
 	value, closer, err := db.Get(clock)

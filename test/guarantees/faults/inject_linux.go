@@ -174,7 +174,8 @@ func (f *Freezer) Kill() {
 func (sc *Scenario) Trace(n *cluster.Node, calls, inject string) (end func()) {
 	sc.tb.Helper()
 	log := filepath.Join(sc.dir, fmt.Sprintf("strace%d.log", n.ID))
-	cmd := exec.Command("strace", "-f", "-q", "-o", log, "-p", strconv.Itoa(n.PID()), "-e", "trace="+calls, "-e", "inject="+calls+":"+inject)
+	cmd := exec.Command("strace", "-f", "-q", "-o", log, "-p", strconv.Itoa(n.PID()), "-e", "trace="+calls, "-e",
+		"inject="+calls+":"+inject)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	var output strings.Builder
 	cmd.Stderr = &output

@@ -125,7 +125,8 @@ func TestServiceRecoversFromRetryStorm(t *testing.T) {
 		sc.Until(2*outage, "all programs", func() bool { return through.Load() == programs })
 		all := time.Since(healed)
 		sc.Until(2*outage-all, "the usual rate", func() bool { return sc.Commits(rate, 2*outage) < 1200*time.Millisecond })
-		t.Logf("%d tries; all were through after %v, the workload at its rate after %v", tries.Load(), all, time.Since(healed))
+		t.Logf("%d tries; all were through after %v, the workload at its rate after %v", tries.Load(), all,
+			time.Since(healed))
 		if q, _, err := sc.Leader().Queue(sc.ctx, "storm"); q.Depth != programs {
 			t.Errorf("%d messages, %v", q.Depth, err)
 		}
@@ -336,7 +337,10 @@ func conversation() []byte {
 	b := amqp.AppendFrame(amqp.AppendProtoHeader(nil, amqp.ProtoAMQP), 0, amqp.NewOpen("hostile"), nil)
 	for _, p := range []amqp.Performative{
 		&amqp.Begin{IncomingWindow: 100, OutgoingWindow: 100, HandleMax: 9}, snd, rcv,
-		&amqp.Flow{IncomingWindow: 100, OutgoingWindow: 100, Handle: number(1), DeliveryCount: number(0), LinkCredit: number(10)},
+		&amqp.Flow{
+			IncomingWindow: 100, OutgoingWindow: 100, Handle: number(1), DeliveryCount: number(0),
+			LinkCredit: number(10),
+		},
 	} {
 		b = amqp.AppendFrame(b, 0, p, nil)
 	}

@@ -465,7 +465,8 @@ func TestFileSizeLimitStopsNode(t *testing.T) {
 	sc.Run(func() {
 		n := sc.Follower(0)
 		n.ExpectEnd()
-		if out, err := exec.Command("prlimit", "--pid", strconv.Itoa(n.PID()), "--fsize=1048576").CombinedOutput(); err != nil {
+		out, err := exec.Command("prlimit", "--pid", strconv.Itoa(n.PID()), "--fsize=1048576").CombinedOutput()
+		if err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
 		sc.ExitsWith(n, 1, failover)

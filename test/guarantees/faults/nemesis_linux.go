@@ -152,7 +152,8 @@ func (x *Nemesis) Table(committed int, took time.Duration) string {
 	}
 	fmt.Fprintf(&b, "%d rounds: %d of two faults at a time, %d of three; %d different pairs of %d\n",
 		x.rounds(), x.combined[2], x.combined[3], len(x.pairs), len(x.faults)*(len(x.faults)-1)/2)
-	fmt.Fprintf(&b, "%d transactions in %v, %.0f a second; longest time without a commit %v; 50 commits after a round took %v at most",
+	fmt.Fprintf(&b, "%d transactions in %v, %.0f a second; longest time without a commit %v; "+
+		"50 commits after a round took %v at most",
 		committed, took.Round(time.Second), float64(committed)/took.Seconds(), x.sc.longest.Round(10*time.Millisecond),
 		x.slow.Round(10*time.Millisecond))
 	return b.String()

@@ -45,7 +45,8 @@ type caughtUp struct {
 
 func (m caughtUp) String() string {
 	f := func(v float64, digits int) string { return strconv.FormatFloat(v, 'f', digits, 64) }
-	return f(m.rate, 1) + " MB/s while " + f(m.arrival, 1) + " MB/s arrive, in " + m.took.Round(10*time.Millisecond).String() +
+	return f(m.rate, 1) + " MB/s while " + f(m.arrival, 1) + " MB/s arrive, in " +
+		m.took.Round(10*time.Millisecond).String() +
 		"; sends keep " + f(m.kept, 2) + " of a quarter of " + f(m.highest, 0) + " a second"
 }
 
@@ -79,7 +80,9 @@ func catchUp(t testing.TB, flags []string) (m caughtUp) {
 	n := c.Follower(0)
 	n.Kill()
 	from := l.acked.Load()
-	cluster.EventuallyWithin(t, 10*time.Minute, "the node misses enough", func() bool { return (l.acked.Load()-from)*size >= missed })
+	cluster.EventuallyWithin(t, 10*time.Minute, "the node misses enough", func() bool {
+		return (l.acked.Load()-from)*size >= missed
+	})
 	if flags != nil {
 		outrunLog(t, c, n)
 	}

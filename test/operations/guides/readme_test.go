@@ -61,7 +61,8 @@ func installed(t *testing.T, path string) string {
 func fileText(name string) string { return string(must(os.ReadFile(name))) }
 
 // TestReadmeRuns runs the quick start, then the clients' examples against the node that it has started. The demo is
-// shortened, and the make commands are only compared with those that CI runs. Helm is left to test/operations/kubernetes.
+// shortened, and the make commands are only compared with those that CI runs. Helm is left to
+// test/operations/kubernetes.
 func TestReadmeRuns(t *testing.T) {
 	lib := installed(t, "test/harness/jms/target/lib")
 	python := installed(t, ".cache/proton/bin/python")

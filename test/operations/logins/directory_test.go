@@ -76,7 +76,8 @@ func TestRoleGoesOnlyToTheGroupThatIsNamed(t *testing.T) {
 	t.Parallel()
 	d := slapd.Start(t)
 	lookalike := strings.NewReplacer(",", `\2C`, "=", `\3D`).Replace("cn=ops," + slapd.Suffix)
-	d.Modify("dn: ou=test," + slapd.Suffix + "\nobjectClass: organizationalUnit\n\n" + slapd.Group("ops,ou=test", "uid=ben") +
+	d.Modify("dn: ou=test," + slapd.Suffix + "\nobjectClass: organizationalUnit\n\n" +
+		slapd.Group("ops,ou=test", "uid=ben") +
 		slapd.Group(lookalike, "uid=ben") + slapd.Group(`Köln\, Süd`, "uid=outsider") + slapd.Person("JSmith") +
 		"dn: cn=unix," + slapd.Suffix + "\nobjectClass: posixGroup\ngidNumber: 7\nmemberUid: JSmith\n")
 	c := start(t, 1, d.Settings()...)
@@ -118,7 +119,8 @@ func TestDirectoryAccountsLogIn(t *testing.T) {
 	c.want(c.stomp("ben", slapd.Password), "CONNECTED")
 	c.want(c.stomp("ben", ""), "ERROR")
 	c.want(c.run(n, slapd.Password, "user ls --admin-user anna --admin-user-password-file -"), "ldap:anna", "ldap:admin")
-	c.want(c.run(n, slapd.Password, "user ls --admin-user ldap:admin --admin-user-password-file -"), "ldap:admin lacks the view")
+	c.want(c.run(n, slapd.Password, "user ls --admin-user ldap:admin --admin-user-password-file -"),
+		"ldap:admin lacks the view")
 	c.want(c.run(n, slapd.Password, "user test anna --password-file -"),
 		"uid=anna,dc=example", "cn=Apps,"+slapd.Suffix+"; cn=ops,", "password  correct", "roles     admin, client")
 	c.want(c.run(n, "", "user test outsider"), "gives none of its groups a role")
@@ -148,7 +150,8 @@ func TestDirectoryChangesReachOpenConnectionsAndSessions(t *testing.T) {
 	t.Parallel()
 	d := slapd.Start(t)
 	c := start(t, 1, d.Settings()...)
-	anna, ben, session := c.connect(plain("anna", slapd.Password)), c.connect(plain("ben", slapd.Password)), c.console("ben")
+	anna, ben, session := c.connect(plain("anna", slapd.Password)), c.connect(plain("ben", slapd.Password)),
+		c.console("ben")
 	c.want(session(), "ldap:ben")
 	d.Modify("dn: uid=ben," + slapd.Suffix + "\nchangetype: modify\nadd: userAccountControl\nuserAccountControl: 514\n\n" +
 		"dn: cn=ops," + slapd.Suffix + "\nchangetype: modify\ndelete: member\nmember: uid=anna," + slapd.Suffix + "\n")

@@ -40,7 +40,8 @@ func startKeycloak(t *testing.T) string {
 	}
 	imports := filepath.Join(home, "data", "import")
 	testkit.Must(t, os.MkdirAll(imports, 0o700))
-	testkit.Must(t, os.WriteFile(filepath.Join(imports, "shop-realm.json"), fmt.Appendf(nil, realm, slapd.Password), 0o600))
+	testkit.Must(t, os.WriteFile(filepath.Join(imports, "shop-realm.json"), fmt.Appendf(nil, realm, slapd.Password),
+		0o600))
 	addrs, err := localcluster.FreeAddrs(1)
 	testkit.Must(t, err)
 	host, port, _ := net.SplitHostPort(addrs[0])

@@ -15,13 +15,15 @@ import (
 
 // failures returns the number of wrong passwords that the directory has counted for an account.
 func failures(t *testing.T, s *slapd.Server, name string) int {
-	out, err := exec.Command("ldapsearch", "-x", "-LLL", "-H", s.StartTLS, "-b", "uid="+name+","+slapd.Suffix, "+").Output()
+	out, err := exec.Command("ldapsearch", "-x", "-LLL", "-H", s.StartTLS, "-b", "uid="+name+","+slapd.Suffix,
+		"+").Output()
 	testkit.Must(t, err)
 	return strings.Count(string(out), "pwdFailureTime:")
 }
 
 func setPassword(s *slapd.Server, name, password string) {
-	s.Modify("dn: uid=" + name + "," + slapd.Suffix + "\nchangetype: modify\nreplace: userPassword\nuserPassword: " + password)
+	s.Modify("dn: uid=" + name + "," + slapd.Suffix + "\nchangetype: modify\nreplace: userPassword\nuserPassword: " +
+		password)
 }
 
 func together(n int, work func(i int)) {
@@ -51,7 +53,9 @@ func TestOldPasswordReachesTheDirectoryOnce(t *testing.T) {
 
 	setPassword(d, "ben", "another")
 	c.want(c.try(plain("ben", "another")), "ok")
-	c.await("the end of the cached login", func() bool { return strings.Contains(c.try(plain("ben", slapd.Password)), denied) })
+	c.await("the end of the cached login", func() bool {
+		return strings.Contains(c.try(plain("ben", slapd.Password)), denied)
+	})
 }
 
 func TestNodeDoesNotLockItsSearchAccount(t *testing.T) {

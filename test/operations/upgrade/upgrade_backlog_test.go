@@ -39,7 +39,9 @@ func TestUpgradeKeepsDelayedAndReturnedBacklog(t *testing.T) {
 		})
 	}
 	setDelay(queues[1], "1ms")
-	cluster.EventuallyWithin(t, 5*time.Minute, "the messages have returned", func() bool { return delayedIn(t, n, queues[1]) == 0 })
+	cluster.EventuallyWithin(t, 5*time.Minute, "the messages have returned", func() bool {
+		return delayedIn(t, n, queues[1]) == 0
+	})
 
 	u := &upgrade{Cluster: c, t: t, traffic: startTraffic(t, c.URLs())}
 	u.traffic.more()
@@ -56,7 +58,9 @@ func TestUpgradeKeepsDelayedAndReturnedBacklog(t *testing.T) {
 	}
 	setDelay(queues[0], "1ms")
 	u.traffic.more()
-	cluster.EventuallyWithin(t, 5*time.Minute, "the messages are due", func() bool { return delayedIn(t, n, queues[0]) == 0 })
+	cluster.EventuallyWithin(t, 5*time.Minute, "the messages are due", func() bool {
+		return delayedIn(t, n, queues[0]) == 0
+	})
 	u.traffic.verify()
 	for _, queue := range queues {
 		takeNumbered(c, queue, each, 1, func(tx *oncemq.Tx, d *oncemq.Delivery) error { return tx.Accept(d) })
@@ -103,7 +107,9 @@ func sendNumbered(c *cluster.Cluster, queue string, count int) {
 }
 
 // takeNumbered settles the messages of sendNumbered, and checks their order and their delivery counts.
-func takeNumbered(c *cluster.Cluster, queue string, count, failures int, settle func(*oncemq.Tx, *oncemq.Delivery) error) {
+func takeNumbered(c *cluster.Cluster, queue string, count, failures int,
+	settle func(*oncemq.Tx, *oncemq.Delivery) error,
+) {
 	var in *oncemq.Receiver
 	inBatches(c, count, func(ctx context.Context, tx *oncemq.Tx, i int64) (err error) {
 		if in == nil {

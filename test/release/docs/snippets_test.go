@@ -113,7 +113,8 @@ func TestJavaSnippetsCompile(t *testing.T) {
 		"org.springframework.messaging.simp.config.MessageBrokerRegistry registry; String user, reply;\n" +
 		"org.springframework.messaging.simp.SimpMessagingTemplate template;\n"
 	file := filepath.Join(t.TempDir(), "Snippets.java")
-	if err := os.WriteFile(file, []byte(manual.JavaClass("Snippets", scope+strings.Join(methods, ""))), 0o600); err != nil {
+	err := os.WriteFile(file, []byte(manual.JavaClass("Snippets", scope+strings.Join(methods, ""))), 0o600)
+	if err != nil {
 		t.Fatal(err)
 	}
 	javac := exec.CommandContext(t.Context(), "javac", "-J-XX:TieredStopAtLevel=1", "-proc:none", "-encoding", "UTF-8",

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Checks the console, its tests and these tools with ESLint, and their JSDoc types with tsc.
-# In the findings, web/ is internal/console/web, and tools/ has the files of test/operations/console and test/release/lint.
+# In the findings, web/ is internal/console/web, and tools/ has the console's tests and the files beside this one.
 # stomp/ has those of examples/javascript, test/clients/stomp and test/guarantees/workers.
 set -euo pipefail
 

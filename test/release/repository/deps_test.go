@@ -134,7 +134,10 @@ func TestImportsFollowTheLattice(t *testing.T) {
 // chance (ARCHITECTURE.md). time is allowed in amqp and engine as a type; that they
 // call no clock is checked in TestCoresReadNoClock.
 func TestPureCores(t *testing.T) {
-	banned := []string{"context", "sync", "net", "os", "log", "log/slog", "math/rand", "math/rand/v2", "sync/atomic", "crypto/rand", "io/fs", "syscall"}
+	banned := []string{
+		"context", "sync", "net", "os", "log", "log/slog", "math/rand", "math/rand/v2", "sync/atomic",
+		"crypto/rand", "io/fs", "syscall",
+	}
 	noIO := []string{"net", "os", "log", "log/slog", "math/rand", "math/rand/v2", "io", "io/fs", "syscall"}
 	pure := map[string][]string{
 		"broker/state":         append([]string{"time", "unicode"}, banned...),
@@ -337,7 +340,8 @@ func eachGoFile(t *testing.T, root string, fn func(path string, text []byte)) {
 		if err != nil {
 			return err
 		}
-		if d.IsDir() && (d.Name() == "testdata" || d.Name() == "target" || d.Name() == "node_modules" || (strings.HasPrefix(d.Name(), ".") && path != root)) {
+		if d.IsDir() && (d.Name() == "testdata" || d.Name() == "target" || d.Name() == "node_modules" ||
+			(strings.HasPrefix(d.Name(), ".") && path != root)) {
 			return filepath.SkipDir
 		}
 		if !strings.HasSuffix(path, ".go") {

@@ -216,8 +216,11 @@ func wantTestsIn(t *testing.T, row string) {
 // type or have a value of it. Methods that fmt and errors call are exempt.
 func TestExamplesShowEveryName(t *testing.T) {
 	set, shown := token.NewFileSet(), map[types.Object]bool{}
-	exports := strings.Fields(string(must(exec.Command("go", "list", "-test", "-deps", "-export", "-f", "{{if not .ForTest}}{{.ImportPath}} {{.Export}}{{end}}", ".", "./oncesql", "./oncetest").Output())))
-	imports := importer.ForCompiler(set, "gc", func(path string) (io.ReadCloser, error) { return os.Open(exports[slices.Index(exports, path)+1]) })
+	exports := strings.Fields(string(must(exec.Command("go", "list", "-test", "-deps", "-export", "-f",
+		"{{if not .ForTest}}{{.ImportPath}} {{.Export}}{{end}}", ".", "./oncesql", "./oncetest").Output())))
+	imports := importer.ForCompiler(set, "gc", func(path string) (io.ReadCloser, error) {
+		return os.Open(exports[slices.Index(exports, path)+1])
+	})
 	dirs := []string{"", "/oncesql", "/oncetest"}
 	for _, dir := range dirs {
 		file := must(parser.ParseFile(set, "."+dir+"/example_test.go", nil, parser.ParseComments))
@@ -250,7 +253,8 @@ func TestExamplesShowEveryName(t *testing.T) {
 				}
 			}
 			for i, o := range all {
-				if o.Exported() && !shown[o] && (i == 0 || !slices.Contains([]string{"String", "GoString", "Error", "Is", "Unwrap"}, o.Name())) {
+				exempt := i > 0 && slices.Contains([]string{"String", "GoString", "Error", "Is", "Unwrap"}, o.Name())
+				if o.Exported() && !shown[o] && !exempt {
 					t.Errorf("no example has %s", o)
 				}
 			}

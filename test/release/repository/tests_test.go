@@ -92,7 +92,8 @@ func TestEveryFolderOfTestsIsInItsReadme(t *testing.T) {
 			}
 		}
 	}
-	if want := []string{"bench", "clients", "guarantees", "harness", "operations", "release"}; !slices.Equal(groups, want) {
+	want := []string{"bench", "clients", "guarantees", "harness", "operations", "release"}
+	if !slices.Equal(groups, want) {
 		t.Errorf("the folders of test are %q, want %q", groups, want)
 	}
 }

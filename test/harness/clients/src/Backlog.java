@@ -10,8 +10,8 @@ import java.util.BitSet;
 import java.util.Random;
 
 /**
- * Runs one step of an outage, for test/bench/compare. The arguments are "host:port", the step, a number of messages, and a
- * delay in milliseconds. The last line of output is "done N", with the number of messages that it has handled.
+ * Runs one step of an outage, for test/bench/compare. The arguments are "host:port", the step, a number of messages,
+ * and a delay in milliseconds. The last line of output is "done N", with the number of messages that it has handled.
  */
 public final class Backlog {
     private static final int BATCH = 500;

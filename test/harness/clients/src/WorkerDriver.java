@@ -23,9 +23,9 @@ import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /**
- * Drives a JMS client for test/guarantees/workers; docs/internals/testing/workers.md describes the protocol. An instance is one
- * consume command. The system property "layer" selects OncemQ's factory, and "listener" a MessageListener in place of
- * a loop that receives.
+ * Drives a JMS client for test/guarantees/workers; docs/internals/testing/workers.md describes the protocol.
+ * An instance is one consume command. The system property "layer" selects OncemQ's factory, and "listener" a
+ * MessageListener in place of a loop that receives.
  */
 public final class WorkerDriver {
     private static final AtomicInteger ATTEMPTS = new AtomicInteger();
