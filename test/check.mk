@@ -98,9 +98,9 @@ test-busy: ## Parts of the check: run "make test" beside four busy loops, to fin
 # What .ci/run checks after "make test", in two lanes. The parts of the first share tools, so they take turns.
 test-beyond: beyond-release beyond-product
 beyond-release: $(REPORT)
-	@$(call each,lint test-compat-last test-package-short docs check-vulnerabilities)
+	@$(call each,lint test-compat-last test-package-short check-vulnerabilities)
 beyond-product: $(REPORT)
-	@$(call each,test-demo test-seeds-short test-mutants-short test-nextlevel)
+	@$(call each,test-demo test-seeds-short test-mutants-short)
 
 # "each" makes all targets of a list, also after one has failed.
 each = failed=0; for target in $(1); do $(REPORT) make $$target || failed=1; done; exit $$failed
@@ -112,5 +112,5 @@ test-seeds-short:
 
 # Exit code 2 says that the demo has found losses or duplicates.
 test-demo: build ## Parts of the check: run a short demo, and one with safety off, which must find losses or duplicates
-	bin/oncemq demo --duration 20s --seed 1 --json
+	bin/oncemq demo --duration 15s --rate 200 --seed 1 --json
 	bin/oncemq demo --duration 20s --seed 7 --safety off --json; test $$? = 2

@@ -23,6 +23,7 @@ link() {
 link bin packaging/mkimage/*
 link proton python/tests/requirements.txt
 link python
+link mypy
 link rhea test/harness/rhea/package.json
 link console test/operations/console/package.json
 link stomp examples/javascript/package.json

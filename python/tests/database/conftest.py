@@ -12,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import django.conf
 import django.db
+import nodes
 import oncemq.sql
 import psycopg.rows
 import psycopg2
@@ -68,6 +69,8 @@ WAYS = {
     **{f"{kind}-session": sqlalchemy.orm.sessionmaker(engine) for kind, engine in ENGINES.items()},
     **{f"{kind}-django": lambda kind=kind: django.db.connections[kind] for kind in ENGINES},
 }
+# The fast form has each kind of interface once. A test that names its own ways gets those.
+FAST_WAYS = ["postgres-dbapi", "postgres-django", "sqlite-session"]
 numbers = itertools.count()
 
 
@@ -126,7 +129,7 @@ def cluster():
         yield started
 
 
-@pytest.fixture(params=WAYS)
+@pytest.fixture(params=WAYS if nodes.LONG else FAST_WAYS)
 def site(request, cluster):
     if request.param.startswith("mariadb") and "MARIADB" not in os.environ:
         pytest.skip("only the long form starts MariaDB")

@@ -17,7 +17,7 @@ func TestOutcomesAreTrueUnderKills(t *testing.T) {
 	eachClient(t, func(t *testing.T, client string) {
 		a := startNodes(t, 3).start(t, client)
 		a.open(inOrder, plainSend, send, send, transfer, transfer, twoPhase)
-		kills := testkit.ByForm(2, 50)
+		kills := 50
 		for i := range kills {
 			a.killDuringCommit(i)
 		}

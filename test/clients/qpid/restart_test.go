@@ -43,7 +43,7 @@ func TestLeaderTransferDisturbsNoClient(t *testing.T) {
 	l := startLoad(t, broker, broker.Nodes[0], broker.Nodes[1])
 	l.awaitProgress(broker, 10)
 	leader := broker.Leader()
-	for range testkit.ByForm(1, 2) * len(broker.Nodes) {
+	for range 2 * len(broker.Nodes) {
 		leader = broker.Nodes[leader.ID%len(broker.Nodes)]
 		moveLeader(t, broker, leader)
 		l.awaitProgress(broker, 5)

@@ -17,15 +17,12 @@ import (
 func TestCoreRecipeLosesAndDuplicatesNothingUnderKills(t *testing.T) {
 	testkit.LongOnly(t)
 	t.Parallel()
-	long := testkit.Long()
 	for _, client := range coreClients(clients.NewestHornetQ) {
 		t.Run(client, func(t *testing.T) {
 			t.Parallel()
-			kills := 2
-			if long && (client == clients.NewestHornetQ || client == clients.NewestArtemis) {
+			kills := 10
+			if client == clients.NewestHornetQ || client == clients.NewestArtemis {
 				kills = 55
-			} else if long {
-				kills = 10
 			}
 			failovers := followRecipe(t, client, kills)
 			median := failovers[len(failovers)/2]

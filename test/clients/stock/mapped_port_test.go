@@ -21,7 +21,7 @@ func TestClientsOfAThrowawayNodeStayOnItsMappedPort(t *testing.T) {
 	t.Parallel()
 	all := clients.Pick(clients.OpenMQ, clients.HornetQ, clients.Artemis, []string{clients.Qpid})
 	proxy, _ := startBehindProxy(t, false)
-	for _, client := range testkit.ByForm([]string{clients.NewestArtemis}, all) {
+	for _, client := range all {
 		t.Run(client, func(t *testing.T) {
 			address := proxy.Addr
 			if strings.HasPrefix(client, "imq") {

@@ -15,10 +15,9 @@ import (
 
 // The application is killed inside a two-phase commit, together with its node. Narayana then recovers on another node.
 func TestJTARecoversOnAnotherNode(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
-	names := testkit.ByForm([]string{clients.NewestOpenMQ},
-		clients.Pick(clients.OpenMQ, clients.HornetQ, clients.Artemis, clients.ActiveMQ))
-	for _, client := range names {
+	for _, client := range clients.Pick(clients.OpenMQ, clients.HornetQ, clients.Artemis, clients.ActiveMQ) {
 		t.Run(client, func(t *testing.T) {
 			t.Parallel()
 			db, c, log := newDatabase(t, "pgx"), cluster.Start(t, 3), t.TempDir()
@@ -26,7 +25,7 @@ func TestJTARecoversOnAnotherNode(t *testing.T) {
 				return clients.Command(t, client, "XaBank", c.Nodes[node%3].AMQP, jdbcURL(db), log).Args
 			}
 			e := startExample(t, c, postgres(), db, args(0))
-			stops := testkit.ByForm([]int32{2, 4}, []int32{2, 3, 4, 2, 3, 4})
+			stops := []int32{2, 3, 4, 2, 3, 4}
 			for i, stop := range stops {
 				e.pay(3)
 				e.audit()
@@ -42,7 +41,7 @@ func TestJTARecoversOnAnotherNode(t *testing.T) {
 				e.awaitBooked(e.sent)
 				c.Nodes[i%3].StartAndWait()
 			}
-			kills := testkit.ByForm(0, 6)
+			kills := 6
 			for i := range kills {
 				e.pay(100)
 				e.awaitBooked(e.sent - 90)

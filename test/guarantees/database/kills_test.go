@@ -18,12 +18,10 @@ import (
 const underKills = 10 * time.Minute
 
 func TestDemoWithADatabase(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	db := newDatabase(t, "pgx")
-	durations := map[string]time.Duration{db.DSN: time.Second}
-	if testkit.Long() {
-		durations["local"] = underKills
-	}
+	durations := map[string]time.Duration{db.DSN: time.Second, "local": underKills}
 	for where, duration := range durations {
 		cmd := exec.Command(cluster.Binary(t), "demo", "--json", "--rate=200", "--kill-every=1s-2s",
 			"--database", where, "--duration", duration.String())
@@ -34,11 +32,9 @@ func TestDemoWithADatabase(t *testing.T) {
 		var r demo.Result
 		check(json.Unmarshal(out, &r))
 		want(t, "rows", r.Database.Rows, 2*r.Sent)
-		if testkit.Long() { // the demo runs by the clock, so on a busy machine it does less
-			want(t, "orders were sent", r.Sent > 0, true)
-			kills := min(r.Kills+r.Pauses, r.Database.Kills, r.Database.BookkeeperKills)
-			want(t, "all were killed", kills > 0, where == "local")
-		}
+		want(t, "orders were sent", r.Sent > 0, true)
+		kills := min(r.Kills+r.Pauses, r.Database.Kills, r.Database.BookkeeperKills)
+		want(t, "all were killed", kills > 0, where == "local")
 	}
 	want(t, "schemas left", db.count("pg_namespace WHERE nspname LIKE 'oncemq%'"), 0)
 }

@@ -101,6 +101,7 @@ func TestOutboxLargeTransactionsDoNotDeadlock(t *testing.T) {
 
 // Each transaction needs more than half of the lock table. One must give way before the table is full.
 func TestOutboxOneOfTwoHugeTransactionsCommits(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	_, db := ownPostgres(t, "max_locks_per_transaction=10", "deadlock_timeout=10")
 	errs := addTwice(t.Context(), db, 510)

@@ -128,6 +128,7 @@ func TestMariaDBReplicasAreRefused(t *testing.T) {
 }
 
 func TestPostgresReplicasAreRefused(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	b := newBroker(t)
 	server, db := ownPostgres(t)

@@ -87,16 +87,14 @@ func TestGoSequenceHasNoGapOrRepeatUnderKills(t *testing.T) {
 
 // In the long form the sender is built for javax.jms, and does not pause. The receiver is built for jakarta.jms.
 func TestJMSSequenceHasNoGapOrRepeatUnderKills(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	jakarta := jms.Classpath(t)
-	ofSender := jakarta
-	if testkit.Long() {
-		ofSender = jms.CompileForJavax(t, "Sender.java", "Flags.java")
-	}
+	ofSender := jms.CompileForJavax(t, "Sender.java", "Flags.java")
 	c := cluster.Start(t, 3)
 	start := func(class, path, pause string) (stop func() string) {
 		return clients.StartCommand(t, exec.Command("java", "-Xmx256m", "-cp", path, "oncemq."+class,
 			"--urls", jms.FailoverURI(c), "--queue", numbers, "--pause", pause, "--json")).Wait
 	}
-	checkPair(t, c, start("Sender", ofSender, testkit.ByForm("20", "0")), start("Receiver", jakarta, "0"))
+	checkPair(t, c, start("Sender", ofSender, "0"), start("Receiver", jakarta, "0"))
 }

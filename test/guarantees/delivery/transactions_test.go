@@ -148,6 +148,7 @@ func TestFailoverRollsBackAnOpenTransaction(t *testing.T) {
 }
 
 func TestTenThousandOperationsSurviveAFailover(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	env := startInProcess(t, 3)
 	m := newMover(env.ctx, t, env.URLs(), oncemq.Resume, 5000)

@@ -29,8 +29,9 @@ import (
 //
 // Row 80.
 func TestBackupsUnderLoadAreConsistent(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
-	backupUnderLedger(t, testkit.ByForm(2, 3))
+	backupUnderLedger(t, 3)
 }
 
 // Row 80.

@@ -56,6 +56,7 @@ func TestFullMemoryHoldsSendersBack(t *testing.T) {
 
 // Row 11.
 func TestMemoryAccountingMatchesUse(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	fillMemory(t, func(sc *Scenario, stored *atomic.Int64) {
 		sc.Until(5*time.Minute, "some messages", func() bool { return stored.Load() >= 30_000 })

@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/sim"
+
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 var (
@@ -113,7 +115,7 @@ func TestSeeds(t *testing.T) {
 	}
 	count := *seeds
 	if count == 0 {
-		count = 40
+		count = testkit.ByForm(4, 40)
 	}
 	defer debug.SetGCPercent(debug.SetGCPercent(2000)) // the runs are small and many
 	began := time.Now()

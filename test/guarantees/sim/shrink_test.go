@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/sim"
+
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // failure is a failing run, minimized by the shrinker.
@@ -67,6 +69,7 @@ func (f *failure) keep(dir string) (path string, err error) {
 // The test treats an unanswered admin request as a failure, because that needs a fault. The shrunk run must
 // have fewer faults and still fail, and the printed command must reproduce it.
 func TestShrunkFailureHasFewerFaultsAndReplays(t *testing.T) {
+	testkit.LongOnly(t)
 	unanswered := func(o *sim.Object) string {
 		if slices.ContainsFunc(o.Operations, func(op *sim.Operation) bool { return op.Return == 0 && !o.Transaction }) {
 			return "somebody was not told"

@@ -125,7 +125,7 @@ var (
 		},
 	}
 	qpidClient = &client{
-		name: "qpid", command: stock(clients.Qpid), newRecognizer: newAMQP, fastFrom: universal,
+		name: "qpid", command: stock(clients.Qpid), newRecognizer: newAMQP, fastFrom: beyond,
 		guessesRollbacks: true, lacks: jmsLacks,
 	}
 )
@@ -135,23 +135,23 @@ var allClients = []*client{
 	pythonClient,
 	asyncioClient,
 	stompjsClient,
-	{name: "jms", command: layer("false"), newRecognizer: newAMQP, ours: true, fastFrom: essential, lacks: jmsLacks},
-	{name: "listener", command: layer("true"), newRecognizer: newAMQP, ours: true, fastFrom: universal, lacks: jmsLacks},
+	{name: "jms", command: layer("false"), newRecognizer: newAMQP, ours: true, fastFrom: universal, lacks: jmsLacks},
+	{name: "listener", command: layer("true"), newRecognizer: newAMQP, ours: true, fastFrom: beyond, lacks: jmsLacks},
 	qpidClient,
 	{
-		name: "artemis", command: stock(clients.NewestArtemis), newRecognizer: newCore, fastFrom: universal,
+		name: "artemis", command: stock(clients.NewestArtemis), newRecognizer: newCore, fastFrom: beyond,
 		lacks: jmsLacks,
 	},
 	{
-		name: "hornetq", command: stock(clients.NewestHornetQ), newRecognizer: newCore, fastFrom: universal,
+		name: "hornetq", command: stock(clients.NewestHornetQ), newRecognizer: newCore, fastFrom: beyond,
 		lacks: jmsLacks.and(reasons{leavesFrozenNodes: "HornetQ's client leaves its node only if a TCP connect fails."}),
 	},
 	{
-		name: "openmq", command: stock(clients.NewestOpenMQ), newRecognizer: newOpenMQ, fastFrom: universal,
+		name: "openmq", command: stock(clients.NewestOpenMQ), newRecognizer: newOpenMQ, fastFrom: beyond,
 		lacks: jmsLacks,
 	},
 	{
-		name: "activemq", command: stock(clients.NewestActiveMQ), newRecognizer: newOpenWire, fastFrom: universal,
+		name: "activemq", command: stock(clients.NewestActiveMQ), newRecognizer: newOpenWire, fastFrom: beyond,
 		redelivers: true, guessesAfterOutage: true, lacks: jmsLacks,
 	},
 }

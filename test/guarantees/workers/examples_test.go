@@ -10,10 +10,13 @@ import (
 
 	"github.com/oncemq/oncemq/test/harness/cluster"
 	"github.com/oncemq/oncemq/test/harness/stomp"
+
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // The drivers bypass the examples' main programs, which print "committed N" or "rolled back N" for each attempt.
 func TestExamplesPrintTrueOutcomes(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	for c, command := range map[*client]func(*testing.T, []string) *exec.Cmd{
 		pythonClient: func(t *testing.T, nodes []string) *exec.Cmd {

@@ -42,6 +42,8 @@ const (
 	ordinary rank = iota
 	essential
 	universal
+	// beyond is above all scenarios. The packages under test/clients have fast tests of these clients' lost commits.
+	beyond
 )
 
 func (s scenario) isFastFor(c *client) bool { return s.rank >= c.fastFrom }
@@ -62,7 +64,6 @@ func TestWorkersKeepTheirPromises(t *testing.T) {
 }
 
 func runColumn(t *testing.T, c *client, shared *site) {
-	d := newDrivers(t, c)
 	rows := slices.DeleteFunc(slices.Clone(scenarios), func(s scenario) bool { return !c.has(s.needs) })
 	slices.Reverse(rows) // the slowest are at the end of the table
 	limit := cellsAtOnce
@@ -70,6 +71,10 @@ func runColumn(t *testing.T, c *client, shared *site) {
 		rows = slices.DeleteFunc(rows, func(s scenario) bool { return !s.isFastFor(c) })
 		limit = 1 // one process serves them all
 	}
+	if len(rows) == 0 {
+		testkit.LongOnly(t)
+	}
+	d := newDrivers(t, c)
 	concurrently(limit, rows, func(s scenario) {
 		t.Run(s.name, func(t *testing.T) {
 			at := shared
