@@ -230,8 +230,8 @@ test-prometheus: $(BIN)/promtool ## Tests of one subject: run the dashboard's qu
 generate-reference: ## Start here: regenerate docs/openapi.json and the tables in docs/reference
 	$(GO) test -count=1 ./internal/cli ./internal/admin ./internal/message/forward -run 'TestReference|TestOpenAPI' -rewrite
 
-test-guides: setup-tools $(BIN)/promtool ## Tests of one subject: run the guides and the examples of --help; check permissions and metrics
-	cd test && ONCEMQ_SETUP=1 $(GO) test -v -count=1 -timeout 30m ./operations/guides
+test-guides: setup-tests ## Tests of one subject: run the guides and the examples of --help; check permissions and metrics
+	cd test && $(LONG) $(GO) test -v -count=1 -timeout 30m ./operations/guides
 
 WITH := GOBIN="$(CURDIR)/$(BIN)" PATH="$(CURDIR)/$(BIN):$(CURDIR)/$(CACHE)/containers/bin:$$PATH"
 

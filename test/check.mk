@@ -17,13 +17,16 @@ PACKAGES   = $(patsubst %/,%,$(sort $(dir $(shell find . -name '*_test.go' -not 
 CONCURRENT = $(patsubst %/,%,$(sort $(dir $(shell grep -lE '^\s*go [a-z]|\.Go\b|AfterFunc' $(PACKAGES:=/*.go)))))
 # These packages and tests do much work on one goroutine, or move many megabytes.
 # The fast form runs them without the race detector.
-HEAVY       := $(addprefix ./internal/,broker/state cli storage/datadir storage/wal)
+HEAVY       := $(addprefix ./internal/,broker/state cli cli/bench cli/demo cluster/fsck storage/datadir storage/wal)
 HEAVY_TESTS := TestSmallDiskAlwaysAcceptsSendsAgain TestMembersUnderCrashes TestNodeRecoversFromAnyCorruption \
 	TestRecoverWithoutLeader TestBodiesAreWrittenOnce TestStepperIsDeterministic \
 	TestSchedulerKeepsEachConnectionsOrderAndAnswersEveryBody TestScrubState TestDeletedRangesFreeTheDisk \
 	TestRunsMatchTheModel TestEveryEventHasACodeAndAPage TestExportAndImport \
 	TestSlowConsumerGetsWhatWasConsumedBeforeTheEnd TestPresettledMessageThatIsCutShortStaysInItsQueue \
-	TestConsumerThatDoesNotReadKeepsItsConnection TestDiscardedOutputIsLogged
+	TestConsumerThatDoesNotReadKeepsItsConnection TestDiscardedOutputIsLogged \
+	TestClusterFormsAgainIfItsCreatorIsLostBeforeOthersVote TestStrayNodeHaltsAndJoinsOnceItIsEmpty \
+	TestAClusterWithoutTheSecretIsNotCreatedAgain TestBackupRestoresIntoClustersOfOtherSizes \
+	TestFullNodeSkipsPurgedMessages TestPartsOverBrokenStreams
 HEAVY_NAMES := '^($(subst $() ,|,$(HEAVY_TESTS)))$$'
 HEAVY_WHERE := $(addprefix ./internal/,cluster/replica storage/kv admin/events node server)
 RACED        = $(filter-out $(HEAVY),$(CONCURRENT))
@@ -40,8 +43,8 @@ quick: ## Start here: test the product in about a minute; needs only Go
 	$(GO) -C test test ./release/repository
 
 define TEST_PLAN
-"make test" runs every test in its fast form. On two cores that takes about TESTMIN minutes, and about
-FIRSTMIN more the first time. "make quick" takes about one, and installs nothing.
+"make test" runs every test in its fast form. On two cores that takes about 10 minutes, and about
+20 more the first time. "make quick" takes about one, and installs nothing.
 
 It first installs what is missing of these:
 $(if $(AS_ROOT),  with apt-get   a JDK and Maven; Python; Node.js; Chromium; PostgreSQL; OpenLDAP; strace and other small tools,  no system packages, because you are not root; the summary lists the tests that this skips)

@@ -169,6 +169,7 @@ class ApplicationThreadTest(Sweep):
         cluster.run("policy", "set", self.queue, "max-failures=1")
         self.sweep(scenario)
 
+    @nodes.long_only
     def test_commit_that_is_staged_is_withdrawn_without_a_failure(self):
         cluster.run("policy", "set", self.queue, "max-failures=1")
         tx = self.begin()
@@ -194,6 +195,7 @@ class ApplicationThreadTest(Sweep):
 
         self.sweep(scenario, depth=None if nodes.LONG else 2)
 
+    @nodes.long_only
     def test_send_adds_nothing(self):
         def scenario():
             with self.client.transaction() as tx:
@@ -201,7 +203,7 @@ class ApplicationThreadTest(Sweep):
                 interrupted = self.interrupt(tx.send, self.queue, "second")
             self.expect(["first"] if interrupted else ["first", "second"])
 
-        self.sweep(scenario, depth=None if nodes.LONG else 1)
+        self.sweep(scenario, depth=None)
 
     def test_receive_takes_nothing(self):
         def scenario():
@@ -225,6 +227,7 @@ class ApplicationThreadTest(Sweep):
         cluster.run("policy", "set", self.queue, "max-failures=1")
         self.sweep(scenario)
 
+    @nodes.long_only
     def test_send_that_meets_a_commit_at_any_line_is_stored_or_refused(self):
         def scenario():
             tx = self.client.transaction()

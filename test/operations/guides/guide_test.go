@@ -80,6 +80,7 @@ func TestClusterGuidesRunUnderLoad(t *testing.T) {
 }
 
 func TestExamplesOfHelp(t *testing.T) {
+	testkit.LongOnly(t)
 	enter(t)
 	t.Log(sh(t, "set -v\n"+shortened(fileText(root+"/internal/cli/examples.sh"))))
 }

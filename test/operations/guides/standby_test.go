@@ -5,12 +5,15 @@ package guides
 import (
 	"strings"
 	"testing"
+
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 const standbySite = "docs/operations/standby.md"
 
 // The clients work through both switchovers, and know only the main site's addresses.
 func TestStandbyGuideRunsUnderLoad(t *testing.T) {
+	testkit.LongOnly(t)
 	enter(t)
 	script := guide(standbySite)
 	for _, edit := range [][2]string{
