@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/sim"
-
 	"github.com/oncemq/oncemq/internal/testkit"
 )
 

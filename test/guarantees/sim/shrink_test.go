@@ -11,7 +11,6 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/sim"
-
 	"github.com/oncemq/oncemq/internal/testkit"
 )
 

@@ -8,10 +8,9 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 	"github.com/oncemq/oncemq/test/harness/stomp"
-
-	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // The drivers bypass the examples' main programs, which print "committed N" or "rolled back N" for each attempt.
