@@ -141,7 +141,7 @@ func sendOnce(ctx context.Context, urls, id string) error {
 	if err != nil {
 		return err
 	}
-	defer c.Close(ctx)
+	defer func() { _ = c.Close(ctx) }()
 	s, err := c.OpenSession(ctx, nil)
 	if err != nil {
 		return err

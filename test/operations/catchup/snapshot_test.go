@@ -51,7 +51,7 @@ func (l *load) open(ctx context.Context, urls, queue string) (*oncemq.Sender, er
 	if err != nil {
 		return nil, err
 	}
-	context.AfterFunc(ctx, func() { client.Close(context.Background()) })
+	context.AfterFunc(ctx, func() { _ = client.Close(context.Background()) })
 	session, err := client.OpenSession(ctx, nil)
 	if err != nil {
 		return nil, err
