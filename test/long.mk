@@ -1,20 +1,33 @@
-# The long forms of the checks, in parts of at most 20 minutes on two idle cores. Most need root.
+# The long forms of the checks, in parts that are each sized for at most 20 minutes on two idle cores. Most need root.
 # The top-level Makefile includes this file, and the nightly CI job runs each part on a machine of its own.
 
 # numbered lists the parts NAME-1 to NAME-COUNT.
 numbered = $(addprefix $(1)-,$(shell seq $(2)))
 
-# These packages under test/ need several parts, each of which takes every nth of their tests.
-SHARES_guarantees/database   := 4
+# These tests under test/ take ten minutes or more, so each is a part.
+ALONE_guarantees/database := TestDemoWithADatabase TestGoExampleBooksEachPaymentOnce TestJavaExampleBooksEachPaymentOnce \
+	TestPythonExampleBooksEachPaymentOnce TestSpringExampleBooksEachPaymentOnce TestExampleSpringArtemis \
+	TestPaymentsAreBookedOnceWithStockClients TestJTARecoversOnAnotherNode
+ALONE_clients/stock       := TestOpenMQSamplesSurviveTheirNode
+ALONE_operations/bridge   := TestMessagesCrossOnceAndInOrderThroughKills
+
+# These packages need several parts for their other tests, each of which takes every nth test.
+SHARES_clients/activemq      := 6
+SHARES_clients/features      := 2
+SHARES_clients/stock         := 2
+SHARES_guarantees/database   := 2
+SHARES_guarantees/delivery   := 2
 SHARES_guarantees/faults     := 8
-SHARES_operations/deployment := 3
-SHARES_operations/bridge     := 3
-SHARES_clients/activemq      := 3
+SHARES_guarantees/workers    := 2
+SHARES_operations/bridge     := 2
+SHARES_operations/deployment := 2
+SHARES_operations/migrate    := 3
 
 # Every package of tests has a part, or several, such as long/clients/qpid and long/guarantees/faults/1.
 # The two exceptions have their own set-up, in test-prometheus and test-kubernetes.
 LONG_PACKAGES := $(filter-out operations/monitoring operations/kubernetes,$(TEST_PACKAGES))
-parts-of       = $(foreach p,$(1),$(if $(SHARES_$(p)),$(addprefix long/$(p)/,$(shell seq $(SHARES_$(p)))),long/$(p)))
+split-parts    = $(addprefix long/$(1)/,$(shell seq $(SHARES_$(1))) $(ALONE_$(1)))
+parts-of       = $(foreach p,$(1),$(if $(SHARES_$(p)),$(call split-parts,$(p)),long/$(p)))
 
 LONG_BENCH = $(addprefix long-bench-,peers failover clients tls distance distance-jms storage overload curves backlog \
 	cliffs round-trips memory)
@@ -43,12 +56,24 @@ setup-long: setup build-spring setup-long-clients $(CACHE)/brokers/ready
 $(CACHE)/brokers/ready: test/operations/bridge/install.sh | build-jms
 	sh test/operations/bridge/install.sh $(@D)
 
-# share prints a pattern for the $(2)th share of the tests of package $(1).
-share = $$($(GO) test -list '^Test' ./$(1) | grep '^Test' | awk 'NR % $(SHARES_$(1)) == $(2) - 1' | paste -sd '|')
+# share is a shell command that prints a pattern for the $(2)th share of the tests of package $(1).
+share    = $$($(GO) test -list '^Test' ./$(1) | grep '^Test' | grep -vx -e '' $(ALONE_$(1):%=-e %) | \
+	awk 'NR % $(SHARES_$(1)) == $(2) - 1' | paste -sd '|')
+selected = $(if $(filter Test%,$(2)),$(2),$(call share,$(1),$(2)))
 
-long/%: setup-long $(REPORT) ## Long checks: the long form of one package under test/, or of its nth share, as in long/clients/qpid
-	cd test && $(LONG) $(CURDIR)/$(REPORT) test -count=1 -parallel=1 -timeout=0 \
-		$(if $(SHARES_$(*D)),./$(*D) -run="^($(call share,$(*D),$(*F)))$$",./$*)
+# ActiveMQ's own test classes mostly wait. All other tests get the machine for themselves.
+long/clients/activemq/%: AT_ONCE := 8
+LONG_PART = cd test && $(LONG) $(CURDIR)/$(REPORT) test -count=1 -parallel=$(or $(AT_ONCE),1) -timeout=0
+
+long/%: setup-long $(REPORT) ## Long checks: the long form of a package under test/, or a part of it, as in long/clients/qpid
+	$(LONG_PART) $(if $(SHARES_$(*D)),./$(*D) -run="^($(call selected,$(*D),$(*F)))$$",./$*)
+
+# One test has all worker scenarios, so they are split by client.
+FIRST_WORKERS := 'Promises/^(go|python|asyncio|stompjs)$$'
+long/guarantees/workers/1: setup-long $(REPORT)
+	$(LONG_PART) ./guarantees/workers -run=$(FIRST_WORKERS)
+long/guarantees/workers/2: setup-long $(REPORT)
+	$(LONG_PART) ./guarantees/workers -skip=$(FIRST_WORKERS)
 
 long-steps: ## Long checks: the long form of the product's packages that start no goroutines
 	$(LONG) $(MAKE) test-steps test-frames test-without-race
