@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
@@ -92,6 +93,17 @@ func flipAt(part float64) func([]byte) []byte {
 	}
 }
 
+// flipBeforeLastRecord flips a bit in the last but one record of a small manifest of Pebble, or in its only one.
+func flipBeforeLastRecord(b []byte) []byte {
+	const header = 7 // checksum (4), length (2), type (1)
+	var previous, last int
+	for at := 0; at+header <= len(b); at += header + int(binary.LittleEndian.Uint16(b[at+4:])) {
+		previous, last = last, at
+	}
+	b[previous+header] ^= 0x10
+	return b
+}
+
 // corruptions lists ways in which synced data can be lost while a node is stopped.
 var corruptions = []struct {
 	name string
@@ -131,9 +143,9 @@ var corruptions = []struct {
 			c.t.Fatal(err)
 		}
 	}},
-	{"bits of the manifests", func(c *cluster, id command.NodeID) {
+	{"bits of the manifests' first records", func(c *cluster, id command.NodeID) {
 		for _, path := range c.files(id, "state/MANIFEST-*") {
-			c.rewrite(path, flipAt(0.5))
+			c.rewrite(path, func(b []byte) []byte { b[10] ^= 0x10; return b })
 		}
 	}},
 	{"the manifests are gone", func(c *cluster, id command.NodeID) {
@@ -342,4 +354,23 @@ func testNodeRecoversFromAnyCorruption(t *testing.T) {
 		}
 		c.fill(fmt.Sprint("fill ", i))
 	}
+}
+
+// Pebble takes a damaged later record for the end of its manifest, and opens an older state. The node then applies
+// its log again if that still has the entries, and otherwise recovers from the others.
+func TestNodeWithADamagedManifestGetsTheSameStateBack(t *testing.T) {
+	testdisk.InSimulatedTime(t, func(t *testing.T) {
+		c := newCluster(t, 3, manySegments)
+		for round := range 3 {
+			c.fill(fmt.Sprint("fill ", round))
+			id := c.follower().id
+			c.kill(id)
+			for _, path := range c.files(id, "state/MANIFEST-*") {
+				c.rewrite(path, flipBeforeLastRecord)
+			}
+			m, _ := c.recoverNode(id)
+			c.write(m, fmt.Sprint("through the damaged node ", round))
+			c.awaitSameDigest()
+		}
+	})
 }
