@@ -15,18 +15,20 @@ $(REPORT): $(wildcard test/harness/report/*.go)
 PACKAGES   = $(patsubst %/,%,$(sort $(dir $(shell find . -name '*_test.go' -not -path './test/*' -not -path './.*' \
 	-not -path './packaging/*' -not -path '*/testdata/*'))))
 CONCURRENT = $(patsubst %/,%,$(sort $(dir $(shell grep -lE '^\s*go [a-z]|\.Go\b|AfterFunc' $(PACKAGES:=/*.go)))))
-# These packages and tests do much work on one goroutine, or move many megabytes.
+# These packages and tests do much work on one goroutine, move many megabytes, or hash many passwords.
 # The fast form runs them without the race detector.
 HEAVY       := $(addprefix ./internal/,broker/state cli cli/bench cli/demo cluster/fsck storage/datadir storage/wal)
-HEAVY_TESTS := TestSmallDiskAlwaysAcceptsSendsAgain TestMembersUnderCrashes TestNodeRecoversFromAnyCorruption \
-	TestRecoverWithoutLeader TestBodiesAreWrittenOnce TestStepperIsDeterministic \
-	TestSchedulerKeepsEachConnectionsOrderAndAnswersEveryBody TestScrubState TestDeletedRangesFreeTheDisk \
-	TestRunsMatchTheModel TestEveryEventHasACodeAndAPage TestExportAndImport \
-	TestSlowConsumerGetsWhatWasConsumedBeforeTheEnd TestPresettledMessageThatIsCutShortStaysInItsQueue \
-	TestConsumerThatDoesNotReadKeepsItsConnection TestDiscardedOutputIsLogged \
-	TestClusterFormsAgainIfItsCreatorIsLostBeforeOthersVote TestStrayNodeHaltsAndJoinsOnceItIsEmpty \
-	TestAClusterWithoutTheSecretIsNotCreatedAgain TestBackupRestoresIntoClustersOfOtherSizes \
-	TestFullNodeSkipsPurgedMessages TestPartsOverBrokenStreams
+HEAVY_TESTS := \
+	TestAClusterWithoutTheSecretIsNotCreatedAgain TestBackupRestoresIntoClustersOfOtherSizes TestBodiesAreWrittenOnce \
+	TestBufferAndPebbleMatchTheModel TestClusterFormsAgainIfItsCreatorIsLostBeforeOthersVote \
+	TestClusterFormsReplacesALostVolumeAndGrows TestConsumerThatDoesNotReadKeepsItsConnection \
+	TestDeletedRangesFreeTheDisk TestDevNodeAcceptsAnyNameAndPassword TestDiscardedOutputIsLogged \
+	TestEveryEventHasACodeAndAPage TestExportAndImport TestFullNodeSkipsPurgedMessages TestMembersUnderCrashes \
+	TestNodeRecoversFromAnyCorruption TestPartsOverBrokenStreams TestPresettledMessageThatIsCutShortStaysInItsQueue \
+	TestRecoverWithoutLeader TestRefusalsAreLogged TestRunsMatchTheModel TestScatteredChangesShareWritesOfRuns \
+	TestSchedulerKeepsEachConnectionsOrderAndAnswersEveryBody TestScrubState \
+	TestSlowConsumerGetsWhatWasConsumedBeforeTheEnd TestSmallDiskAlwaysAcceptsSendsAgain TestStepperIsDeterministic \
+	TestStrayNodeHaltsAndJoinsOnceItIsEmpty TestUsersAreRefused
 HEAVY_NAMES := '^($(subst $() ,|,$(HEAVY_TESTS)))$$'
 HEAVY_WHERE := $(addprefix ./internal/,cluster/replica storage/kv admin/events node server)
 RACED        = $(filter-out $(HEAVY),$(CONCURRENT))
@@ -83,11 +85,11 @@ test-steps: $(REPORT)
 	$(TEST) -p=2 $(filter-out $(RACED) $(FRAMES),$(PACKAGES))
 
 test-frames: $(REPORT)
-	$(TEST) -p=1 -tags=mangle $(FRAMES)
+	$(TEST) -p=2 -tags=mangle $(FRAMES)
 
 # TestBudget counts allocations, and the race detector allocates.
 test-without-race: $(REPORT)
-	$(TEST) -p=1 -run=$(HEAVY_NAMES)'|^TestBudget' $(HEAVY_WHERE)
+	$(TEST) -p=2 -run=$(HEAVY_NAMES)'|^TestBudget' $(HEAVY_WHERE)
 
 test-invariants: test-frames test-race ## Parts of the check: test the packages that read frames, overwriting each buffer when it is released
 
