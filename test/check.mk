@@ -45,7 +45,7 @@ quick: ## Start here: test the product in about a minute; needs only Go
 	$(GO) -C test test ./release/repository
 
 define TEST_PLAN
-"make test" runs every test in its fast form. On two cores that takes about 10 minutes, and about
+"make test" runs every test in its fast form. On two cores that takes about 11 minutes, and about
 20 more the first time. "make quick" takes about one, and installs nothing.
 
 It first installs what is missing of these:
@@ -100,12 +100,16 @@ test-busy: ## Parts of the check: run "make test" beside four busy loops, to fin
 	@for loop in 1 2 3 4; do sh -c 'while :; do :; done' & loops="$$loops $$!"; done; \
 		trap 'kill $$loops' EXIT; trap 'exit 1' INT TERM; $(MAKE) test
 
-# What .ci/run checks after "make test", in two lanes. The parts of the first share tools, so they take turns.
-test-beyond: beyond-release beyond-product
-beyond-release: $(REPORT)
-	@$(call each,lint test-compat-last test-package-short check-vulnerabilities)
-beyond-product: $(REPORT)
-	@$(call each,test-demo test-seeds-short test-mutants-short)
+# .ci/run keeps both cores busy. The seeds need no tools, so they run beside the set-up.
+ci-before: ci-setup ci-seeds
+ci-setup: $(REPORT)
+	@$(REPORT) make setup-tests setup-lint setup-compat build-spring build-spring-artemis
+ci-seeds: $(REPORT)
+	@$(call each,test-seeds-short test-mutants-short)
+
+# These run beside "make test". They only read the tools that it uses.
+ci-beside: $(REPORT)
+	@$(call each,lint test-compat-last test-package-short test-demo check-vulnerabilities)
 
 # "each" makes all targets of a list, also after one has failed.
 each = failed=0; for target in $(1); do $(REPORT) make $$target || failed=1; done; exit $$failed
