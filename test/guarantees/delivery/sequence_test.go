@@ -85,7 +85,7 @@ func TestGoSequenceHasNoGapOrRepeatUnderKills(t *testing.T) {
 	checkPair(t, c, start("sender"), start("receiver"))
 }
 
-// In the long form the sender is built for javax.jms, and does not pause. The receiver is built for jakarta.jms.
+// The sender is built for javax.jms, the receiver for jakarta.jms.
 func TestJMSSequenceHasNoGapOrRepeatUnderKills(t *testing.T) {
 	testkit.LongOnly(t)
 	t.Parallel()
