@@ -14,12 +14,14 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 )
 
 const module = "github.com/oncemq/oncemq"
 
 // event is a line of "go test -json".
 type event struct {
+	Time    time.Time
 	Action  string
 	Package string
 	Test    string
@@ -42,7 +44,8 @@ type goTest struct {
 
 // testPackage is what has been read of a package whose tests have not all ended.
 type testPackage struct {
-	output  map[string]string // of each test that has not ended, and of the package itself under ""
+	output  map[string]string    // of each test that has not ended, and of the package itself under ""
+	began   map[string]time.Time // when each test last got its turn
 	results []result
 }
 
@@ -116,11 +119,13 @@ func (g *goTest) handle(e event) error {
 	}
 	p := g.running[e.Package]
 	if p == nil {
-		p = &testPackage{output: map[string]string{}}
+		p = &testPackage{output: map[string]string{}, began: map[string]time.Time{}}
 		g.running[e.Package] = p
 	}
 	switch {
-	case e.Action == "run" || e.Action == "output":
+	case e.Action == "run" || e.Action == "cont":
+		p.began[e.Test] = e.Time
+	case e.Action == "output":
 		p.output[e.Test] += e.Output
 	case e.Action != passed && e.Action != failed && e.Action != skipped:
 	case e.Test != "":
@@ -134,6 +139,10 @@ func (g *goTest) handle(e event) error {
 
 func (g *goTest) endTest(p *testPackage, e event) {
 	r := result{Place: folderOf(e.Package), Test: e.Test, Outcome: e.Action, Seconds: e.Elapsed}
+	if r.isWholeTest() && r.Outcome != skipped && hasSubtests(p.results, e.Test) {
+		// Go leaves parallel subtests out of their parent's time.
+		r.Seconds = e.Time.Sub(p.began[e.Test]).Seconds()
+	}
 	output := framing.ReplaceAllString(p.output[e.Test], "")
 	delete(p.output, e.Test)
 	switch e.Action {
@@ -145,6 +154,10 @@ func (g *goTest) endTest(p *testPackage, e event) {
 		r.Command = g.command(e.Package, "-run '^"+name+"$'")
 	}
 	p.results = append(p.results, r)
+}
+
+func hasSubtests(results []result, test string) bool {
+	return slices.ContainsFunc(results, func(r result) bool { return strings.HasPrefix(r.Test, test+"/") })
 }
 
 func (g *goTest) endPackage(p *testPackage, e event) error {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -93,16 +94,23 @@ func TestEachFailureIsShownWithACommandThatRepeatsIt(t *testing.T) {
 }
 
 func TestParallelSubtestsCountTowardsTheirTest(t *testing.T) {
+	g := newGoTest(&check{}, io.Discard, ".", nil, nil)
+	at := func(seconds int64) time.Time { return time.Unix(seconds, 0) }
+	for _, e := range []event{
+		{Time: at(0), Action: "run", Test: "TestA"},
+		{Time: at(10), Action: "cont", Test: "TestA"},
+		{Time: at(10), Action: "run", Test: "TestA/one"},
+		{Time: at(10), Action: "run", Test: "TestA/two"},
+		{Time: at(13), Action: passed, Test: "TestA/one", Elapsed: 3},
+		{Time: at(14), Action: passed, Test: "TestA/two", Elapsed: 4},
+		{Time: at(14), Action: passed, Test: "TestA"},
+	} {
+		e.Package = module + "/a"
+		testkit.Must(t, g.handle(e))
+	}
 	var out strings.Builder
-	summarize(&out, []result{
-		{Place: "a", Test: "TestSerial/one", Seconds: 4},
-		{Place: "a", Test: "TestSerial", Seconds: 5},
-		{Place: "a", Test: "TestParallel/group/one", Seconds: 3},
-		{Place: "a", Test: "TestParallel/group/two", Seconds: 3},
-		{Place: "a", Test: "TestParallel/group"},
-		{Place: "a", Test: "TestParallel"},
-	}, time.Second, false)
-	if want := "    6.0 s  a TestParallel\n    5.0 s  a TestSerial\n\n"; !strings.Contains(out.String(), want) {
+	summarize(&out, g.running[module+"/a"].results, time.Second, false)
+	if want := "tests:\n    4.0 s  a TestA\n\n"; !strings.Contains(out.String(), want) {
 		t.Errorf("got\n%s\nwant\n%s", &out, want)
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"path"
 	"slices"
 	"strings"
 	"time"
@@ -45,27 +44,12 @@ func summarize(w io.Writer, results []result, took time.Duration, broken bool) {
 func (r result) isWholeTest() bool { return r.Test != "" && !strings.Contains(r.Test, "/") }
 
 func printSlowest(w io.Writer, results []result) {
-	// Go leaves parallel subtests out of their parent's time. A subtest ends before its parent.
-	inSubtests := map[string]float64{}
-	var tests []result
-	for _, r := range results {
-		if r.Test == "" {
-			continue
-		}
-		name := r.Place + " " + r.Test
-		r.Seconds = max(r.Seconds, inSubtests[name])
-		delete(inSubtests, name)
-		if r.isWholeTest() {
-			tests = append(tests, r)
-		} else {
-			inSubtests[r.Place+" "+path.Dir(r.Test)] += r.Seconds
-		}
-	}
+	tests := slices.DeleteFunc(slices.Clone(results), func(r result) bool { return !r.isWholeTest() })
 	if len(tests) == 0 {
 		return
 	}
 	slices.SortStableFunc(tests, func(a, b result) int { return cmp.Compare(b.Seconds, a.Seconds) })
-	fmt.Fprintln(w, "\nThe slowest tests, each with the sum of its subtests:")
+	fmt.Fprintln(w, "\nThe slowest tests:")
 	for _, r := range tests[:min(len(tests), slowestShown)] {
 		fmt.Fprintf(w, "%7.1f s  %s %s\n", r.Seconds, r.Place, r.Test)
 	}
