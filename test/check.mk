@@ -45,8 +45,8 @@ quick: ## Start here: test the product in about a minute; needs only Go
 	$(GO) -C test test ./release/repository
 
 define TEST_PLAN
-"make test" runs every test in its fast form. On two cores that takes about 11 minutes, and about
-20 more the first time. "make quick" takes about one, and installs nothing.
+"make test" runs every test in its fast form. On two cores that takes about 12 minutes, and about
+20 more the first time. "make quick" runs most unit tests, and installs nothing.
 
 It first installs what is missing of these:
 $(if $(AS_ROOT),  with apt-get   a JDK and Maven; Python; Node.js; Chromium; PostgreSQL; OpenLDAP; strace and other small tools,  no system packages, because you are not root; the summary lists the tests that this skips)
@@ -100,16 +100,19 @@ test-busy: ## Parts of the check: run "make test" beside four busy loops, to fin
 	@for loop in 1 2 3 4; do sh -c 'while :; do :; done' & loops="$$loops $$!"; done; \
 		trap 'kill $$loops' EXIT; trap 'exit 1' INT TERM; $(MAKE) test
 
-# .ci/run keeps both cores busy. The seeds need no tools, so they run beside the set-up.
+# .ci/run has two lanes before "make test". The seeds need no tools, so they run beside the set-up.
 ci-before: ci-setup ci-seeds
 ci-setup: $(REPORT)
 	@$(REPORT) make setup-tests setup-lint setup-compat build-spring build-spring-artemis
 ci-seeds: $(REPORT)
 	@$(call each,test-seeds-short test-mutants-short)
 
-# These run beside "make test". They only read the tools that it uses.
-ci-beside: $(REPORT)
-	@$(call each,lint test-compat-last test-package-short test-demo check-vulnerabilities)
+# These run after "make test", in two lanes.
+ci-after: ci-lint ci-release
+ci-lint: $(REPORT)
+	@$(call each,lint check-vulnerabilities)
+ci-release: $(REPORT)
+	@$(call each,test-compat-last test-package-short test-demo)
 
 # "each" makes all targets of a list, also after one has failed.
 each = failed=0; for target in $(1); do $(REPORT) make $$target || failed=1; done; exit $$failed
