@@ -65,7 +65,7 @@ setup-tests: build-jms $(PROTON)/ready $(RHEA)/ready setup-tools setup-postgres 
 	cd test && $(GO) mod download
 
 $(PROTON)/ready:
-	@command -v python3 >/dev/null && python3 -c 'import venv, ensurepip' 2>/dev/null || $(APT) install python3 python3-venv python3-pip
+	@command -v python3 >/dev/null && python3 -c 'import venv, ensurepip' 2>/dev/null || $(APT) install python3 python3-venv python3-pip python3-dev build-essential
 	python3 -m venv "$$(realpath $(PROTON))"
 	$(PROTON)/bin/python -m pip install -q --disable-pip-version-check "python-qpid-proton==$(PROTON_VERSION)"
 	touch $@
