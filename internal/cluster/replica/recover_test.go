@@ -356,9 +356,8 @@ func testNodeRecoversFromAnyCorruption(t *testing.T) {
 	}
 }
 
-// Pebble takes a damaged later record for the end of its manifest, and opens an older state. The node then applies
-// its log again if that still has the entries, and otherwise recovers from the others.
-func TestNodeWithADamagedManifestGetsTheSameStateBack(t *testing.T) {
+// Pebble would take a damaged later record for the end of its manifest, and open an older state.
+func TestNodeWithADamagedManifestRecovers(t *testing.T) {
 	testdisk.InSimulatedTime(t, func(t *testing.T) {
 		c := newCluster(t, 3, manySegments)
 		for round := range 3 {
@@ -368,7 +367,10 @@ func TestNodeWithADamagedManifestGetsTheSameStateBack(t *testing.T) {
 			for _, path := range c.files(id, "state/MANIFEST-*") {
 				c.rewrite(path, flipBeforeLastRecord)
 			}
-			m, _ := c.recoverNode(id)
+			m, recovered := c.recoverNode(id)
+			if recovered == 0 {
+				t.Errorf("round %d: node %d started as if nothing was wrong", round, id)
+			}
 			c.write(m, fmt.Sprint("through the damaged node ", round))
 			c.awaitSameDigest()
 		}

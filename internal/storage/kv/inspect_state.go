@@ -1,16 +1,13 @@
 package kv
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"io"
 	"slices"
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2"
-	pebblerecord "github.com/cockroachdb/pebble/v2/record"
 
 	"github.com/oncemq/oncemq/internal/storage"
 	"github.com/oncemq/oncemq/internal/storage/fsys"
@@ -135,8 +132,7 @@ func (x *StateInspection) checkTables(files fsys.FS, names []string) {
 	}
 }
 
-// checkManifests verifies Pebble's manifests. Pebble itself mistakes an unreadable record for the end of the
-// file, and would silently ignore the records after it.
+// checkManifests verifies Pebble's manifests.
 func (x *StateInspection) checkManifests(files fsys.FS, names []string) {
 	for _, name := range names {
 		if !strings.HasPrefix(name, "MANIFEST-") {
@@ -147,63 +143,4 @@ func (x *StateInspection) checkManifests(files fsys.FS, names []string) {
 			x.addFinding(path, at, "the list of tables is damaged: %v", err)
 		}
 	}
-}
-
-// errHidden means that a manifest's unreadable record is not its last one.
-var errHidden = errors.New("a record can't be read, and others follow it")
-
-// verifyManifest reads a whole manifest, and returns the offset of any error. An incomplete last record is not
-// an error, because a crash can leave one.
-func verifyManifest(files fsys.FS, path string) (at int64, err error) {
-	b, err := fsys.ReadFile(files, path, 1<<30)
-	if err != nil {
-		return 0, err
-	}
-	r := pebblerecord.NewReader(&onlyBytes{b}, 0)
-	for {
-		at = r.Offset()
-		part, err := r.Next()
-		if err == nil {
-			_, err = io.Copy(io.Discard, part)
-		}
-		switch {
-		case err == nil:
-		case !pebblerecord.IsInvalidRecord(err) && !fsys.IsEOF(err):
-			return at, err
-		case hasChunkAfter(b, at+1):
-			return at, errHidden
-		default:
-			return 0, nil
-		}
-	}
-}
-
-// hasChunkAfter reports whether b holds an intact chunk of Pebble's record format at or after from. A chunk
-// consists of a masked checksum (4 bytes), a length (2), a type (1) and the data, and lies within one block of
-// 32 KiB.
-func hasChunkAfter(b []byte, from int64) bool {
-	const head, block = 7, 32 << 10
-	for p := from; p+head <= int64(len(b)); p++ {
-		end := p + head + int64(binary.LittleEndian.Uint16(b[p+4:]))
-		if end > min((p/block+1)*block, int64(len(b))) || b[p+6] == 0 {
-			continue
-		}
-		sum := crc32.Checksum(b[p+6:end], castagnoli)
-		if (sum>>15|sum<<17)+0xA282EAD8 == binary.LittleEndian.Uint32(b[p:]) {
-			return true
-		}
-	}
-	return false
-}
-
-// onlyBytes reads a byte slice, and implements no interface other than io.Reader.
-type onlyBytes struct{ b []byte }
-
-func (r *onlyBytes) Read(b []byte) (int, error) {
-	if len(r.b) == 0 {
-		return 0, io.EOF
-	}
-	n := copy(b, r.b)
-	r.b = r.b[n:]
-	return n, nil
 }

@@ -17,6 +17,9 @@ func RemoveLeftovers(fs fsys.FS, parent string, group uint16) error {
 	if err != nil {
 		return err
 	}
+	if err := verifyCurrentManifest(fs, path); err != nil {
+		return err
+	}
 	view, err := View(fsys.ReadOnly(fs), path, group)
 	if err != nil {
 		return err

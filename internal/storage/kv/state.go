@@ -133,6 +133,9 @@ func open(fs fsys.FS, parent string, opts StateOptions) (*State, error) {
 	if err := fsys.SyncDir(fs, parent); err != nil {
 		return nil, fmt.Errorf("%w: syncing %s: %w", storage.ErrDisk, parent, err)
 	}
+	if err := verifyCurrentManifest(fs, s.path); err != nil {
+		return nil, s.openError(err)
+	}
 	files := fs
 	if opts.Wait != nil {
 		s.spaceWait = &waitFS{FS: fs, dir: s.path + string(filepath.Separator), wait: opts.Wait, changed: make(chan struct{})}
