@@ -52,7 +52,7 @@ func (c *compactor) run(s *State, lowSpace bool) error {
 		return c.err
 	}
 	c.step = 0
-	if c.tablesSize() < c.tolerated(0, lowSpace) {
+	if tablesSize(c.db) < c.tolerated(0, lowSpace) {
 		c.garbage.Store(0)
 		return nil
 	}
@@ -95,8 +95,6 @@ func (c *compactor) close() {
 	}
 }
 
-func (c *compactor) tablesSize() int64 { return c.db.Metrics().Total().TablesSize }
-
 // tolerated returns how many unused bytes the tables may hold in addition to live bytes of data.
 func (c *compactor) tolerated(live int64, lowSpace bool) int64 {
 	if lowSpace {
@@ -118,7 +116,7 @@ func (c *compactor) measureAndCompact(lowSpace bool) error {
 		}
 	}
 	live := c.spans.liveBytes()
-	c.garbage.Store(max(0, c.tablesSize()-live))
+	c.garbage.Store(max(0, tablesSize(c.db)-live))
 	if c.garbage.Load() <= c.tolerated(live, lowSpace) {
 		return nil
 	}
@@ -132,7 +130,7 @@ func (c *compactor) measureAndCompact(lowSpace bool) error {
 		case errors.Is(err, errCompactionTooLarge):
 			refusals++
 		}
-		c.garbage.Store(max(0, c.tablesSize()-live))
+		c.garbage.Store(max(0, tablesSize(c.db)-live))
 	}
 	return err
 }

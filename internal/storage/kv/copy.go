@@ -22,7 +22,7 @@ func (s *State) Checkpoint(path string) (applied uint64, err error) {
 	if err := s.Flush(); err != nil {
 		return 0, err
 	}
-	if err := s.db.Checkpoint(path); err != nil {
+	if err := s.copyTables(path); err != nil {
 		return 0, fmt.Errorf("copying the state in %s to %s: %w", s.path, path, err)
 	}
 	view, err := View(s.fs, path, s.group)

@@ -3,6 +3,7 @@ package kv_test
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -113,4 +114,47 @@ func TestFlushWaitsForDiskSpace(t *testing.T) {
 	if at := s2.AppliedIndex(); at != 20 {
 		t.Errorf("what was flushed ends at %d", at)
 	}
+}
+
+// Pebble holds a lock while it writes its manifest. The calls that free space must not need that lock.
+func TestStateAnswersWhileItsManifestWaitsForSpace(t *testing.T) {
+	var full atomic.Bool
+	w := waits{make(chan error), make(chan bool)}
+	fs := testdisk.FaultFS(vfs.NewMem(), func(name string, bytes int) testdisk.Fault {
+		if full.Load() && bytes > 0 && strings.Contains(name, "MANIFEST") {
+			return testdisk.Fault{Err: syscall.ENOSPC}
+		}
+		return testdisk.Fault{}
+	})
+	s, err := kv.Open(fs, "/", kv.StateOptions{Wait: w.wait})
+	testkit.Must(t, err)
+	testkit.Must(t, s.Apply(nil, 1))
+	testkit.Must(t, s.Flush())
+	testkit.Must(t, s.Apply(nil, 2))
+	full.Store(true)
+	if err := s.Flush(); !errors.Is(err, storage.ErrFull) {
+		t.Fatalf("a flush on a full disk: %v", err)
+	}
+	<-w.came
+	var size int64
+	var copyErr error
+	answered := make(chan error, 1)
+	go func() {
+		size = s.SizeBytes()
+		s.Report()
+		_, copyErr = s.Checkpoint("/copy")
+		answered <- errors.Join(s.Clean(true), s.Clean(true)) // the second call sweeps
+	}()
+	select {
+	case err := <-answered:
+		testkit.Must(t, err)
+	case <-time.After(testkit.Patience):
+		t.Fatal("a call waits for the manifest")
+	}
+	if size == 0 || !errors.Is(copyErr, storage.ErrFull) {
+		t.Errorf("the state has %d bytes, and copying it gives %v", size, copyErr)
+	}
+	full.Store(false)
+	w.again <- true
+	testkit.Must(t, s.Close())
 }

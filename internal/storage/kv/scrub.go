@@ -81,9 +81,9 @@ func (s *State) scrubManifests(pace storage.Pace) error {
 	return nil
 }
 
-// SizeBytes returns the approximate size of the state's files.
+// SizeBytes returns the approximate size of the state's tables, and of the values that they refer to.
 func (s *State) SizeBytes() int64 {
-	return int64(s.db.Metrics().DiskSpaceUsage()) + s.cleaner.liveBytes.Load()
+	return tablesSize(s.db) + s.cleaner.liveBytes.Load()
 }
 
 // pacedFile is a file whose reads are paced and bypass the page cache.

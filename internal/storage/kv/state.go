@@ -86,6 +86,7 @@ type State struct {
 	err      error     // the error of a failed spill, which is final; guarded by mu
 	closed   bool      // guarded by mu
 	closing  atomic.Bool
+	calls    sync.WaitGroup // the calls of unlessFull that are still running
 	spiller  spiller
 	// numbering is the stored one, or else that of the Layout. It does not change while the state is open.
 	numbering numbering
@@ -353,14 +354,17 @@ func (s *State) commit(b *buffer, applied uint64, runs bool) error {
 	return nil
 }
 
-// Report describes the tables on disk for a human reader; it is empty after Close.
+// Report describes the tables on disk for a human reader. It is empty after Close, and while a write waits for space.
 func (s *State) Report() string {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	if s.closed {
+	var report string
+	err := s.unlessFull(func() error {
+		report = s.db.Metrics().String()
+		return nil
+	})
+	if err != nil {
 		return ""
 	}
-	return s.db.Metrics().String()
+	return report
 }
 
 // Path returns the directory of the state.
@@ -413,13 +417,12 @@ func (s *State) readError(err error) error {
 //
 // It returns ErrFull if a write is waiting for disk space. A flush that has started then completes by itself
 // once there is space.
-func (s *State) Flush() error { return s.flushUnless(nil) }
+func (s *State) Flush() error {
+	return s.unlessFull(func() error { return s.flushUnless(nil) })
+}
 
-// flushUnless is like Flush, but gives up with the first error from failed.
+// flushUnless flushes the state, and waits for disk space if necessary. It gives up with the first error from failed.
 func (s *State) flushUnless(failed <-chan error) error {
-	if full, _ := s.spaceWait.full(); full {
-		return s.fullError()
-	}
 	s.mu.Lock()
 	err := s.spillAll()
 	s.mu.Unlock()
@@ -430,28 +433,17 @@ func (s *State) flushUnless(failed <-chan error) error {
 	if err != nil {
 		return fmt.Errorf("%w: flushing the state in %s: %w; the node has to stop", storage.ErrDisk, s.path, err)
 	}
-	for {
-		full, changed := s.spaceWait.full()
-		if full {
-			return s.fullError()
-		}
-		select {
-		case <-done:
-			return nil
-		case err := <-failed:
-			return err
-		case <-changed:
-		}
+	select {
+	case <-done:
+		return nil
+	case err := <-failed:
+		return err
 	}
-}
-
-func (s *State) fullError() error {
-	return fmt.Errorf("%w: flushing the state in %s", storage.ErrFull, s.path)
 }
 
 // Compact compacts all tables. It is for states without automatic compactions; see StateOptions.SpillInApply.
 func (s *State) Compact() error {
-	if err := s.db.Compact(context.Background(), []byte{}, bytes.Repeat([]byte{0xFF}, 16), false); err != nil {
+	if err := s.db.Compact(context.Background(), []byte{}, []byte(afterAllKeys), false); err != nil {
 		return fmt.Errorf("%w: compacting the state in %s: %w; the node has to stop", storage.ErrDisk, s.path, err)
 	}
 	return nil
@@ -468,32 +460,28 @@ func (s *State) Close() error {
 	go func() {
 		s.compactor.close()
 		s.mu.Lock()
+		s.closed = true
+		s.mu.Unlock()
+		s.calls.Wait()
+		s.mu.Lock()
 		for s.spilling != nil {
 			s.spilled.Wait()
 		}
-		s.closed = true
 		s.mu.Unlock()
 		s.values.close()
 		closed <- errors.Join(s.spiller.batch.Close(), s.db.Close())
 	}()
-	for {
-		full, changed := s.spaceWait.full()
-		if full {
-			return nil
-		}
-		select {
-		case err := <-closed:
-			if err != nil {
-				return fmt.Errorf("closing the state in %s: %w", s.path, err)
-			}
-			return nil
-		case <-changed:
-		}
+	if _, err := s.spaceWait.await(closed); err != nil {
+		return fmt.Errorf("closing the state in %s: %w", s.path, err)
 	}
+	return nil
 }
 
 // This package's own keys consist of 0xFFFF, a letter and the group; see docs/format/pebble.md.
 const appliedKeyBytes = 5
+
+// afterAllKeys is greater than every key.
+const afterAllKeys = "\xff\xff\xff"
 
 func appendAppliedKey(dst []byte, group uint16) []byte {
 	return append(dst, 0xFF, 0xFF, 'a', byte(group>>8), byte(group))

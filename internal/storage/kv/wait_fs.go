@@ -44,6 +44,21 @@ func (w *waitFS) full() (bool, <-chan struct{}) {
 	return w.waiting > 0, w.changed
 }
 
+// await returns the error from result. It returns with finished false as soon as a write waits. w may be nil.
+func (w *waitFS) await(result <-chan error) (finished bool, err error) {
+	for {
+		full, changed := w.full()
+		if full {
+			return false, nil
+		}
+		select {
+		case err := <-result:
+			return true, err
+		case <-changed:
+		}
+	}
+}
+
 func (w *waitFS) count(by int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
