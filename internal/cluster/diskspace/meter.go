@@ -40,6 +40,8 @@ type Config struct {
 	Changed func(command.Capacity)
 	// Done is closed when the node ends.
 	Done <-chan struct{}
+	// Now reads the clock that spaces out retries and log messages. The default is time.Now.
+	Now func() time.Time
 }
 
 // Status is the result of a measurement.
@@ -73,6 +75,9 @@ type Meter struct {
 // Open measures the disk once. If it is full, both reserves are released, so that the node can open its files. Call
 // [Meter.Started] after that.
 func Open(config Config) *Meter {
+	if config.Now == nil {
+		config.Now = time.Now
+	}
 	m := &Meter{config: config, kick: make(chan struct{}, 1)}
 	if config.Plan.Disk > 0 && !config.NoReserve {
 		m.reserve, m.startReserve = config.Dir.Reserve(datadir.ReserveFile), config.Dir.Reserve(datadir.StartReserveFile)
@@ -107,6 +112,9 @@ func (m *Meter) holdStartReserve() {
 
 // CompactionFloor is the free space, in bytes, that a compaction leaves for flushes and the log.
 func (m *Meter) CompactionFloor() int64 { return m.config.Plan.compactionFloor() }
+
+// SmallState is the size, in bytes, of the largest checkpoint that is expected to fit on a full disk like this one.
+func (m *Meter) SmallState() int64 { return m.config.Plan.Headroom / 12 }
 
 // Spare returns how many bytes workers may still send to a full cluster, as of the latest measurement. It can be
 // negative.
@@ -208,7 +216,7 @@ func (m *Meter) Available() int64 {
 		switch held := m.reserve.Held(); {
 		case held && m.level == command.CapacityFull:
 			m.logFailure(m.reserve.Release())
-		case !held && m.level < command.CapacityFull && !time.Now().Before(m.holdAt):
+		case !held && m.level < command.CapacityFull && !m.config.Now().Before(m.holdAt):
 			m.holdReserves()
 		}
 	}
@@ -225,7 +233,7 @@ func (m *Meter) Available() int64 {
 // holdReserves creates the reserves. After a failure the next attempt waits, because measurements are frequent.
 func (m *Meter) holdReserves() {
 	if err := m.reserve.Hold(m.config.Plan.Reserve); err != nil {
-		m.holdAt = time.Now().Add(measureEvery)
+		m.holdAt = m.config.Now().Add(measureEvery)
 		m.logFailure(err)
 		return
 	}
@@ -234,8 +242,8 @@ func (m *Meter) holdReserves() {
 
 // logFailure logs a failure to create or release a reserve, at most once per logRepeatEvery. err may be nil.
 func (m *Meter) logFailure(err error) {
-	if err != nil && time.Since(m.loggedAt) > logRepeatEvery {
-		m.loggedAt = time.Now()
+	if err != nil && m.config.Now().Sub(m.loggedAt) > logRepeatEvery {
+		m.loggedAt = m.config.Now()
 		m.config.Logger.Warn("cannot adjust the disk reserve", "event", "disk.full", "error", err)
 	}
 }

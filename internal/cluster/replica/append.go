@@ -184,7 +184,8 @@ func (a *appender) queueWhileFull(jobs []appendJob) ([]appendJob, error) {
 // failed append stay as they are.
 func (a *appender) block(job appendJob) {
 	last := len(a.blocked) - 1
-	if last < a.retryJobs || !job.onlyAnswers() || !a.blocked[last].onlyAnswers() {
+	merges := last >= a.retryJobs && job.onlyAnswers() && a.blocked[last].onlyAnswers()
+	if !merges || mutant.On(mutant.BlockedJobsPileUp) {
 		a.blocked = append(a.blocked, job)
 		return
 	}

@@ -180,6 +180,7 @@ type sharedCapacity struct {
 	cluster atomic.Uint32                      // the cluster's capacity level, as applied
 	detail  atomic.Pointer[state.CapacityInfo] // the figures behind cluster
 	full    atomic.Bool                        // an append is waiting for disk space
+	waitsAt atomic.Uint64                      // the first index that such an append has yet to write, or 0
 	peers   atomic.Uint32                      // a peerSpace, as of the last Raft step
 	blocked atomic.Pointer[blockedAddresses]
 	short   atomic.Pointer[state.Shortage]
@@ -226,7 +227,7 @@ func (s *steps) HoldsTooMuch(conn command.ConnID, link uint32) bool {
 
 // Writable reports whether this node's disk can take bytes more, and still has the space that freeing space needs.
 func (s *steps) Writable(bytes int) bool {
-	return !s.capacity.full.Load() && (s.spare == nil || int64(bytes) <= s.spare())
+	return !s.capacity.full.Load() && (s.meter == nil || int64(bytes) <= s.meter.Spare())
 }
 
 // publishShortage updates the results of RoomAt.
@@ -266,6 +267,7 @@ func (s *steps) publishSenders() {
 
 // setLogFull records whether the last append failed for lack of space, and logs the first such failure.
 func (s *steps) setLogFull(full bool) {
+	s.capacity.waitsAt.Store(s.appender.waitsAt())
 	if s.capacity.full.Swap(full) != full && full {
 		s.logger.Error("this node's disk is full; writes are waiting for free space", "event", "disk.full", "dir",
 			s.opts.Dir)
@@ -288,7 +290,7 @@ func (r *Replica) planSpace() (diskspace.Plan, error) {
 		segment = 0
 	}
 	plan := diskspace.NewPlan(int64(total), limits.ReserveBytes, segment)
-	limits.SegmentBytes, r.smallState = plan.Segment, plan.Headroom/12
+	limits.SegmentBytes = plan.Segment
 	err := plan.Check(r.opts.Dir)
 	if err != nil && (r.dir.Identity().HasLog || r.opts.SafetyOff || r.opts.testAnyDisk) {
 		r.logger.Warn("this node may not recover by itself from a full disk", "event", "disk.full", "error", err)
@@ -310,13 +312,13 @@ func (r *Replica) openMeter(plan diskspace.Plan) *diskspace.Meter {
 // other unneeded files, because opening the state writes to disk.
 func (r *Replica) openLogAndState(plan diskspace.Plan, logOptions wal.LogOptions) error {
 	o, level := &r.opts, r.meter.Status().Level
-	logOptions.NewSegmentLimit, logOptions.MayOutgrow = r.meter.NewSegmentLimit, r.mayOutgrow
+	logOptions.NewSegmentLimit, logOptions.MayOutgrow = r.meter.NewSegmentLimit, r.MayOutgrow
 	log, err := r.dir.OpenLog(logOptions)
 	if err != nil {
 		return err
 	}
-	r.log, r.lend = log, r.meter.Lend
-	r.spare = r.meter.Spare
+	r.log = log
+	r.smallState = r.meter.SmallState()
 	log.SetLowDiskSpace(level != command.CapacityOK)
 	if level == command.CapacityFull {
 		log.SetIdle(true)
@@ -342,7 +344,7 @@ func (r *Replica) openLogAndState(plan diskspace.Plan, logOptions wal.LogOptions
 // diskSpaceChanged passes a new free-space level to the Raft step, the log and the maintenance step.
 func (s *steps) diskSpaceChanged(level command.Capacity) {
 	s.reportDiskSpace(level)
-	if log, ok := s.log.(*wal.Log); ok && log != nil {
+	if log, ok := s.log.(SegmentedLog); ok {
 		log.SetLowDiskSpace(level != command.CapacityOK)
 	}
 	s.lowSpace.Store(level != command.CapacityOK)

@@ -4,6 +4,8 @@ import (
 	"time"
 
 	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
 // A node whose disk is full before the others' cannot write the sends that precede a purge in the log. It needs a
@@ -17,16 +19,31 @@ import (
 // checkpoint, whose installation closes the node's clients.
 const logStuckAfter = 5 * time.Second
 
-// onLogWaits records whether a write to the log is waiting for space. last returns the last index on disk. If the log
-// has become stuck or free, the next report is due at once.
-func (t *capacityTracker) onLogWaits(now time.Duration, waits bool, last func() uint64) {
-	if !waits || !t.logWaits {
+// waitsAt returns the first index that the blocked jobs have yet to write, or 0 if none is blocked. It can be below the
+// end of the log, because a new leader replaces uncommitted entries, and may never get as far as they did.
+func (a *appender) waitsAt() uint64 {
+	if len(a.blocked) == 0 {
+		return 0
+	}
+	index := a.log.LastIndex() + 1
+	for _, job := range a.blocked {
+		if entries := job.message.GetEntries(); len(entries) > 0 {
+			index = min(index, entries[0].GetIndex())
+		}
+	}
+	return index
+}
+
+// onLogWaits records the index at which a write to the log is waiting for space, or 0. If the log has become stuck or
+// free, the next report is due at once.
+func (t *capacityTracker) onLogWaits(now time.Duration, waitsAt uint64) {
+	if waitsAt == 0 || !t.logWaits {
 		t.logWaitsSince = now
 	}
-	t.logWaits = waits
+	t.logWaits = waitsAt != 0
 	var stuckAt uint64
 	if now-t.logWaitsSince >= logStuckAfter {
-		stuckAt = last() + 1
+		stuckAt = waitsAt
 	}
 	if stuckAt != t.own.stuckAt {
 		t.own.stuckAt, t.reportAt = stuckAt, 0
@@ -45,7 +62,7 @@ func (t *capacityTracker) of(now time.Duration, node uint64) capacityReport {
 func (l *leader) offerToStuckNodes() {
 	for _, id := range l.others {
 		stuckAt := l.capacity.of(l.now, id).stuckAt
-		if stuckAt == 0 || stuckAt > l.progress.index {
+		if stuckAt == 0 || stuckAt > l.progress.index || mutant.On(mutant.StuckNodeNotOffered) {
 			continue
 		}
 		if o := l.storage.offeredPast(stuckAt); o != nil {
@@ -66,8 +83,8 @@ func (s *steps) offeredPast(stuckAt uint64) *Offer {
 	return s.offers.atLeast(stuckAt)
 }
 
-// mayOutgrow reports whether an append may take extra bytes beyond a segment. While the others have space, it may not
+// MayOutgrow reports whether an append may take extra bytes beyond a segment. While the others have space, it may not
 // go below the log's floor, because this node will need that space for a checkpoint.
-func (r *Replica) mayOutgrow(extra int64) bool {
-	return peerSpace(r.capacity.peers.Load()) != peersHaveSpace || extra <= r.meter.LogSpace()
+func (s *steps) MayOutgrow(extra int64) bool {
+	return peerSpace(s.capacity.peers.Load()) != peersHaveSpace || extra <= s.meter.LogSpace()
 }

@@ -66,6 +66,19 @@ func TestStuckNodeIsOfferedACheckpointOfASmallState(t *testing.T) {
 	}
 }
 
+// A leader that was cut off has filled its disk with more entries than the others have committed since.
+func TestStuckNodeReportsTheFirstEntryThatItMustReplace(t *testing.T) {
+	_, _, _, full := withFullFollower(t)
+	last := full.log.LastIndex()
+	if at := full.appender.waitsAt(); at != last+1 {
+		t.Errorf("the log ends with entry %d, and waits at %d", last, at)
+	}
+	full.appender.block(appendJob{message: &pb.Message{Entries: []*pb.Entry{{Index: new(last - 1)}}}})
+	if at := full.appender.waitsAt(); at != last-1 {
+		t.Errorf("the log must replace entry %d, and waits at %d", last-1, at)
+	}
+}
+
 func TestShortWaitForSpaceNeedsNoCheckpoint(t *testing.T) {
 	w, leader, _, full := withFullFollower(t)
 	leader.smallState = 1 << 30

@@ -5,8 +5,8 @@ import (
 	"math"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/cluster/diskspace"
 	"github.com/oncemq/oncemq/internal/storage"
-	"github.com/oncemq/oncemq/internal/storage/wal"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
@@ -34,14 +34,19 @@ const (
 // sizedState is a State that can estimate its size on disk.
 type sizedState interface{ SizeBytes() int64 }
 
+// SegmentedLog is what a Log may offer in addition, if it keeps spare segments like that of package wal.
+type SegmentedLog interface {
+	ActiveSegment() uint64
+	SetIdle(on bool)
+	SetLowDiskSpace(on bool)
+}
+
 // maintenance is the state of the maintenance step.
 type maintenance struct {
 	// smallState is the size, in bytes, of the largest checkpoint that is expected to fit on a full disk.
 	smallState int64
-	// lend lets the log's next segment use the free space that is normally left for flushes. It may be nil.
-	lend func()
-	// spare is diskspace.Meter.Spare. It may be nil.
-	spare func() int64
+	// meter measures the disk. It is nil in a Stepper without one.
+	meter *diskspace.Meter
 
 	wasLowSpace bool          // disk space was low at the last step
 	segment     uint64        // the log's active segment at the last step
@@ -109,7 +114,7 @@ func (s *steps) maintainOffers(now time.Duration) error {
 // logIsIdle reports whether appends have stayed within one segment for idleAfter. It also tells the log, which
 // then keeps fewer spare segments.
 func (s *steps) logIsIdle(now time.Duration) bool {
-	log, ok := s.log.(*wal.Log)
+	log, ok := s.log.(SegmentedLog)
 	if !ok {
 		return false
 	}
@@ -125,7 +130,7 @@ func (s *steps) logIsIdle(now time.Duration) bool {
 // after a purge or a deletion, periodically while disk space is low, and at every step while the log is waiting
 // for space.
 func (s *steps) flushToReclaim(now time.Duration) error {
-	waiting := s.lend != nil && s.capacity.full.Load()
+	waiting := s.meter != nil && s.capacity.full.Load()
 	if !waiting && (now < s.reclaimAt || !s.jobEnded.Swap(false) && !s.lowSpace.Load()) {
 		return nil
 	}
@@ -138,7 +143,7 @@ func (s *steps) flushToReclaim(now time.Duration) error {
 	// other nodes have space. They can then commit a purge without this node, which needs its last space for
 	// the checkpoint that lets it catch up.
 	if err == nil && waiting && peerSpace(s.capacity.peers.Load()) != peersHaveSpace {
-		s.lend()
+		s.meter.Lend()
 	}
 	return err
 }

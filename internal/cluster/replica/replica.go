@@ -41,7 +41,6 @@ type Replica struct {
 	provider snapshot.Provider // serves the checkpoint, a copy of the state, that lagging nodes may fetch
 	fetcher  *snapshot.Fetcher
 	scrubber *scrub.Scrubber
-	meter    *diskspace.Meter
 	watchdog diskspace.Watchdog // detects a hung write to the log
 
 	corruption error               // what the node is recovering from, or nil if it is healthy

@@ -11,6 +11,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/cluster/diskspace"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
 )
 
@@ -53,6 +54,11 @@ type StepOptions struct {
 	// called during Maintain. If they are nil there are no checkpoints, and a node that needs one waits.
 	Checkpoint func() (Offer, error)
 	Drop       func(Offer)
+	// Sent returns how many bytes of checkpoints other nodes have fetched. If it is nil, an outsized checkpoint is kept.
+	Sent func() int64
+	// Meter measures the disk. Connect it to Full and DiskSpaceChanged, and the log to it and to MayOutgrow. If it is
+	// nil, the disk counts as full exactly while an append waits.
+	Meter *diskspace.Meter
 	// Logger receives the node's log messages. If it is nil they are discarded.
 	Logger *slog.Logger
 	// Limits are as for a Replica. Durations are measured by the now argument of Raft.
@@ -101,6 +107,12 @@ func NewStepper(o StepOptions) (*Stepper, error) {
 	s.network = frameSender(o.Send)
 	s.handler = peerHandler{s.events, s.events.put, func(e event, _ int) { s.events.put(e) }}
 	s.offers.make, s.offers.drop = o.Checkpoint, o.Drop
+	s.offers.sent = o.Sent
+	if o.Meter != nil {
+		s.meter = o.Meter
+		s.smallState = o.Meter.SmallState()
+		s.diskSpaceChanged(o.Meter.Status().Level)
+	}
 	if err := s.load(); err != nil {
 		return nil, err
 	}
@@ -167,6 +179,9 @@ func (s *Stepper) Append() error {
 	before := s.capacity.full.Load()
 	_, err := s.append()
 	switch full := s.capacity.full.Load(); {
+	case s.meter != nil && full:
+		s.meter.Available()
+	case s.meter != nil:
 	case full && !before:
 		s.reportDiskSpace(command.CapacityFull)
 	case before && !full:
@@ -179,6 +194,9 @@ func (s *Stepper) Append() error {
 // Pending reports no work.
 func (s *Stepper) Full() bool { return s.capacity.full.Load() }
 
+// DiskSpaceChanged tells the node the new level of StepOptions.Meter.
+func (s *Stepper) DiskSpaceChanged(level command.Capacity) { s.diskSpaceChanged(level) }
+
 // Apply applies the queued entries and delivers their effects. After an error the caller must crash the node.
 func (s *Stepper) Apply() error {
 	s.applies.clearSignal()
@@ -188,7 +206,12 @@ func (s *Stepper) Apply() error {
 // Maintain runs the maintenance step. It queues a truncation of the log for the next Append, flushes the state
 // if that holds the truncation back, and creates a checkpoint if another node needs one. Call it about every
 // Limits.MaintainEvery. After an error the caller must crash the node.
-func (s *Stepper) Maintain() error { return s.maintain(s.now) }
+func (s *Stepper) Maintain() error {
+	if s.meter != nil {
+		s.meter.Available()
+	}
+	return s.maintain(s.now)
+}
 
 // Wanted returns the checkpoint that this node needs from another one. The caller must fetch it, replace the
 // log and state with it, and create a new Stepper. ok is false while the node can follow the log.

@@ -191,7 +191,7 @@ func (s *steps) raft(clock func() time.Duration, wall int64) (wake time.Duration
 	// Read the clock after taking the events. Otherwise a pause of the process between the two would date new
 	// events before the pause.
 	now := clock()
-	s.consensus.capacity.onLogWaits(now, s.capacity.full.Load(), s.log.LastIndex)
+	s.consensus.capacity.onLogWaits(now, s.capacity.waitsAt.Load())
 	wake = s.consensus.step(now, wall, s.takenEvents)
 	s.route(&s.consensus.out)
 	s.capacity.peers.Store(uint32(s.consensus.capacity.peerSpace))
