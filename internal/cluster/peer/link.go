@@ -160,7 +160,7 @@ func (g *dialFailures) failed(l *link, err error) time.Duration {
 		// The peer is alive, but does not accept this node.
 		l.net.warn(l.peer, "dialling", err)
 		return refusalPause
-	case errors.Is(err, syscall.ECONNREFUSED):
+	case errors.Is(err, syscall.ECONNREFUSED) && !l.net.hears(l.peer):
 		if !g.refused {
 			g.reported, g.refused = true, true
 			handler.PeerGone(l.peer, true)
@@ -172,6 +172,19 @@ func (g *dialFailures) failed(l *link, err error) time.Duration {
 		handler.PeerGone(l.peer, false)
 	}
 	return min(minRedial<<min(g.tries, 10), maxRedial)
+}
+
+// hears reports whether a connection that a node has dialled is still open. Its process may then be running, even if a
+// firewall refuses connections to it.
+func (n *Network) hears(node uint64) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, from := range n.accepted {
+		if from == node {
+			return true
+		}
+	}
+	return false
 }
 
 func isTimeout(err error) bool {

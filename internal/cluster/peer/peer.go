@@ -58,8 +58,8 @@ type Handler interface {
 	// arrive. The Network dials again by itself.
 	PeerLost(peer uint64)
 	// PeerGone reports that redialling a lost peer has failed. refused means that the peer's host refused the
-	// connection, so its process is gone [3.8]. PeerGone is called once per loss, and a second time if a dial
-	// is refused after an earlier one failed in another way.
+	// connection and that the peer's own connections have ended, so its process is gone [3.8]. PeerGone is called
+	// once per loss, and a second time if that becomes true after a dial has failed in another way.
 	PeerGone(peer uint64, refused bool)
 	// Removed reports that, according to the peer, this node was removed from the cluster.
 	Removed(peer uint64)

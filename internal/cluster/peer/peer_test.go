@@ -11,6 +11,8 @@ import (
 	"reflect"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -169,6 +171,32 @@ func TestGoneAndLost(t *testing.T) {
 	again := start(t, identityOf(1), ls, nil)
 	b.want(t, event{"up", 1, ""})
 	again.want(t, event{"up", 2, ""})
+}
+
+// The leader does not wait for the lease of a node that is gone, so a node that is still connected must not count.
+func TestPeerThatRefusesDialsIsNotGoneWhileItIsConnected(t *testing.T) {
+	ls := map[uint64]net.Listener{1: listen(t, ""), 2: listen(t, "")}
+	var refusing atomic.Bool
+	a := start(t, identityOf(1), ls, nil)
+	b := start(t, identityOf(2), ls, func(c *Config) {
+		c.Dial = func(ctx context.Context, address string) (net.Conn, error) {
+			if refusing.Load() {
+				return nil, syscall.ECONNREFUSED
+			}
+			return new(net.Dialer).DialContext(ctx, "tcp", address)
+		}
+	})
+	a.want(t, event{"up", 2, ""})
+	b.want(t, event{"up", 1, ""})
+	a.SendRaft(2, true, text("alive"))
+	b.want(t, event{"raft", 1, "alive"})
+	b.SendRaft(1, true, text("alive"))
+	a.want(t, event{"raft", 2, "alive"})
+	refusing.Store(true)
+	a.dropAccepted(2)
+	b.want(t, event{"gone", 1, "false"})
+	a.stop()
+	b.want(t, event{"gone", 1, "true"})
 }
 
 // A full queue refuses new items, and keeps those that it has accepted.
