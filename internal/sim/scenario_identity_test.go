@@ -22,8 +22,8 @@ The home's first command is lost on the way and its second arrives. If state too
 applied, the first would count as a repeat when it comes again, and a message would be gone for which its sender was told yes.
 A number above last+1 changes nothing: state asks for the one that it expects.`},
 		{name: "1.1-late-records", play: lateRecords, about: `
-A home's command is held up on its way; the home sends it again when nothing comes of it, and it is applied. Then the first copy
-arrives and reaches the log. A number that was applied is a repeat and changes nothing: no second message.`},
+A node's command is lost on its way. The node sends it again, and it is applied. Then another copy arrives and reaches
+the log. A number that was applied is a repeat and changes nothing, so there is no second message.`},
 		{name: "1.2a-former-life", play: formerIncarnation, breaks: []mutant.Mutant{mutant.AnyEpoch}, about: `
 A home dies and is back before anyone has noticed. The first command of its former life, the opening of a connection, arrives when
 its new life has begun, as number 1. It is of another epoch and changes nothing; else the new life's own number 1 would count as a
@@ -126,9 +126,15 @@ func lateRecords(s *stage) {
 	g := s.generic("jms", s.gateway)
 	l := g.producer("a")
 	var late *held
-	s.once(s.gateway, command.KindSend, func(h *held) bool {
-		s.logf("the frame with it from n%d to n%d is held up", s.gateway.id, s.leader.id)
-		late = h
+	s.once(s.gateway, command.KindSend, func(*held) bool {
+		s.logf("the frame with it from n%d to n%d is lost", s.gateway.id, s.leader.id)
+		s.after(0, func() {
+			s.once(s.gateway, command.KindSend, func(h *held) bool {
+				late = h
+				h.carry()
+				return true
+			})
+		})
 		return true
 	})
 	m := s.checker.newMessage("a")
@@ -138,12 +144,7 @@ func lateRecords(s *stage) {
 	g.answer(d)
 	g.logf("is told: %s is stored", m.id)
 	m.sent = done
-	s.logf("n%d loses its connection to n%d and with it what it knew of that home's stream", s.leader.id, s.gateway.id)
-	back := s.cluster.link(s.leader, s.gateway)
-	back.lose()
-	s.until("it is up again", func() bool { return back.up })
-	s.wait(10 * ms)
-	s.logf("n%d gets the frame that was held up", s.leader.id)
+	s.logf("n%d gets another copy of the frame", s.leader.id)
 	before := s.leader.step.Status().Applied
 	late.carry()
 	s.wait(second)

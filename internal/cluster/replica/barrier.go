@@ -39,9 +39,6 @@ type barriers struct {
 	seq     uint64
 	waiters []waiter      // waiting for the next barrier to be sent
 	sent    []sentBarrier // unanswered barriers, oldest first
-	// newLeader is set if a leader has become known since the last barrier was sent. That leader has not seen
-	// the unanswered barriers, so another barrier is sent at once.
-	newLeader bool
 	// index is the last answer, and term is the term in which its barrier was sent.
 	index, term uint64
 
@@ -65,6 +62,7 @@ type sentBarrier struct {
 	at      time.Duration
 	waiters []waiter
 	term    uint64
+	lead    uint64 // 0 if no leader was known, so that Raft has dropped it
 	floor   uint64 // the barrierFloor when a leader sent it to itself
 }
 
@@ -87,27 +85,22 @@ func (b *barriers) want(now time.Duration, wanted bool) {
 	b.wanted = wanted
 }
 
-// lastSent returns when the newest unanswered barrier was sent. open is false if there is none.
-func (b *barriers) lastSent() (at time.Duration, open bool) {
-	if len(b.sent) == 0 {
-		return 0, false
-	}
-	return b.sent[len(b.sent)-1].at, true
-}
-
 // due reports whether a barrier should be sent now. needed asks for one even if nobody waits and the lease is fresh.
-func (b *barriers) due(now time.Duration, needed bool) bool {
-	if at, open := b.lastSent(); open {
-		return b.newLeader || now >= at+barrierRetry
+// An unanswered barrier is repeated at once if the current leader cannot have seen it.
+func (b *barriers) due(v *raftView, needed bool) bool {
+	if len(b.sent) > 0 {
+		last := &b.sent[len(b.sent)-1]
+		unseen := v.lead != 0 && (last.lead != v.lead || last.term != v.term)
+		return unseen || v.now >= last.at+barrierRetry
 	}
-	return needed || len(b.waiters) > 0 || b.wanted && now >= b.lease-leaseLength+leaseRenew
+	return needed || len(b.waiters) > 0 || b.wanted && v.now >= b.lease-leaseLength+leaseRenew
 }
 
 // wake returns when the next retry or lease renewal is due, or 0 if none is. An overdue renewal gives at least
 // 1, because 0 is taken.
 func (b *barriers) wake() time.Duration {
-	if at, open := b.lastSent(); open {
-		return at + barrierRetry
+	if len(b.sent) > 0 {
+		return b.sent[len(b.sent)-1].at + barrierRetry
 	}
 	if b.wanted {
 		return max(b.lease-leaseLength+leaseRenew, 1)
@@ -120,16 +113,16 @@ func (b *barriers) timer(v *raftView, l *leader) {
 	b.expire(v)
 	// An index from an earlier leader may be beyond the end of the new leader's log. Only a new answer can tell.
 	doubtful := v.lead != 0 && b.term < v.term && max(b.index, v.lag.known) > v.commit
-	if !b.due(v.now, doubtful) || commitIndexStale(v, l) {
+	if !b.due(v, doubtful) || commitIndexStale(v, l) {
 		return
 	}
 	b.seq++
-	sent := sentBarrier{seq: b.seq, at: v.now, waiters: b.waiters, term: v.term}
+	sent := sentBarrier{seq: b.seq, at: v.now, waiters: b.waiters, term: v.term, lead: v.lead}
 	if l != nil {
 		sent.floor = l.early.barrierFloor()
 	}
 	b.sent = append(b.sent, sent)
-	b.waiters, b.newLeader = nil, false
+	b.waiters = nil
 	var ctx [8]byte
 	binary.LittleEndian.PutUint64(ctx[:], b.seq)
 	if mutant.On(mutant.LocalBarrier) {

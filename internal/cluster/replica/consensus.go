@@ -9,6 +9,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
 const (
@@ -30,6 +31,8 @@ type consensus struct {
 	raftView
 	identity peer.Identity
 	version  string // the binary's version, for messages
+	// firstLevel is the feature level of a cluster that this node creates, or 0 for the highest.
+	firstLevel uint32
 
 	leader *leader // nil unless this node leads
 	pacing pacing
@@ -295,7 +298,7 @@ func (c *consensus) onProgress(p progress) {
 	if c.leader != nil {
 		c.leader.packer.applied(p.index)
 	}
-	c.sender.progress(c.now)
+	c.sender.appliedAt = c.now
 	if p.epochEnded {
 		c.epoch.ended(&c.raftView)
 	}
@@ -351,9 +354,6 @@ func (c *consensus) peerChanged(e *event) {
 	case evPeerLost:
 		c.connected[e.from] = false
 		c.node.ReportUnreachable(e.from) // sent entries may be lost, so Raft must probe the peer's log
-		if c.leader != nil {
-			c.leader.packer.peerLost(e.from)
-		}
 	case evPeerGone:
 		c.connected[e.from] = false
 		if e.refused {
@@ -373,12 +373,14 @@ func (c *consensus) onRefusedDial(node uint64) {
 			c.out.notes = append(c.out.notes, outNote{other, peer.Note{Kind: peer.NoteRefused, Node: node}})
 		}
 	}
-	if node != c.lead {
+	if node != c.node.BasicStatus().Lead {
 		return
 	}
 	c.logger.Info("the leader is gone", "event", "raft.role", "leader", node)
 	// With CheckQuorum, a follower that still knows a leader ignores vote requests until its election timeout.
 	_ = c.node.ForgetLeader()
-	c.lead = 0
-	c.failover.campaignAt = c.now + c.failover.jitter(deadJitter)
+	c.failover.hurryUntil = c.now + c.limits.Tick
+	if mutant.On(mutant.LeaderStaysForgotten) {
+		c.lead = 0
+	}
 }

@@ -29,25 +29,20 @@ const (
 type failover struct {
 	campaignAt    time.Duration // when to campaign next, or 0 if no campaign is scheduled
 	leaderHeardAt time.Duration // when a leader last sent a heartbeat or an append, or this node last led
+	hurryUntil    time.Duration // until then, a missing leader is known to be gone, so startPause is skipped
 	rng           *rand.Rand
 
 	term        uint64 // the highest term that campaignTimer has seen
 	futileTerms int    // how many terms have begun, on any node, since there was a leader
 }
 
-// leaderChanged cancels the scheduled campaign. lead is the new leader, or 0 if there is none, in which case
-// campaignTimer schedules a new campaign.
-func (f *failover) leaderChanged(lead uint64) {
-	f.campaignAt = 0
-	if lead != 0 {
-		f.futileTerms = 0
-	}
-}
-
 // campaignTimer schedules and starts campaigns while there is no leader.
 func (f *failover) campaignTimer(v *raftView) {
 	begun := v.term > f.term
 	f.term = v.term
+	if v.lead != 0 {
+		f.futileTerms = 0
+	}
 	if v.lead != 0 || !v.isVoter(v.self) || !v.majorityConnected() {
 		f.campaignAt = 0
 		return
@@ -59,15 +54,26 @@ func (f *failover) campaignTimer(v *raftView) {
 		return
 	}
 	if f.campaignAt == 0 {
-		f.campaignAt = v.now
-		if !v.soleVoter() {
-			f.campaignAt += startPause + f.jitter(retryJitter)
-		}
+		f.campaignAt = v.now + f.firstPause(v)
 	}
 	if v.now >= f.campaignAt {
 		f.campaignAt = v.now + retryMin + f.jitter(retryJitter)
-		_ = v.node.Campaign()
+		// An event of this step may have named a leader, or got this node's vote. A campaign would disrupt that.
+		if status := v.node.BasicStatus(); status.Lead == 0 && status.GetTerm() == v.term {
+			_ = v.node.Campaign()
+		}
 	}
+}
+
+// firstPause returns how long a node that finds itself without a leader waits before it campaigns.
+func (f *failover) firstPause(v *raftView) time.Duration {
+	switch {
+	case v.soleVoter():
+		return 0
+	case v.now < f.hurryUntil:
+		return f.jitter(deadJitter)
+	}
+	return startPause + f.jitter(retryJitter)
 }
 
 func (f *failover) jitter(limit time.Duration) time.Duration {
@@ -81,11 +87,11 @@ func (f *failover) heard(now time.Duration, m *pb.Message) {
 	}
 }
 
-// forgetSilentLeader makes a standby stop naming a leader that it no longer hears. A voter would campaign instead.
+// forgetSilentLeader makes a learner stop naming a leader that it no longer hears. A voter would campaign instead.
 func (f *failover) forgetSilentLeader(v *raftView) {
 	if v.isLeader() {
 		f.leaderHeardAt = v.now
-	} else if v.lead != 0 && v.now-f.leaderHeardAt > silenceLimit && v.standsBy(v.self) {
+	} else if v.lead != 0 && v.now-f.leaderHeardAt > silenceLimit && !v.isVoter(v.self) {
 		_ = v.node.ForgetLeader()
 	}
 }

@@ -90,13 +90,12 @@ func TestPackerHoldsRecordsButNotTheLeadersCommands(t *testing.T) {
 	p.appended(1, len(p.next(limit, command.EntryHeader{})), time.Second)
 	now := time.Second + time.Millisecond
 	p.onSynced(1, now)
-	p.commit = 1
 	p.streams[1].records = make([]queuedRecord, 1)
-	if !p.hold(now, p.waiting(limit), limit) {
+	if !p.hold(now, 1, p.waiting(limit), limit) {
 		t.Error("one record goes alone although 15 clients are about to be answered")
 	}
 	p.system = append(p.system, &command.Tick{})
-	if p.hold(now, p.waiting(limit), limit) {
+	if p.hold(now, 1, p.waiting(limit), limit) {
 		t.Error("a command of the leader waits for clients")
 	}
 	p.applied(1)
@@ -113,7 +112,7 @@ func TestSmallRecordDoesNotWaitForAFlood(t *testing.T) {
 		p.appended(1, len(p.next(limit, command.EntryHeader{})), time.Second)
 		p.group.proposed(time.Second)
 		p.streams[1].records = make([]queuedRecord, 1)
-		if got := p.hold(time.Second, p.waiting(limit), limit); got != want {
+		if got := p.hold(time.Second, 0, p.waiting(limit), limit); got != want {
 			t.Errorf("behind an uncommitted record of %d bytes: held is %t", size, got)
 		}
 	}

@@ -49,7 +49,7 @@ func newLeader(v *raftView, clock *logClock, peers *liveness, pace *pacing) *lea
 	pace.stall.reset(v.now)
 	l := &leader{
 		raftView: v, clock: clock, liveness: peers, pacing: pace,
-		packer: &packer{commit: v.commit}, reconciler: reconciler{commit: math.MaxUint64}, confirms: confirmRequests{},
+		packer: &packer{}, reconciler: reconciler{commit: math.MaxUint64}, confirms: confirmRequests{},
 	}
 	l.reconfigured()
 	return l

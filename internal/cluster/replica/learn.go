@@ -2,11 +2,13 @@ package replica
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/oncemq/oncemq/internal/cluster/peer"
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
 // Raft does not require the commit index to be durable. A node can restart with an older one, and normally
@@ -22,6 +24,9 @@ import (
 // deadlockTicks is how long a node must be without a leader before it uses another node's commit index. Normal
 // elections finish sooner.
 const deadlockTicks = 4 * electionTicks
+
+// searchBytes is how much of the log hasChange holds in memory at a time.
+const searchBytes = 1 << 20
 
 // commitLearner adopts the commit indexes that other nodes report.
 type commitLearner struct {
@@ -57,19 +62,31 @@ func (k *commitLearner) learn(v *raftView, n *peer.Note) {
 	if term, err := v.storage.Term(n.Index); err != nil || term != n.Number {
 		return
 	}
-	entries, err := v.storage.Entries(v.commit+1, n.Index+1, 1<<20)
-	if err != nil {
+	if !hasChange(v.storage, v.commit+1, n.Index) {
 		return
 	}
-	for _, e := range entries {
-		if e.GetType() != pb.EntryNormal {
-			v.logger.Info(
-				"another node reports a committed change of voters; this node is reopening its data to apply it",
-				"event", "cluster.changed", "entry", n.Index)
-			v.out.learned = &learnedCommit{n.Index, n.Number}
-			return
+	v.logger.Info("another node reports a committed change of voters; this node is reopening its data to apply it",
+		"event", "cluster.changed", "entry", n.Index)
+	v.out.learned = &learnedCommit{n.Index, n.Number}
+}
+
+// hasChange reports whether the entries from first to last include a configuration change. It returns false if they
+// cannot be read.
+func hasChange(s *raftStorage, first, last uint64) bool {
+	for first <= last {
+		entries, err := s.Entries(first, last+1, searchBytes)
+		if err != nil || len(entries) == 0 {
+			return false
 		}
+		if slices.ContainsFunc(entries, func(e *pb.Entry) bool { return e.GetType() != pb.EntryNormal }) {
+			return true
+		}
+		if mutant.On(mutant.ChangeSoughtInOneRead) {
+			break
+		}
+		first += uint64(len(entries))
 	}
+	return false
 }
 
 // errCommitRaised returns the error that makes the replica reopen after its commit index was raised on disk.

@@ -11,6 +11,24 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
+func TestChangeIsFoundAnywhereInTheRange(t *testing.T) {
+	const change = 12
+	n := newSteppedOf(t, 1, 1).nodes[0] // it has not run, so its log is empty
+	var entries []wal.Entry
+	for index := uint64(1); index <= change+1; index++ {
+		entries = append(entries, wal.Entry{Index: index, Term: 1, Data: make([]byte, searchBytes/4)})
+	}
+	entries[change-1].Type = uint8(pb.EntryConfChangeV2)
+	n.must(n.log.Append(wal.Append{State: wal.HardState{Term: 1}, Entries: entries}))
+	for first := uint64(1); first <= change+1; first++ {
+		for last := first; last <= change+1; last++ {
+			if got, want := hasChange(n.disk, first, last), first <= change && change <= last; got != want {
+				t.Errorf("entries %d to %d have a change: %v, want %v", first, last, got, want)
+			}
+		}
+	}
+}
+
 // Raising the commit index preserves what Raft has written since the index was learned: a later term, a vote,
 // or a different entry at that index. In the last case the index is not raised.
 func TestRaisingTheCommitIndexKeepsLaterWrites(t *testing.T) {

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -25,7 +26,6 @@ type packer struct {
 	window []proposal // entries that are proposed and not yet applied, by index
 	// the number and size of the proposed entries that Raft has not given an index yet
 	unindexed, unindexedBytes int
-	commit                    uint64
 	synced                    uint64 // the last index of this term that is on the leader's own disk
 	bytes                     int    // the total size of window
 
@@ -36,6 +36,7 @@ type packer struct {
 
 // stream holds the records that have arrived from one node. id rises whenever that node starts resending.
 type stream struct {
+	epoch   command.Epoch
 	id      uint64
 	records []queuedRecord
 	// served is where this node's latest packed record ended, on the clock packer.served. The node with the
@@ -79,23 +80,26 @@ func (p *packer) setNodes(nodes []uint64) {
 	}
 }
 
-// peerLost accepts any ID for a peer's next stream of records, because a restarted peer may use a lower one.
-func (p *packer) peerLost(id uint64) {
-	if s := p.streams[id]; s != nil {
-		s.id = 0
-	}
-}
-
-// receive queues the encoded records in data, and takes ownership of data. A higher stream ID means that the
-// node is resending from its oldest unapplied record, so the records of its previous stream are dropped.
-// Records with a lower stream ID are ignored.
+// receive queues the encoded records in data, and takes ownership of data. A later stream means that the node is
+// resending from its oldest unapplied record, so the records of its previous stream are dropped. Records of an earlier
+// stream are ignored.
+//
+// Streams are ordered by their records' epoch first, because a node that has restarted may use lower IDs.
 func (p *packer) receive(from, id uint64, data []byte) error {
 	s := p.streams[from]
-	if s == nil || id < s.id {
+	if s == nil || len(data) == 0 {
 		return nil
 	}
-	if id > s.id {
-		s.id, s.records = id, nil
+	first, _, err := command.DecodeRecord(data)
+	if err != nil {
+		return err
+	}
+	order := cmp.Or(cmp.Compare(first.Epoch, s.epoch), cmp.Compare(id, s.id))
+	if order < 0 {
+		return nil
+	}
+	if order > 0 {
+		*s = stream{epoch: first.Epoch, id: id, served: s.served}
 	}
 	for len(data) > 0 {
 		_, rest, err := command.DecodeRecord(data)
@@ -109,18 +113,18 @@ func (p *packer) receive(from, id uint64, data []byte) error {
 	return nil
 }
 
-// inFlight returns how many entries are proposed and not yet committed, and their size.
-func (p *packer) inFlight() (entries, bytes int) {
+// inFlight returns how many proposed entries are above the commit index, and their size.
+func (p *packer) inFlight(commit uint64) (entries, bytes int) {
 	entries, bytes = p.unindexed, p.unindexedBytes
-	for i := len(p.window) - 1; i >= 0 && p.window[i].index > p.commit; i-- {
+	for i := len(p.window) - 1; i >= 0 && p.window[i].index > commit; i-- {
 		entries, bytes = entries+1, bytes+p.window[i].bytes
 	}
 	return entries, bytes
 }
 
 // full reports whether the leader must wait before it proposes another entry.
-func (p *packer) full(l *Limits) bool {
-	entries, bytes := p.inFlight()
+func (p *packer) full(l *Limits, commit uint64) bool {
+	entries, bytes := p.inFlight(commit)
 	return entries >= l.EntriesInFlight || bytes >= l.BytesInFlight || p.bytes >= l.ApplyBehindBytes
 }
 
@@ -217,11 +221,11 @@ func (p *packer) flooded() bool {
 
 // hold reports whether the next entry should wait for more records. size is its size in bytes so far, and limit is
 // that of a full entry.
-func (p *packer) hold(now time.Duration, size, limit int) bool {
+func (p *packer) hold(now time.Duration, commit uint64, size, limit int) bool {
 	if p.flooded() {
 		return false
 	}
-	uncommitted, _ := p.inFlight()
+	uncommitted, _ := p.inFlight(commit)
 	work := pendingWork{
 		unapplied:   p.packed - p.finished,
 		uncommitted: uncommitted > 0 && size < limit/2,
@@ -238,11 +242,11 @@ func (p *packer) hold(now time.Duration, size, limit int) bool {
 func (l *leader) pack(drop func(entry []byte) bool) {
 	p := l.packer
 	p.group.until = 0
-	for !l.transferring() && !p.full(&l.limits) {
+	for !l.transferring() && !p.full(&l.limits, l.commit) {
 		entry := p.held
 		if entry == nil {
 			waiting := p.waiting(l.limits.EntryBytes)
-			if waiting == 0 || l.safety && p.hold(l.now, waiting, l.limits.EntryBytes) {
+			if waiting == 0 || l.safety && p.hold(l.now, l.commit, waiting, l.limits.EntryBytes) {
 				return
 			}
 			entry = p.next(l.limits.EntryBytes, l.clock.nextHeader(l.now, l.wall))

@@ -5,6 +5,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
 // Every node forwards its clients' commands to the leader as records, which are numbered batches (see
@@ -17,22 +18,29 @@ const (
 	// stuckAfter is how long the oldest record may stay unapplied, while no other entry is applied either,
 	// before all records are resent. Resending is harmless, whatever caused the loss.
 	stuckAfter = time.Second
+	// overtakenAfter is the same limit while other entries are applied. It is longer, because the record is then more
+	// likely to wait in a slow log than to be lost.
+	overtakenAfter = 3 * time.Second
 	// expectedPause is how long repeated reports of the same gap are ignored. Records of the previous stream
 	// are still passing through the log, and each of them reports the gap again.
 	expectedPause = 100 * time.Millisecond
 )
 
 // sender tracks the stream of records from this node to the leader. A stream is one pass over the unapplied
-// records, in order. The sender starts a new one, from the oldest unapplied record, for each new leader and
+// records, in order. The sender starts a new one, from the oldest unapplied record, in each new term and
 // whenever a record may have been lost (see [1.1] in docs/internals/rules.md).
 type sender struct {
 	proposals *proposalQueue
 
 	stream  uint64 // the current stream's ID, which rises with every new stream
 	rewound bool   // the next send starts a new stream
+	// The stream is for this leader and term. A leader drops the records that were sent for an earlier term, even if
+	// that was its own.
+	lead, term uint64
 
-	oldest     uint64 // the number of the oldest unapplied record at the last check
-	since      time.Duration
+	oldest     uint64        // the number of the oldest unapplied record at the last check
+	since      time.Duration // when that record became the oldest, or was last resent
+	appliedAt  time.Duration // when this node last applied an entry
 	expectedN  uint64
 	expectedAt time.Duration
 	scratch    []command.Record
@@ -51,20 +59,30 @@ func (s *sender) expected(now time.Duration, n uint64) {
 	s.restart(now)
 }
 
-// progress restarts the stuckAfter timer when any entry is applied, so that a slow log is not mistaken for a
-// lost record.
-func (s *sender) progress(now time.Duration) { s.since = now }
+// stuck reports whether the oldest record that was sent has been unapplied for too long.
+func (s *sender) stuck(now time.Duration) bool {
+	if oldest := s.proposals.oldest(); oldest == 0 || oldest != s.oldest {
+		s.oldest, s.since = oldest, now
+	}
+	idle := now-max(s.since, s.appliedAt) > stuckAfter
+	if mutant.On(mutant.BusyLogHidesLostRecord) || mutant.On(mutant.NewTermNotNoticed) {
+		return idle
+	}
+	return idle || now-s.since > overtakenAfter
+}
 
 // sendRecords forwards the unsent records of the proposal queue to the leader. l is nil on a follower.
 func (s *sender) sendRecords(v *raftView, l *leader) {
+	if s.lead != v.lead || s.term != v.term && !mutant.On(mutant.NewTermNotNoticed) {
+		s.lead, s.term = v.lead, v.term
+		s.restart(v.now)
+	}
 	if v.lead == 0 || l == nil && !v.connected[v.lead] || l.transferring() {
 		return
 	}
 	s.proposals.measure(v.now)
-	if oldest := s.proposals.oldest(); oldest == 0 || oldest != s.oldest {
-		s.oldest, s.since = oldest, v.now
-	} else if v.now-s.since > stuckAfter {
-		v.logger.Warn("records are stuck; sending them again", "event", "raft.stuck", "oldest", oldest, "leader", v.lead)
+	if s.stuck(v.now) {
+		v.logger.Warn("records are stuck; sending them again", "event", "raft.stuck", "oldest", s.oldest, "leader", v.lead)
 		s.restart(v.now)
 	}
 	if s.rewound {

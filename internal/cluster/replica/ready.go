@@ -17,19 +17,7 @@ import (
 // asynchronous, so the leader sends entries while it is still writing them.
 func (c *consensus) ready() {
 	rd := c.node.Ready()
-	if rd.HardState != nil {
-		if rd.HardState.GetTerm() > c.term {
-			c.termBegan = c.now
-		}
-		c.term, c.commit = max(c.term, rd.HardState.GetTerm()), max(c.commit, rd.HardState.GetCommit())
-		if c.leader != nil {
-			c.leader.packer.commit = c.commit
-		}
-		c.lag.known = max(c.lag.known, c.commit)
-	}
-	if rd.SoftState != nil {
-		c.roleChanged(rd.SoftState.RaftState, rd.SoftState.Lead)
-	}
+	c.follow(&rd)
 	for _, s := range rd.ReadStates {
 		if len(s.RequestCtx) == 8 {
 			c.barriers.answered(&c.raftView, c.leader, binary.LittleEndian.Uint64(s.RequestCtx), s.Index)
@@ -151,60 +139,6 @@ func (c *consensus) send(m *pb.Message) {
 	case pb.MsgReadIndexResp:
 		c.liveness.granted(m.GetTo(), c.now)
 	default:
-	}
-}
-
-// roleChanged handles a change of this node's role or of the leader.
-func (c *consensus) roleChanged(role raft.StateType, lead uint64) {
-	was := c.role
-	if role != was || lead != c.lead {
-		if lead != 0 && lead != c.loggedLead {
-			c.loggedLead = lead
-			c.logger.Info("there is a new leader", "event", "raft.leader", "leader", lead)
-		}
-		c.logger.Info("raft role changed", "event", "raft.role", "role", role.String(), "leader", lead, "term",
-			c.node.BasicStatus().GetTerm())
-	}
-	c.role = role
-	if lead != c.lead {
-		c.lead, c.learner.leadChangedAt = lead, c.now
-		c.failover.leaderChanged(lead)
-		c.barriers.newLeader = lead != 0
-	}
-	c.term = c.node.BasicStatus().GetTerm()
-	if role == raft.StateLeader && was != role {
-		c.elected()
-	}
-	if role != raft.StateLeader && was == raft.StateLeader {
-		c.formerFloor = c.leader.early.barrierFloor()
-		c.leader = nil
-		if !c.safety || mutant.On(mutant.EarlyApply) {
-			// A job without entries drops those that wait to be applied before their commit.
-			c.out.applies = append(c.out.applies, applyJob{kind: jobEarly})
-		}
-	}
-	c.rerun = true
-	c.clock.sentAt = -clockEvery // send the time to a new leader at once
-	c.sender.restart(c.now)
-	c.notices.reset(c.now)
-	c.epoch.requestAt = 0
-	c.digests.at = c.now
-}
-
-// elected creates the leader's state at the start of its term.
-func (c *consensus) elected() {
-	c.leader = newLeader(&c.raftView, &c.clock, &c.liveness, &c.pacing)
-	if !c.progress.bootstrapped {
-		// ClusterInit must be the first command of a cluster, and the first after each restore. An earlier
-		// leader may already have proposed it, but repeating it is harmless.
-		clusterInit := &command.ClusterInit{
-			Cluster: c.identity.Cluster, Timeline: c.identity.Timeline, Level: command.Level,
-			Version: c.version,
-		}
-		for _, v := range c.identity.Voters {
-			clusterInit.Voters = append(clusterInit.Voters, command.NodeID(v))
-		}
-		c.leader.proposeSystem(clusterInit)
 	}
 }
 

@@ -3,6 +3,7 @@ package replica
 import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/cluster/fairqueue"
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
 const (
@@ -27,6 +28,17 @@ type scheduler struct {
 	offset     int
 	largeBytes int    // what is left of all large bodies
 	commands   uint64 // counts the bodies that were split; each part carries its body's count as an ID
+
+	// A body of no connection may open a client's next connection, which ends the previous one. So it must follow the
+	// large bodies of the connections that closed before it, and no number of turns is sure to cover those. closing
+	// holds such connections, and the bodies that wait for them, in the order of their arrival.
+	closing []closingItem
+}
+
+// closingItem is either a closed connection that has bodies waiting, or a body of no connection.
+type closingItem struct {
+	closed *flow
+	body   pendingRecord
 }
 
 // flow is the unapplied work of one connection.
@@ -42,11 +54,11 @@ type flow struct {
 func (s *scheduler) add(r *pendingRecord) bool {
 	conn := command.BodyConn(r.body)
 	if conn == 0 && !r.large() {
-		// This may open a client's next connection, which ends the previous one. So it overtakes only large bodies.
 		if s.turns.Len() == 0 {
 			return true
 		}
-		s.turns.PushLast(&flow{waiting: []pendingRecord{*r}})
+		s.closing = append(s.closing, closingItem{body: *r})
+		s.releaseClosing()
 		return false
 	}
 	f := s.flowOf(conn)
@@ -65,13 +77,31 @@ func (s *scheduler) add(r *pendingRecord) bool {
 		s.turns.Expect(f.waitingBytes)
 	}
 	if s.largeBytes > 0 && command.BodyHas(r.body, command.KindConnEnd) {
-		// The client's next connection must follow its large bodies too. Even a short last part takes a full turn.
-		s.turns.Expect(f.waitingBytes + 2*s.largeBytes + partBytes)
+		if mutant.On(mutant.OpenOvertakesClosed) {
+			s.turns.Expect(f.waitingBytes + 2*s.largeBytes + partBytes)
+		} else {
+			s.closing = append(s.closing, closingItem{closed: f})
+		}
 	}
 	if len(f.waiting) == 1 {
 		s.awaitTurn(f)
 	}
 	return false
+}
+
+// releaseClosing gives turns to the bodies of no connection that no longer wait for a closed one. They follow all work
+// that waits, except the large bodies of open connections and what is behind those.
+func (s *scheduler) releaseClosing() {
+	for len(s.closing) > 0 {
+		first := &s.closing[0]
+		if first.closed == nil {
+			s.turns.PushLast(&flow{waiting: []pendingRecord{first.body}})
+		} else if len(first.closed.waiting) > 0 {
+			return
+		}
+		*first = closingItem{}
+		s.closing = s.closing[1:]
+	}
 }
 
 func (s *scheduler) flowOf(conn command.ConnID) *flow {
@@ -112,6 +142,7 @@ func (s *scheduler) next() (r pendingRecord, ok bool) {
 		f.waitingBytes -= r.cost
 		s.advance(f)
 	}
+	s.releaseClosing()
 	f.inLog += r.cost
 	r.hadTurn = true
 	s.busy.Bytes += r.cost
@@ -184,6 +215,11 @@ func (s *scheduler) reset() (waiting []pendingRecord) {
 	for _, f := range flows {
 		waiting = append(waiting, f.waiting...)
 		f.waiting = nil // one flow can be in both places
+	}
+	for _, item := range s.closing {
+		if item.closed == nil {
+			waiting = append(waiting, item.body)
+		}
 	}
 	*s = scheduler{}
 	return waiting

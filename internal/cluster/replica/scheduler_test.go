@@ -92,6 +92,35 @@ func TestNewConnectionDoesNotOvertakeTheLargeSendOfAClosedOne(t *testing.T) {
 	}
 }
 
+// The large sends of other connections get between those of the closed one, even if they arrive later.
+func TestNewConnectionFollowsAllLargeSendsOfAClosedOne(t *testing.T) {
+	for _, epochEnds := range []bool{false, true} {
+		q := floodedQueue()
+		var answered []string
+		propose := func(name string, body []byte) {
+			q.propose(body, func(error) { answered = append(answered, name) })
+		}
+		propose("first", sendOf(2, 300<<10))
+		propose("second", sendOf(2, 300<<10))
+		propose("end", command.Append(nil, &command.ConnEnd{Conn: 2}))
+		propose("open", command.Append(nil, &command.ConnOpen{Local: 7}))
+		propose("next open", command.Append(nil, &command.ConnOpen{Local: 8}))
+		q.propose(sendOf(3, 4<<20), nil)
+		want := []string{"first", "second", "end", "open", "next open"}
+		if epochEnds {
+			q.end()
+			slices.Sort(answered)
+			slices.Sort(want)
+		}
+		for q.backlog() > 0 {
+			applyOne(q)
+		}
+		if !slices.Equal(answered, want) {
+			t.Errorf("the epoch ends: %v; answered %q, want %q", epochEnds, answered, want)
+		}
+	}
+}
+
 func TestSchedulerKeepsEachConnectionsOrderAndAnswersEveryBody(t *testing.T) {
 	for seed := range testkit.ByForm[uint64](3, 10) {
 		rng := rand.New(rand.NewPCG(seed, 0))

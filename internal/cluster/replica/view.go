@@ -11,7 +11,7 @@ import (
 )
 
 // raftView is what all parts of the Raft step share: the Raft node, what is known about the cluster, and the step's
-// output. Only consensus changes the role, the configuration and the progress.
+// output. Only consensus changes the configuration and the progress.
 type raftView struct {
 	self    uint64
 	limits  Limits
@@ -24,14 +24,16 @@ type raftView struct {
 	now  time.Duration
 	wall int64
 
-	role        raft.StateType
-	lead        uint64
-	term        uint64
+	// These are Raft's as of its last Ready. Only consensus.follow assigns them.
+	role   raft.StateType
+	lead   uint64
+	term   uint64
+	commit uint64
+
 	termBegan   time.Duration // when this node entered its current term
-	commit      uint64
-	lastIndex   uint64   // the last index that Raft has asked to append; at first, the log's last index
-	syncedByAll uint64   // the highest index known to be on every node's disk
-	progress    progress // the apply step's latest report
+	lastIndex   uint64        // the last index that Raft has asked to append; at first, the log's last index
+	syncedByAll uint64        // the highest index known to be on every node's disk
+	progress    progress      // the apply step's latest report
 	lag         lagMeter
 	health      healthWatch
 	capacity    capacityTracker
