@@ -42,6 +42,8 @@ type Disk struct {
 	tearing    bool // the next sync of a real log fails
 	slow       int
 	syncs      int // the number of syncs of the fake log
+
+	sent int64 // the bytes of real checkpoints that other nodes have fetched
 }
 
 // DiskOptions configures a Disk.

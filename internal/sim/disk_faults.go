@@ -61,6 +61,10 @@ func (w *injector) failDisk(n *node, kind, steps int, lasts time.Duration) {
 // fillDisk fills a disk for a while. Its node must wait, and then continue without losing anything.
 func (w *injector) fillDisk(n *node, lasts time.Duration) {
 	w.count("disk full")
+	if n.space() != nil {
+		w.takeSpace(n, lasts)
+		return
+	}
 	w.logf("n%d's disk is full for %v", n.id, lasts)
 	n.disk.Fill()
 	w.after(lasts, func() {
@@ -86,6 +90,9 @@ func (w *injector) hangDisk(n *node, lasts time.Duration) {
 // mayLoseData reports whether n's disk may permanently lose durable data. Only one node at a time may: two of
 // three are a majority, and no guarantee survives that.
 func (w *cluster) mayLoseData(n *node) bool {
+	if n.disk.real != nil && (w.operator != nil || w.knobs.smallDisk) {
+		return false // it would never return, and the others need it while one of them leaves or is full
+	}
 	return len(w.initialVoters) > 1 && !w.singleVoter && w.lost == nil && !n.gone && !n.removed &&
 		(w.lossy == nil || w.lossy == n)
 }

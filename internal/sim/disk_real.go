@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path"
 	"slices"
 	"strings"
 	"syscall"
@@ -21,21 +22,28 @@ import (
 // realDisk holds the real log and state on in-memory file systems. It is slower than the fakes, but exercises
 // the product's own recovery from torn and lost blocks.
 //
-// The log and the state have separate file systems, because Pebble writes in the background at unpredictable
-// times. A crash keeps exactly the synced part of Pebble's files, which depends only on the calls that were
-// made.
+// Pebble's files have a file system of their own, because Pebble writes in the background at unpredictable times. A
+// crash keeps exactly the synced part of them, which depends only on the calls that were made.
 type realDisk struct {
 	logFiles   *testdisk.CrashDisk
 	stateFiles fsys.FS
 	segment    int64                // the size of a log segment in bytes
+	space      *diskSpace           // nil if the disk is unlimited
 	open       []func() error       // functions that close the open handles, in order
+	dir        *datadir.Dir         // the directory of the running process
 	log        *wal.Log             // the log of the running process
 	state      *realState           // the state of the running process
+	generation string               // the path of the directory that held the log and the state at the last start
+	fetchedOf  int                  // the node whose checkpoint was fetched last
+	installed  *datadir.Manifest    // the checkpoint that the last start has installed, or nil
 	left       testdisk.CrashReport // the damage that the last power loss did
 	losesAll   bool                 // a power loss drops all unsynced data
 	lostSynced bool                 // a power loss has followed syncs that lied
 	corruption error                // corruption that Pebble found in the background
 }
+
+// realDataDir is the path of a real disk's data directory.
+const realDataDir = "/data"
 
 const (
 	// DiskOptions.FlushBytes is clamped to this range. The upper limit keeps Pebble from flushing on its own.
@@ -49,64 +57,72 @@ func newRealDisk(segment int64) *realDisk {
 	return &realDisk{logFiles: testdisk.NewCrashDisk(), stateFiles: testdisk.NewMemFS(), segment: segment}
 }
 
-// openReal opens the real log and state.
-func (d *Disk) openReal() (replica.Log, replica.State, error) {
+// openReal installs a fetched checkpoint if there is one, and opens the real log and state.
+func (d *Disk) openReal() (_ replica.Log, _ replica.State, err error) {
 	r := d.real
 	r.close()
+	r.installed = nil
 	r.logFiles.Unplug(d.powerGone)
-	log, err := r.openLog(testdisk.FaultFS(r.logFiles, d.decide), d.rng.Uint64)
+	files := &splitFS{FS: testdisk.FaultFS(r.logFiles, d.decide), disk: r.logFiles, pebble: r.stateFiles}
+	if err := r.openDir(files, d.rng.Uint64); err != nil {
+		return nil, nil, err
+	}
+	logOptions := r.logOptions()
+	stateOptions := r.stateOptions()
+	if r.space != nil {
+		r.space.open(r)
+		defer r.space.meter.Started()
+	}
+	if r.installed, err = r.dir.Install(logOptions); err != nil {
+		return nil, nil, err
+	}
+	if r.space != nil {
+		r.space.limit(&logOptions, &stateOptions)
+	}
+	if err := r.openLog(logOptions); err != nil {
+		return nil, nil, err
+	}
+	r.generation = path.Dir(r.log.Path())
+	stateOptions.Log = r.log
+	state, err := r.dir.OpenState(stateOptions)
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := fsys.MakeDirs(r.logFiles, realStateDir); err != nil {
-		return nil, nil, err
+	r.state = &realState{State: state, d: d}
+	r.open = append([]func() error{r.state.Close}, r.open...)
+	return r.log, r.state, nil
+}
+
+func (r *realDisk) openDir(files fsys.FS, random func() uint64) (err error) {
+	if r.dir, err = datadir.Open(datadir.Options{Dir: realDataDir, FS: files, Node: 1, Random: random}); err != nil {
+		return err
 	}
-	files, layout := &linkedFS{FS: r.stateFiles, log: r.logFiles}, storedstate.Layout()
+	r.open = append(r.open, r.dir.Close)
+	return nil
+}
+
+// logOptions has small segments, so that the log often starts a new one.
+func (r *realDisk) logOptions() wal.LogOptions {
+	return wal.LogOptions{SegmentBytes: r.segment, TailBytes: 16 << 10, SpareSegments: 2}
+}
+
+func (r *realDisk) stateOptions() kv.StateOptions {
+	layout := storedstate.Layout()
 	layout.MinBulkBytes = 1 // the bodies of a simulation are small
-	stateDir, err := datadir.Open(datadir.Options{Dir: "/data", FS: files, Node: 1, Random: d.rng.Uint64})
-	if err != nil {
-		return nil, nil, err
-	}
-	r.open = append(r.open, stateDir.Close)
-	state, err := stateDir.OpenState(kv.StateOptions{
+	return kv.StateOptions{
 		SpillInApply: true, CacheBytes: 256 << 10, MemTableBytes: 1 << 20, Fatal: func(err error) { r.corruption = err },
-		Layout: layout, Log: log,
-	})
-	if err != nil {
-		return nil, nil, err
+		Layout: layout,
 	}
-	flushing := &realState{State: state, d: d}
-	r.open = append([]func() error{flushing.Close}, r.open...)
-	r.log, r.state = log, flushing
-	return log, flushing, nil
 }
 
-// checkpoint flushes the open state, and returns a copy of it with its applied index.
-func (r *realDisk) checkpoint() (values map[string][]byte, applied uint64, err error) {
-	if err := r.state.Flush(); err != nil {
-		return nil, 0, err
-	}
-	values = map[string][]byte{}
-	err = r.state.IterateRange(nil, nil, func(key, value []byte) bool {
-		values[string(key)] = append([]byte{}, value...)
-		return true
-	})
-	return values, r.state.AppliedIndex(), err
-}
-
-// openLog opens the log, with small segments so that it often starts a new one.
-func (r *realDisk) openLog(files fsys.FS, random func() uint64) (*wal.Log, error) {
-	dir, err := datadir.Open(datadir.Options{Dir: "/data", FS: files, Node: 1, Random: random})
+func (r *realDisk) openLog(options wal.LogOptions) error {
+	log, err := r.dir.OpenLog(options)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	r.open = append(r.open, dir.Close)
-	log, err := dir.OpenLog(wal.LogOptions{SegmentBytes: r.segment, TailBytes: 16 << 10, SpareSegments: 2})
-	if err != nil {
-		return nil, err
-	}
+	r.log = log
 	r.open = append([]func() error{log.Close}, r.open...)
-	return log, nil
+	return nil
 }
 
 // close closes all handles. It ignores errors, because the simulated process is dead.
@@ -140,10 +156,13 @@ func (r *realDisk) image() (image logImage, err error) {
 	offline := realDisk{segment: r.segment}
 	defer offline.close()
 	files, _ := r.logFiles.Crash(nil)
-	log, err := offline.openLog(files, func() uint64 { return 0 })
-	if err != nil {
+	if err := offline.openDir(files, func() uint64 { return 0 }); err != nil {
 		return image, err
 	}
+	if err := offline.openLog(offline.logOptions()); err != nil {
+		return image, err
+	}
+	log := offline.log
 	image.base, image.state = log.FirstIndex()-1, log.HardState()
 	if log.LastIndex() > image.base {
 		image.entries, err = log.Entries(nil, image.base+1, log.LastIndex()+1, 0)
@@ -159,14 +178,15 @@ func (r *realDisk) flip(d *Disk) (where string, err error) {
 		})
 		return fmt.Sprintf("byte %d of %s", at, name), nil
 	}
-	names, err := r.stateFiles.List("/data/state")
+	stateDir := path.Join(r.generation, kv.DirName)
+	names, err := r.stateFiles.List(stateDir)
 	if err != nil {
 		return "", err
 	}
 	var tables []string
 	for _, name := range names {
 		if strings.HasSuffix(name, ".sst") {
-			tables = append(tables, "/data/state/"+name)
+			tables = append(tables, path.Join(stateDir, name))
 		}
 	}
 	if len(tables) == 0 {
@@ -270,10 +290,11 @@ func (s *realState) Clean(tight bool) error {
 // Pebble's manifests, which contain the real time, and Pebble's own empty logs, which it deletes in the background.
 func (r *realDisk) each(fn func(b []byte)) {
 	piece := make([]byte, 16<<10)
+	logDir, stateDir := path.Join(r.generation, wal.DirName), path.Join(r.generation, kv.DirName)
 	for _, at := range []struct {
 		files fsys.FS
 		dir   string
-	}{{r.logFiles, "/data"}, {r.logFiles, realLogDir}, {r.logFiles, realStateDir}, {r.stateFiles, realStateDir}} {
+	}{{r.logFiles, realDataDir}, {r.logFiles, logDir}, {r.logFiles, stateDir}, {r.stateFiles, stateDir}} {
 		names, err := at.files.List(at.dir)
 		if err != nil {
 			continue

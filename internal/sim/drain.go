@@ -85,7 +85,10 @@ func (w *simulation) finish() {
 	w.cluster.settleMembers()
 	w.rest()
 	w.playOutage()
+	w.watchFaultyCluster()
 	w.injector.endLastingFaults()
+	w.playFullNode()
+	w.awaitRedundancy()
 	w.probe()
 	for _, j := range w.workload.jobs {
 		if g, ok := j.(interface{ leave() }); ok {
@@ -174,6 +177,7 @@ func (w *simulation) drain() {
 	}
 	w.cluster.settled = uint64(len(w.cluster.committed))
 	w.cluster.runUntil(w.now+3*time.Second, w.cluster.allCaughtUp) // let the followers catch up
+	w.awaitRedundancy()
 	if w.workload.resolver != nil {
 		w.workload.resolver.k.c.Close(w.workload.resolver.a.clock())
 	}

@@ -39,7 +39,11 @@ func (w *cluster) newNode(exact bool) *node {
 	}
 	// Nodes page differently, so that comparing their digests shows any influence of paging.
 	n.limits.MessageCacheBytes = [...]uint64{1, 2 << 10, 0}[(w.cfg.Seed+uint64(n.id))%3]
-	n.disk = NewDisk(rand.New(rand.NewPCG(w.rng.Uint64(), uint64(n.id))), DiskOptions{FlushBytes: w.knobs.flush, Real: w.knobs.real && w.cfg.Retain == 0})
+	options := DiskOptions{FlushBytes: w.knobs.flush, Real: w.knobs.real}
+	n.disk = NewDisk(rand.New(rand.NewPCG(w.rng.Uint64(), uint64(n.id))), options)
+	if w.knobs.smallDisk && !exact {
+		n.limitDisk()
+	}
 	w.nodes = append(w.nodes, n)
 	var row []*link
 	for i, other := range w.nodes {

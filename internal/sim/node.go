@@ -127,6 +127,7 @@ func (n *node) start() {
 // open opens the disk and creates the replica on it.
 func (n *node) open() (err error) {
 	log, state, err := n.disk.Open()
+	n.noteInstallation()
 	if err != nil {
 		return err
 	}
@@ -136,13 +137,13 @@ func (n *node) open() (err error) {
 	if left := n.disk.Left(); left != (testdisk.CrashReport{}) {
 		n.w.cutTail(n, left)
 	}
-	n.step, err = replica.NewStepper(replica.StepOptions{
+	n.step, err = replica.NewStepper(n.withSpace(replica.StepOptions{
 		Node: command.NodeID(n.id), Voters: n.w.initialVoters, Cluster: [16]byte{1, n.w.number}, Timeline: n.w.timeline,
 		Log: &watchedLog{log, n}, State: state, Mailbox: n,
 		Send: n.send, Rand: rand.New(rand.NewPCG(n.w.rng.Uint64(), uint64(n.id))),
 		Stream: uint64(n.w.now/time.Microsecond) + 1, Began: n.began(), Limits: n.limits, Logger: slog.New(errorLog{n}),
 		Checkpoint: n.makeCheckpoint, Drop: n.dropCheckpoint,
-	})
+	}))
 	return err
 }
 

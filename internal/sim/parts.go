@@ -74,6 +74,7 @@ type cluster struct {
 	setting       bool         // a SetTime command has no answer yet
 	lossy         *node        // the one node whose disk may permanently lose durable data
 	lost          *node        // a member that never returns
+	small         *node        // the node whose disk is too small for the ballast, or nil
 	dead          []*node      // in liveness mode, the nodes that never return
 	faulty        []*node      // in liveness mode, the nodes that run with lasting faults
 	leaders       map[uint64]int

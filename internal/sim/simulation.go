@@ -91,6 +91,7 @@ func Run(cfg Config) (r *Result) {
 	w.startJobs()
 	w.injector.planFaults()
 	w.injector.planDrill()
+	w.injector.planBallast()
 	w.injector.planDoubleFaults()
 	w.cluster.runUntil(w.knobs.length, nil)
 	w.heal()
@@ -225,6 +226,7 @@ type knobs struct {
 	limits                 replica.Limits
 	flush                  int  // bytes of state changes that stay in memory
 	real                   bool // disks use the real log and state instead of the fakes
+	smallDisk              bool // disks are limited, and one is too small for a backlog
 	members                bool // an operator changes the membership
 	ordeal                 bool // the run has a recovery drill
 	admins, churn          bool // administrators change queues of their own, and a queue that clients use
@@ -284,10 +286,7 @@ func (w *simulation) turnKnobs() knobs {
 		w.turnMemberKnobs(&k)
 	}
 	w.turnTraitKnobs(&k)
-	if k.real = w.cfg.Seed%10 == 7 && !k.members; k.real {
-		w.count("real disk")
-		k.faults += 2
-	}
+	w.turnDiskKnobs(&k)
 	return k
 }
 

@@ -7,41 +7,42 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/cluster/replica"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
 	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
 // checkpoint is a copy of a node's state for a peer that lags too far. It is lost when its node crashes.
 type checkpoint struct {
 	offer  replica.Offer
-	values map[string][]byte
+	values map[string][]byte   // of a fake state
+	files  *datadir.Checkpoint // of a real one
 }
 
-// Checkpoint flushes the state, and returns a copy of it with its applied index.
-func (d *Disk) Checkpoint() (values map[string][]byte, applied uint64, err error) {
+// flush flushes the open state.
+func (d *Disk) flush() error {
 	if d.real != nil {
-		return d.real.checkpoint()
+		return d.real.state.Flush()
 	}
 	if d.failing || d.full {
-		return nil, 0, diskError(statePath, d.writeError())
+		return diskError(statePath, d.writeError())
 	}
 	d.state.flush(len(d.state.changes))
+	return nil
+}
+
+// Checkpoint flushes the fake state, and returns a copy of it with its applied index.
+func (d *Disk) Checkpoint() (values map[string][]byte, applied uint64, err error) {
+	if err := d.flush(); err != nil {
+		return nil, 0, err
+	}
 	return d.state.values(), d.state.applied, nil
 }
 
-// Install atomically replaces the log and the state with a checkpoint, as datadir.Dir.Install does. It keeps
+// Install atomically replaces the fake log and state with a checkpoint, as datadir.Dir.Install does. It keeps
 // the log's term and vote. It returns false if the log has, or once had, the checkpoint's entry. No handle may
 // be open.
-//
-// A real disk continues with the fake log and state: the real code can only install files from one file system,
-// and a real disk has two. The crash tests of package datadir cover the real installation.
 func (d *Disk) Install(values map[string][]byte, index, term uint64) bool {
 	log := d.written()
-	if d.real != nil {
-		var err error
-		if log, err = d.real.image(); err != nil {
-			return false // the next start reports the corruption
-		}
-	}
 	has := index <= log.base || index <= log.last() && index > log.base && log.entries[index-log.base-1].Term == term
 	if has || log.state.Commit >= index {
 		return false
@@ -54,7 +55,7 @@ func (d *Disk) Install(values map[string][]byte, index, term uint64) bool {
 	d.synced = logImage{base: index, baseTerm: term, state: state}
 	d.unsynced = nil
 	d.lied = false
-	d.state, d.real = newStateImage(values, index), nil
+	d.state = newStateImage(values, index)
 	return true
 }
 
@@ -75,24 +76,42 @@ func (d *Disk) term(index uint64) (uint64, error) {
 
 // makeCheckpoint is a node's StepOptions.Checkpoint.
 func (n *node) makeCheckpoint() (replica.Offer, error) {
-	values, applied, err := n.disk.Checkpoint()
+	c := new(checkpoint)
+	o := replica.Offer{Node: uint64(n.id)}
+	var err error
+	if n.disk.real == nil {
+		c.values, o.Index, err = n.disk.Checkpoint()
+	} else if c.files, err = n.disk.real.makeCheckpoint(); err == nil {
+		o.Index = c.files.Manifest.Index
+	}
 	if err != nil {
 		return replica.Offer{}, err
 	}
-	o := replica.Offer{Node: uint64(n.id), Index: applied}
-	if o.Term, err = n.disk.term(applied); err != nil {
+	if o.Term, err = n.disk.term(o.Index); err != nil {
 		return o, fmt.Errorf("the checkpoint of n%d: %w", n.id, err)
 	}
 	n.w.seq++
 	binary.BigEndian.PutUint64(o.ID[:], n.w.seq)
-	n.checkpoint = &checkpoint{o, values}
+	c.offer = o
+	n.checkpoint = c
 	n.w.count("checkpoint")
 	n.w.logf("n%d has a checkpoint up to %d", n.id, o.Index)
 	return o, nil
 }
 
 // dropCheckpoint is a node's StepOptions.Drop.
-func (n *node) dropCheckpoint(replica.Offer) { n.checkpoint = nil }
+func (n *node) dropCheckpoint(replica.Offer) {
+	if files := n.checkpoint.files; files != nil {
+		_ = files.Remove() // it fails only if the power has, and the next start removes the rest
+	}
+	n.checkpoint = nil
+}
+
+// installed records that a checkpoint has replaced the node's entries.
+func (n *node) installed(index uint64) {
+	n.durable.entries = slices.Clone(n.w.committed[:index])
+	n.w.count("checkpoint installed")
+}
 
 // fetch fetches a checkpoint if the replica needs one. The transfer succeeds after a random delay if the peer
 // is still running and still offers it. The node then restarts with the checkpoint installed, unless a power
@@ -110,6 +129,10 @@ func (n *node) fetch() {
 			n.w.count("checkpoint gone")
 			return
 		}
+		if n.disk.real != nil {
+			n.fetchFiles(maker)
+			return
+		}
 		c := maker.checkpoint
 		early := n.w.chance(10)
 		n.crash(early)
@@ -117,8 +140,7 @@ func (n *node) fetch() {
 		case early:
 			n.w.count("crash before a checkpoint was installed")
 		case n.disk.Install(c.values, o.Index, o.Term):
-			n.durable.entries = slices.Clone(n.w.committed[:o.Index]) // the checkpoint replaces these entries
-			n.w.count("checkpoint installed")
+			n.installed(o.Index)
 			n.w.logf("n%d installs the checkpoint of n%d up to %d", n.id, maker.id, o.Index)
 		default:
 			n.w.count("checkpoint overtaken")

@@ -130,7 +130,7 @@ func (w *cluster) promote(standbys []*node) {
 			w.fail("K9", "n%d is promoted without entry %d, which another standby has", chosen.id, last+1)
 		}
 	}
-	if _, _, err := chosen.disk.Checkpoint(); err != nil { // the old configurations must not be applied again
+	if err := chosen.disk.flush(); err != nil { // the old configurations must not be applied again
 		w.fail("K14", "n%d can't flush its state: %v", chosen.id, err)
 	}
 	for _, n := range standbys {
