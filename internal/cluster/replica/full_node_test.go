@@ -115,6 +115,17 @@ func TestFullNodeQueuesNoJobPerHeartbeatOrCampaign(t *testing.T) {
 	w.create(other, "with space again")
 }
 
+func TestLeaderThatCannotCommitQueuesNoCommandTwice(t *testing.T) {
+	w, leader, other, _ := withFullFollower(t)
+	other.appender.fault = func() error { return storage.ErrFull }
+	leader.consensus.limits.EntriesInFlight = 1
+	testkit.Must(t, leader.Request(&command.QueueCreate{Name: "never committed"}, func(command.Effect, error) {}))
+	w.pass(10 * time.Second)
+	if queued := len(leader.consensus.leader.packer.system); queued == 0 || queued > 2 {
+		t.Errorf("%d commands are queued, want the capacities of at most two full nodes", queued)
+	}
+}
+
 // scriptedLog records its appends, and refuses them while it is full.
 type scriptedLog struct {
 	Log

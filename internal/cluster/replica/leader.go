@@ -3,6 +3,8 @@ package replica
 import (
 	"cmp"
 	"math"
+	"reflect"
+	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3"
@@ -13,6 +15,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/cluster/health"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
 // leader is this node's state as the leader. Each election that it wins creates one, which is dropped with everything
@@ -99,7 +102,7 @@ func (l *leader) transferTo(to uint64) {
 // transfer transfers leadership to the reachable voter with the longest log among those for which fits returns
 // true. It takes a slow node only if all others are full, and a full one last. It does nothing if none fits.
 func (l *leader) transfer(fits func(id uint64) bool) {
-	hasSpace := func(id uint64) bool { return fits(id) && l.capacity.of(l.now, id).disk != command.CapacityFull }
+	hasSpace := func(id uint64) bool { return fits(id) && l.successorReport(id).disk != command.CapacityFull }
 	healthy := func(id uint64) bool { return hasSpace(id) && l.health.Of(l.now, id) == health.Healthy }
 	if to := cmp.Or(l.successor(healthy), l.successor(hasSpace), l.successor(fits)); to != 0 {
 		l.transferUntil = l.now + transferTimeout
@@ -112,7 +115,7 @@ func (l *leader) successor(fits func(id uint64) bool) (best uint64) {
 	l.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
 		votes := l.config.Role(command.NodeID(id)) == state.RoleVoter
 		reachable := l.connected[id] && !l.liveness.silent(id, l.now)
-		writes := l.capacity.of(l.now, id).stuckAt == 0 // a candidate must store its vote
+		writes := l.successorReport(id).stuckAt == 0 // a candidate must store its vote
 		if id != l.self && reachable && writes && pr.Match >= match && votes && fits(id) {
 			best, match = id, pr.Match
 		}
@@ -120,9 +123,22 @@ func (l *leader) successor(fits func(id uint64) bool) (best uint64) {
 	return best
 }
 
+// successorReport returns what a possible successor has reported about its disk.
+func (l *leader) successorReport(id uint64) capacityReport {
+	if mutant.On(mutant.HandOverToFullNode) {
+		return capacityReport{}
+	}
+	return l.capacity.of(l.now, id)
+}
+
 // proposeSystem queues a command of the leader itself. Unlike the commands of clients, it has no sequence
-// number and is not resent, so the caller must repeat it if it is lost.
+// number and is not resent, so the caller must repeat it if it is lost. A repeat of a command that is still queued is
+// dropped, because a leader whose followers are full can wait for days.
 func (l *leader) proposeSystem(cmd command.Command) {
+	same := func(queued command.Command) bool { return reflect.DeepEqual(queued, cmd) }
+	if slices.ContainsFunc(l.packer.system, same) && !mutant.On(mutant.LeaderCommandsPileUp) {
+		return
+	}
 	l.packer.system = append(l.packer.system, cmd)
 }
 

@@ -149,13 +149,8 @@ func (l *leader) endDeadEpochs() {
 	}
 }
 
-// proposeNodeUp proposes a new epoch for a node, unless the same request is already queued.
+// proposeNodeUp proposes a new epoch for a node.
 func (l *leader) proposeNodeUp(node uint64, note peer.Note) {
-	for _, s := range l.packer.system {
-		if up, ok := s.(*command.NodeUp); ok && up.Nonce == note.Nonce {
-			return
-		}
-	}
 	announcement, err := command.DecodeAnnouncement(note.Data)
 	if err != nil {
 		l.logger.Error("cannot decode a node's announcement", "event", "cluster.peer", "node", node, "error", err)
