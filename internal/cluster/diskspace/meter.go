@@ -68,6 +68,7 @@ type Meter struct {
 
 	waiting atomic.Int32  // writes of the state that are waiting for space
 	lent    atomic.Bool   // the log's next segment may use space below the log's floor
+	keep    atomic.Int64  // the bytes that it must leave free even then
 	kick    chan struct{} // capacity 1: measure now
 	status  atomic.Pointer[Status]
 }
@@ -135,7 +136,7 @@ func (m *Meter) NewSegmentLimit() int64 {
 	available := m.Available()
 	allowance := available - m.config.Plan.logFloor()
 	if m.lent.Swap(false) {
-		return max(allowance, available/4)
+		return max(allowance, min(available/4, available-m.keep.Load()))
 	}
 	return allowance
 }
@@ -143,9 +144,13 @@ func (m *Meter) NewSegmentLimit() int64 {
 // LogSpace measures the disk, and returns how many bytes are free above the log's floor. It can be negative.
 func (m *Meter) LogSpace() int64 { return m.Available() - m.config.Plan.logFloor() }
 
-// Lend lets the log's next segment take a quarter of the free space, even below the log's floor. Call it when the log
-// is waiting and the state has just been flushed: the floor is there for flushes, and a purge has to be written first.
-func (m *Meter) Lend() { m.lent.Store(true) }
+// Lend lets the log's next segment take a quarter of the free space, even below the log's floor, as long as keep bytes
+// stay free. Call it when the log is waiting and the state has just been flushed: the floor is there for flushes, and a
+// purge has to be written first.
+func (m *Meter) Lend(keep int64) {
+	m.keep.Store(keep)
+	m.lent.Store(true)
+}
 
 // Status returns the latest measurement.
 func (m *Meter) Status() Status { return *m.status.Load() }

@@ -119,8 +119,9 @@ func (t *capacityTracker) lead(l *leader) {
 type peerSpace uint32
 
 const (
-	peersUnknown   peerSpace = iota // there are no peers, or one has not reported recently
-	peersHaveSpace                  // no peer is full, so the cluster can do without this node
+	noPeers        peerSpace = iota
+	peersHaveSpace           // no peer is full, so the cluster can do without this node
+	peerIsSilent             // no peer is known to be full, but one has not reported recently
 	peerIsFull
 )
 
@@ -135,9 +136,12 @@ func (t *capacityTracker) summarize(v *raftView) peerSpace {
 			}
 		}
 	}
+	if len(others) == 0 {
+		return noPeers
+	}
 	// Just after the start, the first reports are still to come. Space that the log takes meanwhile does not come back.
-	if len(others) == 0 || heard < len(others) && v.now >= capacityStale {
-		return peersUnknown
+	if heard < len(others) && v.now >= capacityStale {
+		return peerIsSilent
 	}
 	return peersHaveSpace
 }

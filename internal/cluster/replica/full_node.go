@@ -86,5 +86,18 @@ func (s *steps) offeredPast(stuckAt uint64) *Offer {
 // MayOutgrow reports whether an append may take extra bytes beyond a segment. While the others have space, it may not
 // go below the log's floor, because this node will need that space for a checkpoint.
 func (s *steps) MayOutgrow(extra int64) bool {
-	return peerSpace(s.capacity.peers.Load()) != peersHaveSpace || extra <= s.meter.LogSpace()
+	if peerSpace(s.capacity.peers.Load()) == peersHaveSpace {
+		return extra <= s.meter.LogSpace()
+	}
+	return extra <= s.meter.Available()-s.checkpointSpace()
+}
+
+// checkpointSpace returns the bytes that the log leaves free when it goes below its floor. While a peer is down, the
+// cluster needs this node's writes, but nothing stops the senders. They must not use up the space for a checkpoint.
+// A single node never gets one, and beside a full peer the last bytes may be needed for the purge itself.
+func (s *steps) checkpointSpace() int64 {
+	if peerSpace(s.capacity.peers.Load()) != peerIsSilent {
+		return 0
+	}
+	return s.smallState
 }

@@ -220,7 +220,7 @@ func TestPeersThatHaveNotReportedYetCountAsHavingSpace(t *testing.T) {
 		t.Errorf("at the start: %d", got)
 	}
 	v.now = capacityStale
-	if got := v.capacity.summarize(v); got != peersUnknown {
+	if got := v.capacity.summarize(v); got != peerIsSilent {
 		t.Errorf("when their reports are overdue: %d", got)
 	}
 }

@@ -143,7 +143,7 @@ func (s *steps) flushToReclaim(now time.Duration) error {
 	// other nodes have space. They can then commit a purge without this node, which needs its last space for
 	// the checkpoint that lets it catch up.
 	if err == nil && waiting && peerSpace(s.capacity.peers.Load()) != peersHaveSpace {
-		s.meter.Lend()
+		s.meter.Lend(s.checkpointSpace())
 	}
 	return err
 }
