@@ -62,7 +62,7 @@ func Force(opts ForceOptions) (f Forced, err error) {
 	}
 	owner, err := stored.ReadOwner(opts.Data)
 	if err == nil && (owner.Cluster != f.Cluster || owner.Timeline != f.Timeline) {
-		err = offline.ForceNewCluster(offline.ForceOptions{Dir: opts.Data, Cluster: f.Cluster, Timeline: f.Timeline})
+		err = f.replace(opts.Data, owner.Cluster)
 	}
 	if err != nil {
 		return f, err
@@ -74,6 +74,14 @@ func Force(opts ForceOptions) (f Forced, err error) {
 		return f, err
 	}
 	return f, certs.SyncDir(opts.Data)
+}
+
+// replace turns the directory of the cluster old into that of the new one.
+func (f *Forced) replace(data string, old [16]byte) error {
+	if err := extendLineage(data, f.Cluster, old); err != nil {
+		return err
+	}
+	return offline.ForceNewCluster(offline.ForceOptions{Dir: data, Cluster: f.Cluster, Timeline: f.Timeline})
 }
 
 // beginForce asks for confirmation, chooses the new cluster's ID, and writes the marker file. It returns the

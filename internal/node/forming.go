@@ -44,6 +44,7 @@ type formation struct {
 
 	secretFailed bool         // the secret's file was unusable in the last round
 	halt         forming.Halt // what the data directory has
+	lineage      lineage      // likewise
 
 	mu       sync.Mutex
 	machine  *forming.Machine // guarded by mu
@@ -184,6 +185,9 @@ func (f *formation) prepare(ctx context.Context, opts *Options) error {
 	if err == nil {
 		f.halt, err = loadHalt(f.cfg.Data)
 	}
+	if err == nil {
+		f.lineage, err = loadLineage(f.cfg.Data)
+	}
 	if err != nil {
 		return err
 	}
@@ -195,7 +199,7 @@ func (f *formation) prepare(ctx context.Context, opts *Options) error {
 func (f *formation) setCluster(id peer.Identity) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.machine.SetCluster(id.Cluster, id.Timeline, id.Voters)
+	f.machine.SetCluster(id.Cluster, id.Timeline, id.Voters, f.lineage.replaces(id))
 	f.machine.Recall(f.halt)
 }
 

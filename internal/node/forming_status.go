@@ -64,6 +64,10 @@ func (f *formation) ask(ctx context.Context, address string, own forming.Status,
 		request, _ := json.Marshal(statusRequest{secret.Proof(st, false), own, f.cfg.Peer, f.machine.Site(), join})
 		return request
 	})
+	if err != nil && ctx.Err() != nil {
+		// Its certificate is no claim, because the member may well have the secret.
+		return forming.Answer{Problem: fmt.Sprintf("does not answer at %s within %s", address, statusTimeout)}, ""
+	}
 	answer.Claim = certs.ClaimedCluster(st)
 	var reply statusReply
 	var refusal peer.StatusRefusal
@@ -74,7 +78,7 @@ func (f *formation) ask(ctx context.Context, address string, own forming.Status,
 	case errors.As(err, &lookup):
 		answer.Problem = "is not in DNS as " + lookup.Name
 	case err != nil && answer.Claim != "":
-		answer.Problem = "has data but gives no status, perhaps because it runs an older release"
+		answer.Problem = "closes the connection without a status: it is stopping, overloaded or older than v0.4.0"
 	case err != nil:
 		answer.Problem = "does not answer at " + address
 	case json.Unmarshal(body, &reply) != nil || !secret.Proves(reply.Proof, st, true):
@@ -93,12 +97,14 @@ func (d *joinHandler) Status(ctx context.Context, st tls.ConnectionState, body [
 	}
 	var request statusRequest
 	secret := f.secret.Load()
-	if json.Unmarshal(body, &request) != nil || !secret.Proves(request.Proof, st, false) {
+	if json.Unmarshal(body, &request) != nil {
+		return nil, errors.New("the request is not a status")
+	}
+	proven := secret.Proves(request.Proof, st, false)
+	f.hear(request.Status, proven)
+	if !proven {
 		return nil, errors.New(forming.SecretsDiffer)
 	}
-	f.mu.Lock()
-	f.machine.Heard(request.Status)
-	f.mu.Unlock()
 	reply := statusReply{Proof: secret.Proof(st, true), Status: f.status(d.observe())}
 	if request.Join {
 		var err error
@@ -107,6 +113,17 @@ func (d *joinHandler) Status(ctx context.Context, st tls.ConnectionState, body [
 		}
 	}
 	return json.Marshal(reply)
+}
+
+// hear passes on the status that came with a request. proven is set if the caller has the secret.
+func (f *formation) hear(caller forming.Status, proven bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if proven {
+		f.machine.Heard(caller)
+	} else {
+		f.machine.Overheard(caller)
+	}
 }
 
 // grant creates a join token for an empty node, if package forming admits it. That takes a majority, to which the empty

@@ -5,16 +5,19 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/base32"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/cluster/replica"
 	"github.com/oncemq/oncemq/internal/cluster/stored"
 	"github.com/oncemq/oncemq/internal/config"
@@ -53,13 +56,9 @@ type Bootstrapped struct {
 	Uncertified string
 }
 
-// readyTimeout limits the start of the first node, and requestTimeout the creation of the first user.
-const (
-	readyTimeout   = time.Minute
-	requestTimeout = 30 * time.Second
-)
-
 // Init creates a cluster of one node, with a cluster ID, a CA, a peer certificate and a first user.
+//
+// It has no time limit besides ctx, because a slow machine would fail every attempt.
 //
 // After a crash at any point, a second call resumes the work. It generates a new password, because the operator
 // may not have seen the first. The error wraps config.ErrUsage if the directory already has peer certificates,
@@ -93,6 +92,11 @@ func Init(ctx context.Context, opts InitOptions) error {
 		return err
 	}
 	f.Cluster = owner.Cluster
+	if owner.Timeline > 0 { // a restored backup
+		if err := (lineage{hex.EncodeToString(f.Cluster[:])}).save(opts.Data); err != nil {
+			return err
+		}
+	}
 	if err := f.certify(pki, own); err != nil {
 		return err
 	}
@@ -168,66 +172,84 @@ func (f *Bootstrapped) bootstrap(ctx context.Context, opts *InitOptions, marker 
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- r.Run(context.WithoutCancel(ctx)) }()
-	err = awaitReady(ctx, r, ended)
-	if err == nil {
-		err = f.putUser(ctx, &users{replica: r, logger: opts.Logger, deriving: make(chan struct{}, 1)},
-			strings.HasPrefix(string(kind), "grown"))
-	}
+	u := &users{replica: r, logger: opts.Logger, deriving: make(chan struct{}, 1)}
+	err = f.putUser(ctx, u, strings.HasPrefix(string(kind), "grown"))
 	stopping, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 	defer cancel()
 	err = errors.Join(err, r.Stop(stopping))
 	return errors.Join(err, <-ended)
 }
 
-// awaitReady waits until the replica can take requests.
-func awaitReady(ctx context.Context, r *replica.Replica, ended chan error) error {
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	late := time.After(readyTimeout)
-	for r.Ready() != nil {
+// persist calls step once the replica is ready, and again after each passing failure. A slow machine causes those
+// even on a single node. step must be safe to repeat.
+func persist(ctx context.Context, u *users, step func() error) error {
+	tick, remind := time.Tick(5*time.Millisecond), time.Tick(remindEvery)
+	for {
+		err := u.replica.Ready()
+		if err == nil {
+			if err = step(); !passing(err) {
+				return err
+			}
+		} else if u.replica.Live() != nil || u.replica.Status().Recovering != "" {
+			return err
+		}
 		select {
-		case <-tick.C:
+		case <-tick:
+		case <-remind:
+			u.logger.Warn("the first user is not created yet", "event", "cluster.forming", "because", err)
 		case <-ctx.Done():
 			return ctx.Err()
-		case err := <-ended:
-			ended <- nil // the caller also waits on ended
-			return err
-		case <-late:
-			return fmt.Errorf("the node isn't ready within %s: %w", readyTimeout, r.Ready())
 		}
 	}
-	return nil
+}
+
+// passing reports whether a request has failed only for lack of a leader or an epoch.
+func passing(err error) bool {
+	return errors.Is(err, replica.ErrNoQuorum) || errors.Is(err, replica.ErrNoEpoch) ||
+		errors.Is(err, replica.ErrEpochEnded)
 }
 
 // putUser creates the first user, or gives it a new password if an interrupted Init created it. If the
 // directory had data before (grown) and has users, putUser leaves them alone.
 func (f *Bootstrapped) putUser(ctx context.Context, u *users, grown bool) error {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	all, err := u.all(ctx)
+	var all []state.UserInfo
+	err := persist(ctx, u, func() (err error) {
+		all, err = u.all(ctx)
+		return err
+	})
 	if err != nil {
 		return err
-	}
-	rule := command.UserNew
-	for _, x := range all {
-		if x.Name == f.User {
-			rule = command.UserChange
-		}
 	}
 	if grown && len(all) > 0 {
 		f.User, f.Password = "", ""
 		return nil
 	}
 	f.Password = cmp.Or(f.Password, auth.Password(generatePassword()))
+	return persist(ctx, u, func() error { return f.putAdmin(ctx, u) })
+}
+
+// putAdmin gives the first user its password and its role, and creates it if necessary.
+func (f *Bootstrapped) putAdmin(ctx context.Context, u *users) error {
+	all, err := u.all(ctx)
+	if err != nil {
+		return err
+	}
+	rule := command.UserNew
+	if slices.ContainsFunc(all, func(x state.UserInfo) bool { return x.Name == f.User }) {
+		rule = command.UserChange
+	}
 	eff, err := u.PutUser(ctx, rule, f.User, admin.Secret{Password: &f.Password})
-	if err == nil && eff.Refusal == nil { // the only refusal is that of feature level 1, at which users need no grants
-		_, err = u.replica.Request(ctx, &command.AccessPut{
-			Subject: command.Subject{Name: f.User}, Revision: command.AnyRevision, Access: command.Access{Roles: []string{command.RoleAdmin}},
-		})
+	if err != nil {
+		return err
 	}
-	if err == nil && eff.Refusal != nil {
-		err = fmt.Errorf("user %s: %s", f.User, eff.Refusal.Description)
+	if eff.Refusal != nil {
+		return fmt.Errorf("user %s: %s", f.User, eff.Refusal.Description)
 	}
+	// The only refusal is that of feature level 1, at which users need no grants.
+	_, err = u.replica.Request(ctx, &command.AccessPut{
+		Subject: command.Subject{Name: f.User}, Revision: command.AnyRevision,
+		Access: command.Access{Roles: []string{command.RoleAdmin}},
+	})
 	return err
 }
 

@@ -20,6 +20,8 @@ func (m *Machine) Admit(v View, joiner Status, peer string) (replace command.Nod
 		return 0, ErrNoMajority
 	case m.own.State == Member && !m.Serves():
 		return 0, errors.New("it serves no clients itself")
+	case !m.list.mayGrow():
+		return 0, errors.New("it lists only itself; restart it with the longer list")
 	}
 	var old state.MemberInfo
 	for _, x := range v.Members {
@@ -31,7 +33,7 @@ func (m *Machine) Admit(v View, joiner Status, peer string) (replace command.Nod
 	listed := m.list.has(Item{Name: joiner.Name, Peer: peer}) || m.list.has(parseList(joiner.List).named(joiner.Name))
 	switch {
 	case old.Up || v.connected(old.ID):
-		return 0, fmt.Errorf("the member %s is still running, as node %d", old.Name, old.ID)
+		return 0, fmt.Errorf("the member %s is still running, as node %d at %s", old.Name, old.ID, old.Addresses.Peer)
 	case old.ID != 0 && old.Addresses.Peer != peer && !listed && !mutant.On(mutant.ListsNotCompared):
 		return 0, fmt.Errorf("its member %s is at %s, and its list does not have the address %s",
 			old.Name, old.Addresses.Peer, peer)

@@ -11,6 +11,8 @@
 //   - A node discards its data only if no listed member has that record. So no client was served, unless every member
 //     has lost its data since. Even then the data is only moved aside.
 //   - Of two members that reach each other and belong to different clusters, one stops serving (see rivals.go).
+//   - A majority of a cluster's voters does not stop for a smaller cluster, unless a forced recovery or a promotion has
+//     put that one in its place.
 package forming
 
 import (
@@ -50,9 +52,16 @@ type Status struct {
 	Cluster string `json:"cluster,omitempty"`
 	// Origin is the node that has started the timeline, or 0. It tells two promotions of one cluster apart.
 	Origin uint64 `json:"origin,omitempty"`
+	// Replaces has the IDs of the clusters that a forced recovery has replaced by this one, separated by commas, or is
+	// ReplacesNothing. It is empty if the node or its data is from a release that does not record that.
+	Replaces string `json:"replaces,omitempty"`
+	// Volume names the member whose data the node has, if the node's own name belongs to another member.
+	Volume string `json:"volume,omitempty"`
 	// Voters counts the voters of the node's cluster, and Listed those of them that are in its list.
 	Voters int `json:"voters,omitempty"`
 	Listed int `json:"listed,omitempty"`
+	// Nodes counts all members of the node's cluster. It is 0 if that is not known, and from v0.5.0.
+	Nodes int `json:"nodes,omitempty"`
 	// Live is set if the node follows a leader or is one, and Serving if it may also serve clients.
 	Live    bool `json:"live,omitempty"`
 	Serving bool `json:"serving,omitempty"`
@@ -62,11 +71,15 @@ type Status struct {
 	Halted bool `json:"halted,omitempty"`
 }
 
+// ReplacesNothing is the value of Status.Replaces on a node that has not started its cluster by a forced recovery.
+const ReplacesNothing = "none"
+
 // Answer is the result of asking one listed member. Problem is set if there is no Status.
 type Answer struct {
 	Status
 	Problem string
-	// Claim is the cluster ID, in hex, in the unverified certificate of a member that gives no Status, or empty.
+	// Claim is the cluster ID, in hex, in the unverified certificate of a member that gives no Status. It is empty if
+	// the member is only slow.
 	Claim string
 }
 
@@ -120,16 +133,19 @@ type Machine struct {
 	last   []Answer
 	rounds int // how many rounds in a row had the answers in last
 
-	callers  map[string]Status // the nodes that have asked since the last round, by address
-	winners  map[string]Winner // the rivals for which this node has halted, by address
-	compared bool              // the node has been live for a round as a Member, and has not halted since
+	callers   map[string]Status    // the nodes that have asked since the last round, by address
+	outsiders map[string]bool      // the unlisted nodes with data that have asked this empty node, by name
+	claimants map[string]*claimant // by listed address
+	winners   map[string]Winner    // the rivals for which this node has halted, by address
+	compared  bool                 // the node has been live for a round as a Member, and has not halted since
 }
 
 // New returns the machine of the node with that name, and keeps list. Only a node with data may be missing from it.
 func New(name string, list List) *Machine {
 	return &Machine{
 		list: list, self: list.named(name), own: Status{Name: name, List: list.String()},
-		callers: map[string]Status{}, winners: map[string]Winner{},
+		callers: map[string]Status{}, outsiders: map[string]bool{},
+		claimants: map[string]*claimant{}, winners: map[string]Winner{},
 	}
 }
 
@@ -139,6 +155,8 @@ func (m *Machine) Become(s State, instance string) {
 	m.own.Instance = instance
 	if s == Empty {
 		m.own.Cluster = ""
+	} else {
+		clear(m.outsiders)
 	}
 }
 
@@ -146,9 +164,11 @@ func (m *Machine) Become(s State, instance string) {
 func (m *Machine) State() State { return m.own.State }
 
 // SetCluster records the identity of the node's data. voters are the first voters of the timeline. A promotion keeps
-// the cluster's ID, so the timeline counts too: an empty node must not join the site that was given up.
-func (m *Machine) SetCluster(id [16]byte, timeline uint16, voters []uint64) {
+// the cluster's ID, so the timeline counts too: an empty node must not join the site that was given up. replaces is
+// the value of Status.Replaces.
+func (m *Machine) SetCluster(id [16]byte, timeline uint16, voters []uint64, replaces string) {
 	before := m.own.Cluster
+	m.own.Replaces = replaces
 	m.own.Cluster = fmt.Sprintf("%x", id)
 	if timeline > 0 {
 		m.own.Cluster += fmt.Sprint("/", timeline)
@@ -171,6 +191,8 @@ func (m *Machine) Status(v View) Status {
 	s.Serving = v.live && m.Serves()
 	s.Waiting = !m.compared
 	s.Halted = m.Halted()
+	s.Nodes = len(v.Members)
+	s.Volume = v.volumeOf(s.Name)
 	for _, id := range v.status.Configuration.Voters {
 		s.Voters++
 		peer := v.member(id).Addresses.Peer
@@ -271,9 +293,12 @@ func (m *Machine) stepEmpty(own Status) Decision {
 	missing := m.unless(own, func(a Answer) bool {
 		return a.State == Empty && a.List == own.List || a.Problem != "" && mutant.On(mutant.SilentIsEmpty)
 	})
+	outsiders := m.awaitOutsiders()
 	switch {
 	case missing != "":
 		return Decision{Reason: "no member offers a cluster to join, and not all are known to be empty: " + missing}
+	case outsiders != "":
+		return Decision{Reason: outsiders}
 	case m.self != m.list[0] || m.rounds < createRounds && !mutant.On(mutant.OneRoundOfAnswers):
 		return Decision{Reason: "all members are empty, and " + m.list[0].Name + " is about to create the cluster"}
 	}

@@ -26,6 +26,8 @@ type Winner struct {
 	Origin  uint64 `json:"origin,omitempty"`
 	// Unverified is set if Cluster is only an Answer's Claim.
 	Unverified bool `json:"unverified,omitempty"`
+	// Asked is set if an unverified member has shown that it lists this node.
+	Asked bool `json:"asked,omitempty"`
 }
 
 func (w Winner) is(s Status) bool {
@@ -52,7 +54,9 @@ func (m *Machine) Recall(h Halt) {
 		return
 	}
 	for peer, w := range h.Winners {
-		if h.List == m.own.List || m.list.has(Item{Name: w.Name, Peer: peer}) {
+		// v0.5.0 also halted for an unrelated cluster on the addresses of the other site.
+		unrelated := w.Unverified && !w.Asked && m.list.named(w.Name).Site != m.self.Site
+		if !unrelated && (h.List == m.own.List || m.list.has(Item{Name: w.Name, Peer: peer})) {
 			m.winners[peer] = w
 		}
 	}

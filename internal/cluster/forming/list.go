@@ -3,6 +3,8 @@ package forming
 import (
 	"slices"
 	"strings"
+
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
 // Item is one listed member. Site is empty at the main site.
@@ -44,8 +46,17 @@ func (l List) named(name string) Item {
 // has reports whether the list has x's name at x's address.
 func (l List) has(x Item) bool { return x.Peer != "" && l.named(x.Name).Peer == x.Peer }
 
+// partOf reports whether other has all items of the list.
+func (l List) partOf(other List) bool {
+	return !slices.ContainsFunc(l, func(x Item) bool { return !other.has(x) })
+}
+
 // admits reports whether a member with this list may admit the node with the given name and list. It must list that
 // node, unless the node's list extends its own: a cluster grows before its members restart with the longer list.
 func (l List) admits(name string, other List) bool {
-	return l.has(other.named(name)) || !slices.ContainsFunc(l, func(x Item) bool { return !other.has(x) })
+	return l.has(other.named(name)) || l.partOf(other) && l.mayGrow()
 }
+
+// mayGrow is false for a list of one. Its node would create a second cluster if it lost its volume while the others
+// are down.
+func (l List) mayGrow() bool { return len(l) != 1 || mutant.On(mutant.ListOfOneAdmits) }

@@ -1,6 +1,7 @@
 package forming
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -25,6 +26,13 @@ func TestOnlyTheWrongSideHalts(t *testing.T) {
 	survivor.Serving = false
 	survivor.Waiting = true
 	unrelated.List = "c=c:1"
+	// The statuses above do not say what they replace, as those of v0.5.0.
+	replacing := func(s Status, id string) Status {
+		s.Replaces = id
+		return s
+	}
+	backup, stopped := replacing(restored, ReplacesNothing), starting
+	stopped.Halted = true
 	for name, c := range map[string]struct {
 		a, b, c Status
 		halts   bool
@@ -40,6 +48,14 @@ func TestOnlyTheWrongSideHalts(t *testing.T) {
 		"starting beside a survivor":     {starting, starting, survivor, true},
 		"starting beside old nodes":      {survivor, starting, starting, false},
 		"a stray during an election":     {electing, electing, survivor, false},
+		"returning beside a backup":      {starting, starting, backup, false},
+		"a backup beside old nodes":      {backup, electing, electing, true},
+		"a backup beside halted nodes":   {backup, stopped, stopped, true},
+		"a backup beside a minority":     {backup, electing, Status{State: Empty, List: three}, false},
+		"a recovery of this cluster":     {starting, starting, replacing(restored, "w,x"), true},
+		"a recovery of another cluster":  {starting, starting, replacing(restored, "w"), false},
+		"a survivor beside halted nodes": {replacing(restored, "x"), stopped, stopped, false},
+		"a learner of the survivor":      {backup, replacing(restored, "x"), stopped, false},
 		"a promotion":                    {healthy, healthy, serving("x/1", 1, 1), true},
 	} {
 		m, answers := New("a", parseList(three)), []Answer{{Status: c.a}, {Status: c.b}, {Status: c.c}}
@@ -96,28 +112,80 @@ func TestLearnerIsReadyOnlyIfNoVoteIsDue(t *testing.T) {
 }
 
 func TestUnverifiedClusterHaltsOnlyOneThatIsNoLarger(t *testing.T) {
+	const sites = three + ",d=d:1@dr,e=e:1@dr,f=f:1@dr"
 	for _, c := range []struct {
 		list, clusters string // one letter for each member; 0 is an empty node
+		voters, claims int    // the voters of x, and those that the others claim in requests; 0 if they send none
 		halts          bool
 	}{
-		{three, "xyz", true},
-		{three, "xyy", true},
-		{three, "xxy", false},
-		{three, "x00", false},
-		{"a=a:1,b=b:1@dr", "xy", false},
-		{"a=a:1@dr,b=b:1", "xy", true},
+		{three, "xyz", 1, 1, true},
+		{three, "xyz", 1, 0, false},
+		{three, "xyy", 1, 3, true},
+		{three, "xyy", 1, 0, true},
+		{three, "xxy", 3, 99, false},
+		{three, "x00", 1, 1, false},
+		{"a=a:1,b=b:1@dr", "xy", 1, 1, false},
+		{"a=a:1@dr,b=b:1", "xy", 1, 1, true},
+		{sites, "xx0yyy", 3, 0, false},
+		{sites, "xx0yyy", 3, 3, false},
+		{sites, "xx0y00", 3, 99, false},
+		{sites, "x00yyy", 1, 0, false},
+		{sites, "x00yyy", 1, 3, true},
 	} {
 		m := New("a", parseList(c.list))
-		own := Status{Name: "a", State: Member, Cluster: "x", Live: true}
-		var answers, silence []Answer
-		for _, id := range c.clusters {
-			answers = append(answers, Answer{Problem: SecretsDiffer, Claim: strings.Trim(string(id), "0")})
-			silence = append(silence, Answer{Problem: "does not answer"})
+		own := Status{Name: "a", State: Member, Cluster: "x", Voters: c.voters, Live: true}
+		for range claimRounds {
+			var answers []Answer
+			for i, id := range strings.Split(c.clusters, "") {
+				id = strings.Trim(id, "0")
+				answers = append(answers, Answer{Problem: SecretsDiffer, Claim: id})
+				if c.claims > 0 {
+					m.Overheard(Status{Name: m.list[i].Name, List: c.list, Cluster: id, Voters: c.claims, Live: true})
+				}
+			}
+			m.Step(own, View{}, answers)
 		}
-		m.Step(own, View{}, answers)
-		m.Step(own, View{}, silence)
+		m.Step(own, View{}, slices.Repeat([]Answer{{Problem: "does not answer"}}, len(m.list)))
 		if m.Halted() != c.halts {
 			t.Errorf("%+v: halted is %v", c, m.Halted())
+		}
+	}
+}
+
+func TestHaltOfAnOlderReleaseForADrillEndsWithTheUpgrade(t *testing.T) {
+	const list = three + ",d=d:1@dr"
+	for _, c := range []struct {
+		winner Winner
+		halted bool
+	}{
+		{Winner{Name: "d", Unverified: true}, false},
+		{Winner{Name: "d", Unverified: true, Asked: true}, true},
+		{Winner{Name: "d"}, true},
+		{Winner{Name: "b", Unverified: true}, true},
+	} {
+		m := New("a", parseList(list))
+		m.SetCluster([16]byte{}, 0, nil, ReplacesNothing)
+		m.Recall(Halt{Cluster: m.own.Cluster, List: list, Winners: map[string]Winner{c.winner.Name + ":1": c.winner}})
+		if m.Halted() != c.halted {
+			t.Errorf("%+v: halted is %v", c, m.Halted())
+		}
+	}
+}
+
+func TestNodeThatListsOnlyItselfAdmitsNobody(t *testing.T) {
+	_, err := New("a", parseList("a=a:1")).Admit(View{live: true}, Status{Name: "b", List: three}, "b:1")
+	if err == nil || !strings.Contains(err.Error(), "longer list") {
+		t.Error(err)
+	}
+}
+
+func TestOnlyAnotherMembersNameRaisesAnAlarm(t *testing.T) {
+	v := View{live: true, status: replica.Status{Node: 1}, Members: []state.MemberInfo{
+		{ID: 1, Name: "a"}, {ID: 2, Name: "b"}, {ID: 3, Name: "c", Leaving: true},
+	}}
+	for name, want := range map[string]int{"a": 0, "b": 1, "c": 0, "renamed": 0, "": 0} {
+		if got := v.Alarms(name, nil); len(got) != want {
+			t.Errorf("%q: %v", name, got)
 		}
 	}
 }
@@ -130,7 +198,7 @@ func TestStoredHaltLastsUntilTheOperatorOverrulesIt(t *testing.T) {
 		halted   bool
 	}{{three, 0, true}, {"a=a:1,b=b:1,d=d:1", 0, true}, {"a=a:1", 0, false}, {three, 1, false}} {
 		m := New("a", parseList(c.list))
-		m.SetCluster([16]byte{}, c.timeline, nil)
+		m.SetCluster([16]byte{}, c.timeline, nil, ReplacesNothing)
 		m.Recall(stored)
 		if m.Halted() != c.halted {
 			t.Errorf("%+v: halted is %v", c, m.Halted())

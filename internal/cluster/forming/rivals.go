@@ -16,18 +16,6 @@ import (
 // SecretsDiffer is the refusal of a status request that does not prove the secret.
 const SecretsDiffer = "the cluster secrets differ"
 
-// maxCallers limits the statuses that Heard keeps for one round.
-const maxCallers = 32
-
-// Heard records the status that came with an authentic request, for the next Step. That is how a node learns of
-// members that it cannot dial, or that only a longer list has.
-func (m *Machine) Heard(caller Status) {
-	list := m.listOf(caller)
-	if x := list.named(caller.Name); x != m.self && list.has(m.self) && len(m.callers) < maxCallers {
-		m.callers[x.Peer] = caller
-	}
-}
-
 func (m *Machine) listOf(s Status) List {
 	if s.List == m.own.List {
 		return m.list
@@ -48,7 +36,7 @@ func (m *Machine) stepMember(own Status, others map[string]Status) Decision {
 		// Otherwise silence changes nothing: a restart of the right cluster must not open the wrong one.
 		maps.DeleteFunc(m.winners, func(peer string, _ Winner) bool { return others[peer].Name == "" })
 	}
-	var faults []string
+	faults := m.faults(own, others)
 	for peer, other := range others {
 		rival := other.State == Member && other.Cluster != "" && !sameCluster(own, other)
 		if rival {
@@ -60,15 +48,11 @@ func (m *Machine) stepMember(own Status, others map[string]Status) Decision {
 			delete(m.winners, peer)
 		}
 	}
-	faults = append(faults, m.compareClaims(own, others)...)
-	m.compared = (m.compared || own.Live) && !m.Halted()
+	claims, undecided := m.compareClaims(own, others)
+	faults = append(faults, claims...)
+	m.compared = (m.compared || own.Live && (allyServes || !undecided)) && !m.Halted()
 	if m.Halted() {
 		return Decision{Reason: m.HaltReason()}
-	}
-	for _, a := range m.last {
-		if strings.HasSuffix(a.Problem, SecretsDiffer) {
-			faults = append(faults, a.Name+" has another cluster secret")
-		}
 	}
 	slices.Sort(faults)
 	return Decision{Reason: strings.Join(faults, "; ")}
@@ -76,51 +60,100 @@ func (m *Machine) stepMember(own Status, others map[string]Status) Decision {
 
 // yields reports whether this node must halt for a rival. before is set if it has done so in the last round.
 func (m *Machine) yields(own, rival Status, before bool) bool {
-	answering := 0
-	for _, a := range m.last {
-		if sameCluster(a.Status, rival) {
-			answering++
-		}
-	}
-	majority := 2*answering > len(m.list)
+	surrounded := m.holdsSite(func(i int) bool { return sameCluster(m.last[i].Status, rival) })
 	switch {
 	case mutant.On(mutant.ClustersNotCompared):
 		return false
-	case !majority && !m.listOf(rival).has(m.self):
+	case !m.related(rival, surrounded):
 		return false // its machine has been given to an unrelated cluster
-	case rival.Halted && !own.Halted:
+	case rival.Halted && !own.Halted && !m.intrudes(own, rival):
 		return false
-	case before && !rival.Halted, supersedes(rival, own):
+	case before && !rival.Halted, m.supersedes(rival, own):
 		return true
-	case supersedes(own, rival):
+	case m.supersedes(own, rival):
 		return false
 	case !own.Live:
 		return before // it serves nobody now, and may not know its voters yet
 	case rival.Voters == 0:
-		return majority // it is starting, or runs v0.4.0
+		return surrounded // it is starting, or runs v0.4.0
 	}
-	return (rival.Live || majority || before) && outranks(rival, own)
+	return (rival.Live || surrounded || before) && outranks(rival, own)
+}
+
+// holdsSite reports whether ok holds for most of the positions in the list that are at this node's site.
+func (m *Machine) holdsSite(ok func(position int) bool) bool {
+	all, held := 0, 0
+	for i, x := range m.list {
+		if x.Site != m.self.Site {
+			continue
+		}
+		all++
+		if ok(i) {
+			held++
+		}
+	}
+	return 2*held > all
+}
+
+// related reports whether a rival's cluster is meant to have this node. One that does not list the node must have
+// most of its site, and a list that only lags behind the node's own.
+func (m *Machine) related(rival Status, surrounded bool) bool {
+	list := m.listOf(rival)
+	return list.has(m.self) || list.partOf(m.list) && (surrounded || mutant.On(mutant.UnrelatedRivalCounts))
 }
 
 // supersedes reports whether an operator has put a's cluster in the place of b's. A promotion always does that. A
-// restore or forced recovery does so only while b is out of service, so that it cannot stop a healthy cluster.
-func supersedes(a, b Status) bool {
+// forced recovery does so only while b is out of service, so that it cannot stop a healthy cluster. A restore never
+// does, because it says nothing about the nodes that still have data.
+func (m *Machine) supersedes(a, b Status) bool {
 	idA, timelineA := a.lineage()
 	idB, timelineB := b.lineage()
 	// A sole voter is about to serve, so old nodes that start together with it must not race it.
 	starting := !a.Halted && (a.Live || a.Voters == 1)
-	return timelineA > timelineB && (idA == idB || a.Serving && !b.Serving || starting && b.Waiting)
+	inTime := a.Serving && !b.Serving || starting && b.Waiting
+	return timelineA > timelineB && (idA == idB || inTime && m.replaces(a, idB))
+}
+
+// replaces reports whether a forced recovery has made s's cluster out of the one with that ID. Only the survivor knows
+// that, so it speaks for the nodes that have joined it. If it is from an older release, it may have replaced any.
+func (m *Machine) replaces(s Status, id string) bool {
+	if mutant.On(mutant.AnyTimelineReplaces) {
+		return true
+	}
+	says := func(x Status) bool {
+		return x.Replaces == "" || strings.Contains(x.Replaces, id) && !mutant.On(mutant.RecoveryReplacesNothing)
+	}
+	allySays := func(a Answer) bool { return sameCluster(a.Status, s) && says(a.Status) }
+	return says(s) || slices.ContainsFunc(m.last, allySays)
+}
+
+// intrudes reports whether a has a higher timeline than b, and has not replaced it. Nodes of v0.5.0 halt for such a
+// cluster, and serve again only after it has halted too.
+func (m *Machine) intrudes(a, b Status) bool {
+	idA, timelineA := a.lineage()
+	idB, timelineB := b.lineage()
+	return timelineA > timelineB && idA != idB && !m.replaces(a, idB) && !mutant.On(mutant.HaltedMajorityIgnored)
 }
 
 // outranks is a total order of rivals. Its last two keys only break ties.
 func outranks(a, b Status) bool {
-	if size := cmp.Or(cmp.Compare(a.Listed, b.Listed), cmp.Compare(a.Voters, b.Voters)); size != 0 {
+	size := cmp.Or(cmp.Compare(a.Listed, b.Listed), cmp.Compare(a.Voters, b.Voters), compareNodes(a, b))
+	if size != 0 {
 		return size > 0
 	}
 	if a.Serving != b.Serving {
 		return a.Serving
 	}
 	return cmp.Or(cmp.Compare(a.Cluster, b.Cluster), cmp.Compare(a.Origin, b.Origin)) < 0
+}
+
+// compareNodes orders two clusters by their members. With as many voters, the one that also has standbys is the one
+// that was meant to have both sites. Both sides must use the same order, so both must report the number.
+func compareNodes(a, b Status) int {
+	if a.Nodes == 0 || b.Nodes == 0 || mutant.On(mutant.StandbysBreakNoTie) {
+		return 0
+	}
+	return cmp.Compare(a.Nodes, b.Nodes)
 }
 
 func sameCluster(a, b Status) bool {

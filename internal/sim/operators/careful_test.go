@@ -3,6 +3,7 @@ package operators
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -15,8 +16,7 @@ func (w *world) careful() {
 	tasks := []func(){
 		w.replaceMachines, w.replaceMachines, w.addStray, w.copySettings, w.mountLate, w.resize, w.recoverCluster,
 	}
-	w.await("the cluster has formed", w.green)
-	w.kept = w.listed[0].volume.cluster
+	w.form()
 	for range 1 + w.rng.IntN(2) {
 		tasks[w.rng.IntN(len(tasks))]()
 		w.await("all nodes are ready", w.green)
@@ -80,7 +80,12 @@ func (w *world) restore(h *host, from *image, c cluster) {
 
 func (w *world) force(h *host) {
 	w.note(h, "is forced into a new cluster")
-	w.restore(h, h.process.copyState(), w.newCluster(h.volume.cluster.timeline+1, h.volume.node))
+	old := h.volume
+	w.restore(h, h.process.copyState(), w.newCluster(old.cluster.timeline+1, old.node))
+	h.volume.replaces = strings.TrimSuffix(old.cluster.hex()+","+old.replaces, ","+forming.ReplacesNothing)
+	if w.oneIn(4) {
+		h.volume.replaces = "" // v0.5.0 has done it
+	}
 }
 
 func (w *world) promote(h *host) {

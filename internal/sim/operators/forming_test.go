@@ -1,7 +1,6 @@
 package operators
 
 import (
-	"fmt"
 	"slices"
 	"strconv"
 	"time"
@@ -88,8 +87,9 @@ func (p *process) dial(x forming.Item) (other *process, failure forming.Answer) 
 		case h.secret != p.host.secret:
 			failure.Problem = "refuses: " + forming.SecretsDiffer
 			if v := h.process.opened; v != nil {
-				failure.Claim = fmt.Sprintf("%x", [16]byte{v.cluster.id})
+				failure.Claim = v.cluster.hex()
 			}
+			h.process.machine.Overheard(p.round.own)
 			return nil, failure
 		default:
 			return h.process, failure

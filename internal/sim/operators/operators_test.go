@@ -19,7 +19,10 @@ var (
 
 // randomOperator returns the operator of a seed.
 func randomOperator(seed uint64) func(*world) {
-	if seed%2 == 0 {
+	switch {
+	case seed%5 == 4:
+		return (*world).mistaken
+	case seed%2 == 0:
 		return (*world).careful
 	}
 	return (*world).careless
@@ -72,6 +75,8 @@ func TestThereIsOneClusterWhateverTheOperatorDoes(t *testing.T) {
 	for _, event := range []string{
 		"gives up its cluster", "notices another volume", "halts as a stray", "has copied settings", "grows", "shrinks",
 		"is promoted", "is restored", "is replaced", "installs a checkpoint",
+		"is restored beside a majority", "is restored on purpose", "is lent to a drill", "lists the main site in a drill",
+		"loses the volume from which a cluster grew", "gets another member's volume",
 	} {
 		if counts[event] == 0 && *seeds >= 300 {
 			t.Errorf("in no seed a node %s", event)

@@ -93,7 +93,7 @@ func (p *process) open(v *volume) {
 		Drop: func(replica.Offer) { p.offered = nil },
 	})
 	w.must(err)
-	p.machine.SetCluster(id, v.cluster.timeline, []uint64{uint64(v.cluster.origin)})
+	p.machine.SetCluster(id, v.cluster.timeline, []uint64{uint64(v.cluster.origin)}, v.replaces)
 	p.machine.Recall(v.halt)
 	p.become(v.marker)
 }

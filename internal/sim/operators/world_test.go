@@ -28,14 +28,18 @@ type cluster struct {
 	origin   command.NodeID
 }
 
+// hex returns the cluster's ID as nodes report it.
+func (c cluster) hex() string { return fmt.Sprintf("%x", [16]byte{c.id}) }
+
 // volume is a data directory that is not empty.
 type volume struct {
-	cluster cluster
-	node    command.NodeID
-	marker  forming.State
-	halt    forming.Halt
-	disk    *sim.Disk
-	removed bool // a member has told its node that it was removed
+	cluster  cluster
+	node     command.NodeID
+	marker   forming.State
+	halt     forming.Halt
+	replaces string // as in forming.Status
+	disk     *sim.Disk
+	removed  bool // a member has told its node that it was removed
 }
 
 // host is a machine with its settings. A supervisor restarts its process while it is enabled.
@@ -69,6 +73,7 @@ type world struct {
 	retain int64   // replica.Limits.RetainBytes
 
 	kept          cluster // the cluster that a careful operator expects
+	protected     []*host // hosts that must not halt
 	listsDiffered bool    // some host has had a wrong list
 
 	clusters  byte
@@ -116,7 +121,7 @@ func (w *world) addHost(name, peer, site string) *host {
 
 func (w *world) newVolume(c cluster, node command.NodeID, marker forming.State) *volume {
 	disk := sim.NewDisk(rand.New(rand.NewPCG(w.rng.Uint64(), 0)), sim.DiskOptions{})
-	return &volume{cluster: c, node: node, marker: marker, disk: disk}
+	return &volume{cluster: c, node: node, marker: marker, replaces: forming.ReplacesNothing, disk: disk}
 }
 
 func (w *world) newCluster(timeline uint16, origin command.NodeID) cluster {
@@ -152,6 +157,7 @@ func (w *world) step() {
 		}
 	}
 	w.checkOneCluster()
+	w.checkProtected()
 }
 
 // each calls f for the processes that run a replica.
