@@ -21,6 +21,9 @@
 // and checkers. Then no node ID may be used twice, only a removed node may exit as removed (K8), and the
 // membership must end up as requested (K10).
 //
+// Every proposal and read barrier has a deadline while its node is in a healthy majority (deadline.go). A run with a
+// [Stress] also has steady traffic, so that idleness cures no hang.
+//
 // The scripted scenarios replay specific interleavings, numbered like [1.1], without randomness. testdata holds
 // their transcripts, and testdata/README.md lists them.
 //

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"bytes"
 	"fmt"
 
 	"github.com/oncemq/oncemq/internal/client"
@@ -25,6 +26,7 @@ type message struct {
 	producer string // set only for ordered sends outside transactions
 	n        int    // its number in the producer's order
 	tx       *txn   // nil if it was sent outside a transaction
+	padding  int    // roughly how many bytes its body has besides the ID
 	sent     opResult
 	begun    bool // the send, or its transaction's commit, was requested, so the message may be delivered
 
@@ -111,12 +113,14 @@ func (w *checker) identified(who, queue string, payload []byte) *message {
 		w.fail("K2", "%s got something from %s that is no message: %x", who, queue, payload)
 		return nil
 	}
-	v := string(bodyOf(s.Body))
-	m := w.history.messages[v]
+	body := bodyOf(s.Body)
+	v, _, _ := bytes.Cut(body, []byte(" "))
+	m := w.history.messages[string(v)]
 	if m == nil {
 		w.fail("K2", "%s got %q from %s, which nobody sent", who, v, queue)
 		return nil
 	}
+	w.checkPadding(who, m, body)
 	m = m.asIn(queue)
 	w.inTime(who, m)
 	switch {

@@ -26,6 +26,8 @@ type link struct {
 	refused bool             // that call reported a refused connection
 	dialing bool
 	lasting bool // unblock has no effect
+
+	refusesUntil time.Duration // until then, dials are refused although the peer is running
 }
 
 // send queues a frame. It returns false if the link is down.
@@ -219,8 +221,10 @@ func (l *link) dial(pause time.Duration) {
 		l.dialing = false
 		back := l.w.link(l.to, l.from)
 		cut := l.blocked || back.blocked
+		refusing := l.w.now < l.refusesUntil && !l.w.healed
+		seemsGone := !l.to.up && !l.to.poweredOff || l.to.up && refusing && !back.up
 		switch {
-		case l.to.up && !cut && !l.to.paused:
+		case l.to.up && !cut && !l.to.paused && !refusing:
 			if l.refusedAsRemoved() {
 				return
 			}
@@ -229,11 +233,11 @@ func (l *link) dial(pause time.Duration) {
 			l.from.step.PeerUp(uint64(l.to.id))
 			l.from.kick()
 			return
-		case !l.to.up && !cut && !l.to.poweredOff && !l.refused:
+		case seemsGone && !cut && !l.refused:
 			l.gone, l.refused = true, true
 			l.from.step.PeerGone(uint64(l.to.id), true)
 			l.from.kick()
-		case (cut || l.to.poweredOff || l.to.paused) && !l.gone:
+		case (cut || l.to.poweredOff || l.to.paused || refusing) && !l.gone:
 			l.gone = true
 			l.from.step.PeerGone(uint64(l.to.id), false)
 			l.from.kick()

@@ -27,6 +27,7 @@ type node struct {
 	queue       []func() // work that waits for the end of a pause
 
 	step       *replica.Stepper
+	timed      *timedReplica // step, as the gateway uses it
 	gateway    *gateway.Node
 	amqp       protocol.Protocol
 	epoch      command.Epoch
@@ -110,7 +111,9 @@ func (n *node) start() {
 		return
 	}
 	n.w.logf("n%d starts, life %d", n.id, n.incarnation)
-	n.gateway = gateway.NewNode(gateway.Config{Dev: true, TxIdle: n.w.knobs.txIdle, Slow: n.step.Slow}, n.step)
+	n.step.SetFirstLevel(n.w.knobs.firstLevel)
+	n.timed = &timedReplica{Stepper: n.step, n: n}
+	n.gateway = gateway.NewNode(gateway.Config{Dev: true, TxIdle: n.w.knobs.txIdle, Slow: n.step.Slow}, n.timed)
 	n.amqp = frontend.New(frontend.Config{ContainerID: "node", Version: "sim", IdleTimeout: n.w.knobs.idle})
 	n.eachLink(func(l *link, outgoing bool) {
 		if outgoing {
@@ -209,6 +212,7 @@ func (n *node) raft() {
 	}
 	wake := n.step.Raft(n.mono(), n.wall())
 	n.watch()
+	n.timed.checkDeadline()
 	n.plan()
 	n.fetch()
 	n.wake.set(n.w.kernel, n.simulatedTime(wake))

@@ -54,10 +54,12 @@ func (w *workload) startOptionalClients(maxClients int, any func() string) {
 	if w.knobs.features {
 		w.startFeatures(maxClients)
 	}
-	if w.cfg.Nodes == 0 && w.cfg.Seed/4%16 == 0 && maxClients >= 1 {
+	if w.hasMoveOperator() && maxClients >= 1 {
 		w.startMoveOperator()
 	}
 	if w.knobs.hostile && maxClients >= 1 {
 		w.jobs = append(w.jobs, w.newHostile("hostile0", "hostile-queue", 8))
 	}
 }
+
+func (w *workload) hasMoveOperator() bool { return w.cfg.Nodes == 0 && w.cfg.Seed/4%16 == 0 }

@@ -76,6 +76,8 @@ type producer struct {
 	n     int
 	open  int
 	left  int // messages still to send
+
+	padding int // for its next messages
 }
 
 func (w *workload) newProducer(name, queue string, messages int) *producer {
@@ -107,6 +109,7 @@ func (p *producer) send() {
 	m := p.w.checker.newMessage(p.queue)
 	m.producer = p.a.name
 	m.n = p.n
+	m.padding = p.padding
 	m.begun = true
 	x := p.snd.Send(m.payload())
 	p.open++

@@ -26,6 +26,8 @@ type Config struct {
 	Standby bool
 	// Vendors adds clients that speak the protocols of other brokers.
 	Vendors bool
+	// Stress adds steady traffic and a situation that random faults seldom produce. Nodes must be 0.
+	Stress Stress
 	// Skip leaves out the faults with these numbers, counted in the order of planning. The shrinker sets it.
 	Skip map[int]bool
 	// Jobs limits the number of clients, unless it is 0. The shrinker sets it.
@@ -81,6 +83,7 @@ func Run(cfg Config) (r *Result) {
 		}
 	}()
 	w.knobs = w.turnKnobs()
+	w.turnStressKnobs()
 	if cfg.Retain > 0 {
 		w.knobs.limits.RetainBytes = cfg.Retain
 		w.knobs.limits.LogFlushBytes = cfg.Retain
@@ -93,6 +96,7 @@ func Run(cfg Config) (r *Result) {
 	w.injector.planDrill()
 	w.injector.planBallast()
 	w.injector.planDoubleFaults()
+	w.startStress()
 	w.cluster.runUntil(w.knobs.length, nil)
 	w.heal()
 	w.workOn()
@@ -238,6 +242,8 @@ type knobs struct {
 	repeats                bool // there is a queue whose messages have duplicate IDs
 	prepares               bool // there is a transaction manager
 	features               bool // the run tests policies, pausing, wildcards, temporary queues and grants
+
+	firstLevel uint32 // the feature level at which the cluster starts, or 0 for the highest
 }
 
 func (w *simulation) turnKnobs() knobs {

@@ -94,7 +94,7 @@ func (m *message) encode(properties *msgcodec.Properties) (b []byte) {
 	case m.color != "":
 		b = msgcodec.AppendApplicationProperties(b, msgcodec.Map{{Key: "color", Value: m.color}})
 	}
-	return msgcodec.AppendData(b, []byte(m.id))
+	return msgcodec.AppendData(b, m.body())
 }
 
 // selectorOf returns a selector for a color, or "" for all colors.

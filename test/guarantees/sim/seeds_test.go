@@ -33,6 +33,8 @@ var (
 	liveness = flag.Bool("liveness", false, "whether every world runs in liveness mode")
 
 	vendors = flag.Bool("vendors", false, "whether every world has clients of other brokers' protocols")
+
+	stress = flag.Int("stress", 0, "the number of the sim.Stress that every world has; 0: the seed decides")
 )
 
 // firstFiveSeed is the first seed that may have five voters. The budgets for finding mutants are measured on
@@ -40,13 +42,17 @@ var (
 const firstFiveSeed = 1000
 
 // configOf returns the configuration of a seed. Every fourth runs in liveness mode, every seventh has five
-// voters, and every third has clients of other protocols. Seven and three share no factor with the periods that
-// select the other kinds of run, so all combinations occur.
+// voters, every third has clients of other protocols, and every thirteenth has a stress. These periods share no
+// factor with those that select the other kinds of run, so all combinations occur.
 func configOf(seed uint64) sim.Config {
 	cfg := sim.Config{Seed: seed, Liveness: *liveness || seed%4 == 0, Jobs: *jobs, Judge: judge}
 	cfg.Five = *five || seed >= firstFiveSeed && seed%7 == 3
 	cfg.Standby = *standby || !cfg.Five && seed >= firstFiveSeed && seed%11 == 5
 	cfg.Vendors = *vendors || seed >= firstFiveSeed && seed%3 == 1
+	cfg.Stress = sim.Stress(*stress)
+	if cfg.Stress == 0 && seed%13 == 6 {
+		cfg.Stress = sim.Stress(1 + seed/13%sim.Stresses)
+	}
 	for _, f := range strings.Split(*skip, ",") {
 		if n, err := strconv.Atoi(f); err == nil {
 			if cfg.Skip == nil {
@@ -170,6 +176,7 @@ func TestSeedsThatOnceFailedPass(t *testing.T) {
 		configs = append(configs, cfg)
 	}
 	for _, cfg := range configs {
+		cfg.Stress = 0 // none of these had one
 		for _, v := range sim.Run(cfg).Violations {
 			t.Errorf("seed %d: %s", cfg.Seed, v)
 		}
@@ -237,5 +244,9 @@ var mustHappen = []string{
 	"last value replaced", "redelivery after a back-off", "queue paused", "topic: delivery by a wildcard",
 	"reply in a temporary queue", "reply lost with its temporary queue", "reply to a deleted temporary queue",
 	"send with a grant", "send without a grant",
+	"same leader elected again", "record lost in a busy cluster", "living node refuses dials",
+	"learner is refused by its leader", "leader forgets the end of a change", "commit index learned",
+	"request beside a waiting large body", "connection closed among large sends", "large body delivered",
+	"feature level raised",
 	"lasting: link", "lasting: death", "lasting: frozen node", "lasting: full disk", "lasting: slow or hanging disk",
 }
