@@ -36,8 +36,8 @@
 // goroutines (drive.go). A [Stepper] lets its caller run them, so that the simulator can run a whole cluster on
 // one goroutine.
 //
-// The parts of the Raft step share one view of the node (view.go). The leader's state is a value that each election
-// creates (leader.go).
+// The parts of the Raft step share one view of the node (view.go), which follows Raft's state (role.go). The leader's
+// state is a value that each election creates (leader.go).
 //
 // The other files add rules to these steps:
 //
