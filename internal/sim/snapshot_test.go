@@ -12,6 +12,7 @@ func TestGuaranteesHoldWhenNodesNeedCheckpoints(t *testing.T) {
 	run := func(seed uint64) *Result {
 		return Run(Config{Seed: seed, Nodes: 3, Retain: 600, Liveness: seed%3 == 0})
 	}
-	runSeeds(t, firstSeeds(*snapshots), run,
+	seeds := append([]uint64{70, 78}, firstSeeds(*snapshots)...) // few runs besides these two lose a checkpoint
+	runSeeds(t, seeds, run,
 		"checkpoint", "checkpoint installed", "crash before a checkpoint was installed", "checkpoint gone")
 }

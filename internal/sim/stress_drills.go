@@ -150,7 +150,9 @@ func (d *stressDrills) refuseLearner() {
 // send then gets between those two. The client's next connection must wait for all of them.
 func (d *stressDrills) closeAmongLargeSends() {
 	n := d.cluster.anyNode()
-	first, closing, last := d.traffic.addSender(n), d.traffic.addSender(n), d.traffic.addSender(n)
+	first := d.traffic.addSender(n)
+	closing := d.traffic.addSender(n)
+	last := d.traffic.addSender(n)
 	steps := []func(){
 		func() {
 			d.hangDisk(n, time.Second)

@@ -13,7 +13,7 @@ func TestVendorClients(t *testing.T) {
 		}
 		return r
 	}
-	runSeeds(t, firstSeeds(7), run,
+	runSeeds(t, firstSeeds(24), run,
 		"Open MQ: commit", "Open MQ: a request waits out a reconnect", "core: commit", "core: a late answer",
 		"core: a packet waits out a failover", "STOMP: commit", "STOMP: an outcome is asked for after a failover",
 		"OpenWire: commit", "OpenWire: an early answer", "OpenWire: a rollback that the token makes true",
