@@ -80,11 +80,10 @@ func checkDirectory(ctx context.Context, cfg *config.Serve, logger *slog.Logger)
 }
 
 func checkPeerCertificate(pki certs.Directory, id certs.Identity, logger *slog.Logger) error {
-	_, expires, err := pki.Renew(id, time.Time{}) // at the zero time nothing is due, so this only reads
-	if _, noCA := pki.CA(); err == nil && noCA == nil && expires.Before(time.Now()) {
+	if pki.AwaitsRenewal(time.Now()) {
 		return nil // a start renews it
 	}
-	_, err = certs.NewPeers(pki, id, logger)
+	_, err := certs.NewPeers(pki, id, logger)
 	return err
 }
 

@@ -70,11 +70,17 @@ func (l *peerTLS) keepRenewed(ctx context.Context) {
 		return
 	}
 	tick := time.NewTicker(renewEvery)
+	lapsed := time.NewTicker(time.Minute) // the correction of a wrong clock can end the validity at any time
+	defer lapsed.Stop()
 	defer tick.Stop()
 	for {
 		select {
 		case <-tick.C:
 			l.renew()
+		case <-lapsed.C:
+			if l.pki.AwaitsRenewal(time.Now()) {
+				l.renew()
+			}
 		case <-ctx.Done():
 			return
 		}

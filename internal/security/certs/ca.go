@@ -17,12 +17,19 @@ import (
 )
 
 const (
-	// caValidity is how long a cluster's built-in CA is valid, and nodeValidity how long a node's certificate
-	// is. A node renews its certificate after half of that time.
-	caValidity   = 30 * 365 * 24 * time.Hour
+	// nodeValidity is how long after its signing a node's certificate expires. A node renews its certificate after half
+	// of that time.
 	nodeValidity = 365 * 24 * time.Hour
-	// skew is how far a certificate is backdated, because other nodes' clocks may be slow.
-	skew = 24 * time.Hour
+	// proofValidity is the same for a certificate that only proves possession of a key.
+	proofValidity = 24 * time.Hour
+)
+
+// Every certificate that this package signs is valid from sinceAlways, and the built-in CA until forever (RFC 5280,
+// section 4.1.2.5). Times from the signer's clock would outlast the correction of that clock, and would be refused by
+// a node whose clock is behind.
+var (
+	sinceAlways = time.Unix(0, 0)
+	forever     = time.Date(9999, time.December, 31, 23, 59, 59, 0, time.UTC)
 )
 
 // CA is a cluster's built-in certificate authority, which signs the certificates of its nodes. Every member has
@@ -33,14 +40,14 @@ type CA struct {
 }
 
 // NewCA creates the CA of a new cluster.
-func NewCA(cluster [16]byte, now time.Time) (*CA, error) {
+func NewCA(cluster [16]byte) (*CA, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, err
 	}
 	cert := &x509.Certificate{
 		SerialNumber: serial(), Subject: pkix.Name{CommonName: "OncemQ cluster " + hex.EncodeToString(cluster[:])},
-		NotBefore: now.Add(-skew), NotAfter: now.Add(caValidity),
+		NotBefore: sinceAlways, NotAfter: forever,
 		IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign,
 	}
 	der, err := x509.CreateCertificate(rand.Reader, cert, cert, &key.PublicKey, key)
@@ -106,7 +113,7 @@ func (a *CA) Sign(public crypto.PublicKey, id Identity, now time.Time) ([]byte, 
 	}
 	cert := &x509.Certificate{
 		SerialNumber: serial(), Subject: pkix.Name{CommonName: fmt.Sprintf("OncemQ node %d", id.Node)},
-		NotBefore: now.Add(-skew), NotAfter: now.Add(nodeValidity), URIs: []*url.URL{id.uri()},
+		NotBefore: sinceAlways, NotAfter: now.Add(nodeValidity), URIs: []*url.URL{id.uri()},
 		KeyUsage:              x509.KeyUsageDigitalSignature,
 		BasicConstraintsValid: true,
 		ExtKeyUsage:           []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
@@ -138,7 +145,8 @@ func PublicFingerprint(key *ecdsa.PublicKey) [32]byte {
 // selfSigned returns a certificate that only proves possession of key.
 func selfSigned(key *ecdsa.PrivateKey, now time.Time) (tls.Certificate, error) {
 	cert := &x509.Certificate{
-		SerialNumber: serial(), Subject: pkix.Name{CommonName: "OncemQ node that joins"}, NotBefore: now.Add(-skew), NotAfter: now.Add(skew),
+		SerialNumber: serial(), Subject: pkix.Name{CommonName: "OncemQ node that joins"},
+		NotBefore: sinceAlways, NotAfter: now.Add(proofValidity),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	}
 	der, err := x509.CreateCertificate(rand.Reader, cert, cert, &key.PublicKey, key)

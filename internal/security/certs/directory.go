@@ -52,7 +52,7 @@ func (d Directory) Bootstrap(id Identity, now time.Time) error {
 	}
 	a, err := d.CA()
 	if errors.Is(err, ErrNoCAKey) {
-		a, err = NewCA(id.Cluster, now)
+		a, err = NewCA(id.Cluster)
 	}
 	if err != nil {
 		return err
@@ -161,35 +161,6 @@ func (d Directory) Validate(ca, caKey, cert []byte, id Identity) error {
 		return fmt.Errorf("%w: the certificate is for %s instead of %s, or for another key", ErrFiles, got, id)
 	}
 	return nil
-}
-
-// Renew issues a new certificate for this node if the current one is past half of its validity and was signed
-// by the built-in CA. It returns the expiry time of the certificate that is then in place.
-func (d Directory) Renew(id Identity, now time.Time) (renewed bool, expires time.Time, err error) {
-	pair, err := keyPair(d.path(nodeCertName), d.path(nodeKeyName))
-	if err != nil {
-		return false, time.Time{}, err
-	}
-	expires = expiry(&pair)
-	a, err := d.CA()
-	if errors.Is(err, ErrNoCAKey) {
-		return false, expires, nil
-	}
-	if err != nil {
-		return false, expires, err
-	}
-	leaf, err := x509.ParseCertificate(pair.Certificate[0])
-	if err != nil {
-		return false, expires, err
-	}
-	if leaf.CheckSignatureFrom(a.cert) != nil || now.Before(leaf.NotBefore.Add(leaf.NotAfter.Sub(leaf.NotBefore)/2)) {
-		return false, expires, nil // signed by another CA, or still new enough
-	}
-	der, err := a.Sign(leaf.PublicKey, id, now)
-	if err != nil {
-		return false, expires, err
-	}
-	return true, now.Add(nodeValidity), d.write(nodeCertName, certType, der)
 }
 
 // keys loads the certificate of node id, and the CAs that it trusts.

@@ -71,7 +71,7 @@ func hostTemplate(name string, hosts []string, now time.Time) *x509.Certificate 
 	names, addresses := splitHosts(hosts)
 	return &x509.Certificate{
 		SerialNumber: serial(), Subject: pkix.Name{CommonName: name}, DNSNames: names, IPAddresses: addresses,
-		NotBefore: now.Add(-skew), NotAfter: now.AddDate(10, 0, 0), BasicConstraintsValid: true,
+		NotBefore: sinceAlways, NotAfter: now.AddDate(10, 0, 0), BasicConstraintsValid: true,
 		KeyUsage: x509.KeyUsageDigitalSignature,
 	}
 }
