@@ -2,8 +2,12 @@ package command
 
 import "fmt"
 
-// entryVersion is the first byte of every entry. Any other value stops the node.
-const entryVersion = 1
+const (
+	// entryVersion is the first byte of every entry, apart from unconfirmedBit. Any other value stops the node.
+	entryVersion = 1
+	// unconfirmedBit encodes EntryHeader.Unconfirmed.
+	unconfirmedBit = 0x80
+)
 
 // Record is the unit in which a gateway node sends commands to the leader, and in which an entry stores them. A
 // node numbers its records without gaps within each epoch, so that the state can apply each exactly once and in
@@ -42,11 +46,18 @@ type EntryHeader struct {
 	// Sets is the number of SetTime commands that the leader had applied. The state ignores Wall if it has
 	// applied more by now.
 	Sets uint64
+	// Unconfirmed is set if Wall may be far from the true time. The state then measures the time since the previous
+	// entry, and until the next one, in Uptime. It needs the feature UnconfirmedTimes.
+	Unconfirmed bool
 }
 
 // AppendEntry appends the start of an entry to dst. The caller then adds records with AppendRecord.
 func AppendEntry(dst []byte, h EntryHeader) []byte {
-	dst = append(dst, entryVersion)
+	first := byte(entryVersion)
+	if h.Unconfirmed {
+		first |= unconfirmedBit
+	}
+	dst = append(dst, first)
 	dst = appendInt(dst, h.Wall)
 	dst = appendInt(dst, h.Uptime)
 	return appendUint(dst, h.Sets)
@@ -56,11 +67,13 @@ func AppendEntry(dst []byte, h EntryHeader) []byte {
 // none are left.
 func DecodeEntry(src []byte) (h EntryHeader, records []byte, err error) {
 	r := newReader(src)
-	if v := r.Byte(); r.Err() == nil && v != entryVersion {
+	first := r.Byte()
+	if v := first &^ unconfirmedBit; r.Err() == nil && v != entryVersion {
 		return h, nil, fmt.Errorf("%w: %w: the entry has format %d, and this binary knows format %d: "+
 			"run the version of oncemq that wrote it",
 			ErrEncoding, ErrNewer, v, entryVersion)
 	}
+	h.Unconfirmed = first&unconfirmedBit != 0
 	h.Wall = r.Int()
 	h.Uptime = r.Int()
 	h.Sets = r.Uint()

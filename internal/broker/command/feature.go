@@ -227,4 +227,9 @@ const (
 	HealthReports Feature = Level5
 	// Witnesses lets a follower among five voters commit early, with the report of another follower.
 	Witnesses Feature = Level5
+
+	// UnconfirmedTimes lets an entry say that its wall-clock time may be wrong. Durations then follow the uptime.
+	UnconfirmedTimes Feature = Level6
+	// SweepKeepsLaterBackOffs keeps a change of policy from shortening a back-off that began after it.
+	SweepKeepsLaterBackOffs Feature = Level6
 )

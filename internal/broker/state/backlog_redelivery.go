@@ -1,6 +1,9 @@
 package state
 
-import "github.com/oncemq/oncemq/internal/broker/command"
+import (
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
+)
 
 // After a failed delivery attempt, a policy can make the message wait before it is delivered again. That wait is
 // the back-off. di is the slab index of a delivery, which is a message's state in one subscription.
@@ -70,7 +73,13 @@ func (bl *backlog) shortenBackoff(s *subscription, di uint32, since int64) {
 	if t := bl.store.backoffs[di]; t != 0 {
 		until = bl.store.timers.At(t).at
 	}
-	if at := since - bl.backoffDelay(s, d); bl.cluster.wall.sooner(at, until) {
+	delay := bl.backoffDelay(s, d)
+	// A back-off that began after the change ends at most one delay from now, and must keep its length.
+	mayBeLater := !bl.cluster.wall.sooner(bl.cluster.wall.after(delay), until)
+	if mayBeLater && bl.cluster.has(command.SweepKeepsLaterBackOffs) && !mutant.On(mutant.SweepShortensBackOff) {
+		return
+	}
+	if at := since - delay; bl.cluster.wall.sooner(at, until) {
 		// since is negated, so subtracting the delay has made it later.
 		bl.store.backOffUntil(s, di, at)
 	}

@@ -13,17 +13,19 @@ import (
 // wallClock is the wall-clock time according to the log. The leader puts its time in each entry, and the clock
 // moves backwards only by SetTime.
 //
-// It also provides steady time, which advances with the wall clock but does not jump when that is set.
+// It also provides steady time, which advances with the wall clock but does not jump when that is set. Around an
+// entry whose time is unconfirmed, it advances with the uptime instead.
 type wallClock struct {
 	now int64 // ms since 1970
 	// sets counts the SetTime commands. Each entry carries the leader's count. If that differs, the leader had
 	// not yet applied the latest SetTime, and the entry's time is ignored because it would bring the old time
 	// back.
 	sets uint64
-	// shift is the total by which SetTime commands have turned the clock back, so now + shift is the steady
-	// time. Retention periods use steady time, so that a record kept for a day lasts a day however the clock is
-	// set in the meantime.
+	// shift is the steady time minus now. Retention periods use steady time, so that a record kept for a day lasts a
+	// day however the clock is set in the meantime.
 	shift int64
+	// unconfirmed is the flag of the last entry whose time counted. A key exists while it is set.
+	unconfirmed, unconfirmedStored bool
 
 	last  TimeSet
 	dirty bool // last must be written
@@ -38,11 +40,18 @@ type TimeSet struct {
 	By       string         // who asked for it
 }
 
-// advance moves the clock forward to an entry's time.
-func (t *wallClock) advance(h command.EntryHeader) {
-	if h.Sets == t.sets {
-		t.now = max(t.now, h.Wall)
+// advance moves the clock forward to an entry's time. elapsed is the uptime since the previous entry, in ms.
+func (t *wallClock) advance(h command.EntryHeader, elapsed int64) {
+	held := t.now == t.last.To && h.Wall <= t.now // an operator has set the time ahead, and it waits for the clocks
+	if h.Sets != t.sets || held {
+		return
 	}
+	step := max(0, h.Wall-t.now)
+	t.now += step
+	if t.unconfirmed || h.Unconfirmed {
+		t.shift += elapsed - step // the step may be a clock's error, or its correction
+	}
+	t.unconfirmed = h.Unconfirmed
 }
 
 // steady returns the steady time in ms.
@@ -88,7 +97,8 @@ func (v *View) TimeSet() TimeSet { return v.cluster.wall.last }
 // Clocks returns the header from which the next leader must continue: the lowest times that it may put in an
 // entry, and the number of SetTime commands so far.
 func (v *View) Clocks() command.EntryHeader {
-	return command.EntryHeader{Wall: v.cluster.wall.now, Uptime: v.cluster.uptime, Sets: v.cluster.wall.sets}
+	t := &v.cluster.wall
+	return command.EntryHeader{Wall: t.now, Uptime: v.cluster.uptime, Sets: t.sets, Unconfirmed: t.unconfirmed}
 }
 
 func (cl *clusterState) checkSetTime(c *command.SetTime, p *plan) checkResult {
@@ -114,6 +124,16 @@ func (cl *clusterState) flushTimeSet() {
 	cl.writer.put(cl.writer.key(keys.TimeSet), cl.writer.valueBuf)
 }
 
+func (cl *clusterState) flushUnconfirmed() {
+	t := &cl.wall
+	if t.unconfirmed == t.unconfirmedStored {
+		return
+	}
+	marker := persistence{stored: t.unconfirmedStored, gone: !t.unconfirmed}
+	cl.writer.write(&marker, cl.writer.key(keys.UnconfirmedTime), func(dst []byte) []byte { return dst })
+	t.unconfirmedStored = t.unconfirmed
+}
+
 func (m *loader) timeSet(v *varint.Reader) {
 	m.cluster.wall.last = TimeSet{
 		Index: v.Uint(), From: v.Int(), To: v.Int(), Node: command.NodeID(v.Uint()), By: v.Text(),
@@ -122,7 +142,7 @@ func (m *loader) timeSet(v *varint.Reader) {
 
 // advance moves both clocks to the times of an entry.
 func (cl *clusterState) advance(h command.EntryHeader) {
-	cl.wall.advance(h)
+	cl.wall.advance(h, max(0, h.Uptime-cl.uptime))
 	cl.uptime = max(cl.uptime, h.Uptime)
 }
 

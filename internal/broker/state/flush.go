@@ -14,6 +14,7 @@ func (m *Machine) flush() {
 	m.writer.flushDeletions()
 	m.cluster.flushLevel()
 	m.cluster.flushTimeSet()
+	m.cluster.flushUnconfirmed()
 	m.cluster.flushSkips()
 	m.members.flushNodes()
 	m.clients.flushConns()

@@ -84,6 +84,10 @@ func (v *View) Jobs() int {
 	return len(v.links.returning) + len(v.addresses.cleanups) + len(v.jobs.sweeps)
 }
 
+// LimitSteps lowers the work that one entry may do, so that a simulation with few messages has jobs that span many
+// entries. Every replica must get the same limit before it applies an entry.
+func (m *Machine) LimitSteps(steps int) { m.entry.maxSteps, m.entry.minSteps = steps, steps }
+
 // Digest returns the running hash of all changes up to the last applied entry. It is equal on all nodes at the
 // same index.
 func (v *View) Digest() uint64 { return v.writer.digest }

@@ -1,9 +1,11 @@
 package state
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
@@ -83,4 +85,63 @@ func TestSetTimeAndMessages(t *testing.T) {
 	want(2, 1)
 	b.tick(1)
 	want(2, 0)
+}
+
+// unconfirmed applies an empty entry whose time is unconfirmed.
+func (b *testBroker) unconfirmed() {
+	b.Helper()
+	b.apply(command.AppendEntry(nil, command.EntryHeader{
+		Wall: b.wall, Uptime: b.uptime, Sets: b.m.Clocks().Sets, Unconfirmed: true,
+	}))
+}
+
+func TestDurationsFollowTheUptimeAroundAnUnconfirmedTime(t *testing.T) {
+	b := newBroker(t)
+	p := b.connect(1, "p")
+	b.do(1, &command.QueueCreate{Name: "q"})
+	p.send("q", string(withTTL(section(0x77, text8("x")...), 4, 1000)))
+	b.wall += hour // a step into an unconfirmed time
+	b.uptime += 300
+	b.unconfirmed()
+	b.uptime += 300 // the wall clock stands still
+	b.unconfirmed()
+	b.wall += hour // a step out of it
+	b.tick(399)
+	b.wantDepth("q", 1, 0)
+	b.wantNoKeys(keys.UnconfirmedTime)
+	b.wall++ // confirmed time counts without uptime
+	b.tick(0)
+	b.wantDepth("q", 0, 0)
+}
+
+func TestTimeThatAnOperatorHasSetAheadStandsStill(t *testing.T) {
+	b := newBroker(t)
+	b.do(1, &command.SetTime{Wall: b.wall + hour})
+	before := b.m.SteadyTime()
+	b.uptime += 5000
+	b.unconfirmed()
+	if moved := b.m.SteadyTime() - before; moved != 0 {
+		t.Errorf("the steady time has moved by %d ms", moved)
+	}
+}
+
+func TestPolicyChangeDoesNotShortenALaterBackOff(t *testing.T) {
+	for level, wait := range map[uint32]int64{command.Level5: 100, command.Level6: 400} {
+		b := newBrokerAt(t, level)
+		b.policy("q", number(command.RedeliveryDelay, 400))
+		p := b.connect(1, "p")
+		p.receiver(1, "q", 0)
+		p.send("q", slices.Repeat([]string{note("x")}, 50)...)
+		b.m.LimitSteps(4)
+		b.policy("q", number(command.RedeliveryDelay, 400), number(command.MaxTTL, hour))
+		b.wall += 300
+		p.settleNext(1, failedAttempt)
+		if b.m.Jobs() == 0 {
+			t.Fatal("the sweep has ended before the failure")
+		}
+		b.tick(0)
+		if got := b.m.Next().Wall - b.wall; got != wait {
+			t.Errorf("level %d: the back-off lasts %d ms, want %d", level, got, wait)
+		}
+	}
 }

@@ -27,6 +27,7 @@ const (
 	Policy          = 0x0c // pattern
 	Access          = 0x0d // role(1) name
 	SendClock       = 0x0e // name
+	UnconfirmedTime = 0x0f
 	Conn            = 0x10 // conn(8)
 	Session         = 0x11 // session(16)
 	Progress        = 0x12 // session(16)

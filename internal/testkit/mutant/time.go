@@ -1,0 +1,15 @@
+package mutant
+
+// Mutants of the cluster's time.
+var (
+	// OwnClockFirst lets a new leader stamp its own clock until it has heard those of a majority.
+	OwnClockFirst = define("own-clock-before-a-majority", "C22", bySim)
+	// SlowClockLeads lets a leader whose clock is behind stamp that clock, so that the cluster's time stands still.
+	SlowClockLeads = define("slow-clock-stops-time", "C22", bySim)
+	// GuessedTimeCounts measures durations in a time that no majority has confirmed.
+	GuessedTimeCounts = define("unconfirmed-time-counts", "C22", bySim)
+	// OnlyLeaderJudgesClock keeps a follower from reporting its wrong clock.
+	OnlyLeaderJudgesClock = define("only-the-leader-judges-its-clock", "C22", bySim)
+	// SweepShortensBackOff counts a back-off from a change of policy that came before the failure.
+	SweepShortensBackOff = define("sweep-shortens-a-later-back-off", "C22", bySim)
+)
