@@ -89,6 +89,27 @@ func slowAlarms(st replica.Status) (own, peers []string) {
 	return own, peers
 }
 
+// clockAlarms describes what is wrong with this node's clock, and with the cluster's time.
+func clockAlarms(c replica.ClockStatus) (list []string) {
+	if c.Skew != 0 {
+		way, others := "ahead of", "the other nodes' clocks"
+		if c.Skew < 0 {
+			way = "behind"
+		}
+		if c.Disputed {
+			others = "another node's, and no majority tells which is right"
+		}
+		list = append(list, fmt.Sprintf("this node's clock is %s %s %s: check NTP",
+			c.Skew.Abs().Round(time.Second), way, others))
+	}
+	if c.LogAhead != 0 {
+		list = append(list, fmt.Sprintf("the cluster's time is %s ahead of the nodes' clocks: "+
+			`correct the clocks if they are wrong, and otherwise run "oncemq cluster set-time"`,
+			c.LogAhead.Round(time.Second)))
+	}
+	return list
+}
+
 // overreachAlarm tells operators about a policy that an older release accepted and this one would refuse.
 func overreachAlarm(o *state.Overreach) string {
 	return fmt.Sprintf("the policy %q also applies to %q, although user %s may manage only the former: "+

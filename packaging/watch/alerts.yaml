@@ -28,6 +28,11 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} is much slower than the other nodes. Check its disk and its CPU limit."}
+      - alert: OncemqClockWrong
+        expr: oncemq_clock_skew_seconds != 0
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "The clock of {{ $labels.instance }} differs from the other nodes'. Check NTP."}
       - alert: OncemqStandbyBehind
         expr: oncemq_standby_lag_seconds >= 30
         for: 1m

@@ -9,6 +9,7 @@ tests:
       - {series: 'oncemq_raft_peer_up', values: 1x59 0x30}
       - {series: 'oncemq_raft_leader_changes_total', values: 1x59 2+1x30}
       - {series: 'oncemq_node_slow', values: 0x59 1x30}
+      - {series: 'oncemq_clock_skew_seconds', values: 0x59 -60x30}
       - {series: 'oncemq_standby_lag_seconds', values: 1x59 30+60x30}
       - {series: 'oncemq_senders_blocked', values: 0x59 1x30}
       - {series: 'oncemq_alarms', values: 0x59 1x30}
@@ -36,6 +37,7 @@ tests:
           - {labels: '{alertname="OncemqNoLeader"}', value: 1}
           - {labels: '{alertname="OncemqPeerDown"}', value: 1}
           - {labels: '{alertname="OncemqNodeSlow"}', value: 1}
+          - {labels: '{alertname="OncemqClockWrong"}', value: 1}
           - {labels: '{alertname="OncemqStandbyBehind"}', value: 1}
           - {labels: '{alertname="OncemqLeaderFlaps"}', value: 1}
           - {labels: '{alertname="OncemqSendersBlocked"}', value: 1}

@@ -163,6 +163,8 @@ func (n *Node) collect(s series) {
 	s.put("raft_apply_lag_seconds", "Time since the oldest unapplied entry was committed.", r.Lag.Seconds())
 	slow := len(r.Slow) > 0 && r.Slow[0].Node == r.Node
 	s.put("node_slow", "1 if this node is much slower than the others.", zeroOrOne(slow))
+	s.put("clock_skew_seconds", "How far this node's clock is ahead of the others', or behind; 0 below 5 s.",
+		r.Clock.Skew.Seconds())
 	for _, p := range r.Peers {
 		peer := strconv.FormatUint(uint64(p.Node), 10)
 		s.put("raft_peer_up", "1 if the peer is connected.", zeroOrOne(p.Connected), "peer", peer)

@@ -85,7 +85,8 @@ const (
 	NoteNodeDown
 	// NoteRefused tells all nodes that the sender dialled Node and was refused [3.8].
 	NoteRefused
-	// NoteClock tells the leader the sender's wall-clock time, in milliseconds in Clock [4.5].
+	// NoteClock tells all nodes the sender's wall-clock time, in milliseconds in Clock [4.5]. Number is 1 if the sender
+	// wants the receiver's at once.
 	NoteClock
 	// NoteSynced announces that every node has the log on disk up to Index [6.2].
 	NoteSynced

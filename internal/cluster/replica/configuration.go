@@ -154,7 +154,6 @@ func (c *consensus) setConfig(config state.Configuration) {
 	}
 	c.liveness.setNodes(c.others, c.now)
 	c.notices.setNodes(c.others, c.now)
-	c.clock.setVoters(raftIDs(config.Voters), c.self)
 	for id := range c.connected {
 		if r := c.progress.members; r != nil && r.removed(id) {
 			delete(c.connected, id)

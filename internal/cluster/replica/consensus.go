@@ -15,8 +15,6 @@ import (
 const (
 	electionTicks  = 5
 	heartbeatTicks = 1
-	// clockEvery is how often a follower sends its wall-clock time to the leader (see clock.go).
-	clockEvery = time.Second
 )
 
 // consensus is the Raft step. It wraps raft.RawNode and makes all of the node's replication decisions: it takes
@@ -220,6 +218,7 @@ func (c *consensus) timers() {
 	v := &c.raftView
 	c.failover.forgetSilentLeader(v)
 	c.failover.campaignTimer(v)
+	c.clock.timer(v)
 	c.barriers.timer(v, c.leader)
 	c.epoch.maintain(v, &c.barriers, c.notifyLeader)
 	if c.leader != nil {
@@ -292,7 +291,7 @@ func (c *consensus) onProgress(p progress) {
 		}
 	}
 	c.progress = p
-	c.clock.observe(p.header)
+	c.clock.observe(c.now, p.header)
 	c.digests.recorded(p.digestIndexes)
 	c.pacing.ticks.applied(p.index, c.now)
 	if c.leader != nil {
@@ -323,7 +322,7 @@ func (c *consensus) onNote(e *event) {
 	case peer.NoteStandby:
 		c.standbys.onNote(c.now, &n)
 	case peer.NoteClock:
-		c.clock.sample(e.from, n.Clock, c.now)
+		c.clock.peers.onNote(c.now, e.from, &n)
 	case peer.NoteSynced:
 		if c.out.fatal = c.guard.checkAcknowledged(n.Index, e.from); c.out.fatal != nil {
 			return

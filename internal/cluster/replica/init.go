@@ -29,7 +29,6 @@ func (c *consensus) init(s *raftStorage, rng *rand.Rand, stream uint64) error {
 	c.liveness = newLiveness()
 	c.connected = map[uint64]bool{}
 	c.failover = failover{term: c.term, rng: rng}
-	c.clock = logClock{others: map[uint64]clockSample{}}
 	c.storage = s
 	c.setConfig(s.conf)
 	c.sender.stream = stream

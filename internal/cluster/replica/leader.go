@@ -191,17 +191,6 @@ func (l *leader) repeatOffers() {
 	}
 }
 
-// checkClock makes a leader with a wrong clock transfer leadership to a node with a correct one [4.5].
-func (l *leader) checkClock() {
-	skew := l.clock.skew(l.now, l.wall)
-	if skew < maxClockSkew || l.now < l.pacing.skewSeenAt+skewRetryEvery && l.pacing.skewSeenAt != 0 {
-		return
-	}
-	l.pacing.skewSeenAt = l.now
-	l.logger.Error("this node's clock differs from the other nodes'; check NTP", "event", "clock.skewed", "by", skew)
-	l.transfer(func(id uint64) bool { return l.clock.nearMedian(id, l.now, l.wall) })
-}
-
 // onlyStandbysLag reports whether this node leads, and any checkpoint that it offers is for a standby.
 // l may be nil.
 func (l *leader) onlyStandbysLag() bool {

@@ -249,7 +249,11 @@ func (l *leader) pack(drop func(entry []byte) bool) {
 			if waiting == 0 || l.safety && p.hold(l.now, l.commit, waiting, l.limits.EntryBytes) {
 				return
 			}
-			entry = p.next(l.limits.EntryBytes, l.clock.nextHeader(l.now, l.wall))
+			header, ok := l.clock.nextHeader(l.raftView, l.termStart != 0 && l.progress.index >= l.termStart)
+			if !ok {
+				return
+			}
+			entry = p.next(l.limits.EntryBytes, header)
 		}
 		if drop != nil && drop(entry) {
 			continue

@@ -8,7 +8,6 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/cluster/peer"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
@@ -92,7 +91,7 @@ func (c *consensus) trackEntries(entries []*pb.Entry) {
 			continue
 		}
 		if h, _, err := command.DecodeEntry(e.Data); err == nil {
-			c.clock.observe(h)
+			c.clock.observe(c.now, h)
 		}
 	}
 	if (!c.safety || mutant.On(mutant.EarlyApply)) && c.isLeader() {
@@ -103,7 +102,7 @@ func (c *consensus) trackEntries(entries []*pb.Entry) {
 // send queues a Raft message for a peer, with three additions. An answer to a read barrier gives the peer a
 // lease to write deliveries, so it is recorded, or dropped if the peer is about to be declared dead (see
 // liveness.go). An append that only announces a commit may be held back (see notice.go), and so is any append to a
-// standby (see standby.go). A heartbeat response is accompanied by this node's wall-clock time every clockEvery.
+// standby (see standby.go).
 func (c *consensus) send(m *pb.Message) {
 	if m.GetType() == pb.MsgReadIndexResp && c.liveness.withholdsLease(&c.raftView, m.GetTo()) {
 		return // the node will ask again
@@ -129,16 +128,8 @@ func (c *consensus) send(m *pb.Message) {
 		return
 	}
 	c.out.sends = append(c.out.sends, m)
-	switch m.GetType() {
-	case pb.MsgHeartbeatResp:
-		if c.now < c.clock.sentAt+clockEvery {
-			return
-		}
-		c.clock.sentAt = c.now
-		c.out.notes = append(c.out.notes, outNote{m.GetTo(), peer.Note{Kind: peer.NoteClock, Clock: c.wall}})
-	case pb.MsgReadIndexResp:
+	if m.GetType() == pb.MsgReadIndexResp {
 		c.liveness.granted(m.GetTo(), c.now)
-	default:
 	}
 }
 

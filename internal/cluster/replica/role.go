@@ -44,7 +44,6 @@ func (c *consensus) roleChanged(role raft.StateType, lead, term uint64) {
 		c.elected()
 	}
 	c.rerun = true
-	c.clock.sentAt = -clockEvery // send the time to a new leader at once
 	c.notices.reset(c.now)
 	c.epoch.requestAt = 0
 	c.digests.at = c.now

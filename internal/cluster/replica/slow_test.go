@@ -68,13 +68,13 @@ func testHungDiskOfTheLeader(t *testing.T) {
 func TestUptimeStopsWhileTheLeaderIsPaused(t *testing.T) {
 	c := &consensus{
 		raftView: raftView{limits: Limits{}.withDefaults(), role: raft.StateLeader, logger: slog.New(slog.DiscardHandler)},
-		liveness: newLiveness(), clock: logClock{uptime: 1000, voters: 1},
+		liveness: newLiveness(), clock: logClock{uptime: 1000},
 	}
 	c.elected()
 	c.now = time.Minute
 	c.afterPause(time.Minute)
 	tick := c.limits.Tick.Milliseconds()
-	if _, uptime := c.clock.times(c.now, 0); uptime < 1000 || uptime > 1000+tick {
+	if _, uptime := c.clock.times(&c.raftView); uptime < 1000 || uptime > 1000+tick {
 		t.Errorf("uptime went from 1000 to %d in a pause of a minute, want at most %d", uptime, 1000+tick)
 	}
 }

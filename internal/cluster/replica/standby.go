@@ -122,7 +122,7 @@ func (all standbys) measure(l *leader) {
 		if s == nil || pr.Match == 0 && l.now-l.termBegan < silenceLimit {
 			return // a new leader gives it time to answer
 		}
-		s.measure(l.storage.log, pr.Match, l.syncedByAll, l.commit, max(l.wall, l.clock.wall))
+		s.measure(l.storage.log, pr.Match, l.syncedByAll, l.commit, max(l.clock.origin+l.now.Milliseconds(), l.clock.wall))
 		s.measured = l.now
 		note := peer.Note{Kind: peer.NoteStandby, Node: id, Index: uint64(s.Bytes), Number: uint64(s.Time.Milliseconds())}
 		if s.Unknown {

@@ -58,6 +58,8 @@ type Status struct {
 	Configuration state.Configuration
 	// Slow lists the nodes that are much slower than the others, beginning with this one.
 	Slow []SlowNode
+	// Clock tells whether this node's clock and the cluster's time are right.
+	Clock ClockStatus
 	// Peers describes the other nodes in the configuration, ordered by ID.
 	Peers []PeerStatus
 }
@@ -94,6 +96,7 @@ func (s *steps) publish() {
 		Epoch: epoch, SafetyOff: s.opts.SafetyOff, Alone: c.soleVoter(),
 		Standby: c.standsBy(c.self), Standbys: c.standbys.lags(c.now), Configuration: s.lastingConfiguration(),
 	}
+	status.Clock = c.clock.judge.status
 	status.Slow = c.health.slowNodes(&c.raftView)
 	s.slow.Store(c.health.Acute())
 	s.onlyStandbysLag.Store(c.leader.onlyStandbysLag())

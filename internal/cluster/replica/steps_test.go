@@ -102,43 +102,6 @@ func TestStreamsReplaceEachOther(t *testing.T) {
 	}
 }
 
-// Wall-clock time is max(last, min(own clock, median of the voters' clocks + 1 s)). Uptime does not advance
-// without a leader [4.5].
-func TestLogClock(t *testing.T) {
-	const day = 86_400_000
-	for _, tc := range []struct {
-		name       string
-		own        int64
-		others     []int64
-		last, wall int64
-	}{
-		{"all agree", 5000, []int64{5001, 4999}, 0, 5000},
-		{"own clock a day ahead", day, []int64{5000, 5002}, 0, 6002},
-		{"own clock behind", 1000, []int64{5000, 5002}, 0, 1000},
-		{"never back", 1000, []int64{5000, 5002}, 3000, 3000},
-		{"one other, own clock a day ahead", day, []int64{5000}, 0, 6000},
-		{"alone of three: nothing to compare", 7000, nil, 0, 7000},
-	} {
-		t.Run(tc.name, func(t *testing.T) {
-			l := logClock{wall: tc.last, uptime: 50, others: map[uint64]clockSample{}}
-			l.setVoters([]uint64{1, 2, 3}, 1)
-			for i, wall := range tc.others {
-				l.sample(uint64(i+2), wall-100, time.Second)
-			}
-			l.elected(time.Second)
-			// The samples have aged by 100 ms.
-			h := l.nextHeader(time.Second+100*time.Millisecond, tc.own)
-			if h.Wall != tc.wall || h.Uptime != 150 {
-				t.Errorf("header %+v, want wall clock %d, running 150", h, tc.wall)
-			}
-			if again := l.nextHeader(time.Second+100*time.Millisecond, tc.own-500); again.Wall < h.Wall ||
-				again.Uptime != 150 {
-				t.Errorf("then %+v: time goes back", again)
-			}
-		})
-	}
-}
-
 // The proposal queue keeps every record until it is applied, and resends from the oldest [1.1].
 func TestProposalQueueKeepsRecordsUntilApplied(t *testing.T) {
 	q := newProposalQueue(cryptoRandom)
@@ -305,24 +268,6 @@ func TestOneTickAtATime(t *testing.T) {
 	step(9, 0, "the next tick, in entry 12, is lost")
 	step(11, 1, "and everything is applied")
 	step(11, 0, "nothing is applied since")
-}
-
-// Only a node whose clock is near the median qualifies to succeed a leader with a wrong clock [4.5].
-func TestSuccessorNeedsACorrectClock(t *testing.T) {
-	l := logClock{others: map[uint64]clockSample{}}
-	l.setVoters([]uint64{1, 2, 3}, 1)
-	const own = 10_000_000
-	l.sample(2, own-2_000_000, time.Second)
-	l.sample(3, own-5_000_000, time.Second)
-	now := 3 * time.Second
-	if skew := l.skew(now, own); skew < maxClockSkew {
-		t.Fatalf("the own clock is off by %v only", skew)
-	}
-	for id, want := range map[uint64]bool{2: true, 3: false, 4: false} {
-		if l.nearMedian(id, now, own) != want {
-			t.Errorf("node %d: %v, want %v", id, !want, want)
-		}
-	}
 }
 
 // The packer reuses the previous entry's buffer, which is only safe while Raft copies proposals.

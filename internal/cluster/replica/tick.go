@@ -44,7 +44,7 @@ func (t *ticker) propose(l *leader) {
 	if !due.Job && l.now < t.after {
 		return
 	}
-	wall, uptime := l.clock.times(l.now, l.wall)
+	wall, uptime := l.clock.times(l.raftView)
 	if due.Now(wall, uptime) || due.Uptime != state.Never && uptime-l.clock.uptime >= maxUnloggedUptimeMillis {
 		t.index = applied
 		t.entry = l.packer.nextIndex(applied)
