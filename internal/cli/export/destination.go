@@ -30,6 +30,10 @@ type numbered struct {
 // store commits messages in one transaction. If the broker lacks capacity for them, it commits as many as fit,
 // in smaller transactions. Otherwise a queue whose limit is below the batch size could never be filled.
 func (i *importer) store(ctx context.Context, messages []numbered) error {
+	now, err := i.dest.resumeTTLs(ctx, messages)
+	if err != nil {
+		return fmt.Errorf("%w; %s", err, i.committed())
+	}
 	for size := len(messages); len(messages) > 0; {
 		part := messages[:min(size, len(messages))]
 		first, last := part[0].line, part[len(part)-1].line
@@ -38,7 +42,7 @@ func (i *importer) store(ctx context.Context, messages []numbered) error {
 		switch {
 		case err == nil:
 			i.done.Messages += uint64(len(part))
-			i.done.Expired += countExpired(part, time.Now())
+			i.done.Expired += countExpired(part, now)
 			i.done.Position = last
 			messages = messages[len(part):]
 		case refusal != "" && len(part) > 1:

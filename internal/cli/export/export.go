@@ -20,7 +20,7 @@ type Result struct {
 	// Position identifies the last message: its queue position in an export, or its line number, from 1, in an
 	// import.
 	Position uint64
-	// Expired counts the imported messages whose expiry time had passed, by this machine's clock.
+	// Expired counts the imported messages whose expiry time had passed, by the cluster's clock.
 	Expired uint64
 }
 

@@ -2,7 +2,6 @@ package export
 
 import (
 	"bytes"
-	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
@@ -10,12 +9,9 @@ import (
 )
 
 // markImported adds the delivery annotation that tells the broker whether to skip a message whose duplicate ID it
-// remembers. It also takes the time that the message has spent in the file off its TTL.
+// remembers.
 func markImported(message []byte, skipDuplicates bool) ([]byte, error) {
 	s, err := msgcodec.ParseSections(message, limits)
-	if err == nil && forward.ResumeTTL(&s, time.Now().UnixMilli()) {
-		message = s.Join()
-	}
 	if err != nil || !bytes.Contains(s.ApplicationProperties, []byte("_DUPL_ID")) {
 		return message, err
 	}

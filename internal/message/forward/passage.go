@@ -50,7 +50,7 @@ func (p *Passage) passTTL(s *message.Sections) {
 		setTTL(s, uint32(min(p.Expires-p.Now, math.MaxUint32)))
 	case rule == Absolute:
 		annotations := EntriesOf(s.MessageAnnotations)
-		annotations.Put(message.Symbol(ttlEndsAnnotation), p.Expires)
+		annotations.Put(message.Symbol(TTLEndsAnnotation), p.Expires)
 		s.MessageAnnotations = annotations.Section(message.SectionMessageAnnotations)
 	case rule == Remaining: // a TTL cannot say that no time is left
 		setTTL(s, 0)
@@ -58,17 +58,17 @@ func (p *Passage) passTTL(s *message.Sections) {
 	}
 }
 
-// ttlEndsAnnotation holds the end of an exported message's TTL, in ms since 1970.
-const ttlEndsAnnotation = "x-opt-oncemq-ttl-ends"
+// TTLEndsAnnotation holds the end of an exported message's TTL, in ms since 1970.
+const TTLEndsAnnotation = "x-opt-oncemq-ttl-ends"
 
 // ResumeTTL gives an exported message the TTL that it has left at now, and reports whether it has changed s.
 func ResumeTTL(s *message.Sections, now int64) bool {
 	annotations := EntriesOf(s.MessageAnnotations)
-	ends := annotations.Get(ttlEndsAnnotation).Integer()
+	ends := annotations.Get(TTLEndsAnnotation).Integer()
 	if ends <= 0 {
 		return false
 	}
-	annotations.Remove(ttlEndsAnnotation)
+	annotations.Remove(TTLEndsAnnotation)
 	s.MessageAnnotations = annotations.Section(message.SectionMessageAnnotations)
 	likeBridge := Passage{Step: Bridge, Now: now, Expires: ends}
 	likeBridge.passTTL(s)
