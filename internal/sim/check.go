@@ -24,6 +24,7 @@ func (w *simulation) check() {
 	w.cluster.checkDigests()
 	w.cluster.checkDataLoss()
 	w.cluster.checkWallClock()
+	w.cluster.clocks.finish()
 }
 
 // checkMessage checks that a stored message was either consumed once or is still queued, and that a message
@@ -117,6 +118,7 @@ func (w *checker) checkTx(t *txn) {
 func (w *cluster) applied(n *node) {
 	st := n.step.Status()
 	w.checker.watchTime(n)
+	w.clocks.check(n.step.Machine(), st.Applied)
 	w.noteCommitted(n, st.Applied)
 	w.noteRemoved(n)
 	w.checker.checkInvariants(n)

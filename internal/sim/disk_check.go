@@ -76,6 +76,7 @@ func (w *cluster) store(n *node, entries []wal.Entry) {
 			w.fail("K9", "n%d stores entry %d behind %d", n.id, e.Index, len(n.durable.entries))
 			return
 		}
+		w.clocks.stored(e)
 		is := storedEntry(e)
 		n.durable.entries = append(n.durable.entries, is)
 		for uint64(len(w.entries)) < e.Index {

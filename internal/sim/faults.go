@@ -150,6 +150,10 @@ func (w *cluster) pauseNode(n *node, lasts time.Duration) {
 
 // shiftClock sets a wall clock forward or back.
 func (w *injector) shiftClock(n *node, steps int) {
+	if c := w.cluster.clocks; c != nil {
+		c.jump()
+		return
+	}
 	w.count("clock jump")
 	w.cluster.clocksRight = false
 	n.wallOffset = time.Duration(steps-20) * 15 * time.Minute // much less than the retention of outcomes

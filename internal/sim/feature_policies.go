@@ -86,6 +86,7 @@ func (w *workload) startLastValue() {
 // startBackOff tests a queue with a redelivery delay, whose consumer reports failures.
 func (w *workload) startBackOff() {
 	delay := w.between(100*time.Millisecond, 1500*time.Millisecond).Truncate(time.Millisecond)
+	backOff := command.PolicyValue{Setting: command.RedeliveryDelay, Number: uint64(delay.Milliseconds())}
 	failedAt := map[*message]time.Duration{}
 	rules := queueRules{delivered: func(who string, m *message) {
 		at, failed := failedAt[m]
@@ -101,7 +102,11 @@ func (w *workload) startBackOff() {
 		_, c := w.startPair(retried)
 		c.bad, c.pace = true, w.knobs.think
 		c.failed = func(m *message, at time.Duration) { failedAt[m] = at }
-	}, command.PolicyValue{Setting: command.RedeliveryDelay, Number: uint64(delay.Milliseconds())})
+		if w.hasSlowSweeps() {
+			c.left *= 5
+			w.changePolicy(backOff, 1)
+		}
+	}, backOff)
 }
 
 // startPaused tests a queue that an operator pauses and resumes. A message that is sent during the pause must

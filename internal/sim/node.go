@@ -144,9 +144,13 @@ func (n *node) open() (err error) {
 		Node: command.NodeID(n.id), Voters: n.w.initialVoters, Cluster: [16]byte{1, n.w.number}, Timeline: n.w.timeline,
 		Log: &watchedLog{log, n}, State: state, Mailbox: n,
 		Send: n.send, Rand: rand.New(rand.NewPCG(n.w.rng.Uint64(), uint64(n.id))),
-		Stream: uint64(n.w.now/time.Microsecond) + 1, Began: n.began(), Limits: n.limits, Logger: slog.New(errorLog{n}),
+		Stream: uint64(n.w.trueTime().Add(n.wallOffset).UnixMicro()), Began: n.began(), Limits: n.limits,
+		Logger:     slog.New(errorLog{n}),
 		Checkpoint: n.makeCheckpoint, Drop: n.dropCheckpoint,
 	}))
+	if err == nil && n.w.hasSlowSweeps() {
+		n.step.Machine().LimitSteps(sweepSteps)
+	}
 	return err
 }
 
@@ -194,7 +198,7 @@ func (n *node) simulatedTime(d time.Duration) time.Duration {
 
 func (n *node) moment(t time.Time) time.Duration { return n.simulatedTime(t.Sub(n.began())) }
 
-func (n *node) wall() int64 { return began.Add(n.w.now + n.wallOffset).UnixMilli() }
+func (n *node) wall() int64 { return n.w.trueTime().Add(n.wallOffset).UnixMilli() }
 
 // kick schedules a raft step.
 func (n *node) kick() {

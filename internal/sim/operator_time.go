@@ -25,6 +25,10 @@ func (o *operator) extras() {
 // confirmed, no leader may restore the old time.
 func (o *operator) setTime() {
 	w := o.w
+	if w.clocks != nil { // a second wrong clock would be a majority
+		o.done()
+		return
+	}
 	wrong := w.leader()
 	wrong.wallOffset = time.Duration(1+w.rng.IntN(20)) * 15 * time.Minute
 	w.logf("n%d's wall clock is off by %v, and nobody sees it for a while", wrong.id, wrong.wallOffset)

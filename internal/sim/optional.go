@@ -51,6 +51,10 @@ func (w *workload) startOptionalClients(maxClients int, any func() string) {
 		maxClients -= 3
 		w.startRoutes()
 	}
+	if w.hasSlowSweeps() && maxClients >= 3 {
+		maxClients -= 3
+		w.startSlowSweeps()
+	}
 	if w.knobs.features {
 		w.startFeatures(maxClients)
 	}

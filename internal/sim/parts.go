@@ -69,6 +69,7 @@ type cluster struct {
 	timeline      uint16       // the number of forced recoveries, which only a scenario performs
 	configs       []configured // the committed configurations, starting with the initial one
 	singleVoter   bool         // some configuration in this run has only one voter
+	clocks        *wrongClocks // nil unless a minority of the clocks is wrong by days
 	timeSet       bool         // a SetTime command was confirmed
 	clocksRight   bool         // all wall clocks have been right since that command was submitted
 	setting       bool         // a SetTime command has no answer yet

@@ -96,6 +96,7 @@ func Run(cfg Config) (r *Result) {
 	w.injector.planDrill()
 	w.injector.planBallast()
 	w.injector.planDoubleFaults()
+	w.cluster.planWrongClocks()
 	w.startStress()
 	w.cluster.runUntil(w.knobs.length, nil)
 	w.heal()
@@ -148,6 +149,7 @@ func (w *simulation) bootstrap() {
 		w.cluster.initialVoters = append(w.cluster.initialVoters, command.NodeID(w.cluster.newNode(count == 1).id))
 	}
 	w.cluster.configs = []configured{{0, state.Configuration{Voters: w.cluster.initialVoters}}}
+	w.cluster.chooseWrongClocks()
 	for _, n := range w.cluster.nodes {
 		n.start()
 	}

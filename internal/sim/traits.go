@@ -158,7 +158,7 @@ func (m *message) byProducer() (key string, ok bool) {
 
 // watchTime tracks the log's time, which never goes back. TTLs and delays are measured in it.
 func (w *checker) watchTime(n *node) {
-	if w.knobs.traits || w.knobs.features {
+	if w.knobs.traits || w.knobs.features || w.hasSlowSweeps() {
 		w.logTime = max(w.logTime, time.Duration(n.step.Machine().SteadyTime()-began.UnixMilli())*time.Millisecond)
 	}
 }
@@ -194,7 +194,7 @@ func (w *simulation) turnTraitKnobs(k *knobs) {
 // rightTime corrects the cluster's wall-clock time after the faults have ended, in runs that delay messages.
 // Wrong clocks may have moved it hours ahead, and it would not advance until the true time caught up.
 func (w *simulation) rightTime() {
-	if !w.knobs.traits && !w.knobs.features && !w.hasOutage() {
+	if w.cluster.clocks != nil || !w.knobs.traits && !w.knobs.features && !w.hasOutage() && !w.hasSlowSweeps() {
 		return
 	}
 	for _, n := range w.cluster.nodes {

@@ -240,6 +240,8 @@ var mustHappen = []string{
 	"operator closes a connection", "operator moves messages",
 	"queue at its limit: refuse", "queue at its limit: hold", "queue at its limit: dead-letter", "message evicted",
 	"outage at the memory limit",
+	"clock wrong by days", "clock wrong from the start", "blackout with a wrong clock", "unconfirmed time",
+	"policy changed beside back-offs",
 	"route: moved", "route: copied",
 	"last value replaced", "redelivery after a back-off", "queue paused", "topic: delivery by a wildcard",
 	"reply in a temporary queue", "reply lost with its temporary queue", "reply to a deleted temporary queue",
