@@ -241,7 +241,7 @@ func (a *api) createAPIToken(w http.ResponseWriter, r *http.Request) {
 	text := NewToken(s.Name)
 	t := command.APIToken{Name: r.PathValue("id"), Hash: sha256.Sum256([]byte(text))}
 	if lifetime > 0 {
-		t.Expires = time.Now().Add(lifetime).UnixMilli()
+		t.Expires = a.now().Add(lifetime).UnixMilli()
 	}
 	if _, ok := a.editAccess(w, r, func(c *command.AccessPut) error {
 		c.Access.Tokens = append(withoutToken(c.Access.Tokens, t.Name), t)

@@ -56,6 +56,8 @@ func (n *fakeNode) Read(ctx context.Context, fn func(*state.View)) error {
 	return cmp.Or(n.err, n.ReadStale(ctx, fn))
 }
 
+func (*fakeNode) ClusterTime(t time.Time) time.Time { return t }
+
 func (n *fakeNode) ReadStale(_ context.Context, fn func(*state.View)) error {
 	var body []byte
 	for _, c := range n.entries {

@@ -164,6 +164,8 @@ type brokerNode struct {
 	broker *broker
 }
 
+func (brokerNode) ClusterTime(t time.Time) time.Time { return t }
+
 func (n brokerNode) Request(_ context.Context, c command.Command) (command.Effect, error) {
 	for _, e := range n.broker.route(n.broker.Apply(c)) {
 		if e.Local == 0 && e.Kind == c.Header().Answer {

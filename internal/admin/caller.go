@@ -57,7 +57,7 @@ func IsNodeToken(token auth.Password) bool { return strings.HasPrefix(string(tok
 
 // identify returns the user that a token belongs to. Without a token, it returns the user that one of a client
 // certificate's names refers to.
-func identify(v *state.View, token string, names []string) caller {
+func identify(v *state.View, token string, names []string, now time.Time) caller {
 	if token == "" {
 		u, _ := auth.CertificateUser("", names, func(name string) (auth.User, error) {
 			_, ok := v.User(name)
@@ -70,7 +70,7 @@ func identify(v *state.View, token string, names []string) caller {
 	access, _ := v.Access(command.Subject{Name: string(name)})
 	sum := sha256.Sum256([]byte(token))
 	if !slices.ContainsFunc(access.Tokens, func(t command.APIToken) bool {
-		return subtle.ConstantTimeCompare(t.Hash[:], sum[:]) == 1 && (t.Expires == 0 || t.Expires > time.Now().UnixMilli())
+		return subtle.ConstantTimeCompare(t.Hash[:], sum[:]) == 1 && (t.Expires == 0 || t.Expires > now.UnixMilli())
 	}) {
 		return caller{}
 	}
@@ -121,13 +121,14 @@ func (a *api) resolve(r *http.Request, c credentials, n need) (caller, error) {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), a.RequestTimeout)
 	defer cancel()
+	lookUp := func(v *state.View) caller { return c.identify(v, a.now()) }
 	if n.permission == command.PermView || n == public {
-		who, err := Ask(ctx, a.Node.ReadStale, c.identify)
+		who, err := Ask(ctx, a.Node.ReadStale, lookUp)
 		if err == nil && who.name != "" && (n == public || n.metBy(who, r)) {
 			return who, nil
 		}
 	}
-	return Ask(ctx, a.Node.Read, c.identify)
+	return Ask(ctx, a.Node.Read, lookUp)
 }
 
 // anyAddress replaces the address in errors about a request that names none, such as a list.

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
-	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
@@ -41,7 +40,7 @@ func (a *api) findAddress(w http.ResponseWriter, r *http.Request) (q Queue, ok b
 	noun := map[bool]string{false: KindQueue, true: KindTopic}[kind == KindTopic]
 	notFound := noAddress(noun, name, "see oncemq "+noun+" ls")
 	found, ok := find(a, w, r, notFound, func(v *state.View) (state.Watched, bool) {
-		return v.Watch(name, time.Now().UnixMilli())
+		return v.Watch(name, a.now().UnixMilli())
 	})
 	if q = showQueue(&found); ok && kind != "" && q.Kind != kind {
 		writeError(w, http.StatusConflict, WrongKind(name, q.Kind, kind))

@@ -20,6 +20,8 @@ type Node interface {
 	// refusal is returned in the effect; an error means that there was no result.
 	Request(ctx context.Context, cmd command.Command) (command.Effect, error)
 	Replica
+	// ClusterTime converts a time of this node's clock to the cluster's.
+	ClusterTime(t time.Time) time.Time
 	// Message appends the stored bytes of a message to dst. It returns command.ErrNoMessage if the message is
 	// gone.
 	Message(dst []byte, incarnation command.Incarnation, position uint64) ([]byte, error)
@@ -92,3 +94,6 @@ type Certificate struct {
 	For     string    `json:"for"`
 	Expires time.Time `json:"expires"`
 }
+
+// now returns the present by the cluster's clock, which is right even if this node's is not.
+func (a *api) now() time.Time { return a.Node.ClusterTime(time.Now()) }

@@ -97,7 +97,7 @@ func (a *api) listTransactions(w http.ResponseWriter, r *http.Request) {
 			x := Transaction{
 				XID: ShowXID(b.XID), User: b.Principal, Client: b.ContainerID, State: b.Outcome.String(),
 				PreparedAt: timeOf(b.Prepared), DecidedAt: timeOf(b.Decided),
-				Age: max(0, time.Now().UnixMilli()-b.Prepared) / 1000, Heuristic: b.Decided != 0, Sends: b.Sends, Holds: b.Holds,
+				Age: max(0, a.now().UnixMilli()-b.Prepared) / 1000, Heuristic: b.Decided != 0, Sends: b.Sends, Holds: b.Holds,
 			}
 			if !b.Tx.IsZero() {
 				x.ID = b.Tx.String()

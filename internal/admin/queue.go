@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
-	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
@@ -83,7 +82,7 @@ func showQueue(q *state.Watched) Queue {
 func listVisible[S, T any](a *api, w http.ResponseWriter, r *http.Request, key, tiebreak string,
 	of func(*state.View, int64) []S, show func(*S) (T, string),
 ) {
-	found, ok := read(a, w, r, func(v *state.View) []S { return of(v, time.Now().UnixMilli()) })
+	found, ok := read(a, w, r, func(v *state.View) []S { return of(v, a.now().UnixMilli()) })
 	if !ok {
 		return
 	}

@@ -64,7 +64,7 @@ func (a *api) awaitSendRate(w http.ResponseWriter, r *http.Request) bool {
 	giveUp := time.Now().Add(a.RequestTimeout / 2)
 	for {
 		ahead, ok := read(a, w, r, func(v *state.View) time.Duration {
-			return time.Duration(v.SendsAhead(c.name, time.Now().UnixMilli()))
+			return time.Duration(v.SendsAhead(c.name, a.now().UnixMilli()))
 		})
 		if !ok || ahead == 0 {
 			return ok

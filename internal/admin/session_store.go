@@ -37,12 +37,12 @@ type credentials struct {
 	failure  error
 }
 
-func (c credentials) identify(v *state.View) caller {
+func (c credentials) identify(v *state.View, now time.Time) caller {
 	if c.external.Source != "" {
 		return identifyExternal(v, c.external)
 	}
 	if c.user == "" {
-		return identify(v, c.token, c.names)
+		return identify(v, c.token, c.names, now)
 	}
 	if u, ok := v.User(c.user); !ok || u.Keys.Stored256 != c.key {
 		return caller{}

@@ -61,7 +61,7 @@ func (a *api) listUsers(w http.ResponseWriter, r *http.Request) {
 			x, _ := v.Access(command.Subject{Name: info.Name})
 			u := User{Name: info.Name, Password: !info.Keys.None(), Changed: timeOf(info.Changed), Access: ShowAccess(&x.Access)}
 			u.Digest, u.Source = info.Keys.HasDigest(), sourceOf(info)
-			u.Usage = showUsage(v.Usage(info.Name, time.Now().UnixMilli()), x.Limits.Quotas)
+			u.Usage = showUsage(v.Usage(info.Name, a.now().UnixMilli()), x.Limits.Quotas)
 			for _, t := range x.Tokens {
 				u.Tokens = append(u.Tokens, Token{Name: t.Name, Expires: timeOf(t.Expires)})
 			}

@@ -52,7 +52,7 @@ func (a *api) finalize(w http.ResponseWriter, r *http.Request) {
 // setTime sets the cluster's wall-clock time [4.5].
 func (a *api) setTime(w http.ResponseWriter, r *http.Request) {
 	var want timeBody
-	to := time.Now()
+	to := a.now()
 	err := bodyOf(r, &want)
 	if err == nil && want.To != "" {
 		to, err = time.Parse(time.RFC3339, want.To)

@@ -43,6 +43,8 @@ type Config struct {
 	Runs *Runs
 	// Memory returns how many bytes of messages the bridge should have in flight at most. It may be nil.
 	Memory func() int64
+	// ClusterTime converts a time of this node's clock to the cluster's. It may be nil.
+	ClusterTime func(time.Time) time.Time
 	// Seed should be random.
 	Seed uint64
 }

@@ -46,9 +46,17 @@ type crossing struct {
 	// dead is why the message must not be sent. echo is set for a topic's message that comes from the target.
 	dead *amqp.Error
 	echo bool
+	// arrived is by this node's clock, and arrivedMillis is the same moment by the cluster's.
+	arrived       time.Time
+	arrivedMillis int64
 }
 
-func (x *crossing) expired(now time.Time) bool { return x.expires != 0 && x.expires <= now.UnixMilli() }
+// millis returns now in the time of ttlEnds and expires. It counts from the arrival, so a clock's jump changes nothing.
+func (x *crossing) millis(now time.Time) int64 {
+	return x.arrivedMillis + now.Sub(x.arrived).Milliseconds()
+}
+
+func (x *crossing) expired(now time.Time) bool { return x.expires != 0 && x.expires <= x.millis(now) }
 
 // translator prepares the messages of one run for its target.
 type translator struct {
@@ -69,7 +77,10 @@ func newTranslator(r *run) *translator {
 // read decides whether a delivery may cross.
 func (t *translator) read(d *client.Delivery) *crossing {
 	source, target := &t.r.peers[Source], &t.r.peers[Target]
-	x := &crossing{size: len(d.Payload)}
+	x := &crossing{size: len(d.Payload), arrived: d.Arrived, arrivedMillis: d.Arrived.UnixMilli()}
+	if convert := t.r.b.cfg.ClusterTime; convert != nil {
+		x.arrivedMillis = convert(d.Arrived).UnixMilli()
+	}
 	if err := x.parse(d, source, t.r.b.cfg.RequireBody); err != nil {
 		x.dead = &amqp.Error{Condition: amqp.ErrCondDecodeError, Description: err.Error()}
 		return x
@@ -77,7 +88,7 @@ func (t *translator) read(d *client.Delivery) *crossing {
 	if source.isClassic() && x.sections.BodyKind == message.BodyNone {
 		t.r.b.note(t.r.b.status.State, errMaybeBlob)
 	}
-	x.readExpiry(d.Arrived.UnixMilli(), source)
+	x.readExpiry(x.arrivedMillis, source)
 	path := forward.EntriesOf(x.sections.MessageAnnotations).Get(forward.PathAnnotation).Name()
 	returns := bytes.Contains(path, []byte(target.place))
 	x.echo = returns && t.r.b.cfg.From.Topic
@@ -100,7 +111,7 @@ func (x *crossing) parse(d *client.Delivery, source *peer, requireBody bool) (er
 		return err
 	}
 	if source.isClassic() {
-		return repairFromClassic(&x.sections, d.Arrived.UnixMilli(), requireBody)
+		return repairFromClassic(&x.sections, x.arrivedMillis, requireBody)
 	}
 	if d.Format() == 0 {
 		return core.CheckConverted(&x.sections)
@@ -165,7 +176,7 @@ func (t *translator) write(x *crossing, now time.Time) []byte {
 		return nil
 	}
 	s := x.sections
-	passage := forward.Passage{Step: forward.Bridge, Now: now.UnixMilli(), Expires: x.ttlEnds, Place: t.place}
+	passage := forward.Passage{Step: forward.Bridge, Now: x.millis(now), Expires: x.ttlEnds, Place: t.place}
 	passage.Apply(&s)
 	s.DeliveryAnnotations = nil
 	switch {

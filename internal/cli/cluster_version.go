@@ -66,6 +66,6 @@ revoked. The cluster records who set the time, and every node logs it.`,
 		},
 	}
 	c.Flags().StringVar(&to, "to", "",
-		"`TIME` in RFC 3339 format (default: the clock of the node that handles the request)")
+		"`TIME` in RFC 3339 format (default: the time of the majority's clocks)")
 	return c
 }

@@ -160,6 +160,9 @@ func (c *Conn) Peer() Peer { return c.opts.Peer }
 // Now returns the time that the host gave with its current call.
 func (c *Conn) Now() time.Time { return c.now }
 
+// ClusterTime returns Now by the cluster's clock, for the times in messages. It must not be used for timers.
+func (c *Conn) ClusterTime() time.Time { return c.node.cfg.ClusterTime(c.now) }
+
 // Done reports whether the connection is over. The adapter should ignore further input.
 func (c *Conn) Done() bool { return c.phase == phaseOver }
 

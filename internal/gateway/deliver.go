@@ -71,7 +71,7 @@ func (k *Consumer) onDispatched(e *command.Effect) {
 	}
 	var expires int64
 	if e.Number != 0 {
-		expires = k.c.now.UnixMilli() + int64(e.Number) // relative, so that the leader's clock does not matter
+		expires = k.c.ClusterTime().UnixMilli() + int64(e.Number)
 	}
 	// The payload keeps its whole log entry in memory, outside the budget. A message that may wait is read again.
 	payload := e.Payload

@@ -23,6 +23,8 @@ type Config struct {
 	// Slow reports whether this node is so much slower than the others that clients should move. It may be nil, and must
 	// be quick.
 	Slow func() bool
+	// ClusterTime converts a time of this node's clock to the cluster's. It may be nil, and must be quick.
+	ClusterTime func(time.Time) time.Time
 	// OpenTimeout limits the wait for a connection to be opened in the log (default 5 s).
 	OpenTimeout time.Duration
 	// TxIdle and TxTotal are the transaction time-outs (defaults 60 s and 15 min), counted from the first operation.
@@ -60,6 +62,9 @@ func NewNode(cfg Config, log Log) *Node {
 	cfg.TxIdle = cmp.Or(cfg.TxIdle, 60*time.Second)
 	cfg.TxTotal = cmp.Or(cfg.TxTotal, 15*time.Minute)
 	cfg.Budget = cmp.Or(cfg.Budget, budget.Default())
+	if cfg.ClusterTime == nil {
+		cfg.ClusterTime = func(t time.Time) time.Time { return t }
+	}
 	if cfg.Denied == nil {
 		cfg.Denied = func(string, command.Permission, string) {}
 	}

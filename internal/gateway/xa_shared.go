@@ -44,8 +44,8 @@ type branchTable struct {
 	// left is the sum of sharedBranch.held, and memory charges it to the node's budget.
 	left   int64
 	memory *budget.Hold
-	// sweepAt is when to look at them next, in Unix nanoseconds, or 0 if there are none.
-	sweepAt atomic.Int64
+	// sweepAt is when to look at them next, or nil if there are none.
+	sweepAt atomic.Pointer[time.Time]
 }
 
 type sharedBranch struct {
@@ -386,13 +386,13 @@ func (bt *branchTable) leave(b *Branch, keep bool) {
 		fallthrough
 	case !attended:
 		bt.orphans[s] = true
-		bt.sweepAt.CompareAndSwap(0, b.x.c.now.Add(watchTick).UnixNano())
+		bt.sweepAt.CompareAndSwap(nil, new(b.x.c.now.Add(watchTick)))
 	}
 }
 
 // sweep applies the time-outs of branches that connections have left. Any connection calls it from time to time.
 func (bt *branchTable) sweep(now time.Time) {
-	if at := bt.sweepAt.Load(); at == 0 || now.UnixNano() < at {
+	if at := bt.sweepAt.Load(); at == nil || now.Before(*at) {
 		return
 	}
 	bt.mu.Lock()
@@ -400,8 +400,8 @@ func (bt *branchTable) sweep(now time.Time) {
 	for s := range bt.orphans {
 		bt.expire(s, now)
 	}
-	bt.sweepAt.Store(0)
+	bt.sweepAt.Store(nil)
 	if len(bt.orphans) > 0 {
-		bt.sweepAt.Store(now.Add(watchTick).UnixNano())
+		bt.sweepAt.Store(new(now.Add(watchTick)))
 	}
 }

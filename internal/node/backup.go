@@ -20,7 +20,7 @@ func (b backups) Backup(ctx context.Context, stale bool) (admin.Backup, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &pendingBackup{c, time.Now()}, nil
+	return &pendingBackup{c, b.replica.ClusterTime(time.Now())}, nil
 }
 
 // pendingBackup is a checkpoint that has yet to be written as a backup.

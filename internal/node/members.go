@@ -94,7 +94,7 @@ func (m *members) Token(ctx context.Context, lifetime time.Duration, replace uin
 	if err != nil {
 		return admin.JoinToken{}, command.Effect{}, err
 	}
-	expires := time.Now().Add(lifetime)
+	expires := n.replica.ClusterTime(time.Now()).Add(lifetime)
 	t := certs.NewToken(certs.Fingerprint(n.peerTLS.peers.CACertificate()), addresses)
 	eff, err := n.replica.Request(ctx, &command.TokenPut{
 		Hash: t.Hash(), Expires: expires.UnixMilli(), Replace: command.NodeID(replace), Site: site,

@@ -202,6 +202,8 @@ func (n *Node) listen(clients int) error {
 		Gateway: gateway.Config{
 			Decided: n.opts.process.metrics.Decided,
 			Slow:    func() bool { return n.replica.Slow() },
+
+			ClusterTime: func(t time.Time) time.Time { return n.replica.ClusterTime(t) },
 			Denied: func(user string, right command.Permission, address string) {
 				n.opts.Logger.Warn("permission denied", "event", "audit.denied", "user", user,
 					"permission", right.String(), "right", right.String(), "address", address)

@@ -115,7 +115,7 @@ func (n *Node) poll(ctx context.Context, last *observation) *observation {
 		return nil
 	}
 	now, _ := admin.Ask(ctx, n.replica.ReadStale, func(v *state.View) *observation {
-		return &observation{time.Now(), v.Counters().DeadLettered, v.Branches()}
+		return &observation{n.replica.ClusterTime(time.Now()), v.Counters().DeadLettered, v.Branches()}
 	})
 	if now == nil || last == nil {
 		return now

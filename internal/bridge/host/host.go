@@ -24,6 +24,8 @@ type Replica interface {
 	ReadStale(ctx context.Context, fn func(*state.View)) error
 	// Request proposes a command, and waits for its effect.
 	Request(ctx context.Context, cmd command.Command) (command.Effect, error)
+	// ClusterTime converts a time of this node's clock to the cluster's.
+	ClusterTime(t time.Time) time.Time
 }
 
 // Host runs bridges. Set all exported fields before calling Run.

@@ -45,6 +45,7 @@ type socket struct {
 func newWorker(ctx context.Context, cfg bridge.Config, h *Host) (*worker, func()) {
 	w := &worker{host: h, done: make(chan struct{}), wake: make(chan struct{}, 1)}
 	cfg.Local, cfg.Seed = "this node", rand.Uint64()
+	cfg.ClusterTime = h.Replica.ClusterTime
 	cfg.Mechanisms = func() []engine.SASLMechanism { return mechanisms(&w.cfg.Bridge, w.password, w.binding) }
 	w.cfg, w.bridge = cfg, bridge.New(cfg)
 	ctx, w.stop = context.WithCancel(ctx)

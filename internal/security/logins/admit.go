@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
@@ -63,9 +64,20 @@ func (id *Identity) recordIn(v *state.View) record {
 	return record{exists: true, roles: access.Roles, asOfMillis: u.Changed}
 }
 
-func (id *Identity) storedIn(v *state.View) bool {
-	old := id.recordIn(v)
-	return slices.Equal(old.roles, id.Roles) || old.exists && old.asOfMillis > id.asOf.UnixMilli()
+// futureMargin is how far a stored time must be in the future to show that a wrong clock has set it.
+const futureMargin = 10 * time.Second
+
+// update returns the command that replaces the stored roles with those of id, or nil if they are the same or newer.
+// asOf is the time of id's roles, and now the present, both by the cluster's clock.
+func (id *Identity) update(old record, asOf, now time.Time) *command.ExternalUserPut {
+	put := &command.ExternalUserPut{Name: id.Name, AsOf: asOf.UnixMilli(), Roles: id.Roles}
+	if old.asOfMillis > now.Add(futureMargin).UnixMilli() {
+		put.AsOf = old.asOfMillis // otherwise the roles could not change until that time
+	}
+	if slices.Equal(old.roles, id.Roles) || old.asOfMillis > put.AsOf {
+		return nil
+	}
+	return put
 }
 
 // admit makes sure that the state knows the user, and sets id.Credential. It denies a login without roles. For a
@@ -96,8 +108,15 @@ func (s *Service) admit(ctx context.Context, id *Identity) error {
 
 // store proposes the user's roles, unless the state has the same or newer ones.
 func (s *Service) store(ctx context.Context, id *Identity) error {
-	stored, err := read(ctx, s.Replica.Read, id.storedIn)
-	if err != nil || stored {
+	asOf := id.asOf
+	if id.Source == "ldap" { // a token's time is by its provider's clock
+		asOf = s.Replica.ClusterTime(asOf)
+	}
+	update := func(v *state.View) *command.ExternalUserPut {
+		return id.update(id.recordIn(v), asOf, s.Replica.ClusterTime(time.Now()))
+	}
+	put, err := read(ctx, s.Replica.Read, update)
+	if err != nil || put == nil {
 		return err
 	}
 	// Of the logins that a user begins together, only the first has to propose.
@@ -106,11 +125,11 @@ func (s *Service) store(ctx context.Context, id *Identity) error {
 		return err
 	}
 	defer release()
-	stored, err = read(ctx, s.Replica.ReadStale, id.storedIn)
-	if err != nil || stored {
+	put, err = read(ctx, s.Replica.ReadStale, update)
+	if err != nil || put == nil {
 		return err
 	}
-	e, err := s.Replica.Request(ctx, &command.ExternalUserPut{Name: id.Name, AsOf: id.asOf.UnixMilli(), Roles: id.Roles})
+	e, err := s.Replica.Request(ctx, put)
 	switch no := e.Refusal; {
 	case err != nil:
 		return fmt.Errorf("%w: %w", auth.ErrLater, err)

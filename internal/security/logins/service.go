@@ -50,6 +50,7 @@ type Replica interface {
 	Read(ctx context.Context, fn func(*state.View)) error
 	ReadStale(ctx context.Context, fn func(*state.View)) error
 	Request(ctx context.Context, c command.Command) (command.Effect, error)
+	ClusterTime(t time.Time) time.Time
 }
 
 // Service handles the external logins of one node. It is safe for concurrent use. A nil Service has zero Settings, and

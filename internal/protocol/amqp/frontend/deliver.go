@@ -54,7 +54,7 @@ func (k *receiver) Deliver(d *gateway.Delivery, message []byte) (gateway.Transfe
 		t.State = &transactionOf(tx).acquisition
 	}
 	if !e.Resumed {
-		t.Payload = appendPieces(pieces[:0], d.Scratch[:0], &e, message, k.c.gw.Now(), k.c.resumable)
+		t.Payload = appendPieces(pieces[:0], d.Scratch[:0], &e, message, k.c.gw.ClusterTime(), k.c.resumable)
 	}
 	transfer, err := k.eng.Send(t)
 	if errors.Is(err, engine.ErrTooLarge) {

@@ -107,7 +107,7 @@ func (s *sender) onSend(r *request, f *stomp.Frame) (no *gateway.Refusal) {
 // encode sets the payload of m, which stays valid until the next call.
 func (s *sender) encode(m *gateway.Message, f *stomp.Frame, to destination) *gateway.Refusal {
 	c, view := s.c, &s.message
-	if err := f.ToMessage(view, c.gw.Now().UnixMilli()); err != nil {
+	if err := f.ToMessage(view, c.gw.ClusterTime().UnixMilli()); err != nil {
 		return invalid(err)
 	}
 	view.To = to.stored(view)
