@@ -90,7 +90,7 @@ func (m *Machine) compareClaims(own Status, verified map[string]Status) (faults 
 			continue // silence changes nothing, and a node that is not live serves nobody
 		case c.asks() && c.request.Live:
 			yields = m.yieldsToClaim(own, sizes[ownID], x, sizes[id])
-		case c.asks() && halted:
+		case c.asks() && halted && c.request.upholdsHalt():
 			continue // a restart of the right cluster must not open the wrong one
 		case c.rounds < claimRounds:
 			undecided = undecided || sizes[id] >= weight(own, sizes[ownID])

@@ -62,6 +62,8 @@ type Status struct {
 	Listed int `json:"listed,omitempty"`
 	// Nodes counts all members of the node's cluster. It is 0 if that is not known, and from v0.5.0.
 	Nodes int `json:"nodes,omitempty"`
+	// Standby is set if the node is a standby without a vote.
+	Standby bool `json:"standby,omitempty"`
 	// Live is set if the node follows a leader or is one, and Serving if it may also serve clients.
 	Live    bool `json:"live,omitempty"`
 	Serving bool `json:"serving,omitempty"`
@@ -191,6 +193,7 @@ func (m *Machine) Status(v View) Status {
 	s.Serving = v.live && m.Serves()
 	s.Waiting = !m.compared
 	s.Halted = m.Halted()
+	s.Standby = v.status.Standby
 	s.Nodes = len(v.Members)
 	s.Volume = v.volumeOf(s.Name)
 	for _, id := range v.status.Configuration.Voters {

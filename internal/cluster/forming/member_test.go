@@ -172,6 +172,21 @@ func TestHaltOfAnOlderReleaseForADrillEndsWithTheUpgrade(t *testing.T) {
 	}
 }
 
+func TestStandbyWithoutItsVotersKeepsNoNodeHalted(t *testing.T) {
+	const list = "a=a:1,b=b:1@dr"
+	for _, standby := range []bool{false, true} {
+		m := New("a", parseList(list))
+		own := Status{Name: "a", List: list, State: Member, Cluster: "y/1", Voters: 1, Live: true, Replaces: ReplacesNothing}
+		old := Status{Name: "b", List: list, State: Member, Cluster: "x", Voters: 3, Standby: standby}
+		for _, old.Live = range []bool{true, false} {
+			m.Step(own, View{}, []Answer{{Status: own}, {Status: old}})
+			if m.Halted() != (old.Live || !standby) {
+				t.Errorf("beside %+v: halted is %v", old, m.Halted())
+			}
+		}
+	}
+}
+
 func TestNodeThatListsOnlyItselfAdmitsNobody(t *testing.T) {
 	_, err := New("a", parseList("a=a:1")).Admit(View{live: true}, Status{Name: "b", List: three}, "b:1")
 	if err == nil || !strings.Contains(err.Error(), "longer list") {

@@ -42,7 +42,7 @@ func (m *Machine) stepMember(own Status, others map[string]Status) Decision {
 		if rival {
 			faults = append(faults, other.Name+" belongs to another cluster")
 		}
-		if rival && m.yields(own, other, m.winners[peer].is(other)) {
+		if rival && m.yields(own, other, m.winners[peer].is(other) && other.upholdsHalt()) {
 			m.winners[peer] = Winner{Name: other.Name, Cluster: other.Cluster, Origin: other.Origin}
 		} else {
 			delete(m.winners, peer)
@@ -79,6 +79,10 @@ func (m *Machine) yields(own, rival Status, before bool) bool {
 	}
 	return (rival.Live || surrounded || before) && outranks(rival, own)
 }
+
+// upholdsHalt reports whether a node that has halted for s stays halted while s's cluster is out of service. Standbys
+// alone never serve, so such a halt ends with the last voter.
+func (s *Status) upholdsHalt() bool { return !s.Standby || s.Live }
 
 // holdsSite reports whether ok holds for most of the positions in the list that are at this node's site.
 func (m *Machine) holdsSite(ok func(position int) bool) bool {
