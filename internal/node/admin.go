@@ -59,6 +59,7 @@ func (a *adminNode) Status() admin.Status {
 	all := append([]string{}, alarms(capacity, st.Lag, scrub)...)
 	slow, slowPeers := slowAlarms(st)
 	all = append(all, slow...)
+	all = append(all, a.service.node.memberAlarms()...)
 	all = append(all, clockAlarms(st.Clock)...)
 	all = append(all, a.service.node.users.logins.Alarms()...)
 	if o := a.overreach.Load(); o != nil {

@@ -89,3 +89,9 @@ func (n *Node) unready() error {
 	v := forming.Observe(n.replica)
 	return v.AwaitsVote(listOf(&n.opts.Config))
 }
+
+// memberAlarms describes the settings of this node that do not fit its place in the cluster.
+func (n *Node) memberAlarms() []string {
+	v := forming.Observe(n.replica)
+	return v.Alarms(n.opts.Config.Name, listOf(&n.opts.Config))
+}

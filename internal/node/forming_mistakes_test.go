@@ -30,7 +30,7 @@ func TestSwappedVolumesAreReported(t *testing.T) {
 	n[2].stop()
 	n[1].Data, n[2].Data = n[2].Data, n[1].Data
 	startListed(t, n[1], n[2])
-	for x, check := range map[*listedNode]string{n[0]: "cluster", n[1]: "cluster"} {
+	for x, check := range map[*listedNode]string{n[0]: "cluster", n[1]: "node"} {
 		x.await(t, "/api/v1/checks/"+check, func(s string) bool {
 			return strings.Contains(s, "mq1 runs on the volume of mq2")
 		})
