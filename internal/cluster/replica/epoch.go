@@ -58,12 +58,17 @@ type ownEpoch struct {
 	abandoned bool // this node has given up its epoch, and has told its apply step to close the clients
 	// resignAt is when this node may next ask the leader to end an epoch that it no longer serves.
 	resignAt time.Duration
+	// answeredAt is the last time at which the node had at most Limits.UnansweredProposals.
+	answeredAt time.Duration
 }
 
 // maintain asks for an epoch while the node has none, and gives up an epoch that the node can no longer
 // serve. notify sends a note to the leader.
 func (e *ownEpoch) maintain(v *raftView, b *barriers, notify func(peer.Note)) {
 	epoch, nonce, wanted := e.proposals.currentEpoch()
+	if e.proposals.unanswered() <= v.limits.UnansweredProposals {
+		e.answeredAt = v.now
+	}
 	if epoch != 0 {
 		e.abandonIfUnfit(v, b)
 		if e.abandoned {
@@ -109,8 +114,9 @@ func (e *ownEpoch) leaseUntil(v *raftView, b *barriers) time.Duration {
 	return b.usableLease(v.progress.index)
 }
 
-// abandonIfUnfit gives up this node's epoch, which closes its clients, if the node has lagged or been without a
-// lease for too long. In the demo's unsafe mode it also does so if the node is not the leader.
+// abandonIfUnfit gives up this node's epoch, which closes its clients, if the node has lagged, been without a
+// lease, or held too many unanswered proposals for too long. In the demo's unsafe mode it also does so if the node is
+// not the leader.
 func (e *ownEpoch) abandonIfUnfit(v *raftView, b *barriers) {
 	reason := ""
 	switch {
@@ -122,6 +128,10 @@ func (e *ownEpoch) abandonIfUnfit(v *raftView, b *barriers) {
 	case b.timeWithoutLease(v.now) > closeAfterLeaseless,
 		b.noLeaseYet && b.timeWithoutLease(v.now) > closeAfterNoFirstLease:
 		reason = "this node can't reach a majority of the cluster; try another node"
+	case v.now-e.answeredAt > closeAfterLag:
+		// Leases need no disk, so they last while a majority is full. Clients that give up and try again would add
+		// records without end.
+		reason = "the cluster commits none of this node's requests; try another node"
 	}
 	if reason != "" {
 		// A connection may have just checked the lease and be about to write. So the node asks the leader to

@@ -116,6 +116,9 @@ type Limits struct {
 	// ApplyBehindBytes is how many bytes the leader may have proposed and not applied before it stops
 	// proposing. The default is 4 MiB.
 	ApplyBehindBytes int
+	// UnansweredProposals is how many proposals the node takes while none is applied. If it has had more for 10 s, it
+	// closes its clients. The default is 10,000.
+	UnansweredProposals int
 	// PeerQueueBytes limits the send queue of each stream to a peer. When it is full, Raft messages are
 	// dropped, and commands for the leader are sent later. The default is 16 MiB.
 	PeerQueueBytes int
@@ -177,6 +180,7 @@ func (l Limits) withDefaults() Limits {
 	l.EntriesInFlight = cmp.Or(l.EntriesInFlight, 64)
 	l.BytesInFlight = cmp.Or(l.BytesInFlight, 4*l.EntryBytes)
 	l.ApplyBehindBytes = cmp.Or(l.ApplyBehindBytes, 4<<20)
+	l.UnansweredProposals = cmp.Or(l.UnansweredProposals, 10_000)
 	l.PeerQueueBytes = cmp.Or(l.PeerQueueBytes, 16<<20)
 	return l
 }

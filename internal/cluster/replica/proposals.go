@@ -38,6 +38,8 @@ type proposalQueue struct {
 	unsent uint64
 	// bytes is the total size of the bodies in pending and in the scheduler.
 	bytes int
+	// sinceApplied counts the bodies that were proposed since a record was last applied.
+	sinceApplied int
 
 	scheduler scheduler
 	timed     timedRecord
@@ -84,6 +86,7 @@ func (q *proposalQueue) propose(body []byte, done func(error)) bool {
 		return false
 	}
 	q.bytes += len(body)
+	q.sinceApplied++
 	record := pendingRecord{body: body, cost: len(body), done: done}
 	if q.scheduler.add(&record) {
 		q.push(record)
@@ -158,6 +161,7 @@ func (q *proposalQueue) applied(epoch command.Epoch, number uint64) {
 		p := &q.pending[n]
 		q.bytes -= p.cost
 		q.scheduler.applied(p)
+		q.sinceApplied = 0
 		n++
 	}
 	gone := q.pending[:n]
@@ -242,6 +246,7 @@ func (q *proposalQueue) end() {
 	q.epoch = 0
 	q.pending = nil
 	q.bytes = 0
+	q.sinceApplied = 0
 	q.timed = timedRecord{}
 	q.random(q.nonce[:])
 	q.mu.Unlock()
@@ -265,6 +270,13 @@ func (q *proposalQueue) currentEpoch() (epoch command.Epoch, nonce [16]byte, wan
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.epoch, q.nonce, !q.stopping
+}
+
+// unanswered returns how many bodies were proposed since a record was last applied.
+func (q *proposalQueue) unanswered() int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.sinceApplied
 }
 
 func (q *proposalQueue) backlog() int {
